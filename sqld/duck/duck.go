@@ -12,6 +12,7 @@ package duck
 
 import (
 	"crypto/rand"
+	_ "embed" // for postgresMacros
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -64,6 +65,9 @@ func Open(o Options) (*DB, error) {
 const schemaMacros = `CREATE MACRO current_schema() AS 'public';
 	CREATE MACRO current_schemas(implicit) AS if(implicit, ['pg_catalog', 'public'], ['public'])`
 
+//go:embed postgres.sql
+var postgresMacros string
+
 // begin sets up the state shared by all connections.
 func (d *DB) begin(o Options) error {
 	if duckdb.Connect(d.db, &d.convert) == duckdb.StateError || duckdb.Connect(d.db, &d.planning.settings) == duckdb.StateError {
@@ -80,7 +84,7 @@ func (d *DB) begin(o Options) error {
 		return err
 	}
 
-	return errors.Join(run(d.convert, schemaMacros), d.registerScan(), d.registerHasToken(), d.registerCasts())
+	return errors.Join(run(d.convert, schemaMacros), run(d.convert, postgresMacros), d.registerScan(), d.registerHasToken(), d.registerCasts())
 }
 
 func (o Options) settings() []string {

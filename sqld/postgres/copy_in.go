@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/tarnlake/tarn/sqld/postgres/catalog"
+	"github.com/tarnlake/tarn/sqld/postgres/dialect"
 )
 
 // copyIn is COPY table (columns) FROM STDIN. All rows are one commit.
@@ -27,7 +27,11 @@ type copyIn struct {
 
 // planCopyIn plans COPY … FROM STDIN. subject is the table with its column list.
 func (s *session) planCopyIn(subject syntax.Statement, format *copyFormat) (job, error) {
-	table, columns := cut(syntax.First(catalog.ForNode(subject, s.settings.database).String()), "(")
+	subject, err := dialect.Normalize(subject, s.settings.database)
+	if err != nil {
+		return job{}, err
+	}
+	table, columns := cut(subject, "(")
 	c := &copyIn{session: s, format: format, columns: names(inside(columns, 0))}
 	switch {
 	case len(table.Tokens) == 1:

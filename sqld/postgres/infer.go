@@ -26,15 +26,7 @@ func (s *session) infer(ctx context.Context, p *prepared) error {
 	}
 
 	types := slices.Clone(p.parameters)
-	if st.IsWrite() {
-		w := outlineWrite(st)
-		s.inferAssigned(ctx, w, types)
-		st = w.query()
-	}
-	inferCompared(st, types, func(probe syntax.Statement) map[int]arrow.DataType {
-		defer s.server.cfg.Watch(ctx)()
-		return s.catalog(s.settings.current).Parameters(ctx, probe)
-	})
+	s.inferTypes(ctx, st, types)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -44,6 +36,19 @@ func (s *session) infer(ctx context.Context, p *prepared) error {
 	}
 	p.parameters = types
 	return nil
+}
+
+// inferTypes sets the unknown types that a query or a write determines. Its table names are resolved.
+func (s *session) inferTypes(ctx context.Context, st syntax.Statement, types []value.Parameter) {
+	if st.IsWrite() {
+		w := outlineWrite(st)
+		s.inferAssigned(ctx, w, types)
+		st = w.query()
+	}
+	inferCompared(st, types, func(probe syntax.Statement) map[int]arrow.DataType {
+		defer s.server.cfg.Watch(ctx)()
+		return s.catalog(s.settings.current).Parameters(ctx, probe)
+	})
 }
 
 // resolveType sets the type of parameter $n, unless it is already known.

@@ -17,11 +17,20 @@ func (s *session) planLocal(st syntax.Statement, parameters wire.Parameters) job
 	return job{
 		verb: "SELECT",
 		schema: func(ctx context.Context) (*arrow.Schema, error) {
+			query, err := s.translate(ctx, st)
+			if err != nil {
+				return nil, err
+			}
+
 			defer watch(ctx)()
-			return s.catalog(s.settings.current).Schema(ctx, st, parameters)
+			return s.catalog(s.settings.current).Schema(ctx, query, parameters)
 		},
 		open: func(ctx context.Context) (source, error) {
-			query, seen, err := s.setConfig(st, parameters)
+			query, err := s.translate(ctx, st)
+			if err != nil {
+				return nil, err
+			}
+			query, seen, err := s.setConfig(query, parameters)
 			if err != nil {
 				return nil, err
 			}

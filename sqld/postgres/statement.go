@@ -9,6 +9,8 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/postgres/catalog"
+	"github.com/tarnlake/tarn/sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
 // planStatement plans a query or a write, whose table names are resolved.
@@ -41,23 +43,52 @@ func (s *session) planQuery(st syntax.Statement, parameters wire.Parameters) job
 // planNode plans a statement whose rows come from a node.
 func (s *session) planNode(st syntax.Statement, parameters wire.Parameters) job {
 	return job{
-		verb:   "SELECT",
-		schema: func(ctx context.Context) (*arrow.Schema, error) { return s.node.Schema(ctx, s.forNode(st, parameters)) },
-		open:   func(ctx context.Context) (source, error) { return queryNode(ctx, s.node, s.forNode(st, parameters)) },
+		verb: "SELECT",
+		schema: func(ctx context.Context) (*arrow.Schema, error) {
+			request, err := s.forNode(ctx, st, parameters)
+			if err != nil {
+				return nil, err
+			}
+			return s.node.Schema(ctx, request)
+		},
+		open: func(ctx context.Context) (source, error) {
+			request, err := s.forNode(ctx, st, parameters)
+			if err != nil {
+				return nil, err
+			}
+			return queryNode(ctx, s.node, request)
+		},
 	}
 }
 
 // forNode returns the request for a statement in the session's current time zone. A client may declare more parameters than
 // its statement uses.
-func (s *session) forNode(st syntax.Statement, parameters wire.Parameters) wire.Statement {
-	text := catalog.ForNode(st, s.settings.database).String()
-	return wire.Statement{SQL: text, Parameters: parameters[:st.Parameters()], TimeZone: s.settings.zone().String()}
+func (s *session) forNode(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (wire.Statement, error) {
+	st, err := s.translate(ctx, st)
+	return wire.Statement{SQL: st.String(), Parameters: parameters[:min(len(parameters), st.Parameters())], TimeZone: s.settings.zone().String()}, err
+}
+
+// translate returns a statement, whose table names are resolved, in Tarn's dialect.
+func (s *session) translate(ctx context.Context, st syntax.Statement) (syntax.Statement, error) {
+	infer := func(probe syntax.Statement) (oids []uint32, _ error) {
+		types := make([]value.Parameter, probe.Parameters())
+		s.inferTypes(ctx, innermost(probe), types)
+		for _, t := range types {
+			oids = append(oids, t.OID)
+		}
+		return oids, ctx.Err()
+	}
+	return dialect.Translate(st, dialect.Session{Database: s.settings.database, Infer: infer})
 }
 
 // planChange plans a write without RETURNING, whose command tag has the affected row count.
 func (s *session) planChange(st syntax.Statement, parameters wire.Parameters) job {
 	return job{changes: commandName(st), do: func(ctx context.Context) (string, error) {
-		result, err := s.node.Execute(ctx, s.forNode(st, parameters))
+		request, err := s.forNode(ctx, st, parameters)
+		if err != nil {
+			return "", err
+		}
+		result, err := s.node.Execute(ctx, request)
 		if err != nil {
 			return "", err
 		}

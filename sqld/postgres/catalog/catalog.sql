@@ -1,8 +1,9 @@
 -- The system catalogs of PostgreSQL 15, as far as clients ask for them. Each statement that names one of these
 -- views or functions gets it in its connection. Columns that no client has asked for are missing.
 --
--- Package catalog adds tarn_objects (oid, kind, schema, name, rows, bytes, query, columns), tarn_columns (relid, num, name,
--- type, modifier, required) and tarn_settings (name, setting). $user and $database are texts, $path is a list of texts.
+-- Package catalog adds tarn_objects (oid, kind, schema, name, rows, bytes, query, comment, columns), tarn_columns (relid,
+-- num, name, type, modifier, required, initial, comment), tarn_constraints (oid, relid, name, kind, condition, keys),
+-- tarn_dependencies (objid, refobjid) and tarn_settings (name, setting). $user and $database are texts, $path is a list of texts.
 
 -- Types
 
@@ -23,11 +24,25 @@ CREATE VIEW tarn_all_types AS
 	SELECT oid, typname, long, typlen, typcategory, typarray, 0 AS typelem FROM tarn_types
 	UNION ALL SELECT typarray, '_' || typname, long || '[]', -1, 'A', 0, oid FROM tarn_types WHERE typarray > 0;
 
+CREATE MACRO tarn_storage(_type, _length) AS CASE WHEN _type = 1700 THEN 'm' WHEN _length > 0 THEN 'p' ELSE 'x' END;
+
+-- The input and output functions, by whose names ADBC recognizes types.
+CREATE VIEW tarn_functions AS FROM (VALUES (750, 'array_in'), (751, 'array_out'), (2400, 'array_recv'), (2401, 'array_send')) AS t(oid, proname)
+	UNION ALL SELECT base + oid, typname || if(typcategory IN ('D', 'T') OR typname IN ('json', 'jsonb', 'numeric', 'uuid'), '_', '') || suffix
+	FROM tarn_types, (VALUES (5000, 'recv'), (9000, 'send')) AS t(base, suffix);
+
+-- The result of asyncpg's type introspection. It needs bytes for the "char" columns, and arrays of a built-in type.
+CREATE MACRO tarn_typeinfo(_oids) AS TABLE SELECT oid::BIGINT AS oid, 'pg_catalog' AS ns, typname AS name, 'b'::BLOB AS kind, NULL::BIGINT AS basetype, typelem::BIGINT AS elemtype,
+	if(typelem > 0, ','::BLOB, NULL) AS elemdelim, NULL::BIGINT AS range_subtype, NULL::VARCHAR[] AS attrtypoids, NULL::VARCHAR[] AS attrnames, (typelem = 0)::INTEGER AS depth,
+	NULL::VARCHAR AS basetype_name, if(typelem > 0, long[:-3], '-') AS elemtype_name, NULL::VARCHAR AS range_subtype_name
+	FROM tarn_all_types WHERE list_has_any(_oids, [oid, typarray]) ORDER BY depth DESC;
+
 CREATE VIEW pg_type AS SELECT oid::BIGINT AS oid, typname, 11::BIGINT AS typnamespace, 10::BIGINT AS typowner, typlen::SMALLINT AS typlen, typlen BETWEEN 1 AND 8 AS typbyval,
 	CASE typcategory WHEN 'X' THEN 'p' ELSE 'b' END AS typtype, typcategory, false AS typispreferred, true AS typisdefined, ',' AS typdelim, 0::BIGINT AS typrelid, typelem::BIGINT AS typelem, typarray::BIGINT AS typarray,
 	CASE WHEN typelem > 0 THEN 750 ELSE 0 END::BIGINT AS typinput, CASE WHEN typelem > 0 THEN 751 ELSE 0 END::BIGINT AS typoutput,
-	CASE WHEN typelem > 0 THEN 2400 ELSE 0 END::BIGINT AS typreceive, CASE WHEN typelem > 0 THEN 2401 ELSE 0 END::BIGINT AS typsend,
-	false AS typnotnull, 0::BIGINT AS typbasetype, -1 AS typtypmod, 0 AS typndims, 0::BIGINT AS typcollation, NULL::VARCHAR AS typdefault, NULL::VARCHAR AS typacl, 0::BIGINT AS typsubscript
+	CASE WHEN typelem > 0 THEN 2400 ELSE 5000 + oid END::BIGINT AS typreceive, CASE WHEN typelem > 0 THEN 2401 ELSE 9000 + oid END::BIGINT AS typsend,
+	tarn_storage(oid, typlen) AS typstorage,
+	false AS typnotnull, 0::BIGINT AS typbasetype, -1 AS typtypmod, 0 AS typndims, 0::BIGINT AS typcollation, NULL::VARCHAR AS typdefault, NULL::VARCHAR AS typdefaultbin, NULL::VARCHAR AS typacl, 0::BIGINT AS typsubscript
 	FROM tarn_all_types;
 
 -- A subquery in a function has names that no argument has: in format_type(oid, -1), oid is that of the caller.
@@ -35,34 +50,67 @@ CREATE MACRO format_type(_type, _modifier) AS (SELECT _long || CASE WHEN _number
 	FROM (SELECT oid AS _number, long AS _long FROM tarn_all_types) WHERE _number = _type);
 
 CREATE VIEW pg_proc AS SELECT oid::BIGINT AS oid, proname, 11::BIGINT AS pronamespace, 10::BIGINT AS proowner, 12::BIGINT AS prolang, 'f' AS prokind, false AS proretset, 2277::BIGINT AS prorettype,
-	1::SMALLINT AS pronargs, [26::BIGINT] AS proargtypes, NULL::VARCHAR[] AS proargnames, NULL::VARCHAR[] AS proargmodes, NULL::BIGINT[] AS proallargtypes, proname AS prosrc, NULL::VARCHAR[] AS proacl,
+	1::SMALLINT AS pronargs, [26::BIGINT] AS proargtypes, NULL::VARCHAR AS proargdefaults, NULL::VARCHAR[] AS proargnames, NULL::VARCHAR[] AS proargmodes, NULL::BIGINT[] AS proallargtypes, proname AS prosrc, NULL::VARCHAR[] AS proacl,
 	'i' AS provolatile, false AS prosecdef, true AS proisstrict, 's' AS proparallel, false AS proisagg, false AS proiswindow
-	FROM (VALUES (750, 'array_in'), (751, 'array_out'), (2400, 'array_recv'), (2401, 'array_send')) AS t(oid, proname);
+	FROM tarn_functions;
 
 -- Schemas, tables and views
 
 CREATE VIEW tarn_schemas AS SELECT oid::BIGINT AS oid, name FROM (VALUES (11, 'pg_catalog'), (2200, 'public'), (13000, 'information_schema')) AS t(oid, name)
 	UNION ALL SELECT oid, name FROM tarn_objects WHERE kind = 'n';
 
-CREATE VIEW tarn_tables AS SELECT o.oid, o.kind, o.schema, s.oid AS namespace, o.name, o.rows, o.bytes, o.query, o.columns FROM tarn_objects o JOIN tarn_schemas s ON s.name = o.schema
+CREATE VIEW tarn_tables AS SELECT o.oid, o.kind, o.schema, s.oid AS namespace, o.name, o.rows, o.bytes, o.query, o.comment, o.columns FROM tarn_objects o JOIN tarn_schemas s ON s.name = o.schema
 	WHERE o.kind <> 'n';
 
-CREATE VIEW pg_namespace AS SELECT oid, name AS nspname, 10::BIGINT AS nspowner, NULL::VARCHAR[] AS nspacl FROM tarn_schemas;
+CREATE VIEW pg_namespace AS SELECT oid, name AS nspname, 10::BIGINT AS nspowner, if(oid = 2200, [quote_ident($user) || '=UC/' || quote_ident($user), '=U/' || quote_ident($user)], NULL) AS nspacl FROM tarn_schemas;
 
-CREATE VIEW pg_class AS SELECT oid, name AS relname, namespace AS relnamespace, 0::BIGINT AS reltype, 0::BIGINT AS reloftype, 10::BIGINT AS relowner, 2::BIGINT AS relam,
-	oid AS relfilenode, 0::BIGINT AS reltablespace, (bytes // 8192)::INTEGER AS relpages, rows::FLOAT AS reltuples, 0 AS relallvisible, 0::BIGINT AS reltoastrelid, false AS relhasindex,
-	false AS relisshared, 'p' AS relpersistence, kind AS relkind, columns::SMALLINT AS relnatts, 0::SMALLINT AS relchecks,
+-- A primary key has the OID of its index.
+CREATE VIEW tarn_rules AS SELECT c.oid, c.relid, c.name, c.kind, c.condition, c.keys::BIGINT[] AS keys, t.schema, t.namespace, t.name AS table_name
+	FROM tarn_constraints c JOIN tarn_tables t ON t.oid = c.relid;
+
+CREATE VIEW tarn_keys AS SELECT r.oid, r.relid, r.name, r.kind, r.schema, r.table_name, c.name AS column_name, list_position(r.keys, c.num) AS position, c.type, c.modifier
+	FROM tarn_rules r JOIN tarn_columns c ON c.relid = r.relid AND list_contains(r.keys, c.num);
+
+CREATE VIEW tarn_relations AS SELECT oid, kind, schema, namespace, name, rows, bytes, columns FROM tarn_tables
+	UNION ALL SELECT oid, 'i', schema, namespace, name, 0, 0, len(keys) FROM tarn_rules WHERE kind = 'p';
+
+CREATE VIEW pg_class AS SELECT oid, name AS relname, namespace AS relnamespace, 0::BIGINT AS reltype, 0::BIGINT AS reloftype, 10::BIGINT AS relowner, CASE kind WHEN 'r' THEN 2 WHEN 'i' THEN 403 ELSE 0 END::BIGINT AS relam,
+	oid AS relfilenode, 0::BIGINT AS reltablespace, (bytes // 8192)::INTEGER AS relpages, rows::FLOAT AS reltuples, 0 AS relallvisible, 0::BIGINT AS reltoastrelid, coalesce(has_key, false) AS relhasindex,
+	false AS relisshared, 'p' AS relpersistence, kind AS relkind, columns::SMALLINT AS relnatts, coalesce(checks, 0)::SMALLINT AS relchecks,
 	false AS relhasrules, false AS relhastriggers, false AS relhassubclass, false AS relrowsecurity, false AS relforcerowsecurity, true AS relispopulated, 'd' AS relreplident,
-	false AS relispartition, 0::BIGINT AS relrewrite, NULL::VARCHAR[] AS relacl, NULL::VARCHAR[] AS reloptions, NULL::VARCHAR AS relpartbound, false AS relhasoids
-	FROM tarn_tables;
+	false AS relispartition, 0::BIGINT AS relrewrite, NULL::VARCHAR[] AS relacl, NULL::VARCHAR[] AS reloptions, NULL::VARCHAR AS relpartbound, false AS relhasoids,
+	0::BIGINT AS relfrozenxid, 0::BIGINT AS relminmxid
+	FROM tarn_relations LEFT JOIN (SELECT relid, bool_or(kind = 'p') AS has_key, count_if(kind = 'c') AS checks FROM tarn_constraints GROUP BY relid) ON relid = oid;
 
 CREATE VIEW pg_attribute AS SELECT relid AS attrelid, name AS attname, type AS atttypid, -1 AS attstattarget, t.typlen::SMALLINT AS attlen, num::SMALLINT AS attnum, 0 AS attndims, -1 AS attcacheoff,
-	modifier AS atttypmod, t.typlen BETWEEN 1 AND 8 AS attbyval, 'i' AS attalign, CASE WHEN type = 1700 THEN 'm' WHEN t.typlen > 0 THEN 'p' ELSE 'x' END AS attstorage, '' AS attcompression, required AS attnotnull, false AS atthasdef, false AS atthasmissing,
+	modifier AS atttypmod, t.typlen BETWEEN 1 AND 8 AS attbyval, 'i' AS attalign, tarn_storage(type, t.typlen) AS attstorage, '' AS attcompression, required AS attnotnull, initial <> '' AS atthasdef, false AS atthasmissing,
 	'' AS attidentity, '' AS attgenerated, false AS attisdropped, true AS attislocal, 0 AS attinhcount, 0::BIGINT AS attcollation, NULL::VARCHAR[] AS attacl, NULL::VARCHAR[] AS attoptions,
-	NULL::VARCHAR[] AS attfdwoptions
-	FROM tarn_columns LEFT JOIN tarn_all_types t ON t.oid = type;
+	NULL::VARCHAR[] AS attfdwoptions, NULL::VARCHAR AS attmissingval
+	FROM (SELECT relid, num, name, type, modifier, required, initial FROM tarn_columns
+		UNION ALL SELECT oid, position, column_name, type, modifier, false, '' FROM tarn_keys WHERE kind = 'p')
+	LEFT JOIN tarn_all_types t ON t.oid = type;
 
-CREATE VIEW pg_tables AS SELECT schema AS schemaname, name AS tablename, $user AS tableowner, NULL::VARCHAR AS tablespace, false AS hasindexes, false AS hasrules, false AS hastriggers, false AS rowsecurity
+CREATE VIEW pg_attrdef AS SELECT (1 << 30) + 16384 + row_number() OVER (ORDER BY relid, num) AS oid, relid AS adrelid, num::SMALLINT AS adnum, initial AS adbin FROM tarn_columns WHERE initial <> '';
+
+CREATE VIEW pg_constraint AS SELECT oid, name AS conname, namespace AS connamespace, kind AS contype, false AS condeferrable, false AS condeferred, true AS convalidated, relid AS conrelid,
+	0::BIGINT AS contypid, if(kind = 'p', oid, 0) AS conindid, 0::BIGINT AS conparentid, 0::BIGINT AS confrelid, ' ' AS confupdtype, ' ' AS confdeltype, ' ' AS confmatchtype, true AS conislocal,
+	0 AS coninhcount, kind = 'p' AS connoinherit, keys::SMALLINT[] AS conkey, NULL::SMALLINT[] AS confkey, if(kind = 'c', '(' || condition || ')', NULL) AS conbin
+	FROM tarn_rules;
+
+CREATE VIEW pg_index AS SELECT oid AS indexrelid, relid AS indrelid, len(keys)::SMALLINT AS indnatts, indnatts AS indnkeyatts, true AS indisunique, false AS indnullsnotdistinct, true AS indisprimary,
+	false AS indisexclusion, true AS indimmediate, false AS indisclustered, true AS indisvalid, false AS indcheckxmin, true AS indisready, true AS indislive, false AS indisreplident,
+	keys::SMALLINT[] AS indkey, [0::BIGINT FOR k IN keys] AS indcollation, indcollation AS indclass, indcollation::SMALLINT[] AS indoption, NULL::VARCHAR AS indexprs, NULL::VARCHAR AS indpred
+	FROM tarn_rules WHERE kind = 'p';
+
+CREATE VIEW pg_indexes AS SELECT schema AS schemaname, table_name AS tablename, name AS indexname, NULL::VARCHAR AS tablespace, pg_get_indexdef(oid) AS indexdef FROM tarn_rules WHERE kind = 'p';
+
+CREATE VIEW pg_description AS SELECT oid AS objoid, 1259::BIGINT AS classoid, 0 AS objsubid, comment AS description FROM tarn_tables WHERE comment <> ''
+	UNION ALL SELECT relid, 1259, num::INTEGER, comment FROM tarn_columns WHERE comment <> ''
+	UNION ALL SELECT 2200, 2615, 0, 'standard public schema';
+
+CREATE VIEW pg_depend AS SELECT 1259::BIGINT AS classid, objid, 0 AS objsubid, 1259::BIGINT AS refclassid, refobjid, 0 AS refobjsubid, 'n' AS deptype FROM tarn_dependencies;
+
+CREATE VIEW pg_tables AS SELECT schema AS schemaname, name AS tablename, $user AS tableowner, NULL::VARCHAR AS tablespace, oid IN (SELECT indrelid FROM pg_index) AS hasindexes, false AS hasrules, false AS hastriggers, false AS rowsecurity
 	FROM tarn_tables WHERE kind = 'r';
 
 CREATE VIEW pg_views AS SELECT schema AS schemaname, name AS viewname, $user AS viewowner, query AS definition FROM tarn_tables WHERE kind = 'v';
@@ -70,7 +118,7 @@ CREATE VIEW pg_views AS SELECT schema AS schemaname, name AS viewname, $user AS 
 CREATE VIEW pg_stat_user_tables AS SELECT oid AS relid, schema AS schemaname, name AS relname, 0::BIGINT AS seq_scan, 0::BIGINT AS idx_scan, rows AS n_live_tup, 0::BIGINT AS n_dead_tup FROM tarn_tables
 	WHERE kind = 'r';
 
-CREATE VIEW pg_am AS SELECT 2::BIGINT AS oid, 'heap' AS amname, 0::BIGINT AS amhandler, 't' AS amtype;
+CREATE VIEW pg_am AS SELECT oid::BIGINT AS oid, amname, 0::BIGINT AS amhandler, amtype FROM (VALUES (2, 'heap', 't'), (403, 'btree', 'i')) AS t(oid, amname, amtype);
 
 -- The session
 
@@ -114,8 +162,8 @@ CREATE MACRO txid_current() AS 1::BIGINT;
 
 CREATE MACRO tarn_plain(_name) AS replace(regexp_replace(_name, '^"?(public|pg_catalog)"?\.', ''), '"', '');
 CREATE MACRO tarn_to_regclass(_name) AS coalesce(try_cast(_name AS BIGINT),
-	(SELECT first(oid ORDER BY list_position($path, schema) NULLS LAST) FROM tarn_tables WHERE tarn_shown(schema, name) = tarn_plain(_name) OR name = replace(_name, '"', '') AND list_contains($path, schema)));
-CREATE MACRO tarn_from_regclass(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, tarn_shown(schema, name) AS _shown FROM tarn_tables) WHERE _number = _oid), _oid::VARCHAR);
+	(SELECT first(oid ORDER BY list_position($path, schema) NULLS LAST) FROM tarn_relations WHERE tarn_shown(schema, name) = tarn_plain(_name) OR name = replace(_name, '"', '') AND list_contains($path, schema)));
+CREATE MACRO tarn_from_regclass(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, tarn_shown(schema, name) AS _shown FROM tarn_relations) WHERE _number = _oid), _oid::VARCHAR);
 CREATE MACRO tarn_shown(_schema, _name) AS CASE _schema WHEN 'public' THEN _name ELSE _schema || '.' || _name END;
 CREATE MACRO to_regclass(_name) AS tarn_to_regclass(_name);
 CREATE MACRO tarn_to_regtype(_name) AS coalesce(try_cast(_name AS BIGINT), (SELECT min(oid) FROM tarn_all_types WHERE tarn_plain(_name) IN (typname, long)))::BIGINT;
@@ -132,6 +180,10 @@ CREATE MACRO pg_encoding_to_char(_encoding) AS 'UTF8';
 CREATE MACRO pg_char_to_encoding(_name) AS 6;
 CREATE MACRO parse_ident(_name) AS string_split(replace(_name, '"', ''), '.');
 CREATE MACRO pg_get_keywords() AS TABLE SELECT keyword_name AS word, CASE keyword_category WHEN 'reserved' THEN 'R' ELSE 'U' END AS catcode FROM duckdb_keywords();
+CREATE MACRO quote_literal(_text) AS '''' || replace(_text::VARCHAR, '''', '''''') || '''';
+CREATE MACRO pg_my_temp_schema() AS 0::BIGINT;
+CREATE MACRO acldefault(_kind, _owner) AS if(_kind = 'n', [quote_ident($user) || '=UC/' || quote_ident($user)], []);
+CREATE MACRO pg_options_to_table(_options) AS TABLE SELECT NULL::VARCHAR AS option_name, NULL::VARCHAR AS option_value WHERE false;
 CREATE MACRO quote_ident(_name) AS CASE WHEN regexp_full_match(_name, '[a-z_][a-z0-9_$]*') THEN _name ELSE '"' || replace(_name, '"', '""') || '"' END;
 
 -- Whoever is connected may read all tables; the nodes check what else a role may do.
@@ -146,22 +198,30 @@ CREATE MACRO has_sequence_privilege(_sequence, _privilege) AS false, (_user, _se
 CREATE MACRO has_tablespace_privilege(_space, _privilege) AS false, (_user, _space, _privilege) AS false;
 CREATE MACRO pg_has_role(_role, _privilege) AS true, (_user, _role, _privilege) AS true;
 
-CREATE MACRO pg_table_is_visible(_oid) AS coalesce((SELECT _visible FROM (SELECT oid AS _number, list_contains($path, schema) AS _visible FROM tarn_tables) WHERE _number = _oid), true);
+CREATE MACRO pg_table_is_visible(_oid) AS coalesce((SELECT _visible FROM (SELECT oid AS _number, list_contains($path, schema) AS _visible FROM tarn_relations) WHERE _number = _oid), true);
 CREATE MACRO pg_type_is_visible(_oid) AS true;
 CREATE MACRO pg_function_is_visible(_oid) AS true;
 CREATE MACRO pg_operator_is_visible(_oid) AS true;
 CREATE MACRO pg_collation_is_visible(_oid) AS true;
 CREATE MACRO pg_relation_is_publishable(_oid) AS false;
 
--- Descriptions and definitions of objects, which Tarn does not have
+-- Descriptions and definitions of objects
 
-CREATE MACRO obj_description(_oid) AS NULL::VARCHAR, (_oid, _catalog) AS NULL::VARCHAR;
+CREATE MACRO col_description(_oid, _column) AS (SELECT _text FROM (SELECT objoid AS _number, objsubid AS _part, description AS _text FROM pg_description)
+	WHERE _number = _oid AND _part = _column);
+CREATE MACRO obj_description(_oid) AS col_description(_oid, 0), (_oid, _catalog) AS col_description(_oid, 0);
 CREATE MACRO shobj_description(_oid, _catalog) AS NULL::VARCHAR;
-CREATE MACRO col_description(_oid, _column) AS NULL::VARCHAR;
-CREATE MACRO pg_get_expr(_node, _oid) AS NULL::VARCHAR, (_node, _oid, _pretty) AS NULL::VARCHAR;
-CREATE MACRO pg_get_constraintdef(_oid) AS NULL::VARCHAR, (_oid, _pretty) AS NULL::VARCHAR;
-CREATE MACRO pg_get_indexdef(_oid) AS NULL::VARCHAR, (_oid, _column, _pretty) AS NULL::VARCHAR;
-CREATE MACRO pg_get_viewdef(_oid) AS (SELECT _query FROM (SELECT oid AS _number, query AS _query FROM tarn_tables) WHERE _number = _oid), (_oid, _pretty) AS (SELECT _query FROM (SELECT oid AS _number, query AS _query FROM tarn_tables) WHERE _number = _oid);
+CREATE MACRO pg_get_expr(_node, _oid) AS _node::VARCHAR, (_node, _oid, _pretty) AS _node::VARCHAR;
+
+CREATE VIEW tarn_definitions AS SELECT oid AS _number, condition AS _condition, kind = 'p' AS _is_key,
+	'CREATE UNIQUE INDEX ' || quote_ident(name) || ' ON ' || quote_ident(schema) || '.' || quote_ident(table_name) || ' USING btree (' || condition || ')' AS _index FROM tarn_rules;
+CREATE MACRO tarn_constraintdef(_oid, _pretty) AS (SELECT CASE WHEN _is_key THEN 'PRIMARY KEY (' || _condition || ')' WHEN _pretty THEN 'CHECK (' || _condition || ')'
+	ELSE 'CHECK ((' || _condition || '))' END FROM tarn_definitions WHERE _number = _oid);
+CREATE MACRO pg_get_constraintdef(_oid) AS tarn_constraintdef(_oid, false), (_oid, _pretty) AS tarn_constraintdef(_oid, _pretty);
+CREATE MACRO tarn_indexdef(_oid, _column) AS (SELECT if(_column = 0, _index, regexp_extract_all(_condition, '(?:"[^"]*")+|[^ ,]+')[_column]) FROM tarn_definitions WHERE _number = _oid AND _is_key);
+CREATE MACRO pg_get_indexdef(_oid) AS tarn_indexdef(_oid, 0), (_oid, _column, _pretty) AS tarn_indexdef(_oid, _column);
+CREATE MACRO pg_get_viewdef(_oid) AS tarn_viewdef(_oid), (_oid, _pretty) AS tarn_viewdef(_oid);
+CREATE MACRO tarn_viewdef(_view) AS (SELECT _query FROM (SELECT oid AS _number, nullif(query, '') AS _query FROM tarn_tables) WHERE _number = tarn_to_regclass(_view::VARCHAR));
 CREATE MACRO pg_get_ruledef(_oid) AS NULL::VARCHAR, (_oid, _pretty) AS NULL::VARCHAR;
 CREATE MACRO pg_get_triggerdef(_oid) AS NULL::VARCHAR, (_oid, _pretty) AS NULL::VARCHAR;
 CREATE MACRO pg_get_partkeydef(_oid) AS NULL::VARCHAR;
@@ -199,8 +259,20 @@ CREATE VIEW information_schema_tables AS SELECT $database AS table_catalog, sche
 CREATE VIEW information_schema_views AS SELECT $database AS table_catalog, schema AS table_schema, name AS table_name, query AS view_definition, 'NONE' AS check_option, 'NO' AS is_updatable
 	FROM tarn_tables WHERE kind = 'v';
 
+CREATE VIEW information_schema_table_constraints AS SELECT $database AS constraint_catalog, schema AS constraint_schema, name AS constraint_name, $database AS table_catalog, schema AS table_schema,
+	table_name, if(kind = 'p', 'PRIMARY KEY', 'CHECK') AS constraint_type, 'NO' AS is_deferrable, 'NO' AS initially_deferred, 'YES' AS enforced FROM tarn_rules;
+
+CREATE VIEW information_schema_key_column_usage AS SELECT $database AS constraint_catalog, schema AS constraint_schema, name AS constraint_name, $database AS table_catalog, schema AS table_schema,
+	table_name, column_name, position AS ordinal_position, NULL::INTEGER AS position_in_unique_constraint FROM tarn_keys WHERE kind = 'p' ORDER BY relid, position;
+
+CREATE VIEW information_schema_constraint_column_usage AS SELECT $database AS table_catalog, schema AS table_schema, table_name, column_name, $database AS constraint_catalog,
+	schema AS constraint_schema, name AS constraint_name FROM tarn_keys;
+
+CREATE VIEW information_schema_check_constraints AS SELECT $database AS constraint_catalog, schema AS constraint_schema, name AS constraint_name, '((' || condition || '))' AS check_clause
+	FROM tarn_rules WHERE kind = 'c';
+
 CREATE VIEW information_schema_columns AS SELECT $database AS table_catalog, schema AS table_schema, tarn_tables.name AS table_name, tarn_columns.name AS column_name, num::INTEGER AS ordinal_position,
-	NULL::VARCHAR AS column_default, CASE WHEN required THEN 'NO' ELSE 'YES' END AS is_nullable, CASE WHEN t.typelem > 0 THEN 'ARRAY' ELSE t.long END AS data_type, NULL::INTEGER AS character_maximum_length,
+	nullif(initial, '') AS column_default, CASE WHEN required THEN 'NO' ELSE 'YES' END AS is_nullable, CASE WHEN t.typelem > 0 THEN 'ARRAY' ELSE t.long END AS data_type, NULL::INTEGER AS character_maximum_length,
 	CASE type WHEN 1700 THEN (modifier - 4) >> 16 WHEN 21 THEN 16 WHEN 23 THEN 32 WHEN 20 THEN 64 WHEN 700 THEN 24 WHEN 701 THEN 53 END AS numeric_precision,
 	CASE type WHEN 1700 THEN (modifier - 4) & 65535 WHEN 21 THEN 0 WHEN 23 THEN 0 WHEN 20 THEN 0 END AS numeric_scale, CASE WHEN type IN (1083, 1114, 1184) THEN 6 END AS datetime_precision,
 	$database AS udt_catalog, 'pg_catalog' AS udt_schema, t.typname AS udt_name, NULL::VARCHAR AS collation_name, NULL::VARCHAR AS domain_name, 'NO' AS is_identity, 'NEVER' AS is_generated,

@@ -15,13 +15,8 @@ type object struct {
 	schema string
 	name   string // without the schema
 	info   wire.TableInfo
-}
 
-func (o object) query() string {
-	if o.info.View == nil {
-		return ""
-	}
-	return o.info.View.Query
+	constraints []int64 // OIDs: the primary key's, and then the checks'
 }
 
 // newObjects returns the cluster's tables, views and schemas with their PostgreSQL OIDs.
@@ -55,14 +50,21 @@ const firstOID = 16384
 func number(all []object) {
 	slices.SortFunc(all, func(a, b object) int { return cmp.Compare(a.info.ID, b.info.ID) })
 	taken := map[int64]bool{}
-	for i, o := range all {
+	next := func(id string) int64 {
 		h := fnv.New32a()
-		_, _ = h.Write([]byte(o.info.ID)) // never fails
+		_, _ = h.Write([]byte(id)) // never fails
 		n := firstOID + int64(h.Sum32()>>1)%(1<<30)
 		for taken[n] {
 			n++
 		}
 		taken[n] = true
-		all[i].oid = n
+		return n
+	}
+	for i, o := range all {
+		all[i].oid = next(o.info.ID)
+		all[i].constraints = []int64{next(o.info.ID + " key")}
+		for _, check := range o.info.Options.Checks {
+			all[i].constraints = append(all[i].constraints, next(o.info.ID+" check "+check.Name))
+		}
 	}
 }

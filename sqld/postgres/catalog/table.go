@@ -15,9 +15,11 @@ import (
 
 // sources are the base tables under the emulated system views.
 var sources = map[string]func(*definer) duck.Table{
-	"tarn_objects":  (*definer).objectTable,
-	"tarn_columns":  (*definer).columnTable,
-	"tarn_settings": (*definer).settingTable,
+	"tarn_objects":      (*definer).objectTable,
+	"tarn_constraints":  (*definer).constraintTable,
+	"tarn_dependencies": (*definer).dependencyTable,
+	"tarn_columns":      (*definer).columnTable,
+	"tarn_settings":     (*definer).settingTable,
 }
 
 // table returns a DuckDB table of int64, string and bool values, whose rows are generated on read. Columns that are not read
@@ -76,8 +78,8 @@ func build(all *arrow.Schema, rows iter.Seq[[]any]) arrow.RecordBatch {
 }
 
 func (d *definer) objectTable() duck.Table {
-	names := []string{"oid", "kind", "schema", "name", "rows", "bytes", "query", "columns"}
-	types := []arrow.DataType{integers, texts, texts, texts, integers, integers, texts, integers}
+	names := []string{"oid", "kind", "schema", "name", "rows", "bytes", "query", "comment", "columns"}
+	types := []arrow.DataType{integers, texts, texts, texts, integers, integers, texts, texts, integers}
 	return table(names, types, len(d.objects), func(columns []int) (iter.Seq[[]any], error) {
 		width := func(object) int { return 0 }
 		if slices.Contains(columns, len(names)-1) {
@@ -88,7 +90,7 @@ func (d *definer) objectTable() duck.Table {
 		}
 		return func(yield func([]any) bool) {
 			for _, o := range d.objects {
-				if !yield([]any{o.oid, o.kind, o.schema, o.name, o.info.Rows, o.info.Bytes, o.query(), int64(width(o))}) {
+				if !yield([]any{o.oid, o.kind, o.schema, o.name, o.info.Rows, o.info.Bytes, d.viewDefinition(o), o.info.Comment(), int64(width(o))}) {
 					return
 				}
 			}
@@ -98,15 +100,19 @@ func (d *definer) objectTable() duck.Table {
 
 // columnsOf returns the columns of a table or view. That makes DuckDB bind all views, so it is not called for statements that
 // only list names, such as \d.
-func (d *definer) columnsOf(o object) []arrow.Field {
+func (d *definer) columnsOf(o object) []schema.Field {
 	if o.kind != "v" {
-		return o.info.Schema.Schema().Arrow().Fields()
+		return o.info.Schema.Schema().Fields
 	}
 	views, err := d.views()
 	if err != nil || views[o.info.Name] == nil {
 		return nil
 	}
-	return views[o.info.Name].Fields()
+	var fields []schema.Field
+	for _, f := range views[o.info.Name].Fields() {
+		fields = append(fields, schema.Field{Name: f.Name, Type: f.Type, Nullable: true})
+	}
+	return fields
 }
 
 const columnsOfView = 10 // a guess, because the true number takes time
@@ -119,8 +125,8 @@ func (d *definer) columnTable() duck.Table {
 		}
 		count += len(o.info.Schema.Schema().Fields)
 	}
-	names := []string{"relid", "num", "name", "type", "modifier", "required"}
-	types := []arrow.DataType{integers, integers, texts, integers, integers, bools}
+	names := []string{"relid", "num", "name", "type", "modifier", "required", "initial", "comment"}
+	types := []arrow.DataType{integers, integers, texts, integers, integers, bools, texts, texts}
 	return table(names, types, count, func([]int) (iter.Seq[[]any], error) { return d.columnRows() })
 }
 
@@ -130,7 +136,7 @@ func (d *definer) columnRows() (iter.Seq[[]any], error) {
 		for _, o := range d.objects {
 			for n, f := range d.columnsOf(o) {
 				t := typeOf(f.Type)
-				if !yield([]any{o.oid, int64(n + 1), f.Name, int64(t.OID), int64(t.Modifier), !f.Nullable}) {
+				if !yield([]any{o.oid, int64(n + 1), f.Name, int64(t.OID), int64(t.Modifier), !f.Nullable, portable(f.Default.SQL), f.Doc}) {
 					return
 				}
 			}

@@ -7,11 +7,15 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// translate rewrites a statement for DuckDB, which lacks the emulated pg_catalog schema and OID types, and matches regular
-// expressions differently.
+// rules are the steps of translate.
+var rules = []func(syntax.Statement, Session){
+	typeIntrospection, dropSchemas, dropCollations, tableOIDs, textForms, nameSeries, unnestSeries, searchArrays, castObjects, castTypes, nameSession,
+}
+
+// translate rewrites a statement in Tarn's dialect for the emulated catalogs, because DuckDB lacks their schemas and OID types.
 func translate(st syntax.Statement, s Session) string {
-	text := ForNode(st, s.Database).String()
-	for _, rule := range []func(syntax.Statement, Session){dropSchemas, dropCollations, dropOperators, dropTableOIDs, nameColumns, skipArrays, renameFunctions, formats, nameSeries, unnestSeries, searchArrays, matchParts, castObjects, castTypes, nameSession} {
+	text := st.String()
+	for _, rule := range rules {
 		statements := syntax.Split(text)
 		if len(statements) != 1 {
 			return text
@@ -62,57 +66,13 @@ func dropCollations(st syntax.Statement, _ Session) {
 	}
 }
 
-// dropOperators rewrites PostgreSQL's OPERATOR(~) syntax as the bare operator for DuckDB.
-func dropOperators(st syntax.Statement, _ Session) {
-	for i := range st.Tokens {
-		if is(st, i, "operator", "(") && is(st, i+3, ")") {
-			st.Replace(i, 4, st.Tokens[i+2].Text)
-		}
-	}
-}
-
-// dropTableOIDs replaces PostgreSQL's system column tableoid with 0. Clients use it only to look up object comments, which the
-// emulated catalogs lack.
-func dropTableOIDs(st syntax.Statement, _ Session) {
-	for i := range st.Tokens {
-		if i > 0 && is(st, i, ".", "tableoid") {
-			st.Replace(i-1, 3, "0")
-		}
-	}
-}
-
-// functions maps PostgreSQL function names to DuckDB's.
-var functions = map[string]string{
-	"json_build_object": "json_object", "jsonb_build_object": "json_object", "json_build_array": "json_array", "jsonb_build_array": "json_array",
-	"json_agg": "json_group_array", "jsonb_agg": "json_group_array", "json_object_agg": "json_group_object", "jsonb_object_agg": "json_group_object",
-}
-
-func renameFunctions(st syntax.Statement, _ Session) {
-	for i, t := range st.Tokens {
-		if name := functions[t.Name()]; name != "" && is(st, i+1, "(") {
-			st.Tokens[i].Text = name
-		}
-	}
-}
-
-// formats rewrites PostgreSQL's format('%I.%s', a, b) as printf('%s.%s', a, b), because DuckDB's format has another syntax.
-func formats(st syntax.Statement, _ Session) {
-	for i := range st.Tokens {
-		if !is(st, i, "format", "(") || i+2 == len(st.Tokens) || st.Tokens[i+2].Kind != syntax.Text {
-			continue
-		}
-		st.Tokens[i].Text = "printf"
-		st.Tokens[i+2].Text = strings.ReplaceAll(st.Tokens[i+2].Text, "%I", "%s")
-	}
-}
-
 // nameSeries rewrites functions in FROM for DuckDB. generate_series(1, 3) s becomes generate_series(1, 3) s(s), because in
 // PostgreSQL the alias also names the column. string_to_array(…) s becomes (SELECT string_to_array(…)) s(s), because DuckDB
 // allows no scalar function there.
 func nameSeries(st syntax.Statement, _ Session) {
 	for i := len(st.Tokens) - 1; i >= 0; i-- { // inFrom counts the brackets before i, which are not changed yet
 		isTable := is(st, i, "generate_series", "(")
-		if !isTable && !is(st, i, "string_to_array", "(") || !inFrom(st, i) {
+		if !isTable && !is(st, i, "pg_string_to_array", "(") || !inFrom(st, i) {
 			continue
 		}
 		end := closing(st, i+1)
@@ -149,55 +109,20 @@ func unnestSeries(st syntax.Statement, _ Session) {
 	}
 }
 
-// skipArrays replaces an ARRAY(SELECT …) subquery with an empty list if it refers to an always-empty system view such as
-// pg_index. It would never be evaluated, and DuckDB rejects outer joins in such subqueries.
-func skipArrays(st syntax.Statement, _ Session) {
-	for i := range st.Tokens {
-		if !is(st, i, "array", "(") {
-			continue
-		}
-		end := closing(st, i+1)
-		for k := i + 2; k < end; k++ {
-			if is(st, k+1, ".") && (isEmpty(st.Tokens[:i], st.Tokens[k].Name()) || isEmpty(st.Tokens[min(end, len(st.Tokens)):], st.Tokens[k].Name())) {
-				st.Replace(i, end+1-i, "[]::VARCHAR[]")
-				break
-			}
-		}
-	}
-}
-
-// isEmpty reports whether tokens use name as the alias of an empty catalog view, as in FROM pg_index AS i.
-func isEmpty(tokens []syntax.Token, name string) bool {
-	for i, t := range tokens {
-		d, known := definitions()[t.Name()]
-		if !known || d.isFunction || len(d.statement.Tokens) > 0 {
-			continue
-		}
-		alias := i + 1
-		if alias < len(tokens) && tokens[alias].Is("as") {
-			alias++
-		}
-		if name == t.Name() || alias < len(tokens) && tokens[alias].Name() == name {
-			return true
-		}
-	}
-	return false
-}
-
-// searchArrays rewrites x = ANY(array_column) as x IN array_column, because DuckDB treats ANY as a subquery, which it rejects
+// searchArrays rewrites the translation of x = ANY(array_column) as x IN array_column, because DuckDB treats ANY as a subquery, which it rejects
 // in an outer join condition.
 func searchArrays(st syntax.Statement, _ Session) {
 	for i := range st.Tokens {
-		if !is(st, i, "=", "any", "(") {
+		if !is(st, i, "=", "any", "(", "coalesce", "(") {
 			continue
 		}
-		end := i + 4
+		end := i + 6
 		for is(st, end, ".") {
 			end += 2
 		}
-		if is(st, end, ")") && st.Tokens[i+3].Name() != "" {
-			st.Replace(i, 3, "IN ")
-			st.Tokens[end].Text = ""
+		if is(st, end, ",", "[", "null", "]", ")", ")") && st.Tokens[i+5].Name() != "" {
+			st.Replace(i, 5, "IN ")
+			st.Replace(end, 6, "")
 		}
 	}
 }
@@ -235,27 +160,6 @@ func closing(st syntax.Statement, i int) int {
 		}
 	}
 	return i
-}
-
-// matchParts wraps the pattern of a ~ operator in .*, because PostgreSQL's regular expressions match substrings and DuckDB's
-// the whole text.
-func matchParts(st syntax.Statement, _ Session) {
-	for i, t := range st.Tokens {
-		operator, ignoreCase := strings.CutSuffix(t.Text, "*")
-		if t.Kind != syntax.Symbol || operator != "~" && operator != "!~" || i+1 == len(st.Tokens) {
-			continue
-		}
-		pattern := st.Tokens[i+1]
-		if pattern.Kind != syntax.Text || pattern.Text[0] != '\'' {
-			continue
-		}
-		flags := "(?s)"
-		if ignoreCase {
-			flags = "(?si)"
-		}
-		st.Tokens[i].Text = operator
-		st.Tokens[i+1].Text = syntax.QuoteText(flags + ".*(?:" + pattern.Value() + ").*")
-	}
 }
 
 // objectTypes are PostgreSQL's OID alias types. A cast converts a name to an OID, and an OID to a name.
@@ -297,7 +201,7 @@ func castObjects(st syntax.Statement, _ Session) {
 // types maps system catalog types that DuckDB lacks to replacements.
 var types = map[string]string{
 	"name": "VARCHAR", "cstring": "VARCHAR", "unknown": "VARCHAR", "pg_node_tree": "VARCHAR", "sql_identifier": "VARCHAR", "character_data": "VARCHAR", "yes_or_no": "VARCHAR",
-	"xid": "BIGINT", "cid": "BIGINT", "cardinal_number": "INTEGER", "int2vector": "BIGINT[]", "oidvector": "BIGINT[]", "jsonb": "JSON",
+	"xid": "BIGINT", "cid": "BIGINT", "cardinal_number": "INTEGER", "int2vector": "BIGINT[]", "oidvector": "BIGINT[]",
 }
 
 // castTypes replaces PostgreSQL types that DuckDB lacks in casts: 'orders'::name → 'orders'::VARCHAR, and likewise CAST(… AS

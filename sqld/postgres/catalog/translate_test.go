@@ -13,51 +13,27 @@ func TestTranslate(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
 		{"SELECT relname FROM pg_catalog.pg_class c", "SELECT relname FROM pg_class c"},
 		{`SELECT * FROM information_schema.tables, "information_schema"."columns"`, "SELECT * FROM information_schema_tables, information_schema_columns"},
-		{"c.relname OPERATOR(pg_catalog.~) '^(t)$' COLLATE pg_catalog.default", "c.relname ~ '(?s).*(?:^(t)$).*'"},
-		{"SELECT c.tableoid AS tableoid FROM pg_class c", "SELECT 0 AS tableoid FROM pg_class c"},
-		{"a !~* 'x''y'", "a !~ '(?si).*(?:x''y).*'"},
+		{"SELECT c.tableoid, 'pg_type'::regclass FROM pg_class c", "SELECT 1259 AS tableoid, 1247 FROM pg_class c"},
+		{"SELECT i.indkey, indkey[0] FROM pg_index i", "SELECT array_to_string(i.indkey, ' ') AS indkey, indkey[1 + 0] FROM pg_index i"},
+		{"a.num=ANY(coalesce(i.keys,[NULL]))AND b", "a.num IN i.keys AND b"},
 		{"'a b'::regclass", "tarn_to_regclass('a b')"},
 		{"c.oid::pg_catalog.regclass::text", "tarn_from_regclass(c.oid)::text"},
 		{"'a'::text::regclass::oid", "tarn_to_regclass('a'::text)::oid"},
 		{"f(a, (b))::regtype", "tarn_from_regtype(f(a, (b)))"},
 		{"CAST('a' AS regclass), CAST(b AS regtype)", "tarn_to_regclass('a'  ), tarn_from_regtype(b  )"},
-		{"SELECT current_user, u.user, 1 AS user FROM t", `SELECT 'ana' AS "current_user", u.user, 1 AS user FROM t`},
-		{"SELECT current_setting('search_path', true)", `SELECT 'public'  AS "current_setting"`},
+		{"SELECT current_user, u.user, 1 AS user FROM t", `SELECT 'ana', u.user, 1 AS user FROM t`},
+		{"SELECT current_setting('search_path', true)", "SELECT 'public' "},
 		{"SELECT generate_series(1, 2) x FROM generate_series(1, 2) AS s", "SELECT unnest(generate_series(1, 2)) x FROM generate_series(1, 2) AS s(s)"},
-		{"SELECT s FROM t, string_to_array('a', ',') s", "SELECT s FROM t, (SELECT string_to_array('a', ',')) s(s)"},
-		{"SELECT s[i] FROM string_to_array('a', ',') s, generate_series(1, 2) i", "SELECT s[i] FROM (SELECT string_to_array('a', ',')) s(s), generate_series(1, 2) i(i)"},
-		{"a.num = ANY(i.keys) AND b = ANY (keys)", "a.num IN  i.keys AND b IN   keys"},
-		{"id=ANY(keys)AND b", "id IN keys AND b"},
+		{"SELECT s FROM t, pg_string_to_array('a', ',') s", "SELECT s FROM t, (SELECT pg_string_to_array('a', ',')) s(s)"},
+		{"SELECT s[i] FROM pg_string_to_array('a', ',') s, generate_series(1, 2) i", "SELECT s[i] FROM (SELECT pg_string_to_array('a', ',')) s(s), generate_series(1, 2) i(i)"},
 		{"a = ANY(SELECT b) AND a = ANY(f(b))", "a = ANY(SELECT b) AND a = ANY(f(b))"},
-		{"SELECT ARRAY(SELECT x FROM unnest(i.indkey) x) AS keys FROM pg_index i", "SELECT []::VARCHAR[]     AS keys FROM pg_index i"},
-		{"SELECT ARRAY(SELECT x FROM t WHERE t.id = c.oid) AS keys FROM pg_class c, pg_index i", "SELECT ARRAY(SELECT x FROM t WHERE t.id = c.oid) AS keys FROM pg_class c, pg_index i"},
 		{"SELECT name::name AS name, CAST(a AS information_schema.cardinal_number) FROM (SELECT 1 AS name)", "SELECT name::VARCHAR AS name, CAST(a AS INTEGER) FROM (SELECT 1 AS name)"},
-		{"SELECT format('%I.%s', a, b)", `SELECT printf('%s.%s', a, b) AS "format"`},
-		{"SELECT DISTINCT 1, 2, lower(a), f(b) + 1, f(c) d FROM f(e)", `SELECT DISTINCT 1, 2 AS "?column?", lower(a) AS "lower", f(b) + 1, f(c) d FROM f(e)`},
 		{"SELECT ')(' a -- ::regclass\n, 'pg_catalog.x' b", "SELECT ')(' a -- ::regclass\n, 'pg_catalog.x' b"},
 		{"::regclass", "::regclass"},
 		{"a ~", "a ~"},
 		{") ::regclass", "tarn_from_regclass() )"},
 	} {
 		if got := translate(syntax.Split(test.text)[0], session); got != test.want {
-			t.Errorf("%s\n got %s\nwant %s", test.text, got, test.want)
-		}
-	}
-}
-
-func TestForNode(t *testing.T) {
-	for _, test := range []struct{ text, want string }{
-		{`SELECT "public"."orders"."id" FROM "public"."orders"`, `SELECT "orders"."id" FROM "orders"`},
-		{"SELECT * FROM shop.public.orders, other.public.orders", "SELECT * FROM orders, other.public.orders"},
-		{"CREATE TABLE t (a FLOAT(53), b FLOAT(24), c FLOAT)", "CREATE TABLE t (a DOUBLE, b REAL, c FLOAT)"},
-		{"SELECT a.public.b FROM t", "SELECT a.public.b FROM t"},
-		{"SELECT a FROM t TABLESAMPLE SYSTEM (10)", "SELECT a FROM t TABLESAMPLE SYSTEM (10 PERCENT)"},
-		{"SELECT 1 LIMIT '5' OFFSET 'x'", "SELECT 1 LIMIT 5 OFFSET 'x'"},
-		{`SELECT a = ANY('{b,"c d"}'), '{1}'::int[], '{1}'`, `SELECT a IN ('b', 'c d'), ['1']::int[], '{1}'`},
-		{"SELECT a FROM t WHERE id=ANY('{1,2}')AND b<>ALL('{3}')", "SELECT a FROM t WHERE id IN('1', '2')AND b NOT IN('3')"},
-		{"SELECT a <> ALL ('{1}'), b = ANY('{}'), c = ANY(d)", "SELECT a NOT IN  ('1'), b = ANY([]), c = ANY(d)"},
-	} {
-		if got := ForNode(syntax.Split(test.text)[0], "shop").String(); got != test.want {
 			t.Errorf("%s\n got %s\nwant %s", test.text, got, test.want)
 		}
 	}

@@ -1,0 +1,65 @@
+// Package dialect translates a closed list of PostgreSQL's constructs into Tarn's dialect, which is DuckDB's. All other tokens
+// stay as they are, and a translated statement means the same when it is translated again. docs/reference/postgresql.md has
+// the list; the pg_… functions in translations are macros of package duck.
+//
+//	st := syntax.First(`DELETE FROM t WHERE s LIKE 'a\_b' AND x > 1::float`)
+//	st, err := dialect.Translate(st, dialect.Session{Database: "shop"})
+//	st.String() // DELETE FROM t WHERE s LIKE 'a\_b' ESCAPE '\' AND x > 1::double precision
+package dialect
+
+import (
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// Session is the context of a translation.
+type Session struct {
+	Database string
+
+	// Infer returns the OID of each parameter's type, or 0 if the statement does not determine it. It is called only for
+	// statements with untyped literals that may be bytea or arrays.
+	Infer func(syntax.Statement) ([]uint32, error)
+}
+
+// Translate returns the statement in Tarn's dialect, or an error if it would silently have another meaning there.
+func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
+	st, err := Normalize(st, s.Database)
+	if err != nil {
+		return st, err
+	}
+	st, err = typeLiterals(st, s)
+	if err != nil {
+		return st, err
+	}
+	return rewrite(st, numericCasts, castModifiers, matchOperators, nullArrays, calls, timeZones)
+}
+
+// Normalize is the first step of Translate. DuckDB can bind its result and infer the types of the parameters.
+func Normalize(st syntax.Statement, database string) (syntax.Statement, error) {
+	st, err := rewrite(st, unicodeStrings, explicitOperators, func(e *editor, i int) { qualifiers(e, i, database) })
+	if err != nil {
+		return st, err
+	}
+	return rewrite(st, columnNames, typeNames, typedLiterals, quantifiedLiterals, quantifiedPatterns, jsonbComparisons, jsonOperators, setFunctions, synonyms, counts)
+}
+
+// rule records the edits for the construct at token i, if there is one.
+type rule func(e *editor, i int)
+
+// rewrite applies rules to each token. All of them see the original tokens.
+func rewrite(st syntax.Statement, rules ...rule) (syntax.Statement, error) {
+	e := newEditor(st)
+	for i := range st.Tokens {
+		for _, r := range rules {
+			r(e, i)
+		}
+		if e.err != nil {
+			return st, e.err
+		}
+	}
+	return e.result(), nil
+}
+
+func unsupported(format string, args ...any) *fault.Error {
+	return fault.Errorf(fault.Unsupported, format, args...)
+}
