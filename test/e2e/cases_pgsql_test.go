@@ -1,0 +1,74 @@
+package e2e
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// TestPostgresDialect checks statements whose text is valid in DuckDB too, and has another meaning there.
+func TestPostgresDialect(t *testing.T) {
+	t.Parallel()
+	c := connectTo(t, startPostgresPort(t),
+		`CREATE TABLE i (id int, s text, b bytea, l int[], f float, j jsonb)`,
+		`INSERT INTO i VALUES (1, 'Product X', '\x00ff10', '{1,2}', 16777217, '{"b": 1, "a": 2}'), (2, 'a_b', 'a\\\001', NULL, 0.1, NULL)`,
+		`INSERT INTO i (id, s, l) VALUES (3, '\x00', '{}'), (4, 'axb', ARRAY[4])`)
+	for _, test := range []struct{ script, want string }{
+		{`SELECT 16777217::float, 1.23456::numeric, f FROM i WHERE id = 1`, "16777217|1.23456|16777217"},
+		{`SELECT round(avg(f)::numeric, 3), sum(id)::numeric FROM i`, "8388608.550|10"},
+		{`SELECT b, l FROM i WHERE b = '\x00ff10' AND l = '{1,2}'`, `\x00ff10|{1,2}`},
+		{`SELECT id FROM i WHERE s = '\x00' OR b = 'a\\\001' ORDER BY 1`, "2\n3"},
+		{`SELECT id FROM i WHERE s::text LIKE '%\_%'`, "2"},
+		{`SELECT id FROM i WHERE 4 <> ALL(l) AND id > ALL('{0,1}')`, "3"},
+		{`SELECT id FROM i WHERE j = '{"a":2,"b":1}'::jsonb AND j->'a' IS NOT NULL`, "1"},
+		{`SELECT E'\u00e9' ~ '^\w$', E'a\nb' ~ 'a.b', 'a.c' SIMILAR TO 'a.%', 'abc' SIMILAR TO 'a.c'`, "t|t|t|f"},
+		{`SELECT count FROM (SELECT count(*) FROM i) q`, "4"},
+		{`CREATE VIEW v AS SELECT id FROM i WHERE s LIKE 'a\_b' OR s ~ 't\s'; SELECT id FROM v ORDER BY 1`, "1\n2"},
+		{`DELETE FROM i WHERE s !~ 'Product'; SELECT s FROM i`, "Product X"},
+	} {
+		if got := textAnswer(t, c, test.script); got != test.want {
+			t.Errorf("%s\n got %s\nwant %s", test.script, got, test.want)
+		}
+	}
+	for script, want := range map[string]string{
+		`SELECT s ~ '\yX' FROM i`:           `\y is not supported`,
+		`SELECT (f / 3e30)::numeric FROM i`: "without rounding",
+		`CREATE TABLE n (x numeric)`:        "without a precision",
+	} {
+		if got := textAnswer(t, c, script); !strings.Contains(got, want) {
+			t.Errorf("%s\n got %s\nwant %s", script, got, want)
+		}
+	}
+	if plan := textAnswer(t, c, `EXPLAIN SELECT count(*) FROM i WHERE s LIKE 'a\_b' AND id = ANY('{1,2}') AND b = '\x00'`); strings.Contains(plan, "DuckDB") {
+		t.Errorf("a translated statement on one table has left the node's engine:\n%s", plan)
+	}
+}
+
+// TestPostgresConstraints checks that the system catalogs show primary keys, defaults, checks and comments.
+func TestPostgresConstraints(t *testing.T) {
+	t.Parallel()
+	server := startPostgresPort(t)
+	c := connectTo(t, server,
+		`CREATE TABLE t (a int, b text NOT NULL DEFAULT 'x', c int CONSTRAINT positive CHECK (c > 0), PRIMARY KEY (b, a))`,
+		`COMMENT ON TABLE t IS 'things'`, `COMMENT ON COLUMN t.c IS 'count'`)
+	for query, want := range map[string]string{
+		`SELECT constraint_name, constraint_type FROM information_schema.table_constraints ORDER BY 1`:      "positive|CHECK\nt_pkey|PRIMARY KEY",
+		`SELECT column_name, ordinal_position FROM information_schema.key_column_usage ORDER BY 2`:          "b|1\na|2",
+		`SELECT column_default FROM information_schema.columns WHERE column_name = 'b'`:                     "'x'",
+		`SELECT conkey, pg_get_constraintdef(oid) FROM pg_constraint ORDER BY conname`:                      "{3}|CHECK ((c > 0))\n{2,1}|PRIMARY KEY (b, a)",
+		`SELECT indkey, indkey[0], indexrelid::regclass FROM pg_index WHERE indrelid = 't'::regclass`:       "2 1|2|t_pkey",
+		`SELECT obj_description('t'::regclass, 'pg_class'), col_description('public.t'::regclass, 3)`:       "things|count",
+		`SELECT typreceive FROM pg_type WHERE typreceive != 0 AND typname IN ('date', 'int4') ORDER BY oid`: "int4recv\ndate_recv",
+	} {
+		if got := textAnswer(t, c, query); got != want {
+			t.Errorf("%s\n got %s\nwant %s", query, got, want)
+		}
+	}
+
+	out, err := exec.CommandContext(t.Context(), postgresProgram(t, "psql"), "-X", "-c", `\d+ t`, server).CombinedOutput()
+	for _, want := range []string{`"t_pkey" PRIMARY KEY, btree (b, a)`, `"positive" CHECK (c > 0)`, "not null | 'x'", "| count"} {
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Fatalf("\\d+ t lacks %s: %v\n%s", want, err, out)
+		}
+	}
+}
