@@ -17,7 +17,7 @@ func (s *session) planLocal(st syntax.Statement, parameters wire.Parameters) job
 	return job{
 		verb: "SELECT",
 		schema: func(ctx context.Context) (*arrow.Schema, error) {
-			query, err := s.translate(ctx, st)
+			query, err := s.translate(ctx, st, parameters)
 			if err != nil {
 				return nil, err
 			}
@@ -26,7 +26,7 @@ func (s *session) planLocal(st syntax.Statement, parameters wire.Parameters) job
 			return s.catalog(s.settings.current).Schema(ctx, query, parameters)
 		},
 		open: func(ctx context.Context) (source, error) {
-			query, err := s.translate(ctx, st)
+			query, err := s.translate(ctx, st, parameters)
 			if err != nil {
 				return nil, err
 			}

@@ -64,12 +64,12 @@ func (s *session) planNode(st syntax.Statement, parameters wire.Parameters) job 
 // forNode returns the request for a statement in the session's current time zone. A client may declare more parameters than
 // its statement uses.
 func (s *session) forNode(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (wire.Statement, error) {
-	st, err := s.translate(ctx, st)
+	st, err := s.translate(ctx, st, parameters)
 	return wire.Statement{SQL: st.String(), Parameters: parameters[:min(len(parameters), st.Parameters())], TimeZone: s.settings.zone().String()}, err
 }
 
 // translate returns a statement, whose table names are resolved, in Tarn's dialect.
-func (s *session) translate(ctx context.Context, st syntax.Statement) (syntax.Statement, error) {
+func (s *session) translate(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (syntax.Statement, error) {
 	infer := func(probe syntax.Statement) (oids []uint32, _ error) {
 		types := make([]value.Parameter, probe.Parameters())
 		s.inferTypes(ctx, innermost(probe), types)
@@ -78,7 +78,7 @@ func (s *session) translate(ctx context.Context, st syntax.Statement) (syntax.St
 		}
 		return oids, ctx.Err()
 	}
-	return dialect.Translate(st, dialect.Session{Database: s.settings.database, Infer: infer})
+	return dialect.Translate(st, dialect.Session{Database: s.settings.database, Parameters: parameters, Infer: infer})
 }
 
 // planChange plans a write without RETURNING, whose command tag has the affected row count.

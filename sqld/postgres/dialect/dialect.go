@@ -8,13 +8,15 @@
 package dialect
 
 import (
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // Session is the context of a translation.
 type Session struct {
-	Database string
+	Database   string
+	Parameters wire.Parameters
 
 	// Infer returns the OID of each parameter's type, or 0 if the statement does not determine it. It is called only for
 	// statements with untyped literals that may be bytea or arrays.
@@ -31,7 +33,8 @@ func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
 	if err != nil {
 		return st, err
 	}
-	return rewrite(st, numericCasts, castModifiers, matchOperators, nullArrays, calls, timeZones)
+	arrays := func(e *editor, i int) { nullArrays(e, i, s.Parameters) }
+	return rewrite(st, numericCasts, castModifiers, matchOperators, arrays, calls, timeZones)
 }
 
 // Normalize is the first step of Translate. DuckDB can bind its result and infer the types of the parameters.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -123,11 +124,14 @@ func withBackslashes(pattern, escape string) string {
 }
 
 // nullArrays makes ANY and ALL over a null array null. DuckDB takes it for an empty array.
-func nullArrays(e *editor, i int) {
+func nullArrays(e *editor, i int, parameters wire.Parameters) {
 	if !e.isQuantifier(i) || !e.isOneOf(i-1, "=", "<>", "!=", "<", "<=", ">", ">=") {
 		return
 	}
 	list := e.inside(i + 1)
+	if n := e.Tokens[list.start].Index(); list.len() == 1 && n > 0 && n <= len(parameters) && parameters[n-1].IsValid(0) {
+		return // the node's engine accepts ANY($1)
+	}
 	isDone := e.Is(list.start, "coalesce") && e.Is(list.end-3, "null") && e.IsSymbol(list.end-2, "]")
 	if !isDone && !e.isOneOf(list.start, "array", "[") {
 		e.wrap(list, "coalesce(", ", [NULL])")
