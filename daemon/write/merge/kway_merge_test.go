@@ -178,9 +178,13 @@ func (w *world) inOrder(t *testing.T, s *schema.Schema, b arrow.RecordBatch) arr
 	if err != nil {
 		t.Fatal(err)
 	}
+	var rows []int32
+	for _, row := range order.(*array.Uint64).Uint64Values() {
+		rows = append(rows, int32(row))
+	}
 	cols := make([]arrow.Array, b.NumCols())
 	for i, col := range b.Columns() {
-		cols[i], err = compute.TakeArray(t.Context(), col, order)
+		cols[i], err = schema.Take(memory.DefaultAllocator, col, rows) // Arrow's own Take lacks intervals
 		if err != nil {
 			t.Fatal(err)
 		}
