@@ -233,7 +233,7 @@ func TestKeptValues(t *testing.T) {
 	for _, statement := range []string{
 		"UPDATE kept SET s = (SELECT 'a')",
 		"UPDATE kept SET s = o.s || 'b' FROM kept o WHERE o.id = kept.id",
-		"MERGE INTO kept USING (SELECT * FROM kept AS OF VERSION 2 EXCEPT SELECT * FROM kept AS OF VERSION 3) n ON kept.id = n.id WHEN MATCHED AND n.id = 9 THEN UPDATE WHEN MATCHED THEN UPDATE SET s = 'c'",
+		"MERGE INTO kept USING (SELECT * REPLACE (NULL AS c1, NULL AS c9) FROM kept AS OF VERSION 2) n ON kept.id = n.id WHEN MATCHED AND n.id = 9 THEN UPDATE WHEN MATCHED THEN UPDATE SET s = 'c'",
 		"MERGE INTO kept USING range(4) n(i) ON kept.id = n.i WHEN MATCHED AND n.i = 9 THEN UPDATE SET c11 = 1.5e0, c6 = 2e0 WHEN MATCHED THEN UPDATE SET s = 'd'",
 	} {
 		if got := run(statement); got != "[[3]]" {
@@ -244,10 +244,12 @@ func TestKeptValues(t *testing.T) {
 		}
 	}
 	run("MERGE INTO kept USING (SELECT 1 AS id UNION ALL SELECT 4) n ON kept.id = n.id WHEN MATCHED THEN UPDATE SET c1 = '5ns' WHEN NOT MATCHED THEN INSERT (id, c1) VALUES (n.id, '6ns')")
-	got := run("SELECT id, c1::VARCHAR, c0 IS NULL FROM kept WHERE id IN (1, 4) ORDER BY id")
-	if want := `[[1 "5ns" false] [4 "6ns" true]]`; got != want {
+	got := run("SELECT id, c0 IS NULL FROM kept WHERE id IN (1, 4) ORDER BY id")
+	if want := "[[1 false] [4 true]]"; got != want {
 		t.Errorf("after MERGE: %s; want %s", got, want)
 	}
+	n.wantQuery("SELECT c1 FROM kept WHERE id = 1", "00:00:00.000000005")
+	n.wantQuery("SELECT c1 FROM kept WHERE id = 4", "00:00:00.000000006")
 }
 
 // context returns the context for statements: that of the open transaction, if there is one.
