@@ -523,7 +523,7 @@ func (g *generator) condition(depth int) *expr.Expr {
 		return expr.New(expr.In, args...)
 	case 4:
 		if g.IntN(3) == 0 {
-			word := []string{"ü", "aü1", "AÜ1", "1", "0003"}[g.IntN(5)]
+			word := []string{"ü", "aü1", "AÜ1", "1", "00"}[g.IntN(5)]
 			return &expr.Expr{Op: expr.Call, Name: "has_token", Args: []*expr.Expr{expr.Col("h"), g.literal(textVal(word), expr.String, word)}}
 		}
 		op := []expr.Op{expr.Like, expr.ILike}[g.IntN(2)]
