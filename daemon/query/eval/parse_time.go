@@ -104,7 +104,7 @@ func parseTimestamp(text string) (t timestampText, ok bool) {
 		return t, true
 	}
 
-	s := timeScanner{rest: text}
+	s := timeScanner{rest: text, allowsZone: true}
 	t.days = s.date()
 	if s.rest != "" {
 		s.require(strings.IndexAny(s.rest, decimalDigits) != 0)
@@ -118,8 +118,9 @@ func parseTimestamp(text string) (t timestampText, ok bool) {
 
 // timeScanner reads the fields of dates and times. After a failure its results are meaningless.
 type timeScanner struct {
-	rest   string
-	failed bool
+	rest       string
+	allowsZone bool
+	failed     bool
 }
 
 func (s *timeScanner) require(ok bool) { s.failed = s.failed || !ok }
@@ -178,18 +179,25 @@ func (s *timeScanner) clock() (at instant) {
 	s.rest = strings.TrimLeft(s.rest, spaces)
 	hour := s.number(1, 9)
 	s.require(s.take(":") != "")
-	minute := s.number(min(1, len(s.rest)), 2)
-	second := int64(0)
-	if s.take(":") != "" {
-		second = s.number(min(1, len(s.rest)), 2)
+	var minute, second int64
+	if !s.endsClock() {
+		minute = s.number(1, 2)
+	}
+	if s.take(":") != "" && !s.endsClock() {
+		second = s.number(1, 2)
 		at.nsec = s.fraction()
 	} else {
-		s.require(s.rest == "" || strings.IndexAny(s.rest, "Z+-") == 0)
+		s.require(s.endsClock())
 	}
 
 	at.sec = hour*3600 + minute*60 + second
 	s.require(minute < 60 && second < 60 && (at.sec < secondsPerDay || at.sec == secondsPerDay && at.nsec < 1000))
 	return at
+}
+
+// endsClock reports whether the text ends here, apart from an allowed time zone.
+func (s *timeScanner) endsClock() bool {
+	return s.rest == "" || s.allowsZone && strings.IndexAny(s.rest, "Z+- ") == 0
 }
 
 // fraction reads optional fractional seconds as nanoseconds, and ignores further digits.
