@@ -10,7 +10,7 @@ import (
 )
 
 // TestParseChange compares statements with their meaning as JSON.
-func TestparseChange(t *testing.T) {
+func TestParseChange(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"CREATE TABLE t (id BIGINT NOT NULL, price DECIMAL(10,2), tags VARCHAR[], at TIMESTAMP) WITH (partition_by = 'month(at), bucket(4, id)', sort_by = 'at')",
 			`"fields":[{"name":"id","type":"BIGINT","nullable":false},{"name":"price","type":"DECIMAL(10,2)","nullable":true},{"name":"tags","type":"VARCHAR[]","nullable":true},{"name":"at","type":"TIMESTAMP","nullable":true}],"partition_by":["month(at)","bucket(4, id)"],"sort_by":["at"]`},
@@ -45,7 +45,7 @@ func TestparseChange(t *testing.T) {
 		{"CREATE SCHEMA IF NOT EXISTS shop", `"CreateSchema":{"name":"shop","if_not_exists":true}`},
 		{"DROP SCHEMA shop CASCADE", `"DropSchema":{"name":"shop","cascade":true}`},
 		{"ALTER TABLE t ADD PRIMARY KEY (id, \"B\")", `"options":{"primary_key":["id","B"]}`},
-		{"ALTER TABLE ONLY s.t ADD CONSTRAINT t_pkey PRIMARY KEY (id);", `"Alter":{"name":"s.t","options":{"primary_key":["id"]}}`},
+		{"ALTER TABLE ONLY s.t ADD CONSTRAINT t_pkey PRIMARY KEY (id);", `"options":{"primary_key":["id"],"primary_key_name":"t_pkey"}`},
 		{"CREATE INDEX ix_sales_index ON shop.sales (\"index\")", `"Index":{"Table":"shop.sales","Columns":["index"]}`},
 		{"CREATE INDEX IF NOT EXISTS i ON t USING btree (a, b DESC);", `"Index":{"Table":"t","Columns":["a","b"]}`},
 		{"CREATE INDEX ON t (a)", `"Index":{"Table":"t","Columns":["a"]}`},

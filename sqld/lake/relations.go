@@ -45,7 +45,7 @@ func (r *relations) relationOf(ctx context.Context, ref reference) (string, erro
 	case ref.TimeTravel != nil:
 		return r.addVersion(ctx, ref)
 	case isInformationView(ref.info.Name):
-		return ref.info.Name, r.addInformation()
+		return ref.info.Name, r.addInformation(ref.info.Name)
 	case ref.info.View != nil:
 		return r.addView(ctx, ref.info)
 	}

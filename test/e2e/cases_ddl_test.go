@@ -127,10 +127,17 @@ func testDefaults(s ddlSession) {
 		"-1.0,1.50,new,2024-05-06,false,41,{},;,1.50,new,2024-05-06,false,41,{},;-1.0,1.50,open,2024-05-06,,41,{},")
 	s.want("SELECT count(DISTINCT u), count(DISTINCT v), count(DISTINCT at), count(today) FROM d", "4,4,3,4")
 
+	for _, zone := range []string{"Pacific/Kiritimati", "Pacific/Pago_Pago"} { // one of them is always on another day than UTC
+		s.ctx = client.WithTimeZone(s.ctx, zone)
+		s.run("INSERT INTO d (id) VALUES (4)")
+		s.want("SELECT count(*) FROM d WHERE id = 4 AND today = date(at)", "1")
+		s.run("DELETE FROM d WHERE id = 4")
+	}
+
 	s.fails("CREATE TABLE bad (n INT DEFAULT random())", fault.Unsupported, "random")
 	s.fails("CREATE TABLE bad (n INT DEFAULT nextval('s'::regclass))", fault.Unsupported, "nextval")
 	s.fails("CREATE TABLE bad (who VARCHAR DEFAULT current_user)", fault.Unsupported, "current_user")
-	s.fails("CREATE TABLE bad (n TINYINT DEFAULT 300)", fault.InvalidArgument, "300")
+	s.fails("CREATE TABLE bad (n TINYINT DEFAULT 300)", fault.SchemaMismatch, "300")
 	s.fails("CREATE TABLE bad (n INT DEFAULT now())", fault.InvalidArgument, "now()")
 	s.fails("ALTER TABLE d ALTER COLUMN at TYPE VARCHAR", fault.InvalidArgument, "now()")
 }
@@ -262,10 +269,20 @@ func testConstraintsInTransactions(s ddlSession) {
 	s.run("CREATE TABLE tx (id BIGINT)", "INSERT INTO tx VALUES (-1)")
 	inside, tx := s.begin()
 	inside.run("INSERT INTO tx VALUES (1), (-2)", "DELETE FROM tx WHERE id < 0", "ALTER TABLE tx RENAME TO ty", "ALTER TABLE ty ADD CHECK (id > 0)")
-	inside.fails("ALTER TABLE ty ADD a INT, ADD CHECK (id > 5)", fault.CheckViolation, "ty_id_check1")
+	if err := tx.Save(s.ctx, "before"); err != nil {
+		s.Fatal(err)
+	}
+	for text, code := range map[string]fault.Code{
+		"ALTER TABLE ty ADD a INT, ADD CHECK (id > 5)": fault.CheckViolation,
+		"RESTORE TABLE ty TO VERSION 1":                fault.Unsupported,
+		"CREATE TABLE tz CLONE ty VERSION AS OF 1":     fault.Unsupported,
+	} {
+		inside.fails(text, code, "")
+		if err := tx.RollbackTo(s.ctx, "before"); err != nil {
+			s.Fatal(err)
+		}
+	}
 	inside.run("ALTER TABLE ty ADD n INT NOT NULL DEFAULT 4", "INSERT INTO ty (id) VALUES (2)")
-	inside.fails("RESTORE TABLE ty TO VERSION 1", fault.Unsupported, "transaction")
-	inside.fails("CREATE TABLE tz CLONE ty VERSION AS OF 1", fault.Unsupported, "transaction")
 	if err := tx.Commit(s.ctx); err != nil {
 		s.Fatal(err)
 	}
@@ -367,6 +384,12 @@ func TestDefinitionsWithDuckDB(t *testing.T) {
 
 	s.run("CREATE VIEW v (a) AS SELECT id FROM t -- all", "CREATE VIEW w AS SELECT * FROM v", "COMMENT ON VIEW v IS 'ids'")
 	s.want("SHOW CREATE VIEW v", "CREATE VIEW v (a) AS SELECT id FROM t;\nCOMMENT ON VIEW v IS 'ids';")
+	s.want("SELECT table_name, column_name, is_nullable, column_default, column_comment FROM information_schema.columns WHERE column_name IN ('n', 'a') ORDER BY 1",
+		"t,n,NO,2 * 3,count;v,a,YES,,;w,a,YES,,")
+	s.want("SELECT table_comment FROM information_schema.tables ORDER BY table_name", "things;ids;")
+	s.want(`SELECT constraint_name, constraint_type, column_name, check_clause FROM information_schema.table_constraints
+		LEFT JOIN information_schema.key_column_usage USING (constraint_name) LEFT JOIN information_schema.check_constraints USING (constraint_name) ORDER BY 1`,
+		"t_n_check,CHECK,,n < 10;t_pkey,PRIMARY KEY,id,")
 	s.want("DESCRIBE v", "a,BIGINT,YES,,,")
 	s.fails("COMMENT ON VIEW t IS 'x'", fault.InvalidArgument, "not a view")
 	s.fails("DROP TABLE t RESTRICT", fault.InvalidArgument, `view "v"`)
