@@ -51,6 +51,9 @@ func (*JSONType) String() string { return "json" }
 // JSONArray is an array of JSON documents.
 type JSONArray struct{ array.ExtensionArrayBase }
 
+// ValueStr returns the document in row i, or array.NullValueStr.
+func (a *JSONArray) ValueStr(i int) string { return a.Storage().ValueStr(i) }
+
 // String returns the documents as text.
 func (a *JSONArray) String() string { return a.Storage().String() }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/zeebo/xxh3"
 )
 
@@ -76,7 +77,7 @@ func (h *columnHash) run(a arrow.Array, from, to int) {
 		return
 	}
 
-	switch a := a.(type) {
+	switch a := schema.Storage(a).(type) {
 	case *array.Boolean:
 		for i := from; i < to; i++ {
 			h.values.Write([]byte{uint8(eval.Bit(a.Value(i)))})
