@@ -245,9 +245,8 @@ func (s *Statement) Parameters() map[int]arrow.DataType {
 		if kind := duckdb.ParamType(s.prepared, i+1); err != nil || kind == duckdb.TypeInvalid || kind == duckdb.TypeAny || kind == duckdb.TypeSQLNull {
 			continue
 		}
-		found, err := arrowSchema(options, []duckdb.LogicalType{duckdb.ParamLogicalType(s.prepared, i+1)}, []string{name})
-		if err == nil {
-			types[number] = found.Field(0).Type
+		if f, err := formOf(options, duckdb.ParamLogicalType(s.prepared, i+1)); err == nil {
+			types[number] = f.result
 		}
 	}
 	return types

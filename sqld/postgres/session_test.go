@@ -75,6 +75,7 @@ func TestSessions(t *testing.T) {
 			SELECT set_config('app.x', relname, false) FROM pg_class -> 22023
 			SELECT set_config(name, 'x', false) FROM pg_settings WHERE name = 'nosuch' -> SELECT 0
 			SELECT current_setting('nosuch') -> 42704
+			SELECT current_setting('app.y', true) IS NULL, current_setting('app.' || 'x') -> t 7
 			SET statement_timeout = 120000; SHOW statement_timeout -> 2min
 			RESET ALL; SHOW statement_timeout -> 0`,
 		"time zones": `

@@ -146,7 +146,8 @@ CREATE MACRO version() AS 'PostgreSQL ' || (SELECT setting FROM tarn_settings WH
 CREATE MACRO current_database() AS $database;
 CREATE MACRO current_schema() AS $path[1];
 CREATE MACRO current_schemas(_implicit) AS CASE WHEN _implicit THEN ['pg_catalog'] || $path ELSE $path END;
-CREATE MACRO current_setting(_name) AS (SELECT setting FROM tarn_settings WHERE name = lower(_name)), (_name, _missing) AS (SELECT setting FROM tarn_settings WHERE name = lower(_name));
+CREATE MACRO current_setting(_name) AS tarn_setting(_name);
+CREATE MACRO tarn_setting(_name) AS (SELECT setting FROM tarn_settings WHERE name = lower(_name)), (_name, _missing) AS (SELECT setting FROM tarn_settings WHERE name = lower(_name));
 CREATE MACRO set_config(_name, _value, _local) AS _value;
 CREATE MACRO pg_backend_pid() AS 0;
 CREATE MACRO pg_is_in_recovery() AS false;

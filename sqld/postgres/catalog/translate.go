@@ -270,8 +270,10 @@ func sessionWord(st syntax.Statement, i int) bool {
 func nameSession(st syntax.Statement, s Session) {
 	for i, t := range st.Tokens {
 		switch {
-		case is(st, i, "current_setting", "(") && closing(st, i+1) < len(st.Tokens) && st.Tokens[i+2].Kind == syntax.Text:
-			st.Replace(i, closing(st, i+1)+1-i, syntax.QuoteText(s.Settings[strings.ToLower(st.Tokens[i+2].Value())]))
+		case is(st, i, "current_setting", "(") && is(st, i+3, ")") && st.Tokens[i+2].Kind == syntax.Text:
+			st.Replace(i, 4, syntax.QuoteText(s.Settings[strings.ToLower(st.Tokens[i+2].Value())]))
+		case is(st, i, "current_setting", "("): // DuckDB's function of that name is restricted
+			st.Tokens[i].Text = "tarn_setting"
 		case !sessionWord(st, i):
 		case t.Is("current_catalog"):
 			st.Tokens[i].Text = syntax.QuoteText(s.Database)
