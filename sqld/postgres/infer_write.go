@@ -58,8 +58,10 @@ func (w *write) query() syntax.Statement {
 	return syntax.First(w.with + " SELECT " + cmp.Or(strings.Join(w.expressions, ", "), "1") + " FROM " + w.target + w.others)
 }
 
+// expression adds an expression that may be empty. Even one without parameters matters, because DuckDB binds a common table
+// expression only if it is used.
 func (w *write) expression(e syntax.Statement) {
-	if e.Parameters() > 0 {
+	if len(e.Tokens) > 0 {
 		w.expressions = append(w.expressions, "("+e.String()+")")
 	}
 }
@@ -96,7 +98,7 @@ func (w *write) set(columns, values syntax.Statement) {
 // row reads the values for the given columns, or for all columns of the table.
 func (w *write) row(columns []string, values []syntax.Statement) {
 	for i, v := range values {
-		if !w.assign(columns, i, v) {
+		if !w.assign(columns, i, v) && v.Parameters() > 0 {
 			w.expression(v)
 		}
 	}
@@ -156,7 +158,7 @@ func (w *write) rows(st syntax.Statement) {
 		return
 	}
 
-	if source.Parameters() > 0 {
+	if len(source.Tokens) > 0 {
 		w.expressions = append(w.expressions, "EXISTS ("+source.String()+")")
 	}
 	if list, _ := cut(source, "from", "where", "union"); list.Is(0, "select") && !st.Is(0, "by", "name") {

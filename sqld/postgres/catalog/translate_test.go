@@ -22,7 +22,7 @@ func TestTranslate(t *testing.T) {
 		{"f(a, (b))::regtype", "tarn_from_regtype(f(a, (b)))"},
 		{"CAST('a' AS regclass), CAST(b AS regtype)", "tarn_to_regclass('a'  ), tarn_from_regtype(b  )"},
 		{"SELECT current_user, u.user, 1 AS user FROM t", `SELECT 'ana', u.user, 1 AS user FROM t`},
-		{"SELECT current_setting('search_path', true)", "SELECT 'public' "},
+		{"SELECT current_setting('search_path') AS a, current_setting($1, true) AS b", "SELECT 'public' AS a, tarn_setting($1, true) AS b"},
 		{"SELECT generate_series(1, 2) x FROM generate_series(1, 2) AS s", "SELECT unnest(generate_series(1, 2)) x FROM generate_series(1, 2) AS s(s)"},
 		{"SELECT s FROM t, pg_string_to_array('a', ',') s", "SELECT s FROM t, (SELECT pg_string_to_array('a', ',')) s(s)"},
 		{"SELECT s[i] FROM pg_string_to_array('a', ',') s, generate_series(1, 2) i", "SELECT s[i] FROM (SELECT pg_string_to_array('a', ',')) s(s), generate_series(1, 2) i(i)"},
