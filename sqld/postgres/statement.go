@@ -65,7 +65,11 @@ func (s *session) planNode(st syntax.Statement, parameters wire.Parameters) job 
 // its statement uses.
 func (s *session) forNode(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (wire.Statement, error) {
 	st, err := s.translate(ctx, st, parameters)
-	return wire.Statement{SQL: st.String(), Parameters: parameters[:min(len(parameters), st.Parameters())], TimeZone: s.settings.zone().String()}, err
+	if err != nil {
+		return wire.Statement{}, err
+	}
+	st, parameters = withInLists(st, parameters[:min(len(parameters), st.Parameters())])
+	return wire.Statement{SQL: st.String(), Parameters: parameters, TimeZone: s.settings.zone().String()}, nil
 }
 
 // translate returns a statement, whose table names are resolved, in Tarn's dialect.

@@ -130,7 +130,7 @@ func nullArrays(e *editor, i int, parameters wire.Parameters) {
 	}
 	list := e.inside(i + 1)
 	if n := e.Tokens[list.start].Index(); list.len() == 1 && n > 0 && n <= len(parameters) && parameters[n-1].IsValid(0) {
-		return // the node's engine accepts ANY($1)
+		return // the session turns ANY($1) into an IN list
 	}
 	isDone := e.Is(list.start, "coalesce") && e.Is(list.end-3, "null") && e.IsSymbol(list.end-2, "]")
 	if !isDone && !e.isOneOf(list.start, "array", "[") {
