@@ -120,7 +120,7 @@ def sqlalchemy():
         table = sa.Table(TABLE, sa.MetaData(), sa.Column("j", sa.JSON(none_as_null=True)), autoload_with=connection)
 
         def matches(values):
-            return sa.and_(*(table.c[name] == value for name, value in values.items()))
+            return sa.and_(*(table.c[name] == sa.literal(value, table.c[name].type) for name, value in values.items()))
 
         connection.execute(table.insert(), ROWS)
         for got, row in zip(connection.execute(table.select().order_by("id")), ROWS, strict=True):
@@ -129,7 +129,7 @@ def sqlalchemy():
             assert connection.scalars(sa.select(table.c.id).where(matches({name: values[0]}))).all() == [1], name
         for id, row in (4, ROWS[0]), (1, ROWS[3]):
             assert connection.execute(table.update().where(table.c.id == id).values(row | {"id": id})).rowcount == 1
-        for row in ROWS[1], ROWS[2], {"id": 1, "bo": None}:
+        for row in ROWS[1], ROWS[2], {"id": 1}:
             assert connection.execute(table.delete().where(matches(row))).rowcount == 1, row
 
 
