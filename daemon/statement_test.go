@@ -31,6 +31,9 @@ func TestTextIsScannedOnce(t *testing.T) {
 	if _, err := c.SQL(t.Context(), "UPDATE t SET s = ? WHERE id = ? OR s = ?", "'; --", 2, "x' OR true --"); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := c.SQL(t.Context(), "DELETE FROM t WHERE id NOT IN ? OR s IN ?", []int{1, 2, 3}, []string{"b"}); err != nil {
+		t.Fatal(err)
+	}
 	wantRows(t, c, "SELECT s FROM t ORDER BY id", " ? ", "'; --", "c")
 }
 

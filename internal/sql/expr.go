@@ -177,6 +177,9 @@ func (p *parser) predicate() node {
 }
 
 func (p *parser) inList(left node) node {
+	if p.at(0).kind == parameter {
+		return p.inParameter(left)
+	}
 	p.expect("(")
 	if p.sees("SELECT") {
 		p.fail(refuse("a subquery"))

@@ -17,6 +17,7 @@ type parser struct {
 	pos      int
 	err      error
 	fragment bool // a list without SELECT before it
+	inWhere  bool // a WHERE clause is being parsed
 	depth    int  // current recursion depth
 	repeated int  // terms duplicated so far; see repeat
 

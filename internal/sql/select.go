@@ -219,7 +219,9 @@ func (p *parser) where() *expr.Expr {
 	if !p.accept("WHERE") {
 		return nil
 	}
+	p.inWhere = true
 	e := p.expr().e
+	p.inWhere = false
 	p.refuseAggregate(e, "in WHERE")
 	return e
 }

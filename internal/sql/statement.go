@@ -1,14 +1,10 @@
 package sql
 
 import (
-	"strconv"
-
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // Statement is a parsed statement. Exactly one of Query, Change, Setting, Show and Refusal is set.
@@ -111,38 +107,4 @@ func (p *parser) checkSingle() error {
 		return fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", count).WithHint("run a script with tarn sql -f FILE")
 	}
 	return nil
-}
-
-// parameter parses $n into a literal with the parameter's value and type.
-func (p *parser) parameter() node {
-	t := p.next()
-	n, _ := strconv.Atoi(t.text[1:])
-	if n > len(p.values) {
-		p.fail(errorAt(p.text, t.start, t.end, "parameter %s has no value", t.text))
-		return p.nothing()
-	}
-
-	value := valueOf(p.values[n-1])
-	if value == nil {
-		p.fail(refuse("a parameter of type " + schema.TypeText(p.values[n-1].DataType())))
-		return p.nothing()
-	}
-	return node{e: &expr.Expr{Op: expr.Literal, Name: "$" + strconv.Itoa(n), Lit: value}}
-}
-
-// valueOf returns a parameter's value as a constant of the engine, or nil for a nested type.
-func valueOf(a arrow.Array) *expr.Value {
-	if a.DataType().ID() == arrow.NULL {
-		return &expr.Value{Kind: expr.Null}
-	}
-	text := schema.TextOf(a)
-	switch {
-	case text == nil:
-		return nil
-	case a.IsNull(0):
-		return &expr.Value{Kind: expr.Null, Type: schema.TypeText(a.DataType())}
-	case a.DataType().ID() == arrow.STRING:
-		return &expr.Value{Kind: expr.String, Text: string(text(nil, 0))}
-	}
-	return &expr.Value{Kind: expr.Typed, Type: schema.TypeText(a.DataType()), Text: string(text(nil, 0))}
 }

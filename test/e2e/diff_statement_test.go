@@ -1,0 +1,272 @@
+package e2e
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/duckdb/duckdb-go/v2"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// TestDifferentialStatements runs random queries and changes over all types in four ways: as written, forced through tarn-sqld,
+// with parameters, and in plain DuckDB. Values, types, names, error classes and changed rows must be equal.
+//
+// TARN_DIFF_FOR=20m runs that long from a random seed; TARN_DIFF_SEED=n replays the statement with seed n.
+func TestDifferentialStatements(t *testing.T) {
+	t.Parallel()
+	d := newStatementDiffer(t)
+	duration, _ := time.ParseDuration(os.Getenv("TARN_DIFF_FOR"))
+	first := uint64(envInt(t, "TARN_DIFF_SEED", 0))
+	count := uint64(3 * diffQueries())
+	switch {
+	case duration > 0:
+		first = rand.Uint64N(1e12)
+	case first > 0:
+		count = 1
+	}
+
+	failures := 0
+	seed := max(first, 1)
+	for start := time.Now(); (seed-first < count || time.Since(start) < duration) && failures < 40; seed++ {
+		s := (&statementAsker{edgeAsker{asker{Rand: rand.New(rand.NewPCG(seed, 0))}}}).statement()
+		if problem := d.compare(s); problem != "" {
+			failures++
+			t.Errorf("TARN_DIFF_SEED=%d, in %s: %s", seed, s.zone, problem)
+		}
+	}
+
+	t.Logf("%d statements from seed %d: %d results alike, %d errors alike, %d exempt", seed-max(first, 1), first, d.alike, d.failed, d.exempt)
+	if count > 1 && d.alike < 2*(d.failed+d.exempt)/3 {
+		t.Errorf("too few statements have a result")
+	}
+}
+
+// statementDiffer has the table edges in a node and in plain DuckDB.
+type statementDiffer struct {
+	t    *testing.T
+	tarn *client.Client
+	duck *sql.DB
+
+	alike, failed, exempt int // statements
+}
+
+func newStatementDiffer(t *testing.T) *statementDiffer {
+	program, err := sqldPath()
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &statementDiffer{t: t, tarn: diffNode(t, nil, program), duck: diffDuck(t, nil)}
+	for _, text := range edgeTableScript() {
+		_, duckErr := d.duck.Exec(text)
+		if _, err := d.tarn.SQL(t.Context(), text); err != nil || duckErr != nil {
+			t.Fatalf("%.200s: %v; DuckDB: %v", text, err, duckErr)
+		}
+	}
+	return d
+}
+
+// statementOutcome is what a statement has returned and done.
+type statementOutcome struct {
+	columns []string // names and types
+	rows    []cells
+	table   []cells // after a change
+	err     error
+}
+
+// compare returns how a way to run the statement differs from plain DuckDB, or "".
+func (d *statementDiffer) compare(s diffStatement) string {
+	want := d.inDuckDB(s)
+	exempt := false
+	for _, way := range s.ways() {
+		got := d.inTarn(s, way)
+		problem := ""
+		switch {
+		case s.exempts(got.err, want.err):
+			exempt = true
+		case got.err != nil || want.err != nil:
+			problem = errorDifference(got.err, want.err)
+		default:
+			problem = s.difference(got, want, len(way.Parameters) == 0)
+		}
+		if problem != "" {
+			return fmt.Sprintf("%s %v\n%s", way.SQL, way.Parameters, problem)
+		}
+	}
+
+	switch {
+	case exempt:
+		d.exempt++
+	case want.err != nil:
+		d.failed++
+	default:
+		d.alike++
+	}
+	return ""
+}
+
+// inTarn runs a statement, and rolls its changes back.
+func (d *statementDiffer) inTarn(s diffStatement, way wire.Statement) (o statementOutcome) {
+	ctx := client.WithTimeZone(d.t.Context(), s.zone)
+	if s.isChange {
+		tx, err := d.tarn.Begin(ctx)
+		if err != nil {
+			d.t.Fatal(err)
+		}
+		defer tx.Rollback(ctx)
+		ctx = tx.In(ctx)
+	}
+
+	result, err := d.tarn.Execute(ctx, way)
+	if err != nil {
+		return statementOutcome{err: err}
+	}
+	o.columns = columnsOf(result.Schema())
+	o.rows, o.err = textRows(result.Batches())
+	if s.isChange && o.err == nil {
+		result, o.err = d.tarn.SQL(ctx, "SELECT * FROM edges")
+	}
+	if s.isChange && o.err == nil {
+		o.table, o.err = textRows(result.Batches())
+	}
+	return o
+}
+
+// inDuckDB is like inTarn for plain DuckDB.
+func (d *statementDiffer) inDuckDB(s diffStatement) (o statementOutcome) {
+	if _, err := d.duck.Exec("SET TimeZone = '" + s.zone + "'; BEGIN"); err != nil {
+		d.t.Fatal(err)
+	}
+	defer d.duck.Exec("ROLLBACK")
+
+	o.rows, o.err = duckTextRows(d.t.Context(), d.duck, s.text(""))
+	switch {
+	case o.err != nil:
+	case s.isChange:
+		o.table, o.err = duckTextRows(d.t.Context(), d.duck, "SELECT * FROM edges")
+	default:
+		o.columns, o.err = duckColumns(d.duck, s.text(""))
+	}
+	return o
+}
+
+// difference compares two successful outcomes. Parameters change the names of columns.
+func (s diffStatement) difference(got, want statementOutcome, withNames bool) string {
+	sameColumn := func(a, b string) bool { return a == b || !withNames && lastWord(a) == lastWord(b) }
+	if !s.isChange && !slices.EqualFunc(got.columns, want.columns, sameColumn) {
+		return fmt.Sprintf(" tarn %q\n duck %q", got.columns, want.columns)
+	}
+	if problem := firstDifference(&diffQuery{ordered: s.ordered, approx: []bool{false, false, s.approx}}, got.rows, want.rows); problem != "" {
+		return problem
+	}
+	return firstDifference(&diffQuery{approx: make([]bool, 1+len(allEdgeColumns))}, got.table, want.table)
+}
+
+func lastWord(text string) string { return text[strings.LastIndexByte(text, ' ')+1:] }
+
+// exempts reports whether the rules of docs/reference/sql.md allow these errors to differ: only one plan has reached a value that
+// cannot be computed, or Tarn refuses to drop nanoseconds.
+func (s diffStatement) exempts(tarn, duck error) bool {
+	if tarn != nil && strings.Contains(tarn.Error(), "nanosecond") && usesNanoseconds.MatchString(s.format) {
+		return true
+	}
+	return s.maySkip && (tarn == nil) != (duck == nil) && errorClass(errors.Join(tarn, duck)) == "data exception"
+}
+
+func errorDifference(tarn, duck error) string {
+	if errorClass(tarn) == errorClass(duck) {
+		return ""
+	}
+	return fmt.Sprintf(" tarn %s: %.400v\n duck %s: %.400v", errorClass(tarn), tarn, errorClass(duck), duck)
+}
+
+// errorClass returns the SQLSTATE class of an error from Tarn or DuckDB.
+func errorClass(err error) string {
+	if err == nil {
+		return "no error"
+	}
+	if e, ok := errors.AsType[*duckdb.Error](err); ok {
+		isData := slices.Contains([]duckdb.ErrorType{duckdb.ErrorTypeConversion, duckdb.ErrorTypeOutOfRange, duckdb.ErrorTypeDivideByZero, duckdb.ErrorTypeInvalidInput}, e.Type)
+		return map[bool]string{true: "data exception", false: "invalid statement"}[isData]
+	}
+	switch e, _ := errors.AsType[*fault.Error](err); {
+	case e == nil || e.Code == fault.Internal:
+		return "internal error"
+	case strings.HasPrefix(string(e.State), "22"):
+		return "data exception"
+	}
+	return "invalid statement"
+}
+
+// textRows returns the values of a result as Tarn displays them.
+func textRows(batches iter.Seq2[arrow.RecordBatch, error]) (rows []cells, err error) {
+	for batch, err := range batches {
+		if err != nil {
+			return nil, err
+		}
+		first := len(rows)
+		rows = append(rows, make([]cells, batch.NumRows())...)
+		for _, column := range batch.Columns() {
+			column, err := schema.ResultValues(memory.DefaultAllocator, column)
+			if err != nil {
+				return nil, err
+			}
+			for i := range column.Len() {
+				rows[first+i] = append(rows[first+i], textCell(column, i))
+			}
+		}
+	}
+	return rows, nil
+}
+
+func textCell(column arrow.Array, i int) string {
+	if column.IsNull(i) {
+		return nullCell
+	}
+	text := string(schema.CellOf(column)(nil, i))
+	if arrow.IsFloating(column.DataType().ID()) && strings.Trim(text, "-0.") == "" {
+		return "0" // the sign of zero is unspecified
+	}
+	return text
+}
+
+// duckTextRows runs a statement in plain DuckDB, and reads its result as Arrow.
+func duckTextRows(ctx context.Context, db *sql.DB, text string) (rows []cells, err error) {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+
+	err = conn.Raw(func(raw any) error {
+		exporter, err := duckdb.NewArrowFromConn(raw.(driver.Conn))
+		if err != nil {
+			return err
+		}
+		reader, err := exporter.QueryContext(ctx, text)
+		if err != nil {
+			return err
+		}
+		defer reader.Release()
+		rows, err = textRows(func(yield func(arrow.RecordBatch, error) bool) {
+			for reader.Next() && yield(reader.RecordBatch(), nil) {
+			}
+		})
+		return errors.Join(err, reader.Err())
+	})
+	return rows, err
+}
