@@ -7,6 +7,7 @@ type State string
 const (
 	OutOfRange        State = "22003" // a number or a time does not fit its type
 	DivisionByZero    State = "22012"
+	InvalidValue      State = "22023" // a function or operator is not defined for a value
 	InvalidText       State = "22P02" // a string is not a value of the type that it is cast to
 	UndefinedFunction State = "42883"
 )

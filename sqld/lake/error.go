@@ -77,6 +77,8 @@ func stateOf(e *duck.Error) fault.State {
 		return fault.DivisionByZero
 	case strings.Contains(reason, "Function with name") || strings.HasPrefix(reason, "No function matches"):
 		return fault.UndefinedFunction
+	case e.Kind == "Invalid Input":
+		return fault.InvalidValue
 	}
 	return ""
 }
