@@ -55,6 +55,9 @@ func tokensAt(before string) []syntax.Token {
 	if last.End() != len(before)+len(letter) || last.Kind != syntax.Word && last.Kind != syntax.Quoted {
 		return nil
 	}
+	if n := len(tokens); n > 1 && tokens[n-2].Kind == syntax.Number && tokens[n-2].End() == last.Start() {
+		return nil
+	}
 	return tokens
 }
 

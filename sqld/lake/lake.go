@@ -59,8 +59,8 @@ func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (_ *Answer, err er
 	a := &Answer{cancel: cancel}
 	defer func() {
 		if err != nil {
+			err = a.explain(s, err) // before Close, which makes the remaining scans fail
 			a.Close()
-			err = a.explain(s, err)
 		}
 	}()
 
