@@ -82,7 +82,7 @@ func TestClientIsLight(t *testing.T) {
 	}
 	for _, dep := range deps {
 		for _, heavy := range []string{module + "internal/sql", module + "daemon", "arrow/compute", "/parquet", "prometheus", "hashicorp"} {
-			if strings.Contains(dep, heavy) {
+			if strings.Contains(dep, heavy) && dep != module+"internal/sql/syntax" { // the scanner has no dependencies
 				t.Errorf("client depends on %s", dep)
 			}
 		}

@@ -63,7 +63,7 @@ func (p ddlParser) pointInTime(link ...string) (at expr.At) {
 	case unit.is("VERSION") && value.kind == number:
 		at.Version, err = positive(value.text, "VERSION")
 	case unit.is("TIMESTAMP") && value.kind == str:
-		at.Time, err = ParseTime(value.text)
+		at.Time, err = ParseTimeIn(value.text, p.zone)
 	default:
 		err = fault.Errorf(fault.InvalidArgument, "expected VERSION 42 or TIMESTAMP '2006-01-02 15:04:05'").WithHint("DESCRIBE HISTORY t lists the versions")
 	}

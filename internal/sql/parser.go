@@ -12,6 +12,7 @@ import (
 type parser struct {
 	text     string
 	values   wire.Parameters
+	zone     string // the session's time zone
 	in       []token
 	outline  syntax.Statement // the same tokens, as written
 	pos      int

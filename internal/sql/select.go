@@ -198,7 +198,7 @@ func (p *parser) asOf(q *expr.Query) {
 	case e.Op == expr.Literal && (e.Lit.Kind == expr.Number || e.Lit.Kind == expr.Typed && isDigits(e.Lit.Text)):
 		q.At.Version, err = positive(e.Lit.Text, "AS OF VERSION")
 	case e.Op == expr.Literal && (e.Lit.Kind == expr.String || e.Lit.Kind == expr.Timestamp || e.Lit.Kind == expr.Date || e.Lit.Kind == expr.Typed):
-		q.At.Time, err = ParseTime(e.Lit.Text)
+		q.At.Time, err = ParseTimeIn(e.Lit.Text, p.zone)
 	default:
 		err = fault.Errorf(fault.InvalidArgument, "AS OF requires TIMESTAMP '2006-01-02 15:04:05' or VERSION 42; got %s", e)
 	}

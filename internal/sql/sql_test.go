@@ -435,6 +435,11 @@ func TestParseTime(t *testing.T) {
 			t.Errorf("ParseTime(%q) = %v, %v; want %s", in, got, err, want)
 		}
 	}
+	for _, text := range []string{"2024-05-06 02:00:00", "2024-05-06 01:00:00+01:00"} {
+		if got, err := ParseTimeIn(text, "Europe/Berlin"); !got.Equal(time.Date(2024, 5, 6, 0, 0, 0, 0, time.UTC)) {
+			t.Errorf("%s in Berlin is %v, %v; want midnight in UTC", text, got, err)
+		}
+	}
 	if got, err := ParseTime("yesterday"); err == nil {
 		t.Errorf("ParseTime(yesterday) = %v; want an error", got)
 	}

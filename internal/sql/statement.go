@@ -68,6 +68,7 @@ func (p *parser) statementOf(source wire.Statement) (*Statement, error) {
 	source.SQL = p.text
 	source.TimeZone = zone
 	p.values = source.Parameters
+	p.zone = zone
 
 	s := &Statement{Source: source, Verb: p.outline.Verb()}
 	if p.outline.IsWrite() {

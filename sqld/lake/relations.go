@@ -17,6 +17,7 @@ type relations struct {
 	conn       *duck.Conn
 	scans      *scanErrors
 	parameters wire.Parameters
+	zone       string           // the session's time zone
 	all        []wire.TableInfo // the tables and views of the lake
 	schemas    []string
 

@@ -18,7 +18,7 @@ func (r *relations) addVersion(ctx context.Context, ref reference) (string, erro
 	if view := ref.info.View; view != nil {
 		return "", fault.Errorf(fault.Unsupported, "%q is a view, and has no versions", view.Name).WithHint("read old versions of its tables: %s", view.Query)
 	}
-	at, err := versionOf(ref.TimeTravel, r.parameters)
+	at, err := versionOf(ref.TimeTravel, r.parameters, r.zone)
 	if err != nil {
 		return "", err
 	}
@@ -32,7 +32,7 @@ func (r *relations) addVersion(ctx context.Context, ref reference) (string, erro
 }
 
 // versionOf evaluates a time travel clause, whose value is a literal or a parameter, perhaps with a type.
-func versionOf(clause *syntax.TimeTravel, parameters wire.Parameters) (at expr.At, err error) {
+func versionOf(clause *syntax.TimeTravel, parameters wire.Parameters, zone string) (at expr.At, err error) {
 	const hint = "AS OF VERSION 42, or AS OF TIMESTAMP '2006-01-02 15:04:05'"
 	value := clause.Value
 	switch {
@@ -48,7 +48,7 @@ func versionOf(clause *syntax.TimeTravel, parameters wire.Parameters) (at expr.A
 	if clause.Unit == "VERSION" {
 		at.Version, err = strconv.ParseInt(text, 10, 64)
 	} else {
-		at.Time, err = sql.ParseTime(text)
+		at.Time, err = sql.ParseTimeIn(text, zone)
 	}
 	if err != nil || at == (expr.At{}) || at.Version < 0 {
 		return at, fault.Errorf(fault.InvalidArgument, "%s is not a valid table version", clause.Value).WithHint(hint)

@@ -66,19 +66,21 @@ func ParseControl(s Statement) (*Control, error) {
 	return c, nil
 }
 
-// modes consumes the transaction modes of BEGIN. Snapshot isolation satisfies all levels below SERIALIZABLE.
+// modes consumes the transaction modes of BEGIN. Snapshot isolation satisfies every level, unless a SERIALIZABLE transaction writes.
 func (c *Control) modes(s *Statement) error {
-	for {
+	for serializable := false; ; {
 		switch {
 		case s.accept("read", "only"):
 			c.ReadOnly = true
 		case s.accept("read", "write"):
 			c.ReadOnly = false
 		case s.accept("isolation", "level", "serializable"):
-			return errors.New("isolation level SERIALIZABLE is not supported; transactions have snapshot isolation, which is REPEATABLE READ")
+			serializable = true
 		case s.IsSymbol(0, ","):
 			*s = s.From(1)
 		case s.accept("isolation", "level", "repeatable", "read"), s.accept("isolation", "level", "read", "committed"), s.accept("isolation", "level", "read", "uncommitted"):
+		case serializable && !c.ReadOnly:
+			return errors.New("isolation level SERIALIZABLE needs READ ONLY; other transactions have snapshot isolation, which is REPEATABLE READ")
 		default:
 			return nil
 		}
