@@ -126,6 +126,12 @@ CREATE MACRO pg_quote_ident(_name) AS CASE
 
 CREATE MACRO pg_quote_nullable(_x) AS coalesce(if(contains(_x::VARCHAR, '\'), 'E', '') || '''' || regexp_replace(_x::VARCHAR, '[''\\]', '\0\0', 'g') || '''', 'NULL');
 
+CREATE MACRO pg_bytea(_x) AS CASE
+	WHEN typeof(_x) = 'BLOB' THEN _x::BLOB
+	WHEN regexp_full_match(_x::VARCHAR, '\\x([[:xdigit:]]{2})*') THEN from_hex(substring(_x::VARCHAR, 3))
+	WHEN contains(_x::VARCHAR, '\') THEN error('a cast of text with backslashes to bytea needs the hex format, as in \x00ff')
+	ELSE encode(_x::VARCHAR) END;
+
 CREATE MACRO _pg_encoding(_format) AS error('the encoding "' || _format || '" is not supported; use hex or base64');
 
 CREATE MACRO pg_decode(_text, _format) AS CASE lower(_format)

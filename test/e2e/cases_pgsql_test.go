@@ -22,6 +22,7 @@ func TestPostgresDialect(t *testing.T) {
 		{`SELECT id FROM i WHERE 4 <> ALL(l) AND id > ALL('{0,1}')`, "3"},
 		{`SELECT id FROM i WHERE j = '{"a":2,"b":1}'::jsonb AND j->'a' IS NOT NULL`, "1"},
 		{`SELECT E'\u00e9' ~ '^\w$', E'a\nb' ~ 'a.b', 'a.c' SIMILAR TO 'a.%', 'abc' SIMILAR TO 'a.c'`, "t|t|t|f"},
+		{`SELECT s::bytea, b::bytea FROM i WHERE id IN (2, 3) ORDER BY id`, "\\x615f62|\\x615c01\n\\x00|"},
 		{`SELECT count FROM (SELECT count(*) FROM i) q`, "4"},
 		{`CREATE VIEW v AS SELECT id FROM i WHERE s LIKE 'a\_b' OR s ~ 't\s'; SELECT id FROM v ORDER BY 1`, "1\n2"},
 		{`DELETE FROM i WHERE s !~ 'Product'; SELECT s FROM i`, "Product X"},

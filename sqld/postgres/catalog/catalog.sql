@@ -3,7 +3,8 @@
 --
 -- Package catalog adds tarn_objects (oid, kind, schema, name, rows, bytes, query, comment, columns), tarn_columns (relid,
 -- num, name, type, modifier, required, initial, comment), tarn_constraints (oid, relid, name, kind, condition, keys),
--- tarn_dependencies (objid, refobjid) and tarn_settings (name, setting). $user and $database are texts, $path is a list of texts.
+-- tarn_dependencies (objid, refobjid) and tarn_settings (name, setting). $user and $database are texts, $path is a list of texts,
+-- and $catalogs maps the names of catalogs to their OIDs.
 
 -- Types
 
@@ -161,9 +162,9 @@ CREATE MACRO txid_current() AS 1::BIGINT;
 
 -- Names. One with a schema is shop.orders, "shop"."orders" or "shop.orders".
 
-CREATE MACRO tarn_plain(_name) AS replace(regexp_replace(_name, '^"?(public|pg_catalog)"?\.', ''), '"', '');
-CREATE MACRO tarn_to_regclass(_name) AS coalesce(try_cast(_name AS BIGINT),
-	(SELECT first(oid ORDER BY list_position($path, schema) NULLS LAST) FROM tarn_relations WHERE tarn_shown(schema, name) = tarn_plain(_name) OR name = replace(_name, '"', '') AND list_contains($path, schema)));
+CREATE MACRO tarn_plain(_name) AS replace(regexp_replace(_name::VARCHAR, '^"?(public|pg_catalog)"?\.', ''), '"', '');
+CREATE MACRO tarn_to_regclass(_name) AS coalesce(try_cast(_name::VARCHAR AS BIGINT), $catalogs[tarn_plain(_name)],
+	(SELECT first(oid ORDER BY list_position($path, schema) NULLS LAST) FROM tarn_relations WHERE tarn_shown(schema, name) = tarn_plain(_name) OR name = replace(_name::VARCHAR, '"', '') AND list_contains($path, schema)));
 CREATE MACRO tarn_from_regclass(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, tarn_shown(schema, name) AS _shown FROM tarn_relations) WHERE _number = _oid), _oid::VARCHAR);
 CREATE MACRO tarn_shown(_schema, _name) AS CASE _schema WHEN 'public' THEN _name ELSE _schema || '.' || _name END;
 CREATE MACRO to_regclass(_name) AS tarn_to_regclass(_name);

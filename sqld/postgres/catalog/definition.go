@@ -92,6 +92,7 @@ func (d *definer) add(name string) error {
 	for _, schema := range SearchPath(d.session.Settings["search_path"]) {
 		path = append(path, syntax.QuoteText(schema))
 	}
-	texts := strings.NewReplacer("$user", syntax.QuoteText(d.session.User), "$database", syntax.QuoteText(d.session.Database), "$path", "["+strings.Join(path, ", ")+"]")
+	texts := strings.NewReplacer("$catalogs", catalogMap(),
+		"$user", syntax.QuoteText(d.session.User), "$database", syntax.QuoteText(d.session.Database), "$path", "["+strings.Join(path, ", ")+"]")
 	return d.conn.Define(texts.Replace(found.text))
 }

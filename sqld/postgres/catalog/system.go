@@ -14,7 +14,16 @@ var catalogOIDs = map[string]int{
 	"pg_namespace": 2615, "pg_rewrite": 2618, "pg_extension": 3079,
 }
 
-// tableOIDs replaces the system column tableoid, and 'pg_class'::regclass, by the OID of the catalog.
+// catalogMap returns catalogOIDs as a MAP literal.
+func catalogMap() string {
+	var entries []string
+	for name, oid := range catalogOIDs {
+		entries = append(entries, syntax.QuoteText(name)+": "+strconv.Itoa(oid))
+	}
+	return "(MAP {" + strings.Join(entries, ", ") + "})"
+}
+
+// tableOIDs replaces the system column tableoid by the OID of its catalog.
 func tableOIDs(st syntax.Statement, _ Session) {
 	tables := st.Tables()
 	for i, t := range st.Tokens {
@@ -24,10 +33,7 @@ func tableOIDs(st syntax.Statement, _ Session) {
 			first = i - 2
 			alias = st.Tokens[first].Name()
 		}
-		switch oid := catalogOIDs[strings.TrimPrefix(t.Value(), "pg_catalog.")]; {
-		case t.Kind == syntax.Text && oid != 0 && is(st, i+1, "::", "regclass"):
-			st.Replace(i, 3, strconv.Itoa(oid))
-		case t.Name() == "tableoid" && !is(st, i-1, "as"):
+		if t.Name() == "tableoid" && !is(st, i-1, "as") {
 			text := strconv.Itoa(ownerOID(st, tables, first, alias))
 			if isResultColumn(st, first, i) {
 				text += " AS tableoid"

@@ -13,7 +13,7 @@ func TestTranslate(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
 		{"SELECT relname FROM pg_catalog.pg_class c", "SELECT relname FROM pg_class c"},
 		{`SELECT * FROM information_schema.tables, "information_schema"."columns"`, "SELECT * FROM information_schema_tables, information_schema_columns"},
-		{"SELECT c.tableoid, 'pg_type'::regclass FROM pg_class c", "SELECT 1259 AS tableoid, 1247 FROM pg_class c"},
+		{"SELECT c.tableoid FROM pg_class c", "SELECT 1259 AS tableoid FROM pg_class c"},
 		{"SELECT i.indkey, indkey[0] FROM pg_index i", "SELECT array_to_string(i.indkey, ' ') AS indkey, indkey[1 + 0] FROM pg_index i"},
 		{"a.num=ANY(coalesce(i.keys,[NULL]))AND b", "a.num IN i.keys AND b"},
 		{"'a b'::regclass", "tarn_to_regclass('a b')"},

@@ -33,8 +33,11 @@ func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
 	if err != nil {
 		return st, err
 	}
-	arrays := func(e *editor, i int) { nullArrays(e, i, s.Parameters) }
-	return rewrite(st, numericCasts, castModifiers, matchOperators, arrays, calls, timeZones)
+	bound := func(e *editor, i int) {
+		nullArrays(e, i, s.Parameters)
+		byteaCasts(e, i, s.Parameters)
+	}
+	return rewrite(st, numericCasts, castModifiers, matchOperators, timeZones, bound)
 }
 
 // Normalize is the first step of Translate. DuckDB can bind its result and infer the types of the parameters.
@@ -43,7 +46,11 @@ func Normalize(st syntax.Statement, database string) (syntax.Statement, error) {
 	if err != nil {
 		return st, err
 	}
-	return rewrite(st, columnNames, typeNames, typedLiterals, quantifiedLiterals, quantifiedPatterns, jsonbComparisons, jsonOperators, setFunctions, synonyms, counts)
+	st, err = rewrite(st, columnNames, typeNames, typedLiterals, quantifiedLiterals, quantifiedPatterns, jsonbComparisons, jsonOperators, setFunctions, synonyms, counts)
+	if err != nil {
+		return st, err
+	}
+	return rewrite(st, calls)
 }
 
 // rule records the edits for the construct at token i, if there is one.

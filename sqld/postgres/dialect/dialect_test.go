@@ -36,6 +36,7 @@ var translations = []struct{ text, want string }{
 	{`b = '\x00' AND l = '{1,NULL}' AND s = '{a}' AND s = '\x00'`, `b = X'00' AND l = ARRAY['1', NULL]::integer[] AND s = '{a}' AND s = '\x00'::text`},
 	{`id=ANY('{1,"a b"}')AND id <> ALL(l)`, `id IN('1', 'a b')AND id <> ALL(coalesce(l, [NULL]))`},
 	{`E'\u00e9\\u\ud83d\ude00\u0027' || U&'\00e9\\' || U&"!+01F600" UESCAPE '!'`, `E'é\\u😀\047' || 'é\' || "😀"`},
+	{`INSERT INTO reverse (b) VALUES (s::bytea)`, `INSERT INTO reverse (b) VALUES (pg_bytea(s))`},
 	{`j->'a'->>0 = 'x'`, `((j->'a')->>0) = 'x'`},
 	{`FROM unnest(a, b)`, `FROM (SELECT unnest(a) AS "unnest", unnest(b) AS "unnest")`},
 	{`substring(s FROM 2) || substr(s, n, 1) || trim(s)`, `substring(s FROM 2) || pg_substring(s, n, 1) || trim(s, ' ')`},

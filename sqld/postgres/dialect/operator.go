@@ -129,7 +129,7 @@ func nullArrays(e *editor, i int, parameters wire.Parameters) {
 		return
 	}
 	list := e.inside(i + 1)
-	if n := e.Tokens[list.start].Index(); list.len() == 1 && n > 0 && n <= len(parameters) && parameters[n-1].IsValid(0) {
+	if p := e.parameter(list, parameters); p != nil && p.IsValid(0) {
 		return // the session turns ANY($1) into an IN list
 	}
 	isDone := e.Is(list.start, "coalesce") && e.Is(list.end-3, "null") && e.IsSymbol(list.end-2, "]")

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -238,7 +240,7 @@ func (o *outline) inside(i int) span { return span{i + 1, max(i+1, o.after(i)-1)
 
 // isCall reports whether token i is an unqualified function name before its arguments.
 func (o *outline) isCall(i int) bool {
-	return o.isKind(i, syntax.Word) && o.IsSymbol(i+1, "(") && o.termEnd[i] > i+1
+	return o.isKind(i, syntax.Word) && o.IsSymbol(i+1, "(") && o.termEnd[i] > i+1 && !o.isOneOf(i-1, "into", "table", "view", "exists", "copy", "as", "with")
 }
 
 // bare returns s without enclosing parentheses.
@@ -256,6 +258,17 @@ func (o *outline) text(s span) (value string, ok bool) {
 		return "", false
 	}
 	return o.Tokens[s.start].Value(), true
+}
+
+// parameter returns the value of s if it is a bound parameter, or nil.
+func (o *outline) parameter(s span, bound wire.Parameters) arrow.Array {
+	if s.len() != 1 || !o.isKind(s.start, syntax.Parameter) {
+		return nil
+	}
+	if n := o.Tokens[s.start].Index(); n > 0 && n <= len(bound) {
+		return bound[n-1]
+	}
+	return nil
 }
 
 // isQuery reports whether a query starts at token i.

@@ -51,9 +51,9 @@ func portableCalls(e *editor, i int) {
 		e.set(i, name)
 	case isMacro && strings.HasSuffix(name, "substring"):
 		e.set(i, "substring")
-	case isMacro && name == "numeric":
+	case isMacro && (name == "numeric" || name == "bytea"):
 		e.set(i, "")
-		e.wrap(call, "", "::numeric")
+		e.wrap(call, "", "::"+name)
 	case isMacro && (name == "regex" || name == "regexes" || name == "time_zone"):
 		e.set(i, "")
 	case name == "uuid":

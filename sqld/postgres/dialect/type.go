@@ -3,6 +3,8 @@ package dialect
 import (
 	"strconv"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -106,6 +108,18 @@ func numericCasts(e *editor, i int) {
 		e.replace(c.whole.start, c.whole.end, number)
 	default:
 		e.replaceCast(c, "pg_numeric(", ")")
+	}
+}
+
+// byteaCasts translates the casts to bytea whose operand may be text, which has another format in DuckDB.
+func byteaCasts(e *editor, i int, parameters wire.Parameters) {
+	if !e.Is(i, "bytea") {
+		return
+	}
+	c, isCast := e.castTo(i)
+	p := e.parameter(c.operand, parameters)
+	if isCast && c.target.len() == 1 && !e.Is(c.operand.start, "null") && (p == nil || p.DataType().ID() != arrow.BINARY) {
+		e.replaceCast(c, "pg_bytea(", ")")
 	}
 }
 
