@@ -35,6 +35,19 @@ func must(ctx context.Context, t *testing.T, c *client.Client, statements ...str
 	}
 }
 
+// tryAndUndo runs a statement under a savepoint, so that the transaction survives its error.
+func tryAndUndo(ctx context.Context, t *testing.T, c *client.Client, tx *client.Transaction, text string) error {
+	t.Helper()
+	if err := tx.Save(ctx, "try"); err != nil {
+		t.Fatal(err)
+	}
+	failure := try(ctx, c, text)
+	if err := tx.RollbackTo(ctx, "try"); err != nil {
+		t.Fatal(err)
+	}
+	return failure
+}
+
 func begin(t *testing.T, c *client.Client) (*client.Transaction, context.Context) {
 	t.Helper()
 	tx, err := c.Begin(t.Context())
@@ -132,14 +145,14 @@ func TestTransactionConflicts(t *testing.T) {
 	third, three := begin(t, c)
 	must(one, t, c, "UPDATE t SET v = 1 WHERE id = 1")
 	must(two, t, c, "UPDATE t SET v = 2 WHERE id = 2")
-	if err := try(two, c, "DELETE FROM t WHERE id = 1"); !fault.IsCode(err, fault.Conflict) {
+	if err := tryAndUndo(two, t, c, second, "DELETE FROM t WHERE id = 1"); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a row that an open transaction has changed: %v", err)
 	}
 	must(three, t, c, "INSERT INTO t VALUES (5, 3)")
 	if err := first.Commit(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := try(three, c, "DELETE FROM t WHERE id = 1"); !fault.IsCode(err, fault.Conflict) {
+	if err := tryAndUndo(three, t, c, third, "DELETE FROM t WHERE id = 1"); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a row that a transaction has changed and committed: %v", err)
 	}
 	if err := second.Commit(t.Context()); err != nil {
@@ -226,7 +239,7 @@ func TestTransactionsOfKeys(t *testing.T) {
 	tx, in := begin(t, c)
 	must(in, t, c, "UPDATE t SET v = 1 WHERE id = 1", "DELETE FROM t WHERE id = 2", "INSERT INTO t VALUES (2, 2), (3, 3)",
 		"CREATE TABLE u (id BIGINT PRIMARY KEY)", "INSERT INTO u VALUES (1)", "INSERT INTO u VALUES (2)")
-	if err := try(in, c, "INSERT INTO t VALUES (3, 4)"); !fault.IsCode(err, fault.KeyExists) {
+	if err := tryAndUndo(in, t, c, tx, "INSERT INTO t VALUES (3, 4)"); !fault.IsCode(err, fault.KeyExists) {
 		t.Errorf("a key that the transaction has added: %v", err)
 	}
 	if err := tx.Commit(t.Context()); err != nil {

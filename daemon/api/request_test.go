@@ -31,7 +31,7 @@ func TestLargeRequests(t *testing.T) {
 		"terms": `{"query":{"table":"t","where":{"args":[{}` + strings.Repeat(`,{}`, 3*expr.MaxNodes) + `]}}}`,
 		"empty": `{"query":{"table":"t","segments":[""` + strings.Repeat(`,""`, maxElements+1) + `]}}`,
 		"bytes": `{"sql":"` + strings.Repeat(" ", maxRequest) + `"}`,
-		"signs": "SELECT " + strings.Repeat("~", 5*expr.MaxNodes) + "1",
+		"signs": "SELECT " + strings.Repeat(",", 9*expr.MaxNodes) + "1",
 	} {
 		if _, err := parseRequest(t.Context(), []byte(cmd)); !fault.IsCode(err, fault.LimitExceeded) {
 			t.Errorf("%s: %.200v; want %s", name, err, fault.LimitExceeded)

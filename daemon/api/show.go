@@ -36,7 +36,7 @@ func (s *queries) show(ctx context.Context, show *sql.Show) (arrow.RecordBatch, 
 	case sql.ShowColumns:
 		return showColumns(tableInfo(t)), nil
 	}
-	h, err := historyOf(view, t.Name)
+	h, err := historyOf(view, t)
 	slices.Reverse(h.Commits)
 	return showHistory(h.Commits[:min(int64(len(h.Commits)), show.Limit)]), err
 }

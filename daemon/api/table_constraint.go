@@ -55,7 +55,7 @@ func (v *validation) run(ctx context.Context, req *wire.AlterTable) error {
 	if err != nil {
 		return nil // the catalog reports it, unless the name is a view
 	}
-	next, err := view.Preview(*req)
+	next, err := view.Preview(t.Name, *req)
 	if err != nil {
 		return nil // likewise, unless the statement is a retry
 	}

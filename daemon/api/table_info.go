@@ -97,11 +97,11 @@ func (s *tables) history(ctx context.Context, req wire.GetTable) (wire.History, 
 	if err != nil {
 		return wire.History{}, err
 	}
-	return historyOf(view, t.Name)
+	return historyOf(view, t)
 }
 
-func historyOf(view *catalog.State, table string) (wire.History, error) {
-	commits, err := view.History(table)
+func historyOf(view *catalog.State, t *catalog.Snapshot) (wire.History, error) {
+	commits, err := view.History(t.Name)
 	if err != nil {
 		return wire.History{}, err
 	}

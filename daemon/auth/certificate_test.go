@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"net/url"
@@ -140,24 +141,31 @@ func TestNamesInARequestAreNotBelieved(t *testing.T) {
 	}
 }
 
-func TestTheAuthoritySignsNoOtherDomain(t *testing.T) {
+// TestServerCertificate: it is valid only for its hosts, and its holder is not a member of the cluster.
+func TestServerCertificate(t *testing.T) {
 	s := newState(t)
-	parent, key, err := s.CAs[0].parse()
+	file, err := s.IssueServer(noon, []string{"n1.example.com", "10.0.0.1"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{NotBefore: noon, NotAfter: noon.Add(time.Hour), DNSNames: []string{"example.com"}}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), key)
+	pair, err := tls.X509KeyPair(file, file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaf, err := x509.ParseCertificate(der)
+	for host, valid := range map[string]bool{"n1.example.com": true, "10.0.0.1": true, "example.com": false, credential.NodeName: false} {
+		if _, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: poolOf(t, s), CurrentTime: noon, DNSName: host}); (err == nil) != valid {
+			t.Errorf("host %s: %v", host, err)
+		}
+	}
+
+	roots, err := s.Roots()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = leaf.Verify(x509.VerifyOptions{Roots: poolOf(t, s), CurrentTime: noon, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
-	if err == nil {
-		t.Error("a certificate for example.com was believed")
+	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		if peer, err := roots.Verify(noon, []*x509.Certificate{pair.Leaf}, use); err == nil {
+			t.Errorf("the holder passes as %v", peer)
+		}
 	}
 }
 

@@ -67,9 +67,9 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	return s.commitTo(&t, Commit{Operation: "alter", Detail: detail, SchemaID: t.lastSchema()}), nil
 }
 
-// Preview returns a table's definition after a change other than a rename, so that a node can validate the rows first.
-func (s *State) Preview(a wire.AlterTable) (*Snapshot, error) {
-	old, err := s.tableNamed(a.Name)
+// Preview returns a table's definition after a change other than a rename (a.Name is not used), so that a node can validate the rows first.
+func (s *State) Preview(table string, a wire.AlterTable) (*Snapshot, error) {
+	old, err := s.tableNamed(table)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 		return err
 	}
 	_, isView := access.View(ctx, view, a.Name)
-	_, missing := view.Table(a.Name)
+	_, missing := access.Resolve(ctx, view, a.Name, expr.At{}, access.Read)
 	first := a.Actions[0].Changes[0]
 	switch {
 	case a.IfExists && !isView && missing != nil:

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -45,7 +46,7 @@ func (n *Node) dependents(ctx context.Context, d *sql.Drop) (views []string, err
 
 	gone := slices.DeleteFunc(slices.Clone(d.Names), func(name string) bool {
 		_, isView := access.View(ctx, state, name)
-		_, missing := state.Table(name)
+		_, missing := access.Resolve(ctx, state, name, expr.At{}, access.Read)
 		return !isView && missing != nil
 	})
 	named := len(gone)

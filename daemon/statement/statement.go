@@ -167,7 +167,7 @@ func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wi
 		return before, err
 	}
 	return n.commit(ctx, load, rows.each(func(batch arrow.RecordBatch) error {
-		stored, err := n.assignRows(load.Table(), c.Table.Fields, batch)
+		stored, err := asStored(batch)
 		if err != nil {
 			return err
 		}

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
@@ -70,4 +72,20 @@ func FieldsOf(s *arrow.Schema) ([]schema.Field, error) {
 		fields[i] = schema.Field{Name: names[i], Type: t, Nullable: true}
 	}
 	return fields, nil
+}
+
+// asStored converts a query's rows to the columns that FieldsOf returns. Unlike assignment, it never rounds.
+func asStored(batch arrow.RecordBatch) (arrow.RecordBatch, error) {
+	names := schema.UniqueNames(namesOf(batch.Schema()))
+	fields := make([]arrow.Field, len(names))
+	columns := make([]arrow.Array, len(names))
+	for i, name := range names {
+		var err error
+		columns[i], err = schema.Canonicalize(memory.DefaultAllocator, batch.Column(i))
+		if err != nil {
+			return nil, fault.Errorf(fault.SchemaMismatch, "column %q: %w", name, err)
+		}
+		fields[i] = arrow.Field{Name: name, Type: columns[i].DataType(), Nullable: true}
+	}
+	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, batch.NumRows()), nil
 }

@@ -597,7 +597,7 @@ func TestHiveDirectories(t *testing.T) {
 		c.run("ingest", "t", "@"+format).matches("^t: 4 rows")
 		c.run("ingest", format, "@"+format, "--create").matches("4 rows")
 	}
-	c.run("query", "SELECT sum(a), min(day), count(*) FROM t WHERE p = 5").ok("sum(a),min(day),count(*)\n20,2024-05-08,8")
+	c.run("query", "SELECT sum(a), min(day) AS first, count(*) FROM t WHERE p = 5").ok("sum(a),first,count_star()\n20,2024-05-08,8")
 }
 
 func TestInterrupted(t *testing.T) {

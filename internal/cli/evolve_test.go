@@ -31,7 +31,7 @@ func TestEvolve(t *testing.T) {
 	c.run("ingest", "t", "@3.csv", "--evolve").fails(7, `"abc" is not of type DECIMAL`, "tarn table alter t widen p VARCHAR")
 	c.run("table", "alter", "t", "widen", "p", "VARCHAR").matches("t")
 	c.run("ingest", "t", "@3.csv").matches("1 row from 1 file")
-	c.run("query", "SELECT count(*) FROM t WHERE p = '1.000' OR p = 'abc'").ok("count(*)\n2")
+	c.run("query", "SELECT count(*) FROM t WHERE p = '1.000' OR p = 'abc'").ok("count_star()\n2")
 	c.run("query", "SELECT p, zip FROM t AS OF VERSION 2").ok("p,zip\n1,12345")
 	c.run("ingest", "t", "@3.csv", "--evolve").matches("1 row from 1 file") // nothing is left to change
 }
@@ -66,9 +66,9 @@ func TestAtomic(t *testing.T) {
 	c.write("good.csv", "a\n1\n2\n")
 	c.write("bad.csv", "a\n3\nx\n")
 	c.run("ingest", "t", "@good.csv", "@bad.csv", "--atomic").fails(7, "committed: no file", "@bad.csv: line 3")
-	c.run("query", "SELECT count(*) FROM t").ok("count(*)\n0")
+	c.run("query", "SELECT count(*) FROM t").ok("count_star()\n0")
 	c.run("ingest", "t", "@good.csv", "@bad.csv", "--atomic", "--max-rejects", "1", "--reject-file", "@rejects.csv").matches("3 rows from 2 files")
-	c.run("query", "SELECT count(*) FROM t AS OF VERSION 2").ok("count(*)\n3")
+	c.run("query", "SELECT count(*) FROM t AS OF VERSION 2").ok("count_star()\n3")
 	c.run("ingest", "t", "@good.csv", "--atomic", "--key", "k").fails(2, "--key")
 }
 
@@ -145,7 +145,7 @@ func TestAtomicMostlyRejected(t *testing.T) {
 	c.write("b.csv", "id\nx\ny\n5\n")
 	c.run("ingest", "t", "@a.csv", "--create").matches("4 rows")
 	c.run("ingest", "t", "@a.csv", "@b.csv", "--max-rejects", "9", "--reject-file", "@bad.csv", "--atomic").fails(7, "@b.csv: 2 rows rejected and only 1 accepted")
-	c.run("query", "SELECT count(*) FROM t").ok("count(*)\n4")
+	c.run("query", "SELECT count(*) FROM t").ok("count_star()\n4")
 }
 
 // TestNestedNullsFitAnyType: a field without a value says nothing about its type, as a column without one.

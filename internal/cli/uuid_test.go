@@ -30,7 +30,7 @@ func TestUUID(t *testing.T) {
 				t.Errorf("%s: got %q, %s; want the UUID", r.line, r.out, r.err)
 			}
 		}
-		c.run("query", "SELECT count(*) FROM "+table+" WHERE u = 'a0eebc99'").fails(2, "is not a UUID")
+		c.run("query", "SELECT count(*) FROM "+table+" WHERE u = 'a0eebc99'").fails(2, "cannot be cast to UUID")
 	}
 }
 

@@ -120,8 +120,9 @@ def with_durations(table: pa.Table) -> pa.Table:
     for i, field in enumerate(table.schema):
         if pa.types.is_interval(field.type):
             spans = table.column(i).to_pylist()
-            micros = [None if v is None else (v.months * 30 + v.days) * 86_400_000_000 + v.nanoseconds // 1000 for v in spans]
-            table = table.set_column(i, field.name, pa.array(micros, pa.duration("us")))
+            unit, size = ("ns", 1) if any(v is not None and v.nanoseconds % 1000 for v in spans) else ("us", 1000)
+            counts = [None if v is None else ((v.months * 30 + v.days) * 86_400 * 10**9 + v.nanoseconds) // size for v in spans]
+            table = table.set_column(i, field.name, pa.array(counts, pa.duration(unit)))
     return table
 
 

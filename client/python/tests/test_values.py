@@ -190,3 +190,11 @@ def test_exact_conversion(lake: tarn.Lake) -> None:
     with pytest.raises(tarn.IntegrityError):
         lake.append("exact", pd.DataFrame({"i": [2**40]}))
     assert lake.table("exact").rows == 2
+
+
+def test_nanosecond_durations(lake: tarn.Lake) -> None:
+    spans = pd.to_timedelta([1500, -999], unit="ns")
+    lake.append("brief", pd.DataFrame({"v": spans}), create=True)
+    assert list(lake.sql("SELECT v FROM brief").df()["v"]) == list(spans)
+    with pytest.raises(tarn.Error, match="microsecond"):
+        lake.sql("CREATE TABLE rounded AS SELECT v FROM brief")

@@ -170,10 +170,19 @@ func (o *Open) Commit(ctx context.Context, user, id string) error {
 	defer e.forget()
 	if e.failure != nil {
 		o.Discard(e.Changes())
-		return fault.Errorf(fault.InvalidArgument, "the transaction was rolled back, because a statement had failed: %s", fault.FromError(e.failure).Message).
-			WithHint("run the transaction again; to continue after an error, use SAVEPOINT and ROLLBACK TO")
+		return rolledBack(fault.FromError(e.failure))
 	}
 	return o.CommitChanges(ctx, e.Transaction, e.id)
+}
+
+// rolledBack returns the error for the commit of an aborted transaction. A write conflict keeps its code, so that clients retry.
+func rolledBack(failure *fault.Error) error {
+	code := fault.InvalidArgument
+	if failure.Code == fault.Conflict {
+		code = fault.Conflict
+	}
+	return fault.Errorf(code, "the transaction was rolled back, because a statement had failed: %s", failure.Message).
+		WithHint("run the transaction again; to continue after an error, use SAVEPOINT and ROLLBACK TO")
 }
 
 // committedBefore returns nil if the catalog has committed a transaction that is not open on this node.

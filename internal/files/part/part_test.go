@@ -228,7 +228,7 @@ func arrowRowsOf(t testing.TB, b []byte) arrow.Table {
 // checkTable compares the files of a table, which has one segment at most, with its rows. It returns the formats whose sizes were measured.
 func checkTable(t *testing.T, c *client.Client, table string) (measured []part.Format) {
 	t.Helper()
-	r, err := c.SQL(t.Context(), "SELECT * FROM "+table)
+	r, err := c.Query(t.Context(), &expr.Query{Table: table})
 	if err != nil {
 		t.Fatal(err)
 	}
