@@ -14,13 +14,13 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// DoPutCommandStatementIngest loads rows into a table in one commit, as cursor.adbc_ingest does. It creates the
-// table if the client asks for that.
+// DoPutCommandStatementIngest loads rows into a table in one commit or in the open transaction, as cursor.adbc_ingest does.
+// It creates the table if the client asks for that.
 func (s *service) DoPutCommandStatementIngest(ctx context.Context, req flightsql.StatementIngest, rows flight.MessageReader) (int64, error) {
 	if req.GetTemporary() {
 		return 0, fault.Errorf(fault.Unsupported, "temporary tables are not supported").WithHint("load into a new table, and drop it later")
 	}
-	ctx = within(ctx, req.GetTransactionId())
+	ctx = within(ctx, ingestTransaction(ctx, req))
 	node, release, err := s.node(ctx)
 	if err != nil {
 		return 0, err

@@ -24,8 +24,13 @@ type sessions struct{}
 
 type sessionKey struct{}
 
-// session holds the time zone that SET TimeZone has chosen on a connection.
-type session struct{ zone atomic.Value }
+// session is the state of a connection.
+type session struct {
+	zone        atomic.Value // string: from SET TimeZone
+	transaction atomic.Value // string: the id of the open transaction that began last
+}
+
+func sessionOf(ctx context.Context) *session { return ctx.Value(sessionKey{}).(*session) }
 
 func (sessions) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
 	return context.WithValue(ctx, sessionKey{}, &session{})
@@ -38,7 +43,7 @@ func (sessions) HandleRPC(context.Context, stats.RPCStats)                      
 // inSession returns a statement with the settings of the call's session. The zone defaults to wire.TimeZoneHeader.
 func inSession(ctx context.Context, statement wire.Statement) wire.Statement {
 	_, inToken, _ := strings.Cut(header(ctx, "authorization"), zoneSeparator)
-	inConnection, _ := ctx.Value(sessionKey{}).(*session).zone.Load().(string)
+	inConnection, _ := sessionOf(ctx).zone.Load().(string)
 	statement.TimeZone = cmp.Or(inToken, inConnection, header(ctx, wire.TimeZoneHeader))
 	statement.Session = true
 	return statement
@@ -50,7 +55,7 @@ func adoptZone(ctx context.Context, result *client.Result) error {
 	if zone == "" {
 		return nil
 	}
-	ctx.Value(sessionKey{}).(*session).zone.Store(zone)
+	sessionOf(ctx).zone.Store(zone)
 	return grpc.SetHeader(ctx, metadata.Pairs("authorization", "Bearer "+accessToken(ctx)+zoneSeparator+zone))
 }
 

@@ -2,6 +2,7 @@ package flightsql
 
 import (
 	"context"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/tarnlake/tarn/client/wire"
@@ -19,7 +20,11 @@ func (s *service) BeginTransaction(ctx context.Context, _ flightsql.ActionBeginT
 	}
 	defer release()
 	tx, err := node.Begin(ctx)
-	return []byte(tx.ID()), err
+	if err != nil {
+		return nil, err
+	}
+	sessionOf(ctx).transaction.Store(tx.ID())
+	return []byte(tx.ID()), nil
 }
 
 // EndTransaction commits a transaction or rolls it back.
@@ -30,10 +35,21 @@ func (s *service) EndTransaction(ctx context.Context, req flightsql.ActionEndTra
 	}
 	defer release()
 	tx := node.Transaction(string(req.GetTransactionId()))
+	sessionOf(ctx).transaction.CompareAndSwap(tx.ID(), "")
 	if req.GetAction() == flightsql.EndTransactionCommit {
 		return tx.Commit(ctx)
 	}
 	return tx.Rollback(ctx)
+}
+
+// ingestTransaction returns the id of the transaction that an ingest belongs to, if any. The ADBC driver omits the id from this
+// command alone, but it has at most one transaction on a connection.
+func ingestTransaction(ctx context.Context, req flightsql.StatementIngest) []byte {
+	if id := req.GetTransactionId(); len(id) > 0 || !strings.Contains(header(ctx, "user-agent"), "ADBC") {
+		return id
+	}
+	id, _ := sessionOf(ctx).transaction.Load().(string)
+	return []byte(id)
 }
 
 // within adds a transaction id, if not empty, to the gRPC metadata of outgoing calls to a node.

@@ -56,3 +56,14 @@ with flight.connect(sys.argv[1], autocommit=True) as connection, connection.curs
         assert "nosuch" in str(error) and "tarn-error" not in str(error), error
     else:
         raise AssertionError("a missing column is no error")
+
+# Without autocommit, an ingest belongs to the transaction.
+with flight.connect(sys.argv[1]) as connection, connection.cursor() as cursor:
+    for end in (connection.rollback, connection.commit):
+        cursor.adbc_ingest("pending", orders, mode="create")
+        cursor.adbc_ingest("pending", orders, mode="append")
+        cursor.execute("SELECT count(*) FROM pending")
+        assert cursor.fetchone() == (6,)
+        end()
+    cursor.execute("DROP TABLE pending")
+    connection.commit()
