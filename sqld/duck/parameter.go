@@ -71,6 +71,10 @@ func (c *Conn) variable(number int) (string, error) {
 
 // setVariable reads a value into a variable from a table with one row, so that it is converted exactly like a column.
 func (c *Conn) setVariable(name string, value arrow.Array) error {
+	if length, ok := untypedList(value); ok {
+		return run(c.conn, fmt.Sprintf("SET VARIABLE %s = [%s]", quoteName(name), strings.Repeat("NULL,", length)))
+	}
+
 	columns := arrow.NewSchema([]arrow.Field{{Name: name, Type: value.DataType(), Nullable: true}}, nil)
 	scan := func([]int) iter.Seq2[arrow.RecordBatch, error] {
 		return func(yield func(arrow.RecordBatch, error) bool) {
@@ -85,6 +89,19 @@ func (c *Conn) setVariable(name string, value arrow.Array) error {
 	number := c.db.tables.add(s)
 	defer c.db.tables.remove(number)
 	return run(c.conn, fmt.Sprintf("SET VARIABLE %s = (FROM %s(%d))", quoteName(name), scanName, number))
+}
+
+// untypedList reports whether a value is a string list without any string. A list whose element type the client could not infer
+// arrives that way, and must match elements of any type, like the literal [].
+func untypedList(value arrow.Array) (length int, ok bool) {
+	list, isList := value.(*array.List)
+	if !isList || list.IsNull(0) || list.ListValues().DataType().ID() != arrow.STRING {
+		return 0, false
+	}
+	start, end := list.ValueOffsets(0)
+	elements := array.NewSlice(list.ListValues(), start, end)
+	defer elements.Release()
+	return elements.Len(), elements.NullN() == elements.Len()
 }
 
 // withParameters restores the parameters in a column name or message that DuckDB derived from a statement with variables.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence, Set
 from typing import TYPE_CHECKING, Any
 
@@ -10,38 +11,39 @@ import pyarrow.compute as pc
 
 from .error import error
 from .types import cast
-from .values import ConversionFailure, array_of, imported
+from .values import ConversionFailure, LossyValue, array_for, imported
 
 if TYPE_CHECKING:
     import pandas
 
 
-def to_arrow(rows: Any, index: bool | None = None) -> pa.Table:
+def to_arrow(rows: Any, index: bool | None, schema: pa.Schema | None) -> pa.Table:
     """Returns rows as a table: a DataFrame of pandas or polars, Arrow data, a list of dicts, or a dict of columns.
 
     index says what happens to the index of a pandas.DataFrame: True sends it as columns, False omits it. None
-    omits a default row-number index, and is an error for any other index.
+    omits a default row-number index, and is an error for any other index. schema is the target table's, if it exists.
     """
+    types = {field.name.lower(): field.type for field in schema or ()}
     pandas = imported("pandas")
     polars = imported("polars")
     try:
         if pandas is not None and isinstance(rows, pandas.DataFrame):
-            table = _from_pandas(rows, index)
+            table = _from_columns(_columns_of(rows, index), types)
         elif polars is not None and isinstance(rows, polars.DataFrame) and polars.Object in rows.dtypes:
-            table = _from_columns(rows.to_dict())
+            table = _from_columns(rows.to_dict(), types)
         elif isinstance(rows, pa.RecordBatch):
             table = pa.Table.from_batches([rows])
         elif isinstance(rows, pa.Table) or hasattr(rows, "__arrow_c_stream__"):
             table = pa.table(rows)
         elif isinstance(rows, Mapping):
-            table = _from_columns(rows)
+            table = _from_columns(rows, types)
         elif isinstance(rows, Sequence) and all(isinstance(row, Mapping) for row in rows):
             names = dict.fromkeys(name for row in rows for name in row)  # Arrow would take only those of the first row
-            table = _from_columns({name: [row.get(name) for row in rows] for name in names})
+            table = _from_columns({name: [row.get(name) for row in rows] for name in names}, types)
         else:
             raise error("INVALID_ARGUMENT", f"rows cannot be a {type(rows).__name__}", "pass a DataFrame, a pyarrow.Table, or a list of dicts")
     except ConversionFailure as cause:
-        raise error("BAD_INPUT", f"the rows cannot be sent: {_message(cause)}", "each column needs a unique name and values of a single type; try astype(str)") from cause
+        raise error("BAD_INPUT", f"the rows cannot be sent: {_message(cause)}", _hint(cause)) from cause
 
     for field in table.schema:
         if isinstance(field.type, pa.BaseExtensionType) and str(field.type.extension_name).startswith("pandas."):
@@ -49,7 +51,20 @@ def to_arrow(rows: Any, index: bool | None = None) -> pa.Table:
     return table.replace_schema_metadata(None)
 
 
-def _from_pandas(frame: pandas.DataFrame, index: bool | None) -> pa.Table:
+def _hint(cause: BaseException) -> str:
+    lossy = cause.__cause__
+    return lossy.hint if isinstance(lossy, LossyValue) else "each column needs a unique name and values of a single type; try astype(str)"
+
+
+def sparse_keys(rows: Any) -> set[str]:
+    """Returns the keys, in lower case, that only some dicts of a list have."""
+    if not isinstance(rows, Sequence):
+        return set()
+    counts = Counter(name for row in rows for name in row)
+    return {name.lower() for name, count in counts.items() if count < len(rows)}
+
+
+def _columns_of(frame: pandas.DataFrame, index: bool | None) -> dict[str, Any]:
     names = [name for name in frame.index.names if name is not None]
     plain = not names and frame.index.nlevels == 1 and frame.index.dtype.kind in "iuO" and frame.index.inferred_type in ("integer", "empty")
     if index is None and not plain:
@@ -59,10 +74,10 @@ def _from_pandas(frame: pandas.DataFrame, index: bool | None) -> pa.Table:
         frame = frame.reset_index()
     if not frame.columns.is_unique:
         raise ValueError(f"duplicate column names: {list(frame.columns[frame.columns.duplicated()])}")
-    return _from_columns({str(name): values for name, values in frame.items()})
+    return {str(name): values for name, values in frame.items()}
 
 
-def _from_columns(columns: Mapping[str, Any]) -> pa.Table:
+def _from_columns(columns: Mapping[str, Any], types: Mapping[str, pa.DataType]) -> pa.Table:
     pandas = imported("pandas")
     indexes = [values.index for values in columns.values() if pandas is not None and isinstance(values, pandas.Series)]
     if not all(index.equals(indexes[0]) for index in indexes):
@@ -74,22 +89,22 @@ def _from_columns(columns: Mapping[str, Any]) -> pa.Table:
             hint = 'pass the DataFrame itself, or to_dict("list"); write a single row as [{…}]'
             raise error("INVALID_ARGUMENT", f'column "{name}" is a {type(values).__name__}, not a list of values', hint)
         try:
-            arrays[name] = _column(values)
+            arrays[name] = _column(values, types.get(str(name).lower(), pa.null()))
         except ConversionFailure as cause:
             raise ValueError(f'column "{name}": {_message(cause)}') from cause
     return pa.table(arrays)
 
 
-def _column(values: Any) -> pa.Array | pa.ChunkedArray:
+def _column(values: Any, target: pa.DataType) -> pa.Array | pa.ChunkedArray:
     """Returns a list, or an array or Series of any library, as an Arrow column."""
     if isinstance(values, (pa.Array, pa.ChunkedArray)):
         return values
     library = type(values).__module__.partition(".")[0]
     has_objects = str(getattr(values, "dtype", "object")).lower() == "object"
     if library == "pandas" and has_objects:  # NaN is a missing value there
-        return array_of([None if missing else value for value, missing in zip(values.tolist(), values.isna().tolist())])
+        return array_for(target, [None if missing else value for value, missing in zip(values.tolist(), values.isna().tolist())])
     if has_objects:
-        return array_of(list(values))
+        return array_for(target, list(values))
     return pa.chunked_array(values) if library == "polars" else pa.array(values)
 
 

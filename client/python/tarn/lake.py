@@ -13,7 +13,7 @@ from .append import Appender, Change, Receipt
 from .connection import DEFAULT_ADDRESS, Connection, Headers
 from .credentials import Credentials
 from .error import Error, error
-from .frames import to_arrow
+from .frames import sparse_keys, to_arrow
 from .interrupt import interruptible
 from .program import find_program, flags, run_program
 from .result import Result
@@ -67,10 +67,11 @@ class Lake:
         return self._describe(text, [parameters])
 
     def _describe(self, text: str, rows: Sequence[Sequence[Any]]) -> pa.Schema:
-        command = flight.FlightDescriptor.for_command(request(self._connection, text, rows))
+        return self._schema_of(flight.FlightDescriptor.for_command(request(self._connection, text, rows)))
 
+    def _schema_of(self, descriptor: flight.FlightDescriptor) -> pa.Schema:
         def call(client: flight.FlightClient, headers: Headers) -> pa.Schema:
-            return client.get_schema(command, self._connection.call_options(headers)).schema
+            return client.get_schema(descriptor, self._connection.call_options(headers)).schema
 
         found = interruptible(lambda: self._connection.repeat(call), lambda: None)
         return pa.schema([field.remove_metadata() for field in found])
@@ -101,11 +102,17 @@ class Lake:
         from another program. index controls a non-default index of a pandas.DataFrame: True sends it as columns, False
         omits it.
         """
-        sent = to_arrow(rows, index)
-        change = Change(mode, where)
         known = self._schemas.get(table) if self._caches_schemas else None
         if known is None:
-            known = self._schemas[table] = self._target(table, sent, create)
+            known = self._stored_schema(table)
+        sent = to_arrow(rows, index, known)
+        if known is None:
+            known = self._target(table, sent, create)
+        self._schemas[table] = known
+        if mode != "delete":
+            self._check_defaults(table, sparse_keys(rows))
+
+        change = Change(mode, where)
         try:
             return self._appender.append(table, conform(sent, known), key, timeout, change)
         except Error as failure:
@@ -117,13 +124,31 @@ class Lake:
                 raise
         return self._appender.append(table, conform(sent, current), key, timeout, change)  # the table has changed since the last call
 
+    def _check_defaults(self, table: str, sparse: set[str]) -> None:
+        """Rejects rows that omit a column with a default while other rows have it, because a batch would send null for them."""
+        if not sparse:
+            return
+        for field in self._act("tarn.table.get", {"name": table})["schema"]["fields"]:
+            if "default" in field and field["name"].lower() in sparse:
+                message = f'column "{field["name"]}" has the default {field["default"]["sql"]}, and only some of the rows have this key'
+                raise error("BAD_INPUT", message, "give every row the key, or append the rows without it separately")
+
+    def _stored_schema(self, table: str) -> pa.Schema | None:
+        """Returns a table's column types, which unlike those of a query do not depend on the session, or None if there is no such table."""
+        try:
+            return self._schema_of(flight.FlightDescriptor.for_path(table))
+        except Error as failure:
+            if failure.code != "TABLE_NOT_FOUND":
+                raise
+            return None
+
     def _target(self, table: str, rows: pa.Table, create: bool) -> pa.Schema:
         """Returns the schema of a table, after creating the table if create is set."""
         if create:
             fields = [{"id": i + 1, "name": f.name, "type": type_text(f.type), "nullable": True} for i, f in enumerate(rows.schema)]
             self._connection.act("tarn.table.create", {"name": table, "fields": fields, "if_not_exists": True}, repeatable=False)
         try:
-            return self.table(table).schema
+            return self._schema_of(flight.FlightDescriptor.for_path(table))
         except Error as failure:
             raise _with_create(failure) from None
 

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import base64
-import datetime as dt
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 import pyarrow as pa
 
 from .error import error
-from .values import ConversionFailure, array_of, plain
+from .values import ConversionFailure, array_of, plain, with_interval
 
 
 def encode(rows: Sequence[Sequence[Any]]) -> str:
@@ -42,8 +41,7 @@ def _parameter(values: Sequence[Any]) -> pa.Array:
     """Returns values with the SQL type that DuckDB's Python package gives them."""
     if isinstance(values[0], pa.Scalar):
         return pa.repeat(values[0], 1)
-    values = [plain(value) for value in values]
-    values = [_interval(value) if isinstance(value, dt.timedelta) else value for value in values]
+    values = [with_interval(plain(value)) for value in values]
     try:
         array = array_of(values)
     except ConversionFailure as cause:
@@ -54,13 +52,6 @@ def _parameter(values: Sequence[Any]) -> pa.Array:
     if pa.types.is_timestamp(array.type) and array.type.tz:
         return array.cast(pa.timestamp(array.type.unit, "UTC"))
     return array
-
-
-def _interval(span: dt.timedelta) -> pa.MonthDayNano:
-    sign = -1 if span < dt.timedelta(0) else 1
-    span = abs(span)
-    nanoseconds = (span.seconds * 10**6 + span.microseconds) * 1000 + getattr(span, "nanoseconds", 0)
-    return pa.MonthDayNano([0, sign * span.days, sign * nanoseconds])
 
 
 def quote(name: str) -> str:

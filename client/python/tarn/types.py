@@ -63,6 +63,16 @@ def conform(rows: pa.Table, schema: pa.Schema) -> pa.Table:
             rows = rows.set_column(i, field.name, pa.nulls(len(column), to))
         elif _family(field.type) == _family(to) != "":
             rows = rows.set_column(i, field.name, _exact(field.name, column, to))
+        elif pa.types.is_nested(to) and _in_utc(field.type) == _in_utc(to):
+            rows = rows.set_column(i, field.name, column.cast(to))
+        elif {_family(field.type), _family(to)} == {"moment", "local time"}:
+            raise error(
+                "SCHEMA_MISMATCH",
+                f'column "{field.name}" is {type_text(to)} in the table, and {type_text(field.type)} in the rows',
+                f'add a time zone: frame["{field.name}"].dt.tz_localize("UTC")'
+                if _family(to) == "moment"
+                else f'remove the time zone: frame["{field.name}"].dt.tz_convert("UTC").dt.tz_localize(None)',
+            )
         elif type_text(field.type) == "VARCHAR" and (pa.types.is_date(to) or pa.types.is_timestamp(to)):
             raise error(
                 "SCHEMA_MISMATCH",
@@ -70,6 +80,15 @@ def conform(rows: pa.Table, schema: pa.Schema) -> pa.Table:
                 f'frame["{field.name}"] = pandas.to_datetime(frame["{field.name}"]), or use load, which reads files with the types of the table',
             )
     return rows
+
+
+def _in_utc(kind: pa.DataType) -> pa.DataType:
+    """Returns a type with UTC in place of each time zone. A cast to it changes no instant."""
+    if pa.types.is_list(kind):
+        return pa.list_(_in_utc(kind.value_type))
+    if pa.types.is_struct(kind):
+        return pa.struct([(field.name, _in_utc(field.type)) for field in kind.fields])
+    return pa.timestamp(kind.unit, "UTC") if pa.types.is_timestamp(kind) and kind.tz else kind
 
 
 def _family(kind: pa.DataType) -> str:
@@ -91,6 +110,8 @@ def cast(column: pa.ChunkedArray, to: pa.DataType) -> pa.ChunkedArray:
     """Casts a column. A decimal becomes the nearest float; Arrow's own cast turns 19.99 into 19.990000000000002."""
     if pa.types.is_decimal(column.type) and pa.types.is_floating(to):
         column = column.cast(pa.string())
+    elif pa.types.is_integer(column.type) and pa.types.is_decimal(to):
+        column = column.cast(pa.decimal128(20, 0))  # a direct cast needs room for every integer, not only for these
     return column.cast(to)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
+import json
 import sys
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
@@ -18,9 +19,53 @@ _EXACT = {bool, int, float, str, bytes, dt.date, Decimal}
 ConversionFailure = (pa.ArrowException, TypeError, ValueError, ArithmeticError)
 
 
+class LossyValue(ValueError):
+    """A value that the type of its column would change."""
+
+    def __init__(self, value: Any, stored: Any) -> None:
+        super().__init__(f"{value!r} would be stored as {stored!r}")
+        if isinstance(value, dt.time):
+            self.hint = "TIME has no time zone: remove tzinfo, or use a datetime"
+        elif isinstance(value, dt.datetime) and isinstance(stored, dt.datetime):
+            self.hint = "give all datetimes of a column a time zone, or none"
+        elif isinstance(value, dt.date):
+            self.hint = "use either dates or datetimes in a column"
+        else:
+            self.hint = "convert the values of the column to one type"
+
+
 def imported(name: str) -> Any:
     """Returns a module if the program uses it, and otherwise None. It waits for another thread that is importing the module."""
     return __import__(name) if name in sys.modules else None
+
+
+def array_for(target: pa.DataType, values: Sequence[Any]) -> pa.Array:
+    """Like array_of, for a column of the type target."""
+    if isinstance(target, pa.BaseExtensionType) and target.extension_name == "arrow.json":
+        return pa.array([_document(plain(value)) for value in values], pa.string())
+    if pa.types.is_interval(target):
+        return array_of([with_interval(plain(value)) for value in values])
+    return array_of(values)
+
+
+def _document(value: Any) -> str | None:
+    """Returns a value as JSON text. A string is JSON text already."""
+    if value is None or isinstance(value, str):
+        return value
+    text = json.dumps(value, ensure_ascii=False, allow_nan=False)
+    if json.loads(text) != value:
+        raise ValueError(f"{value!r} has keys that are not strings")
+    return text
+
+
+def with_interval(value: Any) -> Any:
+    """Returns a timedelta as an interval of days and time, and any other value unchanged."""
+    if not isinstance(value, dt.timedelta):
+        return value
+    sign = -1 if value < dt.timedelta(0) else 1
+    span = abs(value)
+    nanoseconds = (span.seconds * 10**6 + span.microseconds) * 1000 + getattr(span, "nanoseconds", 0)
+    return pa.MonthDayNano([0, sign * span.days, sign * nanoseconds])
 
 
 def array_of(values: Sequence[Any]) -> pa.Array:
@@ -42,7 +87,7 @@ def array_of(values: Sequence[Any]) -> pa.Array:
         array = pa.array(values, _with_nanoseconds(array.type))
         for value, stored in zip(values, array.to_pylist()):
             if not _same(value, stored):
-                raise ValueError(f"{value!r} would be stored as {stored!r}")
+                raise LossyValue(value, stored)
     return array
 
 

@@ -65,3 +65,8 @@ def test_executemany_keeps_each_value(node: Node) -> None:
         cursor.executemany("INSERT INTO many VALUES (?, ?)", iter([(1, 1), (2, 2.5), (3, "x")]))
         assert cursor.executemany("UPDATE many SET id = ? WHERE id = ?", [(4, 3), (5, 4)]).rowcount == 2
         assert cursor.execute("SELECT * FROM many ORDER BY id").fetchall() == [(1, "1"), (2, "2.5"), (5, "x")]
+
+
+def test_untyped_lists(lake: tarn.Lake, joins: None) -> None:
+    lake.sql("CREATE TABLE listed AS SELECT 1 AS id")
+    assert lake.sql("SELECT id IN $1, id = ANY($1), id = ANY($2), $1 FROM listed", [[], [None]]).fetchall() == [(False, False, None, [])]

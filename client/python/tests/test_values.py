@@ -10,6 +10,7 @@ import polars
 import pyarrow as pa
 import pytest
 import tarn
+from conftest import Node
 
 FRAME = pd.DataFrame(
     {
@@ -198,3 +199,34 @@ def test_nanosecond_durations(lake: tarn.Lake) -> None:
     assert list(lake.sql("SELECT v FROM brief").df()["v"]) == list(spans)
     with pytest.raises(tarn.Error, match="microsecond"):
         lake.sql("CREATE TABLE rounded AS SELECT v FROM brief")
+
+
+def test_missing_keys(lake: tarn.Lake) -> None:
+    lake.sql("CREATE TABLE sparse (id INTEGER, K INTEGER DEFAULT 7, note VARCHAR)")
+    lake.append("sparse", [{"id": 1}, {"id": 2, "note": "x"}])
+    with pytest.raises(tarn.Error, match='"K" has the default 7'):
+        lake.append("sparse", [{"id": 3}, {"id": 4, "k": 1}])
+    assert lake.sql("SELECT * FROM sparse").fetchall() == [(1, 7, None), (2, 7, "x")]
+
+
+def test_objects_by_column_type(lake: tarn.Lake, joins: None) -> None:
+    lake.sql("CREATE TABLE objects (d DECIMAL(10,2), j JSON, v INTERVAL)")
+    lake.append("objects", {"d": [5, -99999999], "j": [{"a": [1, "ß"]}, [None]], "v": [dt.timedelta(days=400_000, seconds=5), None]})
+    got = lake.sql("SELECT d::VARCHAR, j::VARCHAR, v::VARCHAR FROM objects").fetchall()
+    assert got == [("5.00", '{"a": [1, "ß"]}', "400000 days 00:00:05"), ("-99999999.00", "[null]", None)]
+    for row in ({"d": 10**8}, {"j": {1: 2}}, {"j": [float("nan")]}):
+        with pytest.raises(tarn.Error):
+            lake.append("objects", [row])
+
+
+def test_times_are_never_shifted(node: Node) -> None:
+    naive = dt.datetime(2024, 1, 1, 12)
+    aware = naive.replace(tzinfo=dt.timezone(dt.timedelta(hours=2)))
+    with tarn.connect(node.address) as lake:
+        lake.sql("SET TimeZone = 'Asia/Tokyo'")
+        lake.sql("CREATE TABLE shifts (ts TIMESTAMP, tz TIMESTAMPTZ, rome TIMESTAMPTZ('Europe/Rome'), many TIMESTAMPTZ[])")
+        lake.append("shifts", [{"ts": naive, "tz": aware, "rome": aware, "many": [aware]}])
+        for rows, hint in (({"ts": [aware]}, "remove the time zone"), ({"tz": [naive]}, "add a time zone"), ({"tz": [aware, naive]}, "or none"), ({"ts": [naive.date(), naive]}, "either")):
+            with pytest.raises(tarn.Error, match=hint):
+                lake.append("shifts", rows)
+        assert lake.sql("SELECT * FROM shifts").fetchall() == [(naive, aware, aware, [aware])]
