@@ -37,6 +37,8 @@ func TestEngineCases(t *testing.T) {
 		{"", "s", `s LIKE 'a\_b' ESCAPE '\'`, nil, `[["a_b"]]`, ""},
 		{"", "sum(big), count(*), sum(a > 1)", "true", nil, "[[18446744073709551614 2 2]]", "sum(big) DECIMAL(38,0), count_star() BIGINT, sum((a > 1)) DECIMAL(38,0)"},
 		{"", "a * 7, a, A, NULL", "id = 1", nil, "[[294 42 42 ∅]]", "(a * 7) INTEGER, a INTEGER, a_2 INTEGER, NULL VARCHAR"},
+		{"", "NULL::DECIMAL(2,2) - big AS x, d * NULL::INT AS y, -NULL::DECIMAL(2,2) AS z, d + NULL AS w", "id = 1", nil, "[[∅ ∅ ∅ ∅]]",
+			"x DECIMAL(22,2), y DECIMAL(18,2), z DECIMAL(2,2), w VARCHAR"},
 		{"", "X'41', TIMESTAMP '2024-01-01 01:00:00+02:00'", "id = 1", nil, "[[x41 2023-12-31 23:00:00]]", ""},
 		{"", "id", "ts = '2024-01-01 01:00:00+02:00'", nil, "[[1]]", ""},
 		{"", "count(*)", "day >= '2011-12-09 10:00:00'", nil, "[[2]]", ""},

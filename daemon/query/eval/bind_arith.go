@@ -23,8 +23,10 @@ func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
 	case t == nil:
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s is not defined for %s and %s", e, e.Op, TypeText(x.Typ()), TypeText(y.Typ())).
 			WithHint("cast the operands, as in CAST(x AS INTEGER)")
+	case isDecimal(t) && slices.ContainsFunc(args, isUntypedNull): // DuckDB derives no decimal type from an untyped NULL
+		return null, nil
 	case slices.ContainsFunc(args, isNull):
-		return nullResult(t), nil
+		return nullOf(t), nil
 	case FamilyOf(x.Typ()) == Numbers && FamilyOf(y.Typ()) == Numbers && !isDecimal(t): // ArithNode aligns decimals itself
 		args, err = b.castAll(args, t)
 		if err != nil {
@@ -35,14 +37,6 @@ func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
 }
 
 func isDecimal(t arrow.DataType) bool { return t.ID() == arrow.DECIMAL128 && t != Hugeint }
-
-// nullResult returns the result of an operator of type t with a null constant. DuckDB does not derive a decimal type then.
-func nullResult(t arrow.DataType) Node {
-	if isDecimal(t) {
-		return null
-	}
-	return nullOf(t)
-}
 
 // arithType returns the type of x op y, or nil if the engine does not support the operands.
 func arithType(op expr.Op, x, y Node) arrow.DataType {
@@ -59,7 +53,7 @@ func arithType(op expr.Op, x, y Node) arrow.DataType {
 		return double
 	case isUntypedNull(x) && isUntypedNull(y):
 		return bigint
-	case isDecimal(t) && !isNull(x) && !isNull(y):
+	case isDecimal(t) && !isUntypedNull(x) && !isUntypedNull(y):
 		return decimalArithType(op, x.Typ(), y.Typ())
 	}
 	return t
@@ -118,7 +112,7 @@ func (b *Binder) sign(e *expr.Expr) (Node, error) {
 	case e.Op == expr.Pos:
 		return b.Cast(x, t)
 	case isNull(x):
-		return nullResult(t), nil
+		return nullOf(t), nil
 	case e.Op == expr.Neg && isSmallestInteger(x):
 		x, err = b.Cast(x, signedOf[2*bitsOf(t)])
 		if err != nil {
