@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"strconv"
@@ -140,12 +141,19 @@ func checkAddr(flag, addr string) error {
 	if err == nil {
 		_, err = net.LookupPort("tcp", port)
 	}
-	if err != nil || port == "" {
-		return fault.Errorf(fault.InvalidArgument, "%s %q is not an address of the form HOST:PORT", flag, addr).
-			WithHint("%s %s", flag, client.DefaultAddr)
+	if err == nil && port != "" {
+		return nil
 	}
-	return nil
+
+	example := cmp.Or(exampleAddrs[flag], client.DefaultAddr)
+	if _, err := strconv.ParseUint(addr, 10, 16); err == nil { // only a port
+		example = example[:strings.IndexByte(example, ':')+1] + addr
+	}
+	return fault.Errorf(fault.InvalidArgument, "%s %q is not an address of the form HOST:PORT", flag, addr).WithHint("%s %s", flag, example)
 }
+
+// exampleAddrs has a typical value for each address flag that is not about the node's own port.
+var exampleAddrs = map[string]string{"--postgres": ":5432", "--flight-sql": ":7464", "--http": "127.0.0.1:7461", "--s3": ":9000"}
 
 // about prefixes an error's message with the name of a flag or configuration key.
 func about(what string, err error) error {

@@ -19,6 +19,8 @@ type output struct {
 	*terminal
 	format string
 	chart  bool // --chart
+
+	localTimes bool // see sink.Options.LocalTimes
 }
 
 // formatFlag adds the flag --output to a command.
@@ -66,7 +68,7 @@ func (o *output) printRows(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch,
 }
 
 func (o *output) printer() sink.Printer {
-	return sink.Printer{Out: unescaped(o.stdout), Format: o.format, Terminal: o.outTerminal, Color: o.outTerminal && o.wantsColor(), Width: o.width}
+	return sink.Printer{Out: unescaped(o.stdout), Format: o.format, Terminal: o.outTerminal, Color: o.outTerminal && o.wantsColor(), Width: o.width, LocalTimes: o.localTimes}
 }
 
 // dataOut returns the writer for data. Files and pipes get the data unchanged. On a terminal, control characters are escaped, unless

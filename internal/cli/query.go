@@ -33,8 +33,8 @@ func queryCommand(conn *connection, out *output) *cobra.Command {
 WHERE, GROUP BY, HAVING, ORDER BY, LIMIT and OFFSET. Other queries, such as joins, run
 in tarn-sqld (DuckDB), which "make sql" builds.
 
-CREATE TABLE, INSERT INTO, UPDATE, DELETE, MERGE, ALTER TABLE and DROP TABLE are also
-supported. Each statement is one commit.
+Each statement that changes rows or definitions, such as INSERT, MERGE or CREATE TABLE,
+is one commit. The SQL reference, docs/reference/sql.md, lists all statements.
 
 For time travel, write FROM orders AS OF VERSION 42 or AS OF TIMESTAMP '…'. The --at
 flag does the same for queries that the built-in engine runs.`,
@@ -60,6 +60,7 @@ flag does the same for queries that the built-in engine runs.`,
 		if out.chart && explain {
 			return fault.Errorf(fault.InvalidArgument, "--chart and --explain cannot be combined").WithHint("omit one of the two flags")
 		}
+		out.localTimes = true
 		s := parseLocally(args[0], zone, values)
 		if dryRun {
 			return runDry(c, conn, out.terminal, s)
@@ -129,6 +130,10 @@ func runStatement(c *cobra.Command, conn *connection, out *output, s *statement,
 
 		if _, isCount := result.Command(); isCount && out.format == "table" {
 			return printChange(out.terminal, result, "", started)
+		}
+
+		if out.format == "table" && shell.ReturnsText(s.SQL) {
+			return out.printer().PrintText(result.Batches())
 		}
 
 		most := 0

@@ -46,6 +46,9 @@ func sqlSettings(get func(key string) string, program string) (sqlPorts, error) 
 		if err := checkAddr(p.flag, p.addr); err != nil {
 			return s, err
 		}
+		if program == "" {
+			return s, fault.Errorf(fault.InvalidArgument, "%s cannot be used with --sqld none", p.flag).WithHint("omit one of the two flags")
+		}
 		if _, err := exec.LookPath(program); err != nil {
 			return s, fault.Errorf(fault.InvalidArgument, "%s needs the program tarn-sqld: %w", p.flag, err).WithHint("make sql, or --sqld PATH")
 		}

@@ -11,16 +11,18 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/internal/shell"
+	"github.com/tarnlake/tarn/schema"
 )
 
 func sqlCommand(conn *connection, out *output) *cobra.Command {
 	var statements []string
+	var zone string
 	c := &cobra.Command{
 		Use:   "sql [FILE]",
 		Short: "Run SQL interactively, or from a file",
 		Long: `Without FILE, open an interactive SQL shell. Statements end with a semicolon. Tab
 completes names, \d lists the tables, \chart draws the last result, and \? lists all
-commands.
+commands. Transactions and SET TimeZone last across statements.
 
 With FILE, --command or piped input, run the statements as a script. The script stops at
 the first error, reports its file and line, and exits with status 1.`,
@@ -31,14 +33,20 @@ the first error, reports its file and line, and exits with status 1.`,
 		Args: args(cobra.MaximumNArgs(1)),
 	}
 	c.Flags().StringArrayVarP(&statements, "command", "c", nil, "`STATEMENTS` SQL statements separated by semicolons, or a shell command such as '\\d'; may be repeated")
+	c.Flags().StringVar(&zone, "time-zone", "UTC", "`ZONE` initial session time zone, such as Europe/Berlin")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 && len(statements) > 0 {
 			return fault.Errorf(fault.InvalidArgument, "FILE and --command cannot be combined").WithHint("tarn sql FILE, or tarn sql -c 'STATEMENTS'")
 		}
+		if _, err := schema.LoadZone(zone); err != nil {
+			return fault.Errorf(fault.InvalidArgument, "--time-zone: %w", err).WithHint("--time-zone Europe/Berlin")
+		}
 		if err := out.checkFormat(); err != nil {
 			return err
 		}
-		return conn.withClient(c.Context(), func(n *client.Client) error { return runShell(c, out.terminal, newShell(out, n), args, statements) })
+		return conn.withClient(c.Context(), func(n *client.Client) error {
+			return runShell(c, out.terminal, newShell(out, n, zone), args, statements)
+		})
 	}
 	return conn.addFlags(out.formatFlag(archivedFlag(c)))
 }
@@ -70,10 +78,11 @@ func runShell(c *cobra.Command, term *terminal, s *shell.Shell, args, statements
 	return s.RunScript(c.Context(), "standard input", term.stdin)
 }
 
-func newShell(out *output, n *client.Client) *shell.Shell {
+func newShell(out *output, n *client.Client, zone string) *shell.Shell {
 	return shell.New(shell.Options{
 		Client:   n,
 		Printer:  out.printer(),
+		TimeZone: zone,
 		Notes:    out.progressWriter(),
 		Describe: func(p sink.Printer, info wire.TableInfo) error { return describeTo(out.terminal, p, info) },
 		Report:   out.printError,

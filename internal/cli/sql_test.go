@@ -54,6 +54,36 @@ func TestSQLScriptErrors(t *testing.T) {
 	c.run("sql", "--output", "cvs", "-c", "SELECT 1").fails(2, `did you mean "csv"?`)
 }
 
+func TestTimesInSessionZone(t *testing.T) {
+	t.Parallel()
+	c := newCLI(t)
+	c.run("sql", "-c", `CREATE TABLE a (at TIMESTAMPTZ, many MAP(VARCHAR, TIMESTAMPTZ[]));
+		INSERT INTO a VALUES ('2024-05-06 13:04:06.5Z', '{k=[2024-01-01, NULL]}'), ('1800-01-01 00:00:00Z', NULL), (NULL, NULL)`)
+
+	c.run("query", "--time-zone", "Asia/Tokyo", "SELECT at FROM a").ok("at\n2024-05-06 22:04:06.500000+09:00\n1800-01-01 00:00:00Z\n")
+	c.run("sql", "--time-zone", "America/Lima", "--output", "json", "-c", "SELECT many FROM a").matches(`"2023-12-31 19:00:00-05:00",null`)
+	c.run("sql", "--output", "table", "-c", "SET TimeZone = 'Asia/Tokyo'; SELECT at FROM a").matches(`TIMESTAMPTZ`, `22:04:06.500000\+09:00`)
+	c.run("query", "SELECT at FROM a").matches("13:04:06.500000Z")
+	c.run("sql", "--time-zone", "Mars/Olympus", "-c", "SELECT 1").fails(2, "unknown time zone")
+}
+
+func TestTextResultsInFull(t *testing.T) {
+	t.Parallel()
+	c := newCLI(t)
+	c.run("sql", "--output", "table", "-c", "CREATE TABLE a (id BIGINT, note VARCHAR); SHOW CREATE TABLE a").matches(`^CREATE TABLE a \($`, "^  note VARCHAR$")
+	c.run("query", "--output", "table", "EXPLAIN SELECT count(*) FROM a").matches("^the node's engine runs this statement$", "^read 0 of 0 rows")
+}
+
+func TestSQLPortFlags(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]string{"5433": "try: --postgres :5433", "x": "try: --postgres :5432", ":5432": "cannot be used with --sqld none"} {
+		_, err := sqlSettings(func(key string) string { return map[string]string{"postgres": addr, "flight_sql": "none"}[key] }, "")
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("--postgres %s: got %v; want %q", addr, err, want)
+		}
+	}
+}
+
 func TestCharts(t *testing.T) {
 	t.Parallel()
 	c := newCLI(t)

@@ -25,6 +25,8 @@ type Options struct {
 	Client  *client.Client
 	Printer sink.Printer // for results
 
+	TimeZone string // of the session, until SET TimeZone; "": UTC
+
 	// Notes is the terminal for notices and for the progress of long queries. Nil disables both.
 	Notes io.Writer
 
@@ -50,7 +52,11 @@ type Shell struct {
 }
 
 // New returns a shell.
-func New(o Options) *Shell { return &Shell{Options: o, session: session.New(o.Client)} }
+func New(o Options) *Shell {
+	s := &Shell{Options: o, session: session.New(o.Client)}
+	s.session.SetTimeZone(o.TimeZone)
+	return s
+}
 
 // errQuit is returned by the \q meta-command to end the shell.
 var errQuit = errors.New("quit")

@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // maxRows limits the rows that the table format shows, and the rows that are kept for \chart.
@@ -37,9 +38,12 @@ func (s *Shell) execute(ctx context.Context, text string) error {
 	}
 
 	out := s.output(p)
-	if rows == nil || isRowCount(rows) {
+	switch {
+	case rows == nil || isRowCount(rows):
 		err = s.printWritten(out, rows)
-	} else {
+	case s.Printer.Format == "table" && ReturnsText(text):
+		err = s.printer(out).PrintText(rows.Batches())
+	default:
 		err = s.printRows(out, rows)
 	}
 	err = errors.Join(err, out.Close())
@@ -64,6 +68,7 @@ func (s *Shell) printRows(out io.Writer, rows *client.Result) error {
 	isTable := s.Printer.Format == "table"
 
 	printer := s.printer(out)
+	printer.LocalTimes = true
 	_, err := printer.Print(rows.Schema(), s.last.keep(rows.Batches(), isTable), allRows)
 	if err == nil && isTable && s.last.more {
 		_, err = fmt.Fprintf(out, "There are more rows. To get them all: \\mode csv, or tarn query --output csv '…' > FILE\n")
@@ -96,6 +101,12 @@ func RowCount(result *client.Result) (count, participle string, err error) {
 		}
 	}
 	return "", "done", nil
+}
+
+// ReturnsText reports whether a statement's result is a text of several lines, which a table would truncate.
+func ReturnsText(statement string) bool {
+	s := syntax.First(statement)
+	return s.Is(0, "explain") || s.Is(0, "show", "create")
 }
 
 func isRowCount(result *client.Result) bool {

@@ -17,6 +17,8 @@ type Printer struct {
 	Terminal bool      // Out is a terminal
 	Color    bool
 	Width    int // columns of the terminal; 0: no limit
+
+	LocalTimes bool // see Options.LocalTimes
 }
 
 // Check returns an error if Format is unknown, or cannot be shown on a terminal.
@@ -37,7 +39,7 @@ func (p Printer) Print(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, err
 		return 0, err
 	}
 
-	out, err := New(p.Format, p.out(), s, Options{MaxRows: maxRows, Color: p.Color, Width: p.Width})
+	out, err := New(p.Format, p.out(), s, Options{MaxRows: maxRows, Color: p.Color, Width: p.Width, LocalTimes: p.LocalTimes})
 	if err != nil {
 		return 0, err
 	}
@@ -52,6 +54,22 @@ func (p Printer) Print(s *arrow.Schema, batches iter.Seq2[arrow.RecordBatch, err
 		rows += batch.NumRows()
 	}
 	return rows, out.Close()
+}
+
+// PrintText writes the values of the last column in full, with their line breaks and without a table around them.
+func (p Printer) PrintText(batches iter.Seq2[arrow.RecordBatch, error]) error {
+	for batch, err := range batches {
+		if err != nil {
+			return err
+		}
+		texts := batch.Column(int(batch.NumCols()) - 1)
+		for row := range texts.Len() {
+			if _, err := io.WriteString(NewPrintableWriter(p.Out), strings.TrimRight(texts.ValueStr(row), "\n")+"\n"); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // out returns the writer for rows. On a terminal it escapes control characters for formats that do not do so themselves.

@@ -34,6 +34,9 @@ type Options struct {
 	Null    string // text for NULL in a table (default NULL) and in CSV (default empty)
 	Color   bool   // table: dim everything but the data
 	Width   int    // table: terminal width; 0: no limit. A wider table is printed with one line per column
+
+	// LocalTimes makes the text formats write a timestamp in the time zone of its type, instead of UTC.
+	LocalTimes bool
 }
 
 // A Sink writes batches in one format. It is not safe for concurrent use.
@@ -78,6 +81,9 @@ func New(format string, w io.Writer, s *arrow.Schema, opts Options) (Sink, error
 	}
 	if err != nil {
 		return nil, err
+	}
+	if opts.LocalTimes && format != "arrow" && format != "parquet" {
+		out = localizer{out}
 	}
 	return &canonicalizer{out, s}, nil
 }

@@ -25,6 +25,9 @@ type Session struct {
 // New returns a session without a transaction.
 func New(c *client.Client) *Session { return &Session{c: c} }
 
+// SetTimeZone sets the time zone of later statements, which fail if it is unknown.
+func (s *Session) SetTimeZone(zone string) { s.timeZone = zone }
+
 // In returns a context that runs statements in the open transaction, if there is one.
 func (s *Session) In(ctx context.Context) context.Context {
 	if s.tx == nil {
