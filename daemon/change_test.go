@@ -83,7 +83,7 @@ func TestRefusedWrites(t *testing.T) {
 		{"INSERT INTO t (id, day) VALUES (2, 'monday')", fault.SchemaMismatch, `"monday" is not of type DATE`},
 		{"INSERT INTO t (id, price) SELECT id, price * 1e9 FROM t", fault.SchemaMismatch, `column "price"`},
 		{"INSERT INTO t (id, day) SELECT id, price FROM t", fault.SchemaMismatch, `cannot be implicitly cast to DATE`},
-		{"INSERT INTO t (price) VALUES (1)", fault.NotNullViolation, `"id" is NOT NULL`},
+		{"INSERT INTO t (price) VALUES (1)", fault.NotNullViolation, `NOT NULL column "id"`},
 		{"INSERT INTO t VALUES (1)", fault.InvalidArgument, "1 value for 4 columns"},
 		{"INSERT INTO t (id, price) VALUES (1, 2), (3)", fault.InvalidArgument, "1 value for 2 columns"},
 		{"INSERT INTO t (id, nosuch) VALUES (1, 2)", fault.ColumnNotFound, "nosuch"},

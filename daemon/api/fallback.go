@@ -1,8 +1,9 @@
 package api
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -12,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -54,7 +56,7 @@ func (s *fallback) viewSchema(ctx context.Context, v *wire.View) ([]byte, error)
 	request := wire.Forward(sql.Format(&expr.Query{Table: v.Name}))
 	request.View = v
 	request.Generated = true
-	return s.schema(ctx, request, fault.Errorf(fault.Unsupported, "view %q needs tarn-sqld", v.Name).WithHint("query its tables"))
+	return s.schema(ctx, request, sql.Lacks(fmt.Sprintf("view %q", v.Name)).WithHint("query its tables"))
 }
 
 // beyondEngine builds the tarn-sqld request for a statement that the built-in engine has rejected, and finds a node with
@@ -62,21 +64,39 @@ func (s *fallback) viewSchema(ctx context.Context, v *wire.View) ([]byte, error)
 func (s *fallback) beyondEngine(ctx context.Context, request wire.Forwarded, refusal error) (_ wire.Forwarded, node string, _ error) {
 	e := fault.FromError(refusal)
 	known := e.Code == fault.InvalidArgument || e.Code == fault.Unsupported || e.Code == fault.TableNotFound || e.Code == fault.ColumnNotFound
-	if request.SQL == "" || !known || s.relay == nil {
+	if request.SQL == "" || !known {
 		return wire.Forwarded{}, "", refusal
 	}
-	if node, ok := s.relay.Find(ctx); ok {
-		if node != "" && !mayAskOthers(ctx) {
-			return wire.Forwarded{}, "", fault.Errorf(fault.Unsupported, "this statement needs tarn-sqld on the node of its transaction, because other nodes cannot see uncommitted changes").
-				WithHint("connect to node %s, which has tarn-sqld, or COMMIT first", node)
-		}
-		request.Refusal = e
-		return request, node, nil
+	if s.relay == nil {
+		return wire.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "disabled on this node (--sqld none)", "start the node without --sqld none")
 	}
-	if e.Code == fault.Unsupported {
-		return wire.Forwarded{}, "", e.WithHint("make sql, which builds tarn-sqld for all of SQL; without it: %s", cmp.Or(e.Hint, "use other functions"))
+
+	node, ok := s.relay.Find(ctx)
+	switch {
+	case !ok:
+		return wire.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "not installed", "make sql")
+	case node != "" && !mayAskOthers(ctx):
+		return wire.Forwarded{}, "", fault.Errorf(fault.Unsupported, "this statement needs tarn-sqld on the node of its transaction, because other nodes cannot see uncommitted changes").
+			WithHint("connect to node %s, which has tarn-sqld, or COMMIT first", node)
 	}
-	return wire.Forwarded{}, "", refusal
+	request.Refusal = e
+	return request, node, nil
+}
+
+// withoutSQLD returns the error for a statement that the engine has rejected while tarn-sqld is unavailable. state says why it is,
+// and remedy how to change that.
+func withoutSQLD(text string, refusal error, state, remedy string) error {
+	e := fault.FromError(refusal)
+	if e.Hint != "" {
+		remedy += "; otherwise: " + e.Hint
+	}
+	if feature, ok := errors.AsType[sql.Feature](refusal); ok {
+		return fault.Errorf(fault.Unsupported, "%s needs tarn-sqld, which is %s", string(feature), state).WithHint("%s", remedy)
+	}
+	if e.Code == fault.Unsupported && syntax.First(text).IsQuery() {
+		return e.WithHint("tarn-sqld, which runs all other queries, is %s: %s", state, remedy)
+	}
+	return refusal
 }
 
 // answerStatement runs a statement for a node that has no tarn-sqld. meter counts the rows read.

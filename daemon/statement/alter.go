@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // alter runs ALTER TABLE, ALTER VIEW or COMMENT ON. If that takes several catalog changes, they are one transaction.
@@ -57,7 +58,7 @@ func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
 	t, err := access.Resolve(ctx, view, name, expr.At{}, access.Alter)
 	switch {
 	case err != nil: // Alter reports it, unless the name is a view or the statement is a retry
-	case a.Optional && isDone(t, a.Changes[0]):
+	case a.Optional && isDone(t, a.Changes[0]), hasType(t, a.Changes[0].Widen):
 		return nil
 	case a.AddsKey && len(t.Options.PrimaryKey) > 0:
 		return fault.Errorf(fault.InvalidArgument, "table %q already has the primary key (%s)", t.Name, strings.Join(t.Options.PrimaryKey, ", ")).
@@ -82,6 +83,16 @@ func isDone(t *catalog.Snapshot, change wire.AlterTable) bool {
 		return t.Schema.Index(change.Drop) < 0
 	}
 	return !slices.Contains(catalog.ConstraintNames(t.Name, t.Options), change.DropConstraint)
+}
+
+// hasType reports whether the column of an ALTER COLUMN … TYPE, which may be nil, has its new type already.
+func hasType(t *catalog.Snapshot, change *wire.Widen) bool {
+	if change == nil {
+		return false
+	}
+	i := t.Schema.Index(change.Column)
+	to, err := schema.ParseType(change.Type)
+	return i >= 0 && err == nil && arrow.TypeEqual(t.Schema.Fields[i].Type, to)
 }
 
 // runChange applies one change to table t, which is nil for a view.

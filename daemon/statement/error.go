@@ -7,10 +7,13 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-var errAggregate = fault.Errorf(fault.InvalidArgument, "aggregate functions are not allowed in the values, conditions or RETURNING of a change").
-	WithHint("use a subquery: (SELECT max(price) FROM orders)")
+func (n *Node) aggregateError() error {
+	return fault.Errorf(fault.InvalidArgument, "aggregate functions are not allowed in %s", syntax.First(n.Source.SQL).Verb()).
+		WithHint("use a subquery: (SELECT max(price) FROM orders)")
+}
 
 // Parts of an error message that come from a generated query.
 var (
@@ -25,7 +28,7 @@ var (
 )
 
 // withoutGenerated removes generated SQL and hidden names from the error of a generated query. err may be nil.
-func withoutGenerated(err error) error {
+func (n *Node) withoutGenerated(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -35,8 +38,8 @@ func withoutGenerated(err error) error {
 	}
 
 	message := excerpt.ReplaceAllString(e.Message, "")
-	if hiddenName.MatchString(message) && strings.Contains(message, "GROUP BY") {
-		return errAggregate // the hidden column is the only one outside the aggregate
+	if (hiddenName.MatchString(message) || strings.Contains(message, sql.HiddenPrefix)) && strings.Contains(message, "GROUP BY") {
+		return n.aggregateError() // the hidden column is the only one outside the aggregate
 	}
 	return fault.Errorf(e.Code, "%s", withoutHidden(message)).WithHint("%s", withoutHidden(e.Hint)).WithState(e.State)
 }

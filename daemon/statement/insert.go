@@ -114,7 +114,7 @@ func (n *Node) eachProposed(ctx context.Context, t *catalog.Snapshot, i *sql.Ins
 
 	result, err := n.run(ctx, n.generated(i.SourceQuery()))
 	if err != nil {
-		return withoutGenerated(err)
+		return n.withoutGenerated(err)
 	}
 	defer result.close()
 
@@ -126,7 +126,7 @@ func (n *Node) eachProposed(ctx context.Context, t *catalog.Snapshot, i *sql.Ins
 	if err != nil {
 		return err
 	}
-	return withoutGenerated(result.each(func(batch arrow.RecordBatch) error {
+	return n.withoutGenerated(result.each(func(batch arrow.RecordBatch) error {
 		rows, err := n.assignRows(t, fields, batch)
 		if err != nil {
 			return err

@@ -35,7 +35,7 @@ func (n *Node) generated(text string) wire.Forwarded { return n.request(sql.Free
 
 // inDuckDB makes a request skip the node's engine. feature is the reason, for the error if there is no tarn-sqld.
 func inDuckDB(r wire.Forwarded, feature, otherwise string) wire.Forwarded {
-	r.Refusal = fault.Errorf(fault.Unsupported, "%s needs tarn-sqld", feature).WithHint("%s", otherwise)
+	r.Refusal = sql.Lacks(feature).WithHint("%s", otherwise)
 	return r
 }
 
@@ -48,10 +48,10 @@ func (n *Node) run(ctx context.Context, r wire.Forwarded) (*query, error) {
 func (n *Node) each(ctx context.Context, r wire.Forwarded, f func(arrow.RecordBatch) error) (*arrow.Schema, error) {
 	rows, err := n.run(ctx, r)
 	if err != nil {
-		return nil, withoutGenerated(err)
+		return nil, n.withoutGenerated(err)
 	}
 	defer rows.close()
-	return rows.Schema(), withoutGenerated(rows.each(f))
+	return rows.Schema(), n.withoutGenerated(rows.each(f))
 }
 
 // each calls f for each remaining batch. f must retain a batch to keep it.

@@ -96,7 +96,7 @@ func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
 	a.query = n.returning.Query(names)
 	found, err := n.eachOver(ctx, n.request(a.query), noRows(columns), func(batch arrow.RecordBatch) error {
 		if batch.NumRows() > 0 {
-			return errAggregate
+			return n.aggregateError()
 		}
 		return nil
 	})

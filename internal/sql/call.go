@@ -20,7 +20,7 @@ func (p *parser) call() node {
 	case name == "cast":
 		n = p.castCall()
 	case name == "try_cast" || name == "convert":
-		p.fail(unsupported(upper(name)).WithHint("CAST(x AS type)"))
+		p.fail(Lacks(upper(name)).WithHint("CAST(x AS type)"))
 		n = p.nothing()
 	case name == "extract":
 		n = p.extract()
@@ -30,7 +30,7 @@ func (p *parser) call() node {
 		n = p.function(name, p.arguments(open))
 	}
 	if p.err == nil && p.sees("OVER") {
-		p.fail(refuse("the window function " + name + "() OVER (…)"))
+		p.fail(Lacks("the window function " + name + "() OVER (…)"))
 	}
 	return n
 }
@@ -80,15 +80,17 @@ func (p *parser) function(name string, args []node) node {
 
 func unknownFunction(name string) error {
 	if name == "now" || clocks[upper(name)] {
-		return unsupported("the clock (" + name + ")").WithHint("use a literal: TIMESTAMP '2006-01-02 15:04:05'")
+		return Lacks(name + "()").WithHint("use a literal: TIMESTAMP '2006-01-02 15:04:05'")
 	}
-	known := slices.Sorted(maps.Keys(expr.Functions))
-	e := unsupported("the function " + name + "()")
-	if near := fault.Closest(name, append(known, aggregateNames...)); near != "" {
+	known := append(functionNames(), aggregateNames...)
+	e := Lacks("the function " + name + "()")
+	if near := fault.Closest(name, known); near != "" {
 		return e.WithHint("did you mean %s()?", near)
 	}
-	return e.WithHint("the functions are %s; the aggregates are %s", strings.Join(known, ", "), strings.Join(aggregateNames, ", "))
+	return e.WithHint("the built-in engine has %s", strings.Join(known, ", "))
 }
+
+func functionNames() []string { return slices.Sorted(maps.Keys(expr.Functions)) }
 
 var aggregateNames = []string{"count", "sum", "min", "max", "avg"}
 
@@ -104,7 +106,7 @@ func (p *parser) aggregate(name string) node {
 	args := p.list()
 	p.expect(")")
 	if len(args) != 1 {
-		p.fail(unsupported(fmt.Sprintf("%s() of %d arguments", name, len(args))))
+		p.fail(Lacks(fmt.Sprintf("%s() of %d arguments", name, len(args))))
 	}
 
 	n := p.wrap(&expr.Expr{Op: expr.Op(name), Distinct: distinct}, args...)
@@ -122,7 +124,7 @@ func (p *parser) extract() node {
 		return p.nothing()
 	}
 	if part.kind != word || !extracts[upper(part.text)] {
-		p.fail(unsupported("EXTRACT of " + upper(part.text)).WithHint("year, month, day and hour can be extracted"))
+		p.fail(Lacks("EXTRACT of " + upper(part.text)).WithHint("year, month, day and hour can be extracted"))
 	}
 	arg := p.expr()
 	p.expect(")")

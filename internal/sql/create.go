@@ -1,6 +1,9 @@
 package sql
 
 import (
+	"errors"
+	"strings"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
@@ -152,6 +155,12 @@ func (p ddlParser) setOnce(name string, list *[]string, to []string) {
 
 // textList parses (item, …) and returns the items as text, without comments.
 func (p ddlParser) textList() (items []string) {
+	if p.err == nil && p.at(0).isName() {
+		clause := upper(p.in[p.pos-2].text) + " BY"
+		p.fail(errorAt(p.text, p.at(0).start, p.at(0).end, "%s needs parentheses", clause).WithHint("write %s (%s)", clause, p.rangeUntil(p.seesTableClause)))
+		return nil
+	}
+
 	p.expect("(")
 	for more := true; more; more = p.accept(",") {
 		item := ""
@@ -162,6 +171,10 @@ func (p ddlParser) textList() (items []string) {
 	}
 	p.expect(")")
 	return items
+}
+
+func (p ddlParser) seesTableClause() bool {
+	return p.at(1).is("BY") || p.sees("WITH") || p.sees("COMMENT") || p.sees("AS")
 }
 
 // tokensUntil consumes at least one token, up to the end of a list item or a keyword in stop.
@@ -277,9 +290,9 @@ func (p ddlParser) check(name string) wire.Check {
 	p.expect(")")
 	p.refuseAggregate(condition, "in CHECK")
 
-	if fault.IsCode(p.err, fault.Unsupported) {
-		p.err = fault.Errorf(fault.Unsupported, "in a CHECK constraint, %w", p.err).
-			WithHint("a check is a deterministic expression of the node's engine: comparisons, IN, BETWEEN, LIKE, arithmetic, CASE, and functions such as length")
+	if feature, ok := errors.AsType[Feature](p.err); ok {
+		p.err = fault.Errorf(fault.Unsupported, "%s is not allowed in a check", string(feature)).
+			WithHint("a check can use comparisons, IN, BETWEEN, LIKE, arithmetic, CASE, casts, and the functions %s", strings.Join(functionNames(), ", "))
 	}
 	return wire.Check{Name: name, Condition: condition}
 }

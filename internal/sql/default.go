@@ -63,7 +63,11 @@ func (p ddlParser) checkConstant() error {
 		name := upper(t.text)
 		isCall := t.isName() && i+1 < len(p.in) && p.in[i+1].is("(") && !constantSyntax[name]
 		if isCall || t.kind == word && variables[name] || t.kind == parameter || t.is(";") {
-			return fault.Errorf(fault.Unsupported, "the default %s is not supported, because of %s", p.text, t.text).
+			found := t.text
+			if isCall {
+				found += "()"
+			}
+			return fault.Errorf(fault.Unsupported, "%s is not allowed in a default", found).
 				WithHint("a default is a constant, now(), current_date or uuid()")
 		}
 	}

@@ -56,7 +56,7 @@ func (p *parser) syntaxError() {
 	}
 	at := p.pos
 	if name := p.lacking(at); name != "" {
-		p.fail(refuse(name))
+		p.fail(Lacks(name))
 		return
 	}
 	if at == len(p.in) {

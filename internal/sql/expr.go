@@ -122,7 +122,7 @@ func (p *parser) comparison() node {
 // refuseQuantifier refuses x > ANY (…).
 func (p *parser) refuseQuantifier() {
 	if (p.sees("ANY") || p.sees("SOME") || p.sees("ALL")) && p.at(1).is("(") {
-		p.fail(refuse("a subquery"))
+		p.fail(Lacks(upper(p.at(0).text) + " with a list or subquery"))
 	}
 }
 
@@ -137,9 +137,9 @@ func (p *parser) is(left node) node {
 		}
 		return p.build(expr.IsNull, left)
 	case p.sees("TRUE") || p.sees("FALSE"):
-		p.fail(refuse("IS TRUE or IS FALSE"))
+		p.fail(Lacks("IS TRUE or IS FALSE"))
 	case p.sees("DISTINCT"):
-		p.fail(unsupported("IS DISTINCT FROM").WithHint("for IS NOT DISTINCT FROM, write x = y OR (x IS NULL AND y IS NULL); negate it for IS DISTINCT FROM"))
+		p.fail(Lacks("IS DISTINCT FROM").WithHint("for IS NOT DISTINCT FROM, write x = y OR (x IS NULL AND y IS NULL); negate it for IS DISTINCT FROM"))
 	default:
 		p.syntaxError()
 	}
@@ -171,7 +171,7 @@ func (p *parser) predicate() node {
 	case p.accept("ILIKE"):
 		return p.like(expr.ILike, not, left)
 	case p.sees("REGEXP") || p.sees("RLIKE"):
-		p.fail(refuse("REGEXP"))
+		p.fail(Lacks("REGEXP"))
 	}
 	return left
 }
@@ -182,7 +182,7 @@ func (p *parser) inList(left node) node {
 	}
 	p.expect("(")
 	if p.sees("SELECT") {
-		p.fail(refuse("a subquery"))
+		p.fail(Lacks("a subquery"))
 	}
 	list := append([]node{left}, p.list()...)
 	p.expect(")")
@@ -236,11 +236,11 @@ func (p *parser) refuseOperator() {
 	name := upper(p.at(0).text)
 	switch name {
 	case "DIV", "||":
-		p.fail(unsupported(name).WithHint("the operators are + - * / and %%"))
+		p.fail(Lacks(name).WithHint("the operators are + - * / and %%"))
 	case "<=>":
-		p.fail(unsupported(name).WithHint("write a = b OR (a IS NULL AND b IS NULL)"))
+		p.fail(Lacks(name).WithHint("write a = b OR (a IS NULL AND b IS NULL)"))
 	default:
-		p.fail(refuse("the operator " + name))
+		p.fail(Lacks("the operator " + name))
 	}
 }
 

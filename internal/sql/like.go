@@ -47,12 +47,12 @@ func (p *parser) withBackslashes(op expr.Op, pattern, escape *expr.Expr) *expr.E
 	case pattern.Op == expr.Literal && pattern.Lit.Kind == expr.Null:
 		return expr.Lit(expr.Null, "")
 	case !isString(pattern) || !isString(escape):
-		p.fail(refuse("LIKE with a pattern or an escape character that is not a string literal"))
+		p.fail(Lacks("LIKE with a pattern or an escape character that is not a string literal"))
 		return p.nothing().e
 	case len(escape.Lit.Text) > 1:
 		p.fail(fault.Errorf(fault.InvalidArgument, "ESCAPE %s: the escape string must be empty or one ASCII character", escape))
 	case op == expr.ILike && strings.ContainsFunc(escape.Lit.Text, unicode.IsLetter):
-		p.fail(refuse("ILIKE with a letter as the escape character"))
+		p.fail(Lacks("ILIKE with a letter as the escape character"))
 	}
 
 	var out strings.Builder

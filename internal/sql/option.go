@@ -114,7 +114,8 @@ func (p ddlParser) alterOptions() *wire.TableOptions {
 	o := &wire.TableOptions{}
 	p.options(p.next().is("SET"), func(name, value string) error {
 		if name == "partition_by" || name == "sort_by" {
-			return fault.Errorf(fault.Unsupported, "%s cannot be altered", name).WithHint("CREATE OR REPLACE TABLE t PARTITION BY (…) SORTED BY (…) AS SELECT * FROM t")
+			return fault.Errorf(fault.Unsupported, "%s cannot be altered", name).
+				WithHint("create a table u from the output of SHOW CREATE TABLE t, with the new clause; then INSERT INTO u SELECT * FROM t, DROP TABLE t, and ALTER TABLE u RENAME TO t")
 		}
 		return SetOption(o, name, value)
 	})

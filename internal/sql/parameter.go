@@ -15,7 +15,7 @@ func (p *parser) parameter() node {
 	value := valueOf(a, 0)
 	switch {
 	case value == nil:
-		p.fail(refuse("a parameter of type " + schema.TypeText(a.DataType())))
+		p.fail(Lacks("a parameter of type " + schema.TypeText(a.DataType())))
 		return p.nothing()
 	case value.Kind == expr.Typed && a.DataType().ID() == arrow.STRING:
 		value = &expr.Value{Kind: expr.String, Text: value.Text}
@@ -40,7 +40,7 @@ func (p *parser) inParameter(left node) node {
 	}
 
 	if len(operands) == 1 {
-		p.fail(refuse("IN with this parameter"))
+		p.fail(Lacks("IN with this parameter"))
 	}
 	return p.build(expr.In, operands...)
 }

@@ -21,10 +21,10 @@ func (p *parser) primary() node {
 	case t.is("CASE"):
 		return p.choice()
 	case t.is("EXISTS") && p.at(1).is("("):
-		p.fail(refuse("a subquery"))
+		p.fail(Lacks("a subquery"))
 		return p.nothing()
 	case t.is("INTERVAL") && (p.at(1).kind == str || p.at(1).kind == number):
-		p.fail(refuse("INTERVAL"))
+		p.fail(Lacks("INTERVAL"))
 		return p.nothing()
 	case t.kind == word && !isReserved(t) && p.at(1).kind == str, t.is("TIMESTAMP") && p.at(2).is("TIME") && p.at(3).is("ZONE"):
 		return p.typedLiteral()
@@ -95,11 +95,11 @@ func (p *parser) typedLiteral() node {
 func (p *parser) bracketed() node {
 	p.next()
 	if p.sees("SELECT") || p.sees("WITH") {
-		p.fail(refuse("a subquery"))
+		p.fail(Lacks("a subquery"))
 	}
 	n := p.expr()
 	if p.sees(",") {
-		p.fail(refuse("a row of several values in brackets"))
+		p.fail(Lacks("a row of several values in brackets"))
 	}
 	p.expect(")")
 	n.height++
@@ -124,7 +124,7 @@ func (p *parser) column() node {
 		p.spell(node{e: e}, qualifiedIdentifier(parts), "")
 	}
 	if p.sees("(") {
-		p.fail(refuse("the function " + strings.Join(parts, ".")))
+		p.fail(Lacks("the function " + strings.Join(parts, ".")))
 	}
 	return node{e: e}
 }

@@ -11,15 +11,14 @@ func unsupported(name string) *fault.Error {
 	return fault.Errorf(fault.Unsupported, "%s is not supported", name)
 }
 
-func refuse(name string) *fault.Error { return unsupported(name).WithHint("%s", hintFor(name)) }
+// Feature is the cause of the error for SQL that the engine lacks but tarn-sqld may have. Its value is a name, such as JOIN.
+type Feature string
 
-// hintFor suggests an alternative to an unsupported feature.
-func hintFor(name string) string {
-	if name == "FILTER" {
-		return "put the condition into WHERE, in one query for each condition"
-	}
-	return "one SELECT over one table with WHERE, GROUP BY, HAVING, ORDER BY and LIMIT; for more, point an engine such as DuckDB at the mount (tarn mount DIR)"
-}
+// Error implements error.
+func (f Feature) Error() string { return string(f) + " is not supported" }
+
+// Lacks returns the error for a Feature.
+func Lacks(name string) *fault.Error { return fault.Errorf(fault.Unsupported, "%w", Feature(name)) }
 
 // refuseStatement returns the error for a statement other than SELECT, recognized by its first two words, or nil if they are
 // not known SQL.
@@ -29,8 +28,10 @@ func refuseStatement(first, second token) error {
 	}
 	verb := upper(first.text)
 	switch verb {
-	case "DESCRIBE", "DESC", "SHOW", "SUMMARIZE", "PRAGMA":
-		return unsupported(verb + " as a statement").WithHint("tarn table list, tarn table describe NAME, tarn status")
+	case "SHOW":
+		return Lacks(strings.TrimSpace("SHOW " + upper(second.text))).WithHint("tarn table list, tarn table describe NAME, tarn status")
+	case "DESCRIBE", "DESC", "SUMMARIZE":
+		return Lacks("this " + verb + " statement").WithHint("tarn table describe NAME")
 	case "EXPLAIN":
 		return unsupported("EXPLAIN as a statement").WithHint("tarn query --explain 'SELECT …'")
 	case "INSERT", "UPDATE", "DELETE", "REPLACE", "MERGE":
@@ -40,11 +41,11 @@ func refuseStatement(first, second token) error {
 	case "CREATE", "DROP", "ALTER":
 		return unsupported(strings.TrimSpace(verb+" "+upper(second.text))).WithHint("%s", otherwise(upper(second.text)))
 	case "WITH":
-		return refuse("WITH (a common table expression)")
-	case "TABLE", "VALUES":
-		return refuse("a TABLE or VALUES statement")
+		return Lacks("WITH (a common table expression)")
+	case "TABLE", "VALUES", "FROM":
+		return Lacks("a query that begins with " + verb)
 	case "BEGIN", "START", "COMMIT", "ROLLBACK", "ANALYZE", "KILL", "LOCK", "UNLOCK", "RENAME":
-		return refuse(verb)
+		return unsupported(verb)
 	}
 	if hint := instead[verb]; hint != "" {
 		return unsupported(verb).WithHint("%s", hint)
@@ -65,6 +66,7 @@ var instead = map[string]string{
 	"REVOKE":     "tarn token revoke NAME",
 	"INSTALL":    "DuckDB extensions cannot be loaded",
 	"LOAD":       "DuckDB extensions cannot be loaded; load files with tarn ingest TABLE FILE",
+	"PRAGMA":     "tarn table list, tarn table describe NAME, tarn status",
 	"RESET":      "session settings are only available over the PostgreSQL protocol, as in psql",
 	"SET":        "session settings are only available over the PostgreSQL protocol, as in psql",
 	"USE":        "qualify the table with its schema: FROM shop.orders; in psql, use SET search_path",
@@ -105,13 +107,22 @@ func (p *parser) refuseTail() {
 	case p.sees("INTO"):
 		p.fail(unsupported("SELECT … INTO").WithHint("write the result to a file: tarn query --output parquet 'SELECT …' > FILE"))
 	case p.sees("WINDOW"):
-		p.fail(refuse("WINDOW (a window function)"))
+		p.fail(Lacks("WINDOW (a window function)"))
 	}
 }
 
-// lacking returns the name of an unsupported SQL feature, such as JOIN or PIVOT, whose keyword is near a syntax error at token
+// lacking returns the name of an unsupported SQL feature, such as JOIN or an operator, that is at or near a syntax error at token
 // index at, or "".
 func (p *parser) lacking(at int) string {
+	switch t := p.all().at(at); {
+	case t.kind != punct || at == 0:
+	case t.is("{"):
+		return "a struct literal"
+	case t.is("["):
+		return "a list literal or subscript"
+	case strings.ContainsAny(t.text, "~@^&|") || t.is("//") || t.is("**") || t.is("<<") || t.is(">>"):
+		return "the operator " + t.text
+	}
 	for _, t := range p.in[max(0, at-2):min(len(p.in), at+2)] {
 		if t.kind != word {
 			continue
@@ -130,6 +141,7 @@ var foreign = map[string]string{
 	"GROUPING": "GROUPING SETS", "CUBE": "CUBE", "ROLLUP": "ROLLUP",
 	"UNION": "UNION, EXCEPT or INTERSECT", "EXCEPT": "EXCEPT", "INTERSECT": "INTERSECT", "MERGE": "MERGE", "COPY": "COPY", "ARRAY": "ARRAY",
 	"OVER": "a window function", "SIMILAR": "SIMILAR TO", "EXCLUDE": "EXCLUDE", "INTERVAL": "INTERVAL",
+	"GLOB": "GLOB", "COLLATE": "COLLATE", "ZONE": "AT TIME ZONE",
 }
 
 // refuseAggregate rejects aggregates in expressions that are evaluated per row.

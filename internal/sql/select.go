@@ -59,7 +59,7 @@ func (p *parser) items() []expr.Item {
 		}
 	}
 	if all && count > 1 {
-		p.fail(unsupported("* beside other output columns").WithHint("name the columns; tarn table describe NAME lists them"))
+		p.fail(Lacks("* with other output columns").WithHint("name the columns; tarn table describe NAME lists them"))
 	}
 	return items
 }
@@ -123,14 +123,14 @@ func wordSet(words string) map[string]bool {
 func (p *parser) from(q *expr.Query) (alias string) {
 	if !p.accept("FROM") {
 		if p.ended() || p.sees(";") || p.seesWord(clauseWords) {
-			p.fail(fault.Errorf(fault.InvalidArgument, "the query has no FROM clause").WithHint("SELECT … FROM TABLE; tarn table list shows the tables"))
+			p.fail(Lacks("a query without FROM").WithHint("SELECT … FROM TABLE; tarn table list shows the tables"))
 			return ""
 		}
 		p.syntaxError()
 		return ""
 	}
 	if p.sees("(") {
-		p.fail(refuse("a subquery in FROM"))
+		p.fail(Lacks("a subquery in FROM"))
 		return ""
 	}
 	in, name := p.qualifiedName()
@@ -148,7 +148,7 @@ func (p *parser) from(q *expr.Query) (alias string) {
 		alias = name // FROM shop.orders WHERE orders.id = 5
 	}
 	if p.sees(",") || p.seesWord(joins) {
-		p.fail(refuse("JOIN (more than one table in FROM)"))
+		p.fail(Lacks("JOIN (more than one table in FROM)"))
 	}
 	return alias
 }
@@ -163,7 +163,7 @@ func (p *parser) refuseTableOptions() {
 	case p.sees("."):
 		p.fail(unsupported("a database qualifier on a table name").WithHint("remove it: FROM orders, or FROM shop.orders"))
 	case p.sees("TABLESAMPLE"):
-		p.fail(refuse("TABLESAMPLE"))
+		p.fail(Lacks("TABLESAMPLE"))
 	case p.sees("PARTITION", "("):
 		p.fail(unsupported("PARTITION (…)").WithHint("filter on the partition's column in WHERE: only the partitions that match are read"))
 	case p.sees("USE") || p.sees("FORCE") || p.sees("IGNORE"):
@@ -245,17 +245,17 @@ func (p *parser) groupBy(q *expr.Query, distinct bool) {
 		}
 	}
 	if p.sees("WITH", "ROLLUP") {
-		p.fail(refuse("GROUP BY … WITH ROLLUP"))
+		p.fail(Lacks("GROUP BY … WITH ROLLUP"))
 	}
 }
 
 func (p *parser) distinct(q *expr.Query) {
 	if p.sees("GROUP") || p.sees("HAVING") {
-		p.fail(unsupported("SELECT DISTINCT together with GROUP BY").WithHint("remove DISTINCT: GROUP BY already returns one row per group"))
+		p.fail(Lacks("SELECT DISTINCT together with GROUP BY").WithHint("remove DISTINCT: GROUP BY already returns one row per group"))
 		return
 	}
 	if len(q.Select) == 0 {
-		p.fail(unsupported("SELECT DISTINCT *").WithHint("name the columns: SELECT DISTINCT a, b FROM …"))
+		p.fail(Lacks("SELECT DISTINCT *").WithHint("name the columns: SELECT DISTINCT a, b FROM …"))
 		return
 	}
 	for i, item := range q.Select {

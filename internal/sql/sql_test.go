@@ -186,7 +186,8 @@ func TestRefused(t *testing.T) {
 		{"SELECT a FROM t WHERE a LIKE 'x' ESCAPE '||'", fault.InvalidArgument, "ESCAPE"},
 		{"SELECT a FROM t WHERE a LIKE 'x|' ESCAPE '|'", fault.InvalidArgument, "ends with the escape character"},
 		{"SELECT a FROM t WHERE a = b = c", fault.InvalidArgument, "cannot be chained"},
-		{"SELECT a FROM t WHERE a && b", fault.InvalidArgument, "syntax error"},
+		{"SELECT a FROM t WHERE a && b", fault.Unsupported, "the operator &&"},
+		{"SELECT {'a': 5} FROM t", fault.Unsupported, "a struct literal"},
 		{"SELECT a MOD 2 FROM t", fault.InvalidArgument, "syntax error"},
 		{"SELECT a FROM t LIMIT 5, 10", fault.InvalidArgument, "syntax error"},
 		{"SELECT a FROM t WHERE (a, b) IN ((1, 2))", fault.Unsupported, "several values"},
@@ -196,8 +197,8 @@ func TestRefused(t *testing.T) {
 		{"SELECT ts + INTERVAL '1' DAY FROM t", fault.Unsupported, "INTERVAL"},
 		{"SELECT yeer(ts) FROM t", fault.Unsupported, "did you mean year()"},
 		{"SELECT sun(a) FROM t", fault.Unsupported, "did you mean sum()"},
-		{"SELECT frobnicate(a) FROM t", fault.Unsupported, "the functions are abs"},
-		{"SELECT now() FROM t", fault.Unsupported, "the clock"},
+		{"SELECT frobnicate(a) FROM t", fault.Unsupported, "engine has abs"},
+		{"SELECT now() FROM t", fault.Unsupported, "now()"},
 		{"SELECT TRY_CAST(a AS int) FROM t", fault.Unsupported, "TRY_CAST"},
 		{"SELECT CONVERT(a, CHAR) FROM t", fault.Unsupported, "CAST(x AS type)"},
 		{"SELECT a, * FROM t", fault.Unsupported, "name the columns"},
@@ -213,7 +214,7 @@ func TestRefused(t *testing.T) {
 		{"", fault.InvalidArgument, "is empty"},
 		{" -- nothing", fault.InvalidArgument, "is empty"},
 		{"SELECT a FROM t; SELECT b FROM t", fault.InvalidArgument, "2 statements"},
-		{"SELECT 1", fault.InvalidArgument, "no FROM clause"},
+		{"SELECT 1", fault.Unsupported, "without FROM"},
 		{"SELECT u.a FROM t", fault.InvalidArgument, `"u"`},
 		{"SELECT a FROM t WHERE count(*) > 1", fault.InvalidArgument, "HAVING"},
 		{"SELECT a FROM t GROUP BY sum(a)", fault.InvalidArgument, "GROUP BY"},
@@ -298,10 +299,10 @@ syntax error at "-"
   SELECT a FROM t LIMIT -1
                         ^
   try: LIMIT and OFFSET require a non-negative number of rows`},
-		{"FROM t LIMIT 1", `
-syntax error at "FROM"
-  FROM t LIMIT 1
-  ^^^^
+		{"GET t LIMIT 1", `
+syntax error at "GET"
+  GET t LIMIT 1
+  ^^^
   try: a query begins with SELECT`},
 		{"SELECT a, count(*) FROM t GROUP BY ALL", `
 syntax error at "ALL"

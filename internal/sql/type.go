@@ -24,7 +24,7 @@ func (p *parser) castType() (name, spelled string) {
 		return "", ""
 	}
 	if !t.InDuckDB {
-		p.fail(unsupported("this spelling of " + schema.TypeText(t.Type) + " in a cast").WithHint("casts take DuckDB's types, such as BIGINT, FLOAT and TIMESTAMPTZ"))
+		p.fail(Lacks("this spelling of " + schema.TypeText(t.Type) + " in a cast").WithHint("casts take DuckDB's types, such as BIGINT, FLOAT and TIMESTAMPTZ"))
 	}
 	return schema.TypeText(t.Type), typeSpelling(p.in[start:p.pos], t.Type)
 }

@@ -123,9 +123,9 @@ func missingColumn(message string) error {
 	}
 	e := fault.Errorf(fault.ColumnNotFound, "%s%s%s", text, near, placeOf(message))
 	if near != "" {
-		return e.WithHint("tarn table describe TABLE")
+		return e.WithHint("DESCRIBE lists the columns of a table")
 	}
-	return e.WithHint("tarn table describe TABLE; for a string, use single quotes: %s", expr.Str(name))
+	return e.WithHint("DESCRIBE lists the columns of a table; for a string, use single quotes: %s", expr.Str(name))
 }
 
 // placeOf returns the trailing part of a DuckDB message that points into the statement, or "".

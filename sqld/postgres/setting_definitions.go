@@ -215,7 +215,7 @@ func parseZone(v string) (name string, zone *time.Location, err error) {
 		zone, err = schema.LoadZone("GMT" + strings.TrimSuffix(formatOffset(-west), ":00"))
 	}
 	if zone == nil || err != nil {
-		return "", nil, errorf(invalidParameter, "it is not a known time zone, such as Europe/Berlin")
+		return "", nil, errorf(invalidParameter, "unknown time zone")
 	}
 	return v, zone, nil
 }

@@ -66,5 +66,5 @@ func unexpected(command string, st syntax.Statement) *codedError {
 	if len(st.Tokens) == 0 {
 		return errorf(syntaxError, "%s is incomplete", command)
 	}
-	return errorf(featureNotSupported, "%s does not support %.60s", command, st)
+	return errorf(featureNotSupported, "%s … %.60s is not supported", command, st)
 }

@@ -359,12 +359,23 @@ func testRefusedClauses(s ddlSession) {
 		"ALTER TABLE r ALTER a TYPE BIGINT USING a + 1":                     "USING",
 		"ALTER TABLE r ALTER a SET STATISTICS 5":                            "STATISTICS",
 		"ALTER TABLE r SET (partition_by = 'a')":                            "partition_by",
-		"ALTER TABLE r OWNER TO ada":                                        "OWNER",
-		"COMMENT ON SCHEMA public IS 'x'":                                   "SCHEMA",
+		"ALTER TABLE r SET (sort_by = 'a')":                                 "SHOW CREATE TABLE",
+		"ALTER TABLE r ADD CHECK (a::TEXT ~ '^a')":                          "the operator ~ is not allowed in a check",
+		"ALTER TABLE r ADD CHECK (a = ANY([1]))":                            "ANY with a list or subquery is not allowed in a check",
+		"ALTER TABLE r ADD CHECK (now() IS NULL)":                           "now() is not allowed in a check",
+		"ALTER TABLE r ALTER a SET DEFAULT random()":                        "random() is not allowed in a default",
+		"SHOW TABLES":                     "SHOW TABLES needs tarn-sqld",
+		"SELECT 1":                        "a query without FROM needs tarn-sqld",
+		"SELECT trim(a) FROM r":           "trim() needs tarn-sqld",
+		"UPDATE r SET a = {'a': 5}":       "a struct literal needs tarn-sqld",
+		"ALTER TABLE r OWNER TO ada":      "OWNER",
+		"COMMENT ON SCHEMA public IS 'x'": "SCHEMA",
 	} {
 		s.fails(text, fault.Unsupported, name)
 	}
-	s.run(`ALTER TABLE r ALTER COLUMN "a" TYPE bigint USING "a"::bigint`)
+	s.run(`ALTER TABLE r ALTER COLUMN "a" TYPE bigint USING "a"::bigint`, "ALTER TABLE r ALTER A TYPE INT8")
+	s.fails("CREATE TABLE x (d DATE) PARTITION BY month(d) SORTED BY (d)", fault.InvalidArgument, "write PARTITION BY (month(d))")
+	s.fails("UPDATE r SET a = sum(a)", fault.InvalidArgument, "aggregate functions are not allowed in UPDATE")
 
 	if _, err := s.client.SQL(s.ctx, "ALTER TABLE r ADD CHECK (a > ?)", 1); !fault.IsCode(err, fault.Unsupported) || !strings.Contains(err.Error(), "parameters") {
 		s.Errorf("a parameter in DDL: %v", err)

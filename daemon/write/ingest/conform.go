@@ -47,8 +47,7 @@ func conform(mem memory.Allocator, table string, s *schema.Schema, batch arrow.R
 			return nil, err
 		}
 		if !f.Nullable && cols[i].NullN() > 0 {
-			return nil, fault.Errorf(fault.NotNullViolation, "table %q: column %q is NOT NULL, and %d of the batch's %d rows have no value",
-				table, f.Name, cols[i].NullN(), batch.NumRows())
+			return nil, fault.Errorf(fault.NotNullViolation, "null value in NOT NULL column %q of table %q", f.Name, table)
 		}
 	}
 

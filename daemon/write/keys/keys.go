@@ -107,7 +107,7 @@ func (c *Columns) Keys(dst []Key, cols []arrow.Array) []Key {
 
 // ExistsError returns the duplicate key error for a new row whose key is already in the table. cols are the key columns.
 func (c *Columns) ExistsError(cols []arrow.Array, row int) *fault.Error {
-	return fault.Errorf(fault.KeyExists, "table %q has a row with the primary key %s already, and nothing was changed", c.table, c.text(cols, row)).
+	return fault.Errorf(fault.KeyExists, "duplicate primary key in table %q: %s", c.table, c.text(cols, row)).
 		WithHint("to replace it: tarn ingest %s FILE --mode upsert, or INSERT OR REPLACE INTO %s …", c.table, c.table)
 }
 
