@@ -2,50 +2,31 @@ package schema
 
 import (
 	"fmt"
-	"path"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
-// LoadZone returns the IANA time zone with the given name, which may be in lower or upper case; "" is UTC. As in DuckDB,
-// GMT+05:30 is a fixed offset east of UTC. It is safe for concurrent use.
+// LoadZone returns the time zone with the given name, ignoring case; "" is UTC. The names and rules are DuckDB's, whatever the
+// machine has installed, and GMT+05:30 is a fixed offset east of UTC. It is safe for concurrent use.
 func LoadZone(name string) (*time.Location, error) {
-	if zone, ok := zones.Load(name); ok {
-		return zone.(*time.Location), nil
+	if name == "" || strings.EqualFold(name, "UTC") {
+		return time.UTC, nil
+	}
+	if zone := tzdb.Lookup(name); zone != nil {
+		return zone, nil
 	}
 	if at, err := time.Parse(fixedZone, name); err == nil && at.Format(fixedZone) == name && name[4:6] < "16" {
 		_, offset := at.Zone()
 		return time.FixedZone(name, offset), nil
-	}
-	for _, spelling := range []string{name, strings.ToUpper(name), titleCase(name)} {
-		zone, err := time.LoadLocation(spelling)
-		if err == nil && zone != time.Local && spelling != "localtime" && path.Clean("/"+spelling) == "/"+spelling {
-			zones.Store(spelling, zone)
-			return zone, nil
-		}
 	}
 	return nil, fmt.Errorf("unknown time zone %q", name)
 }
 
 // fixedZone is the layout of the name of a fixed offset.
 const fixedZone = "GMT-07:00"
-
-// zones caches the results of LoadZone by their exact names.
-var zones sync.Map
-
-// titleCase turns america/new_york into America/New_York.
-func titleCase(name string) string {
-	title := []byte(strings.ToLower(name))
-	for i, c := range title {
-		if 'a' <= c && c <= 'z' && (i == 0 || strings.IndexByte("/_-", title[i-1]) >= 0) {
-			title[i] -= 'a' - 'A'
-		}
-	}
-	return string(title)
-}
 
 // CheckZones returns an error if t, or a type nested in it, has a time zone
 // that is missing in the time zone database of this machine.

@@ -22,3 +22,15 @@ func TestCheckZones(t *testing.T) {
 		}
 	}
 }
+
+func TestLoadZone(t *testing.T) {
+	for name, want := range map[string]string{
+		"": "UTC", "utc": "UTC", "america/PORT-AU-prince": "America/Port-au-Prince", "pst": "America/Los_Angeles", "GMT+05:30": "GMT+05:30",
+		"posix/Europe/Berlin": "", "right/UTC": "", "Local": "", "localtime": "", "Europe//Berlin": "", "Europe": "",
+	} {
+		zone, err := LoadZone(name)
+		if (err != nil) != (want == "") || err == nil && zone.String() != want {
+			t.Errorf("%q: got %v, %v; want %q", name, zone, err, want)
+		}
+	}
+}

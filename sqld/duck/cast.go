@@ -1,96 +1,92 @@
 package duck
 
-/*
-#include <stdbool.h>
-#include <stdint.h>
-
-// The Go bindings lack DuckDB's cast functions.
-void *duckdb_create_cast_function(void);
-void duckdb_destroy_cast_function(void **);
-void duckdb_cast_function_set_source_type(void *, void *);
-void duckdb_cast_function_set_target_type(void *, void *);
-void duckdb_cast_function_set_implicit_cast_cost(void *, int64_t);
-void duckdb_cast_function_set_function(void *, void *);
-void duckdb_cast_function_set_error(void *, const char *);
-int duckdb_register_cast_function(void *, void *);
-
-bool tarnToMicros(void *, uint64_t, void *, void *);
-bool tarnToNanos(void *, uint64_t, void *, void *);
-*/
-import "C"
-
 import (
-	"fmt"
 	"math"
-	"unsafe"
+	"time"
 
-	duckdb "github.com/duckdb/duckdb-go-bindings"
+	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
-// registerCasts makes the casts between TIMESTAMPTZ_NS and TIMESTAMPTZ implicit, as they are for timestamps without a zone.
-// Otherwise year(ts) and ts > now() would be errors for the timestamps that pandas writes. Widening is cheaper, so that
-// comparisons keep the nanoseconds.
-func (d *DB) registerCasts() error {
-	if !d.registerCast(duckdb.TypeTimestampTZNS, duckdb.TypeTimestampTZ, 200, C.tarnToMicros) ||
-		!d.registerCast(duckdb.TypeTimestampTZ, duckdb.TypeTimestampTZNS, 150, C.tarnToNanos) {
-		return fmt.Errorf("cannot register the casts of TIMESTAMPTZ_NS in DuckDB")
+// timeType is a date, time or timestamp type of DuckDB.
+type timeType struct {
+	name  string
+	unit  time.Duration
+	zoned bool
+}
+
+var (
+	typeDate          = timeType{"DATE", 24 * time.Hour, false}
+	typeTime          = timeType{"TIME", time.Microsecond, false}
+	typeTimeNS        = timeType{"TIME_NS", time.Nanosecond, false}
+	typeTimestampS    = timeType{"TIMESTAMP_S", time.Second, false}
+	typeTimestampMS   = timeType{"TIMESTAMP_MS", time.Millisecond, false}
+	typeTimestamp     = timeType{"TIMESTAMP", time.Microsecond, false}
+	typeTimestampTZ   = timeType{"TIMESTAMPTZ", time.Microsecond, true}
+	typeTimestampTZNS = timeType{"TIMESTAMPTZ_NS", time.Nanosecond, true}
+)
+
+// timeCast is a cast from or to a type with nanoseconds.
+type timeCast struct {
+	from, to timeType
+	cost     int64 // DuckDB chooses the implicit cast with the lowest cost
+}
+
+const explicitOnly = -1
+
+// timeCasts replace DuckDB's own casts; extension.go registers them.
+var timeCasts = []timeCast{
+	// These are not implicit in DuckDB, so year(ts) and ts > now() would be errors for the timestamps that pandas writes.
+	// Widening is cheaper, so that comparisons keep the nanoseconds.
+	{typeTimestampTZNS, typeTimestampTZ, 200},
+	{typeTimestampTZ, typeTimestampTZNS, 150},
+	{typeTime, typeTimeNS, 150},
+
+	// DuckDB would ignore the session's time zone. The costs are DuckDB's.
+	{typeDate, typeTimestampTZNS, 124},
+	{typeTimestampS, typeTimestampTZNS, 124},
+	{typeTimestampMS, typeTimestampTZNS, 124},
+	{typeTimestamp, typeTimestampTZNS, 124},
+	{typeTimestampTZNS, typeTimestampS, explicitOnly},
+	{typeTimestampTZNS, typeTimestampMS, explicitOnly},
+	{typeTimestampTZNS, typeTimestamp, explicitOnly},
+}
+
+// convert casts a value in the session's zone, and reports whether the result is in range.
+func (c timeCast) convert(v int64, zone *time.Location) (int64, bool) {
+	switch {
+	case c.from == typeDate && (v == math.MaxInt32 || v == -math.MaxInt32):
+		return v / math.MaxInt32 * math.MaxInt64, true
+	case isInfinite(v):
+		return v, true
+	case c.from.unit < c.to.unit:
+		return c.narrow(v, zone), true
 	}
-	return nil
+	return c.widen(v, zone)
 }
 
-func (d *DB) registerCast(from, to duckdb.Type, cost C.int64_t, callback unsafe.Pointer) bool {
-	source := duckdb.CreateLogicalType(from)
-	defer duckdb.DestroyLogicalType(&source)
-	target := duckdb.CreateLogicalType(to)
-	defer duckdb.DestroyLogicalType(&target)
-	f := C.duckdb_create_cast_function()
-	defer C.duckdb_destroy_cast_function(&f)
-
-	C.duckdb_cast_function_set_source_type(f, source.Ptr)
-	C.duckdb_cast_function_set_target_type(f, target.Ptr)
-	C.duckdb_cast_function_set_implicit_cast_cost(f, cost)
-	C.duckdb_cast_function_set_function(f, callback)
-	return C.duckdb_register_cast_function(d.convert.Ptr, f) == 0
-}
-
-// tarnToMicros rounds half away from 1970, like the cast that it replaces.
-//
-//export tarnToMicros
-func tarnToMicros(_ unsafe.Pointer, rows C.uint64_t, in, out unsafe.Pointer) C.bool {
-	return castTimestamps(in, out, int(rows), func(nanos int64) (int64, bool) { return nanos/1000 + nanos%1000/500, true })
-}
-
-var outOfRange = C.CString("the timestamp is outside the range of TIMESTAMPTZ_NS, the years 1678 to 2261")
-
-//export tarnToNanos
-func tarnToNanos(info unsafe.Pointer, rows C.uint64_t, in, out unsafe.Pointer) C.bool {
-	ok := castTimestamps(in, out, int(rows), func(micros int64) (int64, bool) { return micros * 1000, micros*1000/1000 == micros })
-	if !ok {
-		C.duckdb_cast_function_set_error(info, outOfRange)
+// narrow rounds nanoseconds half away from 1970, like DuckDB.
+func (c timeCast) narrow(nanos int64, zone *time.Location) int64 {
+	unit := int64(c.to.unit)
+	v := nanos/unit + nanos%unit/(unit/2)
+	if !c.to.zoned {
+		v += tzdb.OffsetAt(time.Unix(0, nanos).Round(c.to.unit).Unix(), zone) * (1e9 / unit)
 	}
-	return ok
+	return v
 }
 
-// castTimestamps converts the finite values of a vector, and reports whether all fit. The other rows become null, for TRY_CAST.
-func castTimestamps(in, out unsafe.Pointer, rows int, convert func(int64) (int64, bool)) (allFit C.bool) {
-	duckdb.VectorEnsureValidityWritable(duckdb.Vector{Ptr: out})
-	hasValue := validityOf(duckdb.Vector{Ptr: in}, rows)
-	hasResult := validityOf(duckdb.Vector{Ptr: out}, rows)
-	results := vectorOf[int64](duckdb.Vector{Ptr: out}, rows)
-
-	allFit = true
-	for i, v := range vectorOf[int64](duckdb.Vector{Ptr: in}, rows) {
-		fits := true
-		if hasValue.isValid(i) && !isInfinite(v) {
-			v, fits = convert(v)
-		}
-		if !hasValue.isValid(i) || !fits {
-			hasResult.setNull(i)
-		}
-		results[i] = v
-		allFit = allFit && C.bool(fits)
+func (c timeCast) widen(v int64, zone *time.Location) (nanos int64, fits bool) {
+	unit := int64(c.from.unit)
+	nanos = v * unit
+	if nanos/unit != v {
+		return 0, false
 	}
-	return allFit
+	if c.from.zoned == c.to.zoned {
+		return nanos, true
+	}
+
+	local := time.Unix(0, nanos)
+	at := time.Unix(tzdb.FromLocal(local.Unix(), zone), int64(local.Nanosecond()))
+	return at.UnixNano(), at.Equal(time.Unix(0, at.UnixNano()))
 }
 
 func isInfinite(timestamp int64) bool {

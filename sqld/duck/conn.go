@@ -74,7 +74,7 @@ func (c *Conn) SetTimeZone(zone string) error {
 	if zone == "" || zone == "UTC" {
 		return nil
 	}
-	if _, err := schema.LoadZone(zone); err != nil || run(c.conn, "SET SESSION TimeZone = "+quoteText(zone)) != nil {
+	if known, err := schema.LoadZone(zone); err != nil || run(c.conn, "SET SESSION TimeZone = "+quoteText(known.String())) != nil {
 		return &Error{Kind: "Invalid Input", Message: fmt.Sprintf("unknown time zone %q; use a name such as 'Europe/Berlin' from pg_timezone_names()", zone)}
 	}
 	return nil

@@ -48,6 +48,8 @@ func Open(o Options) (*DB, error) {
 		}
 		o.SpillDir = filepath.Join(o.SpillDir, rand.Text()) // defense in depth: the name of the spill directory cannot be guessed
 	}
+
+	registerExtension()
 	d := &DB{}
 	if duckdb.Open("", &d.db) == duckdb.StateError {
 		return nil, fmt.Errorf("cannot start DuckDB")
@@ -84,7 +86,7 @@ func (d *DB) begin(o Options) error {
 		return err
 	}
 
-	return errors.Join(run(d.convert, schemaMacros), run(d.convert, postgresMacros), d.registerScan(), d.registerHasToken(), d.registerCasts())
+	return errors.Join(run(d.convert, schemaMacros), run(d.convert, postgresMacros), d.registerScan(), d.registerHasToken())
 }
 
 func (o Options) settings() []string {

@@ -1,6 +1,7 @@
 package duck
 
 import (
+	"fmt"
 	"iter"
 	"testing"
 
@@ -63,4 +64,31 @@ func TestNanoseconds(t *testing.T) {
 		"SELECT TRY_CAST(TIMESTAMPTZ '9999-01-01' AS TIMESTAMPTZ_NS)":                  "(null)",
 		"SELECT TIMESTAMPTZ '9999-01-01'::TIMESTAMPTZ_NS":                              "!outside the range",
 	})
+}
+
+// TestNanosecondCasts checks that TIMESTAMPTZ_NS converts like TIMESTAMPTZ, in the zone of each connection.
+func TestNanosecondCasts(t *testing.T) {
+	// The months in which clocks change, and some nulls and infinities.
+	const rows = `(FROM range(TIMESTAMP '2024-03-30 00:00:00.25', TIMESTAMP '2024-11-01', INTERVAL 1 HOUR) UNION ALL
+		VALUES (NULL), (TIMESTAMP 'infinity'), (TIMESTAMP '-infinity'), (TIMESTAMP '1850-01-01 00:00:00.75')) t(u)`
+	first := open(t, Options{MemoryBytes: 64 << 20})
+	for _, zone := range []string{"Europe/Berlin", "America/Santiago", "GMT+05:30"} {
+		c := another(t, first)
+		if err := c.SetTimeZone(zone); err != nil {
+			t.Fatal(err)
+		}
+
+		answers := map[string]string{
+			"SELECT [TIMESTAMP '2024-01-01', NULL]::TIMESTAMPTZ_NS[]::VARCHAR = [TIMESTAMPTZ '2024-01-01', NULL]::VARCHAR": "true",
+			"SELECT TRY_CAST(DATE '9999-01-01' AS TIMESTAMPTZ_NS)":                                                         "(null)",
+			"SELECT DATE '9999-01-01'::TIMESTAMPTZ_NS":                                                                     "!outside the range",
+		}
+		for _, local := range []string{"DATE", "TIMESTAMP_S", "TIMESTAMP_MS", "TIMESTAMP", "TIMESTAMP_NS"} {
+			for _, cast := range []string{"u::" + local + "::%s", "timezone('UTC', u)::%s::" + local} {
+				differs := fmt.Sprintf("SELECT count(*) FILTER ("+cast+" IS DISTINCT FROM "+cast+") FROM "+rows, "TIMESTAMPTZ_NS", "TIMESTAMPTZ")
+				answers[differs] = "0"
+			}
+		}
+		wantAnswers(t, func() *Conn { return c }, answers)
+	}
 }

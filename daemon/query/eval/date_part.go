@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
 // datePart binds year, month, day or hour of x.
@@ -71,7 +72,7 @@ func (p *datePartNode) periodsOf(x *Vec, seconds int64) []int64 {
 	}
 	return Convert(x.Ints, func(v int64) int64 {
 		sec := instantIn(x.Typ, v).sec
-		return floorDiv(sec+OffsetAt(sec, p.zone), seconds)
+		return floorDiv(sec+tzdb.OffsetAt(sec, p.zone), seconds)
 	})
 }
 

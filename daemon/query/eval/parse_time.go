@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
 // parseTemporal casts text to the temporal type t. A timestamp without an offset is in the given zone; nil: UTC.
@@ -88,7 +89,7 @@ func (t timestampText) utc(zone *time.Location) (at instant, known bool) {
 	case t.hasOffset:
 		at.sec -= t.offset
 	case zone != nil:
-		at.sec = FromLocal(at.sec, zone)
+		at.sec = tzdb.FromLocal(at.sec, zone)
 	}
 	return at, true
 }

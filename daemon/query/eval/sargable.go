@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
 // Zone maps, indexes and the filters on encoded data need a plain column on one side of a comparison. So casts and constant
@@ -155,7 +156,7 @@ func (c *CastNode) keepsOrder(k *Vec) bool {
 
 	const margin = 3 * secondsPerDay // exceeds a day plus any offset
 	at := instantIn(c.T, k.Ints[0]).sec
-	return OffsetAt(at-margin, c.zone) == OffsetAt(at+margin, c.zone)
+	return tzdb.OffsetAt(at-margin, c.zone) == tzdb.OffsetAt(at+margin, c.zone)
 }
 
 // search returns the smallest value of the operand's type whose cast compares with k as least or higher (-1, 0 or 1). If there

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
 // instant is a point in time since 1970, a time of day since midnight, or a duration. Seconds and nanoseconds are separate
@@ -70,9 +71,9 @@ func convertTime(v int64, from, to arrow.DataType, zone *time.Location) (int64, 
 	at := roundedFor(v, from, to)
 	switch {
 	case isZoned(from) && !isZoned(to):
-		at.sec += OffsetAt(at.sec, zone)
+		at.sec += tzdb.OffsetAt(at.sec, zone)
 	case isZoned(to) && !isZoned(from):
-		at.sec = FromLocal(at.sec, zone)
+		at.sec = tzdb.FromLocal(at.sec, zone)
 	case FamilyOf(from) == Timestamps && FamilyOf(to) == Times:
 		at = at.timeOfDay()
 	}
@@ -100,22 +101,6 @@ func roundedFor(v int64, from, to arrow.DataType) instant {
 		return instantIn(to, (halves-1)/2)
 	}
 	return instantIn(to, (halves+1)/2)
-}
-
-// OffsetAt returns the zone's offset, in seconds east of UTC, at a time in seconds since 1970.
-func OffsetAt(sec int64, zone *time.Location) int64 {
-	_, offset := time.Unix(sec, 0).In(zone).Zone()
-	return int64(offset)
-}
-
-// FromLocal converts a local time to UTC, in seconds since 1970. As in ICU, a time that occurs twice is the later one, and a
-// time in a gap has the offset from before the gap.
-func FromLocal(local int64, zone *time.Location) int64 {
-	later := OffsetAt(local+secondsPerDay, zone)
-	if OffsetAt(local-later, zone) == later {
-		return local - later
-	}
-	return local - OffsetAt(local-secondsPerDay, zone)
 }
 
 // perSecond returns the number of values per second in a time, timestamp or duration type.

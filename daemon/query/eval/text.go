@@ -9,6 +9,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
 // TextOf returns a function that formats value i of v like a cast to VARCHAR in UTC.
@@ -118,7 +119,7 @@ func temporalText(t arrow.DataType, v int64, zone *time.Location) string {
 	}
 
 	offset := time.Unix(at.sec, 0).In(zone).Format("-07:00")
-	at.sec += OffsetAt(at.sec, zone)
+	at.sec += tzdb.OffsetAt(at.sec, zone)
 	return dateText(at) + " " + clockText(at.timeOfDay()) + strings.TrimSuffix(offset, ":00")
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
 const (
@@ -103,7 +104,7 @@ func (m moment) as(t arrow.DataType, zone *time.Location) (int64, error) {
 	if !isZoned(t) {
 		m = m.local(zone)
 	} else if !m.zoned {
-		m.seconds = eval.FromLocal(m.seconds, zone)
+		m.seconds = tzdb.FromLocal(m.seconds, zone)
 	}
 	if t.ID() == arrow.DATE32 {
 		days, _ := divide(m.seconds, secondsPerDay)
@@ -122,7 +123,7 @@ func (m moment) as(t arrow.DataType, zone *time.Location) (int64, error) {
 // local returns m as the wall-clock time in a zone.
 func (m moment) local(zone *time.Location) moment {
 	if m.zoned {
-		m.seconds += eval.OffsetAt(m.seconds, zone)
+		m.seconds += tzdb.OffsetAt(m.seconds, zone)
 		m.zoned = false
 	}
 	return m

@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
 // Drivers send one text for all temporal types, with the wall-clock time and the offset of the client's zone. As in PostgreSQL,
@@ -53,23 +54,10 @@ func parseTimestamp(text string, t *arrow.TimestampType, session *time.Location)
 		zone = session
 	}
 	if t.TimeZone != "" {
-		at = inZone(at, zone)
+		at = time.Unix(tzdb.FromLocal(at.Unix(), zone), int64(at.Nanosecond()))
 	}
 	ticks, err := ticksOf(at, t.Unit)
 	return arrow.Timestamp(ticks), err
-}
-
-// inZone returns the instant at which clocks in a zone show wall. As in PostgreSQL and DuckDB, a repeated time has the offset
-// after the transition, and a skipped time the offset before it.
-func inZone(wall time.Time, zone *time.Location) time.Time {
-	offsetAt := func(t time.Time) time.Duration {
-		_, seconds := t.In(zone).Zone()
-		return time.Duration(seconds) * time.Second
-	}
-	if after := offsetAt(wall.Add(24 * time.Hour)); offsetAt(wall.Add(-after)) == after {
-		return wall.Add(-after)
-	}
-	return wall.Add(-offsetAt(wall.Add(-24 * time.Hour)))
 }
 
 // parseDateTime parses year-month-day [time] [zone] [BC]. midnight is in UTC, and zone is nil if the text has none.
@@ -137,7 +125,12 @@ func parseZone(text string) (*time.Location, error) {
 	if strings.ContainsAny(text, "+-") && !strings.Contains(text, "/") { // PostgreSQL reads GMT+2 as west, and DuckDB as east
 		return nil, errSyntax
 	}
-	return schema.LoadZone(text)
+
+	zone, err := schema.LoadZone(text)
+	if err == nil && !strings.Contains(text, "/") && strings.Contains(zone.String(), "/") { // PostgreSQL reads BST as British, and DuckDB as Dhaka
+		return nil, errSyntax
+	}
+	return zone, err
 }
 
 // ParseOffset parses ±h, ±hhmm, ±h:mm or ±h:mm:ss into seconds.
