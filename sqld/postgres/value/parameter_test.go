@@ -142,3 +142,12 @@ func FuzzParameter(f *testing.F) {
 		}
 	})
 }
+
+// TestZoneAbbreviations checks that names with another meaning in PostgreSQL than in DuckDB are refused.
+func TestZoneAbbreviations(t *testing.T) {
+	for _, name := range []string{"BST", "pst", "GMT+2"} {
+		if zone, err := parseZone(name); err == nil {
+			t.Errorf("%s: got %v; want an error", name, zone)
+		}
+	}
+}
