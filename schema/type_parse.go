@@ -135,7 +135,7 @@ func (p *typeParser) modified(name string, t arrow.DataType) arrow.DataType {
 	case name == "TIME":
 		return p.time()
 	case t.ID() == arrow.TIMESTAMP:
-		return p.timestamp(name, *t.(*arrow.TimestampType))
+		return p.timestamp(name, t.(*arrow.TimestampType))
 	case t.ID() == arrow.DECIMAL128 && p.take("(") && !p.take(")"):
 		return p.decimal()
 	case t.ID() == arrow.STRING:
@@ -189,8 +189,9 @@ func (p *typeParser) time() arrow.DataType {
 	return timeType(unit)
 }
 
-// timestamp reads a precision or a time zone after the name of t: TIMESTAMP(3) WITH TIME ZONE, TIMESTAMPTZ('Europe/Berlin').
-func (p *typeParser) timestamp(name string, t arrow.TimestampType) arrow.DataType {
+// timestamp reads a precision or a time zone after a type name: TIMESTAMP(3) WITH TIME ZONE, TIMESTAMPTZ('Europe/Berlin').
+func (p *typeParser) timestamp(name string, named *arrow.TimestampType) arrow.DataType {
+	t := &arrow.TimestampType{Unit: named.Unit, TimeZone: named.TimeZone}
 	parameter := !strings.Contains(name, "_") || t.TimeZone != ""
 	parameter = parameter && p.take("(")
 	switch {
@@ -205,7 +206,7 @@ func (p *typeParser) timestamp(name string, t arrow.TimestampType) arrow.DataTyp
 		t.TimeZone = "UTC"
 	}
 	p.extended = p.extended || parameter && t.TimeZone != ""
-	return &t
+	return t
 }
 
 // zone reads a time zone and the text that ends it.

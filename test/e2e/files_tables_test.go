@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
 )
 
 // sampleTable is a table for the tests of files. sampleRows says what the names of its columns mean.
@@ -150,11 +150,11 @@ func (s sampleTable) change(n *node, change string) {
 
 func (s sampleTable) load(t *testing.T, c *client.Client, first, rows int) {
 	t.Helper()
-	columns, err := c.Schema(t.Context(), wire.Statement{SQL: "SELECT * FROM " + s.name})
+	info, err := c.Table(t.Context(), s.name, expr.At{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Load(t.Context(), s.name, "", oneBatch(sampleRows(columns, first, rows))); err != nil {
+	if _, err := c.Load(t.Context(), s.name, "", oneBatch(sampleRows(info.Schema.Schema().Arrow(), first, rows))); err != nil {
 		t.Fatalf("loading %s: %v", s.name, err)
 	}
 }

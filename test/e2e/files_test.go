@@ -16,11 +16,11 @@ type sampleLake struct {
 	node    *node
 	mount   string
 	tables  []sampleTable
-	answers string                // directory with TABLE.arrow, the output of tarn query
+	answers string                // directory with TABLE.arrow, the output of tarn scan
 	want    map[string]*cellTable // the same rows, by table
 }
 
-// TestFilesInEveryReader compares what each reader finds in the mount with the rows of tarn query, for every type and after
+// TestFilesInEveryReader compares what each reader finds in the mount with the rows of tarn scan, for every type and after
 // every kind of change. The readers of Python and JavaScript need "make test-files".
 func TestFilesInEveryReader(t *testing.T) {
 	t.Parallel()
@@ -44,7 +44,7 @@ func startSampleLake(t *testing.T) *sampleLake {
 	c := l.node.dial()
 	for _, table := range l.tables {
 		table.create(t, l.node, c)
-		l.want[table.name] = queryCells(t, l.node, l.answer(table.name), "SELECT * FROM "+table.name)
+		l.want[table.name] = queryCells(t, l.node, l.answer(table.name), table.name)
 	}
 	l.mount = l.node.mount()
 	return l
@@ -52,10 +52,10 @@ func startSampleLake(t *testing.T) *sampleLake {
 
 func (l *sampleLake) answer(table string) string { return filepath.Join(l.answers, table+".arrow") }
 
-// queryCells returns the rows of tarn query, and keeps them in an Arrow file.
-func queryCells(t *testing.T, n *node, path string, args ...string) *cellTable {
+// queryCells returns the rows of tarn scan, and keeps them in an Arrow file.
+func queryCells(t *testing.T, n *node, path, table string) *cellTable {
 	t.Helper()
-	if err := os.WriteFile(path, []byte(n.tarn(append([]string{"query", "--output", "arrow"}, args...)...)), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(n.tarn("scan", table, "--output", "arrow")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	c, err := readEach([]string{path}, addArrowFile)
@@ -168,7 +168,7 @@ func checkLimits(t *testing.T, table string, differences map[string]string, limi
 	}
 }
 
-// checkTypes compares the types that DuckDB finds in the mount with those in the Parquet file of tarn query. Equal values
+// checkTypes compares the types that DuckDB finds in the mount with those in the Parquet file of tarn scan. Equal values
 // can still differ in their meaning, as a time of day with and without a zone does.
 func (l *sampleLake) checkTypes(t *testing.T) {
 	db := openDuck(t)
@@ -177,7 +177,7 @@ func (l *sampleLake) checkTypes(t *testing.T) {
 	}
 	for _, table := range typeTables {
 		path := filepath.Join(t.TempDir(), "query.parquet")
-		if err := os.WriteFile(path, []byte(l.node.tarn("query", "--output", "parquet", "SELECT * FROM "+table.name+" LIMIT 1")), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(l.node.tarn("scan", table.name, "--output", "parquet", "--limit", "1")), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		got := types(duckFiles(treeDir(l.mount, "parquet", table.name)))
@@ -231,7 +231,7 @@ func countEnds(from, column string) string {
 // checkText compares the files of a text format with the output of tarn query, byte for byte but in any order of rows.
 func (l *sampleLake) checkText(t *testing.T, format string) {
 	for _, table := range l.tables {
-		header, want := textRecords(format, l.node.tarn("query", "--output", format, "SELECT * FROM "+table.name))
+		header, want := textRecords(format, l.node.tarn("scan", table.name, "--output", format))
 		var got []string
 		for _, path := range filesBelow(t, treeDir(l.mount, format, table.name)) {
 			text, err := os.ReadFile(path)

@@ -164,15 +164,15 @@ func TestShellPager(t *testing.T) {
 	x := n.openShell(t, t.TempDir(), 80)
 
 	x.enter("SELECT id FROM sales ORDER BY id;")
-	if screen := x.waitFor("│     0 │", "\n:"); strings.Contains(screen, "│    30 │") {
+	if screen := x.waitFor("│      0 │", "\n:"); strings.Contains(screen, "│     30 │") {
 		t.Errorf("more rows than the screen has:\n%s", screen)
 	}
 	x.press("G")
-	x.waitFor("│   199 │", "200 rows")
+	x.waitFor("│    199 │", "200 rows")
 	x.press("q")
 	x.waitFor("200 rows", "tarn>")
 	x.enter("SELECT count(*) AS n FROM sales;")
-	x.waitFor("│   200 │", "1 row", "tarn>")
+	x.waitFor("│    200 │", "1 row", "tarn>")
 }
 
 // TestShellCancel shows the progress of a query that would take hours, cancels it, and goes on.
@@ -187,7 +187,7 @@ func TestShellCancel(t *testing.T) {
 		t.Errorf("the progress is still there:\n%s", screen)
 	}
 	x.enter("SELECT 6 * 7 AS answer;")
-	x.waitFor("answer", "│     42 │", "tarn>")
+	x.waitFor("answer", " 42 │", "tarn>")
 
 	x.press("C-d")
 	x.waitForEnd()

@@ -421,8 +421,7 @@ func TestOldVersions(t *testing.T) {
 	}
 }
 
-// TestUncomputable: DuckDB answers if the engine of a node cannot compute a value. If it cannot either, the error of
-// the engine remains.
+// TestUncomputable: the engine computes the values that DuckDB computes, and its errors are final.
 func TestUncomputable(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
@@ -430,7 +429,7 @@ func TestUncomputable(t *testing.T) {
 	n.tarn("query", "INSERT INTO large VALUES (9223372036854775807, '1_000'), (9223372036854775807, 'x')")
 	n.wantQuery("SELECT sum(i) FROM large", "18446744073709551614")
 	n.wantQuery("SELECT CAST(t AS BIGINT) FROM large WHERE t <> 'x'", "1000")
-	if r := n.try("query", "SELECT CAST(t AS BIGINT) FROM large"); r.status == 0 || !strings.Contains(r.err, `"1_000" of type VARCHAR cannot be cast`) {
+	if r := n.try("query", "SELECT CAST(t AS BIGINT) FROM large"); r.status == 0 || !strings.Contains(r.err, `"x" of type VARCHAR cannot be cast`) {
 		t.Errorf("a text without a number: status %d, %s", r.status, r.err)
 	}
 }

@@ -21,7 +21,7 @@ import (
 var changeTests = []string{"delete", "insert", "merge", "returning", "update", "upsert"}
 
 // unlikeTarn finds what tables of Tarn do not have. Files that need it do not count.
-var unlikeTarn = regexp.MustCompile(`(?i)\b(?:unique|check|references|default|generated|trigger|sequence|create index|duckdb_memory)\b`)
+var unlikeTarn = regexp.MustCompile(`(?i)\b(?:unique|references|generated|trigger|sequence|create index|duckdb_memory)\b`)
 
 // TestDuckDBChanges sends all statements of DuckDB's own tests to Tarn. A file runs to its end with the answers that it
 // expects, or it stops at a statement that Tarn refuses. No answer may be wrong.
@@ -65,7 +65,6 @@ func TestDuckDBChanges(t *testing.T) {
 // logicStops has the files that count and stop, with a part of the reason.
 var logicStops = map[string]string{
 	"delete/full_vector_delete_conflict.test":        conflictsLate,
-	"merge/merge_into_index.test":                    `no column "username"`, // the source gives it by its place
 	"update/test_update_same_value.test":             conflictsLate,
 	"update/test_update_with_non_regular_type.test":  "GEOMETRY",
 	"update/update_string_null_merge_dict_fsst.test": `no column "rowid"`,
@@ -281,7 +280,7 @@ func rowsOfResult(result *client.Result, err error) (rows []string, _ error) {
 			for c, column := range batch.Columns() {
 				cells[c] = "NULL"
 				if column.IsValid(i) {
-					cells[c] = string(schema.TextOf(column)(nil, i))
+					cells[c] = string(schema.CellOf(column)(nil, i))
 				}
 			}
 			rows = append(rows, strings.Join(cells, "\t"))
