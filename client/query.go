@@ -260,7 +260,7 @@ func (r *Result) identify(ctx context.Context) context.Context {
 // node first parses SQL into a query, which is then run on that version.
 func (r *Result) ticket() ([]byte, error) {
 	if r.sql != nil && r.version == 0 {
-		return json.Marshal(r.sql)
+		return r.sql.Ticket()
 	}
 	q := r.query
 	if r.sql != nil {

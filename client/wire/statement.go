@@ -1,6 +1,11 @@
 package wire
 
-import "github.com/tarnlake/tarn/fault"
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/tarnlake/tarn/fault"
+)
 
 // Statement is a SQL statement with its parameter values and session settings. In JSON it is a Flight ticket or command:
 //
@@ -23,6 +28,14 @@ type Statement struct {
 
 	// ID makes a write take effect only once, however often it is sent. It defaults to StatementHeader.
 	ID string `json:"id,omitempty"`
+}
+
+// Ticket returns the statement as a Flight ticket, for a call that has the ID in StatementHeader: plain SQL if that says it all.
+func (s Statement) Ticket() ([]byte, error) {
+	if len(s.Parameters) == 0 && s.TimeZone == "" && !s.Session && s.Repeat == 0 && !strings.HasPrefix(strings.TrimSpace(s.SQL), "{") {
+		return []byte(s.SQL), nil
+	}
+	return json.Marshal(s)
 }
 
 // TimeZoneHeader has the session's time zone, for clients that send plain SQL.

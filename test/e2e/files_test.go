@@ -60,7 +60,7 @@ func queryCells(t *testing.T, n *node, path, table string) *cellTable {
 	}
 	c, err := readEach([]string{path}, addArrowFile)
 	if err != nil || len(c.Columns["id"]) == 0 {
-		t.Fatalf("%q has no rows: %v", args, err)
+		t.Fatalf("%q has no rows: %v", table, err)
 	}
 	return c
 }
