@@ -44,6 +44,7 @@ type Restored struct {
 	Deleted    int              // segments left out, because the catalog knows that they were deleted
 	Rejected   []RefusedNotice  // segments left out, because they are invalid
 	Conflicts  []ConflictNotice // restored segments whose rows may be duplicated
+	Dropped    []DroppedConstraints
 }
 
 // RestoredTable counts the segments and rows that a catalog recovery has restored to one table.
@@ -212,13 +213,13 @@ func (a *restoration) table(id TableID, with *restoredTable) {
 		return
 	}
 
-	var taken []Segment
+	var taken []FoundSegment
 	for _, f := range with.segments {
 		if err := a.accept(t, f); err != nil {
 			a.reject(f.ID, err)
 			continue
 		}
-		taken = append(taken, f.Segment)
+		taken = append(taken, f)
 	}
 
 	if len(taken)+len(with.removed) == 0 && !with.deleted {
@@ -326,7 +327,7 @@ func (a *restoration) reject(id SegmentID, err error) {
 }
 
 // commit adds the table version in which a catalog recovery restores segments and row deletions.
-func (a *restoration) commit(t *table, taken []Segment, removed map[SegmentID]bool, restored RestoredTable) {
+func (a *restoration) commit(t *table, taken []FoundSegment, removed map[SegmentID]bool, restored RestoredTable) {
 	version := a.version(t)
 	changes := map[SegmentID]segmentChange{}
 	for seg := range t.live.All() {
@@ -338,15 +339,18 @@ func (a *restoration) commit(t *table, taken []Segment, removed map[SegmentID]bo
 			changes[seg.ID] = segmentChange{seg.DeletedFile(), d}
 		}
 	}
-	for i := range taken {
-		taken[i].Deleted = a.deletionOf(t.id, &taken[i], version)
+	var segments []Segment
+	for _, f := range taken {
+		f.Deleted = a.deletionOf(t.id, &f.Segment, version)
+		segments = append(segments, f.Segment)
 	}
 	gone, err := a.s.TableStore.changeSegments(t, changes, version)
 	if err != nil {
 		panic(fmt.Sprintf("BUG: catalog: a live segment is missing: %v", err))
 	}
 
-	added := a.s.TableStore.add(t, taken, version)
+	added := a.s.TableStore.add(t, segments, version)
+	a.dropUnproven(t, taken)
 	c := Commit{
 		Version: version, Time: a.s.time, Index: a.s.index, Operation: "recover", Segments: len(added),
 		SchemaID: slices.Max(slices.Collect(maps.Keys(t.schemas))), TotalRows: -gone,

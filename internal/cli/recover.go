@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 func recoverCommand(term *terminal) *cobra.Command {
@@ -120,6 +121,10 @@ func printRebuilt(w io.Writer, r *offline.RebuildReport) {
 			known = "a table missing in the catalog"
 		}
 		fmt.Fprintf(w, "  table %s: %s with %s, %s\n", t.Name, fault.Count(t.Segments, "segment"), fault.Count(t.Rows, "row"), known)
+	}
+	for _, d := range r.Dropped {
+		fmt.Fprintf(w, "  table %s: constraints are dropped, because recovered rows may violate them; to validate and add them again:\n    %s\n",
+			d.Table, sql.FormatAddConstraints(d.Table, d.NotNull, d.Checks, d.PrimaryKey))
 	}
 	if r.Superseded > 0 {
 		fmt.Fprintf(w, "  skipped, because their rows are in other segments: %s\n", fault.Count(r.Superseded, "segment"))

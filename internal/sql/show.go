@@ -124,9 +124,28 @@ func formatElements(info wire.TableInfo) (elements []string) {
 		elements = append(elements, fmt.Sprintf("PRIMARY KEY (%s)", joinNames(o.PrimaryKey)))
 	}
 	for _, c := range info.Options.Checks {
-		elements = append(elements, fmt.Sprintf("CONSTRAINT %s CHECK (%s)", formatName(c.Name), FormatExpr(c.Condition)))
+		elements = append(elements, formatCheck(c))
 	}
 	return elements
+}
+
+func formatCheck(c wire.Check) string {
+	return fmt.Sprintf("CONSTRAINT %s CHECK (%s)", formatName(c.Name), FormatExpr(c.Condition))
+}
+
+// FormatAddConstraints returns the ALTER TABLE statement that adds constraints to a table.
+func FormatAddConstraints(table string, notNull []string, checks []wire.Check, primaryKey []string) string {
+	var actions []string
+	for _, column := range notNull {
+		actions = append(actions, "ALTER COLUMN "+formatName(column)+" SET NOT NULL")
+	}
+	for _, c := range checks {
+		actions = append(actions, "ADD "+formatCheck(c))
+	}
+	if len(primaryKey) > 0 {
+		actions = append(actions, "ADD PRIMARY KEY ("+joinNames(primaryKey)+")")
+	}
+	return "ALTER TABLE " + formatTableName(table) + " " + strings.Join(actions, ", ") + ";"
 }
 
 func formatColumn(f schema.Field) string {

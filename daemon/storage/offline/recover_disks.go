@@ -24,15 +24,16 @@ import (
 
 // RebuildReport describes a catalog that was rebuilt from disks.
 type RebuildReport struct {
-	Replica    uint64                  `json:"replica"`    // last entry of the node's own catalog, if that is the base
-	Checkpoint uint64                  `json:"checkpoint"` // index of the checkpoint that is the base; 0: none
-	Kept       time.Time               `json:"kept"`       // time of the base
-	Disks      int                     `json:"disks"`
-	Tables     []catalog.RestoredTable `json:"tables"`     // tables with segments that are not in the base
-	Superseded int                     `json:"superseded"` // segments whose rows are in merged segments
-	Deleted    int                     `json:"deleted"`    // segments that were deleted
-	Problems   []recovery.Problem      `json:"problems"`
-	NoTrust    bool                    `json:"no_trust"` // the certificate authority is lost: run "tarn cluster init" before other nodes can join
+	Replica    uint64                       `json:"replica"`    // last entry of the node's own catalog, if that is the base
+	Checkpoint uint64                       `json:"checkpoint"` // index of the checkpoint that is the base; 0: none
+	Kept       time.Time                    `json:"kept"`       // time of the base
+	Disks      int                          `json:"disks"`
+	Tables     []catalog.RestoredTable      `json:"tables"`     // tables with segments that are not in the base
+	Superseded int                          `json:"superseded"` // segments whose rows are in merged segments
+	Deleted    int                          `json:"deleted"`    // segments that were deleted
+	Dropped    []catalog.DroppedConstraints `json:"dropped"`
+	Problems   []recovery.Problem           `json:"problems"`
+	NoTrust    bool                         `json:"no_trust"` // the certificate authority is lost: run "tarn cluster init" before other nodes can join
 }
 
 // RecoverFromDisks rebuilds the catalog of a stopped node from its disks and from the
@@ -251,6 +252,7 @@ func (r *diskRecovery) restore(ctx context.Context) error {
 	r.report.Tables = restored.Tables
 	r.report.Superseded = restored.Superseded
 	r.report.Deleted = restored.Deleted
+	r.report.Dropped = restored.Dropped
 	for _, x := range restored.Rejected {
 		r.problem(recovery.Problem{Kind: recovery.Unknown, Where: x.Segment.String(), What: x.Reason, Next: "keep it"})
 	}
