@@ -36,6 +36,7 @@ type csvColumn struct {
 	null     func()
 	nullable bool
 	text     bool     // string or binary: an empty cell in quotes is a value
+	json     bool     // a JSON column: a quoted field is a document, unless it is empty
 	nulls    []string // texts that mean null, besides the empty field
 	emptyOK  bool     // an empty field is an empty string, not null
 }
@@ -197,10 +198,13 @@ func (s *Source) csvColumns(names []string, target *schema.Schema, b *batchBuild
 		builder := b.builders[p]
 		c := csvColumn{name: f.Name, add: newTextAppender(builder, s.spellingOf(f.Name)), null: builder.AppendNull, nullable: f.Nullable}
 		c.text = f.Type.ID() == arrow.STRING || f.Type.ID() == arrow.BINARY
+		c.json = schema.IsJSON(f.Type)
 		switch {
 		case opts.CSV.Null != nil:
 			c.nulls = opts.CSV.Null
 			c.emptyOK = !slices.Contains(opts.CSV.Null, "")
+		case c.json: // null is a document
+			c.nulls = slices.DeleteFunc(slices.Clone(nullTokens), func(word string) bool { return word == "null" })
 		case !c.text:
 			c.nulls = nullTokens
 		}
@@ -345,7 +349,7 @@ func (c *csvColumn) isNull(f field) bool {
 	if len(f.Text) == 0 {
 		return !c.text || !f.Quoted && !c.emptyOK
 	}
-	if f.Quoted && c.text {
+	if f.Quoted && (c.text || c.json) {
 		return false
 	}
 	for _, word := range c.nulls {
