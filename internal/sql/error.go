@@ -83,6 +83,10 @@ func (p *parser) misplaced(at int) string {
 		return "LIMIT and OFFSET require a non-negative number of rows"
 	case t.is("ALL") && was(1, "BY") && was(2, "GROUP"):
 		return "list the columns by name or position: GROUP BY 1, 2"
+	case p.outline.Is(at, "with", "no", "data") || p.outline.Is(at, "with", "data"):
+		return "WITH [NO] DATA is not supported: remove it, and end the query with LIMIT 0 for an empty table"
+	case p.outline.Is(at, "with", "ties"):
+		return "WITH TIES is not supported: write QUALIFY rank() OVER (ORDER BY …) <= n"
 	}
 	return ""
 }

@@ -309,6 +309,16 @@ syntax error at "ALL"
   SELECT a, count(*) FROM t GROUP BY ALL
                                      ^^^
   try: list the columns by name or position: GROUP BY 1, 2`},
+		{"SELECT a FROM t WITH NO DATA", `
+syntax error at "WITH"
+  SELECT a FROM t WITH NO DATA
+                  ^^^^
+  try: WITH [NO] DATA is not supported: remove it, and end the query with LIMIT 0 for an empty table`},
+		{"SELECT a FROM t FETCH FIRST 1 ROW WITH TIES", `
+syntax error at "WITH"
+  SELECT a FROM t FETCH FIRST 1 ROW WITH TIES
+                                    ^^^^
+  try: WITH TIES is not supported: write QUALIFY rank() OVER (ORDER BY …) <= n`},
 		{"SELECT a FROM t WHERE b = 'x", `
 unterminated quoted string or identifier
   SELECT a FROM t WHERE b = 'x

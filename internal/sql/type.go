@@ -10,7 +10,14 @@ import (
 )
 
 // columnType reads the type of a table's column. It returns nil after an error.
-func (p *parser) columnType() arrow.DataType { return p.typeName().Type }
+func (p *parser) columnType() arrow.DataType {
+	if p.sees("INTERVAL") && (p.at(1).is("(") || p.at(1).kind == word && intervalFields[upper(p.at(1).text)]) {
+		p.fail(unsupported("INTERVAL with fields or a precision").WithHint("write only INTERVAL, which keeps months, days and microseconds"))
+	}
+	return p.typeName().Type
+}
+
+var intervalFields = wordSet("YEAR MONTH DAY HOUR MINUTE SECOND")
 
 // castType reads the target of a cast, and returns its name and its spelling. DuckDB decides about spellings that it does not share with Tarn.
 func (p *parser) castType() (name, spelled string) {

@@ -346,6 +346,8 @@ func testRefusedClauses(s ddlSession) {
 		"CREATE TABLE x (a INT UNIQUE)":                                     "UNIQUE",
 		"CREATE TABLE x (a INT REFERENCES r (a))":                           "REFERENCES",
 		"CREATE TABLE x (a INT, CONSTRAINT k FOREIGN KEY (a) REFERENCES r)": "FOREIGN",
+		"CREATE TABLE x (a INTERVAL DAY)":                                   "INTERVAL with fields",
+		"CREATE TABLE x (a INTERVAL(0))":                                    "INTERVAL with fields",
 		"CREATE TABLE x (a TEXT COLLATE NOCASE)":                            "COLLATE",
 		"CREATE TABLE x (a INT GENERATED ALWAYS AS IDENTITY)":               "GENERATED",
 		"CREATE TABLE x (a INT PRIMARY KEY DEFERRABLE)":                     "DEFERRABLE",
