@@ -117,7 +117,7 @@ class Lake:
             return self._appender.append(table, conform(sent, known), key, timeout, change)
         except Error as failure:
             self._schemas.pop(table, None)
-            if failure.code not in ("SCHEMA_MISMATCH", "TABLE_NOT_FOUND"):
+            if failure.code not in ("SCHEMA_MISMATCH", "TABLE_NOT_FOUND") or not self._caches_schemas:  # the failure has aborted a transaction
                 raise
             current = self._target(table, sent, create)
             if current == known and failure.code != "TABLE_NOT_FOUND":

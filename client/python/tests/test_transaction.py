@@ -37,3 +37,10 @@ def test_error_aborts(lake: tarn.Lake) -> None:
         with pytest.raises(tarn.Error):
             tx.sql("INSERT INTO aborted VALUES (NULL)")
     assert lake.sql("SELECT * FROM aborted").fetchall() == []
+
+
+def test_append_reports_its_own_error(lake: tarn.Lake) -> None:
+    lake.sql("CREATE TABLE typed (id BIGINT)")
+    with pytest.raises(tarn.Error) as raised, lake.transaction() as tx:
+        tx.append("typed", [{"id": [1]}])
+    assert raised.value.code == "SCHEMA_MISMATCH"
