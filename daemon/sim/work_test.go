@@ -25,17 +25,28 @@ import (
 var tables = []string{"plain", "parts"}
 
 var fields = []schema.Field{
-	{Name: "producer", Type: arrow.BinaryTypes.String},
+	{Name: "producer", Type: arrow.BinaryTypes.String, Default: textDefault("load")},
 	{Name: "seq", Type: arrow.PrimitiveTypes.Int64},
 	{Name: "n", Type: arrow.PrimitiveTypes.Int64},
 	{Name: "sum", Type: arrow.PrimitiveTypes.Int64},
 	{Name: "day", Type: arrow.FixedWidthTypes.Date32},
 }
 
+func textDefault(text string) schema.Default {
+	value := array.NewStringBuilder(memory.DefaultAllocator)
+	value.Append(text)
+	d, err := schema.ConstantDefault(expr.Str(text).String(), value.NewArray())
+	if err != nil {
+		panic(err)
+	}
+	return d
+}
+
 func (c *cluster) createTables() error {
 	for i, name := range tables {
 		cmd := &wire.CreateTable{Name: name, Fields: fields, IfNotExists: true}
 		cmd.Options.RetainVersions = 1 << 30 // also if they need much space
+		cmd.Options.Checks = []wire.Check{{Condition: expr.New(expr.Ne, expr.Col("producer"), expr.Str("violator"))}}
 		if i == 1 {
 			cmd.PartitionBy = []string{"bucket(3, n)"}
 			cmd.SortBy = []string{"sum"}
@@ -114,6 +125,7 @@ func (w *work) begin() {
 	}
 	w.wg.Go(func() { w.load(rand.New(rand.NewPCG(w.c.seed, 200))) })
 	w.wg.Go(func() { w.erase(rand.New(rand.NewPCG(w.c.seed, 250))) })
+	w.wg.Go(func() { w.violate(rand.New(rand.NewPCG(w.c.seed, 260))) })
 	w.wg.Go(func() { w.branch(rand.New(rand.NewPCG(w.c.seed, 270))) })
 	if w.c.cfg.vaults {
 		w.wg.Go(func() { w.backUp(rand.New(rand.NewPCG(w.c.seed, 280))) })
@@ -224,6 +236,9 @@ func loadOnce(ctx context.Context, l *process, b batchID) error {
 		return err
 	}
 	rec := b.record()
+	if b.producer == "load" { // the column's default
+		rec = array.NewRecordBatch(arrow.NewSchema(rowSchema.Fields()[1:], nil), rec.Columns()[1:], rec.NumRows())
+	}
 	half := rec.NumRows() / 2
 	for _, part := range []arrow.RecordBatch{rec.NewSlice(0, half), rec.NewSlice(half, rec.NumRows())} {
 		if err := to.Write(ctx, part, 0); err != nil {
@@ -233,6 +248,23 @@ func loadOnce(ctx context.Context, l *process, b batchID) error {
 	}
 	_, err = to.Commit()
 	return err
+}
+
+// violate appends batches that violate the tables' check constraint. The model does not know them, so a read that finds them violates I2.
+func (w *work) violate(rng *rand.Rand) {
+	for seq := int64(1); !w.ended(); seq++ {
+		b := batchID{tables[rng.IntN(len(tables))], "violator", seq}
+		if !w.until(rng, func(ctx context.Context, l *process) error {
+			_, err := l.eng.Load().Ingester().Append(ctx, b.table, b.record(), wire.BatchID{})
+			if fault.IsCode(err, fault.CheckViolation) {
+				return nil
+			}
+			return err
+		}) {
+			return
+		}
+		time.Sleep(time.Duration(rng.IntN(6000)) * time.Millisecond)
+	}
 }
 
 // erase appends batches and deletes them again, each with one commit.

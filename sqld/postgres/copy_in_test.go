@@ -86,3 +86,19 @@ func TestCopyIn(t *testing.T) {
 		t.Errorf("got %s, %v; want only the rows of the last COPY", got, err)
 	}
 }
+
+func TestCopyInDefaultsAndChecks(t *testing.T) {
+	c := startLake(t, nil).dial(t, "default_query_exec_mode=exec")
+	if _, err := c.Exec(t.Context(), "CREATE TABLE t (n INT CHECK (n > 0), state VARCHAR NOT NULL DEFAULT 'new')"); err != nil {
+		t.Fatal(err)
+	}
+	for data, code := range map[string]string{"1\n": "", "2\n-1\n": "23514"} {
+		_, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(data), "COPY t (n) FROM STDIN")
+		if (err == nil) != (code == "") || err != nil && codeOf(err) != code {
+			t.Errorf("%q: got %v; want %q", data, err, code)
+		}
+	}
+	if got, err := ask(t, c, "SELECT * FROM t"); got != "1|new" || err != nil {
+		t.Errorf("got %s, %v; want one row with the default", got, err)
+	}
+}

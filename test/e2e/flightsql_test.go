@@ -55,6 +55,19 @@ func TestFlightSQL(t *testing.T) {
 	values.Field(1).(*array.Int64Builder).Append(1)
 	p.SetParameters(values.NewRecordBatch())
 	f.want("2\n", f.info(p.Execute(t.Context())))
+
+	n.tarn("query", "CREATE TABLE shop.items (n BIGINT CHECK (n > 0), state VARCHAR DEFAULT 'new', PRIMARY KEY (state, n))")
+	items := flightsql.TableRef{DBSchema: new("shop"), Table: "items"}
+	f.want("lake shop items state 1 items_pkey\nlake shop items n 2 items_pkey\n", f.info(c.GetPrimaryKeys(t.Context(), items)))
+	f.want("", f.info(c.GetPrimaryKeys(t.Context(), flightsql.TableRef{DBSchema: new("public"), Table: "items"})))
+
+	if err := f.ingest(items, 1); err != nil {
+		t.Errorf("ingest without a column that has a default: %v", err)
+	}
+	if err := f.ingest(items, 2, -1); err == nil || !strings.Contains(err.Error(), "items_n_check") {
+		t.Errorf("ingest of a row that violates a check: %v", err)
+	}
+	f.want("1 new\n", f.info(c.Execute(t.Context(), "SELECT * FROM shop.items")))
 }
 
 // startFlightSQL starts a node, and tarn-sqld with an address for Flight SQL.
@@ -102,4 +115,20 @@ func (f flightClient) want(want string, info *flight.FlightInfo) {
 	if rows.Err() != nil || got.String() != want {
 		f.t.Errorf("got %q, %v; want %q", got.String(), rows.Err(), want)
 	}
+}
+
+// ingest appends values of the column n to a table.
+func (f flightClient) ingest(table flightsql.TableRef, values ...int64) error {
+	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}, nil))
+	b.Field(0).(*array.Int64Builder).AppendValues(values, nil)
+	rows, err := array.NewRecordReader(b.Schema(), []arrow.RecordBatch{b.NewRecordBatch()})
+	if err != nil {
+		return err
+	}
+
+	appends := &flightsql.TableDefinitionOptions{
+		IfNotExist: flightsql.TableDefinitionOptionsTableNotExistOptionFail, IfExists: flightsql.TableDefinitionOptionsTableExistsOptionAppend,
+	}
+	_, err = f.ExecuteIngest(f.t.Context(), rows, &flightsql.ExecuteIngestOpts{TableDefinitionOptions: appends, Schema: table.DBSchema, Table: table.Table})
+	return err
 }

@@ -60,6 +60,24 @@ func TestMountTakesEachFileOnce(t *testing.T) {
 	}
 }
 
+func TestDropBoxDefaultsAndChecks(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, t.TempDir())
+	n.tarn("query", "CREATE TABLE drops (n BIGINT CHECK (n > 0), state VARCHAR NOT NULL DEFAULT 'new')")
+	m := newMountPoint(t, n)
+	n.tarn(m.args("--ingest")...)
+
+	box := filepath.Join(m.dir, ".ingest", "drops")
+	if err := errors.Join(os.WriteFile(box+"/good.csv", []byte("n\n1\n"), 0o644), os.WriteFile(box+"/bad.csv", []byte("n\n2\n-1\n"), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "both receipts", func() bool { return exists(box+"/good.csv.done") && exists(box+"/bad.csv.rejected") })
+	if receipt, err := os.ReadFile(box + "/bad.csv.rejected"); !strings.Contains(string(receipt), "drops_n_check") {
+		t.Errorf("the receipt is %q, %v; want the name of the check", receipt, err)
+	}
+	n.wantQuery("SELECT * FROM drops", "1,new")
+}
+
 // dropFiles writes every fourth file. It stays a quarter of the files ahead of
 // the receipts, so that writers and loads are both at work during the faults.
 // After an error it writes the same file again.
