@@ -25,8 +25,8 @@ type Parameters []arrow.Array
 // MaxParameters is the maximum number of parameters in a statement, as in PostgreSQL.
 const MaxParameters = 65535
 
-// maxParameterBytes limits the decoded size of a statement's parameters.
-const maxParameterBytes = 64 << 20
+// MaxParameterBytes limits the decoded size of a statement's parameters.
+const MaxParameterBytes = 64 << 20
 
 // MarshalJSON implements json.Marshaler.
 func (p Parameters) MarshalJSON() ([]byte, error) {
@@ -54,7 +54,7 @@ func (p *Parameters) UnmarshalJSON(text []byte) (err error) {
 		if v := recover(); v != nil { // Arrow's reader and Budget panic on malformed input
 			err = fmt.Errorf("%v", v)
 		}
-		if err != nil {
+		if err != nil && !fault.IsCode(err, fault.LimitExceeded) {
 			err = fault.Errorf(fault.InvalidArgument, "invalid parameters: %w", err)
 		}
 	}()
@@ -75,7 +75,7 @@ func ParametersOf(batch arrow.RecordBatch) (Parameters, error) {
 	}
 
 	values := make(Parameters, rows*batch.NumCols())
-	left := int64(maxParameterBytes)
+	left := int64(MaxParameterBytes)
 	for i, column := range batch.Columns() {
 		column, err := plainColumn(column, rows, &left)
 		if err != nil {
@@ -101,11 +101,34 @@ func plainColumn(column arrow.Array, rows int64, left *int64) (arrow.Array, erro
 	*left -= schema.PlainBytes(column, *left)
 	switch {
 	case *left < 0:
-		return nil, fmt.Errorf("the values have more than %d bytes", maxParameterBytes)
+		return nil, fault.Errorf(fault.LimitExceeded, "the parameters have more than %d MiB", MaxParameterBytes>>20)
 	case column.DataType().ID() == arrow.NULL: // an untyped NULL
 		return column, nil
 	}
-	return schema.ResultValues(memory.DefaultAllocator, column)
+
+	column, err := schema.ResultValues(memory.DefaultAllocator, column)
+	if err != nil {
+		return nil, err
+	}
+	return column, checkDecimals(column.Data())
+}
+
+// checkDecimals rejects a decimal, at any depth, that has more digits than its type. Arrow's validation accepts it.
+func checkDecimals(data arrow.ArrayData) error {
+	if t, ok := data.DataType().(*arrow.Decimal128Type); ok {
+		values := array.NewDecimal128Data(data)
+		for i, v := range values.Values() {
+			if values.IsValid(i) && (v.Abs().Sign() < 0 || !v.FitsInPrecision(t.Precision)) { // -2^127 has no absolute value
+				return fmt.Errorf("a value has too many digits for its type %s", schema.TypeText(t))
+			}
+		}
+	}
+	for _, child := range data.Children() {
+		if err := checkDecimals(child); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // onlyBatch decodes the first batch of an Arrow IPC stream.
@@ -114,7 +137,7 @@ func onlyBatch(stream []byte) (arrow.RecordBatch, error) {
 		return nil, err
 	}
 	schema.RegisterTypes()
-	r, err := ipc.NewReader(bytes.NewReader(stream), ipc.WithAllocator(NewBudget(maxParameterBytes)))
+	r, err := ipc.NewReader(bytes.NewReader(stream), ipc.WithAllocator(NewBudget(MaxParameterBytes)))
 	if err != nil {
 		return nil, err
 	}

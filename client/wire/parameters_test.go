@@ -7,7 +7,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -74,4 +76,22 @@ func FuzzParameters(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestInvalidParameters(t *testing.T) {
+	decimals := array.NewListBuilder(memory.DefaultAllocator, &arrow.Decimal128Type{Precision: 3})
+	decimals.Append(true)
+	decimals.ValueBuilder().(*array.Decimal128Builder).Append(decimal128.FromI64(1000))
+	offsets := memory.NewBufferBytes(arrow.Int32Traits.CastToBytes([]int32{0, 1 << 30}))
+	nulls := array.NewData(arrow.ListOf(arrow.Null), 1, []*memory.Buffer{nil, offsets}, []arrow.ArrayData{array.NewNull(1 << 30).Data()}, 0, 0)
+
+	for want, value := range map[fault.Code]arrow.Array{fault.InvalidArgument: decimals.NewArray(), fault.LimitExceeded: array.NewListData(nulls)} {
+		text, err := json.Marshal(Parameters{value})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := json.Unmarshal(text, new(Parameters)); !fault.IsCode(err, want) {
+			t.Errorf("%s: got %v; want %s", value.DataType(), err, want)
+		}
+	}
 }

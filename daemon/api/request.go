@@ -85,7 +85,9 @@ func descriptorOf(request []byte) (d wire.Descriptor, err error) {
 	if !utf8.Valid(request) { // which JSON would replace silently
 		return d, fault.Errorf(fault.InvalidArgument, "the query is not valid UTF-8")
 	}
-	if err := json.Unmarshal(request, &d); err != nil {
+	if err := json.Unmarshal(request, &d); fault.IsCode(err, fault.LimitExceeded) {
+		return d, err
+	} else if err != nil {
 		return d, fault.Errorf(fault.InvalidArgument, "the request is neither SQL nor a query in JSON: %w", err).WithHint("get a ticket with GetFlightInfo")
 	}
 	return d, nil

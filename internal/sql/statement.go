@@ -42,6 +42,9 @@ func ParseStatement(source wire.Statement) (*Statement, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the statement has %s, but got %s", fault.Count(wanted, "parameter"), fault.Count(len(source.Parameters), "value")).
 			WithHint("pass one value for each ? or $n: tarn query --param VALUE …, or client.SQL(ctx, statement, value)")
 	}
+	if err := CheckParameterSize(p.outline, source.Parameters); err != nil {
+		return nil, err
+	}
 	if p.sees("EXPLAIN") {
 		return p.explain(source)
 	}
