@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/json"
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/fault"
 )
@@ -55,6 +56,9 @@ type Forwarded struct {
 	View    *View        `json:"view,omitempty"`   // a view that is being created, and that the statement can already read
 	Target  *Target      `json:"target,omitempty"` // the table that the statement can read as TargetTable
 	Rows    []byte       `json:"rows,omitempty"`   // an Arrow stream with the rows of the table sql.ReturnedRows; nil: none
+
+	// Now is the value of now() in views, with the session's offset, so that all queries of a write see the same time. Zero: DuckDB's clock.
+	Now time.Time `json:"now,omitzero"`
 
 	Generated bool `json:"generated,omitempty"` // the node has derived the text from a client's statement, so errors must not quote it
 }

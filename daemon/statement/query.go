@@ -31,7 +31,11 @@ func (n *Node) request(text string) wire.Forwarded {
 }
 
 // generated returns the request for a query that was built from a DML statement. It sees the time of the statement.
-func (n *Node) generated(text string) wire.Forwarded { return n.request(sql.FreezeTime(text, n.now)) }
+func (n *Node) generated(text string) wire.Forwarded {
+	r := n.request(sql.FreezeTime(text, n.now))
+	r.Now = n.now
+	return r
+}
 
 // inDuckDB makes a request skip the node's engine. feature is the reason, for the error if there is no tarn-sqld.
 func inDuckDB(r wire.Forwarded, feature, otherwise string) wire.Forwarded {

@@ -2,21 +2,83 @@ package duck
 
 import (
 	"encoding/json"
+	"slices"
 	"sort"
+	"strings"
 
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Coercions returns the types to which DuckDB converts the string literals and string parameters of a query, by token index.
-// It is empty if the query has no plan.
-func (c *Conn) Coercions(query syntax.Statement) map[int]string {
+// Coercion describes how DuckDB converts a string literal or parameter.
+type Coercion struct {
+	Type     string   // the target of its own cast; "": none
+	Possible []string // the types inside the list, struct or table function arguments that it becomes a part of
+}
+
+// Coercions returns the conversions of a query's string literals and parameters, by token index. It is nil if the query has no plan.
+func (c *Conn) Coercions(query syntax.Statement) map[int]Coercion {
 	text, err := c.bind(query.String())
 	if err != nil {
 		return nil
 	}
 	var plan any
 	_ = json.Unmarshal([]byte(c.boundPlan(text)), &plan) // Prepare reports the errors of the query
+	if member(plan, "plans") == nil {
+		return nil
+	}
 
+	tokenOf := c.locator(query, text)
+	found := map[int]Coercion{}
+	inPlan := map[int]bool{}
+	var arguments []string
+	eachObject(plan, func(e map[string]any) {
+		if i, ok := tokenOf(e); ok {
+			inPlan[i] = true
+		}
+		if path, _ := member(e, "qname", "path").([]any); e["type"] == "LOGICAL_GET" && !slices.Contains(path, StandIn) {
+			arguments = append(arguments, typesIn(e["parameters"])...)
+		}
+		if operands, _ := e["children"].([]any); e["type"] == "OPERATOR_CAST" && len(operands) == 1 {
+			noteCast(found, tokenOf, operands[0], typesIn(e["return_type"]))
+		}
+	})
+
+	for i := range query.Tokens {
+		if !inPlan[i] { // the plan has only the converted values of a table function's arguments
+			found[i] = Coercion{Possible: arguments}
+		}
+	}
+	return found
+}
+
+// noteCast records a cast for its operand, and for the elements of an operand that is a list, map or struct. types is the
+// target type, followed by the types inside it.
+func noteCast(found map[int]Coercion, tokenOf func(any) (int, bool), operand any, types []string) {
+	if i, ok := tokenOf(operand); ok && len(types) == 1 {
+		found[i] = Coercion{Type: types[0]}
+	} else if ok {
+		found[i] = Coercion{Possible: types}
+	}
+
+	if elements, _ := member(operand, "children").([]any); len(types) > 1 && len(typesIn(member(operand, "return_type"))) > 1 {
+		for _, element := range elements {
+			noteCast(found, tokenOf, element, types)
+		}
+	}
+}
+
+// typesIn returns the names of all types in a part of a plan, outer types first.
+func typesIn(node any) (types []string) {
+	eachObject(node, func(e map[string]any) {
+		if name, isType := e["id"].(string); isType {
+			types = append(types, strings.Replace(name, "_SEC", "_S", 1))
+		}
+	})
+	return types
+}
+
+// locator returns a function that finds the token of a constant in the plan of text, which is query with variables for its parameters.
+func (c *Conn) locator(query syntax.Statement, text string) func(constant any) (int, bool) {
 	// Each string and each parameter is one string in text, because the name of a variable is a string.
 	var owners []int
 	for i, t := range query.Tokens {
@@ -26,24 +88,18 @@ func (c *Conn) Coercions(query syntax.Statement) map[int]string {
 	}
 	constants := constantsIn(text)
 
-	types := map[int]string{}
-	eachObject(plan, func(e map[string]any) {
-		operands, _ := e["children"].([]any)
-		if e["type"] != "OPERATOR_CAST" || len(operands) != 1 {
-			return
-		}
-		offset, _ := member(operands[0], "query_location").(float64)
+	return func(constant any) (int, bool) {
+		offset, _ := member(constant, "query_location").(float64)
 		n := sort.Search(len(constants), func(n int) bool { return float64(constants[n].Start()) >= offset })
-		if n >= min(len(constants), len(owners)) {
-			return
+		if member(constant, "type") != "VALUE_CONSTANT" || n >= min(len(constants), len(owners)) {
+			return 0, false
 		}
 
 		// The values must match too, because the offset may refer to the query of a view.
-		if t := query.Tokens[owners[n]]; member(operands[0], "value", "value") == c.stringValue(t) {
-			types[owners[n]], _ = member(e, "return_type", "id").(string)
-		}
-	})
-	return types
+		t := query.Tokens[owners[n]]
+		isList := t.Kind == syntax.Parameter && member(constant, "value", "type", "id") == "LIST"
+		return owners[n], isList || member(constant, "value", "value") == c.stringValue(t)
+	}
 }
 
 // constantsIn returns the string literals and parameters in text.

@@ -3,6 +3,7 @@
 package lake
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/duck"
@@ -128,7 +130,7 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separ
 	}
 
 	a.relations = &relations{
-		engine: e, conn: a.conn, scans: &a.scans, parameters: s.Parameters, zone: s.TimeZone,
+		engine: e, conn: a.conn, scans: &a.scans, parameters: s.Parameters, zone: s.TimeZone, now: s.Now,
 		all: withView(slices.Concat(list.Tables, list.Views), s.View), schemas: list.Schemas,
 		tables: map[int64]*table{}, names: map[string]string{}, uses: map[string]int{}, broken: map[string]error{},
 		separate: separate && !listsTables(a.rewrite.original), // the catalog would list each relation
@@ -150,6 +152,9 @@ func (a *Answer) parse(s wire.Forwarded, list wire.TableList) error {
 	}
 	a.rewrite, err = newRewrite(text)
 	if err != nil {
+		return err
+	}
+	if err := sql.CheckParameterSize(a.rewrite.original, s.Parameters); err != nil {
 		return err
 	}
 	a.generated = s.Generated || text != s.SQL
@@ -242,7 +247,7 @@ func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate
 	}
 
 	a.statement, err = a.conn.Prepare(a.rewrite.edited.String())
-	return a.relations.missing(err, a.rewrite)
+	return cmp.Or(a.relations.missing(err, a.rewrite), a.rewrite.refusal)
 }
 
 // Schema returns the result schema, in Tarn's types.

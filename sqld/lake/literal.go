@@ -2,6 +2,7 @@ package lake
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -18,18 +19,38 @@ import (
 //	ts = '2024-01-01 01:00:00.000000001'         compared as TIMESTAMP_NS
 //
 // This holds for string literals and string parameters. Explicit casts are found by their tokens, because DuckDB's plan lacks
-// the arguments of table functions, and implicit casts are found in the plan.
+// the arguments of table functions, and implicit casts are found in the plan. If the plan does not show the cast of the
+// string itself, as in a list, Tarn refuses the statement.
 
 // timeText describes the parts of a timestamp or time in a string that DuckDB may drop.
-type timeText struct{ hasOffset, hasNanoseconds bool }
+type timeText struct{ hasOffset, hasNanoseconds, isList bool }
 
-// timeTextOf inspects a string literal or string parameter. DuckDB validates the text later.
-func timeTextOf(t syntax.Token, parameters wire.Parameters) timeText {
-	const digits = "0123456789"
-	if value := at(parameters, t.Index()-1); t.Kind != syntax.Text && (value == nil || value.DataType().ID() != arrow.STRING) {
-		return timeText{}
+// timeTextOf inspects a string literal, or a parameter that is a string or a list of strings.
+func timeTextOf(t syntax.Token, parameters wire.Parameters) (all timeText) {
+	value := at(parameters, t.Index()-1)
+	var text string
+	switch {
+	case t.Kind == syntax.Text || value != nil && value.DataType().ID() == arrow.STRING:
+		text = constantText(t, parameters)
+	case value != nil && value.DataType().ID() == arrow.LIST && value.DataType().(*arrow.ListType).Elem().ID() == arrow.STRING:
+		text = value.ValueStr(0)
 	}
-	hour, rest, hasClock := strings.Cut(constantText(t, parameters), ":")
+	if !strings.HasPrefix(text, "[") {
+		return parseTimeText(text)
+	}
+
+	for element := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(`[],'"`, r) }) {
+		if found := parseTimeText(element); found != (timeText{}) {
+			all = timeText{all.hasOffset || found.hasOffset, all.hasNanoseconds || found.hasNanoseconds, true}
+		}
+	}
+	return all
+}
+
+// parseTimeText inspects a string. DuckDB validates it later.
+func parseTimeText(text string) timeText {
+	const digits = "0123456789"
+	hour, rest, hasClock := strings.Cut(text, ":")
 	if !hasClock || strings.TrimRight(hour, digits) == hour || strings.Trim(hour, digits+" \t-/\\T(BbCc)") != "" {
 		return timeText{}
 	}
@@ -50,7 +71,7 @@ func keepLiterals(conn *duck.Conn, w *rewrite, first int, parameters wire.Parame
 			continue
 		}
 		c, isExplicit := castOf(w.edited, i)
-		if !isExplicit {
+		if !isExplicit || text.isList {
 			uncast = append(uncast, i)
 		} else if err := c.keep(w, i, text); err != nil {
 			return err
@@ -60,14 +81,34 @@ func keepLiterals(conn *duck.Conn, w *rewrite, first int, parameters wire.Parame
 		return nil
 	}
 
-	types := conn.Coercions(w.edited.From(first))
+	coercions := conn.Coercions(w.edited.From(first))
 	for _, i := range uncast {
-		c := cast{typeName: strings.Replace(types[i-first], "_SEC", "_S", 1), start: i, end: i + 1}
-		if err := c.keep(w, i, timeTextOf(w.edited.Tokens[i], parameters)); err != nil {
+		text := timeTextOf(w.edited.Tokens[i], parameters)
+		coercion := coercions[i-first]
+		hasType := w.edited.IsSymbol(i+1, "::") && !text.isList
+		if !hasType && (coercions == nil || slices.ContainsFunc(coercion.Possible, text.losesPartIn)) {
+			w.refusal = fault.Errorf(fault.Unsupported, "%.80s may lose its offset or nanoseconds in a list, struct, table function or PIVOT", w.original.Tokens[i].Text).
+				WithHint("cast each string to its type: '…'::TIMESTAMP, '…'::TIMESTAMPTZ or '…'::VARCHAR")
+		}
+
+		c := cast{typeName: coercion.Type, start: i, end: i + 1}
+		if err := c.keep(w, i, text); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// lossesIn reports whether a cast to a type would drop the offset, and whether it would drop the nanoseconds.
+func (t timeText) lossesIn(typeName string) (offset, nanoseconds bool) {
+	base, _, hasPrecision := strings.Cut(strings.ToUpper(typeName), "(")
+	precise, isTime := timeTypes[base]
+	return isTime && t.hasOffset && precise != "TIMESTAMPTZ_NS", t.hasNanoseconds && precise != "" && precise != base && !hasPrecision
+}
+
+func (t timeText) losesPartIn(typeName string) bool {
+	offset, nanoseconds := t.lossesIn(typeName)
+	return offset || nanoseconds
 }
 
 // cast is the conversion of a string to a type.
@@ -86,10 +127,9 @@ var timeTypes = map[string]string{
 
 // keep edits the cast of the string at token i, if it would lose a part of the text.
 func (c cast) keep(w *rewrite, i int, text timeText) error {
-	base, _, hasPrecision := strings.Cut(strings.ToUpper(c.typeName), "(")
-	precise, isTime := timeTypes[base]
-	shifts := isTime && text.hasOffset && precise != "TIMESTAMPTZ_NS"
-	widens := text.hasNanoseconds && precise != "" && precise != base && !hasPrecision
+	base, _, _ := strings.Cut(strings.ToUpper(c.typeName), "(")
+	precise := timeTypes[base]
+	shifts, widens := text.lossesIn(c.typeName)
 
 	value := w.original.Tokens[i].Text
 	if w.original.Tokens[i].Kind == syntax.Text {

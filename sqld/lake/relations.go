@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
@@ -18,6 +19,7 @@ type relations struct {
 	scans      *scanErrors
 	parameters wire.Parameters
 	zone       string           // the session's time zone
+	now        time.Time        // the value of now() in views; zero: DuckDB's clock
 	all        []wire.TableInfo // the tables and views of the lake
 	schemas    []string
 

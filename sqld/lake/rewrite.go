@@ -20,6 +20,7 @@ type rewrite struct {
 	original syntax.Statement
 	edited   syntax.Statement // its tokens have the same indexes
 	undo     []string         // pairs of an edit and its original, as DuckDB prints them
+	refusal  error            // a necessary edit is impossible; DuckDB's own errors take precedence
 }
 
 // newRewrite scans a single statement.

@@ -1,12 +1,14 @@
 package lake
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -59,5 +61,31 @@ func (r *relations) defineView(ctx context.Context, name string, v *wire.View) e
 	}
 
 	err = r.conn.AddView(name, v.Columns, w.edited.String())
-	return w.restoreError(r.missing(err, w), false)
+	if err == nil && !r.now.IsZero() {
+		err = r.freezeTime(name, w.edited.String())
+	}
+	return cmp.Or(w.restoreError(r.missing(err, w), false), w.refusal)
+}
+
+// freezeTime redefines a view with the statement's time for now() and its relatives. The columns keep their names.
+func (r *relations) freezeTime(name, query string) error {
+	frozen := sql.FreezeTime(query, r.now)
+	if frozen == query {
+		return nil
+	}
+	all, err := r.conn.Prepare("FROM " + syntax.QuoteName(name))
+	if err != nil {
+		return err
+	}
+	defer all.Close()
+
+	columns, err := all.Columns()
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, c := range columns {
+		names = append(names, c.Name)
+	}
+	return r.conn.AddView(name, names, frozen)
 }

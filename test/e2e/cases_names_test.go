@@ -59,6 +59,30 @@ func TestRewriting(t *testing.T) {
 		wantRejected(t, c, "SELECT TIME '01:00:00+02'", "TIME would lose")
 	})
 
+	t.Run("literals whose cast is not in the plan", func(t *testing.T) {
+		for _, query := range []string{
+			"SELECT ['2024-01-01 01:00+02']::TIMESTAMP[]",
+			"SELECT '[2024-01-01 01:00+02]'::TIMESTAMP[]",
+			"SELECT {'a': ['2024-01-01 01:00:00.000000001']}::STRUCT(a TIMESTAMPTZ[])",
+			"FROM unnest(['2024-01-01 01:00+02']::TIMESTAMP[])",
+			"FROM range('2024-01-01 01:00+02', TIMESTAMP '2024-01-02', INTERVAL 1 DAY)",
+			"PIVOT (FROM orders WHERE at = '2024-01-01 01:00+02') ON id USING count(*)",
+		} {
+			wantRejected(t, c, query, "may lose its offset")
+		}
+		wantRejected(t, c, "SELECT $1::TIMESTAMP[]", "may lose its offset", []string{"2024-01-01 01:00+02"})
+		wantRejected(t, c, "SELECT nosuch FROM orders WHERE at = '2024-01-01 01:00+02'", "nosuch")
+		wantRejected(t, c, "FROM orders WHERE at IN ['2024-01-01 01:00+02']", "TIMESTAMP")
+		wantAnswers(t, c, []answerCase{
+			{"SELECT count(*) FROM orders WHERE at IN ['2024-01-01 01:00+02'::TIMESTAMP]", nil, "4"},
+			{"SELECT epoch((['1970-01-01 03:00+02']::TIMESTAMPTZ[])[1])::INT", nil, "3600"},
+			{"SELECT max(s) FROM orders, unnest(['12:30 lunch']) u (s)", nil, "12:30 lunch"},
+			{"SELECT count(*) FROM range('2024-01-01 01:00+02', TIMESTAMPTZ '2024-01-01 00:00Z', INTERVAL 1 HOUR)", nil, "1"},
+			{"SELECT count(*) FROM (PIVOT (FROM orders WHERE at = '2024-01-01 01:00+02'::TIMESTAMP) ON id USING count(*))", nil, "1"},
+			{"SELECT count FROM (SUMMARIZE SELECT 1 FROM orders WHERE at = '2024-01-01 01:00+02')", nil, "4"},
+		})
+	})
+
 	t.Run("column names", func(t *testing.T) {
 		for _, name := range []string{
 			"(SELECT max(id) FROM orders)", "(SELECT max(shop.orders.id) FROM shop.orders)", "(SELECT max(id) FROM shop.orders AS o)",

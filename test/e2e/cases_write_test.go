@@ -166,6 +166,8 @@ func testEvaluatedOnce(w writeCase) {
 	returned := w.run("UPDATE coins SET v = random() * 1e9 WHERE id = 1 RETURNING v + 0")
 	w.want("SELECT v FROM coins WHERE id = 1", returned)
 	w.want("INSERT INTO coins (id, at) VALUES (1, now()) ON CONFLICT DO UPDATE SET at = excluded.at, again = coalesce(NULL, current_timestamp) RETURNING at = again, at = now()", "true|true")
+	w.run("CREATE VIEW clock AS SELECT now() AS t, current_date -- the last column has no alias")
+	w.want(`UPDATE coins SET at = now(), again = (SELECT t FROM clock WHERE "current_date" = today()) WHERE id = 1 RETURNING at = again`, "true")
 	w.want("MERGE INTO coins USING (SELECT 1 AS i, 'x' AS s) ON id = i WHEN MATCHED AND s <> 'x' THEN UPDATE SET v = s::INT, at = 'never' WHEN MATCHED THEN DELETE", "1")
 }
 
