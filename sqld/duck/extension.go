@@ -118,7 +118,8 @@ func tarnCast(info, context C.handle, err *C.handle) {
 
 	var zone *time.Location
 	if v.cast.from.zoned != v.cast.to.zoned {
-		if zone = sessionZone(context); zone == nil {
+		zone = sessionZone(context)
+		if zone == nil {
 			setCastError(err, unknownZone)
 			return
 		}
