@@ -115,8 +115,8 @@ def _message(cause: BaseException) -> str:
 
 def to_pandas(table: pa.Table, exact: bool) -> pandas.DataFrame:
     """Returns a table as a DataFrame. Unless exact, it converts decimals to floats or integers, dates to timestamps and intervals to durations."""
+    table = with_durations(table, exact)
     if not exact:
-        table = with_durations(table)
         for i, field in enumerate(table.schema):
             if pa.types.is_decimal(field.type) and _fit_floats(table.column(i)):
                 table = table.set_column(i, field.name, cast(table.column(i), pa.float64() if field.type.scale else pa.int64()))
@@ -130,11 +130,13 @@ def to_pandas(table: pa.Table, exact: bool) -> pandas.DataFrame:
     return frame
 
 
-def with_durations(table: pa.Table) -> pa.Table:
-    """Returns a table with durations in place of intervals. As in DuckDB's DataFrames, a month has 30 days."""
+def with_durations(table: pa.Table, exact: bool = False) -> pa.Table:
+    """Returns a table with durations in place of intervals. As in DuckDB's DataFrames, a month has 30 days; if exact, columns with months stay."""
     for i, field in enumerate(table.schema):
         if pa.types.is_interval(field.type):
             spans = table.column(i).to_pylist()
+            if exact and any(v is not None and v.months for v in spans):
+                continue
             unit, size = ("ns", 1) if any(v is not None and v.nanoseconds % 1000 for v in spans) else ("us", 1000)
             counts = [None if v is None else ((v.months * 30 + v.days) * 86_400 * 10**9 + v.nanoseconds) // size for v in spans]
             table = table.set_column(i, field.name, pa.array(counts, pa.duration(unit)))

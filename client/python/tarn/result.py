@@ -37,7 +37,7 @@ class Result:
 
         For arithmetic and plotting, dates are converted to timestamps, decimals of up to 15 digits to floats, and intervals
         to durations (a month is 30 days). With exact=True, they stay objects of type datetime.date,
-        decimal.Decimal and pandas.DateOffset. Integers with nulls get a nullable type, such as Int64. For other types, call
+        decimal.Decimal and, if there are months, pandas.DateOffset. Integers with nulls get a nullable type, such as Int64. For other types, call
         arrow().to_pandas(…).
         """
         return to_pandas(self.arrow(), exact)

@@ -45,8 +45,9 @@ class Table:
 
     @property
     def schema(self) -> pa.Schema:
-        """The columns and their types."""
-        return self._lake.schema(f"SELECT * FROM {quote(self.name)}")
+        """The columns and their stored types. Queries return the types of SQL, such as the session's time zone."""
+        stored = None if self.is_view else self._lake._stored_schema(self.name)
+        return self._lake.schema(f"SELECT * FROM {quote(self.name)}") if stored is None else stored
 
     def scan(
         self,

@@ -38,9 +38,10 @@ def test_pandas(lake: tarn.Lake) -> None:
     assert lake.append("frames", FRAME, create=True).rows == 3
     got = lake.sql("SELECT * FROM frames").df(exact=True)
     assert list(got.columns) == list(FRAME.columns)
+    want = FRAME.assign(rome=FRAME["rome"].dt.tz_convert("UTC"))  # the session's zone
     for name in FRAME.columns:
         if name != "nothing":
-            pd.testing.assert_series_equal(got[name], FRAME[name], obj=name)
+            pd.testing.assert_series_equal(got[name], want[name], obj=name)
     assert got["nothing"].isna().all()
     assert [type(row["zip"]) for row in got["address"] if row] == [int, type(None)]
 
@@ -85,7 +86,7 @@ def test_empty_frame(lake: tarn.Lake) -> None:
     assert lake.append("nobody", nobody, create=True).rows == 0
     got = lake.sql("SELECT * FROM nobody").df()
     assert len(got) == 0 and list(got.columns) == list(nobody.columns)
-    assert str(got["rome"].dtype) == str(nobody["rome"].dtype)
+    assert str(got["rome"].dtype) == "datetime64[us, UTC]"
 
 
 def test_index(lake: tarn.Lake) -> None:
@@ -128,8 +129,8 @@ def test_arrow_types(lake: tarn.Lake) -> None:
     sent = pa.table(columns)
     lake.append("arrows", sent, create=True)
     got = lake.sql("SELECT * FROM arrows").arrow()
-    assert got.schema == sent.schema == lake.table("arrows").schema
-    assert got.equals(sent)
+    assert sent.schema == lake.table("arrows").schema
+    assert got.to_pylist() == [{**row, "span": row["span"] and (0, 0, 5_000_000)} for row in sent.to_pylist()]  # a duration is an INTERVAL
     variants = pa.table({"large": pa.array(["a"], pa.large_string()), "view": pa.array(["b"], pa.string_view()), "runs": pa.array(["c"]).dictionary_encode(), "d64": pa.array([0], pa.date64()), "ll": pa.array([[1]], pa.large_list(pa.int8()))})
     lake.append("variants", variants, create=True)
     assert lake.sql("SELECT * FROM variants").fetchall() == [("a", "b", "c", dt.date(1970, 1, 1), [1])]
