@@ -86,7 +86,7 @@ func (d *DB) begin(o Options) error {
 		return err
 	}
 
-	return errors.Join(run(d.convert, schemaMacros), run(d.convert, postgresMacros), d.registerScan(), d.registerHasToken())
+	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros), d.registerScan(), d.registerHasToken())
 }
 
 func (o Options) settings() []string {

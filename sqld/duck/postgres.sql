@@ -144,6 +144,28 @@ CREATE MACRO pg_encode(_bytes, _format) AS CASE lower(_format)
 	WHEN 'base64' THEN regexp_replace(base64(_bytes::BLOB), '(.{75}[^=])', '\1' || chr(10), 'g')
 	ELSE _pg_encoding(_format) END;
 
+-- JSON. The functions that these macros call are in jsonb.go.
+
+CREATE MACRO pg_json_get(_x, _key) AS _pg_json_extract(_x::JSON, to_json(_key))::JSON;
+CREATE MACRO pg_json_get_text(_x, _key) AS _pg_json_text(_pg_json_extract(_x::JSON, to_json(_key)));
+CREATE MACRO pg_json_path(_x, _path) AS pg_json_get(_x, _path::VARCHAR[]);
+CREATE MACRO pg_json_path_text(_x, _path) AS pg_json_get_text(_x, _path::VARCHAR[]);
+
+CREATE MACRO pg_jsonb(_x) AS _pg_jsonb(_x::JSON)::JSON;
+CREATE MACRO pg_jsonb_key(_x) AS _pg_jsonb_key(_x::JSON);
+CREATE MACRO pg_jsonb_compare(_a, _b) AS _pg_jsonb_compare(_a::JSON, _b::JSON)::INTEGER;
+CREATE MACRO pg_jsonb_contains(_a, _b) AS _pg_jsonb_contains(_a::JSON, _b::JSON)::BOOLEAN;
+CREATE MACRO pg_jsonb_contained(_a, _b) AS pg_jsonb_contains(_b, _a);
+CREATE MACRO pg_jsonb_exists(_x, _key) AS _pg_jsonb_exists(_x::JSON, _key::VARCHAR)::BOOLEAN;
+
+CREATE MACRO _pg_existing(_x, _keys) AS CASE WHEN _x IS NOT NULL THEN [pg_jsonb_exists(_x, _k) FOR _k IN _keys::VARCHAR[]] END;
+CREATE MACRO pg_jsonb_exists_any(_x, _keys) AS list_contains(_pg_existing(_x, _keys), true);
+CREATE MACRO pg_jsonb_exists_all(_x, _keys) AS NOT list_contains(_pg_existing(_x, _keys), false);
+
+CREATE MACRO pg_jsonb_concat(_a, _b) AS CASE
+	WHEN 'VARCHAR' IN (typeof(_a), typeof(_b)) THEN error('|| of text and jsonb is not supported; cast both operands to text or to jsonb')
+	ELSE _pg_jsonb_concat(_a::JSON, _b::JSON)::JSON END;
+
 -- Arrays and times
 
 CREATE MACRO pg_array_length(_list, _dimension) AS CASE WHEN _dimension = 1 THEN nullif(len(_list), 0) END;
@@ -153,8 +175,29 @@ CREATE MACRO pg_date_part(_field, _x) AS CASE
 	WHEN lower(_field) IN ('ms', 'msec', 'msecs', 'millisecond', 'milliseconds') THEN date_part('microseconds', _x) / 1e3
 	ELSE date_part(_field, _x) END;
 
--- pg_time_zone rejects the zones that DuckDB reads differently: it inverts the sign of UTC+3, and gives CET daylight saving time.
+-- pg_elapsed subtracts timestamps with time zone. Its days have 24 hours.
+CREATE MACRO pg_elapsed(_a, _b) AS timezone('UTC', _a::TIMESTAMPTZ) - timezone('UTC', _b::TIMESTAMPTZ);
+
+-- _pg_offset returns the zone for an offset such as -3:30, with the given sign.
+CREATE MACRO _pg_offset(_sign, _offset) AS 'GMT' || _sign || lpad(regexp_extract(_offset, '\d+'), 2, '0') || coalesce(regexp_extract_all(_offset, ':\d+')[1], ':00');
+
+-- pg_time_zone translates offsets, which count west unless they are intervals. It rejects abbreviations, because DuckDB gives CET
+-- daylight saving time.
 CREATE MACRO pg_time_zone(_zone) AS CASE
-	WHEN regexp_matches(_zone::VARCHAR, '^(?i:utc|gmt)?[+-]0?(\d|1[0-2])(:00)?$') THEN regexp_replace(_zone, '^\w*([+-])0?(\d+).*', 'Etc/GMT\1\2')
-	WHEN regexp_matches(_zone, '^(?i:utc|gmt|[a-z]{5,})$|/') OR _zone IS NULL THEN _zone
-	ELSE error('the time zone "' || _zone || '" is not supported; use a name such as Europe/Berlin') END;
+	WHEN typeof(_zone) = 'INTERVAL' AND regexp_full_match(_zone::VARCHAR, '-?(0\d|1[0-5]):\d\d:00') THEN _pg_offset(if(_zone::VARCHAR LIKE '-%', '-', '+'), _zone::VARCHAR)
+	WHEN regexp_full_match(_zone::VARCHAR, '(?i:utc|gmt)?[+-](0?\d|1[0-5])(:[0-5]\d)?') THEN _pg_offset(if(_zone::VARCHAR LIKE '%-%', '+', '-'), _zone::VARCHAR)
+	WHEN regexp_matches(_zone::VARCHAR, '^(?i:utc|gmt|[a-z]{5,})$|/') OR _zone IS NULL THEN _zone::VARCHAR
+	ELSE error('the time zone "' || _zone::VARCHAR || '" is not supported; use a name such as Europe/Berlin') END;
+
+CREATE MACRO _pg_is_hour(_unit) AS lower(_unit) IN ('h', 'hr', 'hrs', 'hour', 'hours');
+
+CREATE MACRO _pg_trunc_local(_unit, _x, _local, _zone) AS CASE
+	WHEN _pg_is_hour(_unit) OR regexp_matches(_unit, '(?i)^(m$|s|mi[cn]|ms|us|millis)')
+	THEN _x - to_microseconds(coalesce(epoch_us(_local) - epoch_us(date_trunc(_unit, _local)), 0))
+	ELSE timezone(_zone, date_trunc(_unit, _local)) END;
+
+-- pg_date_trunc keeps the offset of a time in a repeated hour.
+CREATE MACRO pg_date_trunc(_unit, _x) AS CASE
+	WHEN _pg_is_hour(_unit) THEN date_trunc('minute', _x) - to_minutes(coalesce(minute(_x), 0))
+	ELSE date_trunc(_unit, _x) END,
+	(_unit, _x, _zone) AS _pg_trunc_local(_unit, _x::TIMESTAMPTZ, timezone(pg_time_zone(_zone), _x::TIMESTAMPTZ), pg_time_zone(_zone));

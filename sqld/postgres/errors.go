@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // SQLSTATE codes for errors that no fault code describes precisely enough.
@@ -107,4 +109,26 @@ func because(ctx context.Context, err error) error {
 		return e
 	}
 	return err
+}
+
+// inClientTerms removes the traces of a statement's translation from its error.
+func inClientTerms(st syntax.Statement, err error) error {
+	if err == nil {
+		return nil
+	}
+	e := *coded(err)
+	message, excerpt, _ := strings.Cut(e.message, "\nLINE ")
+	_, excerpt, _ = strings.Cut(excerpt, ": ")
+	excerpt, _, _ = strings.Cut(excerpt, "\n")
+	if !strings.Contains(strings.ReplaceAll(st.String(), "\t", " "), strings.Trim(excerpt, ".")) {
+		e.message = strings.TrimSpace(message)
+	}
+	if _, class, ok := strings.Cut(message, "class range: [:"); ok && strings.Contains(class, " is not supported:]") { // see _pg_unsupported
+		construct, _, _ := strings.Cut(class, ":]")
+		return errorf(featureNotSupported, "%s in a pattern", construct)
+	}
+	if table, ok := strings.CutPrefix(e.hint, "tarn table describe "); ok {
+		e.hint = `\d ` + table
+	}
+	return &e
 }

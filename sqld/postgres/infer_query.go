@@ -108,6 +108,8 @@ func classify(st syntax.Statement, i int) (*occurrence, uint32) {
 		o.derive = func(element value.Parameter) value.Parameter { return value.Parameter{OID: value.ArrayOf(element.OID)} }
 	case st.Is(i+1, "at", "time", "zone") || (after == "+" || after == "-") && st.Is(i+2, "interval"):
 		return nil, value.TimestampTZ
+	case st.IsSymbol(i-2, "#"): // a path after #> or #>>
+		return nil, value.TextArray
 	case before == "[" && after == "]" && !st.Is(i-2, "array"):
 		return nil, value.Int4
 	case isArithmetic(before) || isArithmetic(after):
@@ -210,7 +212,7 @@ var signatures = map[string][]uint32{
 	"ABS": {value.Float8}, "SQRT": {value.Float8}, "TO_TIMESTAMP": {value.Float8}, "DATE_TRUNC": {0, value.TimestampTZ},
 	"LAG": {0, value.Int4}, "LEAD": {0, value.Int4}, "NTILE": {value.Int4}, "NTH_VALUE": {0, value.Int4},
 	"GENERATE_SERIES": {value.Int8, value.Int8, value.Int8}, "MAKE_DATE": {value.Int4, value.Int4, value.Int4},
-	"SET_CONFIG": {0, 0, value.Bool}, "FORMAT_TYPE": {value.OID, value.Int4},
+	"PG_JSONB_EXISTS_ANY": {0, value.TextArray}, "PG_JSONB_EXISTS_ALL": {0, value.TextArray}, "SET_CONFIG": {0, 0, value.Bool}, "FORMAT_TYPE": {value.OID, value.Int4},
 }
 
 // classifyItem classifies a parameter that is a whole function argument or list element.
@@ -219,11 +221,14 @@ func classifyItem(st syntax.Statement, o *occurrence) (*occurrence, uint32) {
 	if open < 0 || st.Is(open+1, "select") || !st.IsSymbol(open, "(") {
 		return nil, 0
 	}
+	position := len(items(st.Until(o.token+1).From(open+1))) - 1
+	if fields := firstRow(st, open); position < len(fields) && fields[position].String() != "NULL" {
+		o.sibling = fields[position].String()
+		return o, 0
+	}
 	if st.Is(open-1, "in") || st.Is(open-1, "coalesce") || !isCall(st, open) && st.Closing(open) == open+2 {
 		return o, 0
 	}
-
-	position := len(items(st.Until(o.token+1).From(open+1))) - 1
 	if isCall(st, open) {
 		if signature := signatures[st.Word(open-1)]; position < len(signature) {
 			return nil, signature[position]
@@ -244,4 +249,16 @@ func classifyItem(st syntax.Statement, o *occurrence) (*occurrence, uint32) {
 		return o, 0
 	}
 	return nil, 0
+}
+
+// firstRow returns the first row of the VALUES list in which the bracket at token open starts a later row, or nil.
+func firstRow(st syntax.Statement, open int) []syntax.Statement {
+	first := open
+	for st.IsSymbol(first-1, ",") && st.IsSymbol(first-2, ")") {
+		first = opening(st, first-2)
+	}
+	if first == open || !st.Is(first-1, "values") {
+		return nil
+	}
+	return items(inside(st, first))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
@@ -32,7 +33,7 @@ func (s *session) parse(m *pgproto3.Parse) error {
 		return errorf(duplicateStatement, "prepared statement %q already exists", m.Name).WithHint("DEALLOCATE %s", m.Name)
 	}
 
-	all := syntax.Split(m.Query)
+	all := dialect.Split(m.Query)
 	if len(all) > 1 {
 		return errorf(syntaxError, "cannot prepare multiple statements: found %d", len(all))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/lake"
+	"github.com/tarnlake/tarn/sqld/postgres/dialect"
 )
 
 // session is the connection of one client. Only interrupt and end may be called from other goroutines.
@@ -145,7 +146,9 @@ const drainTime = 5 * time.Second
 func (s *session) answer(m pgproto3.FrontendMessage) error {
 	switch m := m.(type) {
 	case *pgproto3.Query:
-		s.skipping = false
+		if s.skipping {
+			return nil
+		}
 		s.query(m.String)
 		return s.ready()
 	case *pgproto3.Sync:
@@ -214,7 +217,7 @@ func (s *session) warn(code, message string) {
 
 // query answers a message of the simple protocol, which may have several statements.
 func (s *session) query(text string) {
-	all := syntax.Split(text)
+	all := dialect.Split(text)
 	if len(all) == 0 {
 		s.conn.send(&pgproto3.EmptyQueryResponse{})
 	}
@@ -262,7 +265,7 @@ func (s *session) run(p *portal, work func() error) error {
 		s.server.cfg.Logger.Error("DuckDB has failed", "statement", p.statement.String(), "error", err)
 		s.server.renew(db)
 	}
-	return s.exact(p, because(p.ctx, err))
+	return inClientTerms(p.statement, s.exact(p, because(p.ctx, err)))
 }
 
 var (

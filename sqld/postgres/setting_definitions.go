@@ -211,7 +211,7 @@ func parseZone(v string) (name string, zone *time.Location, err error) {
 	case !isPOSIX && (strings.Contains(v, "/") || !strings.ContainsAny(v, "+-")):
 		zone, err = schema.LoadZone(v)
 		v = zone.String()
-	case isPOSIX:
+	case isPOSIX && (len(v)-abbreviation < len("hhmm") || strings.Contains(v[abbreviation:], ":")):
 		zone, err = schema.LoadZone("GMT" + strings.TrimSuffix(formatOffset(-west), ":00"))
 	}
 	if zone == nil || err != nil {

@@ -82,7 +82,8 @@ func (s *session) translate(ctx context.Context, st syntax.Statement, parameters
 		}
 		return oids, ctx.Err()
 	}
-	return dialect.Translate(st, dialect.Session{Database: s.settings.database, Parameters: parameters, Infer: infer})
+	isUTC := slices.Contains([]string{"UTC", "Etc/UTC", "GMT"}, s.settings.zone().String())
+	return dialect.Translate(st, dialect.Session{Database: s.settings.database, Parameters: parameters, IsUTC: isUTC, Infer: infer})
 }
 
 // planChange plans a write without RETURNING, whose command tag has the affected row count.

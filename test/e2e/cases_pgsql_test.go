@@ -45,21 +45,63 @@ func TestPostgresDialect(t *testing.T) {
 	}
 }
 
+// TestPostgresValues runs statements on the PostgreSQL port and on PostgreSQL.
+func TestPostgresValues(t *testing.T) {
+	t.Parallel()
+	setup := []string{
+		`SET TimeZone = 'America/Los_Angeles'`,
+		`CREATE TABLE v (id int CHECK (id = ANY (ARRAY[1, 2, 3])), j jsonb, s text, b bytea, ok bool, d date, i interval, t timestamptz)`,
+		`INSERT INTO v VALUES (1, '{"a": 1, "b": [2, 10]}', '{"a":1}', '\x0001', 'on', '0044-03-15 BC', 'P1DT2H', '2023-11-05 01:40-07'),
+			(2, '{"b":[2,10.0],"a":1}', 'on', NULL, 'off', NULL, NULL, '2024-03-11'), (3, '{}', 'P1D', NULL, NULL, NULL, NULL, NULL)`,
+	}
+	tarn := connectTo(t, startPostgresPort(t), setup...)
+	postgres := connectTo(t, startPostgreSQL(t), setup...)
+	for _, list := range []string{
+		`j <> '{"a":1,"b":[2,10]}', '{ }' = j, j IN ('{ }', '[]'), j IS NOT DISTINCT FROM '{"a":1,"b":[2,1e1]}'::jsonb, s = '{"a": 1}'`,
+		`j::jsonb, j || '{"a":2.50}', j->'b' || '3' || '[4]', s || '{"a":1}', j->'b'->1 > '9', '{"b":1e-2,"aa":-0.0,"b":"\u0001é\n"}'::jsonb`,
+		`j @> '{"b":[10]}', '{}' <@ j, j->'b' @> '2', j ? 'a', j ?| ARRAY['x', 'b'], j ?& '{a,x}', j #>> '{b,-1}', j #> '{a}', j->'b'->-2, j->0`,
+		`'{"a":12345678901234567.890}'::json->>'a', '{"*":1,"b":2}'::json->>'*', '{"":1}'::json->>'', '{"a":1, "a" : "\"]" }'::json->>'a', '[null]'::json->>0`,
+		`ok, d, i, ok = 'on', s = 'on', i > 'P1D', '0044-03-15 12:00 BC'::timestamp, '2020-01-01 00:00:00.9999999'::timestamp, length(b), length(s)`,
+		`timezone('UTC+3', t), t AT TIME ZONE '-03:30', t AT TIME ZONE INTERVAL '-2 hours', t - '2024-03-10'::timestamptz, t - i, id - id`,
+		`date_trunc('hour', t), date_trunc('day', t, 'Asia/Tokyo'), date_trunc('hour', t, 'Asia/Kathmandu'), to_char(t, 'FMDD Mon YYYY"T"HH24:MI:SS.MS')`,
+	} {
+		query := "SELECT " + list + " FROM v ORDER BY id"
+		if got, want := textAnswer(t, tarn, query), textAnswer(t, postgres, query); got != want {
+			t.Errorf("%s\n got %s\nwant %s", query, got, want)
+		}
+	}
+	for script, want := range map[string]string{
+		`DELETE FROM v WHERE t = '2024-07-01 12:00 BST'`:    `"BST"`,
+		`INSERT INTO v (t) VALUES ('2024-07-01 12:00 CET')`: `"CET"`,
+		`SELECT '2024-07-01 12:00 UTC+3'::timestamptz`:      `"UTC+3"`,
+		`SELECT timezone('CET', now())`:                     `"CET"`,
+		`SET TIME ZONE '-0500'`:                             "-0500",
+		`SELECT 1 / nope`:                                   `"nope" (SQLSTATE`,
+		`SELECT 'a' ~ '(a)\1'`:                              `ERROR: \1 is not supported`,
+	} {
+		if got := textAnswer(t, tarn, script); !strings.Contains(got, want) {
+			t.Errorf("%s\n got %s\nwant %s", script, got, want)
+		}
+	}
+}
+
 // TestPostgresConstraints checks that the system catalogs show primary keys, defaults, checks and comments.
 func TestPostgresConstraints(t *testing.T) {
 	t.Parallel()
 	server := startPostgresPort(t)
 	c := connectTo(t, server,
 		`CREATE TABLE t (a int, b text NOT NULL DEFAULT 'x', c int CONSTRAINT positive CHECK (c > 0), PRIMARY KEY (b, a))`,
+		`CREATE TABLE d (i interval DEFAULT interval 1 day, s struct(x int) DEFAULT {'x': 1})`,
 		`COMMENT ON TABLE t IS 'things'`, `COMMENT ON COLUMN t.c IS 'count'`)
 	for query, want := range map[string]string{
-		`SELECT constraint_name, constraint_type FROM information_schema.table_constraints ORDER BY 1`:      "positive|CHECK\nt_pkey|PRIMARY KEY",
-		`SELECT column_name, ordinal_position FROM information_schema.key_column_usage ORDER BY 2`:          "b|1\na|2",
-		`SELECT column_default FROM information_schema.columns WHERE column_name = 'b'`:                     "'x'",
-		`SELECT conkey, pg_get_constraintdef(oid) FROM pg_constraint ORDER BY conname`:                      "{3}|CHECK ((c > 0))\n{2,1}|PRIMARY KEY (b, a)",
-		`SELECT indkey, indkey[0], indexrelid::regclass FROM pg_index WHERE indrelid = 't'::regclass`:       "2 1|2|t_pkey",
-		`SELECT obj_description('t'::regclass, 'pg_class'), col_description('public.t'::regclass, 3)`:       "things|count",
-		`SELECT typreceive FROM pg_type WHERE typreceive != 0 AND typname IN ('date', 'int4') ORDER BY oid`: "int4recv\ndate_recv",
+		`SELECT constraint_name, constraint_type FROM information_schema.table_constraints ORDER BY 1`:                 "positive|CHECK\nt_pkey|PRIMARY KEY",
+		`SELECT column_name, ordinal_position FROM information_schema.key_column_usage ORDER BY 2`:                     "b|1\na|2",
+		`SELECT column_default FROM information_schema.columns WHERE column_name = 'b'`:                                "'x'",
+		`SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = '"public" . "d"'::regclass ORDER BY adnum`: "'1 day'\n'{\"x\":1}'",
+		`SELECT conkey, pg_get_constraintdef(oid) FROM pg_constraint ORDER BY conname`:                                 "{3}|CHECK ((c > 0))\n{2,1}|PRIMARY KEY (b, a)",
+		`SELECT indkey, indkey[0], indexrelid::regclass FROM pg_index WHERE indrelid = 't'::regclass`:                  "2 1|2|t_pkey",
+		`SELECT obj_description('t'::regclass, 'pg_class'), col_description('public.t'::regclass, 3)`:                  "things|count",
+		`SELECT typreceive FROM pg_type WHERE typreceive != 0 AND typname IN ('date', 'int4') ORDER BY oid`:            "int4recv\ndate_recv",
 	} {
 		if got := textAnswer(t, c, query); got != want {
 			t.Errorf("%s\n got %s\nwant %s", query, got, want)

@@ -72,6 +72,19 @@ type pgStatement struct {
 	text       string
 	parameters [][]byte
 	changes    bool
+
+	subexpressions []string // operands come before their operators
+}
+
+// withLiterals replaces the parameters in a subexpression by their values.
+func (st pgStatement) withLiterals(text string) string {
+	e := syntax.First(text)
+	for i, t := range e.Tokens {
+		if t.Index() > 0 {
+			e.Replace(i, 1, syntax.QuoteText(string(st.parameters[t.Index()-1])))
+		}
+	}
+	return e.String()
 }
 
 type pgGenerator struct {
@@ -207,7 +220,9 @@ func (g *pgGenerator) expression(p pgType, depth int) string {
 		form = oneOf(g, "coalesce(<T>, <T>)", "CASE WHEN <ok> THEN <T> ELSE <T> END", "nullif(<T>, <T>)", "greatest(<T>, <T>)")
 		operand = p
 	}
-	return "(" + g.expand(form, operand, depth-1) + ")"
+	text := "(" + g.expand(form, operand, depth-1) + ")"
+	g.st.subexpressions = append(g.st.subexpressions, text)
+	return text
 }
 
 // untyped returns a null, or a value of a type as a string or a parameter.

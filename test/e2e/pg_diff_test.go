@@ -82,13 +82,10 @@ func (d *pgDiff) round(seed uint64) {
 
 // change keeps a change only if its effect is the same on both servers, so that the tables stay equal.
 func (d *pgDiff) change(st pgStatement) {
-	both := func(text string) (postgres, tarn pgResult) {
-		return askPg(d.t, d.postgres, pgStatement{text: text}), askPg(d.t, d.tarn, pgStatement{text: text})
-	}
-	both("BEGIN")
+	d.both("BEGIN")
 	end := "ROLLBACK"
 	if d.compare(st) {
-		want, got := both("SELECT * FROM t")
+		want, got := d.both("SELECT * FROM t")
 		switch {
 		case got.err != nil || !sameRows(got, want):
 			d.report(st, got, want)
@@ -96,7 +93,7 @@ func (d *pgDiff) change(st pgStatement) {
 			end = "COMMIT"
 		}
 	}
-	if _, got := both(end); got.err != nil {
+	if _, got := d.both(end); got.err != nil {
 		d.t.Fatalf("seed %d: %s after %s: %v", d.seed, end, st.text, got.err)
 	}
 }
@@ -116,7 +113,7 @@ func (d *pgDiff) compare(st pgStatement) bool {
 		d.t.Logf("seed %d: refused: %s %q: %.300v", d.seed, st.text, st.parameters, got.err)
 	case got.err != nil && st.changes && slices.Contains([]string{"22", "23"}, got.class()) && slices.Contains([]string{"22", "23"}, want.class()):
 		d.invalid++ // with several faults, the first one is not defined
-	case got.err == nil && want.isDomainError():
+	case got.err == nil && want.class() == "22" && (want.hasValueInTarn() || d.skipsError(st)):
 		d.lenient++
 	case got.err != nil || want.err != nil || got.tag != want.tag || !sameNames(got.names, want.names) || !sameRows(got, want):
 		d.report(st, got, want)
@@ -124,6 +121,25 @@ func (d *pgDiff) compare(st pgStatement) bool {
 		return true
 	}
 	return false
+}
+
+// skipsError reports whether Tarn has only avoided PostgreSQL's error by not evaluating a subexpression, as a plan may: alone,
+// that subexpression fails on both servers.
+func (d *pgDiff) skipsError(st pgStatement) bool {
+	if st.changes { // PostgreSQL's transaction is aborted
+		d.both("ROLLBACK")
+		d.both("BEGIN")
+	}
+	for _, e := range st.subexpressions {
+		if want, got := d.both("SELECT " + st.withLiterals(e) + " FROM t"); want.err != nil {
+			return want.class() == "22" && got.err != nil
+		}
+	}
+	return false
+}
+
+func (d *pgDiff) both(text string) (postgres, tarn pgResult) {
+	return askPg(d.t, d.postgres, pgStatement{text: text}), askPg(d.t, d.tarn, pgStatement{text: text})
 }
 
 func (d *pgDiff) report(st pgStatement, got, want pgResult) {
@@ -174,10 +190,11 @@ func (r pgResult) class() string {
 	return r.state()[:2]
 }
 
-// isDomainError reports whether the result is an error in a value, for which DuckDB may have a result: division by zero, a
-// floating-point overflow, or a row that a plan may skip. An overflow in an assignment is not one of them.
-func (r pgResult) isDomainError() bool {
-	return r.class() == "22" && !strings.Contains(r.err.Error(), "numeric field overflow")
+// hasValueInTarn reports whether the result is one of the errors for which Tarn is documented to return NaN or infinity.
+func (r pgResult) hasValueInTarn() bool {
+	const divisionByZero, invalidLogarithm, invalidPower = "22012", "2201E", "2201F"
+	isFloatOverflow := r.err != nil && strings.Contains(r.err.Error(), "value out of range: ")
+	return isFloatOverflow || slices.Contains([]string{divisionByZero, invalidLogarithm, invalidPower}, r.state())
 }
 
 // sendPg runs a statement with the simple protocol, or with the extended protocol if it has parameters.

@@ -162,7 +162,7 @@ CREATE MACRO txid_current() AS 1::BIGINT;
 
 -- Names. One with a schema is shop.orders, "shop"."orders" or "shop.orders".
 
-CREATE MACRO tarn_plain(_name) AS replace(regexp_replace(_name::VARCHAR, '^"?(public|pg_catalog)"?\.', ''), '"', '');
+CREATE MACRO tarn_plain(_name) AS replace(regexp_replace(regexp_replace(_name::VARCHAR, '"\s*\.\s*"', '"."'), '^"?(public|pg_catalog)"?\.', ''), '"', '');
 CREATE MACRO tarn_to_regclass(_name) AS coalesce(try_cast(_name::VARCHAR AS BIGINT), $catalogs[tarn_plain(_name)],
 	(SELECT first(oid ORDER BY list_position($path, schema) NULLS LAST) FROM tarn_relations WHERE tarn_shown(schema, name) = tarn_plain(_name) OR name = replace(_name::VARCHAR, '"', '') AND list_contains($path, schema)));
 CREATE MACRO tarn_from_regclass(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, tarn_shown(schema, name) AS _shown FROM tarn_relations) WHERE _number = _oid), _oid::VARCHAR);

@@ -5,12 +5,16 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/duck"
 	"github.com/tarnlake/tarn/sqld/postgres/dialect"
+	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
 // constraintTable lists primary keys and checks. The condition of a primary key is its column list.
@@ -77,3 +81,19 @@ func tableOf(names []string, types []arrow.DataType, rows [][]any) duck.Table {
 
 // portable returns a stored expression in PostgreSQL's spelling.
 func portable(text string) string { return dialect.Portable(syntax.First(text)).String() }
+
+// portableDefault returns a column's default in PostgreSQL's spelling. Only DuckDB may have the syntax of a compound constant,
+// such as INTERVAL 1 DAY, so that is replaced by its value.
+func portableDefault(f schema.Field) string {
+	st := syntax.First(f.Default.SQL)
+	isSimple := len(st.Tokens) == 1 || len(st.Tokens) == 2 && st.IsSymbol(0, "-")
+	if f.Default.Value == "" || isSimple && !arrow.IsNested(f.Type.ID()) {
+		return portable(f.Default.SQL)
+	}
+	constant, err := f.Defaults(memory.DefaultAllocator, 1, time.Time{})
+	if t, _ := schema.ResultType(f.Type); err != nil || constant.IsNull(0) || !arrow.TypeEqual(t, f.Type) {
+		return portable(f.Default.SQL)
+	}
+	text := value.Style{Zone: time.UTC, ExtraFloatDigits: 1}.Cells(constant, value.TextFormat)(nil, 0)
+	return syntax.QuoteText(string(text))
+}

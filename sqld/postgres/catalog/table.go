@@ -136,7 +136,7 @@ func (d *definer) columnRows() (iter.Seq[[]any], error) {
 		for _, o := range d.objects {
 			for n, f := range d.columnsOf(o) {
 				t := typeOf(f.Type)
-				if !yield([]any{o.oid, int64(n + 1), f.Name, int64(t.OID), int64(t.Modifier), !f.Nullable, portable(f.Default.SQL), f.Doc}) {
+				if !yield([]any{o.oid, int64(n + 1), f.Name, int64(t.OID), int64(t.Modifier), !f.Nullable, portableDefault(f), f.Doc}) {
 					return
 				}
 			}

@@ -17,9 +17,10 @@ import (
 type Session struct {
 	Database   string
 	Parameters wire.Parameters
+	IsUTC      bool // the session's time zone
 
 	// Infer returns the OID of each parameter's type, or 0 if the statement does not determine it. It is called only for
-	// statements with untyped literals that may be bytea or arrays.
+	// statements whose translation depends on types.
 	Infer func(syntax.Statement) ([]uint32, error)
 }
 
@@ -33,11 +34,20 @@ func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
 	if err != nil {
 		return st, err
 	}
+	st, err = typeOperands(st, s)
+	if err != nil {
+		return st, err
+	}
+	st, err = rewrite(st, func(e *editor, i int) { jsonbOperators(e, i, s.Parameters) })
+	if err != nil {
+		return st, err
+	}
 	bound := func(e *editor, i int) {
+		truncations(e, i, s)
 		nullArrays(e, i, s.Parameters)
 		byteaCasts(e, i, s.Parameters)
 	}
-	return rewrite(st, numericCasts, castModifiers, matchOperators, timeZones, bound)
+	return rewrite(st, numericCasts, castModifiers, matchOperators, timeZones, lockingClauses, bound)
 }
 
 // Normalize is the first step of Translate. DuckDB can bind its result and infer the types of the parameters.
@@ -46,7 +56,7 @@ func Normalize(st syntax.Statement, database string) (syntax.Statement, error) {
 	if err != nil {
 		return st, err
 	}
-	st, err = rewrite(st, columnNames, typeNames, typedLiterals, quantifiedLiterals, quantifiedPatterns, jsonbComparisons, jsonOperators, setFunctions, synonyms, counts)
+	st, err = rewrite(st, columnNames, typeNames, typedLiterals, quantifiedLiterals, quantifiedPatterns, jsonPaths, setFunctions, synonyms, counts)
 	if err != nil {
 		return st, err
 	}

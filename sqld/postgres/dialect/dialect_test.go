@@ -37,7 +37,10 @@ var translations = []struct{ text, want string }{
 	{`id=ANY('{1,"a b"}')AND id <> ALL(l)`, `id IN('1', 'a b')AND id <> ALL(coalesce(l, [NULL]))`},
 	{`E'\u00e9\\u\ud83d\ude00\u0027' || U&'\00e9\\' || U&"!+01F600" UESCAPE '!'`, `E'é\\u😀\047' || 'é\' || "😀"`},
 	{`INSERT INTO reverse (b) VALUES (s::bytea)`, `INSERT INTO reverse (b) VALUES (pg_bytea(s))`},
-	{`j->'a'->>0 = 'x'`, `((j->'a')->>0) = 'x'`},
+	{`j->'a'->>0 = 'x'`, `pg_json_get_text(pg_json_get(j,'a'),0) = 'x'`},
+	{`j#>'{a}' @> '{"b":1}' AND k = '{"b":1,"a":2}'::jsonb`,
+		`pg_jsonb_contains(pg_json_path(j,ARRAY['a']) , '{"b":1}'::json) AND pg_jsonb_key(k) = pg_jsonb_key('{"a": 2, "b": 1}'::json)`},
+	{`date_trunc('hour', timezone('CET', t)), 'P1D'::interval`, `pg_date_trunc('hour', timezone(pg_time_zone('CET'), t)), '1 day'::interval`},
 	{`FROM unnest(a, b)`, `FROM (SELECT unnest(a) AS "unnest", unnest(b) AS "unnest")`},
 	{`substring(s FROM 2) || substr(s, n, 1) || trim(s)`, `substring(s FROM 2) || pg_substring(s, n, 1) || trim(s, ' ')`},
 	{`SELECT *, t.*, a, t.a, b c, count(*), a::int, 1::int, a + 1, NULL FROM t`,
@@ -69,6 +72,11 @@ func TestRefusals(t *testing.T) {
 		`'{1,'::int[]`:                         "malformed array",
 		`E'\ud83d'`:                            "invalid Unicode escape",
 		`UPDATE t SET a = f('\x00')`:           "bytea or text",
+		`CREATE TABLE t (a timestamptz(2))`:    "timestamptz(2)",
+		`CREATE TABLE t (a interval(0))`:       "interval(0)",
+		`ALTER TABLE t ADD CHECK (a ~ 'b')`:    "in a check",
+		`SELECT a FROM t FOR UPDATE`:           "FOR UPDATE",
+		`to_char(a, '999')`:                    "template",
 		`a::timestamp(2)`:                      "timestamp(2)",
 		`SELECT regexp_matches(a, 'b')`:        "only as a condition",
 		`a SIMILAR TO b ESCAPE '#'`:            "constant pattern",
@@ -82,6 +90,7 @@ func TestRefusals(t *testing.T) {
 func TestPortable(t *testing.T) {
 	for text, want := range map[string]string{
 		`CAST(a AS DOUBLE) > b::FLOAT`:                  `CAST(a AS double precision) > b::real`,
+		`pg_jsonb_compare(pg_json_get(j, 'a'), k) > 0`:  `((((j) -> ('a')))::jsonb > (k)::jsonb)`,
 		`a !~ pg_similar('x') OR b LIKE 'x\'`:           `a NOT SIMILAR TO('x') OR b LIKE 'x\' ESCAPE ''`,
 		`if(year(d) > 1, X'00', NULL) = ANY([a[1], b])`: `CASE WHEN extract(year FROM d) > 1 THEN '\x00'::bytea ELSE NULL END = ANY(ARRAY[a[1], b])`,
 	} {

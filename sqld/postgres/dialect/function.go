@@ -51,7 +51,7 @@ func setFunctions(e *editor, i int) {
 // macros has the argument counts with which a function is replaced by the macro pg_….
 var macros = map[string][]int{
 	"round": {1}, "to_hex": {1}, "reverse": {1}, "split_part": {3}, "string_to_array": {2}, "encode": {2}, "decode": {2}, "array_length": {2},
-	"regexp_replace": {3, 4}, "regexp_split_to_array": {2},
+	"regexp_replace": {3, 4}, "regexp_split_to_array": {2}, "date_trunc": {3},
 }
 
 // calls translates the functions that have the same name in DuckDB, but other results.
@@ -65,6 +65,8 @@ func calls(e *editor, i int) {
 	switch {
 	case name == "regexp_replace" && len(arguments) == 4 && !e.hasPortableFlags(arguments[3]):
 		e.err = unsupported("regexp_replace supports only the constant flags g, i and c")
+	case name == "date_trunc" && (strings.EqualFold(first, "century") || strings.EqualFold(first, "millennium")):
+		e.err = unsupported("date_trunc('%s', …) is not supported", first).WithHint("use extract(%s FROM …)", first)
 	case slices.Contains(macros[name], len(arguments)):
 		e.set(i, "pg_"+name)
 	case name == "substring" || name == "substr":
@@ -75,8 +77,8 @@ func calls(e *editor, i int) {
 		e.extract(i)
 	case name == "date_part" && (!isText || secondScales[strings.ToLower(first)] != ""):
 		e.set(i, "pg_date_part")
-	case name == "date_trunc" && (strings.EqualFold(first, "century") || strings.EqualFold(first, "millennium")):
-		e.err = unsupported("date_trunc('%s', …) is not supported", first).WithHint("use extract(%s FROM …)", first)
+	case name == "to_char" && len(arguments) == 2:
+		e.toChar(i, arguments[1])
 	case name == "format" && isText && strings.Contains(first, "%"):
 		e.format(i, first, arguments)
 	case name == "regexp_matches" && !e.isOneOf(i-1, "where", "and", "or", "not", "when", "on", "having"):

@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
-// typedLiterals translates strings that are cast to bytea or to an array type, or are the default of such a column.
+// typedLiterals translates strings that are cast to a type with another input format in DuckDB, or are the default of such a column.
 func typedLiterals(e *editor, i int) {
 	c, isCast := e.castTo(i)
 	if !isCast && e.isColumnType(i) {
@@ -29,7 +29,15 @@ func typedLiterals(e *editor, i int) {
 		e.replace(c.whole.start, c.whole.end, e.byteaLiteral(text))
 	case e.Is(i, "bytea") && !e.isArrayType(c.target):
 		e.replace(c.operand.start, c.operand.end, e.byteaLiteral(text))
+	case needsRespelling(text):
+		e.respell(e.bare(c.operand).start, respelledTypes[e.internalTypeName(i)])
+	case isCast && strings.HasPrefix(e.spelling(i), "time") && respelledTypes[e.internalTypeName(i)] != 0:
+		e.roundFraction(c, text)
 	}
+}
+
+var respelledTypes = map[string]uint32{
+	"bool": value.Bool, "date": value.Date, "timestamp": value.Timestamp, "timestamptz": value.TimestampTZ, "interval": value.Interval,
 }
 
 // columnDefault returns the term after DEFAULT in the column definition whose type starts at token i.
@@ -50,7 +58,14 @@ func quantifiedLiterals(e *editor, i int) {
 	}
 	operand := e.inside(i + 1)
 	text, isText := e.text(operand)
-	if !isText || !isArray(text) || e.IsSymbol(i-1, "=") == e.Is(i, "all") {
+	if e.IsSymbol(i-1, "=") == e.Is(i, "all") {
+		return
+	}
+	if e.isInCheck(i) && e.Is(operand.start, "array") && e.after(operand.start+1) == operand.end { // as pg_dump writes IN
+		e.replace(i-1, operand.start+2, map[bool]string{false: "IN (", true: "NOT IN ("}[e.Is(i, "all")])
+		e.set(operand.end-1, "")
+	}
+	if !isText || !isArray(text) {
 		return
 	}
 
@@ -62,8 +77,8 @@ func quantifiedLiterals(e *editor, i int) {
 	e.replace(operand.start, operand.end, list)
 }
 
-// typeLiterals translates the untyped strings that their context makes bytea or arrays. It finds the types by replacing the
-// strings with parameters.
+// typeLiterals translates the untyped strings whose translation depends on the type that their context gives them.
+// It finds the types by replacing the strings with parameters.
 func typeLiterals(st syntax.Statement, s Session) (syntax.Statement, error) {
 	probe := newEditor(st)
 	var open []int
@@ -72,6 +87,9 @@ func typeLiterals(st syntax.Statement, s Session) (syntax.Statement, error) {
 		if probe.isAmbiguous(i) {
 			open = append(open, i)
 			probe.set(i, "$"+strconv.Itoa(first+len(open)))
+		}
+		if probe.isOneOf(i, "||", "@>", "<@") && (probe.isDocumentOperand(i-1) || probe.isDocumentOperand(i+1)) {
+			probe.asCall("coalesce", span{i, i + 1})
 		}
 	}
 	if len(open) == 0 {
@@ -90,13 +108,16 @@ func typeLiterals(st syntax.Statement, s Session) (syntax.Statement, error) {
 	return e.result(), e.err
 }
 
-// isAmbiguous reports whether token i is an untyped string that DuckDB would not read like PostgreSQL if it were bytea or an array.
+// isAmbiguous reports whether token i is an untyped string that DuckDB would not read like PostgreSQL for some type.
 func (o *outline) isAmbiguous(i int) bool {
 	if !o.isKind(i, syntax.Text) || o.termFrom(i).len() != 1 || o.isOneOf(i-1, "like", "ilike", "escape", "to", "is", "~", "~*", "!~", "!~*") ||
 		o.Is(i+1, "as") && o.Is(i-2, "cast") || o.isColumnDefault(i) {
 		return false
 	}
 	text := o.Tokens[i].Value()
+	if needsRespelling(text) || o.isDocumentOperand(i) {
+		return true
+	}
 	if strings.Contains(text, `\`) {
 		if _, err := value.ParseBytea([]byte(text)); err == nil {
 			return true
@@ -107,6 +128,16 @@ func (o *outline) isAmbiguous(i int) bool {
 	}
 	_, err := parseArray(text)
 	return err == nil
+}
+
+// isDocumentOperand reports whether token i is a string with a JSON document, and may be the operand of an operator on jsonb.
+func (o *outline) isDocumentOperand(i int) bool {
+	if !o.isKind(i, syntax.Text) || o.termFrom(i).len() != 1 || !isDocument(o.Tokens[i].Value()) {
+		return false
+	}
+	_, right := o.equated(max(i-1, 0))
+	return right.start == i && right.len() > 0 || o.Is(i-2, "distinct", "from") || o.Is(o.parent[i]-1, "in") ||
+		o.isOneOf(i-1, "||", "@>", "<@", "<", "<=", ">", ">=") || o.isOneOf(i+1, "||", "@>", "<@", "=", "<>", "!=", "is", "in")
 }
 
 // isColumnDefault reports whether token i is the default in a column definition, whose type typedLiterals has seen.
@@ -130,6 +161,10 @@ func (e *editor) typeLiteral(i int, oid uint32) {
 		e.set(i, e.byteaLiteral(text))
 	case value.IsArray(oid) && isArray(text):
 		e.set(i, e.typedArray(text, oid))
+	case oid == value.JSON && e.isDocumentOperand(i):
+		e.wrap(span{i, i + 1}, "", "::json")
+	case needsRespelling(text):
+		e.respell(i, oid)
 	case oid != 0 || !strings.HasPrefix(text, `\x`): // DuckDB rejects the other forms as a BLOB or a list
 	case e.IsWrite() || e.IsSymbol(i-1, "||") || e.IsSymbol(i+1, "||"):
 		e.err = unsupported("cannot determine whether %.40s is bytea or text", e.Tokens[i].Text).WithHint("add ::bytea or ::text")

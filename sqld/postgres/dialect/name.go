@@ -173,9 +173,11 @@ var internalTypes = map[string]string{
 }
 
 func (o *outline) internalTypeName(i int) string {
-	switch {
+	switch bits, hasModifier := o.modifier(i); {
 	case !o.isName(i):
 		return ""
+	case o.Is(i, "float") && hasModifier && bits <= 24:
+		return "float4"
 	case o.Is(i+1, "varying"):
 		return "varchar"
 	case o.Is(i+1, "with", "time", "zone"):

@@ -57,6 +57,8 @@ func matchOperators(e *editor, i int) {
 	switch {
 	case left.len() == 0: // a bitwise NOT, or CREATE TABLE t (LIKE u)
 	case e.Is(i+1, "pg_similar"): // already translated
+	case !isLike && e.isInCheck(i):
+		e.err = unsupported("regular expressions are not supported in a check").WithHint("use LIKE")
 	case e.Is(i, "similar"):
 		e.similarTo(operator, i+2)
 	case e.isKind(i, syntax.Word):
@@ -69,6 +71,16 @@ func matchOperators(e *editor, i int) {
 		e.group(left, e.termFrom(i+1))
 		e.translateRegex(e.termFrom(i + 1))
 	}
+}
+
+func (o *outline) isInCheck(i int) bool {
+	for o.isOneOf(0, "create", "alter") && o.parent[i] >= 0 {
+		i = o.parent[i]
+		if o.Is(i-1, "check") {
+			return true
+		}
+	}
+	return false
 }
 
 // group keeps PostgreSQL's precedence for an operator that has the precedence of || there, and a lower one in DuckDB.
@@ -138,50 +150,10 @@ func nullArrays(e *editor, i int, parameters wire.Parameters) {
 	}
 }
 
-// jsonOperators gives -> and ->> before a key or an index the precedence that they have in PostgreSQL.
-func jsonOperators(e *editor, i int) {
-	if !e.isOneOf(i, "->", "->>") {
-		return
-	}
-	key := e.termFrom(i + 1)
-	if e.IsSymbol(i+1, "-") {
-		key.end = e.termFrom(i + 2).end
-	}
-	if left := e.chainUpTo(i); left.len() > 0 && key.len() > 0 {
-		e.group(left, key)
-	}
-}
-
-// jsonbComparisons makes = and <> beside a cast to jsonb ignore spaces and the order of keys. DuckDB compares JSON as text.
-func jsonbComparisons(e *editor, i int) {
-	if !e.isOneOf(i, "=", "<>", "!=") || !e.isCondition(e.chainUpTo(i).start) {
-		return
-	}
-	left := e.chainUpTo(i)
-	right := e.chainFrom(i + 1)
-	if e.endsWithJSONB(left) || e.endsWithJSONB(right) {
-		e.wrap(left, "json_normalize(", ")")
-		e.wrap(right, "json_normalize(", ")")
-	}
-}
-
-func (o *outline) endsWithJSONB(s span) bool {
-	s = o.bare(s)
-	return o.Is(s.end-1, "jsonb") && o.IsSymbol(s.end-2, "::") || o.Is(s.start, "cast") && o.Is(s.end-3, "as", "jsonb")
-}
-
-// isCondition reports whether the expression at token i is not the target of an assignment.
-func (o *outline) isCondition(i int) bool {
-	return !o.Is(i-1, "set") && (!o.IsSymbol(i-1, ",") || o.parent[i] >= 0 || !o.IsWrite())
-}
-
-// timeZones checks the zone after AT TIME ZONE, unless it is a constant that has the same meaning in DuckDB.
-func timeZones(e *editor, i int) {
-	if !e.isAtTimeZone(i) {
-		return
-	}
-	zone := e.termFrom(i + 3)
-	if text, _ := e.text(zone); !strings.Contains(text, "/") && !strings.EqualFold(text, "UTC") && !e.Is(zone.start, "pg_time_zone") {
-		e.wrap(zone, "pg_time_zone(", ")")
+// lockingClauses rejects FOR UPDATE and FOR SHARE.
+func lockingClauses(e *editor, i int) {
+	if e.Is(i, "for") && (e.isOneOf(i+1, "update", "share") || e.Is(i+1, "no", "key") || e.Is(i+1, "key", "share")) {
+		e.err = unsupported("FOR UPDATE and FOR SHARE are not supported, because rows cannot be locked").
+			WithHint("omit the clause: concurrent changes of a row fail with SQLSTATE 40001; retry them")
 	}
 }

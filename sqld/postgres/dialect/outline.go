@@ -176,7 +176,7 @@ func (o *outline) isAtTimeZone(i int) bool { return o.Is(i, "at", "time", "zone"
 
 // isTight reports whether token i is an operator that continues a chain.
 func (o *outline) isTight(i int) bool {
-	return o.isKind(i, syntax.Symbol) && strings.ContainsAny(o.Tokens[i].Text, "+-*/%^&|~@")
+	return o.isKind(i, syntax.Symbol) && strings.ContainsAny(o.Tokens[i].Text, "+-*/%^&|~@") || o.isPathOperator(i) || o.isPathOperator(i-1)
 }
 
 // chainBefore returns the start of the chain to which a term at token i belongs.

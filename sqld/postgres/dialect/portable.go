@@ -10,7 +10,7 @@ import (
 // Portable returns the stored text of a view, a check or a default in PostgreSQL's spelling, as far as it has one. The system
 // catalogs show it, so that a dump restores into PostgreSQL, and into Tarn with the same meaning.
 func Portable(st syntax.Statement) syntax.Statement {
-	st, _ = rewrite(st, portableTypes, portableLiterals, portableCalls, portablePatterns) // these rules never fail
+	st, _ = rewrite(st, portableTypes, portableLiterals, portableCalls, portableOperators, portablePatterns) // these rules never fail
 	return st
 }
 
@@ -54,6 +54,9 @@ func portableCalls(e *editor, i int) {
 	case isMacro && (name == "numeric" || name == "bytea"):
 		e.set(i, "")
 		e.wrap(call, "", "::"+name)
+	case isMacro && (name == "jsonb" || name == "jsonb_key"):
+		e.set(i, "")
+		e.wrap(call, "", "::jsonb")
 	case isMacro && (name == "regex" || name == "regexes" || name == "time_zone"):
 		e.set(i, "")
 	case name == "uuid":
@@ -65,6 +68,34 @@ func portableCalls(e *editor, i int) {
 		e.set(arguments[0].end, " THEN")
 		e.set(arguments[1].end, " ELSE")
 		e.set(call.end-1, " END")
+	}
+}
+
+// portableOperators restores the operators that have become macros. Columns are dumped as json, so operands need a cast to jsonb.
+func portableOperators(e *editor, i int) {
+	if !e.isCall(i) || !strings.HasPrefix(e.keyword(i), "pg_") {
+		return
+	}
+	operator := map[string]string{"pg_elapsed": "-"}[e.keyword(i)]
+	for symbol, macro := range jsonMacros {
+		if e.Is(i, macro) {
+			operator = symbol
+		}
+	}
+	operands := e.split(e.inside(i+1), ",")
+	if end := e.after(i + 1); e.Is(i, "pg_jsonb_compare") && end+1 < len(e.Tokens) {
+		operator = e.spelling(end)
+		e.replace(end, end+2, "")
+	}
+	if operator == "" || len(operands) != 2 {
+		return
+	}
+
+	e.set(i, "")
+	e.set(operands[0].end, " "+operator)
+	for n, operand := range operands {
+		isJSONB := strings.HasPrefix(e.keyword(i), "pg_jsonb") && (n == 0 || operator[0] != '?')
+		e.wrap(operand, "(", map[bool]string{false: ")", true: ")::jsonb"}[isJSONB])
 	}
 }
 

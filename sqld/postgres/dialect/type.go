@@ -72,7 +72,8 @@ func (o *outline) modifier(i int) (n int, ok bool) {
 
 // typeNames replaces the type names that DuckDB lacks, or uses for another type.
 func typeNames(e *editor, i int) {
-	if _, isCast := e.castTo(i); !isCast && !e.isColumnType(i) {
+	c, isCast := e.castTo(i)
+	if !isCast && !e.isColumnType(i) {
 		return
 	}
 	n, hasModifier := e.modifier(i)
@@ -85,8 +86,16 @@ func typeNames(e *editor, i int) {
 		e.replace(i, i+4, "double precision")
 	case name == "jsonb":
 		e.set(i, "json")
-	case n == 6 && e.isOneOf(i, "time", "timestamp", "timestamptz", "interval"):
+		if isCast {
+			e.jsonbCast(c)
+		}
+	case !hasModifier || !e.isOneOf(i, "time", "timestamp", "timestamptz", "interval"):
+	case n == 6:
 		e.replace(i+1, i+4, "")
+	case name == "interval":
+		e.err = unsupported("interval(%d) is not supported", n).WithHint("use interval, which has microseconds")
+	case n%3 != 0:
+		e.err = unsupported("%s(%d) is not supported", name, n).WithHint("use 0, 3 or 6 fractional digits")
 	}
 }
 
@@ -100,7 +109,7 @@ func numericCasts(e *editor, i int) {
 	switch number, isNumber := exactNumber(text); {
 	case e.isColumnType(i):
 		e.err = unsupported("column %s: %s without a precision is not supported, because values would be rounded", e.Tokens[i-1].Text, e.Tokens[i].Text).
-			WithHint("give a precision and scale, as in numeric(38,9)")
+			WithHint("give a precision and scale, as in numeric(38,9); if a driver creates the table, create it first and append")
 	case !isCast:
 	case e.isArrayType(c.target):
 		e.replaceCast(c, "pg_numerics(", ")")
@@ -123,8 +132,7 @@ func byteaCasts(e *editor, i int, parameters wire.Parameters) {
 	}
 }
 
-// castModifiers honours the length in a cast to varchar(n) or char(n), which DuckDB ignores, and rejects the precisions to which
-// DuckDB does not round timestamps.
+// castModifiers honours the length in a cast to varchar(n) or char(n), which DuckDB ignores.
 func castModifiers(e *editor, i int) {
 	c, isCast := e.castTo(i)
 	if !isCast {
@@ -142,7 +150,5 @@ func castModifiers(e *editor, i int) {
 		e.replaceCast(c, "list_transform((", ")::text[], lambda _s: left(_s, "+strconv.Itoa(n)+"))")
 	case isText:
 		e.replaceCast(c, "left((", ")::text, "+strconv.Itoa(n)+")")
-	case e.Is(i, "timestamp") && n%3 != 0:
-		e.err = unsupported("a cast to timestamp(%d) is not supported", n).WithHint("use timestamp(0), timestamp(3) or timestamp")
 	}
 }

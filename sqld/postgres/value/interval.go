@@ -103,15 +103,19 @@ var (
 	timeDesignators = strings.NewReplacer("H", " hours ", "M", " minutes ", "S", " seconds ")
 )
 
-// parseInterval parses the output styles postgres and iso_8601, and Python's 1 day, 2:03:04.
+// parseInterval parses the output styles postgres and iso_8601, 2 weeks ago, and Python's 1 day, 2:03:04.
 func parseInterval(text string) (arrow.MonthDayNanoInterval, error) {
 	if iso, ok := strings.CutPrefix(text, "P"); ok {
 		date, clock, _ := strings.Cut(iso, "T")
 		text = dateDesignators.Replace(date) + timeDesignators.Replace(clock)
 	}
+	text, isAgo := strings.CutSuffix(text, " ago")
 	v, ok := schema.ParseInterval(strings.ReplaceAll(text, ", ", " "))
 	if !ok {
 		return v, errSyntax
+	}
+	if isAgo {
+		return arrow.MonthDayNanoInterval{Months: -v.Months, Days: -v.Days, Nanoseconds: -v.Nanoseconds}, nil
 	}
 	return v, nil
 }

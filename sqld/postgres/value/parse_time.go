@@ -1,6 +1,7 @@
 package value
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -122,7 +123,7 @@ func parseZone(text string) (*time.Location, error) {
 	if seconds, ok := ParseOffset(text); ok {
 		return time.FixedZone("", seconds), nil
 	}
-	if strings.ContainsAny(text, "+-") && !strings.Contains(text, "/") { // PostgreSQL reads GMT+2 as west, and DuckDB as east
+	if !IsZoneName(text) {
 		return nil, errSyntax
 	}
 
@@ -131,6 +132,12 @@ func parseZone(text string) (*time.Location, error) {
 		return nil, errSyntax
 	}
 	return zone, err
+}
+
+// IsZoneName reports whether a zone is neither an abbreviation nor a POSIX offset. PostgreSQL reads these differently from DuckDB
+// and the time zone database: its CET has no daylight saving time, and its GMT+2 is west.
+func IsZoneName(zone string) bool {
+	return strings.Contains(zone, "/") || len(zone) > 4 && !strings.ContainsAny(zone, "+-") || slices.Contains([]string{"Z", "UTC", "GMT"}, strings.ToUpper(zone))
 }
 
 // ParseOffset parses ±h, ±hhmm, ±h:mm or ±h:mm:ss into seconds.
