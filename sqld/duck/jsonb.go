@@ -22,12 +22,12 @@ type textFunction struct {
 
 // jsonbFunctions implement the macros for PostgreSQL's JSON operators in postgres.sql.
 var jsonbFunctions = map[string]textFunction{
-	"_pg_jsonb":          {1, func(a []string) (string, bool, error) { return asText(jsonb.Normalize(a[0])) }},
-	"_pg_jsonb_key":      {1, func(a []string) (string, bool, error) { return asText(jsonb.Key(a[0])) }},
-	"_pg_jsonb_concat":   {2, func(a []string) (string, bool, error) { return asText(jsonb.Concat(a[0], a[1])) }},
-	"_pg_jsonb_contains": {2, func(a []string) (string, bool, error) { return asText(jsonb.Contains(a[0], a[1])) }},
-	"_pg_jsonb_exists":   {2, func(a []string) (string, bool, error) { return asText(jsonb.Exists(a[0], a[1])) }},
-	"_pg_jsonb_compare":  {2, func(a []string) (string, bool, error) { return asText(jsonb.Compare(a[0], a[1])) }},
+	"_pg_jsonb":          {1, func(a []string) (string, bool, error) { return textResult(jsonb.Normalize(a[0])) }},
+	"_pg_jsonb_key":      {1, func(a []string) (string, bool, error) { return textResult(jsonb.Key(a[0])) }},
+	"_pg_jsonb_concat":   {2, func(a []string) (string, bool, error) { return textResult(jsonb.Concat(a[0], a[1])) }},
+	"_pg_jsonb_contains": {2, func(a []string) (string, bool, error) { return textResult(jsonb.Contains(a[0], a[1])) }},
+	"_pg_jsonb_exists":   {2, func(a []string) (string, bool, error) { return textResult(jsonb.Exists(a[0], a[1])) }},
+	"_pg_jsonb_compare":  {2, func(a []string) (string, bool, error) { return textResult(jsonb.Compare(a[0], a[1])) }},
 	"_pg_json_text":      {1, func(a []string) (string, bool, error) { return jsonb.Text(a[0]), a[0] != "null", nil }},
 	"_pg_json_extract": {2, func(a []string) (string, bool, error) {
 		part := jsonb.Extract(a[0], a[1])
@@ -35,7 +35,7 @@ var jsonbFunctions = map[string]textFunction{
 	}},
 }
 
-func asText[T any](v T, err error) (string, bool, error) { return fmt.Sprint(v), true, err }
+func textResult[T any](v T, err error) (string, bool, error) { return fmt.Sprint(v), true, err }
 
 func (d *DB) registerJSONB() error {
 	for name, f := range jsonbFunctions {

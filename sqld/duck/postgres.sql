@@ -107,6 +107,9 @@ CREATE MACRO pg_substring(_text, _from) AS list_transform([(_text::VARCHAR, _fro
 		WHEN _v[2] < 1 THEN substring(_v[1], 1, if(_v[2] + _v[3] < 1, 0, _v[2] + _v[3] - 1))
 		ELSE substring(_v[1], _v[2], _v[3]) END)[1];
 
+-- _pg_any_length stands for length while types are inferred, because its argument may be bytea.
+CREATE MACRO _pg_any_length(_x) AS length(_x::VARCHAR);
+
 CREATE MACRO pg_reverse(_text) AS _pg_join(list_reverse(string_split(_text::VARCHAR, '')));
 
 CREATE MACRO pg_string_to_array(_text, _delimiter) AS list_transform([(_text::VARCHAR, _delimiter::VARCHAR)], lambda _v: CASE

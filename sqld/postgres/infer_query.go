@@ -39,6 +39,8 @@ func inferCompared(query syntax.Statement, types []value.Parameter, bind func(pr
 			blank.Tokens[i].Text = "NULL"
 		case t.Is("greatest") || t.Is("least") || t.Is("nullif"):
 			blank.Tokens[i].Text = "coalesce"
+		case t.Is("length") && query.IsSymbol(i+1, "("):
+			blank.Tokens[i].Text = "_pg_any_length"
 		}
 	}
 	for i, t := range query.Tokens {

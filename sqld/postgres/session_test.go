@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 )
 
 // runScript sends each line before " -> " as one Query message. After the arrow it expects the last result (its rows, or else its
@@ -162,4 +163,20 @@ func TestSessions(t *testing.T) {
 		}
 		runScript(t, c, "SELECT sum(id) FROM b -> 3")
 	})
+}
+
+// TestQueryAfterError: after an error in the extended protocol, a Query is discarded until the next Sync.
+func TestQueryAfterError(t *testing.T) {
+	c := startLake(t, nil).dial(t, "").PgConn()
+	c.Frontend().Send(&pgproto3.Execute{Portal: "missing"})
+	c.Frontend().Send(&pgproto3.Query{String: "SELECT 1"})
+	c.Frontend().Send(&pgproto3.Sync{})
+	if err := c.Frontend().Flush(); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"*pgproto3.ErrorResponse", "*pgproto3.ReadyForQuery"} {
+		if m, err := c.ReceiveMessage(t.Context()); err != nil || fmt.Sprintf("%T", m) != want {
+			t.Fatalf("got %T, %v; want %s", m, err, want)
+		}
+	}
 }

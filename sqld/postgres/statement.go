@@ -4,10 +4,12 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/postgres/catalog"
 	"github.com/tarnlake/tarn/sqld/postgres/dialect"
 	"github.com/tarnlake/tarn/sqld/postgres/value"
@@ -82,8 +84,39 @@ func (s *session) translate(ctx context.Context, st syntax.Statement, parameters
 		}
 		return oids, ctx.Err()
 	}
-	isUTC := slices.Contains([]string{"UTC", "Etc/UTC", "GMT"}, s.settings.zone().String())
-	return dialect.Translate(st, dialect.Session{Database: s.settings.database, Parameters: parameters, IsUTC: isUTC, Infer: infer})
+	return dialect.Translate(st, dialect.Session{
+		Database: s.settings.database, Parameters: parameters, IsUTC: slices.Contains([]string{"UTC", "Etc/UTC", "GMT"}, s.settings.zone().String()),
+		Infer: infer, Columns: sync.OnceValue(func() map[string]uint32 { return s.columnTypes(ctx, st) }),
+	})
+}
+
+// columnTypes implements dialect.Session.Columns. A missing table is left to the statement's execution.
+func (s *session) columnTypes(ctx context.Context, st syntax.Statement) map[string]uint32 {
+	if catalog.Knows(st) {
+		return nil
+	}
+	types := map[string]uint32{}
+	seen := map[string]bool{}
+	for _, t := range st.Tables() {
+		table := st.Until(t.End).From(t.Start).String()
+		if seen[table] || t.Role != syntax.Source && t.Role != syntax.Target {
+			continue
+		}
+		seen[table] = true
+		columns, err := s.node.Schema(ctx, wire.Statement{SQL: "SELECT * FROM " + table})
+		if err != nil {
+			continue
+		}
+		for _, f := range columns.Fields() {
+			name := strings.ToLower(f.Name)
+			oid := value.TypeOf(f.Type).OID
+			if other, ok := types[name]; ok && other != oid || oid == value.JSON && !schema.IsJSON(f.Type) {
+				oid = 0
+			}
+			types[name] = oid
+		}
+	}
+	return types
 }
 
 // planChange plans a write without RETURNING, whose command tag has the affected row count.

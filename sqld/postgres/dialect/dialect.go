@@ -22,6 +22,9 @@ type Session struct {
 	// Infer returns the OID of each parameter's type, or 0 if the statement does not determine it. It is called only for
 	// statements whose translation depends on types.
 	Infer func(syntax.Statement) ([]uint32, error)
+
+	// Columns returns the OID of each column of the statement's tables, by its name in lower case. It is 0 if they disagree.
+	Columns func() map[string]uint32
 }
 
 // Translate returns the statement in Tarn's dialect, or an error if it would silently have another meaning there.
@@ -30,25 +33,22 @@ func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
 	if err != nil {
 		return st, err
 	}
-	st, err = typeLiterals(st, s)
-	if err != nil {
-		return st, err
-	}
-	st, err = typeOperands(st, s)
-	if err != nil {
-		return st, err
-	}
-	st, err = rewrite(st, func(e *editor, i int) { jsonbOperators(e, i, s.Parameters) })
-	if err != nil {
-		return st, err
+	for _, step := range steps {
+		st, err = step(st, s)
+		if err != nil {
+			return st, err
+		}
 	}
 	bound := func(e *editor, i int) {
 		truncations(e, i, s)
 		nullArrays(e, i, s.Parameters)
 		byteaCasts(e, i, s.Parameters)
 	}
-	return rewrite(st, numericCasts, castModifiers, matchOperators, timeZones, lockingClauses, bound)
+	return rewrite(st, numericCasts, castModifiers, matchOperators, lockingClauses, bound)
 }
+
+// steps are the parts of a translation that depend on types.
+var steps = []func(syntax.Statement, Session) (syntax.Statement, error){jsonColumns, typeLiterals, typeOperands, typedOperators}
 
 // Normalize is the first step of Translate. DuckDB can bind its result and infer the types of the parameters.
 func Normalize(st syntax.Statement, database string) (syntax.Statement, error) {
@@ -60,7 +60,7 @@ func Normalize(st syntax.Statement, database string) (syntax.Statement, error) {
 	if err != nil {
 		return st, err
 	}
-	return rewrite(st, calls)
+	return rewrite(st, calls, timeZones, func(e *editor, i int) { jsonbOperators(e, i, nil) })
 }
 
 // rule records the edits for the construct at token i, if there is one.

@@ -9,7 +9,7 @@ import (
 )
 
 // session infers bytea for a parameter after "b =", and integer[] after "l =".
-var session = Session{Database: "shop", Infer: func(st syntax.Statement) ([]uint32, error) {
+var session = Session{Database: "shop", Columns: func() map[string]uint32 { return nil }, Infer: func(st syntax.Statement) ([]uint32, error) {
 	types := make([]uint32, st.Parameters())
 	for i, t := range st.Tokens {
 		if t.Index() > 0 && i > 1 {

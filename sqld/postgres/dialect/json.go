@@ -34,10 +34,9 @@ func existenceOperators(e *editor, i int) {
 	if t := e.Tokens[i]; t.Kind != syntax.Parameter || t.End()-t.Start() != len("?") {
 		return
 	}
-	switch {
-	case e.isOneOf(i+1, "|", "&") && e.Tokens[i+1].Start() == e.Tokens[i].End():
+	if e.isOneOf(i+1, "|", "&") {
 		e.asCall(jsonMacros["?"+e.spelling(i+1)], span{i, i + 2})
-	case !e.Is(i-1, "interval") && !e.IsSymbol(i+1, "[") && (e.IsSymbol(i-1, ")") && !e.isName(i+1) || !e.IsSymbol(i-1, ")")):
+	} else {
 		e.asCall(jsonMacros["?"], span{i, i + 1})
 	}
 }
@@ -90,17 +89,29 @@ func (e *editor) jsonbCast(c cast) {
 	}
 }
 
-// jsonbOperators translates the operators that have a JSON operand. DuckDB would apply them to its text. PostgreSQL has them only
+// typedOperators translates the operators that have a JSON operand. DuckDB would apply them to its text. PostgreSQL has them only
 // for jsonb.
+func typedOperators(st syntax.Statement, s Session) (syntax.Statement, error) {
+	return rewrite(st, func(e *editor, i int) {
+		jsonbComparisons(e, i, s.Parameters)
+		jsonbOperators(e, i, s.Parameters)
+	})
+}
+
 func jsonbOperators(e *editor, i int, parameters wire.Parameters) {
+	if !e.isOneOf(i, "||", "@>", "<@") {
+		return
+	}
+	isJSON := func(s span) bool { return e.isJSON(s, parameters) || !e.IsSymbol(i, "||") && e.isObject(s, parameters) }
+	if left, right := e.operands(span{i, i + 1}); isJSON(left) || isJSON(right) {
+		e.asCall(jsonMacros[e.spelling(i)], span{i, i + 1})
+		e.typeAsJSON(left, right)
+	}
+}
+
+func jsonbComparisons(e *editor, i int, parameters wire.Parameters) {
 	isJSON := func(s span) bool { return e.isJSON(s, parameters) }
 	switch {
-	case e.isOneOf(i, "||", "@>", "<@"):
-		left, right := e.operands(span{i, i + 1})
-		if isJSON(left) || isJSON(right) || !e.IsSymbol(i, "||") && (e.isObject(left, parameters) || e.isObject(right, parameters)) {
-			e.asCall(jsonMacros[e.spelling(i)], span{i, i + 1})
-			e.typeAsJSON(left, right)
-		}
 	case e.Is(i, "in") && e.IsSymbol(i+1, "("):
 		e.jsonbList(i, isJSON)
 	case e.isOneOf(i, "<", "<=", ">", ">="):

@@ -30,14 +30,15 @@ func typedLiterals(e *editor, i int) {
 	case e.Is(i, "bytea") && !e.isArrayType(c.target):
 		e.replace(c.operand.start, c.operand.end, e.byteaLiteral(text))
 	case needsRespelling(text):
-		e.respell(e.bare(c.operand).start, respelledTypes[e.internalTypeName(i)])
-	case isCast && strings.HasPrefix(e.spelling(i), "time") && respelledTypes[e.internalTypeName(i)] != 0:
+		e.respell(e.bare(c.operand).start, namedTypes[e.internalTypeName(i)])
+	case isCast && strings.HasPrefix(e.spelling(i), "time") && namedTypes[e.internalTypeName(i)] != 0:
 		e.roundFraction(c, text)
 	}
 }
 
-var respelledTypes = map[string]uint32{
-	"bool": value.Bool, "date": value.Date, "timestamp": value.Timestamp, "timestamptz": value.TimestampTZ, "interval": value.Interval,
+// namedTypes has the types on which a translation depends, by their names in pg_type.
+var namedTypes = map[string]uint32{
+	"bool": value.Bool, "bytea": value.Bytea, "date": value.Date, "timestamp": value.Timestamp, "timestamptz": value.TimestampTZ, "interval": value.Interval,
 }
 
 // columnDefault returns the term after DEFAULT in the column definition whose type starts at token i.

@@ -53,8 +53,7 @@ func columnNames(e *editor, i int) {
 		return
 	}
 	for _, item := range e.selectList(i) {
-		isColumn := item.len()%2 == 1 && e.termFrom(item.start) == item && e.isName(item.end-1) && (item.len() == 1 || e.IsSymbol(item.end-2, "."))
-		if e.lacksAlias(item) && (!isColumn || e.isOneOf(item.start, valueKeywords...)) {
+		if e.lacksAlias(item) && (!e.isColumn(item) || e.isOneOf(item.start, valueKeywords...)) {
 			name, _ := e.columnName(item)
 			e.wrap(item, "", " AS "+syntax.QuoteName(cmp.Or(name, "?column?")))
 		}

@@ -1,15 +1,18 @@
 package dialect
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
-// typeOperands translates the constructs whose meaning depends on the type of an operand: length of bytea, and the difference of
-// timestamps with time zone, which counts calendar days in DuckDB.
+// typeOperands translates the constructs whose meaning depends on the type of an operand: length of bytea; greatest and least of
+// intervals, which DuckDB compares by months first; and the difference of timestamps with time zone, which counts calendar days there.
 func typeOperands(st syntax.Statement, s Session) (syntax.Statement, error) {
 	e := newEditor(st)
 	var constructs []int
@@ -20,9 +23,6 @@ func typeOperands(st syntax.Statement, s Session) (syntax.Statement, error) {
 			open = append(open, operands...)
 		}
 	}
-	if len(open) == 0 {
-		return st, nil
-	}
 	types, err := e.typesOf(open, s)
 	if err != nil {
 		return st, err
@@ -31,9 +31,12 @@ func typeOperands(st syntax.Statement, s Session) (syntax.Statement, error) {
 	typeOf := func(operand span) uint32 { return types[e.source(operand)] }
 	for _, i := range constructs {
 		switch operands := e.typedOperands(i, s); {
-		case len(operands) == 1 && typeOf(operands[0]) == value.Bytea:
+		case e.Is(i, "length") && typeOf(operands[0]) == value.Bytea:
 			e.set(i, "octet_length")
-		case len(operands) == 2 && isElapsedTime(typeOf(operands[0]), typeOf(operands[1])):
+		case extremes[e.keyword(i)] != "" && slices.ContainsFunc(operands, func(s span) bool { return typeOf(s) == value.Interval }):
+			e.set(i, extremes[e.keyword(i)])
+			e.wrap(e.inside(i+1), "[", "]::interval[]")
+		case e.IsSymbol(i, "-") && isElapsedTime(typeOf(operands[0]), typeOf(operands[1])):
 			e.wrap(span{operands[0].start, operands[1].end}, "pg_elapsed(", ")")
 			e.set(i, ",")
 		}
@@ -41,10 +44,12 @@ func typeOperands(st syntax.Statement, s Session) (syntax.Statement, error) {
 	return e.result(), nil
 }
 
+var extremes = map[string]string{"greatest": "list_max", "least": "list_min"}
+
 // typedOperands returns the operands whose types decide the meaning of token i, or nil.
 func (o *outline) typedOperands(i int, s Session) []span {
-	if o.Is(i, "length") && o.isCall(i) && o.inside(i+1).len() > 0 {
-		return []span{o.inside(i + 1)}
+	if o.isOneOf(i, "length", "greatest", "least") && o.isCall(i) && o.inside(i+1).len() > 0 {
+		return o.split(o.inside(i+1), ",")
 	}
 	if !o.IsSymbol(i, "-") || s.IsUTC {
 		return nil
@@ -66,21 +71,70 @@ func isElapsedTime(left, right uint32) bool {
 }
 
 // typesOf returns the types of expressions by their text, so that a select item and its copy in GROUP BY get the same
-// translation. It infers them from coalesce(expression, $n).
+// translation. Types that are not evident are inferred from coalesce(expression, $n).
 func (o *outline) typesOf(expressions []span, s Session) (map[string]uint32, error) {
+	types := map[string]uint32{}
+	columns := sync.OnceValue(func() map[string]uint32 { return o.columnTypes(s) })
 	probe := newEditor(o.Statement)
 	first := o.Parameters()
-	for n, e := range expressions {
-		probe.wrap(e, "coalesce(", ", $"+strconv.Itoa(first+n+1)+")")
-	}
-	oids, err := s.Infer(probe.result())
-	types := map[string]uint32{}
-	for n, oid := range oids[min(first, len(oids)):] {
-		if oid != 0 {
-			types[o.source(expressions[n])] = oid
+	var open []span
+	for _, e := range expressions {
+		if p := o.parameter(e, s.Parameters); p != nil {
+			types[o.source(e)] = value.TypeOf(p.DataType()).OID
+			continue
 		}
+		if oid, ok := o.evidentType(o.bare(e), columns); ok {
+			types[o.source(e)] = oid
+			continue
+		}
+		open = append(open, e)
+		probe.wrap(e, "coalesce(", ", $"+strconv.Itoa(first+len(open))+")")
+	}
+	if len(open) == 0 {
+		return types, nil
+	}
+
+	oids, err := s.Infer(probe.result())
+	for n, oid := range oids[min(first, len(oids)):] {
+		types[o.source(open[n])] = cmp.Or(types[o.source(open[n])], oid)
 	}
 	return types, err
+}
+
+// evidentType returns the type of a column, a constant or a cast. It is 0 if no translation depends on it.
+func (o *outline) evidentType(s span, columns func() map[string]uint32) (oid uint32, ok bool) {
+	switch {
+	case s.len() == 0 || o.termFrom(s.start) != s:
+		return 0, s.len() == 0
+	case o.isColumn(s) && !o.Is(s.start, "null"):
+		oid = columns()[o.referencedName(s)]
+		return oid, oid != 0
+	case o.isKind(s.start, syntax.Hex) && s.len() == 1:
+		return value.Bytea, true
+	case o.Is(s.start, "now") && s.len() == 3:
+		return value.TimestampTZ, true
+	case o.IsSymbol(s.end-2, "::"):
+		return namedTypes[o.internalTypeName(s.end-1)], true
+	case s.len() == 2 && o.isKind(s.end-1, syntax.Text):
+		return namedTypes[o.internalTypeName(s.start)], true
+	}
+	return 0, s.len() == 1
+}
+
+// columnTypes returns the types of the table columns whose names are not aliases, too.
+func (o *outline) columnTypes(s Session) map[string]uint32 {
+	types := maps.Clone(s.Columns())
+	for i := range o.Tokens {
+		isAlias := o.Is(i-1, "as") || o.termUpTo(i).len() > 0 && o.termFrom(i).len() > 0
+		if !o.isName(i) || !isAlias {
+			continue
+		}
+		name := o.referencedName(span{i, i + 1})
+		if aliased := o.termUpTo(i - 1); !o.isColumn(aliased) || o.referencedName(aliased) != name || o.chainUpTo(i-1) != aliased {
+			delete(types, name)
+		}
+	}
+	return types
 }
 
 func (o *outline) source(s span) string { return o.Until(s.end).From(s.start).String() }

@@ -1,11 +1,13 @@
 """Reads the system catalogs with SQLAlchemy, asyncpg and ADBC. The argument is the URL of the PostgreSQL port."""
 
 import asyncio
+import decimal
 import sys
 
 import adbc_driver_postgresql.dbapi as adbc
 import asyncpg
 import pandas
+import pyarrow
 import sqlalchemy
 
 url = sys.argv[1]
@@ -42,3 +44,10 @@ asyncio.run(arrays())
 
 with adbc.connect(url) as c:
     check([str(f.type) for f in c.adbc_get_table_schema("t")], ["int32", "string", "int32"])
+
+with adbc.connect(url, autocommit=True) as c, c.cursor() as cursor:  # the driver would create a DECIMAL without a precision
+    price = decimal.Decimal("12345678901234567890.1234567")
+    cursor.execute("CREATE TABLE prices (p numeric(30, 7))")
+    check(cursor.adbc_ingest("prices", pyarrow.table({"p": [price]}), mode="append"), 1)
+    cursor.execute("SELECT p::text FROM prices")
+    check(cursor.fetchone(), (str(price),))
