@@ -23,7 +23,7 @@ func TestInfer(t *testing.T) {
 		"INSERT INTO orders (id) VALUES ($1) ON CONFLICT (id) DO UPDATE SET placed = $2, id = excluded.id + $3": "bigint, timestamptz, bigint",
 		"MERGE INTO orders o USING orders p ON o.id = p.id + $1 WHEN MATCHED AND p.total > $2 THEN UPDATE SET placed = $3 " +
 			"WHEN NOT MATCHED THEN INSERT (id) VALUES ($4)": "bigint, numeric, timestamptz, bigint",
-		"SELECT * FROM (VALUES ($1::bytea, 1), ($2, $3)) s":                                                   "bytea, bytea, integer",
+		"DELETE FROM orders USING (VALUES ($1::bytea, 1), ($2, $3)) s":                                        "bytea, bytea, integer",
 		"CREATE TABLE t AS SELECT * FROM orders WHERE id = $1":                                                "bigint",
 		"DECLARE c CURSOR WITH HOLD FOR SELECT * FROM orders WHERE id = $1":                                   "bigint",
 		"SELECT $1, relname FROM pg_class WHERE ($2 IS NULL OR relname LIKE $2) LIMIT $3 OFFSET $4":           "text, text, bigint, bigint",

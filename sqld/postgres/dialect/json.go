@@ -115,7 +115,8 @@ func jsonbComparisons(e *editor, i int, parameters wire.Parameters) {
 	case e.Is(i, "in") && e.IsSymbol(i+1, "("):
 		e.jsonbList(i, isJSON)
 	case e.isOneOf(i, "<", "<=", ">", ">="):
-		if left, right := e.chainUpTo(i), e.chainFrom(i+1); isJSON(left) || isJSON(right) {
+		left := e.chainUpTo(i)
+		if right := e.chainFrom(i + 1); isJSON(left) || isJSON(right) {
 			e.wrap(span{left.start, right.end}, "pg_jsonb_compare(", ") "+e.spelling(i)+" 0")
 			e.set(i, ",")
 		}
@@ -177,7 +178,8 @@ func (o *outline) isJSON(s span, parameters wire.Parameters) bool {
 	if s.len() == 0 || o.isQuery(s.start) {
 		return false
 	}
-	if first, last := o.termFrom(s.start), o.termUpTo(s.end); first != s {
+	if first := o.termFrom(s.start); first != s {
+		last := o.termUpTo(s.end)
 		isChain := o.chainUpTo(s.end) == s && last != s
 		return isChain && (o.isJSON(first, parameters) || o.isJSON(last, parameters))
 	}
