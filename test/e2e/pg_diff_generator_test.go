@@ -24,11 +24,12 @@ var pgTypes = []pgType{
 		<s> <match> <regex>; <s> <match> <regex>; <s> || <s> <match> <regex>; <s> <match> ANY(ARRAY[<regex>, <regex>]); <s> <like> <pattern>; <s> <like> <pattern>;
 		<s> <like> <pattern> || '%'; <s> <like> ALL(ARRAY[<pattern>, <pattern>]); <s> LIKE <pattern> ESCAPE '!'; <s> ~~* <pattern>; <s> LIKE <s> || 'x';
 		<s> SIMILAR TO <similar>; <s> NOT SIMILAR TO <similar>; <i4> <op> ANY(<l>); <i4> <op> ALL(<l>); <s> = ANY(<names>); <i4> = ANY('{1,2,NULL}');
-		<s> <> ALL('{a,"a b"}'); starts_with(<s>, <s>); <l> && '{1,7}'; <T> IN (SELECT <column> FROM u); EXISTS (SELECT 1 FROM u WHERE u.id = t.id + 1)`},
+		<s> <> ALL('{a,"a b"}'); starts_with(<s>, <s>); <l> && '{1,7}'; <T> IN (SELECT <column> FROM u); EXISTS (SELECT 1 FROM u WHERE u.id = t.id + 1);
+		<j>::jsonb = <j>::jsonb; <j>::jsonb @> <j>::jsonb; <j>::jsonb ? <s>`},
 	{"i2", "smallint", strings.Fields("0 1 -1 7 32767 -32768"), `<i2> + <i2>; <i4>::smallint; abs(<i2>)`},
 	{"i4", "integer", strings.Fields("0 1 2 3 -1 -2 7 100 46341 2147483647 -2147483648"), `<i4> + <i4>; <i4> - <i2>; <i4> * <i4>; <i4> % <i4>; - <i4>; <i4> & <i4>;
 		<n>::int; CAST(<f8> AS integer); <ok>::int; length(<s>); strpos(<s>, <s>); position(<s> IN <s>); ascii(<s>); <d> - <d>; array_length(<l>, 1); cardinality(<l>);
-		(<l>)[2]; octet_length(<b>); array_position(<l>, <i4>)`},
+		(<l>)[2]; octet_length(<b>); length(<b>); array_position(<l>, <i4>)`},
 	{"i8", "bigint", strings.Fields("0 1 -1 4294967296 9007199254740993 9223372036854775807 -9223372036854775808"), `<i8> + <i4>; <i8> * <i2>; <i8> % <i8>; <i4>::bigint;
 		<n>::int8; abs(<i8>); (SELECT count(*) FROM u WHERE <column> IS NOT NULL)`},
 	{"n", "numeric(12,3)", strings.Fields("0 1 -1 0.5 2.5 -2.5 1.005 19.99 0.001 999999999.999"), `<n> + <n>; <n> - <i4>; <n> * 1.2345; <n> % 7; round(<n>); round(<n>, 2);
@@ -42,15 +43,17 @@ var pgTypes = []pgType{
 		substr(<s>, <small>); substring(<s> FROM '[a-z](.)'); left(<s>, <small>); right(<s>, <small>); replace(<s>, <s>, <s>); reverse(<s>); repeat(<s>, <small>);
 		lpad(<s>, <small>, 'xy'); split_part(<s>, <s>, <small>); concat(<s>, <i4>, <d>); concat_ws('-', <s>, <s>); md5(<s>); translate(<s>, 'ab', 'é'); <i8>::text;
 		<s>::varchar(2); <id>::text; regexp_replace(<s>, <regex>, '<\&>', 'g'); array_to_string(<names>, ','); encode(<b>, 'hex'); encode(<b>, 'base64'); to_hex(<i8>);
-		format('%s=%L', <s>, <s>); E'\u00e9\t' || U&'\+01F600'; <j>->>'a'; <j>->'b'->>0; (<names>)[1]`},
+		format('%s=%L', <s>, <s>); E'\u00e9\t' || U&'\+01F600'; <j>->>'a'; <j>->'b'->>0; (<names>)[1]; <j>#>>'{b,-1}'; (<j>::jsonb || <j>::jsonb)::text;
+		to_char(<tz>, 'YYYY-MM-DD HH24:MI')`},
 	{"b", "bytea", []string{`\x`, `\x00`, `\x00ff10`, `\x5c78`, "abc", `a\\b\001`}, `<b> || <b>::bytea; decode('00ff', 'hex')`},
 	{"d", "date", strings.Fields("2024-02-29 2023-12-31 1970-01-01 1969-12-31 2024-03-31 2021-01-03 9999-12-31"), `<d> + <small>; <d> - <small>; <ts>::date; <tz>::date`},
 	{"tm", "time", strings.Fields("00:00:00 12:30:00 23:59:59.999999 01:02:03.5"), `<ts>::time; <tm> + <span>`},
 	{"ts", "timestamp", []string{"2024-02-29 12:00:00", "2023-12-31 23:30:00", "1969-12-31 23:59:59.999999", "2024-03-31 02:30:00", "2024-10-27 02:30:00", "2000-01-01 00:00:01.5"},
 		`<ts> + <span>; <d> - <span>; <d> + <tm>; <d>::timestamp; <tz>::timestamp; date_trunc('<unit>', <ts>); <tz> AT TIME ZONE <zone>`},
 	{"tz", "timestamptz", []string{"2023-12-31 23:30:00+00", "2024-03-31 01:00:00+00", "2024-10-27 02:30:00+02", "2024-06-01 12:00:00", "1970-01-01 00:00:00.000001-08"},
-		`<tz> + <span>; <tz> - <span>; <ts>::timestamptz; <d>::timestamp with time zone; date_trunc('<unit>', <tz>); <ts> AT TIME ZONE <zone>; to_timestamp(<i4>)`},
-	{"span", "interval", []string{"0 seconds", "1 day", "24 hours", "1 month", "-90 minutes", "1 year 2 days 03:04:05.5"}, `<span> + <span>; - <span>; <span> * <small>; <ts> - <ts>`},
+		`<tz> + <span>; <tz> - <span>; <ts>::timestamptz; <d>::timestamp with time zone; date_trunc('<unit>', <tz>); <ts> AT TIME ZONE <zone>; to_timestamp(<i4>);
+		date_trunc('<unit>', <tz>, <zone>)`},
+	{"span", "interval", []string{"0 seconds", "1 day", "24 hours", "1 month", "-90 minutes", "1 year 2 days 03:04:05.5"}, `<span> + <span>; - <span>; <span> * <small>; <ts> - <ts>; <tz> - <tz>`},
 	{"id", "uuid", strings.Fields("00000000-0000-0000-0000-000000000000 80112233-4455-6677-8899-AABBCCDDEEFF ffffffff-ffff-ffff-ffff-ffffffffffff"), `<id>::text::uuid`},
 	{"l", "integer[]", strings.Fields("{} {1} {1,2,3} {7,NULL} {-2147483648}"), `ARRAY[<i4>, <i4>]; array_append(<l>, <i4>); array_cat(<l>, '{1}'::int[]); (<l>)[1:2]`},
 	{"names", "text[]", []string{"{}", "{a}", `{a,"a b",NULL}`, `{"","NULL","\\\""}`, "{ é , b }"}, `ARRAY[<s>, <s>]; string_to_array(<s>, <s>)`},
