@@ -57,7 +57,7 @@ func TestPostgresValues(t *testing.T) {
 	tarn := connectTo(t, startPostgresPort(t), setup...)
 	postgres := connectTo(t, startPostgreSQL(t), setup...)
 	for _, query := range []string{
-		`SELECT count(DISTINCT j), count(DISTINCT s) FROM v`, `SELECT j, count(*) FROM v GROUP BY j ORDER BY 2`, `SELECT DISTINCT j FROM v WHERE id < 3`,
+		`SELECT count(DISTINCT j), count(DISTINCT s) FROM v`, `SELECT j, count(*) FROM v GROUP BY j ORDER BY 2`, `SELECT DISTINCT j FROM v j WHERE id < 3`,
 		`SELECT a.id, b.id, a.j || b.j, a.s || b.s FROM v a JOIN v b ON a.j = b.j ORDER BY 1, 2`,
 		`j <> '{"a":1,"b":[2,10]}', '{ }' = j, j IN ('{ }', '[]'), j IS NOT DISTINCT FROM '{"a":1,"b":[2,10.0]}'::jsonb, s = '{"a": 1}'`,
 		`j::jsonb, j || '{"a":2.50}', j->'b' || '3' || '[4]', s || '{"a":1}', j->'b'->1 > '9', '{"b":1e-2,"aa":-0.0,"b":"\u0001é\n"}'::jsonb`,

@@ -41,6 +41,7 @@ var translations = []struct{ text, want string }{
 	{`j#>'{a}' @> '{"b":1}' AND k = '{"b":1,"a":2}'::jsonb`,
 		`pg_jsonb_contains(pg_json_path(j,ARRAY['a']) , '{"b":1}'::json) AND pg_jsonb_key(k) = pg_jsonb_key('{"a": 2, "b": 1}'::json)`},
 	{`date_trunc('hour', timezone('CET', t)), 'P1D'::interval`, `pg_date_trunc('hour', timezone(pg_time_zone('CET'), t)), '1 day'::interval`},
+	{`UPDATE t SET a = b::json, c = d::json RETURNING 1 x, e = f::json y`, `UPDATE t SET a = b::json, c = d::json RETURNING 1 x, pg_jsonb_key(e) = pg_jsonb_key(f::json) y`},
 	{`FROM unnest(a, b)`, `FROM (SELECT unnest(a) AS "unnest", unnest(b) AS "unnest")`},
 	{`substring(s FROM 2) || substr(s, n, 1) || trim(s)`, `substring(s FROM 2) || pg_substring(s, n, 1) || trim(s, ' ')`},
 	{`SELECT *, t.*, a, t.a, b c, count(*), a::int, 1::int, a + 1, NULL FROM t`,
@@ -91,6 +92,7 @@ func TestPortable(t *testing.T) {
 	for text, want := range map[string]string{
 		`CAST(a AS DOUBLE) > b::FLOAT`:                  `CAST(a AS double precision) > b::real`,
 		`pg_jsonb_compare(pg_json_get(j, 'a'), k) > 0`:  `((((j) -> ('a')))::jsonb > (k)::jsonb)`,
+		`pg_jsonb_exists(j, 'a')`:                       `jsonb_exists((j)::jsonb, 'a')`,
 		`a !~ pg_similar('x') OR b LIKE 'x\'`:           `a NOT SIMILAR TO('x') OR b LIKE 'x\' ESCAPE ''`,
 		`if(year(d) > 1, X'00', NULL) = ANY([a[1], b])`: `CASE WHEN extract(year FROM d) > 1 THEN '\x00'::bytea ELSE NULL END = ANY(ARRAY[a[1], b])`,
 	} {

@@ -12,6 +12,7 @@ var duckNames = map[string]string{
 	"json_build_object": "json_object", "jsonb_build_object": "json_object", "json_build_array": "json_array", "jsonb_build_array": "json_array",
 	"json_agg": "json_group_array", "jsonb_agg": "json_group_array", "json_object_agg": "json_group_object", "jsonb_object_agg": "json_group_object",
 	"to_jsonb": "to_json", "jsonb_array_length": "json_array_length", "btrim": "trim",
+	"jsonb_exists": "pg_jsonb_exists", "jsonb_exists_any": "pg_jsonb_exists_any", "jsonb_exists_all": "pg_jsonb_exists_all",
 }
 
 func synonyms(e *editor, i int) {

@@ -135,15 +135,10 @@ func (o *outline) equated(i int) (left, right span) {
 		return o.chainUpTo(i), o.chainFrom(i + 3)
 	case o.Is(i, "is", "not", "distinct", "from"):
 		return o.chainUpTo(i), o.chainFrom(i + 4)
-	case o.isOneOf(i, "=", "<>", "!=") && o.isCondition(o.chainUpTo(i).start):
+	case o.isOneOf(i, "=", "<>", "!=") && !o.isTarget[o.chainUpTo(i).start]:
 		return o.chainUpTo(i), o.chainFrom(i + 1)
 	}
 	return left, right
-}
-
-// isCondition reports whether the expression at token i is not the target of an assignment.
-func (o *outline) isCondition(i int) bool {
-	return !o.Is(i-1, "set") && (!o.IsSymbol(i-1, ",") || o.parent[i] >= 0 || !o.IsWrite())
 }
 
 // jsonbList translates the IN at token i if an operand is JSON.

@@ -29,13 +29,14 @@ func jsonColumns(st syntax.Statement, s Session) (syntax.Statement, error) {
 		}
 	}
 
+	isSelectItem := e.selectItems()
 	for _, c := range all {
 		switch {
 		case !grouped[e.referencedName(c)]:
 			if e.isJSONBOperand(c) {
 				e.wrap(c, "", "::json")
 			}
-		case e.isSelectItem(c):
+		case isSelectItem[c]:
 			e.wrap(c, "pg_jsonb(", ") AS "+e.Tokens[c.end-1].Text)
 		default:
 			e.wrap(c, "pg_jsonb(", ")")
@@ -57,11 +58,14 @@ func (o *outline) groupsRows() bool {
 
 // columnReferences returns the terms that are plain or qualified names in an expression.
 func (o *outline) columnReferences() (all []span) {
+	isTable := map[int]bool{}
+	for _, t := range o.Tables() {
+		isTable[t.Start] = true
+	}
 	for i := range o.Tokens {
 		c := o.termFrom(i)
 		isAlias := o.Is(i-1, "as") || o.termUpTo(i).len() > 0
-		isTarget := o.IsSymbol(c.end, "=") && !o.isCondition(i) || o.isInColumnList(i)
-		if o.isColumn(c) && !isAlias && !isTarget && !o.isOneOf(i-1, "into", "update", "table", "join") {
+		if o.isColumn(c) && !isAlias && !o.isTarget[i] && !o.isInColumnList(i) && !isTable[i] && !o.isOneOf(i-1, "table", "view") {
 			all = append(all, c)
 		}
 	}
@@ -88,7 +92,7 @@ func (o *outline) referencedName(column span) string {
 func (o *outline) isJSONBOperand(c span) bool {
 	operators := []string{"=", "<>", "!=", "<", "<=", ">", ">=", "||"}
 	mayBeJSON := func(i int) bool { return o.isName(i) || o.isOneOf(i, "(", ")") || o.isDocumentOperand(i) }
-	isAssigned := o.IsSymbol(c.start-1, "=") && !o.isCondition(o.chainUpTo(c.start-1).start)
+	isAssigned := o.IsSymbol(c.start-1, "=") && o.isTarget[o.chainUpTo(c.start-1).start]
 	return o.isOneOf(c.end, operators...) && mayBeJSON(c.end+1) || o.isOneOf(c.start-1, operators...) && mayBeJSON(c.start-2) && !isAssigned ||
 		o.isOneOf(c.end, "@>", "<@") || o.isOneOf(c.start-1, "@>", "<@") || o.Is(c.start-2, "distinct", "from") || o.Is(c.end, "in") && o.isQuery(c.end+2)
 }
@@ -98,11 +102,15 @@ func (o *outline) isListItem(c span) bool {
 	return o.Is(c.start-1, "distinct") || !isArgument && o.isOneOf(c.start-1, "select", "by", ",") && (!o.isKind(c.end, syntax.Symbol) || o.isOneOf(c.end, ",", ")"))
 }
 
-// isSelectItem reports whether an expression is a whole select item without an alias.
-func (o *outline) isSelectItem(s span) bool {
-	i := s.start
-	for i > o.parent[s.start] && (!o.Is(i, "select") || o.parent[i] != o.parent[s.start]) {
-		i--
+// selectItems returns the items of all select lists, with their aliases.
+func (o *outline) selectItems() map[span]bool {
+	all := map[span]bool{}
+	for i := range o.Tokens {
+		if o.isOneOf(i, "select", "returning") {
+			for _, item := range o.selectList(i) {
+				all[item] = true
+			}
+		}
 	}
-	return o.Is(i, "select") && slices.Contains(o.selectList(i), s)
+	return all
 }

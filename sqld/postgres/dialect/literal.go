@@ -84,12 +84,15 @@ func typeLiterals(st syntax.Statement, s Session) (syntax.Statement, error) {
 	probe := newEditor(st)
 	var open []int
 	first := st.Parameters()
+	isContainer := func(i int) bool {
+		return probe.isDocumentOperand(i) || probe.isAmbiguous(i) && isArray(st.Tokens[i].Value())
+	}
 	for i := range st.Tokens {
 		if probe.isAmbiguous(i) {
 			open = append(open, i)
 			probe.set(i, "$"+strconv.Itoa(first+len(open)))
 		}
-		if probe.isOneOf(i, "||", "@>", "<@") && (probe.isDocumentOperand(i-1) || probe.isDocumentOperand(i+1)) {
+		if probe.isOneOf(i, "||", "@>", "<@") && (isContainer(i-1) || isContainer(i+1)) {
 			probe.asCall("coalesce", span{i, i + 1})
 		}
 	}

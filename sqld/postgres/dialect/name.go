@@ -157,7 +157,7 @@ func (o *outline) primaryName(s span) (name string, weak bool) {
 		return name, weak
 	case o.Is(i, "trim") && o.isCall(i):
 		return cmp.Or(map[string]string{"leading": "ltrim", "trailing": "rtrim"}[o.keyword(i+2)], "btrim"), false
-	case o.isOneOf(i, "null", "true", "false") || !o.isName(i):
+	case o.isOneOf(i, "null", "true", "false") || !o.isName(i) || strings.HasPrefix(o.keyword(i), "pg_jsonb_exists"): // was an operator; see Split
 		return "", true
 	case s.len() > 1:
 		return o.internalTypeName(i), true

@@ -29,6 +29,8 @@ type outline struct {
 	term    []int       // start of the term up to and including each token, or -1
 	chain   []int       // start of the chain up to and including each token, or -1
 	termEnd []int       // end of the term that starts at each token, or 0
+
+	isTarget map[int]bool // the token starts an assignment after SET
 }
 
 func newOutline(st syntax.Statement) outline {
@@ -37,6 +39,7 @@ func newOutline(st syntax.Statement) outline {
 	o.term = slices.Repeat([]int{-1}, n)
 	o.chain = slices.Clone(o.term)
 	o.matchBrackets()
+	o.findTargets()
 
 	continues := make([]bool, n)
 	for i := range n {
@@ -68,6 +71,19 @@ func (o *outline) matchBrackets() {
 			o.closing[open] = i
 			open = o.parent[open]
 			o.parent[i] = open
+		}
+	}
+}
+
+func (o *outline) findTargets() {
+	o.isTarget = map[int]bool{}
+	inSet := map[int]bool{} // by enclosing bracket
+	for i, open := range o.parent {
+		if o.isOneOf(i, "set", "from", "where", "returning", "when") && !o.Is(i-1, "distinct") {
+			inSet[open] = o.Is(i, "set")
+		}
+		if inSet[open] && o.isOneOf(i, "set", ",") {
+			o.isTarget[i+1] = true
 		}
 	}
 }

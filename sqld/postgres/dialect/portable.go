@@ -47,7 +47,7 @@ func portableCalls(e *editor, i int) {
 	arguments := e.split(e.inside(i+1), ",")
 	name, isMacro := strings.CutPrefix(e.keyword(i), "pg_")
 	switch {
-	case isMacro && (macros[name] != nil || slices.Contains([]string{"date_part", "quote_ident", "quote_nullable"}, name)):
+	case isMacro && (macros[name] != nil || strings.HasPrefix(name, "jsonb_exists") || slices.Contains([]string{"date_part", "quote_ident", "quote_nullable"}, name)):
 		e.set(i, name)
 	case isMacro && strings.HasSuffix(name, "substring"):
 		e.set(i, "substring")
@@ -90,12 +90,16 @@ func portableOperators(e *editor, i int) {
 	if operator == "" || len(operands) != 2 {
 		return
 	}
+	if operator[0] == '?' { // which would be scanned as a parameter, so the call remains
+		e.wrap(operands[0], "(", ")::jsonb")
+		return
+	}
 
 	e.set(i, "")
 	e.set(operands[0].end, " "+operator)
-	for n, operand := range operands {
-		isJSONB := strings.HasPrefix(e.keyword(i), "pg_jsonb") && (n == 0 || operator[0] != '?')
-		e.wrap(operand, "(", map[bool]string{false: ")", true: ")::jsonb"}[isJSONB])
+	cast := map[bool]string{true: "::jsonb"}[strings.HasPrefix(e.keyword(i), "pg_jsonb")]
+	for _, operand := range operands {
+		e.wrap(operand, "(", ")"+cast)
 	}
 }
 
