@@ -173,6 +173,8 @@ CREATE MACRO pg_jsonb_concat(_a, _b) AS CASE
 
 CREATE MACRO pg_array_length(_list, _dimension) AS CASE WHEN _dimension = 1 THEN nullif(len(_list), 0) END;
 
+CREATE MACRO pg_array_to_string(_list, _separator) AS coalesce(array_to_string(_list, _separator), CASE WHEN _list IS NOT NULL AND _separator IS NOT NULL THEN '' END);
+
 CREATE MACRO pg_date_part(_field, _x) AS CASE
 	WHEN lower(_field) IN ('s', 'sec', 'secs', 'second', 'seconds') THEN date_part('microseconds', _x) / 1e6
 	WHEN lower(_field) IN ('ms', 'msec', 'msecs', 'millisecond', 'milliseconds') THEN date_part('microseconds', _x) / 1e3

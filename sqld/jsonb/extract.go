@@ -79,7 +79,8 @@ const space = " \t\r\n"
 func members(container string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		depth := 0
-		for start, i := 1, 1; i < len(container); i++ {
+		start := 1
+		for i := start; i < len(container); i++ {
 			switch c := container[i]; {
 			case c == '"':
 				i = stringEnd(container, i) - 1

@@ -290,7 +290,10 @@ func (s *session) interrupt() {
 
 // exact gives a syntax error its own SQLSTATE, because fault codes do not distinguish it from other invalid statements.
 func (s *session) exact(p *portal, err error) error {
-	if err == nil || coded(err).code != invalidParameter || !fault.IsCode(err, fault.InvalidArgument) || s.server.catalogDB().Parses(p.statement.String()) {
+	if err == nil || coded(err).code != invalidParameter || !fault.IsCode(err, fault.InvalidArgument) {
+		return err
+	}
+	if st, _ := dialect.Normalize(p.statement, s.settings.database); s.server.catalogDB().Parses(st.String()) {
 		return err
 	}
 	e := fault.FromError(err)

@@ -65,6 +65,7 @@ func TestPostgresValues(t *testing.T) {
 		`'{"a":12345678901234567.890}'::json->>'a', '{"*":1,"b":2}'::json->>'*', '{"":1}'::json->>'', '{"a":1, "a" : "\"]" }'::json->>'a', '[null]'::json->>0`,
 		`ok, d, i, ok = 'on', s = 'on', i > 'P1D', '0044-03-15 12:00 BC'::timestamp, '2020-01-01 00:00:00.9999999'::timestamp, length(b), length(s)`,
 		`timezone('UTC+3', t), t AT TIME ZONE '-03:30', t AT TIME ZONE INTERVAL '-2 hours', t - '2024-03-10'::timestamptz, t - i, id - id`,
+		`array_to_string(ARRAY[b::text], ',') = '', array_to_string(NULL::text[], ',')`,
 		`greatest(i * 100, '1 month'), least(i, interval '27 hours'), length(b || b), (t + i) - '2024-03-10'::date, coalesce(j, '{}') || '{"c":1}'`,
 		`date_trunc('hour', t), date_trunc('day', t, 'Asia/Tokyo'), date_trunc('hour', t, 'Asia/Kathmandu'), to_char(t, 'FMDD Mon YYYY"T"HH24:MI:SS.MS')`,
 	} {
@@ -81,6 +82,7 @@ func TestPostgresValues(t *testing.T) {
 		`SELECT '2024-07-01 12:00 UTC+3'::timestamptz`:      `"UTC+3"`,
 		`SELECT timezone('CET', now())`:                     `"CET"`,
 		`SET TIME ZONE '-0500'`:                             "-0500",
+		`SELECT j #>> '{a}', substr(s, 1, -1) FROM v`:       "SQLSTATE 22",
 		`SELECT 1 / nope`:                                   `"nope" (SQLSTATE`,
 		`SELECT 'a' ~ '(a)\1'`:                              `ERROR: \1 is not supported`,
 	} {

@@ -124,7 +124,7 @@ func (d *pgDiff) compare(st pgStatement) bool {
 }
 
 // skipsError reports whether Tarn has only avoided PostgreSQL's error by not evaluating a subexpression, as a plan may: alone,
-// that subexpression fails on both servers.
+// that subexpression fails on both servers. It may also be a bigint only in Tarn, like length(s) * i.
 func (d *pgDiff) skipsError(st pgStatement) bool {
 	if st.changes { // PostgreSQL's transaction is aborted
 		d.both("ROLLBACK")
@@ -132,7 +132,8 @@ func (d *pgDiff) skipsError(st pgStatement) bool {
 	}
 	for _, e := range st.subexpressions {
 		if want, got := d.both("SELECT " + st.withLiterals(e) + " FROM t"); want.err != nil {
-			return want.class() == "22" && got.err != nil
+			isWider := got.err == nil && got.types[0] == pgtype.Int8OID && strings.Contains(want.err.Error(), "integer out of range")
+			return want.class() == "22" && got.err != nil || isWider
 		}
 	}
 	return false

@@ -52,7 +52,7 @@ func setFunctions(e *editor, i int) {
 // macros has the argument counts with which a function is replaced by the macro pg_….
 var macros = map[string][]int{
 	"round": {1}, "to_hex": {1}, "reverse": {1}, "split_part": {3}, "string_to_array": {2}, "encode": {2}, "decode": {2}, "array_length": {2},
-	"regexp_replace": {3, 4}, "regexp_split_to_array": {2}, "date_trunc": {3},
+	"regexp_replace": {3, 4}, "regexp_split_to_array": {2}, "date_trunc": {3}, "array_to_string": {2},
 }
 
 // calls translates the functions that have the same name in DuckDB, but other results.
