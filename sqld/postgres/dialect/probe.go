@@ -121,11 +121,15 @@ func (o *outline) evidentType(s span, columns func() map[string]uint32) (oid uin
 	return 0, s.len() == 1
 }
 
-// columnTypes returns the types of the table columns whose names are not aliases, too.
+// columnTypes returns the types of the table columns whose names are not column aliases, too.
 func (o *outline) columnTypes(s Session) map[string]uint32 {
 	types := maps.Clone(s.Columns())
+	endsTable := map[int]bool{}
+	for _, t := range o.Tables() {
+		endsTable[t.End] = true
+	}
 	for i := range o.Tokens {
-		isAlias := o.Is(i-1, "as") || o.termUpTo(i).len() > 0 && o.termFrom(i).len() > 0
+		isAlias := o.Is(i-1, "as") && !endsTable[i-1] || o.termUpTo(i).len() > 0 && o.termFrom(i).len() > 0 && !endsTable[i]
 		if !o.isName(i) || !isAlias {
 			continue
 		}
