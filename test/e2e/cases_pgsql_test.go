@@ -72,7 +72,8 @@ func TestPostgresValues(t *testing.T) {
 		if !strings.HasPrefix(query, "SELECT") {
 			query = "SELECT " + query + " FROM v ORDER BY id"
 		}
-		if got, want := textAnswer(t, tarn, query), textAnswer(t, postgres, query); got != want {
+		want := textAnswer(t, postgres, query)
+		if got := textAnswer(t, tarn, query); got != want {
 			t.Errorf("%s\n got %s\nwant %s", query, got, want)
 		}
 	}
