@@ -9,10 +9,13 @@ import (
 // table's view reads a built-in function with the same column types and row count. Its last argument is the table's number:
 //
 //	CREATE TEMP VIEW orders AS FROM tarn_scan(42)
-//	CREATE TEMP VIEW orders AS SELECT #1 AS id FROM repeat_row(NULL::BIGINT, 42, num_rows := 1000)
+//	CREATE TEMP VIEW orders AS SELECT * EXCLUDE (n) FROM repeat_row(NULL::BIGINT, 42, num_rows := 1000) AS t(id, n)
 
 // StandIn is the table function that represents a table's scan in a plan.
 const StandIn = "repeat_row"
+
+// numberColumn names the column of a stand-in that has the table's number.
+const numberColumn = `"tarn.table"`
 
 const joinOrder = "join_order" // an optimizer
 
@@ -68,12 +71,13 @@ type tableView struct {
 func (v *tableView) scanQuery() string { return fmt.Sprintf("FROM %s(%d)", scanName, v.number) }
 
 func (v *tableView) standInQuery() string {
-	var items, nulls []string
+	var names, nulls []string
 	for i, f := range v.source.Schema.Fields() {
-		items = append(items, fmt.Sprintf("#%d AS %s", i+1, quoteName(f.Name)))
+		names = append(names, quoteName(f.Name))
 		nulls = append(nulls, "NULL::"+v.source.columns[i].typeName)
 	}
-	return fmt.Sprintf("SELECT %s FROM %s(%s, %d, num_rows := %d)", strings.Join(items, ", "), StandIn, strings.Join(nulls, ", "), v.number, v.source.Rows())
+	const format = "SELECT * EXCLUDE (%[1]s) FROM %s(%s, %d, num_rows := %d) AS t(%s, %[1]s)" // names parse faster than select items
+	return fmt.Sprintf(format, numberColumn, StandIn, strings.Join(nulls, ", "), v.number, v.source.Rows(), strings.Join(names, ", "))
 }
 
 // useStandIns points the views at stand-ins with the tables' current row counts.
