@@ -18,7 +18,7 @@ func TestSQLValues(t *testing.T) {
 		return arrow.StructOf(arrow.Field{Name: "m", Type: arrow.MapOf(arrow.BinaryTypes.String, arrow.ListOf(t)), Nullable: true})
 	}
 	values := func(typ arrow.DataType, text string) arrow.Array {
-		a, _, err := array.FromJSON(memory.DefaultAllocator, typ, strings.NewReader("[null, "+text+", null]"), array.WithUseNumber())
+		a, _, err := array.FromJSON(memory.DefaultAllocator, typ, strings.NewReader("[null, "+text+", null]"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -51,7 +51,7 @@ var pgTypes = []pgType{
 	{"ts", "timestamp", []string{"2024-02-29 12:00:00", "2023-12-31 23:30:00", "1969-12-31 23:59:59.999999", "2024-03-31 02:30:00", "2024-10-27 02:30:00", "2000-01-01 00:00:01.5"},
 		`<ts> + <span>; <d> - <span>; <d> + <tm>; <d>::timestamp; <tz>::timestamp; date_trunc('<unit>', <ts>); <tz> AT TIME ZONE <zone>`},
 	{"tz", "timestamptz", []string{"2023-12-31 23:30:00+00", "2024-03-31 01:00:00+00", "2024-10-27 02:30:00+02", "2024-06-01 12:00:00", "1970-01-01 00:00:00.000001-08"},
-		`<tz> + <span>; <tz> - <span>; <ts>::timestamptz; <d>::timestamp with time zone; date_trunc('<unit>', <tz>); <ts> AT TIME ZONE <zone>; to_timestamp(<i4>);
+		`<tz> + <small> * interval '1 <step>'; <tz> - <small> * interval '1 <step>'; <ts>::timestamptz; <d>::timestamp with time zone; date_trunc('<unit>', <tz>); <ts> AT TIME ZONE <zone>; to_timestamp(<i4>);
 		date_trunc('<unit>', <tz>, <zone>)`},
 	{"span", "interval", []string{"0 seconds", "1 day", "24 hours", "1 month", "-90 minutes", "1 year 2 days 03:04:05.5"}, `<span> + <span>; - <span>; <span> * <small>; <ts> - <ts>; <tz> - <tz>`},
 	{"id", "uuid", strings.Fields("00000000-0000-0000-0000-000000000000 80112233-4455-6677-8899-AABBCCDDEEFF ffffffff-ffff-ffff-ffff-ffffffffffff"), `<id>::text::uuid`},
@@ -63,6 +63,7 @@ var pgTypes = []pgType{
 // pgWords are the choices for the placeholders that are not types. Those that start with a quote may become parameters.
 var pgWords = map[string][]string{
 	"op": strings.Fields("= <> < <= > >="), "match": strings.Fields("~ ~* !~ !~*"), "like": {"LIKE", "ILIKE", "NOT LIKE", "NOT ILIKE"},
+	"step":  strings.Fields("year month day hour"), // the servers apply the parts of other intervals in different orders
 	"small": strings.Fields("-2 -1 0 1 2 3"), "unit": strings.Fields("year quarter month week day hour minute second"),
 	"field":   strings.Fields("year quarter month week day dow isodow doy hour minute second milliseconds epoch"),
 	"zone":    strings.Fields("'UTC' 'Asia/Tokyo' 'America/St_Johns' 'Europe/Berlin' 'UTC+3'"),

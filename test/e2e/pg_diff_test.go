@@ -113,7 +113,7 @@ func (d *pgDiff) compare(st pgStatement) bool {
 		d.t.Logf("seed %d: refused: %s %q: %.300v", d.seed, st.text, st.parameters, got.err)
 	case got.err != nil && st.changes && slices.Contains([]string{"22", "23"}, got.class()) && slices.Contains([]string{"22", "23"}, want.class()):
 		d.invalid++ // with several faults, the first one is not defined
-	case got.err == nil && want.class() == "22" && (want.hasValueInTarn() || d.skipsError(st)):
+	case got.err == nil && want.class() == "22" && (want.hasValueInTarn() || d.skipsError(st, got)):
 		d.lenient++
 	case got.err != nil || want.err != nil || got.tag != want.tag || !sameNames(got.names, want.names) || !sameRows(got, want):
 		d.report(st, got, want)
@@ -124,11 +124,17 @@ func (d *pgDiff) compare(st pgStatement) bool {
 }
 
 // skipsError reports whether Tarn has only avoided PostgreSQL's error by not evaluating a subexpression, as a plan may: alone,
-// that subexpression fails on both servers. It may also be a bigint only in Tarn, like length(s) * i.
-func (d *pgDiff) skipsError(st pgStatement) bool {
+// that subexpression fails on both servers. It may also be a bigint only in Tarn, like length(s) * i. PostgreSQL assigns
+// constants while it plans, even if no row gets them.
+func (d *pgDiff) skipsError(st pgStatement, got pgResult) bool {
 	if st.changes { // PostgreSQL's transaction is aborted
 		d.both("ROLLBACK")
 		d.both("BEGIN")
+	}
+	if got.tag == "UPDATE 0" || strings.HasPrefix(got.tag, "MERGE") {
+		if askPg(d.t, d.postgres, pgStatement{text: "EXPLAIN " + st.text, parameters: st.parameters}).err != nil {
+			return true
+		}
 	}
 	for _, e := range st.subexpressions {
 		if want, got := d.both("SELECT " + st.withLiterals(e) + " FROM t"); want.err != nil {
@@ -187,6 +193,9 @@ func (r pgResult) state() string {
 func (r pgResult) class() string {
 	if r.err == nil {
 		return ""
+	}
+	if r.state() == "0A000" && strings.Contains(r.err.Error(), "cannot convert ") { // PostgreSQL's error for NaN or infinity as an integer
+		return "22"
 	}
 	return r.state()[:2]
 }

@@ -186,9 +186,16 @@ class Lake:
         return pa.ipc.open_file(self._run("query", "--output", "arrow", sql)).read_all()
 
     def select(self, table: str, snapshot: int | None = None, where: cells.Where = (), columns: str = "*") -> pa.Table:
-        """Returns what an engine must return."""
-        version = "" if snapshot is None else f" AS OF VERSION {snapshot}"
-        return self.query(f"SELECT {columns} FROM {table}{version}{cells.where_clause(where)}")
+        """Returns what an engine must return. Unlike a query, a scan has the stored types."""
+        flags = [] if snapshot is None else ["--at", str(snapshot)]
+        if condition := cells.where_clause(where).removeprefix(" WHERE "):
+            flags += ["--where", condition]
+        return pa.ipc.open_file(self._run("scan", table, "--output", "arrow", "--select", columns, *flags)).read_all()
+
+    def schema(self, table: str, snapshot: int | None = None) -> pa.Schema:
+        """Returns the stored columns of a table."""
+        flags = [] if snapshot is None else ["--at", str(snapshot)]
+        return pa.ipc.open_file(self._run("scan", table, "--output", "arrow", "--limit", "0", *flags)).schema
 
     def create(self, table: str, columns: str, *flags: str) -> None:
         self.tarn("table", "create", table, "--schema", " ".join(columns.split()), "--flush-interval", "5ms", *flags)

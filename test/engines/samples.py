@@ -161,4 +161,4 @@ def create(lake: Lake, name: str, sample: Sample) -> None:
 
 
 def schema_of(lake: Lake, name: str) -> pa.Schema:
-    return lake.query(f"SELECT * FROM {name} LIMIT 0").schema
+    return lake.schema(name)

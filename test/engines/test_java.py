@@ -213,7 +213,7 @@ def test_java_metadata(java: Client, lake: Lake, name: str) -> None:
         (h["version"], h["version"], h["version"] - 1, millis(h["time"])) for h in history]
 
     for snapshot in snapshots:
-        schema = lake.query(f"SELECT * FROM {table} AS OF VERSION {snapshot['snapshot-id']} LIMIT 0").schema
+        schema = lake.schema(table, snapshot["snapshot-id"])
         assert without_ids(schemas[snapshot["schema-id"]]) == expected_type(pa.struct(schema))
 
 

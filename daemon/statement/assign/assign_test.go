@@ -62,7 +62,7 @@ func TestTo(t *testing.T) {
 func through(t *testing.T, text, types string, zone *time.Location) (string, error) {
 	b := array.NewStringBuilder(mem)
 	b.AppendValues([]string{text, text, text, "", text}, []bool{true, true, true, false, true})
-	var a arrow.Array = b.NewArray()
+	a := b.NewArray()
 	for i, name := range append(strings.Split(types, " > "), "VARCHAR") {
 		to, err := schema.ParseType(name)
 		if err != nil {
