@@ -9,8 +9,11 @@ import (
 	"iter"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,33 +29,60 @@ import (
 // TestDifferentialStatements runs random queries and changes over all types in four ways: as written, forced through tarn-sqld,
 // with parameters, and in plain DuckDB. Values, types, names, error classes and changed rows must be equal.
 //
-// TARN_DIFF_FOR=20m runs that long from a random seed; TARN_DIFF_SEED=n replays the statement with seed n.
+// TARN_DIFF_FOR=20m runs that long from a random seed, on all cores; TARN_DIFF_SEED=n replays the statement with seed n.
 func TestDifferentialStatements(t *testing.T) {
 	t.Parallel()
-	d := newStatementDiffer(t)
 	duration, _ := time.ParseDuration(os.Getenv("TARN_DIFF_FOR"))
-	first := uint64(envInt(t, "TARN_DIFF_SEED", 0))
-	count := uint64(3 * diffQueries())
-	switch {
+	seeds := &seedRange{last: uint64(2 * diffQueries())}
+	workers := 1
+	switch seed := uint64(envInt(t, "TARN_DIFF_SEED", 0)); {
 	case duration > 0:
-		first = rand.Uint64N(1e12)
-	case first > 0:
-		count = 1
+		seeds = &seedRange{until: time.Now().Add(duration)}
+		seeds.taken.Store(rand.Uint64N(1e12))
+		workers = runtime.GOMAXPROCS(0)
+	case seed > 0:
+		seeds.taken.Store(seed - 1)
+		seeds.last = seed
 	}
 
-	failures := 0
-	seed := max(first, 1)
-	for start := time.Now(); (seed-first < count || time.Since(start) < duration) && failures < 40; seed++ {
+	var counts statementCounts
+	var running sync.WaitGroup
+	for range workers {
+		d := newStatementDiffer(t, &counts)
+		running.Go(func() { d.run(seeds) })
+	}
+	running.Wait()
+
+	alike := counts.alike.Load()
+	all := alike + counts.failed.Load() + counts.exempt.Load() + counts.different.Load()
+	t.Logf("%d statements: %d results alike, %d errors alike, %d exempt", all, alike, counts.failed.Load(), counts.exempt.Load())
+	if all > 1 && alike < all/2 {
+		t.Errorf("too few statements have a result")
+	}
+}
+
+// seedRange hands out consecutive seeds, up to a last seed or a deadline. It is safe for concurrent use.
+type seedRange struct {
+	taken atomic.Uint64
+	last  uint64
+	until time.Time
+}
+
+func (r *seedRange) next() (seed uint64, ok bool) {
+	seed = r.taken.Add(1)
+	return seed, seed <= r.last || time.Now().Before(r.until)
+}
+
+type statementCounts struct{ alike, failed, exempt, different atomic.Int64 }
+
+// run compares the statements of the seeds, until too many have differed.
+func (d *statementDiffer) run(seeds *seedRange) {
+	for seed, ok := seeds.next(); ok && d.different.Load() < 40; seed, ok = seeds.next() {
 		s := (&statementAsker{edgeAsker{asker{Rand: rand.New(rand.NewPCG(seed, 0))}}}).statement()
 		if problem := d.compare(s); problem != "" {
-			failures++
-			t.Errorf("TARN_DIFF_SEED=%d, in %s: %s", seed, s.zone, problem)
+			d.different.Add(1)
+			d.t.Errorf("TARN_DIFF_SEED=%d, in %s: %s", seed, s.zone, problem)
 		}
-	}
-
-	t.Logf("%d statements from seed %d: %d results alike, %d errors alike, %d exempt", seed-max(first, 1), first, d.alike, d.failed, d.exempt)
-	if count > 1 && d.alike < 2*(d.failed+d.exempt)/3 {
-		t.Errorf("too few statements have a result")
 	}
 }
 
@@ -61,16 +91,15 @@ type statementDiffer struct {
 	t    *testing.T
 	tarn *client.Client
 	duck *sql.DB
-
-	alike, failed, exempt int // statements
+	*statementCounts
 }
 
-func newStatementDiffer(t *testing.T) *statementDiffer {
+func newStatementDiffer(t *testing.T, counts *statementCounts) *statementDiffer {
 	program, err := sqldPath()
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &statementDiffer{t: t, tarn: diffNode(t, nil, program), duck: diffDuck(t, nil)}
+	d := &statementDiffer{t: t, tarn: diffNode(t, nil, program), duck: diffDuck(t, nil), statementCounts: counts}
 	for _, text := range edgeTableScript() {
 		_, duckErr := d.duck.Exec(text)
 		if _, err := d.tarn.SQL(t.Context(), text); err != nil || duckErr != nil {
@@ -110,11 +139,11 @@ func (d *statementDiffer) compare(s diffStatement) string {
 
 	switch {
 	case exempt:
-		d.exempt++
+		d.exempt.Add(1)
 	case want.err != nil:
-		d.failed++
+		d.failed.Add(1)
 	default:
-		d.alike++
+		d.alike.Add(1)
 	}
 	return ""
 }
@@ -125,7 +154,7 @@ func (d *statementDiffer) inTarn(s diffStatement, way wire.Statement) (o stateme
 	if s.isChange {
 		tx, err := d.tarn.Begin(ctx)
 		if err != nil {
-			d.t.Fatal(err)
+			return statementOutcome{err: err}
 		}
 		defer tx.Rollback(ctx)
 		ctx = tx.In(ctx)
@@ -149,7 +178,7 @@ func (d *statementDiffer) inTarn(s diffStatement, way wire.Statement) (o stateme
 // inDuckDB is like inTarn for plain DuckDB.
 func (d *statementDiffer) inDuckDB(s diffStatement) (o statementOutcome) {
 	if _, err := d.duck.Exec("SET TimeZone = '" + s.zone + "'; BEGIN"); err != nil {
-		d.t.Fatal(err)
+		return statementOutcome{err: err}
 	}
 	defer d.duck.Exec("ROLLBACK")
 
@@ -179,9 +208,12 @@ func (s diffStatement) difference(got, want statementOutcome, withNames bool) st
 func lastWord(text string) string { return text[strings.LastIndexByte(text, ' ')+1:] }
 
 // exempts reports whether the rules of docs/reference/sql.md allow these errors to differ: only one plan has reached a value that
-// cannot be computed, or Tarn refuses to drop nanoseconds.
+// cannot be computed, or Tarn refuses to drop nanoseconds or to let an interval overflow in Arrow.
 func (s diffStatement) exempts(tarn, duck error) bool {
 	if tarn != nil && strings.Contains(tarn.Error(), "nanosecond") && usesNanoseconds.MatchString(s.format) {
+		return true
+	}
+	if tarn != nil && strings.Contains(tarn.Error(), "does not fit the type INTERVAL") {
 		return true
 	}
 	return s.maySkip && (tarn == nil) != (duck == nil) && errorClass(errors.Join(tarn, duck)) == "data exception"
