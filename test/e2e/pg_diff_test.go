@@ -8,6 +8,7 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -87,7 +88,7 @@ func (d *pgDiff) change(st pgStatement) {
 	if d.compare(st) {
 		want, got := d.both("SELECT * FROM t")
 		switch {
-		case got.err != nil || !sameRows(got, want):
+		case got.err != nil || !sameRows(got, want, choosesAmongTies.MatchString(st.text)):
 			d.report(st, got, want)
 		case slices.EqualFunc(got.rows, want.rows, slices.Equal): // and not only within rounding
 			end = "COMMIT"
@@ -115,7 +116,7 @@ func (d *pgDiff) compare(st pgStatement) bool {
 		d.invalid++ // with several faults, the first one is not defined
 	case got.err == nil && want.class() == "22" && (want.hasValueInTarn() || d.skipsError(st, got)):
 		d.lenient++
-	case got.err != nil || want.err != nil || got.tag != want.tag || !sameNames(got.names, want.names) || !sameRows(got, want):
+	case got.err != nil || want.err != nil || got.tag != want.tag || !sameNames(got.names, want.names) || !sameRows(got, want, choosesAmongTies.MatchString(st.text)):
 		d.report(st, got, want)
 	default:
 		return true
@@ -246,15 +247,29 @@ func sameNames(got, want []string) bool {
 	return slices.EqualFunc(got, want, func(g, w string) bool { return g == w || strings.HasPrefix(g, w+"_") })
 }
 
-func sameRows(got, want pgResult) bool {
+// choosesAmongTies matches the statements that may return any of several equal values, such as '1 day' and '24 hours'.
+var choosesAmongTies = regexp.MustCompile(`(greatest|min|max)\(`)
+
+func sameRows(got, want pgResult, ties bool) bool {
 	return slices.EqualFunc(got.rows, want.rows, func(g, w []string) bool {
 		for i := range g {
-			if g[i] != w[i] && !samePgNumber(g[i][1:], w[i][1:], got.types[i], want.types[i]) {
+			isTie := ties && want.types[i] == pgtype.IntervalOID && equalIntervals(g[i][1:], w[i][1:])
+			if g[i] != w[i] && !isTie && !samePgNumber(g[i][1:], w[i][1:], got.types[i], want.types[i]) {
 				return false
 			}
 		}
 		return true
 	})
+}
+
+// equalIntervals compares two intervals as SQL does, with months of 30 days and days of 24 hours.
+func equalIntervals(a, b string) bool {
+	var x, y pgtype.Interval
+	if x.Scan(a) != nil || y.Scan(b) != nil {
+		return false
+	}
+	days := 30*int64(x.Months-y.Months) + int64(x.Days-y.Days)
+	return days*24*time.Hour.Microseconds() == y.Microseconds-x.Microseconds
 }
 
 // samePgNumber compares numbers regardless of their types and scales, and floats within rounding.

@@ -111,9 +111,9 @@ def test_values_that_would_change_are_refused(lake: tarn.Lake, rows: object) -> 
 )
 def test_objects_keep_their_values(lake: tarn.Lake, values: list[object]) -> None:
     for rows in ({"a": values}, pl.DataFrame({"a": pl.Series(values, dtype=pl.Object)}), pd.DataFrame({"a": pd.Series(values, dtype=object)})):
-        lake.sql("DROP TABLE IF EXISTS objects")
-        lake.append("objects", rows, create=True)
-        assert lake.sql("SELECT a FROM objects").fetchall() == [(values[0],), (None,)]
+        lake.sql("DROP TABLE IF EXISTS boxed")
+        lake.append("boxed", rows, create=True)
+        assert lake.sql("SELECT a FROM boxed").fetchall() == [(values[0],), (None,)]
 
 
 def test_first_append_from_threads(node: Node) -> None:
