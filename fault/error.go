@@ -26,7 +26,8 @@ import (
 // Code classifies an error. The Go client, Flight, the command line and the documentation use the same codes.
 type Code string
 
-// Error codes. They are part of the wire format: they may be added, but never changed.
+// Error codes. They are part of the wire format: they may be added, but never changed. A write that fails with any code except
+// OutcomeUnknown has changed nothing, and never will.
 const (
 	InvalidArgument  Code = "INVALID_ARGUMENT" // a malformed request, filter or option
 	Unsupported      Code = "UNSUPPORTED"      // a valid request that Tarn does not implement
@@ -49,6 +50,7 @@ const (
 	Unauthenticated  Code = "UNAUTHENTICATED"   // the caller has no valid certificate or token
 	PermissionDenied Code = "PERMISSION_DENIED" // the caller's role does not allow this
 	Archived         Code = "ARCHIVED"          // rows are in vaults, and have to be restored first
+	OutcomeUnknown   Code = "OUTCOME_UNKNOWN"   // the write may have taken effect, or still may; check before repeating it
 	Canceled         Code = "CANCELED"
 	DeadlineExceeded Code = "DEADLINE_EXCEEDED"
 	Internal         Code = "INTERNAL" // a bug in Tarn
@@ -81,6 +83,7 @@ var kinds = map[Code]struct {
 	Unauthenticated:  {codes.Unauthenticated, 13, false},
 	PermissionDenied: {codes.PermissionDenied, 15, false},
 	Archived:         {codes.FailedPrecondition, 17, false},
+	OutcomeUnknown:   {codes.Unknown, 18, false},
 	Canceled:         {codes.Canceled, 130, false},
 	DeadlineExceeded: {codes.DeadlineExceeded, 14, true},
 	Internal:         {codes.Internal, 1, false},

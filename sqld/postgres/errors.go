@@ -62,6 +62,7 @@ var codes = map[fault.Code]string{
 	fault.Unauthenticated:  invalidAuthorization,
 	fault.PermissionDenied: "42501",
 	fault.Archived:         "55000",
+	fault.OutcomeUnknown:   "08007", // not 40003, because frameworks retry all of class 40
 	fault.Canceled:         "57014",
 	fault.DeadlineExceeded: "57014",
 	fault.Internal:         "XX000",
