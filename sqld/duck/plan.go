@@ -1,7 +1,9 @@
 package duck
 
 import (
+	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -43,13 +45,25 @@ func (c *Conn) Plan(text string) string {
 }
 
 // boundPlan returns the unoptimized plan of a validated SELECT, or "" if it is unavailable. Unlike Plan, it does not depend on
-// concurrent statements.
+// concurrent statements. NaN and infinity become null.
 func (c *Conn) boundPlan(text string) string {
 	if c.useStandIns() != nil {
 		return ""
 	}
-	return c.serialized(text, "false")
+	plan := c.serialized(text, "false")
+	if json.Valid([]byte(plan)) {
+		return plan
+	}
+	return stringOrNonFinite.ReplaceAllStringFunc(plan, func(token string) string {
+		if token[0] == '"' {
+			return token
+		}
+		return "null"
+	})
 }
+
+// stringOrNonFinite matches a JSON string, or a float constant that DuckDB writes although JSON does not allow it.
+var stringOrNonFinite = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|-?(?:NAN|Infinity)`)
 
 func (c *Conn) serialized(text, optimize string) string {
 	plan := c.text("SELECT json_serialize_plan(" + quoteText(text) + ", optimize := " + optimize + ")")

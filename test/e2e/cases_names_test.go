@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"math"
 	"strings"
 	"testing"
 
@@ -51,6 +52,7 @@ func TestRewriting(t *testing.T) {
 			{"SELECT $1::TIMESTAMP, TRY_CAST('2024-13-01 01:00+02' AS TIMESTAMP) IS NULL", []any{"2024-01-01 01:00+02"}, utc + "|true"},
 			{"SELECT count(*), max(TIMESTAMP '2024-01-01 01:00+02') FROM orders WHERE at = '2024-01-01 01:00+02'", nil, "4|" + utc}, // in the node's engine
 			{"SELECT count(*) FROM orders WHERE at < '2023-12-31 23:00:00.000000001' AND at < TIMESTAMP '2024-01-01 01:00:00.000000001+02'", nil, "4"},
+			{"SELECT trim($1), isnan($2), isinf($3)", []any{"2024-01-01 01:00+02", math.NaN(), math.Inf(-1)}, "2024-01-01 01:00+02|true|true"},
 			{"FROM late", nil, "4|" + utc},
 			{"SELECT count(*) FROM orders WHERE at < '2023-12-31 23:00:00.000000001' AND trim('') = ''", nil, "4"},
 			{"SELECT epoch_ns(TIMESTAMP '1970-01-01 02:00:00.000000001+02'), epoch_ns(TIMESTAMPTZ '1970-01-01 00:00:00.000000002Z')", nil, "1|2"},

@@ -24,6 +24,8 @@ type Binder struct {
 
 	// Lazy defers the error of a constant expression, such as CAST('x' AS INTEGER), until a row needs its value.
 	Lazy bool
+
+	inResult bool // the expression is returned or grouped
 }
 
 func (b *Binder) zone() *time.Location { return cmp.Or(b.Zone, time.UTC) }
@@ -64,7 +66,9 @@ func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 
 // Result is like Bind for a value that is returned or grouped. As in tarn-sqld, a NULL without a type is a VARCHAR then.
 func (b *Binder) Result(e *expr.Expr) (Node, error) {
-	n, err := b.Bind(e)
+	forResult := *b
+	forResult.inResult = true
+	n, err := forResult.Bind(e)
 	if isUntypedNull(n) {
 		return nullOf(varchar), err
 	}

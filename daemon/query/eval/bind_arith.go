@@ -78,7 +78,7 @@ func decimalArithType(op expr.Op, x, y arrow.DataType) arrow.DataType {
 	whole, scale := commonDigits(x, y)
 	switch {
 	case op == expr.Mod && whole+scale > MaxDigits:
-		return double
+		return nil // DuckDB computes a DOUBLE, but still rejects a zero divisor
 	case op == expr.Mod:
 		return DecimalType(whole+scale, scale)
 	case op != expr.Mul:

@@ -112,10 +112,15 @@ func moveCast(op expr.Op, c *CastNode, k *Vec) Node {
 	switch {
 	case matches.Cmp(one) == 0:
 		return compareConstant(op, c.X, constantOf(first, from))
-	case isExact(c.T) && !holds(c.T, from), FamilyOf(from) == Timestamps && isNanos(c.T) && !isNanos(from):
+	case isExact(c.T) && !holds(c.T, from), c.widensToNanos():
 		return nil // the cast must still fail for large values
 	}
 	return compareRange(op, c.X, first, end)
+}
+
+// widensToNanos reports whether the cast fails for timestamps outside the years 1677 to 2262.
+func (c *CastNode) widensToNanos() bool {
+	return FamilyOf(c.X.Typ()) == Timestamps && isNanos(c.T) && !isNanos(c.X.Typ())
 }
 
 // compareRange returns the comparison of x with a constant that equals its values in [first, end).

@@ -236,6 +236,7 @@ func TestQueryErrors(t *testing.T) {
 		{`SELECT lower(qty) FROM t`, `the argument is of type INTEGER, not a string`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE qty LIKE '1%'`, `LIKE needs a string`, fault.InvalidArgument},
 		{`SELECT qty % 0 FROM t`, `division by zero`, fault.InvalidArgument},
+		{`SELECT CAST(2.5 AS DECIMAL(2,2)) > 0 FROM t`, `DECIMAL(2,2)`, fault.InvalidArgument},
 		{`SELECT id * 9223372036854775807 FROM t`, `id * 9223372036854775807 overflows BIGINT`, fault.InvalidArgument},
 		{`SELECT big - 100 FROM t`, `big - 100 overflows UBIGINT`, fault.InvalidArgument},
 		{`SELECT -big FROM t`, `-big overflows UBIGINT`, fault.InvalidArgument},
