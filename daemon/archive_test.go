@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -358,6 +359,39 @@ func TestHeldArchivedVersion(t *testing.T) {
 	}
 }
 
+// TestHeldRowsStayInNamedVaults: an administrator cannot move rows under a locked hold to a vault that the hold does not name.
+func TestHeldRowsStayInNamedVaults(t *testing.T) {
+	t.Parallel()
+	f := &fakeClock{}
+	r := newArchivingNode(t, f, "hot for 1 year, then vault tape")
+	r.addVault("mine")
+	hold := wire.SetHold{Name: "tax", Table: "t", For: 30 * 24 * time.Hour, Locked: true}
+	if h, err := client.Call(t.Context(), r.c, wire.ActionSetHold, hold); err != nil || !slices.Equal(h.Vaults, []string{"tape"}) {
+		t.Fatalf("%+v, %v; want a hold that names the vault of its archived rows", h, err)
+	}
+	hold.Vaults = []string{"mine"}
+	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, hold); !fault.IsCode(err, fault.Held) {
+		t.Errorf("adding a vault to a locked hold: %v; want HELD", err)
+	}
+
+	r.alter(wire.TableOptions{StoragePolicy: "hot for 1 year, then vault mine"})
+	r.query("INSERT INTO t VALUES (4, DATE '2000-01-01')")
+	for range 3 {
+		r.node.archiver.Step(t.Context())
+	}
+	list, err := r.c.Tiers(t.Context(), "t")
+	isExplained := func(p wire.TierPlace) bool { return p.Tier == p.Target && strings.Contains(p.Reason, `hold "tax"`) }
+	if err != nil || r.archivedRows() != 3 || !slices.ContainsFunc(list.Places, isExplained) {
+		t.Errorf("%+v, %v; want the new row on the disks because of the hold", list.Places, err)
+	}
+	if err := client.Do(t.Context(), r.c, wire.ActionRemoveVault, wire.VaultName{Vault: "tape"}); !fault.IsCode(err, fault.Held) {
+		t.Errorf("removing the vault of held rows: %v; want HELD", err)
+	}
+
+	r.alter(wire.TableOptions{StoragePolicy: "hot for 1 year, then vault tape"})
+	r.untilArchived(4)
+}
+
 // TestLostVault: restored rows are copied again before they leave the disks, if their vault was removed meanwhile. No other vault gets
 // its name while versions refer to it.
 func TestLostVault(t *testing.T) {
@@ -490,6 +524,9 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	site.addVault("own") // because the other one belongs to the first cluster
+	if _, err := client.Call(t.Context(), site.c, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "t", Vaults: []string{"own"}}); err != nil {
+		t.Fatal(err)
+	}
 	site.alter(wire.TableOptions{StoragePolicy: "hot for 1 year, then vault own"})
 	f.passed.Add(int64(30 * 24 * time.Hour))
 	site.untilArchived(4)

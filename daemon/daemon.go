@@ -76,6 +76,7 @@ type Config struct {
 	SQLDMemory      int64                 // memory limit of tarn-sqld in bytes; default DefaultSQLDMemory
 	SQLDSpill       int64                 // limit for its temporary files in Dir, in bytes; default DefaultSQLDSpill
 	ReadCache       int64                 // size of the cache in Dir for slow tiers, in bytes; 0: none
+	VaultRoots      vaultcopy.Roots       // allowed locations of vaults; default vaultcopy.DefaultRoots
 	Clock           clock.Config          // default: the machine's clock
 	Version         string                // build version, for status
 	Logger          *slog.Logger          // default: slog.Default()
@@ -369,9 +370,13 @@ func (n *Node) openStorage(background context.Context) error {
 		return err
 	}
 	n.connectLeader()
-	n.archiver = archive.New(n.engine, n.id.Cluster, n.cfg.Logger)
+	roots := n.cfg.VaultRoots
+	if len(roots) == 0 {
+		roots = vaultcopy.DefaultRoots(n.cfg.Dir, n.id.Secured)
+	}
+	n.archiver = archive.New(n.engine, n.id.Cluster, roots.Store, n.cfg.Logger)
 	n.archiver.Committed = n.saveCheckpoint // because a recovery would miss the rows on the disks
-	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: vaultcopy.StoreOf}
+	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: roots.Store}
 	n.api = n.newAPI()
 
 	if n.id.Fresh {

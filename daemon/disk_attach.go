@@ -71,6 +71,12 @@ func (ds *disks) checkAttach(p peer.AttachDisk) error {
 		return fault.Errorf(fault.InvalidArgument, "%s cannot be a disk of the node: %w", p.Path, err).
 			WithHint("mount the disk and make an empty directory on it")
 	}
+	if dir, err := filepath.EvalSymlinks(p.Path); err == nil && !ds.isListed(p.Path) {
+		if owner := nodedir.Enclosing(filepath.Dir(dir)); owner != "" {
+			return fault.Errorf(fault.InvalidArgument, "%s cannot be a disk, because it is inside the node directory or disk %s", p.Path, owner).
+				WithHint("mount the disk elsewhere and make an empty directory on it")
+		}
+	}
 	if err := api.CheckReplacementSize(p.Instead, p.Needs, space.Total); err != nil {
 		return err
 	}
@@ -79,6 +85,10 @@ func (ds *disks) checkAttach(p peer.AttachDisk) error {
 		return nil // AddDisk returns the error
 	}
 	return ds.n.engine.Catalog.View().Topology.CheckAttach(ds.n.id.Node, m.ID())
+}
+
+func (ds *disks) isListed(path string) bool {
+	return slices.ContainsFunc(ds.n.id.Disks, func(d nodedir.DiskEntry) bool { return nodedir.Absolute(ds.n.cfg.Dir, d.Path) == path })
 }
 
 // forgetReplaced removes the replaced disk from this node if the new disk is mounted at the same path. The node may not have

@@ -65,15 +65,15 @@ func checkUnused(fsys FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == headerName }) {
-		return fmt.Errorf("format %s: the directory is already formatted (it contains %s)", dir, headerName)
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == HeaderName }) {
+		return fmt.Errorf("format %s: the directory is already formatted (it contains %s)", dir, HeaderName)
 	}
 
 	for _, e := range entries {
 		switch e.Name() {
 		case dataDir, tmpDir, trashDir, checkpointDir:
 			err = checkNoFiles(fsys, filepath.Join(dir, e.Name()))
-		case headerName + ".tmp", "lost+found":
+		case HeaderName + ".tmp", "lost+found":
 		default:
 			err = fmt.Errorf("format %s: the directory is not empty (it contains %q); choose an empty directory", dir, e.Name())
 		}
@@ -93,7 +93,7 @@ func checkNoFiles(fsys FS, dir string) error {
 	for _, e := range entries {
 		at := filepath.Join(dir, e.Name())
 		if !e.IsDir() {
-			return fmt.Errorf("format: the directory has no %s, but contains files of a disk, such as %s; nothing was changed", headerName, at)
+			return fmt.Errorf("format: the directory has no %s, but contains files of a disk, such as %s; nothing was changed", HeaderName, at)
 		}
 		if err := checkNoFiles(fsys, at); err != nil {
 			return err
@@ -131,7 +131,7 @@ func writeHeader(fsys FS, dir string, h header) error {
 		return err
 	}
 
-	at := filepath.Join(dir, headerName)
+	at := filepath.Join(dir, HeaderName)
 	if err := fsys.Remove(at + ".tmp"); err != nil && !IsNotExist(err) {
 		return err
 	}
@@ -190,13 +190,13 @@ func ClusterOf(fsys FS, dir string) (string, error) {
 }
 
 func readHeader(fsys FS, dir string) (header, error) {
-	at := filepath.Join(dir, headerName)
+	at := filepath.Join(dir, HeaderName)
 	f, err := fsys.Open(at)
 	if IsNotExist(err) && hasOldHeader(fsys, dir) {
 		return header{}, fmt.Errorf("mount %s: %w", dir, ErrOldFormat)
 	}
 	if IsNotExist(err) {
-		return header{}, fmt.Errorf("mount %s: there is no %s: the directory is not a disk, or its disk is not mounted: %w", dir, headerName, err)
+		return header{}, fmt.Errorf("mount %s: there is no %s: the directory is not a disk, or its disk is not mounted: %w", dir, HeaderName, err)
 	}
 	if err != nil {
 		return header{}, err
@@ -210,7 +210,7 @@ func readHeader(fsys FS, dir string) (header, error) {
 
 	h, err := parseHeader(b)
 	if err != nil {
-		return h, fmt.Errorf("mount %s: %s %w", dir, headerName, err)
+		return h, fmt.Errorf("mount %s: %s %w", dir, HeaderName, err)
 	}
 
 	return h, nil

@@ -90,12 +90,14 @@ func (m *Disk) dataDirOf(name string) string {
 
 func (m *Disk) tmp(name string) string { return filepath.Join(m.dir, tmpDir, name) }
 
+// HeaderName is the file that marks a directory as a disk.
+const HeaderName = "disk.json"
+
 const (
-	headerName = "disk.json"
-	dataDir    = "data"
-	tmpDir     = "tmp"
-	trashDir   = "trash"
-	dataDirs   = 256
+	dataDir  = "data"
+	tmpDir   = "tmp"
+	trashDir = "trash"
+	dataDirs = 256
 )
 
 func dataDirName(b byte) string { return fmt.Sprintf("%02x", b) }

@@ -24,6 +24,9 @@ type SetHold struct {
 	For   time.Duration `json:"for,omitempty"`
 	Until time.Time     `json:"until,omitzero"`
 
+	// Vaults names the vaults to which held rows may be archived, besides the vaults that have held rows already.
+	Vaults []string `json:"vaults,omitempty"`
+
 	Locked bool   `json:"locked,omitempty"` // nobody can release the hold before its end
 	Reason string `json:"reason,omitempty"`
 }
@@ -39,6 +42,7 @@ type Hold struct {
 	Table     string    `json:"table"`
 	Partition string    `json:"partition,omitempty"`
 	Version   int64     `json:"version,omitempty"`
+	Vaults    []string  `json:"vaults,omitempty"` // vaults that may keep held rows
 	Until     time.Time `json:"until,omitzero"`
 	Locked    bool      `json:"locked,omitempty"`
 	Reason    string    `json:"reason,omitempty"`
@@ -48,7 +52,7 @@ type Hold struct {
 
 // Again returns the request that sets the same hold on a copy of the table.
 func (h Hold) Again() SetHold {
-	return SetHold{Name: h.Name, Table: h.Table, Partition: h.Partition, Until: h.Until, Locked: h.Locked, Reason: h.Reason}
+	return SetHold{Name: h.Name, Table: h.Table, Partition: h.Partition, Vaults: h.Vaults, Until: h.Until, Locked: h.Locked, Reason: h.Reason}
 }
 
 // HoldList is the response to ActionHolds, sorted by name.

@@ -108,7 +108,10 @@ func placesOf(view *catalog.State, t *catalog.Snapshot, g *lifecycle.Group, by *
 	for _, seg := range g.Segments {
 		tier, target := placeOf(view, g, seg)
 		reason := g.Why(by)
-		switch {
+		switch held := view.CheckMayArchive(t.ID, seg, g.Vaults); {
+		case held != nil && !seg.IsArchived():
+			reason += "; " + fault.FromError(held).Message
+			target = tier
 		case seg.Archived != nil && now.Before(seg.Archived.Until):
 			reason += "; restored until " + seg.Archived.Until.Format(time.DateOnly)
 			target = tier

@@ -99,7 +99,11 @@ func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 	case a.DropConstraint != "":
 		return "drop constraint " + a.DropConstraint, t.dropConstraint(a.DropConstraint)
 	case a.Drop != "":
-		if err := t.checkHeldColumn(s.time, a.Drop); err != nil {
+		if err := t.checkHeldColumn(s.time, a.Drop, "dropped"); err != nil {
+			return "", err
+		}
+	case a.Rename != nil:
+		if err := t.checkHeldColumn(s.time, a.Rename.From, "renamed"); err != nil {
 			return "", err
 		}
 	}

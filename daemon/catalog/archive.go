@@ -231,6 +231,9 @@ func (c *CommitSegments) checkArchived(s *State) error {
 		if err := s.Vaults.checkSafe(seg.Archived.Vaults); err != nil {
 			return err
 		}
+		if err := s.CheckMayArchive(c.Table, &seg, seg.Archived.Vaults); err != nil && c.Restore == nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -93,6 +93,7 @@ func (s *State) restoreHolds(holds []wire.Hold) {
 	for _, h := range holds {
 		if in, _ := s.TableStore.legalHoldNamed(s.time, h.Name); h.Version == 0 && in == nil {
 			again := SetHold(h.Again())
+			again.Vaults = s.Vaults.known(again.Vaults)
 			_, _ = again.apply(s) // after an error it has changed nothing
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -38,6 +39,9 @@ func (c *SetHold) audit(before *State, _ Result) audit.Entry {
 	}
 	if c.Version != 0 {
 		on += fmt.Sprintf(", version %d", c.Version)
+	}
+	if len(c.Vaults) > 0 {
+		on += ", vault " + strings.Join(c.Vaults, " and ")
 	}
 
 	h := legal.Hold{Until: c.end(before.time), Locked: c.Locked, Reason: c.Reason}
@@ -101,6 +105,14 @@ func (c *SetHold) newHold(s *State, t *table) (h legalHold, err error) {
 	in, before := s.TableStore.legalHoldNamed(s.time, c.Name)
 	if in != nil && in.id != t.id {
 		return h, fault.Errorf(fault.InvalidArgument, "hold %q already exists on table %q", c.Name, in.name).WithHint("choose another name; tarn hold list shows the holds")
+	}
+	vaults := c.Vaults
+	if in == nil {
+		vaults = slices.Concat(vaults, s.Vaults.known(t.vaultsOf(h)))
+	}
+	h.Vaults, err = s.Vaults.placesOf(vaults)
+	if err != nil {
+		return h, err
 	}
 	if in != nil {
 		h.Hold, err = before.Extend(h.Hold)
@@ -205,7 +217,7 @@ func (s *State) LegalHolds() []wire.Hold {
 			if h.Active(s.time) {
 				all = append(all, wire.Hold{
 					Name: h.Name, Table: t.name, Partition: t.newest.PartitionText(h.Partition), Version: h.Version,
-					Until: h.Until, Locked: h.Locked, Reason: h.Reason, Set: h.Set, By: h.By,
+					Until: h.Until, Locked: h.Locked, Reason: h.Reason, Set: h.Set, By: h.By, Vaults: h.VaultNames(),
 				})
 			}
 		}
@@ -297,9 +309,9 @@ func (t *table) checkHeldRollback(now time.Time, to Version, ended, again []*Seg
 	})
 }
 
-// checkHeldColumn rejects dropping a column from rows under a legal hold.
-func (t *table) checkHeldColumn(now time.Time, column string) error {
-	change := fmt.Sprintf("column %q of table %q cannot be dropped", column, t.name)
+// checkHeldColumn rejects a change of a column, "dropped" or "renamed", in rows under a legal hold. A held version has its own schema.
+func (t *table) checkHeldColumn(now time.Time, column, changed string) error {
+	change := fmt.Sprintf("column %q of table %q cannot be %s", column, t.name, changed)
 	return t.checkHolds(now, change, func(h legalHold) bool { return h.Version == 0 })
 }
 

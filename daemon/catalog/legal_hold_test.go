@@ -73,10 +73,20 @@ func setHold(name string, c wire.SetHold) Command {
 
 func releaseHold(name string) Command { return Command{Change: &ReleaseHold{Name: name}} }
 
+// archive replaces a segment by an entry in the vault tape.
+func (h *heldTable) archive(from, to uint32) Command {
+	cmd := h.commit(OperationMerge, []uint32{from}, to)
+	c := cmd.Change.(*CommitSegments)
+	c.Stripes = nil
+	c.Segments[0].Archived = &Archived{File: NewSegmentID(h.e, from), Vaults: []string{"tape"}}
+	return cmd
+}
+
 // TestHeldRowsStay tries everything that removes rows, and what keeps them, on a held table, a held partition and a held
 // version. Without the hold, and after its release, all of it is possible.
 func TestHeldRowsStay(t *testing.T) {
 	h := newHeldTable(t)
+	h.must(Command{Change: &AddVault{Name: "tape", Place: "/mnt/tape", Durable: true}})
 	replaced := createTable("s.t")
 	replaced.Change.(*CreateTable).Replace = true
 	later := h.commit("append", nil, 21)
@@ -109,11 +119,12 @@ func TestHeldRowsStay(t *testing.T) {
 		"a transaction with a drop":        {Command{Change: &Transaction{Changes: []Command{h.commit("append", nil, 23), dropTable("s.t")}}}, []string{table, partition, version}},
 		"rollback to fewer held rows":      {Command{Change: &RollbackTable{"s.t", 2}}, []string{table, partition}},
 		"rollback to before the hold":      {Command{Change: &RollbackTable{"s.t", 3}}, []string{table, partition}},
+		"archive":                          {h.archive(5, 23), []string{table, partition}},
 		"append":                           {h.commit("append", nil, 23), nil},
 		"merge":                            {h.commit(OperationMerge, []uint32{5, 7}, 23, 25), nil},
 		"rename":                           {rename("s.t", "other"), nil},
 		"add a column":                     {alter(wire.AlterTable{Add: &schema.Field{Name: "x", Type: fields()[0].Type, Nullable: true}}), nil},
-		"rename a column":                  {alter(wire.AlterTable{Rename: &wire.Rename{From: "day", To: "date"}}), nil},
+		"rename a column":                  {alter(wire.AlterTable{Rename: &wire.Rename{From: "day", To: "date"}}), []string{table, partition}},
 		"clone":                            {clone("s.t", "c", 4), nil},
 		"drop dropped tables and versions": {Command{Change: &PurgeDropped{}}, nil},
 	} {

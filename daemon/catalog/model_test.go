@@ -238,12 +238,12 @@ func (m *machine) AlterTable(t *rapid.T) {
 	next.key = ""
 	next.columns = slices.Clone(next.columns)
 	var a wire.AlterTable
-	if i := rapid.IntRange(-1, len(next.columns)-1).Draw(t, "column"); i < 0 {
+	if i := rapid.IntRange(-1, len(next.columns)-1).Draw(t, "column"); i < 0 || table.held > 0 {
 		table.nextCol++
 		column := fmt.Sprintf("c%d", table.nextCol)
 		a.Add = &schema.Field{Name: column, Type: arrow.PrimitiveTypes.Int8, Nullable: true}
 		next.columns = append(next.columns, column)
-	} else if len(next.columns) > 1 && table.held == 0 && rapid.Bool().Draw(t, "drop") {
+	} else if len(next.columns) > 1 && rapid.Bool().Draw(t, "drop") {
 		a.Drop = next.columns[i]
 		next.columns = slices.Delete(next.columns, i, i+1)
 	} else {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -156,7 +157,7 @@ func (c *RemoveVault) check(s *State) (err error) {
 				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto", t.name)
 			return false
 		}
-		err = s.Vaults.checkRowsIn(t, c.Name)
+		err = cmp.Or(s.checkVaultIsNotHeld(t, c.Name), s.Vaults.checkRowsIn(t, c.Name))
 		return err == nil
 	})
 	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool {

@@ -249,8 +249,7 @@ func (s *vaultStore) flip(rng *rand.Rand) {
 
 // archive lets a process work for the storage policies with vaults.
 func (l *process) archive() {
-	a := archive.New(l.eng.Load(), l.c.id, l.c.logger)
-	a.Places = vaultcopy.Places(l.place)
+	a := archive.New(l.eng.Load(), l.c.id, l.place, l.c.logger)
 	l.archiver.Store(a)
 	l.every(3*time.Second, func() { a.Step(l.ctx) })
 }

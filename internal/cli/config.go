@@ -41,6 +41,7 @@ type serverFile struct {
 	SQLDMemory  any      `toml:"sqld_memory"` // text, or a number of bytes
 	SQLDSpill   any      `toml:"sqld_spill"`  // text, or a number of bytes
 	ReadCache   any      `toml:"read_cache"`  // text, or a number of bytes
+	VaultRoots  string   `toml:"vault_roots"`
 	Gossip      string   `toml:"gossip"`
 	Advertise   string   `toml:"advertise"`
 	Zone        string   `toml:"zone"`
@@ -59,7 +60,7 @@ type serverFile struct {
 }
 
 // serverKeys lists the valid keys in a node's configuration file.
-var serverKeys = []string{"dir", "name", "disk", "listen", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+var serverKeys = []string{"dir", "name", "disk", "listen", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
 // value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
@@ -67,7 +68,7 @@ func (f *serverFile) value(key string) string {
 		"dir": f.Dir, "name": f.Name, "listen": f.Listen, "http": f.HTTP, "http_hosts": f.HTTPHosts, "profiles": f.Profiles,
 		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
 		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache),
-		"gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
+		"vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
 		"postgres": f.Postgres, "flight_sql": f.FlightSQL, "sql_cert": f.SQLCert, "sql_key": f.SQLKey,
 		"s3": f.S3, "s3_cert": f.S3Cert, "s3_key": f.S3Key, "s3_plain_http": f.S3PlainHTTP, "s3_url": f.S3URL, "s3_memory": sizeText(f.S3Memory), "s3_access_log": f.S3AccessLog,
 	}[key]
@@ -288,6 +289,10 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 			err = fault.FromError(err).WithHint("read_cache = 10GiB, or none")
 			return cfg, about("read_cache", err)
 		}
+	}
+	cfg.VaultRoots = sql.SplitList(get("vault_roots"))
+	if err := cfg.VaultRoots.Check(); err != nil {
+		return cfg, about("vault_roots", err)
 	}
 	cfg.sql, err = sqlSettings(get, cfg.SQLD)
 	if err != nil {

@@ -44,6 +44,7 @@ command with a later expiry. A hold cannot be shortened.`,
 	c.Flags().Int64Var(&req.Version, "version", 0, "`N` hold only this table version; later versions can still change")
 	c.Flags().StringVar(&length, "for", "", "`AGE` duration of the hold, such as 90d or 7y")
 	c.Flags().StringVar(&end, "until", "", "`DATE` expiry date of the hold, in UTC")
+	c.Flags().StringSliceVar(&req.Vaults, "vault", nil, "`NAME` vault to which held rows may be archived; may be repeated (default: held rows stay on the disks)")
 	c.Flags().BoolVar(&req.Locked, "locked", false, "forbid releasing the hold before it expires")
 	c.Flags().StringVar(&req.Reason, "reason", "", "`TEXT` reason for the hold, shown in the error for each blocked change")
 	_ = c.MarkFlagRequired("table")
@@ -99,6 +100,9 @@ func heldText(h wire.Hold) string {
 	if h.Version != 0 {
 		text = fmt.Sprintf("version %d of %s", h.Version, text)
 	}
+	if len(h.Vaults) > 0 {
+		text += ", on the disks or in vault " + strings.Join(h.Vaults, " and ") + ","
+	}
 	if h.Until.IsZero() {
 		return text + " until: tarn hold release " + h.Name
 	}
@@ -123,6 +127,7 @@ func holdList(conn *connection, out *output) *cobra.Command {
 				texts("table", s, func(r row) string { return r.Table }),
 				texts("partition", s, func(r row) string { return r.Partition }),
 				texts("version", s, heldVersion),
+				texts("vaults", s, func(r row) string { return strings.Join(r.Vaults, ", ") }),
 				times("until", s, func(r row) time.Time { return r.Until }),
 				flags("locked", s, func(r row) bool { return r.Locked }),
 				texts("reason", s, func(r row) string { return r.Reason }),

@@ -5,57 +5,59 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
+	"path"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
 // Dir is a Store in a local directory. An object is written under a temporary name, synced and renamed.
+//
+// A vault may be a stranger's disk, so Dir follows no symbolic link, not even in its own path, and reads only regular files.
 type Dir string
 
 // partSuffix is the file name suffix of a vault object that is still being written.
 const partSuffix = ".part"
 
-func (d Dir) at(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }
-
 // Create implements Store.
 func (d Dir) Create(name string) (Object, error) {
-	at := d.at(name)
-	if _, err := os.Stat(at); err == nil {
-		return nil, &fs.PathError{Op: "create", Path: at, Err: fs.ErrExist}
-	}
-	if _, err := os.Stat(string(d)); err != nil { // an empty mount point would fill another disk
-		return nil, fmt.Errorf("the vault is offline: %w", err)
-	}
-	if err := os.MkdirAll(filepath.Dir(at), 0o700); err != nil {
-		return nil, err
-	}
-	_ = os.Remove(at + partSuffix)                                                 // left by a killed process
-	f, err := os.OpenFile(at+partSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // O_EXCL follows no symbolic link
+	folder, base := path.Split(name)
+	dir, err := d.openFolder(folder, true)
 	if err != nil {
 		return nil, err
 	}
-	return &dirObject{File: f, at: at}, nil
+	if unix.Fstatat(dir.fd(), base, &unix.Stat_t{}, unix.AT_SYMLINK_NOFOLLOW) == nil {
+		return nil, errors.Join(dir.wrap("create", base, fs.ErrExist), dir.Close())
+	}
+
+	_ = dir.remove(base + partSuffix) // left by a killed process
+	f, err := dir.open(base+partSuffix, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL)
+	if err != nil {
+		return nil, errors.Join(err, dir.Close())
+	}
+	return &dirObject{File: f, dir: dir, base: base}, nil
 }
 
 type dirObject struct {
 	*os.File
-	at    string
+	dir   directory
+	base  string
 	ended bool
 }
 
 // Commit implements Object.
 func (o *dirObject) Commit() error {
 	o.ended = true
+	defer o.dir.Close()
 	err := errors.Join(o.Sync(), o.Close())
 	if err == nil {
-		err = os.Rename(o.Name(), o.at)
+		err = o.dir.wrap("rename", o.base, unix.Renameat(o.dir.fd(), o.base+partSuffix, o.dir.fd(), o.base))
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(o.Name()))
+		return errors.Join(err, o.dir.remove(o.base+partSuffix))
 	}
-	return syncDir(filepath.Dir(o.at))
+	return o.dir.sync()
 }
 
 // Abort implements Object.
@@ -64,33 +66,17 @@ func (o *dirObject) Abort() error {
 		return nil
 	}
 	o.ended = true
-	return errors.Join(o.Close(), os.Remove(o.Name()))
-}
-
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	err = f.Sync()
-	if errors.Is(err, unix.EINVAL) { // unsupported by some file systems, such as tape file systems
-		err = nil
-	}
-	return errors.Join(err, f.Close())
+	return errors.Join(o.Close(), o.dir.remove(o.base+partSuffix), o.dir.Close())
 }
 
 // Open implements Store. It drops the file from the page cache, so that reads come from the disk.
 func (d Dir) Open(name string) (Source, error) {
-	f, err := os.Open(d.at(name))
+	f, size, err := d.openFile(name, unix.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
-	info, err := f.Stat()
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // a hint
-	return dirSource{f, info.Size()}, nil
+	return dirSource{f, size}, nil
 }
 
 type dirSource struct {
@@ -103,11 +89,8 @@ func (s dirSource) Size() int64 { return s.size }
 
 // List implements Store.
 func (d Dir) List(folder string) (names []string, err error) {
-	if _, err := os.Stat(string(d)); err != nil {
-		return nil, fmt.Errorf("the vault is offline: %w", err)
-	}
-	entries, err := os.ReadDir(d.at(folder))
-	if errors.Is(err, fs.ErrNotExist) {
+	entries, err := d.entries(folder)
+	if errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errOffline) {
 		return nil, nil
 	}
 	for _, e := range entries {
@@ -115,18 +98,29 @@ func (d Dir) List(folder string) (names []string, err error) {
 			names = append(names, e.Name())
 		}
 	}
+	slices.Sort(names)
 	return names, err
+}
+
+// CheckEmpty returns an error if the directory has files or folders, apart from lost+found and an unfinished object whose name
+// starts with first.
+func (d Dir) CheckEmpty(first string) error {
+	entries, err := d.entries("")
+	for _, e := range entries {
+		isUnfinished := strings.HasPrefix(e.Name(), first) && strings.HasSuffix(e.Name(), partSuffix)
+		if e.Name() != "lost+found" && !isUnfinished {
+			return fmt.Errorf("%s: %w", d, unix.ENOTEMPTY)
+		}
+	}
+	return err
 }
 
 const lockName = "lock"
 
 // Lock implements Store. Taking an exclusive lock also removes unfinished objects.
 func (d Dir) Lock(shared bool) (unlock func(), err error) {
-	if _, err := os.Stat(string(d)); err != nil {
-		return nil, fmt.Errorf("the vault is offline: %w", err)
-	}
-	f, err := os.OpenFile(d.at(lockName), os.O_RDWR|os.O_CREATE, 0o600)
-	if shared && err != nil { // the disk is read-only
+	f, _, err := d.openFile(lockName, unix.O_RDWR|unix.O_CREAT)
+	if shared && IsReadOnly(err) {
 		return func() {}, nil
 	}
 	if err != nil {
@@ -141,17 +135,29 @@ func (d Dir) Lock(shared bool) (unlock func(), err error) {
 		return nil, ErrInUse
 	} // other errors mean that the file system has no locks
 	if !shared {
-		d.removeParts()
+		d.removeUnfinished(volumes)
+		d.removeUnfinished("backups")
 	}
 	return func() { f.Close() }, nil
 }
 
-func (d Dir) removeParts() {
-	parts, _ := filepath.Glob(d.at("*/*" + partSuffix)) // the pattern is valid
-	for _, name := range parts {
-		_ = os.Remove(name) // otherwise the next call tries again
+// removeUnfinished removes the objects in a folder that a killed process was writing. After an error, the next call tries again.
+func (d Dir) removeUnfinished(folder string) {
+	entries, _ := d.entries(folder)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), partSuffix) {
+			_ = d.Remove(path.Join(folder, e.Name()))
+		}
 	}
 }
 
 // Remove implements Store.
-func (d Dir) Remove(name string) error { return os.Remove(d.at(name)) }
+func (d Dir) Remove(name string) error {
+	folder, base := path.Split(name)
+	dir, err := d.openFolder(folder, false)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return dir.remove(base)
+}

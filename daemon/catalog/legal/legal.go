@@ -8,6 +8,7 @@
 package legal
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +30,9 @@ type Hold struct {
 	// Version is the held table version, if not 0. The rows of newer versions are then not held.
 	Version int64 `json:"version,omitempty"`
 
+	// Vaults maps the names of the vaults that may keep held rows to their locations. Other held rows stay on the disks.
+	Vaults map[string]string `json:"vaults,omitempty"`
+
 	Until  time.Time `json:"until,omitzero"`   // zero: until it is released
 	Locked bool      `json:"locked,omitempty"` // nobody can release it before Until
 	Reason string    `json:"reason,omitempty"`
@@ -45,6 +49,9 @@ func (h Hold) Covers(partition []schema.PartitionValue) bool {
 	return h.Version == 0 && len(h.Partition) <= len(partition) && slices.Equal(h.Partition, partition[:len(h.Partition)])
 }
 
+// VaultNames returns the names of the vaults that may keep held rows, sorted.
+func (h Hold) VaultNames() []string { return slices.Sorted(maps.Keys(h.Vaults)) }
+
 // Check rejects a new legal hold with an invalid end date.
 func (h Hold) Check(now time.Time) error {
 	switch {
@@ -58,7 +65,8 @@ func (h Hold) Check(now time.Time) error {
 	return nil
 }
 
-// Extend returns the legal hold with the end date of by, a new hold with the same name. The end date cannot move earlier.
+// Extend returns the legal hold with the end date of by, a new hold with the same name. The end date cannot move earlier,
+// and a locked hold gets no further vaults.
 func (h Hold) Extend(by Hold) (Hold, error) {
 	if !slices.Equal(h.Partition, by.Partition) || h.Version != by.Version {
 		return h, fault.Errorf(fault.InvalidArgument, "hold %q already exists for other rows of the table", h.Name).WithHint("choose another name; tarn hold list shows the holds")
@@ -67,6 +75,18 @@ func (h Hold) Extend(by Hold) (Hold, error) {
 		return h, fault.Errorf(fault.InvalidArgument, "hold %q keeps rows %s, and can only be extended", h.Name, h.end())
 	}
 
+	for _, name := range by.VaultNames() {
+		if h.Locked && h.Vaults[name] != by.Vaults[name] {
+			return h, fault.Errorf(fault.Held, "hold %q is locked %s, so vault %s cannot be added to it", h.Name, h.end(), name).WithHint("repeat the command without --vault")
+		}
+	}
+
+	vaults := map[string]string{}
+	maps.Copy(vaults, h.Vaults)
+	maps.Copy(vaults, by.Vaults)
+	if len(vaults) > 0 {
+		h.Vaults = vaults
+	}
 	h.Until = by.Until
 	h.Locked = h.Locked || by.Locked
 	if by.Reason != "" {

@@ -1,6 +1,6 @@
 // Package archive moves old rows to vaults, and restores them:
 //
-//	a := archive.New(e, id, logger)
+//	a := archive.New(e, id, roots.Store, logger)
 //	e.Jobs.Start(ctx, a.Job())
 //
 // Storage policies assign rows to vaults ("… cold until 7 years, then vault tape and bucket"). Every node serves the vaults
@@ -35,7 +35,7 @@ type Archiver struct {
 	Engine  *engine.Engine
 	Cluster string // id of the cluster
 	Logger  *slog.Logger
-	Places  vaultcopy.Places // default vaultcopy.StoreOf
+	Places  vaultcopy.Places
 
 	// Committed, if not nil, is called after rows were archived, so that the node can write a checkpoint for recovery.
 	Committed func()
@@ -52,8 +52,8 @@ type Archiver struct {
 const interval = 20 * time.Second
 
 // New returns an archiver.
-func New(e *engine.Engine, cluster string, logger *slog.Logger) *Archiver {
-	return &Archiver{Engine: e, Cluster: cluster, Logger: logger, Places: vaultcopy.StoreOf, wake: job.NewSignal(), busy: map[catalog.Vault]bool{}, problems: map[string]string{}}
+func New(e *engine.Engine, cluster string, places vaultcopy.Places, logger *slog.Logger) *Archiver {
+	return &Archiver{Engine: e, Cluster: cluster, Logger: logger, Places: places, wake: job.NewSignal(), busy: map[catalog.Vault]bool{}, problems: map[string]string{}}
 }
 
 // Job returns the background job that periodically archives rows to vaults and restores requested rows.
@@ -174,7 +174,7 @@ func (a *Archiver) complete(ctx context.Context, view *catalog.State, v catalog.
 		return err
 	}
 	defer leave()
-	if err := vaultcopy.Claim(open, a.Cluster, false); err != nil {
+	if err := vaultcopy.CheckOwner(open, a.Cluster); err != nil {
 		return err
 	}
 	if err := a.confirm(ctx, open, v, missing.restored); err != nil {
@@ -202,7 +202,7 @@ func (a *Archiver) archivable(ctx context.Context, view *catalog.State, f func(t
 		}
 		a.eachOld(ctx, t, by, func(seg *catalog.Segment) {
 			isWanted := seg.Archived != nil && now.Before(seg.Archived.Until)
-			if seg.IsArchived() || !isWanted {
+			if seg.IsArchived() || !isWanted && view.CheckMayArchive(t.ID, seg, by.Vaults) == nil {
 				f(t, seg, by.Vaults)
 			}
 		})

@@ -68,12 +68,15 @@ func (a *Archiver) Add(ctx context.Context, req wire.AddVault) (added wire.Added
 		v.Key = encrypted.NewKey()
 	}
 	v.Place = strings.TrimSuffix(v.Place, "/")
+	if err := a.Places.Claim(ctx, v, a.Cluster); err != nil {
+		return added, err
+	}
 	open, leave, err := a.Places.OpenPlace(ctx, v, false)
 	if err != nil {
 		return added, err
 	}
 	defer leave()
-	err = vaultcopy.Claim(open, a.Cluster, true)
+	err = vaultcopy.CheckOwner(open, a.Cluster)
 	added.Foreign = errors.Is(err, vaultcopy.ErrForeign)
 	if err != nil && !added.Foreign {
 		return added, err

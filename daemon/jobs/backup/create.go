@@ -17,7 +17,6 @@ type Options struct {
 	Cluster string          // id of the cluster
 	Now     time.Time       // determines the backup's name
 	Meter   *progress.Meter // may be nil
-	New     bool            // allows an empty directory as the vault
 }
 
 // Done describes a finished backup: its manifest, and the files and bytes copied.
@@ -32,7 +31,7 @@ const maxTries = 5
 
 // Create writes a backup of all tables while the cluster keeps working. After an error, the next backup reuses all complete volumes.
 func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (done Done, err error) {
-	if err := vaultcopy.Claim(v, o.Cluster, o.New); err != nil {
+	if err := vaultcopy.CheckOwner(v, o.Cluster); err != nil {
 		return done, err
 	}
 	for try := 1; ; try++ {

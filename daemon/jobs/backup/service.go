@@ -28,6 +28,11 @@ func (s *Service) open(ctx context.Context, name string, shared bool) (v *vault.
 
 // Create writes a backup to a vault.
 func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wire.CreatedBackup, err error) {
+	if req.New {
+		if err := s.Places.ClaimNamed(ctx, s.Engine.Catalog.View(), req.Vault, s.Cluster); err != nil {
+			return created, err
+		}
+	}
 	v, leave, err := s.open(ctx, req.Vault, false)
 	if err != nil {
 		return created, err
@@ -35,7 +40,7 @@ func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wi
 	defer leave()
 	meter, end := s.Meter(ctx)
 	defer end()
-	done, err := Create(ctx, s.Engine, v, Options{Cluster: s.Cluster, Now: s.Now(), Meter: meter, New: req.New})
+	done, err := Create(ctx, s.Engine, v, Options{Cluster: s.Cluster, Now: s.Now(), Meter: meter})
 	if err != nil {
 		return created, err
 	}
@@ -83,7 +88,7 @@ func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire
 		return pruned, err
 	}
 	defer leave()
-	if err := vaultcopy.Claim(v, s.Cluster, false); err != nil {
+	if err := vaultcopy.CheckOwner(v, s.Cluster); err != nil {
 		return pruned, err
 	}
 	view, err := s.Engine.Catalog.Read(ctx)

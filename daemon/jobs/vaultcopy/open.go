@@ -1,7 +1,7 @@
 // Package vaultcopy moves segments between the disks of a cluster and vaults, which are directories and buckets outside of it. Backups
 // and archives are built on it:
 //
-//	v, leave, err := vaultcopy.Places(vaultcopy.StoreOf).Open(ctx, view, "shelf", false)
+//	v, leave, err := vaultcopy.Places(roots.Store).Open(ctx, view, "shelf", false)
 //	c := &vaultcopy.Copier{Engine: e, Vault: v, View: view}
 //	err = c.Copy(ctx, seg.ID, "orders/country=DE")
 //	err = c.End()
@@ -21,11 +21,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
-	"github.com/tarnlake/tarn/tiering/vault/bucket"
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
 )
 
-// Places maps a vault to its storage backend. The default is StoreOf; tests substitute their own.
+// Places maps a vault to its storage backend. A node uses Roots.Store; tests substitute their own.
 type Places func(context.Context, catalog.Vault) (vault.Store, error)
 
 // Open opens and locks a vault by name or location. A shared lock is for read-only use. The caller must call leave to unlock,
@@ -61,17 +60,11 @@ func (p Places) Read(ctx context.Context, view *catalog.State, name string) (*va
 	if err != nil {
 		return nil, err
 	}
-	store, err := p(ctx, at)
-	if err == nil {
-		err = p.checkKey(ctx, at)
-	}
+	store, err := p.store(ctx, at)
 	if err != nil {
 		return nil, explained(name, err)
 	}
-	v, err := vault.Open(store)
-	if err == nil {
-		err = checkID(v, at)
-	}
+	v, err := open(store, at)
 	return v, explained(name, err)
 }
 
@@ -80,9 +73,9 @@ const idName = "id.txt"
 // Identify returns the id of a vault, and assigns an id if there is none. It returns "" for a write-protected vault without an
 // id.
 func Identify(v *vault.Vault) (string, error) {
-	id, err := v.Read(idName)
-	if err == nil || !errors.Is(err, fs.ErrNotExist) {
-		return string(id), err
+	id, err := readID(v, idName)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return id, err
 	}
 	fresh := rand.Text()
 	err = v.Write(idName, []byte(fresh))
@@ -132,6 +125,7 @@ func (p Places) checkKey(ctx context.Context, at catalog.Vault) error {
 	return err
 }
 
+// find returns the vault with a name, or an unregistered vault for a location.
 func find(view *catalog.State, name string) (catalog.Vault, error) {
 	if isPlace(name) {
 		return catalog.Vault{Place: name}, nil
@@ -143,49 +137,65 @@ func explained(name string, err error) error {
 	if _, is := errors.AsType[*fault.Error](err); err == nil || is {
 		return err
 	}
+	if errors.Is(err, vault.ErrNotRegular) {
+		return fault.Errorf(fault.InvalidArgument, "vault %s: %w", name, err).WithHint("replace it with a regular file or directory, or choose another vault")
+	}
 	return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).WithHint("mount the vault, or create the directory on the node")
 }
 
-// OpenPlace is Open for a vault that may not be registered in the catalog.
+// OpenPlace is Open for a vault that may not be registered in the catalog. It changes nothing in a location that is not a vault yet.
 func (p Places) OpenPlace(ctx context.Context, at catalog.Vault, shared bool) (v *vault.Vault, leave func(), err error) {
 	name := cmp.Or(at.Name, at.Place)
-	store, err := p(ctx, at)
+	store, err := p.store(ctx, at)
+	if err != nil {
+		return nil, nil, explained(name, err)
+	}
+
+	err = checkClaimed(store)
+	if errors.Is(err, errUnclaimed) {
+		return openUnclaimed(store, at, shared)
+	}
 	if err == nil {
-		err = p.checkKey(ctx, at)
+		leave, err = store.Lock(shared)
+	}
+	if errors.Is(err, vault.ErrInUse) {
+		return nil, nil, fault.Errorf(fault.Conflict, "vault %s is in use by another backup, restore or prune", name).WithHint("retry when that operation has finished")
 	}
 	if err != nil {
 		return nil, nil, explained(name, err)
 	}
-	leave, err = store.Lock(shared)
-	if errors.Is(err, vault.ErrInUse) {
-		return nil, nil, fault.Errorf(fault.Conflict, "vault %s is in use by another backup, restore or prune", name).WithHint("retry when that operation has finished")
-	}
-	if err == nil {
-		v, err = vault.Open(store)
-		if err == nil {
-			err = checkID(v, at)
-		}
-		if err != nil {
-			leave()
-		}
+
+	v, err = open(store, at)
+	if err != nil {
+		leave()
 	}
 	return v, leave, explained(name, err)
 }
 
-// StoreOf returns the directory or the bucket of a vault.
-func StoreOf(ctx context.Context, v catalog.Vault) (store vault.Store, err error) {
-	switch {
-	case IsBucket(v):
-		store, err = bucket.Open(ctx, v.Place)
-	case filepath.IsAbs(v.Place):
-		store = vault.Dir(v.Place)
-	default:
-		err = fault.Errorf(fault.InvalidArgument, "%q is not a valid vault location", v.Place).WithHint("name a directory of the node, such as /mnt/shelf, or a bucket: s3://BUCKET/FOLDER")
+// openUnclaimed opens a location without an owner for reading only, so that the backups in a damaged vault can be restored.
+func openUnclaimed(store vault.Store, at catalog.Vault, shared bool) (v *vault.Vault, leave func(), err error) {
+	v, err = open(store, at)
+	if err == nil && !shared {
+		err = errUnclaimed
 	}
-	if err != nil || v.Key == "" {
-		return store, err
+	return v, func() {}, explained(cmp.Or(at.Name, at.Place), err)
+}
+
+// store returns the storage backend of a vault, after checking its key.
+func (p Places) store(ctx context.Context, at catalog.Vault) (vault.Store, error) {
+	store, err := p(ctx, at)
+	if err != nil {
+		return nil, err
 	}
-	return encrypted.New(store, v.Key)
+	return store, p.checkKey(ctx, at)
+}
+
+func open(store vault.Store, at catalog.Vault) (*vault.Vault, error) {
+	v, err := vault.Open(store)
+	if err != nil {
+		return nil, err
+	}
+	return v, checkID(v, at)
 }
 
 // isPlace reports whether text is a vault location rather than a vault name.
@@ -200,34 +210,5 @@ func IsBucket(v catalog.Vault) bool { return strings.HasPrefix(v.Place, bucketPr
 // disconnected.
 func (p Places) Reachable(ctx context.Context, v catalog.Vault) bool {
 	store, err := p(ctx, v)
-	if err != nil {
-		return false
-	}
-	src, err := store.Open(ownerName)
-	if err != nil {
-		return false
-	}
-	return src.Close() == nil
-}
-
-// ownerName is the vault object that stores the owning cluster's id.
-const ownerName = "cluster.txt"
-
-// ErrForeign is wrapped by the error of Claim if the vault belongs to another cluster.
-var ErrForeign = errors.New("the vault has backups of another cluster")
-
-// Claim ensures that a vault holds backups of this cluster only, because segment ids are not unique across clusters.
-func Claim(v *vault.Vault, cluster string, isNew bool) error {
-	owner, err := v.Read(ownerName)
-	if errors.Is(err, fs.ErrNotExist) {
-		if !isNew || !v.IsEmpty() {
-			return fault.Errorf(fault.Conflict, "the directory is not a vault of this cluster: it has no %s", ownerName).
-				WithHint("is the right disk mounted? for the first backup in an empty directory: tarn backup create VAULT --new")
-		}
-		return v.Write(ownerName, []byte(cluster))
-	}
-	if err == nil && string(owner) != cluster {
-		return fault.Errorf(fault.Conflict, "%w, %s", ErrForeign, owner).WithHint("use a separate directory for each cluster")
-	}
-	return err
+	return err == nil && checkClaimed(store) == nil
 }

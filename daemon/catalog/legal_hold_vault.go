@@ -1,0 +1,71 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// An administrator can add any vault, and destroy it afterwards. So held rows leave the disks only for the vaults that their hold
+// names, at the locations that these vaults had when they were named.
+
+// CheckMayArchive returns fault.Held if a legal hold keeps a table's segment from being archived to the named vaults.
+func (s *State) CheckMayArchive(table TableID, seg *Segment, vaults []string) error {
+	t, ok := s.TableStore.tables.Get(table)
+	if !ok || len(t.legal) == 0 {
+		return nil
+	}
+	change := fmt.Sprintf("rows of table %q cannot be archived to vault %s", t.name, strings.Join(vaults, " and "))
+	return t.checkHolds(s.time, change, func(h legalHold) bool {
+		return h.Covers(seg.Partition) && slices.ContainsFunc(vaults, func(name string) bool {
+			v, err := s.Vaults.Named(name)
+			return err != nil || h.Vaults[name] != v.Place
+		})
+	})
+}
+
+// vaultsOf returns the vaults that have archived rows under a legal hold. A new hold names them.
+func (t *table) vaultsOf(h legalHold) (names []string) {
+	for seg := range t.all.All() {
+		isHeld := seg.Removed == 0 && h.Covers(seg.Partition)
+		if h.Commit != nil {
+			isHeld = seg.Since() <= h.Commit.Version && (seg.Removed == 0 || h.Commit.Version < seg.Removed)
+		}
+		if isHeld && seg.IsArchived() {
+			names = append(names, seg.Archived.Vaults...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// checkVaultIsNotHeld rejects the removal of a vault that a legal hold names, while the vault has held rows.
+func (s *State) checkVaultIsNotHeld(t *table, vault string) error {
+	return t.checkHolds(s.time, fmt.Sprintf("vault %q has rows of table %q and cannot be removed", vault, t.name), func(h legalHold) bool {
+		return h.Vaults[vault] != "" && slices.Contains(t.vaultsOf(h), vault)
+	})
+}
+
+// known returns the names that are registered vaults.
+func (vs *Vaults) known(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, err := vs.Named(name)
+		return err != nil
+	})
+}
+
+// placesOf maps the names of vaults to their locations. It returns nil for no names.
+func (vs *Vaults) placesOf(names []string) (map[string]string, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	places := map[string]string{}
+	for _, name := range names {
+		v, err := vs.Named(name)
+		if err != nil {
+			return nil, err
+		}
+		places[name] = v.Place
+	}
+	return places, nil
+}
