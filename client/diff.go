@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"iter"
+	"math/rand/v2"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -198,6 +199,9 @@ func chosen(batch arrow.RecordBatch, differs func(xxh3.Uint128) bool) ([]arrow.A
 	return columns, nil
 }
 
+// rowSeed keeps a writer from choosing rows with equal hashes, which would hide a change.
+var rowSeed = rand.Uint64()
+
 // hashRows returns one hash per row.
 func hashRows(batch arrow.RecordBatch) []xxh3.Uint128 {
 	hashes := make([]xxh3.Uint128, batch.NumRows())
@@ -207,7 +211,7 @@ func hashRows(batch arrow.RecordBatch) []xxh3.Uint128 {
 		for _, c := range batch.Columns() {
 			row = appendValue(row, c, i)
 		}
-		hashes[i] = xxh3.Hash128(row)
+		hashes[i] = xxh3.Hash128Seed(row, rowSeed)
 	}
 	return hashes
 }

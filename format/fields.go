@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/internal/seeded"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/zeebo/xxh3"
 )
 
 // fields is a segment's schema in serialized form. Opening a file verifies all of it, but decodes a field only when it is used,
@@ -173,9 +173,9 @@ func (s nameSet) add(name []byte) bool {
 
 	h := uint64(0)
 	if ascii {
-		h = xxh3.Hash(lower[:len(name)])
+		h = seeded.Bytes(lower[:len(name)])
 	} else {
-		h = xxh3.HashString(strings.ToLower(string(name)))
+		h = seeded.String(strings.ToLower(string(name)))
 	}
 
 	h |= 1

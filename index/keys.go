@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/cespare/xxhash/v2"
+	"github.com/tarnlake/tarn/internal/seeded"
 )
 
 // appendWords appends the order-preserving index keys of all values as uint64, for types whose keys have at most 8 bytes. The
@@ -199,7 +200,7 @@ func (c *coder) nullCode() uint32 {
 }
 
 func (c *coder) place(word uint64) uint64 {
-	return word * 0x9e3779b97f4a7c15 >> (64 - uint(bits.Len(uint(len(c.slots)-1))))
+	return seeded.Word(word) >> (64 - uint(bits.Len(uint(len(c.slots)-1))))
 }
 
 // ofWord returns the dictionary code of a numeric key.
@@ -218,7 +219,7 @@ func (c *coder) ofWord(word uint64) uint32 {
 // ofDecimal returns the dictionary code of a decimal key.
 func (c *coder) ofDecimal(low uint64, high int64) uint32 {
 	mask := uint64(len(c.slots) - 1)
-	for at := c.place(low); ; at = (at + 1) & mask {
+	for at := c.place(low ^ seeded.Mixed(uint64(high))); ; at = (at + 1) & mask {
 		switch s := c.slots[at]; {
 		case s == 0:
 			c.highs = append(c.highs, high)
@@ -245,7 +246,7 @@ func (c *coder) ofKey(key []byte) uint32 {
 }
 
 func (c *coder) ofHashed(key []byte) uint32 {
-	word := xxhash.Sum64(key)
+	word := seeded.Bytes(key)
 	mask := uint64(len(c.slots) - 1)
 	for at := c.place(word); ; at = (at + 1) & mask {
 		switch s := c.slots[at]; {
@@ -285,6 +286,9 @@ func (c *coder) grow() {
 	for code, word := range c.words {
 		if code == c.null {
 			continue
+		}
+		if len(c.highs) == len(c.words) { // decimals
+			word ^= seeded.Mixed(uint64(c.highs[code]))
 		}
 		at := c.place(word)
 		for c.slots[at] != 0 {

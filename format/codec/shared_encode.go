@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/zeebo/xxh3"
+	"github.com/tarnlake/tarn/internal/seeded"
 )
 
 // SharedBuilder builds the string dictionary that all pages of one column share. Each value has a number, in the order of first
@@ -192,7 +192,7 @@ func (v *blockValues) sharePays(all int, more bool) bool {
 
 // add returns a value's dictionary code, or false if the dictionary is full. A new value is copied only when keep is called.
 func (b *SharedBuilder) add(x []byte) (uint32, bool) {
-	hash := xxh3.Hash(x)
+	hash := seeded.Bytes(x)
 	if len(b.table) == 0 {
 		b.refill(1 << 6)
 	}

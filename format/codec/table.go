@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"math/bits"
 
-	"github.com/zeebo/xxh3"
+	"github.com/tarnlake/tarn/internal/seeded"
 )
 
 // Hash tables that assign numbers to distinct values in the order of first
@@ -56,7 +56,7 @@ func resized(v []uint32, n int) []uint32 {
 // add returns the dictionary code of x, or false if the table is full.
 func (t *wordTable) add(x uint64) (uint32, bool) {
 	mask := uint64(len(t.table) - 1)
-	for at := x * 0x9e3779b97f4a7c15 >> t.shift; ; at = (at + 1) & mask {
+	for at := seeded.Word(x) >> t.shift; ; at = (at + 1) & mask {
 		k := t.table[at]
 		if k == 0 {
 			if len(t.keys) == t.limit {
@@ -97,7 +97,7 @@ func (t *stringTable) reset(n, limit int) {
 
 // add returns the dictionary code of v, or false if the table is full. The table retains v until it is reset.
 func (t *stringTable) add(v []byte) (uint32, bool) {
-	hash := xxh3.Hash(v)
+	hash := seeded.Bytes(v)
 	mask := uint64(len(t.table) - 1)
 	for at := hash >> t.shift; ; at = (at + 1) & mask {
 		k := t.table[at]

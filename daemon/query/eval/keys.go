@@ -3,7 +3,7 @@ package eval
 import (
 	mathbits "math/bits"
 
-	"github.com/zeebo/xxh3"
+	"github.com/tarnlake/tarn/internal/seeded"
 )
 
 // Hash tables that number distinct keys in the order of their first appearance. They take
@@ -60,10 +60,7 @@ const (
 	cachedSlots = 8 << 20 // up to this array size, the range may be four times as large
 )
 
-func hashInt(v int64) uint64 {
-	h := uint64(v) * 0x9e3779b97f4a7c15
-	return (h ^ h>>32) * 0xd6e8feb86659fd93
-}
+func hashInt(v int64) uint64 { return seeded.Mixed(uint64(v)) }
 
 // Number returns v's id in the hash table, adding v if it is new, and reports whether it was.
 func (t *IntKeys) Number(v int64) (n int32, fresh bool) {
@@ -187,7 +184,7 @@ func (t *TextKeys) Number(v string) (n int32, fresh bool) {
 		}
 	}
 
-	hash := uint32(xxh3.HashString(v) >> 32)
+	hash := uint32(seeded.String(v) >> 32)
 	for at := uint64(hash) << 32 >> t.shift; ; at = (at + 1) & uint64(len(t.table)-1) {
 		k := t.table[at]
 		if k == 0 {

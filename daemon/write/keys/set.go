@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"github.com/tarnlake/tarn/internal/seeded"
 	"math/bits"
 	"math/rand/v2"
 )
@@ -82,10 +83,7 @@ func (s *Set) is(number int, k Key) bool {
 }
 
 // hashOf mixes the bits of a key, so that regular integers fall on different slots.
-func hashOf(k Key) uint64 {
-	h := (k.lo ^ seed) * 0x9e3779b97f4a7c15
-	return (h ^ h>>32) * 0xd6e8feb86659fd93
-}
+func hashOf(k Key) uint64 { return seeded.Mixed(k.lo) }
 
 func (s *Set) setFilter(h uint64) {
 	bit := h & uint64(len(s.filter)*64-1)

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/internal/seeded"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/zeebo/xxh3"
 )
 
 // dictionary assigns codes to strings in order of first occurrence. It is a hash table with linear probing, because a Go map is
@@ -90,7 +90,7 @@ func shortKey(word uint64, n int) uint64 {
 	return word&(end-1) | end
 }
 
-func (d *dictionary) home(key uint64) uint64 { return key * 0x9e3779b97f4a7c15 >> (d.shift & 63) }
+func (d *dictionary) home(key uint64) uint64 { return seeded.Word(key) >> (d.shift & 63) }
 
 // codeOf returns a string's dictionary code, and adds the string if it is new. It returns false if the dictionary is full.
 func (d *dictionary) codeOf(text []byte) (code uint32, ok bool) {
@@ -100,7 +100,7 @@ func (d *dictionary) codeOf(text []byte) (code uint32, ok bool) {
 		copy(word[:], text)
 		key = shortKey(le.Uint64(word[:]), len(text))
 	} else {
-		key = xxh3.Hash(text) | 1<<63
+		key = seeded.Bytes(text) | 1<<63
 	}
 
 	for at := d.home(key); ; at++ {
