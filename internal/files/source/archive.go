@@ -15,10 +15,12 @@ import (
 // user's arguments.
 type foreign struct{ prefix, what, command string }
 
-// A tar archive is recognized by the magic string tarMark at offset tarMarkAt.
+// Magic strings that are not at the start of a file, and their offsets.
 const (
-	tarMark   = "ustar"
-	tarMarkAt = 257
+	duckDBMark   = "DUCK"
+	duckDBMarkAt = 8
+	tarMark      = "ustar"
+	tarMarkAt    = 257
 )
 
 var foreigners = []foreign{
@@ -26,8 +28,9 @@ var foreigners = []foreign{
 	{"\x04\x22\x4d\x18", "is compressed with lz4", "lz4 -dc FILE | tarn ingest TABLE -"},
 	{"7z\xbc\xaf\x27\x1c", "is a 7z archive", "7z x -so FILE | tarn ingest TABLE -"},
 	{"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "is an Excel workbook", toCSV},
+	{"\x89HDF\r\n", "is an HDF5 file", `python3 -c 'import sys, pandas; pandas.read_hdf(sys.argv[1]).to_parquet("out.parquet")' FILE`},
 	{"SQLite format 3\x00", "is an SQLite database", "sqlite3 -csv -header FILE 'SELECT * FROM …' | tarn ingest TABLE - --header"},
-	{"ORC", "is an ORC file", "duckdb or Spark can write it as Parquet"},
+	{"ORC", "is an ORC file", `python3 -c 'import sys; from pyarrow import orc, parquet; parquet.write_table(orc.read_table(sys.argv[1]), "out.parquet")' FILE`},
 }
 
 const toCSV = "save it as CSV, or: soffice --headless --convert-to csv FILE"
@@ -36,6 +39,9 @@ const toCSV = "save it as CSV, or: soffice --headless --convert-to csv FILE"
 func refuse(name string, head []byte) error {
 	if len(head) > tarMarkAt && bytes.HasPrefix(head[tarMarkAt:], []byte(tarMark)) {
 		return foreign{what: "is a tar archive", command: "unpack it and ingest its files, or, for a single file: tar -xOf FILE | tarn ingest TABLE -"}.refuse(name)
+	}
+	if len(head) > duckDBMarkAt && bytes.HasPrefix(head[duckDBMarkAt:], []byte(duckDBMark)) && bytes.IndexByte(head, 0) >= 0 {
+		return foreign{what: "is a DuckDB database", command: `duckdb FILE "EXPORT DATABASE 'out' (FORMAT parquet)"`}.refuse(name)
 	}
 	for _, f := range foreigners {
 		if bytes.HasPrefix(head, []byte(f.prefix)) && (f.prefix != "ORC" || bytes.IndexByte(head, 0) >= 0) {
@@ -84,12 +90,14 @@ func onlyMember(name string, all []*zip.File) (*zip.File, error) {
 	files := slices.DeleteFunc(slices.Clone(all), func(f *zip.File) bool {
 		return f.FileInfo().IsDir() || strings.HasPrefix(f.Name, "__MACOSX/") || strings.HasPrefix(path.Base(f.Name), ".")
 	})
-	isPart := func(f *zip.File) bool {
-		return f.Name == "xl/workbook.xml" || f.Name == "xl/workbook.bin" || f.Name == "content.xml"
+	has := func(name string) bool {
+		return slices.ContainsFunc(files, func(f *zip.File) bool { return f.Name == name })
 	}
 	switch {
-	case slices.ContainsFunc(files, isPart):
-		return nil, foreign{what: "is a spreadsheet", command: toCSV}.refuse(name)
+	case has("xl/workbook.xml") || has("xl/workbook.bin"):
+		return nil, foreign{what: "is an Excel workbook", command: toCSV}.refuse(name)
+	case has("content.xml"):
+		return nil, foreign{what: "is an OpenDocument spreadsheet", command: toCSV}.refuse(name)
 	case len(files) == 0:
 		return nil, fault.Errorf(fault.BadInput, "%s: there is no file in this archive", name)
 	case len(files) > 1:

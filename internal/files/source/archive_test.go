@@ -43,10 +43,10 @@ func TestZip(t *testing.T) {
 	}
 	wantRows(t, batches, "1")
 	for want, names := range map[string][]string{
-		"has 2 files":                {"a.csv", "b.csv"},
-		"there is no file":           {"data/"},
-		"x.zip: is a spreadsheet":    {"[Content_Types].xml", "xl/workbook.xml"},
-		"unzip -p x.zip 'a.csv' | t": {"a.csv", "b.csv", "c.csv"},
+		"has 2 files":                 {"a.csv", "b.csv"},
+		"there is no file":            {"data/"},
+		"x.zip: is an Excel workbook": {"[Content_Types].xml", "xl/workbook.xml"},
+		"unzip -p x.zip 'a.csv' | t":  {"a.csv", "b.csv", "c.csv"},
 	} {
 		_, _, err := readText(t, "x.zip", zipOf(t, text, names...), Options{})
 		if e := fault.FromError(err); err == nil || !strings.Contains(e.Message+e.Hint, want) {

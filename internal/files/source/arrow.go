@@ -38,7 +38,7 @@ func (s *Source) startArrow(opts Options) error {
 	}
 	r.rows, err = ipc.NewReaderFromMessageReader(messages, ipc.WithAllocator(r.mem))
 	if err != nil {
-		return err
+		return noEOF(err)
 	}
 	r.conform, err = s.conformTo(r.rows.Schema(), opts)
 	if err != nil {

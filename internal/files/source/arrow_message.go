@@ -36,7 +36,7 @@ type ipcMessages struct {
 func newIPCMessages(r *bufio.Reader, mem memory.Allocator) (*ipcMessages, error) {
 	head, err := r.Peek(8)
 	if err != nil {
-		return nil, fmt.Errorf("read: %w", noEOF(err))
+		return nil, noEOF(err)
 	}
 	m := &ipcMessages{r: r, mem: mem, isFile: bytes.HasPrefix(head, []byte(fileMagic))}
 	if m.isFile {
@@ -122,17 +122,12 @@ func (m *ipcMessages) end() error {
 		}
 	}
 	if string(tail[:]) != fileMagic {
-		return errors.New("the end of the file is missing")
+		return cutOffError("Arrow")
 	}
 	return io.EOF
 }
 
-func noEOF(err error) error {
-	if errors.Is(err, io.EOF) {
-		return io.ErrUnexpectedEOF
-	}
-	return err
-}
+func noEOF(err error) error { return cutOff("Arrow", err) }
 
 // Retain implements ipc.MessageReader. The memory is garbage-collected.
 func (m *ipcMessages) Retain() {}

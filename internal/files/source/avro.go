@@ -35,7 +35,7 @@ func (s *Source) startAvro(opts Options) error {
 	f, err := ocf.NewReader(s.in.head, ocf.WithMaxBlockBytes(maxAvroBlock),
 		ocf.WithMaxDecompressedBlockBytes(maxAvroBlock), ocf.WithSchemaOpts(rawLogicalTypes()...))
 	if err != nil {
-		return err
+		return cutOff("Avro", err)
 	}
 	root := f.Schema().Root()
 	r := &avroReader{file: f, maxRows: opts.BatchRows}
@@ -102,7 +102,7 @@ func (r *avroReader) next() (arrow.RecordBatch, error) {
 			break
 		}
 		if err != nil {
-			return nil, fmt.Errorf("row %d: %w", r.done+1, err)
+			return nil, fmt.Errorf("row %d: %w", r.done+1, cutOff("Avro", err))
 		}
 		r.done++
 		n, err := r.row(v)

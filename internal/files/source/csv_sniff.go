@@ -4,8 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"slices"
 
@@ -41,7 +39,7 @@ type csvText struct {
 
 // sniffCSV reads the start of a CSV file and detects its dialect.
 func (s *Source) sniffCSV(format string, opts Options) (csvText, error) {
-	sample, whole, err := s.in.firstBytes()
+	sample, whole, err := s.in.sample(coveredByLines)
 	if err != nil {
 		return csvText{}, err
 	}
@@ -85,7 +83,7 @@ func hasEscapes(ctx context.Context, path string, opts Options) (bool, error) {
 	if err != nil || format != "csv" && format != "tsv" {
 		return false, err
 	}
-	sample, whole, err := in.firstBytes()
+	sample, whole, err := in.sample(coveredByLines)
 	if err != nil || bytes.IndexByte(sample, '\\') < 0 {
 		return false, err
 	}
@@ -117,28 +115,6 @@ func (g *guess) look(text []byte) dialect.Look {
 		return dialect.LookOfText(string(text))
 	}
 	return dialect.Number
-}
-
-// firstBytes reads the start of a text file, without its byte order mark. whole reports whether that is the entire file.
-func (in *input) firstBytes() (sample []byte, whole bool, err error) {
-	if head, _ := in.head.Peek(3); bytes.Equal(head, utf8BOM) {
-		in.head.Discard(3)
-	}
-	sample, err = io.ReadAll(io.LimitReader(in.head, sampleBytes))
-	if err != nil {
-		return nil, false, fmt.Errorf("read: %w", err)
-	}
-	_, err = in.head.Peek(1)
-	return sample, errors.Is(err, io.EOF), nil
-}
-
-// sample returns the start of a text file, with its line ends converted to line feeds.
-func (in *input) sample() (sample []byte, whole bool, err error) {
-	sample, whole, err = in.firstBytes()
-	if err == nil && bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0 {
-		sample, err = in.endLines(sample, 0, 0)
-	}
-	return sample, whole, err
 }
 
 // endLines replaces carriage returns outside of quotes by line feeds, in the sample and in the rest of the

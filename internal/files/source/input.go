@@ -346,13 +346,18 @@ type unpacked struct {
 	packer string
 }
 
+// packedError is the error for a compressed stream that is cut off.
+type packedError struct{ error }
+
+func (e packedError) Unwrap() error { return e.error }
+
 func (u unpacked) Read(p []byte) (int, error) {
 	n, err := u.r.Read(p)
 	switch {
 	case err == nil || err == io.EOF || errors.Is(err, context.Canceled):
 		return n, err
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return n, fmt.Errorf("the %s stream is incomplete: %w", u.packer, err)
+		return n, packedError{fmt.Errorf("the %s stream is incomplete: %w", u.packer, err)}
 	}
 	return n, fmt.Errorf("the %s stream is damaged: %w", u.packer, err)
 }

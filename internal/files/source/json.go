@@ -260,7 +260,10 @@ type jsonReader struct {
 }
 
 func (s *Source) startJSON(format string, opts Options) error {
-	sample, whole, err := s.in.sample()
+	sample, whole, err := s.in.sample(coveredByValues)
+	if err == nil && bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0 {
+		sample, err = s.in.endLines(sample, 0, 0)
+	}
 	if err != nil {
 		return err
 	}

@@ -37,10 +37,20 @@ type parquetReader struct {
 // sizes in the footer.
 const maxParquetRows = 8192
 
+// isParquetCutOff reports whether a file lacks Parquet's trailer: the footer length, and PAR1 or PARE (encrypted).
+func isParquetCutOff(at io.ReaderAt, size int64) bool {
+	var magic [3]byte
+	_, err := at.ReadAt(magic[:], max(size-4, 0))
+	return size < 12 || err == nil && string(magic[:]) != "PAR"
+}
+
 func (s *Source) startParquet(opts Options) error {
 	at, size, err := s.in.randomAccess()
 	if err != nil {
 		return err
+	}
+	if isParquetCutOff(at, size) {
+		return cutOffError("Parquet")
 	}
 	at, err = thrift.WithKnownTypes(at, size)
 	if err != nil {

@@ -314,7 +314,26 @@ func guard(name string, f func() error) (err error) {
 	if other := fault.FromError(err); other.Code != fault.Internal { // nothing is wrong with the file
 		return other
 	}
+	if truncated, ok := errors.AsType[cutOffError](err); ok {
+		return fault.Errorf(fault.BadInput, "%s: %w", name, truncated).WithHint("download, copy or export the file again")
+	}
 	return fault.Errorf(fault.BadInput, "%s: %w", name, err)
+}
+
+// cutOffError is the error for a file that ends too early. Its value is the name of the file's format.
+type cutOffError string
+
+func (format cutOffError) Error() string {
+	return "the " + string(format) + " file is empty or cut off"
+}
+
+// cutOff replaces a decoder's error about the end of its input, unless the error comes from a decompressor.
+func cutOff(format string, err error) error {
+	_, isPacked := errors.AsType[packedError](err)
+	if !isPacked && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
+		return cutOffError(format)
+	}
+	return err
 }
 
 // Progress returns the number of rows so far, the bytes of the file that were read, and its size, or -1 if
