@@ -20,7 +20,7 @@ import (
 func TestRecoverFromCheckpoint(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t, 1)
-	if err := c.nodes[0].checkpoint(c.nodes[0].engine.Catalog.View()); err != nil {
+	if err := c.nodes[0].engine.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.append(0, 100, 50); err != nil {
@@ -105,7 +105,7 @@ func TestDamagedCheckpointIsPassedOver(t *testing.T) {
 func TestCheckpointsHaveNoKeys(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t, 1)
-	if err := c.nodes[0].checkpoint(c.nodes[0].engine.Catalog.View()); err != nil {
+	if err := c.nodes[0].engine.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
 	before := c.nodes[0].engine.Catalog.View().Trust()
@@ -155,40 +155,25 @@ func TestCheckpointsHaveNoKeys(t *testing.T) {
 	}
 }
 
-// TestCheckpointsAreOnSeveralDisks also checks that a checkpoint after a recovery is
+// TestCheckpointsAreOnAllDisks also checks that a checkpoint after a recovery is
 // newer than one with a higher index from before it.
-func TestCheckpointsAreOnSeveralDisks(t *testing.T) {
+func TestCheckpointsAreOnAllDisks(t *testing.T) {
 	t.Parallel()
-	c := &testCluster{t: t, disks: checkpointDisks + 1}
-	c.form(1)
-	n := c.nodes[0]
-	view := n.engine.Catalog.View()
-	if err := n.checkpoint(view); err != nil {
-		t.Fatal(err)
-	}
-	recovered := catalog.NewState().Recovered(n.id.Node, "x", view.Time(), 0)
+	r := newTestNode(t, 4)
+	view := r.node.engine.Catalog.View()
+	disks := r.node.engine.Shards.LocalDisks
+	r.stop()
+	recovered := catalog.NewState().Recovered("n", "x", view.Time(), 0)
 	if recovered.Index() >= view.Index() {
 		t.Fatalf("index %d; want one below %d", recovered.Index(), view.Index())
 	}
-	if err := n.checkpoint(recovered); err != nil {
+	if err := recovery.NewCheckpointer(func() *catalog.State { return recovered }, disks, slog.Default()).Save(); err != nil {
 		t.Fatal(err)
 	}
-	with := 0
-	for _, m := range n.engine.Shards.LocalDisks() {
-		all, err := m.Checkpoints()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(all) == 0 {
-			continue
-		}
-		with++
-		if s, err := recovery.ReadCheckpoint(all[0]); err != nil || s.Lineage() != recovered.Lineage() {
+	for _, m := range disks() {
+		if s, err := recovery.NewestOf([]*tiering.Disk{m}); s == nil || s.Lineage() != recovered.Lineage() {
 			t.Errorf("the newest on %s is %v, %v; want that of the recovery", m.Dir(), s, err)
 		}
-	}
-	if with != checkpointDisks {
-		t.Errorf("%d disks have checkpoints; want %d", with, checkpointDisks)
 	}
 }
 
@@ -213,7 +198,7 @@ func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 		if _, err := n.engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: leaving.ID(), State: state}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.checkpoint(n.engine.Catalog.View()); err != nil {
+		if err := n.engine.Checkpoints.Save(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -24,7 +24,7 @@ func TestCloneTable(t *testing.T) {
 	if info, err := r.c.CloneTable(t.Context(), "t", "c", expr.At{}); err != nil || info.Rows != 90 {
 		t.Fatalf("clone: %+v, %v; want 90 rows", info, err)
 	}
-	if err := r.node.checkpoint(r.node.engine.Catalog.View()); err != nil {
+	if err := r.node.engine.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
 

@@ -66,7 +66,7 @@ type Config struct {
 	TrashFor        time.Duration         // how long deleted files can be restored; default 24 hours
 	SendTimeout     time.Duration         // time limit for a client to receive a batch; default 5 minutes
 	RepairRate      int64                 // limit for repair in bytes per second; default: RepairRates for moves, none for rebuilds
-	CheckpointEvery time.Duration         // interval between catalog checkpoints; default 5 minutes
+	CheckpointEvery time.Duration         // shortest interval between routine catalog checkpoints; default 10 seconds
 	NoMerge         bool                  // merges nothing; for tests and comparisons
 	MergeTarget     int64                 // stored bytes of a merged segment; default merge.DefaultTarget
 	StallAfter      time.Duration         // timeout after which a disk operation counts as stalled; default 10 seconds
@@ -126,10 +126,6 @@ func (c Config) withDefaults() Config {
 
 	if c.TrashFor <= 0 {
 		c.TrashFor = 24 * time.Hour
-	}
-
-	if c.CheckpointEvery <= 0 {
-		c.CheckpointEvery = defaultCheckpointEvery
 	}
 
 	if c.protocols == (catalog.ProtocolRange{}) {
@@ -375,7 +371,6 @@ func (n *Node) openStorage(background context.Context) error {
 		roots = vaultcopy.DefaultRoots(n.cfg.Dir, n.id.Secured)
 	}
 	n.archiver = archive.New(n.engine, n.id.Cluster, roots.Store, n.cfg.Logger)
-	n.archiver.Committed = n.saveCheckpoint // because a recovery would miss the rows on the disks
 	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: roots.Store}
 	n.api = n.newAPI()
 

@@ -30,7 +30,7 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 		},
 		LoadScrub: n.disks.readScrub, KeepScrub: n.disks.writeScrub,
 		ClockRight: func() bool { return n.clock.Wrong() == nil },
-		TrashFor:   n.cfg.TrashFor,
+		TrashFor:   n.cfg.TrashFor, CheckpointEvery: n.cfg.CheckpointEvery,
 	}
 	if n.id.Secured {
 		cfg.Connect = n.connect

@@ -20,7 +20,7 @@ const (
 // startJobs starts the background jobs of a node that is ready. The engine starts its own jobs.
 func (n *Node) startJobs(ctx context.Context) {
 	n.engine.Jobs.Start(ctx,
-		n.checkpointJob(), n.removedDisksJob(), n.disks.checkJob(), n.clockJob(), n.readCountsJob(), n.archiver.Job(),
+		n.removedDisksJob(), n.disks.checkJob(), n.clockJob(), n.readCountsJob(), n.archiver.Job(),
 		n.leader.EvictionJob(), n.retentionJob(),
 	)
 }

@@ -234,7 +234,7 @@ func TestRebuildFromClusterDisks(t *testing.T) {
 func TestRebuildFromCheckpoint(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t, 1)
-	if err := c.nodes[0].checkpoint(c.nodes[0].engine.Catalog.View()); err != nil {
+	if err := c.nodes[0].engine.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.append(0, 100, 50); err != nil {

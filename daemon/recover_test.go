@@ -183,7 +183,7 @@ func TestOldCatalogIsRejected(t *testing.T) {
 	}
 	c.start(0)
 	add(100)
-	if err := c.nodes[0].checkpoint(c.nodes[0].engine.Catalog.View()); err != nil {
+	if err := c.nodes[0].engine.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
 	add(200)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 )
 
 // Checkpoints are copies of the catalog, from which it can be restored if it is lost.
@@ -19,9 +20,10 @@ const (
 )
 
 // PutCheckpoint writes a catalog checkpoint to the disk and makes it durable, replacing any checkpoint of the same name. write
-// produces the content. Only the two checkpoints whose names sort last are kept.
+// produces the content. Only the two checkpoints whose names sort last are kept. It may use the reserve of a full disk, because
+// garbage is collected only after a checkpoint.
 func (m *Disk) PutCheckpoint(name string, write func(io.Writer) error) error {
-	if err := errors.Join(checkName(name), m.Suspect(), m.checkSpace()); err != nil {
+	if err := errors.Join(checkName(name), m.Suspect()); err != nil {
 		return err
 	}
 
@@ -57,12 +59,34 @@ func (m *Disk) writeNew(path string, write func(io.Writer) error) error {
 		return m.blame(err)
 	}
 	if err := write(f); err != nil {
-		return errors.Join(err, f.Close())
+		return errors.Join(m.blameSpace(err), f.Close())
 	}
 	if err := f.Sync(); err != nil {
 		return errors.Join(m.markSuspect(err), f.Close())
 	}
 	return f.Close()
+}
+
+// blameSpace makes err wrap ErrDiskFull if the disk has no space. Other errors may be the writer's own.
+func (m *Disk) blameSpace(err error) error {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return m.blame(err)
+	}
+	return err
+}
+
+// ReadCheckpoint calls read with the content of a catalog checkpoint, given a path from Checkpoints.
+func (m *Disk) ReadCheckpoint(path string, read func(io.Reader) error) error {
+	f, err := m.fs.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	return read(io.NewSectionReader(f, 0, info.Size()))
 }
 
 // DropCheckpoints removes all catalog checkpoints from a disk that leaves the cluster.

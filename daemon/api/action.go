@@ -6,8 +6,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -63,12 +65,23 @@ func (s *service) DoAction(req *flight.Action, stream flight.FlightService_DoAct
 	if err != nil {
 		return err
 	}
+	if a := wire.ActionNamed(req.GetType()); a.Role == credential.Admin && !a.Retry {
+		s.checkpoint(stream.Context())
+	}
 
 	body, err := json.Marshal(res)
 	if err != nil {
 		return err
 	}
 	return stream.Send(&flight.Result{Body: body})
+}
+
+// checkpoint saves the catalog after an administrative change, so that a recovery from disks does not undo a revocation or a legal hold.
+func (s *service) checkpoint(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_, _ = s.catalog.Read(ctx) // waits until this node has applied the change; some actions also work without a leader
+	s.saveCheckpoint()
 }
 
 // propose commits a command in the catalog, at most once for each statement id. A rejection is an error.

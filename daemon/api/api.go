@@ -52,15 +52,14 @@ type Config struct {
 	Meters     *Meters
 	Work       *sync.RWMutex // read-locked while a call works, so that a stopping node can wait for calls
 
-	Ready          func() bool // reports whether the node has started
-	Health         func(context.Context) wire.Health
-	Reports        func(context.Context, *catalog.State) map[string]health.Report // by node UUID
-	NodeStates     func() (votes, gossip, held map[string]string)                 // fields of wire.Node, by node UUID
-	AttachDisk     func(peer.AttachDisk) (catalog.DiskFacts, error)               // attaches a directory to this node
-	CheckRowLoss   func(cmd catalog.Command, hint string) (*catalog.State, error) // rejects an eviction that would lose rows
-	CheckLogSpace  func() error                                                   // rejects rows while the catalog's disk is nearly full
-	RepairRate     func() int64                                                   // in bytes per second
-	SaveCheckpoint func()
+	Ready         func() bool // reports whether the node has started
+	Health        func(context.Context) wire.Health
+	Reports       func(context.Context, *catalog.State) map[string]health.Report // by node UUID
+	NodeStates    func() (votes, gossip, held map[string]string)                 // fields of wire.Node, by node UUID
+	AttachDisk    func(peer.AttachDisk) (catalog.DiskFacts, error)               // attaches a directory to this node
+	CheckRowLoss  func(cmd catalog.Command, hint string) (*catalog.State, error) // rejects an eviction that would lose rows
+	CheckLogSpace func() error                                                   // rejects rows while the catalog's disk is nearly full
+	RepairRate    func() int64                                                   // in bytes per second
 }
 
 // Server is the API of one node. It is safe for concurrent use.
@@ -97,7 +96,7 @@ func New(c Config) *Server {
 	}
 
 	return &Server{
-		service:      &service{catalog: e.Catalog, queries: q, statements: st, writes: w, handlers: h},
+		service:      &service{catalog: e.Catalog, queries: q, statements: st, writes: w, handlers: h, saveCheckpoint: e.SaveCheckpoint},
 		gate:         &gate{ready: c.Ready, work: c.Work, scanMemory: c.ScanMemory, metrics: counters, logger: c.Logger},
 		transactions: tx,
 		maxReceive:   maxReceive,
@@ -118,7 +117,7 @@ func adminParts(c Config) []part {
 		&stripes{engine: e},
 		&tiers{engine: e, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
 		&vaults{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},
-		&holds{catalog: e.Catalog, saveCheckpoint: c.SaveCheckpoint},
+		&holds{catalog: e.Catalog},
 		&tokens{catalog: e.Catalog, open: c.Peers == nil},
 		&rotation{catalog: e.Catalog, self: c.Node, peers: c.Peers},
 	}

@@ -20,11 +20,12 @@ import (
 // with a table as path or SQL as command, and write with a table as path.
 type service struct {
 	flight.BaseFlightServer
-	catalog    *replica.Catalog
-	queries    *queries
-	statements *statements
-	writes     *writes
-	handlers   handlers
+	catalog        *replica.Catalog
+	queries        *queries
+	statements     *statements
+	writes         *writes
+	saveCheckpoint func()
+	handlers       handlers
 }
 
 // GetFlightInfo plans a query and returns the ticket for its rows. There is always one

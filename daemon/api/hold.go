@@ -12,10 +12,7 @@ import (
 )
 
 // holds sets, lists and releases legal holds.
-type holds struct {
-	catalog        *replica.Catalog
-	saveCheckpoint func()
-}
+type holds struct{ catalog *replica.Catalog }
 
 func (s *holds) register(h handlers) {
 	handle(h, wire.ActionSetHold, s.setHold)
@@ -23,7 +20,7 @@ func (s *holds) register(h handlers) {
 	handle(h, wire.ActionReleaseHold, s.releaseHold)
 }
 
-// setHold sets or extends a legal hold. It writes a checkpoint at once, so that the hold survives a recovery from disks.
+// setHold sets or extends a legal hold.
 func (s *holds) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error) {
 	if _, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.SetHold)(&req)}); err != nil {
 		return wire.Hold{}, err
@@ -32,7 +29,6 @@ func (s *holds) setHold(ctx context.Context, req wire.SetHold) (wire.Hold, error
 	if err != nil {
 		return wire.Hold{}, err
 	}
-	s.saveCheckpoint()
 
 	all := view.LegalHolds()
 	i := slices.IndexFunc(all, func(h wire.Hold) bool { return h.Name == req.Name })

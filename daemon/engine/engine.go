@@ -80,9 +80,10 @@ type Config struct {
 	// Nil: there are no other nodes.
 	VersionsInUse func() ([]catalog.TableVersion, bool)
 
-	TrashFor      time.Duration // how long deleted files stay in the trash
-	MaintainEvery time.Duration // default 10 seconds
-	DoubtEvery    time.Duration // retry interval for damaged shards; default 1 minute
+	TrashFor        time.Duration // how long deleted files stay in the trash
+	MaintainEvery   time.Duration // default 10 seconds
+	CheckpointEvery time.Duration // shortest interval between routine catalog checkpoints; default 10 seconds
+	DoubtEvery      time.Duration // retry interval for damaged shards; default 1 minute
 }
 
 // Network connects the engine to other nodes.
@@ -101,6 +102,9 @@ type movedOf = func(ctx context.Context, node string, id catalog.SegmentID, rows
 func (c Config) withDefaults() Config {
 	if c.MaintainEvery <= 0 {
 		c.MaintainEvery = 10 * time.Second
+	}
+	if c.CheckpointEvery <= 0 {
+		c.CheckpointEvery = 10 * time.Second
 	}
 	if c.DoubtEvery <= 0 {
 		c.DoubtEvery = time.Minute
@@ -123,6 +127,8 @@ type Engine struct {
 	InUse   VersionsInUse     // versions that this node's queries read
 	Places  *lifecycle.Placer // computes target tiers from storage policies
 
+	Checkpoints *recovery.Checkpointer
+
 	cfg    Config
 	epoch  atomic.Uint32 // this process's epoch; 0 before Register
 	ingest atomic.Pointer[ingest.Ingester]
@@ -135,7 +141,8 @@ type Engine struct {
 	damaged    chan catalog.ShardAt
 	repairing  atomic.Bool
 
-	expireFrom time.Time // no version expires before this time; see doubtLeap
+	expireFrom time.Time    // no version expires before this time; see doubtLeap
+	swept      atomic.Int64 // time of the last sweep, in Unix nanoseconds
 
 	moving sync.Mutex
 	placed groupsByDisk // at the last ClearMoved
@@ -176,8 +183,10 @@ func Open(cfg Config) (*Engine, error) {
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
 	e.Readers.blocks = cfg.Blocks
 	e.Places = &lifecycle.Placer{Open: e.Readers.OpenSegment, Now: e.Catalog.Now, Logger: cfg.Logger, Reads: lifecycle.Reads{Now: e.Catalog.Now}}
+	e.Checkpoints = recovery.NewCheckpointer(e.Catalog.View, e.Shards.LocalDisks, cfg.Logger)
 	e.Sweeper = &repair.Sweeper{
 		Shards: e.Shards, Logger: cfg.Logger, Read: e.Catalog.Read, View: e.Catalog.View, Propose: e.Must, Forget: e.Readers.Forget,
+		Checkpoints: e.Checkpoints,
 	}
 	e.Rebuild = &repair.Rebuilder{
 		Shards: e.Shards, Logger: cfg.Logger, View: e.Catalog.View, Report: e.ReportDamage, Meter: e.Rebuilt, Propose: e.Must, Throttle: cfg.Throttle,
@@ -272,9 +281,9 @@ func (e *Engine) Begin(ctx context.Context) error {
 	return nil
 }
 
-// Run starts placement, rebuilds, scrubs and version expiry in the background. They end with ctx, and Close waits for them.
+// Run starts placement, rebuilds, scrubs, checkpoints and version expiry in the background. They end with ctx, and Close waits for them.
 func (e *Engine) Run(ctx context.Context) {
-	e.Jobs.Start(ctx, e.placementJob(), e.rebuildJob(), e.maintenanceJob())
+	e.Jobs.Start(ctx, e.placementJob(), e.rebuildJob(), e.maintenanceJob(), e.checkpointJob())
 	e.wg.Go(func() { e.checkDamaged(ctx) })
 	e.scrubs.Range(func(_, s any) bool {
 		e.wg.Go(func() { s.(*repair.Scrub).Run(ctx) })

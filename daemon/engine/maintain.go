@@ -121,7 +121,7 @@ func (e *Engine) Expire(ctx context.Context) {
 		}
 	}
 
-	e.Sweeper.Sweep(ctx, e.Catalog.View())
+	e.sweep(ctx)
 }
 
 // versionsInUse returns the table versions that queries on any node read, and false if the other nodes' versions are not known yet.

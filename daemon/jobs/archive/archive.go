@@ -37,9 +37,6 @@ type Archiver struct {
 	Logger  *slog.Logger
 	Places  vaultcopy.Places
 
-	// Committed, if not nil, is called after rows were archived, so that the node can write a checkpoint for recovery.
-	Committed func()
-
 	wake job.Signal
 	step sync.Mutex
 

@@ -116,9 +116,6 @@ func (a *Archiver) replace(ctx context.Context, t *catalog.Snapshot, changes []c
 	if fault.IsCode(err, fault.Conflict) {
 		return nil
 	}
-	if err == nil && a.Committed != nil {
-		a.Committed()
-	}
 	return err
 }
 

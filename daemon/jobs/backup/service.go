@@ -95,6 +95,9 @@ func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire
 	if err != nil {
 		return pruned, err
 	}
+	if err := s.Engine.Checkpoints.Save(); err != nil { // an older checkpoint may need archived rows that view has dropped
+		return pruned, err
+	}
 	return Prune(v, view, s.Now().Add(-req.Keep), req.Archives)
 }
 

@@ -1,7 +1,9 @@
 package offline
 
 import (
+	"cmp"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -57,8 +59,9 @@ func NewestCheckpoint(dir string, id nodedir.Identity) (*catalog.State, error) {
 		disks = append(disks, m)
 	}
 	s, err := recovery.NewestOf(disks)
-	if err != nil {
-		return nil, fault.Errorf(fault.Corrupt, "there is no intact checkpoint of the catalog in %s: %w", dir, errors.Join(append(errs, err)...))
+	if s == nil {
+		why := cmp.Or(errors.Join(append(errs, err)...), fs.ErrNotExist)
+		return nil, fault.Errorf(fault.Corrupt, "there is no intact checkpoint of the catalog in %s: %w", dir, why)
 	}
 	return s.KeysFrom(nodedir.KeysIn(dir, id.Cluster)), nil
 }

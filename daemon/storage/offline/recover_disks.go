@@ -193,18 +193,18 @@ func (r *diskRecovery) begin() error {
 	}
 
 	s, err := recovery.NewestOf(r.disks)
-	if err == nil {
+	if s != nil {
 		secured := s.Trust().Cluster != ""
 		s = s.KeysFrom(r.keys())
 		r.keyless = secured && s.Trust().Cluster == ""
 	}
 
-	if err == nil && recovery.CheckpointName(s) > recovery.CheckpointName(r.state) {
+	if s != nil && recovery.CheckpointName(s) > recovery.CheckpointName(r.state) {
 		r.state = s
 		r.report.Replica = 0
 		r.report.Checkpoint = s.Index()
 		r.report.Kept = s.Time()
-	} else if err != nil && !errors.Is(err, recovery.ErrNoCheckpoint) {
+	} else if err != nil {
 		r.problem(recovery.Problem{Kind: recovery.Damaged, Where: r.dir, What: err.Error(), Next: "nothing: the catalog is rebuilt from segments alone"})
 	}
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -49,32 +51,32 @@ func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 	return nil
 }
 
-// ErrNoCheckpoint is wrapped by the error of NewestOf if no disk has a checkpoint.
-var ErrNoCheckpoint = errors.New("no disk has a checkpoint")
-
-// NewestOf reads the newest intact catalog checkpoint on several disks. If no disk has any, the error wraps ErrNoCheckpoint.
-func NewestOf(disks []*tiering.Disk) (*catalog.State, error) {
-	var paths []string
-	var errs []error
+// NewestOf reads the newest intact catalog checkpoint on several disks, and returns the errors of newer, damaged ones. Without an
+// intact checkpoint the state is nil.
+func NewestOf(disks []*tiering.Disk) (s *catalog.State, damage error) {
+	on := map[string]*tiering.Disk{} // by path
 	for _, m := range disks {
-		some, err := m.Checkpoints()
-		if err != nil {
-			errs = append(errs, err)
+		paths, err := m.Checkpoints()
+		damage = errors.Join(damage, err)
+		for _, path := range paths {
+			on[path] = m
 		}
-		paths = append(paths, some...)
 	}
-	slices.SortFunc(paths, func(a, b string) int { return cmp.Compare(filepath.Base(b), filepath.Base(a)) })
-	for _, path := range paths {
-		s, err := ReadCheckpoint(path)
+
+	newestFirst := func(a, b string) int {
+		return cmp.Or(cmp.Compare(filepath.Base(b), filepath.Base(a)), cmp.Compare(a, b))
+	}
+	for _, path := range slices.SortedFunc(maps.Keys(on), newestFirst) {
+		err := on[path].ReadCheckpoint(path, func(r io.Reader) (err error) {
+			s, err = catalog.DecodeState(r)
+			return err
+		})
 		if err == nil {
-			return s, nil
+			return s, damage
 		}
-		errs = append(errs, err)
+		damage = errors.Join(damage, fmt.Errorf("%s: %w", path, err))
 	}
-	if len(errs) == 0 {
-		errs = append(errs, ErrNoCheckpoint)
-	}
-	return nil, errors.Join(errs...)
+	return nil, damage
 }
 
 // ReadCheckpoint reads the catalog state in a checkpoint file, and verifies its checksums.

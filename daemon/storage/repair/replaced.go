@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"math"
 	"slices"
 	"sync"
 
@@ -39,8 +40,8 @@ func (r *replacedFiles) add(disk string, f trashedFile) {
 }
 
 // excess selects a disk's oldest trashed merge inputs for permanent deletion, until the rest take at most limit bytes. It
-// removes them from the list, and returns their names by trash directory.
-func (r *replacedFiles) excess(disk string, limit int64) map[uint64][]string {
+// removes them from the list, and returns their names by trash directory. Files that were trashed after the catalog index last stay.
+func (r *replacedFiles) excess(disk string, limit int64, last uint64) map[uint64][]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	files := r.files[disk]
@@ -51,7 +52,7 @@ func (r *replacedFiles) excess(disk string, limit int64) map[uint64][]string {
 
 	old := map[uint64][]string{}
 	n := 0
-	for ; n < len(files) && (total > limit || len(files)-n > maxReplaced); n++ {
+	for ; n < len(files) && files[n].index <= last && (total > limit || len(files)-n > maxReplaced); n++ {
 		total -= files[n].space
 		old[files[n].index] = append(old[files[n].index], files[n].name)
 	}
@@ -64,8 +65,13 @@ func (r *replacedFiles) excess(disk string, limit int64) map[uint64][]string {
 
 // emptyReplaced permanently deletes the oldest merge input segments from the local disks' trash, if they take too much space.
 func (s *Sweeper) emptyReplaced(view *catalog.State) {
+	last := uint64(math.MaxUint64)
+	if s.Checkpoints != nil {
+		last = s.Checkpoints.Previous()
+	}
+
 	for _, m := range s.Shards.LocalDisks() {
-		for index, names := range s.replaced.excess(m.ID(), bytesOn(view, m.ID())/replacedShare) {
+		for index, names := range s.replaced.excess(m.ID(), bytesOn(view, m.ID())/replacedShare, last) {
 			if err := m.Purge(index, names...); err != nil {
 				s.Logger.Warn("deleting replaced files from the trash", "disk", m.ID(), "error", err)
 			}

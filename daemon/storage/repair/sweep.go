@@ -9,13 +9,14 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // Sweeper removes garbage from the disks of this node and reports missing shards. The
-// catalog decides what is garbage; see catalog.State.Verdict. All fields are required.
+// catalog decides what is garbage; see catalog.State.Verdict. All fields but Checkpoints are required.
 type Sweeper struct {
 	Shards *shards.Store
 	Logger *slog.Logger
@@ -31,6 +32,9 @@ type Sweeper struct {
 
 	// Forget is called for each segment whose files are removed, so that caches can drop it.
 	Forget func(catalog.SegmentID)
+
+	// Checkpoints saves the catalog before files are removed, so that a recovery from disks finds the files of its checkpoint.
+	Checkpoints *recovery.Checkpointer
 
 	waiting  waitingFiles
 	replaced replacedFiles
@@ -84,6 +88,10 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64) (gone []cata
 				files[m] = append(files[m], garbageFile{n, i, d.FileOf(d.Group.Scheme, i).String(), shard.Bytes})
 			}
 		}
+	}
+
+	if len(files) == 0 || !s.mayCollect(func(checkpoint *catalog.State) bool { return checkpoint.Index() >= index }) {
+		return nil
 	}
 
 	var mu sync.Mutex

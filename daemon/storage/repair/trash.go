@@ -27,6 +27,9 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile) {
 	}
 
 	index := view.Index()
+	if !s.mayCollect(func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }) {
+		return
+	}
 	if err := m.Trash(f.String(), index); err != nil {
 		s.Logger.Warn("garbage could not be moved to the trash", "file", f, "disk", m.ID(), "error", err)
 		return

@@ -1,0 +1,36 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/tarnlake/tarn/internal/job"
+)
+
+// checkpointJob writes a catalog checkpoint to this node's disks whenever the catalog has changed, and when the node stops.
+func (e *Engine) checkpointJob() job.Job {
+	return job.Job{
+		Name:    "checkpoint",
+		Pause:   func() time.Duration { return max(e.cfg.CheckpointEvery, e.Checkpoints.Spacing()) },
+		Run:     func(context.Context) error { return e.Checkpoints.Save() },
+		Release: e.SaveCheckpoint,
+	}
+}
+
+// SaveCheckpoint writes a catalog checkpoint now, for a change that a recovery from disks must not undo. A failure is only
+// logged, because the change is committed, and the checkpoint job tries again.
+func (e *Engine) SaveCheckpoint() {
+	if err := e.Checkpoints.Save(); err != nil {
+		e.cfg.Logger.Warn("cannot write a catalog checkpoint", "error", err)
+	}
+}
+
+// sweep collects garbage. Each sweep costs a checkpoint, so a large catalog is swept less often, unless space is short.
+func (e *Engine) sweep(ctx context.Context) {
+	view := e.Catalog.View()
+	if time.Since(time.Unix(0, e.swept.Load())) < e.Checkpoints.Spacing() && !e.nearlyFull(view) {
+		return
+	}
+	e.swept.Store(time.Now().UnixNano())
+	e.Sweeper.Sweep(ctx, view)
+}
