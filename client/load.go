@@ -7,8 +7,6 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"math"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -46,6 +44,9 @@ type Once struct {
 // ErrOtherContent is wrapped by the error of LoadOnce if the key was used before for a
 // source with another hash. Nothing was added.
 var ErrOtherContent = errors.New("other content was loaded with this key")
+
+// ErrUndone is wrapped by the error of a load whose key was used by a load that was rolled back since. Nothing was added.
+var ErrUndone = errors.New("the load with this key was rolled back")
 
 // LoadOnce is Load with a hash of the content, which the table stores with the key. A second
 // load with the same key adds nothing. It fails with ErrOtherContent if both loads have a
@@ -88,26 +89,18 @@ func (c *Client) LoadChanges(ctx context.Context, table string, how Changes, bat
 func (c *Client) Loaded(ctx context.Context, table string, once Once) (before wire.Receipt, known bool, err error) {
 	none := emptyBatch(arrow.NewSchema(nil, nil))
 	before, err = c.Load(ctx, table, once.Key, func(yield func(arrow.RecordBatch, error) bool) { yield(none, nil) })
-	if err != nil || !before.Duplicate {
+	if !before.Duplicate {
 		return wire.Receipt{}, false, err
 	}
 	return before, true, once.compare(before)
 }
 
-// IsUndone reports whether a table's history has a rollback to before the given version. The newest version then lacks the rows
-// of that load, and its idempotency key prevents loading them again.
-func IsUndone(history []wire.Commit, version int64) bool {
-	at := int64(math.MaxInt64) // the newest version descends from this one
-	for _, c := range slices.Backward(history) {
-		if to, rolledBack := c.RolledBackTo(); rolledBack && version < c.Version && c.Version <= at {
-			at = to
-		}
-	}
-	return at < version
-}
-
-// compare returns ErrOtherContent if an idempotency key is reused with a different content hash. A missing hash matches any hash.
+// compare returns ErrOtherContent if an idempotency key is reused with a different content hash, and ErrUndone if its load was
+// rolled back. A missing hash matches any hash.
 func (o Once) compare(before wire.Receipt) error {
+	if before.Undone {
+		return fault.Errorf(fault.BadInput, "key %q, version %d: %w", o.Key, before.Version, ErrUndone).WithHint("use a new key to load the rows again")
+	}
 	if o.Hash == nil || before.Content == "" {
 		return nil
 	}

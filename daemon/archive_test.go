@@ -148,7 +148,7 @@ func (r *testNode) checkBurntBuilding(places map[string]string, query, want stri
 		r.t.Fatal(err)
 	}
 	other := newTestNode(r.t, 1)
-	if _, err := client.Call(r.t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: backups}); err != nil {
+	if _, err := other.restore(wire.RestoreBackup{Vault: backups}); err != nil {
 		r.t.Fatal(err)
 	}
 	if got := other.answerWith(wire.ArchivedRestore, query); got != want {
@@ -281,7 +281,7 @@ func TestBucketVault(t *testing.T) {
 	if old, err := client.Call(t.Context(), site.c, wire.ActionAddVault, wire.AddVault{Name: "old", Place: place, Key: added.Key}); err != nil || !old.Foreign {
 		t.Errorf("the vault of another cluster: %+v, %v; want one to read", old, err)
 	}
-	if _, err := client.Call(t.Context(), site.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: "old"}); err != nil {
+	if _, err := site.restore(wire.RestoreBackup{Vault: "old"}); err != nil {
 		t.Fatal(err)
 	}
 	if got := site.count(all); got != before {
@@ -503,7 +503,7 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: backups, New: true}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: backups}); err != nil {
+		if _, err := site.follow(backups); err != nil {
 			t.Fatal(err)
 		}
 		if got := site.answerWith(wire.ArchivedRestore, "SELECT sum(id) FROM t"); got != want {
@@ -520,7 +520,7 @@ func TestArchivedRowsElsewhere(t *testing.T) {
 		t.Errorf("deleting a held, archived row: %v; want HELD, because a restore would not help", err)
 	}
 	follow("[16]")
-	if _, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.None{}); err != nil {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.Promote{}); err != nil {
 		t.Fatal(err)
 	}
 	site.addVault("own") // because the other one belongs to the first cluster
@@ -566,7 +566,7 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 	if _, err := client.Call(t.Context(), r.c, wire.ActionPruneBackups, wire.PruneBackups{Vault: "tape", Keep: time.Hour}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: other}); err != nil {
+	if _, err := r.restore(wire.RestoreBackup{Vault: other}); err != nil {
 		t.Fatal(err)
 	}
 	if got := r.answerWith(wire.ArchivedRestore, "SELECT sum(id) FROM t"); got != "[3]" {

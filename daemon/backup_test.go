@@ -212,7 +212,7 @@ func TestFollow(t *testing.T) {
 	site.start()
 	follow := func() wire.Followed {
 		t.Helper()
-		done, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: vault})
+		done, err := site.follow(vault)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -257,7 +257,7 @@ func TestFollow(t *testing.T) {
 	if err := os.RemoveAll(vault); err != nil {
 		t.Fatal(err)
 	}
-	done, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.None{})
+	done, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.Promote{})
 	if err != nil || done.Backup != second.Backup || done.Problem == "" || done.Missing <= 0 {
 		t.Errorf("%+v, %v; want the second backup, although the vault is gone", done, err)
 	}
@@ -268,80 +268,13 @@ func TestFollow(t *testing.T) {
 	if _, err := site.c.SQL(t.Context(), "DELETE FROM more"); !fault.IsCode(err, fault.Held) {
 		t.Errorf("the site has forgotten a legal hold: %v", err)
 	}
-	if _, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.None{}); !fault.IsCode(err, fault.Conflict) {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.Promote{}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("promoting again: %v", err)
 	}
 }
 
-// TestPromoteHalfway: if a step has copied some tables only, all go back to the backup before.
-func TestPromoteHalfway(t *testing.T) {
-	t.Parallel()
-	r := newTestNode(t, 1)
-	vault := t.TempDir()
-	for _, table := range []string{"a", "b"} {
-		r.query("CREATE TABLE " + table + " (x BIGINT)")
-	}
-	for n := range 2 {
-		for _, table := range []string{"a", "b"} {
-			r.query(fmt.Sprintf("INSERT INTO %s VALUES (%d)", table, n))
-		}
-		if n == 1 {
-			r.query("CREATE TABLE c (x BIGINT)")
-		}
-		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
-			t.Fatal(err)
-		}
-		if n == 0 {
-			continue
-		}
-		volumes, err := filepath.Glob(filepath.Join(vault, "volumes", "*.tar"))
-		if err != nil || len(volumes) != 2 {
-			t.Fatalf("%v, %v; want two volumes", volumes, err)
-		}
-		text, err := os.ReadFile(volumes[1])
-		if err != nil {
-			t.Fatal(err)
-		}
-		b := strings.Index(string(text), "b/0")
-		text[b+strings.Index(string(text[b:]), "TARN\x01")+70] ^= 1
-		if err := os.WriteFile(volumes[1], text, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	site := newTestNode(t, 1)
-	second, err := filepath.Glob(filepath.Join(vault, "backups", "*.json"))
-	if err != nil || len(second) != 2 {
-		t.Fatalf("%v, %v; want two backups", second, err)
-	}
-	if err := os.Rename(second[1], second[1]+".later"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: vault}); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(second[1]+".later", second[1]); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: vault}); !fault.IsCode(err, fault.Corrupt) {
-		t.Errorf("a damaged volume: %v; want CORRUPT", err)
-	}
-	if got := site.count("SELECT count(*) FROM a"); got != "[2]" {
-		t.Errorf("the interrupted step gave table a %s rows; want 2, or this test is about nothing", got)
-	}
-	done, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.None{})
-	if err != nil || done.Problem == "" {
-		t.Errorf("%+v, %v; want the first backup, and why not the second", done, err)
-	}
-	for _, table := range []string{"a", "b"} {
-		if got := site.count("SELECT count(*), max(x) FROM " + table); got != "[1 0]" {
-			t.Errorf("after the promotion table %s has %s; want the row of the first backup", table, got)
-		}
-	}
-}
-
 // TestFollowReplacedTable: a table of the other cluster may have the name of an earlier table or view, with other columns. If that step is
-// interrupted, the earlier one comes back.
+// interrupted, the earlier one stays.
 func TestFollowReplacedTable(t *testing.T) {
 	t.Parallel()
 	r := newTestNode(t, 1)
@@ -352,7 +285,7 @@ func TestFollowReplacedTable(t *testing.T) {
 		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
 			t.Fatal(err)
 		}
-		_, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: vault})
+		_, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.FollowBackups{Vault: vault})
 		return err
 	}
 	r.query("CREATE TABLE a (x BIGINT)")
@@ -390,10 +323,10 @@ func TestFollowReplacedTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.damageLast(vault)
-	if _, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.VaultName{Vault: vault}); !fault.IsCode(err, fault.Corrupt) {
+	if _, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.FollowBackups{Vault: vault}); !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("a damaged volume: %v; want CORRUPT", err)
 	}
-	if done, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.None{}); err != nil || done.Problem == "" {
+	if done, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.Promote{}); err != nil || done.Problem == "" {
 		t.Errorf("%+v, %v; want the backup before, and why not the newest", done, err)
 	}
 	if got := site.count("SELECT count(*), min(name) FROM a") + site.count("SELECT z FROM b"); got != "[1 new][5]" {

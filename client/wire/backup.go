@@ -13,8 +13,9 @@ var (
 	ActionVerifyBackup  = declare[VerifyBackup, VaultReport]("tarn.backup.verify", credential.Admin, once, "verify the files of backups")
 	ActionPruneBackups  = declare[PruneBackups, PrunedBackups]("tarn.backup.prune", credential.Admin, once, "remove old backups")
 	ActionRestoreBackup = declare[RestoreBackup, RestoredBackup]("tarn.backup.restore", credential.Admin, once, "restore tables from a backup")
-	ActionFollow        = declare[VaultName, Followed]("tarn.backup.follow", credential.Admin, once, "replicate the newest backup of another cluster")
-	ActionPromote       = declare[None, Promoted]("tarn.backup.promote", credential.Admin, once, "stop replicating and accept writes")
+	ActionReviewBackup  = declare[ReviewBackup, BackupReview]("tarn.backup.review", credential.Admin, retry, "list the settings that a backup would install")
+	ActionFollow        = declare[FollowBackups, Followed]("tarn.backup.follow", credential.Admin, once, "replicate the newest backup of another cluster")
+	ActionPromote       = declare[Promote, Promoted]("tarn.backup.promote", credential.Admin, once, "stop replicating and accept writes")
 )
 
 // VaultName names a vault: a directory on the node that receives the call, or s3://BUCKET/PREFIX.
@@ -60,12 +61,42 @@ type CreatedBackup struct {
 	CopiedBytes int64 `json:"copied_bytes"`
 }
 
-// RestoreBackup restores tables of a backup.
+// RestoreBackup restores tables of a backup, in one commit.
 type RestoreBackup struct {
 	Vault  string `json:"vault"`
 	Backup string `json:"backup,omitempty"` // its name, which may be abbreviated; "": the newest one
 	Table  string `json:"table,omitempty"`  // "": all tables and views
 	As     string `json:"as,omitempty"`     // new name of the table; "": the same
+
+	Exclude []string `json:"exclude,omitempty"` // tables and views to omit
+	Confirm string   `json:"confirm,omitempty"` // BackupReview.Digest
+}
+
+// FollowBackups advances a standby cluster, or an empty cluster, to the newest backup in a vault.
+type FollowBackups struct {
+	Vault   string `json:"vault"`
+	Confirm string `json:"confirm,omitempty"` // BackupReview.Digest
+}
+
+// Promote makes a standby cluster writable.
+type Promote struct {
+	AsIs    bool   `json:"as_is,omitempty"`   // do not apply the newest backup first
+	Confirm string `json:"confirm,omitempty"` // BackupReview.Digest
+}
+
+// ReviewBackup requests the settings that a restore would install. With Follow, it is about the next step of a standby cluster, and
+// Vault defaults to the vault that the cluster follows.
+type ReviewBackup struct {
+	RestoreBackup
+	Follow bool `json:"follow,omitempty"`
+}
+
+// BackupReview lists the vaults, storage policies and legal holds that a backup would install. If there are any, a request to
+// apply the backup fails with fault.InvalidArgument unless it confirms Digest.
+type BackupReview struct {
+	Backup   string   `json:"backup"`
+	Settings []string `json:"settings"`         // one printable line each
+	Digest   string   `json:"digest,omitempty"` // of Settings and the backup's cluster
 }
 
 // RestoredTable describes a table that was restored from a backup.

@@ -146,4 +146,7 @@ type Receipt struct {
 
 	// Content is LoadEnd.Content of the earlier load, if the key is a duplicate.
 	Content string `json:"content,omitempty"`
+
+	// Undone is set if the key is a duplicate, and the table lacks the rows because of a rollback.
+	Undone bool `json:"undone,omitempty"`
 }

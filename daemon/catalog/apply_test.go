@@ -297,7 +297,7 @@ func TestKeys(t *testing.T) {
 	if again := w.must(cmd); again.Duplicate || again.Version != first.Version {
 		t.Errorf("retry with a key: got %+v; want success, for its files are in use", again)
 	}
-	if v, ok := w.s.TableStore.CommittedKey(table.ID, "2026-03-01.csv"); !ok || v != (Keyed{Version: first.Version}) {
+	if v, ok := w.s.TableStore.CommittedKey(table.ID, "2026-03-01.csv"); !ok || v.Version != first.Version {
 		t.Errorf("committed key: got %+v, %v; want version %d", v, ok, first.Version)
 	}
 	if got := verdict(w.s, NewSegmentID(e, 2)); got != Wait {
@@ -322,7 +322,7 @@ func TestKeyContent(t *testing.T) {
 	other := commitOf(e, table, 2)
 	other.Change.(*CommitSegments).Key = "orders.csv"
 	other.Change.(*CommitSegments).Content = "0c0d"
-	if r := w.must(other); !r.Duplicate || r.Content != "0a0b" || r.Version != first.Version {
+	if r := w.must(other); !r.Duplicate || r.Keyed.Content != "0a0b" || r.Version != first.Version {
 		t.Errorf("same key, other content: got %+v; want a duplicate with the content 0a0b", r)
 	}
 	other.Change.(*CommitSegments).Key = ""

@@ -88,8 +88,8 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	}), nil
 }
 
-// branch returns the start of a table clone: t's columns and options at a version, without history. It inherits the idempotency keys up
-// to that version, because it gets their rows, but no producer sequence numbers, which are per table.
+// branch returns the start of a table clone: t's columns and options at a version, without history. It inherits the idempotency keys of
+// the loads in that version, but no producer sequence numbers, which are per table.
 func (t *table) branch(at *Snapshot) *table {
 	next := *t
 	next.schemas = maps.Clone(t.schemas)
@@ -101,12 +101,7 @@ func (t *table) branch(at *Snapshot) *table {
 	next.commits = collections.List[Commit]{}
 	next.producers = collections.NewWindow[producer]()
 	next.forgot = time.Time{}
-	next.keys = collections.NewWindow[Keyed]()
-	t.keys.Each(func(key string, k Keyed) {
-		if k.Version <= at.Version {
-			next.keys.Put(key, k)
-		}
-	})
+	next.keys = t.keysIn(at.Version)
 	return &next
 }
 

@@ -28,9 +28,6 @@ type Command struct {
 	// Statement is the id of the DDL statement behind the command, so that a client's retry has no second effect.
 	Statement string `json:"statement,omitempty"`
 
-	// Copied marks a change that is replicated from the primary cluster; see Follow.
-	Copied bool `json:"copied,omitempty"`
-
 	Change Change `json:"change"`
 }
 
@@ -101,7 +98,7 @@ type Result struct {
 	Reserved   TableID      // result of ReserveTable
 	Version    Version      // CommitSegments, CreateTable, AlterTable: the version of the change
 	Duplicate  bool         // the idempotency key, or the table to create, existed before
-	Content    string       // CommitSegments, Duplicate: content hash of the earlier commit, see Keyed
+	Keyed      Keyed        // CommitSegments, Duplicate: the earlier commit with the idempotency key
 	Duplicates []Duplicate  // batches for which CommitSegments was rejected
 }
 

@@ -62,10 +62,8 @@ type CommitSegments struct {
 	// Create creates the table in the same step. Table is then a reserved id.
 	Create *wire.CreateTable `json:"create,omitempty"`
 
-	// Restore creates a table from a backup in the same step. Table is then a reserved id, and the segments may have any schema
-	// of the table.
-	Restore *TableDefinition `json:"restore,omitempty"`
-	Holds   []wire.Hold      `json:"holds,omitempty"` // legal holds of the restored table, set atomically with the commit
+	// Restore creates or updates a table from a backup in the same step; see ApplyBackup. The segments may have any schema of the table.
+	Restore *TableCopy `json:"restore,omitempty"`
 
 	Key       string `json:"key,omitempty"`       // idempotency key of the table
 	Content   string `json:"content,omitempty"`   // hash of the data loaded under Key
@@ -80,7 +78,7 @@ type CommitSegments struct {
 }
 
 func (c *CommitSegments) kind() kind {
-	if c.Operation == OperationMerge || c.Restore != nil {
+	if c.Operation == OperationMerge {
 		return kind{"commit_segments", transactional | onFollower}
 	}
 	return kind{"commit_segments", transactional}
@@ -125,17 +123,13 @@ func (c *CommitSegments) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	if k, ok := s.TableStore.CommittedKey(c.Table, c.Key); ok {
-		return Result{Table: t.newest, Version: k.Version, Duplicate: true, Content: k.Content}, nil
+		return Result{Table: t.newest, Version: k.Version, Duplicate: true, Keyed: k}, nil
 	}
 	if dups := s.TableStore.duplicates(c.Table, c.Producers); len(dups) > 0 {
 		return Result{Duplicates: dups}, fault.Errorf(fault.Conflict, "%s of this commit had already been committed", fault.Count(len(dups), "batch"))
 	}
 
-	r, err := c.commit(s, *t)
-	if err == nil {
-		s.restoreHolds(c.Holds)
-	}
-	return r, err
+	return c.commit(s, *t)
 }
 
 func (c *CommitSegments) newFields() []schema.Field {
@@ -338,7 +332,7 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 		Segments: len(added), SchemaID: t.newest.Schema.ID, TotalRows: -removed,
 	}
 	if c.Operation != OperationMerge {
-		entry.Deleted = removed
+		entry.Deleted = max(0, removed) // a second site may get deleted rows back
 	}
 	for _, seg := range added {
 		entry.Rows += seg.LiveRows()
@@ -413,7 +407,7 @@ func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
 
 	if c.Key != "" {
 		t.keys = t.keys.Edit()
-		t.keys.Put(c.Key, Keyed{version, c.Content})
+		t.keys.Put(c.Key, Keyed{Version: version, Content: c.Content})
 		t.trimKeys()
 	}
 }

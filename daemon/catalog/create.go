@@ -149,42 +149,6 @@ func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 	return t.publish().newest, nil
 }
 
-// restoreFor creates or redefines the table that the commit restores from a backup.
-func (c *CommitSegments) restoreFor(s *State) error {
-	if s.follow != nil {
-		if err := s.follow.checkStep(c); err != nil {
-			return err
-		}
-	}
-	if old, err := s.tableNamed(c.Restore.Name); err == nil {
-		switch {
-		case s.follow == nil:
-			return ExistsError(old.name)
-		case old.id == c.Table:
-			if err := old.checkCopiedOnce(c); err != nil {
-				return err
-			}
-			return s.redefine(old, *c.Restore)
-		}
-		if _, err := (&DropTable{Name: old.name}).apply(s); err != nil { // another table has its name now
-			return err
-		}
-	}
-	if err := s.TableStore.checkReserved(c.Table); err != nil {
-		return err
-	}
-	if err := s.Namespace.checkFree(c.Restore.Name); err != nil {
-		return err
-	}
-	t, created, err := c.Restore.restored(c.Table)
-	if err != nil {
-		return err
-	}
-	edit(&s.Namespace.tables).Set(t.name, t.id)
-	s.commitTo(t, created)
-	return nil
-}
-
 func newTable(c wire.CreateTable) (*table, error) {
 	first, err := firstSchema(c.Fields)
 	if err != nil {

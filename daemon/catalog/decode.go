@@ -106,6 +106,7 @@ func (d *decoder) take(r record) error {
 		d.s.TableStore.lastID = r.Meta.LastTable
 		d.s.protocol = r.Meta.Protocol
 		d.s.follow = r.Meta.Follow
+		d.s.Vaults.backups = r.Meta.Backups
 		return d.takeRecovery(r.Meta.Recovery)
 	case r.Proposal != nil:
 		return d.takeProposal(*r.Proposal)
@@ -144,7 +145,7 @@ func (d *decoder) takePart(r record) error {
 	case r.Producer != nil:
 		return takeEntry(d.table.producers, r.Producer.ID, producer{r.Producer.Seq, r.Producer.Version, r.Producer.At})
 	case r.Key != nil:
-		return takeEntry(d.table.keys, r.Key.Key, Keyed{r.Key.Version, r.Key.Content})
+		return takeEntry(d.table.keys, r.Key.Key, r.Key.Keyed)
 	}
 	return errors.New("the record is empty")
 }

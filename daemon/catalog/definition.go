@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -36,10 +37,33 @@ func (ts *TableStore) Definition(id TableID) TableDefinition {
 	return t.definition()
 }
 
-// HasDefinition reports whether a table exists with this definition.
+// HasDefinition reports whether a table exists with this definition, ignoring old schemas that d does not need.
 func (ts *TableStore) HasDefinition(id TableID, d TableDefinition) bool {
 	t, ok := ts.tables.Get(id)
-	return ok && t.has(d)
+	if !ok {
+		return false
+	}
+	now := t.definition()
+	now.Schemas = slices.DeleteFunc(now.Schemas, func(s wire.SchemaInfo) bool {
+		return !slices.ContainsFunc(d.Schemas, func(needed wire.SchemaInfo) bool { return needed.ID == s.ID })
+	})
+	return reflect.DeepEqual(now, d)
+}
+
+// Continues reports whether d can be a later definition of a table, which may be dropped. A cluster that was recovered to an
+// earlier state may have reused the ids of the table or its schemas.
+func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
+	t := ts.tableEvenDropped(id)
+	if t == nil || len(d.Schemas) == 0 {
+		return false
+	}
+	for _, later := range d.Schemas {
+		if old := t.schemas[later.ID]; old != nil && !reflect.DeepEqual(old.Fields, later.Fields) {
+			return false
+		}
+	}
+	newest := d.Schemas[len(d.Schemas)-1].ID
+	return newest >= t.newest.Schema.ID && reflect.DeepEqual(t.partition, d.PartitionBy)
 }
 
 // table builds a table from the definition, without id and versions.
@@ -66,36 +90,40 @@ func (d TableDefinition) table() (*table, error) {
 	return t, errors.Join(checkTableName(d.Name), checkOptions(d.Options))
 }
 
-// restored builds an empty table from a backup's table definition, and returns it with the commit for its first version.
-func (d TableDefinition) restored(id TableID) (*table, Commit, error) {
+// restored builds an empty table from a backup's table definition. Its version is 0 until the first commit.
+func (d TableDefinition) restored(id TableID) (*table, error) {
 	if len(d.Schemas) == 0 {
-		return nil, Commit{}, fault.Errorf(fault.InvalidArgument, "table %q has no columns", d.Name)
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no columns", d.Name)
 	}
 	t, err := d.table()
 	if err != nil {
-		return nil, Commit{}, invalid(err)
+		return nil, invalid(err)
 	}
 	newest := d.Schemas[len(d.Schemas)-1]
 	if err := t.checkFieldsOf(newest.Schema()); err != nil {
-		return nil, Commit{}, invalid(err)
+		return nil, invalid(err)
 	}
-	if _, err := resolveIndexes(newest.Schema(), t.options); err != nil {
-		return nil, Commit{}, err
-	}
-	t.id = id
-	t.setSegments(nil)
-	return t, Commit{Operation: "create", SchemaID: newest.ID}, nil
-}
-
-// RestoredTable returns the first version of a table that is about to be restored from a backup, so that its segments can be written. id
-// comes from ReserveTable.
-func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
-	t, created, err := d.restored(id)
+	resolved, err := resolveIndexes(newest.Schema(), t.options)
 	if err != nil {
 		return nil, err
 	}
-	created.Version = 1
-	t.commits = t.commits.Append(created)
+	if PolicyOf(t.options) != nil && resolved.StoragePolicy != t.options.StoragePolicy {
+		return nil, fault.Errorf(fault.InvalidArgument, "the storage policy %q of table %q is not in canonical form", t.options.StoragePolicy, d.Name)
+	}
+
+	t.id = id
+	t.setSegments(nil)
+	t.newest = t.snapshot(Commit{SchemaID: newest.ID}, t.live.View)
+	return t, nil
+}
+
+// RestoredTable returns an empty version of a table that is about to be copied from a backup, so that its segments can be written.
+func (d TableDefinition) RestoredTable(id TableID) (*Snapshot, error) {
+	t, err := d.restored(id)
+	if err != nil {
+		return nil, err
+	}
+	t.commits = t.commits.Append(Commit{Version: 1, SchemaID: t.newest.Schema.ID})
 	return t.publish().newest, nil
 }
 

@@ -34,7 +34,11 @@ type DeletedFrom struct {
 // segmentChange is a commit's effect on a live segment.
 type segmentChange struct {
 	seen    SegmentID // the deletion file that the writer read
-	deleted *Deleted  // nil: the whole segment is removed
+	deleted *Deleted  // nil: the whole segment is removed, unless source is set
+
+	// source is set on a second site, where deleted may have any rows or none, because the primary can roll a deletion back.
+	source *Source
+	from   Version // the commit's version, if source is set
 }
 
 // changes returns the commit's effect on segments that were live before it.
@@ -56,7 +60,7 @@ func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, 
 				continue
 			}
 			rows++
-			all[from.Segment] = segmentChange{from.Seen, &Deleted{version, c.Delete.File.Segment, from.Rows}}
+			all[from.Segment] = segmentChange{seen: from.Seen, deleted: &Deleted{version, c.Delete.File.Segment, from.Rows}}
 		}
 	}
 	if len(all) < len(c.Remove)+rows {
@@ -64,6 +68,11 @@ func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, 
 	}
 	for _, seg := range c.Segments {
 		delete(all, seg.ID)
+	}
+	if c.Restore != nil {
+		for id, source := range c.Restore.Sources {
+			all[id] = segmentChange{deleted: all[id].deleted, source: &source, from: version}
+		}
 	}
 	return all, nil
 }
@@ -129,6 +138,13 @@ func (t *table) replace(old, next []*Segment, version Version) {
 // changed returns a live segment's entry after a commit deletes rows, or nil if the whole segment is removed. A concurrent deletion is a
 // write conflict.
 func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
+	if change.source != nil {
+		next := *seg
+		next.From = change.from
+		next.Deleted = change.deleted
+		next.Source = change.source
+		return &next, nil
+	}
 	if change.seen != seg.DeletedFile() {
 		return nil, fault.Errorf(fault.Conflict, "write conflict: rows in segment %s of table %q were deleted concurrently", seg.ID, t.name)
 	}

@@ -80,6 +80,8 @@ type metaRecord struct {
 	Recovery  *Recovery `json:"recovery,omitempty"` // nil: none
 	Protocol  Protocol  `json:"protocol,omitempty"`
 	Follow    *Follow   `json:"follow,omitempty"`
+
+	Backups []NoteBackup `json:"backups,omitempty"`
 }
 
 // partRecord is the Raft snapshot record for one chunk of a large command whose last chunk has not arrived. Chunks are stored in order.
@@ -130,9 +132,8 @@ type producerRecord struct {
 }
 
 type keyRecord struct {
-	Key     string  `json:"key"`
-	Version Version `json:"version"`
-	Content string  `json:"content,omitempty"`
+	Key string `json:"key"`
+	Keyed
 }
 
 type schemaRecord struct {
@@ -224,7 +225,7 @@ func (e *encoder) end() {
 }
 
 func (e *encoder) state(s *State) {
-	meta := metaRecord{s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow}
+	meta := metaRecord{s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups}
 	if s.recovery.Number > 0 {
 		meta.Recovery = &s.recovery
 	}
@@ -303,7 +304,7 @@ func (e *encoder) table(t *table, dropped *dropRecord) {
 		e.put(record{Segment: s})
 	}
 	t.producers.Each(func(id string, p producer) { e.put(record{Producer: &producerRecord{id, p.seq, p.version, p.at}}) })
-	t.keys.Each(func(key string, k Keyed) { e.put(record{Key: &keyRecord{key, k.Version, k.Content}}) })
+	t.keys.Each(func(key string, k Keyed) { e.put(record{Key: &keyRecord{key, k}}) })
 }
 
 func hashText(h *xxh3.Hasher) string {

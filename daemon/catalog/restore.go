@@ -336,7 +336,7 @@ func (a *restoration) commit(t *table, taken []FoundSegment, removed map[Segment
 		} else if t.isHeld(seg, a.s.time) {
 			continue // a deletion may have been refused, and its file still be there
 		} else if d := a.deletionOf(t.id, seg, version); d != nil {
-			changes[seg.ID] = segmentChange{seg.DeletedFile(), d}
+			changes[seg.ID] = segmentChange{seen: seg.DeletedFile(), deleted: d}
 		}
 	}
 	var segments []Segment

@@ -90,9 +90,6 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 // retained returns the versions of a table to keep: versions within the retention period, as far as space allows, and versions
 // in use.
 func (s *State) retained(t *table, now time.Time, inUse []TableVersion) collections.List[Commit] {
-	if s.follow != nil && s.follow.Next != "" { // a promotion may have to roll back
-		return t.commits
-	}
 	read := map[Version]bool{}
 	for _, v := range inUse {
 		if v.Table == t.id {

@@ -74,6 +74,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 
 	slices.SortFunc(again, compareSegments)
 	t.replace(ended, again, version)
+	t.rollBackKeys(before.Version, version)
 	return s.commitTo(&t, entry), nil
 }
 

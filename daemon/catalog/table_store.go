@@ -41,6 +41,14 @@ func (ts *TableStore) tableEvenDropped(id TableID) *table {
 	return nil
 }
 
+// EvenDropped returns the newest snapshot of a table, even if it is dropped but not yet purged, or nil.
+func (ts *TableStore) EvenDropped(id TableID) *Snapshot {
+	if t := ts.tableEvenDropped(id); t != nil {
+		return t.newest
+	}
+	return nil
+}
+
 // eachTable calls f for all tables, including dropped tables, until f returns false.
 func (ts *TableStore) eachTable(f func(*table) bool) {
 	more := true
@@ -131,12 +139,6 @@ func (ts *TableStore) CommittedBatch(id TableID, batch wire.BatchID) (Version, b
 func (ts *TableStore) MayHaveForgotten(id TableID, sent time.Time) bool {
 	t, ok := ts.tables.Get(id)
 	return ok && !t.forgot.IsZero() && !t.forgot.Before(sent)
-}
-
-// Keyed describes the earlier commit that used an idempotency key.
-type Keyed struct {
-	Version Version // may have expired
-	Content string  // the client's hash of the loaded data; "" if none was sent
 }
 
 // CommittedKey returns a table's commit with this idempotency key.

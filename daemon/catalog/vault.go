@@ -18,6 +18,8 @@ type Vaults struct {
 	byName collections.Map[string, Vault]
 	copies collections.Map[SegmentID, []string]  // vaults with a copy of a segment that is still on disks
 	wanted collections.Map[SegmentID, time.Time] // archived segments to restore, and until when
+
+	backups []NoteBackup // oldest first
 }
 
 func newVaults() Vaults {

@@ -75,6 +75,9 @@ func (j *job) run(ctx context.Context) (result, error) {
 	}
 
 	switch {
+	case errors.Is(err, client.ErrUndone):
+		return result{}, fault.Errorf(fault.BadInput, "the file was loaded in version %d, but the table has since been rolled back to an earlier version", receipt.Version).
+			WithHint("%s", j.renameHint("to load it again"))
 	case errors.Is(err, client.ErrOtherContent):
 		return result{}, fault.Errorf(fault.BadInput, "a file with this name but different contents was loaded in version %d", receipt.Version).
 			WithHint("%s", j.renameHint("to add all its rows to those of the earlier file"))
@@ -182,8 +185,7 @@ func (j *job) record(first *attempt) error {
 	return nil
 }
 
-// earlier describes the earlier commit with the file's idempotency key. It fails if that commit was rolled back, because then
-// the table lacks the rows.
+// earlier describes the earlier commit with the file's idempotency key.
 func (j *job) earlier(ctx context.Context, version int64) (result, error) {
 	commits, err := j.box.lake.History(ctx, j.file.folder.table)
 	if err != nil {
@@ -195,10 +197,6 @@ func (j *job) earlier(ctx context.Context, version int64) (result, error) {
 		if c.Version == version && c.Key == keyOf(j.file.name) {
 			r.rows = c.Rows
 		}
-	}
-	if client.IsUndone(commits, version) {
-		return r, fault.Errorf(fault.BadInput, "the file was loaded in version %d, but the table has since been rolled back to an earlier version", version).
-			WithHint("%s", j.renameHint("to load it again"))
 	}
 	return r, nil
 }

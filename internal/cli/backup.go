@@ -44,7 +44,7 @@ into the mount point of an unmounted disk.`,
 	c.RunE = func(c *cobra.Command, args []string) error {
 		req.Vault = args[0]
 		return repeat(c.Context(), conn, term, every, func(ctx context.Context, n *client.Client) error {
-			b, err := client.Call(ctx, n, wire.ActionCreateBackup, req)
+			b, err := callWithProgress(ctx, n, term, wire.ActionCreateBackup, req)
 			if err == nil {
 				fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s copied\n", b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
 				printArchived(term, b.Archived, req.Vault)
@@ -65,15 +65,16 @@ func printArchived(term *terminal, elsewhere wire.ArchivedElsewhere, vault strin
 // repeat calls f with a connected client: once, or in a loop if every is an interval such as 1h. In the loop, retryable errors
 // are only printed.
 func repeat(ctx context.Context, conn *connection, term *terminal, every string, f func(context.Context, *client.Client) error) error {
+	once := func() error { return conn.withClient(ctx, func(n *client.Client) error { return f(ctx, n) }) }
 	if every == "" {
-		return conn.withProgress(ctx, f)
+		return once()
 	}
 	pause, err := span.Parse(every)
 	if err != nil {
 		return err
 	}
 	for {
-		err := conn.withProgress(ctx, f)
+		err := once()
 		if err != nil && !fault.FromError(err).Retryable() {
 			return err
 		}
@@ -94,17 +95,22 @@ func backupFollow(conn *connection, term *terminal) *cobra.Command {
 		Long: `Replicate another cluster's backups into this cluster, for disaster recovery. This
 cluster must be empty at first. It becomes a standby (a second site): its tables are
 read-only until "tarn backup promote". Each run copies only the changes since the
-previous run.
+previous run, and commits them at once. New vaults, storage policies and legal holds
+need a confirmation.
 
 On the primary cluster, run "tarn backup create VAULT --every 1m" with the same vault.`,
 		Example: "  tarn backup follow 's3://lake/backups?region=eu-central-1' --every 1m",
 		Args:    args(cobra.ExactArgs(1)),
 	}
 	c.Flags().StringVar(&every, "every", "", "`TIME` interval between checks for a new backup; runs until interrupted (default: check once)")
+	settings := confirmationFlags(c, term)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		last := ""
+		review := wire.ReviewBackup{RestoreBackup: wire.RestoreBackup{Vault: args[0]}, Follow: true}
 		return repeat(c.Context(), conn, term, every, func(ctx context.Context, n *client.Client) error {
-			f, err := client.Call(ctx, n, wire.ActionFollow, wire.VaultName{Vault: args[0]})
+			f, err := confirmed(ctx, n, settings, review, func(digest string) (wire.Followed, error) {
+				return callWithProgress(ctx, n, term, wire.ActionFollow, wire.FollowBackups{Vault: args[0], Confirm: digest})
+			})
 			if err == nil && f.Backup != last {
 				fmt.Fprintf(term.stdout, "applied backup %s: %s changed, %s copied\n", f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
 				last = f.Backup
@@ -116,25 +122,30 @@ On the primary cluster, run "tarn backup create VAULT --every 1m" with the same 
 }
 
 func backupPromote(conn *connection, term *terminal) *cobra.Command {
-	return &cobra.Command{
+	var req wire.Promote
+	c := &cobra.Command{
 		Use:     "promote",
 		Short:   "Fail over to this standby cluster and make its tables writable",
 		Example: "  tarn backup promote",
 		Args:    args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
-				p, err := client.Call(ctx, n, wire.ActionPromote, wire.None{})
-				if err != nil {
-					return err
-				}
-				fmt.Fprintf(term.stdout, "the tables are writable, as of backup %s\nmissing: commits of the last %.0f seconds, since %s\n", p.Backup, p.Missing.Seconds(), p.Time.Format(time.DateTime))
-				if p.Problem != "" {
-					fmt.Fprintf(term.stderr, "no newer backup was found: %s\n", p.Problem)
-				}
-				return nil
-			})
-		},
 	}
+	c.Flags().BoolVar(&req.AsIs, "as-is", false, "do not apply the newest backup first")
+	settings := confirmationFlags(c, term)
+	c.RunE = conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+		p, err := confirmed(ctx, n, settings, wire.ReviewBackup{Follow: true}, func(digest string) (wire.Promoted, error) {
+			req.Confirm = digest
+			return callWithProgress(ctx, n, term, wire.ActionPromote, req)
+		})
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(term.stdout, "the tables are writable, as of backup %s\nmissing: commits of the last %.0f seconds, since %s\n", p.Backup, p.Missing.Seconds(), p.Time.Format(time.DateTime))
+		if p.Problem != "" {
+			fmt.Fprintf(term.stderr, "no newer backup was applied: %s\n", p.Problem)
+		}
+		return nil
+	})
+	return c
 }
 
 func backupList(conn *connection, out *output) *cobra.Command {
@@ -224,24 +235,28 @@ func backupRestore(conn *connection, term *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore VAULT",
 		Short: "Restore all tables, or a single table, from a backup",
-		Long: `Restore all tables and views, or a single table, from a backup. Existing tables are
-never overwritten: use --as to restore a table under another name.`,
+		Long: `Restore all tables and views, or a single table, from a backup, in one commit.
+Existing tables are never overwritten: use --as to restore a table under another name.
+Vaults, storage policies and legal holds in the backup need a confirmation.`,
 		Example: "  tarn backup restore /mnt/shelf\n  tarn backup restore /mnt/shelf --backup 2026-12-24 --table orders --as orders_before",
 		Args:    args(cobra.ExactArgs(1)),
 	}
 	c.Flags().StringVar(&req.Backup, "backup", "", "`BACKUP` backup name or name prefix (default: the newest backup)")
 	c.Flags().StringVar(&req.Table, "table", "", "`TABLE` restore only this table")
 	c.Flags().StringVar(&req.As, "as", "", "`NAME` with --table: name for the restored table")
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.Flags().StringArrayVar(&req.Exclude, "exclude", nil, "`NAME` omit this table or view; may be repeated")
+	settings := confirmationFlags(c, term)
+	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
 		req.Vault = args[0]
-		return conn.withProgress(c.Context(), func(ctx context.Context, n *client.Client) error {
-			done, err := client.Call(ctx, n, wire.ActionRestoreBackup, req)
-			for _, t := range done.Tables {
-				fmt.Fprintf(term.stdout, "%s: %s\n", t.Name, fault.Count(t.Rows, "row"))
-			}
-			printArchived(term, done.Archived, req.Vault)
-			return err
+		done, err := confirmed(ctx, n, settings, wire.ReviewBackup{RestoreBackup: req}, func(digest string) (wire.RestoredBackup, error) {
+			req.Confirm = digest
+			return callWithProgress(ctx, n, term, wire.ActionRestoreBackup, req)
 		})
-	}
+		for _, t := range done.Tables {
+			fmt.Fprintf(term.stdout, "%s: %s\n", t.Name, fault.Count(t.Rows, "row"))
+		}
+		printArchived(term, done.Archived, req.Vault)
+		return err
+	})
 	return c
 }

@@ -42,5 +42,7 @@ const (
 	MergeAgain                     // a merge is committed although its inputs are gone
 	ScrubDataOnly                  // parity and second copies are not read back
 	SweepCheckpointed              // garbage is collected although the newest checkpoint needs it
+	FollowByTable                  // a second site commits a backup table by table
+	BackupByTable                  // a backup reads its tables at different commits
 	Last                           // the number of faults, not a fault
 )

@@ -247,6 +247,12 @@ class _Stream:
             self._writer.close()  # raises the error of the node
             raise error("UNAVAILABLE", "the node closed the stream without a response", answered=False)
         sent = json.loads(answer.to_pybytes())
+        if sent.get("undone"):
+            raise error(
+                "BAD_INPUT",
+                f"the rows with this key were added in version {sent['version']}, but that version was rolled back: nothing was added now",
+                "use a new key to add the rows again",
+            )
         self.content = sent.get("content", "")
         return Receipt(sent["version"], sent["rows"], sent.get("duplicate", False), sent.get("replaced", 0), sent.get("deleted", 0))
 

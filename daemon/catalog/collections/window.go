@@ -47,6 +47,25 @@ func (w Window[V]) Put(key string, value V) {
 	w.byAge.Set(newest+1, key)
 }
 
+// Delete removes an entry, if it exists.
+func (w Window[V]) Delete(key string) {
+	if e, ok := w.byKey.Get(key); ok {
+		w.byAge.Delete(e.age)
+		w.byKey.Delete(key)
+	}
+}
+
+// Map returns a new window with the results of f, in the same order. It omits the entries for which f returns false.
+func (w Window[V]) Map(f func(V) (V, bool)) Window[V] {
+	next := NewWindow[V]()
+	w.Each(func(key string, old V) {
+		if value, keep := f(old); keep {
+			next.Put(key, value)
+		}
+	})
+	return next
+}
+
 // Trim drops the oldest entries until keep entries are left, or until mustStay is true for the oldest.
 func (w Window[V]) Trim(keep int, mustStay func(V) bool) {
 	for w.byAge.Len() > keep {

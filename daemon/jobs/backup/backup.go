@@ -2,16 +2,14 @@
 //
 //	done, err := backup.Create(ctx, engine, v, backup.Options{Cluster: id, Now: now})
 //	b, err := backup.Find(v, "2026-12-23")
-//	tables, err := backup.Restore(ctx, engine, v, b, []backup.Choice{{Table: "orders", As: "orders_before"}}, nil)
+//	restored, err := backup.Restore(ctx, engine, v, b, wire.RestoreBackup{Table: "orders", As: "orders_before"}, nil)
 //
 // A backup is one catalog state, so it is consistent across all tables. Backups are incremental: segments are immutable, and a
-// segment that the vault already has is not copied again. See docs/decisions/0147-backups.md.
+// segment that the vault already has is not copied again. See docs/decisions/0147-backups.md and
+// 0178-a-backup-is-applied-in-one-commit.md.
 package backup
 
 import (
-	"encoding/json"
-	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -20,16 +18,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
-	"github.com/zeebo/xxh3"
 )
 
 // Backup is the manifest of a backup. Its JSON is part of the vault format: fields may be added but never renamed.
 type Backup struct {
 	Name    string       `json:"name"` // the formatted Time
 	Cluster string       `json:"cluster"`
+	Vault   string       `json:"vault"` // id of the vault to which it was written
 	Time    time.Time    `json:"time"`
 	Index   uint64       `json:"index"` // catalog log index
 	Tables  []Table      `json:"tables"`
@@ -38,15 +35,19 @@ type Backup struct {
 
 	Vaults []catalog.Vault `json:"vaults,omitempty"` // that hold archived rows, without their keys
 	Holds  []wire.Hold     `json:"holds,omitempty"`
+
+	digest string // SHA-256 of the stored JSON; see catalog.NoteBackup
 }
 
 // Table is a backed-up table with its segments.
 type Table struct {
 	catalog.TableDefinition
+	ID       catalog.TableID    `json:"id"`
 	Version  catalog.Version    `json:"version"`
 	Rows     int64              `json:"rows"`
 	Segments []*catalog.Segment `json:"segments"`
 	Deleted  map[string]string  `json:"deleted,omitempty"` // hashes of the files with deleted rows, by name
+	Loads    catalog.Loads      `json:"loads,omitzero"`
 }
 
 const (
@@ -57,21 +58,28 @@ const (
 
 // describe returns the backup manifest for a catalog state.
 func describe(view *catalog.State, cluster string, now time.Time) *Backup {
-	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Namespace.Views(), Schemas: view.Namespace.Schemas(), Holds: view.LegalHolds()}
+	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Namespace.Views(), Schemas: view.Namespace.CreatedSchemas(), Holds: view.LegalHolds()}
 	for _, v := range view.Vaults.All() {
 		v.Key = ""
 		b.Vaults = append(b.Vaults, v)
 	}
 	for _, t := range view.Tables() {
-		out := Table{TableDefinition: view.TableStore.Definition(t.ID), Version: t.Version, Rows: t.Commit.TotalRows, Segments: t.Segments(), Deleted: map[string]string{}}
-		for _, seg := range out.Segments {
-			if at, ok := view.Topology.Locate(seg.DeletedFile()); ok {
-				out.Deleted[baseOf(seg.Deleted.File)] = at.Data[at.DataIndex()].Hash
-			}
-		}
-		b.Tables = append(b.Tables, out)
+		b.Tables = append(b.Tables, describeTable(view, t))
 	}
 	return b
+}
+
+func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
+	out := Table{
+		TableDefinition: view.TableStore.Definition(t.ID), ID: t.ID, Version: t.Version, Rows: t.Commit.TotalRows,
+		Segments: t.Segments(), Deleted: map[string]string{}, Loads: view.TableStore.Loads(t.ID),
+	}
+	for _, seg := range out.Segments {
+		if at, ok := view.Topology.Locate(seg.DeletedFile()); ok {
+			out.Deleted[baseOf(seg.Deleted.File)] = at.Data[at.DataIndex()].Hash
+		}
+	}
+	return out
 }
 
 // sourceOf returns the vault files of a segment.
@@ -106,45 +114,6 @@ func (t Table) files(f func(file catalog.FileHash, of *catalog.Segment, rows int
 
 // baseOf returns a segment's file name in a vault, without folders.
 func baseOf(id catalog.SegmentID) string { return catalog.SegmentFile(id).String() }
-
-// sealed is the stored form of a backup manifest, with its checksum.
-type sealed struct {
-	Hash   string          `json:"hash"` // xxh3-128 of the rest, hexadecimal
-	Backup json.RawMessage `json:"backup"`
-}
-
-func (b *Backup) write(v *vault.Vault) error {
-	text, err := json.Marshal(b)
-	if err != nil {
-		return err
-	}
-	text, err = json.Marshal(sealed{tiering.HashText(xxh3.Hash128(text)), text})
-	if err != nil {
-		return err
-	}
-	return v.Write(path.Join(folder, b.Name+suffix), text)
-}
-
-func read(v *vault.Vault, name string) (*Backup, error) {
-	text, err := v.Read(path.Join(folder, name+suffix))
-	if err != nil {
-		return nil, err
-	}
-	var s sealed
-	b := &Backup{}
-	err = json.Unmarshal(text, &s)
-	if err == nil && tiering.HashText(xxh3.Hash128(s.Backup)) != s.Hash {
-		err = fmt.Errorf("checksum mismatch")
-	}
-	if err == nil {
-		err = json.Unmarshal(s.Backup, b)
-	}
-	if err != nil {
-		return nil, fault.Errorf(fault.Corrupt, "the manifest of backup %s is damaged: %w", name, err).
-			WithHint("restore another backup by name: tarn backup list VAULT; to discard this backup, remove %s from the vault", path.Join(folder, name+suffix))
-	}
-	return b, nil
-}
 
 // Names returns the names of the backups in a vault, the newest first.
 func Names(v *vault.Vault) ([]string, error) {

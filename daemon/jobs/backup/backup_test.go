@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"testing"
+	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
@@ -19,7 +20,8 @@ func TestFind(t *testing.T) {
 	}
 	const first, second, damaged, newest = "2024-01-01T00-00-00.000Z", "2024-01-02T00-00-00.000Z", "2023-01-01T00-00-00.000Z", "2024-02-01T00-00-00.000Z"
 	for _, name := range []string{second, newest, first, "not-a-backup"} {
-		if err := (&Backup{Name: name}).write(v); err != nil {
+		at, _ := time.Parse(nameLayout, name)
+		if err := (&Backup{Name: name, Time: at}).write(v); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -34,12 +35,21 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 	if err := vaultcopy.CheckOwner(v, o.Cluster); err != nil {
 		return done, err
 	}
+	id, err := vaultcopy.Identify(v)
+	if err != nil {
+		return done, err
+	}
+
 	for try := 1; ; try++ {
 		view, err := e.Catalog.Read(ctx)
 		if err != nil {
 			return done, err
 		}
 		done.Backup = describe(view, o.Cluster, o.Now)
+		done.Backup.Vault = id
+		if failpoint.On(failpoint.BackupByTable) {
+			view = done.Backup.describeLater(e, view)
+		}
 		c := &vaultcopy.Copier{Engine: e, Vault: v, View: view}
 		err = copyTables(ctx, c, done.Backup, o.Meter)
 		done.Files += c.Files
@@ -47,11 +57,26 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 		if expired := (*vaultcopy.ExpiredError)(nil); errors.As(err, &expired) && try < maxTries {
 			continue
 		}
+		if err == nil {
+			err = done.Backup.write(v)
+		}
 		if err != nil {
 			return done, err
 		}
-		return done, done.Backup.write(v)
+		return done, e.Must(ctx, catalog.Command{Change: &catalog.NoteBackup{Vault: id, Digest: done.Backup.digest}})
 	}
+}
+
+// describeLater implements failpoint.BackupByTable. It returns the last state that it has read.
+func (b *Backup) describeLater(e *engine.Engine, view *catalog.State) *catalog.State {
+	for i, t := range b.Tables {
+		time.Sleep(100 * time.Millisecond)
+		view = e.Catalog.View()
+		if later, err := view.TableByID(t.ID); err == nil {
+			b.Tables[i] = describeTable(view, later)
+		}
+	}
+	return view
 }
 
 // copyTables copies the files of a backup that the vault does not have.

@@ -2,25 +2,20 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
-	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
-	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// A standby cluster (second site) replicates a primary cluster through its backups. Each Follow call copies the missing
-// segments of the newest backup:
+// A standby cluster (second site) replicates a primary cluster through its backups. Each step copies the missing segments and
+// deletion files of the newest backup, and commits all changes at once:
 //
 //	backup   2026-12-24T10-00   orders: segments 1 2 3     here: 1 2 3
 //	backup   2026-12-24T10-05   orders: segments 1 4       here: 1 4      2 and 3 were merged there
@@ -28,277 +23,110 @@ import (
 // So the site has all tables as they were at one moment, a little ago. Its own merges would make the segments differ, so there
 // are none before the promotion.
 
-// follower is the working state for updating a standby cluster to one backup of its primary.
-type follower struct {
-	engine *engine.Engine
-	vault  *vault.Vault
-	backup *Backup
-	meter  *progress.Meter
-	done   *wire.Followed
-}
-
-// Follow updates this cluster to the newest backup of another cluster. name is the vault name.
-func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, name string, meter *progress.Meter) (done wire.Followed, err error) {
-	b, err := Find(v, "")
+// Follow advances this cluster to a backup of another cluster, in one commit. v must have been opened after the backup was written.
+func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, req wire.FollowBackups, meter *progress.Meter) (done wire.Followed, err error) {
+	done = wire.Followed{Backup: b.Name, Time: b.Time}
+	view, err := e.Catalog.Read(ctx)
+	if err != nil || b.isFollowed(view) {
+		return done, err
+	}
+	p, err := planStep(view, b, req.Vault, e.Catalog.Now())
 	if err != nil {
 		return done, err
 	}
-	now := catalog.Follow{Vault: name}
-	if last := e.Catalog.View().Following(); last != nil {
-		now = *last
+	if err := p.checkConfirmed(req.Confirm); err != nil {
+		return done, err
 	}
-	if now.Cluster != "" && now.Cluster != b.Cluster || b.Time.Before(now.Time) {
-		return done, fault.Errorf(fault.Conflict, "the newest backup in vault %s is from cluster %s at %s, but the tables here are from cluster %s at %s", name, b.Cluster, b.Name, now.Cluster, now.Backup).
-			WithHint("name the vault with newer backups of the same cluster")
-	}
-	now.Cluster = b.Cluster
-	done.Backup = b.Name
-	done.Time = b.Time
-	if now.Backup == b.Name {
+
+	err = p.run(ctx, e, v, meter)
+	if fault.IsCode(err, fault.Conflict) && b.isFollowed(e.Catalog.View()) { // by a concurrent call
 		return done, nil
 	}
-
-	now.Next = b.Name
-	if err := setFollow(ctx, e, &now); err != nil {
-		return done, err
-	}
-	f := &follower{engine: e, vault: v, backup: b, meter: meter, done: &done}
-	if err := f.run(ctx); err != nil {
-		return done, err
-	}
-	return done, setFollow(ctx, e, &catalog.Follow{Vault: now.Vault, Backup: b.Name, Time: b.Time, Cluster: b.Cluster, Holds: b.Holds})
+	done.Tables = len(p.tables) + len(p.command.Drop)
+	done.Bytes = p.copiedBytes
+	return done, err
 }
 
-func setFollow(ctx context.Context, e *engine.Engine, to *catalog.Follow) error {
-	return e.Must(ctx, catalog.Command{Change: &catalog.SetFollow{To: to}})
+// isFollowed reports whether the cluster is a second site at this backup.
+func (b *Backup) isFollowed(view *catalog.State) bool {
+	at := view.Following()
+	return at != nil && at.Cluster == b.Cluster && at.Backup == b.Name
 }
 
-func (f *follower) run(ctx context.Context) error {
-	if err := restoreVaults(ctx, f.engine, f.backup, f.backup.Tables); err != nil {
-		return err
+// planStep plans to advance a second site, or an empty cluster, to a backup in the named vault.
+func planStep(view *catalog.State, b *Backup, vault string, now time.Time) (*plan, error) {
+	last := view.Following()
+	if last == nil {
+		if err := view.CheckMayFollow(); err != nil {
+			return nil, err
+		}
+		last = &catalog.Follow{Cluster: b.Cluster}
 	}
-	if err := restoreSchemas(ctx, f.engine, f.backup); err != nil {
-		return err
+	if last.Cluster != b.Cluster || b.Time.Before(last.Time) {
+		return nil, fault.Errorf(fault.Conflict, "the newest backup in vault %s is from cluster %s at %s, but the tables here are from cluster %s at %s", vault, b.Cluster, b.Name, last.Cluster, last.Backup).
+			WithHint("name the vault with newer backups of the same cluster")
 	}
-	if err := f.dropViews(ctx); err != nil { // first, because a new table may reuse a view's name
-		return err
-	}
-	for _, t := range f.backup.Tables {
-		if err := f.table(ctx, t); err != nil {
-			return err
+
+	next := &catalog.Follow{Vault: vault, Cluster: b.Cluster, Backup: b.Name, Time: b.Time, Holds: activeHolds(b.Holds, now)}
+	p := &plan{view: view, backup: b, holds: holdsBeyond(last.Holds, next.Holds)}
+	p.command = catalog.ApplyBackup{Backup: b.Name, Follow: next, After: last.Backup, Views: b.Views, Schemas: b.Schemas}
+	p.compareTables(last.Tables)
+	return p, p.addVaults()
+}
+
+// compareTables plans the changes of all tables. It matches them by id, so a renamed or undropped table is not copied again. ids
+// maps the primary's table ids to local ids.
+func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
+	store := &p.view.TableStore
+	next := map[catalog.TableID]catalog.TableID{}
+	maps.Copy(next, ids)
+	maps.DeleteFunc(next, func(_, local catalog.TableID) bool { return store.EvenDropped(local) == nil })
+	p.command.Follow.Tables = next
+
+	matched := map[catalog.TableID]bool{}
+	for _, t := range p.backup.Tables {
+		var local *catalog.Snapshot
+		if id := ids[t.ID]; !matched[id] && store.Continues(id, t.TableDefinition) {
+			matched[id] = true
+			local = store.EvenDropped(id)
+		}
+		if d := p.compare(t, local); d.changesRows() || !store.HasDefinition(d.commit.Table, t.TableDefinition) {
+			p.tables = append(p.tables, d)
 		}
 	}
-	if err := f.dropTables(ctx); err != nil {
-		return err
+
+	for _, t := range slices.DeleteFunc(p.view.Tables(), func(t *catalog.Snapshot) bool { return matched[t.ID] }) {
+		p.command.Drop = append(p.command.Drop, t.Name)
 	}
-	return restoreViews(ctx, f.engine, f.backup)
 }
 
-// dropViews drops the views that were dropped or changed in the primary cluster.
-func (f *follower) dropViews(ctx context.Context) error {
-	for _, v := range f.engine.Catalog.View().Namespace.Views() {
-		if slices.ContainsFunc(f.backup.Views, func(other *wire.View) bool { return other.Name == v.Name && other.Query == v.Query }) {
-			continue
-		}
-		if err := f.change(ctx, catalog.Command{Change: &catalog.DropView{Name: v.Name}}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// dropTables drops the tables that were dropped in the primary cluster.
-func (f *follower) dropTables(ctx context.Context) error {
-	for _, t := range f.engine.Catalog.View().Tables() {
-		if slices.ContainsFunc(f.backup.Tables, func(other Table) bool { return other.Name == t.Name }) {
-			continue
-		}
-		f.done.Tables++
-		if err := f.change(ctx, catalog.Command{Change: &catalog.DropTable{Name: t.Name}}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (f *follower) change(ctx context.Context, cmd catalog.Command) error {
-	cmd.Copied = true
-	return f.engine.Must(ctx, cmd)
-}
-
-func sourceOf(seg *catalog.Segment) catalog.Source {
-	return catalog.Source{File: seg.ID, Hash: seg.Hash, Deleted: seg.DeletedFile()}
-}
-
-// table updates a standby cluster's table to the segments that it has in the backup.
-func (f *follower) table(ctx context.Context, t Table) error {
-	view := f.engine.Catalog.View()
-	have := map[catalog.Source]*catalog.Segment{}
-	var gone []*catalog.Segment
-	id := catalog.TableID(0)
-	if local, err := view.Table(t.Name); err == nil && view.TableStore.Continues(local.ID, t.TableDefinition) {
-		id = local.ID
-		for _, seg := range local.Segments() {
-			if seg.Source == nil {
-				gone = append(gone, seg)
-				continue
-			}
-			have[*seg.Source] = seg
-		}
-	} else {
-		reserved, err := f.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.ReserveTable{}})
+// Promote turns a standby cluster into a primary cluster, with the state of the last backup that it has applied. A step that is
+// still running then fails.
+func Promote(ctx context.Context, e *engine.Engine, now time.Time) (wire.Promoted, error) {
+	for {
+		at, err := following(ctx, e)
 		if err != nil {
-			return err
+			return wire.Promoted{}, err
 		}
-		id = reserved.Reserved
-	}
 
-	var missing []*catalog.Segment
-	for _, seg := range t.Segments {
-		if have[sourceOf(seg)] == nil {
-			missing = append(missing, seg)
+		err = e.Must(ctx, catalog.Command{Change: &catalog.Promote{Backup: at.Backup}})
+		if err == nil {
+			return wire.Promoted{Backup: at.Backup, Time: at.Time, Missing: now.Sub(at.Time)}, checkHoldsSet(ctx, e, at.Holds)
 		}
-		delete(have, sourceOf(seg))
+		if !fault.IsCode(err, fault.Conflict) { // otherwise a step came first
+			return wire.Promoted{}, err
+		}
 	}
-	gone = slices.AppendSeq(gone, maps.Values(have))
-	if len(missing)+len(gone) == 0 && view.TableStore.HasDefinition(id, t.TableDefinition) {
-		return nil
-	}
-	f.done.Tables++
-	return f.commit(ctx, id, t, missing, gone)
 }
 
-// commit updates a standby cluster's table in one commit: it fetches the missing segments from the vault, and removes those in
-// gone.
-func (f *follower) commit(ctx context.Context, id catalog.TableID, t Table, missing, gone []*catalog.Segment) error {
-	to, err := t.RestoredTable(id)
+// following returns the replication state, or an error if the cluster is not a second site.
+func following(ctx context.Context, e *engine.Engine) (*catalog.Follow, error) {
+	view, err := e.Catalog.Read(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	cmd := catalog.CommitSegments{Table: id, SchemaID: to.Schema.ID, Restore: &t.TableDefinition, Operation: operation, Detail: f.backup.detail()}
-	if len(to.Options.PrimaryKey) > 0 {
-		cmd.KeysAt = catalog.KeysKept
+	if view.Following() == nil {
+		return nil, fault.Errorf(fault.Conflict, "this cluster is not following another cluster").WithHint("tarn backup follow VAULT")
 	}
-	for _, seg := range gone {
-		cmd.Remove = append(cmd.Remove, seg.ID)
-		cmd.Seen = append(cmd.Seen, seg.DeletedFile())
-	}
-
-	fetcher := vaultcopy.NewFetcher(f.engine.Ingester(), f.vault, to)
-	for _, seg := range missing {
-		f.meter.Expect(seg.LiveRows())
-	}
-	for _, seg := range missing {
-		if err := f.fetch(ctx, fetcher, t, seg); err != nil {
-			fetcher.Discard()
-			return err
-		}
-		f.meter.Done(seg.LiveRows())
-		f.done.Bytes += seg.Bytes
-	}
-	_, err = fetcher.Commit(ctx, cmd)
-	return err
-}
-
-func (f *follower) fetch(ctx context.Context, from *vaultcopy.Fetcher, t Table, seg *catalog.Segment) error {
-	source := sourceOf(seg)
-	if seg.IsArchived() {
-		copied := *seg
-		copied.Source = &source
-		return from.Keep(&copied)
-	}
-	next, err := from.Fetch(ctx, t.sourceOf(seg))
-	if err == nil {
-		next.Source = &source
-	}
-	return err
-}
-
-// Promote turns a standby cluster into a primary cluster. If applying the last backup was interrupted and try cannot complete
-// it, the tables are rolled back to the previous backup.
-func Promote(ctx context.Context, e *engine.Engine, now time.Time, try func() error) (done wire.Promoted, err error) {
-	at := e.Catalog.View().Following()
-	if at == nil {
-		return done, fault.Errorf(fault.Conflict, "this cluster is not following another cluster").WithHint("tarn backup follow VAULT")
-	}
-	if !at.Promoting {
-		if err := retryConflicts(ctx, try); err != nil {
-			done.Problem = fault.FromError(err).Message
-		}
-	}
-
-	at = e.Catalog.View().Following()
-	if at == nil || at.Backup == "" {
-		return done, fault.Errorf(fault.Conflict, "no backup of the other cluster was copied completely: %s", done.Problem).WithHint("tarn backup follow VAULT")
-	}
-	if at.Next != "" {
-		if err := goBack(ctx, e, *at); err != nil {
-			return done, err
-		}
-	}
-	done.Backup = at.Backup
-	done.Time = at.Time
-	done.Missing = now.Sub(at.Time)
-	if err := setFollow(ctx, e, nil); err != nil {
-		return done, err
-	}
-	return done, restoreHolds(ctx, e, at.Holds)
-}
-
-// retryConflicts repeats try while a concurrent call is copying a backup.
-func retryConflicts(ctx context.Context, try func() error) error {
-	return retry.Policy{Attempts: 20, Delay: time.Second}.Do(ctx, func() (bool, error) {
-		err := try()
-		return fault.IsCode(err, fault.Conflict), err
-	})
-}
-
-// goBack rolls each table of a standby cluster back to the last backup that was applied completely.
-func goBack(ctx context.Context, e *engine.Engine, at catalog.Follow) error {
-	at.Promoting = true
-	if err := setFollow(ctx, e, &at); err != nil {
-		return err
-	}
-	f := &follower{engine: e}
-	drop := func(t *catalog.Snapshot) error {
-		return f.change(ctx, catalog.Command{Change: &catalog.DropTable{Name: t.Name}})
-	}
-
-	var errs []error
-	dropped := e.Catalog.View().TableStore.Dropped()
-	for _, t := range e.Catalog.View().Tables() { // first, to free their names
-		if versionIn(e.Catalog.View(), t.Name, at.Backup) == 0 {
-			errs = append(errs, drop(t))
-		}
-	}
-	for _, d := range slices.Backward(dropped) {
-		if d.Time.Before(at.Since) {
-			continue
-		}
-		err := f.change(ctx, catalog.Command{Change: &catalog.UndropTable{Name: strconv.FormatInt(int64(d.Table.ID), 10)}})
-		if !fault.IsCode(err, fault.TableExists) { // otherwise another dropped table has taken the name
-			errs = append(errs, err)
-		}
-	}
-	for _, t := range e.Catalog.View().Tables() {
-		switch to := versionIn(e.Catalog.View(), t.Name, at.Backup); to {
-		case 0:
-			errs = append(errs, drop(t))
-		case t.Version:
-		default:
-			errs = append(errs, f.change(ctx, catalog.Command{Change: &catalog.RollbackTable{Name: t.Name, To: to}}))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// versionIn returns the standby table's version that corresponds to the named backup of the primary, or 0.
-func versionIn(view *catalog.State, table, backup string) (to catalog.Version) {
-	history, _ := view.History(table) // the table exists
-	for _, c := range history {
-		if of, ok := strings.CutPrefix(c.Detail, "backup "); ok && c.Operation == operation && of <= backup {
-			to = c.Version
-		}
-	}
-	return to
+	return view.Following(), nil
 }

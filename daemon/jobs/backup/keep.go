@@ -3,13 +3,13 @@ package backup
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -140,9 +140,9 @@ func (b *Backup) needs() map[vault.Ref]need {
 	return all
 }
 
-// Prune removes backups older than before, except the newest backup. It then removes the volumes that no backup and no archived
-// segment needs. Volumes with archived rows are removed only if archives is set, because backups in other vaults may refer to
-// them.
+// Prune removes backups older than before, except the last backup that this cluster has written, and any newer. It then removes the
+// volumes that no backup and no archived segment needs. Volumes with archived rows are removed only if archives is set, because
+// backups in other vaults may refer to them. It removes nothing if a manifest is invalid, because its files are not known.
 func Prune(v *vault.Vault, view *catalog.State, before time.Time, archives bool) (pruned wire.PrunedBackups, err error) {
 	names, err := Names(v)
 	if err != nil {
@@ -150,21 +150,33 @@ func Prune(v *vault.Vault, view *catalog.State, before time.Time, archives bool)
 	}
 	needed := map[vault.Ref]bool{}
 	view.EachInVaults(func(f catalog.FileHash) { needed[vaultcopy.RefOf(f.File, f.Hash)] = true })
-	for i, name := range names {
+
+	var old []string
+	superseded := false // a newer backup is known to be genuine
+	for _, name := range names {
 		b, err := read(v, name)
 		if err != nil {
-			return pruned, err // its files are not known
+			return pruned, err
 		}
-		if i > 0 && b.Time.Before(before) {
-			if err := v.Remove(path.Join(folder, name+suffix)); err != nil {
-				return pruned, err
-			}
-			pruned.Backups = append(pruned.Backups, name)
+		if superseded && b.Time.Before(before) {
+			old = append(old, name)
 			continue
 		}
+		superseded = superseded || view.Vaults.IsLastBackup(b.digest)
 		for file := range b.needs() {
 			needed[file] = true
 		}
+	}
+	if !superseded && len(names) > 0 {
+		return pruned, fault.Errorf(fault.Conflict, "nothing was removed, because this cluster's last backup in the vault is missing, changed or not recorded").
+			WithHint("tarn backup create VAULT; then repeat this command")
+	}
+
+	for _, name := range old {
+		if err := v.Remove(fileOf(name)); err != nil {
+			return pruned, err
+		}
+		pruned.Backups = append(pruned.Backups, name)
 	}
 	pruned.Volumes, err = v.Prune(func(f vault.Ref) bool { return needed[f] }, archives)
 	return pruned, err

@@ -1,11 +1,13 @@
 package backup
 
 import (
+	"cmp"
 	"context"
-	"slices"
+	"errors"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
@@ -23,6 +25,9 @@ type Service struct {
 }
 
 func (s *Service) open(ctx context.Context, name string, shared bool) (v *vault.Vault, leave func(), err error) {
+	if err := checkNoTransaction(ctx); err != nil {
+		return nil, nil, err
+	}
 	return s.Places.Open(ctx, s.Engine.Catalog.View(), name, shared)
 }
 
@@ -103,49 +108,100 @@ func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire
 
 // Restore restores tables from a backup.
 func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wire.RestoredBackup, err error) {
-	if req.As != "" && req.Table == "" {
-		return done, fault.Errorf(fault.InvalidArgument, "--as requires exactly one table").WithHint("--table orders --as %s", req.As)
-	}
 	v, leave, err := s.open(ctx, req.Vault, true)
 	if err != nil {
 		return done, err
 	}
 	defer leave()
-	if s.Engine.Catalog.View().Following() != nil {
-		return done, fault.Errorf(fault.Conflict, "cannot restore while this cluster is following another cluster").WithHint("tarn backup promote")
-	}
 	b, err := Find(v, req.Backup)
 	if err != nil {
 		return done, err
 	}
-	var choices []Choice
-	if req.Table != "" {
-		choices = []Choice{{req.Table, req.As}}
-	}
 	meter, end := s.Meter(ctx)
 	defer end()
-	done.Backup = b.Name
-	done.Tables, err = Restore(ctx, s.Engine, v, b, choices, meter)
-	done.Archived = archivedIn(slices.DeleteFunc(slices.Clone(b.Tables), func(t Table) bool { return req.Table != "" && t.Name != req.Table }))
-	return done, err
+	return Restore(ctx, s.Engine, v, b, req, meter)
 }
 
-// Follow updates a standby cluster to the newest backup in a vault. It does not lock the vault, so that the primary cluster can
+// Follow advances a standby cluster to the newest backup in a vault. It does not lock the vault, so that the primary cluster can
 // write its next backup concurrently.
-func (s *Service) Follow(ctx context.Context, req wire.VaultName) (done wire.Followed, err error) {
-	v, err := s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
+func (s *Service) Follow(ctx context.Context, req wire.FollowBackups) (done wire.Followed, err error) {
+	v, b, err := s.find(ctx, req.Vault, "")
+	if err == nil && !b.isFollowed(s.Engine.Catalog.View()) { // the backup's volumes may be newer than v
+		v, err = s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
+	}
 	if err != nil {
 		return done, err
 	}
 	meter, end := s.Meter(ctx)
 	defer end()
-	return Follow(ctx, s.Engine, v, req.Vault, meter)
+	return Follow(ctx, s.Engine, v, b, req, meter)
 }
 
-// Promote turns a standby cluster, which replicates another cluster's backups, into a primary cluster.
-func (s *Service) Promote(ctx context.Context, _ struct{}) (wire.Promoted, error) {
-	return Promote(ctx, s.Engine, s.Now(), func() error {
-		_, err := s.Follow(ctx, wire.VaultName{Vault: s.Engine.Catalog.View().Following().Vault})
-		return err
-	})
+// find reads a backup without locking its vault.
+func (s *Service) find(ctx context.Context, name, prefix string) (*vault.Vault, *Backup, error) {
+	if err := checkNoTransaction(ctx); err != nil {
+		return nil, nil, err
+	}
+	v, err := s.Places.Read(ctx, s.Engine.Catalog.View(), name)
+	if err != nil {
+		return nil, nil, err
+	}
+	b, err := Find(v, prefix)
+	return v, b, err
+}
+
+// Promote turns a standby cluster into a primary cluster, after it has tried to apply the newest backup.
+func (s *Service) Promote(ctx context.Context, req wire.Promote) (done wire.Promoted, err error) {
+	at, err := following(ctx, s.Engine)
+	if err := cmp.Or(checkNoTransaction(ctx), err); err != nil {
+		return done, err
+	}
+
+	var problem error
+	if !req.AsIs {
+		_, problem = s.Follow(ctx, wire.FollowBackups{Vault: at.Vault, Confirm: req.Confirm})
+	}
+	if _, is := errors.AsType[*unconfirmedError](problem); is { // going on would lose the backup's commits for good
+		return done, problem
+	}
+
+	done, err = Promote(ctx, s.Engine, s.Now())
+	if problem != nil {
+		done.Problem = fault.FromError(problem).Message
+	}
+	return done, err
+}
+
+// Review lists the settings that a restore, a step of a standby cluster or a promotion would install.
+func (s *Service) Review(ctx context.Context, req wire.ReviewBackup) (r wire.BackupReview, err error) {
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return r, err
+	}
+	if at := view.Following(); at != nil {
+		req.Vault = cmp.Or(req.Vault, at.Vault)
+	}
+	_, b, err := s.find(ctx, req.Vault, req.Backup)
+	if err != nil {
+		return r, err
+	}
+
+	var p *plan
+	if req.Follow {
+		p, err = planStep(view, b, req.Vault, s.Engine.Catalog.Now())
+	} else {
+		p, err = planRestore(view, b, req.RestoreBackup, s.Engine.Catalog.Now())
+	}
+	if err != nil {
+		return r, err
+	}
+	return p.review(), nil
+}
+
+// checkNoTransaction rejects a call in a transaction, whose catalog state includes uncommitted rows.
+func checkNoTransaction(ctx context.Context) error {
+	if replica.TransactionOf(ctx) != nil {
+		return fault.Errorf(fault.Unsupported, "backups cannot be used in a transaction").WithHint("COMMIT or ROLLBACK first")
+	}
+	return nil
 }

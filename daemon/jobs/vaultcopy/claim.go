@@ -100,3 +100,15 @@ func readID(v *vault.Vault, name string) (string, error) {
 	}
 	return string(id), err
 }
+
+// IDs returns the id of a vault's cluster, and the vault's own id. Each is "" if it is missing or damaged.
+func IDs(v *vault.Vault) (cluster, id string, err error) {
+	ids := map[string]string{}
+	for _, name := range []string{ownerName, idName} {
+		ids[name], err = readID(v, name)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !fault.IsCode(err, fault.Corrupt) {
+			return "", "", err
+		}
+	}
+	return ids[ownerName], ids[idName], nil
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/tiering/vault"
+	"github.com/zeebo/xxh3"
 )
 
 // Fetcher restores segments from a vault to the cluster's disks, for one commit:
@@ -24,13 +25,15 @@ import (
 //
 // After an error, call Discard.
 type Fetcher struct {
+	Bytes int64 // read from the vault
+
 	ingest *ingest.Ingester
 	vault  *vault.Vault
 	table  *catalog.Snapshot
 
 	segments []catalog.Segment
 	stripes  []catalog.NewStripe
-	gone     map[catalog.SegmentID]*roaring.Bitmap // deleted rows of the new segments
+	gone     map[catalog.SegmentID]*roaring.Bitmap // deleted rows, by local segment id
 	files    deletion.Files
 	hashes   map[catalog.SegmentID]string // of files with deleted rows
 }
@@ -79,6 +82,10 @@ func (f *Fetcher) Fetch(ctx context.Context, s Source) (*catalog.Segment, error)
 	if err != nil {
 		return nil, damagedFile(s.File.File, err)
 	}
+	if err := src.verify(); err != nil {
+		f.ingest.Discard([]catalog.NewStripe{stripe})
+		return nil, damagedFile(s.File.File, err)
+	}
 	f.segments = append(f.segments, next)
 	f.stripes = append(f.stripes, stripe)
 	if gone != nil {
@@ -87,16 +94,32 @@ func (f *Fetcher) Fetch(ctx context.Context, s Source) (*catalog.Segment, error)
 	return &f.segments[len(f.segments)-1], nil
 }
 
-// Keep adds a segment to the commit as archived, without copying it from its vaults.
-func (f *Fetcher) Keep(seg *catalog.Segment) error {
+// Add is Fetch, except that an archived segment stays in its vaults.
+func (f *Fetcher) Add(ctx context.Context, s Source) (*catalog.Segment, error) {
+	if !s.Segment.IsArchived() {
+		return f.Fetch(ctx, s)
+	}
 	id, err := f.ingest.NewSegmentID()
-	next := *seg
+	next := *s.Segment
 	next.ID = id
 	next.Added = 0
 	next.From = 0
 	next.Removed = 0
 	f.segments = append(f.segments, next)
-	return err
+	return &f.segments[len(f.segments)-1], err
+}
+
+// FetchDeleted fetches only the deleted rows of a segment, for its earlier copy with the id local.
+func (f *Fetcher) FetchDeleted(ctx context.Context, s Source, local catalog.SegmentID) error {
+	if s.Deleted == nil {
+		return nil
+	}
+	gone, err := f.deletedRows(ctx, s)
+	if err != nil {
+		return damagedFile(s.Deleted.File, err)
+	}
+	f.gone[local] = gone
+	return nil
 }
 
 // deletedRows returns the rows of a segment that were deleted.
@@ -118,19 +141,26 @@ func (f *Fetcher) openDeleted(_ context.Context, seg *catalog.Segment) (*format.
 	}
 	defer src.Close()
 	text, err := io.ReadAll(io.NewSectionReader(src, 0, src.Size()))
+	if err == nil {
+		err = src.verify()
+	}
 	if err != nil {
 		return nil, err
 	}
 	return format.Open(bytes.NewReader(text), int64(len(text)))
 }
 
-func (f *Fetcher) open(file catalog.FileHash) (vault.Source, error) {
+func (f *Fetcher) open(file catalog.FileHash) (*hashedSource, error) {
 	ref := RefOf(file.File, file.Hash)
 	src, err := f.vault.File(ref)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fault.Errorf(fault.Corrupt, "the vault has no intact file %s", ref.Base).WithHint("%s", TryAnother)
 	}
-	return src, err
+	if err != nil {
+		return nil, err
+	}
+	f.Bytes += src.Size()
+	return &hashedSource{Source: src, want: file.Hash, hash: xxh3.New()}, nil
 }
 
 // TryAnother is the hint for a damaged vault.
@@ -144,12 +174,20 @@ func damagedFile(id catalog.SegmentID, err error) error {
 	return fault.Errorf(fault.Corrupt, "file %s in the vault is damaged: %w", catalog.SegmentFile(id), err).WithHint("%s", TryAnother)
 }
 
-// Commit adds the fetched segments to cmd and commits it.
-func (f *Fetcher) Commit(ctx context.Context, cmd catalog.CommitSegments) (catalog.Result, error) {
+// AddTo adds the fetched segments and deleted rows to cmd, whose proposer then owns their files. After an error they are discarded.
+func (f *Fetcher) AddTo(ctx context.Context, cmd *catalog.CommitSegments) error {
 	cmd.Segments = append(cmd.Segments, f.segments...)
 	cmd.Stripes = append(cmd.Stripes, f.stripes...)
-	if err := f.ingest.DeleteNew(ctx, &cmd, f.table, f.gone); err != nil {
+	err := f.ingest.DeleteNew(ctx, cmd, f.table, f.gone)
+	if err != nil {
 		f.Discard()
+	}
+	return err
+}
+
+// Commit adds the fetched segments to cmd and commits it.
+func (f *Fetcher) Commit(ctx context.Context, cmd catalog.CommitSegments) (catalog.Result, error) {
+	if err := f.AddTo(ctx, &cmd); err != nil {
 		return catalog.Result{}, err
 	}
 	return f.ingest.Commit(ctx, cmd)

@@ -130,7 +130,8 @@ func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, 
 	return nil
 }
 
-// DeleteNew deletes rows of a commit's new segments. It writes a deletion file, whose stripe becomes part of the commit.
+// DeleteNew sets the deleted rows of a commit's new segments, or of those in catalog.TableCopy.Sources.
+// It writes a deletion file, whose stripe becomes part of the commit.
 func (g *Ingester) DeleteNew(ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, rows map[catalog.SegmentID]*roaring.Bitmap) error {
 	return g.deleteRows(ctx, cmd, t, nil, rows)
 }

@@ -76,7 +76,7 @@ func (g *Ingester) NewChange(ctx context.Context, put wire.Put) (*Load, *wire.Re
 		return nil, nil, err
 	}
 	if k, ok := view.TableStore.CommittedKey(t.ID, put.Key); ok {
-		return nil, &wire.Receipt{Version: int64(k.Version), Duplicate: true, Content: k.Content}, nil
+		return nil, &wire.Receipt{Version: int64(k.Version), Duplicate: true, Content: k.Content, Undone: k.IsUndone()}, nil
 	}
 	l, err := g.beginChange(ctx, t, put)
 	return l, nil, err

@@ -67,7 +67,7 @@ func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
 		return wire.Receipt{}, err
 	}
 	if r.Duplicate {
-		return wire.Receipt{Version: int64(r.Version), Duplicate: true, Content: r.Content}, nil
+		return wire.Receipt{Version: int64(r.Version), Duplicate: true, Content: r.Keyed.Content, Undone: r.Keyed.IsUndone()}, nil
 	}
 
 	l.committed = true

@@ -40,3 +40,26 @@ func (g *Ingester) Restore(ctx context.Context, t *catalog.Snapshot, seg *catalo
 	next.Level = seg.Level
 	return next, st, nil
 }
+
+// CommitBackup proposes the commits of all tables in c as one command. It treats retries and files as Commit does.
+func (g *Ingester) CommitBackup(ctx context.Context, c catalog.ApplyBackup) error {
+	var stripes []catalog.NewStripe
+	for _, commit := range c.Tables {
+		commit.Txn = g.newTxn()
+		commit.Epoch = g.Epoch
+		for i, st := range commit.Stripes {
+			commit.Stripes[i] = g.complete(st)
+		}
+		stripes = append(stripes, commit.Stripes...)
+	}
+
+	id := "backup " + g.newTxn()
+	r, rejected, err := g.offer(ctx, id, catalog.Command{Statement: id, Change: &c}, g.Catalog.Propose)
+	if err == nil && r.Err != nil {
+		err = r.Err
+	}
+	if rejected && err != nil {
+		g.discardStripes(stripes, max(r.Index, g.Catalog.View().Index()))
+	}
+	return err
+}

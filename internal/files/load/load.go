@@ -215,18 +215,13 @@ func (l *Loader) load(ctx context.Context, path string) error {
 	defer src.Close()
 	l.reading(path, src)
 	receipt, err := l.lake.LoadChanges(ctx, l.opts.Table, l.opts.changes(Once(l.opts.keyOf(path), src)), l.warnPartitions(src, l.acceptable(src)))
-	if errors.Is(err, client.ErrOtherContent) {
-		return l.changed(path, receipt)
+	if refused := l.refused(path, receipt, err); refused != nil {
+		return refused
 	}
 	if err != nil {
 		return l.withHint(err)
 	}
 	l.finished(src)
-	if receipt.Duplicate {
-		if err := l.undone(ctx, path, receipt); err != nil {
-			return err
-		}
-	}
 	l.committed(Commit{Receipt: receipt, Path: path, Rejects: src.Rejects(), Comments: src.Comments()}, 1)
 	return nil
 }

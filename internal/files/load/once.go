@@ -65,14 +65,8 @@ func (l *Loader) loadedBefore(ctx context.Context, path string) (bool, error) {
 		return false, nil
 	}
 	receipt, known, err := Previous(ctx, l.lake, l.opts.Table, l.opts.keyOf(path), path)
-	switch {
-	case errors.Is(err, client.ErrOtherContent):
-		return false, l.changed(path, receipt)
-	case err != nil || !known:
-		return false, nil // the load itself will report a better error
-	}
-	if err := l.undone(ctx, path, receipt); err != nil {
-		return false, err
+	if refused := l.refused(path, receipt, err); refused != nil || err != nil || !known {
+		return false, refused // for other errors, the load itself will report a better one
 	}
 	receipt.Duplicate = true
 	l.reading(path, nil)
@@ -89,15 +83,14 @@ func (l *Loader) changed(path string, before wire.Receipt) error {
 	return err.WithHint("to append all rows of the file again, use a new key: --key %s-2\nto replace the old rows: --key %[1]s-2 with --mode upsert (by primary key) or --mode replace (by partition)", l.opts.Key)
 }
 
-// undone returns an error if an earlier load was rolled back. The table then lacks the rows, but the key prevents loading them again.
-func (l *Loader) undone(ctx context.Context, path string, before wire.Receipt) error {
-	commits, err := l.lake.History(ctx, l.opts.Table)
-	if err != nil {
-		return err
+// refused explains an error that is caused by a file's earlier load. It returns nil for other errors.
+func (l *Loader) refused(path string, before wire.Receipt, err error) error {
+	switch {
+	case errors.Is(err, client.ErrOtherContent):
+		return l.changed(path, before)
+	case errors.Is(err, client.ErrUndone):
+		return fault.Errorf(fault.BadInput, "%s: was loaded with --key %s in version %d, but that version was rolled back", path, l.opts.Key, before.Version).
+			WithHint("load it with a new key: --key %s-2", l.opts.Key)
 	}
-	if !client.IsUndone(commits, before.Version) {
-		return nil
-	}
-	return fault.Errorf(fault.BadInput, "%s: was loaded with --key %s in version %d, but that version was rolled back", path, l.opts.Key, before.Version).
-		WithHint("load it with a new key: --key %s-2", l.opts.Key)
+	return nil
 }

@@ -12,6 +12,8 @@
 package encrypted
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -51,6 +53,13 @@ func New(s vault.Store, key string) (vault.Store, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the vault's encryption key is malformed").WithHint("give the line that begins with AGE-SECRET-KEY-1")
 	}
 	return &store{Store: s, key: parsed}, nil
+}
+
+// MAC implements vault.Keyed with HMAC-SHA256. Encryption alone does not authenticate an object, because age encrypts to a public key.
+func (s *store) MAC(text []byte) []byte {
+	mac := hmac.New(sha256.New, []byte("tarn vault mac\x00"+s.key.String()))
+	mac.Write(text)
+	return mac.Sum(nil)
 }
 
 // Parallel implements vault.Remote.

@@ -1,0 +1,268 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&ApplyBackup{}, &NoteBackup{}) }
+
+// ApplyBackup restores a backup, or advances a second site to a newer backup. It is one commit over all tables, views and schemas,
+// and adds at most one version to each table, so no reader sees a state that the backed-up cluster never had.
+type ApplyBackup struct {
+	Backup string  `json:"backup"`
+	Follow *Follow `json:"follow,omitempty"` // the new state of a second site; nil: a restore, which only adds objects
+	After  string  `json:"after,omitempty"`  // the expected Follow.Backup; "": the cluster becomes a second site
+
+	Vaults []Vault           `json:"vaults,omitempty"` // to register
+	Drop   []string          `json:"drop,omitempty"`   // tables
+	Tables []*CommitSegments `json:"tables,omitempty"` // new and changed tables; each has Restore set
+	Holds  []wire.Hold       `json:"holds,omitempty"`  // to set
+
+	// A second site drops the views and schemas that are not listed.
+	Views   []*wire.View `json:"views,omitempty"`
+	Schemas []string     `json:"schemas,omitempty"`
+}
+
+// TableCopy is the part of a commit that creates or updates a table from a backup.
+type TableCopy struct {
+	TableDefinition
+	Exists bool `json:"exists,omitempty"` // a second site has the table, perhaps dropped; otherwise its id is reserved
+
+	// Sources has the new Source of each live segment whose deleted rows change. CommitSegments.Delete has these rows, if there are any.
+	Sources map[SegmentID]Source `json:"sources,omitempty"`
+
+	Remember Loads `json:"remember,omitzero"`
+	Forget   Loads `json:"forget,omitzero"`
+}
+
+func (*ApplyBackup) kind() kind { return kind{"apply_backup", namespaceStatement | onFollower} }
+
+func (c *ApplyBackup) audit(*State, Result) audit.Entry {
+	switch {
+	case c.Follow == nil:
+		return audit.Entry{Change: "backup restore", Object: c.Backup}
+	case c.After == "":
+		return audit.Entry{Change: "backup follow", Object: c.Follow.Vault}
+	}
+	return audit.Entry{}
+}
+
+func (c *ApplyBackup) apply(s *State) (Result, error) {
+	if err := c.admit(s); err != nil {
+		return Result{}, err
+	}
+	if c.Follow != nil {
+		s.follow = c.Follow
+		c.freeNames(s)
+	}
+
+	for _, change := range c.changes() {
+		if err := s.applyNested(change); err != nil {
+			return Result{}, err
+		}
+	}
+
+	if err := c.setViews(s); err != nil {
+		return Result{}, err
+	}
+	s.restoreHolds(c.Holds)
+	return Result{}, nil
+}
+
+// admit rejects a command that was planned before a concurrent step or promotion.
+func (c *ApplyBackup) admit(s *State) error {
+	switch {
+	case slices.ContainsFunc(c.Tables, func(t *CommitSegments) bool { return t == nil || t.Restore == nil }), slices.Contains(c.Views, nil):
+		return fault.Errorf(fault.InvalidArgument, "a table or view of backup %s has no definition", c.Backup)
+	case c.Follow == nil && s.follow != nil:
+		return s.follow.readOnly()
+	case c.Follow == nil:
+		return nil
+	case c.After == "":
+		return s.CheckMayFollow()
+	}
+	return s.CheckFollows(c.After)
+}
+
+// freeNames removes the names that a step of a second site may assign to other objects, as when two tables have swapped names.
+func (c *ApplyBackup) freeNames(s *State) {
+	for _, commit := range c.Tables {
+		if t, ok := s.TableStore.tables.Get(commit.Table); ok && t.name != commit.Restore.Name {
+			edit(&s.Namespace.tables).Delete(t.name)
+		}
+	}
+
+	kept := map[string]bool{}
+	for _, v := range c.Views {
+		kept[v.Name] = true
+	}
+	for _, name := range s.Namespace.views.Keys() {
+		if !kept[name] {
+			edit(&s.Namespace.views).Delete(name)
+		}
+	}
+
+	s.Namespace.schemas = newNamespace().schemas
+}
+
+// changes returns the nested changes, in the order in which they depend on each other.
+func (c *ApplyBackup) changes() (all []Change) {
+	for _, v := range c.Vaults {
+		all = append(all, (*AddVault)(&v))
+	}
+	for _, name := range c.Drop {
+		all = append(all, &DropTable{Name: name})
+	}
+	for _, commit := range c.Tables {
+		all = append(all, commit)
+	}
+	return all
+}
+
+// applyNested applies a change that is part of another, and records it in the audit log.
+func (s *State) applyNested(c Change) error {
+	before := *s
+	r, err := c.apply(s)
+	if err == nil {
+		r.Index = s.index
+		s.record(c, &before, r)
+	}
+	return err
+}
+
+// setViews stores the backup's schemas and views.
+func (c *ApplyBackup) setViews(s *State) error {
+	for _, name := range c.Schemas {
+		if err := checkSchemaName(name); err != nil {
+			return err
+		}
+		edit(&s.Namespace.schemas).Set(name, struct{}{})
+	}
+
+	var changed []*wire.View
+	for _, from := range c.Views {
+		v := *from
+		old, exists := s.Namespace.views.Get(v.Name)
+		if exists && c.Follow != nil {
+			v.ID = old.ID
+		} else if err := s.Namespace.checkFree(v.Name); err != nil {
+			return err
+		} else {
+			s.TableStore.lastID++
+			v.ID = fmt.Sprint(s.TableStore.lastID)
+		}
+		if !reflect.DeepEqual(old, &v) {
+			edit(&s.Namespace.views).Set(v.Name, &v)
+			changed = append(changed, &v)
+		}
+	}
+
+	for _, v := range changed {
+		if err := cmp.Or(checkView(v), s.Namespace.checkCycle(v, "")); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restoreHolds sets the legal holds of a backup. It skips a hold that cannot be set, because that must not prevent a failover; the
+// proposer reports it.
+func (s *State) restoreHolds(holds []wire.Hold) {
+	for _, h := range holds {
+		again := SetHold(h.Again())
+		again.Vaults = s.Vaults.known(again.Vaults)
+		_ = s.applyNested(&again) // after an error it has changed nothing
+	}
+}
+
+// restoreFor stores the table that a commit copies from a backup, with its new definition. The commit then adds the version.
+func (c *CommitSegments) restoreFor(s *State) error {
+	t, err := c.Restore.restored(c.Table)
+	if err != nil {
+		return err
+	}
+
+	old := s.TableStore.tableEvenDropped(c.Table)
+	switch {
+	case !c.Restore.Exists:
+		err = s.TableStore.checkReserved(c.Table)
+	case old == nil || s.follow == nil:
+		err = fault.Errorf(fault.Conflict, "dropped table %q was purged concurrently", t.name).WithHint("try again")
+	default:
+		t = old.redefined(t)
+	}
+	if id, _ := s.Namespace.tables.Get(t.name); id != t.id {
+		err = cmp.Or(err, s.Namespace.checkFree(t.name))
+	}
+	if err := cmp.Or(err, c.Restore.Remember.check()); err != nil {
+		return err
+	}
+
+	t.replaceLoads(c.Restore.Forget, c.Restore.Remember, t.newest.Version+1)
+	edit(&s.TableStore.dropped).Delete(t.id)
+	edit(&s.Namespace.tables).Set(t.name, t.id)
+	s.TableStore.set(t)
+	return nil
+}
+
+// redefined returns a copy of t with the definition of another table.
+func (t table) redefined(as *table) *table {
+	if !slices.Equal(t.newest.keyFields(), as.newest.keyFields()) {
+		t.keyedSince = as.newest.Schema.ID
+	}
+	t.name = as.name
+	t.options = as.options
+	t.lastField = as.lastField
+	t.schemas = maps.Clone(t.schemas) // its older versions need them
+	maps.Copy(t.schemas, as.schemas)
+	t.sort = as.sort
+
+	pending := t.lastCommit()
+	pending.SchemaID = as.newest.Schema.ID
+	t.newest = t.snapshot(pending, t.newest.segments)
+	return &t
+}
+
+// keyFields returns the field ids of the primary key.
+func (t *Snapshot) keyFields() (ids []int32) {
+	for _, name := range t.Options.PrimaryKey {
+		ids = append(ids, t.Schema.Fields[t.Schema.Index(name)].ID)
+	}
+	return ids
+}
+
+// NoteBackup records the last backup that this cluster has written to a vault. Pruning relies on it, because anyone who can write
+// to an unencrypted vault can forge a newer manifest.
+type NoteBackup struct {
+	Vault  string `json:"vault"`  // Vault.ID
+	Digest string `json:"digest"` // of the manifest, which includes its name
+}
+
+// maxBackupNotes limits the vaults whose last backup is recorded.
+const maxBackupNotes = 1000
+
+func (*NoteBackup) kind() kind { return kind{"note_backup", onFollower | onFullDisk} }
+
+func (*NoteBackup) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *NoteBackup) apply(s *State) (Result, error) {
+	if err := cmp.Or(CheckText("vault id", c.Vault, MaxIDBytes), CheckText("manifest digest", c.Digest, MaxIDBytes)); err != nil {
+		return Result{}, err
+	}
+	others := slices.DeleteFunc(slices.Clone(s.Vaults.backups), func(n NoteBackup) bool { return n.Vault == c.Vault })
+	s.Vaults.backups = append(others[max(0, len(others)+1-maxBackupNotes):], *c)
+	return Result{}, nil
+}
+
+// IsLastBackup reports whether the manifest with this digest is the last that this cluster has written to one of its vaults.
+func (vs *Vaults) IsLastBackup(digest string) bool {
+	return slices.ContainsFunc(vs.backups, func(n NoteBackup) bool { return n.Digest == digest })
+}

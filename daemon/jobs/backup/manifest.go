@@ -1,0 +1,100 @@
+package backup
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+	"github.com/tarnlake/tarn/tiering/vault"
+	"github.com/zeebo/xxh3"
+)
+
+// sealed is the stored form of a manifest. The manifest contains its name, cluster and vault, so the MAC covers them.
+type sealed struct {
+	Hash   string          `json:"hash"`          // xxh3-128 of Backup, hexadecimal
+	MAC    []byte          `json:"mac,omitempty"` // of Backup, if the vault has a key
+	Backup json.RawMessage `json:"backup"`
+}
+
+func fileOf(name string) string { return path.Join(folder, name+suffix) }
+
+func digestOf(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) }
+
+func (b *Backup) write(v *vault.Vault) error {
+	text, err := json.Marshal(b)
+	if err != nil {
+		return err
+	}
+	b.digest = digestOf(text)
+
+	text, err = json.Marshal(sealed{tiering.HashText(xxh3.Hash128(text)), v.MAC(text), text})
+	if err != nil {
+		return err
+	}
+	return v.Write(fileOf(b.Name), text)
+}
+
+// read returns a backup's manifest. The error is fault.Corrupt if the manifest is damaged, forged, renamed or from another vault.
+func read(v *vault.Vault, name string) (*Backup, error) {
+	text, err := v.Read(fileOf(name))
+	if err != nil {
+		return nil, err
+	}
+	cluster, id, err := vaultcopy.IDs(v)
+	if err != nil {
+		return nil, err
+	}
+
+	b, err := unseal(v, text)
+	if err == nil {
+		err = b.check(name, cluster, id)
+	}
+	if err != nil {
+		return nil, fault.Errorf(fault.Corrupt, "the manifest of backup %s is damaged or forged: %w", name, err).
+			WithHint("restore another backup by name: tarn backup list VAULT; to discard this backup, remove %s from the vault", fileOf(name))
+	}
+	return b, nil
+}
+
+func unseal(v *vault.Vault, text []byte) (*Backup, error) {
+	var s sealed
+	if err := json.Unmarshal(text, &s); err != nil {
+		return nil, err
+	}
+	if tiering.HashText(xxh3.Hash128(s.Backup)) != s.Hash {
+		return nil, errors.New("checksum mismatch")
+	}
+	if want := v.MAC(s.Backup); want != nil && !hmac.Equal(s.MAC, want) {
+		return nil, errors.New("it was not written with the vault's key")
+	}
+
+	b := &Backup{digest: digestOf(s.Backup)}
+	return b, json.Unmarshal(s.Backup, b)
+}
+
+// check compares a manifest with the place where it was found. cluster and id are "" if the vault has lost them.
+func (b *Backup) check(name, cluster, id string) error {
+	switch {
+	case b.Name != name || b.Time.UTC().Format(nameLayout) != name:
+		return fmt.Errorf("it describes backup %q, taken at %s", b.Name, b.Time.UTC().Format(nameLayout))
+	case cluster != "" && b.Cluster != cluster:
+		return fmt.Errorf("it is from cluster %q, but the vault belongs to cluster %q", b.Cluster, cluster)
+	case id != "" && b.Vault != "" && b.Vault != id:
+		return fmt.Errorf("it was written to the vault with id %q, but this vault has id %q", b.Vault, id)
+	case slices.Contains(b.Views, nil) || slices.ContainsFunc(b.Tables, Table.isMalformed):
+		return errors.New("a view or segment is incomplete")
+	}
+	return nil
+}
+
+func (t Table) isMalformed() bool {
+	return slices.ContainsFunc(t.Segments, func(seg *catalog.Segment) bool { return seg == nil || len(seg.Partition) != len(t.PartitionBy) })
+}
