@@ -42,6 +42,7 @@ type settings struct {
 	wait          time.Duration
 	secrets       secrets
 	conn          net.Conn
+	small         bool
 }
 
 // WithAllocator sets the allocator for the batches of results. It must be safe for
@@ -59,6 +60,13 @@ func WithDialTimeout(d time.Duration) Option { return func(s *settings) { s.wait
 // WithConnection makes Dial use an existing connection, such as one inherited from a parent node. The address is then only a
 // label. If the connection breaks, all calls fail.
 func WithConnection(conn net.Conn) Option { return func(s *settings) { s.conn = conn } }
+
+// WithSmallBuffers bounds the memory of an open result to SmallBufferBytes and the current batch, for servers that hold the results
+// of many users. Nodes then decode all blocks, so large results are slower.
+func WithSmallBuffers() Option { return func(s *settings) { s.small = true } }
+
+// SmallBufferBytes is the flow-control window of a result with WithSmallBuffers.
+const SmallBufferBytes = 1 << 20
 
 // Dial connects to a node:
 //
@@ -85,6 +93,7 @@ func Dial(ctx context.Context, addrs string, opts ...Option) (*Client, error) {
 	}
 	d.wait = set.wait
 	d.given = set.conn
+	d.small = set.small
 	conn, err := grpc.NewClient(d.target(), d.options()...)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "address %q: %w", addrs, err)
@@ -119,6 +128,7 @@ type dialer struct {
 	tries   tries
 	list    *manual.Resolver // of the addresses, in the order of the attempts
 	given   net.Conn         // of WithConnection; nil: dial
+	small   bool             // see WithSmallBuffers
 	taken   atomic.Bool      // given was used
 
 	moving sync.Mutex
@@ -182,6 +192,9 @@ func (d *dialer) options() []grpc.DialOption {
 	}
 	if d.secrets.secure() { // another machine may fail without closing the connection
 		options = append(options, grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 20 * time.Second, Timeout: 10 * time.Second}))
+	}
+	if d.small {
+		options = append(options, grpc.WithInitialWindowSize(SmallBufferBytes))
 	}
 	if d.given != nil {
 		options = append(options, grpc.WithIdleTimeout(0)) // there is no second connection

@@ -20,6 +20,12 @@ func (c *Client) Hello(ctx context.Context) (wire.Hello, error) {
 	return Call(ctx, c, wire.ActionHello, wire.None{})
 }
 
+// WhoAmI returns the name of the caller, or of the user of For, and the id of its token or certificate. Both are empty on a node
+// without logins. It fails with fault.Unauthenticated if the credential was revoked or has expired.
+func (c *Client) WhoAmI(ctx context.Context) (wire.User, error) {
+	return Call(ctx, c, wire.ActionWhoAmI, wire.None{})
+}
+
 // Identify authenticates a user by token or S3 key. It needs the gateway role.
 func (c *Client) Identify(ctx context.Context, claim wire.Claim) (wire.User, error) {
 	return Call(ctx, c, wire.ActionIdentify, claim)

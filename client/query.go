@@ -217,7 +217,7 @@ func (r *Result) run(ctx context.Context, accept format.Features) (_ *rows, err 
 			cancel()
 		}
 	}()
-	if accept != 0 {
+	if accept != 0 && !r.c.dialer.small {
 		ctx = metadata.AppendToOutgoingContext(ctx, wire.PagesHeader, wire.PagesAccepted(uint64(accept)))
 	}
 	if r.sql != nil {

@@ -44,8 +44,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/tiering"
-	"golang.org/x/net/netutil"
 	"google.golang.org/grpc"
 )
 
@@ -447,8 +447,8 @@ func (n *Node) serve(l net.Listener) {
 	})
 }
 
-// httpConnections limits the HTTP connections, because each uses a file descriptor.
-const httpConnections = 128
+// httpConnections limits the HTTP connections, which are all anonymous.
+const httpConnections = 1024
 
 // serveHTTP serves health and metrics, if Config.HTTP is set.
 func (n *Node) serveHTTP() error {
@@ -463,8 +463,11 @@ func (n *Node) serveHTTP() error {
 	}
 
 	n.httpAddr = l.Addr().String()
-	l = netutil.LimitListener(l, httpConnections)
-	n.http = &http.Server{Handler: n.monitor.httpHandler(), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 10 * time.Second, WriteTimeout: 5 * time.Minute}
+	l = share.NewPort(share.PortConfig{Anonymous: httpConnections}).Listen(l)
+	n.http = &http.Server{
+		Handler: n.monitor.httpHandler(), MaxHeaderBytes: 16 << 10,
+		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 10 * time.Second, WriteTimeout: 5 * time.Minute,
+	}
 	n.wg.Go(func() {
 		if err := n.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			n.fail(fmt.Errorf("serving HTTP: %w", err))

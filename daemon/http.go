@@ -45,7 +45,7 @@ func (mo *monitor) httpHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", mo.healthz)
 	mux.HandleFunc("GET /readyz", mo.readyz)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(mo.n.metrics.registry, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(mo.n.metrics.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 128}))
 	if mo.n.cfg.Profiles {
 		mux.HandleFunc("GET /debug/pprof/", localOnly(pprof.Index))
 		mux.HandleFunc("GET /debug/pprof/profile", localOnly(pprof.Profile))

@@ -53,6 +53,9 @@ type network struct {
 	keys          atomic.Uint64 // see peer.Pong
 }
 
+// connectionBytes is the memory limit that a node needs for each client connection.
+const connectionBytes = 512 << 10
+
 // openNetwork starts TLS and gossip on an open port. gRPC calls are answered when the
 // caller serves w.listener.
 func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, epoch func() catalog.Epoch, ready func() bool) (_ *network, err error) {
@@ -73,7 +76,7 @@ func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, epoch func() catal
 	})
 	w.side = auth.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: time.Now, Check: w.check}
 	w.guard = &auth.Guard{State: func() auth.State { return w.view().Trust() }, Ready: ready, Now: time.Now, Refusals: w.refusals, Check: w.check}
-	w.splitter = auth.NewSplitter(l, w.side, w.refusals, auth.SplitConfig{})
+	w.splitter = auth.NewSplitter(l, w.side, w.refusals, auth.SplitConfig{Clients: int(cfg.MemoryLimit / connectionBytes)})
 	w.closeSplitter = sync.OnceValue(w.splitter.Close)
 	streams := auth.NewRaftLayer(w.splitter.Listener(auth.ProtocolRaft), w.side, w.locateServer, (&net.Dialer{}).DialContext)
 	w.transport = replica.NewTransport(replica.FencedStreams(streams, w.hello), cfg.Logger)

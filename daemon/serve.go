@@ -69,7 +69,7 @@ func (n *Node) serveLocal(l net.Listener, identify func(*auth.Guard)) {
 	if n.network != nil {
 		guard := *n.network.guard
 		identify(&guard)
-		options = append(options, grpc.ChainUnaryInterceptor(guard.Unary), grpc.ChainStreamInterceptor(guard.Stream))
+		options = append(options, grpc.InTapHandle(guard.Tap), grpc.ChainUnaryInterceptor(guard.Unary), grpc.ChainStreamInterceptor(guard.Stream))
 	}
 
 	s := n.api.NewGRPC(options...)

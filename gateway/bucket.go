@@ -86,11 +86,12 @@ func (r reader) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordB
 
 // lazyFile is a part's file that is opened only if its bytes are needed, or if its size cannot be computed from the catalog.
 type lazyFile struct {
-	files *part.Files
-	lake  part.Lake
-	part  part.Part
-	cache *part.Cache
-	file  *part.File
+	files  *part.Files
+	lake   part.Lake
+	part   part.Part
+	cache  *part.Cache
+	file   *part.File
+	buffer []byte // the result of bytesAt
 }
 
 func (f *lazyFile) open(ctx context.Context) (err error) {
@@ -122,7 +123,10 @@ func (f *lazyFile) bytesAt(ctx context.Context, off int64, most int) ([]byte, er
 	if err := f.open(ctx); err != nil {
 		return nil, err
 	}
-	return patiently(ctx, func() ([]byte, error) { return f.file.BytesAt(ctx, off, most) })
+	loan, err := patiently(ctx, func() (part.Loan, error) { return f.file.Borrow(ctx, off, most) })
+	defer loan.Return()
+	f.buffer = append(f.buffer[:0], loan.Bytes...) // so that a client that stops reading does not keep the whole piece in memory
+	return f.buffer, err
 }
 
 // object returns the file as an S3 object, for use by one request at a time.

@@ -70,6 +70,9 @@ func (g *Gateway) serveCatalog(r *request) (err error) {
 		return g.login(r)
 	}
 	r.user, err = g.catalogUser(r.Request)
+	if err == nil {
+		err = g.admit(r)
+	}
 	if err != nil {
 		return err
 	}

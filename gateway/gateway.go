@@ -8,7 +8,7 @@
 // A gateway is a client of its cluster. It is stateless, so any number of gateways may run behind a load balancer. It is
 // read-only and acts on behalf of a user, whose role the node enforces.
 //
-//	users.go                          authentication
+//	users.go                          authentication, and the shares of users
 //	bucket.go, parts.go, listing.go   the files of the mount as objects
 //	catalog.go, login.go              the REST catalog
 //	objects.go, files.go, deletes.go  Iceberg's files as objects
@@ -33,6 +33,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/s3"
 	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/share"
 )
 
 // Bucket is the name of the only bucket.
@@ -72,10 +73,12 @@ type Gateway struct {
 	leases    leases
 	log       *slog.Logger // of requests; nil: none
 
-	server *http.Server
-	stop   context.CancelFunc
-	work   sync.WaitGroup
-	ended  chan error
+	port     *share.Port
+	requests *share.Pool
+	server   *http.Server
+	stop     context.CancelFunc
+	work     sync.WaitGroup
+	ended    chan error
 }
 
 // Start starts a gateway, which serves until Close. The client lake must have the gateway or admin role, and stay open until
@@ -113,19 +116,20 @@ func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
 		cfg.now = time.Now
 	}
 
-	share := cfg.MemoryBytes / 64
+	unit := cfg.MemoryBytes / 64
 	g := &Gateway{
 		cfg: cfg, lake: lake, cluster: cluster, ended: make(chan error, 1),
-		users:     newMemo(cfg.now, share/4, constant[wire.User](1000)),
-		seen:      newMemo(cfg.now, share/4, constant[string](200)),
-		pins:      newMemo(cfg.now, share/4, constant[string](200)),
-		ledgers:   newMemo(cfg.now, 4*share, ledgerBytes),
-		versions:  newMemo(cfg.now, 4*share, versionBytes),
-		segments:  newMemo(cfg.now, share, constant[wire.Segment](500)),
-		formats:   newMemo(cfg.now, share/4, dataFormatBytes),
-		bodies:    newMemo(cfg.now, 4*share, func(b body) int64 { return int64(len(b.bytes)) }),
-		summaries: newMemo(cfg.now, share, constant[iceberg.Summary](300)),
-		pieces:    part.NewServerCache(48 * share),
+		port: share.NewPort(connections), requests: share.NewPool(share.WithReserve(max(cfg.MemoryBytes/requestBytes, 64))),
+		users:     newMemo(cfg.now, unit/4, constant[wire.User](1000)),
+		seen:      newMemo(cfg.now, unit/4, constant[string](200)),
+		pins:      newMemo(cfg.now, unit/4, constant[string](200)),
+		ledgers:   newMemo(cfg.now, 4*unit, ledgerBytes),
+		versions:  newMemo(cfg.now, 4*unit, versionBytes),
+		segments:  newMemo(cfg.now, unit, constant[wire.Segment](500)),
+		formats:   newMemo(cfg.now, unit/4, dataFormatBytes),
+		bodies:    newMemo(cfg.now, 4*unit, func(b body) int64 { return int64(len(b.bytes)) }),
+		summaries: newMemo(cfg.now, unit, constant[iceberg.Summary](300)),
+		pieces:    part.NewServerCache(48 * unit),
 	}
 	g.server = &http.Server{
 		Handler: g, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 32 << 10,
@@ -158,8 +162,9 @@ func (g *Gateway) Close() {
 // request is an HTTP request with its response writer and user.
 type request struct {
 	*http.Request
-	w    *recorder
-	user wire.User
+	w     *recorder
+	user  wire.User
+	leave func() // releases the user's shares
 }
 
 // ServeHTTP implements http.Handler.
@@ -170,7 +175,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 {
 		_ = control.SetReadDeadline(time.Now().Add(readTime))
 	}
-	req := &request{Request: r, w: &recorder{ResponseWriter: w, status: http.StatusOK}}
+	req := &request{Request: r, w: &recorder{ResponseWriter: w, status: http.StatusOK}, leave: func() {}}
+	defer func() { req.leave() }()
 	defer g.logRequest(req, time.Now())
 
 	err := g.serve(req)
@@ -214,6 +220,9 @@ func (g *Gateway) fail(r *request, err error) {
 
 func (g *Gateway) serveS3(r *request) (err error) {
 	r.user, err = g.signer(r.Request)
+	if err == nil {
+		err = g.admit(r)
+	}
 	if err != nil {
 		return err
 	}

@@ -14,11 +14,11 @@ import (
 
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway/s3"
-	"golang.org/x/net/netutil"
+	"github.com/tarnlake/tarn/internal/share"
 )
 
-// maxConnections limits the connections, because each has buffers and a file descriptor.
-const maxConnections = 4096
+// connections limits the connections, because each has buffers and a file descriptor.
+var connections = share.PortConfig{Anonymous: 2048, Users: 4096}
 
 // listen opens the port, and sets g.url.
 func (g *Gateway) listen() (net.Listener, error) {
@@ -40,7 +40,7 @@ func (g *Gateway) listen() (net.Listener, error) {
 		return nil, err
 	}
 
-	l = netutil.LimitListener(l, maxConnections)
+	l = g.port.Listen(l)
 	if secure == nil {
 		g.url = "http://" + l.Addr().String()
 		return l, nil

@@ -5,9 +5,14 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"time"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway/s3"
+	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/share"
 )
 
 // identify authenticates credentials and returns their user, or an *s3.Error. The result is cached for only a second, so that a
@@ -45,4 +50,46 @@ func (g *Gateway) signer(r *http.Request) (wire.User, error) {
 		return wire.User{}, err
 	}
 	return user, nil
+}
+
+// requestBytes is the memory that a request may hold while its client does not read.
+const requestBytes = 1 << 20
+
+// admit counts an authenticated request and its connection toward the user's shares. Both end when the user's token does. A user
+// with too many requests waits for a while.
+func (g *Gateway) admit(r *request) error {
+	r.leave() // of the first attempt
+	r.leave = func() {}
+	conn := g.port.FindHTTP(r.Request)
+	done, err := conn.Begin(g.owner(r.user))
+	if err != nil {
+		r.w.Header().Set("Connection", "close")
+		return err
+	}
+
+	slot := g.requests.Open(r.user.Name, func() { conn.End(errRequests) })
+	r.leave = func() {
+		slot.Close()
+		done()
+	}
+	return retry.Policy{Timeout: patience, Delay: 10 * time.Millisecond, MaxDelay: patience / 100}.Do(r.Context(), func() (bool, error) {
+		if slot.Set(1) {
+			return false, nil
+		}
+		return true, errRequests
+	})
+}
+
+var errRequests = fault.Errorf(fault.LimitExceeded, "too many requests are in progress, and you have your share").
+	WithHint("read or close open downloads, or raise the memory limit of the gateway")
+
+// owner returns a user as the owner of shares.
+func (g *Gateway) owner(user wire.User) share.User {
+	if g.cluster.Open {
+		return share.User{}
+	}
+	return share.User{Name: user.Name, Credential: user.ID, Verify: func(ctx context.Context) error {
+		_, err := g.lake.WhoAmI(client.For(ctx, user))
+		return err
+	}}
 }

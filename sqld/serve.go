@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/supervise"
+	"github.com/tarnlake/tarn/sqld/budget"
 	"github.com/tarnlake/tarn/sqld/duck"
 	"github.com/tarnlake/tarn/sqld/flightsql"
 	"github.com/tarnlake/tarn/sqld/postgres"
@@ -63,7 +64,7 @@ func (f *serveFlags) set() *pflag.FlagSet {
 	flags.StringVar(&f.ca, "ca", os.Getenv("TARN_CA"), "`FILE` CA certificate of the cluster: the output of \"tarn cluster ca\" (TARN_CA)")
 	flags.StringVar(&f.cert, "tls-cert", os.Getenv("TARN_SQLD_TLS_CERT"), "`FILE` TLS certificate chain presented to clients (TARN_SQLD_TLS_CERT)")
 	flags.StringVar(&f.key, "tls-key", os.Getenv("TARN_SQLD_TLS_KEY"), "`FILE` private key of the TLS certificate (TARN_SQLD_TLS_KEY)")
-	flags.IntVar(&f.sessions, "max-sessions", 100, "`N` maximum number of connections")
+	flags.IntVar(&f.sessions, "max-sessions", 100, "`N` maximum number of PostgreSQL sessions, which the users share")
 	flags.StringVar(&f.memory, "memory", "2GiB", "`SIZE` memory limit of the worker process, which restarts if a statement exceeds it")
 	flags.Usage = func() { fmt.Fprint(os.Stderr, serveHelp, usage(flags)) }
 	return flags
@@ -163,7 +164,7 @@ func (f *serveFlags) startFlight(cfg postgres.Config) (stop func(), err error) {
 	if f.flight == "" {
 		return func() {}, nil
 	}
-	s, err := flightsql.New(flightsql.Config{Dial: cfg.Dial, Tokens: cfg.Tokens, TLS: cfg.TLS, Version: cfg.Version})
+	s, err := flightsql.New(flightsql.Config{Dial: cfg.Dial, Tokens: cfg.Tokens, TLS: cfg.TLS, Memory: cfg.Memory, Version: cfg.Version})
 	if err != nil {
 		return nil, err
 	}
@@ -199,6 +200,7 @@ func (f *serveFlags) config() (postgres.Config, error) {
 
 	var err error
 	cfg.Dial = f.dial
+	cfg.Memory = budget.New(f.memoryBytes)
 	cfg.Watch = guardEnd
 	cfg.OpenDB = func() (*duck.DB, error) { return duck.Open(duck.Options{MemoryBytes: catalogBytes, Threads: 2}) }
 	cfg.TLS, err = f.tls()
@@ -251,9 +253,9 @@ func (f *serveFlags) dial(ctx context.Context, token string) (*client.Client, er
 	case err != nil:
 		return nil, err
 	case ca == nil:
-		return client.Dial(ctx, f.addr)
+		return client.Dial(ctx, f.addr, client.WithSmallBuffers())
 	}
-	return client.Dial(ctx, f.addr, client.WithToken(token, ca))
+	return client.Dial(ctx, f.addr, client.WithSmallBuffers(), client.WithToken(token, ca))
 }
 
 func (f *serveFlags) authority() ([]byte, error) {

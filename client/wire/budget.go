@@ -3,7 +3,6 @@ package wire
 import (
 	"errors"
 	"fmt"
-	"math"
 	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -16,7 +15,6 @@ type Budget struct {
 	memory.GoAllocator
 	limit int64
 	left  atomic.Int64
-	all   *atomic.Int64 // free bytes of the limit that several budgets share
 }
 
 // ErrBudget means that decoding a batch exceeded its memory limit. A Budget panics with an error that wraps it.
@@ -27,28 +25,17 @@ const MaxBatchMemory = 1 << 30
 
 // NewBudget returns an Arrow allocator that allows at most limit bytes for each batch.
 func NewBudget(limit int64) *Budget {
-	all := &atomic.Int64{}
-	all.Store(math.MaxInt64 / 2) // not MaxInt64, because Free may be called after Renew
-	return NewSharedBudget(limit, all)
-}
-
-// NewSharedBudget returns an Arrow allocator that allows at most limit bytes for each batch. It also draws on all, a counter of
-// free bytes that several allocators share. Call Renew at the end, to return the last batch's bytes.
-func NewSharedBudget(limit int64, all *atomic.Int64) *Budget {
-	b := &Budget{limit: limit, all: all}
+	b := &Budget{limit: limit}
 	b.left.Store(limit)
 	return b
 }
 
 // Renew resets the allocator's limit for a new batch, and counts the previous batch's memory as free.
-func (b *Budget) Renew() { b.all.Add(b.limit - b.left.Swap(b.limit)) }
+func (b *Budget) Renew() { b.left.Store(b.limit) }
 
 func (b *Budget) take(n int) {
 	if b.left.Add(-int64(n)) < 0 {
 		panic(fmt.Errorf("%w: a batch needs more than %d MiB", ErrBudget, b.limit>>20))
-	}
-	if b.all.Add(-int64(n)) < 0 {
-		panic(fmt.Errorf("%w for the batches in progress: send smaller batches, or fewer at once", ErrBudget))
 	}
 }
 
@@ -65,7 +52,4 @@ func (b *Budget) Reallocate(size int, old []byte) []byte {
 }
 
 // Free implements memory.Allocator.
-func (b *Budget) Free(old []byte) {
-	b.left.Add(int64(len(old)))
-	b.all.Add(int64(len(old)))
-}
+func (b *Budget) Free(old []byte) { b.left.Add(int64(len(old))) }

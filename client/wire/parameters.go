@@ -59,23 +59,29 @@ func (p *Parameters) UnmarshalJSON(text []byte) (err error) {
 		}
 	}()
 
-	batch, err := onlyBatch(stream)
+	limit := DecodedLimit(int64(len(stream)))
+	batch, err := onlyBatch(stream, limit)
 	if err != nil {
 		return err
 	}
-	*p, err = ParametersOf(batch)
+	*p, err = ParametersOf(batch, limit)
 	return err
 }
 
-// ParametersOf returns the values of a batch, which may be hostile, row by row. They may share the batch's memory.
-func ParametersOf(batch arrow.RecordBatch) (Parameters, error) {
+// DecodedLimit returns how many bytes parameters may take that were sent in size bytes. Servers account only for the size of a
+// request, which compression and dictionaries would multiply.
+func DecodedLimit(size int64) int64 { return min(MaxParameterBytes, 1<<20+8*size) }
+
+// ParametersOf returns the values of a batch, which may be hostile, row by row. They may share the batch's memory, and take at most
+// limit bytes.
+func ParametersOf(batch arrow.RecordBatch, limit int64) (Parameters, error) {
 	rows := batch.NumRows()
 	if rows < 0 || rows > MaxParameters || rows*batch.NumCols() > MaxParameters {
 		return nil, fmt.Errorf("more than %d values", MaxParameters)
 	}
 
 	values := make(Parameters, rows*batch.NumCols())
-	left := int64(MaxParameterBytes)
+	left := limit
 	for i, column := range batch.Columns() {
 		column, err := plainColumn(column, rows, &left)
 		if err != nil {
@@ -101,7 +107,8 @@ func plainColumn(column arrow.Array, rows int64, left *int64) (arrow.Array, erro
 	*left -= schema.PlainBytes(column, *left)
 	switch {
 	case *left < 0:
-		return nil, fault.Errorf(fault.LimitExceeded, "the parameters have more than %d MiB", MaxParameterBytes>>20)
+		return nil, fault.Errorf(fault.LimitExceeded, "the parameters have more than %d MiB, or expand too much when decoded", MaxParameterBytes>>20).
+			WithHint("send them without compression and dictionaries, or load them into a table")
 	case column.DataType().ID() == arrow.NULL: // an untyped NULL
 		return column, nil
 	}
@@ -132,12 +139,12 @@ func checkDecimals(data arrow.ArrayData) error {
 }
 
 // onlyBatch decodes the first batch of an Arrow IPC stream.
-func onlyBatch(stream []byte) (arrow.RecordBatch, error) {
+func onlyBatch(stream []byte, limit int64) (arrow.RecordBatch, error) {
 	if err := verifyStream(stream); err != nil {
 		return nil, err
 	}
 	schema.RegisterTypes()
-	r, err := ipc.NewReader(bytes.NewReader(stream), ipc.WithAllocator(NewBudget(MaxParameterBytes)))
+	r, err := ipc.NewReader(bytes.NewReader(stream), ipc.WithAllocator(NewBudget(limit)))
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,6 @@ import (
 	gen "github.com/apache/arrow-go/v18/arrow/flight/gen/flight"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/api/receive"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
@@ -28,6 +27,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/statement"
 	"github.com/tarnlake/tarn/daemon/statement/relay"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/receive"
+	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc"
 )
@@ -75,12 +76,12 @@ func New(c Config) *Server {
 	e := c.Engine
 	counters := newMetrics(c.Metrics)
 	maxReceive := min(max(c.MemoryLimit/8, 16<<20), 256<<20)
-	memory := newPutMemory(c.MemoryLimit/4, maxReceive)
+	memory := receive.New(c.MemoryLimit/4, maxReceive, "--memory-limit of the node")
 
 	sqld := &fallback{relay: c.Relay, meters: c.Meters, sendTimeout: c.SendTimeout}
 	q := &queries{
 		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
-		planning: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), sendTimeout: c.SendTimeout, ready: c.Ready,
+		planning: share.NewPool(share.WithReserve(int64(max(1, runtime.GOMAXPROCS(0)/2)))), sendTimeout: c.SendTimeout, ready: c.Ready,
 	}
 	tx := newTransactions(e)
 	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}
@@ -126,7 +127,7 @@ func adminParts(c Config) []part {
 // NewGRPC returns a gRPC server for the API. The interceptors in options, which authenticate the caller, run after admission
 // control (gate) and before the lookup of the caller's transaction.
 func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
-	messages := s.service.writes.memory.messages
+	messages := s.service.writes.memory
 	server := grpc.NewServer(slices.Concat([]grpc.ServerOption{
 		grpc.MaxRecvMsgSize(int(s.maxReceive)),
 		grpc.NumStreamWorkers(uint32(2 * runtime.GOMAXPROCS(0))), // reused, because their stacks have grown already

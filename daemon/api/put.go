@@ -10,9 +10,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/api/receive"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -20,7 +20,7 @@ import (
 type writes struct {
 	engine        *engine.Engine
 	statements    *statements // for the condition of wire.ModeReplace
-	memory        *putMemory
+	memory        *receive.Memory
 	metrics       *metrics
 	work          *sync.RWMutex
 	checkLogSpace func() error
@@ -33,9 +33,9 @@ func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 	}
 
 	schema.RegisterTypes()
-	in := s.memory.stream(stream)
-	defer in.close()
-	rows, err := receive.NewRows(in, in.memory)
+	in := s.memory.Put(stream)
+	defer in.Close()
+	rows, err := receive.NewRows(in, in.Allocator())
 	if err != nil {
 		return fault.Errorf(fault.BadInput, "the stream does not start with a schema: %w", err)
 	}
@@ -122,7 +122,7 @@ func (s *writes) appendBatch(stream flight.FlightService_DoPutServer, put *wire.
 }
 
 // load writes all batches of a DoPut stream as one commit, once the client has closed its side.
-func (s *writes) load(stream *verifiedStream, rows *receive.Rows, put *wire.Put) error {
+func (s *writes) load(stream *receive.Put, rows *receive.Rows, put *wire.Put) error {
 	s.work.RLock()
 	defer s.work.RUnlock()
 	ctx := stream.Context()
@@ -159,7 +159,7 @@ func (s *writes) load(stream *verifiedStream, rows *receive.Rows, put *wire.Put)
 			continue
 		}
 		batch.Retain()
-		if err := l.Write(ctx, batch, stream.last); err != nil {
+		if err := l.Write(ctx, batch, stream.Last()); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -25,7 +26,7 @@ type queries struct {
 	archiver    *archive.Archiver
 	fallback    *fallback
 	scanMemory  *scan.Pool
-	planning    chan struct{} // semaphore for long requests
+	planning    *share.Pool // turns for long requests
 	running     running
 	meters      *Meters
 	metrics     *metrics

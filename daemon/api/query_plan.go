@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -86,12 +87,11 @@ func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err
 	if size <= shortRequest {
 		return func() {}, nil
 	}
-	select {
-	case s.planning <- struct{}{}:
-		return func() { <-s.planning }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	turn, err := s.planning.Wait(ctx, share.CallerOf(ctx).User, 1)
+	if err != nil {
+		return nil, err
 	}
+	return turn.Close, nil
 }
 
 // prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change, shown or Refusal is set.

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/statement"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc/metadata"
 )
@@ -29,7 +30,7 @@ type statements struct {
 	queries       *queries
 	transactions  *transactions
 	archiver      *archive.Archiver
-	memory        *putMemory
+	memory        *receive.Memory
 	meters        *Meters
 	metrics       *metrics
 	sendTimeout   time.Duration
@@ -44,21 +45,15 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 	}
 	c := parsed.Change
 
-	kept := int64(0)
-	defer func() { s.memory.messages.Unkeep(kept) }()
+	kept := s.memory.Keep(ctx)
+	defer kept.Close()
 	wanted := ctx
 	if c.Modified() != "" { // skipping archived rows would change the result, and they cannot be restored while the statement blocks merges
 		ctx = withArchived(ctx, wire.ArchivedFail)
 	}
 	node := s.runner(ctx)
 	node.Source = parsed.Source
-	node.Keep = func(bytes int64) bool {
-		ok := s.memory.messages.Keep(bytes)
-		if ok {
-			kept += bytes
-		}
-		return ok
-	}
+	node.Keep = kept.Add
 	receipt, err := node.Run(ctx, c, sent)
 	for try := 0; fault.IsCode(err, fault.Archived) && archivedOf(wanted) == wire.ArchivedRestore && try < 3; try++ {
 		if needed, is := errors.AsType[*scan.ArchivedError](err); is {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -24,6 +25,7 @@ type status struct {
 
 func (s *status) register(h handlers) {
 	handle(h, wire.ActionStatus, s.status)
+	handle(h, wire.ActionWhoAmI, whoAmI)
 	handle(h, wire.ActionClock, s.setClock)
 	handle(h, wire.ActionAudit, s.auditLog)
 }
@@ -35,6 +37,11 @@ func (s *status) status(ctx context.Context, _ wire.None) (wire.Status, error) {
 		Started: s.node.Started, Ready: s.ready() && h.Votes.Leader != "", Tables: len(access.Tables(ctx, s.catalog.View())),
 		Redundancy: h.Summary, Health: h, Protocol: int(s.catalog.View().Protocol()),
 	}, nil
+}
+
+func whoAmI(ctx context.Context, _ wire.None) (wire.User, error) {
+	caller := auth.UserOf(ctx)
+	return wire.User{ID: caller.Credential, Name: caller.Name}, nil
 }
 
 // setClock returns the time of the catalog's commit clock. With req.Set, it first resets that clock to wall-clock time.

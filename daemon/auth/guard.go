@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
@@ -88,6 +89,13 @@ func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServe
 		return err
 	}
 	p, _ := PrincipalOf(ctx)
+	if p.Role != Node && p.Via != ViaGateway { // a gateway ends the calls of its users
+		done, err := share.CallerOf(ctx).Conn.Begin(g.user(p))
+		if err != nil {
+			return err
+		}
+		defer done()
+	}
 	return handle(srv, &guarded{ServerStream: stream, ctx: ctx, guard: g, who: p, method: info.FullMethod})
 }
 
@@ -98,6 +106,10 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 		return ctx, nil // Tap has checked the call
 	}
 	p, err := g.caller(ctx)
+	conn := connOf(ctx).shared()
+	if err == nil && conn != nil && p.Role != Node {
+		err = conn.Login(g.user(p))
+	}
 	if users := metadata.ValueFromIncomingContext(ctx, wire.ForHeader); err == nil && len(users) > 0 {
 		p, err = g.known(g.State().actFor(g.Now(), p, users[0]))
 	}
@@ -107,7 +119,23 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 	if err != nil {
 		return ctx, g.refuse(ctx, method, p, err)
 	}
+	ctx = share.WithCaller(ctx, share.Caller{User: p.Name, Conn: conn})
 	return context.WithValue(context.WithValue(ctx, guardKey{}, g), principalKey{}, p), nil
+}
+
+// user returns a principal as the owner of shares.
+func (g *Guard) user(p Principal) share.User {
+	return share.User{Name: p.Name, Credential: p.ID, Verify: func(context.Context) error { return g.State().recheck(g.Now(), p) }}
+}
+
+// UserOf returns the caller as the owner of shares, or the zero value for a call that bypasses authentication.
+func UserOf(ctx context.Context) share.User {
+	g, guarded := ctx.Value(guardKey{}).(*Guard)
+	if !guarded {
+		return share.User{}
+	}
+	p, _ := PrincipalOf(ctx)
+	return g.user(p)
 }
 
 func (g *Guard) refuse(ctx context.Context, what string, p Principal, err error) error {

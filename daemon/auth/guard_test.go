@@ -151,7 +151,7 @@ func TestCallsKnowTheirCaller(t *testing.T) {
 				t.Errorf("action by %q, %v; want %q", got, err, want)
 			}
 		}
-		if got := l.split.unauthenticated.len(); got != 0 {
+		if got := l.split.established.Used(); got != 0 {
 			t.Errorf("%d unauthenticated after calls with good tokens; want 0", got)
 		}
 	})

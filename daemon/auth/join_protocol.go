@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc/codes"
 )
 
@@ -120,7 +121,7 @@ const (
 // concurrently. Idle connections cannot block other joins.
 func ServeJoins(ctx context.Context, l net.Listener, refusals *Refusals, admit func(context.Context, JoinRequest) (JoinAnswer, error)) {
 	ctx, stop := context.WithCancel(ctx)
-	waiting := Limiter{Limit: joinsAtOnce}
+	waiting := share.NewAnonymous(joinsAtOnce)
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer stop()
@@ -131,10 +132,10 @@ func ServeJoins(ctx context.Context, l net.Listener, refusals *Refusals, admit f
 			return
 		}
 		ctx, cancel := context.WithTimeout(ctx, joinTime)
-		leave := waiting.Enter(cancel)
+		lease := waiting.Admit(conn.RemoteAddr(), cancel)
 		work.Go(func() {
 			defer cancel()
-			defer leave()
+			defer lease.Close()
 			answerJoin(ctx, conn, refusals, admit)
 		})
 	}

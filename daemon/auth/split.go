@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,40 +15,29 @@ import (
 
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/share"
 )
 
-// SplitConfig limits TLS handshakes and unauthenticated connections on a node's port. Zeros mean the defaults.
+// SplitConfig limits the connections of a node's port. Zeros mean the defaults.
 type SplitConfig struct {
 	Handshake       time.Duration // time for a handshake and for Accept; default 10 seconds
-	Handshakes      int           // concurrent handshakes; default 256
-	Unauthenticated int           // connections without a valid certificate or token; default 256
-}
-
-func (c SplitConfig) withDefaults() SplitConfig {
-	if c.Handshake <= 0 {
-		c.Handshake = 10 * time.Second
-	}
-	if c.Handshakes <= 0 {
-		c.Handshakes = 256
-	}
-	if c.Unauthenticated <= 0 {
-		c.Unauthenticated = 256
-	}
-	return c
+	Unauthenticated int           // connections before their first authorized call; default 1,024
+	Established     int           // those of them that have completed their handshake, and have gRPC's buffers; default 256
+	Clients         int           // connections after their first authorized call, except those of nodes; default 1,024
 }
 
 // Splitter serves several protocols on one port. It does the TLS handshake of each connection and
 // passes it to the listener of its protocol (ALPN). No client can block it: each handshake has its
-// own goroutine and a deadline, and beyond the limits the oldest connection is closed.
+// own goroutine and a deadline, and connections have the shares of a share.Port.
 type Splitter struct {
-	side            Side
-	cfg             SplitConfig
-	tls             *tls.Config
-	refusals        *Refusals
-	raw             net.Listener
-	listeners       map[string]*listener
-	handshakes      Limiter
-	unauthenticated Limiter
+	side        Side
+	handshake   time.Duration
+	tls         *tls.Config
+	refusals    *Refusals
+	port        *share.Port
+	raw         net.Listener
+	listeners   map[string]*listener
+	established *share.Pool
 
 	mu       sync.Mutex
 	known    map[*Conn]struct{} // open connections of verified peers
@@ -61,13 +51,14 @@ type Splitter struct {
 
 // NewSplitter returns a TLS listener that serves gRPC, Raft and joins on l. Serve starts it, and Close closes l.
 func NewSplitter(l net.Listener, side Side, refusals *Refusals, cfg SplitConfig) *Splitter {
-	s := &Splitter{side: side, cfg: cfg.withDefaults(), tls: side.Server(), refusals: refusals, raw: l,
+	s := &Splitter{side: side, handshake: cmp.Or(cfg.Handshake, 10*time.Second), tls: side.Server(), refusals: refusals,
 		listeners: map[string]*listener{}, known: map[*Conn]struct{}{}, rejected: map[*Conn]struct{}{}}
 	for _, protocol := range []string{ProtocolGRPC, ProtocolRaft, ProtocolJoin} {
 		s.listeners[protocol] = &listener{addr: l.Addr(), conns: make(chan net.Conn), closed: make(chan struct{})}
 	}
-	s.handshakes.Limit = s.cfg.Handshakes
-	s.unauthenticated.Limit = s.cfg.Unauthenticated
+	s.port = share.NewPort(share.PortConfig{Anonymous: cmp.Or(cfg.Unauthenticated, 1024), Users: cmp.Or(cfg.Clients, 1024)})
+	s.raw = s.port.Listen(l)
+	s.established = share.NewAnonymous(cmp.Or(cfg.Established, 256))
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -90,7 +81,7 @@ func (s *Splitter) Serve() error {
 		raw, err := s.raw.Accept()
 		if err == nil {
 			failures = 0
-			s.receive(raw)
+			s.receive(raw.(*share.Conn))
 			continue
 		}
 		if s.ctx.Err() != nil {
@@ -118,32 +109,27 @@ func (s *Splitter) Close() error {
 	return err
 }
 
-var (
-	errSlow    = errors.New("the TLS handshake took too long")
-	errEvicted = errors.New("too many concurrent TLS handshakes: the oldest was closed")
-)
+var errSlow = errors.New("the TLS handshake took too long")
 
-// receive starts a new connection's TLS handshake in a goroutine. Beyond the handshake limit, the oldest handshake is aborted.
-func (s *Splitter) receive(raw net.Conn) {
+// receive starts a new connection's TLS handshake in a goroutine.
+func (s *Splitter) receive(raw *share.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil { // Close is waiting for running handshakes
 		raw.Close()
 		return
 	}
-	ctx, cancel := context.WithCancelCause(s.ctx)
-	leave := s.handshakes.Enter(func() { cancel(errEvicted) })
-	s.work.Go(func() {
-		defer cancel(nil)
-		defer leave()
-		s.take(ctx, cancel, raw)
-	})
+	s.work.Go(func() { s.take(raw) })
 }
 
 // take completes a connection's TLS handshake and passes it to its protocol's listener, or closes it.
-func (s *Splitter) take(ctx context.Context, cancel context.CancelCauseFunc, raw net.Conn) {
-	defer time.AfterFunc(s.cfg.Handshake, func() { cancel(errSlow) }).Stop()
+func (s *Splitter) take(raw *share.Conn) {
+	ctx, cancel := context.WithTimeoutCause(s.ctx, s.handshake, errSlow)
+	defer cancel()
 	if err := s.deliver(ctx, raw); err != nil {
+		if evicted := context.Cause(raw.Context()); fault.IsCode(evicted, fault.LimitExceeded) {
+			err = evicted
+		}
 		raw.Close()
 		s.noteRefused(raw, err)
 	}
@@ -156,7 +142,7 @@ func (s *Splitter) noteRefused(raw net.Conn, err error) {
 	s.refusals.Note("a connection", raw.RemoteAddr().String(), err, "")
 }
 
-func (s *Splitter) deliver(ctx context.Context, raw net.Conn) error {
+func (s *Splitter) deliver(ctx context.Context, raw *share.Conn) error {
 	inner := tls.Server(raw, s.tls)
 	if err := inner.HandshakeContext(ctx); err != nil {
 		return shakeError(ctx, err)
@@ -195,18 +181,21 @@ func shakeError(ctx context.Context, err error) error {
 	return err
 }
 
-// recognize identifies a connection's peer by its TLS certificate. A connection without a valid certificate counts as unauthenticated
-// until a call has a valid token.
+// recognize identifies a connection's peer by its TLS certificate. Connections of nodes have no limit. Others count as unauthenticated
+// until their first authorized call.
 func (s *Splitter) recognize(c *Conn, state tls.ConnectionState) {
 	if len(state.PeerCertificates) > 0 {
 		c.peer, c.refused = s.side.caller(state.PeerCertificates)
 		c.known = c.refused == nil
 	}
+	if c.known && c.peer.Role == Node {
+		c.raw.Exempt()
+	}
 	if c.known {
 		c.leave = s.watchKnown(c)
 		return
 	}
-	c.leave = s.unauthenticated.Enter(c.abort)
+	c.leave = s.established.Admit(c.RemoteAddr(), c.abort).Close
 	if c.peer.Name != "" {
 		c.leave = s.watchRejected(c, c.leave)
 	}
@@ -295,7 +284,7 @@ func (s *Splitter) living(conns map[*Conn]struct{}) []*Conn {
 // Conn is a connection after its TLS handshake. It is closed when the peer's certificate expires.
 type Conn struct {
 	*tls.Conn
-	raw     net.Conn
+	raw     *share.Conn
 	peer    Peer
 	known   bool   // whether peer is verified
 	refused error  // why the certificate was rejected; nil if there was none
@@ -305,7 +294,15 @@ type Conn struct {
 // Peer returns the identity in the peer's TLS certificate. ok is false without a valid certificate.
 func (c *Conn) Peer() (Peer, bool) { return c.peer, c.known }
 
-// markAuthenticated exempts a connection from the limit on unauthenticated connections, after a call with a valid token.
+// shared returns the connection as its port knows it, or nil if c is nil.
+func (c *Conn) shared() *share.Conn {
+	if c == nil {
+		return nil
+	}
+	return c.raw
+}
+
+// markAuthenticated exempts a connection from SplitConfig.Established, after a call with a valid token.
 func (c *Conn) markAuthenticated() {
 	if !c.known {
 		c.leave()

@@ -264,7 +264,7 @@ func TestConnectionsThatSayNothingOfUse(t *testing.T) {
 // that say nothing, those who have something to say get through at once.
 func TestSilentConnectionsPushOutTheirOwn(t *testing.T) {
 	s := newState(t)
-	p := newPort(t, sideOf(t, s, newNode(t, s)), SplitConfig{Handshakes: 4, Handshake: time.Hour})
+	p := newPort(t, sideOf(t, s, newNode(t, s)), SplitConfig{Unauthenticated: 4, Handshake: time.Hour})
 	p.echo(ProtocolGRPC)
 	for range 12 {
 		silent, err := net.Dial("tcp", p.addr)
@@ -275,7 +275,7 @@ func TestSilentConnectionsPushOutTheirOwn(t *testing.T) {
 	}
 	p.waitLog("the oldest was closed")
 	p.wantEcho(sideOf(t, s, nil).Client(ProtocolGRPC, ""))
-	if got := p.split.handshakes.len(); got > 4 {
+	if got := p.split.port.Anonymous(); got > 4 {
 		t.Errorf("%d handshakes at once; want at most 4", got)
 	}
 }
@@ -316,7 +316,7 @@ func TestNobodyAccepts(t *testing.T) {
 
 func TestStrangersAreBounded(t *testing.T) {
 	s := newState(t)
-	p := newPort(t, sideOf(t, s, newNode(t, s)), SplitConfig{Unauthenticated: 3})
+	p := newPort(t, sideOf(t, s, newNode(t, s)), SplitConfig{Established: 3})
 	p.echo(ProtocolGRPC)
 	var first net.Conn
 	for i := range 4 {
@@ -335,7 +335,7 @@ func TestStrangersAreBounded(t *testing.T) {
 	if _, err := first.Read(make([]byte, 1)); err == nil {
 		t.Error("the oldest stranger is still answered")
 	}
-	if got := p.split.unauthenticated.len(); got != 3 {
+	if got := p.split.established.Used(); got != 3 {
 		t.Errorf("%d unauthenticated; want 3", got)
 	}
 	p.wantEcho(sideOf(t, s, issue(t, s, noon, Reader, "etl", time.Hour)).Client(ProtocolGRPC, ""))

@@ -43,7 +43,7 @@ type Object struct {
 	Info
 	Type string // content type
 
-	// BytesAt returns between 1 and most bytes at an offset in the object. The caller must not modify them.
+	// BytesAt returns between 1 and most bytes at an offset in the object. They are valid until the next call, and must not be modified.
 	BytesAt func(ctx context.Context, off int64, most int) ([]byte, error)
 }
 

@@ -1,10 +1,11 @@
 package flightsql
 
 import (
+	"cmp"
 	"context"
+	"io"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/tarnlake/tarn/client"
@@ -21,18 +22,14 @@ func (s *service) DoPutCommandStatementIngest(ctx context.Context, req flightsql
 		return 0, fault.Errorf(fault.Unsupported, "temporary tables are not supported").WithHint("load into a new table, and drop it later")
 	}
 	ctx = within(ctx, ingestTransaction(ctx, req))
-	node, release, err := s.node(ctx)
-	if err != nil {
-		return 0, err
-	}
-	defer release()
+	node := nodeOf(ctx)
 
 	name := wire.JoinName(req.GetSchema(), req.GetTable())
 	made, err := target(ctx, node, name, req.GetTableDefinitionOptions(), rows)
 	if err != nil {
 		return 0, err
 	}
-	receipt, err := node.Load(ctx, name, "", batchesOf(rows))
+	receipt, err := node.Load(ctx, name, "", batchesOf(ctx, rows))
 	if err != nil && made != nil {
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
@@ -54,7 +51,11 @@ func target(ctx context.Context, node *client.Client, name string, want *flights
 		return nil, err
 	}
 
-	columns, err := schema.FromArrow(rows.Schema())
+	sent := rows.Schema()
+	if sent == nil {
+		return nil, readError(cmp.Or(rows.Err(), io.ErrUnexpectedEOF))
+	}
+	columns, err := schema.FromArrow(sent)
 	if err != nil {
 		return nil, err
 	}
@@ -63,18 +64,4 @@ func target(ctx context.Context, node *client.Client, name string, want *flights
 		return nil, err
 	}
 	return &wire.DropTable{Name: info.Name, ID: info.ID, IfVersion: info.Version}, nil
-}
-
-// batchesOf yields the record batches that a client uploads.
-func batchesOf(rows flight.MessageReader) func(func(arrow.RecordBatch, error) bool) {
-	return func(yield func(arrow.RecordBatch, error) bool) {
-		for rows.Next() {
-			if !yield(rows.RecordBatch(), nil) {
-				return
-			}
-		}
-		if err := rows.Err(); err != nil {
-			yield(nil, err)
-		}
-	}
 }

@@ -18,11 +18,10 @@ func (s *service) GetFlightInfoPrimaryKeys(_ context.Context, _ flightsql.TableR
 
 // DoGetPrimaryKeys lists the columns of a table's primary key. A table that does not exist has none.
 func (s *service) DoGetPrimaryKeys(ctx context.Context, ref flightsql.TableRef) (*arrow.Schema, <-chan flight.StreamChunk, error) {
-	all, _, release, err := s.listed(ctx)
+	all, err := nodeOf(ctx).List(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer release()
 
 	var rows [][]any
 	for _, t := range all.Tables {

@@ -9,7 +9,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // handle is a prepared statement's whole state. The client holds it as the opaque Flight SQL handle, so the server stays
@@ -36,8 +35,9 @@ func parseHandle(b []byte) (h handle, err error) {
 func (s *service) CreatePreparedStatement(ctx context.Context, req flightsql.ActionCreatePreparedStatementRequest) (r flightsql.ActionCreatePreparedStatementResult, err error) {
 	ctx = within(ctx, req.GetTransactionId())
 	r.Handle = handle{Statement: wire.Statement{SQL: req.GetQuery()}, Transaction: req.GetTransactionId()}.bytes()
-	if syntax.First(req.GetQuery()).Parameters() > 0 {
-		return r, nil
+	outline, err := outlineOf(req.GetQuery())
+	if err != nil || outline.Parameters() > 0 {
+		return r, err
 	}
 	r.DatasetSchema, err = s.schemaOf(ctx, wire.Statement{SQL: req.GetQuery()})
 	return r, err
@@ -84,13 +84,13 @@ func (s *service) DoGetPreparedStatement(ctx context.Context, q flightsql.Prepar
 }
 
 // DoPutPreparedStatementQuery binds the client's parameter values, and returns an updated handle.
-func (s *service) DoPutPreparedStatementQuery(_ context.Context, q flightsql.PreparedStatementQuery, values flight.MessageReader, _ flight.MetadataWriter) ([]byte, error) {
+func (s *service) DoPutPreparedStatementQuery(ctx context.Context, q flightsql.PreparedStatementQuery, values flight.MessageReader, _ flight.MetadataWriter) ([]byte, error) {
 	next, err := parseHandle(q.GetPreparedStatementHandle())
 	if err != nil {
 		return nil, err
 	}
 	next.Parameters = nil
-	err = eachRow(values, func(row wire.Parameters) error {
+	err = eachRow(ctx, values, func(row wire.Parameters) error {
 		if next.Parameters != nil {
 			return fault.Errorf(fault.Unsupported, "a query cannot be bound to several rows of parameters").WithHint("run it once for each row")
 		}
@@ -110,7 +110,7 @@ func (s *service) DoPutPreparedStatementUpdate(ctx context.Context, u flightsql.
 	ctx = within(ctx, h.Transaction)
 	total := int64(0)
 	bound := false
-	err = eachRow(values, func(row wire.Parameters) error {
+	err = eachRow(ctx, values, func(row wire.Parameters) error {
 		bound = true
 		n, err := s.update(ctx, wire.Statement{SQL: h.SQL, Parameters: row})
 		total += n
@@ -123,11 +123,13 @@ func (s *service) DoPutPreparedStatementUpdate(ctx context.Context, u flightsql.
 }
 
 // eachRow calls f with each row's values.
-func eachRow(rows flight.MessageReader, f func(wire.Parameters) error) error {
-	for rows.Next() {
-		batch := rows.RecordBatch()
+func eachRow(ctx context.Context, rows flight.MessageReader, f func(wire.Parameters) error) error {
+	for batch, err := range batchesOf(ctx, rows) {
+		if err != nil {
+			return err
+		}
 		for i := 0; i < int(batch.NumRows()) && batch.NumCols() > 0; i++ {
-			row, err := wire.ParametersOf(batch.NewSlice(int64(i), int64(i)+1))
+			row, err := wire.ParametersOf(batch.NewSlice(int64(i), int64(i)+1), wire.DecodedLimit(heldOf(ctx).largest))
 			if err != nil {
 				return fault.Errorf(fault.InvalidArgument, "invalid parameters: %w", err)
 			}
@@ -136,5 +138,5 @@ func eachRow(rows flight.MessageReader, f func(wire.Parameters) error) error {
 			}
 		}
 	}
-	return rows.Err()
+	return nil
 }

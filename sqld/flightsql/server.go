@@ -13,12 +13,17 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
-	"strings"
+	"time"
 
-	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
+	gen "github.com/apache/arrow-go/v18/arrow/flight/gen/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/receive"
+	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/sqld/budget"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 )
@@ -28,62 +33,61 @@ type Config struct {
 	Dial    func(ctx context.Context, token string) (*client.Client, error) // connects a user to a node
 	Tokens  bool                                                            // each call needs a token
 	TLS     *tls.Config                                                     // nil: no TLS
-	Version string                                                          // of this program
+	Memory  *budget.Budget
+	Version string // of this program
 }
 
-// maxMessage limits a batch that a client loads, in bytes.
-const maxMessage = 64 << 20
+const (
+	maxMessage     = 64 << 20 // bytes of a batch that a client loads
+	maxHeaderBytes = 64 << 10
+	maxStreams     = 1024 // calls on a connection
+	prefaceTime    = 10 * time.Second
+)
+
+// connections limits the connections. Each that has logged in has a second one, to a node.
+var connections = share.PortConfig{Anonymous: 1024, Users: 500}
 
 // Server is an Arrow Flight SQL server. It is safe for concurrent use.
 type Server struct {
-	calls   *grpc.Server
-	clients *clients
+	cfg        Config
+	calls      *grpc.Server
+	port       *share.Port
+	unverified *share.Pool // calls that wait for the verification of their token, by connection
 }
 
 // New returns a server that is not listening yet. Stop it with Close.
 func New(cfg Config) (*Server, error) {
-	s := &Server{clients: newClients(cfg.Dial)}
-	answers := &service{clients: s.clients}
+	schema.RegisterTypes()
+	answers := &service{}
 	answers.Alloc = memory.DefaultAllocator
 	if err := answers.describe(cfg.Version); err != nil {
 		return nil, err
 	}
 
+	s := &Server{cfg: cfg, port: share.NewPort(connections), unverified: share.NewAnonymous(connections.Anonymous)}
+	messages := receive.New(2*maxMessage, maxMessage, budget.Flag)
 	opts := []grpc.ServerOption{
-		grpc.MaxRecvMsgSize(maxMessage), grpc.StatsHandler(sessions{}), grpc.ChainUnaryInterceptor(plainUnary), grpc.ChainStreamInterceptor(plainStream),
+		grpc.StatsHandler(sessions{s.port}), grpc.ConnectionTimeout(prefaceTime), grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxStreams),
+		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
+		grpc.UnaryInterceptor(s.reserveUnary),
+		grpc.ChainStreamInterceptor(s.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName), s.reserveStream),
 	}
 	if cfg.TLS != nil {
 		opts = append(opts, grpc.Creds(credentials.NewTLS(cfg.TLS)))
 	}
-	if cfg.Tokens {
-		auth := flight.CreateServerBasicAuthMiddleware(passwords{})
-		opts = append(opts, grpc.ChainUnaryInterceptor(auth.Unary), grpc.ChainStreamInterceptor(auth.Stream))
-	}
 	s.calls = grpc.NewServer(opts...)
-	flight.RegisterFlightServiceServer(s.calls, flightsql.NewFlightServer(answers))
+	s.calls.RegisterService(s.guardMethods(messages.Service(gen.FlightService_ServiceDesc)), &counting{flightsql.NewFlightServer(answers), answers, messages, cfg.Memory})
 	return s, nil
 }
 
 // Serve answers calls until the listener is closed or Close is called.
-func (s *Server) Serve(l net.Listener) error { return s.calls.Serve(l) }
+func (s *Server) Serve(l net.Listener) error { return s.calls.Serve(s.port.Listen(l)) }
 
 // Close ends all calls.
-func (s *Server) Close() {
-	s.calls.Stop()
-	s.clients.close()
-}
-
-// passwords accepts an access token as the password of any user, or as a bearer token. The node verifies it on each call.
-type passwords struct{}
-
-func (passwords) Validate(_, password string) (string, error) { return password, nil }
-func (passwords) IsValid(bearerToken string) (any, error)     { return bearerToken, nil }
+func (s *Server) Close() { s.calls.Stop() }
 
 // service implements the calls of Flight SQL.
-type service struct {
-	flightsql.BaseServer
-	clients *clients
-}
+type service struct{ flightsql.BaseServer }
 
 // describe registers the server's SqlInfo metadata.
 func (s *service) describe(version string) error {
@@ -102,16 +106,4 @@ func (s *service) describe(version string) error {
 		}
 	}
 	return nil
-}
-
-// node returns a cluster client that uses the Flight SQL call's access token. The caller must release it.
-func (s *service) node(ctx context.Context) (*client.Client, func(), error) {
-	return s.clients.get(ctx, accessToken(ctx))
-}
-
-// accessToken returns the call's access token, or "" on a server without tokens.
-func accessToken(ctx context.Context) string {
-	bearer, _ := flight.AuthFromContext(ctx).(string)
-	token, _, _ := strings.Cut(bearer, zoneSeparator)
-	return token
 }

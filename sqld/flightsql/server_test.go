@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/sqld/budget"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
@@ -22,7 +23,7 @@ func TestTokens(t *testing.T) {
 		tokens = append(tokens, token)
 		return nil, fault.Errorf(fault.Unauthenticated, "no node today").WithHint("tomorrow")
 	}
-	s, err := New(Config{Dial: dial, Tokens: true, Version: "test"})
+	s, err := New(Config{Dial: dial, Tokens: true, Memory: budget.New(2 << 30), Version: "test"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,15 +43,11 @@ func TestTokens(t *testing.T) {
 		t.Errorf("without a token: %v, and tokens %q reached the node", err, tokens)
 	}
 
-	ctx, err := c.Client.AuthenticateBasicToken(t.Context(), "ana", "secret")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = c.Execute(ctx, "SELECT 1")
+	_, err = c.Client.AuthenticateBasicToken(t.Context(), "ana", "secret")
 	if err == nil || !strings.Contains(err.Error(), "no node today (try: tomorrow)") || strings.Contains(err.Error(), "{") {
 		t.Errorf("with a password: %v", err)
 	}
-	ctx = metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer other")
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer other")
 	_, _ = c.Execute(ctx, "SELECT 1") // fails, too
 	if got := strings.Join(tokens, " "); got != "secret other" {
 		t.Errorf("the node got the tokens %q", got)

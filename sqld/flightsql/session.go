@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/stats"
@@ -20,20 +22,26 @@ import (
 const zoneSeparator = ";time-zone="
 
 // sessions is a stats.Handler that gives each connection a session.
-type sessions struct{}
+type sessions struct{ port *share.Port }
 
 type sessionKey struct{}
 
 // session is the state of a connection.
 type session struct {
+	conn   *share.Conn
+	logins sync.Map      // of *login, by token
+	turn   chan struct{} // held while a token is verified
+	count  int           // of logins; guarded by turn
+
 	zone        atomic.Value // string: from SET TimeZone
 	transaction atomic.Value // string: the id of the open transaction that began last
 }
 
 func sessionOf(ctx context.Context) *session { return ctx.Value(sessionKey{}).(*session) }
 
-func (sessions) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
-	return context.WithValue(ctx, sessionKey{}, &session{})
+func (s sessions) TagConn(ctx context.Context, info *stats.ConnTagInfo) context.Context {
+	conn := s.port.Find(info.LocalAddr.String(), info.RemoteAddr.String())
+	return context.WithValue(ctx, sessionKey{}, &session{conn: conn, turn: make(chan struct{}, 1)})
 }
 
 func (sessions) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
@@ -56,7 +64,7 @@ func adoptZone(ctx context.Context, result *client.Result) error {
 		return nil
 	}
 	sessionOf(ctx).zone.Store(zone)
-	return grpc.SetHeader(ctx, metadata.Pairs("authorization", "Bearer "+accessToken(ctx)+zoneSeparator+zone))
+	return grpc.SetHeader(ctx, metadata.Pairs("authorization", "Bearer "+loginOf(ctx).token+zoneSeparator+zone))
 }
 
 func header(ctx context.Context, name string) string {

@@ -12,7 +12,9 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // GetFlightInfoStatement returns a ticket for a statement's result.
@@ -35,8 +37,11 @@ func (s *service) start(ctx context.Context, statement wire.Statement, transacti
 	ctx = within(ctx, transaction)
 	t := ticket{Query: statement, Transaction: transaction}
 	found := countSchema
-	var err error
-	if outline := syntax.First(statement.SQL); outline.ReturnsRows() && outline.Verb() != "SET" && outline.Verb() != "RESET" {
+	outline, err := outlineOf(statement.SQL)
+	if err != nil {
+		return nil, err
+	}
+	if outline.ReturnsRows() && outline.Verb() != "SET" && outline.Verb() != "RESET" {
 		found, err = s.schemaOf(ctx, statement)
 		t.Query.ID = rand.Text() // makes a second use of a write's ticket a no-op
 	} else {
@@ -57,6 +62,22 @@ func (s *service) start(ctx context.Context, statement wire.Statement, transacti
 		return nil, err
 	}
 	return s.info(found, d, bytes), nil
+}
+
+// outlineOf scans a statement that is not too long for a node.
+func outlineOf(text string) (syntax.Statement, error) {
+	if err := checkLength(text); err != nil {
+		return syntax.Statement{}, err
+	}
+	return syntax.First(text), nil
+}
+
+// checkLength rejects a statement before it is scanned, because its tokens may need 40 times its size.
+func checkLength(text string) error {
+	if len(text) > sql.MaxBytes {
+		return fault.Errorf(fault.LimitExceeded, "the query is %d bytes long; the limit is %d", len(text), sql.MaxBytes).WithHint("send values as parameters")
+	}
+	return nil
 }
 
 // GetSchemaStatement returns a statement's columns without running it.
@@ -86,12 +107,7 @@ func (s *service) DoPutCommandStatementUpdate(ctx context.Context, u flightsql.S
 }
 
 func (s *service) schemaOf(ctx context.Context, statement wire.Statement) (*arrow.Schema, error) {
-	node, release, err := s.node(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	return node.Schema(ctx, inSession(ctx, statement))
+	return nodeOf(ctx).Schema(ctx, inSession(ctx, statement))
 }
 
 // info returns the FlightInfo for a result with a single endpoint.
@@ -105,51 +121,53 @@ func (s *service) info(found *arrow.Schema, d *flight.FlightDescriptor, ticket [
 
 // run streams a statement's rows to a channel, which is closed at the end or after an error.
 func (s *service) run(ctx context.Context, statement wire.Statement) (*arrow.Schema, <-chan flight.StreamChunk, error) {
-	node, release, err := s.node(ctx)
+	result, err := execute(ctx, statement)
 	if err != nil {
-		return nil, nil, err
-	}
-	result, err := execute(ctx, node, statement)
-	if err != nil {
-		release()
 		return nil, nil, err
 	}
 
 	chunks := make(chan flight.StreamChunk)
 	go func() {
-		defer release()
 		defer close(chunks)
-		sendBatches(ctx, result, chunks)
+		if err := sendBatches(ctx, result, chunks); err != nil {
+			chunks <- flight.StreamChunk{Err: err} // Arrow's server reads until the channel is closed
+		}
 	}()
 	return result.Schema(), chunks, nil
 }
 
 // execute runs a statement in the call's session.
-func execute(ctx context.Context, node *client.Client, statement wire.Statement) (*client.Result, error) {
-	result, err := node.Execute(ctx, inSession(ctx, statement))
+func execute(ctx context.Context, statement wire.Statement) (*client.Result, error) {
+	if err := checkLength(statement.SQL); err != nil {
+		return nil, err
+	}
+	result, err := nodeOf(ctx).Execute(ctx, inSession(ctx, statement))
 	if err != nil {
 		return nil, err
 	}
 	return result, adoptZone(ctx, result)
 }
 
-// sendBatches streams a result to a channel, and stops if the client disconnects.
-func sendBatches(ctx context.Context, result *client.Result, to chan<- flight.StreamChunk) {
+// sendBatches streams a result to a channel, until it ends or the call is canceled.
+func sendBatches(ctx context.Context, result *client.Result, to chan<- flight.StreamChunk) (err error) {
+	defer survive(&err)
+	memory := heldOf(ctx)
+	idle := memory.Busy()
+	defer func() { idle() }()
 	for batch, err := range result.Batches() {
-		chunk := flight.StreamChunk{Err: err}
 		if err == nil {
-			batch.Retain() // the receiver releases it
-			chunk.Data = batch
+			err = memory.grow(schema.BatchBytes(batch), resultCopies)
 		}
-		select {
-		case to <- chunk:
-		case <-ctx.Done():
-			if chunk.Data != nil {
-				chunk.Data.Release()
-			}
-			return
+		if err != nil {
+			return err
 		}
+
+		batch.Retain() // the receiver releases it
+		idle()
+		to <- flight.StreamChunk{Data: batch}
+		idle = memory.Busy()
 	}
+	return nil
 }
 
 // unknownCount is the affected row count reported for a statement that does not write.
@@ -157,12 +175,7 @@ const unknownCount = -1
 
 // update runs a statement, and returns the number of rows that it has written.
 func (s *service) update(ctx context.Context, statement wire.Statement) (int64, error) {
-	node, release, err := s.node(ctx)
-	if err != nil {
-		return 0, err
-	}
-	defer release()
-	result, err := execute(ctx, node, statement)
+	result, err := execute(ctx, statement)
 	if err != nil {
 		return 0, err
 	}

@@ -52,11 +52,10 @@ func (s *service) GetFlightInfoSchemas(_ context.Context, _ flightsql.GetDBSchem
 
 // DoGetDBSchemas lists the schemas whose names match a pattern.
 func (s *service) DoGetDBSchemas(ctx context.Context, req flightsql.GetDBSchemas) (*arrow.Schema, <-chan flight.StreamChunk, error) {
-	all, _, release, err := s.listed(ctx)
+	all, err := nodeOf(ctx).List(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer release()
 
 	var rows [][]any
 	for _, name := range append([]string{wire.DefaultSchema}, all.Schemas...) {
@@ -81,11 +80,11 @@ func tablesSchema(req flightsql.GetTables) *arrow.Schema {
 
 // DoGetTables lists tables and views, with their columns if the client asks for them.
 func (s *service) DoGetTables(ctx context.Context, req flightsql.GetTables) (*arrow.Schema, <-chan flight.StreamChunk, error) {
-	all, node, release, err := s.listed(ctx)
+	node := nodeOf(ctx)
+	all, err := node.List(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer release()
 
 	var rows [][]any
 	for i, t := range slices.Concat(all.Tables, all.Views) {
@@ -134,27 +133,19 @@ func withTypeNames(columns *arrow.Schema) *arrow.Schema {
 	return arrow.NewSchema(fields, nil)
 }
 
-// listed returns the table list and the node client, which the caller must release.
-func (s *service) listed(ctx context.Context) (all wire.TableList, node *client.Client, release func(), err error) {
-	node, release, err = s.node(ctx)
-	if err != nil {
-		return all, nil, nil, err
-	}
-	all, err = node.List(ctx)
-	if err != nil {
-		release()
-	}
-	return all, node, release, err
-}
-
 func inCatalog(asked *string) bool { return asked == nil || *asked == "" || *asked == catalog }
+
+var wildcards = regexp.MustCompile("%+")
 
 // matches reports whether a name matches a pattern of LIKE; nil matches all.
 func matches(pattern *string, name string) bool {
 	if pattern == nil {
 		return true
 	}
-	text := strings.NewReplacer("%", ".*", "_", ".").Replace(regexp.QuoteMeta(*pattern))
+	if len(*pattern)-strings.Count(*pattern, "%") > len(name) { // a long pattern would need much memory
+		return false
+	}
+	text := strings.NewReplacer("%", ".*", "_", ".").Replace(regexp.QuoteMeta(wildcards.ReplaceAllString(*pattern, "%")))
 	return regexp.MustCompile("(?s)^" + text + "$").MatchString(name)
 }
 

@@ -14,12 +14,7 @@ import (
 
 // BeginTransaction begins a transaction.
 func (s *service) BeginTransaction(ctx context.Context, _ flightsql.ActionBeginTransactionRequest) ([]byte, error) {
-	node, release, err := s.node(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	tx, err := node.Begin(ctx)
+	tx, err := nodeOf(ctx).Begin(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -29,12 +24,7 @@ func (s *service) BeginTransaction(ctx context.Context, _ flightsql.ActionBeginT
 
 // EndTransaction commits a transaction or rolls it back.
 func (s *service) EndTransaction(ctx context.Context, req flightsql.ActionEndTransactionRequest) error {
-	node, release, err := s.node(ctx)
-	if err != nil {
-		return err
-	}
-	defer release()
-	tx := node.Transaction(string(req.GetTransactionId()))
+	tx := nodeOf(ctx).Transaction(string(req.GetTransactionId()))
 	sessionOf(ctx).transaction.CompareAndSwap(tx.ID(), "")
 	if req.GetAction() == flightsql.EndTransactionCommit {
 		return tx.Commit(ctx)

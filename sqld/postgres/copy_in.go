@@ -69,6 +69,13 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 		return "", err
 	}
 	s := c.session
+	memory := s.server.cfg.Memory.Rows(s.user, s.socket.End)
+	defer memory.Close()
+	defer memory.Busy()()
+	if err := memory.Hold(copyBytes); err != nil {
+		return "", err
+	}
+
 	data, w := io.Pipe()
 	rows, err := newCopyRows(data, c.format, fields, s.settings.zone())
 	if err != nil {
@@ -84,10 +91,13 @@ func (c *copyIn) run(ctx context.Context) (tag string, err error) {
 	var receipt wire.Receipt
 	loaded := make(chan error, 1)
 	go func() {
-		var err error
+		var err error = errorf(codes[fault.Internal], "internal error in COPY") // after a panic
+		defer func() {
+			data.CloseWithError(errors.Join(errLoaded, err)) // the client may still send
+			loaded <- err
+		}()
+		defer s.server.survive()
 		receipt, err = s.node.Load(ctx, c.table, "", rows.batches())
-		data.CloseWithError(errors.Join(errLoaded, err)) // the client may still send
-		loaded <- err
 	}()
 
 	received := s.receiveCopy(w)

@@ -35,6 +35,7 @@ type copyRows struct {
 	rest     []byte   // bytes of in that are not split yet
 	row      int64    // number of the last row, from 1
 	cells    [][]byte // of the last row; nil: null
+	count    int      // of the last row's cells, including surplus ones
 	unquoted []byte   // holds the cells of CSV
 }
 
@@ -84,7 +85,7 @@ func (r *copyRows) header() error {
 		return err
 	}
 	for i, f := range r.fields {
-		if len(r.cells) != len(r.fields) || string(r.cells[i]) != f.Name {
+		if r.count != len(r.fields) || string(r.cells[i]) != f.Name {
 			return errorf(badCopyFormat, "the header %.200q does not have column %q at position %d of %d", r.cells, f.Name, i+1, len(r.fields))
 		}
 	}
@@ -135,8 +136,8 @@ func (r *copyRows) next() (int, error) {
 	}
 
 	r.row++
-	if len(r.cells) != len(r.fields) {
-		return 0, errorf(badCopyFormat, "row %d has %s; expected %d", r.row, fault.Count(len(r.cells), "value"), len(r.fields))
+	if r.count != len(r.fields) {
+		return 0, errorf(badCopyFormat, "row %d has %s; expected %d", r.row, fault.Count(r.count, "value"), len(r.fields))
 	}
 	for i, cell := range r.cells {
 		if err := r.decoders[i].Append(cell); err != nil {

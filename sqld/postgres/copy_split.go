@@ -17,6 +17,7 @@ var errMore = errors.New("unexpected end of data")
 // split parses the first buffered COPY row into r.cells, and returns its length in bytes.
 func (r *copyRows) split() (int, error) {
 	r.cells = r.cells[:0]
+	r.count = 0
 	if len(r.rest) == 0 && r.ended {
 		return 0, io.EOF
 	}
@@ -27,6 +28,14 @@ func (r *copyRows) split() (int, error) {
 		return r.splitCSV()
 	}
 	return r.splitText()
+}
+
+// add appends a cell to the row. Surplus cells are only counted, because a row of delimiters would need 24 times its size.
+func (r *copyRows) add(cell []byte) {
+	r.count++
+	if r.count <= len(r.fields) {
+		r.cells = append(r.cells, cell)
+	}
 }
 
 // splitSignature checks the header of the binary format, and returns its length.
@@ -60,7 +69,7 @@ func (r *copyRows) splitBinary() (int, error) {
 		if !ok {
 			return 0, errMore
 		}
-		r.cells = append(r.cells, cell)
+		r.add(cell)
 		rest = after
 	}
 	return len(r.rest) - len(rest), nil
@@ -106,7 +115,7 @@ func (r *copyRows) addCSV(cell []byte, hasQuotes bool) {
 	if string(cell) == r.format.null && (hasQuotes && r.forceNull[i] || !hasQuotes && !r.forceNotNull[i]) {
 		cell = nil
 	}
-	r.cells = append(r.cells, cell)
+	r.add(cell)
 }
 
 func (r *copyRows) splitText() (int, error) {
@@ -125,7 +134,7 @@ func (r *copyRows) splitText() (int, error) {
 		if string(line[:n]) != r.format.null {
 			cell = unescape(line[:n])
 		}
-		r.cells = append(r.cells, cell)
+		r.add(cell)
 		if n == len(line) {
 			return end + 1, nil
 		}

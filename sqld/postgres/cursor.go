@@ -164,7 +164,7 @@ func (f *fetched) Next() (arrow.RecordBatch, error) {
 	}
 	rows, err := f.cursor.rows.take(f.left)
 	if err != nil {
-		f.cursor.ended = true
+		f.cursor.ended = err == io.EOF
 		return nil, err
 	}
 	f.left -= rows.NumRows()

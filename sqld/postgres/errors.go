@@ -36,6 +36,8 @@ const (
 	unknownSetting       = "42704"
 	tooManyConnections   = "53300"
 	limitExceeded        = "54000"
+	tooComplex           = "54001"
+	adminShutdown        = "57P01"
 	readOnlySetting      = "55P02"
 )
 

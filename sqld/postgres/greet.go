@@ -9,11 +9,18 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/share"
+)
+
+const (
+	maxAnonymous = 2048             // connections without a session
+	silentTime   = 5 * time.Second  // for the first message of a client
+	greetingTime = 15 * time.Second // for a client to get a session
 )
 
 // greet performs the startup handshake with a new client. It returns nil for a cancel request or after an error.
-func (s *Server) greet(ctx context.Context, accepted net.Conn) *session {
-	n := &session{server: s, conn: newConn(accepted)}
+func (s *Server) greet(accepted *share.Conn) *session {
+	n := &session{server: s, socket: accepted, conn: newConn(accepted)}
 	end := time.Now().Add(greetingTime)
 	_ = accepted.SetDeadline(time.Now().Add(silentTime))
 	for {
@@ -34,7 +41,7 @@ func (s *Server) greet(ctx context.Context, accepted net.Conn) *session {
 			s.cancel(m.ProcessID, secretOf(m))
 			return nil
 		case *pgproto3.StartupMessage:
-			return s.begin(ctx, n, m.Parameters)
+			return s.begin(accepted.Context(), n, m.Parameters)
 		}
 		if err != nil {
 			return nil
@@ -66,9 +73,7 @@ func (s *Server) secure(n *session, accepted net.Conn) error {
 func (s *Server) begin(ctx context.Context, n *session, parameters map[string]string) *session {
 	err := n.open(ctx, parameters)
 	if err == nil {
-		err = s.register(n)
-	}
-	if err == nil {
+		s.register(n)
 		n.welcome()
 		err = n.conn.flush()
 	}
@@ -103,8 +108,16 @@ func (n *session) open(ctx context.Context, parameters map[string]string) (err e
 		return refused(err, fault.InvalidArgument) // the password is not even a well-formed token
 	}
 
-	_, err = n.node.Status(ctx) // only a call shows whether the cluster accepts the token
-	return refused(err, fault.Unauthenticated)
+	user, err := share.Identify(ctx, n.node.WhoAmI)
+	if err != nil {
+		return refused(err, fault.Unauthenticated)
+	}
+
+	n.user = user.Name
+	if err := n.socket.Login(user); err != nil {
+		return errorf(tooManyConnections, "%s", fault.FromError(err).Message).WithHint("close other sessions, or raise --max-sessions of tarn-sqld")
+	}
+	return nil
 }
 
 // refused reports a rejected token as PostgreSQL's "password authentication failed". wrongToken is the fault code that means a

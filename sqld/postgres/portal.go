@@ -108,7 +108,16 @@ func (p *portal) start() error {
 	if err != nil {
 		return err
 	}
-	p.rows = &reader{source: rows}
+	r := &reader{source: rows}
+	r.memory = p.session.server.cfg.Memory.Rows(p.session.user, func(reason error) {
+		p.evict(reason)
+		go r.end(reason)
+	})
+	if err := r.memory.Hold(0); err != nil {
+		r.Close()
+		return err
+	}
+	p.rows = r
 	return nil
 }
 

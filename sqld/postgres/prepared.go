@@ -55,7 +55,7 @@ func (s *session) parse(m *pgproto3.Parse) error {
 	}
 
 	s.forget(m.Name)
-	size := overhead + len(m.Query) + tokenBytes*len(p.statement.Tokens) + 24*count
+	size := overhead + len(m.Name) + len(m.Query) + tokenBytes*len(p.statement.Tokens) + 24*count
 	if err := s.hold(&p.size, size); err != nil {
 		return err
 	}
@@ -149,10 +149,7 @@ func (p *prepared) hasUnknownTypes() bool {
 
 // keep stores a portal or cursor under a name, and charges its memory to the session's limit.
 func (s *session) keep(name string, p *portal, parameters wire.Parameters) error {
-	size := overhead + tokenBytes*len(p.statement.Tokens) + 2*len(p.formats)
-	for _, t := range p.statement.Tokens {
-		size += len(t.Text)
-	}
+	size := overhead + len(name) + len(p.statement.Source()) + tokenBytes*len(p.statement.Tokens) + 2*len(p.formats)
 	for _, v := range parameters {
 		size += int(schema.Bytes(v))
 	}

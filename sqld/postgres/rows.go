@@ -6,6 +6,7 @@ import (
 	"io"
 	"iter"
 	"math"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -14,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/sqld/budget"
 	"github.com/tarnlake/tarn/sqld/postgres/value"
 )
 
@@ -92,28 +94,46 @@ func (r *oneText) Next() (arrow.RecordBatch, error) {
 // Close implements source.
 func (r *oneText) Close() {}
 
-// reader takes rows from a source in the portions that the client requests.
+// reader takes rows from a source in the portions that the client requests. Only end may be called from other goroutines.
 type reader struct {
 	source
+	memory budget.Rows
+
+	mu    sync.Mutex
 	batch arrow.RecordBatch // nil: take the next one
 	next  int64             // row in batch
+	err   error             // why the source is closed; nil: it is open
 }
 
 // take returns up to most rows. The caller must release them.
 func (r *reader) take(most int64) (arrow.RecordBatch, error) {
-	for r.batch == nil || r.next == r.batch.NumRows() {
-		r.release()
-		batch, err := r.Next()
-		if err != nil {
-			return nil, err
+	defer r.memory.Busy()()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for r.err == nil && (r.batch == nil || r.next == r.batch.NumRows()) {
+		if err := r.advance(); err != nil {
+			r.close(err)
 		}
-		r.batch = batch
+	}
+	if r.err != nil {
+		return nil, r.err
 	}
 
 	end := r.next + min(most, r.batch.NumRows()-r.next)
 	rows := r.batch.NewSlice(r.next, end)
 	r.next = end
 	return rows, nil
+}
+
+// advance reads the next batch, and accounts for it and its encoded copy.
+func (r *reader) advance() error {
+	r.release()
+	batch, err := r.Next()
+	if err != nil {
+		return err
+	}
+	r.batch = batch
+	return r.memory.Hold(2 * schema.BatchBytes(batch))
 }
 
 func (r *reader) release() {
@@ -125,9 +145,22 @@ func (r *reader) release() {
 }
 
 // Close ends the statement that produces the rows.
-func (r *reader) Close() {
-	r.release()
-	r.source.Close()
+func (r *reader) Close() { r.end(context.Canceled) }
+
+// end frees the rows, after which take returns the reason. The statement's context must be canceled if take may be running.
+func (r *reader) end(reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.close(reason)
+}
+
+func (r *reader) close(reason error) {
+	if r.err == nil {
+		r.err = reason
+		r.release()
+		r.source.Close()
+		r.memory.Close()
+	}
 }
 
 // cells encodes a batch's rows for the PostgreSQL protocol.

@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/sqld/budget"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
@@ -32,17 +34,18 @@ type Config struct {
 	OpenDB      func() (*duck.DB, error)                                        // starts a DuckDB for the system catalogs
 	Watch       func(context.Context) (done func())                             // called before each step of that DuckDB, and done after it; may be nil
 	MaxSessions int
+	Memory      *budget.Budget
 	Logger      *slog.Logger
 	Version     string // of this program
 }
 
 // Server is a PostgreSQL protocol server. It is safe for concurrent use.
 type Server struct {
-	cfg      Config
-	ctx      context.Context
-	stop     context.CancelFunc
-	greeting newcomers
-	running  sync.WaitGroup
+	cfg     Config
+	ctx     context.Context
+	stop    context.CancelFunc
+	port    *share.Port
+	running sync.WaitGroup
 
 	temporary string // name prefix of the schemas for temporary tables
 
@@ -61,12 +64,14 @@ func New(cfg Config) (*Server, error) {
 		cfg.Watch = func(context.Context) func() { return func() {} }
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	return &Server{cfg: cfg, ctx: ctx, stop: stop, sessions: map[uint32]*session{}, db: db}, nil
+	port := share.NewPort(share.PortConfig{Anonymous: maxAnonymous, Users: cfg.MaxSessions, Linger: time.Second})
+	return &Server{cfg: cfg, port: port, ctx: ctx, stop: stop, sessions: map[uint32]*session{}, db: db}, nil
 }
 
 // Serve accepts clients until the listener is closed.
 func (s *Server) Serve(l net.Listener) error {
 	s.temporary = temporaryPrefix(l)
+	l = s.port.Listen(l)
 	for {
 		accepted, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -78,12 +83,7 @@ func (s *Server) Serve(l net.Listener) error {
 			continue
 		}
 
-		ctx, drop := context.WithCancel(s.ctx)
-		place := s.greeting.add(accepted.RemoteAddr(), drop)
-		s.running.Go(func() {
-			defer drop()
-			s.serve(ctx, accepted, place)
-		})
+		s.running.Go(func() { s.serve(accepted.(*share.Conn)) })
 	}
 }
 
@@ -116,20 +116,19 @@ func (s *Server) renew(failed *duck.DB) {
 	s.db = db
 }
 
-// serve serves one client. ctx is canceled if the connection is evicted before it authenticates.
-func (s *Server) serve(ctx context.Context, accepted net.Conn, place *newcomer) {
-	disconnect := context.AfterFunc(ctx, func() { accepted.Close() })
+// serve serves one client.
+func (s *Server) serve(accepted *share.Conn) {
+	defer s.survive()
+	disconnect := context.AfterFunc(s.ctx, func() { accepted.Close() })
 	defer disconnect()
 	defer accepted.Close()
 
-	opened := s.greet(ctx, accepted)
-	s.greeting.remove(place)
+	opened := s.greet(accepted)
 	if opened == nil {
 		return
 	}
 
 	defer opened.close()
-	defer s.survive()
 	_ = opened.conn.SetDeadline(time.Time{})
 	opened.serve()
 }
@@ -141,21 +140,15 @@ func (s *Server) survive() {
 	}
 }
 
-// register assigns a session the id and secret for cancel requests. It fails if there are too many sessions.
-func (s *Server) register(n *session) error {
+// register assigns a session the id and secret for cancel requests.
+func (s *Server) register(n *session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.sessions) >= s.cfg.MaxSessions {
-		return errorf(tooManyConnections, "too many connections: the limit is %d", len(s.sessions)).
-			WithHint("close other sessions, or raise --max-sessions of tarn-sqld")
-	}
-
 	for n.id == 0 || s.sessions[n.id] != nil {
 		n.id = randomNumber() >> 1 // some clients take it for a signed number
 	}
 	n.secret = randomNumber()
 	s.sessions[n.id] = n
-	return nil
 }
 
 func (s *Server) unregister(n *session) {

@@ -23,6 +23,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/sqld/budget"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
@@ -49,6 +50,7 @@ func startLake(t *testing.T, change func(*Config)) *testLake {
 		Dial:        func(ctx context.Context, _ string) (*client.Client, error) { return client.Dial(ctx, n.Addr()) },
 		OpenDB:      func() (*duck.DB, error) { return duck.Open(duck.Options{MemoryBytes: 256 << 20, Threads: 1}) },
 		MaxSessions: 10,
+		Memory:      budget.New(2 << 30),
 		Logger:      quiet,
 		Version:     "test",
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/lake"
 	"github.com/tarnlake/tarn/sqld/postgres/dialect"
@@ -19,6 +20,7 @@ import (
 // session is the connection of one client. Only interrupt and end may be called from other goroutines.
 type session struct {
 	server  *Server
+	socket  *share.Conn // below TLS
 	conn    *conn
 	in      *pgproto3.Backend
 	secured bool // by TLS
@@ -27,6 +29,8 @@ type session struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	node    *client.Client
+	user    string // the owner of the token
+	busy    func() // ends the mark of socket.Busy; nil: the session is idle
 
 	settings   settings
 	reported   map[string]string // the settings as the client knows them
@@ -73,14 +77,33 @@ func (s *session) serve() {
 	s.statements = map[string]*prepared{}
 	s.portals = map[string]*portal{}
 	s.limitIdleTime()
-	for {
+	defer s.sendEnd()
+	defer context.AfterFunc(s.socket.Context(), func() {
+		s.cancel()
+		_ = s.socket.SetReadDeadline(time.Now())
+	})()
+
+	for !s.isEnded() {
 		m, err := s.receive()
 		if _, end := m.(*pgproto3.Terminate); end || err != nil {
 			return
 		}
+		if s.busy == nil {
+			s.busy = s.socket.Busy()
+		}
 		if err := s.answer(m); err != nil {
 			return
 		}
+	}
+}
+
+// isEnded reports whether the port has ended the session, because its token was revoked or another user needed its place.
+func (s *session) isEnded() bool { return s.socket.Context().Err() != nil }
+
+// sendEnd tells the client why the port has ended the session, if it has.
+func (s *session) sendEnd() {
+	if reason, ok := errors.AsType[*fault.Error](context.Cause(s.socket.Context())); ok {
+		s.fatal(errorf(adminShutdown, "terminating the session: %s", reason.Message).WithHint("%s", reason.Hint))
 	}
 }
 
@@ -93,6 +116,9 @@ func (s *session) receive() (pgproto3.FrontendMessage, error) {
 
 	m, err := s.in.Receive()
 	_ = s.conn.SetReadDeadline(time.Time{})
+	if s.isEnded() {
+		return nil, context.Cause(s.socket.Context())
+	}
 	if _, copying := m.(*pgproto3.CopyData); !copying {
 		s.in.SetMaxBodyLen(maxMessage)
 	}
@@ -149,7 +175,7 @@ func (s *session) answer(m pgproto3.FrontendMessage) error {
 		if s.skipping {
 			return nil
 		}
-		s.query(m.String)
+		s.query(m)
 		return s.ready()
 	case *pgproto3.Sync:
 		s.skipping = false
@@ -172,6 +198,12 @@ func (s *session) answer(m pgproto3.FrontendMessage) error {
 // extended answers a message of the extended protocol, in which a statement is parsed, bound and executed
 // in steps.
 func (s *session) extended(m pgproto3.FrontendMessage) error {
+	release, err := s.reserve(m)
+	if err != nil {
+		return err
+	}
+	defer release()
+
 	switch m := m.(type) {
 	case *pgproto3.Parse:
 		return s.parse(m)
@@ -196,6 +228,14 @@ func (s *session) ready() error {
 			s.fail(err)
 		}
 	}
+	if s.isEnded() {
+		return nil
+	}
+	if s.tx.status == idle && s.busy != nil {
+		s.busy()
+		s.busy = nil
+	}
+
 	s.report()
 	s.conn.send(&pgproto3.ReadyForQuery{TxStatus: s.tx.status})
 	defer s.limitIdleTime()
@@ -205,7 +245,9 @@ func (s *session) ready() error {
 // fail sends an error, which also aborts the transaction.
 func (s *session) fail(err error) {
 	s.abort()
-	s.conn.send(response(err, "ERROR"))
+	if !s.isEnded() { // the outcome of an interrupted write is unknown
+		s.conn.send(response(err, "ERROR"))
+	}
 }
 
 // warn sends a warning, unless the client wants only errors.
@@ -216,8 +258,15 @@ func (s *session) warn(code, message string) {
 }
 
 // query answers a message of the simple protocol, which may have several statements.
-func (s *session) query(text string) {
-	all := dialect.Split(text)
+func (s *session) query(m *pgproto3.Query) {
+	release, err := s.reserve(m)
+	if err != nil {
+		s.fail(err)
+		return
+	}
+	defer release()
+
+	all := dialect.Split(m.String)
 	if len(all) == 0 {
 		s.conn.send(&pgproto3.EmptyQueryResponse{})
 	}

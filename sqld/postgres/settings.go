@@ -119,7 +119,7 @@ func (s *settings) store(name, v string, local bool) {
 			return values
 		}
 		values = maps.Clone(values)
-		values[name] = v
+		values[strings.Clone(name)] = strings.Clone(v) // not the whole statement
 		return values
 	}
 	s.current = with(s.current)

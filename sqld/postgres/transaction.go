@@ -2,7 +2,9 @@ package postgres
 
 import (
 	"context"
+	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/tarnlake/tarn/client"
 )
@@ -32,9 +34,13 @@ type savepoint struct {
 	name     string
 	settings settings
 	portals  int // session.opened
+	copies   int // of the settings, in this savepoint and the earlier ones
 }
 
-const maxSavepoints = 1000
+const (
+	maxSavepoints     = 1000
+	maxSettingsCopies = 100
+)
 
 // restart begins the next implicit transaction.
 func (s *session) restart() {
@@ -127,14 +133,31 @@ func (s *session) save(ctx context.Context, name string) error {
 	case len(s.tx.savepoints) == maxSavepoints:
 		return errorf(limitExceeded, "a transaction can have at most %d savepoints", maxSavepoints).WithHint("RELEASE SAVEPOINT %s", s.tx.savepoints[0].name)
 	}
+	copies := s.tx.copiesWith(s.settings)
+	if copies > maxSettingsCopies {
+		return errorf(limitExceeded, "at most %d savepoints can have different settings", maxSettingsCopies).WithHint("RELEASE SAVEPOINT %s", s.tx.savepoints[0].name)
+	}
+
 	if _, err := s.within(ctx); err != nil {
 		return err
 	}
 	if err := s.tx.node.Save(ctx, name); err != nil {
 		return err
 	}
-	s.tx.savepoints = append(s.tx.savepoints, savepoint{name, s.settings, s.opened})
+	s.tx.savepoints = append(s.tx.savepoints, savepoint{strings.Clone(name), s.settings, s.opened, copies})
 	return nil
+}
+
+// copiesWith returns how many different settings the savepoints keep in memory if the next one has the given settings.
+func (t *transaction) copiesWith(next settings) int {
+	if len(t.savepoints) == 0 {
+		return 1
+	}
+	last := t.savepoints[len(t.savepoints)-1]
+	if reflect.ValueOf(last.settings.current).UnsafePointer() == reflect.ValueOf(next.current).UnsafePointer() {
+		return last.copies
+	}
+	return last.copies + 1
 }
 
 // release forgets a savepoint and all later ones.

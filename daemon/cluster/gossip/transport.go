@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/internal/share"
 )
 
 // Limits for gossip connections, whose peers are not authenticated yet.
@@ -30,7 +31,7 @@ type sealedTransport struct {
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	waiting auth.Limiter
+	waiting *share.Pool
 
 	garbage, foreign, wrongKey atomic.Uint64
 
@@ -43,7 +44,7 @@ type sealedTransport struct {
 func newSealedTransport(below memberlist.Transport, b *sealer, refusals *auth.Refusals) *sealedTransport {
 	t := &sealedTransport{Transport: below, box: b, refusals: refusals,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{})}
-	t.waiting.Limit = streamsAtOnce
+	t.waiting = share.NewAnonymous(streamsAtOnce)
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	t.work.Go(t.takePackets)
 	t.work.Go(t.takeStreams)
@@ -117,8 +118,8 @@ func (t *sealedTransport) takeStreams() {
 	for {
 		select {
 		case conn := <-t.Transport.StreamCh():
-			leave := t.waiting.Enter(func() { conn.Close() })
-			t.work.Go(func() { t.takeStream(conn, leave) })
+			lease := t.waiting.Admit(conn.RemoteAddr(), func() { conn.Close() })
+			t.work.Go(func() { t.takeStream(conn, lease.Close) })
 		case <-t.done:
 			return
 		}

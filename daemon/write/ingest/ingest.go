@@ -35,6 +35,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/share"
 )
 
 // Config has the dependencies and limits of an Ingester. Memory and Backlog are optional.
@@ -66,10 +67,10 @@ type Ingester struct {
 	lastID  atomic.Uint32
 	lastTxn atomic.Uint64
 	appends workMemory
-	slices  workMemory    // for the slices that loads convert
-	loads   atomic.Int64  // running
-	running chan struct{} // semaphore for running loads
-	cpus    processors    // limits the CPU use of loads
+	slices  workMemory   // for the slices that loads convert
+	loads   atomic.Int64 // running
+	running *share.Pool  // semaphore for running loads
+	cpus    processors   // limits the CPU use of loads
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -87,7 +88,7 @@ func New(cfg Config) *Ingester {
 	}
 	g := &Ingester{
 		Config: cfg, groups: map[catalog.TableID]*group{}, keyed: map[catalog.TableID]chan struct{}{},
-		appends: newWorkMemory(cfg.Memory / 4), slices: newWorkMemory(cfg.Memory / 4), running: make(chan struct{}, max(1, cfg.Memory/minLoadMemory)),
+		appends: newWorkMemory(cfg.Memory / 4), slices: newWorkMemory(cfg.Memory / 4), running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
 		cpus: newProcessors(),
 	}
 	g.ctx, g.cancel = context.WithCancel(context.Background())

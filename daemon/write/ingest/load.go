@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -24,6 +25,7 @@ import (
 // for concurrent use. End it with Commit or Abort.
 type Load struct {
 	g        *Ingester
+	slot     *share.Lease    // among the running loads
 	ctx      context.Context // for the commit: g's context with the load's transaction
 	table    *catalog.Snapshot
 	as       *arrow.Schema // schema of the new segments
@@ -118,11 +120,12 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string) 
 	if err := g.checkBacklog(t.ID, t.Name); err != nil {
 		return nil, err
 	}
-	if err := g.enterLoad(ctx); err != nil {
+	slot, err := g.enterLoad(ctx)
+	if err != nil {
 		return nil, err
 	}
 	g.loads.Add(1)
-	l := &Load{g: g, ctx: g.within(ctx), table: t, mode: mode, by: audit.CallersOf(ctx), began: g.Catalog.Now().UTC()}
+	l := &Load{slot: slot, g: g, ctx: g.within(ctx), table: t, mode: mode, by: audit.CallersOf(ctx), began: g.Catalog.Now().UTC()}
 	to := t
 	if l.lastWins() {
 		to = staged(t, mode)
@@ -325,5 +328,5 @@ func (l *Load) Abort() {
 func (l *Load) end() {
 	l.hold.Release(l.committed)
 	l.g.loads.Add(-1)
-	l.g.leaveLoad()
+	l.slot.Close()
 }

@@ -246,10 +246,11 @@ func staged(t *catalog.Snapshot, mode string) *catalog.Snapshot {
 
 // CheckKey returns fault.KeyExists if the given columns of a table contain duplicates or nulls.
 func (g *Ingester) CheckKey(ctx context.Context, t *catalog.Snapshot, names []string) error {
-	if err := g.enterLoad(ctx); err != nil {
+	slot, err := g.enterLoad(ctx)
+	if err != nil {
 		return err
 	}
-	defer g.leaveLoad()
+	defer slot.Close()
 	g.loads.Add(1)
 	defer g.loads.Add(-1)
 

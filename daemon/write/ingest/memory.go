@@ -7,7 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
-	"golang.org/x/sync/semaphore"
+	"github.com/tarnlake/tarn/internal/share"
 )
 
 // workMemory limits the memory for converting rows. Rows may take much more memory in the columns of a table than in their
@@ -18,21 +18,20 @@ import (
 //	a load     holds it while it converts a slice; then the rows count as memory of the load
 //
 // The two do not wait for each other, because loads hold their memory while disks are busy.
-type workMemory struct {
-	limit int64
-	free  *semaphore.Weighted
-}
+type workMemory struct{ *share.Pool }
 
-func newWorkMemory(limit int64) workMemory { return workMemory{limit, semaphore.NewWeighted(limit)} }
+func newWorkMemory(limit int64) workMemory {
+	return workMemory{share.NewPool(share.Limits{Max: limit})}
+}
 
 // reserve waits for the memory to hold and copy rows of the given size. A reservation above the limit waits until all memory is
 // free.
 func (m workMemory) reserve(ctx context.Context, bytes int64) (release func(), err error) {
-	bytes = min(2*bytes, m.limit)
-	if err := m.free.Acquire(ctx, bytes); err != nil {
+	lease, err := m.Wait(ctx, share.CallerOf(ctx).User, 2*bytes)
+	if err != nil {
 		return nil, fault.Errorf(fault.Unavailable, "canceled while waiting for memory: %w", err)
 	}
-	return func() { m.free.Release(bytes) }, nil
+	return lease.Close, nil
 }
 
 // reserveAppend validates a batch and reserves memory for it.
@@ -57,17 +56,14 @@ const minLoadMemory = 1 << 20
 // maxLoadWait is how long a load waits to start when the node runs its maximum number of loads.
 const maxLoadWait = 30 * time.Second
 
-// enterLoad waits until the number of running loads is below the limit.
-func (g *Ingester) enterLoad(ctx context.Context) error {
-	select {
-	case g.running <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(maxLoadWait):
-		return fault.Errorf(fault.Unavailable, "this node is running %s, the limit for its memory", fault.Count(cap(g.running), "load")).
-			WithHint("retry when some loads have finished, or raise --memory-limit of the node")
+// enterLoad waits until the caller's user may start another load. The caller must close the lease when the load ends.
+func (g *Ingester) enterLoad(ctx context.Context) (*share.Lease, error) {
+	waiting, cancel := context.WithTimeout(ctx, maxLoadWait)
+	defer cancel()
+	slot, err := g.running.Wait(waiting, share.CallerOf(ctx).User, 1)
+	if err == nil || ctx.Err() != nil {
+		return slot, err
 	}
+	return nil, fault.Errorf(fault.Unavailable, "this node is running %s, the limit for its memory", fault.Count(g.running.Used(), "load")).
+		WithHint("retry when some loads have finished, or raise --memory-limit of the node")
 }
-
-func (g *Ingester) leaveLoad() { <-g.running }

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/share"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -35,11 +36,11 @@ func TestAppendReservesItsSizeInTheTable(t *testing.T) {
 	if err != nil || bytes < 700*text {
 		t.Fatalf("reserved %d bytes, %v; want at least %d", bytes, err, 700*text)
 	}
-	if g.appends.free.TryAcquire(g.appends.limit - 700*text) {
+	if g.appends.Used() < 700*text {
 		t.Error("the memory of the rows is free")
 	}
 	release()
-	if !g.appends.free.TryAcquire(g.appends.limit) {
+	if g.appends.Used() > 0 {
 		t.Error("not all memory is free in the end")
 	}
 
@@ -55,18 +56,29 @@ func TestLoadsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := New(Config{Logger: slog.New(slog.DiscardHandler), Memory: 2 * minLoadMemory})
 		defer g.Close()
+		var last *share.Lease
 		for range 2 {
-			if err := g.enterLoad(t.Context()); err != nil {
+			var err error
+			last, err = g.enterLoad(t.Context())
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := g.enterLoad(t.Context()); !fault.IsCode(err, fault.Unavailable) {
+		if _, err := g.enterLoad(t.Context()); !fault.IsCode(err, fault.Unavailable) {
 			t.Errorf("a third load: %v; want %s", err, fault.Unavailable)
 		}
+		other, err := g.enterLoad(share.WithCaller(t.Context(), share.Caller{User: "bob"}))
+		if err != nil {
+			t.Fatalf("another user's load: %v", err)
+		}
+		other.Close()
 		third := make(chan error)
-		go func() { third <- g.enterLoad(t.Context()) }()
+		go func() {
+			_, err := g.enterLoad(t.Context())
+			third <- err
+		}()
 		synctest.Wait()
-		g.leaveLoad()
+		last.Close()
 		if err := <-third; err != nil {
 			t.Errorf("a load that waits for another one to end: %v", err)
 		}
@@ -117,7 +129,7 @@ func TestLoadsShareLittleMemory(t *testing.T) {
 	if total != loads*batches*rows {
 		t.Errorf("the table has %d rows; want %d", total, loads*batches*rows)
 	}
-	if !g.slices.free.TryAcquire(g.slices.limit) {
+	if g.slices.Used() > 0 {
 		t.Error("not all memory is free in the end")
 	}
 }

@@ -55,7 +55,7 @@ func TestAppendEndsWithItsClient(t *testing.T) {
 				t.Error("a canceled append returned without an error")
 			}
 
-			if free := g.appends.free.TryAcquire(g.appends.limit); free == retry {
+			if free := g.appends.Used() == 0; free == retry {
 				t.Errorf("all memory is free: %v; want %v", free, !retry)
 			}
 			gr.flush([]*request{r})

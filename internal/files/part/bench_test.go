@@ -44,11 +44,12 @@ func BenchmarkFiles(b *testing.B) {
 				files, _ := openParts(b, c, "t", format, part.NewCache(256<<20, ""))
 				b.SetBytes(files[0].Size())
 				for at := int64(0); at < files[0].Size(); {
-					some, err := files[0].BytesAt(b.Context(), at, 128<<10)
+					some, err := files[0].Borrow(b.Context(), at, 128<<10)
 					if err != nil {
 						b.Fatal(err)
 					}
-					at += int64(len(some))
+					at += int64(len(some.Bytes))
+					some.Return()
 				}
 			}
 		})

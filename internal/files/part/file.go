@@ -111,17 +111,6 @@ func (f *File) ReadAt(ctx context.Context, b []byte, off int64) (n int, err erro
 	return n, nil
 }
 
-// BytesAt returns between 1 and most bytes at a file offset, without copying. Unlike with Borrow, the caller may keep the
-// bytes, which then no longer count against the cache's memory limit.
-func (f *File) BytesAt(ctx context.Context, off int64, most int) ([]byte, error) {
-	l, err := f.Borrow(ctx, off, most)
-	if l.piece != nil {
-		l.piece.shared.Store(true)
-	}
-	l.Return()
-	return l.Bytes, err
-}
-
 // Loan is a read-only, zero-copy view of a byte range of a file.
 type Loan struct {
 	Bytes []byte

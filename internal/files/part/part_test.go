@@ -436,7 +436,7 @@ func TestReadersShareLittleMemory(t *testing.T) {
 	readers.Wait()
 }
 
-// TestBytesOutliveTheirPiece: the memory of pieces is reused, but not that of a loan, or of the result of BytesAt.
+// TestBytesOutliveTheirPiece: the memory of pieces is reused, but not that of a loan.
 func TestBytesOutliveTheirPiece(t *testing.T) {
 	c := startLake(t)
 	createTable(t, c, "t", orders(12*format.BlockRows))
@@ -449,12 +449,8 @@ func TestBytesOutliveTheirPiece(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer loan.Return()
-	kept, err := f.BytesAt(t.Context(), f.Size()/8, n)
-	if err != nil {
-		t.Fatal(err)
-	}
 	all := contents(t, f)
-	if !bytes.Equal(loan.Bytes, all[n:][:n]) || !bytes.Equal(kept, all[f.Size()/8:][:n]) {
+	if !bytes.Equal(loan.Bytes, all[n:][:n]) {
 		t.Error("bytes have changed while the rest of the file was read")
 	}
 }

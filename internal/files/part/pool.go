@@ -4,7 +4,6 @@ import (
 	"container/list"
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -15,7 +14,7 @@ import (
 type pool struct {
 	limit int64
 	keep  int64           // byte limit for fully read entries
-	free  func(value any) // called for an evicted entry that is not shared; may be nil
+	free  func(value any) // called for an evicted entry; may be nil
 	freed chan struct{}   // signaled when an entry becomes evictable
 	turn  chan struct{}   // held by the reader that is waiting for memory
 
@@ -53,8 +52,6 @@ type entry struct {
 	ready chan struct{}
 	value any
 	err   error
-
-	shared atomic.Bool // value is referenced outside the user count
 
 	// Guarded by pool.mu.
 	users  int
@@ -148,7 +145,7 @@ func (p *pool) add(key pieceKey, bytes int64) *entry {
 		p.unlist(oldest)
 		delete(p.all, oldest.key)
 		p.used -= oldest.bytes
-		if p.free != nil && !oldest.shared.Load() {
+		if p.free != nil {
 			p.free(oldest.value)
 		}
 	}

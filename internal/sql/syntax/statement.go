@@ -77,6 +77,9 @@ func lastByte(text string, before byte) byte {
 	return text[len(text)-1]
 }
 
+// Source returns the text given to Split, which the statement keeps in memory.
+func (s Statement) Source() string { return s.text }
+
 // Start returns the byte offset of the first token in the text given to Split.
 func (s Statement) Start() int { return s.Tokens[0].from }
 

@@ -22,6 +22,9 @@ type digits struct {
 // maxExponent limits the length of a numeric in plain notation.
 const maxExponent = 1000
 
+// maxDigits rejects numerics that no column can hold before they are kept: 1e999 has five bytes, but a thousand digits.
+const maxDigits = 100
+
 // plain returns a numeric without an exponent, 0.015 for 1.5e-2, and counts its digits.
 func (d *digits) plain(text string) (string, error) {
 	sign := ""
@@ -54,6 +57,9 @@ func (d *digits) plain(text string) (string, error) {
 
 	fraction = strings.TrimRight(fraction, "0")
 	d.needed = max(d.needed, len(fraction))
+	if len(whole)+len(fraction) > maxDigits {
+		return "", strconv.ErrRange
+	}
 	return strings.TrimSuffix(sign+cmp.Or(whole, "0")+"."+fraction, "."), nil
 }
 

@@ -1,13 +1,13 @@
 // Package receive reads the messages of clients within a memory budget. gRPC limits only the size of one message: a hundred
-// clients that send 64 MiB each would make a node hold 6 GiB.
+// clients that send 64 MiB each would make a server hold 6 GiB.
 //
-//	memory := receive.New(128<<20, 64<<20)
+//	memory := receive.New(128<<20, 64<<20, "--memory-limit of the node")
 //	server := grpc.NewServer(grpc.ChainStreamInterceptor(memory.Interceptor(desc.ServiceName), …))
 //	server.RegisterService(memory.Service(desc), impl)
 //
-// A message waits at its client until the node has memory for it. The memory is released when the handler has asked for the
+// A message waits at its client until the server has memory for it. The memory is released when the handler has asked for the
 // next message, or returned, and the garbage collector has run. Short messages never wait, so that queries are answered while
-// many clients send rows.
+// many clients send rows. Calls and memory are shared among the users that share.CallerOf names.
 package receive
 
 import (
@@ -21,7 +21,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
-	"golang.org/x/sync/semaphore"
+	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 )
@@ -33,23 +33,28 @@ const CallBytes = 64 << 10
 // Memory is the memory budget for the messages of all clients. It is safe for concurrent use.
 type Memory struct {
 	maxMessage int64
-	messages   *semaphore.Weighted
+	flag       string
+	calls      *share.Pool
+	messages   *share.Pool
+	decoded    *share.Pool  // decompressed batches
+	kept       *share.Pool  // see Keep
 	waiting    atomic.Int64 // messages that wait for memory
 	used       atomic.Int64 // messages that only the garbage collector still has to free
 	collecting atomic.Bool
-	kept       atomic.Int64 // bytes that are free for Keep
-	calls      chan struct{}
 	patience   func(size int64) time.Duration // time limit for a message to arrive while other messages wait
 }
 
 // New returns a budget of limit bytes, at least 2*maxMessage, for incoming messages of at most maxMessage bytes. In addition,
-// handlers may reserve limit/4 bytes with Keep, and concurrent calls are capped so that their short messages total at most
-// limit/2 bytes.
-func New(limit, maxMessage int64) *Memory {
+// decompressed batches may take limit bytes, handlers may reserve limit/4 bytes with Keep, and concurrent calls are capped so that
+// their short messages total at most limit/2 bytes. Each of these has a reserve for other users; see share.WithReserve. Errors name
+// flag as the setting that raises the limits.
+func New(limit, maxMessage int64, flag string) *Memory {
 	limit = max(limit, 2*maxMessage)
-	m := &Memory{maxMessage: maxMessage, messages: semaphore.NewWeighted(limit), calls: make(chan struct{}, limit/2/CallBytes), patience: patience}
-	m.kept.Store(limit / 4)
-	return m
+	pool := func(limit int64) *share.Pool { return share.NewPool(share.WithReserve(limit)) }
+	return &Memory{
+		maxMessage: maxMessage, flag: flag, patience: patience,
+		calls: pool(limit / 2 / CallBytes), messages: pool(limit), decoded: pool(limit), kept: pool(limit / 4),
+	}
 }
 
 // Service wraps a gRPC service so that its unary calls read their messages within the budget.
@@ -64,7 +69,7 @@ func (m *Memory) Service(desc grpc.ServiceDesc) *grpc.ServiceDesc {
 
 func (m *Memory) unary(handle grpc.MethodHandler) grpc.MethodHandler {
 	return func(srv any, ctx context.Context, read func(any) error, around grpc.UnaryServerInterceptor) (any, error) {
-		leave, err := m.enter()
+		ctx, leave, err := m.enter(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -83,36 +88,49 @@ func (m *Memory) Interceptor(service string) grpc.StreamServerInterceptor {
 		if !strings.HasPrefix(info.FullMethod, "/"+service+"/") {
 			return handle(srv, stream)
 		}
-		leave, err := m.enter()
+		ctx, leave, err := m.enter(stream.Context())
 		if err != nil {
 			return err
 		}
 		defer leave()
-		s := &counted{ServerStream: stream, memory: m, release: nothing}
+		s := &counted{ServerStream: stream, ctx: ctx, memory: m, release: nothing}
 		defer func() { s.release() }()
 		return handle(srv, s)
 	}
 }
 
-// enter admits a call, or fails if too many calls are in progress.
-func (m *Memory) enter() (leave func(), err error) {
-	select {
-	case m.calls <- struct{}{}:
-		return func() { <-m.calls }, nil
-	default:
-		return nil, fault.Errorf(fault.Unavailable, "this node has %s in progress, the maximum for its memory limit", fault.Count(cap(m.calls), "call")).
-			WithHint("try again, close idle connections, or raise --memory-limit of the node")
+// enter admits a call. If too many are in progress, it evicts the oldest call of the user with the most, or fails.
+func (m *Memory) enter(ctx context.Context) (_ context.Context, leave func(), err error) {
+	ctx, evict, done := share.Evictable(ctx)
+	call := m.calls.Open(share.CallerOf(ctx).User, func() { evict(errEvicted) })
+	leave = func() {
+		call.Close()
+		done()
 	}
+	if !call.Set(1) {
+		leave()
+		return nil, nil, fault.Errorf(fault.Unavailable, "too many calls are in progress: the limit is %d, and you have your share", m.calls.Limit()).
+			WithHint("try again, read or cancel open results, or raise %s", m.flag)
+	}
+	return ctx, leave, nil
 }
+
+// errEvicted has the code of a cancellation, because an evicted write may have been committed.
+var errEvicted = fault.Errorf(fault.Canceled, "the call was canceled for another user: too many calls are in progress, and you have the most").
+	WithHint("run fewer calls at once")
 
 func nothing() {}
 
 // counted is a gRPC stream whose received messages count against the memory budget.
 type counted struct {
 	grpc.ServerStream
+	ctx     context.Context
 	memory  *Memory
 	release func() // releases the last message's memory
 }
+
+// Context implements grpc.ServerStream.
+func (s *counted) Context() context.Context { return s.ctx }
 
 // RecvMsg receives the next message, which invalidates the previous message.
 func (s *counted) RecvMsg(v any) (err error) {
@@ -122,18 +140,10 @@ func (s *counted) RecvMsg(v any) (err error) {
 	return err
 }
 
-// Keep reserves bytes that a handler holds for longer than one message. It reports false if the budget is exhausted. Otherwise
-// the handler must call Unkeep later.
-func (m *Memory) Keep(bytes int64) bool {
-	if m.kept.Add(-bytes) < 0 {
-		m.Unkeep(bytes)
-		return false
-	}
-	return true
+// Keep returns an empty lease for the bytes that a handler holds for longer than one message. The handler must close it.
+func (m *Memory) Keep(ctx context.Context) *share.Lease {
+	return m.kept.Open(share.CallerOf(ctx).User, nil)
 }
-
-// Unkeep releases bytes that Keep has reserved.
-func (m *Memory) Unkeep(bytes int64) { m.kept.Add(bytes) }
 
 // transport is the gRPC transport stream of a call. gRPC does not export the type, only its read methods.
 type transport interface {
@@ -159,16 +169,17 @@ func (m *Memory) receive(ctx context.Context, v any, other func(any) error) (rel
 		return release, decode(data, v, err)
 	}
 
-	if err := m.acquire(ctx, 2*size); err != nil { // twice, because decoding copies it
+	lease, err := m.acquire(ctx, 2*size) // twice, because decoding copies it
+	if err != nil {
 		return release, err
 	}
-	data, err := m.read(from, size)
+	data, err := m.read(from, size, lease)
 	if err != nil {
 		return release, incomplete(err)
 	}
 	err = decode(data, v, nil)
-	m.messages.Release(size)
-	return func() { m.retire(size) }, err
+	lease.Set(size)
+	return func() { m.retire(lease) }, err
 }
 
 // length reads the next gRPC message's size from its frame header. The error is io.EOF at the end of the stream.
@@ -182,8 +193,8 @@ func (m *Memory) length(from transport) (int64, error) {
 		return 0, fault.Errorf(fault.Unsupported, "the message is compressed by gRPC").WithHint("compress the record batches instead, as Arrow defines it")
 	}
 	if size > m.maxMessage {
-		return 0, fault.Errorf(fault.LimitExceeded, "a message has %d bytes; this node accepts %d", size, m.maxMessage).
-			WithHint("send smaller batches, or raise --memory-limit of the node")
+		return 0, fault.Errorf(fault.LimitExceeded, "a message has %d bytes; this server accepts %d", size, m.maxMessage).
+			WithHint("send smaller batches, or raise %s", m.flag)
 	}
 	return size, nil
 }
@@ -193,6 +204,11 @@ func decode(data mem.BufferSlice, v any, err error) error {
 		return incomplete(err)
 	}
 	defer data.Free()
+	if data.Len() > CallBytes {
+		if err := checkFields(data, v); err != nil {
+			return err
+		}
+	}
 	return wire.Codec().Unmarshal(data, v)
 }
 
@@ -204,14 +220,18 @@ func incomplete(err error) error {
 	return err
 }
 
-func (m *Memory) acquire(ctx context.Context, bytes int64) error {
-	if m.messages.TryAcquire(bytes) {
-		return nil
+func (m *Memory) acquire(ctx context.Context, bytes int64) (*share.Lease, error) {
+	user := share.CallerOf(ctx).User
+	lease := m.messages.Open(user, nil)
+	if lease.Set(bytes) {
+		return lease, nil
 	}
+	lease.Close()
+
 	m.waiting.Add(1)
 	defer m.waiting.Add(-1)
 	m.collect()
-	return m.messages.Acquire(ctx, bytes)
+	return m.messages.Wait(ctx, user, bytes)
 }
 
 // patience returns how long a message of size bytes may take to arrive. After that, the call fails and its memory reservation
@@ -221,9 +241,8 @@ func patience(size int64) time.Duration {
 	return 10*time.Second + time.Duration(size)*time.Second/minRate
 }
 
-// read reads a message body, for which twice its size is reserved. After an error it releases the reservation as soon as gRPC's
-// read ends.
-func (m *Memory) read(from transport, size int64) (mem.BufferSlice, error) {
+// read reads a message body, whose memory the lease holds. After an error it closes the lease as soon as gRPC's read ends.
+func (m *Memory) read(from transport, size int64, lease *share.Lease) (mem.BufferSlice, error) {
 	done := make(chan message, 1)
 	go func() {
 		data, err := from.Read(int(size))
@@ -236,12 +255,12 @@ func (m *Memory) read(from transport, size int64) (mem.BufferSlice, error) {
 		select {
 		case r := <-done:
 			if r.err != nil {
-				m.messages.Release(2 * size)
+				lease.Close()
 			}
 			return r.data, r.err
 		case <-late.C:
 			if m.waiting.Load() > 0 {
-				go m.abandon(done, size)
+				go abandon(done, lease)
 				return nil, errSlow
 			}
 			late.Reset(m.patience(0) / 10)
@@ -257,8 +276,8 @@ type message struct {
 var errSlow = fault.Errorf(fault.DeadlineExceeded, "a message is arriving too slowly, and blocks memory that other clients need").WithHint("send smaller batches")
 
 // abandon releases a canceled message's memory once gRPC's pending read ends.
-func (m *Memory) abandon(done <-chan message, size int64) {
+func abandon(done <-chan message, lease *share.Lease) {
 	r := <-done
 	r.data.Free()
-	m.messages.Release(2 * size)
+	lease.Close()
 }

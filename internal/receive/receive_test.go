@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/mem"
@@ -31,7 +32,7 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	t.Helper()
-	r := &rig{t: t, memory: New(2*maxMessage, maxMessage), received: make(chan int, 100), proceed: make(chan struct{})}
+	r := &rig{t: t, memory: New(2*maxMessage, maxMessage, "--memory"), received: make(chan int, 100), proceed: make(chan struct{})}
 	desc := grpc.ServiceDesc{
 		ServiceName: "test", HandlerType: (*any)(nil),
 		Streams: []grpc.StreamDesc{{StreamName: "put", ClientStreams: true, ServerStreams: true, Handler: r.put}},
@@ -99,11 +100,7 @@ func await(t *testing.T, what string, ok func() bool) {
 // isFree reports whether no message holds memory.
 func (r *rig) isFree() bool {
 	runtime.GC()
-	free := r.memory.messages.TryAcquire(2 * maxMessage)
-	if free {
-		r.memory.messages.Release(2 * maxMessage)
-	}
-	return free
+	return r.memory.messages.Used() == 0
 }
 
 // TestMessagesWait: of several long messages one is received, the others stay at their clients.
@@ -158,7 +155,7 @@ func TestUsedMessages(t *testing.T) {
 	<-r.received
 	r.proceed <- struct{}{}
 	await(t, "the message is used", func() bool { return r.memory.used.Load() == 1 })
-	if r.memory.messages.TryAcquire(maxMessage + 200) {
+	if r.memory.messages.Used() < maxMessage-100 {
 		t.Error("its memory is free before a collection")
 	}
 	go stream.SendMsg(&flight.FlightData{DataBody: make([]byte, maxMessage-100)})
@@ -177,18 +174,32 @@ func TestLongMessages(t *testing.T) {
 	}
 }
 
+// TestManyFields: a message is refused if its many short fields would need much more memory than its size.
+func TestManyFields(t *testing.T) {
+	r := newRig(t)
+	many := &flight.FlightData{FlightDescriptor: &flight.FlightDescriptor{Path: make([]string, CallBytes)}}
+	if err := r.conn.Invoke(t.Context(), "/test/get", many, &flight.FlightData{}); !fault.IsCode(err, fault.LimitExceeded) {
+		t.Errorf("%v; want LIMIT_EXCEEDED", err)
+	}
+	long := &flight.FlightData{FlightDescriptor: &flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: make([]byte, CallBytes)}, DataBody: []byte{1}}
+	if err := r.conn.Invoke(t.Context(), "/test/get", long, &flight.FlightData{}); err != nil {
+		t.Errorf("a long command: %v", err)
+	}
+}
+
 // TestSlowMessages: a message that does not arrive loses its memory when another one waits.
 func TestSlowMessages(t *testing.T) {
 	r := newRig(t)
 	r.memory.patience = func(int64) time.Duration { return 10 * time.Millisecond }
 	read := make(chan error, 1)
-	go func() {
-		_, err := r.memory.read(silent{t.Context()}, maxMessage)
-		read <- err
-	}()
-	if !r.memory.messages.TryAcquire(2 * maxMessage) {
+	all := r.memory.messages.Open("", nil)
+	if !all.Set(2 * maxMessage) {
 		t.Fatal("no memory")
 	}
+	go func() {
+		_, err := r.memory.read(silent{t.Context()}, maxMessage, all)
+		read <- err
+	}()
 	r.send(t.Context(), maxMessage-100)
 	if err := <-read; !fault.IsCode(err, fault.DeadlineExceeded) {
 		t.Errorf("%v; want DEADLINE_EXCEEDED", err)
@@ -198,12 +209,13 @@ func TestSlowMessages(t *testing.T) {
 // TestCallsAreLimited, because each of them may hold a short message.
 func TestCallsAreLimited(t *testing.T) {
 	r := newRig(t)
-	for range cap(r.memory.calls) {
-		r.memory.calls <- struct{}{}
-	}
+	r.memory.calls.Open("", nil).Set(r.memory.calls.Limit())
 	err := r.conn.Invoke(t.Context(), "/test/get", &flight.FlightData{}, &flight.FlightData{})
 	if e := fault.FromError(err); e.Code != fault.Unavailable {
 		t.Errorf("%v (%v); want UNAVAILABLE", err, status.Code(err))
+	}
+	if _, _, err := r.memory.enter(share.WithCaller(t.Context(), share.Caller{User: "bob"})); err != nil {
+		t.Errorf("another user's call: %v", err)
 	}
 }
 

@@ -1,6 +1,10 @@
 package receive
 
-import "runtime"
+import (
+	"runtime"
+
+	"github.com/tarnlake/tarn/internal/share"
+)
 
 // used is a sentinel that becomes garbage together with a processed message, so that its cleanup signals when the message's
 // memory is free. It contains a pointer, because the runtime may delay freeing small objects without pointers.
@@ -8,15 +12,15 @@ type used struct{ *Memory }
 
 // retire returns a message's bytes to the budget only after the garbage collector has freed them. Otherwise a client that sends
 // a series of 60 MB messages would fill the memory between two collections.
-func (m *Memory) retire(bytes int64) {
+func (m *Memory) retire(lease *share.Lease) {
 	m.used.Add(1)
-	runtime.AddCleanup(&used{m}, m.free, bytes)
+	runtime.AddCleanup(&used{m}, m.free, lease)
 	m.collect()
 }
 
-func (m *Memory) free(bytes int64) {
+func (m *Memory) free(lease *share.Lease) {
 	m.used.Add(-1)
-	m.messages.Release(bytes)
+	lease.Close()
 }
 
 // collect starts the garbage collector if a message is waiting for the memory of finished messages.
