@@ -56,7 +56,7 @@ func (c *counting) withRows(stream grpc.ServerStream, call func(grpc.ServerStrea
 	defer h.Close()
 
 	err := call(&contextStream{stream, context.WithValue(ctx, heldKey{}, h)})
-	if reason, evicted := errors.AsType[*fault.Error](context.Cause(ctx)); evicted && err != nil {
+	if reason, evicted := errors.AsType[*fault.Error](context.Cause(ctx)); evicted && err != nil && !fault.IsCode(err, fault.OutcomeUnknown) {
 		return reason
 	}
 	return err

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -25,12 +26,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/client"
 )
 
 const (
 	fuzzLimit   = "512MiB"
-	fuzzMost    = 640 << 20 // bytes of anonymous memory
+	fuzzGateway = "64MiB"
+	fuzzMost    = (640 + 128) << 20 // bytes of anonymous memory, of the node and its gateway
 	fuzzWorkers = 12
 	fuzzShort   = 300 // requests of the short form, if they fit into its time
 	fuzzRows    = 500_000
@@ -60,14 +61,21 @@ func fuzzSettings(t *testing.T) (span time.Duration, seed uint64, long bool) {
 	return span, seed, long
 }
 
-// TestFuzzNode sends valid and invalid requests of every kind to a node with little memory. The
-// node stays up, within its memory, and answers small queries. The long form, make fuzz-node,
-// also wants each of these answers within a second.
+// TestFuzzNode sends valid and invalid requests of every kind, with and without a token, to all ports of a node with little memory.
+// No process ends, the node stays within its memory, and another user can log in and gets answers to small queries. The long form,
+// make fuzz-node, also wants each of these answers within a second.
 func TestFuzzNode(t *testing.T) {
 	span, seed, long := fuzzSettings(t)
 	t.Logf("TARN_FUZZ_SEED=%d", seed)
-	n := startNode(t, t.TempDir(), "--memory-limit", fuzzLimit, "--trash-for", "1s", "--profiles", profiles())
+	n, nobody := startAllPorts(t, "--memory-limit", fuzzLimit, "--s3-memory", fuzzGateway, "--trash-for", "1s", "--profiles", profiles())
 	loadBase(t, n)
+	user := nobody.named(n, "mallory", "admin")
+	stranger := nobody.named(n, "former", "admin")
+	n.tarn("token", "revoke", "former")
+	var fuzzers []*fuzzer
+	for i := range fuzzWorkers {
+		fuzzers = append(fuzzers, newFuzzer(t, n, user, stranger, seed, i))
+	}
 
 	ctx, cancel := context.WithTimeout(t.Context(), span)
 	defer cancel()
@@ -77,13 +85,12 @@ func TestFuzzNode(t *testing.T) {
 		patience = time.Second
 		most = math.MaxInt64
 	}
-	stopWatching := n.startWatcher(patience)
+	stopWatching := n.startWatcher(nobody.named(n, "bob", "reader"), patience)
 	yieldProcessors(t)
 	var sent atomic.Int64
 	var all sync.WaitGroup
 	all.Go(func() { n.watchMemory(ctx) })
-	for i := range fuzzWorkers {
-		f := newFuzzer(t, n, seed, i)
+	for _, f := range fuzzers {
 		if !long {
 			f.patience = 200 * time.Millisecond
 		}
@@ -99,12 +106,7 @@ func TestFuzzNode(t *testing.T) {
 	all.Wait()
 	stopWatching()
 
-	if !n.isUp() {
-		t.Fatalf("the node ended; its log:\n%s", tail(n.log.String()))
-	}
-	if strings.Contains(n.log.String(), "panic") {
-		t.Errorf("a call panicked; the log of the node:\n%s", tail(n.log.String()))
-	}
+	n.wantNoRestart()
 	n.wantQuery("SELECT count(*) FROM base", strconv.Itoa(fuzzRows))
 	t.Logf("%d requests", sent.Load())
 }
@@ -192,11 +194,12 @@ func (n *node) keepProfiles(name string) {
 	}
 }
 
-// startWatcher asks for the number of rows again and again until stop is called, in a process of its own: in
+// startWatcher sends small requests to all ports again and again until stop is called, in a process of its own: in
 // this one it would wait for those who make the requests.
-func (n *node) startWatcher(patience time.Duration) (stop func()) {
+func (n *node) startWatcher(v visitor, patience time.Duration) (stop func()) {
+	described, _ := json.Marshal(v) // it has only text
 	watcher := exec.Command(os.Args[0], "-test.run=^TestWatchAnswers$", "-test.v", "-test.count=1")
-	watcher.Env = append(os.Environ(), "TARN_WATCH="+n.addr, "TARN_WATCH_HTTP="+n.http, "TARN_WATCH_PATIENCE="+patience.String())
+	watcher.Env = append(os.Environ(), "TARN_WATCH="+string(described), "TARN_WATCH_PATIENCE="+patience.String())
 	var out bytes.Buffer
 	watcher.Stdout = &out
 	watcher.Stderr = &out
@@ -219,10 +222,11 @@ func (n *node) startWatcher(patience time.Duration) (stop func()) {
 // TestWatchAnswers is the process of startWatcher. It ends with its input.
 func TestWatchAnswers(t *testing.T) {
 	t.Parallel()
-	n := &node{t: t, addr: os.Getenv("TARN_WATCH"), http: os.Getenv("TARN_WATCH_HTTP")}
-	if n.addr == "" {
+	var v visitor
+	if json.Unmarshal([]byte(os.Getenv("TARN_WATCH")), &v) != nil {
 		t.Skip("TestFuzzNode runs it")
 	}
+	n := &node{t: t, addr: v.Node, http: v.HTTP}
 	patience, err := time.ParseDuration(os.Getenv("TARN_WATCH_PATIENCE"))
 	if err != nil {
 		t.Fatal(err)
@@ -233,39 +237,32 @@ func TestWatchAnswers(t *testing.T) {
 		cancel()
 	}()
 
-	c := n.dial()
-	var all []time.Duration
+	probes := v.probes("SELECT count(*) FROM base", fuzzRows)
+	times := map[string][]time.Duration{}
 	for ctx.Err() == nil {
-		began := time.Now()
-		name := fmt.Sprint("slow-", len(all))
-		slow := time.AfterFunc(patience*2/3, func() { n.keepProfiles(name) })
-		rows, err := countBase(t, c)
-		slow.Stop()
-		took := time.Since(began)
-		all = append(all, took)
-		if err != nil || rows != strconv.Itoa(fuzzRows) || took > patience {
-			t.Errorf("count(*): %q rows, %v, after %v", rows, err, took)
+		for port, probe := range probes {
+			times[port] = append(times[port], n.timeProbe(port, probe, patience))
+			within(ctx.Done(), 20*time.Millisecond)
 		}
-		within(ctx.Done(), 50*time.Millisecond)
 	}
-	slices.Sort(all)
-	t.Logf("%d times count(*): median %v, 99%% within %v, slowest %v", len(all), all[len(all)/2], all[len(all)*99/100], all[len(all)-1])
+	for port, all := range times {
+		slices.Sort(all)
+		t.Logf("%s: %d answers: median %v, 99%% within %v, slowest %v", port, len(all), all[len(all)/2], all[len(all)*99/100], all[len(all)-1])
+	}
 }
 
-func countBase(t *testing.T, c *client.Client) (rows string, err error) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+// timeProbe returns how long a small request takes, and fails the test unless it succeeds in time.
+func (n *node) timeProbe(port string, probe func(context.Context) error, patience time.Duration) time.Duration {
+	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
 	defer cancel()
-	r, err := c.SQL(ctx, "SELECT count(*) FROM base")
-	if err != nil {
-		return "", err
+	began := time.Now()
+	defer time.AfterFunc(patience*2/3, func() { n.keepProfiles(fmt.Sprint("slow-", began.UnixMilli())) }).Stop()
+	err := probe(ctx)
+	took := time.Since(began)
+	if err != nil || took > patience {
+		n.t.Errorf("%s at %s: %v, after %v", port, began.Format(time.TimeOnly), err, took)
 	}
-	for batch, err := range r.Batches() {
-		if err != nil {
-			return "", err
-		}
-		rows = batch.Column(0).ValueStr(0)
-	}
-	return rows, nil
+	return took
 }
 
 // loadBase makes the tables of the test: base is only read, the others get rows.

@@ -3,12 +3,12 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"iter"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -22,8 +22,6 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 )
 
 // fuzzTable is a table that the requests write to, and drop.
@@ -47,22 +45,34 @@ type fuzzer struct {
 	flight flight.Client
 	kinds  []func(context.Context)
 
+	user, stranger visitor // the stranger's token was revoked
+	file           string  // of the table base, in the bucket
+
 	patience time.Duration // with a request
 }
 
-func newFuzzer(t *testing.T, n *node, seed uint64, worker int) *fuzzer {
+func newFuzzer(t *testing.T, n *node, user, stranger visitor, seed uint64, worker int) *fuzzer {
 	t.Helper()
-	raw, err := flight.NewClientWithMiddleware(n.addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	f := &fuzzer{rng: rand.New(rand.NewPCG(seed, uint64(worker))), node: n, user: user, stranger: stranger, patience: 10 * time.Second}
+	f.flight = user.flight(user.Node).Client
+	t.Cleanup(func() { f.flight.Close() })
+	var err error
+	f.tarn, err = user.client(t.Context())
+	if err == nil {
+		f.file, err = user.firstFile(t.Context(), "base")
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { raw.Close() })
-	f := &fuzzer{rng: rand.New(rand.NewPCG(seed, uint64(worker))), node: n, tarn: n.dial(), flight: raw, patience: 10 * time.Second}
+	t.Cleanup(func() { f.tarn.Close() })
+
 	f.kinds = []func(context.Context){
 		f.query, f.query, f.brokenQuery, f.hugeQuery, f.ticket, f.stopReading,
 		f.append, f.append, f.largeAppend, f.inflatingAppend, f.load, f.abandonedLoad, f.manyPartitions,
 		f.damagedPut, f.paddedPut, f.slowPut, f.wideSchema, f.compressedPut,
 		f.action, f.brokenAction, f.changeTables, f.changeRows, f.garbage, f.http, f.readPart,
+		f.damagedPut, f.inflatedPut, f.inflatedPut, f.flood, f.s3Request, f.s3Request, f.s3Request, f.s3Unread,
+		f.pgQuery, f.pgQuery, f.pgBind, f.pgBind, f.pgCursors, f.pgCopy, f.pgIdle, f.flightSQLQuery, f.flightSQLQuery, f.flightSQLAction,
 	}
 	return f
 }
@@ -153,10 +163,12 @@ func (f *fuzzer) damage(b []byte) []byte {
 	return b
 }
 
-// hugeQuery repeats a part of a query thousands of times.
-func (f *fuzzer) hugeQuery(ctx context.Context) {
+func (f *fuzzer) hugeQuery(ctx context.Context) { f.run(ctx, f.hugeSQL()) }
+
+// hugeSQL repeats a part of a query thousands of times.
+func (f *fuzzer) hugeSQL() string {
 	n := 1 + f.pick(30_000)
-	f.run(ctx, one(f,
+	return one(f,
 		"SELECT id FROM base ORDER BY id"+strings.Repeat(", id + 7", n)+" LIMIT 1",
 		"SELECT "+strings.Repeat("(", n)+"id"+strings.Repeat(")", n)+" FROM base",
 		"SELECT "+strings.Repeat("-", n)+"1 FROM base",
@@ -164,7 +176,7 @@ func (f *fuzzer) hugeQuery(ctx context.Context) {
 		"SELECT count(*) FROM base WHERE s = '"+strings.Repeat("x", 100*n)+"'",
 		"SELECT k FROM base GROUP BY k"+strings.Repeat(", id", n),
 		"SELECT count(*)"+strings.Repeat(", sum(k), count(distinct s)", n)+" FROM base",
-	))
+	)
 }
 
 // ticket sends tickets and descriptors that are no queries, or odd ones.
@@ -264,19 +276,42 @@ func (r *recorder) Send(d *flight.FlightData) error {
 	return nil
 }
 
+// put sends messages to the node's port or the Flight SQL port.
 func (f *fuzzer) put(ctx context.Context, messages []*flight.FlightData) {
-	stream, err := f.flight.DoPut(ctx)
+	if f.pick(2) == 0 {
+		f.flightSQLPut(ctx, messages)
+		return
+	}
+	_ = put(ctx, f.flight, messages)
+}
+
+// put sends the messages of a DoPut, and returns the error that ends the call.
+func put(ctx context.Context, c flight.Client, messages []*flight.FlightData) error {
+	stream, err := c.DoPut(ctx)
+	if err != nil {
+		return err
+	}
 	for _, m := range messages {
-		if err == nil {
-			err = stream.Send(m)
-		}
+		_ = stream.Send(m) // Recv returns the reason
 	}
-	if err == nil {
-		err = stream.CloseSend()
-	}
+	err = stream.CloseSend()
 	for err == nil {
 		_, err = stream.Recv()
 	}
+	return err
+}
+
+// inflatedPut replaces some lengths, counts and offsets of a batch by huge ones.
+func (f *fuzzer) inflatedPut(ctx context.Context) {
+	messages := f.messages(rowsOf(f.rng, 0, 1+f.pick(100), 30), one(f, nil, []ipc.Option{ipc.WithZstd()}, []ipc.Option{ipc.WithLZ4()})...)
+	huge := one[uint64](f, 1<<31, 1<<40, 1<<62, 1<<63, 1<<64-1)
+	part := one(f, messages[1].DataHeader, messages[1].DataHeader, messages[1].DataBody)
+	for at := len(part) % 8; at+8 <= len(part); at += 8 {
+		if binary.LittleEndian.Uint64(part[at:]) < 1000 && f.pick(4) == 0 {
+			binary.LittleEndian.PutUint64(part[at:], huge)
+		}
+	}
+	f.put(ctx, messages)
 }
 
 // damagedPut changes bytes of messages, or their order.
@@ -311,11 +346,12 @@ func (f *fuzzer) paddedPut(ctx context.Context) {
 func (f *fuzzer) slowPut(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(f.pick(3000))*time.Millisecond)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", f.node.addr)
-	if err != nil {
+	addr := one(f, f.user.Node, f.user.FlightSQL)
+	raw := dialPort(ctx, addr)
+	if raw == nil {
 		return
 	}
-	defer conn.Close()
+	conn := tls.Client(raw, f.user.tls(addr))
 	frame := func(kind, flags byte, stream uint32, payload []byte) {
 		head := []byte{byte(len(payload) >> 16), byte(len(payload) >> 8), byte(len(payload)), kind, flags}
 		_, _ = conn.Write(append(binary.BigEndian.AppendUint32(head, stream), payload...))
@@ -323,7 +359,8 @@ func (f *fuzzer) slowPut(ctx context.Context) {
 	_, _ = conn.Write([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"))
 	frame(4, 0, 0, nil)
 	var headers []byte // literals without an index
-	for _, h := range [][2]string{{":method", "POST"}, {":scheme", "http"}, {":path", "/arrow.flight.protocol.FlightService/DoPut"}, {":authority", "x"}, {"content-type", "application/grpc"}, {"te", "trailers"}} {
+	for _, h := range [][2]string{{":method", "POST"}, {":scheme", "http"}, {":path", "/arrow.flight.protocol.FlightService/DoPut"}, {":authority", "x"}, {"content-type", "application/grpc"}, {"te", "trailers"},
+		{"authorization", "Bearer " + f.anyone().Token}} {
 		headers = append(headers, 0, byte(len(h[0])))
 		headers = append(append(headers, h[0]...), byte(len(h[1])))
 		headers = append(headers, h[1]...)
@@ -413,11 +450,14 @@ func (f *fuzzer) changeTables(ctx context.Context) {
 
 // garbage sends bytes that are no call.
 func (f *fuzzer) garbage(ctx context.Context) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", f.node.addr)
-	if err != nil {
+	addr := f.anyPort()
+	conn := dialPort(ctx, addr)
+	if conn == nil {
 		return
 	}
-	defer conn.Close()
+	if f.pick(2) == 0 {
+		conn = tls.Client(conn, f.user.tls(addr))
+	}
 	_ = conn.SetDeadline(time.Now().Add(time.Second))
 	b := make([]byte, f.pick(100_000))
 	for i := range b {

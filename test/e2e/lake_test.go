@@ -75,6 +75,9 @@ type node struct {
 	cmd   *exec.Cmd
 	log   *bytes.Buffer
 	lines chan string // the first lines of output after the ready line
+
+	env     []string        // for the command line
+	options []client.Option // for dial
 }
 
 var readyLine = regexp.MustCompile(`ready at ([^ ,]+)(?:, http ([^ ,]+))?`)
@@ -157,7 +160,7 @@ func memoryOf(t testing.TB, pid int, figure string) (bytes int64) {
 // dial returns a Go client of the node.
 func (n *node) dial() *client.Client {
 	n.t.Helper()
-	c, err := client.Dial(n.t.Context(), n.addr)
+	c, err := client.Dial(n.t.Context(), n.addr, n.options...)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -178,6 +181,7 @@ func (n *node) tryIn(stdin string, args ...string) result {
 	n.t.Helper()
 	cmd := exec.Command(bin, args...)
 	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.addr, "NO_COLOR=1")
+	cmd.Env = append(cmd.Env, n.env...)
 	cmd.Dir = n.t.TempDir() // reject files land here
 	var out, errs bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &errs

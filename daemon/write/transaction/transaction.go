@@ -14,14 +14,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/share"
 )
 
 const (
 	// maxOpen limits the open transactions of a user.
 	maxOpen = 1000
+
+	// maxNameBytes limits the name of a savepoint.
+	maxNameBytes = 128
 
 	// DefaultIdle is the default idle timeout for transactions.
 	DefaultIdle = 15 * time.Minute
@@ -41,8 +46,9 @@ type Open struct {
 	// Idle is the idle timeout after which a transaction is rolled back.
 	Idle time.Duration
 
-	mu   sync.Mutex
-	byID map[string]*entry
+	mu          sync.Mutex
+	byID        map[string]*entry
+	credentials share.Watcher
 }
 
 // entry is an open transaction.
@@ -52,6 +58,7 @@ type entry struct {
 	savepoints []savepoint
 	failure    error // the error that has aborted the transaction, or nil
 	release    func()
+	unwatch    func()
 	timer      *time.Timer   // rolls back the idle transaction
 	running    int           // number of running statements
 	done       chan struct{} // closed when no statement runs
@@ -61,6 +68,7 @@ type entry struct {
 func (e *entry) forget() {
 	e.End()
 	e.release()
+	e.unwatch()
 }
 
 type savepoint struct {
@@ -68,7 +76,7 @@ type savepoint struct {
 	at   replica.Savepoint
 }
 
-// Begin opens a transaction for a user and returns its id.
+// Begin opens a transaction for a user and returns its id. It is rolled back if the caller's credential is revoked.
 func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	t, err := o.Catalog.Begin(ctx)
 	if err != nil {
@@ -85,7 +93,9 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	if o.Keep != nil {
 		e.release = o.Keep(t.Base())
 	}
-	e.timer = time.AfterFunc(o.Idle, func() { _ = o.RollBack(context.Background(), user, e.id) })
+	abandon := func() { _ = o.RollBack(context.Background(), user, e.id) }
+	e.timer = time.AfterFunc(o.Idle, abandon)
+	e.unwatch = o.credentials.Watch(auth.UserOf(ctx), func(error) { go abandon() })
 	if o.byID == nil {
 		o.byID = map[string]*entry{}
 	}
@@ -229,6 +239,9 @@ func (o *Open) Save(user, id, name string) error {
 	e, err := o.findActive(user, id)
 	if err != nil {
 		return err
+	}
+	if len(name) > maxNameBytes {
+		return fault.Errorf(fault.LimitExceeded, "a savepoint name has %d bytes; the limit is %d", len(name), maxNameBytes)
 	}
 	if len(e.savepoints) == maxOpen {
 		return fault.Errorf(fault.LimitExceeded, "the transaction has %d savepoints, which is the limit", maxOpen).WithHint("RELEASE SAVEPOINT")
