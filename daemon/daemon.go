@@ -44,6 +44,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/tiering"
 	"google.golang.org/grpc"
@@ -57,7 +58,8 @@ type Config struct {
 	Listen          string                // host:port for Flight; port 0: any free port
 	HTTP            string                // host:port for health and metrics; empty: none
 	HTTPHosts       []string              // further host names that HTTP requests may have
-	Profiles        bool                  // serves pprof profiles over HTTP, to this machine only
+	Profiles        bool                  // serves pprof profiles over HTTP, to Users only
+	Users           private.Users         // local users who may use a node without TLS, and read profiles; default: this user and root
 	Join            Join                  // the cluster that a new node joins; zero: a new cluster
 	Gossip          string                // host:port of gossip, for a node of a cluster; default: DefaultGossip on the host of Listen
 	Advertise       string                // host:port of Listen for other nodes; default: Listen, or an address of the machine
@@ -289,7 +291,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.serving.Store(true)
 	n.cfg.Logger.Info("the node is ready", "after", time.Since(n.started).Round(time.Millisecond))
 	if n.network == nil {
-		n.serve(n.listener)
+		n.serve(n.cfg.Users.Guard(n.listener))
 	}
 
 	return n, nil
@@ -463,7 +465,7 @@ func (n *Node) serveHTTP() error {
 	}
 
 	n.httpAddr = l.Addr().String()
-	l = share.NewPort(share.PortConfig{Anonymous: httpConnections}).Listen(l)
+	l = share.NewPort(share.PortConfig{Anonymous: httpConnections}).Listen(n.cfg.Users.Identify(l))
 	n.http = &http.Server{
 		Handler: n.monitor.httpHandler(), MaxHeaderBytes: 16 << 10,
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 10 * time.Second, WriteTimeout: 5 * time.Minute,

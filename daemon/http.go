@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/private"
 )
 
 // metrics holds a node's Prometheus registry.
@@ -47,9 +48,9 @@ func (mo *monitor) httpHandler() http.Handler {
 	mux.HandleFunc("GET /readyz", mo.readyz)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(mo.n.metrics.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 128}))
 	if mo.n.cfg.Profiles {
-		mux.HandleFunc("GET /debug/pprof/", localOnly(pprof.Index))
-		mux.HandleFunc("GET /debug/pprof/profile", localOnly(pprof.Profile))
-		mux.HandleFunc("GET /debug/pprof/trace", localOnly(pprof.Trace))
+		mux.HandleFunc("GET /debug/pprof/", usersOnly(pprof.Index))
+		mux.HandleFunc("GET /debug/pprof/profile", usersOnly(pprof.Profile))
+		mux.HandleFunc("GET /debug/pprof/trace", usersOnly(pprof.Trace))
 	}
 	return servedHosts(mo.n.cfg, mux)
 }
@@ -84,13 +85,11 @@ func hostName(address string) string {
 	return strings.TrimSuffix(strings.ToLower(host), ".")
 }
 
-// localOnly allows only requests from this machine, because a profile slows the node
-// down.
-func localOnly(h http.HandlerFunc) http.HandlerFunc {
+// usersOnly allows only requests of Config.Users, because a profile slows the node down and describes its work.
+func usersOnly(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		host, _, _ := net.SplitHostPort(r.RemoteAddr)
-		if ip := net.ParseIP(host); ip == nil || !ip.IsLoopback() {
-			http.Error(w, "profiles are available only on this machine: use 127.0.0.1, or an ssh tunnel", http.StatusForbidden)
+		if err := private.CheckRequest(r); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}
 		h(w, r)

@@ -26,18 +26,3 @@ func TestServedHosts(t *testing.T) {
 		}
 	}
 }
-
-// TestProfilesAreLocal expects an error for profiles from another machine.
-func TestProfilesAreLocal(t *testing.T) {
-	t.Parallel()
-	h := localOnly(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
-	for from, want := range map[string]int{"127.0.0.1:9": http.StatusOK, "[::1]:9": http.StatusOK, "10.0.0.7:9": http.StatusForbidden, "": http.StatusForbidden} {
-		r := httptest.NewRequest("GET", "/debug/pprof/", nil)
-		w := httptest.NewRecorder()
-		r.RemoteAddr = from
-		h(w, r)
-		if w.Code != want {
-			t.Errorf("from %q: %d; want %d", from, w.Code, want)
-		}
-	}
-}

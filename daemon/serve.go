@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"net"
+	"time"
 
 	"github.com/tarnlake/tarn/daemon/api"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -11,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/statement/relay"
 	"github.com/tarnlake/tarn/internal/inherit"
+	"github.com/tarnlake/tarn/internal/private"
 	"google.golang.org/grpc"
 )
 
@@ -33,10 +35,15 @@ func (n *Node) newAPI() *api.Server {
 	return api.New(cfg)
 }
 
-// newGRPC returns the server for the node's port. In a cluster it authenticates callers, and also serves the other nodes.
+// newGRPC returns the server for the node's port. A single node admits only its local users. In a cluster it authenticates
+// callers, and also serves the other nodes.
 func (n *Node) newGRPC() *grpc.Server {
 	if n.network == nil {
-		return n.api.NewGRPC()
+		refusals := auth.NewRefusals(n.cfg.Logger, time.Now)
+		return n.api.NewGRPC(private.GRPC(func(method string, from net.Addr, reason error) error {
+			refusals.Note(method, from.String(), reason, "")
+			return reason
+		}))
 	}
 	s := n.api.NewGRPC(n.network.guard.ServerOptions()...)
 	n.api.RegisterPeer(s, peer.ServerConfig{

@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/fuse/dropbox"
 	"github.com/tarnlake/tarn/internal/files/part"
+	"github.com/tarnlake/tarn/internal/private"
 )
 
 // Lake is the access to a cluster that the mount needs; *client.Client
@@ -48,7 +49,7 @@ type Lake interface {
 // Options are a mount's settings. A zero field means its default.
 type Options struct {
 	// CacheDir is the directory for cached file sizes that a node had to compute; the default is tarn/mount below
-	// os.UserCacheDir. Several mounts may share it.
+	// os.UserCacheDir. Several mounts of one user may share it. The mount fails if another user could put files into it.
 	CacheDir string
 
 	// MemoryBytes limits the memory for the contents of files; the default is
@@ -120,9 +121,9 @@ func defaultCacheDir() (string, error) {
 
 // openCache opens the mount's data file cache, and deletes on-disk size information (layouts) that has been unused for a month.
 func openCache(o Options) (*part.Cache, error) {
-	layouts := filepath.Join(o.CacheDir, "layouts")
-	if err := os.MkdirAll(layouts, 0o700); err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "mount cache: %w", err).WithHint("choose another directory with --cache-dir")
+	layouts, err := private.Dir(o.CacheDir, "layouts")
+	if err != nil {
+		return nil, dropbox.CacheDirError(o.CacheDir, err)
 	}
 	cache := part.NewCache(o.MemoryBytes, layouts)
 	cache.DropLayouts(time.Now().AddDate(0, -1, 0))

@@ -32,6 +32,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/iceberg"
 	"github.com/tarnlake/tarn/gateway/s3"
 	"github.com/tarnlake/tarn/internal/files/part"
+	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/share"
 )
@@ -46,6 +47,8 @@ type Config struct {
 	PlainHTTP         bool   // allows HTTP beyond loopback
 	URL               string // public URL of the gateway; default: the URL of each request
 	MemoryBytes       int64  // for the contents of files and for metadata; default 256 MiB
+
+	Users private.Users // local users who may connect if the node has no tokens; default: this user and root
 
 	AccessLog io.Writer    // receives one line of JSON per request; nil: none
 	Logger    *slog.Logger // default: slog.Default()
@@ -85,9 +88,6 @@ type Gateway struct {
 // then. ctx applies only to startup.
 func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, error) {
 	hello, err := lake.Hello(ctx)
-	if fault.IsCode(err, fault.PermissionDenied) {
-		err = fault.FromError(err).WithHint("tarn token create NAME --role gateway")
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +192,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (r *request) isForCatalog() bool { return strings.HasPrefix(r.URL.Path, "/v1/") }
 
 func (g *Gateway) serve(r *request) error {
-	if err := g.checkHost(r.Request); err != nil {
+	if err := g.checkLocal(r.Request); err != nil {
 		return err
 	}
 	if r.isForCatalog() {

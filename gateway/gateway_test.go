@@ -255,6 +255,14 @@ func TestWithoutTokens(t *testing.T) {
 			t.Errorf("%s at %s: %s", host, g.URL(), answer.Status)
 		}
 	}
+
+	r := must(http.NewRequest(http.MethodGet, g.URL()+"/lake", nil))
+	r.Header.Set("Sec-Fetch-Site", "cross-site")
+	answer := must(http.DefaultClient.Do(r))
+	answer.Body.Close()
+	if answer.StatusCode != http.StatusForbidden {
+		t.Errorf("from a web page: %s", answer.Status)
+	}
 }
 
 func TestCertificateIsReloaded(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway/s3"
+	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -40,6 +41,9 @@ func (g *Gateway) listen() (net.Listener, error) {
 		return nil, err
 	}
 
+	if g.cluster.Open {
+		l = g.cfg.Users.Guard(l)
+	}
 	l = g.port.Listen(l)
 	if secure == nil {
 		g.url = "http://" + l.Addr().String()
@@ -72,11 +76,16 @@ func (g *Gateway) checkExposed(addr *net.TCPAddr, secure bool) error {
 	return nil
 }
 
-// checkHost protects an unauthenticated gateway from DNS rebinding: a web page whose host name resolves to 127.0.0.1.
-func (g *Gateway) checkHost(r *http.Request) error {
+// checkLocal protects a gateway without authentication from other local users and from web pages, including a page whose host name
+// resolves to 127.0.0.1 (DNS rebinding).
+func (g *Gateway) checkLocal(r *http.Request) error {
 	if !g.cluster.Open {
 		return nil
 	}
+	if err := private.CheckRequest(r); err != nil {
+		return err
+	}
+
 	host := (&url.URL{Host: r.Host}).Hostname()
 	public, _ := url.Parse(g.cfg.URL) // listen has checked it
 	if _, err := netip.ParseAddr(host); err == nil || host == "localhost" || host == public.Hostname() {

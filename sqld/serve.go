@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/supervise"
 	"github.com/tarnlake/tarn/sqld/budget"
 	"github.com/tarnlake/tarn/sqld/duck"
@@ -31,7 +32,8 @@ With --flight, also serve Arrow Flight SQL clients, such as ADBC drivers.
 On the machine of a node, "tarn server --postgres :5432" does the same.
 
 If the nodes use TLS, pass --ca. Each client must then connect with TLS, and use
-an access token from "tarn token create NAME" as its password.
+an access token from "tarn token create NAME" as its password. Without --ca,
+only you, root and --allow-users may connect.
 
 Usage:
   tarn-sqld serve [flags]
@@ -50,6 +52,8 @@ type serveFlags struct {
 	listen, addr, ca string
 	flight           string
 	cert, key        string
+	userList         string
+	users            private.Users
 	sessions         int
 	memory           string
 	memoryBytes      int64
@@ -64,6 +68,7 @@ func (f *serveFlags) set() *pflag.FlagSet {
 	flags.StringVar(&f.ca, "ca", os.Getenv("TARN_CA"), "`FILE` CA certificate of the cluster: the output of \"tarn cluster ca\" (TARN_CA)")
 	flags.StringVar(&f.cert, "tls-cert", os.Getenv("TARN_SQLD_TLS_CERT"), "`FILE` TLS certificate chain presented to clients (TARN_SQLD_TLS_CERT)")
 	flags.StringVar(&f.key, "tls-key", os.Getenv("TARN_SQLD_TLS_KEY"), "`FILE` private key of the TLS certificate (TARN_SQLD_TLS_KEY)")
+	flags.StringVar(&f.userList, private.Flag, os.Getenv("TARN_ALLOW_USERS"), private.Usage+" (TARN_ALLOW_USERS)")
 	flags.IntVar(&f.sessions, "max-sessions", 100, "`N` maximum number of PostgreSQL sessions, which the users share")
 	flags.StringVar(&f.memory, "memory", "2GiB", "`SIZE` memory limit of the worker process, which restarts if a statement exceeds it")
 	flags.Usage = func() { fmt.Fprint(os.Stderr, serveHelp, usage(flags)) }
@@ -149,7 +154,7 @@ func (f *serveFlags) work(cfg postgres.Config) error {
 		return nil
 	}
 
-	l, err := supervise.Listener(0)
+	l, err := f.listener(0)
 	if err != nil {
 		return err
 	}
@@ -157,6 +162,16 @@ func (f *serveFlags) work(cfg postgres.Config) error {
 
 	cfg.Logger.Info("ready for PostgreSQL clients", "addr", l.Addr().String(), "nodes", f.addr)
 	return s.Serve(l)
+}
+
+// listener returns the worker's listener for ports()[i]. Without tokens it admits only local users, because the node sees only this
+// process's user.
+func (f *serveFlags) listener(i int) (net.Listener, error) {
+	l, err := supervise.Listener(i)
+	if err != nil || f.ca != "" {
+		return l, err
+	}
+	return f.users.Guard(l), nil
 }
 
 // startFlight begins to serve the clients of Arrow Flight SQL, if there is an address for them.
@@ -168,7 +183,7 @@ func (f *serveFlags) startFlight(cfg postgres.Config) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := supervise.Listener(len(f.ports()) - 1)
+	l, err := f.listener(len(f.ports()) - 1)
 	if err != nil {
 		return nil, err
 	}
@@ -199,6 +214,11 @@ func (f *serveFlags) config() (postgres.Config, error) {
 	}
 
 	var err error
+	f.users, err = private.ParseUsers(f.userList)
+	if err != nil {
+		return cfg, err
+	}
+
 	cfg.Dial = f.dial
 	cfg.Memory = budget.New(f.memoryBytes)
 	cfg.Watch = guardEnd

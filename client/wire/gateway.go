@@ -28,7 +28,7 @@ type AccessKey struct {
 
 // Hello tells a gateway whether the cluster authenticates users.
 type Hello struct {
-	Open bool `json:"open,omitempty"` // the node has no tokens, so everyone on its machine may read
+	Open bool `json:"open,omitempty"` // the node has no tokens, and admits local users instead
 }
 
 // Claim has the credentials that a user has presented to a gateway: a bearer token, a key with its secret, or a key with the

@@ -132,7 +132,7 @@ func Open(ctx context.Context, lake Lake, opts Options) (*Box, error) {
 	b.stats.Spool = spool.dir
 	if err := b.readSpool(); err != nil {
 		spool.close()
-		return nil, spoolError(spool.dir, err)
+		return nil, CacheDirError(spool.dir, err)
 	}
 
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))

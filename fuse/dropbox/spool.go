@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/zeebo/xxh3"
 )
@@ -43,29 +44,34 @@ const (
 const lockWait = 10 * time.Second
 
 func openSpool(ctx context.Context, cacheDir, cluster, mountDir string) (*spool, error) {
-	dir, err := filepath.Abs(filepath.Join(cacheDir, "ingest", fmt.Sprintf("%s-%016x", url.PathEscape(cluster), xxh3.HashString(mountDir))))
+	dir, err := private.Dir(cacheDir, "ingest", fmt.Sprintf("%s-%016x", url.PathEscape(cluster), xxh3.HashString(mountDir)))
 	if err != nil {
-		return nil, spoolError(cacheDir, err)
+		return nil, CacheDirError(cacheDir, err)
 	}
 
 	s := &spool{dir: dir}
 	if err := makeDirs(s.tablesDir()); err != nil {
-		return nil, spoolError(dir, err)
+		return nil, CacheDirError(dir, err)
 	}
 	if err := s.acquire(ctx); err != nil {
 		return nil, err
 	}
 	if err := s.prepare(mountDir); err != nil {
 		s.close()
-		return nil, spoolError(dir, err)
+		return nil, CacheDirError(dir, err)
 	}
 
 	return s, nil
 }
 
-func spoolError(dir string, err error) error {
-	return fault.Errorf(fault.InvalidArgument, "the drop box cannot keep its files in %s: %w", dir, err).
-		WithHint("--cache-dir DIR, with a writable directory on a local disk")
+// CacheDirError explains why a mount cannot keep its files in dir, which is its cache directory or below it.
+func CacheDirError(dir string, err error) error {
+	hint := "--cache-dir DIR, with a writable directory on a local disk"
+	if reason, ok := errors.AsType[*fault.Error](err); ok {
+		err = reason.WithHint("")
+		hint = reason.Hint
+	}
+	return fault.Errorf(fault.InvalidArgument, "the mount cannot keep its files in %s (--cache-dir): %w", dir, err).WithHint("%s", hint)
 }
 
 func (s *spool) tablesDir() string { return filepath.Join(s.dir, "tables") }
@@ -76,7 +82,7 @@ func (s *spool) tmpDir() string { return filepath.Join(s.dir, "tmp") }
 func (s *spool) acquire(ctx context.Context) (err error) {
 	s.lock, err = os.OpenFile(filepath.Join(s.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return spoolError(s.dir, err)
+		return CacheDirError(s.dir, err)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, lockWait)

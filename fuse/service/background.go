@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/private"
 	"github.com/zeebo/xxh3"
 )
 
@@ -75,7 +76,7 @@ func startChild(args []string, log string) (reports *os.File, child *exec.Cmd, e
 
 func openLog(path string) (*os.File, error) {
 	_ = os.MkdirAll(filepath.Dir(path), 0o700) // the next error says more
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	f, err := private.OpenLog(path)
 	if err != nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "cannot write the mount log: %w", err).WithHint("--log-file FILE")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -25,6 +26,7 @@ type serverFile struct {
 	Name        string   `toml:"name"`
 	Disk        []string `toml:"disk"`
 	Listen      string   `toml:"listen"`
+	AllowUsers  string   `toml:"allow_users"`
 	HTTP        string   `toml:"http"`
 	HTTPHosts   string   `toml:"http_hosts"`
 	Profiles    string   `toml:"profiles"`
@@ -60,12 +62,12 @@ type serverFile struct {
 }
 
 // serverKeys lists the valid keys in a node's configuration file.
-var serverKeys = []string{"dir", "name", "disk", "listen", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
 // value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
 	return map[string]string{
-		"dir": f.Dir, "name": f.Name, "listen": f.Listen, "http": f.HTTP, "http_hosts": f.HTTPHosts, "profiles": f.Profiles,
+		"dir": f.Dir, "name": f.Name, "listen": f.Listen, "allow_users": f.AllowUsers, "http": f.HTTP, "http_hosts": f.HTTPHosts, "profiles": f.Profiles,
 		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
 		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache),
 		"vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
@@ -225,6 +227,10 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 		if err != nil {
 			return cfg, err
 		}
+	}
+	cfg.Users, err = private.ParseUsers(get("allow_users"))
+	if err != nil {
+		return cfg, err
 	}
 	cfg.HTTPHosts = sql.SplitList(get("http_hosts"))
 	cfg.Profiles, err = isOn("profiles", get("profiles"))

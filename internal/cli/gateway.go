@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
@@ -11,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway"
+	"github.com/tarnlake/tarn/internal/private"
 )
 
 // gatewayConfig configures a gateway and its optional access log.
@@ -21,7 +21,7 @@ type gatewayConfig struct {
 
 func gatewayCommand(conn *connection, term *terminal) *cobra.Command {
 	var cfg gatewayConfig
-	var memory string
+	var memory, users string
 	c := &cobra.Command{
 		Use:   "gateway",
 		Short: "Serve all tables over S3 and as an Iceberg catalog",
@@ -47,10 +47,14 @@ gateways can run. "tarn server --s3 HOST:PORT" runs a gateway inside a node.`,
 	f.StringVar(&cfg.URL, "url", "", "`URL` public URL of the gateway, if it is behind a proxy")
 	f.StringVar(&memory, "memory-limit", "1GiB", "`SIZE` memory limit for cached file contents and metadata")
 	f.StringVar(&cfg.accessLog, "access-log", "", "`FILE` access log, with one JSON line per S3 or Iceberg request")
+	f.StringVar(&users, private.Flag, term.getenv("TARN_ALLOW_USERS"), private.Usage+" (TARN_ALLOW_USERS)")
 	c.RunE = func(c *cobra.Command, _ []string) (err error) {
 		cfg.MemoryBytes, err = gatewayMemory("--memory-limit", memory)
 		if err == nil {
 			err = checkAddr("--listen", cfg.Listen)
+		}
+		if err == nil {
+			cfg.Users, err = private.ParseUsers(users)
 		}
 		if err != nil {
 			return err
@@ -120,7 +124,7 @@ func runGatewayOf(ctx context.Context, term *terminal, node *daemon.Node, cfg ga
 // runGateway runs a gateway until ctx ends.
 func runGateway(ctx context.Context, term *terminal, lake *client.Client, cfg gatewayConfig) error {
 	if cfg.accessLog != "" {
-		log, err := os.OpenFile(cfg.accessLog, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+		log, err := private.OpenLog(cfg.accessLog)
 		if err != nil {
 			return fault.Errorf(fault.InvalidArgument, "access log: %w", err)
 		}

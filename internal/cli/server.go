@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/private"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 )
@@ -20,7 +21,7 @@ func serverCommand(term *terminal) *cobra.Command {
 cluster. With --join, the node joins an existing cluster instead.
 
 Other nodes can join after "tarn cluster init". Until then, the node has no TLS and
-listens on loopback only.
+no logins: it listens on loopback only, and admits only you, root and --allow-users.
 
 Each flag is also a configuration file key, such as memory_limit, and an environment
 variable, such as TARN_MEMORY_LIMIT. Flags override the environment, which overrides
@@ -36,6 +37,7 @@ the file.`,
 	flags.StringArray("disk", nil, "`PATH[,tier=TIER]` storage directory on a disk; TIER is hot, warm, cold or archive; may be repeated (default: DIR). In TARN_DISK, separate disks with colons")
 	flags.String("name", "", "`NAME` node name (default: the host name)")
 	flags.String("listen", client.DefaultAddr, "`HOST:PORT` listen address for clients and other nodes; port 0 picks a free port")
+	flags.String(private.Flag, "", private.Usage)
 	flags.String("join", "", "`HOST:PORT` address of any node in the cluster to join; requires --token")
 	flags.String("token", "", "`TOKEN` join token from \"tarn cluster token\", or @FILE to read it from a file (TARN_JOIN_TOKEN)")
 	flags.String("advertise", "", "`HOST:PORT` address at which other nodes reach this node, if it differs from --listen")
@@ -43,7 +45,7 @@ the file.`,
 	flags.String("zone", "", "`ZONE` failure domain of the node, such as its rack; replicas are placed in different zones")
 	flags.String("http", "127.0.0.1:7461", "`HOST:PORT` listen address for health checks and metrics, or none")
 	flags.String("http-hosts", "", "`NAME,…`: additional host names accepted in the Host header of HTTP requests")
-	flags.String("profiles", "off", "`on|off`: serve pprof profiles to local clients, at /debug/pprof/ on the --http address")
+	flags.String("profiles", "off", "`on|off`: serve pprof profiles to you and --allow-users, at /debug/pprof/ on the --http address")
 	flags.String("memory-limit", "auto", "`SIZE` memory limit of the process, or auto: a quarter of the machine's memory, at least 512MiB")
 	flags.String("trash-for", "24h", "`TIME` how long deleted files stay in the trash and can be restored")
 	flags.String("send-timeout", "5m", "cancel a query if the client reads no rows for `TIME`")
@@ -99,6 +101,7 @@ func runFrontEnds(ctx context.Context, term *terminal, node *daemon.Node, cfg no
 	servers, running := errgroup.WithContext(ctx)
 	if cfg.s3 != nil {
 		cfg.s3.Logger = cfg.Logger
+		cfg.s3.Users = cfg.Users
 		servers.Go(func() error { return runGatewayOf(running, term, node, *cfg.s3) })
 	}
 	if len(cfg.sql.ports) > 0 {

@@ -19,6 +19,7 @@ import (
 type sqlPorts struct {
 	ports     []sqlPort
 	cert, key string // "": a certificate from the cluster's authority, or no TLS outside a cluster
+	users     string // the value of --allow-users
 }
 
 type sqlPort struct {
@@ -38,7 +39,7 @@ func addSQLFlags(c *cobra.Command) {
 
 // sqlSettings returns the configuration of a node's SQL ports. program is the path of tarn-sqld.
 func sqlSettings(get func(key string) string, program string) (sqlPorts, error) {
-	s := sqlPorts{cert: get("sql_cert"), key: get("sql_key")}
+	s := sqlPorts{cert: get("sql_cert"), key: get("sql_key"), users: get("allow_users")}
 	for _, p := range []sqlPort{{"PostgreSQL", "--postgres", "--listen", get("postgres")}, {"Flight SQL", "--flight-sql", "--flight", get("flight_sql")}} {
 		if p.addr == "none" {
 			continue
@@ -78,7 +79,7 @@ func runSQLPorts(ctx context.Context, term *terminal, node *daemon.Node, cfg nod
 	}
 
 	worker := supervise.Worker{Path: cfg.SQLD, Env: []string{"PATH=" + os.Getenv("PATH")}, Stderr: term.stderr}
-	worker.Args = []string{"serve", "--addr", node.Addr(), "--listen=", "--ca", files.Authorities}
+	worker.Args = []string{"serve", "--addr", node.Addr(), "--listen=", "--ca", files.Authorities, "--allow-users", cfg.sql.users}
 	worker.Args = append(worker.Args, "--tls-cert", cmp.Or(cfg.sql.cert, files.Server), "--tls-key", cmp.Or(cfg.sql.key, files.Server))
 	for _, p := range cfg.sql.ports {
 		socket, addr, err := p.listen(secured)

@@ -8,6 +8,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/reeflective/readline"
 	"github.com/reeflective/readline/inputrc"
+	"github.com/tarnlake/tarn/internal/private"
 )
 
 // editor reads statements from the terminal.
@@ -107,17 +108,17 @@ const maxRemembered = 8 << 10
 // history is the history file, with one statement per line. Only its owner can read it.
 type history struct{ readline.History }
 
-// openHistory opens or creates the history file. It returns nil if that fails.
+// openHistory opens or creates the history file. It returns nil if that fails, or if another user could read the history or
+// add statements to it.
 func openHistory(path string) readline.History {
 	if path == "" {
 		return nil
 	}
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDONLY, 0o600)
-	if err != nil {
-		return nil
+	if file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL, 0o600); err == nil {
+		file.Close()
 	}
-	defer file.Close()
-	if err := file.Chmod(0o600); err != nil {
+	path, err := private.Resolve(path)
+	if err != nil || os.Chmod(path, 0o600) != nil {
 		return nil
 	}
 

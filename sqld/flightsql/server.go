@@ -20,6 +20,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/schema"
@@ -69,6 +70,7 @@ func New(cfg Config) (*Server, error) {
 	opts := []grpc.ServerOption{
 		grpc.StatsHandler(sessions{s.port}), grpc.ConnectionTimeout(prefaceTime), grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
+		private.GRPC(func(_ string, _ net.Addr, reason error) error { return plain(reason) }),
 		grpc.UnaryInterceptor(s.reserveUnary),
 		grpc.ChainStreamInterceptor(s.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName), s.reserveStream),
 	}

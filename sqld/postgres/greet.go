@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -90,6 +91,11 @@ func (s *Server) begin(ctx context.Context, n *session, parameters map[string]st
 // open validates the startup parameters, authenticates the client, and connects the session to a node.
 func (n *session) open(ctx context.Context, parameters map[string]string) (err error) {
 	n.ctx, n.cancel = context.WithCancel(n.server.ctx)
+	if err := private.Refusal(n.conn.LocalAddr()); err != nil {
+		reason := fault.FromError(err)
+		return errorf(invalidAuthorization, "%s (%s)", reason.Message, reason.Hint) // many drivers omit the hint of a failed login
+	}
+
 	n.settings, err = newSettings(parameters, n.server.cfg.Version)
 	if err != nil {
 		return err

@@ -72,8 +72,7 @@ func Open(path string, stallAfter time.Duration, logger *slog.Logger) (*Dir, err
 		return n, err
 	}
 	n.locks = append(n.locks, lock)
-	n.closeToOthers(path)
-	return n, nil
+	return n, n.closeToOthers(path)
 }
 
 // Load reads the node's identity. A new node gets an identity in the given cluster, or in a new cluster if cluster is empty.
@@ -211,8 +210,11 @@ func (n *Dir) lockDisk(at string) error {
 		f.Close()
 		return fault.Errorf(fault.Conflict, "the disk in %s belongs to a running node", at).WithHint("give each node directories of its own")
 	}
+	if err := n.closeToOthers(at); err != nil {
+		f.Close()
+		return err
+	}
 	n.locks = append(n.locks, f)
-	n.closeToOthers(at)
 	return nil
 }
 

@@ -189,7 +189,7 @@ func LockDir(dir string) (*os.File, error) {
 		return nil, err
 	}
 
-	f, err := os.OpenFile(filepath.Join(dir, LockName), os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := os.OpenFile(filepath.Join(dir, LockName), os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW, 0o600)
 	if err != nil {
 		return nil, DirError(dir, err)
 	}

@@ -1,6 +1,7 @@
 package nodedir
 
 import (
+	"github.com/tarnlake/tarn/internal/private"
 	"io/fs"
 	"os"
 )
@@ -9,8 +10,9 @@ import (
 const others fs.FileMode = 0o077
 
 // closeToOthers removes the permissions of group and others from a directory that the operator
-// has created. It only logs errors, because the owner of a mount point may be another user.
-func (n *Dir) closeToOthers(dir string) {
+// has created. If that fails it only warns, because a mount point may belong to root. It rejects a directory
+// with files of other users, who could read or replace the node's files.
+func (n *Dir) closeToOthers(dir string) error {
 	info, err := os.Stat(dir)
 	if err == nil && info.Mode().Perm()&others != 0 {
 		err = os.Chmod(dir, info.Mode()&^others)
@@ -18,4 +20,5 @@ func (n *Dir) closeToOthers(dir string) {
 	if err != nil {
 		n.Logger.Warn("other users of this machine may be able to read the node's files", "dir", dir, "error", err)
 	}
+	return private.CheckOwners(dir)
 }
