@@ -59,7 +59,7 @@ func (n *Node) openBlocks() *blockcache.Cache {
 
 // connect opens the network of a node in a cluster.
 func (n *Node) connect(e *engine.Engine) (engine.Network, error) {
-	w, err := openNetwork(n.cfg, n.id, n.listener, e.Epoch, n.serving.Load)
+	w, err := openNetwork(n.cfg, n.id, n.listener, n.clock.Now, e.Epoch, n.serving.Load)
 	if err != nil {
 		return engine.Network{}, err
 	}

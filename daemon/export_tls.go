@@ -52,7 +52,7 @@ func (e *tlsExport) refresh(context.Context) error {
 	if err != nil {
 		return err
 	}
-	now := time.Now()
+	now := e.node.clock.Now()
 	if bytes.Equal(roots.PEM(), e.roots) && trust.Rotation == e.rotation && now.Before(e.renewAt) {
 		return nil
 	}

@@ -61,7 +61,7 @@ func (n *Node) join(ctx context.Context, address string) error {
 	}
 
 	facts := auth.NodeFacts{Node: n.id.Node, Name: n.cfg.Name, Addr: address, Zone: n.cfg.Zone, Version: n.cfg.Version, Protocols: n.cfg.protocols.String()}
-	joiner, err := auth.NewJoiner(time.Now(), n.cfg.Join.Token, facts, key)
+	joiner, err := auth.NewJoiner(n.clock.Now(), n.cfg.Join.Token, facts, key)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (n *Node) join(ctx context.Context, address string) error {
 			WithHint("is that the host:port of a node of the cluster?")
 	}
 
-	joined, err := joiner.Ask(ctx, conn, time.Now)
+	joined, err := joiner.Ask(ctx, conn, n.clock.Now)
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 		return auth.JoinAnswer{}, fault.Errorf(fault.InvalidArgument, "%w", err)
 	}
 
-	a, err := view.Trust().Admit(time.Now(), r)
+	a, err := view.Trust().Admit(n.clock.Now(), r)
 	if err != nil {
 		return auth.JoinAnswer{}, err
 	}

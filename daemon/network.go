@@ -37,6 +37,7 @@ type network struct {
 	node    string // UUID
 	address string // host:port that other nodes dial
 	known   *nodedir.KnownPeers
+	now     func() time.Time                // the cluster's clock, by which tokens and certificates expire
 	ready   func() bool                     // reports whether the start is complete
 	catalog atomic.Pointer[replica.Catalog] // nil until it is open
 
@@ -58,8 +59,8 @@ const connectionBytes = 512 << 10
 
 // openNetwork starts TLS and gossip on an open port. gRPC calls are answered when the
 // caller serves w.listener.
-func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, epoch func() catalog.Epoch, ready func() bool) (_ *network, err error) {
-	w := &network{cfg: cfg, cluster: id.Cluster, node: id.Node, address: advertised(cfg, l), ready: ready, refusals: auth.NewRefusals(cfg.Logger, time.Now)}
+func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, now func() time.Time, epoch func() catalog.Epoch, ready func() bool) (_ *network, err error) {
+	w := &network{cfg: cfg, cluster: id.Cluster, node: id.Node, address: advertised(cfg, l), now: now, ready: ready, refusals: auth.NewRefusals(cfg.Logger, time.Now)}
 	w.known, err = nodedir.LoadKnownPeers(cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -71,11 +72,11 @@ func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, epoch func() catal
 	}
 
 	w.renewer = auth.NewRenewer(cert, auth.RenewerConfig{
-		Now: time.Now, Logger: cfg.Logger, Roots: w.roots, Issue: w.issue, Outdated: w.isOutdated,
+		Now: now, Logger: cfg.Logger, Roots: w.roots, Issue: w.issue, Outdated: w.isOutdated,
 		Keep: func(next *tls.Certificate) error { return nodedir.WriteCertificate(cfg.Dir, next) },
 	})
-	w.side = auth.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: time.Now, Check: w.check}
-	w.guard = &auth.Guard{State: func() auth.State { return w.view().Trust() }, Ready: ready, Now: time.Now, Refusals: w.refusals, Check: w.check}
+	w.side = auth.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: now, Check: w.check}
+	w.guard = &auth.Guard{State: func() auth.State { return w.view().Trust() }, Ready: ready, Now: now, Refusals: w.refusals, Check: w.check}
 	w.splitter = auth.NewSplitter(l, w.side, w.refusals, auth.SplitConfig{Clients: int(cfg.MemoryLimit / connectionBytes)})
 	w.closeSplitter = sync.OnceValue(w.splitter.Close)
 	streams := auth.NewRaftLayer(w.splitter.Listener(auth.ProtocolRaft), w.side, w.locateServer, (&net.Dialer{}).DialContext)
@@ -182,7 +183,7 @@ func (w *network) gossipKeys() [][]byte {
 // saved authorities instead of the catalog: no peer would accept a connection, and after a long outage of the whole cluster
 // there is no leader.
 func (w *network) issue(ctx context.Context, csr []byte) ([][]byte, error) {
-	now := time.Now()
+	now := w.now()
 	leaf := w.renewer.Certificate().Leaf
 	if t, known := w.known.Trust(w.cluster); known && (now.After(leaf.NotAfter) || now.Before(leaf.NotBefore)) {
 		return t.SignNode(now, csr, w.node)

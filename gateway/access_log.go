@@ -41,8 +41,15 @@ func newAccessLog(w io.Writer) *slog.Logger {
 
 // logRequest writes a request to the access log. It omits the query string, because in a presigned URL that grants read access.
 func (g *Gateway) logRequest(r *request, start time.Time) {
-	if g.log != nil {
-		g.log.Info("", "method", r.Method, "path", r.URL.Path, "status", r.w.status, "bytes", r.w.bytes,
-			"user", r.user.Name, "client", r.RemoteAddr, "ms", time.Since(start).Milliseconds())
+	if g.log == nil {
+		return
 	}
+	line := []any{
+		"method", r.Method, "path", r.URL.Path, "status", r.w.status, "bytes", r.w.bytes,
+		"user", r.user.Name, "client", r.RemoteAddr, "ms", time.Since(start).Milliseconds(),
+	}
+	if r.reason != "" {
+		line = append(line, "reason", r.reason)
+	}
+	g.log.Info("", line...)
 }

@@ -162,9 +162,10 @@ func (g *Gateway) Close() {
 // request is an HTTP request with its response writer and user.
 type request struct {
 	*http.Request
-	w     *recorder
-	user  wire.User
-	leave func() // releases the user's shares
+	w      *recorder
+	user   wire.User
+	reason string // why it was refused or has failed
+	leave  func() // releases the user's shares
 }
 
 // ServeHTTP implements http.Handler.
@@ -205,6 +206,7 @@ func (g *Gateway) serve(r *request) error {
 func (g *Gateway) fail(r *request, err error) {
 	_, broken := errors.AsType[*s3.Broken](err)
 	status := catalogErrorOf(err).Code
+	r.reason = catalogErrorOf(err).Message
 	if r.Context().Err() == nil && (broken || status >= http.StatusInternalServerError && status != http.StatusNotImplemented) {
 		g.cfg.Logger.Warn("request failed", "method", r.Method, "path", r.URL.Path, "user", r.user.Name, "error", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"math/big"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path"
 	"path/filepath"
@@ -237,6 +238,28 @@ func TestCatalog(t *testing.T) {
 }
 
 // TestWithoutTokens: the gateway of a node that is alone serves everyone on its machine, and nobody else.
+func TestAccessLogHasTheReasonOfEachRefusal(t *testing.T) {
+	l := newTestLake(t)
+	must(client.Call(t.Context(), l.admin, wire.ActionRevokeToken, wire.Revoke{Name: "ana"}))
+	var log bytes.Buffer
+	g := newGateway(l.own, wire.Hello{}, Config{AccessLog: &log, Logger: quiet})
+	for _, c := range []struct{ method, target, token, want string }{
+		{"GET", "/lake", "", "not signed"},
+		{"GET", "/v1/namespaces", "", "has no token"},
+		{"GET", "/v1/namespaces", "Bearer " + l.token, "was revoked"},
+		{"POST", "/v1/oauth/tokens?grant_type=client_credentials&client_secret=" + l.token, "", "was revoked"},
+	} {
+		log.Reset()
+		r := httptest.NewRequest(c.method, c.target, nil)
+		r.Header.Set("Authorization", c.token)
+		g.ServeHTTP(httptest.NewRecorder(), r)
+		_, reason, _ := strings.Cut(log.String(), `"reason":`)
+		if !strings.Contains(reason, c.want) || strings.Contains(log.String(), l.token) {
+			t.Errorf("%s; want the reason %q, and no token", &log, c.want)
+		}
+	}
+}
+
 func TestWithoutTokens(t *testing.T) {
 	node := startNode(t, t.TempDir())
 	lake := dial(t, node, client.WithConnection(must(node.Connect())))

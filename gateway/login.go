@@ -50,6 +50,7 @@ func notAuthorized(message string) error {
 func (g *Gateway) login(r *request) error {
 	const maxForm = 16 << 10
 	refuse := func(status int, code, description string) error {
+		r.reason = description
 		writeJSON(r.w, status, object{"error": code, "error_description": description})
 		return nil
 	}

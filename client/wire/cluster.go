@@ -33,9 +33,17 @@ type RotateAuthority struct {
 	Force  bool `json:"force,omitempty"` // finish although clients have old certificates
 }
 
-// Rotation is the state of a CA rotation: the clients that still need a certificate from the new CA.
+// Rotation is the state of a CA rotation: the clients that still need a certificate from the new CA or, at its end, the secrets
+// that it has not replaced.
 type Rotation struct {
-	Outdated []string `json:"outdated,omitempty"`
+	Outdated []string        `json:"outdated,omitempty"`
+	Exposed  []ExposedSecret `json:"exposed,omitempty"`
+}
+
+// ExposedSecret names a secret that the thief of a node still has after a rotation, and the commands that replace it.
+type ExposedSecret struct {
+	Secret  string `json:"secret"`
+	Replace string `json:"replace"`
 }
 
 // Authorities has the CA certificates that clients must trust, in DER, newest first.

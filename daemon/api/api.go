@@ -119,7 +119,7 @@ func adminParts(c Config) []part {
 		&tiers{engine: e, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
 		&vaults{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},
 		&holds{catalog: e.Catalog},
-		&tokens{catalog: e.Catalog, open: c.Peers == nil},
+		&tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers},
 		&rotation{catalog: e.Catalog, self: c.Node, peers: c.Peers},
 	}
 }

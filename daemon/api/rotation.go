@@ -82,7 +82,7 @@ func (s *rotation) rotateAuthority(ctx context.Context, req wire.RotateAuthority
 		return out, fault.Errorf(fault.Conflict, "no rotation of the certificate authority is in progress").
 			WithHint("tarn cluster rotate-authority")
 	case req.Finish:
-		return out, s.finishRotation(ctx, t, req.Force)
+		return wire.Rotation{Exposed: exposedSecrets(s.catalog.View())}, s.finishRotation(ctx, t, req.Force)
 	case t.Rotation == auth.RotateNot:
 		t, err = s.beginRotation(ctx, t)
 	}
@@ -91,7 +91,7 @@ func (s *rotation) rotateAuthority(ctx context.Context, req wire.RotateAuthority
 		return out, err
 	}
 
-	for _, c := range t.OutdatedClients(time.Now()) {
+	for _, c := range t.OutdatedClients(s.catalog.Now()) {
 		out.Outdated = append(out.Outdated, c.Name)
 	}
 	return out, nil
@@ -99,7 +99,7 @@ func (s *rotation) rotateAuthority(ctx context.Context, req wire.RotateAuthority
 
 // beginRotation creates the new certificate authority.
 func (s *rotation) beginRotation(ctx context.Context, t auth.State) (auth.State, error) {
-	next, err := t.NewAuthority(time.Now())
+	next, err := t.NewAuthority(s.catalog.Now())
 	if err != nil {
 		return t, err
 	}
@@ -117,10 +117,10 @@ func (s *rotation) rotate(ctx context.Context, to auth.Rotation, next *auth.CA) 
 }
 
 // finishRotation gives all nodes new certificates, changes the gossip key, and then removes the old
-// authority. All nodes must be up, because a node that returns with an old certificate would be
+// authority and the other old secrets. All nodes must be up, because a node that returns with an old certificate would be
 // refused.
 func (s *rotation) finishRotation(ctx context.Context, t auth.State, force bool) error {
-	if old := t.OutdatedClients(time.Now()); len(old) > 0 && !force {
+	if old := t.OutdatedClients(s.catalog.Now()); len(old) > 0 && !force {
 		return outdatedClients(old)
 	}
 
@@ -147,6 +147,25 @@ func (s *rotation) finishRotation(ctx context.Context, t auth.State, force bool)
 
 	_, err := s.rotate(ctx, auth.RotateNot, nil)
 	return err
+}
+
+// exposedSecrets lists the secrets on a node's machine that a rotation cannot replace.
+func exposedSecrets(view *catalog.State) (all []wire.ExposedSecret) {
+	for _, v := range view.Vaults.All() {
+		if v.Encrypted {
+			all = append(all, wire.ExposedSecret{
+				Secret:  "the encryption key of vault " + v.Name,
+				Replace: "tarn vault add NEW PLACE --encrypt; tarn backup create NEW; when it has no archived rows: tarn vault remove " + v.Name,
+			})
+		}
+		if strings.HasPrefix(v.Place, "s3://") {
+			all = append(all, wire.ExposedSecret{
+				Secret:  "the bucket credentials of vault " + v.Name,
+				Replace: "revoke them at the provider, and restart each node with a new AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+			})
+		}
+	}
+	return all
 }
 
 func outdatedClients(old []auth.Certificate) error {
@@ -188,17 +207,21 @@ func (s *rotation) untilNodes(ctx context.Context, wanted func(peer.Pong) bool, 
 	ctx, cancel := context.WithTimeout(ctx, rekeyStep)
 	defer cancel()
 	for _, node := range s.catalog.View().Topology.Nodes() {
-		for node.ID != s.self && node.State != catalog.NodeLost {
-			pong, err := s.peers.Ping(ctx, node.ID, 0, false)
-			if err == nil && wanted(pong) {
-				break
-			}
-			if retry.Sleep(ctx, 50*time.Millisecond) != nil {
-				return fault.Errorf(fault.Unavailable, "node %s %s", node.Name, otherwise).
-					WithHint("tarn node list, then try again")
-			}
+		if node.ID != s.self && node.State != catalog.NodeLost && !awaitPong(ctx, s.peers, node.ID, wanted) {
+			return fault.Errorf(fault.Unavailable, "node %s %s", node.Name, otherwise).WithHint("tarn node list, then try again")
 		}
 	}
-
 	return nil
+}
+
+// awaitPong pings a node until its response satisfies wanted. It returns false if ctx ends first.
+func awaitPong(ctx context.Context, peers *peer.Client, node string, wanted func(peer.Pong) bool) bool {
+	for {
+		if pong, err := peers.Ping(ctx, node, 0, false); err == nil && wanted(pong) {
+			return true
+		}
+		if retry.Sleep(ctx, 20*time.Millisecond) != nil {
+			return false
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/client/credential"
@@ -11,13 +12,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/fault"
 )
 
 // tokens issues and revokes join tokens, access tokens and client certificates, and authenticates the users of gateways.
 type tokens struct {
 	catalog *replica.Catalog
-	open    bool // the node has no cluster, and thus no authentication
+	self    string       // UUID of this node
+	peers   *peer.Client // nil: the node has no cluster, and thus no authentication
 }
 
 func (s *tokens) register(h handlers) {
@@ -57,13 +60,36 @@ func trustState(ctx context.Context, c *replica.Catalog) (auth.State, error) {
 	return view.Trust(), nil
 }
 
+// publishTimeout limits how long a change of credentials waits for a node that does not respond.
+const publishTimeout = 2 * time.Second
+
+// publish commits a change of credentials, and waits until the nodes that are up have applied it, because each node authenticates
+// callers with its own replica. Otherwise a node could refuse a token that was just created.
+func (s *tokens) publish(ctx context.Context, change catalog.Change) error {
+	r, err := propose(ctx, s.catalog, catalog.Command{Change: change})
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	var waits sync.WaitGroup
+	for _, node := range s.catalog.View().Topology.Nodes() {
+		if node.ID != s.self && node.State == catalog.NodeUp {
+			waits.Go(func() { awaitPong(ctx, s.peers, node.ID, func(p peer.Pong) bool { return p.Index >= r.Index }) })
+		}
+	}
+	waits.Wait()
+	return nil
+}
+
 // joinToken creates a token with which new nodes join the cluster.
 func (s *tokens) joinToken(ctx context.Context, req wire.CreateJoinToken) (wire.Secret, error) {
 	t, err := trustState(ctx, s.catalog)
 	if err != nil {
 		return wire.Secret{}, err
 	}
-	text, secret, err := t.NewJoinToken(time.Now(), rand.Reader, cmp.Or(req.Uses, 1), cmp.Or(req.For, joinTokenLife))
+	text, secret, err := t.NewJoinToken(s.catalog.Now(), rand.Reader, cmp.Or(req.Uses, 1), cmp.Or(req.For, joinTokenLife))
 	if err != nil {
 		return wire.Secret{}, err
 	}
@@ -114,11 +140,11 @@ func (s *tokens) createToken(ctx context.Context, req wire.CreateToken) (wire.Se
 	if err != nil {
 		return wire.Secret{}, err
 	}
-	text, token, err := auth.NewAccessToken(time.Now(), rand.Reader, req.Name, role, req.For)
+	text, token, err := auth.NewAccessToken(s.catalog.Now(), rand.Reader, req.Name, role, req.For)
 	if err != nil {
 		return wire.Secret{}, err
 	}
-	if _, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.CreateToken)(&token)}); err != nil {
+	if err := s.publish(ctx, (*catalog.CreateToken)(&token)); err != nil {
 		return wire.Secret{}, err
 	}
 	return wire.Secret{Text: text, ID: token.ID, Expires: token.Expires}, nil
@@ -136,8 +162,7 @@ func (s *tokens) tokens(ctx context.Context, _ wire.None) (list wire.TokenList, 
 }
 
 func (s *tokens) revokeToken(ctx context.Context, req wire.Revoke) (wire.None, error) {
-	_, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.RevokeToken{Token: req.Name, Force: req.Force}})
-	return wire.None{}, err
+	return wire.None{}, s.publish(ctx, &catalog.RevokeToken{Token: req.Name, Force: req.Force})
 }
 
 // issueCertificate signs a client's certificate request. The catalog records the certificate first, so that it can be revoked.
@@ -152,12 +177,12 @@ func (s *tokens) issueCertificate(ctx context.Context, req wire.IssueCertificate
 		return wire.IssuedCertificate{}, err
 	}
 
-	chain, issued, err := t.SignClient(time.Now(), req.CSR, req.Name, role, cmp.Or(req.For, certificateLife))
+	chain, issued, err := t.SignClient(s.catalog.Now(), req.CSR, req.Name, role, cmp.Or(req.For, certificateLife))
 	if err != nil {
 		return wire.IssuedCertificate{}, err
 	}
 
-	if _, err := propose(ctx, s.catalog, catalog.Command{Change: (*catalog.IssueCertificate)(&issued)}); err != nil {
+	if err := s.publish(ctx, (*catalog.IssueCertificate)(&issued)); err != nil {
 		return wire.IssuedCertificate{}, err
 	}
 
@@ -176,6 +201,5 @@ func (s *tokens) certificates(ctx context.Context, _ wire.None) (list wire.Certi
 }
 
 func (s *tokens) revokeCertificate(ctx context.Context, req wire.Revoke) (wire.None, error) {
-	_, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.RevokeCertificate{Certificate: req.Name, Force: req.Force}})
-	return wire.None{}, err
+	return wire.None{}, s.publish(ctx, &catalog.RevokeCertificate{Certificate: req.Name, Force: req.Force})
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"crypto/rand"
-	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -11,7 +10,7 @@ import (
 )
 
 // trustWithS3 returns the cluster's authentication state, including the root secret from which S3 keys are derived. The first
-// call creates that secret.
+// call creates that secret, and so does the first call after a rotation of the authority.
 func (s *tokens) trustWithS3(ctx context.Context) (auth.State, error) {
 	t, err := trustState(ctx, s.catalog)
 	if err != nil || t.S3Root != nil {
@@ -24,7 +23,7 @@ func (s *tokens) trustWithS3(ctx context.Context) (auth.State, error) {
 	if _, err := propose(ctx, s.catalog, catalog.Command{Change: &catalog.SetS3Root{Root: root}}); err != nil {
 		return t, err
 	}
-	return trustState(ctx, s.catalog)
+	return s.trustWithS3(ctx)
 }
 
 func (s *tokens) accessKey(ctx context.Context, req wire.GetAccessKey) (wire.AccessKey, error) {
@@ -33,11 +32,11 @@ func (s *tokens) accessKey(ctx context.Context, req wire.GetAccessKey) (wire.Acc
 		return wire.AccessKey{}, err
 	}
 	caller, _ := auth.PrincipalOf(ctx)
-	return t.AccessKey(time.Now(), caller, req.Token)
+	return t.AccessKey(s.catalog.Now(), caller, req.Token)
 }
 
 func (s *tokens) helloGateway(context.Context, wire.None) (wire.Hello, error) {
-	return wire.Hello{Open: s.open}, nil
+	return wire.Hello{Open: s.peers == nil}, nil
 }
 
 func (s *tokens) identifyUser(ctx context.Context, claim wire.Claim) (wire.User, error) {
@@ -45,7 +44,7 @@ func (s *tokens) identifyUser(ctx context.Context, claim wire.Claim) (wire.User,
 	if err != nil {
 		return wire.User{}, err
 	}
-	return t.Identify(time.Now(), claim), nil
+	return t.Identify(s.catalog.Now(), claim), nil
 }
 
 func (s *tokens) newSession(ctx context.Context, req wire.NewSession) (wire.Session, error) {
@@ -53,5 +52,5 @@ func (s *tokens) newSession(ctx context.Context, req wire.NewSession) (wire.Sess
 	if err != nil {
 		return wire.Session{}, err
 	}
-	return t.NewSession(time.Now(), req)
+	return t.NewSession(s.catalog.Now(), req)
 }

@@ -38,9 +38,9 @@ const (
 func (s State) NewAuthority(now time.Time) (CA, error) { return newCA(s.Cluster, now) }
 
 // WithRotation advances the certificate authority rotation. next is the new authority for RotateClients, and otherwise nil. The
-// last step revokes the client certificates that the old authority has signed, and expires all join tokens, because they name
-// the old authority.
-func (s State) WithRotation(now time.Time, to Rotation, next *CA) (State, error) {
+// last step revokes the client certificates that the old authority has signed. It also discards the S3 root secret, and all join
+// tokens: even an expired token would admit a node's stolen key again, as a retry.
+func (s State) WithRotation(to Rotation, next *CA) (State, error) {
 	switch {
 	case s.Rotation == RotateNot && to == RotateClients && next != nil:
 		if _, _, err := next.parse(); err != nil {
@@ -49,7 +49,7 @@ func (s State) WithRotation(now time.Time, to Rotation, next *CA) (State, error)
 		s.CAs = append([]CA{*next}, s.CAs...)
 	case s.Rotation == RotateClients && to == RotateNodes:
 	case s.Rotation == RotateNodes && to == RotateNot:
-		s = s.withoutOldAuthorities(now)
+		s = s.withoutOldSecrets()
 	default:
 		return s, fault.Errorf(fault.Conflict, "the certificate authority rotation was advanced concurrently").WithHint("tarn cluster rotate-authority")
 	}
@@ -59,7 +59,7 @@ func (s State) WithRotation(now time.Time, to Rotation, next *CA) (State, error)
 	return s, err
 }
 
-func (s State) withoutOldAuthorities(now time.Time) State {
+func (s State) withoutOldSecrets() State {
 	s.CAs = s.CAs[:1:1]
 	newest := s.CAs[0].name()
 	s.Certificates = maps.Clone(s.Certificates)
@@ -68,12 +68,8 @@ func (s State) withoutOldAuthorities(now time.Time) State {
 		s.Certificates[serial] = c
 	}
 
-	s.Joins = maps.Clone(s.Joins)
-	for id, j := range s.Joins {
-		j.Expires = earlier(j.Expires, now.UTC())
-		s.Joins[id] = j
-	}
-
+	s.Joins = nil
+	s.S3Root = nil
 	return s
 }
 

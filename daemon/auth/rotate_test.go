@@ -23,7 +23,7 @@ func rotated(t *testing.T, s State, to Rotation) State {
 		}
 		next = &ca
 	}
-	s, err := s.WithRotation(noon, to, next)
+	s, err := s.WithRotation(to, next)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,6 +114,12 @@ func TestRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	use := Use{Node: "n3", Key: []byte("stolen")}
+	s, err = s.WithUse(noon, join.ID, use)
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	s = rotated(t, s, RotateNot)
 	check("after", "node to an old client", rootsOf(t, s), old, user, false)
 	check("after", "node to a new client", rootsOf(t, s), fresh, user, true)
@@ -122,8 +128,8 @@ func TestRotation(t *testing.T) {
 	if all := s.ClientCertificates(); !all[1].Revoked || all[0].Revoked {
 		t.Errorf("after: the certificates are %+v; want only the old one revoked", all)
 	}
-	if j := s.Joins[join.ID]; !expired(j.Expires, noon) {
-		t.Errorf("after: a join token of the old authority lasts until %v", j.Expires)
+	if _, err := s.WithUse(noon, join.ID, use); err == nil {
+		t.Error("after: a used join token admits its node's old key again")
 	}
 }
 
@@ -139,19 +145,19 @@ func TestRotationStepsInOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.WithRotation(noon, RotateClients, &foreign); err == nil {
+	if _, err := s.WithRotation(RotateClients, &foreign); err == nil {
 		t.Error("the authority of another cluster was accepted")
 	}
 	for _, to := range []Rotation{RotateNot, RotateNodes} {
-		if _, err := s.WithRotation(noon, to, nil); !fault.IsCode(err, fault.Conflict) {
+		if _, err := s.WithRotation(to, nil); !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("to %q at first: got %v; want CONFLICT", to, err)
 		}
 	}
 	s = rotated(t, s, RotateClients)
-	if _, err := s.WithRotation(noon, RotateClients, &ca); !fault.IsCode(err, fault.Conflict) {
+	if _, err := s.WithRotation(RotateClients, &ca); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a second new authority: got %v; want CONFLICT", err)
 	}
-	if _, err := s.WithRotation(noon, RotateNot, nil); !fault.IsCode(err, fault.Conflict) {
+	if _, err := s.WithRotation(RotateNot, nil); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("the end before nodes have certificates: got %v; want CONFLICT", err)
 	}
 }

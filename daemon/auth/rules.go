@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/tarnlake/tarn/client/credential"
@@ -52,10 +53,10 @@ func CheckRole(ctx context.Context, least Role, operation string) error {
 		return nil
 	}
 	p, _ := PrincipalOf(ctx)
-	if err := g.State().recheck(g.Now(), p); err != nil {
-		return err
+	if err := cmp.Or(g.State().recheck(g.Now(), p), allow(p, least, operation)); err != nil {
+		return g.refuse(ctx, operation, p, err)
 	}
-	return allow(p, least, operation)
+	return nil
 }
 
 // allow rejects a principal who lacks an operation's minimum role. An empty role means an unknown operation, which is rejected too.

@@ -45,7 +45,7 @@ func (c *RotateAuthority) audit(*State, Result) audit.Entry {
 }
 
 func (c *RotateAuthority) apply(s *State) (Result, error) {
-	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithRotation(s.time, c.To, c.Next) })
+	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithRotation(c.To, c.Next) })
 }
 
 var rotationSteps = map[auth.Rotation]string{

@@ -139,7 +139,8 @@ after a machine was stolen. No restart is needed, and reads and writes continue.
      Tokens stay valid, but their clients need the new --ca file, which
      "tarn cluster ca" prints.
   3. Run the command again with --finish. Nodes get new certificates, the old
-     CA is no longer trusted, and all join tokens are revoked.
+     CA is no longer trusted, all join tokens are revoked, and all S3 keys
+     change. The command lists the secrets that it cannot replace, such as vault keys.
 
 If the command is interrupted, run it again. If the old key is compromised, use
 --finish --force to reject old client certificates immediately. DIR/node.pem on any
@@ -161,7 +162,7 @@ node always works with --cert.`,
 
 func printRotation(term *terminal, r wire.Rotation, finished bool) error {
 	if finished {
-		return term.printLine("the cluster keys are rotated, and the old CA is no longer trusted")
+		return printFinishedRotation(term, r.Exposed)
 	}
 	if len(r.Outdated) > 0 {
 		err := term.printLine("clients that need a new certificate: %s\nnext: tarn cluster cert issue NAME --role ROLE --out FILE", strings.Join(r.Outdated, ", "))
@@ -172,6 +173,20 @@ func printRotation(term *terminal, r wire.Rotation, finished bool) error {
 	return term.printLine("clients with tokens need a new file for --ca: tarn cluster ca\nthen: tarn cluster rotate-authority --finish")
 }
 
+func printFinishedRotation(term *terminal, exposed []wire.ExposedSecret) error {
+	text := `the cluster keys are rotated, and the old CA is no longer trusted
+join tokens are revoked, and all S3 keys have changed: tarn token key NAME prints the new key
+if a node was stolen, these are still exposed:`
+	for _, e := range exposed {
+		text += "\n  " + e.Secret + "\n    replace: " + e.Replace
+	}
+	return term.printLine("%s", text+`
+  your own keys on its machine (--sql-key, --s3-key) and its clients' tokens
+    replace: install new certificates; tarn token revoke NAME
+  credentials that the thief has created meanwhile
+    find: tarn cluster audit; tarn token list; tarn cluster cert list`)
+}
+
 func clusterAudit(conn *connection, out *output) *cobra.Command {
 	return out.formatFlag(&cobra.Command{
 		Use:   "audit",
@@ -179,7 +194,7 @@ func clusterAudit(conn *connection, out *output) *cobra.Command {
 		Long: `Show the audit log of changes to tables, tokens, certificates, nodes and disks, oldest
 first. Each entry names the client's certificate or token and the equivalent command.
 A client's appends to the same table within an hour share an entry. The log keeps the
-newest 10,000 table entries and the newest 10,000 other entries.
+newest 10,000 entries about tables, views and schemas, and the newest 10,000 others.
 
 An entry without a client name comes from the cluster itself, or from a node that
 runs without TLS.`,

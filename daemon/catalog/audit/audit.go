@@ -4,7 +4,8 @@
 //	12:00:31  ana  certificate 5f1c  table drop    orders
 //
 // The log is bounded: appends of one client to one table within an hour share one entry, and the oldest entries are evicted
-// first. Table changes have their own limit, so that a writer cannot push administrative entries out of the log.
+// first. Changes of tables, views and schemas have their own limit, so that a writer cannot push administrative entries out
+// of the log.
 package audit
 
 import (
@@ -96,7 +97,11 @@ type Entry struct {
 // repeats reports whether further changes of the same kind are combined into the audit entry.
 func (e Entry) repeats() bool { return e.Times > 0 }
 
-func (e Entry) ofTable() bool { return strings.HasPrefix(e.Change, "table ") }
+// ofTable reports whether the entry is about a table, view or schema. Only administrators can cause other entries.
+func (e Entry) ofTable() bool {
+	subject, _, _ := strings.Cut(e.Change, " ")
+	return subject == "table" || subject == "view" || subject == "schema"
+}
 
 func (e Entry) key() string {
 	return strings.Join([]string{e.Change, e.Object, e.Detail, e.By.Name, e.By.Via}, "\x00")

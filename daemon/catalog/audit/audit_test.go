@@ -28,12 +28,13 @@ func TestAppendsWithinAnHourAreOneEntry(t *testing.T) {
 	}
 }
 
-// TestWritersCannotPushOutAdmins fills the log with changes of tables.
+// TestWritersCannotPushOutAdmins fills the log with the changes that writers can make.
 func TestWritersCannotPushOutAdmins(t *testing.T) {
 	l := NewLog().With(Entry{Time: noon, Change: "token create", Object: "x"})
 	before := l
+	changes := []string{"table create", "schema create", "schema drop", "view create", "view alter", "view drop"}
 	for n := range maxEntries + 5 {
-		l = l.With(Entry{Time: noon, Change: "table create", Object: fmt.Sprint(n)})
+		l = l.With(Entry{Time: noon, Change: changes[n%len(changes)], Object: fmt.Sprint(n)})
 	}
 	all := l.All()
 	if len(all) != maxEntries+1 || all[0].Change != "token create" || all[1].Object != "5" {
