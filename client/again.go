@@ -74,12 +74,12 @@ func lost(err error) bool {
 }
 
 // gone reports whether err means that the node stopped or the connection broke. A node
-// that stops cancels its running calls.
+// that stops cancels its running calls, or cannot tell their outcome.
 func gone(ctx context.Context, err error) bool {
 	if err == nil || ctx.Err() != nil {
 		return false
 	}
-	return lost(err) || fault.FromError(err).Code == fault.Canceled
+	return lost(err) || fault.IsCode(err, fault.Canceled) || fault.IsCode(err, fault.OutcomeUnknown)
 }
 
 // unable reports whether the node answered that it cannot serve any call now, for example

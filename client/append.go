@@ -7,7 +7,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
@@ -21,8 +20,8 @@ import (
 // as long as a few fsyncs, and under load up to the table's flush interval more.
 //
 // If the connection breaks or the node cannot accept rows, the call is repeated at the next
-// address until ctx ends. That never adds rows twice. If ctx ends first, the rows may or may
-// not be in the table.
+// address until ctx ends. That never adds rows twice. If ctx ends first and no node can tell whether
+// the rows were added, the error is fault.OutcomeUnknown.
 func (c *Client) Append(ctx context.Context, table string, batch arrow.RecordBatch) (wire.Receipt, error) {
 	return c.change(ctx, wire.Put{Table: table, Mode: wire.ModeAppend}, batch)
 }
@@ -45,29 +44,38 @@ func (c *Client) change(ctx context.Context, put wire.Put, batch arrow.RecordBat
 	if err != nil {
 		return wire.Receipt{}, err
 	}
-	l.seq++
-	began := time.Now()
+	w := l.nextWrite()
 	waited := time.Duration(0)
 	for attempt := 1; ; attempt++ {
 		at := c.dialer.address()
-		r, err := l.send(ctx, batch, waited)
+		r, err := l.send(ctx, w, batch, waited)
 		if err == nil {
 			c.returnStream(l)
 			return r, nil
 		}
 		l.hangUp()
-		e := fault.FromError(err)
-		if !e.Retryable() && e.Code != fault.Canceled || ctx.Err() != nil { // CANCELED means that the node stops, because ctx has not ended
-			// The batch with this number may have been committed, so this producer is never used again.
-			return wire.Receipt{}, ended(ctx, e)
-		}
 		if unable(err) {
 			c.dialer.skip(at)
 		}
-		if retry.Sleep(ctx, appendRetries.Backoff(attempt)) != nil {
-			return wire.Receipt{}, ended(ctx, e)
+		if !isTransient(ctx, err, attempt) || retry.Sleep(ctx, appendRetries.Backoff(attempt)) != nil {
+			outcome, err := c.resolve(ctx, w, fault.FromError(err)) // which may fence the producer, so it is never used again
+			return wire.Receipt{Version: outcome.Version, Seq: w.id.Seq, Duplicate: outcome.Committed}, err
 		}
-		waited = time.Since(began)
+		waited = time.Since(w.began)
+	}
+}
+
+// isTransient reports whether an append should be sent again after err.
+func isTransient(ctx context.Context, err error, attempt int) bool {
+	switch e := fault.FromError(err); {
+	case ctx.Err() != nil:
+		return false
+	case e.Code == fault.OutcomeUnknown: // the node stops, or the catalog has forgotten the producer
+		return attempt < 5
+	case e.Code == fault.Conflict: // a transaction cannot recover from it
+		return transactionIn(ctx) == ""
+	default:
+		return e.Retryable() || e.Code == fault.Canceled // the node stops
 	}
 }
 
@@ -76,15 +84,15 @@ var appendRetries = retry.Policy{Delay: 20 * time.Millisecond, MaxDelay: time.Se
 // producerStream is a DoPut stream for idempotent appends, with a producer id and the sequence number of its last batch. It
 // sends one batch at a time, so that the node sees the numbers in order and can treat a known number as a committed batch.
 type producerStream struct {
-	c        *Client
-	put      wire.Put
-	within   string // id of its transaction; "": none
-	producer string
-	seq      int64
-	schema   *arrow.Schema // of the open stream
-	stream   flight.FlightService_DoPutClient
-	writer   *wire.BatchWriter
-	cancel   context.CancelFunc
+	c       *Client
+	put     wire.Put
+	within  string // id of its transaction; "": none
+	last    wire.BatchID
+	renewed time.Time     // when the producer got its id
+	schema  *arrow.Schema // of the open stream
+	stream  flight.FlightService_DoPutClient
+	writer  *wire.BatchWriter
+	cancel  context.CancelFunc
 }
 
 func (c *Client) takeStream(put wire.Put, within string) (*producerStream, error) {
@@ -97,7 +105,21 @@ func (c *Client) takeStream(put wire.Put, within string) (*producerStream, error
 		c.streams[put] = idle[:len(idle)-1]
 		return idle[len(idle)-1], nil
 	}
-	return &producerStream{c: c, put: put, within: within, producer: uuid.NewString()}, nil
+	return &producerStream{c: c, put: put, within: within}, nil
+}
+
+// producerAge limits how long a producer id is used, because the catalog may reject ids that are older than an hour.
+const producerAge = 10 * time.Minute
+
+// nextWrite numbers the next batch.
+func (l *producerStream) nextWrite() *write {
+	now := time.Now()
+	if now.Sub(l.renewed) > producerAge {
+		l.last = wire.BatchID{Producer: wire.NewID(now)}
+		l.renewed = now
+	}
+	l.last.Seq++
+	return &write{id: l.last, began: now}
 }
 
 func (c *Client) returnStream(l *producerStream) {
@@ -112,7 +134,7 @@ func (c *Client) returnStream(l *producerStream) {
 
 // send writes a batch to the stream, which it opens if necessary, and waits for the
 // receipt. waited is the time since the first try.
-func (l *producerStream) send(ctx context.Context, batch arrow.RecordBatch, waited time.Duration) (wire.Receipt, error) {
+func (l *producerStream) send(ctx context.Context, w *write, batch arrow.RecordBatch, waited time.Duration) (wire.Receipt, error) {
 	var r wire.Receipt
 	batch, err := plainFloats(batch)
 	if err != nil {
@@ -126,18 +148,19 @@ func (l *producerStream) send(ctx context.Context, batch arrow.RecordBatch, wait
 	}
 	stop := context.AfterFunc(ctx, l.cancel) // the stream is used again, unless ctx ends during the call
 	defer stop()
-	id, err := json.Marshal(wire.Sent{BatchID: wire.BatchID{Producer: l.producer, Seq: l.seq}, Waited: waited})
+	id, err := json.Marshal(wire.Sent{BatchID: w.id, Waited: waited})
 	if err != nil {
 		return r, err
 	}
 	if err := l.writer.Write(batch, id); err != nil {
-		return r, putError(err, l.stream)
+		return r, w.note(putError(err, l.stream))
 	}
 	res, err := l.stream.Recv()
 	if err != nil {
-		return r, err
+		return r, w.note(err)
 	}
-	return r, json.Unmarshal(res.AppMetadata, &r)
+	r, err = readReceipt(res)
+	return r, w.note(err)
 }
 
 func (l *producerStream) open(s *arrow.Schema) error {

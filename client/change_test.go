@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/fault"
 )
 
 // mute is a connection to a node that loses the answers: what the node sends after hush never arrives.
@@ -138,7 +138,7 @@ func TestStatementOutlivesItsNode(t *testing.T) {
 	defer c.Close()
 	want := fmt.Sprintf("%d of %[1]d", rows+1)
 	err = lostAnswer(t, c, m, "INSERT INTO log VALUES (-1)", func() bool { return counts(t, direct) == want })
-	if !errors.Is(err, client.ErrUnknownOutcome) {
-		t.Errorf("without another node: got %v; want ErrUnknownOutcome", err)
+	if !fault.IsCode(err, fault.OutcomeUnknown) {
+		t.Errorf("without another node: got %v; want OUTCOME_UNKNOWN", err)
 	}
 }

@@ -14,7 +14,12 @@
 //   - Reads are retried there, unless rows were already returned. If the node stopped during
 //     the read, it is repeated only once, because it may be the reason.
 //   - [Client.Append] continues, because its batches are numbered and never added twice.
+//   - Statements and commits are retried, because their ids make them take effect only once.
 //   - Other calls fail with fault.Unavailable.
+//
+// A write that fails has changed nothing, and never will, unless the code is fault.OutcomeUnknown. If the connection breaks or the
+// context ends during a write, the client takes up to five more seconds to find out whether it was committed, and to prevent a late
+// commit. So a canceled write may succeed.
 package client
 
 import (
@@ -41,6 +46,8 @@ type Client struct {
 
 	blockMem memory.Allocator // allocates decoded blocks
 	maxBlock int64            // limit for the bytes of a decoded block
+
+	aborted sync.Map // by transaction id: the error of a write that may or may not be part of the transaction
 
 	mu      sync.Mutex
 	streams map[wire.Put][]*producerStream // idle append streams

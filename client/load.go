@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -21,7 +22,7 @@ import (
 // limited, because neither side keeps them in memory. Without any batch, there is no new
 // version.
 //
-// If the connection breaks during the commit, the error is ErrUnknownOutcome: either all
+// If no node can tell the outcome of the commit, the error is fault.OutcomeUnknown: either all
 // rows were added, or none. To repeat such a load safely, use a key. A second Load with the
 // same key adds nothing, and its receipt has Duplicate set.
 func (c *Client) Load(ctx context.Context, table, key string, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error) {
@@ -113,6 +114,7 @@ func (o Once) compare(before wire.Receipt) error {
 
 func (c *Client) load(ctx context.Context, table string, how Changes, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error) {
 	l := &load{c: c, put: wire.Put{Table: table, Mode: cmp.Or(how.Mode, wire.ModeLoad), Key: how.Key, Where: how.Where, SequenceBy: how.SequenceBy}, once: how.Once}
+	l.put.ID = wire.NewID(time.Now())
 	ctx, cancel := context.WithCancel(ctx)
 	defer l.stop(cancel)
 	for batch, err := range batches {
@@ -142,12 +144,8 @@ func (c *Client) load(ctx context.Context, table string, how Changes, batches it
 	if err != nil {
 		return wire.Receipt{}, err
 	}
-	return l.finish()
+	return l.commit(ctx)
 }
-
-// ErrUnknownOutcome is wrapped by the error of a Load or a SQL statement whose connection broke during the commit. Either all
-// rows were added, or none.
-var ErrUnknownOutcome = errors.New("it is unknown whether the rows were added")
 
 type load struct {
 	c      *Client
@@ -201,8 +199,29 @@ func (l *load) stop(cancel context.CancelFunc) {
 	}
 }
 
-// finish commits the load by closing the stream for sending, and waits for the receipt.
-func (l *load) finish() (wire.Receipt, error) {
+// commit commits the load, and decides its outcome if there is no receipt.
+func (l *load) commit(ctx context.Context) (wire.Receipt, error) {
+	w := &write{id: wire.BatchID{Producer: l.put.ID, Seq: 1}, began: time.Now()}
+	r, err := l.finish(w)
+	if err == nil {
+		return r, nil
+	}
+	outcome, err := l.c.resolve(ctx, w, err)
+	if err != nil {
+		return r, err
+	}
+
+	switch l.put.Mode {
+	case wire.ModeDelete:
+		return wire.Receipt{Version: outcome.Version, Deleted: outcome.Deleted}, nil
+	case wire.ModeUpsert:
+		return wire.Receipt{Version: outcome.Version, Rows: l.rows, Replaced: outcome.Deleted}, nil
+	}
+	return wire.Receipt{Version: outcome.Version, Rows: l.rows, Deleted: outcome.Deleted}, nil
+}
+
+// finish closes the stream for sending, which starts the commit, and waits for the receipt.
+func (l *load) finish(w *write) (wire.Receipt, error) {
 	var r wire.Receipt
 	end, err := l.end()
 	if err != nil {
@@ -217,10 +236,16 @@ func (l *load) finish() (wire.Receipt, error) {
 		return r, fault.FromError(err)
 	}
 	res, err := l.stream.Recv()
-	if err != nil {
-		return r, receiptError(err)
+	if errors.Is(err, io.EOF) {
+		err = fault.Errorf(fault.Unavailable, "the node sent no receipt: %w", err)
 	}
-	return readReceipt(res)
+	if err == nil {
+		r, err = readReceipt(res)
+	}
+	if w.note(err) != nil {
+		return r, fault.FromError(err)
+	}
+	return r, nil
 }
 
 // end returns the metadata of a bulk load's final message, with the row count and content hash (wire.LoadEnd).
@@ -257,20 +282,6 @@ func readReceipt(res *flight.PutResult) (r wire.Receipt, err error) {
 		return r, fault.Errorf(fault.Internal, "the node sent an invalid receipt: %w", err)
 	}
 	return r, nil
-}
-
-// receiptError returns the error of the node, or ErrUnknownOutcome if the connection broke
-// before an answer.
-func receiptError(err error) error {
-	e := fault.FromError(err)
-	answered := e.Code == fault.Unavailable && e.Unwrap() == nil // decoded from an answer of the node
-	switch {
-	case answered || e.Code != fault.Unavailable && e.Code != fault.Canceled && e.Code != fault.DeadlineExceeded && !errors.Is(err, io.EOF):
-		return e
-	case e.Code == fault.Internal: // the end of a stream without an answer
-		e.Code = fault.Unavailable
-	}
-	return fault.Errorf(e.Code, "the node sent no receipt (%s): %w", e.Message, ErrUnknownOutcome)
 }
 
 func emptyBatch(s *arrow.Schema) arrow.RecordBatch {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
-	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -34,7 +33,7 @@ type Result struct {
 	version int64
 	suspect suspicion
 
-	began time.Time   // when the statement was first sent
+	write *write      // the attempts to start the statement
 	sent  atomic.Bool // the statement was sent at least once
 
 	first  atomic.Pointer[rows] // for the first range over Batches, which sets it to nil
@@ -47,7 +46,7 @@ type Result struct {
 // A result that nobody reads is canceled when ctx ends, when the Result is garbage-collected,
 // or after the node's --send-timeout.
 func (c *Client) Query(ctx context.Context, q *expr.Query) (*Result, error) {
-	return c.start(ctx, &Result{c: c, ctx: ctx, query: *q})
+	return c.start(ctx, &Result{c: c, ctx: ctx, query: *q, write: new(write)})
 }
 
 // SQL runs a SQL statement, like Query:
@@ -60,7 +59,7 @@ func (c *Client) Query(ctx context.Context, q *expr.Query) (*Result, error) {
 //
 // A statement that changes tables is committed when SQL returns. The result has the rows of RETURNING, or one column, count:
 // the number of rows written. If the node dies during the statement, it is retried on another node, and takes effect only once.
-// If no node responds, the error is ErrUnknownOutcome.
+// If no node responds, the error is fault.OutcomeUnknown.
 func (c *Client) SQL(ctx context.Context, text string, values ...any) (*Result, error) {
 	parameters, err := parametersOf(values)
 	if err != nil {
@@ -74,27 +73,35 @@ func (c *Client) Execute(ctx context.Context, statement wire.Statement) (*Result
 	if !utf8.ValidString(statement.SQL) { // which JSON would replace silently
 		return nil, fault.Errorf(fault.InvalidArgument, "the query is not valid UTF-8")
 	}
-	statement.ID = cmp.Or(statement.ID, uuid.NewString())
-	s := &Result{c: c, ctx: ctx, sql: &statement, began: time.Now()}
-	r, err := c.start(ctx, s)
-	if err != nil && syntax.First(statement.SQL).IsWrite() {
-		return nil, s.outcome(err)
+	w := newWrite()
+	statement.ID = cmp.Or(statement.ID, w.id.Producer)
+	w.id.Producer = statement.ID
+	r := &Result{c: c, ctx: ctx, sql: &statement, write: w}
+	if !syntax.First(statement.SQL).IsWrite() {
+		return c.start(ctx, r)
 	}
-	return r, err
+	return c.startWrite(ctx, r)
 }
 
-// outcome converts a write statement's error to ErrUnknownOutcome if a node may have committed it without answering.
-func (r *Result) outcome(err error) error {
-	e := fault.FromError(err)
-	switch {
-	case e.Code == fault.Canceled, r.ctx.Err() != nil && (e.Code == fault.DeadlineExceeded || e.Code == fault.Unavailable):
-	case r.suspect.Load() && (e.Code == fault.Unavailable || e.Code == fault.Unsupported || e.Code == fault.Unauthenticated || e.Code == fault.PermissionDenied):
-		// The second node has not checked whether the first node committed the statement.
-	default:
-		return err
+// startWrite runs a statement that changes tables, and decides its outcome if an attempt has no answer.
+func (c *Client) startWrite(ctx context.Context, r *Result) (*Result, error) {
+	_, err := c.start(ctx, r)
+	if err == nil {
+		if r.write.inDoubt && transactionIn(ctx) == "" {
+			_, _ = c.fence(ctx, r.write) // the last attempt may have found nothing to change, and so left no record
+		}
+		return r, nil
 	}
-	return ended(r.ctx, fault.Errorf(e.Code, "the node did not answer (%s): %w", e.Message, ErrUnknownOutcome).
-		WithHint("tarn table history TABLE shows whether the statement was committed"))
+	if _, err := c.resolve(ctx, r.write, err); err != nil {
+		return nil, err
+	}
+
+	r.ctx = lingering(ctx)
+	r.suspect.Store(false)
+	if _, err := c.start(r.ctx, r); err != nil { // the node recognizes the id, and only sends the result
+		return nil, fault.ResultLost(err)
+	}
+	return r, nil
 }
 
 func (c *Client) start(ctx context.Context, r *Result) (*Result, error) {
@@ -117,7 +124,7 @@ func (c *Client) start(ctx context.Context, r *Result) (*Result, error) {
 
 // resolve starts the query, and returns its result stream and the table version that it reads.
 func (r *Result) resolve(ctx context.Context) (*rows, int64, error) {
-	first, err := r.run(ctx, format.PageAbilities|format.Masks)
+	first, err := r.run(ctx, r.write, format.PageAbilities|format.Masks)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -125,7 +132,7 @@ func (r *Result) resolve(ctx context.Context) (*rows, int64, error) {
 	if err != nil {
 		first.stop()
 	}
-	return first, version, err
+	return first, version, r.write.note(err)
 }
 
 // Schema returns the schema of the result's batches.
@@ -163,9 +170,20 @@ func (r *Result) Batches() iter.Seq2[arrow.RecordBatch, error] {
 			err = r.read(r.suspect.mark(r.ctx), out, 0)
 		}
 		if err != nil && !errors.Is(err, errEnough) {
-			yield(nil, ended(r.ctx, fault.FromError(err)))
+			yield(nil, r.readError(err))
 		}
 	}
+}
+
+// readError returns the error for a result that cannot be read. A write has taken effect by then.
+func (r *Result) readError(err error) error {
+	switch verb, _ := r.Command(); {
+	case verb == "":
+		return ended(r.ctx, fault.FromError(err))
+	case transactionIn(r.ctx) != "":
+		return r.c.abort(r.ctx, fault.FromError(err))
+	}
+	return fault.ResultLost(err)
 }
 
 // read passes the result's rows to out. The node may send blocks still encoded, if they use only the format features in accept.
@@ -175,7 +193,7 @@ func (r *Result) read(ctx context.Context, out *delivery, accept format.Features
 		r.forget.Stop()
 	} else {
 		var err error
-		rows, err = r.run(ctx, accept)
+		rows, err = r.run(ctx, new(write), accept)
 		if err != nil {
 			return err
 		}
@@ -206,7 +224,7 @@ type rows struct {
 }
 
 // run starts the query with a DoGet call. It skips GetFlightInfo, because nodes accept the query itself as a Flight ticket.
-func (r *Result) run(ctx context.Context, accept format.Features) (_ *rows, err error) {
+func (r *Result) run(ctx context.Context, w *write, accept format.Features) (_ *rows, err error) {
 	ticket, err := r.ticket()
 	if err != nil {
 		return nil, err
@@ -229,7 +247,7 @@ func (r *Result) run(ctx context.Context, accept format.Features) (_ *rows, err 
 	}
 	reader, err := wire.NewRowReader(stream, r.c.mem)
 	if err != nil {
-		return nil, err
+		return nil, w.note(err)
 	}
 	return &rows{reader, stream, ctx, cancel}, nil
 }
@@ -251,7 +269,7 @@ func WithTimeZone(ctx context.Context, zone string) context.Context {
 func (r *Result) identify(ctx context.Context) context.Context {
 	ctx = metadata.AppendToOutgoingContext(ctx, wire.StatementHeader, r.sql.ID)
 	if r.sent.Swap(true) {
-		ctx = metadata.AppendToOutgoingContext(ctx, wire.WaitedHeader, wire.Waited(time.Since(r.began)))
+		ctx = metadata.AppendToOutgoingContext(ctx, wire.WaitedHeader, wire.Waited(time.Since(r.write.began)))
 	}
 	return ctx
 }

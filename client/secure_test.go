@@ -538,10 +538,10 @@ func TestWritesDoNotMoveOn(t *testing.T) {
 	l1.dies = wire.ActionDropTable.Name
 	l1.mu.Unlock()
 	if err := c.DropTable(t.Context(), "log"); err == nil {
-		t.Error("the table was dropped; want an error, for the outcome is not known")
+		t.Error("the table was dropped; want an error")
 	}
-	if n := len(l2.callers); n != 0 {
-		t.Errorf("%d calls of the second node; want none", n)
+	if n := len(l2.callers); n != 1 {
+		t.Errorf("%d calls of the second node; want only the one that resolves the outcome", n)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -19,9 +20,10 @@ import (
 // transaction belongs to the node that has begun it, and ends with that node, or after 15 minutes without a call. Use it from
 // one goroutine at a time.
 type Transaction struct {
-	c     *Client
-	id    string
-	ended bool
+	c        *Client
+	id       string
+	ended    bool
+	attempts write // to commit
 }
 
 // Begin begins a transaction.
@@ -60,13 +62,46 @@ func outside(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, md)
 }
 
-// Commit makes all changes visible atomically, and ends the transaction. fault.Conflict is a write conflict: another writer has
-// changed the same rows since Begin. Nothing was committed then, and the transaction can be retried.
+// Commit makes all changes visible atomically, and ends the transaction. fault.Conflict means that another writer has changed the
+// same rows since Begin, or that the transaction was lost with its node; it can be retried. After fault.OutcomeUnknown it may have
+// been committed, and a second Commit tries again to find out.
 func (t *Transaction) Commit(ctx context.Context) error {
-	t.ended = true
-	commit := wire.ActionTransaction
+	if failure, ok := t.c.aborted.Load(t.id); ok {
+		return t.refuse(ctx, fault.FromError(failure.(error)))
+	}
+
+	ctx = outside(ctx)
+	err := t.commit(ctx)
+	if t.attempts.inDoubt && !isDecided(err) {
+		again, cancel := context.WithTimeout(context.WithoutCancel(ctx), resolveTimeout)
+		defer cancel()
+		if second := t.commit(again); isDecided(second) {
+			err = second
+		} else {
+			err = unknownOutcome(ctx, err, "check whether the transaction's changes are visible before you run it again")
+		}
+	}
+	t.ended = t.ended || t.attempts.inDoubt || isDecided(err) // otherwise the node may not have seen the call
+	return err
+}
+
+func (t *Transaction) commit(ctx context.Context) error {
+	commit := wire.ActionInfo(wire.ActionTransaction)
 	commit.Retry = true // unlike the other steps, a commit is idempotent
-	return Do(outside(ctx), t.c, commit, wire.TransactionStep{ID: t.id, Do: wire.StepCommit})
+	return t.c.send(ctx, &t.attempts, commit, wire.TransactionStep{ID: t.id, Do: wire.StepCommit}, new(wire.None))
+}
+
+// isDecided reports whether the answer to a commit call also holds for all earlier calls.
+func isDecided(err error) bool { return err == nil || fault.IsCode(err, fault.Conflict) }
+
+// refuse rolls back a transaction in which a write has failed.
+func (t *Transaction) refuse(ctx context.Context, failure *fault.Error) error {
+	_ = t.Rollback(ctx) // otherwise it times out
+	code := fault.InvalidArgument
+	if failure.Retryable() {
+		code = fault.Conflict
+	}
+	return fault.Errorf(code, "the transaction was rolled back, because a statement had failed: %s", failure.Message).WithHint("run the transaction again")
 }
 
 // Rollback ends the transaction without any change. After Commit it does nothing.
@@ -75,17 +110,29 @@ func (t *Transaction) Rollback(ctx context.Context) error {
 		return nil
 	}
 	t.ended = true
-	return t.step(ctx, wire.StepRollBack, "")
+	err := t.step(ctx, wire.StepRollBack, "")
+	if isDecided(err) {
+		t.c.aborted.Delete(t.id)
+	}
+	return err
 }
 
 // Save creates a savepoint, for RollbackTo.
 func (t *Transaction) Save(ctx context.Context, name string) error {
+	if failure, ok := t.c.aborted.Load(t.id); ok { // the savepoint could include the failed write
+		return fault.Errorf(fault.InvalidArgument, "the transaction is aborted by an earlier error: %s", fault.FromError(failure.(error)).Message).
+			WithHint("ROLLBACK, or ROLLBACK TO a savepoint")
+	}
 	return t.step(ctx, wire.StepSave, name)
 }
 
 // RollbackTo undoes all changes since a savepoint.
 func (t *Transaction) RollbackTo(ctx context.Context, name string) error {
-	return t.step(ctx, wire.StepRollBack, name)
+	err := t.step(ctx, wire.StepRollBack, name)
+	if err == nil {
+		t.c.aborted.Delete(t.id)
+	}
+	return err
 }
 
 // Release removes a savepoint and all later savepoints.

@@ -56,7 +56,7 @@ func TestReturningAgain(t *testing.T) {
 	update := wire.Statement{ID: "b", SQL: "UPDATE t SET id = id + 1 RETURNING id"}
 	rowsWithID(t, c, update.ID, update.SQL)
 	_, err := c.Execute(t.Context(), update)
-	if !fault.IsCode(err, fault.VersionNotFound) || !strings.Contains(err.Error(), "committed, as version 3") {
+	if !fault.IsCode(err, fault.OutcomeUnknown) || !strings.Contains(err.Error(), "committed, as version 3") {
 		t.Errorf("UPDATE again: %v; want its version", err)
 	}
 	wantRows(t, c, "SELECT id FROM t ORDER BY id", "2", "3")

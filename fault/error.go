@@ -109,6 +109,16 @@ func Errorf(code Code, format string, args ...any) *Error {
 	return e
 }
 
+// ResultLost returns the error for a write that was committed, but whose result cannot be delivered because of err. Its code is
+// OutcomeUnknown, because any other code would invite a retry.
+func ResultLost(err error) *Error {
+	e := FromError(err)
+	if e.Code == OutcomeUnknown {
+		return e
+	}
+	return Errorf(OutcomeUnknown, "the write was committed, but its result was lost: %s", e.Message).WithHint("do not run it again")
+}
+
 // WithHint returns a copy of e with a hint, usually the next command to try.
 func (e *Error) WithHint(format string, args ...any) *Error {
 	c := *e

@@ -100,6 +100,9 @@ type Put struct {
 	Mode  string `json:"mode,omitempty"`
 	Key   string `json:"key,omitempty"` // idempotency key of a load: a second load with it adds nothing
 
+	// ID identifies a load for ActionResolve; see NewID. It is optional.
+	ID string `json:"id,omitempty"`
+
 	// Each commits each batch separately, as in ModeAppend. It is for ModeUpsert and ModeDelete.
 	Each bool `json:"each,omitempty"`
 

@@ -99,7 +99,7 @@ type GetTable struct {
 }
 
 // DropTable drops a table. With ID and IfVersion, it fails with fault.Conflict if the table
-// has a newer version, or is another table with the same name.
+// has a newer version, or is another table with the same name. Such a drop is permanent if the table never had rows.
 type DropTable struct {
 	Name      string `json:"name"`
 	ID        string `json:"id,omitempty"`

@@ -90,7 +90,7 @@ func checkPut(put wire.Put) error {
 	case put.Where != "" && put.Mode != wire.ModeReplace:
 		return fault.Errorf(fault.InvalidArgument, "mode %q does not support a WHERE condition; only %q does", put.Mode, wire.ModeReplace)
 	}
-	return nil
+	return checkStatementID(put.ID)
 }
 
 // append commits and acknowledges each batch of a stream.
@@ -112,6 +112,12 @@ func (s *writes) append(stream flight.FlightService_DoPutServer, rows *receive.R
 func (s *writes) appendBatch(stream flight.FlightService_DoPutServer, put *wire.Put, batch arrow.RecordBatch, sent wire.Sent) error {
 	s.work.RLock()
 	defer s.work.RUnlock()
+	end, err := beginWrite(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer end()
+
 	batch.Retain()
 	r, err := s.engine.Ingester().Change(stream.Context(), *put, batch, sent)
 	if err != nil {
@@ -126,6 +132,12 @@ func (s *writes) load(stream *receive.Put, rows *receive.Rows, put *wire.Put) er
 	s.work.RLock()
 	defer s.work.RUnlock()
 	ctx := stream.Context()
+	endWrite, err := beginWrite(ctx)
+	if err != nil {
+		return err
+	}
+	defer endWrite()
+
 	l, known, err := s.engine.Ingester().NewChange(ctx, *put)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -12,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/query/scan"
@@ -43,6 +45,12 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 	if err != nil {
 		return err
 	}
+	end, err := beginWrite(ctx)
+	if err != nil {
+		return err
+	}
+	end = sync.OnceFunc(end)
+	defer end()
 	c := parsed.Change
 
 	kept := s.memory.Keep(ctx)
@@ -76,15 +84,20 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 	if receipt != nil && !receipt.Duplicate {
 		s.metrics.committed(receipt.Rows)
 	}
-	found, batches, err := node.Result(receipt)
-	if err != nil {
+	end() // the client may leave the result unread
+	found, batches, err := node.Result(ctx, receipt)
+	if err == nil {
+		err = sendResult(ctx, s.sendTimeout, stream, withCommand(found, parsed), batches...)
+	}
+	if err == nil || node.DryRun || replica.TransactionOf(ctx) != nil {
 		return err
 	}
-	return sendResult(ctx, s.sendTimeout, stream, withCommand(found, parsed), batches...)
+	return fault.ResultLost(err)
 }
 
-// register handles the actions that may have defaults, whose SQL the node must evaluate first.
+// register also handles the actions that may have defaults, whose SQL the node must evaluate first.
 func (s *statements) register(h handlers) {
+	handle(h, wire.ActionResolve, s.resolveWrite)
 	handle(h, wire.ActionCreateTable, func(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
 		if err := s.runner(ctx).BindDefaults(ctx, req.Fields); err != nil {
 			return wire.TableInfo{}, err
@@ -136,7 +149,7 @@ func sentAs(ctx context.Context, id string) (context.Context, wire.Sent, error) 
 	if id == "" { // the client will not send the statement again
 		return ctx, wire.Sent{}, nil
 	}
-	if err := catalog.CheckText("statement id", id, catalog.MaxIDBytes); err != nil {
+	if err := checkStatementID(id); err != nil {
 		return ctx, wire.Sent{}, err
 	}
 

@@ -50,7 +50,7 @@ func (s *tables) createTable(ctx context.Context, req wire.CreateTable) (wire.Ta
 }
 
 func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
-	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+	if err := cmp.Or(access.Authorize(ctx, req.Name, access.Alter), checkNewName(ctx, req.Name, req.RenameTo)); err != nil {
 		return wire.TableInfo{}, err
 	}
 	if req.Add != nil {
@@ -103,6 +103,18 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 	}
 
 	return tableInfo(r.Table), nil
+}
+
+// checkNewName authorizes the new name of a table or view, if there is one. A permanent table cannot become temporary, because it
+// would then be dropped without a chance to undrop it.
+func checkNewName(ctx context.Context, name, to string) error {
+	if to == "" {
+		return nil
+	}
+	if wire.TemporarySchema(to) != wire.TemporarySchema(name) {
+		return fault.Errorf(fault.Unsupported, "%q cannot be moved into or out of a temporary schema", name).WithHint("copy it with CREATE TABLE … AS SELECT")
+	}
+	return access.Authorize(ctx, to, access.Alter)
 }
 
 // proposeAlter changes a table. It validates the rows against a new constraint first, and again if rows are added concurrently.
@@ -163,7 +175,7 @@ func (s *tables) dropTable(ctx context.Context, req wire.DropTable) (wire.None, 
 
 // undropTable restores a dropped table.
 func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.TableInfo, error) {
-	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
+	if err := cmp.Or(access.Authorize(ctx, req.Name, access.Alter), checkNewName(ctx, req.Name, req.As)); err != nil {
 		return wire.TableInfo{}, err
 	}
 	cmd := catalog.Command{Change: &catalog.UndropTable{Name: req.Name, As: req.As}}

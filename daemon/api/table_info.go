@@ -60,7 +60,7 @@ func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, e
 	for _, v := range access.Views(ctx, view) {
 		list.Views = append(list.Views, viewInfo(v))
 	}
-	list.Schemas = view.Namespace.Schemas()
+	list.Schemas = access.Schemas(ctx, view)
 	for _, d := range access.Dropped(ctx, view) {
 		list.Dropped = append(list.Dropped, wire.DroppedTable{
 			Name: d.Table.Name, ID: fmt.Sprint(d.Table.ID), Rows: d.Table.Commit.TotalRows, Bytes: d.Bytes, Time: d.Time, By: d.By, Until: d.Until,

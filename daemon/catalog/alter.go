@@ -20,7 +20,7 @@ type AlterTable wire.AlterTable
 
 func (c *AlterTable) kind() kind {
 	if c.RenameTo != "" || c.Comment != nil { // of a table or a view
-		return kind{"alter_table", transactional | namespaceStatement}
+		return kind{"alter_table", transactional}
 	}
 	return kind{"alter_table", transactional}
 }

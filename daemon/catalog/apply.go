@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -27,8 +28,11 @@ func (s *State) execute(cmd Command) (*State, Result) {
 	if err := cmp.Or(s.CheckNeeds(cmd), s.checkFollowing(cmd)); err != nil {
 		return s, Result{Index: s.index, Err: fault.FromError(err)}
 	}
-	if r, ok := s.repeatedStatement(cmd); ok {
+	if r, ok := s.repeatedStatement(cmd.Statement); ok {
 		return s, r
+	}
+	if s.IsFenced(cmd.Statement) {
+		return s, Result{Index: s.index, Err: ErrFenced}
 	}
 
 	next := *s
@@ -39,7 +43,7 @@ func (s *State) execute(cmd Command) (*State, Result) {
 		return s, r
 	}
 
-	next.rememberStatement(cmd)
+	next.rememberStatement(cmd.Statement, r)
 	next.record(cmd.Change, s, r)
 	return &next, r
 }
@@ -100,7 +104,7 @@ func (s *State) record(c Change, before *State, r Result) {
 		return
 	}
 	e := c.audit(before, r)
-	if e.Change == "" {
+	if e.Change == "" || wire.IsTemporary(e.Object) {
 		return
 	}
 

@@ -43,7 +43,7 @@ type TableCopy struct {
 	Forget   Loads `json:"forget,omitzero"`
 }
 
-func (*ApplyBackup) kind() kind { return kind{"apply_backup", namespaceStatement | onFollower} }
+func (*ApplyBackup) kind() kind { return kind{"apply_backup", onFollower} }
 
 func (c *ApplyBackup) audit(*State, Result) audit.Entry {
 	switch {

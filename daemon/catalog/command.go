@@ -25,7 +25,7 @@ type Command struct {
 	// By lists the clients that requested the change; several if their appends share a commit.
 	By []audit.Caller `json:"by,omitempty"`
 
-	// Statement is the id of the DDL statement behind the command, so that a client's retry has no second effect.
+	// Statement is the id of the DDL statement or transaction behind the command, so that a client's retry has no second effect.
 	Statement string `json:"statement,omitempty"`
 
 	Change Change `json:"change"`
@@ -53,10 +53,9 @@ type kind struct {
 type traits uint8
 
 const (
-	transactional      traits = 1 << iota // allowed in a Transaction
-	onFullDisk                            // allowed on a full disk: it frees space, is needed before that, or revokes access
-	onFollower                            // allowed on a read-only second site, see Follow
-	namespaceStatement                    // its Command.Statement is remembered by the state, because no single table can remember it
+	transactional traits = 1 << iota // allowed in a Transaction
+	onFullDisk                       // allowed on a full disk: it frees space, is needed before that, or revokes access
+	onFollower                       // allowed on a read-only second site, see Follow
 )
 
 func (c Command) has(t traits) bool { return c.Change != nil && c.Change.kind().traits&t != 0 }

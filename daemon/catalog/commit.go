@@ -128,6 +128,9 @@ func (c *CommitSegments) apply(s *State) (Result, error) {
 	if dups := s.TableStore.duplicates(c.Table, c.Producers); len(dups) > 0 {
 		return Result{Duplicates: dups}, fault.Errorf(fault.Conflict, "%s of this commit had already been committed", fault.Count(len(dups), "batch"))
 	}
+	if slices.ContainsFunc(c.Producers, func(b wire.BatchID) bool { return s.IsFenced(b.Producer) }) {
+		return Result{}, ErrFenced
+	}
 
 	return c.commit(s, *t)
 }
@@ -278,7 +281,7 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 	if err := t.checkNoncanonical(c); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(t.checkKeysAt(c), t.checkWriter(c)); err != nil {
+	if err := cmp.Or(t.checkWriter(c), t.checkKeysAt(c)); err != nil {
 		return nil, err
 	}
 	return t, s.Topology.admitStripes(c.Stripes)

@@ -100,6 +100,9 @@ func (t *table) checkWriter(c *CommitSegments) error {
 	if t.schemas[seen] == nil {
 		return fault.Errorf(fault.SchemaMismatch, "table %q has no schema %d", t.name, seen)
 	}
+	if len(t.options.PrimaryKey) > 0 && seen < t.keyedSince {
+		return fault.Errorf(fault.Conflict, "table %q was altered concurrently: it has a new primary key", t.name).WithHint("try again")
+	}
 	added := t.newest.ConstraintsAfter(seen)
 	if added.IsEmpty() {
 		return nil

@@ -124,7 +124,7 @@ func (d *decoder) take(r record) error {
 		return d.takeEnd(*r.End)
 	case r.Vault != nil, r.Copies != nil, r.Part != nil:
 		return d.takeVault(r)
-	case r.Schema != nil, r.View != nil, r.Statement != nil:
+	case r.Schema != nil, r.View != nil, r.Statement != nil, r.Outcomes != nil:
 		return d.takeNames(r)
 	case r.Node != nil, r.Disk != nil, r.Group != nil, r.Stripe != nil, r.Garbage != nil:
 		return d.takeStorage(r)
@@ -342,14 +342,21 @@ func (d *decoder) takeVault(r record) error {
 	return nil
 }
 
-// takeNames decodes a Raft snapshot record for a view, a schema, or a DDL statement id kept to detect retries.
+// takeNames decodes a Raft snapshot record for a view, a schema, or the outcomes of writes.
 func (d *decoder) takeNames(r record) error {
 	if err := d.finishTable(); err != nil {
 		return err
 	}
 	switch {
 	case r.Statement != nil:
-		return takeEntry(d.s.statements, r.Statement.ID, r.Statement.Table)
+		return takeEntry(d.s.statements, r.Statement.ID, r.Statement.statement)
+	case r.Outcomes != nil:
+		d.s.forgot = r.Outcomes.Forgot
+		d.s.horizon = r.Outcomes.Horizon
+		for _, id := range r.Outcomes.Fences {
+			d.s.fences.Set(id, struct{}{})
+		}
+		return nil
 	case r.Schema != nil:
 		if _, twice := d.s.Namespace.schemas.Set(r.Schema.Name, struct{}{}); twice {
 			return fmt.Errorf("schema %q is a duplicate", r.Schema.Name)

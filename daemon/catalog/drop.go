@@ -8,15 +8,16 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&DropTable{}, &UndropTable{}, &PurgeDropped{}) }
 
-// DropTable drops a table with all its versions. It can be undropped for seven days (KeepDropped). If ID and IfVersion are set, the table
-// is dropped only if they match its id and newest version, and is purged immediately. A failed load uses that to remove the table that it
-// created.
+// DropTable drops a table with all its versions. It can be undropped for seven days (KeepDropped), unless it is temporary. If ID and
+// IfVersion are set, the table is dropped only if they match its id and newest version, and is purged if no kept version has rows. A
+// failed load uses that to remove the table that it created.
 type DropTable struct {
 	Name      string  `json:"name"`
 	ID        TableID `json:"id,omitempty"`
@@ -44,17 +45,33 @@ func (c *DropTable) apply(s *State) (Result, error) {
 
 	edit(&s.Namespace.tables).Delete(t.name)
 	edit(&s.TableStore.tables).Delete(t.id)
-	if c.IfVersion != 0 {
+	if c.IfVersion != 0 && !t.hasRows() || wire.IsTemporary(t.name) {
 		s.discardAll(t)
 		return Result{Version: t.newest.Version}, nil
 	}
 
 	edit(&s.TableStore.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by)})
 	if s.TableStore.dropped.Len() > maxDropped {
-		s.purge(s.TableStore.droppedByAge()[0])
+		s.purgeEmpty()
 	}
 
 	return Result{Version: t.newest.Version}, nil
+}
+
+// hasRows reports whether any kept version of the table has a segment.
+func (t *table) hasRows() bool {
+	for range t.all.All() {
+		return true
+	}
+	return false
+}
+
+// purgeEmpty purges the oldest dropped table without rows, if there is one.
+func (s *State) purgeEmpty() {
+	all := s.TableStore.droppedByAge()
+	if i := slices.IndexFunc(all, func(d *droppedTable) bool { return !d.hasRows() }); i >= 0 {
+		s.purge(all[i])
+	}
 }
 
 func (c *DropTable) tableNames() []string { return []string{c.Name} }
@@ -122,7 +139,8 @@ func (*PurgeDropped) apply(s *State) (Result, error) {
 // KeepDropped is how long a dropped table can be undropped, unless a full disk needs its space.
 const KeepDropped = 7 * 24 * time.Hour
 
-// maxDropped limits the number of restorable dropped tables. The oldest are purged first.
+// maxDropped is the number of dropped tables above which those without rows are purged. The others stay, because otherwise a writer
+// could destroy any table by dropping it, and then many others. They count towards DefinitionBytes.
 const maxDropped = 1000
 
 // droppedTable is a table that can be undropped. Its segments are still referenced, so they are still repaired and scrubbed.

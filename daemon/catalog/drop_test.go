@@ -116,8 +116,12 @@ func TestFailedLoadLeavesNoTable(t *testing.T) {
 	}
 }
 
-func TestDroppedTablesAreBounded(t *testing.T) {
-	w, _, _ := withTable(t)
+// TestDropKeepsRows: neither a conditional drop nor a flood of dropped tables destroys rows. The empty tables are bounded.
+func TestDropKeepsRows(t *testing.T) {
+	w, e, table := withTable(t)
+	version := w.must(commitOf(e, table, 1)).Version
+	w.must(Command{Change: &DropTable{Name: "t", ID: table.ID, IfVersion: version}})
+	w.must(createTable("t"))
 	for range maxDropped + 1 {
 		w.must(dropTable("t"))
 		w.must(createTable("t"))
@@ -125,6 +129,7 @@ func TestDroppedTablesAreBounded(t *testing.T) {
 	if got := len(w.s.TableStore.Dropped()); got != maxDropped {
 		t.Errorf("got %d dropped tables; want %d", got, maxDropped)
 	}
+	w.must(undrop(fmt.Sprint(table.ID), "back"))
 }
 
 // TestWhoDidWhat: history and audit log name the client, also after a snapshot.

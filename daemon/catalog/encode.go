@@ -24,7 +24,7 @@ import (
 //	{audit}
 //	{node} {disk} {group}
 //	{table {commit} {segment} {producer} {key}}, and the same again for dropped tables
-//	{schema} {view} {statement}
+//	{schema} {view} {statement} outcomes
 //	{stripe} {garbage}
 //	{vault} {copies} {part}
 //	end
@@ -61,6 +61,7 @@ type record struct {
 	Schema    *schemaRecord    `json:"schema,omitempty"`
 	View      *wire.View       `json:"view,omitempty"`
 	Statement *statementRecord `json:"statement,omitempty"`
+	Outcomes  *outcomesRecord  `json:"outcomes,omitempty"`
 
 	Vault  *Vault        `json:"vault,omitempty"`
 	Copies *copiesRecord `json:"copies,omitempty"`
@@ -141,8 +142,14 @@ type schemaRecord struct {
 }
 
 type statementRecord struct {
-	ID    string  `json:"id"`
-	Table TableID `json:"table,omitempty"`
+	ID string `json:"id"`
+	statement
+}
+
+type outcomesRecord struct {
+	Forgot  time.Time `json:"forgot,omitzero"`
+	Horizon string    `json:"horizon,omitempty"`
+	Fences  []string  `json:"fences,omitempty"`
 }
 
 type stripeRecord struct {
@@ -276,7 +283,10 @@ func (e *encoder) names(s *State) {
 	for _, v := range s.Namespace.Views() {
 		e.put(record{View: v})
 	}
-	s.statements.Each(func(id string, table TableID) { e.put(record{Statement: &statementRecord{id, table}}) })
+	s.statements.Each(func(id string, done statement) { e.put(record{Statement: &statementRecord{id, done}}) })
+	if s.fences.Len() > 0 || !s.forgot.IsZero() {
+		e.put(record{Outcomes: &outcomesRecord{s.forgot, s.horizon, s.fences.Keys()}})
+	}
 }
 
 func (e *encoder) storage(s *State) {

@@ -29,9 +29,8 @@ func newNamespace() Namespace {
 }
 
 const (
-	maxViewBytes    = 256 << 10 // limit for a view's query text
-	maxViewColumns  = 10_000
-	statementWindow = 10_000 // newest statements that changed names
+	maxViewBytes   = 256 << 10 // limit for a view's query text
+	maxViewColumns = 10_000
 )
 
 // Views returns all views, ordered by name. Do not change them, because they are shared.
@@ -96,6 +95,30 @@ func (ns *Namespace) kindOf(name string) string {
 		return "view"
 	}
 	return ""
+}
+
+// WithoutTemporary returns a read-only state in which temporary tables, views and schemas have no names, for a backup.
+func (s *State) WithoutTemporary() *State {
+	next := *s
+	next.Namespace = Namespace{permanent(s.Namespace.tables), permanent(s.Namespace.views), permanent(s.Namespace.schemas)}
+	return &next
+}
+
+func permanent[V any](all collections.Map[string, V]) collections.Map[string, V] {
+	kept := collections.NewMap[string, V]()
+	all.Scan(func(name string, v V) bool {
+		if !wire.IsTemporary(name) {
+			kept.Set(name, v)
+		}
+		return true
+	})
+	return kept
+}
+
+// suggest is fault.DidYouMean without the temporary objects of other sessions. It modifies names.
+func suggest(name string, names []string) string {
+	own := wire.TemporarySchema(name)
+	return fault.DidYouMean(name, slices.DeleteFunc(names, func(other string) bool { return wire.TemporarySchema(other) != own }))
 }
 
 // checkFree rejects a name that a table or view already uses.

@@ -52,7 +52,7 @@ func (t *table) checkKeysAt(c *CommitSegments) error {
 	if c.KeysAt > 0 && !t.mayHaveNewKeys(c.KeysAt) {
 		return nil
 	}
-	return fault.Errorf(fault.Conflict, "write conflict in table %q: concurrently added rows may have the same primary keys", t.name).WithHint("try again")
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: rows were added or restored concurrently", t.name).WithHint("try again")
 }
 
 // mayHaveNewKeys reports whether a table version after v may have added rows, and so primary keys. An expired version counts as yes.

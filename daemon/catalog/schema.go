@@ -14,7 +14,7 @@ func init() { register(&CreateSchema{}, &DropSchema{}) }
 // CreateSchema creates a schema, which then exists even without tables or views.
 type CreateSchema wire.CreateSchema
 
-func (*CreateSchema) kind() kind { return kind{"create_schema", transactional | namespaceStatement} }
+func (*CreateSchema) kind() kind { return kind{"create_schema", transactional} }
 
 func (c *CreateSchema) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "schema create", Object: c.Name}
@@ -39,7 +39,7 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 type DropSchema wire.DropSchema
 
 func (*DropSchema) kind() kind {
-	return kind{"drop_schema", transactional | namespaceStatement | onFullDisk}
+	return kind{"drop_schema", transactional | onFullDisk}
 }
 
 func (c *DropSchema) audit(*State, Result) audit.Entry {
@@ -55,13 +55,11 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 	case !created && len(inside) == 0 && c.IfExists:
 		return Result{Duplicate: true}, nil
 	case !created && len(inside) == 0:
-		near := fault.DidYouMean(c.Name, s.Namespace.Schemas())
+		near := suggest(c.Name, s.Namespace.Schemas())
 		return Result{}, fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", c.Name, near).WithHint("tarn table list")
 	case len(inside) > 0 && !c.Cascade:
 		return Result{}, fault.Errorf(fault.Conflict, "schema %q is not empty: it contains %q", c.Name, inside[0]).
 			WithHint("DROP SCHEMA %s CASCADE drops its tables and views, too", expr.Col(c.Name))
-	case len(inside) > maxDropped: // further tables could not be undropped
-		return Result{}, fault.Errorf(fault.LimitExceeded, "schema %q has %d tables and views; at most %d can be dropped at once", c.Name, len(inside), maxDropped)
 	}
 
 	for _, name := range inside {

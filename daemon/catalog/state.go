@@ -37,8 +37,11 @@ type State struct {
 
 	// Proposals has the newest proposals by id, with the index of their entry.
 	Proposals  collections.Window[uint64]
-	statements collections.Window[TableID]    // newest statements with the trait namespaceStatement, and the table that each renamed
-	parts      collections.Map[string, parts] // incomplete large commands, by id
+	statements collections.Window[statement]     // newest DDL statements and transactions, by id
+	forgot     time.Time                         // of the newest statement that was evicted from statements
+	fences     collections.Map[string, struct{}] // ids of writes that must not be committed; see Fence
+	horizon    string                            // the highest id that was evicted from fences
+	parts      collections.Map[string, parts]    // incomplete large commands, by id
 }
 
 // NewState returns the empty state before the first command.
@@ -51,7 +54,8 @@ func NewState() *State {
 		Epochs:     Epochs{open: collections.NewMap[Epoch, *epoch]()},
 		audit:      audit.NewLog(),
 		Proposals:  collections.NewWindow[uint64](),
-		statements: collections.NewWindow[TableID](),
+		statements: collections.NewWindow[statement](),
+		fences:     collections.NewMap[string, struct{}](),
 		parts:      collections.NewMap[string, parts](),
 	}
 }
@@ -93,7 +97,7 @@ func (s *State) tableNamed(name string) (*table, error) {
 	if d := s.TableStore.lastDropped(name); d != nil {
 		return nil, d.missing()
 	}
-	near := fault.DidYouMean(name, s.Namespace.tables.Keys())
+	near := suggest(name, s.Namespace.tables.Keys())
 	return nil, fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, near).WithHint("tarn table list")
 }
 

@@ -1,102 +1,63 @@
 package catalog
 
 import (
-	"cmp"
-	"github.com/tarnlake/tarn/client/wire"
+	"time"
+
 	"github.com/tarnlake/tarn/fault"
 )
 
-// A client that gets no answer to a DDL statement retries it, perhaps on another node. So each table, even a dropped table,
-// remembers the ids of the statements that changed it, stored as producers with one batch. The state remembers the statements
-// that changed the namespace, and transactions.
+// A client that gets no answer to a DDL statement or a COMMIT repeats it, perhaps on another node. So the state remembers the
+// ids of the newest commands; see Command.Statement. Statements that write rows are remembered by their tables, as producers.
 
-// repeatedStatement returns the result for a retried DDL statement that was already applied, and false for any other command.
-func (s *State) repeatedStatement(cmd Command) (Result, bool) {
-	if id, ok := s.statements.Get(cmd.Statement); ok && cmd.has(namespaceStatement) {
-		return s.repeatedNames(cmd, id), true
-	}
+// statementWindow is the number of remembered DDL statements and transactions.
+const statementWindow = 10_000
 
-	name := cmd.statementTable()
-	if name == "" {
+// statement is the result of a DDL statement or transaction. Its JSON is part of the disk format.
+type statement struct {
+	Table   TableID   `json:"table,omitempty"` // 0: the result has no table
+	Version Version   `json:"version,omitempty"`
+	Time    time.Time `json:"time,omitzero"`
+}
+
+// repeatedStatement returns the result of an applied DDL statement or transaction, and false for any other id.
+func (s *State) repeatedStatement(id string) (Result, bool) {
+	first, ok := s.statements.Get(id)
+	if !ok {
 		return Result{}, false
 	}
 
-	var tables []*table
-	if id, ok := s.Namespace.tables.Get(name); ok {
-		t, _ := s.TableStore.tables.Get(id)
-		tables = append(tables, t)
+	r := Result{Index: s.index, Version: first.Version, Duplicate: true}
+	if t := s.TableStore.tableEvenDropped(first.Table); t != nil {
+		r.Table = t.newest
+	} else if first.Table != 0 {
+		r.Err = fault.Errorf(fault.OutcomeUnknown, "the statement was committed, but its table has been dropped since")
 	}
-	if d := s.TableStore.lastDropped(name); d != nil {
-		tables = append(tables, d.table)
-	}
-
-	for _, t := range tables {
-		if p, ok := t.producers.Get(cmd.Statement); ok {
-			return Result{Index: s.index, Table: t.newest, Version: p.version, Duplicate: true}, true
-		}
-	}
-	return Result{}, false
+	return r, true
 }
 
-// repeatedNames returns the result for a retried rename, view or schema statement, or transaction. renamed is the renamed table, or 0.
-func (s *State) repeatedNames(cmd Command, renamed TableID) Result {
-	r := Result{Index: s.index, Duplicate: true}
-	alter, ok := cmd.Change.(*AlterTable)
-	if !ok || renamed == 0 { // no table was altered
-		return r
-	}
-	t := s.TableStore.tableEvenDropped(renamed)
-	if t == nil {
-		r.Err = fault.Errorf(fault.TableNotFound, "table %q was renamed, and dropped since then", alter.Name)
-		return r
-	}
-	r.Table = t.newest
-	r.Version = t.newest.Version
-	return r
-}
-
-// rememberStatement records the id of a DDL statement that was just applied, so that a retry has no second effect.
-func (s *State) rememberStatement(cmd Command) {
-	if cmd.Statement != "" && cmd.has(namespaceStatement) {
-		var renamed TableID
-		if alter, ok := cmd.Change.(*AlterTable); ok {
-			renamed, _ = s.Namespace.tables.Get(cmp.Or(alter.RenameTo, alter.Name))
-		}
-		s.statements = s.statements.Edit()
-		s.statements.Put(cmd.Statement, renamed)
-		s.statements.Trim(statementWindow, func(TableID) bool { return false })
+// rememberStatement records the result of a command that was just applied, so that a retry has no second effect.
+func (s *State) rememberStatement(id string, r Result) {
+	if id == "" {
 		return
 	}
-
-	name := cmd.statementTable()
-	if name == "" {
-		return
+	done := statement{Version: r.Version, Time: s.time}
+	if r.Table != nil {
+		done.Table = r.Table.ID
 	}
 
-	done := &CommitSegments{Producers: []wire.BatchID{{Producer: cmd.Statement, Seq: 1}}}
-	if id, ok := s.Namespace.tables.Get(name); ok {
-		old, _ := s.TableStore.tables.Get(id)
-		t := *old
-		t.remember(done, t.newest.Version, s.time)
-		s.TableStore.set(&t)
-	} else if d := s.TableStore.lastDropped(name); d != nil {
-		t := *d.table
-		t.remember(done, t.newest.Version, s.time)
-		edit(&s.TableStore.dropped).Set(t.id, &droppedTable{&t, d.at, d.by})
-	}
+	s.statements = s.statements.Edit()
+	s.statements.Put(id, done)
+	s.statements.Trim(statementWindow, func(oldest statement) bool {
+		if s.forgot.Before(oldest.Time) {
+			s.forgot = oldest.Time
+		}
+		return false
+	})
 }
 
-// HasCommitted reports whether the transaction with an id was committed, as long as the catalog remembers it.
+// HasCommitted reports whether the transaction with an id was committed, as long as the catalog remembers it. Only a Fence can
+// tell that it was not.
 func (s *State) HasCommitted(id string) bool {
 	_, ok := s.statements.Get(id)
-	return ok && id != ""
-}
-
-// statementTable returns the table that the command's DDL statement changes, or "".
-func (c Command) statementTable() string {
-	names := c.TableNames()
-	if c.Statement == "" || len(names) == 0 {
-		return ""
-	}
-	return names[0]
+	return ok
 }

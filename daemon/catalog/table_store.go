@@ -124,11 +124,15 @@ func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved 
 // may be later than this batch. The catalog remembers the producerWindow most recent producers of each table.
 func (ts *TableStore) CommittedBatch(id TableID, batch wire.BatchID) (Version, bool) {
 	t, ok := ts.tables.Get(id)
-	if !ok || batch.Producer == "" || failpoint.On(failpoint.ForgetBatches) {
+	if !ok {
 		return 0, false
 	}
+	return t.committedBatch(batch)
+}
+
+func (t *table) committedBatch(batch wire.BatchID) (Version, bool) {
 	p, ok := t.producers.Get(batch.Producer)
-	if !ok || batch.Seq > p.seq {
+	if !ok || batch.Seq > p.seq || failpoint.On(failpoint.ForgetBatches) {
 		return 0, false
 	}
 	return p.version, true

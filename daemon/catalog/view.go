@@ -14,7 +14,7 @@ func init() { register(&CreateView{}, &DropView{}) }
 // CreateView stores a view. The proposer has validated the query, because the catalog cannot parse SQL.
 type CreateView struct{ wire.CreateView }
 
-func (*CreateView) kind() kind { return kind{"create_view", transactional | namespaceStatement} }
+func (*CreateView) kind() kind { return kind{"create_view", transactional} }
 
 func (c *CreateView) audit(*State, Result) audit.Entry {
 	return audit.Entry{Change: "view create", Object: c.Name}
@@ -53,7 +53,7 @@ func (c *CreateView) apply(s *State) (Result, error) {
 type DropView wire.DropView
 
 func (*DropView) kind() kind {
-	return kind{"drop_view", transactional | namespaceStatement | onFullDisk}
+	return kind{"drop_view", transactional | onFullDisk}
 }
 
 func (c *DropView) audit(*State, Result) audit.Entry {
@@ -70,7 +70,7 @@ func (c *DropView) apply(s *State) (Result, error) {
 	case c.IfExists:
 		return Result{Duplicate: true}, nil
 	}
-	near := fault.DidYouMean(c.Name, s.Namespace.views.Keys())
+	near := suggest(c.Name, s.Namespace.views.Keys())
 	return Result{}, fault.Errorf(fault.TableNotFound, "view %q does not exist%s", c.Name, near).WithHint("tarn table list")
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -19,22 +20,28 @@ func (n *Node) checkSchema(ctx context.Context, name string) error {
 	if err != nil || view.Namespace.HasSchema(name) {
 		return err
 	}
-	return fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", name, fault.DidYouMean(name, view.Namespace.Schemas())).
+	return fault.Errorf(fault.TableNotFound, "schema %q does not exist%s", name, fault.DidYouMean(name, access.Schemas(ctx, view))).
 		WithHint("CREATE SCHEMA %s", expr.Col(name))
 }
 
 // changeNames creates a view, or creates or drops a schema.
 func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 	var change catalog.Change
+	var err error
 	switch {
 	case c.CreateView != nil:
 		return n.createView(ctx, c.CreateView)
 	case c.CreateSchema != nil:
 		change = (*catalog.CreateSchema)(c.CreateSchema)
+		err = access.Authorize(ctx, c.CreateSchema.Name, access.Alter)
 	default:
 		change = (*catalog.DropSchema)(c.DropSchema)
+		err = access.AuthorizeSchema(ctx, c.DropSchema.Name)
 	}
-	_, err := n.Propose(ctx, catalog.Command{Change: change})
+	if err != nil {
+		return err
+	}
+	_, err = n.Propose(ctx, catalog.Command{Change: change})
 	return err
 }
 

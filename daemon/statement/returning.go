@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -233,13 +234,17 @@ func (n *Node) Schema(ctx context.Context, c *sql.Change) (*arrow.Schema, error)
 }
 
 // Result returns the result of a statement after Run: its RETURNING rows, or else the affected row count.
-func (n *Node) Result(r *wire.Receipt) (*arrow.Schema, []arrow.RecordBatch, error) {
+func (n *Node) Result(ctx context.Context, r *wire.Receipt) (*arrow.Schema, []arrow.RecordBatch, error) {
 	if n.returning == nil {
 		return countSchema, []arrow.RecordBatch{countOf(r)}, nil
 	}
+	if r.Duplicate && !n.repeatable && replica.TransactionOf(ctx) != nil {
+		return nil, nil, fault.Errorf(fault.Conflict, "the statement has run before in this transaction, and the rows of RETURNING are not kept; nothing was committed").
+			WithHint("ROLLBACK, and run the transaction again")
+	}
 	if r.Duplicate && !n.repeatable {
 		name := expr.Col(n.returning.Table)
-		return nil, nil, fault.Errorf(fault.VersionNotFound, "the statement was already committed, as version %d of table %s, but the rows of RETURNING were lost with the connection", r.Version, name).
+		return nil, nil, fault.Errorf(fault.OutcomeUnknown, "the statement was already committed, as version %d of table %s, but the rows of RETURNING were lost with the connection", r.Version, name).
 			WithHint("do not run it again; the new rows: SELECT * FROM %s AS OF VERSION %d EXCEPT ALL SELECT * FROM %s AS OF VERSION %d", name, r.Version, name, r.Version-1)
 	}
 	return n.answer.schema, n.answer.batches, nil

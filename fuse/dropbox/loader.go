@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 )
@@ -92,7 +91,7 @@ var permanent = append([]fault.Code{
 
 func isPermanent(err error) bool {
 	var local *fs.PathError // of the spool, such as too many open files
-	if errors.As(err, &local) || errors.Is(err, client.ErrUnknownOutcome) {
+	if errors.As(err, &local) {
 		return false
 	}
 	return slices.Contains(permanent, fault.FromError(err).Code)

@@ -122,7 +122,7 @@ func (l *fakeLake) LoadOnce(_ context.Context, _ string, once client.Once, batch
 		l.loseAnswer = false
 		l.loseCommit = false
 		l.down = errDown
-		return wire.Receipt{}, fault.Errorf(fault.Unavailable, "no receipt: %w", client.ErrUnknownOutcome)
+		return wire.Receipt{}, fault.Errorf(fault.OutcomeUnknown, "no receipt")
 	}
 	return r, nil
 }

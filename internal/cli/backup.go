@@ -75,7 +75,7 @@ func repeat(ctx context.Context, conn *connection, term *terminal, every string,
 	}
 	for {
 		err := once()
-		if err != nil && !fault.FromError(err).Retryable() {
+		if err != nil && !fault.FromError(err).Retryable() && !fault.IsCode(err, fault.OutcomeUnknown) {
 			return err
 		}
 		if err != nil {

@@ -223,7 +223,7 @@ func runIngest(ctx context.Context, term *terminal, n *client.Client, opts load.
 	bar.stop()
 
 	switch {
-	case errors.Is(err, client.ErrUnknownOutcome):
+	case fault.IsCode(err, fault.OutcomeUnknown):
 		return reportUnknown(term.stderr, opts, result, err)
 	case err != nil:
 		reportFailure(term.stderr, opts, result, err)

@@ -29,7 +29,7 @@ func run(ctx context.Context, args []string, term terminal) int {
 		return 0
 	case errors.Is(err, syscall.EPIPE):
 		return exitBrokenPipe // the reader closed the pipe
-	case ctx.Err() != nil && (errors.Is(err, context.Canceled) || fault.IsCode(err, fault.Canceled)):
+	case ctx.Err() != nil && !fault.IsCode(err, fault.OutcomeUnknown) && (errors.Is(err, context.Canceled) || fault.IsCode(err, fault.Canceled)):
 		fmt.Fprintln(term.stderr, "tarn: interrupted")
 		return fault.ExitCode(fault.Errorf(fault.Canceled, "interrupted"))
 	}

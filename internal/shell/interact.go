@@ -46,7 +46,7 @@ func (s *Shell) Interact(ctx context.Context) error {
 		switch {
 		case errors.Is(err, errQuit):
 			return nil
-		case errors.Is(err, context.Canceled):
+		case errors.Is(err, context.Canceled) && !fault.IsCode(err, fault.OutcomeUnknown):
 			fmt.Fprintln(s.Printer.Out, "canceled")
 		case err != nil:
 			s.Report(inShell(err))

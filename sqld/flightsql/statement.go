@@ -2,8 +2,8 @@ package flightsql
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -43,7 +43,7 @@ func (s *service) start(ctx context.Context, statement wire.Statement, transacti
 	}
 	if outline.ReturnsRows() && outline.Verb() != "SET" && outline.Verb() != "RESET" {
 		found, err = s.schemaOf(ctx, statement)
-		t.Query.ID = rand.Text() // makes a second use of a write's ticket a no-op
+		t.Query.ID = wire.NewID(time.Now()) // makes a second use of a write's ticket a no-op
 	} else {
 		var rows int64
 		rows, err = s.update(ctx, statement)

@@ -105,10 +105,10 @@ func coded(err error) *codedError {
 	return &codedError{code: cmp.Or(string(f.State), codes[f.Code]), message: f.Message, hint: f.Hint}
 }
 
-// because returns the cancellation cause if ctx was canceled, and otherwise err.
+// because returns the cancellation cause if ctx was canceled, and otherwise err. An unknown outcome is never replaced.
 func because(ctx context.Context, err error) error {
 	var e *codedError
-	if err != nil && errors.As(context.Cause(ctx), &e) {
+	if err != nil && !fault.IsCode(err, fault.OutcomeUnknown) && errors.As(context.Cause(ctx), &e) {
 		return e
 	}
 	return err

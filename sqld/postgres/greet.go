@@ -106,6 +106,7 @@ func (n *session) open(ctx context.Context, parameters map[string]string) (err e
 	if err != nil {
 		return err
 	}
+	n.newKey(token)
 
 	ctx, cancel := context.WithTimeout(ctx, greetingTime)
 	defer cancel()

@@ -31,8 +31,8 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 	}
 	schemas := map[string]string{}
 	if s.hasTemporary {
-		schemas["pg_temp"] = s.temporarySchema()
-		path = slices.Insert(path, 0, s.temporarySchema())
+		schemas["pg_temp"] = s.key.Schema()
+		path = slices.Insert(path, 0, s.key.Schema())
 	}
 
 	places := map[string]int{} // in path, by table

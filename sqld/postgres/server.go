@@ -47,7 +47,7 @@ type Server struct {
 	port    *share.Port
 	running sync.WaitGroup
 
-	temporary string // name prefix of the schemas for temporary tables
+	name string // distinguishes its temporary schemas from those of other servers
 
 	mu       sync.Mutex
 	sessions map[uint32]*session
@@ -70,7 +70,7 @@ func New(cfg Config) (*Server, error) {
 
 // Serve accepts clients until the listener is closed.
 func (s *Server) Serve(l net.Listener) error {
-	s.temporary = temporaryPrefix(l)
+	s.name = serverName(l)
 	l = s.port.Listen(l)
 	for {
 		accepted, err := l.Accept()

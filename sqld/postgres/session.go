@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -45,7 +46,8 @@ type session struct {
 
 	next pgproto3.FrontendMessage // received, but not answered yet; nil: none
 
-	hasTemporary bool // its schema for temporary tables exists
+	key          wire.SessionKey // to its temporary tables
+	hasTemporary bool            // its schema for temporary tables exists
 
 	mu      sync.Mutex
 	running *portal
@@ -313,6 +315,9 @@ func (s *session) run(p *portal, work func() error) error {
 	if lake.IsFatal(err) {
 		s.server.cfg.Logger.Error("DuckDB has failed", "statement", p.statement.String(), "error", err)
 		s.server.renew(db)
+	}
+	if err != nil && p.job.changes != "" && p.rows != nil && s.tx.node == nil { // it has committed by itself
+		return fault.ResultLost(err)
 	}
 	return inClientTerms(p.statement, s.exact(p, because(p.ctx, err)))
 }

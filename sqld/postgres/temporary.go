@@ -2,36 +2,35 @@ package postgres
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/sha256"
 	"fmt"
-	"hash/fnv"
 	"net"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"google.golang.org/grpc/metadata"
 )
 
 // A temporary table is a table of the cluster, in a schema that belongs to the session and ends with it:
 //
-//	CREATE TEMP TABLE lines AS SELECT …    creates temp_5a1fe2c3_4d2.lines
+//	CREATE TEMP TABLE lines AS SELECT …    creates temp_5a1f…_4d2e….lines
 //	SELECT count(*) FROM lines             reads it
 //
-// So the nodes run all statements on it, and it may be as large as any table.
+// So the nodes run all statements on it, and it may be as large as any table. They refuse access without the session's key.
 
-// temporaryPrefix returns the name prefix of a server's temporary schemas. It is stable across restarts, so that the server can
-// clean up after a crash.
-func temporaryPrefix(l net.Listener) string {
+// serverName returns a name that is stable across restarts, so that the server can clean up after a crash.
+func serverName(l net.Listener) string {
 	host, _ := os.Hostname() // "" is a name, too
-	h := fnv.New32a()
-	_, _ = fmt.Fprintln(h, host, l.Addr()) // never fails
-	return fmt.Sprintf("temp_%08x_", h.Sum32())
+	return fmt.Sprint(host, " ", l.Addr())
 }
 
-func (s *session) temporarySchema() string {
-	return s.server.temporary + strconv.FormatUint(uint64(s.id), 16)
+// newKey gives the session the key to its temporary tables, and sends it with all calls. token is the user's access token, if any.
+func (s *session) newKey(token string) {
+	s.key = wire.SessionKey(fmt.Sprintf("%x:%s", sha256.Sum256([]byte(s.server.name+" "+token)), rand.Text()))
+	s.ctx = metadata.AppendToOutgoingContext(s.ctx, wire.SessionHeader, string(s.key))
 }
 
 // createdTemporary strips TEMP or TEMPORARY from a CREATE of a temporary table or view. It returns false for other statements.
@@ -52,7 +51,7 @@ func (s *session) createTemporary(st syntax.Statement, parameters wire.Parameter
 	if st.Is(name, "if", "not", "exists") {
 		name += 3
 	}
-	schema := s.temporarySchema()
+	schema := s.key.Schema()
 	switch {
 	case name >= len(st.Tokens):
 		return job{}, errorf(syntaxError, "the name of the temporary table is missing")
@@ -100,7 +99,7 @@ func (s *session) openTemporary(ctx context.Context) error {
 		return err
 	}
 	for _, schema := range list.Schemas {
-		if s.server.isAbandoned(schema) {
+		if s.key.Owns(schema) && !s.server.hasSession(schema) {
 			if err := s.dropSchema(ctx, schema); err != nil {
 				return err
 			}
@@ -111,20 +110,20 @@ func (s *session) openTemporary(ctx context.Context) error {
 }
 
 func (s *session) createSchema(ctx context.Context) error {
-	_, err := s.node.SQL(ctx, "CREATE SCHEMA IF NOT EXISTS "+s.temporarySchema())
+	_, err := s.node.SQL(ctx, "CREATE SCHEMA IF NOT EXISTS "+s.key.Schema())
 	return err
 }
 
-// isAbandoned reports whether a schema holds the temporary tables of a session that no longer exists.
-func (s *Server) isAbandoned(schema string) bool {
-	id, ours := strings.CutPrefix(schema, s.temporary)
-	number, err := strconv.ParseUint(id, 16, 32)
-	if !ours || err != nil {
-		return false
-	}
+// hasSession reports whether a temporary schema belongs to an open session.
+func (s *Server) hasSession(schema string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.sessions[uint32(number)] == nil
+	for _, n := range s.sessions {
+		if n.key.Schema() == schema {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *session) dropSchema(ctx context.Context, schema string) error {
@@ -137,7 +136,7 @@ func (s *session) discardTemporary(ctx context.Context) error {
 	if !s.hasTemporary {
 		return nil
 	}
-	err := s.dropSchema(ctx, s.temporarySchema())
+	err := s.dropSchema(ctx, s.key.Schema())
 	s.hasTemporary = err != nil || s.tx.node != nil // a rollback brings them back
 	return err
 }
@@ -147,7 +146,7 @@ func (s *session) dropTemporary() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), dropTime)
 	defer cancel()
 	if err := s.discardTemporary(ctx); err != nil {
-		s.server.cfg.Logger.Warn("cannot drop temporary tables", "schema", s.temporarySchema(), "error", err)
+		s.server.cfg.Logger.Warn("cannot drop temporary tables", "schema", s.key.Schema(), "error", err)
 	}
 }
 

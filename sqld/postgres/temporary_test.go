@@ -43,6 +43,16 @@ func TestTemporaryTables(t *testing.T) {
 	if err := other.QueryRow(t.Context(), "SELECT count(*) FROM orders").Scan(&theirs); err != nil || theirs != orders {
 		t.Errorf("another session has %d orders, %v", theirs, err)
 	}
+	var schema string
+	if err := c.QueryRow(t.Context(), "SELECT schemaname FROM pg_tables WHERE tablename = 'larger'").Scan(&schema); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := other.Exec(t.Context(), "DELETE FROM "+schema+".larger"); err == nil || !strings.Contains(err.Error(), "42501") {
+		t.Errorf("another session deletes the rows: %v", err)
+	}
+	if err := other.QueryRow(t.Context(), "SELECT count(*) FROM pg_class WHERE relname = 'larger'").Scan(&theirs); err != nil || theirs != 0 {
+		t.Errorf("another session lists the table: %d, %v", theirs, err)
+	}
 
 	for _, ended := range []*pgx.Conn{c, other} {
 		if err := ended.Close(t.Context()); err != nil {
@@ -61,8 +71,18 @@ func TestTemporaryTables(t *testing.T) {
 func TestAbandonedTemporaryTables(t *testing.T) {
 	l := startLake(t, nil)
 	c := l.dial(t, "sslmode=disable")
-	schema := l.temporary + "1"
-	for _, statement := range []string{"CREATE SCHEMA " + schema, "CREATE SCHEMA temp_1", "CREATE TEMP TABLE t (id BIGINT)"} {
+	crashed := &session{server: l.Server, ctx: t.Context()}
+	crashed.newKey("")
+	schema := crashed.key.Schema()
+	node, err := l.cfg.Dial(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	if _, err := node.SQL(crashed.ctx, "CREATE SCHEMA "+schema); err != nil {
+		t.Fatal(err)
+	}
+	for _, statement := range []string{"CREATE SCHEMA temp_1", "CREATE TEMP TABLE t (id BIGINT)"} {
 		if _, err := c.Exec(t.Context(), statement); err != nil {
 			t.Fatalf("%s: %v", statement, err)
 		}

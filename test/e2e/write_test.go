@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -131,7 +130,7 @@ func TestWritesOutliveNodes(t *testing.T) {
 				default:
 				}
 				err := write(t, cl, i)
-				if err != nil && !errors.Is(err, client.ErrUnknownOutcome) && !fault.IsCode(err, fault.Unavailable) {
+				if err != nil && !fault.IsCode(err, fault.OutcomeUnknown) && !fault.IsCode(err, fault.Unavailable) {
 					t.Errorf("statement %d: %v", i, err)
 				}
 				if err != nil {

@@ -7,7 +7,6 @@ import json
 import random
 import threading
 import time
-import uuid
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from typing import Any, NamedTuple
@@ -18,6 +17,7 @@ import pyarrow.flight as flight
 from .connection import Connection
 from .error import Error, FlightFailure, error, from_flight
 from .interrupt import interruptible
+from .write import Write
 
 # Writes up to this size join a group commit with other clients. Larger writes get their own commit, so that they are atomic.
 _GROUPED_BYTES = 1 << 20
@@ -28,6 +28,9 @@ _MESSAGE_BYTES = 2 << 20
 # The initial and maximum backoff between attempts, in seconds.
 _FIRST_PAUSE = 0.02
 _LAST_PAUSE = 1.0
+
+# Seconds for which a producer id is used, because the catalog may reject ids that are older than an hour.
+_PRODUCER_SECONDS = 600
 
 
 class Receipt(NamedTuple):
@@ -63,8 +66,9 @@ class Appender:
         """Adds rows, and retries for up to timeout seconds while no node is available."""
         if key is None and change.mode != "replace" and _size(rows) <= _GROUPED_BYTES:
             return self._append_grouped(table, rows, timeout, change.mode)
-        load = _Load(self._connection, table, rows, key, change)
-        return self._retry(load.send, load.stop, timeout)
+        write = Write()
+        load = _Load(self._connection, table, rows, key, change, write.id)
+        return self._write(write, load.send, load.stop, timeout)
 
     def close(self) -> None:
         """Closes the idle streams."""
@@ -78,21 +82,32 @@ class Appender:
         with self._lock:
             idle = self._idle.setdefault((table, mode), [])
             producer = idle.pop() if idle else _Producer(self._connection, table, mode)
-        producer.begin()
+        write = producer.begin()
         batch = _one_batch(rows)
-        receipt = self._retry(lambda client: producer.send(client, batch), lambda: None, timeout)
+        receipt = self._write(write, lambda client: producer.send(client, batch), lambda: None, timeout)
         with self._lock:  # a producer is not reused after an error, because its sequence number may have been consumed
             idle.append(producer)
         return receipt
 
-    def _retry(self, send: Callable[[flight.FlightClient], Receipt], stop: Callable[[], None], timeout: float) -> Receipt:
+    def _write(self, write: Write, send: Callable[[flight.FlightClient], Receipt], stop: Callable[[], None], timeout: float) -> Receipt:
+        try:
+            return self._retry(write, send, stop, timeout)
+        except Error as failure:
+            return Receipt(self._connection.resolve(write, failure)["version"], 0, duplicate=True)
+        except KeyboardInterrupt:
+            self._connection.interrupt(write)
+            raise
+
+    def _retry(self, write: Write, send: Callable[[flight.FlightClient], Receipt], stop: Callable[[], None], timeout: float) -> Receipt:
         end = time.monotonic() + timeout
         pause = _FIRST_PAUSE
         while True:
             failure, client = self._attempt(send, stop)
             if isinstance(failure, Receipt):
                 return failure
-            if not failure.is_retryable or time.monotonic() + pause > end:
+            if client is not None:
+                write.note(failure)
+            if not (failure.is_retryable or failure.code == "OUTCOME_UNKNOWN" and pause < _LAST_PAUSE) or time.monotonic() + pause > end:
                 raise failure
             if client is not None and (failure.is_lost or failure.is_unable):
                 self._connection.leave(client, skip=failure.is_unable)
@@ -116,23 +131,24 @@ class _Producer:
     def __init__(self, connection: Connection, table: str, mode: str) -> None:
         self._connection = connection
         self._put = {"table": table, "mode": mode, "each": True}
-        self._id = str(uuid.uuid4())
-        self._number = 0
-        self._began = 0.0  # when the current batch was first sent
+        self._write = Write(number=0)  # the current batch
+        self._renewed = self._write.began  # when the producer got its id
+        self._sent = False
         self._stream: _Stream | None = None
 
-    def begin(self) -> None:
+    def begin(self) -> Write:
         """Begins the next batch."""
-        self._number += 1
-        self._began = 0.0
+        self._sent = False
+        self._write = Write(self._write.id, self._write.number + 1)
+        if self._write.began - self._renewed > _PRODUCER_SECONDS:
+            self._write = Write()
+            self._renewed = self._write.began
+        return self._write
 
     def send(self, client: flight.FlightClient, batch: pa.RecordBatch) -> Receipt:
         """Sends the current batch, for the first time or again."""
-        sent: dict[str, Any] = {"producer": self._id, "seq": self._number}
-        if self._began:
-            sent["waited_ns"] = int(1e9 * (time.monotonic() - self._began))
-        else:
-            self._began = time.monotonic()
+        sent = self._write.sent(again=self._sent)
+        self._sent = True
 
         stream = self._stream
         self._stream = None  # it is used again only if this succeeds
@@ -156,11 +172,11 @@ class _Producer:
 class _Load:
     """Rows that form one commit. An idempotency key ensures that they are added only once."""
 
-    def __init__(self, connection: Connection, table: str, rows: pa.Table, key: str | None, change: Change) -> None:
+    def __init__(self, connection: Connection, table: str, rows: pa.Table, key: str | None, change: Change, write: str) -> None:
         self._connection = connection
         self._rows = rows
         mode = "load" if change.mode == "append" else change.mode
-        self._put = {"table": table, "mode": mode, "key": key or str(uuid.uuid4()), "where": change.where}
+        self._put = {"table": table, "mode": mode, "id": write, "key": key or write, "where": change.where}
         self._content = _hash(rows) if key else ""
         self._may_be_known = key is not None
         self._stopped = False
@@ -174,7 +190,7 @@ class _Load:
         if self._may_be_known and (known := self._find(client)):
             return known
         self._may_be_known = True
-        with closing(self._open(client)) as stream:
+        with closing(_Stream(self._connection, client, self._put, self._rows.schema)) as stream:
             complete = False
             try:
                 for batch in _slices(self._rows):
@@ -193,7 +209,8 @@ class _Load:
 
         The node answers a known key at once, and pyarrow loses that answer if it is still writing.
         """
-        with closing(self._open(client)) as stream:
+        probe = {"table": self._put["table"], "key": self._put["key"]}  # a replacement without rows would delete rows
+        with closing(_Stream(self._connection, client, probe, self._rows.schema)) as stream:
             stream.end(None)
             receipt = stream.receipt()
         if receipt.duplicate and self._content and stream.content not in ("", self._content):
@@ -203,9 +220,6 @@ class _Load:
                 "use a new key for new rows",
             )
         return receipt if receipt.duplicate else None
-
-    def _open(self, client: flight.FlightClient) -> _Stream:
-        return _Stream(self._connection, client, self._put, self._rows.schema)
 
 
 class _Stream:

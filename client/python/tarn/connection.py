@@ -7,6 +7,7 @@ import json
 import re
 import threading
 import time
+import warnings
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, TypeVar
@@ -14,8 +15,9 @@ from typing import Any, TypeVar
 import pyarrow.flight as flight
 
 from .credentials import Credentials, check_loopback
-from .error import Error, FlightFailure, error, from_flight
+from .error import Error, FlightFailure, error, from_flight, result_lost, unknown_outcome
 from .interrupt import interruptible
+from .write import Write
 
 T = TypeVar("T")
 Headers = list[tuple[bytes, bytes]]
@@ -24,6 +26,9 @@ DEFAULT_ADDRESS = "127.0.0.1:7460"
 
 # Seconds to wait for the first answer of a node.
 CONNECT_SECONDS = 5.0
+
+# Seconds to wait for the outcome of a write that has no answer.
+_RESOLVE_SECONDS = 5.0
 
 # Marks the retry of a call during which a node died, because the call may have crashed it.
 _suspect = (b"tarn-suspect", b"1")
@@ -43,6 +48,8 @@ class Connection:
         self.addresses = [address.strip() for address in addresses.split(",")]
         self.credentials = credentials
         self.session = Session()
+        self.aborted: Error | None = None  # of a write that may or may not be part of the transaction
+        self._in_transaction = False
         self._headers = credentials.headers()
         self._options = credentials.options()
         self._lock = threading.Lock()
@@ -59,6 +66,7 @@ class Connection:
     def within(self, transaction: str) -> Connection:
         """Returns a connection whose calls belong to a transaction."""
         inside = copy.copy(self)
+        inside._in_transaction = True
         inside._headers = [*self._headers, (b"tarn-transaction", transaction.encode())]
         return inside
 
@@ -125,11 +133,11 @@ class Connection:
         reasons = "; ".join(f"{a}: {e.message}" for a, e in zip(self.addresses, failures))
         return error("UNAVAILABLE", f"none of {len(self.addresses)} nodes answers: {reasons}", hint)
 
-    def repeat(self, call: Callable[[flight.FlightClient, Headers], T]) -> T:
+    def repeat(self, call: Callable[[flight.FlightClient, Headers], T], write: Write | None = None) -> T:
         """Returns call(client, headers). If the node stops or is unavailable, the call fails over to another node.
 
         A node that died during the call may have been crashed by it. The call is then retried only once, and marked
-        as suspect.
+        as suspect. write records the failed attempts.
         """
         headers: Headers = []
         for left in range(len(self.addresses), -1, -1):
@@ -138,6 +146,8 @@ class Connection:
                 return call(client, headers)
             except FlightFailure as cause:
                 failure = from_flight(cause)
+            if write is not None:
+                write.note(failure)
             self._after(failure, client, left, bool(headers))
             if failure.is_lost:
                 headers = [_suspect]
@@ -146,7 +156,7 @@ class Connection:
     def _after(self, failure: Error, client: flight.FlightClient, left: int, suspect: bool) -> None:
         """Abandons the node if the call may be retried on another node, and otherwise raises the failure."""
         other = failure.is_unable and len(self.addresses) > 1
-        if not other and not failure.is_lost and failure.code != "CANCELED":
+        if not other and not failure.is_lost and failure.code not in ("CANCELED", "OUTCOME_UNKNOWN"):
             raise failure
         self.leave(client, skip=failure.is_unable)
         if failure.is_lost and suspect:
@@ -159,18 +169,70 @@ class Connection:
         if left == 0:
             raise failure
 
-    def act(self, action: str, request: Any, repeatable: bool = True) -> Any:
-        """Runs an action of the node, and returns its answer."""
+    def act(self, action: str, request: Any, write: Write | None = None, timeout: float | None = None) -> Any:
+        """Runs an action that may be repeated, and returns its answer. write identifies an action that changes something."""
+        named = [] if write is None else [(b"tarn-statement", write.id.encode())]
 
         def call(client: flight.FlightClient, headers: Headers) -> Any:
-            return _act(client, action, request, self.call_options(headers))
+            return _act(client, action, request, self.call_options(headers + named, timeout))
 
-        if repeatable:
-            return interruptible(lambda: self.repeat(call), lambda: None)
+        return interruptible(lambda: self.repeat(call, write), lambda: None)
+
+    def change(self, action: str, request: Any) -> Any:
+        """Runs an action that changes a table, at most once, and returns its answer."""
+        write = Write()
+        return self.write_once(write, lambda: self.act(action, request, write))
+
+    def write_once(self, write: Write, run: Callable[[], T]) -> T:
+        """Returns run(). If that fails although the write was committed, it calls run again, only for the result."""
         try:
-            return interruptible(lambda: call(self.client(), []), lambda: None)
-        except FlightFailure as cause:
-            raise from_flight(cause) from None
+            return run()
+        except Error as failure:
+            self.resolve(write, failure)
+        except KeyboardInterrupt:
+            self.interrupt(write)
+            raise
+
+        try:
+            return run()
+        except Error as failure:
+            raise result_lost(failure) from None
+
+    def resolve(self, write: Write, failure: Error) -> dict[str, Any]:
+        """Returns the outcome of a write that was committed despite its failure. Otherwise it prevents the commit, and raises an Error."""
+        if not write.in_doubt:
+            raise failure from None
+        final = failure
+        if failure.code == "OUTCOME_UNKNOWN":
+            final = error("UNAVAILABLE", "the node could not complete the write; nothing was committed", "run it again")
+        if self._in_transaction:
+            self.aborted = final
+            raise final from None
+
+        try:
+            outcome: dict[str, Any] = self.act("tarn.write.resolve", write.sent(), timeout=_RESOLVE_SECONDS)
+        except Error:
+            raise unknown_outcome(failure) from None
+        if not outcome["committed"]:
+            raise final from None
+        return outcome
+
+    def lose_result(self, failure: Error) -> Error:
+        """Returns the error for a write that has run, but whose result cannot be read."""
+        if not self._in_transaction:
+            return result_lost(failure)
+        self.aborted = failure
+        return failure
+
+    def interrupt(self, write: Write) -> None:
+        """Prevents the commit of a write after Ctrl-C, and warns if it is too late."""
+        write.in_doubt = True
+        try:
+            self.resolve(write, error("CANCELED", "interrupted"))
+            warnings.warn("the interrupted write was committed", stacklevel=2)
+        except Error as failure:
+            if failure.code == "OUTCOME_UNKNOWN":
+                warnings.warn("the outcome of the interrupted write is unknown", stacklevel=2)
 
     def cancel(self, client: flight.FlightClient, statement: str) -> None:
         """Cancels a running statement. Errors are ignored, because nothing more can be done."""

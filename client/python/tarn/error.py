@@ -14,7 +14,7 @@ class Error(Exception):
     """An error of a node or of this package.
 
     code is a stable identifier, such as TABLE_NOT_FOUND: see the list in docs/reference/cli.md. message says what failed and why, and
-    hint is the next step, or "".
+    hint is the next step, or "". A write that fails has changed nothing and never will, unless the code is OUTCOME_UNKNOWN.
     """
 
     def __init__(self, message: str, code: str = "INTERNAL", hint: str = "", answered: bool = True) -> None:
@@ -33,6 +33,11 @@ class Error(Exception):
     def is_unable(self) -> bool:
         """Whether the node answered that it cannot serve any call now."""
         return self.code == "UNAVAILABLE" and self._answered
+
+    @property
+    def is_rejection(self) -> bool:
+        """Whether the node answered that this attempt has had no effect."""
+        return self._answered and self.code not in ("OUTCOME_UNKNOWN", "CANCELED", "DEADLINE_EXCEEDED", "INTERNAL")
 
     @property
     def is_retryable(self) -> bool:
@@ -93,6 +98,20 @@ _classes: dict[str, type[Error]] = {
 def error(code: str, message: str, hint: str = "", answered: bool = True) -> Error:
     """Returns an error of the class that belongs to its code."""
     return _classes.get(code, OperationalError)(message, code, hint, answered)
+
+
+def unknown_outcome(failure: Error) -> Error:
+    """Returns the error for a write that has failed, but may still have been committed."""
+    if failure.code == "OUTCOME_UNKNOWN":
+        return failure
+    return error("OUTCOME_UNKNOWN", f"the outcome is unknown: {failure.message}", "tarn table history TABLE shows whether the write was committed")
+
+
+def result_lost(failure: Error) -> Error:
+    """Returns the error for a write that was committed, but whose result cannot be read."""
+    if failure.code == "OUTCOME_UNKNOWN":
+        return failure
+    return error("OUTCOME_UNKNOWN", f"the write was committed, but its result was lost: {failure.message}", "do not run it again")
 
 
 # The exceptions that pyarrow raises for a failed call.

@@ -146,7 +146,7 @@ class Lake:
         """Returns the schema of a table, after creating the table if create is set."""
         if create:
             fields = [{"id": i + 1, "name": f.name, "type": type_text(f.type), "nullable": True} for i, f in enumerate(rows.schema)]
-            self._connection.act("tarn.table.create", {"name": table, "fields": fields, "if_not_exists": True}, repeatable=False)
+            self._connection.change("tarn.table.create", {"name": table, "fields": fields, "if_not_exists": True})
         try:
             return self._schema_of(flight.FlightDescriptor.for_path(table))
         except Error as failure:

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import json
-import time
-import uuid
+import re
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
@@ -15,8 +14,12 @@ from .connection import Connection, Headers, waited
 from .error import Error, FlightFailure, error, from_flight
 from .interrupt import interruptible
 from .parameters import encode
+from .write import Write
 
 T = TypeVar("T")
+
+# Matches statements that certainly change no table. Only the node parses SQL, so all others count as writes until it answers.
+_query = re.compile(r"[\s(]*(select|from|values|show|describe|set|with\b(?!.*\b(insert|update|delete|merge)\b))\b", re.IGNORECASE | re.DOTALL)
 
 
 def request(connection: Connection, text: str, rows: Sequence[Sequence[Any]]) -> bytes:
@@ -40,12 +43,11 @@ class Statement:
     def __init__(self, connection: Connection, text: str, rows: Sequence[Sequence[Any]]) -> None:
         self._connection = connection
         self._request = request(connection, text, rows)
-        self._id = str(uuid.uuid4())
-        self._began = time.monotonic()
+        self._write = Write()
         self._sent = False
         self._client: flight.FlightClient | None = None
         self._reader: flight.FlightStreamReader | None = None
-        self.schema: pa.Schema = self._run(lambda reader: reader.schema)
+        self.schema: pa.Schema = self._start() if _query.match(text) else connection.write_once(self._write, self._start)
 
         labels = self.schema.metadata or {}
         self.is_write = b"tarn.command" in labels
@@ -61,7 +63,10 @@ class Statement:
             self.close()
             return table
 
-        return self._run(read)
+        try:
+            return self._run(read)
+        except Error as failure:
+            raise self._read_error(failure) from None
 
     def read_batch(self) -> pa.RecordBatch | None:
         """Returns the next rows, or None at the end."""
@@ -75,7 +80,7 @@ class Statement:
             return None
         except FlightFailure as cause:
             self.close()
-            raise from_flight(cause) from None
+            raise self._read_error(from_flight(cause)) from None
 
     def close(self) -> None:
         """Cancels the statement, if it is still running."""
@@ -83,6 +88,9 @@ class Statement:
         self._reader = None
         if reader is not None:
             reader.cancel()
+
+    def _start(self) -> pa.Schema:
+        return self._run(lambda reader: reader.schema)
 
     def _run(self, use: Callable[[flight.FlightStreamReader], T]) -> T:
         def call(client: flight.FlightClient, headers: Headers) -> T:
@@ -95,28 +103,18 @@ class Statement:
                 self._reader = None
                 raise
 
-        try:
-            return interruptible(lambda: self._connection.repeat(call), self._cancel)
-        except Error as failure:
-            raise self._outcome(failure) from None
+        return interruptible(lambda: self._connection.repeat(call, self._write), self._cancel)
 
     def _options(self, headers: Headers) -> flight.FlightCallOptions:
-        headers = headers + [(b"tarn-statement", self._id.encode())]
+        headers = headers + [(b"tarn-statement", self._write.id.encode())]
         if self._sent:
-            headers.append((b"tarn-waited", waited(self._began)))
+            headers.append((b"tarn-waited", waited(self._write.began)))
         self._sent = True
         return self._connection.call_options(headers)
 
     def _cancel(self) -> None:
         if self._client is not None:
-            self._connection.cancel(self._client, self._id)
+            self._connection.cancel(self._client, self._write.id)
 
-    def _outcome(self, failure: Error) -> Error:
-        if not failure.is_lost or hasattr(self, "schema"):  # a write has ended before its schema is sent
-            return failure
-        return error(
-            failure.code,
-            f"the node did not answer ({failure.message}): if the statement changes tables, it is unknown whether it was committed",
-            "tarn table history TABLE shows whether it was",
-            answered=False,
-        )
+    def _read_error(self, failure: Error) -> Error:
+        return self._connection.lose_result(failure) if self.is_write else failure  # a write has ended before its schema is sent

@@ -91,11 +91,11 @@ class Table:
 
         The two tables then change independently. at is a version, or a time, as in scan.
         """
-        return Table(self._lake, self._lake._act("tarn.table.clone", {"name": self.name, "as": name, "at": _at(at)}))
+        return Table(self._lake, self._lake._connection.change("tarn.table.clone", {"name": self.name, "as": name, "at": _at(at)}))
 
     def rollback(self, to: int | dt.date | str) -> Table:
         """Rolls the table back to an earlier version, in a new commit, and returns the table."""
-        return Table(self._lake, self._lake._act("tarn.table.rollback", {"name": self.name, "to": _at(to)}))
+        return Table(self._lake, self._lake._connection.change("tarn.table.rollback", {"name": self.name, "to": _at(to)}))
 
     def __repr__(self) -> str:
         if self.is_view:

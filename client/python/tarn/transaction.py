@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import warnings
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from .error import Error, error, unknown_outcome
 from .lake import Lake
+from .write import Write
 
 if TYPE_CHECKING:
     from .connection import Connection
@@ -31,8 +35,23 @@ class Transaction(Lake):
         super().__init__(connection.within(self._id), program)
 
     def commit(self) -> None:
-        """Makes all changes visible, and ends the transaction."""
-        self._end("commit")
+        """Makes all changes visible, and ends the transaction. After an Error with the code OUTCOME_UNKNOWN, it may have been committed."""
+        if failure := self._connection.aborted:
+            with suppress(Error):  # otherwise it times out
+                self.rollback()
+            code = "CONFLICT" if failure.is_retryable else "INVALID_ARGUMENT"
+            raise error(code, f"the transaction was rolled back, because a statement had failed: {failure.message}", "run the transaction again")
+
+        write = Write()
+        try:
+            self._end("commit", write)
+        except Error as cause:
+            if write.in_doubt and cause.code != "CONFLICT":  # the only answer that also holds for earlier attempts
+                raise unknown_outcome(cause) from None
+            raise
+        except KeyboardInterrupt:
+            warnings.warn("the outcome of the interrupted commit is unknown", stacklevel=2)
+            raise
 
     def rollback(self) -> None:
         """Discards all changes, and ends the transaction."""
@@ -43,10 +62,10 @@ class Transaction(Lake):
         if self._open:
             self.rollback()
 
-    def _end(self, step: str) -> None:
+    def _end(self, step: str, write: Write | None = None) -> None:
         self._open = False
         self._appender.close()
-        self._outside.act("tarn.transaction.step", {"id": self._id, "do": step}, repeatable=step == "commit")
+        self._outside.act("tarn.transaction.step", {"id": self._id, "do": step}, write)
 
     def __enter__(self) -> Transaction:
         return self

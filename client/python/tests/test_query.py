@@ -38,7 +38,7 @@ def test_endless_result(lake: tarn.Lake, joins: None) -> None:
     with lake.sql("SELECT a.n, b.text FROM numbers a, numbers b") as result:
         batches = iter(result)
         assert next(batches).num_rows > 0 < next(batches).num_rows
-        statement = result._statement._id
+        statement = result._statement._write.id
     while lake._act("tarn.query.cancel", {"statement": statement})["running"]:
         pass
     assert list(batches) == []

@@ -2,9 +2,11 @@
 //
 // Resolve is the only way from a table name to its snapshot, and Authorize is the only privilege check. The other functions are
 // built on these two. The caller is the principal in the context (see auth.PrincipalOf). Privileges follow from its role.
+// Temporary tables are private to their session, whatever the role.
 package access
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -29,7 +31,7 @@ var roles = map[Privilege]auth.Role{Read: auth.Reader, Write: auth.Writer, Alter
 
 // Authorize rejects a caller who lacks a privilege on a table or view, which need not exist.
 func Authorize(ctx context.Context, name string, p Privilege) error {
-	return auth.CheckRole(ctx, roles[p], string(p)+" "+name)
+	return cmp.Or(auth.CheckRole(ctx, roles[p], string(p)+" "+name), checkSession(ctx, name))
 }
 
 // Allowed reports whether the caller may read a table or view. Listings leave out the rest.
@@ -37,6 +39,9 @@ func Allowed(ctx context.Context, name string) bool { return Authorize(ctx, name
 
 // Resolve returns a version of a table, if the caller has a privilege on it. A zero at means the newest version.
 func Resolve(ctx context.Context, view *catalog.State, name string, at expr.At, p Privilege) (*catalog.Snapshot, error) {
+	if err := checkSession(ctx, name); err != nil { // before any error that shows whether the table exists
+		return nil, err
+	}
 	t, err := view.Snapshot(name, at)
 	if err != nil {
 		return nil, err

@@ -423,8 +423,8 @@ func (l *ledger) propose(t *testing.T, ctx context.Context, m *Catalog) (name st
 		return name, true
 	case err == nil:
 		t.Errorf("%s was rejected: %v", name, r.Err)
-	case !fault.IsCode(err, fault.Unavailable):
-		t.Errorf("%s: got %v; want UNAVAILABLE", name, err)
+	case !isUnanswered(err):
+		t.Errorf("%s: got %v; want UNAVAILABLE or OUTCOME_UNKNOWN", name, err)
 	}
 	l.unknown++
 	return name, false
@@ -459,4 +459,9 @@ func (l *ledger) check(t *testing.T, s *catalog.State) {
 	if extra := len(open) - len(l.done); extra > l.unknown {
 		t.Errorf("%d effects that were not acknowledged, of %d proposals of unknown outcome", extra, l.unknown)
 	}
+}
+
+// isUnanswered reports whether a proposal has no result, whether or not it has reached a leader.
+func isUnanswered(err error) bool {
+	return fault.IsCode(err, fault.Unavailable) || fault.IsCode(err, fault.OutcomeUnknown)
 }

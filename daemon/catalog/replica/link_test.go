@@ -11,7 +11,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // slowVoter answers a heartbeat when it is told to.
@@ -172,7 +171,7 @@ func onLeader(t *testing.T, all []*Catalog, change func(*Catalog) error) {
 			if err == nil {
 				return
 			}
-			if !fault.IsCode(err, fault.Unavailable) {
+			if !isUnanswered(err) {
 				t.Fatal(err)
 			}
 		}

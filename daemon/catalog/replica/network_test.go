@@ -144,7 +144,7 @@ func (c *cluster) sees(ctx context.Context, m *member, name string) {
 	if err == nil && s.Epochs.Of(name) == 0 {
 		c.t.Errorf("node %s: %s was acknowledged before the read, and is not in it", m.cfg.Node, name)
 	}
-	if err != nil && !slices.Contains([]fault.Code{fault.Unavailable, fault.DeadlineExceeded, fault.Canceled}, fault.FromError(err).Code) {
+	if err != nil && !slices.Contains([]fault.Code{fault.OutcomeUnknown, fault.Unavailable, fault.DeadlineExceeded, fault.Canceled}, fault.FromError(err).Code) {
 		c.t.Errorf("node %s: read: %v", m.cfg.Node, err)
 	}
 }

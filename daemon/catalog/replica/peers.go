@@ -52,7 +52,7 @@ func unreachable(node string) error {
 // rejected reports whether err is a final rejection: the proposed entry is not in the Raft log and will not be.
 func rejected(err error) bool {
 	switch fault.FromError(err).Code {
-	case fault.Unavailable, fault.Canceled, fault.DeadlineExceeded, fault.Internal:
+	case fault.OutcomeUnknown, fault.Unavailable, fault.Canceled, fault.DeadlineExceeded, fault.Internal:
 		return false
 	}
 	return true

@@ -23,10 +23,10 @@ const callTimeout = 30 * time.Second
 //   - fault.InvalidArgument or fault.LimitExceeded: the command cannot be encoded. It was not
 //     applied and never will be.
 //   - fault.DiskFull: there is no space for its log entry. It was not applied and never will be.
-//   - fault.Unavailable: the outcome is unknown. The command may have been applied, or may still
-//     be, but at most once.
+//   - fault.Unavailable: no leader has received it. It was not applied and never will be.
+//   - fault.OutcomeUnknown: the command may have been applied, or may still be, but at most once.
 //
-// After fault.Unavailable, propose a CommitSegments again unchanged, with the same Txn, until there is a result. In a
+// After fault.OutcomeUnknown, propose a CommitSegments again unchanged, with the same Txn, until there is a result. In a
 // transaction the command changes only the transaction's state.
 func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	if t := TransactionOf(ctx); t != nil {
@@ -81,7 +81,7 @@ func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog
 		return catalog.Result{}, err
 	}
 	if err := c.ended(); err != nil {
-		return catalog.Result{}, unknownOutcome(err)
+		return catalog.Result{}, notProposed(err)
 	}
 	if err := c.checkSpace(cmd); err != nil {
 		return catalog.Result{}, err
@@ -89,7 +89,7 @@ func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog
 
 	done, err := c.fsm.large.prepare(ctx, entry)
 	if err != nil {
-		return catalog.Result{}, unknownOutcome(err)
+		return catalog.Result{}, notProposed(err)
 	}
 	defer done()
 	w := c.fsm.waiters.add(cmd.Proposal)
@@ -154,7 +154,7 @@ func (c *Catalog) sendTo(ctx context.Context, leader string, entry []byte, w *wa
 
 // ApplyEntry commits a Raft log entry that another node has forwarded, and returns its index once it is applied here. If this node does
 // not lead, it does nothing and returns *NotLeader. An entry that does not decode is fault.InvalidArgument and never reaches the log.
-// After fault.Unavailable the entry may be in the log.
+// After fault.OutcomeUnknown the entry may be in the log.
 func (c *Catalog) ApplyEntry(ctx context.Context, entry []byte) (index uint64, err error) {
 	cmd, err := checkEntry(entry)
 	if err != nil {
@@ -215,7 +215,11 @@ func checkEntry(entry []byte) (catalog.Command, error) {
 }
 
 func unknownOutcome(err error) error {
-	return fault.Errorf(fault.Unavailable, "the catalog did not answer, and the outcome is unknown: %w", err)
+	return fault.Errorf(fault.OutcomeUnknown, "the catalog did not answer, and the outcome is unknown: %w", err)
+}
+
+func notProposed(err error) error {
+	return fault.Errorf(fault.Unavailable, "the catalog is not available: %w", err)
 }
 
 // ended returns why the catalog has closed or failed, or nil while it is open.

@@ -326,7 +326,7 @@ func (c *Catalog) DryRun(cmd catalog.Command) (now, then *catalog.State, r catal
 // Changed returns a channel that is closed when the catalog state changes. To miss no change, get it before reading the state (View).
 func (c *Catalog) Changed() <-chan struct{} { return c.fsm.now.Load().changed }
 
-// Close stops the replica and closes its files. Waiting proposals get fault.Unavailable. A second
+// Close stops the replica and closes its files. Waiting proposals get fault.OutcomeUnknown. A second
 // call does nothing.
 func (c *Catalog) Close() error {
 	if err := c.failStop.err(); err != nil {

@@ -165,7 +165,7 @@ func TestOutcomeUnknown(t *testing.T) {
 	canceled, cancel := context.WithCancel(context.Background())
 	cancel()
 	for range 20 { // now the answer wins, now the context; never another error
-		if _, err := c.Propose(canceled, openEpoch("n1")); err != nil && !fault.IsCode(err, fault.Unavailable) {
+		if _, err := c.Propose(canceled, openEpoch("n1")); err != nil && !isUnanswered(err) {
 			t.Errorf("canceled: got %v; want UNAVAILABLE", err)
 		}
 		if _, err := c.Read(canceled); err != nil && !fault.IsCode(err, fault.Canceled) {
@@ -181,7 +181,7 @@ func TestOutcomeUnknown(t *testing.T) {
 				if proposeErr == nil && readErr == nil {
 					continue
 				}
-				if proposeErr != nil && !fault.IsCode(proposeErr, fault.Unavailable) || readErr != nil && !fault.IsCode(readErr, fault.Unavailable) {
+				if proposeErr != nil && !isUnanswered(proposeErr) || readErr != nil && !fault.IsCode(readErr, fault.Unavailable) {
 					t.Errorf("while closing: got %v and %v; want UNAVAILABLE", proposeErr, readErr)
 				}
 				return
@@ -458,7 +458,7 @@ func TestFailedFsyncIsTheEnd(t *testing.T) {
 	before := c.View()
 	broken.fail.Store(true)
 	_, err := c.Propose(t.Context(), createTable("t"))
-	if !fault.IsCode(err, fault.Unavailable) {
+	if !fault.IsCode(err, fault.OutcomeUnknown) {
 		t.Errorf("the command: got %v; want UNAVAILABLE", err)
 	}
 	if err := <-fatal; !strings.Contains(err.Error(), "input/output error") {

@@ -23,6 +23,9 @@ type Transaction struct {
 	catalog *Catalog
 	base    *catalog.State
 
+	// Writes is read-locked by each running write, so that a rollback to a savepoint can wait for them.
+	Writes sync.RWMutex
+
 	mu      sync.Mutex
 	state   *catalog.State
 	changes []catalog.Command

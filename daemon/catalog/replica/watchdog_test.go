@@ -57,7 +57,7 @@ func TestADeadDiskIsTheEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.mem.stall(hang)
-	if _, err := c.Propose(t.Context(), openEpoch("n")); !fault.IsCode(err, fault.Unavailable) {
+	if _, err := c.Propose(t.Context(), openEpoch("n")); !isUnanswered(err) {
 		t.Errorf("propose: got %v; want UNAVAILABLE", err)
 	}
 	if err := <-fatal; !strings.Contains(err.Error(), "hangs") {

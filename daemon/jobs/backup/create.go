@@ -45,7 +45,7 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 		if err != nil {
 			return done, err
 		}
-		done.Backup = describe(view, o.Cluster, o.Now)
+		done.Backup = describe(view.WithoutTemporary(), o.Cluster, o.Now)
 		done.Backup.Vault = id
 		if failpoint.On(failpoint.BackupByTable) {
 			view = done.Backup.describeLater(e, view)

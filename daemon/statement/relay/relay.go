@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/statement/sidecar"
 	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc/metadata"
@@ -33,10 +34,11 @@ type Relay struct {
 
 // request is the message with which a node asks another node to run a statement in its tarn-sqld.
 type request struct {
-	Statement wire.Forwarded `json:"statement"`
-	Caller    auth.Principal `json:"caller"`           // the statement uses this caller's rights and memory quota
-	Schema    bool           `json:"schema,omitempty"` // returns only the result schema
-	Probe     bool           `json:"probe,omitempty"`  // only checks that tarn-sqld is installed
+	Statement wire.Forwarded  `json:"statement"`
+	Caller    auth.Principal  `json:"caller"`            // the statement uses this caller's rights and memory quota
+	Session   wire.SessionKey `json:"session,omitempty"` // of the caller
+	Schema    bool            `json:"schema,omitempty"`  // returns only the result schema
+	Probe     bool            `json:"probe,omitempty"`   // only checks that tarn-sqld is installed
 }
 
 // Find returns the node whose tarn-sqld can run a statement. "" is this node. ok is false if there is none.
@@ -111,6 +113,7 @@ func (r *Relay) Schema(ctx context.Context, node string, statement wire.Forwarde
 }
 
 func (r *Relay) ask(ctx context.Context, node string, q request) iter.Seq2[[]byte, error] {
+	q.Session = access.SessionOf(ctx)
 	text, err := json.Marshal(q)
 	if err != nil {
 		return func(yield func([]byte, error) bool) { yield(nil, err) }
@@ -124,6 +127,7 @@ func (r *Relay) Answer(ctx context.Context, text []byte, send func([]byte) error
 	if err := json.Unmarshal(text, &q); err != nil {
 		return fault.Errorf(fault.InvalidArgument, "invalid relayed statement: %w", err)
 	}
+	ctx = metadata.AppendToOutgoingContext(ctx, wire.SessionHeader, string(q.Session))
 
 	switch {
 	case !r.Own.Installed():
@@ -157,7 +161,7 @@ func (r *Relay) query(ctx context.Context, caller auth.Principal, statement wire
 // forOwn returns the outgoing context for a call to the local tarn-sqld, with the caller's headers.
 func forOwn(ctx context.Context, delegate string) context.Context {
 	out := metadata.AppendToOutgoingContext(ctx, wire.DelegateHeader, delegate)
-	for _, header := range []string{wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader} {
+	for _, header := range []string{wire.ProgressHeader, wire.TransactionHeader, wire.ArchivedHeader, wire.SessionHeader} {
 		for _, id := range metadata.ValueFromIncomingContext(ctx, header) {
 			out = metadata.AppendToOutgoingContext(out, header, id)
 		}

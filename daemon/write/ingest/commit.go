@@ -55,7 +55,7 @@ func (g *Ingester) commit(ctx context.Context, prepare prepareCommit, segments [
 		}
 
 		r, rejected, err := g.Offer(ctx, cmd)
-		again := rejected && err == nil && at > last && try < maxKeyConflicts && r.Err != nil && r.Err.Code == fault.Conflict && len(r.Duplicates) == 0
+		again := rejected && err == nil && at > last && try < maxKeyConflicts && r.Err != nil && r.Err.Code == fault.Conflict && r.Err != catalog.ErrFenced && len(r.Duplicates) == 0
 		if !again {
 			if rejected {
 				g.discardStripes(cmd.Stripes, max(r.Index, g.Catalog.View().Index()))
@@ -131,12 +131,14 @@ func (g *Ingester) proposeUntilAnswered(ctx context.Context, cmd catalog.CommitS
 // offer proposes a commit to the catalog until its outcome is known. Only a rejection of the first proposal is final, because
 // an earlier unanswered proposal may still be applied. id identifies the commit in log messages.
 func (g *Ingester) offer(ctx context.Context, id string, cmd catalog.Command, propose proposer) (r catalog.Result, rejected bool, err error) {
-	for first := true; ; first = false {
+	for inDoubt := false; ; inDoubt = true {
 		r, err := propose(ctx, cmd)
 		switch {
+		case err == nil && inDoubt && r.Err != nil && r.Err != catalog.ErrFenced && len(r.Duplicates) == 0:
+			return r, false, errOutcomeUnknown
 		case err == nil:
-			return r, first && (r.Err != nil || r.Duplicate), nil
-		case first && !fault.FromError(err).Retryable() || failpoint.On(failpoint.DiscardUnknown): // it was never proposed
+			return r, !inDoubt && (r.Err != nil || r.Duplicate), nil
+		case !inDoubt && isFinal(err) || failpoint.On(failpoint.DiscardUnknown): // it was never proposed
 			return r, true, err
 		}
 		g.Logger.Warn("commit outcome unknown; retrying", "txn", id, "error", err)
@@ -144,6 +146,12 @@ func (g *Ingester) offer(ctx context.Context, id string, cmd catalog.Command, pr
 			return r, false, errOutcomeUnknown
 		}
 	}
+}
+
+// isFinal reports whether a proposal's error means that it can never reach the Raft log.
+func isFinal(err error) bool {
+	e := fault.FromError(err)
+	return !e.Retryable() && e.Code != fault.OutcomeUnknown
 }
 
 // discard trashes segments that no commit refers to or will refer to.

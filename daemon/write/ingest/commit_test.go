@@ -16,7 +16,7 @@ func TestRefusedAfterUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := New(Config{Logger: slog.New(slog.DiscardHandler)})
 		defer g.Close()
-		answers := []error{fault.Errorf(fault.Unavailable, "unknown"), fault.Errorf(fault.DiskFull, "no room for the entry"), nil}
+		answers := []error{fault.Errorf(fault.OutcomeUnknown, "unknown"), fault.Errorf(fault.DiskFull, "no room for the entry"), nil}
 		tries := 0
 		r, err := g.proposeUntilAnswered(t.Context(), catalog.CommitSegments{Txn: "1"}, func(context.Context, catalog.Command) (catalog.Result, error) {
 			tries++
@@ -38,10 +38,10 @@ func TestCommitEndsWithContext(t *testing.T) {
 		go func() { synctest.Wait(); cancel() }()
 		_, err := g.proposeUntilAnswered(ctx, catalog.CommitSegments{Txn: "1"}, func(ctx context.Context, _ catalog.Command) (catalog.Result, error) {
 			<-ctx.Done()
-			return catalog.Result{}, fault.Errorf(fault.Unavailable, "unknown")
+			return catalog.Result{}, fault.Errorf(fault.OutcomeUnknown, "unknown")
 		})
-		if !fault.IsCode(err, fault.Canceled) {
-			t.Errorf("got %v; want %s", err, fault.Canceled)
+		if !fault.IsCode(err, fault.OutcomeUnknown) {
+			t.Errorf("got %v; want %s", err, fault.OutcomeUnknown)
 		}
 	})
 }

@@ -55,7 +55,7 @@ func newLoneIngester(t *testing.T) *Ingester {
 // TestUnknownOutcomeKeepsFiles fails the first attempts of a commit in different ways.
 // The files of every commit that the catalog has must be on their disk at any time.
 func TestUnknownOutcomeKeepsFiles(t *testing.T) {
-	unknown := fault.Errorf(fault.Unavailable, "no answer")
+	unknown := fault.Errorf(fault.OutcomeUnknown, "no answer")
 	refused := fault.Errorf(fault.DiskFull, "no room for the entry")
 	rejected := fault.Errorf(fault.Conflict, "durable on 1 disk")
 	for name, tries := range map[string][]struct {

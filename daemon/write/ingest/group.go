@@ -49,7 +49,7 @@ func (g *Ingester) Append(ctx context.Context, table string, batch arrow.RecordB
 	return g.AppendRetry(ctx, table, batch, id, 0)
 }
 
-// AppendRetry is Append for a retried batch. waited is the time since the first attempt, or 0. The error is fault.LimitExceeded
+// AppendRetry is Append for a retried batch. waited is the time since the first attempt, or 0. The error is fault.OutcomeUnknown
 // if the catalog may have forgotten the producer since then, because a duplicate cannot be detected.
 func (g *Ingester) AppendRetry(ctx context.Context, table string, batch arrow.RecordBatch, id wire.BatchID, waited time.Duration) (wire.Receipt, error) {
 	r, _, err := g.change(ctx, wire.Put{Table: table}, batch, wire.Sent{BatchID: id, Waited: waited})
@@ -78,16 +78,17 @@ func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordB
 	table := put.Table
 	mode := modeOf(put)
 	id := sent.BatchID
-	waited := sent.Waited
 	t, err := g.find(ctx, table)
 	if err != nil {
 		return wire.Receipt{}, nil, err
 	}
 
-	if waited > 0 && id.Producer != "" {
-		if err := g.checkNotForgotten(ctx, t, id, waited); err != nil {
-			return wire.Receipt{}, nil, err
-		}
+	before, err := g.retried(ctx, t, sent)
+	if err != nil {
+		return wire.Receipt{}, nil, err
+	}
+	if before != nil {
+		return *before, nil, nil
 	}
 
 	if mode != "" && cmp.Or(put.SequenceBy, t.Options.SequenceBy) != "" {
@@ -119,25 +120,8 @@ func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordB
 		if r.callers.Add(-1) == 0 {
 			gr.refuse(r, errGone)
 		}
-		return wire.Receipt{}, r.done, fault.Errorf(fault.Canceled, "the append was canceled before its commit was known: %w", ctx.Err())
+		return wire.Receipt{}, r.done, fault.Errorf(fault.OutcomeUnknown, "the append was canceled before its outcome was known: %w", ctx.Err())
 	}
-}
-
-// clockSlack is the allowed difference between the clocks of two nodes.
-const clockSlack = time.Minute
-
-// checkNotForgotten rejects a retried batch if the catalog may have evicted its producer's deduplication record since the first
-// attempt.
-func (g *Ingester) checkNotForgotten(ctx context.Context, t *catalog.Snapshot, id wire.BatchID, waited time.Duration) error {
-	view, err := g.Catalog.Read(ctx)
-	if err != nil {
-		return err
-	}
-	if _, ok := view.TableStore.CommittedBatch(t.ID, id); ok || !view.TableStore.MayHaveForgotten(t.ID, g.Catalog.Now().Add(-waited-clockSlack)) {
-		return nil
-	}
-	return fault.Errorf(fault.LimitExceeded, "batch %d of producer %q was first sent %v ago; table %q has had too many producers since then to know whether it is committed", id.Seq, id.Producer, waited.Round(time.Second), t.Name).
-		WithHint("check whether its rows are in the table before you append them again")
 }
 
 // find returns a table from the local catalog state. If it is missing, find reads the newest state, because another node may
@@ -382,6 +366,10 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*reques
 			gr.answer(r, wire.Receipt{Version: int64(v), Duplicate: true}, nil)
 			continue
 		}
+		if view.IsFenced(r.id.Producer) {
+			gr.answer(r, wire.Receipt{}, catalog.ErrFenced)
+			continue
+		}
 		cut, err := gr.cut(t, r)
 		if err != nil || r.batch.NumRows() == 0 {
 			gr.answer(r, wire.Receipt{Version: int64(t.Version)}, err)
@@ -588,7 +576,8 @@ func (gr *group) commit(t *catalog.Snapshot, next *plannedCommit, segments []new
 	if err == nil && res.Err != nil {
 		err = res.Err
 	}
-	if fault.IsCode(err, fault.Conflict) && (next.isKeyed || gr.g.wasAltered(t)) && mayTryAgain(fresh, err) {
+	byOne := res.Err == catalog.ErrFenced || len(res.Duplicates) > 0 // the next attempt leaves that append out
+	if fault.IsCode(err, fault.Conflict) && (byOne || next.isKeyed || gr.g.wasAltered(t)) && mayTryAgain(fresh, err) {
 		return fresh
 	}
 

@@ -37,7 +37,7 @@ func TestForgottenProducer(t *testing.T) {
 		code      fault.Code
 		duplicate bool
 	}{
-		"forgotten":         {"p0", time.Hour, fault.LimitExceeded, false},
+		"forgotten":         {"p0", time.Hour, fault.OutcomeUnknown, false},
 		"remembered":        {"p10000", time.Hour, "", true},
 		"sent a first time": {"new", 0, "", false},
 	} {

@@ -115,9 +115,8 @@ func (g *Ingester) NewSegmentID() (catalog.SegmentID, error) {
 
 var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
 
-// errOutcomeUnknown is returned if the rows may have been committed. It is not fault.Unavailable, because a client without an
-// idempotency key would then send the rows again.
-var errOutcomeUnknown = fault.Errorf(fault.Canceled, "the node stopped before the outcome of the commit was known")
+// errOutcomeUnknown is returned if the rows may have been committed, or may still be.
+var errOutcomeUnknown = fault.Errorf(fault.OutcomeUnknown, "the catalog did not confirm the commit, and the outcome is unknown")
 
 // retryCommit is the pause before a commit of unknown outcome is proposed again.
 const retryCommit = 50 * time.Millisecond

@@ -54,7 +54,7 @@ type Load struct {
 	keys      *loadKeys         // during the commit; nil: no key lookup is needed
 	gone      int64             // rows that the commit deletes
 	hold      *Hold             // against merges; nil: none
-	batch     wire.BatchID      // identifies a SQL statement; zero: none
+	batch     wire.BatchID      // identifies the load or SQL statement, if it has a producer
 	create    *wire.CreateTable // the commit creates the table; nil: it exists
 
 	writer partitionWriter
@@ -98,6 +98,7 @@ func (g *Ingester) beginChange(ctx context.Context, t *catalog.Snapshot, put wir
 		return nil, err
 	}
 	l.key = put.Key
+	l.batch = wire.BatchID{Producer: put.ID, Seq: 1}
 	l.sequence = sequence
 	return l, nil
 }

@@ -2,6 +2,9 @@ package ingest
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -80,17 +83,39 @@ func (g *Ingester) committed(ctx context.Context, view *catalog.State, t *catalo
 		r, err := receiptOf(view, t.ID, v)
 		return &r, err
 	}
+	r, err := g.retried(ctx, t, sent)
+	if r != nil {
+		return nil, fault.ResultLost(errors.New("its table has been renamed or dropped since"))
+	}
+	return nil, err
+}
+
+// retried returns the receipt of a retried batch that was committed, even to a table that has another name by now. The error is
+// fault.OutcomeUnknown if the catalog may have evicted the producer's record since the first attempt.
+func (g *Ingester) retried(ctx context.Context, t *catalog.Snapshot, sent wire.Sent) (*wire.Receipt, error) {
 	if sent.Waited == 0 || sent.Producer == "" {
 		return nil, nil
 	}
-	return nil, g.checkNotForgotten(ctx, t, sent.BatchID, sent.Waited)
+	view, err := g.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	if _, v, ok := view.TableStore.FindBatch(sent.BatchID); ok {
+		return &wire.Receipt{Version: int64(v), Duplicate: true, Seq: sent.Seq}, nil
+	}
+	if !view.TableStore.MayHaveForgotten(t.ID, g.Catalog.Now().Add(-sent.Waited-catalog.ClockSlack)) {
+		return nil, nil
+	}
+	return nil, fault.Errorf(fault.OutcomeUnknown, "batch %d of producer %q was first sent %v ago; table %q has had too many producers since then to know whether it is committed", sent.Seq, sent.Producer, sent.Waited.Round(time.Second), t.Name).
+		WithHint("check whether its rows are in the table before you append them again")
 }
 
 // receiptOf returns the receipt of the statement that was committed as version v.
 func receiptOf(view *catalog.State, table catalog.TableID, v catalog.Version) (wire.Receipt, error) {
 	t, err := view.TableByID(table) // it may have another name by now
 	if err != nil {
-		return wire.Receipt{}, err
+		return wire.Receipt{}, fault.ResultLost(err)
 	}
 	commits, err := view.History(t.Name)
 	if err != nil {
@@ -106,5 +131,5 @@ func receiptOf(view *catalog.State, table catalog.TableID, v catalog.Version) (w
 		}
 		return r, nil
 	}
-	return wire.Receipt{}, fault.Errorf(fault.Conflict, "the statement was already committed, as version %d of table %q, which has expired since", v, t.Name)
+	return wire.Receipt{}, fault.ResultLost(fmt.Errorf("version %d of table %q has expired since", v, t.Name))
 }

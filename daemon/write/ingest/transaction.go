@@ -79,7 +79,10 @@ func (l *Load) holdWithin(tx *replica.Transaction, table catalog.TableID) error 
 // transaction on this node, has deleted any of them.
 func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted *deletedRows) error {
 	before := segmentsByID(base)
-	current, _ := l.g.Catalog.View().TableByID(t.ID) // nil if the table was dropped
+	current, err := l.g.Catalog.View().TableByID(t.ID)
+	if err != nil {
+		return conflict(t, "it was dropped or replaced concurrently")
+	}
 	now := l.g.newPlaces(current)
 	for at, rows := range deleted.by {
 		seg := t.Segments()[at]
@@ -118,8 +121,8 @@ func segmentsByID(t *catalog.Snapshot) map[catalog.SegmentID]*catalog.Segment {
 const commitAttempts = 50
 
 // CommitTransaction makes all changes of a transaction visible at once. id identifies it in the whole cluster. After
-// fault.Conflict nothing has changed, and the transaction has to run again. After fault.Unavailable the outcome is
-// unknown. In all cases the transaction has ended.
+// fault.Conflict nothing has changed, and the transaction has to run again. After fault.OutcomeUnknown it may still be
+// committed. In all cases the transaction has ended.
 func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction, id string) error {
 	changes := t.Changes()
 	if len(changes) == 0 {
@@ -147,7 +150,7 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 		}
 
 		g.Discard(c.made)
-		if err == nil && r.Err.Code == fault.Conflict && attempt < commitAttempts {
+		if err == nil && r.Err.Code == fault.Conflict && r.Err != catalog.ErrFenced && attempt < commitAttempts {
 			continue // another commit came first: compute the difference again
 		}
 		g.DiscardChanges(changes)
@@ -252,14 +255,25 @@ func (c *transactionCommit) rebased(change catalog.Change, renamed map[string]st
 	return &next
 }
 
-// checkSchema rejects a schema change of the transaction after a concurrent schema change, because both have the same schema id.
+// checkSchema rejects changes to a table that was dropped, and a schema change after a concurrent schema change, because both have
+// the same schema id.
 func (c *transactionCommit) checkSchema(t *catalog.Snapshot) error {
 	base, _ := c.t.Base().TableByID(t.ID) // nil if the transaction has created the table
-	now, _ := c.now.TableByID(t.ID)       // nil if the table was dropped
-	if base == nil || now == nil || t.Schema.ID == base.Schema.ID || now.Schema.ID == base.Schema.ID {
+	now, _ := c.now.TableByID(t.ID)
+	switch {
+	case base == nil:
 		return nil
+	case now == nil:
+		return conflict(t, "it was dropped or replaced concurrently")
+	case t.Schema.ID != base.Schema.ID && now.Schema.ID != base.Schema.ID:
+		return conflict(t, "its schema was changed concurrently")
 	}
-	return fault.Errorf(fault.Conflict, "the schema of table %q was changed concurrently; nothing was committed", t.Name).WithHint("run the transaction again")
+	return nil
+}
+
+// conflict returns the error for a transaction that cannot commit its changes to table t.
+func conflict(t *catalog.Snapshot, reason string) error {
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: %s; nothing was committed", t.Name, reason).WithHint("run the transaction again")
 }
 
 // withoutRows returns the DDL part of a change, or false if it only changes rows.

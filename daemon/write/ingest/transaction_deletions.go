@@ -3,7 +3,6 @@ package ingest
 import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // transactionDeletions collects the rows that a transaction deletes from a table.
@@ -51,8 +50,7 @@ func (d *transactionDeletions) addRemoved(removed map[catalog.SegmentID]*catalog
 func (d *transactionDeletions) addOlder(old *catalog.Segment, rows *roaring.Bitmap) error {
 	free, err := d.places.add(old, rows)
 	if err == nil && !free {
-		err = fault.Errorf(fault.Conflict, "write conflict in table %q: a concurrent transaction has changed the same rows; nothing was committed", d.table.Name).
-			WithHint("run the transaction again")
+		return conflict(d.table, "a concurrent transaction has changed the same rows")
 	}
 	return err
 }

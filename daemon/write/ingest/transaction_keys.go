@@ -3,9 +3,9 @@ package ingest
 import (
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/keys"
-	"github.com/tarnlake/tarn/fault"
 )
 
 // A transaction checks its new primary keys against its snapshot. If rows were added concurrently, the commit also checks the
@@ -37,15 +37,19 @@ func (c *transactionCommit) keepKeys(base, t *catalog.Snapshot, commits []*catal
 // findKeys returns fault.Conflict if concurrently added rows share a primary key with the transaction's new rows, or may have a
 // newer sequence value.
 func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places) error {
-	if base == nil || deleted.table == nil || t.Schema.ID != base.Schema.ID || deleted.table.Schema.ID != base.Schema.ID || t.Options.SequenceBy != "" {
-		return c.keysConflict(t)
+	switch {
+	case base == nil || !sameKey(base, t) || !sameKey(base, deleted.table):
+		return conflict(t, "its primary key was altered, and rows were added concurrently")
+	case t.Options.SequenceBy != "":
+		return conflict(t, "rows were added concurrently, and the table has a sequence column")
 	}
 
+	before := segmentsByID(base)
 	skip := map[catalog.SegmentID]bool{}
-	for _, seg := range base.Segments() {
-		skip[seg.ID] = true
+	for _, seg := range deleted.table.Segments() { // a rollback brings deleted rows back into their old segments
+		skip[seg.ID] = before[seg.ID] != nil && before[seg.ID].DeletedFile() == seg.DeletedFile()
 	}
-	own := slices.DeleteFunc(slices.Clone(t.Segments()), func(seg *catalog.Segment) bool { return skip[seg.ID] })
+	own := slices.DeleteFunc(slices.Clone(t.Segments()), func(seg *catalog.Segment) bool { return before[seg.ID] != nil })
 	rows := int64(0)
 	for _, seg := range own {
 		rows += seg.LiveRows()
@@ -70,14 +74,18 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 		for segment, matches := range found {
 			gone := deleted.found[segment]
 			if slices.ContainsFunc(matches, func(m keys.Match) bool { return gone == nil || !gone.Contains(m.Row) }) {
-				return c.keysConflict(t)
+				return conflict(t, "a concurrent transaction or rollback has added the same primary keys")
 			}
 		}
 	}
 	return nil
 }
 
-func (c *transactionCommit) keysConflict(t *catalog.Snapshot) error {
-	return fault.Errorf(fault.Conflict, "write conflict in table %q: a concurrent transaction has added the same primary keys; nothing was committed", t.Name).
-		WithHint("run the transaction again")
+// sameKey reports whether two versions of a table have the same primary key columns, with the same types.
+func sameKey(a, b *catalog.Snapshot) bool {
+	return slices.EqualFunc(a.Options.PrimaryKey, b.Options.PrimaryKey, func(nameA, nameB string) bool {
+		x := a.Schema.Fields[a.Schema.Index(nameA)]
+		y := b.Schema.Fields[b.Schema.Index(nameB)]
+		return x.ID == y.ID && arrow.TypeEqual(x.Type, y.Type)
+	})
 }

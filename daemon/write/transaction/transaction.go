@@ -10,10 +10,13 @@ package transaction
 
 import (
 	"context"
-	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -88,7 +91,7 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	if o.count(user) >= maxOpen {
 		return "", fault.Errorf(fault.LimitExceeded, "you have %d open transactions, which is the limit", maxOpen).WithHint("COMMIT or ROLLBACK some of them")
 	}
-	e := &entry{Transaction: t, id: rand.Text(), user: user, release: func() {}, done: make(chan struct{})}
+	e := &entry{Transaction: t, id: wire.NewID(t.Base().Time()) + ownerOf(user), user: user, release: func() {}, done: make(chan struct{})}
 	close(e.done)
 	if o.Keep != nil {
 		e.release = o.Keep(t.Base())
@@ -101,6 +104,14 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	}
 	o.byID[e.id] = e
 	return e.id, nil
+}
+
+// OwnerMark occurs in the ids of transactions, and in no other id. A hash of the user's name follows it, so that every node can tell
+// who may fence a transaction.
+const OwnerMark = "@@"
+
+func ownerOf(user string) string {
+	return fmt.Sprintf("%s%.8x", OwnerMark, sha256.Sum256([]byte(user)))
 }
 
 func (o *Open) count(user string) (n int) {
@@ -116,7 +127,7 @@ func (o *Open) count(user string) (n int) {
 func (o *Open) find(user, id string) (*entry, error) {
 	e := o.byID[id]
 	if e == nil || e.user != user {
-		return nil, fault.Errorf(fault.Conflict, "this node has no such transaction: its node has stopped, or it was idle for %v; nothing was committed", o.Idle).
+		return nil, fault.Errorf(fault.Conflict, "this node has no such transaction: it has ended, its node has stopped, or it was idle for %v", o.Idle).
 			WithHint("run the transaction again")
 	}
 	return e, nil
@@ -175,7 +186,7 @@ func (o *Open) leave(e *entry) {
 func (o *Open) Commit(ctx context.Context, user, id string) error {
 	e, err := o.end(user, id)
 	if err != nil {
-		return o.committedBefore(ctx, id)
+		return o.resolve(ctx, user, id)
 	}
 	defer e.forget()
 	if e.failure != nil {
@@ -195,14 +206,26 @@ func rolledBack(failure *fault.Error) error {
 		WithHint("run the transaction again; to continue after an error, use SAVEPOINT and ROLLBACK TO")
 }
 
-// committedBefore returns nil if the catalog has committed a transaction that is not open on this node.
-func (o *Open) committedBefore(ctx context.Context, id string) error {
-	now, err := o.Catalog.Read(ctx)
-	if err != nil || now.HasCommitted(id) {
-		return err
+// resolve decides the outcome of a transaction that is not open on this node. An earlier commit call may still be running, so it
+// fences the transaction before it reports a failure.
+func (o *Open) resolve(ctx context.Context, user, id string) error {
+	if !strings.HasSuffix(id, ownerOf(user)) {
+		return fault.Errorf(fault.PermissionDenied, "you have not begun a transaction with the id %.80q", id)
 	}
-	return fault.Errorf(fault.Conflict, "the transaction was not committed: its node has stopped, or it was idle for %v", o.Idle).
-		WithHint("check whether its changes are visible before you run it again")
+	lost := fault.Errorf(fault.Conflict, "the transaction was not committed: its connection or node has failed, or it was idle for %v", o.Idle).
+		WithHint("run the transaction again")
+	if fault.IsCode(auth.CheckRole(ctx, auth.Writer, "a commit"), fault.PermissionDenied) { // so it has no changes
+		return lost
+	}
+
+	r, err := o.Catalog.Change(ctx, catalog.Command{Change: &catalog.Fence{BatchID: wire.BatchID{Producer: id}}})
+	switch {
+	case err != nil:
+		return fault.Errorf(fault.OutcomeUnknown, "the outcome of the transaction is unknown: %s", fault.FromError(err).Message)
+	case r.Duplicate:
+		return nil
+	}
+	return lost
 }
 
 // RollBack ends a transaction and discards its changes.
@@ -252,6 +275,15 @@ func (o *Open) Save(user, id, name string) error {
 
 // RollBackTo undoes all changes since the newest savepoint with this name, and keeps that savepoint.
 func (o *Open) RollBackTo(user, id, name string) error {
+	o.mu.Lock()
+	e, err := o.find(user, id)
+	o.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	e.Writes.Lock() // a canceled write may still be running
+	defer e.Writes.Unlock()
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	e, i, err := o.savepoint(user, id, name)

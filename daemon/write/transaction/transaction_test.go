@@ -37,7 +37,7 @@ func TestLifecycle(t *testing.T) {
 		{o.Save("ada", id, "a"), ""},
 		{o.Save("ada", id, "b"), ""},
 		{o.Save("bob", id, "c"), fault.Conflict}, // another user
-		{o.Commit(ctx, "bob", id), fault.Conflict},
+		{o.Commit(ctx, "bob", id), fault.PermissionDenied},
 		{o.RollBackTo("ada", id, "a"), ""},
 		{o.RollBackTo("ada", id, "b"), fault.InvalidArgument}, // rolled back
 		{o.Release("ada", id, "a"), ""},
@@ -59,5 +59,39 @@ func TestLifecycle(t *testing.T) {
 	<-released
 	if err := o.Commit(ctx, "ada", id); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("commit after the idle timeout: %v", err)
+	}
+}
+
+// TestRetryOvertakesCommit retries a commit on another node while the first call is under way. Only the owner can do that, and "not
+// committed" stays true.
+func TestRetryOvertakesCommit(t *testing.T) {
+	ctx := t.Context()
+	c, err := replica.Open(replica.Config{Dir: t.TempDir(), Node: "n", Cluster: "c", Bootstrap: true, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+
+	for user, want := range map[string]fault.Code{"ada": fault.Conflict, "bob": fault.PermissionDenied} {
+		second := &Open{Catalog: c}
+		first := &Open{Catalog: c, Idle: time.Hour, CommitChanges: func(ctx context.Context, _ *replica.Transaction, id string) error {
+			if err := second.Commit(ctx, user, id); !fault.IsCode(err, want) {
+				t.Errorf("the retry of %s: %v; want %s", user, err, want)
+			}
+			_, err := c.Change(ctx, catalog.Command{Statement: id, Change: &catalog.Transaction{}})
+			return err
+		}}
+		id, err := first.Begin(ctx, "ada")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := first.Enter(ctx, "bob", id); err == nil || first.RollBack(ctx, "bob", id) == nil {
+			t.Error("another user has joined or ended the transaction")
+		}
+
+		committed := first.Commit(ctx, "ada", id) == nil
+		if committed != (user == "bob") || committed != (second.Commit(ctx, "ada", id) == nil) {
+			t.Errorf("after the retry of %s: committed is %v", user, committed)
+		}
 	}
 }

@@ -1,19 +1,17 @@
 package load
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
 )
 
 // withHint adapts an error's hint to this load. For example, --types cannot fix an existing table.
 func (l *Loader) withHint(err error) error {
 	e := fault.FromError(err)
-	if e.Code == fault.Unavailable && !errors.Is(err, client.ErrUnknownOutcome) && e.Hint == "" {
+	if e.Code == fault.Unavailable && e.Hint == "" {
 		again := "run the same command again"
 		if l.result.Committed > 0 && l.opts.Key == "" {
 			again = "run the command again for the uncommitted files only (with --key, repeating a command is always safe)"

@@ -12,7 +12,6 @@ package load
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -116,11 +115,11 @@ func Open(ctx context.Context, lake *client.Client, opts Options) (*Loader, erro
 }
 
 // Run loads the files in order and stops at the first error. If no file was committed by then, it drops
-// the table that Open created. After client.ErrUnknownOutcome, the first uncommitted file may have been committed.
+// the table that Open created. After fault.OutcomeUnknown, the first uncommitted file may have been committed.
 func (l *Loader) Run(ctx context.Context) (Result, error) {
 	defer l.close()
 	err := l.loadAll(ctx)
-	if err != nil && !errors.Is(err, client.ErrUnknownOutcome) {
+	if err != nil && !fault.IsCode(err, fault.OutcomeUnknown) {
 		l.result.DropErr = l.undoCreate(ctx)
 	}
 	if err == nil && l.rejects.close() != nil {

@@ -2,10 +2,8 @@ package load
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 )
@@ -22,7 +20,7 @@ func (l *Loader) loadWithRetries(ctx context.Context, path string) error {
 		if err == nil {
 			return nil
 		}
-		unknown = unknown || errors.Is(err, client.ErrUnknownOutcome)
+		unknown = unknown || fault.IsCode(err, fault.OutcomeUnknown)
 		if tries == loadTries || !l.repeatable(path, err) {
 			return stillUnknown(err, unknown)
 		}
@@ -33,13 +31,13 @@ func (l *Loader) loadWithRetries(ctx context.Context, path string) error {
 	}
 }
 
-// stillUnknown returns the last attempt's error, wrapping client.ErrUnknownOutcome if an earlier attempt may have committed.
+// stillUnknown returns the last attempt's error, as fault.OutcomeUnknown if an earlier attempt may have committed.
 func stillUnknown(err error, unknown bool) error {
-	if !unknown || errors.Is(err, client.ErrUnknownOutcome) {
+	if !unknown || fault.IsCode(err, fault.OutcomeUnknown) {
 		return err
 	}
 	e := fault.FromError(err)
-	return fault.Errorf(e.Code, "%s; the outcome of an earlier attempt is unknown: %w", e.Message, client.ErrUnknownOutcome).WithHint("%s", e.Hint)
+	return fault.Errorf(fault.OutcomeUnknown, "%s; the outcome of an earlier attempt is unknown", e.Message).WithHint("%s", e.Hint)
 }
 
 // repeatable reports whether a file's load can safely be retried after err.
@@ -47,7 +45,7 @@ func (l *Loader) repeatable(path string, err error) bool {
 	if readOnce(path) || l.opts.MaxRejects > 0 { // a pipe, or rows that are in the reject file already
 		return false
 	}
-	if errors.Is(err, client.ErrUnknownOutcome) { // whatever the error code
+	if fault.IsCode(err, fault.OutcomeUnknown) {
 		return l.opts.Key != ""
 	}
 	return fault.IsCode(err, fault.Unavailable)

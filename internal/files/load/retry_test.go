@@ -5,15 +5,14 @@ import (
 	"os"
 	"testing"
 
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
 )
 
 // TestRepeatable retries a file only if no row can be added twice.
 func TestRepeatable(t *testing.T) {
 	stops := fault.Errorf(fault.Unavailable, "the node is stopping")
-	unknown := fault.Errorf(fault.Unavailable, "no receipt came: %w", client.ErrUnknownOutcome)
-	stopped := fault.Errorf(fault.Canceled, "no receipt came: %w", client.ErrUnknownOutcome)
+	unknown := fault.Errorf(fault.OutcomeUnknown, "no receipt came")
+	stopped := fault.Errorf(fault.OutcomeUnknown, "no receipt came")
 	for _, c := range []struct {
 		what string
 		l    Loader
@@ -48,7 +47,7 @@ func TestUnknownOutcome(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	err := stillUnknown(refused, true)
-	if !errors.Is(err, client.ErrUnknownOutcome) || !fault.IsCode(err, fault.Unavailable) || fault.FromError(err).Hint != "tarn status" {
+	if !fault.IsCode(err, fault.OutcomeUnknown) || fault.FromError(err).Hint != "tarn status" {
 		t.Errorf("got %v", err)
 	}
 }

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// resolveWrite reports that a write was committed, or fences it.
+func (s *statements) resolveWrite(ctx context.Context, req wire.Sent) (wire.Outcome, error) {
+	if err := checkStatementID(req.Producer); err != nil {
+		return wire.Outcome{}, err
+	}
+	r, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.Fence{BatchID: req.BatchID, Waited: req.Waited}})
+	outcome := wire.Outcome{Committed: r.Duplicate, Version: int64(r.Version)}
+	if r.Table == nil {
+		return outcome, err
+	}
+
+	commits, _ := s.engine.Catalog.View().History(r.Table.Name) // none if the table was dropped
+	if i := slices.IndexFunc(commits, func(c catalog.Commit) bool { return c.Version == r.Version }); i >= 0 {
+		outcome.Deleted = commits[i].Deleted
+	}
+	return outcome, err
+}
+
+// checkStatementID rejects an id that could be a transaction's, because its owner could then be prevented from committing.
+func checkStatementID(id string) error {
+	if len(id) > catalog.MaxIDBytes || strings.Contains(id, transaction.OwnerMark) {
+		return fault.Errorf(fault.InvalidArgument, "statement id %.80q: want at most %d bytes, without %q", id, catalog.MaxIDBytes, transaction.OwnerMark)
+	}
+	return nil
+}
+
+// beginWrite keeps the call's transaction, if it has one, from rolling back to a savepoint until end is called. Otherwise a
+// canceled write could change the transaction after that rollback.
+func beginWrite(ctx context.Context) (end func(), err error) {
+	t := replica.TransactionOf(ctx)
+	if t == nil {
+		return func() {}, nil
+	}
+	t.Writes.RLock()
+	if err := ctx.Err(); err != nil {
+		t.Writes.RUnlock()
+		return nil, err
+	}
+	return t.Writes.RUnlock, nil
+}

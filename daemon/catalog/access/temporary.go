@@ -1,0 +1,48 @@
+package access
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+)
+
+// checkSession rejects a client's use of another session's temporary table, view or schema.
+func checkSession(ctx context.Context, name string) error {
+	schema := wire.TemporarySchema(name)
+	if schema == "" || !isClient(ctx) || schema == SessionOf(ctx).Schema() {
+		return nil
+	}
+	return fault.Errorf(fault.PermissionDenied, "cannot access temporary tables of other sessions")
+}
+
+// isClient reports whether ctx belongs to a Flight call, rather than to a background job or to a call between nodes.
+func isClient(ctx context.Context) bool {
+	method, _ := grpc.Method(ctx)
+	return strings.HasPrefix(method, "/arrow.flight.")
+}
+
+// SessionOf returns the caller's session key, or "".
+func SessionOf(ctx context.Context) wire.SessionKey {
+	return wire.SessionKey(strings.Join(metadata.ValueFromIncomingContext(ctx, wire.SessionHeader), ""))
+}
+
+// AuthorizeSchema rejects a caller who may not list or drop a schema. A temporary schema may outlive a crashed session, so its
+// user and administrators may, although they cannot see its tables.
+func AuthorizeSchema(ctx context.Context, name string) error {
+	if !wire.IsTemporary(name) || SessionOf(ctx).Owns(name) {
+		return nil
+	}
+	return auth.CheckRole(ctx, auth.Admin, "dropping another user's temporary schema")
+}
+
+// Schemas returns the sorted names of the schemas that the caller may list.
+func Schemas(ctx context.Context, view *catalog.State) []string {
+	return slices.DeleteFunc(view.Namespace.Schemas(), func(name string) bool { return AuthorizeSchema(ctx, name) != nil })
+}

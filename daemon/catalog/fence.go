@@ -1,0 +1,128 @@
+package catalog
+
+import (
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&Fence{}) }
+
+// A write without an answer may still be on its way to the Raft log, so reading the catalog cannot show that it has failed. A
+// Fence goes through the same log, and the earlier of the two entries wins:
+//
+//	entry 17   fence x    x is not committed, so it is recorded as fenced
+//	entry 18   commit x   rejected
+//
+// Ids sort by time (wire.NewID). When the oldest fence is evicted, its id becomes the horizon, and all ids up to the horizon count
+// as fenced. So a fence holds forever in bounded memory, whatever the clocks show. See docs/decisions/0175-true-outcomes.md.
+
+// Fence decides the outcome of a write. Result.Duplicate means that the write has been committed; otherwise it never will be. The
+// error is fault.OutcomeUnknown if the catalog cannot tell, or cannot record the fence.
+type Fence struct {
+	// BatchID identifies the write. A statement or load has the sequence number 1, and a transaction has 0.
+	wire.BatchID
+
+	// Waited is the time since the write was first sent. Zero means since the time in its id.
+	Waited time.Duration `json:"waited,omitempty"`
+}
+
+const (
+	maxFences = 10_000
+
+	// keepFences is the minimum age of the horizon, so that a flood of fences cannot abort other clients' writes.
+	keepFences = time.Hour
+
+	// maxIDAhead limits how far an id's time may be in the future, because its fence cannot be evicted before then.
+	maxIDAhead = 24 * time.Hour
+
+	// ClockSlack is the allowed difference between the clocks of two nodes.
+	ClockSlack = time.Minute
+)
+
+// ErrFenced rejects a write after its Fence. Compare it with ==.
+var ErrFenced = fault.Errorf(fault.Conflict, "the write was abandoned by its client, or began too long ago; nothing was committed").
+	WithHint("run it again; if the error persists, check the client's clock")
+
+func (*Fence) kind() kind { return kind{"fence", onFollower | onFullDisk} }
+
+func (*Fence) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *Fence) apply(s *State) (Result, error) {
+	if r, ok := s.repeatedStatement(c.Producer); ok {
+		return Result{Table: r.Table, Version: r.Version, Duplicate: true}, nil
+	}
+	if t, v, ok := s.TableStore.FindBatch(c.BatchID); ok {
+		return Result{Table: t, Version: v, Duplicate: true}, nil
+	}
+	if _, ok := s.fences.Get(c.Producer); ok {
+		return Result{}, nil
+	}
+
+	issued, ok := wire.TimeOfID(c.Producer)
+	switch {
+	case !ok || len(c.Producer) > MaxIDBytes || issued.Sub(s.time) > maxIDAhead:
+		return Result{}, fault.Errorf(fault.OutcomeUnknown, "the id %.80q is not a version 7 UUID with the current time", c.Producer)
+	case c.mayBeForgotten(s, issued):
+		return Result{}, fault.Errorf(fault.OutcomeUnknown, "there were too many commits since the write to know whether it is one of them")
+	case s.IsFenced(c.Producer):
+		return Result{}, nil
+	}
+	return Result{}, s.addFence(c.Producer)
+}
+
+// mayBeForgotten reports whether the catalog has evicted the record of any commit since the write was first sent.
+func (c *Fence) mayBeForgotten(s *State, sent time.Time) bool {
+	if c.Waited > 0 {
+		sent = s.time.Add(-c.Waited - ClockSlack)
+	} else if c.Seq > 0 { // a transaction's id has the catalog's own time
+		sent = sent.Add(-ClockSlack)
+	}
+
+	forgotten := !s.forgot.Before(sent)
+	s.TableStore.eachTable(func(t *table) bool {
+		forgotten = forgotten || c.Seq > 0 && !t.forgot.Before(sent)
+		return !forgotten
+	})
+	return forgotten
+}
+
+func (s *State) addFence(id string) error {
+	fences := edit(&s.fences)
+	if fences.Len() >= maxFences {
+		oldest := fences.Min()
+		if issued, _ := wire.TimeOfID(oldest); s.time.Sub(issued) < keepFences {
+			return fault.Errorf(fault.OutcomeUnknown, "more than %d writes were abandoned within %v", maxFences, keepFences)
+		}
+		fences.Delete(oldest)
+		s.horizon = max(s.horizon, oldest)
+	}
+	fences.Set(id, struct{}{})
+	return nil
+}
+
+// IsFenced reports whether a write with this id is rejected, unless it was committed before.
+func (s *State) IsFenced(id string) bool {
+	if _, ok := s.fences.Get(id); ok || id > s.horizon {
+		return ok
+	}
+	_, isDated := wire.TimeOfID(id)
+	return isDated
+}
+
+// FindBatch is CommittedBatch for a retry whose table may have been renamed or dropped. Its cost grows with the number of tables.
+func (ts *TableStore) FindBatch(batch wire.BatchID) (in *Snapshot, v Version, found bool) {
+	if batch.Seq == 0 {
+		return nil, 0, false
+	}
+	ts.eachTable(func(t *table) bool {
+		v, found = t.committedBatch(batch)
+		if found {
+			in = t.newest
+		}
+		return !found
+	})
+	return in, v, found
+}

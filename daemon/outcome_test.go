@@ -1,0 +1,99 @@
+package daemon_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"google.golang.org/grpc/metadata"
+)
+
+// TestChangeDuringTransaction changes a table while a transaction has inserted key 1. The commit never doubles a key or violates a
+// constraint, and its error names the real cause.
+func TestChangeDuringTransaction(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, t.TempDir())
+	for _, test := range []struct{ other, conflict, rows string }{
+		{"RESTORE TABLE t TO VERSION 2", "same primary keys", "1|0 2|7"},
+		{"INSERT OVERWRITE t VALUES (1, 5)", "same primary keys", "1|5"},
+		{"DROP TABLE t; UNDROP TABLE t; RESTORE TABLE t TO VERSION 2", "same primary keys", "1|0 2|7"},
+		{"DROP TABLE t; CREATE TABLE t (id BIGINT, v BIGINT)", "dropped", ""},
+		{"ALTER TABLE t SET (primary_key = 'v')", "new primary key", "2|7"},
+		{"ALTER TABLE t ADD CHECK (id > 1)", "check constraint", "2|7"},
+		{"ALTER TABLE t ADD w BIGINT; INSERT INTO t VALUES (1, 5, 5)", "same primary keys", "1|5 2|7"},
+		{"ALTER TABLE t ADD w BIGINT; INSERT INTO t VALUES (3, 5, 5)", "", "1|7 2|7 3|5"},
+		{"TRUNCATE t", "", "1|7"},
+		{"ALTER TABLE t RENAME TO u; INSERT INTO u VALUES (1, 5); ALTER TABLE u RENAME TO t", "same primary keys", "1|5 2|7"},
+	} {
+		must(t.Context(), t, c, "CREATE OR REPLACE TABLE t (id BIGINT PRIMARY KEY, v BIGINT NOT NULL)", "INSERT INTO t VALUES (1, 0), (2, 7)", "DELETE FROM t WHERE id = 1")
+		tx, in := begin(t, c)
+		must(in, t, c, "INSERT INTO t VALUES (1, 7)")
+		must(t.Context(), t, c, strings.Split(test.other, "; ")...)
+
+		err := tx.Commit(t.Context())
+		if (err == nil) != (test.conflict == "") || err != nil && !(fault.IsCode(err, fault.Conflict) && strings.Contains(err.Error(), test.conflict)) {
+			t.Errorf("%s: commit: %v; want the conflict %q", test.other, err, test.conflict)
+		}
+		if got := answer(t.Context(), t, c, "SELECT id, v FROM t ORDER BY id"); got != test.rows {
+			t.Errorf("%s: rows %q; want %q", test.other, got, test.rows)
+		}
+	}
+}
+
+// TestRepeatedReturningInTransaction: a statement that is sent twice is not called committed, and its failure leaves no change.
+func TestRepeatedReturningInTransaction(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, t.TempDir())
+	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT)", "INSERT INTO t VALUES (1)")
+	tx, in := begin(t, c)
+	update := wire.Statement{SQL: "UPDATE t SET id = id + 1 RETURNING id", ID: "twice"}
+	if _, err := c.Execute(in, update); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Execute(in, update); !fault.IsCode(err, fault.Conflict) || strings.Contains(err.Error(), "already committed") {
+		t.Errorf("the second run: %v", err)
+	}
+	if err := tx.Commit(t.Context()); !fault.IsCode(err, fault.Conflict) || answer(t.Context(), t, c, "SELECT id FROM t") != "1" {
+		t.Errorf("commit: %v", err)
+	}
+}
+
+// TestTemporaryTableIsPrivate: without its session's key, even an administrator cannot read, change or list a temporary table.
+func TestTemporaryTableIsPrivate(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, t.TempDir())
+	const key = wire.SessionKey("user:one")
+	name := key.Schema() + ".secret"
+	own := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, string(key))
+	other := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, "user:two")
+	must(own, t, c, "CREATE SCHEMA "+key.Schema(), "CREATE TABLE "+name+" (id BIGINT)", "INSERT INTO "+name+" VALUES (1)", "CREATE TABLE plain (id BIGINT)")
+
+	for _, text := range []string{
+		"SELECT * FROM %s", "SELECT * FROM %s2", "DESCRIBE %s", "INSERT INTO %s VALUES (2)", "DELETE FROM %s", "DROP TABLE %s", "ALTER TABLE %s ADD v INT",
+		"CREATE TABLE %s2 (id BIGINT)", "CREATE TABLE copy CLONE %s", "CREATE OR REPLACE TABLE %s AS SELECT id FROM plain",
+	} {
+		if err := try(other, c, strings.ReplaceAll(text, "%s", name)); !fault.IsCode(err, fault.PermissionDenied) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	if _, err := c.AlterTable(own, wire.AlterTable{Name: "plain", RenameTo: name + "2"}); !fault.IsCode(err, fault.Unsupported) {
+		t.Errorf("moving a table into the temporary schema: %v", err)
+	}
+	info, err := c.Table(own, name, expr.At{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Table(other, "plain", expr.At{Table: info.ID}); !fault.IsCode(err, fault.PermissionDenied) {
+		t.Errorf("by id: %v", err)
+	}
+	if tables, err := c.Tables(t.Context()); err != nil || len(tables) != 1 {
+		t.Errorf("listed: %v, %v", tables, err)
+	}
+
+	must(own, t, c, "DROP TABLE "+name)
+	if dropped, err := c.DroppedTables(own); err != nil || len(dropped) > 0 {
+		t.Errorf("kept for undrop: %v, %v", dropped, err)
+	}
+}
