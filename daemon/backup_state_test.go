@@ -178,7 +178,7 @@ func TestInterruptedStep(t *testing.T) {
 	}
 }
 
-// interruptedStore calls before once, when a volume is opened after the vault.
+// interruptedStore calls before, if it is set, when a volume is opened.
 type interruptedStore struct {
 	vault.Store
 	before func()

@@ -248,6 +248,9 @@ func TestFollow(t *testing.T) {
 	if second.Tables != 3 || second.Bytes >= first.Bytes {
 		t.Errorf("the second step: %+v; want three tables with fewer bytes than %d", second, first.Bytes)
 	}
+	if orders, _ := site.node.engine.Catalog.View().Table("orders"); orders.Commit.Deleted != 1 {
+		t.Errorf("the second step counts %d deleted rows; want 1, whatever was merged", orders.Commit.Deleted)
+	}
 	if got := site.count("SELECT count(*), sum(later) FROM orders"); got != "[19 5]" {
 		t.Errorf("the site has %s; want 19 rows", got)
 	}

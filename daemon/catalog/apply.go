@@ -89,6 +89,7 @@ func (s *State) commitTo(t *table, c Commit) Result {
 		last := t.lastCommit()
 		c.Version = last.Version + 1
 		c.TotalRows += last.TotalRows
+		c.TotalDeleted += last.TotalDeleted
 	}
 	t.commits = t.commits.Append(c)
 	s.TableStore.set(t.publish())

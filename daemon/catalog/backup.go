@@ -34,7 +34,8 @@ type ApplyBackup struct {
 // TableCopy is the part of a commit that creates or updates a table from a backup.
 type TableCopy struct {
 	TableDefinition
-	Exists bool `json:"exists,omitempty"` // a second site has the table, perhaps dropped; otherwise its id is reserved
+	Exists       bool  `json:"exists,omitempty"`        // a second site has the table, perhaps dropped; otherwise its id is reserved
+	TotalDeleted int64 `json:"total_deleted,omitempty"` // Commit.TotalDeleted in the backed-up cluster
 
 	// Sources has the new Source of each live segment whose deleted rows change. CommitSegments.Delete has these rows, if there are any.
 	Sources map[SegmentID]Source `json:"sources,omitempty"`

@@ -335,7 +335,12 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 		Segments: len(added), SchemaID: t.newest.Schema.ID, TotalRows: -removed,
 	}
 	if c.Operation != OperationMerge {
-		entry.Deleted = max(0, removed) // a second site may get deleted rows back
+		entry.Deleted = removed
+		entry.TotalDeleted = removed
+	}
+	if c.Restore != nil { // removed includes the inputs of the primary's merges, which retention need not keep
+		entry.TotalDeleted = c.Restore.TotalDeleted - t.newest.Commit.TotalDeleted
+		entry.Deleted = max(0, min(removed, entry.TotalDeleted))
 	}
 	for _, seg := range added {
 		entry.Rows += seg.LiveRows()

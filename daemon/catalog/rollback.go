@@ -58,6 +58,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		}
 		ended = append(ended, seg)
 		entry.TotalRows -= seg.LiveRows()
+		entry.TotalDeleted += seg.LiveRows()
 	}
 	for _, seg := range wanted {
 		next := *seg

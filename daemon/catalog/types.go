@@ -148,4 +148,7 @@ type Commit struct {
 	Key       string    `json:"key,omitempty"`
 	Clock     time.Time `json:"clock,omitzero"` // the proposer's clock, if it is far behind Time
 	By        string    `json:"by,omitempty"`   // names of the clients that asked for it, see audit.Names
+
+	// TotalDeleted counts the rows that statements and rollbacks have ever removed. A second site tells them from merges by it.
+	TotalDeleted int64 `json:"total_deleted,omitempty"`
 }

@@ -52,6 +52,14 @@ def test_key(lake: tarn.Lake) -> None:
     assert lake.table("keyed").rows == 1_000_000
 
 
+def test_key_after_rollback(lake: tarn.Lake) -> None:
+    before = lake.append("undone", {"n": [1]}, create=True)
+    lake.append("undone", {"n": [2]}, key="k")
+    lake.sql(f"RESTORE TABLE undone TO VERSION AS OF {before.version}")
+    with pytest.raises(tarn.DataError, match="rolled back"):
+        lake.append("undone", {"n": [2]}, key="k")
+
+
 def test_interrupted_load_adds_nothing(lake: tarn.Lake, monkeypatch: pytest.MonkeyPatch) -> None:
     lake.append("partly", {"n": [0]}, create=True)
     write = tarn.append._Stream.write

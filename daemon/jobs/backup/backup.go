@@ -48,6 +48,8 @@ type Table struct {
 	Segments []*catalog.Segment `json:"segments"`
 	Deleted  map[string]string  `json:"deleted,omitempty"` // hashes of the files with deleted rows, by name
 	Loads    catalog.Loads      `json:"loads,omitzero"`
+
+	TotalDeleted int64 `json:"total_deleted,omitempty"` // see catalog.Commit
 }
 
 const (
@@ -72,7 +74,7 @@ func describe(view *catalog.State, cluster string, now time.Time) *Backup {
 func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
 	out := Table{
 		TableDefinition: view.TableStore.Definition(t.ID), ID: t.ID, Version: t.Version, Rows: t.Commit.TotalRows,
-		Segments: t.Segments(), Deleted: map[string]string{}, Loads: view.TableStore.Loads(t.ID),
+		Segments: t.Segments(), Deleted: map[string]string{}, Loads: view.TableStore.Loads(t.ID), TotalDeleted: t.Commit.TotalDeleted,
 	}
 	for _, seg := range out.Segments {
 		if at, ok := view.Topology.Locate(seg.DeletedFile()); ok {

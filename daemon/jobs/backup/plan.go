@@ -45,7 +45,10 @@ func (b *Backup) detail() string { return "backup " + b.Name }
 
 // compare returns the changes that turn local, which may be nil, into the backup's table t.
 func (p *plan) compare(t Table, local *catalog.Snapshot) *tablePlan {
-	copied := &catalog.TableCopy{TableDefinition: t.TableDefinition, Exists: local != nil, Remember: t.Loads, Sources: map[catalog.SegmentID]catalog.Source{}}
+	copied := &catalog.TableCopy{
+		TableDefinition: t.TableDefinition, Exists: local != nil, TotalDeleted: t.TotalDeleted,
+		Remember: t.Loads, Sources: map[catalog.SegmentID]catalog.Source{},
+	}
 	commit := &catalog.CommitSegments{Restore: copied, Operation: operation, Detail: p.backup.detail(), KeysAt: catalog.KeysKept}
 	d := &tablePlan{Table: t, local: local, commit: commit, deletions: map[catalog.SegmentID]*catalog.Segment{}}
 	if local == nil {
