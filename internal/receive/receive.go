@@ -2,7 +2,7 @@
 // clients that send 64 MiB each would make a server hold 6 GiB.
 //
 //	memory := receive.New(128<<20, 64<<20, "--memory-limit of the node")
-//	server := grpc.NewServer(grpc.ChainStreamInterceptor(memory.Interceptor(desc.ServiceName), …))
+//	server := grpc.NewServer(grpc.ForceServerCodecV2(receive.Codec()), grpc.ChainStreamInterceptor(memory.Interceptor(desc.ServiceName), …))
 //	server.RegisterService(memory.Service(desc), impl)
 //
 // A message waits at its client until the server has memory for it. The memory is released when the handler has asked for the
@@ -38,6 +38,7 @@ type Memory struct {
 	messages   *share.Pool
 	decoded    *share.Pool  // decompressed batches
 	kept       *share.Pool  // see Keep
+	unread     *share.Pool  // responses of calls that have ended
 	waiting    atomic.Int64 // messages that wait for memory
 	used       atomic.Int64 // messages that only the garbage collector still has to free
 	collecting atomic.Bool
@@ -45,15 +46,16 @@ type Memory struct {
 }
 
 // New returns a budget of limit bytes, at least 2*maxMessage, for incoming messages of at most maxMessage bytes. In addition,
-// decompressed batches may take limit bytes, handlers may reserve limit/4 bytes with Keep, and concurrent calls are capped so that
-// their short messages total at most limit/2 bytes. Each of these has a reserve for other users; see share.WithReserve. Errors name
-// flag as the setting that raises the limits.
+// decompressed batches and unread responses may each take limit bytes, handlers may reserve limit/4 bytes with Keep, and
+// concurrent calls are capped so that their short messages total at most limit/2 bytes. There are reserves for other users; see
+// share.WithReserve. Errors name flag as the setting that raises the limits.
 func New(limit, maxMessage int64, flag string) *Memory {
 	limit = max(limit, 2*maxMessage)
 	pool := func(limit int64) *share.Pool { return share.NewPool(share.WithReserve(limit)) }
 	return &Memory{
 		maxMessage: maxMessage, flag: flag, patience: patience,
 		calls: pool(limit / 2 / CallBytes), messages: pool(limit), decoded: pool(limit), kept: pool(limit / 4),
+		unread: share.NewPool(share.Limits{Max: limit, EvictOwn: true}),
 	}
 }
 
@@ -76,7 +78,14 @@ func (m *Memory) unary(handle grpc.MethodHandler) grpc.MethodHandler {
 		defer leave()
 		release := nothing
 		defer func() { release() }()
-		return handle(srv, ctx, func(v any) (err error) { release, err = m.receive(ctx, v, read); return err }, around)
+		response, err := handle(srv, ctx, func(v any) (err error) { release, err = m.receive(ctx, v, read); return err }, around)
+		if err != nil {
+			return nil, err
+		}
+
+		out := m.newOutbox(ctx)
+		defer out.close()
+		return out.track(response)
 	}
 }
 
@@ -93,7 +102,8 @@ func (m *Memory) Interceptor(service string) grpc.StreamServerInterceptor {
 			return err
 		}
 		defer leave()
-		s := &counted{ServerStream: stream, ctx: ctx, memory: m, release: nothing}
+		s := &counted{ServerStream: stream, ctx: ctx, memory: m, out: m.newOutbox(ctx), release: nothing}
+		defer s.out.close()
 		defer func() { s.release() }()
 		return handle(srv, s)
 	}
@@ -126,11 +136,21 @@ type counted struct {
 	grpc.ServerStream
 	ctx     context.Context
 	memory  *Memory
+	out     *outbox
 	release func() // releases the last message's memory
 }
 
 // Context implements grpc.ServerStream.
 func (s *counted) Context() context.Context { return s.ctx }
+
+// SendMsg implements grpc.ServerStream.
+func (s *counted) SendMsg(v any) error {
+	response, err := s.out.track(v)
+	if err != nil {
+		return err
+	}
+	return s.ServerStream.SendMsg(response)
+}
 
 // RecvMsg receives the next message, which invalidates the previous message.
 func (s *counted) RecvMsg(v any) (err error) {

@@ -13,9 +13,12 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/tap"
 )
 
 const maxMessage = 1 << 20
@@ -38,15 +41,22 @@ func newRig(t *testing.T) *rig {
 		Streams: []grpc.StreamDesc{{StreamName: "put", ClientStreams: true, ServerStreams: true, Handler: r.put}},
 		Methods: []grpc.MethodDesc{{MethodName: "get", Handler: r.get}},
 	}
-	s := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.InitialWindowSize(CallBytes), grpc.ChainStreamInterceptor(r.memory.Interceptor(desc.ServiceName)))
+	port := share.NewPort(share.PortConfig{Anonymous: 10})
+	caller := func(ctx context.Context, _ *tap.Info) (context.Context, error) {
+		at, _ := peer.FromContext(ctx)
+		return share.WithCaller(ctx, share.Caller{Conn: port.Find(at.LocalAddr.String(), at.Addr.String())}), nil
+	}
+	s := grpc.NewServer(grpc.ForceServerCodecV2(Codec()), grpc.InitialWindowSize(CallBytes), grpc.InTapHandle(caller),
+		grpc.ChainStreamInterceptor(r.memory.Interceptor(desc.ServiceName)))
 	s.RegisterService(r.memory.Service(desc), r)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	go s.Serve(l)
+	go s.Serve(port.Listen(l))
 	t.Cleanup(s.Stop)
-	r.conn, err = grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec())))
+	r.conn, err = grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithInitialWindowSize(CallBytes),
+		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec())))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,6 +195,30 @@ func TestManyFields(t *testing.T) {
 	if err := r.conn.Invoke(t.Context(), "/test/get", long, &flight.FlightData{}); err != nil {
 		t.Errorf("a long command: %v", err)
 	}
+}
+
+// TestUnreadResponses count until they are read, and beyond the limit their connection is closed.
+func TestUnreadResponses(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	echo := func() grpc.ClientStream {
+		stream, err := r.conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, "/test/get")
+		if err != nil || stream.SendMsg(&flight.FlightData{DataBody: make([]byte, maxMessage-100)}) != nil {
+			t.Fatal(err)
+		}
+		return stream
+	}
+
+	first := echo()
+	await(t, "the response counts", func() bool { return r.memory.unread.Used() > maxMessage })
+	if err := first.RecvMsg(&flight.FlightData{}); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the response is free", func() bool { return r.memory.unread.Used() == 0 })
+
+	echo()
+	echo()
+	await(t, "the connection is closed", func() bool { return r.conn.GetState() != connectivity.Ready })
 }
 
 // TestSlowMessages: a message that does not arrive loses its memory when another one waits.

@@ -1,0 +1,112 @@
+package receive
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/share"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/mem"
+)
+
+// gRPC keeps a call's last responses until the client reads them, even after the call has ended, and only closing the connection frees
+// them. So responses that stay unread count toward their user's share, and an eviction closes their connection.
+
+const (
+	readTime    = time.Second // after the end of a call, until its unread responses count
+	streamBytes = 4 << 10     // of gRPC's state for a call
+)
+
+var errUnread = fault.Errorf(fault.LimitExceeded, "the connection was closed, because its unread results held memory that other calls need")
+
+// outbox tracks the responses of a call that gRPC has not written yet. It is safe for concurrent use.
+type outbox struct {
+	memory  *Memory
+	caller  share.Caller
+	bytes   atomic.Int64 // streamBytes more while the call runs
+	emptied context.Context
+	empty   context.CancelFunc
+}
+
+// newOutbox returns the outbox of a call, which the caller must close. It is nil, and tracks nothing, if the connection has no shares.
+func (m *Memory) newOutbox(ctx context.Context) *outbox {
+	caller := share.CallerOf(ctx)
+	if caller.Conn == nil {
+		return nil
+	}
+	o := &outbox{memory: m, caller: caller}
+	o.emptied, o.empty = context.WithCancel(caller.Conn.Context())
+	o.add(streamBytes)
+	return o
+}
+
+func (o *outbox) add(bytes int64) {
+	if o.bytes.Add(bytes) == 0 {
+		o.empty()
+	}
+}
+
+// track returns a response in the form for Codec.
+func (o *outbox) track(response any) (any, error) {
+	if o == nil {
+		return response, nil
+	}
+	data, err := wire.Codec().Marshal(response)
+	if err != nil {
+		return nil, err
+	}
+
+	size := int64(data.Len())
+	o.add(size)
+	written := onFree(sync.OnceFunc(func() { o.add(-size) }))
+	marker := markerMemory[:0]
+	runtime.AddCleanup(&marker, func(f onFree) { f() }, written) // gRPC drops some buffers of canceled calls without freeing them
+	return marshaled(append(slices.Clip(data), mem.NewBuffer(&marker, written))), nil
+}
+
+// close notes the end of the call.
+func (o *outbox) close() {
+	if o == nil {
+		return
+	}
+	o.add(-streamBytes)
+	late := time.AfterFunc(readTime, func() {
+		lease := o.memory.unread.Open(o.caller.User, func() { o.caller.Conn.End(errUnread) })
+		context.AfterFunc(o.emptied, lease.Close)
+		if !lease.Set(streamBytes+o.bytes.Load()) && o.emptied.Err() == nil {
+			o.caller.Conn.End(errUnread)
+		}
+	})
+	context.AfterFunc(o.emptied, func() { late.Stop() })
+}
+
+// markerMemory backs the empty buffers that end responses. gRPC returns only buffers with such a capacity to their pool.
+var markerMemory [4 << 10]byte
+
+// onFree is a mem.BufferPool that only reports when its buffer is freed.
+type onFree func()
+
+func (onFree) Get(int) *[]byte { return nil }
+func (f onFree) Put(*[]byte)   { f() }
+
+// marshaled is a response that track has encoded.
+type marshaled mem.BufferSlice
+
+// Codec returns the codec that a server with a Memory must use.
+func Codec() encoding.CodecV2 { return codec{wire.Codec()} }
+
+type codec struct{ encoding.CodecV2 }
+
+// Marshal implements encoding.CodecV2.
+func (c codec) Marshal(v any) (mem.BufferSlice, error) {
+	if m, ok := v.(marshaled); ok {
+		return mem.BufferSlice(m), nil
+	}
+	return c.CodecV2.Marshal(v)
+}
