@@ -64,7 +64,8 @@ func (s sites) step(statements ...string) (wire.CreatedBackup, wire.Followed) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := s.second.contents(), s.primary.contents(); got != want {
+	want := s.primary.contents()
+	if got := s.second.contents(); got != want {
 		t.Fatalf("after %q the second site has\n%s\nwant\n%s", statements, got, want)
 	}
 	return b, done

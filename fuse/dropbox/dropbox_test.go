@@ -279,7 +279,7 @@ func TestSpoolOfEachMount(t *testing.T) {
 // TestSpoolThatOthersCanWrite: files that another user has put into the spool would be loaded with the mount's token.
 func TestSpoolThatOthersCanWrite(t *testing.T) {
 	x := start(t, never)
-	for want, plant := range map[string]func(*spool) error{
+	for want, prepare := range map[string]func(*spool) error{
 		"other users can write": func(s *spool) error { return os.Chmod(filepath.Dir(filepath.Dir(s.dir)), 0o777) },
 		"belongs to user 54321": func(s *spool) error { return os.Chown(s.tablesDir(), 54321, -1) },
 		"is a symbolic link":    func(s *spool) error { return os.Symlink("/etc", filepath.Join(s.tablesDir(), "orders")) },
@@ -289,7 +289,7 @@ func TestSpoolThatOthersCanWrite(t *testing.T) {
 		s, err := openSpool(t.Context(), opts.CacheDir, "c1", opts.MountDir)
 		x.check(err)
 		s.close()
-		x.check(plant(s))
+		x.check(prepare(s))
 		if _, err := Open(t.Context(), x.lake, opts); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v; want %q", err, want)
 		}

@@ -27,7 +27,8 @@ func TestOwnership(t *testing.T) {
 	v, leave, err := anywhere.OpenPlace(t.Context(), at, false)
 	must(t, err)
 	defer leave()
-	if first, second := CheckOwner(v, "a"), CheckOwner(v, "b"); first != nil || !errors.Is(second, ErrForeign) {
+	first := CheckOwner(v, "a")
+	if second := CheckOwner(v, "b"); first != nil || !errors.Is(second, ErrForeign) {
 		t.Errorf("the first cluster: %v; the second cluster: %v", first, second)
 	}
 
@@ -46,7 +47,7 @@ func TestOwnership(t *testing.T) {
 func TestHostileVault(t *testing.T) {
 	const secret = "the user's private key"
 	claimed := func(dir string) error { return os.WriteFile(dir+"/cluster.txt", []byte("a"), 0o600) }
-	for name, plant := range map[string]func(dir, home string) error{
+	for name, prepare := range map[string]func(dir, home string) error{
 		"link as owner":      func(dir, home string) error { return os.Symlink(home+"/key", dir+"/cluster.txt") },
 		"hard link as owner": func(dir, home string) error { return os.Link(home+"/key", dir+"/cluster.txt") },
 		"pipe as owner":      func(dir, _ string) error { return unix.Mkfifo(dir+"/cluster.txt", 0o600) },
@@ -63,7 +64,7 @@ func TestHostileVault(t *testing.T) {
 		home := t.TempDir()
 		at := catalog.Vault{Place: t.TempDir()}
 		must(t, os.Mkdir(home+"/volumes", 0o700), os.WriteFile(home+"/volumes/download.part", nil, 0o600), os.WriteFile(home+"/key", []byte(secret), 0o600))
-		must(t, plant(at.Place, home))
+		must(t, prepare(at.Place, home))
 		before := filesIn(t, home)
 
 		if _, leave, err := anywhere.OpenPlace(t.Context(), at, true); err == nil {
