@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
@@ -23,31 +25,31 @@ func TestRecoverFromCheckpoint(t *testing.T) {
 	if err := c.nodes[0].engine.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.append(0, 100, 50); err != nil {
-		t.Fatal(err)
-	}
 	dir := c.dirs[0]
 	file := filepath.Join(t.TempDir(), "lake.checkpoint")
 	if _, err := offline.ExportCheckpoint(dir, file); err != nil {
 		t.Fatal(err)
 	}
+	if err := c.append(0, 100, 50); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := offline.ExportCheckpoint(dir, file); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("over a file that is there: %v; want a refusal", err)
 	}
-	if _, err := offline.RecoverFromCheckpoint(dir, file, yes); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.RecoverFromCheckpoint(t.Context(), dir, file, yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("of a node that runs: %v; want a conflict", err)
 	}
 	c.stop(0)
 	if err := os.RemoveAll(nodedir.RaftDir(dir)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := offline.RecoverFromCheckpoint(stoppedNode(t), file, yes); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.RecoverFromCheckpoint(t.Context(), stoppedNode(t), file, yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("with the checkpoint of another cluster: %v; want a conflict", err)
 	}
-	if _, err := offline.RecoverFromCheckpoint(dir, file, func(offline.RecoveryPlan) (string, error) { return "x", nil }); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.RecoverFromCheckpoint(t.Context(), dir, file, func(offline.RecoveryPlan) (string, error) { return "x", nil }); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with the wrong id: %v; want a refusal", err)
 	}
-	if done, err := offline.RecoverFromCheckpoint(dir, file, yes); err != nil || done.Number != 1 || done.OldCatalog != "" {
+	if done, err := offline.RecoverFromCheckpoint(t.Context(), dir, file, yes); err != nil || done.Number != 1 || done.OldCatalog != "" || !done.LaterRows {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	found := fsck(t, dir)
@@ -174,6 +176,24 @@ func TestCheckpointsAreOnAllDisks(t *testing.T) {
 		if s, err := recovery.NewestOf([]*tiering.Disk{m}); s == nil || s.Lineage() != recovered.Lineage() {
 			t.Errorf("the newest on %s is %v, %v; want that of the recovery", m.Dir(), s, err)
 		}
+	}
+}
+
+// TestRevocationIsCheckpointed expects the checkpoint to lack a revoked token as soon as the call returns.
+func TestRevocationIsCheckpointed(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	admin := c.dial(0)
+	saved := c.nodes[0].engine.Checkpoints.Newest
+	if _, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "ann", Role: "reader"}); err != nil {
+		t.Fatal(err)
+	}
+	created := len(saved().Trust().Tokens)
+	if err := client.Do(t.Context(), admin, wire.ActionRevokeToken, wire.Revoke{Name: "ann"}); err != nil {
+		t.Fatal(err)
+	}
+	if revoked := len(saved().Trust().Tokens); created != 1 || revoked != 0 {
+		t.Errorf("the checkpoints have %d tokens, and %d after the revocation; want 1 and 0", created, revoked)
 	}
 }
 

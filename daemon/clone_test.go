@@ -10,7 +10,7 @@ import (
 )
 
 // TestCloneTable clones a table, changes and merges both, and drops the first. Then it loses the catalog, and restores it
-// from a checkpoint and the segments. Each table always has its own rows.
+// from a checkpoint. Each table always has its own rows.
 func TestCloneTable(t *testing.T) {
 	t.Parallel()
 	r := newMergingNode(t, 1, 16<<10)
@@ -23,9 +23,6 @@ func TestCloneTable(t *testing.T) {
 	}
 	if info, err := r.c.CloneTable(t.Context(), "t", "c", expr.At{}); err != nil || info.Rows != 90 {
 		t.Fatalf("clone: %+v, %v; want 90 rows", info, err)
-	}
-	if err := r.node.engine.Checkpoints.Save(); err != nil {
-		t.Fatal(err)
 	}
 
 	want := func(when string) {

@@ -55,7 +55,8 @@ func (r *testNode) start() {
 	r.t.Helper()
 	node, err := Start(r.t.Context(), Config{
 		Dir: r.dir, Disks: r.disks, Listen: "127.0.0.1:0", NoMerge: r.merge == 0, MergeTarget: r.merge, Clock: r.clock, RepairRate: r.rate, ReadCache: 8 << 20, fs: r.fs,
-		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { r.t.Errorf("fatal: %v", err) },
+		CheckpointEvery: time.Hour,
+		Logger:          slog.New(slog.DiscardHandler), Fatal: func(err error) { r.t.Errorf("fatal: %v", err) },
 	})
 	if err != nil {
 		r.t.Fatal(err)

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -9,8 +8,6 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/storage/nodedir"
-	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -137,14 +134,8 @@ func TestHoldSurvivesRecovery(t *testing.T) {
 	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, held); err != nil {
 		t.Fatal(err)
 	}
-	r.stop()
-	if err := os.RemoveAll(nodedir.RaftDir(r.dir)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, func(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil }); err != nil {
-		t.Fatal(err)
-	}
-	r.start()
+	r.crash()
+	r.recoverFromDisks()
 
 	_, err := r.c.SQL(t.Context(), "DELETE FROM orders WHERE id = 1")
 	wantHeld(t, "after a recovery", err)

@@ -13,7 +13,6 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
-	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
@@ -55,7 +54,7 @@ func TestChangeTheSameRows(t *testing.T) {
 	}
 }
 
-// TestRebuildWithoutDeletedRows rebuilds a catalog from disks. Rows that were deleted stay deleted, whether a
+// TestRebuildWithoutDeletedRows loads the rows on a disk without checkpoints. Rows that were deleted stay deleted, whether a
 // merge has left them out or not.
 func TestRebuildWithoutDeletedRows(t *testing.T) {
 	t.Parallel()
@@ -67,13 +66,10 @@ func TestRebuildWithoutDeletedRows(t *testing.T) {
 	r.count("DELETE FROM t WHERE x % 10 = 4")
 	r.append(400, 800)
 	r.count("DELETE FROM t WHERE x % 10 = 5")
-	r.untilMerged(1) // a rebuild cannot tell the output of an unfinished merge from committed segments
 	r.stop()
 	r.evictCatalog()
-	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, func(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil }); err != nil {
-		t.Fatal(err)
-	}
-	r.start()
+	r.recoverFromDisks()
+	loadLaterRows(t, r.c)
 	if got := r.count("SELECT count(*), count(DISTINCT x), sum(CASE WHEN x % 10 = 5 THEN 1 ELSE 0 END) FROM t"); got != "[640 640 0]" {
 		t.Errorf("got %s; want 640 rows, each once", got)
 	}

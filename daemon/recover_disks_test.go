@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,9 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/tarnlake/tarn/tiering"
 )
 
 // evictCatalog deletes the catalog and all checkpoints of a stopped node.
@@ -41,10 +40,9 @@ func (r *testNode) evictCatalog() {
 	evictCatalog(r.t, r.dir, paths...)
 }
 
-// TestRebuildFromSegments rebuilds a catalog from stripes of 4+2 on four of six disks,
-// which also have the inputs of the merges. Every row is there once, and the lost shards
-// are rebuilt.
-func TestRebuildFromSegments(t *testing.T) {
+// TestRecoveryWithoutCheckpoint has only stripes of 4+2 on four of six disks, with the
+// inputs of their merges. The lake is empty until its rows are loaded, each once.
+func TestRecoveryWithoutCheckpoint(t *testing.T) {
 	t.Parallel()
 	r := newMergingNode(t, 6, 4<<10)
 	makeTable(t, r.c)
@@ -68,117 +66,13 @@ func TestRebuildFromSegments(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var seen offline.RecoveryPlan
-	done, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
-	if err != nil || done.Number != 1 {
-		t.Fatalf("%+v, %v", done, err)
+	r.disks = slices.DeleteFunc(r.disks, func(d nodedir.DiskConfig) bool { return slices.Contains(lost, d.Path) })
+	r.dir = t.TempDir()
+	if plan := r.recoverFromDisks(); plan.Catalog.Last != 0 || plan.Catalog.Tables != 0 || laterText(plan) != "t+800~0-0" {
+		t.Errorf("the plan is %+v; want no table, and 800 later rows", plan)
 	}
-	if seen.Catalog.Rows != 800 || seen.Rebuilt.Checkpoint != 0 || seen.Rebuilt.Disks != 4 || seen.Rebuilt.Superseded == 0 || len(seen.Rebuilt.Problems) != 2 {
-		t.Errorf("the report is %+v of %+v; want 800 rows on 4 disks, segments that were merged, and two disks that are not there", seen.Rebuilt, seen.Catalog)
-	}
-	r.addDisks(2)
-	r.start()
-	if got := r.count("SELECT count(*), count(DISTINCT x) FROM t"); got != "[800 800]" {
-		t.Errorf("got %s; want 800 rows, each once", got)
-	}
-	r.append(800, 820)
-	r.until("everything rebuilt", complete)
-	r.checkRows(820)
-}
-
-// TestRebuildWithoutFirstMerges merges rows twice and deletes the results of the first
-// merges. Their inputs are still there beside the current segments.
-func TestRebuildWithoutFirstMerges(t *testing.T) {
-	t.Parallel()
-	r := newMergingNode(t, 1, 16<<10)
-	makeTable(t, r.c)
-	for from := range 8 {
-		r.append(100*from, 100*from+100)
-		r.untilMerged(1)
-	}
-	live := map[catalog.SegmentID]bool{}
-	for _, s := range r.table().Segments() {
-		live[s.ID] = true
-	}
-	r.stop()
-	r.evictCatalog()
-	removed := 0
-	left := 0
-	for file, merged := range segmentsOn(t, r.disks[0].Path) {
-		switch {
-		case live[file.ID]:
-		case !merged:
-			left++
-		default:
-			removed++
-			if err := os.Remove(file.path); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	if removed == 0 || left == 0 {
-		t.Fatalf("%d segments are in between, and %d before them; want some of both", removed, left)
-	}
-	var seen offline.RecoveryPlan
-	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil }); err != nil {
-		t.Fatal(err)
-	}
-	if seen.Catalog.Rows != 800 || len(seen.Rebuilt.Problems) > 0 {
-		t.Errorf("the report is %+v of %+v; want 800 rows and nothing wrong", seen.Rebuilt, seen.Catalog)
-	}
-	r.start()
-	if got := r.count("SELECT count(*), count(DISTINCT x) FROM t"); got != "[800 800]" {
-		t.Errorf("got %s; want 800 rows, each once", got)
-	}
-}
-
-type segmentAt struct {
-	catalog.ShardFile
-	path string
-}
-
-// segmentsOn returns the segments on a disk, and whether each one was merged.
-func segmentsOn(t *testing.T, disk string) map[segmentAt]bool {
-	t.Helper()
-	cluster, err := tiering.ClusterOf(tiering.OSFS{}, disk)
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, err := tiering.Mount(tiering.OSFS{}, disk, cluster)
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, err := m.Inventory()
-	if err != nil {
-		t.Fatal(err)
-	}
-	all := map[segmentAt]bool{}
-	for _, e := range files {
-		name, err := catalog.ParseShardFile(e.Name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all[segmentAt{name, m.Path(e.Name)}] = isMerged(t, m, e.Name)
-	}
-	return all
-}
-
-func isMerged(t *testing.T, m *tiering.Disk, name string) bool {
-	t.Helper()
-	f, err := m.Open(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	r, err := format.Open(f, f.Size())
-	if err != nil {
-		t.Fatal(err)
-	}
-	o, err := catalog.ParseOrigin(r.Info().Properties[catalog.OriginProperty])
-	if err != nil {
-		t.Fatal(err)
-	}
-	return o.Merged != nil
+	loadLaterRows(t, r.c)
+	r.checkRows(800)
 }
 
 // TestRebuildFromClusterDisks moves the disks of three nodes without a catalog to one
@@ -204,8 +98,8 @@ func TestRebuildFromClusterDisks(t *testing.T) {
 	if _, err := offline.RecoverFromDisks(t.Context(), c.dirs[0], disks, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil }); err != nil {
 		t.Fatal(err)
 	}
-	if !seen.Rebuilt.NoTrust || seen.Catalog.Rows != 300 || len(seen.Rebuilt.Problems) > 0 {
-		t.Errorf("the report is %+v of %+v; want 300 rows, no authority, and nothing wrong", seen.Rebuilt, seen.Catalog)
+	if !seen.NoTrust || laterText(seen) != "t+300~0-0" || len(seen.Problems) > 0 {
+		t.Errorf("the plan is %+v; want 300 later rows, no authority, and nothing wrong", seen)
 	}
 	f, err := offline.InitCluster(t.Context(), c.config(0).Dir, c.config(0).Logger)
 	if err != nil {
@@ -216,6 +110,7 @@ func TestRebuildFromClusterDisks(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.start(0)
+	loadLaterRows(t, c.dial(0))
 	if rows, sum := c.sums(0); rows != 300 || sum != 299*300/2 {
 		t.Errorf("%d rows of sum %d; want 300 of %d", rows, sum, 299*300/2)
 	}
@@ -229,14 +124,10 @@ func TestRebuildFromClusterDisks(t *testing.T) {
 	}
 }
 
-// TestRebuildFromCheckpoint adds the segments that were committed after the checkpoint,
-// and keeps the identity of the cluster.
-func TestRebuildFromCheckpoint(t *testing.T) {
+// TestRecoveryAfterCleanStop loses nothing, and keeps the identity of the cluster.
+func TestRecoveryAfterCleanStop(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t, 1)
-	if err := c.nodes[0].engine.Checkpoints.Save(); err != nil {
-		t.Fatal(err)
-	}
 	if err := c.append(0, 100, 50); err != nil {
 		t.Fatal(err)
 	}
@@ -263,8 +154,8 @@ func TestRebuildFromCheckpoint(t *testing.T) {
 	if _, err := offline.RecoverFromDisks(t.Context(), dir, nil, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil }); err != nil {
 		t.Fatal(err)
 	}
-	if told := seen.Rebuilt; told.Checkpoint == 0 || told.NoTrust || len(told.Tables) != 1 || told.Tables[0].Rows != 50 || told.Tables[0].New {
-		t.Errorf("the report is %+v; want a checkpoint, and 50 rows of a known table besides", told)
+	if !seen.Checkpoint || seen.NoTrust || seen.Catalog.Rows != 150 || len(seen.Later) > 0 {
+		t.Errorf("the plan is %+v; want a checkpoint with all 150 rows", seen)
 	}
 	c.start(0)
 	if rows, sum := c.sums(0); rows != 150 || sum != 149*150/2 {
@@ -296,10 +187,11 @@ func TestLostMajorityWithADisk(t *testing.T) {
 	if err != nil || done.OldCatalog == "" || done.NoTrust {
 		t.Fatalf("%+v, %v; want that the catalog from before is kept", done, err)
 	}
-	if told := seen.Rebuilt; told.Replica == 0 || told.Checkpoint != 0 || len(told.Tables) != 1 || told.Tables[0].Rows != 50 {
-		t.Errorf("the report is %+v; want 50 rows besides the node's own catalog", told)
+	if seen.Checkpoint || seen.Catalog.Rows != 100 || laterText(seen) != "t+50~0-0" {
+		t.Errorf("the plan is %+v; want 50 rows besides the node's own catalog", seen)
 	}
 	c.start(0)
+	loadLaterRows(t, c.dial(0))
 	if rows, sum := c.sums(0); rows != 150 || sum != 149*150/2 {
 		t.Errorf("%d rows of sum %d; want 150 of %d", rows, sum, 149*150/2)
 	}
@@ -312,7 +204,6 @@ func TestRebuildInEmptyDirectory(t *testing.T) {
 	makeTable(t, r.c)
 	r.append(0, 50)
 	r.stop()
-	r.evictCatalog()
 	r.dir = t.TempDir()
 	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, yes); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("without a disk: %v; want a refusal", err)
@@ -350,22 +241,16 @@ func TestDamagedCopiesAreRejected(t *testing.T) {
 	for _, d := range r.disks {
 		flip(t, d.Path+names[1], 100)
 	}
-	var seen offline.RecoveryPlan
-	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil }); err != nil {
-		t.Fatal(err)
+	if plan := r.recoverFromDisks(); laterText(plan) != "t+10~0-0" || len(plan.Problems) != 3 {
+		t.Errorf("the plan is %+v; want 10 later rows, and three damaged files", plan)
 	}
-	if seen.Catalog.Rows != 10 || len(seen.Rebuilt.Problems) != 3 {
-		t.Errorf("the report is %+v of %+v; want 10 rows, and three damaged files", seen.Rebuilt, seen.Catalog)
-	}
-	r.start()
-	r.until("the damaged copy to be rebuilt", complete)
+	loadLaterRows(t, r.c)
 	if got := r.count("SELECT count(*) FROM t"); got != "[10]" {
 		t.Errorf("got %s; want 10 rows", got)
 	}
 }
 
-// TestRebuildKeepsMetadata expects the same partitions, sort key, options, added columns
-// and zones as before.
+// TestRebuildKeepsMetadata expects the same partitions, sort key, options and added columns as before.
 func TestRebuildKeepsMetadata(t *testing.T) {
 	t.Parallel()
 	r := newTestNode(t, 1)
@@ -384,28 +269,13 @@ func TestRebuildKeepsMetadata(t *testing.T) {
 	before := r.table()
 	r.stop()
 	r.evictCatalog()
-	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, yes); err != nil {
-		t.Fatal(err)
-	}
-	r.start()
+	r.recoverFromDisks()
+	loadLaterRows(t, r.c)
 	r.checkRows(100)
 	after := r.table()
-	if !reflect.DeepEqual(after.Schemas, before.Schemas) || !reflect.DeepEqual(after.PartitionBy, before.PartitionBy) ||
+	if !reflect.DeepEqual(after.Schema.Fields, before.Schema.Fields) || !reflect.DeepEqual(after.PartitionBy, before.PartitionBy) ||
 		!reflect.DeepEqual(after.SortBy, before.SortBy) || !reflect.DeepEqual(after.Options, before.Options) || after.ID != before.ID {
 		t.Errorf("the table is %+v; want %+v", after, before)
-	}
-	if after.Version <= before.Version {
-		t.Errorf("version %d; want one after %d", after.Version, before.Version)
-	}
-	if len(after.Segments()) != len(before.Segments()) {
-		t.Fatalf("%d segments; want %d", len(after.Segments()), len(before.Segments()))
-	}
-	for i, was := range before.Segments() {
-		is := *after.Segments()[i]
-		is.Added = was.Added
-		if !reflect.DeepEqual(is, *was) {
-			t.Errorf("segment %s is %+v; want %+v", was.ID, is, *was)
-		}
 	}
 }
 

@@ -35,18 +35,18 @@ func TestRecoverLostMajority(t *testing.T) {
 	for i := range old {
 		old[i] = c.sameAddresses(i)
 	}
-	if _, err := offline.Recover(c.dirs[0], yes); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.Recover(t.Context(), c.dirs[0], yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("of a node that runs: %v; want a conflict", err)
 	}
 	for i := range c.nodes {
 		c.stop(i)
 	}
 	wrong := func(offline.RecoveryPlan) (string, error) { return "yes", nil }
-	if _, err := offline.Recover(c.dirs[0], wrong); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.Recover(t.Context(), c.dirs[0], wrong); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with the wrong id: %v; want a refusal", err)
 	}
 	var seen offline.RecoveryPlan
-	done, err := offline.Recover(c.dirs[0], func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
+	done, err := offline.Recover(t.Context(), c.dirs[0], func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
 	if err != nil || done.Number != 1 || done.OldCatalog == "" {
 		t.Fatalf("recovery: %+v, %v", done, err)
 	}
@@ -104,7 +104,7 @@ func TestRecoveredNodeLeavesOldCluster(t *testing.T) {
 	c.stop(0)
 	c.leader() // of the other two
 	c.createdElsewhere()
-	if _, err := offline.Recover(c.dirs[0], yes); err != nil {
+	if _, err := offline.Recover(t.Context(), c.dirs[0], yes); err != nil {
 		t.Fatal(err)
 	}
 	c.startWith(0, cfg)
@@ -151,12 +151,12 @@ func (c *testCluster) createdElsewhere() {
 
 func TestRecoverRefuses(t *testing.T) {
 	t.Parallel()
-	if _, err := offline.Recover(t.TempDir(), yes); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.Recover(t.Context(), t.TempDir(), yes); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("an empty directory: %v; want a refusal", err)
 	}
 	dir := stoppedNode(t)
 	stop := errors.New("no")
-	if _, err := offline.Recover(dir, func(offline.RecoveryPlan) (string, error) { return "", stop }); !errors.Is(err, stop) {
+	if _, err := offline.Recover(t.Context(), dir, func(offline.RecoveryPlan) (string, error) { return "", stop }); !errors.Is(err, stop) {
 		t.Errorf("not confirmed: %v; want %v", err, stop)
 	}
 }

@@ -116,6 +116,7 @@ func adminParts(c Config) []part {
 		&nodes{engine: e, self: c.Node, peers: c.Peers, states: c.NodeStates, reports: c.Reports, checkRowLoss: c.CheckRowLoss},
 		&disks{engine: e, self: c.Node, peers: c.Peers, attachDisk: c.AttachDisk, reports: c.Reports, checkRowLoss: c.CheckRowLoss},
 		&stripes{engine: e},
+		&laterRows{engine: e},
 		&tiers{engine: e, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
 		&vaults{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},
 		&holds{catalog: e.Catalog},

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 	"time"
@@ -136,4 +137,14 @@ func (w *world) refuse(cmd Command, code fault.Code) Result {
 		w.t.Fatal("a rejected command changed the state")
 	}
 	return r
+}
+
+// reencoded is the state as a restart finds it.
+func reencoded(t *testing.T, s *State) *State {
+	t.Helper()
+	again, err := DecodeState(bytes.NewReader(encoded(t, s)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return again
 }

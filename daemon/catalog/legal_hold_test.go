@@ -302,38 +302,3 @@ func TestHoldOfOneTable(t *testing.T) {
 	}
 	h.refuse(dropTable("s.t"), fault.Held)
 }
-
-// TestRecoveryKeepsHolds: a recovered catalog has its holds. A file with deleted rows may be left of a refused deletion, so it
-// has no effect on held rows.
-func TestRecoveryKeepsHolds(t *testing.T) {
-	for _, held := range []bool{false, true} {
-		h := newHeldTable(t)
-		if held {
-			h.must(setHold("case", wire.SetHold{Partition: "price=1"}))
-		}
-		file := NewSegmentID(h.e, 99)
-		found := Found{
-			Stripes: []FoundStripe{foundCopies(file, "d1")},
-			Deleted: []FoundDeletion{{file, h.table.ID, map[SegmentID]int64{NewSegmentID(h.e, 5): 4, NewSegmentID(h.e, 2): 1}}},
-		}
-		s, told, err := Restore(h.s.Recovered("storage", "x", h.s.Time(), h.e),
-			RegisterNode{Node: "storage", Name: "storage", Protocols: BuildProtocols(), Disks: []DiskFacts{{"d1", "hot", 1 << 40}}}, found)
-
-		if err != nil || len(told.Rejected) > 0 {
-			t.Fatalf("%v, %v", err, told.Rejected)
-		}
-		w := &world{t, reencoded(t, s)}
-		now, err := w.s.Table("s.t")
-		if err != nil {
-			t.Fatal(err)
-		}
-		want := int64(35)
-		if held {
-			want = 39
-			w.refuse(dropTable("s.t"), fault.Held)
-		}
-		if now.Commit.TotalRows != want {
-			t.Errorf("held: %v: %d rows; want %d", held, now.Commit.TotalRows, want)
-		}
-	}
-}

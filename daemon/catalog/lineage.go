@@ -18,7 +18,8 @@ type Recovery struct {
 	ID      string       `json:"id"`     // distinguishes recoveries with the same number on different nodes
 	Node    string       `json:"node"`   // whose files were used
 	Time    time.Time    `json:"time"`
-	InDoubt []EpochRange `json:"in_doubt"` // epochs with possibly lost commits, from this and earlier recoveries
+	InDoubt []EpochRange `json:"in_doubt"`        // epochs with possibly lost commits, from this and earlier recoveries
+	Later   []LaterTable `json:"later,omitempty"` // the rows that were found in their files
 }
 
 // EpochRange is an inclusive range of epochs (node incarnations) whose files may belong to commits that a catalog recovery lost.
@@ -57,7 +58,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next.Epochs.open = collections.NewMap[Epoch, *epoch]()
 	next.recovery = Recovery{
 		Number: s.recovery.Number + 1, ID: id, Node: node, Time: next.time,
-		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.Epochs.last}),
+		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.Epochs.last}), Later: s.recovery.Later,
 	}
 
 	for _, n := range s.Topology.Nodes() {

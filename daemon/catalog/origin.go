@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Origin is the table metadata in a segment file, from which a lost catalog can be rebuilt. It is written before the commit, so
+// Origin is the table metadata in a segment file, with which a recovery finds the rows that its checkpoint lacks. It is written before the commit, so
 // it does not tell whether the segment was committed. Its JSON is part of the disk format.
 type Origin struct {
 	Table       string                   `json:"table"`   // name
@@ -22,17 +22,19 @@ type Origin struct {
 	Defaults    map[int32]schema.Default `json:"defaults,omitempty"` // by field id; the file's own schema has none
 	Partition   []schema.PartitionValue  `json:"partition,omitempty"`
 	Merged      *Merged                  `json:"merged,omitempty"` // nil: not the output of a merge
+	Change      RowChange                `json:"change,omitempty"` // "": inserted, upserted or merged rows
 }
 
-// replaces returns the input segments of the merge that wrote this segment, or nil.
-func (o Origin) replaces() []SegmentID {
-	if o.Merged == nil {
-		return nil
-	}
-	return o.Merged.Replaces
-}
+// RowChange says that the rows of a segment are not new rows; see Origin.Change.
+type RowChange string
 
-// OriginProperty names the segment file property with the table metadata (Origin) from which a lost catalog can be rebuilt.
+// The changes that a segment's rows may stand for.
+const (
+	ChangeUpdate RowChange = "update" // they may be new versions of other rows
+	ChangeDelete RowChange = "delete" // they are the keys of rows to delete
+)
+
+// OriginProperty names the segment file property with the table metadata (Origin).
 const OriginProperty = "origin"
 
 // Origin returns the table metadata to store in a new segment file of a partition, for catalog recovery. merged is nil for an append or a
@@ -93,7 +95,7 @@ func (o Origin) check() error {
 	if err := checkTableName(o.Table); err != nil {
 		return err
 	}
-	if len(o.Partition) != len(o.PartitionBy) || o.Version < 1 || o.Version > maxVersion {
+	if len(o.Partition) != len(o.PartitionBy) || o.Version < 1 {
 		return fmt.Errorf("version %d with %d values for %d partition expressions is invalid", o.Version, len(o.Partition), len(o.PartitionBy))
 	}
 	if err := o.Merged.check(); err != nil {
@@ -102,8 +104,14 @@ func (o Origin) check() error {
 	return checkOptions(o.Options)
 }
 
-// maxVersion is the highest table version accepted from a segment file. It leaves room for later versions.
-const maxVersion = 1 << 48
+// CheckColumns returns an error if the partition expressions or sort keys refer to a column that a segment's schema lacks.
+func (o Origin) CheckColumns(s *schema.Schema) error {
+	unknownInPartition := slices.ContainsFunc(o.PartitionBy, func(p schema.Transform) bool { return s.ByID(p.FieldID) < 0 })
+	if unknownInPartition || slices.ContainsFunc(o.SortBy, func(k schema.SortKey) bool { return s.ByID(k.FieldID) < 0 }) {
+		return errors.New("the table is partitioned or sorted by a column that the segment lacks")
+	}
+	return nil
+}
 
 // Merged lists a merge's direct and indirect input segments, and is stored in each output segment. A catalog recovery may find inputs and
 // outputs on a disk, and must count their rows only once. A merge part is a set of outputs that together have exactly the rows of the

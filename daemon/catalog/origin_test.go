@@ -1,10 +1,10 @@
 package catalog
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // TestMergedIsBounded: rows that are merged for ever do not make what segments
@@ -35,19 +35,29 @@ func TestMergedIsBounded(t *testing.T) {
 	}
 }
 
-// TestRestoreReportsConflicts: what may be there twice is told of, and only that.
-func TestRestoreReportsConflicts(t *testing.T) {
-	l := newLakeFiles(1)
-	a := l.write([]int{0, 1}, nil)
-	b := l.write([]int{2}, nil)
-	m := l.merged([]SegmentID{l.write([]int{3}, nil)}, 1)
-	m.Cut = b
-	l.write([]int{3}, m)
-	s, told, err := Restore(NewState().Recovered("n", "x", testStart, 9), threeDisks(), l.found())
-	if err != nil || !slices.Equal(told.Conflicts, []ConflictNotice{{"t", 1, 2}}) {
-		t.Fatalf("%+v, %v; want the 2 rows of %s in doubt", told, err, a)
+func TestOriginRoundTrip(t *testing.T) {
+	o := Origin{
+		Table: "t", Version: 3, PartitionBy: []schema.Transform{{Kind: schema.Identity, FieldID: 1}}, Partition: []schema.PartitionValue{{Text: "x"}},
+		SortBy: []schema.SortKey{{FieldID: 1, Desc: true}}, Merged: &Merged{Part: 5, Rows: 7, Replaces: []SegmentID{1, 2}},
 	}
-	if got := restoredTable1(t, s).Commit.TotalRows; got != 4 {
-		t.Errorf("%d rows; want all 4", got)
+	got, err := ParseOrigin(o.String())
+	if err != nil || got.String() != o.String() {
+		t.Errorf("got %v, %v; want %v", got, err, o)
 	}
+}
+
+// FuzzParseOrigin: files are foreign bytes. Accepted metadata can be written and parsed again.
+func FuzzParseOrigin(f *testing.F) {
+	f.Add(Origin{Table: "t", Version: 3, Merged: &Merged{Part: 5, Rows: 7, Replaces: []SegmentID{1, 2}}}.String())
+	f.Add(Origin{Table: "t", Version: 3, Merged: &Merged{Part: 5, Older: idset.Set{9, 2, 3, 0}, Parts: idset.Set{4, 0}, Cut: 3}}.String())
+	f.Add(`{"table":"t","version":1,"sort_by":[{"field":1}],"options":{"lookup":["id"]}}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		o, err := ParseOrigin(text)
+		if err != nil {
+			return
+		}
+		if _, err := ParseOrigin(o.String()); err != nil {
+			t.Fatal(err)
+		}
+	})
 }

@@ -61,16 +61,6 @@ func (ts *TableStore) eachTable(f func(*table) bool) {
 	}
 }
 
-// eachLive calls f for the live segments of all tables, including dropped tables.
-func (ts *TableStore) eachLive(f func(TableID, *Segment)) {
-	ts.eachTable(func(t *table) bool {
-		for seg := range t.live.All() {
-			f(t.id, seg)
-		}
-		return true
-	})
-}
-
 // liveEntry returns the entry of a segment in the newest version of a table, or nil.
 func (ts *TableStore) liveEntry(t *table, id SegmentID) *Segment {
 	ref, _ := ts.segments.Get(id)
@@ -117,7 +107,7 @@ func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved 
 
 	commits := t.commits.View()
 	i, kept := findVersion(commits, last.Removed)
-	return nil, !kept || slices.Contains([]string{OperationMerge, "rollback", "recover"}, commits[i].Operation)
+	return nil, !kept || slices.Contains([]string{OperationMerge, "rollback"}, commits[i].Operation)
 }
 
 // CommittedBatch reports whether a batch was committed to a table. It returns the version of the producer's newest batch, which

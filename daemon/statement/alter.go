@@ -122,6 +122,7 @@ func (n *Node) fill(ctx context.Context, table string) error {
 		return err
 	}
 	load.KeepsKeys = true
+	load.MarkUpdate()
 	if err := n.refill(ctx, load); err != nil {
 		load.Abort()
 		return err

@@ -61,6 +61,7 @@ func (n *Node) tryOnce(ctx context.Context, table string, sent wire.Sent, collec
 	if err != nil || before != nil {
 		return before, err
 	}
+	load.MarkUpdate()
 	n.target = &wire.Target{Table: load.Table().Name, Version: int64(load.Table().Version)}
 	err = checkColumns(load.Table())
 	var rows int64

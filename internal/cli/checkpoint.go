@@ -17,8 +17,8 @@ func checkpointExport(term *terminal) *cobra.Command {
 		Use:   "export --dir DIR FILE",
 		Short: "Export the newest catalog checkpoint to a file",
 		Long: `Export the newest catalog checkpoint from a node's disks to a new file. The node may
-be running. If the catalog has changed, a node writes a checkpoint every five minutes,
-to up to three of its disks.
+be running. If the catalog has changed, a node writes a checkpoint to its disks
+every 10 seconds; for a large catalog less often.
 
 The file contains the cluster's private keys: keep it secret.`,
 		Example: "  tarn checkpoint export --dir ./lake lake.checkpoint",

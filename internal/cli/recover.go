@@ -7,15 +7,15 @@ import (
 	"io"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/sql"
 )
 
-func recoverCommand(term *terminal) *cobra.Command {
+func recoverCommand(conn *connection, out *output) *cobra.Command {
+	term := out.terminal
 	var dir, checkpoint string
 	var disks []string
 	var rejoin, force, fromDisks, sure bool
@@ -35,10 +35,9 @@ If the voters can still be started, start them instead: then no data is lost.
 
 Rows that were stored only on the lost nodes are lost.
 
---from-disks rebuilds the catalog from the newest checkpoint on any disk, plus the
-segments that the checkpoint does not list. Dropped or unacknowledged rows may
-reappear; the command shows a preview before you confirm. --from-checkpoint restores
-the catalog from a checkpoint file alone.`,
+--from-disks returns to the newest catalog checkpoint on any disk, and --from-checkpoint
+to an exported checkpoint. Before you confirm, each form lists the later changes that it
+found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 		Example: "  tarn recover --dir ./lake\n  tarn recover --rejoin --dir ./lake\n  tarn recover --from-disks --dir ./lake --disk /mnt/a --disk /mnt/b\n  tarn recover --from-checkpoint lake.checkpoint --dir ./lake",
 		Args:    args(cobra.NoArgs),
 	}
@@ -46,10 +45,11 @@ the catalog from a checkpoint file alone.`,
 	c.Flags().BoolVar(&rejoin, "rejoin", false, "discard this node's catalog and rejoin the recovered cluster")
 	c.Flags().BoolVar(&force, "force", false, "with --rejoin: proceed even if this node's catalog lists no other voter")
 	c.Flags().StringVar(&checkpoint, "from-checkpoint", "", "`FILE` restore the catalog from this checkpoint file")
-	c.Flags().BoolVar(&fromDisks, "from-disks", false, "rebuild the catalog from the disks")
+	c.Flags().BoolVar(&fromDisks, "from-disks", false, "restore the catalog from the newest checkpoint on the disks")
 	c.Flags().StringArrayVar(&disks, "disk", nil, "`PATH[,tier=TIER]` additional disk for --from-disks; may be repeated")
 	c.Flags().BoolVar(&sure, "yes", false, "do not ask for confirmation")
 	_ = c.MarkFlagDirname("dir")
+	c.AddCommand(recoverRows(conn, out))
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if rejoin && (fromDisks || checkpoint != "") || fromDisks && checkpoint != "" {
 			return fault.Errorf(fault.InvalidArgument, "--rejoin, --from-checkpoint and --from-disks cannot be combined")
@@ -78,6 +78,11 @@ the catalog from a checkpoint file alone.`,
 				return err
 			}
 		}
+		if done.LaterRows {
+			if err := term.printLine("when the node runs, list and load the later rows: tarn recover rows"); err != nil {
+				return err
+			}
+		}
 		if done.NoTrust {
 			return term.printLine("next: tarn cluster init --dir %s, because the cluster's CA key is lost; other nodes must join again with empty directories", dir)
 		}
@@ -101,52 +106,66 @@ func recovered(ctx context.Context, dir, checkpoint string, fromDisks bool, disk
 		if info, err := os.Stat(checkpoint); err == nil && !info.Mode().IsRegular() { // a named pipe would wait for ever
 			return offline.RecoveryResult{}, fault.Errorf(fault.BadInput, "%s is not a regular file: its mode is %s", checkpoint, info.Mode())
 		}
-		return offline.RecoverFromCheckpoint(dir, checkpoint, confirm)
+		return offline.RecoverFromCheckpoint(ctx, dir, checkpoint, confirm)
 	}
-	return offline.Recover(dir, confirm)
+	return offline.Recover(ctx, dir, confirm)
 }
 
-// printRebuilt previews a catalog rebuilt from disks: its sources, recovered tables and skipped segments.
-func printRebuilt(w io.Writer, r *offline.RebuildReport) {
-	if r.Replica > 0 {
-		fmt.Fprintf(w, "  from the node's own catalog up to entry %d, written %s, and segments on %s\n", r.Replica, r.Kept.Format(time.RFC3339), fault.Count(r.Disks, "disk"))
-	} else if r.Checkpoint > 0 {
-		fmt.Fprintf(w, "  from a checkpoint of entry %d, written %s, and segments on %s\n", r.Checkpoint, r.Kept.Format(time.RFC3339), fault.Count(r.Disks, "disk"))
+// printRecovered describes the state to which a recovery returns.
+func printRecovered(w io.Writer, p offline.RecoveryPlan) {
+	c := p.Catalog
+	switch {
+	case !p.Checkpoint:
+		printCatalog(w, c)
+	case c.Last == 0:
+		fmt.Fprintln(w, "catalog: lost, and no checkpoint was found; the lake will be empty until you load the later rows")
+	default:
+		fmt.Fprintf(w, "catalog: returns to the checkpoint of entry %d, written %s; %s with %s and %s\n",
+			c.Last, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"), fault.Count(c.Rows, "row"))
+	}
+}
+
+// printLosses lists what a recovery leaves out or cannot read, by table.
+func printLosses(w io.Writer, p offline.RecoveryPlan) {
+	fmt.Fprintln(w, "  any later change is undone; TRUNCATE, DROP, deletes of whole segments, and changes of tokens and holds leave no trace on the disks")
+	if len(p.Later) == 0 {
+		fmt.Fprintf(w, "  no later rows were found on %s\n", fault.Count(p.Disks, "disk"))
 	} else {
-		fmt.Fprintf(w, "  from segments on %s alone, because no checkpoint was found; table options, old versions and idempotency keys are incomplete\n", fault.Count(r.Disks, "disk"))
+		fmt.Fprintf(w, "  missing from this state, and found on %s (%s):\n", fault.Count(p.Disks, "disk"), uncommittedWarning)
 	}
-	for _, t := range r.Tables {
-		known := "missing in the catalog"
-		if t.New {
-			known = "a table missing in the catalog"
-		}
-		fmt.Fprintf(w, "  table %s: %s with %s, %s\n", t.Name, fault.Count(t.Segments, "segment"), fault.Count(t.Rows, "row"), known)
+	for _, t := range p.Later {
+		fmt.Fprintf(w, "    %s\n", laterText(t))
 	}
-	for _, d := range r.Dropped {
-		fmt.Fprintf(w, "  table %s: constraints are dropped, because recovered rows may violate them; to validate and add them again:\n    %s\n",
-			d.Table, sql.FormatAddConstraints(d.Table, d.NotNull, d.Checks, d.PrimaryKey))
+
+	for _, t := range p.Missing {
+		fmt.Fprintf(w, "  table %s: %s cannot be read from these disks; queries of them fail unless other disks have them\n", t.Table, fault.Count(t.Rows, "row"))
 	}
-	if r.Superseded > 0 {
-		fmt.Fprintf(w, "  skipped, because their rows are in other segments: %s\n", fault.Count(r.Superseded, "segment"))
+	for _, problem := range p.Problems {
+		fmt.Fprintf(w, "  %s: %s: %s\n", problem.Kind, problem.Where, problem.What)
 	}
-	if r.Deleted > 0 {
-		fmt.Fprintf(w, "  skipped, because they were deleted: %s\n", fault.Count(r.Deleted, "segment"))
-	}
-	for _, p := range r.Problems {
-		fmt.Fprintf(w, "  %s: %s: %s\n", p.Kind, p.Where, p.What)
-	}
-	if r.NoTrust {
+	if p.NoTrust {
 		fmt.Fprintln(w, "  the cluster's CA key is lost: all nodes and clients need new certificates")
 	}
+}
+
+func laterText(t wire.LaterRows) string {
+	text := fmt.Sprintf("table %s: %s inserted, %d updated, %d deleted", t.Table, fault.Count(t.Inserted, "row"), t.Updated, t.Deleted)
+	if t.New {
+		text = "new " + text
+	}
+	if t.Incomplete {
+		text += "; further rows were merged with recovered rows, and cannot be loaded"
+	}
+	return text
 }
 
 // confirmCluster returns a callback that prints the recovery plan and prompts for the cluster id.
 func confirmCluster(term *terminal, sure bool) func(offline.RecoveryPlan) (string, error) {
 	return func(s offline.RecoveryPlan) (string, error) {
 		fmt.Fprintf(term.stdout, "node %s of cluster %s\n", s.Node, s.Cluster)
-		printCatalog(term.stdout, s.Catalog)
-		if s.Rebuilt != nil {
-			printRebuilt(term.stdout, s.Rebuilt)
+		printRecovered(term.stdout, s)
+		if s.Disks > 0 {
+			printLosses(term.stdout, s)
 		}
 		if s.SoleVoter {
 			fmt.Fprintln(term.stdout, "  this node is the only voter, so it can start without recovery")

@@ -133,21 +133,6 @@ func formatCheck(c wire.Check) string {
 	return fmt.Sprintf("CONSTRAINT %s CHECK (%s)", formatName(c.Name), FormatExpr(c.Condition))
 }
 
-// FormatAddConstraints returns the ALTER TABLE statement that adds constraints to a table.
-func FormatAddConstraints(table string, notNull []string, checks []wire.Check, primaryKey []string) string {
-	var actions []string
-	for _, column := range notNull {
-		actions = append(actions, "ALTER COLUMN "+formatName(column)+" SET NOT NULL")
-	}
-	for _, c := range checks {
-		actions = append(actions, "ADD "+formatCheck(c))
-	}
-	if len(primaryKey) > 0 {
-		actions = append(actions, "ADD PRIMARY KEY ("+joinNames(primaryKey)+")")
-	}
-	return "ALTER TABLE " + formatTableName(table) + " " + strings.Join(actions, ", ") + ";"
-}
-
 func formatColumn(f schema.Field) string {
 	text := formatName(f.Name) + " " + schema.TypeText(f.Type)
 	if !f.Nullable {

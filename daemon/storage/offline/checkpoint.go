@@ -2,13 +2,13 @@ package offline
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/fault"
@@ -67,9 +67,9 @@ func NewestCheckpoint(dir string, id nodedir.Identity) (*catalog.State, error) {
 }
 
 // RecoverFromCheckpoint replaces the catalog of a stopped node by a checkpoint, with the
-// node as the only voter. Later commits are lost, but their files are kept. confirm is as
+// node as the only voter. Later commits are lost, and their rows are listed. confirm is as
 // in Recover.
-func RecoverFromCheckpoint(dir, file string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+func RecoverFromCheckpoint(ctx context.Context, dir, file string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
 	lock, id, err := openStopped(dir, unix.LOCK_EX)
 	if err != nil {
 		return done, err
@@ -91,28 +91,17 @@ func RecoverFromCheckpoint(dir, file string, confirm func(RecoveryPlan) (string,
 		return done, noKeys(dir)
 	}
 
-	r := &replica.Contents{Node: id.Node, Cluster: id.Cluster, State: s, Last: s.Index(), Time: s.Time()}
-	if err := checkConfirmation(confirm, RecoveryPlan{Node: id.Node, Cluster: id.Cluster, Catalog: reportCatalog(r), Others: otherNodes(s, id.Node)}); err != nil {
-		return done, err
+	r := &recoverer{dir: dir, id: id, base: s, disks: availableDisks(dir, id)}
+	if newest, _ := recovery.NewestOf(r.disks); newest != nil && recovery.CheckpointName(newest) > recovery.CheckpointName(s) {
+		r.problem(recovery.Problem{Kind: recovery.Unknown, Where: dir, What: "the disks have a newer checkpoint, which --from-disks would use"})
 	}
-
-	return rebuildCatalog(dir, id, s, 1, lastEpochOnDisks(dir, id))
+	return r.run(ctx, confirm)
 }
 
 // noKeys returns the error for a recovery that cannot find the cluster's keys.
 func noKeys(dir string) error {
 	return fault.Errorf(fault.Conflict, "the cluster's keys are neither in the checkpoint nor in %s", filepath.Join(dir, nodedir.KnownPeersName)).
 		WithHint("copy that file from another node or a backup, or use a checkpoint from tarn checkpoint export; without any: tarn recover --from-disks")
-}
-
-// lastEpochOnDisks returns the highest writer epoch (the first half of a segment id) in the file names on a node's disks, so
-// that a recovered catalog reuses no segment id. It can be far above a checkpoint's epochs. Unreadable disks are ignored.
-func lastEpochOnDisks(dir string, id nodedir.Identity) catalog.Epoch {
-	g := &recovery.Gatherer{Report: func(recovery.Problem) {}}
-	for _, m := range availableDisks(dir, id) {
-		_ = g.Add(m)
-	}
-	return g.LastEpoch()
 }
 
 func hasNode(s *catalog.State, id nodedir.Identity) bool {

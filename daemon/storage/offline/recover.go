@@ -1,11 +1,12 @@
 package offline
 
 import (
+	"context"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
@@ -18,18 +19,25 @@ import (
 // RecoveryPlan describes the result of a recovery before anything is changed, for the
 // confirmation.
 type RecoveryPlan struct {
-	Node      string         `json:"node"`
-	Cluster   string         `json:"cluster"`
-	Catalog   CatalogReport  `json:"catalog"`
-	Others    []string       `json:"others"`            // names of nodes that would be down
-	SoleVoter bool           `json:"sole_voter"`        // the node is already the only voter and needs no recovery
-	Rebuilt   *RebuildReport `json:"rebuilt,omitempty"` // set by RecoverFromDisks
+	Node      string        `json:"node"`
+	Cluster   string        `json:"cluster"`
+	Catalog   CatalogReport `json:"catalog"`
+	Others    []string      `json:"others"`     // names of nodes that would be down
+	SoleVoter bool          `json:"sole_voter"` // the node is already the only voter and needs no recovery
+
+	Checkpoint bool                   `json:"checkpoint"` // Catalog describes a checkpoint, not the node's own replica; its Last is 0 if none was found
+	Disks      int                    `json:"disks"`      // that were examined; Rejoin examines none
+	Later      []wire.LaterRows       `json:"later"`
+	Missing    []recovery.MissingRows `json:"missing"`
+	Problems   []recovery.Problem     `json:"problems"`
+	NoTrust    bool                   `json:"no_trust"` // see RecoveryResult
 }
 
 // RecoveryResult describes a completed catalog recovery.
 type RecoveryResult struct {
 	Number     uint64 // recovery number
 	OldCatalog string // path of the old catalog; "" if there was none
+	LaterRows  bool   // the catalog lists later rows
 
 	NoTrust bool // the certificate authority is lost: run InitCluster before other nodes can join
 }
@@ -37,35 +45,32 @@ type RecoveryResult struct {
 // Recover makes a stopped node the only voter of its cluster, with everything in its log,
 // including entries that were never committed by a majority. confirm receives the plan
 // and must return the id of the cluster; otherwise nothing is changed.
-func Recover(dir string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+func Recover(ctx context.Context, dir string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
 	lock, id, err := openStopped(dir, unix.LOCK_EX)
 	if err != nil {
 		return done, err
 	}
 
 	defer lock.Close()
-	r, err := replica.Inspect(nodedir.RaftDir(dir))
+	own, err := replica.Inspect(nodedir.RaftDir(dir))
 	if err != nil {
 		return done, err
 	}
 
-	if err := checkReplica(r, id); err != nil {
+	if err := checkReplica(own, id); err != nil {
 		return done, err
 	}
 
-	s := RecoveryPlan{Node: id.Node, Cluster: id.Cluster, Catalog: reportCatalog(r), Others: otherNodes(r.State, id.Node), SoleVoter: r.SoleVoter(id.Node)}
-	if err := checkConfirmation(confirm, s); err != nil {
-		return done, err
-	}
-
-	return rebuildCatalog(dir, id, r.State, max(r.Term, r.LastTerm)+1, 0)
+	r := &recoverer{dir: dir, id: id, own: own, disks: availableDisks(dir, id)}
+	r.chooseNewest()
+	return r.run(ctx, confirm)
 }
 
 // checkReplica rejects a replica that is damaged, empty or belongs to another node.
 func checkReplica(r *replica.Contents, id nodedir.Identity) error {
 	if r.State == nil {
 		return fault.Errorf(fault.Corrupt, "the catalog of this node is damaged: %w", r.Problems[0]).
-			WithHint("choose another survivor; if there is none: tarn recover --from-disks --dir DIR, which begins with the newest checkpoint on the disks")
+			WithHint("choose another survivor; if there is none: tarn recover --from-disks --dir DIR, which takes the newest checkpoint on the disks")
 	}
 	if r.Node != id.Node || r.Cluster != id.Cluster {
 		return fault.Errorf(fault.Conflict, "the catalog belongs to node %s in cluster %s; this is node %s in cluster %s", r.Node, r.Cluster, id.Node, id.Cluster)
@@ -85,32 +90,6 @@ func checkConfirmation(confirm func(RecoveryPlan) (string, error), s RecoveryPla
 		return fault.Errorf(fault.InvalidArgument, "%.100q is not the id of this cluster, %s: nothing was changed", typed, s.Cluster)
 	}
 	return nil
-}
-
-// rebuildCatalog replaces a node's catalog with a recovered state. seen is the highest epoch in the segment ids on its disks,
-// or 0.
-func rebuildCatalog(dir string, id nodedir.Identity, s *catalog.State, term uint64, seen catalog.Epoch) (RecoveryResult, error) {
-	next := s.AfterRecovery(lastRecovery(dir, id)).Recovered(id.Node, uuid.NewString(), time.Now(), seen)
-	next, err := reread(next)
-	if err != nil {
-		return RecoveryResult{}, err
-	}
-	before, err := replica.Rebuild(replica.Config{Dir: nodedir.RaftDir(dir), Node: id.Node, Cluster: id.Cluster}, next, term)
-	return RecoveryResult{Number: next.Recovery().Number, OldCatalog: before}, err
-}
-
-// lastRecovery returns the sequence number of the latest catalog recovery that a node's replica or checkpoints record. The next
-// recovery needs a higher number, or it would count as older.
-func lastRecovery(dir string, id nodedir.Identity) (last uint64) {
-	if r, err := replica.Inspect(nodedir.RaftDir(dir)); err == nil && r.State != nil {
-		last = r.State.Recovery().Number
-	}
-	for _, m := range availableDisks(dir, id) {
-		if recovery, _, ok := recovery.NewestName(m); ok {
-			last = max(last, recovery)
-		}
-	}
-	return last
 }
 
 // availableDisks mounts the disks of a stopped node, without those that cannot be

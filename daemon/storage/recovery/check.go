@@ -1,11 +1,8 @@
-// Package recovery checks the disks of a stopped node, and collects the metadata to rebuild a lost catalog from them.
+// Package recovery writes catalog checkpoints to a node's disks, and examines the disks of a stopped node.
 //
-// [Checker] compares files with their checksums and with a catalog state, and reports each [Problem]. [Gatherer] does without a
-// catalog. It reads all segments and parity files, and returns the tables, segments and stripes that they describe. For
-// example, a disk with two copies of segment 0000000a-00000001 gives one segment of table "orders" in one stripe with the
-// scheme 1+1; catalog.State.Restore then makes a table of it.
-//
-// The package works offline on one node. It changes no file, and does not write the new catalog itself.
+// [Checkpointer] saves the states to which a recovery can return. [Checker] compares files with their checksums and with a
+// catalog state, and reports each [Problem]. [Gatherer] compares disks with the state of a recovery: it finds the rows that are
+// missing from the disks, and the later rows that the state does not know.
 package recovery
 
 import (
@@ -31,7 +28,6 @@ const (
 	Damaged    Kind = "damaged"    // a checksum or a hash does not match
 	Missing    Kind = "missing"    // a file that the catalog lists does not exist
 	Unknown    Kind = "unknown"    // a file that the catalog does not know, perhaps of a lost commit
-	Doubtful   Kind = "doubtful"   // rows that may be duplicated
 )
 
 // Problem is one finding of a disk check or recovery, with the suggested next step.
@@ -127,7 +123,7 @@ func (c *Checker) problem(kind Kind, where, next, what string, args ...any) {
 	c.Report(Problem{Kind: kind, Where: where, What: fmt.Sprintf(what, args...), Next: next})
 }
 
-const nextUnknown = "keep it; if its rows are missed, see docs/operations/recovery.md"
+const nextUnknown = "keep it; after a recovery: tarn recover rows"
 
 // file verifies one shard file, and counts it in the disk's report as intact, garbage or unknown, or reports it as damaged.
 func (c *Checker) file(ctx context.Context, m *tiering.Disk, f tiering.Entry, r *DiskReport) {

@@ -13,19 +13,51 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
-	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
 )
 
-// Gatherer scans disks for the tables, segments and stripes from which a lost catalog is rebuilt. It reads replicas and parity
+// Gatherer scans disks for the segments and stripes that a recovered catalog does not know. It reads replicas and parity
 // shards completely. Of an erasure-coded data shard it reads only the metadata, because the parity shards have its hash and
 // every reader verifies the rest. A Gatherer is not safe for concurrent use.
 type Gatherer struct {
 	Report func(Problem)
 
-	files  map[catalog.ShardFile][]diskFile
-	copied map[catalog.SegmentID]bool // segments without a stripe with parity
-	found  catalog.Found
+	files   map[catalog.ShardFile][]diskFile
+	trashed map[catalog.ShardFile][]trashedFile
+	copied  map[catalog.SegmentID]bool // segments without a stripe with parity
+	found   Found
+}
+
+// Found lists the intact or decodable files on the disks of a recovery.
+type Found struct {
+	Segments []Segment
+	Deleted  []Deletion
+	Stripes  []catalog.LaterStripe // of both
+}
+
+// Segment is a segment on a disk, with the table metadata from its file.
+type Segment struct {
+	ID     catalog.SegmentID
+	Rows   int64
+	Table  catalog.TableID
+	Schema *schema.Schema
+	Origin catalog.Origin
+}
+
+// inputs returns the segments that were merged into f, or nil.
+func (f Segment) inputs() []catalog.SegmentID {
+	if f.Origin.Merged == nil {
+		return nil
+	}
+	return f.Origin.Merged.Replaces
+}
+
+// Deletion is a deletion file on a disk.
+type Deletion struct {
+	File  catalog.SegmentID
+	Table catalog.TableID             // whose rows are deleted; clones still have them
+	Rows  map[catalog.SegmentID]int64 // how many, by segment
 }
 
 // diskFile is a shard file that a catalog recovery has found on a disk.
@@ -37,7 +69,7 @@ type diskFile struct {
 
 func (p diskFile) open() (*tiering.File, error) { return p.disk.Open(p.file.String()) }
 
-// Add registers a disk's shard files as input for rebuilding the catalog.
+// Add registers a disk's shard files and its trash.
 func (g *Gatherer) Add(m *tiering.Disk) error {
 	entries, err := m.Inventory()
 	if err != nil {
@@ -45,6 +77,7 @@ func (g *Gatherer) Add(m *tiering.Disk) error {
 	}
 	if g.files == nil {
 		g.files = map[catalog.ShardFile][]diskFile{}
+		g.trashed = map[catalog.ShardFile][]trashedFile{}
 	}
 
 	for _, e := range entries {
@@ -56,12 +89,21 @@ func (g *Gatherer) Add(m *tiering.Disk) error {
 		g.files[f] = append(g.files[f], diskFile{m, f, e.Size})
 	}
 
-	return nil
+	trash, err := m.Deleted()
+	for _, e := range trash {
+		if f, err := catalog.ParseShardFile(e.Name); err == nil {
+			g.trashed[f] = append(g.trashed[f], trashedFile{m, e.Index})
+		}
+	}
+	return err
 }
 
 // LastEpoch returns the highest epoch (the number of the node run that wrote a segment) in the names of the shard files found.
 func (g *Gatherer) LastEpoch() (last catalog.Epoch) {
 	for f := range g.files {
+		last = max(last, f.ID.Epoch())
+	}
+	for f := range g.trashed {
 		last = max(last, f.ID.Epoch())
 	}
 	return last
@@ -71,16 +113,15 @@ func (g *Gatherer) problem(kind Kind, where, what string, args ...any) {
 	g.Report(Problem{Kind: kind, Where: where, What: fmt.Sprintf(what, args...), Next: "keep it; see docs/operations/recovery.md"})
 }
 
-// Gather verifies the shard files that want selects, and returns their segments and stripes for rebuilding the catalog. Of
-// other segments it reads only the metadata. Damage is reported; an error is returned only if ctx ends.
-func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool) (catalog.Found, error) {
-	g.found = catalog.Found{}
+// Gather verifies the shard files that want selects, and returns their segments and stripes. Damage is reported;
+// an error is returned only if ctx ends.
+func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool) (Found, error) {
+	g.found = Found{}
 	g.copied = map[catalog.SegmentID]bool{}
 	parity := map[catalog.SegmentID]bool{}
 	for f := range g.files {
 		switch {
 		case !want(f):
-			g.note(f)
 		case f.Parity >= 0:
 			parity[f.ID] = true
 		default:
@@ -90,39 +131,36 @@ func (g *Gatherer) Gather(ctx context.Context, want func(catalog.ShardFile) bool
 
 	for _, id := range slices.Sorted(maps.Keys(parity)) {
 		if err := g.stripe(ctx, id); err != nil {
-			return catalog.Found{}, err
+			return Found{}, err
 		}
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(g.copied)) {
 		if err := g.copies(ctx, id); err != nil {
-			return catalog.Found{}, err
+			return Found{}, err
 		}
 	}
 
 	return g.found, ctx.Err()
 }
 
-// note records only the metadata of a segment that need not be restored. An unreadable segment is ignored.
-func (g *Gatherer) note(file catalog.ShardFile) {
-	if file.Parity >= 0 {
-		return
-	}
-	for _, p := range g.files[file] {
+// lineage returns the merge inputs that a segment's file lists; nil if no merge wrote it, or if it cannot be read.
+func (g *Gatherer) lineage(id catalog.SegmentID) *catalog.Merged {
+	for _, p := range g.files[catalog.SegmentFile(id)] {
 		f, err := p.open()
 		if err != nil {
 			continue
 		}
-		s, err := describe(f, catalog.Shard{Segment: file.ID, Bytes: p.size})
+		s, err := describe(f, catalog.Shard{Segment: id})
 		f.Close() // read-only: nothing left to lose
 		if err == nil {
-			g.found.Segments = append(g.found.Segments, s)
-			return
+			return s.Origin.Merged
 		}
 	}
+	return nil
 }
 
-// copies verifies a replicated segment's files, and records the intact replicas for the rebuilt catalog.
+// copies verifies a replicated segment's files, and records the intact replicas.
 func (g *Gatherer) copies(ctx context.Context, id catalog.SegmentID) error {
 	whole := map[string][]diskFile{} // by hash
 	for _, p := range g.files[catalog.SegmentFile(id)] {
@@ -142,7 +180,7 @@ func (g *Gatherer) copies(ctx context.Context, id catalog.SegmentID) error {
 		return nil
 	}
 
-	st := catalog.FoundStripe{Scheme: catalog.CopiesOf(len(some))}
+	st := catalog.LaterStripe{Scheme: tiering.Scheme{Data: 1, Parity: len(some) - 1}}
 	st.ID = id
 	st.Data = []catalog.Shard{{Segment: id, Bytes: some[0].size, Hash: hash}}
 	for _, p := range some {
@@ -188,7 +226,7 @@ func (p diskFile) verified(ctx context.Context) (string, error) {
 	return hashOf(f)
 }
 
-// take records a readable segment's or deletion file's metadata for the rebuilt catalog.
+// take records a readable segment's or deletion file's metadata.
 func (g *Gatherer) take(src tiering.Source, m catalog.Shard, where string) {
 	if g.takeDeletion(src, m, where) {
 		return
@@ -201,7 +239,7 @@ func (g *Gatherer) take(src tiering.Source, m catalog.Shard, where string) {
 	g.found.Segments = append(g.found.Segments, s)
 }
 
-// takeDeletion records a deletion file's row counts for the rebuilt catalog. It reports false for all other files.
+// takeDeletion records a deletion file's row counts. It reports false for all other files.
 func (g *Gatherer) takeDeletion(src tiering.Source, m catalog.Shard, where string) bool {
 	r, err := format.Open(src, src.Size())
 	if err != nil {
@@ -216,12 +254,12 @@ func (g *Gatherer) takeDeletion(src tiering.Source, m catalog.Shard, where strin
 		g.problem(Damaged, where, "%v", errors.Join(err, invalid))
 		return true
 	}
-	g.found.Deleted = append(g.found.Deleted, catalog.FoundDeletion{File: m.Segment, Table: table, Rows: rows})
+	g.found.Deleted = append(g.found.Deleted, Deletion{File: m.Segment, Table: table, Rows: rows})
 	return true
 }
 
-// describe reconstructs a segment's catalog entry, table id and schema from the segment file.
-func describe(src tiering.Source, m catalog.Shard) (f catalog.FoundSegment, err error) {
+// describe reads a segment's table metadata from its file.
+func describe(src tiering.Source, m catalog.Shard) (f Segment, err error) {
 	r, err := format.Open(src, src.Size())
 	if err != nil {
 		return f, err
@@ -243,55 +281,21 @@ func describe(src tiering.Source, m catalog.Shard) (f catalog.FoundSegment, err 
 	}
 
 	f.Schema = f.Origin.WithDefaults(catalog.WithoutArrival(r.Schema()))
-	f.Segment = catalog.Segment{
-		ID: m.Segment, SchemaID: f.Schema.ID, Partition: f.Origin.Partition, Rows: r.Rows(), Bytes: m.Bytes, Hash: m.Hash,
-		Level: levelOf(f.Origin),
-	}
-
-	f.Zones, err = zonesOf(r)
-	if err != nil {
-		return f, err
-	}
-	f.Sizes, err = r.FileSizes(context.Background())
-	return f, err
+	f.ID = m.Segment
+	f.Rows = r.Rows()
+	return f, f.Origin.CheckColumns(f.Schema)
 }
 
 // tableOf returns the table for which a segment was written. Its clones may have it, too.
 func tableOf(info format.Info) (catalog.TableID, error) {
-	id, err := strconv.ParseInt(info.Table, 10, 64)
-	if err != nil {
-		return 0, fmt.Errorf("the segment's table id %.40q is not a number", info.Table)
+	id, err := strconv.ParseInt(info.Table, 10, 48)
+	if err != nil || id <= 0 {
+		return 0, fmt.Errorf("the segment's table id %.40q is invalid", info.Table)
 	}
 	return catalog.TableID(id), nil
 }
 
-// levelOf returns a recovered segment's merge level: 0 if it was never merged, otherwise 1, so that it may be merged again.
-func levelOf(o catalog.Origin) int {
-	if o.Merged == nil {
-		return 0
-	}
-	return 1
-}
-
-// zonesOf returns each column's zone map over a whole segment.
-func zonesOf(r *format.Reader) (index.Zones, error) {
-	zones := map[int32]index.Zone{}
-	for _, f := range catalog.WithoutArrival(r.Schema()).Fields {
-		var all index.Zone
-		for b := range r.Blocks() {
-			z, err := r.Zone(f.ID, b)
-			if err != nil {
-				return nil, err
-			}
-			all = all.Merge(z)
-		}
-		zones[f.ID] = all
-	}
-	return index.ZonesOf(zones), nil
-}
-
-// stripe locates and verifies an erasure-coded stripe's shards, and records the stripe and its segments for the rebuilt
-// catalog.
+// stripe locates and verifies an erasure-coded stripe's shards, and records the stripe and its segments.
 func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
 	o := &openStripe{g: g}
 	defer o.close()
@@ -299,7 +303,7 @@ func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
 		return nil
 	}
 
-	st := catalog.FoundStripe{Scheme: o.described.Scheme, Disks: make([]string, o.described.Scheme.Width())}
+	st := catalog.LaterStripe{Scheme: o.described.Scheme, Disks: make([]string, o.described.Scheme.Width())}
 	st.ID = id
 	if err := o.openData(&st); err != nil {
 		g.problem(Damaged, id.String(), "%v", err)
@@ -322,9 +326,9 @@ func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
 	return ctx.Err()
 }
 
-// take records a data shard's segment for the rebuilt catalog. If its file is unusable, the segment is decoded from the other
+// take records a data shard's segment. If its file is unusable, the segment is decoded from the other
 // shards.
-func (o *openStripe) take(ctx context.Context, slot int, st *catalog.FoundStripe) {
+func (o *openStripe) take(ctx context.Context, slot int, st *catalog.LaterStripe) {
 	m := st.Data[slot]
 	if src := o.sources[slot]; src != nil {
 		s, err := describe(src, m)
@@ -403,7 +407,7 @@ func (o *openStripe) openParity(id catalog.SegmentID, n int, p diskFile) error {
 }
 
 // openData opens those data shards listed in the stripe's parity trailer that exist on the disks.
-func (o *openStripe) openData(st *catalog.FoundStripe) error {
+func (o *openStripe) openData(st *catalog.LaterStripe) error {
 	for i, m := range o.described.Data {
 		file, err := catalog.ParseShardFile(m.Name)
 		if err != nil || file.Parity >= 0 {
@@ -433,7 +437,7 @@ func (o *openStripe) openData(st *catalog.FoundStripe) error {
 }
 
 // parity finds the size and hash of all parity shards. It reads existing shards and computes missing shards.
-func (o *openStripe) parity(ctx context.Context, st *catalog.FoundStripe) error {
+func (o *openStripe) parity(ctx context.Context, st *catalog.LaterStripe) error {
 	sc := o.described.Scheme
 	st.Parity = make([]catalog.Shard, sc.Parity)
 	var lost []tiering.Output

@@ -110,7 +110,7 @@ func segment(t *testing.T, id catalog.SegmentID, rows int) []byte {
 }
 
 // gather returns what is found, and how many problems.
-func (s *diskSet) gather(want func(catalog.ShardFile) bool) (catalog.Found, []Problem) {
+func (s *diskSet) gather(want func(catalog.ShardFile) bool) (Found, []Problem) {
 	s.t.Helper()
 	var problems []Problem
 	g := &Gatherer{Report: func(p Problem) { problems = append(problems, p) }}
@@ -174,10 +174,9 @@ func TestGatherAnyShards(t *testing.T) {
 
 func TestGatherDescribes(t *testing.T) {
 	found, _ := newDiskSet(t).gather(all)
-	i := slices.IndexFunc(found.Segments, func(f catalog.FoundSegment) bool { return f.ID == ids[1] })
+	i := slices.IndexFunc(found.Segments, func(f Segment) bool { return f.ID == ids[1] })
 	f := found.Segments[i]
-	zone, _ := f.Zones.Of(1)
-	if f.Rows != 200 || f.Table != 7 || f.SchemaID != 1 || f.Origin.Table != "t" || f.Origin.Version != 3 || zone.Rows != 200 || !zone.MaxExact {
+	if f.Rows != 200 || f.Table != 7 || f.Schema.ID != 1 || f.Origin.Table != "t" || f.Origin.Version != 3 {
 		t.Errorf("the segment is %+v; want 200 rows of table 7", f)
 	}
 }
@@ -208,7 +207,7 @@ func TestGatherDamage(t *testing.T) {
 	}
 }
 
-// TestGatherOnlyWhatIsWanted: of what the catalog knows only what it says.
+// TestGatherOnlyWhatIsWanted ignores the files that the catalog knows.
 func TestGatherOnlyWhatIsWanted(t *testing.T) {
 	s := newDiskSet(t)
 	fresh := catalog.NewSegmentID(2, 1)
@@ -216,7 +215,7 @@ func TestGatherOnlyWhatIsWanted(t *testing.T) {
 		s.put(disk, catalog.SegmentFile(fresh).String(), segment(t, fresh, 10))
 	}
 	found, problems := s.gather(func(f catalog.ShardFile) bool { return f.ID == fresh })
-	if len(problems) > 0 || len(found.Segments) != 3 || len(found.Stripes) != 1 || found.Stripes[0].ID != fresh || !slices.Equal(found.Stripes[0].Disks, []string{"disk0", "disk1"}) {
-		t.Errorf("it finds %+v, %v; want one stripe of two copies, and three segments", found, problems)
+	if len(problems) > 0 || len(found.Segments) != 1 || len(found.Stripes) != 1 || found.Stripes[0].ID != fresh || !slices.Equal(found.Stripes[0].Disks, []string{"disk0", "disk1"}) {
+		t.Errorf("it finds %+v, %v; want one stripe of two copies, and its segment", found, problems)
 	}
 }

@@ -60,6 +60,12 @@ func (s *Store) Open(view *catalog.State, id catalog.SegmentID, report Report) (
 	if !ok {
 		return nil, fmt.Errorf("segment %s is in no stripe: %w", id, fs.ErrNotExist)
 	}
+	return s.OpenAt(view, at, report)
+}
+
+// OpenAt is Open for the segment at a given location.
+func (s *Store) OpenAt(view *catalog.State, at catalog.Location, report Report) (*Segment, error) {
+	id := at.Data[at.DataIndex()].Segment
 	seg := &Segment{file: catalog.SegmentFile(id), size: at.Data[at.DataIndex()].Bytes, report: report}
 	for _, m := range at.DataCopies() {
 		seg.copies = append(seg.copies, s.copyOn(view, m, seg))

@@ -134,8 +134,16 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string) 
 	l.as = to.Schema.Arrow()
 	l.mixed = newMixedRows(to)
 	l.writer = newPartitionWriter(ctx, g, to, l.add)
+	l.writer.change = changeOf[mode]
 	return l, nil
 }
+
+// changeOf has the load modes whose segments do not consist of new rows.
+var changeOf = map[string]catalog.RowChange{wire.ModeDelete: catalog.ChangeDelete, wire.ModeReplace: catalog.ChangeUpdate}
+
+// MarkUpdate notes in the load's segments that their rows may be new versions of other rows, so that a recovery does not offer them as
+// new rows. Call it before the first Write.
+func (l *Load) MarkUpdate() { l.writer.change = catalog.ChangeUpdate }
 
 // Write adds the rows of a batch. The caller may release the batch afterwards. message is the size in bytes of the enclosing
 // message, or 0; the whole message stays in memory while any part of it is in use.

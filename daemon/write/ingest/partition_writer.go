@@ -45,6 +45,7 @@ const (
 type partitionWriter struct {
 	g       *Ingester
 	table   *catalog.Snapshot
+	change  catalog.RowChange
 	written func(*newSegment) error // is called by tasks
 
 	parts     map[string]*openPartition
@@ -242,7 +243,9 @@ func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
 	}
 
 	if p.segment == nil {
-		p.segment, err = f.g.openSegment(f.table, p.values, f.choices)
+		from := f.table.Origin(p.values, nil)
+		from.Change = f.change
+		p.segment, err = f.g.openSegment(f.table, from, f.choices)
 		if err != nil {
 			return err
 		}

@@ -27,7 +27,7 @@ import (
 // writeSegment writes batches of one partition as one durable segment, sorted by the sort
 // key of the table. No version refers to the segment yet.
 func (g *Ingester) writeSegment(ctx context.Context, t *catalog.Snapshot, values []schema.PartitionValue, batches []arrow.RecordBatch) (*newSegment, error) {
-	s, err := g.openSegment(t, values, format.Choices{})
+	s, err := g.openSegment(t, t.Origin(values, nil), format.Choices{})
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ type openSegment struct {
 }
 
 // openSegment begins a segment. like has the encoding choices of an earlier segment with similar rows.
-func (g *Ingester) openSegment(t *catalog.Snapshot, values []schema.PartitionValue, like format.Choices) (*openSegment, error) {
+func (g *Ingester) openSegment(t *catalog.Snapshot, from catalog.Origin, like format.Choices) (*openSegment, error) {
 	id, err := g.NewSegmentID()
 	if err != nil {
 		return nil, err
@@ -80,8 +80,8 @@ func (g *Ingester) openSegment(t *catalog.Snapshot, values []schema.PartitionVal
 	if err != nil {
 		return nil, storeError(err)
 	}
-	s := &openSegment{g: g, table: t, values: values, id: id, file: file}
-	s.rows, err = newSegmentWriter(file, t, t.Origin(values, nil), id, format.Options{Goroutines: runtime.GOMAXPROCS(0), Choices: like})
+	s := &openSegment{g: g, table: t, values: from.Partition, id: id, file: file}
+	s.rows, err = newSegmentWriter(file, t, from, id, format.Options{Goroutines: runtime.GOMAXPROCS(0), Choices: like})
 	if err != nil {
 		s.abort()
 		return nil, storeError(err)
@@ -262,7 +262,7 @@ func fieldIDs(s *schema.Schema, names []string) []int32 {
 	return ids
 }
 
-// segmentProperties returns the key-value metadata for a segment file: what is needed to rebuild a lost catalog from it, and
+// segmentProperties returns the key-value metadata for a segment file: the table metadata for a recovery, and
 // the readable table and partition names.
 func segmentProperties(t *catalog.Snapshot, from catalog.Origin) map[string]string {
 	p := map[string]string{"table_name": t.Name, catalog.OriginProperty: from.String(), storageProperty: storageOf(t)}

@@ -1,11 +1,11 @@
-package catalog
+package recovery
 
 import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
 )
 
@@ -21,14 +21,14 @@ import (
 // mergedPart describes a merge whose output segments a catalog recovery has found on disk. Together, all its outputs have exactly the
 // rows of its inputs; a large merge has several such parts.
 type mergedPart struct {
-	Merged
-	version   Version // table version when the merge began, after its inputs were committed
-	outputs   []SegmentID
-	rows      int64         // total over the found outputs
-	older     []SegmentID   // the found segments of Older
-	ancestors []*mergedPart // found merges whose outputs went into this one, so they were committed
-	gap       bool          // inputs were deleted
-	proven    bool          // it is an ancestor, so it was committed
+	catalog.Merged
+	version   catalog.Version // table version when the merge began, after its inputs were committed
+	outputs   []catalog.SegmentID
+	rows      int64               // total over the found outputs
+	older     []catalog.SegmentID // the found segments of Older
+	ancestors []*mergedPart       // found merges whose outputs went into this one, so they were committed
+	gap       bool                // inputs were deleted
+	proven    bool                // it was committed: its outputs were merged again, or have deleted rows
 	decided   bool
 }
 
@@ -38,31 +38,35 @@ func (p *mergedPart) whole() bool { return p.rows == p.Rows }
 // committed reports whether a merge whose outputs a catalog recovery has found was certainly committed.
 func (p *mergedPart) committed() bool { return p.whole() && (p.proven || p.gap) }
 
-// merges decides for each merge whether a catalog recovery restores its output or its input segments.
+// merges decides for each merge whether a recovery takes its output or its input segments.
 type merges struct {
-	rows map[SegmentID]int64       // row counts of the restorable segments
-	ids  []SegmentID               // the keys of rows, sorted
-	part map[SegmentID]*mergedPart // by Merged.Part
-	of   map[SegmentID]*mergedPart // by output
-	gone map[SegmentID]bool        // superseded segments
+	rows map[catalog.SegmentID]int64       // row counts of the restorable segments
+	ids  []catalog.SegmentID               // the keys of rows, sorted
+	part map[catalog.SegmentID]*mergedPart // by Merged.Part
+	of   map[catalog.SegmentID]*mergedPart // by output
+	gone map[catalog.SegmentID]bool        // superseded segments
 }
 
-// superseded returns the segments that a catalog recovery must skip, because merges have put their rows into other segments too. known
-// are the segments that are certainly committed. rows has the row counts of the restorable segments.
-func superseded(found, known []FoundSegment, rows map[SegmentID]int64) map[SegmentID]bool {
+// superseded returns the segments to skip, because merges have put their rows into other segments too. deleted has the segments with
+// deleted rows, which proves that they were committed.
+func superseded(found []Segment, deleted map[catalog.SegmentID]catalog.Deleted) map[catalog.SegmentID]bool {
 	m := &merges{
-		rows: rows, ids: slices.Sorted(maps.Keys(rows)),
-		part: map[SegmentID]*mergedPart{}, of: map[SegmentID]*mergedPart{}, gone: map[SegmentID]bool{},
+		rows: map[catalog.SegmentID]int64{}, gone: map[catalog.SegmentID]bool{},
+		part: map[catalog.SegmentID]*mergedPart{}, of: map[catalog.SegmentID]*mergedPart{},
 	}
-
-	all := m.parts(slices.Concat(known, found))
-	m.dropUncommitted(all)
-	for _, f := range known {
-		if p := m.of[f.ID]; p != nil {
-			m.keepOutputs(p)
+	for _, f := range found {
+		m.rows[f.ID] = f.Rows
+	}
+	m.ids = slices.Sorted(maps.Keys(m.rows))
+	m.collect(found)
+	for id := range deleted {
+		if p := m.of[id]; p != nil {
+			p.proven = true
 		}
 	}
 
+	all := m.parts()
+	m.dropUncommitted(all)
 	for _, p := range all {
 		switch {
 		case p.decided:
@@ -76,13 +80,13 @@ func superseded(found, known []FoundSegment, rows map[SegmentID]int64) map[Segme
 	return m.gone
 }
 
-func (m *merges) markSuperseded(ids []SegmentID) {
+func (m *merges) markSuperseded(ids []catalog.SegmentID) {
 	for _, id := range ids {
 		m.gone[id] = true
 	}
 }
 
-// keepInputs makes a catalog recovery restore a merge's input segments and skip its outputs.
+// keepInputs makes a recovery take a merge's input segments and skip its outputs.
 func (m *merges) keepInputs(p *mergedPart) {
 	p.decided = true
 	m.markSuperseded(p.outputs)
@@ -91,7 +95,7 @@ func (m *merges) keepInputs(p *mergedPart) {
 // dropUncommitted makes a catalog recovery skip the outputs of merges that cannot have been committed, because another merge used one of
 // their inputs.
 func (m *merges) dropUncommitted(all []*mergedPart) {
-	replacing := map[SegmentID][]*mergedPart{}
+	replacing := map[catalog.SegmentID][]*mergedPart{}
 	for _, p := range all {
 		for _, id := range p.Replaces {
 			replacing[id] = append(replacing[id], p)
@@ -110,18 +114,19 @@ func (m *merges) dropUncommitted(all []*mergedPart) {
 	}
 }
 
-// prefersOutputs reports whether a catalog recovery restores a merge's outputs instead of its inputs. It does not if another restored
-// merge has replaced one of the inputs, because then this merge was not committed.
+// prefersOutputs reports whether a recovery takes a merge's outputs instead of its inputs. It does not if another restored
+// merge has replaced one of the inputs, because then this merge was not committed. Without proof of its commit, complete inputs win, because rows may
+// have been deleted from them while the merge ran.
 func (m *merges) prefersOutputs(p *mergedPart) bool {
-	if slices.ContainsFunc(p.Replaces, func(id SegmentID) bool { return m.gone[id] }) {
+	if slices.ContainsFunc(p.Replaces, func(id catalog.SegmentID) bool { return m.gone[id] }) {
 		return false
 	}
-	return p.whole() || p.rows > m.inputRows(p)
+	return p.committed() || p.rows > m.inputRows(p)
 }
 
 // inputRows counts the rows that a catalog recovery could restore from a merge's input segments.
 func (m *merges) inputRows(p *mergedPart) (rows int64) {
-	covered := map[SegmentID]bool{}
+	covered := map[catalog.SegmentID]bool{}
 	below := slices.Concat(p.Replaces, p.older)
 	for _, id := range below {
 		q := m.of[id]
@@ -142,7 +147,7 @@ func (m *merges) inputRows(p *mergedPart) (rows int64) {
 	return rows
 }
 
-// keepOutputs makes a catalog recovery restore a merge's output segments and skip its direct and indirect inputs.
+// keepOutputs makes a recovery take a merge's output segments and skip its direct and indirect inputs.
 func (m *merges) keepOutputs(p *mergedPart) {
 	if p.decided {
 		return
@@ -158,14 +163,13 @@ func (m *merges) keepOutputs(p *mergedPart) {
 // parts returns the merges that a catalog recovery has found, in the order in which it decides on them. Certainly committed merges come
 // first: their outputs were merged again, or their inputs were deleted. Then later merges come before earlier merges, because of several
 // merges with the same input only the last can have been committed.
-func (m *merges) parts(found []FoundSegment) []*mergedPart {
-	m.collect(found)
+func (m *merges) parts() []*mergedPart {
 	names := slices.Sorted(maps.Keys(m.part))
 	all := make([]*mergedPart, 0, len(names))
 	for _, name := range names {
 		p := m.part[name]
 		m.findAncestors(p, names)
-		p.gap = slices.ContainsFunc(p.Replaces, func(id SegmentID) bool {
+		p.gap = slices.ContainsFunc(p.Replaces, func(id catalog.SegmentID) bool {
 			_, there := m.rows[id]
 			return !there
 		})
@@ -180,7 +184,7 @@ func (m *merges) parts(found []FoundSegment) []*mergedPart {
 	return all
 }
 
-func (m *merges) collect(found []FoundSegment) {
+func (m *merges) collect(found []Segment) {
 	for _, f := range found {
 		from := f.Origin.Merged
 		if from == nil {
@@ -199,7 +203,7 @@ func (m *merges) collect(found []FoundSegment) {
 }
 
 // findAncestors finds the earlier merges whose outputs went into the merge p. names are the sorted ids of all merges found on disk.
-func (m *merges) findAncestors(p *mergedPart, names []SegmentID) {
+func (m *merges) findAncestors(p *mergedPart, names []catalog.SegmentID) {
 	p.older = idset.Among(p.Older, m.ids)
 	for _, name := range slices.Concat(idset.Among(p.Older, names), idset.Among(p.Parts, names)) {
 		m.addAncestor(p, m.part[name])
@@ -222,63 +226,12 @@ func (m *merges) addAncestor(p, q *mergedPart) {
 }
 
 // falseFirst compares two bools: false is less than true.
-func falseFirst(a, b bool) int { return btoi(a) - btoi(b) }
-
-// partitionOf identifies a partition of a table.
-type partitionOf struct {
-	table TableID
-	key   string
-}
-
-func (f FoundSegment) partition() partitionOf {
-	var key []byte
-	for _, v := range f.Partition {
-		key = append(strconv.AppendQuote(key, v.Text), '0'+byte(btoi(v.Null)))
+func falseFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
 	}
-	return partitionOf{f.Table, string(key)}
-}
-
-// mayCover reports whether segment f may contain the rows of other. That is possible only if f's list of merge inputs is
-// incomplete.
-func (f FoundSegment) mayCover(other FoundSegment) bool {
-	m := f.Origin.Merged
-	o := other.Origin.Merged
-	return f.ID != other.ID && other.ID < m.Cut && (o == nil || o.Part != m.Part)
-}
-
-// findConflicts reports the segments whose rows may be duplicated after a catalog recovery, because a merged segment with an incomplete
-// input list may contain them too. Two segments that are both live in the catalog cannot overlap.
-func (a *restoration) findConflicts(fresh, live []FoundSegment, gone map[SegmentID]bool) {
-	tables := map[TableID]*ConflictNotice{}
-	count := func(segments, merges []FoundSegment) {
-		short := shortOf(merges, gone)
-		for _, f := range segments {
-			covers := func(m FoundSegment) bool { return m.mayCover(f) }
-			if gone[f.ID] || !slices.ContainsFunc(short[f.partition()], covers) {
-				continue
-			}
-			if tables[f.Table] == nil {
-				tables[f.Table] = &ConflictNotice{Table: f.Origin.Table}
-			}
-			tables[f.Table].Segments++
-			tables[f.Table].Rows += f.Rows
-		}
-	}
-
-	count(fresh, slices.Concat(fresh, live))
-	count(live, fresh)
-	for _, id := range slices.Sorted(maps.Keys(tables)) {
-		a.report.Conflicts = append(a.report.Conflicts, *tables[id])
-	}
-}
-
-// shortOf returns the merged segments whose files have an incomplete list of merge inputs, by partition.
-func shortOf(all []FoundSegment, gone map[SegmentID]bool) map[partitionOf][]FoundSegment {
-	short := map[partitionOf][]FoundSegment{}
-	for _, f := range all {
-		if f.Origin.Merged != nil && f.Origin.Merged.Cut > 0 && !gone[f.ID] {
-			short[f.partition()] = append(short[f.partition()], f)
-		}
-	}
-	return short
+	return 1
 }

@@ -1,0 +1,149 @@
+package offline
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// recoverer makes a stopped node the only voter of an earlier catalog state. All forms of recovery share it, and differ only in how they
+// choose that state. The tables of the state are never changed, so the result is a state that existed.
+type recoverer struct {
+	dir         string
+	id          nodedir.Identity
+	hasIdentity bool              // dir had an identity before RecoverFromDisks
+	own         *replica.Contents // nil: none, or damaged
+	disks       []*tiering.Disk
+	base        *catalog.State
+	keyless     bool // the cluster's keys for the checkpoint were not found
+	problems    []recovery.Problem
+}
+
+func (r *recoverer) problem(p recovery.Problem) { r.problems = append(r.problems, p) }
+
+// chooseNewest chooses the node's own catalog or a checkpoint on the disks, whichever is newer, or else an empty catalog.
+func (r *recoverer) chooseNewest() {
+	r.base = catalog.NewState()
+	if r.own != nil {
+		r.base = r.own.State
+	}
+
+	s, damage := recovery.NewestOf(r.disks)
+	if damage != nil {
+		r.problem(recovery.Problem{Kind: recovery.Damaged, Where: "checkpoint", What: damage.Error(), Next: "nothing: the newest intact state is used"})
+	}
+	if s != nil && recovery.CheckpointName(s) > recovery.CheckpointName(r.base) {
+		r.base = s.KeysFrom(r.keys())
+		r.keyless = s.Trust().Cluster != "" && r.base.Trust().Cluster == ""
+	}
+}
+
+// keys returns the keys of the cluster, which checkpoints on disks do not have: from the node's own
+// catalog, or from the file with the known peers.
+func (r *recoverer) keys() auth.State {
+	if r.own != nil && r.own.State.Trust().HasKeys() {
+		return r.own.State.Trust()
+	}
+	return nodedir.KeysIn(r.dir, r.id.Cluster)
+}
+
+// run compares the disks with the chosen state, asks for the confirmation, and installs the state.
+func (r *recoverer) run(ctx context.Context, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+	if t := r.base.Trust().Cluster; t != "" && t != r.id.Cluster {
+		return done, fault.Errorf(fault.Corrupt, "the checkpoint belongs to cluster %s; the disks belong to %s", t, r.id.Cluster)
+	}
+
+	g := &recovery.Gatherer{Report: r.problem}
+	for _, m := range r.disks {
+		if err := g.Add(m); err != nil {
+			r.problem(recovery.Problem{Kind: recovery.Unreadable, Where: m.Dir(), What: err.Error(), Next: "check the filesystem"})
+		}
+	}
+	later, err := g.Later(ctx, r.base)
+	if err != nil {
+		return done, err
+	}
+	next, err := reread(r.base.AfterRecovery(r.lastRecovery()).Recovered(r.id.Node, uuid.NewString(), time.Now(), g.LastEpoch()).WithLaterRows(later))
+	if err != nil {
+		return done, err
+	}
+
+	plan := r.plan(next, g)
+	if err := checkConfirmation(confirm, plan); err != nil {
+		return done, err
+	}
+	if err := g.Undelete(next); err != nil {
+		return done, err
+	}
+	before, err := r.install(next, plan.NoTrust)
+	return RecoveryResult{Number: next.Recovery().Number, OldCatalog: before, LaterRows: len(plan.Later) > 0, NoTrust: plan.NoTrust}, err
+}
+
+// lastRecovery returns the number of the latest catalog recovery that the node's replica or checkpoints record. The next
+// recovery needs a higher number, or it would count as older.
+func (r *recoverer) lastRecovery() (last uint64) {
+	if own, err := replica.Inspect(nodedir.RaftDir(r.dir)); err == nil && own.State != nil {
+		last = own.State.Recovery().Number
+	}
+	for _, m := range r.disks {
+		if number, _, ok := recovery.NewestName(m); ok {
+			last = max(last, number)
+		}
+	}
+	return last
+}
+
+// reread encodes and decodes a recovered catalog state, so that an inconsistency shows now and not at the next start.
+func reread(s *catalog.State) (*catalog.State, error) {
+	var b bytes.Buffer
+	if err := s.Encode(&b); err != nil {
+		return nil, err
+	}
+	again, err := catalog.DecodeState(&b)
+	if err != nil {
+		return nil, fault.Errorf(fault.Internal, "the recovered catalog is inconsistent; nothing was changed: %w", err)
+	}
+	return again, nil
+}
+
+func (r *recoverer) plan(next *catalog.State, g *recovery.Gatherer) RecoveryPlan {
+	p := RecoveryPlan{
+		Node: r.id.Node, Cluster: r.id.Cluster, Others: otherNodes(next, r.id.Node), Checkpoint: r.own == nil || r.own.State != r.base,
+		Disks: len(r.disks), Later: next.LaterRows(), Missing: g.Missing(next), Problems: r.problems,
+		NoTrust: next.Trust().Cluster == "" && (r.id.Secured || r.keyless),
+	}
+	if p.Checkpoint {
+		p.Catalog = reportCatalog(&replica.Contents{State: r.base, Last: r.base.Index(), Time: r.base.Time()})
+	} else {
+		p.Catalog = reportCatalog(r.own)
+		p.SoleVoter = r.own.SoleVoter(r.id.Node)
+	}
+	return p
+}
+
+// install writes the node's identity and its new catalog, and returns the path of the old catalog.
+func (r *recoverer) install(s *catalog.State, noTrust bool) (before string, err error) {
+	if noTrust {
+		r.id.Secured = false // the authority of its certificate is lost
+	}
+	r.id.Initialized = true
+	r.id.Joining = false
+	if err := r.id.Write(r.dir); err != nil {
+		return "", err
+	}
+
+	term := uint64(1)
+	if r.own != nil {
+		term += max(r.own.Term, r.own.LastTerm)
+	}
+	return replica.Rebuild(replica.Config{Dir: nodedir.RaftDir(r.dir), Node: r.id.Node, Cluster: r.id.Cluster}, s, term)
+}

@@ -1,0 +1,228 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/idset"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Later finds the rows on the disks that are newer than a catalog state, by table. It returns an error only if ctx ends.
+//
+// For example, the checkpoint has segment A. Then B and C were appended, and all three were merged into M. The later rows are B and C.
+// They still exist, because collecting them would have saved a newer checkpoint. M is ignored, so no row is counted twice.
+func (g *Gatherer) Later(ctx context.Context, base *catalog.State) ([]catalog.LaterTable, error) {
+	found, err := g.Gather(ctx, base.MayCommit)
+	if err != nil {
+		return nil, err
+	}
+	return laterTables(base, found, g.lineage), nil
+}
+
+// laterTables groups the found files by table. lineage returns the merge inputs that a segment of base lists, or nil.
+func laterTables(base *catalog.State, found Found, lineage func(catalog.SegmentID) *catalog.Merged) (tables []catalog.LaterTable) {
+	files := map[catalog.TableID]*tableFiles{}
+	of := func(id catalog.TableID) *tableFiles {
+		if files[id] == nil {
+			files[id] = &tableFiles{base: base, deleted: map[catalog.SegmentID]catalog.Deleted{}}
+			files[id].table, _ = base.TableByID(id)
+		}
+		return files[id]
+	}
+	for _, f := range found.Segments {
+		of(f.Table).segments = append(of(f.Table).segments, f)
+	}
+	for _, d := range found.Deleted {
+		of(d.Table).addDeletion(d)
+	}
+
+	stripes := map[catalog.SegmentID]catalog.LaterStripe{}
+	for _, st := range found.Stripes {
+		for _, m := range st.Data {
+			stripes[m.Segment] = st
+		}
+	}
+
+	names := map[string]bool{}
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(files))) { // the newest table gets a contested name
+		files[id].dropMergedBefore(lineage)
+		t, changed := files[id].summarize(id)
+		if !changed {
+			continue
+		}
+		if _, err := base.Table(t.Table); t.New && (err == nil || names[t.Table]) {
+			t.Table = fmt.Sprintf("%s_%d", t.Table, id)
+		}
+		names[t.Table] = true
+		t.Stripes = stripesOf(t.Segments, stripes)
+		tables = append(tables, t)
+	}
+
+	slices.Reverse(tables)
+	return tables
+}
+
+// tableFiles are the files of one table that a catalog state does not know.
+type tableFiles struct {
+	base     *catalog.State
+	table    *catalog.Snapshot // in base; nil: it is not there
+	segments []Segment
+	deleted  map[catalog.SegmentID]catalog.Deleted // the newest deletion file of each segment, which has the most rows
+}
+
+func (t *tableFiles) addDeletion(d Deletion) {
+	for id, rows := range d.Rows {
+		if rows > t.deleted[id].Rows {
+			t.deleted[id] = catalog.Deleted{File: d.File, Rows: rows}
+		}
+	}
+}
+
+func (t *tableFiles) recovered() []*catalog.Segment {
+	if t.table == nil {
+		return nil
+	}
+	return t.table.Segments()
+}
+
+// dropMergedBefore drops the files whose rows were merged into segments of the recovered table, and the outputs of failed merges of
+// such files. A disk that was away when they were collected still has them.
+func (t *tableFiles) dropMergedBefore(lineage func(catalog.SegmentID) *catalog.Merged) {
+	var ids []catalog.SegmentID
+	for _, f := range t.segments {
+		ids = append(append(ids, f.ID), f.inputs()...)
+	}
+	if len(ids) == 0 {
+		return
+	}
+	slices.Sort(ids)
+
+	merged := map[catalog.SegmentID]bool{}
+	for _, seg := range t.recovered() {
+		if m := lineage(seg.ID); m != nil {
+			for _, id := range slices.Concat(m.Replaces, idset.Among(m.Older, ids)) {
+				merged[id] = true
+			}
+		}
+	}
+	isMerged := func(id catalog.SegmentID) bool { return merged[id] }
+	t.segments = slices.DeleteFunc(t.segments, func(f Segment) bool { return merged[f.ID] || slices.ContainsFunc(f.inputs(), isMerged) })
+}
+
+// lacksInputs reports whether a merge's input is neither on the disks nor in the catalog, so that only the output has its rows.
+func (t *tableFiles) lacksInputs() bool {
+	found := map[catalog.SegmentID]bool{}
+	for _, f := range t.segments {
+		found[f.ID] = true
+	}
+	isGone := func(id catalog.SegmentID) bool { return !found[id] && !t.base.Knows(id) }
+	return slices.ContainsFunc(t.segments, func(f Segment) bool { return slices.ContainsFunc(f.inputs(), isGone) })
+}
+
+// summarize returns the table's later rows, and whether any change was found.
+func (t *tableFiles) summarize(id catalog.TableID) (later catalog.LaterTable, changed bool) {
+	later = catalog.LaterTable{TableID: id, LaterRows: wire.LaterRows{ID: "recovery " + uuid.NewString(), New: t.table == nil}}
+	if len(t.segments) > 0 {
+		later.Definition = definitionOf(slices.MaxFunc(t.segments, func(a, b Segment) int { return cmp.Or(cmp.Compare(a.Schema.ID, b.Schema.ID), byAge(a, b)) }))
+		later.Table = later.Definition.Name
+	}
+	if t.table != nil {
+		later.Table = t.table.Name
+		later.Version = t.table.Version
+		later.LastField = t.base.TableStore.Definition(id).LastField
+	}
+
+	slices.SortFunc(t.segments, byAge)
+	if len(t.recovered()) == 0 && (t.base.Index() == 0 || t.lacksInputs()) {
+		t.addNewestRows(&later)
+	} else {
+		t.addWrittenRows(&later)
+	}
+	return later, later.Table != "" && (later.Inserted+later.Updated+later.Deleted > 0 || later.Incomplete)
+}
+
+// byAge orders segments by the start of their write.
+func byAge(a, b Segment) int {
+	return cmp.Or(cmp.Compare(a.Origin.Version, b.Origin.Version), cmp.Compare(a.ID, b.ID))
+}
+
+// addWrittenRows adds the segments as clients wrote them. Deletions are only counted, because an uncommitted one must not hide a row.
+func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
+	later.Incomplete = t.lacksInputs()
+	for _, seg := range t.recovered() {
+		later.Deleted += max(0, t.deleted[seg.ID].Rows-(seg.Rows-seg.LiveRows()))
+	}
+
+	for _, f := range t.segments {
+		switch {
+		case f.Origin.Merged != nil:
+			continue
+		case f.Origin.Change == catalog.ChangeDelete:
+			later.Deleted += f.Rows
+			continue
+		case f.Origin.Change == catalog.ChangeUpdate:
+			later.Updated += f.Rows
+		default:
+			later.Inserted += f.Rows
+		}
+		later.Deleted += t.deleted[f.ID].Rows
+		later.Segments = append(later.Segments, catalog.LaterSegment{ID: f.ID, Rows: f.Rows, Updates: f.Origin.Change == catalog.ChangeUpdate})
+	}
+}
+
+// addNewestRows adds the rows of a table whose history is no longer on the disks, as when there is no checkpoint: the newest generation
+// of merges, without deleted rows.
+func (t *tableFiles) addNewestRows(later *catalog.LaterTable) {
+	skipped := superseded(t.segments, t.deleted)
+	for _, f := range t.segments {
+		if skipped[f.ID] || f.Origin.Change == catalog.ChangeDelete {
+			continue
+		}
+		seg := catalog.LaterSegment{ID: f.ID, Rows: f.Rows}
+		later.Inserted += f.Rows
+		if d, some := t.deleted[f.ID]; some {
+			seg.Deleted = &d
+			later.Inserted -= d.Rows
+		}
+		later.Segments = append(later.Segments, seg)
+	}
+}
+
+// stripesOf returns the stripes of segments and of their deletion files. all has the stripe of each file.
+func stripesOf(segments []catalog.LaterSegment, all map[catalog.SegmentID]catalog.LaterStripe) []catalog.LaterStripe {
+	needed := map[catalog.SegmentID]catalog.LaterStripe{}
+	for _, seg := range segments {
+		needed[all[seg.ID].ID] = all[seg.ID]
+		if seg.Deleted != nil {
+			needed[all[seg.Deleted.File].ID] = all[seg.Deleted.File]
+		}
+	}
+	return slices.SortedFunc(maps.Values(needed), func(a, b catalog.LaterStripe) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// definitionOf returns the definition that a segment's table had when the segment was written.
+func definitionOf(f Segment) wire.CreateTable {
+	d := wire.CreateTable{Name: f.Origin.Table, Fields: f.Schema.Fields, Options: f.Origin.Options}
+	for _, p := range f.Origin.PartitionBy {
+		d.PartitionBy = append(d.PartitionBy, p.Text(f.Schema))
+	}
+	for _, k := range f.Origin.SortBy {
+		d.SortBy = append(d.SortBy, sortKeyText(f.Schema, k))
+	}
+	return d
+}
+
+func sortKeyText(s *schema.Schema, k schema.SortKey) string {
+	name := s.Fields[s.ByID(k.FieldID)].Name
+	if k.Desc {
+		return name + " desc"
+	}
+	return name
+}
