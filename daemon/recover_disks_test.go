@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
@@ -191,9 +192,15 @@ func TestLostMajorityWithADisk(t *testing.T) {
 		t.Errorf("the plan is %+v; want 50 rows besides the node's own catalog", seen)
 	}
 	c.start(0)
+	for _, name := range []string{"node1", "node2"} {
+		if err := client.Do(t.Context(), c.dial(0), wire.ActionEvictNode, wire.NodeName{Name: name}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.until("the cluster to accept writes", func() bool { return c.append(0, 0, 1) == nil })
 	loadLaterRows(t, c.dial(0))
-	if rows, sum := c.sums(0); rows != 150 || sum != 149*150/2 {
-		t.Errorf("%d rows of sum %d; want 150 of %d", rows, sum, 149*150/2)
+	if rows, sum := c.sums(0); rows != 151 || sum != 149*150/2 {
+		t.Errorf("%d rows of sum %d; want 151 of %d", rows, sum, 149*150/2)
 	}
 }
 

@@ -166,6 +166,34 @@ func TestLaterRowsAfterMerges(t *testing.T) {
 	}
 }
 
+// TestRepeatedLoadIsNotLoadedAgain repeats a lost load under its idempotency key, before the later rows are loaded.
+func TestRepeatedLoadIsNotLoadedAgain(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	load := func(from int) {
+		t.Helper()
+		l, _, err := r.node.engine.Ingester().NewLoad(t.Context(), "t", fmt.Sprint("file", from))
+		if err == nil {
+			err = l.Write(t.Context(), tenFrom(from), 0)
+		}
+		if err == nil {
+			_, err = l.Commit()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	makeTable(t, r.c)
+	r.checkpoint()
+	load(0)
+	load(10)
+	r.crash()
+	r.recoverFromDisks()
+	load(0)
+	loadLaterRows(t, r.c)
+	r.checkRows(20)
+}
+
 // TestRecoveryFromThePreviousCheckpoint damages the newest checkpoint after files were collected. They come back from the trash, and a
 // file that is gone is named.
 func TestRecoveryFromThePreviousCheckpoint(t *testing.T) {

@@ -44,4 +44,7 @@ type LoadedRows struct {
 	Replaced  int64  `json:"replaced,omitempty"`  // rows of the table with the same primary keys
 	Skipped   int64  `json:"skipped,omitempty"`   // updated rows of a table without a primary key
 	Duplicate bool   `json:"duplicate,omitempty"` // the rows were loaded before
+
+	// Keys has the idempotency keys of the loads whose rows were added. They stay uncommitted, because these loads may be incomplete.
+	Keys []string `json:"keys,omitempty"`
 }

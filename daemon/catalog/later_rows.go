@@ -30,6 +30,7 @@ type LaterSegment struct {
 	Rows    int64     `json:"rows"`
 	Deleted *Deleted  `json:"deleted,omitempty"`
 	Updates bool      `json:"updates,omitempty"` // its rows may be new versions of other rows
+	Key     string    `json:"key,omitempty"`     // idempotency key of its load
 }
 
 // LaterStripe is a stripe outside of all placement groups, with the disk of each shard; "" if the shard was not found.

@@ -23,6 +23,7 @@ type Origin struct {
 	Partition   []schema.PartitionValue  `json:"partition,omitempty"`
 	Merged      *Merged                  `json:"merged,omitempty"` // nil: not the output of a merge
 	Change      RowChange                `json:"change,omitempty"` // "": inserted, upserted or merged rows
+	Key         string                   `json:"key,omitempty"`    // idempotency key of the load
 }
 
 // RowChange says that the rows of a segment are not new rows; see Origin.Change.

@@ -127,6 +127,9 @@ func printLoaded(w io.Writer, t wire.LaterRows, done wire.LoadedRows, copied boo
 		fmt.Fprintf(w, "  %s skipped, because the table has no primary key; to see them: tarn recover rows --table %s --as NAME\n",
 			fault.Count(done.Skipped, "updated row"), t.Table)
 	}
+	for _, key := range done.Keys {
+		fmt.Fprintf(w, "  includes rows of the load with key %q, which may be incomplete; repeating that load would add them again\n", key)
+	}
 	if t.Deleted > 0 && !copied {
 		fmt.Fprintln(w, "  later deletes were not repeated")
 	}

@@ -98,10 +98,10 @@ func (s *salvager) table(ctx context.Context) (*catalog.Snapshot, error) {
 
 func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool) (wire.LoadedRows, error) {
 	put := wire.Put{Table: t.Name, Key: s.later.ID}
-	segments := s.later.Segments
+	segments := slices.DeleteFunc(slices.Clone(s.later.Segments), s.wasRepeated)
 	skipped := int64(0)
 	if len(t.Options.PrimaryKey) == 0 {
-		segments = slices.DeleteFunc(slices.Clone(segments), func(seg catalog.LaterSegment) bool { return seg.Updates })
+		segments = slices.DeleteFunc(segments, func(seg catalog.LaterSegment) bool { return seg.Updates })
 		skipped = s.later.Updated
 	} else {
 		put.Mode = wire.ModeUpsert
@@ -124,7 +124,18 @@ func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool
 	}
 	done, err := s.commit(ctx, load, segments, names)
 	done.Skipped = skipped
+	for _, seg := range segments {
+		if seg.Key != "" && !slices.Contains(done.Keys, seg.Key) {
+			done.Keys = append(done.Keys, seg.Key)
+		}
+	}
 	return done, err
+}
+
+// wasRepeated reports whether the load that wrote a segment has been committed again under its idempotency key.
+func (s *salvager) wasRepeated(seg catalog.LaterSegment) bool {
+	_, committed := s.view.TableStore.CommittedKey(s.later.TableID, seg.Key)
+	return committed
 }
 
 // hasChanged reports whether rows were written to t since the recovery.

@@ -173,7 +173,7 @@ func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
 			later.Inserted += f.Rows
 		}
 		later.Deleted += t.deleted[f.ID].Rows
-		later.Segments = append(later.Segments, catalog.LaterSegment{ID: f.ID, Rows: f.Rows, Updates: f.Origin.Change == catalog.ChangeUpdate})
+		later.Segments = append(later.Segments, catalog.LaterSegment{ID: f.ID, Rows: f.Rows, Updates: f.Origin.Change == catalog.ChangeUpdate, Key: f.Origin.Key})
 	}
 }
 
@@ -185,7 +185,7 @@ func (t *tableFiles) addNewestRows(later *catalog.LaterTable) {
 		if skipped[f.ID] || f.Origin.Change == catalog.ChangeDelete {
 			continue
 		}
-		seg := catalog.LaterSegment{ID: f.ID, Rows: f.Rows}
+		seg := catalog.LaterSegment{ID: f.ID, Rows: f.Rows, Key: f.Origin.Key}
 		later.Inserted += f.Rows
 		if d, some := t.deleted[f.ID]; some {
 			seg.Deleted = &d

@@ -99,6 +99,7 @@ func (g *Ingester) beginChange(ctx context.Context, t *catalog.Snapshot, put wir
 	}
 	l.key = put.Key
 	l.batch = wire.BatchID{Producer: put.ID, Seq: 1}
+	l.writer.key = put.Key
 	l.sequence = sequence
 	return l, nil
 }

@@ -45,7 +45,8 @@ const (
 type partitionWriter struct {
 	g       *Ingester
 	table   *catalog.Snapshot
-	change  catalog.RowChange
+	change  catalog.RowChange // for the segments' metadata, like key
+	key     string
 	written func(*newSegment) error // is called by tasks
 
 	parts     map[string]*openPartition
@@ -245,6 +246,7 @@ func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
 	if p.segment == nil {
 		from := f.table.Origin(p.values, nil)
 		from.Change = f.change
+		from.Key = f.key
 		p.segment, err = f.g.openSegment(f.table, from, f.choices)
 		if err != nil {
 			return err
