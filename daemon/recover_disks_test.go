@@ -193,7 +193,7 @@ func TestLostMajorityWithADisk(t *testing.T) {
 	}
 	c.start(0)
 	for _, name := range []string{"node1", "node2"} {
-		if err := client.Do(t.Context(), c.dial(0), wire.ActionEvictNode, wire.NodeName{Name: name}); err != nil {
+		if err := client.Do(t.Context(), c.dial(0), wire.ActionEvictNode, wire.NodeName{Node: name}); err != nil {
 			t.Fatal(err)
 		}
 	}
