@@ -559,7 +559,7 @@ func TestArchiveOutlivesPrune(t *testing.T) {
 
 	r.query("DROP TABLE t")
 	f.passed.Add(int64(30 * 24 * time.Hour))
-	r.until("the dropped table to be deleted", func(s *catalog.State) bool { return !s.TableStore.HasDropped() })
+	r.until("the dropped table to be deleted", func(s *catalog.State) bool { return !s.TableStore.HasPurgeable() })
 	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: "tape"}); err != nil {
 		t.Fatal(err)
 	}

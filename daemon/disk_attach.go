@@ -220,6 +220,7 @@ type disks struct {
 	fills        atomic.Pointer[map[string]tiering.Fill]  // fill levels of remote disks
 	slow         atomic.Pointer[map[string]bool]          // slow remote disks
 	syncTimes    sync.Map                                 // fsync latency (time.Duration) by disk; 0: unknown
+	warnedAt     sync.Map                                 // last seen tiering.Fill by local disk
 	latencies    diskcheck.Latencies                      // tracks which local disks are slow
 	logLatencies atomic.Pointer[map[string]time.Duration] // Raft log write latency by node
 	slowLog      atomic.Pointer[error]                    // why this node should not lead

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -91,10 +92,20 @@ func (ds *disks) checkDisks(ctx context.Context) {
 		if err := m.Check(); err != nil && !shards.NoFilesLeft(err) && !errors.Is(err, shards.ErrUnreachable) {
 			m.SetSuspect(err)
 		}
+		ds.warnIfFilling(m)
 		ds.measureSync(m)
 		ds.reportState(ctx, m)
 	}
 	ds.pollOthers(ctx)
+}
+
+// warnIfFilling logs a warning each time a disk reaches a higher watermark.
+func (ds *disks) warnIfFilling(m *tiering.Disk) {
+	fill := m.Fill()
+	previous, _ := ds.warnedAt.Swap(m.ID(), fill)
+	if had, _ := previous.(tiering.Fill); fill > had {
+		ds.n.cfg.Logger.Warn("a disk is nearly full", "disk", m.ID(), "path", m.Dir(), "hint", "add a disk or a node; "+wire.ExpireHint)
+	}
 }
 
 // pollOthers queries the other nodes about the fill level and latency of their disks.

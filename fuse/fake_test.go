@@ -79,7 +79,7 @@ func (l *fakeLake) create(name string, partitionBy []string, fields ...string) {
 	l.nextID++
 	l.tables[name] = &fakeTable{versions: []wire.TableInfo{{
 		Name: name, ID: fmt.Sprint(l.nextID), Schema: wire.SchemaInfo{ID: 1, Fields: s.Fields},
-		PartitionBy: by, Version: 1, Committed: epoch,
+		PartitionBy: by, Version: 1, Created: epoch, Committed: epoch,
 	}}}
 }
 

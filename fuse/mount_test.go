@@ -578,6 +578,20 @@ func TestOlderVersions(t *testing.T) {
 	}
 }
 
+// TestExpiredTimeIsNotEmpty: a table that existed at a time but no longer retains it is listed, and cannot be read.
+func TestExpiredTimeIsNotEmpty(t *testing.T) {
+	l := shopLake()
+	versions := l.tables["orders"].versions
+	versions[len(versions)-1].Created = epoch.Add(-time.Hour)
+	then := filepath.Join(mountLake(t, l, Options{}), ".at", epoch.Add(-time.Minute).Format(time.RFC3339))
+	if got := names(t, then); !slices.Contains(got, "orders") || slices.Contains(got, "log") {
+		t.Errorf("got %q; want orders, but not log, which was created later", got)
+	}
+	if _, err := os.ReadDir(filepath.Join(then, "orders")); !errors.Is(err, syscall.ESTALE) {
+		t.Errorf("got %v; want ESTALE", err)
+	}
+}
+
 // TestManyOlderVersions: a view that has dropped its snapshots loads them again.
 func TestManyOlderVersions(t *testing.T) {
 	l := shopLake()

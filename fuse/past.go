@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -104,7 +105,8 @@ type pastLake struct {
 	used func() // is called for each listing
 }
 
-// Tables returns the tables that exist at the version or time.
+// Tables returns the tables that existed at the version or time. A table whose state at that time has expired is listed without a
+// version, so that reading it fails and a copy of the directory is not silently incomplete.
 func (l pastLake) Tables(ctx context.Context) (then []wire.TableInfo, _ error) {
 	l.used()
 	now, err := l.Lake.Tables(ctx)
@@ -120,9 +122,16 @@ func (l pastLake) Tables(ctx context.Context) (then []wire.TableInfo, _ error) {
 		case err == nil:
 			old.Name = info.Name
 			then = append(then, old)
+		case fault.IsCode(err, fault.VersionNotFound) && l.at.Version == 0 && !l.at.Time.Before(info.Created):
+			then = append(then, wire.TableInfo{Name: info.Name, ID: info.ID})
 		case !fault.IsCode(err, fault.VersionNotFound) && !fault.IsCode(err, fault.TableNotFound):
 			return nil, err
 		}
 	}
 	return then, nil
+}
+
+// Segments lists the segments of a table version. Without a version it returns the error that names the nearest kept times.
+func (l pastLake) Segments(ctx context.Context, table string, at expr.At) (wire.SegmentList, error) {
+	return l.Lake.Segments(ctx, table, cmp.Or(at, l.at))
 }

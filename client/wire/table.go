@@ -41,9 +41,12 @@ const Auto = "auto"
 
 // TableOptions are the options of a table. Zero values mean the defaults.
 type TableOptions struct {
-	FlushInterval  time.Duration `json:"flush_interval,omitempty"`  // for group commits; 5 ms to 5 s, default 20 ms
-	RetainVersions int64         `json:"retain_versions,omitempty"` // number of newest versions that are all kept; default 1000
-	RetainFor      time.Duration `json:"retain_for,omitempty"`      // how long some older versions are kept; default 7 days
+	FlushInterval time.Duration `json:"flush_interval,omitempty"` // for group commits; 5 ms to 5 s, default 20 ms
+
+	// The state before each of the last RetainVersions statements that removed or changed rows is kept for RetainFor, and so is the
+	// table at each full hour. If RetainVersions is set, that many newest versions are also kept, however old they are.
+	RetainVersions int64         `json:"retain_versions,omitempty"` // default 1000
+	RetainFor      time.Duration `json:"retain_for,omitempty"`      // default 7 days
 
 	// Profile is the compression of new segments: "default", "fast" (quicker to write) or
 	// "compact" (smaller on disk).
@@ -148,6 +151,7 @@ type TableInfo struct {
 	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
 	Options     TableOptions       `json:"options"`
 	Version     int64              `json:"version"`
+	Created     time.Time          `json:"created,omitzero"`
 	Committed   time.Time          `json:"committed"`
 	Rows        int64              `json:"rows"`
 	Bytes       int64              `json:"bytes"`
@@ -222,6 +226,7 @@ type Commit struct {
 	SchemaID  int       `json:"schema_id"`
 	Key       string    `json:"key,omitempty"` // idempotency key
 	By        string    `json:"by,omitempty"`  // clients that made the commit, as in "ana, etl"
+	Validity
 }
 
 // RolledBackTo returns the target version of a rollback; ok is false for other commits.

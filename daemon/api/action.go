@@ -95,7 +95,7 @@ func propose(ctx context.Context, c *replica.Catalog, cmd catalog.Command) (cata
 
 // resolve looks up a table version in the newest catalog state, and checks that the caller has privilege p on it.
 func resolve(ctx context.Context, c *replica.Catalog, name string, at expr.At, p access.Privilege) (*catalog.Snapshot, error) {
-	view, err := c.Read(ctx)
+	view, at, err := c.ReadAt(ctx, name, at)
 	if err != nil {
 		return nil, err
 	}

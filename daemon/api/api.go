@@ -117,6 +117,7 @@ func adminParts(c Config) []part {
 		&disks{engine: e, self: c.Node, peers: c.Peers, attachDisk: c.AttachDisk, reports: c.Reports, checkRowLoss: c.CheckRowLoss},
 		&stripes{engine: e},
 		&laterRows{engine: e},
+		&retention{engine: e, self: c.Node, peers: c.Peers},
 		&tiers{engine: e, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
 		&vaults{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},
 		&holds{catalog: e.Catalog},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/query/scan"
@@ -20,15 +21,15 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	if err := scan.Check(q); err != nil {
 		return nil, nil, err
 	}
-	view, err := s.engine.Catalog.Read(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	snap, err := access.Query(ctx, view, q)
-	if err != nil {
-		return nil, nil, err
-	}
 	fixed := *q
+	view, err := s.readFor(ctx, &fixed)
+	if err != nil {
+		return nil, nil, err
+	}
+	snap, err := access.Query(ctx, view, &fixed)
+	if err != nil {
+		return nil, nil, err
+	}
 	fixed.At = expr.At{Version: int64(snap.Version)}
 	opts := s.scanOptions(ctx, evict)
 	opts.SkipArchived = archivedOf(ctx) == wire.ArchivedSkip || evict == nil // it is not run
@@ -40,6 +41,17 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 		s.engine.Places.Reads.Count(snap, p.Segments())
 	}
 	return p, &fixed, err
+}
+
+// readFor returns the catalog state for a query, and adjusts the query's times to it; see replica.Catalog.ReadAt.
+func (s *queries) readFor(ctx context.Context, q *expr.Query) (view *catalog.State, err error) {
+	if !q.Except.Time.IsZero() {
+		_, q.Except, err = s.engine.Catalog.ReadAt(ctx, q.Table, q.Except)
+	}
+	if err == nil {
+		view, q.At, err = s.engine.Catalog.ReadAt(ctx, q.Table, q.At)
+	}
+	return view, err
 }
 
 // restored replans a query that needs archived rows, after restoring the rows if the client has requested that.

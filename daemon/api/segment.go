@@ -36,12 +36,12 @@ func (s *segments) register(h handlers) {
 }
 
 func (s *segments) segments(ctx context.Context, req wire.GetTable) (wire.SegmentList, error) {
-	view, err := s.engine.Catalog.Read(ctx)
+	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Name, req.At)
 	if err != nil {
 		return wire.SegmentList{}, err
 	}
 
-	t, err := access.Resolve(ctx, view, req.Name, req.At, access.Read)
+	t, err := access.Resolve(ctx, view, req.Name, at, access.Read)
 	if err != nil {
 		return wire.SegmentList{}, err
 	}
@@ -74,11 +74,11 @@ func committed(history []catalog.Commit, v catalog.Version) (at time.Time) {
 
 // layout returns a segment's per-block row counts and sizes, for clients that present it as a Parquet, Arrow or text file.
 func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
-	view, err := s.engine.Catalog.Read(ctx)
+	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Table, req.At)
 	if err != nil {
 		return wire.Layout{}, err
 	}
-	t, err := access.Query(ctx, view, &expr.Query{Table: req.Table, At: req.At, Segments: []string{req.Segment}, Stored: req.Stored})
+	t, err := access.Query(ctx, view, &expr.Query{Table: req.Table, At: at, Segments: []string{req.Segment}, Stored: req.Stored})
 	if err != nil {
 		return wire.Layout{}, err
 	}

@@ -75,7 +75,7 @@ func (s *tables) checkRoom(bytes int64) error {
 		return nil
 	}
 	return fault.Errorf(fault.LimitExceeded, "the columns of all tables, with their descriptions and former schemas, would take more than %d MiB of memory", most>>20).
-		WithHint("raise --memory-limit of all nodes, or drop tables that have many columns; dropped tables count for up to 7 days")
+		WithHint("raise --memory-limit of all nodes, or drop tables that have many columns; dropped tables count until they expire: tarn table expire --help")
 }
 
 // checkZones rejects time zones that this machine does not know. The catalog itself

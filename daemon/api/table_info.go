@@ -14,7 +14,7 @@ import (
 )
 
 func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInfo, error) {
-	view, err := s.engine.Catalog.Read(ctx)
+	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Name, req.At)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -22,7 +22,7 @@ func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInf
 		return s.describeView(ctx, v)
 	}
 
-	t, err := access.Resolve(ctx, view, req.Name, req.At, access.Read)
+	t, err := access.Resolve(ctx, view, req.Name, at, access.Read)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -74,7 +74,7 @@ func tableInfo(t *catalog.Snapshot) wire.TableInfo {
 		Name: t.Name, ID: fmt.Sprint(t.ID),
 		Schema:      wire.SchemaInfo{ID: t.Schema.ID, Fields: t.Schema.Fields},
 		PartitionBy: t.PartitionBy, SortBy: t.SortBy, Options: t.Options,
-		Version: int64(t.Version), Committed: t.Commit.Time,
+		Version: int64(t.Version), Created: t.Created, Committed: t.Commit.Time,
 		Rows: t.Commit.TotalRows, Bytes: bytesOf(t), Segments: len(t.Segments()), Partitions: t.Partitions(),
 	}
 }
@@ -106,11 +106,13 @@ func historyOf(view *catalog.State, t *catalog.Snapshot) (wire.History, error) {
 		return wire.History{}, err
 	}
 
+	validity := view.TableStore.Validity(t.ID)
 	h := wire.History{Commits: make([]wire.Commit, len(commits))}
 	for i, c := range commits {
 		h.Commits[i] = wire.Commit{
 			Version: int64(c.Version), Time: c.Time, Operation: c.Operation, Detail: c.Detail,
 			Rows: c.Rows, Deleted: c.Deleted, Bytes: c.Bytes, Segments: c.Segments, TotalRows: c.TotalRows, SchemaID: c.SchemaID, Key: c.Key, By: c.By,
+			Validity: validity[i],
 		}
 	}
 
@@ -119,15 +121,12 @@ func historyOf(view *catalog.State, t *catalog.Snapshot) (wire.History, error) {
 
 // diffVersions resolves the two table versions for a diff.
 func (s *tables) diffVersions(ctx context.Context, req wire.Diff) (wire.DiffVersions, error) {
-	view, err := s.engine.Catalog.Read(ctx)
+	from, err := resolve(ctx, s.engine.Catalog, req.Name, req.From, access.Read)
 	if err != nil {
 		return wire.DiffVersions{}, err
 	}
-	from, err := access.Resolve(ctx, view, req.Name, req.From, access.Read)
-	if err != nil {
-		return wire.DiffVersions{}, err
-	}
-	to, err := access.Resolve(ctx, view, req.Name, req.To, access.Read)
+	req.To.Table = fmt.Sprint(from.ID)
+	to, err := resolve(ctx, s.engine.Catalog, req.Name, req.To, access.Read)
 	if err != nil {
 		return wire.DiffVersions{}, err
 	}

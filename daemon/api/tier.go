@@ -35,11 +35,11 @@ func (s *tiers) register(h handlers) {
 
 // tiers lists the current and target tiers of a table's segments.
 func (s *tiers) tiers(ctx context.Context, req wire.GetTable) (list wire.TierList, err error) {
-	view, err := s.engine.Catalog.Read(ctx)
+	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Name, req.At)
 	if err != nil {
 		return list, err
 	}
-	t, err := access.Resolve(ctx, view, req.Name, req.At, access.Read)
+	t, err := access.Resolve(ctx, view, req.Name, at, access.Read)
 	if err != nil {
 		return list, err
 	}

@@ -43,6 +43,8 @@ var calls = map[string]Role{
 	peerService + "ScrubDisk":   Node,
 	peerService + "AttachDisk":  Node,
 	peerService + "MovedRows":   Node,
+	peerService + "Running":     Node,
+	peerService + "Reclaim":     Node,
 }
 
 // CheckRole rejects a caller who lacks the minimum role (least) for an operation, or whose credentials were revoked during the call.

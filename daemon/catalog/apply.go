@@ -90,6 +90,8 @@ func (s *State) commitTo(t *table, c Commit) Result {
 		c.Version = last.Version + 1
 		c.TotalRows += last.TotalRows
 		c.TotalDeleted += last.TotalDeleted
+	} else {
+		t.created = s.time
 	}
 	t.commits = t.commits.Append(c)
 	s.TableStore.set(t.publish())

@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-func init() { register(&SetClock{}) }
+func init() { register(&SetClock{}, &AdvanceClock{}) }
 
 // Cluster time is monotonic: it is the latest timestamp of any command. A single command from a node whose clock is a year
 // ahead therefore freezes cluster time for a year: all new versions get the same timestamp, and no version expires. Only
@@ -59,11 +59,20 @@ func (c *SetClock) apply(s *State) (Result, error) {
 		if at.After(to) {
 			at = to
 		}
-		edit(&s.TableStore.dropped).Set(d.id, &droppedTable{d.withClock(to), at, d.by})
+		edit(&s.TableStore.dropped).Set(d.id, &droppedTable{d.withClock(to), at, d.by, d.replaced})
 	}
 
 	return Result{}, nil
 }
+
+// AdvanceClock changes only the cluster time, as any command does. Afterwards no commit can get an earlier time.
+type AdvanceClock struct{}
+
+func (*AdvanceClock) kind() kind { return kind{"advance_clock", onFollower | onFullDisk} }
+
+func (*AdvanceClock) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (*AdvanceClock) apply(*State) (Result, error) { return Result{}, nil }
 
 // advance moves the cluster time forward to a command's time.
 func (s *State) advance(at time.Time) {
@@ -92,6 +101,9 @@ func (t *table) withClock(now time.Time) *table {
 	if right.forgot.After(now) {
 		right.forgot = now
 	}
+	if right.created.After(now) {
+		right.created = right.commits.View()[0].Time
+	}
 	return right.publish()
 }
 
@@ -118,5 +130,19 @@ func correctTimes(versions []Commit, now time.Time) []Commit {
 		c.Clock = time.Time{}
 	}
 
+	for i := range right {
+		c := &right[i]
+		c.Since = c.Since.corrected(now, c.Time)
+		c.Until = c.Until.corrected(now, c.Time)
+	}
 	return right
+}
+
+// corrected returns a period's bound, which may be nil. If it is after now its true time is lost, so the period shrinks to the
+// time of its retained version.
+func (b *Bound) corrected(now, version time.Time) *Bound {
+	if b == nil || !b.Time.After(now) {
+		return b
+	}
+	return &Bound{b.Version, version, b.Removes}
 }

@@ -36,7 +36,7 @@ func (c *CreateTable) apply(s *State) (Result, error) {
 		case !c.Replace:
 			return Result{}, ExistsError(c.Name)
 		}
-		if r, err := (&DropTable{Name: c.Name}).apply(s); err != nil {
+		if r, err := (&DropTable{Name: c.Name, replaced: true}).apply(s); err != nil {
 			return r, err
 		}
 	}
@@ -110,7 +110,7 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 		if !c.Create.Replace || len(r.Duplicates) > 0 {
 			return r, ExistsError(c.Create.Name)
 		}
-		if r, err := (&DropTable{Name: c.Create.Name}).apply(s); err != nil {
+		if r, err := (&DropTable{Name: c.Create.Name, replaced: true}).apply(s); err != nil {
 			return r, err
 		}
 	}

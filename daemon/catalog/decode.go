@@ -198,6 +198,7 @@ func (d *decoder) takeTable(r tableRecord) error {
 		return err
 	}
 	t.id = r.ID
+	t.created = r.Created
 	t.forgot = r.Forgot
 	t.sources = r.Sources
 	t.keyedSince = r.KeyedSince
@@ -288,7 +289,7 @@ func (d *decoder) finishTable() error {
 	}
 
 	if d.dropped != nil {
-		d.s.TableStore.dropped.Set(t.id, &droppedTable{t, d.dropped.At, d.dropped.By})
+		d.s.TableStore.dropped.Set(t.id, &droppedTable{t, d.dropped.At, d.dropped.By, d.dropped.Replaced})
 		return nil
 	}
 

@@ -22,6 +22,8 @@ type DropTable struct {
 	Name      string  `json:"name"`
 	ID        TableID `json:"id,omitempty"`
 	IfVersion Version `json:"if_version,omitempty"`
+
+	replaced bool // by CREATE OR REPLACE
 }
 
 func (*DropTable) kind() kind { return kind{"drop_table", transactional | onFullDisk} }
@@ -50,12 +52,24 @@ func (c *DropTable) apply(s *State) (Result, error) {
 		return Result{Version: t.newest.Version}, nil
 	}
 
-	edit(&s.TableStore.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by)})
-	if s.TableStore.dropped.Len() > maxDropped {
-		s.purgeEmpty()
+	edit(&s.TableStore.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by), c.replaced})
+	s.limitDropped(t.name)
+	return Result{Version: t.newest.Version}, nil
+}
+
+// limitDropped enforces maxDropped after the named table was dropped, by purging the oldest table that may go.
+func (s *State) limitDropped(name string) {
+	if s.TableStore.dropped.Len() <= maxDropped {
+		return
 	}
 
-	return Result{Version: t.newest.Version}, nil
+	all := s.TableStore.droppedByAge()
+	replaced := slices.DeleteFunc(slices.Clone(all), func(d *droppedTable) bool { return !d.replaced || d.name != name })
+	if len(replaced) > maxDropped {
+		s.purge(replaced[0])
+	} else if i := slices.IndexFunc(all, func(d *droppedTable) bool { return !d.hasRows() }); i >= 0 {
+		s.purge(all[i])
+	}
 }
 
 // hasRows reports whether any kept version of the table has a segment.
@@ -64,14 +78,6 @@ func (t *table) hasRows() bool {
 		return true
 	}
 	return false
-}
-
-// purgeEmpty purges the oldest dropped table without rows, if there is one.
-func (s *State) purgeEmpty() {
-	all := s.TableStore.droppedByAge()
-	if i := slices.IndexFunc(all, func(d *droppedTable) bool { return !d.hasRows() }); i >= 0 {
-		s.purge(all[i])
-	}
 }
 
 func (c *DropTable) tableNames() []string { return []string{c.Name} }
@@ -106,6 +112,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 			WithHint("tarn table undrop %s --as %s", c.Name, s.Namespace.unusedName(t.name))
 	}
 
+	t.endPeriod(d.at)
 	edit(&s.TableStore.dropped).Delete(t.id)
 	edit(&s.Namespace.tables).Set(t.name, t.id)
 	return s.commitTo(&t, Commit{Operation: "undrop", SchemaID: t.lastCommit().SchemaID}), nil
@@ -129,18 +136,21 @@ func (*PurgeDropped) apply(s *State) (Result, error) {
 		if wanted <= 0 {
 			break
 		}
-		wanted -= s.TableStore.bytesOnlyOf(d.table)
-		s.purge(d)
+		if !d.replaced {
+			wanted -= s.TableStore.bytesOnlyOf(d.table)
+			s.purge(d)
+		}
 	}
 
 	return Result{}, nil
 }
 
-// KeepDropped is how long a dropped table can be undropped, unless a full disk needs its space.
+// KeepDropped is how long a dropped table can be undropped, unless its RetainFor is longer, or a full disk needs its space.
 const KeepDropped = 7 * 24 * time.Hour
 
-// maxDropped is the number of dropped tables above which those without rows are purged. The others stay, because otherwise a writer
-// could destroy any table by dropping it, and then many others. They count towards DefinitionBytes.
+// maxDropped is the number of dropped tables above which those without rows are purged, and the number of replaced tables that stay
+// for each name. The others stay, because otherwise a writer could destroy any table by dropping it, and then many others. They
+// count towards DefinitionBytes.
 const maxDropped = 1000
 
 // droppedTable is a table that can be undropped. Its segments are still referenced, so they are still repaired and scrubbed.
@@ -148,6 +158,14 @@ type droppedTable struct {
 	*table
 	at time.Time
 	by string // names of the clients, see audit.Names
+
+	// replaced is set by CREATE OR REPLACE. The table is then an old version of its successor, and a full disk does not purge it.
+	replaced bool
+}
+
+// until returns the end of the undrop period.
+func (d *droppedTable) until() time.Time {
+	return d.at.Add(max(KeepDropped, d.newest.Options.RetainFor))
 }
 
 // Dropped describes a dropped table.
@@ -163,14 +181,16 @@ type Dropped struct {
 func (ts *TableStore) Dropped() []Dropped {
 	var all []Dropped
 	for _, d := range ts.droppedByAge() {
-		all = append(all, Dropped{d.newest, d.at, d.by, ts.bytesOnlyOf(d.table), d.at.Add(KeepDropped)})
+		all = append(all, Dropped{d.newest, d.at, d.by, ts.bytesOnlyOf(d.table), d.until()})
 	}
 	slices.Reverse(all)
 	return all
 }
 
-// HasDropped reports whether any table can be undropped.
-func (ts *TableStore) HasDropped() bool { return ts.dropped.Len() > 0 }
+// HasPurgeable reports whether PurgeDropped would delete a table.
+func (ts *TableStore) HasPurgeable() bool {
+	return slices.ContainsFunc(ts.dropped.Values(), func(d *droppedTable) bool { return !d.replaced })
+}
 
 // droppedByAge returns the dropped tables in the order in which they were dropped.
 func (ts *TableStore) droppedByAge() []*droppedTable {
@@ -223,13 +243,9 @@ func (s *State) droppedNamed(name string) (*droppedTable, error) {
 		WithHint("tarn table list --dropped")
 }
 
-// outdated returns the oldest dropped table if its undrop period (KeepDropped) has ended, or nil.
-func (ts *TableStore) outdated(now time.Time) *droppedTable {
-	all := ts.droppedByAge()
-	if len(all) == 0 || now.Sub(all[0].at) < KeepDropped {
-		return nil
-	}
-	return all[0]
+// outdated returns the dropped tables whose undrop period has ended.
+func (ts *TableStore) outdated(now time.Time) []*droppedTable {
+	return slices.DeleteFunc(ts.dropped.Values(), func(d *droppedTable) bool { return now.Before(d.until()) })
 }
 
 // purge deletes a dropped table: its segments become garbage.

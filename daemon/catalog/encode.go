@@ -112,6 +112,7 @@ type txnRecord struct {
 type tableRecord struct {
 	ID TableID `json:"id"`
 	TableDefinition
+	Created    time.Time   `json:"created,omitzero"`
 	Forgot     time.Time   `json:"producers_evicted_at,omitzero"`
 	Dropped    *dropRecord `json:"dropped,omitempty"`
 	Sources    []TableID   `json:"sources,omitempty"`
@@ -121,8 +122,9 @@ type tableRecord struct {
 }
 
 type dropRecord struct {
-	At time.Time `json:"at"`
-	By string    `json:"by,omitempty"`
+	At       time.Time `json:"at"`
+	By       string    `json:"by,omitempty"`
+	Replaced bool      `json:"replaced,omitempty"`
 }
 
 type producerRecord struct {
@@ -259,7 +261,7 @@ func (e *encoder) state(s *State) {
 	})
 
 	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool {
-		e.table(d.table, &dropRecord{d.at, d.by})
+		e.table(d.table, &dropRecord{d.at, d.by, d.replaced})
 		return e.err == nil
 	})
 
@@ -303,7 +305,7 @@ func (e *encoder) storage(s *State) {
 
 func (e *encoder) table(t *table, dropped *dropRecord) {
 	r := tableRecord{
-		ID: t.id, TableDefinition: t.definition(), Forgot: t.forgot,
+		ID: t.id, TableDefinition: t.definition(), Created: t.created, Forgot: t.forgot,
 		Dropped: dropped, Sources: t.sources, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal,
 	}
 	e.put(record{Table: &r})

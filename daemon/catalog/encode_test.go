@@ -53,6 +53,7 @@ func storyCommands() []Command {
 		{Change: (*InitTrust)(&testTrust().state)}, {Change: (*CreateJoin)(&testTrust().join)}, {Change: (*CreateToken)(&testTrust().token)}, {Change: (*IssueCertificate)(&testTrust().certificate)},
 		admit("n9", "key"),
 		swap, dropTable("doomed"), {Change: &PurgeDropped{}}, dropTable("unknown"), {Change: &ExpireVersions{}},
+		{Change: &ExpireEarly{Table: "unknown", Before: testStart}}, {Change: &AdvanceClock{}},
 		commitOf(2, &Snapshot{ID: 2, Schema: table.Schema}, 1),
 		{Statement: "s-1", Change: &CreateView{CreateView: wire.CreateView{Name: "shop.v", Columns: []string{"a"}, Query: "SELECT 'a\nb'"}}},
 		{Statement: "s-2", Change: &CreateSchema{Name: "empty"}},

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
 )
 
 // merged returns a commit that replaces segments of this size.
 func merged(e Epoch, table *Snapshot, id uint32, bytes int64, replaced ...uint32) Command {
 	cmd := sized(commitOf(e, table, id), bytes)
+	cmd.Change.(*CommitSegments).Operation = OperationMerge
 	for _, n := range replaced {
 		cmd.Change.(*CommitSegments).Remove = append(cmd.Change.(*CommitSegments).Remove, NewSegmentID(e, n))
 	}
@@ -53,12 +53,11 @@ func TestMergedCopiesExpire(t *testing.T) {
 		kept    int // versions, of the creation, three loads and a merge
 	}{
 		{"young", wire.TableOptions{}, 15 << 20, 6 * 24 * time.Hour, 5},
-		{"old", wire.TableOptions{}, 15 << 20, 8 * 24 * time.Hour, 1},
-		{"too large", wire.TableOptions{}, 1 << 20, time.Hour, 1},
+		{"old", wire.TableOptions{}, 15 << 20, 8 * 24 * time.Hour, 2},
+		{"too large", wire.TableOptions{}, 1 << 20, time.Hour, 2},
 		{"too large, but perhaps being read", wire.TableOptions{}, 1 << 20, 5 * time.Second, 5},
 		{"too large, but asked for by number", wire.TableOptions{RetainVersions: 3}, 1 << 20, 8 * 24 * time.Hour, 3},
-		{"too large, but asked for by age", wire.TableOptions{RetainFor: 30 * 24 * time.Hour}, 1 << 20, time.Hour, 5},
-		{"too large, and to be kept for a shorter time", wire.TableOptions{RetainFor: 24 * time.Hour}, 1 << 20, time.Hour, 1},
+		{"too large, and to be kept for a shorter time", wire.TableOptions{RetainFor: 24 * time.Hour}, 1 << 20, time.Hour, 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w, e, table := ready(t, c.options)
@@ -80,16 +79,16 @@ func TestVersionsInUseStay(t *testing.T) {
 		w.must(sized(commitOf(e, table, n+1), 5<<20))
 	}
 	w.must(merged(e, table, 4, 1<<20, 1, 2, 3))
-	read := []TableVersion{{table.ID, 3}}
+	read := []TableVersion{{table.ID, 2}}
 	cmd := Command{Change: &ExpireVersions{InUse: read}}
 	cmd.Time = w.s.Time().Add(time.Hour)
 	w.must(cmd)
 	h, err := w.s.History("t")
-	if got := versionsOf(h); err != nil || !slices.Equal(got, []Version{3, 5}) {
-		t.Errorf("versions %v are kept, %v; want 3, which is read, and 5", got, err)
+	if got := versionsOf(h); err != nil || !slices.Equal(got, []Version{1, 2, 5}) {
+		t.Errorf("versions %v are kept, %v; want the empty 1, 2, which is read, and 5", got, err)
 	}
 	if w.s.Expirable(w.s.Time(), read...) || !w.s.Expirable(w.s.Time()) {
-		t.Error("version 3 can expire while it is read, or cannot afterwards")
+		t.Error("version 2 can expire while it is read, or cannot afterwards")
 	}
 }
 
@@ -101,39 +100,5 @@ func TestVersionsWithoutSpaceStay(t *testing.T) {
 	}
 	if got := w.keptAfter(30 * 24 * time.Hour); len(got) != 4 {
 		t.Errorf("versions %v are kept; want all 4", got)
-	}
-}
-
-// TestFullMinutesExpireLast appends and merges for ten minutes. When old versions take too much
-// space, those between full minutes go first, so that a full minute is still answered exactly.
-func TestFullMinutesExpireLast(t *testing.T) {
-	w, e, table := ready(t, wire.TableOptions{})
-	at := testStart.Add(time.Hour)
-	for n := range uint32(600) { // each second; each segment replaces the one before
-		at = at.Add(time.Second)
-		cmd := commitOf(e, table, n+1)
-		if n > 0 {
-			cmd = merged(e, table, n+1, 100, n)
-		}
-		cmd.Time = at
-		w.must(cmd)
-	}
-	full := w.s
-	kept := w.keptAfter(0)
-	if want := minHistoryBytes / fileBlock; len(kept) < want || len(kept) > want+2 {
-		t.Errorf("%d versions are kept; want some %d, each with a file of one block", len(kept), want)
-	}
-	for minutes := range 9 {
-		at := expr.At{Time: at.Truncate(time.Minute).Add(-time.Duration(minutes) * time.Minute)}
-		got, err := w.s.Snapshot("t", at)
-		want, _ := full.Snapshot("t", at)
-		if err != nil || got.Version != want.Version {
-			t.Errorf("at %v: %v, %v; want version %d", at.Time, got, err, want.Version)
-		}
-	}
-	for _, g := range w.s.Topology.Garbage() {
-		if !g.Replaced {
-			t.Fatalf("garbage %s is not marked as replaced", g.ID)
-		}
 	}
 }

@@ -20,6 +20,13 @@ type Recovery struct {
 	Time    time.Time    `json:"time"`
 	InDoubt []EpochRange `json:"in_doubt"`        // epochs with possibly lost commits, from this and earlier recoveries
 	Later   []LaterTable `json:"later,omitempty"` // the rows that were found in their files
+	Gaps    []TimeRange  `json:"gaps,omitempty"`  // times with possibly lost commits, likewise
+}
+
+// TimeRange is the time between the last command that a catalog recovery found and the recovery. It excludes both.
+type TimeRange struct {
+	After  time.Time `json:"after"`
+	Before time.Time `json:"before"`
 }
 
 // EpochRange is an inclusive range of epochs (node incarnations) whose files may belong to commits that a catalog recovery lost.
@@ -59,6 +66,7 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next.recovery = Recovery{
 		Number: s.recovery.Number + 1, ID: id, Node: node, Time: next.time,
 		InDoubt: append(slices.Clone(s.recovery.InDoubt), EpochRange{first, next.Epochs.last}), Later: s.recovery.Later,
+		Gaps: append(slices.Clone(s.recovery.Gaps), TimeRange{s.time, next.time}),
 	}
 
 	for _, n := range s.Topology.Nodes() {

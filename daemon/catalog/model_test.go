@@ -36,7 +36,6 @@ type modelRows struct {
 
 type modelTable struct {
 	id       TableID
-	keeps    time.Duration // RetainFor
 	versions []modelVersion
 	keys     map[string]Version
 	seqs     map[string]int64
@@ -63,25 +62,6 @@ func (t *modelTable) referenced() map[SegmentID]bool {
 	}
 	delete(all, 0)
 	return all
-}
-
-// expire lets versions go at a time: those that are too old, and with thinning
-// those that were not the newest when a minute or an hour was full.
-func (t *modelTable) expire(now time.Time) {
-	for i := range t.versions[:max(0, len(t.versions)-retainVersions)] {
-		v := &t.versions[i]
-		next := t.versions[i+1]
-		age := now.Sub(v.time)
-		period := time.Minute
-		if age > hourlyAfter {
-			period = time.Hour
-		}
-		full := v.time.Truncate(period)
-		if full.Before(v.time) {
-			full = full.Add(period)
-		}
-		v.gone = v.gone || age > t.keeps || age > thinAfter && !full.Before(next.time)
-	}
 }
 
 type modelTxn struct {
@@ -166,7 +146,7 @@ func (m *machine) CreateTable(t *rapid.T) {
 	}
 	m.lastT++
 	m.tables[name] = &modelTable{
-		id: m.lastT, keeps: keeps, keys: map[string]Version{}, seqs: map[string]int64{}, versOf: map[string]Version{},
+		id: m.lastT, keys: map[string]Version{}, seqs: map[string]int64{}, versOf: map[string]Version{},
 		versions: []modelVersion{{live: map[SegmentID]modelRows{}, columns: []string{"id", "price", "day"}, time: m.s.Time()}},
 	}
 }
@@ -676,8 +656,12 @@ func (m *machine) Expire(t *rapid.T) {
 		t.Fatal(r.Err)
 	}
 	before := m.referenced()
-	for _, table := range m.tables {
-		table.expire(m.s.Time())
+	for name, table := range m.tables { // TestRetentionAgainstModel checks the choice of versions
+		kept, _ := m.s.History(name)
+		for i := range table.versions {
+			_, found := findVersion(kept, Version(i+1))
+			table.versions[i].gone = !found
+		}
 	}
 	m.letGo(before)
 }

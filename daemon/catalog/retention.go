@@ -5,64 +5,31 @@ import (
 	"sort"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
-func init() { register(&ExpireVersions{}) }
-
-// ExpireVersions drops all table versions that are past their retention, and purges dropped tables whose undrop period has ended.
-type ExpireVersions struct {
-	InUse []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
-}
-
-func (*ExpireVersions) kind() kind { return kind{"expire_versions", onFollower | onFullDisk} }
-
-func (*ExpireVersions) audit(*State, Result) audit.Entry { return audit.Entry{} }
-
-func (c *ExpireVersions) apply(s *State) (Result, error) {
-	for d := s.TableStore.outdated(s.time); d != nil; d = s.TableStore.outdated(s.time) {
-		s.purge(d)
-	}
-
-	var shorter []*table
-	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
-		kept := s.retained(t, s.time, c.InUse)
-		holds := t.lastingHolds(s.time, c.InUse)
-		if kept.Len() < t.commits.Len() || len(holds) < len(t.legal) {
-			short := *t
-			short.commits = kept
-			short.legal = holds
-			shorter = append(shorter, &short)
-		}
-		return true
-	})
-
-	for _, t := range shorter {
-		s.dropUnreferenced(t)
-		t.keys = t.keys.Edit()
-		t.trimKeys()
-		s.TableStore.set(t.publish())
-	}
-
-	return Result{}, nil
-}
-
-// TableVersion is one version of a table.
-type TableVersion struct {
-	Table   TableID `json:"table"`
-	Version Version `json:"version"`
-}
-
-// Frequent appends make millions of versions in a week, and each version keeps its segments. So
-// older versions are thinned: first only the last version of each minute stays, later only the last
-// version of each hour. So the table at each full minute or hour is still there exactly.
+// Retention keeps these old versions of a table, whatever space they take:
+//
+//   - the version before each of the last RetainVersions statements that removed or changed rows, for RetainFor;
+//   - the table at each full hour, for RetainFor, and at each full minute, for 6 hours. These instants are the same in all tables;
+//   - versions that queries read, or may have begun to read;
+//   - the newest RetainVersions versions, if the option was set.
+//
+// Other recent versions stay as far as a space budget allows. They are expensive because they keep the inputs of merges: a row that
+// is appended alone takes 4 KiB in its first segment, and after merges a few bytes. See docs/decisions/0176-retention-is-a-promise.md.
 const (
-	thinAfter   = 16 * time.Minute // readers of a version have this time; the lease of a mount is 15 minutes
+	thinAfter   = 16 * time.Minute // versions are recent for this long; the lease of a mount is 15 minutes
 	hourlyAfter = 6 * time.Hour
+
+	// readersKeep is the minimum lifetime of a version. Within this time the leader learns which versions are being read.
+	readersKeep = 10 * time.Second
+
+	// minHistoryBytes is the minimum space budget for a table's old versions.
+	minHistoryBytes = 1 << 20
 )
 
-// spacing returns the interval to which old table versions of a given age are thinned out: a minute, or later an hour.
+// spacing returns the interval between the instants of a given age that all tables keep: a minute, or later an hour.
 func spacing(age time.Duration) time.Duration {
 	if age > hourlyAfter {
 		return time.Hour
@@ -70,96 +37,163 @@ func spacing(age time.Duration) time.Duration {
 	return time.Minute
 }
 
-// Expirable reports whether any table version or dropped table is due to expire at that time, except the versions that queries read.
-func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
-	if now.Before(s.time) {
-		now = s.time
-	}
-	found := s.TableStore.outdated(now) != nil
-	if found {
-		return true
-	}
-
-	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
-		found = s.retained(t, now, inUse).Len() < t.commits.Len() || len(t.lastingHolds(now, inUse)) < len(t.legal)
-		return !found
-	})
-	return found
+// lastInstant returns the last instant before end that all tables keep, if their RetainFor is long enough.
+func lastInstant(end, now time.Time) time.Time {
+	minute := end.Add(-1).Truncate(time.Minute)
+	return minute.Truncate(spacing(now.Sub(minute)))
 }
 
-// retained returns the versions of a table to keep: versions within the retention period, as far as space allows, and versions
-// in use.
-func (s *State) retained(t *table, now time.Time, inUse []TableVersion) collections.List[Commit] {
-	read := map[Version]bool{}
-	for _, v := range inUse {
-		if v.Table == t.id {
-			read[v.Version] = true
-		}
-	}
-
-	kept := t.thinned(now, read)
-	if t.all.Len() == t.live.Len() { // old versions take no space
-		return kept
-	}
-	return newHistory(t, kept, read).affordable(now)
+// firstInstant is like lastInstant, for the first full minute or hour from start on.
+func firstInstant(start, now time.Time) time.Time {
+	every := spacing(now.Sub(start))
+	return start.Add(every - 1).Truncate(every)
 }
 
-// thinned returns the table versions that retention keeps: the newest RetainVersions, and those younger than RetainFor, of which older
-// ones are reduced to one per minute or hour. Versions that queries read survive this reduction.
-func (t *table) thinned(now time.Time, read map[Version]bool) collections.List[Commit] {
+// guarantees returns for each period until when it is guaranteed to stay, because a statement ended it by removing rows; otherwise zero.
+// Only the last RetainVersions such statements count.
+func (t *table) guarantees(periods []period) []time.Time {
 	o := t.newest.Options
-	all := t.commits.View()
-	beyond := max(0, len(all)-int(min(o.RetainVersions, 1<<31)))
-	olderThan := func(age time.Duration) int {
-		return sort.Search(beyond, func(i int) bool { return !all[i].Time.Before(now.Add(-age)) })
+	until := make([]time.Time, len(periods))
+	left := o.RetainVersions
+	for n, p := range slices.Backward(periods) {
+		if p.until.Removes && left > 0 {
+			until[n] = p.until.Time.Add(o.RetainFor)
+			left--
+		}
 	}
+	return until
+}
 
-	expired := olderThan(o.RetainFor)
-	old := olderThan(thinAfter)
-	if old <= expired {
-		return t.commits.From(expired)
+// selection is a table's history, with a flag for each version that stays.
+type selection struct {
+	table    *table
+	versions []Commit
+	periods  []period
+	kept     []bool
+}
+
+// newSelection selects a table's newest version, and the versions that queries read.
+func newSelection(t *table, inUse []TableVersion) *selection {
+	s := &selection{table: t, versions: t.commits.View(), periods: t.periods(), kept: make([]bool, t.commits.Len())}
+	s.keepFrom(len(s.versions) - 1)
+	for _, v := range inUse {
+		if i, found := findVersion(s.versions, v.Version); found && v.Table == t.id {
+			s.keep(i)
+		}
 	}
+	return s
+}
 
-	var kept []Commit
-	for i, c := range all[expired:old] {
-		next := all[expired+i+1] // exists, because the newest version always stays
-		if read[c.Version] || c.newestAtBoundary(next, spacing(now.Sub(c.Time))) {
-			kept = append(kept, c)
+// keep selects the version at index i, and the rest of its transaction.
+func (s *selection) keep(i int) {
+	s.kept[i] = true
+	if s.isPartial(i) {
+		s.keep(i + 1)
+	}
+}
+
+// isPartial reports whether the version at index i is in the middle of a transaction.
+func (s *selection) isPartial(i int) bool {
+	return i+1 < len(s.versions) && s.versions[i].isAtomicWith(s.versions[i+1])
+}
+
+func (s *selection) keepFrom(first int) {
+	for i := first; i < len(s.kept); i++ {
+		s.kept[i] = true
+	}
+}
+
+// currentAt returns the index of the first version that had not been replaced at a time.
+func (s *selection) currentAt(at time.Time) int {
+	return sort.Search(len(s.versions)-1, func(i int) bool {
+		if until := s.versions[i].Until; until != nil {
+			return until.Time.After(at)
+		}
+		return s.versions[i+1].Time.After(at)
+	})
+}
+
+// newest returns the index of the first retained version among the last n that were committed.
+func (s *selection) newest(n int64) int {
+	i, _ := findVersion(s.versions, s.table.newest.Version-Version(n)+1)
+	return i
+}
+
+// retain selects the versions that retention keeps at a time.
+func (s *selection) retain(files versionedFiles, now time.Time) {
+	o := s.table.newest.Options
+	guaranteed := s.keepGuaranteed(now)
+	budget := files.budget(s.kept)
+	_, others := files.costs(s.kept)
+
+	// These versions stay in any case too, but they use up the budget.
+	recent := min(s.newest(o.RetainVersions), s.currentAt(now.Add(-min(thinAfter, o.RetainFor))))
+	s.keepFrom(s.newest(s.table.options.RetainVersions))
+	s.keepFrom(max(recent, s.currentAt(now.Add(-readersKeep))))
+	s.keepInstants(now)
+	each, from := files.costs(s.kept)
+	budget -= others[0] - from[0]
+
+	// A statement's own version is the number that its client knows. It is not worth a second copy of a large load, though.
+	for _, p := range guaranteed {
+		if s.versions[p.first].Since == nil && each[p.first] <= minHistoryBytes {
+			s.keep(p.first)
 		}
 	}
 
-	if len(kept) == old-expired {
-		return t.commits.From(expired)
+	oldest := s.currentAt(now.Add(-o.RetainFor))
+	for i := len(s.versions) - 2; i >= recent; i-- {
+		affordable := each[i] == 0 || i >= oldest && from[i] <= budget
+		s.kept[i] = s.kept[i] || affordable && (s.kept[i+1] || !s.isPartial(i))
 	}
-
-	return collections.ListOf(slices.Concat(kept, all[old:]))
 }
 
-// newestAtBoundary reports whether c was its table's current version at a full minute or hour. next is the version after c.
-func (c Commit) newestAtBoundary(next Commit, period time.Duration) bool {
-	full := next.Time.Add(-1).Truncate(period) // the last boundary before next
-	return !full.Before(c.Time)
-}
-
-// dropUnreferenced turns the segments of t that no retained version contains into garbage.
-func (s *State) dropUnreferenced(t *table) {
-	var gone []*Segment
-	for seg := range t.all.All() {
-		if !t.sees(seg) {
-			gone = append(gone, seg)
+// keepGuaranteed selects the versions before statements that removed rows, and returns their periods.
+func (s *selection) keepGuaranteed(now time.Time) (guaranteed []period) {
+	for n, until := range s.table.guarantees(s.periods) {
+		if !now.Before(until) || failpoint.On(failpoint.ExpireGuaranteed) {
+			continue
+		}
+		p := s.periods[n]
+		guaranteed = append(guaranteed, p)
+		s.keep(p.last)
+		if s.versions[p.last+1].Operation == operationRollback { // it tells that the versions before it were undone
+			s.keep(p.last + 1)
 		}
 	}
-	if len(gone) > 0 {
-		t.all = t.all.Without(gone...)
-		s.discard(t.id, unreferenced(gone, t.all.All()), true)
+	return guaranteed
+}
+
+// keepInstants selects a version for each full minute or hour.
+func (s *selection) keepInstants(now time.Time) {
+	for _, p := range s.periods[:len(s.periods)-1] {
+		at := lastInstant(p.until.Time, now)
+		if p.contains(at) && now.Sub(at) <= s.table.newest.Options.RetainFor {
+			s.keep(p.last)
+		}
 	}
 }
 
-// sees reports whether a retained version contains a segment entry.
-func (t *table) sees(seg *Segment) bool {
-	if seg.Removed == 0 || t.isHeldEntry(seg) {
-		return true
+// commits returns the selected versions, with the bounds of their periods where their neighbours expire.
+func (s *selection) commits() collections.List[Commit] {
+	if !slices.Contains(s.kept, false) {
+		return s.table.commits
 	}
-	i, _ := findVersion(t.commits.View(), seg.Since())
-	return t.commits.View()[i].Version < seg.Removed // i is valid: the newest version is at least since
+
+	var stay []Commit
+	for _, p := range s.periods {
+		first := len(stay)
+		for i := p.first; i <= p.last; i++ {
+			if s.kept[i] {
+				stay = append(stay, s.versions[i])
+			}
+		}
+		if len(stay) > first && !s.kept[p.first] {
+			stay[first].Since = new(p.since)
+		}
+		if len(stay) > first && !p.isCurrent() && !(s.kept[p.last] && s.kept[p.last+1]) {
+			stay[len(stay)-1].Until = new(p.until)
+		}
+	}
+	return collections.ListOf(stay)
 }

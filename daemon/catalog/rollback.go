@@ -44,7 +44,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 
 	t := *old
 	version := t.newest.Version + 1
-	entry := Commit{Operation: "rollback", Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID}
+	entry := Commit{Operation: operationRollback, Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID}
 	wanted := map[SegmentID]*Segment{}
 	for _, seg := range before.Segments() {
 		wanted[seg.ID] = seg
@@ -78,6 +78,8 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	t.rollBackKeys(before.Version, version)
 	return s.commitTo(&t, entry), nil
 }
+
+const operationRollback = "rollback"
 
 // rollbackDetail is the format of a rollback's text in the table history (Commit.Detail). wire.Commit.RolledBackTo parses it.
 const rollbackDetail = "to version %d"

@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
@@ -15,6 +16,7 @@ import (
 type Snapshot struct {
 	ID          TableID
 	Name        string
+	Created     time.Time // zero: unknown
 	Version     Version
 	Commit      Commit
 	Schema      *schema.Schema         // as of Version

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"cmp"
-	"sort"
 	"strconv"
 	"time"
 
@@ -134,49 +133,27 @@ func (s *State) History(name string) ([]Commit, error) {
 	return t.commits.View(), nil
 }
 
-// Snapshot returns a table at a version, at a time, or at its newest version. For a time it is the
-// newest version that was committed then or before. fault.VersionNotFound means that the version
-// never existed or has expired.
+// Snapshot returns a table at a version, at a time, or at its newest version. For a time it has exactly the rows of that time.
+// fault.VersionNotFound means that the version never existed or has expired, or that the time is after the cluster time.
 func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 	t, err := s.tableOf(name, at.Table)
 	if err != nil {
 		return nil, err
 	}
 
-	commits := t.commits.View()
-	i := len(commits) - 1
-	kept := true
+	c := t.lastCommit()
 	switch {
 	case at.Version != 0 && !at.Time.IsZero():
-		return nil, fault.Errorf(fault.InvalidArgument, "the query has both a version and a time for table %q", name).WithHint("use only one of them")
+		err = fault.Errorf(fault.InvalidArgument, "the query has both a version and a time for table %q", name).WithHint("use only one of them")
 	case at.Version != 0:
-		i, kept = findVersion(commits, Version(at.Version))
+		c, err = t.commitOf(Version(at.Version))
 	case !at.Time.IsZero():
-		i = sort.Search(len(commits), func(i int) bool { return commits[i].Time.After(at.Time) }) - 1
-		kept = i >= 0
+		c, err = s.commitAt(t, at.Time)
 	}
-	if held, ok := t.heldVersion(Version(at.Version)); ok && !kept {
-		return t.at(held), nil
+	if err != nil {
+		return nil, err
 	}
-	if !kept {
-		return nil, notKept(name, at, commits).WithHint("tarn table history %s", name)
-	}
-
-	return t.at(commits[i]), nil
-}
-
-func notKept(name string, at expr.At, commits []Commit) *fault.Error {
-	first := commits[0]
-	last := commits[len(commits)-1]
-	if at.Version == 0 {
-		return fault.Errorf(fault.VersionNotFound, "table %q has no version as old as %s; versions %d to %d are kept, the oldest from %s",
-			name, at.Time.UTC().Format(time.RFC3339Nano), first.Version, last.Version, first.Time.Format(time.RFC3339Nano))
-	}
-	if i, _ := findVersion(commits, Version(at.Version)); 0 < i && i < len(commits) {
-		return fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired; the nearest are versions %d and %d",
-			at.Version, name, commits[i-1].Version, commits[i].Version)
-	}
-	return fault.Errorf(fault.VersionNotFound, "table %q has no version %d; versions %d to %d are kept", name, at.Version, first.Version, last.Version)
+	return t.at(c), nil
 }
 
 // edit replaces *m with a copy-on-write clone and returns it. The clone may be changed until readers can see the new catalog state.

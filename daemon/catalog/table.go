@@ -17,6 +17,7 @@ import (
 type table struct {
 	id        TableID
 	name      string
+	created   time.Time         // zero: unknown
 	options   wire.TableOptions // as set by the user; zero means the default
 	lastField int32
 	schemas   map[int]*schema.Schema // by id; all that the table ever had
@@ -69,7 +70,7 @@ func (t *table) publish() *table {
 
 func (t *table) snapshot(c Commit, segments func() []*Segment) *Snapshot {
 	return &Snapshot{
-		ID: t.id, Name: t.name, Version: c.Version, Commit: c,
+		ID: t.id, Name: t.name, Created: t.created, Version: c.Version, Commit: c,
 		Schema: t.schemas[c.SchemaID], Schemas: t.schemas,
 		PartitionBy: t.partition, SortBy: t.sort, Options: withDefaults(t.options),
 		segments: segments,

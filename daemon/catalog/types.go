@@ -151,4 +151,8 @@ type Commit struct {
 
 	// TotalDeleted counts the rows that statements and rollbacks have ever removed. A second site tells them from merges by it.
 	TotalDeleted int64 `json:"total_deleted,omitempty"`
+
+	// Since and Until are the bounds of the period with this version's rows, if the neighbouring versions no longer show them.
+	Since *Bound `json:"since,omitempty"`
+	Until *Bound `json:"until,omitempty"`
 }

@@ -164,7 +164,7 @@ func (c *RemoveVault) check(s *State) (err error) {
 	})
 	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool {
 		if err == nil && s.Vaults.checkRowsIn(d.table, c.Name) != nil {
-			err = fault.Errorf(fault.Conflict, "table %q was dropped and has rows in vault %q; it is kept until %s", d.name, c.Name, d.at.Add(KeepDropped).Format(time.DateTime)).
+			err = fault.Errorf(fault.Conflict, "table %q was dropped and has rows in vault %q; it is kept until %s", d.name, c.Name, d.until().Format(time.DateTime)).
 				WithHint("remove the vault after that")
 		}
 		return err == nil

@@ -98,3 +98,15 @@ func (u *VersionsInUse) List() []catalog.TableVersion {
 	})
 	return list[:min(len(list), maxInUse)]
 }
+
+// Running returns all table versions that are being read now, by short queries too, and none whose reader may only return.
+func (u *VersionsInUse) Running() (list []catalog.TableVersion) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for v, use := range u.all {
+		if use.queries > 0 {
+			list = append(list, v)
+		}
+	}
+	return list
+}

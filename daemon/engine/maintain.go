@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -41,6 +42,30 @@ func (e *Engine) Relieve() {
 			e.cfg.Logger.Info("the trash was emptied early, the disk is nearly full", "disk", m.ID(), "deletions", emptied)
 		}
 	}
+}
+
+// Reclaim permanently deletes the garbage on this node's disks, and the files that went to the trash at the catalog index since or
+// later. It returns the freed bytes.
+func (e *Engine) Reclaim(ctx context.Context, since uint64) (freed int64, _ error) {
+	view, err := e.Catalog.Read(ctx)
+	if err != nil {
+		return 0, err
+	}
+	e.Sweeper.Sweep(ctx, view)
+
+	var errs []error
+	for _, m := range e.Shards.LocalDisks() {
+		trash, listed := m.Deleted()
+		for _, f := range trash {
+			if f.Index >= since {
+				freed += f.Size
+			}
+		}
+		emptied := m.EmptyTrash(func(index uint64) bool { return index >= since })
+		_, measured := m.Space() // updates the fill level, so that writes resume
+		errs = append(errs, listed, emptied, measured)
+	}
+	return freed, errors.Join(errs...)
 }
 
 // groupsByDisk lists for each disk the placement groups that use it, or are still moving shards off it.
@@ -114,7 +139,7 @@ func (e *Engine) Expire(ctx context.Context) {
 		}
 	}
 
-	if e.Catalog.Leads() && view.TableStore.HasDropped() && e.nearlyFull(view) {
+	if e.Catalog.Leads() && view.TableStore.HasPurgeable() && e.nearlyFull(view) {
 		e.cfg.Logger.Info("dropped tables are deleted early, because a disk is nearly full")
 		if err := e.Must(ctx, catalog.Command{Change: &catalog.PurgeDropped{}}); err != nil {
 			e.cfg.Logger.Warn("purging dropped tables", "error", err)

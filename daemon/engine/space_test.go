@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -44,22 +47,47 @@ func newSteadyTable(t *testing.T, fresh, merged int64) *steadyTable {
 	}
 }
 
-// commit adds a segment, which may replace others.
-func (s *steadyTable) commit(rows, bytes int64, level int, replaced ...*catalog.Segment) {
+// file writes a file that has this size in the catalog.
+func (s *steadyTable) file(bytes int64) catalog.NewStripe {
 	id := s.cluster.NewID("n1")
 	file := catalog.SegmentFile(id)
 	receipt := s.cluster.Put("n1d1", file, []byte("rows"))
 	s.space[file.String()] = catalog.DiskSpace(bytes)
-	cmd := s.cluster.CommitOf(catalog.NewStripe{Placed: []string{"n1d1"}, Stripe: catalog.Stripe{
-		ID: id, Group: 1, Data: []catalog.Shard{{Segment: id, Bytes: bytes, Hash: receipt.Hash}},
-	}})
-	cmd.Time = s.now
-	cmd.Change.(*catalog.CommitSegments).Segments[0].Rows = rows
-	cmd.Change.(*catalog.CommitSegments).Segments[0].Level = level
-	for _, old := range replaced {
-		cmd.Change.(*catalog.CommitSegments).Remove = append(cmd.Change.(*catalog.CommitSegments).Remove, old.ID)
+	return catalog.NewStripe{Placed: []string{"n1d1"}, Stripe: catalog.Stripe{ID: id, Group: 1, Data: []catalog.Shard{{Segment: id, Bytes: bytes, Hash: receipt.Hash}}}}
+}
+
+// write returns the commit of a segment, which may replace others. Above level 0 it is a merge.
+func (s *steadyTable) write(rows, bytes int64, level int, replaced ...*catalog.Segment) *catalog.CommitSegments {
+	c := s.cluster.CommitOf(s.file(bytes)).Change.(*catalog.CommitSegments)
+	c.Segments[0].Rows = rows
+	c.Segments[0].Level = level
+	if level > 0 {
+		c.Operation = catalog.OperationMerge
 	}
-	s.cluster.Apply(cmd)
+	for _, old := range replaced {
+		c.Remove = append(c.Remove, old.ID)
+		c.Seen = append(c.Seen, old.DeletedFile())
+	}
+	return c
+}
+
+func (s *steadyTable) commit(c *catalog.CommitSegments) {
+	s.cluster.Apply(catalog.Command{Time: s.now, Change: c})
+}
+
+// upsert replaces a row of the largest segment. Its deletion file has all deleted rows of that segment, in 200 bytes each.
+func (s *steadyTable) upsert() {
+	seg := slices.MaxFunc(s.table().Segments(), func(a, b *catalog.Segment) int { return cmp.Compare(a.Rows, b.Rows) })
+	deleted := seg.Rows - seg.LiveRows() + 1
+	file := s.file(200 * deleted)
+	c := s.write(1, s.fresh, 0)
+	c.Stripes = append(c.Stripes, file)
+	c.Delete = &catalog.DeleteRows{File: file.Data[0], From: []catalog.DeletedFrom{{Segment: seg.ID, Rows: deleted, Seen: seg.DeletedFile()}}}
+	s.commit(c)
+}
+
+func (s *steadyTable) overwrite() {
+	s.commit(s.write(s.rows, s.rows*s.merged, 0, s.table().Segments()...))
 }
 
 func (s *steadyTable) table() *catalog.Snapshot {
@@ -72,12 +100,13 @@ func (s *steadyTable) table() *catalog.Snapshot {
 
 func (s *steadyTable) append() {
 	s.rows++
-	s.commit(1, s.fresh, 0)
+	s.commit(s.write(1, s.fresh, 0))
 }
 
 // merge does all merges that are due.
 func (s *steadyTable) merge() {
 	policy := merge.Policy{Target: merge.DefaultTarget, Width: 1, Placement: func(catalog.SegmentID) merge.Placement { return merge.Final }}
+	policy.WaitedLongEnough = func(catalog.SegmentID) bool { return true }
 	for {
 		job := policy.Next(s.table(), 0, merge.FinalLevel+1)
 		if job == nil {
@@ -85,9 +114,9 @@ func (s *steadyTable) merge() {
 		}
 		rows := int64(0)
 		for _, in := range job.Parts[0].Inputs {
-			rows += in.Rows
+			rows += in.LiveRows()
 		}
-		s.commit(rows, rows*s.merged+s.fresh-s.merged, job.Tier+1, job.Parts[0].Inputs...)
+		s.commit(s.write(rows, rows*s.merged+s.fresh-s.merged, job.Tier+1, job.Parts[0].Inputs...))
 	}
 }
 
@@ -147,6 +176,47 @@ func TestSpaceOfSteadyTable(t *testing.T) {
 			}
 			if times := 3 * float64(s.used()) / float64(s.rows*s.merged); times > 10 {
 				t.Errorf("three copies take %.1f times the space of a merged one; want at most 10", times)
+			}
+		})
+	}
+}
+
+// TestSpaceOfSteadyChanges changes a table five times a second, with merges. The last 1,000 statements must be undoable, by the
+// versions that their clients know, and old versions must take little more space than that needs.
+func TestSpaceOfSteadyChanges(t *testing.T) {
+	const rows, rowBytes, statements = 1000, 700, 2500 // a row stands for 100 keys
+	for name, c := range map[string]struct {
+		change func(*steadyTable)
+		needs  int64 // bytes that one statement removes or leaves behind
+	}{
+		"upserts":    {(*steadyTable).upsert, 8<<10 + 22<<10 + rows*rowBytes/200}, // a segment, a deletion file, and a rewrite after 200
+		"overwrites": {(*steadyTable).overwrite, rows * rowBytes},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSteadyTable(t, 5600, rowBytes)
+			s.rows = rows
+			s.overwrite()
+			var known []catalog.Version
+			for n := range statements {
+				s.now = s.now.Add(time.Second / 5)
+				known = append(known, s.table().Version)
+				s.merge()
+				known = append(known, s.table().Version)
+				c.change(s)
+				if n%250 == 249 {
+					s.maintain()
+				}
+			}
+
+			for _, v := range known[len(known)-2*1000:] {
+				if old, err := s.cluster.State().Snapshot(s.table().Name, expr.At{Version: int64(v)}); err != nil || old.Commit.TotalRows != rows {
+					t.Fatalf("version %d: got %v, %v; want %d rows", v, old, err, rows)
+				}
+			}
+			times := float64(s.used()) / float64(1000*c.needs)
+			t.Logf("%d KiB on disk, %.2f times what the guarantee needs", s.used()>>10, times)
+			if times > 1.25 {
+				t.Errorf("the table takes %.2f times what the guarantee needs; want at most 1.25", times)
 			}
 		})
 	}

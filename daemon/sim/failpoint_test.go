@@ -60,6 +60,8 @@ var failpoints = map[failpoint.Fault]caughtFault{
 	failpoint.SealBlind:         {what: "drop small segments before their stripe is read back", pkg: "storage/shards", test: "TestStripeIsReadBack", says: "read back wrong was taken"},
 	failpoint.MergeAgain:        {what: "merge what was merged already", pkg: "catalog", test: "TestCommitRefuses", says: "got <nil>; want CONFLICT"},
 	failpoint.SweepCheckpointed: {what: "collect the files of the last checkpoint", pkg: "storage/repair", test: "TestCheckpointPrecedesCollection", says: "the newest checkpoint needs"},
+	failpoint.AnswerInexactly:   {what: "read an older version for an expired time", pkg: "catalog", test: "TestRetentionAgainstModel", says: " as of ", args: []string{"-rapid.nofailfile"}},
+	failpoint.ExpireGuaranteed:  {what: "expire the state before a delete", pkg: "catalog", test: "TestRetentionAgainstModel", says: "before version", args: []string{"-rapid.nofailfile"}},
 	failpoint.ScrubDataOnly:     {what: "scrub without parity and second copies", by: "I14", seed: 3, fit: with(permanent)},
 }
 

@@ -22,7 +22,7 @@ import (
 
 func tableCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "table", Short: "Manage tables: create, alter, clone, roll back and drop"})
-	c.AddCommand(tableCreate(conn, out.terminal), tableList(conn, out), tableDescribe(conn, out), tableHistory(conn, out), tableAlter(conn, out.terminal), tableRename(conn, out.terminal), tableDrop(conn, out.terminal), tableUndrop(conn, out.terminal), tableRollback(conn, out.terminal), tableClone(conn, out.terminal), tableDiff(conn, out))
+	c.AddCommand(tableCreate(conn, out.terminal), tableList(conn, out), tableDescribe(conn, out), tableHistory(conn, out), tableAlter(conn, out.terminal), tableRename(conn, out.terminal), tableDrop(conn, out.terminal), tableUndrop(conn, out.terminal), tableRollback(conn, out.terminal), tableClone(conn, out.terminal), tableDiff(conn, out), tableExpire(conn, out))
 	return group(c)
 }
 
@@ -48,8 +48,8 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 	f.StringVar(&req.Options.Profile, "profile", "", "`PROFILE` compression profile: default, fast or compact")
 	f.StringVar(&req.Options.Scheme, "scheme", "", "`K+M` erasure coding scheme: K data and M parity shards, tolerating M failures (default: based on the cluster size)")
 	f.StringVar(&req.Options.Tier, "tier", "", "`TIER` storage tier for merged rows: hot, warm, cold or archive (default: the same tier as new rows)")
-	f.Int64Var(&req.Options.RetainVersions, "retain-versions", 0, "`N` number of newest versions to keep (default 1000)")
-	f.StringVar(&retainFor, "retain-for", "", "`TIME` how long to keep older versions, thinned to one per minute, then one per hour (default 7d)")
+	f.Int64Var(&req.Options.RetainVersions, "retain-versions", 0, "`N` number of statements that removed or changed rows and can be undone (default 1000)")
+	f.StringVar(&retainFor, "retain-for", "", "`TIME` how long these statements can be undone, and each full hour can be read (default 7d)")
 	f.StringVar(&flush, "flush-interval", "", "`TIME` group commit window: how long appends are batched, 5ms to 5s (default 20ms)")
 	f.BoolVar(&req.IfNotExists, "if-not-exists", false, "do not fail if the table already exists")
 	_ = c.RegisterFlagCompletionFunc("profile", oneOf(codec.Profiles...))
@@ -85,7 +85,7 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 }
 
 func tableList(conn *connection, out *output) *cobra.Command {
-	var dropped bool
+	var dropped, old bool
 	c := &cobra.Command{
 		Use:     "list",
 		Short:   "List the tables and views",
@@ -96,10 +96,15 @@ func tableList(conn *connection, out *output) *cobra.Command {
 			if dropped {
 				list = listDropped
 			}
+			if old {
+				list = listOldVersions
+			}
 			return conn.withClient(c.Context(), func(n *client.Client) error { return list(c.Context(), out, n) })
 		},
 	}
 	c.Flags().BoolVar(&dropped, "dropped", false, "list dropped tables that can still be restored")
+	c.Flags().BoolVar(&old, "old-versions", false, "show the number and size of each table's old versions")
+	c.MarkFlagsMutuallyExclusive("dropped", "old-versions")
 	return out.formatFlag(c)
 }
 
@@ -170,15 +175,19 @@ func tableDescribe(conn *connection, out *output) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return describe(out, info)
+			old, err := describeOldVersions(c.Context(), n, info)
+			if err != nil {
+				return err
+			}
+			return describe(out, info, old)
 		})
 	}
 	return out.formatFlag(c)
 }
 
-func describe(out *output, info wire.TableInfo) error {
+func describe(out *output, info wire.TableInfo, more ...pair) error {
 	if out.format == "table" {
-		if err := out.printPairs(settings(info)); err != nil {
+		if err := out.printPairs(append(settings(info), more...)); err != nil {
 			return err
 		}
 	}
@@ -223,24 +232,18 @@ func settings(info wire.TableInfo) []pair {
 		{"scheme", cmp.Or(info.Options.Scheme, wire.Auto)},
 		{"storage policy", info.Options.StoragePolicy},
 		{"flush interval", span.Text(info.Options.FlushInterval)},
-		{"retained", retained(info.Options)},
+		{"retained", fmt.Sprintf("the last %s before a statement removed or changed rows, and each full hour, for %s",
+			fault.Count(info.Options.RetainVersions, "version"), span.Text(info.Options.RetainFor))},
 	}
-}
-
-func retained(o wire.TableOptions) string {
-	switch {
-	case o.RetainVersions == 0 && o.RetainFor == 0:
-		return ""
-	case o.RetainFor == 0:
-		return fault.Count(o.RetainVersions, "version")
-	}
-	return fmt.Sprintf("the newest %s, and older versions for %s, thinned to one per minute, then one per hour", fault.Count(o.RetainVersions, "version"), span.Text(o.RetainFor))
 }
 
 func tableHistory(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
-		Use:               "history TABLE",
-		Short:             "List the versions of a table, oldest first",
+		Use:   "history TABLE",
+		Short: "List the versions of a table, oldest first",
+		Long: `List the retained versions of a table, oldest first. A version answers queries as of the
+times from valid_from to just before valid_to; times that no version covers have expired.
+kept_until marks the version before a statement that removed or changed rows.`,
 		Example:           "  tarn table history orders",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -259,7 +262,7 @@ func printCommits(out *output, h []wire.Commit) error {
 	type row = wire.Commit
 	return out.printList(
 		numbers("version", h, func(r row) int64 { return r.Version }),
-		times("time", h, func(r row) time.Time { return r.Time }),
+		times("time", h, func(r row) time.Time { return roundUp(r.Time) }),
 		texts("operation", h, func(r row) string { return r.Operation }),
 		numbers("rows", h, func(r row) int64 { return r.Rows }),
 		numbers("deleted", h, func(r row) int64 { return r.Deleted }),
@@ -270,8 +273,14 @@ func printCommits(out *output, h []wire.Commit) error {
 		texts("detail", h, func(r row) string { return r.Detail }),
 		texts("key", h, func(r row) string { return r.Key }),
 		texts("by", h, func(r row) string { return r.By }),
+		times("valid_from", h, func(r row) time.Time { return roundUp(r.From) }),
+		times("valid_to", h, func(r row) time.Time { return roundUp(r.To) }),
+		times("kept_until", h, func(r row) time.Time { return r.KeptUntil }),
 	)
 }
+
+// roundUp rounds a commit time up to the precision of lists, so that --at with the printed time finds the commit.
+func roundUp(t time.Time) time.Time { return t.Add(time.Millisecond - 1).Truncate(time.Millisecond) }
 
 func tableRename(conn *connection, term *terminal) *cobra.Command {
 	return &cobra.Command{

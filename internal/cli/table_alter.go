@@ -33,8 +33,8 @@ Options that apply to all rows:
                             archive, or auto (the same tier as new rows)
   scheme=K+M                erasure coding scheme, such as 4+2, or auto (based
                             on the cluster size)
-  retain-versions=N         number of newest versions to keep
-  retain-for=TIME           how long to keep a sample of older versions
+  retain-versions=N         how many deletes and updates can be undone
+  retain-for=TIME           how long old versions are kept
   primary-key=COL,…         primary key; existing rows must be unique
 
 Options that apply to new rows:

@@ -44,5 +44,7 @@ const (
 	SweepCheckpointed              // garbage is collected although the newest checkpoint needs it
 	FollowByTable                  // a second site commits a backup table by table
 	BackupByTable                  // a backup reads its tables at different commits
+	AnswerInexactly                // a query as of a time reads an older version if the right one has expired
+	ExpireGuaranteed               // the version before a statement that removed rows expires like any other
 	Last                           // the number of faults, not a fault
 )

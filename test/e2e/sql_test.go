@@ -403,9 +403,9 @@ func TestOldVersions(t *testing.T) {
 		"SELECT n.id, o.price FROM shop.prices n LEFT JOIN shop.prices AS OF VERSION 2 o USING (id) ORDER BY 1":                 "1,10\n2,",
 		"SELECT count(*), max(prices.price) FROM shop.prices AT (VERSION => 3) JOIN shop.prices n ON n.id = shop.prices.id":     "2,20",
 		"SELECT a.price + b.price FROM shop.prices a AS OF VERSION 3, \"shop.prices\" AS b AT (VERSION => 3) WHERE a.id < b.id": "30",
-		"SELECT median(price) FROM first":                                                  "10.0",
-		"SELECT median(id) FROM shop.prices AS OF TIMESTAMP '2999-01-01' -- AS OF VERSION": "1.5",
-		"SELECT 'x AS OF VERSION 2' || id FROM shop.prices WHERE id = 1":                   "x AS OF VERSION 21",
+		"SELECT median(price) FROM first": "10.0",
+		"SELECT median(id) FROM shop.prices AS OF TIMESTAMP '" + time.Now().UTC().Format(time.RFC3339Nano) + "' -- AS OF VERSION": "1.5",
+		"SELECT 'x AS OF VERSION 2' || id FROM shop.prices WHERE id = 1":                                                          "x AS OF VERSION 21",
 	} {
 		n.wantQuery(statement, want)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/client/wire"
@@ -56,7 +55,7 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 	out.Lineage = view.Recovery().ID
 	out.PartitionBy = t.PartitionBy
 	out.Kept = spans(commits)
-	out.Commits = shown(commits)
+	out.Commits = shown(commits, view.TableStore.Validity(t.ID))
 	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
 		out.Schemas = append(out.Schemas, wire.SchemaInfo{ID: id, Fields: t.Schemas[id].Fields})
 	}
@@ -82,14 +81,20 @@ func spans(commits []catalog.Commit) (all []wire.Span) {
 	return all
 }
 
-// shown picks the commits that a gateway presents as Iceberg snapshots: the newest 500, then one per minute, at most 1,000.
-// Steady appends keep 48,000 versions retained, and engines read the whole list for each query.
-func shown(commits []catalog.Commit) (some []wire.Commit) {
-	const newest, most = 500, 1000
+// shown picks the commits that a gateway presents as Iceberg snapshots: at most 1,000, because engines read the whole list for each
+// query. For a time, engines take the last snapshot before it. So the list has no gap, and a merge that stands for an expired
+// commit has that commit's time.
+func shown(commits []catalog.Commit, validity []wire.Validity) (some []wire.Commit) {
+	const most = 1000
 	for i := len(commits) - 1; i >= 0 && len(some) < most; i-- {
 		c := commits[i]
-		if len(some) < newest || commits[i+1].Time.Truncate(time.Minute).After(c.Time) {
-			some = append(some, wire.Commit{Version: int64(c.Version), Time: c.Time, Operation: c.Operation, SchemaID: c.SchemaID})
+		some = append(some, wire.Commit{Version: int64(c.Version), Time: c.Time, Operation: c.Operation, SchemaID: c.SchemaID})
+		if i > 0 && validity[i-1].From.Equal(validity[i].From) {
+			continue
+		}
+		some[len(some)-1].Time = validity[i].From
+		if i > 0 && !validity[i-1].To.Equal(validity[i].From) {
+			break
 		}
 	}
 	slices.Reverse(some)

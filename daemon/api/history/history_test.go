@@ -17,15 +17,16 @@ func TestSpans(t *testing.T) {
 	}
 }
 
-// TestShown has one commit per second. It expects the newest 500, and up to 500 older commits that end a minute.
+// TestShown expects no snapshot before a time that is not retained, because engines would read it for that time.
 func TestShown(t *testing.T) {
-	for _, c := range []struct{ commits, shown, oldest int64 }{{3, 3, 0}, {500, 500, 0}, {680, 503, 59}, {60_500, 1000, 30_059}} {
-		var all []catalog.Commit
-		for i := range c.commits {
-			all = append(all, catalog.Commit{Version: catalog.Version(i), Time: time.Unix(i, 0)})
-		}
-		if got := shown(all); int64(len(got)) != c.shown || got[0].Version != c.oldest || got[len(got)-1].Version != c.commits-1 {
-			t.Errorf("%+v: got %d commits from version %d", c, len(got), got[0].Version)
-		}
+	at := func(second int64) time.Time { return time.Unix(second, 0) }
+	commits := []catalog.Commit{{Version: 1, Time: at(1)}, {Version: 4, Time: at(4)}, {Version: 5, Time: at(5)}, {Version: 7, Time: at(7)}}
+	validity := []wire.Validity{{From: at(1), To: at(2)}, {From: at(3), To: at(6)}, {From: at(3), To: at(6)}, {From: at(6)}}
+	want := []wire.Commit{{Version: 4, Time: at(3)}, {Version: 5, Time: at(5)}, {Version: 7, Time: at(6)}}
+	if got := shown(commits, validity); !slices.Equal(got, want) {
+		t.Errorf("got %v; want %v", got, want)
+	}
+	if got := shown(make([]catalog.Commit, 2000), make([]wire.Validity, 2000)); len(got) != 1000 {
+		t.Errorf("got %d snapshots; want 1000", len(got))
 	}
 }

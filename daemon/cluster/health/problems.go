@@ -425,17 +425,18 @@ func badOf(d *catalog.Disk, r DiskReport) wire.Problem {
 
 func (f Facts) fillOf(d *catalog.Disk, r DiskReport, reported bool) wire.Problem {
 	used := r.Total - r.Free
-	if !reported || r.Total <= 0 || float64(used) < float64(r.Total)/100*fillingPercent {
+	if !reported || r.Total <= 0 || float64(used) < float64(r.Total)/100*fillingPercent && r.Fill == tiering.FillOpen {
 		return wire.Problem{}
 	}
 
 	p := wire.Problem{Code: DiskFilling,
 		Text: fmt.Sprintf("is %d%% full: %s of %s are free", int(float64(used)/float64(r.Total)*100), Bytes(r.Free), Bytes(r.Total)),
-		Next: "add a disk or a node: tarn disk add PATH; or drop tables, whose space is free within minutes once the disk is 90 % full: tarn table list"}
+		Next: "add a disk or a node: tarn disk add PATH; or drop tables and partitions"}
 	if own := f.Shards.Held[d.ID].Bytes; own < used/2 {
 		p.Text += fmt.Sprintf("; tables use only %s", Bytes(own))
 		p.Next = fmt.Sprintf("look for other large files on the file system of %s, on the machine of node %s; deleted tables are in %s", r.Path, f.nodeOf(d.ID), path.Join(r.Path, "trash"))
 	}
+	p.Next += "; " + wire.ExpireHint
 	return p
 }
 
@@ -486,7 +487,7 @@ func (f Facts) merges() []wire.Problem {
 		Text: fmt.Sprintf("%d fresh segments wait to be merged: writers are slowed down, and rejected at %d", waiting, 2*manyFreshSegments),
 		Next: "append larger batches, or raise the flush interval: tarn table alter TABLE set flush-interval=200ms"}
 	if f.tooFullToMerge() {
-		p.Next = "free disk space first, because some disks are too full for merges: add a disk or a node, or drop tables"
+		p.Next = "free disk space first, because some disks are too full for merges: add a disk or a node; " + wire.ExpireHint
 	}
 	return []wire.Problem{p}
 }

@@ -48,6 +48,10 @@ type ServerConfig struct {
 	// InUse returns the versions that queries of this node read; nil: none.
 	InUse func() []catalog.TableVersion
 
+	// Running returns the versions that this node is reading now. Reclaim deletes its garbage and trash; see Client.Reclaim.
+	Running func() []catalog.TableVersion
+	Reclaim func(ctx context.Context, since uint64) (freed int64, _ error)
+
 	// Keys returns the catalog index up to which the node has adopted certificate authority changes (Pong.Keys); nil: no TLS.
 	Keys func() uint64
 
@@ -109,6 +113,8 @@ var service = grpc.ServiceDesc{
 		unary(scrubDisk, 0, (*Server).scrubDisk),
 		unary(attachDisk, 0, (*Server).attachDisk),
 		unary(movedRows, maxRowNumbers, (*Server).moved),
+		unary(running, 0, (*Server).running),
+		unary(reclaim, 0, (*Server).reclaim),
 	},
 	Streams: []grpc.StreamDesc{
 		{StreamName: createShard, ClientStreams: true, Handler: streamed((*Server).createShard)},

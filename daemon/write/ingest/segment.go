@@ -14,6 +14,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/fault"
@@ -340,7 +341,7 @@ func concat(batches []arrow.RecordBatch) (arrow.RecordBatch, error) {
 // diskFullError is the error for writes that fail until disk space is freed.
 func diskFullError(why error) error {
 	return fault.Errorf(fault.DiskFull, "no rows were accepted: %w", why).
-		WithHint("tarn disk list shows which disks are full; add a disk or a node, or drop tables and partitions: reads and deletes still work")
+		WithHint("tarn disk list shows which disks are full; add a disk or a node, or drop tables and partitions: reads and deletes still work\n%s", wire.ExpireHint)
 }
 
 // storeError adds a code and a hint to disk errors.

@@ -1,0 +1,135 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+)
+
+func init() { register(&ExpireVersions{}, &ExpireEarly{}) }
+
+// TableVersion is one version of a table.
+type TableVersion struct {
+	Table   TableID `json:"table"`
+	Version Version `json:"version"`
+}
+
+// ExpireVersions drops all table versions that are past their retention, and purges dropped tables whose undrop period has ended.
+type ExpireVersions struct {
+	InUse []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
+}
+
+func (*ExpireVersions) kind() kind { return kind{"expire_versions", onFollower | onFullDisk} }
+
+func (*ExpireVersions) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *ExpireVersions) apply(s *State) (Result, error) {
+	for _, d := range s.TableStore.outdated(s.time) {
+		s.purge(d)
+	}
+	for _, t := range s.TableStore.tables.Values() {
+		s.expire(s.retained(t, s.time, c.InUse), c.InUse)
+	}
+	return Result{}, nil
+}
+
+// Expirable reports whether any table version or dropped table is due to expire at that time, except the versions that queries read.
+func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
+	if now.Before(s.time) {
+		now = s.time
+	}
+	return len(s.TableStore.outdated(now)) > 0 || slices.ContainsFunc(s.TableStore.tables.Values(), func(t *table) bool {
+		return s.retained(t, now, inUse).changesTable(now, inUse)
+	})
+}
+
+// retained selects the versions of a table that retention keeps at a time.
+func (s *State) retained(t *table, now time.Time, inUse []TableVersion) *selection {
+	kept := newSelection(t, inUse)
+	files := versionedFiles{}
+	if t.all.Len() > t.live.Len() { // otherwise old versions take no space
+		files = s.filesOf(t)
+	}
+	kept.retain(files, now)
+	return kept
+}
+
+// ExpireEarly drops old table versions and purges dropped tables before their retention ends, to free disk space. Versions under a
+// legal hold stay.
+type ExpireEarly struct {
+	Table  string         `json:"table,omitempty"`  // name; "": all tables
+	Before time.Time      `json:"before"`           // versions that were replaced later stay, and tables that were dropped later
+	InUse  []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
+}
+
+func (*ExpireEarly) kind() kind { return kind{"expire_early", onFollower | onFullDisk} }
+
+func (c *ExpireEarly) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "table expire", Object: cmp.Or(c.Table, "all tables"), Detail: "versions and dropped tables until " + timeText(c.Before)}
+}
+
+func (c *ExpireEarly) apply(s *State) (Result, error) {
+	if _, err := s.tableNamed(c.Table); err != nil && c.Table != "" && s.TableStore.lastDropped(c.Table) == nil {
+		return Result{}, err
+	}
+
+	for _, d := range s.TableStore.dropped.Values() {
+		if c.covers(d.table) && !d.at.After(c.Before) {
+			s.purge(d)
+		}
+	}
+	for _, t := range s.TableStore.tables.Values() {
+		if c.covers(t) {
+			kept := newSelection(t, c.InUse)
+			kept.keepFrom(kept.currentAt(c.Before))
+			s.expire(kept, c.InUse)
+		}
+	}
+	return Result{}, nil
+}
+
+func (c *ExpireEarly) covers(t *table) bool { return c.Table == "" || c.Table == t.name }
+
+// changesTable reports whether State.expire would change the table at a time.
+func (s *selection) changesTable(now time.Time, inUse []TableVersion) bool {
+	return slices.Contains(s.kept, false) || len(s.table.lastingHolds(now, inUse)) < len(s.table.legal)
+}
+
+// expire drops a table's versions that are not selected, and its legal holds that have ended.
+func (s *State) expire(kept *selection, inUse []TableVersion) {
+	if !kept.changesTable(s.time, inUse) {
+		return
+	}
+	t := *kept.table
+	t.commits = kept.commits()
+	t.legal = t.lastingHolds(s.time, inUse)
+	s.dropUnreferenced(&t)
+	t.keys = t.keys.Edit()
+	t.trimKeys()
+	s.TableStore.set(t.publish())
+}
+
+// dropUnreferenced turns the segments of t that no retained version contains into garbage.
+func (s *State) dropUnreferenced(t *table) {
+	var gone []*Segment
+	for seg := range t.all.All() {
+		if !t.sees(seg) {
+			gone = append(gone, seg)
+		}
+	}
+	if len(gone) > 0 {
+		t.all = t.all.Without(gone...)
+		s.discard(t.id, unreferenced(gone, t.all.All()), true)
+	}
+}
+
+// sees reports whether a retained version contains a segment entry.
+func (t *table) sees(seg *Segment) bool {
+	if seg.Removed == 0 || t.isHeldEntry(seg) {
+		return true
+	}
+	i, _ := findVersion(t.commits.View(), seg.Since())
+	return t.commits.View()[i].Version < seg.Removed // i is valid: the newest version is at least since
+}

@@ -1,0 +1,102 @@
+package catalog
+
+import "github.com/tarnlake/tarn/client/wire"
+
+// fileBlock is the file system's allocation unit.
+const fileBlock = 4096
+
+// DiskSpace returns the space that a file of this size takes on a disk.
+func DiskSpace(bytes int64) int64 { return (bytes + fileBlock - 1) / fileBlock * fileBlock }
+
+// versionedFile is a segment or deletion file that the versions at the indexes first to end-1 of a table's history contain.
+type versionedFile struct {
+	first, end int
+	bytes      int64
+}
+
+// versionedFiles are the files on disk of all retained versions of a table, by id.
+type versionedFiles map[SegmentID]versionedFile
+
+// filesOf returns the files of a table. Archived segments take no disk space, and are left out.
+func (s *State) filesOf(t *table) versionedFiles {
+	files := versionedFiles{}
+	commits := t.commits.View()
+	for seg := range t.all.All() {
+		first, _ := findVersion(commits, seg.Since())
+		end := len(commits)
+		if seg.Removed != 0 {
+			end, _ = findVersion(commits, seg.Removed)
+		}
+		for _, id := range []SegmentID{seg.ID, seg.DeletedFile()} {
+			if f, known := files[id]; known {
+				files[id] = versionedFile{min(f.first, first), max(f.end, end), f.bytes}
+			} else if bytes, onDisk := s.Topology.bytesOf(id); onDisk {
+				files[id] = versionedFile{first, end, bytes}
+			}
+		}
+	}
+	return files
+}
+
+// bytesOf returns the size of a segment or deletion file, if it is on the cluster's disks.
+func (top *Topology) bytesOf(id SegmentID) (bytes int64, onDisk bool) {
+	at, _ := top.shards.Get(id)
+	if st, ok := top.stripes.Get(at); ok {
+		for _, shard := range st.Data {
+			if shard.Segment == id {
+				return shard.Bytes, true
+			}
+		}
+	}
+	return 0, false
+}
+
+// budget returns the disk space for versions that are not guaranteed: the size of the largest kept version. An eighth is added
+// because merged segments are smaller than their inputs, and the versions before a table's first merge should fit.
+func (files versionedFiles) budget(kept []bool) int64 {
+	sizes, _ := files.costs(make([]bool, len(kept)))
+	largest := int64(0)
+	for i, size := range sizes {
+		if kept[i] {
+			largest = max(largest, size)
+		}
+	}
+	return max(minHistoryBytes, largest+largest/8)
+}
+
+// costs returns the disk space that versions need in addition to the kept versions: each[i] for the version at index i alone, and
+// from[i] for all versions from index i on.
+func (files versionedFiles) costs(kept []bool) (each, from []int64) {
+	before := make([]int, len(kept)+1) // how many kept versions come before an index
+	for i, k := range kept {
+		before[i+1] = before[i] + btoi(k)
+	}
+
+	each = make([]int64, len(kept)+1)
+	from = make([]int64, len(kept)+1)
+	for _, f := range files {
+		if f.first < f.end && before[f.first] == before[f.end] {
+			each[f.first] += DiskSpace(f.bytes)
+			each[f.end] -= DiskSpace(f.bytes)
+			from[f.end-1] += DiskSpace(f.bytes)
+		}
+	}
+
+	for i := range kept {
+		each[i+1] += each[i]
+		from[len(kept)-1-i] += from[len(kept)-i]
+	}
+	return each[:len(kept)], from[:len(kept)]
+}
+
+// OldVersions describes the old versions of a table, which must exist. It takes linear time in their segments.
+func (s *State) OldVersions(id TableID) wire.OldVersions {
+	t, _ := s.TableStore.tables.Get(id)
+	old := wire.OldVersions{Table: t.name, Versions: t.commits.Len() - 1, Since: t.periodOf(0).since.Time}
+	for file, f := range s.filesOf(t) {
+		if f.end < t.commits.Len() && !s.TableStore.isLiveIn(file, id) {
+			old.Bytes += f.bytes
+		}
+	}
+	return old
+}

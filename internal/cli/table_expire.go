@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func tableExpire(conn *connection, out *output) *cobra.Command {
+	var req wire.Expire
+	var olderThan string
+	var yes bool
+	c := &cobra.Command{
+		Use:   "expire TABLE | --all",
+		Short: "Delete old versions now, to free disk space",
+		Long: `Delete the old versions of a table now, before their retention ends, and dropped tables
+with its name. Their files are removed from the disks at once, so this cannot be undone.
+--all does that for all tables, and also empties the trash. It works on a full disk, and
+needs the admin role. "tarn table list --old-versions" shows what they take.
+
+Versions under a legal hold stay, and so do versions that running queries, transactions
+and backups read.`,
+		Example:           "  tarn table expire orders --older-than 1d\n  tarn table expire --all --yes",
+		Args:              args(cobra.MaximumNArgs(1)),
+		ValidArgsFunction: conn.completeTables(false),
+	}
+	c.Flags().BoolVar(&req.All, "all", false, "expire all tables, and empty the trash")
+	c.Flags().StringVar(&olderThan, "older-than", "", "`TIME` keep versions that were replaced more recently, and the trash")
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
+		req.Table = strings.Join(args, "")
+		if req.All == (req.Table != "") {
+			return fault.Errorf(fault.InvalidArgument, "name either a table or --all").WithHint("tarn table list --old-versions")
+		}
+		req.OlderThan, err = optionalSpan("older-than", olderThan)
+		if err != nil {
+			return err
+		}
+		if !yes {
+			if err := confirmExpire(out.terminal, cmp.Or(req.Table, "all tables")); err != nil {
+				return err
+			}
+		}
+
+		done, err := client.Call(ctx, n, wire.ActionExpire, req)
+		if err != nil {
+			return err
+		}
+		return printExpired(out, done)
+	})
+	return out.formatFlag(c)
+}
+
+func confirmExpire(term *terminal, tables string) error {
+	if !term.inTerminal {
+		return fault.Errorf(fault.InvalidArgument, "deleting the old versions of %s needs a confirmation", tables).WithHint("add --yes")
+	}
+	fmt.Fprintf(term.stderr, "This deletes old versions of %s for good. Type yes to proceed: ", tables)
+	typed, _ := bufio.NewReader(term.stdin).ReadString('\n')
+	if strings.TrimSpace(typed) != "yes" {
+		return fault.Errorf(fault.InvalidArgument, "nothing was deleted: the confirmation was %q, not yes", strings.TrimSpace(typed))
+	}
+	return nil
+}
+
+func printExpired(out *output, done wire.Expired) error {
+	err := out.printMessage(done, func() error {
+		return out.printLine("deleted %s and %s, freed %s; %s kept",
+			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"), health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"))
+	})
+	if err == nil && len(done.Unreached) > 0 {
+		return fault.Errorf(fault.Unavailable, "the versions have expired, but their files may still be on these nodes: %s", strings.Join(done.Unreached, ", ")).
+			WithHint("when the nodes are up: tarn table expire --all")
+	}
+	return err
+}
+
+func listOldVersions(ctx context.Context, out *output, n *client.Client) error {
+	list, err := client.Call(ctx, n, wire.ActionOldVersions, wire.GetTable{})
+	if err != nil {
+		return err
+	}
+	t := list.Tables
+	type row = wire.OldVersions
+	return out.printList(
+		texts("table", t, func(r row) string { return r.Table }),
+		numbers("old_versions", t, func(r row) int64 { return int64(r.Versions) }),
+		numbers("bytes", t, func(r row) int64 { return r.Bytes }),
+		times("since", t, func(r row) time.Time { return r.Since }),
+	)
+}
+
+// describeOldVersions returns the line of "tarn table describe" about a table's old versions. It is empty for a view.
+func describeOldVersions(ctx context.Context, n *client.Client, info wire.TableInfo) (pair, error) {
+	if info.View != nil {
+		return pair{}, nil
+	}
+	list, err := client.Call(ctx, n, wire.ActionOldVersions, wire.GetTable{Name: info.Name})
+	if err != nil {
+		return pair{}, err
+	}
+	old := list.Tables[0]
+	return pair{"old versions", fmt.Sprintf("%s in %s", health.Bytes(old.Bytes), fault.Count(old.Versions, "version"))}, nil
+}
