@@ -35,5 +35,5 @@ func (n *Node) oldCatalogError(something error) error {
 		return nil
 	}
 	return fault.Errorf(fault.Conflict, "the catalog of this node is an older copy that lacks acknowledged rows: %w", something).
-		WithHint("nothing was changed; tarn recover --from-disks --dir %s recovers these rows", n.cfg.Dir)
+		WithHint("nothing was changed; tarn recover --from-disks --dir %s restores a newer checkpoint and lists the later rows", n.cfg.Dir)
 }
