@@ -20,7 +20,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"sync"
@@ -75,8 +74,8 @@ type Config struct {
 	Watermarks      tiering.Watermarks    // disk usage thresholds that restrict writes, in percent; zero: none
 	LogReserve      int64                 // free bytes that a voter needs on the catalog's disk to accept rows; 0: no check
 	SQLD            string                // path of tarn-sqld, which need not exist; empty: only the engine's SQL subset
-	SQLDMemory      int64                 // memory limit of tarn-sqld in bytes; default DefaultSQLDMemory
-	SQLDSpill       int64                 // limit for its temporary files in Dir, in bytes; default DefaultSQLDSpill
+	SQLDMemory      int64                 // memory limit of all tarn-sqld processes, in bytes; default DefaultSQLDMemory
+	SQLDSpill       int64                 // limit for their temporary files in Dir, in bytes; default DefaultSQLDSpill
 	ReadCache       int64                 // size of the cache in Dir for slow tiers, in bytes; 0: none
 	VaultRoots      vaultcopy.Roots       // allowed locations of vaults; default vaultcopy.DefaultRoots
 	Clock           clock.Config          // default: the machine's clock
@@ -266,12 +265,6 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 
 	n.cfg.Logger = n.cfg.Logger.With("self", n.id.Node)
 	n.id.Logger = n.cfg.Logger
-	if cfg.SQLD != "" {
-		n.sidecar = sidecar.New(sidecar.Config{
-			Path: cfg.SQLD, SpillDir: filepath.Join(cfg.Dir, "sqld"), SpillBytes: cfg.SQLDSpill, MemoryBytes: cfg.SQLDMemory,
-			Serve: n.serveSidecar, Logger: n.cfg.Logger,
-		})
-	}
 
 	n.cfg.Logger.Info("the node is starting", "name", n.cfg.Name, "version", n.cfg.Version, "dir", n.cfg.Dir, "address", n.listener.Addr())
 	err = n.openStorage(background)

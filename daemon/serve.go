@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"net"
+	"path/filepath"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/api"
@@ -11,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/statement/relay"
+	"github.com/tarnlake/tarn/daemon/statement/sidecar"
 	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/internal/private"
 	"google.golang.org/grpc"
@@ -29,7 +31,8 @@ func (n *Node) newAPI() *api.Server {
 	if n.network != nil {
 		cfg.Peers = n.network.peers
 	}
-	if n.sidecar != nil {
+	if n.cfg.SQLD != "" {
+		n.sidecar = n.newSidecar()
 		cfg.Relay = n.newRelay()
 	}
 	return api.New(cfg)
@@ -53,6 +56,18 @@ func (n *Node) newGRPC() *grpc.Server {
 		Running: n.engine.InUse.Running, Reclaim: n.engine.Reclaim,
 	})
 	return s
+}
+
+// newSidecar returns the pool of tarn-sqld processes.
+func (n *Node) newSidecar() *sidecar.Sidecar {
+	cfg := sidecar.Config{
+		Path: n.cfg.SQLD, SpillDir: filepath.Join(n.cfg.Dir, "sqld"), SpillBytes: n.cfg.SQLDSpill, MemoryBytes: n.cfg.SQLDMemory,
+		Serve: n.serveSidecar, Logger: n.cfg.Logger,
+	}
+	if n.network != nil {
+		cfg.Recheck = n.network.guard.Recheck
+	}
+	return sidecar.New(cfg)
 }
 
 // serveSidecar serves the calls of tarn-sqld, which run with the rights of the statement's caller.

@@ -22,7 +22,6 @@ import (
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/supervise"
 	"github.com/tarnlake/tarn/sqld/budget"
-	"github.com/tarnlake/tarn/sqld/duck"
 	"github.com/tarnlake/tarn/sqld/flightsql"
 	"github.com/tarnlake/tarn/sqld/postgres"
 )
@@ -30,6 +29,7 @@ import (
 const serveHelp = `Serve the tables of a cluster to psql, BI tools and other PostgreSQL clients.
 With --flight, also serve Arrow Flight SQL clients, such as ADBC drivers.
 On the machine of a node, "tarn server --postgres :5432" does the same.
+All statements run on the nodes, so at least one node needs tarn-sqld too.
 
 If the nodes use TLS, pass --ca. Each client must then connect with TLS, and use
 an access token from "tarn token create NAME" as its password. Without --ca,
@@ -70,7 +70,7 @@ func (f *serveFlags) set() *pflag.FlagSet {
 	flags.StringVar(&f.key, "tls-key", os.Getenv("TARN_SQLD_TLS_KEY"), "`FILE` private key of the TLS certificate (TARN_SQLD_TLS_KEY)")
 	flags.StringVar(&f.userList, private.Flag, os.Getenv("TARN_ALLOW_USERS"), private.Usage+" (TARN_ALLOW_USERS)")
 	flags.IntVar(&f.sessions, "max-sessions", 100, "`N` maximum number of PostgreSQL sessions, which the users share")
-	flags.StringVar(&f.memory, "memory", "2GiB", "`SIZE` memory limit of the worker process, which restarts if a statement exceeds it")
+	flags.StringVar(&f.memory, "memory", "2GiB", "`SIZE` memory limit of the worker process, which restarts if its sessions exceed it")
 	flags.Usage = func() { fmt.Fprint(os.Stderr, serveHelp, usage(flags)) }
 	return flags
 }
@@ -131,15 +131,11 @@ func (f *serveFlags) serve() error {
 
 // work serves clients in the worker process.
 func (f *serveFlags) work(cfg postgres.Config) error {
-	sacrifice()
-	debug.SetMemoryLimit(f.memoryBytes / 2) // DuckDB has the rest
-	s, err := postgres.New(cfg)
-	if err != nil {
-		return err
-	}
+	supervise.Sacrifice(os.Getpid())
+	debug.SetMemoryLimit(f.memoryBytes / 2)
+	s := postgres.New(cfg)
 	defer s.Close()
-	beforeEnd = s.Abort
-	go guardMemory(f.memoryBytes, f.memoryBytes)
+	go guardMemory(f.memoryBytes, s.Abort)
 
 	stopFlight, err := f.startFlight(cfg)
 	if err != nil {
@@ -196,8 +192,8 @@ func (f *serveFlags) startFlight(cfg postgres.Config) (stop func(), err error) {
 	return s.Close, nil
 }
 
-// catalogBytes is the memory for statements about the system catalogs.
-const catalogBytes = 256 << 20
+// minMemory is the smallest value of --memory, in bytes.
+const minMemory = 512 << 20
 
 // config validates the flags, and returns the server configuration.
 func (f *serveFlags) config() (postgres.Config, error) {
@@ -221,8 +217,6 @@ func (f *serveFlags) config() (postgres.Config, error) {
 
 	cfg.Dial = f.dial
 	cfg.Memory = budget.New(f.memoryBytes)
-	cfg.Watch = guardEnd
-	cfg.OpenDB = func() (*duck.DB, error) { return duck.Open(duck.Options{MemoryBytes: catalogBytes, Threads: 2}) }
 	cfg.TLS, err = f.tls()
 	return cfg, err
 }
@@ -235,12 +229,12 @@ func (f *serveFlags) checkMemory() error {
 	for suffix, unit := range map[string]int64{"MiB": 1 << 20, "GiB": 1 << 30} {
 		digits, ok := strings.CutSuffix(f.memory, suffix)
 		n, err := strconv.ParseInt(digits, 10, 32)
-		if ok && err == nil && n*unit >= 2*catalogBytes {
+		if ok && err == nil && n*unit >= minMemory {
 			f.memoryBytes = n * unit
 			return nil
 		}
 	}
-	return fault.Errorf(fault.InvalidArgument, "--memory %s is not a size of %d MiB or more", f.memory, 2*catalogBytes>>20).WithHint("tarn-sqld serve --memory 2GiB")
+	return fault.Errorf(fault.InvalidArgument, "--memory %s is not a size of %d MiB or more", f.memory, minMemory>>20).WithHint("tarn-sqld serve --memory 2GiB")
 }
 
 // checkAccess rejects configurations that allow remote access without a token, or that send tokens without TLS.

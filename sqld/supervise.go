@@ -24,8 +24,8 @@ func (f *serveFlags) ports() (enabled []port) {
 	return enabled
 }
 
-// supervise serves clients in a worker process until SIGINT or SIGTERM, because guard.go exits the process when a statement
-// cannot be stopped otherwise.
+// supervise serves clients in a worker process until SIGINT or SIGTERM, because guard.go exits the process when it runs out of
+// memory.
 func (f *serveFlags) supervise(logger *slog.Logger) error {
 	program, err := os.Executable()
 	if err != nil {

@@ -29,11 +29,31 @@ type Statement struct {
 
 	// ID makes a write take effect only once, however often it is sent. It defaults to StatementHeader.
 	ID string `json:"id,omitempty"`
+
+	// Postgres runs the query in the caller's tarn-sqld process, with PostgreSQL's system catalogs. The PostgreSQL port sets it.
+	Postgres *PostgresSession `json:"postgres,omitempty"`
 }
+
+// PostgresSession is a client's identity and settings, as PostgreSQL's system catalogs report them. It grants no rights.
+type PostgresSession struct {
+	User     string            `json:"user,omitempty"`
+	Database string            `json:"database,omitempty"`
+	Settings map[string]string `json:"settings,omitempty"`
+	Probe    Probe             `json:"probe,omitempty"`
+}
+
+// Probe makes GetSchema describe something other than a statement's result.
+type Probe string
+
+// The probes.
+const (
+	ProbeParameters Probe = "parameters" // a field for each parameter whose type can be inferred, named by its number
+	ProbeSyntax     Probe = "syntax"     // no field if the syntax is valid, and otherwise one
+)
 
 // Ticket returns the statement as a Flight ticket, for a call that has the ID in StatementHeader: plain SQL if that says it all.
 func (s Statement) Ticket() ([]byte, error) {
-	if len(s.Parameters) == 0 && s.TimeZone == "" && !s.Session && s.Repeat == 0 && !strings.HasPrefix(strings.TrimSpace(s.SQL), "{") {
+	if len(s.Parameters) == 0 && s.TimeZone == "" && !s.Session && s.Repeat == 0 && s.Postgres == nil && !strings.HasPrefix(strings.TrimSpace(s.SQL), "{") {
 		return []byte(s.SQL), nil
 	}
 	return json.Marshal(s)
@@ -61,6 +81,10 @@ type Forwarded struct {
 	Now time.Time `json:"now,omitzero"`
 
 	Generated bool `json:"generated,omitempty"` // the node has derived the text from a client's statement, so errors must not quote it
+
+	// The limits of the process from this statement on, for all its statements together.
+	MemoryBytes int64 `json:"memory_bytes,omitempty"`
+	SpillBytes  int64 `json:"spill_bytes,omitempty"`
 }
 
 // Forward returns the request to tarn-sqld for a statement without parameters, in UTC.

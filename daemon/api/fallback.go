@@ -75,7 +75,7 @@ func (s *fallback) beyondEngine(ctx context.Context, request wire.Forwarded, ref
 	switch {
 	case !ok:
 		return wire.Forwarded{}, "", withoutSQLD(request.SQL, refusal, "not installed", "make sql")
-	case node != "" && !mayAskOthers(ctx):
+	case node != "" && !mayAskOthers(ctx) && (request.Postgres == nil || request.Postgres.Probe == ""):
 		return wire.Forwarded{}, "", fault.Errorf(fault.Unsupported, "this statement needs tarn-sqld on the node of its transaction, because other nodes cannot see uncommitted changes").
 			WithHint("connect to node %s, which has tarn-sqld, or COMMIT first", node)
 	}

@@ -63,6 +63,10 @@ func parseRequest(ctx context.Context, request []byte) (*sql.Statement, error) {
 
 	d.TimeZone = cmp.Or(d.TimeZone, headerOf(ctx, wire.TimeZoneHeader))
 	d.ID = cmp.Or(d.ID, headerOf(ctx, wire.StatementHeader))
+	if d.Postgres != nil {
+		return &sql.Statement{Source: d.Statement, Refusal: sql.Lacks("a query of PostgreSQL's system catalogs, or without tables,")}, nil
+	}
+
 	s, err := sql.ParseStatement(d.Statement)
 	switch {
 	case err != nil || d.At == (expr.At{}):

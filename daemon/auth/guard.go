@@ -251,6 +251,9 @@ func (s *guarded) action(m any) (string, error) {
 	return named.GetType(), allow(s.who, wire.ActionNamed(named.GetType()).Role, named.GetType())
 }
 
+// Recheck rejects an authenticated caller whose token or certificate is no longer valid.
+func (g *Guard) Recheck(p Principal) error { return g.State().recheck(g.Now(), p) }
+
 // recheck rejects an authenticated caller whose token or certificate has since been revoked, or whose token has expired.
 func (s State) recheck(now time.Time, p Principal) error {
 	switch {

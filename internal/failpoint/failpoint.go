@@ -48,3 +48,7 @@ const (
 	ExpireGuaranteed               // the version before a statement that removed rows expires like any other
 	Last                           // the number of faults, not a fault
 )
+
+// SkipStatementCheck lets tarn-sqld run any statement, with DuckDB's access to files and settings. The simulation has no tarn-sqld, so
+// this fault is outside its range.
+const SkipStatementCheck Fault = 1000

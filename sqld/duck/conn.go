@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -18,9 +19,10 @@ type Conn struct {
 	db      *DB
 	conn    duckdb.Connection
 	views   []*tableView
-	inOrder bool   // see JoinInOrder
-	begun   bool   // see Begin
-	checked string // the text that check last accepted
+	inOrder bool            // see JoinInOrder
+	begun   bool            // see Begin
+	checked string          // the text that check last accepted
+	defined map[object]bool // by Define
 
 	parameters []arrow.Array
 	variables  map[int]string // by parameter number; see SetParameters
@@ -31,7 +33,7 @@ type Conn struct {
 
 // Connect returns a connection without tables.
 func (d *DB) Connect() (*Conn, error) {
-	c := &Conn{db: d}
+	c := &Conn{db: d, defined: map[object]bool{}}
 	if duckdb.Connect(d.db, &c.conn) == duckdb.StateError {
 		return nil, fmt.Errorf("cannot connect to DuckDB")
 	}
@@ -63,10 +65,14 @@ func (c *Conn) AddTable(name string, t Table) (number int64, err error) {
 	return v.number, nil
 }
 
-// Define runs a trusted definition, such as CREATE TEMP VIEW. User statements must go through Prepare.
+// Define runs a trusted definition: CREATE TEMP VIEW or CREATE TEMP MACRO. User statements must go through Prepare.
 func (c *Conn) Define(text string) error {
 	defer c.db.planning.prepare()()
-	return run(c.conn, text)
+	err := run(c.conn, text)
+	if err == nil {
+		c.defined[definedBy(text)] = true
+	}
+	return err
 }
 
 // SetTimeZone sets the IANA time zone that decides days and hours, and that zoned timestamps have in results. The default is UTC.
@@ -122,7 +128,7 @@ func (c *Conn) Prepare(text string) (*Statement, error) {
 	}
 
 	s.text = text
-	if s.kind != duckdb.StatementTypeSelect && s.kind != duckdb.StatementTypeExplain && s.kind != pivotKind { // check has validated their parts
+	if !c.db.unchecked && !slices.Contains(queryKinds, s.kind) { // check has validated their parts
 		s.Close()
 		return nil, ErrOnlyReads
 	}
@@ -144,6 +150,8 @@ func (c *Conn) bind(text string) (string, error) {
 
 // pivotKind is the type of a PIVOT that takes its columns from the data, which DuckDB expands into several statements.
 const pivotKind = duckdb.StatementTypeMulti
+
+var queryKinds = []duckdb.StatementType{duckdb.StatementTypeSelect, duckdb.StatementTypeExplain, pivotKind}
 
 func (c *Conn) prepare(parsed duckdb.ExtractedStatements) (*Statement, error) {
 	if c.inOrder {

@@ -11,6 +11,7 @@
 package duck
 
 import (
+	"cmp"
 	"crypto/rand"
 	_ "embed" // for postgresMacros
 	"encoding/json"
@@ -29,15 +30,21 @@ type Options struct {
 	SpillDir    string // for data that does not fit in memory; created on demand; "": no spilling
 	SpillBytes  int64  // size limit of SpillDir
 	Threads     int    // 0: one for each processor
+
+	// Unchecked runs any statement, with access to files and settings. It is for tests of the other defenses.
+	Unchecked bool
 }
 
 // DB is an in-memory DuckDB instance without stored tables. It is safe for concurrent use.
 type DB struct {
 	db      duckdb.Database
 	convert duckdb.Connection // converts rows, and runs no statement
+	catalog duckdb.Connection // lists the built-in objects
 	tables  tables
 
-	planning planning
+	planning  planning
+	unchecked bool
+	builtins  map[kind]func() map[string]bool // their names
 }
 
 // Open starts a DuckDB in this process. End it with Close.
@@ -50,7 +57,8 @@ func Open(o Options) (*DB, error) {
 	}
 
 	registerExtension()
-	d := &DB{}
+	d := &DB{unchecked: o.Unchecked}
+	d.builtins = d.lazyBuiltins()
 	if duckdb.Open("", &d.db) == duckdb.StateError {
 		return nil, fmt.Errorf("cannot start DuckDB")
 	}
@@ -72,29 +80,37 @@ var postgresMacros string
 
 // begin sets up the state shared by all connections.
 func (d *DB) begin(o Options) error {
-	if duckdb.Connect(d.db, &d.convert) == duckdb.StateError || duckdb.Connect(d.db, &d.planning.settings) == duckdb.StateError {
-		return fmt.Errorf("cannot connect to DuckDB")
-	}
-
-	for _, s := range o.settings() {
-		if err := run(d.convert, "SET GLOBAL "+s); err != nil {
-			return fmt.Errorf("DuckDB rejected %s: %w", s, err)
+	for _, c := range d.connections() {
+		if duckdb.Connect(d.db, c) == duckdb.StateError {
+			return fmt.Errorf("cannot connect to DuckDB")
 		}
 	}
 
-	if err := d.hideFunctions(); err != nil {
+	if err := cmp.Or(d.set(o.settings()...), d.SetLimits(o.MemoryBytes, o.SpillBytes)); err != nil {
 		return err
 	}
 
 	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros), d.registerScan(), d.registerHasToken())
 }
 
+// SetLimits changes Options.MemoryBytes and Options.SpillBytes. Lowering them can fail while statements run.
+func (d *DB) SetLimits(memoryBytes, spillBytes int64) error {
+	return d.set(fmt.Sprintf("memory_limit = '%dKiB'", memoryBytes>>10), fmt.Sprintf("max_temp_directory_size = '%dKiB'", spillBytes>>10))
+}
+
+func (d *DB) set(settings ...string) error {
+	for _, s := range settings {
+		if err := run(d.planning.settings, "SET GLOBAL "+s); err != nil {
+			return fmt.Errorf("DuckDB rejected %s: %w", s, err)
+		}
+	}
+	return nil
+}
+
 func (o Options) settings() []string {
 	settings := []string{
 		"TimeZone = 'UTC'",
-		fmt.Sprintf("memory_limit = '%dKiB'", o.MemoryBytes>>10),
 		"temp_directory = " + quoteText(o.SpillDir),
-		fmt.Sprintf("max_temp_directory_size = '%dKiB'", o.SpillBytes>>10),
 		"autoinstall_known_extensions = false",
 		"autoload_known_extensions = false",
 	}
@@ -103,21 +119,29 @@ func (o Options) settings() []string {
 		settings = append(settings, fmt.Sprintf("threads = %d", o.Threads))
 	}
 
+	if o.Unchecked {
+		return settings
+	}
+
 	return append(settings,
-		"enable_external_access = false",                        // or a SELECT could read the files of the node; it also locks temp_directory
-		"allowed_configs = ['disabled_optimizers', 'TimeZone']", // see planning and Conn.SetTimeZone
+		"enable_external_access = false", // or a SELECT could read the files of the node; it also locks temp_directory
+		"allowed_configs = ['disabled_optimizers', 'TimeZone', 'memory_limit', 'max_temp_directory_size']", // see planning, SetTimeZone and SetLimits
 		"lock_configuration = true",
 	)
 }
 
 // Close shuts DuckDB down. All connections must be closed first.
 func (d *DB) Close() {
-	for _, c := range []*duckdb.Connection{&d.convert, &d.planning.settings} {
+	for _, c := range d.connections() {
 		if c.Ptr != nil {
 			duckdb.Disconnect(c)
 		}
 	}
 	duckdb.Close(&d.db)
+}
+
+func (d *DB) connections() []*duckdb.Connection {
+	return []*duckdb.Connection{&d.convert, &d.catalog, &d.planning.settings}
 }
 
 // Version returns the version of DuckDB, such as v2.0.0.

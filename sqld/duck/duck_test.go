@@ -7,7 +7,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -160,7 +160,35 @@ func TestRefused(t *testing.T) {
 		{"EXPLAIN ANALYZE /* /* */ SELECT $$ */ CREATE TEMP TABLE t (a int) -- $$", "Not implemented"},
 		{"/**/ EXPLAIN ANALYZE CREATE TEMP TABLE t (a int)", "Not implemented"},
 		{"FROM enable_logging('QueryLog')", "Not implemented"},
-		{"FROM duckdb_logs", "Invalid Input"},
+		{"FROM duckdb_logs", "Not implemented"},
+		{"EXPLAIN ANALYSE FROM enable_logging()", "Not implemented"},
+		{"EXPLAIN ANALYSE CALL enable_logging()", "Not implemented"},
+		{"EXPLAIN ANALYZE ANALYZE", "Not implemented"},
+		{"EXPLAIN EXPLAIN ANALYZE FROM duckdb_logs", "Not implemented"},
+		{"SELECT e'a'\n'\\' /*', * FROM duckdb_logs --*/'", ""},
+		{"SELECT 1\x00, * FROM duckdb_logs", "Invalid Input"},
+		{"FROM (WITH duckdb_logs AS (SELECT 1) SELECT 1), duckdb_logs", "Not implemented"},
+		{"FROM pg_catalog.pg_settings", "Not implemented"},
+		{"DESCRIBE FROM duckdb_memory()", "Not implemented"},
+		{"SUMMARIZE duckdb_logs", "Not implemented"},
+		{"SHOW temp_directory", "Not implemented"},
+		{"SHOW pg_settings", "Not implemented"},
+		{"FROM query_table('pg_settings')", "Not implemented"},
+		{`FROM query_table(['x', 'main."DuckDB_Logs"'])`, "Not implemented"},
+		{"FROM query_table('pg_' || 'settings')", "Not implemented"},
+		{"FROM query_table(lower('PG_SETTINGS'))", "Not implemented"},
+		{"FROM query_table(pg_settings.list_value())", "Not implemented"},
+		{"FROM histogram(pg_settings, setting)", "Not implemented"},
+		{"FROM histogram(col_name := setting, source := pg_settings)", "Not implemented"},
+		{"FROM duckdb_profiling_settings()", "Not implemented"},
+		{"SELECT x.current_setting() FROM (SELECT 'temp_directory' AS x)", "Not implemented"},
+		{"SELECT current_query_id()", "Not implemented"},
+		{"SELECT [write_log(x) FOR x IN ['a']]", "Not implemented"},
+		{"PIVOT duckdb_logs ON message", "Not implemented"},
+		{"PIVOT (SELECT 1 AS a) ON a IN (SELECT message FROM duckdb_logs)", "Not implemented"},
+		{"PIVOT (SELECT 1 AS a) ON a; CALL enable_logging()", "Not implemented"},
+		{"CREATE TABLE t AS PIVOT (SELECT 1 AS a) ON a", "Not implemented"},
+		{"SELECT no_such_function(1)", "Catalog"},
 		{`FROM "System" /*.*/ . main.enable_logging()`, "Not implemented"},
 		{"FROM system\u00a0.duckdb_logs()", "Not implemented"},
 		{"FROM query('FROM system.main.' || 'enable_' || 'logging()')", "Not implemented"},
@@ -173,7 +201,7 @@ func TestRefused(t *testing.T) {
 		{"SELECT 2 -- pivot\r; DROP TABLE t", "Not implemented"},
 		{strings.Repeat("/*", 100_000) + " SELECT 1", "Invalid Input"},
 		{"SELECT 1 " + strings.Repeat("+-", 100_000) + " 1", "Invalid Input"},
-		{"SELECT * FROM tarn_scan(1)", "Binder"},
+		{"SELECT * FROM tarn_scan(1)", "Not implemented"},
 		{"SELECT * FORM t", "Parser"},
 		{"", "Parser"},
 		{"SELECT * FROM nowhere", "Catalog"},
@@ -181,13 +209,13 @@ func TestRefused(t *testing.T) {
 	} {
 		got, err := query(t.Context(), c, test.text)
 		var e *Error
-		if !errors.As(err, &e) || e.Kind != test.kind {
+		if !errors.As(err, &e) || test.kind != "" && e.Kind != test.kind {
 			t.Errorf("%s: got %s, %#v; want an error of the kind %s", test.text, got, err, test.kind)
 		}
 	}
 }
 
-// TestSpillDir: the temporary files have rows of all users, so no statement can reach them or their directory, although
+// TestSpillDir: no statement can reach the temporary files or their directory, although
 // DuckDB itself can.
 func TestSpillDir(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20, SpillDir: t.TempDir(), SpillBytes: 1 << 30})
@@ -213,11 +241,11 @@ func TestSpillDir(t *testing.T) {
 		"ATTACH 'DIR/new'", "WITH a AS (SELECT 1) FROM a, sql_auto_complete('FROM ''DIR/')",
 	} {
 		text = strings.NewReplacer("FILE", file, "DIR", dir).Replace(text)
-		if got, err := query(t.Context(), c, text); err == nil && !strings.Contains(got, "cannot read files") { // the name of a column
+		if got, err := query(t.Context(), c, text); err == nil {
 			t.Errorf("%s: got %q", text, got)
 		}
 		if err := c.AddView("v", nil, text); err == nil {
-			if got, err := query(t.Context(), c, "FROM v"); err == nil && !strings.Contains(got, "cannot read files") {
+			if got, err := query(t.Context(), c, "FROM v"); err == nil {
 				t.Errorf("a view on %s: got %q", text, got)
 			}
 		}
@@ -227,23 +255,40 @@ func TestSpillDir(t *testing.T) {
 	}
 }
 
-// TestKnownFunctions fails if a new version of DuckDB has table functions that nobody has looked at: they may read files.
-func TestKnownFunctions(t *testing.T) {
-	harmless := strings.Fields(`duckdb_approx_database_count duckdb_columns duckdb_connection_count duckdb_constraints duckdb_coordinate_systems
-		duckdb_databases duckdb_dependencies duckdb_functions duckdb_indexes duckdb_keywords duckdb_memory duckdb_optimizers duckdb_prepared_statements duckdb_schemas
-		duckdb_secret_types duckdb_sequences duckdb_table_sample duckdb_tables duckdb_types duckdb_variables duckdb_views generate_series icu_calendar_names json_each
-		json_tree pg_timezone_names pragma_collations pragma_database_size pragma_metadata_info pragma_platform pragma_show pragma_storage_info pragma_table_info
-		pragma_user_agent pragma_version query_table range repeat repeat_row seq_scan summary tarn_scan test_all_types test_vector_types unnest
-		duckdb_profiling_settings histogram histogram_values duckdb_available_metrics duckdb_dialects duckdb_eviction_queues duckdb_external_resource_types
-		duckdb_grammar_extensions duckdb_secret_type_parameters duckdb_triggers check_peg_parser sql_tokenize tpcds_answers tpcds_queries tpch_answers tpch_queries`)
+// TestAllowed: ordinary statements pass the check, whatever their names and strings look like.
+func TestAllowed(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
-	got, err := query(t.Context(), c, "SELECT DISTINCT function_name FROM duckdb_functions() WHERE function_type IN ('table', 'table_macro') ORDER BY 1")
-	if err != nil {
+	if err := c.AddView("pg_settings", nil, "SELECT 1 AS a, 2 AS b"); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range strings.Fields(got) {
-		if refused(name) == nil && !slices.Contains(harmless, name) {
-			t.Errorf("DuckDB has a new table function %s: refuse it, or add it to the list if it reads no files and changes nothing", name)
+	for _, text := range []string{
+		"FROM pg_settings", "FROM query_table(pg_settings)", "FROM histogram(pg_settings, a)", "SUMMARIZE pg_settings", "SHOW ALL TABLES", "SHOW TimeZone",
+		"SELECT current_setting('TimeZone'), 'read_csv(', 1 AS enable_logging;", "WITH RECURSIVE r AS (SELECT 1 AS n UNION SELECT n FROM r) FROM r",
+		"PIVOT pg_settings ON a", "PIVOT pg_settings ON a > 0, b IN (1, 2), (a + b) USING count(*) ORDER BY ALL", "PIVOT pg_settings ON a IN (SELECT 1) USING sum(b)",
+		"PIVOT pg_settings ON CASE WHEN a IN (1) THEN 'pragma' END GROUP BY b", "PIVOT (PIVOT pg_settings ON a) ON b", "EXPLAIN FROM information_schema.columns",
+		"WITH p AS (PIVOT pg_settings JOIN (SELECT 1 AS c) ON a = c ON b USING count(*)) FROM p", "PIVOT pg_settings JOIN (SELECT 1 AS a) USING (a) ON b",
+	} {
+		if _, err := query(t.Context(), c, text); err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+// TestAllowList fails if a new version of DuckDB has dropped a listed object, or has scalar functions that nobody has looked at.
+func TestAllowList(t *testing.T) {
+	c := open(t, Options{MemoryBytes: 64 << 20})
+	for o := range allowed() {
+		if names := c.db.builtins[o.kind]; names != nil && !names()[o.name] {
+			t.Errorf("DuckDB has no %s %s", o.kind, o.name)
+		}
+	}
+
+	refused := regexp.MustCompile(`^(__.*|(icu_)?collate_.*|current_(connection_id|query_id|transaction_id|setting)|(curr|next|set)val|write_log|` +
+		`duckdb_format_sql|json_serialize_plan|parse_duckdb_log_message|get_block_size|index_key|to_aggregate_state|variant_bytes_to_variant)$`)
+	const scalars = "SELECT string_agg(DISTINCT lower(function_name), ',') FROM duckdb_functions() WHERE function_type NOT IN ('table', 'table_macro', 'pragma')"
+	for name := range strings.SplitSeq(c.text(scalars), ",") {
+		if !allowed()[object{function, name}] && !refused.MatchString(name) && !strings.Contains(name, " ") {
+			t.Errorf("DuckDB has a new function %s: add it to allowed.txt, or to this test", name)
 		}
 	}
 }

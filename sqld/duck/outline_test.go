@@ -1,7 +1,6 @@
 package duck
 
 import (
-	"encoding/json"
 	"io/fs"
 	"maps"
 	"os"
@@ -74,8 +73,8 @@ func logicTests() (queries []string) {
 
 // compareOutline reports false if DuckDB has no syntax tree for a statement.
 func compareOutline(t *testing.T, c *Conn, s syntax.Statement) bool {
-	var tree map[string]any
-	if err := json.Unmarshal([]byte(c.tree(s.String())), &tree); err != nil || tree["error"] != false {
+	tree, err := c.parse(s.String())
+	if err != nil {
 		return false
 	}
 

@@ -1,52 +1,105 @@
 package duck
 
 import (
-	"fmt"
+	"crypto/rand"
 	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// DuckDB has no syntax tree for a PIVOT with inferred columns, because it expands it into several statements. Such statements
-// are checked by their words, which may reject more than necessary.
+// DuckDB cannot serialize a PIVOT that takes its columns from the data. So the check reads a copy that lists a column:
+//
+//	PIVOT sales ON year, country IN (FROM top) USING sum(total)
+//	PIVOT sales ON (year) IN (marker), country IN (marker, (FROM top)) USING sum(total)
+//
+// The tree must have each marker as a pivot entry. Then no insertion has changed a string or a name, whatever Tarn's scanner took
+// for one, and the tree has all parts of the original.
 
-func isPivot(t syntax.Token) bool { return t.Is("pivot") || t.Is("pivot_wider") }
-
-// checkPivot rejects a statement with a PIVOT that may do more than read tables. Quoted text is checked like the rest, so that
-// safety does not depend on agreeing with DuckDB about where quotes end.
-func checkPivot(text string) error {
-	s := syntax.First(strings.Map(withoutQuoting, text))
-	first := slices.IndexFunc(s.Tokens, func(t syntax.Token) bool { return !t.IsSymbol("(") })
-	if first < 0 || !slices.Contains([]string{"PIVOT", "PIVOT_WIDER", "SELECT", "FROM", "WITH", "DESCRIBE", "SUMMARIZE"}, s.Word(first)) {
-		return ErrOnlyReads
+// parsePivots is like parse, for a query with such PIVOTs.
+func (c *Conn) parsePivots(text string) ([]any, error) {
+	marker := "m" + rand.Text()
+	marked := withPivotEntries(text, marker)
+	if marked == text {
+		return nil, ErrOnlyReads
+	}
+	trees, err := c.parse(marked)
+	if err != nil {
+		return nil, ErrOnlyReads
 	}
 
-	exports := false
+	found := 0
+	eachObject(trees, func(node map[string]any) {
+		if entries := elements(node["entries"]); len(entries) > 0 && member(first(member(entries[0], "values")), "value") == marker {
+			found++
+		}
+	})
+	if found != strings.Count(marked, marker) {
+		return nil, unsupported("this PIVOT must list its columns: ON … IN (…)")
+	}
+	return trees, nil
+}
+
+// withPivotEntries adds an entry to each pivot column that has no list of entries. It only inserts text.
+func withPivotEntries(text, entry string) string {
+	s := syntax.First(text)
+	insertions := map[int]string{} // by byte offset
 	for i, t := range s.Tokens {
-		word := t.Name()
-		isCall := s.IsSymbol(i+1, "(")
-		if err := refused(word); err != nil && isCall {
-			return err
+		if !t.Is("pivot") && !t.Is("pivot_wider") {
+			continue
 		}
-
-		exports = exports || word == "export" || word == "import"
-		writes := slices.Contains([]string{"insert", "update", "delete", "merge", "copy", "truncate"}, word) && (s.IsSymbol(i-1, "(") || s.IsSymbol(i-1, ")"))
-		escapes := word == "u" && s.IsSymbol(i+1, "&") && s.Tokens[i+1].Start() == t.End() // U&"…" can spell any name
-		if writes || escapes || word == "pragma" || word == "database" && exports || word == "current_setting" && isCall {
-			return &Error{Kind: "Not implemented", Message: fmt.Sprintf("%q is not supported in a PIVOT that does not name its columns: ON … IN (…)", t.Text)}
+		for _, column := range pivotColumns(s, i) {
+			last := column[len(column)-1]
+			open := column[max(len(column)-2, 0)]
+			switch hasList := len(column) > 3 && s.Is(column[len(column)-3], "in") && s.IsSymbol(open, "("); {
+			case hasList && s.From(open+1).IsQuery():
+				insertions[s.Tokens[open].End()] += entry + ", ("
+				insertions[s.Tokens[last].Start()] += ")"
+			case !hasList:
+				insertions[s.Tokens[column[0]].Start()] += " ("
+				insertions[s.Tokens[last].End()] = ") IN (" + entry + ") " + insertions[s.Tokens[last].End()]
+			}
 		}
 	}
-	return nil
+
+	var b strings.Builder
+	for i := range len(text) {
+		b.WriteString(insertions[i])
+		b.WriteByte(text[i])
+	}
+	return b.String() + insertions[len(text)]
 }
 
-// withoutQuoting maps quotes and all characters that DuckDB may take for white space to spaces, and other punctuation to commas.
-func withoutQuoting(r rune) rune {
-	switch {
-	case r <= ' ' || r > '~' || strings.ContainsRune("'\"`$", r):
-		return ' '
-	case 'a' <= r|0x20 && r|0x20 <= 'z' || '0' <= r && r <= '9' || strings.ContainsRune("_()&", r):
-		return r
+// pivotColumns returns the items of the ON clause of the PIVOT at a token. Each has the indexes of its tokens outside brackets,
+// including the brackets.
+func pivotColumns(s syntax.Statement, pivot int) (columns [][]int) {
+	depth := 0
+	joins := 0 // that still need their ON or USING
+	for i := pivot + 1; i < len(s.Tokens); i++ {
+		nesting := s.Tokens[i].Nesting()
+		depth += nesting
+		word := s.Word(i)
+		if s.IsSymbol(i-1, ".") {
+			word = ""
+		}
+
+		switch {
+		case depth > max(nesting, 0):
+		case joins > 0 && (word == "ON" || word == "USING"):
+			joins--
+		case depth < 0 || slices.Contains(afterPivotColumns, word):
+			return slices.DeleteFunc(columns, func(c []int) bool { return len(c) == 0 })
+		case columns == nil && (word == "NATURAL" || word == "CROSS" || word == "POSITIONAL"):
+			joins--
+		case columns == nil && word == "JOIN":
+			joins++
+		case columns == nil && word == "ON" || columns != nil && s.IsSymbol(i, ","):
+			columns = append(columns, nil)
+		case columns != nil:
+			columns[len(columns)-1] = append(columns[len(columns)-1], i)
+		}
 	}
-	return ','
+	return slices.DeleteFunc(columns, func(c []int) bool { return len(c) == 0 })
 }
+
+var afterPivotColumns = []string{"USING", "GROUP", "ORDER", "LIMIT", "OFFSET", "FETCH", "UNION", "EXCEPT", "INTERSECT", "WHERE", "SELECT"}

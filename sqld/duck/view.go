@@ -38,12 +38,6 @@ func (c *Conn) checkSingle(text string) error {
 	return err
 }
 
-// tree returns DuckDB's JSON syntax tree for SQL text without comments. For a syntax error it returns DuckDB's error as JSON.
-func (c *Conn) tree(text string) string {
-	defer c.db.planning.prepare()()
-	return c.text("SELECT json_serialize_sql(" + quoteText(text) + ")")
-}
-
 // text runs a query that yields a single string, and returns that string, or "" after an error.
 func (c *Conn) text(query string) string {
 	var result duckdb.Result

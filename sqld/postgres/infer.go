@@ -46,7 +46,6 @@ func (s *session) inferTypes(ctx context.Context, st syntax.Statement, types []v
 		st = w.query()
 	}
 	inferCompared(st, types, func(probe syntax.Statement) map[int]arrow.DataType {
-		defer s.server.cfg.Watch(ctx)()
 		return s.catalog(s.settings.current).Parameters(ctx, probe)
 	})
 }

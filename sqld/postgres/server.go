@@ -1,9 +1,9 @@
 // Package postgres serves the PostgreSQL wire protocol, so that psql, BI tools and drivers can query a cluster.
 //
-//	s := postgres.New(postgres.Config{Dial: dial, DB: db, MaxSessions: 100})
+//	s := postgres.New(postgres.Config{Dial: dial, MaxSessions: 100})
 //	err := s.Serve(listener)
 //
-// Statements are forwarded to the nodes. Queries of PostgreSQL's system catalogs run in a local DuckDB; see package catalog.
+// All statements are forwarded to the nodes, even queries of the system catalogs, so this process evaluates no SQL.
 // Each session has its own node connection, which uses the session's password as its access token.
 package postgres
 
@@ -23,7 +23,6 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/sqld/budget"
-	"github.com/tarnlake/tarn/sqld/duck"
 )
 
 // Config describes a Server.
@@ -31,8 +30,6 @@ type Config struct {
 	Dial        func(ctx context.Context, token string) (*client.Client, error) // connects a session to a node
 	Tokens      bool                                                            // each session needs a token
 	TLS         *tls.Config                                                     // nil: no TLS
-	OpenDB      func() (*duck.DB, error)                                        // starts a DuckDB for the system catalogs
-	Watch       func(context.Context) (done func())                             // called before each step of that DuckDB, and done after it; may be nil
 	MaxSessions int
 	Memory      *budget.Budget
 	Logger      *slog.Logger
@@ -51,21 +48,13 @@ type Server struct {
 
 	mu       sync.Mutex
 	sessions map[uint32]*session
-	db       *duck.DB
 }
 
 // New returns a server that is not listening yet. Stop it with Close.
-func New(cfg Config) (*Server, error) {
-	db, err := cfg.OpenDB()
-	if err != nil {
-		return nil, err
-	}
-	if cfg.Watch == nil {
-		cfg.Watch = func(context.Context) func() { return func() {} }
-	}
+func New(cfg Config) *Server {
 	ctx, stop := context.WithCancel(context.Background())
 	port := share.NewPort(share.PortConfig{Anonymous: maxAnonymous, Users: cfg.MaxSessions, Linger: time.Second})
-	return &Server{cfg: cfg, port: port, ctx: ctx, stop: stop, sessions: map[uint32]*session{}, db: db}, nil
+	return &Server{cfg: cfg, port: port, ctx: ctx, stop: stop, sessions: map[uint32]*session{}}
 }
 
 // Serve accepts clients until the listener is closed.
@@ -91,29 +80,6 @@ func (s *Server) Serve(l net.Listener) error {
 func (s *Server) Close() {
 	s.stop()
 	s.running.Wait()
-	s.db.Close()
-}
-
-func (s *Server) catalogDB() *duck.DB {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.db
-}
-
-// renew replaces a DuckDB that refuses all statements after an internal error. Other sessions may still use
-// it, so it is not closed.
-func (s *Server) renew(failed *duck.DB) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.db != failed {
-		return
-	}
-	db, err := s.cfg.OpenDB()
-	if err != nil {
-		s.cfg.Logger.Error("starting DuckDB again", "error", err)
-		return
-	}
-	s.db = db
 }
 
 // serve serves one client.

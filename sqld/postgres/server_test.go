@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -24,7 +25,6 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/budget"
-	"github.com/tarnlake/tarn/sqld/duck"
 )
 
 // testLake is a node with a table, and a server for PostgreSQL's clients.
@@ -39,7 +39,7 @@ const orders = 3000 // rows of the table orders
 func startLake(t *testing.T, change func(*Config)) *testLake {
 	t.Helper()
 	quiet := slog.New(slog.NewTextHandler(io.Discard, nil))
-	n, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Logger: quiet})
+	n, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", SQLD: os.Args[0], Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,6 @@ func startLake(t *testing.T, change func(*Config)) *testLake {
 
 	cfg := Config{
 		Dial:        func(ctx context.Context, _ string) (*client.Client, error) { return client.Dial(ctx, n.Addr()) },
-		OpenDB:      func() (*duck.DB, error) { return duck.Open(duck.Options{MemoryBytes: 256 << 20, Threads: 1}) },
 		MaxSessions: 10,
 		Memory:      budget.New(2 << 30),
 		Logger:      quiet,
@@ -62,10 +61,7 @@ func startLake(t *testing.T, change func(*Config)) *testLake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := New(cfg)
 	go func() { _ = s.Serve(l) }()
 	t.Cleanup(func() {
 		l.Close()
@@ -327,23 +323,6 @@ func TestCancel(t *testing.T) {
 		case <-time.After(10 * time.Millisecond): // it may not have begun
 		}
 	}
-}
-
-// TestRenew: sessions go on with another DuckDB if one has failed.
-func TestRenew(t *testing.T) {
-	l := startLake(t, nil)
-	c := l.dial(t, "")
-	failed := l.catalogDB()
-	l.renew(failed)
-	next := l.catalogDB()
-	l.renew(failed) // by another session
-	if next == failed || l.catalogDB() != next {
-		t.Error("the DuckDB was not replaced once")
-	}
-	if got, err := ask(t, c, "SELECT relname FROM pg_class"); got != "orders" || err != nil {
-		t.Errorf("got %s, %v", got, err)
-	}
-	failed.Close()
 }
 
 // TestGone: the statement of a client that goes away ends.

@@ -14,7 +14,6 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
-	"github.com/tarnlake/tarn/sqld/lake"
 	"github.com/tarnlake/tarn/sqld/postgres/dialect"
 )
 
@@ -310,12 +309,7 @@ func (s *session) run(p *portal, work func() error) error {
 		defer timer.Stop()
 	}
 
-	db := s.server.catalogDB()
 	err := work()
-	if lake.IsFatal(err) {
-		s.server.cfg.Logger.Error("DuckDB has failed", "statement", p.statement.String(), "error", err)
-		s.server.renew(db)
-	}
 	if err != nil && p.job.changes != "" && p.rows != nil && s.tx.node == nil { // it has committed by itself
 		return fault.ResultLost(err)
 	}
@@ -347,7 +341,7 @@ func (s *session) exact(p *portal, err error) error {
 	if err == nil || coded(err).code != invalidParameter || !fault.IsCode(err, fault.InvalidArgument) {
 		return err
 	}
-	if st, _ := dialect.Normalize(p.statement, s.settings.database); s.server.catalogDB().Parses(st.String()) {
+	if s.catalog(nil).Parses(p.ctx, p.statement) {
 		return err
 	}
 	e := fault.FromError(err)

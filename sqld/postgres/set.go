@@ -141,7 +141,7 @@ func (s *session) show(st syntax.Statement) (j job, ok bool) {
 	case len(rest.Tokens) > 0:
 		return job{}, false
 	case name == "all":
-		j = s.planLocal(syntax.First("SELECT name, setting, short_desc AS description FROM pg_settings ORDER BY name"), nil)
+		j = s.planCatalog(syntax.First("SELECT name, setting, short_desc AS description FROM pg_settings ORDER BY name"), nil)
 		j.verb = "SHOW"
 		return j, true
 	}

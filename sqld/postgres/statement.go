@@ -29,10 +29,10 @@ func (s *session) planStatement(st syntax.Statement, parameters wire.Parameters)
 	return j
 }
 
-// planQuery routes a query to a node, or to the local catalog emulation if it reads system catalogs.
+// planQuery plans a query, with the catalog emulation if it reads system catalogs.
 func (s *session) planQuery(st syntax.Statement, parameters wire.Parameters) job {
 	if catalog.Knows(st) {
-		return s.planLocal(st, parameters)
+		return s.planCatalog(st, parameters)
 	}
 
 	j := s.planNode(st, parameters)

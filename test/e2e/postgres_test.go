@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"math"
 	"os"
@@ -73,33 +72,17 @@ func serveClients(t *testing.T, n *node, protocol string, flags ...string) (host
 	return found[1], found[2]
 }
 
-// TestHungryClient: if a client of PostgreSQL needs too much memory for a value, which DuckDB does not count, all clients
-// learn why their connections end, and can connect again.
+// TestHungryClient: a statement without tables runs in the user's process too, so its memory ends no session.
 func TestHungryClient(t *testing.T) {
 	t.Parallel()
-	n := startSQLNode(t)
-	host, port := serveClients(t, n, "PostgreSQL", "--memory", "512MiB")
-	connect := func() *pgx.Conn {
-		c, err := pgx.Connect(t.Context(), fmt.Sprintf("postgres://ana@%s:%s/lake", host, port))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { c.Close(context.Background()) })
-		return c
-	}
+	host, port := servePostgres(t, startSQLNode(t, "--sqld-memory", "64MiB"))
+	c := connectTo(t, fmt.Sprintf("postgres://ana@%s:%s/lake", host, port))
 
-	hungry := connect()
-	other := connect()
 	var got int64
-	for who, err := range map[string]error{
-		"the client": hungry.QueryRow(t.Context(), "SELECT list_sum(range(1000000000))").Scan(&got),
-		"another":    other.QueryRow(t.Context(), "SELECT 1").Scan(&got),
-	} {
-		if err == nil || !strings.Contains(err.Error(), "tarn-sqld is restarting: a statement has values that need") {
-			t.Errorf("%s got %v", who, err)
-		}
+	if err := c.QueryRow(t.Context(), "SELECT list_sum(range(1000000000))").Scan(&got); !strings.Contains(fmt.Sprint(err), "a statement has values that need") {
+		t.Errorf("got %v", err)
 	}
-	if err := connect().QueryRow(t.Context(), "SELECT 5").Scan(&got); err != nil || got != 5 {
+	if err := c.QueryRow(t.Context(), "SELECT 5").Scan(&got); err != nil || got != 5 {
 		t.Errorf("after that: got %d, %v", got, err)
 	}
 }

@@ -189,7 +189,7 @@ func TestKilledSQLD(t *testing.T) {
 				switch {
 				case err == nil && fmt.Sprint(got) == want:
 					answered.Add(1)
-				case fault.IsCode(err, fault.LimitExceeded) && strings.Contains(err.Error(), "tarn-sqld ended"):
+				case fault.IsCode(err, fault.Internal) && strings.Contains(err.Error(), "tarn-sqld ended"):
 					failed.Add(1)
 				default:
 					t.Errorf("got %v, %v; want %s or that tarn-sqld has ended", got, err, want)

@@ -35,7 +35,7 @@ type Relay struct {
 // request is the message with which a node asks another node to run a statement in its tarn-sqld.
 type request struct {
 	Statement wire.Forwarded  `json:"statement"`
-	Caller    auth.Principal  `json:"caller"`            // the statement uses this caller's rights and memory quota
+	Caller    auth.Principal  `json:"caller"`            // the statement uses this caller's rights, memory quota and process
 	Session   wire.SessionKey `json:"session,omitempty"` // of the caller
 	Schema    bool            `json:"schema,omitempty"`  // returns only the result schema
 	Probe     bool            `json:"probe,omitempty"`   // only checks that tarn-sqld is installed
@@ -155,7 +155,7 @@ func (r *Relay) Answer(ctx context.Context, text []byte, send func([]byte) error
 func (r *Relay) query(ctx context.Context, caller auth.Principal, statement wire.Forwarded, out func(*flight.FlightData) error) error {
 	id, done := r.Delegates.Begin(caller)
 	defer done()
-	return r.Own.Query(forOwn(ctx, id), statement, out)
+	return r.Own.Query(forOwn(ctx, id), caller, statement, out)
 }
 
 // forOwn returns the outgoing context for a call to the local tarn-sqld, with the caller's headers.
@@ -172,5 +172,5 @@ func forOwn(ctx context.Context, delegate string) context.Context {
 func (r *Relay) schema(ctx context.Context, caller auth.Principal, statement wire.Forwarded) ([]byte, error) {
 	id, done := r.Delegates.Begin(caller)
 	defer done()
-	return r.Own.Schema(forOwn(ctx, id), statement)
+	return r.Own.Schema(forOwn(ctx, id), caller, statement)
 }

@@ -2,123 +2,154 @@ package sidecar
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/inherit"
+	"github.com/tarnlake/tarn/internal/supervise"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 )
 
-// process is a started tarn-sqld child process with its connections.
+// process is the tarn-sqld child process of one user, with its connections.
 type process struct {
 	cfg    Config
+	user   auth.Principal
 	cmd    *exec.Cmd
-	conn   *grpc.ClientConn
 	flight flight.Client
-	serves net.Conn       // for the calls of the process
-	served sync.WaitGroup // these calls
 	output head
-	asked  atomic.Bool // stop was requested
+	cause  atomic.Pointer[error] // why the node has stopped the process; nil: it has not
 	ended  chan struct{}
-	err    error // exit error, valid after ended
+
+	// Guarded by Sidecar.mu.
+	statements int
+	share      int64 // bytes of memory, for its latest statement
+	lastUsed   time.Time
+}
+
+// run starts the process, reports the outcome to started, and returns when its calls have ended and its files are removed. It locks
+// its thread, because Linux sends Pdeathsig when the parent thread exits.
+func (p *process) run(started chan<- error) {
+	runtime.LockOSThread()
+	dir := filepath.Join(p.cfg.SpillDir, rand.Text())
+	calls, serves, err := p.start(dir)
+	if err != nil {
+		p.remove(dir)
+		started <- err
+		return
+	}
+	defer calls.Close()
+
+	var served sync.WaitGroup
+	defer served.Wait()
+	defer serves.Close()
+	served.Go(func() { p.cfg.Serve(inherit.Listener(serves)) })
+
+	pid := p.cmd.Process.Pid
+	supervise.Sacrifice(pid)
+	p.cfg.Logger.Info("tarn-sqld runs", "pid", pid, "user", p.user.Name, "landlock_abi", LandlockABI())
+	p.flight = flight.NewClientFromConn(calls, nil)
+	started <- nil
+
+	err = p.cmd.Wait()
+	p.remove(dir)
+	level := slog.LevelInfo
+	if cause := p.cause.Load(); cause == nil && err != nil || cause != nil && fault.IsCode(*cause, fault.LimitExceeded) {
+		level = slog.LevelWarn
+	}
+	p.cfg.Logger.Log(context.Background(), level, "tarn-sqld has ended", "pid", pid, "reason", p.reason())
+	close(p.ended)
 }
 
 // start starts tarn-sqld with two connections: one for calls to it, and one for its calls to the node.
-func start(cfg Config) (*process, error) {
-	if err := os.RemoveAll(cfg.SpillDir); err != nil {
-		return nil, err
-	}
-
-	calls, served, err := inherit.Pair()
+func (p *process) start(spillDir string) (calls *grpc.ClientConn, serves net.Conn, err error) {
+	toChild, served, err := inherit.Pair()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer served.Close()
 
 	serves, called, err := inherit.Pair()
 	if err != nil {
-		calls.Close()
-		return nil, err
+		toChild.Close()
+		return nil, nil, err
 	}
 	defer called.Close()
 
-	p := &process{cfg: cfg, serves: serves, ended: make(chan struct{})}
-	p.cmd = exec.Command(cfg.Path, "--memory-limit", fmt.Sprint(cfg.MemoryBytes), "--spill-dir", cfg.SpillDir, "--spill-limit", fmt.Sprint(cfg.SpillBytes))
+	calls, err = dial(toChild)
+	if err == nil {
+		err = p.exec(spillDir, served, called)
+	}
+	if err != nil {
+		toChild.Close()
+		serves.Close()
+		return nil, nil, err
+	}
+	calls.Connect() // so that closing calls closes toChild
+	return calls, serves, nil
+}
+
+// exec starts the program with the given files, followed by its Landlock ruleset.
+func (p *process) exec(spillDir string, files ...*os.File) error {
+	if err := os.MkdirAll(spillDir, 0o700); err != nil {
+		return err
+	}
+
+	p.cmd = exec.Command(p.cfg.Path, "--spill-dir", spillDir)
+	p.cmd.Stderr = &p.output
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	p.cmd.ExtraFiles = files
 	p.cmd.Env = []string{ // a minimal environment, without tokens or addresses
 		"PATH=" + os.Getenv("PATH"),
 		fmt.Sprintf("GOMAXPROCS=%d", runtime.GOMAXPROCS(0)), // it may use as many processors as the node
 	}
-	p.cmd.ExtraFiles = []*os.File{served, called}
-	p.cmd.Stderr = &p.output
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := p.run(); err != nil {
-		calls.Close()
-		serves.Close()
-		return nil, err
+	if failpoint.On(failpoint.SkipStatementCheck) {
+		p.cmd.Env = append(p.cmd.Env, fmt.Sprintf("TARN_FAILPOINT=%d", failpoint.SkipStatementCheck))
 	}
 
-	p.served.Go(func() { cfg.Serve(inherit.Listener(serves)) })
-	p.conn, err = dial(calls)
-	if err != nil {
-		p.stop()
-		return nil, err
-	}
-
-	p.flight = flight.NewClientFromConn(p.conn, nil)
-	cfg.Logger.Info("tarn-sqld runs", "pid", p.cmd.Process.Pid, "memory", cfg.MemoryBytes)
-	return p, nil
-}
-
-// run starts the process and waits for it on a locked thread, because Linux sends Pdeathsig when the parent thread exits.
-func (p *process) run() error {
-	started := make(chan error)
-	go func() {
-		runtime.LockOSThread()
-		err := p.cmd.Start()
-		started <- err
+	if LandlockABI() > 0 {
+		ruleset, err := newRuleset(spillDir)
 		if err != nil {
-			return
+			return err
 		}
-		p.err = p.cmd.Wait()
-		p.clean()
-	}()
-	return <-started
+		defer ruleset.Close()
+		p.cmd.Env = append(p.cmd.Env, fmt.Sprintf("TARN_LANDLOCK_FD=%d", 3+len(files)))
+		p.cmd.ExtraFiles = append(files, ruleset)
+	}
+	return p.cmd.Start()
 }
 
-// clean removes the temporary files of the process.
-func (p *process) clean() {
-	p.serves.Close()
-	if err := os.RemoveAll(p.cfg.SpillDir); err != nil {
+func (p *process) remove(spillDir string) {
+	if err := os.RemoveAll(spillDir); err != nil {
 		p.cfg.Logger.Warn("removing temporary files of tarn-sqld", "error", err)
 	}
-	p.cfg.Logger.Log(context.Background(), p.level(), "tarn-sqld has ended", "reason", p.reason())
-	close(p.ended)
 }
 
-func (p *process) level() slog.Level {
-	if p.err == nil || p.asked.Load() {
-		return slog.LevelInfo
-	}
-	return slog.LevelWarn
-}
-
-// reason returns why the process exited: its first line of output, which precedes any stack trace, or else its exit status.
-func (p *process) reason() string {
-	if text := p.output.first(); text != "" {
-		return text
-	}
-	return fmt.Sprint(p.cmd.ProcessState)
+// kill ends tarn-sqld, which has no state to save.
+func (p *process) kill() {
+	_ = p.cmd.Process.Kill() // it may have ended
 }
 
 func (p *process) hasEnded() bool {
@@ -130,15 +161,69 @@ func (p *process) hasEnded() bool {
 	}
 }
 
-// stop kills tarn-sqld, which has no state to save, and waits for its calls to end.
-func (p *process) stop() {
-	p.asked.Store(true)
-	_ = p.cmd.Process.Kill() // it may have ended
-	<-p.ended
-	p.served.Wait()
-	if p.conn != nil {
-		p.conn.Close()
+// reason returns why the process exited: the node's cause, or else its first line of output, which precedes any stack trace, or
+// else its exit status.
+func (p *process) reason() string {
+	if cause := p.cause.Load(); cause != nil {
+		return fault.FromError(*cause).Message
 	}
+	return cmp.Or(p.output.first(), p.cmd.ProcessState.String())
+}
+
+// query runs a statement, and sends the rows to out.
+func (p *process) query(ctx context.Context, statement wire.Forwarded, out func(*flight.FlightData) error) error {
+	request, err := json.Marshal(statement)
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	rows, err := p.flight.DoGet(ctx, &flight.Ticket{Ticket: request})
+	if err != nil {
+		return p.explain(err)
+	}
+
+	for {
+		data, err := rows.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return p.explain(err)
+		}
+		if err := out(data); err != nil {
+			return err
+		}
+	}
+}
+
+func (p *process) schema(ctx context.Context, statement wire.Forwarded) ([]byte, error) {
+	request, err := json.Marshal(statement)
+	if err != nil {
+		return nil, err
+	}
+	found, err := p.flight.GetSchema(ctx, &flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: request})
+	if err != nil {
+		return nil, p.explain(err)
+	}
+	return found.GetSchema(), nil
+}
+
+// explain replaces a connection error with the reason why tarn-sqld exited. The code of a crash is not fault.Unavailable, because
+// clients would retry the statement on the next node.
+func (p *process) explain(err error) error {
+	if !p.hasEnded() && (status.Code(err) != codes.Unavailable || fault.FromError(err).Unwrap() == nil) {
+		return err
+	}
+	p.kill()
+	<-p.ended
+
+	if cause := p.cause.Load(); cause != nil {
+		return *cause
+	}
+	return fault.Errorf(fault.Internal, "tarn-sqld ended while it worked on this statement (%s)", p.reason()).
+		WithHint("run the statement again; if the process was killed, dmesg shows whether the machine ran out of memory")
 }
 
 // dial returns a client for the process at the other end of conn.

@@ -1,60 +1,72 @@
-// Package sidecar runs tarn-sqld beside a node, as a child process that may crash or run out of memory
-// without harm to the node. The process starts with the first statement, and again after a crash.
+// Package sidecar runs tarn-sqld beside a node, in child processes that may crash or run out of memory without harm to the node.
+// Each user has a separate process, which starts with the user's first statement and never serves another user.
 //
 //	s := sidecar.New(sidecar.Config{Path: "/usr/bin/tarn-sqld", SpillDir: dir, MemoryBytes: 1 << 30, Serve: serve})
 //	defer s.Close()
-//	err := s.Query(ctx, wire.Forward("SELECT …"), stream)
+//	err := s.Query(ctx, caller, wire.Forward("SELECT …"), send)
+//
+// A user is a token or a certificate, identified by its id, because names can be reused.
 package sidecar
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/fault"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/metadata"
 )
 
-// Config configures the tarn-sqld process.
+// Config configures the tarn-sqld processes.
 type Config struct {
-	Path        string // tarn-sqld executable
-	SpillDir    string // for data that does not fit in memory; removed before each start and after each exit
-	SpillBytes  int64
-	MemoryBytes int64
-	Serve       func(net.Listener) // answers the calls of the process, until the listener is closed
+	Path        string             // tarn-sqld executable
+	SpillDir    string             // has a directory for each process, for data that does not fit in memory; removed by New and Close
+	SpillBytes  int64              // for all processes together
+	MemoryBytes int64              // for all processes together
+	Serve       func(net.Listener) // answers the calls of a process, until the listener is closed
 	Logger      *slog.Logger
+
+	// Recheck rejects a user whose token or certificate is no longer valid. It is nil on a node without logins, which has one user.
+	Recheck func(auth.Principal) error
 }
 
-// Sidecar starts tarn-sqld on demand. It is safe for concurrent use.
+// Sidecar starts tarn-sqld processes on demand. It is safe for concurrent use.
 type Sidecar struct {
-	cfg     Config
-	mu      sync.Mutex
-	current *process // nil: never started
-	closed  bool
+	cfg       Config
+	scheduler *scheduler
+	running   sync.WaitGroup // processes, until their files are removed
+
+	mu        sync.Mutex
+	processes map[string]*process // by user id
+	watching  bool
+	closed    bool
 }
 
-// New returns a Sidecar without starting the process. It removes temporary files left by a killed node.
+// New returns a Sidecar without starting a process. It removes temporary files left by a killed node.
 func New(cfg Config) *Sidecar {
-	_ = os.RemoveAll(cfg.SpillDir) // start tries again, and returns the error
-	return &Sidecar{cfg: cfg}
+	_ = os.RemoveAll(cfg.SpillDir) // no process gets an existing directory
+	return &Sidecar{cfg: cfg, scheduler: newScheduler(cfg.MemoryBytes, cfg.Recheck != nil), processes: map[string]*process{}}
 }
 
-// Close stops tarn-sqld.
+var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
+
+// Close stops all processes.
 func (s *Sidecar) Close() {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.closed = true
-	if s.current != nil {
-		s.current.stop()
+	for _, p := range s.processes {
+		s.stop(p, errStopping)
 	}
+	s.mu.Unlock()
+
+	s.running.Wait()
+	_ = os.Remove(s.cfg.SpillDir) // it may never have been created
 }
 
 // Installed reports whether the tarn-sqld executable exists.
@@ -63,87 +75,142 @@ func (s *Sidecar) Installed() bool {
 	return err == nil
 }
 
-// running returns the tarn-sqld process, starting it if necessary.
-func (s *Sidecar) running() (*process, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed {
-		return nil, fault.Errorf(fault.Unavailable, "the node is stopping")
+// Query runs a statement in the user's process, and sends the rows to out. It waits while other users have all the memory. The
+// gRPC metadata in ctx is passed on.
+func (s *Sidecar) Query(ctx context.Context, user auth.Principal, statement wire.Forwarded, out func(*flight.FlightData) error) error {
+	demand := fairShare
+	if statement.Postgres != nil {
+		demand = smallShare
 	}
-
-	if s.current != nil {
-		if !s.current.hasEnded() {
-			return s.current, nil
-		}
-		s.current.stop() // closes its connections
-	}
-
-	p, err := start(s.cfg)
-	if err != nil {
-		return nil, fault.Errorf(fault.Internal, "starting %s: %w", s.cfg.Path, err)
-	}
-
-	s.current = p
-	return p, nil
-}
-
-// Query runs a statement in tarn-sqld, and sends the rows to out. The gRPC metadata in ctx is passed on.
-func (s *Sidecar) Query(ctx context.Context, statement wire.Forwarded, out func(*flight.FlightData) error) error {
-	p, request, err := s.begin(statement)
-	if err != nil {
-		return err
-	}
-
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	rows, err := p.flight.DoGet(ctx, &flight.Ticket{Ticket: request})
-	if err != nil {
-		return p.explain(err)
-	}
-
-	for {
-		data, err := rows.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return p.explain(err)
-		}
-		if err := out(data); err != nil {
-			return err
-		}
-	}
+	return s.run(ctx, user, demand, func(p *process, t *ticket) (sent bool, err error) {
+		err = p.query(ctx, s.withLimits(statement, t), func(m *flight.FlightData) error {
+			sent = true
+			defer s.scheduler.stall(t)()
+			return out(m)
+		})
+		return sent, err
+	})
 }
 
 // Schema returns the result schema of a statement, as GetSchema does.
-func (s *Sidecar) Schema(ctx context.Context, statement wire.Forwarded) ([]byte, error) {
-	p, request, err := s.begin(statement)
+func (s *Sidecar) Schema(ctx context.Context, user auth.Principal, statement wire.Forwarded) (found []byte, err error) {
+	err = s.run(ctx, user, smallShare, func(p *process, t *ticket) (_ bool, err error) {
+		found, err = p.schema(ctx, s.withLimits(statement, t))
+		return false, err
+	})
+	return found, err
+}
+
+// withLimits adds the user's share of the memory to a statement, and the same fraction of the spill space.
+func (s *Sidecar) withLimits(statement wire.Forwarded, t *ticket) wire.Forwarded {
+	statement.MemoryBytes = t.share
+	statement.SpillBytes = int64(float64(t.share) / float64(s.cfg.MemoryBytes) * float64(s.cfg.SpillBytes))
+	return statement
+}
+
+// call runs an admitted statement. sent reports whether a part of the result has reached the consumer.
+type call func(*process, *ticket) (sent bool, err error)
+
+// run calls the user's process. If a partial share is not enough, it repeats the call with the full share. That is safe, because
+// tarn-sqld only reads.
+func (s *Sidecar) run(ctx context.Context, user auth.Principal, demand demand, f call) error {
+	if s.cfg.Recheck == nil {
+		user = auth.Principal{}
+	}
+
+	t := &ticket{user: user.ID, demand: demand, nested: len(metadata.ValueFromIncomingContext(ctx, wire.DelegateHeader)) > 0}
+	final, err := s.attempt(ctx, user, t, f)
+	if !final && t.share < s.scheduler.full && fault.IsCode(err, fault.LimitExceeded) {
+		_, err = s.attempt(ctx, user, &ticket{user: t.user, demand: fullShare, nested: t.nested}, f)
+	}
+	return err
+}
+
+// attempt waits for a share, and calls the user's process. final is true if the call must not be repeated.
+func (s *Sidecar) attempt(ctx context.Context, user auth.Principal, t *ticket, f call) (final bool, _ error) {
+	if err := s.scheduler.admit(ctx, t); err != nil {
+		return true, fault.Errorf(fault.FromError(err).Code, "the statement was waiting for memory that other users have in tarn-sqld: %w", err).
+			WithHint("try again later, or raise --sqld-memory of the node")
+	}
+	defer s.scheduler.release(t)
+
+	p, err := s.acquire(user, t.share)
 	if err != nil {
+		return true, err
+	}
+	defer s.release(p)
+
+	sent, err := f(p, t)
+	return sent || p.hasEnded(), err
+}
+
+// acquire returns the user's process, starting it if necessary. The caller must release it.
+func (s *Sidecar) acquire(user auth.Principal, share int64) (*process, error) {
+	if err := s.recheck(user); err != nil {
 		return nil, err
 	}
-	found, err := p.flight.GetSchema(ctx, &flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: request})
-	if err != nil {
-		return nil, p.explain(err)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return nil, errStopping
 	}
-	return found.GetSchema(), nil
+
+	p := s.processes[user.ID]
+	if p == nil || p.hasEnded() {
+		var err error
+		p, err = s.start(user)
+		if err != nil {
+			return nil, fault.Errorf(fault.Internal, "starting %s: %w", s.cfg.Path, err)
+		}
+	}
+	p.statements++
+	p.share = share
+	return p, nil
 }
 
-func (s *Sidecar) begin(statement wire.Forwarded) (*process, []byte, error) {
-	request, err := json.Marshal(statement)
-	if err != nil {
-		return nil, nil, err
-	}
-	p, err := s.running()
-	return p, request, err
+func (s *Sidecar) release(p *process) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p.statements--
+	p.lastUsed = time.Now()
 }
 
-// explain replaces a connection error with the reason why tarn-sqld exited. The code is not fault.Unavailable, because clients
-// would retry the statement on the next node.
-func (p *process) explain(err error) error {
-	if s, ok := status.FromError(err); !ok || s.Code() != codes.Unavailable || fault.FromError(err).Unwrap() == nil {
-		return err
+func (s *Sidecar) recheck(user auth.Principal) error {
+	if s.cfg.Recheck == nil {
+		return nil
 	}
-	p.stop()
-	return fault.Errorf(fault.LimitExceeded, "tarn-sqld ended while it worked on this statement (%s)", p.reason()).
-		WithHint("run the statement again; if it fails again, it needs too much memory: select fewer rows, or raise --sqld-memory of the node")
+	return s.cfg.Recheck(user)
+}
+
+// start starts a process for a user. The caller holds s.mu.
+func (s *Sidecar) start(user auth.Principal) (*process, error) {
+	p := &process{cfg: s.cfg, user: user, ended: make(chan struct{})}
+	started := make(chan error)
+	s.running.Go(func() {
+		p.run(started)
+
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.processes[user.ID] == p {
+			delete(s.processes, user.ID)
+		}
+	})
+	if err := <-started; err != nil {
+		return nil, err
+	}
+
+	s.processes[user.ID] = p
+	if !s.watching {
+		s.watching = true
+		go s.watch()
+	}
+	return p, nil
+}
+
+// stop kills a process, whose statements then fail with cause. The caller holds s.mu.
+func (s *Sidecar) stop(p *process, cause error) {
+	delete(s.processes, p.user.ID)
+	p.cause.Store(&cause)
+	p.kill()
 }

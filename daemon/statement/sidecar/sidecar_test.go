@@ -6,15 +6,20 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/inherit"
 	"google.golang.org/grpc"
@@ -22,7 +27,7 @@ import (
 
 // TestMain is also tarn-sqld for these tests: the program with its flags.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == "--memory-limit" {
+	if len(os.Args) > 1 && os.Args[1] == "--spill-dir" {
 		conn, err := inherit.Conn(3)
 		if err != nil {
 			panic(err)
@@ -35,7 +40,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// echo returns each statement as a row, except for three that test failures: crash, wait and refuse.
+// echo returns each statement as a row, except for those that test failures.
 type echo struct{ flight.BaseFlightServer }
 
 func (*echo) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
@@ -47,6 +52,18 @@ func (*echo) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServer) er
 	case "crash":
 		fmt.Fprintln(os.Stderr, "panic: on purpose\n\na stack trace")
 		os.Exit(2)
+	case "kill":
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+		select {}
+	case "spill":
+		return os.WriteFile(filepath.Join(os.Args[2], "rows"), nil, 0o600)
+	case "large":
+		if s.MemoryBytes < 512<<20 {
+			return fault.Errorf(fault.LimitExceeded, "out of memory")
+		}
+	case "hold":
+		_ = stream.Send(&flight.FlightData{})
+		fallthrough
 	case "wait":
 		<-stream.Context().Done()
 		return stream.Context().Err()
@@ -56,6 +73,9 @@ func (*echo) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServer) er
 	return stream.Send(&flight.FlightData{DataBody: fmt.Appendf(nil, "%s in %d", s.SQL, os.Getpid())})
 }
 
+// revoked has the ids of revoked users, after the name of their test.
+var revoked sync.Map
+
 func newSidecar(t *testing.T) *Sidecar {
 	t.Helper()
 	path, err := os.Executable()
@@ -64,6 +84,12 @@ func newSidecar(t *testing.T) *Sidecar {
 	}
 	s := New(Config{
 		Path: path, SpillDir: filepath.Join(t.TempDir(), "spill"), MemoryBytes: 1 << 30, Logger: slog.New(slog.DiscardHandler),
+		Recheck: func(p auth.Principal) error {
+			if _, ok := revoked.Load(t.Name() + p.ID); ok {
+				return fault.Errorf(fault.Unauthenticated, "revoked")
+			}
+			return nil
+		},
 		Serve: func(l net.Listener) { // as a server without calls
 			conn, err := l.Accept()
 			if err == nil {
@@ -75,8 +101,13 @@ func newSidecar(t *testing.T) *Sidecar {
 	return s
 }
 
-func ask(ctx context.Context, s *Sidecar, statement string) (answer string, err error) {
-	err = s.Query(ctx, wire.Forward(statement), func(m *flight.FlightData) error {
+func ask(ctx context.Context, s *Sidecar, statement string) (string, error) {
+	return askAs(ctx, s, "1", statement)
+}
+
+// askAs runs a statement with a token id. All tokens have the same name.
+func askAs(ctx context.Context, s *Sidecar, id, statement string) (answer string, err error) {
+	err = s.Query(ctx, auth.Principal{Name: "ana", ID: id}, wire.Forward(statement), func(m *flight.FlightData) error {
 		answer += string(m.DataBody)
 		return nil
 	})
@@ -105,9 +136,6 @@ func TestAnswers(t *testing.T) {
 // run. The next one has a new process.
 func TestCrash(t *testing.T) {
 	s := newSidecar(t)
-	if err := os.MkdirAll(s.cfg.SpillDir, 0o700); err != nil { // of an earlier run
-		t.Fatal(err)
-	}
 	before, err := ask(t.Context(), s, "x")
 	if err != nil {
 		t.Fatal(err)
@@ -121,15 +149,15 @@ func TestCrash(t *testing.T) {
 		})
 	}
 	_, err = ask(t.Context(), s, "crash")
-	if !fault.IsCode(err, fault.LimitExceeded) || !strings.Contains(err.Error(), "(panic: on purpose)") {
+	if !fault.IsCode(err, fault.Internal) || !strings.Contains(err.Error(), "(panic: on purpose)") {
 		t.Errorf("got %v; want an error with the reason", err)
 	}
 	after, err := ask(t.Context(), s, "x")
 	if err != nil || after == before {
 		t.Errorf("got %q, %v; want an answer of another process than %q", after, err, before)
 	}
-	if _, err := os.Stat(s.cfg.SpillDir); !os.IsNotExist(err) {
-		t.Errorf("old temporary files: got %v; want none", err)
+	if _, err := ask(t.Context(), s, "kill"); !fault.IsCode(err, fault.Internal) || !strings.Contains(err.Error(), "(signal: killed)") {
+		t.Errorf("got %v; want an error with the signal", err)
 	}
 	s.Close()
 	others.Wait()
@@ -152,5 +180,92 @@ func TestCanceled(t *testing.T) {
 	}
 	if _, err := ask(t.Context(), s, "x"); err != nil {
 		t.Errorf("after a canceled call: %v", err)
+	}
+}
+
+// hold starts a statement that runs until ctx ends. The channel gets its error.
+func hold(ctx context.Context, s *Sidecar, id string) <-chan error {
+	steps := make(chan error, 2)
+	go func() {
+		steps <- s.Query(ctx, auth.Principal{ID: id}, wire.Forward("hold"), func(*flight.FlightData) error {
+			steps <- nil
+			return nil
+		})
+	}()
+	<-steps
+	return steps
+}
+
+// TestUsers: each token has a process, which ends with the token and leaves no files. Other users do not notice that.
+func TestUsers(t *testing.T) {
+	s := newSidecar(t)
+	t.Cleanup(revoked.Clear)
+	first, _ := askAs(t.Context(), s, "1", "x")
+	second, _ := askAs(t.Context(), s, "2", "x")
+	if first == second {
+		t.Fatalf("both users got %q", first)
+	}
+
+	if _, err := askAs(t.Context(), s, "1", "spill"); err != nil {
+		t.Fatal(err)
+	}
+	running := hold(t.Context(), s, "1")
+	revoked.Store(t.Name()+"1", true)
+	if err := <-running; !fault.IsCode(err, fault.Unauthenticated) {
+		t.Errorf("the statement of a revoked user: got %v", err)
+	}
+	if left, _ := filepath.Glob(filepath.Join(s.cfg.SpillDir, "*", "*")); len(left) > 0 {
+		t.Errorf("files of a revoked user: %v", left)
+	}
+	if got, err := askAs(t.Context(), s, "2", "x"); got != second {
+		t.Errorf("the other user got %q, %v; want %q", got, err, second)
+	}
+}
+
+// TestLargeStatement: a statement that needs more than its share waits for the full share, and runs again.
+func TestLargeStatement(t *testing.T) {
+	s := newSidecar(t)
+	ctx, finish := context.WithCancel(t.Context())
+	hold(ctx, s, "1")
+	go func() {
+		defer finish()
+		for waiting := 0; waiting == 0 && ctx.Err() == nil; time.Sleep(time.Millisecond) {
+			s.scheduler.update("", func(*account) { waiting = len(s.scheduler.queue) })
+		}
+	}()
+	if _, err := askAs(t.Context(), s, "2", "large"); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestMemoryOfAll: idle processes give way, and only the process that exceeds the hard limit loses its statement.
+func TestMemoryOfAll(t *testing.T) {
+	s := newSidecar(t)
+	limit := func(mib map[string]int64) string {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		byPID := map[int]int64{}
+		for id, p := range s.processes {
+			byPID[p.cmd.Process.Pid] = mib[id] << 20
+		}
+		s.limitMemory(func(pid int) int64 { return byPID[pid] })
+		return fmt.Sprint(slices.Sorted(maps.Keys(s.processes)))
+	}
+	for _, id := range []string{"old", "recent"} {
+		if _, err := askAs(t.Context(), s, id, "x"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hold(t.Context(), s, "busy")
+	hungry := hold(t.Context(), s, "hungry")
+
+	if got := limit(map[string]int64{"old": 100, "recent": 100, "busy": 900}); got != "[busy hungry recent]" {
+		t.Errorf("above the limit, %s remain", got)
+	}
+	if got := limit(map[string]int64{"busy": 1300, "hungry": 1100}); got != "[busy]" {
+		t.Errorf("above the hard limit, %s remain", got)
+	}
+	if err := <-hungry; !fault.IsCode(err, fault.LimitExceeded) {
+		t.Errorf("got %v; want that the limit is exceeded", err)
 	}
 }

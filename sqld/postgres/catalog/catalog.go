@@ -1,13 +1,13 @@
 // Package catalog emulates PostgreSQL's system catalogs, for commands such as \d in psql. DuckDB runs the queries on views that
 // have PostgreSQL's names and columns and describe the cluster's tables.
 //
-//	c := catalog.New(db, node, catalog.Session{User: "ana", Database: "shop"})
-//	rows, err := c.Query(ctx, syntax.Split("SELECT relname FROM pg_catalog.pg_class")[0], nil)
+// The PostgreSQL port translates a query with a Catalog, and sends it to a node. The user's tarn-sqld process runs it with Extend.
 package catalog
 
 import (
 	"context"
 	"slices"
+	"strconv"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -20,54 +20,62 @@ import (
 )
 
 // Session holds the client's identity and settings as the system catalogs report them.
-type Session struct {
-	User     string
-	Database string
-	Settings map[string]string
+type Session = wire.PostgresSession
+
+// Catalog translates and analyzes the statements of one session.
+type Catalog struct {
+	Node     *client.Client
+	Session  Session
 	TimeZone string // as in wire.Statement
 }
 
-// Catalog runs the system catalog queries of one session.
-type Catalog struct {
-	session Session
-	engine  *lake.Engine
-	tables  *lake.Engine // without the system catalogs
-}
-
-// New returns the emulated system catalogs for a session, which describe the cluster's tables and views.
-func New(db *duck.DB, node *client.Client, s Session) *Catalog {
-	c := &Catalog{session: s, tables: lake.New(db, node)}
-	c.engine = c.tables.With(c)
-	return c
-}
-
-// Query starts a translated query on the emulated system catalogs. The caller must close the result.
-func (c *Catalog) Query(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (*lake.Answer, error) {
-	return c.engine.Query(ctx, c.translate(st, parameters))
-}
-
-// Schema returns a statement's columns.
-func (c *Catalog) Schema(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (*arrow.Schema, error) {
-	return c.engine.Schema(ctx, c.translate(st, parameters))
+// Statement returns the request that runs a query in Tarn's dialect on the emulated system catalogs.
+func (c *Catalog) Statement(st syntax.Statement, parameters wire.Parameters) wire.Statement {
+	session := c.Session
+	return wire.Statement{SQL: translate(st, session), Parameters: parameters, TimeZone: c.TimeZone, Postgres: &session}
 }
 
 // Parameters returns the parameter types of a statement by number, as far as they can be inferred.
 func (c *Catalog) Parameters(ctx context.Context, st syntax.Statement) map[int]arrow.DataType {
-	st, err := dialect.Normalize(st, c.session.Database)
+	st, err := dialect.Normalize(st, c.Session.Database)
 	if err != nil || len(st.Tokens) == 0 {
 		return nil
 	}
-	return c.engine.Parameters(ctx, c.translate(st, nil))
+
+	request := c.Statement(st, nil)
+	request.Postgres.Probe = wire.ProbeParameters
+	found, err := c.Node.Schema(ctx, request)
+	if err != nil {
+		return nil
+	}
+
+	types := map[int]arrow.DataType{}
+	for _, f := range found.Fields() {
+		number, _ := strconv.Atoi(f.Name)
+		types[number] = f.Type
+	}
+	return types
 }
 
-func (c *Catalog) translate(st syntax.Statement, parameters wire.Parameters) wire.Forwarded {
-	return wire.Forwarded{Statement: wire.Statement{SQL: translate(st, c.session), Parameters: parameters, TimeZone: c.session.TimeZone}}
+// Parses reports whether a statement is syntactically valid for DuckDB. It is also true if that is unknown.
+func (c *Catalog) Parses(ctx context.Context, st syntax.Statement) bool {
+	st, _ = dialect.Normalize(st, c.Session.Database)
+	problems, err := c.Node.Schema(ctx, wire.Statement{SQL: st.String(), Postgres: &Session{Probe: wire.ProbeSyntax}})
+	return err != nil || problems.NumFields() == 0
+}
+
+// Extend returns an engine that also has the system catalogs of a session.
+func Extend(tables *lake.Engine, s Session) *lake.Engine { return tables.With(extension{tables, s}) }
+
+type extension struct {
+	tables  *lake.Engine // without the system catalogs
+	session Session
 }
 
 // Extend implements lake.Extension: it adds the views and functions that a statement names.
-func (c *Catalog) Extend(ctx context.Context, conn *duck.Conn, text string, all wire.TableList) error {
-	d := &definer{conn: conn, session: c.session, objects: newObjects(all), done: map[string]bool{}}
-	d.views = sync.OnceValues(func() (map[string]*arrow.Schema, error) { return c.tables.ViewColumns(ctx, all.Views) })
+func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string, all wire.TableList) error {
+	d := &definer{conn: conn, session: x.session, objects: newObjects(all), done: map[string]bool{}}
+	d.views = sync.OnceValues(func() (map[string]*arrow.Schema, error) { return x.tables.ViewColumns(ctx, all.Views) })
 	for _, st := range syntax.Split(text) {
 		if err := d.define(st); err != nil {
 			return err

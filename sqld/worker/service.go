@@ -1,24 +1,67 @@
-package main
+package worker
 
 import (
 	"context"
 	"encoding/json"
 	"io"
+	"runtime/debug"
+	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/sqld/duck"
 	"github.com/tarnlake/tarn/sqld/lake"
+	"github.com/tarnlake/tarn/sqld/postgres/catalog"
 	"google.golang.org/grpc/metadata"
 )
 
 // service is the Flight service that the parent node calls. Tickets and commands are a wire.Forwarded in JSON.
 type service struct {
 	flight.BaseFlightServer
+	db     *duck.DB
 	engine *lake.Engine
+
+	mu          sync.Mutex
+	running     int   // statements
+	memoryBytes int64 // the current limit
+}
+
+// begin applies the limits that the node has sent with a statement. The caller must call end.
+func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if limit := statement.MemoryBytes; limit > s.memoryBytes || limit < s.memoryBytes && s.running == 0 { // requests may overtake each other
+		if err := s.db.SetLimits(limit/4*3, statement.SpillBytes); err != nil {
+			exit("cannot change the memory limit: %v", err)
+		}
+		debug.SetMemoryLimit(max(limit/4, minHeap)) // for the rows that come from the node
+		s.memoryBytes = limit
+	}
+
+	s.running++
+	ended := guardEnd(ctx)
+	return func() {
+		ended()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.running--
+	}
+}
+
+// minHeap is the smallest memory limit, in bytes, at which Go's garbage collector does not run all the time.
+const minHeap = 32 << 20
+
+// engineFor returns the engine with the system catalogs that a statement expects.
+func (s *service) engineFor(statement wire.Forwarded) *lake.Engine {
+	if statement.Postgres == nil {
+		return s.engine
+	}
+	return catalog.Extend(s.engine, *statement.Postgres)
 }
 
 // maxSend limits the size of a Flight message, in bytes, as on a node.
@@ -31,8 +74,8 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 		return err
 	}
 
-	defer guardEnd(stream.Context())()
-	answer, err := s.engine.Query(delegated(stream.Context()), statement)
+	defer s.begin(stream.Context(), statement)()
+	answer, err := s.engineFor(statement).Query(delegated(stream.Context()), statement)
 	if err != nil {
 		return checked(err)
 	}
@@ -57,7 +100,7 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 // new one.
 func checked(err error) error {
 	if lake.IsFatal(err) {
-		end("%v", err)
+		exit("%v", err)
 	}
 	return fault.FromError(err)
 }
@@ -78,12 +121,33 @@ func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*f
 	if err != nil {
 		return nil, err
 	}
-	defer guardEnd(ctx)()
-	found, err := s.engine.Schema(delegated(ctx), statement)
+	defer s.begin(ctx, statement)()
+	found, err := s.describe(delegated(ctx), statement)
 	if err != nil {
 		return nil, checked(err)
 	}
 	return &flight.SchemaResult{Schema: flight.SerializeSchema(found, memory.DefaultAllocator)}, nil
+}
+
+// describe returns a statement's result schema, or the answer to its probe.
+func (s *service) describe(ctx context.Context, statement wire.Forwarded) (*arrow.Schema, error) {
+	engine := s.engineFor(statement)
+	if statement.Postgres == nil || statement.Postgres.Probe == "" {
+		return engine.Schema(ctx, statement)
+	}
+
+	var fields []arrow.Field
+	switch statement.Postgres.Probe {
+	case wire.ProbeParameters:
+		for number, t := range engine.Parameters(ctx, statement) {
+			fields = append(fields, arrow.Field{Name: strconv.Itoa(number), Type: t})
+		}
+	case wire.ProbeSyntax:
+		if !s.db.Parses(statement.SQL) {
+			fields = append(fields, arrow.Field{Name: "syntax error", Type: arrow.Null})
+		}
+	}
+	return arrow.NewSchema(fields, nil), nil
 }
 
 func parse(request []byte) (s wire.Forwarded, err error) {
@@ -91,6 +155,9 @@ func parse(request []byte) (s wire.Forwarded, err error) {
 		return s, fault.Errorf(fault.Internal, "cannot decode the statement from the node: %w", err)
 	}
 	s.SQL = strings.ToValidUTF8(s.SQL, "\uFFFD")
+	if s.Postgres != nil {
+		s.Refusal = nil // the node has not parsed the statement
+	}
 	return s, nil
 }
 

@@ -1,0 +1,40 @@
+package postgres
+
+import (
+	"context"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/sqld/postgres/catalog"
+)
+
+// planCatalog plans a query of the system catalogs.
+func (s *session) planCatalog(st syntax.Statement, parameters wire.Parameters) job {
+	return job{
+		verb: "SELECT",
+		schema: func(ctx context.Context) (*arrow.Schema, error) {
+			query, err := s.translate(ctx, st, parameters)
+			if err != nil {
+				return nil, err
+			}
+			return s.node.Schema(ctx, s.catalog(s.settings.current).Statement(query, parameters))
+		},
+		open: func(ctx context.Context) (source, error) {
+			query, err := s.translate(ctx, st, parameters)
+			if err != nil {
+				return nil, err
+			}
+			query, seen, err := s.setConfig(query, parameters)
+			if err != nil {
+				return nil, err
+			}
+			return queryNode(ctx, s.node, s.catalog(seen).Statement(query, parameters))
+		},
+	}
+}
+
+func (s *session) catalog(settings map[string]string) *catalog.Catalog {
+	described := catalog.Session{User: s.settings.user, Database: s.settings.database, Settings: settings}
+	return &catalog.Catalog{Node: s.node, Session: described, TimeZone: s.settings.zone().String()}
+}
