@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -51,6 +52,19 @@ var translations = []struct{ text, want string }{
 func translated(text string) (string, error) {
 	st, err := Translate(syntax.First(text), session)
 	return strings.Join(strings.Fields(st.String()), " "), err
+}
+
+// TestTimeTravelKeepsNanoseconds: errors name kept times with nanoseconds, and a rounded time may select another version.
+func TestTimeTravelKeepsNanoseconds(t *testing.T) {
+	for _, format := range []string{
+		"FROM t AS OF TIMESTAMP %s", "FROM t a AS OF TIMESTAMP %s::timestamptz", "FROM t AT (TIMESTAMP => TIMESTAMPTZ %s)",
+		"RESTORE TABLE t TO TIMESTAMP %s", "CREATE TABLE u CLONE shop.t TIMESTAMP %s", "CREATE TABLE u CLONE t TIMESTAMP AS OF TIMESTAMP %s",
+	} {
+		text := fmt.Sprintf(format, "'2026-01-02T03:04:05.123456789Z'")
+		if got, err := translated(text); err != nil || got != text {
+			t.Errorf("got %s, %v; want %s", got, err, text)
+		}
+	}
 }
 
 func TestTranslate(t *testing.T) {

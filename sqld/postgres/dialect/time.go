@@ -43,7 +43,7 @@ func truncations(e *editor, i int, s Session) {
 func (e *editor) roundFraction(c cast, text string) {
 	whole, fraction, _ := strings.Cut(text, ".")
 	rest := strings.TrimLeft(fraction, "0123456789")
-	if len(fraction)-len(rest) <= 6 || e.IsSymbol(c.target.start+1, "(") {
+	if len(fraction)-len(rest) <= 6 || e.IsSymbol(c.target.start+1, "(") || e.isTimeTravel(c.whole.start) {
 		return
 	}
 	seconds, _ := strconv.ParseFloat("."+fraction[:len(fraction)-len(rest)], 64)
@@ -52,6 +52,12 @@ func (e *editor) roundFraction(c cast, text string) {
 	if math.RoundToEven(seconds*1e6) > micros {
 		e.wrap(c.whole, "(", " + INTERVAL '1 microsecond')")
 	}
+}
+
+// isTimeTravel reports whether the term at token i selects a table version. It keeps all digits, because commit times have nanoseconds.
+func (o *outline) isTimeTravel(i int) bool {
+	return o.Is(i-2, "as", "of") || o.Is(i-3, "as", "of", "timestamp") || o.Is(i-2, "timestamp") && o.IsSymbol(i-1, "=>") ||
+		o.Is(0, "restore") || o.Is(0, "create") && o.Is(o.termUpTo(i).start-1, "clone")
 }
 
 // needsRespelling reports whether text is a boolean, a date, a timestamp or an interval that DuckDB rejects or reads differently.
