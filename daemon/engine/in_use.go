@@ -78,7 +78,8 @@ func (u *VersionsInUse) end(v catalog.TableVersion, use *versionUse, again bool)
 	}
 }
 
-// List returns the table versions that queries have pinned, except for short queries. Of more than maxInUse it returns the oldest.
+// List returns the table versions that queries have pinned, except for short queries. Of more than maxInUse it prefers those that are
+// being read now, and then the oldest.
 func (u *VersionsInUse) List() []catalog.TableVersion {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -96,6 +97,9 @@ func (u *VersionsInUse) List() []catalog.TableVersion {
 	slices.SortFunc(list, func(a, b catalog.TableVersion) int {
 		return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.Table, b.Table))
 	})
+	if len(list) > maxInUse {
+		slices.SortStableFunc(list, func(a, b catalog.TableVersion) int { return cmp.Compare(u.all[b].queries, u.all[a].queries) })
+	}
 	return list[:min(len(list), maxInUse)]
 }
 

@@ -37,5 +37,14 @@ func TestVersionsInUse(t *testing.T) {
 		if len(u.all) > 0 {
 			t.Errorf("%d versions are remembered; want none", len(u.all))
 		}
+
+		defer u.Begin(v(1000))(false)
+		for n := range catalog.Version(maxInUse) {
+			u.Begin(v(n))(true)
+		}
+		time.Sleep(shortQuery)
+		if !slices.Contains(u.List(), v(1000)) {
+			t.Error("readers who may come back have displaced a running query")
+		}
 	})
 }
