@@ -88,7 +88,7 @@ func TestRemovedRowsCanBeBroughtBack(t *testing.T) {
 	}
 }
 
-// TestAsOfTwoTables moves amounts between two tables, of which one keeps fewer versions. Each time has the right total or fails.
+// TestAsOfTwoTables changes two tables in the same transactions. One keeps fewer versions, and then fails instead of giving another state.
 func TestAsOfTwoTables(t *testing.T) {
 	t.Parallel()
 	f := &fakeClock{}
@@ -97,12 +97,12 @@ func TestAsOfTwoTables(t *testing.T) {
 	r.start()
 	mustRun(t.Context(), t, r.c, "CREATE TABLE a (x BIGINT) WITH (retain_versions = 2)", "INSERT INTO a VALUES (0)", "CREATE TABLE b AS SELECT * FROM a")
 	var times []time.Time
-	for range 8 {
+	for i := range 8 { // overwrites, because an UPDATE pins the version that it read for a minute of real time
 		tx, err := r.c.Begin(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustRun(tx.In(t.Context()), t, r.c, "UPDATE a SET x = x + 1", "UPDATE b SET x = x + 1")
+		mustRun(tx.In(t.Context()), t, r.c, fmt.Sprintf("INSERT OVERWRITE a VALUES (%d)", i+1), fmt.Sprintf("INSERT OVERWRITE b VALUES (%d)", i+1))
 		if err := tx.Commit(t.Context()); err != nil {
 			t.Fatal(err)
 		}

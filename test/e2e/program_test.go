@@ -200,8 +200,13 @@ func TestFullDisk(t *testing.T) {
 	if r := n.try("table", "create", "u", "--schema", "id int64"); r.status != 10 {
 		t.Errorf("create on a disk without room: status %d; want 10: %s", r.status, r.err)
 	}
-	n.tarn("table", "drop", "t", "--yes")
+	n.tarn("query", "TRUNCATE t")
 	n.tarn("status")
+	n.tarn("table", "expire", "--all", "--yes")
+	if r := n.tryIn(noise(0), "ingest", "t", "-", "--format", "csv"); r.status != 0 {
+		t.Errorf("a load after the old versions have expired: status %d: %s", r.status, r.err)
+	}
+	n.tarn("table", "drop", "t", "--yes")
 }
 
 // fillUp takes all room of a disk.

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"log/slog"
 	"testing"
 	"time"
 
@@ -20,6 +21,7 @@ func callOf(t *testing.T, role auth.Role) context.Context {
 	t.Helper()
 	state := auth.State{Tokens: map[string]auth.AccessToken{"id": {}}}
 	guard := auth.Guard{State: func() auth.State { return state }, Now: time.Now, Own: &auth.Principal{Role: role, Via: auth.ViaToken, ID: "id"}}
+	guard.Refusals = auth.NewRefusals(slog.New(slog.DiscardHandler), time.Now)
 	ctx, err := guard.Tap(t.Context(), &tap.Info{FullMethodName: "/arrow.flight.protocol.FlightService/DoAction"})
 	if err != nil {
 		t.Fatal(err)
