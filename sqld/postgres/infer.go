@@ -40,6 +40,7 @@ func (s *session) infer(ctx context.Context, p *prepared) error {
 
 // inferTypes sets the unknown types that a query or a write determines. Its table names are resolved.
 func (s *session) inferTypes(ctx context.Context, st syntax.Statement, types []value.Parameter) {
+	st = withoutVersionParameters(st, types)
 	if st.IsWrite() {
 		w := outlineWrite(st)
 		s.inferAssigned(ctx, w, types)
@@ -48,6 +49,29 @@ func (s *session) inferTypes(ctx context.Context, st syntax.Statement, types []v
 	inferCompared(st, types, func(probe syntax.Statement) map[int]arrow.DataType {
 		return s.catalog(s.settings.current).Parameters(ctx, probe)
 	})
+}
+
+// withoutVersionParameters removes the time travel clauses whose value is a parameter, so that a statement can be analyzed with the
+// newest table versions before Bind. It sets the unknown types of these parameters.
+func withoutVersionParameters(st syntax.Statement, types []value.Parameter) syntax.Statement {
+	edited := st
+	edited.Tokens = slices.Clone(st.Tokens)
+	for _, table := range st.Tables() {
+		at := table.TimeTravel
+		if at == nil || at.Value.Parameters() == 0 {
+			continue
+		}
+		oid := uint32(value.TimestampTZ)
+		if at.Unit == "VERSION" {
+			oid = value.Int8
+		}
+		resolveType(types, at.Value.Parameters(), value.Parameter{OID: oid})
+		edited.Replace(at.Start, at.End-at.Start, "")
+	}
+	if slices.Equal(edited.Tokens, st.Tokens) {
+		return st
+	}
+	return syntax.First(edited.String())
 }
 
 // resolveType sets the type of parameter $n, unless it is already known.

@@ -289,7 +289,7 @@ func (s *session) describeWith(ctx context.Context, p *prepared, placeholder fun
 	for i, t := range p.parameters {
 		placeholders[i] = placeholder(t)
 	}
-	work, err := s.plan(p.statement, placeholders)
+	work, err := s.plan(withoutVersionParameters(p.statement, p.parameters), placeholders)
 	if err != nil || work.schema == nil || work.copy != nil {
 		return &pgproto3.NoData{}, err
 	}
