@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -18,16 +17,7 @@ func (s *statements) resolveWrite(ctx context.Context, req wire.Sent) (wire.Outc
 		return wire.Outcome{}, err
 	}
 	r, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.Fence{BatchID: req.BatchID, Waited: req.Waited}})
-	outcome := wire.Outcome{Committed: r.Duplicate, Version: int64(r.Version)}
-	if r.Table == nil {
-		return outcome, err
-	}
-
-	commits, _ := s.engine.Catalog.View().History(r.Table.Name) // none if the table was dropped
-	if i := slices.IndexFunc(commits, func(c catalog.Commit) bool { return c.Version == r.Version }); i >= 0 {
-		outcome.Deleted = commits[i].Deleted
-	}
-	return outcome, err
+	return wire.Outcome{Committed: r.Duplicate, Version: int64(r.Version), Deleted: r.Deleted}, err
 }
 
 // checkStatementID rejects an id that could be a transaction's, because its owner could then be prevented from committing.

@@ -98,6 +98,7 @@ type Result struct {
 	Version    Version      // CommitSegments, CreateTable, AlterTable: the version of the change
 	Duplicate  bool         // the idempotency key, or the table to create, existed before
 	Keyed      Keyed        // CommitSegments, Duplicate: the earlier commit with the idempotency key
+	Deleted    int64        // Fence, Duplicate: the rows that the commit removed
 	Duplicates []Duplicate  // batches for which CommitSegments was rejected
 }
 

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -52,10 +53,10 @@ func (*Fence) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *Fence) apply(s *State) (Result, error) {
 	if r, ok := s.repeatedStatement(c.Producer); ok {
-		return Result{Table: r.Table, Version: r.Version, Duplicate: true}, nil
+		return s.committedAs(r.Table, r.Version), nil
 	}
 	if t, v, ok := s.TableStore.FindBatch(c.BatchID); ok {
-		return Result{Table: t, Version: v, Duplicate: true}, nil
+		return s.committedAs(t, v), nil
 	}
 	if _, ok := s.fences.Get(c.Producer); ok {
 		return Result{}, nil
@@ -71,6 +72,19 @@ func (c *Fence) apply(s *State) (Result, error) {
 		return Result{}, nil
 	}
 	return Result{}, s.addFence(c.Producer)
+}
+
+// committedAs returns the result for a write that became version v of a table, which is nil for a write without a table.
+func (s *State) committedAs(in *Snapshot, v Version) Result {
+	r := Result{Table: in, Version: v, Duplicate: true}
+	if in == nil {
+		return r
+	}
+	commits := s.TableStore.tableEvenDropped(in.ID).commits.View()
+	if i := slices.IndexFunc(commits, func(c Commit) bool { return c.Version == v }); i >= 0 {
+		r.Deleted = commits[i].Deleted
+	}
+	return r
 }
 
 // mayBeForgotten reports whether the catalog has evicted the record of any commit since the write was first sent.

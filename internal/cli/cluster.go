@@ -140,7 +140,8 @@ after a machine was stolen. No restart is needed, and reads and writes continue.
      "tarn cluster ca" prints.
   3. Run the command again with --finish. Nodes get new certificates, the old
      CA is no longer trusted, all join tokens are revoked, and all S3 keys
-     change. The command lists the secrets that it cannot replace, such as vault keys.
+     change. The command lists the secrets that it cannot replace, such as
+     vault keys.
 
 If the command is interrupted, run it again. If the old key is compromised, use
 --finish --force to reject old client certificates immediately. DIR/node.pem on any

@@ -99,10 +99,11 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 				}
 				return r, err
 			})
-			if late := tries[n-1].err == rejected; err != nil || r.Err != nil && !late || n != len(tries) {
-				t.Errorf("got %v, %v after %d tries; want it done after %d", err, r.Err, n, len(tries))
+			late := tries[n-1].err == rejected // a rejection says nothing about the unanswered try before it
+			if fault.IsCode(err, fault.OutcomeUnknown) != late || !late && (err != nil || r.Err != nil) || n != len(tries) {
+				t.Errorf("got %v, %v after %d tries; want it done after %d, with an unknown outcome: %v", err, r.Err, n, len(tries), late)
 			}
-			if r.Err != nil || err != nil {
+			if late {
 				_, _ = g.Catalog.Propose(t.Context(), catalog.Command{Change: &cmd}) // a try on its way comes late
 			}
 			g.checkCommitted(t, s.ID)
