@@ -197,16 +197,15 @@ func TestFullDisk(t *testing.T) {
 	n.wantQuery("SELECT count(*), count(distinct id) FROM t", fmt.Sprintf("%d,%d", rows, rows))
 	n.tarn("segment", "verify", "t")
 	fillUp(t, filepath.Join(dir, "of somebody else"))
-	if r := n.try("table", "create", "u", "--schema", "id int64"); r.status != 10 {
-		t.Errorf("create on a disk without room: status %d; want 10: %s", r.status, r.err)
+	if r := n.try("table", "create", "u", "--schema", "id int64"); r.status != 10 || !strings.Contains(r.err, "tarn table expire --all") {
+		t.Errorf("create on a disk without room: status %d; want 10 and the command that frees space: %s", r.status, r.err)
 	}
-	n.tarn("query", "TRUNCATE t")
-	n.tarn("status")
 	n.tarn("table", "expire", "--all", "--yes")
-	if r := n.tryIn(noise(0), "ingest", "t", "-", "--format", "csv"); r.status != 0 {
-		t.Errorf("a load after the old versions have expired: status %d: %s", r.status, r.err)
+	if r := n.try("query", "SELECT count(*) FROM t AS OF VERSION 2"); !strings.Contains(r.err, "no version 2") {
+		t.Errorf("an expired version: status %d: %s", r.status, r.err)
 	}
 	n.tarn("table", "drop", "t", "--yes")
+	n.tarn("status")
 }
 
 // fillUp takes all room of a disk.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
 	"golang.org/x/sys/unix"
@@ -39,7 +40,7 @@ func (c *Catalog) checkSpace(cmd catalog.Command) error {
 		}
 	}
 	return fault.Errorf(fault.DiskFull, "disk full: the catalog's disk has %d bytes free; nothing was changed", free).
-		WithHint("free space on the disk that holds %s; reads still work", c.cfg.Dir)
+		WithHint("free space on the disk that holds %s; reads still work\n%s", c.cfg.Dir, wire.ExpireHint)
 }
 
 // KeepBallast recreates the ballast file, which reserves disk space so that deletes can be committed on a full disk. It does nothing
