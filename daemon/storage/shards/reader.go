@@ -14,6 +14,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/sys/unix"
 )
 
@@ -60,7 +61,36 @@ func (s *Store) Open(view *catalog.State, id catalog.SegmentID, report Report) (
 	if !ok {
 		return nil, fmt.Errorf("segment %s is in no stripe: %w", id, fs.ErrNotExist)
 	}
+	if view.Recovery().Number > 0 {
+		at = s.withMovedShards(view, at)
+	}
 	return s.OpenAt(view, at, report)
+}
+
+// withMovedShards adds the shards on local disks whose move or rebuild a catalog recovery has lost. They may be the only intact
+// ones, so they are read until repair has confirmed or copied them.
+func (s *Store) withMovedShards(view *catalog.State, at catalog.Location) catalog.Location {
+	at.Group.Slots = slices.Clone(at.Group.Slots)
+	for _, m := range s.LocalDisks() {
+		for i, slot := range at.Group.Slots {
+			if _, used := at.Shard(at.Group.Scheme, i); !used {
+				continue
+			}
+			file := at.FileOf(at.Group.Scheme, i)
+			if slot.Disk == m.ID() && at.Missing.Has(i) && hasFile(m, file) {
+				at.Missing &^= 1 << i
+			} else if slot.From == "" && view.Verdict(m.ID(), file) == catalog.Wait && hasFile(m, file) {
+				at.Group.Slots[i].From = m.ID()
+				break
+			}
+		}
+	}
+	return at
+}
+
+func hasFile(m *tiering.Disk, file catalog.ShardFile) bool {
+	f, err := m.Open(file.String())
+	return err == nil && f.Close() == nil
 }
 
 // OpenAt is Open for the segment at a given location.

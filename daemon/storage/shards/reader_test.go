@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -278,6 +279,34 @@ func TestDegradedRead(t *testing.T) {
 	}
 	if !errors.Is(err, shards.ErrUnreachable) {
 		t.Errorf("three are down: got %v; want %v", err, shards.ErrUnreachable)
+	}
+}
+
+// TestReadsShardsMovedAfterCheckpoint recovers a catalog that does not know that a shard was rebuilt on another disk.
+func TestReadsShardsMovedAfterCheckpoint(t *testing.T) {
+	for _, data := range []int{1, 2} {
+		r := shardstest.New(t, 5, 1)
+		disks := []string{"n1d1", "n2d1", "n3d1", "n4d1"}[:data+2]
+		contents := fourContents()[:data]
+		at := r.Stripe(r.Group(tiering.Scheme{Data: data, Parity: 2}, disks...), contents...)
+		last := at.FileOf(at.Group.Scheme, data+1)
+		rebuilt, err := r.Content(disks[data+1], last)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Put("n5d1", last, rebuilt)
+		r.Down(disks[0], disks[data], disks[data+1])
+
+		unassigned := r.State()
+		r.Apply(catalog.Command{Change: &catalog.SetGroup{
+			ID: at.Group.ID, IfIndex: at.Group.Index, Tier: "hot", Scheme: at.Group.Scheme, Disks: append(disks[:data+1], "n5d1"),
+		}})
+		for name, checkpoint := range map[string]*catalog.State{"before the move": unassigned, "during the move": r.State()} {
+			seg, err := r.Store("n5").Open(checkpoint.Recovered("n5", "recovery", time.Time{}, 0), at.Data[0].Segment, nil)
+			if err != nil || !bytes.Equal(readAll(t, seg), contents[0]) {
+				t.Errorf("%d+2, checkpoint %s: the segment cannot be read: %v", data, name, err)
+			}
+		}
 	}
 }
 
