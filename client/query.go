@@ -162,6 +162,9 @@ func (r *Result) Batches() iter.Seq2[arrow.RecordBatch, error] {
 		out := &delivery{yield: yield}
 		err := r.c.again(r.ctx, &r.suspect, func(ctx context.Context) (bool, error) {
 			err := r.read(ctx, out, format.PageAbilities|format.Masks)
+			if _, isCount := r.Command(); isCount && out.rows > 0 { // the result is complete, even if the end of its stream is lost
+				return false, nil
+			}
 			return out.rows == 0, err
 		})
 		if errors.Is(err, format.ErrTooLarge) { // the node must split the block into batches
