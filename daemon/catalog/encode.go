@@ -184,7 +184,8 @@ func (s *State) Encode(w io.Writer) error {
 	if _, err := io.WriteString(w, stateMagic); err != nil {
 		return err
 	}
-	z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1)) // one goroutine gives the same bytes every time
+	// One goroutine gives the same bytes every time. Similar records are neighbors, and the default window would cost 16 MiB for each checkpoint.
+	z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(512<<10), zstd.WithLowerEncoderMem(true))
 	if err != nil {
 		return err
 	}
