@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 func init() { register(&Fence{}) }
@@ -68,7 +69,7 @@ func (c *Fence) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.OutcomeUnknown, "the id %.80q is not a version 7 UUID with the current time", c.Producer)
 	case c.mayBeForgotten(s, issued):
 		return Result{}, fault.Errorf(fault.OutcomeUnknown, "there were too many commits since the write to know whether it is one of them")
-	case s.IsFenced(c.Producer):
+	case s.IsFenced(c.Producer) || failpoint.On(failpoint.FailUnfenced):
 		return Result{}, nil
 	}
 	return Result{}, s.addFence(c.Producer)

@@ -32,11 +32,12 @@ type config struct {
 	kinds        []kind        // of faults
 	tiers        bool          // each node has a cold disk, to which old rows move
 	vaults       bool          // old rows move to vaults
+	bank         bankConfig
 }
 
 func (c config) String() string {
-	return fmt.Sprintf("%d nodes of %d disks, %d producers, faults of kinds %v for %v, nodes are lost after %v, reconcile %v, scrub in %v, merge to %d, retain %v, scheme %q, tiers %v, vaults %v",
-		c.nodes, c.disks, c.producers, c.kinds, c.faults, c.lostAfter, c.reconcile, c.scrub, c.target, c.retain, c.scheme, c.tiers, c.vaults)
+	return fmt.Sprintf("%d nodes of %d disks, %d producers, faults of kinds %v for %v, nodes are lost after %v, reconcile %v, scrub in %v, merge to %d, retain %v, scheme %q, tiers %v, vaults %v, bank %+v",
+		c.nodes, c.disks, c.producers, c.kinds, c.faults, c.lostAfter, c.reconcile, c.scrub, c.target, c.retain, c.scheme, c.tiers, c.vaults, c.bank)
 }
 
 // newConfig chooses a cluster and its kinds of faults. Each seed has only some kinds, so
@@ -68,6 +69,16 @@ func newConfig(rng *rand.Rand) config {
 	return c
 }
 
+// choose returns all choices of a seed.
+func choose(seed uint64) (config, []disturbance) {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	cfg := newConfig(rng)
+	plan := newPlan(rng, cfg)
+	cfg.bank = newBankConfig(rng)
+	cfg.vaults = hasVaults(seed)
+	return cfg, plan
+}
+
 // cluster is one run of the simulation.
 type cluster struct {
 	id     string
@@ -83,6 +94,12 @@ type cluster struct {
 	vaults map[string]*vaultStore // by place
 
 	started atomic.Pointer[time.Time] // the last start of a node
+}
+
+func newCluster(id string, seed uint64, cfg config, logger *slog.Logger) *cluster {
+	c := &cluster{id: id, seed: seed, cfg: cfg, dice: newDice(seed, 1), net: newNetwork(newDice(seed, 2)), vaults: newVaultStores(id), logger: logger}
+	c.check = newChecker(c)
+	return c
 }
 
 func (c *cluster) node(id string) *node {
@@ -102,14 +119,8 @@ func simulate(t *testing.T, seed uint64, logs slog.Handler) outcome {
 	var out outcome
 	t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			rng := rand.New(rand.NewPCG(seed, 0))
-			c := &cluster{id: "c", seed: seed, cfg: newConfig(rng), dice: newDice(seed, 1), logger: newLogger(logs)}
-			c.cfg.vaults = hasVaults(seed)
-			out.cfg = c.cfg
-			out.plan = newPlan(rng, c.cfg)
-			c.net = newNetwork(newDice(seed, 2))
-			c.vaults = newVaultStores(c.id)
-			c.check = newChecker(c)
+			out.cfg, out.plan = choose(seed)
+			c := newCluster("c", seed, out.cfg, newLogger(logs))
 			c.run(out.plan)
 			c.off()
 			out.violations = c.check.found()
@@ -127,16 +138,23 @@ func (c *cluster) run(plan []disturbance) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	c.ctx = ctx
-	if !c.start() {
+	if !c.start() || !c.check.must("tables", c.createTables()) {
 		return
 	}
 	w := newWork(c)
+	bank, err := w.openBank()
+	if !c.check.must("opening the bank", err) {
+		return
+	}
+	defer func() { c.logger.Debug("the bank's history", "events", bank.history) }()
+
 	var watching sync.WaitGroup
 	watching.Go(func() { c.supervise(ctx) })
 	watching.Go(func() { c.check.watch(ctx) })
 	defer watching.Wait()
 	defer cancel()
 	w.begin()
+	bank.begin()
 	if c.cfg.vaults {
 		disturbing, calm := context.WithCancel(ctx)
 		watching.Go(func() { c.disturbVaults(disturbing) })
@@ -158,6 +176,7 @@ func (c *cluster) run(plan []disturbance) {
 	c.lastDamage(plan)
 	c.quiesce()
 	c.check.everything()
+	bank.close()
 }
 
 // start starts the nodes and forms the cluster.
@@ -177,7 +196,7 @@ func (c *cluster) start() bool {
 		return false
 	}
 	c.check.must("adding nodes", c.grow())
-	return c.check.must("starting", c.awaitAll(2*time.Minute)) && c.check.must("tables", c.createTables())
+	return c.check.must("starting", c.awaitAll(2*time.Minute))
 }
 
 // grow gives all nodes replicas, and votes to as many as docs/decisions/0100 says.

@@ -32,9 +32,15 @@
 //	I14  one scrub of all disks finds every flipped bit            scrubbed
 //	I15  a clone has the rows of its version and its own changes,
 //	     whatever happens to its source                             branch
-//	I16  a transaction changes all its tables or none, and no
-//	     other one that began before its end changes the same rows  move, moved
+//	I16  a transaction changes all its tables or none, once, and
+//	     loses no update: the bank's present fits its history      auditPresent
 //	I17  archived rows come back unchanged; two vaults have them
 //	     until then, and a prune leaves nothing else                unarchive, archivesKept
 //	I18  a backup has the rows of one version of each table         backUp
+//	I19  a transaction that was called failed has no effect, ever  commit, verify
+//	I20  a past time that is answered has the bank's exact state   auditPast
+//	I21  the times that retention promises are answered            auditPast, close
+//	I22  a backup has the bank's state at one instant of its call  auditBackup
+//	I23  a second site has only states that the bank had           auditStandby
+//	I24  so has a catalog that is rebuilt from the disks           recoverImages
 package sim

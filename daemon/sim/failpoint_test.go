@@ -4,7 +4,6 @@ package sim
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"slices"
@@ -19,6 +18,7 @@ import (
 type caughtFault struct {
 	what string
 	by   string // the invariant
+	only bool   // a violation of another invariant does not count
 	seed uint64 // that has caught it; the interleaving is another each time, so it may take others
 	fit  func(config) bool
 
@@ -27,8 +27,11 @@ type caughtFault struct {
 	says      string   // what the test must say of it, so that it fails for no other reason; "": whatever
 }
 
-func whichever(config) bool { return true }
-func several(c config) bool { return c.nodes >= 3 }
+func whichever(config) bool    { return true }
+func several(c config) bool    { return c.nodes >= 3 }
+func thinned(c config) bool    { return c.bank.outage && c.bank.retain > 0 }
+func replicated(c config) bool { return c.bank.sites }
+func recovered(c config) bool  { return c.bank.recovery && c.bank.expires }
 func with(some ...kind) func(config) bool {
 	return func(c config) bool {
 		return !slices.ContainsFunc(some, func(k kind) bool { return !slices.Contains(c.kinds, k) })
@@ -36,33 +39,38 @@ func with(some ...kind) func(config) bool {
 }
 
 var failpoints = map[failpoint.Fault]caughtFault{
-	failpoint.SkipDirSync:       {what: "skip the fsync of directories", by: "I7", seed: 1, fit: whichever},
-	failpoint.SkipFileSync:      {what: "skip the fsync of files", by: "I7", seed: 1, fit: whichever},
-	failpoint.SkipLogSync:       {what: "lose the newest append to Raft's log", by: "I6", seed: 4, fit: with(crashAll)},
-	failpoint.RetrySync:         {what: "try a failed fsync again and believe it", by: "I7", seed: 3, fit: with(sickDisk)},
-	failpoint.AckOneCopy:        {what: "commit with one durable copy", by: "I7", seed: 1, fit: several},
-	failpoint.AckEarly:          {what: "acknowledge before the commit", by: "I1", seed: 1, fit: whichever},
-	failpoint.CommitAnyEpoch:    {what: "commit in a closed epoch", pkg: "catalog", test: "TestEpochsOfOneNodeCloseEachOther", says: "got <nil>; want CONFLICT"},
-	failpoint.DiscardUnknown:    {what: "trash files of a commit of unknown outcome", pkg: "write/ingest", test: "TestUnknownOutcomeKeepsFiles", says: "counts on a file that is not there"},
-	failpoint.ForgetBatches:     {what: "forget which batches were committed", by: "I2", seed: 1, fit: with(rough)},
-	failpoint.ForgetKeys:        {what: "forget which loads were committed", by: "I2", seed: 11, fit: with(rough)},
-	failpoint.ApplyTwice:        {what: "apply an entry twice", pkg: "catalog", test: "TestProposalsAgainstAModel", says: "took effect true; want false", args: []string{"-rapid.nofailfile"}},
-	failpoint.CleanUnknown:      {what: "trash files that are not committed yet", by: "I8", seed: 5, fit: whichever},
-	failpoint.StaleReconcile:    {what: "compare disks with an old state", by: "I8", seed: 3, fit: with(drain)},
-	failpoint.CountLostDisk:     {what: "count a copy on a lost disk", pkg: "catalog", test: "TestStorageAgainstClusterModel", says: "[rapid] failed after", args: []string{"-rapid.nofailfile"}},
-	failpoint.KeepLostDisk:      {what: "do not miss what a lost disk held", by: "I7", seed: 37, fit: with(permanent)},
-	failpoint.IgnoreLate:        {what: "do not miss a late copy", by: "I7", seed: 1, fit: several},
-	failpoint.PlaceUnwritten:    {what: "drop the source before the copy is written and read back", by: "I7", seed: 1, fit: with(drain)},
-	failpoint.BlindRebuild:      {what: "rebuild from what is read, without checksums", by: "I7", seed: 1, fit: with(permanent)},
-	failpoint.TrustReceipt:      {what: "do not compare a copy's receipt", by: "I7", seed: 13, fit: with(rough)},
-	failpoint.ReadUnverified:    {what: "lead without asking", pkg: "catalog/replica", test: "TestALeaderThatHangsIsNotBelieved|TestANewLeaderCatchesUp", says: "a stale read"},
-	failpoint.ReadReplica:       {what: "read from the own replica", by: "I6", seed: 1, fit: several},
-	failpoint.SealBlind:         {what: "drop small segments before their stripe is read back", pkg: "storage/shards", test: "TestStripeIsReadBack", says: "read back wrong was taken"},
-	failpoint.MergeAgain:        {what: "merge what was merged already", pkg: "catalog", test: "TestCommitRefuses", says: "got <nil>; want CONFLICT"},
-	failpoint.SweepCheckpointed: {what: "collect the files of the last checkpoint", pkg: "storage/repair", test: "TestCheckpointPrecedesCollection", says: "the newest checkpoint needs"},
-	failpoint.AnswerInexactly:   {what: "read an older version for an expired time", pkg: "catalog", test: "TestRetentionAgainstModel", says: " as of ", args: []string{"-rapid.nofailfile"}},
-	failpoint.ExpireGuaranteed:  {what: "expire the state before a delete", pkg: "catalog", test: "TestRetentionAgainstModel", says: "before version", args: []string{"-rapid.nofailfile"}},
-	failpoint.ScrubDataOnly:     {what: "scrub without parity and second copies", by: "I14", seed: 3, fit: with(permanent)},
+	failpoint.SkipDirSync:    {what: "skip the fsync of directories", by: "I7", seed: 1, fit: whichever},
+	failpoint.SkipFileSync:   {what: "skip the fsync of files", by: "I7", seed: 1, fit: whichever},
+	failpoint.SkipLogSync:    {what: "lose the newest append to Raft's log", by: "I6", seed: 4, fit: with(crashAll)},
+	failpoint.RetrySync:      {what: "try a failed fsync again and believe it", by: "I7", seed: 3, fit: with(sickDisk)},
+	failpoint.AckOneCopy:     {what: "commit with one durable copy", by: "I7", seed: 1, fit: several},
+	failpoint.AckEarly:       {what: "acknowledge before the commit", by: "I1", seed: 1, fit: whichever},
+	failpoint.CommitAnyEpoch: {what: "commit in a closed epoch", pkg: "catalog", test: "TestEpochsOfOneNodeCloseEachOther", says: "got <nil>; want CONFLICT"},
+	failpoint.DiscardUnknown: {what: "trash files of a commit of unknown outcome", pkg: "write/ingest", test: "TestUnknownOutcomeKeepsFiles", says: "counts on a file that is not there"},
+	failpoint.ForgetBatches:  {what: "forget which batches were committed", by: "I2", seed: 1, fit: with(rough)},
+	failpoint.ForgetKeys:     {what: "forget which loads were committed", by: "I2", seed: 11, fit: with(rough)},
+	failpoint.ApplyTwice:     {what: "apply an entry twice", pkg: "catalog", test: "TestProposalsAgainstAModel", says: "took effect true; want false", args: []string{"-rapid.nofailfile"}},
+	failpoint.CleanUnknown:   {what: "trash files that are not committed yet", by: "I8", seed: 5, fit: whichever},
+	failpoint.StaleReconcile: {what: "compare disks with an old state", by: "I8", seed: 3, fit: with(drain)},
+	failpoint.CountLostDisk:  {what: "count a copy on a lost disk", pkg: "catalog", test: "TestStorageAgainstClusterModel", says: "[rapid] failed after", args: []string{"-rapid.nofailfile"}},
+	failpoint.KeepLostDisk:   {what: "do not miss what a lost disk held", by: "I7", seed: 37, fit: with(permanent)},
+	failpoint.IgnoreLate:     {what: "do not miss a late copy", by: "I7", seed: 1, fit: several},
+	failpoint.PlaceUnwritten: {what: "drop the source before the copy is written and read back", by: "I7", seed: 1, fit: with(drain)},
+	failpoint.BlindRebuild:   {what: "rebuild from what is read, without checksums", by: "I7", seed: 1, fit: with(permanent)},
+	failpoint.TrustReceipt:   {what: "do not compare a copy's receipt", by: "I7", seed: 13, fit: with(rough)},
+	failpoint.ReadUnverified: {what: "lead without asking", pkg: "catalog/replica", test: "TestALeaderThatHangsIsNotBelieved|TestANewLeaderCatchesUp", says: "a stale read"},
+	failpoint.ReadReplica:    {what: "read from the own replica", by: "I6", seed: 1, fit: several},
+	failpoint.SealBlind:      {what: "drop small segments before their stripe is read back", pkg: "storage/shards", test: "TestStripeIsReadBack", says: "read back wrong was taken"},
+	failpoint.MergeAgain:     {what: "merge what was merged already", pkg: "catalog", test: "TestCommitRefuses", says: "got <nil>; want CONFLICT"},
+	failpoint.ScrubDataOnly:  {what: "scrub without parity and second copies", by: "I14", seed: 3, fit: with(permanent)},
+
+	failpoint.CommitByTable:     {what: "commit a transaction table by table", by: "I16", only: true, seed: 3, fit: whichever},
+	failpoint.FailUnfenced:      {what: "call a commit failed without a fence", by: "I19", only: true, seed: 1, fit: whichever},
+	failpoint.AnswerInexactly:   {what: "read an older version for an expired time", by: "I20", only: true, seed: 8, fit: thinned},
+	failpoint.ExpireGuaranteed:  {what: "expire the state before an update", by: "I21", only: true, seed: 3, fit: thinned},
+	failpoint.BackupByTable:     {what: "back up tables at different commits", by: "I22", only: true, seed: 5, fit: replicated},
+	failpoint.FollowByTable:     {what: "follow a backup table by table", by: "I23", only: true, seed: 4, fit: replicated},
+	failpoint.SweepCheckpointed: {what: "collect the files of the last checkpoint", by: "I24", only: true, seed: 33, fit: recovered},
 }
 
 // TestFailpoints expects that every failpoint is caught. TARN_FAILPOINT=n tries only one of
@@ -91,12 +99,11 @@ func TestFailpoints(t *testing.T) {
 // caught runs the seed that has caught the failpoint before, and then others that fit.
 func caught(t *testing.T, f failpoint.Fault, p caughtFault, seeds int) {
 	for seed := range tries(p, seeds) {
-		if out := simulate(t, seed, nil); len(out.violations) > 0 {
-			t.Logf("%d, %s: caught by seed %d: %s", f, p.what, seed, out.violations[0])
-			if !strings.HasPrefix(out.violations[0], p.by+":") {
-				t.Logf("%d: it was expected to be caught as %s", f, p.by)
+		for _, violation := range simulate(t, seed, nil).violations {
+			if !p.only || strings.HasPrefix(violation, p.by+":") {
+				t.Logf("%d, %s (%s): caught by seed %d: %s", f, p.what, p.by, seed, violation)
+				return
 			}
-			return
 		}
 	}
 	t.Errorf("%d, %s: not caught by %d seeds", f, p.what, seeds)
@@ -112,7 +119,7 @@ func tries(p caughtFault, most int) func(yield func(uint64) bool) {
 			}
 		}
 		for seed := uint64(1); most > 0; seed++ {
-			if !p.fit(newConfig(rand.New(rand.NewPCG(seed, 0)))) {
+			if cfg, _ := choose(seed); !p.fit(cfg) {
 				continue
 			}
 			most--

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/internal/failpoint"
@@ -68,6 +69,8 @@ type process struct {
 	serving  atomic.Bool                      // its start is through
 	tries    int32                            // epochs asked for by the Register under way
 	step     atomic.Value                     // a string: how far the start is, for people
+
+	transactions *transaction.Open // nil until it serves
 
 	last, stale *catalog.State // for a failpoint: that of the last read, and the one before
 }
@@ -191,6 +194,8 @@ func (l *process) end() {
 	l.c.check.worked(l)
 }
 
+const maintainEvery = 15 * time.Second
+
 // open mounts the disks and opens the engine as a node does.
 func (l *process) open(join bool) error {
 	var disks []*tiering.Disk
@@ -221,7 +226,8 @@ func (l *process) open(join bool) error {
 		KeepScrub:    func(disk string, st repair.ScrubState) error { l.node.keepScrub(l, disk, st); return nil },
 		Scrub:        repair.ScrubConfig{Every: l.c.cfg.scrub, Wait: l.c.cfg.scrub / 4},
 
-		MaintainEvery: 15 * time.Second, DoubtEvery: 2 * time.Second,
+		MaintainEvery: maintainEvery, DoubtEvery: 2 * time.Second,
+		CheckpointEvery: time.Minute, // longer than some versions are kept, so that garbage collection has to write checkpoints
 	})
 	if err != nil {
 		return err
@@ -277,6 +283,8 @@ func (l *process) begin() error {
 	if err := l.retry(func() error { return e.Begin(l.ctx) }); err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}
+	in := e.Ingester()
+	l.transactions = &transaction.Open{Catalog: e.Catalog, Idle: transaction.DefaultIdle, CommitChanges: in.CommitTransaction, Discard: in.DiscardChanges, Keep: e.InUse.Keep}
 	l.serving.Store(true)
 	return nil
 }

@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"runtime/debug"
 	"strconv"
@@ -23,6 +22,7 @@ func TestMain(m *testing.M) {
 //	TARN_SIM_FROM=n    the first of them; default 1
 //	TARN_SIM_TIERS=1   only those with two tiers, so that rows move between disks
 //	TARN_SIM_VAULTS=1  all of them with vaults, to which old rows move; otherwise every eighth seed has some
+//	TARN_SIM_PARTS=n   the seeds are divided among n processes, and this one is TARN_SIM_PART, from 0
 func TestSeeds(t *testing.T) {
 	if seed := number("TARN_SIM_SEED", 0); seed > 0 {
 		report(t, uint64(seed), simulate(t, uint64(seed), slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})))
@@ -41,14 +41,16 @@ func TestSeeds(t *testing.T) {
 	tiers := number("TARN_SIM_TIERS", 0) > 0
 	done := 0
 	for seed := uint64(first); done < most; seed++ {
-		if tiers && !newConfig(rand.New(rand.NewPCG(seed, 0))).tiers {
+		if cfg, _ := choose(seed); tiers && !cfg.tiers {
 			continue
 		}
 		if !end.IsZero() && time.Now().After(end) {
 			t.Logf("%d seeds, for a minute", done)
 			break
 		}
-		report(t, seed, simulate(t, seed, nil))
+		if done%number("TARN_SIM_PARTS", 1) == number("TARN_SIM_PART", 0) {
+			report(t, seed, simulate(t, seed, nil))
+		}
 		done++
 	}
 }
@@ -57,11 +59,7 @@ func hasVaults(seed uint64) bool { return seed%8 == 0 || number("TARN_SIM_VAULTS
 
 // TestSeedIsTheStory: all that a seed chooses is chosen again.
 func TestSeedIsTheStory(t *testing.T) {
-	story := func(seed uint64) string {
-		rng := rand.New(rand.NewPCG(seed, 0))
-		cfg := newConfig(rng)
-		return fmt.Sprint(cfg, newPlan(rng, cfg))
-	}
+	story := func(seed uint64) string { return fmt.Sprint(choose(seed)) }
 	seen := map[string]uint64{}
 	for seed := range uint64(200) {
 		first := story(seed)

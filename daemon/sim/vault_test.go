@@ -45,7 +45,7 @@ const backupPlace = "/backups"
 
 func newVaultStores(id string) map[string]*vaultStore {
 	all := map[string]*vaultStore{}
-	for _, name := range []string{"/v1", "/v2", backupPlace} {
+	for _, name := range []string{"/v1", "/v2", backupPlace, bankPlace} {
 		all[name] = &vaultStore{objects: map[string][]byte{"cluster.txt": []byte(id)}, readers: map[*process]int{}}
 	}
 	return all

@@ -130,7 +130,6 @@ func (w *work) begin() {
 	if w.c.cfg.vaults {
 		w.wg.Go(func() { w.backUp(rand.New(rand.NewPCG(w.c.seed, 280))) })
 	}
-	w.move()
 	w.wg.Go(func() { w.administer(rand.New(rand.NewPCG(w.c.seed, 300))) })
 }
 

@@ -46,6 +46,8 @@ const (
 	BackupByTable                  // a backup reads its tables at different commits
 	AnswerInexactly                // a query as of a time reads an older version if the right one has expired
 	ExpireGuaranteed               // the version before a statement that removed rows expires like any other
+	FailUnfenced                   // a write is called failed without a fence
+	CommitByTable                  // a transaction commits table by table
 	Last                           // the number of faults, not a fault
 )
 

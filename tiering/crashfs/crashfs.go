@@ -157,6 +157,17 @@ func (c *FS) Reboot(rng *rand.Rand) *FS {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dead = true
+	return c.image(rng)
+}
+
+// Image returns what Reboot would return now. c stays in use.
+func (c *FS) Image(rng *rand.Rand) *FS {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.image(rng)
+}
+
+func (c *FS) image(rng *rand.Rand) *FS {
 	named := map[*crashNode]bool{}
 	c.root.markNamed(named)
 	root := c.root.reboot(rng, named)

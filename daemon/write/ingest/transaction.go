@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 // A transaction writes its segments and deletions like other commits, but only its own state of the catalog knows them; see
@@ -139,6 +140,9 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 			return err
 		}
 
+		if failpoint.On(failpoint.CommitByTable) {
+			g.commitFirstChange(ctx, cmd.Change.(*catalog.Transaction))
+		}
 		cmd.Statement = id
 		r, rejected, err := g.offer(ctx, id, cmd, g.Catalog.Propose)
 		switch {
@@ -158,6 +162,14 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 			err = r.Err
 		}
 		return err
+	}
+}
+
+// commitFirstChange implements failpoint.CommitByTable.
+func (g *Ingester) commitFirstChange(ctx context.Context, t *catalog.Transaction) {
+	if _, err := g.Catalog.Change(ctx, t.Changes[0]); err == nil {
+		t.Changes = t.Changes[1:]
+		time.Sleep(time.Second)
 	}
 }
 
