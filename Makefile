@@ -84,8 +84,12 @@ race: deps ## concurrent tests and two simulated clusters under the race detecto
 race-all: deps ## all short tests of the main module under the race detector
 	$(GORACE) $(NODES) ./...
 
-sim: ## whole clusters in one process: SEEDS=n of them, from FROM=n on, TIERS=1 for those with two tiers, or SEED=n alone with what the nodes log
-	TARN_SIM_SEED='$(SEED)' TARN_SIM_SEEDS='$(SEEDS)' TARN_SIM_FROM='$(FROM)' TARN_SIM_TIERS='$(TIERS)' $(GO) test -count=1 -timeout 24h -run TestSeeds $(if $(SEED),-v) ./daemon/sim
+# One process for each core, because a simulated cluster keeps little more than one busy.
+SIM_PARTS := $(if $(SEED),1,$(shell nproc))
+sim: ## simulated clusters: SEEDS=n of them, from FROM=n on, TIERS=1 for those with two tiers, or SEED=n alone with what the nodes log
+	$(GO) test -c -o bin/sim.test ./daemon/sim
+	export TARN_SIM_SEED='$(SEED)' TARN_SIM_SEEDS='$(SEEDS)' TARN_SIM_FROM='$(FROM)' TARN_SIM_TIERS='$(TIERS)' TARN_SIM_PARTS=$(SIM_PARTS); \
+	seq 0 $$(($(SIM_PARTS) - 1)) | xargs -P $(SIM_PARTS) -I % env TARN_SIM_PART=% $(if $(SEED),,GOMAXPROCS=1) bin/sim.test -test.run TestSeeds $(if $(SEED),-test.v)
 
 failpoints: ## faults built in on purpose, and that the simulation catches each of them
 	$(GO) test -tags $(TAGS),failpoint -count=1 -timeout 60m -v -run TestFailpoints ./daemon/sim
