@@ -138,8 +138,8 @@ test-engines: build engine-tools jvm-engines bin/engines/installed ## real engin
 engines-short: build bin/engines/installed-short
 	$(ENGINE_TESTS) -m short --engines duckdb
 
-test-cluster: build ## real nodes in network namespaces: killed, frozen, cut off, wiped, filled, replaced; needs root
-	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 60m -count=1 -v ./...
+test-cluster: sql ## real nodes in network namespaces: killed, frozen, cut off, wiped, filled, replaced; a bank whose totals are checked; needs root
+	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 60m -count=1 -v ./...
 
 cluster-short: build
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 15m -count=1 -short ./...

@@ -32,6 +32,8 @@ type cluster struct {
 	disks int    // of each new node
 	small string // size of each disk; empty: a plain directory
 	merge string // size of merged segments; empty: the default
+
+	postgres bool // each node has a PostgreSQL port
 }
 
 // long skips a test that the short run leaves out.
@@ -109,6 +111,9 @@ func (c *cluster) add() *node {
 	n := &node{t: c.t, name: fmt.Sprintf("n%d", i), host: c.net.host(i), ip: c.net.address(i), addr: c.net.address(i) + ":7460"}
 	n.merge = c.merge
 	n.bin = bin
+	if c.postgres {
+		n.postgres = n.ip + ":5432"
+	}
 	n.dir, n.log = filepath.Join(c.dir, n.name), filepath.Join(c.dir, n.name+".log")
 	for d := range c.disks {
 		n.disks = append(n.disks, filepath.Join(c.dir, fmt.Sprintf("%s-disk%d", n.name, d)))

@@ -7,6 +7,7 @@
 package cluster
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -19,6 +20,12 @@ import (
 
 // bin is the binary under test.
 var bin string
+
+// sqld returns the path of tarn-sqld, which the bank needs for the PostgreSQL protocol.
+func sqld() string {
+	path, _ := filepath.Abs(cmp.Or(os.Getenv("TARN_SQLD_BIN"), "../../bin/tarn-sqld")) // fails only without a working directory
+	return path
+}
 
 func TestMain(m *testing.M) {
 	flag.Parse()

@@ -26,6 +26,8 @@ type node struct {
 	merge string   // its --merge-target; empty: the default
 	bin   string   // the binary that it runs
 
+	postgres string // its --postgres; empty: none
+
 	cmd   *exec.Cmd // nil: it does not run
 	ready chan struct{}
 	ended chan struct{}
@@ -36,9 +38,12 @@ type node struct {
 func (n *node) launch(more ...string) {
 	n.t.Helper()
 	args := []string{"netns", "exec", n.host, n.bin, "server", "--dir", n.dir, "--name", n.name,
-		"--listen", n.addr, "--gossip", n.ip + ":7462", "--http", n.ip + ":7461"}
+		"--listen", n.addr, "--gossip", n.ip + ":7462", "--http", n.ip + ":7461", "--vault-roots", os.TempDir()}
 	if n.merge != "" {
 		args = append(args, "--merge-target", n.merge)
+	}
+	if n.postgres != "" {
+		args = append(args, "--postgres", n.postgres, "--sqld", sqld())
 	}
 	for _, d := range n.disks {
 		args = append(args, "--disk", d)
