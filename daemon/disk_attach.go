@@ -73,7 +73,7 @@ func (ds *disks) checkAttach(p peer.AttachDisk) error {
 	}
 	if dir, err := filepath.EvalSymlinks(p.Path); err == nil && !ds.isListed(p.Path) {
 		if owner := nodedir.Enclosing(filepath.Dir(dir)); owner != "" {
-			return fault.Errorf(fault.InvalidArgument, "%s cannot be a disk, because it is inside the node directory or disk %s", p.Path, owner).
+			return fault.Errorf(fault.Conflict, "%s cannot be a disk, because it is inside the node directory or disk %s", p.Path, owner).
 				WithHint("mount the disk elsewhere and make an empty directory on it")
 		}
 	}
