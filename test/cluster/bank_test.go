@@ -31,9 +31,11 @@ func TestBank(t *testing.T) {
 	b := openBank(c)
 	sites := newSites(b)
 
-	stop := b.start(b.tellers(), b.auditors(), sites.jobs())
+	stop := b.start(b.tellers(), b.auditors())
 	b.cutConnections()
+	stopSites := b.start(sites.jobs()) // only now, because each backup will be restored
 	b.disturbNodes()
+	stopSites()
 	stop()
 
 	b.auditPresent()
