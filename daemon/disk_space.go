@@ -43,7 +43,7 @@ func ParseWatermarks(text string) (w tiering.Watermarks, logReserve int64, err e
 	return w, DefaultLogReserve, nil
 }
 
-// checkLogSpace rejects rows if the catalog's disk is nearly full. Reads and deletes still work.
+// checkLogSpace rejects rows if the catalog's disk is nearly full. Reads and drops still work.
 func (ds *disks) checkLogSpace() error {
 	if ds.n.network == nil || ds.n.cfg.LogReserve <= 0 || !ds.votesHere() {
 		return nil
@@ -53,7 +53,7 @@ func (ds *disks) checkLogSpace() error {
 		return nil // if the space is unknown, a failed write of the log will show it
 	}
 	return fault.Errorf(fault.DiskFull, "no rows were accepted: the disk of the catalog on node %s has %d bytes free; %d are kept for the catalog's log", ds.n.cfg.Name, space.Free, ds.n.cfg.LogReserve).
-		WithHint("free space on the disk that holds %s; reads and deletes still work, and so do other nodes", ds.n.cfg.Dir)
+		WithHint("free space on the disk that holds %s; reads, drops and other nodes still work\n%s", ds.n.cfg.Dir, wire.ExpireHint)
 }
 
 func (ds *disks) votesHere() bool {

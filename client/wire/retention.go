@@ -13,7 +13,7 @@ var (
 )
 
 // ExpireHint is the advice for a disk that is nearly full.
-const ExpireHint = "to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes"
+const ExpireHint = "to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes"
 
 // Validity says which times a table version answers. A version and the merges after it have the same rows, and so the same times.
 type Validity struct {
@@ -29,8 +29,9 @@ type Validity struct {
 type OldVersions struct {
 	Table    string    `json:"table"`
 	Versions int       `json:"versions"`
-	Bytes    int64     `json:"bytes"` // of the segments and deletion files that only they need, without copies and parity
-	Since    time.Time `json:"since"` // the oldest time that can be read
+	Replaced int       `json:"replaced"` // earlier tables with this name, which CREATE OR REPLACE has dropped
+	Bytes    int64     `json:"bytes"`    // of the files that only the old versions and replaced tables need, without copies and parity
+	Since    time.Time `json:"since"`    // the oldest time that can be read
 }
 
 // OldVersionsList describes the old versions of one table or, if the request has no name, of all tables.

@@ -89,13 +89,20 @@ func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 	return each[:len(kept)], from[:len(kept)]
 }
 
-// OldVersions describes the old versions of a table, which must exist. It takes linear time in their segments.
+// OldVersions describes the old versions of a table, which must exist. It takes linear time in their segments and in the dropped tables.
 func (s *State) OldVersions(id TableID) wire.OldVersions {
 	t, _ := s.TableStore.tables.Get(id)
 	old := wire.OldVersions{Table: t.name, Versions: t.commits.Len() - 1, Since: t.periodOf(0).since.Time}
 	for file, f := range s.filesOf(t) {
 		if f.end < t.commits.Len() && !s.TableStore.isLiveIn(file, id) {
 			old.Bytes += f.bytes
+		}
+	}
+
+	for _, d := range s.TableStore.dropped.Values() {
+		if d.replaced && d.name == t.name {
+			old.Replaced++
+			old.Bytes += s.TableStore.bytesOnlyOf(d.table)
 		}
 	}
 	return old

@@ -263,7 +263,10 @@ func TestRetentionAgainstModel(t *testing.T) {
 func TestReplacedTableIsAnOldVersion(t *testing.T) {
 	w, e, table := ready(t, wire.TableOptions{RetainFor: 30 * 24 * time.Hour})
 	before := w.must(commitOf(e, table, 1)).Table.Commit.Time
-	w.must(Command{Change: &CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: fields(), Replace: true}}})
+	successor := w.must(Command{Change: &CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: fields(), Replace: true}}}).Table
+	if old := w.s.OldVersions(successor.ID); old.Replaced != 1 || old.Bytes == 0 {
+		t.Errorf("the old versions are %+v; want the replaced table and its size", old)
+	}
 	for range maxDropped + 1 {
 		w.must(createTable("scratch"))
 		w.must(dropTable("scratch"))

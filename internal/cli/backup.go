@@ -255,6 +255,9 @@ Vaults, storage policies and legal holds in the backup need a confirmation.`,
 		for _, t := range done.Tables {
 			fmt.Fprintf(term.stdout, "%s: %s\n", t.Name, fault.Count(t.Rows, "row"))
 		}
+		if err == nil && len(done.Tables) == 0 {
+			fmt.Fprintf(term.stdout, "backup %s has no further tables to restore\n", done.Backup)
+		}
 		printArchived(term, done.Archived, req.Vault)
 		return err
 	})

@@ -21,6 +21,10 @@ func TestRestoreConfirmation(t *testing.T) {
 	digest := regexp.MustCompile(`--confirm (\w+)`).FindStringSubmatch(refused.err)[1]
 	script.run("backup", "restore", vault, "--confirm", digest).ok("t: 0 rows")
 	script.run("hold", "list").matches("^case,t")
+	script.run("backup", "restore", vault).matches("no further tables")
+	script.run("backup", "restore", vault, "--exclude", "typo").fails(4, "no table or view")
+	script.run("query", "INSERT INTO t VALUES (1)").matches()
+	script.run("backup", "restore", vault).fails(5, "already exists", "--as")
 
 	person := newCLI(t)
 	person.tty = true

@@ -244,7 +244,7 @@ func TestTables(t *testing.T) {
 	c.run("table", "describe", "orders", "--output", "table").matches(`partition by +country, day\(at\), bucket\(4, id\)`, `flush interval +50ms`, `7 versions.*30d`)
 	c.run("table", "history", "orders").matches(`^1,.*,create,`, `^6,.*,alter,`)
 	c.run("table", "describe", "orders", "--output", "table").matches(`old versions +0 B in 5 versions`)
-	c.run("table", "expire", "orders").fails(2, "needs a confirmation")
+	c.run("table", "expire", "orders").fails(2, "requires confirmation")
 	c.run("table", "expire", "--yes").fails(2, "either a table or --all")
 	c.run("table", "expire", "orders", "--older-than", "1h", "--yes").matches(`deleted 0 old versions.*5 old versions kept`)
 	c.run("table", "list", "--old-versions").matches(`^orders,5,0,`)

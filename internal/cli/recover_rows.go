@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
@@ -17,7 +18,7 @@ const uncommittedWarning = "later rows may include rows that were never committe
 
 func recoverRows(conn *connection, out *output) *cobra.Command {
 	var table string
-	var load, discard bool
+	var load, discard, yes bool
 	var req wire.LoadLaterRows
 	c := out.formatFlag(conn.addFlags(&cobra.Command{
 		Use:   "rows",
@@ -40,22 +41,23 @@ Their files are kept until --discard.`,
 	c.Flags().BoolVar(&req.Force, "force", false, "with --load: replace rows even if the table has changed since the recovery")
 	c.Flags().StringVar(&req.As, "as", "", "`NAME` with --table: copy the later rows to a new table")
 	c.Flags().BoolVar(&discard, "discard", false, "release the files of all later rows, also on disks that the recovery did not see")
+	c.Flags().BoolVar(&yes, "yes", false, "with --discard: do not ask for confirmation")
 	c.MarkFlagsMutuallyExclusive("discard", "load")
 	c.MarkFlagsMutuallyExclusive("discard", "table")
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
 		if req.As != "" && table == "" {
 			return fault.Errorf(fault.InvalidArgument, "--as requires --table")
 		}
-		if discard {
-			if err := client.Do(ctx, n, wire.ActionDiscardLaterRows, wire.None{}); err != nil {
-				return err
-			}
-			return out.printLine("the files of later rows are released")
+		if req.Force && !load {
+			return fault.Errorf(fault.InvalidArgument, "--force requires --load")
 		}
 
 		tables, err := laterRowsOf(ctx, n, table)
 		if err != nil {
 			return err
+		}
+		if discard {
+			return discardLaterRows(ctx, n, out, tables, yes)
 		}
 		if load || req.As != "" {
 			return loadLaterRows(ctx, n, out.stdout, tables, req)
@@ -71,7 +73,7 @@ func laterRowsOf(ctx context.Context, n *client.Client, table string) ([]wire.La
 	if err != nil || table == "" {
 		return list.Tables, err
 	}
-	named := slices.DeleteFunc(list.Tables, func(t wire.LaterRows) bool { return t.Table != table })
+	named := slices.DeleteFunc(list.Tables, func(t wire.LaterRows) bool { return t.Table != table && wire.DefaultSchema+"."+t.Table != table })
 	if len(named) == 0 {
 		return nil, fault.Errorf(fault.TableNotFound, "table %q has no later rows", table).WithHint("tarn recover rows")
 	}
@@ -95,12 +97,35 @@ func listLaterRows(out *output, s []wire.LaterRows) error {
 	return err
 }
 
+// discardLaterRows releases the files of all later rows. It needs a confirmation if any of them were not loaded.
+func discardLaterRows(ctx context.Context, n *client.Client, out *output, tables []wire.LaterRows, yes bool) error {
+	var unloaded []string
+	for _, t := range tables {
+		if !t.Loaded && t.Inserted+t.Updated > 0 {
+			unloaded = append(unloaded, t.Table)
+		}
+	}
+	if len(unloaded) > 0 && !yes {
+		if err := confirmDeletion(out.terminal, "the unloaded later rows of "+strings.Join(unloaded, ", ")); err != nil {
+			return err
+		}
+	}
+
+	if err := client.Do(ctx, n, wire.ActionDiscardLaterRows, wire.None{}); err != nil {
+		return err
+	}
+	return out.printLine("the files of the later rows were released")
+}
+
 // loadLaterRows loads each table's later rows. If one table fails, it continues with the rest.
 func loadLaterRows(ctx context.Context, n *client.Client, w io.Writer, tables []wire.LaterRows, req wire.LoadLaterRows) error {
 	var errs []error
 	for _, t := range tables {
 		req.ID = t.ID
 		done, err := client.Call(ctx, n, wire.ActionLoadLaterRows, req)
+		if err != nil && req.As != "" {
+			return err
+		}
 		if err != nil {
 			fmt.Fprintf(w, "table %s: failed; to copy its later rows instead: tarn recover rows --table %[1]s --as NAME\n", t.Table)
 			errs = append(errs, err)

@@ -50,6 +50,7 @@ func TestRecover(t *testing.T) {
 		}
 	}
 	c.run("fsck", "--dir", "@lake").fails(1, "problem")
+	c.run("recover", "--dir", "@lake").fails(11, "the catalog is missing", "--from-disks")
 	c.in = "\n"
 	c.run("recover", "--from-disks", "--dir", "@lake").fails(130, "nothing was changed")
 	c.in = "lake\n"
@@ -59,7 +60,9 @@ func TestRecover(t *testing.T) {
 	c.during("lake", func() {
 		c.run("recover", "rows").matches("t,true,2,0,0,false,false")
 		c.run("recover", "rows", "--table", "u", "--load").fails(4, "has no later rows")
-		c.run("recover", "rows", "--table", "t", "--as", "u").matches("table u: 2 rows loaded")
+		c.run("recover", "rows", "--table", "public.t", "--as", "u").matches("table u: 2 rows loaded")
+		c.run("recover", "rows", "--force").fails(2, "requires --load")
+		c.run("recover", "rows", "--discard").fails(2, "unloaded later rows of t", "--yes")
 		c.run("recover", "rows", "--load").matches("table t: 2 rows loaded", "never committed")
 		c.run("recover", "rows", "--load").matches("table t: already loaded")
 		c.run("recover", "rows", "--discard").matches("released")

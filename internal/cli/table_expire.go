@@ -46,7 +46,7 @@ and backups read.`,
 			return err
 		}
 		if !yes {
-			if err := confirmExpire(out.terminal, cmp.Or(req.Table, "all tables")); err != nil {
+			if err := confirmDeletion(out.terminal, "the old versions of "+cmp.Or(req.Table, "all tables")); err != nil {
 				return err
 			}
 		}
@@ -60,11 +60,11 @@ and backups read.`,
 	return out.formatFlag(c)
 }
 
-func confirmExpire(term *terminal, tables string) error {
+func confirmDeletion(term *terminal, data string) error {
 	if !term.inTerminal {
-		return fault.Errorf(fault.InvalidArgument, "deleting the old versions of %s needs a confirmation", tables).WithHint("add --yes")
+		return fault.Errorf(fault.InvalidArgument, "deleting %s requires confirmation", data).WithHint("add --yes")
 	}
-	fmt.Fprintf(term.stderr, "This deletes old versions of %s for good. Type yes to proceed: ", tables)
+	fmt.Fprintf(term.stderr, "This permanently deletes %s. Type yes to proceed: ", data)
 	typed, _ := bufio.NewReader(term.stdin).ReadString('\n')
 	if strings.TrimSpace(typed) != "yes" {
 		return fault.Errorf(fault.InvalidArgument, "nothing was deleted: the confirmation was %q, not yes", strings.TrimSpace(typed))
@@ -94,6 +94,7 @@ func listOldVersions(ctx context.Context, out *output, n *client.Client) error {
 	return out.printList(
 		texts("table", t, func(r row) string { return r.Table }),
 		numbers("old_versions", t, func(r row) int64 { return int64(r.Versions) }),
+		numbers("replaced_tables", t, func(r row) int64 { return int64(r.Replaced) }),
 		numbers("bytes", t, func(r row) int64 { return r.Bytes }),
 		times("since", t, func(r row) time.Time { return r.Since }),
 	)
@@ -109,5 +110,9 @@ func describeOldVersions(ctx context.Context, n *client.Client, info wire.TableI
 		return pair{}, err
 	}
 	old := list.Tables[0]
-	return pair{"old versions", fmt.Sprintf("%s in %s", health.Bytes(old.Bytes), fault.Count(old.Versions, "version"))}, nil
+	text := health.Bytes(old.Bytes) + " in " + fault.Count(old.Versions, "version")
+	if old.Replaced > 0 {
+		text += " and " + fault.Count(old.Replaced, "replaced table")
+	}
+	return pair{"old versions", text}, nil
 }

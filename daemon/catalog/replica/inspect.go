@@ -50,7 +50,7 @@ type Contents struct {
 func Inspect(dir string) (*Contents, error) {
 	at := filepath.Join(storeDir(dir), "log.db")
 	if _, err := os.Stat(at); err != nil {
-		return nil, fault.Errorf(fault.Corrupt, "the catalog is missing: %w", err).WithHint("check that the right disk is mounted")
+		return nil, fault.Errorf(fault.Corrupt, "the catalog is missing: %w", err).WithHint(missingHint)
 	}
 
 	x := &inspection{dir: dir, r: &Contents{}}

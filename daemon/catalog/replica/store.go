@@ -16,6 +16,8 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
+const missingHint = "check that the right disk is mounted; if the catalog is lost: tarn recover --from-disks --dir DIR"
+
 // storeDir returns the path of the Raft store. The catalog's directory has:
 //
 //	store/log.db      bbolt: the Raft log, votes, terms, and the ids of node and cluster
@@ -36,8 +38,7 @@ func prepareDir(cfg Config) error {
 		return err
 	}
 	if !cfg.Bootstrap && !cfg.Join {
-		return fault.Errorf(fault.Corrupt, "the catalog is missing: there is no %s", storeDir(cfg.Dir)).
-			WithHint("check that the right disk is mounted; a new cluster needs an empty directory")
+		return fault.Errorf(fault.Corrupt, "the catalog is missing: there is no %s", storeDir(cfg.Dir)).WithHint(missingHint)
 	}
 	if err := os.MkdirAll(cfg.Dir, dirMode); err != nil {
 		return err
@@ -149,7 +150,7 @@ func prepareVolume(cfg Config) error {
 		return err
 	}
 	if !cfg.Bootstrap && !cfg.Join {
-		return fault.Errorf(fault.Corrupt, "the catalog is missing: its volume is empty")
+		return fault.Errorf(fault.Corrupt, "the catalog is missing: its volume is empty").WithHint(missingHint)
 	}
 	return d.begin(cfg)
 }

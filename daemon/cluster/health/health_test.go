@@ -298,7 +298,7 @@ disk_suspect warning: disk D1 of node n1 failed or stalled (fsync failed): it is
 disk_bad warning: disk D2 of node n2 has 1 shard that is damaged or missing, and being rebuilt
   wait; if that happens again: tarn disk replace D2 PATH
 disk_filling warning: disk D2 of node n2 is 90% full: 10.0 GiB of 100.0 GiB are free
-  add a disk or a node: tarn disk add PATH; or drop tables and partitions; to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes
+  add a disk or a node: tarn disk add PATH; or drop tables; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
 shards_quarantined warning: 1 shard was quarantined, because rebuilding failed, and would fail again
   fix the reason; then: tarn stripe retry
 next bring back disks and nodes that are down: tarn disk list
@@ -346,10 +346,10 @@ writing goes on if any 1 node fails
 votes 3/3 n1
 merge: 2048, 0 waiting, 0 B at 0 B/s, 0 s
 disk_filling warning: disk D2 of node n2 is 91% full: 9.0 GiB of 100.0 GiB are free
-  add a disk or a node: tarn disk add PATH; or drop tables and partitions; to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes
+  add a disk or a node: tarn disk add PATH; or drop tables; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
 merge_backlog warning: 2048 fresh segments wait to be merged: writers are slowed down, and rejected at 2048
-  free disk space first, because some disks are too full for merges: add a disk or a node; to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes
-next add a disk or a node: tarn disk add PATH; or drop tables and partitions; to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes
+  free disk space first, because some disks are too full for merges: add a disk or a node; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+next add a disk or a node: tarn disk add PATH; or drop tables; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
 `},
 	{"two of three nodes are silent", func(f *Facts) { delete(f.Reports, "N1"); delete(f.Reports, "N2") }, `
 danger: any 2 disks or 2 nodes may be lost
@@ -424,8 +424,8 @@ if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
 disk_filling warning: disk D2 of node n2 is 95% full: 5.0 GiB of 100.0 GiB are free; tables use only 10.0 MiB
-  look for other large files on the file system of /mnt/b, on the machine of node n2; deleted tables are in /mnt/b/trash; to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes
-next look for other large files on the file system of /mnt/b, on the machine of node n2; deleted tables are in /mnt/b/trash; to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes
+  look for other large files on the file system of /mnt/b, on the machine of node n2; deleted tables are in /mnt/b/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+next look for other large files on the file system of /mnt/b, on the machine of node n2; deleted tables are in /mnt/b/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
 `},
 	{"all disks are full", func(f *Facts) {
 		for _, n := range f.Nodes {
@@ -437,12 +437,12 @@ if one more disk fails, nothing is lost
 writing stopped: no disk has space for new rows
 votes 3/3 n1
 disk_filling warning: disk D1 of node n1 is 99% full: 1.0 GiB of 100.0 GiB are free; tables use only 10.0 MiB
-  look for other large files on the file system of /mnt/a, on the machine of node n1; deleted tables are in /mnt/a/trash; to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes
+  look for other large files on the file system of /mnt/a, on the machine of node n1; deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
 disk_filling warning: disk D2 of node n2 is 99% full: 1.0 GiB of 100.0 GiB are free; tables use only 10.0 MiB
-  look for other large files on the file system of /mnt/a, on the machine of node n2; deleted tables are in /mnt/a/trash; to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes
+  look for other large files on the file system of /mnt/a, on the machine of node n2; deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
 disk_filling warning: disk D3 of node n3 is 99% full: 1.0 GiB of 100.0 GiB are free; tables use only 10.0 MiB
-  look for other large files on the file system of /mnt/a, on the machine of node n3; deleted tables are in /mnt/a/trash; to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes
-next look for other large files on the file system of /mnt/a, on the machine of node n1; deleted tables are in /mnt/a/trash; to delete old versions, dropped tables and the trash for good: tarn table expire --all --yes
+  look for other large files on the file system of /mnt/a, on the machine of node n3; deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
+next look for other large files on the file system of /mnt/a, on the machine of node n1; deleted tables are in /mnt/a/trash; to permanently delete old versions, dropped tables and the trash: tarn table expire --all --yes
 `},
 	{"a node was copied", func(f *Facts) {
 		f.Reports["N1"] = Report{Copies: map[string]string{"N3": "10.0.0.9:7460"}}

@@ -431,7 +431,7 @@ func (f Facts) fillOf(d *catalog.Disk, r DiskReport, reported bool) wire.Problem
 
 	p := wire.Problem{Code: DiskFilling,
 		Text: fmt.Sprintf("is %d%% full: %s of %s are free", int(float64(used)/float64(r.Total)*100), Bytes(r.Free), Bytes(r.Total)),
-		Next: "add a disk or a node: tarn disk add PATH; or drop tables and partitions"}
+		Next: "add a disk or a node: tarn disk add PATH; or drop tables"}
 	if own := f.Shards.Held[d.ID].Bytes; own < used/2 {
 		p.Text += fmt.Sprintf("; tables use only %s", Bytes(own))
 		p.Next = fmt.Sprintf("look for other large files on the file system of %s, on the machine of node %s; deleted tables are in %s", r.Path, f.nodeOf(d.ID), path.Join(r.Path, "trash"))

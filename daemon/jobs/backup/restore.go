@@ -15,7 +15,7 @@ import (
 )
 
 // Restore creates the tables that req selects from a backup, in one commit. Without req.Table it also restores the views and schemas,
-// and skips tables that were restored from this backup before. It changes nothing if a name is taken.
+// and skips tables that were restored from this backup and have not changed since. It changes nothing if a name is taken.
 func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, req wire.RestoreBackup, meter *progress.Meter) (done wire.RestoredBackup, err error) {
 	view, err := e.Catalog.Read(ctx)
 	if err != nil {
@@ -54,7 +54,7 @@ func planRestore(view *catalog.State, b *Backup, req wire.RestoreBackup, now tim
 	p := &plan{view: view, backup: b, command: catalog.ApplyBackup{Backup: b.Name}}
 	holds := activeHolds(b.Holds, now)
 	for _, t := range tables {
-		if req.Table == "" && b.wasRestored(view, t.Name) {
+		if req.Table == "" && b.isRestored(view, t.Name) {
 			continue
 		}
 		if err := p.addTable(t, cmp.Or(req.As, t.Name), holds); err != nil {
@@ -75,6 +75,12 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 	if req.As != "" && req.Table == "" {
 		return nil, fault.Errorf(fault.InvalidArgument, "--as requires exactly one table").WithHint("--table orders --as %s", req.As)
 	}
+	for _, name := range req.Exclude {
+		if !b.contains(name) {
+			return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table or view %q", b.Name, name).WithHint("tarn backup list VAULT --output json")
+		}
+	}
+
 	tables := slices.DeleteFunc(slices.Clone(b.Tables), func(t Table) bool {
 		return req.Table != "" && t.Name != req.Table || slices.Contains(req.Exclude, t.Name)
 	})
@@ -84,16 +90,26 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 	return tables, nil
 }
 
-func (b *Backup) wasRestored(view *catalog.State, table string) bool {
+// isRestored reports whether a table was restored from this backup, and has only been merged since.
+func (b *Backup) isRestored(view *catalog.State, table string) bool {
 	history, _ := view.History(table) // empty if the table does not exist
-	return slices.ContainsFunc(history, func(c catalog.Commit) bool { return c.Operation == operation && c.Detail == b.detail() })
+	if len(history) == 0 || history[0].Operation != operation || history[0].Detail != b.detail() {
+		return false
+	}
+	isComplete := int(history[len(history)-1].Version-history[0].Version) == len(history)-1
+	return isComplete && !slices.ContainsFunc(history[1:], func(c catalog.Commit) bool { return c.Operation != catalog.OperationMerge })
+}
+
+func (b *Backup) contains(name string) bool {
+	return slices.ContainsFunc(b.Tables, func(t Table) bool { return t.Name == name }) ||
+		slices.ContainsFunc(b.Views, func(v *wire.View) bool { return v.Name == name })
 }
 
 // addTable plans to restore a table under a name. A renamed copy is for inspection, so it gets no storage policy and no holds.
 func (p *plan) addTable(t Table, name string, holds []wire.Hold) error {
 	_, isView := p.view.Namespace.View(name)
 	if _, err := p.view.Table(name); err == nil || isView {
-		return fault.Errorf(fault.TableExists, "table %q exists already, and nothing was restored", name).
+		return fault.Errorf(fault.TableExists, "table %q already exists; nothing was restored", name).
 			WithHint("restore it under another name: --table %s --as %[1]s_restored; or omit it: --exclude %[1]s", t.Name)
 	}
 

@@ -54,7 +54,7 @@ func laterTables(base *catalog.State, found Found, lineage func(catalog.SegmentI
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(files))) { // the newest table gets a contested name
 		files[id].dropMergedBefore(lineage)
 		t, changed := files[id].summarize(id)
-		if !changed {
+		if !changed || wire.IsTemporary(t.Table) { // its session has ended
 			continue
 		}
 		if _, err := base.Table(t.Table); t.New && (err == nil || names[t.Table]) {

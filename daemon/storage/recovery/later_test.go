@@ -190,6 +190,15 @@ func TestLaterNeverDoubles(t *testing.T) {
 	}
 }
 
+func TestTemporaryTableHasNoLaterRows(t *testing.T) {
+	l := newLakeFiles(1)
+	id := l.write([]int{0}, nil)
+	l.origin[id] = catalog.Origin{Table: "temp_2a9ef114d9728dfc3496_3ed760d732e0b0041642.t"}
+	if got := l.later(); len(got) > 0 {
+		t.Errorf("the later rows are %v; want none", got)
+	}
+}
+
 // TestUnfinishedMergeRevivesNoRow deletes a row from an input while a merge runs, or from the output after its commit.
 func TestUnfinishedMergeRevivesNoRow(t *testing.T) {
 	for _, committed := range []bool{false, true} {

@@ -341,7 +341,7 @@ func concat(batches []arrow.RecordBatch) (arrow.RecordBatch, error) {
 // diskFullError is the error for writes that fail until disk space is freed.
 func diskFullError(why error) error {
 	return fault.Errorf(fault.DiskFull, "no rows were accepted: %w", why).
-		WithHint("tarn disk list shows which disks are full; add a disk or a node, or drop tables and partitions: reads and deletes still work\n%s", wire.ExpireHint)
+		WithHint("tarn disk list shows which disks are full; add a disk or a node, or drop tables; reads still work\n%s", wire.ExpireHint)
 }
 
 // storeError adds a code and a hint to disk errors.

@@ -52,8 +52,21 @@ func refuse(name string, head []byte) error {
 }
 
 func (f foreign) refuse(name string) error {
-	return fault.Errorf(fault.Unsupported, "%s: %s, which Tarn does not read", name, f.what).
-		WithHint("%s", strings.ReplaceAll(f.command, "FILE", name))
+	return fault.Errorf(fault.Unsupported, "%s: %s, which Tarn does not read", name, f.what).WithHint("%s", f.commandFor(name))
+}
+
+// commandFor returns the conversion command for an input name.
+func (f foreign) commandFor(name string) string {
+	extension := path.Ext(name)
+	switch {
+	case name == stdinName:
+		return f.command
+	case slices.Contains([]string{".gz", ".zst", ".bz2"}, extension) && !strings.HasSuffix(name, ".tar"+extension):
+		return "decompress the file; then " + f.commandFor(strings.TrimSuffix(name, extension))
+	case strings.ContainsAny(name, " '\"&;()$"):
+		name = "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+	}
+	return strings.ReplaceAll(f.command, "FILE", name)
 }
 
 func isZip(head []byte) bool {

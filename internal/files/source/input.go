@@ -38,9 +38,11 @@ type input struct {
 	whyEncoding string
 }
 
+const stdinName = "standard input"
+
 func openStdin(ctx context.Context, opts Options) (*Source, error) {
 	if opts.Name == "" {
-		opts.Name = "standard input"
+		opts.Name = stdinName
 	}
 	return open(ctx, newInput(interruptible(ctx, os.Stdin), opts.Name), "", opts)
 }

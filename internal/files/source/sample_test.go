@@ -38,6 +38,9 @@ func TestUnreadableFiles(t *testing.T) {
 		{"x.xls", "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\x00", "Excel workbook", "--convert-to csv x.xls"},
 		{"x.db", "SQLite format 3\x00", "SQLite database", "sqlite3 -csv -header x.db"},
 		{"x.db", "12345678DUCK\x40\x00", "DuckDB database", "duckdb x.db"},
+		{"x.db.gz", "SQLite format 3\x00", "SQLite database", "decompress the file; then sqlite3 -csv -header x.db '"},
+		{"May 2026.xls", "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\x00", "Excel workbook", "csv 'May 2026.xls'"},
+		{"x.csv.gz", "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\x4b\xd4\x49\xe2\x32", "gzip stream is incomplete", "again"},
 		{"x.orc", "ORC\x00", "ORC file", "orc.read_table"},
 	} {
 		_, _, err := readText(t, c.name, c.text, Options{})

@@ -317,6 +317,9 @@ func guard(name string, f func() error) (err error) {
 	if truncated, ok := errors.AsType[cutOffError](err); ok {
 		return fault.Errorf(fault.BadInput, "%s: %w", name, truncated).WithHint("download, copy or export the file again")
 	}
+	if _, ok := errors.AsType[packedError](err); ok {
+		return fault.Errorf(fault.BadInput, "%s: %w", name, err).WithHint("download or copy the file again")
+	}
 	return fault.Errorf(fault.BadInput, "%s: %w", name, err)
 }
 
