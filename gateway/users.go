@@ -80,7 +80,7 @@ func (g *Gateway) admit(r *request) error {
 	})
 }
 
-var errRequests = fault.Errorf(fault.LimitExceeded, "too many requests are in progress, and you have your share").
+var errRequests = fault.Errorf(fault.LimitExceeded, "too many requests are in progress, and this user has reached its fair share").
 	WithHint("read or close open downloads, or raise the memory limit of the gateway")
 
 // owner returns a user as the owner of shares.

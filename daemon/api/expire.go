@@ -53,7 +53,7 @@ func (s *retention) oldVersions(ctx context.Context, req wire.GetTable) (list wi
 // expire drops old versions and dropped tables, and makes all nodes remove their files.
 func (s *retention) expire(ctx context.Context, req wire.Expire) (done wire.Expired, _ error) {
 	if req.All == (req.Table != "") || req.OlderThan < 0 {
-		return done, fault.Errorf(fault.InvalidArgument, "expiry needs either one table or all tables, and an age of 0 or more").WithHint("tarn table expire --help")
+		return done, fault.Errorf(fault.InvalidArgument, "expiry requires either one table or all tables, and a non-negative age").WithHint("tarn table expire --help")
 	}
 	before, err := s.engine.Catalog.Read(ctx)
 	if err != nil {

@@ -68,7 +68,7 @@ func (c *Fence) apply(s *State) (Result, error) {
 	case !ok || len(c.Producer) > MaxIDBytes || issued.Sub(s.time) > maxIDAhead:
 		return Result{}, fault.Errorf(fault.OutcomeUnknown, "the id %.80q is not a version 7 UUID with the current time", c.Producer)
 	case c.mayBeForgotten(s, issued):
-		return Result{}, fault.Errorf(fault.OutcomeUnknown, "there were too many commits since the write to know whether it is one of them")
+		return Result{}, fault.Errorf(fault.OutcomeUnknown, "the outcome of the write is no longer recorded, because there were too many later commits")
 	case s.IsFenced(c.Producer) || failpoint.On(failpoint.FailUnfenced):
 		return Result{}, nil
 	}

@@ -113,12 +113,12 @@ func (t *table) endPeriod(at time.Time) {
 func (s *State) commitAt(t *table, at time.Time) (Commit, error) {
 	if at.After(s.time) {
 		return Commit{}, fault.Errorf(fault.VersionNotFound, "table %q cannot be read as of %s, which is in the future; its newest version is from %s",
-			t.name, timeText(at), timeText(t.lastCommit().Time)).WithHint("check the time zone, or leave the time out to read the newest version")
+			t.name, timeText(at), timeText(t.lastCommit().Time)).WithHint("check the time zone, or omit the timestamp to read the newest version")
 	}
 
 	for _, gap := range s.recovery.Gaps {
 		if at.After(gap.After) && at.Before(gap.Before) {
-			return Commit{}, fault.Errorf(fault.VersionNotFound, "table %q is unknown as of %s, because a recovery may have lost commits; the nearest kept times are %s and %s",
+			return Commit{}, fault.Errorf(fault.VersionNotFound, "table %q cannot be read as of %s, because a recovery may have lost commits; the nearest kept times are %s and %s",
 				t.name, timeText(at), timeText(gap.After), timeText(gap.Before)).WithHint("tarn table history %s", t.name)
 		}
 	}
@@ -142,7 +142,7 @@ func (s *State) notCreated(t *table, at time.Time) error {
 	err := fault.Errorf(fault.VersionNotFound, "table %q has no version as old as %s, because it was created later; %s", t.name, timeText(at), t.nearestTimes(at, s.time))
 	for _, d := range s.TableStore.droppedByAge() {
 		if d.name == t.name && !at.Before(d.created) && at.Before(d.at) {
-			return err.WithHint("another table had this name then; to read it: tarn table undrop %d --as %s", d.id, s.Namespace.unusedName(t.name))
+			return err.WithHint("another table had this name at that time; to read it: tarn table undrop %d --as %s", d.id, s.Namespace.unusedName(t.name))
 		}
 	}
 	return err.WithHint("tarn table history %s", t.name)

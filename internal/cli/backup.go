@@ -96,7 +96,7 @@ func backupFollow(conn *connection, term *terminal) *cobra.Command {
 cluster must be empty at first. It becomes a standby (a second site): its tables are
 read-only until "tarn backup promote". Each run copies only the changes since the
 previous run, and commits them at once. New vaults, storage policies and legal holds
-need a confirmation.
+require confirmation.
 
 On the primary cluster, run "tarn backup create VAULT --every 1m" with the same vault.`,
 		Example: "  tarn backup follow 's3://lake/backups?region=eu-central-1' --every 1m",
@@ -237,7 +237,7 @@ func backupRestore(conn *connection, term *terminal) *cobra.Command {
 		Short: "Restore all tables, or a single table, from a backup",
 		Long: `Restore all tables and views, or a single table, from a backup, in one commit.
 Existing tables are never overwritten: use --as to restore a table under another name.
-Vaults, storage policies and legal holds in the backup need a confirmation.`,
+Vaults, storage policies and legal holds in the backup require confirmation.`,
 		Example: "  tarn backup restore /mnt/shelf\n  tarn backup restore /mnt/shelf --backup 2026-12-24 --table orders --as orders_before",
 		Args:    args(cobra.ExactArgs(1)),
 	}

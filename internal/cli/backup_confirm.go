@@ -58,7 +58,7 @@ func (f *confirmation) ask(r wire.BackupReview) error {
 			return nil
 		}
 	}
-	return fault.Errorf(fault.InvalidArgument, "the settings of backup %s need a confirmation, and nothing was changed", r.Backup).
+	return fault.Errorf(fault.InvalidArgument, "the settings of backup %s require confirmation; nothing was changed", r.Backup).
 		WithHint("to install exactly these settings, add --confirm %s; to install any settings, add --yes", r.Digest)
 }
 

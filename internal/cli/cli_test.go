@@ -241,7 +241,7 @@ func TestTables(t *testing.T) {
 	c.run("table", "alter", "orders", "set", "retain-versions=7", "flush-interval=50ms").ok("table orders is at version 5")
 	c.run("table", "alter", "orders", "drop", "remark").ok("table orders is at version 6")
 	c.run("table", "describe", "orders", "--at", "4").matches(`^3,unit price,"DECIMAL\(12,2\)"`, `^5,remark,VARCHAR`)
-	c.run("table", "describe", "orders", "--output", "table").matches(`partition by +country, day\(at\), bucket\(4, id\)`, `flush interval +50ms`, `7 versions.*30d`)
+	c.run("table", "describe", "orders", "--output", "table").matches(`partition by +country, day\(at\), bucket\(4, id\)`, `flush interval +50ms`, `30d.*7 statements`)
 	c.run("table", "history", "orders").matches(`^1,.*,create,`, `^6,.*,alter,`)
 	c.run("table", "describe", "orders", "--output", "table").matches(`old versions +0 B in 5 versions`)
 	c.run("table", "expire", "orders").fails(2, "requires confirmation")

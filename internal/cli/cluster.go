@@ -177,14 +177,14 @@ func printRotation(term *terminal, r wire.Rotation, finished bool) error {
 func printFinishedRotation(term *terminal, exposed []wire.ExposedSecret) error {
 	text := `the cluster keys are rotated, and the old CA is no longer trusted
 join tokens are revoked, and all S3 keys have changed: tarn token key NAME prints the new key
-if a node was stolen, these are still exposed:`
+if a node was stolen, these secrets are still exposed:`
 	for _, e := range exposed {
 		text += "\n  " + e.Secret + "\n    replace: " + e.Replace
 	}
 	return term.printLine("%s", text+`
   your own keys on its machine (--sql-key, --s3-key) and its clients' tokens
     replace: install new certificates; tarn token revoke NAME
-  credentials that the thief has created meanwhile
+  credentials that the attacker has created since the theft
     find: tarn cluster audit; tarn token list; tarn cluster cert list`)
 }
 
@@ -195,7 +195,7 @@ func clusterAudit(conn *connection, out *output) *cobra.Command {
 		Long: `Show the audit log of changes to tables, tokens, certificates, nodes and disks, oldest
 first. Each entry names the client's certificate or token and the equivalent command.
 A client's appends to the same table within an hour share an entry. The log keeps the
-newest 10,000 entries about tables, views and schemas, and the newest 10,000 others.
+newest 10,000 entries about tables, views and schemas, and the newest 10,000 other entries.
 
 An entry without a client name comes from the cluster itself, or from a node that
 runs without TLS.`,

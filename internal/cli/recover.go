@@ -127,7 +127,7 @@ func printRecovered(w io.Writer, p offline.RecoveryPlan) {
 
 // printLosses lists what a recovery leaves out or cannot read, by table.
 func printLosses(w io.Writer, p offline.RecoveryPlan) {
-	fmt.Fprintln(w, "  any later change is undone; TRUNCATE, DROP, deletes of whole segments, and changes of tokens and holds leave no trace on the disks")
+	fmt.Fprintln(w, "  all later changes are lost; TRUNCATE, DROP, deletes of whole segments, and token and hold changes cannot be detected on the disks")
 	if len(p.Later) == 0 {
 		fmt.Fprintf(w, "  no later rows were found on %s\n", fault.Count(p.Disks, "disk"))
 	} else {
@@ -138,7 +138,7 @@ func printLosses(w io.Writer, p offline.RecoveryPlan) {
 	}
 
 	for _, t := range p.Missing {
-		fmt.Fprintf(w, "  table %s: %s cannot be read from these disks; queries of them fail unless other disks have them\n", t.Table, fault.Count(t.Rows, "row"))
+		fmt.Fprintf(w, "  table %s: %s cannot be read from these disks; queries on these rows fail unless other disks have copies\n", t.Table, fault.Count(t.Rows, "row"))
 	}
 	for _, problem := range p.Problems {
 		fmt.Fprintf(w, "  %s: %s: %s\n", problem.Kind, problem.Where, problem.What)

@@ -24,23 +24,24 @@ func recoverRows(conn *connection, out *output) *cobra.Command {
 		Use:   "rows",
 		Short: "List, load or discard the rows that are newer than a recovered catalog",
 		Long: `List the later rows by table: rows that a recovery found on the disks, and that are
-newer than the recovered state. The node must be running. No file tells whether it was
-committed, so later rows may include uncommitted rows and parts of transactions.
+newer than the recovered state. The node must be running. Files do not record
+whether they were committed, so later rows may include uncommitted rows and parts of
+transactions.
 
 --load adds each table's later rows in one commit, at most once, and creates missing
 tables and columns. In a table with a primary key, they replace the rows with the same
 key. Without a key, updated rows are skipped. Deletes are not repeated. --as copies all
 later rows of one table to a new table, where you can inspect them first.
 
-Their files are kept until --discard.`,
+The files of later rows are kept until --discard.`,
 		Example: "  tarn recover rows\n  tarn recover rows --table orders --as orders_later\n  tarn recover rows --load\n  tarn recover rows --discard",
 		Args:    args(cobra.NoArgs),
 	}))
-	c.Flags().StringVar(&table, "table", "", "`TABLE` only the later rows of this table")
+	c.Flags().StringVar(&table, "table", "", "`TABLE` restrict the command to this table")
 	c.Flags().BoolVar(&load, "load", false, "load the later rows into their tables")
 	c.Flags().BoolVar(&req.Force, "force", false, "with --load: replace rows even if the table has changed since the recovery")
 	c.Flags().StringVar(&req.As, "as", "", "`NAME` with --table: copy the later rows to a new table")
-	c.Flags().BoolVar(&discard, "discard", false, "release the files of all later rows, also on disks that the recovery did not see")
+	c.Flags().BoolVar(&discard, "discard", false, "release the files of all later rows, including files on disks that the recovery did not scan")
 	c.Flags().BoolVar(&yes, "yes", false, "with --discard: do not ask for confirmation")
 	c.MarkFlagsMutuallyExclusive("discard", "load")
 	c.MarkFlagsMutuallyExclusive("discard", "table")

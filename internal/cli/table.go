@@ -48,8 +48,8 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 	f.StringVar(&req.Options.Profile, "profile", "", "`PROFILE` compression profile: default, fast or compact")
 	f.StringVar(&req.Options.Scheme, "scheme", "", "`K+M` erasure coding scheme: K data and M parity shards, tolerating M failures (default: based on the cluster size)")
 	f.StringVar(&req.Options.Tier, "tier", "", "`TIER` storage tier for merged rows: hot, warm, cold or archive (default: the same tier as new rows)")
-	f.Int64Var(&req.Options.RetainVersions, "retain-versions", 0, "`N` number of statements that removed or changed rows and can be undone (default 1000)")
-	f.StringVar(&retainFor, "retain-for", "", "`TIME` how long these statements can be undone, and each full hour can be read (default 7d)")
+	f.Int64Var(&req.Options.RetainVersions, "retain-versions", 0, "`N` number of recent deletes, updates and overwrites that can be undone (default 1000)")
+	f.StringVar(&retainFor, "retain-for", "", "`TIME` retention period of old versions and hourly snapshots (default 7d)")
 	f.StringVar(&flush, "flush-interval", "", "`TIME` group commit window: how long appends are batched, 5ms to 5s (default 20ms)")
 	f.BoolVar(&req.IfNotExists, "if-not-exists", false, "do not fail if the table already exists")
 	_ = c.RegisterFlagCompletionFunc("profile", oneOf(codec.Profiles...))
@@ -232,8 +232,8 @@ func settings(info wire.TableInfo) []pair {
 		{"scheme", cmp.Or(info.Options.Scheme, wire.Auto)},
 		{"storage policy", info.Options.StoragePolicy},
 		{"flush interval", span.Text(info.Options.FlushInterval)},
-		{"retained", fmt.Sprintf("the last %s before a statement removed or changed rows, and each full hour, for %s",
-			fault.Count(info.Options.RetainVersions, "version"), span.Text(info.Options.RetainFor))},
+		{"retained", fmt.Sprintf("for %s: hourly snapshots, and the state before the last %s that removed or changed rows",
+			span.Text(info.Options.RetainFor), fault.Count(info.Options.RetainVersions, "statement"))},
 	}
 }
 
@@ -241,7 +241,7 @@ func tableHistory(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "history TABLE",
 		Short: "List the versions of a table, oldest first",
-		Long: `List the retained versions of a table, oldest first. A version answers queries as of the
+		Long: `List the retained versions of a table, oldest first. Each version is valid for the
 times from valid_from to just before valid_to; times that no version covers have expired.
 kept_until marks the version before a statement that removed or changed rows.`,
 		Example:           "  tarn table history orders",

@@ -33,7 +33,7 @@ Options that apply to all rows:
                             archive, or auto (the same tier as new rows)
   scheme=K+M                erasure coding scheme, such as 4+2, or auto (based
                             on the cluster size)
-  retain-versions=N         how many deletes and updates can be undone
+  retain-versions=N         number of deletes and updates that can be undone
   retain-for=TIME           how long old versions are kept
   primary-key=COL,…         primary key; existing rows must be unique
 

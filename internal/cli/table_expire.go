@@ -23,23 +23,23 @@ func tableExpire(conn *connection, out *output) *cobra.Command {
 		Use:   "expire TABLE | --all",
 		Short: "Delete old versions now, to free disk space",
 		Long: `Delete the old versions of a table now, before their retention ends, and dropped tables
-with its name. Their files are removed from the disks at once, so this cannot be undone.
---all does that for all tables, and also empties the trash. It works on a full disk, and
-needs the admin role. "tarn table list --old-versions" shows what they take.
+with the same name. Their files are removed immediately, so this cannot be undone.
+--all expires all tables, and also empties the trash. It works on a full disk, and
+needs the admin role. "tarn table list --old-versions" shows the size of old versions.
 
-Versions under a legal hold stay, and so do versions that running queries, transactions
-and backups read.`,
+Versions are kept if they are under a legal hold, or in use by a query, transaction or
+backup.`,
 		Example:           "  tarn table expire orders --older-than 1d\n  tarn table expire --all --yes",
 		Args:              args(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
 	c.Flags().BoolVar(&req.All, "all", false, "expire all tables, and empty the trash")
-	c.Flags().StringVar(&olderThan, "older-than", "", "`TIME` keep versions that were replaced more recently, and the trash")
+	c.Flags().StringVar(&olderThan, "older-than", "", "`TIME` expire only versions that were superseded at least this long ago, and keep the trash")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
 		req.Table = strings.Join(args, "")
 		if req.All == (req.Table != "") {
-			return fault.Errorf(fault.InvalidArgument, "name either a table or --all").WithHint("tarn table list --old-versions")
+			return fault.Errorf(fault.InvalidArgument, "specify either a table or --all").WithHint("tarn table list --old-versions")
 		}
 		req.OlderThan, err = optionalSpan("older-than", olderThan)
 		if err != nil {

@@ -84,7 +84,7 @@ func (u Users) check(conn net.Conn) error {
 	switch {
 	case err != nil:
 		return fault.Errorf(fault.PermissionDenied, "this server is private to user %s, and cannot identify the client's user: %w", userName(self()), err).
-			WithHint("if you trust every user of its machine, restart it with --%s all", Flag)
+			WithHint("if you trust all users on the server's machine, restart it with --%s all", Flag)
 	case id == self() || id == 0 || slices.Contains(u.ids, id):
 		return nil
 	}

@@ -119,14 +119,14 @@ func (m *Memory) enter(ctx context.Context) (_ context.Context, leave func(), er
 	}
 	if !call.Set(1) {
 		leave()
-		return nil, nil, fault.Errorf(fault.Unavailable, "too many calls are in progress: the limit is %d, and you have your share", m.calls.Limit()).
+		return nil, nil, fault.Errorf(fault.Unavailable, "too many calls are in progress: the limit is %d, and this user has reached its fair share", m.calls.Limit()).
 			WithHint("try again, read or cancel open results, or raise %s", m.flag)
 	}
 	return ctx, leave, nil
 }
 
 // errEvicted has the code of a cancellation, because an evicted write may have been committed.
-var errEvicted = fault.Errorf(fault.Canceled, "the call was canceled for another user: too many calls are in progress, and you have the most").
+var errEvicted = fault.Errorf(fault.Canceled, "the call was canceled for another user: too many calls are in progress, and this user has the most calls").
 	WithHint("run fewer calls at once")
 
 func nothing() {}

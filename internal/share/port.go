@@ -122,8 +122,8 @@ func (p *Port) FindHTTP(r *http.Request) *Conn {
 }
 
 var (
-	errAnonymous = fault.Errorf(fault.LimitExceeded, "too many connections have not logged in: the oldest was closed")
-	errEvicted   = fault.Errorf(fault.LimitExceeded, "the connection was closed for another user: the port is full, and you have the most connections").
+	errAnonymous = fault.Errorf(fault.LimitExceeded, "too many unauthenticated connections: the oldest was closed")
+	errEvicted   = fault.Errorf(fault.LimitExceeded, "the connection was closed for another user: the connection limit is reached, and this user has the most connections").
 			WithHint("use a smaller connection pool")
 )
 
@@ -160,7 +160,7 @@ func (c *Conn) Login(u User) error {
 	lease := c.port.users.Open(u.Name, func() { c.End(errEvicted) })
 	if !lease.Set(1) {
 		lease.Close()
-		err := fault.Errorf(fault.LimitExceeded, "too many connections: the limit is %d, and you have your share", c.port.users.Limit()).
+		err := fault.Errorf(fault.LimitExceeded, "too many connections: the limit is %d, and this user has reached its fair share", c.port.users.Limit()).
 			WithHint("close idle connections, or use a smaller connection pool")
 		if c.user != nil {
 			c.End(err)

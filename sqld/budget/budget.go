@@ -53,7 +53,7 @@ func (r Rows) Hold(bytes int64) error {
 	if r.Set(client.SmallBufferBytes + bytes) {
 		return nil
 	}
-	return fault.Errorf(fault.LimitExceeded, "tarn-sqld has no memory for %d MiB of rows: open results and uploads use your share", 1+bytes>>20).
+	return fault.Errorf(fault.LimitExceeded, "tarn-sqld has no memory for %d MiB of rows: open results and uploads have used this user's share", 1+bytes>>20).
 		WithHint("close cursors, use smaller batches, or raise %s", Flag)
 }
 

@@ -222,7 +222,7 @@ func (p *process) explain(err error) error {
 	if cause := p.cause.Load(); cause != nil {
 		return *cause
 	}
-	return fault.Errorf(fault.Internal, "tarn-sqld ended while it worked on this statement (%s)", p.reason()).
+	return fault.Errorf(fault.Internal, "tarn-sqld ended unexpectedly while running this statement (%s)", p.reason()).
 		WithHint("run the statement again; if the process was killed, dmesg shows whether the machine ran out of memory")
 }
 

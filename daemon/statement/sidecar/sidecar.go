@@ -129,7 +129,7 @@ func (s *Sidecar) run(ctx context.Context, user auth.Principal, demand demand, f
 // attempt waits for a share, and calls the user's process. final is true if the call must not be repeated.
 func (s *Sidecar) attempt(ctx context.Context, user auth.Principal, t *ticket, f call) (final bool, _ error) {
 	if err := s.scheduler.admit(ctx, t); err != nil {
-		return true, fault.Errorf(fault.FromError(err).Code, "the statement was waiting for memory that other users have in tarn-sqld: %w", err).
+		return true, fault.Errorf(fault.FromError(err).Code, "the statement was waiting for tarn-sqld memory that is in use by other users: %w", err).
 			WithHint("try again later, or raise --sqld-memory of the node")
 	}
 	defer s.scheduler.release(t)

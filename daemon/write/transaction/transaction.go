@@ -210,7 +210,7 @@ func rolledBack(failure *fault.Error) error {
 // fences the transaction before it reports a failure.
 func (o *Open) resolve(ctx context.Context, user, id string) error {
 	if !strings.HasSuffix(id, ownerOf(user)) {
-		return fault.Errorf(fault.PermissionDenied, "you have not begun a transaction with the id %.80q", id)
+		return fault.Errorf(fault.PermissionDenied, "this user has no transaction with the id %.80q", id)
 	}
 	lost := fault.Errorf(fault.Conflict, "the transaction was not committed: its connection or node has failed, or it was idle for %v", o.Idle).
 		WithHint("run the transaction again")
