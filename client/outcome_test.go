@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -88,6 +89,32 @@ func TestLostAnswer(t *testing.T) {
 			}
 			cancel()
 			c.Close()
+		}
+	}
+}
+
+// TestCanceledAfterCommit: a cancellation between a write's commit and the reading of its row count is not an error.
+func TestCanceledAfterCommit(t *testing.T) {
+	t.Parallel()
+	c := dial(t, startNode(t, t.TempDir(), "127.0.0.1:0").Addr())
+	createLog(t, c)
+	ctx, cancel := context.WithCancel(t.Context())
+	result, err := c.SQL(ctx, "INSERT INTO log VALUES (1), (2)")
+	cancel()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for range 2 { // the first range may find the count in a buffer
+		var got []string
+		for batch, err := range result.Batches() {
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, batch.Column(0).ValueStr(0))
+		}
+		if !slices.Equal(got, []string{"2"}) || counts(t, c) != "2 of 2" {
+			t.Errorf("the count is %q, and the table has %s rows; want 2", got, counts(t, c))
 		}
 	}
 }

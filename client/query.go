@@ -172,10 +172,24 @@ func (r *Result) Batches() iter.Seq2[arrow.RecordBatch, error] {
 			out.rows = 0
 			err = r.read(r.suspect.mark(r.ctx), out, 0)
 		}
+		if err != nil && !errors.Is(err, errEnough) && r.ctx.Err() != nil {
+			err = r.finishCanceled(out, err)
+		}
 		if err != nil && !errors.Is(err, errEnough) {
 			yield(nil, r.readError(err))
 		}
 	}
+}
+
+// finishCanceled delivers the row count of a write that was canceled after its commit. For other results it returns err.
+func (r *Result) finishCanceled(out *delivery, err error) error {
+	switch _, isCount := r.Command(); {
+	case !isCount || transactionIn(r.ctx) != "":
+		return err
+	case out.rows > 0:
+		return nil
+	}
+	return r.read(lingering(r.ctx), out, 0) // the node recognizes the id, and only sends the result
 }
 
 // readError returns the error for a result that cannot be read. A write has taken effect by then.
