@@ -451,7 +451,9 @@ func TestParseTime(t *testing.T) {
 			t.Errorf("%s in Berlin is %v, %v; want midnight in UTC", text, got, err)
 		}
 	}
-	if got, err := ParseTime("yesterday"); err == nil {
-		t.Errorf("ParseTime(yesterday) = %v; want an error", got)
+	for _, text := range []string{"yesterday", "0001-01-01", "0001-01-01 01:00:00+01:00"} {
+		if got, err := ParseTime(text); err == nil {
+			t.Errorf("ParseTime(%q) = %v; want an error", text, got)
+		}
 	}
 }

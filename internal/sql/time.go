@@ -21,8 +21,14 @@ func ParseTimeIn(text, zone string) (time.Time, error) {
 	}
 	at := time.Unix(t.Unix(), t.Clock.Nanos).UTC()
 	location, err := schema.LoadZone(zone)
-	if t.Zoned || err != nil {
+	if err != nil {
 		return at, err
 	}
-	return time.Date(at.Year(), at.Month(), at.Day(), at.Hour(), at.Minute(), at.Second(), at.Nanosecond(), location).UTC(), nil
+	if !t.Zoned {
+		at = time.Date(at.Year(), at.Month(), at.Day(), at.Hour(), at.Minute(), at.Second(), at.Nanosecond(), location).UTC()
+	}
+	if at.IsZero() { // callers would take it for "no time", and read the newest version
+		return at, fault.Errorf(fault.InvalidArgument, "the time %q is out of range", text).WithHint("write a later time")
+	}
+	return at, nil
 }
