@@ -115,6 +115,11 @@ func TestLoadAfterRollback(t *testing.T) {
 	c.run("ingest", "t", "@1.csv", "--key", "k").matches("loaded before")
 	c.run("ingest", "t", "@none.csv", "--mode", "replace", "--replace-where", "a = 1").matches("^t: 1 row deleted")
 	c.run("query", "SELECT * FROM t").ok("a,b\n2,y")
+
+	c.run("query", "ALTER TABLE t DROP COLUMN b")
+	if r := c.run("table", "rollback", "t", "--to", "4"); r.code != 0 || !strings.Contains(r.err, `column "b" was dropped later`) {
+		t.Errorf("a rollback over a dropped column: exit code %d, %q; want a warning", r.code, r.err)
+	}
 }
 
 // TestPathsOfKeys takes a file for loaded however its path is written.

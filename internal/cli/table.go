@@ -378,14 +378,29 @@ options do not change.`,
 			return fault.Errorf(fault.InvalidArgument, "--to is empty").WithHint("tarn table history %s shows the versions", args[0])
 		}
 		return conn.withClient(c.Context(), func(n *client.Client) error {
+			before, err := n.Table(c.Context(), args[0], at)
+			if err != nil {
+				return err
+			}
 			info, err := n.RollbackTable(c.Context(), args[0], at)
 			if err != nil {
 				return err
 			}
+			warnOfDroppedColumns(term, before, info)
 			return term.printLine("table %s is at version %d, with %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
 		})
 	}
 	return c
+}
+
+// warnOfDroppedColumns names the columns of an earlier version that a rollback has not brought back.
+func warnOfDroppedColumns(term *terminal, before, after wire.TableInfo) {
+	for _, f := range before.Schema.Fields {
+		if !slices.ContainsFunc(after.Schema.Fields, func(kept schema.Field) bool { return kept.ID == f.ID }) {
+			fmt.Fprintf(term.stderr, "warning: column %q was dropped later, and is not restored; a clone has it: tarn table clone %s NEW --at %d\n",
+				f.Name, after.Name, before.Version)
+		}
+	}
 }
 
 func tableClone(conn *connection, term *terminal) *cobra.Command {
