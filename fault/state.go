@@ -9,7 +9,9 @@ const (
 	DivisionByZero    State = "22012"
 	InvalidValue      State = "22023" // a function or operator is not defined for a value
 	InvalidText       State = "22P02" // a string is not a value of the type that it is cast to
+	ReadOnly          State = "25006" // a write on a second site, which no retry can commit
 	UndefinedFunction State = "42883"
+	InvalidDefinition State = "42P16"
 )
 
 // WithState returns a copy of e with a SQLSTATE. Errors that wrap it with Errorf inherit the state.
