@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -32,7 +33,7 @@ func (c *CreateView) apply(s *State) (Result, error) {
 	}
 
 	v := &wire.View{Name: c.Name, Columns: c.Columns, Query: c.Query, Dependencies: c.Dependencies, Created: s.time, By: audit.Names(s.by)}
-	if err := s.Namespace.checkCycle(v, ""); err != nil {
+	if err := cmp.Or(s.Namespace.checkCycle(v, ""), checkPermanent(v)); err != nil {
 		return Result{}, err
 	}
 	if exists {
@@ -47,6 +48,18 @@ func (c *CreateView) apply(s *State) (Result, error) {
 	}
 	edit(&s.Namespace.views).Set(v.Name, v)
 	return Result{}, nil
+}
+
+// checkPermanent rejects a permanent view of a temporary table, which only one session could read.
+func checkPermanent(v *wire.View) error {
+	for _, name := range v.Dependencies {
+		if wire.IsTemporary(name) && !wire.IsTemporary(v.Name) {
+			_, table := wire.SplitName(name)
+			return fault.Errorf(fault.InvalidArgument, "view %q cannot be permanent, because %q is temporary", v.Name, table).
+				WithHint("CREATE TEMP VIEW").WithState(fault.InvalidDefinition)
+		}
+	}
+	return nil
 }
 
 // DropView removes a view.

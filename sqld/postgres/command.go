@@ -57,7 +57,7 @@ func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, er
 	if st.Is(0, "copy") {
 		return s.planCopy(st, parameters)
 	}
-	if created, ok := createdTemporary(st); ok {
+	if created, ok := s.createdTemporary(st); ok {
 		return s.createTemporary(created, parameters)
 	}
 	return s.planStatement(st, parameters), nil

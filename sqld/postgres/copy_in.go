@@ -27,7 +27,7 @@ type copyIn struct {
 
 // planCopyIn plans COPY … FROM STDIN. subject is the table with its column list.
 func (s *session) planCopyIn(subject syntax.Statement, format *copyFormat) (job, error) {
-	subject, err := dialect.Normalize(subject, s.settings.database)
+	subject, err := dialect.Normalize(syntax.First(subject.String()), s.settings.database) // resolve puts a schema into the token of its table
 	if err != nil {
 		return job{}, err
 	}

@@ -13,7 +13,8 @@ import (
 // search_path = shop, orders means shop.orders.
 func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 	path := catalog.SearchPath(s.settings.get("search_path"))
-	if !s.hasTemporary && wire.IsDefaultSchema(path[0]) && len(path) == 1 {
+	namesTemporary := slices.ContainsFunc(st.Tokens, func(t syntax.Token) bool { return t.Is("pg_temp") })
+	if !s.hasTemporary && !namesTemporary && wire.IsDefaultSchema(path[0]) && len(path) == 1 {
 		return st, nil // nodes find these tables
 	}
 
@@ -26,18 +27,22 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 		return st, err
 	}
 
+	temporary := s.key.Schema()
+	listed := slices.Index(path, "pg_temp")
+	if listed >= 0 {
+		path[listed] = temporary
+	}
 	if !wire.IsDefaultSchema(path[0]) {
 		st = catalog.QualifyNew(st, path[0])
 	}
-	schemas := map[string]string{}
-	if s.hasTemporary {
-		schemas["pg_temp"] = s.key.Schema()
-		path = slices.Insert(path, 0, s.key.Schema())
+	if listed < 0 {
+		path = slices.Insert(path, 0, temporary)
 	}
 
+	schemas := map[string]string{"pg_temp": temporary}
 	places := map[string]int{} // in path, by table
-	for _, info := range slices.Concat(list.Tables, list.Views) {
-		schema, table := wire.SplitName(info.Name)
+	for _, name := range candidates(st, list) {
+		schema, table := wire.SplitName(name)
 		place := slices.IndexFunc(path, func(p string) bool {
 			return strings.EqualFold(p, schema) || schema == "" && wire.IsDefaultSchema(p)
 		})
@@ -58,4 +63,18 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 		}
 	}
 	return catalog.Qualify(st, schemas), nil
+}
+
+// candidates returns the names of the objects that a statement can refer to: dropped tables for UNDROP, otherwise tables and views.
+func candidates(st syntax.Statement, list wire.TableList) (names []string) {
+	if st.Is(0, "undrop") {
+		for _, dropped := range list.Dropped {
+			names = append(names, dropped.Name)
+		}
+		return names
+	}
+	for _, info := range slices.Concat(list.Tables, list.Views) {
+		names = append(names, info.Name)
+	}
+	return names
 }

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/sqld/postgres/catalog"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -33,27 +35,35 @@ func (s *session) newKey(token string) {
 	s.ctx = metadata.AppendToOutgoingContext(s.ctx, wire.SessionHeader, string(s.key))
 }
 
-// createdTemporary strips TEMP or TEMPORARY from a CREATE of a temporary table or view. It returns false for other statements.
-func createdTemporary(st syntax.Statement) (syntax.Statement, bool) {
-	i := 1
+// createdTemporary strips TEMP or TEMPORARY from a CREATE of a temporary table or view. A name in pg_temp needs no such keyword.
+// It returns false for other statements.
+func (s *session) createdTemporary(st syntax.Statement) (syntax.Statement, bool) {
+	if !st.Is(0, "create") {
+		return st, false
+	}
+	first := 1
+	if st.Is(first, "or", "replace") {
+		first += 2
+	}
+	i := first
 	if st.Is(i, "local") || st.Is(i, "global") {
 		i++
 	}
-	if !st.Is(0, "create") || !st.Is(i, "temp") && !st.Is(i, "temporary") || !st.Is(i+1, "table") && !st.Is(i+1, "view") {
-		return st, false
+	if (st.Is(i, "temp") || st.Is(i, "temporary")) && (st.Is(i+1, "table") || st.Is(i+1, "view")) {
+		return syntax.First(st.Until(first).String() + " " + st.From(i+1).String()), true
 	}
-	return syntax.Split("CREATE " + st.From(i+1).String())[0], true
+
+	st = syntax.First(st.String()) // resolve puts a schema into the token of its table
+	name := catalog.NewName(st)
+	return st, name > 0 && st.Tokens[name].Name() == s.key.Schema()
 }
 
 // createTemporary plans CREATE TEMP TABLE or VIEW, given the statement without the TEMP keyword.
 func (s *session) createTemporary(st syntax.Statement, parameters wire.Parameters) (job, error) {
-	name := 2
-	if st.Is(name, "if", "not", "exists") {
-		name += 3
-	}
+	name := catalog.NewName(st)
 	schema := s.key.Schema()
 	switch {
-	case name >= len(st.Tokens):
+	case name == 0:
 		return job{}, errorf(syntaxError, "the name of the temporary table is missing")
 	case name+1 == len(st.Tokens) || !st.Tokens[name+1].IsSymbol("."):
 		st.Tokens[name].Text = schema + "." + st.Tokens[name].Text
@@ -105,8 +115,9 @@ func (s *session) openTemporary(ctx context.Context) error {
 			}
 		}
 	}
-	s.hasTemporary = true
-	return s.createSchema(ctx)
+	err = s.createSchema(ctx)
+	s.hasTemporary = err == nil || fault.IsCode(err, fault.OutcomeUnknown)
+	return err
 }
 
 func (s *session) createSchema(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"testing"
@@ -64,6 +65,34 @@ func TestTemporaryTables(t *testing.T) {
 	const left = "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'temp%'"
 	if err := next.QueryRow(t.Context(), left).Scan(&theirs); err != nil || theirs != 0 {
 		t.Errorf("%d schemas are left, %v", theirs, err)
+	}
+}
+
+// TestNamesOfTemporaryTables: all statements find a temporary table where PostgreSQL does.
+func TestNamesOfTemporaryTables(t *testing.T) {
+	c := startLake(t, nil).dial(t, "default_query_exec_mode=exec")
+	for _, statement := range []string{"DROP TABLE IF EXISTS pg_temp.orders", "CREATE TABLE pg_temp.orders (id BIGINT)"} {
+		if _, err := c.Exec(t.Context(), statement); err != nil {
+			t.Fatalf("%s: %v", statement, err)
+		}
+	}
+	if _, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader("7\n"), "COPY orders FROM STDIN"); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, test := range []struct{ query, want string }{
+		{"CREATE TABLE copied CLONE orders", ""},
+		{"SELECT id FROM copied", "7"},
+		{"CREATE VIEW v AS SELECT id FROM orders", invalidTable},
+		{"CREATE OR REPLACE TEMP VIEW v AS SELECT id FROM orders", ""},
+		{"SELECT id FROM v", "7"},
+		{"SET search_path = public, pg_temp", ""},
+		{"SELECT count(*) > 1 FROM orders", "true"},
+	} {
+		got, err := ask(t, c, test.query)
+		if cmp.Or(codeOf(err), got) != test.want {
+			t.Errorf("%s: got %s, %v; want %s", test.query, got, err, test.want)
+		}
 	}
 }
 

@@ -20,7 +20,7 @@ const (
 	Operand                  // of TABLE, DESCRIBE, SHOW or SUMMARIZE; it accepts no alias
 	Argument                 // of a function such as query_table('t') or histogram(t, c)
 	Target                   // of INSERT, UPDATE, DELETE or MERGE
-	Object                   // of ALTER, DROP, TRUNCATE, COPY, COMMENT or CREATE INDEX
+	Object                   // of ALTER, DROP, TRUNCATE, COPY, CLONE, RESTORE, COMMENT or CREATE INDEX
 )
 
 // TimeTravel is one of the clauses AS OF VERSION 42, AS OF TIMESTAMP '…', AT (VERSION => 42) and AT (TIMESTAMP => …).

@@ -125,12 +125,20 @@ func (f *tableFinder) prefixLength(i int) int {
 	switch {
 	case f.Is(i, "only") || f.Is(i, "lateral") || f.Is(i, "into"):
 		return 1
+	case i == 1 && f.isHistory():
+		return 1
 	case f.Is(i, "if", "exists") || f.isName(i) && f.IsSymbol(i+1, ":"): // FROM alias: t
 		return 2
 	case f.Is(i-1, "join", "by") && f.IsSymbol(i+1, "("):
 		return f.Closing(i+1) + 1 - i
 	}
 	return 0
+}
+
+// isHistory reports whether the statement is DESCRIBE HISTORY t or SHOW HISTORY t, rather than about a table named history.
+func (f *tableFinder) isHistory() bool {
+	describes := f.Is(0, "describe") || f.Is(0, "desc") || f.Is(0, "show")
+	return describes && f.Is(1, "history") && f.isName(2) && f.timeTravelAt(2) == nil
 }
 
 var (
@@ -245,11 +253,22 @@ func (f *tableFinder) command(i int) {
 		if f.Is(0, "drop") || f.Is(0, "truncate") {
 			c.afterComma = Object
 		}
+	case word == "CLONE" && f.isClone(i), word == "RESTORE" && i == 0:
+		c.next = Object
 	case word == "COPY" && i == 0, word == "ON" && c.start == 0 && (f.Is(0, "create", "index") || f.Is(0, "create", "unique", "index")):
 		c.next = Object
 	case word == "TABLE" && (!f.Is(0, "create") || i > 4 || f.Is(i-1, "as")), f.Is(i-2, "show", "create", "view"):
 		c.next = Operand
 	}
+}
+
+// isClone reports whether the word CLONE at token i follows the new table's name in CREATE TABLE.
+func (f *tableFinder) isClone(i int) bool {
+	name := i - 1
+	if f.IsSymbol(name-1, ".") {
+		name -= 2
+	}
+	return f.Is(0, "create") && name <= 7 && (f.Is(name-1, "table") || f.Is(name-3, "if", "not", "exists"))
 }
 
 // isUpdate reports whether the word UPDATE at token i starts a statement, and is not a column name.

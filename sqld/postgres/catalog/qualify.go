@@ -37,8 +37,12 @@ func Qualify(st syntax.Statement, schemas map[string]string) syntax.Statement {
 		}
 	}
 	for _, t := range st.Tables() {
-		if schema, known := schemas[strings.ToLower(t.Name)]; known && t.Schema == "" && st.Tokens[t.Start].Kind != syntax.Text {
+		switch schema, known := schemas[strings.ToLower(t.Name)]; {
+		case !known || t.Schema != "":
+		case st.Tokens[t.Start].Kind != syntax.Text:
 			qualified.Tokens[t.Start].Text = quoteName(schema) + "." + st.Tokens[t.Start].Text
+		case t.Role == syntax.Argument:
+			qualified.Tokens[t.Start].Text = syntax.QuoteText(schema + "." + t.Name)
 		}
 	}
 	return qualified
@@ -46,24 +50,36 @@ func Qualify(st syntax.Statement, schemas map[string]string) syntax.Statement {
 
 // QualifyNew adds a schema to the table or view that a statement creates, unless the name is already qualified.
 func QualifyNew(st syntax.Statement, schema string) syntax.Statement {
-	name := 1
-	if is(st, name, "or", "replace") {
-		name += 2
-	}
-	if !st.Is(0, "create") || !is(st, name, "table") && !is(st, name, "view") {
-		return st
-	}
-	name++
-	if is(st, name, "if", "not", "exists") {
-		name += 3
-	}
-	if name >= len(st.Tokens) || is(st, name+1, ".") {
+	name := NewName(st)
+	if name == 0 || is(st, name+1, ".") {
 		return st
 	}
 	qualified := st
 	qualified.Tokens = slices.Clone(st.Tokens)
 	qualified.Tokens[name].Text = quoteName(schema) + "." + st.Tokens[name].Text
 	return qualified
+}
+
+// NewName returns the index of the token that starts the new name in CREATE TABLE, CREATE VIEW or UNDROP TABLE … AS, and otherwise 0.
+func NewName(st syntax.Statement) int {
+	if last := len(st.Tokens) - 1; st.Is(0, "undrop") && st.Is(last-1, "as") {
+		return last
+	}
+	name := 1
+	if is(st, name, "or", "replace") {
+		name += 2
+	}
+	if !st.Is(0, "create") || !is(st, name, "table") && !is(st, name, "view") {
+		return 0
+	}
+	name++
+	if is(st, name, "if", "not", "exists") {
+		name += 3
+	}
+	if name >= len(st.Tokens) {
+		return 0
+	}
+	return name
 }
 
 func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
