@@ -10,6 +10,9 @@ import (
 // SessionHeader has the caller's SessionKey, which gives access to its temporary tables.
 const SessionHeader = "tarn-session"
 
+// TemporaryPrefix starts the name of each temporary schema.
+const TemporaryPrefix = "temp_"
+
 // SessionKey is two secrets, separated by a colon. The first stays the same for a user of a server, and allows listing and
 // dropping the schemas that crashed sessions have left. The second is random, and allows using the tables of one session.
 // A temporary schema is named after their hashes, so nodes need no record of sessions.
@@ -23,7 +26,7 @@ func (k SessionKey) Owns(schema string) bool { return strings.HasPrefix(schema, 
 
 func (k SessionKey) prefix() string {
 	owner, _, _ := strings.Cut(string(k), ":")
-	return "temp_" + shortHash(owner) + "_"
+	return TemporaryPrefix + shortHash(owner) + "_"
 }
 
 func shortHash(secret string) string {
@@ -35,7 +38,7 @@ var temporaryName = regexp.MustCompile(`^(temp_[0-9a-f]{20}_[0-9a-f]{20})(\.|$)`
 
 // TemporarySchema returns the temporary schema that a name is, or is in. It returns "" for all other schemas, tables and views.
 func TemporarySchema(name string) string {
-	if !strings.HasPrefix(name, "temp_") {
+	if !strings.HasPrefix(name, TemporaryPrefix) {
 		return ""
 	}
 	if match := temporaryName.FindStringSubmatch(name); match != nil {

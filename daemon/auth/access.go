@@ -105,6 +105,12 @@ func (s State) Authenticate(now time.Time, text string) (Principal, error) {
 	return Principal{Name: t.Name, Role: t.Role, Via: ViaToken, ID: id}, nil
 }
 
+// HasToken reports whether the access token with this id is neither revoked nor expired.
+func (s State) HasToken(now time.Time, id string) bool {
+	t, ok := s.Tokens[id]
+	return ok && !expired(t.Expires, now)
+}
+
 // Principal is the authenticated caller of an API.
 type Principal struct {
 	Name string // client name, token name or node UUID

@@ -260,7 +260,7 @@ func (s State) recheck(now time.Time, p Principal) error {
 	case p.Role == Node:
 		return nil // Splitter.Recheck closes the connections of removed nodes
 	case p.Via == ViaToken || p.Via == ViaGateway:
-		if t, ok := s.Tokens[p.ID]; !ok || expired(t.Expires, now) {
+		if !s.HasToken(now, p.ID) {
 			return fault.Errorf(fault.Unauthenticated, "access token %s was revoked or has expired", p.ID)
 		}
 	default:

@@ -61,6 +61,13 @@ func CheckRole(ctx context.Context, least Role, operation string) error {
 	return nil
 }
 
+// HasRole is CheckRole for filtering a listing: it logs no refusal.
+func HasRole(ctx context.Context, least Role) bool {
+	_, guarded := ctx.Value(guardKey{}).(*Guard)
+	p, _ := PrincipalOf(ctx)
+	return !guarded || p.Role.May(least)
+}
+
 // allow rejects a principal who lacks an operation's minimum role. An empty role means an unknown operation, which is rejected too.
 func allow(p Principal, least Role, operation string) error {
 	if least == "" {

@@ -145,7 +145,7 @@ func (c *ApplyBackup) setViews(s *State) error {
 		if err := checkSchemaName(name); err != nil {
 			return err
 		}
-		edit(&s.Namespace.schemas).Set(name, struct{}{})
+		edit(&s.Namespace.schemas).Set(name, "")
 	}
 
 	var changed []*wire.View

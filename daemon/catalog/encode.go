@@ -140,7 +140,8 @@ type keyRecord struct {
 }
 
 type schemaRecord struct {
-	Name string `json:"name"`
+	Name  string `json:"name"`
+	Token string `json:"token,omitempty"`
 }
 
 type statementRecord struct {
@@ -281,7 +282,8 @@ func (e *encoder) state(s *State) {
 
 func (e *encoder) names(s *State) {
 	for _, name := range s.Namespace.schemas.Keys() {
-		e.put(record{Schema: &schemaRecord{name}})
+		token, _ := s.Namespace.schemas.Get(name)
+		e.put(record{Schema: &schemaRecord{name, token}})
 	}
 	for _, v := range s.Namespace.Views() {
 		e.put(record{View: v})

@@ -17,6 +17,7 @@ type TableVersion struct {
 }
 
 // ExpireVersions drops all table versions that are past their retention, and purges dropped tables whose undrop period has ended.
+// It also drops the temporary tables of access tokens that are no longer valid.
 type ExpireVersions struct {
 	InUse []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
 }
@@ -26,6 +27,11 @@ func (*ExpireVersions) kind() kind { return kind{"expire_versions", onFollower |
 func (*ExpireVersions) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *ExpireVersions) apply(s *State) (Result, error) {
+	for _, name := range s.abandonedSchemas(s.time) {
+		if _, err := (&DropSchema{Name: name, Cascade: true}).apply(s); err != nil {
+			return Result{}, err
+		}
+	}
 	for _, d := range s.TableStore.outdated(s.time) {
 		s.purge(d)
 	}
@@ -40,7 +46,7 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	if now.Before(s.time) {
 		now = s.time
 	}
-	return len(s.TableStore.outdated(now)) > 0 || slices.ContainsFunc(s.TableStore.tables.Values(), func(t *table) bool {
+	return len(s.TableStore.outdated(now))+len(s.abandonedSchemas(now)) > 0 || slices.ContainsFunc(s.TableStore.tables.Values(), func(t *table) bool {
 		return s.retained(t, now, inUse).changesTable(now, inUse)
 	})
 }

@@ -17,14 +17,14 @@ import (
 type Namespace struct {
 	tables  collections.Map[string, TableID]
 	views   collections.Map[string, *wire.View]
-	schemas collections.Map[string, struct{}] // created explicitly
+	schemas collections.Map[string, string] // created explicitly; a temporary schema has the id of its access token, if any
 }
 
 func newNamespace() Namespace {
 	return Namespace{
 		tables:  collections.NewMap[string, TableID](),
 		views:   collections.NewMap[string, *wire.View](),
-		schemas: collections.NewMap[string, struct{}](),
+		schemas: collections.NewMap[string, string](),
 	}
 }
 

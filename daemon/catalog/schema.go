@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -31,8 +32,25 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	if err := checkSchemaName(c.Name); err != nil {
 		return Result{}, err
 	}
-	edit(&s.Namespace.schemas).Set(c.Name, struct{}{})
+	token := ""
+	if wire.IsTemporary(c.Name) && len(s.by) == 1 {
+		token = s.by[0].Token()
+	}
+	edit(&s.Namespace.schemas).Set(c.Name, token)
 	return Result{}, nil
+}
+
+// abandonedSchemas returns the temporary schemas whose access token was revoked or has expired, so that their session cannot drop them.
+func (s *State) abandonedSchemas(now time.Time) (names []string) {
+	for name, token := range s.Namespace.schemas.From(wire.TemporaryPrefix) {
+		if !strings.HasPrefix(name, wire.TemporaryPrefix) {
+			break
+		}
+		if token != "" && !s.trust.HasToken(now, token) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // DropSchema removes an empty schema or, with Cascade, a schema with its tables and views.

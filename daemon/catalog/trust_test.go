@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -234,5 +236,32 @@ func TestWhoChangedTheCluster(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q\nwant %q", got, want)
+	}
+}
+
+// TestTemporaryTablesEndWithTheirToken: a session whose token has ended cannot drop its temporary tables, so the catalog does.
+func TestTemporaryTablesEndWithTheirToken(t *testing.T) {
+	token := testTrust().token
+	schema := wire.SessionKey("a:b").Schema()
+	by := []audit.Caller{{Name: token.Name, Via: auth.ViaToken + " " + token.ID}}
+	for _, end := range []Command{{Change: &RevokeToken{Token: token.ID}}, {Change: &AdvanceClock{}, Time: token.Expires.Add(time.Second)}} {
+		w := trustedWorld(t)
+		w.must(Command{Change: (*CreateToken)(&token)})
+		w.must(Command{Change: &CreateSchema{Name: schema}, By: by})
+		w.must(Command{Change: &CreateSchema{Name: "temp_shop"}, By: by})
+		w.must(createTable(schema + ".t"))
+		w.s = reencoded(t, w.s)
+		if w.s.Expirable(w.s.Time()) {
+			t.Fatal("the table of a valid token is due to expire")
+		}
+
+		w.must(end)
+		if !w.s.Expirable(w.s.Time()) {
+			t.Errorf("nothing is due to expire after %T", end.Change)
+		}
+		w.must(Command{Change: &ExpireVersions{}})
+		if got := w.s.Namespace.Schemas(); !slices.Equal(got, []string{"temp_shop"}) {
+			t.Errorf("after %T the schemas are %q; want temp_shop", end.Change, got)
+		}
 	}
 }

@@ -33,10 +33,10 @@ func SessionOf(ctx context.Context) wire.SessionKey {
 	return wire.SessionKey(strings.Join(metadata.ValueFromIncomingContext(ctx, wire.SessionHeader), ""))
 }
 
-// AuthorizeSchema rejects a caller who may not list or drop a schema. A temporary schema may outlive a crashed session, so its
+// AuthorizeSchema rejects a caller who may not drop a schema. A temporary schema may outlive a crashed session, so its
 // user and administrators may, although they cannot see its tables.
 func AuthorizeSchema(ctx context.Context, name string) error {
-	if !wire.IsTemporary(name) || SessionOf(ctx).Owns(name) {
+	if !isForeign(ctx, name) {
 		return nil
 	}
 	return auth.CheckRole(ctx, auth.Admin, "dropping another user's temporary schema")
@@ -44,5 +44,10 @@ func AuthorizeSchema(ctx context.Context, name string) error {
 
 // Schemas returns the sorted names of the schemas that the caller may list.
 func Schemas(ctx context.Context, view *catalog.State) []string {
-	return slices.DeleteFunc(view.Namespace.Schemas(), func(name string) bool { return AuthorizeSchema(ctx, name) != nil })
+	return slices.DeleteFunc(view.Namespace.Schemas(), func(name string) bool { return isForeign(ctx, name) && !auth.HasRole(ctx, auth.Admin) })
+}
+
+// isForeign reports whether a schema is another user's temporary schema.
+func isForeign(ctx context.Context, name string) bool {
+	return wire.IsTemporary(name) && !SessionOf(ctx).Owns(name)
 }

@@ -26,6 +26,14 @@ type Caller struct {
 	Via  string `json:"via,omitempty"`  // "token ID" or "certificate SERIAL"
 }
 
+// Token returns the id of the caller's access token, or "" if it has logged in otherwise.
+func (c Caller) Token() string {
+	if id, ok := strings.CutPrefix(c.Via, auth.ViaToken+" "); ok {
+		return id
+	}
+	return ""
+}
+
 type callersKey struct{}
 
 // WithCallers returns a context that attributes a catalog change to several clients, such as appends that share a commit.
