@@ -15,6 +15,9 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
+// undoTimeout limits the cleanup after a failed call.
+const undoTimeout = 5 * time.Second
+
 // DoPutCommandStatementIngest loads rows into a table in one commit or in the open transaction, as cursor.adbc_ingest does.
 // It creates the table if the client asks for that.
 func (s *service) DoPutCommandStatementIngest(ctx context.Context, req flightsql.StatementIngest, rows flight.MessageReader) (int64, error) {
@@ -31,7 +34,7 @@ func (s *service) DoPutCommandStatementIngest(ctx context.Context, req flightsql
 	}
 	receipt, err := node.Load(ctx, name, "", batchesOf(ctx, rows))
 	if err != nil && made != nil {
-		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		defer cancel()
 		_ = node.DropTableIf(undo, *made) // the first error matters more
 	}

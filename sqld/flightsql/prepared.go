@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -100,26 +101,75 @@ func (s *service) DoPutPreparedStatementQuery(ctx context.Context, q flightsql.P
 	return next.bytes(), err
 }
 
-// DoPutPreparedStatementUpdate runs a statement for each row of values, or once if there are none. It returns
-// how many rows were written.
+// DoPutPreparedStatementUpdate runs a statement for each row of values, or once if there are none. It returns how many rows were
+// written. Several rows run in one transaction, so that an error changes nothing.
 func (s *service) DoPutPreparedStatementUpdate(ctx context.Context, u flightsql.PreparedStatementUpdate, values flight.MessageReader) (int64, error) {
 	h, err := parseHandle(u.GetPreparedStatementHandle())
 	if err != nil {
 		return 0, err
 	}
-	ctx = within(ctx, h.Transaction)
-	total := int64(0)
+	many := &updates{service: s, transaction: h.Transaction}
+	defer many.abandon(ctx)
+
+	last := h.Statement // each row waits until it is known whether another follows
 	bound := false
-	err = eachRow(ctx, values, func(row wire.Parameters) error {
+	err = eachRow(ctx, values, func(row wire.Parameters) (err error) {
+		if bound {
+			err = many.runAtomically(ctx, last)
+		}
+		last = wire.Statement{SQL: h.SQL, Parameters: row}
 		bound = true
-		n, err := s.update(ctx, wire.Statement{SQL: h.SQL, Parameters: row})
-		total += n
 		return err
 	})
-	if !bound && err == nil {
-		return s.update(ctx, h.Statement)
+	if err != nil {
+		return 0, err
 	}
-	return total, err
+	return many.finish(ctx, last)
+}
+
+// updates are the statements of one call.
+type updates struct {
+	service     *service
+	transaction []byte              // id; empty: none
+	own         *client.Transaction // if it was begun for this call
+	rows        int64
+}
+
+// runAtomically runs a statement that others will follow, and begins a transaction if there is none.
+func (u *updates) runAtomically(ctx context.Context, statement wire.Statement) error {
+	if len(u.transaction) == 0 {
+		tx, err := nodeOf(ctx).Begin(ctx)
+		if err != nil {
+			return err
+		}
+		u.own = tx
+		u.transaction = []byte(tx.ID())
+	}
+	return u.run(ctx, statement)
+}
+
+func (u *updates) run(ctx context.Context, statement wire.Statement) error {
+	n, err := u.service.update(within(ctx, u.transaction), statement)
+	u.rows += n
+	return err
+}
+
+// finish runs the last statement, and commits the call's own transaction. It returns the rows of all statements.
+func (u *updates) finish(ctx context.Context, last wire.Statement) (int64, error) {
+	err := u.run(ctx, last)
+	if err == nil && u.own != nil {
+		err = u.own.Commit(ctx)
+	}
+	return u.rows, err
+}
+
+// abandon rolls back the call's own transaction unless it was committed, even if the client is gone.
+func (u *updates) abandon(ctx context.Context) {
+	if u.own != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+		defer cancel()
+		_ = u.own.Rollback(ctx) // otherwise the node times it out
+	}
 }
 
 // eachRow calls f with each row's values.

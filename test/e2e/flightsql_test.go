@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -68,6 +69,23 @@ func TestFlightSQL(t *testing.T) {
 		t.Errorf("ingest of a row that violates a check: %v", err)
 	}
 	f.want("1 new\n", f.info(c.Execute(t.Context(), "SELECT * FROM shop.items")))
+
+	insert, err := c.Prepare(t.Context(), "INSERT INTO shop.items (n) VALUES (?::BIGINT + ?::BIGINT)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		values []int64
+		want   string
+	}{{[]int64{1, 2, -1}, "1\n"}, {[]int64{1, 2, 3}, "4\n"}, {[]int64{4}, "5\n"}} { // all rows of parameters, or none
+		values.Field(0).(*array.Int64Builder).AppendValues(test.values, nil)
+		values.Field(1).(*array.Int64Builder).AppendValues(test.values, nil)
+		insert.SetParameters(values.NewRecordBatch())
+		if rows, err := insert.ExecuteUpdate(t.Context()); (err != nil) != slices.Contains(test.values, -1) || err == nil && rows != int64(len(test.values)) {
+			t.Errorf("INSERT of %v: %d rows, %v", test.values, rows, err)
+		}
+		f.want(test.want, f.info(c.Execute(t.Context(), "SELECT count(*) FROM shop.items")))
+	}
 }
 
 // startFlightSQL starts a node, and tarn-sqld with an address for Flight SQL.

@@ -14,7 +14,9 @@ Each statement is a commit of its own, unless the connection has autocommit=Fals
 
 from __future__ import annotations
 
+import contextlib
 import datetime as dt
+import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
@@ -173,14 +175,14 @@ class Cursor:
 
     def execute(self, operation: str, parameters: Sequence[Any] | None = None) -> Cursor:
         """Runs a statement. Each parameter is the value of a ?."""
-        return self._execute(operation, [() if parameters is None else parameters])
+        return self._execute(self.connection._within(), operation, [() if parameters is None else parameters])
 
-    def _execute(self, operation: str, rows: Sequence[Sequence[Any]]) -> Cursor:
+    def _execute(self, within: lake.Lake, operation: str, rows: Sequence[Sequence[Any]]) -> Cursor:
         if self._closed:
             raise InterfaceError("the cursor is closed", "INVALID_ARGUMENT")
         self._end()
         self.rowcount = -1
-        statement = Statement(self.connection._within()._connection, operation, rows)
+        statement = Statement(within._connection, operation, rows)
         result = Result(statement)
         self.connection._changed |= statement.is_write
         if statement.is_count:
@@ -193,11 +195,16 @@ class Cursor:
         return self
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Sequence[Any]]) -> Cursor:
-        """Runs a statement for each element. For INSERT … VALUES (?, …), many rows go into one statement."""
+        """Runs a statement for each element, atomically. For INSERT … VALUES (?, …), many rows go into one statement."""
+        statements = (rows for group in _groups(seq_of_parameters) for rows in ([group] if self._repeats(operation, group) else [[row] for row in group]))
+        first = list(itertools.islice(statements, 2))
         count = 0
-        for group in _groups(seq_of_parameters):
-            for rows in [group] if self._repeats(operation, group) else [[row] for row in group]:
-                count += max(0, self._execute(operation, rows).rowcount)
+        with contextlib.ExitStack() as stack:
+            within = self.connection._within()
+            if self.connection.autocommit and len(first) > 1:
+                within = stack.enter_context(within.transaction())
+            for rows in itertools.chain(first, statements):
+                count += max(0, self._execute(within, operation, rows).rowcount)
         self.rowcount = count
         return self
 

@@ -39,3 +39,12 @@ def test_transactions(lake: tarn.Lake, node: Node) -> None:
         connection.rollback()
         cursor.execute("DELETE FROM moved")
     assert len(lake.sql("SELECT * FROM moved").df()) == 1  # close has undone the last change
+
+
+def test_failed_executemany_changes_nothing(node: Node) -> None:
+    with tarn.dbapi.connect(node.address) as connection, connection.cursor() as cursor:
+        cursor.execute("CREATE TABLE stock (id BIGINT, n BIGINT CHECK (n > 0))")
+        cursor.executemany("INSERT INTO stock VALUES (?, ?)", [(1, 1), (2, 1)])
+        with pytest.raises(tarn.dbapi.Error, match="stock_n_check"):
+            cursor.executemany("UPDATE stock SET n = ? WHERE id = ?", [(5, 1), (-5, 2)])
+        assert cursor.execute("SELECT max(n) FROM stock").fetchall() == [(1,)]
