@@ -124,7 +124,7 @@ func (s *scheduler) update(user string, change func(*account)) {
 func (s *scheduler) offer(t *ticket, ahead []*ticket) int64 {
 	own := s.active[t.user]
 	free, inSmallShares := s.usage(t.user)
-	fitsReserve := own.share <= s.small && inSmallShares+s.small <= s.total-s.full && free >= s.small
+	fitsReserve := inSmallShares+s.small <= s.total-s.full && free >= s.small
 
 	switch {
 	case len(ahead) == 0 && t.demand == fullShare && free >= s.full:
@@ -135,10 +135,15 @@ func (s *scheduler) offer(t *ticket, ahead []*ticket) int64 {
 		return max(own.share, s.fair(t.user, free))
 	case own.stalled > 0 || t.nested && own.running > 0: // waiting could deadlock
 		return own.share
-	case t.demand != fullShare && fitsReserve && !slices.ContainsFunc(ahead, func(t *ticket) bool { return t.demand != fullShare }):
+	case s.mayUseReserve(t) && fitsReserve && !slices.ContainsFunc(ahead, s.mayUseReserve):
 		return s.small // delays nobody, because a full share leaves the reserve
 	}
 	return 0
+}
+
+// mayUseReserve reports whether a statement can run with the smallest share. Other waiting statements do not keep it from the reserve.
+func (s *scheduler) mayUseReserve(t *ticket) bool {
+	return t.demand != fullShare && s.active[t.user].share <= s.small
 }
 
 // usage returns the bytes that other users leave free, and the bytes that they have in small shares.

@@ -19,6 +19,7 @@ func TestShares(t *testing.T) {
 		{"a busy user cannot starve others", "ana1 ben1 cleo1 dan1 ana2 ben2", "896 64 64 0 0 0"},
 		{"a consumer can run another statement", "ana1 ben1 cleo1 dan1 ana2 ~ana1", "896 64 64 0 896"},
 		{"the reserve is open behind a large statement", "ana1 ben1+ cleo1 ana2", "896 0 64 0"},
+		{"the reserve is open behind a user who has the memory", "ana1 ben1+ ana2 cleo1 ben2-", "896 0 0 64 64"},
 		{"a large statement gets its turn", "ana1 ben1+ cleo1 ana2 /ana1", "896 64 64"},
 		{"a canceled statement delays nobody", "ana1 ben1+ ana2 /ben1", "896 896"},
 	} {
