@@ -18,7 +18,13 @@ func CellOf(a arrow.Array) AppendText {
 // JSONOf returns a JSON formatter for the values of a, which must have a result type. Numbers, including decimals, keep all
 // digits. NaN and infinities become the strings "NaN", "inf" and "-inf". Temporal values become strings, and binary values
 // hexadecimal strings. JSON documents are embedded, on one line.
-func JSONOf(a arrow.Array) AppendText {
+func JSONOf(a arrow.Array) AppendText { return drainedJSON(a, func(dst []byte) []byte { return dst }) }
+
+// drain is called with the text so far after each element of a list or map. It may consume the text, and returns the rest.
+type drain func(dst []byte) []byte
+
+// drainedJSON is JSONOf for a caller that need not keep the text of a whole value.
+func drainedJSON(a arrow.Array, d drain) AppendText {
 	if IsJSON(a.DataType()) {
 		return oneLine(TextOf(a))
 	}
@@ -32,11 +38,11 @@ func JSONOf(a arrow.Array) AppendText {
 	case *array.String:
 		return func(dst []byte, i int) []byte { return appendJSONString(dst, a.Value(i)) }
 	case *array.Struct:
-		return jsonStruct(a)
+		return jsonStruct(a, d)
 	case *array.Map: // must precede the list case, because a map is also a list
-		return jsonMap(a)
+		return jsonMap(a, d)
 	case *array.List:
-		return jsonList(a)
+		return jsonList(a, d)
 	}
 	text := TextOf(a)
 	return func(dst []byte, i int) []byte { return append(text(append(dst, '"'), i), '"') }
@@ -83,12 +89,12 @@ func jsonFloat(text AppendText) AppendText {
 	}
 }
 
-func jsonStruct(a *array.Struct) AppendText {
+func jsonStruct(a *array.Struct, d drain) AppendText {
 	t := a.DataType().(*arrow.StructType)
 	fields := make([]AppendText, a.NumField())
 	names := make([][]byte, a.NumField())
 	for f := range fields {
-		fields[f] = orNull(a.Field(f), JSONOf(a.Field(f)))
+		fields[f] = orNull(a.Field(f), drainedJSON(a.Field(f), d))
 		names[f] = append(appendJSONString(nil, t.Field(f).Name), ':')
 	}
 	return func(dst []byte, i int) []byte {
@@ -103,8 +109,8 @@ func jsonStruct(a *array.Struct) AppendText {
 	}
 }
 
-func jsonList(a *array.List) AppendText {
-	elem := orNull(a.ListValues(), JSONOf(a.ListValues()))
+func jsonList(a *array.List, d drain) AppendText {
+	elem := orNull(a.ListValues(), drainedJSON(a.ListValues(), d))
 	return func(dst []byte, i int) []byte {
 		start, end := a.ValueOffsets(i)
 		dst = append(dst, '[')
@@ -112,7 +118,7 @@ func jsonList(a *array.List) AppendText {
 			if at > start {
 				dst = append(dst, ',')
 			}
-			dst = elem(dst, int(at))
+			dst = d(elem(dst, int(at)))
 		}
 		return append(dst, ']')
 	}
@@ -120,9 +126,9 @@ func jsonList(a *array.List) AppendText {
 
 // jsonMap writes a map with unique string keys as an object, and any other as an array of {"key": …, "value":
 // …}.
-func jsonMap(a *array.Map) AppendText {
-	key := JSONOf(a.Keys())
-	item := orNull(a.Items(), JSONOf(a.Items()))
+func jsonMap(a *array.Map, d drain) AppendText {
+	key := drainedJSON(a.Keys(), d)
+	item := orNull(a.Items(), drainedJSON(a.Items(), d))
 	keys, isText := a.Keys().(*array.String)
 	entries := func(dst []byte, i int, first, second, last string) []byte {
 		start, end := a.ValueOffsets(i)
@@ -132,7 +138,7 @@ func jsonMap(a *array.Map) AppendText {
 			}
 			dst = key(append(dst, first...), int(at))
 			dst = item(append(dst, second...), int(at))
-			dst = append(dst, last...)
+			dst = d(append(dst, last...))
 		}
 		return dst
 	}

@@ -1,8 +1,10 @@
 package schema
 
 import (
+	"bytes"
 	"math"
 	"math/bits"
+	"slices"
 	"unicode/utf8"
 	"unsafe"
 
@@ -37,8 +39,10 @@ func TextSizeOf(a arrow.Array) TextSize {
 
 // writtenSize measures the text size by formatting each non-null value.
 func writtenSize(a arrow.Array) (size TextSize) {
-	nested := TextOf(a) == nil
-	cell := CellOf(a)
+	cell := TextOf(a)
+	if cell == nil {
+		return nestedSize(a)
+	}
 	json := JSONOf(a)
 	var text []byte
 	for i := range a.Len() {
@@ -47,10 +51,37 @@ func writtenSize(a arrow.Array) (size TextSize) {
 		}
 		text = json(text[:0], i)
 		size.JSON += int64(len(text))
-		if !nested {
-			text = cell(text[:0], i)
-		}
+		text = cell(text[:0], i)
 		size.CSV += int64(len(QuoteCell(text, 0, false)))
+	}
+	return size
+}
+
+// nestedSize is writtenSize for lists, maps and structs. It counts a value's text piece by piece, because the text repeats the field
+// names for each element, and so can be hundreds of times as large as the value.
+func nestedSize(a arrow.Array) (size TextSize) {
+	const piece = 4 << 10
+	quoted := false
+	count := func(text []byte) []byte {
+		size.JSON += int64(len(text))
+		size.CSV += int64(len(text) + bytes.Count(text, []byte{'"'}))
+		quoted = quoted || slices.ContainsFunc(text, endsCell)
+		return text[:0]
+	}
+	json := drainedJSON(a, func(text []byte) []byte {
+		if len(text) < piece {
+			return text
+		}
+		return count(text)
+	})
+
+	var text []byte
+	for i := range a.Len() {
+		if a.IsValid(i) {
+			quoted = false
+			text = count(json(text, i))
+			size.CSV += int64(2 * oneIf(quoted))
+		}
 	}
 	return size
 }

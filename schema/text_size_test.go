@@ -3,6 +3,7 @@ package schema
 import (
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -105,6 +106,40 @@ func TestTextSize(t *testing.T) {
 			if got, known := computedSize(a); !known || got != writtenSize(a) {
 				t.Fatalf("%s %v: computed %v, %t; written %v", name, a, got, known, writtenSize(a))
 			}
+		}
+	}
+}
+
+// TestNestedTextSize: nested values are measured exactly, without keeping their text.
+func TestNestedTextSize(t *testing.T) {
+	name := strings.Repeat("a", 250)
+	for typeText, rows := range map[string]string{
+		"int32[]":                     `[[], [1], null, [1, null]]`,
+		"map(string, string[])":       `[[], [{"key": "\"", "value": ["a,b"]}], [{"key": "k", "value": []}, {"key": "k", "value": null}]]`,
+		"struct(" + name + " bool)[]": `[[], [` + strings.Repeat(`{},`, 20_000) + `null], [null]]`,
+	} {
+		typ, err := ParseType(typeText)
+		if err != nil {
+			t.Fatal(err)
+		}
+		a, _, err := array.FromJSON(memory.DefaultAllocator, typ, strings.NewReader(rows))
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := NullsSize(int64(a.NullN()))
+		for i := range a.Len() {
+			if a.IsValid(i) {
+				text := JSONOf(a)(nil, i)
+				want = want.Plus(TextSize{JSON: int64(len(text)), CSV: int64(len(QuoteCell(text, 0, false)))})
+			}
+		}
+
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		got := TextSizeOf(a)
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; got != want || allocated > 1<<20 {
+			t.Errorf("%.30s: got %v with %d bytes of memory; want %v", typeText, got, allocated, want)
 		}
 	}
 }

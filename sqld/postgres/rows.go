@@ -133,7 +133,11 @@ func (r *reader) advance() error {
 		return err
 	}
 	r.batch = batch
-	return r.memory.Hold(2 * schema.BatchBytes(batch))
+	bytes := 2 * schema.BatchBytes(batch)
+	for _, column := range batch.Columns() {
+		bytes += value.NestedMemory(column)
+	}
+	return r.memory.Hold(bytes)
 }
 
 func (r *reader) release() {

@@ -362,6 +362,18 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+// TestLongText: the text of a small value can be too large for the server, because it repeats the field names.
+func TestLongText(t *testing.T) {
+	c := startLake(t, func(c *Config) { c.Memory = budget.New(48 << 20) }).dial(t, "")
+	query := "SELECT list_transform(range(%d), lambda x: {" + strings.Repeat("a", 250) + ": true}) FROM range(%d)"
+	if _, err := c.Exec(t.Context(), fmt.Sprintf(query, 40_000, 1)); err == nil || !strings.Contains(err.Error(), "no memory for") {
+		t.Errorf("one long value: %v", err)
+	}
+	if _, err := c.Exec(t.Context(), fmt.Sprintf(query, 40, 1000)); err != nil {
+		t.Errorf("many short values: %v", err)
+	}
+}
+
 // TestPsql runs the commands of psql that describe tables.
 func TestPsql(t *testing.T) {
 	psql, err := exec.LookPath("psql")
