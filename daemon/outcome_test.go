@@ -85,8 +85,10 @@ func TestTemporaryTableIsPrivate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Table(other, "plain", expr.At{Table: info.ID}); !fault.IsCode(err, fault.PermissionDenied) {
-		t.Errorf("by id: %v", err)
+	for _, at := range []expr.At{{Table: info.ID}, {Table: info.ID, Version: 77}, {Table: info.ID, Time: info.Created.Add(-1)}} {
+		if _, err := c.Table(other, "plain", at); !fault.IsCode(err, fault.PermissionDenied) {
+			t.Errorf("by id, at %v: %v", at, err)
+		}
 	}
 	if tables, err := c.Tables(t.Context()); err != nil || len(tables) != 1 {
 		t.Errorf("listed: %v, %v", tables, err)

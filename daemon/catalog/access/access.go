@@ -42,14 +42,14 @@ func Resolve(ctx context.Context, view *catalog.State, name string, at expr.At, 
 	if err := checkSession(ctx, name); err != nil { // before any error that shows whether the table exists
 		return nil, err
 	}
-	t, err := view.Snapshot(name, at)
+	t, err := view.Snapshot(name, expr.At{Table: at.Table})
 	if err != nil {
 		return nil, err
 	}
 	if err := Authorize(ctx, t.Name, p); err != nil { // not name, because at.Table overrides it
 		return nil, err
 	}
-	return t, nil
+	return view.Snapshot(name, at) // its errors describe the table's history
 }
 
 // Query returns the table snapshot that a query reads, if the caller may read the table. See catalog.State.Queried.
