@@ -159,7 +159,11 @@ var tableReaders = []string{"query_table", "histogram", "histogram_values"}
 // checkTableArguments rejects the call of a table function that reads a table that is not allowed.
 func (c *Conn) checkTableArguments(call any) error {
 	name, _ := member(call, "function_name").(string)
-	if !slices.Contains(tableReaders, objectNamed(function, name).name) {
+	name = objectNamed(function, name).name
+	if name == "summary" && member(first(member(call, "arguments")), "expression", "type") != "SUBQUERY" { // DuckDB would return rows for ever
+		return unsupported("summary requires a subquery; for a table, use SUMMARIZE")
+	}
+	if !slices.Contains(tableReaders, name) {
 		return nil
 	}
 	for i, argument := range elements(member(call, "arguments")) {

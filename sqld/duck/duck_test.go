@@ -180,6 +180,7 @@ func TestRefused(t *testing.T) {
 		{"FROM query_table(pg_settings.list_value())", "Not implemented"},
 		{"FROM histogram(pg_settings, setting)", "Not implemented"},
 		{"FROM histogram(col_name := setting, source := pg_settings)", "Not implemented"},
+		{"FROM summary(pg_settings) LIMIT 1", "Not implemented"},
 		{"FROM duckdb_profiling_settings()", "Not implemented"},
 		{"SELECT x.current_setting() FROM (SELECT 'temp_directory' AS x)", "Not implemented"},
 		{"SELECT current_query_id()", "Not implemented"},
@@ -264,6 +265,7 @@ func TestAllowed(t *testing.T) {
 	for _, text := range []string{
 		"FROM pg_settings", "FROM query_table(pg_settings)", "FROM histogram(pg_settings, a)", "SUMMARIZE pg_settings", "SHOW ALL TABLES", "SHOW TimeZone",
 		"SELECT current_setting('TimeZone'), 'read_csv(', 1 AS enable_logging;", "WITH RECURSIVE r AS (SELECT 1 AS n UNION SELECT n FROM r) FROM r",
+		"FROM summary((SELECT 1))",
 		"PIVOT pg_settings ON a", "PIVOT pg_settings ON a > 0, b IN (1, 2), (a + b) USING count(*) ORDER BY ALL", "PIVOT pg_settings ON a IN (SELECT 1) USING sum(b)",
 		"PIVOT pg_settings ON CASE WHEN a IN (1) THEN 'pragma' END GROUP BY b", "PIVOT (PIVOT pg_settings ON a) ON b", "EXPLAIN FROM information_schema.columns",
 		"WITH p AS (PIVOT pg_settings JOIN (SELECT 1 AS c) ON a = c ON b USING count(*)) FROM p", "PIVOT pg_settings JOIN (SELECT 1 AS a) USING (a) ON b",
