@@ -229,7 +229,7 @@ func runIngest(ctx context.Context, term *terminal, n *client.Client, opts load.
 		reportFailure(term.stderr, opts, result, err)
 		return err
 	}
-	return term.printLine("%s", summaryText(opts, result, time.Since(started)))
+	return term.printDone("%s", summaryText(opts, result, time.Since(started)))
 }
 
 func commitText(c load.Commit, files int) string {

@@ -3,10 +3,12 @@ package cli
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -140,7 +142,11 @@ func runStatement(c *cobra.Command, conn *connection, out *output, s *statement,
 		if s.query != nil {
 			most = shown(s.query)
 		}
-		return printResult(out, result, most, started)
+		err = printResult(out, result, most, started)
+		if verb, _ := result.Command(); err != nil && verb != "" && !errors.Is(err, syscall.EPIPE) {
+			return fault.ResultLost(err)
+		}
+		return err
 	})
 	if !reached && s.refusal != nil && !fault.IsCode(s.refusal, fault.Unsupported) {
 		return s.refusal

@@ -144,6 +144,19 @@ func TestDiskFull(t *testing.T) {
 			t.Errorf("%s: got %d, %s; want 10", output, code, errs.String())
 		}
 	}
+
+	c.write("a.csv", "a\n1\n")
+	for want, args := range map[string][]string{ // a committed write has not failed
+		"1 row from 1 file":       {"ingest", "t", filepath.Join(c.dir, "a.csv")},
+		"table u has":             {"table", "clone", "t", "u"},
+		"the write was committed": {"query", "INSERT INTO t VALUES (2) RETURNING a"},
+	} {
+		var errs bytes.Buffer
+		code := run(t.Context(), args, terminal{stdin: strings.NewReader(""), stdout: full, stderr: &errs, getenv: func(name string) string { return c.env[name] }})
+		if (code == 0) == (args[0] == "query") || !strings.Contains(errs.String(), want) {
+			t.Errorf("%v: got %d, %s; want %q", args, code, errs.String(), want)
+		}
+	}
 }
 
 // TestMount mounts, reads a file, and unmounts as `tarn umount` does.

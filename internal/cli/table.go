@@ -78,7 +78,7 @@ func tableCreate(conn *connection, term *terminal) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return term.printLine("table %s exists, version %d, %s", info.Name, info.Version, fault.Count(len(info.Schema.Fields), "column"))
+			return term.printDone("table %s exists, version %d, %s", info.Name, info.Version, fault.Count(len(info.Schema.Fields), "column"))
 		})
 	}
 	return c
@@ -296,7 +296,7 @@ must use the new name.`,
 			if err != nil {
 				return err
 			}
-			return term.printLine("table %s is now %s, version %d", args[0], info.Name, info.Version)
+			return term.printDone("table %s is now %s, version %d", args[0], info.Name, info.Version)
 		}),
 	}
 }
@@ -321,7 +321,7 @@ func tableDrop(conn *connection, term *terminal) *cobra.Command {
 			return err
 		}
 		term.note("to restore it: tarn table undrop %s", args[0])
-		return term.printLine("table %s is dropped", args[0])
+		return term.printDone("table %s is dropped", args[0])
 	})
 	return c
 }
@@ -347,7 +347,7 @@ restore an earlier table.`,
 				if err != nil {
 					return err
 				}
-				return term.printLine("table %s is restored, version %d, %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
+				return term.printDone("table %s is restored, version %d, %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
 			})
 		},
 	}
@@ -387,7 +387,7 @@ options do not change.`,
 				return err
 			}
 			warnOfDroppedColumns(term, before, info)
-			return term.printLine("table %s is at version %d, with %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
+			return term.printDone("table %s is at version %d, with %s", info.Name, info.Version, fault.Count(info.Rows, "row"))
 		})
 	}
 	return c
@@ -428,7 +428,7 @@ The clone's version numbers continue from the source table's version.`,
 			if err != nil {
 				return err
 			}
-			return term.printLine("table %s has %s of %s, at version %d", info.Name, fault.Count(info.Rows, "row"), args[0], info.Version)
+			return term.printDone("table %s has %s of %s, at version %d", info.Name, fault.Count(info.Rows, "row"), args[0], info.Version)
 		})
 	}
 	return c

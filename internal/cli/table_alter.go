@@ -61,7 +61,7 @@ Options that apply to new rows:
 			if err != nil {
 				return err
 			}
-			return term.printLine("table %s is at version %d", info.Name, info.Version)
+			return term.printDone("table %s is at version %d", info.Name, info.Version)
 		}),
 	}
 }

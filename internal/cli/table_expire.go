@@ -74,7 +74,7 @@ func confirmDeletion(term *terminal, data string) error {
 
 func printExpired(out *output, done wire.Expired) error {
 	err := out.printMessage(done, func() error {
-		return out.printLine("deleted %s and %s, freed %s; %s kept",
+		return out.printDone("deleted %s and %s, freed %s; %s kept",
 			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"), health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"))
 	})
 	if err == nil && len(done.Unreached) > 0 {

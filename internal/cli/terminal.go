@@ -42,6 +42,14 @@ func (t *terminal) printError(err error) {
 	}
 }
 
+// printDone writes one line about a committed change. It always returns nil, because the command has succeeded; if stdout fails, it uses stderr.
+func (t *terminal) printDone(format string, args ...any) error {
+	if err := t.printLine(format, args...); err != nil {
+		fmt.Fprintf(t.stderr, format+"\n", args...)
+	}
+	return nil
+}
+
 // printLine writes one line of output.
 func (t *terminal) printLine(format string, args ...any) error {
 	_, err := fmt.Fprintf(t.stdout, format+"\n", args...)
