@@ -150,10 +150,11 @@ func TestDiskFull(t *testing.T) {
 		"1 row from 1 file":       {"ingest", "t", filepath.Join(c.dir, "a.csv")},
 		"table u has":             {"table", "clone", "t", "u"},
 		"the write was committed": {"query", "INSERT INTO t VALUES (2) RETURNING a"},
+		"do not run it again":     {"sql", "-c", "INSERT INTO t VALUES (3) RETURNING a"},
 	} {
 		var errs bytes.Buffer
 		code := run(t.Context(), args, terminal{stdin: strings.NewReader(""), stdout: full, stderr: &errs, getenv: func(name string) string { return c.env[name] }})
-		if (code == 0) == (args[0] == "query") || !strings.Contains(errs.String(), want) {
+		if (code == 0) == strings.Contains(args[len(args)-1], "RETURNING") || !strings.Contains(errs.String(), want) {
 			t.Errorf("%v: got %d, %s; want %q", args, code, errs.String(), want)
 		}
 	}

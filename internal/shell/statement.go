@@ -50,6 +50,9 @@ func (s *Shell) execute(ctx context.Context, text string) error {
 	if errors.Is(err, syscall.EPIPE) && s.interactive {
 		err = nil // the user quit the pager early
 	}
+	if err != nil && !errors.Is(err, syscall.EPIPE) && !s.session.Open() && isCommitted(text, rows) {
+		return fault.ResultLost(err)
+	}
 
 	if err == nil && s.timing {
 		took := p.elapsed()
@@ -107,6 +110,16 @@ func RowCount(result *client.Result) (count, participle string, err error) {
 func ReturnsText(statement string) bool {
 	s := syntax.First(statement)
 	return s.Is(0, "explain") || s.Is(0, "show", "create")
+}
+
+// isCommitted reports whether a successful statement, after which no transaction is open, has committed a write.
+func isCommitted(text string, result *client.Result) bool {
+	if result == nil {
+		s := syntax.First(text)
+		return s.Is(0, "commit") || s.Is(0, "end")
+	}
+	verb, _ := result.Command()
+	return verb != ""
 }
 
 func isRowCount(result *client.Result) bool {
