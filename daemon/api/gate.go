@@ -28,7 +28,7 @@ const doPut = "/arrow.flight.protocol.FlightService/DoPut"
 // guardUnary and guardStream convert a panic into an error of the call, and count and log
 // errors.
 func (s *gate) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (res any, err error) {
-	defer func() { err = s.guard(info.FullMethod, recover(), err) }()
+	defer func() { err = s.guard(ctx, info.FullMethod, recover(), err) }()
 	if err := s.checkStarted(info.FullMethod); err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (s *gate) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerIn
 }
 
 func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) (err error) {
-	defer func() { err = s.guard(info.FullMethod, recover(), err) }()
+	defer func() { err = s.guard(stream.Context(), info.FullMethod, recover(), err) }()
 	if err := s.checkStarted(info.FullMethod); err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (s *gate) waitForTurn(ctx context.Context) (leave func(), err error) {
 	return s.scanMemory.Alone(ctx)
 }
 
-func (s *gate) guard(method string, panicked any, err error) error {
+func (s *gate) guard(ctx context.Context, method string, panicked any, err error) error {
 	if panicked != nil {
 		s.logger.Error("panic in a call", "method", method, "panic", panicked, "stack", string(debug.Stack()))
 		err = fault.Errorf(fault.Internal, "internal error in the node: %v", panicked)
@@ -90,7 +90,7 @@ func (s *gate) guard(method string, panicked any, err error) error {
 	}
 	e := fault.FromError(err)
 	s.metrics.errors.WithLabelValues(string(e.Code)).Inc()
-	if e.Code == fault.Internal || e.Code == fault.Corrupt {
+	if e.Code == fault.Internal && ctx.Err() == nil || e.Code == fault.Corrupt { // gRPC reports a disconnected client as internal
 		s.logger.Error("call failed", "method", method, "error", err)
 	}
 	return e
