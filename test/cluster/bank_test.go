@@ -292,6 +292,7 @@ func (b *bankTest) pastTime() time.Time {
 func (b *bankTest) audit(ctx context.Context, s session, source string, from, to time.Time) error {
 	defer rollBack(s)
 	if _, err := s.run(ctx, "BEGIN"); err != nil {
+		b.history.Note("%s: BEGIN: %v", source, err)
 		return err
 	}
 	return b.read(ctx, s, bank.Read{Source: source, From: from, To: to}, "")
@@ -308,6 +309,7 @@ func (b *bankTest) read(ctx context.Context, s session, r bank.Read, asOf string
 		r.State[i], err = s.run(ctx, "SELECT id, amount FROM "+table+asOf)
 		r.NoJournal = i == bank.Journal && asOf != "" && fault.IsCode(err, fault.VersionNotFound)
 		if err != nil && !r.NoJournal {
+			b.history.Note("%s: reading %s%s: %v", r.Source, table, asOf, err)
 			return err
 		}
 	}
