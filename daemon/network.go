@@ -82,7 +82,7 @@ func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, now func() time.Ti
 	streams := auth.NewRaftLayer(w.splitter.Listener(auth.ProtocolRaft), w.side, w.locateServer, (&net.Dialer{}).DialContext)
 	w.transport = replica.NewTransport(replica.FencedStreams(streams, w.hello), cfg.Logger)
 	w.peers = peer.NewClient(peer.ClientConfig{
-		Cluster: id.Cluster, Node: id.Node, Epoch: epoch, View: w.view, Locate: w.locate, Hello: w.knownHello,
+		Cluster: id.Cluster, Node: id.Node, Epoch: epoch, View: w.view, Locate: w.locate, IsDown: w.isDown, Hello: w.knownHello,
 		TLS: func(node string) *tls.Config { return w.side.Client(auth.ProtocolGRPC, node) },
 	})
 	w.gossip, err = gossip.Start(gossip.Config{
@@ -252,12 +252,8 @@ func (w *network) locateServer(server raft.ServerAddress) (addr, node string, er
 // known peers, in this order. The catalog may have an old address for long, because a
 // node that has moved can update it only after its replica has caught up.
 func (w *network) locate(node string) (addr string, err error) {
-	if w.gossip != nil {
-		for _, m := range w.gossip.Members() {
-			if m.Node == node && m.State == gossip.Alive && m.Address != "" {
-				return m.Address, nil
-			}
-		}
+	if addr := w.aliveAt(node); addr != "" {
+		return addr, nil
 	}
 	if n, ok := w.view().Topology.Node(node); ok && n.Address != "" {
 		return n.Address, nil
@@ -266,6 +262,25 @@ func (w *network) locate(node string) (addr string, err error) {
 		return addr, nil
 	}
 	return "", fault.Errorf(fault.Unavailable, "the address of node %s is not known yet", node)
+}
+
+// aliveAt returns the address of a node that is alive in gossip, or "".
+func (w *network) aliveAt(node string) string {
+	if w.gossip == nil {
+		return ""
+	}
+	for _, m := range w.gossip.Members() {
+		if m.Node == node && m.State == gossip.Alive && m.Address != "" {
+			return m.Address
+		}
+	}
+	return ""
+}
+
+// isDown reports whether both the catalog and gossip consider a node down. Gossip notices first when the node is back.
+func (w *network) isDown(node string) bool {
+	n, ok := w.view().Topology.Node(node)
+	return ok && n.State != catalog.NodeUp && w.aliveAt(node) == ""
 }
 
 // maintainJob saves the addresses of the other nodes, closes connections of removed nodes,

@@ -31,6 +31,8 @@ type ClientConfig struct {
 
 	// Locate returns a node's address. If nil, the address comes from View.
 	Locate func(node string) (address string, err error)
+	// IsDown reports whether a node is known to be down, so that calls to its disks fail at once instead of timing out. It may be nil.
+	IsDown func(node string) bool
 	// TLS returns the configuration for a connection to a node, which verifies its identity (auth.Side.Client). Nil means no
 	// TLS, for tests.
 	TLS func(node string) *tls.Config

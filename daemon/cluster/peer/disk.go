@@ -27,12 +27,16 @@ func (d *disk) header(file catalog.ShardFile) shardHeader {
 	return shardHeader{Disk: d.id, File: file.String()}
 }
 
-// node returns the disk's node, or an error while calls to the disk are backed off.
+// node returns the disk's node, or an error while calls to the disk are backed off or the node is down.
 func (d *disk) node() (string, error) {
 	if left := time.Duration(d.retryAt.Load() - d.client.cfg.Now().UnixNano()); left > 0 {
 		return "", fault.Errorf(fault.Unavailable, "disk %s did not answer; next attempt in %v", d.id, left.Round(time.Millisecond))
 	}
-	return d.client.nodeOf(d.id)
+	node, err := d.client.nodeOf(d.id)
+	if isDown := d.client.cfg.IsDown; err == nil && isDown != nil && isDown(node) {
+		return "", fault.Errorf(fault.Unavailable, "disk %s is on node %s, which is down", d.id, node)
+	}
+	return node, err
 }
 
 // checkError converts an RPC error to a shards.Disk error. If the remote disk did not answer, further calls to it fail fast for a while.

@@ -323,6 +323,28 @@ func TestDiskRests(t *testing.T) {
 	}
 }
 
+// TestDownNodeIsNotCalled: segments that were opened before a partition must not each wait for a timeout.
+func TestDownNodeIsNotCalled(t *testing.T) {
+	c := newCluster(t, 2)
+	file := catalog.SegmentFile(c.NewID("n1"))
+	c.Put("n2d1", file, content(1, 10))
+	down := false
+	cfg := c.nodes["n1"].clientConfig()
+	cfg.IsDown = func(node string) bool { return down && node == "n2" }
+	client := NewClient(cfg)
+	defer client.Close()
+	f, err := client.Disk("n2d1").Open(t.Context(), file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, down = range []bool{true, false} {
+		if _, err := f.ReadAt(make([]byte, 10), 0); errors.Is(err, shards.ErrUnreachable) != down || !down && err != nil {
+			t.Errorf("down %v: got %v", down, err)
+		}
+	}
+}
+
 // wantAtRest fails unless calls to a disk of a node fail without asking it.
 func wantAtRest(t *testing.T, n *testNode, disk shards.Disk) {
 	t.Helper()
