@@ -60,6 +60,7 @@ type Transfer struct {
 	witness string    // the first read that had it
 }
 
+// String implements fmt.Stringer.
 func (t *Transfer) String() string {
 	return fmt.Sprintf("transfer %d (%d from %d to %d, called at %s)", t.ID, t.Amount, t.Payer, t.Payee, stamp(t.Called))
 }
