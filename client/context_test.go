@@ -98,29 +98,37 @@ var endings = []error{context.Canceled, context.DeadlineExceeded}
 // ends before the call or while the node works on it, the error is that of the context.
 func TestCallsEndWithTheirContext(t *testing.T) {
 	t.Parallel()
+	var running sync.WaitGroup // all at once, because each write first waits in vain for its outcome
 	for _, why := range endings {
-		addr, called := startSilent(t, nil)
-		for name, call := range calls(dial(t, addr)) {
-			ctx := newEndable(t, why)
-			returned := make(chan struct{})
-			go func() {
-				select {
-				case <-called:
-				case <-returned: // without a call of the node
-				}
-				ctx.end()
-			}()
-			err := call(ctx)
-			close(returned)
-			if !errors.Is(err, why) {
-				t.Errorf("%s, during the call: got %v; want %v", name, err, why)
-			}
-
-			ctx.end()
-			if err := call(ctx); !errors.Is(err, why) {
-				t.Errorf("%s, before the call: got %v; want %v", name, err, why)
-			}
+		for name := range calls(nil) {
+			addr, called := startSilent(t, nil)
+			call := calls(dial(t, addr))[name]
+			running.Go(func() { checkEnds(t, name, call, called, why) })
 		}
+	}
+	running.Wait()
+}
+
+// checkEnds ends a call's context once the node is called, and then repeats the call.
+func checkEnds(t *testing.T, name string, call func(context.Context) error, called <-chan struct{}, why error) {
+	ctx := newEndable(t, why)
+	returned := make(chan struct{})
+	go func() {
+		select {
+		case <-called:
+		case <-returned: // without a call of the node
+		}
+		ctx.end()
+	}()
+	err := call(ctx)
+	close(returned)
+	if !errors.Is(err, why) {
+		t.Errorf("%s, during the call: got %v; want %v", name, err, why)
+	}
+
+	ctx.end()
+	if err := call(ctx); !errors.Is(err, why) {
+		t.Errorf("%s, before the call: got %v; want %v", name, err, why)
 	}
 }
 
