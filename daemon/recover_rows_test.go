@@ -136,7 +136,8 @@ func TestRecoveryGivesAStateThatExisted(t *testing.T) {
 	}
 }
 
-// TestLaterRowsAfterMerges merges later rows with those of the checkpoint. Their files outlive a restart, and go when they are discarded.
+// TestLaterRowsAfterMerges merges rows from before and after the checkpoint. The files with later rows survive a restart, and are
+// deleted when the rows are discarded.
 func TestLaterRowsAfterMerges(t *testing.T) {
 	t.Parallel()
 	r := newMergingNode(t, 1, 16<<10)

@@ -156,7 +156,7 @@ func TestAsOfNow(t *testing.T) {
 	}
 }
 
-// TestExpireOnFullDisks frees the space of old versions and dropped tables on all nodes, except what a transaction reads.
+// TestExpireOnFullDisks frees the space of old versions and dropped tables on all nodes, except for versions that a transaction has pinned.
 func TestExpireOnFullDisks(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t, 3)

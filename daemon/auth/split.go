@@ -22,8 +22,8 @@ import (
 type SplitConfig struct {
 	Handshake       time.Duration // time for a handshake and for Accept; default 10 seconds
 	Unauthenticated int           // connections before their first authorized call; default 1,024
-	Established     int           // those of them that have completed their handshake, and have gRPC's buffers; default 256
-	Clients         int           // connections after their first authorized call, except those of nodes; default 1,024
+	Established     int           // unauthenticated connections after the TLS handshake, which hold gRPC buffers; default 256
+	Clients         int           // authenticated client connections; peer connections do not count; default 1,024
 }
 
 // Splitter serves several protocols on one port. It does the TLS handshake of each connection and

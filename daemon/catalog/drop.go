@@ -148,8 +148,8 @@ func (*PurgeDropped) apply(s *State) (Result, error) {
 // KeepDropped is how long a dropped table can be undropped, unless its RetainFor is longer, or a full disk needs its space.
 const KeepDropped = 7 * 24 * time.Hour
 
-// maxDropped is the number of dropped tables above which those without rows are purged, and the number of replaced tables that stay
-// for each name. The others stay, because otherwise a writer could destroy any table by dropping it, and then many others. They
+// maxDropped is the number of dropped tables above which empty dropped tables are purged, and the number of replaced tables kept
+// per name. Dropped tables with rows are exempt, so that a writer cannot purge a table with a flood of drops. They
 // count towards DefinitionBytes.
 const maxDropped = 1000
 

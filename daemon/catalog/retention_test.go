@@ -301,7 +301,7 @@ func TestReplacedTablesAreBounded(t *testing.T) {
 	w.must(undrop(fmt.Sprint(dropped.ID), "b"))
 }
 
-// TestExpireEarly keeps only what is held, being read, or replaced after the given time.
+// TestExpireEarly checks that only held versions, pinned versions and versions replaced after the cutoff are retained.
 func TestExpireEarly(t *testing.T) {
 	w, e, table := ready(t, wire.TableOptions{RetainVersions: 100})
 	w.must(commitOf(e, table, 1))

@@ -78,8 +78,8 @@ func (u *VersionsInUse) end(v catalog.TableVersion, use *versionUse, again bool)
 	}
 }
 
-// List returns the table versions that queries have pinned, except for short queries. Of more than maxInUse it prefers those that are
-// being read now, and then the oldest.
+// List returns the table versions that queries have pinned, except for short queries. Above maxInUse, it prefers versions with
+// running readers, and then the oldest versions.
 func (u *VersionsInUse) List() []catalog.TableVersion {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -125,7 +125,7 @@ func printRecovered(w io.Writer, p offline.RecoveryPlan) {
 	}
 }
 
-// printLosses lists what a recovery leaves out or cannot read, by table.
+// printLosses lists the omitted changes and unreadable rows of a recovery, by table.
 func printLosses(w io.Writer, p offline.RecoveryPlan) {
 	fmt.Fprintln(w, "  all later changes are lost; TRUNCATE, DROP, deletes of whole segments, and token and hold changes cannot be detected on the disks")
 	if len(p.Later) == 0 {

@@ -11,7 +11,7 @@ import (
 )
 
 // Preparing a statement already has side effects in DuckDB: EXPORT DATABASE creates a directory, and read_csv opens the file. So a
-// statement runs only if DuckDB can serialize its syntax tree, and the tree has only what allow.go allows.
+// statement runs only if DuckDB can serialize its syntax tree, and the tree contains only objects on the allow list.
 
 // ErrOnlyReads is the error for statements that are not queries.
 var ErrOnlyReads = &Error{Kind: "Not implemented", Message: "only read-only statements are supported"}

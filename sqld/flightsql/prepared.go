@@ -135,7 +135,7 @@ type updates struct {
 	rows        int64
 }
 
-// runAtomically runs a statement that others will follow, and begins a transaction if there is none.
+// runAtomically runs one statement of a batch, and begins a transaction if there is none.
 func (u *updates) runAtomically(ctx context.Context, statement wire.Statement) error {
 	if len(u.transaction) == 0 {
 		tx, err := nodeOf(ctx).Begin(ctx)

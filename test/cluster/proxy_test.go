@@ -27,7 +27,7 @@ type proxy struct {
 	late    sync.WaitGroup
 }
 
-// loss says which message a cut hits, and what becomes of it.
+// loss specifies which message a cut affects, and whether it is delivered.
 type loss string
 
 const (

@@ -160,7 +160,7 @@ func (c *FS) Reboot(rng *rand.Rand) *FS {
 	return c.image(rng)
 }
 
-// Image returns what Reboot would return now. c stays in use.
+// Image returns the file system state after a simulated crash, like Reboot, but leaves c usable.
 func (c *FS) Image(rng *rand.Rand) *FS {
 	c.mu.Lock()
 	defer c.mu.Unlock()

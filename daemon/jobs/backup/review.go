@@ -38,7 +38,7 @@ func (p *plan) review() wire.BackupReview {
 	return r
 }
 
-// checkConfirmed rejects a plan with settings other than those that were confirmed.
+// checkConfirmed rejects a plan whose settings differ from the confirmed settings.
 func (p *plan) checkConfirmed(digest string) error {
 	r := p.review()
 	if r.Digest == "" || r.Digest == digest {

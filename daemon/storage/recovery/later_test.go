@@ -10,8 +10,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// lakeFiles is a lake of one table as it lies on disks: what was committed, and
-// what files there are, with the rows of each.
+// lakeFiles models one table on disk: its committed segments, and the rows of each file.
 type lakeFiles struct {
 	rng     *rand.Rand
 	last    *uint32
@@ -45,8 +44,7 @@ func (l *lakeFiles) append() {
 	l.live = append(l.live, l.write(rows, nil))
 }
 
-// merge writes the rows of some live segments anew. The outputs are committed,
-// or some of them, or all, are left behind by a node that has died.
+// merge rewrites some live segments. Either the merge commits, or the node crashes and leaves some or all outputs as orphans.
 func (l *lakeFiles) merge() {
 	if len(l.live) < 2 {
 		return
@@ -75,7 +73,7 @@ func (l *lakeFiles) merge() {
 	l.live = append(l.live[n:], outputs...)
 }
 
-// merged is what the next segments will say when they get so many rows.
+// merged returns the merge metadata for output segments with the given row count.
 func (l *lakeFiles) merged(inputs []catalog.SegmentID, rows int) *catalog.Merged {
 	var from []catalog.Input
 	for _, id := range inputs {
@@ -88,8 +86,7 @@ func (l *lakeFiles) merged(inputs []catalog.SegmentID, rows int) *catalog.Merged
 	return m
 }
 
-// expire deletes the files that were removed first. The nodes are up then, and
-// have cleared away what tries to merge those have left.
+// expire deletes the oldest removed files, and the orphaned outputs of failed merges of these files.
 func (l *lakeFiles) expire() {
 	n := l.rng.IntN(len(l.removed) + 1)
 	for _, id := range l.removed[:n] {
@@ -142,8 +139,7 @@ func (l *lakeFiles) wantAllOnce(t *testing.T, seed uint64) {
 	}
 }
 
-// TestLaterHasEachRowOnce reads the files of random lakes, at
-// random times between merges that were committed, cut off and expired.
+// TestLaterHasEachRowOnce reads the files after random sequences of committed merges, interrupted merges and expiry.
 func TestLaterHasEachRowOnce(t *testing.T) {
 	for seed := range uint64(300) {
 		l := newLakeFiles(seed)
@@ -154,8 +150,8 @@ func TestLaterHasEachRowOnce(t *testing.T) {
 	}
 }
 
-// TestLaterWithoutGenerations: of what merges replaced a disk has some and not
-// others, of any generation. Each row is there once as long as what was live is.
+// TestLaterWithoutGenerations: any subset of the replaced merge inputs may be missing. Each row is found exactly once if all live
+// segments exist.
 func TestLaterWithoutGenerations(t *testing.T) {
 	for seed := range uint64(300) {
 		l := newLakeFiles(seed)
@@ -171,7 +167,7 @@ func TestLaterWithoutGenerations(t *testing.T) {
 	}
 }
 
-// TestLaterNeverDoubles: whatever is missing, no row is there twice.
+// TestLaterNeverDoubles: no row is duplicated, whichever files are missing.
 func TestLaterNeverDoubles(t *testing.T) {
 	for seed := range uint64(300) {
 		l := newLakeFiles(seed)

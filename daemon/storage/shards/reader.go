@@ -68,7 +68,7 @@ func (s *Store) Open(view *catalog.State, id catalog.SegmentID, report Report) (
 }
 
 // withMovedShards adds the shards on local disks whose move or rebuild a catalog recovery has lost. They may be the only intact
-// ones, so they are read until repair has confirmed or copied them.
+// shards, so they are read until repair has confirmed or copied them.
 func (s *Store) withMovedShards(view *catalog.State, at catalog.Location) catalog.Location {
 	at.Group.Slots = slices.Clone(at.Group.Slots)
 	for _, m := range s.LocalDisks() {
