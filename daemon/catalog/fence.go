@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -82,7 +81,7 @@ func (s *State) committedAs(in *Snapshot, v Version) Result {
 		return r
 	}
 	commits := s.TableStore.tableEvenDropped(in.ID).commits.View()
-	if i := slices.IndexFunc(commits, func(c Commit) bool { return c.Version == v }); i >= 0 {
+	if i, kept := findVersion(commits, v); kept {
 		r.Deleted = commits[i].Deleted
 	}
 	return r
