@@ -83,7 +83,7 @@ func (w *BatchWriter) WriteBlock(b Block) error {
 		return err
 	}
 	head := appendLength(appendField(nil, fieldMetadata, metadata), fieldBody, body.Len())
-	return w.out.stream.SendMsg(encoded(append(mem.BufferSlice{mem.SliceBuffer(head)}, body.buffers...)))
+	return w.out.stream.SendMsg(Encoded{Data: append(mem.BufferSlice{mem.SliceBuffer(head)}, body.buffers...)})
 }
 
 // writeAligned appends byte slices to a message body, each padded to a multiple of blockAlign, and returns their sizes.

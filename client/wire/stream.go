@@ -43,8 +43,8 @@ type BatchWriter struct {
 
 // NewBatchWriter returns a writer for batches of schema s.
 //
-// With keep, batches are sent without a copy. Their memory may be read until the stream ends,
-// so it must be garbage-collected and never change. Without keep, a batch can be reused when
+// With keep, batches are usually sent without a copy. Their memory may be read until the stream
+// ends, so it must be garbage-collected and never change. Without keep, a batch can be reused when
 // Write returns.
 func NewBatchWriter(stream interface{ SendMsg(any) error }, s *arrow.Schema, keep bool) *BatchWriter {
 	out := &payloads{stream: stream, keep: keep}
@@ -60,6 +60,10 @@ func (w *BatchWriter) Describe(cmd []byte) {
 // it sends the schema.
 func (w *BatchWriter) Write(batch arrow.RecordBatch, metadata []byte) error {
 	w.out.metadata = metadata
+	w.out.backing = 0
+	for _, column := range batch.Columns() {
+		w.out.backing += int(column.Data().SizeInBytes())
+	}
 	return w.rows.Write(batch)
 }
 
@@ -72,6 +76,7 @@ type payloads struct {
 	keep       bool
 	descriptor []byte
 	metadata   []byte
+	backing    int  // bytes of the batch's buffers, which exceed its rows if it is a slice
 	begun      bool // the schema was sent
 	ahead      bool // WriteBlock has sent it, so the Arrow library must not send it again
 }
@@ -105,11 +110,20 @@ func (p *payloads) WritePayload(payload ipc.Payload) error {
 	if size > 0 {
 		head = appendLength(head, fieldBody, size)
 	}
-	if !p.keep {
-		body.buffers = mem.BufferSlice{body.copied()}
+	m := Encoded{Data: mem.BufferSlice{mem.SliceBuffer(head)}}
+	switch {
+	case size == 0:
+	case p.keep && p.backing-size <= maxPinned:
+		m.Data = append(m.Data, body.buffers...)
+		m.Pinned = max(p.backing-size, 0)
+	default:
+		m.Data = append(m.Data, body.copied())
 	}
-	return p.stream.SendMsg(encoded(append(mem.BufferSlice{mem.SliceBuffer(head)}, body.buffers...)))
+	return p.stream.SendMsg(m)
 }
+
+// maxPinned limits Encoded.Pinned. A slice of a larger batch is copied.
+const maxPinned = 16 << 20
 
 func appendLength(b []byte, field uint64, size int) []byte {
 	const lengthDelimited = 2
@@ -139,8 +153,11 @@ func (s *bufferList) copied() mem.Buffer {
 	return mem.NewBuffer(room, pool)
 }
 
-// encoded is a Flight message that is already serialized, so that Codec sends it without a copy.
-type encoded mem.BufferSlice
+// Encoded is a message that is already serialized, so that Codec sends it without a copy.
+type Encoded struct {
+	Data   mem.BufferSlice
+	Pinned int // bytes besides Data that stay in memory until it is sent, because it refers to a slice of a batch
+}
 
 // Codec returns the gRPC codec for connections with rows. It is compatible with the protobuf
 // codec, but copies less.
@@ -149,8 +166,8 @@ func Codec() encoding.CodecV2 { return codec{encoding.GetCodecV2("proto")} }
 type codec struct{ encoding.CodecV2 }
 
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
-	if m, ok := v.(encoded); ok {
-		return mem.BufferSlice(m), nil
+	if m, ok := v.(Encoded); ok {
+		return m.Data, nil
 	}
 	return c.CodecV2.Marshal(v)
 }

@@ -14,8 +14,9 @@ import (
 
 // wired is a stream that keeps what would go over the network.
 type wired struct {
-	t    testing.TB
-	sent [][]byte
+	t      testing.TB
+	sent   [][]byte
+	pinned int // by the last message
 }
 
 func (w *wired) SendMsg(m any) error {
@@ -24,6 +25,7 @@ func (w *wired) SendMsg(m any) error {
 		w.t.Fatal(err)
 	}
 	w.sent = append(w.sent, b.Materialize())
+	w.pinned = m.(Encoded).Pinned
 	b.Free()
 	return nil
 }
@@ -75,6 +77,22 @@ func TestBatchWriter(t *testing.T) {
 			if !r.Next() || !array.RecordEqual(r.RecordBatch(), want) || string(r.LatestAppMetadata()) != "metadata" {
 				t.Errorf("keep %v: got %v (%v), metadata %q; want %v", keep, r.RecordBatch(), r.Err(), r.LatestAppMetadata(), want)
 			}
+		}
+	}
+}
+
+// TestPinnedMemory: a message reports the rest of the batch that it keeps in memory, or is a copy.
+func TestPinnedMemory(t *testing.T) {
+	s := arrow.NewSchema([]arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int8}}, nil)
+	for size, want := range map[int]int{1024: 0, 4096: 3072, 2 * maxPinned: 0} {
+		values := make([]byte, size)
+		column := array.NewInt8Data(array.NewData(arrow.PrimitiveTypes.Int8, size, []*memory.Buffer{nil, memory.NewBufferBytes(values)}, nil, 0, 0))
+		w := &wired{t: t}
+		if err := NewBatchWriter(w, s, true).Write(array.NewRecordBatch(s, []arrow.Array{column}, int64(size)).NewSlice(0, 1024), nil); err != nil {
+			t.Fatal(err)
+		}
+		if w.pinned != want {
+			t.Errorf("1024 of %d bytes pin %d bytes; want %d", size, w.pinned, want)
 		}
 	}
 }

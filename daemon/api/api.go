@@ -133,7 +133,7 @@ func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 	server := grpc.NewServer(slices.Concat([]grpc.ServerOption{
 		grpc.MaxRecvMsgSize(int(s.maxReceive)),
 		grpc.NumStreamWorkers(uint32(2 * runtime.GOMAXPROCS(0))), // reused, because their stacks have grown already
-		grpc.ForceServerCodecV2(receive.Codec()),
+		grpc.ForceServerCodecV2(wire.Codec()),
 		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
 		grpc.ReadBufferSize(wire.SocketBytes), grpc.WriteBufferSize(wire.SocketBytes),
 		grpc.ChainUnaryInterceptor(s.gate.guardUnary),

@@ -2,7 +2,7 @@
 // clients that send 64 MiB each would make a server hold 6 GiB.
 //
 //	memory := receive.New(128<<20, 64<<20, "--memory-limit of the node")
-//	server := grpc.NewServer(grpc.ForceServerCodecV2(receive.Codec()), grpc.ChainStreamInterceptor(memory.Interceptor(desc.ServiceName), …))
+//	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.ChainStreamInterceptor(memory.Interceptor(desc.ServiceName), …))
 //	server.RegisterService(memory.Service(desc), impl)
 //
 // A message waits at its client until the server has memory for it. The memory is released when the handler has asked for the
@@ -46,7 +46,7 @@ type Memory struct {
 }
 
 // New returns a budget of limit bytes, at least 2*maxMessage, for incoming messages of at most maxMessage bytes. In addition,
-// decompressed batches and unread responses may each take limit bytes, handlers may reserve limit/4 bytes with Keep, and
+// decompressed batches may take limit bytes and unread responses limit/2, handlers may reserve limit/4 bytes with Keep, and
 // concurrent calls are capped so that their short messages total at most limit/2 bytes. There are reserves for other users; see
 // share.WithReserve. Errors name flag as the setting that raises the limits.
 func New(limit, maxMessage int64, flag string) *Memory {
@@ -55,7 +55,7 @@ func New(limit, maxMessage int64, flag string) *Memory {
 	return &Memory{
 		maxMessage: maxMessage, flag: flag, patience: patience,
 		calls: pool(limit / 2 / CallBytes), messages: pool(limit), decoded: pool(limit), kept: pool(limit / 4),
-		unread: share.NewPool(share.Limits{Max: limit, EvictOwn: true}),
+		unread: share.NewPool(share.Limits{Max: limit/2 + CallBytes, EvictOwn: true}),
 	}
 }
 

@@ -46,7 +46,7 @@ func newRig(t *testing.T) *rig {
 		at, _ := peer.FromContext(ctx)
 		return share.WithCaller(ctx, share.Caller{Conn: port.Find(at.LocalAddr.String(), at.Addr.String())}), nil
 	}
-	s := grpc.NewServer(grpc.ForceServerCodecV2(Codec()), grpc.InitialWindowSize(CallBytes), grpc.InTapHandle(caller),
+	s := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()), grpc.InitialWindowSize(CallBytes), grpc.InTapHandle(caller),
 		grpc.ChainStreamInterceptor(r.memory.Interceptor(desc.ServiceName)))
 	s.RegisterService(r.memory.Service(desc), r)
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -11,7 +11,6 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/share"
-	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
 )
 
@@ -52,7 +51,7 @@ func (o *outbox) add(bytes int64) {
 	}
 }
 
-// track returns a response in the form for Codec.
+// track returns a response in serialized form, and counts its memory until gRPC has written it.
 func (o *outbox) track(response any) (any, error) {
 	if o == nil {
 		return response, nil
@@ -62,12 +61,13 @@ func (o *outbox) track(response any) (any, error) {
 		return nil, err
 	}
 
-	size := int64(data.Len())
+	encoded, _ := response.(wire.Encoded)
+	size := int64(data.Len() + encoded.Pinned)
 	o.add(size)
 	written := onFree(sync.OnceFunc(func() { o.add(-size) }))
 	marker := markerMemory[:0]
 	runtime.AddCleanup(&marker, func(f onFree) { f() }, written) // gRPC drops some buffers of canceled calls without freeing them
-	return marshaled(append(slices.Clip(data), mem.NewBuffer(&marker, written))), nil
+	return wire.Encoded{Data: append(slices.Clip(data), mem.NewBuffer(&marker, written))}, nil
 }
 
 // close notes the end of the call.
@@ -94,19 +94,3 @@ type onFree func()
 
 func (onFree) Get(int) *[]byte { return nil }
 func (f onFree) Put(*[]byte)   { f() }
-
-// marshaled is a response that track has encoded.
-type marshaled mem.BufferSlice
-
-// Codec returns the codec that a server with a Memory must use.
-func Codec() encoding.CodecV2 { return codec{wire.Codec()} }
-
-type codec struct{ encoding.CodecV2 }
-
-// Marshal implements encoding.CodecV2.
-func (c codec) Marshal(v any) (mem.BufferSlice, error) {
-	if m, ok := v.(marshaled); ok {
-		return mem.BufferSlice(m), nil
-	}
-	return c.CodecV2.Marshal(v)
-}

@@ -163,22 +163,7 @@ func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *k
 }
 
 // arrayBytes returns the total buffer size of an array.
-func arrayBytes(a arrow.Array) int64 {
-	n := int64(0)
-	var walk func(arrow.ArrayData)
-	walk = func(d arrow.ArrayData) {
-		for _, b := range d.Buffers() {
-			if b != nil {
-				n += int64(b.Len())
-			}
-		}
-		for _, c := range d.Children() {
-			walk(c)
-		}
-	}
-	walk(a.Data())
-	return n
-}
+func arrayBytes(a arrow.Array) int64 { return int64(a.Data().SizeInBytes()) }
 
 func (p *blockResult) measure() {
 	for _, a := range p.arrays {
