@@ -20,7 +20,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -43,6 +42,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/tiering"
@@ -236,7 +236,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 
 	n := &Node{cfg: cfg, started: time.Now(), clock: clock.New(cfg.Clock), end: make(chan struct{}), metrics: &metrics{prometheus.NewRegistry()}}
 	n.linkParts()
-	n.scanMemory, n.parts = ReadMemory(cfg.MemoryLimit, runtime.GOMAXPROCS(0))
+	n.scanMemory, n.parts = ReadMemory(cfg.MemoryLimit, cpu.Count())
 	background, cancel := context.WithCancel(context.Background())
 	n.background = background
 	n.stop = cancel

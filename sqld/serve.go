@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/supervise"
 	"github.com/tarnlake/tarn/sqld/budget"
@@ -133,6 +134,7 @@ func (f *serveFlags) serve() error {
 func (f *serveFlags) work(cfg postgres.Config) error {
 	supervise.Sacrifice(os.Getpid())
 	debug.SetMemoryLimit(f.memoryBytes / 2)
+	go cpu.LimitLatency(context.Background())
 	s := postgres.New(cfg)
 	defer s.Close()
 	go guardMemory(f.memoryBytes, s.Abort)

@@ -8,7 +8,6 @@ package api
 import (
 	"context"
 	"log/slog"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -27,6 +26,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/statement"
 	"github.com/tarnlake/tarn/daemon/statement/relay"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -81,7 +81,7 @@ func New(c Config) *Server {
 	sqld := &fallback{relay: c.Relay, meters: c.Meters, sendTimeout: c.SendTimeout}
 	q := &queries{
 		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
-		planning: share.NewPool(share.WithReserve(int64(max(1, runtime.GOMAXPROCS(0)/2)))), sendTimeout: c.SendTimeout, ready: c.Ready,
+		planning: share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))), sendTimeout: c.SendTimeout, ready: c.Ready,
 	}
 	tx := newTransactions(e)
 	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}
@@ -132,7 +132,7 @@ func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 	messages := s.service.writes.memory
 	server := grpc.NewServer(slices.Concat([]grpc.ServerOption{
 		grpc.MaxRecvMsgSize(int(s.maxReceive)),
-		grpc.NumStreamWorkers(uint32(2 * runtime.GOMAXPROCS(0))), // reused, because their stacks have grown already
+		grpc.NumStreamWorkers(uint32(2 * cpu.Count())), // reused, because their stacks have grown already
 		grpc.ForceServerCodecV2(wire.Codec()),
 		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
 		grpc.ReadBufferSize(wire.SocketBytes), grpc.WriteBufferSize(wire.SocketBytes),

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/private"
 )
 
@@ -61,6 +62,7 @@ gateways can run. "tarn server --s3 HOST:PORT" runs a gateway inside a node.`,
 		}
 		cfg.Logger, _ = term.logger("info") // the level is valid
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(cfg.MemoryBytes + programBytes))
+		go cpu.LimitLatency(c.Context())
 		return conn.withClient(c.Context(), func(n *client.Client) error { return runGateway(c.Context(), term, n, cfg) })
 	}
 	return conn.addFlags(c)

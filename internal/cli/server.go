@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/private"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
@@ -89,6 +90,7 @@ func serve(ctx context.Context, term *terminal, cfg nodeConfig) error {
 
 	ctx, stop := context.WithCancel(ctx) // it ends with Ctrl-C or SIGTERM, or with the node
 	defer stop()
+	go cpu.LimitLatency(ctx)
 	go func() {
 		_ = node.Wait() // Close returns the same error
 		stop()

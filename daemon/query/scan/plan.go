@@ -30,7 +30,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"runtime"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -41,6 +40,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -79,7 +79,7 @@ const (
 
 func (o Options) withDefaults() Options {
 	if o.Pool == nil {
-		o.Pool = NewPool(math.MaxInt64, runtime.GOMAXPROCS(0))
+		o.Pool = NewPool(math.MaxInt64, cpu.Count())
 	}
 	if o.MemoryBytes <= 0 {
 		o.MemoryBytes = defaultMemoryBytes

@@ -1,12 +1,12 @@
 package ingest
 
-import "runtime"
+import "github.com/tarnlake/tarn/internal/cpu"
 
 // processors limits how many goroutines compute at a time, to the number of CPUs. More would not be
 // faster, and small queries would wait behind each of them.
 type processors chan struct{}
 
-func newProcessors() processors { return make(processors, runtime.GOMAXPROCS(0)) }
+func newProcessors() processors { return make(processors, cpu.Count()) }
 
 // use waits until a CPU is free and runs f, which must not wait for other goroutines.
 func (p processors) use(f func() error) error {

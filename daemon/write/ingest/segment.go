@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -21,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -82,7 +82,7 @@ func (g *Ingester) openSegment(t *catalog.Snapshot, from catalog.Origin, like fo
 		return nil, storeError(err)
 	}
 	s := &openSegment{g: g, table: t, values: from.Partition, id: id, file: file}
-	s.rows, err = newSegmentWriter(file, t, from, id, format.Options{Goroutines: runtime.GOMAXPROCS(0), Choices: like})
+	s.rows, err = newSegmentWriter(file, t, from, id, format.Options{Goroutines: cpu.Count(), Choices: like})
 	if err != nil {
 		s.abort()
 		return nil, storeError(err)

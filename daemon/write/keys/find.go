@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"runtime"
 	"slices"
 	"sync"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -125,7 +125,7 @@ func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
 		pred = s.Filter.pred()
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(runtime.GOMAXPROCS(0))
+	g.SetLimit(cpu.Count())
 	var mu sync.Mutex
 	pieces := map[catalog.SegmentID][][]Match{}
 	for _, seg := range t.Segments() {

@@ -2,11 +2,11 @@ package part
 
 import (
 	"context"
-	"runtime"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/cpu"
 )
 
 // Cache holds the rendered byte ranges (pieces) of parts and their offset tables (plans) in memory, and limits concurrent
@@ -26,7 +26,7 @@ type Cache struct {
 // statistics that a node had to compute are stored in the directory layouts, unless it is "".
 func NewCache(memory int64, layouts string) *Cache {
 	const workerBytes = 32 << 20 // of memory
-	workers := min(max(memory/workerBytes, 2), 2*int64(runtime.GOMAXPROCS(0)))
+	workers := min(max(memory/workerBytes, 2), 2*int64(cpu.Count()))
 	c := &Cache{memory: format.Recycled, layouts: layouts, workers: make(chan struct{}, workers)}
 	c.plans = newPool(memory/8, memory/8)
 	c.pieces = newPool(memory*3/8, memory/32) // keep few fully read pieces: the page cache has them, and reused memory causes no page faults
