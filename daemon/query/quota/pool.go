@@ -75,7 +75,7 @@ func NewPool(limit int64, workers int) *Pool {
 }
 
 func newPool(limit int64, workers int) *Pool {
-	return &Pool{limit: limit, alone: make(chan struct{}, 1), workers: queue{workers: workers, reserved: (workers + 3) / 4}, queries: map[*Query]bool{}, users: map[string]*user{}}
+	return &Pool{limit: limit, alone: make(chan struct{}, 1), workers: queue{workers: workers, reserved: (workers + 3) / 4, lastResort: 1}, queries: map[*Query]bool{}, users: map[string]*user{}}
 }
 
 // BorrowFrom makes the cache shrink by the memory that queries use. Call it before the first query.
@@ -122,7 +122,9 @@ func (p *Pool) Held() int64 {
 func (p *Pool) free(q *Query) int64 {
 	free := p.limit - p.used
 	if q.cfg.Small {
-		free = max(free, p.limit/smallPart-p.small)
+		reserve := p.limit / smallPart
+		share := reserve / int64(len(p.users)) // remains for each user, even if another user has filled the reserve
+		free = max(free, reserve-p.small, share-q.user.bytes)
 	}
 	return free
 }

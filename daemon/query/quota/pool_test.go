@@ -64,6 +64,26 @@ func TestSmallQueriesHaveMemory(t *testing.T) {
 	}
 }
 
+// TestReservesAreShared: one user's small queries take neither all workers nor all memory from another user's small query.
+func TestReservesAreShared(t *testing.T) {
+	pool := NewPool(1600, 1)
+	ann := pool.Open(t.Context(), Config{User: "ann", Limit: 1600, Small: true})
+	for ann.TryEnter() {
+	}
+	ann.Hold(2000)
+
+	bob := pool.Open(t.Context(), Config{User: "bob", Limit: 1600, Small: true})
+	if !bob.TryEnter() || bob.TryEnter() {
+		t.Error("want exactly one worker for the other user")
+	}
+	if err := bob.Take(50, "groups"); err != nil {
+		t.Errorf("the user's share of the reserve: %v", err)
+	}
+	if err := bob.Take(1, "groups"); !fault.IsCode(err, fault.LimitExceeded) {
+		t.Errorf("more than that share: %v; want LIMIT_EXCEEDED", err)
+	}
+}
+
 // TestPausedQueriesGiveWay checks that queries whose clients do not read are evicted when another
 // one needs memory, the largest first, and no others.
 func TestPausedQueriesGiveWay(t *testing.T) {

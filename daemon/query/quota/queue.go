@@ -16,8 +16,9 @@ import (
 //
 // A queue is not synchronized; the pool's lock guards it.
 type queue struct {
-	workers  int // for all tasks
-	reserved int // additional workers, for small queries only
+	workers    int // for all tasks
+	reserved   int // additional workers, for small queries only
+	lastResort int // additional workers, for small flows without a running task, so that no single user can occupy all workers
 
 	running int // running tasks
 	large   int // running tasks of large queries
@@ -65,6 +66,9 @@ func (q *queue) close(f *flow) {
 
 // hasWorker reports whether a worker is free for a task in flow f. Large queries cannot use the reserved workers.
 func (q *queue) hasWorker(f *flow) bool {
+	if f.small && f.running == 0 {
+		return q.running < q.workers+q.reserved+q.lastResort
+	}
 	return q.running < q.workers+q.reserved && (f.small || q.large < q.workers)
 }
 
