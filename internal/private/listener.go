@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/tap"
 )
 
-// Identify returns a listener that identifies the peer of each connection, for Refusal. l must be a plain TCP listener: add TLS
-// and limits to the result.
+// Identify returns a listener whose connections Refusal can check. A peer is identified on first use, so that a flood of connections
+// does not slow down Accept. l must be a plain TCP listener: add TLS and limits to the result.
 func (u Users) Identify(l net.Listener) net.Listener { return identifier{l, u} }
 
 type identifier struct {
@@ -27,31 +27,31 @@ func (l identifier) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if reason := l.users.check(conn); reason != nil {
-		return refusedConn{conn, reason}, nil
-	}
-	return conn, nil
+	check := sync.OnceValue(func() error { return l.users.check(conn) })
+	return checkedConn{conn, &checkedAddr{conn.LocalAddr(), check}}, nil
 }
 
-// refusedConn is the connection of an unauthorized peer. Its local address carries the reason, because that is all that TLS,
-// gRPC and net/http pass on to a handler.
-type refusedConn struct {
+// checkedConn is a connection whose local address carries the check of its peer, because that is all that TLS, gRPC and net/http
+// pass on to a handler.
+type checkedConn struct {
 	net.Conn
-	reason error
+	local *checkedAddr
 }
 
-type refusedAddr struct {
+type checkedAddr struct {
 	net.Addr
-	reason error
+	check func() error
 }
 
 // LocalAddr implements net.Conn.
-func (c refusedConn) LocalAddr() net.Addr { return refusedAddr{c.Conn.LocalAddr(), c.reason} }
+func (c checkedConn) LocalAddr() net.Addr { return c.local }
 
 // Refusal returns fault.PermissionDenied for the local address of a connection whose peer is unauthorized, and otherwise nil.
 func Refusal(local net.Addr) error {
-	addr, _ := local.(refusedAddr)
-	return addr.reason
+	if addr, ok := local.(*checkedAddr); ok {
+		return addr.check()
+	}
+	return nil
 }
 
 // Guard is Identify for a port that offers nothing to unauthorized peers. Only their newest few connections stay open, so that
@@ -70,8 +70,11 @@ type guard struct {
 // Accept implements net.Listener.
 func (g *guard) Accept() (net.Conn, error) {
 	conn, err := g.Listener.Accept()
-	if err != nil || Refusal(conn.LocalAddr()) == nil {
-		return conn, err
+	if err != nil {
+		return nil, err
+	}
+	if Refusal(conn.LocalAddr()) == nil {
+		return conn.(checkedConn).Conn, nil
 	}
 
 	g.mu.Lock()

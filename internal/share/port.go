@@ -99,7 +99,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.lease = l.port.anonymous.Admit(raw.RemoteAddr(), func() {
 		c.cancel(errAnonymous)
-		raw.Close()
+		go raw.Close() // it waits for the goroutine that reads, and Accept must not
 	})
 	l.port.conns.Store(c.id, c)
 	return c, nil
