@@ -50,23 +50,25 @@ func (c *Conn) Close() {
 
 // AddTable registers a table under a name, and returns the number that identifies it in plans.
 func (c *Conn) AddTable(name string, t Table) (number int64, err error) {
+	if c.defined[objectNamed(view, name)] {
+		return 0, fmt.Errorf("relation %q already exists", name)
+	}
 	s, err := c.newSource(t)
 	if err != nil {
 		return 0, err
 	}
 
 	v := &tableView{name: name, number: c.db.tables.add(s), source: s}
-	if err := c.Define("CREATE TEMP VIEW " + quoteName(name) + " AS " + v.scanQuery()); err != nil {
-		c.db.tables.remove(v.number)
-		return 0, err
-	}
-
 	c.views = append(c.views, v)
+	c.defined[objectNamed(view, name)] = true
 	return v.number, nil
 }
 
 // Define runs a trusted definition: CREATE TEMP VIEW or CREATE TEMP MACRO. User statements must go through Prepare.
 func (c *Conn) Define(text string) error {
+	if err := c.useScans(); err != nil {
+		return err
+	}
 	defer c.db.planning.prepare()()
 	err := run(c.conn, text)
 	if err == nil {

@@ -70,16 +70,20 @@ func (c *Conn) serialized(text, optimize string) string {
 	if plan == "" && c.begun {
 		_ = run(c.conn, "ROLLBACK") // an error has ended the transaction
 		_ = c.Begin()
+		for _, v := range c.views {
+			v.query = ""
+		}
 	}
 	return plan
 }
 
-// tableView is the temporary view through which a connection reads a table.
+// tableView is the temporary view through which a connection reads a table. It is created on first use, because each definition
+// takes DuckDB half a millisecond.
 type tableView struct {
-	name    string
-	number  int64
-	source  *source
-	standIn string // the view's query while it does not scan the table
+	name   string
+	number int64
+	source *source
+	query  string // the current definition; "": none
 }
 
 func (v *tableView) scanQuery() string { return fmt.Sprintf("FROM %s(%d)", scanName, v.number) }
@@ -95,31 +99,19 @@ func (v *tableView) standInQuery() string {
 }
 
 // useStandIns points the views at stand-ins with the tables' current row counts.
-func (c *Conn) useStandIns() error {
+func (c *Conn) useStandIns() error { return c.defineViews((*tableView).standInQuery) }
+
+// useScans points the views at their tables.
+func (c *Conn) useScans() error { return c.defineViews((*tableView).scanQuery) }
+
+func (c *Conn) defineViews(queryOf func(*tableView) string) error {
 	for _, v := range c.views {
-		if query := v.standInQuery(); query != v.standIn {
-			v.standIn = query
-			if err := c.redefine(v.name, query); err != nil {
+		if query := queryOf(v); query != v.query {
+			if err := run(c.conn, "CREATE OR REPLACE TEMP VIEW "+quoteName(v.name)+" AS "+query); err != nil {
 				return err
 			}
+			v.query = query
 		}
 	}
 	return nil
-}
-
-// useScans points the views at their tables again.
-func (c *Conn) useScans() error {
-	for _, v := range c.views {
-		if v.standIn != "" {
-			if err := c.redefine(v.name, v.scanQuery()); err != nil {
-				return err
-			}
-			v.standIn = ""
-		}
-	}
-	return nil
-}
-
-func (c *Conn) redefine(view, query string) error {
-	return run(c.conn, "CREATE OR REPLACE TEMP VIEW "+quoteName(view)+" AS "+query)
 }
