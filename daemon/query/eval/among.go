@@ -2,6 +2,7 @@ package eval
 
 import (
 	"math"
+	"math/bits"
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -65,11 +66,26 @@ func (a *AmongNode) Keep(masks []kern.Mask, stored *codec.Ints) {
 		}
 		stored.ReadVector(values, k)
 		for w, word := range masks[k] {
-			if word != 0 {
+			if bits.OnesCount64(word) <= maxSparse {
+				masks[k][w] = foundSparse(a.Keys, (*[64]int64)(values[w*64:]), word)
+			} else {
 				masks[k][w] = word & found(a.Keys, (*[64]int64)(values[w*64:]))
 			}
 		}
 	}
+}
+
+// maxSparse is the number of selected rows in 64 up to which foundSparse is faster than found, even if its branches are mispredicted.
+const maxSparse = 16
+
+// foundSparse is like found, but tests only the values whose bit is set in selected.
+func foundSparse(keys *expr.Keys, values *[64]int64, selected uint64) (word uint64) {
+	for ; selected != 0; selected &= selected - 1 {
+		if keys.Has(values[bits.TrailingZeros64(selected)%64]) {
+			word |= selected & -selected
+		}
+	}
+	return word
 }
 
 // found tests 64 values for membership in the key set, and returns one result bit for each.

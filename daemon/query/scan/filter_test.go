@@ -89,12 +89,16 @@ func TestAmong(t *testing.T) {
 	for v := int64(-9900); v <= 4200; v += 100 {
 		hundreds.Add(v)
 	}
+	narrow := expr.NewKeys(-300, 100)
+	narrow.Add(-300)
+	narrow.Add(100)
 	for _, test := range []struct {
 		x    string
 		keys *expr.Keys
 		same string
 	}{
 		{"k", hundreds, "k % 100 = 0 AND k BETWEEN -9900 AND 4200"},
+		{"k", narrow, "k IN (-300, 100)"}, // its range leaves few rows to test
 		{"k + 1", hundreds, "(k + 1) % 100 = 0 AND k + 1 BETWEEN -9900 AND 4200"},
 		{"small", hundreds, "small IN (-100, 0, 100)"},
 		{"k", expr.NewKeys(0, 0), "k > 5 AND k < 5"},
