@@ -156,6 +156,22 @@ func TestAsOfNow(t *testing.T) {
 	}
 }
 
+// TestExpireNeedsRunningQueries: no version expires while a node that may read it does not answer.
+func TestExpireNeedsRunningQueries(t *testing.T) {
+	t.Parallel()
+	c := newLoadedCluster(t, 3)
+	leader := c.leader()
+	admin := c.dial(leader)
+	mustRun(t.Context(), t, admin, "TRUNCATE t")
+	silent := c.nodes[(leader+1)%3]
+	silent.grpc.Stop()
+
+	_, err := client.Call(t.Context(), admin, wire.ActionExpire, wire.Expire{All: true})
+	if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), silent.cfg.Name) {
+		t.Errorf("got %v; want UNAVAILABLE that names the node", err)
+	}
+}
+
 // TestExpireOnFullDisks frees the space of old versions and dropped tables on all nodes, except for versions that a transaction has pinned.
 func TestExpireOnFullDisks(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"time"
 
@@ -60,8 +61,13 @@ func (s *retention) expire(ctx context.Context, req wire.Expire) (done wire.Expi
 		return done, err
 	}
 
-	// A query that begins after the nodes have listed theirs reads a version that was current at early.Before, or a later one.
-	early := &catalog.ExpireEarly{Table: req.Table, Before: before.Time(), InUse: s.running(ctx, before)}
+	inUse, err := s.running(ctx, before)
+	if err != nil {
+		return done, err
+	}
+
+	// A query that begins after the nodes have listed their queries reads a version that was current at early.Before, or a later version.
+	early := &catalog.ExpireEarly{Table: req.Table, Before: before.Time(), InUse: inUse}
 	if limit := s.engine.Catalog.Now().Add(-req.OlderThan); req.OlderThan > 0 && limit.Before(early.Before) {
 		early.Before = limit
 	}
@@ -95,22 +101,26 @@ func countExpired(ctx context.Context, before, after *catalog.State, name string
 	return done
 }
 
-// running returns the table versions that are being read now, on the nodes that answer.
-func (s *retention) running(ctx context.Context, view *catalog.State) []catalog.TableVersion {
-	answers, _ := askAll(view, func(node string) ([]catalog.TableVersion, error) {
+// running returns the table versions that are being read now. It fails unless every node that is up lists them.
+func (s *retention) running(ctx context.Context, view *catalog.State) ([]catalog.TableVersion, error) {
+	answers, failed, _ := askAll(view, func(node string) ([]catalog.TableVersion, error) {
 		if node == s.self {
 			return s.engine.InUse.Running(), nil
 		}
 		return s.peers.Running(ctx, node)
 	})
-	return slices.Concat(answers...)
+	if len(failed) > 0 {
+		return nil, fault.Errorf(fault.Unavailable, "no version was expired: these nodes did not list their running queries: %s", strings.Join(failed, ", ")).
+			WithHint("retry when tarn node list shows them as reachable or down")
+	}
+	return slices.Concat(answers...), nil
 }
 
 // reclaim runs engine.Engine.Reclaim on all nodes.
 func (s *retention) reclaim(ctx context.Context, view *catalog.State, since uint64) (freed int64, unreached []string) {
 	ctx, cancel := context.WithTimeout(ctx, reclaimTimeout)
 	defer cancel()
-	answers, unreached := askAll(view, func(node string) (int64, error) {
+	answers, failed, down := askAll(view, func(node string) (int64, error) {
 		if node == s.self {
 			return s.engine.Reclaim(ctx, since)
 		}
@@ -119,11 +129,11 @@ func (s *retention) reclaim(ctx context.Context, view *catalog.State, since uint
 	for _, bytes := range answers {
 		freed += bytes
 	}
-	return freed, unreached
+	return freed, append(failed, down...)
 }
 
-// askAll calls ask concurrently for the nodes that are up. failed has the names of the nodes that are down or return an error.
-func askAll[T any](view *catalog.State, ask func(node string) (T, error)) (answers []T, failed []string) {
+// askAll calls ask concurrently for the nodes that are up. It also returns the names of the nodes that fail, and that are down.
+func askAll[T any](view *catalog.State, ask func(node string) (T, error)) (answers []T, failed, down []string) {
 	nodes := view.Topology.Nodes()
 	answers = make([]T, len(nodes))
 	errs := make([]error, len(nodes))
@@ -136,9 +146,12 @@ func askAll[T any](view *catalog.State, ask func(node string) (T, error)) (answe
 	calls.Wait()
 
 	for i, n := range nodes {
-		if errs[i] != nil || n.State == catalog.NodeDown {
+		switch {
+		case errs[i] != nil:
 			failed = append(failed, n.Name)
+		case n.State == catalog.NodeDown:
+			down = append(down, n.Name)
 		}
 	}
-	return answers, failed
+	return answers, failed, down
 }
