@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
@@ -43,11 +44,15 @@ func (h *Hold) propose(ctx context.Context, d time.Duration) error {
 	return err
 }
 
-// renew extends the merge hold before it expires, until ctx ends.
+// renew extends the merge hold before it expires, until ctx ends or the hold is lost.
 func (h *Hold) renew(ctx context.Context) {
 	defer close(h.ended)
 	for retry.Sleep(ctx, catalog.MaxHold/3) == nil {
-		if err := h.propose(ctx, catalog.MaxHold); err != nil && ctx.Err() == nil {
+		err := h.propose(ctx, catalog.MaxHold)
+		if fault.IsCode(err, fault.TableNotFound) || fault.IsCode(err, fault.Conflict) {
+			return // the statement's commit reports the drop or the merge
+		}
+		if err != nil && ctx.Err() == nil {
 			h.g.Logger.Warn("cannot renew a merge hold; the statement may be retried", "table", h.request.Table, "error", err)
 		}
 	}
