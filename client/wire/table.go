@@ -171,9 +171,13 @@ func (info TableInfo) PartitionText() string {
 
 // SortText returns the sort key, such as "at, id desc".
 func (info TableInfo) SortText() string {
-	s := info.Schema.Schema()
-	parts := make([]string, len(info.SortBy))
-	for i, k := range info.SortBy {
+	return strings.Join(SortKeys(info.Schema.Schema(), info.SortBy), ", ")
+}
+
+// SortKeys returns a sort key in the form of CreateTable.SortBy.
+func SortKeys(s *schema.Schema, keys []schema.SortKey) []string {
+	parts := make([]string, len(keys))
+	for i, k := range keys {
 		if at := s.ByID(k.FieldID); at >= 0 {
 			parts[i] = s.Fields[at].Name
 		}
@@ -181,7 +185,7 @@ func (info TableInfo) SortText() string {
 			parts[i] += " desc"
 		}
 	}
-	return strings.Join(parts, ", ")
+	return parts
 }
 
 // SchemaInfo is a table schema in its JSON form.

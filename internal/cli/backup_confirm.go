@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"strings"
@@ -51,12 +50,8 @@ func (f *confirmation) ask(r wire.BackupReview) error {
 		return nil
 	}
 
-	if f.term.inTerminal {
-		fmt.Fprint(f.term.stderr, "Type yes to proceed: ")
-		typed, _ := bufio.NewReader(f.term.stdin).ReadString('\n')
-		if strings.TrimSpace(typed) == "yes" {
-			return nil
-		}
+	if f.term.inTerminal && f.term.prompt("Type yes to proceed: ") == "yes" {
+		return nil
 	}
 	return fault.Errorf(fault.InvalidArgument, "the settings of backup %s require confirmation; nothing was changed", r.Backup).
 		WithHint("to install exactly these settings, add --confirm %s; to install any settings, add --yes", r.Digest)

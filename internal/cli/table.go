@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
@@ -521,10 +520,9 @@ func confirmDrop(ctx context.Context, term *terminal, n *client.Client, name str
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(term.stderr, "This deletes table %s with %s, version %d. Type its name to proceed: ", info.Name, fault.Count(info.Rows, "row"), info.Version)
-	typed, _ := bufio.NewReader(term.stdin).ReadString('\n')
-	if strings.TrimSpace(typed) != info.Name {
-		return fault.Errorf(fault.InvalidArgument, "table %s was not dropped: the confirmation %q does not match its name", info.Name, strings.TrimSpace(typed))
+	typed := term.prompt("This deletes table %s with %s, version %d. Type its name to proceed: ", info.Name, fault.Count(info.Rows, "row"), info.Version)
+	if typed != info.Name {
+		return fault.Errorf(fault.InvalidArgument, "table %s was not dropped: the confirmation %q does not match its name", info.Name, typed)
 	}
 	return nil
 }

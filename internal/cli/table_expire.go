@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
@@ -64,10 +62,8 @@ func confirmDeletion(term *terminal, data string) error {
 	if !term.inTerminal {
 		return fault.Errorf(fault.InvalidArgument, "deleting %s requires confirmation", data).WithHint("add --yes")
 	}
-	fmt.Fprintf(term.stderr, "This permanently deletes %s. Type yes to proceed: ", data)
-	typed, _ := bufio.NewReader(term.stdin).ReadString('\n')
-	if strings.TrimSpace(typed) != "yes" {
-		return fault.Errorf(fault.InvalidArgument, "nothing was deleted: the confirmation was %q, not yes", strings.TrimSpace(typed))
+	if typed := term.prompt("This permanently deletes %s. Type yes to proceed: ", data); typed != "yes" {
+		return fault.Errorf(fault.InvalidArgument, "nothing was deleted: the confirmation was %q, not yes", typed)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -40,6 +41,13 @@ func (t *terminal) printError(err error) {
 	for line := range strings.Lines(e.Hint) {
 		fmt.Fprintf(t.stderr, "  try: %s\n", strings.TrimRight(line, "\n"))
 	}
+}
+
+// prompt asks a question on stderr, and returns the answer without surrounding spaces, or "" at the end of the input.
+func (t *terminal) prompt(format string, args ...any) string {
+	fmt.Fprintf(t.stderr, format, args...)
+	typed, _ := bufio.NewReader(t.stdin).ReadString('\n')
+	return strings.TrimSpace(typed)
 }
 
 // printDone writes one line about a committed change. It always returns nil, because the command has succeeded; if stdout fails, it uses stderr.

@@ -11,7 +11,6 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/idset"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // Later finds the rows on the disks that are newer than a catalog state, by table. It returns an error only if ctx ends.
@@ -209,20 +208,9 @@ func stripesOf(segments []catalog.LaterSegment, all map[catalog.SegmentID]catalo
 
 // definitionOf returns the definition that a segment's table had when the segment was written.
 func definitionOf(f Segment) wire.CreateTable {
-	d := wire.CreateTable{Name: f.Origin.Table, Fields: f.Schema.Fields, Options: f.Origin.Options}
+	d := wire.CreateTable{Name: f.Origin.Table, Fields: f.Schema.Fields, SortBy: wire.SortKeys(f.Schema, f.Origin.SortBy), Options: f.Origin.Options}
 	for _, p := range f.Origin.PartitionBy {
 		d.PartitionBy = append(d.PartitionBy, p.Text(f.Schema))
 	}
-	for _, k := range f.Origin.SortBy {
-		d.SortBy = append(d.SortBy, sortKeyText(f.Schema, k))
-	}
 	return d
-}
-
-func sortKeyText(s *schema.Schema, k schema.SortKey) string {
-	name := s.Fields[s.ByID(k.FieldID)].Name
-	if k.Desc {
-		return name + " desc"
-	}
-	return name
 }
