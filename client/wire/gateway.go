@@ -61,6 +61,8 @@ type User struct {
 
 	Refusal string `json:"refusal,omitempty"` // why the claim was rejected; "": it was accepted
 	Expired bool   `json:"expired,omitempty"` // the credentials have expired
+
+	Standby bool `json:"standby,omitempty"` // the cluster is a read-only standby; set only by ActionWhoAmI
 }
 
 // NewSession requests temporary credentials, valid for an hour or until the user's access token ends: an S3 key for one table,

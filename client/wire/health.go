@@ -108,4 +108,13 @@ type Status struct {
 	Redundancy string    `json:"redundancy"` // in words: how many disks and nodes may fail now
 	Health     Health    `json:"health"`     // of the cluster
 	Protocol   int       `json:"protocol"`   // version of the protocol that the cluster uses
+
+	Standby *Standby `json:"standby,omitempty"` // nil: the cluster accepts writes
+}
+
+// Standby is the replication state of a read-only cluster that follows the backups of a primary cluster.
+type Standby struct {
+	Vault  string    `json:"vault"`
+	Backup string    `json:"backup"` // the last applied backup
+	Time   time.Time `json:"time"`   // when that backup was taken
 }

@@ -25,7 +25,7 @@ type status struct {
 
 func (s *status) register(h handlers) {
 	handle(h, wire.ActionStatus, s.status)
-	handle(h, wire.ActionWhoAmI, whoAmI)
+	handle(h, wire.ActionWhoAmI, s.whoAmI)
 	handle(h, wire.ActionClock, s.setClock)
 	handle(h, wire.ActionAudit, s.auditLog)
 }
@@ -35,13 +35,21 @@ func (s *status) status(ctx context.Context, _ wire.None) (wire.Status, error) {
 	return wire.Status{
 		Version: s.node.Version, Node: s.node.Node, Cluster: s.node.Cluster,
 		Started: s.node.Started, Ready: s.ready() && h.Votes.Leader != "", Tables: len(access.Tables(ctx, s.catalog.View())),
-		Redundancy: h.Summary, Health: h, Protocol: int(s.catalog.View().Protocol()),
+		Redundancy: h.Summary, Health: h, Protocol: int(s.catalog.View().Protocol()), Standby: s.standby(),
 	}, nil
 }
 
-func whoAmI(ctx context.Context, _ wire.None) (wire.User, error) {
+func (s *status) standby() *wire.Standby {
+	f := s.catalog.View().Following()
+	if f == nil {
+		return nil
+	}
+	return &wire.Standby{Vault: f.Vault, Backup: f.Backup, Time: f.Time}
+}
+
+func (s *status) whoAmI(ctx context.Context, _ wire.None) (wire.User, error) {
 	caller := auth.UserOf(ctx)
-	return wire.User{ID: caller.Credential, Name: caller.Name}, nil
+	return wire.User{ID: caller.Credential, Name: caller.Name, Standby: s.standby() != nil}, nil
 }
 
 // setClock returns the time of the catalog's commit clock. With req.Set, it first resets that clock to wall-clock time.

@@ -32,6 +32,7 @@ func TestRestoreConfirmation(t *testing.T) {
 	person.run("backup", "follow", vault).fails(2, "Type yes", "nothing was changed")
 	person.in = "yes\n"
 	person.run("backup", "follow", vault).matches("1 table changed")
+	person.run("status").matches("read-only standby of vault")
 
 	c.run("hold", "set", "later", "--table", "t").matches()
 	c.run("backup", "create", vault).matches()

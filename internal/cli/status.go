@@ -49,7 +49,7 @@ func statusPairs(s wire.Status, addr string, now time.Time) []pair {
 	if s.Health.Survives.Disks == 0 && len(s.Health.Risk) > 0 {
 		pairs = append(pairs, pair{"", s.Health.NextLoss})
 	}
-	pairs = append(pairs, pair{"writing", s.Health.Writing})
+	pairs = append(pairs, pair{"writing", writingText(s, now)})
 	pairs = append(pairs, problemPairs(s.Health, now)...)
 	pairs = append(pairs, section("activity", s.Health.Work, workText)...)
 	return append(pairs,
@@ -59,6 +59,13 @@ func statusPairs(s wire.Status, addr string, now time.Time) []pair {
 		pair{"cluster", s.Cluster},
 		pair{"voters", votesText(s.Health.Votes)},
 	)
+}
+
+func writingText(s wire.Status, now time.Time) string {
+	if s.Standby == nil {
+		return s.Health.Writing
+	}
+	return fmt.Sprintf("read-only standby of vault %s, at backup %s (%s old)", s.Standby.Vault, s.Standby.Backup, now.Sub(s.Standby.Time).Round(time.Second))
 }
 
 // problemPairs lists the worst problems and the recommended next step.

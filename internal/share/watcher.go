@@ -21,16 +21,15 @@ type User struct {
 	Verify func(context.Context) error
 }
 
-// Identify returns the user of a cluster client; whoAmI is the client's method.
-func Identify(ctx context.Context, whoAmI func(context.Context) (wire.User, error)) (User, error) {
-	found, err := whoAmI(ctx)
-	if err != nil || found.ID == "" {
-		return User{}, err
+// UserOf returns the user of a cluster client. whoAmI is the client's method, and found is its result.
+func UserOf(found wire.User, whoAmI func(context.Context) (wire.User, error)) User {
+	if found.ID == "" {
+		return User{}
 	}
 	return User{Name: found.Name, Credential: found.ID, Verify: func(ctx context.Context) error {
 		_, err := whoAmI(ctx)
 		return err
-	}}, nil
+	}}
 }
 
 const (

@@ -115,10 +115,10 @@ func (s *Server) verify(ctx context.Context, token string) (*login, error) {
 		return nil, err
 	}
 
-	user, err := share.Identify(ctx, node.WhoAmI)
+	user, err := node.WhoAmI(ctx)
 	if err != nil {
 		node.Close()
 		return nil, err
 	}
-	return &login{token: token, node: node, user: user}, nil
+	return &login{token: token, node: node, user: share.UserOf(user, node.WhoAmI)}, nil
 }

@@ -115,11 +115,15 @@ func (n *session) open(ctx context.Context, parameters map[string]string) (err e
 		return refused(err, fault.InvalidArgument) // the password is not even a well-formed token
 	}
 
-	user, err := share.Identify(ctx, n.node.WhoAmI)
+	found, err := n.node.WhoAmI(ctx)
 	if err != nil {
 		return refused(err, fault.Unauthenticated)
 	}
+	if found.Standby {
+		n.setStandby("on")
+	}
 
+	user := share.UserOf(found, n.node.WhoAmI)
 	n.user = user.Name
 	if err := n.socket.Login(user); err != nil {
 		return errorf(tooManyConnections, "%s", fault.FromError(err).Message).WithHint("close other sessions, or raise --max-sessions of tarn-sqld")

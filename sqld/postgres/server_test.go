@@ -38,14 +38,26 @@ const orders = 3000 // rows of the table orders
 
 func startLake(t *testing.T, change func(*Config)) *testLake {
 	t.Helper()
-	quiet := slog.New(slog.NewTextHandler(io.Discard, nil))
+	n := startNode(t)
+	fillOrders(t, n.Addr())
+	return serveNode(t, n, change)
+}
+
+var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
+
+func startNode(t *testing.T) *daemon.Node {
+	t.Helper()
 	n, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", SQLD: os.Args[0], Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.Close() })
-	fillOrders(t, n.Addr())
+	return n
+}
 
+// serveNode starts a PostgreSQL port for a node.
+func serveNode(t *testing.T, n *daemon.Node, change func(*Config)) *testLake {
+	t.Helper()
 	cfg := Config{
 		Dial:        func(ctx context.Context, _ string) (*client.Client, error) { return client.Dial(ctx, n.Addr()) },
 		MaxSessions: 10,

@@ -91,6 +91,7 @@ func (s *session) serve() {
 		}
 		if s.busy == nil {
 			s.busy = s.socket.Busy()
+			s.checkPromotion()
 		}
 		if err := s.answer(m); err != nil {
 			return

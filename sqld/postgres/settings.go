@@ -114,18 +114,20 @@ func (s *settings) resetAll() {
 }
 
 func (s *settings) store(name, v string, local bool) {
-	with := func(values map[string]string) map[string]string {
-		if before, ok := values[name]; ok && before == v {
-			return values
-		}
-		values = maps.Clone(values)
-		values[strings.Clone(name)] = strings.Clone(v) // not the whole statement
+	s.current = withValue(s.current, name, v)
+	if !local {
+		s.session = withValue(s.session, name, v)
+	}
+}
+
+// withValue returns values with one setting changed. It does not modify the map.
+func withValue(values map[string]string, name, v string) map[string]string {
+	if before, ok := values[name]; ok && before == v {
 		return values
 	}
-	s.current = with(s.current)
-	if !local {
-		s.session = with(s.session)
-	}
+	values = maps.Clone(values)
+	values[strings.Clone(name)] = strings.Clone(v) // not the whole statement
+	return values
 }
 
 // parse returns the canonical form of a setting's value, or an error if Tarn cannot honor it.

@@ -49,6 +49,9 @@ func (s *session) restart() {
 	for _, name := range characteristics {
 		s.settings.store(name, s.settings.get("default_"+name), true)
 	}
+	if s.isStandby() {
+		s.settings.store("transaction_read_only", "on", true)
+	}
 	s.openedBefore = s.opened
 }
 
@@ -113,6 +116,9 @@ func (t *transaction) check() error {
 // checkWrite rejects a command that changes tables if the transaction's characteristics forbid that.
 func (s *session) checkWrite(command string) error {
 	switch {
+	case s.isStandby():
+		return errorf(readOnlyTransaction, "cannot execute %s on a read-only standby cluster", command).
+			WithHint("write to the primary cluster, or fail over: tarn backup promote")
 	case s.settings.get("transaction_read_only") == "on":
 		return errorf(readOnlyTransaction, "cannot execute %s in a read-only transaction", command).
 			WithHint("BEGIN READ WRITE, or SET default_transaction_read_only = off")

@@ -151,7 +151,7 @@ CREATE MACRO current_setting(_name) AS tarn_setting(_name);
 CREATE MACRO tarn_setting(_name) AS (SELECT setting FROM tarn_settings WHERE name = lower(_name)), (_name, _missing) AS (SELECT setting FROM tarn_settings WHERE name = lower(_name));
 CREATE MACRO set_config(_name, _value, _local) AS _value;
 CREATE MACRO pg_backend_pid() AS 0;
-CREATE MACRO pg_is_in_recovery() AS false;
+CREATE MACRO pg_is_in_recovery() AS tarn_setting('in_hot_standby') = 'on';
 CREATE MACRO pg_postmaster_start_time() AS now();
 CREATE MACRO pg_conf_load_time() AS now();
 CREATE MACRO inet_server_addr() AS NULL::VARCHAR;

@@ -1,0 +1,51 @@
+package postgres
+
+import (
+	"testing"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
+)
+
+func call[Request, Response any](t *testing.T, n *daemon.Node, action wire.Action[Request, Response], req Request) {
+	t.Helper()
+	c, err := client.Dial(t.Context(), n.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := client.Call(t.Context(), c, action, req); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestStandby: a session reports a standby cluster in all the ways that drivers ask, and becomes writable with the promotion.
+func TestStandby(t *testing.T) {
+	primary := startNode(t)
+	standby := startNode(t)
+	vault := t.TempDir()
+	fillOrders(t, primary.Addr())
+	call(t, primary, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	call(t, standby, wire.ActionFollow, wire.FollowBackups{Vault: vault})
+
+	c := serveNode(t, standby, nil).dial(t, "target_session_attrs=standby")
+	check := func(setting, writeCode string) {
+		t.Helper()
+		for _, query := range []string{"SHOW transaction_read_only", "SELECT CASE WHEN pg_is_in_recovery() THEN 'on' ELSE 'off' END"} {
+			if got, err := ask(t, c, query); got != setting || err != nil {
+				t.Errorf("%s: got %q, %v; want %s", query, got, err, setting)
+			}
+		}
+		if _, err := c.Exec(t.Context(), "RESET ALL; DELETE FROM orders WHERE id = -1"); codeOf(err) != writeCode {
+			t.Errorf("a write: got %v; want code %q", err, writeCode)
+		}
+		if got := c.PgConn().ParameterStatus("in_hot_standby"); got != setting {
+			t.Errorf("in_hot_standby is %q; want %s", got, setting)
+		}
+	}
+
+	check("on", readOnlyTransaction)
+	call(t, standby, wire.ActionPromote, wire.Promote{})
+	check("off", "")
+}
