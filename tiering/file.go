@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -188,10 +189,17 @@ func (w *Writer) Commit() (Receipt, error) {
 	return Receipt{Size: w.size, Hash: HashText(w.hash.Sum128())}, nil
 }
 
-// Keep syncs the directory entry of an existing file, in case its Commit failed or was interrupted.
+// Keep syncs the directory entry of an existing file, in case its Commit failed or was interrupted. It waits for a running TrashIf.
+// If the file is gone, the error satisfies IsNotExist.
 func (m *Disk) Keep(name string) error {
 	if err := checkName(name); err != nil {
 		return err
+	}
+	m.trash.Lock()
+	there, err := m.has(name)
+	m.trash.Unlock()
+	if err != nil || !there {
+		return cmp.Or[error](err, &fs.PathError{Op: "keep shard", Path: m.Path(name), Err: fs.ErrNotExist})
 	}
 	return m.syncDir(m.dataDirOf(name))
 }

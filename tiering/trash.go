@@ -25,10 +25,26 @@ func (m *Disk) Trash(name string, index uint64) error {
 	return m.TrashAll([]string{name}, index)[0]
 }
 
+// TrashIf is like Trash, but first calls isGarbage, and reports whether it has trashed the file. No Keep succeeds between that call
+// and the move.
+func (m *Disk) TrashIf(name string, index uint64, isGarbage func() bool) (trashed bool, err error) {
+	m.trash.Lock()
+	defer m.trash.Unlock()
+	if !isGarbage() {
+		return false, nil
+	}
+	err = m.trashAllLocked([]string{name}, index)[0]
+	return err == nil, err
+}
+
 // TrashAll moves several files to the disk's trash, with one sync per directory. It returns an error or nil for each file.
 func (m *Disk) TrashAll(names []string, index uint64) []error {
 	m.trash.Lock()
 	defer m.trash.Unlock()
+	return m.trashAllLocked(names, index)
+}
+
+func (m *Disk) trashAllLocked(names []string, index uint64) []error {
 	errs := make([]error, len(names))
 	bin := m.trashAt(index)
 	made := mkdir(m.fs, bin)

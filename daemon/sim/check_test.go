@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
+	"runtime/debug"
 	"slices"
 	"sort"
 	"strings"
@@ -342,7 +343,8 @@ func (k *checker) trashed(disk, name string) {
 		k.early[onDisk{disk, file}] = true
 	case catalog.Keep:
 		if at, ok := k.view.Topology.Locate(file.ID); ok && countsOn(at, disk, file) {
-			k.failLocked("I8", "%s went to the trash of disk %s, where state %d counts on it", name, disk, k.view.Index())
+			k.failLocked("I8", "%s went to the trash of disk %s, where state %d counts on it: on %v, missing %b, gone %b\n%s",
+				name, disk, k.view.Index(), at.Group.Slots, at.Missing, at.Gone, debug.Stack())
 		}
 	}
 }

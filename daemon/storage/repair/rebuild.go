@@ -158,10 +158,13 @@ func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) er
 	}
 
 	found := r.readBack(ctx, i)
-	switch {
-	case found == nil:
-		return r.syncExisting(i) // it was there already: the disk was unreachable, or its writer was slow
-	case ctx.Err() != nil || shards.NoFilesLeft(found):
+	if found == nil { // it was there already: the disk was unreachable, its writer was slow, or the shard has moved back
+		found = r.syncExisting(i)
+		if !tiering.IsNotExist(found) { // otherwise the sweeper has just trashed it
+			return found
+		}
+	}
+	if ctx.Err() != nil || shards.NoFilesLeft(found) {
 		return found
 	}
 

@@ -1,8 +1,6 @@
 package repair
 
 import (
-	"errors"
-	"io/fs"
 	"log/slog"
 	"sync"
 	"time"
@@ -13,10 +11,11 @@ import (
 )
 
 // trashIfGarbage moves a shard file to the trash if the newest catalog state does not need it. Shards may be reassigned to this
-// disk at any time, so the state is checked before and after the move; a file that is needed again is undeleted.
+// disk at any time, so the verdict is checked again under the lock that a rebuild needs to adopt the file (tiering.Disk.Keep).
 func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile) {
 	view := s.View()
-	v := view.Verdict(m.ID(), f)
+	verdict := view.Verdict(m.ID(), f)
+	v := verdict
 	known := inStripe(view, f)
 	if lingered := s.waiting.note(onDisk{m.ID(), f}, v == catalog.Wait && known); lingered && !known {
 		v = catalog.Trash // its stripe was dropped and forgotten since
@@ -26,22 +25,18 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile) {
 		return
 	}
 
-	index := view.Index()
 	if !s.mayCollect(func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }) {
 		return
 	}
-	if err := m.Trash(f.String(), index); err != nil {
+
+	trashed, err := m.TrashIf(f.String(), view.Index(), func() bool { return s.View().Verdict(m.ID(), f) == verdict })
+	if err != nil {
 		s.Logger.Warn("garbage could not be moved to the trash", "file", f, "disk", m.ID(), "error", err)
-		return
 	}
-
-	if s.View().Verdict(m.ID(), f) == catalog.Keep {
-		s.undelete(m, f, index)
-		return
+	if trashed {
+		s.trashed.add()
+		s.Logger.Debug("garbage was moved to the trash", "file", f, "disk", m.ID())
 	}
-
-	s.trashed.add()
-	s.Logger.Debug("garbage was moved to the trash", "file", f, "disk", m.ID())
 }
 
 // trashCount counts trashed files, so that they are logged in at most one line per minute. It is safe for concurrent use; the
@@ -67,15 +62,6 @@ func (c *trashCount) log(to *slog.Logger) {
 	to.Info("garbage was moved to the trash", "files", c.files)
 	c.files = 0
 	c.since = time.Now()
-}
-
-// undelete takes a file out of the trash, unless the shard was rebuilt in the meantime.
-func (s *Sweeper) undelete(m *tiering.Disk, f catalog.ShardFile, index uint64) {
-	if err := m.Undelete(f.String(), index); err != nil && !errors.Is(err, fs.ErrExist) {
-		s.Logger.Error("a file that is needed again could not be restored from the trash", "file", f, "disk", m.ID(), "index", index, "error", err)
-		return
-	}
-	s.Logger.Info("a file that is needed again was restored from the trash", "file", f, "disk", m.ID())
 }
 
 // inStripe reports whether the catalog knows a shard file's stripe. An unexpected file is then left over from a move, not

@@ -16,7 +16,7 @@ import (
 )
 
 // TestSlotReturnsDuringCleanup moves a slot back to a disk while its old files go to the
-// trash. They must stay, or come back.
+// trash. They must stay at all times, because the node may crash.
 func TestSlotReturnsDuringCleanup(t *testing.T) {
 	for name, early := range map[string]int{"before": 0, "during": 1} {
 		t.Run(name, func(t *testing.T) {
@@ -35,6 +35,7 @@ func TestSlotReturnsDuringCleanup(t *testing.T) {
 			s.Read = func(context.Context) (*catalog.State, error) { return moved, nil }
 			asked := 0
 			s.View = func() *catalog.State {
+				whole(t, r, at.ID, "n1d1")
 				asked++
 				if asked <= early {
 					return moved
@@ -46,6 +47,21 @@ func TestSlotReturnsDuringCleanup(t *testing.T) {
 			}
 			whole(t, r, at.ID, "n1d1")
 		})
+	}
+}
+
+// TestKeepAfterTrash: a rebuild cannot adopt a file that the sweeper has trashed since it was read.
+func TestKeepAfterTrash(t *testing.T) {
+	r := shardstest.New(t, 1, 1)
+	name := catalog.SegmentFile(r.Stripe(r.Group(tiering.Scheme{Data: 1}, "n1d1"), content(1, 10)).ID).String()
+	disk := r.Store("n1").LocalDisks()[0]
+	for _, garbage := range []bool{false, true} {
+		if trashed, err := disk.TrashIf(name, 1, func() bool { return garbage }); trashed != garbage || err != nil {
+			t.Fatalf("trashed %v, %v; want %v", trashed, err, garbage)
+		}
+		if err := disk.Keep(name); tiering.IsNotExist(err) != garbage {
+			t.Errorf("garbage %v: Keep returns %v", garbage, err)
+		}
 	}
 }
 
