@@ -175,7 +175,7 @@ func (b *Binder) Cast(x Node, t arrow.DataType) (Node, error) {
 	case !castable(x, t):
 		return nil, fault.Errorf(fault.Unsupported, "the node's engine cannot cast %s to %s", describe(x), TypeText(t))
 	}
-	return b.fold(&CastNode{X: x, T: t, zone: b.zone()})
+	return b.fold(&CastNode{X: x, T: t, zone: b.zone(), inResult: b.inResult})
 }
 
 func (b *Binder) castAll(nodes []Node, t arrow.DataType) ([]Node, error) {

@@ -1,10 +1,11 @@
 package eval
 
 import (
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"slices"
 )
 
 // predicate binds operations whose result is a boolean.
@@ -87,7 +88,7 @@ func (b *Binder) compare(op expr.Op, x, y Node) Node {
 	case isConst(x) && constant:
 		folded, _ := b.fold(&CmpNode{op, x, y}) // a comparison cannot fail
 		return folded
-	case b.keepsError(x) || b.keepsError(y):
+	case keepsError(x) || keepsError(y):
 	case isConst(x):
 		return compareConstant(mirrored[op], y, x.(*ConstNode).V)
 	case constant:
@@ -96,14 +97,9 @@ func (b *Binder) compare(op expr.Op, x, y Node) Node {
 	return &CmpNode{op, x, y}
 }
 
-// keepsError reports whether n must be evaluated for its error, instead of being rewritten by compareConstant: a constant that
-// could not be folded, or a cast to nanoseconds in a result. A filter may skip such rows, as with any pruning.
-func (b *Binder) keepsError(n Node) bool {
-	if c, isCast := n.(*CastNode); isCast && b.inResult && c.widensToNanos() {
-		return true
-	}
-	return !isConst(n) && !readsColumn(n)
-}
+// keepsError reports whether n is a constant that could not be folded. It must be evaluated for its error, instead of being rewritten
+// by compareConstant.
+func keepsError(n Node) bool { return !isConst(n) && !readsColumn(n) }
 
 func readsColumn(n Node) bool {
 	_, isColumn := n.(*ColNode)

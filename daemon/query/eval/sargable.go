@@ -104,6 +104,8 @@ func moveCast(op expr.Op, c *CastNode, k *Vec) Node {
 		return compareConstant(op, c.X, k) // both types have the same representation
 	case !c.keepsOrder(k):
 		return nil
+	case c.inResult && c.mayOverflow():
+		return nil // only a filter may skip the rows in which the cast fails, as with any pruning
 	}
 
 	first := c.search(k, 0)
@@ -112,15 +114,16 @@ func moveCast(op expr.Op, c *CastNode, k *Vec) Node {
 	switch {
 	case matches.Cmp(one) == 0:
 		return compareConstant(op, c.X, constantOf(first, from))
-	case isExact(c.T) && !holds(c.T, from), c.widensToNanos():
+	case c.mayOverflow():
 		return nil // the cast must still fail for large values
 	}
 	return compareRange(op, c.X, first, end)
 }
 
-// widensToNanos reports whether the cast fails for timestamps outside the years 1677 to 2262.
-func (c *CastNode) widensToNanos() bool {
-	return FamilyOf(c.X.Typ()) == Timestamps && isNanos(c.T) && !isNanos(c.X.Typ())
+// mayOverflow reports whether a monotonic cast fails for large numbers, or for timestamps outside the years 1677 to 2262.
+func (c *CastNode) mayOverflow() bool {
+	from := c.X.Typ()
+	return isExact(c.T) && !holds(c.T, from) || FamilyOf(from) == Timestamps && isNanos(c.T) && !isNanos(from)
 }
 
 // compareRange returns the comparison of x with a constant that equals its values in [first, end).
