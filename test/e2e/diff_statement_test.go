@@ -29,7 +29,8 @@ import (
 // TestDifferentialStatements runs random queries and changes over all types in four ways: as written, forced through tarn-sqld,
 // with parameters, and in plain DuckDB. Values, types, names, error classes and changed rows must be equal.
 //
-// TARN_DIFF_FOR=20m runs that long from a random seed, on all cores; TARN_DIFF_SEED=n replays the statement with seed n.
+// TARN_DIFF_FOR=20m runs from a random seed on all cores, for that long and for at least 1,000 statements per minute of it.
+// TARN_DIFF_SEED=n replays the statement with seed n.
 func TestDifferentialStatements(t *testing.T) {
 	t.Parallel()
 	duration, _ := time.ParseDuration(os.Getenv("TARN_DIFF_FOR"))
@@ -37,8 +38,9 @@ func TestDifferentialStatements(t *testing.T) {
 	workers := 1
 	switch seed := uint64(envInt(t, "TARN_DIFF_SEED", 0)); {
 	case duration > 0:
-		seeds = &seedRange{until: time.Now().Add(duration)}
-		seeds.taken.Store(rand.Uint64N(1e12))
+		first := rand.Uint64N(1e12)
+		seeds = &seedRange{until: time.Now().Add(duration), last: first + uint64(1000*duration.Minutes())}
+		seeds.taken.Store(first)
 		workers = runtime.GOMAXPROCS(0)
 	case seed > 0:
 		seeds.taken.Store(seed - 1)
@@ -61,7 +63,7 @@ func TestDifferentialStatements(t *testing.T) {
 	}
 }
 
-// seedRange hands out consecutive seeds, up to a last seed or a deadline. It is safe for concurrent use.
+// seedRange hands out consecutive seeds, until it has passed both a last seed and a deadline. It is safe for concurrent use.
 type seedRange struct {
 	taken atomic.Uint64
 	last  uint64
