@@ -6,10 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 )
@@ -150,7 +152,8 @@ func TestProbes(t *testing.T) {
 		t.Fatal(err)
 	}
 	want("/readyz", 503, "not ready", "serving: ", "epoch: ")
-	if p := r.node.monitor.health(t.Context()).Problems; len(p) != 1 || p[0].Code != health.NodeUnready {
+	ofMachine := func(p wire.Problem) bool { return p.Code == health.DiskFilling }
+	if p := slices.DeleteFunc(r.node.monitor.health(t.Context()).Problems, ofMachine); len(p) != 1 || p[0].Code != health.NodeUnready {
 		t.Errorf("a node that is not ready has the problems %+v; want that", p)
 	}
 }
