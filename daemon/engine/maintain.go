@@ -51,7 +51,7 @@ func (e *Engine) Reclaim(ctx context.Context, since uint64) (freed int64, _ erro
 	if err != nil {
 		return 0, err
 	}
-	e.Sweeper.Sweep(ctx, view)
+	e.Sweeper.Reclaim(ctx, view)
 
 	var errs []error
 	for _, m := range e.Shards.LocalDisks() {

@@ -9,8 +9,8 @@ import (
 )
 
 // mayCollect saves a checkpoint unless the newest one already knows that some files are garbage, and reports whether they may go to
-// the trash. If even the reserve of the disks is used up, free space comes first, because nothing else could end that state.
-func (s *Sweeper) mayCollect(knows func(checkpoint *catalog.State) bool) bool {
+// the trash. With force they may also go if no disk has space for the checkpoint; see Sweeper.Reclaim.
+func (s *Sweeper) mayCollect(force bool, knows func(checkpoint *catalog.State) bool) bool {
 	if s.Checkpoints == nil || failpoint.On(failpoint.SweepCheckpointed) {
 		return true
 	}
@@ -19,7 +19,7 @@ func (s *Sweeper) mayCollect(knows func(checkpoint *catalog.State) bool) bool {
 	}
 
 	err := s.Checkpoints.Save()
-	if err != nil && !errors.Is(err, tiering.ErrDiskFull) {
+	if err != nil && !(force && errors.Is(err, tiering.ErrDiskFull)) {
 		s.Logger.Warn("garbage is kept until a catalog checkpoint can be written", "error", err)
 		return false
 	}

@@ -55,7 +55,7 @@ func TestCheckpointPrecedesCollection(t *testing.T) {
 	}
 }
 
-// TestCollectionWithoutCheckpoint keeps garbage while checkpoints fail, unless they fail for lack of space.
+// TestCollectionWithoutCheckpoint keeps garbage while checkpoints fail, unless a command reclaims space on full disks.
 func TestCollectionWithoutCheckpoint(t *testing.T) {
 	for errno, collected := range map[syscall.Errno]bool{syscall.EIO: false, syscall.ENOSPC: true} {
 		r, s, file := checkpointed(t)
@@ -67,6 +67,10 @@ func TestCollectionWithoutCheckpoint(t *testing.T) {
 		})
 		purgeTable(r)
 		s.Sweep(t.Context(), r.State())
+		if _, err := r.Content("n1d1", file); err != nil {
+			t.Errorf("%v: after a background sweep: %v; want the file kept", errno, err)
+		}
+		s.Reclaim(t.Context(), r.State())
 		if _, err := r.Content("n1d1", file); tiering.IsNotExist(err) != collected {
 			t.Errorf("%v: the file: %v; want it collected: %v", errno, err, collected)
 		}

@@ -46,14 +46,20 @@ const maxPerCommand = 1000
 
 // Sweep moves garbage on the disks of this node to the trash, and then confirms that to the catalog. After a crash in between
 // the move is repeated. Sweep also rechecks the old copies of moved shards, which are kept until their stripe is complete.
-func (s *Sweeper) Sweep(ctx context.Context, view *catalog.State) {
+func (s *Sweeper) Sweep(ctx context.Context, view *catalog.State) { s.sweep(ctx, view, false) }
+
+// Reclaim is Sweep for a command that frees space. If even the reserve of the disks is used up, it collects garbage that the newest
+// checkpoint needs, because nothing else could end that state.
+func (s *Sweeper) Reclaim(ctx context.Context, view *catalog.State) { s.sweep(ctx, view, true) }
+
+func (s *Sweeper) sweep(ctx context.Context, view *catalog.State, force bool) {
 	for _, w := range s.waiting.all() {
 		if m, here := s.Shards.LocalDisk(w.disk); here {
 			s.trashIfGarbage(m, w.file)
 		}
 	}
 	for some := range slices.Chunk(view.Topology.Garbage(), maxPerCommand) {
-		gone := s.trash(some, view.Index())
+		gone := s.trash(some, view.Index(), force)
 		if len(gone) == 0 {
 			continue
 		}
@@ -76,7 +82,7 @@ type garbageFile struct {
 
 // trash moves the shards of garbage stripes on this node's disks to the trash, on all disks
 // in parallel, and returns them.
-func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64) (gone []catalog.GarbageShards) {
+func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64, force bool) (gone []catalog.GarbageShards) {
 	files := map[*tiering.Disk][]garbageFile{}
 	for n, d := range dead {
 		for _, m := range d.Data {
@@ -90,7 +96,7 @@ func (s *Sweeper) trash(dead []catalog.GarbageStripe, index uint64) (gone []cata
 		}
 	}
 
-	if len(files) == 0 || !s.mayCollect(func(checkpoint *catalog.State) bool { return checkpoint.Index() >= index }) {
+	if len(files) == 0 || !s.mayCollect(force, func(checkpoint *catalog.State) bool { return checkpoint.Index() >= index }) {
 		return nil
 	}
 

@@ -25,7 +25,7 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile) {
 		return
 	}
 
-	if !s.mayCollect(func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }) {
+	if !s.mayCollect(false, func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }) {
 		return
 	}
 
