@@ -15,13 +15,11 @@ import (
 func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile) {
 	view := s.View()
 	verdict := view.Verdict(m.ID(), f)
-	v := verdict
 	known := inStripe(view, f)
-	if lingered := s.waiting.note(onDisk{m.ID(), f}, v == catalog.Wait && known); lingered && !known {
-		v = catalog.Trash // its stripe was dropped and forgotten since
-	}
-
-	if v != catalog.Trash && !(v == catalog.Wait && failpoint.On(failpoint.CleanUnknown)) {
+	lingered := s.waiting.note(onDisk{m.ID(), f}, verdict == catalog.Wait && known)
+	forgotten := lingered && !known // its stripe was dropped and forgotten since
+	garbage := verdict == catalog.Trash || forgotten || verdict == catalog.Wait && failpoint.On(failpoint.CleanUnknown)
+	if !garbage {
 		return
 	}
 
