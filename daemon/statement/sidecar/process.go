@@ -125,7 +125,7 @@ func (p *process) exec(spillDir string, files ...*os.File) error {
 	p.cmd.Env = []string{ // a minimal environment, without tokens or addresses
 		"PATH=" + os.Getenv("PATH"),
 		fmt.Sprintf("GOMAXPROCS=%d", cpu.Count()),                            // it may use as many processors as the node
-		"GLIBC_TUNABLES=glibc.malloc.tcache_count=256:glibc.malloc.mxfast=0", // planning frees many small objects; saves 5 ms per statement
+		"GLIBC_TUNABLES=glibc.malloc.tcache_count=256:glibc.malloc.mxfast=0", // planning frees many small objects; saves 2 to 8 ms in TPC-H queries
 	}
 	if failpoint.On(failpoint.SkipStatementCheck) {
 		p.cmd.Env = append(p.cmd.Env, fmt.Sprintf("TARN_FAILPOINT=%d", failpoint.SkipStatementCheck))
