@@ -231,3 +231,24 @@ func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 		t.Errorf("the disk that leaves has %d checkpoints", n)
 	}
 }
+
+// TestCheckpointsWhileAllDisksDrain checks that garbage collection is still preceded by a checkpoint if no other disk can take it.
+func TestCheckpointsWhileAllDisksDrain(t *testing.T) {
+	t.Parallel()
+	c := &testCluster{t: t, disks: 1}
+	c.form(1)
+	e := c.nodes[0].engine
+	disk := e.Shards.LocalDisks()[0]
+	if err := e.Must(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: disk.ID(), State: catalog.DiskDraining}}); err != nil {
+		t.Fatal(err)
+	}
+	drained := recovery.CheckpointName(e.Catalog.View())
+	if err := e.Checkpoints.Save(); err != nil {
+		t.Fatal(err)
+	}
+
+	all, err := disk.Checkpoints()
+	if err != nil || len(all) == 0 || filepath.Base(all[0]) < drained {
+		t.Errorf("got checkpoints %v, %v; want %s or a newer checkpoint", all, err, drained)
+	}
+}

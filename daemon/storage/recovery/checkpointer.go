@@ -63,7 +63,8 @@ func (c *Checkpointer) Save() error {
 	return nil
 }
 
-// write stores an encoded checkpoint on all disks in parallel, and deletes the checkpoints of disks that are being removed.
+// write stores an encoded checkpoint on all disks in parallel, and deletes the checkpoints of disks that are being removed, unless
+// the node has no other disk.
 func (c *Checkpointer) write(view *catalog.State, encoded []byte) error {
 	var staying, leaving []*tiering.Disk
 	for _, m := range c.disks() {
@@ -73,8 +74,11 @@ func (c *Checkpointer) write(view *catalog.State, encoded []byte) error {
 			staying = append(staying, m)
 		}
 	}
+	if len(staying) == 0 { // a drain may never end, and until then a recovery needs these disks
+		staying, leaving = slices.DeleteFunc(leaving, func(m *tiering.Disk) bool { return isRemoved(view, m.ID()) }), nil
+	}
 	if len(staying) == 0 {
-		return nil // the node is being removed; the other nodes have the catalog
+		return nil // the other nodes have the catalog and all shards
 	}
 
 	content := func(w io.Writer) error {
@@ -102,7 +106,12 @@ func (c *Checkpointer) write(view *catalog.State, encoded []byte) error {
 // isLeaving reports whether a disk is being removed from the cluster, or was removed.
 func isLeaving(view *catalog.State, disk string) bool {
 	d, known := view.Topology.Disk(disk)
-	return known && d.Leaves() || !known && len(view.Topology.Disks()) > 0
+	return known && d.Leaves() || isRemoved(view, disk)
+}
+
+func isRemoved(view *catalog.State, disk string) bool {
+	_, known := view.Topology.Disk(disk)
+	return !known && len(view.Topology.Disks()) > 0
 }
 
 // Newest returns the state in the newest checkpoint that this process has saved, or nil.
