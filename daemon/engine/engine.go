@@ -243,14 +243,18 @@ func (e *Engine) votesAlone() bool {
 	return true
 }
 
-// register registers the node and opens its epoch (incarnation). If the cluster evicts the node between these steps, it registers again.
+// register registers the node and opens its epoch (incarnation). Registering is idempotent: it is repeated if its outcome is unknown, or
+// if the cluster evicts the node between these steps.
 func (e *Engine) register(ctx context.Context) (catalog.Epoch, error) {
 	for tries := 3; ; tries-- {
 		reg, err := e.cfg.Registration()
 		if err != nil {
 			return 0, err
 		}
-		if err := e.Must(ctx, catalog.Command{Change: reg}); err != nil {
+		switch err := e.Must(ctx, catalog.Command{Change: reg}); {
+		case tries > 0 && fault.IsCode(err, fault.OutcomeUnknown):
+			continue
+		case err != nil:
 			return 0, fmt.Errorf("registering the node: %w", err)
 		}
 		r, err := e.Catalog.Change(ctx, catalog.Command{Change: &catalog.OpenEpoch{Node: reg.Node}})

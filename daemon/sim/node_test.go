@@ -315,11 +315,11 @@ func (l *process) register(e *engine.Engine) error {
 	return err
 }
 
-// retry is the supervisor of a process that ends with UNAVAILABLE.
+// retry is the supervisor of a process that ends with a transient error. After an unknown outcome, a start can be repeated too.
 func (l *process) retry(f func() error) error {
 	for {
 		err := f()
-		if err == nil || l.ctx.Err() != nil || !fault.FromError(err).Retryable() {
+		if err == nil || l.ctx.Err() != nil || !fault.FromError(err).Retryable() && !fault.IsCode(err, fault.OutcomeUnknown) {
 			return err
 		}
 		l.step.Store("trying again after: " + err.Error())
