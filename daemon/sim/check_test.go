@@ -12,6 +12,7 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -36,6 +37,7 @@ type checker struct {
 	versions map[tableVersion]uint64 // hash of the rows of a version that was read
 	notes    map[string]int
 	flips    []catalog.ShardAt
+	lastFlip atomic.Uint64            // log index of the state from which the newest flips were chosen
 	told     map[catalog.ShardAt]bool // shards that a node has reported as damaged
 	early    map[onDisk]bool          // files that went to the trash before any commit named them
 	replaced []string                 // replaced disks that are not evicted yet
@@ -447,11 +449,11 @@ func (k *checker) stillFlipped() []catalog.ShardAt {
 	k.mu.Lock()
 	flips := slices.Clone(k.flips)
 	k.mu.Unlock()
-	flips = slices.DeleteFunc(flips, func(m catalog.ShardAt) bool { return k.repaired(m) })
+	repaired := slices.DeleteFunc(flips, func(m catalog.ShardAt) bool { return !k.repaired(m) })
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.flips = flips
-	return flips
+	k.flips = slices.DeleteFunc(k.flips, func(m catalog.ShardAt) bool { return slices.Contains(repaired, m) }) // a fault may have added flips meanwhile
+	return slices.Clone(k.flips)
 }
 
 // repaired reports whether a shard is intact, or no longer on the disk.
@@ -461,6 +463,9 @@ func (k *checker) repaired(m catalog.ShardAt) bool {
 			continue
 		}
 		view := l.catalog().View()
+		if view.Index() < k.lastFlip.Load() {
+			return false // the replica lags, and may not know yet that the shard is on this disk
+		}
 		at, ok := view.Topology.Locate(m.Stripe)
 		if !ok || !slices.Contains(at.DisksOf(m.Slot), m.Disk) {
 			return true

@@ -228,6 +228,7 @@ func (c *cluster) spare(view *catalog.State) bool {
 // flip flips a bit in some shards of a disk.
 func (c *cluster) flip(f disturbance, view *catalog.State, d *drive) {
 	left := 1 + f.n%20
+	c.check.lastFlip.Store(view.Index())
 	eachShard(view, func(at catalog.Location, slot int, disk string) {
 		m, _ := at.Shard(at.Group.Scheme, slot)
 		path, ok := d.path(at.FileOf(at.Group.Scheme, slot))
