@@ -67,6 +67,8 @@ func TestEngineCases(t *testing.T) {
 		{"", "big::INTEGER = 2", "true", nil, "22003", ""},
 		{"", "big::INTEGER >= -2.55", "true", nil, "22003", ""},
 		{"", "big::INTEGER + 1 > 3", "true", nil, "22003", ""},
+		{"", "id", "big::INTEGER >= 2", nil, "22003", ""},
+		{"", "count(*)", "NOT big::INTEGER < 2", nil, "22003", ""},
 		{"", "a::DECIMAL(2,1)", "true", nil, "22003", ""},
 		{"", "a % (id - 1)", "true", nil, "22012", ""},
 		{"", "s::INTEGER", "true", nil, "22P02", ""},

@@ -24,8 +24,6 @@ type Binder struct {
 
 	// Lazy defers the error of a constant expression, such as CAST('x' AS INTEGER), until a row needs its value.
 	Lazy bool
-
-	inResult bool // the expression is returned or grouped
 }
 
 func (b *Binder) zone() *time.Location { return cmp.Or(b.Zone, time.UTC) }
@@ -66,9 +64,7 @@ func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 
 // Result is like Bind for a value that is returned or grouped. As in tarn-sqld, a NULL without a type is a VARCHAR then.
 func (b *Binder) Result(e *expr.Expr) (Node, error) {
-	forResult := *b
-	forResult.inResult = true
-	n, err := forResult.Bind(e)
+	n, err := b.Bind(e)
 	if isUntypedNull(n) {
 		return nullOf(varchar), err
 	}
@@ -175,7 +171,7 @@ func (b *Binder) Cast(x Node, t arrow.DataType) (Node, error) {
 	case !castable(x, t):
 		return nil, fault.Errorf(fault.Unsupported, "the node's engine cannot cast %s to %s", describe(x), TypeText(t))
 	}
-	return b.fold(&CastNode{X: x, T: t, zone: b.zone(), inResult: b.inResult})
+	return b.fold(&CastNode{X: x, T: t, zone: b.zone()})
 }
 
 func (b *Binder) castAll(nodes []Node, t arrow.DataType) ([]Node, error) {

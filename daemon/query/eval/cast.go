@@ -17,8 +17,6 @@ type CastNode struct {
 	X    Node
 	T    arrow.DataType
 	zone *time.Location
-
-	inResult bool // see Binder.Result
 }
 
 // Typ implements Node.

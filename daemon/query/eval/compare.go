@@ -36,7 +36,10 @@ var zoneOps = map[expr.Op]index.PredOp{
 func (c *CmpNode) pred() *index.Pred {
 	col, ok := c.X.(*ColNode)
 	k, isConst := c.Y.(*ConstNode)
+	cast, isCast := c.X.(*CastNode)
 	switch {
+	case isCast && isConst:
+		return cast.comparePred(c.Op, k.V)
 	case !ok || !isConst:
 		return unknown
 	case k.V.Null(0):

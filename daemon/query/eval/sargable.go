@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
@@ -18,7 +19,8 @@ import (
 //	CAST(ts AS DATE) = DATE '2024-05-06'         ts >= '2024-05-06' AND ts < '2024-05-07'
 //	qty + 1 > 5                                  qty > 4
 //
-// The rewritten comparison cannot overflow. That is DuckDB's behavior too, because its optimizer has the same rules.
+// Rewritten arithmetic cannot overflow. That is DuckDB's behavior too, because its optimizer has the same rules. A cast that may
+// overflow is not moved, and its rewritten comparison only prunes; see comparePred.
 
 // compareConstant returns the node for x op k, where k is a non-null constant of the type of x.
 func compareConstant(op expr.Op, x Node, k *Vec) Node {
@@ -102,22 +104,39 @@ func moveCast(op expr.Op, c *CastNode, k *Vec) Node {
 	case PhysicalOf(from) == PhysicalFloat && PhysicalOf(c.T) == PhysicalFloat && bitsOf(from) < bitsOf(c.T),
 		FamilyOf(from) == Blobs && FamilyOf(c.T) == Blobs && fitsWidth(from, k.Strs[0]):
 		return compareConstant(op, c.X, k) // both types have the same representation
-	case !c.keepsOrder(k):
+	case !c.keepsOrder(k) || c.mayOverflow():
 		return nil
-	case c.inResult && c.mayOverflow():
-		return nil // only a filter may skip the rows in which the cast fails, as with any pruning
 	}
+	return c.compareOperand(op, k)
+}
 
+// compareOperand returns the comparison of a monotonic cast's operand that equals CAST(x) op k, where the cast does not overflow.
+func (c *CastNode) compareOperand(op expr.Op, k *Vec) Node {
 	first := c.search(k, 0)
 	end := c.search(k, 1)
-	matches := new(big.Int).Sub(end, first)
-	switch {
-	case matches.Cmp(one) == 0:
-		return compareConstant(op, c.X, constantOf(first, from))
-	case c.mayOverflow():
-		return nil // the cast must still fail for large values
+	if new(big.Int).Sub(end, first).Cmp(one) == 0 {
+		return compareConstant(op, c.X, constantOf(first, c.X.Typ()))
 	}
 	return compareRange(op, c.X, first, end)
+}
+
+// comparePred returns the index predicate of CAST(x) op k for a cast that may overflow. It is opaque for the values that
+// overflow, so that the cast is evaluated for these rows and fails.
+func (c *CastNode) comparePred(op expr.Op, k *Vec) *index.Pred {
+	if k.Null(0) || !c.keepsOrder(k) || !c.mayOverflow() {
+		return unknown
+	}
+
+	lo, hi := rangeOf(c.T)
+	if isTemporal(c.T) { // the finite values
+		lo.Add(lo, one)
+		hi.Sub(hi, one)
+	}
+	fits := PredOf(compareRange(expr.Eq, c.X, c.search(constantOf(lo, c.T), 0), c.search(constantOf(hi, c.T), 1)))
+	return &index.Pred{Op: index.Or, Args: []*index.Pred{
+		{Op: index.And, Args: []*index.Pred{fits, PredOf(c.compareOperand(op, k))}},
+		{Op: index.And, Args: []*index.Pred{{Op: index.Not, Args: []*index.Pred{fits}}, unknown}},
+	}}
 }
 
 // mayOverflow reports whether a monotonic cast fails for large numbers, or for timestamps outside the years 1677 to 2262.
