@@ -30,9 +30,9 @@ func purgeTable(r *shardstest.TestCluster) {
 	r.Apply(catalog.Command{Change: &catalog.PurgeDropped{}})
 }
 
-// TestCheckpointPrecedesCollection expects that a file leaves a disk only when the newest checkpoint there does not need it.
-func TestCheckpointPrecedesCollection(t *testing.T) {
-	for name, collect := range map[string]func(*shardstest.TestCluster, *Sweeper){
+// collections are the ways in which the file of the first node becomes garbage, followed by the background work that collects it.
+func collections(t *testing.T) map[string]func(*shardstest.TestCluster, *Sweeper) {
+	return map[string]func(*shardstest.TestCluster, *Sweeper){
 		"expired": func(r *shardstest.TestCluster, s *Sweeper) {
 			purgeTable(r)
 			s.Sweep(t.Context(), r.State())
@@ -42,7 +42,12 @@ func TestCheckpointPrecedesCollection(t *testing.T) {
 			_, _ = bench(r, "n3").Pass(t.Context(), r.State())
 			_, _ = s.ReconcileDisk(t.Context(), "n1d1")
 		},
-	} {
+	}
+}
+
+// TestCheckpointPrecedesCollection expects that a file leaves a disk only when the newest checkpoint there does not need it.
+func TestCheckpointPrecedesCollection(t *testing.T) {
+	for name, collect := range collections(t) {
 		r, s, file := checkpointed(t)
 		collect(r, s)
 		if _, err := r.Content("n1d1", file); !tiering.IsNotExist(err) {
@@ -58,21 +63,22 @@ func TestCheckpointPrecedesCollection(t *testing.T) {
 // TestCollectionWithoutCheckpoint keeps garbage while checkpoints fail, unless a command reclaims space on full disks.
 func TestCollectionWithoutCheckpoint(t *testing.T) {
 	for errno, collected := range map[syscall.Errno]bool{syscall.EIO: false, syscall.ENOSPC: true} {
-		r, s, file := checkpointed(t)
-		r.FS("n1d1").Before(func(_ crashfs.Op, path string) error {
-			if strings.HasSuffix(path, "new.tmp") {
-				return &fs.PathError{Op: "write", Path: path, Err: errno}
+		for name, collect := range collections(t) {
+			r, s, file := checkpointed(t)
+			r.FS("n1d1").Before(func(_ crashfs.Op, path string) error {
+				if strings.HasSuffix(path, "new.tmp") {
+					return &fs.PathError{Op: "write", Path: path, Err: errno}
+				}
+				return nil
+			})
+			collect(r, s)
+			if _, err := r.Content("n1d1", file); err != nil {
+				t.Errorf("%s, %v: after background work: %v; want the file kept", name, errno, err)
 			}
-			return nil
-		})
-		purgeTable(r)
-		s.Sweep(t.Context(), r.State())
-		if _, err := r.Content("n1d1", file); err != nil {
-			t.Errorf("%v: after a background sweep: %v; want the file kept", errno, err)
-		}
-		s.Reclaim(t.Context(), r.State())
-		if _, err := r.Content("n1d1", file); tiering.IsNotExist(err) != collected {
-			t.Errorf("%v: the file: %v; want it collected: %v", errno, err, collected)
+			s.Reclaim(t.Context(), r.State())
+			if _, err := r.Content("n1d1", file); tiering.IsNotExist(err) != collected {
+				t.Errorf("%s, %v: the file: %v; want it collected: %v", name, errno, err, collected)
+			}
 		}
 	}
 }

@@ -55,7 +55,7 @@ func (s *Sweeper) Reclaim(ctx context.Context, view *catalog.State) { s.sweep(ct
 func (s *Sweeper) sweep(ctx context.Context, view *catalog.State, force bool) {
 	for _, w := range s.waiting.all() {
 		if m, here := s.Shards.LocalDisk(w.disk); here {
-			s.trashIfGarbage(m, w.file)
+			s.trashIfGarbage(m, w.file, force)
 		}
 	}
 	for some := range slices.Chunk(view.Topology.Garbage(), maxPerCommand) {
@@ -163,7 +163,7 @@ func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missin
 		m, _ := s.Shards.LocalDisk(disk)
 		for f := range files {
 			if view.Verdict(disk, f) != catalog.Keep {
-				s.trashIfGarbage(m, f)
+				s.trashIfGarbage(m, f, false)
 			}
 		}
 	}

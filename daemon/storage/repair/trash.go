@@ -12,7 +12,8 @@ import (
 
 // trashIfGarbage moves a shard file to the trash if the newest catalog state does not need it. Shards may be reassigned to this
 // disk at any time, so the verdict is checked again under the lock that a rebuild needs to adopt the file (tiering.Disk.Keep).
-func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile) {
+// For force, see mayCollect.
+func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile, force bool) {
 	view := s.View()
 	verdict := view.Verdict(m.ID(), f)
 	known := inStripe(view, f)
@@ -23,7 +24,8 @@ func (s *Sweeper) trashIfGarbage(m *tiering.Disk, f catalog.ShardFile) {
 		return
 	}
 
-	if !s.mayCollect(false, func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }) {
+	if !s.mayCollect(force, func(checkpoint *catalog.State) bool { return checkpoint.Verdict(m.ID(), f) == catalog.Trash }) {
+		s.waiting.note(onDisk{m.ID(), f}, true)
 		return
 	}
 
@@ -75,14 +77,14 @@ type onDisk struct {
 	file catalog.ShardFile
 }
 
-// waitingFiles are the old copies of shards that have moved to another disk, which are kept until their stripe is complete. It
-// is safe for concurrent use; the zero value is empty.
+// waitingFiles are the files that each sweep checks again: old copies of moved shards, which are kept until their stripe is
+// complete, and garbage that waits for a checkpoint. It is safe for concurrent use; the zero value is empty.
 type waitingFiles struct {
 	mu    sync.Mutex
 	files map[onDisk]bool
 }
 
-// note records whether a moved shard's old copy must be kept until its stripe is complete, and returns the previous setting.
+// note records whether a file waits, and returns the previous setting.
 func (w *waitingFiles) note(f onDisk, waits bool) (before bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
