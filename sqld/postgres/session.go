@@ -32,13 +32,14 @@ type session struct {
 	user    string // the owner of the token
 	busy    func() // ends the mark of socket.Busy; nil: the session is idle
 
-	settings   settings
-	reported   map[string]string // the settings as the client knows them
-	tx         transaction
-	statements map[string]*prepared
-	portals    map[string]*portal
-	held       int  // bytes of statements and portals
-	skipping   bool // after an error, messages are discarded until the next Sync
+	settings    settings
+	reported    map[string]string // the settings as the client knows them
+	tx          transaction
+	statements  map[string]*prepared
+	portals     map[string]*portal
+	held        int  // bytes of statements and portals
+	skipping    bool // after an error, messages are discarded until the next Sync
+	sawReadOnly bool // a write was refused as read-only since the last checkStandby
 
 	opened       int // number of the latest portal
 	openedBefore int // opened, when the transaction began
@@ -91,7 +92,7 @@ func (s *session) serve() {
 		}
 		if s.busy == nil {
 			s.busy = s.socket.Busy()
-			s.checkPromotion()
+			s.checkStandby()
 		}
 		if err := s.answer(m); err != nil {
 			return
@@ -247,6 +248,7 @@ func (s *session) ready() error {
 // fail sends an error, which also aborts the transaction.
 func (s *session) fail(err error) {
 	s.abort()
+	s.sawReadOnly = s.sawReadOnly || coded(err).code == readOnlyTransaction
 	if !s.isEnded() { // the outcome of an interrupted write is unknown
 		s.conn.send(response(err, "ERROR"))
 	}

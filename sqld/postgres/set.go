@@ -108,6 +108,10 @@ func (s *session) changeSetting(name, v string, local bool) error {
 	if err != nil {
 		return err
 	}
+	if name == "transaction_read_only" && v == "off" && s.isStandby() {
+		return errorf(featureNotSupported, "cannot set transaction read-write mode on a standby cluster").
+			WithHint("write to the primary cluster, or fail over: tarn backup promote")
+	}
 	if v != s.settings.get(name) && s.tx.node != nil && (name != "transaction_read_only" || v == "off") {
 		return errorf(activeTransaction, "%s must be set before any query", name).WithHint("COMMIT, then BEGIN with that mode")
 	}
@@ -116,6 +120,9 @@ func (s *session) changeSetting(name, v string, local bool) error {
 }
 
 func (s *session) resetSetting(name string, local bool) error {
+	if name == "transaction_read_only" && s.isStandby() {
+		return nil // it is always on
+	}
 	if slices.Contains(characteristics, name) {
 		return s.changeSetting(name, s.settings.get("default_"+name), true)
 	}

@@ -12,12 +12,19 @@ func (s *session) setStandby(v string) {
 	s.restart()
 }
 
-// checkPromotion makes a session on a standby writable once the cluster is promoted. It does nothing within a transaction.
-func (s *session) checkPromotion() {
-	if !s.isStandby() || s.tx.status != idle {
+// checkStandby asks the node for the cluster's role if it may have changed: a standby may have been promoted, and a refused write may
+// mean that the cluster has become a standby. It does nothing within a transaction.
+func (s *session) checkStandby() {
+	if !s.isStandby() && !s.sawReadOnly || s.tx.status != idle {
 		return
 	}
-	if user, err := s.node.WhoAmI(s.ctx); err == nil && !user.Standby {
-		s.setStandby("off")
+	user, err := s.node.WhoAmI(s.ctx)
+	if err != nil {
+		return
+	}
+
+	s.sawReadOnly = false
+	if user.Standby != s.isStandby() {
+		s.setStandby(map[bool]string{true: "on", false: "off"}[user.Standby])
 	}
 }

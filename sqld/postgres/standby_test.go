@@ -27,9 +27,17 @@ func TestStandby(t *testing.T) {
 	vault := t.TempDir()
 	fillOrders(t, primary.Addr())
 	call(t, primary, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	port := serveNode(t, standby, nil)
+	early := port.dial(t, "target_session_attrs=primary")
 	call(t, standby, wire.ActionFollow, wire.FollowBackups{Vault: vault})
+	if _, err := early.Exec(t.Context(), "CREATE TABLE t (a int)"); err == nil {
+		t.Error("the standby accepted a write")
+	}
+	if got, err := ask(t, early, "SHOW in_hot_standby"); got != "on" || err != nil {
+		t.Errorf("in_hot_standby of an earlier session, after a refused write: got %q, %v; want on", got, err)
+	}
 
-	c := serveNode(t, standby, nil).dial(t, "target_session_attrs=standby")
+	c := port.dial(t, "target_session_attrs=standby")
 	check := func(setting, writeCode string) {
 		t.Helper()
 		for _, query := range []string{"SHOW transaction_read_only", "SELECT CASE WHEN pg_is_in_recovery() THEN 'on' ELSE 'off' END"} {
@@ -45,6 +53,12 @@ func TestStandby(t *testing.T) {
 		}
 	}
 
+	if _, err := c.Exec(t.Context(), "BEGIN READ WRITE"); codeOf(err) != featureNotSupported {
+		t.Errorf("BEGIN READ WRITE: got %v; want code %s", err, featureNotSupported)
+	}
+	if _, err := c.Exec(t.Context(), "ROLLBACK"); err != nil {
+		t.Fatal(err)
+	}
 	check("on", readOnlyTransaction)
 	call(t, standby, wire.ActionPromote, wire.Promote{})
 	check("off", "")
