@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/schema"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/status"
@@ -71,7 +71,7 @@ func (d decoded) release() {
 // cancels the call, and returns when all its goroutines have ended.
 func (c *Client) decodeBlocks(rows *rows, next wire.Rows, out *delivery) error {
 	ctx := rows.ctx
-	p := &prefetcher{mem: c.blockMem, limit: c.maxBlock, rows: rows.RowReader, queue: make(chan *pending, runtime.GOMAXPROCS(0)), memory: semaphore.NewWeighted(maxPrefetchBytes)}
+	p := &prefetcher{mem: c.blockMem, limit: c.maxBlock, rows: rows.RowReader, queue: make(chan *pending, cpu.Count()), memory: semaphore.NewWeighted(maxPrefetchBytes)}
 	options := wire.DecodingOf(ctx)
 	p.unexpanded = options.Unexpanded
 	if options.Recycle {
