@@ -219,9 +219,9 @@ func getFields(d *Decoder, n node, offsets []int32, alloc func(int) []byte) erro
 	if err != nil {
 		return err
 	}
-	dst, err := d.allocBytes(f.size(), alloc)
+	dst, err := d.allocBytes(f.ends(offsets), alloc)
 	if err == nil {
-		f.write(dst, offsets, f.writers())
+		f.write(dst, offsets)
 	}
 	return err
 }
@@ -333,28 +333,6 @@ func (c *partColumn) class() partKind {
 	return c.kind
 }
 
-// size returns the total decoded length of all strings in a Fields-encoded column, in bytes.
-func (f *fieldsText) size() (total int64) {
-	for i := range f.parts {
-		p := &f.parts[i]
-		if p.kind == partText {
-			total += int64(p.text.size())
-			continue
-		}
-		last := uint64(0)
-		width := p.width(0)
-		for _, x := range p.numbers {
-			if x != last { // adjacent values are often equal
-				last = x
-				width = p.width(x)
-			}
-			total += int64(width)
-		}
-	}
-
-	return total
-}
-
 // atMost returns an upper bound on the length of any string in a Fields-encoded column, in bytes.
 func (f *fieldsText) atMost() (bytes int) {
 	for i := range f.parts {
@@ -432,16 +410,6 @@ func (f *fieldsText) writers() []partWriter {
 	return out
 }
 
-// write decodes all strings of a Fields-encoded column to dst, which must be large enough, and sets offsets to their positions.
-func (f *fieldsText) write(dst []byte, offsets []int32, writers []partWriter) {
-	at := 0
-	for i := range f.rows {
-		offsets[i] = int32(at)
-		at += writeRow(dst[at:], writers, i)
-	}
-	offsets[f.rows] = int32(at)
-}
-
 // writeRow rebuilds one row's string in dst from its text pattern components, and returns its length.
 func writeRow(dst []byte, writers []partWriter, row int) (at int) {
 	for k := range writers {
@@ -469,14 +437,5 @@ func (w *partWriter) write(dst []byte, i int) int {
 func (w *partWriter) render(x uint64) {
 	w.last = x
 	w.length = w.width(x)
-	text := w.rendered[:w.length]
-	for k := len(text) - 1; k >= 0; k-- {
-		if w.kind == partLetters {
-			text[k] = byte('a' + (x-1)%26)
-			x = (x - 1) / 26
-		} else {
-			text[k] = byte('0' + x%10)
-			x /= 10
-		}
-	}
+	w.renderBefore(w.rendered[:], w.length, x)
 }

@@ -158,13 +158,14 @@ func (c *partColumn) leastOf(n int) (x uint64, ok bool) {
 
 // read returns the text of the given rows, or of all rows for nil.
 func (f *fieldsText) read(rows []int32) Strings {
-	writers := f.writers()
 	if rows == nil {
-		out := Strings{Offsets: make([]int32, f.rows+1), Data: make([]byte, f.size())}
-		f.write(out.Data, out.Offsets, writers)
-		return out
+		offsets := make([]int32, f.rows+1)
+		data := make([]byte, f.ends(offsets))
+		f.write(data, offsets)
+		return Strings{Offsets: offsets, Data: data}
 	}
 
+	writers := f.writers()
 	out := Strings{Offsets: make([]int32, len(rows)+1), Data: make([]byte, 0, len(rows)*8)}
 	room := f.atMost() + maxRendered
 	for i, r := range rows {
