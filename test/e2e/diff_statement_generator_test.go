@@ -55,9 +55,9 @@ type diffStatement struct {
 	zone     string
 	isChange bool
 	ordered  bool
-	maySkip  bool // a plan may avoid a value that cannot be computed
-	approx   bool // the third column may be a float aggregate
-	forces   bool // the way with parameters is forced through DuckDB too
+	maySkip  bool   // a plan may avoid a value that cannot be computed
+	largest  string // if the third column may be a float aggregate: a query with the same groups and their largest terms
+	forces   bool   // the way with parameters is forced through DuckDB too
 }
 
 const (
@@ -147,9 +147,11 @@ func (g *statementAsker) grouping() diffStatement {
 	key := g.pick(g.anyColumn().name, g.anyColumn().name, "year(tz)", "date(tz)", "id % 3")
 	aggregate := g.pick("count(*)", "count("+c.name+")", "count(DISTINCT "+c.name+")", "min("+c.name+")", "max("+c.name+")")
 	having := g.pick("", "", " HAVING count(*) > 1", " HAVING k IS NOT NULL")
+	total, rows, by := g.pick("sum", "avg"), g.rows(), g.pick("1", "k")
 	return diffStatement{
-		format:  fmt.Sprintf("SELECT %s AS k, %s, %s(%s) FROM edges WHERE %s%s GROUP BY %s%s", key, aggregate, g.pick("sum", "avg"), number, g.rows(), forceMark, g.pick("1", "k"), having),
-		maySkip: true, approx: true,
+		format:  fmt.Sprintf("SELECT %s AS k, %s, %s(%s) FROM edges WHERE %s%s GROUP BY %s%s", key, aggregate, total, number, rows, forceMark, by, having),
+		largest: fmt.Sprintf("SELECT %s AS k, max(abs((%s)::DOUBLE)) FROM edges WHERE %s GROUP BY 1%s", key, number, rows, having),
+		maySkip: true,
 	}
 }
 

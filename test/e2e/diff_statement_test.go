@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"math/rand/v2"
 	"os"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -132,6 +134,7 @@ func (d *statementDiffer) compare(s diffStatement) string {
 		case got.err != nil || want.err != nil:
 			problem = errorDifference(got.err, want.err)
 		default:
+			d.forgiveCancellation(s, got, want)
 			problem = s.difference(got, want, len(way.Parameters) == 0)
 		}
 		if problem != "" {
@@ -148,6 +151,28 @@ func (d *statementDiffer) compare(s diffStatement) string {
 		d.alike.Add(1)
 	}
 	return ""
+}
+
+// forgiveCancellation replaces Tarn's float aggregates by DuckDB's where they differ only by the rounding of the group's largest
+// term. The order of additions decides whether 9e18 + 4.5 - 9e18 is 4.5 or 0.
+func (d *statementDiffer) forgiveCancellation(s diffStatement, got, want statementOutcome) {
+	if s.largest == "" || lastWord(want.columns[2]) != "DOUBLE" || s.difference(got, want, false) == "" {
+		return
+	}
+	largest, err := duckTextRows(d.t.Context(), d.duck, s.largest)
+	if err != nil || len(largest) != len(got.rows) || len(largest) != len(want.rows) {
+		return
+	}
+
+	tarn, duck := sortedRows(got.rows), sortedRows(want.rows) // the rows share their cells with got
+	for i, group := range sortedRows(largest) {
+		x, errX := strconv.ParseFloat(tarn[i][2], 64)
+		y, errY := strconv.ParseFloat(duck[i][2], 64)
+		term, _ := strconv.ParseFloat(group[1], 64)
+		if errX == nil && errY == nil && !math.IsInf(term, 0) && math.Abs(x-y) <= 1e-14*term {
+			tarn[i][2] = duck[i][2]
+		}
+	}
 }
 
 // inTarn runs a statement, and rolls its changes back.
@@ -201,7 +226,7 @@ func (s diffStatement) difference(got, want statementOutcome, withNames bool) st
 	if !s.isChange && !slices.EqualFunc(got.columns, want.columns, sameColumn) {
 		return fmt.Sprintf(" tarn %q\n duck %q", got.columns, want.columns)
 	}
-	if problem := firstDifference(&diffQuery{ordered: s.ordered, approx: []bool{false, false, s.approx}}, got.rows, want.rows); problem != "" {
+	if problem := firstDifference(&diffQuery{ordered: s.ordered, approx: []bool{false, false, s.largest != ""}}, got.rows, want.rows); problem != "" {
 		return problem
 	}
 	return firstDifference(&diffQuery{approx: make([]bool, 1+len(allEdgeColumns))}, got.table, want.table)
