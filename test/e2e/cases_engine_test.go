@@ -69,6 +69,8 @@ func TestEngineCases(t *testing.T) {
 		{"", "big::INTEGER + 1 > 3", "true", nil, "22003", ""},
 		{"", "id", "big::INTEGER >= 2", nil, "22003", ""},
 		{"", "count(*)", "NOT big::INTEGER < 2", nil, "22003", ""},
+		{"", "big + (CASE WHEN id > 5 THEN d END)::DECIMAL(38,30)", "true", nil, "22003", ""},
+		{"", "(CASE WHEN id = 1 THEN '1e2.' END)::INTEGER", "id = 1", nil, "[[100]]", ""},
 		{"", "a::DECIMAL(2,1)", "true", nil, "22003", ""},
 		{"", "a % (id - 1)", "true", nil, "22012", ""},
 		{"", "s::INTEGER", "true", nil, "22P02", ""},

@@ -281,14 +281,13 @@ var decimalOps = map[expr.Op]decimalOp{
 	},
 }
 
-// aligned wraps a decimal operator so that it first casts both operands to the result type t.
+// aligned wraps a decimal operator so that it first converts both operands to the result type t, which holds them.
 func aligned(op decimalOp, xscale, yscale int32, t arrow.DataType) decimalOp {
 	scale := ScaleOf(t)
 	return func(x, y decimal128.Num) (decimal128.Num, bool) {
-		x, okX := rescale(x, xscale, scale)
-		y, okY := rescale(y, yscale, scale)
-		r, ok := op(x, y)
-		return r, ok && okX && okY && fitsType(x, t) && fitsType(y, t)
+		x, _ = rescale(x, xscale, scale)
+		y, _ = rescale(y, yscale, scale)
+		return op(x, y)
 	}
 }
 

@@ -27,13 +27,19 @@ func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
 		return null, nil
 	case slices.ContainsFunc(args, isNull):
 		return nullOf(t), nil
-	case FamilyOf(x.Typ()) == Numbers && FamilyOf(y.Typ()) == Numbers && !isDecimal(t): // ArithNode aligns decimals itself
+	case FamilyOf(x.Typ()) == Numbers && FamilyOf(y.Typ()) == Numbers && castsOperands(e.Op, t, x, y):
 		args, err = b.castAll(args, t)
 		if err != nil {
 			return nil, err
 		}
 	}
 	return b.fold(&ArithNode{e.Op, args[0], args[1], t, e})
+}
+
+// castsOperands reports whether numbers are cast to the result type t first. ArithNode aligns decimals itself, but a cast that
+// overflows must fail even if the other operand is null.
+func castsOperands(op expr.Op, t arrow.DataType, x, y Node) bool {
+	return !isDecimal(t) || op != expr.Mul && !(holds(t, x.Typ()) && holds(t, y.Typ()))
 }
 
 func isDecimal(t arrow.DataType) bool { return t.ID() == arrow.DECIMAL128 && t != Hugeint }

@@ -86,6 +86,9 @@ func parseNumberInto(out *Vec, i int, text string) bool {
 		return false
 	}
 
+	if strings.ContainsAny(plain, "eE") { // DuckDB reads the exponent as an integer, which may end with a point
+		plain = strings.TrimSuffix(plain, ".")
+	}
 	n, ok := ParseNumber(plain)
 	return ok && (IsInteger(out.Typ) || mantissaFits(plain, out.Typ)) && putUnscaled(out, i, n.rounded(ScaleOf(out.Typ)))
 }
