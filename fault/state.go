@@ -12,6 +12,7 @@ const (
 	ReadOnly          State = "25006" // a write on a second site, which no retry can commit
 	UndefinedFunction State = "42883"
 	InvalidDefinition State = "42P16"
+	QueryMemory       State = "53400" // a query exceeds its own memory limit, so a retry fails too
 )
 
 // WithState returns a copy of e with a SQLSTATE. Errors that wrap it with Errorf inherit the state.

@@ -22,6 +22,9 @@ type Descriptor struct {
 // query's AS OF time.
 type Ticket struct {
 	Query expr.Query `json:"query"`
+
+	// Source is the SQL of Query, if known. tarn-sqld runs it, at the newest version, if Query exceeds the memory limit.
+	Source Statement `json:"source,omitzero"`
 }
 
 // VersionHeader is the header in which DoGet returns the table version of its rows.

@@ -59,7 +59,12 @@ func (s *service) GetFlightInfo(ctx context.Context, d *flight.FlightDescriptor)
 func (s *service) ticketFor(p prepared) ([]byte, error) {
 	if p.Query != nil && p.Refusal == nil && p.Explain == nil {
 		s.queries.engine.InUse.Begin(p.plan.Version())(true)
-		return json.Marshal(wire.Ticket{Query: *p.pinned})
+		const maxWithSource = 64 << 10
+		ticket, err := json.Marshal(wire.Ticket{Query: *p.pinned, Source: p.Source})
+		if len(ticket) > maxWithSource {
+			return json.Marshal(wire.Ticket{Query: *p.pinned})
+		}
+		return ticket, err
 	}
 	p.Source.ID = cmp.Or(p.Source.ID, rand.Text())
 	return json.Marshal(p.Source)
@@ -117,7 +122,16 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 	case p.Show != nil:
 		return sendResult(ctx, s.queries.sendTimeout, stream, p.shown.Schema(), p.shown)
 	}
-	return s.queries.run(ctx, cancel, p, stream)
+	return s.queries.runOrSpill(ctx, cancel, p, func() wire.Forwarded { return sourceOf(p, t) }, stream)
+}
+
+// sourceOf returns the statement from which the query in a ticket was planned. It is empty if there is none.
+func sourceOf(p prepared, t *flight.Ticket) wire.Forwarded {
+	ticket := wire.Ticket{Source: p.Source}
+	if p.Source.SQL == "" {
+		_ = json.Unmarshal(t.GetTicket(), &ticket) // an invalid source stays empty
+	}
+	return wire.Forwarded{Statement: ticket.Source}
 }
 
 // DoPut receives rows, as appends or as a load; see wire.Put.

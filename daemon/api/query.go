@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"iter"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -75,27 +77,52 @@ func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGe
 	case p.Refusal != nil:
 		return s.fallback.query(ctx, end, request, p.Refusal, stream)
 	}
-	return s.run(ctx, end, p, stream)
+	return s.runOrSpill(ctx, end, p, func() wire.Forwarded { return request }, stream)
 }
 
-// run streams the rows of a query that the node's engine has planned. end cancels ctx.
-func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query prepared, stream flight.FlightService_DoGetServer) error {
+// runOrSpill is like run. If the query exceeds its memory limit before the first row, tarn-sqld runs its source instead, because
+// DuckDB spills sorts and groups to disk.
+func (s *queries) runOrSpill(ctx context.Context, end context.CancelCauseFunc, query prepared, source func() wire.Forwarded, stream flight.FlightService_DoGetServer) error {
+	var started atomic.Bool
+	err := s.run(ctx, end, query, &started, stream)
+	if err == nil || started.Load() || ctx.Err() != nil || fault.FromError(err).State != fault.QueryMemory {
+		return err
+	}
+
+	request := source()
+	refusal := sql.Lacks("a sort or GROUP BY that exceeds the memory limit")
+	if _, _, unavailable := s.fallback.beyondEngine(ctx, request, refusal); unavailable != nil {
+		return err
+	}
+	return s.fallback.query(ctx, end, request, refusal, stream)
+}
+
+// run streams the rows of a query that the node's engine has planned, and sets started before the first message. end cancels ctx.
+func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query prepared, started *atomic.Bool, stream flight.FlightService_DoGetServer) error {
 	p := query.plan
 	defer s.engine.InUse.Begin(p.Version())(query.Query.At != (expr.At{})) // a pinned version may be read again
 	s.metrics.scans.Inc()
-	if err := sendVersion(stream, query.pinned.At.Version); err != nil {
-		return err
-	}
+	start := sync.OnceValue(func() error {
+		started.Store(true)
+		return sendVersion(stream, query.pinned.At.Version)
+	})
+
 	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
 		w := wire.NewBatchWriter(stream, p.Schema(), true)
 		for part, err := range p.RunExchange(ctx, s.engine.Readers, acceptedPages(ctx), s.exchange(ctx)) {
 			if err != nil {
 				return scanError(ctx, err)
 			}
+			if err := start(); err != nil {
+				return err
+			}
 			if err := out.send(func() error { return sendPart(w, part) }); err != nil {
 				return err
 			}
 			s.metrics.rowsOut.Add(float64(part.Count()))
+		}
+		if err := start(); err != nil {
+			return err
 		}
 		return out.send(w.Close) // sends the schema if there was no batch
 	})

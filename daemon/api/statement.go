@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -209,5 +210,5 @@ func (s *statements) queryUnheld(request wire.Forwarded, out flight.FlightServic
 	if err != nil {
 		return err
 	}
-	return s.queries.run(ctx, end, p, out)
+	return s.queries.run(ctx, end, p, new(atomic.Bool), out)
 }

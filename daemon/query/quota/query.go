@@ -144,7 +144,7 @@ func (q *Query) tryTake(bytes int64, what string) (freed <-chan struct{}, err er
 }
 
 func (q *Query) errLimit(what string) error {
-	return fault.Errorf(fault.LimitExceeded, "the query exceeds its memory limit of %s in %s", SizeText(q.cfg.Limit), what).
+	return fault.Errorf(fault.LimitExceeded, "the query exceeds its memory limit of %s in %s", SizeText(q.cfg.Limit), what).WithState(fault.QueryMemory).
 		WithHint("narrow the filter, group by fewer values, or add a LIMIT to an ORDER BY; or raise the memory limit of the node")
 }
 
