@@ -96,20 +96,40 @@ type Value struct {
 
 // Functions maps the names of the scalar functions that a table scan supports to their argument counts. Date parts of a timestamp
 // with a time zone are computed in Query.TimeZone.
-var Functions = map[string]int{
-	"year": 1, "month": 1, "day": 1, "hour": 1, // parts of a date or timestamp, as int64
-	"date":  1,                          // the day of a timestamp, as date
-	"lower": 1, "upper": 1, "length": 1, // length counts characters
-	"abs": 1, "coalesce": Variadic,
-	"if":        3, // if(condition, value if true, value otherwise)
-	"has_token": 2, // whether a text contains a word, given as a string literal
+var Functions = map[string]Arity{
+	"now": {0, 0}, "date": {1, 1}, "date_trunc": {2, 2}, "time_bucket": {2, 2},
+	"year": {1, 1}, "quarter": {1, 1}, "month": {1, 1}, "week": {1, 1}, "day": {1, 1}, "dayofyear": {1, 1}, "dayofweek": {1, 1}, "isodow": {1, 1},
+	"hour": {1, 1}, "minute": {1, 1}, "second": {1, 1},
+
+	"lower": {1, 1}, "upper": {1, 1}, "length": {1, 1}, "substr": {2, 3}, "left": {2, 2}, "split_part": {3, 3},
+	"contains": {2, 2}, "starts_with": {2, 2}, "ends_with": {2, 2}, "regexp_matches": {2, 2}, "regexp_extract": {2, 3},
+	"has_token": {2, 2}, // whether a text contains a word, given as a string literal
+
+	"abs": {1, 1}, "round": {1, 2}, "floor": {1, 1}, "ceil": {1, 1},
+	"coalesce": {1, MaxNodes}, "nullif": {2, 2}, "if": {3, 3},
 }
 
-// Variadic is the argument count of a function that takes one or more arguments.
-const Variadic = -1
+// Arity is the range of a function's argument count.
+type Arity struct{ Least, Most int }
+
+// Allows reports whether a call may have n arguments.
+func (a Arity) Allows(n int) bool { return a.Least <= n && n <= a.Most }
 
 // Col returns a reference to the named column.
 func Col(name string) *Expr { return &Expr{Op: Column, Name: name} }
+
+// Clock returns the meaning of current_timestamp or current_date, or nil for other names. As in DuckDB, a column with such a
+// name takes precedence.
+func Clock(name string) *Expr {
+	now := &Expr{Op: Call, Name: "now"}
+	switch strings.ToLower(name) {
+	case "current_timestamp":
+		return now
+	case "current_date":
+		return &Expr{Op: Cast, Name: "DATE", Args: []*Expr{now}}
+	}
+	return nil
+}
 
 // Lit returns a literal with the given kind and text.
 func Lit(kind Kind, text string) *Expr {

@@ -115,7 +115,7 @@ func TestWalk(t *testing.T) {
 
 func TestFunctionsAreLowerCase(t *testing.T) {
 	for name, args := range expr.Functions {
-		if name != strings.ToLower(name) || args < 1 && args != expr.Variadic {
+		if name != strings.ToLower(name) || args.Least > args.Most {
 			t.Errorf("function %q of %d arguments", name, args)
 		}
 	}

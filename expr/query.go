@@ -18,6 +18,9 @@ type Query struct {
 	// TimeZone is the session's IANA time zone, which decides days and hours; "": UTC.
 	TimeZone string `json:"time_zone,omitempty"`
 
+	// Now is the value of now(). If it is zero, the node that plans the query sets it.
+	Now time.Time `json:"now,omitzero"`
+
 	// SQL is set for an SQL statement, whose result has the types that DuckDB returns (schema.SQLType). Other queries return
 	// columns in their stored types.
 	SQL bool `json:"sql,omitempty"`

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
@@ -22,6 +24,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 		return nil, nil, err
 	}
 	fixed := *q
+	fixed.Now = cmp.Or(q.Now, time.Now())
 	view, err := s.readFor(ctx, &fixed)
 	if err != nil {
 		return nil, nil, err

@@ -90,6 +90,12 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 		return nil, fault.Errorf(fault.Unsupported, "a dry run is only possible with UPDATE, DELETE, MERGE and TRUNCATE").WithHint("run the query of the statement")
 	}
 
+	if c.Insert != nil || c.Modify != nil || c.Merge != nil || c.Create != nil {
+		if err := n.checkClocks(ctx); err != nil {
+			return nil, err
+		}
+	}
+
 	zone, err := schema.LoadZone(n.Source.TimeZone)
 	if err != nil {
 		return nil, err

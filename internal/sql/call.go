@@ -48,6 +48,7 @@ func (p *parser) arguments(open token) []node {
 // sameFunction maps alternative function names to those in expr.Functions.
 var sameFunction = map[string]string{
 	"dayofmonth": "day", "char_length": "length", "character_length": "length", "lcase": "lower", "ucase": "upper", "ifnull": "coalesce",
+	"substring": "substr", "ceiling": "ceil", "weekofyear": "week", "datetrunc": "date_trunc",
 }
 
 func (p *parser) function(name string, args []node) node {
@@ -57,14 +58,14 @@ func (p *parser) function(name string, args []node) node {
 
 	written := name
 	name = cmp.Or(sameFunction[name], name)
-	want, ok := expr.Functions[name]
+	arity, ok := expr.Functions[name]
 	switch {
 	case !ok && p.sees("OVER"):
 		return p.nothing() // call reports the error
 	case !ok:
 		p.fail(unknownFunction(name))
 		return p.nothing()
-	case written == "ifnull" && len(args) != 2, len(args) != want && (want != expr.Variadic || len(args) == 0):
+	case written == "ifnull" && len(args) != 2, !arity.Allows(len(args)):
 		p.fail(fault.Errorf(fault.InvalidArgument, "%s() cannot take %s", written, fault.Count(len(args), "argument")))
 	}
 
@@ -79,9 +80,6 @@ func (p *parser) function(name string, args []node) node {
 }
 
 func unknownFunction(name string) error {
-	if name == "now" || clocks[upper(name)] {
-		return Lacks(name + "()").WithHint("use a literal: TIMESTAMP '2006-01-02 15:04:05'")
-	}
 	known := append(functionNames(), aggregateNames...)
 	e := Lacks("the function " + name + "()")
 	if near := fault.Closest(name, known); near != "" {
@@ -97,7 +95,7 @@ var aggregateNames = []string{"count", "sum", "min", "max", "avg"}
 func (p *parser) aggregate(name string) node {
 	if name == "count" && p.accept("*", ")") {
 		star := p.spell(node{e: expr.New(expr.Star)}, "", "")
-		return p.spell(p.build(expr.Count, star), "count_star(", ")")
+		return p.filtered(p.spell(p.build(expr.Count, star), "count_star(", ")"))
 	}
 	distinct := p.accept("DISTINCT")
 	if !distinct {
@@ -111,9 +109,31 @@ func (p *parser) aggregate(name string) node {
 
 	n := p.wrap(&expr.Expr{Op: expr.Op(name), Distinct: distinct}, args...)
 	if distinct {
-		return p.spell(n, name+"(DISTINCT ", ")")
+		return p.filtered(p.spell(n, name+"(DISTINCT ", ")"))
 	}
-	return p.spell(n, name+"(", ")")
+	return p.filtered(p.spell(n, name+"(", ")"))
+}
+
+// filtered reads the optional FILTER clause of an aggregate. Aggregates ignore nulls, so
+//
+//	sum(x) FILTER (WHERE c)    is    sum(CASE WHEN c THEN x END)
+func (p *parser) filtered(aggregate node) node {
+	if p.err != nil || !p.accept("FILTER", "(") {
+		return aggregate
+	}
+	p.accept("WHERE")
+	condition := p.expr()
+	p.expect(")")
+
+	value := node{aggregate.e.Args[0], aggregate.height}
+	if value.e.Op == expr.Star {
+		value = p.spell(node{e: expr.Num("1")}, "", "")
+	}
+	choice := p.build(expr.Case, condition, value, p.nothing())
+	p.spellings[choice.e] = func(operands []string) string {
+		return p.spellings[aggregate.e](operands[1:2]) + " FILTER (WHERE " + operands[0] + ")"
+	}
+	return p.spell(p.wrap(&expr.Expr{Op: aggregate.e.Op, Distinct: aggregate.e.Distinct}, choice), "", "")
 }
 
 // extract reads EXTRACT(YEAR FROM x) as year(x).
@@ -123,17 +143,25 @@ func (p *parser) extract() node {
 		p.syntaxError()
 		return p.nothing()
 	}
-	if part.kind != word || !extracts[upper(part.text)] {
-		p.fail(Lacks("EXTRACT of " + upper(part.text)).WithHint("year, month, day and hour can be extracted"))
+	function := extracts[strings.ToLower(part.text)]
+	if part.kind != word || function == "" {
+		p.fail(Lacks("EXTRACT of "+upper(part.text)).WithHint("the built-in engine has %s", strings.Join(slices.Sorted(maps.Keys(extracts)), ", ")))
 	}
 	arg := p.expr()
 	p.expect(")")
-	n := p.wrap(&expr.Expr{Op: expr.Call, Name: strings.ToLower(part.text)}, arg)
-	return p.spell(n, "date_part('"+upper(part.text)+"', ", ")")
+
+	spelled := part.text
+	if duckDBKeywords[upper(spelled)] {
+		spelled = upper(spelled)
+	}
+	return p.spell(p.wrap(&expr.Expr{Op: expr.Call, Name: function}, arg), "date_part('"+spelled+"', ", ")")
 }
 
-// extracts are the date parts that EXTRACT supports.
-var extracts = wordSet(`YEAR MONTH DAY HOUR`)
+// extracts maps the date parts that EXTRACT supports to functions.
+var extracts = map[string]string{
+	"year": "year", "quarter": "quarter", "month": "month", "week": "week", "day": "day", "doy": "dayofyear", "dow": "dayofweek", "isodow": "isodow",
+	"hour": "hour", "minute": "minute", "second": "second",
+}
 
 // castCall parses the arguments of CAST(x AS type), after the opening parenthesis.
 func (p *parser) castCall() node {

@@ -2,9 +2,11 @@ package sql
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -289,10 +291,17 @@ func (p ddlParser) check(name string) wire.Check {
 	condition := p.expr().e
 	p.expect(")")
 	p.refuseAggregate(condition, "in CHECK")
+	expr.Walk(condition, func(e *expr.Expr) bool {
+		if e.Op == expr.Call && e.Name == "now" || e.Op == expr.Column && expr.Clock(e.Name) != nil {
+			p.fail(Lacks(strings.ToLower(e.Name) + "()"))
+		}
+		return true
+	})
 
 	if feature, ok := errors.AsType[Feature](p.err); ok {
 		p.err = fault.Errorf(fault.Unsupported, "%s is not allowed in a check", string(feature)).
-			WithHint("a check can use comparisons, IN, BETWEEN, LIKE, arithmetic, CASE, casts, and the functions %s", strings.Join(functionNames(), ", "))
+			WithHint("a check can use comparisons, IN, BETWEEN, LIKE, arithmetic, CASE, casts, and the functions %s",
+				strings.Join(slices.DeleteFunc(functionNames(), func(name string) bool { return name == "now" }), ", "))
 	}
 	return wire.Check{Name: name, Condition: condition}
 }

@@ -119,7 +119,7 @@ func qualifiedIdentifier(parts []string) string {
 // standardTypes maps the type names of DuckDB's grammar to their spelling in output names. Other type names stay as written.
 var standardTypes = map[string]string{
 	"INT": "INTEGER", "INTEGER": "INTEGER", "SMALLINT": "SMALLINT", "BIGINT": "BIGINT", "BOOLEAN": "BOOLEAN", "REAL": "FLOAT", "FLOAT": "FLOAT",
-	"DECIMAL": "DECIMAL", "DEC": "DECIMAL", "NUMERIC": "DECIMAL",
+	"INTERVAL": "INTERVAL", "DECIMAL": "DECIMAL", "DEC": "DECIMAL", "NUMERIC": "DECIMAL",
 	"VARCHAR": "VARCHAR", "CHAR": "VARCHAR", "CHARACTER": "VARCHAR", "NCHAR": "VARCHAR", "NATIONAL": "VARCHAR",
 }
 

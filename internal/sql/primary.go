@@ -24,13 +24,11 @@ func (p *parser) primary() node {
 		p.fail(Lacks("a subquery"))
 		return p.nothing()
 	case t.is("INTERVAL") && (p.at(1).kind == str || p.at(1).kind == number):
-		p.fail(Lacks("INTERVAL"))
-		return p.nothing()
+		return p.interval()
 	case t.kind == word && !isReserved(t) && p.at(1).kind == str, t.is("TIMESTAMP") && p.at(2).is("TIME") && p.at(3).is("ZONE"):
 		return p.typedLiteral()
 	case t.kind == word && clocks[upper(t.text)]:
-		p.fail(unknownFunction(strings.ToLower(t.text)))
-		return p.nothing()
+		return p.clock()
 	case t.isName() && p.at(1).is("(") && !isReserved(t):
 		return p.call()
 	case t.isName() && !isReserved(t):
@@ -39,9 +37,6 @@ func (p *parser) primary() node {
 	p.syntaxError()
 	return p.nothing()
 }
-
-// clocks are the SQL functions that are called without parentheses, such as CURRENT_DATE.
-var clocks = wordSet("CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP")
 
 // literal parses a literal value. It returns nil if the next token does not start a literal.
 func (p *parser) literal() *expr.Value {

@@ -171,7 +171,7 @@ func draw(t *rapid.T, depth int, sub func() *expr.Expr) *expr.Expr {
 		return &expr.Expr{Op: op, Name: to, Args: args(sub, 1)}
 	case expr.Call:
 		f := rapid.SampledFrom(slices.Sorted(maps.Keys(expr.Functions))).Draw(t, "function")
-		return &expr.Expr{Op: op, Name: strings.ToLower(f), Args: args(sub, max(1, expr.Functions[f]))}
+		return &expr.Expr{Op: op, Name: strings.ToLower(f), Args: args(sub, expr.Functions[f].Least)}
 	}
 	return expr.New(op, sub(), sub())
 }

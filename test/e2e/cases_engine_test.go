@@ -4,13 +4,18 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/schema"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 )
 
 // TestEngineCases runs each query in the node's engine, and with an additional trim() in tarn-sqld. Both must give the wanted
@@ -56,6 +61,10 @@ func TestEngineCases(t *testing.T) {
 		{"", "ts::TIME = $1, ts::TIME BETWEEN '22:00' AND $1", "id = 1", []any{"23:00:00.0000001"}, "[[false true]]", ""},
 		{"America/Vancouver", "hour(TIMESTAMPTZ '2026-12-26 12:00Z')", "id = 1", nil, "[[5]]", ""},
 		{"pst", "hour(z), z", "id = 1", nil, "[[15 2023-12-31 23:30:00]]", ""},
+		{"Asia/Tokyo", "count(*) FILTER (id = 1), current_date = now()::DATE", "z BETWEEN now() - INTERVAL 100 YEAR AND CURRENT_TIMESTAMP", nil, "[[1 true]]", ""},
+		{"Europe/Berlin", "date_trunc('month', z)::VARCHAR, round(avg(d), 1)", "true GROUP BY 1", nil, `[["2024-01-01 00:00:00+01" 1.3]]`, ""},
+		{"", "Current_Date", "false", nil, "[]", "Current_Date DATE"},
+		{"", strings.Repeat("time_bucket(INTERVAL 1 DAY, ", 40) + "z" + strings.Repeat(")", 40) + " AS b", "id = 1", nil, "[[2023-12-31 00:00:00]]", ""},
 		{"", "year(ts)", "id = 2", nil, "[[∅]]", ""},
 		{"", "a AS b, sum(a) AS a", "true GROUP BY b HAVING a = 42", nil, "[[42 84]]", ""},
 		{"", "id + 1 AS x, x * 2 AS y", "x > 2", nil, "[[3 6]]", ""},
@@ -114,4 +123,41 @@ func rowsAndColumns(ctx context.Context, c *client.Client, query string, values 
 		all = appendRows(all, b)
 	}
 	return fmt.Sprint(all), strings.Join(fields, ", ")
+}
+
+// TestLargeGroupsSpill runs a query that exceeds the engine's memory limit. As SQL, it is run again in tarn-sqld.
+func TestLargeGroupsSpill(t *testing.T) {
+	t.Parallel()
+	n := startSQLNode(t, "--memory-limit", "128MiB")
+	n.tarn("query", "CREATE TABLE t AS SELECT i, md5(i::VARCHAR) AS s FROM range(600000) r(i)")
+	const query = "SELECT min(i), count(*) FROM t GROUP BY substr(s, 2), i + 1 ORDER BY 1 DESC LIMIT 1"
+	c := n.dial()
+
+	q, err := sql.Parse(query)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := textRows(c.Scan(t.Context(), q)); !fault.IsCode(err, fault.LimitExceeded) {
+		t.Errorf("in the engine: got %v; want LIMIT_EXCEEDED", err)
+	}
+	if got, _ := rowsAndColumns(t.Context(), c, query, nil); got != "[[599999 1]]" {
+		t.Errorf("got %s; want [[599999 1]]", got)
+	}
+
+	other, err := flight.NewClientWithMiddleware(n.addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	info, err := other.GetFlightInfo(t.Context(), &flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: []byte(query)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stream, err := other.DoGet(t.Context(), info.Endpoint[0].Ticket)
+	for err == nil {
+		_, err = stream.Recv()
+	}
+	if err != io.EOF {
+		t.Errorf("with a ticket: %v", err)
+	}
 }

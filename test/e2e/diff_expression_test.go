@@ -271,7 +271,9 @@ func (g *edgeAsker) operand(family []edgeColumn, depth int) string {
 	}
 
 	x := func() string { return g.operand(family, g.IntN(depth)) }
-	switch n := g.IntN(8); {
+	switch n := g.IntN(10); {
+	case n >= 8:
+		return g.function(family, x)
 	case n == 0:
 		return fmt.Sprintf("coalesce(%s, %s, %s)", x(), x(), x())
 	case n == 1:
@@ -286,6 +288,49 @@ func (g *edgeAsker) operand(family []edgeColumn, depth int) string {
 		return fmt.Sprintf(g.pick("(-(%s))", "abs(%s)", "(+(%s))"), x())
 	}
 	return fmt.Sprintf("(%s %s %s)", x(), g.pick("+", "-", "*", "/", "%"), x())
+}
+
+// function returns a call of a function for the family's types. x returns an operand.
+func (g *edgeAsker) function(family []edgeColumn, x func() string) string {
+	switch {
+	case g.oneIn(8):
+		return fmt.Sprintf("nullif(%s, %s)", x(), x())
+	case family[0].typ == "BOOLEAN":
+		return fmt.Sprintf(g.pick("round(%s)", "round(%s, 0)", "round(%s, 1)", "ROUND(%s, 2)", "round(%s, 20)", "floor(%s)", "ceil(%s)", "ceiling(%s)"), x())
+	case family[0].typ == "DATE":
+		return g.timeFunction(x())
+	case family[0].typ == "VARCHAR":
+		return g.textFunction(x())
+	}
+	return x()
+}
+
+func (g *edgeAsker) timeFunction(x string) string {
+	unit := g.pick("year", "quarter", "month", "week", "day", "day", "hour", "minute", "second")
+	count := g.pick("1", "1", "2", "5", "7", "13", "400", "0")
+	interval := fmt.Sprintf(g.pick("INTERVAL %s %s", "INTERVAL '%s' %s", "INTERVAL '%s %ss'", "'%s %s'::interval", "INTERVAL '-%s %s'"), count, unit)
+	switch g.IntN(8) {
+	case 0, 1, 2:
+		return fmt.Sprintf("date_trunc('%s', %s)", unit, x)
+	case 3:
+		return fmt.Sprintf("time_bucket(%s, %s)", interval, x)
+	case 4, 5:
+		return fmt.Sprintf(g.pick("(%s + %s)", "(%s - %s)", "(%[2]s + %[1]s)"), x, interval)
+	case 6:
+		return fmt.Sprintf("extract(%s FROM %s)", g.pick(unit, "dow", "ISODOW", "doy"), x)
+	}
+	return fmt.Sprintf("%s(%s)", g.pick(unit, "dayofweek", "isodow", "dayofyear", "weekofyear"), x)
+}
+
+func (g *edgeAsker) textFunction(x string) string {
+	part := g.quoted(g.pick("-", "1", "0:", "_", "%", `\`, "ß", "Σ", "", "-0"))
+	pattern := g.quoted(g.pick(`\d+`, `^(\d+)-(\d)`, `(?i)(ss|s)$`, `(ß|Σ)$`, `\B`, `(?<n>a)`, `(x)?(.)`, `[^\w ]`, `\pL+?`, `a|ab|(a_b)`, `\b(1|10)`, `^$`, `.5`))
+	n := g.pick("0", "1", "1", "2", "3", "30")
+	return g.pick(
+		fmt.Sprintf("substr(%s, %s)", x, n), fmt.Sprintf("substring(%s, %s, %s)", x, n, g.pick("0", "1", "4")), fmt.Sprintf("left(%s, %s)", x, n),
+		fmt.Sprintf("split_part(%s, %s, %s)", x, part, n), fmt.Sprintf("%s(%s, %s)", g.pick("contains", "starts_with", "ends_with"), x, part),
+		fmt.Sprintf("regexp_matches(%s, %s)", x, pattern), fmt.Sprintf("regexp_extract(%s, %s%s)", x, pattern, g.pick("", ", 1", ", 2")),
+	)
 }
 
 var hasNanoseconds = regexp.MustCompile(`:\d\d\.\d{7}`)
@@ -318,7 +363,9 @@ func (g *edgeAsker) typeOf(family []edgeColumn) string {
 
 func (g *edgeAsker) textExpression() string {
 	text := g.quoted(g.mutated(g.pick(edgeTexts...)))
-	switch g.IntN(8) {
+	switch g.IntN(10) {
+	case 8, 9:
+		return g.textFunction(g.pick("s", "s", text))
 	case 0:
 		return g.pick("lower", "upper", "length", "LCASE") + "(" + g.pick("s", text) + ")"
 	case 1:

@@ -218,7 +218,11 @@ func (a *asker) groups() *diffQuery {
 
 // key is what rows are grouped and sorted by: mostly a column.
 func (a *asker) key() string {
-	switch a.IntN(12) {
+	switch a.IntN(14) {
+	case 12:
+		return a.timeBucket(a.column("dt ts"))
+	case 13:
+		return a.textPart()
 	case 0:
 		return "k % " + strconv.Itoa(1+a.IntN(20))
 	case 1:
@@ -235,8 +239,22 @@ func (a *asker) key() string {
 	return a.column(diffAll)
 }
 
+// timeBucket rounds or shifts a column of dates or timestamps.
+func (a *asker) timeBucket(col string) string {
+	unit := a.pick("year", "quarter", "month", "week", "day", "hour", "minute")
+	return fmt.Sprintf(a.pick("date_trunc('%s', %s)", "time_bucket(INTERVAL 5 %s, %s::TIMESTAMP)", "(%[2]s - INTERVAL 2 %[1]s)"), unit, col)
+}
+
+// textPart computes a string from a column, which may have a dictionary.
+func (a *asker) textPart() string {
+	forms := []string{"substr(%s, 2, 2)", "left(%s, 1)", "split_part(%s, 'e', 2)", "regexp_extract(%s, '[a-m]+')", "nullif(%s, 'red')", "coalesce(left(%s, 1), '?')"}
+	return fmt.Sprintf(a.pick(forms...), a.column(diffStrings))
+}
+
 func (a *asker) aggregate() term {
-	switch a.IntN(9) {
+	switch a.IntN(10) {
+	case 9:
+		return term{sql: a.pick("count(*)", "sum(k)", "max(s)", "count(DISTINCT w)") + " FILTER (WHERE " + a.condition(0) + ")"}
 	case 0:
 		return term{sql: "count(*)"}
 	case 1:
@@ -329,7 +347,11 @@ func (a *asker) predicate() string {
 
 // computed compares what is computed from a column with a constant.
 func (a *asker) computed() string {
-	switch a.IntN(7) {
+	switch a.IntN(10) {
+	case 7, 8:
+		return fmt.Sprintf("%s %s %s", a.timeBucket("ts"), a.comparison(), a.literal("ts"))
+	case 9:
+		return fmt.Sprintf("%s %s %s", a.textPart(), a.comparison(), a.quoted(a.pick("r", "ed", "", "lo")))
 	case 0:
 		return fmt.Sprintf("%s(%s) %s %d", a.pick("year", "month", "day"), a.column(diffTimes), a.comparison(), []int{1970, 2020, 2, 29}[a.IntN(4)])
 	case 1:

@@ -146,6 +146,7 @@ func (g *statementAsker) grouping() diffStatement {
 	number := g.operand(edgeNumbers, g.IntN(2))
 	key := g.pick(g.anyColumn().name, g.anyColumn().name, "year(tz)", "date(tz)", "id % 3")
 	aggregate := g.pick("count(*)", "count("+c.name+")", "count(DISTINCT "+c.name+")", "min("+c.name+")", "max("+c.name+")")
+	aggregate += g.pick("", "", " FILTER (WHERE b)", " FILTER (i8 > 0)")
 	having := g.pick("", "", " HAVING count(*) > 1", " HAVING k IS NOT NULL")
 	total, rows, by := g.pick("sum", "avg"), g.rows(), g.pick("1", "k")
 	return diffStatement{

@@ -22,6 +22,9 @@ type Binder struct {
 	// Zone is the session's time zone; nil: UTC.
 	Zone *time.Location
 
+	// Now is the value of now(); zero: the function is refused.
+	Now time.Time
+
 	// Lazy defers the error of a constant expression, such as CAST('x' AS INTEGER), until a row needs its value.
 	Lazy bool
 }

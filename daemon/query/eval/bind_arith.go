@@ -11,6 +11,10 @@ import (
 
 // arithmetic binds x + y, x - y, x * y, x / y and x % y.
 func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
+	if n, ok, err := b.shift(e); ok {
+		return n, err
+	}
+
 	args, err := b.operands(e.Args)
 	if err != nil {
 		return nil, err

@@ -1,113 +1,124 @@
 package eval
 
 import (
+	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Scalar SQL functions: expr.Functions has their names and numbers of arguments. Binder.call binds a call, and bindFunction
-// returns the node for a function with one argument.
+// function binds a call of a scalar function. The number of arguments agrees with expr.Functions.
+type function func(b *Binder, e *expr.Expr) (Node, error)
+
+// functionOf returns the implementation of a function in expr.Functions.
+func functionOf(name string) function {
+	switch name {
+	case "coalesce":
+		return (*Binder).bindCoalesce
+	case "if":
+		return (*Binder).bindCase
+	case "nullif":
+		return (*Binder).bindNullIf
+	case "has_token":
+		return (*Binder).bindHasToken
+	case "abs":
+		return (*Binder).sign
+	case "round":
+		return (*Binder).round
+	case "floor", "ceil":
+		return (*Binder).floorOrCeil
+	case "now":
+		return (*Binder).now
+	case "date":
+		return (*Binder).date
+	case "date_trunc":
+		return (*Binder).dateTrunc
+	case "time_bucket":
+		return (*Binder).timeBucket
+	case "contains", "starts_with", "ends_with":
+		return (*Binder).search
+	}
+
+	if _, ok := dateParts[name]; ok {
+		return (*Binder).datePart
+	}
+	return (*Binder).textFunction
+}
 
 // call binds a scalar function call.
 func (b *Binder) call(e *expr.Expr) (Node, error) {
-	want, ok := expr.Functions[e.Name]
+	arity, ok := expr.Functions[e.Name]
 	switch {
 	case !ok:
-		return nil, fault.Errorf(fault.Unsupported, "unknown function %s", e.Name).WithHint("%s", functionNames())
-	case len(e.Args) != want && (want != expr.Variadic || len(e.Args) == 0):
+		return nil, fault.Errorf(fault.Unsupported, "unknown function %s", e.Name).
+			WithHint("one of %s", strings.Join(slices.Sorted(maps.Keys(expr.Functions)), ", "))
+	case !arity.Allows(len(e.Args)):
 		return nil, fault.Errorf(fault.InvalidArgument, "%s cannot take %s", e.Name, fault.Count(len(e.Args), "argument"))
 	}
+	return functionOf(e.Name)(b, e)
+}
 
-	switch e.Name {
-	case "coalesce":
-		return b.bindCoalesce(e)
-	case "if":
-		return b.bindCase(e)
-	case "has_token":
-		return b.bindHasToken(e)
-	case "abs":
-		return b.sign(e)
+// funcNode is a call of a function whose other arguments are constants.
+type funcNode struct {
+	x Node
+	t arrow.DataType
+
+	// apply sets the values of out, which already has the length and the nulls of x. Errors count only for live rows.
+	apply   func(x, out *Vec, live Bits) error
+	mayFail bool
+	drift   *drift // nil: the function cannot prune
+}
+
+func (f *funcNode) Typ() arrow.DataType { return f.t }
+
+func (f *funcNode) Eval(b *Batch, live Bits) (*Vec, error) {
+	if values, codes := PerDictionaryValue(f, b); values != nil {
+		return values.Pick(codes), nil
 	}
 
-	x, err := b.operand(e.Args[0])
+	x, err := f.x.Eval(b, live)
 	if err != nil {
 		return nil, err
 	}
-	return b.bindFunction(e, x)
+	out := &Vec{Typ: f.t, N: x.N, One: x.One, Valid: x.Valid}
+	return out, f.apply(x, out, live)
 }
 
-// bindFunction returns the node that applies a function with one argument to x.
-func (b *Binder) bindFunction(e *expr.Expr, x Node) (Node, error) {
-	switch e.Name {
-	case "date":
-		return b.Cast(x, date)
-	case "year", "month", "day", "hour":
-		return b.datePart(e, x)
-	}
+// infallible returns the node of a function that cannot fail.
+func (b *Binder) infallible(x Node, t arrow.DataType, apply func(x, out *Vec)) (Node, error) {
+	return b.fold(&funcNode{x: x, t: t, apply: func(x, out *Vec, _ Bits) error { apply(x, out); return nil }})
+}
 
-	n := &textNode{x, e.Name}
+// textArgument binds argument i of a call, which must be a string constant.
+func (b *Binder) textArgument(e *expr.Expr, i int) (string, error) {
+	n, err := b.operand(e.Args[i])
 	switch {
-	case isUntypedNull(x):
-		return nullOf(n.Typ()), nil
-	case x.Typ().ID() != arrow.STRING:
-		return nil, wrongArgument(e, x.Typ(), "a string", "VARCHAR")
+	case err != nil:
+		return "", err
+	case !isConst(n) || isNull(n) || n.Typ().ID() != arrow.STRING:
+		return "", unsupported(e, "needs a string constant as argument %d", i+1)
 	}
-	return b.fold(n)
+	return n.(*ConstNode).V.Strs[0], nil
 }
 
-// toUpper is the simple case mapping of Unicode, except that DuckDB also maps the sharp s.
-func toUpper(s string) string { return strings.ReplaceAll(strings.ToUpper(s), "ß", "ẞ") }
+// intArgument binds argument i of a call, which must be a constant from lo to hi whose type converts implicitly to t.
+func (b *Binder) intArgument(e *expr.Expr, i int, t arrow.DataType, lo, hi int64) (int, error) {
+	n, err := b.operand(e.Args[i])
+	if err != nil {
+		return 0, err
+	}
+	if c, ok := n.(*ConstNode); ok && !isNull(n) && arrow.IsSignedInteger(n.Typ().ID()) && holds(t, n.Typ()) && within(c.V.Ints, lo, hi) {
+		return int(c.V.Ints[0]), nil
+	}
+	return 0, unsupported(e, "needs a constant of type %s from %d to %d as argument %d", TypeText(t), lo, hi, i+1)
+}
 
 // wrongArgument returns the error for a function argument that has the wrong type t. The hint suggests a cast to the type named
 // as.
 func wrongArgument(e *expr.Expr, t arrow.DataType, want, as string) error {
 	return fault.Errorf(fault.InvalidArgument, "%s: the argument is of type %s, not %s", e, TypeText(t), want).
 		WithHint("cast the argument, as in CAST(%s AS %s)", e.Args[0], as)
-}
-
-// functionNames returns the hint for an unknown function.
-func functionNames() string {
-	names := make([]string, 0, len(expr.Functions))
-	for name := range expr.Functions {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return "one of " + strings.Join(names, ", ")
-}
-
-// textNode computes lower, upper or length of a string.
-type textNode struct {
-	x    Node
-	name string
-}
-
-func (t *textNode) Typ() arrow.DataType {
-	if t.name == "length" {
-		return arrow.PrimitiveTypes.Int64
-	}
-	return arrow.BinaryTypes.String
-}
-
-func (t *textNode) Eval(b *Batch, live Bits) (*Vec, error) {
-	x, err := t.x.Eval(b, live)
-	if err != nil {
-		return nil, err
-	}
-	out := &Vec{Typ: t.Typ(), N: x.N, One: x.One, Valid: x.Valid}
-	switch t.name {
-	case "lower":
-		out.Strs = Convert(x.Strs, strings.ToLower)
-	case "upper":
-		out.Strs = Convert(x.Strs, toUpper)
-	case "length":
-		out.Ints = Convert(x.Strs, func(s string) int64 { return int64(utf8.RuneCountInString(s)) })
-	default:
-		panic("BUG: no code for function " + t.name)
-	}
-	return out, nil
 }

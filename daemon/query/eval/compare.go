@@ -22,6 +22,10 @@ func (c *CmpNode) Typ() arrow.DataType { return arrow.FixedWidthTypes.Boolean }
 
 // Eval implements Node.
 func (c *CmpNode) Eval(b *Batch, live Bits) (*Vec, error) {
+	if values, codes := PerDictionaryValue(c, b); values != nil {
+		return values.Pick(codes), nil
+	}
+
 	x, y, err := evalPair(c.X, c.Y, b, live)
 	if err != nil {
 		return nil, err
@@ -36,10 +40,12 @@ var zoneOps = map[expr.Op]index.PredOp{
 func (c *CmpNode) pred() *index.Pred {
 	col, ok := c.X.(*ColNode)
 	k, isConst := c.Y.(*ConstNode)
-	cast, isCast := c.X.(*CastNode)
+	computed, prunes := c.X.(interface {
+		comparePred(op expr.Op, k *Vec) *index.Pred
+	})
 	switch {
-	case isCast && isConst:
-		return cast.comparePred(c.Op, k.V)
+	case prunes && isConst:
+		return computed.comparePred(c.Op, k.V)
 	case !ok || !isConst:
 		return unknown
 	case k.V.Null(0):

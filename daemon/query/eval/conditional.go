@@ -29,6 +29,19 @@ func (b *Binder) bindCoalesce(e *expr.Expr) (Node, error) {
 	return n, nil
 }
 
+// bindNullIf binds nullif(x, y) as CASE WHEN x = y THEN NULL ELSE x END. x is bound twice, so it must not contain another nullif.
+func (b *Binder) bindNullIf(e *expr.Expr) (Node, error) {
+	nested := false
+	expr.Walk(e.Args[0], func(e *expr.Expr) bool {
+		nested = nested || e.Op == expr.Call && e.Name == "nullif"
+		return !nested
+	})
+	if nested {
+		return nil, unsupported(e, "does not support a nested nullif")
+	}
+	return b.bindCase(expr.New(expr.Case, expr.New(expr.Eq, e.Args...), expr.Lit(expr.Null, ""), e.Args[0]))
+}
+
 // bindCase binds CASE or if(), whose arguments are pairs of a condition and a value, followed by the value of ELSE.
 func (b *Binder) bindCase(e *expr.Expr) (Node, error) {
 	var whens []*expr.Expr

@@ -8,98 +8,99 @@ import (
 	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
-// datePart binds year, month, day or hour of x.
-func (b *Binder) datePart(e *expr.Expr, x Node) (Node, error) {
+// datePart computes one part of a local time from the whole periods since 1970.
+type datePart struct {
+	seconds int64 // of a period
+	of      func(periods int64) int64
+}
+
+var dateParts = map[string]datePart{
+	"second":    {1, modulo(60, 0)},
+	"minute":    {60, modulo(60, 0)},
+	"hour":      {3600, modulo(24, 0)},
+	"dayofweek": {secondsPerDay, modulo(7, 4)}, // 1970 began on a Thursday
+	"isodow":    {secondsPerDay, func(days int64) int64 { return modulo(7, 3)(days) + 1 }},
+	"day":       ofDate(time.Time.Day),
+	"dayofyear": ofDate(time.Time.YearDay),
+	"week":      ofDate(func(t time.Time) int { _, week := t.ISOWeek(); return week }),
+	"month":     ofDate(func(t time.Time) int { return int(t.Month()) }),
+	"quarter":   ofDate(func(t time.Time) int { return int(t.Month()+2) / 3 }),
+	"year":      ofDate(time.Time.Year),
+}
+
+// yearOfEra is the year of a timestamp with a time zone, for which ICU counts the years BC from 1.
+var yearOfEra = ofDate(func(t time.Time) int { return max(t.Year(), 1-t.Year()) })
+
+func modulo(n, offset int64) func(int64) int64 {
+	return func(v int64) int64 { return v + offset - n*floorDiv(v+offset, n) }
+}
+
+func ofDate(part func(time.Time) int) datePart {
+	return datePart{secondsPerDay, func(days int64) int64 { return int64(part(time.Unix(days*secondsPerDay, 0).UTC())) }}
+}
+
+// datePart binds a function of dateParts. The parts of infinity are null.
+func (b *Binder) datePart(e *expr.Expr) (Node, error) {
+	x, err := b.operand(e.Args[0])
+	if err != nil {
+		return nil, err
+	}
 	t := x.Typ()
+	part := dateParts[e.Name]
 	if FamilyOf(t) != Timestamps && (FamilyOf(t) != Times || e.Name != "hour") {
 		return nil, wrongArgument(e, t, "a date or timestamp", "DATE")
 	}
 
-	n := &datePartNode{x: x, name: e.Name, zone: time.UTC}
+	zone := time.UTC
 	switch {
 	case isNull(x): // the type of EXTRACT differs then
 		return nil, unsupported(e, "does not support a null constant here")
+	case FamilyOf(t) == Times:
+		part.of = func(hours int64) int64 { return hours } // up to 24
+	case isZoned(t) && e.Name == "year":
+		part, zone = yearOfEra, b.zone()
 	case isZoned(t):
-		n.zone = b.zone()
-	case isNanos(t) && t.ID() == arrow.TIMESTAMP: // DuckDB rounds first
-		var err error
-		n.x, err = b.Cast(x, micros)
+		zone = b.zone()
+	case isNanos(t): // DuckDB rounds first
+		x, err = b.Cast(x, micros)
 		if err != nil {
 			return nil, err
 		}
 	}
-	return b.fold(n)
-}
 
-// datePartNode computes year, month, day or hour in a time zone. The parts of infinity are null.
-type datePartNode struct {
-	x    Node
-	name string
-	zone *time.Location
-}
-
-func (p *datePartNode) Typ() arrow.DataType { return bigint }
-
-func (p *datePartNode) Eval(b *Batch, live Bits) (*Vec, error) {
-	x, err := p.x.Eval(b, live)
-	if err != nil {
-		return nil, err
-	}
-
-	out := &Vec{Typ: bigint, N: x.N, One: x.One, Valid: x.Valid}
-	if limit := infinity(x.Typ) - 1; !within(x.Ints, -limit, limit) {
-		out.Valid = Intersect(x.Valid, Fill(len(x.Ints), func(i int) bool { return !isInfinite(x.Typ, x.Ints[i]) }))
-	}
-
-	switch {
-	case FamilyOf(x.Typ) == Times:
-		out.Ints = p.periodsOf(x, 3600)
-	case p.name == "hour":
-		out.Ints = Convert(p.periodsOf(x, 3600), func(hours int64) int64 { return hours - 24*floorDiv(hours, 24) })
-	case x.Typ.ID() == arrow.DATE32:
-		out.Ints = p.ofDays(x.Ints)
-	default:
-		out.Ints = p.ofDays(p.periodsOf(x, secondsPerDay))
-	}
-	return out, nil
+	return b.infallible(x, bigint, func(x, out *Vec) {
+		if limit := infinity(x.Typ) - 1; !within(x.Ints, -limit, limit) {
+			out.Valid = Intersect(x.Valid, Fill(len(x.Ints), func(i int) bool { return !isInfinite(x.Typ, x.Ints[i]) }))
+		}
+		out.Ints = convertByTable(periodsOf(x, part.seconds, zone), part.of)
+	})
 }
 
 // periodsOf returns the whole periods of the given number of seconds since 1970, in local time.
-func (p *datePartNode) periodsOf(x *Vec, seconds int64) []int64 {
-	if p.zone == time.UTC && x.Typ.ID() != arrow.DATE32 {
+func periodsOf(x *Vec, seconds int64, zone *time.Location) []int64 {
+	switch {
+	case x.Typ.ID() == arrow.DATE32 && seconds == secondsPerDay:
+		return x.Ints
+	case zone == time.UTC && x.Typ.ID() != arrow.DATE32:
 		period := seconds * perSecond(x.Typ)
 		return Convert(x.Ints, func(v int64) int64 { return floorDiv(v, period) })
 	}
 	return Convert(x.Ints, func(v int64) int64 {
 		sec := instantIn(x.Typ, v).sec
-		return floorDiv(sec+tzdb.OffsetAt(sec, p.zone), seconds)
+		return floorDiv(sec+tzdb.OffsetAt(sec, zone), seconds)
 	})
 }
 
-// ofDays extracts the year, month or day of the month from days since 1970. If their range is narrow, each distinct day is
-// computed once.
-func (p *datePartNode) ofDays(days []int64) []int64 {
-	lo, hi := RangeOfInts(days)
-	if len(days) == 0 || uint64(hi)-uint64(lo) >= uint64(len(days)) {
-		return Convert(days, p.ofDay)
+// convertByTable is like Convert. If the range of the values is narrow, it calls f once for each integer in that range.
+func convertByTable(values []int64, f func(int64) int64) []int64 {
+	lo, hi := RangeOfInts(values)
+	if len(values) == 0 || uint64(hi)-uint64(lo) >= uint64(len(values)) {
+		return Convert(values, f)
 	}
 
-	parts := make([]int64, hi-lo+1)
-	for i := range parts {
-		parts[i] = p.ofDay(lo + int64(i))
+	table := make([]int64, hi-lo+1)
+	for i := range table {
+		table[i] = f(lo + int64(i))
 	}
-	return Convert(days, func(day int64) int64 { return parts[day-lo] })
-}
-
-func (p *datePartNode) ofDay(days int64) int64 {
-	year, month, day := time.Unix(days*secondsPerDay, 0).UTC().Date()
-	switch {
-	case p.name == "month":
-		return int64(month)
-	case p.name == "day":
-		return int64(day)
-	case year < 1 && isZoned(p.x.Typ()): // ICU counts the years of the era BC
-		return int64(1 - year)
-	}
-	return int64(year)
+	return Convert(values, func(v int64) int64 { return table[v-lo] })
 }

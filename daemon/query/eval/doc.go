@@ -12,8 +12,8 @@
 // has three values: true, false and null. PredOf describes a condition to the indexes, which skip blocks without a matching
 // row.
 //
-// To add an SQL function, start in call.go: bindFunction checks the arguments, and a node computes the values. CONTRIBUTING.md
-// lists the other files.
+// To add an SQL function, start in call.go: functionOf names the method that checks the arguments and returns a node.
+// CONTRIBUTING.md lists the other files.
 //
 // Nodes are immutable and safe for concurrent use. A Batch belongs to one goroutine. The package does no I/O. Tables, segments
 // and aggregates belong to package scan.

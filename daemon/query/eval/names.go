@@ -84,6 +84,9 @@ func (n *Resolver) column(e *expr.Expr) (*expr.Expr, error) {
 	if name, kept := strings.CutPrefix(e.Name, wire.KeptMark); n.RowID && kept {
 		return n.column(expr.Col(name))
 	}
+	if clock := expr.Clock(e.Name); clock != nil && e.Table == "" {
+		return clock, nil
+	}
 	near := fault.DidYouMean(e.Name, n.Schema.Names())
 	err := fault.Errorf(fault.ColumnNotFound, "no column %q in table %s%s", e.Name, n.Table, near)
 	if near != "" {

@@ -24,9 +24,7 @@ func Operands(n Node) []Node {
 		return n.args
 	case *negNode:
 		return []Node{n.x}
-	case *datePartNode:
-		return []Node{n.x}
-	case *textNode:
+	case *funcNode:
 		return []Node{n.x}
 	case *CastNode:
 		return []Node{n.X}
@@ -56,6 +54,8 @@ func MayFail(n Node) bool {
 		return false
 	case *ArithNode, *negNode:
 		return true
+	case *funcNode:
+		return n.mayFail || MayFail(n.x)
 	case *CastNode:
 		return n.mayFail() || MayFail(n.X)
 	}

@@ -133,10 +133,7 @@ func (c *CastNode) comparePred(op expr.Op, k *Vec) *index.Pred {
 		hi.Sub(hi, one)
 	}
 	fits := PredOf(compareRange(expr.Eq, c.X, c.search(constantOf(lo, c.T), 0), c.search(constantOf(hi, c.T), 1)))
-	return &index.Pred{Op: index.Or, Args: []*index.Pred{
-		{Op: index.And, Args: []*index.Pred{fits, PredOf(c.compareOperand(op, k))}},
-		{Op: index.And, Args: []*index.Pred{{Op: index.Not, Args: []*index.Pred{fits}}, unknown}},
-	}}
+	return choosePred(fits, PredOf(c.compareOperand(op, k)), unknown)
 }
 
 // mayOverflow reports whether a monotonic cast fails for large numbers, or for timestamps outside the years 1677 to 2262.

@@ -70,7 +70,7 @@ func hasAggregate(e *expr.Expr) bool {
 
 // input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query stage s.
 func (c *compiler) input(s step) *eval.Binder {
-	return &eval.Binder{Zone: c.zone, Lazy: c.p.q.SQL, Column: func(name string) (*eval.ColNode, error) {
+	return &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, Column: func(name string) (*eval.ColNode, error) {
 		f := rowIDField
 		if i := c.p.snap.Schema.Index(name); i >= 0 { // names are resolved
 			f = c.p.snap.Schema.Fields[i]
@@ -149,7 +149,7 @@ func (c *compiler) outputName(item expr.Item, e *expr.Expr) string {
 		return cmp.Or(item.As, item.Name)
 	case item.Expr.Op != expr.Column:
 		return e.String()
-	case e == c.names.Aliased(item.Expr):
+	case e == c.names.Aliased(item.Expr) || e.Op != expr.Column:
 		return item.Expr.Name
 	}
 	return e.Name
@@ -273,7 +273,7 @@ func (c *compiler) groupedQuery(all, order []*expr.Expr, having *expr.Expr) erro
 // ORDER BY and the output, whose batch has a column for each key, then one for each aggregate.
 func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 	inner := c.input(forOutput)
-	outer := &eval.Binder{Zone: c.zone, Lazy: c.p.q.SQL, Known: map[string]*eval.ColNode{}}
+	outer := &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, Known: map[string]*eval.ColNode{}}
 	outer.Column = func(name string) (*eval.ColNode, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "column %s is neither in GROUP BY nor inside an aggregate", name).
 			WithHint("add %s to GROUP BY, or use min(%s)", name, name)

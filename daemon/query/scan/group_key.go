@@ -2,7 +2,6 @@ package scan
 
 import (
 	"math"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -44,10 +43,26 @@ func rowKeysOf(p *Plan, s *selection) ([]rowKey, error) {
 	return keys, nil
 }
 
-// codedKey returns a dictionary-encoded string column as a GROUP BY key.
+// computedKey returns a string expression over a dictionary-encoded column as a GROUP BY key.
+func computedKey(n eval.Node, s *selection) (k rowKey, ok bool) {
+	values, codes := eval.PerDictionaryValue(n, s.Batch)
+	if values == nil {
+		return k, false
+	}
+	k = codesOfVec(values)
+	k.codes = eval.Gather(k.codes, codes)
+	return k, true
+}
+
+// codedKey returns a string GROUP BY key by the dictionary codes of its column, if it has them.
 func codedKey(n eval.Node, s *selection) (k rowKey, ok bool) {
-	col, ok := n.(*eval.ColNode)
-	if !ok || s.Cols[col.Slot].Enc == nil || eval.PhysicalOf(n.Typ()) != eval.PhysicalStr {
+	col, isColumn := n.(*eval.ColNode)
+	switch {
+	case eval.PhysicalOf(n.Typ()) != eval.PhysicalStr:
+		return k, false
+	case !isColumn:
+		return computedKey(n, s)
+	case s.Cols[col.Slot].Enc == nil:
 		return k, false
 	}
 
@@ -185,17 +200,12 @@ func (n *keyNumbers) numberValues(k *rowKey) {
 	null := int32(v.N)
 	for _, c := range k.codes {
 		if c == null {
-			v = withNull(v)
+			v = eval.WithNull(v)
 			break
 		}
 	}
 	k.numbers = make([]int32, v.N)
 	n.add(k.numbers, v)
-}
-
-// withNull returns the strings of v followed by a null.
-func withNull(v *eval.Vec) *eval.Vec {
-	return &eval.Vec{Typ: v.Typ, N: v.N + 1, Strs: append(slices.Clone(v.Strs), ""), Valid: eval.Fill(v.N+1, func(i int) bool { return i < v.N })}
 }
 
 // numberShared maps the entries of a segment-wide dictionary to query-wide ids. It adds only strings that occur in rows,

@@ -1,0 +1,198 @@
+package eval
+
+import (
+	"math"
+	"regexp"
+	"regexp/syntax"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// textFunction binds a function whose first argument is a string.
+func (b *Binder) textFunction(e *expr.Expr) (Node, error) {
+	x, err := b.operand(e.Args[0])
+	switch {
+	case err != nil:
+		return nil, err
+	case isNull(x) && len(e.Args) > 1:
+		return nil, unsupported(e, "does not support a null constant here")
+	case isUntypedNull(x):
+		x = nullOf(varchar)
+	case x.Typ().ID() != arrow.STRING:
+		return nil, wrongArgument(e, x.Typ(), "a string", "VARCHAR")
+	}
+
+	switch e.Name {
+	case "length":
+		return b.infallible(x, bigint, func(x, out *Vec) {
+			out.Ints = Convert(x.Strs, func(s string) int64 { return int64(utf8.RuneCountInString(s)) })
+		})
+	case "regexp_matches":
+		return b.regexpMatches(e, x)
+	}
+
+	convert, err := textFunctions(e.Name)(b, e)
+	if err != nil {
+		return nil, err
+	}
+	return b.infallible(x, varchar, func(x, out *Vec) { out.Strs = Convert(x.Strs, convert) })
+}
+
+// stringMap binds the constant arguments of a function from strings to strings.
+type stringMap func(b *Binder, e *expr.Expr) (func(string) string, error)
+
+func textFunctions(name string) stringMap {
+	plain := func(f func(string) string) stringMap {
+		return func(*Binder, *expr.Expr) (func(string) string, error) { return f, nil }
+	}
+	return map[string]stringMap{
+		"lower": plain(strings.ToLower), "upper": plain(toUpper),
+		"substr": (*Binder).substr, "left": (*Binder).left, "split_part": (*Binder).splitPart, "regexp_extract": (*Binder).regexpExtract,
+	}[name]
+}
+
+// toUpper is the simple case mapping of Unicode, except that DuckDB also maps the sharp s.
+func toUpper(s string) string { return strings.ReplaceAll(strings.ToUpper(s), "ß", "ẞ") }
+
+// firstCharacters returns the first n characters of s, or all if it has fewer.
+func firstCharacters(s string, n int) string {
+	if n >= len(s) {
+		return s
+	}
+	for at := range s {
+		if n == 0 {
+			return s[:at]
+		}
+		n--
+	}
+	return s
+}
+
+func (b *Binder) left(e *expr.Expr) (func(string) string, error) {
+	n, err := b.intArgument(e, 1, bigint, 0, math.MaxInt32)
+	return func(s string) string { return firstCharacters(s, n) }, err
+}
+
+func (b *Binder) substr(e *expr.Expr) (func(string) string, error) {
+	start, err := b.intArgument(e, 1, bigint, 1, math.MaxInt32)
+	length := math.MaxInt
+	if err == nil && len(e.Args) == 3 {
+		length, err = b.intArgument(e, 2, bigint, 0, math.MaxInt32)
+	}
+	return func(s string) string { return firstCharacters(s[len(firstCharacters(s, start-1)):], length) }, err
+}
+
+func (b *Binder) splitPart(e *expr.Expr) (func(string) string, error) {
+	separator, err := b.textArgument(e, 1)
+	if err != nil {
+		return nil, err
+	}
+	if separator == "" {
+		return nil, unsupported(e, "does not support an empty separator")
+	}
+
+	n, err := b.intArgument(e, 2, bigint, 1, math.MaxInt32)
+	return func(s string) (part string) {
+		more := true
+		for range n {
+			if !more {
+				return ""
+			}
+			part, s, more = strings.Cut(s, separator)
+		}
+		return part
+	}, err
+}
+
+// search binds contains, starts_with and ends_with as LIKE, which runs on encoded columns and prunes by prefix.
+func (b *Binder) search(e *expr.Expr) (Node, error) {
+	x, wanted, err := b.searchOperands(e, e.Name)
+	switch {
+	case err != nil:
+		return nil, err
+	case wanted == nil:
+		return nil, unsupported(e, "does not support a null constant here")
+	}
+
+	pattern := strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`).Replace(*wanted)
+	if e.Name != "starts_with" {
+		pattern = "%" + pattern
+	}
+	if e.Name != "ends_with" {
+		pattern += "%"
+	}
+	n, err := newLikeNode(x, pattern, false)
+	if err != nil {
+		return nil, err
+	}
+	return b.fold(n)
+}
+
+// maxRegexp limits the bytes of a regular expression, and its terms after repetitions are expanded. Compiling and matching take
+// time in proportion, and cannot be interrupted.
+const maxRegexp = 200
+
+// unlikeRE2 matches the constructs in which Go differs from DuckDB's version of RE2: \B within a character, Unicode classes and
+// names of groups. It also matches flags before non-ASCII characters, because case folding of large ranges is slow.
+var unlikeRE2 = regexp.MustCompile(`\\[BpP]|\(\?<|\(\?[a-zA-Z](?s:.*)(\\x\{|[^[:ascii:]])`)
+
+// regexpArgument compiles the second argument of a call.
+func (b *Binder) regexpArgument(e *expr.Expr) (*regexp.Regexp, error) {
+	pattern, err := b.textArgument(e, 1)
+	if err != nil {
+		return nil, err
+	}
+	if len(pattern) > maxRegexp || unlikeRE2.MatchString(pattern) {
+		return nil, unsupported(e, "does not support this pattern")
+	}
+
+	parsed, err := syntax.Parse(pattern, syntax.Perl)
+	switch {
+	case err != nil:
+		return nil, unsupported(e, "does not support this pattern: %v", err)
+	case termsOf(parsed) > maxRegexp:
+		return nil, unsupported(e, "does not support so many repetitions in a pattern")
+	}
+	return regexp.Compile(pattern)
+}
+
+// termsOf returns the size of a regular expression after its repetitions are expanded.
+func termsOf(re *syntax.Regexp) int {
+	terms := 1
+	if re.Op == syntax.OpLiteral {
+		terms = len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		terms += termsOf(sub) * max(1, re.Min, re.Max)
+	}
+	return terms
+}
+
+func (b *Binder) regexpMatches(e *expr.Expr, x Node) (Node, error) {
+	re, err := b.regexpArgument(e)
+	if err != nil {
+		return nil, err
+	}
+	return b.infallible(x, boolean, func(x, out *Vec) {
+		out.Bools = Fill(len(x.Strs), func(i int) bool { return !x.Null(i) && re.MatchString(x.Strs[i]) })
+	})
+}
+
+func (b *Binder) regexpExtract(e *expr.Expr) (func(string) string, error) {
+	re, err := b.regexpArgument(e)
+	if err != nil || len(e.Args) == 2 {
+		return re.FindString, err
+	}
+
+	const lastGroup = 9 // of DuckDB
+	group, err := b.intArgument(e, 2, integer, 0, int64(min(re.NumSubexp(), lastGroup)))
+	return func(s string) string {
+		if groups := re.FindStringSubmatch(s); groups != nil {
+			return groups[group]
+		}
+		return ""
+	}, err
+}
