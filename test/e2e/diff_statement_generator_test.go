@@ -148,7 +148,9 @@ func (g *statementAsker) grouping() diffStatement {
 	aggregate := g.pick("count(*)", "count("+c.name+")", "count(DISTINCT "+c.name+")", "min("+c.name+")", "max("+c.name+")")
 	aggregate += g.pick("", "", " FILTER (WHERE b)", " FILTER (i8 > 0)")
 	having := g.pick("", "", " HAVING count(*) > 1", " HAVING k IS NOT NULL")
-	total, rows, by := g.pick("sum", "avg"), g.rows(), g.pick("1", "k")
+	total := g.pick("sum", "avg")
+	rows := g.rows()
+	by := g.pick("1", "k")
 	return diffStatement{
 		format:  fmt.Sprintf("SELECT %s AS k, %s, %s(%s) FROM edges WHERE %s%s GROUP BY %s%s", key, aggregate, total, number, rows, forceMark, by, having),
 		largest: fmt.Sprintf("SELECT %s AS k, max(abs((%s)::DOUBLE)) FROM edges WHERE %s GROUP BY 1%s", key, number, rows, having),

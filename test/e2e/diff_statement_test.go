@@ -164,7 +164,8 @@ func (d *statementDiffer) forgiveCancellation(s diffStatement, got, want stateme
 		return
 	}
 
-	tarn, duck := sortedRows(got.rows), sortedRows(want.rows) // the rows share their cells with got
+	tarn := sortedRows(got.rows) // shares its cells with got
+	duck := sortedRows(want.rows)
 	for i, group := range sortedRows(largest) {
 		x, errX := strconv.ParseFloat(tarn[i][2], 64)
 		y, errY := strconv.ParseFloat(duck[i][2], 64)

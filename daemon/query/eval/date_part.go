@@ -58,7 +58,8 @@ func (b *Binder) datePart(e *expr.Expr) (Node, error) {
 	case FamilyOf(t) == Times:
 		part.of = func(hours int64) int64 { return hours } // up to 24
 	case isZoned(t) && e.Name == "year":
-		part, zone = yearOfEra, b.zone()
+		part = yearOfEra
+		zone = b.zone()
 	case isZoned(t):
 		zone = b.zone()
 	case isNanos(t): // DuckDB rounds first

@@ -64,7 +64,8 @@ func (b *Binder) timestampFunction(e *expr.Expr, x Node, moves *drift, f timesta
 		for i, v := range x.Ints {
 			if v < from || v >= until {
 				ok := true
-				result, from, until = v, 0, 0
+				result = v
+				until = from // an empty run
 				if !isInfinite(x.Typ, v) && isLive(x, i, live) {
 					result, from, until, ok = f(v)
 				}
@@ -158,7 +159,8 @@ func (b *Binder) buckets(e *expr.Expr, x Node, width interval, zone *time.Locati
 
 // offsetAround returns a zone's offset at a time, and a range [from, until) around that time with the same offset, in seconds.
 func offsetAround(sec int64, zone *time.Location) (offset, from, until int64) {
-	from, until = math.MinInt64, math.MaxInt64
+	from = math.MinInt64
+	until = math.MaxInt64
 	if zone == time.UTC {
 		return 0, from, until
 	}

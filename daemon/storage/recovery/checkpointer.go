@@ -75,7 +75,8 @@ func (c *Checkpointer) write(view *catalog.State, encoded []byte) error {
 		}
 	}
 	if len(staying) == 0 { // a drain may never end, and until then a recovery needs these disks
-		staying, leaving = slices.DeleteFunc(leaving, func(m *tiering.Disk) bool { return isRemoved(view, m.ID()) }), nil
+		staying = slices.DeleteFunc(leaving, func(m *tiering.Disk) bool { return isRemoved(view, m.ID()) })
+		leaving = nil
 	}
 	if len(staying) == 0 {
 		return nil // the other nodes have the catalog and all shards
