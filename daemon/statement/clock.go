@@ -14,13 +14,7 @@ import (
 // checkClocks rejects an unquoted current_date, or a relative, if a table of the statement has a column with that name. In DuckDB
 // it means the column, but sql.FreezeTime would replace it by the time of the statement.
 func (n *Node) checkClocks(ctx context.Context) error {
-	s := syntax.First(n.Source.SQL)
-	clocks := map[string]bool{}
-	for i, t := range s.Tokens {
-		if sql.IsClock(t) && !s.IsSymbol(i-1, ".") && !s.IsSymbol(i+1, "(") && !s.Is(i-1, "as") {
-			clocks[t.Text] = true
-		}
-	}
+	clocks, tables := sql.Clocks(n.Source.SQL)
 	if len(clocks) == 0 {
 		return nil
 	}
@@ -29,9 +23,9 @@ func (n *Node) checkClocks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, t := range s.Tables() {
+	for _, t := range tables {
 		table, err := access.Resolve(ctx, view, wire.JoinName(t.Schema, t.Name), expr.At{}, access.Read)
-		for name := range clocks {
+		for _, name := range clocks {
 			if err == nil && table.Schema.Index(name) >= 0 { // the statement reports an unknown table
 				return fault.Errorf(fault.InvalidArgument, "%s is ambiguous: table %q has a column with that name", name, table.Name).
 					WithHint("write %s for the column, or use now()", syntax.QuoteName(name))

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/expr"
@@ -19,10 +20,23 @@ func (p *parser) clock() node {
 	return node{e: expr.Col(t.text)}
 }
 
-// IsClock reports whether a token is a function without parentheses that returns the current time.
-func IsClock(t syntax.Token) bool {
-	_, isTime := timeFunctions[strings.ToLower(t.Text)]
-	return isTime && clocks[upper(t.Text)]
+// Clocks returns the time functions without parentheses in a statement, such as current_date, and the tables whose columns
+// could have their names. Both are nil if there is no such function.
+func Clocks(text string) (names []string, tables []syntax.Table) {
+	s := syntax.First(text)
+	for i, t := range s.Tokens {
+		if t.Kind != syntax.Word || s.IsSymbol(i-1, ".") || s.IsSymbol(i+1, "(") || s.Is(i-1, "as") {
+			continue
+		}
+		name := strings.ToLower(t.Text)
+		if _, isTime := timeFunctions[name]; isTime && clocks[upper(name)] && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	if names == nil {
+		return nil, nil
+	}
+	return names, s.Tables()
 }
 
 // intervalCounts maps the units of INTERVAL n UNIT to the type to which DuckDB converts n.
