@@ -204,7 +204,12 @@ func TestKilledSQLD(t *testing.T) {
 			time.Sleep(time.Millisecond) // it works again
 		}
 		answerOf(t, c, "SELECT count(*) FROM products") // by the node alone
-		if err := syscall.Kill(n.sqld(), syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
+		child := 0 // between two starts there is no child, and kill(0) would signal the test's process group
+		eventually(t, "tarn-sqld", func() bool {
+			child = n.sqld()
+			return child != 0
+		})
+		if err := syscall.Kill(child, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 			t.Fatal(err)
 		}
 	}
