@@ -222,7 +222,7 @@ func (a *asker) key() string {
 	case 12:
 		return a.timeBucket(a.column("dt ts"))
 	case 13:
-		return a.textPart()
+		return a.pick(a.textPart(), fmt.Sprintf("CASE WHEN %s THEN 'a' WHEN %s THEN %s%s END", a.condition(0), a.condition(0), a.pick("'a'", "'b'", "NULL"), a.pick("", " ELSE 'c'")))
 	case 0:
 		return "k % " + strconv.Itoa(1+a.IntN(20))
 	case 1:

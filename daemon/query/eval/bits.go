@@ -96,10 +96,32 @@ func minus(a, b Bits, n int) Bits {
 // Fill returns a bitmap of n rows in which bit i is f(i).
 func Fill(n int, f func(i int) bool) Bits {
 	out := NewBits(n)
-	for i := range n {
-		if f(i) {
-			out.Set(i)
+	for w := range out {
+		var word uint64
+		for j := range min(64, n-w<<6) {
+			word |= Bit(f(w<<6+j)) << j
 		}
+		out[w] = word
+	}
+	return out
+}
+
+// All yields the rows of the set in ascending order.
+func (b Bits) All(yield func(row int) bool) {
+	for w, word := range b {
+		for ; word != 0; word &= word - 1 {
+			if !yield(w<<6 + mathbits.TrailingZeros64(word)) {
+				return
+			}
+		}
+	}
+}
+
+// chooseBits returns the bits of x for the n rows in first, and the bits of y for the other rows. A nil x or y means all rows.
+func chooseBits(first, x, y Bits, n int) Bits {
+	out := minus(y, first, n)
+	for w, word := range Intersect(first, x) {
+		out[w] |= word
 	}
 	return out
 }

@@ -124,7 +124,7 @@ func (n *ifNode) Eval(b *Batch, live Bits) (*Vec, error) {
 func choose(first Bits, x, y *Vec) *Vec {
 	out := &Vec{Typ: x.Typ, N: x.N}
 	if x.Valid != nil || y.Valid != nil {
-		out.Valid = Fill(x.N, func(i int) bool { return first.Has(i) && !x.Null(i) || !first.Has(i) && !y.Null(i) })
+		out.Valid = chooseBits(first, x.Validity(), y.Validity(), x.N)
 	}
 
 	xs := x.Step()
@@ -147,9 +147,7 @@ func choose(first Bits, x, y *Vec) *Vec {
 	case PhysicalStr:
 		out.Strs = chooseOf(first, x.Strs, y.Strs, xs, ys, x.N)
 	case PhysicalBool:
-		a := x.Truth()
-		b := y.Truth()
-		out.Bools = Fill(x.N, func(i int) bool { return first.Has(i) && a.Has(i) || !first.Has(i) && b.Has(i) })
+		out.Bools = chooseBits(first, x.Truth(), y.Truth(), x.N)
 	default:
 		panic("BUG: no choice between values of type " + x.Typ.String())
 	}
@@ -159,12 +157,47 @@ func choose(first Bits, x, y *Vec) *Vec {
 
 func chooseOf[T any](first Bits, x, y []T, xs, ys, n int) []T {
 	out := make([]T, n)
-	for i := range out {
-		if first.Has(i) {
-			out[i] = x[i&xs]
-		} else {
-			out[i] = y[i&ys]
+	if ys != 0 {
+		copy(out, y)
+	} else if n > 0 {
+		out[0] = y[0]
+		for filled := 1; filled < n; filled *= 2 {
+			copy(out[filled:], out[:filled])
 		}
 	}
+
+	for i := range first.All {
+		out[i] = x[i&xs]
+	}
 	return out
+}
+
+// PerBranch evaluates a CASE whose results are all constants. Row i of b has the result values[codes[i]]. values is nil for other
+// expressions.
+func PerBranch(n Node, b *Batch) (values *Vec, codes []int32, err error) {
+	var branches []*ifNode
+	for branch, ok := n.(*ifNode); ok && isConst(branch.x); branch, ok = n.(*ifNode) {
+		branches = append(branches, branch)
+		n = branch.y
+	}
+	if len(branches) == 0 || !isConst(n) {
+		return nil, nil, nil
+	}
+
+	results := NewColumnBuilder(n.Typ())
+	results.AppendAt(n.(*ConstNode).V, 0) // ELSE has the code 0
+	codes = make([]int32, b.N)
+	undecided := allBits(b.N)
+	for i, branch := range branches {
+		condition, err := branch.cond.Eval(b, undecided)
+		if err != nil {
+			return nil, nil, err
+		}
+		for row := range Intersect(undecided, condition.Truth()).All {
+			codes[row] = int32(i + 1)
+		}
+		undecided = minus(undecided, condition.Truth(), b.N)
+		results.AppendAt(branch.x.(*ConstNode).V, 0)
+	}
+	return results.Vec(), codes, nil
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
 // datePart computes one part of a local time from the whole periods since 1970.
@@ -79,17 +78,43 @@ func (b *Binder) datePart(e *expr.Expr) (Node, error) {
 
 // periodsOf returns the whole periods of the given number of seconds since 1970, in local time.
 func periodsOf(x *Vec, seconds int64, zone *time.Location) []int64 {
-	switch {
-	case x.Typ.ID() == arrow.DATE32 && seconds == secondsPerDay:
-		return x.Ints
-	case zone == time.UTC && x.Typ.ID() != arrow.DATE32:
-		period := seconds * perSecond(x.Typ)
-		return Convert(x.Ints, func(v int64) int64 { return floorDiv(v, period) })
+	if x.Typ.ID() == arrow.DATE32 {
+		return Convert(x.Ints, func(days int64) int64 { return days * (secondsPerDay / seconds) })
 	}
-	return Convert(x.Ints, func(v int64) int64 {
-		sec := instantIn(x.Typ, v).sec
-		return floorDiv(sec+tzdb.OffsetAt(sec, zone), seconds)
-	})
+
+	out := make([]int64, len(x.Ints))
+	per := perSecond(x.Typ)
+	var period, from, until int64 // of the current run
+	for i, v := range x.Ints {
+		if v < from || v >= until {
+			period, from, until = periodAround(v, per, seconds, zone)
+		}
+		out[i] = period
+	}
+	return out
+}
+
+// periodAround returns the local period of v, which counts 1/per seconds, and a range [from, until) with the same period. The range
+// is empty or shorter if a bound overflows.
+func periodAround(v, per, seconds int64, zone *time.Location) (period, from, until int64) {
+	if zone == time.UTC {
+		period = floorDiv(v, per*seconds)
+		from = period * per * seconds
+		if from > v {
+			return period, 0, 0
+		}
+		return period, from, from + per*seconds
+	}
+
+	sec := floorDiv(v, per)
+	offset, since, before := offsetAround(sec, zone)
+	period = floorDiv(sec+offset, seconds)
+	from, fromFits := MulInt(max(period*seconds-offset, since), per)
+	until, untilFits := MulInt(min((period+1)*seconds-offset, before), per)
+	if !fromFits || !untilFits || v < from || v >= until {
+		return period, 0, 0
+	}
+	return period, from, until
 }
 
 // convertByTable is like Convert. If the range of the values is narrow, it calls f once for each integer in that range.

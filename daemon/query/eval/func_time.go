@@ -165,12 +165,14 @@ func offsetAround(sec int64, zone *time.Location) (offset, from, until int64) {
 		return 0, from, until
 	}
 
-	start, end := time.Unix(sec, 0).In(zone).ZoneBounds()
+	local := time.Unix(sec, 0).In(zone)
+	start, end := local.ZoneBounds()
 	if !start.IsZero() {
 		from = start.Unix()
 	}
 	if !end.IsZero() {
 		until = end.Unix()
 	}
-	return tzdb.OffsetAt(sec, zone), from, until
+	_, east := local.Zone()
+	return int64(east), from, until
 }

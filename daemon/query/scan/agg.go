@@ -224,7 +224,9 @@ func (c *countAgg) add(groups []int32, n int, v *eval.Vec) {
 			c.counts[g]++
 		}
 	default:
-		each(groups, n, v, func(g int32, _ int) { c.counts[g]++ })
+		for row := range v.Validity().All {
+			c.counts[groups[row]]++
+		}
 	}
 }
 

@@ -34,35 +34,47 @@ func rowKeysOf(p *Plan, s *selection) ([]rowKey, error) {
 		if ok {
 			continue
 		}
-		v, err := n.Eval(s.Batch, nil)
+		var err error
+		keys[i], err = computedKey(n, s)
 		if err != nil {
 			return nil, err
 		}
-		keys[i] = keyOfVec(v.Expand())
 	}
 	return keys, nil
 }
 
-// computedKey returns a string expression over a dictionary-encoded column as a GROUP BY key.
-func computedKey(n eval.Node, s *selection) (k rowKey, ok bool) {
-	values, codes := eval.PerDictionaryValue(n, s.Batch)
-	if values == nil {
-		return k, false
+// computedKey evaluates a GROUP BY key. Strings are computed and hashed once for each dictionary value or branch of a CASE, if
+// that is possible.
+func computedKey(n eval.Node, s *selection) (k rowKey, err error) {
+	var values *eval.Vec
+	var codes []int32
+	if eval.PhysicalOf(n.Typ()) == eval.PhysicalStr {
+		values, codes = eval.PerDictionaryValue(n, s.Batch)
+		if values == nil {
+			values, codes, err = eval.PerBranch(n, s.Batch)
+		}
 	}
-	k = codesOfVec(values)
-	k.codes = eval.Gather(k.codes, codes)
-	return k, true
+
+	switch {
+	case err != nil:
+		return k, err
+	case values != nil:
+		k = codesOfVec(values)
+		k.codes = eval.Gather(k.codes, codes)
+		return k, nil
+	}
+
+	values, err = n.Eval(s.Batch, nil)
+	if err != nil {
+		return k, err
+	}
+	return keyOfVec(values.Expand()), nil
 }
 
-// codedKey returns a string GROUP BY key by the dictionary codes of its column, if it has them.
+// codedKey returns a dictionary-encoded string column as a GROUP BY key.
 func codedKey(n eval.Node, s *selection) (k rowKey, ok bool) {
-	col, isColumn := n.(*eval.ColNode)
-	switch {
-	case eval.PhysicalOf(n.Typ()) != eval.PhysicalStr:
-		return k, false
-	case !isColumn:
-		return computedKey(n, s)
-	case s.Cols[col.Slot].Enc == nil:
+	col, ok := n.(*eval.ColNode)
+	if !ok || s.Cols[col.Slot].Enc == nil || eval.PhysicalOf(n.Typ()) != eval.PhysicalStr {
 		return k, false
 	}
 
