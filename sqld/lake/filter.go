@@ -191,12 +191,40 @@ func (c *condition) comparison(kind string, left, right *planExpr) *expr.Expr {
 }
 
 func (c *condition) compare(op expr.Op, column, value *planExpr) *expr.Expr {
+	if column.Type == "OPERATOR_CAST" && column.Returns.ID == "TIMESTAMP WITH TIME ZONE" && len(column.Children) == 1 {
+		return c.compareLocal(op, &column.Children[0], value.Value)
+	}
+
 	left := c.column(column)
 	right := c.literal(value, column.Returns)
 	if left == nil || right == nil {
 		return nil
 	}
 	return expr.New(op, left, right)
+}
+
+// compareLocal translates the comparison of a date or local timestamp with an instant, as in ts > now() - INTERVAL 7 DAY. The bound
+// is a day wider, so that it holds in every time zone.
+func (c *condition) compareLocal(op expr.Op, column *planExpr, v planValue) *expr.Expr {
+	left := c.column(column)
+	var micros int64
+	if left == nil || !isOne(column.Returns.ID, "DATE", "TIMESTAMP") || v.Type.ID != "TIMESTAMP WITH TIME ZONE" || v.Null || json.Unmarshal(v.Value, &micros) != nil {
+		return nil
+	}
+
+	var bounds []*expr.Expr
+	add := func(op expr.Op, days int) {
+		if bound := instant(expr.Timestamp, time.UnixMicro(micros).UTC().AddDate(0, 0, days), "2006-01-02 15:04:05.000000"); bound != nil {
+			bounds = append(bounds, expr.New(op, left, bound))
+		}
+	}
+	if op == expr.Gt || op == expr.Ge || op == expr.Eq {
+		add(expr.Gt, -1)
+	}
+	if op == expr.Lt || op == expr.Le || op == expr.Eq {
+		add(expr.Lt, 1)
+	}
+	return join(expr.And, bounds)
 }
 
 // compareColumns translates a comparison of two columns with the same ordered scalar type for pushdown, or returns nil.
