@@ -30,7 +30,7 @@ var readyLine = regexp.MustCompile(`ready at ([^ ,]+)`)
 // StartNode starts bin as a node on a lake directory, with the given number of threads. It must use only flags that older
 // binaries also have, because make bench BASE=COMMIT starts them.
 func StartNode(ctx context.Context, bin, lake string, threads int) (*Node, error) {
-	n := &Node{cmd: exec.Command(bin, "server", "--dir", lake, "--listen", "127.0.0.1:0", "--http", "none", "--merge", "off", "--log-level", "warn")}
+	n := &Node{cmd: exec.Command(bin, "server", "--dir", lake, "--listen", "127.0.0.1:0", "--http", "none", "--merge", "off", "--result-cache", "0", "--log-level", "warn")}
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	n.cmd.Env = append(os.Environ(), "GOMAXPROCS="+strconv.Itoa(threads))
 	n.cmd.Stderr = os.Stderr

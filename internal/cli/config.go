@@ -40,9 +40,10 @@ type serverFile struct {
 	Watermarks  string   `toml:"watermarks"`
 	StallAfter  string   `toml:"stall_after"`
 	SQLD        string   `toml:"sqld"`
-	SQLDMemory  any      `toml:"sqld_memory"` // text, or a number of bytes
-	SQLDSpill   any      `toml:"sqld_spill"`  // text, or a number of bytes
-	ReadCache   any      `toml:"read_cache"`  // text, or a number of bytes
+	SQLDMemory  any      `toml:"sqld_memory"`  // text, or a number of bytes
+	SQLDSpill   any      `toml:"sqld_spill"`   // text, or a number of bytes
+	ReadCache   any      `toml:"read_cache"`   // text, or a number of bytes
+	ResultCache any      `toml:"result_cache"` // text, or a number of bytes
 	VaultRoots  string   `toml:"vault_roots"`
 	Gossip      string   `toml:"gossip"`
 	Advertise   string   `toml:"advertise"`
@@ -62,14 +63,14 @@ type serverFile struct {
 }
 
 // serverKeys lists the valid keys in a node's configuration file.
-var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
 // value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
 	return map[string]string{
 		"dir": f.Dir, "name": f.Name, "listen": f.Listen, "allow_users": f.AllowUsers, "http": f.HTTP, "http_hosts": f.HTTPHosts, "profiles": f.Profiles,
 		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
-		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache),
+		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache), "result_cache": sizeText(f.ResultCache),
 		"vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
 		"postgres": f.Postgres, "flight_sql": f.FlightSQL, "sql_cert": f.SQLCert, "sql_key": f.SQLKey,
 		"s3": f.S3, "s3_cert": f.S3Cert, "s3_key": f.S3Key, "s3_plain_http": f.S3PlainHTTP, "s3_url": f.S3URL, "s3_memory": sizeText(f.S3Memory), "s3_access_log": f.S3AccessLog,
@@ -296,6 +297,10 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 			return cfg, about("read_cache", err)
 		}
 	}
+	cfg.ResultCache, err = resultCacheSize(get("result_cache"), cfg.MemoryLimit)
+	if err != nil {
+		return cfg, about("result_cache", err)
+	}
 	cfg.VaultRoots = sql.SplitList(get("vault_roots"))
 	if err := cfg.VaultRoots.Check(); err != nil {
 		return cfg, about("vault_roots", err)
@@ -314,6 +319,21 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 
 // minReadCache is the smallest read cache, in bytes: room for a few blocks.
 const minReadCache = 16 << 20
+
+// resultCacheSize parses the size of the result cache, which is part of the node's memory limit. Both are in bytes.
+func resultCacheSize(text string, memoryLimit int64) (int64, error) {
+	switch text {
+	case "auto":
+		return memoryLimit / 32, nil
+	case "0", "none":
+		return 0, nil
+	}
+	size, err := parseBytes(text)
+	if err == nil && size > memoryLimit/8 {
+		return 0, fault.Errorf(fault.InvalidArgument, "%s is more than an eighth of the memory limit", text).WithHint("raise --memory-limit")
+	}
+	return size, err
+}
 
 // sqldPath returns the path of tarn-sqld, which need not exist yet, or "" for none.
 func sqldPath(given string) string {

@@ -38,7 +38,8 @@ type node struct {
 func (n *node) launch(more ...string) {
 	n.t.Helper()
 	args := []string{"netns", "exec", n.host, n.bin, "server", "--dir", n.dir, "--name", n.name,
-		"--listen", n.addr, "--gossip", n.ip + ":7462", "--http", n.ip + ":7461", "--vault-roots", os.TempDir()}
+		"--listen", n.addr, "--gossip", n.ip + ":7462", "--http", n.ip + ":7461", "--vault-roots", os.TempDir(),
+		"--result-cache", "0"} // the tests repeat queries to check the disks
 	if n.merge != "" {
 		args = append(args, "--merge-target", n.merge)
 	}
