@@ -129,9 +129,9 @@ func arity(e *Expr) (least, most int) {
 	switch e.Op {
 	case Column, Literal, Star:
 		return 0, 0
-	case IsNull, Among, Not, Neg, Pos, Cast, Count, Sum, Min, Max, Avg:
+	case IsNull, Among, Not, Neg, Pos, Cast:
 		return 1, 1
-	case Eq, Ne, Lt, Le, Gt, Ge, Like, ILike, Add, Sub, Mul, Div, Mod:
+	case Eq, Ne, Lt, Le, Gt, Ge, NotDistinct, Like, ILike, Add, Sub, Mul, Div, IntDiv, Mod, Concat:
 		return 2, 2
 	case Between:
 		return 3, 3
@@ -141,6 +141,9 @@ func arity(e *Expr) (least, most int) {
 		return 2, MaxNodes
 	case Call:
 		return 0, MaxNodes
+	}
+	if n, ok := Aggregates[e.Op]; ok {
+		return n, n
 	}
 	return -1, -1
 }

@@ -2,7 +2,11 @@
 // them. Their JSON form is part of the wire format.
 package expr
 
-import "strings"
+import (
+	"maps"
+	"slices"
+	"strings"
+)
 
 // Op is the operator of an expression node. The values are part of the wire format: they may be added, but never changed.
 type Op string
@@ -34,6 +38,8 @@ const (
 	And     Op = "and"   // two or more Args
 	Or      Op = "or"    // two or more Args
 	Not     Op = "not"
+
+	NotDistinct Op = "is not distinct from" // like Eq, but null is an ordinary value
 )
 
 // Scalar arithmetic and functions.
@@ -48,17 +54,43 @@ const (
 	Case Op = "case" // Args are pairs of a condition and a value, followed by the value of ELSE
 	Cast Op = "cast" // Name is the target type as text
 	Call Op = "call" // Name is a function of Functions, in lower case
+
+	IntDiv Op = "//" // division of integers, rounded toward zero
+	Concat Op = "||"
 )
 
-// Aggregates. Sum of integers and decimals is exact. All except count(*) ignore nulls. For empty input, count is 0 and the
-// other aggregates are null.
+// Aggregates. Sum of integers and decimals is exact. All except count(*) ignore the rows whose first argument is null. For empty
+// input, Count and ApproxCountDistinct are 0, and the other aggregates are null.
 const (
-	Count Op = "count" // Args[0] is Star or an expression; Distinct allowed
-	Sum   Op = "sum"
-	Min   Op = "min"
-	Max   Op = "max"
-	Avg   Op = "avg"
+	Count   Op = "count" // Args[0] is Star or an expression; Distinct allowed
+	Sum     Op = "sum"
+	Min     Op = "min"
+	Max     Op = "max"
+	Avg     Op = "avg"
+	CountIf Op = "count_if"
+	BoolAnd Op = "bool_and"
+	BoolOr  Op = "bool_or"
+
+	ArgMin Op = "arg_min" // Args[0] of the row with the smallest Args[1]
+	ArgMax Op = "arg_max"
+
+	VarPop     Op = "var_pop"
+	VarSamp    Op = "var_samp"
+	StddevPop  Op = "stddev_pop"
+	StddevSamp Op = "stddev_samp"
+
+	Median       Op = "median"
+	QuantileCont Op = "quantile_cont" // Args[1] is a constant from 0 to 1
+	QuantileDisc Op = "quantile_disc"
+
+	ApproxCountDistinct Op = "approx_count_distinct"
 )
+
+// Aggregates maps the aggregates to their argument counts. Each Op is also the function's name in SQL.
+var Aggregates = map[Op]int{
+	Count: 1, Sum: 1, Min: 1, Max: 1, Avg: 1, CountIf: 1, BoolAnd: 1, BoolOr: 1, ArgMin: 2, ArgMax: 2,
+	VarPop: 1, VarSamp: 1, StddevPop: 1, StddevSamp: 1, Median: 1, QuantileCont: 2, QuantileDisc: 2, ApproxCountDistinct: 1,
+}
 
 // Expr is one node of an expression tree. Op determines which other fields are used. A tree is never changed
 // after it was built.
@@ -99,14 +131,30 @@ type Value struct {
 var Functions = map[string]Arity{
 	"now": {0, 0}, "date": {1, 1}, "date_trunc": {2, 2}, "time_bucket": {2, 2},
 	"year": {1, 1}, "quarter": {1, 1}, "month": {1, 1}, "week": {1, 1}, "day": {1, 1}, "dayofyear": {1, 1}, "dayofweek": {1, 1}, "isodow": {1, 1},
-	"hour": {1, 1}, "minute": {1, 1}, "second": {1, 1},
+	"hour": {1, 1}, "minute": {1, 1}, "second": {1, 1}, "epoch": {1, 1}, "to_timestamp": {1, 1}, "strftime": {2, 2},
 
 	"lower": {1, 1}, "upper": {1, 1}, "length": {1, 1}, "substr": {2, 3}, "left": {2, 2}, "split_part": {3, 3},
 	"contains": {2, 2}, "starts_with": {2, 2}, "ends_with": {2, 2}, "regexp_matches": {2, 2}, "regexp_extract": {2, 3},
+	"concat": {1, MaxBranches}, "replace": {3, 3}, "trim": {1, 2}, "ltrim": {1, 2}, "rtrim": {1, 2},
 	"has_token": {2, 2}, // whether a text contains a word, given as a string literal
 
 	"abs": {1, 1}, "round": {1, 2}, "floor": {1, 1}, "ceil": {1, 1},
-	"coalesce": {1, MaxNodes}, "nullif": {2, 2}, "if": {3, 3},
+	"coalesce": {1, MaxNodes}, "nullif": {2, 2}, "if": {3, 3}, "greatest": {1, MaxBranches}, "least": {1, MaxBranches},
+
+	"json_extract_string": {2, 2}, "struct_extract": {2, 2},
+
+	// The PostgreSQL port translates to these macros of tarn-sqld where PostgreSQL's results differ from DuckDB's.
+	"pg_round": {1, 1}, "pg_date_trunc": {2, 2}, "pg_json_get": {2, 2}, "pg_json_get_text": {2, 2},
+}
+
+// FunctionNames returns the sorted names of the scalar functions and aggregates, without the macros of the PostgreSQL port.
+func FunctionNames() []string {
+	names := slices.Collect(maps.Keys(Functions))
+	for op := range Aggregates {
+		names = append(names, string(op))
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, "pg_") })
 }
 
 // Arity is the range of a function's argument count.
@@ -151,13 +199,7 @@ func (e *Expr) IsInteger() bool {
 }
 
 // IsAggregate reports whether op is an aggregate.
-func (op Op) IsAggregate() bool {
-	switch op {
-	case Count, Sum, Min, Max, Avg:
-		return true
-	}
-	return false
-}
+func (op Op) IsAggregate() bool { return Aggregates[op] > 0 }
 
 // Walk calls f for e and its descendants in preorder. If f returns false, Walk skips the children of that node. e may be nil.
 func Walk(e *Expr, f func(*Expr) bool) {

@@ -2,7 +2,6 @@ package shell
 
 import (
 	"context"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -116,8 +115,7 @@ func (l *lookup) load(ctx context.Context) *names {
 
 // engineFunctions returns the functions of the built-in engine.
 func engineFunctions() []string {
-	aggregates := []string{string(expr.Count), string(expr.Sum), string(expr.Min), string(expr.Max), string(expr.Avg), "cast", "extract"}
-	return slices.Sorted(slices.Values(append(aggregates, slices.Collect(maps.Keys(expr.Functions))...)))
+	return slices.Sorted(slices.Values(append(expr.FunctionNames(), "cast", "extract")))
 }
 
 var functionName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)

@@ -2,7 +2,6 @@ package sql
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -24,8 +23,12 @@ func (p *parser) call() node {
 		n = p.nothing()
 	case name == "extract":
 		n = p.extract()
-	case slices.Contains(aggregateNames, name):
-		n = p.aggregate(name)
+	case name == "date_part" || name == "datepart":
+		n = p.datePart(name)
+	case name == "percentile_cont" || name == "percentile_disc":
+		n = p.filtered(p.percentile(name))
+	case expr.Op(cmp.Or(sameFunction[name], name)).IsAggregate():
+		n = p.filtered(p.aggregate(name))
 	default:
 		n = p.function(name, p.arguments(open))
 	}
@@ -45,10 +48,12 @@ func (p *parser) arguments(open token) []node {
 	return list
 }
 
-// sameFunction maps alternative function names to those in expr.Functions.
+// sameFunction maps alternative function names to those in expr.Functions and expr.Aggregates.
 var sameFunction = map[string]string{
 	"dayofmonth": "day", "char_length": "length", "character_length": "length", "lcase": "lower", "ucase": "upper", "ifnull": "coalesce",
-	"substring": "substr", "ceiling": "ceil", "weekofyear": "week", "datetrunc": "date_trunc",
+	"substring": "substr", "ceiling": "ceil", "weekofyear": "week", "datetrunc": "date_trunc", "json_extract_path_text": "json_extract_string",
+	"variance": "var_samp", "stddev": "stddev_samp", "quantile": "quantile_disc", "countif": "count_if",
+	"min_by": "arg_min", "max_by": "arg_max", "argmin": "arg_min", "argmax": "arg_max",
 }
 
 func (p *parser) function(name string, args []node) node {
@@ -80,60 +85,12 @@ func (p *parser) function(name string, args []node) node {
 }
 
 func unknownFunction(name string) error {
-	known := append(functionNames(), aggregateNames...)
+	known := expr.FunctionNames()
 	e := Lacks("the function " + name + "()")
 	if near := fault.Closest(name, known); near != "" {
 		return e.WithHint("did you mean %s()?", near)
 	}
 	return e.WithHint("the built-in engine has %s", strings.Join(known, ", "))
-}
-
-func functionNames() []string { return slices.Sorted(maps.Keys(expr.Functions)) }
-
-var aggregateNames = []string{"count", "sum", "min", "max", "avg"}
-
-func (p *parser) aggregate(name string) node {
-	if name == "count" && p.accept("*", ")") {
-		star := p.spell(node{e: expr.New(expr.Star)}, "", "")
-		return p.filtered(p.spell(p.build(expr.Count, star), "count_star(", ")"))
-	}
-	distinct := p.accept("DISTINCT")
-	if !distinct {
-		p.accept("ALL")
-	}
-	args := p.list()
-	p.expect(")")
-	if len(args) != 1 {
-		p.fail(Lacks(fmt.Sprintf("%s() of %d arguments", name, len(args))))
-	}
-
-	n := p.wrap(&expr.Expr{Op: expr.Op(name), Distinct: distinct}, args...)
-	if distinct {
-		return p.filtered(p.spell(n, name+"(DISTINCT ", ")"))
-	}
-	return p.filtered(p.spell(n, name+"(", ")"))
-}
-
-// filtered reads the optional FILTER clause of an aggregate. Aggregates ignore nulls, so
-//
-//	sum(x) FILTER (WHERE c)    is    sum(CASE WHEN c THEN x END)
-func (p *parser) filtered(aggregate node) node {
-	if p.err != nil || !p.accept("FILTER", "(") {
-		return aggregate
-	}
-	p.accept("WHERE")
-	condition := p.expr()
-	p.expect(")")
-
-	value := node{aggregate.e.Args[0], aggregate.height}
-	if value.e.Op == expr.Star {
-		value = p.spell(node{e: expr.Num("1")}, "", "")
-	}
-	choice := p.build(expr.Case, condition, value, p.nothing())
-	p.spellings[choice.e] = func(operands []string) string {
-		return p.spellings[aggregate.e](operands[1:2]) + " FILTER (WHERE " + operands[0] + ")"
-	}
-	return p.spell(p.wrap(&expr.Expr{Op: aggregate.e.Op, Distinct: aggregate.e.Distinct}, choice), "", "")
 }
 
 // extract reads EXTRACT(YEAR FROM x) as year(x).
@@ -143,24 +100,38 @@ func (p *parser) extract() node {
 		p.syntaxError()
 		return p.nothing()
 	}
+
+	spelled := part.text
+	if part.kind == word && duckDBKeywords[upper(spelled)] {
+		spelled = upper(spelled)
+	}
+	return p.spell(p.partOf(part), "date_part('"+spelled+"', ", ")")
+}
+
+// datePart reads date_part('year', x) as year(x).
+func (p *parser) datePart(name string) node {
+	part := p.next()
+	if part.kind != str || !p.accept(",") {
+		p.fail(Lacks(name + "() of a part that is not a string literal"))
+	}
+	return p.spell(p.partOf(part), name+"('"+part.text+"', ", ")")
+}
+
+// partOf reads the last argument of EXTRACT or date_part, and returns the call that computes the part.
+func (p *parser) partOf(part token) node {
 	function := extracts[strings.ToLower(part.text)]
-	if part.kind != word || function == "" {
+	if part.kind != word && part.kind != str || function == "" {
 		p.fail(Lacks("EXTRACT of "+upper(part.text)).WithHint("the built-in engine has %s", strings.Join(slices.Sorted(maps.Keys(extracts)), ", ")))
 	}
 	arg := p.expr()
 	p.expect(")")
-
-	spelled := part.text
-	if duckDBKeywords[upper(spelled)] {
-		spelled = upper(spelled)
-	}
-	return p.spell(p.wrap(&expr.Expr{Op: expr.Call, Name: function}, arg), "date_part('"+spelled+"', ", ")")
+	return p.wrap(&expr.Expr{Op: expr.Call, Name: function}, arg)
 }
 
 // extracts maps the date parts that EXTRACT supports to functions.
 var extracts = map[string]string{
 	"year": "year", "quarter": "quarter", "month": "month", "week": "week", "day": "day", "doy": "dayofyear", "dow": "dayofweek", "isodow": "isodow",
-	"hour": "hour", "minute": "minute", "second": "second",
+	"hour": "hour", "minute": "minute", "second": "second", "epoch": "epoch",
 }
 
 // castCall parses the arguments of CAST(x AS type), after the opening parenthesis.

@@ -14,6 +14,7 @@ import (
 //	not         NOT x
 //	comparison  x = y, x IS NULL                      x = y = z is refused
 //	predicate   x IN (…), x BETWEEN y AND z, x LIKE y
+//	operation   x || y, x ->> y
 //	sum         x + y
 //	product     x * y
 //	unary       -x, +x
@@ -137,13 +138,27 @@ func (p *parser) is(left node) node {
 		}
 		return p.build(expr.IsNull, left)
 	case p.sees("TRUE") || p.sees("FALSE"):
-		p.fail(Lacks("IS TRUE or IS FALSE"))
-	case p.sees("DISTINCT"):
-		p.fail(Lacks("IS DISTINCT FROM").WithHint("for IS NOT DISTINCT FROM, write x = y OR (x IS NULL AND y IS NULL); negate it for IS DISTINCT FROM"))
+		return p.notDistinct(not, p.castAs(left, "BOOLEAN", "BOOLEAN"), p.primary())
+	case p.accept("DISTINCT", "FROM"):
+		right := p.predicate()
+		if t := p.at(0); t.kind == punct && comparisons[t.text] != "" { // it would belong to the right operand
+			p.fail(Lacks("a comparison after IS DISTINCT FROM").WithHint("use parentheses"))
+		}
+		return p.notDistinct(!not, left, right)
 	default:
 		p.syntaxError()
 	}
 	return left
+}
+
+// notDistinct returns x IS NOT DISTINCT FROM y, or its negation.
+func (p *parser) notDistinct(negated bool, x, y node) node {
+	n := p.build(expr.NotDistinct, x, y)
+	if !negated {
+		return n
+	}
+	p.spellings[n.e] = operatorName("IS DISTINCT FROM")
+	return p.spell(p.build(expr.Not, n), "", "")
 }
 
 func (p *parser) negated(not bool, n node) node {
@@ -154,7 +169,7 @@ func (p *parser) negated(not bool, n node) node {
 }
 
 func (p *parser) predicate() node {
-	left := p.sum()
+	left := p.operation()
 	not := p.sees("NOT") && (p.at(1).is("IN") || p.at(1).is("BETWEEN") || p.at(1).is("LIKE") || p.at(1).is("ILIKE") || p.at(1).is("REGEXP") || p.at(1).is("RLIKE"))
 	if not {
 		p.next()
@@ -163,9 +178,9 @@ func (p *parser) predicate() node {
 	case p.accept("IN"):
 		return p.negated(not, p.inList(left))
 	case p.accept("BETWEEN"):
-		low := p.sum()
+		low := p.operation()
 		p.expect("AND")
-		return p.negated(not, p.build(expr.Between, left, low, p.sum()))
+		return p.negated(not, p.build(expr.Between, left, low, p.operation()))
 	case p.accept("LIKE"):
 		return p.like(expr.Like, not, left)
 	case p.accept("ILIKE"):
@@ -200,8 +215,24 @@ func (p *parser) list() []node {
 
 var (
 	sums     = map[string]expr.Op{"+": expr.Add, "-": expr.Sub}
-	products = map[string]expr.Op{"*": expr.Mul, "/": expr.Div, "%": expr.Mod}
+	products = map[string]expr.Op{"*": expr.Mul, "/": expr.Div, "//": expr.IntDiv, "%": expr.Mod}
 )
+
+// operation reads the operators || and ->>, which have equal precedence.
+func (p *parser) operation() node {
+	left := p.sum()
+	for {
+		switch {
+		case p.accept("||"):
+			left = p.build(expr.Concat, left, p.sum())
+		case p.accept("->>"):
+			left = p.wrap(&expr.Expr{Op: expr.Call, Name: "json_extract_string"}, left, p.sum())
+			p.spellings[left.e] = operatorName("->>")
+		default:
+			return left
+		}
+	}
+}
 
 func (p *parser) sum() node {
 	return p.arithmetic(p.product, sums)
@@ -230,15 +261,15 @@ func (p *parser) arithmetic(rule func() node, ops map[string]expr.Op) node {
 }
 
 // refusedOperators are operators of other SQL dialects that this parser rejects.
-var refusedOperators = map[string]bool{"||": true, "|": true, "&": true, "^": true, "<<": true, ">>": true, "->": true, "->>": true, ":=": true}
+var refusedOperators = map[string]bool{"|": true, "&": true, "^": true, "<<": true, ">>": true, "->": true, ":=": true}
 
 func (p *parser) refuseOperator() {
 	name := upper(p.at(0).text)
 	switch name {
-	case "DIV", "||":
-		p.fail(Lacks(name).WithHint("the operators are + - * / and %%"))
+	case "DIV":
+		p.fail(Lacks(name).WithHint("write a // b"))
 	case "<=>":
-		p.fail(Lacks(name).WithHint("write a = b OR (a IS NULL AND b IS NULL)"))
+		p.fail(Lacks(name).WithHint("write a IS NOT DISTINCT FROM b"))
 	default:
 		p.fail(Lacks("the operator " + name))
 	}

@@ -12,7 +12,7 @@ import (
 // like reads the pattern of [NOT] LIKE or ILIKE and its optional ESCAPE. In SQL there is no default escape character, but in
 // expr.Like it is always a backslash, so the pattern is translated.
 func (p *parser) like(op expr.Op, not bool, left node) node {
-	pattern := p.sum()
+	pattern := p.operation()
 	written := pattern.e
 	var escape *expr.Expr
 	if p.accept("ESCAPE") {
@@ -29,11 +29,11 @@ func (p *parser) like(op expr.Op, not bool, left node) node {
 		return p.negated(not, p.spell(n, string(op)+"_escape(", ", "+p.nameOf(escape)+")"))
 	}
 
-	operator := map[expr.Op]string{expr.Like: " ~~ ", expr.ILike: " ~~* "}[op]
+	operator := map[expr.Op]string{expr.Like: "~~", expr.ILike: "~~*"}[op]
 	if not {
-		operator = " !" + operator[1:]
+		operator = "!" + operator
 	}
-	p.spellings[n.e] = func(operands []string) string { return "(" + strings.Join(operands, operator) + ")" }
+	p.spellings[n.e] = operatorName(operator)
 	if not {
 		return p.spell(p.build(expr.Not, n), "", "") // the operator includes the negation
 	}

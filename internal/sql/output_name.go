@@ -26,13 +26,22 @@ func (p *parser) spell(n node, prefix, suffix string) node {
 	return n
 }
 
+// operatorName returns the spelling of an operator.
+func operatorName(operator string) spelling {
+	return func(operands []string) string { return "(" + strings.Join(operands, " "+operator+" ") + ")" }
+}
+
 // nameOutputs sets the default names of q's output columns. Plain columns are named by the node, as in the table's schema.
 func (p *parser) nameOutputs(q *expr.Query) {
 	if expr.Check(q) != nil { // too large to be run
 		return
 	}
 	for i, item := range q.Select {
-		if item.As == "" && item.Expr.Op != expr.Column {
+		switch {
+		case item.As != "" || item.Expr.Op == expr.Column:
+		case p.ofTable[item.Expr]: // a struct field
+			q.Select[i].Name = item.Expr.Args[1].Lit.Text
+		default:
 			q.Select[i].Name = p.nameOf(item.Expr)
 		}
 	}
@@ -64,7 +73,7 @@ func (p *parser) nameOf(e *expr.Expr) string {
 	case expr.Case:
 		return caseName(args)
 	}
-	return "(" + strings.Join(args, " "+upper(string(e.Op))+" ") + ")"
+	return operatorName(upper(string(e.Op)))(args)
 }
 
 // operandNames returns the names of e's operands. An AND inside an AND, or an OR inside an OR, is flattened.

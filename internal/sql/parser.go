@@ -29,7 +29,10 @@ type parser struct {
 }
 
 // qualifier is the table name in a qualified column reference, such as orders.id.
-type qualifier struct{ schema, table string }
+type qualifier struct {
+	schema, table string
+	column        *expr.Expr // nil in orders.*
+}
 
 func newParser(text string) (*parser, error) {
 	text, tokens, err := scan(text)

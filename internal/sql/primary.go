@@ -110,13 +110,13 @@ func (p *parser) column() node {
 	}
 	e := expr.Col(parts[len(parts)-1])
 	if len(parts) > 1 {
-		q := qualifier{table: parts[len(parts)-2]}
+		q := qualifier{table: parts[len(parts)-2], column: e}
 		if len(parts) > 2 {
 			q.schema = parts[0]
 		}
 		p.qualifiers = append(p.qualifiers, q)
 		p.ofTable[e] = true
-		p.spell(node{e: e}, qualifiedIdentifier(parts), "")
+		p.spellings[e] = func([]string) string { return qualifiedIdentifier(parts) }
 	}
 	if p.sees("(") {
 		p.fail(Lacks("the function " + strings.Join(parts, ".")))

@@ -120,7 +120,7 @@ func (p *parser) lacking(at int) string {
 		return "a struct literal"
 	case t.is("["):
 		return "a list literal or subscript"
-	case strings.ContainsAny(t.text, "~@^&|") || t.is("//") || t.is("**") || t.is("<<") || t.is(">>"):
+	case strings.ContainsAny(t.text, "~@^&|") || t.is("**") || t.is("<<") || t.is(">>"):
 		return "the operator " + t.text
 	}
 	for _, t := range p.in[max(0, at-2):min(len(p.in), at+2)] {

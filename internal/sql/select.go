@@ -171,14 +171,23 @@ func (p *parser) refuseTableOptions() {
 	}
 }
 
-// checkQualifiers verifies that every t.column refers to the query's table.
+// checkQualifiers resolves names with dots. A qualifier that is not the query's table is a struct column, as in device.os.
 func (p *parser) checkQualifiers(table, alias string) {
+	isTable := func(name string) bool { return strings.EqualFold(name, table) || strings.EqualFold(name, alias) }
+	field := func(of *expr.Expr, name string) *expr.Expr {
+		return &expr.Expr{Op: expr.Call, Name: "struct_extract", Args: []*expr.Expr{of, expr.Str(name)}}
+	}
+
 	for _, q := range p.qualifiers {
-		if strings.EqualFold(wire.JoinName(q.schema, q.table), table) || q.schema == "" && strings.EqualFold(q.table, alias) {
-			continue
+		switch {
+		case strings.EqualFold(wire.JoinName(q.schema, q.table), table) || q.schema == "" && isTable(q.table):
+		case q.column == nil:
+			p.fail(fault.Errorf(fault.InvalidArgument, "column qualifier %q is not the table in FROM", q.table).WithHint("remove the qualifier"))
+		case q.schema == "" || isTable(q.schema):
+			*q.column = *field(expr.Col(q.table), q.column.Name)
+		default:
+			*q.column = *field(field(expr.Col(q.schema), q.table), q.column.Name)
 		}
-		p.fail(fault.Errorf(fault.InvalidArgument, "column qualifier %q is not the table in FROM", strings.Trim(q.schema+"."+q.table, ".")).
-			WithHint("remove the qualifier; struct fields cannot be queried yet, and a column name with a dot needs double quotes"))
 	}
 }
 
@@ -236,6 +245,10 @@ func (p *parser) groupBy(q *expr.Query, distinct bool) {
 		return
 	}
 	p.expect("BY")
+	if p.accept("ALL") {
+		p.groupByAll(q)
+		return
+	}
 	for {
 		e := p.groupKey(q)
 		p.refuseAggregate(e, "in GROUP BY")
@@ -246,6 +259,30 @@ func (p *parser) groupBy(q *expr.Query, distinct bool) {
 	}
 	if p.sees("WITH", "ROLLUP") {
 		p.fail(Lacks("GROUP BY … WITH ROLLUP"))
+	}
+}
+
+// groupByAll groups by the output columns that read a table column and have no aggregate.
+func (p *parser) groupByAll(q *expr.Query) {
+	aliases := map[string]bool{}
+	for i, item := range q.Select {
+		isKey := false
+		aggregates := findAggregate(item.Expr) != nil
+		expr.Walk(item.Expr, func(e *expr.Expr) bool {
+			isColumn := e.Op == expr.Column && expr.Clock(e.Name) == nil
+			if isColumn && (aliases[strings.ToLower(e.Name)] || aggregates) {
+				p.fail(Lacks("GROUP BY ALL with an alias or a mix of keys and aggregates in an output column"))
+			}
+			isKey = isKey || isColumn
+			return p.err == nil && !e.Op.IsAggregate()
+		})
+		if isKey {
+			q.GroupBy = append(q.GroupBy, p.itemKey(q, i))
+		}
+		aliases[strings.ToLower(item.As)] = true
+	}
+	if q.GroupBy == nil {
+		p.fail(Lacks("GROUP BY ALL without keys"))
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // Integers are computed in the common type of the operands, and decimals in at most 38 digits. A result that does not fit its
-// type is an error, as is a remainder by zero. Floats follow IEEE 754: a division by zero returns infinity or NaN.
+// type is an error, as is a remainder or an integer division by zero. Floats follow IEEE 754: a division by zero returns infinity or NaN.
 
 // ArithNode computes X Op Y, with a result of type T. The operands have that type too, except for decimals and dates.
 type ArithNode struct {
@@ -35,7 +35,7 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	}
 
 	out, n := result(a.T, x, y)
-	if a.Op == expr.Mod && PhysicalOf(a.T) != PhysicalFloat {
+	if a.divides() && PhysicalOf(a.T) != PhysicalFloat {
 		for i := range n {
 			if isZero(y, i&y.Step()) && isLive(out, i, live) {
 				return nil, fault.Errorf(fault.InvalidArgument, "%s: division by zero", a.e).WithState(fault.DivisionByZero).WithHint("test the divisor with CASE WHEN")
@@ -60,6 +60,8 @@ func (a *ArithNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	return out, err
 }
 
+func (a *ArithNode) divides() bool { return a.Op == expr.Mod || a.Op == expr.IntDiv }
+
 // run applies the arithmetic operator f to x and y, row by row. An overflow is an error, except in null rows and rows outside
 // live.
 func run[T any](a *ArithNode, v *Vec, live Bits, x, y, out []T, xs, ys int, f func(x, y T) (T, bool)) error {
@@ -82,6 +84,8 @@ func (a *ArithNode) intOp() func(x, y int64) (int64, bool) {
 		return movesDate(f, a.X.Typ().ID() == arrow.DATE32)
 	case a.Op == expr.Mod:
 		return func(x, y int64) (int64, bool) { return x % cmp.Or(y, 1), x != lo || y != -1 }
+	case a.Op == expr.IntDiv:
+		return func(x, y int64) (int64, bool) { return x / cmp.Or(y, 1), x != lo || y != -1 }
 	case a.T.ID() == arrow.INT64:
 		return f
 	}
@@ -140,6 +144,8 @@ var uintOps = map[expr.Op]func(x, y uint64) (uint64, bool){
 	expr.Sub: func(x, y uint64) (uint64, bool) { s, c := mathbits.Sub64(x, y, 0); return s, c == 0 },
 	expr.Mul: func(x, y uint64) (uint64, bool) { hi, lo := mathbits.Mul64(x, y); return lo, hi == 0 },
 	expr.Mod: func(x, y uint64) (uint64, bool) { return x % cmp.Or(y, 1), true },
+
+	expr.IntDiv: func(x, y uint64) (uint64, bool) { return x / cmp.Or(y, 1), true },
 }
 
 var floatOps = map[expr.Op]func(x, y, out []float64, xs, ys int){
@@ -214,7 +220,7 @@ func (a *ArithNode) evalDecimal(x, y, out *Vec, n int, live Bits) error {
 func (a *ArithNode) evalNarrow(x, y *Vec, n int, scale int32) []int64 {
 	xd, xscale := narrowDecimals(x)
 	yd, yscale := narrowDecimals(y)
-	if xd == nil || yd == nil || a.Op == expr.Mod {
+	if xd == nil || yd == nil || a.divides() {
 		return nil
 	}
 
@@ -273,12 +279,18 @@ type decimalOp func(x, y decimal128.Num) (decimal128.Num, bool)
 var decimalOps = map[expr.Op]decimalOp{
 	expr.Add: addDec,
 	expr.Sub: subDec,
-	expr.Mod: func(x, y decimal128.Num) (decimal128.Num, bool) {
+	expr.Mod: dividing((*big.Int).Rem),
+
+	expr.IntDiv: dividing((*big.Int).Quo),
+}
+
+func dividing(op func(result, x, y *big.Int) *big.Int) decimalOp {
+	return func(x, y decimal128.Num) (decimal128.Num, bool) {
 		if y.Sign() == 0 {
 			return y, true
 		}
-		return fromBig(new(big.Int).Rem(x.BigInt(), y.BigInt()))
-	},
+		return fromBig(op(new(big.Int), x.BigInt(), y.BigInt()))
+	}
 }
 
 // aligned wraps a decimal operator so that it first converts both operands to the result type t, which holds them.

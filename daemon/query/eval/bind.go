@@ -44,8 +44,10 @@ func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 		return b.Column(e.Name)
 	case expr.Literal:
 		return b.literal(e)
-	case expr.Add, expr.Sub, expr.Mul, expr.Div, expr.Mod:
+	case expr.Add, expr.Sub, expr.Mul, expr.Div, expr.IntDiv, expr.Mod:
 		return b.arithmetic(e)
+	case expr.Concat:
+		return b.concat(e)
 	case expr.Neg, expr.Pos:
 		return b.sign(e)
 	case expr.Cast:

@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// arithmetic binds x + y, x - y, x * y, x / y and x % y.
+// arithmetic binds x + y, x - y, x * y, x / y, x // y and x % y.
 func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
 	if n, ok, err := b.shift(e); ok {
 		return n, err
@@ -59,6 +59,8 @@ func arithType(op expr.Op, x, y Node) arrow.DataType {
 
 	t := commonType(x, y, forArithmetic)
 	switch {
+	case op == expr.IntDiv && !IsInteger(t):
+		return nil
 	case op == expr.Div && t.ID() != arrow.FLOAT32:
 		return double
 	case isUntypedNull(x) && isUntypedNull(y):
@@ -136,28 +138,4 @@ func (b *Binder) sign(e *expr.Expr) (Node, error) {
 func isSmallestInteger(n Node) bool {
 	c, ok := n.(*ConstNode)
 	return ok && arrow.IsSignedInteger(n.Typ().ID()) && !inRange(new(big.Int).Neg(unscaledAt(c.V)), n.Typ())
-}
-
-// Summand binds the argument of sum or avg. Without GROUP BY, DuckDB computes sum(x + 1) as sum(x) + count(x), so the
-// addition is widened until it cannot overflow.
-func (b *Binder) Summand(aggregate *expr.Expr, grouped bool) (Node, error) {
-	n, err := b.operand(aggregate.Args[0])
-	if err != nil {
-		return nil, err
-	}
-
-	a, ok := n.(*ArithNode)
-	switch {
-	case aggregate.Op == expr.Sum && n.Typ().ID() == arrow.BOOL:
-		return b.Cast(n, integer)
-	case grouped || !ok || a.Op != expr.Add || !arrow.IsInteger(a.T.ID()) || !isConst(a.X) && !isConst(a.Y):
-		return n, nil
-	}
-
-	t := signedOf[max(64, 2*bitsOf(a.T))]
-	args, err := b.castAll([]Node{a.X, a.Y}, t)
-	if err != nil {
-		return nil, err
-	}
-	return &ArithNode{expr.Add, args[0], args[1], t, a.e}, nil
 }

@@ -1,8 +1,6 @@
 package eval
 
 import (
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -26,7 +24,7 @@ func functionOf(name string) function {
 		return (*Binder).bindHasToken
 	case "abs":
 		return (*Binder).sign
-	case "round":
+	case "round", "pg_round":
 		return (*Binder).round
 	case "floor", "ceil":
 		return (*Binder).floorOrCeil
@@ -34,12 +32,28 @@ func functionOf(name string) function {
 		return (*Binder).now
 	case "date":
 		return (*Binder).date
-	case "date_trunc":
+	case "date_trunc", "pg_date_trunc":
 		return (*Binder).dateTrunc
 	case "time_bucket":
 		return (*Binder).timeBucket
 	case "contains", "starts_with", "ends_with":
 		return (*Binder).search
+	case "epoch":
+		return (*Binder).epoch
+	case "to_timestamp":
+		return (*Binder).toTimestamp
+	case "strftime":
+		return (*Binder).strftime
+	case "concat":
+		return (*Binder).concat
+	case "greatest", "least":
+		return (*Binder).greatestOrLeast
+	case "struct_extract":
+		return (*Binder).structField
+	case "json_extract_string":
+		return (*Binder).jsonField
+	case "pg_json_get", "pg_json_get_text":
+		return (*Binder).postgresJSONField
 	}
 
 	if _, ok := dateParts[name]; ok {
@@ -54,7 +68,7 @@ func (b *Binder) call(e *expr.Expr) (Node, error) {
 	switch {
 	case !ok:
 		return nil, fault.Errorf(fault.Unsupported, "unknown function %s", e.Name).
-			WithHint("one of %s", strings.Join(slices.Sorted(maps.Keys(expr.Functions)), ", "))
+			WithHint("one of %s", strings.Join(expr.FunctionNames(), ", "))
 	case !arity.Allows(len(e.Args)):
 		return nil, fault.Errorf(fault.InvalidArgument, "%s cannot take %s", e.Name, fault.Count(len(e.Args), "argument"))
 	}
@@ -70,6 +84,7 @@ type funcNode struct {
 	apply   func(x, out *Vec, live Bits) error
 	mayFail bool
 	drift   *drift // nil: the function cannot prune
+	bytes   int64  // see textBytes; 0: a result is no longer than x
 }
 
 func (f *funcNode) Typ() arrow.DataType { return f.t }
@@ -85,6 +100,27 @@ func (f *funcNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	}
 	out := &Vec{Typ: f.t, N: x.N, One: x.One, Valid: x.Valid}
 	return out, f.apply(x, out, live)
+}
+
+// callNode is a call of a function with several varying arguments. It cannot fail.
+type callNode struct {
+	args  []Node
+	t     arrow.DataType
+	apply func(args []*Vec) *Vec
+	bytes int64 // see textBytes; 0: a result is no longer than the longest argument
+}
+
+func (c *callNode) Typ() arrow.DataType { return c.t }
+
+func (c *callNode) Eval(b *Batch, live Bits) (_ *Vec, err error) {
+	args := make([]*Vec, len(c.args))
+	for i, n := range c.args {
+		args[i], err = n.Eval(b, live)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return c.apply(args), nil
 }
 
 // infallible returns the node of a function that cannot fail.

@@ -69,9 +69,7 @@ func (b *Binder) datePart(e *expr.Expr) (Node, error) {
 	}
 
 	return b.infallible(x, bigint, func(x, out *Vec) {
-		if limit := infinity(x.Typ) - 1; !within(x.Ints, -limit, limit) {
-			out.Valid = Intersect(x.Valid, Fill(len(x.Ints), func(i int) bool { return !isInfinite(x.Typ, x.Ints[i]) }))
-		}
+		out.Valid = finiteRows(x)
 		out.Ints = convertByTable(periodsOf(x, part.seconds, zone), part.of)
 	})
 }

@@ -3,15 +3,15 @@ package eval
 import "slices"
 
 // PerDictionaryValue evaluates n once for each dictionary value of the string column that it reads. Row i of b has the result
-// values[codes[i]]; values may have duplicates and nulls. values is nil if n reads other columns or may fail, or if the dictionary
-// is not much smaller than the batch.
+// values[codes[i]]; values may have duplicates and nulls. values is nil if n reads other columns or fails for a value, or if the
+// dictionary is not much smaller than the batch.
 func PerDictionaryValue(n Node, b *Batch) (values *Vec, codes []int32) {
 	slots := SlotsOf(n)
 	if len(slots) != 1 {
 		return nil, nil
 	}
 	c := &b.Cols[slots[0]]
-	if c.Enc == nil || c.Enc.Text() == nil || CodesOf(c) == nil || 2*c.Distinct > b.N || MayFail(n) {
+	if c.Enc == nil || c.Enc.Text() == nil || CodesOf(c) == nil || 2*c.Distinct > b.N {
 		return nil, nil
 	}
 
@@ -28,7 +28,10 @@ func PerDictionaryValue(n Node, b *Batch) (values *Vec, codes []int32) {
 
 	distinct := &Batch{N: dictionary.N, Cols: make([]Column, len(b.Cols))}
 	distinct.Cols[slots[0]].Vec = dictionary
-	values, _ = n.Eval(distinct, nil) // it cannot fail
+	values, err := n.Eval(distinct, nil)
+	if err != nil { // perhaps for a value that no live row has
+		return nil, nil
+	}
 	return values.Expand(), codes
 }
 

@@ -22,7 +22,7 @@ func (b *Binder) numberArgument(e *expr.Expr) (Node, error) {
 	return x, nil
 }
 
-// round binds round(x) and round(x, digits). Halves are rounded away from zero.
+// round binds round(x) and round(x, digits). Halves are rounded away from zero, except that pg_round rounds floats to even.
 func (b *Binder) round(e *expr.Expr) (Node, error) {
 	const maxDigits = 22 // higher powers of ten are not exact as a DOUBLE
 	x, err := b.numberArgument(e)
@@ -40,6 +40,8 @@ func (b *Binder) round(e *expr.Expr) (Node, error) {
 		return b.Cast(x, t)
 	case isDecimal(t):
 		return b.Cast(x, DecimalType(digitsOf(t), min(int32(digits), ScaleOf(t))))
+	case e.Name == "pg_round":
+		return b.floatFunction(x, math.RoundToEven)
 	}
 
 	factor := math.Pow10(digits)

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -32,6 +33,8 @@ func (b *Binder) textFunction(e *expr.Expr) (Node, error) {
 		})
 	case "regexp_matches":
 		return b.regexpMatches(e, x)
+	case "replace":
+		return b.replace(e, x)
 	}
 
 	convert, err := textFunctions(e.Name)(b, e)
@@ -51,6 +54,7 @@ func textFunctions(name string) stringMap {
 	return map[string]stringMap{
 		"lower": plain(strings.ToLower), "upper": plain(toUpper),
 		"substr": (*Binder).substr, "left": (*Binder).left, "split_part": (*Binder).splitPart, "regexp_extract": (*Binder).regexpExtract,
+		"trim": trimming(strings.TrimFunc), "ltrim": trimming(strings.TrimLeftFunc), "rtrim": trimming(strings.TrimRightFunc),
 	}[name]
 }
 
@@ -105,6 +109,19 @@ func (b *Binder) splitPart(e *expr.Expr) (func(string) string, error) {
 		}
 		return part
 	}, err
+}
+
+// trimming returns the binder of trim, ltrim or rtrim. By default they remove Unicode's spaces, but not tabs or newlines.
+func trimming(trim func(string, func(rune) bool) string) stringMap {
+	return func(b *Binder, e *expr.Expr) (_ func(string) string, err error) {
+		removes := func(r rune) bool { return r == ' ' || r >= utf8.RuneSelf && unicode.Is(unicode.Zs, r) }
+		if len(e.Args) == 2 {
+			var characters string
+			characters, err = b.textArgument(e, 1)
+			removes = func(r rune) bool { return strings.ContainsRune(characters, r) }
+		}
+		return func(s string) string { return trim(s, removes) }, err
+	}
 }
 
 // search binds contains, starts_with and ends_with as LIKE, which runs on encoded columns and prunes by prefix.

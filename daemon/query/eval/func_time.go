@@ -30,26 +30,37 @@ func (b *Binder) date(e *expr.Expr) (Node, error) {
 	return b.Cast(x, date)
 }
 
-// timestampArgument binds argument i of e as a timestamp in microseconds, and returns the zone of its calendar.
-func (b *Binder) timestampArgument(e *expr.Expr, i int) (Node, *time.Location, error) {
+// momentArgument binds argument i of e as a date, or a timestamp in microseconds, and returns the zone of its calendar.
+func (b *Binder) momentArgument(e *expr.Expr, i int) (Node, *time.Location, error) {
 	x, err := b.operand(e.Args[i])
 	if err != nil {
 		return nil, nil, err
 	}
 
-	t := x.Typ()
-	if FamilyOf(t) != Timestamps || isNanos(t) || isNull(x) {
+	switch t := x.Typ(); {
+	case FamilyOf(t) != Timestamps || isNanos(t) || isNull(x):
 		return nil, nil, unsupported(e, "needs a date, or a timestamp without nanoseconds")
-	}
-	if t.ID() == arrow.DATE32 && e.Name == "time_bucket" { // its result is a DATE
-		return nil, nil, unsupported(e, "does not support a DATE here")
-	}
-	if isZoned(t) {
+	case t.ID() == arrow.DATE32:
+		return x, time.UTC, nil
+	case isZoned(t):
 		x, err = b.Cast(x, zonedMicros)
 		return x, b.zone(), err
 	}
 	x, err = b.Cast(x, micros)
 	return x, time.UTC, err
+}
+
+// timestampArgument is like momentArgument, but converts a date to a timestamp.
+func (b *Binder) timestampArgument(e *expr.Expr, i int) (Node, *time.Location, error) {
+	x, zone, err := b.momentArgument(e, i)
+	switch {
+	case err != nil || x.Typ().ID() != arrow.DATE32:
+		return x, zone, err
+	case e.Name == "time_bucket": // its result is a DATE
+		return nil, nil, unsupported(e, "does not support a DATE here")
+	}
+	x, err = b.Cast(x, micros)
+	return x, zone, err
 }
 
 // timestampMap computes a function of the finite timestamp v. The result also holds for all timestamps in [from, until). ok is
@@ -136,7 +147,7 @@ func (b *Binder) buckets(e *expr.Expr, x Node, width interval, zone *time.Locati
 	if zone != time.UTC { // the start may have another offset, or be the second occurrence of a local time
 		moves = &drift{-longest - microsPerDay, microsPerDay}
 	}
-	keepsOffset := 0 < width.micros && width.micros < timeUnits["hour"].micros
+	keepsOffset := 0 < width.micros && width.micros < timeUnits["hour"].micros || width == timeUnits["hour"] && e.Name == "pg_date_trunc"
 
 	return b.timestampFunction(e, x, moves, func(v int64) (result, from, until int64, ok bool) {
 		sec := floorDiv(v, microsPerSecond)

@@ -115,8 +115,5 @@ func (n *nullNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.Valid == nil {
-		return boolVec(b.N, NewBits(b.N), nil), nil
-	}
-	return boolVec(b.N, minus(nil, v.Validity(), b.N), nil), nil
+	return boolVec(b.N, nullRows(v), nil), nil
 }

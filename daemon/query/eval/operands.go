@@ -26,6 +26,8 @@ func Operands(n Node) []Node {
 		return []Node{n.x}
 	case *funcNode:
 		return []Node{n.x}
+	case *callNode:
+		return n.args
 	case *CastNode:
 		return []Node{n.X}
 	case *outOfRangeNode:

@@ -19,6 +19,8 @@ func (b *Binder) predicate(e *expr.Expr) (Node, error) {
 			return nil, err
 		}
 		return b.fold(&nullNode{x})
+	case expr.NotDistinct:
+		return b.notDistinct(e)
 	case expr.Among:
 		return b.among(e)
 	case expr.Like, expr.ILike:
@@ -57,11 +59,7 @@ func (b *Binder) Condition(e *expr.Expr) (Node, error) {
 
 // comparison binds the comparison operators, BETWEEN and IN, all of which cast their operands to a common type.
 func (b *Binder) comparison(e *expr.Expr) (Node, error) {
-	args, err := b.operands(e.Args)
-	if err != nil {
-		return nil, err
-	}
-	args, err = b.unify(e, forComparison, args...)
+	args, err := b.commonOperands(e, forComparison)
 	if err != nil {
 		return nil, err
 	}

@@ -20,14 +20,14 @@ const (
 	PhysicalUint                   // uint64
 	PhysicalFloat                  // floats of all widths
 	PhysicalDec                    // decimals: the unscaled value
-	PhysicalStr                    // strings, bytes and UUIDs
+	PhysicalStr                    // strings, bytes, UUIDs and JSON
 	PhysicalBool                   // booleans
-	PhysicalNested                 // lists, structs, maps, JSON and intervals, which are only passed through
+	PhysicalNested                 // lists, structs, maps and intervals, which are only passed through
 )
 
 // PhysicalOf returns the physical type of the values of t.
 func PhysicalOf(t arrow.DataType) Physical {
-	if !schema.HasOrder(t) {
+	if !schema.HasOrder(t) && !schema.IsJSON(t) {
 		return PhysicalNested
 	}
 	switch t.ID() {
@@ -62,6 +62,8 @@ type Vec struct {
 	Strs   []string
 	Bools  Bits
 	arr    arrow.Array // PhysicalNested
+
+	Second *Vec // the second argument of an aggregate, such as arg_max
 }
 
 // Step returns an index mask: v.Ints[i&v.Step()] is the value of row i, also for a constant.

@@ -1,6 +1,9 @@
 package scan
 
 import (
+	"cmp"
+	"math/big"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/expr"
@@ -12,7 +15,7 @@ import (
 // slice puts all rows in group 0. Each block fills its own state, and the states are merged in block order, so the result does
 // not depend on the number of workers.
 //
-// To add an aggregate function, implement this interface, return it from aggSpec.new, and give its type in aggregateType. To
+// To add an aggregate function, implement this interface, return it from aggSpec.new, and give its type in resultType. To
 // run on several nodes, the state must also be a columnState or a setState.
 type aggregate interface {
 	grow(groups int)                        // ensures at least this many groups
@@ -58,37 +61,41 @@ func floatArray(values []float64) arrow.Array {
 // aggSpec describes one aggregate call in a query, such as sum(qty).
 type aggSpec struct {
 	op       expr.Op
-	distinct bool
+	distinct bool      // duplicates do not change the result
 	arg      eval.Node // nil for count(*)
 	out      arrow.DataType
 	text     string
+
+	fraction *big.Rat // of a quantile
+	values   string   // the text of a quantile's argument
 }
 
+// sameAggregate maps aggregates to those that compute them from the argument that eval.Binder.Aggregated returns.
+var sameAggregate = map[expr.Op]expr.Op{expr.CountIf: expr.Sum, expr.BoolAnd: expr.Min, expr.BoolOr: expr.Max, expr.Median: expr.QuantileCont}
+
 // bindAggregate binds the argument of an aggregate and sets its type. grouped means that the query has GROUP BY keys.
-func bindAggregate(e *expr.Expr, b *eval.Binder, grouped bool) (*aggSpec, error) {
-	s := &aggSpec{op: e.Op, distinct: e.Distinct, text: e.String()}
-	adds := e.Op == expr.Sum || e.Op == expr.Avg
+func bindAggregate(e *expr.Expr, b *eval.Binder, grouped bool) (s *aggSpec, err error) {
+	s = &aggSpec{op: cmp.Or(sameAggregate[e.Op], e.Op), distinct: e.Distinct || e.Op == expr.ApproxCountDistinct, text: e.String()}
 	switch {
 	case e.Args[0].Op == expr.Star && (e.Op != expr.Count || e.Distinct):
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: * is only allowed in count(*), without DISTINCT", e)
 	case e.Args[0].Op == expr.Star:
 		s.out = arrow.PrimitiveTypes.Int64
 		return s, nil
-	case e.Distinct && adds:
+	case e.Distinct && s.op != expr.Count && s.op != expr.Min && s.op != expr.Max:
 		return nil, fault.Errorf(fault.Unsupported, "%s: DISTINCT is only supported in count", e)
 	}
 
-	var err error
-	if adds {
-		s.arg, err = b.Summand(e, grouped)
-	} else {
-		s.arg, err = b.Result(e.Args[0])
+	s.arg, err = b.Aggregated(e, grouped)
+	if err == nil && (s.op == expr.QuantileCont || s.op == expr.QuantileDisc) {
+		s.values = e.Args[0].String()
+		s.fraction, err = b.Fraction(e)
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	s.out = aggregateType(e, s.arg.Typ())
+	s.out = s.resultType(s.arg.Typ())
 	if s.out == nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "%s: %s does not accept arguments of type %s", e, e.Op, eval.TypeText(s.arg.Typ())).
 			WithHint("cast the argument, as in %s(CAST(x AS BIGINT))", e.Op)
@@ -96,19 +103,25 @@ func bindAggregate(e *expr.Expr, b *eval.Binder, grouped bool) (*aggSpec, error)
 	return s, nil
 }
 
-// aggregateType returns the result type of an aggregate over type t, or nil if the aggregate does not accept t.
-func aggregateType(e *expr.Expr, t arrow.DataType) arrow.DataType {
+// resultType returns the type of the aggregate over type t, or nil if the aggregate does not accept t.
+func (s *aggSpec) resultType(t arrow.DataType) arrow.DataType {
+	adds := s.op == expr.Sum || s.op == expr.Avg
 	switch family := eval.FamilyOf(t); {
-	case e.Op == expr.Count && (!e.Distinct || family != eval.Opaque):
+	case s.op == expr.ApproxCountDistinct, s.op == expr.Count && (!s.distinct || family != eval.Opaque):
 		return arrow.PrimitiveTypes.Int64
-	case (e.Op == expr.Min || e.Op == expr.Max) && family != eval.Opaque:
-		return t
-	case family != eval.Numbers:
+	case family == eval.Opaque, adds && family != eval.Numbers:
 		return nil
-	case e.Op == expr.Avg || eval.PhysicalOf(t) == eval.PhysicalFloat:
+	case s.op == expr.Avg, adds && eval.PhysicalOf(t) == eval.PhysicalFloat, s.op == expr.QuantileCont && eval.IsInteger(t):
 		return arrow.PrimitiveTypes.Float64
+	case adds:
+		return sumType(t)
 	}
-	return sumType(t)
+	return t
+}
+
+// isSimple reports whether the aggregate is count, sum, avg, min or max.
+func (s *aggSpec) isSimple() bool {
+	return s.op == expr.Count || s.op == expr.Sum || s.op == expr.Avg || s.op == expr.Min || s.op == expr.Max
 }
 
 // sumType returns the type of a sum of integers or decimals.
@@ -129,6 +142,14 @@ func (s *aggSpec) new() aggregate {
 		return &countAgg{}
 	case expr.Min, expr.Max:
 		return newExtreme(s.out, s.op == expr.Max)
+	case expr.ArgMin, expr.ArgMax:
+		return newArgExtreme(s)
+	case expr.VarPop, expr.VarSamp, expr.StddevPop, expr.StddevSamp:
+		return &variance{op: s.op}
+	case expr.QuantileCont, expr.QuantileDisc:
+		return &quantile{spec: s}
+	case expr.ApproxCountDistinct:
+		return &sketches{}
 	}
 	if eval.PhysicalOf(s.arg.Typ()) == eval.PhysicalFloat {
 		return &floatSum{mean: s.op == expr.Avg}

@@ -124,28 +124,32 @@ func (d *distinct[T]) merge(into []int32, from aggregate) {
 }
 
 func (d *distinct[T]) members(from, to, most int, yield func([]int32, *eval.Vec) bool) bool {
-	var groups []int32
-	var keys []T
-	flush := func() bool {
+	return yieldMembers(from, to, most, func(g int) []T { return d.sets[g].members() }, func(groups []int32, keys []T) bool {
 		v := &eval.Vec{Typ: d.typ, N: len(keys)}
 		d.store(v, keys)
-		more := yield(groups, v)
-		groups = nil
-		keys = nil
-		return more
-	}
+		return yield(groups, v)
+	})
+}
 
+// yieldMembers implements setState.members, given the values of each group.
+func yieldMembers[T any](from, to, most int, valuesOf func(group int) []T, yield func([]int32, []T) bool) bool {
+	var groups []int32
+	var values []T
 	for g := from; g < to; g++ {
-		for _, key := range d.sets[g].members() {
+		for _, v := range valuesOf(g) {
 			groups = append(groups, int32(g))
-			keys = append(keys, key)
-			if len(keys) == most && !flush() {
+			values = append(values, v)
+			if len(values) < most {
+				continue
+			}
+			if !yield(groups, values) {
 				return false
 			}
+			groups = nil
+			values = nil
 		}
 	}
-
-	return len(keys) == 0 || flush()
+	return len(values) == 0 || yield(groups, values)
 }
 
 func (d *distinct[T]) result() (*eval.Vec, error) {

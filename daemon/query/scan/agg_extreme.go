@@ -25,7 +25,7 @@ type extreme[T any] struct {
 	held   int64 // bytes of strings
 }
 
-func newExtreme(t arrow.DataType, isMax bool) aggregate {
+func newExtreme(t arrow.DataType, isMax bool) extremeState {
 	sign := -1
 	if isMax {
 		sign = +1
@@ -154,13 +154,17 @@ func (e *extreme[T]) merge(into []int32, from aggregate) {
 	o := from.(*extreme[T])
 	for i, v := range o.best {
 		g := groupAt(into, i)
-		if !o.has[i] || !e.improves(g, v) {
-			continue
+		if o.has[i] && e.improves(g, v) {
+			e.keep(g, v)
 		}
-		e.held += textBytes(v) - textBytes(e.best[g])
-		e.best[g] = e.clone(v)
-		e.has[g] = true
 	}
+}
+
+// keep sets group g to a copy of v.
+func (e *extreme[T]) keep(g int32, v T) {
+	e.held += textBytes(v) - textBytes(e.best[g])
+	e.best[g] = e.clone(v)
+	e.has[g] = true
 }
 
 // textBytes returns the length of a string, and 0 for other values.

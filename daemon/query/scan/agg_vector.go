@@ -104,6 +104,10 @@ func (t *vectorAggPlan) add(a *aggSpec) bool {
 		return true
 	}
 
+	if !a.isSimple() {
+		return false
+	}
+
 	input := vectorAggInput{slots: eval.SlotsOf(a.arg)}
 	if _, isCol := a.arg.(*eval.ColNode); isCol && a.op == expr.Count && !a.distinct {
 		input.countOnly = true

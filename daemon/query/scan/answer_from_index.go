@@ -91,7 +91,8 @@ func countedColumn(p *Plan) (*eval.ColNode, bool) {
 
 	for _, a := range p.aggs {
 		arg, isCol := a.arg.(*eval.ColNode)
-		if a.op == expr.Sum || a.op == expr.Avg || a.arg != nil && (!isCol || arg.Field != col.Field) {
+		needsRows := !a.distinct && a.op != expr.Count && a.op != expr.Min && a.op != expr.Max
+		if needsRows || a.arg != nil && (!isCol || arg.Field != col.Field) {
 			return nil, false
 		}
 	}

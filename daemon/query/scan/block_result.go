@@ -60,7 +60,7 @@ func (p *Plan) newPartial() *partial {
 	for _, s := range p.aggs {
 		a := s.new()
 		a.grow(part.groups.n)
-		part.aggs = append(part.aggs, a)
+		part.aggs = append(part.aggs, sharingValues(a, part.aggs))
 	}
 	return part
 }

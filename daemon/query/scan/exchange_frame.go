@@ -336,7 +336,7 @@ func (r *frameReader) block(body []byte) (*Part, error) {
 func (r *frameReader) batch(it *chunk, body []byte) (arrow.RecordBatch, error) {
 	want := r.shapes[it.kind]
 	if it.kind == frameMembers && r.p.grouped && it.agg < len(r.p.aggs) {
-		if _, ok := r.p.aggs[it.agg].new().(setState); ok {
+		if _, ok := r.p.newPartial().aggs[it.agg].(setState); ok {
 			want = memberSchema(r.p, it.agg)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
@@ -46,7 +47,7 @@ const codeBytes = 48
 func workOf(p *Plan) (bytes, steps int64) {
 	operands := int64(0)
 	add := func(n eval.Node, copies int64) {
-		bytes += copies * valueBytes(n.Typ())
+		bytes += copies * (valueBytes(n.Typ()) + eval.NewTextBytes(n))
 		operands = max(operands, operandBytes(n))
 		steps += stepsOf(n)
 	}
@@ -98,7 +99,10 @@ func valueBytes(t arrow.DataType) int64 {
 
 // stateBytes estimates the size of an aggregate's state for one group.
 func stateBytes(a *aggSpec) int64 {
-	if a.distinct {
+	switch {
+	case a.op == expr.ApproxCountDistinct:
+		return sketchRegisters
+	case a.distinct:
 		return 2 * setBytes
 	}
 	return 8 + 2*valueBytes(a.out)
@@ -110,9 +114,9 @@ func operandBytes(n eval.Node) int64 {
 	waiting := int64(0) // finished operands, held while the next operand is computed
 	for _, o := range eval.Operands(n) {
 		most = max(most, waiting+operandBytes(o))
-		waiting += valueBytes(o.Typ())
+		waiting += valueBytes(o.Typ()) + eval.NewTextBytes(o)
 	}
-	return max(most, waiting+valueBytes(n.Typ()))
+	return max(most, waiting+valueBytes(n.Typ())+eval.NewTextBytes(n))
 }
 
 // stepsOf returns the number of operations in an expression.

@@ -1,0 +1,94 @@
+package eval
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// unquoteJSON returns the content of a valid JSON string.
+func unquoteJSON(quoted string) string {
+	rest := quoted[1 : len(quoted)-1]
+	var content []byte
+	for {
+		at := strings.IndexByte(rest, '\\')
+		switch {
+		case at < 0 && content == nil:
+			return rest
+		case at < 0:
+			return ViewString(append(content, rest...))
+		}
+		r, size := jsonEscape(rest[at:])
+		content = utf8.AppendRune(append(content, rest[:at]...), r)
+		rest = rest[at+size:]
+	}
+}
+
+// normalJSON returns a valid JSON value as DuckDB prints it:
+//
+//	[1.50, 1E2, "\u00e9\/", ]    becomes    [1.5,100.0,"é/"]
+func normalJSON(value string) string {
+	if value[0] != '[' && value[0] != '{' {
+		return normalJSONScalar(value)
+	}
+
+	out := make([]byte, 0, len(value))
+	for s := (jsonScanner{text: value}); s.peek() != 0; {
+		start := s.at
+		switch c := s.peek(); c {
+		case '"':
+			out = appendJSONString(out, unquoteJSON(s.quoted()))
+		case '[', ']', '{', '}', ':', ',':
+			s.at++
+			if next := s.peek(); c != ',' || next != ']' && next != '}' {
+				out = append(out, c)
+			}
+		default:
+			s.open()
+			out = append(out, normalJSONScalar(value[start:s.at])...)
+		}
+	}
+	return ViewString(out)
+}
+
+// normalJSONScalar is normalJSON for a number or a keyword. Integers and numbers beyond the range of a DOUBLE stay as written.
+func normalJSONScalar(value string) string {
+	switch {
+	case value == "-0":
+		return "0"
+	case value[0] > '9' || !strings.ContainsAny(value, ".eE"):
+		return value
+	}
+
+	f, err := strconv.ParseFloat(value, 64)
+	if err != nil {
+		return value
+	}
+	if f != 0 && (math.Abs(f) < 1e-6 || math.Abs(f) >= 1e21) {
+		return shortExponent.Replace(strconv.FormatFloat(f, 'e', -1, 64))
+	}
+	text := strconv.FormatFloat(f, 'f', -1, 64)
+	if !strings.Contains(text, ".") {
+		text += ".0"
+	}
+	return text
+}
+
+var shortExponent = strings.NewReplacer("e+", "e", "e-0", "e-")
+
+func appendJSONString(dst []byte, content string) []byte {
+	dst = append(dst, '"')
+	for _, c := range []byte(content) {
+		switch i := strings.IndexByte(jsonEscaped, c); {
+		case i >= 0 && c != '/':
+			dst = append(dst, '\\', jsonEscapeLetters[i])
+		case c < ' ':
+			dst = fmt.Appendf(dst, `\u%04X`, c)
+		default:
+			dst = append(dst, c)
+		}
+	}
+	return append(dst, '"')
+}

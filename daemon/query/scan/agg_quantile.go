@@ -1,0 +1,207 @@
+package scan
+
+import (
+	"math"
+	"math/big"
+	"math/bits"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// quantile is an exact quantile. It keeps all values of each group, in 8 bytes each.
+type quantile struct {
+	spec   *aggSpec
+	values [][]int64 // by group; see orderedInts
+	held   int64     // capacity of all groups
+}
+
+// orderedInts returns values of at most 64 bits as integers in the same order. NaN is the largest float.
+func orderedInts(v *eval.Vec) []int64 {
+	switch {
+	case eval.PhysicalOf(v.Typ) == eval.PhysicalInt:
+		return v.Ints
+	case eval.PhysicalOf(v.Typ) == eval.PhysicalFloat:
+		return eval.Convert(v.Floats, func(f float64) int64 {
+			if math.IsNaN(f) {
+				return math.MaxInt64
+			}
+			return flipNegative(int64(math.Float64bits(f)))
+		})
+	case v.Small != nil:
+		return v.Small
+	}
+	return eval.Convert(v.Decs, func(d decimal128.Num) int64 { return int64(d.LowBits()) })
+}
+
+// storeOrderedInts is the inverse of orderedInts.
+func storeOrderedInts(v *eval.Vec, ints []int64) {
+	switch eval.PhysicalOf(v.Typ) {
+	case eval.PhysicalInt:
+		v.Ints = ints
+	case eval.PhysicalFloat:
+		v.Floats = eval.Convert(ints, orderedFloat)
+	default:
+		v.Small = ints
+	}
+}
+
+func orderedFloat(v int64) float64 { return math.Float64frombits(uint64(flipNegative(v))) }
+
+// flipNegative converts between sign and magnitude and two's complement.
+func flipNegative(v int64) int64 { return v ^ v>>63&math.MaxInt64 }
+
+func (q *quantile) grow(n int)   { q.values = extend(q.values, n) }
+func (q *quantile) Bytes() int64 { return 24*int64(len(q.values)) + 8*q.held }
+
+// reserve makes room for n more values in group g.
+func (q *quantile) reserve(g int32, n int) {
+	if old := q.values[g]; len(old)+n > cap(old) {
+		q.values[g] = append(make([]int64, 0, max(len(old)+n, 2*len(old))), old...)
+		q.held += int64(cap(q.values[g]) - cap(old))
+	}
+}
+
+func (q *quantile) add(groups []int32, n int, v *eval.Vec) {
+	counts := countAgg{make([]int64, len(q.values))}
+	counts.add(groups, n, v)
+	for g, count := range counts.counts {
+		q.reserve(int32(g), int(count))
+	}
+
+	ints := orderedInts(v)
+	each(groups, n, v, func(g int32, i int) { q.values[g] = append(q.values[g], ints[i]) })
+}
+
+func (q *quantile) merge(into []int32, from aggregate) {
+	for i, values := range from.(*quantile).values {
+		g := groupAt(into, i)
+		q.reserve(g, len(values))
+		q.values[g] = append(q.values[g], values...)
+	}
+}
+
+func (q *quantile) members(from, to, most int, yield func([]int32, *eval.Vec) bool) bool {
+	return yieldMembers(from, to, most, func(g int) []int64 { return q.values[g] }, func(groups []int32, ints []int64) bool {
+		v := &eval.Vec{Typ: q.spec.arg.Typ(), N: len(ints)}
+		storeOrderedInts(v, ints)
+		return yield(groups, v)
+	})
+}
+
+func (q *quantile) result() (*eval.Vec, error) { return q.spec.quantiles(q.values), nil }
+
+// sharedQuantile is a quantile of the values that another quantile has collected.
+type sharedQuantile struct {
+	spec  *aggSpec
+	owner *quantile
+}
+
+// sharingValues returns a, or a state without memory if a is a quantile whose values are among the earlier states.
+func sharingValues(a aggregate, earlier []aggregate) aggregate {
+	q, ok := a.(*quantile)
+	for i := 0; ok && i < len(earlier); i++ {
+		if o, is := earlier[i].(*quantile); is && o.spec.values == q.spec.values && o.spec.arg.Typ().ID() == q.spec.arg.Typ().ID() {
+			return &sharedQuantile{q.spec, o}
+		}
+	}
+	return a
+}
+
+func (*sharedQuantile) grow(int)                     {}
+func (*sharedQuantile) add([]int32, int, *eval.Vec)  {}
+func (*sharedQuantile) merge([]int32, aggregate)     {}
+func (*sharedQuantile) Bytes() int64                 { return 0 }
+func (s *sharedQuantile) result() (*eval.Vec, error) { return s.spec.quantiles(s.owner.values), nil }
+
+// quantiles returns the quantile of each group. It reorders the values.
+func (s *aggSpec) quantiles(groups [][]int64) *eval.Vec {
+	out := &eval.Vec{Typ: s.out, N: len(groups), Valid: eval.Fill(len(groups), func(g int) bool { return len(groups[g]) > 0 })}
+	ints := make([]int64, len(groups))
+	fraction, _ := s.fraction.Float64()
+	for g := range out.Valid.All {
+		values := groups[g]
+		if s.op == expr.QuantileDisc {
+			ints[g] = nthSmallest(values, discreteIndex(len(values), s.fraction))
+			continue
+		}
+		position := float64(float64(len(values)-1) * fraction)
+		ints[g] = s.interpolate(values, int(position), position-math.Floor(position))
+	}
+	storeOrderedInts(out, ints)
+	return out
+}
+
+// discreteIndex returns the index of the first of n sorted values that covers the fraction.
+func discreteIndex(n int, fraction *big.Rat) int {
+	index := big.NewInt(int64(n))
+	index.Mul(index, fraction.Num()).Sub(index, big.NewInt(1))
+	return max(0, int(index.Div(index, fraction.Denom()).Int64()))
+}
+
+// interpolate returns the value at position i + weight in sort order, as an ordered integer of the result type.
+func (s *aggSpec) interpolate(values []int64, i int, weight float64) int64 {
+	lo := nthSmallest(values, i)
+	hi := lo
+	if weight > 0 {
+		hi = nthSmallest(values, i+1)
+	}
+
+	var x, y float64
+	switch physical := eval.PhysicalOf(s.arg.Typ()); {
+	case physical != eval.PhysicalInt && weight == 0:
+		return lo
+	case physical == eval.PhysicalDec:
+		return int64(float64(lo) + float64(float64(hi-lo)*weight))
+	case physical == eval.PhysicalInt:
+		x = float64(lo)
+		y = float64(hi)
+	default:
+		x = orderedFloat(lo)
+		y = orderedFloat(hi)
+	}
+
+	between := float64(x*(1-weight)) + float64(y*weight) // the conversions prevent fused operations
+	if s.out.ID() == arrow.FLOAT32 {
+		between = float64(float32(x + float64(float64(float32(y-x))*weight)))
+	}
+	return flipNegative(int64(math.Float64bits(between)))
+}
+
+// nthSmallest returns the value that sorting would move to index n, by radix selection in linear time. It reorders the values.
+func nthSmallest(values []int64, n int) int64 {
+	const digitBits = 9
+	const few = 48
+	for len(values) > few {
+		lo, hi := eval.RangeOfInts(values)
+		shift := max(0, bits.Len64(uint64(hi-lo))-digitBits)
+		digitOf := func(v int64) uint64 { return uint64(v-lo) >> (shift & 63) % (1 << digitBits) }
+		var counts [1 << digitBits]int
+		for _, v := range values {
+			counts[digitOf(v)]++
+		}
+
+		digit := uint64(0)
+		for ; n >= counts[digit]; digit++ {
+			n -= counts[digit]
+		}
+		if shift == 0 {
+			return lo + int64(digit)
+		}
+
+		kept := 0
+		for i, v := range values {
+			if digitOf(v) == digit {
+				values[i], values[kept] = values[kept], values[i]
+				kept++
+			}
+		}
+		values = values[:kept]
+	}
+
+	slices.Sort(values)
+	return values[n]
+}
