@@ -155,7 +155,7 @@ func TestUsageErrors(t *testing.T) {
 	c.run("query", "SELECT a FROM").fails(2, "syntax error")
 	c.run("query", "SELECT a FROM t", "--at", "noon").fails(2, `"noon" is not a version, time or duration`)
 	c.run("query", "SELECT a FROM t AS OF VERSION 3", "--at", "4").fails(2, "given twice")
-	c.run("query", "SELECT median(a) FROM t", "--at", "4").fails(3, "after the table name")
+	c.run("query", "SELECT mode(a) FROM t", "--at", "4").fails(3, "after the table name")
 	c.run("table", "create", "t").fails(2, "needs columns")
 	c.run("table", "create", "t", "--schema", "a").fails(2, `column "a" has no type`)
 	c.run("table", "create", "t", "--schema", "a nimber").fails(2, `column "a"`, "unknown type")

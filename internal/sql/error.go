@@ -81,8 +81,6 @@ func (p *parser) misplaced(at int) string {
 		return "only count takes *"
 	case t.is("-") && (was(1, "LIMIT") || was(1, "OFFSET")):
 		return "LIMIT and OFFSET require a non-negative number of rows"
-	case t.is("ALL") && was(1, "BY") && was(2, "GROUP"):
-		return "list the columns by name or position: GROUP BY 1, 2"
 	case p.outline.Is(at, "with", "no", "data") || p.outline.Is(at, "with", "data"):
 		return "WITH [NO] DATA is not supported: remove it, and end the query with LIMIT 0 for an empty table"
 	case p.outline.Is(at, "with", "ties"):

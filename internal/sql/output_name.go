@@ -138,6 +138,9 @@ func typeSpelling(tokens []token, t arrow.DataType) string {
 	if tokens[0].is("TIME") || tokens[0].is("TIMESTAMP") || tokens[0].is("DOUBLE") && len(tokens) > 1 {
 		return schema.TypeText(t)
 	}
+	if tokens[0].is("JSON") { // a keyword
+		return identifier(name)
+	}
 	if standard, ok := standardTypes[upper(name)]; ok {
 		name = standard
 	}

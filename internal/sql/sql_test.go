@@ -176,12 +176,13 @@ func TestRefused(t *testing.T) {
 		{"DROP TABLE t", fault.Unsupported, "tarn table drop"},
 		{"SHOW TABLES", fault.Unsupported, "tarn table list"},
 		{"EXPLAIN SELECT a FROM t", fault.Unsupported, "tarn query --explain"},
-		{"SELECT a || b FROM t", fault.Unsupported, "||"},
+		{"SELECT a -> b FROM t", fault.Unsupported, "->"},
 		{"SELECT a DIV b FROM t", fault.Unsupported, "DIV"},
-		{"SELECT a FROM t WHERE a <=> b", fault.Unsupported, "IS NULL"},
+		{"SELECT a FROM t WHERE a <=> b", fault.Unsupported, "IS NOT DISTINCT FROM"},
 		{"SELECT a FROM t WHERE a XOR b", fault.Unsupported, "XOR"},
-		{"SELECT a FROM t WHERE a IS TRUE", fault.Unsupported, "IS TRUE"},
-		{"SELECT a FROM t WHERE a IS NOT DISTINCT FROM 1", fault.Unsupported, "IS DISTINCT FROM"},
+		{"SELECT a, a + sum(b) FROM t GROUP BY ALL", fault.Unsupported, "GROUP BY ALL"},
+		{"SELECT percentile_cont(0.1) WITHIN GROUP (ORDER BY a DESC) FROM t", fault.Unsupported, "ascending"},
+		{"SELECT a FROM t WHERE a IS NOT DISTINCT FROM 1 = 2", fault.Unsupported, "IS DISTINCT FROM"},
 		{"SELECT a FROM t WHERE a REGEXP 'x'", fault.Unsupported, "REGEXP"},
 		{"SELECT a FROM t WHERE a LIKE 'x' ESCAPE '||'", fault.InvalidArgument, "ESCAPE"},
 		{"SELECT a FROM t WHERE a LIKE 'x|' ESCAPE '|'", fault.InvalidArgument, "ends with the escape character"},
@@ -209,13 +210,13 @@ func TestRefused(t *testing.T) {
 		{"SELECT a FROM t TABLESAMPLE SYSTEM (10)", fault.Unsupported, "TABLESAMPLE"},
 		{"SELECT a FROM t USE INDEX (x)", fault.Unsupported, "index hint"},
 		{"SELECT a, count(*) FROM t GROUP BY a WITH ROLLUP", fault.Unsupported, "ROLLUP"},
-		{"SELECT extract(epoch FROM ts) FROM t", fault.Unsupported, "EPOCH"},
+		{"SELECT extract(century FROM ts) FROM t", fault.Unsupported, "CENTURY"},
 
 		{"", fault.InvalidArgument, "is empty"},
 		{" -- nothing", fault.InvalidArgument, "is empty"},
 		{"SELECT a FROM t; SELECT b FROM t", fault.InvalidArgument, "2 statements"},
 		{"SELECT 1", fault.Unsupported, "without FROM"},
-		{"SELECT u.a FROM t", fault.InvalidArgument, `"u"`},
+		{"SELECT u.* FROM t", fault.InvalidArgument, `"u"`},
 		{"SELECT a FROM t WHERE count(*) > 1", fault.InvalidArgument, "HAVING"},
 		{"SELECT a FROM t GROUP BY sum(a)", fault.InvalidArgument, "GROUP BY"},
 		{"SELECT a FROM t GROUP BY 2", fault.InvalidArgument, "1 columns"},
@@ -304,11 +305,6 @@ syntax error at "GET"
   GET t LIMIT 1
   ^^^
   try: a query begins with SELECT`},
-		{"SELECT a, count(*) FROM t GROUP BY ALL", `
-syntax error at "ALL"
-  SELECT a, count(*) FROM t GROUP BY ALL
-                                     ^^^
-  try: list the columns by name or position: GROUP BY 1, 2`},
 		{"SELECT a FROM t WITH NO DATA", `
 syntax error at "WITH"
   SELECT a FROM t WITH NO DATA

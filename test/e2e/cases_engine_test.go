@@ -18,15 +18,16 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// TestEngineCases runs each query in the node's engine, and with an additional trim() in tarn-sqld. Both must give the wanted
+// TestEngineCases runs each query in the node's engine, and with an additional reverse() in tarn-sqld. Both must give the wanted
 // rows or SQLSTATE, and the same names and types.
 func TestEngineCases(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
 	n.tarn("table", "create", "t", "--schema", "id INTEGER, a INTEGER, tiny TINYINT, big BIGINT, r FLOAT, d DECIMAL(10,2), s VARCHAR, day DATE, ts TIMESTAMP, "+
-		"z TIMESTAMPTZ('Europe/Berlin'), n TIMESTAMPTZ_NS")
+		"z TIMESTAMPTZ('Europe/Berlin'), n TIMESTAMPTZ_NS, j JSON, device STRUCT(os VARCHAR, mobile BOOLEAN, screen STRUCT(width INTEGER))")
 	n.tarn("query", `INSERT INTO t SELECT i, 42, 100, 9223372036854775807, 0.1, 1.26, ['a_b', 'a\xb'][i], DATE '2011-12-09',
-		['2023-12-31 23:00:00', 'infinity'][i]::TIMESTAMP, TIMESTAMPTZ '2023-12-31 23:30:00Z', ('2024-01-01 00:00:00.00000000' || i || 'Z')::TIMESTAMPTZ_NS
+		['2023-12-31 23:00:00', 'infinity'][i]::TIMESTAMP, TIMESTAMPTZ '2023-12-31 23:30:00Z', ('2024-01-01 00:00:00.00000000' || i || 'Z')::TIMESTAMPTZ_NS,
+		['{"a": 1.50, "b": {"c": ["x"]}, "a": 2}', 'null'][i], if(i = 1, {'os': 'linux', 'mobile': true, 'screen': {'width': 800}}, NULL)
 		FROM (VALUES (1), (2)) v(i)`)
 	c := n.dial()
 
@@ -71,6 +72,17 @@ func TestEngineCases(t *testing.T) {
 		{"", "-id AS id", "true ORDER BY t.id", nil, "[[-1] [-2]]", ""},
 		{"", "id", "has_token(s, 'XB')", nil, "[[2]]", ""},
 		{"", "sum(big + 1)", "big + 1 > 0", nil, "[[18446744073709551616]]", ""},
+		{"", "j ->> 'a', json_extract_string(j, '$.b.c[0]'), j->>'b'", "true", nil, `[["1.5" "x" "{\"c\":[\"x\"]}"] [∅ ∅ ∅]]`, ""},
+		{"", "pg_json_get_text(j, 'a'), pg_json_get_text(pg_json_get(j, 'b'), 'c')", "true", nil, `[["2" "[\"x\"]"] [∅ ∅]]`, ""},
+		{"", "id", "id = 1 AND j->>'b'->>'c' LIKE '%x%'", nil, "[[1]]", ""},
+		{"", "s ->> 'a'", "true", nil, "22023", ""},
+		{"", "s::JSON ->> 'a'", "true", nil, "22P02", ""},
+		{"", "device.OS, t.device.mobile, device.screen.width + 1", "true", nil, `[["linux" true 801] [∅ ∅ ∅]]`, ""},
+		{"", "device.os, count(*)", "device.mobile GROUP BY ALL", nil, `[["linux" 1]]`, ""},
+		{"", "pg_round(id + 0.5e0), pg_round(d * 2), pg_round(r * 5)", "true", nil, "[[2 3 0] [2 3 0]]", ""},
+		{"Europe/Berlin", "pg_date_trunc('hour', z + INTERVAL 7201 HOUR)::VARCHAR AS h", "id = 1", nil, `[["2024-10-27 02:00:00+02"]]`, ""},
+		{"", "a // (id - 1)", "true", nil, "22012", ""},
+		{"", "to_timestamp(big)", "true", nil, "22003", ""},
 		{"", "tiny + tiny", "true", nil, "22003", ""},
 		{"", "big::INTEGER", "true", nil, "22003", ""},
 		{"", "big::INTEGER = 2", "true", nil, "22003", ""},
@@ -96,7 +108,7 @@ func TestEngineCases(t *testing.T) {
 			t.Errorf("%s: got %s as %s; want %s as %s", query, got, columns, test.want, test.columns)
 		}
 
-		forced := "SELECT " + test.items + " FROM t WHERE trim('') = '' AND " + test.rest
+		forced := "SELECT " + test.items + " FROM t WHERE reverse('') = '' AND " + test.rest
 		if inDuckDB, duckColumns := rowsAndColumns(ctx, c, forced, test.values); inDuckDB != got || duckColumns != columns {
 			t.Errorf("%s: got %s as %s; the engine gives %s as %s", forced, inDuckDB, duckColumns, got, columns)
 		}

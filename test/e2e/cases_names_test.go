@@ -54,7 +54,7 @@ func TestRewriting(t *testing.T) {
 			{"SELECT count(*) FROM orders WHERE at < '2023-12-31 23:00:00.000000001' AND at < TIMESTAMP '2024-01-01 01:00:00.000000001+02'", nil, "4"},
 			{"SELECT trim($1), isnan($2), isinf($3)", []any{"2024-01-01 01:00+02", math.NaN(), math.Inf(-1)}, "2024-01-01 01:00+02|true|true"},
 			{"FROM late", nil, "4|" + utc},
-			{"SELECT count(*) FROM orders WHERE at < '2023-12-31 23:00:00.000000001' AND trim('') = ''", nil, "4"},
+			{"SELECT count(*) FROM orders WHERE at < '2023-12-31 23:00:00.000000001' AND reverse('') = ''", nil, "4"},
 			{"SELECT epoch_ns(TIMESTAMP '1970-01-01 02:00:00.000000001+02'), epoch_ns(TIMESTAMPTZ '1970-01-01 00:00:00.000000002Z')", nil, "1|2"},
 			{"SELECT (TIME '01:00:00.000000003')::VARCHAR, hex(X'41')", nil, "01:00:00.000000003|41"},
 		})
@@ -104,7 +104,7 @@ func TestRewriting(t *testing.T) {
 		wantRejected(t, c, "SELECT 1\nFROM shop.orders AS OF VERSION 2, orders o /* ä */ WHERE nosuch", `
 LINE 2: FROM shop.orders AS OF VERSION 2, orders o /* ä */ WHERE nosuch
                                                                  ^^^^^^`)
-		for _, statement := range []string{"UPDATE orders SET id = length(trim(nosuch))", "CREATE VIEW v AS SELECT nosuch FROM shop.orders"} {
+		for _, statement := range []string{"UPDATE orders SET id = length(reverse(nosuch))", "CREATE VIEW v AS SELECT nosuch FROM shop.orders"} {
 			_, err := c.SQL(t.Context(), statement)
 			if !fault.IsCode(err, fault.ColumnNotFound) || strings.Contains(err.Error(), "LINE") || strings.Contains(err.Error(), "tarn.") {
 				t.Errorf("%s: got %v", statement, err)
@@ -120,10 +120,10 @@ func TestExplainStatement(t *testing.T) {
 	n := startNames(t)
 	c := n.dial()
 	for statement, wanted := range map[string][]string{
-		"EXPLAIN SELECT count(*) FROM shop.orders WHERE id > $1":                   {"tarn|the node's engine runs", "\nphysical_plan|compute", "\nfilter id > "},
-		"EXPLAIN ANALYZE SELECT id FROM shop.orders WHERE id > $1":                 {"\nanalyzed_plan|", "returned 2 rows in", "read 3 rows in 1 block"},
-		"EXPLAIN (ANALYZE, FORMAT json) SELECT id FROM shop.orders WHERE id > $1":  {`"actual":{"rows":2,`},
-		"EXPLAIN (ANALYZE false) SELECT median(id) FROM shop.orders WHERE id > $1": {"tarn|tarn-sqld runs", "shop.orders, version 2", "\nphysical_plan|"},
+		"EXPLAIN SELECT count(*) FROM shop.orders WHERE id > $1":                  {"tarn|the node's engine runs", "\nphysical_plan|compute", "\nfilter id > "},
+		"EXPLAIN ANALYZE SELECT id FROM shop.orders WHERE id > $1":                {"\nanalyzed_plan|", "returned 2 rows in", "read 3 rows in 1 block"},
+		"EXPLAIN (ANALYZE, FORMAT json) SELECT id FROM shop.orders WHERE id > $1": {`"actual":{"rows":2,`},
+		"EXPLAIN (ANALYZE false) SELECT mode(id) FROM shop.orders WHERE id > $1":  {"tarn|tarn-sqld runs", "shop.orders, version 2", "\nphysical_plan|"},
 	} {
 		got := barSeparated(t, c, statement, 1)
 		for _, want := range wanted {

@@ -146,7 +146,7 @@ func testAssignment(w writeCase) {
 func testNoCommonType(w writeCase) {
 	w.run("CREATE TABLE prices (price DECIMAL(10,2), at TIMESTAMP, n BIGINT)")
 	w.want("INSERT INTO prices VALUES (5, now(), 1e0 + 1), ('19.99', now(), 9007199254740992 + 1) RETURNING price, n", "5.00|2, 19.99|9007199254740993")
-	w.want("WITH x AS (SELECT 7 AS v) INSERT INTO prices (price) VALUES ((SELECT v FROM x)), (trim(' 0.5')) RETURNING price", "7.00, 0.50")
+	w.want("WITH x AS (SELECT 7 AS v) INSERT INTO prices (price) VALUES ((SELECT v FROM x)), (reverse('5.0')) RETURNING price", "7.00, 0.50")
 	w.want("INSERT INTO prices VALUES (abs(1), TIMESTAMP '2024-01-01 01:00:00+02:00', 0) RETURNING at", "2023-12-31 23:00:00")
 	w.want(`MERGE INTO prices USING (SELECT 9007199254740993 AS big, 1.5e0 AS small) s ON n = 2
 		WHEN MATCHED AND price = 0 THEN UPDATE SET n = small WHEN MATCHED THEN UPDATE SET n = big RETURNING n`, "9007199254740993")

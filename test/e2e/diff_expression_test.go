@@ -46,6 +46,33 @@ func TestExpressions(t *testing.T) {
 	}
 }
 
+// TestAggregateTypes compares the engine with DuckDB on aggregates over the edge values of each type.
+func TestAggregateTypes(t *testing.T) {
+	t.Parallel()
+	d := newEdgeDiffer(t)
+	for _, c := range edgeColumns {
+		for _, form := range []string{
+			"median(%s)", "quantile_cont(%s, 0.37)", "quantile_cont(%s, 0.9e0)", "quantile_disc(%s, 0.3)", "percentile_disc(0.7) WITHIN GROUP (ORDER BY %s ASC) FILTER (WHERE b)",
+			"approx_count_distinct(%s)", "arg_max(%s, id)", "min_by(id, %s)", "max_by(s, %s) FILTER (WHERE id < 9)", "count_if(%s)", "bool_or(%s)", "var_pop(%s) IS NULL",
+		} {
+			query := "SELECT " + fmt.Sprintf(form, c.name) + " FROM edges"
+			plan, err := d.lake.plan(query, false)
+			if err != nil {
+				continue
+			}
+			if columns, err := duckColumns(d.duck, query); !slices.Equal(columnsOf(plan.Schema()), columns) {
+				t.Errorf("%s\n tarn: %q\n duck: %q %v", query, columnsOf(plan.Schema()), columns, err)
+			}
+			if problem := d.compareRows(t, "SELECT CAST("+fmt.Sprintf(form, c.name)+" AS VARCHAR) FROM edges GROUP BY id % 2 ORDER BY id % 2", false); problem != "" {
+				t.Error(problem)
+			}
+		}
+	}
+	if d.alike < 200 {
+		t.Errorf("the engine computes %d aggregates; want at least 200", d.alike)
+	}
+}
+
 // edgeColumn is a column of the table edges, with the text of its values. They repeat, so that the rows pair them differently.
 type edgeColumn struct {
 	name, typ string
@@ -251,9 +278,13 @@ type edgeAsker struct{ asker }
 func (g *edgeAsker) expression(depth int) string {
 	family := [][]edgeColumn{edgeNumbers, edgeNumbers, edgeTimestamps, edgeOthers[g.IntN(len(edgeOthers)):][:1]}[g.IntN(4)]
 	x := func() string { return g.operand(family, depth-1) }
-	switch g.IntN(8) {
+	switch g.IntN(11) {
+	case 8:
+		return g.jsonExpression()
+	case 9:
+		return fmt.Sprintf(g.pick("%s || %s", "concat(%s, '-', %s)", "(%s = %s) IS TRUE", "%s < %s IS NOT FALSE"), x(), x())
 	case 0, 1:
-		return fmt.Sprintf("%s %s %s", x(), g.comparison(), x())
+		return fmt.Sprintf("%s %s %s", x(), g.pick(g.comparison(), g.comparison(), "IS DISTINCT FROM", "IS NOT DISTINCT FROM"), x())
 	case 2:
 		return fmt.Sprintf(g.pick("%s IN (%s, %s)", "%s NOT IN (%s, %s)", "%s BETWEEN %s AND %s"), x(), x(), x())
 	case 3:
@@ -287,7 +318,7 @@ func (g *edgeAsker) operand(family []edgeColumn, depth int) string {
 	case n == 3:
 		return fmt.Sprintf(g.pick("(-(%s))", "abs(%s)", "(+(%s))"), x())
 	}
-	return fmt.Sprintf("(%s %s %s)", x(), g.pick("+", "-", "*", "/", "%"), x())
+	return fmt.Sprintf("(%s %s %s)", x(), g.pick("+", "-", "*", "/", "%", "//"), x())
 }
 
 // function returns a call of a function for the family's types. x returns an operand.
@@ -295,8 +326,10 @@ func (g *edgeAsker) function(family []edgeColumn, x func() string) string {
 	switch {
 	case g.oneIn(8):
 		return fmt.Sprintf("nullif(%s, %s)", x(), x())
+	case g.oneIn(5):
+		return fmt.Sprintf("%s(%s, %s, %s)", g.pick("greatest", "least"), x(), x(), x())
 	case family[0].typ == "BOOLEAN":
-		return fmt.Sprintf(g.pick("round(%s)", "round(%s, 0)", "round(%s, 1)", "ROUND(%s, 2)", "round(%s, 20)", "floor(%s)", "ceil(%s)", "ceiling(%s)"), x())
+		return fmt.Sprintf(g.pick("to_timestamp(%s)", "round(%s)", "round(%s, 0)", "round(%s, 1)", "ROUND(%s, 2)", "round(%s, 20)", "floor(%s)", "ceil(%s)", "ceiling(%s)"), x())
 	case family[0].typ == "DATE":
 		return g.timeFunction(x())
 	case family[0].typ == "VARCHAR":
@@ -309,7 +342,11 @@ func (g *edgeAsker) timeFunction(x string) string {
 	unit := g.pick("year", "quarter", "month", "week", "day", "day", "hour", "minute", "second")
 	count := g.pick("1", "1", "2", "5", "7", "13", "400", "0")
 	interval := fmt.Sprintf(g.pick("INTERVAL %s %s", "INTERVAL '%s' %s", "INTERVAL '%s %ss'", "'%s %s'::interval", "INTERVAL '-%s %s'"), count, unit)
-	switch g.IntN(8) {
+	switch g.IntN(12) {
+	case 8:
+		return fmt.Sprintf(g.pick("epoch(%s)", "extract(epoch FROM %s)", "floor(date_part('epoch', %s) / 300) * 300", "date_part('"+unit+"', %s)"), x)
+	case 9, 10:
+		return fmt.Sprintf("strftime(%s, '%s')", x, g.pick("%Y-%m-%d", "%y%j %-m/%-d", "%H:%M:%S", "%-H %I %-I%p", "%a %A %b %B", "%u %w %V %%", "%Y"))
 	case 0, 1, 2:
 		return fmt.Sprintf("date_trunc('%s', %s)", unit, x)
 	case 3:
@@ -329,8 +366,37 @@ func (g *edgeAsker) textFunction(x string) string {
 	return g.pick(
 		fmt.Sprintf("substr(%s, %s)", x, n), fmt.Sprintf("substring(%s, %s, %s)", x, n, g.pick("0", "1", "4")), fmt.Sprintf("left(%s, %s)", x, n),
 		fmt.Sprintf("split_part(%s, %s, %s)", x, part, n), fmt.Sprintf("%s(%s, %s)", g.pick("contains", "starts_with", "ends_with"), x, part),
+		fmt.Sprintf("%s(%s%s)", g.pick("trim", "ltrim", "RTRIM"), x, g.pick("", ", "+part)), fmt.Sprintf("replace(%s, %s, %s)", x, part, g.pick("''", "'ßx'")),
 		fmt.Sprintf("regexp_matches(%s, %s)", x, pattern), fmt.Sprintf("regexp_extract(%s, %s%s)", x, pattern, g.pick("", ", 1", ", 2")),
 	)
+}
+
+// jsonExpression extracts a value from a document, which is sometimes malformed.
+func (g *edgeAsker) jsonExpression() string {
+	document := g.json(2)
+	if g.oneIn(4) {
+		document = g.mutated(document)
+	}
+	path := g.pick("'$'", "'a'", "'a'", "'$.a'", "'$.a.a'", `'$."é b"'`, "'é b'", "'$[0]'", "'$[1].a'", "'$.a[0]'", "0", "1", "'0'")
+	return fmt.Sprintf(g.pick("%s ->> %s", "json_extract_string(%s, %s)", "%s::JSON->>%s"), g.quoted(document), path)
+}
+
+func (g *edgeAsker) json(depth int) string {
+	if depth == 0 || g.oneIn(5) {
+		return g.pick("null", "true", "false", "0", "-0", "-12", "1.50", "1E2", "-0.0", "1e-7", "0.000001", "1e21", "123456789012345678901234567890", "1e999", "NaN", "-Infinity",
+			`""`, `"a"`, `"null"`, `"é\u00e9\/\n\"\\\u001f"`, `"\ud83d\ude00"`)
+	}
+
+	brackets := g.pick("[]", "{}", "{}")
+	var items []string
+	for range g.IntN(4) {
+		key := g.pick(`"a":`, `"\u0061" : `, `"é b":`, `"0":`)
+		if brackets == "[]" {
+			key = ""
+		}
+		items = append(items, key+g.json(depth-1))
+	}
+	return brackets[:1] + strings.Join(items, g.pick(",", " ,\n")) + g.pick("", "", "", "", " ", ",") + brackets[1:]
 }
 
 var hasNanoseconds = regexp.MustCompile(`:\d\d\.\d{7}`)

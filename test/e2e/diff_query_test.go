@@ -247,12 +247,15 @@ func (a *asker) timeBucket(col string) string {
 
 // textPart computes a string from a column, which may have a dictionary.
 func (a *asker) textPart() string {
-	forms := []string{"substr(%s, 2, 2)", "left(%s, 1)", "split_part(%s, 'e', 2)", "regexp_extract(%s, '[a-m]+')", "nullif(%s, 'red')", "coalesce(left(%s, 1), '?')"}
+	forms := []string{"substr(%s, 2, 2)", "left(%s, 1)", "split_part(%s, 'e', 2)", "regexp_extract(%s, '[a-m]+')", "nullif(%s, 'red')", "coalesce(left(%s, 1), '?')",
+		"(%s || '!')", "concat('<', %s)", "trim(%s, 'rd')", "replace(%s, 'e', 'ee')"}
 	return fmt.Sprintf(a.pick(forms...), a.column(diffStrings))
 }
 
 func (a *asker) aggregate() term {
-	switch a.IntN(10) {
+	switch a.IntN(14) {
+	case 10, 11, 12, 13:
+		return a.statistic("k n seq u8 i16 c d10 g e", diffAll)
 	case 9:
 		return term{sql: a.pick("count(*)", "sum(k)", "max(s)", "count(DISTINCT w)") + " FILTER (WHERE " + a.condition(0) + ")"}
 	case 0:
@@ -275,6 +278,30 @@ func (a *asker) aggregate() term {
 		return term{sql: fmt.Sprintf("%s(k) %s %s(n)", a.pick("sum", "min", "max"), a.pick("+", "-", "*", "/", "%"), a.pick("min", "count", "max"))}
 	}
 	return term{sql: "sum(" + a.column("k n seq u8 u16 u32 i8 i16 i32 d10 u64 i64 d38 c") + ")"}
+}
+
+// statistic is an aggregate other than count, sum, avg, min and max.
+func (a *asker) statistic(numbers, all string) term {
+	fraction := a.pick("0", "0.01", "0.29", "0.5", "0.95", "1")
+	t := term{}
+	switch a.IntN(6) {
+	case 0:
+		t = term{sql: a.pick("var_samp", "var_pop", "stddev", "stddev_pop") + "(" + a.column(numbers) + ")", approx: true}
+	case 1:
+		t.sql = fmt.Sprintf(a.pick("quantile_cont(%s, %s)", "quantile_disc(%s, %s)", "percentile_cont(%[2]s) WITHIN GROUP (ORDER BY %[1]s)"), a.column(numbers), fraction)
+	case 2:
+		t.sql = "median(" + a.column(numbers) + ")"
+	case 3:
+		t.sql = "approx_count_distinct(" + a.column(all) + ")"
+	case 4:
+		t.sql = fmt.Sprintf("%s(%s, %s)", a.pick("arg_min", "arg_max"), a.column(all), a.pick("id", "id::VARCHAR", "id / 3"))
+	default:
+		t.sql = fmt.Sprintf("%s(%s > 3)", a.pick("count_if", "bool_and", "bool_or"), a.column(numbers))
+	}
+	if a.oneIn(4) {
+		t.sql += " FILTER (WHERE " + a.column(numbers) + " > 3)"
+	}
+	return t
 }
 
 func (a *asker) floatAggregate() term {
@@ -340,7 +367,7 @@ func (a *asker) predicate() string {
 	case 9:
 		return fmt.Sprintf("%s %s %s", a.literal(col), a.comparison(), col)
 	case 10:
-		return a.pick("b", "NOT b", "b = true", "b <> (k > 3)", "b IS NOT NULL", "(b AND NULL)", "(b OR NULL)", "(k > 0) IS NULL")
+		return a.pick("b", "NOT b", "b = true", "b <> (k > 3)", "b IS NOT NULL", "b IS NOT TRUE", "(k IS DISTINCT FROM 3)", "(b AND NULL)", "(b OR NULL)", "(k > 0) IS NULL")
 	}
 	return fmt.Sprintf("%s %s %s", col, a.comparison(), a.literal(col))
 }

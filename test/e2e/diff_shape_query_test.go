@@ -112,8 +112,10 @@ func (a *shapeAsker) groups() *diffQuery {
 	for a.oneIn(2) && len(keys) < 3 {
 		keys = append(keys, a.column("hour kind flag shift rare city few u16 fewu one none dt"))
 	}
-	if a.oneIn(6) {
-		keys[0] = a.pick("length(city)", "year(ts)", "month(dt)", "code % 7", "lower(city)", "price < 100", "hour IN (3, 4, 5)", "note LIKE '%fox%'")
+	if a.oneIn(3) {
+		keys[0] = a.pick("length(city)", "year(ts)", "month(dt)", "code % 7", "lower(city)", "price < 100", "hour IN (3, 4, 5)", "note LIKE '%fox%'",
+			"CAST(ts AS DATE)", "hour(tz)", "floor(epoch(ts) / 3600) * 3600", "strftime(tz, '%Y-%m')", "city || '!'", "gaps // 100",
+			"CASE WHEN "+a.predicate()+" THEN 'a' WHEN "+a.predicate()+" THEN 'b' END")
 	}
 	slices.Sort(keys)
 	keys = slices.Compact(keys)
@@ -158,7 +160,13 @@ func (a *shapeAsker) aggregates(q *diffQuery, most int) (out []string) {
 }
 
 func (a *shapeAsker) shapeAggregate() term {
-	switch a.IntN(12) {
+	switch a.IntN(16) {
+	case 12, 13:
+		return a.statistic("hour code u8 i16 rare gaps wave price", shapeAll)
+	case 14:
+		return term{sql: a.pick("count(*)", "count(gaps)", "sum(dec)", "max(rare)") + " FILTER (WHERE " + a.condition(a.IntN(2)) + ")"}
+	case 15:
+		return term{sql: fmt.Sprintf("sum(CASE WHEN %s THEN %s ELSE %s END)", a.predicate(), a.column("1 "+shapeSums), a.column("0 0 code gaps"))}
 	case 0, 1, 2:
 		return term{sql: "count(*)"}
 	case 3:

@@ -62,7 +62,7 @@ type diffStatement struct {
 
 const (
 	forceMark = "/*force*/"
-	force     = " AND trim('') = ''" // the engine has no trim
+	force     = " AND reverse('') = ''" // the engine has no reverse
 )
 
 var usesNanoseconds = regexp.MustCompile(`tns|tmn|_NS|\.\d{7}`)

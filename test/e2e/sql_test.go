@@ -204,7 +204,7 @@ func TestKilledSQLD(t *testing.T) {
 			time.Sleep(time.Millisecond) // it works again
 		}
 		answerOf(t, c, "SELECT count(*) FROM products") // by the node alone
-		child := 0 // between two starts there is no child, and kill(0) would signal the test's process group
+		child := 0                                      // between two starts there is no child, and kill(0) would signal the test's process group
 		eventually(t, "tarn-sqld", func() bool {
 			child = n.sqld()
 			return child != 0
@@ -409,16 +409,16 @@ func TestOldVersions(t *testing.T) {
 		"SELECT count(*), max(prices.price) FROM shop.prices AT (VERSION => 3) JOIN shop.prices n ON n.id = shop.prices.id":     "2,20",
 		"SELECT a.price + b.price FROM shop.prices a AS OF VERSION 3, \"shop.prices\" AS b AT (VERSION => 3) WHERE a.id < b.id": "30",
 		"SELECT median(price) FROM first": "10.0",
-		"SELECT median(id) FROM shop.prices AS OF TIMESTAMP '" + time.Now().UTC().Format(time.RFC3339Nano) + "' -- AS OF VERSION": "1.5",
-		"SELECT 'x AS OF VERSION 2' || id FROM shop.prices WHERE id = 1":                                                          "x AS OF VERSION 21",
+		"SELECT median(DISTINCT id) FROM shop.prices AS OF TIMESTAMP '" + time.Now().UTC().Format(time.RFC3339Nano) + "' -- AS OF VERSION": "1.5",
+		"SELECT 'x AS OF VERSION 2' || id FROM shop.prices WHERE id = 1":                                                                   "x AS OF VERSION 21",
 	} {
 		n.wantQuery(statement, want)
 	}
 	for statement, want := range map[string]string{
-		"SELECT median(id) FROM shop.prices AS OF VERSION 99":    "99",
-		"SELECT median(id) FROM shop.price AS OF VERSION 2":      `did you mean "shop.prices"?`,
-		"SELECT median(id) FROM first AS OF VERSION 2":           "is a view",
-		"SELECT median(id) FROM shop.prices AS OF VERSION 'two'": "not a valid table version",
+		"SELECT mode(id) FROM shop.prices AS OF VERSION 99":    "99",
+		"SELECT mode(id) FROM shop.price AS OF VERSION 2":      `did you mean "shop.prices"?`,
+		"SELECT mode(id) FROM first AS OF VERSION 2":           "is a view",
+		"SELECT mode(id) FROM shop.prices AS OF VERSION 'two'": "not a valid table version",
 	} {
 		if r := n.try("query", statement); r.status == 0 || !strings.Contains(r.err, want) {
 			t.Errorf("%s: status %d, %s; want an error with %q", statement, r.status, r.err, want)

@@ -131,8 +131,8 @@ func isConst(n Node) bool {
 	return ok
 }
 
-// isNull reports whether n is a null constant of any type.
-func isNull(n Node) bool {
+// IsNull reports whether n is a null constant of any type.
+func IsNull(n Node) bool {
 	c, ok := n.(*ConstNode)
 	return ok && c.V.Null(0)
 }
@@ -165,7 +165,7 @@ func (b *Binder) explicitCast(e *expr.Expr) (Node, error) {
 func (b *Binder) Cast(x Node, t arrow.DataType) (Node, error) {
 	c, constant := x.(*ConstNode)
 	switch {
-	case isNull(x) && (FamilyOf(t) != Opaque || t.ID() == x.Typ().ID()):
+	case IsNull(x) && (FamilyOf(t) != Opaque || t.ID() == x.Typ().ID()):
 		return nullOf(t), nil
 	case sameType(x.Typ(), t) && constant:
 		return &ConstNode{V: c.V}, nil

@@ -93,7 +93,7 @@ func (b *Binder) Fraction(e *expr.Expr) (*big.Rat, error) {
 
 	var fraction *big.Rat
 	switch c, ok := n.(*ConstNode); {
-	case !ok || isNull(n):
+	case !ok || IsNull(n):
 	case isExact(n.Typ()):
 		fraction = new(big.Rat).SetFrac(unscaledAt(c.V), Pow10[ScaleOf(n.Typ())].BigInt())
 	case n.Typ().ID() == arrow.FLOAT64 && e.Op == expr.QuantileCont:

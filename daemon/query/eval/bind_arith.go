@@ -29,7 +29,7 @@ func (b *Binder) arithmetic(e *expr.Expr) (Node, error) {
 			WithHint("cast the operands, as in CAST(x AS INTEGER)")
 	case isDecimal(t) && slices.ContainsFunc(args, isUntypedNull): // DuckDB derives no decimal type from an untyped NULL
 		return null, nil
-	case slices.ContainsFunc(args, isNull):
+	case slices.ContainsFunc(args, IsNull):
 		return nullOf(t), nil
 	case FamilyOf(x.Typ()) == Numbers && FamilyOf(y.Typ()) == Numbers && castsOperands(e.Op, t, x, y):
 		args, err = b.castAll(args, t)
@@ -123,7 +123,7 @@ func (b *Binder) sign(e *expr.Expr) (Node, error) {
 		return nullOf(bigint), nil
 	case e.Op == expr.Pos:
 		return b.Cast(x, t)
-	case isNull(x):
+	case IsNull(x):
 		return nullOf(t), nil
 	case e.Op == expr.Neg && isSmallestInteger(x):
 		x, err = b.Cast(x, signedOf[2*bitsOf(t)])

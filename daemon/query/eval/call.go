@@ -84,14 +84,15 @@ type funcNode struct {
 	apply   func(x, out *Vec, live Bits) error
 	mayFail bool
 	drift   *drift // nil: the function cannot prune
-	bytes   int64  // see textBytes; 0: a result is no longer than x
+	grain   grain
+	bytes   int64 // see textBytes; 0: a result is no longer than x
 }
 
 func (f *funcNode) Typ() arrow.DataType { return f.t }
 
 func (f *funcNode) Eval(b *Batch, live Bits) (*Vec, error) {
-	if values, codes := PerDictionaryValue(f, b); values != nil {
-		return values.Pick(codes), nil
+	if v := lookUp(f, b); v != nil {
+		return v, nil
 	}
 
 	x, err := f.x.Eval(b, live)
@@ -113,6 +114,12 @@ type callNode struct {
 func (c *callNode) Typ() arrow.DataType { return c.t }
 
 func (c *callNode) Eval(b *Batch, live Bits) (_ *Vec, err error) {
+	if c.bytes > 0 { // other calls are no slower than a lookup
+		if v := lookUp(c, b); v != nil {
+			return v, nil
+		}
+	}
+
 	args := make([]*Vec, len(c.args))
 	for i, n := range c.args {
 		args[i], err = n.Eval(b, live)
@@ -125,7 +132,14 @@ func (c *callNode) Eval(b *Batch, live Bits) (_ *Vec, err error) {
 
 // infallible returns the node of a function that cannot fail.
 func (b *Binder) infallible(x Node, t arrow.DataType, apply func(x, out *Vec)) (Node, error) {
-	return b.fold(&funcNode{x: x, t: t, apply: func(x, out *Vec, _ Bits) error { apply(x, out); return nil }})
+	return b.fold(&funcNode{x: x, t: t, apply: neverFailing(apply)})
+}
+
+func neverFailing(apply func(x, out *Vec)) func(x, out *Vec, live Bits) error {
+	return func(x, out *Vec, _ Bits) error {
+		apply(x, out)
+		return nil
+	}
 }
 
 // textArgument binds argument i of a call, which must be a string constant.
@@ -134,7 +148,7 @@ func (b *Binder) textArgument(e *expr.Expr, i int) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case !isConst(n) || isNull(n) || n.Typ().ID() != arrow.STRING:
+	case !isConst(n) || IsNull(n) || n.Typ().ID() != arrow.STRING:
 		return "", unsupported(e, "needs a string constant as argument %d", i+1)
 	}
 	return n.(*ConstNode).V.Strs[0], nil
@@ -146,7 +160,7 @@ func (b *Binder) intArgument(e *expr.Expr, i int, t arrow.DataType, lo, hi int64
 	if err != nil {
 		return 0, err
 	}
-	if c, ok := n.(*ConstNode); ok && !isNull(n) && arrow.IsSignedInteger(n.Typ().ID()) && holds(t, n.Typ()) && within(c.V.Ints, lo, hi) {
+	if c, ok := n.(*ConstNode); ok && !IsNull(n) && arrow.IsSignedInteger(n.Typ().ID()) && holds(t, n.Typ()) && within(c.V.Ints, lo, hi) {
 		return int(c.V.Ints[0]), nil
 	}
 	return 0, unsupported(e, "needs a constant of type %s from %d to %d as argument %d", TypeText(t), lo, hi, i+1)

@@ -22,8 +22,10 @@ func (c *CmpNode) Typ() arrow.DataType { return arrow.FixedWidthTypes.Boolean }
 
 // Eval implements Node.
 func (c *CmpNode) Eval(b *Batch, live Bits) (*Vec, error) {
-	if values, codes := PerDictionaryValue(c, b); values != nil {
-		return values.Pick(codes), nil
+	if PhysicalOf(c.X.Typ()) == PhysicalStr {
+		if v := lookUp(c, b); v != nil {
+			return v, nil
+		}
 	}
 
 	x, y, err := evalPair(c.X, c.Y, b, live)

@@ -22,7 +22,7 @@ func (b *Binder) bindCoalesce(e *expr.Expr) (Node, error) {
 
 	n := values[len(values)-1]
 	for _, x := range slices.Backward(values[:len(values)-1]) {
-		if !isNull(x) {
+		if !IsNull(x) {
 			n, _ = b.fold(&coalesceNode{x, n}) // choosing between constants cannot fail
 		}
 	}
@@ -172,32 +172,53 @@ func chooseOf[T any](first Bits, x, y []T, xs, ys, n int) []T {
 	return out
 }
 
+// Choice returns the parts of CASE WHEN condition THEN x ELSE y END. condition is nil for other expressions.
+func Choice(n Node) (condition, x, y Node) {
+	if choice, ok := n.(*ifNode); ok {
+		return choice.cond, choice.x, choice.y
+	}
+	return nil, nil, nil
+}
+
+// ConstantBranches returns the conditions of a CASE whose results are all constants. values has the result of ELSE, and then that of
+// each condition. It is nil for other expressions.
+func ConstantBranches(n Node) (conditions []Node, values *Vec) {
+	var results []Node
+	for branch, ok := n.(*ifNode); ok && isConst(branch.x); branch, ok = n.(*ifNode) {
+		conditions = append(conditions, branch.cond)
+		results = append(results, branch.x)
+		n = branch.y
+	}
+	if conditions == nil || !isConst(n) {
+		return nil, nil
+	}
+
+	column := NewColumnBuilder(n.Typ())
+	for _, result := range slices.Insert(results, 0, n) {
+		column.AppendAt(result.(*ConstNode).V, 0)
+	}
+	return conditions, column.Vec()
+}
+
 // PerBranch evaluates a CASE whose results are all constants. Row i of b has the result values[codes[i]]. values is nil for other
 // expressions.
 func PerBranch(n Node, b *Batch) (values *Vec, codes []int32, err error) {
-	var branches []*ifNode
-	for branch, ok := n.(*ifNode); ok && isConst(branch.x); branch, ok = n.(*ifNode) {
-		branches = append(branches, branch)
-		n = branch.y
-	}
-	if len(branches) == 0 || !isConst(n) {
+	conditions, values := ConstantBranches(n)
+	if values == nil {
 		return nil, nil, nil
 	}
 
-	results := NewColumnBuilder(n.Typ())
-	results.AppendAt(n.(*ConstNode).V, 0) // ELSE has the code 0
 	codes = make([]int32, b.N)
 	undecided := allBits(b.N)
-	for i, branch := range branches {
-		condition, err := branch.cond.Eval(b, undecided)
+	for i, condition := range conditions {
+		v, err := condition.Eval(b, undecided)
 		if err != nil {
 			return nil, nil, err
 		}
-		for row := range Intersect(undecided, condition.Truth()).All {
+		for row := range Intersect(undecided, v.Truth()).All {
 			codes[row] = int32(i + 1)
 		}
-		undecided = minus(undecided, condition.Truth(), b.N)
-		results.AppendAt(branch.x.(*ConstNode).V, 0)
+		undecided = minus(undecided, v.Truth(), b.N)
 	}
-	return results.Vec(), codes, nil
+	return values, codes, nil
 }

@@ -52,7 +52,7 @@ func (b *Binder) datePart(e *expr.Expr) (Node, error) {
 
 	zone := time.UTC
 	switch {
-	case isNull(x): // the type of EXTRACT differs then
+	case IsNull(x): // the type of EXTRACT differs then
 		return nil, unsupported(e, "does not support a null constant here")
 	case FamilyOf(t) == Times:
 		part.of = func(hours int64) int64 { return hours } // up to 24
@@ -68,10 +68,10 @@ func (b *Binder) datePart(e *expr.Expr) (Node, error) {
 		}
 	}
 
-	return b.infallible(x, bigint, func(x, out *Vec) {
+	return b.fold(&funcNode{x: x, t: bigint, grain: grainOver(x, part.seconds, zone), apply: neverFailing(func(x, out *Vec) {
 		out.Valid = finiteRows(x)
 		out.Ints = convertByTable(periodsOf(x, part.seconds, zone), part.of)
-	})
+	})})
 }
 
 // periodsOf returns the whole periods of the given number of seconds since 1970, in local time.

@@ -26,7 +26,7 @@ func (b *Binder) notDistinct(e *expr.Expr) (Node, error) {
 	y := args[1]
 	_, isColumn := x.(*ColNode)
 	switch {
-	case isNull(y):
+	case IsNull(y):
 		return b.fold(&nullNode{x})
 	case isColumn && isConst(y):
 		return &AllNode{[]Node{b.compare(expr.Eq, x, y), &notNode{&nullNode{x}}}}, nil
@@ -53,7 +53,7 @@ func (b *Binder) greatestOrLeast(e *expr.Expr) (Node, error) {
 		return nil, err
 	}
 	t := args[0].Typ()
-	if FamilyOf(t) == Opaque || !slices.ContainsFunc(args, func(n Node) bool { return !isNull(n) }) {
+	if FamilyOf(t) == Opaque || !slices.ContainsFunc(args, func(n Node) bool { return !IsNull(n) }) {
 		return nil, unsupported(e, "does not support these arguments")
 	}
 

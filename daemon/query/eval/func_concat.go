@@ -111,8 +111,8 @@ func (b *Binder) replace(e *expr.Expr, x Node) (Node, error) {
 	}
 
 	bytes := textBytes(x) * int64(max(len(from), len(to))) / int64(len(from))
-	return b.lengthening(e, &funcNode{x: x, t: varchar, bytes: bytes, apply: func(x, out *Vec, _ Bits) error {
+	apply := neverFailing(func(x, out *Vec) {
 		out.Strs = Convert(x.Strs, func(s string) string { return strings.ReplaceAll(s, from, to) })
-		return nil
-	}})
+	})
+	return b.lengthening(e, &funcNode{x: x, t: varchar, apply: apply, bytes: bytes})
 }

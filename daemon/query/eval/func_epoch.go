@@ -2,6 +2,7 @@ package eval
 
 import (
 	"math"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
@@ -30,6 +31,24 @@ func (b *Binder) epoch(e *expr.Expr) (Node, error) {
 			out.Floats = Convert(x.Ints, func(v int64) float64 { return float64(v) / microsPerSecond })
 		}
 	})
+}
+
+// epochGrain returns the grain of floor(x), if x is epoch(ts) divided by a whole number. Grafana sends this form of time buckets.
+func epochGrain(x Node) grain {
+	quotient, ok := x.(*ArithNode)
+	if !ok || quotient.Op != expr.Div || quotient.e.Args[0].Op != expr.Call || quotient.e.Args[0].Name != "epoch" {
+		return grain{}
+	}
+	epoch, ok := quotient.X.(*funcNode)
+	if !ok || !isConst(quotient.Y) {
+		return grain{}
+	}
+
+	seconds := quotient.Y.(*ConstNode).V.Floats[0]
+	if seconds < 1 || seconds > math.MaxInt32 || seconds != math.Floor(seconds) {
+		return grain{}
+	}
+	return grainOver(epoch.x, int64(seconds), time.UTC)
 }
 
 // toTimestamp binds to_timestamp(seconds).

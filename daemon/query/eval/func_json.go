@@ -98,7 +98,7 @@ func (b *Binder) jsonText(e, document *expr.Expr, scanner jsonScanner, format fu
 	if err != nil {
 		return nil, err
 	}
-	if isNull(x) || x.Typ().ID() != arrow.STRING && !schema.IsJSON(x.Typ()) {
+	if IsNull(x) || x.Typ().ID() != arrow.STRING && !schema.IsJSON(x.Typ()) {
 		return nil, unsupported(e, "needs a VARCHAR or JSON value")
 	}
 

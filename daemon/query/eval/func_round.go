@@ -16,7 +16,7 @@ func (b *Binder) numberArgument(e *expr.Expr) (Node, error) {
 		return nil, err
 	case FamilyOf(x.Typ()) != Numbers:
 		return nil, wrongArgument(e, x.Typ(), "a number", "DOUBLE")
-	case isNull(x) || arrow.IsUnsignedInteger(x.Typ().ID()):
+	case IsNull(x) || arrow.IsUnsignedInteger(x.Typ().ID()):
 		return nil, unsupported(e, "does not support a null constant or an unsigned integer here")
 	}
 	return x, nil
@@ -74,7 +74,11 @@ func (b *Binder) floorOrCeil(e *expr.Expr) (Node, error) {
 	case IsInteger(t):
 		return b.Cast(x, double)
 	case !isDecimal(t) && e.Name == "floor":
-		return b.floatFunction(x, math.Floor)
+		n, err := b.floatFunction(x, math.Floor)
+		if f, ok := n.(*funcNode); ok {
+			f.grain = epochGrain(x)
+		}
+		return n, err
 	case !isDecimal(t):
 		return b.floatFunction(x, math.Ceil)
 	}

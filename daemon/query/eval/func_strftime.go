@@ -113,8 +113,6 @@ func (b *Binder) strftime(e *expr.Expr) (Node, error) {
 		return nil, unsupported(e, "does not support this format")
 	}
 
-	return b.lengthening(e, &funcNode{x: x, t: varchar, bytes: maxGrowth * int64(len(text)), apply: func(x, out *Vec, _ Bits) error {
-		out.Strs = format.apply(x, zone)
-		return nil
-	}})
+	apply := neverFailing(func(x, out *Vec) { out.Strs = format.apply(x, zone) })
+	return b.lengthening(e, &funcNode{x: x, t: varchar, apply: apply, grain: grainOver(x, format.seconds, zone), bytes: maxGrowth * int64(len(text))})
 }

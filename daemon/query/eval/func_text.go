@@ -18,7 +18,7 @@ func (b *Binder) textFunction(e *expr.Expr) (Node, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case isNull(x) && len(e.Args) > 1:
+	case IsNull(x) && len(e.Args) > 1:
 		return nil, unsupported(e, "does not support a null constant here")
 	case isUntypedNull(x):
 		x = nullOf(varchar)

@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -38,7 +39,7 @@ func (b *Binder) momentArgument(e *expr.Expr, i int) (Node, *time.Location, erro
 	}
 
 	switch t := x.Typ(); {
-	case FamilyOf(t) != Timestamps || isNanos(t) || isNull(x):
+	case FamilyOf(t) != Timestamps || isNanos(t) || IsNull(x):
 		return nil, nil, unsupported(e, "needs a date, or a timestamp without nanoseconds")
 	case t.ID() == arrow.DATE32:
 		return x, time.UTC, nil
@@ -68,8 +69,8 @@ func (b *Binder) timestampArgument(e *expr.Expr, i int) (Node, *time.Location, e
 type timestampMap func(v int64) (result, from, until int64, ok bool)
 
 // timestampFunction returns the node that applies f to x, once for each run of values with the same result. Infinity is unchanged.
-func (b *Binder) timestampFunction(e *expr.Expr, x Node, moves *drift, f timestampMap) (Node, error) {
-	return b.fold(&funcNode{x: x, t: x.Typ(), mayFail: true, drift: moves, apply: func(x, out *Vec, live Bits) error {
+func (b *Binder) timestampFunction(e *expr.Expr, x Node, moves *drift, g grain, f timestampMap) (Node, error) {
+	return b.fold(&funcNode{x: x, t: x.Typ(), mayFail: true, drift: moves, grain: g, apply: func(x, out *Vec, live Bits) error {
 		out.Ints = make([]int64, len(x.Ints))
 		var result, from, until int64
 		for i, v := range x.Ints {
@@ -148,8 +149,9 @@ func (b *Binder) buckets(e *expr.Expr, x Node, width interval, zone *time.Locati
 		moves = &drift{-longest - microsPerDay, microsPerDay}
 	}
 	keepsOffset := 0 < width.micros && width.micros < timeUnits["hour"].micros || width == timeUnits["hour"] && e.Name == "pg_date_trunc"
+	g := grainOver(x, cmp.Or(width.micros/microsPerSecond, secondsPerDay), zone)
 
-	return b.timestampFunction(e, x, moves, func(v int64) (result, from, until int64, ok bool) {
+	return b.timestampFunction(e, x, moves, g, func(v int64) (result, from, until int64, ok bool) {
 		sec := floorDiv(v, microsPerSecond)
 		offset, since, before := offsetAround(sec, zone)
 		start, end := width.bucketOf(sec + offset)

@@ -84,7 +84,7 @@ func (b *Binder) shift(e *expr.Expr) (_ Node, ok bool, _ error) {
 		least, most := by.span()
 		moves = &drift{least, most}
 	}
-	n, err := b.timestampFunction(e, x, moves, func(v int64) (result, from, until int64, ok bool) {
+	n, err := b.timestampFunction(e, x, moves, grain{}, func(v int64) (result, from, until int64, ok bool) {
 		result, ok = by.addTo(instantIn(micros, v), zone).in(micros)
 		return result, v, v + 1, ok
 	})

@@ -81,7 +81,7 @@ var mirrored = map[expr.Op]expr.Op{
 func (b *Binder) compare(op expr.Op, x, y Node) Node {
 	k, constant := y.(*ConstNode)
 	switch {
-	case isNull(x) || isNull(y):
+	case IsNull(x) || IsNull(y):
 		return nullOf(boolean)
 	case isConst(x) && constant:
 		folded, _ := b.fold(&CmpNode{op, x, y}) // a comparison cannot fail
@@ -163,7 +163,7 @@ func (b *Binder) searchOperands(e *expr.Expr, name string) (x Node, wanted *stri
 	switch {
 	case !isConst(args[1]):
 		return nil, nil, unsupported(e, "needs a string literal as the second operand of %s", name)
-	case isNull(args[0]) || isNull(args[1]):
+	case IsNull(args[0]) || IsNull(args[1]):
 		return nil, nil, nil
 	}
 	return args[0], &args[1].(*ConstNode).V.Strs[0], nil

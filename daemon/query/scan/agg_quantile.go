@@ -25,12 +25,7 @@ func orderedInts(v *eval.Vec) []int64 {
 	case eval.PhysicalOf(v.Typ) == eval.PhysicalInt:
 		return v.Ints
 	case eval.PhysicalOf(v.Typ) == eval.PhysicalFloat:
-		return eval.Convert(v.Floats, func(f float64) int64 {
-			if math.IsNaN(f) {
-				return math.MaxInt64
-			}
-			return flipNegative(int64(math.Float64bits(f)))
-		})
+		return eval.Convert(v.Floats, orderedInt)
 	case v.Small != nil:
 		return v.Small
 	}
@@ -47,6 +42,13 @@ func storeOrderedInts(v *eval.Vec, ints []int64) {
 	default:
 		v.Small = ints
 	}
+}
+
+func orderedInt(f float64) int64 {
+	if math.IsNaN(f) {
+		return math.MaxInt64
+	}
+	return flipNegative(int64(math.Float64bits(f)))
 }
 
 func orderedFloat(v int64) float64 { return math.Float64frombits(uint64(flipNegative(v))) }
@@ -150,25 +152,23 @@ func (s *aggSpec) interpolate(values []int64, i int, weight float64) int64 {
 		hi = nthSmallest(values, i+1)
 	}
 
-	var x, y float64
-	switch physical := eval.PhysicalOf(s.arg.Typ()); {
-	case physical != eval.PhysicalInt && weight == 0:
-		return lo
-	case physical == eval.PhysicalDec:
-		return int64(float64(lo) + float64(float64(hi-lo)*weight))
-	case physical == eval.PhysicalInt:
-		x = float64(lo)
-		y = float64(hi)
-	default:
+	physical := eval.PhysicalOf(s.arg.Typ())
+	x := float64(lo)
+	y := float64(hi)
+	if physical == eval.PhysicalFloat {
 		x = orderedFloat(lo)
 		y = orderedFloat(hi)
 	}
 
-	between := float64(x*(1-weight)) + float64(y*weight) // the conversions prevent fused operations
-	if s.out.ID() == arrow.FLOAT32 {
-		between = float64(float32(x + float64(float64(float32(y-x))*weight)))
+	switch { // DuckDB's formulas, to the last digit
+	case physical != eval.PhysicalInt && weight == 0:
+		return lo
+	case physical == eval.PhysicalDec:
+		return int64(math.FMA(y-x, weight, x))
+	case s.out.ID() == arrow.FLOAT32:
+		return orderedInt(float64(float32(math.FMA(y-x, weight, x))))
 	}
-	return flipNegative(int64(math.Float64bits(between)))
+	return orderedInt(math.FMA(x, 1-weight, y*weight))
 }
 
 // nthSmallest returns the value that sorting would move to index n, by radix selection in linear time. It reorders the values.

@@ -30,6 +30,9 @@ type registers struct {
 	slots  []int   // batch slots of the input columns
 	ops    []intOp // ops[i] computes register len(slots)+i
 	limits []limit
+
+	conditions []conjunction // of CASE and FILTER
+	notNull    []int         // slots in the branches of a CASE; a null there would not make each row null
 }
 
 // limit is the range of the type of a register's expression. Beyond it, the expression is an error.
@@ -40,9 +43,10 @@ type limit struct {
 
 // intOp is one instruction for computing aggregate arguments: an addition or multiplication of integer vectors (registers).
 type intOp struct {
-	kind     intOpKind
-	x, y     int   // references to operands: i for ops[i], ^i for slots[i]; see index
-	by, plus int64 // for affine: x*by + plus
+	kind      intOpKind
+	x, y      int   // references to operands: i for ops[i], ^i for slots[i]; see index
+	by, plus  int64 // for affine: x*by + plus
+	condition int   // for choice: x if this element of conditions is true, else y
 }
 
 type intOpKind uint8
@@ -51,6 +55,8 @@ const (
 	affine intOpKind = iota
 	sum
 	product
+	choice
+	constant // plus
 )
 
 // operand is a compiled subexpression of an aggregate argument: a constant, or the vector register with its unscaled values.
@@ -62,7 +68,7 @@ type operand struct {
 }
 
 // add compiles an aggregate argument into vector instructions. It returns false unless the expression has only integers,
-// decimals, casts, +, - and *.
+// decimals, casts, +, -, * and CASE.
 func (r *registers) add(n eval.Node) (v operand, ok bool) {
 	switch n := n.(type) {
 	case *eval.ColNode:
@@ -73,6 +79,8 @@ func (r *registers) add(n eval.Node) (v operand, ok bool) {
 		v, ok = r.arith(n)
 	case *eval.CastNode:
 		v, ok = r.cast(n)
+	default:
+		v, ok = r.choice(n)
 	}
 
 	if ok {
@@ -80,6 +88,52 @@ func (r *registers) add(n eval.Node) (v operand, ok bool) {
 		r.limits = append(r.limits, limit{v.reg, valueSpan{lo, hi}})
 	}
 	return v, ok
+}
+
+// choice compiles a CASE.
+func (r *registers) choice(n eval.Node) (operand, bool) {
+	condition, then, otherwise := eval.Choice(n)
+	if condition == nil || !fitsRegister(n.Typ()) {
+		return operand{}, false
+	}
+
+	x, okX := r.add(then)
+	y, okY := r.add(otherwise)
+	if !okX || !okY {
+		return operand{}, false
+	}
+	r.notNull = append(r.notNull, valueSlots(n)...)
+	return operand{reg: r.opRegister(intOp{kind: choice, x: r.register(x), y: r.register(y), condition: r.addCondition(condition)}), scale: x.scale}, true
+}
+
+// addCondition returns the index of a new condition.
+func (r *registers) addCondition(n eval.Node) int {
+	r.conditions = append(r.conditions, conjuncts(n, eval.SlotsOf))
+	return len(r.conditions) - 1
+}
+
+// valueSlots returns the columns that n reads outside the conditions of a CASE.
+func valueSlots(n eval.Node) (slots []int) {
+	if col, ok := n.(*eval.ColNode); ok {
+		return []int{col.Slot}
+	}
+	operands := eval.Operands(n)
+	if condition, x, y := eval.Choice(n); condition != nil {
+		operands = []eval.Node{x, y}
+	}
+	for _, o := range operands {
+		slots = append(slots, valueSlots(o)...)
+	}
+	slices.Sort(slots)
+	return slices.Compact(slots)
+}
+
+// register returns the register of an operand, which may be a constant.
+func (r *registers) register(v operand) int {
+	if v.constant {
+		return r.opRegister(intOp{kind: constant, plus: v.literal})
+	}
+	return v.reg
 }
 
 // cast compiles a cast between integers and decimals that does not round.
@@ -219,14 +273,26 @@ func (r *registers) bounds(dst []valueSpan, b *eval.Batch) (_ []valueSpan, ok bo
 		if enc == nil || enc.Ints() == nil {
 			return nil, false
 		}
+		if _, nulls := enc.Validity(); nulls > 0 && slices.Contains(r.notNull, slot) {
+			return nil, false
+		}
 		lo, hi := enc.Ints().Bounds()
 		dst = append(dst, valueSpan{lo, hi})
 	}
 
 	for _, op := range r.ops {
+		if op.kind == constant {
+			dst = append(dst, valueSpan{op.plus, op.plus})
+			continue
+		}
+
 		x := dst[r.index(op.x)]
 		var out valueSpan
 		switch op.kind {
+		case choice:
+			y := dst[r.index(op.y)]
+			out = valueSpan{min(x.lo, y.lo), max(x.hi, y.hi)}
+			ok = true
 		case affine:
 			out, ok = spanProduct(x, valueSpan{op.by, op.by})
 			if ok {
@@ -289,7 +355,7 @@ func (s valueSpan) sumsFit(rows int) bool {
 
 // compute evaluates the aggregate arguments for a block's vector k: it decodes the input columns into regs and runs all
 // operations.
-func (r *registers) compute(regs [][kern.Vector]int64, b *eval.Batch, k int) {
+func (r *registers) compute(regs [][kern.Vector]int64, conditions [][]kern.Mask, b *eval.Batch, k int) {
 	for i, slot := range r.slots {
 		b.Cols[slot].Enc.Ints().ReadVector(&regs[i], k)
 	}
@@ -303,6 +369,13 @@ func (r *registers) compute(regs [][kern.Vector]int64, b *eval.Batch, k int) {
 			kern.Add(dst, x, &regs[r.index(op.y)])
 		case product:
 			kern.Mul(dst, x, &regs[r.index(op.y)])
+		case constant:
+			kern.Affine(dst, dst, 0, op.plus)
+		case choice:
+			*dst = regs[r.index(op.y)]
+			for row := range eval.Bits(conditions[op.condition][k][:]).All {
+				dst[row] = x[row]
+			}
 		}
 	}
 }

@@ -34,12 +34,11 @@ import (
 // its rows, and the kernels run once for each mask. With more codes, the kernels add row by row, by code.
 //
 // This works if keys are dictionaries or integers in a narrow range, and if the aggregates are counts, or sums, minima and
-// maxima of integers and decimals.
+// maxima of integers and decimals. agg_vector_computed.go extends it to computed keys and to conditions.
 
 // vectorAggPlan is the per-query plan of vectorized aggregation.
 type vectorAggPlan struct {
 	registers
-	keys    []*eval.ColNode
 	inputs  []vectorAggInput
 	inputOf []int // by aggregate: its index in inputs; -1: count(*)
 
@@ -55,32 +54,25 @@ type vectorAggInput struct {
 	reg                       int   // as in intOp
 	countOnly                 bool  // count(x): only nulls matter, so there is no register
 	slots                     []int // input columns; if one is null, the expression is null
+	filter                    int   // index of its FILTER in conditions; -1: none
 	wantSum, wantMin, wantMax bool  // the results that the aggregates need
 }
 
-// newVectorAggPlan plans vectorized aggregation. It returns nil unless all GROUP BY keys are plain columns, and all aggregates
-// are counts or operate on integers and decimals.
+// newVectorAggPlan plans vectorized aggregation. It returns nil unless all aggregates are counts or operate on integers and
+// decimals.
 func newVectorAggPlan(p *Plan) *vectorAggPlan {
 	if !p.grouped {
 		return nil
 	}
 
 	t := &vectorAggPlan{anyOrder: sortsGroups(p)}
-	for _, n := range p.keys {
-		key, ok := n.(*eval.ColNode)
-		if !ok {
-			return nil
-		}
-		t.keys = append(t.keys, key)
-	}
-
 	for _, a := range p.aggs {
-		if !t.add(a) || t.len() > maxRegisters {
+		if !t.add(a) || t.len()+len(t.conditions) > maxRegisters {
 			return nil
 		}
 	}
 
-	t.onlySums = len(t.keys) == 0 && len(t.ops) == 0 && !slices.ContainsFunc(t.inputs, func(i vectorAggInput) bool {
+	t.onlySums = len(p.keys) == 0 && len(t.ops) == 0 && len(t.conditions) == 0 && !slices.ContainsFunc(t.inputs, func(i vectorAggInput) bool {
 		return i.countOnly || i.wantMin || i.wantMax
 	})
 	return t
@@ -104,23 +96,13 @@ func (t *vectorAggPlan) add(a *aggSpec) bool {
 		return true
 	}
 
-	if !a.isSimple() {
+	input, ok := t.inputFor(a)
+	if !ok {
 		return false
 	}
 
-	input := vectorAggInput{slots: eval.SlotsOf(a.arg)}
-	if _, isCol := a.arg.(*eval.ColNode); isCol && a.op == expr.Count && !a.distinct {
-		input.countOnly = true
-	} else {
-		v, ok := t.registers.add(a.arg)
-		if !ok || v.constant || a.distinct {
-			return false
-		}
-		input.reg = v.reg
-	}
-
 	at := slices.IndexFunc(t.inputs, func(o vectorAggInput) bool {
-		return o.countOnly == input.countOnly && o.reg == input.reg && slices.Equal(o.slots, input.slots)
+		return o.countOnly == input.countOnly && o.reg == input.reg && o.filter == input.filter && slices.Equal(o.slots, input.slots)
 	})
 
 	if at < 0 {
@@ -142,14 +124,44 @@ func (t *vectorAggPlan) add(a *aggSpec) bool {
 	return true
 }
 
+// inputFor compiles the argument of an aggregate.
+func (t *vectorAggPlan) inputFor(a *aggSpec) (input vectorAggInput, ok bool) {
+	if !a.isSimple() || a.distinct {
+		return input, false
+	}
+
+	arg := a.arg
+	input.filter = -1
+	if condition, x, y := eval.Choice(arg); condition != nil && eval.IsNull(y) {
+		input.filter = t.addCondition(condition)
+		arg = x
+	}
+	input.slots = valueSlots(arg)
+
+	switch arg.(type) {
+	case *eval.ColNode, *eval.ConstNode:
+		if a.op == expr.Count {
+			input.countOnly = true
+			return input, !eval.IsNull(arg)
+		}
+	}
+
+	v, ok := t.registers.add(arg)
+	if ok {
+		input.reg = t.register(v)
+	}
+	return input, ok
+}
+
 // vectorAgg is the vectorized aggregation state for one block. It is reused across blocks.
 type vectorAgg struct {
-	keys      []vectorAggKey
-	codeCount int         // number of possible codes; 1 without keys
-	spans     []valueSpan // value range of each register
-	registers [][kern.Vector]int64
-	states    []vectorAggState // by input
-	rowCounts []int64          // by code: rows that passed
+	keys       []vectorAggKey
+	codeCount  int         // number of possible codes; 1 without keys
+	spans      []valueSpan // value range of each register
+	registers  [][kern.Vector]int64
+	conditions [][]kern.Mask    // the rows of each condition in registers
+	states     []vectorAggState // by input
+	rowCounts  []int64          // by code: rows that passed
 
 	// State of the current vector.
 	rowCodes  [kern.Vector]uint16  // by row: its code
@@ -174,7 +186,7 @@ type vectorAgg struct {
 // vectorAggState holds one aggregate argument's counts, sums, minima and maxima in a block, indexed by the GROUP BY keys'
 // combined code.
 type vectorAggState struct {
-	hasNulls   bool    // in this block
+	hasNulls   bool    // in this block, or the input has a filter
 	counts     []int64 // rows that are not null; only if hasNulls
 	sums       []int64
 	mins, maxs []int64
@@ -194,9 +206,9 @@ const maxPasses = 8
 
 var freeVectorAggs = sync.Pool{New: func() any { return new(vectorAgg) }}
 
-// aggregateVectors runs vectorized aggregation over the block's rows that masks select. It returns nil if the columns'
+// aggregateVectors runs vectorized aggregation over the block's selected rows. It returns nil if the columns'
 // encodings do not allow it.
-func aggregateVectors(p *Plan, b *eval.Batch, masks []kern.Mask) *partial {
+func aggregateVectors(p *Plan, b blockRows) *partial {
 	plan := p.vectorAgg
 	if plan == nil {
 		return nil
@@ -205,47 +217,42 @@ func aggregateVectors(p *Plan, b *eval.Batch, masks []kern.Mask) *partial {
 	t := freeVectorAggs.Get().(*vectorAgg)
 	defer freeVectorAggs.Put(t)
 	defer t.reset()
-	if !t.begin(plan, b) {
+	if !t.begin(p, b) {
 		return nil
 	}
 
-	for k := range masks {
-		if masks[k].Any() {
-			t.addVector(plan, b, &masks[k], k)
+	for k := range b.masks {
+		if b.masks[k].Any() {
+			t.addVector(plan, b.Batch, &b.masks[k], k)
 		}
 	}
 
 	t.splitJoint()
-	return t.finish(p, masks)
+	return t.finish(p, b.masks)
 }
 
 // begin prepares vectorized aggregation for a block. It returns false if the columns' encodings or value ranges do not allow
 // it.
-func (t *vectorAgg) begin(plan *vectorAggPlan, b *eval.Batch) (ok bool) {
-	t.spans, ok = plan.bounds(t.spans[:0], b)
-	if !ok {
+func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
+	plan := p.vectorAgg
+	t.spans, ok = plan.bounds(t.spans[:0], b.Batch)
+	if !ok || !t.beginKeys(p.keyPlans, b) || t.codeCount*len(plan.inputs) > maxStates {
 		return false
 	}
 
-	t.codeCount = 1
-	for _, n := range plan.keys {
-		key, ok := vectorAggKeyOf(&b.Cols[n.Slot])
-		if !ok || t.codeCount*key.size > maxCodes {
+	for _, c := range plan.conditions {
+		masks := b.where(c)
+		if masks == nil {
 			return false
 		}
-		t.keys = append(t.keys, key)
-		t.codeCount *= key.size
-	}
-
-	if t.codeCount*len(plan.inputs) > maxStates {
-		return false
+		t.conditions = append(t.conditions, masks)
 	}
 
 	t.registers = extend(t.registers, plan.len())
 	t.rowCounts = cleared(t.rowCounts, t.codeCount)
 	t.states = extend(t.states, len(plan.inputs))
 	for i := range plan.inputs {
-		if !t.states[i].begin(&plan.inputs[i], b, t.codeCount) || plan.inputs[i].wantSum && !t.span(plan, i).sumsFit(b.N) {
+		if !t.states[i].begin(&plan.inputs[i], b.Batch, t.codeCount) || plan.inputs[i].wantSum && !t.span(plan, i).sumsFit(b.N) {
 			return false
 		}
 	}
@@ -285,7 +292,7 @@ func (t *vectorAgg) span(plan *vectorAggPlan, input int) valueSpan {
 }
 
 func (l *vectorAggState) begin(input *vectorAggInput, b *eval.Batch, codes int) bool {
-	l.hasNulls = false
+	l.hasNulls = input.filter >= 0
 	for _, slot := range input.slots {
 		if b.Cols[slot].Enc == nil {
 			return false
@@ -328,6 +335,7 @@ func (t *vectorAgg) reset() {
 		t.rowKeys[i] = rowKey{numbers: t.rowKeys[i].numbers}
 	}
 	t.keys = t.keys[:0]
+	t.conditions = nil
 	t.splitMask = nil
 }
 
@@ -337,7 +345,7 @@ func (t *vectorAgg) addVector(plan *vectorAggPlan, b *eval.Batch, m *kern.Mask, 
 		return
 	}
 
-	plan.compute(t.registers, b, k)
+	plan.compute(t.registers, t.conditions, b, k)
 	if len(t.keys) > 0 {
 		t.readCodes(k)
 	}
@@ -353,6 +361,9 @@ func (t *vectorAgg) addVector(plan *vectorAggPlan, b *eval.Batch, m *kern.Mask, 
 		rows := m
 		if state.hasNulls {
 			own := *m
+			if input.filter >= 0 {
+				own = t.conditions[input.filter][k]
+			}
 			for _, slot := range input.slots {
 				dropNullsOf(b.Cols[slot].Enc, &own, k)
 			}

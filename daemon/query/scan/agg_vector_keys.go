@@ -20,6 +20,32 @@ type vectorAggKey struct {
 	isDictionary bool // codes belong to a dictionary; otherwise the value is base + code
 	base         int64
 	size         int // number of codes
+
+	computed *computedCodes // instead of the column
+}
+
+// beginKeys prepares the codes of the GROUP BY keys for a block. It returns false if a key has none, or if there are too many.
+func (t *vectorAgg) beginKeys(keys []keyPlan, b blockRows) bool {
+	t.codeCount = 1
+	for i := range keys {
+		key, ok := keys[i].codesIn(b)
+		if !ok || t.codeCount*key.size > maxCodes {
+			return false
+		}
+		t.keys = append(t.keys, key)
+		t.codeCount *= key.size
+	}
+	return true
+}
+
+func (k *keyPlan) codesIn(b blockRows) (_ vectorAggKey, ok bool) {
+	if col, ok := k.node.(*eval.ColNode); ok {
+		return vectorAggKeyOf(&b.Cols[col.Slot])
+	}
+	if c := k.computed(b); c != nil {
+		return vectorAggKey{computed: c, size: c.values.N}, true
+	}
+	return vectorAggKey{}, false
 }
 
 // vectorAggKeyOf returns a GROUP BY column as small integer codes, if it is dictionary-encoded or has a narrow integer range.
@@ -55,6 +81,11 @@ func vectorAggKeyOf(c *eval.Column) (k vectorAggKey, ok bool) {
 
 // read sets dst to the GROUP BY column's codes in vector n. Nulls get the highest code.
 func (k *vectorAggKey) read(dst *[kern.Vector]uint16, n int) {
+	if k.computed != nil {
+		k.computed.read(dst, n)
+		return
+	}
+
 	k.codes.ReadCodes(dst, n, k.base)
 	if !k.hasNulls {
 		return
@@ -135,7 +166,7 @@ func (t *vectorAgg) setGroups(g *groups, codes []int32) {
 	keys := t.rowKeys[:len(t.keys)]
 	for i := range t.keys {
 		key := &t.keys[i]
-		if c := key.column; c.Shared != nil {
+		if c := key.column; c != nil && c.Shared != nil {
 			keys[i] = rowKey{codes: byKey[i], shared: c.Shared, places: c.Numbers, numbers: keys[i].numbers}
 			continue
 		}
@@ -176,6 +207,11 @@ func (t *vectorAgg) splitCodes(codes []int32) [][]int32 {
 
 // valuesOf decodes a GROUP BY column's codes into its values, in v.
 func (k *vectorAggKey) valuesOf(v *eval.Vec, codes []int32) {
+	if k.computed != nil {
+		*v = *k.computed.values.Pick(codes)
+		return
+	}
+
 	ints := v.Ints[:0]
 	*v = eval.Vec{Typ: k.column.Typ, N: len(codes)}
 	if k.isDictionary {

@@ -48,11 +48,14 @@ func vectorAggLake(t testing.TB, rng *rand.Rand, n int) *lake {
 func TestVectorAgg(t *testing.T) {
 	rng := rand.New(rand.NewPCG(11, 1))
 	l := vectorAggLake(t, rng, 1<<16+5000)
-	keys := []string{"tiny", "some", "day", "word", "flag", "runs", "rate"}
+	keys := []string{"tiny", "some", "day", "word", "flag", "runs", "rate",
+		"month(day)", "some % 3", "substr(word, 6, 1)", "CASE WHEN price < 100 THEN 'a' WHEN some > tiny THEN NULL WHEN flag = 'Y' THEN 'a' ELSE 'b' END"}
 	aggs := []string{
 		"count(*)", "count(some)", "count(word)", "sum(some)", "avg(some)", "sum(price)", "min(price)", "max(day)", "min(wide)", "max(wide)", "sum(wide)",
 		"sum(price * rate)", "sum(price * (1 - rate))", "sum(price * (1 - rate) * (1 + rate))", "avg(price)", "sum(some * tiny + 3)", "sum(2 - some)", "max(some - tiny)",
 		"sum(price + some)", "sum(rate - price)", "sum(day - DATE '2020-01-01')", "sum(tiny * 0.25)",
+		"count(*) FILTER (WHERE word LIKE '%1' AND some > 0)", "sum(rate) FILTER (WHERE some < tiny)", "avg(CASE WHEN some > 15 THEN 1 ELSE 0 END)",
+		"min(CASE WHEN flag = 'Y' THEN price WHEN tiny = 1 THEN 2 ELSE -1 * price END)", "sum(CASE WHEN tiny = 0 THEN some ELSE 1 END)",
 	}
 	filters := []string{"", " WHERE tiny > 0", " WHERE price BETWEEN 100 AND 20000.5 AND flag = 'Y'", " WHERE some IS NULL", " WHERE word LIKE '%7' OR some < 0",
 		" WHERE day = DATE '2019-07-01'", " WHERE runs = 3", " WHERE tiny > 100", " WHERE huge > 0"}
@@ -100,6 +103,7 @@ func runBothWays(t *testing.T, l *lake, query string) (with, without []string) {
 		t.Fatalf("%s: %v", query, err)
 	}
 	p.vectorAgg = nil
+	p.keyPlans = []keyPlan{{node: &eval.ConstNode{}}} // a key without codes
 	without, err = rowsOf(p, l)
 	if err != nil {
 		t.Fatalf("%s: %v", query, err)
@@ -134,17 +138,21 @@ func isVectorized(t *testing.T, l *lake, query string) bool {
 func TestVectorAggApplies(t *testing.T) {
 	l := vectorAggLake(t, rand.New(rand.NewPCG(3, 3)), 5000)
 	for query, want := range map[string]bool{
-		"SELECT count(*) FROM t WHERE tiny = 1":                  true,
-		"SELECT flag, sum(price * rate) FROM t GROUP BY flag":    true,
-		"SELECT some, count(*) FROM t GROUP BY some":             true,
-		"SELECT some, runs, count(*) FROM t GROUP BY some, runs": true,
-		"SELECT wide, count(*) FROM t GROUP BY wide":             false, // too far apart
-		"SELECT some, day, count(*) FROM t GROUP BY some, day":   false, // too many
-		"SELECT sum(huge) FROM t":                                false, // could overflow
-		"SELECT sum(wide * wide) FROM t WHERE wide < 2":          false, // could overflow
-		"SELECT sum(f) FROM t":                                   false, // a float
-		"SELECT count(DISTINCT some) FROM t":                     false,
-		"SELECT sum(some / 2) FROM t":                            false,
+		"SELECT count(*) FROM t WHERE tiny = 1":                                                  true,
+		"SELECT flag, sum(price * rate) FROM t GROUP BY flag":                                    true,
+		"SELECT some, count(*) FROM t GROUP BY some":                                             true,
+		"SELECT some, runs, count(*) FROM t GROUP BY some, runs":                                 true,
+		"SELECT wide, count(*) FROM t GROUP BY wide":                                             false, // too far apart
+		"SELECT some, day, count(*) FROM t GROUP BY some, day":                                   false, // too many
+		"SELECT sum(huge) FROM t":                                                                false, // could overflow
+		"SELECT sum(wide * wide) FROM t WHERE wide < 2":                                          false, // could overflow
+		"SELECT sum(f) FROM t":                                                                   false, // a float
+		"SELECT count(DISTINCT some) FROM t":                                                     false,
+		"SELECT year(day), lower(word), count(*) FILTER (WHERE some > 0) FROM t GROUP BY 1, 2":   true,
+		"SELECT CASE WHEN price > 5 THEN 'a' END, sum(if(some > 0, price, 0)) FROM t GROUP BY 1": true,
+		"SELECT 10 // tiny, count(*) FROM t WHERE tiny > 0 GROUP BY 1":                           false, // fails for an excluded row
+		"SELECT sum(if(tiny > 0, some, 0)) FROM t":                                               false, // a branch has nulls
+		"SELECT sum(some / 2) FROM t":                                                            false,
 	} {
 		if got := isVectorized(t, l, query); got != want {
 			t.Errorf("%s: vectorized: %v; want %v", query, got, want)

@@ -210,7 +210,6 @@ func (p *Plan) workGrouped(ctx context.Context, t task, kept *keptPartials) (*bl
 		return part.asResult(), nil
 	}
 
-	s.materialize()
 	taken := kept.take()
 	part := taken.part
 	ids, err := p.groupsOf(part, s)
@@ -242,18 +241,18 @@ func (p *Plan) aggregateMasks(s *selection) *partial {
 	if p.vectorAgg == nil || s.Rows != nil {
 		return nil
 	}
-	masks := s.masks
-	if masks == nil {
-		masks = s.scratch.allMasks(s.N)
-	}
-	return aggregateVectors(p, s.Batch, masks)
+	return aggregateVectors(p, s.blockRows())
 }
 
 // groupsOf returns each selected row's group number, and adds groups for new keys. Without GROUP BY it returns nil: all rows
-// are in group 0.
-func (p *Plan) groupsOf(part *partial, s *selection) ([]int32, error) {
-	if len(p.keys) == 0 {
-		return nil, nil
+// are in group 0. It materializes the selection.
+func (p *Plan) groupsOf(part *partial, s *selection) (ids []int32, _ error) {
+	if len(p.keys) > 0 && s.Rows == nil {
+		ids = codedGroups(p, part.groups, s.blockRows())
+	}
+	s.materialize()
+	if len(p.keys) == 0 || ids != nil {
+		return ids, nil
 	}
 
 	if p.keyPacker.fits() {

@@ -366,6 +366,7 @@ func (c *compiler) output(b *eval.Binder) error {
 	}
 
 	if c.p.grouped {
+		c.p.keyPlans = eval.Convert(c.p.keys, newKeyPlan)
 		c.p.keyPacker = newKeyPacker(c.p)
 		c.p.vectorAgg = newVectorAggPlan(c.p)
 	} else {

@@ -48,6 +48,7 @@ var farQueries = []string{
 	`SELECT id % 9000, count(*), sum(id), avg(id), min(s), max(id), count(DISTINCT s) FROM t GROUP BY id % 9000`,
 	`SELECT s, count(DISTINCT id) AS ids, sum(CAST(id AS DOUBLE)) FROM t GROUP BY s HAVING ids > 2 ORDER BY ids DESC LIMIT 50`,
 	`SELECT count(DISTINCT id), count(DISTINCT s), sum(id), min(s) FROM t WHERE id % 5 = 0`,
+	`SELECT id % 3, median(id), quantile_disc(id, 0.9), approx_count_distinct(s), arg_max(s, id), round(stddev(id), 3) FROM t WHERE id % 4 = 0 GROUP BY 1`,
 }
 
 // TestExchangeFaults lets a node fail at each frame of each result. The rows must be the same,

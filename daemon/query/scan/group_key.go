@@ -49,8 +49,10 @@ func computedKey(n eval.Node, s *selection) (k rowKey, err error) {
 	var values *eval.Vec
 	var codes []int32
 	if eval.PhysicalOf(n.Typ()) == eval.PhysicalStr {
-		values, codes = eval.PerDictionaryValue(n, s.Batch)
-		if values == nil {
+		if table := eval.Tabulate(n, s.Batch, s.N/2); table != nil {
+			values = table.Values
+			codes = table.Entries(s.Batch)
+		} else {
 			values, codes, err = eval.PerBranch(n, s.Batch)
 		}
 	}

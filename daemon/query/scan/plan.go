@@ -105,6 +105,7 @@ type Plan struct {
 
 	grouped   bool
 	keys      []eval.Node // GROUP BY, over the inputs
+	keyPlans  []keyPlan   // by key
 	keyPacker *keyPacker  // nil without GROUP BY keys
 	aggs      []*aggSpec
 	vectorAgg *vectorAggPlan // see agg_vector.go; nil: not possible

@@ -40,6 +40,14 @@ func (s *selection) atMost(limit int64) bool {
 	return left > 0 && limit > 0
 }
 
+// blockRows returns a selection that is not materialized.
+func (s *selection) blockRows() blockRows {
+	if s.masks == nil {
+		return blockRows{s.Batch, s.scratch.allMasks(s.N), s.N}
+	}
+	return blockRows{s.Batch, s.masks, s.left}
+}
+
 // materialize applies the masks, so that the batch holds only the selected rows.
 func (s *selection) materialize() {
 	if masks := s.masks; masks != nil {

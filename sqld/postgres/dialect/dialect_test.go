@@ -44,6 +44,7 @@ var translations = []struct{ text, want string }{
 	{`date_trunc('hour', timezone('CET', t)), 'P1D'::interval`, `pg_date_trunc('hour', timezone(pg_time_zone('CET'), t)), '1 day'::interval`},
 	{`UPDATE t SET a = b::json, c = d::json RETURNING 1 x, e = f::json y`, `UPDATE t SET a = b::json, c = d::json RETURNING 1 x, pg_jsonb_key(e) = pg_jsonb_key(f::json) y`},
 	{`FROM unnest(a, b)`, `FROM (SELECT unnest(a) AS "unnest", unnest(b) AS "unnest")`},
+	{`split_part(s, '/', 2), split_part(s, '', 2), split_part(s, '/', 0)`, `split_part(s, '/', 2), pg_split_part(s, '', 2), pg_split_part(s, '/', 0)`},
 	{`substring(s FROM 2) || substr(s, n, 1) || trim(s)`, `substring(s FROM 2) || pg_substring(s, n, 1) || trim(s, ' ')`},
 	{`SELECT *, t.*, a, t.a, b c, count(*), a::int, 1::int, a + 1, NULL FROM t`,
 		`SELECT *, t.*, a, t.a, b c, count(*) AS "count", a::int AS "a", 1::int AS "int4", a + 1 AS "?column?", NULL AS "?column?" FROM t`},

@@ -68,6 +68,7 @@ func calls(e *editor, i int) {
 		e.err = unsupported("regexp_replace supports only the constant flags g, i and c")
 	case name == "date_trunc" && (strings.EqualFold(first, "century") || strings.EqualFold(first, "millennium")):
 		e.err = unsupported("date_trunc('%s', …) is not supported", first).WithHint("use extract(%s FROM …)", first)
+	case name == "split_part" && len(arguments) == 3 && e.isPlainSplit(arguments[1], arguments[2]):
 	case slices.Contains(macros[name], len(arguments)):
 		e.set(i, "pg_"+name)
 	case name == "substring" || name == "substr":
@@ -85,6 +86,12 @@ func calls(e *editor, i int) {
 	case name == "regexp_matches" && !e.isOneOf(i-1, "where", "and", "or", "not", "when", "on", "having"):
 		e.err = unsupported("regexp_matches is supported only as a condition").WithHint("use substring(text FROM 'pattern') or regexp_extract_all")
 	}
+}
+
+// isPlainSplit reports whether split_part has the same results in DuckDB, so that the node's engine can compute it.
+func (o *outline) isPlainSplit(delimiter, position span) bool {
+	text, isText := o.text(delimiter)
+	return isText && text != "" && !o.isNotPositive(position) && !strings.ContainsAny(o.Tokens[position.start].Text, ".eE")
 }
 
 func (o *outline) hasPortableFlags(s span) bool {
