@@ -182,7 +182,7 @@ func stringsOf(s codec.Strings) []string {
 	return out
 }
 
-// DictionaryOf returns the distinct values of a column in ascending order, and the code of
+// DictionaryOf returns the distinct values of a column, in ascending order unless c.Shared is set, and the code of
 // each row. The codes are nil if the column is not stored as a dictionary.
 func DictionaryOf(c *Column) (values *Vec, codes *codec.Ints) {
 	if CodesOf(c) != nil && c.values == nil {

@@ -16,6 +16,7 @@ type jsonScanner struct {
 
 	text     string
 	at       int
+	escaped  bool   // the last string has an escape sequence
 	failedAt int    // -1: no error
 	closers  []byte // of the open containers in skip; not recursive, because the depth is unlimited
 }
@@ -34,7 +35,8 @@ func (s *jsonScanner) find(document string) (value string, ok bool) {
 	s.at = 0
 	s.failedAt = -1
 	value = s.descend(s.path)
-	if s.peek(); s.at < len(s.text) {
+	s.peek()
+	if s.at < len(s.text) {
 		s.fail()
 	}
 	return value, s.failedAt < 0
@@ -56,7 +58,7 @@ func (s *jsonScanner) descend(path []jsonStep) (found string) {
 		if !more {
 			break
 		}
-		if path[0].matches(i, key) && (!matched || s.lastKey) {
+		if s.selects(path[0], i, key) && (!matched || s.lastKey) {
 			found = s.descend(path[1:])
 			matched = true
 		} else {
@@ -66,12 +68,15 @@ func (s *jsonScanner) descend(path []jsonStep) (found string) {
 	return found
 }
 
-// matches reports whether the step selects element i of a container. key is a quoted string, or "" in an array.
-func (j jsonStep) matches(i int, key string) bool {
-	if key == "" {
-		return i == j.index
+// selects reports whether a step selects element i of a container. key is the string that was just read, or "" in an array.
+func (s *jsonScanner) selects(step jsonStep, i int, key string) bool {
+	switch {
+	case key == "" || step.index != byKey:
+		return key == "" && i == step.index
+	case s.escaped:
+		return unquoteJSON(key) == step.key
 	}
-	return j.index == byKey && unquoteJSON(key) == j.key
+	return key[1:len(key)-1] == step.key
 }
 
 // skip reads a value.
@@ -110,24 +115,31 @@ func (s *jsonScanner) open() (closer byte) {
 	case 'f':
 		s.word("false")
 	default:
-		s.numberOrNull()
+		if !s.integer() {
+			s.numberOrNull()
+		}
 	}
 	return 0
 }
 
 // next reads up to the next value of a container, and returns its quoted key in an object. At the end it reads the closer.
 func (s *jsonScanner) next(closer byte, first bool) (key string, more bool) {
-	separated := first || s.accept(',')
-	switch {
-	case s.accept(closer):
-		return "", false
-	case !separated:
+	c := s.peek()
+	if !first && c == ',' {
+		s.at++
+		c = s.peek()
+	} else if !first && c != closer {
 		s.fail()
-	case closer == '}':
+		return "", false
+	}
+
+	if c == closer {
+		s.at++
+		return "", false
+	}
+	if closer == '}' {
 		key = s.quoted()
-		if !s.accept(':') {
-			s.fail()
-		}
+		s.expect(':')
 	}
 	return key, s.failedAt < 0
 }
@@ -142,12 +154,12 @@ func (s *jsonScanner) peek() byte {
 	return 0
 }
 
-func (s *jsonScanner) accept(c byte) bool {
+func (s *jsonScanner) expect(c byte) {
 	if s.peek() != c {
-		return false
+		s.fail()
+		return
 	}
 	s.at++
-	return true
 }
 
 func (s *jsonScanner) fail() {
@@ -167,14 +179,15 @@ func (s *jsonScanner) word(word string) {
 
 // quoted reads a string, and returns it with its quotes.
 func (s *jsonScanner) quoted() string {
-	if !s.accept('"') {
+	if s.peek() != '"' {
 		s.fail()
 		return ""
 	}
 
 	text := s.text
-	start := s.at - 1
-	for i := s.at; i < len(text) && text[i] >= ' '; i++ {
+	start := s.at
+	s.escaped = false
+	for i := start + 1; i < len(text) && text[i] >= ' '; i++ {
 		switch text[i] {
 		case '"':
 			s.at = i + 1
@@ -186,6 +199,7 @@ func (s *jsonScanner) quoted() string {
 				return ""
 			}
 			i += size - 1
+			s.escaped = true
 		}
 	}
 	s.fail()
@@ -212,7 +226,8 @@ func jsonEscape(text string) (r rune, size int) {
 		return rune(code)
 	}
 
-	switch r = unit(text); {
+	r = unit(text)
+	switch {
 	case utf16.IsSurrogate(r):
 		if pair := utf16.DecodeRune(r, unit(text[unitSize:])); pair > 0xFFFF {
 			return pair, 2 * unitSize
@@ -223,6 +238,20 @@ func jsonEscape(text string) (r rune, size int) {
 		return rune(jsonEscaped[strings.IndexByte(jsonEscapeLetters, text[1])]), 2
 	}
 	return 0, 0
+}
+
+// integer is the fast path for a positive integer. It reads nothing if another value comes next.
+func (s *jsonScanner) integer() bool {
+	text := s.text
+	end := s.at
+	for end < len(text) && text[end]-'0' <= 9 {
+		end++
+	}
+	if end == s.at || end == len(text) || text[s.at] == '0' || text[end] == '.' || text[end]|0x20 == 'e' {
+		return false
+	}
+	s.at = end
+	return true
 }
 
 func (s *jsonScanner) numberOrNull() {

@@ -75,7 +75,14 @@ func (q *quantile) add(groups []int32, n int, v *eval.Vec) {
 	}
 
 	ints := orderedInts(v)
-	each(groups, n, v, func(g int32, i int) { q.values[g] = append(q.values[g], ints[i]) })
+	values := q.values
+	step := v.Step()
+	for i := range n {
+		if !v.Null(i) {
+			own := &values[groupAt(groups, i)]
+			*own = append(*own, ints[i&step])
+		}
+	}
 }
 
 func (q *quantile) merge(into []int32, from aggregate) {
@@ -195,7 +202,8 @@ func nthSmallest(values []int64, n int) int64 {
 		kept := 0
 		for i, v := range values {
 			if digitOf(v) == digit {
-				values[i], values[kept] = values[kept], values[i]
+				values[i] = values[kept]
+				values[kept] = v
 				kept++
 			}
 		}

@@ -13,27 +13,53 @@ import (
 
 // sketches is approx_count_distinct: a HyperLogLog sketch for each group. The hash function, the number of registers and the
 // estimator are DuckDB's, so that the estimate is equal in both engines; see decision 0188.
-type sketches struct{ groups []sketch }
+type sketches struct {
+	groups []sketch
+	held   int64 // bytes of all registers and updates
+}
 
-// sketch holds, for the hashes with the same low bits, the most trailing zeros in their other bits, plus one.
-type sketch [sketchRegisters]uint8
+// ranks are the registers of a sketch. They hold, for the hashes with the same low bits, the most trailing zeros in the other
+// bits, plus one.
+type ranks [sketchRegisters]uint8
+
+// sketch is a list of updates while it is small, so that many small groups need little memory.
+type sketch struct {
+	dense   *ranks
+	updates []uint16 // rank << sketchBits | register
+}
 
 const (
 	sketchBits      = 10
 	sketchRegisters = 1 << sketchBits
 	maxRank         = 64 - sketchBits + 1
+	maxUpdates      = 32
 )
 
-func (s *sketch) add(hash uint64) {
-	register := &s[hash%sketchRegisters]
-	*register = max(*register, uint8(bits.TrailingZeros64(hash>>sketchBits|1<<(maxRank-1))+1))
+func updateOf(hash uint64) uint16 {
+	rank := bits.TrailingZeros64(hash>>sketchBits|1<<(maxRank-1)) + 1
+	return uint16(rank<<sketchBits) | uint16(hash%sketchRegisters)
+}
+
+func (r *ranks) update(u uint16) {
+	r[u%sketchRegisters] = max(r[u%sketchRegisters], uint8(u>>sketchBits))
+}
+
+// registers returns a copy of the sketch's registers.
+func (s sketch) registers() (r ranks) {
+	if s.dense != nil {
+		return *s.dense
+	}
+	for _, u := range s.updates {
+		r.update(u)
+	}
+	return r
 }
 
 // estimate is the improved estimator in Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017. It
 // omits the correction for saturated registers, which matters only near 2^64 values.
-func (s *sketch) estimate() int64 {
-	var counts [256]float64
-	for _, rank := range s {
+func (r *ranks) estimate() int64 {
+	var counts [256]int
+	for _, rank := range r {
 		counts[rank]++
 	}
 	if counts[0] == sketchRegisters {
@@ -42,10 +68,10 @@ func (s *sketch) estimate() int64 {
 
 	sum := 0.0
 	for rank := maxRank - 1; rank > 0; rank-- {
-		sum = (sum + counts[rank]) / 2
+		sum = (sum + float64(counts[rank])) / 2
 	}
 
-	empty := counts[0] / sketchRegisters
+	empty := float64(counts[0]) / sketchRegisters
 	sigma := empty
 	for weight := 1.0; empty > 0; weight *= 2 {
 		empty *= empty
@@ -55,18 +81,55 @@ func (s *sketch) estimate() int64 {
 }
 
 func (s *sketches) grow(n int)   { s.groups = extend(s.groups, n) }
-func (s *sketches) Bytes() int64 { return sketchRegisters * int64(cap(s.groups)) }
+func (s *sketches) Bytes() int64 { return 32*int64(len(s.groups)) + s.held }
+
+func (s *sketches) update(g int32, u uint16) {
+	own := &s.groups[g]
+	switch {
+	case own.dense != nil:
+		own.dense.update(u)
+	case len(own.updates) < maxUpdates:
+		own.updates = append(own.updates, u)
+		s.held += 4 // with spare capacity
+	default:
+		s.densify(g).update(u)
+	}
+}
+
+// densify returns the registers of group g, which it allocates if needed.
+func (s *sketches) densify(g int32) *ranks {
+	own := &s.groups[g]
+	if own.dense == nil {
+		s.held += sketchRegisters - 4*int64(len(own.updates))
+		*own = sketch{dense: new(own.registers())}
+	}
+	return own.dense
+}
 
 func (s *sketches) add(groups []int32, n int, v *eval.Vec) {
 	hash := hasherOf(v)
-	each(groups, n, v, func(g int32, i int) { s.groups[g].add(hash(i)) })
+	if ints := wholeInts(v); ints != nil {
+		for i, x := range ints {
+			if g := groupAt(groups, i); i == 0 || x != ints[i-1] || g != groupAt(groups, i-1) { // once per run
+				s.update(g, updateOf(hash(i)))
+			}
+		}
+		return
+	}
+	each(groups, n, v, func(g int32, i int) { s.update(g, updateOf(hash(i))) })
 }
 
 func (s *sketches) merge(into []int32, from aggregate) {
-	others := from.(*sketches).groups
-	for i := range others {
-		own := &s.groups[groupAt(into, i)]
-		for r, rank := range &others[i] {
+	for i, other := range from.(*sketches).groups {
+		g := groupAt(into, i)
+		for _, u := range other.updates {
+			s.update(g, u)
+		}
+		if other.dense == nil {
+			continue
+		}
+		own := s.densify(g)
+		for r, rank := range other.dense {
 			own[r] = max(own[r], rank)
 		}
 	}
@@ -77,19 +140,29 @@ var sketchType = &arrow.FixedSizeBinaryType{ByteWidth: sketchRegisters}
 func (s *sketches) columns() []arrow.DataType { return []arrow.DataType{sketchType} }
 
 func (s *sketches) save(from, to int) ([]arrow.Array, error) {
-	v := &eval.Vec{Typ: sketchType, N: to - from, Strs: eval.Convert(s.groups[from:to], func(s sketch) string { return string(s[:]) })}
+	v := &eval.Vec{Typ: sketchType, N: to - from, Strs: eval.Convert(s.groups[from:to], func(s sketch) string {
+		r := s.registers()
+		return string(r[:])
+	})}
 	return []arrow.Array{v.Array()}, nil
 }
 
 func (s *sketches) load(columns []arrow.Array) {
 	s.grow(columns[0].Len())
 	for g, registers := range eval.VecOf(columns[0]).Strs {
-		copy(s.groups[g][:], registers)
+		for register, rank := range []byte(registers) {
+			if rank > 0 {
+				s.update(int32(g), uint16(rank)<<sketchBits|uint16(register))
+			}
+		}
 	}
 }
 
 func (s *sketches) result() (*eval.Vec, error) {
-	counts := eval.Convert(s.groups, func(s sketch) int64 { return s.estimate() })
+	counts := eval.Convert(s.groups, func(s sketch) int64 {
+		r := s.registers()
+		return r.estimate()
+	})
 	return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(counts), Ints: counts}, nil
 }
 

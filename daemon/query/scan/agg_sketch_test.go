@@ -49,11 +49,11 @@ func TestHashes(t *testing.T) {
 // TestSketch compares with DuckDB's approx_count_distinct over range(n).
 func TestSketch(t *testing.T) {
 	for n, want := range map[uint64]int64{0: 0, 1: 1, 50: 51, 1000: 978, 20_000: 20_234} {
-		var s sketch
+		var r ranks
 		for i := range n {
-			s.add(mix(i))
+			r.update(updateOf(mix(i)))
 		}
-		if got := s.estimate(); got != want {
+		if got := r.estimate(); got != want {
 			t.Errorf("estimate of %d values: %d; want %d", n, got, want)
 		}
 	}

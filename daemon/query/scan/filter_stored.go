@@ -205,6 +205,9 @@ func (c *conjunct) passing(b *eval.Batch, col *eval.Column) (eval.Bits, bool) {
 	const few = 16 // fewer than 1/16 of the values
 	if col.Shared == nil || col.Distinct < col.Shared.Len()/few {
 		values, _ := eval.DictionaryOf(col)
+		if equal, ok := c.node.(*eval.CmpNode); ok && c.find != nil && col.Shared == nil {
+			return codesEqualTo(values, equal.Y.(*eval.ConstNode).V.Strs[0]), true
+		}
 		return c.tryAll(b, values)
 	}
 	known := c.tried.Load()
@@ -217,6 +220,15 @@ func (c *conjunct) passing(b *eval.Batch, col *eval.Column) (eval.Bits, bool) {
 		return known.passes, known.ok
 	}
 	return eval.Fill(len(col.Numbers), func(i int) bool { return known.passes.Has(int(col.Numbers[i])) }), true
+}
+
+// codesEqualTo returns the set with the code of text in a block's own dictionary, which is sorted.
+func codesEqualTo(dictionary *eval.Vec, text string) eval.Bits {
+	set := eval.NewBits(dictionary.N)
+	if code, found := slices.BinarySearch(dictionary.Strs, text); found {
+		set.Set(code)
+	}
+	return set
 }
 
 // tryAll evaluates a single-column condition on dictionary values, and returns those that pass. It returns false if evaluation
@@ -239,17 +251,26 @@ func (c *conjunct) tryNull(b *eval.Batch, t arrow.DataType) (passes, ok bool) {
 // keepCodes deselects the rows whose dictionary code is not in set. Null rows stay selected only if nullPasses is set.
 func keepCodes(masks []kern.Mask, col *format.Column, codes *codec.Ints, set eval.Bits, nullPasses bool) {
 	if !nullPasses {
-		codes.In(masks, set)
+		keepSet(masks, codes, set)
 		dropNulls(masks, col)
 		return
 	}
 	before := slices.Clone(masks)
-	codes.In(masks, set)
+	keepSet(masks, codes, set)
 	dropNulls(masks, col)
 	for k := range before {
 		onlyNulls(col, &before[k], k)
 	}
 	kern.OrMasks(masks, before)
+}
+
+// keepSet deselects the rows whose code is not in set. A single code is compared without unpacking.
+func keepSet(masks []kern.Mask, codes *codec.Ints, set eval.Bits) {
+	if only := set.Rows(2); len(only) == 1 {
+		codes.Within(masks, int64(only[0]), int64(only[0]))
+		return
+	}
+	codes.In(masks, set)
 }
 
 // dropNulls deselects the rows in which the column is null.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/query/eval"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
@@ -99,10 +98,7 @@ func valueBytes(t arrow.DataType) int64 {
 
 // stateBytes estimates the size of an aggregate's state for one group.
 func stateBytes(a *aggSpec) int64 {
-	switch {
-	case a.op == expr.ApproxCountDistinct:
-		return sketchRegisters
-	case a.distinct:
+	if a.distinct {
 		return 2 * setBytes
 	}
 	return 8 + 2*valueBytes(a.out)
