@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -119,12 +120,14 @@ func fetchCremona(b *bench, _ int64) ([]string, error) {
 		rm -rf unpacked *.deb`)
 }
 
-// retailFiles locates the retail data set, one file per day, beside the repository.
+// sharedData returns the directory of real data sets beside the repository.
+func sharedData() string {
+	return cmp.Or(os.Getenv("TARN_TEST_DATA"), filepath.Join("..", "..", "shared", "data"))
+}
+
+// retailFiles locates the retail data set, one file per day.
 func retailFiles(*bench, int64) ([]string, error) {
-	dir := os.Getenv("TARN_TEST_DATA")
-	if dir == "" {
-		dir = filepath.Join("..", "..", "shared", "data")
-	}
+	dir := sharedData()
 	files, err := filepath.Glob(filepath.Join(dir, "retail", "by-day", "*.csv"))
 	if err == nil && len(files) == 0 {
 		err = fmt.Errorf("no files in %s (TARN_TEST_DATA names another folder)", filepath.Join(dir, "retail", "by-day"))
@@ -205,16 +208,9 @@ func (d dataSet) batches(ctx context.Context, files []string, want *schema.Schem
 
 // fillDuck writes DuckDB's database and its zstd Parquet of the same rows.
 func (d dataSet) fillDuck(files []string, db, parquet string, threads int) error {
-	for _, f := range []string{db, db + ".wal", parquet} {
-		if err := os.RemoveAll(f); err != nil {
-			return err
-		}
-	}
-	duck, err := engine.OpenDuckDB(db, threads)
-	if err != nil {
+	if err := removeAll(db, db+".wal", parquet); err != nil {
 		return err
 	}
-	defer duck.Close()
 	from := d.duckSource(files)
 	statements := []string{fmt.Sprintf("CREATE TABLE %s AS %s", d.name, from)}
 	for range d.times - 1 {
@@ -222,6 +218,16 @@ func (d dataSet) fillDuck(files []string, db, parquet string, threads int) error
 	}
 	statements = append(statements, "CHECKPOINT",
 		fmt.Sprintf("COPY %s TO '%s' (FORMAT parquet, COMPRESSION zstd)", d.name, parquet))
+	return runDuck(db, threads, statements)
+}
+
+// runDuck runs statements on a DuckDB database file, or in memory for "".
+func runDuck(path string, threads int, statements []string) error {
+	duck, err := engine.OpenDuckDB(path, threads)
+	if err != nil {
+		return err
+	}
+	defer duck.Close()
 	for _, s := range statements {
 		if err := duck.Exec(s); err != nil {
 			return fmt.Errorf("DuckDB: %.200s: %w", s, err)

@@ -2,7 +2,7 @@
 // threads. The engines are interleaved, so that machine noise affects all of them. A difference between their answers ends the
 // run.
 //
-// It writes one JSON file per workload (a work); ./report generates docs/internals/benchmarks.md from these files.
+// It writes one JSON file per workload (a work); ./report generates docs/benchmarks.md and docs/internals/benchmarks.md from these files.
 //
 // With -base COMMIT it benchmarks the current build against that baseline, and fails if any workload regresses by more than 10%.
 package main
@@ -41,13 +41,14 @@ type bench struct {
 	duckVersion string
 	locked      *os.File // held to the end
 	ready       map[string]*prepared
+	databases   map[*database]*loadedDatabase
 	run         result.Run
 	failed      []string // works that missed a target
 }
 
 func main() {
 	kind, place := flag.String("engine", "", "run as this engine on -place (internal use)"), flag.String("place", "", "see -engine")
-	b := &bench{ready: map[string]*prepared{}}
+	b := &bench{ready: map[string]*prepared{}, databases: map[*database]*loadedDatabase{}}
 	only := flag.String("work", "", "run only workloads whose name starts with one of these comma-separated prefixes")
 	base := flag.String("base", "", "compare the current binary with that of this `commit`, without peers, and write no results")
 	list := flag.Bool("list", false, "list the workloads and exit")

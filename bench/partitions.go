@@ -12,11 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Result labels for the baselines of a partitioned load.
-const (
-	unpartitioned = "tarn, without partitions"
-	mergeTree     = "clickhouse" // its own storage
-)
+// unpartitioned labels the baseline of a partitioned load.
+const unpartitioned = "tarn, without partitions"
 
 // mostForPartitions is the maximum slowdown of a load into many partitions, relative to an unpartitioned table.
 const mostForPartitions = 1.5
@@ -70,13 +67,13 @@ func (d dataSet) withoutPartitions() dataSet {
 func inTurn(all []*loading) error {
 	for range loadRuns {
 		for _, l := range all {
-			before := endedCPU()
+			before := usedCPU(unix.RUSAGE_CHILDREN)
 			took, err := l.once()
 			if err != nil {
 				return fmt.Errorf("%s: %w", l.figure.Engine, err)
 			}
 			l.figure.Runs = append(l.figure.Runs, took.Seconds())
-			l.cpu = append(l.cpu, (endedCPU() - before).Seconds())
+			l.cpu = append(l.cpu, (usedCPU(unix.RUSAGE_CHILDREN) - before).Seconds())
 		}
 	}
 	for _, l := range all {
@@ -85,10 +82,10 @@ func inTurn(all []*loading) error {
 	return nil
 }
 
-// endedCPU returns the total CPU time of all exited child processes.
-func endedCPU() time.Duration {
+// usedCPU returns the CPU time of this process (RUSAGE_SELF) or of all its exited children (RUSAGE_CHILDREN).
+func usedCPU(who int) time.Duration {
 	var used unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_CHILDREN, &used); err != nil {
+	if err := unix.Getrusage(who, &used); err != nil {
 		return 0
 	}
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
@@ -130,7 +127,7 @@ func (b *bench) loadingDuck(set dataSet, files []string, dir string) *loading {
 }
 
 func (b *bench) startMergeTree(ctx context.Context, dir string) (*engine.Engine, error) {
-	return engine.Start(ctx, engine.ClickHouse, engine.Place{Table: "none", Home: dir, Threads: b.threads, Modules: b.modules})
+	return engine.Start(ctx, engine.MergeTree, engine.Place{Home: filepath.Join(dir, "clickhouse"), Threads: b.threads, Modules: b.modules})
 }
 
 // createMergeTree creates ClickHouse's table for the partitioned load. ClickHouse allows 100 partitions in one INSERT block.
@@ -151,7 +148,7 @@ func (b *bench) loadingMergeTree(click *engine.Engine, file string) *loading {
 		_, _, err = click.Ask("DROP TABLE events SYNC")
 		return took, err
 	}
-	return &loading{figure: result.Figure{Engine: mergeTree}, once: once}
+	return &loading{figure: result.Figure{Engine: string(engine.MergeTree)}, once: once}
 }
 
 func loadPartitionsTrial(set dataSet) func(context.Context, *side) (*trial, error) {

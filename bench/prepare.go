@@ -115,6 +115,15 @@ func there(file string) bool {
 	return err == nil
 }
 
+func removeAll(paths ...string) error {
+	for _, path := range paths {
+		if err := os.RemoveAll(path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // bytesBelow adds up the sizes of the files at or below a path.
 func bytesBelow(path string) (sum int64, err error) {
 	err = filepath.WalkDir(path, func(_ string, d fs.DirEntry, err error) error {

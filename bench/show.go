@@ -20,10 +20,10 @@ func (b *bench) show(r *result.Work) {
 		showCurve(c)
 	}
 	for _, q := range r.Queries {
-		fmt.Printf("  %-20s %10.0f %-5s %8.0f  cost %.2f\n", q.Name, q.Ours, r.Unit, q.Peer, q.Cost())
+		showQuery(q, r.Peers)
 	}
 	for _, t := range r.Targets {
-		fmt.Printf("    against %-22s %7.2f times; target %g%s: %s\n", t.Against, t.Ratio, t.Least, aimText(t.Aim), verdict(t))
+		fmt.Printf("    against %-22s %7.2f times; target %.3g%s: %s\n", t.Against, t.Ratio, t.Least, aimText(t.Aim), verdict(t))
 	}
 	for _, n := range r.Notes {
 		fmt.Printf("    %s\n", n)
@@ -42,6 +42,14 @@ func line(unit string, f result.Figure, peer bool) {
 		cold += fmt.Sprintf(" %6.2f×", f.ColdRatio)
 	}
 	fmt.Printf("  %-20s %10.3f %-5s %8s%s\n", f.Engine, f.Median, unit, ratio, cold)
+}
+
+func showQuery(q result.Query, peers []result.Figure) {
+	fmt.Printf("  %-50s %8.1f", q.Name, q.Ours)
+	for _, p := range peers {
+		fmt.Printf("  %s %7.1f, cost %5.2f", p.Engine, q.Peers[p.Engine], q.Cost(p.Engine))
+	}
+	fmt.Println()
 }
 
 func showCurve(c result.Curve) {

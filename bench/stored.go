@@ -219,13 +219,19 @@ func (d dataSet) ingest(ctx context.Context, b *bench, file, lake string) (time.
 	if d.partitionBy != "" {
 		args = append(args, "--partition-by", d.partitionBy)
 	}
+	start := time.Now()
+	err = b.runTarn(ctx, n, args)
+	return time.Since(start), err
+}
+
+// runTarn runs a tarn command against a node.
+func (b *bench) runTarn(ctx context.Context, n *engine.Node, args []string) error {
 	cmd := exec.CommandContext(ctx, b.bin, args...)
 	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.Addr)
-	start := time.Now()
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return 0, fmt.Errorf("%w: %s", err, out)
+		return fmt.Errorf("%w: %s", err, out)
 	}
-	return time.Since(start), nil
+	return nil
 }
 
 func (d dataSet) copyToParquet(files []string, parquet string, threads int) (time.Duration, error) {

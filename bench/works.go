@@ -85,7 +85,12 @@ func allWorks() []work {
 			work{"compact-" + data, "Bytes stored, profile of the slow tiers", bytesCompact(data), nil})
 	}
 	return append(ws,
-		work{"tpch", "The 22 queries of TPC-H: CPU time of node, tarn-sqld and client together", tpch, nil},
+		work{"dashboard", "Dashboard queries", dashboardSuite.run, nil},
+		work{"tools", "Superset, Metabase, Grafana and dbt", toolsSuite.run, nil},
+		work{"tpch", "TPC-H", tpchSuite.run, nil},
+		work{"ssb", "Star Schema Benchmark", ssbSuite.run, nil},
+		work{"pageviews", "Page views, modelled on ClickBench", pageViewsSuite.run, nil},
+		work{"load-parquet", "Loading Parquet", loadParquet, nil},
 		work{"load", "CSV to durable segments", load(withoutKeys), loadTrial(withoutKeys)},
 		work{"load-keys", "CSV to durable segments, and two lookup keys indexed, which no peer has", load(withKeys), loadTrial(withKeys)},
 		work{"load-partitions", "CSV to durable segments in 80 partitions, rows in any order", loadPartitions(events(false)), loadPartitionsTrial(events(false))},

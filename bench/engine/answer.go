@@ -10,7 +10,7 @@ import (
 )
 
 // Answer holds the rows of one query as normalized text: decimals without trailing zeros, dates as 2006-01-02, timestamps with
-// a space and no zone, and floats prefixed with ~ because they are inexact.
+// a space and no zone, booleans as 0 and 1 like ClickHouse's comparisons, and floats prefixed with ~ because they are inexact.
 type Answer [][]string
 
 const null = "NULL"

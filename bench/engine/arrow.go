@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"fmt"
+	"strings"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/schema"
@@ -28,6 +31,9 @@ func (b *batches) add(batch arrow.RecordBatch) {
 func (b *batches) size() (rows, bytes int64) { return b.rows, b.bytes }
 
 func (b *batches) answer() (Answer, error) {
+	if b.rows > keepRows {
+		return nil, fmt.Errorf("a result of %d rows is too large to compare", b.rows)
+	}
 	out := Answer{}
 	for _, batch := range b.kept {
 		for i := range int(batch.NumRows()) {
@@ -37,9 +43,15 @@ func (b *batches) answer() (Answer, error) {
 			}
 			out = append(out, row)
 		}
-		batch.Release()
 	}
 	return out, nil
+}
+
+// release frees the kept batches. DuckDB's are outside Go's heap.
+func (b *batches) release() {
+	for _, batch := range b.kept {
+		batch.Release()
+	}
 }
 
 func arrowText(a arrow.Array, i int) string {
@@ -47,6 +59,11 @@ func arrowText(a arrow.Array, i int) string {
 		return null
 	}
 	switch a := a.(type) {
+	case *array.Boolean:
+		if a.Value(i) {
+			return "1"
+		}
+		return "0"
 	case *array.Float64:
 		return floatText(a.Value(i))
 	case *array.Float32:
@@ -58,5 +75,5 @@ func arrowText(a arrow.Array, i int) string {
 	case *array.Decimal128, *array.Decimal256:
 		return decimalText(a.ValueStr(i))
 	}
-	return a.ValueStr(i)
+	return strings.Clone(a.ValueStr(i)) // strings point into the batch
 }

@@ -1,13 +1,12 @@
-//go:build cgo
+//go:build cgo && duckdb_arrow
 
 package engine
 
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"fmt"
-	"math/big"
-	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
 )
@@ -77,6 +76,7 @@ func (d *Duck) Answer(ctx context.Context, text string) (Answer, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer rows.release()
 	return rows.answer()
 }
 
@@ -101,61 +101,22 @@ func (d *Duck) close() error {
 	return d.db.Close()
 }
 
-// values is a query result as rows of Go values.
-type values [][]any
-
+// ask fetches the result as Arrow, like Tarn's client, because database/sql would add its own cost for each value.
 func (d *Duck) ask(ctx context.Context, text string) (result, error) {
-	rows, err := d.conn.QueryContext(ctx, text)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	names, err := rows.Columns()
-	if err != nil {
-		return nil, err
-	}
-	var out values
-	for rows.Next() {
-		row, into := make([]any, len(names)), make([]any, len(names))
-		for i := range row {
-			into[i] = &row[i]
+	out := &batches{}
+	return out, d.conn.Raw(func(conn any) error {
+		a, err := duckdb.NewArrowFromConn(conn.(driver.Conn))
+		if err != nil {
+			return err
 		}
-		if err := rows.Scan(into...); err != nil {
-			return nil, err
+		rows, err := a.QueryContext(ctx, text)
+		if err != nil {
+			return err
 		}
-		out = append(out, row)
-	}
-	return out, rows.Err()
-}
-
-func (v values) size() (rows, bytes int64) { return int64(len(v)), 0 }
-
-func (v values) answer() (Answer, error) {
-	out := Answer{}
-	for _, row := range v {
-		cells := make([]string, len(row))
-		for i, c := range row {
-			cells[i] = duckText(c)
+		defer rows.Release()
+		for rows.Next() {
+			out.add(rows.RecordBatch())
 		}
-		out = append(out, cells)
-	}
-	return out, nil
-}
-
-func duckText(v any) string {
-	switch v := v.(type) {
-	case nil:
-		return null
-	case float64:
-		return floatText(v)
-	case float32:
-		return floatText(float64(v))
-	case time.Time:
-		return timeText(v)
-	case duckdb.Decimal:
-		return decimalText(v.String())
-	case *big.Int:
-		return v.String()
-	}
-	return fmt.Sprint(v)
+		return rows.Err()
+	})
 }

@@ -1,4 +1,4 @@
-//go:build !cgo
+//go:build !cgo || !duckdb_arrow
 
 package engine
 
@@ -9,7 +9,7 @@ import (
 
 // errNoDuck is returned by every call in a build without cgo. Comparing two commits needs no DuckDB, and such a build is
 // minutes faster.
-var errNoDuck = errors.New("no DuckDB in this build: build with CGO_ENABLED=1")
+var errNoDuck = errors.New("no DuckDB in this build: build with CGO_ENABLED=1 and -tags duckdb_arrow")
 
 func openDuck(Kind, Place) (executor, error) { return nil, errNoDuck }
 

@@ -1,6 +1,5 @@
 // Package engine runs the engines that the benchmarks compare, each in a process of its own: Tarn in process, Tarn through
-// Flight, DuckDB on its own storage, DuckDB on Parquet, and ClickHouse on the same Parquet. Loads are also measured into tables
-// of ClickHouse's own.
+// Flight, DuckDB on its own storage, DuckDB on Parquet, and ClickHouse on the same Parquet and on MergeTree tables.
 //
 // Separate processes isolate garbage collectors, threads and caches, give each engine its own peak memory, and make a cold run
 // a simple restart. Requests and replies are lines of JSON on standard input and output; an engine measures its own time, from
@@ -34,6 +33,7 @@ const (
 	DuckDB      Kind = "duckdb"      // its own storage
 	DuckParquet Kind = "duckdb-parquet"
 	ClickHouse  Kind = "clickhouse-parquet"
+	MergeTree   Kind = "clickhouse" // its own storage
 )
 
 // Place specifies the data that an engine reads, and its resource limits.
@@ -47,7 +47,7 @@ type Place struct {
 	Uncached bool   `json:"uncached,omitempty"` // disables Tarn's page cache
 	TarnBin  string `json:"tarn_bin"`
 	Modules  string `json:"modules"`        // directory whose node_modules has chdb; empty: none
-	Home     string `json:"home,omitempty"` // directory for ClickHouse's own tables; empty: a temporary one
+	Home     string `json:"home,omitempty"` // directory of ClickHouse's MergeTree tables
 }
 
 // Request is a message to an engine process, sent as one line of JSON.
@@ -117,7 +117,7 @@ func command(ctx context.Context, k Kind, p Place) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	if k == ClickHouse {
+	if k == ClickHouse || k == MergeTree {
 		script := filepath.Join(p.Modules, "bench.mjs")
 		if err := os.WriteFile(script, []byte(chdbScript), 0o644); err != nil {
 			return nil, err

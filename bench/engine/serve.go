@@ -24,6 +24,7 @@ type executor interface {
 type result interface {
 	answer() (Answer, error)
 	size() (rows, bytes int64)
+	release()
 }
 
 // Serve is the main loop of an engine process: it opens the data, and answers requests until standard input ends.
@@ -95,6 +96,7 @@ func handle(ctx context.Context, a executor, line []byte) (out Reply) {
 
 func (out Reply) with(results []result, count bool) Reply {
 	for _, res := range results {
+		defer res.release()
 		rows, bytes := res.size()
 		out.Rows, out.Bytes = out.Rows+rows, out.Bytes+bytes
 		if count {

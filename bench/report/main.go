@@ -1,4 +1,5 @@
-// Command report generates docs/internals/benchmarks.md and its plots from the benchmark results. No number is edited by hand.
+// Command report generates docs/benchmarks.md, docs/internals/benchmarks.md and their plots from the benchmark results.
+// No number is edited by hand.
 package main
 
 import (
@@ -7,13 +8,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/tarnlake/tarn/bench/result"
 )
 
 func main() {
 	why := flag.String("why", "why.json", "`file` with hand-written explanations of missed targets, by workload")
-	in, out := flag.String("in", "results", "`directory` of the results"), flag.String("out", filepath.Join("..", "docs", "internals"), "`directory` for benchmarks.md")
+	in, out := flag.String("in", "results", "`directory` of the results"), flag.String("out", filepath.Join("..", "docs"), "`directory` of the documentation")
 	flag.Parse()
 	if err := run(*in, *out, *why); err != nil {
 		fmt.Fprintln(os.Stderr, "report:", err)
@@ -33,19 +35,27 @@ func run(in, out, why string) error {
 	if err != nil {
 		return err
 	}
-	plots := filepath.Join(out, "benchmarks")
-	if err := os.MkdirAll(plots, 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Join(out, "internals", "benchmarks"), 0o755); err != nil {
 		return err
 	}
-	for name, svg := range map[string]string{"ratios.svg": ratioPlot(works), "bytes.svg": bytesPlot(works), "growth.svg": growthPlot(works)} {
-		if svg == "" {
+
+	forUsers := slices.Collect(filter(works, inOverview))
+	for name, content := range map[string]string{
+		"benchmarks.md":                   overview(forUsers),
+		"benchmarks.svg":                  overviewPlot(forUsers),
+		"internals/benchmarks.md":         page(works, reasons),
+		"internals/benchmarks/ratios.svg": ratioPlot(works),
+		"internals/benchmarks/bytes.svg":  bytesPlot(works),
+		"internals/benchmarks/growth.svg": growthPlot(works),
+	} {
+		if content == "" {
 			continue
 		}
-		if err := os.WriteFile(filepath.Join(plots, name), []byte(svg), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(out, name), []byte(content), 0o644); err != nil {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(out, "benchmarks.md"), []byte(page(works, reasons)), 0o644)
+	return nil
 }
 
 // readReasons reads the explanations for missed targets: a JSON object keyed by "WORK" or "WORK against PEER".

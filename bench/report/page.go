@@ -12,7 +12,9 @@ import (
 // page renders docs/internals/benchmarks.md.
 func page(works []*result.Work, why map[string]string) string {
 	p := &text{}
-	p.line("# Benchmarks")
+	p.line("# Benchmark details")
+	p.line("")
+	p.line("Single workloads and all targets. [Benchmarks](../benchmarks.md) has the overview and the query suites.")
 	p.line("")
 	p.line("This page and its plots are made from `bench/results/*.json` by `bench/report`; `make bench` measures again and writes both. All engines")
 	p.line("run side by side: the same rows, the same number of threads, one after the other in turn within each round, and only after their answers")
@@ -30,14 +32,13 @@ func page(works []*result.Work, why map[string]string) string {
 	misses(p, works, why)
 	cold(p, works, why)
 	times(p, works)
-	suites(p, works)
 	others(p, works)
 	growthSection(p, works)
 	commits(p)
 	p.line("## Workloads")
 	p.line("")
 	for _, w := range works {
-		p.line("- `%s`: %s, %s rows of %s, %d threads.%s%s", w.Name, lower(w.Title), thousands(w.Rows), w.Data, w.Threads, sqlText(w), notes(w))
+		p.line("- `%s`: %s, %s rows of %s, %d threads.%s%s", w.Name, w.Title, thousands(w.Rows), w.Data, w.Threads, sqlText(w), notes(w))
 	}
 	p.line("")
 	p.line("The table *lines* is generated (`generate.Wholesale`, seed 42); *flights* (vega-datasets) and *cremona* (elliptic curves) are fetched from")
@@ -244,26 +245,6 @@ func others(p *text, works []*result.Work) {
 	}
 }
 
-// suites writes a report section for each workload that consists of many queries, such as TPC-H.
-func suites(p *text, works []*result.Work) {
-	for _, w := range works {
-		if len(w.Queries) == 0 {
-			continue
-		}
-		peer := w.Peers[0].Engine
-		p.line("## %s", w.Title)
-		p.line("")
-		p.line("Tarn takes **%s** times the CPU time of %s (geometric mean). Here, **less than 1 means that Tarn is ahead**.", number(w.Mean), peer)
-		p.line("")
-		p.line("| `%s` | Tarn, %s | %s | Tarn / %s |", w.Name, w.Unit, peer, peer)
-		p.line("|---|---:|---:|---:|")
-		for _, q := range w.Queries {
-			p.line("| %s | %s | %s | %s |", q.Name, number(q.Ours), number(q.Peer), number(q.Cost()))
-		}
-		p.line("")
-	}
-}
-
 func isBytes(w *result.Work) bool { return strings.HasPrefix(w.Name, "bytes-") }
 
 func growthSection(p *text, works []*result.Work) {
@@ -292,13 +273,6 @@ func notes(w *result.Work) string {
 		return ""
 	}
 	return " Here: " + strings.Join(w.Notes, "; ") + "."
-}
-
-func lower(s string) string {
-	if strings.HasPrefix(s, "CSV") {
-		return s
-	}
-	return strings.ToLower(s[:1]) + s[1:]
 }
 
 func thousands(n int64) string {

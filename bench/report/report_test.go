@@ -43,7 +43,7 @@ func TestReport(t *testing.T) {
 	if err := run(in, out, why); err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(out, "benchmarks.md"))
+	page, err := os.ReadFile(filepath.Join(out, "internals", "benchmarks.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,32 @@ func TestReport(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"ratios.svg", "bytes.svg", "growth.svg"} {
-		checkSVG(t, filepath.Join(out, "benchmarks", name))
+		checkSVG(t, filepath.Join(out, "internals", "benchmarks", name))
+	}
+	checkSVG(t, filepath.Join(out, "benchmarks.svg"))
+}
+
+func TestOverview(t *testing.T) {
+	duck := []result.Figure{{Engine: "duckdb", Median: 2}}
+	works := []*result.Work{
+		{Title: "Suite", Rows: 9e6, Peers: duck, Queries: []result.Query{
+			{Name: "fast", Ours: 1, Peers: map[string]float64{"duckdb": 8}},
+			{Name: "slow", Ours: 4, Peers: map[string]float64{"duckdb": 2}},
+		}},
+		{Title: "Load", Rows: 9e6, Ours: result.Figure{Median: 3}, Peers: duck},
+	}
+	page := overview(works)
+	for _, want := range []string{
+		"| Suite | 9 M | DuckDB | 0.50× | 1 of 2 | 2.00× (slow) |",
+		"| Load | 9 M | DuckDB | **1.50×, behind** | | |",
+		"| slow | 4.00 | 2.00 | **2.00×, behind** |",
+	} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q:\n%s", want, page)
+		}
+	}
+	if dots := strings.Count(overviewPlot(works), "<circle"); dots != 2 {
+		t.Errorf("the plot has %d dots; want one for each query", dots)
 	}
 }
 

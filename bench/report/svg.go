@@ -16,7 +16,7 @@ type drawing struct {
 
 // colours maps engines to colour-blind-safe colours (Okabe and Ito) that are visible on white and on black.
 var colours = map[string]string{
-	"tarn": "#d55e00", "tarn-flight": "#cc79a7", "duckdb": "#0090d8", "duckdb-parquet": "#009e73", "clickhouse-parquet": "#b8900b",
+	"tarn": "#d55e00", "tarn-flight": "#cc79a7", "duckdb": "#0090d8", "duckdb-parquet": "#009e73", "clickhouse-parquet": "#b8900b", "clickhouse": "#b8900b",
 }
 
 const style = `<style>
@@ -25,9 +25,10 @@ text { font: 13px system-ui, sans-serif; fill: #1f2328 }
 .head { font-weight: 600 }
 .grid { stroke: #8c959f; stroke-opacity: .3 }
 .one { stroke: #59636e; stroke-width: 1.5 }
+.mean { stroke: #1f2328; stroke-width: 3 }
 .miss { fill: #cf222e; font-weight: 600 }
 @media (prefers-color-scheme: dark) {
-  text { fill: #e6edf3 } .dim { fill: #9198a1 } .one { stroke: #9198a1 } .miss { fill: #ff7b72 }
+  text { fill: #e6edf3 } .dim { fill: #9198a1 } .one { stroke: #9198a1 } .mean { stroke: #e6edf3 } .miss { fill: #ff7b72 }
 }
 </style>
 `

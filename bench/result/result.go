@@ -1,10 +1,10 @@
-// Package result defines the benchmark result files: one JSON file per workload, from which docs/internals/benchmarks.md is
-// generated.
+// Package result defines the benchmark result files: one JSON file per workload, from which the benchmark pages are generated.
 package result
 
 import (
 	"cmp"
 	"encoding/json"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,10 +26,11 @@ type Work struct {
 	Targets []Target `json:"targets,omitempty"`
 	Growth  []Curve  `json:"growth,omitempty"`
 	Queries []Query  `json:"queries,omitempty"`
-	Mean    float64  `json:"mean,omitempty"` // geometric mean of the Queries' costs
 	Notes   []string `json:"notes,omitempty"`
 	Order   int      `json:"order"` // among all works
 	Run     Run      `json:"run"`
+
+	Overview bool `json:"overview,omitempty"` // shown in docs/benchmarks.md; the unit must be CPU time
 }
 
 // Figure is one engine's measurement of a workload.
@@ -44,15 +45,33 @@ type Figure struct {
 	ColdRatio float64   `json:"cold_ratio,omitempty"`
 }
 
-// Query has Tarn's and the other engine's median time for one query of a suite such as TPC-H.
+// Query has each engine's median time for one query of a suite such as TPC-H.
 type Query struct {
-	Name string  `json:"query"`
-	Ours float64 `json:"ours"`
-	Peer float64 `json:"peer"`
+	Name  string             `json:"query"`
+	Ours  float64            `json:"ours"`
+	Peers map[string]float64 `json:"peers"` // by engine name
 }
 
-// Cost returns Tarn's time for a query as a multiple of the other engine's time.
-func (q Query) Cost() float64 { return ratio(q.Ours, q.Peer) }
+// Cost returns Tarn's time for a query as a multiple of a peer's time.
+func (q Query) Cost(peer string) float64 { return ratio(q.Ours, q.Peers[peer]) }
+
+// Cost returns Tarn's time as a multiple of a peer's time: for a suite, the geometric mean over its queries.
+func (w *Work) Cost(peer string) float64 {
+	if len(w.Queries) == 0 {
+		f, _ := w.Peer(peer)
+		return ratio(w.Ours.Median, f.Median)
+	}
+	logs := 0.0
+	for _, q := range w.Queries {
+		logs += math.Log(q.Cost(peer))
+	}
+	return math.Exp(logs / float64(len(w.Queries)))
+}
+
+// Worst returns the query with the highest cost relative to a peer. The workload must be a suite.
+func (w *Work) Worst(peer string) Query {
+	return slices.MaxFunc(w.Queries, func(a, b Query) int { return cmp.Compare(a.Cost(peer), b.Cost(peer)) })
+}
 
 // Target is a performance goal and whether it was met.
 type Target struct {
