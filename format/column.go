@@ -20,6 +20,8 @@ type Column struct {
 	bytes []byte
 	kept  *keptPage // nil: there is no cache
 
+	isLookup bool // it was opened for a few rows
+
 	shared *codec.SharedTexts // the column's dictionary, if the page needs it
 }
 
@@ -33,10 +35,25 @@ type opened struct {
 	text   *codec.Text   // strings and bytes
 }
 
-// keptPage is a cached page: its bytes and, if that needs little extra memory, its parsed structure.
+// keptPage is a cached page: its bytes and, if that needs little extra memory or the page is hot, its parsed structure.
 type keptPage struct {
-	bytes  []byte
-	opened atomic.Pointer[opened]
+	bytes   []byte
+	opened  atomic.Pointer[opened]
+	array   atomic.Pointer[arrow.Array] // the values of a hot page whose type has no view
+	lookups atomic.Int32                // that had to parse or decode the page
+}
+
+// A lookup reads at most maxLookupRows of a page. From its hotLookups-th lookup on, a page is hot: the cache also keeps its decoded
+// form, up to maxHotBytes, because some encodings and types can only be decoded as a whole.
+const (
+	maxLookupRows = 64
+	hotLookups    = 3
+	maxHotBytes   = 4 << 20
+)
+
+// isHot reports whether a lookup should cache a decoded form of the page with the given size.
+func (c *Column) isHot(bytes int64) bool {
+	return c.isLookup && c.kept != nil && bytes <= maxHotBytes && c.kept.lookups.Load() >= hotLookups
 }
 
 // Rows returns the number of rows.
@@ -52,12 +69,14 @@ func (c *Column) Validity() (bitmap []byte, nulls int) { return c.valid, c.nulls
 
 // Open parses the page structure. It must be called before Validity, Ints, Floats and Text, and is not safe for concurrent use.
 func (c *Column) Open() error {
+	c.isLookup = false
 	return c.openAnd((*codec.Text).Check)
 }
 
 // OpenFor is like Open, but only for reading the given rows: other rows are not
 // verified, and the column must not be searched.
 func (c *Column) OpenFor(rows []int32) error {
+	c.isLookup = len(rows) > 0 && len(rows) <= maxLookupRows
 	return c.openAnd(func(t *codec.Text) error { return t.CheckRows(rows) })
 }
 
@@ -74,9 +93,12 @@ func (c *Column) openAnd(check func(*codec.Text) error) error {
 // look parses the column's page into c.opened, or reuses the parsed structure from the cache.
 func (c *Column) look() error {
 	if c.kept != nil {
-		if known := c.kept.opened.Load(); known != nil {
+		if known := c.kept.opened.Load(); known != nil && (c.isLookup || known.text == nil || !known.text.IsPartial()) {
 			c.opened = *known
 			return nil
+		}
+		if c.isLookup && c.kept.lookups.Load() < hotLookups {
+			c.kept.lookups.Add(1)
 		}
 	}
 
@@ -106,7 +128,7 @@ const (
 
 // keep stores a page's parsed structure, which took spent bytes, in the page's cache entry, so that later readers skip parsing.
 func (c *Column) keep(spent int64) {
-	if c.kept == nil || spent > int64(len(c.bytes))+openedSpare {
+	if c.kept == nil || spent > int64(len(c.bytes))+openedSpare && !c.isHot(spent) {
 		return
 	}
 	known := c.opened
@@ -125,9 +147,28 @@ func (c *Column) Floats() *codec.Floats { return c.floats }
 // Text returns a searchable view of a string or binary column, and nil for other types.
 func (c *Column) Text() *codec.Text { return c.text }
 
-// Array decodes the column into an array allocated from mem. The caller releases the array.
+// Array decodes the column into an array allocated from mem, or returns the cached array of a hot page. The caller releases the
+// array, and must not change it.
 func (c *Column) Array(mem memory.Allocator) (arrow.Array, error) {
-	return c.r.decodeChecked(mem, c.at, c.shared, c.bytes)
+	if !c.isHot(0) {
+		return c.r.decodeChecked(mem, c.at, c.shared, c.bytes)
+	}
+	if known := c.kept.array.Load(); known != nil {
+		(*known).Retain()
+		return *known, nil
+	}
+
+	a, err := c.r.decodeChecked(Unzeroed, c.at, c.shared, c.bytes)
+	if err != nil {
+		return nil, err
+	}
+	if size := int64(a.Data().SizeInBytes()); c.isHot(size) {
+		a.Retain() // for the cache, before other readers can release it
+		if c.kept.array.CompareAndSwap(nil, &a) {
+			c.r.cache.grow(c.at.off, c.kept, size+openedOverhead)
+		}
+	}
+	return a, nil
 }
 
 // ReadColumns returns the columns of a block for the given fields, in the order
@@ -274,7 +315,7 @@ func (c *Column) view(b []byte, budget int64) (used codec.Set, spent int64, err 
 
 	switch t := c.typ.(type) {
 	case *arrow.StringType, *arrow.BinaryType:
-		c.text, err = d.ViewStrings(rows)
+		c.text, err = c.viewStrings(d, rows)
 	case *arrow.Decimal128Type:
 		c.ints, err = d.ViewNarrow(rows)
 	case *arrow.Float64Type:
@@ -289,6 +330,13 @@ func (c *Column) view(b []byte, budget int64) (used codec.Set, spent int64, err 
 	}
 
 	return d.Used(), budget - d.Left(), d.Done()
+}
+
+func (c *Column) viewStrings(d *codec.Decoder, rows int) (*codec.Text, error) {
+	if c.isLookup {
+		return d.ViewStringsForLookup(rows)
+	}
+	return d.ViewStrings(rows)
 }
 
 func viewInts(d *codec.Decoder, t arrow.FixedWidthDataType, rows int) (*codec.Ints, error) {

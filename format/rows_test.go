@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // TestRowsAlone reads single rows and small sets of them, each from a newly
@@ -61,6 +62,9 @@ func testRowsAlone(t *testing.T, file []byte) (met codec.Set) {
 			if got != nil && !slices.Equal(got, want) {
 				t.Fatalf("column %s, rows %v in %v: got %q; want %q", f.Name, rows, c.at.encodings.List(), got, want)
 			}
+		}
+		if c := column(); c.Open() != nil || c.Text() != nil && c.Text().IsPartial() {
+			t.Fatalf("column %s cannot be searched after lookups", f.Name)
 		}
 	}
 	return met
@@ -155,4 +159,37 @@ func fixedValue(a arrow.Array, i int) string {
 		return fmt.Sprint(int64(word<<shift) >> shift)
 	}
 	return fmt.Sprint(int64(word))
+}
+
+// TestHotPageIsDecodedOnce expects the cache to keep and account for the values of a page without a view after repeated lookups, but
+// not after scans.
+func TestHotPageIsDecodedOnce(t *testing.T) {
+	s := allTypes(t)
+	file, _ := write(t, s, Options{}, batchIn(s, 1, 3000, true, moods))
+	cache := NewCache(1 << 20)
+	r, err := cache.Open(1, bytes.NewReader(file), int64(len(file)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	field := s.Fields[slices.IndexFunc(s.Fields, func(f schema.Field) bool { return f.Type.ID() == arrow.FLOAT32 })]
+	read := func(open func(*Column) error) (a arrow.Array) {
+		for range hotLookups {
+			c, err := r.ReadColumns(t.Context(), 0, []int32{field.ID})
+			if err != nil || open(c[0]) != nil {
+				t.Fatal("cannot open the column:", err)
+			}
+			a, _ = c[0].Array(memory.DefaultAllocator)
+			a.Release()
+		}
+		return a
+	}
+
+	if first := read((*Column).Open); first == read((*Column).Open) {
+		t.Error("scans share a decoded page")
+	}
+	before := cache.Stats().Bytes
+	lookup := func(c *Column) error { return c.OpenFor([]int32{7}) }
+	if first := read(lookup); first != read(lookup) || first.Len() != 3000 || cache.Stats().Bytes < before+4*3000 {
+		t.Errorf("lookups decode the page again, or the cache has grown only by %d bytes", cache.Stats().Bytes-before)
+	}
 }

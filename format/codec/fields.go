@@ -242,43 +242,50 @@ type partColumn struct {
 }
 
 func readFields(d *Decoder, n node) (*fieldsText, error) {
+	f := &fieldsText{rows: n.count}
+	err := d.eachPart(n, func(kind partKind) error {
+		f.parts = append(f.parts, partColumn{kind: kind})
+		return f.parts[len(f.parts)-1].get(d, n.count)
+	})
+	return f, err
+}
+
+// eachPart verifies the kinds of a Fields node's parts, and calls read for each part's column.
+func (d *Decoder) eachPart(n node, read func(partKind) error) error {
 	if d.inFields || n.param == 0 || n.param > maxParts {
-		return nil, fmt.Errorf("invalid fields node: %d parts, or nested in another fields node", n.param)
+		return fmt.Errorf("invalid fields node: %d parts, or nested in another fields node", n.param)
 	}
 
 	d.inFields = true
 	defer func() { d.inFields = false }()
 	kinds, err := d.buffer(int(n.param))
 	if err != nil {
-		return nil, err
+		return err
 	}
 
-	f := &fieldsText{n.count, make([]partColumn, len(kinds))}
-	for i, kind := range kinds {
-		p := &f.parts[i]
-		if err := p.get(d, partKind(kind), n.count); err != nil {
-			return nil, err
+	for i, b := range kinds {
+		kind := partKind(b)
+		if kind > partLetters && (kind <= partPadded || kind > partPadded+maxNumber) {
+			return fmt.Errorf("unknown kind of text pattern part: %d", kind)
 		}
-		if i > 0 && p.class() == f.parts[i-1].class() {
-			return nil, fmt.Errorf("text pattern parts %d and %d have the same character class", i-1, i)
+		if i > 0 && kind.class() == partKind(kinds[i-1]).class() {
+			return fmt.Errorf("text pattern parts %d and %d have the same character class", i-1, i)
+		}
+		if err := read(kind); err != nil {
+			return err
 		}
 	}
-
-	return f, nil
+	return nil
 }
 
 // get decodes and validates one component column of a text pattern, for n rows.
-func (c *partColumn) get(d *Decoder, kind partKind, n int) (err error) {
-	c.kind = kind
-	switch {
-	case kind == partText:
+func (c *partColumn) get(d *Decoder, n int) (err error) {
+	if c.kind == partText {
 		c.text, err = getValues(d, n, 1)
 		if err != nil {
 			return err
 		}
 		return c.checkText()
-	case kind != partNumber && kind != partLetters && (kind <= partPadded || kind > partPadded+maxNumber):
-		return fmt.Errorf("unknown kind of text pattern part: %d", kind)
 	}
 
 	whole := vectors(n) * kern.Vector
@@ -291,14 +298,18 @@ func (c *partColumn) get(d *Decoder, kind partKind, n int) (err error) {
 		return err
 	}
 
+	return c.checkNumbers()
+}
+
+// checkNumbers sets top, and rejects numbers that the part's kind cannot render.
+func (c *partColumn) checkNumbers() error {
 	c.top = kern.Max(c.numbers)
-	if kind > partPadded && c.top >= tens[kind-partPadded] {
-		return fmt.Errorf("number %d in a text pattern does not fit %d digits", c.top, kind-partPadded)
+	if c.kind > partPadded && c.top >= tens[c.kind-partPadded] {
+		return fmt.Errorf("number %d in a text pattern does not fit %d digits", c.top, c.kind-partPadded)
 	}
-	if kind == partLetters && slices.Contains(c.numbers, 0) {
+	if c.kind == partLetters && slices.Contains(c.numbers, 0) {
 		return fmt.Errorf("a letter part of a text pattern is empty")
 	}
-
 	return nil
 }
 
@@ -326,11 +337,11 @@ var digitsAndLetters = func() (set byteSet) {
 }()
 
 // class returns the character class of a text pattern's component: digits, lower-case letters or other bytes.
-func (c *partColumn) class() partKind {
-	if c.kind > partPadded {
+func (k partKind) class() partKind {
+	if k > partPadded {
 		return partNumber
 	}
-	return c.kind
+	return k
 }
 
 // atMost returns an upper bound on the length of any string in a Fields-encoded column, in bytes.

@@ -95,7 +95,7 @@ func (w *partWriter) keep(m *kern.Mask, k int, s []byte, openLeft, openRight boo
 	}
 
 	from := k * kern.Vector
-	switch class := w.class(); {
+	switch class := w.kind.class(); {
 	case class != classOf(s[0]):
 		*m = kern.Mask{}
 	case class == partText:

@@ -53,8 +53,34 @@ func TestFields(t *testing.T) {
 			if used.Has(Fields) != c.want {
 				t.Errorf("%s: written as %v", c.name, used.List())
 			}
+			if !c.want {
+				continue
+			}
+			rows := []int32{2999, 2, 1024}
+			found, err := lookUp(b, len(values), rows)
+			for i, row := range rows {
+				if err != nil || string(found.value(i)) != values[row] {
+					t.Fatalf("%s: the lookup of row %d found %q, %v; want %q", c.name, row, found.Data, err, values[row])
+				}
+			}
 		}
 	}
+}
+
+// lookUp reads some of the n strings of a page through a view for lookups.
+func lookUp(page []byte, n int, rows []int32) (Strings, error) {
+	d, err := NewDecoder(page, MaxPageValues)
+	if err != nil {
+		return Strings{}, err
+	}
+	text, err := d.ViewStringsForLookup(n)
+	if err == nil {
+		err = text.CheckRows(rows)
+	}
+	if err != nil {
+		return Strings{}, err
+	}
+	return text.Read(rows), d.Done()
 }
 
 func TestDigitsOf(t *testing.T) {
@@ -108,6 +134,9 @@ func TestFieldsDamage(t *testing.T) {
 		err = d.GetStrings(make([]int32, 10), func(n int) []byte { return make([]byte, n) })
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v; want an error with %q", c.name, err, c.want)
+		}
+		if _, err := lookUp(b, 9, []int32{4}); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: a lookup got %v; want an error with %q", c.name, err, c.want)
 		}
 	}
 }

@@ -18,6 +18,8 @@ type Text struct {
 	codes  *Ints    // nil unless dictionary-encoded
 	plain  textView // nil if dictionary-encoded
 
+	partial fieldsView // instead of plain; see IsPartial
+
 	shared  *SharedTexts // the column's shared dictionary, or nil
 	numbers []uint32     // number in shared of each code; nil: codes are numbers
 }
@@ -47,6 +49,10 @@ func (t *Text) Check() error {
 
 // CheckRows verifies that the given rows' strings can be decoded. Other rows must then not be read, and the view must not be searched.
 func (t *Text) CheckRows(rows []int32) error {
+	if t.IsPartial() {
+		_, err := t.partial.decode(rows)
+		return err
+	}
 	if u, ok := t.plain.(uncheckedText); ok {
 		return u.checkRows(rows)
 	}
@@ -79,6 +85,9 @@ func (t *Text) Search() (text kern.Text, ok bool) { return t.plain, t.plain != n
 // if the encoding allows it. The values may share memory with the page, so callers must not change them. The text must not be
 // dictionary-encoded.
 func (t *Text) Read(rows []int32) Strings {
+	if t.IsPartial() {
+		return t.partial.read(rows)
+	}
 	if t.plain == nil {
 		panic("BUG: codec: Read called on dictionary-encoded text")
 	}
