@@ -19,7 +19,8 @@ import (
 // Parameters are the typed values of $1, $2 and so on, each an array with one element in garbage-collected memory. As in
 // DuckDB, a string is coerced like a string literal, and all other values keep their types.
 //
-// In JSON they are an uncompressed Arrow IPC stream with one batch, in base64. Its values are read row by row.
+// In JSON they are an uncompressed Arrow IPC stream with one batch, in base64. Its values are read row by row. A few
+// integers and short strings may also be an array, such as [{"int64": 7}, {"string": "DE"}].
 type Parameters []arrow.Array
 
 // MaxParameters is the maximum number of parameters in a statement, as in PostgreSQL.
@@ -30,6 +31,10 @@ const MaxParameterBytes = 64 << 20
 
 // MarshalJSON implements json.Marshaler.
 func (p Parameters) MarshalJSON() ([]byte, error) {
+	if values, ok := p.plain(); ok {
+		return json.Marshal(values)
+	}
+
 	fields := make([]arrow.Field, len(p))
 	for i, value := range p {
 		fields[i] = arrow.Field{Name: strconv.Itoa(i + 1), Type: value.DataType(), Nullable: true}
@@ -46,6 +51,11 @@ func (p Parameters) MarshalJSON() ([]byte, error) {
 
 // UnmarshalJSON implements json.Unmarshaler. The input may be hostile. Values get Tarn's types; see schema.ResultType.
 func (p *Parameters) UnmarshalJSON(text []byte) (err error) {
+	if bytes.HasPrefix(text, []byte("[")) {
+		*p, err = parsePlain(text)
+		return err
+	}
+
 	var stream []byte
 	if err := json.Unmarshal(text, &stream); err != nil || len(stream) == 0 {
 		return err

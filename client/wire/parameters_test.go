@@ -32,7 +32,25 @@ func sampleParameters(t testing.TB) Parameters {
 }
 
 func TestParametersRoundTrip(t *testing.T) {
-	want := sampleParameters(t)
+	testRoundTrip(t, sampleParameters(t))
+
+	var plain Parameters
+	const text = `[{"int32":-1},{"int64":9223372036854775807},{"string":""},{"string":"ä"}]`
+	if err := json.Unmarshal([]byte(text), &plain); err != nil {
+		t.Fatal(err)
+	}
+	if again, err := json.Marshal(plain); string(again) != text {
+		t.Errorf("got %s, %v; want %s", again, err, text)
+	}
+	testRoundTrip(t, append(plain, array.NewNull(1)))
+	for _, text := range []string{`[{}]`, `[1]`, `[{"int32":2147483648}]`, "[" + strings.Repeat(`{"int32":1},`, 1000) + `{"int32":1}]`} {
+		if err := json.Unmarshal([]byte(text), &plain); !fault.IsCode(err, fault.InvalidArgument) {
+			t.Errorf("%.40s: got %v; want a refusal", text, err)
+		}
+	}
+}
+
+func testRoundTrip(t *testing.T, want Parameters) {
 	text, err := json.Marshal(want)
 	if err != nil {
 		t.Fatal(err)
