@@ -134,6 +134,7 @@ func (f *serveFlags) serve() error {
 func (f *serveFlags) work(cfg postgres.Config) error {
 	supervise.Sacrifice(os.Getpid())
 	debug.SetMemoryLimit(f.memoryBytes / 2)
+	debug.SetGCPercent(400) // because statements allocate much and retain little
 	go cpu.LimitLatency(context.Background())
 	s := postgres.New(cfg)
 	defer s.Close()

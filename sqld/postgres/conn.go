@@ -10,7 +10,8 @@ import (
 type conn struct {
 	net.Conn
 	in     *bufio.Reader
-	peeked chan struct{} // closed when the goroutine of watch has ended; nil: there is none
+	peek   *time.Timer   // starts the goroutine of watch; nil: there is none
+	peeked chan struct{} // closed when that goroutine has ended
 
 	out []byte // messages that are not sent yet
 	err error  // of the first failed write
@@ -20,26 +21,29 @@ func newConn(c net.Conn) *conn { return &conn{Conn: c, in: bufio.NewReader(c)} }
 
 // Read implements io.Reader for the next message.
 func (c *conn) Read(p []byte) (int, error) {
-	if c.peeked != nil {
+	if c.peek != nil && !c.peek.Stop() {
 		<-c.peeked
-		c.peeked = nil
 	}
+	c.peek = nil
 	return c.in.Read(p)
 }
 
+// watchDelay is how long a statement runs before its client is watched, so that short statements need no goroutine.
+const watchDelay = 200 * time.Millisecond
+
 // watch calls lost if the client goes away before it sends the next message.
 func (c *conn) watch(lost func()) {
-	if c.peeked != nil {
+	if c.peek != nil {
 		return
 	}
 	done := make(chan struct{})
 	c.peeked = done
-	go func() {
+	c.peek = time.AfterFunc(watchDelay, func() {
 		defer close(done)
 		if _, err := c.in.Peek(1); err != nil {
 			lost()
 		}
-	}()
+	})
 }
 
 // message is a message to the client.
