@@ -114,6 +114,9 @@ func (c *Client) start(ctx context.Context, r *Result) (*Result, error) {
 	if err != nil {
 		return nil, ended(ctx, fault.FromError(err))
 	}
+	if r.sql != nil {
+		r.sql.SchemaVersion = "" // it was checked, and another node would reject a retry
+	}
 	r.version = version
 	r.query.At = expr.At{Version: version}
 	r.schema = first.Schema()
@@ -149,6 +152,12 @@ func (r *Result) Command() (verb string, isCount bool) {
 func (r *Result) TimeZone() string {
 	zone, _ := r.schema.Metadata().GetValue(wire.TimeZoneKey)
 	return zone
+}
+
+// ResultCache returns "on" or "off" after SET or RESET result_cache, and otherwise ""; see wire.Statement.Session.
+func (r *Result) ResultCache() string {
+	value, _ := r.schema.Metadata().GetValue(wire.ResultCacheKey)
+	return value
 }
 
 // Version returns the table version that the query reads.

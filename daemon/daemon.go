@@ -238,6 +238,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n := &Node{cfg: cfg, started: time.Now(), clock: clock.New(cfg.Clock), end: make(chan struct{}), metrics: &metrics{prometheus.NewRegistry()}}
 	n.linkParts()
 	n.scanMemory, n.parts = ReadMemory(cfg.MemoryLimit, cpu.Count())
+	n.parts.Lend(cfg.ResultCache)
 	background, cancel := context.WithCancel(context.Background())
 	n.background = background
 	n.stop = cancel

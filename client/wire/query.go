@@ -16,7 +16,19 @@ var (
 	ActionExplain  = declare[expr.Query, Explanation]("tarn.query.explain", credential.Reader, retry, "show the plan of a query")
 	ActionProgress = declare[GetProgress, Progress]("tarn.query.progress", credential.Reader, once, "show the progress of a running query")
 	ActionCancel   = declare[CancelQuery, Canceled]("tarn.query.cancel", credential.Reader, once, "cancel a running query of the caller")
+
+	ActionSchemaVersion = declare[None, SchemaVersion]("tarn.query.schema_version", credential.Reader, retry, "show the version that DDL changes")
 )
+
+// SchemaVersion identifies the names and definitions of all tables and views, as one node sees them. Any DDL changes it, and it may
+// also change without DDL. Clients that cache plans send it in Statement.SchemaVersion.
+type SchemaVersion struct {
+	Version string `json:"version"`
+}
+
+// StalePlan is the state of the error for a statement with an outdated SchemaVersion. The statement has not started, and its
+// transaction continues.
+const StalePlan fault.State = "55T01"
 
 // Explanation is the plan of a query, with the amount of data that it would read.
 type Explanation struct {

@@ -20,7 +20,14 @@ type Statement struct {
 	// TimeZone is the session's IANA time zone. It defaults to TimeZoneHeader, and then to UTC.
 	TimeZone string `json:"time_zone,omitempty"`
 
-	// Session says that the sender keeps settings between statements, and adopts the zone in TimeZoneKey. Otherwise SET is an error.
+	// NoResultCache makes the query bypass the result cache, as after SET result_cache = off.
+	NoResultCache bool `json:"no_result_cache,omitempty"`
+
+	// SchemaVersion, if set, makes the statement fail with StalePlan unless ActionSchemaVersion would still return this version.
+	SchemaVersion string `json:"schema_version,omitempty"`
+
+	// Session says that the sender keeps settings between statements, and adopts those in TimeZoneKey and ResultCacheKey. Otherwise SET
+	// is an error.
 	Session bool `json:"session,omitempty"`
 
 	// Repeat is the number of executions whose values are in Parameters; 0 means 1. Only a plain INSERT … VALUES can be repeated,
@@ -53,7 +60,8 @@ const (
 
 // Ticket returns the statement as a Flight ticket, for a call that has the ID in StatementHeader: plain SQL if that says it all.
 func (s Statement) Ticket() ([]byte, error) {
-	if len(s.Parameters) == 0 && s.TimeZone == "" && !s.Session && s.Repeat == 0 && s.Postgres == nil && !strings.HasPrefix(strings.TrimSpace(s.SQL), "{") {
+	hasSettings := s.TimeZone != "" || s.NoResultCache || s.SchemaVersion != "" || s.Session || s.Postgres != nil
+	if len(s.Parameters) == 0 && !hasSettings && s.Repeat == 0 && !strings.HasPrefix(strings.TrimSpace(s.SQL), "{") {
 		return []byte(s.SQL), nil
 	}
 	return json.Marshal(s)
@@ -64,9 +72,10 @@ const TimeZoneHeader = "tarn-time-zone"
 
 // Keys in the schema metadata of a statement's result.
 const (
-	CommandKey  = "tarn.command"   // a write's verb, such as DELETE
-	RowCountKey = "tarn.row_count" // present if the result is the affected row count, not the rows of RETURNING
-	TimeZoneKey = "tarn.time_zone" // the session's new zone, after SET or RESET
+	CommandKey     = "tarn.command"      // a write's verb, such as DELETE
+	RowCountKey    = "tarn.row_count"    // present if the result is the affected row count, not the rows of RETURNING
+	TimeZoneKey    = "tarn.time_zone"    // the session's new zone, after SET or RESET
+	ResultCacheKey = "tarn.result_cache" // on or off, after SET or RESET
 )
 
 // Forwarded is a node's request to tarn-sqld, sent as a Flight ticket or command. Clients cannot send it.

@@ -15,6 +15,7 @@ import (
 	gen "github.com/apache/arrow-go/v18/arrow/flight/gen/flight"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/resultcache"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
@@ -39,6 +40,7 @@ type Config struct {
 	Version       string // of this build
 	Started       time.Time
 	MemoryLimit   int64         // of the process, in bytes
+	ResultCache   int64         // size in bytes; 0: none
 	SendTimeout   time.Duration // time limit for a client to receive a batch
 	Logger        *slog.Logger
 	Metrics       prometheus.Registerer
@@ -83,6 +85,10 @@ func New(c Config) *Server {
 		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
 		planning: share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))), sendTimeout: c.SendTimeout, ready: c.Ready,
 	}
+	if c.ResultCache > 0 {
+		q.results = resultcache.New(c.ResultCache)
+	}
+	watchResultCache(c.Metrics, q.results)
 	tx := newTransactions(e)
 	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}
 	st := &statements{

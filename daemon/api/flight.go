@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
 )
 
 // service implements Arrow Flight by routing each call to a part of the API. Generic clients need no Tarn code: they read
@@ -72,11 +73,27 @@ func (s *service) ticketFor(p prepared) ([]byte, error) {
 
 // GetSchema returns the result schema of a query or statement.
 func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*flight.SchemaResult, error) {
-	p, err := s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return describedBy(ctx, d) }, nil)
-	if err != nil {
-		return nil, err
+	var p prepared
+	var entry cached
+	var err error
+	if d.GetType() == flight.DescriptorCMD {
+		p, entry, err = s.queries.prepareCached(ctx, d.GetCmd(), nil)
+		defer entry.Close()
+	} else {
+		p, err = s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return describedBy(ctx, d) }, nil)
 	}
+	switch {
+	case err != nil:
+		return nil, err
+	case entry.IsHit():
+		return &flight.SchemaResult{Schema: entry.Messages[0]}, nil
+	}
+
 	found, err := s.schemaOf(ctx, p)
+	if err == nil && entry.Entry != nil && p.Refusal != nil { // DuckDB takes milliseconds to describe a query
+		entry.Append(mem.BufferSlice{mem.SliceBuffer(found)})
+		s.queries.store(ctx, entry)
+	}
 	return &flight.SchemaResult{Schema: found}, err
 }
 
@@ -87,6 +104,8 @@ func (s *service) schemaOf(ctx context.Context, p prepared) ([]byte, error) {
 		return s.statements.schema(ctx, p.Statement)
 	case p.Setting != nil:
 		return flight.SerializeSchema(settingResult(p.Setting).Schema(), memory.DefaultAllocator), nil
+	case p.Ping != nil:
+		return flight.SerializeSchema(pingResult(p.Ping).Schema(), memory.DefaultAllocator), nil
 	case p.Refusal != nil:
 		return s.queries.fallback.schema(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
 	case p.Explain != nil:
@@ -105,16 +124,35 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 	defer leave()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stream = &grpc.GenericServerStream[flight.Ticket, flight.FlightData]{ServerStream: &contextStream{stream, ctx}}
 
-	p, err := s.queries.prepare(ctx, len(t.GetTicket()), func() (*sql.Statement, error) { return parseRequest(ctx, t.GetTicket()) }, cancel)
+	p, entry, err := s.queries.prepareCached(ctx, t.GetTicket(), cancel)
+	defer entry.Close()
+	var out grpc.ServerStream = &contextStream{stream, ctx}
 	switch {
 	case err != nil:
 		return err
+	case entry.IsHit():
+		return s.queries.sendCached(ctx, cancel, entry.Entry, stream)
+	case entry.Entry != nil:
+		out = &recordingStream{out, entry.Entry}
+	}
+
+	err = s.execute(ctx, cancel, p, t, &grpc.GenericServerStream[flight.Ticket, flight.FlightData]{ServerStream: out})
+	if err == nil {
+		s.queries.store(ctx, entry)
+	}
+	return err
+}
+
+// execute runs the prepared statement of a ticket, and sends its result. cancel ends ctx.
+func (s *service) execute(ctx context.Context, cancel context.CancelCauseFunc, p prepared, t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
+	switch {
 	case p.Change != nil:
 		return s.statements.change(p.Statement, stream)
 	case p.Setting != nil:
-		return sendSetting(p.Setting, stream)
+		return sendRow(settingResult(p.Setting), stream)
+	case p.Ping != nil:
+		return sendRow(pingResult(p.Ping), stream)
 	case p.Refusal != nil:
 		return s.queries.fallback.query(ctx, cancel, wire.Forwarded{Statement: p.Source}, p.Refusal, stream)
 	case p.Explain != nil:

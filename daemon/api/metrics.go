@@ -2,6 +2,7 @@ package api
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/tarnlake/tarn/daemon/api/resultcache"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -27,6 +28,18 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	}
 	registry.MustRegister(m.rowsIn, m.appends, m.rowsOut, m.scans, m.errors)
 	return m
+}
+
+// watchResultCache registers the metrics of the result cache, which may be nil.
+func watchResultCache(registry prometheus.Registerer, cache *resultcache.Cache) {
+	registry.MustRegister(
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "tarn_result_cache_hits_total", Help: "Calls that the result cache has answered."},
+			func() float64 { return float64(cache.Stats().Hits) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "tarn_result_cache_misses_total", Help: "Calls whose cacheable result was not in the cache."},
+			func() float64 { return float64(cache.Stats().Misses) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "tarn_result_cache_bytes", Help: "Bytes of results in the result cache."},
+			func() float64 { return float64(cache.Stats().Bytes) }),
+	)
 }
 
 // committed counts an append or a load.

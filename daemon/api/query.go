@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/resultcache"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
@@ -34,11 +35,15 @@ type queries struct {
 	metrics     *metrics
 	sendTimeout time.Duration
 	ready       func() bool
+
+	results        *resultcache.Cache // nil: none
+	schemaVersions schemaVersions
 }
 
 func (s *queries) register(h handlers) {
 	handle(h, wire.ActionProgress, s.progress)
 	handle(h, wire.ActionCancel, s.cancelQuery)
+	handle(h, wire.ActionSchemaVersion, s.schemaVersion)
 	handle(h, wire.ActionExplain, s.explain)
 
 	explain := h[wire.ActionExplain.Name]

@@ -48,6 +48,9 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 
 // readFor returns the catalog state for a query, and adjusts the query's times to it; see replica.Catalog.ReadAt.
 func (s *queries) readFor(ctx context.Context, q *expr.Query) (view *catalog.State, err error) {
+	if q.At.Time.IsZero() && q.Except.Time.IsZero() {
+		return s.state(ctx)
+	}
 	if !q.Except.Time.IsZero() {
 		_, q.Except, err = s.engine.Catalog.ReadAt(ctx, q.Table, q.Except)
 	}

@@ -53,16 +53,17 @@ func describedBy(ctx context.Context, d *flight.FlightDescriptor) (*sql.Statemen
 // parseRequest parses a ticket or command: plain SQL, or a wire.Descriptor in JSON. The result has no Source if tarn-sqld must
 // not run it.
 func parseRequest(ctx context.Context, request []byte) (*sql.Statement, error) {
-	d, err := descriptorOf(request)
+	d, err := descriptorOf(ctx, request)
 	if err != nil {
 		return nil, err
 	}
+	return parseDescriptor(d)
+}
+
+func parseDescriptor(d wire.Descriptor) (*sql.Statement, error) {
 	if d.Query != nil {
 		return &sql.Statement{Query: d.Query}, nil
 	}
-
-	d.TimeZone = cmp.Or(d.TimeZone, headerOf(ctx, wire.TimeZoneHeader))
-	d.ID = cmp.Or(d.ID, headerOf(ctx, wire.StatementHeader))
 	if d.Postgres != nil {
 		return &sql.Statement{Source: d.Statement, Refusal: sql.Lacks("a query of PostgreSQL's system catalogs, or without tables,")}, nil
 	}
@@ -78,7 +79,15 @@ func parseRequest(ctx context.Context, request []byte) (*sql.Statement, error) {
 	return &sql.Statement{Query: s.Query}, nil
 }
 
-func descriptorOf(request []byte) (d wire.Descriptor, err error) {
+// descriptorOf decodes a ticket or command, and fills in the defaults from the call's headers.
+func descriptorOf(ctx context.Context, request []byte) (wire.Descriptor, error) {
+	d, err := decodeDescriptor(request)
+	d.TimeZone = cmp.Or(d.TimeZone, headerOf(ctx, wire.TimeZoneHeader))
+	d.ID = cmp.Or(d.ID, headerOf(ctx, wire.StatementHeader))
+	return d, err
+}
+
+func decodeDescriptor(request []byte) (d wire.Descriptor, err error) {
 	if !bytes.HasPrefix(bytes.TrimSpace(request), []byte("{")) {
 		d.SQL = string(request)
 		return d, nil

@@ -113,10 +113,10 @@ func (s *transactions) abort(ctx context.Context, failure error) {
 }
 
 // aborts reports whether a call's error aborts its transaction: the call is a failed write, or a client's failed SQL statement.
-// A result that the client abandons is no failure, and neither is a failed scan on behalf of tarn-sqld.
+// A result that the client abandons is no failure, and neither is a failed scan on behalf of tarn-sqld, or a stale plan.
 func aborts(ctx context.Context, method string, err error) bool {
 	switch {
-	case err == nil || ctx.Err() != nil:
+	case err == nil || ctx.Err() != nil || fault.FromError(err).State == wire.StalePlan:
 		return false
 	case strings.HasSuffix(method, "/DoGet"):
 		return headerOf(ctx, wire.DelegateHeader) == ""

@@ -97,6 +97,16 @@ func (ns *Namespace) kindOf(name string) string {
 	return ""
 }
 
+// Definitions identifies the names and definitions of all tables and views within one process. States with equal Definitions differ
+// at most in rows. Commits of rows do not change it.
+type Definitions struct {
+	names   Namespace
+	altered *bool
+}
+
+// Definitions returns the identity of the state's definitions, in constant time.
+func (s *State) Definitions() Definitions { return Definitions{s.Namespace, s.TableStore.altered} }
+
 // WithoutTemporary returns a read-only state in which temporary tables, views and schemas have no names, for a backup.
 func (s *State) WithoutTemporary() *State {
 	next := *s

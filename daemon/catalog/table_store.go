@@ -16,6 +16,8 @@ type TableStore struct {
 	dropped  collections.Map[TableID, *droppedTable]
 	segments collections.Map[SegmentID, segmentRef] // all referenced segments, including old versions and dropped tables
 	shared   collections.Map[SegmentID, []TableID]  // for segments in several tables: these tables, ordered by id
+
+	altered *bool // replaced when the schema of a table changes; only the address matters
 }
 
 func newTableStore() TableStore {
@@ -28,7 +30,11 @@ func newTableStore() TableStore {
 }
 
 // set stores a table under its id, replacing its previous state.
-func (ts *TableStore) set(t *table) { edit(&ts.tables).Set(t.id, t) }
+func (ts *TableStore) set(t *table) {
+	if old, ok := edit(&ts.tables).Set(t.id, t); ok && old.newest.Schema != t.newest.Schema {
+		ts.altered = new(bool)
+	}
+}
 
 // tableEvenDropped returns a table, even if it is dropped but not yet purged, or nil.
 func (ts *TableStore) tableEvenDropped(id TableID) *table {

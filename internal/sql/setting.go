@@ -3,28 +3,49 @@ package sql
 import (
 	"fmt"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Setting is SET, RESET or SHOW of the time zone, the only session setting. A node keeps no sessions: it validates the zone, and
-// the client sends the zone with its later statements.
+// Setting is SET, RESET or SHOW of a session setting. A node keeps no sessions: it validates the value, and the client sends it with
+// its later statements.
 type Setting struct {
-	TimeZone string // canonical name
-	Changes  bool   // false for SHOW
+	Name    string // TimeZone or ResultCache
+	Value   string // in canonical form
+	Changes bool   // false for SHOW
 }
 
-// setting parses SET, RESET and SHOW TimeZone. It returns nil for all other statements. current is the session's zone.
-func (p *parser) setting(current string) *Setting {
-	s := &Setting{TimeZone: "UTC", Changes: true}
+// Names of the session settings.
+const (
+	TimeZone    = "TimeZone"
+	ResultCache = "result_cache"
+)
+
+// withoutSession says how a single statement gets each setting.
+var withoutSession = map[string]string{
+	TimeZone:    "tarn query --time-zone ZONE, client.WithTimeZone, or the header " + wire.TimeZoneHeader,
+	ResultCache: "use tarn sql, or set wire.Statement.NoResultCache",
+}
+
+// setting parses SET, RESET and SHOW of a session setting. It returns nil for all other statements. source has the current values.
+func (p *parser) setting(source wire.Statement) *Setting {
+	var s *Setting
 	switch {
 	case p.accept("SHOW", "TIMEZONE") || p.accept("SHOW", "TIME", "ZONE"):
-		s = &Setting{TimeZone: current}
+		s = &Setting{Name: TimeZone, Value: source.TimeZone}
+	case p.accept("SHOW", "RESULT_CACHE"):
+		s = &Setting{Name: ResultCache, Value: map[bool]string{false: "on", true: "off"}[source.NoResultCache]}
 	case p.accept("RESET"):
-		p.timeZoneName()
+		s = p.resetSetting()
 	case p.accept("SET"):
-		p.timeZoneName()
-		s.TimeZone = p.timeZoneValue()
+		s = p.resetSetting()
+		_ = p.accept("=") || p.accept("TO")
+		if s.Name == ResultCache {
+			s.Value = p.resultCacheValue()
+		} else {
+			s.Value = p.timeZoneValue()
+		}
 	default:
 		return nil
 	}
@@ -32,16 +53,36 @@ func (p *parser) setting(current string) *Setting {
 	return s
 }
 
-func (p *parser) timeZoneName() {
+// resetSetting parses the name of a setting, and returns its change to the default value.
+func (p *parser) resetSetting() *Setting {
 	p.accept("SESSION")
-	if p.accept("TIME", "ZONE") || p.at(0).isName() && upper(p.at(0).text) == "TIMEZONE" && p.next().isName() {
-		return
+	switch {
+	case p.acceptName("RESULT_CACHE"):
+		return &Setting{Name: ResultCache, Value: "on", Changes: true}
+	case !p.accept("TIME", "ZONE") && !p.acceptName("TIMEZONE"):
+		p.fail(unsupported(fmt.Sprintf("%s %s", p.outline.Verb(), p.at(0).text)).
+			WithHint("there are two settings: SET TimeZone = 'Europe/Berlin', and SET result_cache = off"))
 	}
-	p.fail(unsupported(fmt.Sprintf("%s %s", p.outline.Verb(), p.at(0).text)).WithHint("the only setting is the time zone: SET TimeZone = 'Europe/Berlin'"))
+	return &Setting{Name: TimeZone, Value: "UTC", Changes: true}
+}
+
+// acceptName consumes a name, even if it is quoted. name is in upper case.
+func (p *parser) acceptName(name string) bool {
+	return p.at(0).isName() && upper(p.at(0).text) == name && p.next().isName()
+}
+
+func (p *parser) resultCacheValue() string {
+	switch upper(p.next().text) {
+	case "ON", "TRUE", "YES", "1", "DEFAULT":
+		return "on"
+	case "OFF", "FALSE", "NO", "0":
+		return "off"
+	}
+	p.fail(fault.Errorf(fault.InvalidArgument, "setting result_cache must be on or off").WithHint("SET result_cache = off"))
+	return ""
 }
 
 func (p *parser) timeZoneValue() string {
-	_ = p.accept("=") || p.accept("TO")
 	name := p.at(0).text
 	switch t := p.at(0); {
 	case p.accept("DEFAULT") || p.accept("LOCAL"):

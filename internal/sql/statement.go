@@ -18,6 +18,7 @@ type Statement struct {
 	Show    *Show
 	Refusal error // why the statement is not in the engine's grammar; tarn-sqld may still run it
 
+	Ping    *Ping           // not nil: the node can answer despite Refusal
 	Explain *syntax.Explain // not nil: Query or Refusal is that of the explained query
 }
 
@@ -51,7 +52,11 @@ func ParseStatement(source wire.Statement) (*Statement, error) {
 	if show := (ddlParser{p}).show(); show != nil {
 		return &Statement{Source: source, Verb: p.outline.Verb(), Show: show}, p.err
 	}
-	return p.statementOf(source)
+	s, err := p.statementOf(source)
+	if err == nil {
+		s.Ping = ParsePing(p.outline)
+	}
+	return s, err
 }
 
 // ParseGenerated parses a query that was derived from a client's statement, and may use only some of its parameters.
@@ -79,11 +84,10 @@ func (p *parser) statementOf(source wire.Statement) (*Statement, error) {
 		return s, p.err
 	}
 
-	s.Setting = p.setting(zone)
+	s.Setting = p.setting(source)
 	if s.Setting != nil {
 		if s.Setting.Changes && !source.Session {
-			p.fail(fault.Errorf(fault.Unsupported, "%s needs a session, and would have no effect here", s.Verb).
-				WithHint("tarn query --time-zone ZONE, client.WithTimeZone, or the header %s", wire.TimeZoneHeader))
+			p.fail(fault.Errorf(fault.Unsupported, "%s needs a session, and would have no effect here", s.Verb).WithHint("%s", withoutSession[s.Setting.Name]))
 		}
 		return s, p.err
 	}

@@ -15,11 +15,14 @@ import (
 	"google.golang.org/grpc/stats"
 )
 
-// A Flight SQL session is a gRPC connection, and its only setting is the time zone. Drivers reconnect silently, so SET TimeZone
-// also returns the zone as part of a new bearer token, which the ADBC and JDBC drivers send with all later calls.
+// A Flight SQL session is a gRPC connection, and its settings are the time zone and result_cache. Drivers reconnect silently, so SET
+// also returns the settings as part of a new bearer token, which the ADBC and JDBC drivers send with all later calls.
 
-// zoneSeparator is between the access token and the time zone in a bearer token.
-const zoneSeparator = ";time-zone="
+// A bearer token is TOKEN;time-zone=ZONE;result-cache=VALUE after SET. An empty value was never set.
+const (
+	zoneSeparator  = ";time-zone="
+	cacheSeparator = ";result-cache="
+)
 
 // sessions is a stats.Handler that gives each connection a session.
 type sessions struct{ port *share.Port }
@@ -34,6 +37,7 @@ type session struct {
 	count  int           // of logins; guarded by turn
 
 	zone        atomic.Value // string: from SET TimeZone
+	resultCache atomic.Value // string: from SET result_cache
 	transaction atomic.Value // string: the id of the open transaction that began last
 }
 
@@ -48,23 +52,35 @@ func (sessions) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context
 func (sessions) HandleConn(context.Context, stats.ConnStats)                     {}
 func (sessions) HandleRPC(context.Context, stats.RPCStats)                       {}
 
+// settingsOf returns the values that SET has given the settings of the call's session, or "".
+func settingsOf(ctx context.Context) (zone, resultCache string) {
+	_, inToken, _ := strings.Cut(header(ctx, "authorization"), zoneSeparator)
+	zone, resultCache, _ = strings.Cut(inToken, cacheSeparator)
+	connectionZone, _ := sessionOf(ctx).zone.Load().(string)
+	connectionCache, _ := sessionOf(ctx).resultCache.Load().(string)
+	return cmp.Or(zone, connectionZone), cmp.Or(resultCache, connectionCache)
+}
+
 // inSession returns a statement with the settings of the call's session. The zone defaults to wire.TimeZoneHeader.
 func inSession(ctx context.Context, statement wire.Statement) wire.Statement {
-	_, inToken, _ := strings.Cut(header(ctx, "authorization"), zoneSeparator)
-	inConnection, _ := sessionOf(ctx).zone.Load().(string)
-	statement.TimeZone = cmp.Or(inToken, inConnection, header(ctx, wire.TimeZoneHeader))
+	zone, resultCache := settingsOf(ctx)
+	statement.TimeZone = cmp.Or(zone, header(ctx, wire.TimeZoneHeader))
+	statement.NoResultCache = resultCache == "off"
 	statement.Session = true
 	return statement
 }
 
-// adoptZone stores the time zone in the call's session if result is from SET TimeZone.
-func adoptZone(ctx context.Context, result *client.Result) error {
-	zone := result.TimeZone()
-	if zone == "" {
+// adoptSetting stores a setting in the call's session if result is from SET or RESET.
+func adoptSetting(ctx context.Context, result *client.Result) error {
+	if result.TimeZone() == "" && result.ResultCache() == "" {
 		return nil
 	}
+	zone, resultCache := settingsOf(ctx)
+	zone = cmp.Or(result.TimeZone(), zone)
+	resultCache = cmp.Or(result.ResultCache(), resultCache)
 	sessionOf(ctx).zone.Store(zone)
-	return grpc.SetHeader(ctx, metadata.Pairs("authorization", "Bearer "+loginOf(ctx).token+zoneSeparator+zone))
+	sessionOf(ctx).resultCache.Store(resultCache)
+	return grpc.SetHeader(ctx, metadata.Pairs("authorization", "Bearer "+loginOf(ctx).token+zoneSeparator+zone+cacheSeparator+resultCache))
 }
 
 func header(ctx context.Context, name string) string {

@@ -145,7 +145,7 @@ func execute(ctx context.Context, statement wire.Statement) (*client.Result, err
 	if err != nil {
 		return nil, err
 	}
-	return result, adoptZone(ctx, result)
+	return result, adoptSetting(ctx, result)
 }
 
 // sendBatches streams a result to a channel, until it ends or the call is canceled.

@@ -50,6 +50,9 @@ func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, er
 		return job{}, errorf(featureNotSupported, "%s is not supported", st.Word(0)).WithHint("%s", hint)
 	}
 
+	if key := s.planKey(st, parameters); key != "" {
+		return s.planOnce(key, st, parameters)
+	}
 	st, err := s.resolve(st)
 	if err != nil {
 		return job{}, err
@@ -149,7 +152,7 @@ func (s *session) discard(st syntax.Statement) (job, error) {
 	tag := "DISCARD " + strings.TrimSuffix(st.Word(1), "ORARY")
 	switch {
 	case len(st.Tokens) != 2:
-	case tag == "DISCARD PLANS" || tag == "DISCARD SEQUENCES": // sessions cache neither
+	case tag == "DISCARD PLANS" || tag == "DISCARD SEQUENCES": // cached plans are never stale, and there are no sequences
 		return command(tag, func() error { return nil }), nil
 	case tag == "DISCARD TEMP":
 		return job{do: func(ctx context.Context) (string, error) { return tag, s.discardTemporary(ctx) }}, nil

@@ -22,6 +22,7 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 	if err != nil {
 		return st, err
 	}
+	s.plans.catalogReads++
 	list, err := s.node.List(ctx)
 	if err != nil {
 		return st, err

@@ -37,6 +37,7 @@ type session struct {
 	tx          transaction
 	statements  map[string]*prepared
 	portals     map[string]*portal
+	plans       planCache
 	held        int  // bytes of statements and portals
 	skipping    bool // after an error, messages are discarded until the next Sync
 	sawReadOnly bool // a write was refused as read-only since the last checkStandby

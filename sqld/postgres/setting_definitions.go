@@ -37,6 +37,7 @@ var definitions = withTuning(map[string]definition{
 	"client_min_messages": {"notice", oneOf("debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "info", "notice", "warning", "error")},
 	"extra_float_digits":  {"1", floatDigits},
 	"intervalstyle":       {"postgres", oneOf("postgres", "iso_8601")},
+	"result_cache":        {"on", boolean},
 	"search_path":         {`"$user", public`, anyText},
 	"timezone":            {"UTC", zoneName},
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/postgres/catalog"
@@ -31,7 +32,7 @@ func (s *session) planStatement(st syntax.Statement, parameters wire.Parameters)
 
 // planQuery plans a query, with the catalog emulation if it reads system catalogs.
 func (s *session) planQuery(st syntax.Statement, parameters wire.Parameters) job {
-	if catalog.Knows(st) {
+	if readsSystemCatalogs(st) {
 		return s.planCatalog(st, parameters)
 	}
 
@@ -40,6 +41,11 @@ func (s *session) planQuery(st syntax.Statement, parameters wire.Parameters) job
 		j.verb = st.Word(0)
 	}
 	return j
+}
+
+// readsSystemCatalogs reports whether a query needs the catalog emulation.
+func readsSystemCatalogs(st syntax.Statement) bool {
+	return sql.ParsePing(st) == nil && catalog.Knows(st)
 }
 
 // planNode plans a statement whose rows come from a node.
@@ -63,20 +69,16 @@ func (s *session) planNode(st syntax.Statement, parameters wire.Parameters) job 
 	}
 }
 
-// forNode returns the request for a statement in the session's current time zone. A client may declare more parameters than
-// its statement uses.
+// forNode returns the request for a statement whose table names are resolved.
 func (s *session) forNode(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (wire.Statement, error) {
-	st, err := s.translate(ctx, st, parameters)
-	if err != nil {
-		return wire.Statement{}, err
-	}
-	st, parameters = withInLists(st, parameters[:min(len(parameters), st.Parameters())])
-	return wire.Statement{SQL: st.String(), Parameters: parameters, TimeZone: s.settings.zone().String()}, nil
+	p, err := s.translatePlan(ctx, st, parameters)
+	return s.request(p, parameters), err
 }
 
 // translate returns a statement, whose table names are resolved, in Tarn's dialect.
 func (s *session) translate(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (syntax.Statement, error) {
 	infer := func(probe syntax.Statement) (oids []uint32, _ error) {
+		s.plans.catalogReads++
 		types := make([]value.Parameter, probe.Parameters())
 		s.inferTypes(ctx, innermost(probe), types)
 		for _, t := range types {
@@ -95,6 +97,7 @@ func (s *session) columnTypes(ctx context.Context, st syntax.Statement) map[stri
 	if catalog.Knows(st) {
 		return nil
 	}
+	s.plans.catalogReads++
 	types := map[string]uint32{}
 	seen := map[string]bool{}
 	for _, t := range st.Tables() {

@@ -367,7 +367,7 @@ func testRefusedClauses(s ddlSession) {
 		"ALTER TABLE r ADD CHECK (now() IS NULL)":                           "now() is not allowed in a check",
 		"ALTER TABLE r ALTER a SET DEFAULT random()":                        "random() is not allowed in a default",
 		"SHOW TABLES":                     "SHOW TABLES needs tarn-sqld",
-		"SELECT 1":                        "a query without FROM needs tarn-sqld",
+		"SELECT 1 + 1":                    "a query without FROM needs tarn-sqld",
 		"SELECT reverse(a) FROM r":        "reverse() needs tarn-sqld",
 		"UPDATE r SET a = {'a': 5}":       "a struct literal needs tarn-sqld",
 		"ALTER TABLE r OWNER TO ada":      "OWNER",

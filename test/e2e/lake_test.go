@@ -82,11 +82,11 @@ type node struct {
 
 var readyLine = regexp.MustCompile(`ready at ([^ ,]+)(?:, http ([^ ,]+))?`)
 
-// startNode runs a server in dir on a free port until the test ends.
+// startNode runs a server in dir on a free port until the test ends. Its result cache is off, so that repeated queries run.
 func startNode(t testing.TB, dir string, flags ...string) *node {
 	t.Helper()
 	n := &node{t: t, dir: dir, log: &bytes.Buffer{}, lines: make(chan string, 8)}
-	args := append([]string{"server", "--dir", dir, "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--sqld", "none"}, flags...)
+	args := append([]string{"server", "--dir", dir, "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--sqld", "none", "--result-cache", "0"}, flags...)
 	n.cmd = exec.Command(bin, args...)
 	n.cmd.Stderr = n.log
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // never outlives the tests

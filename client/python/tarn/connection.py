@@ -39,6 +39,7 @@ class Session:
     """The settings that a connection shares with its transactions."""
 
     time_zone: str = "UTC"
+    result_cache: bool = True
 
 
 class Connection:

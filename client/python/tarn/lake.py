@@ -58,7 +58,7 @@ class Lake:
 
         Parameters are the typed values of each ?, or of $1, $2 and so on. A statement that changes tables is committed when
         sql returns, and takes effect only once, even if the node fails. Ctrl-C cancels the statement on the node.
-        SET TimeZone applies to all later statements of this Lake.
+        SET TimeZone and SET result_cache apply to all later statements of this Lake.
         """
         return Result(Statement(self._connection, text, [() if parameters is None else parameters]))
 

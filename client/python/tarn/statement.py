@@ -27,6 +27,8 @@ def request(connection: Connection, text: str, rows: Sequence[Sequence[Any]]) ->
     if not isinstance(text, str):
         raise error("INVALID_ARGUMENT", f"the statement cannot be a {type(text).__name__}", "pass SQL as a str")
     fields: dict[str, Any] = {"sql": text, "time_zone": connection.session.time_zone, "session": True}
+    if not connection.session.result_cache:
+        fields["no_result_cache"] = True
     if any(len(row) for row in rows):
         fields["parameters"] = encode(rows)
     if len(rows) > 1:
@@ -54,6 +56,8 @@ class Statement:
         self.is_count = b"tarn.row_count" in labels  # the result is the affected row count
         if zone := labels.get(b"tarn.time_zone"):  # SET TimeZone
             connection.session.time_zone = zone.decode()
+        if value := labels.get(b"tarn.result_cache"):  # SET result_cache
+            connection.session.result_cache = value == b"on"
 
     def read_all(self) -> pa.Table:
         """Returns all rows. If the node fails meanwhile, the statement is run again on another node."""

@@ -25,7 +25,7 @@ class Node:
         self.directory = directory
         sqld = os.environ.get("TARN_SQLD_BIN", "none")
         command = [os.environ["TARN_BIN"], "server", "--dir", directory, "--listen", "127.0.0.1:0", "--http", "none", "--gossip", "127.0.0.1:0", "--memory-limit", "512MiB"]
-        self.process = subprocess.Popen([*command, "--sqld", sqld, *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.process = subprocess.Popen([*command, "--sqld", sqld, "--result-cache", "0", *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         atexit.register(self.process.kill)  # in case that a test fails before stop
         assert self.process.stdout is not None
         self.log = []

@@ -1,10 +1,11 @@
-// Package session keeps a transaction and a time zone between statements, like a connection to a conventional database:
+// Package session keeps a transaction and settings between statements, like a connection to a conventional database:
 //
 //	s := session.New(c)
 //	result, err := s.Execute(ctx, text) // result is nil after BEGIN, COMMIT, SAVEPOINT, SET and so on
 package session
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/tarnlake/tarn/client"
@@ -18,8 +19,9 @@ type Session struct {
 	c  *client.Client
 	tx *client.Transaction // nil: none is open
 
-	readOnly bool   // the open transaction may change nothing
-	timeZone string // "": UTC
+	readOnly    bool   // the open transaction may change nothing
+	timeZone    string // "": UTC
+	resultCache string // "": on
 }
 
 // New returns a session without a transaction.
@@ -60,11 +62,12 @@ func (s *Session) Execute(ctx context.Context, text string) (*client.Result, err
 		return nil, fault.Errorf(fault.InvalidArgument, "cannot execute %s in a read-only transaction", statement.Verb()).WithHint("ROLLBACK, and BEGIN without READ ONLY")
 	}
 
-	result, err := s.c.Execute(s.In(ctx), wire.Statement{SQL: text, TimeZone: s.timeZone, Session: true})
-	if err != nil || result.TimeZone() == "" {
+	result, err := s.c.Execute(s.In(ctx), wire.Statement{SQL: text, TimeZone: s.timeZone, NoResultCache: s.resultCache == "off", Session: true})
+	if err != nil || result.TimeZone() == "" && result.ResultCache() == "" {
 		return result, err
 	}
-	s.timeZone = result.TimeZone()
+	s.timeZone = cmp.Or(result.TimeZone(), s.timeZone)
+	s.resultCache = cmp.Or(result.ResultCache(), s.resultCache)
 	return nil, nil
 }
 

@@ -8,6 +8,10 @@
 package dialect
 
 import (
+	"fmt"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -45,6 +49,19 @@ func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
 		byteaCasts(e, i, s.Parameters)
 	}
 	return rewrite(st, numericCasts, castModifiers, matchOperators, lockingClauses, bound)
+}
+
+// Signature returns the properties of parameters on which Translate depends: their types, and whether they are null. ok is false if
+// a value matters too.
+func Signature(parameters wire.Parameters) (_ string, ok bool) {
+	var b strings.Builder
+	for _, p := range parameters {
+		if text, isText := p.(*array.String); isText && isDocument(text.Value(0)) {
+			return "", false
+		}
+		fmt.Fprintln(&b, p.DataType(), p.NullN())
+	}
+	return b.String(), true
 }
 
 // steps are the parts of a translation that depend on types.

@@ -1,0 +1,82 @@
+package resultcache
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"weak"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// Sources are the table versions and views that a query reads, directly or through views.
+type Sources []source
+
+// source identifies a table version or a view by its immutable catalog object. That is stricter than an id and a version number,
+// which also stay the same when rows are archived or a view is replaced. Weak pointers keep no old catalog state in memory.
+type source struct {
+	table weak.Pointer[catalog.Snapshot]
+	view  weak.Pointer[wire.View]
+}
+
+// maxViewBytes limits the total text of a query's views, because each execution scans it.
+const maxViewBytes = 64 << 10
+
+// Resolve returns the sources of a query in a catalog state. ok is false if its result must not be cached: it or one of its views
+// is not deterministic, or names something other than the current version of a table or view that the caller may read.
+func Resolve(ctx context.Context, state *catalog.State, query syntax.Statement) (_ Sources, ok bool) {
+	r := &resolver{ctx: ctx, state: state}
+	ok = r.addQuery(query)
+	return r.sources, ok
+}
+
+type resolver struct {
+	ctx       context.Context
+	state     *catalog.State
+	sources   Sources
+	viewBytes int
+}
+
+func (r *resolver) addQuery(query syntax.Statement) bool {
+	names, ok := sql.Inputs(query)
+	for _, name := range names {
+		ok = ok && (r.add(name) || r.addIgnoringCase(name))
+	}
+	return ok
+}
+
+// add adds the table or view with exactly this name.
+func (r *resolver) add(name string) bool {
+	if v, ok := access.View(r.ctx, r.state, name); ok {
+		return r.addView(v)
+	}
+	t, err := access.Resolve(r.ctx, r.state, name, expr.At{}, access.Read)
+	if err == nil {
+		r.sources = append(r.sources, source{table: weak.Make(t)})
+	}
+	return err == nil
+}
+
+func (r *resolver) addView(v *wire.View) bool {
+	r.viewBytes += len(v.Query) // which also ends a cycle
+	r.sources = append(r.sources, source{view: weak.Make(v)})
+	return r.viewBytes <= maxViewBytes && r.addQuery(syntax.First(v.Query))
+}
+
+// addIgnoringCase adds the only table or view whose name differs from name only in case.
+func (r *resolver) addIgnoringCase(name string) bool {
+	var names []string
+	for _, t := range access.Tables(r.ctx, r.state) {
+		names = append(names, t.Name)
+	}
+	for _, v := range access.Views(r.ctx, r.state) {
+		names = append(names, v.Name)
+	}
+	names = slices.DeleteFunc(names, func(other string) bool { return !strings.EqualFold(other, name) })
+	return len(names) == 1 && names[0] != name && r.add(names[0])
+}

@@ -1,0 +1,61 @@
+package sql
+
+import (
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// volatileFunctions depend on the time, on chance, on the state of the process or on the catalog, or have side effects.
+// TestVolatileFunctions in package duck compares the list with DuckDB's.
+var volatileFunctions = wordSet(`AGE AGO PG_CONF_LOAD_TIME PG_POSTMASTER_START_TIME
+	RANDOM SETSEED RESERVOIR_QUANTILE UUID UUIDV4 UUIDV7 GEN_RANDOM_UUID
+	CURRENT_QUERY TXID_CURRENT GETVARIABLE STATS VECTOR_TYPE PG_SLEEP SLEEP_MS
+	FORMAT_TYPE PG_GET_CONSTRAINTDEF PG_GET_VIEWDEF`)
+
+// Inputs returns the names of the tables and views that a query reads. ok is false unless their current versions determine its
+// result; see IsDeterministic.
+func Inputs(query syntax.Statement) (names []string, ok bool) {
+	for _, t := range query.Tables() {
+		if t.Database != "" || t.TimeTravel != nil {
+			return nil, false
+		}
+		names = append(names, wire.JoinName(t.Schema, t.Name))
+	}
+	return names, IsDeterministic(query)
+}
+
+// IsDeterministic reports whether a query's result depends only on its text and parameters, the session's settings, and the
+// tables and views that it names. In doubt it returns false.
+func IsDeterministic(query syntax.Statement) bool {
+	if !query.IsQuery() || query.Is(0, "explain") {
+		return false
+	}
+	for i := range query.Tokens {
+		if isVolatile(query, i) {
+			return false
+		}
+	}
+	return true
+}
+
+// isVolatile reports whether token i starts a volatile function, a sample or a catalog query.
+func isVolatile(s syntax.Statement, i int) bool {
+	name := strings.ToLower(s.Tokens[i].Name())
+	_, isTime := timeFunctions[name]
+	switch name {
+	case "":
+		return false
+	case "tablesample":
+		return true
+	case "sample":
+		return s.Is(i-1, "using")
+	case "show", "describe", "desc", "summarize":
+		return i == 0 || s.IsSymbol(i-1, "(") || s.IsSymbol(i-1, ")") && name != "desc" || s.Is(i+1, "tables")
+	}
+	if !s.IsSymbol(i+1, "(") {
+		return isTime && clocks[upper(name)]
+	}
+	return isTime || volatileFunctions[upper(name)] || strings.HasPrefix(name, "duckdb_") || strings.HasPrefix(name, "pragma_")
+}
