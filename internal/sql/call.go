@@ -13,7 +13,7 @@ import (
 // call reads a function or an aggregate with its arguments.
 func (p *parser) call() node {
 	name := strings.ToLower(p.next().text)
-	open := p.next()
+	p.next()
 	var n node
 	switch {
 	case name == "cast":
@@ -30,7 +30,7 @@ func (p *parser) call() node {
 	case expr.Op(cmp.Or(sameFunction[name], name)).IsAggregate():
 		n = p.filtered(p.aggregate(name))
 	default:
-		n = p.function(name, p.arguments(open))
+		n = p.function(name, p.arguments(name))
 	}
 	if p.err == nil && p.sees("OVER") {
 		p.fail(Lacks("the window function " + name + "() OVER (…)"))
@@ -38,12 +38,18 @@ func (p *parser) call() node {
 	return n
 }
 
-// arguments reads expressions up to the closing bracket.
-func (p *parser) arguments(open token) []node {
+// arguments reads a function's arguments up to the closing bracket, also in the form substring(x FROM 2 FOR 3).
+func (p *parser) arguments(name string) []node {
 	if p.accept(")") {
 		return nil
 	}
 	list := p.list()
+	if name == "substring" && len(list) == 1 && p.accept("FROM") {
+		list = append(list, p.expr())
+		if p.accept("FOR") {
+			list = append(list, p.expr())
+		}
+	}
 	p.expect(")")
 	return list
 }

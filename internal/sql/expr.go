@@ -185,6 +185,9 @@ func (p *parser) predicate() node {
 		return p.like(expr.Like, not, left)
 	case p.accept("ILIKE"):
 		return p.like(expr.ILike, not, left)
+	case p.sees("~") || p.sees("!~"):
+		not = p.next().is("!~")
+		return p.negated(not, p.function("regexp_matches", []node{left, p.operation()}))
 	case p.sees("REGEXP") || p.sees("RLIKE"):
 		p.fail(Lacks("REGEXP"))
 	}

@@ -367,6 +367,7 @@ func (g *edgeAsker) textFunction(x string) string {
 		fmt.Sprintf("substr(%s, %s)", x, n), fmt.Sprintf("substring(%s, %s, %s)", x, n, g.pick("0", "1", "4")), fmt.Sprintf("left(%s, %s)", x, n),
 		fmt.Sprintf("split_part(%s, %s, %s)", x, part, n), fmt.Sprintf("%s(%s, %s)", g.pick("contains", "starts_with", "ends_with"), x, part),
 		fmt.Sprintf("%s(%s%s)", g.pick("trim", "ltrim", "RTRIM"), x, g.pick("", ", "+part)), fmt.Sprintf("replace(%s, %s, %s)", x, part, g.pick("''", "'ßx'")),
+		fmt.Sprintf("(%s %s %s)", x, g.pick("~", "!~"), pattern), fmt.Sprintf("substring(%s FROM %s%s)", x, n, g.pick("", " FOR 2")),
 		fmt.Sprintf("regexp_matches(%s, %s)", x, pattern), fmt.Sprintf("regexp_extract(%s, %s%s)", x, pattern, g.pick("", ", 1", ", 2")),
 	)
 }

@@ -27,7 +27,7 @@ func (b *Binder) jsonField(e *expr.Expr) (Node, error) {
 			return nil, unsupported(e, "does not support this path")
 		}
 	}
-	return b.jsonText(e, e.Args[0], jsonScanner{path: path}, normalJSON)
+	return b.jsonText(e, e.Args[0], jsonPath{steps: path}, normalJSON)
 }
 
 // postgresJSONField binds PostgreSQL's x -> a -> b ->> c. It returns values as they are written, and the last of equal keys.
@@ -48,7 +48,7 @@ func (b *Binder) postgresJSONField(e *expr.Expr) (Node, error) {
 	}
 
 	document := &expr.Expr{Op: expr.Cast, Name: "JSON", Args: []*expr.Expr{of}}
-	return b.jsonText(e, document, jsonScanner{path: path, lastKey: true}, func(value string) string { return value })
+	return b.jsonText(e, document, jsonPath{steps: path, lastKey: true}, func(value string) string { return value })
 }
 
 // jsonStepArgument binds the second argument of a call, a constant string or array index.
@@ -88,11 +88,11 @@ func parseJSONPath(text string) (path []jsonStep, ok bool) {
 }
 
 // jsonText returns the node that extracts a value from documents. It unquotes a string, and passes other values to format.
-func (b *Binder) jsonText(e, document *expr.Expr, scanner jsonScanner, format func(string) string) (Node, error) {
-	malformed := fault.InvalidValue
+func (b *Binder) jsonText(e, document *expr.Expr, path jsonPath, format func(string) string) (Node, error) {
+	state := fault.InvalidValue
 	for document.Op == expr.Cast && document.Name == "JSON" { // the scan validates the text
 		document = document.Args[0]
-		malformed = fault.InvalidText
+		state = fault.InvalidText
 	}
 	x, err := b.operand(document)
 	if err != nil {
@@ -103,16 +103,15 @@ func (b *Binder) jsonText(e, document *expr.Expr, scanner jsonScanner, format fu
 	}
 
 	return b.fold(&funcNode{x: x, t: varchar, mayFail: true, apply: func(x, out *Vec, live Bits) error {
-		s := scanner
 		out.Strs = make([]string, len(x.Strs))
 		out.Valid = NewBits(len(x.Strs))
 		for i, text := range x.Strs {
 			if !isLive(x, i, live) {
 				continue
 			}
-			switch value, ok := s.find(text); {
+			switch value, ok := path.find(text); {
 			case !ok:
-				return fault.Errorf(fault.InvalidArgument, "%s: malformed JSON at byte %d of %.80q", e, s.failedAt, text).WithState(malformed)
+				return fault.Errorf(fault.InvalidArgument, "%s: malformed JSON: %.80q", e, text).WithState(state)
 			case value == "" || value == "null":
 				continue
 			case value[0] == '"':

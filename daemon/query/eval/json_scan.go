@@ -1,24 +1,24 @@
 package eval
 
 import (
+	"math"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 )
 
-// jsonScanner validates a JSON document and finds the value at a path, in one pass and without building a tree. Like DuckDB, it
-// extends RFC 8259 by trailing commas, NaN and Infinity, and rejects unpaired surrogates.
+// A JSON document is validated and searched in one pass, without building a tree. Like DuckDB, the grammar extends RFC 8259 by
+// trailing commas, NaN and Infinity, and rejects unpaired surrogates.
 //
-// An error moves the scanner to the end of the text, so that all loops end.
-type jsonScanner struct {
-	path    []jsonStep
-	lastKey bool // of equal keys, the last counts instead of the first
+// Each function reads from an offset, and returns the offset after what it has read.
 
-	text     string
-	at       int
-	escaped  bool   // the last string has an escape sequence
-	failedAt int    // -1: no error
-	closers  []byte // of the open containers in skip; not recursive, because the depth is unlimited
+// malformed is the offset after an error. It is beyond any text, so all further reads fail too.
+const malformed = math.MaxInt / 2
+
+// jsonPath selects a value in a document.
+type jsonPath struct {
+	steps   []jsonStep
+	lastKey bool // of equal keys, the last counts instead of the first
 }
 
 // jsonStep selects an array element, or an object's member if index is byKey.
@@ -30,180 +30,155 @@ type jsonStep struct {
 const byKey = -1
 
 // find returns the text of the value at the path, or "" if there is none. ok is false if the document is malformed.
-func (s *jsonScanner) find(document string) (value string, ok bool) {
-	s.text = document
-	s.at = 0
-	s.failedAt = -1
-	value = s.descend(s.path)
-	s.peek()
-	if s.at < len(s.text) {
-		s.fail()
-	}
-	return value, s.failedAt < 0
+func (p *jsonPath) find(document string) (value string, ok bool) {
+	value, end := p.descend(document, 0, p.steps)
+	_, end = jsonToken(document, end)
+	return value, end == len(document)
 }
 
-// descend reads a value, and returns its part at path.
-func (s *jsonScanner) descend(path []jsonStep) (found string) {
-	if len(path) == 0 {
-		s.peek()
-		start := s.at
-		s.skip()
-		return s.text[start:s.at]
+// descend reads a value, and returns its part at the remaining steps.
+func (p *jsonPath) descend(text string, at int, steps []jsonStep) (found string, end int) {
+	c, at := jsonToken(text, at)
+	if len(steps) == 0 || c != '{' && c != '[' {
+		end = skipJSON(text, at)
+		if len(steps) == 0 && end != malformed {
+			found = text[at:end]
+		}
+		return found, end
 	}
 
-	closer := s.open()
+	closer := closerOf(c)
 	matched := false
-	for i := 0; closer != 0; i++ {
-		key, more := s.next(closer, i == 0)
-		if !more {
-			break
-		}
-		if s.selects(path[0], i, key) && (!matched || s.lastKey) {
-			found = s.descend(path[1:])
+	for i := 0; ; i++ {
+		var key string
+		var more bool
+		key, at, more = jsonMember(text, at+1, closer)
+		switch {
+		case !more:
+			return found, at
+		case (!matched || p.lastKey) && steps[0].selects(i, key):
+			found, at = p.descend(text, at, steps[1:])
 			matched = true
-		} else {
-			s.skip()
+		default:
+			at = skipJSON(text, at)
+		}
+
+		c, at = jsonToken(text, at)
+		if c != ',' {
+			return found, expectJSON(text, at, closer)
 		}
 	}
-	return found
 }
 
-// selects reports whether a step selects element i of a container. key is the string that was just read, or "" in an array.
-func (s *jsonScanner) selects(step jsonStep, i int, key string) bool {
+// selects reports whether the step selects element i of a container. key is a quoted string, or "" in an array.
+func (s *jsonStep) selects(i int, key string) bool {
 	switch {
-	case key == "" || step.index != byKey:
-		return key == "" && i == step.index
-	case s.escaped:
-		return unquoteJSON(key) == step.key
+	case key == "" || s.index != byKey:
+		return key == "" && i == s.index
+	case len(key) < len(s.key)+2, key[1] != '\\' && s.key != "" && key[1] != s.key[0]: // it differs, even if it has escapes
+		return false
 	}
-	return key[1:len(key)-1] == step.key
+	return unquoteJSON(key) == s.key
 }
 
-// skip reads a value.
-func (s *jsonScanner) skip() {
+// skipJSON reads a value. It is not recursive, because the depth is unlimited.
+func skipJSON(text string, at int) int {
+	closers := make([]byte, 0, 16) // of the open containers
 	for {
-		closer := s.open()
-		first := closer != 0
-		if first {
-			s.closers = append(s.closers, closer)
+		var c byte
+		c, at = jsonToken(text, at)
+		switch {
+		case c == '{' || c == '[':
+			closers = append(closers, closerOf(c))
+			c = ',' // a member may follow
+		case c == '"':
+			at = skipJSONString(text, at)
+		default:
+			at = skipJSONScalar(text, at)
 		}
-		for ; len(s.closers) > 0; first = false {
-			if _, more := s.next(s.closers[len(s.closers)-1], first); more {
-				break
+
+		for more := false; !more; c = 0 {
+			last := len(closers) - 1
+			if last < 0 || at == malformed {
+				return at
 			}
-			s.closers = s.closers[:len(s.closers)-1]
-		}
-		if len(s.closers) == 0 {
-			return
+			if c != ',' {
+				c, at = jsonToken(text, at)
+			}
+			if c == ',' {
+				_, at, more = jsonMember(text, at+1, closers[last])
+			} else {
+				at = expectJSON(text, at, closers[last])
+			}
+			if !more {
+				closers = closers[:last]
+			}
 		}
 	}
 }
 
-// open reads an opening bracket and returns the closing one, or reads a scalar and returns 0.
-func (s *jsonScanner) open() (closer byte) {
-	switch s.peek() {
-	case '{':
-		s.at++
-		return '}'
-	case '[':
-		s.at++
-		return ']'
-	case '"':
-		s.quoted()
-	case 't':
-		s.word("true")
-	case 'f':
-		s.word("false")
-	default:
-		if !s.integer() {
-			s.numberOrNull()
+// jsonMember reads from after a bracket or comma up to the next value, and returns its quoted key in an object. If no value follows, it
+// reads the closer.
+func jsonMember(text string, at int, closer byte) (key string, end int, more bool) {
+	c, at := jsonToken(text, at)
+	switch {
+	case c == closer:
+		return "", at + 1, false
+	case closer == ']':
+		return "", at, true
+	case c != '"':
+		return "", malformed, false
+	}
+
+	end = skipJSONString(text, at)
+	c, colon := jsonToken(text, end)
+	if c != ':' {
+		return "", malformed, false
+	}
+	return text[at:end], colon + 1, true
+}
+
+// jsonToken skips white space, and returns the next byte, or 0 at the end.
+func jsonToken(text string, at int) (c byte, start int) {
+	for ; at < len(text); at++ {
+		if c := text[at]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
+			return c, at
 		}
+	}
+	return 0, at
+}
+
+func closerOf(bracket byte) byte { return bracket + ('}' - '{') }
+
+// byteAt returns 0 beyond the end of the text.
+func byteAt(text string, at int) byte {
+	if at < len(text) {
+		return text[at]
 	}
 	return 0
 }
 
-// next reads up to the next value of a container, and returns its quoted key in an object. At the end it reads the closer.
-func (s *jsonScanner) next(closer byte, first bool) (key string, more bool) {
-	c := s.peek()
-	if !first && c == ',' {
-		s.at++
-		c = s.peek()
-	} else if !first && c != closer {
-		s.fail()
-		return "", false
+func expectJSON(text string, at int, c byte) int {
+	if byteAt(text, at) != c {
+		return malformed
 	}
-
-	if c == closer {
-		s.at++
-		return "", false
-	}
-	if closer == '}' {
-		key = s.quoted()
-		s.expect(':')
-	}
-	return key, s.failedAt < 0
+	return at + 1
 }
 
-// peek skips white space, and returns the next byte, or 0 at the end.
-func (s *jsonScanner) peek() byte {
-	for ; s.at < len(s.text); s.at++ {
-		if c := s.text[s.at]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
-			return c
-		}
-	}
-	return 0
-}
-
-func (s *jsonScanner) expect(c byte) {
-	if s.peek() != c {
-		s.fail()
-		return
-	}
-	s.at++
-}
-
-func (s *jsonScanner) fail() {
-	if s.failedAt < 0 {
-		s.failedAt = s.at
-	}
-	s.at = len(s.text)
-}
-
-func (s *jsonScanner) word(word string) {
-	if !strings.HasPrefix(s.text[s.at:], word) {
-		s.fail()
-		return
-	}
-	s.at += len(word)
-}
-
-// quoted reads a string, and returns it with its quotes.
-func (s *jsonScanner) quoted() string {
-	if s.peek() != '"' {
-		s.fail()
-		return ""
-	}
-
-	text := s.text
-	start := s.at
-	s.escaped = false
-	for i := start + 1; i < len(text) && text[i] >= ' '; i++ {
-		switch text[i] {
+func skipJSONString(text string, at int) int {
+	for at++; at < len(text) && text[at] >= ' '; at++ {
+		switch text[at] {
 		case '"':
-			s.at = i + 1
-			return text[start:s.at]
+			return at + 1
 		case '\\':
-			_, size := jsonEscape(text[i:])
+			_, size := jsonEscape(text[at:])
 			if size == 0 {
-				s.fail()
-				return ""
+				return malformed
 			}
-			i += size - 1
-			s.escaped = true
+			at += size - 1
 		}
 	}
-	s.fail()
-	return ""
+	return malformed
 }
 
 // The letters of JSON's short escape sequences, and the characters that they stand for.
@@ -240,70 +215,55 @@ func jsonEscape(text string) (r rune, size int) {
 	return 0, 0
 }
 
-// integer is the fast path for a positive integer. It reads nothing if another value comes next.
-func (s *jsonScanner) integer() bool {
-	text := s.text
-	end := s.at
+// skipJSONScalar reads a number or a keyword.
+func skipJSONScalar(text string, at int) int {
+	switch c := byteAt(text, at); {
+	case c == 't' && strings.HasPrefix(text[at:], "true"), c == 'n' && strings.HasPrefix(text[at:], "null"):
+		return at + 4
+	case c == 'f' && strings.HasPrefix(text[at:], "false"):
+		return at + 5
+	case c == '-':
+		at++
+	}
+
+	switch c := byteAt(text, at); {
+	case c > '9':
+		return skipNonFinite(text, at)
+	case c == '0':
+		at++
+	default:
+		at = skipDigits(text, at)
+	}
+
+	if byteAt(text, at) == '.' {
+		at = skipDigits(text, at+1)
+	}
+	if byteAt(text, at)|0x20 == 'e' {
+		if sign := byteAt(text, at+1); sign == '+' || sign == '-' {
+			at++
+		}
+		at = skipDigits(text, at+1)
+	}
+	return at
+}
+
+// skipDigits reads at least one digit.
+func skipDigits(text string, at int) int {
+	end := at
 	for end < len(text) && text[end]-'0' <= 9 {
 		end++
 	}
-	if end == s.at || end == len(text) || text[s.at] == '0' || text[end] == '.' || text[end]|0x20 == 'e' {
-		return false
+	if end == at {
+		return malformed
 	}
-	s.at = end
-	return true
+	return end
 }
 
-func (s *jsonScanner) numberOrNull() {
-	if strings.HasPrefix(s.text[s.at:], "null") {
-		s.at += len("null")
-		return
-	}
-
-	s.adjacent('-', '-')
-	switch {
-	case s.adjacent('0', '0') || s.digits():
-	case s.folded("infinity") || s.folded("inf") || s.folded("nan"):
-		return
-	default:
-		s.fail()
-	}
-
-	if s.adjacent('.', '.') && !s.digits() {
-		s.fail()
-	}
-	if s.adjacent('e', 'E') {
-		s.adjacent('+', '-')
-		if !s.digits() {
-			s.fail()
+func skipNonFinite(text string, at int) int {
+	for _, word := range []string{"infinity", "inf", "nan"} {
+		if end := at + len(word); end <= len(text) && strings.EqualFold(text[at:end], word) {
+			return end
 		}
 	}
-}
-
-// adjacent reads the next byte if it is a or b, without skipping white space.
-func (s *jsonScanner) adjacent(a, b byte) bool {
-	if s.at == len(s.text) || s.text[s.at] != a && s.text[s.at] != b {
-		return false
-	}
-	s.at++
-	return true
-}
-
-// digits reads decimal digits, and reports whether there were any.
-func (s *jsonScanner) digits() bool {
-	start := s.at
-	for s.at < len(s.text) && s.text[s.at]-'0' <= 9 {
-		s.at++
-	}
-	return s.at > start
-}
-
-// folded reads word if it comes next, in any case.
-func (s *jsonScanner) folded(word string) bool {
-	end := s.at + len(word)
-	if end > len(s.text) || !strings.EqualFold(s.text[s.at:end], word) {
-		return false
-	}
-	s.at = end
-	return true
+	return malformed
 }

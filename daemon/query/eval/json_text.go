@@ -35,20 +35,21 @@ func normalJSON(value string) string {
 	}
 
 	out := make([]byte, 0, len(value))
-	for s := (jsonScanner{text: value}); s.peek() != 0; {
-		start := s.at
-		switch c := s.peek(); c {
+	for c, at := jsonToken(value, 0); c != 0; {
+		end := at + 1
+		switch c {
 		case '"':
-			out = appendJSONString(out, unquoteJSON(s.quoted()))
+			end = skipJSONString(value, at)
+			out = appendJSONString(out, unquoteJSON(value[at:end]))
 		case '[', ']', '{', '}', ':', ',':
-			s.at++
-			if next := s.peek(); c != ',' || next != ']' && next != '}' {
+			if next, _ := jsonToken(value, end); c != ',' || next != ']' && next != '}' {
 				out = append(out, c)
 			}
 		default:
-			s.open()
-			out = append(out, normalJSONScalar(value[start:s.at])...)
+			end = skipJSONScalar(value, at)
+			out = append(out, normalJSONScalar(value[at:end])...)
 		}
+		c, at = jsonToken(value, end)
 	}
 	return ViewString(out)
 }

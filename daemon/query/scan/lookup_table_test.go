@@ -41,7 +41,8 @@ func TestPeriods(t *testing.T) {
 				}
 				return rows
 			}
-			if got, want := run(use[0]), run("if(id >= 0, "+use[0]+", NULL)"); !slices.Equal(got, want) {
+			got := run(use[0])
+			if want := run("if(id >= 0, " + use[0] + ", NULL)"); !slices.Equal(got, want) {
 				t.Errorf("%s of %v:\n got %q\nwant %q", key, use, clip(got), clip(want))
 			}
 		}
