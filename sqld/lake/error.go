@@ -62,7 +62,7 @@ func faultOf(err error) error {
 // isOverflow reports whether a conversion error is about a number or a time that does not fit, and not about a string.
 func isOverflow(reason string) bool {
 	startsWith := func(prefix string) bool { return strings.HasPrefix(reason, prefix) }
-	return slices.ContainsFunc([]string{"Type ", "Casting value", "Could not cast value", "Failed to cast decimal", "Could not convert Timestamp"}, startsWith)
+	return slices.ContainsFunc([]string{"Type ", "Casting value", "Could not cast value", "Failed to cast decimal", "Could not convert Timestamp", "Epoch seconds"}, startsWith)
 }
 
 // stateOf returns the SQLSTATE of a DuckDB error, or "". DuckDB's error kinds are too coarse for that.

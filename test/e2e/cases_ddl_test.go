@@ -362,7 +362,7 @@ func testRefusedClauses(s ddlSession) {
 		"ALTER TABLE r ALTER a SET STATISTICS 5":                            "STATISTICS",
 		"ALTER TABLE r SET (partition_by = 'a')":                            "partition_by",
 		"ALTER TABLE r SET (sort_by = 'a')":                                 "SHOW CREATE TABLE",
-		"ALTER TABLE r ADD CHECK (a::TEXT ~ '^a')":                          "the operator ~ is not allowed in a check",
+		"ALTER TABLE r ADD CHECK (a & 1 = 1)":                               "the operator & is not allowed in a check",
 		"ALTER TABLE r ADD CHECK (a = ANY([1]))":                            "ANY with a list or subquery is not allowed in a check",
 		"ALTER TABLE r ADD CHECK (now() IS NULL)":                           "now() is not allowed in a check",
 		"ALTER TABLE r ALTER a SET DEFAULT random()":                        "random() is not allowed in a default",

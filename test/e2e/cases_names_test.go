@@ -48,7 +48,7 @@ func TestRewriting(t *testing.T) {
 		wantAnswers(t, c, []answerCase{
 			{"SELECT TIMESTAMP '2024-01-01 01:00:00+02:00', '2024-01-01 01:00+02'::DATETIME, CAST('2024-01-01 00:00:00 Europe/Berlin' AS TIMESTAMP_MS)", nil, utc + "|" + utc + "|" + utc},
 			{"SELECT min(t) FROM range(TIMESTAMP '2024-01-01 01:00:00+02', TIMESTAMP '2024-01-02', INTERVAL 1 DAY) r (t)", nil, utc},
-			{"SELECT count(*), trim($1) FROM orders WHERE at = $1 AND at IN ('2024-01-01 01:00+02', '2020-01-01')", []any{"2023-12-31 22:00-01"}, "4|2023-12-31 22:00-01"},
+			{"SELECT count(*), reverse(reverse($1)) FROM orders WHERE at = $1 AND at IN ('2024-01-01 01:00+02', '2020-01-01')", []any{"2023-12-31 22:00-01"}, "4|2023-12-31 22:00-01"},
 			{"SELECT $1::TIMESTAMP, TRY_CAST('2024-13-01 01:00+02' AS TIMESTAMP) IS NULL", []any{"2024-01-01 01:00+02"}, utc + "|true"},
 			{"SELECT count(*), max(TIMESTAMP '2024-01-01 01:00+02') FROM orders WHERE at = '2024-01-01 01:00+02'", nil, "4|" + utc}, // in the node's engine
 			{"SELECT count(*) FROM orders WHERE at < '2023-12-31 23:00:00.000000001' AND at < TIMESTAMP '2024-01-01 01:00:00.000000001+02'", nil, "4"},

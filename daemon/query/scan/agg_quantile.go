@@ -48,9 +48,10 @@ func orderedInt(f float64) int64 {
 	if math.IsNaN(f) {
 		return math.MaxInt64
 	}
-	return flipNegative(int64(math.Float64bits(f)))
+	return orderedBits(f)
 }
 
+func orderedBits(f float64) int64  { return flipNegative(int64(math.Float64bits(f))) }
 func orderedFloat(v int64) float64 { return math.Float64frombits(uint64(flipNegative(v))) }
 
 // flipNegative converts between sign and magnitude and two's complement.
@@ -173,9 +174,9 @@ func (s *aggSpec) interpolate(values []int64, i int, weight float64) int64 {
 	case physical == eval.PhysicalDec:
 		return int64(math.FMA(y-x, weight, x))
 	case s.out.ID() == arrow.FLOAT32:
-		return orderedInt(float64(float32(math.FMA(y-x, weight, x))))
+		return orderedBits(float64(float32(math.FMA(y-x, weight, x))))
 	}
-	return orderedInt(math.FMA(x, 1-weight, y*weight))
+	return orderedBits(math.FMA(x, 1-weight, y*weight))
 }
 
 // nthSmallest returns the value that sorting would move to index n, by radix selection in linear time. It reorders the values.
