@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/tarnlake/tarn/fault"
 )
 
 func TestNthSmallest(t *testing.T) {
@@ -30,6 +32,16 @@ func TestQuantilesShareValues(t *testing.T) {
 	for i, a := range p.newPartial().aggs {
 		if _, shares := a.(*sharedQuantile); shares != (i == 1) {
 			t.Errorf("%s shares its values: %v", p.aggs[i].text, shares)
+		}
+	}
+}
+
+func TestStatisticsCountAsMemory(t *testing.T) {
+	l := far(t, 0)
+	for items, fits := range map[string]bool{"stddev(id), approx_count_distinct(s), arg_max(s, id)": true, "median(id)": false} {
+		_, err := l.query(parse(t, "SELECT "+items+" FROM t"), Options{MemoryBytes: 512 << 10})
+		if fits && err != nil || !fits && fault.FromError(err).Code != fault.LimitExceeded {
+			t.Errorf("%s: got the error %v; want it to fit: %v", items, err, fits)
 		}
 	}
 }
