@@ -99,6 +99,7 @@ func TestResultCache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		defer sessions[name].Close(t.Context()) // not earlier, because dropping its temporary table is DDL
 	}
 
 	for _, step := range regexp.MustCompile(`(\w): (.*) -> ?(\w*)( \*)?`).FindAllStringSubmatch(resultCacheScript, -1) {
