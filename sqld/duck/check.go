@@ -22,7 +22,8 @@ func unsupported(format string, args ...any) error {
 
 // check rejects a statement that may do more than read tables. text has no comments.
 func (c *Conn) check(text string) error {
-	if text == c.checked && text != "" || c.db.unchecked {
+	key := c.checkKey(text)
+	if c.db.unchecked || c.db.accepted.has(key) {
 		return nil
 	}
 
@@ -36,7 +37,7 @@ func (c *Conn) check(text string) error {
 		}
 	})
 	if err == nil {
-		c.checked = text
+		c.db.accepted.add(key)
 	}
 	return err
 }

@@ -21,7 +21,6 @@ type Conn struct {
 	views   []*tableView
 	inOrder bool            // see JoinInOrder
 	begun   bool            // see Begin
-	checked string          // the text that check last accepted
 	defined map[object]bool // by Define
 
 	parameters []arrow.Array

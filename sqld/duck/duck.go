@@ -43,6 +43,7 @@ type DB struct {
 	tables  tables
 
 	planning  planning
+	accepted  accepted
 	unchecked bool
 	builtins  map[kind]func() map[string]bool // their names
 }
