@@ -119,6 +119,12 @@ func TestResultCache(t *testing.T) {
 			n.wantQuery("SELECT id FROM t WHERE id = $1", id, "--param", id)
 		}
 	})
+	const large = "SELECT * FROM range(10000)"
+	n.wantHits(1, "a large result", func() {
+		if first := n.query(large); first != n.query(large) || strings.Count(first, "\n") < 9999 {
+			t.Error("a large result differs, or is incomplete")
+		}
+	})
 	const join = "SELECT count(*) FROM t JOIN u USING (id)"
 	n.wantHits(0, "EXPLAIN ANALYZE", func() { n.tarn("sql", "-c", strings.Repeat("EXPLAIN ANALYZE "+join+";", 2)) })
 	n.wantHits(1, "the shell", func() { n.tarn("sql", "-c", join+";"+join+"; SET result_cache = off;"+join) })

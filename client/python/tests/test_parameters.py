@@ -70,3 +70,10 @@ def test_executemany_keeps_each_value(node: Node) -> None:
 def test_untyped_lists(lake: tarn.Lake, joins: None) -> None:
     lake.sql("CREATE TABLE listed AS SELECT 1 AS id")
     assert lake.sql("SELECT id IN $1, id = ANY($1), id = ANY($2), $1 FROM listed", [[], [None]]).fetchall() == [(False, False, None, [])]
+
+
+def test_result_cache_setting(lake):
+    lake.sql("SET result_cache = off")
+    assert lake.sql("SHOW result_cache").arrow().to_pylist() == [{"result_cache": "off"}]
+    lake.sql("RESET result_cache")
+    assert lake.sql("SHOW result_cache").arrow().to_pylist() == [{"result_cache": "on"}]
