@@ -97,14 +97,30 @@ func (v *runsView) vector(dst *[kern.Vector]int64, k int) {
 		}
 		i := run % kern.Vector
 		to := min(end, at+int(lengths[i]-past))
-		for past = 0; at < to; at++ {
-			dst[at] = values[i]
+		past = 0
+		for x := values[i]; at < to; at += 8 { // later runs overwrite the excess, so a short run needs no branch on its length
+			if at > kern.Vector-8 {
+				for ; at < to; at++ {
+					dst[at] = x
+				}
+				break
+			}
+			*(*[8]int64)(dst[at:]) = [8]int64{x, x, x, x, x, x, x, x}
 		}
+		at = to
 	}
 
 	for i := end; i < kern.Vector; i++ {
 		dst[i] = dst[end-1]
 	}
+}
+
+// RunValues returns the value of each run, or nil if the values are not run-length encoded.
+func (x *Ints) RunValues() *Ints {
+	if v, ok := x.v.(*runsView); ok {
+		return v.values
+	}
+	return nil
 }
 
 // sparseView is a view of integers in the Sparse encoding: one common value, plus the other rows' values in row order.

@@ -2,7 +2,6 @@ package eval
 
 import (
 	mathbits "math/bits"
-	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -43,47 +42,22 @@ func maskRowsOneByOne(masks []kern.Mask, n int) []int32 {
 	return out
 }
 
-// vectorsOf returns row masks that mark which vectors of a block contain any of the rows, and thus need decoding. Nil means all
-// n rows.
-func vectorsOf(rows []int32, n int) []kern.Mask {
-	masks := make([]kern.Mask, kern.MasksFor(n))
-	if rows == nil {
-		for k := range masks {
-			masks[k][0] = 1
-		}
-	}
-	for _, r := range rows {
-		masks[r/kern.Vector][0] = 1
-	}
-	return masks
-}
-
 // fewRows is the largest row count for which a column's values are decoded individually instead of in vectors of 1,024.
 const fewRows = 256
 
 // ReadInts decodes the given rows of an encoded integer column, or all rows if rows is nil.
 func ReadInts(x *codec.Ints, rows []int32) []int64 {
-	if rows != nil && len(rows) <= fewRows {
+	if rows != nil {
 		out := make([]int64, len(rows))
 		x.Gather(out, rows)
 		return out
 	}
 
-	masks := vectorsOf(rows, x.Len())
-	if rows == nil {
-		all := make([]int64, len(masks)*kern.Vector)
-		x.Read(all, masks)
-		return all[:x.Len()]
+	all := make([]int64, kern.MasksFor(x.Len())*kern.Vector)
+	for k := range kern.MasksFor(x.Len()) {
+		x.ReadVector((*[kern.Vector]int64)(all[k*kern.Vector:]), k)
 	}
-
-	scratch := intScratch.Get().(*[]int64)
-	defer intScratch.Put(scratch)
-	if len(*scratch) < len(masks)*kern.Vector {
-		*scratch = make([]int64, len(masks)*kern.Vector)
-	}
-
-	x.Read(*scratch, masks)
-	return Gather(*scratch, rows)
+	return all[:x.Len()]
 }
 
 // readFloats decodes the given rows of an encoded float column, or all rows if rows is nil.
@@ -116,9 +90,6 @@ func (c *Column) allocFloats(n int) []float64 {
 	}
 	return arrow.Float64Traits.CastFromBytes(c.Mem.Allocate(8 * n))
 }
-
-// intScratch pools buffers for decoding integer blocks when only some rows are needed.
-var intScratch = sync.Pool{New: func() any { return new([]int64) }}
 
 // vecOfColumn decodes the given rows of a stored column, or all rows if rows is nil.
 func vecOfColumn(c *Column, rows []int32) *Vec {
