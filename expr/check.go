@@ -8,6 +8,7 @@ const (
 	MaxNodes    = 65536  // expression nodes per query; allows a long IN list
 	MaxBranches = 1_000  // results of a CASE or arguments of coalesce
 	MaxKeys     = 1_000  // keys in GROUP BY or ORDER BY; each key is copied for every row
+	MaxJoins    = 64     // small sides of joins
 	MaxColumns  = 10_000 // output columns; equals the column limit of a table
 )
 
@@ -43,6 +44,7 @@ func Check(q *Query) error {
 	c.count("SELECT has %d columns", len(q.Select), MaxColumns)
 	c.count("GROUP BY has %d keys", len(q.GroupBy), MaxKeys)
 	c.count("ORDER BY has %d keys", len(q.OrderBy), MaxKeys)
+	c.count("the query has %d joins", len(q.Joins), MaxJoins)
 	for _, it := range q.Select {
 		c.check(it.Expr, 0)
 	}
@@ -133,6 +135,8 @@ func arity(e *Expr) (least, most int) {
 		return 1, 1
 	case Eq, Ne, Lt, Le, Gt, Ge, NotDistinct, Like, ILike, Add, Sub, Mul, Div, IntDiv, Mod, Concat:
 		return 2, 2
+	case Lookup, Match:
+		return 1, MaxKeys
 	case Between:
 		return 3, 3
 	case Case:

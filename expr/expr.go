@@ -59,6 +59,12 @@ const (
 	Concat Op = "||"
 )
 
+// Joins to a small side. Table names an entry of Query.Joins, and Args are the join keys. They have no SQL syntax.
+const (
+	Lookup Op = "lookup" // the column Name in the row with these keys; null if there is no such row
+	Match  Op = "match"  // whether a row has these keys; null if a key is null
+)
+
 // Aggregates. Sum of integers and decimals is exact. All except count(*) ignore the rows whose first argument is null. For empty
 // input, Count and ApproxCountDistinct are 0, and the other aggregates are null.
 const (

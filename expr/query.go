@@ -15,6 +15,9 @@ type Query struct {
 	Limit   *int64  `json:"limit,omitempty"`
 	Offset  int64   `json:"offset,omitempty"`
 
+	// Joins are the small sides that Lookup and Match read, by name.
+	Joins map[string]Join `json:"joins,omitempty"`
+
 	// TimeZone is the session's IANA time zone, which decides days and hours; "": UTC.
 	TimeZone string `json:"time_zone,omitempty"`
 
@@ -24,6 +27,9 @@ type Query struct {
 	// SQL is set for an SQL statement, whose result has the types that DuckDB returns (schema.SQLType). Other queries return
 	// columns in their stored types.
 	SQL bool `json:"sql,omitempty"`
+
+	// Subquery is set if another query reads the result. Its schema then tells HUGEINT from DECIMAL(38,0); see wire.HugeintKey.
+	Subquery bool `json:"subquery,omitempty"`
 
 	// Except, if set, is another version of the same table. Rows that both versions store at the same position of the same
 	// segment are excluded. The remaining rows were added, deleted or moved by a merge between the two versions.
@@ -40,6 +46,13 @@ type Query struct {
 	// with the columns of that schema. The segment may belong to any retained version. Iceberg data files are read this way,
 	// because they must never change.
 	Stored int `json:"stored,omitempty"`
+}
+
+// Join is the small side of a join. It travels with the query, so that all nodes join the same rows.
+type Join struct {
+	Rows []byte `json:"rows"`           // as written by wire.EncodeBatch
+	Keys int    `json:"keys"`           // number of key columns, which come first
+	Semi bool   `json:"semi,omitempty"` // only Match reads it; otherwise the keys must be unique
 }
 
 // Blocks is the block range [First, End) of a segment. A block has 65,536 rows.

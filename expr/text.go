@@ -22,6 +22,10 @@ func (e *Expr) String() string {
 		return e.operand(0) + " IN (" + e.list(1, ", ") + ")"
 	case Among:
 		return fmt.Sprintf("%s IN (%d keys)", e.operand(0), e.Keys.Count())
+	case Lookup:
+		return quoteName(e.Table) + "." + quoteName(e.Name) + "[" + e.list(0, ", ") + "]"
+	case Match:
+		return "(" + e.list(0, ", ") + ") IN " + quoteName(e.Table)
 	case Between:
 		return e.operand(0) + " BETWEEN " + e.operand(1) + " AND " + e.operand(2)
 	case IsNull:
@@ -99,7 +103,7 @@ func (e *Expr) aggregateText() string {
 func (e *Expr) operand(i int) string {
 	a := e.Args[i]
 	switch a.Op {
-	case Column, Literal, Star, Call, Cast, Case:
+	case Column, Literal, Star, Call, Cast, Case, Lookup:
 		return a.String()
 	}
 	if a.Op.IsAggregate() {

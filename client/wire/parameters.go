@@ -39,14 +39,11 @@ func (p Parameters) MarshalJSON() ([]byte, error) {
 	for i, value := range p {
 		fields[i] = arrow.Field{Name: strconv.Itoa(i + 1), Type: value.DataType(), Nullable: true}
 	}
-	row := array.NewRecordBatch(arrow.NewSchema(fields, nil), p, 1)
-
-	var stream bytes.Buffer
-	w := ipc.NewWriter(&stream, ipc.WithSchema(row.Schema()))
-	if err := errors.Join(w.Write(row), w.Close()); err != nil {
+	stream, err := EncodeBatch(array.NewRecordBatch(arrow.NewSchema(fields, nil), p, 1))
+	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(stream.Bytes())
+	return json.Marshal(stream)
 }
 
 // UnmarshalJSON implements json.Unmarshaler. The input may be hostile. Values get Tarn's types; see schema.ResultType.

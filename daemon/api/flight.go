@@ -99,6 +99,7 @@ func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*f
 
 // schemaOf returns a statement's serialized result schema, without running the statement.
 func (s *service) schemaOf(ctx context.Context, p prepared) ([]byte, error) {
+	defer s.queries.planJoins(ctx, &p, nil, true)()
 	switch {
 	case p.Change != nil:
 		return s.statements.schema(ctx, p.Statement)
@@ -146,6 +147,7 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 
 // execute runs the prepared statement of a ticket, and sends its result. cancel ends ctx.
 func (s *service) execute(ctx context.Context, cancel context.CancelCauseFunc, p prepared, t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
+	defer s.queries.planJoins(ctx, &p, cancel, false)()
 	switch {
 	case p.Change != nil:
 		return s.statements.change(p.Statement, stream)

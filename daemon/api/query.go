@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"iter"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,15 +87,19 @@ func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGe
 }
 
 // runOrSpill is like run. If the query exceeds its memory limit before the first row, tarn-sqld runs its source instead, because
-// DuckDB spills sorts and groups to disk.
+// DuckDB spills sorts and groups to disk. It also runs a join that has failed on a value, because DuckDB's plan may skip that row.
 func (s *queries) runOrSpill(ctx context.Context, end context.CancelCauseFunc, query prepared, source func() wire.Forwarded, stream flight.FlightService_DoGetServer) error {
 	var started atomic.Bool
 	err := s.run(ctx, end, query, &started, stream)
-	if err == nil || started.Load() || ctx.Err() != nil || fault.FromError(err).State != fault.QueryMemory {
+	if err == nil || started.Load() || ctx.Err() != nil {
+		return err
+	}
+	if state := fault.FromError(err).State; state != fault.QueryMemory && !(query.isJoined && strings.HasPrefix(string(state), dataException)) {
 		return err
 	}
 
 	request := source()
+	request.NoPushdown = true
 	refusal := sql.Lacks("a sort or GROUP BY that exceeds the memory limit")
 	if _, _, unavailable := s.fallback.beyondEngine(ctx, request, refusal); unavailable != nil {
 		return err
@@ -102,19 +107,28 @@ func (s *queries) runOrSpill(ctx context.Context, end context.CancelCauseFunc, q
 	return s.fallback.query(ctx, end, request, refusal, stream)
 }
 
+// dataException is the SQLSTATE class of overflows and invalid casts.
+const dataException = "22"
+
 // run streams the rows of a query that the node's engine has planned, and sets started before the first message. end cancels ctx.
 func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query prepared, started *atomic.Bool, stream flight.FlightService_DoGetServer) error {
 	p := query.plan
 	defer s.engine.InUse.Begin(p.Version())(query.Query.At != (expr.At{})) // a pinned version may be read again
 	s.metrics.scans.Inc()
+	version := query.pinned.At.Version
+	pages := acceptedPages(ctx)
+	if query.isJoined { // a client cannot repeat it at the same versions, as it does for a block that is too large
+		version = 0
+		pages = 0
+	}
 	start := sync.OnceValue(func() error {
 		started.Store(true)
-		return sendVersion(stream, query.pinned.At.Version)
+		return sendVersion(stream, version)
 	})
 
 	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
 		w := wire.NewBatchWriter(stream, p.Schema(), true)
-		for part, err := range p.RunExchange(ctx, s.engine.Readers, acceptedPages(ctx), s.exchange(ctx)) {
+		for part, err := range p.RunExchange(ctx, s.engine.Readers, pages, s.exchange(ctx)) {
 			if err != nil {
 				return scanError(ctx, err)
 			}

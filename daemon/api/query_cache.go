@@ -56,7 +56,7 @@ func (s *queries) prepareCached(ctx context.Context, request []byte, evict func(
 // mayCache reports whether a call may use the result cache. The scans of tarn-sqld belong to a statement that has used it already.
 func (s *queries) mayCache(ctx context.Context, d wire.Descriptor) bool {
 	isPlainSQL := d.Query == nil && d.At == (expr.At{}) && d.Postgres == nil && d.Repeat == 0
-	return s.results != nil && isPlainSQL && !d.NoResultCache && headerOf(ctx, wire.DelegateHeader) == "" && mayAskOthers(ctx)
+	return s.results != nil && isPlainSQL && !d.NoResultCache && !d.NoPushdown && headerOf(ctx, wire.DelegateHeader) == "" && mayAskOthers(ctx)
 }
 
 // lookUp opens the entry of a statement, if it is a deterministic query.

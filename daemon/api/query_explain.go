@@ -36,6 +36,7 @@ func (s *queries) explanation(ctx context.Context, p prepared, analyze bool) (wi
 	defer s.engine.InUse.Begin(p.plan.Version())(false)
 	e, err := p.plan.Explain(ctx, s.engine.Readers, s.exchange(ctx))
 	e.Query = sql.Format(p.pinned)
+	e.Plan = append(e.Plan, p.sides...)
 	if err == nil && analyze {
 		e.Actual, err = p.plan.Analyze(ctx, s.engine.Readers, s.exchange(ctx))
 	}

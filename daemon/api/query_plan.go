@@ -118,6 +118,9 @@ type prepared struct {
 	plan   *scan.Plan
 	shown  arrow.RecordBatch // the result of Show
 	pinned *expr.Query       // Query at the version that plan reads
+
+	isJoined bool     // see planJoins
+	sides    []string // for EXPLAIN
 }
 
 // prepare parses and plans a request. size is its length in bytes.

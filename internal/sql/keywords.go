@@ -1,5 +1,8 @@
 package sql
 
+// IsKeyword reports whether a word is a keyword of DuckDB, reserved or not.
+func IsKeyword(word string) bool { return duckDBKeywords[upper(word)] }
+
 // duckDBKeywords are the results of duckdb_keywords(), of all categories. DuckDB quotes them in the names of output columns.
 var duckDBKeywords = wordSet(`
 	ABORT ABSOLUTE ACCESS ACTION ADD ADMIN AFTER AGGREGATE ALL ALSO ALTER ALWAYS ANALYSE ANALYZE AND ANTI ANY APPROX ARRAY AS ASC ASOF ASSERTION

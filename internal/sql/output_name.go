@@ -39,7 +39,7 @@ func (p *parser) nameOutputs(q *expr.Query) {
 	for i, item := range q.Select {
 		switch {
 		case item.As != "" || item.Expr.Op == expr.Column:
-		case p.ofTable[item.Expr]: // a struct field
+		case p.paths[item.Expr] != nil: // a struct field
 			q.Select[i].Name = item.Expr.Args[1].Lit.Text
 		default:
 			q.Select[i].Name = p.nameOf(item.Expr)

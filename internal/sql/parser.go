@@ -22,9 +22,9 @@ type parser struct {
 	depth    int  // current recursion depth
 	repeated int  // terms duplicated so far; see repeat
 
-	aliased    []string            // the target and source tables of a DML statement
-	qualifiers []qualifier         // table qualifiers seen on columns
-	ofTable    map[*expr.Expr]bool // columns that have a qualifier
+	aliased    []string                // the target and source tables of a DML statement
+	qualifiers []qualifier             // table qualifiers seen on columns
+	paths      map[*expr.Expr][]string // the qualified names of columns that have a qualifier
 	spellings  map[*expr.Expr]spelling
 }
 
@@ -43,12 +43,16 @@ func newParser(text string) (*parser, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the SQL text is empty")
 	}
 
-	p := &parser{text: text, in: make([]token, len(tokens)), ofTable: map[*expr.Expr]bool{}, spellings: map[*expr.Expr]spelling{}}
+	return parserOf(text, tokens), nil
+}
+
+func parserOf(text string, tokens []syntax.Token) *parser {
+	p := &parser{text: text, in: make([]token, len(tokens)), paths: map[*expr.Expr][]string{}, spellings: map[*expr.Expr]spelling{}}
 	for i, t := range tokens {
 		p.in[i] = decode(t)
 	}
 	p.outline = syntax.Join(text, tokens)
-	return p, nil
+	return p
 }
 
 // at returns the n-th token from the current one. After the end it returns an empty token.

@@ -115,7 +115,7 @@ func (p *parser) column() node {
 			q.schema = parts[0]
 		}
 		p.qualifiers = append(p.qualifiers, q)
-		p.ofTable[e] = true
+		p.paths[e] = parts
 		p.spellings[e] = func([]string) string { return qualifiedIdentifier(parts) }
 	}
 	if p.sees("(") {

@@ -354,7 +354,7 @@ func (p *parser) keepQualifiers(q *expr.Query) {
 	for _, item := range q.Select {
 		aliases[strings.ToLower(item.As)] = true
 	}
-	for column := range p.ofTable {
+	for column := range p.paths {
 		if aliases[strings.ToLower(column.Name)] {
 			column.Table = q.Table
 		}

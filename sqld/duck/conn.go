@@ -19,9 +19,10 @@ type Conn struct {
 	db      *DB
 	conn    duckdb.Connection
 	views   []*tableView
-	inOrder bool            // see JoinInOrder
-	begun   bool            // see Begin
-	defined map[object]bool // by Define
+	inOrder bool              // see JoinInOrder
+	begun   bool              // see Begin
+	defined map[object]bool   // by Define
+	macros  map[string]string // their definitions, by name
 
 	parameters []arrow.Array
 	variables  map[int]string // by parameter number; see SetParameters
@@ -32,7 +33,7 @@ type Conn struct {
 
 // Connect returns a connection without tables.
 func (d *DB) Connect() (*Conn, error) {
-	c := &Conn{db: d, defined: map[object]bool{}}
+	c := &Conn{db: d, defined: map[object]bool{}, macros: map[string]string{}}
 	if duckdb.Connect(d.db, &c.conn) == duckdb.StateError {
 		return nil, fmt.Errorf("cannot connect to DuckDB")
 	}
@@ -70,10 +71,15 @@ func (c *Conn) Define(text string) error {
 	}
 	defer c.db.planning.prepare()()
 	err := run(c.conn, text)
-	if err == nil {
-		c.defined[definedBy(text)] = true
+	if err != nil {
+		return err
 	}
-	return err
+	o := definedBy(text)
+	c.defined[o] = true
+	if o.kind == function {
+		c.macros[o.name] = text
+	}
+	return nil
 }
 
 // SetTimeZone sets the IANA time zone that decides days and hours, and that zoned timestamps have in results. The default is UTC.

@@ -46,6 +46,7 @@ type DB struct {
 	accepted  accepted
 	unchecked bool
 	builtins  map[kind]func() map[string]bool // their names
+	functions func() map[string]builtinFunction
 }
 
 // Open starts a DuckDB in this process. End it with Close.
@@ -60,6 +61,7 @@ func Open(o Options) (*DB, error) {
 	registerExtension()
 	d := &DB{unchecked: o.Unchecked}
 	d.builtins = d.lazyBuiltins()
+	d.functions = d.lazyFunctions()
 	if duckdb.Open("", &d.db) == duckdb.StateError {
 		return nil, fmt.Errorf("cannot start DuckDB")
 	}

@@ -9,14 +9,18 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// describe returns the EXPLAIN text that shows each table's scan on the nodes and its pushed-down filter. inOrder says that
-// joins keep their written order.
-func describe(tables map[int64]*table, inOrder bool) string {
+// describe returns the EXPLAIN text that shows each table's scan on the nodes and its pushed-down filter, and the fragments of
+// planner, which may be nil. inOrder says that joins keep their written order.
+func describe(tables map[int64]*table, planner *pushdown.Planner, inOrder bool) string {
 	var lines []string
 	for _, t := range tables {
+		if f := t.fragment; f != nil {
+			lines = append(lines, fmt.Sprintf("  %s: %s", f.Name, strings.Join(f.Plan, "\n    ")))
+		}
 		if !t.read {
 			continue
 		}
@@ -24,6 +28,9 @@ func describe(tables map[int64]*table, inOrder bool) string {
 		if t.filter == nil {
 			line += fault.Count(t.rows, "row")
 		} else {
+			if !t.exact {
+				line += "at most "
+			}
 			line += fmt.Sprintf("%d of %s, with %s", t.rows, fault.Count(t.info.Rows, "row"), t.filter)
 		}
 		if len(t.partners) > 0 {
@@ -38,6 +45,9 @@ func describe(tables map[int64]*table, inOrder bool) string {
 		head += ". TARN_SCAN is a scan by the nodes:"
 	}
 
+	if planner != nil {
+		lines = append(lines, planner.Notes...)
+	}
 	if inOrder {
 		lines = append(lines, "The tables are joined in the order of the statement.")
 	}

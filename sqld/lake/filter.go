@@ -135,13 +135,17 @@ func (c *condition) search(e *planExpr) *expr.Expr {
 	return expr.New(expr.Like, column, expr.Str(strings.ReplaceAll(text, `\`, "_"))) // a wildcard also matches itself, so nothing needs an escape
 }
 
-// isCostly reports whether a condition costs more than comparing a stored column with constants.
-func isCostly(e *expr.Expr) (costly bool) {
+// has reports whether f is true for a part of a condition.
+func has(e *expr.Expr, f func(*expr.Expr) bool) (found bool) {
 	expr.Walk(e, func(e *expr.Expr) bool {
-		costly = costly || e.Op == expr.Like || len(e.Args) == 2 && e.Args[0].Op == expr.Column && e.Args[1].Op == expr.Column
-		return !costly
+		found = found || f(e)
+		return !found
 	})
-	return costly
+	return found
+}
+
+func comparesColumns(e *expr.Expr) bool {
+	return len(e.Args) == 2 && e.Args[0].Op == expr.Column && e.Args[1].Op == expr.Column
 }
 
 func (c *condition) any(parts []planExpr) *expr.Expr {

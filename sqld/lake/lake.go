@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/duck"
@@ -50,6 +51,8 @@ type Answer struct {
 	prefix    syntax.Explain
 	plan      string // for EXPLAIN: the description of the nodes' scans
 	relations *relations
+	planner   *pushdown.Planner // nil without pushdown
+	columns   []duck.Column     // of the statement as written, if it has fragments
 	scans     scanErrors
 	cancel    context.CancelFunc
 }
@@ -66,7 +69,7 @@ func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (_ *Answer, err er
 		}
 	}()
 
-	if err := e.prepare(ctx, a, s); err != nil {
+	if err := e.prepare(ctx, a, s, !s.NoPushdown); err != nil {
 		return nil, err
 	}
 
@@ -78,7 +81,7 @@ func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (_ *Answer, err er
 func (e *Engine) Schema(ctx context.Context, s wire.Forwarded) (*arrow.Schema, error) {
 	a := &Answer{cancel: func() {}}
 	defer a.Close()
-	if err := e.prepare(ctx, a, s); err != nil {
+	if err := e.prepare(ctx, a, s, false); err != nil {
 		return nil, a.explain(s, err)
 	}
 	return a.schema, nil
@@ -133,6 +136,7 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separ
 		engine: e, conn: a.conn, scans: &a.scans, parameters: s.Parameters, zone: s.TimeZone, now: s.Now,
 		all: withView(slices.Concat(list.Tables, list.Views), s.View), schemas: list.Schemas,
 		tables: map[int64]*table{}, names: map[string]string{}, uses: map[string]int{}, broken: map[string]error{},
+		sources:  map[string]pushdown.Source{},
 		separate: separate && !listsTables(a.rewrite.original), // the catalog would list each relation
 	}
 	if err := e.addRelations(ctx, a, s, list); err != nil {
@@ -196,21 +200,27 @@ func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded, 
 	return nil
 }
 
-// prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema.
-func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded) error {
-	err := e.plan(ctx, a, s, true)
+// prepare registers a statement's tables, plans the statement in DuckDB, and determines its result schema. push allows fragments.
+func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded, push bool) error {
+	err := e.plan(ctx, a, s, true, push)
+	if err == errPushdown {
+		a.reset()
+		err = e.plan(ctx, a, s, true, false)
+	}
 	if isKind(err, "Binder") && a.relations.copied { // a subquery in GROUP BY must equal the one in SELECT
-		a.conn.Close()
-		*a = Answer{cancel: a.cancel}
-		err = e.plan(ctx, a, s, false)
+		a.reset()
+		err = e.plan(ctx, a, s, false, false)
 	}
 	if err != nil {
 		return err
 	}
 
-	columns, err := a.statement.Columns()
-	if err != nil {
-		return err
+	columns := a.columns
+	if columns == nil {
+		columns, err = a.statement.Columns()
+		if err != nil {
+			return err
+		}
 	}
 
 	if cast := withCasts(a.rewrite.edited.String(), columns); cast != "" {
@@ -228,26 +238,42 @@ func (e *Engine) prepare(ctx context.Context, a *Answer, s wire.Forwarded) error
 	return nil
 }
 
-// plan connects, pushes filters and join keys down to the nodes, chooses the join order, and prepares the statement.
-func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate bool) (err error) {
+// plan connects, pushes fragments, filters and join keys down to the nodes, chooses the join order, and prepares the statement.
+func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate, push bool) (err error) {
 	if err := e.connect(ctx, a, s, separate); err != nil {
 		return err
 	}
 
-	tables := a.relations.tables
-	inOrder := false
-	if len(tables) > 0 {
-		query := a.rewrite.edited.From(a.prefix.End).String()
-		plans := parsePlan(a.conn.Plan(query))
-		e.push(ctx, plans, tables)
-		inOrder = joinsOnText(plans) && e.orderJoins(ctx, a.conn, query, tables)
+	r := a.relations
+	query := func() string { return a.rewrite.edited.From(a.prefix.End).String() }
+	var plans []planNode
+	pushed := false
+	if len(r.tables) > 0 {
+		plans = parsePlan(a.conn.Plan(query()))
+		if push && !r.listed && a.rewrite.refusal == nil {
+			pushed, err = e.pushDown(ctx, a, plans)
+		}
 	}
+	switch {
+	case err != nil:
+		return err
+	case pushed && r.isPushed():
+		plans = nil
+	case pushed:
+		plans = parsePlan(a.conn.Plan(query()))
+	}
+
+	e.push(ctx, plans, r)
+	inOrder := joinsOnText(plans) && e.orderJoins(ctx, a.conn, query(), r.tables)
 	if a.prefix.End > 0 {
-		a.plan = describe(tables, inOrder)
+		a.plan = describe(r.tables, a.planner, inOrder)
 	}
 
 	a.statement, err = a.conn.Prepare(a.rewrite.edited.String())
-	return cmp.Or(a.relations.missing(err, a.rewrite), a.rewrite.refusal)
+	if pushed && (err != nil || !a.keepsTypes()) {
+		return errPushdown
+	}
+	return cmp.Or(r.missing(err, a.rewrite), a.rewrite.refusal)
 }
 
 // Schema returns the result schema, in Tarn's types.
@@ -280,6 +306,11 @@ func (a *Answer) Next() (arrow.RecordBatch, error) {
 // Close ends the statement, even if rows remain.
 func (a *Answer) Close() {
 	a.cancel()
+	a.reset()
+}
+
+// reset frees the statement, so that it can be planned again.
+func (a *Answer) reset() {
 	if a.rows != nil {
 		a.rows.Close()
 	}
@@ -289,6 +320,14 @@ func (a *Answer) Close() {
 	if a.conn != nil {
 		a.conn.Close()
 	}
+	if a.planner != nil {
+		a.planner.Close()
+	}
+	a.rows = nil
+	a.statement = nil
+	a.conn = nil
+	a.planner = nil
+	a.columns = nil
 }
 
 // scanErrors keeps the first scan error, because DuckDB passes on only its text.

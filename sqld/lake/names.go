@@ -40,6 +40,10 @@ func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
 			return err
 		}
 		rename(w, ref, relation)
+		if source, ok := r.sources[relation]; ok && ref.Role == syntax.Source {
+			source.Name = ref.Table
+			w.text.Sources[ref.Start] = source
+		}
 	}
 
 	w.quoteAt()

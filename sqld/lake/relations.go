@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
@@ -27,6 +28,9 @@ type relations struct {
 	names  map[string]string // a relation of each table version and view
 	uses   map[string]int    // number of relations, by name in lower case
 	broken map[string]error  // views that cannot be read, or are being defined
+
+	sources map[string]pushdown.Source // by the name of a relation
+	views   []view                     // in the order of their definition
 
 	separate bool // each reference to a table gets a relation of its own
 	copied   bool // a table has several relations
@@ -81,7 +85,20 @@ func (r *relations) addTable(ctx context.Context, name string, t *table) error {
 		return fault.Errorf(fault.Unsupported, "table %q: %w", t.info.Name, err)
 	}
 	r.tables[number] = t
+	t.source.Info = t.info
+	r.sources[name] = pushdown.Source{Table: &t.source}
 	return nil
+}
+
+// filterable returns the filterable columns of the tables, by their number in plans; see table.filterable.
+func (r *relations) filterable() map[int64][]string {
+	names := map[int64][]string{}
+	for number, t := range r.tables {
+		if t.fragment == nil {
+			names[number] = t.filterable()
+		}
+	}
+	return names
 }
 
 // addAll registers the remaining tables and views, so that DuckDB's catalog lists them. It skips views that cannot be read.

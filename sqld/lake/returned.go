@@ -34,17 +34,28 @@ func addReturned(conn *duck.Conn, stream []byte) error {
 		return fmt.Errorf("decoding the affected rows for RETURNING: %w", in.Err())
 	}
 
+	stored := func(yield func(arrow.RecordBatch, error) bool) {
+		for _, batch := range batches {
+			if !yield(batch, nil) {
+				return
+			}
+		}
+	}
 	_, err = conn.AddTable(sql.ReturnedRows, duck.Table{
 		Schema: in.Schema(), Rows: func() int64 { return rows },
-		Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] { return project(batches, columns) },
+		Scan: func(columns []int) iter.Seq2[arrow.RecordBatch, error] { return project(stored, columns) },
 	})
 	return err
 }
 
 // project yields batches with some of their columns.
-func project(batches []arrow.RecordBatch, columns []int) iter.Seq2[arrow.RecordBatch, error] {
+func project(batches iter.Seq2[arrow.RecordBatch, error], columns []int) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
-		for _, batch := range batches {
+		for batch, err := range batches {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
 			fields := make([]arrow.Field, len(columns))
 			values := make([]arrow.Array, len(columns))
 			for i, n := range columns {

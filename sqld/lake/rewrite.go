@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
@@ -19,6 +20,7 @@ type rewrite struct {
 	source   string
 	original syntax.Statement
 	edited   syntax.Statement // its tokens have the same indexes
+	text     *pushdown.Text   // shares the tokens of both
 	undo     []string         // pairs of an edit and its original, as DuckDB prints them
 	refusal  error            // a necessary edit is impossible; DuckDB's own errors take precedence
 }
@@ -38,6 +40,7 @@ func newRewrite(source string) (*rewrite, error) {
 
 	w := &rewrite{source: source, original: all[0], edited: all[0]}
 	w.edited.Tokens = slices.Clone(w.original.Tokens)
+	w.text = &pushdown.Text{Original: w.original, Edited: w.edited, Sources: map[int]pushdown.Source{}}
 	return w, nil
 }
 

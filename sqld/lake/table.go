@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
@@ -24,8 +25,12 @@ func columnName(i int) string { return fmt.Sprintf("c%d", i) }
 type table struct {
 	info   wire.TableInfo
 	filter *expr.Expr // of rows that DuckDB needs; nil: all
-	rows   int64      // with filter
-	read   bool       // the plan reads it
+	rows   int64      // with filter; an upper bound unless exact is set
+	exact  bool
+	read   bool // the plan reads it
+
+	source   pushdown.Table
+	fragment *pushdown.Fragment // not nil: it supplies the rows, and info has only a name and columns
 
 	changed bool // it also has the columns wire.RowID and wire.KeptMark
 
@@ -55,7 +60,7 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 	}
 
 	scan := func(numbers []int) iter.Seq2[arrow.RecordBatch, error] {
-		if len(numbers) == 0 {
+		if len(numbers) == 0 && (t.filter == nil || t.exact) {
 			return onlyCount(t.rows)
 		}
 		q := t.query()
@@ -64,6 +69,9 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 		}
 		for _, n := range numbers {
 			q.Select = append(q.Select, items[n])
+		}
+		if len(numbers) == 0 { // its rows were not counted
+			q.Select = items[:1]
 		}
 		batches := errs.watch(e.scan(ctx, q))
 		if slices.ContainsFunc(numbers, func(n int) bool { return n > stored }) {
@@ -182,22 +190,14 @@ func (t *table) filterable() []string {
 	return names
 }
 
-// mostFiltered is the largest percentage of rows that a filter may pass and still be pushed down. Nodes send whole blocks
-// faster than filtered blocks.
-const mostFiltered = 30
-
 // push derives filters and join keys from a statement's plan and pushes them down to the nodes. If that fails, the nodes send
 // all rows.
-func (e *Engine) push(ctx context.Context, plans []planNode, tables map[int64]*table) {
-	names := map[int64][]string{}
-	for number, t := range tables {
-		names[number] = t.filterable()
-	}
-
-	for number, conditions := range filters(plans, names) {
+func (e *Engine) push(ctx context.Context, plans []planNode, r *relations) {
+	tables := r.tables
+	for number, conditions := range filters(plans, r.filterable()) {
 		t := tables[number]
-		if t == nil {
-			continue // a table of the extension
+		if t == nil || t.fragment != nil {
+			continue // not a table of the lake
 		}
 		t.read = true
 		e.restrict(ctx, t, conditions)
@@ -205,37 +205,33 @@ func (e *Engine) push(ctx context.Context, plans []planNode, tables map[int64]*t
 	match(matches(plans), tables)
 }
 
-// mostSearched is the largest table, in rows, on which the selectivity of costly conditions such as LIKE is measured before
-// pushdown.
+// mostSearched is the largest table, in rows, on which the selectivity of costly conditions such as LIKE is measured.
 const mostSearched = 1 << 20
 
-// restrict counts the rows that pass a table's conditions, and pushes the conditions down if they are selective enough.
+// restrict pushes a table's conditions down, and counts the rows that pass the cheap conditions.
 func (e *Engine) restrict(ctx context.Context, t *table, conditions []*expr.Expr) {
-	var counted []*expr.Expr
+	var counted, searched []*expr.Expr
 	for _, c := range conditions {
-		if t.info.Rows > mostSearched && isCostly(c) {
+		switch isLarge := t.info.Rows > mostSearched; {
+		case isLarge && has(c, comparesColumns): // it cannot prune
 			t.more = append(t.more, c)
-		} else {
+		case isLarge && has(c, func(e *expr.Expr) bool { return e.Op == expr.Like }):
+			searched = append(searched, c)
+		default:
 			counted = append(counted, c)
 		}
 	}
-	if len(counted) == 0 {
-		return
-	}
 
-	filtered := &table{info: t.info, filter: join(expr.And, counted)}
-	rows, err := e.count(ctx, filtered)
-	if err != nil {
-		return // the conditions would also fail a scan
-	}
-
-	t.passing = &rows
-	if rows*100 <= t.rows*mostFiltered {
-		t.filter = filtered.filter
+	if len(counted) > 0 {
+		rows, err := e.count(ctx, &table{info: t.info, filter: join(expr.And, counted)})
+		if err != nil {
+			return // the conditions would also fail a scan
+		}
+		t.passing = &rows
 		t.rows = rows
-	} else {
-		t.more = append(t.more, counted...)
 	}
+	t.filter = join(expr.And, append(counted, searched...))
+	t.exact = len(searched) == 0
 }
 
 // count returns the number of rows of a table that pass its filter.

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -60,11 +61,31 @@ func (r *relations) defineView(ctx context.Context, name string, v *wire.View) e
 		return err
 	}
 
-	err = r.conn.AddView(name, v.Columns, w.edited.String())
-	if err == nil && !r.now.IsZero() {
-		err = r.freezeTime(name, w.edited.String())
+	defined := view{name, v.Columns, w}
+	err = r.installView(defined)
+	if err == nil {
+		r.views = append(r.views, defined)
+		w.text.Columns = v.Columns
+		r.sources[name] = pushdown.Source{View: w.text}
 	}
 	return cmp.Or(w.restoreError(r.missing(err, w), false), w.refusal)
+}
+
+// view is a view that DuckDB knows as the relation name.
+type view struct {
+	name    string
+	columns []string // nil: the names of its query
+	rewrite *rewrite
+}
+
+// installView defines or redefines a view in DuckDB.
+func (r *relations) installView(v view) error {
+	query := v.rewrite.edited.String()
+	err := r.conn.AddView(v.name, v.columns, query)
+	if err == nil && !r.now.IsZero() {
+		err = r.freezeTime(v.name, query)
+	}
+	return err
 }
 
 // freezeTime redefines a view with the statement's time for now() and its relatives. The columns keep their names.
@@ -73,13 +94,7 @@ func (r *relations) freezeTime(name, query string) error {
 	if frozen == query {
 		return nil
 	}
-	all, err := r.conn.Prepare("FROM " + syntax.QuoteName(name))
-	if err != nil {
-		return err
-	}
-	defer all.Close()
-
-	columns, err := all.Columns()
+	columns, err := columnsOf(r.conn, "FROM "+syntax.QuoteName(name))
 	if err != nil {
 		return err
 	}

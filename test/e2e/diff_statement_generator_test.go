@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -51,13 +52,14 @@ func edgeTableScript() []string {
 
 // diffStatement is a random statement on the table edges.
 type diffStatement struct {
-	format   string // forceMark stands where a further condition may follow
-	zone     string
-	isChange bool
-	ordered  bool
-	maySkip  bool   // a plan may avoid a value that cannot be computed
-	largest  string // if the third column may be a float aggregate: a query with the same groups and their largest terms
-	forces   bool   // the way with parameters is forced through DuckDB too
+	format     string // forceMark stands where a further condition may follow
+	zone       string
+	isChange   bool
+	ordered    bool
+	maySkip    bool   // a plan may avoid a value that cannot be computed
+	largest    string // if the third column may be a float aggregate: a query with the same groups and their largest terms
+	relational bool   // it has no forceMark
+	forces     bool   // the way with parameters is forced through DuckDB too
 }
 
 const (
@@ -71,10 +73,14 @@ func (s diffStatement) text(condition string) string {
 	return strings.Replace(s.format, forceMark, condition, 1)
 }
 
-// ways returns the statement as written, forced through DuckDB, and with parameters.
+// ways returns the statement as written, forced through DuckDB with and without pushdown, and with parameters.
 func (s diffStatement) ways() []wire.Statement {
 	bound := withParameters(s.text(map[bool]string{true: force}[s.forces]))
-	return []wire.Statement{{SQL: s.text("")}, {SQL: s.text(force)}, bound}
+	pushed := s.text(force)
+	if s.relational {
+		pushed = "FROM (" + pushed + ")" // only DuckDB knows this form
+	}
+	return []wire.Statement{{SQL: s.text("")}, {SQL: pushed}, {SQL: s.text(force), NoPushdown: true}, bound}
 }
 
 // withParameters replaces each CAST('…' AS type) by a parameter of that type, and each plain string by a string parameter.
@@ -124,7 +130,10 @@ func typedParameter(text, typ string) arrow.Array {
 type statementAsker struct{ edgeAsker }
 
 func (g *statementAsker) statement() diffStatement {
-	kinds := []func() diffStatement{g.projection, g.projection, g.projection, g.filter, g.filter, g.grouping, g.grouping, g.sorting, g.change, g.change}
+	kinds := []func() diffStatement{g.projection, g.projection, g.projection, g.filter, g.filter, g.grouping, g.grouping, g.sorting, g.change, g.change, g.relational, g.relational, g.relational}
+	if os.Getenv("TARN_DIFF_KIND") == "relational" {
+		kinds = kinds[len(kinds)-1:]
+	}
 	s := kinds[g.IntN(len(kinds))]()
 	s.zone = g.pick("UTC", "Europe/Berlin", "America/Sao_Paulo", "Asia/Kathmandu")
 	s.forces = g.oneIn(2)

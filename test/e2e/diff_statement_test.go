@@ -227,7 +227,7 @@ func (s diffStatement) difference(got, want statementOutcome, withNames bool) st
 	if !s.isChange && !slices.EqualFunc(got.columns, want.columns, sameColumn) {
 		return fmt.Sprintf(" tarn %q\n duck %q", got.columns, want.columns)
 	}
-	if problem := firstDifference(&diffQuery{ordered: s.ordered, approx: []bool{false, false, s.largest != ""}}, got.rows, want.rows); problem != "" {
+	if problem := firstDifference(&diffQuery{ordered: s.ordered, approx: append([]bool{false, false, s.largest != ""}, make([]bool, len(want.columns))...)}, got.rows, want.rows); problem != "" {
 		return problem
 	}
 	return firstDifference(&diffQuery{approx: make([]bool, 1+len(allEdgeColumns))}, got.table, want.table)

@@ -19,6 +19,9 @@ type Binder struct {
 	// Known maps the text of already computed expressions, namely GROUP BY keys and aggregates, to their batch columns.
 	Known map[string]*ColNode
 
+	// Joins are the small sides of the query's joins, by name.
+	Joins map[string]*Join
+
 	// Zone is the session's time zone; nil: UTC.
 	Zone *time.Location
 
@@ -56,6 +59,10 @@ func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 		return b.bindCase(e)
 	case expr.Call:
 		return b.call(e)
+	case expr.Lookup:
+		return b.lookup(e)
+	case expr.Match:
+		return b.match(e)
 	case expr.Star:
 		return nil, fault.Errorf(fault.InvalidArgument, "* is only allowed in count(*), or alone as the select list")
 	}

@@ -36,6 +36,10 @@ func Operands(n Node) []Node {
 		return []Node{n.x}
 	case *AmongNode:
 		return []Node{n.X}
+	case *LookupNode:
+		return n.Keys
+	case *matchNode:
+		return n.keys
 	case *LikeNode:
 		return []Node{n.X}
 	case *tokenNode:

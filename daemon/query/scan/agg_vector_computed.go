@@ -78,6 +78,14 @@ type computedCodes struct {
 
 // computed returns the key's codes for a block, or nil.
 func (k *keyPlan) computed(b blockRows) *computedCodes {
+	if codes, dictionary := encodedLookup(k.node); codes != nil {
+		table := eval.Tabulate(codes, b.Batch, b.selected/2)
+		if table == nil {
+			return nil
+		}
+		return &computedCodes{table: table, codes: eval.Convert(table.Values.Ints, func(code int64) uint16 { return uint16(code) }), values: dictionary}
+	}
+
 	c := &computedCodes{}
 	values := k.values
 	for _, branch := range k.branches {

@@ -22,6 +22,7 @@ type compiler struct {
 	names eval.Resolver
 	slots map[string]int
 	zone  *time.Location
+	joins map[string]*eval.Join
 
 	items    []*expr.Expr // the select list, with exact names
 	as       []string
@@ -70,7 +71,7 @@ func hasAggregate(e *expr.Expr) bool {
 
 // input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query stage s.
 func (c *compiler) input(s step) *eval.Binder {
-	return &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, Column: func(name string) (*eval.ColNode, error) {
+	return &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, Joins: c.joins, Column: func(name string) (*eval.ColNode, error) {
 		f := rowIDField
 		if i := c.p.snap.Schema.Index(name); i >= 0 { // names are resolved
 			f = c.p.snap.Schema.Fields[i]
@@ -388,6 +389,9 @@ func (c *compiler) sqlSchema() *arrow.Schema {
 	fields := c.p.schema.Fields()
 	for i, f := range fields {
 		fields[i].Nullable = true
+		if c.p.q.Subquery && f.Type == eval.Hugeint {
+			fields[i].Metadata = arrow.NewMetadata([]string{wire.HugeintKey}, []string{"true"})
+		}
 		if !c.stored[i] {
 			fields[i].Type = schema.SQLType(f.Type, c.p.q.TimeZone)
 		}

@@ -46,6 +46,14 @@ func rowKeysOf(p *Plan, s *selection) ([]rowKey, error) {
 // computedKey evaluates a GROUP BY key. Strings are computed and hashed once for each dictionary value or branch of a CASE, if
 // that is possible.
 func computedKey(n eval.Node, s *selection) (k rowKey, err error) {
+	if codes, dictionary := encodedLookup(n); codes != nil {
+		v, err := codes.Eval(s.Batch, nil)
+		if err != nil {
+			return k, err
+		}
+		return rowKey{values: dictionary, codes: eval.Convert(v.Ints, func(code int64) int32 { return int32(code) })}, nil
+	}
+
 	var values *eval.Vec
 	var codes []int32
 	if eval.PhysicalOf(n.Typ()) == eval.PhysicalStr {
@@ -71,6 +79,14 @@ func computedKey(n eval.Node, s *selection) (k rowKey, err error) {
 		return k, err
 	}
 	return keyOfVec(values.Expand()), nil
+}
+
+// encodedLookup returns the dictionary and the codes of a joined string column, or nil; see eval.LookupNode.Encoded.
+func encodedLookup(n eval.Node) (codes eval.Node, dictionary *eval.Vec) {
+	if l, ok := n.(*eval.LookupNode); ok && eval.PhysicalOf(n.Typ()) == eval.PhysicalStr {
+		return l.Encoded()
+	}
+	return nil, nil
 }
 
 // codedKey returns a dictionary-encoded string column as a GROUP BY key.

@@ -177,7 +177,12 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 		return nil, fault.Errorf(fault.InvalidArgument, "%w", err)
 	}
 
-	c := &compiler{p: p, zone: zone, names: eval.Resolver{Table: snap.Name, Schema: snap.Schema}, slots: map[string]int{}}
+	joins, err := eval.DecodeJoins(q.Joins)
+	if err != nil {
+		return nil, err
+	}
+
+	c := &compiler{p: p, zone: zone, joins: joins, names: eval.Resolver{Table: snap.Name, Schema: snap.Schema}, slots: map[string]int{}}
 	if err := c.compile(q); err != nil {
 		return nil, err
 	}

@@ -57,8 +57,15 @@ var errEnough = errors.New("enough rows")
 
 // openQuery registers one execution of the plan with the node's pool of query workers and memory.
 func openQuery(ctx context.Context, p *Plan) *quota.Query {
-	return p.opts.Pool.Open(ctx, quota.Config{User: p.opts.User, Limit: p.opts.MemoryBytes, Small: isSmall(p), Evict: p.opts.Evict})
+	b := p.opts.Pool.Open(ctx, quota.Config{User: p.opts.User, Limit: p.opts.MemoryBytes, Small: isSmall(p), Evict: p.opts.Evict})
+	for _, j := range p.q.Joins {
+		b.Hold(joinCopies * int64(len(j.Rows)))
+	}
+	return b
 }
+
+// joinCopies estimates the memory of a join, with its decoded columns and its index, as a multiple of its encoded size.
+const joinCopies = 4
 
 // smallRows is the row limit up to which a query gets the priority of small queries.
 const smallRows = 4 * format.BlockRows

@@ -83,6 +83,9 @@ var (
 	afterTarget = setOf("BY DEFAULT OVERRIDING PARTITION SET TABLE VALUES")
 )
 
+// Alias returns the alias of a FROM item at token i, or "", and the index of the token after the alias and its column list.
+func (s Statement) Alias(i int) (alias string, end int) { return s.aliasAt(i, Source) }
+
 // aliasAt returns the alias at token i, if there is one, and the index of the token after the alias and its column list.
 func (s Statement) aliasAt(i int, role Role) (alias string, end int) {
 	word := s.Word(i)

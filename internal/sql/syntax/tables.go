@@ -9,19 +9,26 @@ import "strings"
 //
 // Common table expressions, table functions and the object that CREATE names are excluded. Only the keywords before a table
 // name are interpreted, so an invalid statement has an outline too.
-func (s Statement) Tables() []Table {
-	f := &tableFinder{Statement: s, scopes: []scope{{}}, ctes: map[string]int{}}
+func (s Statement) Tables() []Table { return s.findTables().found }
+
+// CTEs maps the token index of each reference to a common table expression to the index of its name in the WITH clause.
+func (s Statement) CTEs() map[int]int { return s.findTables().references }
+
+func (s Statement) findTables() *tableFinder {
+	f := &tableFinder{Statement: s, scopes: []scope{{}}, ctes: map[string][]int{}, references: map[int]int{}}
 	for i := 0; i < len(s.Tokens); {
 		i = f.read(i)
 	}
-	return f.found
+	return f
 }
 
 type tableFinder struct {
 	Statement
-	scopes []scope        // the open brackets, outermost first
-	ctes   map[string]int // number of visible common table expressions, by name in lower case
-	found  []Table
+	scopes []scope          // the open brackets, outermost first
+	ctes   map[string][]int // the tokens that declare the visible common table expressions, by name in lower case
+
+	found      []Table
+	references map[int]int // see CTEs
 }
 
 // scope is the state within one pair of brackets.
@@ -35,7 +42,7 @@ type scope struct {
 	ctes      []string // visible until the scope ends
 	with      bool     // within the list of a WITH clause
 	recursive bool
-	pending   string // the common table expression that becomes visible after its query
+	pending   int // the name of the common table expression that becomes visible after its query
 }
 
 func (f *tableFinder) scope() *scope { return &f.scopes[len(f.scopes)-1] }
@@ -89,7 +96,7 @@ func (f *tableFinder) close(i int) {
 		return
 	}
 	for _, name := range f.scope().ctes {
-		f.ctes[name]--
+		f.ctes[name] = f.ctes[name][:len(f.ctes[name])-1]
 	}
 	before := f.scope().start - 2
 	f.scopes = f.scopes[:len(f.scopes)-1]
@@ -108,16 +115,17 @@ func (f *tableFinder) declare(i int) {
 	if !c.with {
 		return // WITH TIME ZONE, WITH ORDINALITY, WITH (options)
 	}
-	c.pending = strings.ToLower(f.Tokens[i].Value())
+	c.pending = i
 	if c.recursive {
 		f.show(c.pending)
 	}
 }
 
-// show makes a common table expression visible in the rest of the current scope.
-func (f *tableFinder) show(cte string) {
+// show makes the common table expression whose name is token i visible in the rest of the current scope.
+func (f *tableFinder) show(i int) {
+	cte := strings.ToLower(f.Tokens[i].Value())
 	f.scope().ctes = append(f.scope().ctes, cte)
-	f.ctes[cte]++
+	f.ctes[cte] = append(f.ctes[cte], i)
 }
 
 // prefixLength returns the number of tokens at i that stand between a keyword and its table name.
@@ -159,7 +167,8 @@ func (f *tableFinder) isAlias(i int) bool {
 // table records the name at token i, unless it is a function or a common table expression. It returns the index after the name.
 func (f *tableFinder) table(i int, role Role) int {
 	t := f.tableAt(i, role)
-	isCTE := (t.Schema == "" || strings.EqualFold(t.Schema, "recurring")) && f.ctes[strings.ToLower(t.Name)] > 0
+	declared := f.ctes[strings.ToLower(t.Name)]
+	isCTE := (t.Schema == "" || strings.EqualFold(t.Schema, "recurring")) && len(declared) > 0
 
 	switch {
 	case role == Target || role == Object:
@@ -169,7 +178,9 @@ func (f *tableFinder) table(i int, role Role) int {
 			f.scope().next = Argument
 		}
 	case role == Argument && !f.IsSymbol(t.End, ",") && !f.IsSymbol(t.End, ")") && !f.IsSymbol(t.End, "]"): // an expression
-	case !isCTE:
+	case isCTE:
+		f.references[i] = declared[len(declared)-1]
+	default:
 		f.found = append(f.found, t)
 	}
 	return t.End

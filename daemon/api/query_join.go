@@ -1,0 +1,132 @@
+package api
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// maxJoinText limits the bytes of a statement and its views for which the node plans joins and subqueries itself.
+const maxJoinText = 64 << 10
+
+// planJoins plans a refused query with joins, subqueries or views as one query of the engine, if that is possible, and clears the
+// refusal. It reads the small sides, unless only the schema is needed. Their memory is accounted for until release is called.
+func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error), schemaOnly bool) (release func()) {
+	if p.Refusal == nil || p.Show != nil || p.Source.Postgres != nil || p.Source.NoPushdown {
+		return func() {}
+	}
+	state, err := s.state(ctx)
+	if err != nil {
+		return func() {}
+	}
+	if p.Query != nil {
+		if _, isView := access.View(ctx, state, p.Query.Table); !isView {
+			return func() {}
+		}
+	}
+
+	opts := s.scanOptions(ctx, evict)
+	sides := &sideReader{queries: s, evict: evict, budget: opts.Pool.Open(ctx, quota.Config{User: opts.User, Limit: opts.MemoryBytes, Small: true, Evict: evict})}
+	planner := &pushdown.Planner{Scan: sides.scan, TimeZone: p.Source.TimeZone, Now: time.Now(), SchemaOnly: schemaOnly}
+	names := &textResolver{ctx: ctx, state: state}
+	text := names.resolve(p.Source.SQL)
+	text.Parameters = p.Source.Parameters
+	first := 0
+	if p.Explain != nil {
+		first = p.Explain.End
+	}
+
+	q, err := planner.Whole(ctx, text, first)
+	joined := prepared{Statement: new(*p.Statement), sides: planner.Sides, isJoined: true}
+	if err == nil {
+		joined.plan, joined.pinned, err = s.plan(ctx, q, evict)
+	}
+	if err != nil {
+		p.Source.NoPushdown = sides.rows > manyWastedRows // tarn-sqld would fail in the same way
+		sides.budget.Close()
+		return func() {}
+	}
+
+	joined.Query = &expr.Query{}
+	joined.Refusal = nil
+	*p = joined
+	return sides.budget.Close
+}
+
+const manyWastedRows = 100_000
+
+// textResolver finds the tables and views of a statement in one catalog state.
+type textResolver struct {
+	ctx   context.Context
+	state *catalog.State
+	bytes int
+}
+
+// resolve returns a query with its sources. It leaves out names that are misspelled, forbidden or have a version, so that tarn-sqld
+// deals with them.
+func (r *textResolver) resolve(query string) *pushdown.Text {
+	t := &pushdown.Text{Sources: map[int]pushdown.Source{}}
+	r.bytes += len(query) // which also ends a cycle of views
+	if r.bytes > maxJoinText {
+		return t
+	}
+
+	t.Original = syntax.First(query)
+	for _, ref := range t.Original.Tables() {
+		if ref.Database != "" || ref.TimeTravel != nil || ref.Role != syntax.Source {
+			continue
+		}
+		name := wire.JoinName(ref.Schema, ref.Name)
+		if v, ok := access.View(r.ctx, r.state, name); ok {
+			view := r.resolve(v.Query)
+			view.Columns = v.Columns
+			t.Sources[ref.Start] = pushdown.Source{Name: ref, View: view}
+		} else if table, err := access.Resolve(r.ctx, r.state, name, expr.At{}, access.Read); err == nil {
+			t.Sources[ref.Start] = pushdown.Source{Name: ref, Table: &pushdown.Table{Info: tableInfo(table)}}
+		}
+	}
+	return t
+}
+
+// sideReader runs the queries of a planner.
+type sideReader struct {
+	*queries
+	evict  func(error)
+	budget *quota.Query
+	rows   int64
+}
+
+// sideCopies is the memory of a small side as a multiple of its size: the batches, their concatenation and their encoding.
+const sideCopies = 3
+
+func (r *sideReader) scan(ctx context.Context, q *expr.Query) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error) {
+	p, _, err := r.plan(ctx, q, r.evict)
+	if err != nil {
+		return nil, nil, err
+	}
+	return p.Schema(), func(yield func(arrow.RecordBatch, error) bool) {
+		defer r.engine.InUse.Begin(p.Version())(false)
+		for part, err := range p.RunExchange(ctx, r.engine.Readers, 0, r.exchange(ctx)) {
+			if err == nil {
+				r.rows += part.Batch.NumRows()
+				err = r.budget.Take(sideCopies*pushdown.BytesOf(part.Batch), "the small side of a join")
+			}
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if !yield(part.Batch, nil) {
+				return
+			}
+		}
+	}, nil
+}

@@ -1,0 +1,251 @@
+package eval
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// A join to a small side with unique keys is an expression: it finds the row of the key, and reads a column of that row.
+//
+//	SELECT p.category FROM lines l JOIN products p ON p.id = l.product
+//	SELECT p.category[product] FROM lines WHERE product IN p
+
+// Join is the decoded small side of a join; see expr.Join. It is not safe for concurrent use, but the nodes that read it are.
+type Join struct {
+	names   []string
+	columns []*Vec
+	semi    bool
+	index   *joinIndex
+	payload map[string]*joinColumn // by name, built on first use
+}
+
+// DecodeJoins decodes the small sides of a query, which may be hostile. They take at most wire.DecodedLimit of their size. The
+// error is fault.InvalidArgument, also if keys repeat that must be unique.
+func DecodeJoins(all map[string]expr.Join) (map[string]*Join, error) {
+	size := 0
+	for _, j := range all {
+		size += len(j.Rows)
+	}
+	left := allowance(wire.DecodedLimit(int64(size)))
+
+	joins := map[string]*Join{}
+	for name, j := range all {
+		var err error
+		joins[name], err = decodeJoin(j, &left)
+		if err != nil {
+			return nil, fault.Errorf(fault.InvalidArgument, "the small side %s: %w", name, err)
+		}
+	}
+	return joins, nil
+}
+
+func decodeJoin(encoded expr.Join, left *allowance) (*Join, error) {
+	const bytesPerValue = 16
+	batch, err := wire.DecodeBatch(encoded.Rows, (*int64)(left))
+	switch {
+	case err != nil:
+		return nil, err
+	case encoded.Keys < 1 || encoded.Keys > int(batch.NumCols()):
+		return nil, fmt.Errorf("%d keys in %d columns", encoded.Keys, batch.NumCols())
+	}
+
+	j := &Join{semi: encoded.Semi, payload: map[string]*joinColumn{}}
+	for i, f := range batch.Schema().Fields() {
+		if f.Type.ID() == arrow.NULL || FamilyOf(f.Type) == Opaque {
+			return nil, fmt.Errorf("the node's engine cannot join a column of type %s", f.Type)
+		}
+		if err := left.take(batch.NumRows() * bytesPerValue); err != nil {
+			return nil, err
+		}
+		v := VecOf(batch.Column(i))
+		if wire.IsHugeint(f) && arrow.TypeEqual(f.Type, Hugeint) {
+			v.Typ = Hugeint
+		}
+		j.names = append(j.names, f.Name)
+		j.columns = append(j.columns, v)
+	}
+
+	j.index, err = newJoinIndex(j.columns[:encoded.Keys], left)
+	if err == nil && j.index.duplicates && !j.semi {
+		err = errors.New("its join keys are not unique")
+	}
+	return j, err
+}
+
+// allowance is the number of bytes that the small sides of a query may still take.
+type allowance int64
+
+// take accounts for memory before it is allocated.
+func (a *allowance) take(bytes int64) error {
+	*a -= allowance(bytes)
+	if *a < 0 {
+		return errors.New("it expands too much when decoded")
+	}
+	return nil
+}
+
+// probe binds the keys of a Lookup or Match.
+func (b *Binder) probe(e *expr.Expr) (*Join, []Node, error) {
+	j := b.Joins[e.Table]
+	if j == nil || j.index.keys != len(e.Args) {
+		return nil, nil, fault.Errorf(fault.InvalidArgument, "%s: the query has no join with these keys", e)
+	}
+	keys, err := b.operands(e.Args)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	for i, key := range keys {
+		x := key.Typ()
+		y := j.columns[i].Typ
+		if !sameType(x, y) && !(isSmallInteger(x) && isSmallInteger(y)) {
+			return nil, nil, unsupported(e, "cannot join keys of the types %s and %s", TypeText(x), TypeText(y))
+		}
+	}
+	return j, keys, nil
+}
+
+func isSmallInteger(t arrow.DataType) bool { return IsInteger(t) && PhysicalOf(t) == PhysicalInt }
+
+// match binds the test whether a key has a row. A single key also prunes, by its range or by its values.
+func (b *Binder) match(e *expr.Expr) (Node, error) {
+	j, keys, err := b.probe(e)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(keys) > 1:
+	case j.index.set != nil && IsInteger(keys[0].Typ()):
+		return b.among(&expr.Expr{Op: expr.Among, Args: e.Args, Keys: j.index.set})
+	case len(j.index.rows) > 0 && len(j.index.rows) <= maxPruningKeys:
+		in := newInNode(keys[0])
+		for _, row := range j.index.rows {
+			in.add(j.columns[0].Pick([]int32{row}))
+		}
+		return in, nil
+	}
+	return &matchNode{keys, j.index}, nil
+}
+
+// matchNode is true if a key has a row in the small side, and null if a part of the key is null.
+type matchNode struct {
+	keys  []Node
+	index *joinIndex
+}
+
+func (m *matchNode) Typ() arrow.DataType { return arrow.FixedWidthTypes.Boolean }
+
+func (m *matchNode) Eval(b *Batch, live Bits) (*Vec, error) {
+	found, valid, err := m.index.probe(m.keys, b, live)
+	if err != nil {
+		return nil, err
+	}
+	return boolVec(b.N, Fill(b.N, func(i int) bool { return found[i] != m.index.missing() }), valid), nil
+}
+
+// lookup binds a column of the small side.
+func (b *Binder) lookup(e *expr.Expr) (Node, error) {
+	j, keys, err := b.probe(e)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.Index(j.names, e.Name)
+	if i < 0 || j.semi {
+		return nil, fault.Errorf(fault.InvalidArgument, "%s: the join has no such column", e)
+	}
+	if j.payload[e.Name] == nil {
+		j.payload[e.Name] = newJoinColumn(j.columns[i].Pick(j.index.rows))
+	}
+	return &LookupNode{keys, j.index, j.payload[e.Name]}, nil
+}
+
+// joinColumn is a column of the small side, by key number.
+type joinColumn struct {
+	values   *Vec
+	withNull *Vec // also has a null for missing keys
+
+	encoded func() (codes *joinColumn, dictionary *Vec) // see LookupNode.Encoded
+}
+
+// maxJoinDictionary is the number of distinct values up to which a joined column is grouped by its codes.
+const maxJoinDictionary = 1024
+
+func newJoinColumn(values *Vec) *joinColumn {
+	if values.Decs != nil && !slices.ContainsFunc(values.Decs, exceedsInt64) {
+		values.Small = Convert(values.Decs, lowBits)
+	}
+	if values.Valid != nil && values.Valid.Count() == values.N {
+		values.Valid = nil
+	}
+	c := &joinColumn{values: values, withNull: Nulls(values.Typ, 1).Expand()}
+	if values.N > 0 {
+		rows := make([]int32, values.N+1)
+		for i := range values.N {
+			rows[i] = int32(i)
+		}
+		c.withNull = values.Pick(rows)
+		c.withNull.Valid = Fill(len(rows), func(i int) bool { return i < values.N && !values.Null(i) })
+	}
+	if c.withNull.Bools != nil {
+		c.withNull.Bools = Intersect(c.withNull.Valid, c.withNull.Bools)
+	}
+
+	c.encoded = sync.OnceValues(c.encode)
+	return c
+}
+
+// encode returns the column as codes of a dictionary, or nil if it has many distinct values.
+func (c *joinColumn) encode() (*joinColumn, *Vec) {
+	var distinct VecKeys
+	var first []int32
+	codes := make([]int32, c.withNull.N)
+	all := &Batch{N: len(codes), Cols: []Column{{Vec: c.withNull}}}
+	done := 0
+	for part := range all.Chunks(4 * maxJoinDictionary) {
+		distinct.Number(codes[done:][:part.N], part.Cols[0].Vec, func(row int) { first = append(first, int32(done+row)) })
+		done += part.N
+		if len(first) > maxJoinDictionary {
+			return nil, nil
+		}
+	}
+	v := &Vec{Typ: integer, N: len(codes), Ints: widen(codes)}
+	return &joinColumn{values: v, withNull: v}, c.withNull.Pick(first)
+}
+
+// LookupNode reads a column of the small side of a join. It is null if the key has no row.
+type LookupNode struct {
+	Keys   []Node
+	index  *joinIndex
+	column *joinColumn
+}
+
+// Typ implements Node.
+func (l *LookupNode) Typ() arrow.DataType { return l.column.values.Typ }
+
+// Eval implements Node.
+func (l *LookupNode) Eval(b *Batch, live Bits) (*Vec, error) {
+	found, _, err := l.index.probe(l.Keys, b, live)
+	switch {
+	case err != nil:
+		return nil, err
+	case slices.Contains(found, l.index.missing()):
+		return l.column.withNull.Pick(found), nil
+	}
+	return l.column.values.Pick(found), nil
+}
+
+// Encoded returns a node that computes the index of each value in a dictionary, which has the distinct values and a null. Both are
+// nil if there are many distinct values.
+func (l *LookupNode) Encoded() (codes Node, dictionary *Vec) {
+	column, dictionary := l.column.encoded()
+	if column == nil {
+		return nil, nil
+	}
+	return &LookupNode{l.Keys, l.index, column}, dictionary
+}

@@ -1,0 +1,163 @@
+// Package pushdown plans statements with joins, subqueries and views for the node's engine, which scans one table and joins small
+// sides to it. Planner.Whole turns a statement into one such query. If the engine lacks a part, Planner.Run still moves the parts
+// that reduce many rows from DuckDB to the nodes: groups, DISTINCT, top-N, and the joins below them. It rewrites each SELECT by
+// itself, wherever it stands:
+//
+//	SELECT sqrt(sum(l.qty)) FROM lines l JOIN parts p ON p.id = l.part WHERE l.day > $1 GROUP BY p.brand
+//
+//	SELECT sqrt(first(f."1")) FROM f WHERE true GROUP BY f.brand                                          -- DuckDB
+//	SELECT p.brand[part], sum(qty) FROM lines WHERE day > $1 AND part IN p GROUP BY p.brand[part]         -- the fragment f
+//	SELECT id, brand FROM parts                                                                           -- the small side p
+//
+// DuckDB still runs every clause, over one row per group. A fragment runs before the statement is changed, so any error leaves the
+// SELECT to DuckDB. The steps are:
+//
+//	block.go       finds the clauses of a SELECT, as token ranges
+//	scope.go       resolves column names
+//	from.go        builds the plan tree (relation) of FROM and WHERE, through subqueries, WITH and views
+//	subquery.go    adds the groups and limits of a subquery; filter.go adds IN and EXISTS as joins
+//	split.go       divides a SELECT into a fragment and the edits for DuckDB; aggregate.go handles groups
+//	lower.go       turns a relation into a query over its largest table, with small sides (side.go)
+//	fragment.go    runs queries
+package pushdown
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// Table is a reference to a version of a table, with what DuckDB's plan of the statement knows about it.
+type Table struct {
+	Info     wire.TableInfo
+	Unused   bool         // the plan does not read it
+	Implied  []*expr.Expr // conditions that all needed rows satisfy, also those from enclosing queries
+	Partners []*Table     // filtered tables whose join keys would prune its scan
+	Pushed   bool         // set if a fragment reads it
+}
+
+// Text is a statement, or the query of a view.
+type Text struct {
+	Original   syntax.Statement
+	Edited     syntax.Statement // has the same token indexes, and receives the edits
+	Parameters wire.Parameters
+	Sources    map[int]Source // by the first token of their name
+	Columns    []string       // the names that a view gives to its first columns
+	Changed    bool           // set by an edit
+
+	isView bool
+	parts  *sql.Parts
+	ctes   map[int]int    // see syntax.Statement.CTEs
+	blocks map[int]*block // by first token
+}
+
+// Source is a table or view in a FROM clause.
+type Source struct {
+	Name  syntax.Table
+	Table *Table
+	View  *Text
+}
+
+// Database is what the planner needs of a DuckDB connection.
+type Database interface {
+	Function(name string) (aggregate, volatile bool)
+	Now() time.Time
+}
+
+// Planner pushes down the parts of one statement. It is not safe for concurrent use.
+type Planner struct {
+	// Scan starts a query on the nodes. The planner ranges over the batches once.
+	Scan func(context.Context, *expr.Query) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error)
+
+	Database   Database // only for Run
+	TimeZone   string
+	Now        time.Time // zero: Database.Now
+	DryRun     bool      // fragments return no rows, for EXPLAIN
+	SchemaOnly bool      // no query returns rows
+
+	Fragments []*Fragment // the relations that the edited texts read
+	Notes     []string    // for EXPLAIN: why DuckDB does a join
+	Sides     []string    // for EXPLAIN: the small sides of the last query
+
+	whole  *block   // see Whole
+	nested []nested // its subqueries
+
+	ids     map[string]bool
+	terms   int   // see scope.repeat
+	inputs  int   // see maxInputs
+	held    int64 // bytes of the fragments' rows
+	streams bool  // a fragment's rows did not fit, and its scan is still open
+}
+
+// Run edits a statement and the views that it reads, which are ordered by dependency. Fragments read their remaining rows with ctx.
+func (p *Planner) Run(ctx context.Context, statement *Text, views []*Text) {
+	p.ids = map[string]bool{}
+	for _, view := range views {
+		view.isView = true
+	}
+	for _, t := range slices.Backward(append(slices.Clip(views), statement)) {
+		if !t.dependsOnNames() {
+			p.pushBlocks(ctx, t)
+		}
+	}
+}
+
+// pushBlocks tries each SELECT before the subqueries and common table expressions that it reads.
+func (p *Planner) pushBlocks(ctx context.Context, t *Text) {
+	var blocks []*block
+	for i, token := range t.Original.Tokens {
+		if token.Is("select") {
+			blocks = append(blocks, t.blockAt(i))
+		}
+	}
+	slices.SortFunc(blocks, func(a, b *block) int { return cmp.Compare(b.end, a.end) })
+
+	var named []span // items whose text is the name of a column
+	for _, b := range blocks {
+		erased := !t.Edited.Is(b.start, "select")
+		if b.consumed || erased || p.streams || ctx.Err() != nil || slices.ContainsFunc(named, b.within) {
+			continue
+		}
+		p.terms = 0
+		p.inputs = 0
+		p.push(ctx, b)
+		for _, item := range b.items {
+			if item.alias == "" && !b.outermost {
+				named = append(named, item.span)
+			}
+		}
+	}
+}
+
+// dependsOnNames reports whether the result may depend on generated column names, which edits change.
+func (t *Text) dependsOnNames() bool {
+	s := t.Original
+	for i := range s.Tokens {
+		switch s.Word(i) {
+		case "DESCRIBE", "SHOW", "SUMMARIZE", "PIVOT", "UNPIVOT", "PIVOT_LONGER", "PIVOT_WIDER", "NATURAL":
+			return true
+		}
+		if s.Is(i, "columns") && s.IsSymbol(i+1, "(") || s.Is(i, "desc") && i == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Close ends the scans that are still open.
+func (p *Planner) Close() {
+	for _, f := range p.Fragments {
+		f.close()
+	}
+}
+
+// batches are the rows of a scan. Each batch is valid until the next.
+type batches = iter.Seq2[arrow.RecordBatch, error]

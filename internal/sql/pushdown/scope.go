@@ -1,0 +1,171 @@
+package pushdown
+
+import (
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// column is a column that FROM makes visible.
+type column struct {
+	schema, table, name string
+	value               *expr.Expr // over the inputs of a relation; nil: only DuckDB can compute it
+	hidden              bool       // by USING: it needs a qualifier
+}
+
+// scope resolves the column names of a block as DuckDB does. If a name is ambiguous or unknown, the expression is left to DuckDB.
+type scope struct {
+	p       *Planner
+	text    *Text
+	columns []column
+	tables  *[]string // the names of the FROM items, in lower case
+	outputs []column  // of the select list, with * expanded; nil if they are not all known
+	outer   *scope    // of an EXISTS subquery; otherwise nil
+}
+
+// find returns the column that a qualified name means. It is nil if there is none; exists says whether there are several.
+func (s *scope) find(path []string) (found *column, exists bool) {
+	last := len(path) - 1
+	for i := range s.columns {
+		c := &s.columns[i]
+		if !strings.EqualFold(c.name, path[last]) || !c.hasQualifier(path[:last]) {
+			continue
+		}
+		if found != nil {
+			return nil, true
+		}
+		found = c
+	}
+	return found, found != nil
+}
+
+func (c *column) hasQualifier(qualifier []string) bool {
+	switch len(qualifier) {
+	case 0:
+		return !c.hidden
+	case 1:
+		return strings.EqualFold(c.table, qualifier[0])
+	case 2:
+		return c.schema != "" && strings.EqualFold(wire.JoinName(c.schema, c.table), wire.JoinName(qualifier[0], qualifier[1]))
+	}
+	return false
+}
+
+// resolve returns a parsed expression over the inputs, or nil. A name that is no column may be the alias of one of the items.
+func (s *scope) resolve(e *expr.Expr, items []item) *expr.Expr {
+	if e != nil && e.Op == expr.Column {
+		return s.resolveName(s.text.parts.Path(e), items)
+	}
+	if e != nil && e.Op.IsAggregate() {
+		items = nil
+	}
+	return mapArgs(e, func(a *expr.Expr) *expr.Expr { return s.resolve(a, items) })
+}
+
+func (s *scope) resolveName(path []string, items []item) *expr.Expr {
+	if c, exists := s.find(path); c != nil {
+		return s.repeat(c.value)
+	} else if exists {
+		return nil
+	}
+	if i, exists := aliased(items, path); i >= 0 && items[i].value != nil && items[i].value.Op != expr.Literal {
+		return s.repeat(s.resolve(items[i].value, items[:i]))
+	} else if exists {
+		return nil
+	}
+	if last := len(path) - 1; last > 0 && !s.hasTable(path[last-1]) && s.outer == nil { // a struct field
+		return mapArgs(&expr.Expr{Op: expr.Call, Name: "struct_extract", Args: []*expr.Expr{s.resolveName(path[:last], nil), expr.Str(path[last])}}, itself)
+	}
+	if s.outer != nil && !s.hasTable(path[0]) {
+		return s.outer.resolveName(path, nil)
+	}
+	if len(path) == 1 {
+		return expr.Clock(path[0])
+	}
+	return nil
+}
+
+func itself(e *expr.Expr) *expr.Expr { return e }
+
+// hasTable reports whether name is the qualifier of a column.
+func (s *scope) hasTable(name string) bool {
+	for _, c := range s.columns {
+		if strings.EqualFold(c.table, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// aliased returns the index of the item whose alias is the name. It is -1 if there is none; exists says whether there may be
+// several.
+func aliased(items []item, path []string) (index int, exists bool) {
+	index = -1
+	for i, it := range items {
+		if len(path) != 1 || !strings.EqualFold(it.name, path[0]) || it.alias == "" && it.value != nil {
+			continue
+		}
+		if exists || it.alias == "" {
+			return -1, true
+		}
+		index = i
+		exists = true
+	}
+	return index, exists
+}
+
+// repeat returns an expression that replaces a name, or nil beyond a limit: nested queries can double its size at each level.
+func (s *scope) repeat(e *expr.Expr) *expr.Expr {
+	expr.Walk(e, func(e *expr.Expr) bool {
+		s.p.terms += e.Terms()
+		return s.p.terms <= expr.MaxNodes
+	})
+	if s.p.terms > expr.MaxNodes {
+		return nil
+	}
+	return e
+}
+
+// mapArgs returns a copy of e with f applied to its operands. It is nil if e or a result of f is nil.
+func mapArgs(e *expr.Expr, f func(*expr.Expr) *expr.Expr) *expr.Expr {
+	if e == nil || len(e.Args) == 0 {
+		return e
+	}
+	c := *e
+	c.Args = make([]*expr.Expr, len(e.Args))
+	for i, a := range e.Args {
+		c.Args[i] = f(a)
+		if c.Args[i] == nil {
+			return nil
+		}
+	}
+	return &c
+}
+
+// contains reports whether f is true for e or a part of it.
+func contains(e *expr.Expr, f func(*expr.Expr) bool) (found bool) {
+	expr.Walk(e, func(e *expr.Expr) bool {
+		found = found || f(e)
+		return !found
+	})
+	return found
+}
+
+func isColumn(e *expr.Expr) bool { return e.Op == expr.Column }
+
+func isAggregate(e *expr.Expr) bool { return e.Op.IsAggregate() }
+
+// isConstant reports whether e is the same for all rows and groups.
+func isConstant(e *expr.Expr) bool { return !contains(e, isColumn) && !contains(e, isAggregate) }
+
+// and returns the conjunction of conditions, or nil if there is none.
+func and(conditions []*expr.Expr) *expr.Expr {
+	switch len(conditions) {
+	case 0:
+		return nil
+	case 1:
+		return conditions[0]
+	}
+	return expr.New(expr.And, conditions...)
+}

@@ -1,0 +1,269 @@
+package pushdown
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/tarnlake/tarn/expr"
+)
+
+// subquery returns the relation and the columns of a block that the engine can run entirely, or nil. b may be nil. A plain block may
+// have columns that only DuckDB can compute.
+func (p *Planner) subquery(b *block) (*relation, []column) {
+	if b == nil || b.hasWindow() {
+		return nil, nil
+	}
+	r, s := p.from(b, nil)
+	if r == nil {
+		return nil, nil
+	}
+	if _, rest := p.filter(r, s, b); len(rest) > 0 {
+		return nil, nil
+	}
+
+	columns := p.outputs(s, b)
+	s.outputs = columns
+	if columns == nil || !s.summarize(r, b, columns) {
+		return nil, nil
+	}
+	r.blocks = append(r.blocks, b)
+	if p.whole != nil && b != p.whole {
+		p.nested = append(p.nested, nested{*r, slices.Clone(columns)})
+	}
+	return r, columns
+}
+
+// outputs returns the columns of a select list, or nil if an item may change the number of rows or columns.
+func (p *Planner) outputs(s *scope, b *block) (columns []column) {
+	for i, it := range b.items {
+		if it.star {
+			all := s.star(it)
+			if all == nil {
+				return nil
+			}
+			columns = append(columns, all...)
+			continue
+		}
+
+		value := typed(s.resolve(it.value, b.items[:i]))
+		if value == nil && (p.whole != nil || !p.isScalar(b.text, it.span)) {
+			return nil
+		}
+		columns = append(columns, column{name: s.nameOf(it), value: value})
+	}
+	return columns
+}
+
+// nameOf returns the name of an item's column. A plain column is spelled as in its table.
+func (s *scope) nameOf(it item) string {
+	if it.alias == "" && it.value != nil && it.value.Op == expr.Column {
+		if c, _ := s.find(s.text.parts.Path(it.value)); c != nil {
+			return c.name
+		}
+	}
+	return it.name
+}
+
+// star returns the columns of * or table.*. It is nil if the item has a modifier such as EXCLUDE.
+func (s *scope) star(it item) (columns []column) {
+	qualifier, end := s.text.pathAt(it.start)
+	if _, isColumn := s.find([]string{s.text.Original.Tokens[it.start].Value()}); isColumn || it.end != it.start+1 && (qualifier == nil || it.end != end+2) {
+		return nil
+	}
+	for _, c := range s.columns {
+		if c.hasQualifier(qualifier) {
+			columns = append(columns, column{name: c.name, value: c.value})
+		}
+	}
+	return columns
+}
+
+// typed returns a literal with the type that it has as a column, where it no longer adapts to other operands. It may be nil.
+func typed(e *expr.Expr) *expr.Expr {
+	if e == nil || e.Op != expr.Literal {
+		return e
+	}
+	_, err := strconv.ParseInt(e.Lit.Text, 10, 32)
+	switch {
+	case e.Lit.Kind == expr.String:
+		return &expr.Expr{Op: expr.Cast, Name: "VARCHAR", Args: []*expr.Expr{e}}
+	case e.IsInteger() && err == nil:
+		return &expr.Expr{Op: expr.Cast, Name: "INTEGER", Args: []*expr.Expr{e}}
+	case e.IsInteger() || e.Lit.Kind == expr.Null:
+		return nil
+	}
+	return e
+}
+
+// summarize adds a block's groups, order and limit to r, and reports whether the engine can compute them.
+func (s *scope) summarize(r *relation, b *block, columns []column) bool {
+	hasAggregate := slices.ContainsFunc(columns, func(c column) bool { return contains(c.value, isAggregate) })
+	keys, isSimple := b.groupKeys()
+	for _, key := range keys {
+		r.groupBy = append(r.groupBy, s.groupKey(b, key))
+	}
+	if b.distinct {
+		isSimple = keys == nil && !hasAggregate && b.having.isEmpty()
+		for _, c := range columns {
+			r.groupBy = append(r.groupBy, c.value)
+		}
+	}
+
+	r.grouped = len(r.groupBy) > 0 || hasAggregate || !b.having.isEmpty()
+	if !isSimple || slices.Contains(r.groupBy, nil) || len(r.groupBy) > 0 && !slices.ContainsFunc(r.groupBy, isVariable) {
+		return false
+	}
+	if r.grouped && slices.ContainsFunc(columns, func(c column) bool { return c.value == nil }) {
+		return false
+	}
+	return s.addHaving(r, b) && s.addTail(r, b) && (!r.isPlain() || b.tail.isEmpty() || b == s.p.whole)
+}
+
+func isVariable(e *expr.Expr) bool { return !isConstant(e) }
+
+// groupKeys returns the keys of GROUP BY, and whether they form a single grouping set. For GROUP BY ALL, these are the items
+// without aggregates.
+func (b *block) groupKeys() (keys []span, isSimple bool) {
+	t := b.text
+	if b.groupsByAll() {
+		isSimple = true
+		for _, it := range b.items {
+			isSimple = isSimple && it.value != nil
+			if it.value != nil && !contains(it.value, isAggregate) && contains(it.value, isColumn) {
+				keys = append(keys, it.span)
+			}
+		}
+		return keys, isSimple
+	}
+	keys = t.keysIn(b.groupBy)
+	return keys, slices.Equal(keys, t.split(b.groupBy, ","))
+}
+
+func (b *block) groupsByAll() bool {
+	return b.groupBy.end == b.groupBy.start+1 && b.text.Original.Is(b.groupBy.start, "all")
+}
+
+// keysIn returns the expressions in a list that may have ROLLUP, CUBE and GROUPING SETS.
+func (t *Text) keysIn(list span) (keys []span) {
+	s := t.Original
+	for _, key := range t.split(list, ",") {
+		sets := key
+		if s.Is(key.start, "rollup") || s.Is(key.start, "cube") {
+			sets.start++
+		} else if s.Is(key.start, "grouping", "sets") {
+			sets.start += 2
+		}
+
+		inner := t.unwrapped(sets)
+		if inner != sets && !t.startsQuery(inner.start) && (sets != key || len(t.split(inner, ",")) != 1) {
+			keys = append(keys, t.keysIn(inner)...)
+		} else {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// groupKey returns a key of GROUP BY over the inputs, or nil.
+func (s *scope) groupKey(b *block, key span) *expr.Expr {
+	if i := b.itemOf(key); i >= 0 {
+		return s.resolve(b.items[i].value, b.items[:i])
+	}
+	e := s.text.parts.Expr(key.start, key.end)
+	switch {
+	case e == nil || e.Op == expr.Literal:
+		return nil
+	case e.Op == expr.Column:
+		return s.resolve(e, b.items)
+	}
+	return s.resolve(e, nil)
+}
+
+// itemOf returns the index of the item that a key of GROUP BY is, or names by its position; otherwise -1.
+func (b *block) itemOf(key span) int {
+	if i := slices.IndexFunc(b.items, func(it item) bool { return it.span == key }); i >= 0 {
+		return i
+	}
+	return b.position(b.text.parts.Expr(key.start, key.end))
+}
+
+// position returns the index of the item that an integer literal names, or -1. e may be nil.
+func (b *block) position(e *expr.Expr) int {
+	if e == nil || !e.IsInteger() {
+		return -1
+	}
+	n, _ := strconv.Atoi(e.Lit.Text)
+	if n < 1 || n > len(b.items) || slices.ContainsFunc(b.items[:n], func(it item) bool { return it.star }) {
+		return -1
+	}
+	return n - 1
+}
+
+// addHaving adds a block's HAVING to r, and reports whether the engine can compute it.
+func (s *scope) addHaving(r *relation, b *block) bool {
+	if b.having.isEmpty() {
+		return true
+	}
+	condition := s.afterGrouping(b, s.text.parts.Expr(b.having.start, b.having.end))
+	if condition != nil {
+		r.having = append(r.having, condition)
+	}
+	return condition != nil
+}
+
+// afterGrouping resolves an expression of HAVING or ORDER BY. It is nil if a name outside aggregates is both a column and the
+// alias of another expression, because the clauses have different rules for that.
+func (s *scope) afterGrouping(b *block, e *expr.Expr) *expr.Expr {
+	ambiguous := false
+	expr.Walk(e, func(e *expr.Expr) bool {
+		if e.Op == expr.Column {
+			path := s.text.parts.Path(e)
+			c, isColumn := s.find(path)
+			i, isAlias := aliased(b.items, path)
+			ambiguous = ambiguous || isColumn && isAlias && (c == nil || i < 0 || s.resolve(b.items[i].value, nil) != c.value)
+		}
+		return !e.Op.IsAggregate()
+	})
+	if ambiguous {
+		return nil
+	}
+	return s.resolve(e, b.items)
+}
+
+// addTail adds a block's ORDER BY, LIMIT and OFFSET to r, and reports whether the engine can compute them.
+func (s *scope) addTail(r *relation, b *block) bool {
+	tail, ok := s.text.parts.Tail(b.tail.start, b.tail.end)
+	if b.tail.isEmpty() || !ok {
+		return b.tail.isEmpty()
+	}
+
+	for i, o := range tail.OrderBy {
+		tail.OrderBy[i].Expr = s.orderKey(b, o.Expr)
+		if key := tail.OrderBy[i].Expr; key == nil || !r.grouped && contains(key, isAggregate) {
+			return false
+		}
+	}
+	r.orderBy = slices.DeleteFunc(tail.OrderBy, func(o expr.Order) bool { return isConstant(o.Expr) })
+	r.limit = tail.Limit
+	r.offset = tail.Offset
+	return true
+}
+
+// orderKey returns a key of ORDER BY over the inputs, or nil. For a plain name, an alias comes before a column.
+func (s *scope) orderKey(b *block, e *expr.Expr) *expr.Expr {
+	if n, _ := strconv.Atoi(e.String()); e.IsInteger() && 1 <= n && n <= len(s.outputs) {
+		return s.outputs[n-1].value
+	}
+	i := b.position(e)
+	isAlias := false
+	if e.Op == expr.Column {
+		i, isAlias = aliased(b.items, s.text.parts.Path(e))
+	}
+	switch {
+	case i >= 0:
+		return s.resolve(b.items[i].value, b.items[:i])
+	case isAlias || e.Op == expr.Literal || slices.ContainsFunc(b.items, func(it item) bool { return it.star && s.star(it) == nil }):
+		return nil
+	}
+	return s.afterGrouping(b, e)
+}

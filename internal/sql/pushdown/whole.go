@@ -1,0 +1,124 @@
+package pushdown
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/expr"
+)
+
+// ErrNeedsDuckDB is the error of Whole for a statement whose syntax or names the engine does not know.
+var ErrNeedsDuckDB = errors.New("the statement needs DuckDB")
+
+// nested is a subquery as it was written, before a relation around it has changed or merged it.
+type nested struct {
+	r       relation
+	columns []column
+}
+
+// Whole returns one query for the statement that starts at token first, with its small sides. DuckDB does not see the statement,
+// so every part must be valid, even a column that nothing reads. After any error, DuckDB must decide.
+func (p *Planner) Whole(ctx context.Context, t *Text, first int) (*expr.Query, error) {
+	p.ids = map[string]bool{}
+	p.whole = t.queryIn(span{first, len(t.Original.Tokens)})
+	r, columns := p.subquery(p.whole)
+	if r == nil || !r.covers(t) {
+		return nil, ErrNeedsDuckDB
+	}
+	for _, n := range p.nested {
+		if err := p.check(ctx, n); err != nil {
+			return nil, err
+		}
+	}
+
+	q, err := p.lower(ctx, r, itemsOf(columns), true)
+	if err != nil {
+		return nil, err
+	}
+	q.Subquery = false
+	p.setClock(q)
+	return q, nil
+}
+
+// covers reports whether r includes every SELECT of a text and of the views that it reads.
+func (r *relation) covers(t *Text) bool {
+	for i, token := range t.Original.Tokens {
+		isIncluded := func(b *block) bool { return b.text == t && b.start == i }
+		if token.Is("select") && !slices.ContainsFunc(r.blocks, isIncluded) || token.Is("with") && !t.isPlainWith(i) {
+			return false
+		}
+	}
+	for _, source := range t.Sources {
+		if source.View != nil && !r.covers(source.View) {
+			return false
+		}
+	}
+	return true
+}
+
+// isPlainWith reports whether the keyword WITH at token i is part of a type, or introduces a list of name AS (SELECT …) with
+// different names.
+func (t *Text) isPlainWith(i int) bool {
+	s := t.Original
+	if s.Is(i+1, "time", "zone") {
+		return true
+	}
+	seen := map[string]bool{}
+	for ; s.Is(i, "with") || s.IsSymbol(i, ","); i = s.Closing(i+3) + 1 {
+		if !s.Is(i+2, "as") || !s.IsSymbol(i+3, "(") || !s.Is(i+4, "select") && !s.Is(i+4, "with") || !t.isName(i+1) || seen[strings.ToLower(s.Tokens[i+1].Value())] {
+			return false
+		}
+		seen[strings.ToLower(s.Tokens[i+1].Value())] = true
+	}
+	return s.Is(i, "select")
+}
+
+// isName reports whether token i is an identifier in any place.
+func (t *Text) isName(i int) bool {
+	e := t.parts.Expr(i, i+1)
+	return e != nil && e.Op == expr.Column && !reserved[t.Original.Word(i)]
+}
+
+// reserved has the keywords of DuckDB that the engine's parser accepts as names, but that cannot name a table.
+var reserved = setOf(`ANALYSE ANALYZE ANTI ANY ARRAY ASOF ASYMMETRIC AT AUTHORIZATION BINARY BOTH CAST CHECK COLLATE COLLATION COLUMN CONCURRENTLY CONSTRAINT CREATE
+	CROSS DEFAULT DEFERRABLE DESCRIBE DO END FETCH FOR FOREIGN FREEZE FULL GENERATED GLOB GRANT INITIALLY INNER INTO ISNULL LAMBDA LATERAL LEADING LEFT MAP NATURAL
+	NOTNULL OFFSET ONLY OUTER OVERLAPS PIVOT PIVOT_LONGER PIVOT_WIDER PLACING POSITIONAL PRIMARY QUALIFY RECURSIVE REFERENCES RETURNING RIGHT SEMI SHOW SIMILAR SOME STRUCT
+	SUMMARIZE SYMMETRIC TABLE TABLESAMPLE TO TRAILING TRY_CAST UNIQUE UNPACK UNPIVOT USING VARIADIC VERBOSE WINDOW WITH`)
+
+func setOf(words string) map[string]bool {
+	set := map[string]bool{}
+	for word := range strings.FieldsSeq(words) {
+		set[word] = true
+	}
+	return set
+}
+
+// check has the engine bind all columns of a subquery, without reading rows.
+func (p *Planner) check(ctx context.Context, n nested) error {
+	names := map[string]bool{}
+	for _, c := range n.columns {
+		if names[strings.ToLower(c.name)] { // DuckDB renames it
+			return ErrNeedsDuckDB
+		}
+		names[strings.ToLower(c.name)] = true
+	}
+	if n.r.isPlain() && all(n.columns, func(c column) bool { return isColumn(c.value) }) {
+		return nil
+	}
+
+	dry := Planner{Scan: p.Scan, TimeZone: p.TimeZone, Now: p.Now, SchemaOnly: true}
+	q, err := dry.lower(ctx, &n.r, itemsOf(n.columns), true)
+	if err == nil {
+		_, err = dry.readAll(ctx, q)
+	}
+	return err
+}
+
+func itemsOf(columns []column) (items []expr.Item) {
+	for _, c := range columns {
+		items = append(items, expr.Item{Expr: c.value, Name: c.name})
+	}
+	return items
+}

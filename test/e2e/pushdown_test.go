@@ -1,0 +1,108 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tarnlake/tarn/client/wire"
+)
+
+// Where a statement runs, as EXPLAIN shows it.
+const (
+	inEngine   = "the node's engine runs"
+	inFragment = "fragment 1: "
+	inDuckDB   = "TARN_SCAN is a scan"
+)
+
+// TestPushdown checks where the parts of statements run, and that they give DuckDB's result or error there.
+func TestPushdown(t *testing.T) {
+	t.Parallel()
+	d := newStatementDiffer(t, new(statementCounts))
+	for _, text := range []string{
+		"CREATE VIEW recent AS SELECT id, s AS name, d10 * 2 AS twice FROM edges WHERE id > 9",
+		"CREATE VIEW totals (k, total) AS SELECT i8, xor(sum(i32), 1) FROM edges GROUP BY 1",
+	} {
+		_, duckErr := d.duck.Exec(text)
+		if _, err := d.tarn.SQL(t.Context(), text); err != nil || duckErr != nil {
+			t.Fatal(err, duckErr)
+		}
+	}
+
+	for place, statements := range map[string][]string{
+		inEngine: {
+			"SELECT * FROM (SELECT i8, count(*) FROM edges GROUP BY i8) AS q ORDER BY 2 DESC, 1 LIMIT 3",
+			"WITH a AS (SELECT ID, b FROM edges), c AS (SELECT * FROM a WHERE b) SELECT Id, c.b FROM c",
+			"SELECT name, sum(twice) FROM recent GROUP BY name HAVING count(*) > 0",
+			"SELECT * FROM edges a JOIN (SELECT id, s FROM edges WHERE id < 5) p USING (id)",
+			"SELECT p.s, r.n / 2, count(*) FROM edges a LEFT JOIN edges p ON p.id = a.i8 JOIN (SELECT u, sum(u8) AS n FROM edges GROUP BY 1) r ON r.u = a.u GROUP BY ALL",
+			"SELECT id FROM edges WHERE s NOT IN (SELECT s FROM edges WHERE id < 3) AND NOT EXISTS (SELECT 1 FROM edges e WHERE e.id = edges.i16)",
+			"SELECT q.st.a, count(*) FROM (SELECT * FROM edges) q GROUP BY 1",
+		},
+		inFragment: {
+			"SELECT md5(s), count(*), avg(d10), count(DISTINCT b) FROM edges GROUP BY 1",
+			"SELECT i8, sqrt(count(*)) FROM edges GROUP BY ROLLUP (i8)",
+			"SELECT year(tz), rank() OVER (ORDER BY sum(i32)) FROM edges GROUP BY year(tz)",
+			"SELECT md5(s), * FROM edges ORDER BY id DESC LIMIT 3 OFFSET 2",
+			"SELECT count(*) FROM edges UNION ALL SELECT max(i8) FROM edges ORDER BY 1",
+			"SELECT to_json(q) FROM (SELECT e.b, count(*), sum(e.u8) FROM edges e GROUP BY 1) q",
+			"SELECT * FROM totals WHERE k > 0",
+			"SELECT * FROM (SELECT id, i8 FROM edges ORDER BY id LIMIT 9) ORDER BY i8, id LIMIT 2",
+			"SELECT count(*), sum(i8) FROM edges WHERE md5(s) = 'none'",
+			"SELECT i8, count(*) AS id FROM edges GROUP BY 1 HAVING id > 8 AND xor(id, 1) > 0",
+		},
+		inDuckDB: {
+			"SELECT count(*) > 0 FROM edges WHERE random() < 2",
+			"SELECT i8, list_sort(list(id)) FROM edges GROUP BY 1",
+			"SELECT i8, geomean(id + 1) > 5 FROM edges GROUP BY 1",
+			"SELECT unnest([id, -id]) AS n FROM edges ORDER BY id, n LIMIT 3",
+			"SELECT count(*) FROM edges a JOIN edges p ON a.b = p.b",
+			"SELECT i8, (SELECT sum(e.i8)) FROM edges e GROUP BY i8",
+			"(SELECT i8 FROM edges GROUP BY i8) ORDER BY count(*), i8 LIMIT 1",
+			"SELECT to_json(e) FROM (SELECT id, b FROM edges) e ORDER BY id LIMIT 1",
+			"SELECT 'all', count(*) FROM (SELECT id FROM edges WHERE xor(id, 1) < 0) GROUP BY 1",
+		},
+	} {
+		for _, text := range statements {
+			if plan := explained(t, d, text); !strings.Contains(plan, place) || place == inDuckDB && strings.Contains(plan, inFragment) {
+				t.Errorf("%s: the plan lacks %q:\n%s", text, place, plan)
+			}
+			d.compareAsWritten(text)
+		}
+	}
+
+	for _, invalid := range []string{
+		"SELECT id FROM (SELECT id, nosuch FROM edges)", "SELECT id FROM (SELECT id, s + 1 FROM edges)", "SELECT b FROM (SELECT b, id FROM edges GROUP BY b)",
+		"SELECT count(*) FROM edges a JOIN edges p", "SELECT count(*) FROM edges a CROSS JOIN edges p ON a.id = p.id", "SELECT id FROM edges a JOIN edges p ON a.id = p.id",
+		"SELECT a.id,, a.b FROM (FROM edges) a", "SELECT id FROM (SELECT id FROM edges) WHERE id > 1 AND", "SELECT id FROM (SELECT id FROM edges) LIMIT 1 WHERE id > 1",
+		"SELECT id FROM (SELECT id FROM edges) WHERE", "SELECT x FROM (SELECT id FROM edges) q (x, y)", "SELECT id FROM (SELECT id FROM edges) AS table",
+		"WITH a AS (SELECT id FROM edges), a AS (SELECT id FROM edges) SELECT * FROM a", "SELECT id FROM edges WHERE EXISTS (SELECT nosuch FROM edges e WHERE e.id = edges.id)",
+		"SELECT count(*) FROM edges a JOIN (SELECT i8 FROM edges GROUP BY 1) p ON a.i8 = p.i8 AND count(*) > 1",
+	} {
+		if d.inDuckDB(diffStatement{format: invalid, zone: "UTC"}).err == nil {
+			t.Errorf("DuckDB accepts %s", invalid)
+		}
+		d.compareAsWritten(invalid)
+	}
+}
+
+func explained(t *testing.T, d *statementDiffer, text string) string {
+	o := d.inTarn(diffStatement{zone: "UTC"}, wire.Statement{SQL: "EXPLAIN " + text})
+	if o.err != nil {
+		t.Errorf("EXPLAIN %s: %v", text, o.err)
+	}
+	return fmt.Sprint(o.rows)
+}
+
+func (d *statementDiffer) compareAsWritten(text string) {
+	s := diffStatement{format: text, zone: "UTC"}
+	want := d.inDuckDB(s)
+	got := d.inTarn(s, wire.Statement{SQL: text})
+	problem := errorDifference(got.err, want.err)
+	if got.err == nil && want.err == nil {
+		problem = s.difference(got, want, true)
+	}
+	if problem != "" {
+		d.t.Errorf("%s\n%s", text, problem)
+	}
+}
