@@ -145,9 +145,9 @@ func (s *bufferList) Write(p []byte) (int, error) {
 // Len returns the total size of the collected buffers, in bytes.
 func (s *bufferList) Len() int { return s.buffers.Len() }
 
-// copied concatenates the collected buffers into one buffer from gRPC's pool.
+// copied concatenates the collected buffers into one buffer from the pool.
 func (s *bufferList) copied() mem.Buffer {
-	pool := mem.DefaultBufferPool()
+	pool := Buffers()
 	room := pool.Get(s.Len())
 	s.buffers.CopyTo(*room)
 	return mem.NewBuffer(room, pool)

@@ -32,6 +32,7 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/experimental"
 )
 
 // Config has the dependencies of the API. All fields are required, unless they say otherwise.
@@ -141,7 +142,7 @@ func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 		grpc.NumStreamWorkers(uint32(2 * cpu.Count())), // reused, because their stacks have grown already
 		grpc.ForceServerCodecV2(wire.Codec()),
 		grpc.InitialWindowSize(receive.CallBytes), grpc.InitialConnWindowSize(wire.PutAhead),
-		grpc.ReadBufferSize(wire.SocketBytes), grpc.WriteBufferSize(wire.SocketBytes),
+		grpc.ReadBufferSize(wire.SocketBytes), grpc.WriteBufferSize(wire.SocketBytes), experimental.BufferPool(wire.Buffers()),
 		grpc.ChainUnaryInterceptor(s.gate.guardUnary),
 		grpc.ChainStreamInterceptor(s.gate.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName)),
 	}, options, []grpc.ServerOption{
