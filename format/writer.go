@@ -279,6 +279,11 @@ func (w *Writer) makePage(m *maker, i int) error {
 	}
 	w.sizes[i] = append(w.sizes[i], sizesOf(col, m.encoder.Distinct()))
 
+	m.scratch.PageCodes = nil
+	if isText(col.DataType()) {
+		m.scratch.PageCodes = m.encoder.Codes()
+	}
+
 	var p page
 	m.page, p.encodings = m.encoder.Page(m.page[:0])
 	p.len = uint64(len(m.page))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -62,6 +63,10 @@ type ordered interface {
 }
 
 func ofOrdered[T ordered](arr arrow.Array, v []T) (lo, hi int) {
+	if arr.NullN() == 0 && slices.IsSorted(v) {
+		return 0, len(v) - 1
+	}
+
 	valid := validity(arr)
 	lo = valid.first()
 	least := v[lo]

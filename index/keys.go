@@ -68,10 +68,12 @@ func appendWords(dst []uint64, arr arrow.Array) (words []uint64, ok bool) {
 }
 
 func signedWords[T ordered](dst []uint64, values []T) []uint64 {
-	for _, v := range values {
-		dst = append(dst, uint64(int64(v))^1<<63)
+	dst = slices.Grow(dst, len(values))
+	words := dst[len(dst):][:len(values)]
+	for i, v := range values {
+		words[i] = uint64(int64(v)) ^ 1<<63
 	}
-	return dst
+	return dst[:len(dst)+len(values)]
 }
 
 func floatWords[T float32 | float64](dst []uint64, values []T) []uint64 {
@@ -136,6 +138,11 @@ func HashKey(key []byte) uint64 { return xxhash.Sum64(key) }
 // Scratch is reusable memory for index builders while they add a block. No data is carried over to the next block. It is not safe
 // for concurrent use.
 type Scratch struct {
+	// PageCodes are the dictionary codes of a block of strings, if its page has a dictionary, and otherwise nil. They let a ValuesBuilder
+	// look up each distinct value only once.
+	PageCodes []uint32
+
+	known []uint32 // by page code: the builder's code + 1, or 0
 	codes []uint32
 	words []uint64
 	key   []byte
@@ -152,31 +159,6 @@ type coder struct {
 	null  int      // code of null, or -1
 	arena []byte
 	held  int64 // total bytes of all arenas
-
-	recent *[recentKeys]recentKey // for keys that are bytes; nil before the first
-}
-
-// recentKey is an entry in a small cache from string keys to dictionary codes, identified by its first and last bytes. It saves
-// most hash table lookups, because text columns with few values repeat them often.
-type recentKey struct {
-	first, last uint64
-	len         int
-	code        uint32
-}
-
-const recentKeys = 256
-
-// ends returns a key's first and last bytes. For keys of equal length up to 16 bytes, comparing these decides equality.
-func ends(key []byte) (first, last uint64) {
-	switch n := len(key); {
-	case n >= 8:
-		return le.Uint64(key), le.Uint64(key[n-8:])
-	case n >= 4:
-		return uint64(le.Uint32(key)), uint64(le.Uint32(key[n-4:]))
-	case n > 0:
-		return uint64(key[0]) | uint64(key[n/2])<<8, uint64(key[n-1])
-	}
-	return 0, 0
 }
 
 func newCoder() *coder { return &coder{slots: make([]uint32, 64), null: -1} }
@@ -232,20 +214,6 @@ func (c *coder) ofDecimal(low uint64, high int64) uint32 {
 
 // ofKey returns the dictionary code of a byte string key.
 func (c *coder) ofKey(key []byte) uint32 {
-	if c.recent == nil {
-		c.recent = new([recentKeys]recentKey)
-	}
-	first, last := ends(key)
-	r := &c.recent[(first^bits.RotateLeft64(last, 23)^uint64(len(key)))*0x9e3779b97f4a7c15>>56]
-	if r.first == first && r.last == last && r.len == len(key) && (r.len <= 16 && r.len > 0 || r.len > 16 && string(c.keys[r.code]) == string(key)) {
-		return r.code
-	}
-	code := c.ofHashed(key)
-	*r = recentKey{first, last, len(key), code}
-	return code
-}
-
-func (c *coder) ofHashed(key []byte) uint32 {
 	word := seeded.Bytes(key)
 	mask := uint64(len(c.slots) - 1)
 	for at := c.place(word); ; at = (at + 1) & mask {

@@ -2,10 +2,7 @@ package index
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/binary"
 	"math"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -123,38 +120,4 @@ func (k RowKeys) At(row int) []byte {
 		return k.bytes[:k.ends[0]]
 	}
 	return k.bytes[k.ends[row-1]:k.ends[row]]
-}
-
-// Sorted returns the row numbers in sort key order. The sort is stable.
-func (k RowKeys) Sorted() []int32 {
-	refs := make([]rowRef, k.Len())
-	for i := range refs {
-		refs[i] = rowRef{prefixOf(k.At(i)), int32(i)}
-	}
-	slices.SortFunc(refs, func(a, b rowRef) int {
-		if a.prefix != b.prefix {
-			return cmp.Compare(a.prefix, b.prefix)
-		}
-		return cmp.Or(bytes.Compare(k.At(int(a.row)), k.At(int(b.row))), cmp.Compare(a.row, b.row))
-	})
-
-	rows := make([]int32, len(refs))
-	for i, r := range refs {
-		rows[i] = r.row
-	}
-	return rows
-}
-
-// rowRef is a row with a prefix of its sort key, which decides most comparisons.
-type rowRef struct {
-	prefix uint64
-	row    int32
-}
-
-// prefixOf returns 8 bytes of a sort key as a number with the same order. The first byte of a key only says whether there is a
-// value, so it is combined with the bytes that follow.
-func prefixOf(key []byte) uint64 {
-	var first [9]byte
-	copy(first[:], key)
-	return uint64(first[0])<<62 | binary.BigEndian.Uint64(first[1:])>>2
 }

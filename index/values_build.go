@@ -211,7 +211,12 @@ func (v *ValuesBuilder) coderOf(arr arrow.Array) func(valid rowBits, from, to in
 	if ok {
 		return v.codeWords
 	}
-	return func(valid rowBits, from, to int) bool { return v.codeKeys(arr, valid, from, to) }
+	value := keysOf(arr)
+	if v.PageCodes != nil {
+		v.known = append(v.known[:0], make([]uint32, slices.Max(v.PageCodes)+1)...)
+		return func(valid rowBits, from, to int) bool { return v.recode(value, valid, from, to) }
+	}
+	return func(valid rowBits, from, to int) bool { return v.codeKeys(value, valid, from, to) }
 }
 
 func (v *ValuesBuilder) codeWords(valid rowBits, from, to int) bool {
@@ -245,8 +250,7 @@ func (v *ValuesBuilder) codeDecimals(values []decimal128.Num, valid rowBits, fro
 	return true
 }
 
-func (v *ValuesBuilder) codeKeys(arr arrow.Array, valid rowBits, from, to int) bool {
-	value := keysOf(arr)
+func (v *ValuesBuilder) codeKeys(value func(row int) []byte, valid rowBits, from, to int) bool {
 	for i := from; i < to; i++ {
 		if !valid.at(i) {
 			v.codes[i] = v.coder.nullCode()
@@ -261,20 +265,39 @@ func (v *ValuesBuilder) codeKeys(arr arrow.Array, valid rowBits, from, to int) b
 	return true
 }
 
+// recode is like codeKeys for a block with PageCodes.
+func (v *ValuesBuilder) recode(value func(row int) []byte, valid rowBits, from, to int) bool {
+	codes := v.codes
+	known := v.known
+	for i, page := range v.PageCodes[from:to] {
+		row := from + i
+		switch {
+		case !valid.at(row):
+			codes[row] = v.coder.nullCode()
+		case known[page] != 0:
+			codes[row] = known[page] - 1
+		case v.codeKeys(value, valid, row, row+1):
+			known[page] = codes[row] + 1
+		default:
+			return false
+		}
+	}
+	return true
+}
+
 // countCodes counts the rows of each dictionary code in the block, and returns the codes that occur.
 func (v *ValuesBuilder) countCodes() (here []uint32) {
 	v.occurrences = append(v.occurrences, make([]occurrence, v.coder.len()-len(v.occurrences))...)
 	v.here = append(v.here, make([]inBlock, max(0, v.coder.len()-len(v.here)))...)
 	last := ^uint32(0)
+	counts := v.here
 	for _, c := range v.codes {
-		h := &v.here[c]
+		h := &counts[c]
 		if h.count == 0 {
 			here = append(here, c)
 		}
 		h.count++
-		if c != last {
-			h.runs++
-		}
+		h.runs += min(c^last, 1) // without a branch, which could not be predicted
 		last = c
 	}
 

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
 // ErrManyPartitions reports that rows span more partitions than one commit may contain. The limit bounds the memory for
@@ -75,10 +77,18 @@ func (n *Numbering) periods(codes []uint32, a arrow.Array) error {
 	if n.by.Kind == Hour {
 		width = 60 * 60
 	}
+	at := instantOf(a)
+	if isAscending(a) && n.by.period(at(0)) == n.by.period(at(len(codes)-1)) {
+		code := n.period(at(0))
+		for i := range codes {
+			codes[i] = code
+		}
+		return nil
+	}
+
 	if n.recent == nil {
 		n.recent = newRecentSteps(len(codes))
 	}
-	at := instantOf(a)
 	last := int64(math.MinInt64) // no instant is in this step
 	var code uint32
 
@@ -108,6 +118,12 @@ func (n *Numbering) periods(codes []uint32, a arrow.Array) error {
 		codes[i] = code
 	}
 	return nil
+}
+
+// isAscending reports whether a has timestamps in ascending order: at least one, and no null.
+func isAscending(a arrow.Array) bool {
+	stamps, ok := a.(*array.Timestamp)
+	return ok && a.Len() > 0 && a.NullN() == 0 && slices.IsSorted(stamps.TimestampValues())
 }
 
 // recentSteps is a direct-mapped cache from a day or hour to its partition number. It avoids map lookups, which dominate for

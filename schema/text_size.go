@@ -2,6 +2,7 @@ package schema
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 	"math/bits"
 	"slices"
@@ -209,10 +210,34 @@ func stampsSize(a *array.Timestamp) TextSize {
 	perSecond, places := unit(t.Unit)
 	clock := len(" 15:04:05") + oneIf(t.TimeZone != "")
 	values := a.TimestampValues()
+	if a.Len() > 0 && a.NullN() == 0 && hasPlainYear(slices.Min(values), perSecond) && hasPlainYear(slices.Max(values), perSecond) {
+		n := a.Len()*(len("2006-01-02")+clock) + countFractions(values, perSecond)*(1+places)
+		return TextSize{int64(n), int64(n + 2*a.Len())}
+	}
 	return sumLengths(a, 2, func(i int) int {
 		seconds, fraction := splitSeconds(int64(values[i]), perSecond)
 		return dateLength(floorDiv(seconds, 86400)) + clock + oneIf(fraction != 0)*(1+places)
 	})
+}
+
+// hasPlainYear reports whether a timestamp's year is formatted with four digits.
+func hasPlainYear(v arrow.Timestamp, perSecond int64) bool {
+	return dateLength(floorDiv(floorDiv(int64(v), perSecond), 86400)) == len("2006-01-02")
+}
+
+// countFractions returns the number of timestamps with a fraction of a second. It divides by constants, which is several times faster.
+func countFractions(values []arrow.Timestamp, perSecond int64) (n int) {
+	for _, v := range values {
+		switch perSecond {
+		case 1e3:
+			n += oneIf(v%1e3 != 0)
+		case 1e6:
+			n += oneIf(v%1e6 != 0)
+		case 1e9:
+			n += oneIf(v%1e9 != 0)
+		}
+	}
+	return n
 }
 
 // stringsSize returns a string array's total length in CSV and in JSON; known is false for invalid UTF-8. It scans all bytes in
@@ -222,8 +247,7 @@ func stringsSize(a *array.String) (size TextSize, known bool) {
 		return size, true
 	}
 	offsets := a.ValueOffsets()
-	size = sumLengths(a, 2, func(i int) int { return int(offsets[i+1] - offsets[i]) })
-	size.CSV += sumLengths(a, 0, func(i int) int { return 2 * oneIf(offsets[i+1] == offsets[i]) }).CSV
+	size = plainSize(a, offsets)
 
 	all := textOfBytes(a.ValueBytes())
 	row := 0
@@ -233,38 +257,80 @@ func stringsSize(a *array.String) (size TextSize, known bool) {
 		}
 		end := int(offsets[row+1] - offsets[0])
 		if a.IsValid(row) {
-			if !utf8.ValidString(all[at:end]) {
+			escapes, ascii := escapesSize(all[at:end])
+			if !ascii && !utf8.ValidString(all[at:end]) {
 				return size, false
 			}
-			size = size.Plus(escapesSize(all[at:end]))
+			size = size.Plus(escapes)
 		}
 		at = end
 	}
 	return size, true
 }
 
-// escapesSize returns the bytes that quotes and escapes add to a string.
-func escapesSize(s string) (size TextSize) {
-	var escaped [6]byte
-	quoted := false
-	for i := range len(s) {
-		if c := s[i]; c < ' ' || c == '"' || c == ',' || c == '\\' {
-			quoted = quoted || endsCell(c)
-			size.CSV += int64(oneIf(c == '"'))
-			size.JSON += int64(len(appendJSONByte(escaped[:0], c)) - 1)
+// plainSize returns the text size of strings without escapes. CSV quotes only the empty string.
+func plainSize(a *array.String, offsets []int32) TextSize {
+	nulls := a.NullN()
+	text := 0
+	empty := 0
+	for i, end := range offsets[1:] {
+		if nulls == 0 || a.IsValid(i) {
+			text += int(end - offsets[i])
+			empty += oneIf(end == offsets[i])
 		}
 	}
-	return size.Plus(TextSize{CSV: int64(2 * oneIf(quoted))})
+	return TextSize{int64(text + 2*empty), int64(text + 2*(a.Len()-nulls))}
+}
+
+// escapesSize returns the bytes that quotes and escapes add to a string, and whether it has only ASCII. It tests eight bytes at once.
+func escapesSize(s string) (size TextSize, ascii bool) {
+	var all, quoted uint64
+	for len(s) > 0 {
+		word := uint64(' ' * everyByte)
+		if len(s) >= 8 {
+			word = wordOf(s)
+		} else {
+			for i := range len(s) {
+				word = word<<8 | uint64(s[i])
+			}
+		}
+
+		quotes := zeroBytes(word ^ '"'*everyByte)
+		size.CSV += int64(bits.OnesCount64(quotes))
+		size.JSON += int64(bits.OnesCount64(quotes | zeroBytes(word^'\\'*everyByte)))
+		quoted |= quotes | zeroBytes(word^','*everyByte)
+		all |= word
+		for controls := zeroBytes(word & (0xe0 * everyByte)); controls != 0; controls &= controls - 1 {
+			var escaped [6]byte
+			c := byte(word >> (bits.TrailingZeros64(controls) - 7))
+			size.JSON += int64(len(appendJSONByte(escaped[:0], c)) - 1)
+			quoted |= uint64(oneIf(endsCell(c)))
+		}
+		s = s[min(8, len(s)):]
+	}
+	return size.Plus(TextSize{CSV: int64(2 * oneIf(quoted != 0))}), all&(0x80*everyByte) == 0
+}
+
+// everyByte repeats a byte eight times, by multiplication.
+const everyByte = 0x01010101_01010101
+
+// zeroBytes returns the top bit of each byte of w that is zero. Source: Warren, Hacker's Delight, section 6-1.
+func zeroBytes(w uint64) uint64 {
+	const low = 0x7f * everyByte
+	return ^(w&low + low | w | low)
+}
+
+// wordOf returns the first eight bytes of s, the first one in the lowest byte.
+func wordOf(s string) uint64 {
+	return binary.LittleEndian.Uint64(unsafe.Slice(unsafe.StringData(s), 8))
 }
 
 // plainPrefix returns the length of the longest prefix of s that has only printable ASCII without quotes, commas and
 // backslashes. It tests eight bytes at once. Source: Warren, Hacker's Delight, section 6-1.
 func plainPrefix(s string) (n int) {
-	const ones = 0x01010101_01010101
 	for ; len(s)-n >= 8; n += 8 {
-		b := s[n : n+8]
-		w := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 | uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
-		found := (w | (w - ' '*ones) | (w ^ '"'*ones - ones) | (w ^ ','*ones - ones) | (w ^ '\\'*ones - ones)) & (0x80 * ones)
+		w := wordOf(s[n:])
+		found := (w | (w - ' '*everyByte) | (w ^ '"'*everyByte - everyByte) | (w ^ ','*everyByte - everyByte) | (w ^ '\\'*everyByte - everyByte)) & (0x80 * everyByte)
 		if found != 0 {
 			return n + bits.TrailingZeros64(found)/8
 		}

@@ -85,6 +85,18 @@ func TestQuoteCell(t *testing.T) {
 	}
 }
 
+// TestStampsSize: timestamps with four-digit years are measured in a faster way, which random values rarely reach.
+func TestStampsSize(t *testing.T) {
+	for _, unit := range arrow.TimeUnitValues {
+		b := array.NewTimestampBuilder(memory.DefaultAllocator, &arrow.TimestampType{Unit: unit})
+		b.AppendValues([]arrow.Timestamp{0, -1, 1, 1e3, -1e3, 1e6, 1e6 + 1e3, 1e9, -2e9}, nil)
+		a := b.NewTimestampArray()
+		if got := stampsSize(a); got != writtenSize(a) {
+			t.Errorf("%s: computed %v; written %v", unit, got, writtenSize(a))
+		}
+	}
+}
+
 // TestTextSize compares computed lengths with written ones, for slices with and without nulls, which hide values.
 func TestTextSize(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))

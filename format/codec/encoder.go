@@ -36,6 +36,15 @@ type Distinct struct {
 // dictionary was used.
 func (e *Encoder) Distinct() Distinct { return e.texts }
 
+// Codes returns a dictionary code for each row of the last PutStrings call, or nil if no dictionary was used. Rows with the same code
+// have the same value, unless they are null. The result is valid until the next call of PutStrings.
+func (e *Encoder) Codes() []uint32 {
+	if e.texts.Values == 0 {
+		return nil
+	}
+	return e.strings.codes
+}
+
 // span locates a page buffer in the encoder's arena.
 type span struct{ off, n int }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
-	"slices"
 
 	"github.com/tarnlake/tarn/format/kern"
 )
@@ -35,9 +34,20 @@ const (
 // widthHistogram counts a vector's values by the bit width of their difference from the frame-of-reference base.
 type widthHistogram [65]uint16
 
+// histogramOf counts in four histograms, because an increment has to wait for the previous increment of the same counter.
 func histogramOf[T kern.Uint](vec []T, base T) (h widthHistogram) {
+	var b, c, d widthHistogram
+	for ; len(vec) >= 4; vec = vec[4:] {
+		h[bits.Len64(uint64(vec[0]-base))]++
+		b[bits.Len64(uint64(vec[1]-base))]++
+		c[bits.Len64(uint64(vec[2]-base))]++
+		d[bits.Len64(uint64(vec[3]-base))]++
+	}
 	for _, x := range vec {
 		h[bits.Len64(uint64(x-base))]++
+	}
+	for width := range h {
+		h[width] += b[width] + c[width] + d[width]
 	}
 	return h
 }
@@ -104,17 +114,19 @@ func planPatchedVector[T kern.Uint](vec []T, lo, hi T) patchedVector[T] {
 // trimmedBase returns a frame-of-reference base above the lowest outliers, if most of vec then needs less than width bits.
 func trimmedBase[T kern.Uint](vec []T, lo T, width int) (T, bool) {
 	const looks = 64
-	const skip = 1
 	if len(vec) < 2*looks || width < 3 {
 		return 0, false
 	}
-	var s [looks]T
-	for i := range s {
-		s[i] = vec[i*len(vec)/looks] - lo
+	var high, highest T // of the sample; low and high are the second lowest and the second highest value
+	low := ^T(0)
+	lowest := low
+	for i := range looks {
+		x := vec[i*len(vec)/looks] - lo
+		low = min(low, max(lowest, x))
+		lowest = min(lowest, x)
+		high = max(high, min(highest, x))
+		highest = max(highest, x)
 	}
-	slices.Sort(s[:])
-	low := s[skip]
-	high := s[looks-1-skip]
 	return lo + low, low > 0 && bits.Len64(uint64(high-low)) < width
 }
 

@@ -3,7 +3,9 @@ package codec
 import (
 	"bytes"
 	"encoding/binary"
+	"math/bits"
 
+	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/internal/seeded"
 )
 
@@ -100,42 +102,78 @@ func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool) {
 	v = blockValues{rows: s.rows(), from: len(b.keys)}
 	code := uint32(0)
-	var prev []byte
 	if s.null(0) {
-		prev = firstValue(s)
-		if prev == nil {
+		first := firstValue(s)
+		if first == nil {
 			b.whole++
 			return v, false
 		}
-		code, ok = b.add(prev)
+		code, ok = b.add(first)
 		if !ok {
 			return v, false
 		}
 	}
 
+	var recent recentStrings
 	for i := range v.rows {
-		if x := s.value(i); !s.null(i) && (prev == nil || !bytes.Equal(x, prev)) {
-			code, ok = b.add(x)
+		if !s.null(i) {
+			code, ok = recent.add(b, s.value(i))
 			if !ok {
 				return v, false
 			}
-			prev = x
 		}
 		if b.seen[code] != b.block {
 			b.seen[code] = b.block
 			v.add(i, len(b.keys[code].value), int(code) >= v.from)
+			v.many = len(b.keys)-v.from > most(v.rows)
 		}
-		if i == 0 || rows[i-1] != code {
-			v.runs++
-		}
-		rows[i] = code
-		if fresh := len(b.keys) - v.from; fresh > most(v.rows) || i == 1<<13 && fresh > i*17/20 {
+		if v.many || i == 1<<13 && len(b.keys)-v.from > i*17/20 {
 			v.many = true
 			return v, false
 		}
+		rows[i] = code
 	}
 
+	v.runs = kern.Runs(rows)
 	return v, true
+}
+
+// recentStrings is a direct-mapped cache of dictionary codes. It identifies a string of up to 16 bytes by two words, without hashing
+// or comparing bytes.
+type recentStrings [1 << 10]struct {
+	first, last uint64
+	size        uint32 // length + 1; 0: unused
+	code        uint32
+}
+
+// add is like b.add.
+func (r *recentStrings) add(b *SharedBuilder, x []byte) (code uint32, ok bool) {
+	first, last := ends(x)
+	size := uint32(len(x) + 1)
+	e := &r[(first^bits.RotateLeft64(last, 23)^uint64(size))*0x9e3779b97f4a7c15>>54]
+	if e.first == first && e.last == last && e.size == size && (len(x) <= 16 || bytes.Equal(b.keys[e.code].value, x)) {
+		return e.code, true
+	}
+
+	code, ok = b.add(x)
+	e.first = first
+	e.last = last
+	e.size = size
+	e.code = code
+	return code, ok
+}
+
+// ends returns a string's first and last bytes. They identify it among the strings of the same length, up to 16 bytes.
+func ends(x []byte) (first, last uint64) {
+	switch n := len(x); {
+	case n >= 8:
+		return binary.LittleEndian.Uint64(x), binary.LittleEndian.Uint64(x[n-8:])
+	case n >= 4:
+		return uint64(binary.LittleEndian.Uint32(x)), uint64(binary.LittleEndian.Uint32(x[n-4:]))
+	case n > 0:
+		return uint64(x[0]) | uint64(x[n/2])<<8, uint64(x[n-1])
+	}
+	return 0, 0
 }
 
 // firstValue returns the first value that is not null; nil if there is none.

@@ -55,14 +55,27 @@ func divisor[T kern.Uint](v []T, lo T) T {
 	return g
 }
 
+// reciprocal replaces a division without remainder by a shift and a multiplication: x / unit == x >> shift * inverse, with wrapping
+// arithmetic. Source: Warren, Hacker's Delight, section 10-16.
+func reciprocal[T kern.Uint](unit T) (shift uint, inverse T) {
+	shift = uint(bits.TrailingZeros64(uint64(unit))) & 63
+	odd := unit >> shift
+	inverse = odd
+	for odd*inverse != 1 {
+		inverse *= 2 - odd*inverse
+	}
+	return shift, inverse
+}
+
 func planScaled[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], unit T, r limits) {
 	guess := s.patched - len(v)*(bits.Len64(uint64(unit))-1)/8
 	if guess*costScaled/100 >= plan.cost {
 		return
 	}
 	x := make([]T, len(v))
+	shift, inverse := reciprocal(unit)
 	for i := range v {
-		x[i] = (v[i] - s.lo) / unit
+		x[i] = (v[i] - s.lo) >> shift * inverse
 	}
 	child := planInts(e, x, unsigned, r.below(Patched))
 	plan.offer(child.cost+nodeSize+wordBytes[T](), costScaled, func() {
@@ -129,11 +142,12 @@ func sampleDeltas[T kern.Uint](v []T, unit T) int {
 // deltas delta-encodes v: it returns the differences between adjacent values, divided by unit, and each vector's start value.
 func deltas[T kern.Uint](v []T, unit T) (x, bases []T) {
 	x = make([]T, len(v))
+	shift, inverse := reciprocal(unit)
 	for at := 0; at < len(v); at += kern.Vector {
 		vec := v[at:min(at+kern.Vector, len(v))]
 		out := x[at:][:len(vec)]
 		for i := 1; i < len(vec); i++ {
-			out[i] = T(int64Of(vec[i]-vec[i-1]) / int64Of(unit))
+			out[i] = T(int64Of(vec[i]-vec[i-1])>>shift) * inverse
 		}
 		if len(vec) > 1 {
 			out[0] = out[1]

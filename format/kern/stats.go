@@ -1,8 +1,22 @@
 package kern
 
+import "unsafe"
+
 // MinMax returns the smallest and the largest element of v. Values are compared with the bits of flip inverted: flip is 0 for
 // unsigned values, and the sign bit for signed values. v must not be empty.
 func MinMax[T Uint](v []T, flip T) (lo, hi T) {
+	if len(v) == Vector {
+		k := kindOf[T]()
+		if flip != 0 {
+			k = signed | k&3
+		}
+		var all Mask
+		all.Fill(true)
+		if lo, hi, ok := minMaxFast(unsafe.Pointer(&v[0]), &all, k); ok {
+			return T(lo), T(hi)
+		}
+	}
+
 	lo = v[0] ^ flip
 	hi = v[0] ^ flip
 	for _, x := range v {

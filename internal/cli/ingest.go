@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -205,8 +206,14 @@ func explainFiles(ctx context.Context, out *output, opts load.Options) error {
 	)
 }
 
+// ingestBallast is the size of an allocation that is never written, and so takes no memory. It makes the garbage collector wait for
+// that much more garbage; with the small heap of a load it would run after every few batches. A higher GOGC would also multiply a large heap.
+const ingestBallast = 16 << 20
+
 // runIngest loads the files, and prints each commit and a summary.
 func runIngest(ctx context.Context, term *terminal, n *client.Client, opts load.Options) error {
+	defer runtime.KeepAlive(make([]byte, ingestBallast))
+
 	started := time.Now()
 	bar := &progress{term: term}
 	opts.OnRead = bar.watch

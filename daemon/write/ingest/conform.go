@@ -1,9 +1,7 @@
 package ingest
 
 import (
-	"fmt"
 	"time"
-	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -20,7 +18,7 @@ func check(batch arrow.RecordBatch) error {
 		return fault.Errorf(fault.LimitExceeded, "a batch has %d rows; the limit is %d", n, maxBatchRows).WithHint("send smaller batches")
 	}
 	for i, col := range batch.Columns() {
-		if err := validate(col); err != nil {
+		if err := schema.Validate(col); err != nil {
 			return fault.Errorf(fault.BadInput, "column %q: %w", batch.ColumnName(i), err)
 		}
 	}
@@ -111,54 +109,4 @@ func conformColumn(mem memory.Allocator, table string, f schema.Field, col arrow
 		return nil, fault.Errorf(fault.BadInput, "table %q: column %q: %w", table, f.Name, err)
 	}
 	return wide, nil
-}
-
-// validate finds errors in a batch from outside: buffers that are too short, offsets and
-// indices out of range, a wrong null count, and strings that are not UTF-8. Arrow's own
-// check reports most of them and panics on some.
-func validate(a arrow.Array) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("the Arrow buffers are inconsistent: %v", p)
-		}
-	}()
-	if texts, ok := a.(*array.String); ok && validTexts(texts) {
-		return nil
-	}
-	if err := array.ValidateFull(schema.WithNullBuffers(a)); err != nil {
-		return err
-	}
-	if d, ok := a.(*array.Dictionary); ok {
-		return validate(d.Dictionary())
-	}
-	return nil
-}
-
-// validTexts reports whether texts is valid UTF-8 with valid offsets. It checks all bytes
-// at once and then only the start of each text, which is much faster than Arrow's own
-// check.
-func validTexts(texts *array.String) bool {
-	d := texts.Data()
-	bytes := array.NewData(arrow.BinaryTypes.Binary, d.Len(), d.Buffers(), nil, d.NullN(), d.Offset())
-	defer bytes.Release()
-	values := array.NewBinaryData(bytes)
-	defer values.Release()
-	if array.ValidateFull(values) != nil {
-		return false
-	}
-
-	if d.Len() == 0 {
-		return true
-	}
-
-	offsets := values.ValueOffsets()
-	data := values.ValueBytes() // from the first of offsets on
-	for _, at := range offsets {
-		at -= offsets[0]
-		if int(at) < len(data) && !utf8.RuneStart(data[at]) {
-			return false
-		}
-	}
-
-	return utf8.Valid(data)
 }

@@ -177,6 +177,7 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 	}
 	defer release()
 	var cols []arrow.Array
+	var only *part // the partition of all rows
 	partitioned := len(l.table.PartitionBy) > 0
 	err = l.g.cpus.use(func() (err error) {
 		cols, err = l.conform(batch)
@@ -184,7 +185,7 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 			err = detach(cols, message)
 		}
 		if err == nil && partitioned {
-			err = l.mixed.add(cols)
+			only, err = l.mixed.add(cols)
 		}
 		return err
 	})
@@ -193,10 +194,15 @@ func (l *Load) take(ctx context.Context, batch arrow.RecordBatch, message int64)
 	}
 
 	l.rows += batch.NumRows()
-	if !partitioned {
+	switch {
+	case !partitioned:
 		return l.writer.add("", nil, array.NewRecordBatch(l.as, cols, batch.NumRows()))
-	}
-	if l.mixed.bytes < min(mixedBytes, l.g.loadMemory()/16) { // they take twice that while they are divided
+	case only != nil:
+		if err := l.split(ctx); err != nil { // the buffered rows came first
+			return err
+		}
+		return l.writer.addClustered(only.key, only.values, array.NewRecordBatch(l.as, cols, batch.NumRows()))
+	case l.mixed.bytes < min(mixedBytes, l.g.loadMemory()/16): // they take twice that while they are divided
 		return nil
 	}
 	return l.split(ctx)
@@ -244,11 +250,11 @@ func (l *Load) split(ctx context.Context) error {
 		return err
 	}
 
-	for i, p := range all.parts {
+	for i, rows := range divided {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := l.writer.add(p.key, p.values, divided[i]); err != nil {
+		if err := l.writer.add(all.parts[i].key, all.parts[i].values, rows); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -19,24 +20,36 @@ func newMixedRows(t *catalog.Snapshot) *mixedRows {
 	return &mixedRows{partitioner: *newPartitioner(t.Schema, t.PartitionBy), batches: make([][]arrow.Array, len(t.Schema.Fields))}
 }
 
-// add buffers a batch, given as table columns, and computes each row's partition for the later split (divide).
-func (m *mixedRows) add(cols []arrow.Array) error {
+// minClusteredRows is the smallest batch that is worth passing on without a copy. Smaller batches are combined.
+const minClusteredRows = 1 << 10
+
+// add buffers a batch, given as table columns, and computes each row's partition for the later split (divide). If a large batch
+// has only one partition, add returns that partition instead.
+func (m *mixedRows) add(cols []arrow.Array) (only *part, err error) {
 	before := len(m.parts)
 	codes, err := m.codes(cols)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	if len(codes) >= minClusteredRows && kern.Runs(codes) == 1 {
+		return &m.parts[codes[0]], nil
+	}
+
 	m.to = append(m.to, codes)
 	m.bytes += int64(len(m.parts)-before) * int64(len(cols)) * arrayBytes
 	for i, col := range cols {
 		m.batches[i] = append(m.batches[i], col)
 		m.bytes += schema.Bytes(col)
 	}
-	return nil
+	return nil, nil
 }
 
 // divide splits the buffered rows into one batch per partition, in order of first appearance, and releases the buffer.
 func (m *mixedRows) divide(as *arrow.Schema) ([]arrow.RecordBatch, error) {
+	if len(m.to) == 0 {
+		return nil, nil
+	}
+
 	d := schema.NewDivision(m.to, len(m.parts))
 	columns := make([][]arrow.Array, len(m.batches))
 	for i, batches := range m.batches {

@@ -22,6 +22,8 @@ const (
 	// segment, in tables with a sort key. Very wide rows are written at this size, too,
 	// even if they do not fill a block.
 	sortedBytes = 32 << 20
+	// passedBytes is how many bytes of rows a partition needs to be closed when the input moves on to the next one.
+	passedBytes = 1 << 20
 	// tasksPerLoad is how many tasks of a load run at a time while it accepts rows. There
 	// may be smallTasks of them if all their rows together have at most smallTaskBytes,
 	// because such tasks mostly wait for the disk.
@@ -57,8 +59,12 @@ type partitionWriter struct {
 	tasks     []*task  // running
 	taskBytes int64    // memory of tasks, in bytes
 
-	hasChoices bool
-	choices    format.Choices // encodings of the first finished segment, reused by later segments
+	current     string          // key of the last batch with a single partition
+	passed      map[string]bool // keys of partitions that the input has left; see addClustered
+	interleaved bool            // the input has returned to one of them
+
+	choices    format.Choices // encodings of a finished segment, reused by later segments
+	choiceRows int64          // rows of that segment
 
 	group *errgroup.Group
 	ctx   context.Context // of tasks: ends when one fails
@@ -95,7 +101,7 @@ type task struct {
 }
 
 func newPartitionWriter(ctx context.Context, g *Ingester, t *catalog.Snapshot, written func(*newSegment) error) partitionWriter {
-	f := partitionWriter{g: g, table: t, written: written, maxOpen: segmentsOpen, parts: map[string]*openPartition{}}
+	f := partitionWriter{g: g, table: t, written: written, maxOpen: segmentsOpen, parts: map[string]*openPartition{}, passed: map[string]bool{}}
 	f.group, f.ctx = errgroup.WithContext(ctx)
 	return f
 }
@@ -117,6 +123,7 @@ func (f *partitionWriter) add(key string, values []schema.PartitionValue, batch 
 		return nil
 	}
 
+	f.interleaved = f.interleaved || f.passed[key]
 	p := f.parts[key]
 	if p == nil {
 		p = &openPartition{values: values}
@@ -133,6 +140,20 @@ func (f *partitionWriter) add(key string, values []schema.PartitionValue, batch 
 	}
 
 	return f.limitMemory()
+}
+
+// addClustered is add for an input batch with a single partition. Such input usually has one partition after the other, so the
+// previous partition's segment is closed, which frees its memory early. This stops when the input returns to a closed partition.
+func (f *partitionWriter) addClustered(key string, values []schema.PartitionValue, batch arrow.RecordBatch) error {
+	previous := f.current
+	f.current = key
+	if p := f.parts[previous]; p != nil && previous != key && !f.interleaved && (p.segment != nil || p.bytes >= passedBytes) {
+		f.passed[previous] = true
+		if err := f.end(previous); err != nil {
+			return err
+		}
+	}
+	return f.add(key, values, batch)
 }
 
 // writeFull writes a partition's buffered rows once they reach the write threshold.
@@ -247,7 +268,7 @@ func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
 		from := f.table.Origin(p.values, nil)
 		from.Change = f.change
 		from.Key = f.key
-		p.segment, err = f.g.openSegment(f.table, from, f.choices)
+		p.segment, err = f.g.openSegment(f.table, from, f.choicesFor(p))
 		if err != nil {
 			return err
 		}
@@ -343,14 +364,25 @@ func (f *partitionWriter) awaitOldest() {
 	p.written = t.after
 }
 
-// learn keeps the encoding choices of the first finished segment. With many small partitions, choosing encodings for each would
-// take as long as writing them.
+// learn keeps a finished segment's encoding choices, unless it has those of a segment of similar size. With many small partitions,
+// choosing encodings for each would take as long as writing them.
 func (f *partitionWriter) learn(s *openSegment) {
-	if !f.hasChoices {
+	if f.outgrowsChoices(s.rows.Rows()) {
 		f.choices = s.rows.Choices()
-		f.hasChoices = true
+		f.choiceRows = s.rows.Rows()
 	}
 }
+
+// choicesFor returns the encoding choices for a partition's new segment.
+func (f *partitionWriter) choicesFor(p *openPartition) format.Choices {
+	if f.outgrowsChoices(int64(p.rows)) {
+		return format.Choices{}
+	}
+	return f.choices
+}
+
+// outgrowsChoices reports whether a segment is much larger than the source of the choices, and so may have room for more indexes.
+func (f *partitionWriter) outgrowsChoices(rows int64) bool { return rows > f.choiceRows+f.choiceRows/4 }
 
 // finish closes all segments and returns when they are durable.
 func (f *partitionWriter) finish() error {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -111,6 +112,36 @@ func TestPartitionWriterIsBounded(t *testing.T) {
 				t.Errorf("%+v: segments of %v rows, together %d, before %v; want %d, and the same", c, all, rows, before, want)
 			}
 			before = all
+		}
+	}
+}
+
+// TestClusteredInput: a partition is closed when the input moves on, unless it is small or the input has returned to a closed one.
+func TestClusteredInput(t *testing.T) {
+	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
+	for _, c := range []struct {
+		keys           string
+		rows           int
+		open, segments int // before and after finish
+	}{
+		{"aabbc", format.BlockRows, 1, 3},
+		{"abcabcabc", format.BlockRows, 3, 6},
+		{"aabbc", minClusteredRows, 3, 3},
+	} {
+		var segments atomic.Int64
+		f := newPartitionWriter(t.Context(), newIngester(t, 64<<20), table, func(*newSegment) error {
+			segments.Add(1)
+			return nil
+		})
+		for _, key := range c.keys {
+			if err := f.addClustered(string(key), nil, numbers(table.Schema, c.rows)); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		open := len(f.parts)
+		if err := f.finish(); err != nil || open != c.open || segments.Load() != int64(c.segments) {
+			t.Errorf("%+v: %d open partitions, %d segments, %v", c, open, segments.Load(), err)
 		}
 	}
 }

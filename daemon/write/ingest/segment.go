@@ -288,9 +288,10 @@ func zonesOf(s format.Summary) index.Zones {
 }
 
 // sortRows sorts the rows of all batches by the sort key of the table. Equal rows keep
-// their order. Without a sort key it returns batches.
+// their order. Without a sort key, or if the rows are in order, it returns batches.
 func sortRows(t *catalog.Snapshot, batches []arrow.RecordBatch) ([]arrow.RecordBatch, error) {
-	if len(t.SortBy) == 0 {
+	order := index.NewOrder(t.Schema, t.SortBy)
+	if len(order) == 0 || order.IsSorted(batches) {
 		return batches, nil
 	}
 
@@ -299,7 +300,7 @@ func sortRows(t *catalog.Snapshot, batches []arrow.RecordBatch) ([]arrow.RecordB
 		return nil, err
 	}
 
-	rows := index.NewOrder(t.Schema, t.SortBy).Keys(all.Columns(), int(all.NumRows())).Sorted()
+	rows := order.Sort(all.Columns())
 	cols := make([]arrow.Array, all.NumCols())
 	for i, col := range all.Columns() {
 		cols[i], err = schema.Take(memAllocator, col, rows)

@@ -6,7 +6,6 @@ import (
 	"io"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
@@ -81,7 +80,7 @@ func (r *arrowReader) sound(batch arrow.RecordBatch) (arrow.RecordBatch, error) 
 	first := r.done + 1
 	r.done += batch.NumRows()
 	for i, col := range batch.Columns() {
-		if err := array.ValidateFull(schema.WithNullBuffers(col)); err != nil {
+		if err := schema.Validate(col); err != nil {
 			return nil, fmt.Errorf("column %q, rows %d to %d: %w", batch.ColumnName(i), first, r.done, err)
 		}
 	}

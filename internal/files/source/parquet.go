@@ -22,9 +22,10 @@ type parquetReader struct {
 	at      io.ReaderAt
 	file    *file.Reader
 	columns []*pqarrow.ColumnReader
-	remedy  []remedy      // of each column
-	schema  *arrow.Schema // of the columns, remedied
-	total   int64         // rows, as the row groups say
+	texts   []*parquetText // of each column; nil: its ColumnReader reads it
+	remedy  []remedy       // of each column
+	schema  *arrow.Schema  // of the columns, remedied
+	total   int64          // rows, as the row groups say
 	conform *conformer
 	done    int64 // rows handed out
 	checked int   // row groups whose checksums are verified
@@ -91,7 +92,7 @@ func (s *Source) startParquet(opts Options) error {
 	if err != nil {
 		return err
 	}
-	r.schema = remedied(fileSchema, r.remedy)
+	r.schema = remedied(r.openTexts(fr.Manifest, fileSchema), r.remedy)
 	for g := range pf.NumRowGroups() {
 		r.total += pf.MetaData().RowGroup(g).NumRows()
 	}
@@ -195,9 +196,9 @@ func (r *parquetReader) next() (arrow.RecordBatch, error) {
 	}
 	r.mem.Renew()
 	cols := make([]arrow.Array, len(r.columns))
-	for i, c := range r.columns {
+	for i := range r.columns {
 		var err error
-		cols[i], err = r.column(c)
+		cols[i], err = r.column(i)
 		if err == nil && r.remedy[i].cast != nil {
 			cols[i], err = r.remedy[i].cast(cols[i])
 		}
@@ -212,9 +213,13 @@ func (r *parquetReader) next() (arrow.RecordBatch, error) {
 }
 
 // column reads one Parquet column's values for the next batch, and validates them.
-func (r *parquetReader) column(c *pqarrow.ColumnReader) (arrow.Array, error) {
+func (r *parquetReader) column(i int) (arrow.Array, error) {
 	want := min(r.batch, r.total-r.done)
-	chunks, err := c.NextBatch(want)
+	if text := r.texts[i]; text != nil {
+		return text.read(int(want))
+	}
+
+	chunks, err := r.columns[i].NextBatch(want)
 	if err != nil {
 		return nil, err
 	}
@@ -228,7 +233,7 @@ func (r *parquetReader) column(c *pqarrow.ColumnReader) (arrow.Array, error) {
 			return nil, err
 		}
 	}
-	return a, array.ValidateFull(schema.WithNullBuffers(a)) // levels of a damaged file may make lists that point nowhere
+	return a, schema.Validate(a) // levels of a damaged file may make lists that point nowhere
 }
 
 // verifyAhead verifies the page checksums of each Parquet row group before its first row is read.

@@ -1,0 +1,136 @@
+package index
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+)
+
+// Rows are compared by 64-bit prefixes of their first sort column. Whole sort keys are built only if equal prefixes leave the order open.
+
+// IsSorted reports whether the rows of all batches are in sort key order.
+func (o Order) IsSorted(batches []arrow.RecordBatch) bool {
+	var prefixes []uint64
+	var last, key []byte
+	for _, batch := range batches {
+		if batch.NumRows() == 0 {
+			continue
+		}
+		cols := batch.Columns()
+		key = o.AppendKey(key[:0], cols, 0)
+		if bytes.Compare(last, key) > 0 {
+			return false
+		}
+
+		var exact bool
+		prefixes, exact = o.appendPrefixes(prefixes[:0], cols)
+		if !slices.IsSorted(prefixes) {
+			return false
+		}
+		for row := 1; !exact && row < len(prefixes); row++ {
+			if prefixes[row-1] != prefixes[row] {
+				continue
+			}
+			last = o.AppendKey(last[:0], cols, row-1)
+			key = o.AppendKey(key[:0], cols, row)
+			if bytes.Compare(last, key) > 0 {
+				return false
+			}
+		}
+		last = o.AppendKey(last[:0], cols, len(prefixes)-1)
+	}
+	return true
+}
+
+// Sort returns the row numbers of cols in sort key order. The sort is stable. cols are in the order of the schema.
+func (o Order) Sort(cols []arrow.Array) []int32 {
+	prefixes, exact := o.appendPrefixes(make([]uint64, 0, cols[0].Len()), cols)
+	rows := radixSort(prefixes)
+	if exact {
+		return rows
+	}
+
+	keys := o.Keys(cols, len(rows))
+	for from := 0; from < len(rows); {
+		to := from + 1
+		for to < len(rows) && prefixes[rows[to]] == prefixes[rows[from]] {
+			to++
+		}
+		slices.SortFunc(rows[from:to], func(a, b int32) int {
+			return cmp.Or(bytes.Compare(keys.At(int(a)), keys.At(int(b))), cmp.Compare(a, b))
+		})
+		from = to
+	}
+	return rows
+}
+
+// appendPrefixes appends a number for each row, so that rows with different numbers are in the order of their numbers. exact means that
+// rows with equal numbers have equal sort keys.
+func (o Order) appendPrefixes(dst []uint64, cols []arrow.Array) (prefixes []uint64, exact bool) {
+	col := cols[o[0].position]
+	prefixes, exact = appendWords(dst, col)
+	if !exact {
+		key := make([]byte, 0, 16) // the size of a decimal
+		for row := range col.Len() {
+			var first [8]byte
+			copy(first[:], keyAt(key, col, row))
+			prefixes = append(prefixes, binary.BigEndian.Uint64(first[:]))
+		}
+	}
+	if o[0].desc {
+		for row := range prefixes {
+			prefixes[row] = ^prefixes[row]
+		}
+	}
+
+	if col.NullN() > 0 || arrow.IsFloating(col.DataType().ID()) {
+		for row := range prefixes {
+			if col.IsNull(row) || isNaN(col, row) {
+				prefixes[row] = math.MaxUint64
+				exact = false
+			}
+		}
+	}
+	return prefixes, exact && len(o) == 1
+}
+
+// radixSort returns the positions of keys in stable ascending order. It sorts by the least significant digit first, and skips digits
+// that are equal in all keys.
+func radixSort(keys []uint64) []int32 {
+	const digitBits = 11
+	const digits = 1 << digitBits
+	rows := make([]int32, len(keys))
+	varying := uint64(0)
+	for row, key := range keys {
+		rows[row] = int32(row)
+		varying |= key ^ keys[0]
+	}
+
+	sorted := make([]int32, len(keys))
+	for varying != 0 {
+		shift := bits.TrailingZeros64(varying) & 63
+		varying &^= (digits - 1) << shift
+
+		var next [digits]int32
+		for _, key := range keys {
+			next[key>>shift%digits]++
+		}
+		start := int32(0)
+		for digit, count := range next {
+			next[digit] = start
+			start += count
+		}
+		for _, row := range rows {
+			digit := keys[row] >> shift % digits
+			sorted[next[digit]] = row
+			next[digit]++
+		}
+		rows, sorted = sorted, rows
+	}
+	return rows
+}
