@@ -42,7 +42,7 @@ MIXED := ./daemon ./daemon/query/scan ./client ./format ./tiering ./internal/fil
 CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode)$$
 
-.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential fuzz-node kill test-sql test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
+.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
 
 build: ## bin/tarn
 	$(GO) build -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
@@ -97,6 +97,9 @@ failpoints: ## faults built in on purpose, and that the simulation catches each 
 e2e: sql ## the real binaries on real data, answers compared with DuckDB
 	cd sqld && CGO_ENABLED=1 $(GO) test ./...
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 60m -count=1 -parallel $(JOBS) $(SHORT) $(E2EFLAGS) ./...
+
+test-spill: sql ## a sort, a group and a join over 2.5 GiB of rows with memory limits of 256 MiB, completed and killed; needs 8 GiB of disk space
+	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld TARN_SPILL_MIB=2560 $(GO) test -timeout 60m -count=1 -v -run '^TestSpill$$' ./...
 
 differential: sql ## random statements beside plain DuckDB and PostgreSQL, for FOR=20m each; TARN_DIFF_SEED=n replays a failure
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld TARN_DIFF_FOR=$(if $(TARN_DIFF_SEED),,$(or $(FOR),20m)) \

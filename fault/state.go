@@ -12,6 +12,7 @@ const (
 	ReadOnly          State = "25006" // a write on a second site, which no retry can commit
 	UndefinedFunction State = "42883"
 	InvalidDefinition State = "42P16"
+	OutOfMemory       State = "53200" // the memory that all running statements share is exhausted
 	QueryMemory       State = "53400" // a query exceeds its own memory limit, so a retry fails too
 )
 

@@ -97,6 +97,9 @@ type Forwarded struct {
 	// The limits of the process from this statement on, for all its statements together.
 	MemoryBytes int64 `json:"memory_bytes,omitempty"`
 	SpillBytes  int64 `json:"spill_bytes,omitempty"`
+
+	// OverdraftBytes is memory that DuckDB may use beyond MemoryBytes, without planning for it. It is set for a statement's last attempt.
+	OverdraftBytes int64 `json:"overdraft_bytes,omitempty"`
 }
 
 // Forward returns the request to tarn-sqld for a statement without parameters, in UTC.

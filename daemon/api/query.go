@@ -94,7 +94,8 @@ func (s *queries) runOrSpill(ctx context.Context, end context.CancelCauseFunc, q
 	if err == nil || started.Load() || ctx.Err() != nil {
 		return err
 	}
-	if state := fault.FromError(err).State; state != fault.QueryMemory && !(query.isJoined && strings.HasPrefix(string(state), dataException)) {
+	state := fault.FromError(err).State
+	if state != fault.QueryMemory && state != fault.OutOfMemory && !(query.isJoined && strings.HasPrefix(string(state), dataException)) {
 		return err
 	}
 

@@ -37,6 +37,10 @@ func (d *DB) Connect() (*Conn, error) {
 	if duckdb.Connect(d.db, &c.conn) == duckdb.StateError {
 		return nil, fmt.Errorf("cannot connect to DuckDB")
 	}
+	if err := c.limitOperators(); err != nil {
+		c.Close()
+		return nil, err
+	}
 	return c, nil
 }
 

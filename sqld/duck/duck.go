@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	duckdb "github.com/duckdb/duckdb-go-bindings"
@@ -29,7 +30,7 @@ type Options struct {
 	MemoryBytes int64  // for all statements together
 	SpillDir    string // for data that does not fit in memory; created on demand; "": no spilling
 	SpillBytes  int64  // size limit of SpillDir
-	Threads     int    // 0: one for each processor
+	Threads     int    // at most; 0: one for each processor
 
 	// Unchecked runs any statement, with access to files and settings. It is for tests of the other defenses.
 	Unchecked bool
@@ -44,6 +45,7 @@ type DB struct {
 
 	planning  planning
 	accepted  accepted
+	limits    limits
 	unchecked bool
 	builtins  map[kind]func() map[string]bool // their names
 	functions func() map[string]builtinFunction
@@ -60,6 +62,8 @@ func Open(o Options) (*DB, error) {
 
 	registerExtension()
 	d := &DB{unchecked: o.Unchecked}
+	d.limits.spillDir = o.SpillDir
+	d.limits.maxThreads = cmp.Or(o.Threads, runtime.NumCPU())
 	d.builtins = d.lazyBuiltins()
 	d.functions = d.lazyFunctions()
 	if duckdb.Open("", &d.db) == duckdb.StateError {
@@ -89,16 +93,11 @@ func (d *DB) begin(o Options) error {
 		}
 	}
 
-	if err := cmp.Or(d.set(o.settings()...), d.SetLimits(o.MemoryBytes, o.SpillBytes)); err != nil {
+	if err := cmp.Or(d.set(o.settings()...), d.SetLimits(o.MemoryBytes, 0, o.SpillBytes)); err != nil {
 		return err
 	}
 
 	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros), d.registerScan(), d.registerHasToken())
-}
-
-// SetLimits changes Options.MemoryBytes and Options.SpillBytes. Lowering them can fail while statements run.
-func (d *DB) SetLimits(memoryBytes, spillBytes int64) error {
-	return d.set(fmt.Sprintf("memory_limit = '%dKiB'", memoryBytes>>10), fmt.Sprintf("max_temp_directory_size = '%dKiB'", spillBytes>>10))
 }
 
 func (d *DB) set(settings ...string) error {
@@ -118,17 +117,14 @@ func (o Options) settings() []string {
 		"autoload_known_extensions = false",
 	}
 
-	if o.Threads > 0 {
-		settings = append(settings, fmt.Sprintf("threads = %d", o.Threads))
-	}
-
 	if o.Unchecked {
 		return settings
 	}
 
 	return append(settings,
 		"enable_external_access = false", // or a SELECT could read the files of the node; it also locks temp_directory
-		"allowed_configs = ['disabled_optimizers', 'TimeZone', 'memory_limit', 'max_temp_directory_size']", // see planning, SetTimeZone and SetLimits
+		// These change in planning, SetTimeZone and SetLimits.
+		"allowed_configs = ['disabled_optimizers', 'TimeZone', 'memory_limit', 'max_temp_directory_size', 'threads', 'operator_memory_limit']",
 		"lock_configuration = true",
 	)
 }

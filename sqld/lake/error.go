@@ -52,7 +52,7 @@ func faultOf(err error) error {
 
 	if code == fault.LimitExceeded {
 		reason, _, _ := strings.Cut(e.Message, "\n") // the rest is advice about settings that users cannot change
-		return fault.Errorf(code, "the statement needs too much memory: %s", reason).
+		return fault.Errorf(code, "the statement needs too much memory: %s", reason).WithState(fault.OutOfMemory).
 			WithHint("select fewer rows or columns, or raise --sqld-memory of the node")
 	}
 

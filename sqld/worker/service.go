@@ -35,11 +35,11 @@ type service struct {
 func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if limit := statement.MemoryBytes; limit > s.memoryBytes || limit < s.memoryBytes && s.running == 0 { // requests may overtake each other
-		if err := s.db.SetLimits(limit/4*3, statement.SpillBytes); err != nil {
+	if limit := statement.MemoryBytes + statement.OverdraftBytes; limit > s.memoryBytes || limit < s.memoryBytes && s.running == 0 { // requests may overtake each other
+		if err := s.db.SetLimits(statement.MemoryBytes/4*3, statement.OverdraftBytes, statement.SpillBytes); err != nil {
 			exit("cannot change the memory limit: %v", err)
 		}
-		debug.SetMemoryLimit(max(limit/4, minHeap)) // for the rows that come from the node
+		debug.SetMemoryLimit(max(statement.MemoryBytes/4, minHeap)) // for the rows that come from the node
 		s.memoryBytes = limit
 	}
 
@@ -47,6 +47,7 @@ func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func
 	ended := guardEnd(ctx)
 	return func() {
 		ended()
+		s.db.RemoveSpillMarker()
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.running--

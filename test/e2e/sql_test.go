@@ -275,7 +275,10 @@ func answerOf(t *testing.T, c *client.Client, statement string) string {
 }
 
 // sqld returns the process id of the node's tarn-sqld, or 0.
-func (n *node) sqld() int {
+func (n *node) sqld() int { return append(n.children(), 0)[0] }
+
+// children returns the ids of the node's child processes.
+func (n *node) children() (ids []int) {
 	pid := n.cmd.Process.Pid
 	children, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 	if err != nil {
@@ -285,11 +288,11 @@ func (n *node) sqld() int {
 		list, _ := os.ReadFile(path) // the thread may have ended
 		for _, child := range bytes.Fields(list) {
 			if id, err := strconv.Atoi(string(child)); err == nil {
-				return id
+				ids = append(ids, id)
 			}
 		}
 	}
-	return 0
+	return ids
 }
 
 // TestDifferentialSQLD asks the random questions of TestDifferential through tarn-sqld, by making

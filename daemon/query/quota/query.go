@@ -135,11 +135,11 @@ func (q *Query) tryTake(bytes int64, what string) (freed <-chan struct{}, err er
 		return nil, nil
 	case p.makeRoom(q, bytes):
 		return p.whenFreed(), nil
-	case 2*(q.taken+bytes) > p.limit: // this query alone would approach the limit
+	case 2*(q.bytes+bytes) > p.limit: // this query alone, with its blocks in transit, would approach the limit
 		return nil, q.errLimit(what)
 	}
 	return nil, fault.Errorf(fault.LimitExceeded, "out of query memory: the running queries need more than the node's %s; this query uses %s for %s",
-		SizeText(p.limit), SizeText(q.taken+bytes), what).
+		SizeText(p.limit), SizeText(q.taken+bytes), what).WithState(fault.OutOfMemory).
 		WithHint("retry when fewer queries are running, or raise the memory limit of the node")
 }
 

@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -223,6 +224,10 @@ func (p *process) explain(err error) error {
 
 	if cause := p.cause.Load(); cause != nil {
 		return *cause
+	}
+	if strings.Contains(p.reason(), "duckdb::OutOfMemoryException") { // thrown where DuckDB does not catch it
+		return fault.Errorf(fault.LimitExceeded, "tarn-sqld ended because a statement needs too much memory").WithState(fault.OutOfMemory).
+			WithHint("select fewer rows or columns, or raise --sqld-memory of the node")
 	}
 	return fault.Errorf(fault.Internal, "tarn-sqld ended unexpectedly while running this statement (%s)", p.reason()).
 		WithHint("run the statement again; if the process was killed, dmesg shows whether the machine ran out of memory")

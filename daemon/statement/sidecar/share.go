@@ -44,11 +44,12 @@ type account struct {
 
 // ticket is a statement's request for admission.
 type ticket struct {
-	user     string
-	demand   demand
-	nested   bool  // a running statement of the user waits for this one
-	share    int64 // bytes; set on admission
-	admitted chan struct{}
+	user      string
+	demand    demand
+	nested    bool  // a running statement of the user waits for this one
+	overdraws bool  // see wire.Forwarded.OverdraftBytes
+	share     int64 // bytes; set on admission
+	admitted  chan struct{}
 }
 
 // newScheduler returns a scheduler for total bytes. Only a node with several users needs a reserve.

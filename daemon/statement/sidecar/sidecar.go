@@ -104,6 +104,10 @@ func (s *Sidecar) Schema(ctx context.Context, user auth.Principal, statement wir
 // withLimits adds the user's share of the memory to a statement, and the same fraction of the spill space.
 func (s *Sidecar) withLimits(statement wire.Forwarded, t *ticket) wire.Forwarded {
 	statement.MemoryBytes = t.share
+	statement.OverdraftBytes = 0
+	if t.overdraws {
+		statement.OverdraftBytes = t.share / 4 * 3
+	}
 	statement.SpillBytes = int64(float64(t.share) / float64(s.cfg.MemoryBytes) * float64(s.cfg.SpillBytes))
 	return statement
 }
@@ -111,8 +115,8 @@ func (s *Sidecar) withLimits(statement wire.Forwarded, t *ticket) wire.Forwarded
 // call runs an admitted statement. sent reports whether a part of the result has reached the consumer.
 type call func(*process, *ticket) (sent bool, err error)
 
-// run calls the user's process. If a partial share is not enough, it repeats the call with the full share. That is safe, because
-// tarn-sqld only reads.
+// run calls the user's process. If a partial share is not enough, it repeats the call with the full share, and then with an overdraft
+// that stays below the watchdog's limit. That is safe, because tarn-sqld only reads.
 func (s *Sidecar) run(ctx context.Context, user auth.Principal, demand demand, f call) error {
 	if s.cfg.Recheck == nil {
 		user = auth.Principal{}
@@ -121,7 +125,10 @@ func (s *Sidecar) run(ctx context.Context, user auth.Principal, demand demand, f
 	t := &ticket{user: user.ID, demand: demand, nested: len(metadata.ValueFromIncomingContext(ctx, wire.DelegateHeader)) > 0}
 	final, err := s.attempt(ctx, user, t, f)
 	if !final && t.share < s.scheduler.full && fault.IsCode(err, fault.LimitExceeded) {
-		_, err = s.attempt(ctx, user, &ticket{user: t.user, demand: fullShare, nested: t.nested}, f)
+		final, err = s.attempt(ctx, user, &ticket{user: t.user, demand: fullShare, nested: t.nested}, f)
+	}
+	if !final && isOutOfMemory(err) {
+		_, err = s.attempt(ctx, user, &ticket{user: t.user, demand: fullShare, nested: t.nested, overdraws: true}, f)
 	}
 	return err
 }
@@ -141,7 +148,12 @@ func (s *Sidecar) attempt(ctx context.Context, user auth.Principal, t *ticket, f
 	defer s.release(p)
 
 	sent, err := f(p, t)
-	return sent || p.hasEnded(), err
+	return sent || p.hasEnded() && !isOutOfMemory(err), err
+}
+
+// isOutOfMemory reports whether DuckDB has reached its own memory limit.
+func isOutOfMemory(err error) bool {
+	return err != nil && fault.FromError(err).State == fault.OutOfMemory
 }
 
 // acquire returns the user's process, starting it if necessary. The caller must release it.
