@@ -268,15 +268,20 @@ func (c *coder) grow() {
 
 // sorted returns the dictionary codes and keys of all non-null values, in key order.
 func (c *coder) sorted(t arrow.DataType) (codes []uint32, keys [][]byte) {
-	codes = make([]uint32, 0, c.len())
-	for code := range c.len() {
-		if code != c.null {
-			codes = append(codes, uint32(code))
-		}
-	}
-
 	compare, appendKey := c.order(t)
-	slices.SortFunc(codes, compare)
+	codes = make([]uint32, c.len())
+	if isWord(t) {
+		for i, code := range radixSort(c.words) {
+			codes[i] = uint32(code)
+		}
+	} else {
+		for code := range codes {
+			codes[code] = uint32(code)
+		}
+		slices.SortFunc(codes, compare)
+	}
+	codes = slices.DeleteFunc(codes, func(code uint32) bool { return int(code) == c.null })
+
 	keys = make([][]byte, len(codes))
 	var room []byte
 	for i, code := range codes {

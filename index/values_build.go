@@ -168,10 +168,10 @@ func (v *ValuesBuilder) Growth(rows int) int64 {
 
 // leastBytes is a lower bound on the distinct-value index's size without row bitmaps. Each value takes two bits for its storage
 // form, one for its count and, unless the column's dictionary has the keys, at least three bytes for its key and rank.
-func (v *ValuesBuilder) leastBytes() int64 {
+func (v *ValuesBuilder) leastBytes(sharesKeys bool) int64 {
 	values := int64(v.coder.len())
 	bits := int64(3)
-	if !hasDictionary(v.t) {
+	if !sharesKeys {
 		bits += 3*8 + int64(widthOf(uint64(values)))
 	}
 	return (values - 1) * bits / 8 // null has no term
@@ -189,7 +189,7 @@ func (v *ValuesBuilder) code(arr arrow.Array, most int64) bool {
 	codeRows := v.coderOf(arr)
 	for from := 0; from < n; from += tryRows {
 		before := v.coder.len()
-		if !codeRows(valid, from, min(from+tryRows, n)) || v.coder.len() > MaxValues || v.leastBytes() > most {
+		if !codeRows(valid, from, min(from+tryRows, n)) || v.coder.len() > MaxValues || v.leastBytes(hasDictionary(v.t)) > most {
 			return false
 		}
 		if from == 0 && v.rows == 0 && n > tryRows && v.coder.len() > tryRows/16*15 {
@@ -437,7 +437,7 @@ func (v *ValuesBuilder) ShareKeys() { v.shared = true }
 // Finish returns the serialized distinct-value index, or nil if the column has too many values or the index without row bitmaps
 // would exceed most bytes.
 func (v *ValuesBuilder) Finish(most int64) ([]byte, error) {
-	if v.gone || v.rows == 0 {
+	if v.gone || v.rows == 0 || v.leastBytes(v.shared) > most {
 		return nil, nil
 	}
 	w := &valuesWriter{b: v}
