@@ -1,7 +1,9 @@
 package eval
 
 import (
+	"encoding/binary"
 	"math"
+	mathbits "math/bits"
 	"regexp"
 	"regexp/syntax"
 	"strings"
@@ -29,7 +31,7 @@ func (b *Binder) textFunction(e *expr.Expr) (Node, error) {
 	switch e.Name {
 	case "length":
 		return b.infallible(x, bigint, func(x, out *Vec) {
-			out.Ints = Convert(x.Strs, func(s string) int64 { return int64(utf8.RuneCountInString(s)) })
+			out.Ints = Convert(x.Strs, characterCount)
 		})
 	case "regexp_matches":
 		return b.regexpMatches(e, x)
@@ -212,4 +214,17 @@ func (b *Binder) regexpExtract(e *expr.Expr) (func(string) string, error) {
 		}
 		return ""
 	}, err
+}
+
+// characterCount returns the number of code points in valid UTF-8: its bytes, less the continuation bytes 10xxxxxx.
+func characterCount(s string) int64 {
+	n := len(s)
+	for ; len(s) >= 8; s = s[8:] {
+		word := binary.LittleEndian.Uint64([]byte(s[:8]))
+		n -= mathbits.OnesCount64(word &^ (word << 1) & 0x8080808080808080)
+	}
+	for i := range len(s) {
+		n -= int(s[i] &^ (s[i] << 1) >> 7)
+	}
+	return int64(n)
 }

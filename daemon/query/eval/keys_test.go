@@ -2,6 +2,9 @@ package eval
 
 import (
 	"math/big"
+	"math/rand/v2"
+	"slices"
+	"strconv"
 	"testing"
 )
 
@@ -26,5 +29,34 @@ func TestChosenKeysDoNotCollide(t *testing.T) {
 	}
 	if len(keys.Keys) != 10_000 || longest > 500 {
 		t.Errorf("%d keys, and a probe sequence of %d slots", len(keys.Keys), longest)
+	}
+}
+
+// TestKeysWithEqualHashes uses so many keys that some share all 32 bits of their hash.
+func TestKeysWithEqualHashes(t *testing.T) {
+	const n = 400_000
+	rng := rand.New(rand.NewPCG(1, 2))
+	ints := &Vec{Typ: bigint, N: n, Ints: make([]int64, n), Valid: Fill(n, func(i int) bool { return i != 1000 })}
+	want := make([]int32, n)
+	for i := range n {
+		ints.Ints[i] = rng.Int64()
+		want[i] = int32(i)
+	}
+	texts := &Vec{Typ: varchar, N: n, Valid: ints.Valid, Strs: Convert(ints.Ints, func(v int64) string { return "(" + strconv.FormatInt(v, 36) + ")" })}
+
+	for _, v := range []*Vec{ints, texts} {
+		var keys VecKeys
+		ids := make([]int32, n)
+		keys.Number(ids[:n/2], v.Pick(want[:n/2]), func(int) {})
+		if absent := keys.Find(ids, v); !slices.Equal(absent, want[n/2:]) || !slices.Equal(ids[:n/2], want[:n/2]) {
+			t.Errorf("%s: wrong ids, or %d absent values instead of the second half", v.Typ, len(absent))
+		}
+		keys.Number(ids, v, func(int) {})
+		if !slices.Equal(ids, want) {
+			t.Errorf("%s: the ids are not the row numbers", v.Typ)
+		}
+		if absent := keys.Find(ids, v); absent != nil || !slices.Equal(ids, want) {
+			t.Errorf("%s: wrong ids, or %d absent values", v.Typ, len(absent))
+		}
 	}
 }

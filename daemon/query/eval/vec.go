@@ -27,20 +27,26 @@ const (
 
 // PhysicalOf returns the physical type of the values of t.
 func PhysicalOf(t arrow.DataType) Physical {
-	if !schema.HasOrder(t) && !schema.IsJSON(t) {
-		return PhysicalNested
-	}
 	switch t.ID() {
+	case arrow.INT8, arrow.INT16, arrow.INT32, arrow.INT64, arrow.DATE32, arrow.TIMESTAMP:
+		return PhysicalInt
 	case arrow.UINT64:
 		return PhysicalUint
 	case arrow.FLOAT16, arrow.FLOAT32, arrow.FLOAT64:
 		return PhysicalFloat
 	case arrow.DECIMAL128:
 		return PhysicalDec
-	case arrow.STRING, arrow.BINARY, arrow.FIXED_SIZE_BINARY, arrow.EXTENSION:
+	case arrow.STRING, arrow.BINARY, arrow.FIXED_SIZE_BINARY:
 		return PhysicalStr
 	case arrow.BOOL:
 		return PhysicalBool
+	}
+
+	switch {
+	case !schema.HasOrder(t) && !schema.IsJSON(t):
+		return PhysicalNested
+	case t.ID() == arrow.EXTENSION:
+		return PhysicalStr
 	}
 	return PhysicalInt
 }

@@ -12,54 +12,88 @@ type VecKeys struct {
 // Number sets out to the id of each row's value, adding new values; v must not be a constant. It calls fresh for the first row
 // with each new value, after setting that row's id.
 func (t *VecKeys) Number(out []int32, v *Vec, fresh func(row int)) {
-	switch PhysicalOf(v.Typ) {
-	case PhysicalInt:
-		t.ints.Reserve(v.Ints)
-		numberValues(t, out, t.ints.Number, v.Ints, v.Valid, fresh)
-	case PhysicalUint:
-		numberValues(t, out, t.ints.Number, Convert(v.Uints, func(v uint64) int64 { return int64(v) }), v.Valid, fresh)
-	case PhysicalFloat:
-		numberValues(t, out, t.ints.Number, Ranks(v.Floats), v.Valid, fresh)
-	case PhysicalBool:
-		numberValues(t, out, t.ints.Number, Convert(BytesOf(v), func(v uint8) int64 { return int64(v) }), v.Valid, fresh)
-	case PhysicalStr:
-		numberValues(t, out, t.texts.Number, v.Strs, v.Valid, fresh)
-	default:
-		numberValues(t, out, t.texts.Number, sortKeys(v, len(out)), nil, fresh)
+	ints, texts := hashedValues(v, len(out))
+	t.ints.Reserve(ints)
+	for from := 0; from < len(out); from += lookupBatch {
+		to := min(len(out), from+lookupBatch)
+		t.find(out, ints, texts, from, to)
+		for row := from; row < to; row++ {
+			isNew := false
+			switch {
+			case v.Null(row):
+				isNew = t.null == 0
+				if isNew {
+					t.null = int32(t.n + 1)
+				}
+				out[row] = t.null - 1
+			case out[row] >= 0:
+				out[row] = t.afterNull(out[row])
+			case ints != nil:
+				out[row], isNew = t.ints.Number(ints[row])
+				out[row] = t.afterNull(out[row])
+			default:
+				out[row], isNew = t.texts.Number(texts[row])
+				out[row] = t.afterNull(out[row])
+			}
+			if isNew {
+				t.n++
+				fresh(row)
+			}
+		}
 	}
 }
 
-// numberValues assigns ids to the values of one physical type, for VecKeys.Number. Rows not in valid are null. Consecutive
-// equal values need no lookup.
-func numberValues[K comparable](t *VecKeys, out []int32, number func(K) (int32, bool), values []K, valid Bits, fresh func(int)) {
-	last := int32(-1)
-	for i, v := range values {
-		if valid != nil && !valid.Has(i) {
-			if t.null == 0 {
-				t.n++
-				t.null = int32(t.n)
-				out[i] = t.null - 1
-				fresh(i)
-			}
-			out[i] = t.null - 1
-			last = -1
-			continue
+// Find sets out to the id of each row's value, and returns the rows with absent values; v must not be a constant. Calls of Find may
+// run concurrently.
+func (t *VecKeys) Find(out []int32, v *Vec) (absent []int32) {
+	ints, texts := hashedValues(v, len(out))
+	for from := 0; from < len(out); from += lookupBatch {
+		t.find(out, ints, texts, from, min(len(out), from+lookupBatch))
+	}
+	for row, id := range out {
+		out[row] = t.afterNull(id)
+		if v.Null(row) {
+			out[row] = t.null - 1
 		}
-		if last >= 0 && v == values[i-1] {
-			out[i] = last
-			continue
-		}
-		id, isNew := number(v)
-		if t.null > 0 && id >= t.null-1 { // null has a number, too
-			id++
-		}
-		out[i] = id
-		last = id
-		if isNew {
-			t.n++
-			fresh(i)
+		if out[row] < 0 {
+			absent = append(absent, int32(row))
 		}
 	}
+	return absent
+}
+
+// find looks up a batch of rows in the table for their type.
+func (t *VecKeys) find(out []int32, ints []int64, texts []string, from, to int) {
+	if ints != nil {
+		t.ints.find(out[from:to], ints[from:to])
+	} else {
+		t.texts.find(out[from:to], texts[from:to])
+	}
+}
+
+// afterNull converts an id of ints or texts, which do not count null.
+func (t *VecKeys) afterNull(id int32) int32 {
+	if t.null > 0 && id >= t.null-1 {
+		return id + 1
+	}
+	return id
+}
+
+// hashedValues returns n rows as either integers or strings, which are equal for equal values.
+func hashedValues(v *Vec, n int) ([]int64, []string) {
+	switch PhysicalOf(v.Typ) {
+	case PhysicalInt:
+		return v.Ints, nil
+	case PhysicalUint:
+		return Convert(v.Uints, func(v uint64) int64 { return int64(v) }), nil
+	case PhysicalFloat:
+		return Ranks(v.Floats), nil
+	case PhysicalBool:
+		return Convert(BytesOf(v), func(v uint8) int64 { return int64(v) }), nil
+	case PhysicalStr:
+		return nil, v.Strs
+	}
+	return nil, sortKeys(v, n)
 }
 
 // sortKeys encodes each of n rows as a string. Equal values have equal strings.
