@@ -46,14 +46,17 @@ func maskRowsOneByOne(masks []kern.Mask, n int) []int32 {
 const fewRows = 256
 
 // ReadInts decodes the given rows of an encoded integer column, or all rows if rows is nil.
-func ReadInts(x *codec.Ints, rows []int32) []int64 {
+func ReadInts(x *codec.Ints, rows []int32) []int64 { return readInts(x, rows, nil) }
+
+// readInts is ReadInts into memory from an arena, which may be nil.
+func readInts(x *codec.Ints, rows []int32, mem *Arena) []int64 {
 	if rows != nil {
-		out := make([]int64, len(rows))
+		out := allocate[int64](mem, len(rows))
 		x.Gather(out, rows)
 		return out
 	}
 
-	all := make([]int64, kern.MasksFor(x.Len())*kern.Vector)
+	all := allocate[int64](mem, kern.MasksFor(x.Len())*kern.Vector)
 	for k := range kern.MasksFor(x.Len()) {
 		x.ReadVector((*[kern.Vector]int64)(all[k*kern.Vector:]), k)
 	}
@@ -64,18 +67,18 @@ func ReadInts(x *codec.Ints, rows []int32) []int64 {
 func readFloats(c *Column, rows []int32) []float64 {
 	x := c.Enc.Floats()
 	if rows != nil && len(rows)*kern.Vector < x.Len() { // fewer than one row per vector
-		out := c.allocFloats(len(rows))
+		out := allocate[float64](c.Mem, len(rows))
 		x.Gather(out, rows)
 		return out
 	}
 
-	all := c.allocFloats(kern.MasksFor(x.Len()) * kern.Vector)
+	all := allocate[float64](c.Mem, kern.MasksFor(x.Len())*kern.Vector)
 	x.Read(all)
 	if rows == nil {
 		return all[:x.Len()]
 	}
 
-	out := c.allocFloats(len(rows))
+	out := allocate[float64](c.Mem, len(rows))
 	for i, r := range rows {
 		out[i] = all[r]
 	}
@@ -83,12 +86,12 @@ func readFloats(c *Column, rows []int32) []float64 {
 	return out
 }
 
-// allocFloats returns memory for n floats, from the arena if there is one.
-func (c *Column) allocFloats(n int) []float64 {
-	if c.Mem == nil {
-		return make([]float64, n)
+// allocate returns memory for n values, from the arena if there is one and they are many.
+func allocate[T int64 | float64](mem *Arena, n int) []T {
+	if mem == nil || n <= fewRows {
+		return make([]T, n)
 	}
-	return arrow.Float64Traits.CastFromBytes(c.Mem.Allocate(8 * n))
+	return arrow.GetData[T](mem.Allocate(8 * n))
 }
 
 // vecOfColumn decodes the given rows of a stored column, or all rows if rows is nil.
@@ -105,9 +108,9 @@ func vecOfColumn(c *Column, rows []int32) *Vec {
 	case c.Enc.Floats() != nil:
 		v.Floats = readFloats(c, rows)
 	case PhysicalOf(c.Typ) == PhysicalDec:
-		v.Small = ReadInts(c.Enc.Ints(), rows)
+		v.Small = readInts(c.Enc.Ints(), rows, c.Mem)
 	default:
-		v.Ints = ReadInts(c.Enc.Ints(), rows)
+		v.Ints = readInts(c.Enc.Ints(), rows, c.Mem)
 	}
 
 	return v
@@ -131,7 +134,7 @@ func readText(c *Column, rows []int32) []string {
 		return valuesOf(texts, ReadInts(codes, rows)) // without decoding the whole dictionary
 	}
 	if values, codes := DictionaryOf(c); codes != nil {
-		return Gather(values.Strs, ReadInts(codes, rows))
+		return Gather(values.Strs, readInts(codes, rows, c.Mem))
 	}
 	return stringsOf(text.Read(rows))
 }

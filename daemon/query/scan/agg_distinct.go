@@ -12,19 +12,30 @@ import (
 	"github.com/tarnlake/tarn/format/kern"
 )
 
-// distinct is count(DISTINCT x): the exact set of values of each group.
+// distinct is count(DISTINCT x): the exact set of values of each group. With many groups, adding row by row would miss the cache in
+// each set. Values are therefore buffered, sorted by group, and added in runs.
 type distinct[T comparable] struct {
 	typ    arrow.DataType
 	values func(*eval.Vec) []T
 	store  func(*eval.Vec, []T) // the inverse of values
-	sets   []keySet[T]          // by group
+	sets   []keySet[T]          // by group; nil: empty
 	new    func() keySet[T]
 	held   int64
+
+	borrows  bool // values refer to the memory of a block, so they cannot stay buffered
+	buffered []T
+	groups   []int32 // of buffered
 }
+
+const (
+	valuesPerRun  = 64      // average number of buffered values per group at which they are added
+	maxBuffered   = 1 << 19 // values
+	bufferedBytes = 32      // approximate memory of a buffered value, also while it is added
+)
 
 // keySet is a set of values.
 type keySet[T comparable] interface {
-	put(T)
+	putAll([]T)
 	merge(keySet[T]) // adds the values of another set, copied
 	len() int
 	members() []T
@@ -34,15 +45,10 @@ type keySet[T comparable] interface {
 // textSet is a set of strings.
 type textSet struct{ eval.TextKeys }
 
-func (s *textSet) put(v string)      { s.Number(v) }
-func (s *textSet) len() int          { return len(s.Keys) }
-func (s *textSet) members() []string { return s.Keys }
-
-func (s *textSet) merge(from keySet[string]) {
-	for _, v := range from.members() {
-		s.Number(v)
-	}
-}
+func (s *textSet) putAll(values []string)    { s.AddAll(values) }
+func (s *textSet) len() int                  { return len(s.Keys) }
+func (s *textSet) members() []string         { return s.Keys }
+func (s *textSet) merge(from keySet[string]) { s.putAll(from.members()) }
 
 func newDistinct(t arrow.DataType) aggregate {
 	switch eval.PhysicalOf(t) {
@@ -76,7 +82,7 @@ func distinctInts(t arrow.DataType, values func(*eval.Vec) []int64, store func(*
 }
 
 func distinctTexts(t arrow.DataType, values func(*eval.Vec) []string, store func(*eval.Vec, []string)) aggregate {
-	return &distinct[string]{typ: t, values: values, store: store, new: func() keySet[string] { return &textSet{} }}
+	return &distinct[string]{typ: t, values: values, store: store, borrows: true, new: func() keySet[string] { return &textSet{} }}
 }
 
 func decimalBytes(d decimal128.Num) string {
@@ -89,42 +95,110 @@ func decimalOfBytes(s string) decimal128.Num {
 	return decimal128.New(int64(binary.LittleEndian.Uint64(b[8:])), binary.LittleEndian.Uint64(b))
 }
 
-func (d *distinct[T]) grow(n int) {
-	for len(d.sets) < n {
-		d.sets = append(d.sets, d.new())
-	}
-}
+func (d *distinct[T]) grow(n int) { d.sets = extend(d.sets, n) }
 
 // setBytes is the approximate memory of an empty count(DISTINCT) value set.
 const setBytes = 160
 
-func (d *distinct[T]) Bytes() int64 { return d.held + int64(len(d.sets))*setBytes }
+func (d *distinct[T]) Bytes() int64 {
+	return d.held + int64(len(d.sets))*setBytes + int64(len(d.buffered))*bufferedBytes
+}
 
 func (d *distinct[T]) add(groups []int32, n int, v *eval.Vec) {
 	values := d.values(v)
-	if groups == nil {
-		d.account(0, func(set keySet[T]) { each(nil, n, v, func(_ int32, i int) { set.put(values[i]) }) })
+	switch {
+	case v.Valid != nil || v.One:
+		each(groups, n, v, func(g int32, i int) {
+			d.groups = append(d.groups, g)
+			d.buffered = append(d.buffered, values[i])
+		})
+	case groups == nil || len(d.sets) == 1:
+		d.account(0, func(set keySet[T]) { set.putAll(values) })
+	default:
+		d.groups = append(d.groups, groups...)
+		d.buffered = append(d.buffered, values...)
+	}
+	d.flushIfFull()
+}
+
+func (d *distinct[T]) flushIfFull() {
+	if d.borrows || len(d.buffered) >= min(maxBuffered, valuesPerRun*len(d.sets)) {
+		d.flush()
+	}
+}
+
+// flush adds the buffered values to their sets, after a counting sort by group.
+func (d *distinct[T]) flush() {
+	if len(d.buffered) == 0 {
 		return
 	}
-	each(groups, n, v, func(g int32, i int) { d.account(g, func(set keySet[T]) { set.put(values[i]) }) })
+
+	next := make([]int32, len(d.sets)+1) // by group: the position of its next value
+	for _, g := range d.groups {
+		next[g+1]++
+	}
+	for g := range d.sets {
+		next[g+1] += next[g]
+	}
+	sorted := make([]T, len(d.buffered))
+	for i, g := range d.groups {
+		sorted[next[g]] = d.buffered[i]
+		next[g]++
+	}
+
+	start := int32(0)
+	for g, end := range next[:len(d.sets)] {
+		if end > start {
+			d.account(int32(g), func(set keySet[T]) { set.putAll(sorted[start:end]) })
+		}
+		start = end
+	}
+	d.buffered = nil
+	d.groups = nil
 }
 
 // account applies change to a group's value set, and updates the memory accounting.
 func (d *distinct[T]) account(g int32, change func(keySet[T])) {
+	if d.sets[g] == nil {
+		d.sets[g] = d.new()
+	}
 	set := d.sets[g]
 	before := set.Bytes()
 	change(set)
 	d.held += set.Bytes() - before
 }
 
+// merge takes ownership of the sets of from.
 func (d *distinct[T]) merge(into []int32, from aggregate) {
-	for g, other := range from.(*distinct[T]).sets {
-		d.account(groupAt(into, g), func(set keySet[T]) { set.merge(other) })
+	o := from.(*distinct[T])
+	for g, other := range o.sets {
+		switch own := groupAt(into, g); {
+		case other == nil:
+		case d.sets[own] == nil:
+			d.sets[own] = other
+			d.held += other.Bytes()
+		default:
+			d.account(own, func(set keySet[T]) { set.merge(other) })
+		}
 	}
+
+	for _, g := range o.groups {
+		d.groups = append(d.groups, groupAt(into, int(g)))
+	}
+	d.buffered = append(d.buffered, o.buffered...)
+	d.flushIfFull()
+}
+
+func (d *distinct[T]) membersOf(g int) []T {
+	if d.sets[g] == nil {
+		return nil
+	}
+	return d.sets[g].members()
 }
 
 func (d *distinct[T]) members(from, to, most int, yield func([]int32, *eval.Vec) bool) bool {
-	return yieldMembers(from, to, most, func(g int) []T { return d.sets[g].members() }, func(groups []int32, keys []T) bool {
+	d.flush()
+	return yieldMembers(from, to, most, d.membersOf, func(groups []int32, keys []T) bool {
 		v := &eval.Vec{Typ: d.typ, N: len(keys)}
 		d.store(v, keys)
 		return yield(groups, v)
@@ -153,9 +227,12 @@ func yieldMembers[T any](from, to, most int, valuesOf func(group int) []T, yield
 }
 
 func (d *distinct[T]) result() (*eval.Vec, error) {
+	d.flush()
 	counts := make([]int64, len(d.sets))
 	for i, set := range d.sets {
-		counts[i] = int64(set.len())
+		if set != nil {
+			counts[i] = int64(set.len())
+		}
 	}
 	return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(counts), Ints: counts}, nil
 }
@@ -225,20 +302,39 @@ func (s *intSet) put(v int64) {
 		s.scatter()
 	}
 
-	_, fresh := s.table.Number(v)
-	if !fresh {
-		return
+	before := len(s.table.Keys)
+	s.table.Number(v)
+	s.noteKeys(before)
+}
+
+func (s *intSet) putAll(values []int64) {
+	var ids [256]int32
+	for batch := range slices.Chunk(values, len(ids)) {
+		if s.words != nil {
+			for _, v := range batch {
+				s.put(v)
+			}
+			continue
+		}
+		before := len(s.table.Keys)
+		s.table.NumberAll(ids[:], batch)
+		s.noteKeys(before)
 	}
+}
+
+// noteKeys extends the range by the hash table's keys from index before. Whenever their number has doubled, it converts a dense set
+// to a bitmap.
+func (s *intSet) noteKeys(before int) {
+	if before == 0 {
+		s.lo = math.MaxInt64
+		s.hi = math.MinInt64
+	}
+	lo, hi := eval.RangeOfInts(s.table.Keys[before:])
+	s.lo = min(s.lo, lo)
+	s.hi = max(s.hi, hi)
 
 	n := len(s.table.Keys)
-	if n == 1 {
-		s.lo = v
-		s.hi = v
-	}
-
-	s.lo = min(s.lo, v)
-	s.hi = max(s.hi, v)
-	if n >= manyKeys && n&(n-1) == 0 && dense(s.lo, s.hi, n) {
+	if n >= manyKeys && mathbits.Len(uint(n)) > mathbits.Len(uint(before)) && dense(s.lo, s.hi, n) {
 		s.gather()
 	}
 }
@@ -308,9 +404,7 @@ func (s *intSet) cover(lo, hi int64, n int) bool {
 func (s *intSet) merge(from keySet[int64]) {
 	o := from.(*intSet)
 	if o.words == nil || !s.joins(o) {
-		for _, v := range o.members() {
-			s.put(v)
-		}
+		s.putAll(o.members())
 		return
 	}
 	at := int((uint64(o.base) - uint64(s.base)) / 64)

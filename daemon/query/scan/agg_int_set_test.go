@@ -22,14 +22,16 @@ func TestIntSet(t *testing.T) {
 				base += (n - 1) * step
 				step = -step
 			}
+			var values []int64
 			for i := range n {
 				v := base + i*step
 				if (step > 0) != (v >= base) && i > 0 {
 					break // past the last integer
 				}
-				s.put(v)
+				values = append(values, v)
 				want[v] = true
 			}
+			s.putAll(values)
 		}
 		s := &intSet{}
 		want := map[int64]bool{}

@@ -29,6 +29,7 @@ import (
 type registers struct {
 	slots  []int   // batch slots of the input columns
 	ops    []intOp // ops[i] computes register len(slots)+i
+	used   []bool  // by operation: its values are needed, not only their range
 	limits []limit
 
 	conditions []conjunction // of CASE and FILTER
@@ -251,8 +252,24 @@ func (r *registers) opRegister(op intOp) int {
 	if i < 0 {
 		i = len(r.ops)
 		r.ops = append(r.ops, op)
+		r.used = append(r.used, false)
 	}
 	return i
+}
+
+// use marks a register and its operands as needed.
+func (r *registers) use(reg int) {
+	if reg < 0 || r.used[reg] {
+		return
+	}
+	r.used[reg] = true
+	switch op := r.ops[reg]; op.kind {
+	case affine:
+		r.use(op.x)
+	case sum, product, choice:
+		r.use(op.x)
+		r.use(op.y)
+	}
 }
 
 // index converts an instruction's operand reference (^i for input column i, i for operation i) to a vector register number.
@@ -353,13 +370,16 @@ func (s valueSpan) sumsFit(rows int) bool {
 	return hi == 0 && lo < 1<<63
 }
 
-// compute evaluates the aggregate arguments for a block's vector k: it decodes the input columns into regs and runs all
-// operations.
+// compute evaluates the aggregate arguments for a block's vector k: it decodes the input columns into regs and runs the
+// needed operations.
 func (r *registers) compute(regs [][kern.Vector]int64, conditions [][]kern.Mask, b *eval.Batch, k int) {
 	for i, slot := range r.slots {
 		b.Cols[slot].Enc.Ints().ReadVector(&regs[i], k)
 	}
 	for i, op := range r.ops {
+		if !r.used[i] {
+			continue
+		}
 		dst := &regs[len(r.slots)+i]
 		x := &regs[r.index(op.x)]
 		switch op.kind {

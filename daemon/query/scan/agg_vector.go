@@ -40,7 +40,7 @@ import (
 type vectorAggPlan struct {
 	registers
 	inputs  []vectorAggInput
-	inputOf []int // by aggregate: its index in inputs; -1: count(*)
+	outputs []vectorAggOutput // by aggregate
 
 	anyOrder bool // the order of groups does not matter, because ORDER BY sorts them
 	onlySums bool // the query is ungrouped and only sums plain columns
@@ -58,6 +58,14 @@ type vectorAggInput struct {
 	wantSum, wantMin, wantMax bool  // the results that the aggregates need
 }
 
+// vectorAggOutput is the source of an aggregate. sum(x*by + plus) is computed as sum(x)*by + count(x)*plus, so that such sums share
+// an input.
+type vectorAggOutput struct {
+	input    int // index in inputs; -1: count(*)
+	reg      int // the whole argument, as in intOp
+	by, plus int64
+}
+
 // newVectorAggPlan plans vectorized aggregation. It returns nil unless all aggregates are counts or operate on integers and
 // decimals.
 func newVectorAggPlan(p *Plan) *vectorAggPlan {
@@ -72,7 +80,7 @@ func newVectorAggPlan(p *Plan) *vectorAggPlan {
 		}
 	}
 
-	t.onlySums = len(p.keys) == 0 && len(t.ops) == 0 && len(t.conditions) == 0 && !slices.ContainsFunc(t.inputs, func(i vectorAggInput) bool {
+	t.onlySums = len(p.keys) == 0 && !slices.Contains(t.used, true) && len(t.conditions) == 0 && !slices.ContainsFunc(t.inputs, func(i vectorAggInput) bool {
 		return i.countOnly || i.wantMin || i.wantMax
 	})
 	return t
@@ -92,13 +100,24 @@ func sortsGroups(p *Plan) bool {
 // add adds an aggregate to the vectorized aggregation plan. It returns false if the aggregate cannot be vectorized.
 func (t *vectorAggPlan) add(a *aggSpec) bool {
 	if a.arg == nil {
-		t.inputOf = append(t.inputOf, -1)
+		t.outputs = append(t.outputs, vectorAggOutput{input: -1})
 		return true
 	}
 
 	input, ok := t.inputFor(a)
 	if !ok {
 		return false
+	}
+
+	out := vectorAggOutput{reg: input.reg, by: 1}
+	if (a.op == expr.Sum || a.op == expr.Avg) && input.reg >= 0 && t.ops[input.reg].kind == affine {
+		op := t.ops[input.reg]
+		input.reg = op.x
+		out.by = op.by
+		out.plus = op.plus
+	}
+	if !input.countOnly {
+		t.use(input.reg)
 	}
 
 	at := slices.IndexFunc(t.inputs, func(o vectorAggInput) bool {
@@ -120,7 +139,8 @@ func (t *vectorAggPlan) add(a *aggSpec) bool {
 		have.wantMax = true
 	}
 
-	t.inputOf = append(t.inputOf, at)
+	out.input = at
+	t.outputs = append(t.outputs, out)
 	return true
 }
 
@@ -198,7 +218,7 @@ const maxCodes = 1 << 16
 // Limits on the memory that a worker retains between blocks.
 const (
 	maxRegisters = 1024    // 8 KiB each
-	maxStates    = 1 << 20 // codes times inputs; up to 32 bytes each
+	maxStates    = 1 << 20 // codes times aggregates; up to 32 bytes each
 )
 
 // maxPasses is the largest number of groups for which one masked SIMD pass per group is faster than aggregating row by row.
@@ -236,7 +256,7 @@ func aggregateVectors(p *Plan, b blockRows) *partial {
 func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
 	plan := p.vectorAgg
 	t.spans, ok = plan.bounds(t.spans[:0], b.Batch)
-	if !ok || !t.beginKeys(p.keyPlans, b) || t.codeCount*len(plan.inputs) > maxStates {
+	if !ok || !t.beginKeys(p.keyPlans, b) || t.codeCount*len(plan.outputs) > maxStates {
 		return false
 	}
 
@@ -253,6 +273,12 @@ func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
 	t.states = extend(t.states, len(plan.inputs))
 	for i := range plan.inputs {
 		if !t.states[i].begin(&plan.inputs[i], b.Batch, t.codeCount) || plan.inputs[i].wantSum && !t.span(plan, i).sumsFit(b.N) {
+			return false
+		}
+	}
+
+	for _, out := range plan.outputs {
+		if (out.by != 1 || out.plus != 0) && out.input >= 0 && !t.spans[plan.index(out.reg)].sumsFit(b.N) {
 			return false
 		}
 	}
@@ -478,15 +504,16 @@ func (t *vectorAgg) finish(p *Plan, masks []kern.Mask) *partial {
 		a.grow(part.groups.n)
 		rows := t.rowCounts
 		state := &vectorAggState{}
-		if at := p.vectorAgg.inputOf[i]; at >= 0 {
-			state = &t.states[at]
+		out := p.vectorAgg.outputs[i]
+		if out.input >= 0 {
+			state = &t.states[out.input]
 			if state.hasNulls {
 				rows = state.counts
 			}
 		}
 		for g, c := range codes {
 			if rows[c] > 0 {
-				addVectorAgg(a, g, int(c), rows[c], state, p.aggs[i].op == expr.Max)
+				addVectorAgg(a, g, int(c), rows[c], state, out, p.aggs[i].op == expr.Max)
 			}
 		}
 	}
@@ -495,7 +522,7 @@ func (t *vectorAgg) finish(p *Plan, masks []kern.Mask) *partial {
 }
 
 // addVectorAgg transfers a vectorized aggregation's result for key code c to group g of the general aggregate state a.
-func addVectorAgg(a aggregate, g, c int, rows int64, state *vectorAggState, isMax bool) {
+func addVectorAgg(a aggregate, g, c int, rows int64, state *vectorAggState, out vectorAggOutput, isMax bool) {
 	bound := func() int64 {
 		if isMax {
 			return state.maxs[c]
@@ -507,7 +534,7 @@ func addVectorAgg(a aggregate, g, c int, rows int64, state *vectorAggState, isMa
 	case *countAgg:
 		a.counts[g] += rows
 	case *exactSum:
-		a.plus(int32(g), state.sums[c])
+		a.plus(int32(g), state.sums[c]*out.by+rows*out.plus) // the result fits, even if a term wraps around
 		a.counts[g] += rows
 	case *extreme[int64]:
 		a.put(int32(g), bound())

@@ -101,7 +101,7 @@ func (p *partial) Bytes() int64 {
 	return n
 }
 
-// merge adds the groups and aggregate states of the partial aggregation o to p. It retains no memory of o.
+// merge adds the groups and aggregate states of the partial aggregation o to p. Afterwards o can only be released.
 func (p *partial) merge(o *partial) {
 	into := p.groups.numberGroups(o.groups)
 	for i, a := range p.aggs {

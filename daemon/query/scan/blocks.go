@@ -398,6 +398,9 @@ func (p *Plan) setColumn(t task, s *selection, slot int, c *format.Column) error
 			s.Cols[slot].Enc = c
 			s.Cols[slot].Typ = f.Type
 			s.Cols[slot].Mem = arena
+			if p.grouped { // groups and aggregates copy their values
+				s.Cols[slot].Mem = &s.scratch.arena
+			}
 			return nil
 		}
 	}

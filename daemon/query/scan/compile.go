@@ -271,7 +271,7 @@ func (c *compiler) groupedQuery(all, order []*expr.Expr, having *expr.Expr) erro
 }
 
 // outer binds the keys and aggregates of a grouped query. It returns the binder for HAVING,
-// ORDER BY and the output, whose batch has a column for each key, then one for each aggregate.
+// ORDER BY and the output, whose batch has a column for each key, then for each aggregate, then for each derived key.
 func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 	inner := c.input(forOutput)
 	outer := &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, Known: map[string]*eval.ColNode{}}
@@ -280,17 +280,9 @@ func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 			WithHint("add %s to GROUP BY, or use min(%s)", name, name)
 	}
 
-	for _, e := range c.groupBy {
-		n, err := inner.Result(e)
-		if err != nil {
-			return nil, err
-		}
-		if eval.FamilyOf(n.Typ()) == eval.Opaque {
-			return nil, fault.Errorf(fault.Unsupported, "GROUP BY or DISTINCT over %s: values of type %s cannot be compared", e, schema.TypeText(n.Typ()))
-		}
-		outer.Known[e.String()] = &eval.ColNode{T: n.Typ(), Slot: len(c.p.keys)}
-		c.p.keys = append(c.p.keys, n)
-		c.p.labels = append(c.p.labels, e.String())
+	derived, err := c.bindKeys(inner, outer)
+	if err != nil {
+		return nil, err
 	}
 
 	for _, e := range aggregatesIn(all) {
@@ -306,7 +298,47 @@ func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 		c.p.labels = append(c.p.labels, s.text)
 	}
 
+	for i, e := range derived {
+		outer.Known[e.String()] = &eval.ColNode{T: c.p.derived[i].Typ(), Slot: len(c.p.keys) + len(c.p.aggs) + i}
+	}
 	return outer, nil
+}
+
+// bindKeys binds the GROUP BY keys, and returns the derived keys: those that depend only on columns that are keys, like x - 1 in
+// GROUP BY x, x - 1. They split no group, so they are computed once per group.
+func (c *compiler) bindKeys(inner, outer *eval.Binder) (derived []*expr.Expr, _ error) {
+	nodes := make([]eval.Node, len(c.groupBy))
+	columns := *outer
+	columns.Known = map[string]*eval.ColNode{}
+	for i, e := range c.groupBy {
+		n, err := inner.Result(e)
+		if err != nil {
+			return nil, err
+		}
+		if eval.FamilyOf(n.Typ()) == eval.Opaque {
+			return nil, fault.Errorf(fault.Unsupported, "GROUP BY or DISTINCT over %s: values of type %s cannot be compared", e, schema.TypeText(n.Typ()))
+		}
+		nodes[i] = n
+		if e.Op == expr.Column && eval.PhysicalOf(n.Typ()) != eval.PhysicalFloat { // 1 / x differs for the equal keys 0 and -0
+			columns.Known[e.String()] = &eval.ColNode{T: n.Typ()}
+		}
+	}
+
+	for i, e := range c.groupBy {
+		if len(columns.Known) > 0 && e.Op != expr.Column {
+			if n, err := columns.Result(e); err == nil {
+				c.p.derived = append(c.p.derived, n)
+				derived = append(derived, e)
+				continue
+			}
+		}
+		col := cmp.Or(columns.Known[e.String()], &eval.ColNode{T: nodes[i].Typ()})
+		col.Slot = len(c.p.keys)
+		outer.Known[e.String()] = col
+		c.p.keys = append(c.p.keys, nodes[i])
+		c.p.labels = append(c.p.labels, e.String())
+	}
+	return derived, nil
 }
 
 func aggregatesIn(all []*expr.Expr) []*expr.Expr {

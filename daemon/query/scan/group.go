@@ -156,9 +156,16 @@ func (g *groups) sameLayout(packed []int64, layout *packedLayout) ([]int64, *pac
 	}
 
 	for layout != nil && layout != g.layout {
+		if layout.nth < g.layout.nth && g.layout.extends(layout) {
+			return packed, g.layout
+		}
 		if layout.nth < g.layout.nth {
 			packed, layout = g.shared.repack(packed, layout)
 			continue
+		}
+		if layout.extends(g.layout) {
+			g.layout = layout
+			break
 		}
 		own, newest := g.shared.repack(g.packed.Keys, g.layout)
 		if newest == nil {

@@ -1,9 +1,13 @@
 package scan
 
 import (
+	"slices"
 	"sync"
+	"sync/atomic"
 
+	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -19,6 +23,8 @@ type keptPartials struct {
 	p       *Plan
 	budget  *quota.Query
 	maxSize int64 // size limit of a partial; 0 disables keeping
+
+	keyBytes atomic.Int64 // size of the query's key dictionaries at the last result, whose merge accounts for them
 
 	mu        sync.Mutex
 	free      []keptPartial
@@ -38,10 +44,21 @@ const maxKeptSize = 32 << 20
 
 func newKeptPartials(p *Plan, b *quota.Query) *keptPartials {
 	k := &keptPartials{p: p, budget: b}
-	if p.vectorAgg != nil && p.vectorAgg.anyOrder && len(p.keys) > 0 {
+	if ignoresBlockOrder(p) {
 		k.maxSize = min(maxKeptSize, heldBytes(p)/int64(b.Workers()))
 	}
 	return k
+}
+
+// ignoresBlockOrder reports whether a query is grouped, and has the same result for any order of its blocks.
+func ignoresBlockOrder(p *Plan) bool {
+	if p.vectorAgg != nil {
+		return p.vectorAgg.anyOrder && len(p.keys) > 0
+	}
+	isOrdered := func(a *aggSpec) bool {
+		return !a.isSimple() || a.op != expr.Count && eval.PhysicalOf(a.arg.Typ()) == eval.PhysicalFloat
+	}
+	return p.grouped && sortsGroups(p) && !slices.ContainsFunc(p.aggs, isOrdered)
 }
 
 // take returns a partial aggregation to which a block's rows can be added.
@@ -64,7 +81,9 @@ func (k *keptPartials) take() keptPartial {
 func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
 	kept.rows += rows
 	size := kept.part.Bytes()
-	if size > k.maxSize || kept.part.groups.byRow || k.budget.Crowded() {
+	keyBytes := k.p.keyPacker.Bytes()
+	if max(size, keyBytes-k.keyBytes.Load()) > k.maxSize || kept.part.groups.byRow || k.budget.Crowded() {
+		k.keyBytes.Store(keyBytes)
 		k.budget.Hold(-kept.size)
 		k.evaluate(kept)
 		return kept.part.asResult()

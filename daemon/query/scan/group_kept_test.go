@@ -3,6 +3,7 @@ package scan
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -19,6 +20,34 @@ type numberGroup struct {
 }
 
 func (g numberGroup) String() string { return fmt.Sprintf("%d|%d|%d|%d", g.a, g.b, g.count, g.sum) }
+
+// TestDistinctByGroup counts distinct values in few groups, whose sets are filled at once, and in many, whose values are buffered.
+func TestDistinctByGroup(t *testing.T) {
+	for _, groups := range []int64{3, 2_000, 30_000} {
+		l := newLake(t, "a int64", "n int64")
+		rng := rand.New(rand.NewPCG(4, uint64(groups)))
+		b := array.NewRecordBuilder(eval.Mem, l.snap.Schema.Arrow())
+		seen := map[[2]int64]bool{}
+		counts := map[int64]int{}
+		for range 3*format.BlockRows + 99 {
+			row := [2]int64{rng.Int64N(groups), rng.Int64N(200_000/groups) << 40}
+			counts[row[0]] += int(eval.Bit(!seen[row]))
+			seen[row] = true
+			for i, v := range row {
+				b.Field(i).(*array.Int64Builder).Append(v)
+			}
+		}
+		l.addAll(t, slices.Values([]arrow.RecordBatch{b.NewRecordBatch()}), format.Options{})
+
+		want := eval.Convert(slices.Sorted(maps.Keys(counts)), func(a int64) string { return fmt.Sprintf("%d|%d", a, counts[a]) })
+		for _, order := range []string{"a", "min(a)"} { // only the first keeps partials across blocks
+			got, err := l.query(parse(t, "SELECT a, count(DISTINCT n) FROM t GROUP BY a ORDER BY "+order), Options{Pool: NewPool(1<<30, 3)})
+			if err != nil || !slices.Equal(got, want) {
+				t.Errorf("%d groups by %s: %v\n got %q\nwant %q", groups, order, err, clip(got), clip(want))
+			}
+		}
+	}
+}
 
 // TestKeptPartials groups blocks whose keys are too far apart for vectorized aggregation. The reference is a map.
 func TestKeptPartials(t *testing.T) {

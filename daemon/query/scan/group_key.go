@@ -2,6 +2,7 @@ package scan
 
 import (
 	"math"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -17,6 +18,8 @@ type rowKey struct {
 	ints   []int64 // by row
 	valid  eval.Bits
 	lo, hi int64 // the range of ints
+
+	plain *eval.Vec // by row; instead of ints, until keyPacker.pack replaces it with codes
 
 	codes   []int32            // by row; instead of ints
 	values  *eval.Vec          // by code, unless shared is set
@@ -123,7 +126,7 @@ func codedKey(n eval.Node, s *selection) (k rowKey, ok bool) {
 // keyOfVec converts a non-constant vector to a GROUP BY key.
 func keyOfVec(v *eval.Vec) rowKey {
 	if eval.PhysicalOf(v.Typ) != eval.PhysicalInt {
-		return codesOfVec(v)
+		return rowKey{plain: v}
 	}
 	k := rowKey{ints: v.Ints, valid: v.Valid}
 	if k.ints == nil {
@@ -143,9 +146,9 @@ func codesOfVec(v *eval.Vec) rowKey {
 	return k
 }
 
-// distinct dictionary-encodes an integer GROUP BY column.
-func (k *rowKey) distinct() rowKey {
-	return codesOfVec(&eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(k.ints), Ints: k.ints, Valid: k.valid})
+// intVec returns an integer GROUP BY column as a vector.
+func (k *rowKey) intVec() *eval.Vec {
+	return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(k.ints), Ints: k.ints, Valid: k.valid}
 }
 
 // rangeOfValid returns the smallest and the largest value that is not null. Without values, lo
@@ -193,14 +196,17 @@ func (k *rowKey) addDigits(packed []int64, d packedDigit) {
 }
 
 // keyNumbers is the query-wide dictionary for one GROUP BY column: it gives each distinct value the same id in all blocks.
+//
+// keyPacker.mu guards it. Changes of values also hold mu, so that workers can look up values in parallel.
 type keyNumbers struct {
+	mu     sync.RWMutex
 	values eval.VecKeys
 	column *eval.ColumnBuilder            // by number
 	shared map[*codec.SharedTexts][]int32 // by number in a dictionary: the number here, plus one; 0: none yet
 }
 
-func newKeyNumbers(t arrow.DataType) keyNumbers {
-	return keyNumbers{column: eval.NewColumnBuilder(t), shared: map[*codec.SharedTexts][]int32{}}
+func newKeyNumbers(t arrow.DataType) *keyNumbers {
+	return &keyNumbers{column: eval.NewColumnBuilder(t), shared: map[*codec.SharedTexts][]int32{}}
 }
 
 func (n *keyNumbers) count() int { return n.column.V.N }
@@ -275,6 +281,13 @@ func (n *keyNumbers) numberShared(k *rowKey) {
 	}
 }
 
+// find is eval.VecKeys.Find. It does not need keyPacker.mu.
+func (n *keyNumbers) find(out []int32, v *eval.Vec) (absent []int32) {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	return n.values.Find(out, v)
+}
+
 // addText returns the query-wide id of the GROUP BY value texts[place], adding it if it is new. len(texts) stands for null.
 func (n *keyNumbers) addText(texts []string, place int) int32 {
 	v := &eval.Vec{Typ: n.column.V.Typ, N: 1, Strs: []string{""}}
@@ -293,6 +306,8 @@ func (n *keyNumbers) add(out []int32, v *eval.Vec) {
 	if v.Small != nil {
 		v = &eval.Vec{Typ: v.Typ, N: v.N, Valid: v.Valid, Decs: v.Decimals()}
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	isText := eval.PhysicalOf(n.column.V.Typ) == eval.PhysicalStr
 	n.values.Number(out, v, func(row int) {
 		if isText && !v.Null(row) {

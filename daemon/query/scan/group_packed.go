@@ -25,7 +25,7 @@ import (
 // It is safe for concurrent use.
 type keyPacker struct {
 	mu     sync.Mutex
-	keys   []keyNumbers
+	keys   []*keyNumbers
 	layout *packedLayout // replaced when it becomes too small
 	full   bool          // the keys have too many combinations
 
@@ -75,11 +75,17 @@ func (p *keyPacker) fits() bool {
 // pack combines each row's GROUP BY keys into one integer, in the memory of dst if that is large enough. The layout is nil if
 // there are too many combinations.
 func (p *keyPacker) pack(dst []int64, keys []rowKey, n int) ([]int64, *packedLayout) {
+	for i, k := range keys {
+		if k.plain != nil {
+			keys[i] = p.numberRows(i, k.plain)
+		}
+	}
+
 	layout := p.fit(keys)
 	for layout != nil && !layout.matches(keys) {
 		for i := range keys {
 			if !layout.digits[i].ranged && keys[i].ints != nil {
-				keys[i] = keys[i].distinct()
+				keys[i] = p.numberRows(i, keys[i].intVec())
 			}
 		}
 		layout = p.fit(keys)
@@ -94,6 +100,32 @@ func (p *keyPacker) pack(dst []int64, keys []rowKey, n int) ([]int64, *packedLay
 		keys[i].addDigits(packed, layout.digits[i])
 	}
 	return packed, layout
+}
+
+// numberRows replaces the values of GROUP BY column i with their query-wide ids. Only new values need the lock.
+func (p *keyPacker) numberRows(i int, v *eval.Vec) rowKey {
+	k := rowKey{codes: make([]int32, v.N)}
+	absent := p.keys[i].find(k.codes, v)
+	if len(absent) == 0 {
+		return k
+	}
+
+	added := make([]int32, len(absent))
+	v = v.Pick(absent)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.keys[i].add(added, v)
+	for j, row := range absent {
+		k.codes[row] = added[j]
+	}
+	return k
+}
+
+// extends reports whether l only adds values to the first digit of an older layout, so that packed keys stay the same.
+func (l *packedLayout) extends(old *packedLayout) bool {
+	first := old.digits[0]
+	first.size = l.digits[0].size
+	return first == l.digits[0] && slices.Equal(l.digits[1:], old.digits[1:])
 }
 
 // matches reports whether each GROUP BY column has the form that the key packing expects: plain integers or dictionary codes.

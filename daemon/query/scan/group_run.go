@@ -3,6 +3,7 @@ package scan
 import (
 	"bytes"
 	"iter"
+	"slices"
 
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/quota"
@@ -128,7 +129,13 @@ func (p *Plan) groupRows(total *partial, b *quota.Query) (*eval.Batch, error) {
 		values[i].Vec = v
 	}
 
-	if rows := p.topByAggregate(values, total.groups.n); rows != nil {
+	if p.having == nil && p.derived == nil && p.hasTopGroups(total.groups.n) && p.topKey.col.Slot >= len(p.keys) { // unpacks few keys
+		rows := p.topGroups(func(slot int, rows []int32) *eval.Vec {
+			if slot < len(p.keys) {
+				return total.groups.keysAt(rows)[slot]
+			}
+			return picked(values[slot-len(p.keys)].Vec, rows)
+		})
 		return &eval.Batch{N: len(rows), Cols: append(columnsOf(total.groups.keysAt(rows)), (&eval.Batch{N: total.groups.n, Cols: values}).Take(rows).Cols...)}, nil
 	}
 
@@ -136,6 +143,13 @@ func (p *Plan) groupRows(total *partial, b *quota.Query) (*eval.Batch, error) {
 		return nil, err
 	}
 	out := &eval.Batch{N: total.groups.n, Cols: append(columnsOf(total.groups.keyVecs()), values...)}
+	for _, n := range p.derived {
+		v, err := p.derivedKey(n, out.Cols[:len(p.keys)], b)
+		if err != nil {
+			return nil, err
+		}
+		out.Cols = append(out.Cols, eval.Column{Vec: v})
+	}
 	if p.having != nil {
 		v, err := p.having.Eval(out, nil)
 		if err != nil {
@@ -143,28 +157,82 @@ func (p *Plan) groupRows(total *partial, b *quota.Query) (*eval.Batch, error) {
 		}
 		out = out.Take(v.Truth().Rows(out.N))
 	}
-	if k := p.topKey; k != nil && k.col != nil && int64(out.N) > p.window() {
-		out = out.Take(p.topRows(out.Cols[k.col.Slot].Vec))
+	if p.hasTopGroups(out.N) {
+		out = out.Take(p.topGroups(func(slot int, rows []int32) *eval.Vec { return picked(out.Cols[slot].Vec, rows) }))
 	}
 	return out, nil
+}
+
+// derivedKey computes a derived GROUP BY key from the keys of all groups, so that it fails if it would fail for any row.
+func (p *Plan) derivedKey(n eval.Node, keys []eval.Column, b *quota.Query) (*eval.Vec, error) {
+	all := &eval.Batch{N: keys[0].Vec.N, Cols: keys}
+	if _, isConst := n.(*eval.ConstNode); isConst {
+		return n.Eval(all, nil)
+	}
+
+	column := eval.NewColumnBuilder(n.Typ())
+	for part := range all.Chunks(min(groupChunk, p.opts.SliceRows)) {
+		v, err := n.Eval(part, nil)
+		if err != nil {
+			return nil, err
+		}
+		held := column.Bytes
+		for row := range part.N {
+			column.AppendAt(v, row)
+		}
+		if err := b.Take(column.Bytes-held, forGroups); err != nil {
+			return nil, err
+		}
+	}
+	return column.Vec(), nil
 }
 
 func columnsOf(vecs []*eval.Vec) []eval.Column {
 	return eval.Convert(vecs, func(v *eval.Vec) eval.Column { return eval.Column{Vec: v} })
 }
 
-// topByAggregate returns the candidate groups for an ORDER BY with LIMIT whose first key is an aggregate, so that the keys of
-// other groups need not be unpacked. It returns nil for any other query.
-func (p *Plan) topByAggregate(values []eval.Column, groups int) []int32 {
-	k := p.topKey
-	if k == nil || k.col == nil || k.col.Slot < len(p.keys) || p.having != nil || int64(groups) <= p.window() {
-		return nil
+// picked returns the given rows of v, or all rows for nil.
+func picked(v *eval.Vec, rows []int32) *eval.Vec {
+	if rows == nil {
+		return v
 	}
-	return p.topRows(values[k.col.Slot-len(p.keys)].Vec)
+	return v.Take(rows)
 }
 
-// topRows returns the rows that may be in the result of ORDER BY with LIMIT, by the values of the first key.
-func (p *Plan) topRows(v *eval.Vec) []int32 {
-	prefixes, exact := p.topKey.prefixes(new(scratch), v)
-	return p.topKey.top(newTopBound(int(p.window())), prefixes, exact)
+// hasTopGroups reports whether ORDER BY has only columns, and LIMIT excludes some of n groups.
+func (p *Plan) hasTopGroups(n int) bool {
+	return p.topKey != nil && p.topKey.col != nil && p.window() > 0 && int64(n) > p.window()
+}
+
+// topGroups returns the groups that may be in the result of ORDER BY with LIMIT, in ascending order. Each sort key only decides
+// among the groups that tie for the last place so far. column returns a column for some groups, or for all if rows is nil.
+func (p *Plan) topGroups(column func(slot int, rows []int32) *eval.Vec) []int32 {
+	top := []int32{}
+	var tied []int32
+	for _, o := range p.order {
+		k := topKey{desc: o.desc, nullsFirst: o.nullsFirst, alone: true}
+		prefixes, exact := k.prefixes(new(scratch), column(o.n.(*eval.ColNode).Slot, tied))
+		_, bound := k.bestOf(newTopBound(int(p.window())-len(top)), prefixes)
+
+		rows := tied
+		tied = tied[:0]
+		for i, prefix := range prefixes {
+			row := int32(i)
+			if rows != nil {
+				row = rows[i]
+			}
+			if k.ordered(prefix) < bound {
+				top = append(top, row)
+			} else if k.ordered(prefix) == bound {
+				tied = append(tied, row)
+			}
+		}
+		if !exact || int64(len(top)+len(tied)) <= p.window() {
+			break
+		}
+	}
+
+	top = append(top, tied...)
+	slices.Sort(top)
+	return top
 }

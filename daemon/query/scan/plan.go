@@ -111,6 +111,7 @@ type Plan struct {
 	vectorAgg *vectorAggPlan // see agg_vector.go; nil: not possible
 	having    eval.Node      // over keys and aggregates
 	items     []eval.Node    // output columns, over the inputs, or over keys and aggregates
+	derived   []eval.Node    // GROUP BY keys that are computed from the groups, see bindKeys
 	labels    []string       // names of keys and aggregates, for Explain
 	order     []orderKey
 	orderBy   []string // ORDER BY keys as text, for Explain

@@ -459,6 +459,9 @@ func (g *generator) aggregate() *expr.Expr {
 	if g.IntN(3) == 0 {
 		return expr.New(op, expr.New(expr.Mul, g.widened(), g.widened()))
 	}
+	if g.IntN(3) == 0 {
+		return expr.New(op, expr.New([]expr.Op{expr.Add, expr.Sub, expr.Mul}[g.IntN(3)], g.literal(intVal(3), expr.Number, "3"), g.widened()))
+	}
 	return expr.New(op, expr.Col(g.column("abefgop"))) // the floats are quarters, so that their sums are exact
 }
 

@@ -35,6 +35,13 @@ func TestQuery(t *testing.T) {
 		{`SELECT tags FROM t WHERE id <= 2`, `["a","b"], []`},
 		{`SELECT 1, 'x', NULL, 2.50 FROM t WHERE id = 1`, "1|x|∅|2.50"},
 
+		// Derived keys, and sums that share an input.
+		{`SELECT qty - 1, 'x', count(*) FROM t GROUP BY qty - 1, 2, qty HAVING qty - 1 < 6 ORDER BY 1 DESC LIMIT 2`, "4|x|1, -1|x|1"},
+		{`SELECT lower(country), qty > 5, count(*) FROM t WHERE id < 4 GROUP BY 1, 2, country`, "de|false|1, fr|false|1, de|true|1"},
+		{`SELECT 'x' AS c, qty FROM t GROUP BY c, qty ORDER BY c, qty LIMIT 2`, "x|-3, x|0"},
+		{`SELECT count(*) FROM t WHERE id > 9 GROUP BY qty, qty + 1`, ""},
+		{`SELECT sum(qty), sum(qty + 1), sum(2 - qty), avg(qty * 2), max(qty + 1), sum(price + 1) FROM t`, "9|13|-1|4.5|8|11.74"},
+
 		// Comparison: literals are never rounded into a type.
 		{`SELECT id FROM t WHERE qty < 5.5`, "1, 2, 5"},
 		{`SELECT id FROM t WHERE qty > 4.5`, "1, 3"},
@@ -233,6 +240,8 @@ func TestQueryErrors(t *testing.T) {
 		{`SELECT id FROM t WHERE day`, `not a condition`, fault.InvalidArgument},
 		{`SELECT day + 3000000000 FROM t`, `not defined for DATE and BIGINT`, fault.InvalidArgument},
 		{`SELECT max(day + 2147480000) FROM t`, `overflows DATE`, fault.InvalidArgument},
+		{`SELECT small, 1 FROM t GROUP BY small, 2, small - 1 ORDER BY small DESC LIMIT 1`, `overflows TINYINT`, fault.InvalidArgument},
+		{`SELECT sum(small - 1) FROM t`, `overflows TINYINT`, fault.InvalidArgument},
 		{`SELECT id FROM t WHERE tags = 'a'`, `cannot compare`, fault.Unsupported},
 		{`SELECT tags FROM t GROUP BY tags`, `cannot be compared`, fault.Unsupported},
 		{`SELECT id FROM t ORDER BY tags`, `cannot be compared`, fault.Unsupported},

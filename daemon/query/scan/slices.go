@@ -66,6 +66,9 @@ func workOf(p *Plan) (bytes, steps int64) {
 			bytes += codeBytes
 		}
 	}
+	for _, n := range p.derived {
+		add(n, 1)
+	}
 	for _, a := range p.aggs {
 		if a.arg != nil {
 			add(a.arg, 0)
