@@ -57,6 +57,7 @@ func (g *statementAsker) semiJoin() string {
 	c := g.scalarColumn()
 	rows := g.pick("id < 3", "id < 0", "id > 50", "id > 56 AND "+c+" IS NOT NULL")
 	return fmt.Sprintf(g.pick("a.%[1]s IN (SELECT %[1]s FROM edges WHERE %[2]s)", "a.%[1]s NOT IN (SELECT %[1]s FROM edges WHERE %[2]s)",
+		"a.%[1]s = (SELECT max(%[1]s) FROM edges WHERE %[2]s)",
 		"EXISTS (SELECT 1 FROM edges e WHERE e.%[1]s = a.%[1]s AND %[2]s)", "NOT EXISTS (SELECT * FROM edges WHERE %[1]s = a.%[1]s AND %[2]s)",
 		"a.%[1]s IN (SELECT %[1]s FROM edges WHERE %[2]s GROUP BY 1 HAVING count(*) > 1)", "NOT a.%[1]s IN (SELECT %[1]s FROM edges WHERE %[2]s)"), c, rows)
 }

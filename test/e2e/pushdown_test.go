@@ -37,6 +37,7 @@ func TestPushdown(t *testing.T) {
 			"SELECT * FROM edges a JOIN (SELECT id, s FROM edges WHERE id < 5) p USING (id)",
 			"SELECT p.s, r.n / 2, count(*) FROM edges a LEFT JOIN edges p ON p.id = a.i8 JOIN (SELECT u, sum(u8) AS n FROM edges GROUP BY 1) r ON r.u = a.u GROUP BY ALL",
 			"SELECT id FROM edges WHERE s NOT IN (SELECT s FROM edges WHERE id < 3) AND NOT EXISTS (SELECT 1 FROM edges e WHERE e.id = edges.i16)",
+			"SELECT id FROM edges WHERE i8 = (SELECT max(i8) FROM edges) AND s = (SELECT min(s) FROM edges WHERE i8 > 100)",
 			"SELECT q.st.a, count(*) FROM (SELECT * FROM edges) q GROUP BY 1",
 		},
 		inFragment: {
@@ -72,6 +73,7 @@ func TestPushdown(t *testing.T) {
 	}
 
 	for _, invalid := range []string{
+		"SELECT id FROM edges WHERE id = (SELECT max(id) FROM edges GROUP BY b)", "SELECT id FROM edges WHERE id = = (SELECT max(id) FROM edges)",
 		"SELECT id FROM (SELECT id, nosuch FROM edges)", "SELECT id FROM (SELECT id, s + 1 FROM edges)", "SELECT b FROM (SELECT b, id FROM edges GROUP BY b)",
 		"SELECT count(*) FROM edges a JOIN edges p", "SELECT count(*) FROM edges a CROSS JOIN edges p ON a.id = p.id", "SELECT id FROM edges a JOIN edges p ON a.id = p.id",
 		"SELECT a.id,, a.b FROM (FROM edges) a", "SELECT id FROM (SELECT id FROM edges) WHERE id > 1 AND", "SELECT id FROM (SELECT id FROM edges) LIMIT 1 WHERE id > 1",

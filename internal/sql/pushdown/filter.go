@@ -98,15 +98,20 @@ func (p *Planner) exists(r *relation, s *scope, part span) bool {
 	return true
 }
 
-// in adds the condition x [NOT] IN (SELECT …) to r as a join, and reports whether it did.
+// in adds the condition x [NOT] IN (SELECT …) to r as a join, and reports whether it did. It also accepts x = (SELECT …) for an
+// aggregate without GROUP BY, which has at most one row.
 func (p *Planner) in(r *relation, s *scope, part span) bool {
 	t := s.text
 	operands := t.split(part, "in")
-	if len(operands) != 2 || !t.Original.IsSymbol(operands[1].start, "(") {
+	isScalar := len(operands) == 1
+	if isScalar {
+		operands = t.split(part, "=")
+	}
+	if len(operands) != 2 || operands[0].start != part.start || operands[1] != (span{operands[0].end + 1, part.end}) || !t.Original.IsSymbol(operands[1].start, "(") {
 		return false
 	}
 	kind := semiJoin
-	if t.Original.Is(operands[0].end-1, "not") {
+	if !isScalar && t.Original.Is(operands[0].end-1, "not") {
 		kind = notIn
 		operands[0].end--
 	}
@@ -117,7 +122,7 @@ func (p *Planner) in(r *relation, s *scope, part span) bool {
 		return false
 	}
 	sub, columns := p.subquery(t.queryIn(operands[1]))
-	if len(columns) != 1 || columns[0].value == nil || isConstant(columns[0].value) {
+	if len(columns) != 1 || columns[0].value == nil || isConstant(columns[0].value) || isScalar && (!sub.grouped || len(sub.groupBy) > 0) {
 		return false
 	}
 
