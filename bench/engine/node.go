@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -27,10 +28,13 @@ type Node struct {
 
 var readyLine = regexp.MustCompile(`ready at ([^ ,]+)`)
 
-// StartNode starts bin as a node on a lake directory, with the given number of threads. It must use only flags that older
-// binaries also have, because make bench BASE=COMMIT starts them.
+// StartNode starts bin as a node on a lake directory, with the given number of threads. make bench BASE=COMMIT also starts
+// older binaries, which may have no result cache.
 func StartNode(ctx context.Context, bin, lake string, threads int) (*Node, error) {
-	n := &Node{cmd: exec.Command(bin, "server", "--dir", lake, "--listen", "127.0.0.1:0", "--http", "none", "--merge", "off", "--result-cache", "0", "--log-level", "warn")}
+	n := &Node{cmd: exec.Command(bin, "server", "--dir", lake, "--listen", "127.0.0.1:0", "--http", "none", "--merge", "off", "--log-level", "warn")}
+	if help, _ := exec.Command(bin, "server", "--help").Output(); bytes.Contains(help, []byte("--result-cache")) {
+		n.cmd.Args = append(n.cmd.Args, "--result-cache", "0")
+	}
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	n.cmd.Env = append(os.Environ(), "GOMAXPROCS="+strconv.Itoa(threads))
 	n.cmd.Stderr = os.Stderr

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -24,30 +26,45 @@ func (s *queries) exchange(ctx context.Context) scan.Exchange {
 		return scan.Exchange{}
 	}
 	view := s.engine.Catalog.View()
-	return scan.Exchange{Index: view.Index(), Nodes: &locations{self: s.self, user: userOf(ctx), view: view, peers: s.peers, meter: s.meters.Of(ctx)}}
+	nodes := &locations{self: s.self, user: userOf(ctx), view: view, peers: s.peers, meter: s.meters.Of(ctx), load: map[string]int64{}}
+	return scan.Exchange{Index: view.Index(), Nodes: nodes}
 }
 
-// locations assigns each segment of a distributed scan to a node that stores it. It is immutable and safe for concurrent use.
+// locations assigns each segment of a distributed scan to a node that stores it. It is safe for concurrent use.
 type locations struct {
 	self  string
 	user  string // who runs the query
 	view  *catalog.State
 	peers *peer.Client
 	meter *progress.Meter // the query's progress meter; nil: none
+
+	mu   sync.Mutex
+	load map[string]int64 // bytes assigned so far, by node
 }
 
-// minRemoteBytes is the minimum size of a segment that is scanned remotely although this node has a copy. A smaller segment is
-// scanned locally in less than a round trip.
-const minRemoteBytes = 4 << 20
+// minRemoteBytes is how much this node scans before it asks other nodes for segments of which it has a copy. That takes about as
+// long as a round trip.
+const minRemoteBytes = 1 << 20
 
-// Place returns the node that should scan a segment; "" is this node. The choice is a
-// hash of segment and node, so that the same node always has the segment in its cache.
-func (h *locations) Place(seg *catalog.Segment) string {
-	nodes := h.of(seg.ID)
-	if len(nodes) == 0 || seg.Bytes < minRemoteBytes && slices.Contains(nodes, h.self) {
-		return ""
+// Place returns the node that should scan a segment; "" is this node.
+func (h *locations) Place(seg *catalog.Segment) string { return h.named(h.assign(seg, h.of(seg.ID))) }
+
+// assign chooses among the nodes that store a segment. It prefers a hash of segment and node, so that the same node always has the
+// segment in its cache, unless that node is more than half a segment ahead of another.
+func (h *locations) assign(seg *catalog.Segment, nodes []string) (node string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(nodes) == 0 || h.load[h.self]+seg.Bytes < minRemoteBytes && slices.Contains(nodes, h.self) {
+		node = h.self
+	} else {
+		least := slices.MinFunc(nodes, func(a, b string) int { return cmp.Compare(h.load[a], h.load[b]) })
+		node = chosen(nodes, seg.ID)
+		if h.load[node] > h.load[least]+seg.Bytes/2 {
+			node = least
+		}
 	}
-	return h.named(chosen(nodes, seg.ID))
+	h.load[node] += seg.Bytes
+	return node
 }
 
 // Instead chooses another node to scan segments whose node has failed: one that stores the first segment and is not in failed.

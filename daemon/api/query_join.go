@@ -12,11 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
-	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
-
-// maxJoinText limits the bytes of a statement and its views for which the node plans joins and subqueries itself.
-const maxJoinText = 64 << 10
 
 // planJoins plans a refused query with joins, subqueries or views as one query of the engine, if that is possible, and clears the
 // refusal. It reads the small sides, unless only the schema is needed. Their memory is accounted for until release is called.
@@ -37,8 +33,7 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	opts := s.scanOptions(ctx, evict)
 	sides := &sideReader{queries: s, evict: evict, budget: opts.Pool.Open(ctx, quota.Config{User: opts.User, Limit: opts.MemoryBytes, Small: true, Evict: evict})}
 	planner := &pushdown.Planner{Scan: sides.scan, TimeZone: p.Source.TimeZone, Now: time.Now(), SchemaOnly: schemaOnly}
-	names := &textResolver{ctx: ctx, state: state}
-	text := names.resolve(p.Source.SQL)
+	text := pushdown.Resolve(p.Source.SQL, lookUpSource(ctx, state))
 	text.Parameters = p.Source.Parameters
 	first := 0
 	if p.Explain != nil {
@@ -62,39 +57,21 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	return sides.budget.Close
 }
 
+// manyWastedRows is the number of rows read for a failed plan beyond which tarn-sqld does not try again.
 const manyWastedRows = 100_000
 
-// textResolver finds the tables and views of a statement in one catalog state.
-type textResolver struct {
-	ctx   context.Context
-	state *catalog.State
-	bytes int
-}
-
-// resolve returns a query with its sources. It leaves out names that are misspelled, forbidden or have a version, so that tarn-sqld
-// deals with them.
-func (r *textResolver) resolve(query string) *pushdown.Text {
-	t := &pushdown.Text{Sources: map[int]pushdown.Source{}}
-	r.bytes += len(query) // which also ends a cycle of views
-	if r.bytes > maxJoinText {
-		return t
-	}
-
-	t.Original = syntax.First(query)
-	for _, ref := range t.Original.Tables() {
-		if ref.Database != "" || ref.TimeTravel != nil || ref.Role != syntax.Source {
-			continue
+// lookUpSource returns a function that finds the tables and views that the caller may read in a catalog state.
+func lookUpSource(ctx context.Context, state *catalog.State) func(name string) (wire.TableInfo, bool) {
+	return func(name string) (wire.TableInfo, bool) {
+		if v, ok := access.View(ctx, state, name); ok {
+			return viewInfo(v), true
 		}
-		name := wire.JoinName(ref.Schema, ref.Name)
-		if v, ok := access.View(r.ctx, r.state, name); ok {
-			view := r.resolve(v.Query)
-			view.Columns = v.Columns
-			t.Sources[ref.Start] = pushdown.Source{Name: ref, View: view}
-		} else if table, err := access.Resolve(r.ctx, r.state, name, expr.At{}, access.Read); err == nil {
-			t.Sources[ref.Start] = pushdown.Source{Name: ref, Table: &pushdown.Table{Info: tableInfo(table)}}
+		table, err := access.Resolve(ctx, state, name, expr.At{}, access.Read)
+		if err != nil {
+			return wire.TableInfo{}, false
 		}
+		return tableInfo(table), true
 	}
-	return t
 }
 
 // sideReader runs the queries of a planner.

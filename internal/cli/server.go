@@ -55,7 +55,7 @@ the file.`,
 	flags.String("merge-target", "256MiB", "`SIZE` target size of merged segments")
 	flags.String("watermarks", "85,90,93,95", "`PERCENT` four disk usage thresholds, which stop new placement groups, merges, repairs and all writes; or none")
 	flags.String("stall-after", "10s", "treat a disk as stalled, and avoid it, if it does not respond for `TIME`")
-	flags.String("sqld", "", "`FILE` path of tarn-sqld, which runs joins and other SQL that the built-in engine lacks; or none (default: next to the tarn binary)")
+	flags.String("sqld", "", "`FILE` path of tarn-sqld, which runs the SQL that the built-in engine lacks; or none (default: next to the tarn binary)")
 	flags.String("sqld-memory", "1GiB", "`SIZE` memory limit shared by the tarn-sqld processes of all users; a process is killed if the total exceeds twice this limit plus 256MiB")
 	flags.String("sqld-spill", "10GiB", "`SIZE` limit for the temporary spill files of all tarn-sqld processes in DIR")
 	flags.String("read-cache", "10GiB", "`SIZE` size of the cache in DIR for frequently read data from slower tiers, or none")

@@ -24,8 +24,8 @@ func (p *Planner) filter(r *relation, s *scope, b *block) (pushed, rest []span) 
 
 // condition is like resolve, but returns nil if e has an aggregate.
 func (s *scope) condition(e *expr.Expr, items []item) *expr.Expr {
-	if e = s.resolve(e, items); !contains(e, isAggregate) {
-		return e
+	if resolved := s.resolve(e, items); !contains(resolved, isAggregate) {
+		return resolved
 	}
 	return nil
 }

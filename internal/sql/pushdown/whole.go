@@ -6,11 +6,46 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // ErrNeedsDuckDB is the error of Whole for a statement whose syntax or names the engine does not know.
 var ErrNeedsDuckDB = errors.New("the statement needs DuckDB")
+
+// maxTextBytes limits a statement with its views for Whole. It also ends a cycle of views.
+const maxTextBytes = 64 << 10
+
+// Resolve returns a statement with its tables and views, for Whole. It leaves out the names that find does not know, and references
+// to other versions.
+func Resolve(statement string, find func(name string) (wire.TableInfo, bool)) *Text {
+	left := maxTextBytes
+	return resolve(statement, find, &left)
+}
+
+func resolve(query string, find func(string) (wire.TableInfo, bool), left *int) *Text {
+	t := &Text{Sources: map[int]Source{}}
+	*left -= len(query)
+	if *left < 0 {
+		return t
+	}
+
+	t.Original = syntax.First(query)
+	for _, ref := range t.Original.Tables() {
+		info, found := find(wire.JoinName(ref.Schema, ref.Name))
+		switch {
+		case !found || ref.Database != "" || ref.TimeTravel != nil || ref.Role != syntax.Source:
+		case info.View != nil:
+			view := resolve(info.View.Query, find, left)
+			view.Columns = info.View.Columns
+			t.Sources[ref.Start] = Source{Name: ref, View: view}
+		default:
+			t.Sources[ref.Start] = Source{Name: ref, Table: &Table{Info: info}}
+		}
+	}
+	return t
+}
 
 // nested is a subquery as it was written, before a relation around it has changed or merged it.
 type nested struct {
