@@ -10,17 +10,18 @@ import (
 // parser is a recursive-descent SQL parser, with one method per grammar rule. The first error moves it to the end of the input,
 // so that all rules return and only the entry points check err.
 type parser struct {
-	text     string
-	values   wire.Parameters
-	zone     string // the session's time zone
-	in       []token
-	outline  syntax.Statement // the same tokens, as written
-	pos      int
-	err      error
-	fragment bool // a list without SELECT before it
-	inWhere  bool // a WHERE clause is being parsed
-	depth    int  // current recursion depth
-	repeated int  // terms duplicated so far; see repeat
+	text       string
+	values     wire.Parameters
+	zone       string // the session's time zone
+	in         []token
+	outline    syntax.Statement // the same tokens, as written
+	pos        int
+	err        error
+	fragment   bool // a list without SELECT before it
+	inWhere    bool // a WHERE clause is being parsed
+	subqueries bool // scalar subqueries are accepted; see Subquery
+	depth      int  // current recursion depth
+	repeated   int  // terms duplicated so far; see repeat
 
 	aliased    []string                // the target and source tables of a DML statement
 	qualifiers []qualifier             // table qualifiers seen on columns

@@ -1,6 +1,9 @@
 package sql
 
 import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -37,11 +40,30 @@ func (x *Parts) Expr(start, end int) (e *expr.Expr) {
 	return e
 }
 
-// Condition is like Expr for a part of WHERE.
+// Subquery is the operator of a scalar subquery in the result of Condition. Its Name is the token index of the opening parenthesis.
+// The engine does not know it.
+const Subquery expr.Op = "subquery"
+
+// Literal returns the first value of an array as a literal of the array's type, which is null for an empty array. It is nil for
+// a nested type.
+func Literal(a arrow.Array) *expr.Expr {
+	if a.Len() == 0 {
+		a = array.MakeArrayOfNull(memory.DefaultAllocator, a.DataType(), 1)
+	}
+	if value := valueOf(a, 0); value != nil {
+		return &expr.Expr{Op: expr.Literal, Lit: value}
+	}
+	return nil
+}
+
+// Condition is like Expr for a part of WHERE, and also accepts scalar subqueries.
 func (x *Parts) Condition(start, end int) *expr.Expr {
 	x.p.inWhere = true
-	defer func() { x.p.inWhere = false }()
-	return x.Expr(start, end)
+	x.p.subqueries = true
+	e := x.Expr(start, end)
+	x.p.inWhere = false
+	x.p.subqueries = false
+	return e
 }
 
 // Item parses an expression with an optional alias. Name is the column's name without the alias.

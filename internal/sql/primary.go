@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/tarnlake/tarn/expr"
@@ -88,6 +89,10 @@ func (p *parser) typedLiteral() node {
 }
 
 func (p *parser) bracketed() node {
+	if open := p.pos; p.subqueries && p.at(1).is("SELECT") {
+		p.skip()
+		return node{e: &expr.Expr{Op: Subquery, Name: strconv.Itoa(open)}}
+	}
 	p.next()
 	if p.sees("SELECT") || p.sees("WITH") {
 		p.fail(Lacks("a subquery"))

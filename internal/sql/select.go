@@ -23,6 +23,11 @@ func (p *parser) query() *expr.Query {
 	p.groupBy(q, distinct)
 	q.Having = p.having()
 	q.OrderBy = p.orderBy()
+	for _, o := range q.OrderBy {
+		if distinct {
+			p.refuseAggregate(o.Expr, "in the ORDER BY of SELECT DISTINCT")
+		}
+	}
 	p.limit(q)
 	p.refuseTail()
 	p.checkQualifiers(q.Table, alias)

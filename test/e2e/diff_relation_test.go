@@ -59,7 +59,9 @@ func (g *statementAsker) semiJoin() string {
 	return fmt.Sprintf(g.pick("a.%[1]s IN (SELECT %[1]s FROM edges WHERE %[2]s)", "a.%[1]s NOT IN (SELECT %[1]s FROM edges WHERE %[2]s)",
 		"a.%[1]s = (SELECT max(%[1]s) FROM edges WHERE %[2]s)",
 		"EXISTS (SELECT 1 FROM edges e WHERE e.%[1]s = a.%[1]s AND %[2]s)", "NOT EXISTS (SELECT * FROM edges WHERE %[1]s = a.%[1]s AND %[2]s)",
-		"a.%[1]s IN (SELECT %[1]s FROM edges WHERE %[2]s GROUP BY 1 HAVING count(*) > 1)", "NOT a.%[1]s IN (SELECT %[1]s FROM edges WHERE %[2]s)"), c, rows)
+		"a.%[1]s IN (SELECT %[1]s FROM edges WHERE %[2]s GROUP BY 1 HAVING count(*) > 1)", "NOT a.%[1]s IN (SELECT %[1]s FROM edges WHERE %[2]s)",
+		"a.%[1]s >= (SELECT max(%[1]s) FROM edges WHERE %[2]s)", "a.%[1]s = (SELECT %[1]s FROM edges WHERE %[2]s ORDER BY id LIMIT 1)",
+		"a.id > (SELECT sum(u8) FROM edges WHERE %[2]s AND %[1]s IS NOT NULL) // 20"), c, rows)
 }
 
 // summary returns a query with the columns k and v.

@@ -38,6 +38,7 @@ func TestPushdown(t *testing.T) {
 			"SELECT p.s, r.n / 2, count(*) FROM edges a LEFT JOIN edges p ON p.id = a.i8 JOIN (SELECT u, sum(u8) AS n FROM edges GROUP BY 1) r ON r.u = a.u GROUP BY ALL",
 			"SELECT id FROM edges WHERE s NOT IN (SELECT s FROM edges WHERE id < 3) AND NOT EXISTS (SELECT 1 FROM edges e WHERE e.id = edges.i16)",
 			"SELECT id FROM edges WHERE i8 = (SELECT max(i8) FROM edges) AND s = (SELECT min(s) FROM edges WHERE i8 > 100)",
+			"SELECT id FROM edges WHERE id > (SELECT max(id) FROM recent) - 3",
 			"SELECT q.st.a, count(*) FROM (SELECT * FROM edges) q GROUP BY 1",
 		},
 		inFragment: {
@@ -72,6 +73,10 @@ func TestPushdown(t *testing.T) {
 		}
 	}
 
+	const zeros = " FROM (SELECT round((id - 30) / 100) AS zero, id FROM edges) " // 0 and -0 are one group, but differ
+	d.compareAsWritten("SELECT count(*)" + zeros + "WHERE signbit(zero)")
+	d.compareAsWritten("SELECT zero::VARCHAR, xor(sum(id), 1)" + zeros + "GROUP BY 1")
+
 	for _, invalid := range []string{
 		"SELECT id FROM edges WHERE id = (SELECT max(id) FROM edges GROUP BY b)", "SELECT id FROM edges WHERE id = = (SELECT max(id) FROM edges)",
 		"SELECT id FROM (SELECT id, nosuch FROM edges)", "SELECT id FROM (SELECT id, s + 1 FROM edges)", "SELECT b FROM (SELECT b, id FROM edges GROUP BY b)",
@@ -79,6 +84,7 @@ func TestPushdown(t *testing.T) {
 		"SELECT a.id,, a.b FROM (FROM edges) a", "SELECT id FROM (SELECT id FROM edges) WHERE id > 1 AND", "SELECT id FROM (SELECT id FROM edges) LIMIT 1 WHERE id > 1",
 		"SELECT id FROM (SELECT id FROM edges) WHERE", "SELECT x FROM (SELECT id FROM edges) q (x, y)", "SELECT id FROM (SELECT id FROM edges) AS table",
 		"WITH a AS (SELECT id FROM edges), a AS (SELECT id FROM edges) SELECT * FROM a", "SELECT id FROM edges WHERE EXISTS (SELECT nosuch FROM edges e WHERE e.id = edges.id)",
+		"SELECT id FROM edges WHERE id = (SELECT id FROM edges)",
 		"SELECT count(*) FROM edges a JOIN (SELECT i8 FROM edges GROUP BY 1) p ON a.i8 = p.i8 AND count(*) > 1",
 	} {
 		if d.inDuckDB(diffStatement{format: invalid, zone: "UTC"}).err == nil {

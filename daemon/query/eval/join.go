@@ -65,6 +65,9 @@ func decodeJoin(encoded expr.Join, left *allowance) (*Join, error) {
 			return nil, err
 		}
 		v := VecOf(batch.Column(i))
+		if widest(v) > maxJoinedString {
+			return nil, fmt.Errorf("column %q has a value of more than %d KiB", f.Name, maxJoinedString>>10)
+		}
 		if wire.IsHugeint(f) && arrow.TypeEqual(f.Type, Hugeint) {
 			v.Typ = Hugeint
 		}
@@ -77,6 +80,28 @@ func decodeJoin(encoded expr.Join, left *allowance) (*Join, error) {
 		err = errors.New("its join keys are not unique")
 	}
 	return j, err
+}
+
+// maxJoinedString limits the bytes of a value in a small side, because each row of a block may get a copy.
+const maxJoinedString = 64 << 10
+
+// widest returns the length of the longest string in v.
+func widest(v *Vec) (bytes int) {
+	for _, s := range v.Strs {
+		bytes = max(bytes, len(s))
+	}
+	return bytes
+}
+
+// JoinedBytes returns how many bytes of strings an expression may copy from small sides for one row.
+func JoinedBytes(n Node) (bytes int64) {
+	if l, ok := n.(*LookupNode); ok {
+		return int64(l.column.widest)
+	}
+	for _, o := range Operands(n) {
+		bytes += JoinedBytes(o)
+	}
+	return bytes
 }
 
 // allowance is the number of bytes that the small sides of a query may still take.
@@ -168,13 +193,14 @@ func (b *Binder) lookup(e *expr.Expr) (Node, error) {
 // joinColumn is a column of the small side, by key number.
 type joinColumn struct {
 	values   *Vec
+	widest   int  // bytes of the longest string
 	withNull *Vec // also has a null for missing keys
 
 	encoded func() (codes *joinColumn, dictionary *Vec) // see LookupNode.Encoded
 }
 
 // maxJoinDictionary is the number of distinct values up to which a joined column is grouped by its codes.
-const maxJoinDictionary = 1024
+const maxJoinDictionary = 1 << 15
 
 func newJoinColumn(values *Vec) *joinColumn {
 	if values.Decs != nil && !slices.ContainsFunc(values.Decs, exceedsInt64) {
@@ -183,7 +209,7 @@ func newJoinColumn(values *Vec) *joinColumn {
 	if values.Valid != nil && values.Valid.Count() == values.N {
 		values.Valid = nil
 	}
-	c := &joinColumn{values: values, withNull: Nulls(values.Typ, 1).Expand()}
+	c := &joinColumn{values: values, widest: widest(values), withNull: Nulls(values.Typ, 1).Expand()}
 	if values.N > 0 {
 		rows := make([]int32, values.N+1)
 		for i := range values.N {
@@ -207,7 +233,7 @@ func (c *joinColumn) encode() (*joinColumn, *Vec) {
 	codes := make([]int32, c.withNull.N)
 	all := &Batch{N: len(codes), Cols: []Column{{Vec: c.withNull}}}
 	done := 0
-	for part := range all.Chunks(4 * maxJoinDictionary) {
+	for part := range all.Chunks(maxJoinDictionary + 1) {
 		distinct.Number(codes[done:][:part.N], part.Cols[0].Vec, func(row int) { first = append(first, int32(done+row)) })
 		done += part.N
 		if len(first) > maxJoinDictionary {
@@ -238,6 +264,12 @@ func (l *LookupNode) Eval(b *Batch, live Bits) (*Vec, error) {
 		return l.column.withNull.Pick(found), nil
 	}
 	return l.column.values.Pick(found), nil
+}
+
+// HasLookup reports whether an expression reads a column of a small side.
+func HasLookup(n Node) bool {
+	_, is := n.(*LookupNode)
+	return is || slices.ContainsFunc(Operands(n), HasLookup)
 }
 
 // Encoded returns a node that computes the index of each value in a dictionary, which has the distinct values and a null. Both are

@@ -120,6 +120,7 @@ type conjunct struct {
 	span  *valueSpan      // a range of one column; else nil
 	find  textFind        // a search for text in one column; else nil
 	among *eval.AmongNode // a set of keys for one column; else nil
+	joins bool            // it reads a small side
 	stats passRate        // decides the order of conditions
 	tried atomic.Pointer[triedTexts]
 }
@@ -157,7 +158,7 @@ func conjuncts(filter eval.Node, slotsOf func(eval.Node) []int) []*conjunct {
 		}
 		return out
 	}
-	return []*conjunct{{node: filter, slots: slotsOf(filter), span: spanOf(filter), find: findOf(filter), among: amongOf(filter)}}
+	return []*conjunct{{node: filter, slots: slotsOf(filter), span: spanOf(filter), find: findOf(filter), among: amongOf(filter), joins: eval.HasLookup(filter)}}
 }
 
 // conjunctOrder appends the conditions to dst, ordered by the time needed to eliminate one row. A cheap range check may thus

@@ -102,6 +102,10 @@ func (c *conjunct) tryStored(b *eval.Batch, masks []kern.Mask) bool {
 		return true
 	}
 
+	if c.joins && c.tryTable(b, masks) {
+		return true
+	}
+
 	codes := eval.CodesOf(&b.Cols[c.slots[0]])
 	if codes == nil {
 		return c.find != nil && c.findPlain(col, masks)
@@ -123,6 +127,23 @@ func (c *conjunct) tryStored(b *eval.Batch, masks []kern.Mask) bool {
 	}
 
 	return ok
+}
+
+// tryTable evaluates the condition once for each value in the range of its column, and reports whether that was possible.
+func (c *conjunct) tryTable(b *eval.Batch, masks []kern.Mask) bool {
+	table := eval.Tabulate(c.node, b, kern.CountMasks(masks)/2)
+	if table == nil {
+		return false
+	}
+	passes := table.Values.Truth()
+	var entries [kern.Vector]uint16
+	for k := range masks {
+		if masks[k].Any() {
+			table.Read(&entries, k)
+			kern.InAnd(&masks[k], entries[:], 16, 0, passes)
+		}
+	}
+	return true
 }
 
 // amongOf returns n if it tests a plain column for membership in a key set, or nil.

@@ -49,7 +49,7 @@ func rowKeysOf(p *Plan, s *selection) ([]rowKey, error) {
 // computedKey evaluates a GROUP BY key. Strings are computed and hashed once for each dictionary value or branch of a CASE, if
 // that is possible.
 func computedKey(n eval.Node, s *selection) (k rowKey, err error) {
-	if codes, dictionary := encodedLookup(n); codes != nil {
+	if codes, dictionary := encodedLookup(n); codes != nil && dictionary.N <= s.N {
 		v, err := codes.Eval(s.Batch, nil)
 		if err != nil {
 			return k, err

@@ -71,6 +71,9 @@ func TestJoin(t *testing.T) {
 			if inner {
 				q.Where = &expr.Expr{Op: expr.Match, Table: "s", Args: []*expr.Expr{expr.Col(column)}}
 			}
+			if inner && column == "runs" { // the same rows, by a condition on the joined column
+				q.Where = expr.New(expr.Like, q.Select[0].Expr, expr.Str("n%"))
+			}
 			if got, err := l.query(q, Options{}); err != nil || wantErr != nil || len(want) < 7 || !slices.Equal(got, want) {
 				t.Errorf("%s, inner %v: got %v, %v; want %v, %v", column, inner, got, err, want, wantErr)
 			}

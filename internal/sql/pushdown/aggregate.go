@@ -2,6 +2,8 @@ package pushdown
 
 import (
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +22,9 @@ import (
 // A key that the engine computes keeps its text too. The fragment returns one input value of each group, from which DuckDB computes
 // the key again:
 //
-//	SELECT year(ts), first("1") FROM (SELECT min(ts) AS ts, count(*) AS "1" FROM clicks GROUP BY year(ts)) GROUP BY 1
+//	SELECT year(ts), "1" FROM (SELECT min(ts) AS ts, count(*) AS "1" FROM clicks GROUP BY year(ts))
+//
+// If the fragment has the block's groups, as here, DuckDB does not group again.
 
 // call is an aggregate in the block's text.
 type call struct {
@@ -88,13 +92,14 @@ func (x *split) planGroups(inputs []span) bool {
 		more = append(more, x.tail)
 	}
 	raw := x.columnsOf(slices.Concat(inputs, more, x.rest, unknown))
-	isKey := func(c *column) bool { return c.value != nil && indexOf(known, c.value) >= 0 }
+	isKey := func(c *column) bool { return indexOf(known, c.value) >= 0 }
 
 	partial := !isSimple || len(x.rest)+len(unknown) > 0 || !all(raw, isKey)
 	if slices.ContainsFunc(x.items, func(it item) bool { return it.star }) || partial && !x.makePartial(&raw) {
 		return false
 	}
 	x.guessed = !all(raw, isKey)
+	x.recomputes = len(raw) > 0 || !all(keys, x.isPlainColumn)
 	x.r.grouped = true
 	x.addKeys(keys, known, raw)
 	if slices.Contains(x.r.groupBy, nil) || len(keys) > 0 && !slices.ContainsFunc(x.r.groupBy, isVariable) {
@@ -102,14 +107,46 @@ func (x *split) planGroups(inputs []span) bool {
 	}
 
 	x.addCalls(partial)
-	if !partial && len(x.r.groupBy) > 0 && len(inputs) == 0 {
+	isFinal := !partial && len(inputs) == 0
+	if isFinal && len(x.r.groupBy) > 0 {
 		x.addTop()
 	}
+	x.ungrouped = isFinal && (x.having.isEmpty() || len(x.r.having) > 0)
 	return true
 }
 
 func all[T any](list []T, f func(T) bool) bool {
 	return !slices.ContainsFunc(list, func(v T) bool { return !f(v) })
+}
+
+// isPlainColumn reports whether a key is a column of FROM.
+func (x *split) isPlainColumn(key span) bool {
+	value := x.scope.groupKey(x.block, key)
+	columns := x.columnsOf([]span{x.expand(key)})
+	return len(columns) == 1 && value == columns[0].value
+}
+
+// mayHaveMerged reports whether a fragment may have put inputs into one group that DuckDB can tell apart: 0 and -0, or NaNs.
+func (x *split) mayHaveMerged(f *Fragment) bool {
+	for i, field := range f.Schema.Fields() {
+		isInput := slices.Contains(slices.Collect(maps.Values(x.names)), field.Name)
+		if !x.recomputes || !isInput || !arrow.IsFloating(field.Type.ID()) {
+			continue
+		}
+		if f.again != nil || slices.ContainsFunc(f.first, func(batch arrow.RecordBatch) bool { return hasZeroOrNaN(batch.Column(i)) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func hasZeroOrNaN(floats arrow.Array) bool {
+	for row := range floats.Len() {
+		if v, err := strconv.ParseFloat(floats.ValueStr(row), 64); err == nil && (v == 0 || math.IsNaN(v)) {
+			return true
+		}
+	}
+	return false
 }
 
 // isAggregated reports whether the block has aggregates or GROUP BY. unknown is the result of findAggregates.
@@ -200,7 +237,7 @@ func (x *split) keepKey(c *column) {
 
 // addKey groups the fragment by an expression, which is nil if the engine lacks it.
 func (x *split) addKey(key *expr.Expr) {
-	if key == nil || slices.Contains(x.r.groupBy, nil) || indexOf(x.r.groupBy, key) < 0 {
+	if indexOf(x.r.groupBy, key) < 0 {
 		x.r.groupBy = append(x.r.groupBy, key)
 	}
 }
@@ -250,7 +287,7 @@ func (x *split) addCalls(partial bool) {
 			values = []*expr.Expr{expr.New(expr.Sum, c.value.Args...), expr.New(expr.Count, c.value.Args...)}
 		}
 		for _, value := range values {
-			at := slices.IndexFunc(x.outputs, func(o expr.Item) bool { return o.Expr != nil && o.Expr.String() == value.String() })
+			at := slices.IndexFunc(x.outputs, func(o expr.Item) bool { return equal(o.Expr, value) })
 			if at < 0 {
 				at = len(x.outputs)
 				x.outputs = append(x.outputs, expr.Item{Expr: value, Name: "aggregate " + strconv.Itoa(at+1)})
@@ -290,6 +327,8 @@ func (x *split) merge(c call, f *Fragment) string {
 	}
 	decimal, _ := f.Schema.Field(c.columns[0]).Type.(*arrow.Decimal128Type)
 	switch {
+	case x.ungrouped:
+		return fmt.Sprint(columns...)
 	case !c.partial:
 		return fmt.Sprintf("first(%s)", columns...)
 	case c.value.Op == expr.Avg && decimal != nil && decimal.Scale > 0: // divides unscaled values, so that it rounds once, like avg

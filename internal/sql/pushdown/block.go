@@ -26,9 +26,10 @@ type block struct {
 	windows                      span // WINDOW and QUALIFY, with the keywords
 	tail                         span // ORDER BY, LIMIT and OFFSET, with the keywords
 
-	unusual   bool // it has syntax that is left to DuckDB
-	outermost bool // no query reads its column names
-	consumed  bool // a fragment includes it
+	unusual   bool    // it has syntax that is left to DuckDB
+	outermost bool    // no query reads its column names
+	scalar    *scalar // its value, if it has run as a scalar subquery
+	consumed  bool    // a fragment includes it
 }
 
 // item is an entry of a select list.

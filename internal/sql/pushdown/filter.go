@@ -9,10 +9,12 @@ import (
 // filter adds to r the conjuncts of a block's WHERE that the engine can compute. It returns their spans, and those of the rest.
 func (p *Planner) filter(r *relation, s *scope, b *block) (pushed, rest []span) {
 	for _, part := range b.text.conjuncts(b.where) {
+		s.scalars = nil
 		condition := s.condition(b.text.parts.Condition(part.start, part.end), b.items)
 		switch {
 		case condition != nil:
 			r.where = append(r.where, factored(condition)...)
+			r.blocks = append(r.blocks, s.scalars...)
 		case !p.exists(r, s, part) && !p.in(r, s, part):
 			rest = append(rest, part)
 			continue
@@ -60,8 +62,7 @@ func factored(e *expr.Expr) (conditions []*expr.Expr) {
 
 // indexOf returns the index of an expression that equals e, or -1.
 func indexOf(list []*expr.Expr, e *expr.Expr) int {
-	text := e.String()
-	return slices.IndexFunc(list, func(o *expr.Expr) bool { return o == e || o.Op == e.Op && o.String() == text })
+	return slices.IndexFunc(list, func(o *expr.Expr) bool { return equal(o, e) })
 }
 
 // exists adds the condition [NOT] EXISTS (SELECT … WHERE …) to r as a join, and reports whether it did.
@@ -89,7 +90,7 @@ func (p *Planner) exists(r *relation, s *scope, part span) bool {
 	}
 	var conditions []*expr.Expr
 	for _, c := range t.conjuncts(b.where) {
-		conditions = append(conditions, inner.condition(t.parts.Condition(c.start, c.end), nil))
+		conditions = append(conditions, inner.condition(t.parts.Expr(c.start, c.end), nil))
 	}
 	if slices.Contains(conditions, nil) || !r.attach(p.wrap(inner.columns[0].table, sub, nil), kind, conditions) {
 		return false
@@ -138,15 +139,15 @@ func (p *Planner) in(r *relation, s *scope, part span) bool {
 // bindsTighter are the operators whose whole expression is the left operand of a following IN, unlike NOT x or x = y.
 var bindsTighter = []expr.Op{expr.Column, expr.Call, expr.Cast, expr.Case, expr.Add, expr.Sub, expr.Mul, expr.Div, expr.Mod, expr.Neg}
 
-// isScalar reports whether a span, outside its subqueries, has no aggregate, and whether it has no volatile or set-returning function.
+// isScalar reports whether a span has no aggregate, and no volatile or set-returning function. That includes its subqueries, whose
+// aggregates may belong to the outer query.
 func (p *Planner) isScalar(t *Text, in span) bool {
-	scalar := true
-	t.walk(in, func(i int, inSubquery bool) int {
-		aggregate, volatile := p.functionAt(t, i)
-		scalar = scalar && !volatile && (inSubquery || !aggregate)
-		return i + 1
-	})
-	return scalar
+	for i := in.start; i < in.end; i++ {
+		if aggregate, volatile := p.functionAt(t, i); aggregate || volatile {
+			return false
+		}
+	}
+	return true
 }
 
 // functionAt describes the function that token i calls, if it does; see duck.Conn.Function.

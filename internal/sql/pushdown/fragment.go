@@ -93,9 +93,6 @@ func (p *Planner) run(ctx context.Context, x *split) (*Fragment, error) {
 
 // start runs a query.
 func (p *Planner) start(ctx context.Context, q *expr.Query) (*arrow.Schema, batches, error) {
-	if err := expr.Check(q); err != nil {
-		return nil, nil, err
-	}
 	if p.SchemaOnly {
 		q.Limit = new(int64)
 	}

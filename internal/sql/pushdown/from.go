@@ -53,7 +53,7 @@ type input struct {
 }
 
 // maxInputs limits the tables and subqueries in one plan, which nested WITH queries can double at each level.
-const maxInputs = 200
+const maxInputs = 64
 
 // newInput returns an input whose id resembles a name.
 func (p *Planner) newInput(name string) *input {
@@ -74,6 +74,7 @@ func (p *Planner) wrap(name string, r *relation, columns []column) *input {
 		if columns[i].value != nil {
 			in.outputs = append(in.outputs, columns[i].value)
 			columns[i].value = &expr.Expr{Op: expr.Column, Table: in.id, Name: strconv.Itoa(len(in.outputs) - 1)}
+			p.weights[columns[i].value] = p.weight(in.outputs[len(in.outputs)-1])
 		}
 	}
 	return in
@@ -376,10 +377,19 @@ func (t *Text) namesBefore(end int) (names []string) {
 	return names
 }
 
-// rename gives the first columns new names. It reports whether there are enough columns.
+// rename gives the first columns new names. It reports whether there are enough columns, and their names differ.
 func rename(columns []column, names []string) bool {
 	for i := range min(len(columns), len(names)) {
 		columns[i].name = names[i]
 	}
-	return len(names) <= len(columns)
+	return len(names) == 0 || len(names) <= len(columns) && !hasDuplicateNames(columns)
+}
+
+// hasDuplicateNames reports whether DuckDB would rename a column of a subquery.
+func hasDuplicateNames(columns []column) bool {
+	names := map[string]bool{}
+	for _, c := range columns {
+		names[strings.ToLower(c.name)] = true
+	}
+	return len(names) < len(columns)
 }

@@ -34,6 +34,8 @@ type lowering struct {
 	root  *input
 	sides []*side
 	rest  []*expr.Expr // the conditions that no side has taken
+
+	equalities []*expr.Expr // the conditions that may be join conditions
 }
 
 var errShape = errors.New("the tables are not joined to the largest table by equality conditions")
@@ -66,7 +68,7 @@ func (p *Planner) lower(ctx context.Context, r *relation, outputs []expr.Item, o
 		return nil, errors.New("the small sides are too large together")
 	}
 	q.Where = and(append(conditions, q.Where.Args...))
-	return q, nil
+	return q, expr.Check(q) // chains of lookups can be exponentially large
 }
 
 // unwrap merges a relation that only filters or limits one subquery into that subquery.
@@ -134,6 +136,10 @@ func (r *relation) isWorthwhile() bool {
 
 // divide assigns the inputs other than the root, and their conditions, to sides. It reports whether all inputs are joined.
 func (l *lowering) divide() bool {
+	const maxEqualities = 256
+	equalities := slices.DeleteFunc(slices.Clone(l.where), func(c *expr.Expr) bool { return c.Op != expr.Eq || isConstant(c.Args[1]) })
+	l.equalities = equalities[:min(len(equalities), maxEqualities)]
+
 	var waiting, others []*input
 	for _, in := range l.inputs {
 		switch {
@@ -171,7 +177,7 @@ func (l *lowering) divide() bool {
 
 // connects reports whether an equality condition joins two sets of inputs.
 func (l *lowering) connects(xs, ys []*input) bool {
-	return slices.ContainsFunc(l.where, func(c *expr.Expr) bool {
+	return slices.ContainsFunc(l.equalities, func(c *expr.Expr) bool {
 		x, _ := equality(c, xs, ys)
 		return x != nil
 	})
@@ -294,7 +300,7 @@ func (l *lowering) translateGrouped(e *expr.Expr) *expr.Expr {
 
 // lookup returns the expression that reads a value of the side.
 func (s *side) lookup(value *expr.Expr) *expr.Expr {
-	i := slices.IndexFunc(s.outputs, func(o expr.Item) bool { return o.Expr.String() == value.String() })
+	i := slices.IndexFunc(s.outputs, func(o expr.Item) bool { return equal(o.Expr, value) })
 	if i < 0 {
 		i = len(s.outputs)
 		s.outputs = append(s.outputs, expr.Item{Expr: value, Name: fmt.Sprintf("column %d", i+1)})

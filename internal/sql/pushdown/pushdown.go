@@ -5,11 +5,11 @@
 //
 //	SELECT sqrt(sum(l.qty)) FROM lines l JOIN parts p ON p.id = l.part WHERE l.day > $1 GROUP BY p.brand
 //
-//	SELECT sqrt(first(f."1")) FROM f WHERE true GROUP BY f.brand                                          -- DuckDB
+//	SELECT sqrt(f."1") FROM f WHERE true                                                                  -- DuckDB
 //	SELECT p.brand[part], sum(qty) FROM lines WHERE day > $1 AND part IN p GROUP BY p.brand[part]         -- the fragment f
 //	SELECT id, brand FROM parts                                                                           -- the small side p
 //
-// DuckDB still runs every clause, over one row per group. A fragment runs before the statement is changed, so any error leaves the
+// A fragment runs before the statement is changed, so any error leaves the
 // SELECT to DuckDB. The steps are:
 //
 //	block.go       finds the clauses of a SELECT, as token ranges
@@ -90,16 +90,18 @@ type Planner struct {
 	whole  *block   // see Whole
 	nested []nested // its subqueries
 
-	ids     map[string]bool
-	terms   int   // see scope.repeat
-	inputs  int   // see maxInputs
-	held    int64 // bytes of the fragments' rows
-	streams bool  // a fragment's rows did not fit, and its scan is still open
+	evaluate func(*block) *scalar
+	ids      map[string]bool
+	weights  map[*expr.Expr]int // see weight
+	terms    int                // see scope.repeat
+	inputs   int                // see maxInputs
+	held     int64              // bytes of the fragments' rows
+	streams  bool               // a fragment's rows did not fit, and its scan is still open
 }
 
 // Run edits a statement and the views that it reads, which are ordered by dependency. Fragments read their remaining rows with ctx.
 func (p *Planner) Run(ctx context.Context, statement *Text, views []*Text) {
-	p.ids = map[string]bool{}
+	p.begin(ctx)
 	for _, view := range views {
 		view.isView = true
 	}
@@ -108,6 +110,12 @@ func (p *Planner) Run(ctx context.Context, statement *Text, views []*Text) {
 			p.pushBlocks(ctx, t)
 		}
 	}
+}
+
+func (p *Planner) begin(ctx context.Context) {
+	p.ids = map[string]bool{}
+	p.weights = map[*expr.Expr]int{}
+	p.evaluate = func(b *block) *scalar { return p.runScalar(ctx, b) }
 }
 
 // pushBlocks tries each SELECT before the subqueries and common table expressions that it reads.

@@ -1,10 +1,12 @@
 package pushdown
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // column is a column that FROM makes visible.
@@ -21,6 +23,8 @@ type scope struct {
 	columns []column
 	tables  *[]string // the names of the FROM items, in lower case
 	outputs []column  // of the select list, with * expanded; nil if they are not all known
+	scalars []*block  // the scalar subqueries that have been resolved
+	read    []*column // the columns that have been resolved outside aggregates
 	outer   *scope    // of an EXISTS subquery; otherwise nil
 }
 
@@ -57,16 +61,21 @@ func (s *scope) resolve(e *expr.Expr, items []item) *expr.Expr {
 	if e != nil && e.Op == expr.Column {
 		return s.resolveName(s.text.parts.Path(e), items)
 	}
+	if e != nil && e.Op == sql.Subquery {
+		return s.resolveScalar(e)
+	}
 	if e != nil && e.Op.IsAggregate() {
 		items = nil
+		defer func(read []*column) { s.read = read }(s.read)
 	}
 	return mapArgs(e, func(a *expr.Expr) *expr.Expr { return s.resolve(a, items) })
 }
 
 func (s *scope) resolveName(path []string, items []item) *expr.Expr {
-	if c, exists := s.find(path); c != nil {
+	if c, exists := s.find(path); c != nil && (s.p.whole == nil || isVariable(c.value)) { // a column is no constant argument
+		s.read = append(s.read, c)
 		return s.repeat(c.value)
-	} else if exists {
+	} else if exists || len(path) == 1 && s.hasTable(path[0]) {
 		return nil
 	}
 	if i, exists := aliased(items, path); i >= 0 && items[i].value != nil && items[i].value.Op != expr.Literal {
@@ -117,14 +126,31 @@ func aliased(items []item, path []string) (index int, exists bool) {
 
 // repeat returns an expression that replaces a name, or nil beyond a limit: nested queries can double its size at each level.
 func (s *scope) repeat(e *expr.Expr) *expr.Expr {
-	expr.Walk(e, func(e *expr.Expr) bool {
-		s.p.terms += e.Terms()
-		return s.p.terms <= expr.MaxNodes
-	})
+	if s.p.terms <= expr.MaxNodes {
+		s.p.terms += s.p.weight(e)
+	}
 	if s.p.terms > expr.MaxNodes {
 		return nil
 	}
 	return e
+}
+
+// weight returns the number of terms in e once the columns of subqueries are replaced by their expressions.
+func (p *Planner) weight(e *expr.Expr) (terms int) {
+	expr.Walk(e, func(e *expr.Expr) bool {
+		terms += e.Terms() + p.weights[e]
+		return true
+	})
+	return terms
+}
+
+// equal reports whether two expressions have the same structure.
+func equal(x, y *expr.Expr) bool {
+	if x == y || x == nil || y == nil {
+		return x == y
+	}
+	sameLiteral := x.Lit == y.Lit || x.Lit != nil && y.Lit != nil && *x.Lit == *y.Lit
+	return x.Op == y.Op && (x.Name == y.Name || x.Op == expr.Literal) && x.Table == y.Table && x.Distinct == y.Distinct && sameLiteral && slices.EqualFunc(x.Args, y.Args, equal)
 }
 
 // mapArgs returns a copy of e with f applied to its operands. It is nil if e or a result of f is nil.

@@ -22,6 +22,8 @@ type split struct {
 	calls        []call // the aggregates that the fragment computes
 	outputs      []expr.Item
 	names        map[*column]string // the columns of FROM that the fragment has
+	ungrouped    bool               // the fragment has one row for each row of the block, so GROUP BY and HAVING are removed
+	recomputes   bool               // DuckDB computes keys or conditions from the columns of the fragment
 	guessed      bool               // the fragment may have many more groups than the block
 }
 
@@ -56,6 +58,10 @@ func (p *Planner) push(ctx context.Context, b *block) {
 	f, err := p.run(ctx, x)
 	if err != nil {
 		p.note(x.r, err)
+		return
+	}
+	if x.mayHaveMerged(f) {
+		f.close()
 		return
 	}
 	x.edit(f)
@@ -184,7 +190,14 @@ func (x *split) isComplete() bool {
 
 	inSubquery := func(m mention) bool { return m.inSubquery && x.names[m.column] != "" } // it may have a table of the same name
 	unnamed := func(it item) bool { return !x.outermost && it.value == nil && x.renames(it) }
-	return len(x.outputs) > 0 && !x.readsRows() && !slices.ContainsFunc(x.mentions(x.remaining()...), inSubquery) && !slices.ContainsFunc(x.items, unnamed)
+	return len(x.outputs) > 0 && !x.renamesFields() && !x.readsRows() && !slices.ContainsFunc(x.mentions(x.remaining()...), inSubquery) && !slices.ContainsFunc(x.items, unnamed)
+}
+
+// renamesFields reports whether a function such as struct_pack may derive a field name from a column that the fragment renames.
+func (x *split) renamesFields() bool {
+	isRenamed := func(m mention) bool { return x.names[m.column] != "" && x.names[m.column] != m.column.name }
+	buildsStruct := func(t syntax.Token) bool { return strings.HasPrefix(strings.ToLower(t.Name()), "struct_") }
+	return slices.ContainsFunc(x.text.Original.Tokens[x.start:x.end], buildsStruct) && slices.ContainsFunc(x.mentions(x.remaining()...), isRenamed)
 }
 
 // readsRows reports whether the block reads all columns other than by an item such as table.*: to_json(table), GROUP BY *.
@@ -243,6 +256,12 @@ func (x *split) edit(f *Fragment) {
 	}
 	for _, part := range x.pushed {
 		replace(part, "true")
+	}
+	if x.ungrouped && !x.groupBy.isEmpty() {
+		replace(span{x.groupBy.start - 2, x.groupBy.end}, "")
+	}
+	if x.ungrouped && !x.having.isEmpty() {
+		replace(span{x.having.start - 1, x.having.end}, "")
 	}
 	replace(x.from, f.relation())
 	x.text.Changed = true

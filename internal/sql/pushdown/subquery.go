@@ -3,6 +3,7 @@ package pushdown
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/tarnlake/tarn/expr"
 )
@@ -21,6 +22,7 @@ func (p *Planner) subquery(b *block) (*relation, []column) {
 		return nil, nil
 	}
 
+	s.read = nil
 	columns := p.outputs(s, b)
 	s.outputs = columns
 	if columns == nil || !s.summarize(r, b, columns) {
@@ -99,9 +101,13 @@ func typed(e *expr.Expr) *expr.Expr {
 func (s *scope) summarize(r *relation, b *block, columns []column) bool {
 	hasAggregate := slices.ContainsFunc(columns, func(c column) bool { return contains(c.value, isAggregate) })
 	keys, isSimple := b.groupKeys()
+	selected := s.read
+	s.read = nil
 	for _, key := range keys {
 		r.groupBy = append(r.groupBy, s.groupKey(b, key))
 	}
+	keyColumns := s.read
+	s.read = selected
 	if b.distinct {
 		isSimple = keys == nil && !hasAggregate && b.having.isEmpty()
 		for _, c := range columns {
@@ -116,7 +122,17 @@ func (s *scope) summarize(r *relation, b *block, columns []column) bool {
 	if r.grouped && slices.ContainsFunc(columns, func(c column) bool { return c.value == nil }) {
 		return false
 	}
-	return s.addHaving(r, b) && s.addTail(r, b) && (!r.isPlain() || b.tail.isEmpty() || b == s.p.whole)
+	if slices.ContainsFunc(r.groupBy, s.p.mustBind) || !s.addHaving(r, b) || !s.addTail(r, b) {
+		return false
+	}
+	isKey := func(c *column) bool { return slices.Contains(keyColumns, c) } // merged subqueries would hide that a column is none
+	return (!r.grouped || b.distinct || all(s.read, isKey)) && (!r.isPlain() || b.tail.isEmpty() || b == s.p.whole)
+}
+
+// mustBind reports whether a key is a constant expression that may be invalid. Constant keys are left out of queries, so only DuckDB
+// would notice.
+func (p *Planner) mustBind(key *expr.Expr) bool {
+	return p.whole != nil && isConstant(key) && key.Op != expr.Literal
 }
 
 func isVariable(e *expr.Expr) bool { return !isConstant(e) }
@@ -239,7 +255,7 @@ func (s *scope) addTail(r *relation, b *block) bool {
 
 	for i, o := range tail.OrderBy {
 		tail.OrderBy[i].Expr = s.orderKey(b, o.Expr)
-		if key := tail.OrderBy[i].Expr; key == nil || !r.grouped && contains(key, isAggregate) {
+		if key := tail.OrderBy[i].Expr; key == nil || (!r.grouped || b.distinct && b.groupBy.isEmpty()) && contains(key, isAggregate) || s.p.mustBind(key) {
 			return false
 		}
 	}
@@ -249,7 +265,7 @@ func (s *scope) addTail(r *relation, b *block) bool {
 	return true
 }
 
-// orderKey returns a key of ORDER BY over the inputs, or nil. For a plain name, an alias comes before a column.
+// orderKey returns a key of ORDER BY over the inputs, or nil. For a plain name, an output column comes before an input column.
 func (s *scope) orderKey(b *block, e *expr.Expr) *expr.Expr {
 	if n, _ := strconv.Atoi(e.String()); e.IsInteger() && 1 <= n && n <= len(s.outputs) {
 		return s.outputs[n-1].value
@@ -265,5 +281,32 @@ func (s *scope) orderKey(b *block, e *expr.Expr) *expr.Expr {
 	case isAlias || e.Op == expr.Literal || slices.ContainsFunc(b.items, func(it item) bool { return it.star && s.star(it) == nil }):
 		return nil
 	}
+	if named := s.outputsNamed(b, e); len(named) > 0 {
+		if !all(named, func(value *expr.Expr) bool { return value == named[0] }) {
+			return nil
+		}
+		return named[0]
+	}
 	return s.afterGrouping(b, e)
+}
+
+// outputsNamed returns the plain columns of the select list whose name is e, such as p.id for id.
+func (s *scope) outputsNamed(b *block, e *expr.Expr) (values []*expr.Expr) {
+	if e.Op != expr.Column || len(s.text.parts.Path(e)) > 1 {
+		return nil
+	}
+	for _, it := range b.items {
+		var columns []column
+		if it.star {
+			columns = s.star(it)
+		} else if it.alias == "" && it.value != nil && it.value.Op == expr.Column && strings.EqualFold(it.name, e.Name) {
+			columns = []column{{name: it.name, value: s.resolve(it.value, nil)}}
+		}
+		for _, c := range columns {
+			if strings.EqualFold(c.name, e.Name) {
+				values = append(values, c.value)
+			}
+		}
+	}
+	return values
 }

@@ -56,7 +56,7 @@ type nested struct {
 // Whole returns one query for the statement that starts at token first, with its small sides. DuckDB does not see the statement,
 // so every part must be valid, even a column that nothing reads. After any error, DuckDB must decide.
 func (p *Planner) Whole(ctx context.Context, t *Text, first int) (*expr.Query, error) {
-	p.ids = map[string]bool{}
+	p.begin(ctx)
 	p.whole = t.queryIn(span{first, len(t.Original.Tokens)})
 	r, columns := p.subquery(p.whole)
 	if r == nil || !r.covers(t) {
@@ -132,12 +132,8 @@ func setOf(words string) map[string]bool {
 
 // check has the engine bind all columns of a subquery, without reading rows.
 func (p *Planner) check(ctx context.Context, n nested) error {
-	names := map[string]bool{}
-	for _, c := range n.columns {
-		if names[strings.ToLower(c.name)] { // DuckDB renames it
-			return ErrNeedsDuckDB
-		}
-		names[strings.ToLower(c.name)] = true
+	if hasDuplicateNames(n.columns) {
+		return ErrNeedsDuckDB
 	}
 	if n.r.isPlain() && all(n.columns, func(c column) bool { return isColumn(c.value) }) {
 		return nil
