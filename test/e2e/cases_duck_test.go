@@ -23,7 +23,7 @@ func TestStatementsInDuckDB(t *testing.T) {
 		FROM range(20) r(i)`)
 	c := n.dial()
 
-	const join = " FROM t a JOIN t b USING (id) "
+	const join = " FROM t a JOIN t b USING (id), range(1) " // only DuckDB has range
 	for _, test := range []struct {
 		zone, statement string
 		values          []any

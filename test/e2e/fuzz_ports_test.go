@@ -69,7 +69,7 @@ func (f *fuzzer) statement() string {
 	}
 	return one(f,
 		f.sql(), f.sql(), string(f.damage([]byte(f.sql()))), f.hugeSQL(),
-		"SELECT * FROM base a JOIN base b USING (id)",
+		"SELECT * FROM base a JOIN base b USING (id)", "SELECT * FROM base a FULL JOIN base b USING (id)",
 		"SELECT relname FROM pg_class",
 		"SELECT $1, $2 FROM base WHERE id = ANY($3) LIMIT 1",
 		"INSERT INTO plain VALUES ($1, $2, $3)",

@@ -77,6 +77,10 @@ func TestPushdown(t *testing.T) {
 	d.compareAsWritten("SELECT count(*)" + zeros + "WHERE signbit(zero)")
 	d.compareAsWritten("SELECT zero::VARCHAR, xor(sum(id), 1)" + zeros + "GROUP BY 1")
 
+	d.compareAsWritten("SELECT p.id FROM edges LEFT JOIN (SELECT id FROM edges WHERE id < 5) p USING (id) ORDER BY id DESC LIMIT 2")
+	d.compareAsWritten("SELECT to_json(struct_pack(a.b)) AS j, count(*) FROM edges a JOIN edges p ON a.i8 = p.id GROUP BY a.b")
+	d.compareAsWritten("SELECT count(*) FROM (SELECT (SELECT max(e.id)) AS x FROM edges e)")
+
 	for _, invalid := range []string{
 		"SELECT id FROM edges WHERE id = (SELECT max(id) FROM edges GROUP BY b)", "SELECT id FROM edges WHERE id = = (SELECT max(id) FROM edges)",
 		"SELECT id FROM (SELECT id, nosuch FROM edges)", "SELECT id FROM (SELECT id, s + 1 FROM edges)", "SELECT b FROM (SELECT b, id FROM edges GROUP BY b)",
@@ -84,7 +88,8 @@ func TestPushdown(t *testing.T) {
 		"SELECT a.id,, a.b FROM (FROM edges) a", "SELECT id FROM (SELECT id FROM edges) WHERE id > 1 AND", "SELECT id FROM (SELECT id FROM edges) LIMIT 1 WHERE id > 1",
 		"SELECT id FROM (SELECT id FROM edges) WHERE", "SELECT x FROM (SELECT id FROM edges) q (x, y)", "SELECT id FROM (SELECT id FROM edges) AS table",
 		"WITH a AS (SELECT id FROM edges), a AS (SELECT id FROM edges) SELECT * FROM a", "SELECT id FROM edges WHERE EXISTS (SELECT nosuch FROM edges e WHERE e.id = edges.id)",
-		"SELECT id FROM edges WHERE id = (SELECT id FROM edges)",
+		"SELECT id FROM edges WHERE id = (SELECT id FROM edges)", "SELECT id FROM (SELECT id FROM edges) ORDER BY upper(1)",
+		"SELECT next, count(*) FROM (SELECT id, id + 1 AS next FROM edges) GROUP BY id", "SELECT DISTINCT b FROM edges ORDER BY count(*)",
 		"SELECT count(*) FROM edges a JOIN (SELECT i8 FROM edges GROUP BY 1) p ON a.i8 = p.i8 AND count(*) > 1",
 	} {
 		if d.inDuckDB(diffStatement{format: invalid, zone: "UTC"}).err == nil {

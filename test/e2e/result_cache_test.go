@@ -125,7 +125,7 @@ func TestResultCache(t *testing.T) {
 			t.Error("a large result differs, or is incomplete")
 		}
 	})
-	const join = "SELECT count(*) FROM t JOIN u USING (id)"
+	const join = "SELECT count(*) FROM t JOIN u USING (id), range(1)"
 	n.wantHits(0, "EXPLAIN ANALYZE", func() { n.tarn("sql", "-c", strings.Repeat("EXPLAIN ANALYZE "+join+";", 2)) })
 	n.wantHits(1, "the shell", func() { n.tarn("sql", "-c", join+";"+join+"; SET result_cache = off;"+join) })
 

@@ -173,7 +173,7 @@ func TestKilledSQLD(t *testing.T) {
 	t.Parallel()
 	n, _ := startShop(t)
 	c := n.dial()
-	statement := "SELECT count(*), sum(l.quantity) FROM order_lines l JOIN orders o USING (order_id) JOIN products p USING (product_id)"
+	statement := "SELECT count(*), sum(l.quantity) FROM order_lines l JOIN orders o USING (order_id) JOIN products p USING (product_id), range(1)"
 	want := answerOf(t, c, statement)
 	rounds := 30
 	if testing.Short() {
@@ -243,7 +243,7 @@ func TestHungryQuery(t *testing.T) {
 		hungry <- err
 	}()
 	for range 20 {
-		if got := answerOf(t, c, "SELECT count(*) FROM orders o JOIN orders p USING (order_id)"); got != answerOf(t, c, "SELECT count(*) FROM orders") {
+		if got := answerOf(t, c, "SELECT count(*) FROM orders o FULL JOIN orders p USING (order_id)"); got != answerOf(t, c, "SELECT count(*) FROM orders") {
 			t.Fatalf("got %s", got)
 		}
 	}
@@ -325,7 +325,7 @@ func TestDifferentialSQLD(t *testing.T) {
 
 func (d *differ) compareSQLD(t *testing.T, q *diffQuery) {
 	t.Helper()
-	query := "SELECT * FROM (" + cmp.Or(q.duck, q.sql) + ")"
+	query := "FROM (" + cmp.Or(q.duck, q.sql) + ")"
 	got, err := d.askTarn(t.Context(), query)
 	want, wantErr := duckRows(d.duck, query)
 	if err != nil && wantErr != nil {
@@ -370,7 +370,7 @@ func TestSQLOnThreeNodes(t *testing.T) {
 	orders := c.all().query("SELECT count(*) FROM orders")
 	admin := os.Getenv("TARN_CERT")
 	t.Setenv("TARN_CERT", "")
-	join := "SELECT count(*) FROM orders a JOIN orders b USING (order_id)"
+	join := "SELECT count(*) FROM orders a FULL JOIN orders b USING (order_id)"
 	anna := []string{"--token", token, "--ca", ca}
 	for _, addr := range c.addrs {
 		(&node{t: t, addr: addr}).wantQuery(join, orders, anna...)

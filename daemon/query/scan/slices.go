@@ -47,6 +47,7 @@ func workOf(p *Plan) (bytes, steps int64) {
 	operands := int64(0)
 	add := func(n eval.Node, copies int64) {
 		bytes += copies * (valueBytes(n.Typ()) + eval.NewTextBytes(n))
+		bytes += (1 + copies) * eval.JoinedBytes(n)
 		operands = max(operands, operandBytes(n))
 		steps += stepsOf(n)
 	}

@@ -99,20 +99,15 @@ func (p *Planner) exists(r *relation, s *scope, part span) bool {
 	return true
 }
 
-// in adds the condition x [NOT] IN (SELECT …) to r as a join, and reports whether it did. It also accepts x = (SELECT …) for an
-// aggregate without GROUP BY, which has at most one row.
+// in adds the condition x [NOT] IN (SELECT …) to r as a join, and reports whether it did.
 func (p *Planner) in(r *relation, s *scope, part span) bool {
 	t := s.text
 	operands := t.split(part, "in")
-	isScalar := len(operands) == 1
-	if isScalar {
-		operands = t.split(part, "=")
-	}
 	if len(operands) != 2 || operands[0].start != part.start || operands[1] != (span{operands[0].end + 1, part.end}) || !t.Original.IsSymbol(operands[1].start, "(") {
 		return false
 	}
 	kind := semiJoin
-	if !isScalar && t.Original.Is(operands[0].end-1, "not") {
+	if t.Original.Is(operands[0].end-1, "not") {
 		kind = notIn
 		operands[0].end--
 	}
@@ -123,7 +118,7 @@ func (p *Planner) in(r *relation, s *scope, part span) bool {
 		return false
 	}
 	sub, columns := p.subquery(t.queryIn(operands[1]))
-	if len(columns) != 1 || columns[0].value == nil || isConstant(columns[0].value) || isScalar && (!sub.grouped || len(sub.groupBy) > 0) {
+	if len(columns) != 1 || columns[0].value == nil || isConstant(columns[0].value) {
 		return false
 	}
 
