@@ -11,6 +11,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 )
 
@@ -32,7 +34,8 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 
 	opts := s.scanOptions(ctx, evict)
 	sides := &sideReader{queries: s, evict: evict, budget: opts.Pool.Open(ctx, quota.Config{User: opts.User, Limit: opts.MemoryBytes, Small: true, Evict: evict})}
-	planner := &pushdown.Planner{Scan: sides.scan, TimeZone: p.Source.TimeZone, Now: time.Now(), SchemaOnly: schemaOnly}
+	_, _, unavailable := s.fallback.beyondEngine(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
+	planner := &pushdown.Planner{Scan: sides.scan, TimeZone: p.Source.TimeZone, Now: time.Now(), SchemaOnly: schemaOnly, Alone: unavailable != nil}
 	text := pushdown.Resolve(p.Source.SQL, lookUpSource(ctx, state))
 	text.Parameters = p.Source.Parameters
 	first := 0
@@ -44,6 +47,9 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	joined := prepared{Statement: new(*p.Statement), sides: planner.Sides, isJoined: true}
 	if err == nil {
 		joined.plan, joined.pinned, err = s.plan(ctx, q, evict)
+	}
+	if err != nil && err != pushdown.ErrNeedsDuckDB && planner.Alone && ctx.Err() == nil {
+		p.Refusal = sql.Lacks("this query (" + fault.FromError(err).Message + ")")
 	}
 	if err != nil {
 		p.Source.NoPushdown = sides.rows > manyWastedRows // tarn-sqld would fail in the same way

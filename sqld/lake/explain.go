@@ -9,13 +9,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/sql/pushdown"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-// describe returns the EXPLAIN text that shows each table's scan on the nodes and its pushed-down filter, and the fragments of
-// planner, which may be nil. inOrder says that joins keep their written order.
-func describe(tables map[int64]*table, planner *pushdown.Planner, inOrder bool) string {
+// describe returns the EXPLAIN text that shows the fragments, and each table's scan on the nodes with its pushed-down filter.
+// notes say why DuckDB joins tables, and inOrder that joins keep their written order.
+func describe(tables map[int64]*table, notes []string, inOrder bool) string {
 	var lines []string
 	for _, t := range tables {
 		if f := t.fragment; f != nil {
@@ -45,13 +44,26 @@ func describe(tables map[int64]*table, planner *pushdown.Planner, inOrder bool) 
 		head += ". TARN_SCAN is a scan by the nodes:"
 	}
 
-	if planner != nil {
-		lines = append(lines, planner.Notes...)
-	}
+	lines = append(lines, notes...)
 	if inOrder {
 		lines = append(lines, "The tables are joined in the order of the statement.")
 	}
 	return strings.Join(append([]string{head}, lines...), "\n")
+}
+
+// joinNotes returns the EXPLAIN lines about the joins that DuckDB does.
+func (a *Answer) joinNotes(plans []planNode) []string {
+	switch {
+	case a.planner != nil && len(a.planner.Notes) > 0:
+		return a.planner.Notes
+	case hasJoin(plans):
+		return []string{"DuckDB does the joins, on one node."}
+	}
+	return nil
+}
+
+func hasJoin(plans []planNode) bool {
+	return slices.ContainsFunc(plans, func(n planNode) bool { return n.Join != "" || hasJoin(n.Children) })
 }
 
 // takePlan returns the extra first row of an EXPLAIN result, which describes the scans on the nodes.

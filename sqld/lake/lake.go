@@ -266,7 +266,7 @@ func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate
 	e.push(ctx, plans, r)
 	inOrder := joinsOnText(plans) && e.orderJoins(ctx, a.conn, query(), r.tables)
 	if a.prefix.End > 0 {
-		a.plan = describe(r.tables, a.planner, inOrder)
+		a.plan = describe(r.tables, a.joinNotes(plans), inOrder)
 	}
 
 	a.statement, err = a.conn.Prepare(a.rewrite.edited.String())

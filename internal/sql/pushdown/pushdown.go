@@ -1,7 +1,7 @@
 // Package pushdown plans statements with joins, subqueries and views for the node's engine, which scans one table and joins small
 // sides to it. Planner.Whole turns a statement into one such query. If the engine lacks a part, Planner.Run still moves the parts
 // that reduce many rows from DuckDB to the nodes: groups, DISTINCT, top-N, and the joins below them. It rewrites each SELECT by
-// itself, wherever it stands:
+// itself, at any nesting level:
 //
 //	SELECT sqrt(sum(l.qty)) FROM lines l JOIN parts p ON p.id = l.part WHERE l.day > $1 GROUP BY p.brand
 //
@@ -82,6 +82,7 @@ type Planner struct {
 	Now        time.Time // zero: Database.Now
 	DryRun     bool      // fragments return no rows, for EXPLAIN
 	SchemaOnly bool      // no query returns rows
+	Alone      bool      // there is no DuckDB, so a join runs in the engine even if DuckDB would be faster
 
 	Fragments []*Fragment // the relations that the edited texts read
 	Notes     []string    // for EXPLAIN: why DuckDB does a join

@@ -25,8 +25,8 @@ const (
 // sideLimit returns the number of rows that a side of l may have. If the root has few rows after its filter, DuckDB does better,
 // by pruning the side with the root's keys. It fails if row counts show that a side is too large.
 func (p *Planner) sideLimit(ctx context.Context, l *lowering) (int64, error) {
-	if p.SchemaOnly {
-		return 0, nil
+	if p.SchemaOnly || p.Alone {
+		return maxSideRows, nil
 	}
 	most := min(max(l.root.table.Info.Rows, tinySideRows), maxSideRows)
 	if err := l.checkSizes(most); err != nil || !slices.ContainsFunc(l.sides, func(s *side) bool { return s.r.rows() > tinySideRows }) {
@@ -47,21 +47,32 @@ func (p *Planner) sideLimit(ctx context.Context, l *lowering) (int64, error) {
 	return most, l.checkSizes(most)
 }
 
-// checkSizes fails if a side has no filter and too many rows, or if it is a semi join to a table that is larger than the root.
+// checkSizes fails if a side is too large and has no filter, or if its table is larger than the root.
 func (l *lowering) checkSizes(most int64) error {
 	const bytesPerValue = 8
 	for _, s := range l.sides {
 		rows := s.r.rows()
-		isLarge := rows > most || rows*int64(len(s.outputs))*bytesPerValue > maxSideBytes
-		if isLarge && !s.r.summarizes() && (!s.r.isFiltered() || rows > l.root.table.Info.Rows) {
-			return errTooLarge(s)
+		switch isWide := rows*int64(len(s.outputs))*bytesPerValue > maxSideBytes; {
+		case s.r.summarizes() || s.r.isFiltered() && rows <= l.root.table.Info.Rows:
+		case rows > most:
+			return errTooManyRows(s, most)
+		case isWide:
+			return errTooWide(s)
 		}
 	}
 	return nil
 }
 
-func errTooLarge(s *side) error {
-	return fmt.Errorf("%s is too large to be sent to all nodes", s.r.tables()[0].Info.Name)
+func errTooManyRows(s *side, most int64) error {
+	name := s.r.tables()[0].Info.Name
+	if most < maxSideRows {
+		return fmt.Errorf("%s has too many rows compared with the rows that are joined to it", name)
+	}
+	return fmt.Errorf("%s has more than %d rows, the limit of a small side", name, maxSideRows)
+}
+
+func errTooWide(s *side) error {
+	return fmt.Errorf("%s has more than %d MiB, the limit of a small side", s.r.tables()[0].Info.Name, maxSideBytes>>20)
 }
 
 // isFiltered reports whether r has a condition other than the equalities of its joins.
@@ -96,10 +107,12 @@ func (p *Planner) readSide(ctx context.Context, q *expr.Query, s *side, most int
 
 	rows, err := p.readAll(ctx, query)
 	switch {
-	case errors.Is(err, errTooManyBytes) || err == nil && rows.NumRows() > most:
-		return nil, errTooLarge(s)
+	case errors.Is(err, errTooManyBytes):
+		return nil, errTooWide(s)
 	case err != nil:
 		return nil, err
+	case rows.NumRows() > most:
+		return nil, errTooManyRows(s, most)
 	}
 	stream, err := wire.EncodeBatch(rows)
 	if q.Joins == nil {

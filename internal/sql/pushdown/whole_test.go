@@ -39,7 +39,7 @@ func TestWhole(t *testing.T) {
 		"SELECT a.v FROM lines l, parts a, parts b WHERE l.k = a.k AND a.v = b.k":        "SELECT a.v[k] FROM lines WHERE (k) IN a",
 		"SELECT n FROM (SELECT k, count(*) n FROM lines GROUP BY k) WHERE n > 1 LIMIT 3": "SELECT count(*) FROM lines GROUP BY k HAVING count(*) > 1 LIMIT 3",
 		"WITH l AS (SELECT v + 1 AS w FROM lines WHERE k > 0) SELECT max(w) FROM l":      "SELECT max(v + 1) FROM lines WHERE k > 0",
-		"SELECT count(*) FROM lines JOIN orders USING (k)":                               "orders is too large to be sent to all nodes",
+		"SELECT count(*) FROM lines JOIN orders USING (k)":                               "orders has more than 300000 rows, the limit of a small side",
 		"SELECT count(*) FROM lines, parts":                                              errShape.Error(),
 		"SELECT k, sum(v) OVER () FROM lines":                                            ErrNeedsDuckDB.Error(),
 	} {
