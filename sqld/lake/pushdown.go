@@ -17,6 +17,13 @@ import (
 // errPushdown means that DuckDB does not accept the statement over its fragments, and must plan it as written.
 var errPushdown = errors.New("the rewritten statement differs from the original")
 
+// A statement with fragments is planned twice, which takes some milliseconds for each table that it reads. In a statement with many
+// tables, a fragment must save the transfer of so many rows.
+const (
+	freeTables   = 8
+	rowsPerTable = 100_000
+)
+
 // pushDown runs the parts of a statement that reduce many rows on the nodes, and edits the statement and its views to read their
 // results. plans is DuckDB's plan of the statement as written, or nil if it is unavailable. It reports whether there is such a part.
 func (e *Engine) pushDown(ctx context.Context, a *Answer, plans []planNode) (bool, error) {
@@ -30,6 +37,7 @@ func (e *Engine) pushDown(ctx context.Context, a *Answer, plans []planNode) (boo
 	written := a.rewrite.edited.String()
 	a.rewrite.text.Parameters = r.parameters
 	a.planner = &pushdown.Planner{Scan: e.start, Database: a.conn, TimeZone: r.zone, Now: r.now, DryRun: a.prefix.End > 0 && !a.prefix.Analyze}
+	a.planner.MinRows = int64(len(r.tables)-freeTables) * rowsPerTable
 	a.planner.Run(ctx, a.rewrite.text, views)
 	if len(a.planner.Fragments) == 0 {
 		return false, nil

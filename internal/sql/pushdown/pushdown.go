@@ -82,6 +82,7 @@ type Planner struct {
 	Now        time.Time // zero: Database.Now
 	DryRun     bool      // fragments return no rows, for EXPLAIN
 	SchemaOnly bool      // no query returns rows
+	MinRows    int64     // Run leaves a SELECT alone whose largest table has fewer rows
 	Alone      bool      // there is no DuckDB, so a join runs in the engine even if DuckDB would be faster
 
 	Fragments []*Fragment // the relations that the edited texts read

@@ -51,7 +51,7 @@ func (p *Planner) push(ctx context.Context, b *block) {
 		return
 	}
 	x.pushed, x.rest = p.filter(x.r, x.scope, b)
-	if !x.plan() || !x.isComplete() || !x.r.isWorthwhile() {
+	if !x.plan() || !x.isComplete() || !x.r.isWorthwhile() || x.r.rows() < p.MinRows {
 		return
 	}
 
