@@ -207,6 +207,15 @@ func (e *Expr) IsInteger() bool {
 // IsAggregate reports whether op is an aggregate.
 func (op Op) IsAggregate() bool { return Aggregates[op] > 0 }
 
+// Contains reports whether f is true for e or one of its descendants. e may be nil.
+func Contains(e *Expr, f func(*Expr) bool) (found bool) {
+	Walk(e, func(e *Expr) bool {
+		found = found || f(e)
+		return !found
+	})
+	return found
+}
+
 // Walk calls f for e and its descendants in preorder. If f returns false, Walk skips the children of that node. e may be nil.
 func Walk(e *Expr, f func(*Expr) bool) {
 	if e == nil || !f(e) {

@@ -135,15 +135,6 @@ func (c *condition) search(e *planExpr) *expr.Expr {
 	return expr.New(expr.Like, column, expr.Str(strings.ReplaceAll(text, `\`, "_"))) // a wildcard also matches itself, so nothing needs an escape
 }
 
-// has reports whether f is true for a part of a condition.
-func has(e *expr.Expr, f func(*expr.Expr) bool) (found bool) {
-	expr.Walk(e, func(e *expr.Expr) bool {
-		found = found || f(e)
-		return !found
-	})
-	return found
-}
-
 func comparesColumns(e *expr.Expr) bool {
 	return len(e.Args) == 2 && e.Args[0].Op == expr.Column && e.Args[1].Op == expr.Column
 }

@@ -213,9 +213,9 @@ func (e *Engine) restrict(ctx context.Context, t *table, conditions []*expr.Expr
 	var counted, searched []*expr.Expr
 	for _, c := range conditions {
 		switch isLarge := t.info.Rows > mostSearched; {
-		case isLarge && has(c, comparesColumns): // it cannot prune
+		case isLarge && expr.Contains(c, comparesColumns): // it cannot prune
 			t.more = append(t.more, c)
-		case isLarge && has(c, func(e *expr.Expr) bool { return e.Op == expr.Like }):
+		case isLarge && expr.Contains(c, func(e *expr.Expr) bool { return e.Op == expr.Like }):
 			searched = append(searched, c)
 		default:
 			counted = append(counted, c)

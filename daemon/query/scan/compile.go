@@ -61,12 +61,7 @@ func (c *compiler) compile(q *expr.Query) error {
 }
 
 func hasAggregate(e *expr.Expr) bool {
-	found := false
-	expr.Walk(e, func(e *expr.Expr) bool {
-		found = found || e.Op.IsAggregate()
-		return !found
-	})
-	return found
+	return expr.Contains(e, func(e *expr.Expr) bool { return e.Op.IsAggregate() })
 }
 
 // input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query stage s.

@@ -53,7 +53,7 @@ func (x *split) findAggregates() (unknown []span, ok bool) {
 
 			value := x.scope.resolve(t.parts.Expr(at.start, at.end), nil)
 			ok = ok && !t.Original.IsSymbol(i-1, ".") && !t.Original.Is(at.end, "export_state")
-			if contains(value, isAggregate) {
+			if expr.Contains(value, isAggregate) {
 				x.calls = append(x.calls, call{span: at, value: value})
 				return at.end
 			}
@@ -165,7 +165,7 @@ func (x *split) keys(unknown []span) (keys []span, isSimple bool, mixed []span) 
 		switch {
 		case slices.ContainsFunc(x.calls, func(c call) bool { return c.within(it.span) }) || slices.ContainsFunc(unknown, func(c span) bool { return c.within(it.span) }):
 			mixed = append(mixed, it.span)
-		case it.value == nil || contains(it.value, isColumn) || x.groupBy.isEmpty():
+		case it.value == nil || expr.Contains(it.value, isColumn) || x.groupBy.isEmpty():
 			keys = append(keys, it.span)
 		}
 	}
@@ -183,7 +183,7 @@ func (x *split) sortsBy(keys []*expr.Expr) bool {
 func (x *split) resolveKeys(keys []span) (known []*expr.Expr, unknown []span) {
 	for _, key := range keys {
 		value := x.scope.groupKey(x.block, key)
-		if columns := x.columnsOf([]span{x.expand(key)}); value != nil && len(columns) <= 1 && !contains(value, isAggregate) {
+		if columns := x.columnsOf([]span{x.expand(key)}); value != nil && len(columns) <= 1 && !expr.Contains(value, isAggregate) {
 			known = append(known, value)
 		} else {
 			unknown = append(unknown, x.expand(key))

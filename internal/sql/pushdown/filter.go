@@ -26,7 +26,7 @@ func (p *Planner) filter(r *relation, s *scope, b *block) (pushed, rest []span) 
 
 // condition is like resolve, but returns nil if e has an aggregate.
 func (s *scope) condition(e *expr.Expr, items []item) *expr.Expr {
-	if resolved := s.resolve(e, items); !contains(resolved, isAggregate) {
+	if resolved := s.resolve(e, items); !expr.Contains(resolved, isAggregate) {
 		return resolved
 	}
 	return nil

@@ -219,7 +219,7 @@ func (r *relation) attach(side *input, kind joinKind, conditions []*expr.Expr) b
 
 // only reports whether all columns of e belong to the inputs.
 func only(e *expr.Expr, inputs []*input) bool {
-	return !contains(e, func(e *expr.Expr) bool { return isColumn(e) && inputOf(e, inputs) == nil })
+	return !expr.Contains(e, func(e *expr.Expr) bool { return isColumn(e) && inputOf(e, inputs) == nil })
 }
 
 func inputOf(column *expr.Expr, inputs []*input) *input {

@@ -239,7 +239,7 @@ func (l *lowering) query(outputs []expr.Item, ordered bool) *expr.Query {
 	if ordered || l.limit != nil || l.offset > 0 {
 		q.OrderBy = mapOrder(slices.DeleteFunc(slices.Clone(l.orderBy), func(o expr.Order) bool { return isConstant(o.Expr) }), output)
 	}
-	if l.grouped && len(q.GroupBy) == 0 && q.Having == nil && !slices.ContainsFunc(outputs, func(o expr.Item) bool { return contains(o.Expr, isAggregate) }) {
+	if l.grouped && len(q.GroupBy) == 0 && q.Having == nil && !slices.ContainsFunc(outputs, func(o expr.Item) bool { return expr.Contains(o.Expr, isAggregate) }) {
 		q.Having = expr.Lit(expr.Bool, "true") // makes it one group
 	}
 	return q
@@ -260,11 +260,11 @@ func (l *lowering) local() (conditions []*expr.Expr) {
 	}
 	written := and(conditions)
 	isFiltered := func(e *expr.Expr) bool {
-		return isColumn(e) && contains(written, func(o *expr.Expr) bool { return isColumn(o) && o.Name == e.Name })
+		return isColumn(e) && expr.Contains(written, func(o *expr.Expr) bool { return isColumn(o) && o.Name == e.Name })
 	}
 	for _, c := range l.root.table.Implied {
 		isRange := len(c.Args) == 2 && c.Op != expr.Like && c.Op != expr.Call && c.Op != expr.Or && c.Args[1].Op == expr.Literal
-		if isRange && indexOf(conditions, c) < 0 || !contains(c, isFiltered) {
+		if isRange && indexOf(conditions, c) < 0 || !expr.Contains(c, isFiltered) {
 			conditions = append(conditions, c)
 		}
 	}
@@ -283,7 +283,7 @@ func (l *lowering) translate(e *expr.Expr) *expr.Expr {
 		switch {
 		case s.source != nil && isColumn(e) && e.Table == s.id:
 			return s.lookup(s.source.output(e))
-		case s.source == nil && contains(e, isColumn) && !contains(e, isAggregate) && only(e, s.r.inputs):
+		case s.source == nil && expr.Contains(e, isColumn) && !expr.Contains(e, isAggregate) && only(e, s.r.inputs):
 			return s.lookup(e)
 		}
 	}

@@ -169,21 +169,14 @@ func mapArgs(e *expr.Expr, f func(*expr.Expr) *expr.Expr) *expr.Expr {
 	return &c
 }
 
-// contains reports whether f is true for e or a part of it.
-func contains(e *expr.Expr, f func(*expr.Expr) bool) (found bool) {
-	expr.Walk(e, func(e *expr.Expr) bool {
-		found = found || f(e)
-		return !found
-	})
-	return found
-}
-
 func isColumn(e *expr.Expr) bool { return e.Op == expr.Column }
 
 func isAggregate(e *expr.Expr) bool { return e.Op.IsAggregate() }
 
 // isConstant reports whether e is the same for all rows and groups.
-func isConstant(e *expr.Expr) bool { return !contains(e, isColumn) && !contains(e, isAggregate) }
+func isConstant(e *expr.Expr) bool {
+	return !expr.Contains(e, isColumn) && !expr.Contains(e, isAggregate)
+}
 
 // and returns the conjunction of conditions, or nil if there is none.
 func and(conditions []*expr.Expr) *expr.Expr {

@@ -99,7 +99,7 @@ func typed(e *expr.Expr) *expr.Expr {
 
 // summarize adds a block's groups, order and limit to r, and reports whether the engine can compute them.
 func (s *scope) summarize(r *relation, b *block, columns []column) bool {
-	hasAggregate := slices.ContainsFunc(columns, func(c column) bool { return contains(c.value, isAggregate) })
+	hasAggregate := slices.ContainsFunc(columns, func(c column) bool { return expr.Contains(c.value, isAggregate) })
 	keys, isSimple := b.groupKeys()
 	selected := s.read
 	s.read = nil
@@ -145,7 +145,7 @@ func (b *block) groupKeys() (keys []span, isSimple bool) {
 		isSimple = true
 		for _, it := range b.items {
 			isSimple = isSimple && it.value != nil
-			if it.value != nil && !contains(it.value, isAggregate) && contains(it.value, isColumn) {
+			if it.value != nil && !expr.Contains(it.value, isAggregate) && expr.Contains(it.value, isColumn) {
 				keys = append(keys, it.span)
 			}
 		}
@@ -255,7 +255,7 @@ func (s *scope) addTail(r *relation, b *block) bool {
 
 	for i, o := range tail.OrderBy {
 		tail.OrderBy[i].Expr = s.orderKey(b, o.Expr)
-		if key := tail.OrderBy[i].Expr; key == nil || (!r.grouped || b.distinct && b.groupBy.isEmpty()) && contains(key, isAggregate) || s.p.mustBind(key) {
+		if key := tail.OrderBy[i].Expr; key == nil || (!r.grouped || b.distinct && b.groupBy.isEmpty()) && expr.Contains(key, isAggregate) || s.p.mustBind(key) {
 			return false
 		}
 	}
