@@ -42,8 +42,8 @@ type locations struct {
 	load map[string]int64 // bytes assigned so far, by node
 }
 
-// minRemoteBytes is how much this node scans before it asks other nodes for segments of which it has a copy. That takes about as
-// long as a round trip.
+// minRemoteBytes is the number of bytes that this node scans locally before it assigns replicated segments to other nodes. Scanning
+// them takes about as long as a round trip.
 const minRemoteBytes = 1 << 20
 
 // Place returns the node that should scan a segment; "" is this node.

@@ -17,8 +17,8 @@ import (
 // errPushdown means that DuckDB does not accept the statement over its fragments, and must plan it as written.
 var errPushdown = errors.New("the rewritten statement differs from the original")
 
-// A statement with fragments is planned twice, which takes some milliseconds for each table that it reads. In a statement with many
-// tables, a fragment must save the transfer of so many rows.
+// A statement with fragments is planned twice, which takes some milliseconds for each table that it reads. So the largest table of a
+// fragment needs rowsPerTable rows for each table reference beyond freeTables.
 const (
 	freeTables   = 8
 	rowsPerTable = 100_000

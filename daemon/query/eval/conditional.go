@@ -180,8 +180,8 @@ func Choice(n Node) (condition, x, y Node) {
 	return nil, nil, nil
 }
 
-// ConstantBranches returns the conditions of a CASE whose results are all constants. values has the result of ELSE, and then that of
-// each condition. It is nil for other expressions.
+// ConstantBranches returns the conditions of a CASE whose results are all constants. values has the ELSE result, followed by the THEN
+// results. It is nil for other expressions.
 func ConstantBranches(n Node) (conditions []Node, values *Vec) {
 	var results []Node
 	for branch, ok := n.(*ifNode); ok && isConst(branch.x); branch, ok = n.(*ifNode) {

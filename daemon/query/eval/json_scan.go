@@ -10,7 +10,7 @@ import (
 // A JSON document is validated and searched in one pass, without building a tree. Like DuckDB, the grammar extends RFC 8259 by
 // trailing commas, NaN and Infinity, and rejects unpaired surrogates.
 //
-// Each function reads from an offset, and returns the offset after what it has read.
+// Each function takes a start offset, and returns the end offset of the scanned token or value.
 
 // malformed is the offset after an error. It is beyond any text, so all further reads fail too.
 const malformed = math.MaxInt / 2

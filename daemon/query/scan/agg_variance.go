@@ -9,7 +9,7 @@ import (
 )
 
 // variance is the variance or standard deviation of a sample or population. Rows are added by Welford's method, and states are
-// merged by that of Chan, Golub and LeVeque. Unlike sums of squares, both are accurate for large means.
+// merged by the parallel algorithm of Chan, Golub and LeVeque. Unlike sums of squares, both are accurate for large means.
 type variance struct {
 	op      expr.Op
 	moments []moments // by group

@@ -364,7 +364,7 @@ func (f *partitionWriter) awaitOldest() {
 	p.written = t.after
 }
 
-// learn keeps a finished segment's encoding choices, unless it has those of a segment of similar size. With many small partitions,
+// learn saves a finished segment's encoding choices, unless the saved choices come from a segment of similar size. With many small partitions,
 // choosing encodings for each would take as long as writing them.
 func (f *partitionWriter) learn(s *openSegment) {
 	if f.outgrowsChoices(s.rows.Rows()) {

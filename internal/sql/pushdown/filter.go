@@ -6,7 +6,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// filter adds to r the conjuncts of a block's WHERE that the engine can compute. It returns their spans, and those of the rest.
+// filter adds to r the conjuncts of a block's WHERE that the engine can compute. It returns the pushed and the residual conjuncts.
 func (p *Planner) filter(r *relation, s *scope, b *block) (pushed, rest []span) {
 	for _, part := range b.text.conjuncts(b.where) {
 		s.scalars = nil

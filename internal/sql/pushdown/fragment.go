@@ -24,8 +24,8 @@ import (
 type Fragment struct {
 	Name   string
 	Schema *arrow.Schema
-	Rows   int64    // at least so many
-	Plan   []string // for EXPLAIN: the query, and those of its small sides
+	Rows   int64    // a lower bound
+	Plan   []string // for EXPLAIN: the fragment's query and its small sides
 
 	first []arrow.RecordBatch // all rows, unless again is set
 	again batches             // runs the query again

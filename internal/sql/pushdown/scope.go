@@ -56,7 +56,7 @@ func (c *column) hasQualifier(qualifier []string) bool {
 	return false
 }
 
-// resolve returns a parsed expression over the inputs, or nil. A name that is no column may be the alias of one of the items.
+// resolve returns a parsed expression over the inputs, or nil. A name that is not a column may be the alias of one of the items.
 func (s *scope) resolve(e *expr.Expr, items []item) *expr.Expr {
 	if e != nil && e.Op == expr.Column {
 		return s.resolveName(s.text.parts.Path(e), items)
@@ -72,7 +72,7 @@ func (s *scope) resolve(e *expr.Expr, items []item) *expr.Expr {
 }
 
 func (s *scope) resolveName(path []string, items []item) *expr.Expr {
-	if c, exists := s.find(path); c != nil && (s.p.whole == nil || isVariable(c.value)) { // a column is no constant argument
+	if c, exists := s.find(path); c != nil && (s.p.whole == nil || isVariable(c.value)) { // a constant column is not a valid constant argument
 		s.read = append(s.read, c)
 		return s.repeat(c.value)
 	} else if exists || len(path) == 1 && s.hasTable(path[0]) {

@@ -19,7 +19,7 @@ const (
 	maxSideRows        = 300_000
 	maxSideBytes       = 6 << 20 // of all sides together
 	sideRowsPerRootRow = 3
-	tinySideRows       = 16_384 // a side with so few rows is sent even if the root has fewer
+	tinySideRows       = 16_384 // a side up to this size is sent regardless of the root's row count
 )
 
 // sideLimit returns the number of rows that a side of l may have. If the root has few rows after its filter, DuckDB does better,

@@ -125,7 +125,7 @@ func (s *scope) summarize(r *relation, b *block, columns []column) bool {
 	if slices.ContainsFunc(r.groupBy, s.p.mustBind) || !s.addHaving(r, b) || !s.addTail(r, b) {
 		return false
 	}
-	isKey := func(c *column) bool { return slices.Contains(keyColumns, c) } // merged subqueries would hide that a column is none
+	isKey := func(c *column) bool { return slices.Contains(keyColumns, c) } // inlining would hide a column that is missing from GROUP BY
 	return (!r.grouped || b.distinct || all(s.read, isKey)) && (!r.isPlain() || b.tail.isEmpty() || b == s.p.whole)
 }
 
