@@ -3,6 +3,7 @@ package codec
 import (
 	"fmt"
 	"math/bits"
+	"slices"
 	"sync"
 	"unsafe"
 
@@ -152,7 +153,18 @@ func (v *sparseView) bounds() (lo, hi int64) {
 
 func (v *sparseView) within(masks []kern.Mask, lo, hi int64) { decodedWithin(v, masks, lo, hi) }
 
-func (v *sparseView) in(masks []kern.Mask, set []uint64) { decodedIn(v, masks, set) }
+// in tests only the exceptions.
+func (v *sparseView) in(masks []kern.Mask, set []uint64) {
+	passed := slices.Repeat([]kern.Mask{everyValue}, vectors(v.rest.Len()))
+	v.rest.In(passed, set)
+	top := set[v.top>>6]>>(v.top&63)&1 == 1
+	for k := range masks {
+		if masks[k].Any() {
+			m := v.deposit(passed, k, top)
+			masks[k].And(&m)
+		}
+	}
+}
 
 func (v *sparseView) vector(dst *[kern.Vector]int64, k int) { v.spread(dst, k, v.top, v.rest.v.vector) }
 
