@@ -141,7 +141,7 @@ var Functions = map[string]Arity{
 
 	"lower": {1, 1}, "upper": {1, 1}, "length": {1, 1}, "substr": {2, 3}, "left": {2, 2}, "split_part": {3, 3},
 	"contains": {2, 2}, "starts_with": {2, 2}, "ends_with": {2, 2}, "regexp_matches": {2, 2}, "regexp_extract": {2, 3},
-	"concat": {1, MaxBranches}, "replace": {3, 3}, "trim": {1, 2}, "ltrim": {1, 2}, "rtrim": {1, 2},
+	"concat": {1, MaxBranches}, "regexp_replace": {3, 3}, "replace": {3, 3}, "trim": {1, 2}, "ltrim": {1, 2}, "rtrim": {1, 2},
 	"has_token": {2, 2}, // whether a text contains a word, given as a string literal
 
 	"abs": {1, 1}, "round": {1, 2}, "floor": {1, 1}, "ceil": {1, 1},

@@ -369,6 +369,7 @@ func (g *edgeAsker) textFunction(x string) string {
 		fmt.Sprintf("%s(%s%s)", g.pick("trim", "ltrim", "RTRIM"), x, g.pick("", ", "+part)), fmt.Sprintf("replace(%s, %s, %s)", x, part, g.pick("''", "'ßx'")),
 		fmt.Sprintf("(%s %s %s)", x, g.pick("~", "!~"), pattern), fmt.Sprintf("substring(%s FROM %s%s)", x, n, g.pick("", " FOR 2")),
 		fmt.Sprintf("regexp_matches(%s, %s)", x, pattern), fmt.Sprintf("regexp_extract(%s, %s%s)", x, pattern, g.pick("", ", 1", ", 2")),
+		fmt.Sprintf("regexp_replace(%s, %s, %s)", x, pattern, g.quoted(g.pick("", `\1`, `<\0ß\2>`, `\\1$1`, `\x`, `a\`))),
 	)
 }
 

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"math"
 	mathbits "math/bits"
-	"regexp"
-	"regexp/syntax"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -35,6 +33,10 @@ func (b *Binder) textFunction(e *expr.Expr) (Node, error) {
 		})
 	case "regexp_matches":
 		return b.regexpMatches(e, x)
+	case "regexp_extract":
+		return b.regexpExtract(e, x)
+	case "regexp_replace":
+		return b.regexpReplace(e, x)
 	case "replace":
 		return b.replace(e, x)
 	}
@@ -55,7 +57,7 @@ func textFunctions(name string) stringMap {
 	}
 	return map[string]stringMap{
 		"lower": plain(strings.ToLower), "upper": plain(toUpper),
-		"substr": (*Binder).substr, "left": (*Binder).left, "split_part": (*Binder).splitPart, "regexp_extract": (*Binder).regexpExtract,
+		"substr": (*Binder).substr, "left": (*Binder).left, "split_part": (*Binder).splitPart,
 		"trim": trimming(strings.TrimFunc), "ltrim": trimming(strings.TrimLeftFunc), "rtrim": trimming(strings.TrimRightFunc),
 	}[name]
 }
@@ -150,81 +152,19 @@ func (b *Binder) search(e *expr.Expr) (Node, error) {
 	return b.fold(n)
 }
 
-// maxRegexp limits the bytes of a regular expression, and its terms after repetitions are expanded. Compiling and matching take
-// time in proportion, and cannot be interrupted.
-const maxRegexp = 200
-
-// unlikeRE2 matches the constructs in which Go differs from DuckDB's version of RE2: \B within a character, Unicode classes and
-// names of groups. It also matches flags before non-ASCII characters, because case folding of large ranges is slow.
-var unlikeRE2 = regexp.MustCompile(`\\[BpP]|\(\?<|\(\?[a-zA-Z](?s:.*)(\\x\{|[^[:ascii:]])`)
-
-// regexpArgument compiles the second argument of a call.
-func (b *Binder) regexpArgument(e *expr.Expr) (*regexp.Regexp, error) {
-	pattern, err := b.textArgument(e, 1)
-	if err != nil {
-		return nil, err
-	}
-	if len(pattern) > maxRegexp || unlikeRE2.MatchString(pattern) {
-		return nil, unsupported(e, "does not support this pattern")
-	}
-
-	parsed, err := syntax.Parse(pattern, syntax.Perl)
-	switch {
-	case err != nil:
-		return nil, unsupported(e, "does not support this pattern: %v", err)
-	case termsOf(parsed) > maxRegexp:
-		return nil, unsupported(e, "does not support so many repetitions in a pattern")
-	}
-	return regexp.Compile(pattern)
-}
-
-// termsOf returns the size of a regular expression after its repetitions are expanded.
-func termsOf(re *syntax.Regexp) int {
-	terms := 1
-	if re.Op == syntax.OpLiteral {
-		terms = len(re.Rune)
-	}
-	for _, sub := range re.Sub {
-		terms += termsOf(sub) * max(1, re.Min, re.Max)
-	}
-	return terms
-}
-
-func (b *Binder) regexpMatches(e *expr.Expr, x Node) (Node, error) {
-	re, err := b.regexpArgument(e)
-	if err != nil {
-		return nil, err
-	}
-	return b.infallible(x, boolean, func(x, out *Vec) {
-		out.Bools = Fill(len(x.Strs), func(i int) bool { return !x.Null(i) && re.MatchString(x.Strs[i]) })
-	})
-}
-
-func (b *Binder) regexpExtract(e *expr.Expr) (func(string) string, error) {
-	re, err := b.regexpArgument(e)
-	if err != nil || len(e.Args) == 2 {
-		return re.FindString, err
-	}
-
-	const lastGroup = 9 // of DuckDB
-	group, err := b.intArgument(e, 2, integer, 0, int64(min(re.NumSubexp(), lastGroup)))
-	return func(s string) string {
-		if groups := re.FindStringSubmatch(s); groups != nil {
-			return groups[group]
-		}
-		return ""
-	}, err
-}
-
 // characterCount returns the number of code points in valid UTF-8: its bytes, less the continuation bytes 10xxxxxx.
 func characterCount(s string) int64 {
+	continuations := func(word uint64) int { return mathbits.OnesCount64(word &^ (word << 1) & 0x8080808080808080) }
+	wordAt := func(at int) uint64 { return binary.LittleEndian.Uint64([]byte(s[at : at+8])) }
+	if len(s) < 8 {
+		return int64(utf8.RuneCountInString(s))
+	}
+
 	n := len(s)
-	for ; len(s) >= 8; s = s[8:] {
-		word := binary.LittleEndian.Uint64([]byte(s[:8]))
-		n -= mathbits.OnesCount64(word &^ (word << 1) & 0x8080808080808080)
+	at := 0
+	for ; at+8 < len(s); at += 8 {
+		n -= continuations(wordAt(at))
 	}
-	for i := range len(s) {
-		n -= int(s[i] &^ (s[i] << 1) >> 7)
-	}
-	return int64(n)
+	overlap := at + 8 - len(s)
+	return int64(n - continuations(wordAt(len(s)-8)>>(8*overlap&63)))
 }
