@@ -66,7 +66,7 @@ func (g *ColumnBuilder) AppendText(s string) {
 		g.V.Bools = append(g.V.Bools, 0)
 	}
 	g.valid.Set(at)
-	g.V.Strs = append(g.V.Strs, s)
+	g.V.Strs = append(Grow(g.V.Strs, 1), s)
 	g.Bytes += 16
 }
 

@@ -2,6 +2,7 @@ package eval
 
 import (
 	mathbits "math/bits"
+	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -46,17 +47,17 @@ func maskRowsOneByOne(masks []kern.Mask, n int) []int32 {
 const fewRows = 256
 
 // ReadInts decodes the given rows of an encoded integer column, or all rows if rows is nil.
-func ReadInts(x *codec.Ints, rows []int32) []int64 { return readInts(x, rows, nil) }
+func ReadInts(x *codec.Ints, rows []int32) []int64 { return ReadIntsInto(x, rows, nil) }
 
-// readInts is ReadInts into memory from an arena, which may be nil.
-func readInts(x *codec.Ints, rows []int32, mem *Arena) []int64 {
+// ReadIntsInto is ReadInts into memory from an arena, which may be nil.
+func ReadIntsInto(x *codec.Ints, rows []int32, mem *Arena) []int64 {
 	if rows != nil {
-		out := allocate[int64](mem, len(rows))
+		out := Allocate[int64](mem, len(rows))
 		x.Gather(out, rows)
 		return out
 	}
 
-	all := allocate[int64](mem, kern.MasksFor(x.Len())*kern.Vector)
+	all := Allocate[int64](mem, kern.MasksFor(x.Len())*kern.Vector)
 	for k := range kern.MasksFor(x.Len()) {
 		x.ReadVector((*[kern.Vector]int64)(all[k*kern.Vector:]), k)
 	}
@@ -67,18 +68,18 @@ func readInts(x *codec.Ints, rows []int32, mem *Arena) []int64 {
 func readFloats(c *Column, rows []int32) []float64 {
 	x := c.Enc.Floats()
 	if rows != nil && len(rows)*kern.Vector < x.Len() { // fewer than one row per vector
-		out := allocate[float64](c.Mem, len(rows))
+		out := Allocate[float64](c.Mem, len(rows))
 		x.Gather(out, rows)
 		return out
 	}
 
-	all := allocate[float64](c.Mem, kern.MasksFor(x.Len())*kern.Vector)
+	all := Allocate[float64](c.Mem, kern.MasksFor(x.Len())*kern.Vector)
 	x.Read(all)
 	if rows == nil {
 		return all[:x.Len()]
 	}
 
-	out := allocate[float64](c.Mem, len(rows))
+	out := Allocate[float64](c.Mem, len(rows))
 	for i, r := range rows {
 		out[i] = all[r]
 	}
@@ -86,12 +87,12 @@ func readFloats(c *Column, rows []int32) []float64 {
 	return out
 }
 
-// allocate returns memory for n values, from the arena if there is one and they are many.
-func allocate[T int64 | float64](mem *Arena, n int) []T {
+// Allocate returns memory for n values, from the arena if there is one and they are many. It may not be zeroed.
+func Allocate[T int32 | int64 | float64](mem *Arena, n int) []T {
 	if mem == nil || n <= fewRows {
 		return make([]T, n)
 	}
-	return arrow.GetData[T](mem.Allocate(8 * n))
+	return arrow.GetData[T](mem.Allocate(n * int(unsafe.Sizeof(T(0)))))
 }
 
 // vecOfColumn decodes the given rows of a stored column, or all rows if rows is nil.
@@ -108,9 +109,9 @@ func vecOfColumn(c *Column, rows []int32) *Vec {
 	case c.Enc.Floats() != nil:
 		v.Floats = readFloats(c, rows)
 	case PhysicalOf(c.Typ) == PhysicalDec:
-		v.Small = readInts(c.Enc.Ints(), rows, c.Mem)
+		v.Small = ReadIntsInto(c.Enc.Ints(), rows, c.Mem)
 	default:
-		v.Ints = readInts(c.Enc.Ints(), rows, c.Mem)
+		v.Ints = ReadIntsInto(c.Enc.Ints(), rows, c.Mem)
 	}
 
 	return v
@@ -134,7 +135,7 @@ func readText(c *Column, rows []int32) []string {
 		return valuesOf(texts, ReadInts(codes, rows)) // without decoding the whole dictionary
 	}
 	if values, codes := DictionaryOf(c); codes != nil {
-		return Gather(values.Strs, readInts(codes, rows, c.Mem))
+		return Gather(values.Strs, ReadIntsInto(codes, rows, c.Mem))
 	}
 	return stringsOf(text.Read(rows))
 }

@@ -13,26 +13,63 @@ import (
 
 // slots is the bucket array of an open-addressing hash table with 32-bit hashes. The high bits of a hash select the slot. A slot
 // holds the remaining bits of the hash (the tag) above the key's id plus one, or 0 if it is free. Collisions thus rarely read a key.
-// At most half of the slots are used.
+// At most half of the slots are used, and at most a quarter of a table that fits the CPU cache.
 type slots struct {
 	table []uint32
 	bits  uint8 // log2 of the table size
 }
 
-const minSlots = 8
+const (
+	minSlots    = 8
+	sparseSlots = 1 << 17 // a smaller table grows when it is a quarter full
+)
 
-// lookupBatch is the number of keys that are looked up together. Each step of a lookup runs for all of them before the next step,
-// so that the processor overlaps their cache misses.
+// holdsKeys reports whether a table of the given size has room for more than n keys.
+func holdsKeys(size, n int) bool { return 4*n < size || 2*n < size && size >= sparseSlots }
+
+// lookupBatch is the number of keys that are looked up together. Each step of a lookup runs for all of them, without branches, so
+// that the processor overlaps their cache misses:
+//
+//  1. hash the keys;
+//  2. take a candidate id from the first two slots of each hash;
+//  3. compare each key with its candidate, and list the misses.
+//
+// Only the misses, which are mostly new keys, are then probed one by one.
 const lookupBatch = 256
+
+// lookup is the memory for a batch of lookups.
+type lookup struct {
+	hashes      [lookupBatch]uint32
+	differences [lookupBatch]int64 // 0 if the key equals its candidate
+	misses      [lookupBatch]uint8
+}
+
+// listMisses returns the first n keys that differ from their candidates.
+func (l *lookup) listMisses(n int) []uint8 {
+	count := uint64(0)
+	for i, difference := range l.differences[:n] {
+		l.misses[uint8(count)] = uint8(i)
+		count += Bit(difference != 0)
+	}
+	return l.misses[:count]
+}
+
+// allMisses lists n keys as misses, for an empty table.
+func (l *lookup) allMisses(n int) []uint8 {
+	for i := range n {
+		l.misses[i] = uint8(i)
+	}
+	return l.misses[:n]
+}
 
 // grow resizes the hash table for more than n keys. It reports whether it reallocated, in which case all keys must be inserted
 // again.
 func (s *slots) grow(n int) bool {
-	if 2*n < len(s.table) {
+	if holdsKeys(len(s.table), n) {
 		return false
 	}
 	size := max(minSlots, 2*len(s.table))
-	for size <= 2*n {
+	for !holdsKeys(size, n) {
 		size *= 2
 	}
 	s.table = make([]uint32, size)
@@ -70,26 +107,31 @@ func (s *slots) insertAll(hashes []uint32, first int) {
 	}
 }
 
-// load sets out to the entry in each hash's first slot. Because the loop has no branch, it also serves as a prefetch.
+// load sets out to the entry in each hash's first slot. It serves as a prefetch: the shorter a loop, the more cache misses overlap.
 //
 //go:noinline
 func (s *slots) load(out []int32, hashes []uint32) {
+	table := s.table
+	out = out[:len(hashes)]
 	for i, hash := range hashes {
-		out[i] = int32(s.table[s.home(hash)])
+		out[i] = int32(table[uint64(hash)*uint64(len(table))>>32])
 	}
 }
 
-// candidates sets out to the id of the first key with each hash's tag, or -1.
+// candidates sets out to the id of a key with each hash's tag, or to 0 if the first two slots have none.
 func (s *slots) candidates(out []int32, hashes []uint32) {
-	if s.table == nil {
-		for i := range hashes {
-			out[i] = -1
-		}
-		return
-	}
 	s.load(out, hashes)
+	table := s.table
+	mask := uint32(len(table) - 1)
+	out = out[:len(hashes)]
 	for i, hash := range hashes {
-		_, out[i] = s.probe(hash, s.home(hash))
+		both := uint64(hash) * uint64(len(table)) // the first slot above the tag
+		tag := uint32(both)
+		id := min(uint32(out[i])^tag, table[(uint32(both>>32)+1)&mask]^tag) - 1 // an equal tag cancels out
+		if id >= mask {
+			id = 0
+		}
+		out[i] = int32(id)
 	}
 }
 
@@ -135,7 +177,7 @@ func (t *IntKeys) Number(v int64) (n int32, fresh bool) {
 		if k := t.direct[at]; k != 0 {
 			return int32(k - 1), false
 		}
-		t.Keys = append(t.Keys, v)
+		t.Keys = append(Grow(t.Keys, 1), v)
 		t.direct[at] = uint32(len(t.Keys))
 		return int32(len(t.Keys) - 1), true
 	}
@@ -157,36 +199,48 @@ func (t *IntKeys) Reserve(values []int64) {
 // NumberAll sets out to each value's id in the hash table, adding new values.
 func (t *IntKeys) NumberAll(out []int32, values []int64) {
 	t.Reserve(values)
+	var l lookup
 	for batch := range slices.Chunk(values, lookupBatch) {
-		t.find(out, batch)
-		for i, v := range batch {
-			if out[i] < 0 {
-				out[i], _ = t.Number(v)
-			}
+		for _, i := range t.match(&l, out, batch) {
+			out[i], _ = t.Number(batch[i])
 		}
 		out = out[len(batch):]
 	}
 }
 
 // find sets out to the ids of a batch of values, or -1 for absent values.
-func (t *IntKeys) find(out []int32, values []int64) {
-	if t.direct != nil {
-		for i, v := range values {
-			out[i] = -1
-			if at := uint64(v) - uint64(t.base); at < uint64(len(t.direct)) {
-				out[i] = int32(t.direct[at]) - 1
-			}
+func (t *IntKeys) find(l *lookup, out []int32, values []int64) {
+	for _, i := range t.match(l, out, values) {
+		out[i] = -1
+		if t.table != nil {
+			_, out[i] = locate(&t.slots, t.Keys, values[i], l.hashes[i])
 		}
-		return
 	}
+}
 
-	var hashes [lookupBatch]uint32
-	t.candidates(out, hashInts(&hashes, values))
-	for i, v := range values {
-		if id := out[i]; id >= 0 && t.Keys[id] != v {
-			_, out[i] = locate(&t.slots, t.Keys, v, hashes[i])
+// match sets out to the ids of a batch of values, except for the misses, which it returns; see lookupBatch.
+func (t *IntKeys) match(l *lookup, out []int32, values []int64) (misses []uint8) {
+	out = out[:len(values)]
+	differences := l.differences[:len(values)]
+	switch keys := t.Keys; {
+	case t.direct != nil:
+		for i, v := range values {
+			entry := uint32(0)
+			if at := uint64(v) - uint64(t.base); at < uint64(len(t.direct)) {
+				entry = t.direct[at]
+			}
+			out[i] = int32(entry) - 1
+			differences[i] = int64(Bit(entry == 0))
+		}
+	case len(keys) == 0:
+		return l.allMisses(len(values))
+	default:
+		t.candidates(out, hashInts(&l.hashes, values))
+		for i, v := range values {
+			differences[i] = keys[out[i]] ^ v
 		}
 	}
+	return l.listMisses(len(values))
 }
 
 // makeDirect replaces the hash table with a directly indexed array if its keys and v are dense enough, and reports whether it
@@ -219,7 +273,7 @@ func (t *IntKeys) makeDirect(v int64) bool {
 
 // search is the slow path of Number: it finds or adds a value outside the directly indexed array, usually by hashing.
 func (t *IntKeys) search(v int64) (n int32, fresh bool) {
-	if n := len(t.Keys); n >= minDirectKeys && (t.direct != nil || 2*(n+1) >= len(t.table)) {
+	if n := len(t.Keys); n >= minDirectKeys && (t.direct != nil || !holdsKeys(len(t.table), n+1)) {
 		if t.makeDirect(v) {
 			return t.Number(v)
 		}
@@ -240,7 +294,7 @@ func (t *IntKeys) search(v int64) (n int32, fresh bool) {
 		return id, false
 	}
 	t.insert(hash, slot, len(t.Keys))
-	t.Keys = append(t.Keys, v)
+	t.Keys = append(Grow(t.Keys, 1), v)
 	return int32(len(t.Keys) - 1), true
 }
 
@@ -250,11 +304,16 @@ func (t *IntKeys) rehash() {
 	for from := 0; from < len(t.Keys); from += lookupBatch {
 		t.insertAll(hashInts(&hashes, t.Keys[from:min(len(t.Keys), from+lookupBatch)]), from)
 	}
-	t.Keys = slices.Grow(t.Keys, min(maxSpareKeys, len(t.table)/2-len(t.Keys)))
 }
 
-// maxSpareKeys limits the keys that are allocated ahead when a hash table grows, which saves copying them repeatedly.
-const maxSpareKeys = 1 << 18
+// Grow is slices.Grow for the columns of a hash table. They grow by half, because the quarter that append adds would copy each
+// element four times.
+func Grow[T any](s []T, n int) []T {
+	if n > cap(s)-len(s) {
+		return append(make([]T, 0, len(s)+max(n, len(s)/2, 8)), s...)
+	}
+	return s
+}
 
 // Bytes returns the hash table's memory use.
 func (t *IntKeys) Bytes() int64 {
@@ -274,58 +333,81 @@ type TextKeys struct {
 const keyChunkBytes = 64 << 10
 
 // Number returns v's id in the hash table, adding v if it is new, and reports whether it was.
-func (t *TextKeys) Number(v string) (n int32, fresh bool) {
+func (t *TextKeys) Number(v string) (n int32, fresh bool) { return t.number(v, hashText(v)) }
+
+func (t *TextKeys) number(v string, hash uint32) (n int32, fresh bool) {
 	if t.grow(len(t.Keys) + 1) {
 		for from := 0; from < len(t.hashes); from += lookupBatch {
 			t.insertAll(t.hashes[from:min(len(t.hashes), from+lookupBatch)], from)
 		}
 	}
 
-	hash := hashText(v)
 	slot, id := locate(&t.slots, t.Keys, v, hash)
 	if id >= 0 {
 		return id, false
 	}
 	t.insert(hash, slot, len(t.Keys))
-	t.Keys = append(t.Keys, t.store(v))
-	t.hashes = append(t.hashes, hash)
+	t.Keys = append(Grow(t.Keys, 1), t.store(v))
+	t.hashes = append(Grow(t.hashes, 1), hash)
 	return int32(len(t.Keys) - 1), true
 }
 
 // AddAll adds the new values.
 func (t *TextKeys) AddAll(values []string) {
+	if len(values) < fewLookups {
+		for _, v := range values {
+			t.Number(v)
+		}
+		return
+	}
+
+	var l lookup
 	var ids [lookupBatch]int32
 	for batch := range slices.Chunk(values, lookupBatch) {
-		t.find(ids[:], batch)
-		for i, v := range batch {
-			if ids[i] < 0 {
-				t.Number(v)
-			}
+		for _, i := range t.match(&l, ids[:], batch) {
+			t.number(batch[i], l.hashes[i])
 		}
 	}
 }
 
+// fewLookups is the number of keys below which setting up a batch takes longer than it saves.
+const fewLookups = 16
+
 func hashText(v string) uint32 { return uint32(seeded.String(v) >> 32) }
 
 // find sets out to the ids of a batch of values, or -1 for absent values.
-func (t *TextKeys) find(out []int32, values []string) {
-	var hashes [lookupBatch]uint32
-	for i, v := range values {
-		hashes[i] = hashText(v)
+func (t *TextKeys) find(l *lookup, out []int32, values []string) {
+	for _, i := range t.match(l, out, values) {
+		out[i] = -1
+		if t.table != nil {
+			_, out[i] = locate(&t.slots, t.Keys, values[i], l.hashes[i])
+		}
 	}
-	t.candidates(out, hashes[:len(values)])
+}
 
-	var ends [lookupBatch]byte // comparing them first brings the keys into the cache
-	for i, id := range out[:len(values)] {
-		if id >= 0 {
-			ends[i] = xorOfEnds(t.Keys[id])
-		}
-	}
+// match is like IntKeys.match. Two extra steps bring the candidates into the cache: their headers, then their bytes.
+func (t *TextKeys) match(l *lookup, out []int32, values []string) (misses []uint8) {
 	for i, v := range values {
-		if id := out[i]; id >= 0 && (ends[i] != xorOfEnds(v) || t.Keys[id] != v) {
-			_, out[i] = locate(&t.slots, t.Keys, v, hashes[i])
-		}
+		l.hashes[i] = hashText(v)
 	}
+	if len(t.Keys) == 0 {
+		return l.allMisses(len(values))
+	}
+	t.candidates(out, l.hashes[:len(values)])
+
+	var keys [lookupBatch]string
+	for i, id := range out[:len(values)] {
+		keys[i] = t.Keys[id]
+	}
+	var ends [lookupBatch]byte
+	for i, key := range keys[:len(values)] {
+		ends[i] = xorOfEnds(key)
+	}
+
+	for i, v := range values {
+		l.differences[i] = int64(Bit(ends[i] != xorOfEnds(v) || keys[i] != v))
+	}
+	return l.listMisses(len(values))
 }
 
 // xorOfEnds combines the first and the last byte of s.

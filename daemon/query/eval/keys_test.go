@@ -48,15 +48,31 @@ func TestKeysWithEqualHashes(t *testing.T) {
 		var keys VecKeys
 		ids := make([]int32, n)
 		keys.Number(ids[:n/2], v.Pick(want[:n/2]), func(int) {})
-		if absent := keys.Find(ids, v); !slices.Equal(absent, want[n/2:]) || !slices.Equal(ids[:n/2], want[:n/2]) {
-			t.Errorf("%s: wrong ids, or %d absent values instead of the second half", v.Typ, len(absent))
+		keys.Find(ids, v)
+		if slices.Max(ids[n/2:]) != -1 || !slices.Equal(ids[:n/2], want[:n/2]) {
+			t.Errorf("%s: wrong ids, or the second half is not absent", v.Typ)
 		}
 		keys.Number(ids, v, func(int) {})
 		if !slices.Equal(ids, want) {
 			t.Errorf("%s: the ids are not the row numbers", v.Typ)
 		}
-		if absent := keys.Find(ids, v); absent != nil || !slices.Equal(ids, want) {
-			t.Errorf("%s: wrong ids, or %d absent values", v.Typ, len(absent))
+		clear(ids)
+		keys.Find(ids, v)
+		if !slices.Equal(ids, want) {
+			t.Errorf("%s: wrong ids after all values were added", v.Typ)
+		}
+	}
+
+	var words []int64
+	for _, v := range ints.Ints {
+		words = append(words, v&1, v>>1, 7)
+	}
+	var tuples TupleKeys
+	for _, rows := range []int{n / 2, n, n} {
+		ids := make([]int32, rows)
+		tuples.NumberAll(ids, words[:3*rows])
+		if !slices.Equal(ids, want[:rows]) || !slices.Equal(tuples.Keys, words[:3*rows]) {
+			t.Errorf("the ids of %d tuples are not the row numbers", rows)
 		}
 	}
 }

@@ -14,9 +14,10 @@ type VecKeys struct {
 func (t *VecKeys) Number(out []int32, v *Vec, fresh func(row int)) {
 	ints, texts := hashedValues(v, len(out))
 	t.ints.Reserve(ints)
+	var l lookup
 	for from := 0; from < len(out); from += lookupBatch {
 		to := min(len(out), from+lookupBatch)
-		t.find(out, ints, texts, from, to)
+		t.find(&l, out, ints, texts, from, to)
 		for row := from; row < to; row++ {
 			isNew := false
 			switch {
@@ -32,7 +33,7 @@ func (t *VecKeys) Number(out []int32, v *Vec, fresh func(row int)) {
 				out[row], isNew = t.ints.Number(ints[row])
 				out[row] = t.afterNull(out[row])
 			default:
-				out[row], isNew = t.texts.Number(texts[row])
+				out[row], isNew = t.texts.number(texts[row], l.hashes[row-from])
 				out[row] = t.afterNull(out[row])
 			}
 			if isNew {
@@ -43,31 +44,30 @@ func (t *VecKeys) Number(out []int32, v *Vec, fresh func(row int)) {
 	}
 }
 
-// Find sets out to the id of each row's value, and returns the rows with absent values; v must not be a constant. Calls of Find may
-// run concurrently.
-func (t *VecKeys) Find(out []int32, v *Vec) (absent []int32) {
+// Find sets out to the id of each row's value, or to -1 if it is absent; v must not be a constant. Calls of Find may run concurrently.
+func (t *VecKeys) Find(out []int32, v *Vec) {
 	ints, texts := hashedValues(v, len(out))
+	var l lookup
 	for from := 0; from < len(out); from += lookupBatch {
-		t.find(out, ints, texts, from, min(len(out), from+lookupBatch))
+		t.find(&l, out, ints, texts, from, min(len(out), from+lookupBatch))
+	}
+	if t.null == 0 && v.Valid == nil {
+		return
 	}
 	for row, id := range out {
 		out[row] = t.afterNull(id)
 		if v.Null(row) {
 			out[row] = t.null - 1
 		}
-		if out[row] < 0 {
-			absent = append(absent, int32(row))
-		}
 	}
-	return absent
 }
 
 // find looks up a batch of rows in the table for their type.
-func (t *VecKeys) find(out []int32, ints []int64, texts []string, from, to int) {
+func (t *VecKeys) find(l *lookup, out []int32, ints []int64, texts []string, from, to int) {
 	if ints != nil {
-		t.ints.find(out[from:to], ints[from:to])
+		t.ints.find(l, out[from:to], ints[from:to])
 	} else {
-		t.texts.find(out[from:to], texts[from:to])
+		t.texts.find(l, out[from:to], texts[from:to])
 	}
 }
 

@@ -160,7 +160,7 @@ func (s *aggSpec) new() aggregate {
 // extend pads s with zeros to a length of at least n.
 func extend[T any](s []T, n int) []T {
 	if n > len(s) {
-		s = append(s, make([]T, n-len(s))...)
+		s = append(eval.Grow(s, n-len(s)), make([]T, n-len(s))...)
 	}
 	return s
 }

@@ -2,9 +2,6 @@ package scan
 
 import (
 	"encoding/binary"
-	"math"
-	mathbits "math/bits"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
@@ -98,7 +95,7 @@ func decimalOfBytes(s string) decimal128.Num {
 func (d *distinct[T]) grow(n int) { d.sets = extend(d.sets, n) }
 
 // setBytes is the approximate memory of an empty count(DISTINCT) value set.
-const setBytes = 160
+const setBytes = 192
 
 func (d *distinct[T]) Bytes() int64 {
 	return d.held + int64(len(d.sets))*setBytes + int64(len(d.buffered))*bufferedBytes
@@ -251,192 +248,20 @@ func (a *aggSpec) codedValues(s *selection, ids []int32, groups int) ([]int32, *
 		return nil, nil
 	}
 
-	seen := eval.NewBits(values.N * groups)
+	seen := make([]bool, values.N*groups) // with bits, each row would wait for the store of the row before
 	valid := eval.ValidRows(c.Enc, s.Rows)
-	for i, code := range eval.ReadInts(codes, s.Rows) {
+	for i, code := range eval.ReadIntsInto(codes, s.Rows, c.Mem) {
 		if valid == nil || valid.Has(i) {
-			seen.Set(int(groupAt(ids, i))*values.N + int(code))
+			seen[int(groupAt(ids, i))*values.N+int(code)] = true
 		}
 	}
 
-	of := []int32{}
-	picks := []int32{}
-	for _, i := range seen.Rows(values.N * groups) {
-		of = append(of, i/int32(values.N))
-		picks = append(picks, i%int32(values.N))
+	picks := eval.Fill(len(seen), func(i int) bool { return seen[i] }).Rows(len(seen))
+	of := make([]int32, len(picks))
+	for j, i := range picks {
+		of[j] = i / int32(values.N)
+		picks[j] = i % int32(values.N)
 	}
 
 	return of, values.Take(picks)
 }
-
-// intSet is a set of integers: a bitmap if the values are dense, otherwise a hash table. Bitmaps merge quickly, which matters
-// if every block contains most of the values.
-type intSet struct {
-	table  eval.IntKeys
-	lo, hi int64 // range of the keys in the table
-
-	base  int64    // value of the first bit; a multiple of 64
-	words []uint64 // nil: use the table
-	ones  int
-}
-
-const (
-	rangePerKey = 64   // memory of one hash table key, in bits
-	manyKeys    = 1024 // smaller tables are not converted to a bitmap
-)
-
-// dense reports whether a bitmap for the integers from lo to hi is smaller than a hash table with n keys.
-func dense(lo, hi int64, n int) bool { return uint64(hi)-uint64(lo) < rangePerKey*uint64(n) }
-
-func (s *intSet) put(v int64) {
-	if at := uint64(v) - uint64(s.base); at < 64*uint64(len(s.words)) {
-		s.or(int(at/64), 1<<(at%64))
-		return
-	}
-
-	if s.words != nil {
-		if s.cover(v, v, 1) {
-			s.put(v)
-			return
-		}
-		s.scatter()
-	}
-
-	before := len(s.table.Keys)
-	s.table.Number(v)
-	s.noteKeys(before)
-}
-
-func (s *intSet) putAll(values []int64) {
-	var ids [256]int32
-	for batch := range slices.Chunk(values, len(ids)) {
-		if s.words != nil {
-			for _, v := range batch {
-				s.put(v)
-			}
-			continue
-		}
-		before := len(s.table.Keys)
-		s.table.NumberAll(ids[:], batch)
-		s.noteKeys(before)
-	}
-}
-
-// noteKeys extends the range by the hash table's keys from index before. Whenever their number has doubled, it converts a dense set
-// to a bitmap.
-func (s *intSet) noteKeys(before int) {
-	if before == 0 {
-		s.lo = math.MaxInt64
-		s.hi = math.MinInt64
-	}
-	lo, hi := eval.RangeOfInts(s.table.Keys[before:])
-	s.lo = min(s.lo, lo)
-	s.hi = max(s.hi, hi)
-
-	n := len(s.table.Keys)
-	if n >= manyKeys && mathbits.Len(uint(n)) > mathbits.Len(uint(before)) && dense(s.lo, s.hi, n) {
-		s.gather()
-	}
-}
-
-func (s *intSet) or(word int, w uint64) {
-	s.ones += mathbits.OnesCount64(w &^ s.words[word])
-	s.words[word] |= w
-}
-
-// gather converts the integer set from a hash table to a bitmap.
-func (s *intSet) gather() {
-	keys := s.table.Keys
-	s.base = s.lo &^ 63
-	s.words = make([]uint64, (uint64(s.hi)-uint64(s.lo&^63))/64+1)
-	s.table = eval.IntKeys{}
-	for _, k := range keys {
-		s.put(k)
-	}
-}
-
-// scatter converts the integer set from a bitmap to a hash table.
-func (s *intSet) scatter() {
-	keys := s.members()
-	s.lo = keys[0]
-	s.hi = keys[len(keys)-1]
-	s.base = 0
-	s.words = nil
-	s.ones = 0
-	for _, k := range keys {
-		s.table.Number(k)
-	}
-}
-
-// cover extends the integer set's bitmap to [lo, hi], unless a hash table with n more keys would be smaller. It reports whether
-// the bitmap covers the range.
-func (s *intSet) cover(lo, hi int64, n int) bool {
-	last := s.base + 64*int64(len(s.words)) - 1
-	from := min(s.base, lo&^63)
-	to := max(last, hi)
-	if from == s.base && to == last {
-		return true
-	}
-
-	if !dense(from, to, s.len()+n) {
-		return false
-	}
-
-	size := int((uint64(to)-uint64(from))/64) + 1
-	if from == s.base && size <= cap(s.words) {
-		s.words = s.words[:size]
-		return true
-	}
-
-	room := len(s.words) // space for further growth, which is often in small steps
-	if below := 64 * int64(room); from < s.base && from >= math.MinInt64+below {
-		from -= below
-		size += room
-	}
-
-	words := make([]uint64, size, size+room)
-	copy(words[(uint64(s.base)-uint64(from))/64:], s.words)
-	s.base = from
-	s.words = words
-	return true
-}
-
-func (s *intSet) merge(from keySet[int64]) {
-	o := from.(*intSet)
-	if o.words == nil || !s.joins(o) {
-		s.putAll(o.members())
-		return
-	}
-	at := int((uint64(o.base) - uint64(s.base)) / 64)
-	for i, w := range o.words {
-		s.or(at+i, w)
-	}
-}
-
-// joins prepares the integer set for a bitwise OR with o's bitmap. It returns false if o must be added value by value.
-func (s *intSet) joins(o *intSet) bool {
-	if s.words == nil && len(s.table.Keys) == 0 {
-		s.base = o.base
-		s.words = make([]uint64, len(o.words))
-		return true
-	}
-	return s.words != nil && s.cover(o.base, o.base+64*int64(len(o.words))-1, o.len())
-}
-
-func (s *intSet) len() int { return s.ones + len(s.table.Keys) }
-
-// members returns the integers in the set. They are in ascending order if the set is a bitmap.
-func (s *intSet) members() []int64 {
-	if s.words == nil {
-		return s.table.Keys
-	}
-	keys := slices.Grow([]int64(nil), s.len())
-	for i, w := range s.words {
-		for ; w != 0; w &= w - 1 {
-			keys = append(keys, s.base+int64(64*i+mathbits.TrailingZeros64(w)))
-		}
-	}
-	return keys
-}
-
-func (s *intSet) Bytes() int64 { return s.table.Bytes() + 8*int64(cap(s.words)) }

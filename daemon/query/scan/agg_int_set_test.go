@@ -17,7 +17,7 @@ func TestIntSet(t *testing.T) {
 		fill := func(s *intSet, want map[int64]bool) {
 			base := rapid.SampledFrom(bases).Draw(t, "base")
 			step := rapid.SampledFrom([]int64{1, 2, 63, 70}).Draw(t, "step")
-			n := rapid.SampledFrom([]int64{0, 3, 1500, 5000}).Draw(t, "values")
+			n := rapid.SampledFrom([]int64{0, 1, 3, 40, 1500, 5000, 17_000}).Draw(t, "values")
 			if down := rapid.Bool().Draw(t, "down"); down && base >= 0 {
 				base += (n - 1) * step
 				step = -step

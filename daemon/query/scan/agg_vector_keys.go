@@ -174,17 +174,8 @@ func (t *vectorAgg) setGroups(g *groups, codes []int32) {
 		keys[i] = keyOfVec(&t.keyValues[i])
 	}
 
-	if packed, layout := g.shared.pack(g.packed.Keys, keys, len(codes)); layout != nil {
-		g.setPacked(packed, layout)
-		return
-	}
-
-	columns := make([]*eval.Vec, len(t.keys))
-	for i := range t.keys {
-		columns[i] = new(eval.Vec)
-		t.keys[i].valuesOf(columns[i], byKey[i])
-	}
-	g.setKeys(columns, len(codes))
+	packed, layout := g.shared.pack(g.packed.Keys, keys, len(codes))
+	g.setPacked(packed, layout, len(codes))
 }
 
 // splitCodes splits combined GROUP BY codes into one code per key column. The result is valid until the next call.

@@ -112,13 +112,13 @@ func (p *partial) merge(o *partial) {
 
 // work scans one block. It returns nil if no row passes the filter, or if the rows went into a partial aggregation that spans
 // several blocks. The result may stay encoded if accept includes the block's format features.
-func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *keptPartials) (*blockResult, error) {
+func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *keptPartials, limit *groupLimit) (*blockResult, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 
 	if p.grouped {
-		return p.workGrouped(ctx, t, kept)
+		return p.workGrouped(ctx, t, kept, limit)
 	}
 
 	if t.all {
@@ -127,14 +127,14 @@ func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *k
 		}
 	}
 
-	limit := p.window()
+	most := p.window()
 	if len(p.order) > 0 {
-		limit = int64(t.rows)
+		most = int64(t.rows)
 	}
 
 	s := newSelection(p, t)
 	defer s.release()
-	if some, err := applyFilter(ctx, p, t, s, limit); !some || err != nil {
+	if some, err := applyFilter(ctx, p, t, s, most); !some || err != nil {
 		return nil, err
 	}
 
@@ -187,7 +187,7 @@ func (p *Plan) project(b *eval.Batch) ([]arrow.Array, error) {
 	return out, nil
 }
 
-func (p *Plan) workGrouped(ctx context.Context, t task, kept *keptPartials) (*blockResult, error) {
+func (p *Plan) workGrouped(ctx context.Context, t task, kept *keptPartials, limit *groupLimit) (*blockResult, error) {
 	if t.groups != nil {
 		return t.groups.asResult(), nil
 	}
@@ -208,6 +208,10 @@ func (p *Plan) workGrouped(ctx context.Context, t task, kept *keptPartials) (*bl
 
 	if part := p.aggregateMasks(s); part != nil {
 		return part.asResult(), nil
+	}
+
+	if some, err := limit.keepRows(p, s); !some || err != nil {
+		return nil, err
 	}
 
 	taken := kept.take()
@@ -255,33 +259,11 @@ func (p *Plan) groupsOf(part *partial, s *selection) (ids []int32, _ error) {
 		return ids, nil
 	}
 
-	if p.keyPacker.fits() {
-		keys, err := rowKeysOf(p, s)
-		if err != nil {
-			return nil, err
-		}
-		if ids := part.groups.number(keys, s.N); ids != nil {
-			return ids, nil
-		}
-	}
-
-	columns, err := evalAll(p.keys, s.Batch)
+	keys, err := rowKeysOf(p, s)
 	if err != nil {
 		return nil, err
 	}
-	return part.groups.numberWide(columns, s.N), nil
-}
-
-func evalAll(nodes []eval.Node, b *eval.Batch) ([]*eval.Vec, error) {
-	out := make([]*eval.Vec, len(nodes))
-	for i, n := range nodes {
-		var err error
-		out[i], err = n.Eval(b, nil)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
+	return part.groups.number(keys, s.N, &s.scratch.arena), nil
 }
 
 // answeredBy reports whether the catalog's zone maps answer the query for a segment, without

@@ -144,7 +144,7 @@ func (g *gather) run(ctx context.Context, w *writer) error {
 	case YieldSorted, YieldTop:
 		return g.mergeSorted(ctx, w)
 	case YieldGroups:
-		return g.p.runGrouped(g.inOrder(ctx), w)
+		return g.p.runGrouped(g.inOrder(ctx), nil, w)
 	}
 	for result, err := range g.inOrder(ctx) {
 		if err == nil {

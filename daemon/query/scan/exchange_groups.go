@@ -49,7 +49,10 @@ func memberSchema(p *Plan, agg int) *arrow.Schema {
 // sendGroups aggregates this node's share of a distributed scan, and sends the groups with their partial aggregate states.
 func sendGroups(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
 	ends := make([]int, len(p.segments)) // how many groups there were after each segment
-	total, err := p.mergeGroups(p.blockResults(ctx, o, 0, b), b, func(total *partial, result *blockResult) { ends[result.nth] = total.groups.n })
+	total, err := p.mergeGroups(p.blockResults(ctx, o, 0, nil, b), b, func(total *partial, result *blockResult) bool {
+		ends[result.nth] = total.groups.n
+		return true
+	})
 	if err != nil {
 		return err
 	}

@@ -75,7 +75,7 @@ func runFragment(ctx context.Context, p *Plan, o Opener, accept format.Features,
 func sendRows(ctx context.Context, p *Plan, o Opener, accept format.Features, b *quota.Query, put func(chunk) error) error {
 	left := p.window()
 	var shared dictionaries
-	for result, err := range p.blockResults(ctx, o, accept, b) {
+	for result, err := range p.blockResults(ctx, o, accept, nil, b) {
 		if err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func shownSlots(p *Plan) (slots []int) {
 
 // sendSorted sends this node's rows for a distributed scan, sorted by ORDER BY.
 func sendSorted(ctx context.Context, p *Plan, o Opener, b *quota.Query, put func(chunk) error) error {
-	s, err := p.collectSorted(p.blockResults(ctx, o, 0, b), b)
+	s, err := p.collectSorted(p.blockResults(ctx, o, 0, nil, b), b)
 	if err != nil {
 		return err
 	}

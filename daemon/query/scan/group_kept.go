@@ -26,9 +26,10 @@ type keptPartials struct {
 
 	keyBytes atomic.Int64 // size of the query's key dictionaries at the last result, whose merge accounts for them
 
-	mu        sync.Mutex
-	free      []keptPartial
-	pointless bool // most rows form a separate group
+	mu         sync.Mutex
+	free       []keptPartial
+	trialRows  int // rows after which a partial must have fewer groups than rows
+	bypassRows int // rows to merge without pre-aggregation, before the next trial
 }
 
 // keptPartial is a partial aggregation that is reused across blocks, with the memory already charged to the query for it.
@@ -43,7 +44,7 @@ type keptPartial struct {
 const maxKeptSize = 32 << 20
 
 func newKeptPartials(p *Plan, b *quota.Query) *keptPartials {
-	k := &keptPartials{p: p, budget: b}
+	k := &keptPartials{p: p, budget: b, trialRows: 2 * format.BlockRows}
 	if ignoresBlockOrder(p) {
 		k.maxSize = min(maxKeptSize, heldBytes(p)/int64(b.Workers()))
 	}
@@ -66,10 +67,13 @@ func (k *keptPartials) take() keptPartial {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	last := len(k.free) - 1
-	if last < 0 {
-		part := k.p.newPartial()
-		part.groups.byRow = k.pointless
+	switch {
+	case k.bypassRows > 0:
+		part := k.p.blockPartial()
+		part.groups.byRow = true
 		return keptPartial{part: part}
+	case last < 0:
+		return keptPartial{part: k.p.newPartial()}
 	}
 	kept := k.free[last]
 	k.free = k.free[:last]
@@ -82,10 +86,10 @@ func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
 	kept.rows += rows
 	size := kept.part.Bytes()
 	keyBytes := k.p.keyPacker.Bytes()
-	if max(size, keyBytes-k.keyBytes.Load()) > k.maxSize || kept.part.groups.byRow || k.budget.Crowded() {
+	full := max(size, keyBytes-k.keyBytes.Load()) > k.maxSize || k.budget.Crowded()
+	if k.bypasses(kept, full) || full {
 		k.keyBytes.Store(keyBytes)
 		k.budget.Hold(-kept.size)
-		k.evaluate(kept)
 		return kept.part.asResult()
 	}
 
@@ -97,15 +101,27 @@ func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
 	return nil
 }
 
-// evaluate turns off per-block pre-aggregation if at least half of the rows formed their own group. Float sums keep it, because
-// they depend on the order of additions.
-func (k *keptPartials) evaluate(kept keptPartial) {
-	if k.p.vectorAgg == nil || kept.rows < format.BlockRows/2 || 2*kept.part.groups.n < kept.rows {
-		return
-	}
+// bypassFactor is the ratio of the rows that bypass pre-aggregation to the rows of the trial that has failed.
+const bypassFactor = 32
+
+// bypasses reports whether pre-aggregation is suspended because of kept, which is full or can take more rows. It is suspended if it
+// does not halve the rows, or if nearly all rows of a trial have their own group. Each trial is longer, because keys may repeat only
+// after many rows. Float sums are always pre-aggregated, because they depend on the order of additions.
+func (k *keptPartials) bypasses(kept keptPartial, full bool) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.pointless = true
+	switch g := kept.part.groups; {
+	case g.byRow:
+		k.bypassRows -= kept.rows
+	case k.p.vectorAgg == nil || kept.rows < format.BlockRows/2:
+		return false
+	case full && 2*g.n >= kept.rows, kept.rows >= k.trialRows && 8*g.n >= 7*kept.rows:
+		k.bypassRows = bypassFactor * kept.rows
+		k.trialRows = max(k.trialRows, 4*kept.rows)
+	default:
+		return false
+	}
+	return true
 }
 
 // rest yields the partial aggregations left after the last block. It returns false if yield does.

@@ -78,8 +78,15 @@ func TestKeptPartials(t *testing.T) {
 
 		byKey := slices.SortedFunc(slices.Values(groups), func(x, y numberGroup) int { return cmp.Or(cmp.Compare(x.a, y.a), cmp.Compare(x.b, y.b)) })
 		bySum := slices.SortedStableFunc(slices.Values(byKey), func(x, y numberGroup) int { return cmp.Compare(y.sum, x.sum) })
+		got, err := l.query(parse(t, "SELECT a, b FROM t GROUP BY a, b LIMIT 99"), Options{})
+		want := eval.Convert(groups[:99], func(g numberGroup) string { return fmt.Sprintf("%d|%d", g.a, g.b) })
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("%d keys without aggregates: %v\n got %q\nwant %q", distinct, err, clip(got), clip(want))
+		}
+
 		for query, want := range map[string][]numberGroup{
 			"":                                  groups,
+			"LIMIT 7 OFFSET 3":                  groups[3:10],
 			"ORDER BY a, b":                     byKey,
 			"ORDER BY total DESC, a, b LIMIT 9": bySum[:9],
 		} {

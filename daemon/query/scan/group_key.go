@@ -19,7 +19,7 @@ type rowKey struct {
 	valid  eval.Bits
 	lo, hi int64 // the range of ints
 
-	plain *eval.Vec // by row; instead of ints, until keyPacker.pack replaces it with codes
+	plain *eval.Vec // by row; instead of ints, until keyPacker.fit replaces it with codes
 
 	codes   []int32            // by row; instead of ints
 	values  *eval.Vec          // by code, unless shared is set
@@ -112,7 +112,7 @@ func codedKey(n eval.Node, s *selection) (k rowKey, ok bool) {
 	}
 
 	null := int32(c.Distinct)
-	k.codes = eval.Convert(eval.ReadInts(codes, s.Rows), func(c int64) int32 { return int32(c) })
+	k.codes = eval.Convert(eval.ReadIntsInto(codes, s.Rows, c.Mem), func(c int64) int32 { return int32(c) })
 	if valid := eval.ValidRows(c.Enc, s.Rows); valid != nil {
 		for row := range k.codes {
 			if !valid.Has(row) {
@@ -146,9 +146,17 @@ func codesOfVec(v *eval.Vec) rowKey {
 	return k
 }
 
-// intVec returns an integer GROUP BY column as a vector.
-func (k *rowKey) intVec() *eval.Vec {
-	return &eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(k.ints), Ints: k.ints, Valid: k.valid}
+// contains reports whether a row of an integer key has the value v.
+func (k *rowKey) contains(v int64) bool {
+	if v < k.lo || v > k.hi {
+		return false
+	}
+	for row, own := range k.ints {
+		if own == v && (k.valid == nil || k.valid.Has(row)) {
+			return true
+		}
+	}
+	return false
 }
 
 // rangeOfValid returns the smallest and the largest value that is not null. Without values, lo
@@ -166,33 +174,6 @@ func rangeOfValid(ints []int64, valid eval.Bits) (lo, hi int64) {
 		}
 	}
 	return lo, hi
-}
-
-// addDigits appends this GROUP BY column as one more digit to each row's combined key, a mixed-radix integer; see keyPacker.
-func (k *rowKey) addDigits(packed []int64, d packedDigit) {
-	size := int64(d.size)
-	switch {
-	case k.ints != nil && k.valid != nil:
-		for row, v := range k.ints {
-			digit := int64(0)
-			if k.valid.Has(row) {
-				digit = v - d.low + 1
-			}
-			packed[row] = packed[row]*size + digit
-		}
-	case k.ints != nil:
-		for row, v := range k.ints {
-			packed[row] = packed[row]*size + v - d.low + 1
-		}
-	case k.numbers != nil:
-		for row, c := range k.codes {
-			packed[row] = packed[row]*size + int64(k.numbers[c])
-		}
-	default:
-		for row, c := range k.codes {
-			packed[row] = packed[row]*size + int64(c)
-		}
-	}
 }
 
 // keyNumbers is the query-wide dictionary for one GROUP BY column: it gives each distinct value the same id in all blocks.
@@ -258,47 +239,59 @@ func (n *keyNumbers) numberShared(k *rowKey) {
 	if k.places != nil {
 		size = len(k.places)
 	}
-	k.numbers = resized(k.numbers, size+1)
-	clear(k.numbers)
+	k.numbers = cleared(k.numbers, size+1)
 	for _, c := range k.codes {
-		if k.numbers[c] == 0 {
-			place := len(texts)
-			switch {
-			case int(c) == size:
-			case k.places != nil:
-				place = int(k.places[c])
-			default:
-				place = int(c)
-			}
-			if known[place] == 0 {
-				known[place] = n.addText(texts, place) + 1
-			}
-			k.numbers[c] = known[place]
+		k.numbers[c] = 1
+	}
+
+	var codes, places []int32 // of the strings that have no number yet
+	for c, occurs := range k.numbers {
+		if occurs == 0 {
+			continue
+		}
+		place := c
+		if c == size {
+			place = len(texts)
+		} else if k.places != nil {
+			place = int(k.places[c])
+		}
+		k.numbers[c] = known[place] - 1
+		if known[place] == 0 {
+			codes = append(codes, int32(c))
+			places = append(places, int32(place))
 		}
 	}
-	for c := range k.numbers {
-		k.numbers[c]--
+
+	for i, number := range n.addTexts(texts, places) {
+		k.numbers[codes[i]] = number
+		known[places[i]] = number + 1
 	}
 }
 
 // find is eval.VecKeys.Find. It does not need keyPacker.mu.
-func (n *keyNumbers) find(out []int32, v *eval.Vec) (absent []int32) {
+func (n *keyNumbers) find(out []int32, v *eval.Vec) {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	return n.values.Find(out, v)
+	n.values.Find(out, v)
 }
 
-// addText returns the query-wide id of the GROUP BY value texts[place], adding it if it is new. len(texts) stands for null.
-func (n *keyNumbers) addText(texts []string, place int) int32 {
-	v := &eval.Vec{Typ: n.column.V.Typ, N: 1, Strs: []string{""}}
-	if place < len(texts) {
-		v.Strs[0] = texts[place]
-	} else {
-		v.Valid = eval.NewBits(1)
+// addTexts returns the query-wide ids of the strings at the given places, adding new ones. len(texts) stands for null, and comes last.
+func (n *keyNumbers) addTexts(texts []string, places []int32) []int32 {
+	if len(places) == 0 {
+		return nil
 	}
-	number := []int32{0}
-	n.add(number, v)
-	return number[0]
+
+	v := &eval.Vec{Typ: n.column.V.Typ, N: len(places)}
+	hasNull := int(places[v.N-1]) == len(texts)
+	v.N -= int(eval.Bit(hasNull))
+	v.Strs = eval.Gather(texts, places[:v.N])
+	if hasNull {
+		v = eval.WithNull(v)
+	}
+
+	numbers := make([]int32, v.N)
+	n.add(numbers, v)
+	return numbers
 }
 
 // add sets out to the query-wide ids of the GROUP BY values in v, copying new values into the dictionary.

@@ -2,6 +2,7 @@ package scan
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -35,6 +36,9 @@ var keySources = map[string]keySource{
 		}
 		return int64(r.Uint64())
 	}),
+	"limits": intSource(arrow.PrimitiveTypes.Int64, func(r *rand.Rand, block int) int64 { // the last takes the digit of null
+		return []int64{0, 1 << 61, 1<<62 - 2, 1<<62 - 1, math.MaxInt64, math.MinInt64 + 1, math.MinInt64}[r.IntN(min(7, block+1))]
+	}),
 	"text": {arrow.BinaryTypes.String, func(r *rand.Rand, block int, v *eval.Vec) {
 		for range v.N {
 			v.Strs = append(v.Strs, fmt.Sprint("t", r.IntN(3*(block+1))))
@@ -59,7 +63,7 @@ func TestGroupsOfBlocks(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var keys []string
-		for range 1 + r.IntN(5) {
+		for range 1 + r.IntN(5)*r.IntN(4) {
 			keys = append(keys, names[r.IntN(len(names))])
 		}
 		checkGroups(t, r, keys, fmt.Sprintf("seed %d: %v", seed, keys))
@@ -73,10 +77,6 @@ func checkGroups(t *testing.T, r *rand.Rand, keys []string, what string) {
 		p.keys = append(p.keys, &eval.ColNode{T: keySources[k].typ})
 	}
 	p.keyPacker = newKeyPacker(p)
-	if r.IntN(4) == 0 {
-		p.keyPacker.full = true // from the start, or at a block below
-	}
-	fullAt := r.IntN(20)
 
 	total := newGroups(p)
 	want := map[string]int32{}
@@ -85,9 +85,6 @@ func checkGroups(t *testing.T, r *rand.Rand, keys []string, what string) {
 		columns := randomKeys(r, keys, block, 1+r.IntN(40))
 		part := newGroups(p)
 		ids := part.numberColumns(columns, columns[0].N)
-		if block == fullAt {
-			p.keyPacker.full = true
-		}
 		into := slices.Clone(total.numberGroups(part))
 		for row, id := range ids {
 			text := rowText(columns, row)

@@ -9,8 +9,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 )
 
-// mergeGroups merges all blocks' partial aggregations into one. It calls each, which may be nil, after every block.
-func (p *Plan) mergeGroups(results iter.Seq2[*blockResult, error], b *quota.Query, each func(*partial, *blockResult)) (*partial, error) {
+// mergeGroups merges all blocks' partial aggregations into one. It calls each after every block, and stops if that returns false.
+func (p *Plan) mergeGroups(results iter.Seq2[*blockResult, error], b *quota.Query, each func(*partial, *blockResult) bool) (*partial, error) {
 	total := p.newPartial()
 	held := int64(0)
 	for result, err := range results {
@@ -27,10 +27,11 @@ func (p *Plan) mergeGroups(results iter.Seq2[*blockResult, error], b *quota.Quer
 			return nil, err
 		}
 		held = now
-		if each != nil {
-			each(total, result)
-		}
+		more := each(total, result)
 		result.part.release()
+		if !more {
+			break
+		}
 	}
 
 	return total, nil
@@ -58,9 +59,9 @@ func keyBytes(p *Plan, groups int) (n int64) {
 }
 
 // runGrouped finishes a grouped query: it merges all blocks' partial aggregations, applies HAVING and ORDER BY, and writes the
-// result.
-func (p *Plan) runGrouped(results iter.Seq2[*blockResult, error], w *writer) error {
-	total, err := p.mergeGroups(results, w.budget, nil)
+// result. limit may be nil.
+func (p *Plan) runGrouped(results iter.Seq2[*blockResult, error], limit *groupLimit, w *writer) error {
+	total, err := p.mergeGroups(results, w.budget, func(total *partial, _ *blockResult) bool { return limit.update(p, total.groups) })
 	if err != nil {
 		return err
 	}
@@ -129,13 +130,7 @@ func (p *Plan) groupRows(total *partial, b *quota.Query) (*eval.Batch, error) {
 		values[i].Vec = v
 	}
 
-	if p.having == nil && p.derived == nil && p.hasTopGroups(total.groups.n) && p.topKey.col.Slot >= len(p.keys) { // unpacks few keys
-		rows := p.topGroups(func(slot int, rows []int32) *eval.Vec {
-			if slot < len(p.keys) {
-				return total.groups.keysAt(rows)[slot]
-			}
-			return picked(values[slot-len(p.keys)].Vec, rows)
-		})
+	if rows := p.limitedGroups(total.groups, values); rows != nil { // unpacks few keys
 		return &eval.Batch{N: len(rows), Cols: append(columnsOf(total.groups.keysAt(rows)), (&eval.Batch{N: total.groups.n, Cols: values}).Take(rows).Cols...)}, nil
 	}
 
@@ -161,6 +156,24 @@ func (p *Plan) groupRows(total *partial, b *quota.Query) (*eval.Batch, error) {
 		out = out.Take(p.topGroups(func(slot int, rows []int32) *eval.Vec { return picked(out.Cols[slot].Vec, rows) }))
 	}
 	return out, nil
+}
+
+// limitedGroups returns the groups that LIMIT may keep, or nil if that takes all their keys. values has the aggregates.
+func (p *Plan) limitedGroups(g *groups, values []eval.Column) []int32 {
+	switch {
+	case p.having != nil || p.derived != nil || int64(g.n) <= p.window():
+		return nil
+	case len(p.order) == 0 && p.window() <= maxTop:
+		return firstRows(int(p.window()))
+	case !p.hasTopGroups(g.n) || p.topKey.col.Slot < len(p.keys):
+		return nil
+	}
+	return p.topGroups(func(slot int, rows []int32) *eval.Vec {
+		if slot < len(p.keys) {
+			return g.keyAt(slot, rows)
+		}
+		return picked(values[slot-len(p.keys)].Vec, rows)
+	})
 }
 
 // derivedKey computes a derived GROUP BY key from the keys of all groups, so that it fails if it would fail for any row.

@@ -122,10 +122,11 @@ func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *wri
 		return runTop(ctx, p, o, w.budget, w)
 	}
 
-	results := p.blockResults(ctx, o, accept, w.budget)
+	limit := newGroupLimit(p)
+	results := p.blockResults(ctx, o, accept, limit, w.budget)
 	switch {
 	case p.grouped:
-		return p.runGrouped(results, w)
+		return p.runGrouped(results, limit, w)
 	case len(p.order) > 0:
 		return p.runSorted(results, w)
 	}
@@ -142,11 +143,11 @@ func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *wri
 	return nil
 }
 
-// blockResults scans the plan's blocks in parallel and yields their results in table order.
-func (p *Plan) blockResults(ctx context.Context, o Opener, accept format.Features, b *quota.Query) iter.Seq2[*blockResult, error] {
+// blockResults scans the plan's blocks in parallel and yields their results in table order. limit may be nil.
+func (p *Plan) blockResults(ctx context.Context, o Opener, accept format.Features, limit *groupLimit, b *quota.Query) iter.Seq2[*blockResult, error] {
 	kept := newKeptPartials(p, b)
 	workers := &ordered.Workers[task, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: func(ctx context.Context, t task) (*blockResult, error) {
-		out, err := p.work(ctx, t, accept, kept)
+		out, err := p.work(ctx, t, accept, kept, limit)
 		if err != nil {
 			return nil, &failure{t.nth, err}
 		}

@@ -63,9 +63,7 @@ func workOf(p *Plan) (bytes, steps int64) {
 	}
 	for _, k := range p.keys {
 		add(k, 2)
-		if len(p.keys) <= maxPackedKeys {
-			bytes += codeBytes
-		}
+		bytes += codeBytes
 	}
 	for _, n := range p.derived {
 		add(n, 1)
