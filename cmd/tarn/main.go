@@ -8,6 +8,7 @@ package main
 
 import (
 	"os"
+	"runtime"
 	_ "time/tzdata" // for machines without a time zone database
 
 	"github.com/tarnlake/tarn/internal/cli"
@@ -16,4 +17,10 @@ import (
 // version is set by the build: -ldflags "-X main.version=v1.2.3".
 var version = ""
 
-func main() { os.Exit(cli.Main(version)) }
+// heapSampleBytes is the sampling interval of the heap profile. With Go's default of 512 KiB, most batches cost a stack trace.
+const heapSampleBytes = 8 << 20
+
+func main() {
+	runtime.MemProfileRate = heapSampleBytes
+	os.Exit(cli.Main(version))
+}

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
@@ -19,19 +20,20 @@ import (
 // parquetReader reads one row group after the other. It has only one page of each column and one batch of
 // rows in memory.
 type parquetReader struct {
-	at      io.ReaderAt
-	file    *file.Reader
-	columns []*pqarrow.ColumnReader
-	texts   []*parquetText // of each column; nil: its ColumnReader reads it
-	remedy  []remedy       // of each column
-	schema  *arrow.Schema  // of the columns, remedied
-	total   int64          // rows, as the row groups say
-	conform *conformer
-	done    int64 // rows handed out
-	checked int   // row groups whose checksums are verified
-	ahead   int64 // rows in them
-	batch   int64
-	mem     *wire.Budget
+	at        io.ReaderAt
+	file      *file.Reader
+	columns   []*pqarrow.ColumnReader
+	flat      []*flatColumn    // of each column; nil: its ColumnReader reads it
+	flatTypes []arrow.DataType // of each column that is or was in flat
+	remedy    []remedy         // of each column
+	schema    *arrow.Schema    // of the columns, remedied
+	total     int64            // rows, as the row groups say
+	conform   *conformer
+	done      int64 // rows handed out
+	checked   int   // row groups whose checksums are verified
+	ahead     int64 // rows in them
+	batch     int64
+	mem       *wire.Budget
 }
 
 // maxParquetRows is the largest number of rows in a batch. Batches of large rows have fewer, according to the
@@ -92,7 +94,7 @@ func (s *Source) startParquet(opts Options) error {
 	if err != nil {
 		return err
 	}
-	r.schema = remedied(r.openTexts(fr.Manifest, fileSchema), r.remedy)
+	r.schema = remedied(r.openFlat(fr.Manifest, fileSchema), r.remedy)
 	for g := range pf.NumRowGroups() {
 		r.total += pf.MetaData().RowGroup(g).NumRows()
 	}
@@ -215,9 +217,37 @@ func (r *parquetReader) next() (arrow.RecordBatch, error) {
 // column reads one Parquet column's values for the next batch, and validates them.
 func (r *parquetReader) column(i int) (arrow.Array, error) {
 	want := min(r.batch, r.total-r.done)
-	if text := r.texts[i]; text != nil {
-		return text.read(int(want))
+	if r.flat[i] != nil {
+		a, err := r.flat[i].read(int(want))
+		if !errors.Is(err, errEncoding) {
+			return a, err
+		}
+		if err := r.leaveFlat(i); err != nil {
+			return nil, err
+		}
 	}
+
+	a, err := r.decode(i, want)
+	if t := r.flatTypes[i]; err == nil && t != nil && !arrow.TypeEqual(a.DataType(), t) {
+		return Convert(a, t)
+	}
+	return a, err
+}
+
+// leaveFlat hands a column over to arrow-go, which first skips the rows that were read already.
+func (r *parquetReader) leaveFlat(i int) error {
+	r.flat[i] = nil
+	for row := int64(0); row < r.done; row += r.batch {
+		if _, err := r.decode(i, r.batch); err != nil {
+			return err
+		}
+		r.mem.Renew()
+	}
+	return nil
+}
+
+// decode reads a column's next values with arrow-go.
+func (r *parquetReader) decode(i int, want int64) (arrow.Array, error) {
 
 	chunks, err := r.columns[i].NextBatch(want)
 	if err != nil {

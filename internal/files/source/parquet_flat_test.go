@@ -69,3 +69,56 @@ func TestParquetText(t *testing.T) {
 		}
 	}
 }
+
+// TestParquetNumbers reads numbers in both page versions. A small dictionary limit changes the encoding within a column chunk.
+func TestParquetNumbers(t *testing.T) {
+	types := []arrow.DataType{
+		arrow.PrimitiveTypes.Int32, arrow.PrimitiveTypes.Int64, arrow.PrimitiveTypes.Float32, arrow.PrimitiveTypes.Float64,
+		&arrow.Decimal128Type{Precision: 9, Scale: 2}, &arrow.Decimal128Type{Precision: 18, Scale: 2},
+	}
+	var fields []arrow.Field
+	for i, of := range types {
+		fields = append(fields, arrow.Field{Name: fmt.Sprint("c", i), Type: of, Nullable: true})
+	}
+	b := array.NewRecordBuilder(mem, arrow.NewSchema(fields, nil))
+	for _, field := range b.Fields() {
+		for row := range 5000 {
+			if row < 900 && row%7 == 0 || row/300 == 5 {
+				field.AppendNull()
+			} else if err := field.AppendValueFromString(fmt.Sprint(row*row/9000 - 50)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	want := b.NewRecordBatch()
+
+	for _, option := range []parquet.WriterProperty{
+		parquet.WithDataPageVersion(parquet.DataPageV1), parquet.WithDataPageVersion(parquet.DataPageV2),
+		parquet.WithEncoding(parquet.Encodings.ByteStreamSplit),
+	} {
+		f, err := os.Create(filepath.Join(t.TempDir(), "t.parquet"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		props := parquet.NewWriterProperties(option, parquet.WithStoreDecimalAsInteger(true),
+			parquet.WithDictionaryPageSizeLimit(2000), parquet.WithDataPageSize(500), parquet.WithBatchSize(100))
+		if err := pqarrow.WriteTable(array.NewTableFromRecords(want.Schema(), []arrow.RecordBatch{want}), f, 2000, props, pqarrow.DefaultWriterProps()); err != nil {
+			t.Fatal(err)
+		}
+		s, err := Open(t.Context(), f.Name(), Options{BatchRows: 1300})
+		if err != nil {
+			t.Fatal(err)
+		}
+		first := int64(0)
+		for batch, err := range s.Batches() {
+			if err != nil || !array.RecordEqual(batch, want.NewSlice(first, first+batch.NumRows())) {
+				t.Fatalf("the batch from row %d differs; error: %v", first, err)
+			}
+			first += batch.NumRows()
+		}
+		s.Close()
+		if first != want.NumRows() {
+			t.Errorf("%d rows; want %d", first, want.NumRows())
+		}
+	}
+}

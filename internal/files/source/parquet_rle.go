@@ -1,0 +1,95 @@
+package source
+
+import "encoding/binary"
+
+// rleDecoder reads Parquet's hybrid of run-length encoding and bit-packing. Each run starts with a varint. With 3 bits per value:
+//
+//	0a 07        5 times the value 7
+//	03 88 c6 fa  one group of eight packed values: 0 to 7
+type rleDecoder struct {
+	data  []byte // from the next run on
+	width uint   // bits per value
+
+	left   int    // values of the current run
+	value  uint32 // of a repeated run
+	packed []byte // from the start of a bit-packed run on; nil in a repeated run
+	bit    uint   // position in packed
+}
+
+// read fills out, or returns false if the data is damaged.
+func (d *rleDecoder) read(out []uint32) bool {
+	for len(out) > 0 {
+		if d.left == 0 && !d.nextRun() {
+			return false
+		}
+		run := out[:min(len(out), d.left)]
+		if d.packed != nil {
+			d.unpack(run)
+		} else {
+			for i := range run {
+				run[i] = d.value
+			}
+		}
+		d.left -= len(run)
+		out = out[len(run):]
+	}
+	return true
+}
+
+// skipRun skips the next n values if the current run repeats value that often, and reports whether it did.
+func (d *rleDecoder) skipRun(value uint32, n int) bool {
+	if d.packed != nil || d.value != value || d.left < n {
+		return false
+	}
+	d.left -= n
+	return true
+}
+
+func (d *rleDecoder) nextRun() bool {
+	header, n := binary.Uvarint(d.data)
+	if n <= 0 || header >= 1<<32 || d.width > 32 {
+		return false
+	}
+	data := d.data[n:]
+	count := int(header >> 1)
+	width := int(d.width)
+
+	if header&1 == 0 {
+		size := (width + 7) / 8
+		d.left = count
+		d.value = uint32(wordAt(data, 0) & (1<<d.width - 1))
+		d.packed = nil
+		d.data = data[min(size, len(data)):]
+		return size <= len(data)
+	}
+
+	d.left = 8 * count
+	if count*width > len(data) { // some writers do not pad the last group
+		d.left = 8 * len(data) / width
+	}
+	d.packed = data
+	d.bit = 0
+	d.data = data[min(count*width, len(data)):]
+	return true
+}
+
+func (d *rleDecoder) unpack(out []uint32) {
+	mask := uint64(1)<<d.width - 1
+	bit := d.bit
+	for i := range out {
+		out[i] = uint32(wordAt(d.packed, bit/8) >> (bit % 8) & mask)
+		bit += d.width
+	}
+	d.bit = bit
+}
+
+// wordAt returns eight bytes of b in little-endian order, with zeros beyond its end.
+func wordAt(b []byte, at uint) uint64 {
+	var word [8]byte
+	b = b[at:]
+	if len(b) < len(word) {
+		copy(word[:], b)
+		b = word[:]
+	}
+	return binary.LittleEndian.Uint64(b)
+}
