@@ -344,7 +344,8 @@ func (g *edgeAsker) timeFunction(x string) string {
 	interval := fmt.Sprintf(g.pick("INTERVAL %s %s", "INTERVAL '%s' %s", "INTERVAL '%s %ss'", "'%s %s'::interval", "INTERVAL '-%s %s'"), count, unit)
 	switch g.IntN(12) {
 	case 8:
-		return fmt.Sprintf(g.pick("epoch(%s)", "extract(epoch FROM %s)", "floor(date_part('epoch', %s) / 300) * 300", "date_part('"+unit+"', %s)"), x)
+		return fmt.Sprintf(g.pick("epoch(%s)", "extract(epoch FROM %s)", "epoch(%s - ts)", "epoch(ts - CAST(%s AS TIMESTAMP))",
+			"floor(date_part('epoch', %s) / 300) * 300", "date_part('"+unit+"', %s)"), x)
 	case 9, 10:
 		return fmt.Sprintf("strftime(%s, '%s')", x, g.pick("%Y-%m-%d", "%y%j %-m/%-d", "%H:%M:%S", "%-H %I %-I%p", "%a %A %b %B", "%u %w %V %%", "%Y"))
 	case 0, 1, 2:

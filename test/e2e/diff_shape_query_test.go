@@ -115,6 +115,7 @@ func (a *shapeAsker) groups() *diffQuery {
 	if a.oneIn(3) {
 		keys[0] = a.pick("length(city)", "year(ts)", "month(dt)", "code % 7", "lower(city)", "price < 100", "hour IN (3, 4, 5)", "note LIKE '%fox%'",
 			"CAST(ts AS DATE)", "hour(tz)", "floor(epoch(ts) / 3600) * 3600", "strftime(tz, '%Y-%m')", "city || '!'", "gaps // 100",
+			"epoch(ts - TIMESTAMP '2020-01-02 03:04:05.678')",
 			"CASE WHEN "+a.predicate()+" THEN 'a' WHEN "+a.predicate()+" THEN 'b' END")
 	}
 	slices.Sort(keys)

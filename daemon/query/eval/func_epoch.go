@@ -2,6 +2,7 @@ package eval
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -19,6 +20,10 @@ func finiteRows(x *Vec) Bits {
 
 // epoch binds epoch(x), the seconds since 1970 as a DOUBLE.
 func (b *Binder) epoch(e *expr.Expr) (Node, error) {
+	if x, y := b.subtractedTimestamps(e.Args[0]); x != nil {
+		return b.epochOfDifference(e, x, y)
+	}
+
 	x, _, err := b.momentArgument(e, 0)
 	if err != nil {
 		return nil, err
@@ -31,6 +36,58 @@ func (b *Binder) epoch(e *expr.Expr) (Node, error) {
 			out.Floats = Convert(x.Ints, func(v int64) float64 { return float64(v) / microsPerSecond })
 		}
 	})
+}
+
+// subtractedTimestamps returns the operands of e if it subtracts two TIMESTAMP values, or nil. Operands with calls are not bound here,
+// because the caller would bind them again at each level of nesting.
+func (b *Binder) subtractedTimestamps(e *expr.Expr) (x, y Node) {
+	if e.Op != expr.Sub || expr.Contains(e, func(e *expr.Expr) bool { return e.Op == expr.Call }) {
+		return nil, nil
+	}
+	args, err := b.operands(e.Args)
+	if err != nil || slices.ContainsFunc(args, func(n Node) bool { return IsNull(n) || !arrow.TypeEqual(n.Typ(), micros) }) {
+		return nil, nil // the caller reports the error
+	}
+	return args[0], args[1]
+}
+
+// epochOfDifference binds epoch(x - y), the seconds between two timestamps.
+func (b *Binder) epochOfDifference(e *expr.Expr, x, y Node) (Node, error) {
+	difference := &callNode{args: []Node{x, y}, t: double, apply: func(args []*Vec) *Vec { return secondsBetween(args[0], args[1]) }}
+	return b.fold(&funcNode{x: difference, t: double, mayFail: true, apply: func(x, out *Vec, live Bits) error {
+		out.Floats = x.Floats
+		for i, seconds := range x.Floats {
+			switch {
+			case math.IsNaN(seconds) && isLive(x, i, live):
+				return fault.Errorf(fault.InvalidArgument, "%s: cannot subtract infinite timestamps", e).WithState(fault.InvalidValue)
+			case math.IsInf(seconds, 0) && isLive(x, i, live):
+				return fault.Errorf(fault.InvalidArgument, "%s: the difference is out of range", e).WithState(fault.InvalidText)
+			}
+		}
+		return nil
+	}})
+}
+
+// secondsBetween returns x - y in seconds: NaN if a timestamp is infinite, and +Inf if the microseconds overflow. Like DuckDB, it
+// converts the whole days and the rest separately.
+func secondsBetween(x, y *Vec) *Vec {
+	const microsPerDay = secondsPerDay * microsPerSecond
+	out, n := result(double, x, y)
+	out.Floats = make([]float64, n)
+	limit := infinity(micros)
+	for i := range out.Floats {
+		to := x.Ints[i&x.Step()]
+		from := y.Ints[i&y.Step()]
+		switch d := to - from; {
+		case max(to, from) >= limit || min(to, from) <= -limit:
+			out.Floats[i] = math.NaN()
+		case (to^from)&(to^d) < 0:
+			out.Floats[i] = math.Inf(1)
+		default:
+			out.Floats[i] = float64(d/microsPerDay*secondsPerDay) + float64(d%microsPerDay)/microsPerSecond
+		}
+	}
+	return out
 }
 
 // epochGrain returns the grain of floor(x), if x is epoch(ts) divided by a whole number. Grafana sends this form of time buckets.
