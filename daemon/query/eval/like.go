@@ -91,6 +91,9 @@ func (p Pattern) match(s string) bool {
 	for s != "" || i < len(p) {
 		if i < len(p) {
 			if p[i].Wild == '%' {
+				if i == len(p)-1 {
+					return true
+				}
 				retry = i + 1
 				i++
 				retryText = s
@@ -107,6 +110,13 @@ func (p Pattern) match(s string) bool {
 		}
 		_, size := utf8.DecodeRuneInString(retryText)
 		retryText = retryText[size:]
+		if retry < len(p) && p[retry].Wild == 0 { // a literal must follow the %
+			at := strings.Index(retryText, p[retry].Text)
+			if at < 0 {
+				return false
+			}
+			retryText = retryText[at:]
+		}
 		i = retry
 		s = retryText
 	}
