@@ -51,6 +51,29 @@ func (c *Conn) Coercions(query syntax.Statement) map[int]Coercion {
 	return found
 }
 
+// RoundsToWidestDecimal reports whether a query casts a decimal to a decimal of 38 digits with a smaller scale.
+func (c *Conn) RoundsToWidestDecimal(query string) (rounds bool) {
+	text, err := c.bind(query)
+	if err != nil {
+		return false
+	}
+	var plan any
+	_ = json.Unmarshal([]byte(c.boundPlan(text)), &plan) // Prepare reports the errors of the query
+	eachObject(plan, func(e map[string]any) {
+		if e["type"] == "OPERATOR_CAST" && member(e, "return_type", "type_info", "width") == 38.0 {
+			rounds = rounds || scaleOf(first(e["children"])) > scaleOf(e)
+		}
+	})
+	return rounds
+}
+
+// scaleOf returns the decimal scale of an expression in a plan, or 0.
+func scaleOf(e any) float64 {
+	own, _ := member(e, "return_type", "type_info", "scale").(float64)
+	constant, _ := member(e, "value", "type", "type_info", "scale").(float64)
+	return max(own, constant)
+}
+
 // noteCast records a cast for its operand, and for the elements of an operand that is a list, map or struct. types is the
 // target type, followed by the types inside it.
 func noteCast(found map[int]Coercion, tokenOf func(any) (int, bool), operand any, types []string) {

@@ -145,6 +145,7 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separ
 	if err := a.conn.Begin(); err != nil {
 		return err
 	}
+	refuseRounding(a.conn, a.rewrite, a.prefix.End)
 	return keepLiterals(a.conn, a.rewrite, a.prefix.End, s.Parameters)
 }
 

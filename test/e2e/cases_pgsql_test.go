@@ -15,6 +15,7 @@ func TestPostgresDialect(t *testing.T) {
 		`INSERT INTO i (id, s, l) VALUES (3, '\x00', '{}'), (4, 'axb', ARRAY[4])`)
 	for _, test := range []struct{ script, want string }{
 		{`SELECT 16777217::float, 1.23456::numeric, f FROM i WHERE id = 1`, "16777217|1.23456|16777217"},
+		{`SELECT coalesce(nullif(id, 1)::numeric, 1.5), coalesce(floor(f::numeric)::numeric(20), 1.5) FROM i WHERE id = 1`, "1.5|16777217.0"},
 		{`SELECT round(avg(f)::numeric, 3), sum(id)::numeric FROM i`, "8388608.550|10"},
 		{`SELECT b, l FROM i WHERE b = '\x00ff10' AND l = '{1,2}'`, `\x00ff10|{1,2}`},
 		{`SELECT id FROM i WHERE s = '\x00' OR b = 'a\\\001' ORDER BY 1`, "2\n3"},
@@ -32,9 +33,11 @@ func TestPostgresDialect(t *testing.T) {
 		}
 	}
 	for script, want := range map[string]string{
-		`SELECT s ~ '\yX' FROM i`:           `\y is not supported`,
-		`SELECT (f / 3e30)::numeric FROM i`: "without rounding",
-		`CREATE TABLE n (x numeric)`:        "without a precision",
+		`SELECT s ~ '\yX' FROM i`:                          `\y is not supported`,
+		`SELECT (f / 3e30)::numeric FROM i`:                "without rounding",
+		`SELECT floor(f::numeric) FROM i UNION SELECT 1.5`: "more than 38 digits",
+		`SELECT coalesce(floor(f::numeric), 1.5) FROM i`:   "more than 38 digits",
+		`CREATE TABLE n (x numeric)`:                       "without a precision",
 	} {
 		if got := textAnswer(t, c, script); !strings.Contains(got, want) {
 			t.Errorf("%s\n got %s\nwant %s", script, got, want)
