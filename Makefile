@@ -42,7 +42,7 @@ MIXED := ./daemon ./daemon/query/scan ./client ./format ./tiering ./internal/fil
 CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode)$$
 
-.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
+.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
 
 build: ## bin/tarn
 	$(GO) build -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
@@ -57,7 +57,7 @@ test: deps ## a short form of every kind of test; prints the time of each stage
 	@SHORT=-short tools/stages.sh sql lint unit kernel-tiers race e2e test-python engines-short cluster-short test-s3
 
 long: deps ## random tests with all their rounds, the race detector on all packages, the plain build; prints the time of each stage
-	@tools/stages.sh sql unit kernel-tiers plain race-all e2e differential test-s3
+	@tools/stages.sh sql unit kernel-tiers plain race-all e2e differential differential-tiers test-s3
 
 quick: ## vet and the main module's short tests, without the node integration tests and the simulation
 	$(GO) vet ./...
@@ -104,6 +104,12 @@ test-spill: sql ## a sort, a group and a join over 2.5 GiB of rows with memory l
 differential: sql ## random statements beside plain DuckDB and PostgreSQL, for FOR=20m each; TARN_DIFF_SEED=n replays a failure
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld TARN_DIFF_FOR=$(if $(TARN_DIFF_SEED),,$(or $(FOR),20m)) \
 	  $(GO) test -timeout 24h -count=1 -parallel 1 -v -run '^TestDifferential(Statements|Postgres)$$' ./...
+
+differential-tiers: sql ## expressions, aggregates and joins beside DuckDB, with scalar and AVX2 kernels
+	for tier in scalar avx2; do \
+	  (cd test/e2e && CGO_ENABLED=1 TARN_KERN=$$tier TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld \
+	    $(GO) test -timeout 60m -count=1 $(SHORT) -run '^Test(Differential|DifferentialStatements|Expressions|AggregateTypes|Shapes|Pushdown|SemiJoinReduction)$$' .) || exit 1; \
+	done
 
 fuzz-node: sql ## random requests of every kind to all ports of a node with little memory, for ten minutes; SEED=n sends the same ones again
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld TARN_FUZZ_FOR=$(or $(FOR),10m) TARN_FUZZ_SEED='$(SEED)' $(GO) test -timeout 60m -count=1 -v -run TestFuzzNode ./...

@@ -67,6 +67,9 @@ const (
 	force     = " AND reverse('') = ''" // the engine has no reverse
 )
 
+// hasFragment matches the statements for which pushdown can make a difference.
+var hasFragment = regexp.MustCompile(`GROUP BY|DISTINCT|LIMIT`)
+
 var usesNanoseconds = regexp.MustCompile(`tns|tmn|_NS|\.\d{7}`)
 
 func (s diffStatement) text(condition string) string {
@@ -80,7 +83,11 @@ func (s diffStatement) ways() []wire.Statement {
 	if s.relational {
 		pushed = "FROM (" + pushed + ")" // only DuckDB knows this form
 	}
-	return []wire.Statement{{SQL: s.text("")}, {SQL: pushed}, {SQL: s.text(force), NoPushdown: true}, bound}
+	ways := []wire.Statement{{SQL: s.text("")}, {SQL: pushed}, bound}
+	if s.relational || hasFragment.MatchString(s.format) {
+		ways = append(ways, wire.Statement{SQL: s.text(force), NoPushdown: true})
+	}
+	return ways
 }
 
 // withParameters replaces each CAST('…' AS type) by a parameter of that type, and each plain string by a string parameter.
@@ -130,7 +137,7 @@ func typedParameter(text, typ string) arrow.Array {
 type statementAsker struct{ edgeAsker }
 
 func (g *statementAsker) statement() diffStatement {
-	kinds := []func() diffStatement{g.projection, g.projection, g.projection, g.filter, g.filter, g.grouping, g.grouping, g.sorting, g.change, g.change, g.relational, g.relational, g.relational}
+	kinds := []func() diffStatement{g.projection, g.projection, g.projection, g.filter, g.filter, g.grouping, g.grouping, g.sorting, g.change, g.change, g.relational, g.relational}
 	if os.Getenv("TARN_DIFF_KIND") == "relational" {
 		kinds = kinds[len(kinds)-1:]
 	}
