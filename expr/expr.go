@@ -199,6 +199,22 @@ func Str(text string) *Expr { return Lit(String, text) }
 // New returns an expression node that applies op to args.
 func New(op Op, args ...*Expr) *Expr { return &Expr{Op: op, Args: args} }
 
+// AllOf returns the conjunction of conditions, or nil if there is none. It keeps the slice.
+func AllOf(conditions []*Expr) *Expr { return combine(And, conditions) }
+
+// AnyOf is like AllOf for the disjunction.
+func AnyOf(conditions []*Expr) *Expr { return combine(Or, conditions) }
+
+func combine(op Op, operands []*Expr) *Expr {
+	switch len(operands) {
+	case 0:
+		return nil
+	case 1:
+		return operands[0]
+	}
+	return New(op, operands...)
+}
+
 // IsInteger reports whether e is an integer literal, which GROUP BY and ORDER BY read as the position of an output column.
 func (e *Expr) IsInteger() bool {
 	return e.Op == Literal && e.Lit.Kind == Number && !strings.ContainsAny(e.Lit.Text, ".eE")

@@ -9,7 +9,7 @@ import (
 )
 
 // clocks are the SQL functions that are called without parentheses, such as CURRENT_DATE.
-var clocks = wordSet("CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP")
+var clocks = syntax.WordSet("CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP")
 
 // clock reads a function without parentheses. CURRENT_TIMESTAMP and CURRENT_DATE are resolved like columns; see expr.Clock.
 func (p *parser) clock() node {

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -221,7 +222,7 @@ func (p ddlParser) columnDefinition(o *wire.TableOptions) schema.Field {
 }
 
 // constraints are the keywords that start a clause after a column's type.
-var constraints = wordSet(`NOT NULL DEFAULT PRIMARY UNIQUE CHECK REFERENCES CONSTRAINT COLLATE GENERATED COMMENT USING DEFERRABLE
+var constraints = syntax.WordSet(`NOT NULL DEFAULT PRIMARY UNIQUE CHECK REFERENCES CONSTRAINT COLLATE GENERATED COMMENT USING DEFERRABLE
 	AUTO_INCREMENT AUTOINCREMENT IDENTITY AS`)
 
 func (p ddlParser) columnConstraint(f *schema.Field, name string, o *wire.TableOptions) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -76,8 +77,8 @@ func (p ddlParser) checkConstant() error {
 
 var (
 	// constantSyntax has the keywords and type names that may precede a bracket in a constant.
-	constantSyntax = wordSet("CAST ROW STRUCT MAP DECIMAL NUMERIC FLOAT VARCHAR CHAR CHARACTER VARYING TIME TIMESTAMP TIMESTAMPTZ")
+	constantSyntax = syntax.WordSet("CAST ROW STRUCT MAP DECIMAL NUMERIC FLOAT VARCHAR CHAR CHARACTER VARYING TIME TIMESTAMP TIMESTAMPTZ")
 
-	variables = wordSet(`SELECT FROM TABLE VALUES USER SESSION_USER CURRENT_USER CURRENT_ROLE CURRENT_SCHEMA CURRENT_CATALOG
+	variables = syntax.WordSet(`SELECT FROM TABLE VALUES USER SESSION_USER CURRENT_USER CURRENT_ROLE CURRENT_SCHEMA CURRENT_CATALOG
 		CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP LOCALTIME LOCALTIMESTAMP`)
 )

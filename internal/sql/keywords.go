@@ -1,10 +1,12 @@
 package sql
 
+import "github.com/tarnlake/tarn/internal/sql/syntax"
+
 // IsKeyword reports whether a word is a keyword of DuckDB, reserved or not.
 func IsKeyword(word string) bool { return duckDBKeywords[upper(word)] }
 
 // duckDBKeywords are the results of duckdb_keywords(), of all categories. DuckDB quotes them in the names of output columns.
-var duckDBKeywords = wordSet(`
+var duckDBKeywords = syntax.WordSet(`
 	ABORT ABSOLUTE ACCESS ACTION ADD ADMIN AFTER AGGREGATE ALL ALSO ALTER ALWAYS ANALYSE ANALYZE AND ANTI ANY APPROX ARRAY AS ASC ASOF ASSERTION
 	ASSIGNMENT ASYMMETRIC AT ATTACH ATTRIBUTE AUTHORIZATION BACKWARD BEFORE BEGIN BETWEEN BIGINT BINARY BIT BOOLEAN BOTH BY CACHE CALL CALLED CASCADE
 	CASCADED CASE CAST CATALOG CENTURIES CENTURY CHAIN CHAR CHARACTER CHARACTERISTICS CHECK CHECKPOINT CLASS CLOSE CLUSTER COALESCE COLLATE COLLATION

@@ -40,7 +40,7 @@ func (x *Parts) Expr(start, end int) (e *expr.Expr) {
 	return e
 }
 
-// Subquery is the operator of a scalar subquery in the result of Condition. Its Name is the token index of the opening parenthesis.
+// Subquery is the operator of a scalar subquery in the result of WithSubqueries. Its Name is the token index of the opening parenthesis.
 // The engine does not know it.
 const Subquery expr.Op = "subquery"
 
@@ -56,14 +56,18 @@ func Literal(a arrow.Array) *expr.Expr {
 	return nil
 }
 
-// Condition is like Expr for a part of WHERE, and also accepts scalar subqueries.
+// WithSubqueries is like Expr, and also accepts scalar subqueries.
+func (x *Parts) WithSubqueries(start, end int) *expr.Expr {
+	x.p.subqueries = true
+	defer func() { x.p.subqueries = false }()
+	return x.Expr(start, end)
+}
+
+// Condition is like WithSubqueries for a part of WHERE.
 func (x *Parts) Condition(start, end int) *expr.Expr {
 	x.p.inWhere = true
-	x.p.subqueries = true
-	e := x.Expr(start, end)
-	x.p.inWhere = false
-	x.p.subqueries = false
-	return e
+	defer func() { x.p.inWhere = false }()
+	return x.WithSubqueries(start, end)
 }
 
 // Item parses an expression with an optional alias. Name is the column's name without the alias.

@@ -86,7 +86,7 @@ func (r Range) startsQuery(i int) bool {
 	return t.kind == word && queryStarts[upper(t.text)]
 }
 
-var queryStarts = wordSet("SELECT WITH FROM VALUES TABLE PIVOT UNPIVOT")
+var queryStarts = syntax.WordSet("SELECT WITH FROM VALUES TABLE PIVOT UNPIVOT")
 
 // outsideSubqueries yields the indexes of the tokens that are not part of a subquery.
 func (r Range) outsideSubqueries(yield func(int) bool) {
@@ -155,7 +155,7 @@ scan:
 }
 
 // infix has the common operators that cannot end an expression.
-var infix = wordSet("+ - / % = <> != < <= > >= || :: . ,")
+var infix = syntax.WordSet("+ - / % = <> != < <= > >= || :: . ,")
 
 // clauseUntil consumes a part of an UPDATE, DELETE or MERGE, up to one of words. Clauses of a query, such as LIMIT or UNION,
 // are an error, because the part becomes part of a SELECT.
@@ -178,8 +178,8 @@ func (p *parser) clauseUntil(words ...string) Range {
 
 // Keywords that cannot occur in an expression or FROM list, outside brackets.
 var (
-	queryWords = wordSet("GROUP HAVING WINDOW QUALIFY ORDER LIMIT FETCH UNION INTERSECT EXCEPT")
-	strayWords = wordSet("SELECT FROM WHERE WHEN THEN END RETURNING")
+	queryWords = syntax.WordSet("GROUP HAVING WINDOW QUALIFY ORDER LIMIT FETCH UNION INTERSECT EXCEPT")
+	strayWords = syntax.WordSet("SELECT FROM WHERE WHEN THEN END RETURNING")
 )
 
 // withoutSchema shortens shop.orders.id to orders.id if the table is the statement's target or source, because generated

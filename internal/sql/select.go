@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // query reads a whole SELECT.
@@ -112,17 +113,9 @@ func isReserved(t token) bool {
 }
 
 // always are the reserved keywords, which are identifiers only when quoted.
-var always = wordSet(`SELECT DISTINCT ALL FROM WHERE GROUP HAVING ORDER LIMIT BY AND OR NOT IN IS LIKE ILIKE BETWEEN AS ON
+var always = syntax.WordSet(`SELECT DISTINCT ALL FROM WHERE GROUP HAVING ORDER LIMIT BY AND OR NOT IN IS LIKE ILIKE BETWEEN AS ON
 	NULL TRUE FALSE ASC DESC CASE WHEN THEN ELSE UNION EXCEPT INTERSECT EXISTS JOIN
 	CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP CURRENT_USER CURRENT_ROLE LOCALTIME LOCALTIMESTAMP`)
-
-func wordSet(words string) map[string]bool {
-	set := map[string]bool{}
-	for _, w := range strings.Fields(words) {
-		set[w] = true
-	}
-	return set
-}
 
 // from parses the FROM clause: the table and an optional AS OF version. It returns the table's alias, or "".
 func (p *parser) from(q *expr.Query) (alias string) {
@@ -159,9 +152,9 @@ func (p *parser) from(q *expr.Query) (alias string) {
 }
 
 // clauseWords are the keywords that may start a clause after FROM.
-var clauseWords = wordSet("WHERE GROUP HAVING ORDER LIMIT OFFSET FETCH")
+var clauseWords = syntax.WordSet("WHERE GROUP HAVING ORDER LIMIT OFFSET FETCH")
 
-var joins = wordSet("JOIN INNER CROSS LEFT RIGHT NATURAL STRAIGHT_JOIN")
+var joins = syntax.WordSet("JOIN INNER CROSS LEFT RIGHT NATURAL STRAIGHT_JOIN")
 
 func (p *parser) refuseTableOptions() {
 	switch {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -17,7 +18,7 @@ func (p *parser) columnType() arrow.DataType {
 	return p.typeName().Type
 }
 
-var intervalFields = wordSet("YEAR MONTH DAY HOUR MINUTE SECOND")
+var intervalFields = syntax.WordSet("YEAR MONTH DAY HOUR MINUTE SECOND")
 
 // castType reads the target of a cast, and returns its name and its spelling. DuckDB decides about spellings that it does not share with Tarn.
 func (p *parser) castType() (name, spelled string) {

@@ -9,7 +9,7 @@ import (
 
 // volatileFunctions depend on the time, on chance, on the state of the process or on the catalog, or have side effects.
 // TestVolatileFunctions in package duck compares the list with DuckDB's.
-var volatileFunctions = wordSet(`AGE AGO PG_CONF_LOAD_TIME PG_POSTMASTER_START_TIME
+var volatileFunctions = syntax.WordSet(`AGE AGO PG_CONF_LOAD_TIME PG_POSTMASTER_START_TIME
 	RANDOM SETSEED RESERVOIR_QUANTILE UUID UUIDV4 UUIDV7 GEN_RANDOM_UUID
 	CURRENT_QUERY TXID_CURRENT GETVARIABLE STATS VECTOR_TYPE PG_SLEEP SLEEP_MS
 	FORMAT_TYPE PG_GET_CONSTRAINTDEF PG_GET_VIEWDEF`)

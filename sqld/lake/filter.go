@@ -77,17 +77,7 @@ func (c *condition) all(parts []planExpr) *expr.Expr {
 			known = append(known, e)
 		}
 	}
-	return join(expr.And, known)
-}
-
-func join(op expr.Op, parts []*expr.Expr) *expr.Expr {
-	switch len(parts) {
-	case 0:
-		return nil
-	case 1:
-		return parts[0]
-	}
-	return expr.New(op, parts...)
+	return expr.AllOf(known)
 }
 
 // translate converts a DuckDB condition to a Tarn filter that passes at least the same rows, or returns nil if it is
@@ -148,7 +138,7 @@ func (c *condition) any(parts []planExpr) *expr.Expr {
 		}
 		known = append(known, e)
 	}
-	return join(expr.Or, known)
+	return expr.AnyOf(known)
 }
 
 func (c *condition) in(column planExpr, values []planExpr) *expr.Expr {
@@ -219,7 +209,7 @@ func (c *condition) compareLocal(op expr.Op, column *planExpr, v planValue) *exp
 	if op == expr.Lt || op == expr.Le || op == expr.Eq {
 		add(expr.Lt, 1)
 	}
-	return join(expr.And, bounds)
+	return expr.AllOf(bounds)
 }
 
 // compareColumns translates a comparison of two columns with the same ordered scalar type for pushdown, or returns nil.

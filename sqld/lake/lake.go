@@ -247,20 +247,23 @@ func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate
 
 	r := a.relations
 	query := func() string { return a.rewrite.edited.From(a.prefix.End).String() }
-	var plans []planNode
+	written := query()
+	planWritten := sync.OnceValue(func() []planNode { return parsePlan(a.conn.Plan(written)) })
 	pushed := false
-	if len(r.tables) > 0 {
-		plans = parsePlan(a.conn.Plan(query()))
-		if push && !r.listed && a.rewrite.refusal == nil {
-			pushed, err = e.pushDown(ctx, a, plans)
-		}
+	if len(r.tables) > 0 && push && !r.listed && a.rewrite.refusal == nil {
+		pushed, err = e.pushDown(ctx, a, planWritten)
 	}
+
+	var plans []planNode
 	switch {
 	case err != nil:
 		return err
-	case pushed && r.isPushed():
-		plans = nil
-	case pushed:
+	case len(r.tables) == 0:
+	case !pushed:
+		plans = planWritten()
+	case r.isPushed():
+		r.filterByImplied()
+	default:
 		plans = parsePlan(a.conn.Plan(query()))
 	}
 

@@ -101,7 +101,7 @@ func TestFilters(t *testing.T) {
 			if len(filter) == 0 {
 				got += name + ": all"
 			} else {
-				got += fmt.Sprintf("%s: %s", name, join(expr.And, filter))
+				got += fmt.Sprintf("%s: %s", name, expr.AllOf(filter))
 			}
 		}
 		if got != test.want {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
@@ -25,10 +26,9 @@ const (
 )
 
 // pushDown runs the parts of a statement that reduce many rows on the nodes, and edits the statement and its views to read their
-// results. plans is DuckDB's plan of the statement as written, or nil if it is unavailable. It reports whether there is such a part.
-func (e *Engine) pushDown(ctx context.Context, a *Answer, plans []planNode) (bool, error) {
+// results. plan returns DuckDB's plan of the statement as written, or nil if it is unavailable. It reports whether there is such a part.
+func (e *Engine) pushDown(ctx context.Context, a *Answer, plan func() []planNode) (bool, error) {
 	r := a.relations
-	r.describeTables(plans)
 	var views []*pushdown.Text
 	for _, v := range r.views {
 		views = append(views, v.rewrite.text)
@@ -37,6 +37,7 @@ func (e *Engine) pushDown(ctx context.Context, a *Answer, plans []planNode) (boo
 	written := a.rewrite.edited.String()
 	a.rewrite.text.Parameters = r.parameters
 	a.planner = &pushdown.Planner{Scan: e.start, Database: a.conn, TimeZone: r.zone, Now: r.now, DryRun: a.prefix.End > 0 && !a.prefix.Analyze}
+	a.planner.Describe = sync.OnceFunc(func() { r.describeTables(plan()) })
 	a.planner.MinRows = int64(len(r.tables)-freeTables) * rowsPerTable
 	a.planner.Run(ctx, a.rewrite.text, views)
 	if len(a.planner.Fragments) == 0 {
@@ -119,18 +120,21 @@ func (r *relations) addFragments(fragments []*pushdown.Fragment) error {
 	return nil
 }
 
-// isPushed reports whether fragments cover all tables that the statement reads. A table with several references may still have a
-// scan, which gets the table's filter.
+// isPushed reports whether fragments cover all tables that the statement reads.
 func (r *relations) isPushed() bool {
 	for _, t := range r.tables {
 		if t.fragment == nil && !t.source.Unused && !t.source.Pushed {
 			return false
 		}
 	}
-	for _, t := range r.tables {
-		t.filter = join(expr.And, t.source.Implied)
-	}
 	return true
+}
+
+// filterByImplied sets the filters of the tables. A pushed table still has a scan if its WITH query or view has another reference.
+func (r *relations) filterByImplied() {
+	for _, t := range r.tables {
+		t.filter = expr.AllOf(t.source.Implied)
+	}
 }
 
 // keepsTypes reports whether the prepared statement has the column types of the statement as written.

@@ -65,7 +65,7 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 		}
 		q := t.query()
 		if matching := t.matching(); len(matching) > 0 {
-			q.Where = join(expr.And, slices.Concat(matching, t.more, t.conditions()))
+			q.Where = expr.AllOf(slices.Concat(matching, t.more, t.conditions()))
 		}
 		for _, n := range numbers {
 			q.Select = append(q.Select, items[n])
@@ -223,14 +223,14 @@ func (e *Engine) restrict(ctx context.Context, t *table, conditions []*expr.Expr
 	}
 
 	if len(counted) > 0 {
-		rows, err := e.count(ctx, &table{info: t.info, filter: join(expr.And, counted)})
+		rows, err := e.count(ctx, &table{info: t.info, filter: expr.AllOf(counted)})
 		if err != nil {
 			return // the conditions would also fail a scan
 		}
 		t.passing = &rows
 		t.rows = rows
 	}
-	t.filter = join(expr.And, append(counted, searched...))
+	t.filter = expr.AllOf(append(counted, searched...))
 	t.exact = len(searched) == 0
 }
 

@@ -10,7 +10,8 @@ import (
 // Its expressions cannot fail, and its results are exact.
 func (g *statementAsker) relational() diffStatement {
 	from, columns := g.joined()
-	where := g.pick("", " WHERE a.id > 5", " WHERE a.i8 > 0 AND md5(a.s) < '8'", " WHERE (a.b OR a.i16 = 2) AND a.id BETWEEN 3 AND 50", " WHERE "+g.semiJoin())
+	where := g.pick("", " WHERE a.id > 5", " WHERE a.i8 > 0 AND md5(a.s) < '8'", " WHERE (a.b OR a.i16 = 2) AND a.id BETWEEN 3 AND 50", " WHERE "+g.semiJoin(),
+		fmt.Sprintf(" WHERE (a.b AND %s IS NULL OR a.id > 30 AND %s IS NOT NULL)", g.pick(columns...), g.pick(columns...)))
 	query := g.summary(from+where, columns)
 
 	format := g.pick("%s", "%s", "SELECT * FROM (%s) AS q", "WITH q AS (%s) SELECT * FROM q WHERE k IS NOT NULL", "SELECT k, v, count(*) OVER () FROM (%s) q",
@@ -23,6 +24,10 @@ func (g *statementAsker) relational() diffStatement {
 func (g *statementAsker) joined() (from string, columns []string) {
 	from = g.pick("edges a", "edges AS a", "(SELECT * FROM edges WHERE id <> 7) a", "(SELECT e.*, 1 AS one FROM edges e) AS a")
 	columns = g.someColumns("a")
+	if g.oneIn(5) {
+		from = fmt.Sprintf("(SELECT *, md5(%s::VARCHAR) AS hash FROM edges e) a", g.pick("b", "e.i8", "s", "d10"))
+		columns = append(columns, "a.hash", "a.hash")
+	}
 	for _, alias := range []string{"p", "r"}[:g.IntN(3)] {
 		key := g.pick("id", "id", g.scalarColumn())
 		side := g.pick("edges", "(SELECT * FROM edges WHERE id % 3 > 0)", "(SELECT * FROM edges ORDER BY id DESC LIMIT 40)", "(SELECT * FROM edges WHERE id < 0)")
@@ -61,6 +66,7 @@ func (g *statementAsker) semiJoin() string {
 		"EXISTS (SELECT 1 FROM edges e WHERE e.%[1]s = a.%[1]s AND %[2]s)", "NOT EXISTS (SELECT * FROM edges WHERE %[1]s = a.%[1]s AND %[2]s)",
 		"a.%[1]s IN (SELECT %[1]s FROM edges WHERE %[2]s GROUP BY 1 HAVING count(*) > 1)", "NOT a.%[1]s IN (SELECT %[1]s FROM edges WHERE %[2]s)",
 		"a.%[1]s >= (SELECT max(%[1]s) FROM edges WHERE %[2]s)", "a.%[1]s = (SELECT %[1]s FROM edges WHERE %[2]s ORDER BY id LIMIT 1)",
+		"a.id >= (SELECT max(id) FROM edges WHERE %[1]s = a.%[1]s AND NOT (%[2]s))", "(SELECT count(*) + 1 FROM edges e WHERE e.%[1]s = a.%[1]s AND %[2]s) = 1",
 		"a.id > (SELECT sum(u8) FROM edges WHERE %[2]s AND %[1]s IS NOT NULL) // 20"), c, rows)
 }
 
@@ -79,7 +85,7 @@ func (g *statementAsker) summary(from string, columns []string) string {
 	case 1:
 		return fmt.Sprintf("SELECT %s AS k, xor(a.id, 1) v FROM %s ORDER BY %s DESC, a.id, k LIMIT %d OFFSET %d", c, from, g.pick(id, "k", "1"), g.IntN(9), g.IntN(3))
 	case 2:
-		return fmt.Sprintf("SELECT count(*) AS k, %s AS v FROM %s%s", value, from, g.pick("", " HAVING count(*) > 20"))
+		return fmt.Sprintf("SELECT count(*) AS k, %s AS v FROM %s%s", value, from, g.pick("", " HAVING count(*) > 20", " HAVING count(*) > (SELECT count(b) FROM edges)"))
 	}
 	by := g.pick("1", "1", "k", "ALL", "ROLLUP (1)", "GROUPING SETS ((k), ())", "1, a.b")
 	tail := g.pick("", "", " HAVING count(*) > 2", " ORDER BY v DESC, k LIMIT 3", " HAVING min(a.id) < 30 ORDER BY 1, 2 LIMIT 2 OFFSET 1", " HAVING xor(count(*), 1) > 2 ORDER BY k, v LIMIT 3")

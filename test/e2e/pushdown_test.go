@@ -39,6 +39,10 @@ func TestPushdown(t *testing.T) {
 			"SELECT id FROM edges WHERE s NOT IN (SELECT s FROM edges WHERE id < 3) AND NOT EXISTS (SELECT 1 FROM edges e WHERE e.id = edges.i16)",
 			"SELECT id FROM edges WHERE i8 = (SELECT max(i8) FROM edges) AND s = (SELECT min(s) FROM edges WHERE i8 > 100)",
 			"SELECT id FROM edges WHERE id > (SELECT max(id) FROM recent) - 3",
+			"SELECT i8, count(*) FROM edges GROUP BY 1 HAVING count(*) > (SELECT count(*) FROM edges) / 50",
+			"SELECT id FROM edges e WHERE id > (SELECT 0.9 * avg(id) FROM edges WHERE i8 = e.i8)",
+			"SELECT id FROM edges e WHERE (SELECT count(*) FROM edges WHERE i16 = e.id AND b) = 0",
+			"SELECT a.id FROM edges a, edges p WHERE a.i8 = p.id AND (a.b AND p.id = 1 OR a.id > 50 AND p.id = 2 OR a.id = 3 AND p.b)",
 			"SELECT q.st.a, count(*) FROM (SELECT * FROM edges) q GROUP BY 1",
 		},
 		inFragment: {
@@ -49,6 +53,9 @@ func TestPushdown(t *testing.T) {
 			"SELECT count(*) FROM edges UNION ALL SELECT max(i8) FROM edges ORDER BY 1",
 			"SELECT to_json(q) FROM (SELECT e.b, count(*), sum(e.u8) FROM edges e GROUP BY 1) q",
 			"SELECT * FROM totals WHERE k > 0",
+			"SELECT s, count(*), sum(id) FROM (SELECT md5(e.s) AS s, id FROM edges e) GROUP BY s",
+			"WITH q AS (SELECT b, xor(i8, 1) x, s, md5(s) AS h FROM edges) SELECT q.s, count(DISTINCT x), min(b) FROM q WHERE h < '8' GROUP BY 1",
+			"SELECT * FROM (SELECT md5(s) AS h, id, b FROM edges) ORDER BY id LIMIT 3",
 			"SELECT * FROM (SELECT id, i8 FROM edges ORDER BY id LIMIT 9) ORDER BY i8, id LIMIT 2",
 			"SELECT count(*), sum(i8) FROM edges WHERE md5(s) = 'none'",
 			"SELECT i8, count(*) AS id FROM edges GROUP BY 1 HAVING id > 8 AND xor(id, 1) > 0",
@@ -79,10 +86,17 @@ func TestPushdown(t *testing.T) {
 
 	d.compareAsWritten("SELECT p.id FROM edges LEFT JOIN (SELECT id FROM edges WHERE id < 5) p USING (id) ORDER BY id DESC LIMIT 2")
 	d.compareAsWritten("SELECT to_json(struct_pack(a.b)) AS j, count(*) FROM edges a JOIN edges p ON a.i8 = p.id GROUP BY a.b")
+	d.compareAsWritten("SELECT id FROM edges e WHERE (SELECT count(*) + e.id FROM edges WHERE i8 = e.i8) > 9")
+	d.compareAsWritten("SELECT id FROM edges e WHERE (SELECT count(*) FROM edges WHERE i16 = e.id GROUP BY i16) IS NULL")
+	d.compareAsWritten("SELECT k, count(*) FROM (SELECT signbit(zero) AS k" + zeros + ") GROUP BY k")
+	d.compareAsWritten("SELECT k, count(*) FROM edges a LEFT JOIN (SELECT id, coalesce(md5(s), 'none') AS k FROM edges WHERE id < 5) p USING (id) GROUP BY k")
+	d.compareAsWritten("SELECT k, count(*) FROM (SELECT i8 // 2 AS half, xor(half, i8) AS k FROM edges) GROUP BY k")
+	d.compareAsWritten("SELECT k, count(*) FROM (SELECT md5(to_json(e)::VARCHAR || b) AS k FROM (SELECT b, i8 FROM edges) e) GROUP BY k")
 	d.compareAsWritten("SELECT count(*) FROM (SELECT (SELECT max(e.id)) AS x FROM edges e)")
 
 	for _, invalid := range []string{
 		"SELECT id FROM edges WHERE id = (SELECT max(id) FROM edges GROUP BY b)", "SELECT id FROM edges WHERE id = = (SELECT max(id) FROM edges)",
+		"SELECT id FROM edges e WHERE id = (SELECT max(id) + i16 FROM edges WHERE i8 = e.i8)", "SELECT id FROM edges e WHERE id = (SELECT max(e.id) FROM edges WHERE i8 = e.i8)",
 		"SELECT id FROM (SELECT id, nosuch FROM edges)", "SELECT id FROM (SELECT id, s + 1 FROM edges)", "SELECT b FROM (SELECT b, id FROM edges GROUP BY b)",
 		"SELECT count(*) FROM edges a JOIN edges p", "SELECT count(*) FROM edges a CROSS JOIN edges p ON a.id = p.id", "SELECT id FROM edges a JOIN edges p ON a.id = p.id",
 		"SELECT a.id,, a.b FROM (FROM edges) a", "SELECT id FROM (SELECT id FROM edges) WHERE id > 1 AND", "SELECT id FROM (SELECT id FROM edges) LIMIT 1 WHERE id > 1",
@@ -97,6 +111,37 @@ func TestPushdown(t *testing.T) {
 		}
 		d.compareAsWritten(invalid)
 	}
+}
+
+// TestSemiJoinReduction joins tables that are too large for a small side, unless the keys of another table reduce them.
+func TestSemiJoinReduction(t *testing.T) {
+	t.Parallel()
+	d := newStatementDiffer(t, new(statementCounts))
+	for _, text := range []string{
+		"CREATE TABLE lines AS SELECT i AS id, nullif(i // 2, 7) AS order_id, i % 1000 AS part, i % 13 AS qty FROM range(640000) t(i)",
+		"CREATE TABLE orders AS SELECT 2 * i AS id, i % 100 AS day FROM range(310000) t(i)",
+	} {
+		_, duckErr := d.duck.Exec(text)
+		if _, err := d.tarn.SQL(t.Context(), text); err != nil || duckErr != nil {
+			t.Fatal(err, duckErr)
+		}
+	}
+
+	for _, text := range []string{
+		"SELECT day, sum(qty) FROM lines JOIN orders o ON o.id = order_id WHERE part < 20 GROUP BY 1",
+		"SELECT day, count(*) FROM lines LEFT JOIN orders o ON o.id = order_id WHERE part < 20 GROUP BY 1",
+		"SELECT count(*) FROM orders o WHERE day = 3 AND EXISTS (SELECT 1 FROM lines WHERE order_id = o.id AND qty > 9)",
+		"SELECT count(*) FROM orders o WHERE day = 3 AND NOT EXISTS (SELECT 1 FROM lines WHERE order_id = o.id)",
+		"SELECT count(*) FROM orders o WHERE day = 3 AND day < (SELECT sum(qty) FROM lines WHERE order_id = o.id)",
+		"SELECT count(*) FROM lines l, edges e WHERE e.id = l.order_id AND e.b AND qty >= (SELECT max(qty) FROM lines WHERE order_id = e.id)",
+	} {
+		if plan := explained(t, d, text); !strings.Contains(plan, inEngine) || !strings.Contains(plan, "_keys") {
+			t.Errorf("%s: the plan has no reduced side:\n%s", text, plan)
+		}
+		d.compareAsWritten(text)
+	}
+	d.compareAsWritten("SELECT count(*) FROM orders WHERE day = 3 AND id NOT IN (SELECT order_id FROM lines)") // the null is not among the keys
+	d.compareAsWritten("SELECT count(*) FROM orders WHERE day = 3 AND id IN (SELECT id FROM lines ORDER BY id LIMIT 5000)")
 }
 
 func explained(t *testing.T, d *statementDiffer, text string) string {

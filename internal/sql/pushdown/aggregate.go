@@ -129,7 +129,7 @@ func (x *split) isPlainColumn(key span) bool {
 // mayHaveMerged reports whether a fragment may have put inputs into one group that DuckDB can tell apart: 0 and -0, or NaNs.
 func (x *split) mayHaveMerged(f *Fragment) bool {
 	for i, field := range f.Schema.Fields() {
-		isInput := slices.Contains(slices.Collect(maps.Values(x.names)), field.Name)
+		isInput := !slices.ContainsFunc(x.calls, func(c call) bool { return slices.Contains(c.columns, i) }) || slices.Contains(slices.Collect(maps.Values(x.names)), field.Name)
 		if !x.recomputes || !isInput || !arrow.IsFloating(field.Type.ID()) {
 			continue
 		}
@@ -232,7 +232,13 @@ func (x *split) columnsOf(spans []span) (columns []*column) {
 // keepKey adds a column to the fragment as a key.
 func (x *split) keepKey(c *column) {
 	x.keep(c, c.value)
-	x.addKey(c.value)
+	inputs := x.inputsOf(c)
+	if inputs == nil {
+		inputs = []*column{c}
+	}
+	for _, in := range inputs {
+		x.addKey(in.value)
+	}
 }
 
 // addKey groups the fragment by an expression, which is nil if the engine lacks it.

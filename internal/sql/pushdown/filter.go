@@ -8,12 +8,16 @@ import (
 
 // filter adds to r the conjuncts of a block's WHERE that the engine can compute. It returns the pushed and the residual conjuncts.
 func (p *Planner) filter(r *relation, s *scope, b *block) (pushed, rest []span) {
+	s.filtered = r
+	defer func() { s.filtered = nil }()
 	for _, part := range b.text.conjuncts(b.where) {
 		s.scalars = nil
+		s.joins = nil
 		condition := s.condition(b.text.parts.Condition(part.start, part.end), b.items)
 		switch {
 		case condition != nil:
 			r.where = append(r.where, factored(condition)...)
+			r.inputs = append(r.inputs, s.joins...)
 			r.blocks = append(r.blocks, s.scalars...)
 		case !p.exists(r, s, part) && !p.in(r, s, part):
 			rest = append(rest, part)
@@ -52,7 +56,7 @@ func factored(e *expr.Expr) (conditions []*expr.Expr) {
 	}
 	rest := mapArgs(e, func(alternative *expr.Expr) *expr.Expr {
 		own := slices.DeleteFunc(slices.Clone(alternative.Args), func(c *expr.Expr) bool { return indexOf(conditions, c) >= 0 })
-		return and(own)
+		return expr.AllOf(own)
 	})
 	if rest == nil { // an alternative has no conditions of its own
 		return conditions
@@ -77,25 +81,19 @@ func (p *Planner) exists(r *relation, s *scope, part span) bool {
 		return false
 	}
 	b := t.queryIn(span{part.start + 1, part.end})
-	if b == nil || !b.groupBy.isEmpty() || !b.having.isEmpty() || !b.tail.isEmpty() || b.hasWindow() {
+	if b == nil {
 		return false
 	}
 
-	sub, inner := p.from(b, s)
-	if sub == nil {
+	side, inner := p.correlate(r, s, b, kind)
+	if side == nil {
 		return false
 	}
 	if columns := p.outputs(inner, b); columns == nil || !all(columns, isPlainValue) || !all(b.items, func(it item) bool { return it.alias == "" }) {
 		return false
 	}
-	var conditions []*expr.Expr
-	for _, c := range t.conjuncts(b.where) {
-		conditions = append(conditions, inner.condition(t.parts.Expr(c.start, c.end), nil))
-	}
-	if slices.Contains(conditions, nil) || !r.attach(p.wrap(inner.columns[0].table, sub, nil), kind, conditions) {
-		return false
-	}
-	r.blocks = append(append(r.blocks, sub.blocks...), b)
+	r.inputs = append(r.inputs, side)
+	r.blocks = append(append(r.blocks, side.sub.blocks...), b)
 	return true
 }
 

@@ -255,7 +255,7 @@ func (f *Fragment) close() {
 }
 
 // relation returns the FROM item that reads the fragment with DuckDB's types.
-func (f *Fragment) relation() string {
+func (f *Fragment) relation(alias string) string {
 	name := syntax.QuoteName(f.Name)
 	var casts []string
 	for _, field := range f.Schema.Fields() {
@@ -264,7 +264,7 @@ func (f *Fragment) relation() string {
 		}
 	}
 	if casts == nil {
-		return name
+		return name + " AS " + syntax.QuoteName(alias)
 	}
-	return fmt.Sprintf("(SELECT * REPLACE (%s) FROM %s) AS %[2]s", strings.Join(casts, ", "), name)
+	return fmt.Sprintf("(SELECT * REPLACE (%s) FROM %s) AS %s", strings.Join(casts, ", "), name, syntax.QuoteName(alias))
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -50,6 +51,7 @@ type input struct {
 	// The conditions of inner joins are in relation.where. For other kinds, probe over the other inputs must equal keys over sub.
 	kind        joinKind
 	probe, keys []*expr.Expr
+	rows        arrow.RecordBatch // if not nil, these are its keys, and sub is empty
 }
 
 // maxInputs limits the tables and subqueries in one plan, which nested WITH queries can double at each level.
@@ -71,18 +73,25 @@ func (p *Planner) wrap(name string, r *relation, columns []column) *input {
 	in := p.newInput(name)
 	in.sub = r
 	for i := range columns {
+		columns[i].origin = nil
 		if columns[i].value != nil {
-			in.outputs = append(in.outputs, columns[i].value)
-			columns[i].value = &expr.Expr{Op: expr.Column, Table: in.id, Name: strconv.Itoa(len(in.outputs) - 1)}
-			p.weights[columns[i].value] = p.weight(in.outputs[len(in.outputs)-1])
+			columns[i].value = p.addOutput(in, columns[i].value)
 		}
 	}
 	return in
 }
 
+// addOutput adds a column to a subquery, and returns a reference to it.
+func (p *Planner) addOutput(in *input, value *expr.Expr) *expr.Expr {
+	reference := &expr.Expr{Op: expr.Column, Table: in.id, Name: strconv.Itoa(len(in.outputs))}
+	in.outputs = append(in.outputs, value)
+	p.weights[reference] = p.weight(value)
+	return reference
+}
+
 // output returns the expression behind a reference to a subquery's column.
 func (in *input) output(reference *expr.Expr) *expr.Expr {
-	i, _ := strconv.Atoi(reference.Name) // see wrap
+	i, _ := strconv.Atoi(reference.Name) // see addOutput
 	return in.outputs[i]
 }
 
@@ -151,9 +160,10 @@ func (p *Planner) join(r *relation, s *scope, in span) int {
 	if kind != leftJoin {
 		s.columns = s.columns[:left]
 	}
-	if !r.attach(side, kind, conditions) {
+	if !side.connect(r, kind, conditions) {
 		return -1
 	}
+	r.inputs = append(r.inputs, side)
 	return end
 }
 
@@ -196,25 +206,23 @@ func (s *scope) using(left int, name string) *expr.Expr {
 	return expr.New(expr.Eq, x.value, y.value)
 }
 
-// attach adds a side that is not an inner join. Each condition must filter the side, or compare it with the other inputs for equality.
-func (r *relation) attach(side *input, kind joinKind, conditions []*expr.Expr) bool {
-	side.kind = kind
+// connect makes an input a side of r that is not an inner join, and reports whether that is possible: each condition must filter the
+// side, or compare it with r's inputs for equality.
+func (in *input) connect(r *relation, kind joinKind, conditions []*expr.Expr) bool {
+	in.kind = kind
 	for _, c := range conditions {
-		if only(c, side.sub.inputs) {
-			side.sub.where = append(side.sub.where, c)
+		if only(c, in.sub.inputs) {
+			in.sub.where = append(in.sub.where, c)
 			continue
 		}
-		key, probe := equality(c, side.sub.inputs, r.inputs)
+		key, probe := equality(c, in.sub.inputs, r.inputs)
 		if key == nil {
 			return false
 		}
-		side.keys = append(side.keys, key)
-		side.probe = append(side.probe, probe)
+		in.keys = append(in.keys, key)
+		in.probe = append(in.probe, probe)
 	}
-	if len(side.keys) > 0 {
-		r.inputs = append(r.inputs, side)
-	}
-	return len(side.keys) > 0
+	return len(in.keys) > 0
 }
 
 // only reports whether all columns of e belong to the inputs.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
 )
 
@@ -26,6 +27,10 @@ type side struct {
 	source  *input       // for a join that is not an inner join
 	probe   []*expr.Expr // over the other inputs
 	outputs []expr.Item  // over the inputs of r: the keys, and then the columns that the query reads
+
+	keys    []keySet          // reduce it
+	rows    arrow.RecordBatch // nil until it has been read
+	failure error             // of the last attempt to read it
 }
 
 // lowering is a relation that is being turned into a query.
@@ -50,24 +55,14 @@ func (p *Planner) lower(ctx context.Context, r *relation, outputs []expr.Item, o
 	}
 
 	q := l.query(outputs, ordered)
-	most, err := p.sideLimit(ctx, l)
+	if err := p.readSides(ctx, l); err != nil {
+		return nil, err
+	}
+	joins, err := addJoins(q, l.sides)
 	if err != nil {
 		return nil, err
 	}
-	conditions := l.local()
-	bytes := 0
-	for _, s := range l.sides {
-		condition, err := p.readSide(ctx, q, s, most)
-		if err != nil {
-			return nil, err
-		}
-		conditions = append(conditions, condition...)
-		bytes += len(q.Joins[s.id].Rows)
-	}
-	if bytes > maxSideBytes {
-		return nil, errors.New("the small sides are too large together")
-	}
-	q.Where = and(append(conditions, q.Where.Args...))
+	q.Where = expr.AllOf(slices.Concat(l.local(), joins, q.Where.Args))
 	return q, expr.Check(q) // chains of lookups can be exponentially large
 }
 
@@ -165,14 +160,51 @@ func (l *lowering) divide() bool {
 	}
 
 	l.rest = slices.DeleteFunc(slices.Clone(l.where), l.assign)
+	l.deriveFilters()
 	inner := slices.Clone(l.sides)
 	for _, in := range others {
-		filters := func(s *side) bool { return s.adopt(in, in.kind != leftJoin && only(and(in.probe), s.r.inputs)) }
+		filters := func(s *side) bool { return s.adopt(in, in.kind != leftJoin && only(expr.AllOf(in.probe), s.r.inputs)) }
 		if !slices.ContainsFunc(inner, filters) {
 			l.sides = append(l.sides, newSide(in))
 		}
 	}
 	return true
+}
+
+// deriveFilters gives the root and each inner side the filter that an OR over several tables implies for it.
+func (l *lowering) deriveFilters() {
+	for _, c := range l.rest {
+		if l.isLocal(c) {
+			continue
+		}
+		if own := restriction(c, []*input{l.root}); own != nil {
+			l.rest = append(l.rest, own)
+		}
+		for _, s := range l.sides {
+			if own := restriction(c, s.r.inputs); own != nil {
+				s.r.where = append(s.r.where, own)
+			}
+		}
+	}
+}
+
+// restriction returns a condition over the inputs alone that e implies, or nil.
+func restriction(e *expr.Expr, inputs []*input) *expr.Expr {
+	switch {
+	case isVariable(e) && only(e, inputs):
+		return e
+	case e.Op == expr.Or:
+		return mapArgs(e, func(a *expr.Expr) *expr.Expr { return restriction(a, inputs) })
+	case e.Op != expr.And:
+		return nil
+	}
+	var parts []*expr.Expr
+	for _, a := range e.Args {
+		if own := restriction(a, inputs); own != nil {
+			parts = append(parts, own)
+		}
+	}
+	return expr.AllOf(parts)
 }
 
 // connects reports whether an equality condition joins two sets of inputs.
@@ -207,16 +239,20 @@ func (l *lowering) assign(c *expr.Expr) bool {
 }
 
 func newSide(in *input) *side {
-	s := &side{id: in.id, r: in.sub, kind: in.kind, source: in}
-	for i, key := range in.keys {
-		s.addKey(key, in.probe[i])
+	s := &side{id: in.id, r: in.sub, kind: in.kind, source: in, probe: in.probe, rows: in.rows}
+	for _, key := range in.keys {
+		s.outputs = append(s.outputs, keyItem(key, len(s.outputs)))
 	}
 	return s
 }
 
 func (s *side) addKey(key, probe *expr.Expr) {
-	s.outputs = append(s.outputs, expr.Item{Expr: key, Name: "key " + strconv.Itoa(len(s.outputs)+1)})
+	s.outputs = append(s.outputs, keyItem(key, len(s.outputs)))
 	s.probe = append(s.probe, probe)
+}
+
+func keyItem(key *expr.Expr, index int) expr.Item {
+	return expr.Item{Expr: key, Name: "key " + strconv.Itoa(index+1)}
 }
 
 // query returns the query without its joins. The operands of its WHERE are the conditions that read sides.
@@ -233,7 +269,7 @@ func (l *lowering) query(outputs []expr.Item, ordered bool) *expr.Query {
 	q.Select = mapItems(outputs, output)
 	q.Where = expr.New(expr.And, mapList(slices.DeleteFunc(slices.Clone(l.rest), l.isLocal), l.translate)...)
 	q.GroupBy = mapList(slices.DeleteFunc(slices.Clone(l.groupBy), isConstant), l.translate)
-	q.Having = and(mapList(l.having, output))
+	q.Having = expr.AllOf(mapList(l.having, output))
 	q.Limit = l.limit
 	q.Offset = l.offset
 	if ordered || l.limit != nil || l.offset > 0 {
@@ -258,7 +294,7 @@ func (l *lowering) local() (conditions []*expr.Expr) {
 			conditions = append(conditions, l.translate(c))
 		}
 	}
-	written := and(conditions)
+	written := expr.AllOf(conditions)
 	isFiltered := func(e *expr.Expr) bool {
 		return isColumn(e) && expr.Contains(written, func(o *expr.Expr) bool { return isColumn(o) && o.Name == e.Name })
 	}

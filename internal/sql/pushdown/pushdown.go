@@ -16,8 +16,10 @@
 //	scope.go       resolves column names
 //	from.go        builds the plan tree (relation) of FROM and WHERE, through subqueries, WITH and views
 //	subquery.go    adds the groups and limits of a subquery; filter.go adds IN and EXISTS as joins
-//	split.go       divides a SELECT into a fragment and the edits for DuckDB; aggregate.go handles groups
-//	lower.go       turns a relation into a query over its largest table, with small sides (side.go)
+//	scalar.go      computes scalar subqueries; correlated.go turns correlated subqueries into joins
+//	split.go       divides a SELECT into a fragment and the edits for DuckDB; aggregate.go handles groups, and
+//	               computed.go the columns of subqueries that the engine cannot compute
+//	lower.go       turns a relation into a query over its largest table, with small sides (side.go, reduce.go)
 //	fragment.go    runs queries
 package pushdown
 
@@ -77,6 +79,9 @@ type Planner struct {
 	// Scan starts a query on the nodes. The planner ranges over the batches once.
 	Scan func(context.Context, *expr.Query) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error)
 
+	// Describe sets Unused, Implied and Partners of the tables. Run calls it before each fragment that they may concern.
+	Describe func()
+
 	Database   Database // only for Run
 	TimeZone   string
 	Now        time.Time // zero: Database.Now
@@ -89,6 +94,7 @@ type Planner struct {
 	Notes     []string    // for EXPLAIN: why DuckDB does a join
 	Sides     []string    // for EXPLAIN: the small sides of the last query
 
+	texts  []*Text  // see Run
 	whole  *block   // see Whole
 	nested []nested // its subqueries
 
@@ -107,7 +113,8 @@ func (p *Planner) Run(ctx context.Context, statement *Text, views []*Text) {
 	for _, view := range views {
 		view.isView = true
 	}
-	for _, t := range slices.Backward(append(slices.Clip(views), statement)) {
+	p.texts = append(slices.Clip(views), statement)
+	for _, t := range slices.Backward(p.texts) {
 		if !t.dependsOnNames() {
 			p.pushBlocks(ctx, t)
 		}

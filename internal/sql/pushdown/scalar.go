@@ -9,7 +9,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// A scalar subquery in WHERE that reads no column of the enclosing query runs first, and becomes a constant that can prune:
+// A scalar subquery in WHERE or HAVING that reads no column of the enclosing query runs first, and becomes a constant that can prune:
 //
 //	WHERE ts > (SELECT max(ts) FROM loaded) - INTERVAL 1 DAY
 
@@ -29,6 +29,9 @@ func (s *scope) resolveScalar(e *expr.Expr) *expr.Expr {
 	if b.scalar == nil {
 		b.scalar = &scalar{} // a recursive query finds no value
 		b.scalar = s.p.evaluate(b)
+	}
+	if b.scalar.value == nil && s.filtered != nil {
+		return s.decorrelate(s.filtered, b)
 	}
 	s.scalars = append(s.scalars, b.scalar.blocks...)
 	return b.scalar.value

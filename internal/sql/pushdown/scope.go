@@ -13,6 +13,7 @@ import (
 type column struct {
 	schema, table, name string
 	value               *expr.Expr // over the inputs of a relation; nil: only DuckDB can compute it
+	origin              *origin    // of a nil value, if the rows of its subquery are the rows of the relation
 	hidden              bool       // by USING: it needs a qualifier
 }
 
@@ -23,9 +24,12 @@ type scope struct {
 	columns []column
 	tables  *[]string // the names of the FROM items, in lower case
 	outputs []column  // of the select list, with * expanded; nil if they are not all known
-	scalars []*block  // the scalar subqueries that have been resolved
 	read    []*column // the columns that have been resolved outside aggregates
-	outer   *scope    // of an EXISTS subquery; otherwise nil
+	outer   *scope    // of a correlated subquery; otherwise nil
+
+	scalars  []*block  // the scalar subqueries that have been resolved
+	joins    []*input  // the sides that compute the correlated ones
+	filtered *relation // whose WHERE is being resolved; otherwise nil
 }
 
 // find returns the column that a qualified name means. It is nil if there is none; exists says whether there are several.
@@ -176,15 +180,4 @@ func isAggregate(e *expr.Expr) bool { return e.Op.IsAggregate() }
 // isConstant reports whether e is the same for all rows and groups.
 func isConstant(e *expr.Expr) bool {
 	return !expr.Contains(e, isColumn) && !expr.Contains(e, isAggregate)
-}
-
-// and returns the conjunction of conditions, or nil if there is none.
-func and(conditions []*expr.Expr) *expr.Expr {
-	switch len(conditions) {
-	case 0:
-		return nil
-	case 1:
-		return conditions[0]
-	}
-	return expr.New(expr.And, conditions...)
 }

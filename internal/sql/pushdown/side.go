@@ -22,57 +22,79 @@ const (
 	tinySideRows       = 16_384 // a side up to this size is sent regardless of the root's row count
 )
 
-// sideLimit returns the number of rows that a side of l may have. If the root has few rows after its filter, DuckDB does better,
-// by pruning the side with the root's keys. It fails if row counts show that a side is too large.
-func (p *Planner) sideLimit(ctx context.Context, l *lowering) (int64, error) {
-	if p.SchemaOnly || p.Alone {
-		return maxSideRows, nil
-	}
-	most := min(max(l.root.table.Info.Rows, tinySideRows), maxSideRows)
-	if err := l.checkSizes(most); err != nil || !slices.ContainsFunc(l.sides, func(s *side) bool { return s.r.rows() > tinySideRows }) {
-		return most, err
-	}
-
-	count := l.root.table.query()
-	count.Select = []expr.Item{{Expr: expr.New(expr.Count, expr.New(expr.Star))}}
-	count.Where = and(l.local())
-	if count.Where == nil {
-		return most, nil
-	}
-	result, err := p.readAll(ctx, count)
-	if err != nil {
-		return 0, err
-	}
-	most = min(most, max(result.Column(0).(*array.Int64).Value(0)*sideRowsPerRootRow, tinySideRows))
-	return most, l.checkSizes(most)
+// sizeError means that a side exceeds a limit.
+type sizeError struct {
+	side  *side
+	limit string
 }
 
-// checkSizes fails if a side is too large and has no filter, or if its table is larger than the root.
-func (l *lowering) checkSizes(most int64) error {
-	const bytesPerValue = 8
+func (e sizeError) Error() string {
+	return fmt.Sprintf("%s has more than %s, the limit of a small side", e.side.r.tables()[0].Info.Name, e.limit)
+}
+
+func (s *side) errTooManyRows() error { return sizeError{s, fmt.Sprint(maxSideRows, " rows")} }
+
+func (s *side) errTooWide() error { return sizeError{s, fmt.Sprint(maxSideBytes>>20, " MiB")} }
+
+// readSides reads all sides of l. A side that is large, or much larger than the filtered root, is read last, and only for the
+// root's keys; see reduce.go.
+func (p *Planner) readSides(ctx context.Context, l *lowering) error {
+	most, err := p.sideLimit(ctx, l)
+	if err != nil {
+		return err
+	}
+
+	for _, s := range l.bySize() {
+		if !p.SchemaOnly {
+			l.reduceBySides(s)
+			if s.keys == nil && s.canReduce() && s.mayExceed(most, l.root) {
+				continue
+			}
+		}
+		err := p.readSide(ctx, l, s)
+		if size, _ := errors.AsType[sizeError](err); err != nil && (size.side != s || !s.canReduce()) {
+			return err
+		}
+	}
+
 	for _, s := range l.sides {
-		rows := s.r.rows()
-		switch isWide := rows*int64(len(s.outputs))*bytesPerValue > maxSideBytes; {
-		case s.r.summarizes() || s.r.isFiltered() && rows <= l.root.table.Info.Rows:
-		case rows > most:
-			return errTooManyRows(s, most)
-		case isWide:
-			return errTooWide(s)
+		if s.rows == nil {
+			p.reduceByRoot(ctx, l, s)
+			if err := p.readSide(ctx, l, s); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-func errTooManyRows(s *side, most int64) error {
-	name := s.r.tables()[0].Info.Name
-	if most < maxSideRows {
-		return fmt.Errorf("%s has too many rows compared with the rows that are joined to it", name)
+// sideLimit returns the row count above which a side should be reduced by the root's keys.
+func (p *Planner) sideLimit(ctx context.Context, l *lowering) (int64, error) {
+	rows := l.root.table.Info.Rows
+	dependsOnCount := func(s *side) bool {
+		return s.r.rows() > tinySideRows && !s.mayExceed(maxSideRows, l.root) && !s.r.isFiltered()
 	}
-	return fmt.Errorf("%s has more than %d rows, the limit of a small side", name, maxSideRows)
+	if count := l.root.table.query(); !p.SchemaOnly && slices.ContainsFunc(l.sides, dependsOnCount) && len(l.local()) > 0 {
+		count.Select = []expr.Item{{Expr: expr.New(expr.Count, expr.New(expr.Star))}}
+		count.Where = expr.AllOf(l.local())
+		result, err := p.readAll(ctx, count)
+		if err != nil {
+			return 0, err
+		}
+		rows = result.Column(0).(*array.Int64).Value(0)
+	}
+	return min(max(rows*sideRowsPerRootRow, tinySideRows), maxSideRows), nil
 }
 
-func errTooWide(s *side) error {
-	return fmt.Errorf("%s has more than %d MiB, the limit of a small side", s.r.tables()[0].Info.Name, maxSideBytes>>20)
+// mayExceed reports whether row counts suggest that the side has more than the given number of rows, or too many bytes. A filter
+// probably makes a table small if the root is larger.
+func (s *side) mayExceed(most int64, root *input) bool {
+	const bytesPerValue = 8
+	rows := s.r.rows()
+	if s.r.isFiltered() && rows <= root.table.Info.Rows {
+		return false
+	}
+	return rows > most || rows*int64(len(s.outputs))*bytesPerValue > maxSideBytes
 }
 
 // isFiltered reports whether r has a condition other than the equalities of its joins.
@@ -87,53 +109,85 @@ func (r *relation) isFiltered() bool {
 	})
 }
 
-// readSide reads a side of at most the given number of rows, adds it to q, and returns the conditions of its join.
-func (p *Planner) readSide(ctx context.Context, q *expr.Query, s *side, most int64) ([]*expr.Expr, error) {
-	r := *s.r
-	isSemi := s.kind >= semiJoin
-	if isSemi && r.isPlain() && r.largest() != nil {
+// readSide reads the rows of a side, unless it has them.
+func (p *Planner) readSide(ctx context.Context, l *lowering, s *side) error {
+	switch {
+	case s.rows != nil:
+		return nil
+	case s.failure != nil && s.keys == nil:
+		return s.failure
+	case p.SchemaOnly || p.Alone || s.keys != nil || s.r.summarizes() || !s.mayExceed(maxSideRows, l.root):
+		s.rows, s.failure = p.runSide(ctx, s)
+	case s.r.rows() > maxSideRows:
+		s.failure = s.errTooManyRows()
+	default:
+		s.failure = s.errTooWide()
+	}
+	return s.failure
+}
+
+// runSide runs the query of a side.
+func (p *Planner) runSide(ctx context.Context, s *side) (arrow.RecordBatch, error) {
+	r, outputs := p.reduced(s)
+	if s.kind >= semiJoin && r.isPlain() && r.largest() != nil {
 		r.grouped = true
-		for _, key := range s.outputs {
+		for _, key := range outputs {
 			r.groupBy = append(r.groupBy, key.Expr)
 		}
 	}
-	query, err := p.lower(ctx, &r, s.outputs, false)
+	query, err := p.lower(ctx, r, outputs, false)
 	if err != nil {
 		return nil, err
 	}
-	if query.Limit == nil || *query.Limit > most {
-		query.Limit = new(most + 1)
+	if query.Limit == nil || *query.Limit > maxSideRows {
+		query.Limit = new(int64(maxSideRows + 1))
 	}
 
 	rows, err := p.readAll(ctx, query)
 	switch {
 	case errors.Is(err, errTooManyBytes):
-		return nil, errTooWide(s)
+		return nil, s.errTooWide()
 	case err != nil:
 		return nil, err
-	case rows.NumRows() > most:
-		return nil, errTooManyRows(s, most)
+	case rows.NumRows() > maxSideRows:
+		return nil, s.errTooManyRows()
 	}
-	stream, err := wire.EncodeBatch(rows)
-	if q.Joins == nil {
-		q.Joins = map[string]expr.Join{}
-	}
-	q.Joins[s.id] = expr.Join{Rows: stream, Keys: len(s.probe), Semi: isSemi}
 	p.Sides = append(p.Sides, fmt.Sprintf("small side %s, %s: %s", s.id, fault.Count(rows.NumRows(), "row"), sql.Format(query)))
-	return s.conditions(rows), err
+	return rows, nil
 }
 
-// conditions returns the filter of a join with the side's rows.
-func (s *side) conditions(rows arrow.RecordBatch) []*expr.Expr {
+// addJoins attaches the rows of sides to a query over the root. It returns the conditions of their joins.
+func addJoins(q *expr.Query, sides []*side) (conditions []*expr.Expr, err error) {
+	bytes := 0
+	for _, s := range sides {
+		stream, err := wire.EncodeBatch(s.rows)
+		if err != nil {
+			return nil, err
+		}
+		if q.Joins == nil {
+			q.Joins = map[string]expr.Join{}
+		}
+		q.Joins[s.id] = expr.Join{Rows: stream, Keys: len(s.probe), Semi: s.kind >= semiJoin}
+		conditions = append(conditions, s.conditions()...)
+		bytes += len(stream)
+	}
+	if bytes > maxSideBytes {
+		return nil, errors.New("the small sides are too large together")
+	}
+	return conditions, nil
+}
+
+// conditions returns the filter of the join with the side's rows.
+func (s *side) conditions() []*expr.Expr {
 	no := expr.Lit(expr.Bool, "false")
 	match := &expr.Expr{Op: expr.Match, Table: s.id, Args: s.probe}
 	missing := expr.New(expr.Not, &expr.Expr{Op: expr.Call, Name: "coalesce", Args: []*expr.Expr{match, no}})
 	switch {
 	case s.kind == leftJoin:
 		return nil
-	case s.kind == antiJoin || s.kind == notIn && rows.NumRows() == 0:
+	case s.kind == antiJoin || s.kind == notIn && s.rows.NumRows() == 0:
 		return []*expr.Expr{missing}
-	case s.kind == notIn && rows.Column(0).NullN() > 0:
+	case s.kind == notIn && s.rows.Column(0).NullN() > 0:
 		return []*expr.Expr{no}
 	case s.kind == notIn:
 		return []*expr.Expr{expr.New(expr.Not, match)}

@@ -25,6 +25,9 @@ type split struct {
 	ungrouped    bool               // the fragment has one row for each row of the block, so GROUP BY and HAVING are removed
 	recomputes   bool               // DuckDB computes keys or conditions from the columns of the fragment
 	guessed      bool               // the fragment may have many more groups than the block
+
+	computedIn *scope   // of the subquery whose columns DuckDB computes over the fragment; nil: none
+	selected   []string // the select list that does so, without the aggregates
 }
 
 // mention is a name in the block's text that may mean a column of FROM.
@@ -51,7 +54,13 @@ func (p *Planner) push(ctx context.Context, b *block) {
 		return
 	}
 	x.pushed, x.rest = p.filter(x.r, x.scope, b)
-	if !x.plan() || !x.isComplete() || !x.r.isWorthwhile() || x.r.rows() < p.MinRows {
+	if !x.plan() || !x.isComplete() || x.r.rows() < p.MinRows {
+		return
+	}
+	if x.needsImplied() {
+		p.Describe()
+	}
+	if !x.r.isWorthwhile() {
 		return
 	}
 
@@ -66,11 +75,18 @@ func (p *Planner) push(ctx context.Context, b *block) {
 	}
 	x.edit(f)
 	p.Fragments = append(p.Fragments, f)
-	for _, b := range x.r.blocks {
-		b.consumed = true
+	for _, b := range append(x.r.blocks, b) {
+		b.consume()
 	}
-	for _, t := range x.r.tables() {
-		t.Pushed = true
+}
+
+// consume records that a fragment includes the block and its tables.
+func (b *block) consume() {
+	b.consumed = true
+	for i := b.from.start; i < b.from.end; i++ {
+		if t := b.text.Sources[i].Table; t != nil {
+			t.Pushed = true
+		}
 	}
 }
 
@@ -122,9 +138,22 @@ func (r *relation) widenLimit() bool {
 
 // keep adds a column of FROM to the fragment, unless it has it.
 func (x *split) keep(c *column, value *expr.Expr) {
-	if x.names[c] == "" {
-		x.names[c] = x.nameOf(c)
-		x.outputs = append(x.outputs, expr.Item{Expr: value, Name: x.names[c]})
+	if x.names[c] != "" {
+		return
+	}
+	x.names[c] = x.nameOf(c)
+	if inputs := x.inputsOf(c); inputs != nil {
+		x.keepComputed(c, inputs)
+		return
+	}
+	x.addOutput(x.names[c], value)
+	x.selected = append(x.selected, syntax.QuoteName(x.names[c]))
+}
+
+// addOutput adds a named value to the fragment, unless it has it.
+func (x *split) addOutput(name string, value *expr.Expr) {
+	if !slices.ContainsFunc(x.outputs, func(o expr.Item) bool { return o.Name == name && o.Expr == value }) {
+		x.outputs = append(x.outputs, expr.Item{Expr: value, Name: name})
 	}
 }
 
@@ -263,7 +292,7 @@ func (x *split) edit(f *Fragment) {
 	if x.ungrouped && !x.having.isEmpty() {
 		replace(span{x.having.start - 1, x.having.end}, "")
 	}
-	replace(x.from, f.relation())
+	replace(x.from, x.source(f))
 	x.text.Changed = true
 }
 

@@ -52,6 +52,9 @@ func (p *Planner) outputs(s *scope, b *block) (columns []column) {
 			return nil
 		}
 		columns = append(columns, column{name: s.nameOf(it), value: value})
+		if value == nil {
+			columns[len(columns)-1].origin = &origin{b, s, it}
+		}
 	}
 	return columns
 }
@@ -74,7 +77,7 @@ func (s *scope) star(it item) (columns []column) {
 	}
 	for _, c := range s.columns {
 		if c.hasQualifier(qualifier) {
-			columns = append(columns, column{name: c.name, value: c.value})
+			columns = append(columns, column{name: c.name, value: c.value, origin: c.origin})
 		}
 	}
 	return columns
@@ -220,8 +223,10 @@ func (s *scope) addHaving(r *relation, b *block) bool {
 	if b.having.isEmpty() {
 		return true
 	}
-	condition := s.afterGrouping(b, s.text.parts.Expr(b.having.start, b.having.end))
+	s.scalars = nil
+	condition := s.afterGrouping(b, s.text.parts.WithSubqueries(b.having.start, b.having.end))
 	if condition != nil {
+		r.blocks = slices.Concat(r.blocks, s.scalars)
 		r.having = append(r.having, condition)
 	}
 	return condition != nil

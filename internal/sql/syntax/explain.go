@@ -50,7 +50,7 @@ func (s Statement) Explain() (e Explain, err error) {
 
 var (
 	booleans = map[string]bool{"": true, "true": true, "on": true, "1": true, "false": false, "off": false, "0": false}
-	formats  = setOf("graphviz html json mermaid yaml")
+	formats  = WordSet("graphviz html json mermaid yaml")
 )
 
 func (e *Explain) set(option, value string) error {

@@ -78,9 +78,9 @@ func (s Statement) isName(i int) bool {
 
 // Keywords that may follow a table name, and so are not its alias.
 var (
-	afterSource = setOf(`ANTI AS ASOF CROSS EXCEPT FETCH FOR FROM FULL GROUP HAVING INNER INTERSECT JOIN LEFT LIMIT NATURAL OFFSET ON ORDER PIVOT
+	afterSource = WordSet(`ANTI AS ASOF CROSS EXCEPT FETCH FOR FROM FULL GROUP HAVING INNER INTERSECT JOIN LEFT LIMIT NATURAL OFFSET ON ORDER PIVOT
 		PIVOT_LONGER PIVOT_WIDER POSITIONAL QUALIFY RETURNING RIGHT SELECT SEMI TABLESAMPLE UNION UNPIVOT USING WHEN WHERE WINDOW WITH`)
-	afterTarget = setOf("BY DEFAULT OVERRIDING PARTITION SET TABLE VALUES")
+	afterTarget = WordSet("BY DEFAULT OVERRIDING PARTITION SET TABLE VALUES")
 )
 
 // Alias returns the alias of a FROM item at token i, or "", and the index of the token after the alias and its column list.
@@ -137,7 +137,8 @@ func (s Statement) operandEnd(i int) int {
 	return min(i, len(s.Tokens))
 }
 
-func setOf(words string) map[string]bool {
+// WordSet returns the set of the words in a text.
+func WordSet(words string) map[string]bool {
 	set := map[string]bool{}
 	for word := range strings.FieldsSeq(words) {
 		set[word] = true

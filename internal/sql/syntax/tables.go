@@ -75,7 +75,7 @@ func (f *tableFinder) read(i int) int {
 }
 
 // tableFunctions take a table name as their first argument.
-var tableFunctions = setOf("DUCKDB_TABLE_SAMPLE HISTOGRAM HISTOGRAM_VALUES PRAGMA_SHOW PRAGMA_STORAGE_INFO PRAGMA_TABLE_INFO QUERY_TABLE")
+var tableFunctions = WordSet("DUCKDB_TABLE_SAMPLE HISTOGRAM HISTOGRAM_VALUES PRAGMA_SHOW PRAGMA_STORAGE_INFO PRAGMA_TABLE_INFO QUERY_TABLE")
 
 // open enters the bracket at token i. role is the role that a name would have had in its place.
 func (f *tableFinder) open(i int, role Role) {
@@ -150,8 +150,8 @@ func (f *tableFinder) isHistory() bool {
 }
 
 var (
-	queryWords = setOf("CREATE DESC DESCRIBE FROM PIVOT PIVOT_LONGER PIVOT_WIDER SELECT SHOW SUMMARIZE TABLE UNPIVOT WITH")
-	listings   = setOf("ALL DATABASES SCHEMAS TABLES VARIABLES") // of SHOW and DESCRIBE
+	queryWords = WordSet("CREATE DESC DESCRIBE FROM PIVOT PIVOT_LONGER PIVOT_WIDER SELECT SHOW SUMMARIZE TABLE UNPIVOT WITH")
+	listings   = WordSet("ALL DATABASES SCHEMAS TABLES VARIABLES") // of SHOW and DESCRIBE
 )
 
 // startsQuery reports whether token i, in the place of a table name, is a keyword.
@@ -226,7 +226,7 @@ func (f *tableFinder) keyword(i int) {
 }
 
 // functionsWithFrom have the keyword FROM among their arguments.
-var functionsWithFrom = setOf("EXTRACT OVERLAY SUBSTRING TRIM")
+var functionsWithFrom = WordSet("EXTRACT OVERLAY SUBSTRING TRIM")
 
 // from interprets the keyword FROM at token i.
 func (f *tableFinder) from(i int) {
