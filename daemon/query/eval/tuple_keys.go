@@ -84,9 +84,7 @@ func (t *TupleKeys) number(tuple []int64, hash uint32) int32 {
 	if id < 0 {
 		id = int32(len(t.Keys) / width)
 		t.insert(hash, slot, int(id))
-		for _, word := range tuple {
-			t.Keys = append(t.Keys, word)
-		}
+		t.Keys = append(t.Keys, tuple...)
 	}
 	return id
 }
