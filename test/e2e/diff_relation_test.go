@@ -7,7 +7,7 @@ import (
 )
 
 // relational returns a query whose groups, top-N or joins tarn-sqld may push down, in one of the places where a SELECT can stand.
-// Its expressions cannot fail, and its results are exact.
+// Its expressions cannot fail, and its results are exact, except for averages.
 func (g *statementAsker) relational() diffStatement {
 	from, columns := g.joined()
 	where := g.pick("", " WHERE a.id > 5", " WHERE a.i8 > 0 AND md5(a.s) < '8'", " WHERE (a.b OR a.i16 = 2) AND a.id BETWEEN 3 AND 50", " WHERE "+g.semiJoin(),

@@ -227,10 +227,19 @@ func (s diffStatement) difference(got, want statementOutcome, withNames bool) st
 	if !s.isChange && !slices.EqualFunc(got.columns, want.columns, sameColumn) {
 		return fmt.Sprintf(" tarn %q\n duck %q", got.columns, want.columns)
 	}
-	if problem := firstDifference(&diffQuery{ordered: s.ordered, approx: append([]bool{false, false, s.largest != ""}, make([]bool, len(want.columns))...)}, got.rows, want.rows); problem != "" {
+	if problem := firstDifference(&diffQuery{ordered: s.ordered, approx: s.floatAggregates(want.columns)}, got.rows, want.rows); problem != "" {
 		return problem
 	}
 	return firstDifference(&diffQuery{approx: make([]bool, 1+len(allEdgeColumns))}, got.table, want.table)
+}
+
+// floatAggregates returns the columns that may differ by rounding. DuckDB rounds an average of decimals twice.
+func (s diffStatement) floatAggregates(columns []string) []bool {
+	approx := append([]bool{false, false, s.largest != ""}, make([]bool, len(columns))...)
+	for i, c := range columns {
+		approx[i] = approx[i] || s.relational && strings.Contains(s.format, "avg(") && lastWord(c) == "DOUBLE"
+	}
+	return approx
 }
 
 func lastWord(text string) string { return text[strings.LastIndexByte(text, ' ')+1:] }
