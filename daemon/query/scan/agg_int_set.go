@@ -61,7 +61,7 @@ func (s *intSet) put(v int64) {
 
 func (s *intSet) putAll(values []int64) {
 	for len(values) > 0 && s.isList() {
-		limit := max(minList, listGrowth*s.unique)
+		limit := max(minList, listGrowth*min(s.unique, maxList)) // len deduplicates, but does not convert a long list
 		n := min(len(values), limit-len(s.list))
 		s.list = append(eval.Grow(s.list, n), values[:n]...)
 		values = values[n:]
