@@ -380,8 +380,14 @@ func TestMergeSorts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if last := h[len(h)-1]; last.Operation != "merge" || !strings.Contains(last.Detail, " segments to ") {
-		t.Errorf("the last commit is %+v; want a merge of segments", last)
+	merges := 0 // the last append may be too small for another merge
+	for _, commit := range h {
+		if commit.Operation == "merge" && strings.Contains(commit.Detail, " segments to ") {
+			merges++
+		}
+	}
+	if merges == 0 {
+		t.Errorf("the history is %+v; want a merge of segments", h)
 	}
 }
 
