@@ -55,6 +55,7 @@ type process struct {
 // its thread, because Linux sends Pdeathsig when the parent thread exits.
 func (p *process) run(started chan<- error) {
 	runtime.LockOSThread()
+	defer runtime.UnlockOSThread() // an exiting thread would also signal the other children that it has started
 	dir := filepath.Join(p.cfg.SpillDir, rand.Text())
 	calls, serves, err := p.start(dir)
 	if err != nil {

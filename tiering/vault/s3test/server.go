@@ -86,6 +86,7 @@ func (s *Server) run(t testing.TB, cmd *exec.Cmd) {
 	ended := make(chan struct{})
 	go func() {
 		runtime.LockOSThread() // because Linux sends Pdeathsig when the thread ends that has started the process
+		defer runtime.UnlockOSThread()
 		defer close(ended)
 		err := cmd.Start()
 		started <- err
