@@ -97,10 +97,19 @@ func (c *cluster) keepLogs() (at string) {
 	for _, n := range c.nodes {
 		if b, err := os.ReadFile(n.log); err == nil {
 			_ = os.WriteFile(filepath.Join(at, filepath.Base(n.log)), b, 0o644)
+			c.t.Logf("last warnings of %s:\n%s", n.name, lastWarnings(string(b)))
 		}
 	}
 	c.t.Logf("the nodes' logs are in %s", at)
 	return at
+}
+
+// lastWarnings returns the last warnings and errors in a log, because CI keeps only the test output.
+func lastWarnings(log string) string {
+	lines := slices.DeleteFunc(strings.Split(log, "\n"), func(line string) bool {
+		return !strings.Contains(line, "level=WARN") && !strings.Contains(line, "level=ERROR") || strings.Contains(line, "msg=refused")
+	})
+	return strings.Join(lines[max(0, len(lines)-5):], "\n")
 }
 
 // add makes a place for one more node, which does not run yet.

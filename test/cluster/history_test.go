@@ -101,7 +101,7 @@ func (h *history) append(ctx context.Context, who int, cl *client.Client, table 
 	within, cancel := context.WithTimeout(context.Background(), appendWithin)
 	defer cancel()
 	op := porcupine.Operation{ClientId: who, Input: appended{table, id}, Call: h.now()}
-	_, err := cl.Append(within, tableName(table), batchRows(id))
+	_, err := cl.Append(within, tableName(table), batchRows(id, 1))
 	op.Return = h.now()
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -12,9 +12,9 @@ func TestKills(t *testing.T) {
 	t.Parallel()
 	c := newClusterOf(t, 3, 2)
 	w := newWorkload(c, "log")
+	w.fillStripe()
 	w.run(3, 2)
 	w.more(20)
-	c.wantParity("log")
 
 	leader := c.leader()
 	follower := c.without(leader)[0]
@@ -46,8 +46,8 @@ func TestKillsAgainAndAgain(t *testing.T) {
 	long(t)
 	c := newCluster(t, 5)
 	w := newWorkload(c, "log")
+	w.fillStripe()
 	w.run(4, 2)
-	c.wantParity("log")
 	for round := range 10 {
 		a, b := c.nodes[round%5], c.nodes[(round*2+1)%5]
 		a.kill()

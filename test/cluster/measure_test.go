@@ -185,7 +185,7 @@ func (m *measured) appends(c *cluster, nodes int) {
 }
 
 func manyRows(from int64, rows int) arrow.RecordBatch {
-	schema := batchRows(0).Schema()
+	schema := batchRows(0, 1).Schema()
 	b := array.NewRecordBuilder(memory.DefaultAllocator, schema)
 	for i := range int64(rows) {
 		id := from + i
@@ -319,12 +319,12 @@ func (m *measured) failover(c *cluster) {
 	cl := c.dialAt(stays[0].addr + "," + stays[1].addr)
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
-	if _, err := cl.Append(ctx, "small", batchRows(1)); err != nil {
+	if _, err := cl.Append(ctx, "small", batchRows(1, 1)); err != nil {
 		c.t.Fatal(err)
 	}
 	begin := time.Now()
 	leader.kill()
-	if _, err := cl.Append(ctx, "small", batchRows(2)); err != nil {
+	if _, err := cl.Append(ctx, "small", batchRows(2, 1)); err != nil {
 		c.t.Fatal(err)
 	}
 	m.Failover = append(m.Failover, millis(begin))

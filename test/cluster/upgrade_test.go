@@ -31,9 +31,9 @@ func TestUpgrade(t *testing.T) {
 	c := &cluster{t: t, disks: 2, merge: smallMerges}
 	c.form(3)
 	w := newWorkload(c, "log")
+	w.fillStripe()
 	w.run(3, 2)
 	w.more(100)
-	c.wantParity("log")
 
 	c.runAs(c.nodes[0], next)
 	w.more(20)

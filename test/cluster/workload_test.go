@@ -51,13 +51,16 @@ var batchFields = []schema.Field{
 	{Name: "batch", Type: arrow.PrimitiveTypes.Int64}, {Name: "line", Type: arrow.PrimitiveTypes.Int64}, {Name: "amount", Type: arrow.PrimitiveTypes.Int64},
 }
 
-func batchRows(id int64) arrow.RecordBatch {
+// batchRows returns the rows of n consecutive batches.
+func batchRows(first, n int64) arrow.RecordBatch {
 	var fields []arrow.Field
 	for _, f := range batchFields {
 		fields = append(fields, arrow.Field{Name: f.Name, Type: f.Type})
 	}
 	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(fields, nil))
-	for line := range int64(rowsPerBatch) {
+	for row := range n * rowsPerBatch {
+		id := first + row/rowsPerBatch
+		line := row % rowsPerBatch
 		b.Field(0).(*array.Int64Builder).Append(id)
 		b.Field(1).(*array.Int64Builder).Append(line)
 		b.Field(2).(*array.Int64Builder).Append(id * (2*line - rowsPerBatch + 1))
@@ -73,7 +76,7 @@ func (w *workload) append(cl *client.Client, within time.Duration) error {
 	w.next++
 	id := w.next
 	w.mu.Unlock()
-	_, err := cl.Append(ctx, w.table, batchRows(id))
+	_, err := cl.Append(ctx, w.table, batchRows(id, 1))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err == nil {
@@ -83,6 +86,24 @@ func (w *workload) append(cl *client.Client, within time.Duration) error {
 		w.errors[err.Error()]++
 	}
 	return err
+}
+
+// fillStripe appends enough large segments for a stripe with parity, and waits for the stripe. Call it before run: whether small
+// appends form a stripe depends on their rate, and merges write only copies while a disk is slow under load.
+func (w *workload) fillStripe() {
+	w.t.Helper()
+	const segments, batchesPerSegment = 8, 1500
+	cl := w.c.dial()
+	for range segments {
+		if _, err := cl.Append(w.t.Context(), w.table, batchRows(w.next+1, batchesPerSegment)); err != nil {
+			w.t.Fatal(err)
+		}
+		for range batchesPerSegment {
+			w.next++
+			w.acked[w.next] = true
+		}
+	}
+	w.c.wantParity(w.table)
 }
 
 // run starts writers and readers that know all nodes, each at home with
