@@ -26,6 +26,9 @@ type Statement struct {
 	// NoPushdown makes DuckDB do all groups, sorts and joins of a query that is not a plain SELECT from one table. The nodes only filter.
 	NoPushdown bool `json:"no_pushdown,omitempty"`
 
+	// ExactDecimals refuses a statement if the common type of two decimals would round values. The PostgreSQL port sets it.
+	ExactDecimals bool `json:"exact_decimals,omitempty"`
+
 	// SchemaVersion, if set, makes the statement fail with StalePlan unless ActionSchemaVersion would still return this version.
 	SchemaVersion string `json:"schema_version,omitempty"`
 
@@ -63,7 +66,7 @@ const (
 
 // Ticket returns the statement as a Flight ticket, for a call that has the ID in StatementHeader: plain SQL if that says it all.
 func (s Statement) Ticket() ([]byte, error) {
-	hasSettings := s.TimeZone != "" || s.NoResultCache || s.NoPushdown || s.SchemaVersion != "" || s.Session || s.Postgres != nil
+	hasSettings := s.TimeZone != "" || s.NoResultCache || s.NoPushdown || s.ExactDecimals || s.SchemaVersion != "" || s.Session || s.Postgres != nil
 	if len(s.Parameters) == 0 && !hasSettings && s.Repeat == 0 && !strings.HasPrefix(strings.TrimSpace(s.SQL), "{") {
 		return []byte(s.SQL), nil
 	}

@@ -80,7 +80,7 @@ func (s *queries) lookUp(ctx context.Context, statement wire.Statement) (c cache
 
 	caller, _ := auth.PrincipalOf(ctx)
 	method, _ := grpc.Method(ctx)
-	key, err := json.Marshal([]any{method, caller, acceptedPages(ctx), archivedOf(ctx), statement.TimeZone, statement.Parameters})
+	key, err := json.Marshal([]any{method, caller, acceptedPages(ctx), archivedOf(ctx), statement.TimeZone, statement.ExactDecimals, statement.Parameters})
 	if err != nil {
 		return cached{}
 	}

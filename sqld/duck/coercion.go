@@ -2,6 +2,7 @@ package duck
 
 import (
 	"encoding/json"
+	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -17,12 +18,7 @@ type Coercion struct {
 
 // Coercions returns the conversions of a query's string literals and parameters, by token index. It is nil if the query has no plan.
 func (c *Conn) Coercions(query syntax.Statement) map[int]Coercion {
-	text, err := c.bind(query.String())
-	if err != nil {
-		return nil
-	}
-	var plan any
-	_ = json.Unmarshal([]byte(c.boundPlan(text)), &plan) // Prepare reports the errors of the query
+	plan, text := c.decodedPlan(query.String())
 	if member(plan, "plans") == nil {
 		return nil
 	}
@@ -51,20 +47,50 @@ func (c *Conn) Coercions(query syntax.Statement) map[int]Coercion {
 	return found
 }
 
-// RoundsToWidestDecimal reports whether a query casts a decimal to a decimal of 38 digits with a smaller scale.
-func (c *Conn) RoundsToWidestDecimal(query string) (rounds bool) {
+// decodedPlan returns the unoptimized plan of a query as decoded JSON, and the text that its locations refer to. The plan is nil
+// after an error, which Prepare reports.
+func (c *Conn) decodedPlan(query string) (plan any, text string) {
 	text, err := c.bind(query)
-	if err != nil {
-		return false
+	if err == nil {
+		_ = json.Unmarshal([]byte(c.boundPlan(text)), &plan)
 	}
-	var plan any
-	_ = json.Unmarshal([]byte(c.boundPlan(text)), &plan) // Prepare reports the errors of the query
+	return plan, text
+}
+
+// RoundsImplicitly reports whether a query has an implicit cast to a decimal of 38 digits that may round.
+func (c *Conn) RoundsImplicitly(query string) (rounds bool) {
+	plan, text := c.decodedPlan(query)
+	explicit := castOffsets(append(slices.Clip(c.viewTexts), text))
 	eachObject(plan, func(e map[string]any) {
-		if e["type"] == "OPERATOR_CAST" && member(e, "return_type", "type_info", "width") == 38.0 {
-			rounds = rounds || scaleOf(first(e["children"])) > scaleOf(e)
+		if e["type"] != "OPERATOR_CAST" || member(e, "return_type", "type_info", "width") != 38.0 {
+			return
 		}
+		operand := first(e["children"])
+		offset, _ := e["query_location"].(float64)
+		isImplicit := !explicit[offset] || offset == member(operand, "query_location") // an implicit cast has its operand's location
+		rounds = rounds || isImplicit && !fitsScale(operand, scaleOf(e))
 	})
 	return rounds
+}
+
+// castOffsets returns the byte offsets of the explicit casts in texts. A location in a plan does not say which text it refers to.
+func castOffsets(texts []string) map[float64]bool {
+	offsets := map[float64]bool{}
+	for _, text := range texts {
+		for t := range syntax.Scan(text) {
+			if t.Text == "::" || t.Is("cast") || t.Is("try_cast") {
+				offsets[float64(t.Start())] = true
+			}
+		}
+	}
+	return offsets
+}
+
+// fitsScale reports whether all values of an expression in a plan have at most the given number of digits after the point.
+func fitsScale(e any, scale float64) bool {
+	dropped := scaleOf(e) - scale
+	unscaled, isConstant := member(e, "value", "value").(float64)
+	return dropped <= 0 || isConstant && math.Abs(unscaled) < 1<<53 && math.Mod(unscaled, math.Pow(10, dropped)) == 0
 }
 
 // scaleOf returns the decimal scale of an expression in a plan, or 0.

@@ -24,6 +24,8 @@ type Conn struct {
 	defined map[object]bool   // by Define
 	macros  map[string]string // their definitions, by name
 
+	viewTexts []string // the statements that AddView has run
+
 	parameters []arrow.Array
 	variables  map[int]string // by parameter number; see SetParameters
 

@@ -145,7 +145,9 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separ
 	if err := a.conn.Begin(); err != nil {
 		return err
 	}
-	refuseRounding(a.conn, a.rewrite, a.prefix.End)
+	if s.ExactDecimals {
+		a.refuseRounding()
+	}
 	return keepLiterals(a.conn, a.rewrite, a.prefix.End, s.Parameters)
 }
 

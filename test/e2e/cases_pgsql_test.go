@@ -25,6 +25,7 @@ func TestPostgresDialect(t *testing.T) {
 		{`SELECT E'\u00e9' ~ '^\w$', E'a\nb' ~ 'a.b', 'a.c' SIMILAR TO 'a.%', 'abc' SIMILAR TO 'a.c'`, "t|t|t|f"},
 		{`SELECT s::bytea, b::bytea FROM i WHERE id IN (2, 3) ORDER BY id`, "\\x615f62|\\x615c01\n\\x00|"},
 		{`SELECT count FROM (SELECT count(*) FROM i) q`, "4"},
+		{`SELECT coalesce(sum(id * 1.5), 0.000), coalesce(min(id * 1.25)::numeric(38,1), 0), CAST(1.25 AS numeric(38,1)) FROM i`, "15.0|1.3|1.3"},
 		{`CREATE VIEW v AS SELECT id FROM i WHERE s LIKE 'a\_b' OR s ~ 't\s'; SELECT id FROM v ORDER BY 1`, "1\n2"},
 		{`DELETE FROM i WHERE s !~ 'Product'; SELECT s FROM i`, "Product X"},
 	} {
@@ -33,11 +34,15 @@ func TestPostgresDialect(t *testing.T) {
 		}
 	}
 	for script, want := range map[string]string{
-		`SELECT s ~ '\yX' FROM i`:                          `\y is not supported`,
-		`SELECT (f / 3e30)::numeric FROM i`:                "without rounding",
-		`SELECT floor(f::numeric) FROM i UNION SELECT 1.5`: "more than 38 digits",
-		`SELECT coalesce(floor(f::numeric), 1.5) FROM i`:   "more than 38 digits",
-		`CREATE TABLE n (x numeric)`:                       "without a precision",
+		`SELECT s ~ '\yX' FROM i`:                                                                      `\y is not supported`,
+		`SELECT (f / 3e30)::numeric FROM i`:                                                            "without rounding",
+		`SELECT floor(f::numeric) FROM i UNION SELECT 1.5`:                                             "more than 38 digits",
+		`SELECT coalesce(floor(f::numeric), 1.5) FROM i`:                                               "more than 38 digits",
+		`SELECT sum(id::numeric(38)) FROM i WHERE id < 38 UNION ALL SELECT 1.5`:                        "more than 38 digits",
+		`SELECT CASE WHEN id > 1 THEN id::numeric(38) ELSE 0.5 END FROM i`:                             "more than 38 digits",
+		`CREATE VIEW w AS SELECT greatest(sum(id * 1.5), min(id * 0.25)) AS g FROM i; SELECT * FROM w`: "more than 38 digits",
+		`CREATE TABLE wide (x numeric(38)); INSERT INTO i (f) SELECT coalesce(x, 0.5) FROM wide`:       "more than 38 digits",
+		`CREATE TABLE n (x numeric)`:                                                                   "without a precision",
 	} {
 		if got := textAnswer(t, c, script); !strings.Contains(got, want) {
 			t.Errorf("%s\n got %s\nwant %s", script, got, want)

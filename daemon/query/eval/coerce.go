@@ -63,6 +63,9 @@ func (b *Binder) unify(e *expr.Expr, purpose coercion, operands ...Node) ([]Node
 	t := common.Typ()
 	for _, n := range operands {
 		t = preciseType(n, t)
+		if purpose == forResult && t.ID() == arrow.DECIMAL128 && ScaleOf(n.Typ()) > ScaleOf(t) { // see wire.Statement.ExactDecimals
+			return nil, unsupported(e, "the common type %s would round a %s", TypeText(t), TypeText(n.Typ()))
+		}
 	}
 	return b.castAll(operands, t)
 }

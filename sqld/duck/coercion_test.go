@@ -1,0 +1,35 @@
+package duck
+
+import "testing"
+
+func TestRoundsImplicitly(t *testing.T) {
+	c := open(t, Options{MemoryBytes: 64 << 20})
+	const from = " FROM (SELECT range::DECIMAL(38,1) AS wide, range::DECIMAL(9,3) AS fine FROM range(3))"
+	for name, value := range map[string]string{"implicit": "coalesce(wide, fine)", "explicit": "coalesce(wide, fine::DECIMAL(38,1))"} {
+		if err := c.AddView(name, nil, "SELECT "+value+from); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for text, want := range map[string]bool{
+		"SELECT wide" + from + " UNION ALL SELECT 0.25":                   true,
+		"SELECT wide" + from + " EXCEPT SELECT fine::DECIMAL(8,2)" + from: true,
+		"SELECT coalesce(wide, fine)" + from:                              true,
+		"SELECT coalesce(wide, fine::DECIMAL(8,2))" + from:                true,
+		"SELECT greatest(sum(wide), min(fine))" + from:                    true,
+		"SELECT CASE WHEN fine > 1 THEN wide ELSE fine * 2 END" + from:    true,
+		"SELECT [wide, fine]" + from:                                      true,
+		"SELECT lag(wide, 1, fine) OVER ()" + from:                        true,
+		"FROM implicit":                    true,
+		"FROM explicit":                    false,
+		"VALUES (1::DECIMAL(38,0)), (0.5)": true,
+		"SELECT coalesce(wide, 0.500), coalesce(wide, 1), wide + fine" + from:  false,
+		"SELECT wide" + from + " WHERE wide > fine OR wide IN (fine, 0.25)":    false,
+		"SELECT fine::DECIMAL(38,1), CAST(1.25 AS DECIMAL(38,1))" + from:       false,
+		"SELECT min(fine)::DECIMAL(38,1)" + from + " UNION SELECT wide" + from: false,
+	} {
+		if got := c.RoundsImplicitly(text); got != want {
+			t.Errorf("%s: %v; want %v", text, got, want)
+		}
+	}
+}
