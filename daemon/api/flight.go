@@ -111,8 +111,8 @@ func (s *service) schemaOf(ctx context.Context, p prepared) ([]byte, error) {
 		return s.queries.fallback.schema(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
 	case p.Explain != nil:
 		return flight.SerializeSchema(explainSchema, memory.DefaultAllocator), nil
-	case p.Show != nil:
-		return flight.SerializeSchema(p.shown.Schema(), memory.DefaultAllocator), nil
+	case p.result != nil:
+		return flight.SerializeSchema(p.result.Schema(), memory.DefaultAllocator), nil
 	}
 	return flight.SerializeSchema(p.plan.Schema(), memory.DefaultAllocator), nil
 }
@@ -159,8 +159,8 @@ func (s *service) execute(ctx context.Context, cancel context.CancelCauseFunc, p
 		return s.queries.fallback.query(ctx, cancel, wire.Forwarded{Statement: p.Source}, p.Refusal, stream)
 	case p.Explain != nil:
 		return s.queries.sendExplain(ctx, p, stream)
-	case p.Show != nil:
-		return sendResult(ctx, s.queries.sendTimeout, stream, p.shown.Schema(), p.shown)
+	case p.result != nil:
+		return sendResult(ctx, s.queries.sendTimeout, stream, p.result.Schema(), p.result)
 	}
 	return s.queries.runOrSpill(ctx, cancel, p, func() wire.Forwarded { return sourceOf(p, t) }, stream)
 }

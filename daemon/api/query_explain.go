@@ -33,6 +33,9 @@ func (s *queries) explain(ctx context.Context, q expr.Query) (_ wire.Explanation
 
 // explanation describes a planned query. With analyze it also runs the query, and discards the rows.
 func (s *queries) explanation(ctx context.Context, p prepared, analyze bool) (wire.Explanation, error) {
+	if p.plan == nil { // a UNION ALL, which has run already
+		return wire.Explanation{Plan: p.sides}, nil
+	}
 	defer s.engine.InUse.Begin(p.plan.Version())(false)
 	e, err := p.plan.Explain(ctx, s.engine.Readers, s.exchange(ctx))
 	e.Query = sql.Format(p.pinned)

@@ -43,28 +43,38 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 		first = p.Explain.End
 	}
 
-	q, err := planner.Whole(ctx, text, first)
-	joined := prepared{Statement: new(*p.Statement), sides: planner.Sides, isJoined: true}
-	if err == nil {
-		joined.plan, joined.pinned, err = s.plan(ctx, q, evict)
-	}
+	joined, err := s.planWhole(ctx, planner, text, first, evict)
 	if err != nil && err != pushdown.ErrNeedsDuckDB && planner.Alone && ctx.Err() == nil {
 		p.Refusal = sql.Lacks("this query (" + fault.FromError(err).Message + ")")
 	}
 	if err != nil {
-		p.Source.NoPushdown = sides.rows > manyWastedRows // tarn-sqld would fail in the same way
+		p.Source.NoPushdown = sides.bytes > manyWastedBytes && !text.IsUnion(first) // tarn-sqld would fail in the same way
 		sides.budget.Close()
 		return func() {}
 	}
 
+	joined.Statement = new(*p.Statement)
 	joined.Query = &expr.Query{}
 	joined.Refusal = nil
 	*p = joined
 	return sides.budget.Close
 }
 
-// manyWastedRows is the number of rows read for a failed plan beyond which tarn-sqld does not try again.
-const manyWastedRows = 100_000
+// planWhole plans the statement that starts at token first. It computes the result of a UNION ALL at once.
+func (s *queries) planWhole(ctx context.Context, planner *pushdown.Planner, text *pushdown.Text, first int, evict func(error)) (p prepared, err error) {
+	var q *expr.Query
+	if text.IsUnion(first) {
+		p.result, err = planner.Union(ctx, text, first)
+	} else if q, err = planner.Whole(ctx, text, first); err == nil {
+		p.plan, p.pinned, err = s.plan(ctx, q, evict)
+	}
+	p.sides = planner.Sides
+	p.isJoined = true
+	return p, err
+}
+
+// manyWastedBytes is the size of the rows read for a failed plan beyond which tarn-sqld does not try again.
+const manyWastedBytes = 1 << 20
 
 // lookUpSource returns a function that finds the tables and views that the caller may read in a catalog state.
 func lookUpSource(ctx context.Context, state *catalog.State) func(name string) (wire.TableInfo, bool) {
@@ -85,7 +95,7 @@ type sideReader struct {
 	*queries
 	evict  func(error)
 	budget *quota.Query
-	rows   int64
+	bytes  int64 // of all results
 }
 
 // sideCopies is the memory of a small side as a multiple of its size: the batches, their concatenation and their encoding.
@@ -100,8 +110,9 @@ func (r *sideReader) scan(ctx context.Context, q *expr.Query) (*arrow.Schema, it
 		defer r.engine.InUse.Begin(p.Version())(false)
 		for part, err := range p.RunExchange(ctx, r.engine.Readers, 0, r.exchange(ctx)) {
 			if err == nil {
-				r.rows += part.Batch.NumRows()
-				err = r.budget.Take(sideCopies*pushdown.BytesOf(part.Batch), "the small side of a join")
+				size := pushdown.BytesOf(part.Batch)
+				r.bytes += size
+				err = r.budget.Take(sideCopies*size, "the small side of a join")
 			}
 			if err != nil {
 				yield(nil, err)

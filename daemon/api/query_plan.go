@@ -112,11 +112,11 @@ func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err
 	return turn.Close, nil
 }
 
-// prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change, shown or Refusal is set.
+// prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change, result or Refusal is set.
 type prepared struct {
 	*sql.Statement
 	plan   *scan.Plan
-	shown  arrow.RecordBatch // the result of Show
+	result arrow.RecordBatch // of Show, or of a UNION ALL
 	pinned *expr.Query       // Query at the version that plan reads
 
 	isJoined bool     // see planJoins
@@ -133,7 +133,7 @@ func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Stat
 
 	p.Statement, err = parse()
 	if err == nil && p.Show != nil {
-		p.shown, err = s.show(ctx, p.Show)
+		p.result, err = s.show(ctx, p.Show)
 		if err != nil && p.Show.Kind == sql.ShowColumns { // perhaps a view or a system table
 			p.Refusal = err
 			return p, nil

@@ -14,6 +14,10 @@ func (g *statementAsker) relational() diffStatement {
 		fmt.Sprintf(" WHERE (a.b AND %s IS NULL OR a.id > 30 AND %s IS NOT NULL)", g.pick(columns...), g.pick(columns...)))
 	query := g.summary(from+where, columns)
 
+	if g.oneIn(10) {
+		return diffStatement{format: fmt.Sprintf("(%s) UNION ALL (%s)", query, g.summary(from, columns)), relational: true}
+	}
+
 	format := g.pick("%s", "%s", "SELECT * FROM (%s) AS q", "WITH q AS (%s) SELECT * FROM q WHERE k IS NOT NULL", "SELECT k, v, count(*) OVER () FROM (%s) q",
 		"(%[1]s) UNION ALL (%[1]s)", "WITH q AS (%s) SELECT x.k, y.v FROM q x JOIN q y ON x.k = y.k", "SELECT v, count(*) FROM (%s) q GROUP BY v",
 		"SELECT * FROM (%s) AS q (v, k) ORDER BY k, v LIMIT 4", "SELECT id, (SELECT count(v) FROM (%s)) FROM edges WHERE id < 2")

@@ -44,6 +44,8 @@ func TestPushdown(t *testing.T) {
 			"SELECT id FROM edges e WHERE (SELECT count(*) FROM edges WHERE i16 = e.id AND b) = 0",
 			"SELECT a.id FROM edges a, edges p WHERE a.i8 = p.id AND (a.b AND p.id = 1 OR a.id > 50 AND p.id = 2 OR a.id = 3 AND p.b)",
 			"SELECT q.st.a, count(*) FROM (SELECT * FROM edges) q GROUP BY 1",
+			"SELECT 'low' AS k, sum(i32) FROM edges WHERE id < 9 UNION ALL SELECT s, sum(i8) AS n FROM edges GROUP BY s",
+			"WITH q AS (SELECT * FROM recent) SELECT max(id), max(id) FROM q UNION ALL (SELECT id, id FROM q ORDER BY id LIMIT 2)",
 		},
 		inFragment: {
 			"SELECT md5(s), count(*), avg(d10), count(DISTINCT b) FROM edges GROUP BY 1",
@@ -51,6 +53,10 @@ func TestPushdown(t *testing.T) {
 			"SELECT year(tz), rank() OVER (ORDER BY sum(i32)) FROM edges GROUP BY year(tz)",
 			"SELECT md5(s), * FROM edges ORDER BY id DESC LIMIT 3 OFFSET 2",
 			"SELECT count(*) FROM edges UNION ALL SELECT max(i8) FROM edges ORDER BY 1",
+			"SELECT count(*) FROM edges UNION ALL SELECT sum(i8) FROM edges",
+			"SELECT count(*) FROM edges UNION SELECT count(id) FROM edges",
+			"SELECT count(*) FROM edges UNION ALL SELECT count(id) FROM edges LIMIT 1",
+			"SELECT count(*) a, count(b) b FROM edges UNION ALL BY NAME SELECT count(s) b, count(i8) a FROM edges",
 			"SELECT to_json(q) FROM (SELECT e.b, count(*), sum(e.u8) FROM edges e GROUP BY 1) q",
 			"SELECT * FROM totals WHERE k > 0",
 			"SELECT s, count(*), sum(id) FROM (SELECT md5(e.s) AS s, id FROM edges e) GROUP BY s",
@@ -105,6 +111,9 @@ func TestPushdown(t *testing.T) {
 		"SELECT id FROM edges WHERE id = (SELECT id FROM edges)", "SELECT id FROM (SELECT id FROM edges) ORDER BY upper(1)",
 		"SELECT next, count(*) FROM (SELECT id, id + 1 AS next FROM edges) GROUP BY id", "SELECT DISTINCT b FROM edges ORDER BY count(*)",
 		"SELECT count(*) FROM edges a JOIN (SELECT i8 FROM edges GROUP BY 1) p ON a.i8 = p.i8 AND count(*) > 1",
+		"SELECT count(*) FROM edges LIMIT 1 UNION ALL SELECT count(*) FROM edges", "SELECT count(*) FROM edges UNION ALL SELECT count(*), count(b) FROM edges",
+		"SELECT count(*) FROM edges UNION UNION ALL SELECT count(*) FROM edges", "SELECT count(*) FROM edges UNION ALL SELECT count(*) FROM edges UNION",
+		"SELECT count(*) FROM edges UNION ALL WITH q AS (SELECT id FROM edges) SELECT count(*) FROM q",
 	} {
 		if d.inDuckDB(diffStatement{format: invalid, zone: "UTC"}).err == nil {
 			t.Errorf("DuckDB accepts %s", invalid)

@@ -144,6 +144,16 @@ func locate[K comparable](s *slots, keys []K, v K, hash uint32) (slot uint32, id
 	return slot, id
 }
 
+// locateMisses sets out to the id of each miss among a batch of values, or to -1 if the value is absent.
+func locateMisses[K comparable](s *slots, keys []K, l *lookup, out []int32, values []K, misses []uint8) {
+	for _, i := range misses {
+		out[i] = -1
+		if s.table != nil {
+			_, out[i] = locate(s, keys, values[i], l.hashes[i])
+		}
+	}
+}
+
 // IntKeys assigns consecutive ids, from 0, to distinct int64 values. Dense values are looked up in a directly indexed array
 // instead of a hash table. The zero value is an empty table.
 type IntKeys struct {
@@ -210,12 +220,7 @@ func (t *IntKeys) NumberAll(out []int32, values []int64) {
 
 // find sets out to the ids of a batch of values, or -1 for absent values.
 func (t *IntKeys) find(l *lookup, out []int32, values []int64) {
-	for _, i := range t.match(l, out, values) {
-		out[i] = -1
-		if t.table != nil {
-			_, out[i] = locate(&t.slots, t.Keys, values[i], l.hashes[i])
-		}
-	}
+	locateMisses(&t.slots, t.Keys, l, out, values, t.match(l, out, values))
 }
 
 // match sets out to the ids of a batch of values, except for the misses, which it returns; see lookupBatch.
@@ -377,12 +382,7 @@ func hashText(v string) uint32 { return uint32(seeded.String(v) >> 32) }
 
 // find sets out to the ids of a batch of values, or -1 for absent values.
 func (t *TextKeys) find(l *lookup, out []int32, values []string) {
-	for _, i := range t.match(l, out, values) {
-		out[i] = -1
-		if t.table != nil {
-			_, out[i] = locate(&t.slots, t.Keys, values[i], l.hashes[i])
-		}
-	}
+	locateMisses(&t.slots, t.Keys, l, out, values, t.match(l, out, values))
 }
 
 // match is like IntKeys.match. Two extra steps bring the candidates into the cache: their headers, then their bytes.

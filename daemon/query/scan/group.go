@@ -95,7 +95,7 @@ func (g *groups) numberGroups(o *groups) []int32 {
 	return g.numberPacked(g.into, g.inSameLayout(packed, layout))
 }
 
-// inSameLayout re-encodes the given packed GROUP BY keys, or those of g, until both have the same layout and can be compared.
+// inSameLayout converts the packed keys and the stored group keys to a common layout, and returns the converted keys.
 func (g *groups) inSameLayout(packed []int64, layout *packedLayout) []int64 {
 	if g.n == 0 {
 		g.layout = layout

@@ -104,9 +104,9 @@ func (k *keptPartials) put(kept keptPartial, rows int) *blockResult {
 // bypassFactor is the ratio of the rows that bypass pre-aggregation to the rows of the trial that has failed.
 const bypassFactor = 32
 
-// bypasses reports whether pre-aggregation is suspended because of kept, which is full or can take more rows. It is suspended if it
-// does not halve the rows, or if nearly all rows of a trial have their own group. Each trial is longer, because keys may repeat only
-// after many rows. Float sums are always pre-aggregated, because they depend on the order of additions.
+// bypasses reports whether the next rows skip pre-aggregation. They do after a full partial result that has not halved its rows, and
+// after a trial in which nearly all rows had distinct keys. Each trial is longer, because keys may repeat only after many rows.
+// Float sums are always pre-aggregated, because they depend on the order of additions.
 func (k *keptPartials) bypasses(kept keptPartial, full bool) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -43,16 +43,26 @@ type item struct {
 
 // blockAt returns the SELECT that starts at token i.
 func (t *Text) blockAt(i int) *block {
-	if t.parts == nil {
-		t.parts = sql.NewParts(t.Original, t.Parameters)
-		t.ctes = t.Original.CTEs()
-		t.blocks = map[int]*block{}
-	}
+	t.prepare()
 	if t.blocks[i] == nil {
 		t.blocks[i] = &block{span: span{start: i}, text: t}
 		t.blocks[i].parse()
 	}
 	return t.blocks[i]
+}
+
+// prepare sets the unexported fields on its first call.
+func (t *Text) prepare() {
+	if t.parts != nil {
+		return
+	}
+	t.parts = sql.NewParts(t.Original, t.Parameters)
+	t.blocks = map[int]*block{}
+	t.ctes = t.Original.CTEs()
+	t.uses = map[int]int{}
+	for _, declared := range t.ctes {
+		t.uses[declared]++
+	}
 }
 
 // queryIn returns the SELECT that, after an optional WITH clause, fills a span. It is nil for other queries.

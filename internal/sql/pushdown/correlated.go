@@ -12,11 +12,11 @@ import (
 //	FROM lines l LEFT JOIN (SELECT part, avg(qty) AS a FROM lines GROUP BY part) s ON s.part = l.part WHERE qty < 0.2 * s.a
 
 // decorrelate returns the value of such a subquery in the scope's rows, or nil. It adds the join to s.joins.
-func (s *scope) decorrelate(r *relation, b *block) *expr.Expr {
+func (s *scope) decorrelate(b *block) *expr.Expr {
 	if b.distinct || len(b.items) != 1 || b.items[0].alias != "" {
 		return nil
 	}
-	side, inner := s.p.correlate(r, s, b, leftJoin)
+	side, inner := s.p.correlate(s.filtered, s, b, leftJoin)
 	if side == nil {
 		return nil
 	}

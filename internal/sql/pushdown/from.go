@@ -355,14 +355,8 @@ func (p *Planner) commonTable(t *Text, i int) (r *relation, columns []column) {
 		open++
 	}
 
-	references := 0
-	for _, declared := range t.ctes {
-		if declared == i {
-			references++
-		}
-	}
 	r, columns = p.subquery(t.queryIn(span{open + 1, s.Closing(open)}))
-	if r == nil || references > 1 && r.summarizes() || !rename(columns, names) {
+	if r == nil || t.uses[i] > 1 && r.summarizes() || !rename(columns, names) {
 		return nil, nil
 	}
 	return r, columns

@@ -27,17 +27,15 @@ func sharesViews(texts []*Text) bool {
 // mayRestrict reports whether a text has a clause that can discard rows of the fragment.
 func (x *split) mayRestrict(t *Text) bool {
 	s := t.Original
-	references := map[int]int{} // of WITH queries
-	for _, declared := range s.CTEs() {
-		references[declared]++
-	}
-
+	t.prepare()
+	var open []*block // the blocks around token i, outermost first
 	for i := range s.Tokens {
+		open = slices.DeleteFunc(open, func(b *block) bool { return b.end <= i })
 		switch word := s.Word(i); word {
+		case "SELECT":
+			open = append(open, t.blockAt(i))
 		case "WHERE", "JOIN", "HAVING", "QUALIFY":
-			b := t.blockAround(i)
-			isOwn := b == x.block || slices.Contains(x.r.blocks, b)
-			if !s.Is(i-2, "filter") && (b == nil || isOwn && (word == "HAVING" || word == "QUALIFY") || !isOwn && !b.readsOneTable()) {
+			if !s.Is(i-2, "filter") && (len(open) == 0 || x.isRestrictedBy(open[len(open)-1], word)) {
 				return true
 			}
 		case "INTERSECT", "EXCEPT":
@@ -47,7 +45,7 @@ func (x *split) mayRestrict(t *Text) bool {
 				return true
 			}
 		case "AS":
-			if s.IsSymbol(i+1, "(") && references[i-1] != 1 {
+			if s.IsSymbol(i+1, "(") && t.uses[i-1] != 1 {
 				return true
 			}
 		}
@@ -60,14 +58,12 @@ func isPositive(number string) bool {
 	return n > 0
 }
 
-// blockAround returns the innermost SELECT that includes token i, or nil.
-func (t *Text) blockAround(i int) *block {
-	for start := i; start >= 0; start-- {
-		if t.Original.Is(start, "select") && t.blockAt(start).end > i {
-			return t.blockAt(start)
-		}
+// isRestrictedBy reports whether the clause of a block that begins with a keyword can discard rows of the fragment.
+func (x *split) isRestrictedBy(b *block, keyword string) bool {
+	if b == x.block || slices.Contains(x.r.blocks, b) {
+		return keyword == "HAVING" || keyword == "QUALIFY"
 	}
-	return nil
+	return !b.readsOneTable()
 }
 
 // readsOneTable reports whether the block's only source of rows is one table.

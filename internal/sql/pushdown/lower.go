@@ -28,7 +28,7 @@ type side struct {
 	probe   []*expr.Expr // over the other inputs
 	outputs []expr.Item  // over the inputs of r: the keys, and then the columns that the query reads
 
-	keys    []keySet          // reduce it
+	keys    []keySet          // for semi-join reduction
 	rows    arrow.RecordBatch // nil until it has been read
 	failure error             // of the last attempt to read it
 }

@@ -20,7 +20,7 @@
 //	split.go       divides a SELECT into a fragment and the edits for DuckDB; aggregate.go handles groups, and
 //	               computed.go the columns of subqueries that the engine cannot compute
 //	lower.go       turns a relation into a query over its largest table, with small sides (side.go, reduce.go)
-//	fragment.go    runs queries
+//	fragment.go    runs queries; union.go runs the branches of a UNION ALL
 package pushdown
 
 import (
@@ -58,6 +58,7 @@ type Text struct {
 	isView bool
 	parts  *sql.Parts
 	ctes   map[int]int    // see syntax.Statement.CTEs
+	uses   map[int]int    // the number of references to each WITH query, by the token of its name
 	blocks map[int]*block // by first token
 }
 

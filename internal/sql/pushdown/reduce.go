@@ -88,8 +88,9 @@ func (p *Planner) reduceByRoot(ctx context.Context, l *lowering, s *side) {
 	for _, key := range keys {
 		q.Select = append(q.Select, expr.Item{Expr: s.probe[key], Name: s.outputs[key].Name})
 	}
-	needed := l.readBefore(expr.New(expr.And, s.probe...))
-	if len(l.local()) == 0 && !slices.ContainsFunc(needed, (*side).filters) && !s.isMuchLarger(l.root) {
+	needed := l.sidesForKeys(expr.New(expr.And, s.probe...))
+	local := l.local()
+	if len(local) == 0 && !slices.ContainsFunc(needed, (*side).filters) && !s.isMuchLarger(l.root) {
 		return
 	}
 	conditions, err := addJoins(q, needed)
@@ -97,7 +98,7 @@ func (p *Planner) reduceByRoot(ctx context.Context, l *lowering, s *side) {
 		return
 	}
 
-	q.Where = expr.AllOf(append(l.local(), conditions...))
+	q.Where = expr.AllOf(append(local, conditions...))
 	q.Limit = new(int64(maxRootKeys + 1))
 	rows, err := p.readAll(ctx, q)
 	if err != nil || rows.NumRows() > maxRootKeys {
@@ -109,15 +110,15 @@ func (p *Planner) reduceByRoot(ctx context.Context, l *lowering, s *side) {
 	}
 }
 
-// isMuchLarger reports whether even all keys of the root would reduce the side. Unless the root is tiny, a larger table probably repeats
-// them, which only a semi join or a group allows.
+// isMuchLarger reports whether the keys of the unfiltered root would reduce the side. A larger table probably has duplicate keys, which
+// only a semi join or a grouped side allows. The keys of a tiny root are cheap enough to try.
 func (s *side) isMuchLarger(root *input) bool {
 	rows := root.table.Info.Rows
 	return rows <= min(maxRootKeys, s.r.rows()/2) && (rows <= tinySideRows || s.kind >= semiJoin || s.r.summarizes())
 }
 
-// readBefore returns the sides that e reads, and the sides that have been read and filter the root.
-func (l *lowering) readBefore(e *expr.Expr) (sides []*side) {
+// sidesForKeys returns the sides that a scan for the root's keys joins: the sides that e reads, and the sides that filter the root.
+func (l *lowering) sidesForKeys(e *expr.Expr) (sides []*side) {
 	for _, s := range slices.Backward(l.sides) { // a side probes only with earlier sides
 		isNeeded := expr.Contains(e, func(e *expr.Expr) bool { return e.Op == expr.Lookup && e.Table == s.id })
 		if isNeeded || s.filters() && !slices.ContainsFunc(s.probe, hasLookup) {

@@ -31,7 +31,7 @@ func (s *scope) resolveScalar(e *expr.Expr) *expr.Expr {
 		b.scalar = s.p.evaluate(b)
 	}
 	if b.scalar.value == nil && s.filtered != nil {
-		return s.decorrelate(s.filtered, b)
+		return s.decorrelate(b)
 	}
 	s.scalars = append(s.scalars, b.scalar.blocks...)
 	return b.scalar.value
@@ -47,9 +47,7 @@ func (p *Planner) runScalar(ctx context.Context, b *block) *scalar {
 	if err != nil {
 		return &scalar{}
 	}
-	if q.Limit == nil || *q.Limit > 2 {
-		q.Limit = new(int64(2))
-	}
+	limitRows(q, 2)
 	rows, err := p.readAll(ctx, q)
 	if err != nil || rows.NumRows() > 1 {
 		return &scalar{}

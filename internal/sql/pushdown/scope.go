@@ -13,7 +13,7 @@ import (
 type column struct {
 	schema, table, name string
 	value               *expr.Expr // over the inputs of a relation; nil: only DuckDB can compute it
-	origin              *origin    // of a nil value, if the rows of its subquery are the rows of the relation
+	origin              *origin    // the definition of a column without a value, if its subquery has been merged
 	hidden              bool       // by USING: it needs a qualifier
 }
 
@@ -28,7 +28,7 @@ type scope struct {
 	outer   *scope    // of a correlated subquery; otherwise nil
 
 	scalars  []*block  // the scalar subqueries that have been resolved
-	joins    []*input  // the sides that compute the correlated ones
+	joins    []*input  // the sides that compute correlated scalar subqueries
 	filtered *relation // whose WHERE is being resolved; otherwise nil
 }
 

@@ -139,9 +139,7 @@ func (p *Planner) runSide(ctx context.Context, s *side) (arrow.RecordBatch, erro
 	if err != nil {
 		return nil, err
 	}
-	if query.Limit == nil || *query.Limit > maxSideRows {
-		query.Limit = new(int64(maxSideRows + 1))
-	}
+	limitRows(query, maxSideRows+1)
 
 	rows, err := p.readAll(ctx, query)
 	switch {

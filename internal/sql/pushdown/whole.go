@@ -47,7 +47,7 @@ func resolve(query string, find func(string) (wire.TableInfo, bool), left *int) 
 	return t
 }
 
-// nested is a subquery as it was written, before a relation around it has changed or merged it.
+// nested is a query as it was written, before a relation around it has changed or merged it.
 type nested struct {
 	r       relation
 	columns []column
@@ -56,10 +56,28 @@ type nested struct {
 // Whole returns one query for the statement that starts at token first, with its small sides. DuckDB does not see the statement,
 // so every part must be valid, even a column that nothing reads. After any error, DuckDB must decide.
 func (p *Planner) Whole(ctx context.Context, t *Text, first int) (*expr.Query, error) {
+	queries, err := p.lowerAll(ctx, t, []*block{t.queryIn(span{first, len(t.Original.Tokens)})})
+	if err != nil {
+		return nil, err
+	}
+	return queries[0], nil
+}
+
+// lowerAll returns a query for each outermost block of a statement. Several blocks must each group or limit their rows.
+func (p *Planner) lowerAll(ctx context.Context, t *Text, outermost []*block) (queries []*expr.Query, err error) {
 	p.begin(ctx)
-	p.whole = t.queryIn(span{first, len(t.Original.Tokens)})
-	r, columns := p.subquery(p.whole)
-	if r == nil || !r.covers(t) {
+	var planned []nested
+	var included []*block
+	for _, b := range outermost {
+		p.whole = b
+		r, columns := p.subquery(b)
+		if r == nil || len(outermost) > 1 && !r.summarizes() {
+			return nil, ErrNeedsDuckDB
+		}
+		planned = append(planned, nested{*r, columns})
+		included = append(included, r.blocks...)
+	}
+	if planned == nil || !t.isCoveredBy(included) {
 		return nil, ErrNeedsDuckDB
 	}
 	for _, n := range p.nested {
@@ -68,25 +86,28 @@ func (p *Planner) Whole(ctx context.Context, t *Text, first int) (*expr.Query, e
 		}
 	}
 
-	q, err := p.lower(ctx, r, itemsOf(columns), true)
-	if err != nil {
-		return nil, err
+	for _, n := range planned {
+		q, err := p.lower(ctx, &n.r, itemsOf(n.columns), true)
+		if err != nil {
+			return nil, err
+		}
+		q.Subquery = false
+		p.setClock(q)
+		queries = append(queries, q)
 	}
-	q.Subquery = false
-	p.setClock(q)
-	return q, nil
+	return queries, nil
 }
 
-// covers reports whether r includes every SELECT of a text and of the views that it reads.
-func (r *relation) covers(t *Text) bool {
+// isCoveredBy reports whether blocks includes every SELECT of the text and of the views that it reads.
+func (t *Text) isCoveredBy(blocks []*block) bool {
 	for i, token := range t.Original.Tokens {
-		isIncluded := func(b *block) bool { return b.text == t && b.start == i }
-		if token.Is("select") && !slices.ContainsFunc(r.blocks, isIncluded) || token.Is("with") && !t.isPlainWith(i) {
+		startsHere := func(b *block) bool { return b.text == t && b.start == i }
+		if token.Is("select") && !slices.ContainsFunc(blocks, startsHere) || token.Is("with") && !t.isPlainWith(i) {
 			return false
 		}
 	}
 	for _, source := range t.Sources {
-		if source.View != nil && !r.covers(source.View) {
+		if source.View != nil && !source.View.isCoveredBy(blocks) {
 			return false
 		}
 	}
