@@ -81,7 +81,8 @@ func (g *statementAsker) summary(from string, columns []string) string {
 	id := g.pick(ids...)
 	key := g.pick(c, c, c+" IS NULL", id+" % 4", "xor("+id+", 3)", "a.id % 2 + "+id+" % 2", "year(a.tz)", "md5(a.s)", "CASE WHEN "+id+" > 30 THEN 'high' END", "'all'")
 	value := g.pick("count(*)", "count("+c+")", "count(DISTINCT "+c+")", "min("+c+")", "max("+g.pick(columns...)+")", "sum("+id+")", "sum(a.d10) / 2", "avg(a.d10)", "avg("+id+")",
-		"xor(sum(a.i32), count(*))", "count(*) FILTER (WHERE "+id+" > 9)", "bit_xor("+id+")", "max(md5(a.s))", "sum(sum(a.u8)) OVER ()")
+		"xor(sum(a.i32), count(*))", "count(*) FILTER (WHERE "+id+" > 9)", "bit_xor("+id+")", "max(md5(a.s))", "sum(sum(a.u8)) OVER ()",
+		"sum(xor("+id+", a.i8))", "avg(bit_count("+id+"))", "count(md5("+c+"::VARCHAR))", g.pick("count(*)", "sum(a.d10)", "avg(a.d10)", "min("+c+")")+" FILTER (WHERE md5(a.s) < '8')")
 
 	switch g.IntN(8) {
 	case 0:

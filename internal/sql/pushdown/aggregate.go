@@ -1,7 +1,6 @@
 package pushdown
 
 import (
-	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // DuckDB groups the rows of a fragment again, so the fragment may have finer groups than the block. A key or condition that the
@@ -32,10 +30,14 @@ type call struct {
 	value   *expr.Expr // over the inputs
 	columns []int      // of the fragment: the result, or the sum and count of a partial average
 	partial bool       // the block has several rows of the fragment in a group
+
+	// left is the end of the call that DuckDB still evaluates, because the engine lacks a function there. It is empty, or the
+	// FILTER clause, or the argument and that clause; see divide.
+	left span
 }
 
-// findAggregates lists the block's aggregates in calls. An aggregate that the engine lacks must ignore duplicates; it is returned
-// instead, because the fragment must group by its inputs. ok is false for other aggregates and for volatile functions.
+// findAggregates lists the block's aggregates in calls. It returns the parts of aggregates that the engine lacks, because the fragment
+// must group by their inputs. ok is false if that would change a result, and for volatile functions.
 func (x *split) findAggregates() (unknown []span, ok bool) {
 	t := x.text
 	ok = true
@@ -54,12 +56,19 @@ func (x *split) findAggregates() (unknown []span, ok bool) {
 			value := x.scope.resolve(t.parts.Expr(at.start, at.end), nil)
 			ok = ok && !t.Original.IsSymbol(i-1, ".") && !t.Original.Is(at.end, "export_state")
 			if expr.Contains(value, isAggregate) {
-				x.calls = append(x.calls, call{span: at, value: value})
+				x.calls = append(x.calls, call{span: at, value: value, left: span{at.end, at.end}})
 				return at.end
 			}
-			ok = ok && t.ignoresDuplicates(at) && len(x.mentions(at)) > 0
-			unknown = append(unknown, at)
-			return i + 1
+			ok = ok && len(x.mentions(at)) > 0
+			if t.ignoresDuplicates(at) {
+				unknown = append(unknown, at)
+				return i + 1
+			}
+			c := x.divide(at)
+			ok = ok && c.value != nil
+			x.calls = append(x.calls, c)
+			unknown = append(unknown, c.left)
+			return c.left.start
 		})
 	}
 	return unknown, ok
@@ -256,7 +265,7 @@ func (x *split) makePartial(raw *[]*column) bool {
 	for _, c := range calls {
 		if c.value.Distinct {
 			*raw = append(*raw, x.columnsOf([]span{c.span})...)
-		} else if merges[c.value.Op] == "" {
+		} else if !canMerge(c.value) {
 			return false
 		}
 	}
@@ -287,9 +296,9 @@ func (x *split) addKeys(keys []span, known []*expr.Expr, raw []*column) {
 func (x *split) addCalls(partial bool) {
 	for i := range x.calls {
 		c := &x.calls[i]
-		c.partial = partial
+		c.partial = partial || !c.left.isEmpty()
 		values := []*expr.Expr{c.value}
-		if partial && c.value.Op == expr.Avg {
+		if c.partial && c.value.Op == expr.Avg {
 			values = []*expr.Expr{expr.New(expr.Sum, c.value.Args...), expr.New(expr.Count, c.value.Args...)}
 		}
 		for _, value := range values {
@@ -314,31 +323,4 @@ func (x *split) addTop() {
 	if !regroups && !x.hasWindow() && x.scope.addTail(&top, x.block) && top.widenLimit() {
 		*x.r = top
 	}
-}
-
-// merges has the expressions that combine the partial results of an aggregate.
-var merges = map[expr.Op]string{
-	expr.Count: "CAST(coalesce(sum(%s), 0) AS BIGINT)",
-	expr.Sum:   "sum(%s)",
-	expr.Min:   "min(%s)",
-	expr.Max:   "max(%s)",
-	expr.Avg:   "(CAST(sum(%s) AS DOUBLE) / sum(%s))",
-}
-
-// merge returns the expression that computes an aggregate from the fragment.
-func (x *split) merge(c call, f *Fragment) string {
-	var columns []any
-	for _, i := range c.columns {
-		columns = append(columns, x.name+"."+syntax.QuoteName(f.Schema.Field(i).Name))
-	}
-	decimal, _ := f.Schema.Field(c.columns[0]).Type.(*arrow.Decimal128Type)
-	switch {
-	case x.ungrouped:
-		return fmt.Sprint(columns...)
-	case !c.partial:
-		return fmt.Sprintf("first(%s)", columns...)
-	case c.value.Op == expr.Avg && decimal != nil && decimal.Scale > 0: // divides unscaled values, so that it rounds once, like avg
-		return fmt.Sprintf("(CAST(replace(CAST(sum(%s) AS VARCHAR), '.', '') AS DOUBLE) / (sum(%s) * 1e%d))", columns[0], columns[1], decimal.Scale)
-	}
-	return fmt.Sprintf(merges[c.value.Op], columns...)
 }

@@ -60,8 +60,7 @@ func (x *split) keepComputed(c *column, inputs []*column) {
 	}
 	o := c.origin
 	x.computedIn = o.scope
-	text := o.block.text.Edited.Until(o.item.end).From(o.item.start).String()
-	x.selected = append(x.selected, text+"\nAS "+syntax.QuoteName(x.names[c]))
+	x.selected = append(x.selected, o.block.text.edited(o.item.span)+"AS "+syntax.QuoteName(x.names[c]))
 }
 
 // source returns the FROM item that replaces the block's FROM clause.

@@ -17,8 +17,8 @@
 //	from.go        builds the plan tree (relation) of FROM and WHERE, through subqueries, WITH and views
 //	subquery.go    adds the groups and limits of a subquery; filter.go adds IN and EXISTS as joins
 //	scalar.go      computes scalar subqueries; correlated.go turns correlated subqueries into joins
-//	split.go       divides a SELECT into a fragment and the edits for DuckDB; aggregate.go handles groups, and
-//	               computed.go the columns of subqueries that the engine cannot compute
+//	split.go       divides a SELECT into a fragment and the edits for DuckDB; aggregate.go and merge.go handle
+//	               groups, and computed.go the columns of subqueries that the engine cannot compute
 //	lower.go       turns a relation into a query over its largest table, with small sides (side.go, reduce.go)
 //	fragment.go    runs queries; union.go runs the branches of a UNION ALL
 package pushdown
