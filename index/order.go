@@ -100,12 +100,16 @@ type RowKeys struct {
 
 // Keys returns the byte-comparable sort keys of all rows of cols, which are in the order of the schema.
 func (o Order) Keys(cols []arrow.Array, rows int) RowKeys {
-	k := RowKeys{ends: make([]int, rows)}
+	k := RowKeys{ends: make([]int, 0, rows)}
+	k.add(o, cols, rows)
+	return k
+}
+
+func (k *RowKeys) add(o Order, cols []arrow.Array, rows int) {
 	for i := range rows {
 		k.bytes = o.AppendKey(k.bytes, cols, i)
-		k.ends[i] = len(k.bytes)
+		k.ends = append(k.ends, len(k.bytes))
 	}
-	return k
 }
 
 // Len returns the number of rows.

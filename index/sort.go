@@ -47,15 +47,28 @@ func (o Order) IsSorted(batches []arrow.RecordBatch) bool {
 	return true
 }
 
-// Sort returns the row numbers of cols in sort key order. The sort is stable. cols are in the order of the schema.
-func (o Order) Sort(cols []arrow.Array) []int32 {
-	prefixes, exact := o.appendPrefixes(make([]uint64, 0, cols[0].Len()), cols)
-	rows := radixSort(prefixes)
+// Sort returns the row numbers of batches in sort key order. The rows of all batches are numbered consecutively. The sort is stable.
+func (o Order) Sort(batches []arrow.RecordBatch) []int32 {
+	n := 0
+	for _, batch := range batches {
+		n += int(batch.NumRows())
+	}
+	prefixes := make([]uint64, 0, n)
+	exact := true
+	for _, batch := range batches {
+		var ok bool
+		prefixes, ok = o.appendPrefixes(prefixes, batch.Columns())
+		exact = exact && ok
+	}
+	rows := adaptiveSort(prefixes)
 	if exact {
 		return rows
 	}
 
-	keys := o.Keys(cols, len(rows))
+	keys := RowKeys{ends: make([]int, 0, n)}
+	for _, batch := range batches {
+		keys.add(o, batch.Columns(), int(batch.NumRows()))
+	}
 	for from := 0; from < len(rows); {
 		to := from + 1
 		for to < len(rows) && prefixes[rows[to]] == prefixes[rows[from]] {
@@ -82,21 +95,54 @@ func (o Order) appendPrefixes(dst []uint64, cols []arrow.Array) (prefixes []uint
 			prefixes = append(prefixes, binary.BigEndian.Uint64(first[:]))
 		}
 	}
+	added := prefixes[len(dst):]
 	if o[0].desc {
-		for row := range prefixes {
-			prefixes[row] = ^prefixes[row]
+		for row := range added {
+			added[row] = ^added[row]
 		}
 	}
 
 	if col.NullN() > 0 || arrow.IsFloating(col.DataType().ID()) {
-		for row := range prefixes {
+		for row := range added {
 			if col.IsNull(row) || isNaN(col, row) {
-				prefixes[row] = math.MaxUint64
+				added[row] = math.MaxUint64
 				exact = false
 			}
 		}
 	}
 	return prefixes, exact && len(o) == 1
+}
+
+// adaptiveSort is radixSort, but faster for nearly sorted keys, such as the times of events of which a few arrive late. It removes
+// both keys of each descent, which leaves a sorted sequence, sorts the removed keys, and merges the two sequences. Source: Levcopoulos
+// and Petersson, Splitsort, 1991.
+func adaptiveSort(keys []uint64) []int32 {
+	rows := make([]int32, 0, len(keys))
+	var removed []int32
+	for row, key := range keys {
+		last := len(rows) - 1
+		if last < 0 || keys[rows[last]] <= key {
+			rows = append(rows, int32(row))
+			continue
+		}
+		if len(removed) > len(keys)/8 {
+			return radixSort(keys)
+		}
+		removed = append(removed, rows[last], int32(row))
+		rows = rows[:last]
+	}
+
+	isBefore := func(a, b int32) bool { return keys[a] < keys[b] || keys[a] == keys[b] && a < b }
+	slices.SortFunc(removed, func(a, b int32) int { return cmp.Or(cmp.Compare(keys[a], keys[b]), cmp.Compare(a, b)) })
+	kept := len(rows)
+	rows = rows[:len(keys)]
+	for i, row := range slices.Backward(removed) {
+		for ; kept > 0 && isBefore(row, rows[kept-1]); kept-- {
+			rows[kept+i] = rows[kept-1]
+		}
+		rows[kept+i] = row
+	}
+	return rows
 }
 
 // radixSort returns the positions of keys in stable ascending order. It sorts by the least significant digit first, and skips digits

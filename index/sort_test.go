@@ -27,18 +27,36 @@ func TestSort(t *testing.T) {
 		for i := range want {
 			want[i] = int32(i)
 		}
+		input := slices.Clone(want)
 		slices.SortStableFunc(want, compare)
-		if got := o.Sort(cols); !slices.Equal(got, want) {
+		if got := o.Sort(cutBatches(t, cols, input, r.IntN(len(input)+1))); !slices.Equal(got, want) {
 			t.Fatalf("order %v of %v: got %v; want %v", o, cols, got, want)
 		}
 
 		a := r.IntN(len(want))
 		b := min(a+r.IntN(2), len(want)-1)
 		want[a], want[b] = want[b], want[a]
-		cut := r.IntN(len(want) + 1)
-		batches := []arrow.RecordBatch{takeBatch(t, cols, want[:cut]), takeBatch(t, cols, want[cut:])}
+		batches := cutBatches(t, cols, want, r.IntN(len(want)+1))
 		if got := o.IsSorted(batches); got != slices.IsSortedFunc(want, compare) {
 			t.Fatalf("order %v of %v: IsSorted is %t", o, batches, got)
+		}
+	}
+}
+
+// TestAdaptiveSort compares adaptiveSort with radixSort, for keys with ties, of which some are too early or too late.
+func TestAdaptiveSort(t *testing.T) {
+	r := rand.New(rand.NewPCG(41, 8))
+	for range 500 {
+		keys := make([]uint64, r.IntN(400))
+		every := 1 + r.IntN(100)
+		for i := range keys {
+			keys[i] = uint64(i / 3)
+			if r.IntN(every) == 0 {
+				keys[i] = r.Uint64N(150)
+			}
+		}
+		if got, want := adaptiveSort(keys), radixSort(keys); !slices.Equal(got, want) {
+			t.Fatalf("keys %v: got %v; want %v", keys, got, want)
 		}
 	}
 }
@@ -67,6 +85,11 @@ func sortColumns(r *rand.Rand, rows int) (cols []arrow.Array) {
 		cols = append(cols, b.NewArray())
 	}
 	return cols
+}
+
+// cutBatches returns the rows as two batches.
+func cutBatches(t *testing.T, cols []arrow.Array, rows []int32, cut int) []arrow.RecordBatch {
+	return []arrow.RecordBatch{takeBatch(t, cols, rows[:cut]), takeBatch(t, cols, rows[cut:])}
 }
 
 func takeBatch(t *testing.T, cols []arrow.Array, rows []int32) arrow.RecordBatch {

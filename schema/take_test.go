@@ -29,17 +29,48 @@ func TestTake(t *testing.T) {
 				from := rapid.IntRange(0, all.Len()-1).Draw(t, "from")
 				a := array.NewSlice(all, int64(from), int64(all.Len()))
 				rows := rapid.SliceOf(rapid.Int32Range(-1, int32(a.Len())-1)).Draw(t, "rows")
-				checkTaken(t, a, rows)
+				got, err := schema.Take(mem, a, rows)
+				if err != nil {
+					t.Fatal(err)
+				}
+				checkTaken(t, got, a, rows)
 			})
 		})
 	}
 }
 
-func checkTaken(t *rapid.T, a arrow.Array, rows []int32) {
-	got, err := schema.Take(mem, a, rows)
-	if err != nil {
-		t.Fatal(err)
+// TestTakeBatches takes long and short ranges from slices of every type, and compares each row.
+func TestTakeBatches(t *testing.T) {
+	for _, dt := range takenTypes {
+		t.Run(dt.String(), func(t *testing.T) {
+			rapid.Check(t, func(t *rapid.T) {
+				var chunks []arrow.Array
+				var batches []arrow.RecordBatch
+				for _, n := range []int{rapid.IntRange(0, 30).Draw(t, "len"), rapid.IntRange(0, 1).Draw(t, "len"), 25} {
+					from := rapid.IntRange(0, 9).Draw(t, "offset")
+					a := array.NewSlice(drawArray(t, dt, from+n), int64(from), int64(from+n))
+					chunks = append(chunks, a)
+					batches = append(batches, array.NewRecordBatch(arrow.NewSchema([]arrow.Field{{Type: dt}}, nil), []arrow.Array{a}, int64(n)))
+				}
+				all := concat(t, chunks)
+
+				var rows []int32
+				for _, from := range rapid.SliceOfN(rapid.IntRange(0, all.Len()-1), 0, 4).Draw(t, "starts") {
+					for i := range all.Len() - from - rapid.IntRange(0, all.Len()-from).Draw(t, "rest") {
+						rows = append(rows, int32(from+i))
+					}
+				}
+				got, err := schema.TakeBatches(batches, rows)
+				if err != nil {
+					t.Fatal(err)
+				}
+				checkTaken(t, got.Column(0), all, rows)
+			})
+		})
 	}
+}
+
+func checkTaken(t *rapid.T, got, a arrow.Array, rows []int32) {
 	if err := array.ValidateFull(got); err != nil || got.Len() != len(rows) {
 		t.Fatalf("took %d rows, %v; want %d", got.Len(), err, len(rows))
 	}

@@ -337,11 +337,12 @@ func (f *partitionWriter) run(t *task) error {
 
 // encode encodes a background write's rows into its segment, and adds the footer after the last rows.
 func (f *partitionWriter) encode(t *task) error {
-	if err := t.part.segment.write(f.ctx, t.batches); err != nil {
+	batches := t.batches
+	t.batches = nil // so that they are freed as soon as a sorted copy exists
+	if err := t.part.segment.write(f.ctx, batches); err != nil {
 		return err
 	}
 
-	t.batches = nil
 	if t.end {
 		return t.part.segment.finish()
 	}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -295,48 +294,8 @@ func sortRows(t *catalog.Snapshot, batches []arrow.RecordBatch) ([]arrow.RecordB
 		return batches, nil
 	}
 
-	all, err := concat(batches)
-	if err != nil {
-		return nil, err
-	}
-
-	rows := order.Sort(all.Columns())
-	cols := make([]arrow.Array, all.NumCols())
-	for i, col := range all.Columns() {
-		cols[i], err = schema.Take(memAllocator, col, rows)
-		if err != nil {
-			return nil, err
-		}
-	}
-
-	return []arrow.RecordBatch{array.NewRecordBatch(all.Schema(), cols, all.NumRows())}, nil
-}
-
-func concat(batches []arrow.RecordBatch) (arrow.RecordBatch, error) {
-	if len(batches) == 1 {
-		return batches[0], nil
-	}
-
-	first := batches[0]
-	cols := make([]arrow.Array, first.NumCols())
-	rows := int64(0)
-	for _, b := range batches {
-		rows += b.NumRows()
-	}
-
-	for i := range cols {
-		chunks := make([]arrow.Array, len(batches))
-		for j, b := range batches {
-			chunks[j] = b.Column(i)
-		}
-		var err error
-		cols[i], err = array.Concatenate(chunks, memAllocator)
-		if err != nil {
-			return nil, err
-		}
-	}
-
-	return array.NewRecordBatch(first.Schema(), cols, rows), nil
+	sorted, err := schema.TakeBatches(batches, order.Sort(batches))
+	return []arrow.RecordBatch{sorted}, err
 }
 
 // diskFullError is the error for writes that fail until disk space is freed.
