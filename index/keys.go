@@ -135,8 +135,8 @@ func textsOf(offsets []int32, data []byte) func(i int) []byte {
 // HashKey returns the hash that Bloom filters and lookup indexes use for a key: xxh64 without a seed.
 func HashKey(key []byte) uint64 { return xxhash.Sum64(key) }
 
-// Scratch is reusable memory for index builders while they add a block. No data is carried over to the next block. It is not safe
-// for concurrent use.
+// Scratch is reusable memory for index builders while they add a block. Its contents never affect the result of a later block. It is
+// not safe for concurrent use.
 type Scratch struct {
 	// PageCodes are the dictionary codes of a block of strings, if its page has a dictionary, and otherwise nil. They let a ValuesBuilder
 	// look up each distinct value only once.
@@ -148,7 +148,12 @@ type Scratch struct {
 	key   []byte
 	here  []inBlock // by code; zero between blocks
 	rows  []uint32
+
+	// guesses has the code that was last seen for the low bits of a number. A guess may be from another column, so it must be verified.
+	guesses [guessSlots]uint32
 }
+
+const guessSlots = 1 << 14
 
 // coder is a hash table that assigns dictionary codes to distinct values, nulls included, in the order of their first appearance.
 type coder struct {
@@ -183,6 +188,11 @@ func (c *coder) nullCode() uint32 {
 
 func (c *coder) place(word uint64) uint64 {
 	return seeded.Word(word) >> (64 - uint(bits.Len(uint(len(c.slots)-1))))
+}
+
+// hasWord reports whether code is the dictionary code of a numeric key, or of a decimal key with this low half.
+func (c *coder) hasWord(code uint32, word uint64) bool {
+	return int(code) < len(c.words) && c.words[code] == word && int(code) != c.null
 }
 
 // ofWord returns the dictionary code of a numeric key.

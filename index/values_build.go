@@ -206,10 +206,8 @@ func (v *ValuesBuilder) coderOf(arr arrow.Array) func(valid rowBits, from, to in
 	if a, ok := arr.(*array.Decimal128); ok {
 		return func(valid rowBits, from, to int) bool { return v.codeDecimals(a.Values(), valid, from, to) }
 	}
-	words, ok := appendWords(v.words[:0], arr)
-	v.words = words
-	if ok {
-		return v.codeWords
+	if isWord(v.t) {
+		return func(valid rowBits, from, to int) bool { return v.codeWords(arr, valid, from, to) }
 	}
 	value := keysOf(arr)
 	if v.PageCodes != nil {
@@ -219,33 +217,42 @@ func (v *ValuesBuilder) coderOf(arr arrow.Array) func(valid rowBits, from, to in
 	return func(valid rowBits, from, to int) bool { return v.codeKeys(value, valid, from, to) }
 }
 
-func (v *ValuesBuilder) codeWords(valid rowBits, from, to int) bool {
-	last := uint64(0)
-	code := uint32(0)
-	known := false
-	for i, word := range v.words[from:to] {
-		switch {
-		case !valid.at(from + i):
-			v.codes[from+i] = v.coder.nullCode()
-			continue
-		case !known || word != last:
-			last = word
-			code = v.coder.ofWord(word)
-			known = true
-		}
-		v.codes[from+i] = code
-	}
+func (v *ValuesBuilder) codeWords(arr arrow.Array, valid rowBits, from, to int) bool {
+	part := array.NewSlice(arr, int64(from), int64(to))
+	defer part.Release()
+	v.words, _ = appendWords(v.words[:0], part)
 
+	c := v.coder
+	codes := v.codes[from:to]
+	guesses := &v.guesses
+	for i, word := range v.words {
+		if !valid.at(from + i) {
+			codes[i] = c.nullCode()
+			continue
+		}
+		guess := &guesses[word%guessSlots]
+		if !c.hasWord(*guess, word) {
+			*guess = c.ofWord(word)
+		}
+		codes[i] = *guess
+	}
 	return true
 }
 
 func (v *ValuesBuilder) codeDecimals(values []decimal128.Num, valid rowBits, from, to int) bool {
+	c := v.coder
 	for i := from; i < to; i++ {
 		if !valid.at(i) {
-			v.codes[i] = v.coder.nullCode()
+			v.codes[i] = c.nullCode()
 			continue
 		}
-		v.codes[i] = v.coder.ofDecimal(values[i].LowBits(), values[i].HighBits())
+		low := values[i].LowBits()
+		high := values[i].HighBits()
+		guess := &v.guesses[low%guessSlots]
+		if !c.hasWord(*guess, low) || c.highs[*guess] != high {
+			*guess = c.ofDecimal(low, high)
+		}
+		v.codes[i] = *guess
 	}
 	return true
 }
@@ -293,18 +300,18 @@ func (v *ValuesBuilder) countCodes() (here []uint32) {
 	counts := v.here
 	for _, c := range v.codes {
 		h := &counts[c]
-		if h.count == 0 {
-			here = append(here, c)
-		}
 		h.count++
 		h.runs += min(c^last, 1) // without a branch, which could not be predicted
 		last = c
 	}
 
-	for _, c := range here {
-		t := &v.occurrences[c]
-		t.count += int64(v.here[c].count)
-		t.see(v.blocks)
+	for c, h := range counts[:v.coder.len()] {
+		if h.count > 0 {
+			here = append(here, uint32(c))
+			t := &v.occurrences[c]
+			t.count += int64(h.count)
+			t.see(v.blocks)
+		}
 	}
 
 	return here
@@ -364,18 +371,17 @@ func listedBytes(rows *roaring.Bitmap) int64 { return int64(rows.GetSerializedSi
 
 // byCount returns the dictionary codes of the values that have row bitmaps, the most common first.
 func (v *ValuesBuilder) byCount() []uint32 {
-	const codeBits = 17
-	const maxRows = 1 << 32 // bounds both the codes and the rows of a segment
-	var order []uint64
+	var codes []uint32
+	var keys []uint64
 	for c := range v.occurrences {
 		if t := &v.occurrences[c]; !t.common {
-			order = append(order, uint64(maxRows-t.count)<<codeBits|uint64(c))
+			codes = append(codes, uint32(c))
+			keys = append(keys, ^uint64(t.count))
 		}
 	}
-	slices.Sort(order)
-	out := make([]uint32, len(order))
-	for i, x := range order {
-		out[i] = uint32(x & (1<<codeBits - 1))
+	out := make([]uint32, len(codes))
+	for i, at := range radixSort(keys) {
+		out[i] = codes[at]
 	}
 	return out
 }

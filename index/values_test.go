@@ -475,3 +475,25 @@ func TestZoneOfValues(t *testing.T) {
 		}
 	}
 }
+
+// TestGuessedCodes compares codes with the order of first appearance, for numbers whose low bits are equal, and with the guesses
+// that other columns have left.
+func TestGuessedCodes(t *testing.T) {
+	r := rand.New(rand.NewPCG(41, 9))
+	scratch := new(Scratch)
+	for range 50 {
+		for _, col := range sortColumns(r, 200) {
+			NewValuesBuilder(col.DataType()).Add(scratch, col, 1<<20, 1<<20)
+			want := map[string]uint32{}
+			for row, code := range scratch.codes {
+				key := string(Order{{}}.AppendKey(nil, []arrow.Array{col}, row))
+				if _, ok := want[key]; !ok {
+					want[key] = uint32(len(want))
+				}
+				if code != want[key] {
+					t.Fatalf("%v: row %d has code %d; want %d", col, row, code, want[key])
+				}
+			}
+		}
+	}
+}

@@ -78,7 +78,7 @@ func (n *Numbering) periods(codes []uint32, a arrow.Array) error {
 		width = 60 * 60
 	}
 	at := instantOf(a)
-	if isAscending(a) && n.by.period(at(0)) == n.by.period(at(len(codes)-1)) {
+	if lo, hi, ok := extremeStamps(a); ok && n.by.period(at(lo)) == n.by.period(at(hi)) {
 		code := n.period(at(0))
 		for i := range codes {
 			codes[i] = code
@@ -120,10 +120,14 @@ func (n *Numbering) periods(codes []uint32, a arrow.Array) error {
 	return nil
 }
 
-// isAscending reports whether a has timestamps in ascending order: at least one, and no null.
-func isAscending(a arrow.Array) bool {
+// extremeStamps returns the rows with the earliest and the latest timestamp. ok is false if a has another type, no row, or a null.
+func extremeStamps(a arrow.Array) (lo, hi int, ok bool) {
 	stamps, ok := a.(*array.Timestamp)
-	return ok && a.Len() > 0 && a.NullN() == 0 && slices.IsSorted(stamps.TimestampValues())
+	if !ok || a.Len() == 0 || a.NullN() > 0 {
+		return 0, 0, false
+	}
+	values := stamps.TimestampValues()
+	return slices.Index(values, slices.Min(values)), slices.Index(values, slices.Max(values)), true
 }
 
 // recentSteps is a direct-mapped cache from a day or hour to its partition number. It avoids map lookups, which dominate for

@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+	"strings"
 	"unicode/utf8"
 	"unsafe"
 
@@ -250,13 +251,21 @@ func stringsSize(a *array.String) (size TextSize, known bool) {
 	size = plainSize(a, offsets)
 
 	all := textOfBytes(a.ValueBytes())
-	row := 0
-	for at := plainPrefix(all); at < len(all); at += plainPrefix(all[at:]) {
+	at := plainPrefix(all)
+	printable := a.NullN() == 0 && isPrintable(all[at:]) // then only quotes and backslashes are escaped, as in JSON text
+	if printable {
+		quotes := strings.Count(all[at:], `"`)
+		size = size.Plus(TextSize{int64(quotes), int64(quotes + strings.Count(all[at:], `\`))})
+	}
+
+	for row := 0; at < len(all); at += plainPrefix(all[at:]) {
 		for int(offsets[row+1]-offsets[0]) <= at {
 			row++
 		}
 		end := int(offsets[row+1] - offsets[0])
-		if a.IsValid(row) {
+		if printable {
+			size.CSV += int64(2 * oneIf(all[at] != '\\' || strings.ContainsAny(all[at:end], `",`)))
+		} else if a.IsValid(row) {
 			escapes, ascii := escapesSize(all[at:end])
 			if !ascii && !utf8.ValidString(all[at:end]) {
 				return size, false
@@ -266,6 +275,16 @@ func stringsSize(a *array.String) (size TextSize, known bool) {
 		at = end
 	}
 	return size, true
+}
+
+// isPrintable reports whether s has only ASCII from the space on. It tests eight bytes at once.
+func isPrintable(s string) bool {
+	for ; len(s) >= 8; s = s[8:] {
+		if w := wordOf(s); (w|(w-' '*everyByte))&(0x80*everyByte) != 0 {
+			return false
+		}
+	}
+	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r >= utf8.RuneSelf })
 }
 
 // plainSize returns the text size of strings without escapes. CSV quotes only the empty string.

@@ -122,6 +122,22 @@ func TestTextSize(t *testing.T) {
 	}
 }
 
+// TestPrintableTextSize compares computed lengths with written ones, for strings whose only escapes are quotes and backslashes.
+func TestPrintableTextSize(t *testing.T) {
+	random := rand.New(rand.NewPCG(7, 8))
+	parts := []string{"plain text", "", `"`, ",", `\`, "\x7f"}
+	for range 500 {
+		b := array.NewStringBuilder(memory.DefaultAllocator)
+		for range 6 {
+			b.Append(parts[random.IntN(len(parts))] + parts[random.IntN(len(parts))])
+		}
+		a := array.NewSlice(b.NewArray(), 1, 6)
+		if got := TextSizeOf(a); got != writtenSize(a) {
+			t.Fatalf("%v: computed %v; written %v", a, got, writtenSize(a))
+		}
+	}
+}
+
 // TestNestedTextSize: nested values are measured exactly, without keeping their text.
 func TestNestedTextSize(t *testing.T) {
 	name := strings.Repeat("a", 250)

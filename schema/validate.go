@@ -1,7 +1,9 @@
 package schema
 
 import (
+	"encoding/binary"
 	"fmt"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -48,6 +50,9 @@ func validTexts(texts *array.String) bool {
 
 	offsets := values.ValueOffsets()
 	data := values.ValueBytes() // from the first of offsets on
+	if isASCII(data) {
+		return true
+	}
 	for _, at := range offsets {
 		at -= offsets[0]
 		if int(at) < len(data) && !utf8.RuneStart(data[at]) {
@@ -56,4 +61,15 @@ func validTexts(texts *array.String) bool {
 	}
 
 	return utf8.Valid(data)
+}
+
+// isASCII tests 32 bytes at once.
+func isASCII(b []byte) bool {
+	le := binary.LittleEndian
+	for ; len(b) >= 32; b = b[32:] {
+		if (le.Uint64(b)|le.Uint64(b[8:])|le.Uint64(b[16:])|le.Uint64(b[24:]))&(0x80*everyByte) != 0 {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(b, func(c byte) bool { return c >= utf8.RuneSelf })
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/internal/seeded"
 )
 
 // Dictionary: the distinct values in ascending order, then a code for each row. The parameter is the number of values. Two
@@ -56,19 +57,20 @@ func dictionaryLimit(cost, n int) int {
 
 func packedCodes(n, distinct int) int { return n * bits.Len(uint(max(distinct, 1)-1)) / 8 }
 
+// addWords assigns a code to each value. It tests the first slot itself, because a call for each value is slow.
 func addWords[T kern.Uint](t *wordTable, v []T) bool {
-	prev := ^uint64(v[0])
-	code := uint32(0)
+	table := t.table
+	codes := t.codes[:len(v)]
 	for i, x := range v {
-		if x := uint64(x); x != prev {
+		code := table[seeded.Word(uint64(x))>>(t.shift%64)] - 1
+		if int(code) >= len(t.keys) || t.keys[code] != uint64(x) {
 			var ok bool
-			code, ok = t.add(x)
+			code, ok = t.add(uint64(x))
 			if !ok {
 				return false
 			}
-			prev = x
 		}
-		t.codes[i] = code
+		codes[i] = code
 	}
 	return true
 }
@@ -100,15 +102,15 @@ func planCodes(e *Encoder, c *choice, codes, rank []uint32, distinct int, r limi
 	r = r.below(Runs, Sparse, Patched)
 	switch {
 	case distinct <= 1<<8:
-		return codePlan(planKnown(e, c, mapCodes[uint8](codes, rank), unsigned, r))
+		return codePlan(planKnown(e, c, mapCodes[uint8](e, codes, rank), unsigned, r))
 	case distinct <= 1<<16:
-		return codePlan(planKnown(e, c, mapCodes[uint16](codes, rank), unsigned, r))
+		return codePlan(planKnown(e, c, mapCodes[uint16](e, codes, rank), unsigned, r))
 	}
-	return codePlan(planKnown(e, c, mapCodes[uint32](codes, rank), unsigned, r))
+	return codePlan(planKnown(e, c, mapCodes[uint32](e, codes, rank), unsigned, r))
 }
 
-func mapCodes[C kern.Uint](codes, rank []uint32) []C {
-	out := make([]C, len(codes))
+func mapCodes[C kern.Uint](e *Encoder, codes, rank []uint32) []C {
+	out := temporary[C](e, len(codes))
 	if rank == nil {
 		for i, c := range codes {
 			out[i] = C(c)

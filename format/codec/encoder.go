@@ -18,6 +18,7 @@ type Encoder struct {
 	words   wordTable
 	strings stringTable
 	trainer *trainer // created on first use
+	scratch []uint64 // see temporary; the length is the part in use
 
 	memory *Memory        // the column's earlier choices, or nil
 	puts   int            // number of puts into this page
@@ -76,6 +77,7 @@ func (e *Encoder) Page(dst []byte) ([]byte, Set) {
 	e.nodes = e.nodes[:0]
 	e.bufs = e.bufs[:0]
 	e.arena = e.arena[:0]
+	e.scratch = e.scratch[:0]
 	e.used = 0
 	e.memory = nil
 	e.shared = nil
@@ -110,6 +112,24 @@ func (e *Encoder) grow(n int) []byte {
 	clear(e.arena[off:])
 	e.bufs = append(e.bufs, span{off, n})
 	return e.arena[off:]
+}
+
+// maxTemporary limits the memory that an Encoder retains for intermediate values, in words of 8 bytes.
+const maxTemporary = 2 << 20 / 8
+
+// temporary returns n integers with arbitrary values, which are valid until the page is finished. Reused memory need not be
+// cleared, and is probably in the processor's cache.
+func temporary[T kern.Uint](e *Encoder, n int) []T {
+	from := len(e.scratch)
+	to := from + (n*wordBytes[T]()+7)/8
+	switch {
+	case to > maxTemporary:
+		return make([]T, n)
+	case to > cap(e.scratch):
+		e.scratch = make([]uint64, to, min(2*to, maxTemporary))
+	}
+	e.scratch = e.scratch[:to]
+	return wordsOf[T](bytesOf(e.scratch[from:]))[:n]
 }
 
 // bytesOf reinterprets v as bytes.

@@ -101,8 +101,10 @@ func planPatchedVector[T kern.Uint](vec []T, lo, hi T) patchedVector[T] {
 	if full < 2 {
 		return p
 	}
-	h := histogramOf(vec, lo)
-	p.frame = h.best(full, len(vec), 0, 0)
+	if len(vec) < kern.Vector || countPatches((*[kern.Vector]T)(vec), lo, full-1) <= kern.Vector/patchOne {
+		h := histogramOf(vec, lo)
+		p.frame = h.best(full, len(vec), 0, 0)
+	}
 	if base, ok := trimmedBase(vec, lo, p.width); ok {
 		if q := planAbove(vec, base, lo, hi); q.bits < p.bits {
 			return q
@@ -156,7 +158,8 @@ func putPatched[T kern.Uint](e *Encoder, v []T, vecs []patchedVector[T]) {
 	size := 0
 	for k, p := range vecs {
 		if p.patches > 0 {
-			p.patches = countPatches(wholeVector(v[k*kern.Vector:], p.base), p)
+			// There are fewer patches than planned if a negative difference wraps into the width.
+			p.patches = countPatches(wholeVector(v[k*kern.Vector:], p.base), p.base, p.width)
 		}
 		widths[k] = uint8(p.width)
 		bases[k] = p.base
@@ -187,24 +190,27 @@ func putPatched[T kern.Uint](e *Encoder, v []T, vecs []patchedVector[T]) {
 	e.buffer(extras)
 }
 
-// countPatches returns the actual number of bit-packing exceptions (patches) in vec. It can be less than planned, if a negative
-// difference wraps into the width.
-func countPatches[T kern.Uint](vec *[kern.Vector]T, p patchedVector[T]) (n int) {
-	for _, x := range vec {
-		if (x-p.base)>>p.width != 0 {
-			n++
-		}
-	}
-	return n
+// findPatches marks the bit-packing exceptions (patches) of vec: the values whose difference from base needs more than width bits.
+func findPatches[T kern.Uint](vec *[kern.Vector]T, base T, width int) (m kern.Mask) {
+	kern.Within(&m, vec[:], kern.Bits[T](), base, T(1)<<width-1)
+	m.Not()
+	return m
+}
+
+func countPatches[T kern.Uint](vec *[kern.Vector]T, base T, width int) int {
+	m := findPatches(vec, base, width)
+	return m.Count()
 }
 
 // splitPatches sets low to the low bits of vec that fit in the bit width, and appends the remaining high bits as exceptions (patches).
 func splitPatches[T kern.Uint](low, vec *[kern.Vector]T, p patchedVector[T], places []uint16, extras []byte) ([]uint16, []byte) {
+	*low = *vec
 	mask := T(1)<<p.width - 1
-	for i, x := range vec {
-		diff := x - p.base
-		low[i] = p.base + diff&mask
-		if diff>>p.width != 0 {
+	for k, word := range findPatches(vec, p.base, p.width) {
+		for ; word != 0; word &= word - 1 {
+			i := 64*k + bits.TrailingZeros64(word)
+			diff := vec[i] - p.base
+			low[i] = p.base + diff&mask
 			rest := int64Of(diff) >> p.width
 			places = append(places, uint16(i)|uint16(rest&63)<<10)
 			for at := range p.extra {

@@ -18,7 +18,7 @@ func planRuns[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T], r
 	if guess := int(float64(plan.cost)*float64(s.runs)/float64(len(v))) + s.runs/4; s.runs > len(v)/4 && guess > plan.cost*15/16 {
 		return
 	}
-	values, lengths := runsOf(v, s.runs)
+	values, lengths := runsOf(e, v, s.runs)
 	a := planInts(e, values, s.kind, r.below(Patched, Delta, Scaled, ALP, Decimal))
 	b := planInts(e, lengths, unsigned, r.below(Patched))
 	plan.offer(a.cost+b.cost+nodeSize+e.extraOfRuns(s.runs), costRuns, func() {
@@ -37,17 +37,21 @@ func (e *Encoder) extraOfRuns(runs int) int {
 	return runs
 }
 
-func runsOf[T kern.Uint](v []T, runs int) (values []T, lengths []uint32) {
-	values = make([]T, 0, runs)
-	lengths = make([]uint32, 0, runs)
-	for start := 0; start < len(v); {
-		end := start + 1
-		for end < len(v) && v[end] == v[start] {
-			end++
-		}
-		values = append(values, v[start])
-		lengths = append(lengths, uint32(end-start))
-		start = end
+// runsOf returns the values and lengths of the runs of v. Its loop has no branch, because the end of a run cannot be predicted.
+func runsOf[T kern.Uint](e *Encoder, v []T, runs int) (values []T, lengths []uint32) {
+	values = temporary[T](e, runs)
+	lengths = temporary[uint32](e, runs)
+	run := 0
+	prev := v[0]
+	for i, x := range v {
+		changed := uint64(x ^ prev)
+		run += int((changed | -changed) >> 63)
+		prev = x
+		values[run] = x
+		lengths[run] = uint32(i + 1) // the end of the run
+	}
+	for ; run > 0; run-- {
+		lengths[run] -= lengths[run-1]
 	}
 	return values, lengths
 }

@@ -98,36 +98,38 @@ func (e *Encoder) putShared(b *SharedBuilder, c *choice, s Strings) bool {
 }
 
 // number sets rows to each string's shared dictionary code, assigning codes to new values. It returns false if there are too
-// many new values for a dictionary, or if all rows are null.
+// many new values for a dictionary, or if all rows are null. Null rows must be empty.
 func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool) {
 	v = blockValues{rows: s.rows(), from: len(b.keys)}
-	code := uint32(0)
-	if s.null(0) {
-		first := firstValue(s)
-		if first == nil {
-			b.whole++
-			return v, false
-		}
-		code, ok = b.add(first)
-		if !ok {
-			return v, false
-		}
+	first := 0
+	for first < v.rows && s.null(first) {
+		first++
+	}
+	if first == v.rows {
+		b.whole++
+		return v, false
+	}
+	code, ok := b.see(&v, 0, s.value(first)) // leading nulls get this code
+	if !ok {
+		return v, false
 	}
 
 	var recent recentStrings
-	for i := range v.rows {
-		if !s.null(i) {
-			code, ok = recent.add(b, s.value(i))
-			if !ok {
-				return v, false
+	for i := range rows {
+		x := s.Data[s.Offsets[i]:s.Offsets[i+1]]
+		if len(x) > 0 || !s.null(i) {
+			key := shortKeyOf(x)
+			e := &recent[key.slot()]
+			if e.key != key || len(x) > 16 && !bytes.Equal(b.keys[e.code].value, x) {
+				e.key = key
+				e.code, ok = b.see(&v, i, x)
+				if !ok {
+					return v, false
+				}
 			}
+			code = e.code
 		}
-		if b.seen[code] != b.block {
-			b.seen[code] = b.block
-			v.add(i, len(b.keys[code].value), int(code) >= v.from)
-			v.many = len(b.keys)-v.from > most(v.rows)
-		}
-		if v.many || i == 1<<13 && len(b.keys)-v.from > i*17/20 {
+		if i == 1<<13 && len(b.keys)-v.from > i*17/20 {
 			v.many = true
 			return v, false
 		}
@@ -138,52 +140,43 @@ func (b *SharedBuilder) number(s Strings, rows []uint32) (v blockValues, ok bool
 	return v, true
 }
 
-// recentStrings is a direct-mapped cache of dictionary codes. It identifies a string of up to 16 bytes by two words, without hashing
-// or comparing bytes.
-type recentStrings [1 << 10]struct {
-	first, last uint64
-	size        uint32 // length + 1; 0: unused
-	code        uint32
-}
-
-// add is like b.add.
-func (r *recentStrings) add(b *SharedBuilder, x []byte) (code uint32, ok bool) {
-	first, last := ends(x)
-	size := uint32(len(x) + 1)
-	e := &r[(first^bits.RotateLeft64(last, 23)^uint64(size))*0x9e3779b97f4a7c15>>54]
-	if e.first == first && e.last == last && e.size == size && (len(x) <= 16 || bytes.Equal(b.keys[e.code].value, x)) {
-		return e.code, true
-	}
-
+// see returns the code of x, the value of a row, and counts x if the block did not have it yet. It returns false if there are too
+// many values.
+func (b *SharedBuilder) see(v *blockValues, row int, x []byte) (code uint32, ok bool) {
 	code, ok = b.add(x)
-	e.first = first
-	e.last = last
-	e.size = size
-	e.code = code
-	return code, ok
+	if ok && b.seen[code] != b.block {
+		b.seen[code] = b.block
+		v.add(row, len(x), int(code) >= v.from)
+		v.many = len(b.keys)-v.from > most(v.rows)
+	}
+	return code, ok && !v.many
 }
 
-// ends returns a string's first and last bytes. They identify it among the strings of the same length, up to 16 bytes.
-func ends(x []byte) (first, last uint64) {
-	switch n := len(x); {
-	case n >= 8:
-		return binary.LittleEndian.Uint64(x), binary.LittleEndian.Uint64(x[n-8:])
-	case n >= 4:
-		return uint64(binary.LittleEndian.Uint32(x)), uint64(binary.LittleEndian.Uint32(x[n-4:]))
-	case n > 0:
-		return uint64(x[0]) | uint64(x[n/2])<<8, uint64(x[n-1])
-	}
-	return 0, 0
+// recentStrings is a direct-mapped cache of the dictionary codes of a block.
+type recentStrings [1 << 10]struct {
+	key  shortKey
+	code uint32
 }
 
-// firstValue returns the first value that is not null; nil if there is none.
-func firstValue(s Strings) []byte {
-	for i := range s.rows() {
-		if !s.null(i) {
-			return append([]byte{}, s.value(i)...)
-		}
+// shortKey has the first and the last eight bytes of a string, and so identifies a string of up to 16 bytes.
+type shortKey struct {
+	first, last uint64
+	size        int // length + 1, so that no string has the zero key
+}
+
+// shortKeyOf does not branch on the length of x, which cannot be predicted. It reads into the capacity of x instead.
+func shortKeyOf(x []byte) shortKey {
+	n := len(x)
+	if cap(x) < 8 {
+		x = append(make([]byte, 0, 8), x...)
 	}
-	return nil
+	mask := uint64(1)<<(8*uint(n)) - 1
+	end := max(n, 8)
+	return shortKey{binary.LittleEndian.Uint64(x[:8]) & mask, binary.LittleEndian.Uint64(x[end-8:end:end]) & mask, n + 1}
+}
+
+func (k shortKey) slot() uint64 {
+	return (k.first ^ bits.RotateLeft64(k.last, 23) ^ uint64(k.size)) * 0x9e3779b97f4a7c15 >> 54
 }
 
 // add counts a distinct string that first occurs in row i of the block. fresh means that it is new to the shared dictionary too.

@@ -198,3 +198,32 @@ func TestSharedBuilderForgets(t *testing.T) {
 		t.Errorf("got a dictionary of %d bytes; want the %d without the block", len(with), len(without))
 	}
 }
+
+// TestSharedBuilderCodes compares the codes of similar strings of many lengths with the order of their first appearance.
+func TestSharedBuilderCodes(t *testing.T) {
+	var distinct []string
+	for n := range 20 {
+		distinct = append(distinct, strings.Repeat("\x00", n))
+		for at := range n {
+			distinct = append(distinct, strings.Repeat("\x00", at)+"x"+strings.Repeat("\x00", n-at-1))
+		}
+	}
+	values := distinct
+	for i := range 5000 {
+		values = append(values, distinct[noise(i)%uint64(len(distinct))])
+	}
+	s := stringsFrom(append(values, "x"))
+	s.Data = slices.Clip(s.Data)
+
+	b := NewSharedBuilder(1 << 20)
+	NewEncoder(Default).Share(b, false)
+	codes := make([]uint32, s.rows())
+	if v, ok := b.number(s, codes); !ok || v.distinct != len(distinct) {
+		t.Fatalf("got %d distinct values, %t; want %d", v.distinct, ok, len(distinct))
+	}
+	for row, code := range codes {
+		if distinct[code] != string(s.value(row)) {
+			t.Fatalf("row %d: %q has the code of %q", row, s.value(row), distinct[code])
+		}
+	}
+}

@@ -72,7 +72,7 @@ func planScaled[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, s intStats[T],
 	if guess*costScaled/100 >= plan.cost {
 		return
 	}
-	x := make([]T, len(v))
+	x := temporary[T](e, len(v))
 	shift, inverse := reciprocal(unit)
 	for i := range v {
 		x[i] = (v[i] - s.lo) >> shift * inverse
@@ -116,7 +116,7 @@ func planDelta[T kern.Uint](e *Encoder, plan *intPlan[T], v []T, unit T, r limit
 	if len(v) < 4 || sampleDeltas(v, unit)*len(v)/(8*kern.Vector)+vectors(len(v))*(3+2*wordBytes[T]()) > plan.cost*4/5 {
 		return
 	}
-	x, bases := deltas(v, unit)
+	x, bases := deltas(e, v, unit)
 	child := planInts(e, x, signed, r.below(Patched))
 	plan.offer(child.cost+nodeSize+len(bases)*wordBytes[T](), costDelta, func() {
 		e.node(Delta, shapeOf[T](), len(v), uint64(unit))
@@ -140,8 +140,8 @@ func sampleDeltas[T kern.Uint](v []T, unit T) int {
 }
 
 // deltas delta-encodes v: it returns the differences between adjacent values, divided by unit, and each vector's start value.
-func deltas[T kern.Uint](v []T, unit T) (x, bases []T) {
-	x = make([]T, len(v))
+func deltas[T kern.Uint](e *Encoder, v []T, unit T) (x, bases []T) {
+	x = temporary[T](e, len(v))
 	shift, inverse := reciprocal(unit)
 	for at := 0; at < len(v); at += kern.Vector {
 		vec := v[at:min(at+kern.Vector, len(v))]
@@ -149,6 +149,7 @@ func deltas[T kern.Uint](v []T, unit T) (x, bases []T) {
 		for i := 1; i < len(vec); i++ {
 			out[i] = T(int64Of(vec[i]-vec[i-1])>>shift) * inverse
 		}
+		out[0] = 0
 		if len(vec) > 1 {
 			out[0] = out[1]
 		}

@@ -11,12 +11,11 @@ func (e *Encoder) PutWide(v []uint64) error {
 		return ErrTooLarge
 	}
 
-	lo := make([]uint64, n)
-	hi := make([]uint64, n)
+	lo := temporary[uint64](e, n)
 	narrow := true
 	for i := range lo {
-		lo[i], hi[i] = v[2*i], v[2*i+1]
-		narrow = narrow && hi[i] == signOf(lo[i])
+		lo[i] = v[2*i]
+		narrow = narrow && v[2*i+1] == signOf(lo[i])
 	}
 	if narrow {
 		e.node(Narrow, Wide, n, 0)
@@ -24,6 +23,10 @@ func (e *Encoder) PutWide(v []uint64) error {
 		return nil
 	}
 
+	hi := temporary[uint64](e, n)
+	for i := range hi {
+		hi[i] = v[2*i+1]
+	}
 	e.node(Split, Wide, n, 0)
 	planRoot(e, e.recall(), lo, unsigned).write()
 	planRoot(e, e.recall(), hi, signed).write()

@@ -33,6 +33,12 @@ func Runs[T Uint](v []T) int {
 		return 0
 	}
 	n := 1
+	for ; now != scalar && len(v) > Vector; v = v[Vector:] {
+		var same Mask
+		Compare(&same, Eq, (*[Vector]T)(v), (*[Vector]T)(v[1:]))
+		n += Vector - same.Count()
+	}
+
 	prev := v[0]
 	for _, x := range v {
 		if x != prev {

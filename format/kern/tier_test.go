@@ -100,3 +100,14 @@ func TestPackedTiers(t *testing.T) {
 		t.Run("uint64", diffEveryWidth[uint64])
 	})
 }
+
+func TestRunsTiers(t *testing.T) {
+	eachTier(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(41, 7))
+		var v []uint32
+		for range 3*Vector + 2 {
+			v = append(v, rng.Uint32N(2))
+			check(t, "Runs", func() int { return Runs(v) })
+		}
+	})
+}
