@@ -3,8 +3,10 @@ package source
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"encoding/csv"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -222,5 +224,21 @@ func TestDamage(t *testing.T) {
 				t.Error("half the file is taken for all of it")
 			}
 		})
+	}
+}
+
+// TestDamagedPages changes each byte of the pages of a Parquet file. No error has the text of a panic.
+func TestDamagedPages(t *testing.T) {
+	data := seedParquet(compress.Codecs.Uncompressed)
+	footer := len(data) - 8 - int(binary.LittleEndian.Uint32(data[len(data)-8:]))
+	for i := range footer {
+		for _, flip := range []byte{0x01, 0x02, 0x10, 0x7f, 0xff} {
+			damaged := bytes.Clone(data)
+			damaged[i] ^= flip
+			text := fmt.Sprint(readHostile(t, "x.parquet", damaged))
+			if strings.Contains(text, "runtime error") || strings.Contains(text, "panic") {
+				t.Errorf("byte %d ^ %#x: %s", i, flip, text)
+			}
+		}
 	}
 }

@@ -215,7 +215,8 @@ func (r *parquetReader) next() (arrow.RecordBatch, error) {
 }
 
 // column reads one Parquet column's values for the next batch, and validates them.
-func (r *parquetReader) column(i int) (arrow.Array, error) {
+func (r *parquetReader) column(i int) (_ arrow.Array, err error) {
+	defer recoverBadPage(&err)
 	want := min(r.batch, r.total-r.done)
 	if r.flat[i] != nil {
 		a, err := r.flat[i].read(int(want))
@@ -234,6 +235,20 @@ func (r *parquetReader) column(i int) (arrow.Array, error) {
 	return a, err
 }
 
+// recoverBadPage turns a panic of arrow-go, whose decoders trust the lengths and codes in a page, into errBadPage. It must be deferred.
+func recoverBadPage(err *error) {
+	p := recover()
+	cause, _ := p.(error)
+	switch {
+	case isBug(p):
+		panic(p)
+	case errors.Is(cause, wire.ErrBudget):
+		*err = cause
+	case p != nil:
+		*err = errBadPage
+	}
+}
+
 // leaveFlat hands a column over to arrow-go, which first skips the rows that were read already.
 func (r *parquetReader) leaveFlat(i int) error {
 	r.flat[i] = nil
@@ -248,7 +263,6 @@ func (r *parquetReader) leaveFlat(i int) error {
 
 // decode reads a column's next values with arrow-go.
 func (r *parquetReader) decode(i int, want int64) (arrow.Array, error) {
-
 	chunks, err := r.columns[i].NextBatch(want)
 	if err != nil {
 		return nil, err

@@ -256,8 +256,8 @@ func (s *Source) NoRows() bool { return s.noRows }
 // Explain returns what was inferred and why: first for the file, then for each column.
 func (s *Source) Explain() []Finding { return s.findings }
 
-// Batches iterates over the file's rows, and can be used only once. The caller owns each batch. An error ends the iteration; it
-// is a *fault.Error or the context's error.
+// Batches iterates over the file's rows, and can be used only once. The caller owns each batch, whose memory is never reused. An
+// error ends the iteration; it is a *fault.Error or the context's error.
 func (s *Source) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		for {
@@ -293,6 +293,12 @@ func (s *Source) next() (batch arrow.RecordBatch, err error) {
 	return batch, err
 }
 
+// isBug reports whether a panic comes from a failed assertion in Tarn.
+func isBug(p any) bool {
+	text, _ := p.(string)
+	return strings.HasPrefix(text, "BUG:")
+}
+
 // guard runs a decoder, and returns an error with the name of the file if the decoder fails or panics because
 // the file is damaged. Panics that begin with BUG are passed on.
 func guard(name string, f func() error) (err error) {
@@ -301,7 +307,7 @@ func guard(name string, f func() error) (err error) {
 		if p == nil {
 			return
 		}
-		if text, ok := p.(string); ok && len(text) > 4 && text[:4] == "BUG:" {
+		if isBug(p) {
 			panic(p)
 		}
 		err = fault.Errorf(fault.BadInput, "%s: the file is damaged: %v", name, p)
