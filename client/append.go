@@ -173,7 +173,7 @@ func (l *producerStream) open(s *arrow.Schema) error {
 		cancel()
 		return err
 	}
-	w, err := newPutWriter(stream, s, l.put)
+	w, err := newPutWriter(stream, s, l.put, false)
 	if err != nil {
 		cancel()
 		return err
@@ -194,12 +194,12 @@ func (l *producerStream) hangUp() {
 	l.writer = nil
 }
 
-func newPutWriter(stream flight.FlightService_DoPutClient, s *arrow.Schema, put wire.Put) (*wire.BatchWriter, error) {
+func newPutWriter(stream flight.FlightService_DoPutClient, s *arrow.Schema, put wire.Put, keep bool) (*wire.BatchWriter, error) {
 	cmd, err := json.Marshal(wire.Descriptor{Put: &put})
 	if err != nil {
 		return nil, err
 	}
-	w := wire.NewBatchWriter(stream, s, false)
+	w := wire.NewBatchWriter(stream, s, keep)
 	w.Describe(cmd)
 	return w, nil
 }

@@ -67,6 +67,10 @@ type Changes struct {
 	// Where is a SQL condition for wire.ModeReplace, and SequenceBy a column for the other modes; see wire.Put.
 	Where      string
 	SequenceBy string
+
+	// Immutable promises that the memory of the batches is garbage-collected and never changes, even after they are released.
+	// They are then sent without a copy.
+	Immutable bool
 }
 
 // LoadChanges is LoadOnce for rows that replace or delete existing rows, in one commit.
@@ -114,6 +118,7 @@ func (o Once) compare(before wire.Receipt) error {
 
 func (c *Client) load(ctx context.Context, table string, how Changes, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error) {
 	l := &load{c: c, put: wire.Put{Table: table, Mode: cmp.Or(how.Mode, wire.ModeLoad), Key: how.Key, Where: how.Where, SequenceBy: how.SequenceBy}, once: how.Once}
+	l.keep = how.Immutable
 	l.put.ID = wire.NewID(time.Now())
 	ctx, cancel := context.WithCancel(ctx)
 	defer l.stop(cancel)
@@ -156,6 +161,7 @@ type load struct {
 	schema *arrow.Schema
 	rows   int64
 	once   Once
+	keep   bool // see Changes.Immutable
 }
 
 func (l *load) write(ctx context.Context, batch arrow.RecordBatch) error {
@@ -183,7 +189,7 @@ func (l *load) open(ctx context.Context, s *arrow.Schema) (err error) {
 		return fault.FromError(err)
 	}
 	l.schema = s
-	l.writer, err = newPutWriter(l.stream, s, l.put)
+	l.writer, err = newPutWriter(l.stream, s, l.put, l.keep)
 	if err != nil {
 		return err
 	}

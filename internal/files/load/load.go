@@ -270,9 +270,9 @@ func (l *Loader) limitRejects(opts *source.Options, path string) {
 // key.
 func (o Options) changes(once client.Once) client.Changes {
 	if o.Mode == wire.ModeAppend {
-		return client.Changes{Once: once}
+		return client.Changes{Once: once, Immutable: true}
 	}
-	how := client.Changes{Once: once, Mode: o.Mode, Where: o.Where}
+	how := client.Changes{Once: once, Mode: o.Mode, Where: o.Where, Immutable: true}
 	if o.Mode != wire.ModeReplace {
 		how.SequenceBy = o.SequenceBy
 	}

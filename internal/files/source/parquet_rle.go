@@ -73,12 +73,21 @@ func (d *rleDecoder) nextRun() bool {
 	return true
 }
 
+// unpack takes as many values as possible from each word that it loads.
 func (d *rleDecoder) unpack(out []uint32) {
-	mask := uint64(1)<<d.width - 1
+	width := d.width & 63
+	mask := uint64(1)<<width - 1
+	perWord := 56 / int(max(width, 1))
 	bit := d.bit
-	for i := range out {
-		out[i] = uint32(wordAt(d.packed, bit/8) >> (bit % 8) & mask)
-		bit += d.width
+	for len(out) > 0 {
+		word := wordAt(d.packed, bit/8) >> (bit % 8)
+		group := out[:min(perWord, len(out))]
+		for i := range group {
+			group[i] = uint32(word & mask)
+			word >>= width
+		}
+		bit += uint(len(group)) * width
+		out = out[len(group):]
 	}
 	d.bit = bit
 }

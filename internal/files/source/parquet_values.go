@@ -135,17 +135,14 @@ func (s *flatStrings) setDictionary(data []byte, n int) bool {
 
 func (s *flatStrings) begin(rows int) {
 	s.offsets = make([]int32, 1, rows+1)
-	s.text = s.mem.Allocate(len(s.text) + len(s.text)/8)[:0]
+	s.text = s.mem.Allocate(len(s.text) + len(s.text)/8 + shortString)[:0]
 }
 
-func (s *flatStrings) append(value []byte) {
-	if need := len(s.text) + len(value); need > cap(s.text) {
+// reserve makes room for n more bytes of text.
+func (s *flatStrings) reserve(n int) {
+	if need := len(s.text) + n; need > cap(s.text) {
 		s.text = s.mem.Reallocate(max(need, cap(s.text)+cap(s.text)/2), s.text[:cap(s.text)])[:len(s.text)]
 	}
-	from := len(s.text)
-	s.text = s.text[:from+len(value)]
-	copy(s.text[from:], value)
-	s.offsets = append(s.offsets, int32(len(s.text)))
 }
 
 func (s *flatStrings) appendPlain(data []byte, n int) ([]byte, bool) {
@@ -154,19 +151,44 @@ func (s *flatStrings) appendPlain(data []byte, n int) ([]byte, bool) {
 		if !ok {
 			return nil, false
 		}
-		s.append(value)
+		s.reserve(len(value))
+		s.text = append(s.text, value...)
+		s.offsets = append(s.offsets, int32(len(s.text)))
 		data = rest
 	}
 	return data, true
 }
 
+// shortString is the length up to which a string is copied with a single move, in bytes. The next string overwrites the surplus.
+const shortString = 16
+
 func (s *flatStrings) appendCodes(codes []uint32) bool {
+	dictionary := s.dictionary
+	size := 0
 	for _, code := range codes {
-		if int(code) >= len(s.dictionary) {
+		if int(code) >= len(dictionary) {
 			return false
 		}
-		s.append(s.dictionary[code])
+		size += len(dictionary[code])
 	}
+	s.reserve(size + shortString)
+
+	at := len(s.text)
+	text := s.text[:at+size+shortString]
+	ends := s.offsets[len(s.offsets):][:len(codes)]
+	for i, code := range codes {
+		value := dictionary[code]
+		if len(value) <= shortString && cap(value) >= shortString {
+			short := [shortString]byte(value[:shortString])
+			*(*[shortString]byte)(text[at:]) = short
+		} else {
+			copy(text[at:], value)
+		}
+		at += len(value)
+		ends[i] = int32(at)
+	}
+	s.text = text[:at]
+	s.offsets = s.offsets[:len(s.offsets)+len(codes)]
 	return true
 }
 
