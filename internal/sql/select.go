@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -32,6 +34,7 @@ func (p *parser) query() *expr.Query {
 	p.limit(q)
 	p.refuseTail()
 	p.checkQualifiers(q.Table, alias)
+	p.refuseWholeRow(q, cmp.Or(alias, q.Table))
 	p.keepQualifiers(q)
 	p.finish()
 	return q
@@ -344,6 +347,16 @@ func (p *parser) having() *expr.Expr {
 	e := p.expr().e
 	p.refuseNested(e)
 	return e
+}
+
+// refuseWholeRow refuses the table's name in the select list or in WHERE if it is also an alias. DuckDB then reads the whole row.
+func (p *parser) refuseWholeRow(q *expr.Query, table string) {
+	isTable := func(e *expr.Expr) bool { return e.Op == expr.Column && strings.EqualFold(e.Name, table) }
+	i := slices.IndexFunc(q.Select, func(item expr.Item) bool { return strings.EqualFold(item.As, table) })
+	readsTable := func(item expr.Item) bool { return expr.Contains(item.Expr, isTable) }
+	if i >= 0 && (expr.Contains(q.Where, isTable) || slices.ContainsFunc(q.Select[i+1:], readsTable)) {
+		p.fail(Lacks("a reference to an alias that is also the table's name").WithHint("rename the alias"))
+	}
 }
 
 // keepQualifiers marks the qualified columns that would otherwise be taken for an alias of the select list.

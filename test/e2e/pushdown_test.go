@@ -81,6 +81,7 @@ func TestPushdown(t *testing.T) {
 			"SELECT i8, (SELECT sum(e.i8)) FROM edges e GROUP BY i8",
 			"(SELECT i8 FROM edges GROUP BY i8) ORDER BY count(*), i8 LIMIT 1",
 			"SELECT to_json(e) FROM (SELECT id, b FROM edges) e ORDER BY id LIMIT 1",
+			"SELECT s AS e, e IS NULL FROM edges e",
 			"SELECT 'all', count(*) FROM (SELECT id FROM edges WHERE xor(id, 1) < 0) GROUP BY 1",
 		},
 	} {
