@@ -1,25 +1,36 @@
 package duck
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
-	"sync"
+
+	"github.com/tarnlake/tarn/internal/lru"
 )
 
-// accepted remembers the statements that have passed Conn.check, which takes more than a millisecond. The zero value is ready for
-// use. It is safe for concurrent use.
-type accepted struct {
-	mu   sync.Mutex
-	keys map[checkKey]bool
+// A repeated statement is checked and described only once, because each step takes DuckDB about as long as a short query. A key has all
+// inputs of its step, so nothing invalidates an entry.
+
+// caches are shared by the connections of a database.
+type caches struct {
+	accepted *lru.Cache[cacheKey, bool] // the statements that have passed Conn.check
+	columns  *lru.Cache[cacheKey, []Column]
 }
 
-// checkKey is a hash of all inputs of Conn.check: the text, and the objects that the connection has defined.
-type checkKey [sha256.Size]byte
+type cacheKey [sha256.Size]byte
 
-const maxAccepted = 4096
+const (
+	cacheBytes = 1 << 20 // of each cache
+	entryBytes = 256     // of an entry, or of a column without its name
+)
 
-func (c *Conn) checkKey(text string) checkKey {
+func newCaches() caches {
+	return caches{lru.New[cacheKey, bool](cacheBytes), lru.New[cacheKey, []Column](cacheBytes)}
+}
+
+// checkKey hashes the inputs of Conn.check: the text, and the names of the objects that the connection has defined.
+func (c *Conn) checkKey(text string) cacheKey {
 	var defined []string
 	for o := range c.defined {
 		defined = append(defined, string(o.kind)+" "+o.name)
@@ -28,18 +39,41 @@ func (c *Conn) checkKey(text string) checkKey {
 	return sha256.Sum256(fmt.Appendf(nil, "%q%s", defined, text))
 }
 
-func (a *accepted) has(key checkKey) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.keys[key]
+// columnsKey hashes the inputs of DuckDB's binder. A type can depend on a parameter's value, as in round(price, $1).
+func (c *Conn) columnsKey(text string) cacheKey {
+	inputs := fmt.Appendf(nil, "%q%q%q", text, c.zone, c.definitions)
+	for _, v := range c.views {
+		inputs = fmt.Appendf(inputs, "table %q", v.name)
+		for i, column := range v.source.columns {
+			inputs = fmt.Appendf(inputs, "%q%q", v.source.Schema.Field(i).Name, column.typeName)
+		}
+	}
+	for _, value := range c.parameters {
+		inputs = fmt.Appendf(inputs, "parameter %q%t%x", value.DataType(), value.IsNull(0), sha256.Sum256([]byte(value.ValueStr(0))))
+	}
+	return sha256.Sum256(inputs)
 }
 
-// add remembers a statement. A full set starts again.
-func (a *accepted) add(key checkKey) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.keys == nil || len(a.keys) == maxAccepted {
-		a.keys = map[checkKey]bool{}
+// Describe returns the result columns of a query, or the error of Prepare. The caller owns the slice.
+func (c *Conn) Describe(query string) ([]Column, error) {
+	key := c.columnsKey(query)
+	if columns, found := c.db.columns.Get(key); found {
+		text, err := c.bind(query)
+		return slices.Clone(columns), cmp.Or(err, c.guardNanoseconds(text))
 	}
-	a.keys[key] = true
+
+	s, err := c.Prepare(query)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	columns, err := s.Columns()
+	if err == nil && s.kind != pivotKind { // its columns depend on the rows
+		bytes := entryBytes
+		for _, column := range columns {
+			bytes += entryBytes + len(column.Name)
+		}
+		c.db.columns.Put(key, slices.Clone(columns), int64(bytes))
+	}
+	return columns, err
 }

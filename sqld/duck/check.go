@@ -23,7 +23,7 @@ func unsupported(format string, args ...any) error {
 // check rejects a statement that may do more than read tables. text has no comments.
 func (c *Conn) check(text string) error {
 	key := c.checkKey(text)
-	if c.db.unchecked || c.db.accepted.has(key) {
+	if _, accepted := c.db.accepted.Get(key); accepted || c.db.unchecked {
 		return nil
 	}
 
@@ -37,7 +37,7 @@ func (c *Conn) check(text string) error {
 		}
 	})
 	if err == nil {
-		c.db.accepted.add(key)
+		c.db.accepted.Put(key, true, entryBytes)
 	}
 	return err
 }

@@ -60,30 +60,15 @@ func (c *Conn) decodedPlan(query string) (plan any, text string) {
 // RoundsImplicitly reports whether a query has an implicit cast to a decimal of 38 digits that may round.
 func (c *Conn) RoundsImplicitly(query string) (rounds bool) {
 	plan, text := c.decodedPlan(query)
-	explicit := castOffsets(append(slices.Clip(c.viewTexts), text))
+	texts := append(slices.Clip(c.definitions), text) // a location does not say whether it refers to a view
 	eachObject(plan, func(e map[string]any) {
 		if e["type"] != "OPERATOR_CAST" || member(e, "return_type", "type_info", "width") != 38.0 {
 			return
 		}
-		operand := first(e["children"])
-		offset, _ := e["query_location"].(float64)
-		isImplicit := !explicit[offset] || offset == member(operand, "query_location") // an implicit cast has its operand's location
-		rounds = rounds || isImplicit && !fitsScale(operand, scaleOf(e))
+		isWritten := slices.ContainsFunc(texts, func(text string) bool { return isExplicit(e, text) })
+		rounds = rounds || !isWritten && !fitsScale(first(e["children"]), scaleOf(e))
 	})
 	return rounds
-}
-
-// castOffsets returns the byte offsets of the explicit casts in texts. A location in a plan does not say which text it refers to.
-func castOffsets(texts []string) map[float64]bool {
-	offsets := map[float64]bool{}
-	for _, text := range texts {
-		for t := range syntax.Scan(text) {
-			if t.Text == "::" || t.Is("cast") || t.Is("try_cast") {
-				offsets[float64(t.Start())] = true
-			}
-		}
-	}
-	return offsets
 }
 
 // fitsScale reports whether all values of an expression in a plan have at most the given number of digits after the point.

@@ -24,7 +24,8 @@ type Conn struct {
 	defined map[object]bool   // by Define
 	macros  map[string]string // their definitions, by name
 
-	viewTexts []string // the statements that AddView has run
+	definitions []string // the statements that Define has run
+	zone        string   // see SetTimeZone
 
 	parameters []arrow.Array
 	variables  map[int]string // by parameter number; see SetParameters
@@ -80,6 +81,7 @@ func (c *Conn) Define(text string) error {
 	if err != nil {
 		return err
 	}
+	c.definitions = append(c.definitions, text)
 	o := definedBy(text)
 	c.defined[o] = true
 	if o.kind == function {
@@ -90,6 +92,7 @@ func (c *Conn) Define(text string) error {
 
 // SetTimeZone sets the IANA time zone that decides days and hours, and that zoned timestamps have in results. The default is UTC.
 func (c *Conn) SetTimeZone(zone string) error {
+	c.zone = zone
 	if zone == "" || zone == "UTC" {
 		return nil
 	}

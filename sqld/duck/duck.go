@@ -43,8 +43,8 @@ type DB struct {
 	catalog duckdb.Connection // lists the built-in objects
 	tables  tables
 
-	planning  planning
-	accepted  accepted
+	planning planning
+	caches
 	limits    limits
 	unchecked bool
 	builtins  map[kind]func() map[string]bool // their names
@@ -61,7 +61,7 @@ func Open(o Options) (*DB, error) {
 	}
 
 	registerExtension()
-	d := &DB{unchecked: o.Unchecked}
+	d := &DB{unchecked: o.Unchecked, caches: newCaches()}
 	d.limits.spillDir = o.SpillDir
 	d.limits.maxThreads = cmp.Or(o.Threads, runtime.NumCPU())
 	d.builtins = d.lazyBuiltins()

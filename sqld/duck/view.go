@@ -24,9 +24,7 @@ func (c *Conn) AddView(name string, columns []string, query string) error {
 	if err := c.checkSingle(query); err != nil {
 		return err
 	}
-	text := head + " AS " + query
-	c.viewTexts = append(c.viewTexts, text)
-	return c.Define(text)
+	return c.Define(head + " AS " + query)
 }
 
 // checkSingle rejects a view definition with several statements, because DuckDB would execute them all.

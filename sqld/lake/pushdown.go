@@ -45,7 +45,7 @@ func (e *Engine) pushDown(ctx context.Context, a *Answer, plan func() []planNode
 	}
 
 	var err error
-	a.columns, err = columnsOf(a.conn, written)
+	a.columns, err = a.conn.Describe(written)
 	if err == nil {
 		err = r.addFragments(a.planner.Fragments)
 	}
@@ -79,16 +79,6 @@ func (r *relations) describeTables(plans []planNode) {
 			rows.source.Partners = append(rows.source.Partners, &keys.source)
 		}
 	}
-}
-
-// columnsOf returns the result columns of a query.
-func columnsOf(conn *duck.Conn, query string) ([]duck.Column, error) {
-	s, err := conn.Prepare(query)
-	if err != nil {
-		return nil, err
-	}
-	defer s.Close()
-	return s.Columns()
 }
 
 // addFragments registers fragments as tables, and redefines the views that read them.

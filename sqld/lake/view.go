@@ -94,7 +94,7 @@ func (r *relations) freezeTime(name, query string) error {
 	if frozen == query {
 		return nil
 	}
-	columns, err := columnsOf(r.conn, "FROM "+syntax.QuoteName(name))
+	columns, err := r.conn.Describe("FROM " + syntax.QuoteName(name))
 	if err != nil {
 		return err
 	}
