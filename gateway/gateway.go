@@ -182,7 +182,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	err := g.serve(req)
 	if fault.IsCode(err, fault.Unauthenticated) { // a token was just revoked: this user's, or that of a user who shared the load
-		g.users.clear()
+		g.users.entries.Clear()
 		err = g.serve(req)
 	}
 	if err != nil {

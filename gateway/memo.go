@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"container/list"
 	"context"
 	"math"
 	"runtime/debug"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/lru"
 	"golang.org/x/sync/singleflight"
 )
 
@@ -20,28 +20,23 @@ const (
 	recently = time.Second
 )
 
-// memo is an LRU cache with a limit in bytes; it always keeps at least one value. It is safe for concurrent use.
+// memo is an LRU cache whose values have an age. It is safe for concurrent use.
 type memo[V any] struct {
 	now     func() time.Time
-	limit   int64
 	bytesOf func(V) int64
+	entries *lru.Cache[string, memoEntry[V]]
 	loading singleflight.Group
-
-	mu    sync.Mutex
-	used  int64
-	byKey map[string]*list.Element
-	order list.List // of memoEntry, most recently used first
+	putting sync.Mutex
 }
 
 type memoEntry[V any] struct {
-	key   string
 	value V
-	bytes int64
 	at    time.Time // when the value was known to be current
 }
 
+// newMemo returns a memo with a limit in bytes.
 func newMemo[V any](now func() time.Time, limit int64, bytesOf func(V) int64) *memo[V] {
-	return &memo[V]{now: now, limit: limit, bytesOf: bytesOf, byKey: map[string]*list.Element{}}
+	return &memo[V]{now: now, bytesOf: bytesOf, entries: lru.New[string, memoEntry[V]](limit)}
 }
 
 // constant returns a size estimator that charges the same number of bytes for every cached value.
@@ -49,46 +44,21 @@ func constant[V any](bytes int64) func(V) int64 { return func(V) int64 { return 
 
 // find returns the cached value for a key, if it is younger than maxAge.
 func (m *memo[V]) find(key string, maxAge time.Duration) (value V, found bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	place := m.byKey[key]
-	if place == nil || m.now().Sub(place.Value.(memoEntry[V]).at) >= maxAge {
+	e, found := m.entries.Get(key)
+	if !found || m.now().Sub(e.at) >= maxAge {
 		return value, false
 	}
-	m.order.MoveToFront(place)
-	return place.Value.(memoEntry[V]).value, true
+	return e.value, true
 }
 
 // put caches a value that was current at the given time, unless the cache has a newer value for the key.
 func (m *memo[V]) put(key string, value V, at time.Time) {
-	e := memoEntry[V]{key, value, int64(len(key)) + m.bytesOf(value), at}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if old := m.byKey[key]; old != nil {
-		if old.Value.(memoEntry[V]).at.After(at) {
-			return
-		}
-		m.remove(old)
+	bytes := int64(len(key)) + m.bytesOf(value)
+	m.putting.Lock()
+	defer m.putting.Unlock()
+	if old, found := m.entries.Get(key); !found || !old.at.After(at) {
+		m.entries.Put(key, memoEntry[V]{value, at}, bytes)
 	}
-	for m.used > 0 && m.used+e.bytes > m.limit {
-		m.remove(m.order.Back())
-	}
-	m.byKey[key] = m.order.PushFront(e)
-	m.used += e.bytes
-}
-
-func (m *memo[V]) clear() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for m.order.Len() > 0 {
-		m.remove(m.order.Back())
-	}
-}
-
-func (m *memo[V]) remove(place *list.Element) {
-	e := m.order.Remove(place).(memoEntry[V])
-	delete(m.byKey, e.key)
-	m.used -= e.bytes
 }
 
 // get returns a cached value younger than maxAge, or loads it. Concurrent callers share one load, which continues if its first

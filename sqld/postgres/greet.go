@@ -21,7 +21,7 @@ const (
 
 // greet performs the startup handshake with a new client. It returns nil for a cancel request or after an error.
 func (s *Server) greet(accepted *share.Conn) *session {
-	n := &session{server: s, socket: accepted, conn: newConn(accepted)}
+	n := &session{server: s, socket: accepted, conn: newConn(accepted), plans: newPlanCache()}
 	end := time.Now().Add(greetingTime)
 	_ = accepted.SetDeadline(time.Now().Add(silentTime))
 	for {

@@ -10,16 +10,16 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/lru"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/postgres/dialect"
 )
 
 // planCache has the plans of a session's queries, prepared or not. Planning resolves search_path and translates the dialect, and may
 // need several calls to the node for names and types. A plan that has needed such calls carries the node's schema version, and the
-// node rejects it after DDL. The zero value is ready for use.
+// node rejects it after DDL.
 type planCache struct {
-	byKey map[string]queryPlan // see session.planKey
-	bytes int
+	byKey *lru.Cache[string, queryPlan] // see session.planKey
 
 	schemaVersion string // "": unknown
 	catalogReads  int    // counts the calls for names and types
@@ -37,27 +37,10 @@ const (
 	planOverhead      = 128 // bytes
 )
 
-// add stores a plan. It evicts random plans to make room.
-func (c *planCache) add(key string, p queryPlan) {
-	if c.byKey == nil {
-		c.byKey = map[string]queryPlan{}
-	}
-	c.remove(key)
-	c.byKey[key] = p
-	c.bytes += planOverhead + len(key) + len(p.sql)
-	for victim := range c.byKey {
-		if c.bytes <= maxPlanCacheBytes {
-			break
-		}
-		c.remove(victim)
-	}
-}
+func newPlanCache() planCache { return planCache{byKey: lru.New[string, queryPlan](maxPlanCacheBytes)} }
 
-func (c *planCache) remove(key string) {
-	if p, ok := c.byKey[key]; ok {
-		c.bytes -= planOverhead + len(key) + len(p.sql)
-		delete(c.byKey, key)
-	}
+func (c *planCache) add(key string, p queryPlan) {
+	c.byKey.Put(key, p, int64(planOverhead+len(key)+len(p.sql)))
 }
 
 // planKey returns all inputs of a query's plan except the catalog, or "" if the plan must not be cached. A transaction that has written
@@ -72,7 +55,7 @@ func (s *session) planKey(st syntax.Statement, parameters wire.Parameters) strin
 
 // planOnce returns the job for a query from the plan cache, or plans the query and adds it when it has run.
 func (s *session) planOnce(key string, st syntax.Statement, parameters wire.Parameters) (job, error) {
-	p, found := s.plans.byKey[key]
+	p, found := s.plans.byKey.Get(key)
 	if !found {
 		return s.planAndAdd(key, st, parameters)
 	}
@@ -92,7 +75,7 @@ func (s *session) planOnce(key string, st syntax.Statement, parameters wire.Para
 			if err == nil || fault.FromError(err).State != wire.StalePlan {
 				return rows, err
 			}
-			s.plans.remove(key)
+			s.plans.byKey.Remove(key)
 			if s.plans.schemaVersion == p.schemaVersion {
 				s.plans.schemaVersion = ""
 			}

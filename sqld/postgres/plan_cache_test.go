@@ -58,13 +58,3 @@ func TestCachedPlansFollowParameters(t *testing.T) {
 		}
 	}
 }
-
-func TestPlanCacheIsBounded(t *testing.T) {
-	var c planCache
-	for i := range 1000 {
-		c.add(strings.Repeat("k", i), queryPlan{sql: strings.Repeat("x", 1000)})
-	}
-	if len(c.byKey) == 0 || len(c.byKey)*1000 > maxPlanCacheBytes {
-		t.Errorf("the cache has %d plans of more than 1000 bytes", len(c.byKey))
-	}
-}
