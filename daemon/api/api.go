@@ -84,7 +84,7 @@ func New(c Config) *Server {
 	sqld := &fallback{relay: c.Relay, meters: c.Meters, sendTimeout: c.SendTimeout}
 	q := &queries{
 		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
-		planning: share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))), sendTimeout: c.SendTimeout, ready: c.Ready,
+		planning: share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))), sendTimeout: c.SendTimeout, ready: c.Ready, parsed: sql.NewCache(),
 	}
 	if c.ResultCache > 0 {
 		q.results = resultcache.New(c.ResultCache)

@@ -32,7 +32,7 @@ type service struct {
 // GetFlightInfo plans a query and returns the ticket for its rows. There is always one
 // endpoint without a location, because many clients read only one.
 func (s *service) GetFlightInfo(ctx context.Context, d *flight.FlightDescriptor) (*flight.FlightInfo, error) {
-	p, err := s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return describedBy(ctx, d) }, nil)
+	p, err := s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return s.queries.describedBy(ctx, d) }, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*f
 		p, entry, err = s.queries.prepareCached(ctx, d.GetCmd(), nil)
 		defer entry.Close()
 	} else {
-		p, err = s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return describedBy(ctx, d) }, nil)
+		p, err = s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return s.queries.describedBy(ctx, d) }, nil)
 	}
 	switch {
 	case err != nil:

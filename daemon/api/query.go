@@ -37,6 +37,7 @@ type queries struct {
 	sendTimeout time.Duration
 	ready       func() bool
 
+	parsed         *sql.Cache
 	results        *resultcache.Cache // nil: none
 	schemaVersions schemaVersions
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql"
-	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
@@ -25,7 +24,7 @@ const maxCachedRequest = 64 << 10
 // cached is a statement's entry in the result cache. The zero value stands for a statement that bypasses the cache.
 type cached struct {
 	*resultcache.Entry
-	query   syntax.Statement
+	query   *sql.Cacheable
 	state   *catalog.State // in which sources were resolved
 	sources resultcache.Sources
 }
@@ -48,7 +47,7 @@ func (s *queries) prepareCached(ctx context.Context, request []byte, evict func(
 		if c.IsHit() {
 			return &sql.Statement{}, nil
 		}
-		return parseDescriptor(d)
+		return s.parseDescriptor(d)
 	}, evict)
 	return p, c, err
 }
@@ -61,13 +60,12 @@ func (s *queries) mayCache(ctx context.Context, d wire.Descriptor) bool {
 
 // lookUp opens the entry of a statement, if it is a deterministic query.
 func (s *queries) lookUp(ctx context.Context, statement wire.Statement) (c cached) {
-	all := syntax.Split(statement.SQL)
-	if len(all) != 1 || !all[0].IsQuery() || sql.ParsePing(all[0]) != nil {
+	p, err := s.parsed.Prepare(statement)
+	if err != nil || p.Cacheable() == nil {
 		return cached{}
 	}
-	c.query = all[0]
+	c.query = p.Cacheable()
 
-	var err error
 	c.state, err = s.state(ctx)
 	if err != nil {
 		return cached{}
@@ -84,7 +82,7 @@ func (s *queries) lookUp(ctx context.Context, statement wire.Statement) (c cache
 	if err != nil {
 		return cached{}
 	}
-	c.Entry = s.results.Open(string(key)+c.query.String(), c.sources)
+	c.Entry = s.results.Open(string(key)+c.query.Text, c.sources)
 	return c
 }
 

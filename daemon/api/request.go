@@ -37,7 +37,7 @@ func checkSize(request []byte) error {
 }
 
 // describedBy parses the query or statement in a descriptor.
-func describedBy(ctx context.Context, d *flight.FlightDescriptor) (*sql.Statement, error) {
+func (s *queries) describedBy(ctx context.Context, d *flight.FlightDescriptor) (*sql.Statement, error) {
 	if d == nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "the call has no flight descriptor").WithHint("give a table as path, or SQL as command")
 	}
@@ -47,20 +47,20 @@ func describedBy(ctx context.Context, d *flight.FlightDescriptor) (*sql.Statemen
 		}
 		return &sql.Statement{Query: &expr.Query{Table: d.Path[0]}}, nil
 	}
-	return parseRequest(ctx, d.Cmd)
+	return s.parseRequest(ctx, d.Cmd)
 }
 
 // parseRequest parses a ticket or command: plain SQL, or a wire.Descriptor in JSON. The result has no Source if tarn-sqld must
 // not run it.
-func parseRequest(ctx context.Context, request []byte) (*sql.Statement, error) {
+func (s *queries) parseRequest(ctx context.Context, request []byte) (*sql.Statement, error) {
 	d, err := descriptorOf(ctx, request)
 	if err != nil {
 		return nil, err
 	}
-	return parseDescriptor(d)
+	return s.parseDescriptor(d)
 }
 
-func parseDescriptor(d wire.Descriptor) (*sql.Statement, error) {
+func (s *queries) parseDescriptor(d wire.Descriptor) (*sql.Statement, error) {
 	if d.Query != nil {
 		return &sql.Statement{Query: d.Query}, nil
 	}
@@ -68,15 +68,19 @@ func parseDescriptor(d wire.Descriptor) (*sql.Statement, error) {
 		return &sql.Statement{Source: d.Statement, Refusal: sql.Lacks("a query of PostgreSQL's system catalogs, or without tables,")}, nil
 	}
 
-	s, err := sql.ParseStatement(d.Statement)
+	p, err := s.parsed.Prepare(d.Statement)
+	if err != nil {
+		return nil, err
+	}
+	st, err := p.Bind(d.Statement)
 	switch {
 	case err != nil || d.At == (expr.At{}):
-		return s, err
-	case s.Query == nil || s.Explain != nil:
-		return nil, cmp.Or(s.Refusal, error(fault.Errorf(fault.InvalidArgument, "%s cannot run at an old version", s.Verb)))
+		return st, err
+	case st.Query == nil || st.Explain != nil:
+		return nil, cmp.Or(st.Refusal, error(fault.Errorf(fault.InvalidArgument, "%s cannot run at an old version", st.Verb)))
 	}
-	s.Query.At = d.At
-	return &sql.Statement{Query: s.Query}, nil
+	st.Query.At = d.At
+	return &sql.Statement{Query: st.Query}, nil
 }
 
 // descriptorOf decodes a ticket or command, and fills in the defaults from the call's headers.

@@ -10,12 +10,14 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/schema"
 )
 
 // TestLargeRequests expects an error before parsing for requests that would need much
 // memory, and none for the longest allowed list.
 func TestLargeRequests(t *testing.T) {
+	s := &queries{parsed: sql.NewCache()}
 	in := expr.New(expr.In, expr.Col("x"))
 	for range expr.MaxNodes - 2 {
 		in.Args = append(in.Args, expr.Num("7"))
@@ -24,7 +26,7 @@ func TestLargeRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if q, err := parseRequest(t.Context(), long); err != nil || expr.Check(q.Query) != nil {
+	if q, err := s.parseRequest(t.Context(), long); err != nil || expr.Check(q.Query) != nil {
 		t.Errorf("a list of %d: %v", len(in.Args)-1, err)
 	}
 	for name, cmd := range map[string]string{
@@ -33,7 +35,7 @@ func TestLargeRequests(t *testing.T) {
 		"bytes": `{"sql":"` + strings.Repeat(" ", maxRequest) + `"}`,
 		"signs": "SELECT " + strings.Repeat(",", 9*expr.MaxNodes) + "1",
 	} {
-		if _, err := parseRequest(t.Context(), []byte(cmd)); !fault.IsCode(err, fault.LimitExceeded) {
+		if _, err := s.parseRequest(t.Context(), []byte(cmd)); !fault.IsCode(err, fault.LimitExceeded) {
 			t.Errorf("%s: %.200v; want %s", name, err, fault.LimitExceeded)
 		}
 	}

@@ -12,15 +12,24 @@ import (
 // parameter parses $n into a literal with the parameter's value and type.
 func (p *parser) parameter() node {
 	name, a := p.parameterValue()
-	value := valueOf(a, 0)
+	value := parameterLiteral(a)
 	switch {
+	case p.generic:
+		value = placeholder
 	case value == nil:
 		p.fail(Lacks("a parameter of type " + schema.TypeText(a.DataType())))
 		return p.nothing()
-	case value.Kind == expr.Typed && a.DataType().ID() == arrow.STRING:
-		value = &expr.Value{Kind: expr.String, Text: value.Text}
 	}
 	return node{e: &expr.Expr{Op: expr.Literal, Name: name, Lit: value}}
+}
+
+// parameterLiteral is like valueOf, but a string has no type, like a string literal.
+func parameterLiteral(a arrow.Array) *expr.Value {
+	value := valueOf(a, 0)
+	if value != nil && value.Kind == expr.Typed && a.DataType().ID() == arrow.STRING {
+		return &expr.Value{Kind: expr.String, Text: value.Text}
+	}
+	return value
 }
 
 // inParameter parses the $n of x IN $n, whose value is a list. DuckDB calls contains for it, which is the same as IN (…) unless
@@ -49,11 +58,15 @@ func (p *parser) inParameter(left node) node {
 func (p *parser) parameterValue() (string, arrow.Array) {
 	t := p.next()
 	n, _ := strconv.Atoi(t.text[1:])
-	if n > len(p.values) {
-		p.fail(errorAt(p.text, t.start, t.end, "parameter %s has no value", t.text))
-		return t.text, array.NewNull(1)
+	name := "$" + strconv.Itoa(n)
+	p.readParameter = true
+	if n <= len(p.values) {
+		return name, p.values[n-1]
 	}
-	return "$" + strconv.Itoa(n), p.values[n-1]
+	if !p.generic {
+		p.fail(errorAt(p.text, t.start, t.end, "parameter %s has no value", t.text))
+	}
+	return name, array.NewNull(1)
 }
 
 // valueOf returns an array element as a typed constant of the engine, or nil for a nested type.

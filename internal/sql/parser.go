@@ -23,6 +23,9 @@ type parser struct {
 	depth      int  // current recursion depth
 	repeated   int  // terms duplicated so far; see repeat
 
+	generic       bool // parameters are placeholders; see parseGeneric
+	readParameter bool // a parameter has been consumed
+
 	aliased    []string                // the target and source tables of a DML statement
 	qualifiers []qualifier             // table qualifiers seen on columns
 	paths      map[*expr.Expr][]string // the qualified names of columns that have a qualifier
@@ -48,12 +51,16 @@ func newParser(text string) (*parser, error) {
 }
 
 func parserOf(text string, tokens []syntax.Token) *parser {
-	p := &parser{text: text, in: make([]token, len(tokens)), paths: map[*expr.Expr][]string{}, spellings: map[*expr.Expr]spelling{}}
+	scanned := parser{text: text, in: make([]token, len(tokens)), outline: syntax.Join(text, tokens)}
 	for i, t := range tokens {
-		p.in[i] = decode(t)
+		scanned.in[i] = decode(t)
 	}
-	p.outline = syntax.Join(text, tokens)
-	return p
+	return scanned.restarted()
+}
+
+// restarted returns a new parser at the first token. It shares the tokens, which no rule changes.
+func (p *parser) restarted() *parser {
+	return &parser{text: p.text, in: p.in, outline: p.outline, paths: map[*expr.Expr][]string{}, spellings: map[*expr.Expr]spelling{}}
 }
 
 // at returns the n-th token from the current one. After the end it returns an empty token.

@@ -331,6 +331,9 @@ func (p *parser) itemKey(q *expr.Query, i int) *expr.Expr {
 func (p *parser) repeat(e *expr.Expr) *expr.Expr {
 	expr.Walk(e, func(e *expr.Expr) bool {
 		p.repeated += e.Terms()
+		if e.Lit == placeholder { // the value may have any length
+			p.repeated += expr.MaxNodes
+		}
 		return p.repeated <= expr.MaxNodes
 	})
 	if p.repeated > expr.MaxNodes {

@@ -18,11 +18,8 @@ import (
 // A position in GROUP BY is replaced by its expression, and SELECT DISTINCT becomes a GROUP BY of every output column. Aliases
 // are resolved by the node, which knows the table's columns.
 func Parse(query string) (*expr.Query, error) {
-	p, err := newParser(query)
+	p, err := newStatementParser(query)
 	if err != nil {
-		return nil, err
-	}
-	if err := p.checkSingle(); err != nil {
 		return nil, err
 	}
 	q := p.query()

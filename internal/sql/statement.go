@@ -24,13 +24,24 @@ type Statement struct {
 
 // ParseStatement parses a client's statement. It returns an error only if neither engine can run the statement.
 func ParseStatement(source wire.Statement) (*Statement, error) {
-	p, err := newParser(source.SQL)
+	p, err := newStatementParser(source.SQL)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkSingle(); err != nil {
+	return p.parse(source)
+}
+
+// newStatementParser returns a parser for a text with exactly one statement.
+func newStatementParser(text string) (*parser, error) {
+	p, err := newParser(text)
+	if err != nil {
 		return nil, err
 	}
+	return p, p.checkSingle()
+}
+
+// parse is ParseStatement after the text has been scanned.
+func (p *parser) parse(source wire.Statement) (_ *Statement, err error) {
 	if source.Repeat > 1 {
 		source.SQL, err = repeatRow(p.outline, source.Repeat)
 		if err != nil {
@@ -39,13 +50,23 @@ func ParseStatement(source wire.Statement) (*Statement, error) {
 		source.Repeat = 0
 		return ParseStatement(source)
 	}
-	if wanted := p.outline.Parameters(); wanted != len(source.Parameters) {
-		return nil, fault.Errorf(fault.InvalidArgument, "the statement has %s, but got %s", fault.Count(wanted, "parameter"), fault.Count(len(source.Parameters), "value")).
-			WithHint("pass one value for each ? or $n: tarn query --param VALUE …, or client.SQL(ctx, statement, value)")
-	}
-	if err := CheckParameterSize(p.outline, source.Parameters); err != nil {
+	if err := checkParameters(p.outline, source.Parameters); err != nil {
 		return nil, err
 	}
+	return p.anyStatement(source)
+}
+
+// checkParameters checks the number and the size of a statement's parameter values.
+func checkParameters(s syntax.Statement, values wire.Parameters) error {
+	if wanted := s.Parameters(); wanted != len(values) {
+		return fault.Errorf(fault.InvalidArgument, "the statement has %s, but got %s", fault.Count(wanted, "parameter"), fault.Count(len(values), "value")).
+			WithHint("pass one value for each ? or $n: tarn query --param VALUE …, or client.SQL(ctx, statement, value)")
+	}
+	return CheckParameterSize(s, values)
+}
+
+// anyStatement parses a statement of any kind, including EXPLAIN and SHOW.
+func (p *parser) anyStatement(source wire.Statement) (*Statement, error) {
 	if p.sees("EXPLAIN") {
 		return p.explain(source)
 	}

@@ -14,16 +14,26 @@ var volatileFunctions = syntax.WordSet(`AGE AGO PG_CONF_LOAD_TIME PG_POSTMASTER_
 	CURRENT_QUERY TXID_CURRENT GETVARIABLE STATS VECTOR_TYPE PG_SLEEP SLEEP_MS
 	FORMAT_TYPE PG_GET_CONSTRAINTDEF PG_GET_VIEWDEF`)
 
-// Inputs returns the names of the tables and views that a query reads. ok is false unless their current versions determine its
-// result; see IsDeterministic.
-func Inputs(query syntax.Statement) (names []string, ok bool) {
+// Cacheable is a query whose result is determined by its parameters, the session's settings and the current versions of its inputs.
+// It is immutable.
+type Cacheable struct {
+	Text   string   // without surrounding spaces, comments and semicolons
+	Inputs []string // the names of tables and views
+}
+
+// CacheableOf returns a query as a Cacheable, or nil if it is not deterministic, or reads an old version or another database.
+func CacheableOf(query syntax.Statement) *Cacheable {
+	if !IsDeterministic(query) {
+		return nil
+	}
+	c := &Cacheable{Text: query.String()}
 	for _, t := range query.Tables() {
 		if t.Database != "" || t.TimeTravel != nil {
-			return nil, false
+			return nil
 		}
-		names = append(names, wire.JoinName(t.Schema, t.Name))
+		c.Inputs = append(c.Inputs, wire.JoinName(t.Schema, t.Name))
 	}
-	return names, IsDeterministic(query)
+	return c
 }
 
 // IsDeterministic reports whether a query's result depends only on its text and parameters, the session's settings, and the

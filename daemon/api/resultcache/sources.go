@@ -27,9 +27,9 @@ type source struct {
 // maxViewBytes limits the total text of a query's views, because each execution scans it.
 const maxViewBytes = 64 << 10
 
-// Resolve returns the sources of a query in a catalog state. ok is false if its result must not be cached: it or one of its views
-// is not deterministic, or names something other than the current version of a table or view that the caller may read.
-func Resolve(ctx context.Context, state *catalog.State, query syntax.Statement) (_ Sources, ok bool) {
+// Resolve returns the sources of a query in a catalog state. ok is false if its result must not be cached: query is nil, or one of its views
+// is not deterministic, or a name is something other than the current version of a table or view that the caller may read.
+func Resolve(ctx context.Context, state *catalog.State, query *sql.Cacheable) (_ Sources, ok bool) {
 	r := &resolver{ctx: ctx, state: state}
 	ok = r.addQuery(query)
 	return r.sources, ok
@@ -42,12 +42,8 @@ type resolver struct {
 	viewBytes int
 }
 
-func (r *resolver) addQuery(query syntax.Statement) bool {
-	names, ok := sql.Inputs(query)
-	for _, name := range names {
-		ok = ok && (r.add(name) || r.addIgnoringCase(name))
-	}
-	return ok
+func (r *resolver) addQuery(query *sql.Cacheable) bool {
+	return query != nil && !slices.ContainsFunc(query.Inputs, func(name string) bool { return !r.add(name) && !r.addIgnoringCase(name) })
 }
 
 // add adds the table or view with exactly this name.
@@ -65,7 +61,7 @@ func (r *resolver) add(name string) bool {
 func (r *resolver) addView(v *wire.View) bool {
 	r.viewBytes += len(v.Query) // which also ends a cycle
 	r.sources = append(r.sources, source{view: weak.Make(v)})
-	return r.viewBytes <= maxViewBytes && r.addQuery(syntax.First(v.Query))
+	return r.viewBytes <= maxViewBytes && r.addQuery(sql.CacheableOf(syntax.First(v.Query)))
 }
 
 // addIgnoringCase adds the only table or view whose name differs from name only in case.
