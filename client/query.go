@@ -68,18 +68,18 @@ func (c *Client) SQL(ctx context.Context, text string, values ...any) (*Result, 
 	return c.Execute(ctx, wire.Statement{SQL: text, Parameters: parameters})
 }
 
-// Execute is like SQL, for a statement whose parameters are already typed. It assigns an id if the statement has none.
+// Execute is like SQL, for a statement whose parameters are already typed. It assigns an id to a write that has none.
 func (c *Client) Execute(ctx context.Context, statement wire.Statement) (*Result, error) {
 	if !utf8.ValidString(statement.SQL) { // which JSON would replace silently
 		return nil, fault.Errorf(fault.InvalidArgument, "the query is not valid UTF-8")
 	}
-	w := newWrite()
-	statement.ID = cmp.Or(statement.ID, w.id.Producer)
-	w.id.Producer = statement.ID
-	r := &Result{c: c, ctx: ctx, sql: &statement, write: w}
+	r := &Result{c: c, ctx: ctx, sql: &statement, write: &write{began: time.Now()}}
 	if !syntax.First(statement.SQL).IsWrite() {
 		return c.start(ctx, r)
 	}
+	r.write = newWrite()
+	statement.ID = cmp.Or(statement.ID, r.write.id.Producer)
+	r.write.id.Producer = statement.ID
 	return c.startWrite(ctx, r)
 }
 
@@ -264,7 +264,7 @@ func (r *Result) run(ctx context.Context, w *write, accept format.Features) (_ *
 	if accept != 0 && !r.c.dialer.small {
 		ctx = metadata.AppendToOutgoingContext(ctx, wire.PagesHeader, wire.PagesAccepted(uint64(accept)))
 	}
-	if r.sql != nil {
+	if r.sql != nil && r.sql.ID != "" {
 		ctx = r.identify(ctx)
 	}
 	stream, err := r.c.flight.DoGet(ctx, &flight.Ticket{Ticket: ticket})

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
 )
 
 // fallback sends statements that the engine does not support to tarn-sqld.
@@ -37,7 +38,7 @@ func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, reque
 
 	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
 		return s.relay.Query(ctx, node, statement, func(m *flight.FlightData) error {
-			return out.send(func() error { return stream.Send(m) })
+			return out.send(proto.Size(m), func() error { return stream.Send(m) })
 		})
 	})
 }

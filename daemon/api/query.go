@@ -129,7 +129,7 @@ func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query pr
 	})
 
 	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
-		w := wire.NewBatchWriter(stream, p.Schema(), true)
+		w := wire.NewBatchWriter(timedStream{out, stream}, p.Schema(), true)
 		for part, err := range p.RunExchange(ctx, s.engine.Readers, pages, s.exchange(ctx)) {
 			if err != nil {
 				return scanError(ctx, err)
@@ -137,7 +137,7 @@ func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query pr
 			if err := start(); err != nil {
 				return err
 			}
-			if err := out.send(func() error { return sendPart(w, part) }); err != nil {
+			if err := sendPart(w, part); err != nil {
 				return err
 			}
 			s.metrics.rowsOut.Add(float64(part.Count()))
@@ -145,7 +145,7 @@ func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query pr
 		if err := start(); err != nil {
 			return err
 		}
-		return out.send(w.Close) // sends the schema if there was no batch
+		return w.Close() // sends the schema if there was no batch
 	})
 }
 

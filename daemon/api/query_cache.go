@@ -138,29 +138,14 @@ func (s *queries) sendCached(ctx context.Context, end context.CancelCauseFunc, e
 		return err
 	}
 
-	messages := e.Messages // sendRows may return early, and the entry is closed then
-	size := 0
-	for _, m := range messages {
-		size += len(m)
-	}
-	if size <= maxBuffered {
-		return sendMessages(messages, stream.SendMsg)
-	}
 	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
-		return sendMessages(messages, func(m any) error { return out.send(func() error { return stream.SendMsg(m) }) })
-	})
-}
-
-// maxBuffered is the size in bytes up to which a response needs no send timeout, because gRPC buffers it without waiting.
-const maxBuffered = 16 << 10
-
-func sendMessages(messages [][]byte, send func(any) error) error {
-	for _, m := range messages {
-		if err := send(wire.Encoded{Data: mem.BufferSlice{mem.SliceBuffer(m)}}); err != nil {
-			return err
+		for _, m := range e.Messages {
+			if err := (timedStream{out, stream}).SendMsg(wire.Encoded{Data: mem.BufferSlice{mem.SliceBuffer(m)}}); err != nil {
+				return err
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 type stateKey struct{}

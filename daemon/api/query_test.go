@@ -26,11 +26,11 @@ func TestStalledSendEnds(t *testing.T) {
 		err := runSender(t.Context(), func(_ context.Context, s *sender) error {
 			for range 100 { // long computation between short sends is not a stall
 				time.Sleep(time.Hour)
-				if err := s.send(func() error { time.Sleep(time.Second); return nil }); err != nil {
+				if err := s.send(maxSend, func() error { time.Sleep(time.Second); return nil }); err != nil {
 					return err
 				}
 			}
-			err := s.send(func() error { <-ended; return errors.New("stream is closed") })
+			err := s.send(maxSend, func() error { <-ended; return errors.New("stream is closed") })
 			left <- err
 			return err
 		})
@@ -53,7 +53,7 @@ func TestEvictedCallEnds(t *testing.T) {
 		ctx, evict := context.WithCancelCause(t.Context())
 		time.AfterFunc(time.Second, func() { evict(fault.Errorf(fault.LimitExceeded, "others need the memory")) })
 		err := sendRows(ctx, evict, noTimeout, func(s *sender) error {
-			return s.send(func() error { <-ended; return nil })
+			return s.send(maxSend, func() error { <-ended; return nil })
 		})
 		if !fault.IsCode(err, fault.LimitExceeded) {
 			t.Errorf("got %v; want the reason", err)
@@ -88,7 +88,9 @@ func TestSendTimeoutKeepsError(t *testing.T) {
 	if err := runSender(t.Context(), func(context.Context, *sender) error { return broken }); !errors.Is(err, broken) {
 		t.Errorf("got %v; want %v", err, broken)
 	}
-	if err := runSender(t.Context(), func(context.Context, *sender) error { panic("BUG: planted") }); !fault.IsCode(err, fault.Internal) {
+	if err := runSender(t.Context(), func(_ context.Context, s *sender) error {
+		return s.send(maxSend, func() error { panic("BUG: planted") })
+	}); !fault.IsCode(err, fault.Internal) {
 		t.Errorf("after a panic: %v; want INTERNAL", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"math"
-	"runtime/debug"
 	"strconv"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc/metadata"
@@ -34,45 +34,53 @@ func sendTimeout(ctx context.Context, configured time.Duration) time.Duration {
 const noTimeout = math.MaxInt64
 
 // sender limits the duration of each send on a stream. A client that starts a scan and
-// stops reading holds memory that other queries need.
+// stops reading holds memory that other queries need. It is not safe for concurrent use.
 type sender struct {
+	ctx     context.Context
+	end     context.CancelCauseFunc
 	timeout time.Duration
-	timer   *time.Timer
+	sent    int // bytes
 }
 
 // sendRows calls run, which sends rows on the stream of a call, and returns its error. end cancels ctx. If the node calls end,
-// because a send exceeds timeout or other queries need the memory, sendRows returns early. The caller must then end the gRPC
-// call at once, which unblocks the send and run.
+// because a send exceeds timeout or other queries need the memory, a blocked send is abandoned and sendRows returns the reason.
+// The caller must then end the gRPC call at once, which unblocks the send.
 func sendRows(ctx context.Context, end context.CancelCauseFunc, timeout time.Duration, run func(*sender) error) error {
-	s := &sender{timeout: timeout}
-	s.timer = time.AfterFunc(timeout, func() {
-		end(fault.Errorf(fault.DeadlineExceeded, "the client received nothing for %v; the scan was ended to free its memory", timeout).
+	err := run(&sender{ctx: ctx, end: end, timeout: timeout})
+	if reason := endReason(ctx); err != nil && reason != nil {
+		return reason
+	}
+	return err
+}
+
+// maxBuffered is the size in bytes up to which gRPC buffers a response without waiting for the client.
+const maxBuffered = 16 << 10
+
+// send calls write, which sends a message of the given size in bytes, and ends the query if that exceeds the send timeout. An
+// abandoned write continues in the background, so its message must stay valid.
+func (s *sender) send(bytes int, write func() error) error {
+	s.sent += bytes
+	if s.sent <= maxBuffered {
+		return write()
+	}
+
+	timer := time.AfterFunc(s.timeout, func() {
+		s.end(fault.Errorf(fault.DeadlineExceeded, "the client received nothing for %v; the scan was ended to free its memory", s.timeout).
 			WithHint("read results without pauses, or raise --send-timeout of the node"))
 	})
-	s.timer.Stop()
+	defer timer.Stop()
 	done := make(chan error, 1)
-	go func() {
-		defer func() {
-			if v := recover(); v != nil {
-				done <- fault.Errorf(fault.Internal, "internal error in the scan: %v\n%s", v, debug.Stack())
-			}
-		}()
-		done <- run(s)
-	}()
+	go func() { done <- ordered.Guarded(write) }()
 
 	select {
 	case err := <-done:
-		if reason := endReason(ctx); err != nil && reason != nil {
-			return reason
-		}
 		return err
-	case <-ctx.Done():
+	case <-s.ctx.Done():
 	}
-
-	if reason := endReason(ctx); reason != nil {
+	if reason := endReason(s.ctx); reason != nil {
 		return reason
 	}
-	return <-done // the client has left, and run returns soon
+	return <-done // the client has left, and write returns soon
 }
 
 // endReason returns the error with which the node has ended a call, or nil.
@@ -83,11 +91,15 @@ func endReason(ctx context.Context) error {
 	return nil
 }
 
-// send calls one, which sends a message to the client, and ends the query if that exceeds the send timeout.
-func (s *sender) send(one func() error) error {
-	s.timer.Reset(s.timeout)
-	defer s.timer.Stop()
-	return one()
+// timedStream sends messages of type wire.Encoded with the timeout of a sender.
+type timedStream struct {
+	out    *sender
+	stream flight.FlightService_DoGetServer
+}
+
+// SendMsg is like the method of grpc.ServerStream.
+func (s timedStream) SendMsg(m any) error {
+	return s.out.send(m.(wire.Encoded).Data.Len(), func() error { return s.stream.SendMsg(m) })
 }
 
 func sendPart(w *wire.BatchWriter, part scan.Part) error {

@@ -120,14 +120,12 @@ func sendResult(ctx context.Context, timeout time.Duration, stream flight.Flight
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	return sendRows(ctx, end, sendTimeout(ctx, timeout), func(out *sender) error {
-		w := wire.NewBatchWriter(stream, as, true)
+		w := wire.NewBatchWriter(timedStream{out, stream}, as, true)
 		for _, batch := range batches {
-			for part := range wire.Slices(batch, maxSend) {
-				if err := out.send(func() error { return w.Write(part, nil) }); err != nil {
-					return err
-				}
+			if err := sendBatch(w, batch); err != nil {
+				return err
 			}
 		}
-		return out.send(w.Close)
+		return w.Close()
 	})
 }
