@@ -25,6 +25,7 @@ package client
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -46,6 +47,9 @@ type Client struct {
 
 	blockMem memory.Allocator // allocates decoded blocks
 	maxBlock int64            // limit for the bytes of a decoded block
+
+	reuse bool // see WithCallReuse
+	idle  atomic.Pointer[exchange]
 
 	aborted sync.Map // by transaction id: the error of a write that may or may not be part of the transaction
 

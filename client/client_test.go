@@ -34,9 +34,9 @@ func startNode(t *testing.T, dir, listen string) *daemon.Node {
 	return n
 }
 
-func dial(t *testing.T, addr string) *client.Client {
+func dial(t *testing.T, addr string, options ...client.Option) *client.Client {
 	t.Helper()
-	c, err := client.Dial(t.Context(), addr)
+	c, err := client.Dial(t.Context(), addr, options...)
 	if err != nil {
 		t.Fatal(err)
 	}

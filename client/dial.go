@@ -43,7 +43,7 @@ type settings struct {
 	wait          time.Duration
 	secrets       secrets
 	conn          net.Conn
-	small         bool
+	small, reuse  bool
 }
 
 // WithAllocator sets the allocator for the batches of results. It must be safe for
@@ -105,7 +105,7 @@ func Dial(ctx context.Context, addrs string, opts ...Option) (*Client, error) {
 	}
 	return &Client{
 		addr: addrs, dialer: d, conn: conn, mem: set.mem, blockMem: set.blockMem, maxBlock: maxBlockBytes, streams: map[wire.Put][]*producerStream{},
-		flight: flight.NewClientFromConn(conn, nil),
+		flight: flight.NewClientFromConn(conn, nil), reuse: set.reuse,
 	}, nil
 }
 

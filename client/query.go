@@ -244,12 +244,12 @@ func (r *Result) read(ctx context.Context, out *delivery, accept format.Features
 // rows reads the stream of a result.
 type rows struct {
 	*wire.RowReader
-	stream flight.FlightService_DoGetClient
+	stream resultStream
 	ctx    context.Context // of the call, because the context of the stream ends with the last message
 	cancel context.CancelFunc
 }
 
-// run starts the query with a DoGet call. It skips GetFlightInfo, because nodes accept the query itself as a Flight ticket.
+// run starts the query without GetFlightInfo, because nodes accept the query itself as a Flight ticket.
 func (r *Result) run(ctx context.Context, w *write, accept format.Features) (_ *rows, err error) {
 	ticket, err := r.ticket()
 	if err != nil {
@@ -267,7 +267,7 @@ func (r *Result) run(ctx context.Context, w *write, accept format.Features) (_ *
 	if r.sql != nil && r.sql.ID != "" {
 		ctx = r.identify(ctx)
 	}
-	stream, err := r.c.flight.DoGet(ctx, &flight.Ticket{Ticket: ticket})
+	stream, err := r.c.get(ctx, ticket)
 	if err != nil {
 		return nil, err
 	}

@@ -270,9 +270,9 @@ func (f *serveFlags) dial(ctx context.Context, token string) (*client.Client, er
 	case err != nil:
 		return nil, err
 	case ca == nil:
-		return client.Dial(ctx, f.addr, client.WithSmallBuffers())
+		return client.Dial(ctx, f.addr, client.WithSmallBuffers(), client.WithCallReuse())
 	}
-	return client.Dial(ctx, f.addr, client.WithSmallBuffers(), client.WithToken(token, ca))
+	return client.Dial(ctx, f.addr, client.WithSmallBuffers(), client.WithCallReuse(), client.WithToken(token, ca))
 }
 
 func (f *serveFlags) authority() ([]byte, error) {

@@ -159,6 +159,15 @@ type Encoded struct {
 	Pinned int // bytes besides Data that stay in memory until it is sent, because it refers to a slice of a batch
 }
 
+// Encode serializes a message, unless it is an Encoded already.
+func Encode(m any) (Encoded, error) {
+	if encoded, ok := m.(Encoded); ok {
+		return encoded, nil
+	}
+	data, err := Codec().Marshal(m)
+	return Encoded{Data: data}, err
+}
+
 // Codec returns the gRPC codec for connections with rows. It is compatible with the protobuf
 // codec, but copies less.
 func Codec() encoding.CodecV2 { return codec{encoding.GetCodecV2("proto")} }

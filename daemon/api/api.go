@@ -104,7 +104,7 @@ func New(c Config) *Server {
 	}
 
 	return &Server{
-		service:      &service{catalog: e.Catalog, queries: q, statements: st, writes: w, handlers: h, saveCheckpoint: e.SaveCheckpoint},
+		service:      &service{catalog: e.Catalog, queries: q, statements: st, writes: w, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
 		gate:         &gate{ready: c.Ready, work: c.Work, scanMemory: c.ScanMemory, metrics: counters, logger: c.Logger},
 		transactions: tx,
 		maxReceive:   maxReceive,

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -27,6 +28,7 @@ type service struct {
 	writes         *writes
 	saveCheckpoint func()
 	handlers       handlers
+	work           *sync.RWMutex // see Config.Work
 }
 
 // GetFlightInfo plans a query and returns the ticket for its rows. There is always one

@@ -23,7 +23,10 @@ type gate struct {
 	logger     *slog.Logger
 }
 
-const doPut = "/arrow.flight.protocol.FlightService/DoPut"
+const (
+	doPut      = "/arrow.flight.protocol.FlightService/DoPut"
+	doExchange = "/arrow.flight.protocol.FlightService/DoExchange"
+)
 
 // guardUnary and guardStream convert a panic into an error of the call, and count and log
 // errors.
@@ -47,7 +50,7 @@ func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	if err := s.checkStarted(info.FullMethod); err != nil {
 		return err
 	}
-	if info.FullMethod == doPut { // it locks work for each batch or load, because its stream may be idle
+	if info.FullMethod == doPut || info.FullMethod == doExchange { // they lock work for each batch, load or ticket, because their streams may be idle
 		return handle(srv, stream)
 	}
 	leave, err := s.waitForTurn(stream.Context())

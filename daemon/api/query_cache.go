@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -78,7 +79,8 @@ func (s *queries) lookUp(ctx context.Context, statement wire.Statement) (c cache
 
 	caller, _ := auth.PrincipalOf(ctx)
 	method, _ := grpc.Method(ctx)
-	key, err := json.Marshal([]any{method, caller, acceptedPages(ctx), archivedOf(ctx), statement.TimeZone, statement.ExactDecimals, statement.Parameters})
+	isSchema := strings.HasSuffix(method, "/GetSchema")
+	key, err := json.Marshal([]any{isSchema, caller, acceptedPages(ctx), archivedOf(ctx), statement.TimeZone, statement.ExactDecimals, statement.Parameters})
 	if err != nil {
 		return cached{}
 	}
@@ -120,13 +122,9 @@ func (s *recordingStream) SetHeader(headers metadata.MD) error {
 
 // SendMsg implements grpc.ServerStream.
 func (s *recordingStream) SendMsg(m any) error {
-	encoded, ok := m.(wire.Encoded)
-	if !ok {
-		var err error
-		encoded.Data, err = wire.Codec().Marshal(m)
-		if err != nil {
-			return err
-		}
+	encoded, err := wire.Encode(m)
+	if err != nil {
+		return err
 	}
 	s.entry.Append(encoded.Data)
 	return s.ServerStream.SendMsg(encoded)

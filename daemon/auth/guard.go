@@ -216,10 +216,10 @@ type guarded struct {
 
 func (s *guarded) Context() context.Context { return s.ctx }
 
-// SendMsg sends a message, but ends a query (DoGet) whose caller's credentials were revoked. Other responses are still sent, because
+// SendMsg sends a message, but ends a query whose caller's credentials were revoked. Other responses are still sent, because
 // their work is done.
 func (s *guarded) SendMsg(m any) error {
-	if s.method == doGet {
+	if s.method == doGet || s.method == doExchange {
 		if err := s.guard.State().recheck(s.guard.Now(), s.who); err != nil {
 			return s.guard.refuse(s.ctx, s.method, s.who, err)
 		}

@@ -76,6 +76,16 @@ func (l *lake) DoPut(stream flight.FlightService_DoPutServer) error {
 	}
 }
 
+func (l *lake) DoExchange(stream flight.FlightService_DoExchangeServer) (err error) {
+	for err == nil {
+		_, err = stream.Recv()
+		if err == nil {
+			err = stream.Send(&flight.FlightData{})
+		}
+	}
+	return err
+}
+
 // dial connects as a client that shows cert, which may be nil, and believes s.
 func (l *lake) dial(s State, cert *tls.Certificate) flight.FlightServiceClient {
 	l.t.Helper()
@@ -285,6 +295,30 @@ func TestARevokedWriterAppendsNothingMore(t *testing.T) {
 		_, err = callSchema(p.ctx, p.client)
 		wantError(t, err, fault.Unauthenticated, "revoked")
 	}
+}
+
+func TestRevocationEndsReusedCall(t *testing.T) {
+	s, token := withToken(t, newState(t), "bi", Reader, 0)
+	l := newLake(t, s, true)
+	stream, err := l.dial(s, nil).DoExchange(as(token))
+	if err != nil {
+		t.Fatal(err)
+	}
+	query := func() error {
+		_ = stream.Send(&flight.FlightData{}) // Recv has the reason if that fails
+		_, err := stream.Recv()
+		return err
+	}
+	if err := query(); err != nil {
+		t.Fatal(err)
+	}
+
+	after, err := s.WithoutToken("bi")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.state.Store(&after)
+	wantError(t, query(), fault.Unauthenticated, "revoked")
 }
 
 // TestNothingOfAStrangersCallIsKept: a message over the limit is refused for

@@ -12,6 +12,7 @@ const (
 	flightService = "/arrow.flight.protocol.FlightService/"
 	doAction      = flightService + "DoAction"
 	doGet         = flightService + "DoGet"
+	doExchange    = flightService + "DoExchange"
 	peerService   = "/tarn.peer.v1.Peer/"
 )
 
@@ -25,7 +26,7 @@ var calls = map[string]Role{
 	flightService + "GetSchema":      Reader,
 	doGet:                            Reader,
 	flightService + "DoPut":          Writer,
-	flightService + "DoExchange":     Writer,
+	doExchange:                       Reader,
 	doAction:                         Reader,
 	flightService + "ListActions":    Reader,
 

@@ -56,18 +56,17 @@ func (o *outbox) track(response any) (any, error) {
 	if o == nil {
 		return response, nil
 	}
-	data, err := wire.Codec().Marshal(response)
+	encoded, err := wire.Encode(response)
 	if err != nil {
 		return nil, err
 	}
 
-	encoded, _ := response.(wire.Encoded)
-	size := int64(data.Len() + encoded.Pinned)
+	size := int64(encoded.Data.Len() + encoded.Pinned)
 	o.add(size)
 	written := onFree(sync.OnceFunc(func() { o.add(-size) }))
 	marker := markerMemory[:0]
 	runtime.AddCleanup(&marker, func(f onFree) { f() }, written) // gRPC drops some buffers of canceled calls without freeing them
-	return wire.Encoded{Data: append(slices.Clip(data), mem.NewBuffer(&marker, written))}, nil
+	return wire.Encoded{Data: append(slices.Clip(encoded.Data), mem.NewBuffer(&marker, written))}, nil
 }
 
 // close notes the end of the call.

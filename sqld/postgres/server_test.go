@@ -59,7 +59,9 @@ func startNode(t *testing.T) *daemon.Node {
 func serveNode(t *testing.T, n *daemon.Node, change func(*Config)) *testLake {
 	t.Helper()
 	cfg := Config{
-		Dial:        func(ctx context.Context, _ string) (*client.Client, error) { return client.Dial(ctx, n.Addr()) },
+		Dial: func(ctx context.Context, _ string) (*client.Client, error) {
+			return client.Dial(ctx, n.Addr(), client.WithCallReuse())
+		},
 		MaxSessions: 10,
 		Memory:      budget.New(2 << 30),
 		Logger:      quiet,

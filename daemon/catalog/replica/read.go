@@ -23,8 +23,6 @@ func (c *Catalog) Read(ctx context.Context) (*catalog.State, error) {
 		return nil, noAnswer(err)
 	}
 
-	ctx, cancel := c.whileOpen(ctx)
-	defer cancel()
 	if failpoint.On(failpoint.ReadReplica) && c.View().Index() > 0 {
 		return c.View(), nil
 	}
@@ -32,6 +30,9 @@ func (c *Catalog) Read(ctx context.Context) (*catalog.State, error) {
 	if s := c.readAlone(); s != nil {
 		return s, nil
 	}
+
+	ctx, cancel := c.whileOpen(ctx)
+	defer cancel()
 	index, err := c.fresh.wait(ctx)
 	if err != nil {
 		return nil, readError(ctx, err)
