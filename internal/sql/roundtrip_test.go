@@ -176,10 +176,9 @@ func draw(t *rapid.T, depth int, sub func() *expr.Expr) *expr.Expr {
 	return expr.New(op, sub(), sub())
 }
 
-func args(draw func() *expr.Expr, n int) []*expr.Expr {
-	list := make([]*expr.Expr, n)
-	for i := range list {
-		list[i] = draw()
+func args(draw func() *expr.Expr, n int) (list []*expr.Expr) {
+	for range n {
+		list = append(list, draw())
 	}
 	return list
 }
