@@ -56,11 +56,8 @@ type Actual struct {
 	Elapsed    time.Duration `json:"elapsed_nanos"`
 }
 
-// String returns the steps of the plan, followed by a summary of the scan if there is a single query.
+// String returns the steps of the plan, followed by a summary.
 func (e Explanation) String() string {
-	if e.Query == "" {
-		return strings.Join(e.Plan, "\n")
-	}
 	lines := slices.Clone(e.Plan)
 	add := func(name, format string, args ...any) {
 		lines = append(lines, fmt.Sprintf("%-10s", name)+fmt.Sprintf(format, args...))

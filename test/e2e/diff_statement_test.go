@@ -58,7 +58,7 @@ func TestDifferentialStatements(t *testing.T) {
 	running.Wait()
 
 	alike := counts.alike.Load()
-	all := alike + counts.failed.Load() + counts.exempt.Load() + counts.different.Load()
+	all := counts.compared.Load()
 	t.Logf("%d statements: %d results alike, %d errors alike, %d exempt", all, alike, counts.failed.Load(), counts.exempt.Load())
 	if all > 1 && alike < all/2 {
 		t.Errorf("too few statements have a result")
@@ -77,7 +77,7 @@ func (r *seedRange) next() (seed uint64, ok bool) {
 	return seed, seed <= r.last || time.Now().Before(r.until)
 }
 
-type statementCounts struct{ alike, failed, exempt, different atomic.Int64 }
+type statementCounts struct{ compared, alike, failed, exempt, different atomic.Int64 }
 
 // run compares the statements of the seeds, until too many have differed.
 func (d *statementDiffer) run(seeds *seedRange) {
@@ -86,6 +86,9 @@ func (d *statementDiffer) run(seeds *seedRange) {
 		if problem := d.compare(s); problem != "" {
 			d.different.Add(1)
 			d.t.Errorf("TARN_DIFF_SEED=%d, in %s: %s", seed, s.zone, problem)
+		}
+		if n := d.compared.Add(1); n%1000 == 0 {
+			d.t.Logf("%d statements so far", n)
 		}
 	}
 }
