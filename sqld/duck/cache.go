@@ -14,8 +14,9 @@ import (
 
 // caches are shared by the connections of a database.
 type caches struct {
-	accepted *lru.Cache[cacheKey, bool] // the statements that have passed Conn.check
-	columns  *lru.Cache[cacheKey, []Column]
+	accepted       *lru.Cache[cacheKey, bool] // the statements that have passed Conn.check
+	columns        *lru.Cache[cacheKey, []Column]
+	roundsDecimals *lru.Cache[cacheKey, bool]
 }
 
 type cacheKey [sha256.Size]byte
@@ -26,7 +27,7 @@ const (
 )
 
 func newCaches() caches {
-	return caches{lru.New[cacheKey, bool](cacheBytes), lru.New[cacheKey, []Column](cacheBytes)}
+	return caches{lru.New[cacheKey, bool](cacheBytes), lru.New[cacheKey, []Column](cacheBytes), lru.New[cacheKey, bool](cacheBytes)}
 }
 
 // checkKey hashes the inputs of Conn.check: the text, and the names of the objects that the connection has defined.
@@ -39,8 +40,8 @@ func (c *Conn) checkKey(text string) cacheKey {
 	return sha256.Sum256(fmt.Appendf(nil, "%q%s", defined, text))
 }
 
-// columnsKey hashes the inputs of DuckDB's binder. A type can depend on a parameter's value, as in round(price, $1).
-func (c *Conn) columnsKey(text string) cacheKey {
+// bindKey hashes the inputs of DuckDB's binder. A type can depend on a parameter's value, as in round(price, $1).
+func (c *Conn) bindKey(text string) cacheKey {
 	inputs := fmt.Appendf(nil, "%q%q%q", text, c.zone, c.definitions)
 	for _, v := range c.views {
 		inputs = fmt.Appendf(inputs, "table %q", v.name)
@@ -56,7 +57,7 @@ func (c *Conn) columnsKey(text string) cacheKey {
 
 // Describe returns the result columns of a query, or the error of Prepare. The caller owns the slice.
 func (c *Conn) Describe(query string) ([]Column, error) {
-	key := c.columnsKey(query)
+	key := c.bindKey(query)
 	if columns, found := c.db.columns.Get(key); found {
 		text, err := c.bind(query)
 		return slices.Clone(columns), cmp.Or(err, c.guardNanoseconds(text))

@@ -2,7 +2,6 @@ package duck
 
 import (
 	"encoding/json"
-	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -55,34 +54,6 @@ func (c *Conn) decodedPlan(query string) (plan any, text string) {
 		_ = json.Unmarshal([]byte(c.boundPlan(text)), &plan)
 	}
 	return plan, text
-}
-
-// RoundsImplicitly reports whether a query has an implicit cast to a decimal of 38 digits that may round.
-func (c *Conn) RoundsImplicitly(query string) (rounds bool) {
-	plan, text := c.decodedPlan(query)
-	texts := append(slices.Clip(c.definitions), text) // a location does not say whether it refers to a view
-	eachObject(plan, func(e map[string]any) {
-		if e["type"] != "OPERATOR_CAST" || member(e, "return_type", "type_info", "width") != 38.0 {
-			return
-		}
-		isWritten := slices.ContainsFunc(texts, func(text string) bool { return isExplicit(e, text) })
-		rounds = rounds || !isWritten && !fitsScale(first(e["children"]), scaleOf(e))
-	})
-	return rounds
-}
-
-// fitsScale reports whether all values of an expression in a plan have at most the given number of digits after the point.
-func fitsScale(e any, scale float64) bool {
-	dropped := scaleOf(e) - scale
-	unscaled, isConstant := member(e, "value", "value").(float64)
-	return dropped <= 0 || isConstant && math.Abs(unscaled) < 1<<53 && math.Mod(unscaled, math.Pow(10, dropped)) == 0
-}
-
-// scaleOf returns the decimal scale of an expression in a plan, or 0.
-func scaleOf(e any) float64 {
-	own, _ := member(e, "return_type", "type_info", "scale").(float64)
-	constant, _ := member(e, "value", "type", "type_info", "scale").(float64)
-	return max(own, constant)
 }
 
 // noteCast records a cast for its operand, and for the elements of an operand that is a list, map or struct. types is the

@@ -2,7 +2,7 @@ package duck
 
 import "testing"
 
-func TestRoundsImplicitly(t *testing.T) {
+func TestRoundsDecimals(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
 	const from = " FROM (SELECT range::DECIMAL(38,1) AS wide, range::DECIMAL(9,3) AS fine FROM range(3))"
 	for name, value := range map[string]string{"implicit": "coalesce(wide, fine)", "explicit": "coalesce(wide, fine::DECIMAL(38,1))"} {
@@ -20,15 +20,20 @@ func TestRoundsImplicitly(t *testing.T) {
 		"SELECT CASE WHEN fine > 1 THEN wide ELSE fine * 2 END" + from:    true,
 		"SELECT [wide, fine]" + from:                                      true,
 		"SELECT lag(wide, 1, fine) OVER ()" + from:                        true,
-		"FROM implicit":                    true,
-		"FROM explicit":                    false,
-		"VALUES (1::DECIMAL(38,0)), (0.5)": true,
+		"FROM implicit":                                     true,
+		"FROM explicit":                                     false,
+		"SELECT wide IN (SELECT 0.25)" + from:               true,
+		"SELECT (wide, 1) = (fine, 1)" + from:               true,
+		"SELECT [wide]" + from + " UNION ALL SELECT [0.25]": true,
+		"SELECT fine = '0.1255'" + from:                     true,
+		"SELECT fine = '0.1250', coalesce(wide, NULL::DECIMAL(9,3)), coalesce(wide, 0::DECIMAL(9,3)), [wide, 1]" + from: false,
+		"VALUES (1::DECIMAL(38,0)), (0.5)":                                     true,
 		"SELECT coalesce(wide, 0.500), coalesce(wide, 1), wide + fine" + from:  false,
 		"SELECT wide" + from + " WHERE wide > fine OR wide IN (fine, 0.25)":    false,
 		"SELECT fine::DECIMAL(38,1), CAST(1.25 AS DECIMAL(38,1))" + from:       false,
 		"SELECT min(fine)::DECIMAL(38,1)" + from + " UNION SELECT wide" + from: false,
 	} {
-		if got := c.RoundsImplicitly(text); got != want {
+		if got := c.RoundsDecimals(text); got != want {
 			t.Errorf("%s: %v; want %v", text, got, want)
 		}
 	}

@@ -2,35 +2,43 @@ package lake
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// PostgreSQL never rounds a numeric implicitly. DuckDB drops digits after the point if the common type of two decimals would need
-// more than 38 digits:
+// PostgreSQL never rounds a numeric implicitly. DuckDB does if the common type of two decimals would need more than 38 digits, and
+// if a string literal takes the type of a decimal:
 //
 //	SELECT sum(price) FROM t UNION SELECT 0.125      -- DECIMAL(38,2), so 0.125 becomes 0.13
+//	SELECT * FROM t WHERE price = '0.125'            -- finds 0.13
 
-// combiningWords are the keywords and functions whose result has the common type of their operands.
-var combiningWords = syntax.WordSet("UNION EXCEPT INTERSECT VALUES FULL CASE IF COALESCE IFNULL GREATEST LEAST ARRAY LAG LEAD")
-
-// refuseRounding refuses a statement in which a common type would round, also inside a view.
+// refuseRounding refuses a statement with such a cast, also inside a view.
 func (a *Answer) refuseRounding() {
-	w := a.rewrite
-	combines := w.combines() || slices.ContainsFunc(a.relations.views, func(v view) bool { return v.rewrite.combines() })
-	if combines && a.conn.RoundsImplicitly(w.edited.From(a.prefix.End).String()) {
-		w.refusal = fault.Errorf(fault.Unsupported, "the common type of two numerics needs more than 38 digits, so values would be rounded").
-			WithHint("cast the operand with the most digits before the point, as in sum(price)::numeric(20,2)")
+	if a.mayHaveDecimals() && a.conn.RoundsDecimals(a.rewrite.edited.From(a.prefix.End).String()) {
+		a.rewrite.refusal = fault.Errorf(fault.Unsupported, "a numeric would be rounded implicitly: a common type needs more than 38 digits, or a string has too many decimal places").
+			WithHint("cast the operand with the most digits before the point, as in sum(price)::numeric(20,2); write numbers without quotes")
 	}
 }
 
-// combines reports whether the text has one of the combiningWords.
-func (w *rewrite) combines() bool {
-	for i := range w.original.Tokens {
-		if combiningWords[w.original.Word(i)] {
-			return true
+// mayHaveDecimals reports whether the statement or its views have a decimal column, parameter, literal or cast.
+func (a *Answer) mayHaveDecimals() bool {
+	r := a.relations
+	hasDecimal := func(t arrow.DataType) bool { return strings.Contains(t.String(), "decimal") }
+	for _, t := range r.tables {
+		for _, f := range t.info.Schema.Fields {
+			if hasDecimal(f.Type) {
+				return true
+			}
 		}
 	}
-	return false
+	inText := func(w *rewrite) bool { return slices.ContainsFunc(w.original.Tokens, mayBeDecimal) }
+	return inText(a.rewrite) || slices.ContainsFunc(r.views, func(v view) bool { return inText(v.rewrite) }) ||
+		slices.ContainsFunc(r.parameters, func(value arrow.Array) bool { return hasDecimal(value.DataType()) })
+}
+
+func mayBeDecimal(t syntax.Token) bool {
+	return t.Kind == syntax.Number && strings.Contains(t.Text, ".") || slices.ContainsFunc([]string{"numeric", "decimal", "dec", "pg_numeric", "pg_numerics"}, t.Is)
 }

@@ -42,6 +42,8 @@ func TestPostgresDialect(t *testing.T) {
 		`SELECT CASE WHEN id > 1 THEN id::numeric(38) ELSE 0.5 END FROM i`:                             "more than 38 digits",
 		`CREATE VIEW w AS SELECT greatest(sum(id * 1.5), min(id * 0.25)) AS g FROM i; SELECT * FROM w`: "more than 38 digits",
 		`CREATE TABLE wide (x numeric(38)); INSERT INTO i (f) SELECT coalesce(x, 0.5) FROM wide`:       "more than 38 digits",
+		`DELETE FROM i WHERE id::numeric(38) IN (SELECT 0.5)`:                                          "more than 38 digits",
+		`SELECT id FROM i WHERE id::numeric(9,2) = '1.001'`:                                            "too many decimal places",
 		`CREATE TABLE n (x numeric)`:                                                                   "without a precision",
 	} {
 		if got := textAnswer(t, c, script); !strings.Contains(got, want) {

@@ -4,6 +4,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // Implicit casts, by DuckDB's rules. With a TINYINT column t,
@@ -38,7 +39,7 @@ func isUntypedNull(n Node) bool { return literalKindOf(n) == untypedNull }
 type coercion uint8
 
 const (
-	forResult     coercion = iota // CASE and coalesce; beyond 38 digits, decimals lose scale
+	forResult     coercion = iota // CASE and coalesce; beyond 38 digits, the type has a smaller scale
 	forComparison                 // beyond 38 digits, decimals keep their scale
 	forArithmetic
 )
@@ -63,11 +64,26 @@ func (b *Binder) unify(e *expr.Expr, purpose coercion, operands ...Node) ([]Node
 	t := common.Typ()
 	for _, n := range operands {
 		t = preciseType(n, t)
-		if purpose == forResult && t.ID() == arrow.DECIMAL128 && ScaleOf(n.Typ()) > ScaleOf(t) { // see wire.Statement.ExactDecimals
-			return nil, unsupported(e, "the common type %s would round a %s", TypeText(t), TypeText(n.Typ()))
+		if mayRound(n, t) { // so that tarn-sqld alone decides whether the statement may round; see wire.Statement.ExactDecimals
+			return nil, unsupported(e, "does not round a %s to the common type %s", TypeText(n.Typ()), TypeText(t))
 		}
 	}
 	return b.castAll(operands, t)
+}
+
+// mayRound reports whether the cast of n to t can drop digits after the point.
+func mayRound(n Node, t arrow.DataType) bool {
+	dropped := ScaleOf(n.Typ()) - ScaleOf(t)
+	c, isConstant := n.(*ConstNode)
+	switch {
+	case t.ID() != arrow.DECIMAL128 || isConstant && c.V.Null(0):
+		return false
+	case literalKindOf(n) == stringLiteral:
+		return schema.ExceedsScale(c.V.Strs[0], int(ScaleOf(t)))
+	case isConstant && dropped > 0:
+		return schema.ExceedsScale(unscaledAt(c.V).String(), -int(dropped))
+	}
+	return dropped > 0
 }
 
 func noCommonType(e *expr.Expr, x, y arrow.DataType) error {
