@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -33,9 +34,6 @@ func (s *queries) explain(ctx context.Context, q expr.Query) (_ wire.Explanation
 
 // explanation describes a planned query. With analyze it also runs the query, and discards the rows.
 func (s *queries) explanation(ctx context.Context, p prepared, analyze bool) (wire.Explanation, error) {
-	if p.plan == nil { // a UNION ALL, which has run already
-		return wire.Explanation{Plan: p.sides}, nil
-	}
 	defer s.engine.InUse.Begin(p.plan.Version())(false)
 	e, err := p.plan.Explain(ctx, s.engine.Readers, s.exchange(ctx))
 	e.Query = sql.Format(p.pinned)
@@ -49,13 +47,38 @@ func (s *queries) explanation(ctx context.Context, p prepared, analyze bool) (wi
 	return e, nil
 }
 
+// explainText returns the plan of a query in the format of its EXPLAIN. A UNION ALL has a plan for each branch.
+func (s *queries) explainText(ctx context.Context, p prepared) (string, error) {
+	branches := p.branches
+	if branches == nil {
+		branches = []prepared{p}
+	}
+
+	texts := make([]string, len(branches))
+	for i, branch := range branches {
+		e, err := s.explanation(ctx, branch, p.Explain.Analyze)
+		if err != nil {
+			return "", err
+		}
+		texts[i] = e.String()
+		if p.Explain.Format == "json" {
+			encoded, _ := json.Marshal(e) // never fails
+			texts[i] = string(encoded)
+		}
+	}
+	if p.Explain.Format == "json" && len(texts) > 1 {
+		return `{"union_all":[` + strings.Join(texts, ",") + "]}", nil
+	}
+	return strings.Join(texts, "\nUNION ALL\n"), nil
+}
+
 // sendExplain answers the EXPLAIN of a query that the node's engine runs. As in tarn-sqld, the first row names the engine, and
 // the second has the plan.
 func (s *queries) sendExplain(ctx context.Context, p prepared, stream flight.FlightService_DoGetServer) error {
 	if format := p.Explain.Format; format != "" && format != "json" {
 		return fault.Errorf(fault.Unsupported, "the node's engine runs this query, and has no EXPLAIN format %s", format).WithHint("use FORMAT text or json")
 	}
-	e, err := s.explanation(ctx, p, p.Explain.Analyze)
+	plan, err := s.explainText(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -63,11 +86,6 @@ func (s *queries) sendExplain(ctx context.Context, p prepared, stream flight.Fli
 	key := "physical_plan"
 	if p.Explain.Analyze {
 		key = "analyzed_plan"
-	}
-	plan := e.String()
-	if p.Explain.Format == "json" {
-		encoded, _ := json.Marshal(e) // never fails
-		plan = string(encoded)
 	}
 
 	b := array.NewRecordBuilder(memory.DefaultAllocator, explainSchema)

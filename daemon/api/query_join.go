@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
 )
 
-// planJoins plans a refused query with joins, subqueries or views as one query of the engine, if that is possible, and clears the
-// refusal. It reads the small sides, unless only the schema is needed. Their memory is accounted for until release is called.
+// planJoins plans a refused query with joins, subqueries, views or UNION ALL in the engine, if that is possible, and clears the refusal.
+// It reads the small sides, unless only the schema is needed. Their memory is accounted for until release is called.
 func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error), schemaOnly bool) (release func()) {
 	if p.Refusal == nil || p.Show != nil || p.Source.Postgres != nil || p.Source.NoPushdown {
 		return func() {}
@@ -38,39 +38,45 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	planner := &pushdown.Planner{Scan: sides.scan, TimeZone: p.Source.TimeZone, Now: time.Now(), SchemaOnly: schemaOnly, Alone: unavailable != nil}
 	text := pushdown.Resolve(p.Source.SQL, lookUpSource(ctx, state))
 	text.Parameters = p.Source.Parameters
-	first := 0
-	if p.Explain != nil {
-		first = p.Explain.End
-	}
-
-	joined, err := s.planWhole(ctx, planner, text, first, evict)
+	joined := prepared{Statement: new(*p.Statement), isJoined: true}
+	isUnion, err := s.planWhole(ctx, &joined, planner, text, evict)
 	if err != nil && err != pushdown.ErrNeedsDuckDB && planner.Alone && ctx.Err() == nil {
 		p.Refusal = sql.Lacks("this query (" + fault.FromError(err).Message + ")")
 	}
 	if err != nil {
-		p.Source.NoPushdown = sides.bytes > manyWastedBytes && !text.IsUnion(first) // tarn-sqld would fail in the same way
+		p.Source.NoPushdown = sides.bytes > manyWastedBytes && !isUnion // tarn-sqld would fail in the same way
 		sides.budget.Close()
 		return func() {}
 	}
 
-	joined.Statement = new(*p.Statement)
 	joined.Query = &expr.Query{}
 	joined.Refusal = nil
 	*p = joined
 	return sides.budget.Close
 }
 
-// planWhole plans the statement that starts at token first. It computes the result of a UNION ALL at once.
-func (s *queries) planWhole(ctx context.Context, planner *pushdown.Planner, text *pushdown.Text, first int, evict func(error)) (p prepared, err error) {
-	var q *expr.Query
-	if text.IsUnion(first) {
-		p.result, err = planner.Union(ctx, text, first)
-	} else if q, err = planner.Whole(ctx, text, first); err == nil {
-		p.plan, p.pinned, err = s.plan(ctx, q, evict)
+// planWhole sets the plan of p. For a UNION ALL it sets the result instead, or for its EXPLAIN the branches.
+func (s *queries) planWhole(ctx context.Context, p *prepared, planner *pushdown.Planner, text *pushdown.Text, evict func(error)) (isUnion bool, _ error) {
+	first := 0
+	if p.Explain != nil {
+		first = p.Explain.End
 	}
+	queries, err := planner.Whole(ctx, text, first)
 	p.sides = planner.Sides
-	p.isJoined = true
-	return p, err
+	switch {
+	case err != nil:
+	case len(queries) == 1:
+		p.plan, p.pinned, err = s.plan(ctx, queries[0], evict)
+	case p.Explain == nil:
+		p.result, err = planner.Union(ctx, queries)
+	default:
+		p.branches = make([]prepared, len(queries))
+		p.branches[0].sides = p.sides
+		for i := 0; i < len(queries) && err == nil; i++ {
+			p.branches[i].plan, p.branches[i].pinned, err = s.plan(ctx, queries[i], evict)
+		}
+	}
+	return len(queries) > 1, err
 }
 
 // manyWastedBytes is the size of the rows read for a failed plan beyond which tarn-sqld does not try again.

@@ -119,8 +119,9 @@ type prepared struct {
 	result arrow.RecordBatch // of Show, or of a UNION ALL
 	pinned *expr.Query       // Query at the version that plan reads
 
-	isJoined bool     // see planJoins
-	sides    []string // for EXPLAIN
+	isJoined bool       // see planJoins
+	sides    []string   // for EXPLAIN
+	branches []prepared // for the EXPLAIN of a UNION ALL
 }
 
 // prepare parses and plans a request. size is its length in bytes.

@@ -31,9 +31,9 @@ type call struct {
 	columns []int      // of the fragment: the result, or the sum and count of a partial average
 	partial bool       // the block has several rows of the fragment in a group
 
-	// left is the end of the call that DuckDB still evaluates, because the engine lacks a function there. It is empty, or the
-	// FILTER clause, or the argument and that clause; see divide.
-	left span
+	// remainder is the last part of the call, which DuckDB evaluates because the engine lacks a function there. It is empty, or the
+	// FILTER clause, or the argument with that clause; see divide.
+	remainder span
 }
 
 // findAggregates lists the block's aggregates in calls. It returns the parts of aggregates that the engine lacks, because the fragment
@@ -56,7 +56,7 @@ func (x *split) findAggregates() (unknown []span, ok bool) {
 			value := x.scope.resolve(t.parts.Expr(at.start, at.end), nil)
 			ok = ok && !t.Original.IsSymbol(i-1, ".") && !t.Original.Is(at.end, "export_state")
 			if expr.Contains(value, isAggregate) {
-				x.calls = append(x.calls, call{span: at, value: value, left: span{at.end, at.end}})
+				x.calls = append(x.calls, call{span: at, value: value, remainder: span{at.end, at.end}})
 				return at.end
 			}
 			ok = ok && len(x.mentions(at)) > 0
@@ -67,8 +67,8 @@ func (x *split) findAggregates() (unknown []span, ok bool) {
 			c := x.divide(at)
 			ok = ok && c.value != nil
 			x.calls = append(x.calls, c)
-			unknown = append(unknown, c.left)
-			return c.left.start
+			unknown = append(unknown, c.remainder)
+			return c.remainder.start
 		})
 	}
 	return unknown, ok
@@ -111,7 +111,7 @@ func (x *split) planGroups(inputs []span) bool {
 	x.recomputes = len(raw) > 0 || !all(keys, x.isPlainColumn)
 	x.r.grouped = true
 	x.addKeys(keys, known, raw)
-	if slices.Contains(x.r.groupBy, nil) || len(keys) > 0 && !slices.ContainsFunc(x.r.groupBy, isVariable) {
+	if slices.Contains(x.r.groupBy, nil) || len(keys)+len(x.r.groupBy) > 0 && !slices.ContainsFunc(x.r.groupBy, isVariable) {
 		return false
 	}
 
@@ -296,7 +296,7 @@ func (x *split) addKeys(keys []span, known []*expr.Expr, raw []*column) {
 func (x *split) addCalls(partial bool) {
 	for i := range x.calls {
 		c := &x.calls[i]
-		c.partial = partial || !c.left.isEmpty()
+		c.partial = partial || !c.remainder.isEmpty()
 		values := []*expr.Expr{c.value}
 		if c.partial && c.value.Op == expr.Avg {
 			values = []*expr.Expr{expr.New(expr.Sum, c.value.Args...), expr.New(expr.Count, c.value.Args...)}

@@ -154,11 +154,6 @@ func (p *Planner) readAll(ctx context.Context, q *expr.Query) (arrow.RecordBatch
 	if err != nil {
 		return nil, err
 	}
-	return collect(columns, result)
-}
-
-// collect concatenates a result of at most maxSideBytes.
-func collect(columns *arrow.Schema, result batches) (arrow.RecordBatch, error) {
 	all, rest, err := take(result, maxSideBytes)
 	switch {
 	case err != nil:

@@ -3,6 +3,7 @@ package pushdown
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
@@ -26,14 +27,25 @@ func (x *split) divide(at span) call {
 	s := x.text.Original
 	filter := min(s.Closing(at.start+1)+1, at.end)
 	if value := x.scope.resolve(x.text.parts.Expr(at.start, filter), nil); value != nil && canMerge(value) && s.Is(filter, "filter") {
-		return call{span: at, value: value, left: span{filter, at.end}}
+		return call{span: at, value: value, remainder: span{filter, at.end}}
 	}
 
-	c := call{span: at, left: span{at.start + 1, at.end}}
-	if slices.Contains([]string{"COUNT", "SUM", "AVG"}, s.Word(at.start)) && !s.Is(filter, "within") && len(x.text.split(span{at.start + 2, filter - 1}, ",")) == 1 {
+	c := call{span: at, remainder: span{at.start + 1, at.end}}
+	hasOneArgument := !s.Is(filter, "within") && len(x.text.split(span{at.start + 2, filter - 1}, ",")) == 1
+	if slices.Contains([]string{"COUNT", "SUM", "AVG"}, s.Word(at.start)) && hasOneArgument && !slices.ContainsFunc(x.p.texts, (*Text).hasBignum) {
 		c.value = expr.New(expr.Count, expr.New(expr.Star))
 	}
 	return c
+}
+
+// isWeighted reports whether DuckDB evaluates the call's argument.
+func (c call) isWeighted() bool { return c.remainder.start == c.start+1 }
+
+// hasBignum reports whether the text names the type BIGNUM, whose products are floats.
+func (t *Text) hasBignum() bool {
+	return slices.ContainsFunc(t.Original.Tokens, func(t syntax.Token) bool {
+		return strings.EqualFold(t.Name(), "bignum") || strings.EqualFold(t.Name(), "varint")
+	})
 }
 
 // merge returns the expression that computes an aggregate from the fragment.
@@ -42,27 +54,26 @@ func (x *split) merge(c call, f *Fragment) string {
 	for _, i := range c.columns {
 		columns = append(columns, x.name+"."+syntax.QuoteName(f.Schema.Field(i).Name))
 	}
-	filter := x.text.edited(c.left)
+	filter := x.text.edited(c.remainder)
 	decimal, _ := f.Schema.Field(c.columns[0]).Type.(*arrow.Decimal128Type)
 	switch op := c.value.Op; {
 	case x.ungrouped:
 		return columns[0]
 	case !c.partial:
 		return aggregateText("first", columns[0], "")
-	case c.left.start == c.start+1:
+	case c.isWeighted():
 		return x.weighted(c, columns[0])
 	case op == expr.Count:
 		return countText(columns[0], filter)
-	case op == expr.Avg && decimal != nil && decimal.Scale > 0: // divides unscaled values, so that it rounds once, like avg
-		unscaled := fmt.Sprintf("replace(CAST(%s AS VARCHAR), '.', '')", aggregateText("sum", columns[0], filter))
-		return quotientText(unscaled, fmt.Sprintf("%s * 1e%d", aggregateText("sum", columns[1], filter), decimal.Scale))
+	case op == expr.Avg && decimal != nil && decimal.Scale > 0:
+		return decimalQuotientText(aggregateText("sum", columns[0], filter), aggregateText("sum", columns[1], filter), fmt.Sprint(decimal.Scale))
 	case op == expr.Avg:
 		return quotientText(aggregateText("sum", columns[0], filter), aggregateText("sum", columns[1], filter))
 	}
 	return aggregateText(mergedBy[c.value.Op], columns[0], filter)
 }
 
-// weighted returns a count, sum or average in which each row of the fragment counts as often as the column weight says.
+// weighted returns a count, sum or average in which each row of the fragment is weighted by a column.
 func (x *split) weighted(c call, weight string) string {
 	s := x.text.Original
 	end := s.Closing(c.start+1) + 1
@@ -77,7 +88,9 @@ func (x *split) weighted(c call, weight string) string {
 	case "SUM":
 		return sum
 	}
-	return quotientText(sum, aggregateText("sum", counted, filter))
+	count := aggregateText("sum", counted, filter)
+	scale := "length(split_part(CAST(" + sum + " AS VARCHAR), '.', 2))"
+	return fmt.Sprintf("CASE WHEN typeof(%s) LIKE 'DECIMAL%%' THEN %s ELSE %s END", sum, decimalQuotientText(sum, count, scale), quotientText(sum, count))
 }
 
 func aggregateText(name, argument, filter string) string { return name + "(" + argument + ")" + filter }
@@ -88,7 +101,12 @@ func countText(counts, filter string) string {
 
 func quotientText(sum, count string) string { return "(CAST(" + sum + " AS DOUBLE) / (" + count + "))" }
 
-// edited returns the current text of a span, which ends any comment.
+// decimalQuotientText divides unscaled values, so that it rounds only once, like avg.
+func decimalQuotientText(sum, count, scale string) string {
+	return quotientText("replace(CAST("+sum+" AS VARCHAR), '.', '')", count+" * pow(10, "+scale+")")
+}
+
+// edited returns the current text of a span, followed by a newline that ends any line comment.
 func (t *Text) edited(in span) string {
 	if in.isEmpty() {
 		return ""

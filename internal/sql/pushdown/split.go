@@ -193,7 +193,7 @@ func (x *split) eachName(spans []span, f func(path []string, start int, inSubque
 	for _, in := range spans {
 		x.text.walk(in, func(i int, inSubquery bool) int {
 			if at := slices.IndexFunc(x.calls, func(c call) bool { return c.start == i }); at >= 0 {
-				return x.calls[at].left.start
+				return x.calls[at].remainder.start
 			}
 			path, end := x.text.pathAt(i)
 			if path != nil && s.IsSymbol(end, "(") {

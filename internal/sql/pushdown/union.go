@@ -7,8 +7,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // The engine runs a UNION ALL of small results with equal types, because planning it in DuckDB would cost more than the scans:
@@ -18,13 +16,11 @@ import (
 // maxBranchRows limits the result of each branch.
 const maxBranchRows = tinySideRows
 
-// IsUnion reports whether the statement that starts at token first has a UNION outside parentheses.
-func (t *Text) IsUnion(first int) bool {
-	return len(t.split(span{first, len(t.Original.Tokens)}, "union")) > 1
-}
-
-// branches returns the SELECTs of a UNION ALL that fills a span. It is nil if there is another operator or clause.
+// branches returns the SELECT that fills a span, or the SELECTs of a UNION ALL. It is nil if there is another operator or clause.
 func (t *Text) branches(in span) (blocks []*block) {
+	if b := t.queryIn(in); b != nil {
+		return []*block{b}
+	}
 	s := t.Original
 	next := in.start
 	for i, part := range t.split(in, "union") {
@@ -45,43 +41,43 @@ func (t *Text) branches(in span) (blocks []*block) {
 	return blocks
 }
 
-// Union is like Whole for a statement that IsUnion, but returns its rows.
-func (p *Planner) Union(ctx context.Context, t *Text, first int) (arrow.RecordBatch, error) {
-	queries, err := p.lowerAll(ctx, t, t.branches(span{first, len(t.Original.Tokens)}))
-	if err != nil {
-		return nil, err
-	}
-
-	columns := make([]*arrow.Schema, len(queries))
-	results := make([]batches, len(queries))
+// checkBranches fails unless all queries have the same column types.
+func (p *Planner) checkBranches(ctx context.Context, queries []*expr.Query) error {
+	var first []arrow.Field
 	for i, q := range queries {
-		limitRows(q, maxBranchRows+1)
-		columns[i], results[i], err = p.start(ctx, q)
+		columns, _, err := p.start(ctx, q)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if !slices.EqualFunc(columns[0].Fields(), columns[i].Fields(), hasSameType) {
-			return nil, ErrNeedsDuckDB
+		if i == 0 {
+			first = columns.Fields()
+		}
+		if !slices.EqualFunc(first, columns.Fields(), hasSameType) {
+			return ErrNeedsDuckDB
 		}
 	}
+	return nil
+}
 
+func hasSameType(x, y arrow.Field) bool {
+	x.Name = y.Name
+	return x.Equal(y)
+}
+
+// Union runs the queries that Whole has returned for a UNION ALL, and concatenates their rows. It fails if a result is too large.
+func (p *Planner) Union(ctx context.Context, queries []*expr.Query) (_ arrow.RecordBatch, err error) {
 	all := make([]arrow.RecordBatch, len(queries))
 	for i, q := range queries {
-		all[i], err = collect(columns[i], results[i])
+		limitRows(q, maxBranchRows+1)
+		all[i], err = p.readAll(ctx, q)
 		if err != nil {
 			return nil, err
 		}
 		if all[i].NumRows() > maxBranchRows {
 			return nil, fmt.Errorf("a branch of UNION ALL has more than %d rows", maxBranchRows)
 		}
-		p.Sides = append(p.Sides, fmt.Sprintf("branch %d of UNION ALL, %s: %s", i+1, fault.Count(all[i].NumRows(), "row"), sql.Format(q)))
 	}
-	return concatenate(columns[0], all)
-}
-
-// hasSameType also compares the metadata, which marks types such as HUGEINT.
-func hasSameType(x, y arrow.Field) bool {
-	return arrow.TypeEqual(x.Type, y.Type) && x.Nullable == y.Nullable && x.Metadata.Equal(y.Metadata)
+	return concatenate(all[0].Schema(), all)
 }
 
 // limitRows lowers the limit of a query to at most n rows.

@@ -53,19 +53,12 @@ type nested struct {
 	columns []column
 }
 
-// Whole returns one query for the statement that starts at token first, with its small sides. DuckDB does not see the statement,
-// so every part must be valid, even a column that nothing reads. After any error, DuckDB must decide.
-func (p *Planner) Whole(ctx context.Context, t *Text, first int) (*expr.Query, error) {
-	queries, err := p.lowerAll(ctx, t, []*block{t.queryIn(span{first, len(t.Original.Tokens)})})
-	if err != nil {
-		return nil, err
-	}
-	return queries[0], nil
-}
-
-// lowerAll returns a query for each outermost block of a statement. Several blocks must each group or limit their rows.
-func (p *Planner) lowerAll(ctx context.Context, t *Text, outermost []*block) (queries []*expr.Query, err error) {
+// Whole returns one query for the statement that starts at token first, with its small sides, or one query for each branch of a UNION
+// ALL. DuckDB does not see the statement, so every part must be valid, even a column that nothing reads. After any error, DuckDB must
+// decide.
+func (p *Planner) Whole(ctx context.Context, t *Text, first int) (queries []*expr.Query, err error) {
 	p.begin(ctx)
+	outermost := t.branches(span{first, len(t.Original.Tokens)})
 	var planned []nested
 	var included []*block
 	for _, b := range outermost {
@@ -95,7 +88,10 @@ func (p *Planner) lowerAll(ctx context.Context, t *Text, outermost []*block) (qu
 		p.setClock(q)
 		queries = append(queries, q)
 	}
-	return queries, nil
+	if len(queries) > 1 {
+		err = p.checkBranches(ctx, queries)
+	}
+	return queries, err
 }
 
 // isCoveredBy reports whether blocks includes every SELECT of the text and of the views that it reads.

@@ -16,7 +16,7 @@ import (
 )
 
 // plan plans a statement over the tables lines, orders and parts, which have the columns k and v. All queries return no rows.
-func plan(statement string) (*expr.Query, error) {
+func plan(statement string) ([]*expr.Query, error) {
 	find := func(name string) (wire.TableInfo, bool) {
 		rows := map[string]int64{"lines": 5_000_000, "orders": 1_000_000, "parts": 100}[name]
 		fields := []schema.Field{{Name: "k", Type: arrow.PrimitiveTypes.Int64}, {Name: "v", Type: arrow.PrimitiveTypes.Int64}}
@@ -43,10 +43,10 @@ func TestWhole(t *testing.T) {
 		"SELECT count(*) FROM lines, parts":                                              errShape.Error(),
 		"SELECT k, sum(v) OVER () FROM lines":                                            ErrNeedsDuckDB.Error(),
 	} {
-		q, err := plan(statement)
+		queries, err := plan(statement)
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = sql.Format(q)
+			got = sql.Format(queries[0])
 		}
 		if got != want {
 			t.Errorf("%s\n got %s\nwant %s", statement, got, want)
