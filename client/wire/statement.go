@@ -26,7 +26,7 @@ type Statement struct {
 	// NoPushdown makes DuckDB do all groups, sorts and joins of a query that is not a plain SELECT from one table. The nodes only filter.
 	NoPushdown bool `json:"no_pushdown,omitempty"`
 
-	// ExactDecimals refuses a statement if the common type of two decimals would round values. The PostgreSQL port sets it.
+	// ExactDecimals refuses a statement in which an implicit cast to a decimal may round. The PostgreSQL port sets it.
 	ExactDecimals bool `json:"exact_decimals,omitempty"`
 
 	// SchemaVersion, if set, makes the statement fail with StalePlan unless ActionSchemaVersion would still return this version.
