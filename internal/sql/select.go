@@ -34,7 +34,7 @@ func (p *parser) query() *expr.Query {
 	p.limit(q)
 	p.refuseTail()
 	p.checkQualifiers(q.Table, alias)
-	p.refuseWholeRow(q, cmp.Or(alias, q.Table))
+	hideAlias(q, cmp.Or(alias, q.Table))
 	p.keepQualifiers(q)
 	p.finish()
 	return q
@@ -352,13 +352,20 @@ func (p *parser) having() *expr.Expr {
 	return e
 }
 
-// refuseWholeRow refuses the table's name in the select list or in WHERE if it is also an alias. DuckDB then reads the whole row.
-func (p *parser) refuseWholeRow(q *expr.Query, table string) {
-	isTable := func(e *expr.Expr) bool { return e.Op == expr.Column && strings.EqualFold(e.Name, table) }
-	i := slices.IndexFunc(q.Select, func(item expr.Item) bool { return strings.EqualFold(item.As, table) })
-	readsTable := func(item expr.Item) bool { return expr.Contains(item.Expr, isTable) }
-	if i >= 0 && (expr.Contains(q.Where, isTable) || slices.ContainsFunc(q.Select[i+1:], readsTable)) {
-		p.fail(Lacks("a reference to an alias that is also the table's name").WithHint("rename the alias"))
+// hideAlias keeps the select list and WHERE from reading an alias that is also the table's name, because DuckDB reads the whole row.
+func hideAlias(q *expr.Query, table string) {
+	if !slices.ContainsFunc(q.Select, func(item expr.Item) bool { return strings.EqualFold(item.As, table) }) {
+		return
+	}
+	qualify := func(e *expr.Expr) bool {
+		if e.Op == expr.Column && strings.EqualFold(e.Name, table) {
+			e.Table = q.Table
+		}
+		return true
+	}
+	expr.Walk(q.Where, qualify)
+	for _, item := range q.Select {
+		expr.Walk(item.Expr, qualify)
 	}
 }
 
