@@ -21,6 +21,9 @@ type Query struct {
 	// TimeZone is the session's IANA time zone, which decides days and hours; "": UTC.
 	TimeZone string `json:"time_zone,omitempty"`
 
+	// ExactDecimals leaves a query to DuckDB if an implicit cast to a decimal may round; see wire.Statement.
+	ExactDecimals bool `json:"exact_decimals,omitempty"`
+
 	// Now is the value of now(). If it is zero, the node that plans the query sets it.
 	Now time.Time `json:"now,omitzero"`
 

@@ -36,6 +36,7 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	sides := &sideReader{queries: s, evict: evict, budget: opts.Pool.Open(ctx, quota.Config{User: opts.User, Limit: opts.MemoryBytes, Small: true, Evict: evict})}
 	_, _, unavailable := s.fallback.beyondEngine(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
 	planner := &pushdown.Planner{Scan: sides.scan, TimeZone: p.Source.TimeZone, Now: time.Now(), SchemaOnly: schemaOnly, Alone: unavailable != nil}
+	planner.ExactDecimals = p.Source.ExactDecimals
 	text := pushdown.Resolve(p.Source.SQL, lookUpSource(ctx, state))
 	text.Parameters = p.Source.Parameters
 	joined := prepared{Statement: new(*p.Statement), isJoined: true}

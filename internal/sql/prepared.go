@@ -88,6 +88,7 @@ func (p *Prepared) Bind(source wire.Statement) (*Statement, error) {
 	s.Source = source
 	if s.Query != nil {
 		s.Query = bindQuery(*s.Query, values)
+		s.Query.ExactDecimals = source.ExactDecimals
 	}
 	return &s, nil
 }

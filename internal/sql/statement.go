@@ -115,6 +115,7 @@ func (p *parser) statementOf(source wire.Statement) (*Statement, error) {
 
 	q := p.query()
 	q.TimeZone = source.TimeZone
+	q.ExactDecimals = source.ExactDecimals
 	q.SQL = true
 	s.Refusal = p.err
 	if p.err == nil {

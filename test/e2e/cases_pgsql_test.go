@@ -44,6 +44,8 @@ func TestPostgresDialect(t *testing.T) {
 		`CREATE TABLE wide (x numeric(38)); INSERT INTO i (f) SELECT coalesce(x, 0.5) FROM wide`:       "more than 38 digits",
 		`DELETE FROM i WHERE id::numeric(38) IN (SELECT 0.5)`:                                          "more than 38 digits",
 		`SELECT id FROM i WHERE id::numeric(9,2) = '1.001'`:                                            "too many decimal places",
+		`SELECT a.id FROM i a JOIN i b USING (id) WHERE b.id::numeric(9,2) = '1.001'`:                  "too many decimal places",
+		`UPDATE i SET f = 0 WHERE id::numeric(9,2) = '1.001'`:                                          "too many decimal places",
 		`CREATE TABLE n (x numeric)`:                                                                   "without a precision",
 	} {
 		if got := textAnswer(t, c, script); !strings.Contains(got, want) {

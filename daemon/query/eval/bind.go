@@ -25,6 +25,9 @@ type Binder struct {
 	// Zone is the session's time zone; nil: UTC.
 	Zone *time.Location
 
+	// ExactDecimals refuses implicit casts to a decimal that may round.
+	ExactDecimals bool
+
 	// Now is the value of now(); zero: the function is refused.
 	Now time.Time
 

@@ -64,7 +64,7 @@ func (b *Binder) unify(e *expr.Expr, purpose coercion, operands ...Node) ([]Node
 	t := common.Typ()
 	for _, n := range operands {
 		t = preciseType(n, t)
-		if mayRound(n, t) { // so that tarn-sqld alone decides whether the statement may round; see wire.Statement.ExactDecimals
+		if b.ExactDecimals && mayRound(n, t) {
 			return nil, unsupported(e, "does not round a %s to the common type %s", TypeText(n.Typ()), TypeText(t))
 		}
 	}

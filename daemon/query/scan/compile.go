@@ -66,7 +66,7 @@ func hasAggregate(e *expr.Expr) bool {
 
 // input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query stage s.
 func (c *compiler) input(s step) *eval.Binder {
-	return &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, Joins: c.joins, Column: func(name string) (*eval.ColNode, error) {
+	return &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, ExactDecimals: c.p.q.ExactDecimals, Joins: c.joins, Column: func(name string) (*eval.ColNode, error) {
 		f := rowIDField
 		if i := c.p.snap.Schema.Index(name); i >= 0 { // names are resolved
 			f = c.p.snap.Schema.Fields[i]
@@ -269,7 +269,7 @@ func (c *compiler) groupedQuery(all, order []*expr.Expr, having *expr.Expr) erro
 // ORDER BY and the output, whose batch has a column for each key, then for each aggregate, then for each derived key.
 func (c *compiler) outer(all []*expr.Expr) (*eval.Binder, error) {
 	inner := c.input(forOutput)
-	outer := &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, Known: map[string]*eval.ColNode{}}
+	outer := &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, ExactDecimals: c.p.q.ExactDecimals, Known: map[string]*eval.ColNode{}}
 	outer.Column = func(name string) (*eval.ColNode, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "column %s is neither in GROUP BY nor inside an aggregate", name).
 			WithHint("add %s to GROUP BY, or use min(%s)", name, name)

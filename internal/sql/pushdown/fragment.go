@@ -96,16 +96,17 @@ func (p *Planner) start(ctx context.Context, q *expr.Query) (*arrow.Schema, batc
 	if p.SchemaOnly {
 		q.Limit = new(int64)
 	}
-	p.setClock(q)
+	p.setSession(q)
 	return p.Scan(ctx, q)
 }
 
-// setClock gives a query the statement's time zone and time.
-func (p *Planner) setClock(q *expr.Query) {
+// setSession gives a query the statement's settings and time.
+func (p *Planner) setSession(q *expr.Query) {
 	if p.Now.IsZero() && strings.Contains(sql.Format(q), "now()") {
 		p.Now = p.Database.Now()
 	}
 	q.TimeZone = p.TimeZone
+	q.ExactDecimals = p.ExactDecimals
 	q.Now = p.Now
 }
 

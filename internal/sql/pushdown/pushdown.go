@@ -91,6 +91,8 @@ type Planner struct {
 	MinRows    int64     // Run leaves a SELECT alone whose largest table has fewer rows
 	Alone      bool      // there is no DuckDB, so a join runs in the engine even if DuckDB would be faster
 
+	ExactDecimals bool // see expr.Query
+
 	Fragments []*Fragment // the relations that the edited texts read
 	Notes     []string    // for EXPLAIN: why DuckDB does a join
 	Sides     []string    // for EXPLAIN: the small sides of the last query

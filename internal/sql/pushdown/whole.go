@@ -85,7 +85,7 @@ func (p *Planner) Whole(ctx context.Context, t *Text, first int) (queries []*exp
 			return nil, err
 		}
 		q.Subquery = false
-		p.setClock(q)
+		p.setSession(q)
 		queries = append(queries, q)
 	}
 	if len(queries) > 1 {
