@@ -14,12 +14,12 @@ func TestAcceptedOnlyWithItsDefinitions(t *testing.T) {
 	if _, err := c.AddTable("duckdb_logs", numbers(3)); err != nil {
 		t.Fatal(err)
 	}
-	_, err := query(t.Context(), c, text)
+	_, err := query(c, text)
 	if _, accepted := c.db.accepted.Get(c.checkKey(text)); err != nil || !accepted {
 		t.Fatalf("the statement was not accepted: %v", err)
 	}
 
-	other, err := c.db.Connect()
+	other, err := c.db.Connect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

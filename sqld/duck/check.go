@@ -1,6 +1,7 @@
 package duck
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -128,7 +129,7 @@ func withoutComments(text string) (string, error) {
 
 // Parses reports whether text is syntactically valid for DuckDB, regardless of the tables and functions that it names.
 func (d *DB) Parses(text string) bool {
-	c, err := d.Connect()
+	c, err := d.Connect(context.Background())
 	if err != nil {
 		return true // unknown
 	}

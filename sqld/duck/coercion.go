@@ -1,7 +1,6 @@
 package duck
 
 import (
-	"encoding/json"
 	"slices"
 	"sort"
 	"strings"
@@ -51,7 +50,7 @@ func (c *Conn) Coercions(query syntax.Statement) map[int]Coercion {
 func (c *Conn) decodedPlan(query string) (plan any, text string) {
 	text, err := c.bind(query)
 	if err == nil {
-		_ = json.Unmarshal([]byte(c.boundPlan(text)), &plan)
+		plan = c.boundPlan(text)
 	}
 	return plan, text
 }

@@ -18,6 +18,8 @@ import (
 type Conn struct {
 	db      *DB
 	conn    duckdb.Connection
+	ctx     context.Context
+	unwatch func() // see interruptOnCancel
 	views   []*tableView
 	inOrder bool              // see JoinInOrder
 	begun   bool              // see Begin
@@ -34,12 +36,13 @@ type Conn struct {
 	rounds         atomic.Bool // a statement rounds nanosecond timestamps; see guardNanoseconds
 }
 
-// Connect returns a connection without tables.
-func (d *DB) Connect() (*Conn, error) {
-	c := &Conn{db: d, defined: map[object]bool{}, macros: map[string]string{}}
+// Connect returns a connection without tables. Once ctx is canceled, its statements fail, whether they are being planned or running.
+func (d *DB) Connect(ctx context.Context) (*Conn, error) {
+	c := &Conn{db: d, ctx: ctx, defined: map[object]bool{}, macros: map[string]string{}}
 	if duckdb.Connect(d.db, &c.conn) == duckdb.StateError {
 		return nil, fmt.Errorf("cannot connect to DuckDB")
 	}
+	c.unwatch = c.interruptOnCancel()
 	if err := c.limitOperators(); err != nil {
 		c.Close()
 		return nil, err
@@ -49,6 +52,7 @@ func (d *DB) Connect() (*Conn, error) {
 
 // Close drops the tables of the connection. Its statements must be closed.
 func (c *Conn) Close() {
+	c.unwatch()
 	duckdb.Disconnect(&c.conn)
 	for _, v := range c.views {
 		c.db.tables.remove(v.number)
@@ -153,6 +157,9 @@ func (c *Conn) Prepare(text string) (*Statement, error) {
 
 // bind validates a statement, and returns the text that DuckDB gets: without comments, and with variables for the parameters.
 func (c *Conn) bind(text string) (string, error) {
+	if err := c.canceled(); err != nil { // DuckDB's parser ignores interrupts
+		return "", err
+	}
 	text, err := withoutComments(text)
 	if err != nil {
 		return "", err
@@ -195,24 +202,21 @@ func orElse(text, other string) string {
 func (s *Statement) Close() { duckdb.DestroyPrepare(&s.prepared) }
 
 // Run starts the statement. Close the rows before the statement.
-func (s *Statement) Run(ctx context.Context) (*Rows, error) {
-	stop := context.AfterFunc(ctx, func() { duckdb.Interrupt(s.conn.conn) })
-	defer stop()
-
+func (s *Statement) Run() (*Rows, error) {
 	var pending duckdb.PendingResult
 	defer duckdb.DestroyPending(&pending)
 	if duckdb.PendingPreparedStreaming(s.prepared, &pending) == duckdb.StateError {
-		return nil, orEnded(ctx, s.conn.failure(duckdb.PendingError(pending)))
+		return nil, s.conn.failure(duckdb.PendingError(pending))
 	}
 
 	if err := s.work(pending); err != nil {
-		return nil, orEnded(ctx, err)
+		return nil, err
 	}
 
-	r := &Rows{ctx: ctx, conn: s.conn}
+	r := &Rows{conn: s.conn}
 	if duckdb.ExecutePending(pending, &r.result) == duckdb.StateError {
 		defer duckdb.DestroyResult(&r.result)
-		return nil, orEnded(ctx, s.conn.failure(duckdb.ResultError(&r.result)))
+		return nil, s.conn.failure(duckdb.ResultError(&r.result))
 	}
 
 	if err := r.begin(); err != nil {
@@ -246,14 +250,6 @@ func (s *Statement) work(pending duckdb.PendingResult) error {
 			return nil
 		}
 	}
-}
-
-// orEnded returns the cancellation cause if the statement was interrupted, and otherwise err.
-func orEnded(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
 }
 
 // Parameters returns the parameter types by number, omitting those that DuckDB cannot infer.

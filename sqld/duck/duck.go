@@ -2,10 +2,10 @@
 // clusters.
 //
 //	db, err := duck.Open(duck.Options{MemoryBytes: 1 << 30, SpillDir: dir, SpillBytes: 10 << 30})
-//	conn, err := db.Connect()
+//	conn, err := db.Connect(ctx)
 //	number, err := conn.AddTable("orders", duck.Table{…})
 //	statement, err := conn.Prepare("SELECT country, count(*) FROM orders GROUP BY ALL")
-//	rows, err := statement.Run(ctx)
+//	rows, err := statement.Run()
 //
 // A statement cannot read or write files, install extensions or change tables.
 package duck

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -73,7 +74,7 @@ func open(t *testing.T, o Options) *Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(db.Close)
-	conn, err := db.Connect()
+	conn, err := db.Connect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,13 +83,13 @@ func open(t *testing.T, o Options) *Conn {
 }
 
 // query returns the rows of a statement, a line for each, with the values separated by |.
-func query(ctx context.Context, c *Conn, text string) (string, error) {
+func query(c *Conn, text string) (string, error) {
 	s, err := c.Prepare(text)
 	if err != nil {
 		return "", err
 	}
 	defer s.Close()
-	rows, err := s.Run(ctx)
+	rows, err := s.Run()
 	if err != nil {
 		return "", err
 	}
@@ -127,7 +128,7 @@ func TestQuery(t *testing.T) {
 		{`SELECT max(text) FROM "num bers" WHERE n = 3`, "xxx"},
 		{`PIVOT (SELECT n % 3 AS a, n % 2 AS b FROM "num bers") ON b USING count(*) ORDER BY a`, "0|16667|16667\n1|16666|16667\n2|16667|16666"},
 	} {
-		got, err := query(t.Context(), c, test.text)
+		got, err := query(c, test.text)
 		if got != test.want || err != nil {
 			t.Errorf("%s: got %s, %v; want %s", test.text, got, err, test.want)
 		}
@@ -208,7 +209,7 @@ func TestRefused(t *testing.T) {
 		{"SELECT * FROM nowhere", "Catalog"},
 		{"SELECT error('on purpose')", "Invalid Input"},
 	} {
-		got, err := query(t.Context(), c, test.text)
+		got, err := query(c, test.text)
 		var e *Error
 		if !errors.As(err, &e) || test.kind != "" && e.Kind != test.kind {
 			t.Errorf("%s: got %s, %#v; want an error of the kind %s", test.text, got, err, test.kind)
@@ -242,11 +243,11 @@ func TestSpillDir(t *testing.T) {
 		"ATTACH 'DIR/new'", "WITH a AS (SELECT 1) FROM a, sql_auto_complete('FROM ''DIR/')",
 	} {
 		text = strings.NewReplacer("FILE", file, "DIR", dir).Replace(text)
-		if got, err := query(t.Context(), c, text); err == nil {
+		if got, err := query(c, text); err == nil {
 			t.Errorf("%s: got %q", text, got)
 		}
 		if err := c.AddView("v", nil, text); err == nil {
-			if got, err := query(t.Context(), c, "FROM v"); err == nil {
+			if got, err := query(c, "FROM v"); err == nil {
 				t.Errorf("a view on %s: got %q", text, got)
 			}
 		}
@@ -270,7 +271,7 @@ func TestAllowed(t *testing.T) {
 		"PIVOT pg_settings ON CASE WHEN a IN (1) THEN 'pragma' END GROUP BY b", "PIVOT (PIVOT pg_settings ON a) ON b", "EXPLAIN FROM information_schema.columns",
 		"WITH p AS (PIVOT pg_settings JOIN (SELECT 1 AS c) ON a = c ON b USING count(*)) FROM p", "PIVOT pg_settings JOIN (SELECT 1 AS a) USING (a) ON b",
 	} {
-		if _, err := query(t.Context(), c, text); err != nil {
+		if _, err := query(c, text); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
@@ -299,7 +300,7 @@ func TestAllowList(t *testing.T) {
 func TestExplain(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
 	for _, text := range []string{"EXPLAIN SELECT 1", "explain\nanalyze SELECT 1", "EXPLAIN (FORMAT json) SELECT 1", "EXPLAIN(ANALYZE, FORMAT json)SELECT 1", "EXPLAIN (SELECT 1) UNION ALL SELECT 2"} {
-		if _, err := query(t.Context(), c, text); err != nil {
+		if _, err := query(c, text); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
@@ -313,7 +314,7 @@ func TestPatience(t *testing.T) {
 		if plan := c.Plan("SELECT 1"); plan == "" {
 			t.Error("there is no plan beside a slow statement")
 		}
-		if got, err := query(t.Context(), c, "SELECT 1"); got != "1" || err != nil {
+		if got, err := query(c, "SELECT 1"); got != "1" || err != nil {
 			t.Errorf("beside a slow statement: got %s, %v; want 1", got, err)
 		}
 		if done() {
@@ -348,26 +349,50 @@ func TestLateErrors(t *testing.T) {
 		"SELECT CAST(CASE WHEN n < 99999 THEN '1' END || 'x' AS int) FROM good": "x",
 		"SELECT if(n = 99999, error('late'), n) FROM good":                      "late",
 	} {
-		got, err := query(t.Context(), c, text)
+		got, err := query(c, text)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %d bytes, %v; want an error with %q", text, len(got), err, want)
 		}
 	}
 }
 
-// TestInterrupt ends a statement that would take years.
-func TestInterrupt(t *testing.T) {
-	c := open(t, Options{MemoryBytes: 64 << 20})
-	if _, err := c.AddTable("t", numbers(1_000_000)); err != nil {
-		t.Fatal(err)
-	}
+// prepareEndless prepares a query over a cross join that would take years.
+func prepareEndless(t *testing.T, item string) (*Statement, context.CancelFunc) {
+	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	s, err := c.Prepare("SELECT a.n FROM t a, t b, t c")
+	t.Cleanup(cancel)
+	c, err := open(t, Options{MemoryBytes: 64 << 20}).db.Connect(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(c.Close)
+	if _, err := c.AddTable("t", numbers(1_000_000)); err != nil {
+		t.Fatal(err)
+	}
+	s, err := c.Prepare("SELECT " + item + " FROM t a, t b, t c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, cancel
+}
+
+// DuckDB forgets an interrupt that arrives before a statement starts.
+func TestCancelBeforeRun(t *testing.T) {
+	for range 10 {
+		s, cancel := prepareEndless(t, "sum(a.n * b.n + c.n)")
+		cancel()
+		runtime.Gosched()
+		if _, err := s.Run(); !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v; want %v", err, context.Canceled)
+		}
+		s.Close()
+	}
+}
+
+func TestCancelBetweenBatches(t *testing.T) {
+	s, cancel := prepareEndless(t, "a.n")
 	defer s.Close()
-	rows, err := s.Run(ctx)
+	rows, err := s.Run()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -394,7 +419,7 @@ func TestSpill(t *testing.T) {
 	text := "SELECT max(length(s)) FROM (SELECT DISTINCT repeat(n::varchar, 5) s FROM range(1000000) t(n))"
 	for _, spill := range []int64{1 << 30, 1 << 20} {
 		c := open(t, Options{MemoryBytes: 40 << 20, SpillDir: t.TempDir(), SpillBytes: spill, Threads: 1})
-		got, err := query(t.Context(), c, text)
+		got, err := query(c, text)
 		var e *Error
 		switch {
 		case spill == 1<<30 && (err != nil || got != "30"):
@@ -412,7 +437,7 @@ func TestColumns(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	conn, err := db.Connect()
+	conn, err := db.Connect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,11 +9,11 @@ func TestLimitsFollowMemory(t *testing.T) {
 		if err := db.SetLimits(memory, memory, 0); err != nil {
 			t.Fatal(err)
 		}
-		c, err := db.Connect()
+		c, err := db.Connect(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := query(t.Context(), c, "SELECT concat_ws(', ', current_setting('threads'), current_setting('operator_memory_limit'), current_setting('memory_limit'))")
+		got, err := query(c, "SELECT concat_ws(', ', current_setting('threads'), current_setting('operator_memory_limit'), current_setting('memory_limit'))")
 		c.Close()
 		if err != nil || got != want {
 			t.Errorf("with %d MiB: got %q, %v; want %q", memory>>20, got, err, want)

@@ -1,7 +1,6 @@
 package duck
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -79,13 +78,7 @@ func losesDigits(leaf schema.Leaf) bool {
 // guardNanoseconds makes the scans fail instead of passing nanoseconds that a statement would round implicitly. Parameters are
 // checked at once. text is ready for DuckDB; see Conn.bind.
 func (c *Conn) guardNanoseconds(text string) error {
-	if !c.hasNanoseconds || c.rounds.Load() {
-		return nil
-	}
-
-	var plan any
-	_ = json.Unmarshal([]byte(c.boundPlan(text)), &plan) // EXPLAIN and some PIVOTs have no plan
-	if !roundsImplicitly(plan, text, false) {
+	if !c.hasNanoseconds || c.rounds.Load() || !roundsImplicitly(c.boundPlan(text), text, false) {
 		return nil
 	}
 

@@ -117,7 +117,10 @@ func (c *Conn) withParameters(text string) string {
 }
 
 // failure converts the text of a statement's error. It omits the position if variables have shifted it.
-func (c *Conn) failure(text string) *Error {
+func (c *Conn) failure(text string) error {
+	if err := c.canceled(); err != nil {
+		return err
+	}
 	e := parseError(text)
 	if len(c.variables) > 0 {
 		e.Message, _, _ = strings.Cut(e.Message, "\n\nLINE ")

@@ -24,7 +24,7 @@ func values(t *testing.T, typ arrow.DataType, elements string) arrow.Array {
 func wantAnswers(t *testing.T, connect func() *Conn, answers map[string]string) {
 	t.Helper()
 	for text, want := range answers {
-		got, err := query(t.Context(), connect(), text)
+		got, err := query(connect(), text)
 		problem, fails := strings.CutPrefix(want, "!")
 		if fails != (err != nil) || fails && !strings.Contains(err.Error(), problem) || !fails && got != want {
 			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
@@ -107,7 +107,7 @@ func TestTimeZone(t *testing.T) {
 // another opens a second connection to the same database.
 func another(t *testing.T, c *Conn) *Conn {
 	t.Helper()
-	other, err := c.db.Connect()
+	other, err := c.db.Connect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,22 +44,24 @@ func (c *Conn) Plan(text string) string {
 	return plan
 }
 
-// boundPlan returns the unoptimized plan of a validated SELECT, or "" if it is unavailable. Unlike Plan, it does not depend on
-// concurrent statements. NaN and infinity become null.
-func (c *Conn) boundPlan(text string) string {
+// boundPlan returns the unoptimized plan of a validated SELECT as decoded JSON, or nil if it is unavailable, as for EXPLAIN and some
+// PIVOTs. Unlike Plan, it does not depend on concurrent statements. NaN and infinity become null.
+func (c *Conn) boundPlan(text string) (plan any) {
 	if c.useStandIns() != nil {
-		return ""
+		return nil
 	}
-	plan := c.serialized(text, "false")
-	if json.Valid([]byte(plan)) {
-		return plan
+	serialized := c.serialized(text, "false")
+	if json.Unmarshal([]byte(serialized), &plan) != nil {
+		_ = json.Unmarshal([]byte(stringOrNonFinite.ReplaceAllStringFunc(serialized, nullUnlessString)), &plan)
 	}
-	return stringOrNonFinite.ReplaceAllStringFunc(plan, func(token string) string {
-		if token[0] == '"' {
-			return token
-		}
-		return "null"
-	})
+	return plan
+}
+
+func nullUnlessString(token string) string {
+	if token[0] == '"' {
+		return token
+	}
+	return "null"
 }
 
 // stringOrNonFinite matches a JSON string, or a float constant that DuckDB writes although JSON does not allow it.

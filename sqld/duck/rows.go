@@ -1,7 +1,6 @@
 package duck
 
 import (
-	"context"
 	"io"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -10,7 +9,6 @@ import (
 
 // Rows is the streaming result of a statement.
 type Rows struct {
-	ctx     context.Context
 	conn    *Conn
 	result  duckdb.Result
 	options duckdb.ArrowOptions
@@ -46,10 +44,8 @@ func (r *Rows) Schema() *arrow.Schema { return r.schema }
 
 // Next returns the next rows, or io.EOF after the last ones. The caller must release them.
 func (r *Rows) Next() (arrow.RecordBatch, error) {
-	stop := context.AfterFunc(r.ctx, func() { duckdb.Interrupt(r.conn.conn) })
-	defer stop()
-	if r.ctx.Err() != nil {
-		return nil, context.Cause(r.ctx)
+	if err := r.conn.canceled(); err != nil {
+		return nil, err
 	}
 
 	chunk := duckdb.FetchChunk(r.result)
@@ -65,7 +61,7 @@ func (r *Rows) Next() (arrow.RecordBatch, error) {
 // end returns the error that ended the result, or io.EOF.
 func (r *Rows) end() error {
 	if text := duckdb.ResultError(&r.result); text != "" {
-		return orEnded(r.ctx, r.conn.failure(text))
+		return r.conn.failure(text)
 	}
 	return io.EOF
 }

@@ -47,7 +47,7 @@ func TestStruct(t *testing.T) {
 		"SELECT device FROM t WHERE id = 4003":                                    `{"mobile":false,"system":"a system with a long name"}`,
 		"SELECT t.device.system FROM t JOIN t u ON t.id = u.id + 4999 ORDER BY 1": "a system with a long name",
 	} {
-		if got, err := query(t.Context(), c, text); got != want || err != nil {
+		if got, err := query(c, text); got != want || err != nil {
 			t.Errorf("%s: got %s, %v; want %s", text, got, err, want)
 		}
 	}

@@ -65,7 +65,7 @@ func TestVectors(t *testing.T) {
 			if _, err := c.AddTable("t", sliced(test.t, b.NewArray())); err != nil {
 				t.Fatal(err)
 			}
-			got, err := query(t.Context(), c, "SELECT "+test.cast+" FROM t")
+			got, err := query(c, "SELECT "+test.cast+" FROM t")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -16,7 +16,7 @@ import (
 // TestZoneDatabase fails if DuckDB has another release of the time zone database than schema/tzdb; see generate.go there.
 func TestZoneDatabase(t *testing.T) {
 	c := open(t, Options{MemoryBytes: 64 << 20})
-	names, err := query(t.Context(), c, "SELECT name FROM pg_timezone_names() WHERE name NOT LIKE 'SystemV/%'")
+	names, err := query(c, "SELECT name FROM pg_timezone_names() WHERE name NOT LIKE 'SystemV/%'")
 	if err != nil || strings.Count(names, "\n") < 600 {
 		t.Fatalf("got the zones %q, %v", names, err)
 	}
@@ -47,7 +47,7 @@ func TestZoneDatabase(t *testing.T) {
 	if _, err := c.AddTable("samples", Table{Schema: rows.Schema(), Rows: rows.NumRows, Scan: scan}); err != nil {
 		t.Fatal(err)
 	}
-	got, err := query(t.Context(), c, "SELECT name, min(instant) FROM samples WHERE timezone(name, instant) != wall GROUP BY name")
+	got, err := query(c, "SELECT name, min(instant) FROM samples WHERE timezone(name, instant) != wall GROUP BY name")
 	if got != "" || err != nil {
 		t.Errorf("DuckDB has other offsets: %s, %v", got, err)
 	}

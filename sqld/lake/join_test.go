@@ -47,7 +47,7 @@ func TestMatches(t *testing.T) {
 		{"SELECT * FROM a, b WHERE a.id = b.a AND a.b < (SELECT avg(c.b) FROM c WHERE c.id = a.id)", "a.id<b.a a.id<c.id b.a<a.id c.id<a.id"},
 		{"SELECT * FROM a LEFT JOIN b ON a.id = b.a JOIN c ON b.id IS NOT DISTINCT FROM c.id", "b.a<a.id"},
 	} {
-		conn, err := db.Connect()
+		conn, err := db.Connect(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

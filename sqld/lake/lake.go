@@ -73,7 +73,7 @@ func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (_ *Answer, err er
 		return nil, err
 	}
 
-	a.rows, err = a.statement.Run(ctx)
+	a.rows, err = a.statement.Run()
 	return a, err
 }
 
@@ -123,7 +123,7 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separ
 		return err
 	}
 
-	a.conn, err = e.db.Connect()
+	a.conn, err = e.db.Connect(ctx)
 	if err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ func TestFilters(t *testing.T) {
 		{"SELECT t.id FROM t LEFT JOIN u ON t.id = u.id AND t.name = 'a' AND u.name = 'b'", "t: all; u: name = 'b'"},
 		{"SHOW TABLES", ""},
 	} {
-		conn, err := db.Connect()
+		conn, err := db.Connect(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,7 +1,6 @@
 package lake
 
 import (
-	"context"
 	"strings"
 	"testing"
 
@@ -17,7 +16,7 @@ func TestResultValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	conn, err := db.Connect()
+	conn, err := db.Connect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +69,7 @@ func resultText(conn *duck.Conn, text string) (string, error) {
 	defer s.Close()
 
 	a := &Answer{statement: s, schema: new(Engine).schemaOf(columns)}
-	a.rows, err = s.Run(context.Background())
+	a.rows, err = s.Run()
 	if err != nil {
 		return "", err
 	}

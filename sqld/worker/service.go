@@ -44,7 +44,7 @@ func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func
 	}
 
 	s.running++
-	ended := guardEnd(ctx)
+	ended := guardEnd(ctx, statement.SQL)
 	return func() {
 		ended()
 		s.db.RemoveSpillMarker()

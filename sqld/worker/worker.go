@@ -79,13 +79,13 @@ const endAfterStop = 30 * time.Second
 
 // guardEnd exits the process if a statement keeps running long after its client has disconnected, because DuckDB does not interrupt
 // a function that computes a single value. The caller must call ended.
-func guardEnd(ctx context.Context) (ended func()) {
+func guardEnd(ctx context.Context, statement string) (ended func()) {
 	over := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		select {
 		case <-over:
 		case <-time.After(endAfterStop):
-			exit("a statement was still running %v after it was canceled", endAfterStop)
+			exit("a statement was still running %v after it was canceled: %.100q", endAfterStop, statement)
 		}
 	})
 	return func() {
