@@ -189,9 +189,9 @@ fuzz: ## every fuzz target for FUZZTIME each
 demo: build sql ## a guided tour; INPUT=path/to/files uses your own, ROWS=n changes the size
 	INPUT='$(INPUT)' ROWS='$(ROWS)' ./demo.sh
 
-# With BASE there are no peers, so cgo and its compiler are not needed.
+# With BASE there are no peers, so the benchmark program needs no cgo.
 ifdef BASE
-bench: build
+bench: sql
 	cd bench && $(GO) build -o ../bin/tarn-compare . && \
 	  TARN_BIN=$(CURDIR)/bin/tarn ../bin/tarn-compare -base '$(BASE)' -rows $(or $(ROWS),3000000) $(if $(WORK),-work '$(WORK)') $(BENCHFLAGS)
 else

@@ -12,22 +12,22 @@ import (
 	"syscall"
 )
 
-// buildCommit returns the tarn binary of a commit. It builds the binary in a
-// temporary worktree and keeps it beside the current one, as tarn-COMMIT.
-func (b *bench) buildCommit(ctx context.Context, revision string) (string, error) {
+// buildCommit returns a program of a commit, which a make target builds. It builds the program in a temporary worktree and keeps it
+// beside the current one, as PROGRAM-COMMIT.
+func (b *bench) buildCommit(ctx context.Context, revision, program, target string) (string, error) {
 	commit, err := git(ctx, "rev-parse", "--verify", "--short=12", revision+"^{commit}")
 	if err != nil {
 		return "", fmt.Errorf("BASE=%s: %w", revision, err)
 	}
-	bin := filepath.Join(filepath.Dir(b.bin), "tarn-"+commit)
+	bin := filepath.Join(filepath.Dir(b.bin), program+"-"+commit)
 	if there(bin) {
 		return bin, nil
 	}
-	b.say("building tarn of %s", commit)
-	return bin, buildInWorktree(ctx, commit, bin)
+	b.say("building %s of %s", program, commit)
+	return bin, buildInWorktree(ctx, commit, program, target, bin)
 }
 
-func buildInWorktree(ctx context.Context, commit, bin string) error {
+func buildInWorktree(ctx context.Context, commit, program, target, bin string) error {
 	parent, err := os.MkdirTemp("", "tarn-base")
 	if err != nil {
 		return err
@@ -41,14 +41,14 @@ func buildInWorktree(ctx context.Context, commit, bin string) error {
 	// Without ctx, so that cleanup also runs after an interrupt.
 	defer git(context.Background(), "worktree", "remove", "--force", tree)
 
-	cmd := exec.CommandContext(ctx, "make", "build")
+	cmd := exec.CommandContext(ctx, "make", target)
 	cmd.Dir = tree
 	cmd.Env = slices.DeleteFunc(os.Environ(), ofMake)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that make stops its child processes
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("make build of %s: %w\n%s", commit, err, out)
+		return fmt.Errorf("make %s of %s: %w\n%s", target, commit, err, out)
 	}
-	return copyProgram(filepath.Join(tree, "bin", "tarn"), bin)
+	return copyProgram(filepath.Join(tree, "bin", program), bin)
 }
 
 // ofMake reports whether an environment variable passes settings to a sub-make. The settings of make bench must not affect the

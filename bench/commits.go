@@ -49,7 +49,7 @@ func (b *bench) compare(revision, only string) error {
 	if err := b.locatePrograms(); err != nil {
 		return err
 	}
-	base, err := b.buildCommit(ctx, revision)
+	base, err := b.buildCommit(ctx, revision, "tarn", "build")
 	if err != nil {
 		return err
 	}
@@ -65,6 +65,8 @@ func (b *bench) compare(revision, only string) error {
 		return err
 	}
 	c := &comparison{before: b.side("before", base, dir), now: b.side("now", now, dir)}
+	c.before.sqld = func() (string, error) { return b.buildCommit(ctx, revision, "tarn-sqld", "sql") }
+	c.now.sqld = func() (string, error) { return filepath.Abs(b.bin + "-sqld") }
 	return c.run(ctx, revision, only)
 }
 

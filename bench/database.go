@@ -131,18 +131,23 @@ func (db *loadedDatabase) loadTarn(ctx context.Context, b *bench, lake string) e
 	defer n.Close()
 
 	for _, t := range db.tables {
-		args := []string{"ingest", t.name, db.file(t), "--create"}
-		if t.monthOf != "" {
-			args = append(args, "--partition-by", "month("+t.monthOf+")")
-		}
-		if t.sortBy != "" {
-			args = append(args, "--sort-by", t.sortBy)
-		}
-		if err := b.runTarn(ctx, n, args); err != nil {
+		if err := db.ingest(ctx, n, t); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (db *loadedDatabase) ingest(ctx context.Context, n *engine.Node, t table, flags ...string) error {
+	args := []string{"ingest", t.name, db.file(t), "--create"}
+	if t.monthOf != "" {
+		args = append(args, "--partition-by", "month("+t.monthOf+")")
+	}
+	if t.sortBy != "" {
+		args = append(args, "--sort-by", t.sortBy)
+	}
+	_, err := n.Run(ctx, append(args, flags...)...)
+	return err
 }
 
 // loadDuck loads the files into a new DuckDB database, in the order of their sort keys.

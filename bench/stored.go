@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -220,18 +219,8 @@ func (d dataSet) ingest(ctx context.Context, b *bench, file, lake string) (time.
 		args = append(args, "--partition-by", d.partitionBy)
 	}
 	start := time.Now()
-	err = b.runTarn(ctx, n, args)
+	_, err = n.Run(ctx, args...)
 	return time.Since(start), err
-}
-
-// runTarn runs a tarn command against a node.
-func (b *bench) runTarn(ctx context.Context, n *engine.Node, args []string) error {
-	cmd := exec.CommandContext(ctx, b.bin, args...)
-	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.Addr)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
-	}
-	return nil
 }
 
 func (d dataSet) copyToParquet(files []string, parquet string, threads int) (time.Duration, error) {

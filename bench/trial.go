@@ -19,6 +19,8 @@ type side struct {
 	name   string               // before or now
 	dir    string               // of the lakes
 	tables map[string]*prepared // that this binary has written, by data set
+
+	sqld func() (path string, err error) // builds its tarn-sqld on first use
 }
 
 // trial measures one binary on one workload.

@@ -13,9 +13,10 @@ import (
 
 // CPU returns the CPU time, user and system, that the engine has used since it began: its process, the node
 // that it has started, and the processes of that node.
-func (e *Engine) CPU() (time.Duration, error) { return treeCPU(e.cmd.Process.Pid) }
+func (e *Engine) CPU() (time.Duration, error) { return TreeCPU(e.cmd.Process.Pid) }
 
-func treeCPU(pid int) (total time.Duration, err error) {
+// TreeCPU returns the CPU time of a process and its running descendants.
+func TreeCPU(pid int) (total time.Duration, err error) {
 	total, err = ProcessCPU(pid)
 	if err != nil {
 		return 0, err
@@ -25,7 +26,7 @@ func treeCPU(pid int) (total time.Duration, err error) {
 		return 0, err
 	}
 	for _, child := range children {
-		used, err := treeCPU(child)
+		used, err := TreeCPU(child)
 		if err != nil {
 			return 0, err
 		}

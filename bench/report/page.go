@@ -227,7 +227,7 @@ func others(p *text, works []*result.Work) {
 	if len(rest) == 0 {
 		return
 	}
-	p.line("## Storing, loading, exporting")
+	p.line("## Other workloads")
 	p.line("")
 	p.line("| work | rows | Tarn | peers |")
 	p.line("|---|---:|---:|---|")
