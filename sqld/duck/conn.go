@@ -32,8 +32,9 @@ type Conn struct {
 	parameters []arrow.Array
 	variables  map[int]string // by parameter number; see SetParameters
 
-	hasNanoseconds bool        // in the type of a column or parameter
-	rounds         atomic.Bool // a statement rounds nanosecond timestamps; see guardNanoseconds
+	hasDecimalColumn bool
+	hasNanoseconds   bool        // in the type of a column or parameter
+	rounds           atomic.Bool // a statement rounds nanosecond timestamps; see guardNanoseconds
 }
 
 // Connect returns a connection without tables. Once ctx is canceled, its statements fail, whether they are being planned or running.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -119,24 +118,6 @@ func isRounding(e map[string]any) bool {
 	from := fmt.Sprint(e["arguments"])
 	to := fmt.Sprint(e["return_type"])
 	return strings.Count(from, "_NS ") > strings.Count(to, "_NS ") && strings.Contains(to, "id:TIMESTAMP")
-}
-
-// isExplicit reports whether a cast in a plan is written in the statement. The plan has only its position.
-func isExplicit(cast map[string]any, text string) bool {
-	start, _ := cast["query_location"].(float64)
-	length, _ := cast["query_location_length"].(float64)
-	if start+length > float64(len(text)) {
-		return false
-	}
-
-	operands, _ := cast["children"].([]any)
-	for _, operand := range operands {
-		if e, _ := operand.(map[string]any); e["query_location"] == start {
-			return false // an implicit cast has the position of its operand, which may be an explicit cast
-		}
-	}
-	written := syntax.First(text[int(start):int(start+length)])
-	return written.IsSymbol(0, "::") || written.Is(0, "cast") || written.Is(0, "try_cast")
 }
 
 // ignoresNanoseconds reports whether a plan expression is a function that truncates timestamps or extracts their parts.

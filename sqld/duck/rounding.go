@@ -3,7 +3,9 @@ package duck
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -26,6 +28,13 @@ func (c *Conn) RoundsDecimals(query string) (rounds bool) {
 	}
 	return rounds
 }
+
+// HasDecimals reports whether a column or parameter has a decimal, also inside a nested type.
+func (c *Conn) HasDecimals() bool {
+	return c.hasDecimalColumn || slices.ContainsFunc(c.parameters, func(value arrow.Array) bool { return hasDecimal(value.DataType()) })
+}
+
+func hasDecimal(t arrow.DataType) bool { return strings.Contains(t.String(), "decimal") }
 
 // notDecimal is the scale of other types.
 const notDecimal = -1
@@ -61,9 +70,9 @@ func exceedsScales(e any, target []int) bool {
 	return false
 }
 
-// constantExceeds reports whether a number or string constant, perhaps below casts, has digits beyond a scale.
+// constantExceeds reports whether a number or string constant, perhaps below exact casts, has digits beyond a scale.
 func constantExceeds(e any, scale int) (exceeds, isConstant bool) {
-	for member(e, "type") == "OPERATOR_CAST" {
+	for member(e, "type") == "OPERATOR_CAST" && !slices.Contains([]any{"FLOAT", "DOUBLE"}, member(e, "return_type", "id")) {
 		e = first(member(e, "children"))
 	}
 	own, _ := member(e, "value", "type", "type_info", "scale").(float64)

@@ -85,6 +85,7 @@ func (c *Conn) newSource(t Table) (*source, error) {
 			return nil, fmt.Errorf("column %q: %w", f.Name, err)
 		}
 		s.columns = append(s.columns, column)
+		c.hasDecimalColumn = c.hasDecimalColumn || hasDecimal(f.Type)
 		c.hasNanoseconds = c.hasNanoseconds || hasNanoseconds(f.Type)
 	}
 	return s, nil

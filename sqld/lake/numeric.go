@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -25,18 +24,8 @@ func (a *Answer) refuseRounding() {
 
 // mayHaveDecimals reports whether the statement or its views have a decimal column, parameter, literal or cast.
 func (a *Answer) mayHaveDecimals() bool {
-	r := a.relations
-	hasDecimal := func(t arrow.DataType) bool { return strings.Contains(t.String(), "decimal") }
-	for _, t := range r.tables {
-		for _, f := range t.info.Schema.Fields {
-			if hasDecimal(f.Type) {
-				return true
-			}
-		}
-	}
 	inText := func(w *rewrite) bool { return slices.ContainsFunc(w.original.Tokens, mayBeDecimal) }
-	return inText(a.rewrite) || slices.ContainsFunc(r.views, func(v view) bool { return inText(v.rewrite) }) ||
-		slices.ContainsFunc(r.parameters, func(value arrow.Array) bool { return hasDecimal(value.DataType()) })
+	return a.conn.HasDecimals() || inText(a.rewrite) || slices.ContainsFunc(a.relations.views, func(v view) bool { return inText(v.rewrite) })
 }
 
 func mayBeDecimal(t syntax.Token) bool {

@@ -135,3 +135,28 @@ func TestPostgresConstraints(t *testing.T) {
 		}
 	}
 }
+
+// TestPostgresRounding checks that implicit rounding is refused on each path of a statement, and that nothing is written.
+func TestPostgresRounding(t *testing.T) {
+	t.Parallel()
+	c := connectTo(t, startPostgresPort(t),
+		`CREATE TABLE u (id int PRIMARY KEY, price numeric(10,2), wide numeric(38,2), fine numeric(10,4))`,
+		`INSERT INTO u VALUES (1, 0.13, NULL, 0.125)`,
+		`INSERT INTO u VALUES (1, 0.13, NULL, 0) ON CONFLICT (id) DO UPDATE SET fine = u.fine + excluded.fine RETURNING fine + price`)
+	for _, statement := range []string{
+		`INSERT INTO u (id, fine) VALUES (1, 0.1234) ON CONFLICT (id) DO UPDATE SET fine = coalesce(u.wide, excluded.fine)`,
+		`INSERT INTO u (id, fine) VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET fine = excluded.fine WHERE u.price = '0.125'`,
+		`UPDATE u SET fine = 0 RETURNING price = '0.125'`,
+		`UPDATE u SET fine = coalesce(wide, fine::numeric(10,4))`,
+		`SELECT sum(price) FROM u UNION ALL SELECT sum(fine)::numeric(38,4) FROM u`,
+		`SELECT id FROM u WHERE price = '0.125' AND current_user <> ''`,
+		`SELECT 0.13 = '0.125'`,
+	} {
+		if got := textAnswer(t, c, statement); !strings.Contains(got, "rounded implicitly") {
+			t.Errorf("%s: got %s; want an error about rounding", statement, got)
+		}
+		if got := textAnswer(t, c, `SELECT fine FROM u`); got != "0.1250" {
+			t.Fatalf("%s has stored %s", statement, got)
+		}
+	}
+}

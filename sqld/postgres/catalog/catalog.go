@@ -32,7 +32,7 @@ type Catalog struct {
 // Statement returns the request that runs a query in Tarn's dialect on the emulated system catalogs.
 func (c *Catalog) Statement(st syntax.Statement, parameters wire.Parameters) wire.Statement {
 	session := c.Session
-	return wire.Statement{SQL: translate(st, session), Parameters: parameters, TimeZone: c.TimeZone, Postgres: &session}
+	return wire.Statement{SQL: translate(st, session), Parameters: parameters, TimeZone: c.TimeZone, ExactDecimals: true, Postgres: &session}
 }
 
 // Parameters returns the parameter types of a statement by number, as far as they can be inferred.
