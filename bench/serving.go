@@ -90,7 +90,15 @@ func servePostgreSQL(ctx context.Context) (*pgSession, error) {
 		return nil, err
 	}
 	s := &pgSession{pid: server.PID(), stop: server.Stop}
-	return s, s.connect(ctx, server.ConnString())
+	if err := s.connect(ctx, server.ConnString()); err != nil {
+		return nil, err
+	}
+	for _, statement := range []string{"VACUUM ANALYZE", "CHECKPOINT"} { // or they run during the measurement
+		if err := s.exec(ctx, statement); err != nil {
+			return nil, errors.Join(err, s.close())
+		}
+	}
+	return s, nil
 }
 
 // serveTarn starts a node with a PostgreSQL port, on a temporary lake.
