@@ -76,9 +76,14 @@ func (d *packedDigit) coverRange(k *rowKey) {
 	if d.size < wholeWord && k.lo <= k.hi { // otherwise k has only nulls
 		d.extend(k.lo, k.hi)
 	}
-	for d.size == wholeWord && k.contains(d.low-1) {
+	for d.collidesWithNull(k) {
 		d.low = rand.Int64() // so that a client cannot force another layout
 	}
+}
+
+// collidesWithNull reports whether k has the integer that a digit of size wholeWord cannot represent.
+func (d *packedDigit) collidesWithNull(k *rowKey) bool {
+	return d.size == wholeWord && k.contains(d.low-1)
 }
 
 func (d *packedDigit) extend(lo, hi int64) {

@@ -97,13 +97,31 @@ func (p *keyPacker) numberRows(i int, v *eval.Vec) rowKey {
 	return k
 }
 
-// repack re-encodes packed GROUP BY keys in the newest layout, after the columns' value ranges have grown.
+// repack re-encodes packed GROUP BY keys in the newest layout, after the columns' value ranges have grown. It unpacks one column at
+// a time, because all columns together can be much larger than the packed keys, which the query's budget counts.
 func (p *keyPacker) repack(packed []int64, from *packedLayout) ([]int64, *packedLayout) {
-	keys := make([]rowKey, len(from.digits))
-	for i := range keys {
-		keys[i] = from.unpack(i, packed, nil)
+	to := p.fit(nil)
+	n := len(packed) / from.width
+	repacked := make([]int64, n*to.width)
+	for i := 0; i < len(to.digits) && n > 0; i++ {
+		d := &to.digits[i]
+		k := from.unpack(i, packed, nil)
+		if d.collidesWithNull(&k) {
+			p.cover(i, &k)
+			return p.repack(packed, from)
+		}
+		d.add(repacked[d.word:], to.width, &k)
 	}
-	return p.pack(nil, keys, len(packed)/from.width)
+	return repacked, to
+}
+
+// cover makes the newest layout fit the values of integer column i.
+func (p *keyPacker) cover(i int, k *rowKey) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	digits := slices.Clone(p.layout.digits)
+	digits[i].coverRange(k)
+	p.layout = newPackedLayout(digits, p.layout.nth+1)
 }
 
 // values returns the values of GROUP BY column i, given its unpacked digits.

@@ -109,6 +109,19 @@ func checkGroups(t *testing.T, r *rand.Rand, keys []string, what string) {
 	}
 }
 
+// Another block may choose a layout in which the digit of null is that of an existing group's key.
+func TestRepackKeepsKeysApartFromNull(t *testing.T) {
+	p := newKeyPacker(&Plan{keys: []eval.Node{&eval.ColNode{T: arrow.PrimitiveTypes.Int64}}})
+	want := []int64{math.MinInt64 + 1, 7, math.MaxInt64}
+	packed, from := p.pack(nil, []rowKey{keyOfVec(&eval.Vec{Typ: arrow.PrimitiveTypes.Int64, N: len(want), Ints: want})}, len(want))
+	p.layout = newPackedLayout([]packedDigit{{size: wholeWord, ranged: true, low: 8}}, from.nth+1)
+
+	packed, to := p.repack(packed, from)
+	if got := to.unpack(0, packed, nil); got.valid != nil || !slices.Equal(got.ints, want) {
+		t.Errorf("got the keys %v with the validity %v; want %v", got.ints, got.valid, want)
+	}
+}
+
 // randomKeys returns n rows of keys. Some are null.
 func randomKeys(r *rand.Rand, keys []string, block, n int) []*eval.Vec {
 	out := make([]*eval.Vec, len(keys))
