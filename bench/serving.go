@@ -215,7 +215,7 @@ func (b *bench) compareServing(ctx context.Context, statements []served) (*resul
 	}
 	defer ours.close()
 
-	w := &result.Work{Data: "generated", Rows: servedRows, Unit: "µs of CPU time", SQL: statements[0].sql}
+	w := &result.Work{Data: "generated", Rows: servedRows, Unit: "µs of CPU time", SQL: statements[0].sql, Overview: true}
 	for i, q := range statements {
 		tarn, postgres, err := q.medians(ctx, ours, peer, b.runs)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // peerNames are the product names of the overview's peers.
-var peerNames = map[string]string{"duckdb": "DuckDB", "clickhouse": "ClickHouse"}
+var peerNames = map[string]string{"duckdb": "DuckDB", "clickhouse": "ClickHouse", "postgresql": "PostgreSQL"}
 
 func inOverview(w *result.Work) bool { return w.Overview }
 
@@ -69,7 +69,8 @@ func method(p *text, works []*result.Work) {
 	p.line("## Method")
 	p.line("")
 	p.line("- A workload's figure is the geometric mean over its queries. A query's figure is the median of its warm runs. Result caches are off.")
-	p.line("- CPU time includes all of an engine's processes: for Tarn, the Flight client, the node and `tarn-sqld`. The peers run as libraries, without a network.")
+	p.line("- CPU time includes all of an engine's processes: for Tarn, the Flight client, the node and `tarn-sqld`. DuckDB and ClickHouse run as libraries, without a network.")
+	p.line("- Lookups are prepared statements over the PostgreSQL protocol, from one client, whose CPU time counts for both servers. PostgreSQL listens on a Unix socket.")
 	p.line("- Each engine uses its own storage, with the same sort keys. ClickHouse has MergeTree tables with Tarn's partitions and `LowCardinality`")
 	p.line("  columns, after `OPTIMIZE FINAL`.")
 	p.line("- ClickHouse runs the queries in its own dialect. DuckDB gets `now()::TIMESTAMP` for `now()`, which it compares with the tables' times much faster.")
@@ -134,7 +135,7 @@ func overviewPlot(works []*result.Work) string {
 			y += rowHeight
 		}
 	}
-	return d.svg("Tarn's CPU time for each workload and query, as a multiple of DuckDB's and ClickHouse's")
+	return d.svg("Tarn's CPU time for each workload and query, as a multiple of the other engine's")
 }
 
 func (d *drawing) costGrid(x axis, top, bottom float64) {
