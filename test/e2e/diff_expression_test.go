@@ -156,8 +156,13 @@ func newEdgeDiffer(t *testing.T) *differ {
 	table.batches = []arrow.RecordBatch{array.NewRecordBatch(table.schema().Arrow(), arrays, edgeRows)}
 
 	d := &differ{duck: diffDuck(t, nil), lake: newDiffLake(t, []*diffTable{table})}
-	if _, err := d.duck.Exec("CREATE TABLE edges AS SELECT " + strings.Join(items, ", ")); err != nil {
-		t.Fatal(err)
+	for _, text := range []string{
+		"CREATE TABLE edges AS SELECT " + strings.Join(items, ", "),
+		"SET GLOBAL disabled_optimizers = 'common_subexpressions'", // it evaluates y in coalesce(x, y, y) even if x is not null
+	} {
+		if _, err := d.duck.Exec(text); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return d
 }

@@ -119,6 +119,8 @@ func (l *diffLake) countPruned(ctx context.Context, text string) {
 // scan by every other tier, with and without: the same rows in the same order,
 // to the last digit. Pruning may only leave out rows whose values cannot be
 // computed, and so turn an error into rows. It returns the answer.
+//
+// The tier is global, so the test must not be parallel.
 func (l *diffLake) compareWays(t *testing.T, text string) ([]cells, error) {
 	t.Helper()
 	defer kern.SetTier(kern.Tier())

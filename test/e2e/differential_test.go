@@ -33,7 +33,6 @@ import (
 // of them; TARN_DIFF_ONLY=n asks only question n. A failure names all that it
 // takes to ask it again.
 func TestDifferential(t *testing.T) {
-	t.Parallel()
 	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := diffTables(rand.New(rand.NewPCG(uint64(seed), 0)))
 	d := &differ{t: t, tarn: diffNode(t, tables), duck: diffDuck(t, tables), lake: newDiffLake(t, tables)}
@@ -59,7 +58,6 @@ func TestDifferential(t *testing.T) {
 // TestPruning asks four times as many questions of the scan alone, with and
 // without pruning.
 func TestPruning(t *testing.T) {
-	t.Parallel()
 	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), 4*envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := diffTables(rand.New(rand.NewPCG(uint64(seed), 0)))
 	lake := newDiffLake(t, tables)
@@ -85,7 +83,6 @@ func TestPruning(t *testing.T) {
 // several blocks: the scan by itself, by every tier of kernels, with and
 // without pruning, and DuckDB.
 func TestShapes(t *testing.T) {
-	t.Parallel()
 	seed, queries, only := envInt(t, "TARN_DIFF_SEED", 1), envInt(t, "TARN_DIFF_QUERIES", diffQueries()), envInt(t, "TARN_DIFF_ONLY", -1)
 	tables := shapeTables(rand.New(rand.NewPCG(uint64(seed), 0)))
 	d := &differ{t: t, duck: diffDuck(t, tables), lake: newDiffLake(t, tables)}
