@@ -172,6 +172,9 @@ CREATE MACRO pg_jsonb_concat(_a, _b) AS CASE
 -- Arrays and times
 
 CREATE MACRO pg_array_length(_list, _dimension) AS CASE WHEN _dimension = 1 THEN nullif(len(_list), 0) END;
+CREATE MACRO pg_one_dimension(_list) AS
+  CASE WHEN typeof(_list) LIKE '%][]' THEN error('cardinality of a multidimensional array is not supported; use cardinality(flatten(a))') ELSE _list END;
+CREATE MACRO pg_json_array_length(_json) AS CAST(json_array_length(_json) AS BIGINT);
 
 CREATE MACRO pg_array_to_string(_list, _separator) AS coalesce(array_to_string(_list, _separator), CASE WHEN _list IS NOT NULL AND _separator IS NOT NULL THEN '' END);
 

@@ -24,6 +24,8 @@ func TestPostgresDialect(t *testing.T) {
 		{`SELECT id FROM i WHERE j = '{"a":2,"b":1}'::jsonb AND j->'a' IS NOT NULL`, "1"},
 		{`SELECT E'\u00e9' ~ '^\w$', E'a\nb' ~ 'a.b', 'a.c' SIMILAR TO 'a.%', 'abc' SIMILAR TO 'a.c'`, "t|t|t|f"},
 		{`SELECT s::bytea, b::bytea FROM i WHERE id IN (2, 3) ORDER BY id`, "\\x615f62|\\x615c01\n\\x00|"},
+		{`SELECT typeof(cardinality(l)), typeof(json_array_length('[]')), typeof(jsonb_array_length('[]')), cardinality(l) FROM i WHERE id = 1`, "BIGINT|BIGINT|BIGINT|2"},
+		{`SELECT cardinality FROM (SELECT cardinality(MAP {1: [2]})) q`, "1"},
 		{`SELECT count FROM (SELECT count(*) FROM i) q`, "4"},
 		{`SELECT coalesce(sum(id * 1.5), 0.000), coalesce(min(id * 1.25)::numeric(38,1), 0), CAST(1.25 AS numeric(38,1)) FROM i`, "15.0|1.3|1.3"},
 		{`CREATE VIEW v AS SELECT id FROM i WHERE s LIKE 'a\_b' OR s ~ 't\s'; SELECT id FROM v ORDER BY 1`, "1\n2"},
@@ -46,6 +48,7 @@ func TestPostgresDialect(t *testing.T) {
 		`SELECT id FROM i WHERE id::numeric(9,2) = '1.001'`:                                            "too many decimal places",
 		`SELECT a.id FROM i a JOIN i b USING (id) WHERE b.id::numeric(9,2) = '1.001'`:                  "too many decimal places",
 		`UPDATE i SET f = 0 WHERE id::numeric(9,2) = '1.001'`:                                          "too many decimal places",
+		`SELECT cardinality(ARRAY[[1, 2], [3, 4]])`:                                                    "multidimensional",
 		`CREATE TABLE n (x numeric)`:                                                                   "without a precision",
 	} {
 		if got := textAnswer(t, c, script); !strings.Contains(got, want) {

@@ -11,7 +11,7 @@ import (
 var duckNames = map[string]string{
 	"json_build_object": "json_object", "jsonb_build_object": "json_object", "json_build_array": "json_array", "jsonb_build_array": "json_array",
 	"json_agg": "json_group_array", "jsonb_agg": "json_group_array", "json_object_agg": "json_group_object", "jsonb_object_agg": "json_group_object",
-	"to_jsonb": "to_json", "jsonb_array_length": "json_array_length", "btrim": "trim",
+	"to_jsonb": "to_json", "jsonb_array_length": "pg_json_array_length", "btrim": "trim",
 	"jsonb_exists": "pg_jsonb_exists", "jsonb_exists_any": "pg_jsonb_exists_any", "jsonb_exists_all": "pg_jsonb_exists_all",
 }
 
@@ -52,7 +52,7 @@ func setFunctions(e *editor, i int) {
 // macros has the argument counts with which a function is replaced by the macro pg_….
 var macros = map[string][]int{
 	"round": {1}, "to_hex": {1}, "reverse": {1}, "split_part": {3}, "string_to_array": {2}, "encode": {2}, "decode": {2}, "array_length": {2},
-	"regexp_replace": {3, 4}, "regexp_split_to_array": {2}, "date_trunc": {3}, "array_to_string": {2},
+	"regexp_replace": {3, 4}, "regexp_split_to_array": {2}, "date_trunc": {3}, "array_to_string": {2}, "json_array_length": {1},
 }
 
 // calls translates the functions that have the same name in DuckDB, but other results.
@@ -71,6 +71,9 @@ func calls(e *editor, i int) {
 	case name == "split_part" && len(arguments) == 3 && e.isPlainSplit(arguments[1], arguments[2]):
 	case slices.Contains(macros[name], len(arguments)):
 		e.set(i, "pg_"+name)
+	case name == "cardinality" && len(arguments) == 1: // DuckDB cannot define a macro that calls it
+		e.wrap(arguments[0], "pg_one_dimension(", ")")
+		e.wrap(span{i, e.after(i + 1)}, "CAST(", " AS BIGINT)")
 	case name == "substring" || name == "substr":
 		e.substring(i)
 	case name == "trim" || name == "ltrim" || name == "rtrim":
