@@ -24,6 +24,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -89,6 +90,14 @@ func (c *Client) Tables(ctx context.Context) ([]wire.TableInfo, error) {
 // List returns a consistent snapshot of the tables, views and schemas.
 func (c *Client) List(ctx context.Context) (wire.TableList, error) {
 	return Call(ctx, c, wire.ActionListTables, wire.None{})
+}
+
+// Find returns a consistent snapshot of some tables and views; see wire.FindTables. Its cost does not depend on the other tables.
+func (c *Client) Find(ctx context.Context, names ...string) (wire.TableList, error) {
+	if len(names) == 0 {
+		return wire.TableList{}, nil
+	}
+	return Call(ctx, c, wire.ActionFindTables, wire.FindTables{Names: slices.Compact(slices.Sorted(slices.Values(names)))})
 }
 
 // Table describes one version of a table, or a view. The zero At is the newest version.

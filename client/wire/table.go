@@ -14,6 +14,7 @@ import (
 var (
 	ActionCreateTable = declare[CreateTable, TableInfo]("tarn.table.create", credential.Writer, once, "create a table")
 	ActionListTables  = declare[None, TableList]("tarn.table.list", credential.Reader, retry, "list tables, views and schemas")
+	ActionFindTables  = declare[FindTables, TableList]("tarn.table.find", credential.Reader, retry, "describe tables and views by name")
 	ActionGetTable    = declare[GetTable, TableInfo]("tarn.table.get", credential.Reader, retry, "describe a table or view")
 	ActionHistory     = declare[GetTable, History]("tarn.table.history", credential.Reader, retry, "list the versions of a table")
 	ActionAlterTable  = declare[AlterTable, TableInfo]("tarn.table.alter", credential.Writer, once, "change the schema or options of a table")
@@ -99,6 +100,12 @@ func DefaultTableOptions() TableOptions {
 type GetTable struct {
 	Name string  `json:"name"`
 	At   expr.At `json:"at,omitzero"`
+}
+
+// FindTables requests the tables and views with these names in any case, and the transitive dependencies of the views. Unknown
+// names are ignored. The response has only Tables and Views.
+type FindTables struct {
+	Names []string `json:"names"`
 }
 
 // DropTable drops a table. With ID and IfVersion, it fails with fault.Conflict if the table

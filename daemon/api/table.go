@@ -30,6 +30,7 @@ func (s *tables) register(h handlers) {
 	handle(h, wire.ActionRollback, s.rollbackTable)
 	handle(h, wire.ActionClone, s.cloneTable)
 	handle(h, wire.ActionListTables, s.listTables)
+	handle(h, wire.ActionFindTables, s.findTables)
 	handle(h, wire.ActionGetTable, s.getTable)
 	handle(h, wire.ActionHistory, s.history)
 	handle(h, wire.ActionDiff, s.diffVersions)

@@ -2,15 +2,16 @@ package lake
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// ViewColumns returns the schemas of views by name, omitting views that cannot be read.
-func (e *Engine) ViewColumns(ctx context.Context, views []wire.TableInfo) (map[string]*arrow.Schema, error) {
-	if len(views) == 0 {
+// ViewColumns returns the schemas of all views by name, omitting views that cannot be read.
+func (e *Engine) ViewColumns(ctx context.Context, all wire.TableList) (map[string]*arrow.Schema, error) {
+	if len(all.Views) == 0 {
 		return nil, nil
 	}
 	a := &Answer{cancel: func() {}}
@@ -19,8 +20,11 @@ func (e *Engine) ViewColumns(ctx context.Context, views []wire.TableInfo) (map[s
 		return nil, err
 	}
 
+	a.relations.all = slices.Concat(all.Tables, all.Views)
+	a.relations.schemas = all.Schemas
+
 	columns := map[string]*arrow.Schema{}
-	for _, v := range views {
+	for _, v := range all.Views {
 		relation, err := a.relations.addView(ctx, v)
 		if err != nil {
 			continue

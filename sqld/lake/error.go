@@ -1,6 +1,7 @@
 package lake
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -214,25 +215,32 @@ func missingTable(err error) (name string, ok bool) {
 }
 
 // missing replaces DuckDB's unknown-table error for a statement with Tarn's, which suggests similar names.
-func (r *relations) missing(err error, w *rewrite) error {
+func (r *relations) missing(ctx context.Context, err error, w *rewrite) error {
 	name, ok := missingTable(err)
 	if !ok {
 		return err
 	}
 
-	_, exists := r.find(name)
+	names := r.allNames(ctx)
+	exists := slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) })
 	isWritten := func(t syntax.Table) bool { return strings.EqualFold(wire.JoinName(t.Schema, t.Name), name) }
 	switch {
 	case !exists:
-		return noSuchTable(name, r.all)
+		return noSuchTable(name, names)
 	case slices.ContainsFunc(w.original.Tables(), isWritten):
 		return fault.Errorf(fault.TableNotFound, "table %q has an unknown database qualifier", name).WithHint("remove the qualifier: FROM %s", name)
 	}
 	return fault.Errorf(fault.Unsupported, "table %q cannot be named by an expression or a parameter", name).WithHint("write its name: FROM %s", name)
 }
 
-func noSuchTable(name string, all []wire.TableInfo) *fault.Error {
-	return fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, fault.DidYouMean(name, namesOf(all))).WithHint("tarn table list")
+// allNames lists the names of all tables and views, for an error message.
+func (r *relations) allNames(ctx context.Context) []string {
+	list, _ := r.engine.List(ctx) // after a failure, the message suggests no name
+	return namesOf(slices.Concat(list.Tables, list.Views))
+}
+
+func noSuchTable(name string, names []string) *fault.Error {
+	return fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, fault.DidYouMean(name, names)).WithHint("tarn table list")
 }
 
 func namesOf(all []wire.TableInfo) (names []string) {

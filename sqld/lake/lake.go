@@ -31,7 +31,7 @@ type Engine struct {
 
 // Extension adds its own tables and functions, such as PostgreSQL's system catalogs, to a statement's DuckDB connection.
 type Extension interface {
-	Extend(ctx context.Context, conn *duck.Conn, text string, all wire.TableList) error
+	Extend(ctx context.Context, conn *duck.Conn, text string) error
 }
 
 // New returns an engine that runs SQL in db and reads the cluster's tables through node.
@@ -39,6 +39,9 @@ func New(db *duck.DB, node *client.Client) *Engine { return &Engine{db: db, node
 
 // With returns an engine with an extension. The extension then supplies catalog metadata such as information_schema.
 func (e *Engine) With(x Extension) *Engine { return &Engine{e.db, e.node, x} }
+
+// List describes all tables, views and schemas.
+func (e *Engine) List(ctx context.Context) (wire.TableList, error) { return e.node.List(ctx) }
 
 // Answer is a statement's result.
 type Answer struct {
@@ -115,7 +118,7 @@ func (e *Engine) Parameters(ctx context.Context, s wire.Forwarded) map[int]arrow
 // connect opens a connection with the relations that a statement reads, and edits the statement for DuckDB. separate gives each
 // table reference a relation of its own.
 func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separate bool) error {
-	list, err := e.node.List(ctx)
+	list, err := e.fetchTables(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -139,7 +142,7 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separ
 		sources:  map[string]pushdown.Source{},
 		separate: separate && !listsTables(a.rewrite.original), // the catalog would list each relation
 	}
-	if err := e.addRelations(ctx, a, s, list); err != nil {
+	if err := e.addRelations(ctx, a, s); err != nil {
 		return err
 	}
 	if err := a.conn.Begin(); err != nil {
@@ -178,7 +181,7 @@ func (a *Answer) parse(s wire.Forwarded, list wire.TableList) error {
 
 // addRelations registers everything that a statement reads: tables and views of the lake, and the relations that the request or
 // the extension supplies.
-func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded, list wire.TableList) error {
+func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded) error {
 	if err := a.relations.resolveNames(ctx, a.rewrite); err != nil {
 		return err
 	}
@@ -196,7 +199,7 @@ func (e *Engine) addRelations(ctx context.Context, a *Answer, s wire.Forwarded, 
 
 	switch {
 	case e.extra != nil:
-		return e.extra.Extend(ctx, a.conn, s.SQL, list)
+		return e.extra.Extend(ctx, a.conn, s.SQL)
 	case a.relations.listed:
 		return a.relations.addAll(ctx)
 	}
@@ -279,7 +282,7 @@ func (e *Engine) plan(ctx context.Context, a *Answer, s wire.Forwarded, separate
 	if pushed && (err != nil || !a.keepsTypes()) {
 		return errPushdown
 	}
-	return cmp.Or(r.missing(err, a.rewrite), a.rewrite.refusal)
+	return cmp.Or(r.missing(ctx, err, a.rewrite), a.rewrite.refusal)
 }
 
 // Schema returns the result schema, in Tarn's types.

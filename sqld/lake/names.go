@@ -26,7 +26,7 @@ type reference struct {
 // resolveNames registers the tables and views that a statement reads, and replaces their names by those of the relations.
 // Unknown names remain, for DuckDB to resolve or report.
 func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
-	refs, err := r.references(w.original)
+	refs, err := r.references(ctx, w.original)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
 }
 
 // references resolves the table references of a statement.
-func (r *relations) references(s syntax.Statement) (refs []reference, err error) {
+func (r *relations) references(ctx context.Context, s syntax.Statement) (refs []reference, err error) {
 	for _, t := range s.Tables() {
 		name := wire.JoinName(t.Schema, t.Name)
 		info, found := r.find(name)
@@ -61,7 +61,7 @@ func (r *relations) references(s syntax.Statement) (refs []reference, err error)
 		case found:
 			refs = append(refs, reference{t, info, cmp.Or(t.Alias, t.Name)})
 		case t.TimeTravel != nil:
-			return nil, noSuchTable(name, r.all)
+			return nil, noSuchTable(name, r.allNames(ctx))
 		case r.engine.extra == nil && isInformationView(name):
 			refs = append(refs, reference{t, wire.TableInfo{Name: strings.ToLower(name)}, cmp.Or(t.Alias, t.Name)})
 		}
@@ -151,7 +151,8 @@ func listsTables(s syntax.Statement) bool {
 		name := strings.ToLower(t.Name())
 		prefix, _, isCompound := strings.Cut(name, "_")
 		isListing := isOne(name, "show", "describe", "desc") && (s.Is(i+1, "tables") || s.Is(i+1, "all") || len(s.Tokens) == 1)
-		if isListing || name == "information_schema" || isCompound && isOne(prefix, "duckdb", "pg", "sqlite") {
+		isScalar := prefix == "pg" && s.IsSymbol(i+1, "(") && !strings.HasPrefix(name, "pg_get_") // such as pg_regex, from the PostgreSQL port
+		if isListing || name == "information_schema" || isCompound && !isScalar && isOne(prefix, "duckdb", "pg", "sqlite") {
 			return true
 		}
 	}

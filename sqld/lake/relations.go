@@ -21,7 +21,7 @@ type relations struct {
 	parameters wire.Parameters
 	zone       string           // the session's time zone
 	now        time.Time        // the value of now() in views; zero: DuckDB's clock
-	all        []wire.TableInfo // the tables and views of the lake
+	all        []wire.TableInfo // see Engine.fetchTables
 	schemas    []string
 
 	tables map[int64]*table  // by number in plans

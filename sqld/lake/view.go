@@ -68,7 +68,7 @@ func (r *relations) defineView(ctx context.Context, name string, v *wire.View) e
 		w.text.Columns = v.Columns
 		r.sources[name] = pushdown.Source{View: w.text}
 	}
-	return cmp.Or(w.restoreError(r.missing(err, w), false), w.refusal)
+	return cmp.Or(w.restoreError(r.missing(ctx, err, w), false), w.refusal)
 }
 
 // view is a view that DuckDB knows as the relation name.

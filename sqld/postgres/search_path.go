@@ -1,11 +1,13 @@
 package postgres
 
 import (
+	"context"
 	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/postgres/catalog"
 )
 
@@ -16,16 +18,6 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 	namesTemporary := slices.ContainsFunc(st.Tokens, func(t syntax.Token) bool { return t.Is("pg_temp") })
 	if !s.hasTemporary && !namesTemporary && wire.IsDefaultSchema(path[0]) && len(path) == 1 {
 		return st, nil // nodes find these tables
-	}
-
-	ctx, err := s.within(s.ctx)
-	if err != nil {
-		return st, err
-	}
-	s.plans.catalogReads++
-	list, err := s.node.List(ctx)
-	if err != nil {
-		return st, err
 	}
 
 	temporary := s.key.Schema()
@@ -40,9 +32,14 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 		path = slices.Insert(path, 0, temporary)
 	}
 
+	names, err := s.candidates(st, path)
+	if err != nil {
+		return st, err
+	}
+
 	schemas := map[string]string{"pg_temp": temporary}
 	places := map[string]int{} // in path, by table
-	for _, name := range candidates(st, list) {
+	for _, name := range names {
 		schema, table := wire.SplitName(name)
 		place := slices.IndexFunc(path, func(p string) bool {
 			return strings.EqualFold(p, schema) || schema == "" && wire.IsDefaultSchema(p)
@@ -67,15 +64,43 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 }
 
 // candidates returns the names of the objects that a statement can refer to: dropped tables for UNDROP, otherwise tables and views.
-func candidates(st syntax.Statement, list wire.TableList) (names []string) {
-	if st.Is(0, "undrop") {
-		for _, dropped := range list.Dropped {
-			names = append(names, dropped.Name)
-		}
-		return names
+func (s *session) candidates(st syntax.Statement, path []string) (names []string, _ error) {
+	ctx, err := s.within(s.ctx)
+	if err != nil {
+		return nil, err
 	}
+	s.plans.catalogReads++
+
+	if st.Is(0, "undrop") {
+		dropped, err := s.node.DroppedTables(ctx)
+		for _, d := range dropped {
+			names = append(names, d.Name)
+		}
+		return names, err
+	}
+
+	list, err := s.findInPath(ctx, st.Tables(), path)
 	for _, info := range slices.Concat(list.Tables, list.Views) {
 		names = append(names, info.Name)
 	}
-	return names
+	return names, err
+}
+
+// findInPath looks tables up in the default schema and in each schema of path.
+func (s *session) findInPath(ctx context.Context, tables []syntax.Table, path []string) (wire.TableList, error) {
+	const maxNames = 1000 // the client chooses both factors
+	if len(tables)*len(path) > maxNames {
+		return s.node.List(ctx)
+	}
+
+	var names []string
+	for _, t := range tables {
+		names = append(names, t.Name)
+		for _, in := range path {
+			if max(len(in), len(t.Name)) <= schema.MaxNameBytes {
+				names = append(names, wire.JoinName(in, t.Name))
+			}
+		}
+	}
+	return s.node.Find(ctx, names...)
 }

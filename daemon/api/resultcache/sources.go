@@ -3,7 +3,6 @@ package resultcache
 import (
 	"context"
 	"slices"
-	"strings"
 	"weak"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -43,7 +42,7 @@ type resolver struct {
 }
 
 func (r *resolver) addQuery(query *sql.Cacheable) bool {
-	return query != nil && !slices.ContainsFunc(query.Inputs, func(name string) bool { return !r.add(name) && !r.addIgnoringCase(name) })
+	return query != nil && !slices.ContainsFunc(query.Inputs, func(name string) bool { return !r.addMatching(name) })
 }
 
 // add adds the table or view with exactly this name.
@@ -64,15 +63,11 @@ func (r *resolver) addView(v *wire.View) bool {
 	return r.viewBytes <= maxViewBytes && r.addQuery(sql.CacheableOf(syntax.First(v.Query)))
 }
 
-// addIgnoringCase adds the only table or view whose name differs from name only in case.
-func (r *resolver) addIgnoringCase(name string) bool {
-	var names []string
-	for _, t := range access.Tables(r.ctx, r.state) {
-		names = append(names, t.Name)
+// addMatching adds the table or view with this name, or else the only one whose name differs from it only in case.
+func (r *resolver) addMatching(name string) bool {
+	names := access.Matching(r.ctx, r.state, name)
+	if len(names) == 1 {
+		return r.add(names[0])
 	}
-	for _, v := range access.Views(r.ctx, r.state) {
-		names = append(names, v.Name)
-	}
-	names = slices.DeleteFunc(names, func(other string) bool { return !strings.EqualFold(other, name) })
-	return len(names) == 1 && names[0] != name && r.add(names[0])
+	return slices.Contains(names, name) && r.add(name)
 }

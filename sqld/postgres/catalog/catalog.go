@@ -73,9 +73,15 @@ type extension struct {
 }
 
 // Extend implements lake.Extension: it adds the views and functions that a statement names.
-func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string, all wire.TableList) error {
-	d := &definer{conn: conn, session: x.session, objects: newObjects(all), done: map[string]bool{}}
-	d.views = sync.OnceValues(func() (map[string]*arrow.Schema, error) { return x.tables.ViewColumns(ctx, all.Views) })
+func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string) error {
+	d := &definer{conn: conn, session: x.session, done: map[string]bool{}}
+	d.load = sync.OnceValue(func() error {
+		all, err := x.tables.List(ctx)
+		d.objects = newObjects(all)
+		d.views = sync.OnceValues(func() (map[string]*arrow.Schema, error) { return x.tables.ViewColumns(ctx, all) })
+		return err
+	})
+
 	for _, st := range syntax.Split(text) {
 		if err := d.define(st); err != nil {
 			return err

@@ -55,6 +55,7 @@ func noRows(columns string) string {
 type definer struct {
 	conn    *duck.Conn
 	session Session
+	load    func() error // sets objects and views, which most statements do not need
 	objects []object
 	views   func() (map[string]*arrow.Schema, error) // columns by name
 	done    map[string]bool
@@ -74,10 +75,19 @@ func (d *definer) define(st syntax.Statement) error {
 	return nil
 }
 
+func (d *definer) addSource(name string) error {
+	if name != "tarn_settings" {
+		if err := d.load(); err != nil {
+			return err
+		}
+	}
+	_, err := d.conn.AddTable(name, sources[name](d))
+	return err
+}
+
 func (d *definer) add(name string) error {
-	if rows, ok := sources[name]; ok {
-		_, err := d.conn.AddTable(name, rows(d))
-		return err
+	if sources[name] != nil {
+		return d.addSource(name)
 	}
 
 	found, ok := definitions()[name]

@@ -1,0 +1,47 @@
+package api
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// findTables handles wire.ActionFindTables.
+func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire.TableList, _ error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return list, err
+	}
+
+	for _, name := range withDependencies(ctx, view, req.Names) {
+		if v, ok := access.View(ctx, view, name); ok {
+			list.Views = append(list.Views, viewInfo(v))
+			continue
+		}
+		t, err := access.Resolve(ctx, view, name, expr.At{}, access.Read)
+		if err != nil {
+			return list, err
+		}
+		list.Tables = append(list.Tables, tableInfo(t))
+	}
+	return list, nil
+}
+
+// withDependencies returns the sorted names of the tables and views that match names, and of their transitive dependencies.
+func withDependencies(ctx context.Context, view *catalog.State, names []string) []string {
+	found := map[string]bool{}
+	for i := 0; i < len(names); i++ {
+		for _, name := range access.Matching(ctx, view, names[i]) {
+			if v, ok := access.View(ctx, view, name); ok && !found[name] {
+				names = append(names, v.Dependencies...)
+			}
+			found[name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(found))
+}

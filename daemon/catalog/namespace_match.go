@@ -1,0 +1,32 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
+)
+
+// Matching returns the names of the tables and views that equal name if case is ignored, in logarithmic time.
+func (ns *Namespace) Matching(name string) []string {
+	return append(matchingKeys(ns.tables, "", name), matchingKeys(ns.views, "", name)...)
+}
+
+// matchingKeys returns the keys that are prefix followed by rest in any case. It descends the map like a trie: for "ab" it seeks
+// "A" and "a", and tries "aB" and "ab" only if a key starts with "a". Keys are ASCII.
+func matchingKeys[V any](m collections.Map[string, V], prefix, rest string) (keys []string) {
+	next := ""
+	for next = range m.From(prefix) {
+		break
+	}
+	switch {
+	case next == "" || !strings.HasPrefix(next, prefix):
+	case rest != "":
+		for _, letter := range slices.Compact([]string{strings.ToUpper(rest[:1]), strings.ToLower(rest[:1])}) {
+			keys = append(keys, matchingKeys(m, prefix+letter, rest[1:])...)
+		}
+	case next == prefix:
+		keys = []string{prefix}
+	}
+	return keys
+}
