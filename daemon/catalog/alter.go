@@ -82,7 +82,7 @@ func (s *State) Preview(table string, a wire.AlterTable) (*Snapshot, error) {
 
 // preview returns the definition of t, an unpublished copy, without segments.
 func (t *table) preview() *Snapshot {
-	return t.snapshot(Commit{SchemaID: t.lastSchema()}, func() []*Segment { return nil })
+	return t.snapshot(Commit{SchemaID: t.lastSchema()}, nil)
 }
 
 // alterDefinition changes the definition of t, an unpublished copy, and returns a description for its history. It does not change s.

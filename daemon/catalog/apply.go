@@ -52,6 +52,7 @@ func (s *State) execute(cmd Command) (*State, Result) {
 func (s *State) tick(cmd Command, index uint64) *State {
 	next := *s
 	next.index = index
+	next.TableStore.changes.index = index
 	next.advance(cmd.Time)
 	next.by = audit.Named(cmd.By, s.Topology.nodeName)
 	next.forgetProposals()

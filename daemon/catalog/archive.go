@@ -152,8 +152,8 @@ func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 		return f
 	}
 	back := map[files]*Segment{}
-	for seg := range now.live.All() {
-		if seg.Archived != nil && !seg.IsArchived() && seg.IsCopied() {
+	for seg := range now.newest.InVaults() {
+		if !seg.IsArchived() && seg.IsCopied() {
 			back[filesOf(seg)] = seg
 		}
 	}
@@ -215,8 +215,8 @@ func (ts *TableStore) editArchived(seg *Segment, change func(*Archived)) {
 
 // replaceEntry replaces a live segment's catalog entry in place, without a new table version.
 func (t *table) replaceEntry(old, next *Segment) {
-	t.all = t.all.Without(old).With(next)
-	t.live = t.live.Without(old).With(next)
+	t.all = t.all.update([]*Segment{old}, []*Segment{next})
+	t.live = t.live.update([]*Segment{old}, []*Segment{next})
 }
 
 // checkArchived rejects a commit that archives rows without enough copies in vaults.
@@ -255,7 +255,7 @@ func (c *CommitSegments) checkKeepsArchived(s *State, t *table, changes map[Segm
 
 // checkKnown rejects a table version with archived rows whose vaults were all removed since.
 func (vs *Vaults) checkKnown(t *Snapshot) error {
-	for _, seg := range t.Segments() {
+	for seg := range t.InVaults() {
 		if seg.IsArchived() && !slices.ContainsFunc(seg.Archived.Vaults, func(name string) bool { _, err := vs.Named(name); return err == nil }) {
 			return fault.Errorf(fault.Archived, "version %d of table %q has rows in vault %s, which was removed", t.Version, t.Name, strings.Join(seg.Archived.Vaults, " and ")).
 				WithHint("tarn vault add %s PLACE", seg.Archived.Vaults[0])

@@ -390,8 +390,8 @@ func (ts *TableStore) add(t *table, segments []Segment, version Version) []*Segm
 		refs.Set(seg.ID, segmentRef{t.id, version})
 	}
 	slices.SortFunc(added, func(a, b *Segment) int { return cmp.Compare(a.ID, b.ID) })
-	t.all = t.all.With(added...)
-	t.live = t.live.With(added...)
+	t.all = t.all.update(nil, added)
+	t.live = t.live.update(nil, added)
 	return added
 }
 

@@ -101,6 +101,7 @@ func (d *decoder) take(r record) error {
 	switch {
 	case r.Meta != nil:
 		d.s.index = r.Meta.Index
+		d.s.TableStore.changes.horizon = r.Meta.Index
 		d.s.time = r.Meta.Time
 		d.s.Epochs.last = r.Meta.LastEpoch
 		d.s.TableStore.lastID = r.Meta.LastTable

@@ -113,7 +113,7 @@ func (d TableDefinition) restored(id TableID) (*table, error) {
 
 	t.id = id
 	t.setSegments(nil)
-	t.newest = t.snapshot(Commit{SchemaID: newest.ID}, t.live.View)
+	t.newest = t.snapshot(Commit{SchemaID: newest.ID}, nil)
 	return t, nil
 }
 

@@ -131,8 +131,8 @@ func (t *table) replace(old, next []*Segment, version Version) {
 		last.Removed = version
 		ended[i] = &last
 	}
-	t.all = t.all.With(ended...).With(next...)
-	t.live = t.live.Without(old...).With(next...)
+	t.all = t.all.update(nil, append(ended, next...))
+	t.live = t.live.update(old, next)
 }
 
 // changed returns a live segment's entry after a commit deletes rows, or nil if the whole segment is removed. A concurrent deletion is a

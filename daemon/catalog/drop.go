@@ -47,6 +47,7 @@ func (c *DropTable) apply(s *State) (Result, error) {
 
 	edit(&s.Namespace.tables).Delete(t.name)
 	edit(&s.TableStore.tables).Delete(t.id)
+	s.TableStore.changes.add(t.id)
 	if c.IfVersion != 0 && !t.hasRows() || wire.IsTemporary(t.name) {
 		s.discardAll(t)
 		return Result{Version: t.newest.Version}, nil
@@ -73,12 +74,7 @@ func (s *State) limitDropped(name string) {
 }
 
 // hasRows reports whether any kept version of the table has a segment.
-func (t *table) hasRows() bool {
-	for range t.all.All() {
-		return true
-	}
-	return false
-}
+func (t *table) hasRows() bool { return t.all.Len() > 0 }
 
 func (c *DropTable) tableNames() []string { return []string{c.Name} }
 

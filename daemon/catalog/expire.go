@@ -55,7 +55,7 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 func (s *State) retained(t *table, now time.Time, inUse []TableVersion) *selection {
 	kept := newSelection(t, inUse)
 	files := versionedFiles{}
-	if t.all.Len() > t.live.Len() { // otherwise old versions take no space
+	if t.all.Len() > t.newest.SegmentCount() { // otherwise old versions take no space
 		files = s.filesOf(t)
 	}
 	kept.retain(files, now)
@@ -120,14 +120,14 @@ func (s *State) expire(kept *selection, inUse []TableVersion) {
 // dropUnreferenced turns the segments of t that no retained version contains into garbage.
 func (s *State) dropUnreferenced(t *table) {
 	var gone []*Segment
-	for seg := range t.all.All() {
+	for seg := range t.all.revised() {
 		if !t.sees(seg) {
 			gone = append(gone, seg)
 		}
 	}
 	if len(gone) > 0 {
-		t.all = t.all.Without(gone...)
-		s.discard(t.id, unreferenced(gone, t.all.All()), true)
+		t.all = t.all.update(gone, nil)
+		s.discard(t.id, unreferenced(gone, t.all.revised()), true)
 	}
 }
 

@@ -4,16 +4,15 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 )
 
 // Entries returns a table's newest snapshot, its retained versions and their segment entries, in order. The table is found by
 // id, or by name if the id is "". Do not change the results, because they are shared.
-func (s *State) Entries(name, id string) (*Snapshot, []Commit, collections.Sorted[*Segment], error) {
+func (s *State) Entries(name, id string) (*Snapshot, []Commit, *Tree, error) {
 	t, err := s.tableOf(name, id)
 	if err != nil {
-		return nil, nil, collections.Sorted[*Segment]{}, err
+		return nil, nil, nil, err
 	}
 	return t.newest, t.commits.View(), t.all, nil
 }
@@ -24,7 +23,7 @@ func (ts *TableStore) EntriesOf(table *Snapshot, segment string) (found []*Segme
 	id, _ := ParseSegmentID(segment) // no segment has id 0
 	ref, onDisk := ts.segments.Get(id)
 	if t, ok := ts.tables.Get(table.ID); ok {
-		for seg := range t.all.From(&Segment{ID: id, Added: ref.added}) {
+		for seg := range t.all.from(&Segment{ID: id, Added: ref.added}) {
 			if seg.ID == id {
 				found = append(found, seg)
 			} else if onDisk || found != nil {
@@ -69,7 +68,7 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 		commit = t.commits.View()[i-1]
 	}
 	commit.SchemaID = schemaID
-	stored := t.snapshot(commit, func() []*Segment { return whole })
+	stored := t.snapshot(commit, listedSegments(whole))
 	stored.Stored = true
 	return stored, nil
 }

@@ -86,6 +86,7 @@ type machine struct {
 	gone   map[SegmentID]bool  // garbage, not forgotten
 	txns   []*modelTxn
 
+	before   *State // the state before the last command
 	old      *State // some earlier state
 	oldBytes []byte
 }
@@ -103,6 +104,7 @@ func newMachine() *machine {
 func (m *machine) apply(cmd Command) Result {
 	var r Result
 	cmd.Time = m.now
+	m.before = m.s
 	m.s, r = m.s.Apply(cmd, m.s.Index()+1)
 	return r
 }
@@ -706,6 +708,7 @@ func (m *machine) Check(t *rapid.T) {
 		t.Fatalf("tables: got %v; want %v", names, want)
 	}
 	m.checkNames(t)
+	checkChangedTables(t, m.before, m.s)
 	referenced := m.referenced()
 	for name, table := range m.tables {
 		m.checkTable(t, name, table)
@@ -742,6 +745,7 @@ func (m *machine) checkTable(t *rapid.T, name string, table *modelTable) {
 			t.Fatal(err)
 		}
 		checkSnapshotIs(t, snap, v)
+		checkChanges(t, snap, m.s.TableStore.EvenDropped(snap.ID))
 		kept = append(kept, version)
 	}
 	h, err := m.s.History(name)

@@ -123,7 +123,7 @@ func (s *selection) newest(n int64) int {
 func (s *selection) retain(files versionedFiles, now time.Time) {
 	o := s.table.newest.Options
 	guaranteed := s.keepGuaranteed(now)
-	budget := files.budget(s.kept)
+	budget := s.budget(files)
 	_, others := files.costs(s.kept)
 
 	// These versions stay in any case too, but they use up the budget.

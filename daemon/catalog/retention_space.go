@@ -14,14 +14,14 @@ type versionedFile struct {
 	bytes      int64
 }
 
-// versionedFiles are the files on disk of all retained versions of a table, by id.
+// versionedFiles are files on disk of the retained versions of a table, by id.
 type versionedFiles map[SegmentID]versionedFile
 
-// filesOf returns the files of a table. Archived segments take no disk space, and are left out.
+// filesOf returns the files of a table's revised entries. Archived segments take no disk space, and are left out.
 func (s *State) filesOf(t *table) versionedFiles {
 	files := versionedFiles{}
 	commits := t.commits.View()
-	for seg := range t.all.All() {
+	for seg := range t.all.revised() {
 		first, _ := findVersion(commits, seg.Since())
 		end := len(commits)
 		if seg.Removed != 0 {
@@ -53,12 +53,12 @@ func (top *Topology) bytesOf(id SegmentID) (bytes int64, onDisk bool) {
 
 // budget returns the disk space for versions that are not guaranteed: the size of the largest kept version. An eighth is added
 // because merged segments are smaller than their inputs, and the versions before a table's first merge should fit.
-func (files versionedFiles) budget(kept []bool) int64 {
-	sizes, _ := files.costs(make([]bool, len(kept)))
+func (s *selection) budget(files versionedFiles) int64 {
+	sizes, _ := files.costs(make([]bool, len(s.kept)))
 	largest := int64(0)
 	for i, size := range sizes {
-		if kept[i] {
-			largest = max(largest, size)
+		if s.kept[i] {
+			largest = max(largest, size+s.table.all.plainSpaceAt(s.versions[i].Version))
 		}
 	}
 	return max(minHistoryBytes, largest+largest/8)
@@ -89,7 +89,7 @@ func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 	return each[:len(kept)], from[:len(kept)]
 }
 
-// OldVersions describes the old versions of a table, which must exist. It takes linear time in their segments and in the dropped tables.
+// OldVersions describes the old versions of a table, which must exist. It takes linear time in their changes and in the dropped tables.
 func (s *State) OldVersions(id TableID) wire.OldVersions {
 	t, _ := s.TableStore.tables.Get(id)
 	old := wire.OldVersions{Table: t.name, Versions: t.commits.Len() - 1, Since: t.periodOf(0).since.Time}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -26,59 +25,8 @@ type Snapshot struct {
 	Options     wire.TableOptions
 	Stored      bool // the snapshot comes from State.Stored and includes deleted rows
 
-	segments   func() []*Segment  // nil: none
-	partitions func() int         // nil: they are counted each time
-	declared   *wire.TableOptions // the table's own options, if On has overridden Options
-}
-
-// Segments returns the table version's segments, ordered by the version that added them, then by id. The first call takes linear time. Do
-// not change the slice, because it is shared.
-func (t *Snapshot) Segments() []*Segment {
-	if t.segments == nil {
-		return nil
-	}
-	return t.segments()
-}
-
-// Partitions returns the number of non-empty partitions. The first call takes time linear in the number of segments.
-func (t *Snapshot) Partitions() int {
-	if t.partitions == nil {
-		return countPartitions(t.Segments())
-	}
-	return t.partitions()
-}
-
-func countPartitions(segments []*Segment) int {
-	seen := map[string]bool{}
-	for _, seg := range segments {
-		seen[schema.PartitionKey(seg.Partition)] = true
-	}
-	return len(seen)
-}
-
-// Named returns the segments with these ids, in table order. A missing segment is fault.InvalidArgument.
-func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
-	missing := map[SegmentID]bool{}
-	for _, text := range ids {
-		id, _ := ParseSegmentID(text) // no segment has id 0
-		missing[id] = true
-	}
-
-	var found []*Segment
-	for _, seg := range t.Segments() {
-		if missing[seg.ID] {
-			found = append(found, seg)
-			delete(missing, seg.ID)
-		}
-	}
-
-	for _, text := range ids {
-		if id, _ := ParseSegmentID(text); missing[id] {
-			return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not part of table %s at version %d", text, t.Name, t.Version).
-				WithHint("tarn segment list %s", t.Name)
-		}
-	}
-	return found, nil
+	segments *segmentSet        // nil: none
+	declared *wire.TableOptions // the table's own options, if On has overridden Options
 }
 
 // On returns a copy of the snapshot whose options place new segments on the given tier. profile overrides the compression
@@ -96,8 +44,7 @@ func (t *Snapshot) On(tier, profile string) *Snapshot {
 // WithSegments returns a copy of the snapshot with the given segments.
 func (t *Snapshot) WithSegments(segments []*Segment) *Snapshot {
 	next := *t
-	next.segments = func() []*Segment { return segments }
-	next.partitions = nil
+	next.segments = listedSegments(segments)
 	return &next
 }
 
@@ -120,14 +67,9 @@ func (t *Snapshot) PartitionText(values []schema.PartitionValue) string {
 // Except returns the difference of two table versions: the snapshot without the rows that other has in the same segments. The result has
 // the newer of the two schemas.
 func (t *Snapshot) Except(other *Snapshot) *Snapshot {
-	there := map[SegmentID]*Segment{}
-	for _, seg := range other.Segments() {
-		there[seg.ID] = seg
-	}
-
 	var left []*Segment
-	for _, seg := range t.Segments() {
-		same := there[seg.ID]
+	for _, seg := range t.entriesNotIn(other) {
+		same := other.Segment(seg.ID)
 		if same != nil && (same.Deleted == nil || seg.sameRows(same)) {
 			continue
 		}

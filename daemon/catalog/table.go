@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -29,9 +28,9 @@ type table struct {
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 
-	commits   collections.List[Commit]     // kept versions, oldest first
-	all       collections.Sorted[*Segment] // referenced by a kept version, in the order of compareSegments
-	live      collections.Sorted[*Segment] // the segment entries in the newest version
+	commits   collections.List[Commit] // kept versions, oldest first
+	all       *Tree                    // referenced by a kept version, in the order of compareSegments
+	live      forest                   // the segment entries in the newest version
 	producers collections.Window[producer]
 	keys      collections.Window[Keyed]
 	forgot    time.Time // time of the newest commit of a dropped producer; zero: none was dropped
@@ -56,19 +55,19 @@ func (t *table) setSegments(all []*Segment) {
 			live = append(live, seg)
 		}
 	}
-	t.all = sortedSegments(all)
-	t.live = sortedSegments(live)
+	t.all = newTree(order{}, all)
+	tree := newTree(order{}, live)
+	t.live = forest{tree, tree, tree, tree} // publish sorts them
 }
 
-// publish creates the snapshot of the table's newest version, after a change. Its cost does not depend on the table size.
+// publish creates the snapshot of the table's newest version, after a change. t is immutable from then on.
 func (t *table) publish() *table {
-	live := t.live.View
-	t.newest = t.snapshot(t.lastCommit(), live)
-	t.newest.partitions = sync.OnceValue(func() int { return countPartitions(live()) }) // each mount asks twice a second
+	t.newest = t.snapshot(t.lastCommit(), t.segmentsAt(t.lastCommit().Version))
+	t.live = t.live.sortedBy(t.newest.treeOrders())
 	return t
 }
 
-func (t *table) snapshot(c Commit, segments func() []*Segment) *Snapshot {
+func (t *table) snapshot(c Commit, segments *segmentSet) *Snapshot {
 	return &Snapshot{
 		ID: t.id, Name: t.name, Created: t.created, Version: c.Version, Commit: c,
 		Schema: t.schemas[c.SchemaID], Schemas: t.schemas,
@@ -82,17 +81,7 @@ func (t *table) at(c Commit) *Snapshot {
 	if c.Version == t.newest.Version {
 		return t.newest
 	}
-	return t.snapshot(c, sync.OnceValue(func() (seen []*Segment) {
-		for s := range t.all.All() {
-			if s.Added > c.Version {
-				break
-			}
-			if s.From <= c.Version && (s.Removed == 0 || s.Removed > c.Version) {
-				seen = append(seen, s)
-			}
-		}
-		return seen
-	}))
+	return t.snapshot(c, t.segmentsAt(c.Version))
 }
 
 // findVersion returns the position of a version in commits, or where it would be inserted.
@@ -102,7 +91,7 @@ func findVersion(commits []Commit, v Version) (i int, found bool) {
 
 // lastEntry returns a segment's newest catalog entry in the table, or nil. added is the table version that added the segment.
 func (t *table) lastEntry(id SegmentID, added Version) (last *Segment) {
-	for seg := range t.all.From(&Segment{ID: id, Added: added}) {
+	for seg := range t.all.from(&Segment{ID: id, Added: added}) {
 		if seg.ID != id {
 			break
 		}

@@ -17,6 +17,7 @@ type TableStore struct {
 	segments collections.Map[SegmentID, segmentRef] // all referenced segments, including old versions and dropped tables
 	shared   collections.Map[SegmentID, []TableID]  // for segments in several tables: these tables, ordered by id
 
+	changes changeLog
 	altered *bool // replaced when the schema of a table changes; only the address matters
 }
 
@@ -31,6 +32,7 @@ func newTableStore() TableStore {
 
 // set stores a table under its id, replacing its previous state.
 func (ts *TableStore) set(t *table) {
+	ts.changes.add(t.id)
 	if old, ok := edit(&ts.tables).Set(t.id, t); ok && old.newest.Schema != t.newest.Schema {
 		ts.altered = new(bool)
 	}
@@ -70,7 +72,7 @@ func (ts *TableStore) eachTable(f func(*table) bool) {
 // liveEntry returns the entry of a segment in the newest version of a table, or nil.
 func (ts *TableStore) liveEntry(t *table, id SegmentID) *Segment {
 	ref, _ := ts.segments.Get(id)
-	for seg := range t.live.From(&Segment{ID: id, Added: ref.added}) {
+	for seg := range t.live[byPosition].from(&Segment{ID: id, Added: ref.added}) {
 		if seg.ID == id {
 			return seg
 		}

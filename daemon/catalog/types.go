@@ -28,7 +28,6 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -125,11 +124,6 @@ func (s *Segment) Since() Version { return max(s.From, s.Added) }
 // compareSegments orders a table's segment entries by the version that added the segment, then by id, then by age.
 func compareSegments(a, b *Segment) int {
 	return cmp.Or(cmp.Compare(a.Added, b.Added), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Since(), b.Since()))
-}
-
-// sortedSegments returns segment entries as an immutable sorted set.
-func sortedSegments(all []*Segment) collections.Sorted[*Segment] {
-	return collections.NewSorted(func(a, b *Segment) bool { return compareSegments(a, b) < 0 }, all)
 }
 
 // Commit describes one version of a table.

@@ -196,7 +196,7 @@ func (s *aggSpec) fromZone(a aggregate, rows int, zone zones) bool {
 	}
 
 	z, ok := zone(col.Field)
-	if !ok || z.Rows != int64(rows) {
+	if !ok || z.Rows != int64(rows) { // the zone map includes deleted rows
 		return false
 	}
 

@@ -267,10 +267,10 @@ func (p *Plan) groupsOf(part *partial, s *selection) (ids []int32, _ error) {
 }
 
 // answeredBy reports whether the catalog's zone maps answer the query for a segment, without
-// opening it.
+// opening it. If rows are deleted, they answer only count(*).
 func (p *Plan) answeredBy(seg *catalog.Segment) bool {
-	t := task{seg: seg, rows: int(seg.Rows)}
-	if !p.grouped || p.opts.NoPrune || !seg.IsWhole() {
+	t := task{seg: seg, rows: int(seg.LiveRows())}
+	if !p.grouped || len(p.keys) > 0 || p.opts.NoPrune || seg.Except != nil {
 		return false
 	}
 	t.all = p.pruneBy(seg, p.catalogZones(seg)) == index.All

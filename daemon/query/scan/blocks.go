@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -59,7 +60,7 @@ type skippedBlocks struct{ zone, index int }
 // tasks yields the blocks to read, in table order. Blocks with wide rows are split into row ranges. Segments are opened lazily,
 // as tasks are consumed.
 func (p *Plan) tasks(ctx context.Context, o Opener, accept format.Features) iter.Seq2[task, error] {
-	return prefetch(p.allTasks(ctx, o, accept), func(t task) { t.prefetch(p) })
+	return prefetch(p.tasksOf(ctx, o, accept, slices.All(p.segments)), func(t task) { t.prefetch(p) })
 }
 
 // prefetch yields items with a lookahead of one: it calls expect for the next item before it yields the current item, so that
@@ -105,11 +106,11 @@ func (t *task) prefetch(p *Plan) {
 	t.r.Expect(t.block, p.fields[upTo])
 }
 
-// allTasks yields the blocks to read, in table order, without prefetching them.
-func (p *Plan) allTasks(ctx context.Context, o Opener, accept format.Features) iter.Seq2[task, error] {
+// tasksOf yields the blocks to read in segments, which come with their index in p.segments, without prefetching them.
+func (p *Plan) tasksOf(ctx context.Context, o Opener, accept format.Features, segments iter.Seq2[int, *catalog.Segment]) iter.Seq2[task, error] {
 	return func(yield func(task, error) bool) {
 		deleted := &deletion.Files{Open: o.OpenSegment}
-		for i, seg := range p.segments {
+		for i, seg := range segments {
 			if err := ctx.Err(); err != nil {
 				yield(task{}, err)
 				return
@@ -132,7 +133,8 @@ func (p *Plan) allTasks(ctx context.Context, o Opener, accept format.Features) i
 // does.
 func (p *Plan) segmentTasks(ctx context.Context, o Opener, deleted *deletion.Files, seg *catalog.Segment, yield func(task, error) bool) bool {
 	if p.answeredBy(seg) {
-		return yield(task{seg: seg, rows: int(seg.Rows), all: true}, nil)
+		p.opts.Meter.Done(seg.Rows - seg.LiveRows())
+		return yield(task{seg: seg, rows: int(seg.LiveRows()), all: true}, nil)
 	}
 
 	r, err := o.OpenSegment(ctx, seg)

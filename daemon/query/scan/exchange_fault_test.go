@@ -372,7 +372,8 @@ func TestExchangeExplain(t *testing.T) {
 	tests := []struct{ query, want string }{
 		{`SELECT id FROM t WHERE id < 1000000`, `gather rows of 6 segments: 2 on node n1, 2 on node n2, 2 here`},
 		{`SELECT s, count(*) FROM t WHERE id > 250000 GROUP BY s`, `gather groups of 3 segments: 1 on node n1, 1 on node n2, 1 here`},
-		{`SELECT s FROM t ORDER BY id LIMIT 3`, `gather top of 6 segments: 2 on node n1, 2 on node n2, 2 here`},
+		{`SELECT s FROM t ORDER BY id LIMIT 3`, `gather top of 1 segment: 1 on node n1`},
+		{`SELECT s FROM t ORDER BY -id LIMIT 3`, `gather top of 6 segments: 2 on node n1, 2 on node n2, 2 here`},
 		{`SELECT count(*) FROM t`, ``},
 	}
 	for _, test := range tests {

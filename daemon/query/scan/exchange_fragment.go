@@ -146,7 +146,7 @@ func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Opti
 
 	// Keep all requested segments, even if this node could exclude some, because
 	// the result refers to them by their index.
-	p.segments, err = p.requestedSegments()
+	p.segments, err = snap.Named(s.Query.Segments)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 )
 
@@ -393,5 +394,5 @@ func (s Exchange) text(p *Plan) string {
 			where[i] = fmt.Sprintf("%d here", len(part.segments))
 		}
 	}
-	return fmt.Sprintf("gather %s of %d segments: %s", yieldOf(p), len(p.segments), strings.Join(where, ", "))
+	return fmt.Sprintf("gather %s of %s: %s", yieldOf(p), fault.Count(len(p.segments), "segment"), strings.Join(where, ", "))
 }

@@ -16,7 +16,7 @@ import (
 // indexes, but reads no rows. The caller adds the SQL text of the query.
 func (p *Plan) Explain(ctx context.Context, o Opener, s Exchange) (wire.Explanation, error) {
 	e := wire.Explanation{
-		Version: int64(p.snap.Version), Segments: p.pruned.requested,
+		Version: int64(p.snap.Version), Segments: p.pruned.requested, Rows: p.pruned.rows,
 		PrunedPartition: p.pruned.partition, PrunedZone: p.pruned.zone, Columns: []string{},
 	}
 
@@ -24,17 +24,9 @@ func (p *Plan) Explain(ctx context.Context, o Opener, s Exchange) (wire.Explanat
 		e.Columns = append(e.Columns, in.field.Name)
 	}
 
-	segments, err := p.requestedSegments()
-	if err != nil {
-		return e, err
-	}
-
-	for _, seg := range segments {
-		e.Rows += seg.Rows
-	}
-
 	var done unread
 	if p.limit > 0 {
+		var err error
 		done, err = p.count(ctx, o, &e)
 		if err != nil {
 			return e, wrapError(err)
@@ -70,7 +62,8 @@ func (u unread) text() string {
 // count sets the numbers of segments, blocks and rows that the query would read, and returns the counts answered from metadata.
 func (p *Plan) count(ctx context.Context, o Opener, e *wire.Explanation) (done unread, err error) {
 	deleted := &deletion.Files{Open: o.OpenSegment}
-	for _, seg := range p.segments {
+	done.segments = p.pruned.summarized
+	for _, seg := range p.Segments() {
 		if p.answeredBy(seg) {
 			done.segments++
 			continue

@@ -6,7 +6,7 @@
 // the steps, and the files to start with, are:
 //
 //	compile.go            names and types; the columns that each step needs
-//	prune.go              prunes segments by partitions and zone maps in the catalog
+//	prune_tree.go         prunes segments by partitions and zone maps in the catalog
 //	blocks.go             prunes blocks by zone maps and indexes; reads columns
 //	filter.go             evaluates WHERE: applyFilter keeps the rows of a block that pass
 //	block_result.go       computes the output rows, or the groups, of a block
@@ -120,11 +120,9 @@ type Plan struct {
 	offset    int64
 	schema    *arrow.Schema      // of items
 	output    *arrow.Schema      // of the result; see expr.Query.SQL
-	segments  []*catalog.Segment // remaining after pruning, in table order
+	segments  []*catalog.Segment // remaining after pruning, in table order; then summaries, see isSummary
 	pruned    pruneCount
 	older     map[int]olderTypes // by schema of the segment
-
-	places map[*catalog.Segment]int // position in the snapshot, for row ids
 
 	analyzed *readCount // nil outside Analyze
 }
@@ -160,9 +158,14 @@ func (p *Plan) Version() catalog.TableVersion {
 }
 
 // Segments returns the segments that the query may read. The caller must not change them.
-func (p *Plan) Segments() []*catalog.Segment { return p.segments }
+func (p *Plan) Segments() []*catalog.Segment {
+	if i := slices.IndexFunc(p.segments, isSummary); i >= 0 {
+		return p.segments[:i]
+	}
+	return p.segments
+}
 
-// New binds q to snap, and prunes segments using catalog metadata. It does no I/O, but visits every segment, and stops if ctx
+// New binds q to snap, and prunes segments using catalog metadata. It does no I/O, and stops if ctx
 // is canceled. The errors are COLUMN_NOT_FOUND, INVALID_ARGUMENT for an invalid query, UNSUPPORTED for a query that the scan
 // cannot execute, and ArchivedError.
 func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Options) (*Plan, error) {
@@ -193,7 +196,6 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	if q.Stored != 0 && len(q.Segments) != 1 {
 		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: reading stored rows requires exactly one segment")
 	}
-	numberSegments(p)
 	p.opts.SliceRows = cmp.Or(p.opts.SliceRows, sliceRows(p))
 	p.opts.BatchRows = min(p.opts.BatchRows, p.opts.SliceRows)
 	if err := p.pruneSegments(ctx); err != nil {

@@ -2,7 +2,6 @@ package scan
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,36 +15,6 @@ import (
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
-
-// pruneCount counts the requested segments, and the pruned segments by reason.
-type pruneCount struct{ requested, partition, zone int }
-
-// pruneSegments sets the segments to read: the requested segments that may contain a matching row.
-func (p *Plan) pruneSegments(ctx context.Context) error {
-	requested, err := p.requestedSegments()
-	if err != nil {
-		return err
-	}
-
-	p.findOlderTypes(requested)
-	p.pruned.requested = len(requested)
-	for _, seg := range requested {
-		switch {
-		case ctx.Err() != nil:
-			return wrapError(ctx.Err())
-		case p.opts.NoPrune:
-			p.segments = append(p.segments, seg)
-		case p.pruneBy(seg, p.partitionZones(seg)) == index.None:
-			p.pruned.partition++
-		case p.pruneBy(seg, p.catalogZones(seg)) == index.None:
-			p.pruned.zone++
-		default:
-			p.segments = append(p.segments, seg)
-		}
-	}
-
-	return nil
-}
 
 // ArchivedError reports that a query needs rows that are archived in vaults. Its code is ARCHIVED.
 type ArchivedError struct {
@@ -73,7 +42,7 @@ func (p *Plan) checkArchived() error {
 		onDisks += seg.LiveRows()
 		left = append(left, seg)
 	}
-	anyRows := p.filter == nil && !p.grouped && len(p.order) == 0 && onDisks >= p.window()
+	anyRows := p.takesAnyRows() && onDisks >= p.window()
 	switch {
 	case len(needed) == 0:
 	case p.opts.SkipArchived || anyRows:
@@ -120,14 +89,6 @@ func firstOf(texts []string, most int) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(texts[:most], ", "), len(texts)-most)
 }
 
-// requestedSegments returns the segments that the query names, or else all segments.
-func (p *Plan) requestedSegments() ([]*catalog.Segment, error) {
-	if len(p.q.Segments) == 0 {
-		return p.snap.Segments(), nil
-	}
-	return p.snap.Named(p.q.Segments)
-}
-
 // zones looks up a column's zone map by field id, and reports whether it is known.
 type zones func(field int32) (index.Zone, bool)
 
@@ -167,7 +128,7 @@ func (p *Plan) partitionZones(seg *catalog.Segment) zones {
 // inBuckets specializes a filter for a segment of a hash-partitioned table: it drops the = and IN values that hash to other
 // partitions. The result has the same meaning for the segment's rows.
 func (p *Plan) inBuckets(pred *index.Pred, seg *catalog.Segment) *index.Pred {
-	if pred == nil || len(seg.Partition) != len(p.snap.PartitionBy) {
+	if pred == nil || !slices.ContainsFunc(p.snap.PartitionBy, func(t schema.Transform) bool { return t.Kind == schema.Bucket }) {
 		return pred
 	}
 	if pred.Op == index.Eq || pred.Op == index.In {
@@ -187,7 +148,7 @@ func (p *Plan) inBuckets(pred *index.Pred, seg *catalog.Segment) *index.Pred {
 // inBucket drops the values from an = or IN predicate that hash to another partition than the segment's.
 func (p *Plan) inBucket(leaf *index.Pred, seg *catalog.Segment) *index.Pred {
 	for i, t := range p.snap.PartitionBy {
-		if t.Kind != schema.Bucket || t.FieldID != leaf.Field {
+		if t.Kind != schema.Bucket || t.FieldID != leaf.Field || i >= len(seg.Partition) {
 			continue
 		}
 		keys := slices.DeleteFunc(slices.Clone(leaf.Keys), func(key []byte) bool {
@@ -230,8 +191,12 @@ func (p *Plan) bucketOf(t schema.Transform, key []byte) (schema.PartitionValue, 
 type olderTypes map[int32][]arrow.DataType
 
 // findOlderTypes records in p.older the columns whose types have changed since the segments were written.
-func (p *Plan) findOlderTypes(segments []*catalog.Segment) {
-	for _, seg := range segments {
+func (p *Plan) findOlderTypes(tree *catalog.Tree) {
+	segments := tree.All()
+	if tree.Children() != nil {
+		segments = slices.Values(tree.Bounds())
+	}
+	for seg := range segments {
 		if _, known := p.older[seg.SchemaID]; known {
 			continue
 		}

@@ -76,7 +76,7 @@ func isSmall(p *Plan) bool {
 	if p.opts.SliceRows < format.BlockRows {
 		return false
 	}
-	if p.filter == nil && !p.grouped && len(p.order) == 0 && p.window() <= format.BlockRows {
+	if p.takesAnyRows() && p.window() <= format.BlockRows {
 		return true
 	}
 

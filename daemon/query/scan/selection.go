@@ -6,7 +6,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
@@ -174,22 +173,9 @@ func resized[T any](s []T, n int) []T {
 // rowIDField stands for the row id among the columns that a query reads. No column has the id 0.
 var rowIDField = schema.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64}
 
-// numberSegments records each segment's position in the snapshot if the query reads row ids, which contain that position.
-func numberSegments(p *Plan) {
-	for _, in := range p.inputs {
-		if in.field.ID != 0 {
-			continue
-		}
-		p.places = make(map[*catalog.Segment]int, len(p.snap.Segments()))
-		for i, seg := range p.snap.Segments() {
-			p.places[seg] = i
-		}
-	}
-}
-
 // rowIDs returns the row ids of a block's rows that passed the filter.
 func rowIDs(p *Plan, t task, s *selection) arrow.Array {
-	first := deletion.RowID(p.places[t.seg], uint32(t.block)*format.BlockRows)
+	first := deletion.RowID(p.snap.IndexOf(t.seg), uint32(t.block)*format.BlockRows)
 	b := array.NewInt64Builder(eval.Mem)
 	defer b.Release()
 	b.Reserve(s.N)

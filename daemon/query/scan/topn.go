@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
+	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 )
 
@@ -129,7 +130,7 @@ func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topR
 		}
 	}
 
-	for found, err := range workers.Run(ctx, prefetch(bestFirst(p, p.allTasks(ctx, o, 0), bound), expect)) {
+	for found, err := range workers.Run(ctx, prefetch(bestFirst(p, p.tasksOf(ctx, o, 0, p.rankedSegments(bound)), bound), expect)) {
 		if err == nil && found != nil {
 			err = best.add(found.rows)
 		}
@@ -379,7 +380,7 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 	key := p.topKey
 	return func(yield func(rankedTask, error) bool) {
 		var some []rankedTask
-		at := 0
+		segments := 0 // whose blocks are all in some
 		flush := func() bool {
 			slices.SortStableFunc(some, func(a, b rankedTask) int { return cmp.Compare(a.best, b.best) })
 			bound.lowerTo(some)
@@ -389,6 +390,7 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 				}
 			}
 			some = some[:0]
+			segments = 0
 			return true
 		}
 		for t, err := range tasks {
@@ -399,28 +401,34 @@ func bestFirst(p *Plan, tasks iter.Seq2[task, error], bound *topBound) iter.Seq2
 			best := int64(minPrefix)
 			has := false
 			if !p.opts.NoPrune {
-				best, has = key.best(p.zonesOf(t.seg, t.r, t.block))
+				zones := p.zonesOf(t.seg, t.r, t.block)
+				best, has = key.best(zones.of)
 			}
-			some = append(some, rankedTask{t, at, best, has && t.all && t.from == 0})
-			at++
-			if len(some) == sortedTasks && !flush() {
+			if len(some) > 0 && some[len(some)-1].nth != t.nth {
+				segments++
+			}
+			if (len(some) == sortedTasks || segments == sortedSegments) && !flush() {
 				return
 			}
+			some = append(some, rankedTask{t, t.nth<<32 + t.block*format.BlockRows + t.from, best, has && t.all && t.from == 0})
 		}
 		flush()
 	}
 }
 
-// sortedTasks is how many blocks a top-N query reorders at a time by their zone maps.
-const sortedTasks = 4096
+// Limits for the blocks that a top-N query reorders at a time by their zone maps.
+const (
+	sortedTasks    = 4096
+	sortedSegments = 16
+)
 
-// best returns the best sort key that a block's zone map allows, and whether a row certainly has that key.
-func (k *topKey) best(zones blockZones) (best int64, has bool) {
+// best returns the best sort key that a zone map allows, and whether a row certainly has that key.
+func (k *topKey) best(zoneOf zones) (best int64, has bool) {
 	if k == nil || k.col == nil {
 		return minPrefix, false
 	}
 
-	z, ok := zones.of(k.col.Field) // an error counts as unknown
+	z, ok := zoneOf(k.col.Field) // an error counts as unknown
 	bound := z.Min
 	exact := z.MinExact
 	if k.desc {

@@ -47,9 +47,9 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 
 	files := deletion.Files{Open: s.Open}
 	live := map[int][]Match{}
-	for i, seg := range t.Segments() {
-		rows := s.found[seg.ID]
-		if len(rows) == 0 {
+	for id, rows := range s.found {
+		seg := t.Segment(id)
+		if len(rows) == 0 || seg == nil {
 			continue
 		}
 		gone, err := files.Rows(ctx, seg)
@@ -61,7 +61,7 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 			return nil, fmt.Errorf("deleted rows of segment %s: %w", seg.ID, err)
 		}
 		if len(rows) > 0 {
-			live[i] = rows
+			live[t.IndexOf(seg)] = rows
 		}
 	}
 	return live, nil
@@ -128,12 +128,15 @@ func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
 	g.SetLimit(cpu.Count())
 	var mu sync.Mutex
 	pieces := map[catalog.SegmentID][][]Match{}
-	for _, seg := range t.Segments() {
-		if _, known := s.found[seg.ID]; known || s.Skip[seg.ID] {
+	mayMatch := func(seg *catalog.Segment) bool {
+		return index.Prune(s.predFor(t, seg, pred), seg.Zones.Of) != index.None
+	}
+	for seg := range t.Search(s.Columns.fields[0].ID).Walk(func(sub *catalog.Tree) bool { return slices.ContainsFunc(sub.Bounds(), mayMatch) }) {
+		if _, known := s.found[seg.ID]; known || s.Skip[seg.ID] || !mayMatch(seg) {
 			continue
 		}
 		s.found[seg.ID] = nil
-		in, err := s.open(ctx, t, seg, pred)
+		in, err := s.open(ctx, t, seg, s.predFor(t, seg, pred))
 		if err != nil {
 			g.Go(func() error { return err }) // cancels the running searches
 			break
@@ -171,17 +174,21 @@ type searched struct {
 	rows *index.Rows // for a few keys; nil: pred is compared with zone maps only
 }
 
-// open opens a segment for a primary key lookup, or returns nil if its zone maps in the catalog rule out all the keys.
-func (s *Search) open(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, pred *index.Pred) (*searched, error) {
+// predFor returns pred, or nil if a key column has another type in the segment.
+func (s *Search) predFor(t *catalog.Snapshot, seg *catalog.Segment, pred *index.Pred) *index.Pred {
+	if seg.SchemaID == t.Schema.ID {
+		return pred
+	}
 	for _, types := range s.Columns.typesIn(t, seg) {
-		if len(types) > 1 { // the values of the segment have another type
-			pred = nil
+		if len(types) > 1 {
+			return nil
 		}
 	}
-	if pred != nil && index.Prune(pred, seg.Zones.Of) == index.None {
-		return nil, nil
-	}
+	return pred
+}
 
+// open opens a segment for a primary key lookup, or returns nil if it lacks a key column.
+func (s *Search) open(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, pred *index.Pred) (*searched, error) {
 	in, err := s.Columns.Open(ctx, s.Open, t, seg)
 	if in == nil || err != nil {
 		return nil, err

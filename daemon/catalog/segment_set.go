@@ -1,0 +1,223 @@
+package catalog
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// A table version has one Tree of its segments for each kind of search. Kinds with the same order share a tree.
+const (
+	byPosition  = iota // table order
+	byID               // segment id
+	byPartition        // then by sort key
+	byKey              // primary key
+	treeKinds
+)
+
+// forest has the trees of a table's newest version.
+type forest [treeKinds]*Tree
+
+// update is Tree.update for all trees.
+func (f forest) update(remove, add []*Segment) (next forest) {
+	for kind, tree := range f {
+		if same := slices.Index(f[:kind], tree); same >= 0 {
+			next[kind] = next[same]
+		} else {
+			next[kind] = tree.update(remove, add)
+		}
+	}
+	return next
+}
+
+// sortedBy rebuilds the trees whose order has changed, as after a new sort key.
+func (f forest) sortedBy(orders [treeKinds]order) forest {
+	for kind, o := range orders {
+		if same := slices.Index(orders[:kind], o); same >= 0 {
+			f[kind] = f[same]
+		} else if f[kind].order != o {
+			f[kind] = newTree(o, slices.Collect(f.All()))
+		}
+	}
+	return f
+}
+
+// All yields the entries in table order.
+func (f forest) All() iter.Seq[*Segment] { return f[byPosition].All() }
+
+// treeOrders returns the order of each kind of tree.
+func (t *Snapshot) treeOrders() (orders [treeKinds]order) {
+	orders[byID].id = true
+	orders[byPartition].partition = len(t.PartitionBy) > 0
+	if len(t.SortBy) > 0 {
+		orders[byPartition].field = t.SortBy[0].FieldID
+	}
+	if key := t.Options.PrimaryKey; len(key) > 0 && t.Schema.Index(key[0]) >= 0 {
+		orders[byKey].field = t.Schema.Fields[t.Schema.Index(key[0])].ID
+	}
+	return orders
+}
+
+// segmentSet has the segments of a Snapshot. Its trees and its list are built on first use.
+type segmentSet struct {
+	build func(kind int) *Tree
+	trees [treeKinds]struct {
+		sync.Once
+		*Tree
+	}
+	list func() []*Segment
+
+	table     *table                   // nil: the segments were listed, see Snapshot.WithSegments
+	positions func() map[SegmentID]int // of listed segments, which may have any order
+}
+
+// segmentsAt returns the segments of a retained version. An old version's trees are the newest trees with the later changes undone.
+func (t *table) segmentsAt(v Version) *segmentSet {
+	set := &segmentSet{table: t, build: func(kind int) *Tree {
+		if v == t.newest.Version {
+			return t.live[kind]
+		}
+		return t.live[kind].update(t.changesBetween(v, t.newest.Version))
+	}}
+	set.list = sync.OnceValue(func() []*Segment { return slices.Clip(slices.Collect(set.tree(byPosition).All())) })
+	return set
+}
+
+// listedSegments returns a set whose table order is that of the list.
+func listedSegments(list []*Segment) *segmentSet {
+	return &segmentSet{
+		list: func() []*Segment { return list },
+		build: func(kind int) *Tree {
+			if kind == byPosition {
+				return rootOf(order{}, leaves(order{}, list))
+			}
+			return newTree(order{id: kind == byID, partition: kind == byPartition}, list)
+		},
+		positions: sync.OnceValue(func() map[SegmentID]int {
+			all := make(map[SegmentID]int, len(list))
+			for i, seg := range list {
+				all[seg.ID] = i
+			}
+			return all
+		}),
+	}
+}
+
+var noSegments = listedSegments(nil)
+
+func (s *segmentSet) tree(kind int) *Tree {
+	lazy := &s.trees[kind]
+	lazy.Do(func() { lazy.Tree = s.build(kind) })
+	return lazy.Tree
+}
+
+func (t *Snapshot) set() *segmentSet { return cmp.Or(t.segments, noSegments) }
+
+// Segments returns all segments in table order: by the version that added them, then by id. The first call takes linear time, so a
+// statement should use Search, Segment or SegmentAt instead. Do not change the slice, because it is shared.
+func (t *Snapshot) Segments() []*Segment { return t.set().list() }
+
+// SegmentCount returns the number of segments.
+func (t *Snapshot) SegmentCount() int { return t.set().tree(byPosition).len }
+
+// Totals returns the summary of all segments. Do not change it, because it is shared.
+func (t *Snapshot) Totals() *Totals { return t.set().tree(byPosition).Totals() }
+
+// Bytes returns the sum of the segment sizes.
+func (t *Snapshot) Bytes() int64 { return t.Totals().Bytes }
+
+// Partitions returns the number of non-empty partitions.
+func (t *Snapshot) Partitions() int { return t.set().tree(byPartition).Totals().partitions }
+
+// SegmentAt returns Segments()[i], in logarithmic time.
+func (t *Snapshot) SegmentAt(i int) *Segment { return t.set().tree(byPosition).at(i) }
+
+// Segment returns the entry of a segment, or nil, in logarithmic time.
+func (t *Snapshot) Segment(id SegmentID) *Segment {
+	tree := t.set().tree(byID)
+	if i := tree.rank(&Segment{ID: id}); i < tree.len && tree.at(i).ID == id {
+		return tree.at(i)
+	}
+	return nil
+}
+
+// IndexOf returns the index in Segments of the entry with seg's id, or -1, in logarithmic time. seg may be from another version.
+func (t *Snapshot) IndexOf(seg *Segment) int {
+	own := t.Segment(seg.ID)
+	switch set := t.set(); {
+	case own == nil:
+		return -1
+	case set.table == nil:
+		return set.positions()[seg.ID]
+	default:
+		return set.tree(byPosition).rank(own)
+	}
+}
+
+// Named returns the segments with these ids, in table order. A missing segment is fault.InvalidArgument.
+func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
+	found := make([]*Segment, len(ids))
+	for i, text := range ids {
+		id, _ := ParseSegmentID(text) // no segment has id 0
+		found[i] = t.Segment(id)
+		if found[i] == nil {
+			return nil, fault.Errorf(fault.InvalidArgument, "segment %s is not part of table %s at version %d", text, t.Name, t.Version).
+				WithHint("tarn segment list %s", t.Name)
+		}
+	}
+	t.Sort(found)
+	return slices.Compact(found), nil
+}
+
+// Sort puts some of the snapshot's segments into table order.
+func (t *Snapshot) Sort(segments []*Segment) {
+	if t.set().table != nil {
+		slices.SortFunc(segments, compareSegments)
+		return
+	}
+	positions := t.set().positions()
+	slices.SortFunc(segments, func(a, b *Segment) int { return positions[a.ID] - positions[b.ID] })
+}
+
+// Search returns the tree of all segments that has the narrowest Bounds for a search by these columns.
+func (t *Snapshot) Search(fields ...int32) *Tree {
+	set := t.set()
+	orders := t.treeOrders()
+	partitions := func(field int32) bool {
+		return slices.ContainsFunc(t.PartitionBy, func(p schema.Transform) bool { return p.FieldID == field })
+	}
+
+	switch key := orders[byKey].field; {
+	case set.table == nil: // sorting would cost more than it saves
+	case slices.Contains(fields, key) && !partitions(key):
+		return set.tree(byKey)
+	case slices.Contains(fields, orders[byPartition].field), slices.ContainsFunc(fields, partitions):
+		return set.tree(byPartition)
+	}
+	return set.tree(byPosition)
+}
+
+// InPartition returns the segments of a partition whose own Totals satisfy a condition, in table order. The condition must then also
+// hold for the Totals of any set of segments that includes them.
+func (t *Snapshot) InPartition(values []schema.PartitionValue, holds func(Totals) bool) (found []*Segment) {
+	overlaps := func(sub *Tree) bool {
+		sum := sub.Totals()
+		return holds(*sum) && comparePartitions(sub.first.Partition, values) <= 0 && comparePartitions(values, sum.last.Partition) <= 0
+	}
+	for seg := range t.set().tree(byPartition).Walk(overlaps) {
+		if slices.Equal(seg.Partition, values) && holds(totalsOf(seg)) {
+			found = append(found, seg)
+		}
+	}
+	t.Sort(found)
+	return found
+}
+
+// InVaults yields the segments that are archived or were restored from an archive, in table order.
+func (t *Snapshot) InVaults() iter.Seq[*Segment] {
+	return t.set().tree(byPosition).where(func(sum Totals) bool { return sum.Archived > 0 })
+}

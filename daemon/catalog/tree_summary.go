@@ -1,0 +1,166 @@
+package catalog
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+)
+
+// FinalLevel is the level of a segment that has reached its target size, and is not merged with other segments again.
+const FinalLevel = 9
+
+// Totals summarizes the entries of a Tree.
+type Totals struct {
+	Rows     int64 // including deleted rows
+	Bytes    int64
+	Archived int   // entries with Segment.Archived: archived or restored
+	Smallest int64 // bytes of the smallest segment below FinalLevel; math.MaxInt64: none
+
+	last       *Segment
+	partitions int     // runs of entries with the same partition values
+	changed    Version // the newest version that added or removed an entry
+	revised    int     // see Segment.isRevised
+	plainSpace int64   // disk space of the other entries
+}
+
+// Totals returns the summary of all entries. Do not change it, because it is shared. After a commit, only the changed paths are
+// summarized again.
+func (t *Tree) Totals() *Totals {
+	if known := t.totals.Load(); known != nil {
+		return known
+	}
+
+	sum := &Totals{Smallest: math.MaxInt64}
+	for _, seg := range t.entries {
+		sum.add(seg, totalsOf(seg))
+	}
+	for _, child := range t.children {
+		sum.add(child.first, *child.Totals())
+	}
+	t.totals.Store(sum)
+	return sum
+}
+
+func totalsOf(seg *Segment) Totals {
+	t := Totals{
+		Rows: seg.Rows, Bytes: seg.Bytes, Archived: btoi(seg.Archived != nil), Smallest: math.MaxInt64,
+		last: seg, partitions: 1, changed: max(seg.Since(), seg.Removed), revised: btoi(seg.isRevised()),
+	}
+	if seg.Level < FinalLevel && !seg.IsArchived() {
+		t.Smallest = seg.Bytes
+	}
+	if !seg.isRevised() && !seg.IsArchived() {
+		t.plainSpace = DiskSpace(seg.Bytes)
+	}
+	return t
+}
+
+// add includes the totals of the following entries, which begin with first.
+func (t *Totals) add(first *Segment, next Totals) {
+	t.Rows += next.Rows
+	t.Bytes += next.Bytes
+	t.Archived += next.Archived
+	t.Smallest = min(t.Smallest, next.Smallest)
+	t.partitions += next.partitions - btoi(t.last != nil && slices.Equal(t.last.Partition, first.Partition))
+	t.last = next.last
+	t.changed = max(t.changed, next.changed)
+	t.revised += next.revised
+	t.plainSpace += next.plainSpace
+}
+
+// isRevised reports whether a segment was removed or lost rows. Otherwise the entry shares no file with another entry of its table,
+// and is in every version from Added on, so retention need not visit it.
+func (s *Segment) isRevised() bool { return s.Removed != 0 || s.From != 0 || s.Deleted != nil }
+
+// where yields the entries whose own Totals satisfy a condition, which must then hold for all subtrees that contain them.
+func (t *Tree) where(holds func(Totals) bool) iter.Seq[*Segment] {
+	return func(yield func(*Segment) bool) {
+		for seg := range t.Walk(func(sub *Tree) bool { return holds(*sub.Totals()) }) {
+			if holds(totalsOf(seg)) && !yield(seg) {
+				return
+			}
+		}
+	}
+}
+
+// revised yields the entries for which isRevised holds.
+func (t *Tree) revised() iter.Seq[*Segment] {
+	return t.where(func(sum Totals) bool { return sum.revised > 0 })
+}
+
+// plainSpaceAt returns the disk space of a version's entries that were never revised. The tree is in table order.
+func (t *Tree) plainSpaceAt(v Version) (space int64) {
+	straddles := func(sub *Tree) bool {
+		if sum := sub.Totals(); sum.last.Added <= v {
+			space += sum.plainSpace
+			return false
+		}
+		return sub.first.Added <= v
+	}
+	for seg := range t.Walk(straddles) {
+		if seg.Added <= v {
+			space += totalsOf(seg).plainSpace
+		}
+	}
+	return space
+}
+
+// Bounds describes the rows of all entries as if the segments of each schema were concatenated, so that code that prunes a segment
+// also prunes a subtree. Each result has:
+//
+//   - SchemaID, Rows and Deleted.Rows;
+//   - Zones, for the columns whose zone maps are known in all segments;
+//   - Partition, cut to the leading values that all segments share;
+//   - Except, if any entry has it.
+//
+// It has no id and no file. Do not change the results, because they are shared.
+func (t *Tree) Bounds() []*Segment {
+	if known := t.bounds.Load(); known != nil {
+		return *known
+	}
+
+	all := extendBounds(nil, t.entries)
+	for _, child := range t.children {
+		all = extendBounds(all, child.Bounds())
+	}
+	t.bounds.Store(&all)
+	return all
+}
+
+func extendBounds(all, segments []*Segment) []*Segment {
+	for _, seg := range segments {
+		if i := slices.IndexFunc(all, func(b *Segment) bool { return b.SchemaID == seg.SchemaID }); i >= 0 {
+			all[i].extend(seg)
+			continue
+		}
+		all = append(all, &Segment{
+			SchemaID: seg.SchemaID, Rows: seg.Rows, Deleted: seg.Deleted, Zones: slices.Clone(seg.Zones), Partition: seg.Partition, Except: seg.Except,
+		})
+	}
+	return all
+}
+
+// extend includes a segment in the bounds s.
+func (s *Segment) extend(seg *Segment) {
+	if seg.Deleted != nil {
+		s.Deleted = &Deleted{Rows: s.Rows - s.LiveRows() + seg.Deleted.Rows}
+	}
+	s.Rows += seg.Rows
+	s.Except = cmp.Or(s.Except, seg.Except)
+
+	shared := 0
+	for shared < min(len(s.Partition), len(seg.Partition)) && s.Partition[shared] == seg.Partition[shared] {
+		shared++
+	}
+	s.Partition = s.Partition[:shared]
+
+	known := s.Zones[:0]
+	for _, f := range s.Zones {
+		if z, ok := seg.Zones.Of(f.Field); ok {
+			f.Zone = f.Merge(z)
+			known = append(known, f)
+		}
+	}
+	s.Zones = known
+}

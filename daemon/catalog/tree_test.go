@@ -1,0 +1,130 @@
+package catalog
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
+)
+
+func randomEntry(r *rand.Rand) *Segment {
+	low := r.Int64N(1000)
+	seg := &Segment{
+		ID: SegmentID(r.Uint64()), Added: Version(1 + r.IntN(100)), SchemaID: 1 + r.IntN(2), Rows: 10, Bytes: r.Int64N(1 << 20),
+		Partition: []schema.PartitionValue{{Text: fmt.Sprint(r.IntN(3))}, {Text: fmt.Sprint(r.IntN(12))}},
+	}
+	if r.IntN(500) > 0 {
+		seg.Zones = index.ZonesOf(map[int32]index.Zone{1: {Rows: 10, Nulls: r.Int64N(2), Min: index.IntKey(nil, low), Max: index.IntKey(nil, low+9)}})
+	}
+	if r.IntN(50) == 0 {
+		seg.Deleted = &Deleted{Rows: 3}
+	}
+	return seg
+}
+
+// TestTreeAgainstSlices changes trees at random. Every earlier tree keeps its entries.
+func TestTreeAgainstSlices(t *testing.T) {
+	for seed, o := range []order{{}, {id: true}, {field: 1}, {partition: true, field: 1}} {
+		r := rand.New(rand.NewPCG(uint64(seed), 0))
+		tree := newTree(o, nil)
+		models := map[*Tree][]*Segment{}
+		for range 60 {
+			var kept, remove, add []*Segment
+			end := r.IntN(tree.Len() + 1)
+			share := []float64{0, 0.01, 0.5, 0.99, 1}[r.IntN(5)]
+			for i, seg := range models[tree] {
+				switch {
+				case i >= end/4 && r.Float64() < share:
+					remove = append(remove, seg)
+				case r.IntN(400) == 0:
+					add = append(add, new(*seg))
+				default:
+					kept = append(kept, seg)
+				}
+			}
+			for range []int{0, 1, 40, 1500}[r.IntN(4)] {
+				add = append(add, randomEntry(r))
+			}
+			tree = tree.update(remove, add)
+			models[tree] = slices.SortedFunc(slices.Values(append(kept, add...)), o.compare)
+		}
+		for tree, want := range models {
+			checkEntries(t, tree, want)
+			checkNode(t, tree)
+		}
+	}
+}
+
+func checkEntries(t *testing.T, tree *Tree, want []*Segment) {
+	t.Helper()
+	if !slices.Equal(slices.Collect(tree.All()), want) || tree.Len() != len(want) {
+		t.Fatalf("order %+v: the tree's %d entries differ from the model's %d", tree.order, tree.Len(), len(want))
+	}
+	space := int64(0)
+	for i, seg := range want {
+		if tree.at(i) != seg || tree.rank(seg) != i {
+			t.Fatalf("entry %d has rank %d", i, tree.rank(seg))
+		}
+		if seg.Added <= 50 && seg.Deleted == nil {
+			space += DiskSpace(seg.Bytes)
+		}
+	}
+	if got := tree.plainSpaceAt(50); tree.order == (order{}) && got != space {
+		t.Fatalf("version 50 takes %d bytes, want %d", got, space)
+	}
+	if !slices.Equal(slices.Collect(tree.revised()), slices.DeleteFunc(slices.Clone(want), func(s *Segment) bool { return s.Deleted == nil })) {
+		t.Fatal("the revised entries differ")
+	}
+}
+
+// checkNode checks the balance and the summaries of a subtree, and returns its height.
+func checkNode(t *testing.T, node *Tree) (height int) {
+	for i, child := range node.children {
+		h := checkNode(t, child)
+		if i > 0 && h != height || child.fanout() < minFanout || child.fanout() > maxFanout {
+			t.Fatalf("a node has height %d beside %d, and fanout %d", h, height, child.fanout())
+		}
+		height = h
+	}
+
+	runs := slices.CompactFunc(slices.Collect(node.All()), func(a, b *Segment) bool { return slices.Equal(a.Partition, b.Partition) })
+	if sum := node.Totals(); sum.partitions != len(runs) || sum.Rows != 10*int64(node.len) {
+		t.Fatalf("totals %+v for %d entries in %d partitions", sum, node.len, len(runs))
+	}
+	for _, b := range node.Bounds() {
+		checkBounds(t, b, slices.DeleteFunc(slices.Collect(node.All()), func(s *Segment) bool { return s.SchemaID != b.SchemaID }))
+	}
+	return height + 1
+}
+
+func checkBounds(t *testing.T, b *Segment, entries []*Segment) {
+	var want index.Zone
+	live := int64(0)
+	for _, seg := range entries {
+		want = want.Merge(zoneOf(seg, 1))
+		live += seg.LiveRows()
+		if !slices.Equal(b.Partition, seg.Partition[:len(b.Partition)]) {
+			t.Fatalf("partition %v does not begin with %v", seg.Partition, b.Partition)
+		}
+	}
+	if got, known := b.Zones.Of(1); b.LiveRows() != live || known != (want.Min != nil) || known && !reflect.DeepEqual(got, want) {
+		t.Fatalf("bounds %+v with %d rows, want %+v with %d rows", got, b.LiveRows(), want, live)
+	}
+}
+
+func TestChangeLogForgetsOldChanges(t *testing.T) {
+	s := NewState()
+	for s.index < 2*keptChanges+5 {
+		s = s.tick(Command{}, s.index+1)
+		s.TableStore.changes.add(TableID(s.index))
+	}
+	for after, want := range map[uint64]int{keptChanges - 1: -1, keptChanges: keptChanges + 5, s.index - 1: 1, s.index: 0, s.index + 1: -1} {
+		if ids, ok := s.ChangedTables(after); ok != (want >= 0) || len(ids) != max(0, want) {
+			t.Errorf("after index %d: %d tables, %v; want %d", after, len(ids), ok, want)
+		}
+	}
+}
