@@ -3,7 +3,6 @@ package fuse
 import (
 	"context"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -12,7 +11,6 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/files/part"
 	"golang.org/x/sync/singleflight"
 )
 
@@ -29,13 +27,7 @@ type catalog struct {
 	listing *listing
 	tables  map[string]*table    // newest loaded snapshots, by directory
 	leases  map[string]leaseHold // by path within a tree, from its "/"
-}
-
-// listing is a cached list of the cluster's tables. It is immutable.
-type listing struct {
-	at    time.Time
-	infos map[string]wire.TableInfo // by directory
-	order []string
+	swept   time.Time            // when expired leases were last dropped
 }
 
 // leaseHold is a file or directory that a commit has removed from the listing, but that stays readable for a grace period.
@@ -69,7 +61,7 @@ func (c *catalog) list(ctx context.Context) (*listing, error) {
 		if l := c.fresh(); l != nil { // another caller has refreshed the listing meanwhile
 			return l, nil
 		}
-		return c.relist()
+		return c.refresh()
 	})
 }
 
@@ -88,28 +80,25 @@ func (c *catalog) latest() *listing {
 	return c.listing
 }
 
-func (c *catalog) relist() (*listing, error) {
-	l := &listing{at: c.now(), infos: map[string]wire.TableInfo{}}
-	infos, err := c.lake.Tables(c.life)
+// refresh applies the changes since the cached listing.
+func (c *catalog) refresh() (*listing, error) {
+	old := c.latest()
+	begun := c.now()
+	changes, err := c.lake.Watch(c.life, old.cursor)
 	if err != nil {
 		return nil, err
 	}
+	l, changed := old.apply(changes, begun)
 
-	for _, info := range infos {
-		l.infos[part.TableDir(info.Name)] = info
-	}
-
-	l.order = slices.Sorted(maps.Keys(l.infos))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.listing = l
-	for dir, t := range c.tables {
-		if _, ok := l.infos[dir]; !ok {
-			c.retire(dir, t, nil)
+	for _, dir := range changed {
+		if t := c.tables[dir]; t != nil && l.Table(dir) == nil {
+			c.retire(dir, t, t.missingIn(&table{}))
 			delete(c.tables, dir)
 		}
 	}
-
 	return l, nil
 }
 
@@ -121,91 +110,74 @@ func (c *catalog) table(ctx context.Context, dir string) (*table, error) {
 		return nil, err
 	}
 
-	info, ok := l.infos[dir]
-	if !ok {
+	info := l.Table(dir)
+	if info == nil {
 		return nil, syscall.ENOENT
 	}
-	if t := c.loaded(dir, info); t != nil {
+	isCurrent := func(t *table) bool {
+		return t.cursor.Lineage == l.cursor.Lineage && t.info.ID == info.ID && t.info.Version >= info.Version
+	}
+	if t := c.cached(dir); isCurrent(t) {
 		return t, nil
 	}
 
 	return share(ctx, &c.asking, "/"+dir, func() (*table, error) {
-		if t := c.loaded(dir, info); t != nil {
+		if t := c.cached(dir); isCurrent(t) {
 			return t, nil
 		}
 		return c.load(dir, info)
 	})
 }
 
-// loaded returns the cached snapshot for a table directory, or nil if it is older than info's version or belongs to another
-// table.
-func (c *catalog) loaded(dir string, info wire.TableInfo) *table {
+// cached returns the last loaded snapshot of a table directory, or a snapshot without a tree.
+func (c *catalog) cached(dir string) *table {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t := c.tables[dir]; t != nil && t.info.ID == info.ID && t.info.Version >= info.Version {
+	if t := c.tables[dir]; t != nil {
 		return t
 	}
-	return nil
+	return &table{}
 }
 
-// load fetches and caches the snapshot of the table version in info.
-func (c *catalog) load(dir string, info wire.TableInfo) (*table, error) {
-	at := expr.At{Version: info.Version}
-	list, err := c.lake.Segments(c.life, info.Name, at)
+// load advances the cached snapshot to the table version in info.
+func (c *catalog) load(dir string, info *wire.TableInfo) (*table, error) {
+	old := c.cached(dir)
+	changes, err := c.lake.WatchTable(c.life, wire.WatchTable{Name: info.Name, At: expr.At{Table: info.ID, Version: info.Version}, After: old.cursor})
 	if err != nil {
 		return nil, err
 	}
-
-	same, err := c.lake.Table(c.life, info.Name, at) // a new table may have taken this name in between
+	changes.Table.Name = info.Name // the table may have been renamed since that version
+	t, removed, err := old.apply(changes)
 	if err != nil {
 		return nil, err
-	}
-	if same.ID != info.ID {
-		return nil, syscall.ENOENT
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	old := c.tables[dir]
-	same.Name = info.Name // the table may have been renamed since that version
-	t, err := newTable(same, list, old)
-	if err != nil {
-		return nil, err
+	c.retire(dir, old, removed)
+	if c.listing.Table(dir) == nil { // it was dropped or renamed meanwhile
+		c.retire(dir, t, t.missingIn(&table{}))
+	} else {
+		c.tables[dir] = t
 	}
-
-	c.retire(dir, old, t)
-	c.tables[dir] = t
 	return t, nil
 }
 
-// retire starts the grace period (lease) of each file and directory that the old snapshot has and the new snapshot t lacks. It
-// drops leases that have expired or that t makes unnecessary. The caller holds c.mu.
-func (c *catalog) retire(dir string, old, t *table) {
-	shown := map[string]bool{}
-	if t != nil {
-		t.each(dir, func(path string, e entry) {
-			shown[path] = true
-			delete(c.leases, path)
-		})
-	}
-
+// retire starts the grace period (lease) of entries whose last snapshot was old. At most once a minute, it drops the expired leases.
+// The caller holds c.mu.
+func (c *catalog) retire(dir string, old *table, removed removals) {
 	now := c.now()
-	maps.DeleteFunc(c.leases, func(_ string, l leaseHold) bool { return !now.Before(l.until) })
-	if old == nil {
-		return
+	if now.Sub(c.swept) >= time.Minute {
+		maps.DeleteFunc(c.leases, func(_ string, l leaseHold) bool { return !now.Before(l.until) })
+		c.swept = now
 	}
 
-	old.each(dir, func(path string, e entry) {
-		if !shown[path] {
-			c.leases[path] = leaseHold{entry: e, until: now.Add(lease)}
+	for path, e := range removed {
+		c.leases["/"+dir+path] = leaseHold{entry: e, until: now.Add(lease)}
+		if e.part != nil {
+			e.part.version.Store(old.info.Version)
 		}
-	})
-}
-
-// each visits the table's directory and everything in it.
-func (t *table) each(dir string, visit func(path string, e entry)) {
-	visit("/"+dir, entry{folder: t.root})
-	t.root.walk("/"+dir, visit)
+	}
 }
 
 // find resolves a path such as /TABLE/PARTITION/FILE in the newest snapshot, or else among recently removed entries. If the
@@ -236,14 +208,16 @@ func (c *catalog) tableOrOutage(ctx context.Context, dir string) (*table, error)
 		err = fault.Errorf(fault.Unavailable, "the program was interrupted while it listed the table")
 	}
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	info, ok := c.listing.infos[dir]
-	if !ok {
+	info := c.latest().Table(dir)
+	if info == nil {
 		return nil, err
 	}
-	t = newOutage(info, c.tables[dir], err)
-	c.retire(dir, t, c.tables[dir]) // its entries can be looked up, though no listing will have them
+	old := c.cached(dir)
+	t = newOutage(*info, old, err)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.retire(dir, t, t.missingIn(old)) // its entries can be looked up, though no listing will have them
 	return t, nil
 }
 
@@ -268,7 +242,7 @@ func (c *catalog) remembered(path string, names []string) entry {
 	if l, ok := c.leases[path]; ok && c.now().Before(l.until) {
 		return l.entry
 	}
-	if info, ok := c.listing.infos[names[0]]; ok && len(names) == 1 {
+	if info := c.listing.Table(names[0]); info != nil && len(names) == 1 {
 		return entry{folder: &folder{mtime: info.Committed}}
 	}
 	return entry{}

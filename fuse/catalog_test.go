@@ -37,7 +37,7 @@ func TestCatalogAge(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return len(tb.root.order)
+		return tb.root.entries.Len()
 	}
 	if got := parts(); got != 1 {
 		t.Fatalf("%d parts; want 1", got)
@@ -68,7 +68,7 @@ func TestLease(t *testing.T) {
 	}
 	l.remove("orders", "00000001-00000001")
 	at.advance(time.Second)
-	if tb, err := c.table(t.Context(), "orders"); err != nil || len(tb.root.order) != 1 {
+	if tb, err := c.table(t.Context(), "orders"); err != nil || tb.root.entries.Len() != 1 {
 		t.Fatalf("the removed partition is still listed: %v", err)
 	}
 	at.advance(lease - time.Second)
@@ -137,10 +137,10 @@ type countingLake struct {
 	entered, gate chan struct{}
 }
 
-func (l *countingLake) Tables(ctx context.Context) ([]wire.TableInfo, error) {
+func (l *countingLake) Watch(ctx context.Context, after wire.Cursor) (wire.Changes, error) {
 	l.entered <- struct{}{}
 	<-l.gate
-	return l.fakeLake.Tables(ctx)
+	return l.fakeLake.Watch(ctx, after)
 }
 
 func TestMalformedSnapshot(t *testing.T) {

@@ -27,8 +27,8 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 	h := &dirHandle{d: d, folder: f, end: errnoOf(f.cause), leave: leave}
 
 	// Directories with subdirectories are listed each time, because that refreshes the attributes of all entries at once.
-	h.kept = len(f.folders) == 0 && len(f.parts) > 0 && f.cause == nil &&
-		d.kept.use(f.order, time.Now(), func() bool { return d.NotifyContent(0, 0) == 0 })
+	h.kept = f.hasParts() && f.cause == nil &&
+		d.kept.use(f.entries.Keys(), time.Now(), func() bool { return d.NotifyContent(0, 0) == 0 })
 	if !h.kept {
 		return h, 0, 0
 	}
@@ -67,9 +67,9 @@ func (d *dirNode) visit(ctx context.Context) (f *folder, leave func(), err error
 }
 
 func (d *dirNode) entries(f *folder) []fuse.DirEntry {
-	entries := make([]fuse.DirEntry, 0, len(f.order))
-	for _, name := range f.order {
-		if p := f.parts[name]; p != nil {
+	entries := make([]fuse.DirEntry, 0, f.entries.Len())
+	for name, e := range f.entries.Scan {
+		if p := e.part; p != nil {
 			entries = append(entries, fuse.DirEntry{Name: name + extension(d.format), Mode: syscall.S_IFREG, Ino: d.view.stablePart(d.format, p).Ino})
 		} else {
 			entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(d.format, d.path+"/"+name).Ino})
@@ -100,7 +100,7 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 	if d.IsRoot() && d.m.box != nil {
 		entries = append(entries, d.m.box.Entry())
 	}
-	for _, name := range l.order {
+	for _, name := range l.Dirs() {
 		entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(d.format, "/"+name).Ino})
 	}
 	return entries, err
@@ -141,11 +141,11 @@ func (h *dirHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut)
 	if h.folder == nil || h.folder.cause != nil {
 		return nil, syscall.ENOENT
 	}
-	if sub := h.folder.folders[name]; sub != nil {
+	if sub := h.folder.get(name).folder; sub != nil {
 		return d.child(ctx, d.format, d.path+"/"+name, sub.mtime, out), 0
 	}
 
-	p := h.folder.parts[strings.TrimSuffix(name, extension(d.format))]
+	p := h.folder.get(strings.TrimSuffix(name, extension(d.format))).part
 	if _, known := (partFile{d.view, p, d.format}).size(); !known {
 		return nil, syscall.ENOENT
 	}

@@ -253,14 +253,14 @@ func (f *fakeTable) live(version int64) []fakeSegment {
 	return live
 }
 
-func (l *fakeLake) Tables(context.Context) ([]wire.TableInfo, error) {
+func (l *fakeLake) Watch(context.Context, wire.Cursor) (wire.Changes, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var infos []wire.TableInfo
 	for _, f := range l.tables {
 		infos = append(infos, f.newest())
 	}
-	return infos, l.down
+	return wire.Changes{Reset: true, Tables: infos}, l.down
 }
 
 func (l *fakeLake) Table(_ context.Context, name string, at expr.At) (wire.TableInfo, error) {
@@ -270,19 +270,33 @@ func (l *fakeLake) Table(_ context.Context, name string, at expr.At) (wire.Table
 	return info, err
 }
 
-func (l *fakeLake) Segments(_ context.Context, name string, at expr.At) (wire.SegmentList, error) {
+func (l *fakeLake) WatchTable(_ context.Context, req wire.WatchTable) (wire.TableChanges, error) {
 	l.lists.Add(1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f, info, err := l.at(name, at)
+	f, info, err := l.at(req.Name, req.At)
 	if err != nil {
-		return wire.SegmentList{}, err
+		return wire.TableChanges{}, err
 	}
-	list := wire.SegmentList{Version: info.Version}
+
+	info.Segments = len(f.live(info.Version))
+	changes := wire.TableChanges{Table: info, Cursor: wire.TableCursor{Table: info.ID, Version: info.Version}}
+	after := req.After.Version
+	if req.After.Table != info.ID || f.versions[after-1].Schema.ID != info.Schema.ID {
+		changes.Reset = true
+		after = 0
+	}
 	for _, s := range f.live(info.Version) {
-		list.Segments = append(list.Segments, s.in(info))
+		if s.Added > after {
+			changes.Added = append(changes.Added, s.in(info))
+		}
 	}
-	return list, nil
+	for _, s := range f.live(after) {
+		if s.removed != 0 && s.removed <= info.Version {
+			changes.Removed = append(changes.Removed, s.in(info))
+		}
+	}
+	return changes, nil
 }
 
 func (l *fakeLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {

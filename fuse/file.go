@@ -66,8 +66,8 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 
 // at returns the newest known table version that contains the part, because retention drops the oldest versions first.
 func (f partFile) at(ctx context.Context) expr.At {
-	// The part may have left and come back, by a rollback for example, while the kernel kept its inode.
-	if t, err := f.view.catalog.table(ctx, f.part.dir); err == nil && t.parts[f.part.identity] != nil {
+	_, _ = f.view.catalog.table(ctx, f.part.dir) // after a failure, the cached snapshot is the newest known
+	if t := f.view.catalog.cached(f.part.dir); t.same(f.part) != nil {
 		f.part.version.Store(t.info.Version)
 	}
 	return expr.At{Version: f.part.version.Load(), Table: f.part.tableID}
@@ -77,8 +77,8 @@ func (f partFile) at(ctx context.Context) expr.At {
 // lists files usually stats them next. If the queue is full, stat computes the size.
 func (d *dirNode) measureLater(in *folder) {
 	var unsized []partFile
-	for _, name := range in.order {
-		f := partFile{d.view, in.parts[name], d.format}
+	for _, e := range in.entries.Scan {
+		f := partFile{d.view, e.part, d.format}
 		if f.part == nil || f.part.cause != nil {
 			continue
 		}

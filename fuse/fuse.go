@@ -33,14 +33,14 @@ import (
 type Lake interface {
 	part.Lake
 
-	// Tables returns the newest snapshot of every table.
-	Tables(ctx context.Context) ([]wire.TableInfo, error)
+	// Watch returns the tables that changed after a cursor.
+	Watch(ctx context.Context, after wire.Cursor) (wire.Changes, error)
 
 	// Table describes the table called name at the snapshot at.
 	Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error)
 
-	// Segments lists the segments of the table called name at the snapshot at.
-	Segments(ctx context.Context, name string, at expr.At) (wire.SegmentList, error)
+	// WatchTable returns the segments that a table gained and lost after a version.
+	WatchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error)
 
 	// NextNode switches further calls to another node, and reports whether there is one.
 	NextNode() bool

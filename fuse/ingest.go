@@ -3,7 +3,6 @@ package fuse
 import (
 	"context"
 
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fuse/dropbox"
 )
 
@@ -14,12 +13,12 @@ func openDropBox(ctx context.Context, c *catalog, point string, opts Options) (*
 		return nil, nil
 	}
 
-	tables := func(ctx context.Context) map[string]wire.TableInfo {
+	tables := func(ctx context.Context) dropbox.Tables {
 		l, err := c.list(ctx)
 		if err != nil {
 			l = c.latest() // files are accepted while the cluster is down
 		}
-		return l.infos
+		return l
 	}
 	return dropbox.Open(ctx, opts.Ingest, dropbox.Options{CacheDir: opts.CacheDir, MountDir: point, Tables: tables, Logger: opts.Logger})
 }

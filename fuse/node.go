@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"strings"
@@ -17,7 +18,7 @@ import (
 
 // lakeFS is the state shared by all inodes of a mount.
 type lakeFS struct {
-	lake     *watchedLake
+	lake     *failoverLake
 	life     context.Context // ends with the mount
 	past     pastViews
 	newest   *view
@@ -120,7 +121,7 @@ func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	out.Bsize = block
 	out.Frsize = block
 	out.NameLen = unix.NAME_MAX
-	for _, info := range n.m.newest.catalog.latest().infos {
+	for _, info := range n.m.newest.catalog.latest().infos.Scan {
 		out.Blocks += uint64(info.Bytes+block-1) / block
 		out.Files += uint64(info.Segments)
 	}
@@ -266,15 +267,4 @@ func (d *dirNode) mtime(ctx context.Context) (time.Time, error) {
 
 // treeTime returns the modification time for top-level directories: the newest known commit of any table. It does not contact
 // the cluster, so the mount root is always accessible.
-func (v *view) treeTime() (newest time.Time) {
-	infos := v.catalog.latest().infos
-	if len(infos) == 0 {
-		return v.started
-	}
-	for _, info := range infos {
-		if info.Committed.After(newest) {
-			newest = info.Committed
-		}
-	}
-	return newest
-}
+func (v *view) treeTime() time.Time { return cmp.Or(v.catalog.latest().committed, v.started) }

@@ -19,16 +19,25 @@ const unavailable = "unavailable"
 func newOutage(info wire.TableInfo, old *table, cause error) *table {
 	keys := part.NewPartitions(info)
 	p := unavailablePart(info, len(keys), cause)
-	t := &table{info: info, root: newFolder()}
-	if old != nil {
-		t.root = old.root.withOnly(p)
+	p.dirs = keys.Dirs(p.segment.Partition)
+	edit := editTree(nil)
+	if old.root != nil {
+		edit = editTree(old.root.withOnly(p))
 	}
+	edit.add(p)
 
-	t.add(p, keys)
-	t.root.sort()
-	t.root.mtime = info.Committed
-	t.root.eachFolder(func(f *folder) { f.cause = cause })
-	return t
+	root := edit.finish(info.Committed)
+	root.setCause(cause)
+	return &table{info: info, root: root}
+}
+
+func (f *folder) setCause(cause error) {
+	f.cause = cause
+	for _, e := range f.entries.Scan {
+		if e.folder != nil {
+			e.folder.setCause(cause)
+		}
+	}
 }
 
 func unavailablePart(info wire.TableInfo, keys int, cause error) *tablePart {
@@ -45,13 +54,13 @@ func unavailablePart(info wire.TableInfo, keys int, cause error) *tablePart {
 
 // withOnly copies f's directory tree, with the placeholder file p as the only file in each partition.
 func (f *folder) withOnly(p *tablePart) *folder {
-	same := newFolder()
-	same.mtime = f.mtime
-	for name, sub := range f.folders {
-		same.folders[name] = sub.withOnly(p)
+	same := &folder{mtime: f.mtime}
+	if f.hasParts() {
+		same.entries.Set(p.name, entry{part: p})
+		return same
 	}
-	if len(f.folders) == 0 {
-		same.parts[p.name] = p
+	for name, e := range f.entries.Scan {
+		same.entries.Set(name, entry{folder: e.folder.withOnly(p)})
 	}
 	return same
 }

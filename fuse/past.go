@@ -1,7 +1,6 @@
 package fuse
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -105,15 +104,17 @@ type pastLake struct {
 	used func() // is called for each listing
 }
 
-// Tables returns the tables that existed at the version or time. A table whose state at that time has expired is listed without a
+// Watch returns all tables that existed at the version or time. A table whose state at that time has expired is listed without a
 // version, so that reading it fails and a copy of the directory is not silently incomplete.
-func (l pastLake) Tables(ctx context.Context) (then []wire.TableInfo, _ error) {
+func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error) {
 	l.used()
-	now, err := l.Lake.Tables(ctx)
+	now, err := l.Lake.Watch(ctx, wire.Cursor{})
 	if err != nil {
-		return nil, err
+		return wire.Changes{}, err
 	}
-	for _, info := range now {
+
+	var then []wire.TableInfo
+	for _, info := range now.Tables {
 		if info.Version < l.at.Version {
 			continue
 		}
@@ -125,13 +126,16 @@ func (l pastLake) Tables(ctx context.Context) (then []wire.TableInfo, _ error) {
 		case fault.IsCode(err, fault.VersionNotFound) && l.at.Version == 0 && !l.at.Time.Before(info.Created):
 			then = append(then, wire.TableInfo{Name: info.Name, ID: info.ID})
 		case !fault.IsCode(err, fault.VersionNotFound) && !fault.IsCode(err, fault.TableNotFound):
-			return nil, err
+			return wire.Changes{}, err
 		}
 	}
-	return then, nil
+	return wire.Changes{Cursor: now.Cursor, Reset: true, Tables: then}, nil
 }
 
-// Segments lists the segments of a table version. Without a version it returns the error that names the nearest kept times.
-func (l pastLake) Segments(ctx context.Context, table string, at expr.At) (wire.SegmentList, error) {
-	return l.Lake.Segments(ctx, table, cmp.Or(at, l.at))
+// WatchTable lists the segments of a table version. Without a version it returns the error that names the nearest kept times.
+func (l pastLake) WatchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error) {
+	if req.At.Version == 0 {
+		req.At.Time = l.at.Time
+	}
+	return l.Lake.WatchTable(ctx, req)
 }

@@ -70,7 +70,7 @@ func Mount(ctx context.Context, dir string, lake Lake, opts Options) (*Server, e
 
 func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Server, error) {
 	m := &lakeFS{
-		lake: watch(life, lake), life: life, unsized: make(chan []partFile, 1024), opts: opts, log: opts.Logger, started: time.Now(),
+		lake: withFailover(life, lake), life: life, unsized: make(chan []partFile, 1024), opts: opts, log: opts.Logger, started: time.Now(),
 		owner:      fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
 		dirTimeout: opts.Refresh / 2,
 	}

@@ -1,11 +1,11 @@
 package fuse
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
@@ -16,9 +16,10 @@ import (
 type tablePart struct {
 	table   string // name of the table
 	tableID string
-	dir     string // its directory, see part.TableDir
-	name    string // file name without its extension
-	key     string // identifies its bytes
+	dir     string   // its directory, see part.TableDir
+	dirs    []string // its partition's directories
+	name    string   // file name without its extension
+	key     string   // identifies its bytes
 	segment wire.Segment
 	cause   error // why the part cannot be read: see newOutage, and newPart for archived rows
 
@@ -28,153 +29,92 @@ type tablePart struct {
 	files    func(part.Format) (*part.Files, error)
 	measured sync.Map // file sizes that cannot be computed from the catalog, by format
 
-	// version is the newest known table version that contains the part, because retention drops older versions first.
+	// version is a table version that contains the part. It advances when the part is read or removed; see partFile.at.
 	version atomic.Int64
 }
 
-// folder is a table or partition directory in one table snapshot. It is immutable once built.
-type folder struct {
-	mtime   time.Time
-	folders map[string]*folder
-	parts   map[string]*tablePart // by name, without extension
-	order   []string              // all names, sorted
-	cause   error                 // why the listing is not complete, see newOutage
-}
+// path returns the part's path in its table's directory.
+func (p *tablePart) path() []string { return append(slices.Clip(p.dirs), p.name) }
 
-// table is one table snapshot as a directory tree of partitions and data files.
+// table is one table snapshot as a directory tree of partitions and data files. It is immutable.
 type table struct {
-	info  wire.TableInfo
-	root  *folder
-	parts map[string]*tablePart // by identity
+	info   wire.TableInfo
+	cursor wire.TableCursor
+	root   *folder // nil: the table is not loaded
+	keys   part.Partitions
+	namer  part.Namer
+	files  func(part.Format) (*part.Files, error)
 }
 
-// newTable builds the directory tree of a table snapshot. It reuses the data files that the previous snapshot, old, also has.
-func newTable(info wire.TableInfo, list wire.SegmentList, old *table) (*table, error) {
-	t := &table{info: info, root: newFolder(), parts: map[string]*tablePart{}}
-	keys := part.NewPartitions(info)
-	namer, err := part.NewNamer(info)
+// apply returns the snapshot after some changes, and the entries that they have removed. Unchanged parts are shared, even after a reset.
+func (t *table) apply(changes wire.TableChanges) (*table, removals, error) {
+	next, err := t.successor(changes)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
-	files := filesOf(info.Schema)
-	add := func(seg wire.Segment, keys part.Partitions) {
-		p := newPart(info, seg, namer, files)
-		if old != nil && old.parts[p.identity] != nil {
-			p = old.parts[p.identity]
-		}
-		t.parts[p.identity] = p
-		p.version.Store(info.Version)
-		t.add(p, keys)
+	edit := editTree(next.root)
+	for _, seg := range append(changes.Removed, part.Empty()) {
+		edit.remove(next.newPart(seg))
 	}
-	for _, seg := range list.Segments {
-		if len(seg.Partition) != len(keys) {
-			return nil, fault.Errorf(fault.Internal, "segment %s of table %q has %d partition values; the table has %d partition expressions", seg.ID, info.Name, len(seg.Partition), len(keys))
-		}
-		add(seg, keys)
+	for _, seg := range part.AddedOrEmpty(changes) {
+		p := next.newPart(seg)
+		edit.add(cmp.Or(t.same(p), p))
 	}
-	if len(list.Segments) == 0 { // engines treat a glob without matches as an error
-		empty := part.Empty()
-		empty.Committed = info.Committed
-		add(empty, nil)
-	}
+	next.root = edit.finish(next.info.Committed)
 
-	t.root.sort()
-	t.root.mtime = info.Committed
-	return t, nil
+	if changes.Reset {
+		return next, t.missingIn(next), nil
+	}
+	return next, edit.removed, nil
 }
 
-func newPart(info wire.TableInfo, seg wire.Segment, namer part.Namer, files func(part.Format) (*part.Files, error)) *tablePart {
-	name, key := namer.Name(seg)
+// successor returns the snapshot of changes, with the tree to which they apply.
+func (t *table) successor(changes wire.TableChanges) (_ *table, err error) {
+	info := changes.Table
+	for _, seg := range changes.Added {
+		if len(seg.Partition) != len(info.PartitionBy) {
+			return nil, fault.Errorf(fault.Internal, "segment %s of table %q has %d partition values; the table has %d partition expressions", seg.ID, info.Name, len(seg.Partition), len(info.PartitionBy))
+		}
+	}
+
+	next := *t
+	if changes.Reset {
+		next = table{keys: part.NewPartitions(info), files: part.FilesOf(info.Schema)}
+		next.namer, err = part.NewNamer(info)
+	}
+	next.info = info
+	next.cursor = changes.Cursor
+	return &next, err
+}
+
+// missingIn returns the entries that another snapshot lacks. It visits the whole tree.
+func (t *table) missingIn(other *table) removals {
+	missing := removals{}
+	if t.root != nil {
+		missing.addMissing("", entry{folder: t.root}, entry{folder: other.root})
+	}
+	return missing
+}
+
+// same returns the snapshot's part with the identity of p, or nil.
+func (t *table) same(p *tablePart) *tablePart {
+	if own := t.root.find(p.path()).part; own != nil && own.identity == p.identity {
+		return own
+	}
+	return nil
+}
+
+func (t *table) newPart(seg wire.Segment) *tablePart {
+	info := &t.info
+	name, key := t.namer.Name(seg)
 	p := &tablePart{
-		table: info.Name, tableID: info.ID, dir: part.TableDir(info.Name), name: name, key: key, segment: seg, files: files,
+		table: info.Name, tableID: info.ID, dir: part.TableDir(info.Name), dirs: t.keys.Dirs(seg.Partition), name: name, key: key, segment: seg, files: t.files,
 		identity: key + info.Name + "\x00" + strings.Join(seg.Archived, "\x00"),
 	}
+	p.version.Store(info.Version)
 	if len(seg.Archived) > 0 {
 		p.cause = fault.Errorf(fault.Archived, "the rows are archived in vault %s", strings.Join(seg.Archived, " and ")).WithHint("tarn tier restore %s --for 7d", info.Name)
 	}
 	return p
-}
-
-// filesOf returns a function that gives the file renderer for these columns in a format. Each renderer is created on first use.
-func filesOf(columns wire.SchemaInfo) func(part.Format) (*part.Files, error) {
-	all := map[part.Format]func() (*part.Files, error){}
-	for _, f := range part.Formats() {
-		all[f] = sync.OnceValues(func() (*part.Files, error) { return part.NewFiles(f, columns.Schema()) })
-	}
-	return func(f part.Format) (*part.Files, error) { return all[f]() }
-}
-
-func newFolder() *folder {
-	return &folder{folders: map[string]*folder{}, parts: map[string]*tablePart{}}
-}
-
-func (t *table) add(p *tablePart, keys part.Partitions) {
-	at := t.root
-	for _, name := range keys.Dirs(p.segment.Partition) {
-		next := at.folders[name]
-		if next == nil {
-			next = newFolder()
-			at.folders[name] = next
-		}
-		if p.segment.Committed.After(next.mtime) {
-			next.mtime = p.segment.Committed
-		}
-		at = next
-	}
-	at.parts[p.name] = p
-}
-
-func (f *folder) sort() {
-	f.order = make([]string, 0, len(f.folders)+len(f.parts))
-	for name, sub := range f.folders {
-		f.order = append(f.order, name)
-		sub.sort()
-	}
-	for name := range f.parts {
-		f.order = append(f.order, name)
-	}
-	slices.Sort(f.order)
-}
-
-// eachFolder calls visit for f and all directories below it.
-func (f *folder) eachFolder(visit func(*folder)) {
-	visit(f)
-	for _, sub := range f.folders {
-		sub.eachFolder(visit)
-	}
-}
-
-// walk calls visit for everything below f, with its path below path.
-func (f *folder) walk(path string, visit func(path string, e entry)) {
-	for name, sub := range f.folders {
-		visit(path+"/"+name, entry{folder: sub})
-		sub.walk(path+"/"+name, visit)
-	}
-	for name, p := range f.parts {
-		visit(path+"/"+name, entry{part: p})
-	}
-}
-
-// entry is the result of a path lookup: either a directory or a data file.
-type entry struct {
-	folder *folder
-	part   *tablePart
-}
-
-func (e entry) ok() bool { return e.folder != nil || e.part != nil }
-
-// find returns the entry at a path relative to f.
-func (f *folder) find(path []string) entry {
-	for i, name := range path {
-		if next := f.folders[name]; next != nil {
-			f = next
-			continue
-		}
-		if p := f.parts[name]; p != nil && i == len(path)-1 {
-			return entry{part: p}
-		}
-		return entry{}
-	}
-	return entry{folder: f}
 }

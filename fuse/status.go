@@ -78,7 +78,7 @@ func (m *lakeFS) status(ctx context.Context) status {
 	}
 
 	l := m.newest.catalog.latest()
-	s.Tables = len(l.order)
+	s.Tables = l.infos.Len()
 	s.Listed = l.at.UTC()
 	return s
 }

@@ -174,9 +174,7 @@ func (k *walk) idle(now time.Time) time.Duration {
 
 // finished reports whether a table traversal has listed every partition directory as often as the table's own directory.
 func (k *walk) finished() bool {
-	all := true
-	k.root.eachFolder(func(f *folder) { all = all && (f == k.root || k.seen[f] >= k.rounds) })
-	return all
+	return k.root.every(func(f *folder) bool { return f == k.root || k.seen[f] >= k.rounds })
 }
 
 // threads maps thread ids to process ids. It briefly caches the last result, because reading /proc takes longer than listing a

@@ -19,14 +19,11 @@ type hike struct {
 
 // treeAt is the tree of a table with two partitions at a version.
 func treeAt(version string) *folder {
-	root := newFolder()
+	edit := editTree(nil)
 	for _, name := range []string{"a", "b"} {
-		sub := newFolder()
-		sub.parts[version] = &tablePart{name: version}
-		root.folders[name] = sub
+		edit.add(&tablePart{dirs: []string{name}, name: version})
 	}
-	root.sort()
-	return root
+	return edit.finish(epoch)
 }
 
 // list opens, reads and closes a directory, "" for that of the table.
@@ -51,10 +48,10 @@ func (h *hike) open(name string) (*folder, func()) {
 }
 
 func versionOf(f *folder) string {
-	if sub := f.folders["a"]; sub != nil {
+	if sub := f.get("a").folder; sub != nil {
 		f = sub
 	}
-	return f.order[0]
+	return f.entries.Keys()[0]
 }
 
 // want lists directories in turn and compares their versions.

@@ -67,6 +67,7 @@ type Gateway struct {
 	ledgers   *memo[*iceberg.Table] // latest ledger of each table, by id
 	seen      *memo[string]         // table ids, by user and requested table name or id
 	versions  *memo[*version]
+	bases     *memo[string]       // key of each table's newest entry in versions
 	pins      *memo[string]       // pinned versions of listings, by the last key of the previous page
 	segments  *memo[wire.Segment] // of data files
 	formats   *memo[dataFormat]
@@ -122,6 +123,7 @@ func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
 		port: share.NewPort(connections), requests: share.NewPool(share.WithReserve(max(cfg.MemoryBytes/requestBytes, 64))),
 		users:     newMemo(cfg.now, unit/4, constant[wire.User](1000)),
 		seen:      newMemo(cfg.now, unit/4, constant[string](200)),
+		bases:     newMemo(cfg.now, unit/4, constant[string](200)),
 		pins:      newMemo(cfg.now, unit/4, constant[string](200)),
 		ledgers:   newMemo(cfg.now, 4*unit, ledgerBytes),
 		versions:  newMemo(cfg.now, 4*unit, versionBytes),

@@ -10,7 +10,7 @@ import (
 
 // ledgerBytes estimates the memory size of a table's ledger (its versions and their segments).
 func ledgerBytes(t *iceberg.Table) int64 {
-	bytes := 64*len(t.Entries) + 200*len(t.Commits) + 24*len(t.Kept)
+	bytes := t.EntryBytes() + 200*len(t.Commits) + 24*len(t.Kept)
 	for _, s := range t.Schemas {
 		bytes += 300 * len(s.Fields)
 	}
@@ -31,10 +31,15 @@ func (r reader) newest(ctx context.Context, which wire.GetLedger) (*iceberg.Tabl
 	t, found := r.ledgers.find(id, forever)
 	if found {
 		which.Known = t.Tag
+		which.After = t.Cursor
 	}
 
 	ledger, err := ask(ctx, r.user, r.lake.Ledger, which)
-	if err == nil && ledger.Tag != which.Known {
+	switch {
+	case err != nil || ledger.Tag == which.Known:
+	case found:
+		t, err = t.Update(ledger)
+	default:
 		t, err = iceberg.New(Bucket, ledger)
 	}
 	if err != nil {

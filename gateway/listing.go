@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -106,12 +107,17 @@ func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_
 // listVersion adds a table version's files, below dir, to a listing page.
 func (r reader) listVersion(ctx context.Context, dir string, v *version, page *s3.Page) error {
 	format := placeOf(dir).format
-	keyOf := func(p placedPart) string { return dir + p.path + string(format) }
-	first, _ := slices.BinarySearchFunc(v.parts, max(page.Prefix, page.After), func(p placedPart, text string) int { return strings.Compare(keyOf(p), text) })
+	keyOf := func(p *placedPart) string { return dir + p.path + string(format) }
+	from := max(page.Prefix, page.After)
+	first := sort.Search(v.parts.Len(), func(i int) bool {
+		_, p, _ := v.parts.GetAt(i)
+		return keyOf(p) >= from
+	})
 	before := page.Last
 
-	var listed []placedPart
-	for _, p := range v.parts[first:] {
+	var listed []*placedPart
+	for i := first; i < v.parts.Len(); i++ {
+		_, p, _ := v.parts.GetAt(i)
 		key := keyOf(p)
 		if page.Full || !strings.HasPrefix(key, page.Prefix) {
 			break

@@ -104,7 +104,7 @@ func (r reader) renderList(ctx context.Context, t *iceberg.Table, name string) (
 	err = inParallel(ctx, len(manifests), func(ctx context.Context, i int) (err error) {
 		key := memoKey(t, t.ManifestName(manifests[i]))
 		summaries[i], err = r.summaries.get(ctx, key, forever, func(ctx context.Context) (iceberg.Summary, error) {
-			bytes, summary, err := r.manifest(ctx, t, manifests[i])
+			bytes, summary, err := r.manifest(ctx, t, t.Expand(manifests[i], version))
 			if err == nil {
 				r.bodies.put(key, newBody(bytes), r.cfg.now())
 			}

@@ -3,13 +3,11 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
@@ -18,71 +16,6 @@ import (
 	"github.com/tarnlake/tarn/gateway/s3"
 	"github.com/tarnlake/tarn/internal/files/part"
 )
-
-// version is a table version with its data file paths. It is immutable.
-type version struct {
-	info  wire.TableInfo
-	parts []placedPart // ordered by path
-	files map[part.Format]func() (*part.Files, error)
-}
-
-// placedPart is a segment with its data file's path in the table's directory. The path ends with the dot before the format's
-// extension.
-type placedPart struct {
-	path, key string
-	segment   wire.Segment
-}
-
-func versionBytes(v *version) int64 { return int64(600*len(v.parts) + 1000*len(v.info.Schema.Fields)) }
-
-// version returns a table version with its data file paths.
-func (r reader) version(ctx context.Context, t *iceberg.Table, number int64) (*version, error) {
-	if _, err := t.SchemaAt(number); err != nil {
-		return nil, err
-	}
-	return r.versions.get(ctx, memoKey(t, fmt.Sprint(number)), forever, func(ctx context.Context) (*version, error) {
-		at := expr.At{Table: t.Table, Version: number}
-		list, err := ask(ctx, r.user, func(ctx context.Context, at expr.At) (wire.SegmentList, error) {
-			return r.lake.Segments(ctx, t.Name, at)
-		}, at)
-		if err != nil {
-			return nil, err
-		}
-		info, err := ask(ctx, r.user, func(ctx context.Context, at expr.At) (wire.TableInfo, error) { return r.lake.Table(ctx, t.Name, at) }, at)
-		if err != nil {
-			return nil, err
-		}
-		return newVersion(info, list.Segments)
-	})
-}
-
-func newVersion(info wire.TableInfo, segments []wire.Segment) (*version, error) {
-	namer, err := part.NewNamer(info)
-	if err != nil {
-		return nil, err
-	}
-	if len(segments) == 0 { // engines treat a glob without matches as an error
-		segments = []wire.Segment{part.Empty()}
-		segments[0].Committed = info.Committed
-	}
-
-	v := &version{info: info, files: map[part.Format]func() (*part.Files, error){}}
-	partitions := part.NewPartitions(info)
-	for _, seg := range segments {
-		name, key := namer.Name(seg)
-		v.parts = append(v.parts, placedPart{strings.Join(append(partitions.Dirs(seg.Partition), name+"."), "/"), key, seg})
-	}
-	slices.SortFunc(v.parts, func(a, b placedPart) int { return strings.Compare(a.path, b.path) })
-	for _, f := range part.Formats() {
-		v.files[f] = sync.OnceValues(func() (*part.Files, error) { return part.NewFiles(f, info.Schema.Schema()) })
-	}
-	return v, nil
-}
-
-// search returns the index of the first part whose path is not less than text.
-func (v *version) search(text string) (int, bool) {
-	return slices.BinarySearchFunc(v.parts, text, func(p placedPart, text string) int { return strings.Compare(p.path, text) })
-}
 
 // place is a parsed S3 key or prefix, such as .csv/orders@42/…: file format, table, version and remaining path.
 type place struct {
@@ -116,8 +49,8 @@ var contentTypes = map[part.Format]string{
 }
 
 // partObject returns a data file in table version v as an S3 object.
-func (r reader) partObject(ctx context.Context, v *version, p placedPart, format part.Format) (s3.Object, error) {
-	files, err := v.files[format]()
+func (r reader) partObject(ctx context.Context, v *version, p *placedPart, format part.Format) (s3.Object, error) {
+	files, err := v.files(format)
 	if err != nil {
 		return s3.Object{}, err
 	}
@@ -148,9 +81,9 @@ func (r reader) openPart(ctx context.Context, key string) (s3.Object, error) {
 			if err != nil {
 				return s3.Object{}, err
 			}
-			if i, found := v.search(stem); found {
+			if p, found := v.parts.Get(stem); found {
 				r.leases.extend(t.Table, c.entry, r.cfg.now())
-				return r.partObject(ctx, v, v.parts[i], at.format)
+				return r.partObject(ctx, v, p, at.format)
 			}
 		}
 	}
@@ -192,7 +125,7 @@ func candidates(t *iceberg.Table, at place) (found []candidate) {
 // before the first rows.
 func emptyVersions(t *iceberg.Table) []candidate {
 	first := t.Newest() + 1
-	for _, e := range t.Entries {
+	for _, e := range t.EntriesOf(0, math.MaxUint64) {
 		first = min(first, e.Since)
 	}
 	return []candidate{{version: t.Newest()}, {version: first - 1}}

@@ -22,6 +22,9 @@ type GetLedger struct {
 	Name  string `json:"name,omitempty"`
 	Table string `json:"table,omitempty"` // id; it replaces the name
 	Known string `json:"known,omitempty"` // the Tag of a ledger that the caller has
+
+	// After is the Cursor of that ledger. If its version is still retained, the response is Partial.
+	After TableCursor `json:"after,omitzero"`
 }
 
 // Ledger lists the segments of each retained version of a table. If Tag equals GetLedger.Known, only the first three fields are
@@ -35,6 +38,10 @@ type Ledger struct {
 	// unique only within both, because a recovery reuses the numbers of lost commits.
 	Cluster string `json:"cluster,omitempty"`
 	Lineage string `json:"lineage,omitempty"`
+
+	// A Partial ledger has only the entries that began or ended after GetLedger.After. The caller drops those that no kept version has.
+	Partial bool        `json:"partial,omitempty"`
+	Cursor  TableCursor `json:"cursor,omitzero"`
 
 	Schemas     []SchemaInfo       `json:"schemas,omitempty"` // all that the table ever had, by id
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`

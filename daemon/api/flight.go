@@ -191,7 +191,7 @@ func (s *service) ListFlights(_ *flight.Criteria, stream flight.FlightService_Li
 			Schema:           flight.SerializeSchema(t.Schema.Arrow(), memory.DefaultAllocator),
 			FlightDescriptor: &flight.FlightDescriptor{Type: flight.DescriptorPATH, Path: []string{t.Name}},
 			TotalRecords:     t.Commit.TotalRows,
-			TotalBytes:       bytesOf(t),
+			TotalBytes:       t.Bytes(),
 		}
 		if err := stream.Send(info); err != nil {
 			return err

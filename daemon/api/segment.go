@@ -33,6 +33,7 @@ func (s *segments) register(h handlers) {
 	handle(h, wire.ActionLedger, ledgers.Ledger)
 	handle(h, wire.ActionStored, ledgers.Stored)
 	handle(h, wire.ActionDeleted, ledgers.Deleted)
+	watcher{s.engine.Catalog, ledgers}.register(h)
 }
 
 func (s *segments) segments(ctx context.Context, req wire.GetTable) (wire.SegmentList, error) {
@@ -51,15 +52,22 @@ func (s *segments) segments(ctx context.Context, req wire.GetTable) (wire.Segmen
 		return wire.SegmentList{}, err
 	}
 
-	list := wire.SegmentList{Version: int64(t.Version)}
-	for _, seg := range t.Segments() {
-		one := filesizes.Describe(t, seg)
-		one.Committed = committed(commits, seg.Since())
-		one.Path = s.engine.Shards.Path(view, seg.ID)
-		list.Segments = append(list.Segments, one)
+	all := t.Segments()
+	list := wire.SegmentList{Version: int64(t.Version), Segments: describeSegments(t, commits, all)}
+	for i, seg := range all {
+		list.Segments[i].Path = s.engine.Shards.Path(view, seg.ID)
 	}
-
 	return list, nil
+}
+
+// describeSegments converts segments of t to their API form, without paths.
+func describeSegments(t *catalog.Snapshot, commits []catalog.Commit, segments []*catalog.Segment) []wire.Segment {
+	all := make([]wire.Segment, len(segments))
+	for i, seg := range segments {
+		all[i] = filesizes.Describe(t, seg)
+		all[i].Committed = committed(commits, seg.Since())
+	}
+	return all
 }
 
 // committed returns the commit time of a version. For an expired version it returns the time of the next retained version, or

@@ -75,16 +75,8 @@ func tableInfo(t *catalog.Snapshot) wire.TableInfo {
 		Schema:      wire.SchemaInfo{ID: t.Schema.ID, Fields: t.Schema.Fields},
 		PartitionBy: t.PartitionBy, SortBy: t.SortBy, Options: t.Options,
 		Version: int64(t.Version), Created: t.Created, Committed: t.Commit.Time,
-		Rows: t.Commit.TotalRows, Bytes: bytesOf(t), Segments: len(t.Segments()), Partitions: t.Partitions(),
+		Rows: t.Commit.TotalRows, Bytes: t.Bytes(), Segments: t.SegmentCount(), Partitions: t.Partitions(),
 	}
-}
-
-func bytesOf(t *catalog.Snapshot) int64 {
-	var total int64
-	for _, s := range t.Segments() {
-		total += s.Bytes
-	}
-	return total
 }
 
 func (s *tables) history(ctx context.Context, req wire.GetTable) (wire.History, error) {

@@ -52,6 +52,12 @@ type Lake interface {
 	LoadOnce(ctx context.Context, table string, once client.Once, batches iter.Seq2[arrow.RecordBatch, error]) (wire.Receipt, error)
 }
 
+// Tables is a snapshot of the cluster's tables.
+type Tables interface {
+	Table(dir string) *wire.TableInfo // nil: no table has this directory name
+	Dirs() []string
+}
+
 // Options are a drop box's settings. All fields except Delay are required.
 type Options struct {
 	// CacheDir is the parent directory of the spool.
@@ -60,8 +66,8 @@ type Options struct {
 	// MountDir is the mount's absolute path. Together with the cluster id it selects the spool directory.
 	MountDir string
 
-	// Tables returns the tables by directory name, or the last known tables while the cluster is down. The map is not modified.
-	Tables func(ctx context.Context) map[string]wire.TableInfo
+	// Tables returns the tables, or the last known tables while the cluster is down.
+	Tables func(ctx context.Context) Tables
 
 	// Logger receives a line for each rejected file and each failure.
 	Logger *slog.Logger

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"log/slog"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -69,12 +70,17 @@ func (l *fakeLake) Table(_ context.Context, name string, _ expr.At) (wire.TableI
 	return wire.TableInfo{Name: name, ID: l.id, Version: l.version(), Schema: wire.SchemaInfo{Fields: fields}}, nil
 }
 
-func (l *fakeLake) tables(ctx context.Context) map[string]wire.TableInfo {
+type tableMap map[string]*wire.TableInfo
+
+func (m tableMap) Table(dir string) *wire.TableInfo { return m[dir] }
+func (m tableMap) Dirs() []string                   { return slices.Sorted(maps.Keys(m)) }
+
+func (l *fakeLake) tables(ctx context.Context) Tables {
 	info, err := l.Table(ctx, "orders", expr.At{})
 	if err != nil {
-		return nil
+		return tableMap{}
 	}
-	return map[string]wire.TableInfo{"orders": info}
+	return tableMap{"orders": &info}
 }
 
 func (l *fakeLake) History(context.Context, string) ([]wire.Commit, error) {

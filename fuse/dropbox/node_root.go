@@ -2,7 +2,6 @@ package dropbox
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"syscall"
 
@@ -67,8 +66,8 @@ func (b *Box) findFolder(ctx context.Context, name string) *folder {
 		return d
 	}
 
-	info, ok := b.opts.Tables(ctx)[name]
-	if !ok {
+	info := b.opts.Tables(ctx).Table(name)
+	if info == nil {
 		return nil
 	}
 
@@ -79,7 +78,7 @@ func (b *Box) findFolder(ctx context.Context, name string) *folder {
 
 // Readdir lists the drop box's per-table directories.
 func (r *rootNode) Readdir(ctx context.Context) (fs.DirStream, syscall.Errno) {
-	names := slices.Collect(maps.Keys(r.box.opts.Tables(ctx)))
+	names := r.box.opts.Tables(ctx).Dirs()
 	no := r.box.serve(ctx, func() error {
 		for name, d := range r.box.folders {
 			if !d.isEmpty() {

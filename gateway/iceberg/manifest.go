@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -191,7 +190,7 @@ func (t *Table) metricsOf(f File, d Details) (m metrics) {
 }
 
 // ManifestList encodes a table version's manifest list, given its manifests and their summaries.
-func (t *Table) ManifestList(version int64, manifests []Manifest, summaries []Summary) ([]byte, error) {
+func (t *Table) ManifestList(version int64, manifests []ManifestRef, summaries []Summary) ([]byte, error) {
 	s, err := t.SchemaAt(version)
 	if err != nil {
 		return nil, err
@@ -227,22 +226,15 @@ func listSchema(format int) object {
 }
 
 // writeListed writes a manifest's entry in the manifest list as an Avro record; see listSchema.
-func (t *Table) writeListed(a *avro, s *Schema, m Manifest, sum Summary) {
-	var rows, newest int64
-	oldest := int64(math.MaxInt64)
-	for _, f := range m.Files {
-		rows += f.records()
-		oldest = min(oldest, f.sequence())
-		newest = max(newest, f.sequence())
-	}
-	made := cmp.Or(m.addedBy, newest+1) // the first version that may have the manifest
+func (t *Table) writeListed(a *avro, s *Schema, m ManifestRef, sum Summary) {
+	made := cmp.Or(m.addedBy, m.newest+1) // the first version that may have the manifest
 
 	a.text(t.Location() + "/" + t.ManifestName(m))
-	for _, n := range []int64{int64(sum.length), 0, m.kind.content(), made, oldest, made} {
+	for _, n := range []int64{int64(sum.length), 0, m.kind.content(), made, m.oldest, made} {
 		a.long(n)
 	}
 	added := min(m.addedBy, 1)
-	for _, n := range []int64{int64(len(m.Files)), rows} {
+	for _, n := range []int64{m.files, m.rows} {
 		a.long(n * added)
 		a.long(n * (1 - added))
 		a.long(0)

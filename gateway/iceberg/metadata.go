@@ -83,7 +83,7 @@ func (t *Table) commitsUpTo(version int64, s *Schema) []wire.Commit {
 var operations = map[string]string{"create": "append", "append": "append", "alter": "append", "undrop": "append", "merge": "replace", "delete": "delete"}
 
 func (t *Table) snapshots(commits []wire.Commit) (snapshots, log []object) {
-	for i, n := range t.totals(commits) {
+	for i, n := range t.counts.at(commits) {
 		c := commits[i]
 		snapshot := object{
 			"snapshot-id": c.Version, "sequence-number": c.Version, "timestamp-ms": c.Time.UnixMilli(), "schema-id": c.SchemaID,
@@ -101,39 +101,4 @@ func (t *Table) snapshots(commits []wire.Commit) (snapshots, log []object) {
 		log = append(log, object{"snapshot-id": c.Version, "timestamp-ms": c.Time.UnixMilli()})
 	}
 	return snapshots, log
-}
-
-// totals are the file and row counts in an Iceberg snapshot summary.
-type totals struct{ files, rows, deleteFiles, deleted, addedFiles, addedRows int64 }
-
-func (n *totals) add(other totals, sign int64) {
-	n.files += sign * other.files
-	n.rows += sign * other.rows
-	n.deleteFiles += sign * other.deleteFiles
-	n.deleted += sign * other.deleted
-}
-
-// totals returns the file and row counts for each commit's snapshot summary, as running sums over the segments added and
-// removed.
-func (t *Table) totals(commits []wire.Commit) []totals {
-	at := func(version int64) int {
-		return sort.Search(len(commits), func(i int) bool { return commits[i].Version >= version })
-	}
-	all := make([]totals, len(commits)+1)
-	for _, e := range t.Entries {
-		one := totals{files: 1, rows: e.Rows, deleteFiles: min(e.Deleted, 1), deleted: e.Deleted}
-		first := at(e.Since)
-		all[first].add(one, 1)
-		if e.Until != 0 {
-			all[at(e.Until)].add(one, -1)
-		}
-		if first < len(commits) && commits[first].Version == e.Added {
-			all[first].addedFiles++
-			all[first].addedRows += e.Rows
-		}
-	}
-	for i := 1; i < len(commits); i++ {
-		all[i].add(all[i-1], 1)
-	}
-	return all[:len(commits)]
 }

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"math/bits"
 	"slices"
-	"sort"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/zeebo/xxh3"
@@ -19,8 +17,36 @@ const manifestFiles = 1000
 // Manifest lists the files of an Iceberg manifest. The files that a version adds get their own manifests, so that an
 // incremental scan finds each file once. All other manifests are identical in every version that has their files.
 type Manifest struct {
-	group
+	ManifestRef
 	Files []File // ordered by segment
+}
+
+// ManifestRef describes a manifest without its files. It determines the manifest's name and its counts in a manifest list.
+type ManifestRef struct {
+	group
+	first, last    uint64 // segments
+	oldest, newest int64  // sequence numbers
+	files, rows    int64
+	hash           uint64
+}
+
+// with returns the manifest of one file.
+func (g group) with(f File) ManifestRef {
+	return ManifestRef{group: g, first: f.Entry.Segment, last: f.Entry.Segment, oldest: f.sequence(), newest: f.sequence(), files: 1, rows: f.records(), hash: f.hash()}
+}
+
+// extend adds the files of next, which have higher segment ids.
+func (m *ManifestRef) extend(next ManifestRef) {
+	if m.files == 0 {
+		*m = next
+		return
+	}
+	m.last = next.last
+	m.oldest = min(m.oldest, next.oldest)
+	m.newest = max(m.newest, next.newest)
+	m.files += next.files
+	m.rows += next.rows
+	m.hash += next.hash
 }
 
 // group holds the attributes shared by all files of a manifest.
@@ -45,74 +71,16 @@ func (f File) hash() uint64 {
 	return xxh3.Hash(le.AppendUint64(le.AppendUint64(make([]byte, 0, 16), f.Entry.Segment), uint64(f.sequence())))
 }
 
-func (m Manifest) hash() (sum uint64) {
-	for _, f := range m.Files {
-		sum += f.hash()
-	}
-	return sum
-}
-
 const manifestName = "metadata/manifest-%d-%d-%d-%d-%x-%x-%x-%s"
 
 // ManifestName returns a manifest's file name, relative to the table's location. The name encodes the files' kind and schema,
 // the segment id range and a hash, so that FindManifest can rebuild the manifest from it.
-func (t *Table) ManifestName(m Manifest) string {
-	first := m.Files[0]
-	return fmt.Sprintf(manifestName, m.kind, m.format, m.schema, m.addedBy, first.Entry.Segment, m.Files[len(m.Files)-1].Entry.Segment, m.hash(), t.seal(first.Schema)+".avro")
+func (t *Table) ManifestName(m ManifestRef) string {
+	return fmt.Sprintf(manifestName, m.kind, m.format, m.schema, m.addedBy, m.first, m.last, m.hash, t.seal(t.Schema(m.schema))+".avro")
 }
 
 func has(e wire.Entry, version int64) bool {
 	return e.Since <= version && (e.Until == 0 || version < e.Until)
-}
-
-// Manifests returns a table version's manifests. It fails with fault.VersionNotFound unless the version is retained.
-func (t *Table) Manifests(version int64) (all []Manifest, _ error) {
-	s, err := t.SchemaAt(version)
-	if err != nil {
-		return nil, err
-	}
-	groups := map[group][]File{}
-	add := func(f File) {
-		g := group{kind: f.Kind, format: s.Format, schema: f.Schema.ID}
-		if f.sequence() == version {
-			g.addedBy = version
-		}
-		groups[g] = append(groups[g], f)
-	}
-
-	deletes := map[int]Kind{2: PositionDeletes, 3: DeletionVector}[s.Format]
-	fileSchemas := map[int64]*Schema{} // by the schema that the segment was written with
-	for _, e := range t.Entries {
-		if !has(e, version) {
-			continue
-		}
-		if fileSchemas[e.Schema] == nil {
-			fileSchemas[e.Schema] = t.Schema(s.fileSchema(t.Schema(int(e.Schema))))
-		}
-		add(File{Data, e, fileSchemas[e.Schema]})
-		if e.Deleted > 0 {
-			add(File{deletes, e, fileSchemas[e.Schema]})
-		}
-	}
-
-	order := func(a, b group) int {
-		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.addedBy, b.addedBy), cmp.Compare(a.schema, b.schema))
-	}
-	for _, g := range slices.SortedFunc(maps.Keys(groups), order) {
-		all = divide(all, Manifest{g, groups[g]})
-	}
-	return all, nil
-}
-
-// divide splits m into manifests of at most manifestFiles files, and appends them to all. It splits at the highest bit in which
-// segment ids differ, so adding or removing files elsewhere does not move the boundaries.
-func divide(all []Manifest, m Manifest) []Manifest {
-	if len(m.Files) <= manifestFiles {
-		return append(all, m)
-	}
-	bit := bits.Len64(m.Files[0].Entry.Segment^m.Files[len(m.Files)-1].Entry.Segment) - 1
-	cut := sort.Search(len(m.Files), func(i int) bool { return m.Files[i].Entry.Segment>>bit&1 == 1 })
-	return divide(divide(all, Manifest{m.group, m.Files[:cut]}), Manifest{m.group, m.Files[cut:]})
 }
 
 // member is a data or delete file with the table versions [since, until) in which a manifest lists it.
@@ -146,9 +114,10 @@ func (t *Table) FindManifest(name string) (m Manifest, ok bool) {
 		for _, f := range members {
 			if f.since <= version && version < f.until {
 				m.Files = append(m.Files, f.File)
+				m.extend(m.with(f.File))
 			}
 		}
-		return m, len(m.Files) > 0 && len(m.Files) <= manifestFiles && t.ManifestName(m) == name
+		return m, len(m.Files) > 0 && len(m.Files) <= manifestFiles && t.ManifestName(m.ManifestRef) == name
 	}
 	return m, false
 }

@@ -4,7 +4,7 @@
 //	t, err := iceberg.New(bucket, ledger)
 //	_, text, err := t.Metadata(version, false)     // names a manifest list for each version
 //	manifests, err := t.Manifests(version)         // the entries of that list
-//	body, summary, err := t.Manifest(m, files)     // one of them
+//	body, summary, err := t.Manifest(m, files)     // one of them, after t.Expand
 //	list, err := t.ManifestList(version, manifests, summaries)
 //
 // A version is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored: each file can
@@ -25,8 +25,10 @@ import (
 
 // Table presents a Tarn table's retained versions as an Iceberg table. It is immutable.
 type Table struct {
-	wire.Ledger // Entries are ordered by segment, then by version
+	wire.Ledger // without Entries
 
+	root    *trie
+	counts  *counts
 	bucket  string
 	schemas []*Schema // by id
 	spec    []partitionField
@@ -35,16 +37,11 @@ type Table struct {
 // New builds the Iceberg table from a complete ledger (a table's retained versions and their segments), which it takes over.
 // The table's file URLs point into the given S3 bucket.
 func New(bucket string, ledger wire.Ledger) (*Table, error) {
-	if len(ledger.Schemas) == 0 || len(ledger.Kept) == 0 || len(ledger.Commits) == 0 {
-		return nil, fault.Errorf(fault.Internal, "the ledger of table %q has no version", ledger.Name)
-	}
-	slices.SortFunc(ledger.Entries, func(a, b wire.Entry) int {
-		return cmp.Or(cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Since, b.Since))
-	})
-	t := &Table{Ledger: ledger, bucket: bucket, schemas: numberSchemas(ledger.Schemas)}
-	t.spec = newSpec(t.schemas[0].Stored, ledger.PartitionBy)
-	return t, nil
+	return (&Table{bucket: bucket}).Update(ledger)
 }
+
+// EntryBytes estimates the memory size of the table's entries.
+func (t *Table) EntryBytes() int { return 64 * (int(t.counts.entries) + t.counts.deltas.Len()) }
 
 // Newest returns the table's newest version number.
 func (t *Table) Newest() int64 { return t.Kept[len(t.Kept)-1].Last }
@@ -67,11 +64,14 @@ func (t *Table) SchemaAt(version int64) (*Schema, error) {
 	return t.Schema(t.Kept[i].Schema), nil
 }
 
-// EntriesOf returns the version history (wire.Entry) of the segments with ids from first to last. Callers must not modify it.
-func (t *Table) EntriesOf(first, last uint64) []wire.Entry {
-	from := sort.Search(len(t.Entries), func(i int) bool { return t.Entries[i].Segment >= first })
-	end := sort.Search(len(t.Entries), func(i int) bool { return t.Entries[i].Segment > last })
-	return t.Entries[from:max(from, end)]
+// EntriesOf returns the version history (wire.Entry) of the segments with ids from first to last.
+func (t *Table) EntriesOf(first, last uint64) (found []wire.Entry) {
+	for leaf := range t.root.leaves(first, last) {
+		from := sort.Search(len(leaf.entries), func(i int) bool { return leaf.entries[i].Segment >= first })
+		end := sort.Search(len(leaf.entries), func(i int) bool { return leaf.entries[i].Segment > last })
+		found = append(found, leaf.entries[from:max(from, end)]...)
+	}
+	return found
 }
 
 // ParseSegmentID parses the segment id at the start of text.

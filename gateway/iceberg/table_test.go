@@ -85,13 +85,17 @@ func (h *history) alter(columns ...string) {
 // table returns the table after retention has dropped some versions, and the entries that only they had.
 func (h *history) table(t *testing.T, dropped func(version int64) bool) *Table {
 	t.Helper()
+	return must(New("lake", h.ledger(dropped)))
+}
+
+func (h *history) ledger(dropped func(version int64) bool) wire.Ledger {
 	l := h.Ledger
 	l.Kept = slices.DeleteFunc(slices.Clone(l.Kept), func(s wire.Span) bool { return dropped(s.First) })
 	l.Commits = slices.DeleteFunc(slices.Clone(l.Commits), func(c wire.Commit) bool { return dropped(c.Version) })
 	l.Entries = slices.DeleteFunc(slices.Clone(l.Entries), func(e wire.Entry) bool {
 		return !slices.ContainsFunc(l.Kept, func(s wire.Span) bool { return has(e, s.First) })
 	})
-	return must(New("lake", l))
+	return l
 }
 
 func none(int64) bool { return false }
@@ -103,9 +107,16 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func names(t *Table, version int64) (manifests, files []string) {
+func expanded(t *Table, version int64) (all []Manifest) {
 	for _, m := range must(t.Manifests(version)) {
-		manifests = append(manifests, t.ManifestName(m))
+		all = append(all, t.Expand(m, version))
+	}
+	return all
+}
+
+func names(t *Table, version int64) (manifests, files []string) {
+	for _, m := range expanded(t, version) {
+		manifests = append(manifests, t.ManifestName(m.ManifestRef))
 		files = append(files, fileNames(t, m)...)
 	}
 	return manifests, slices.Sorted(slices.Values(files))
@@ -151,9 +162,9 @@ func TestSnapshots(t *testing.T) {
 		}
 
 		for _, span := range h.Kept { // a manifest of a dropped version is complete, or unknown
-			for _, m := range must(whole.Manifests(span.First)) {
-				if found, ok := thinned.FindManifest(whole.ManifestName(m)); ok && !slices.Equal(fileNames(thinned, found), fileNames(whole, m)) {
-					t.Errorf("seed %d: %s has other files later", seed, whole.ManifestName(m))
+			for _, m := range expanded(whole, span.First) {
+				if found, ok := thinned.FindManifest(whole.ManifestName(m.ManifestRef)); ok && !slices.Equal(fileNames(thinned, found), fileNames(whole, m)) {
+					t.Errorf("seed %d: %s has other files later", seed, whole.ManifestName(m.ManifestRef))
 				}
 			}
 		}
@@ -164,9 +175,9 @@ func checkVersion(t *testing.T, h *history, table *Table, version int64) {
 	t.Helper()
 	deleted := map[uint64]int64{}
 	var files, rows int64
-	for _, m := range must(table.Manifests(version)) {
-		if found, ok := table.FindManifest(table.ManifestName(m)); !ok || !slices.Equal(fileNames(table, found), fileNames(table, m)) {
-			t.Fatalf("version %d: %s is not found", version, table.ManifestName(m))
+	for _, m := range expanded(table, version) {
+		if found, ok := table.FindManifest(table.ManifestName(m.ManifestRef)); !ok || !slices.Equal(fileNames(table, found), fileNames(table, m)) {
+			t.Fatalf("version %d: %s is not found", version, table.ManifestName(m.ManifestRef))
 		}
 		for _, f := range m.Files {
 			if found, ok := table.FindFile(table.FileName(f)); !ok || found.records() != f.records() {
@@ -267,7 +278,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 	for _, version := range []int64{3, 4} {
 		manifests := must(table.Manifests(version))
 		var summaries []Summary
-		for _, m := range manifests {
+		for _, m := range expanded(table, version) {
 			d := Details{Size: 99, Vector: 44}
 			d.Segment.Partition = []schema.PartitionValue{{Text: "-1.50"}}
 			d.Segment.Zones = []wire.Zone{{Known: true, Nulls: 5, Min: index.IntKey(nil, -1), Max: index.IntKey(nil, 258)}, {}}
@@ -284,7 +295,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 		if got := records(t, list); len(got) != 2 || !strings.Contains(got[0], "existing_rows_count:2000") || !strings.Contains(got[0], "lower_bound:[255 106]") {
 			t.Errorf("manifest list: %v", got)
 		}
-		puffin, _ := table.Puffin(manifests[1].Files[0], []byte("bitmap"))
+		puffin, _ := table.Puffin(expanded(table, version)[1].Files[0], []byte("bitmap"))
 		hash.Write(slices.Concat(list, puffin))
 	}
 	if got := fmt.Sprintf("%x", hash.Sum64()); got != "763a99802c67321f" {
@@ -299,8 +310,8 @@ func FuzzNames(f *testing.F) {
 		f.Add(name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {
-		if m, ok := table.FindManifest(name); ok && table.ManifestName(m) != name {
-			t.Errorf("found as %s", table.ManifestName(m))
+		if m, ok := table.FindManifest(name); ok && table.ManifestName(m.ManifestRef) != name {
+			t.Errorf("found as %s", table.ManifestName(m.ManifestRef))
 		}
 		table.FindFile(name)
 		table.FindList(name)

@@ -59,8 +59,14 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
 		out.Schemas = append(out.Schemas, wire.SchemaInfo{ID: id, Fields: t.Schemas[id].Fields})
 	}
-	out.Entries = make(wire.Entries, 0, entries.Len())
-	for seg := range entries.All() {
+
+	out.Cursor = s.TableCursor(view, t)
+	changed := entries.All()
+	if base := s.Base(view, t, req.After); base != nil {
+		out.Partial = true
+		changed = entries.ChangedAfter(base.Version)
+	}
+	for seg := range changed {
 		out.Entries = append(out.Entries, wire.Entry{
 			Segment: uint64(seg.ID), Schema: int64(seg.SchemaID), Added: int64(seg.Added), Since: int64(seg.Since()), Until: int64(seg.Removed),
 			Rows: seg.Rows, Deleted: seg.Rows - seg.LiveRows(),

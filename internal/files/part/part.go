@@ -19,6 +19,7 @@ package part
 import (
 	"context"
 	"iter"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
@@ -71,6 +72,26 @@ func Empty() wire.Segment {
 }
 
 const emptyID = "empty"
+
+// AddedOrEmpty returns the segments that changes add to a table's files. A table without segments gets Empty, because engines
+// treat a glob without matches as an error.
+func AddedOrEmpty(changes wire.TableChanges) []wire.Segment {
+	if changes.Table.Segments > 0 {
+		return changes.Added
+	}
+	empty := Empty()
+	empty.Committed = changes.Table.Committed
+	return []wire.Segment{empty}
+}
+
+// FilesOf returns a function that gives the file renderer for these columns in a format. Each renderer is created on first use.
+func FilesOf(columns wire.SchemaInfo) func(Format) (*Files, error) {
+	all := map[Format]func() (*Files, error){}
+	for _, f := range Formats() {
+		all[f] = sync.OnceValues(func() (*Files, error) { return NewFiles(f, columns.Schema()) })
+	}
+	return func(f Format) (*Files, error) { return all[f]() }
+}
 
 // Files renders a table's segments as files in one format. It is immutable.
 type Files struct {

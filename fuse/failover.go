@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -20,20 +21,21 @@ const (
 	// disk may be slow.
 	patience = time.Second
 
-	// probeTimeout is how long a node may take to list its tables.
+	// probeTimeout is how long a node may take to answer a probe.
 	probeTimeout = 10 * time.Second
 
 	// shortFailure is the time within which a probe may fail without affecting other calls.
 	shortFailure = 100 * time.Millisecond
 )
 
-// watchedLake is a Lake that detects a hung node and fails over to another. If there is none, all calls fail immediately until
+// failoverLake is a Lake that detects a hung node and fails over to another. If there is none, all calls fail immediately until
 // a background probe succeeds; otherwise a program that visits many files would wait at each of them. It is safe for concurrent
 // use.
-type watchedLake struct {
+type failoverLake struct {
 	lake    Lake
 	life    context.Context
 	probing singleflight.Group
+	cursor  atomic.Pointer[wire.Cursor] // a recent one, which keeps probes cheap
 
 	mu     sync.Mutex
 	outage error           // nil: calls are sent
@@ -45,14 +47,15 @@ type watchedLake struct {
 // errNextNode cancels the calls to a hung node, so that they are retried on another node.
 var errNextNode = fault.Errorf(fault.Unavailable, "the node does not answer")
 
-func watch(life context.Context, lake Lake) *watchedLake {
-	w := &watchedLake{lake: lake, life: life}
+func withFailover(life context.Context, lake Lake) *failoverLake {
+	w := &failoverLake{lake: lake, life: life}
+	w.cursor.Store(&wire.Cursor{})
 	w.calls, w.giveUp = context.WithCancelCause(life)
 	return w
 }
 
 // run sends a request to the cluster, and repeats it after a failover to another node.
-func (w *watchedLake) run(ctx context.Context, call func(context.Context) error) error {
+func (w *failoverLake) run(ctx context.Context, call func(context.Context) error) error {
 	for {
 		if err := w.runOnce(ctx, call); err != errNextNode {
 			return err
@@ -60,7 +63,7 @@ func (w *watchedLake) run(ctx context.Context, call func(context.Context) error)
 	}
 }
 
-func (w *watchedLake) runOnce(ctx context.Context, call func(context.Context) error) error {
+func (w *failoverLake) runOnce(ctx context.Context, call func(context.Context) error) error {
 	w.mu.Lock()
 	outage := w.outage
 	calls := w.calls
@@ -87,7 +90,7 @@ func (w *watchedLake) runOnce(ctx context.Context, call func(context.Context) er
 
 // persist sends a request like run, but also retries while a node restarts or the cluster elects a leader. It retries only
 // during the first probeTimeout of an outage.
-func (w *watchedLake) persist(ctx context.Context, call func(context.Context) error) error {
+func (w *failoverLake) persist(ctx context.Context, call func(context.Context) error) error {
 	for begun := time.Now(); ; {
 		err := w.run(ctx, call)
 		if !fault.IsCode(err, fault.Unavailable) || max(w.downFor(), time.Since(begun)) >= probeTimeout {
@@ -100,7 +103,7 @@ func (w *watchedLake) persist(ctx context.Context, call func(context.Context) er
 }
 
 // downFor records that no node is available, and returns the duration of the outage.
-func (w *watchedLake) downFor() time.Duration {
+func (w *failoverLake) downFor() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.down.IsZero() {
@@ -110,7 +113,7 @@ func (w *watchedLake) downFor() time.Duration {
 }
 
 // watchCall probes the node until a slow call has ended.
-func (w *watchedLake) watchCall(call context.Context) {
+func (w *failoverLake) watchCall(call context.Context) {
 	for call.Err() == nil {
 		_, _, _ = w.probing.Do("", func() (any, error) {
 			w.check()
@@ -122,7 +125,7 @@ func (w *watchedLake) watchCall(call context.Context) {
 
 // check probes the current node. If the node hangs, check cancels the running requests and tries other nodes until one
 // responds.
-func (w *watchedLake) check() {
+func (w *failoverLake) check() {
 	err := w.probe()
 	if err == nil {
 		return
@@ -140,7 +143,7 @@ func (w *watchedLake) check() {
 
 // restart cancels all running requests to the cluster with the error running. Later requests fail at once with outage, unless
 // that is nil.
-func (w *watchedLake) restart(running, outage error) {
+func (w *failoverLake) restart(running, outage error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.giveUp(running)
@@ -148,12 +151,12 @@ func (w *watchedLake) restart(running, outage error) {
 	w.outage = outage
 }
 
-// probe is a health check that lists the tables. It fails if the node times out, or is slow to report that it is unavailable.
-func (w *watchedLake) probe() error {
+// probe is a health check that lists the changed tables. It fails if the node times out, or is slow to report that it is unavailable.
+func (w *failoverLake) probe() error {
 	ctx, cancel := context.WithTimeout(w.life, probeTimeout)
 	defer cancel()
 	begun := time.Now()
-	_, err := w.lake.Tables(ctx)
+	_, err := w.lake.Watch(ctx, *w.cursor.Load())
 	switch {
 	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil:
 		return fault.Errorf(fault.DeadlineExceeded, "the node has not answered for %s", probeTimeout).WithHint("tarn status")
@@ -163,7 +166,7 @@ func (w *watchedLake) probe() error {
 	return nil
 }
 
-func ask[T any](ctx context.Context, w *watchedLake, call func(context.Context) (T, error)) (answer T, err error) {
+func ask[T any](ctx context.Context, w *failoverLake, call func(context.Context) (T, error)) (answer T, err error) {
 	err = w.run(ctx, func(ctx context.Context) error {
 		answer, err = call(ctx)
 		return err
@@ -171,32 +174,36 @@ func ask[T any](ctx context.Context, w *watchedLake, call func(context.Context) 
 	return answer, err
 }
 
-// Tables implements Lake.
-func (w *watchedLake) Tables(ctx context.Context) ([]wire.TableInfo, error) {
-	return ask(ctx, w, w.lake.Tables)
+// Watch implements Lake.
+func (w *failoverLake) Watch(ctx context.Context, after wire.Cursor) (wire.Changes, error) {
+	changes, err := ask(ctx, w, func(ctx context.Context) (wire.Changes, error) { return w.lake.Watch(ctx, after) })
+	if err == nil {
+		w.cursor.Store(new(changes.Cursor))
+	}
+	return changes, err
 }
 
 // Table implements Lake.
-func (w *watchedLake) Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error) {
+func (w *failoverLake) Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error) {
 	return ask(ctx, w, func(ctx context.Context) (wire.TableInfo, error) { return w.lake.Table(ctx, name, at) })
 }
 
-// Segments implements Lake.
-func (w *watchedLake) Segments(ctx context.Context, name string, at expr.At) (wire.SegmentList, error) {
-	return ask(ctx, w, func(ctx context.Context) (wire.SegmentList, error) { return w.lake.Segments(ctx, name, at) })
+// WatchTable implements Lake.
+func (w *failoverLake) WatchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error) {
+	return ask(ctx, w, func(ctx context.Context) (wire.TableChanges, error) { return w.lake.WatchTable(ctx, req) })
 }
 
 // Layout implements Lake.
-func (w *watchedLake) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+func (w *failoverLake) Layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
 	return ask(ctx, w, func(ctx context.Context) (wire.Layout, error) { return w.lake.Layout(ctx, req) })
 }
 
 // NextNode implements Lake.
-func (w *watchedLake) NextNode() bool { return w.lake.NextNode() }
+func (w *failoverLake) NextNode() bool { return w.lake.NextNode() }
 
 // Scan implements Lake. It waits for a node longer than other calls, because a failed read kills a program that has mapped the
 // file. After a failover it resumes after the rows already yielded.
-func (w *watchedLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+func (w *failoverLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		yielded := int64(0)
 		err := w.persist(ctx, func(ctx context.Context) error {

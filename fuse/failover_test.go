@@ -37,11 +37,11 @@ func (l *hangingLake) NextNode() bool {
 	return l.spare
 }
 
-func (l *hangingLake) Tables(ctx context.Context) ([]wire.TableInfo, error) {
+func (l *hangingLake) Watch(ctx context.Context, after wire.Cursor) (wire.Changes, error) {
 	if err := l.wait(ctx); err != nil {
-		return nil, err
+		return wire.Changes{}, err
 	}
-	return l.fakeLake.Tables(ctx)
+	return l.fakeLake.Watch(ctx, after)
 }
 
 func (l *hangingLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
@@ -59,7 +59,7 @@ func (l *hangingLake) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.R
 }
 
 // scanOrders returns the rows of a segment with 3,000, and calls first after the first batch.
-func scanOrders(t *testing.T, w *watchedLake, first func()) (rows int64, _ error) {
+func scanOrders(t *testing.T, w *failoverLake, first func()) (rows int64, _ error) {
 	for batch, err := range w.Scan(t.Context(), &expr.Query{Table: "orders", Segments: []string{"00000001-00000001"}}) {
 		if err != nil {
 			return rows, err
@@ -76,7 +76,7 @@ func scanOrders(t *testing.T, w *watchedLake, first func()) (rows int64, _ error
 func TestHangingNodeDelaysOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &hangingLake{fakeLake: shopLake()}
-		w := watch(t.Context(), l)
+		w := withFailover(t.Context(), l)
 		begun := time.Now()
 		if _, err := scanOrders(t, w, func() { l.hangs.Store(true) }); errnoOf(err) != syscall.ETIMEDOUT {
 			t.Fatalf("a scan of a node that hangs: %v; want ETIMEDOUT", err)
@@ -88,14 +88,14 @@ func TestHangingNodeDelaysOnce(t *testing.T) {
 		for range 100 {
 			time.Sleep(time.Second)
 			begun := time.Now()
-			if _, err := w.Tables(t.Context()); errnoOf(err) != syscall.ETIMEDOUT || time.Since(begun) > 0 {
+			if _, err := w.Watch(t.Context(), wire.Cursor{}); errnoOf(err) != syscall.ETIMEDOUT || time.Since(begun) > 0 {
 				t.Fatalf("a later call: %v after %s; want ETIMEDOUT at once", err, time.Since(begun))
 			}
 		}
 
 		l.hangs.Store(false)
 		time.Sleep(probeTimeout + time.Second)
-		if _, err := w.Tables(t.Context()); err != nil {
+		if _, err := w.Watch(t.Context(), wire.Cursor{}); err != nil {
 			t.Errorf("after the node has come back: %v", err)
 		}
 	})
@@ -104,7 +104,7 @@ func TestHangingNodeDelaysOnce(t *testing.T) {
 func TestAnotherNodeTakesOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &hangingLake{fakeLake: shopLake(), spare: true}
-		if rows, err := scanOrders(t, watch(t.Context(), l), func() { l.hangs.Store(true) }); rows != 3000 || err != nil {
+		if rows, err := scanOrders(t, withFailover(t.Context(), l), func() { l.hangs.Store(true) }); rows != 3000 || err != nil {
 			t.Errorf("%d rows, %v; want 3000", rows, err)
 		}
 	})
@@ -113,7 +113,7 @@ func TestAnotherNodeTakesOver(t *testing.T) {
 func TestSlowScansGoOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &hangingLake{fakeLake: shopLake(), slow: 10 * probeTimeout}
-		if rows, err := scanOrders(t, watch(t.Context(), l), func() {}); rows != 3000 || err != nil || l.scans.Load() != 1 {
+		if rows, err := scanOrders(t, withFailover(t.Context(), l), func() {}); rows != 3000 || err != nil || l.scans.Load() != 1 {
 			t.Errorf("%d rows of %d scans, %v; want 3000 of one", rows, l.scans.Load(), err)
 		}
 	})
@@ -123,7 +123,7 @@ func TestSlowScansGoOn(t *testing.T) {
 func TestScansWaitForARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := shopLake()
-		w := watch(t.Context(), l)
+		w := withFailover(t.Context(), l)
 		down := fault.Errorf(fault.Unavailable, "no leader")
 		l.setDown(down)
 		time.AfterFunc(probeTimeout/2, func() { l.setDown(nil) })

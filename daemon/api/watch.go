@@ -1,0 +1,90 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/history"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// watcher returns the changes after a cursor. It keeps no state about its callers.
+type watcher struct {
+	catalog *replica.Catalog
+	history history.Service
+}
+
+func (w watcher) register(h handlers) {
+	handle(h, wire.ActionWatch, w.watch)
+	handle(h, wire.ActionWatchTable, w.watchTable)
+}
+
+// read rejects transactions, because other commits may get the numbers of their uncommitted versions.
+func (w watcher) read(ctx context.Context, name string, at expr.At) (*catalog.State, expr.At, error) {
+	if replica.TransactionOf(ctx) != nil {
+		return nil, at, fault.Errorf(fault.Unsupported, "changes cannot be watched in a transaction")
+	}
+	return w.catalog.ReadAt(ctx, name, at)
+}
+
+func (w watcher) watch(ctx context.Context, after wire.Cursor) (out wire.Changes, _ error) {
+	view, _, err := w.read(ctx, "", expr.At{})
+	if err != nil {
+		return out, err
+	}
+
+	out.Cursor = w.history.Cursor(view)
+	ids, ok := view.ChangedTables(after.Index)
+	out.Reset = !ok || after.Lineage != out.Cursor.Lineage
+	if out.Reset {
+		for _, t := range access.Tables(ctx, view) {
+			out.Tables = append(out.Tables, tableInfo(t))
+		}
+		return out, nil
+	}
+
+	for _, id := range ids {
+		if t, err := access.Resolve(ctx, view, "", expr.At{Table: fmt.Sprint(id)}, access.Read); err == nil {
+			out.Tables = append(out.Tables, tableInfo(t))
+		} else {
+			out.Removed = append(out.Removed, fmt.Sprint(id))
+		}
+	}
+	return out, nil
+}
+
+func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error) {
+	view, at, err := w.read(ctx, req.Name, req.At)
+	if err != nil {
+		return wire.TableChanges{}, err
+	}
+	t, err := access.Resolve(ctx, view, req.Name, at, access.Read)
+	if err != nil {
+		return wire.TableChanges{}, err
+	}
+	commits, err := view.History(t.Name)
+	if err != nil {
+		return wire.TableChanges{}, err
+	}
+
+	added, removed, reset := segmentChanges(w.history.Base(view, t, req.After), t)
+	return wire.TableChanges{
+		Cursor: w.history.TableCursor(view, t), Table: tableInfo(t), Reset: reset,
+		Added: describeSegments(t, commits, added), Removed: describeSegments(t, commits, removed),
+	}, nil
+}
+
+// segmentChanges returns the changes from base, which may be nil, to t; see wire.TableChanges.
+func segmentChanges(base, t *catalog.Snapshot) (added, removed []*catalog.Segment, reset bool) {
+	if base != nil && base.Schema.ID == t.Schema.ID {
+		if added, removed, ok := t.ChangesSince(base.Version); ok {
+			return added, removed, false
+		}
+	}
+	return t.Segments(), nil, true
+}

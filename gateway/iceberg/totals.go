@@ -1,0 +1,84 @@
+package iceberg
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tidwall/btree"
+)
+
+// totals are the file and row counts in an Iceberg snapshot summary.
+type totals struct{ files, rows, deleteFiles, deleted, addedFiles, addedRows int64 }
+
+func (n *totals) add(other totals, sign int64) {
+	n.files += sign * other.files
+	n.rows += sign * other.rows
+	n.deleteFiles += sign * other.deleteFiles
+	n.deleted += sign * other.deleted
+	n.addedFiles += sign * other.addedFiles
+	n.addedRows += sign * other.addedRows
+}
+
+// counts gives the totals of recent versions without visiting entries. It is immutable. nil has no entries.
+type counts struct {
+	entries int64
+	sum     totals                   // of all deltas
+	deltas  btree.Map[int64, totals] // by version
+	copying sync.Mutex               // because btree.Map.Copy writes to its receiver
+}
+
+// with returns the counts after adding and removing entries.
+func (c *counts) with(added, removed []wire.Entry) *counts {
+	next := &counts{}
+	if c != nil {
+		c.copying.Lock()
+		next = &counts{entries: c.entries, sum: c.sum, deltas: *c.deltas.Copy()}
+		c.copying.Unlock()
+	}
+	for _, e := range added {
+		next.count(e, 1)
+	}
+	for _, e := range removed {
+		next.count(e, -1)
+	}
+	return next
+}
+
+func (c *counts) count(e wire.Entry, sign int64) {
+	c.entries += sign
+	one := totals{files: 1, rows: e.Rows, deleteFiles: min(e.Deleted, 1), deleted: e.Deleted}
+	if e.Until != 0 {
+		c.change(e.Until, one, -sign)
+	}
+	if e.Since == e.Added {
+		one.addedFiles = 1
+		one.addedRows = e.Rows
+	}
+	c.change(e.Since, one, sign)
+}
+
+func (c *counts) change(version int64, by totals, sign int64) {
+	c.sum.add(by, sign)
+	delta, _ := c.deltas.Delete(version)
+	delta.add(by, sign)
+	if delta != (totals{}) {
+		c.deltas.Set(version, delta)
+	}
+}
+
+// at returns the totals of each commit. It undoes the deltas from the newest version backwards.
+func (c *counts) at(commits []wire.Commit) []totals {
+	all := make([]totals, len(commits))
+	sum := c.sum
+	deltas := c.deltas.Iter()
+	more := deltas.Last()
+	for i, commit := range slices.Backward(commits) {
+		for ; more && deltas.Key() > commit.Version; more = deltas.Prev() {
+			sum.add(deltas.Value(), -1)
+		}
+		own, _ := c.deltas.Get(commit.Version)
+		all[i] = totals{sum.files, sum.rows, sum.deleteFiles, sum.deleted, own.addedFiles, own.addedRows}
+	}
+	return all
+}

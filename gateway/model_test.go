@@ -1,0 +1,69 @@
+package gateway
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// TestGatewayFollowsChanges compares a gateway that applies changes with one that fetches everything.
+func TestGatewayFollowsChanges(t *testing.T) {
+	l := newTestLake(t)
+	l.create("t")
+	newReader := func() reader { return newGateway(l.admin, wire.Hello{}, Config{}).readerFor(wire.User{}) }
+	follower := newReader()
+	random := rand.New(rand.NewPCG(1, 2))
+
+	partial := 0
+	for step := range 60 {
+		for range 1 + random.IntN(3) {
+			l.changeRandomly(random)
+		}
+		got := l.describe(follower)
+		if want := l.describe(newReader()); !slices.Equal(got, want) {
+			t.Fatalf("step %d: got %q; want %q", step, got, want)
+		}
+		if must(follower.newest(t.Context(), wire.GetLedger{Name: "t"})).Partial {
+			partial++
+		}
+	}
+	if partial < 20 {
+		t.Errorf("only %d ledgers were partial", partial)
+	}
+}
+
+func (l *testLake) changeRandomly(random *rand.Rand) {
+	switch random.IntN(16) {
+	case 0, 1, 2:
+		l.sql(fmt.Sprint("DELETE FROM t WHERE id = ", random.IntN(6)))
+	case 3:
+		l.sql("TRUNCATE t")
+	case 4:
+		l.sql(fmt.Sprintf("ALTER TABLE t ADD c%d INT", random.Uint32()))
+	case 5:
+		must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+	case 6:
+		l.sql("ALTER TABLE t RENAME TO old")
+		l.sql("CREATE TABLE t CLONE old")
+		l.sql("DROP TABLE old")
+	case 7, 8:
+		commits := must(l.admin.History(l.Context(), "t"))
+		_, _ = l.admin.RollbackTable(l.Context(), "t", expr.At{Version: commits[random.IntN(len(commits))].Version}) // it may be the newest
+	default:
+		l.append("t", 0, 6, "a", fmt.Sprint("b", random.IntN(3)))
+	}
+}
+
+// describe returns the S3 paths, live entries and manifests of the table t.
+func (l *testLake) describe(r reader) []string {
+	t := must(r.newest(l.Context(), wire.GetLedger{Name: "t"}))
+	v := must(r.version(l.Context(), t, t.Newest()))
+	live := slices.DeleteFunc(t.EntriesOf(0, math.MaxUint64), func(e wire.Entry) bool { return e.Until != 0 })
+	return append(v.parts.Keys(), fmt.Sprint(live, must(t.Manifests(t.Newest()))))
+}
