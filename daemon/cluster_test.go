@@ -29,7 +29,7 @@ import (
 
 // testCluster is a cluster of nodes in this process.
 type testCluster struct {
-	t         *testing.T
+	t         testing.TB
 	disks     int                   // of each node; 0: one of its own
 	merge     int64                 // target of merges; 0: the default
 	protocols catalog.ProtocolRange // what the nodes' build speaks; zero: this one
@@ -40,7 +40,7 @@ type testCluster struct {
 }
 
 // newTestCluster starts a cluster of n nodes and waits until all have their votes.
-func newTestCluster(t *testing.T, n int) *testCluster {
+func newTestCluster(t testing.TB, n int) *testCluster {
 	t.Helper()
 	c := &testCluster{t: t}
 	c.form(n)

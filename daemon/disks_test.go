@@ -27,7 +27,7 @@ import (
 
 // testNode is a node with several disks, for tests that damage them.
 type testNode struct {
-	t     *testing.T
+	t     testing.TB
 	dir   string
 	disks []nodedir.DiskConfig
 	merge int64 // the target of merges; 0: there are none
@@ -38,7 +38,7 @@ type testNode struct {
 	c     *client.Client
 }
 
-func newTestNode(t *testing.T, disks int) *testNode {
+func newTestNode(t testing.TB, disks int) *testNode {
 	r := &testNode{t: t, dir: t.TempDir()}
 	r.addDisks(disks)
 	r.start()

@@ -21,7 +21,7 @@ import (
 )
 
 // evictCatalog deletes the catalog and all checkpoints of a stopped node.
-func evictCatalog(t *testing.T, dir string, disks ...string) {
+func evictCatalog(t testing.TB, dir string, disks ...string) {
 	t.Helper()
 	for _, at := range append(disks, filepath.Join(dir, "disks", "0")) {
 		if err := os.RemoveAll(filepath.Join(at, "catalog")); err != nil {

@@ -59,6 +59,9 @@ type CommitSegments struct {
 	// of a producer must be committed in the order of their numbers.
 	Producers []wire.BatchID `json:"producers,omitempty"`
 
+	// Affected has the row count of each statement among the Producers, for the answer to a retry.
+	Affected map[string]int64 `json:"affected,omitempty"`
+
 	// Create creates the table in the same step. Table is then a reserved id.
 	Create *wire.CreateTable `json:"create,omitempty"`
 
@@ -402,7 +405,7 @@ func (t *table) remember(c *CommitSegments, version Version, at time.Time) {
 		for _, b := range c.Producers {
 			last, known := t.producers.Get(b.Producer)
 			if !known || b.Seq > last.seq {
-				t.producers.Put(b.Producer, producer{b.Seq, version, at})
+				t.producers.Put(b.Producer, producer{b.Seq, version, at, c.Affected[b.Producer]})
 			}
 		}
 		t.producers.Trim(producerWindow, func(p producer) bool {

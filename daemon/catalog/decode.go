@@ -144,7 +144,7 @@ func (d *decoder) takePart(r record) error {
 	case r.Segment != nil:
 		return d.takeSegment(r.Segment)
 	case r.Producer != nil:
-		return takeEntry(d.table.producers, r.Producer.ID, producer{r.Producer.Seq, r.Producer.Version, r.Producer.At})
+		return takeEntry(d.table.producers, r.Producer.ID, producer{r.Producer.Seq, r.Producer.Version, r.Producer.At, r.Producer.Affected})
 	case r.Key != nil:
 		return takeEntry(d.table.keys, r.Key.Key, r.Key.Keyed)
 	}

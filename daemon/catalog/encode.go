@@ -128,10 +128,11 @@ type dropRecord struct {
 }
 
 type producerRecord struct {
-	ID      string    `json:"id"`
-	Seq     int64     `json:"seq"`
-	Version Version   `json:"version"`
-	At      time.Time `json:"at"`
+	ID       string    `json:"id"`
+	Seq      int64     `json:"seq"`
+	Version  Version   `json:"version"`
+	At       time.Time `json:"at"`
+	Affected int64     `json:"affected,omitempty"`
 }
 
 type keyRecord struct {
@@ -318,7 +319,9 @@ func (e *encoder) table(t *table, dropped *dropRecord) {
 	for s := range t.all.All() {
 		e.put(record{Segment: s})
 	}
-	t.producers.Each(func(id string, p producer) { e.put(record{Producer: &producerRecord{id, p.seq, p.version, p.at}}) })
+	t.producers.Each(func(id string, p producer) {
+		e.put(record{Producer: &producerRecord{id, p.seq, p.version, p.at, p.affected}})
+	})
 	t.keys.Each(func(key string, k Keyed) { e.put(record{Key: &keyRecord{key, k}}) })
 }
 

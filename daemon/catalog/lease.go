@@ -57,6 +57,9 @@ func (c *HoldSegments) apply(s *State) (Result, error) {
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
 }
 
+// ErrLeased rejects a change of segments under another lease. The same change may succeed later. Compare it with ==.
+var ErrLeased = fault.Errorf(fault.Conflict, "a segment of the table is locked by a concurrent statement or merge")
+
 // Limits for segment leases.
 const (
 	MaxHold  = time.Minute
@@ -76,7 +79,7 @@ func (h hold) against(seg *Segment, merges bool) bool {
 	if h.Version == 0 {
 		return slices.Contains(h.Segments, seg.ID)
 	}
-	return merges && seg.Since() <= h.Version
+	return merges && seg.Added <= h.Version
 }
 
 // holdsBeside returns the table's unexpired segment leases, except the lease with this id.
@@ -112,7 +115,7 @@ func (ts *TableStore) checkFreeOfHolds(now time.Time, t *table, id string, chang
 	for _, segment := range changed {
 		seg := ts.liveEntry(t, segment)
 		if seg != nil && slices.ContainsFunc(others, func(h hold) bool { return h.against(seg, merges) }) {
-			return fault.Errorf(fault.Conflict, "segment %s of table %q is locked by a concurrent statement or merge", segment, t.name)
+			return ErrLeased
 		}
 	}
 	return nil

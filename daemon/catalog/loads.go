@@ -123,7 +123,7 @@ func (t *table) replaceLoads(forget, remember Loads, version Version) {
 		t.producers.Delete(b.Producer)
 	}
 	for _, b := range remember.Producers {
-		t.producers.Put(b.Producer, producer{b.Seq, version, time.Unix(0, b.UnixNanos).UTC()})
+		t.producers.Put(b.Producer, producer{seq: b.Seq, version: version, at: time.Unix(0, b.UnixNanos).UTC()})
 	}
 	t.forgot = remember.Evicted.UTC()
 }

@@ -61,3 +61,13 @@ func (s *State) HasCommitted(id string) bool {
 	_, ok := s.statements.Get(id)
 	return ok
 }
+
+// Affected returns the row count that a statement has committed to a table, or 0 if none was recorded.
+func (ts *TableStore) Affected(id TableID, statement string) int64 {
+	t, ok := ts.tables.Get(id)
+	if !ok {
+		return 0
+	}
+	p, _ := t.producers.Get(statement)
+	return p.affected
+}

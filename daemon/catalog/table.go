@@ -40,9 +40,10 @@ type table struct {
 
 // producer records a producer's newest committed batch.
 type producer struct {
-	seq     int64
-	version Version
-	at      time.Time // commit time
+	seq      int64
+	version  Version
+	at       time.Time // commit time
+	affected int64     // see CommitSegments.Affected
 }
 
 func (t *table) lastCommit() Commit { return t.commits.View()[t.commits.Len()-1] }

@@ -48,7 +48,7 @@ func (n *Node) fetch(ctx context.Context, t *catalog.Snapshot, ids []int64) ([]a
 func blockQuery(t *catalog.Snapshot, b block) *expr.Query {
 	q := &expr.Query{
 		Table: t.Name, At: expr.At{Version: int64(t.Version)}, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}},
-		Segments: []string{t.Segments()[b.segment].ID.String()}, Blocks: &expr.Blocks{First: b.number, End: b.number + 1},
+		Segments: []string{t.SegmentAt(b.segment).ID.String()}, Blocks: &expr.Blocks{First: b.number, End: b.number + 1},
 	}
 	for _, f := range t.Schema.Fields {
 		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})

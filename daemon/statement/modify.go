@@ -24,9 +24,9 @@ import (
 //	UPDATE orders SET price = 2 * price WHERE id = 7
 //	SELECT "tarn.rowid", id, (2 * price) FROM "target table" AS orders WHERE (id = 7)
 //
-// One commit deletes these rows and adds the new ones. It is rejected if another commit has changed the same segments
-// meanwhile. The statement is then retried. After a conflict with a merge, the retry blocks merges, because they would starve a
-// long statement.
+// One commit deletes these rows and adds the new ones. If another commit has changed any of the same rows meanwhile, the statement
+// is retried. So it is if a merge has moved them, and their new positions are unknown. That retry blocks merges, because they would
+// starve a long statement.
 
 // maxConflicts limits the retries of a statement after write conflicts.
 const maxConflicts = 50
@@ -49,7 +49,7 @@ func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent,
 		if !fault.IsCode(err, fault.Conflict) || try == maxConflicts || replica.TransactionOf(ctx) != nil {
 			return r, err
 		}
-		lostToMerge = read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version)
+		lostToMerge = lostToMerge || read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version)
 		if retry.Sleep(ctx, time.Duration(min(try, 20))*5*time.Millisecond) != nil {
 			return nil, ctx.Err()
 		}
@@ -78,8 +78,11 @@ func (n *Node) tryOnce(ctx context.Context, table string, sent wire.Sent, collec
 		load.Abort()
 		return &wire.Receipt{Rows: rows}, err
 	}
+	load.Affected = rows
 	r, err := load.Commit()
-	r.Rows = rows
+	if !r.Duplicate {
+		r.Rows = rows
+	}
 	return &r, n.orConflict(ctx, load.Table(), err)
 }
 

@@ -55,7 +55,8 @@ func (g *Ingester) commit(ctx context.Context, prepare prepareCommit, segments [
 		}
 
 		r, rejected, err := g.Offer(ctx, cmd)
-		again := rejected && err == nil && at > last && try < maxKeyConflicts && r.Err != nil && r.Err.Code == fault.Conflict && r.Err != catalog.ErrFenced && len(r.Duplicates) == 0
+		mayDiffer := at > last || r.Err == catalog.ErrLeased
+		again := rejected && err == nil && mayDiffer && try < maxKeyConflicts && r.Err != nil && r.Err.Code == fault.Conflict && r.Err != catalog.ErrFenced && len(r.Duplicates) == 0
 		if !again {
 			if rejected {
 				g.discardStripes(cmd.Stripes, max(r.Index, g.Catalog.View().Index()))

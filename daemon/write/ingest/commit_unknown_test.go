@@ -76,7 +76,7 @@ func TestUnknownOutcomeKeepsFiles(t *testing.T) {
 			}
 			b := array.NewInt64Builder(memory.DefaultAllocator)
 			b.Append(7)
-			s, err := g.writeSegmentWithRetry(t.Context(), table, nil, []arrow.RecordBatch{array.NewRecordBatch(table.Schema.Arrow(), []arrow.Array{b.NewArray()}, 1)})
+			s, err := g.writeSegmentWithRetry(t.Context(), table, table.Origin(nil, nil), []arrow.RecordBatch{array.NewRecordBatch(table.Schema.Arrow(), []arrow.Array{b.NewArray()}, 1)})
 			if err != nil {
 				t.Fatal(err)
 			}

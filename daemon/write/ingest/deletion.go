@@ -20,14 +20,14 @@ type deletedRows struct {
 }
 
 // Delete deletes rows of the load's base version by row id (see deletion.RowID), in any order. Commit then fails with
-// fault.Conflict if another commit has changed their segments. The error is fault.LimitExceeded if the ids exceed the load's
+// fault.Conflict if another commit has changed any of them. The error is fault.LimitExceeded if the ids exceed the load's
 // memory.
 func (l *Load) Delete(ids []int64) error {
 	d := &l.deleted
 	for _, id := range ids {
 		segment, row := deletion.PlaceOf(id)
 		if segment != d.current || d.by == nil {
-			if segment < 0 || segment >= len(l.table.Segments()) || int64(row) >= l.table.Segments()[segment].Rows {
+			if segment < 0 || segment >= l.table.SegmentCount() || int64(row) >= l.table.SegmentAt(segment).Rows {
 				return fault.Errorf(fault.Internal, "table %q has no row with the id %d", l.table.Name, id)
 			}
 			if err := d.enter(segment, l.g.loadMemory()/2); err != nil {
@@ -70,7 +70,7 @@ func (d *deletedRows) enter(segment int, limit int64) error {
 func (d *deletedRows) rows(t *catalog.Snapshot) (n int64) {
 	for at, rows := range d.by {
 		if rows == nil {
-			n += t.Segments()[at].LiveRows()
+			n += t.SegmentAt(at).LiveRows()
 		} else {
 			n += int64(rows.GetCardinality())
 		}
@@ -88,7 +88,7 @@ func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, 
 		cmd.Seen = []catalog.SegmentID{}
 	}
 	for _, i := range slices.Sorted(maps.Keys(deleted)) {
-		seg := t.Segments()[i]
+		seg := t.SegmentAt(i)
 		gone := seg.Rows
 		if deleted[i] != nil {
 			gone = seg.Rows - seg.LiveRows() + int64(deleted[i].GetCardinality())

@@ -24,9 +24,6 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// groupBytes is the size at which a group commit starts before the flush interval ends.
-const groupBytes = 8 << 20
-
 // group is the group commit of one table. One goroutine collects, writes and commits; requests that arrive meanwhile form the
 // next group.
 type group struct {
@@ -34,7 +31,10 @@ type group struct {
 	table catalog.TableID
 	name  string
 	in    chan *request
-	began time.Time // start of the last write; used by run only
+
+	// Only run uses these.
+	began  time.Time // start of the last write
+	shared time.Time // end of the last write that had several requests
 
 	joining int // appends that are about to enter the queue; guarded by Ingester.mu
 
@@ -76,8 +76,6 @@ func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordB
 	}
 
 	table := put.Table
-	mode := modeOf(put)
-	id := sent.BatchID
 	t, err := g.find(ctx, table)
 	if err != nil {
 		return wire.Receipt{}, nil, err
@@ -91,7 +89,7 @@ func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordB
 		return *before, nil, nil
 	}
 
-	if mode != "" && cmp.Or(put.SequenceBy, t.Options.SequenceBy) != "" {
+	if needsLoad(t, put) {
 		r, err := g.changeAlone(ctx, put, batch, sent)
 		return r, nil, err
 	}
@@ -101,13 +99,19 @@ func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordB
 		return wire.Receipt{}, nil, err
 	}
 
+	return g.submit(ctx, t, &request{mode: modeOf(put), batch: batch, id: sent.BatchID, bytes: bytes, release: release, by: audit.CallersOf(ctx)})
+}
+
+// submit queues a request for the group commit of t, and waits for its answer. See change for inUse.
+func (g *Ingester) submit(ctx context.Context, t *catalog.Snapshot, own *request) (_ wire.Receipt, inUse <-chan struct{}, err error) {
+	own.done = make(chan struct{})
 	gr, err := g.group(t)
 	if err != nil {
-		release()
+		own.release()
 		return wire.Receipt{}, nil, err
 	}
 
-	r, err := gr.join(ctx, &request{mode: mode, batch: batch, id: id, bytes: bytes, release: release, by: audit.CallersOf(ctx), done: make(chan struct{})})
+	r, err := gr.join(ctx, own)
 	gr.joined()
 	if err != nil {
 		return wire.Receipt{}, nil, err
@@ -115,7 +119,11 @@ func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordB
 
 	select {
 	case <-r.done:
-		return r.receipt, nil, r.err
+		receipt := r.receipt
+		if r != own && own.statement != nil { // the first attempt may have computed other rows
+			receipt.Duplicate = true
+		}
+		return receipt, nil, r.err
 	case <-ctx.Done():
 		if r.callers.Add(-1) == 0 {
 			gr.refuse(r, errGone)
@@ -228,6 +236,9 @@ func (gr *group) run() {
 			all := gr.collect(first)
 			gr.began = time.Now()
 			gr.flush(all)
+			if len(all) > 1 {
+				gr.shared = time.Now()
+			}
 			idle.Reset(groupIdleTimeout)
 		case <-idle.C:
 			if gr.endIfIdle() {
@@ -253,51 +264,10 @@ func (gr *group) drain() {
 	}
 }
 
-// collect gathers queued appends for one group commit, until the flush interval ends or they have groupBytes.
-func (gr *group) collect(first *request) []*request {
-	all := []*request{first}
-	bytes := first.bytes
-	timer := time.NewTimer(groupDelay(gr.interval(), time.Since(gr.began)))
-	defer timer.Stop()
-	for bytes < groupBytes {
-		select {
-		case r := <-gr.in:
-			all = append(all, r)
-			bytes += r.bytes
-		case <-timer.C:
-			return all
-		case <-gr.g.ctx.Done():
-			return all
-		}
-	}
-
-	return all
-}
-
-// groupDelay returns how long a group commit waits for more appends: until one flush interval after the last write began, which
-// limits the number of versions, but at least minGroupDelay, so that clients that got their receipts together share the next
-// commit, too.
-func groupDelay(interval, sinceLast time.Duration) time.Duration {
-	return max(min(minGroupDelay, interval), interval-sinceLast)
-}
-
-const minGroupDelay = 2 * time.Millisecond
-
-// DefaultFlushInterval is the default time for which an append waits to share a commit with other appends.
-const DefaultFlushInterval = 20 * time.Millisecond
-
-func (gr *group) interval() time.Duration {
-	asked := DefaultFlushInterval
-	if t, err := gr.g.Catalog.View().TableByID(gr.table); err == nil && t.Options.FlushInterval > 0 {
-		asked = t.Options.FlushInterval
-	}
-	return backlogInterval(asked, gr.g.backlog(gr.table))
-}
-
-// flush commits the collected appends and replies to each. They become one table version, unless they have too many partitions
-// for that.
+// flush commits the collected appends and replies to each. They become one table version, as far as they can share one.
 func (gr *group) flush(all []*request) {
 	all = slices.DeleteFunc(all, func(r *request) bool { return !r.begin() })
+	slices.SortStableFunc(all, func(a, b *request) int { return cmp.Compare(b.operation(), a.operation()) }) // batches last, because they never restart
 	for len(all) > 0 {
 		all = gr.flushFirst(all)
 	}
@@ -305,7 +275,7 @@ func (gr *group) flush(all []*request) {
 
 // flushFirst writes and commits as many appends as fit into one group commit, and returns the remaining appends.
 func (gr *group) flushFirst(all []*request) (rest []*request) {
-	defer gr.g.lockKeys(gr.table)()
+	defer gr.g.lockTable(gr.table, slices.ContainsFunc(all, func(r *request) bool { return r.statement != nil }))()
 	view, err := gr.g.Catalog.Read(gr.g.ctx)
 	if err != nil {
 		gr.answerAll(all, wire.Receipt{}, err)
@@ -333,16 +303,17 @@ func (gr *group) flushFirst(all []*request) (rest []*request) {
 		return rest
 	}
 	if len(next.requests) == 0 {
+		gr.answerEach(next, 0, 0)
 		return rest
 	}
 
 	segments, err := gr.write(t, next.requests, next.parts)
 	if err != nil {
-		gr.answerAll(next.requests, wire.Receipt{}, err)
+		gr.answerAll(next.all, wire.Receipt{}, err)
 		return rest
 	}
 
-	return append(gr.commit(t, next, segments), rest...)
+	return append(gr.commit(next, segments), rest...)
 }
 
 func (gr *group) answerAll(all []*request, receipt wire.Receipt, err error) {
@@ -358,10 +329,13 @@ type buffered struct {
 }
 
 // prepare converts a group commit's appends to the table's schema, and replies at once to duplicate, empty and invalid appends.
-// rest is deferred to a later commit, because this commit has too many partitions.
+// rest is deferred to a later commit, because it cannot share this one, or this one has too many partitions.
 func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*request) (fit []fitting, rest []*request) {
 	partitions := map[string]bool{}
 	for i, r := range all {
+		if len(fit) > 0 && !fit[0].sharesWith(r) {
+			return fit, all[i:]
+		}
 		if v, ok := view.TableStore.CommittedBatch(t.ID, r.id); ok {
 			gr.answer(r, wire.Receipt{Version: int64(v), Duplicate: true}, nil)
 			continue
@@ -371,7 +345,7 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*reques
 			continue
 		}
 		cut, err := gr.cut(t, r)
-		if err != nil || r.batch.NumRows() == 0 {
+		if err != nil || r.batch.NumRows() == 0 && r.statement == nil {
 			gr.answer(r, wire.Receipt{Version: int64(t.Version)}, err)
 			continue
 		}
@@ -396,36 +370,22 @@ func requestsOf(all []fitting) []*request {
 
 // plannedCommit is a group commit whose segments are not written yet.
 type plannedCommit struct {
-	requests []*request
+	all      []*request
+	outcome  *outcome   // of all; prepare updates it
+	requests []*request // that succeed
 	parts    map[string]*buffered
 	prepare  prepareCommit
-	receipts func(i int) wire.Receipt // by request, after the commit
-	isKeyed  bool
 }
 
-// plan rejects the appends with duplicate primary keys, and returns the group commit for the remaining appends.
+// plan returns the group commit of the requests that have neither duplicate primary keys nor write conflicts.
 func (gr *group) plan(t *catalog.Snapshot, all []fitting) (*plannedCommit, error) {
-	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: "append"}
-	columns := keys.Of(t)
-	if columns == nil {
-		parts := map[string]*buffered{}
-		for _, r := range all {
-			buffer(t, parts, r.parts)
-		}
-		requests := requestsOf(all)
-		cmd.Producers = producersOf(requests)
-		prepare := func(context.Context) (catalog.CommitSegments, catalog.Version, error) { return cmd, 0, nil }
-		return &plannedCommit{requests, parts, prepare, func(i int) wire.Receipt { return wire.Receipt{Rows: requests[i].batch.NumRows()} }, false}, nil
-	}
-
-	k := newGroupKeys(gr.g, t, columns, all)
+	k := newResolver(gr.g, t, all)
 	o, err := k.resolve(gr.g.ctx, t)
 	if err != nil {
 		return nil, err
 	}
 
-	out := &plannedCommit{parts: map[string]*buffered{}, isKeyed: true}
-	var at []int
+	out := &plannedCommit{all: requestsOf(all), outcome: o, parts: map[string]*buffered{}}
 	for i, r := range all {
 		if o.errs[i] != nil {
 			continue
@@ -436,17 +396,11 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (*plannedCommit, error
 		}
 		buffer(t, out.parts, parts)
 		out.requests = append(out.requests, r.request)
-		at = append(at, i)
 	}
-	for i, r := range all {
-		if o.errs[i] != nil {
-			gr.answer(r.request, wire.Receipt{}, o.errs[i])
-		}
-	}
-	cmd.Producers = producersOf(out.requests)
-	cmd.Operation = k.operation(o)
-	out.prepare = k.prepare(o, cmd)
-	out.receipts = func(i int) wire.Receipt { return o.receipts[at[i]] }
+
+	out.prepare = k.prepare(o, catalog.CommitSegments{
+		Table: t.ID, SchemaID: t.Schema.ID, Operation: k.operation(o), Producers: producersOf(out.requests), Affected: affectedBy(out.requests),
+	})
 	return out, nil
 }
 
@@ -484,6 +438,11 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 	}()
 
 	out.request = r
+	if r.statement != nil {
+		if err := checkSameSchema(r.statement.base, t); err != nil {
+			return out, err
+		}
+	}
 	if _, err := appendBytes(t, r.batch); err != nil { // the table may have new columns
 		return out, err
 	}
@@ -501,6 +460,12 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 	}
 	if columns := keys.Of(t); columns != nil {
 		out.keys = columns.From(cols)
+	}
+	if name := t.Options.SequenceBy; name != "" {
+		out.sequence = keys.Sequences(cols[t.Schema.Index(name)])
+	}
+	if r.batch.NumRows() == 0 {
+		return out, nil
 	}
 
 	out.parts, err = split(t.Schema, t.PartitionBy, cols, int(r.batch.NumRows()))
@@ -531,7 +496,11 @@ func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*
 			if !isWanted(fresh) {
 				return errGone
 			}
-			s, err := gr.g.writeSegmentWithRetry(gr.g.ctx, t, b.values, b.batches)
+			from := t.Origin(b.values, nil)
+			if fresh[0].statement != nil {
+				from.Change = catalog.ChangeUpdate
+			}
+			s, err := gr.g.writeSegmentWithRetry(gr.g.ctx, t, from, b.batches)
 			if err != nil {
 				return err
 			}
@@ -562,38 +531,48 @@ func callersOf(all []*request) (by []audit.Caller) {
 	return by
 }
 
-// commit commits a group commit's segments and replies to its appends. It returns the appends to retry after a write conflict
-// with another node, or with a new constraint.
-func (gr *group) commit(t *catalog.Snapshot, next *plannedCommit, segments []newSegment) (again []*request) {
-	fresh := next.requests
-	by := callersOf(fresh)
+// commit commits a group commit's segments and replies to its requests. It returns the requests to retry after a rejection.
+func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*request) {
+	by := callersOf(next.requests)
 	if failpoint.On(failpoint.AckEarly) {
-		gr.answerAll(fresh, wire.Receipt{}, nil)
-		fresh = nil
+		gr.answerEach(next, 0, 0)
+		next.all = nil
 	}
 
 	res, err := gr.g.commit(gr.g.ctx, next.prepare, segments, by)
-	if err == nil && res.Err != nil {
+	rejected := err == nil && res.Err != nil
+	if rejected {
 		err = res.Err
 	}
-	byOne := res.Err == catalog.ErrFenced || len(res.Duplicates) > 0 // the next attempt leaves that append out
-	if fault.IsCode(err, fault.Conflict) && (byOne || next.isKeyed || gr.g.wasAltered(t)) && mayTryAgain(fresh, err) {
-		return fresh
-	}
 
-	if err != nil && errors.Is(err, context.Canceled) {
-		err = errStopping
+	switch {
+	case err == nil:
+		gr.answerEach(next, res.Version, len(segments))
+	case mayTryAgain(next.all, err):
+		return next.all
+	case rejected && len(next.all) > 1 && (res.Err.Code == fault.Archived || res.Err.Code == fault.Held): // only some may be at fault
+		for _, r := range next.all {
+			r.alone = true
+		}
+		return next.all
+	case errors.Is(err, context.Canceled):
+		gr.answerAll(next.all, wire.Receipt{}, errStopping)
+	default:
+		gr.answerAll(next.all, wire.Receipt{}, err)
 	}
+	return nil
+}
 
-	for i, r := range fresh {
-		if err != nil {
+// answerEach replies to the requests of a finished group commit. The failed ones have waited for it, because it may be their cause.
+func (gr *group) answerEach(done *plannedCommit, version catalog.Version, segments int) {
+	for i, r := range done.all {
+		if err := done.outcome.errs[i]; err != nil {
 			gr.answer(r, wire.Receipt{}, err)
 			continue
 		}
-		receipt := next.receipts(i)
-		receipt.Version = int64(res.Version)
-		receipt.Segments = len(segments)
+		receipt := done.outcome.receipts[i]
+		receipt.Version = int64(version)
+		receipt.Segments = segments
 		gr.answer(r, receipt, nil)
 	}
-	return nil
 }

@@ -36,17 +36,15 @@ func TestIdleGroupEnds(t *testing.T) {
 // appends.
 func TestGroupDelay(t *testing.T) {
 	const ms = time.Millisecond
-	for _, c := range []struct{ interval, sinceLast, want time.Duration }{
-		{20 * ms, time.Hour, minGroupDelay}, // a lone append
-		{20 * ms, 0, 20 * ms},
-		{20 * ms, 5 * ms, 15 * ms},
-		{20 * ms, 19 * ms, minGroupDelay},
-		{20 * ms, 60 * ms, minGroupDelay}, // commits are slow
-		{ms, time.Hour, ms},
-		{2 * time.Second, 500 * ms, 1500 * ms}, // slowed by a backlog
+	for _, c := range []struct{ interval, sinceBegan, sinceShared, want time.Duration }{
+		{20 * ms, time.Hour, time.Hour, 0}, // an idle table
+		{20 * ms, 5 * ms, time.Hour, 15 * ms},
+		{20 * ms, 60 * ms, 0, regroupDelay},       // commits are slow
+		{0, ms, time.Hour, 0},                     // the statements of one client
+		{2 * time.Second, 500 * ms, 0, 1500 * ms}, // slowed by a backlog
 	} {
-		if got := groupDelay(c.interval, c.sinceLast); got != c.want {
-			t.Errorf("an interval of %v, %v after the last: open for %v; want %v", c.interval, c.sinceLast, got, c.want)
+		if got := groupDelay(c.interval, c.sinceBegan, c.sinceShared); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 // Package ingest turns batches of rows into durable, visible segments.
 //
 // An append, step by step:
-//  1. group.collect gathers the appends to a table for the flush interval, 20 ms by default.
+//  1. group.collect gathers the appends to a table until a flush interval, 20 ms by default, after the last commit began.
 //  2. group.prepare checks each batch against the schema and splits it by partition.
 //  3. Ingester.writeSegment writes one segment for each partition. Its shards.Writer stores
 //     copies on the disks of at least two nodes, if there are two.
@@ -54,8 +54,8 @@ type Config struct {
 	// if there are no merges.
 	Backlog func(catalog.TableID) int
 
-	// Moved returns the new positions of a merged segment's rows, or nil if they are unknown. If Moved is nil, transactions
-	// conflict with such merges.
+	// Moved returns the new positions of a merged segment's rows, or nil if they are unknown. If Moved is nil, statements
+	// and transactions conflict with such merges.
 	Moved func(ctx context.Context, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 }
 
@@ -78,7 +78,7 @@ type Ingester struct {
 
 	mu     sync.Mutex
 	groups map[catalog.TableID]*group
-	keyed  map[catalog.TableID]chan struct{} // locks of tables with a primary key, see lockKeys
+	locks  map[catalog.TableID]chan struct{} // see lockTable
 }
 
 // New returns an Ingester. Close it when done.
@@ -87,7 +87,7 @@ func New(cfg Config) *Ingester {
 		cfg.Memory = defaultMemory
 	}
 	g := &Ingester{
-		Config: cfg, groups: map[catalog.TableID]*group{}, keyed: map[catalog.TableID]chan struct{}{},
+		Config: cfg, groups: map[catalog.TableID]*group{}, locks: map[catalog.TableID]chan struct{}{},
 		appends: newWorkMemory(cfg.Memory / 4), slices: newWorkMemory(cfg.Memory / 4), running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
 		cpus: newProcessors(),
 	}

@@ -16,18 +16,19 @@ import (
 //  3. The commit names that version. If another node has added rows since, the catalog rejects it.
 //  4. Then the node looks at the segments of these rows, too, and commits again.
 
-// lockKeys serializes this node's commits to a table with a primary key. It does nothing for other tables.
-func (g *Ingester) lockKeys(id catalog.TableID) (unlock func()) {
+// lockTable serializes this node's commits that depend on a table's newest version, because they delete rows or the table has a
+// primary key. It does nothing for other commits. The lock only saves retries: the catalog detects all conflicts.
+func (g *Ingester) lockTable(id catalog.TableID, deletes bool) (unlock func()) {
 	t, err := g.Catalog.View().TableByID(id)
-	if err != nil || len(t.Options.PrimaryKey) == 0 {
+	if err != nil || len(t.Options.PrimaryKey) == 0 && !deletes {
 		return func() {}
 	}
 
 	g.mu.Lock()
-	lock := g.keyed[id]
+	lock := g.locks[id]
 	if lock == nil {
 		lock = make(chan struct{}, 1)
-		g.keyed[id] = lock
+		g.locks[id] = lock
 	}
 	g.mu.Unlock()
 
@@ -35,27 +36,21 @@ func (g *Ingester) lockKeys(id catalog.TableID) (unlock func()) {
 	return func() { <-lock }
 }
 
-// newestOf returns the newest version of table t. The error is fault.Conflict if its schema has changed since t.
+// newestOf returns the newest version of table t.
 func (g *Ingester) newestOf(ctx context.Context, t *catalog.Snapshot) (*catalog.Snapshot, error) {
 	view, err := g.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	now, err := view.TableByID(t.ID)
-	if err == nil && now.Schema.ID != t.Schema.ID {
-		err = fault.Errorf(fault.Conflict, "the schema of table %q was changed concurrently", t.Name).WithHint("try again")
-	}
-	return now, err
+	return view.TableByID(t.ID)
 }
 
-// wasAltered reports whether table t has a newer schema by now.
-func (g *Ingester) wasAltered(t *catalog.Snapshot) bool {
-	view, err := g.Catalog.Read(g.ctx)
-	if err != nil {
-		return false
+// checkSameSchema returns fault.Conflict if two versions of a table have different schemas.
+func checkSameSchema(before, now *catalog.Snapshot) error {
+	if now.Schema.ID == before.Schema.ID {
+		return nil
 	}
-	now, err := view.TableByID(t.ID)
-	return err == nil && now.Schema.ID != t.Schema.ID
+	return fault.Errorf(fault.Conflict, "the schema of table %q was changed concurrently", now.Name).WithHint("try again")
 }
 
 // modeOf returns the write mode, such as upsert, or "" for a plain insert.

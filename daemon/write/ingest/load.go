@@ -46,6 +46,9 @@ type Load struct {
 	// KeepsKeys means that the new rows have the same primary keys as the deleted rows. Set it before Commit.
 	KeepsKeys bool
 
+	// Affected is the row count of a statement, which a retry gets again. Set it before Commit.
+	Affected int64
+
 	deleted   deletedRows
 	replaced  func(catalog.Version, func([]int64) error) error // see Replace, also for the next field
 	checkRows func([]arrow.Array) error

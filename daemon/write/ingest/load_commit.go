@@ -9,7 +9,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -18,6 +17,9 @@ import (
 func (l *Load) Commit() (wire.Receipt, error) {
 	defer l.end()
 	err := l.split(l.writer.ctx)
+	if err == nil && l.isSmallStatement() {
+		return l.commitInGroup()
+	}
 	if err == nil {
 		err = l.writer.finish()
 	} else {
@@ -32,7 +34,7 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		return wire.Receipt{Version: int64(l.table.Version)}, nil
 	}
 
-	defer l.g.lockKeys(l.table.ID)()
+	defer l.g.lockTable(l.table.ID, len(l.deleted.by) > 0 || l.mode == wire.ModeReplace)()
 	if l.needsKeys() {
 		l.keys, err = l.newLoadKeys(l.ctx)
 		if err != nil {
@@ -58,7 +60,7 @@ func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
 		if r.Table != nil { // the first attempt has created it
 			table = r.Table.ID
 		}
-		return receiptOf(l.g.Catalog.ViewIn(l.ctx), table, r.Duplicates[0].Version)
+		return receiptOf(l.g.Catalog.ViewIn(l.ctx), table, l.batch.Producer, r.Duplicates[0].Version)
 	}
 	if err == nil && r.Err != nil {
 		err = r.Err
@@ -112,23 +114,25 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 	}
 	if l.batch.Producer != "" {
 		cmd.Producers = []wire.BatchID{l.batch}
+		cmd.Affected = map[string]int64{l.batch.Producer: l.Affected}
 	}
-	if l.keys == nil && l.mode != wire.ModeReplace {
-		if l.KeepsKeys && len(l.table.Options.PrimaryKey) > 0 {
-			cmd.KeysAt = catalog.KeysKept
-		}
-		if err := l.deleteWithin(l.table, &l.deleted); err != nil {
-			return cmd, 0, err
-		}
-		return cmd, 0, l.g.deleteRows(ctx, &cmd, l.table, l.deleted.by, nil)
+	if l.KeepsKeys && len(l.table.Options.PrimaryKey) > 0 {
+		cmd.KeysAt = catalog.KeysKept
+	}
+	readsTable := l.keys != nil || l.mode == wire.ModeReplace
+	if !readsTable && len(l.deleted.by) == 0 {
+		return cmd, 0, nil
 	}
 
 	t := l.table
 	if l.create == nil {
 		t, err = l.g.newestOf(ctx, l.table)
-		if err != nil {
-			return cmd, 0, err
-		}
+	}
+	if err == nil && readsTable {
+		err = checkSameSchema(l.table, t)
+	}
+	if err != nil {
+		return cmd, 0, err
 	}
 	deleted, err := l.deletedIn(t)
 	if err != nil {
@@ -178,20 +182,8 @@ func (l *Load) deletedIn(t *catalog.Snapshot) (*deletedRows, error) {
 		return l.replacedIn(t)
 	}
 
-	positions := map[catalog.SegmentID]int{}
-	for i, seg := range t.Segments() {
-		positions[seg.ID] = i
-	}
-	out := &deletedRows{by: map[int]*roaring.Bitmap{}}
-	for i, rows := range l.deleted.by {
-		seg := l.table.Segments()[i]
-		at, live := positions[seg.ID]
-		if !live || t.Segments()[at].DeletedFile() != seg.DeletedFile() {
-			return nil, fault.Errorf(fault.Conflict, "write conflict in segment %s of table %q", seg.ID, t.Name)
-		}
-		out.by[at] = rows
-	}
-	return out, nil
+	rows, err := l.g.newPlaces(l.ctx, t).rebase(l.table, l.deleted.by)
+	return &deletedRows{by: rows}, err
 }
 
 // Replace makes a wire.ModeReplace load delete the rows that find selects, instead of whole partitions. find calls found with

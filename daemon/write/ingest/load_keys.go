@@ -132,6 +132,9 @@ func (k *loadKeys) find(ctx context.Context, t *catalog.Snapshot, deleted *delet
 				return err
 			}
 		}
+		if part == k.whole { // its search remembers the segments
+			return nil
+		}
 		for _, seg := range t.Segments() {
 			matched[seg.ID] = matched[seg.ID] || part.search.Matched(seg.ID)
 		}
@@ -160,7 +163,7 @@ func (k *loadKeys) take(ctx context.Context, t *catalog.Snapshot, segment int, r
 		if some && (gone == nil || gone.Contains(m.Row)) {
 			continue
 		}
-		in, err := k.columns.Open(ctx, k.l.g.Open, t, t.Segments()[segment])
+		in, err := k.columns.Open(ctx, k.l.g.Open, t, t.SegmentAt(segment))
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -13,26 +14,39 @@ import (
 // commits may have deleted them. It is not safe for concurrent use.
 type places struct {
 	g     *Ingester
-	table *catalog.Snapshot // the newest version; nil: the table was dropped
-	at    map[catalog.SegmentID]int
+	ctx   context.Context
+	table *catalog.Snapshot       // the newest version; nil: the table was dropped
 	found map[int]*roaring.Bitmap // rows by the position of their segment in table
 	files deletion.Files
 }
 
-func (g *Ingester) newPlaces(t *catalog.Snapshot) *places {
-	p := &places{g: g, table: t, at: map[catalog.SegmentID]int{}, found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: g.Open}}
-	if t != nil {
-		for i, seg := range t.Segments() {
-			p.at[seg.ID] = i
+func (g *Ingester) newPlaces(ctx context.Context, t *catalog.Snapshot) *places {
+	return &places{g: g, ctx: ctx, table: t, found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: g.Open}}
+}
+
+// rebase returns the newest positions of rows that were live in version base. The error is fault.Conflict if any of them is not.
+func (p *places) rebase(base *catalog.Snapshot, deleted map[int]*roaring.Bitmap) (map[int]*roaring.Bitmap, error) {
+	p.found = map[int]*roaring.Bitmap{}
+	for at, rows := range deleted {
+		free, err := p.follow(base.SegmentAt(at).ID, rows)
+		if err != nil {
+			return nil, err
+		}
+		if !free {
+			return nil, rowConflict(base)
 		}
 	}
-	return p
+	return p.found, nil
+}
+
+func rowConflict(t *catalog.Snapshot) error {
+	return fault.Errorf(fault.Conflict, "write conflict in table %q: the same rows were changed concurrently", t.Name).WithHint("try again")
 }
 
 // add finds rows of the older snapshot's segment old in the newest table version, and records them for deletion. It returns
 // false if another commit has deleted any of them, or if their position after a merge is unknown.
 func (p *places) add(old *catalog.Segment, rows *roaring.Bitmap) (free bool, err error) {
-	before, err := p.deleted(p.g.ctx, old)
+	before, err := p.deleted(p.ctx, old)
 	if err != nil {
 		return false, err
 	}
@@ -41,15 +55,18 @@ func (p *places) add(old *catalog.Segment, rows *roaring.Bitmap) (free bool, err
 
 // follow locates rows in a segment, or in the merge outputs that replaced it. The rows must be live in the older version.
 func (p *places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, err error) {
-	if i, ok := p.at[id]; ok {
-		theirs, err := p.deleted(p.g.ctx, p.table.Segments()[i])
+	if p.table == nil {
+		return false, nil
+	}
+	if seg := p.table.Segment(id); seg != nil {
+		theirs, err := p.deleted(p.ctx, seg)
 		if err != nil || theirs.Intersects(rows) {
 			return false, err
 		}
-		p.note(i, rows)
+		addRows(p.found, p.table.IndexOf(seg), rows)
 		return true, nil
 	}
-	if p.g.Moved == nil || p.table == nil {
+	if p.g.Moved == nil {
 		return false, nil
 	}
 
@@ -57,7 +74,7 @@ func (p *places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, 
 	if err != nil {
 		return false, err
 	}
-	moved, err := p.g.Moved(p.g.ctx, id, numbers)
+	moved, err := p.g.Moved(p.ctx, id, numbers)
 	if err != nil || moved == nil {
 		return false, err
 	}
@@ -73,11 +90,12 @@ func (p *places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, 
 	return true, nil
 }
 
-func (p *places) note(segment int, rows *roaring.Bitmap) {
-	if p.found[segment] == nil {
-		p.found[segment] = roaring.New()
+// addRows adds rows of a segment to a set. It does not retain the bitmap.
+func addRows(to map[int]*roaring.Bitmap, segment int, rows *roaring.Bitmap) {
+	if to[segment] == nil {
+		to[segment] = roaring.New()
 	}
-	p.found[segment].Or(rows)
+	to[segment].Or(rows)
 }
 
 // deleted returns the deleted rows of a segment.

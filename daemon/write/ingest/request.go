@@ -10,15 +10,17 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// request is an Append that waits for its commit.
+// request is an Append or a small statement that waits for its commit.
 type request struct {
-	mode    string // wire.ModeUpsert or wire.ModeDelete; "": the rows must be new
-	batch   arrow.RecordBatch
-	id      wire.BatchID
-	bytes   int64  // size after conversion to the table's schema
-	release func() // releases the rows' memory
-	by      []audit.Caller
+	mode      string // wire.ModeUpsert or wire.ModeDelete; "": the rows must be new
+	batch     arrow.RecordBatch
+	id        wire.BatchID
+	bytes     int64  // size after conversion to the table's schema
+	release   func() // releases the rows' memory
+	by        []audit.Caller
+	statement *statement // nil: a batch
 
+	alone   bool         // it needs its own commit, because the catalog has rejected a shared one
 	tries   int          // write conflicts so far
 	callers atomic.Int32 // waiting calls: the first attempt and its retries
 	begun   atomic.Bool  // whoever sets it answers the request
@@ -26,6 +28,20 @@ type request struct {
 	done    chan struct{} // closed when receipt and err are set
 	receipt wire.Receipt
 	err     error
+}
+
+// sharesWith reports whether two requests may be in one commit. A statement shares only with its own kind, so that the history, the
+// audit log and a recovery can tell updates from appends.
+func (r *request) sharesWith(other *request) bool {
+	return !r.alone && !other.alone && r.operation() == other.operation()
+}
+
+// operation returns a statement's name in the table history, or "" for a batch.
+func (r *request) operation() string {
+	if r.statement == nil {
+		return ""
+	}
+	return r.statement.operation
 }
 
 // begin claims a queued append, either to write it or to fail it. It returns false if the append was already claimed.

@@ -26,8 +26,8 @@ import (
 
 // writeSegment writes batches of one partition as one durable segment, sorted by the sort
 // key of the table. No version refers to the segment yet.
-func (g *Ingester) writeSegment(ctx context.Context, t *catalog.Snapshot, values []schema.PartitionValue, batches []arrow.RecordBatch) (*newSegment, error) {
-	s, err := g.openSegment(t, t.Origin(values, nil), format.Choices{})
+func (g *Ingester) writeSegment(ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch) (*newSegment, error) {
+	s, err := g.openSegment(t, from, format.Choices{})
 	if err != nil {
 		return nil, err
 	}
@@ -42,9 +42,9 @@ func (g *Ingester) writeSegment(ctx context.Context, t *catalog.Snapshot, values
 }
 
 // writeSegmentWithRetry is writeSegment with retries in another placement group after disk failures.
-func (g *Ingester) writeSegmentWithRetry(ctx context.Context, t *catalog.Snapshot, values []schema.PartitionValue, batches []arrow.RecordBatch) (s *newSegment, err error) {
+func (g *Ingester) writeSegmentWithRetry(ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch) (s *newSegment, err error) {
 	for range maxSegmentTries {
-		s, err = g.writeSegment(ctx, t, values, batches)
+		s, err = g.writeSegment(ctx, t, from, batches)
 		if !fault.IsCode(err, fault.Unavailable) || ctx.Err() != nil || !g.Shards.AcceptsFresh(g.Catalog.View()) {
 			break
 		}

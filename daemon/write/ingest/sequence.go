@@ -34,8 +34,22 @@ func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
 	return &t.Schema.Fields[t.Schema.Index(name)], nil
 }
 
-// changeAlone applies a batch as its own load, bypassing the group commit. That is needed in transactions and with a sequence
-// column.
+// sequencedKeys returns the primary key columns of t with its sequence column, if any, or nil without a primary key.
+func sequencedKeys(t *catalog.Snapshot) *keys.Columns {
+	columns := keys.Of(t)
+	if columns != nil && t.Options.SequenceBy != "" {
+		columns.Sequence = &t.Schema.Fields[t.Schema.Index(t.Options.SequenceBy)]
+	}
+	return columns
+}
+
+// needsLoad reports whether a batch cannot share a group commit, because it writes tombstones or has its own sequence column.
+func needsLoad(t *catalog.Snapshot, put wire.Put) bool {
+	name := cmp.Or(put.SequenceBy, t.Options.SequenceBy)
+	return modeOf(put) != "" && name != "" && (put.Mode != wire.ModeUpsert || name != t.Options.SequenceBy)
+}
+
+// changeAlone applies a batch as its own load, bypassing the group commit. That is needed in transactions; see also needsLoad.
 func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (wire.Receipt, error) {
 	view, t, err := g.tableNamed(ctx, put.Table)
 	if err != nil {

@@ -80,7 +80,7 @@ func (g *Ingester) NewTable(ctx context.Context, create wire.CreateTable, sent w
 // committed returns the receipt of a statement that was committed before, or nil.
 func (g *Ingester) committed(ctx context.Context, view *catalog.State, t *catalog.Snapshot, sent wire.Sent) (*wire.Receipt, error) {
 	if v, ok := view.TableStore.CommittedBatch(t.ID, sent.BatchID); ok {
-		r, err := receiptOf(view, t.ID, v)
+		r, err := receiptOf(view, t.ID, sent.Producer, v)
 		return &r, err
 	}
 	r, err := g.retried(ctx, t, sent)
@@ -112,7 +112,10 @@ func (g *Ingester) retried(ctx context.Context, t *catalog.Snapshot, sent wire.S
 }
 
 // receiptOf returns the receipt of the statement that was committed as version v.
-func receiptOf(view *catalog.State, table catalog.TableID, v catalog.Version) (wire.Receipt, error) {
+func receiptOf(view *catalog.State, table catalog.TableID, statement string, v catalog.Version) (wire.Receipt, error) {
+	if rows := view.TableStore.Affected(table, statement); rows > 0 {
+		return wire.Receipt{Version: int64(v), Rows: rows, Duplicate: true}, nil
+	}
 	t, err := view.TableByID(table) // it may have another name by now
 	if err != nil {
 		return wire.Receipt{}, fault.ResultLost(err)

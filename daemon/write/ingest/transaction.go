@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // A transaction writes its segments and deletions like other commits, but only its own state of the catalog knows them; see
@@ -79,15 +80,14 @@ func (l *Load) holdWithin(tx *replica.Transaction, table catalog.TableID) error 
 // claim locks the rows that a transaction deletes. It reports a write conflict if a concurrent commit, or another open
 // transaction on this node, has deleted any of them.
 func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted *deletedRows) error {
-	before := segmentsByID(base)
 	current, err := l.g.Catalog.View().TableByID(t.ID)
 	if err != nil {
 		return conflict(t, "it was dropped or replaced concurrently")
 	}
-	now := l.g.newPlaces(current)
+	now := l.g.newPlaces(l.g.ctx, current)
 	for at, rows := range deleted.by {
-		seg := t.Segments()[at]
-		old := before[seg.ID]
+		seg := t.SegmentAt(at)
+		old := base.Segment(seg.ID)
 		if old == nil {
 			continue // the transaction has written it
 		}
@@ -130,6 +130,11 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 		return nil
 	}
 
+	deletes := deletesByTable(changes)
+	for _, table := range slices.Sorted(maps.Keys(deletes)) { // in order, against deadlocks
+		defer g.lockTable(table, deletes[table])()
+	}
+
 	ctx = audit.WithCallers(g.ctx, audit.CallersOf(ctx)) // it goes on without its client
 	for attempt := 1; ; attempt++ {
 		c := &transactionCommit{g: g, t: t, stripes: stripesOf(changes), used: map[catalog.SegmentID]bool{}}
@@ -154,6 +159,9 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 		}
 
 		g.Discard(c.made)
+		if r.Err == catalog.ErrLeased {
+			retry.Sleep(ctx, conflictPause(attempt))
+		}
 		if err == nil && r.Err.Code == fault.Conflict && r.Err != catalog.ErrFenced && attempt < commitAttempts {
 			continue // another commit came first: compute the difference again
 		}
@@ -163,6 +171,17 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 		}
 		return err
 	}
+}
+
+// deletesByTable returns the tables whose rows a transaction changes, and whether it deletes any.
+func deletesByTable(changes []catalog.Command) map[catalog.TableID]bool {
+	deletes := map[catalog.TableID]bool{}
+	for _, change := range changes {
+		if c, ok := change.Change.(*catalog.CommitSegments); ok {
+			deletes[c.Table] = deletes[c.Table] || c.Delete != nil || len(c.Remove) > 0
+		}
+	}
+	return deletes
 }
 
 // commitFirstChange implements failpoint.CommitByTable.
@@ -327,7 +346,7 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 	}
 
 	now, _ := c.now.TableByID(t.ID) // nil if the table was dropped
-	d := &transactionDeletions{c: c, table: t, own: map[catalog.SegmentID]*roaring.Bitmap{}, places: c.g.newPlaces(now)}
+	d := &transactionDeletions{c: c, table: t, own: map[catalog.SegmentID]*roaring.Bitmap{}, places: c.g.newPlaces(c.g.ctx, now)}
 	for _, seg := range t.Segments() {
 		old := before[seg.ID]
 		delete(before, seg.ID)

@@ -34,14 +34,11 @@ func (c *transactionCommit) keepKeys(base, t *catalog.Snapshot, commits []*catal
 	return nil
 }
 
-// findKeys returns fault.Conflict if concurrently added rows share a primary key with the transaction's new rows, or may have a
-// newer sequence value.
+// findKeys returns fault.Conflict if concurrently added rows share a primary key with the transaction's new rows, or fail
+// checkSequences.
 func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places) error {
-	switch {
-	case base == nil || !sameKey(base, t) || !sameKey(base, deleted.table):
+	if base == nil || !sameKey(base, t) || !sameKey(base, deleted.table) {
 		return conflict(t, "its primary key was altered, and rows were added concurrently")
-	case t.Options.SequenceBy != "":
-		return conflict(t, "rows were added concurrently, and the table has a sequence column")
 	}
 
 	before := segmentsByID(base)
@@ -52,7 +49,7 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 	own := slices.DeleteFunc(slices.Clone(t.Segments()), func(seg *catalog.Segment) bool { return before[seg.ID] != nil })
 	rows := int64(0)
 	for _, seg := range own {
-		rows += seg.LiveRows()
+		rows += seg.Rows
 	}
 	inside := c.t.In(c.g.ctx)
 	columns := keys.Of(t)
@@ -63,8 +60,9 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 
 	parts := int(keys.SetBytes(rows)/(c.g.loadMemory()/2)) + 1
 	for n := range parts {
+		part := keys.Part{Number: n, Of: parts}
 		set := columns.NewSet(int(rows/int64(parts)*5/4) + 1000)
-		if err := columns.Collect(inside, set, keys.Part{Number: n, Of: parts}, sources); err != nil {
+		if err := columns.Collect(inside, set, part, sources); err != nil {
 			return err
 		}
 		found, err := (&keys.Search{Open: c.g.Open, Columns: columns, Set: set, Skip: skip}).In(c.g.ctx, deleted.table)
@@ -77,8 +75,39 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 				return conflict(t, "a concurrent transaction or rollback has added the same primary keys")
 			}
 		}
+		if err := c.checkSequences(t, deleted.table, set, part, sources); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// checkSequences returns fault.Conflict if a concurrent commit has raised the sequence value of a key that the transaction wrote or
+// deleted. t and now are the transaction's and the cluster's version of the table. It adds the keys of tombstones to set.
+func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, set *keys.Set, part keys.Part, own []keys.Source) error {
+	if t.Options.SequenceBy == "" {
+		return nil
+	}
+	if t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy {
+		return conflict(t, "it was altered, and rows were added concurrently")
+	}
+	if err := keys.CollectAll(c.t.In(c.g.ctx), set, part, own); err != nil {
+		return err
+	}
+
+	search := keys.Search{Open: c.g.Open, Columns: sequencedKeys(now), Set: set}
+	kept := slices.DeleteFunc(c.t.Base().TableStore.KeptSegments(t.ID), func(seg *catalog.Segment) bool { return !c.now.TableStore.IsReferenced(seg.ID) })
+	before, err := search.Highest(c.g.ctx, now, kept)
+	if err != nil {
+		return err
+	}
+	after, err := search.Highest(c.g.ctx, now, c.now.TableStore.KeptSegments(t.ID))
+	for key := range after {
+		if after[key] > before[key] {
+			return conflict(t, "a concurrent commit has changed the same primary keys")
+		}
+	}
+	return err
 }
 
 // sameKey reports whether two versions of a table have the same primary key columns, with the same types.

@@ -59,6 +59,24 @@ func (c *Columns) Collect(ctx context.Context, to *Set, part Part, from []Source
 	return nil
 }
 
+// CollectAll is Collect with the keys of deleted rows, too. Duplicates are allowed.
+func CollectAll(ctx context.Context, to *Set, part Part, from []Source) error {
+	for _, s := range from {
+		for b := range s.Blocks() {
+			keys, err := s.Keys(ctx, b, nil)
+			if err != nil {
+				return err
+			}
+			for _, k := range keys {
+				if part.has(k) {
+					to.Add(k)
+				}
+			}
+		}
+	}
+	return nil
+}
+
 // live returns a block's non-deleted rows, which must all have a non-null key.
 func (s Source) live(ctx context.Context, block int) (rows index.Mask, err error) {
 	rows.First(s.r.BlockRows(block))

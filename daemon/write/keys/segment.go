@@ -165,13 +165,9 @@ func (s *Segment) addSequence(ctx context.Context, block int, rows []Match) erro
 // sequence reads a block's values in the sequence column, which orders changes to the same primary key. Null is the lowest
 // value.
 func (s *Segment) sequence(ctx context.Context, block int) ([]int64, error) {
-	values := make([]int64, s.r.BlockRows(block))
-	for i := range values {
-		values[i] = math.MinInt64
-	}
 	f := s.columns.Sequence
 	if f == nil || !s.r.Has(f.ID) {
-		return values, nil
+		return slices.Repeat([]int64{math.MinInt64}, s.r.BlockRows(block)), nil
 	}
 
 	columns, err := s.r.ReadColumns(ctx, block, []int32{f.ID})
@@ -185,12 +181,19 @@ func (s *Segment) sequence(ctx context.Context, block int) ([]int64, error) {
 	if err != nil {
 		return nil, err
 	}
+	return Sequences(col), nil
+}
+
+// Sequences returns the values of a sequence column. Null is the lowest value.
+func Sequences(col arrow.Array) []int64 {
+	values := make([]int64, col.Len())
 	for i := range values {
+		values[i] = math.MinInt64
 		if col.IsValid(i) {
 			values[i] = intOf(col, i)
 		}
 	}
-	return values, nil
+	return values
 }
 
 // intOf returns an integer or time value as int64; see index.IsOrdinal.

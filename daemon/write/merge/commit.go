@@ -27,7 +27,14 @@ const (
 
 // commit replaces a merge's input segments with its output segments in the table. Rows that were deleted from the inputs since
 // the merge read them are deleted from the outputs, too. After a rejection, the caller discards the outputs (output.abort).
-func (m *Merger) commit(ctx context.Context, out *output) (Result, error) {
+func (m *Merger) commit(ctx context.Context, out *output) (merged Result, _ error) {
+	forget := m.moves.keep(out, m.Memory/8) // first, because a statement may see the commit before this goroutine does
+	defer func() {
+		if merged.Version == 0 {
+			forget()
+		}
+	}()
+
 	cmd := out.command()
 	for try := 0; ; try++ {
 		r, rejected, err := m.Ingest.Offer(ctx, cmd)
@@ -37,7 +44,6 @@ func (m *Merger) commit(ctx context.Context, out *output) (Result, error) {
 			if err != nil || r.Err != nil {
 				return Result{}, unlessOutdated(r, err)
 			}
-			m.moves.keep(out, m.Memory/8)
 			return done, nil
 		}
 

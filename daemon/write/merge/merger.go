@@ -160,7 +160,7 @@ func (m *Merger) policy(view *catalog.State, t *catalog.Snapshot, own bool) Poli
 	up := upNodes(view)
 	held := view.HeldVersion(t.ID, time.Now())
 	p.Skip = func(t catalog.TableID, partition string, s *catalog.Segment) bool {
-		if _, out := skipped[s.ID]; out || s.Since() <= held { // a statement is about to change it
+		if _, out := skipped[s.ID]; out || s.Added <= held { // a statement is about to change it
 			return true
 		}
 		if p.tier(s) == FinalLevel { // stripes are formed of several partitions

@@ -2,6 +2,7 @@ package merge
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -9,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// moves remembers where the last merges have put their rows. A transaction that began before a merge has read and
+// moves remembers where the last merges have put their rows. A statement or transaction that began before a merge has read and
 // deleted rows of its inputs. At the commit these rows are in the outputs:
 //
 //	BEGIN                          row 7 of segment A is to be deleted
@@ -24,7 +25,7 @@ type moves struct {
 	bytes int64
 }
 
-// move records where a committed merge put its input rows.
+// move records where a merge put its input rows.
 type move struct {
 	inputs  []inputRows
 	outputs []catalog.Segment
@@ -32,10 +33,10 @@ type move struct {
 	bytes   int64
 }
 
-// keep records a committed merge, and evicts the oldest records above limit bytes.
-func (k *moves) keep(out *output, limit int64) {
+// keep records a merge, and evicts the oldest records above limit bytes.
+func (k *moves) keep(out *output, limit int64) (forget func()) {
 	if out.sources.tooMany || len(out.segments) == 0 {
-		return
+		return func() {}
 	}
 	last := bytes.Clone(out.sources.inputs) // without the unused rest of its memory
 	m := &move{
@@ -57,13 +58,21 @@ func (k *moves) keep(out *output, limit int64) {
 		k.of[in.ID] = m
 	}
 	for k.bytes > limit {
-		k.forgetOldest()
+		k.remove(k.all[0])
+	}
+	return func() {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.remove(m)
 	}
 }
 
-func (k *moves) forgetOldest() {
-	m := k.all[0]
-	k.all = k.all[1:]
+func (k *moves) remove(m *move) {
+	at := slices.Index(k.all, m)
+	if at < 0 {
+		return
+	}
+	k.all = slices.Delete(k.all, at, at+1)
 	k.bytes -= m.bytes
 	for _, in := range m.inputs {
 		delete(k.of, in.ID)

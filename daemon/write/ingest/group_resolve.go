@@ -13,16 +13,16 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// groupKeys enforces the primary key across the requests in a group commit. For example, if the table has the key 1:
+// resolver applies the requests of a group commit in order, and enforces the primary key. For example, if the table has the key 1:
 //
 //	request   keys    outcome
 //	upsert    1, 2    replaces the row of the table with the key 1
 //	append    2, 3    fails, because the first request has added the key 2
 //	delete    1, 3    deletes the row of the first request, which is never written
-type groupKeys struct {
+type resolver struct {
 	g       *Ingester
 	table   *catalog.Snapshot // version in which the keys were looked up
-	search  keys.Search
+	search  *keys.Search      // nil: no request needs a primary key lookup
 	all     []fitting
 	first   []int32    // by request: number of rows in earlier requests
 	numbers [][]uint32 // by request: the number of the key of each row
@@ -31,14 +31,21 @@ type groupKeys struct {
 // fitting is an append whose rows were converted to the table's schema.
 type fitting struct {
 	*request
-	parts []part        // of the rows to add
-	keys  []arrow.Array // the key columns of all rows; nil if the table has no key
+	parts    []part        // of the rows to add
+	keys     []arrow.Array // the key columns of all rows; nil if the table has no key
+	sequence []int64       // of all rows; nil if the table has no sequence column
+}
+
+// needsKeys reports whether the request needs a primary key lookup, if the table has a key.
+func (r fitting) needsKeys() bool {
+	return r.statement == nil || !r.statement.keepsKeys && r.batch.NumRows() > 0
 }
 
 // outcome says what a group commit's appends, upserts and deletes do when applied in order to one table version: which row owns
 // each primary key, which requests fail, and which existing rows are deleted.
 type outcome struct {
 	owners   []int32 // by the number of a key, see below
+	highest  []int64 // by the number of a key: its sequence value; nil: the last row wins
 	receipts []wire.Receipt
 	errs     []error                 // by request; nil: it succeeds
 	deleted  map[int]*roaring.Bitmap // rows of the table, by the position of their segment
@@ -51,7 +58,13 @@ const (
 	ownerNone  int32 = 0
 )
 
-func newGroupKeys(g *Ingester, t *catalog.Snapshot, columns *keys.Columns, all []fitting) *groupKeys {
+func newResolver(g *Ingester, t *catalog.Snapshot, all []fitting) *resolver {
+	k := &resolver{g: g, all: all}
+	columns := sequencedKeys(t)
+	if columns == nil || !slices.ContainsFunc(all, fitting.needsKeys) {
+		return k
+	}
+
 	rows := 0
 	for _, r := range all {
 		rows += int(r.batch.NumRows())
@@ -59,7 +72,6 @@ func newGroupKeys(g *Ingester, t *catalog.Snapshot, columns *keys.Columns, all [
 
 	set := columns.NewSet(rows)
 	filter := columns.NewFilter()
-	k := &groupKeys{g: g, all: all}
 	var of []keys.Key
 	rows = 0
 	for _, r := range all {
@@ -74,33 +86,30 @@ func newGroupKeys(g *Ingester, t *catalog.Snapshot, columns *keys.Columns, all [
 		k.first = append(k.first, int32(rows))
 		rows += len(of)
 	}
-	k.search = keys.Search{Open: g.Open, Columns: columns, Set: set, Filter: filter}
+	k.search = &keys.Search{Open: g.Open, Columns: columns, Set: set, Filter: filter}
 	return k
 }
 
 // resolve looks up a group commit's primary keys in a table version, and computes the effect of its requests, in order.
-func (k *groupKeys) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, error) {
-	found, err := k.search.In(ctx, t)
+func (k *resolver) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome, error) {
+	k.table = t
+	o := &outcome{receipts: make([]wire.Receipt, len(k.all)), errs: make([]error, len(k.all)), deleted: map[int]*roaring.Bitmap{}}
+	found, err := k.lookUp(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 
-	k.table = t
-	o := &outcome{owners: make([]int32, k.search.Set.Len()), receipts: make([]wire.Receipt, len(k.all)), errs: make([]error, len(k.all)), deleted: map[int]*roaring.Bitmap{}}
-	for _, rows := range found {
-		for _, m := range rows {
-			o.owners[m.Key] = ownerTable
-		}
-	}
+	newest := k.g.newPlaces(ctx, t)
 	for i, r := range k.all {
-		switch r.mode {
-		case wire.ModeDelete:
+		switch {
+		case r.statement != nil:
+			o.errs[i] = k.applyStatement(o, i, newest, found)
+		case r.mode == wire.ModeDelete:
 			o.receipts[i].Deleted = o.delete(k.numbers[i])
-		case wire.ModeUpsert:
-			o.upsert(&o.receipts[i], k.numbers[i], k.first[i])
+		case r.mode == wire.ModeUpsert:
+			o.upsert(&o.receipts[i], k.numbers[i], r.sequence, k.first[i])
 		default:
 			o.errs[i] = k.append(o, i)
-			o.receipts[i].Rows = r.batch.NumRows()
 		}
 	}
 
@@ -112,10 +121,53 @@ func (k *groupKeys) resolve(ctx context.Context, t *catalog.Snapshot) (*outcome,
 			}
 		}
 		if !gone.IsEmpty() {
-			o.deleted[at] = gone
+			addRows(o.deleted, at, gone)
 		}
 	}
 	return o, nil
+}
+
+// lookUp returns the table's rows with the group's primary keys, and records their state in o.
+func (k *resolver) lookUp(ctx context.Context, o *outcome) (map[int][]keys.Match, error) {
+	if k.search == nil {
+		return nil, nil
+	}
+	found, err := k.search.In(ctx, k.table)
+	if err != nil {
+		return nil, err
+	}
+
+	o.owners = make([]int32, k.search.Set.Len())
+	for _, rows := range found {
+		for _, m := range rows {
+			o.owners[m.Key] = ownerTable
+		}
+	}
+	if slices.ContainsFunc(k.all, func(r fitting) bool { return r.mode == wire.ModeUpsert && r.sequence != nil }) {
+		o.highest, err = k.search.Highest(ctx, k.table, k.g.Catalog.View().TableStore.KeptSegments(k.table.ID))
+	}
+	return found, err
+}
+
+func (o *outcome) assign(numbers []uint32, owner int32) {
+	for _, n := range numbers {
+		o.owners[n] = owner
+	}
+}
+
+// advance raises a key's sequence value to that of a row. It returns false if the row is older.
+func (o *outcome) advance(key uint32, sequence []int64, row int) bool {
+	if o.highest == nil {
+		return true
+	}
+	o.highest[key] = max(o.highest[key], sequence[row])
+	return o.highest[key] == sequence[row]
+}
+
+// writesSame reports whether the same requests succeed in two outcomes, with the same new rows.
+func (o *outcome) writesSame(other *outcome) bool {
+	return slices.EqualFunc(o.errs, other.errs, func(a, b error) bool { return (a == nil) == (b == nil) }) &&
+		slices.EqualFunc(o.owners, other.owners, func(a, b int32) bool { return max(a, ownerNone) == max(b, ownerNone) })
 }
 
 func (o *outcome) delete(numbers []uint32) (rows int64) {
@@ -129,8 +181,11 @@ func (o *outcome) delete(numbers []uint32) (rows int64) {
 }
 
 // upsert assigns each primary key in a request to its new row. first is the number of rows in earlier requests.
-func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, first int32) {
+func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, sequence []int64, first int32) {
 	for row, n := range numbers {
+		if !o.advance(n, sequence, row) {
+			continue
+		}
 		before := o.owners[n]
 		if before <= first { // otherwise this request has the key twice
 			r.Rows++
@@ -143,7 +198,12 @@ func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, first int32) {
 }
 
 // append assigns each primary key in a request to its new row. The whole request fails if any key already exists.
-func (k *groupKeys) append(o *outcome, request int) error {
+func (k *resolver) append(o *outcome, request int) error {
+	o.receipts[request].Rows = k.all[request].batch.NumRows()
+	if k.search == nil {
+		return nil
+	}
+
 	first := k.first[request]
 	numbers := k.numbers[request]
 	for row, n := range numbers {
@@ -152,19 +212,24 @@ func (k *groupKeys) append(o *outcome, request int) error {
 			o.owners[n] = first + int32(row) + 1
 			continue
 		}
-		for _, mine := range numbers[:row] {
-			o.owners[mine] = ownerNone
-		}
+		o.assign(numbers[:row], ownerNone)
 		if before > first {
 			return k.search.Columns.TwiceError(k.all[request].keys, row)
 		}
 		return k.search.Columns.ExistsError(k.all[request].keys, row)
 	}
+	for row, n := range numbers {
+		o.advance(n, k.all[request].sequence, row)
+	}
 	return nil
 }
 
 // lasting returns a request's rows by partition, except rows that a later request replaces.
-func (k *groupKeys) lasting(o *outcome, request int) ([]part, error) {
+func (k *resolver) lasting(o *outcome, request int) ([]part, error) {
+	if k.search == nil {
+		return k.all[request].parts, nil
+	}
+
 	var parts []part
 	for _, p := range k.all[request].parts {
 		var kept []int32
@@ -199,40 +264,56 @@ func (k *groupKeys) lasting(o *outcome, request int) ([]part, error) {
 
 // prepare returns a function that builds a group commit's command, and repeats the primary key lookup after a write conflict. o
 // is the lookup's result for the first table version tried.
-func (k *groupKeys) prepare(o *outcome, cmd catalog.CommitSegments) prepareCommit {
+func (k *resolver) prepare(o *outcome, cmd catalog.CommitSegments) prepareCommit {
 	first := true
 	return func(ctx context.Context) (catalog.CommitSegments, catalog.Version, error) {
 		if !first {
-			t, err := k.g.newestOf(ctx, k.table)
-			if err != nil {
+			if err := k.resolveAgain(ctx, o); err != nil {
 				return cmd, 0, err
 			}
-			now, err := k.resolve(ctx, t)
-			if err != nil {
-				return cmd, 0, err
-			}
-			for i := range now.errs {
-				if (now.errs[i] == nil) != (o.errs[i] == nil) {
-					return cmd, 0, fault.Errorf(fault.Conflict, "write conflict in table %q", t.Name)
-				}
-			}
-			*o = *now
 		}
 
 		first = false
 		next := cmd
-		next.KeysAt = k.table.Version
+		if k.search != nil {
+			next.KeysAt = k.table.Version
+		} else if len(k.table.Options.PrimaryKey) > 0 {
+			next.KeysAt = catalog.KeysKept
+		}
 		return next, k.table.Version, k.g.deleteRows(ctx, &next, k.table, o.deleted, nil)
 	}
 }
 
+// resolveAgain updates o for the table's newest version. The error is fault.Conflict if the written segments do not fit that version.
+func (k *resolver) resolveAgain(ctx context.Context, o *outcome) error {
+	t, err := k.g.newestOf(ctx, k.table)
+	if err == nil {
+		err = checkSameSchema(k.table, t)
+	}
+	if err != nil {
+		return err
+	}
+
+	now, err := k.resolve(ctx, t)
+	if err != nil {
+		return err
+	}
+	if !now.writesSame(o) {
+		return rowConflict(t)
+	}
+	*o = *now
+	return nil
+}
+
 // operation returns the commit's operation name for the table history.
-func (k *groupKeys) operation(o *outcome) string {
+func (k *resolver) operation(o *outcome) string {
 	modes := map[string]bool{}
 	for i, r := range k.all {
 		modes[r.mode] = modes[r.mode] || o.errs[i] == nil
 	}
 	switch {
+	case k.all[0].statement != nil:
+		return k.all[0].operation()
 	case modes[wire.ModeUpsert] || modes[""] && modes[wire.ModeDelete]:
 		return "upsert"
 	case modes[wire.ModeDelete]:

@@ -1,0 +1,105 @@
+package daemon
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// TestNoLostUpdate increments own and common rows through three nodes, beside upserts and merges.
+func TestNoLostUpdate(t *testing.T) {
+	t.Parallel()
+	cluster := newQuietCluster(t, 3)
+	first := cluster.dial(0)
+	createAccounts(t, first, "t", 1000)
+	var wg sync.WaitGroup
+	for i := range 9 {
+		c := cluster.dial(i % 3)
+		wg.Go(func() {
+			for round := range 6 {
+				if got := execute(t, c, "UPDATE t SET n = n + 1 WHERE id = %d", i); got != "1" {
+					t.Errorf("%s rows were updated; want 1", got)
+				}
+				execute(t, c, "UPDATE t SET n = n + 1 WHERE id = %d", 10+i%2)
+				execute(t, c, "DELETE FROM t WHERE id = %d", 100+10*i+round)
+				execute(t, c, "INSERT INTO t VALUES (%d, 1, 0) ON CONFLICT DO NOTHING", 1000+round)
+				upsert(t, c, "t", accounts(3, func(row int) int { return 500 + round + row }))
+			}
+		})
+	}
+	wg.Wait()
+
+	for of, want := range map[string]int{"sum(n)": 2*9*6 + 6, "count(*)": 1000 - 9*6 + 6, "count(DISTINCT id)": 1000 - 9*6 + 6} {
+		if got := execute(t, first, "SELECT %s FROM t", of); got != fmt.Sprint(want) {
+			t.Errorf("%s is %s; want %d", of, got, want)
+		}
+	}
+}
+
+// TestConflictsAreByRow commits small and large statements after their segment has lost other rows, and after it was merged.
+func TestConflictsAreByRow(t *testing.T) {
+	t.Parallel()
+	for _, added := range []int{1, 20_000} {
+		r := newMergingNode(t, 1, 16<<20)
+		createAccounts(t, r.c, "t", 100)
+		base := r.table()
+		var loads []*ingest.Load
+		for row := range 4 {
+			load, _, err := r.node.engine.Ingester().NewStatement(t.Context(), "t", wire.Sent{})
+			if err == nil {
+				rows := accounts(added, func(i int) int { return 100 + row*added + i })
+				err = errors.Join(load.Delete([]int64{deletion.RowID(0, uint32(row))}), load.Write(t.Context(), rows, 0))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			loads = append(loads, load)
+		}
+		commit := func(row int, conflicts bool) {
+			if _, err := loads[row].Commit(); (err != nil || conflicts) && (!conflicts || !fault.IsCode(err, fault.Conflict)) {
+				t.Errorf("%d rows replace row %d: %v; want a conflict: %v", added, row, err, conflicts)
+			}
+		}
+
+		r.count("UPDATE t SET n = 1 WHERE id IN (0, 2)")
+		commit(0, true)
+		commit(1, false)
+		r.count("DELETE FROM t WHERE id BETWEEN 5 AND 99")
+		r.until("a merge", func(view *catalog.State) bool {
+			_, moved := view.TableStore.Current(base.ID, base.SegmentAt(0).ID)
+			return moved
+		})
+		commit(2, true)
+		commit(3, false)
+		if got := r.count("SELECT count(*), sum(CASE WHEN id < 100 THEN id END) FROM t"); got != fmt.Sprintf("[%d 6]", 3+2*added) {
+			t.Errorf("got %s; want the ids 0, 2 and 4, and %d new rows", got, 2*added)
+		}
+	}
+}
+
+// TestSequencedTransactions: a transaction conflicts with a concurrent tombstone only if that has one of its keys.
+func TestSequencedTransactions(t *testing.T) {
+	t.Parallel()
+	c := newTestNode(t, 1).c
+	execute(t, c, "CREATE TABLE t %s WITH (sequence_by = 'n')", accountColumns)
+	for own, other := range map[int]int{1: 2, 3: 3} {
+		tx, err := c.Begin(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, upserted := c.Upsert(tx.In(t.Context()), "t", accounts(1, func(int) int { return own }))
+		_, deleted := c.Delete(t.Context(), "t", accounts(1, func(int) int { return other }))
+		err = cmp.Or(upserted, deleted, tx.Commit(t.Context()))
+		if own != other && err != nil || own == other && !fault.IsCode(err, fault.Conflict) {
+			t.Errorf("keys %d and %d: %v", own, other, err)
+		}
+	}
+}

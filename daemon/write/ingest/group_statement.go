@@ -1,0 +1,129 @@
+package ingest
+
+import (
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Statements that change few rows share group commits. Each has read some version, and its rows are located in the newest one:
+//
+//	UPDATE … WHERE id = 1    has read version 7    committed in version 9
+//	UPDATE … WHERE id = 2    has read version 8    committed in version 9
+//	UPDATE … WHERE id = 1    has read version 8    fault.Conflict, after version 9
+//
+// See docs/decisions/0196-conflicts-by-row.md.
+
+// statement is what a statement's request has besides its new rows.
+type statement struct {
+	base      *catalog.Snapshot       // the version that it has read
+	deleted   map[int]*roaring.Bitmap // by the position of their segment in base
+	operation string
+	affected  int64 // see Load.Affected
+	keepsKeys bool  // see Load.KeepsKeys
+}
+
+// Limits for a statement in a group commit. Its rows and their copies stay within the memory of its load.
+const (
+	smallStatementBytes    = minLoadMemory / 4
+	smallStatementSegments = 64 // from which it deletes
+)
+
+// isSmallStatement reports whether the load changes few rows outside of a transaction, and all new rows are still in memory.
+func (l *Load) isSmallStatement() bool {
+	if l.mode != "" || replica.TransactionOf(l.ctx) != nil || l.writer.failed() != nil {
+		return false
+	}
+	buffered := 0
+	for _, p := range l.writer.parts {
+		buffered += p.rows
+	}
+	changes := len(l.deleted.by) > 0 || l.rows > 0 && l.writer.change == catalog.ChangeUpdate
+	return changes && int64(buffered) == l.rows && l.writer.held <= smallStatementBytes && len(l.deleted.by) <= smallStatementSegments
+}
+
+// commitInGroup commits a small statement together with others.
+func (l *Load) commitInGroup() (wire.Receipt, error) {
+	defer l.writer.abort()
+	rows, err := l.bufferedRows()
+	if err != nil {
+		return wire.Receipt{}, err
+	}
+
+	r, _, err := l.g.submit(l.ctx, l.table, &request{
+		batch: rows, id: l.batch, bytes: l.writer.held, release: func() {}, by: l.by,
+		statement: &statement{l.table, l.deleted.by, l.operation(), l.Affected, l.KeepsKeys},
+	})
+	if err == nil && r.Duplicate {
+		return receiptOf(l.g.Catalog.View(), l.table.ID, l.batch.Producer, catalog.Version(r.Version))
+	}
+	return r, err
+}
+
+// bufferedRows returns the load's unwritten rows as one batch.
+func (l *Load) bufferedRows() (arrow.RecordBatch, error) {
+	var batches []arrow.RecordBatch
+	for _, p := range l.writer.parts {
+		batches = append(batches, p.batches...)
+	}
+	switch len(batches) {
+	case 0:
+		return array.NewRecordBuilder(memAllocator, l.as).NewRecordBatch(), nil
+	case 1:
+		return batches[0], nil
+	}
+
+	rows := make([]int32, l.rows)
+	for i := range rows {
+		rows[i] = int32(i)
+	}
+	return schema.TakeBatches(batches, rows)
+}
+
+// applyStatement adds the effect of a statement to o, or returns an error and leaves o unchanged. found has the table's rows with the
+// group's new primary keys.
+func (k *resolver) applyStatement(o *outcome, request int, newest *places, found map[int][]keys.Match) error {
+	s := k.all[request].statement
+	deleted, err := newest.rebase(s.base, s.deleted)
+	if err != nil {
+		return err
+	}
+
+	var freed []uint32
+	for at, rows := range deleted {
+		if o.deleted[at] != nil && o.deleted[at].Intersects(rows) {
+			return rowConflict(s.base)
+		}
+		for _, m := range found[at] {
+			if rows.Contains(m.Row) {
+				freed = append(freed, m.Key)
+			}
+		}
+	}
+
+	o.assign(freed, ownerNone)
+	if err := k.append(o, request); err != nil {
+		o.assign(freed, ownerTable)
+		return err
+	}
+	for at, rows := range deleted {
+		addRows(o.deleted, at, rows)
+	}
+	return nil
+}
+
+// affectedBy returns the row counts of the statements among the requests; see catalog.CommitSegments.Affected.
+func affectedBy(all []*request) map[string]int64 {
+	rows := map[string]int64{}
+	for _, r := range all {
+		if r.statement != nil && r.id.Producer != "" {
+			rows[r.id.Producer] = r.statement.affected
+		}
+	}
+	return rows
+}

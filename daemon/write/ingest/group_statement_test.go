@@ -1,0 +1,112 @@
+package ingest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// newKeyedTable returns a table (id, seq) with the ids 0 to 4 in one segment. Its group commits only when the test calls flush.
+func newKeyedTable(t *testing.T) (*group, *catalog.Snapshot) {
+	g := newLoneIngester(t)
+	g.Open = func(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
+		at, _ := g.Catalog.View().Topology.Locate(seg.ID)
+		f, err := g.Shards.OpenOn(ctx, "d", catalog.SegmentFile(seg.ID), at.Data[0].Bytes)
+		if err != nil {
+			return nil, err
+		}
+		return format.Open(f, f.Size())
+	}
+	create := wire.CreateTable{
+		Name: "keyed", Fields: []schema.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "seq", Type: arrow.PrimitiveTypes.Int64}},
+		Options: wire.TableOptions{PrimaryKey: []string{"id"}, SequenceBy: "seq"},
+	}
+	created, err := g.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: create}})
+	if err == nil {
+		_, err = g.Append(t.Context(), "keyed", keyedRows(created.Table, 5, 0, 1, 2, 3, 4), wire.BatchID{})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return queueOnly(t, g, "keyed")
+}
+
+func keyedRows(t *catalog.Snapshot, seq int64, ids ...int64) arrow.RecordBatch {
+	b := array.NewRecordBuilder(memAllocator, t.Schema.Arrow())
+	b.Field(0).(*array.Int64Builder).AppendValues(ids, nil)
+	b.Field(1).(*array.Int64Builder).AppendValues(slices.Repeat([]int64{seq}, len(ids)), nil)
+	return b.NewRecordBatch()
+}
+
+// flushAll commits requests together, and returns the table's newest version.
+func flushAll(gr *group, all []*request) *catalog.Snapshot {
+	for _, r := range all {
+		r.release = func() {}
+		r.done = make(chan struct{})
+		r.callers.Store(1)
+	}
+	gr.flush(slices.Clone(all))
+	t, _ := gr.g.Catalog.View().TableByID(gr.table)
+	return t
+}
+
+func TestStatementsShareACommit(t *testing.T) {
+	gr, table := newKeyedTable(t)
+	cases := []struct {
+		row  uint32
+		id   int64 // of the new row
+		want fault.Code
+	}{
+		{0, 0, ""},
+		{0, 9, fault.Conflict},
+		{1, 2, fault.KeyExists},
+		{2, 1, fault.KeyExists}, // the failed statement has not freed its key
+		{1, 7, ""},              // nor taken its row
+		{3, 7, fault.KeyExists},
+	}
+	var all []*request
+	for i, c := range cases {
+		s := &statement{base: table, deleted: map[int]*roaring.Bitmap{0: roaring.BitmapOf(c.row)}, operation: "update", affected: 1}
+		all = append(all, &request{batch: keyedRows(table, 5, c.id), id: wire.BatchID{Producer: fmt.Sprint(i), Seq: 1}, statement: s})
+	}
+
+	if now := flushAll(gr, all); now.Version != table.Version+1 || now.Commit.Deleted != 2 || now.Commit.TotalRows != 5 {
+		t.Errorf("got %+v; want one version that replaces two rows", now.Commit)
+	}
+	for i, c := range cases {
+		if err := all[i].err; (err != nil || c.want != "") && !fault.IsCode(err, c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+	if _, r, err := gr.g.NewStatement(t.Context(), "keyed", wire.Sent{BatchID: all[0].id}); err != nil || r == nil || r.Rows != 1 {
+		t.Errorf("a retry gets %+v, %v; want its own row count", r, err)
+	}
+}
+
+func TestSequencedUpsertsShareACommit(t *testing.T) {
+	gr, table := newKeyedTable(t)
+	all := []*request{
+		{mode: wire.ModeUpsert, batch: keyedRows(table, 7, 0)},
+		{batch: keyedRows(table, 7, 8)},
+		{mode: wire.ModeUpsert, batch: keyedRows(table, 6, 0, 1, 8)}, // only id 1 is newer
+		{mode: wire.ModeUpsert, batch: keyedRows(table, 4, 2, 9)},    // id 2 is older than the table's row
+	}
+	if now := flushAll(gr, all); now.Version != table.Version+1 || now.Commit.Deleted != 2 || now.Commit.TotalRows != 7 {
+		t.Errorf("got %+v; want one version that replaces two rows and adds two", now.Commit)
+	}
+	for i, r := range all {
+		if r.err != nil || r.receipt.Rows != 1 {
+			t.Errorf("request %d: got %+v, %v; want one row", i, r.receipt, r.err)
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package daemon
+
+import (
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"math/rand/v2"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client"
+)
+
+const accountColumns = "(id BIGINT PRIMARY KEY, n BIGINT, noise BIGINT)"
+
+// accounts returns rows with accountColumns, in which n is 0.
+func accounts(rows int, id func(row int) int) arrow.RecordBatch {
+	long := arrow.PrimitiveTypes.Int64
+	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "id", Type: long}, {Name: "n", Type: long}, {Name: "noise", Type: long}}, nil))
+	for row := range rows {
+		for i, value := range []int64{int64(id(row)), 0, rand.Int64()} {
+			b.Field(i).(*array.Int64Builder).Append(value)
+		}
+	}
+	return b.NewRecordBatch()
+}
+
+// createAccounts creates a table with the ids from 0 to rows-1.
+func createAccounts(t testing.TB, c *client.Client, table string, rows int) {
+	execute(t, c, "CREATE TABLE %s %s", table, accountColumns)
+	_, err := c.Load(t.Context(), table, "", func(yield func(arrow.RecordBatch, error) bool) {
+		const step = 1 << 16
+		for first := 0; first < rows && yield(accounts(min(step, rows-first), func(row int) int { return first + row }), nil); first += step {
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// execute runs a statement and returns its first value. It may be called from any goroutine.
+func execute(t testing.TB, c *client.Client, format string, args ...any) (value string) {
+	t.Helper()
+	result, err := c.SQL(t.Context(), fmt.Sprintf(format, args...))
+	if err != nil {
+		t.Error(err)
+		return ""
+	}
+	for batch, err := range result.Batches() {
+		if err != nil {
+			t.Error(err)
+		} else if batch.NumRows() > 0 {
+			value = batch.Column(0).ValueStr(0)
+		}
+	}
+	return value
+}
+
+func upsert(t testing.TB, c *client.Client, table string, rows arrow.RecordBatch) {
+	if _, err := c.Upsert(t.Context(), table, rows); err != nil {
+		t.Error(err)
+	}
+}
+
+func newQuietCluster(t testing.TB, nodes int) *testCluster {
+	c := &testCluster{t: t, log: slog.New(slog.DiscardHandler)}
+	c.form(nodes)
+	return c
+}
+
+// measureWrites shares b.N calls among concurrent clients, and reports their rate and the CPU time of the process.
+func measureWrites(b *testing.B, clients int, write func(client, call int)) {
+	var before, after syscall.Rusage
+	var calls atomic.Int64
+	var wg sync.WaitGroup
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &before)
+	b.ResetTimer()
+	for c := range clients {
+		wg.Go(func() {
+			for call := int(calls.Add(1)); call <= b.N; call = int(calls.Add(1)) {
+				write(c, call)
+			}
+		})
+	}
+	wg.Wait()
+
+	b.StopTimer()
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &after)
+	b.ReportMetric(float64(after.Utime.Nano()+after.Stime.Nano()-before.Utime.Nano()-before.Stime.Nano())/1e6/float64(b.N), "cpu-ms/op")
+	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "op/s")
+}
+
+// BenchmarkWriteUpdates updates different rows in a table of a million.
+func BenchmarkWriteUpdates(b *testing.B) {
+	for _, with := range []struct{ nodes, clients int }{{1, 1}, {1, 32}, {3, 32}} {
+		b.Run(fmt.Sprintf("nodes=%d/clients=%d", with.nodes, with.clients), func(b *testing.B) {
+			cluster := newQuietCluster(b, with.nodes)
+			var clients []*client.Client
+			for i := range with.clients {
+				clients = append(clients, cluster.dial(i%with.nodes))
+			}
+			createAccounts(b, clients[0], "t", 1e6)
+			measureWrites(b, with.clients, func(c, call int) { execute(b, clients[c], "UPDATE t SET n = n + 1 WHERE id = %d", call*7919%1e6) })
+		})
+	}
+}
+
+// BenchmarkWriteMerge changes 100,000 rows of a million, alone and beside upserts of other rows. The statement commits like MERGE,
+// which would need tarn-sqld.
+func BenchmarkWriteMerge(b *testing.B) {
+	for _, upserts := range []bool{false, true} {
+		b.Run(fmt.Sprint("upserts=", upserts), func(b *testing.B) {
+			c := newQuietCluster(b, 1).dial(0)
+			createAccounts(b, c, "t", 1e6)
+			createAccounts(b, c, "source", 1e5)
+			var done atomic.Bool
+			var wg sync.WaitGroup
+			wg.Go(func() {
+				for upserts && !done.Load() {
+					upsert(b, c, "t", accounts(10, func(int) int { return 10*rand.N(100_000) + 9 }))
+				}
+			})
+			measureWrites(b, 1, func(_, call int) {
+				execute(b, c, "INSERT INTO t SELECT 10 * id + %d, n, noise FROM source ON CONFLICT (id) DO UPDATE SET n = excluded.n", call%9)
+			})
+			done.Store(true)
+			wg.Wait()
+		})
+	}
+}
+
+// BenchmarkWriteUpsertBytes writes 100 new or random keys to a table of 10 million rows, of which a tenth is deleted.
+func BenchmarkWriteUpsertBytes(b *testing.B) {
+	r := newTestNode(b, 1)
+	last := 10_000_000
+	createAccounts(b, r.c, "t", last)
+	execute(b, r.c, "DELETE FROM t WHERE noise %% 10 = 0")
+	run := func(name string, id func(int) int) {
+		b.Run(name, func(b *testing.B) {
+			before := bytesBelow(r.disks[0].Path)
+			measureWrites(b, 1, func(int, int) { upsert(b, r.c, "t", accounts(100, id)) })
+			b.ReportMetric(float64(bytesBelow(r.disks[0].Path)-before)/float64(b.N), "file-B/op")
+		})
+	}
+	run("append", func(int) int { last++; return last })
+	run("upsert", func(int) int { return rand.N(10_000_000) })
+}
+
+// bytesBelow returns the size of all files on a disk, including its trash.
+func bytesBelow(dir string) (bytes int64) {
+	_ = filepath.Walk(dir, func(_ string, f fs.FileInfo, err error) error {
+		if err == nil && !f.IsDir() {
+			bytes += f.Size()
+		}
+		return nil
+	})
+	return bytes
+}
+
+// BenchmarkWriteTables appends 100 rows at a time from 32 clients.
+func BenchmarkWriteTables(b *testing.B) {
+	for _, tables := range []int{1, 32} {
+		b.Run(fmt.Sprint("tables=", tables), func(b *testing.B) {
+			cluster := newQuietCluster(b, 1)
+			var clients []*client.Client
+			for i := range 32 {
+				clients = append(clients, cluster.dial(0))
+				execute(b, clients[i], "CREATE TABLE t%d (id BIGINT, n BIGINT, noise BIGINT)", i)
+			}
+			rows := accounts(100, func(row int) int { return row })
+			replica := cluster.nodes[0].engine.Catalog
+			before := replica.View().Index()
+			measureWrites(b, len(clients), func(c, _ int) {
+				if _, err := clients[c].Append(b.Context(), fmt.Sprint("t", c%tables), rows); err != nil {
+					b.Error(err)
+				}
+			})
+			b.ReportMetric(float64(replica.View().Index()-before)/float64(b.N), "entries/op")
+		})
+	}
+}
