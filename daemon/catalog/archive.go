@@ -29,9 +29,18 @@ type Archived struct {
 	Vaults  []string  `json:"vaults"`
 	Until   time.Time `json:"until,omitzero"`    // expiry of the restored copy on disk; zero: not restored
 	Intact  []string  `json:"intact,omitempty"`  // vaults whose copy was verified since the restore
-	Deleted *FileHash `json:"deleted,omitempty"` // the deletion file in the vaults; nil: no deleted rows
+	Deleted *FileHash `json:"deleted,omitempty"` // the newest deletion file in the vaults; nil: no deleted rows
 
-	DeletedRows int64 `json:"deleted_rows,omitempty"`
+	DeletedRows int64      `json:"deleted_rows,omitempty"`
+	Bases       []FileHash `json:"bases,omitempty"` // of Deleted, if it is a delta
+}
+
+// DeletionFiles returns the chain of deletion files in the vaults, the newest first.
+func (a *Archived) DeletionFiles() []FileHash {
+	if a.Deleted == nil {
+		return nil
+	}
+	return append([]FileHash{*a.Deleted}, a.Bases...)
 }
 
 // FileHash identifies a segment file or deletion file in a vault, with its content hash.
@@ -124,16 +133,12 @@ func (s *Segment) IsCopied() bool {
 // IsArchived reports whether the rows of a segment are in vaults only.
 func (s *Segment) IsArchived() bool { return s.Archived != nil && s.Archived.Until.IsZero() }
 
-// vaultFiles returns a segment's files in its vaults: the segment file and its deletion file.
+// vaultFiles returns a segment's files in its vaults: the segment file and its deletion files.
 func (s *Segment) vaultFiles() []FileHash {
 	if s.Archived == nil {
 		return nil
 	}
-	files := []FileHash{{s.Archived.File, s.Archived.Hash}}
-	if s.Archived.Deleted != nil {
-		files = append(files, *s.Archived.Deleted)
-	}
-	return files
+	return append([]FileHash{{s.Archived.File, s.Archived.Hash}}, s.Archived.DeletionFiles()...)
 }
 
 // WithRestored returns a snapshot in which archived segments are replaced by their restored copies, where these exist. A copy

@@ -75,8 +75,8 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 		entry.Removed = 0
 		all[i] = &entry
 		s.TableStore.refer(seg.ID, t.id, seg.Added)
-		if file := seg.DeletedFile(); file != 0 {
-			s.TableStore.refer(file, t.id, seg.Deleted.Version)
+		for d := range seg.Deleted.Chain() {
+			s.TableStore.refer(d.File, t.id, d.Version)
 		}
 	}
 	t.setSegments(all)

@@ -371,7 +371,7 @@ func (c *CommitSegments) newSegments(version Version) []Segment {
 	all := slices.Clone(c.Segments)
 	for i := range all {
 		if rows, some := deleted[all[i].ID]; some {
-			all[i].Deleted = &Deleted{version, c.Delete.File.Segment, rows}
+			all[i].Deleted = &Deleted{Version: version, File: c.Delete.File.Segment, Rows: rows}
 		} else if all[i].Deleted != nil { // of an archived segment
 			all[i].Deleted = &Deleted{Version: version, Rows: all[i].Deleted.Rows}
 		}

@@ -44,7 +44,7 @@ func BenchmarkCommitToLargeTable(b *testing.B) {
 					cmd := next(1)
 					if change == "delete" {
 						c := cmd.Change.(*CommitSegments)
-						c.Delete = &DeleteRows{File: c.Stripes[0].Data[0], From: []DeletedFrom{{NewSegmentID(e, 1+n%(segments/2)), 1, 0}}}
+						c.Delete = &DeleteRows{File: c.Stripes[0].Data[0], From: []DeletedFrom{{NewSegmentID(e, 1+n%(segments/2)), 1, 0, 0}}}
 						c.Segments = nil
 					}
 					r := apply(cmd)

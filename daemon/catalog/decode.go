@@ -259,8 +259,8 @@ func (d *decoder) takeSegment(s *Segment) error {
 		return fmt.Errorf("segment %s is a duplicate", s.ID)
 	}
 	d.s.TableStore.refer(s.ID, d.table.id, s.Added)
-	if file := s.DeletedFile(); file != 0 {
-		d.s.TableStore.refer(file, d.table.id, s.Deleted.Version)
+	for deleted := range s.Deleted.Chain() {
+		d.s.TableStore.refer(deleted.File, d.table.id, deleted.Version)
 	}
 	if s.IsArchived() {
 		d.archived[s.ID] = true

@@ -16,7 +16,27 @@ import (
 //	S  added 3  from 7             without the rows in file F
 //
 // The deletion file F is stored like a segment, in a stripe of copies, and has the bitmaps of all segments that version 7
-// changes. It stays as long as an entry refers to it. See package deletion.
+// changes. It stays as long as an entry refers to it, also as the base of a delta. See package deletion.
+
+// Chain yields d and its bases, the newest first. It is empty for nil and for an archived segment.
+func (d *Deleted) Chain() iter.Seq[*Deleted] {
+	return func(yield func(*Deleted) bool) {
+		for at := d; at != nil && at.File != 0; at = at.Base {
+			if !yield(at) {
+				return
+			}
+		}
+	}
+}
+
+// Files returns the ids of the segment and of its deletion files.
+func (s *Segment) Files() []SegmentID {
+	ids := []SegmentID{s.ID}
+	for d := range s.Deleted.Chain() {
+		ids = append(ids, d.File)
+	}
+	return ids
+}
 
 // DeleteRows deletes rows of live segments, and of new segments of the same commit.
 type DeleteRows struct {
@@ -29,11 +49,13 @@ type DeletedFrom struct {
 	Segment SegmentID `json:"segment"`
 	Rows    int64     `json:"rows"`
 	Seen    SegmentID `json:"seen,omitempty"` // see CommitSegments.Seen
+	Base    SegmentID `json:"base,omitempty"` // the file in the segment's chain that the new file extends; 0: none
 }
 
 // segmentChange is a commit's effect on a live segment.
 type segmentChange struct {
 	seen    SegmentID // the deletion file that the writer read
+	base    SegmentID // see DeletedFrom.Base
 	deleted *Deleted  // nil: the whole segment is removed, unless source is set
 
 	// source is set on a second site, where deleted may have any rows or none, because the primary can roll a deletion back.
@@ -60,7 +82,7 @@ func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, 
 				continue
 			}
 			rows++
-			all[from.Segment] = segmentChange{seen: from.Seen, deleted: &Deleted{version, c.Delete.File.Segment, from.Rows}}
+			all[from.Segment] = segmentChange{seen: from.Seen, base: from.Base, deleted: &Deleted{Version: version, File: c.Delete.File.Segment, Rows: from.Rows}}
 		}
 	}
 	if len(all) < len(c.Remove)+rows {
@@ -155,9 +177,19 @@ func (t *table) changed(seg *Segment, change segmentChange) (*Segment, error) {
 	if change.deleted.Rows <= before || change.deleted.Rows > seg.Rows {
 		return nil, fault.Errorf(fault.InvalidArgument, "invalid deleted row count %d for segment %s, which has %d rows, %d already deleted", change.deleted.Rows, seg.ID, seg.Rows, before)
 	}
+
+	deleted := *change.deleted
+	for d := range seg.Deleted.Chain() {
+		if d.File == change.base {
+			deleted.Base = d
+		}
+	}
+	if change.base != 0 && deleted.Base == nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "segment %s has no deletion file %s", seg.ID, change.base)
+	}
 	next := *seg
-	next.From = change.deleted.Version
-	next.Deleted = change.deleted
+	next.From = deleted.Version
+	next.Deleted = &deleted
 	return &next, nil
 }
 
@@ -197,17 +229,19 @@ func (c *CommitSegments) checkDelete() error {
 func unreferenced(gone []*Segment, kept iter.Seq[*Segment]) (files []SegmentID) {
 	only := map[SegmentID]bool{}
 	for _, seg := range gone {
-		only[seg.ID] = true
-		only[seg.DeletedFile()] = true
+		for _, id := range seg.Files() {
+			only[id] = true
+		}
 	}
-	delete(only, 0)
 	for seg := range kept {
 		delete(only, seg.ID)
-		delete(only, seg.DeletedFile())
+		for d := range seg.Deleted.Chain() {
+			delete(only, d.File)
+		}
 	}
 
 	for _, seg := range gone {
-		for _, id := range []SegmentID{seg.ID, seg.DeletedFile()} {
+		for _, id := range seg.Files() {
 			if only[id] {
 				files = append(files, id)
 				delete(only, id)

@@ -395,7 +395,7 @@ func (m *machine) delete(t *rapid.T, table *modelTable, snap *Snapshot, c *Commi
 	}
 	for _, id := range rapid.SliceOfNDistinct(rapid.SampledFrom(idsOf(snap)), 1, min(3, len(snap.Segments())), rapid.ID[SegmentID]).Draw(t, "from") {
 		rows := table.last().live[id].deleted + rapid.Int64Range(0, 4).Draw(t, "rows")
-		c.Delete.From = append(c.Delete.From, DeletedFrom{id, rows, m.seen(t, table, id)})
+		c.Delete.From = append(c.Delete.From, DeletedFrom{id, rows, m.seen(t, table, id), 0})
 	}
 }
 

@@ -27,7 +27,7 @@ func (s *State) filesOf(t *table) versionedFiles {
 		if seg.Removed != 0 {
 			end, _ = findVersion(commits, seg.Removed)
 		}
-		for _, id := range []SegmentID{seg.ID, seg.DeletedFile()} {
+		for _, id := range seg.Files() {
 			if f, known := files[id]; known {
 				files[id] = versionedFile{min(f.first, first), max(f.end, end), f.bytes}
 			} else if bytes, onDisk := s.Topology.bytesOf(id); onDisk {

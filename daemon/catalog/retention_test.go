@@ -87,7 +87,7 @@ func (l *lake) upsert(t *rapid.T, table *Snapshot) *CommitSegments {
 		seg := table.Segments()[i]
 		file := stripeOf(segmentOf(l.epoch, table, l.files+1))
 		c.Stripes = append(c.Stripes, file)
-		c.Delete = &DeleteRows{file.Data[0], []DeletedFrom{{seg.ID, seg.Rows - seg.LiveRows() + 1, seg.DeletedFile()}}}
+		c.Delete = &DeleteRows{file.Data[0], []DeletedFrom{{seg.ID, seg.Rows - seg.LiveRows() + 1, seg.DeletedFile(), 0}}}
 	}
 	return c
 }

@@ -94,9 +94,10 @@ type Segment struct {
 
 // Deleted describes the deleted rows of a segment.
 type Deleted struct {
-	Version Version   `json:"version"` // version of the most recent deletion
-	File    SegmentID `json:"file"`    // deletion file with the row bitmap; 0: see Archived.Deleted
-	Rows    int64     `json:"rows"`
+	Version Version   `json:"version"`        // version of the most recent deletion
+	File    SegmentID `json:"file"`           // deletion file with the row bitmap; 0: see Archived.Deleted
+	Rows    int64     `json:"rows"`           // including those of Base
+	Base    *Deleted  `json:"base,omitempty"` // the earlier deletions, if File has only a delta
 }
 
 // LiveRows returns how many rows of the segment are not deleted.
@@ -107,7 +108,7 @@ func (s *Segment) LiveRows() int64 {
 	return s.Rows - s.Deleted.Rows
 }
 
-// DeletedFile returns the deletion file, which has the bitmap of deleted rows, or 0 if no row is deleted.
+// DeletedFile returns the newest deletion file, which identifies the set of deleted rows, or 0 if no row is deleted.
 func (s *Segment) DeletedFile() SegmentID {
 	if s.Deleted == nil {
 		return 0

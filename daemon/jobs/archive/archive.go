@@ -225,10 +225,7 @@ func hasOrigin(seg *catalog.Segment, names []string) bool {
 
 // hasAll reports whether vaults have copies of a segment and its deleted rows.
 func hasAll(view *catalog.State, seg *catalog.Segment, names ...string) bool {
-	for _, id := range []catalog.SegmentID{seg.ID, seg.DeletedFile()} {
-		if id == 0 {
-			continue
-		}
+	for _, id := range seg.Files() {
 		if !containsAll(view.Vaults.CopiesOf(id), names) {
 			return false
 		}

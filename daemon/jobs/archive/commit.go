@@ -42,9 +42,14 @@ type change struct{ from, to *catalog.Segment }
 // archived returns the catalog change that marks a segment as archived, after it was copied to the named vaults.
 func archived(view *catalog.State, seg *catalog.Segment, names []string) change {
 	from := catalog.Archived{File: seg.ID, Hash: seg.Hash, Bytes: seg.Bytes, Vaults: names}
-	if file := seg.DeletedFile(); file != 0 {
-		ref, _ := refOf(view, file)
-		from.Deleted = &catalog.FileHash{File: file, Hash: ref.Hash}
+	var chain []catalog.FileHash
+	for d := range seg.Deleted.Chain() {
+		ref, _ := refOf(view, d.File)
+		chain = append(chain, catalog.FileHash{File: d.File, Hash: ref.Hash})
+	}
+	if chain != nil {
+		from.Deleted = &chain[0]
+		from.Bases = chain[1:]
 		from.DeletedRows = seg.Deleted.Rows
 	}
 	return withoutFiles(seg, from)

@@ -77,7 +77,7 @@ func (a *Archiver) copyAll(ctx context.Context, c *vaultcopy.Copier, all []inTab
 	var unread []error
 	for _, in := range all {
 		for _, seg := range in.segments {
-			for _, id := range []catalog.SegmentID{seg.ID, seg.DeletedFile()} {
+			for _, id := range seg.Files() {
 				ref, ok := refOf(c.View, id)
 				if !ok {
 					continue
@@ -156,10 +156,10 @@ func (a *Archiver) noteOrigins(ctx context.Context, open *vault.Vault, v catalog
 		a.noteCopies(ctx, v, catalog.NoteCopies{Restored: true, Damaged: true}, lost))
 }
 
-// refsOf returns the vault references of an archived segment's data file and deletion file.
+// refsOf returns the vault references of an archived segment's data file and deletion files.
 func refsOf(seg *catalog.Segment) []vault.Ref {
 	refs := []vault.Ref{vaultcopy.RefOf(seg.Archived.File, seg.Archived.Hash)}
-	if d := seg.Archived.Deleted; d != nil {
+	for _, d := range seg.Archived.DeletionFiles() {
 		refs = append(refs, vaultcopy.RefOf(d.File, d.Hash))
 	}
 	return refs

@@ -112,7 +112,7 @@ func archivedFiles(view *catalog.State, name string) map[vault.Ref]*archivedFile
 			}
 			f := &archivedFile{vaultcopy.FolderOf(t, seg), seg.Archived.Vaults}
 			all[vaultcopy.RefOf(seg.Archived.File, seg.Archived.Hash)] = f
-			if d := seg.Archived.Deleted; d != nil {
+			for _, d := range seg.Archived.DeletionFiles() {
 				all[vaultcopy.RefOf(d.File, d.Hash)] = f
 			}
 		}

@@ -77,8 +77,10 @@ func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
 		Segments: t.Segments(), Deleted: map[string]string{}, Loads: view.TableStore.Loads(t.ID), TotalDeleted: t.Commit.TotalDeleted,
 	}
 	for _, seg := range out.Segments {
-		if at, ok := view.Topology.Locate(seg.DeletedFile()); ok {
-			out.Deleted[baseOf(seg.Deleted.File)] = at.Data[at.DataIndex()].Hash
+		for d := range seg.Deleted.Chain() {
+			if at, ok := view.Topology.Locate(d.File); ok {
+				out.Deleted[baseOf(d.File)] = at.Data[at.DataIndex()].Hash
+			}
 		}
 	}
 	return out
@@ -90,8 +92,8 @@ func (t Table) sourceOf(seg *catalog.Segment) vaultcopy.Source {
 		return vaultcopy.SourceOf(seg)
 	}
 	s := vaultcopy.Source{Segment: seg, File: catalog.FileHash{File: seg.ID, Hash: seg.Hash}}
-	if id := seg.DeletedFile(); id != 0 {
-		s.Deleted = &catalog.FileHash{File: id, Hash: t.Deleted[baseOf(id)]}
+	for d := range seg.Deleted.Chain() {
+		s.Deleted = append(s.Deleted, catalog.FileHash{File: d.File, Hash: t.Deleted[baseOf(d.File)]})
 	}
 	return s
 }
@@ -104,9 +106,12 @@ func (t Table) files(f func(file catalog.FileHash, of *catalog.Segment, rows int
 		if err := f(s.File, seg, seg.LiveRows()); err != nil {
 			return err
 		}
-		if s.Deleted != nil && !seen[*s.Deleted] {
-			seen[*s.Deleted] = true
-			if err := f(*s.Deleted, seg, 0); err != nil {
+		for _, file := range s.Deleted {
+			if seen[file] {
+				continue
+			}
+			seen[file] = true
+			if err := f(file, seg, 0); err != nil {
 				return err
 			}
 		}

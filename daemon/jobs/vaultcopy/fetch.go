@@ -49,14 +49,14 @@ func NewFetcher(g *ingest.Ingester, v *vault.Vault, t *catalog.Snapshot) *Fetche
 type Source struct {
 	Segment *catalog.Segment // its entry in a table
 	File    catalog.FileHash
-	Deleted *catalog.FileHash // the file with its deleted rows, or nil
+	Deleted []catalog.FileHash // its deletion files, the newest first
 
 	Replaces catalog.SegmentID // the entry in the same table that the copy replaces; 0: none
 }
 
 // SourceOf returns the vault files of an archived segment.
 func SourceOf(seg *catalog.Segment) Source {
-	return Source{Segment: seg, File: catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}, Deleted: seg.Archived.Deleted}
+	return Source{Segment: seg, File: catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}, Deleted: seg.Archived.DeletionFiles()}
 }
 
 // Fetch writes a segment to the cluster's disks under a new id. The caller may change the result before the next call.
@@ -72,10 +72,10 @@ func (f *Fetcher) Fetch(ctx context.Context, s Source) (*catalog.Segment, error)
 		return nil, damagedFile(s.File.File, err)
 	}
 	var gone *roaring.Bitmap
-	if s.Deleted != nil {
+	if len(s.Deleted) > 0 {
 		gone, err = f.deletedRows(ctx, s)
 		if err != nil {
-			return nil, damagedFile(s.Deleted.File, err)
+			return nil, damagedFile(s.Deleted[0].File, err)
 		}
 	}
 	next, stripe, err := f.ingest.Restore(ctx, f.table, s.Segment, from, s.Replaces)
@@ -111,12 +111,12 @@ func (f *Fetcher) Add(ctx context.Context, s Source) (*catalog.Segment, error) {
 
 // FetchDeleted fetches only the deleted rows of a segment, for its earlier copy with the id local.
 func (f *Fetcher) FetchDeleted(ctx context.Context, s Source, local catalog.SegmentID) error {
-	if s.Deleted == nil {
+	if len(s.Deleted) == 0 {
 		return nil
 	}
 	gone, err := f.deletedRows(ctx, s)
 	if err != nil {
-		return damagedFile(s.Deleted.File, err)
+		return damagedFile(s.Deleted[0].File, err)
 	}
 	f.gone[local] = gone
 	return nil
@@ -124,8 +124,10 @@ func (f *Fetcher) FetchDeleted(ctx context.Context, s Source, local catalog.Segm
 
 // deletedRows returns the rows of a segment that were deleted.
 func (f *Fetcher) deletedRows(ctx context.Context, s Source) (*roaring.Bitmap, error) {
-	f.hashes[s.Deleted.File] = s.Deleted.Hash
-	entry := &catalog.Segment{ID: s.File.File, Rows: s.Segment.Rows, Deleted: &catalog.Deleted{File: s.Deleted.File, Rows: s.Segment.Rows - s.Segment.LiveRows()}}
+	for _, d := range s.Deleted {
+		f.hashes[d.File] = d.Hash
+	}
+	entry := &catalog.Segment{ID: s.File.File, Rows: s.Segment.Rows, Deleted: &catalog.Deleted{File: s.Deleted[0].File, Rows: s.Segment.Rows - s.Segment.LiveRows()}}
 	rows, err := f.files.Rows(ctx, entry)
 	if err != nil {
 		return nil, err
@@ -135,7 +137,11 @@ func (f *Fetcher) deletedRows(ctx context.Context, s Source) (*roaring.Bitmap, e
 
 // openDeleted opens a file with deleted rows. It is small, so it is read into memory.
 func (f *Fetcher) openDeleted(_ context.Context, seg *catalog.Segment) (*format.Reader, error) {
-	src, err := f.open(catalog.FileHash{File: seg.ID, Hash: f.hashes[seg.ID]})
+	hash, listed := f.hashes[seg.ID]
+	if !listed {
+		return nil, fault.Errorf(fault.Corrupt, "the hash of deletion file %s is unknown", seg.ID).WithHint("%s", TryAnother)
+	}
+	src, err := f.open(catalog.FileHash{File: seg.ID, Hash: hash})
 	if err != nil {
 		return nil, err
 	}

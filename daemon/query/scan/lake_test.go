@@ -125,7 +125,7 @@ func (l *lake) delete(t testing.TB, seg *catalog.Segment, rows ...uint32) {
 	}
 	var file bytes.Buffer
 	id := catalog.NewSegmentID(2, uint32(len(l.readers)+1))
-	err = deletion.Write(&file, id, l.snap.ID, map[catalog.SegmentID]index.RowNumbers{seg.ID: deleted, seg.ID + 1: nil})
+	err = deletion.Write(&file, id, l.snap.ID, map[catalog.SegmentID]deletion.Delta{seg.ID: {Rows: deleted}, seg.ID + 1: {}})
 	if err != nil {
 		t.Fatal(err)
 	}

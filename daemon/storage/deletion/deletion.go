@@ -2,10 +2,10 @@
 //
 //	DELETE FROM orders WHERE country = 'DE'
 //
-// one new file has a bitmap for each affected segment, including the rows that were deleted before. The catalog refers to the
-// file until no version needs it (see catalog.Deleted).
+// one new file has a bitmap for each affected segment: a [Delta] to an earlier file. The catalog refers to the file until no
+// version needs it (see catalog.Deleted).
 //
-// A deletion file is a segment of two columns, so it is stored, verified and repaired like any segment.
+// A deletion file is a segment of four columns, so it is stored, verified and repaired like any segment.
 package deletion
 
 import (
@@ -13,9 +13,9 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"sort"
 	"strconv"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -36,14 +36,16 @@ func RowID(segment int, row uint32) int64 { return int64(segment)<<32 | int64(ro
 // PlaceOf splits a RowID into the segment position and the row number.
 func PlaceOf(id int64) (segment int, row uint32) { return int(id >> 32), uint32(id) }
 
-// columns is the schema of a deletion file, whose rows are ordered by segment.
+// columns is the schema of a deletion file, whose rows are ordered by segment. The last two are optional.
 var columns = &schema.Schema{ID: 1, Fields: []schema.Field{
 	{ID: 1, Name: "segment", Type: arrow.PrimitiveTypes.Uint64},
 	{ID: 2, Name: "rows", Type: arrow.BinaryTypes.Binary},
+	{ID: 3, Name: "base", Type: arrow.PrimitiveTypes.Uint64},
+	{ID: 4, Name: "base_rows", Type: arrow.PrimitiveTypes.Int64},
 }}
 
 // Write writes a deletion file that lists the deleted rows for segments of one table.
-func Write(to io.Writer, id catalog.SegmentID, table catalog.TableID, deleted map[catalog.SegmentID]index.RowNumbers) error {
+func Write(to io.Writer, id catalog.SegmentID, table catalog.TableID, deleted map[catalog.SegmentID]Delta) error {
 	info := format.Info{Segment: id.String(), Table: strconv.FormatInt(int64(table), 10), Properties: map[string]string{Property: "1"}}
 	w, err := format.NewWriter(to, columns, info, format.Options{})
 	if err != nil {
@@ -54,7 +56,9 @@ func Write(to io.Writer, id catalog.SegmentID, table catalog.TableID, deleted ma
 	defer b.Release()
 	for _, segment := range slices.Sorted(maps.Keys(deleted)) {
 		b.Field(0).(*array.Uint64Builder).Append(uint64(segment))
-		b.Field(1).(*array.BinaryBuilder).Append(deleted[segment])
+		b.Field(1).(*array.BinaryBuilder).Append(deleted[segment].Rows)
+		b.Field(2).(*array.Uint64Builder).Append(uint64(deleted[segment].Base))
+		b.Field(3).(*array.Int64Builder).Append(deleted[segment].BaseRows)
 	}
 	if err := w.Write(b.NewRecordBatch()); err != nil {
 		return err
@@ -67,14 +71,11 @@ func Write(to io.Writer, id catalog.SegmentID, table catalog.TableID, deleted ma
 type Files struct {
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error)
 
-	read map[catalog.SegmentID]*file
+	read map[catalog.SegmentID]file
 }
 
 // file is a deletion file loaded into memory.
-type file struct {
-	segments []uint64
-	rows     *array.Binary
-}
+type file map[catalog.SegmentID]Delta
 
 // Rows returns a segment's deleted rows, or nil; callers must not modify them. If seg.Except names another table version's
 // entry for the segment, the rows that are live in that version count as deleted, too. The error is fault.Corrupt if a
@@ -92,27 +93,17 @@ func (f *Files) Rows(ctx context.Context, seg *catalog.Segment) (index.RowNumber
 }
 
 func (f *Files) deleted(ctx context.Context, seg *catalog.Segment) (index.RowNumbers, error) {
-	if seg.Deleted == nil {
-		return nil, nil
-	}
-
-	from, err := f.file(ctx, seg.Deleted.File)
-	if err != nil {
+	chain, err := f.Chain(ctx, seg)
+	if err != nil || len(chain) == 0 {
 		return nil, err
 	}
-
-	i := sort.Search(len(from.segments), func(i int) bool { return from.segments[i] >= uint64(seg.ID) })
-	if i == len(from.segments) || from.segments[i] != uint64(seg.ID) {
-		return nil, fault.Errorf(fault.Corrupt, "deletion file %s has no deleted rows of segment %s", seg.Deleted.File, seg.ID)
+	if len(chain) == 1 {
+		return chain[0], nil
 	}
-	rows := index.RowNumbers(from.rows.Value(i))
-	if err := rows.Check(seg.Deleted.Rows, seg.Rows); err != nil {
-		return nil, fault.Errorf(fault.Corrupt, "deletion file %s: deleted rows of segment %s: %w", seg.Deleted.File, seg.ID, err)
-	}
-	return rows, nil
+	return union(seg, chain, roaring.New(), seg.Deleted.Rows)
 }
 
-func (f *Files) file(ctx context.Context, id catalog.SegmentID) (*file, error) {
+func (f *Files) file(ctx context.Context, id catalog.SegmentID) (file, error) {
 	if known := f.read[id]; known != nil {
 		return known, nil
 	}
@@ -126,33 +117,40 @@ func (f *Files) file(ctx context.Context, id catalog.SegmentID) (*file, error) {
 		return nil, fault.Errorf(fault.Corrupt, "file %s: %w", id, err)
 	}
 	if f.read == nil {
-		f.read = map[catalog.SegmentID]*file{}
+		f.read = map[catalog.SegmentID]file{}
 	}
 	f.read[id] = out
 	return out, nil
 }
 
-func read(ctx context.Context, r *format.Reader) (*file, error) {
-	out := &file{}
-	var rows []arrow.Array
+func read(ctx context.Context, r *format.Reader) (file, error) {
+	out := file{}
+	fields := slices.DeleteFunc([]int32{1, 2, 3, 4}, func(id int32) bool { return id > 2 && !r.Has(id) })
 	for b := range r.Blocks() {
-		block, err := r.ReadBlock(ctx, memory.DefaultAllocator, b, []int32{1, 2})
+		block, err := r.ReadBlock(ctx, memory.DefaultAllocator, b, fields)
 		if err != nil {
 			return nil, err
 		}
-		out.segments = append(out.segments, block[0].(*array.Uint64).Uint64Values()...)
-		rows = append(rows, block[1])
+		for i, segment := range block[0].(*array.Uint64).Uint64Values() {
+			d := Delta{Rows: block[1].(*array.Binary).Value(i)}
+			if len(block) == len(columns.Fields) {
+				d.Base = catalog.SegmentID(block[2].(*array.Uint64).Value(i))
+				d.BaseRows = block[3].(*array.Int64).Value(i)
+			}
+			out[catalog.SegmentID(segment)] = d
+		}
 	}
-	all, err := array.Concatenate(rows, memory.DefaultAllocator)
-	if err != nil {
-		return nil, err
-	}
-	out.rows = all.(*array.Binary)
 	return out, nil
 }
 
-// Count returns the number of deleted rows of each segment in a deletion file. is reports whether r is a deletion file.
-func Count(ctx context.Context, r *format.Reader) (rows map[catalog.SegmentID]int64, is bool, err error) {
+// Total is the number of a segment's deleted rows in a deletion file and its bases.
+type Total struct {
+	Rows int64
+	Base catalog.SegmentID // see Delta
+}
+
+// Count returns the total of each segment in a deletion file. is reports whether r is a deletion file.
+func Count(ctx context.Context, r *format.Reader) (totals map[catalog.SegmentID]Total, is bool, err error) {
 	if r.Info().Properties[Property] == "" {
 		return nil, false, nil
 	}
@@ -160,13 +158,13 @@ func Count(ctx context.Context, r *format.Reader) (rows map[catalog.SegmentID]in
 	if err != nil {
 		return nil, true, err
 	}
-	rows = map[catalog.SegmentID]int64{}
-	for i, segment := range f.segments {
-		n, err := index.RowNumbers(f.rows.Value(i)).Count()
+	totals = map[catalog.SegmentID]Total{}
+	for segment, d := range f {
+		n, err := d.Rows.Count()
 		if err != nil {
 			return nil, true, err
 		}
-		rows[catalog.SegmentID(segment)] = n
+		totals[segment] = Total{d.BaseRows + n, d.Base}
 	}
-	return rows, true, nil
+	return totals, true, nil
 }

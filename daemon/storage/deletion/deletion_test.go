@@ -17,14 +17,14 @@ func TestFile(t *testing.T) {
 	first, _ := index.NewRowNumbers(nil, roaring.BitmapOf(1, 5))
 	second, _ := index.NewRowNumbers(nil, roaring.BitmapOf(7))
 	var file bytes.Buffer
-	if err := Write(&file, 100, 1, map[catalog.SegmentID]index.RowNumbers{30: second, 10: first}); err != nil {
+	if err := Write(&file, 100, 1, map[catalog.SegmentID]Delta{30: {Rows: second}, 10: {Rows: first}}); err != nil {
 		t.Fatal(err)
 	}
 	r, err := format.Open(bytes.NewReader(file.Bytes()), int64(file.Len()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if counts, is, err := Count(t.Context(), r); !is || !maps.Equal(counts, map[catalog.SegmentID]int64{10: 2, 30: 1}) {
+	if counts, is, err := Count(t.Context(), r); !is || !maps.Equal(counts, map[catalog.SegmentID]Total{10: {Rows: 2}, 30: {Rows: 1}}) {
 		t.Errorf("counts: %v, %v, %v", counts, is, err)
 	}
 

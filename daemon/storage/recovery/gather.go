@@ -56,8 +56,8 @@ func (f Segment) inputs() []catalog.SegmentID {
 // Deletion is a deletion file on a disk.
 type Deletion struct {
 	File  catalog.SegmentID
-	Table catalog.TableID             // whose rows are deleted; clones still have them
-	Rows  map[catalog.SegmentID]int64 // how many, by segment
+	Table catalog.TableID                      // whose rows are deleted; clones still have them
+	Rows  map[catalog.SegmentID]deletion.Total // by segment
 }
 
 // diskFile is a shard file that a catalog recovery has found on a disk.

@@ -38,8 +38,12 @@ func laterTables(base *catalog.State, found Found, lineage func(catalog.SegmentI
 	for _, f := range found.Segments {
 		of(f.Table).segments = append(of(f.Table).segments, f)
 	}
+	deletions := deletionFiles{}
 	for _, d := range found.Deleted {
-		of(d.Table).addDeletion(d)
+		deletions[d.File] = d
+	}
+	for _, d := range found.Deleted {
+		of(d.Table).addDeletion(d, deletions)
 	}
 
 	stripes := map[catalog.SegmentID]catalog.LaterStripe{}
@@ -76,12 +80,29 @@ type tableFiles struct {
 	deleted  map[catalog.SegmentID]catalog.Deleted // the newest deletion file of each segment, which has the most rows
 }
 
-func (t *tableFiles) addDeletion(d Deletion) {
-	for id, rows := range d.Rows {
-		if rows > t.deleted[id].Rows {
-			t.deleted[id] = catalog.Deleted{File: d.File, Rows: rows}
+// addDeletion records a deletion file. For a segment that the catalog lacks, a delta counts only if all its bases were found.
+func (t *tableFiles) addDeletion(d Deletion, all deletionFiles) {
+	for id, total := range d.Rows {
+		chain, whole := all.chain(d.File, id)
+		if total.Rows > t.deleted[id].Rows && (whole || t.base.Knows(id)) {
+			t.deleted[id] = *chain
 		}
 	}
+}
+
+// deletionFiles are the deletion files that a catalog state does not know, by id.
+type deletionFiles map[catalog.SegmentID]Deletion
+
+// chain returns a segment's deletions up to a file, and whether all of their files were found.
+func (all deletionFiles) chain(file, segment catalog.SegmentID) (d *catalog.Deleted, whole bool) {
+	total := all[file].Rows[segment]
+	d = &catalog.Deleted{File: file, Rows: total.Rows}
+	base, found := all[total.Base].Rows[segment]
+	if !found || base.Rows >= total.Rows {
+		return d, total.Base == 0
+	}
+	d.Base, whole = all.chain(total.Base, segment)
+	return d, whole
 }
 
 func (t *tableFiles) recovered() []*catalog.Segment {
@@ -199,8 +220,8 @@ func stripesOf(segments []catalog.LaterSegment, all map[catalog.SegmentID]catalo
 	needed := map[catalog.SegmentID]catalog.LaterStripe{}
 	for _, seg := range segments {
 		needed[all[seg.ID].ID] = all[seg.ID]
-		if seg.Deleted != nil {
-			needed[all[seg.Deleted.File].ID] = all[seg.Deleted.File]
+		for d := range seg.Deleted.Chain() {
+			needed[all[d.File].ID] = all[d.File]
 		}
 	}
 	return slices.SortedFunc(maps.Values(needed), func(a, b catalog.LaterStripe) int { return cmp.Compare(a.ID, b.ID) })

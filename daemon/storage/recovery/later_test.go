@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -204,7 +205,7 @@ func TestUnfinishedMergeRevivesNoRow(t *testing.T) {
 		if !committed {
 			from = inputs[0]
 		}
-		l.deleted = []Deletion{{File: 99, Table: 1, Rows: map[catalog.SegmentID]int64{from: 1}}}
+		l.deleted = []Deletion{{File: 99, Table: 1, Rows: map[catalog.SegmentID]deletion.Total{from: {Rows: 1}}}}
 		if got := l.later(); !slices.Equal(got, []int{1, 2}) {
 			t.Errorf("committed: %v: the rows are %v; want 1 and 2", committed, got)
 		}

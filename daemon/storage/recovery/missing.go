@@ -3,6 +3,7 @@ package recovery
 import (
 	"errors"
 	"io/fs"
+	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/tiering"
@@ -19,7 +20,7 @@ func (g *Gatherer) Missing(s *catalog.State) (missing []MissingRows) {
 	for _, t := range s.Tables() {
 		rows := int64(0)
 		for _, seg := range t.Segments() {
-			if !g.canRead(s, seg.ID) || !g.canRead(s, seg.DeletedFile()) {
+			if slices.ContainsFunc(seg.Files(), func(id catalog.SegmentID) bool { return !g.canRead(s, id) }) {
 				rows += seg.LiveRows()
 			}
 		}

@@ -82,7 +82,7 @@ func (d *deletedRows) rows(t *catalog.Snapshot) (n int64) {
 // deleted segments it writes a deletion file, whose stripe becomes part of the commit.
 func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, deleted map[int]*roaring.Bitmap, replaced map[catalog.SegmentID]*roaring.Bitmap) error {
 	before := deletion.Files{Open: g.Open}
-	all := map[catalog.SegmentID]index.RowNumbers{}
+	all := map[catalog.SegmentID]deletion.Delta{}
 	var from []catalog.DeletedFrom
 	if len(deleted) > 0 {
 		cmd.Seen = []catalog.SegmentID{}
@@ -99,14 +99,12 @@ func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, 
 			continue
 		}
 
-		old, err := before.Rows(ctx, seg)
-		if err == nil {
-			all[seg.ID], err = index.NewRowNumbers(old, deleted[i])
-		}
+		delta, err := before.Extend(ctx, seg, deleted[i])
 		if err != nil {
 			return err
 		}
-		from = append(from, catalog.DeletedFrom{Segment: seg.ID, Rows: gone, Seen: seg.DeletedFile()})
+		all[seg.ID] = delta
+		from = append(from, catalog.DeletedFrom{Segment: seg.ID, Rows: gone, Seen: seg.DeletedFile(), Base: delta.Base})
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(replaced)) {
@@ -114,7 +112,7 @@ func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, 
 		if err != nil {
 			return err
 		}
-		all[id] = rows
+		all[id] = deletion.Delta{Rows: rows}
 		from = append(from, catalog.DeletedFrom{Segment: id, Rows: int64(replaced[id].GetCardinality())})
 	}
 	if len(from) == 0 {
@@ -137,7 +135,7 @@ func (g *Ingester) DeleteNew(ctx context.Context, cmd *catalog.CommitSegments, t
 }
 
 // writeDeleted writes a durable deletion file that is not yet committed.
-func (g *Ingester) writeDeleted(table catalog.TableID, rows map[catalog.SegmentID]index.RowNumbers) (st catalog.NewStripe, err error) {
+func (g *Ingester) writeDeleted(table catalog.TableID, rows map[catalog.SegmentID]deletion.Delta) (st catalog.NewStripe, err error) {
 	id, err := g.NewSegmentID()
 	if err != nil {
 		return st, err

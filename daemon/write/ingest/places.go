@@ -18,10 +18,11 @@ type places struct {
 	table *catalog.Snapshot       // the newest version; nil: the table was dropped
 	found map[int]*roaring.Bitmap // rows by the position of their segment in table
 	files deletion.Files
+	gone  map[catalog.SegmentID]*roaring.Bitmap // cache of the deleted rows in table
 }
 
 func (g *Ingester) newPlaces(ctx context.Context, t *catalog.Snapshot) *places {
-	return &places{g: g, ctx: ctx, table: t, found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: g.Open}}
+	return &places{g: g, ctx: ctx, table: t, found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: g.Open}, gone: map[catalog.SegmentID]*roaring.Bitmap{}}
 }
 
 // rebase returns the newest positions of rows that were live in version base. The error is fault.Conflict if any of them is not.
@@ -59,8 +60,10 @@ func (p *places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, 
 		return false, nil
 	}
 	if seg := p.table.Segment(id); seg != nil {
-		theirs, err := p.deleted(p.ctx, seg)
-		if err != nil || theirs.Intersects(rows) {
+		if p.gone[id] == nil {
+			p.gone[id], err = p.deleted(p.ctx, seg)
+		}
+		if err != nil || p.gone[id].Intersects(rows) {
 			return false, err
 		}
 		addRows(p.found, p.table.IndexOf(seg), rows)

@@ -52,13 +52,15 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 		if len(rows) == 0 || seg == nil {
 			continue
 		}
-		gone, err := files.Rows(ctx, seg)
+		chain, err := files.Chain(ctx, seg)
 		if err != nil {
 			return nil, err
 		}
-		rows, err = withoutDeleted(rows, gone)
-		if err != nil {
-			return nil, fmt.Errorf("deleted rows of segment %s: %w", seg.ID, err)
+		for _, gone := range chain {
+			rows, err = withoutDeleted(rows, gone)
+			if err != nil {
+				return nil, fmt.Errorf("deleted rows of segment %s: %w", seg.ID, err)
+			}
 		}
 		if len(rows) > 0 {
 			live[t.IndexOf(seg)] = rows
@@ -90,9 +92,6 @@ func (s *Search) Matched(id catalog.SegmentID) bool { return len(s.found[id]) > 
 
 // withoutDeleted filters out matches whose rows are deleted. Matches are in row order.
 func withoutDeleted(all []Match, gone index.RowNumbers) ([]Match, error) {
-	if gone == nil {
-		return all, nil
-	}
 	var live []Match
 	var mask index.Mask
 	block := -1

@@ -1,0 +1,105 @@
+package deletion
+
+import (
+	"context"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/index"
+)
+
+// A segment's deleted rows are a chain of disjoint bitmaps. A new one absorbs those that are not much larger than itself:
+//
+//	before              10,000 ← 900 ← 100
+//	delete 10 rows      10,000 ← 900 ← 100 ← 10
+//	delete 20 rows      10,000 ← 900 ← 130
+//
+// See docs/decisions/0197-deletion-deltas.md.
+
+const (
+	foldRatio = 4 // each bitmap has at least this many times the rows of the next
+	maxChain  = 8 // files
+)
+
+// Delta is the entry of one segment in a deletion file.
+type Delta struct {
+	Rows     index.RowNumbers
+	Base     catalog.SegmentID // the deletion file with the segment's other deleted rows; 0: there are none
+	BaseRows int64             // in Base and its bases
+}
+
+// Extend returns the delta that deletes more rows of a segment. They must be live. It reads only the files that the delta absorbs.
+func (f *Files) Extend(ctx context.Context, seg *catalog.Segment, more *roaring.Bitmap) (d Delta, err error) {
+	total := seg.Rows - seg.LiveRows() + int64(more.GetCardinality())
+	if base := baseFor(seg, total); base != nil {
+		d = Delta{Base: base.File, BaseRows: base.Rows}
+	}
+	absorbed, err := f.chainAbove(ctx, seg, d.BaseRows)
+	if err != nil {
+		return d, err
+	}
+	d.Rows, err = union(seg, absorbed, more.Clone(), total-d.BaseRows)
+	return d, err
+}
+
+// baseFor returns the part of a segment's chain that stays when its deleted rows grow to total, or nil.
+func baseFor(seg *catalog.Segment, total int64) *catalog.Deleted {
+	chain := slices.Collect(seg.Deleted.Chain())
+	for i, d := range chain {
+		own := d.Rows
+		if d.Base != nil {
+			own -= d.Base.Rows
+		}
+		if own >= foldRatio*(total-d.Rows) && len(chain)-i < maxChain {
+			return d
+		}
+	}
+	return nil
+}
+
+// Chain returns a segment's deleted rows as disjoint sets, which is cheaper than Rows. It ignores seg.Except.
+func (f *Files) Chain(ctx context.Context, seg *catalog.Segment) ([]index.RowNumbers, error) {
+	return f.chainAbove(ctx, seg, 0)
+}
+
+// chainAbove returns a segment's bitmaps, the newest first, down to the base that has baseRows rows.
+func (f *Files) chainAbove(ctx context.Context, seg *catalog.Segment, baseRows int64) (chain []index.RowNumbers, _ error) {
+	id := seg.DeletedFile()
+	for left := seg.Rows - seg.LiveRows(); left > baseRows; {
+		from, err := f.file(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		d, ok := from[seg.ID]
+		if !ok || d.BaseRows < baseRows || d.BaseRows >= left {
+			return nil, fault.Errorf(fault.Corrupt, "deletion file %s has no deleted rows of segment %s", id, seg.ID)
+		}
+		if err := d.Rows.Check(left-d.BaseRows, seg.Rows); err != nil {
+			return nil, fault.Errorf(fault.Corrupt, "deletion file %s: deleted rows of segment %s: %w", id, seg.ID, err)
+		}
+
+		chain = append(chain, d.Rows)
+		id = d.Base
+		left = d.BaseRows
+	}
+	return chain, nil
+}
+
+// union adds a segment's bitmaps to all, and verifies that the result has count rows.
+func union(seg *catalog.Segment, chain []index.RowNumbers, all *roaring.Bitmap, count int64) (index.RowNumbers, error) {
+	for _, numbers := range chain {
+		larger, err := numbers.Bitmap()
+		if err != nil {
+			return nil, err
+		}
+		larger.Or(all)
+		all = larger
+	}
+	if int64(all.GetCardinality()) != count {
+		return nil, fault.Errorf(fault.Corrupt, "rows of segment %s are deleted twice", seg.ID)
+	}
+	all.RunOptimize()
+	return all.ToBytes()
+}
