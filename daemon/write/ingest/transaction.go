@@ -107,15 +107,37 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 	return nil
 }
 
-// segmentsByID indexes a table version's segments by id. t may be nil.
-func segmentsByID(t *catalog.Snapshot) map[catalog.SegmentID]*catalog.Segment {
-	all := map[catalog.SegmentID]*catalog.Segment{}
-	if t != nil {
-		for _, seg := range t.Segments() {
-			all[seg.ID] = seg
+// changedSegments returns at least the segment entries that only t has, and by id those that only its earlier version base has. base
+// may be nil.
+func changedSegments(base, t *catalog.Snapshot) (added []*catalog.Segment, before map[catalog.SegmentID]*catalog.Segment) {
+	if base == nil {
+		return t.Segments(), nil
+	}
+	added, removed, ok := t.ChangesSince(base.Version)
+	if !ok {
+		added = t.Segments()
+		removed = base.Segments()
+	}
+
+	before = map[catalog.SegmentID]*catalog.Segment{}
+	for _, seg := range removed {
+		before[seg.ID] = seg
+	}
+	return added, before
+}
+
+// changedTables returns at least the tables that a transaction has created or changed.
+func changedTables(tx *replica.Transaction) (tables []*catalog.Snapshot) {
+	ids, ok := tx.State().ChangedTables(tx.Base().Index())
+	if !ok {
+		return tx.State().Tables()
+	}
+	for _, id := range ids {
+		if t, err := tx.State().TableByID(id); err == nil {
+			tables = append(tables, t)
 		}
 	}
-	return all
+	return tables
 }
 
 // commitAttempts limits how often a transaction's commit is rebuilt after concurrent changes to its tables.
@@ -247,7 +269,7 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 		}
 	}
 
-	for _, t := range c.t.State().Tables() {
+	for _, t := range changedTables(c.t) {
 		if before, err := c.t.Base().TableByID(t.ID); err == nil && before.Version == t.Version {
 			continue
 		}
@@ -335,7 +357,7 @@ func (c *transactionCommit) noteNames(names map[string]catalog.TableID, change c
 // rowsOf returns the commits with a transaction's added and deleted rows in a table: one for each schema of its new segments.
 func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegments, error) {
 	base, _ := c.t.Base().TableByID(t.ID) // nil if the transaction has created the table
-	before := segmentsByID(base)
+	added, before := changedSegments(base, t)
 
 	commits := map[int]*catalog.CommitSegments{}
 	commit := func(schema int) *catalog.CommitSegments {
@@ -347,7 +369,7 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 
 	now, _ := c.now.TableByID(t.ID) // nil if the table was dropped
 	d := &transactionDeletions{c: c, table: t, own: map[catalog.SegmentID]*roaring.Bitmap{}, places: c.g.newPlaces(c.g.ctx, now)}
-	for _, seg := range t.Segments() {
+	for _, seg := range added {
 		old := before[seg.ID]
 		delete(before, seg.ID)
 		if old == nil {

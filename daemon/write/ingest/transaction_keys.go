@@ -41,12 +41,10 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 		return conflict(t, "its primary key was altered, and rows were added concurrently")
 	}
 
-	before := segmentsByID(base)
-	skip := map[catalog.SegmentID]bool{}
-	for _, seg := range deleted.table.Segments() { // a rollback brings deleted rows back into their old segments
-		skip[seg.ID] = before[seg.ID] != nil && before[seg.ID].DeletedFile() == seg.DeletedFile()
-	}
-	own := slices.DeleteFunc(slices.Clone(t.Segments()), func(seg *catalog.Segment) bool { return before[seg.ID] != nil })
+	changed, _ := changedSegments(base, deleted.table) // not only new ones: a rollback brings deleted rows back
+	theirs := deleted.table.WithSegments(changed)
+	own, before := changedSegments(base, t)
+	own = slices.DeleteFunc(slices.Clone(own), func(seg *catalog.Segment) bool { return before[seg.ID] != nil })
 	rows := int64(0)
 	for _, seg := range own {
 		rows += seg.Rows
@@ -65,12 +63,12 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 		if err := columns.Collect(inside, set, part, sources); err != nil {
 			return err
 		}
-		found, err := (&keys.Search{Open: c.g.Open, Columns: columns, Set: set, Skip: skip}).In(c.g.ctx, deleted.table)
+		found, err := (&keys.Search{Open: c.g.Open, Columns: columns, Set: set}).In(c.g.ctx, theirs)
 		if err != nil {
 			return err
 		}
 		for segment, matches := range found {
-			gone := deleted.found[segment]
+			gone := deleted.found[deleted.table.IndexOf(theirs.SegmentAt(segment))]
 			if slices.ContainsFunc(matches, func(m keys.Match) bool { return gone == nil || !gone.Contains(m.Row) }) {
 				return conflict(t, "a concurrent transaction or rollback has added the same primary keys")
 			}
