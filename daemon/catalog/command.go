@@ -100,6 +100,7 @@ type Result struct {
 	Keyed      Keyed        // CommitSegments, Duplicate: the earlier commit with the idempotency key
 	Deleted    int64        // Fence, Duplicate: the rows that the commit removed
 	Duplicates []Duplicate  // batches for which CommitSegments was rejected
+	Each       []Result     // Batch: the result of each commit
 }
 
 // Duplicate identifies a producer's batch that was already committed, so that a retried append adds no rows twice.

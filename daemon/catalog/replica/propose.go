@@ -32,6 +32,11 @@ func (c *Catalog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 	if t := TransactionOf(ctx); t != nil {
 		return t.propose(ctx, cmd)
 	}
+	if commit := smallCommit(cmd); commit != nil {
+		if r, err := c.proposeBatched(ctx, commit); !fault.IsCode(err, fault.LimitExceeded) {
+			return r, err
+		}
+	}
 	r, err := c.proposeWhole(ctx, cmd)
 	if fault.IsCode(err, fault.LimitExceeded) {
 		return c.proposeParts(ctx, cmd)

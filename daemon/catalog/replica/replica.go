@@ -113,7 +113,8 @@ type Catalog struct {
 
 	catchUp catchUp
 
-	claims claims // rows deleted by open transactions
+	claims  claims // rows deleted by open transactions
+	commits commitQueue
 
 	runID     string // names this process in its proposals
 	proposals atomic.Uint64
