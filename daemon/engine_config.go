@@ -64,7 +64,7 @@ func (n *Node) connect(e *engine.Engine) (engine.Network, error) {
 		return engine.Network{}, err
 	}
 	n.network = w
-	return engine.Network{Transport: w.transport, Peers: w.peers, Disk: w.peers.Disk, Moved: w.peers.Moved}, nil
+	return engine.Network{Transport: w.transport, Peers: w.peers, Disk: w.peers.Disk, Moved: w.peers.Moved, Forward: w.peers.Forward}, nil
 }
 
 // hasMemory reports whether there is memory for a merge. Merges wait, because queries and

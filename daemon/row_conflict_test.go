@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
@@ -101,5 +102,35 @@ func TestSequencedTransactions(t *testing.T) {
 		if own != other && err != nil || own == other && !fault.IsCode(err, fault.Conflict) {
 			t.Errorf("keys %d and %d: %v", own, other, err)
 		}
+	}
+}
+
+// TestOwnerCommitsChanges: one node writes the changes that arrive at any node, with all their values, until it stops.
+func TestOwnerCommitsChanges(t *testing.T) {
+	t.Parallel()
+	cluster := newQuietCluster(t, 3)
+	execute(t, cluster.dial(0), "CREATE TABLE t (id BIGINT PRIMARY KEY, n BIGINT, u UUID, s VARCHAR, l BIGINT[])")
+	const uuid = "01890a5d-ac96-774b-bcce-b302099a8057"
+	execute(t, cluster.dial(0), "INSERT INTO t (id, n, u, s) VALUES (0, 0, NULL, 'a'), (1, 0, '%s', 'bc'), (2, 0, NULL, NULL)", uuid)
+	writers := map[catalog.Epoch]bool{}
+	for i, n := range cluster.nodes {
+		execute(t, cluster.dial(i), "UPDATE t SET n = n + 1 WHERE id = 1")
+		view, err := n.engine.Catalog.Read(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		table, _ := view.Table("t")
+		writers[table.SegmentAt(table.SegmentCount()-1).ID.Epoch()] = true
+	}
+	if len(writers) != 1 {
+		t.Fatalf("the epochs %v have written segments; want one", writers)
+	}
+
+	owner := slices.IndexFunc(cluster.nodes, func(n *Node) bool { return writers[n.engine.Epoch()] })
+	cluster.stop(owner)
+	c := cluster.dial((owner + 1) % 3)
+	execute(t, c, "UPDATE t SET n = n + 1 WHERE id = 1")
+	if got := execute(t, c, "SELECT sum(n) FROM t WHERE u = '%s' AND s = 'bc'", uuid); got != "4" {
+		t.Errorf("the row was updated %s times; want 4", got)
 	}
 }

@@ -43,6 +43,7 @@ var calls = map[string]Role{
 	peerService + "Report":      Node,
 	peerService + "ScrubDisk":   Node,
 	peerService + "AttachDisk":  Node,
+	peerService + "Forward":     Node,
 	peerService + "MovedRows":   Node,
 	peerService + "Running":     Node,
 	peerService + "Reclaim":     Node,

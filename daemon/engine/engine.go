@@ -94,6 +94,9 @@ type Network struct {
 
 	// Moved calls Engine.Moved on another node. If nil, only local merges are consulted.
 	Moved movedOf
+
+	// Forward calls Engine.Receive on another node. If nil, this node commits all its changes itself.
+	Forward ingest.Forwarder
 }
 
 // movedOf returns the new positions of a segment's rows after a merge on a node, or nil; see merge.Merger.Moved.
@@ -129,12 +132,13 @@ type Engine struct {
 
 	Checkpoints *recovery.Checkpointer
 
-	cfg    Config
-	epoch  atomic.Uint32 // this process's epoch; 0 before Register
-	ingest atomic.Pointer[ingest.Ingester]
-	merger atomic.Pointer[merge.Merger]
-	scrubs sync.Map // *repair.Scrub by disk
-	moved  movedOf  // asks other nodes for merged row positions; see Network.Moved
+	cfg     Config
+	epoch   atomic.Uint32 // this process's epoch; 0 before Register
+	ingest  atomic.Pointer[ingest.Ingester]
+	merger  atomic.Pointer[merge.Merger]
+	scrubs  sync.Map // *repair.Scrub by disk
+	moved   movedOf  // asks other nodes for merged row positions; see Network.Moved
+	forward ingest.Forwarder
 
 	placeNow   job.Signal
 	rebuildNow job.Signal
@@ -172,6 +176,7 @@ func Open(cfg Config) (*Engine, error) {
 		cfg.Replica.Transport = network.Transport
 		cfg.Replica.Peers = network.Peers
 		e.moved = network.Moved
+		e.forward = network.Forward
 	}
 
 	var err error
@@ -205,6 +210,15 @@ func (e *Engine) Epoch() catalog.Epoch { return catalog.Epoch(e.epoch.Load()) }
 
 // Ingester returns the node's ingester, or nil before Begin.
 func (e *Engine) Ingester() *ingest.Ingester { return e.ingest.Load() }
+
+// Receive commits a change that another node has forwarded; see ingest.Ingester.Receive.
+func (e *Engine) Receive(ctx context.Context, change []byte) ([]byte, error) {
+	g := e.Ingester()
+	if g == nil {
+		return nil, fault.Errorf(fault.Unavailable, "the node is starting")
+	}
+	return g.Receive(ctx, change)
+}
 
 // Must commits a catalog command. A rejection is an error.
 func (e *Engine) Must(ctx context.Context, cmd catalog.Command) error {
@@ -274,7 +288,7 @@ func (e *Engine) Begin(ctx context.Context) error {
 		return err
 	}
 	g := ingest.New(ingest.Config{
-		Catalog: e.Catalog, Shards: e.Shards, Epoch: e.Epoch(), Cluster: e.cfg.Replica.Cluster,
+		Catalog: e.Catalog, Shards: e.Shards, Epoch: e.Epoch(), Cluster: e.cfg.Replica.Cluster, Node: e.cfg.Replica.Node, Forward: e.forward,
 		Logger: e.cfg.Logger, Memory: e.cfg.Memory / 4, Backlog: e.Backlog, Open: e.Readers.OpenSegment, Moved: e.movedAnywhere,
 	})
 	if _, err := e.Sweeper.Reconcile(ctx, e.Shards.LocalDisks()...); err != nil {

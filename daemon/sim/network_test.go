@@ -171,6 +171,22 @@ func (p peers) Moved(_ context.Context, node string, id catalog.SegmentID, rows 
 	return to, err
 }
 
+// Forward is delivered at most once, like a gRPC call that its sender never repeats.
+func (p peers) Forward(ctx context.Context, node string, change []byte) ([]byte, error) {
+	var answer []byte
+	err := p.process.c.net.call(p.process, p.process.c.node(node), func(there *process) (err error) {
+		if there.catalog() == nil {
+			return errCut
+		}
+		answer, err = there.eng.Load().Receive(ctx, change)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return answer, nil
+}
+
 // call makes a call, which an unreliable network may deliver twice. A rejection is
 // delivered like an answer.
 func (p peers) call(node string, do func(*process) (uint64, error)) (index uint64, refusal error) {

@@ -218,7 +218,7 @@ func (l *process) open(join bool) error {
 			Fatal: func(err error) { l.c.check.fail("I13", "node %s: %v", l.node.id, err) },
 		},
 		Connect: func(*engine.Engine) (engine.Network, error) {
-			return engine.Network{Transport: l.transport, Peers: peers{l}, Disk: func(disk string) shards.Disk { return remote{l, disk} }, Moved: peers{l}.Moved}, nil
+			return engine.Network{Transport: l.transport, Peers: peers{l}, Disk: func(disk string) shards.Disk { return remote{l, disk} }, Moved: peers{l}.Moved, Forward: peers{l}.Forward}, nil
 		},
 		Registration: l.registration,
 		Damaged:      func(at catalog.ShardAt, _ error) { l.c.check.reported(at) },

@@ -65,6 +65,9 @@ type ServerConfig struct {
 	// Moved returns the new positions of a segment's rows after a merge on this node; nil: the node does not merge.
 	Moved func(id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 
+	// Receive commits a change from Client.Forward. Nil rejects such calls.
+	Receive func(ctx context.Context, change []byte) ([]byte, error)
+
 	// Report returns the health report of the node. Scrub starts to scrub a disk. Nil
 	// rejects such calls.
 	Report func(ctx context.Context) ([]byte, error)
@@ -113,6 +116,7 @@ var service = grpc.ServiceDesc{
 		unary(scrubDisk, 0, (*Server).scrubDisk),
 		unary(attachDisk, 0, (*Server).attachDisk),
 		unary(movedRows, maxRowNumbers, (*Server).moved),
+		unary(forward, maxForwarded, (*Server).forward),
 		unary(running, 0, (*Server).running),
 		unary(reclaim, 0, (*Server).reclaim),
 	},

@@ -78,6 +78,15 @@ func (d *deletedRows) rows(t *catalog.Snapshot) (n int64) {
 	return n
 }
 
+// byID returns the rows by the id of their segment in table version t.
+func (d *deletedRows) byID(t *catalog.Snapshot) map[catalog.SegmentID]*roaring.Bitmap {
+	rows := map[catalog.SegmentID]*roaring.Bitmap{}
+	for at, some := range d.by {
+		rows[t.SegmentAt(at).ID] = some
+	}
+	return rows
+}
+
 // deleteRows adds deletions to a commit: rows of version t, and superseded rows of the commit's own segments. For partly
 // deleted segments it writes a deletion file, whose stripe becomes part of the commit.
 func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, t *catalog.Snapshot, deleted map[int]*roaring.Bitmap, replaced map[catalog.SegmentID]*roaring.Bitmap) error {

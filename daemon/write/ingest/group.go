@@ -94,16 +94,18 @@ func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordB
 		return r, nil, err
 	}
 
-	bytes, release, err := g.reserveAppend(ctx, t, batch)
-	if err != nil {
-		return wire.Receipt{}, nil, err
-	}
-
-	return g.submit(ctx, t, &request{mode: modeOf(put), batch: batch, id: sent.BatchID, bytes: bytes, release: release, by: audit.CallersOf(ctx)})
+	return g.route(ctx, t, &request{mode: modeOf(put), batch: batch, id: sent.BatchID, by: audit.CallersOf(ctx)})
 }
 
 // submit queues a request for the group commit of t, and waits for its answer. See change for inUse.
 func (g *Ingester) submit(ctx context.Context, t *catalog.Snapshot, own *request) (_ wire.Receipt, inUse <-chan struct{}, err error) {
+	if own.release == nil {
+		own.bytes, own.release, err = g.reserveAppend(ctx, t, own.batch)
+		if err != nil {
+			return wire.Receipt{}, nil, err
+		}
+	}
+
 	own.done = make(chan struct{})
 	gr, err := g.group(t)
 	if err != nil {
@@ -439,7 +441,7 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 
 	out.request = r
 	if r.statement != nil {
-		if err := checkSameSchema(r.statement.base, t); err != nil {
+		if err := checkSameSchema(r.statement.SchemaID, t); err != nil {
 			return out, err
 		}
 	}

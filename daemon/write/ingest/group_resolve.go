@@ -38,7 +38,7 @@ type fitting struct {
 
 // needsKeys reports whether the request needs a primary key lookup, if the table has a key.
 func (r fitting) needsKeys() bool {
-	return r.statement == nil || !r.statement.keepsKeys && r.batch.NumRows() > 0
+	return r.statement == nil || !r.statement.KeepsKeys && r.batch.NumRows() > 0
 }
 
 // outcome says what a group commit's appends, upserts and deletes do when applied in order to one table version: which row owns
@@ -288,7 +288,7 @@ func (k *resolver) prepare(o *outcome, cmd catalog.CommitSegments) prepareCommit
 func (k *resolver) resolveAgain(ctx context.Context, o *outcome) error {
 	t, err := k.g.newestOf(ctx, k.table)
 	if err == nil {
-		err = checkSameSchema(k.table, t)
+		err = checkSameSchema(k.table.Schema.ID, t)
 	}
 	if err != nil {
 		return err

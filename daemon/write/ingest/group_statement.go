@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -21,11 +22,12 @@ import (
 
 // statement is what a statement's request has besides its new rows.
 type statement struct {
-	base      *catalog.Snapshot       // the version that it has read
-	deleted   map[int]*roaring.Bitmap // by the position of their segment in base
-	operation string
-	affected  int64 // see Load.Affected
-	keepsKeys bool  // see Load.KeepsKeys
+	SchemaID  int    `json:"schema"` // of the version that it has read
+	Operation string `json:"operation"`
+	Affected  int64  `json:"affected"`   // see Load.Affected
+	KeepsKeys bool   `json:"keeps_keys"` // see Load.KeepsKeys
+
+	deleted map[catalog.SegmentID]*roaring.Bitmap
 }
 
 // Limits for a statement in a group commit. Its rows and their copies stay within the memory of its load.
@@ -55,14 +57,19 @@ func (l *Load) commitInGroup() (wire.Receipt, error) {
 		return wire.Receipt{}, err
 	}
 
-	r, _, err := l.g.submit(l.ctx, l.table, &request{
+	r, _, err := l.g.route(l.ctx, l.table, &request{
 		batch: rows, id: l.batch, bytes: l.writer.held, release: func() {}, by: l.by,
-		statement: &statement{l.table, l.deleted.by, l.operation(), l.Affected, l.KeepsKeys},
+		statement: &statement{l.table.Schema.ID, l.operation(), l.Affected, l.KeepsKeys, l.deleted.byID(l.table)},
 	})
-	if err == nil && r.Duplicate {
-		return receiptOf(l.g.Catalog.View(), l.table.ID, l.batch.Producer, catalog.Version(r.Version))
+	if err != nil || !r.Duplicate {
+		return r, err
 	}
-	return r, err
+
+	view, err := l.g.Catalog.Read(l.ctx)
+	if err != nil {
+		return wire.Receipt{}, fault.ResultLost(err)
+	}
+	return receiptOf(view, l.table.ID, l.batch.Producer, catalog.Version(r.Version))
 }
 
 // bufferedRows returns the load's unwritten rows as one batch.
@@ -88,8 +95,7 @@ func (l *Load) bufferedRows() (arrow.RecordBatch, error) {
 // applyStatement adds the effect of a statement to o, or returns an error and leaves o unchanged. found has the table's rows with the
 // group's new primary keys.
 func (k *resolver) applyStatement(o *outcome, request int, newest *places, found map[int][]keys.Match) error {
-	s := k.all[request].statement
-	deleted, err := newest.rebase(s.base, s.deleted)
+	deleted, err := newest.rebase(k.all[request].statement.deleted)
 	if err != nil {
 		return err
 	}
@@ -97,7 +103,7 @@ func (k *resolver) applyStatement(o *outcome, request int, newest *places, found
 	var freed []uint32
 	for at, rows := range deleted {
 		if o.deleted[at] != nil && o.deleted[at].Intersects(rows) {
-			return rowConflict(s.base)
+			return rowConflict(k.table)
 		}
 		for _, m := range found[at] {
 			if rows.Contains(m.Row) {
@@ -122,7 +128,7 @@ func affectedBy(all []*request) map[string]int64 {
 	rows := map[string]int64{}
 	for _, r := range all {
 		if r.statement != nil && r.id.Producer != "" {
-			rows[r.id.Producer] = r.statement.affected
+			rows[r.id.Producer] = r.statement.Affected
 		}
 	}
 	return rows

@@ -76,7 +76,7 @@ func TestStatementsShareACommit(t *testing.T) {
 	}
 	var all []*request
 	for i, c := range cases {
-		s := &statement{base: table, deleted: map[int]*roaring.Bitmap{0: roaring.BitmapOf(c.row)}, operation: "update", affected: 1}
+		s := &statement{SchemaID: table.Schema.ID, deleted: map[catalog.SegmentID]*roaring.Bitmap{table.SegmentAt(0).ID: roaring.BitmapOf(c.row)}, Operation: "update", Affected: 1}
 		all = append(all, &request{batch: keyedRows(table, 5, c.id), id: wire.BatchID{Producer: fmt.Sprint(i), Seq: 1}, statement: s})
 	}
 

@@ -44,6 +44,8 @@ type Config struct {
 	Shards  *shards.Store
 	Epoch   catalog.Epoch // the current epoch of the node; segment ids contain it
 	Cluster string
+	Node    string
+	Forward Forwarder // nil: this node commits all its changes itself
 	Logger  *slog.Logger
 
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error) // opens a segment to read its deleted rows
@@ -64,13 +66,15 @@ const defaultMemory = 128 << 20
 // Ingester writes appends and loads of all tables. It is safe for concurrent use.
 type Ingester struct {
 	Config
-	lastID  atomic.Uint32
-	lastTxn atomic.Uint64
-	appends workMemory
-	slices  workMemory   // for the slices that loads convert
-	loads   atomic.Int64 // running
-	running *share.Pool  // semaphore for running loads
-	cpus    processors   // limits the CPU use of loads
+	lastID   atomic.Uint32
+	lastTxn  atomic.Uint64
+	appends  workMemory
+	forwards workMemory   // separate from appends, or two owners could wait for each other
+	silent   sync.Map     // by node id: the time.Time at which a forwarded change got no answer
+	slices   workMemory   // for the slices that loads convert
+	loads    atomic.Int64 // running
+	running  *share.Pool  // semaphore for running loads
+	cpus     processors   // limits the CPU use of loads
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -89,7 +93,7 @@ func New(cfg Config) *Ingester {
 	g := &Ingester{
 		Config: cfg, groups: map[catalog.TableID]*group{}, locks: map[catalog.TableID]chan struct{}{},
 		appends: newWorkMemory(cfg.Memory / 4), slices: newWorkMemory(cfg.Memory / 4), running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
-		cpus: newProcessors(),
+		cpus: newProcessors(), forwards: newWorkMemory(cfg.Memory / 8),
 	}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	return g

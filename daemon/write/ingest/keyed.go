@@ -45,9 +45,9 @@ func (g *Ingester) newestOf(ctx context.Context, t *catalog.Snapshot) (*catalog.
 	return view.TableByID(t.ID)
 }
 
-// checkSameSchema returns fault.Conflict if two versions of a table have different schemas.
-func checkSameSchema(before, now *catalog.Snapshot) error {
-	if now.Schema.ID == before.Schema.ID {
+// checkSameSchema returns fault.Conflict if a table's schema no longer has the id before.
+func checkSameSchema(before int, now *catalog.Snapshot) error {
+	if now.Schema.ID == before {
 		return nil
 	}
 	return fault.Errorf(fault.Conflict, "the schema of table %q was changed concurrently", now.Name).WithHint("try again")

@@ -129,7 +129,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 		t, err = l.g.newestOf(ctx, l.table)
 	}
 	if err == nil && readsTable {
-		err = checkSameSchema(l.table, t)
+		err = checkSameSchema(l.table.Schema.ID, t)
 	}
 	if err != nil {
 		return cmd, 0, err
@@ -182,7 +182,7 @@ func (l *Load) deletedIn(t *catalog.Snapshot) (*deletedRows, error) {
 		return l.replacedIn(t)
 	}
 
-	rows, err := l.g.newPlaces(l.ctx, t).rebase(l.table, l.deleted.by)
+	rows, err := l.g.newPlaces(l.ctx, t).rebase(l.deleted.byID(l.table))
 	return &deletedRows{by: rows}, err
 }
 

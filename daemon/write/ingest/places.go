@@ -25,16 +25,16 @@ func (g *Ingester) newPlaces(ctx context.Context, t *catalog.Snapshot) *places {
 	return &places{g: g, ctx: ctx, table: t, found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: g.Open}, gone: map[catalog.SegmentID]*roaring.Bitmap{}}
 }
 
-// rebase returns the newest positions of rows that were live in version base. The error is fault.Conflict if any of them is not.
-func (p *places) rebase(base *catalog.Snapshot, deleted map[int]*roaring.Bitmap) (map[int]*roaring.Bitmap, error) {
+// rebase returns the newest positions of rows that were live in an older version. The error is fault.Conflict if any of them is not.
+func (p *places) rebase(deleted map[catalog.SegmentID]*roaring.Bitmap) (map[int]*roaring.Bitmap, error) {
 	p.found = map[int]*roaring.Bitmap{}
-	for at, rows := range deleted {
-		free, err := p.follow(base.SegmentAt(at).ID, rows)
+	for id, rows := range deleted {
+		free, err := p.follow(id, rows)
 		if err != nil {
 			return nil, err
 		}
 		if !free {
-			return nil, rowConflict(base)
+			return nil, rowConflict(p.table)
 		}
 	}
 	return p.found, nil

@@ -16,7 +16,7 @@ type request struct {
 	batch     arrow.RecordBatch
 	id        wire.BatchID
 	bytes     int64  // size after conversion to the table's schema
-	release   func() // releases the rows' memory
+	release   func() // releases the rows' memory; nil: submit reserves it
 	by        []audit.Caller
 	statement *statement // nil: a batch
 
@@ -41,7 +41,7 @@ func (r *request) operation() string {
 	if r.statement == nil {
 		return ""
 	}
-	return r.statement.operation
+	return r.statement.Operation
 }
 
 // begin claims a queued append, either to write it or to fail it. It returns false if the append was already claimed.

@@ -15,7 +15,7 @@
 // Appended rows do not depend on a merge: package ingest has already stored them on two
 // nodes. When the merging node dies before the commit, the inputs are still part of the
 // table, no version refers to the outputs, and another node does the merge again (see
-// ownerOf).
+// ingest.OwnerOf). Two nodes that disagree on who is up may do the same merge; the second commit is rejected.
 package merge
 
 import (

@@ -11,10 +11,10 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
-	"github.com/zeebo/xxh3"
 )
 
 const (
@@ -166,7 +166,7 @@ func (m *Merger) policy(view *catalog.State, t *catalog.Snapshot, own bool) Poli
 		if p.tier(s) == FinalLevel { // stripes are formed of several partitions
 			partition = ""
 		}
-		return own && ownerOf(up, t, partition) != m.Node
+		return own && ingest.OwnerOf(up, t, partition) != m.Node
 	}
 	return p
 }
@@ -218,25 +218,6 @@ func upNodes(view *catalog.State) []string {
 		}
 	}
 	return up
-}
-
-// ownerOf returns the node that merges a partition, by rendezvous hashing: a node that
-// comes or goes changes only its own partitions. Two nodes that disagree on who is up may
-// do the same merge; the second commit is rejected.
-func ownerOf(up []string, t catalog.TableID, partition string) string {
-	best := ""
-	most := uint64(0)
-	if len(up) == 1 {
-		return up[0]
-	}
-	seed := xxh3.HashStringSeed(partition, uint64(t))
-	for _, node := range up {
-		if h := xxh3.HashStringSeed(node, seed); best == "" || h > most {
-			best = node
-			most = h
-		}
-	}
-	return best
 }
 
 // waitedLongEnough reports whether a level 0 segment that needs a rewrite, for example to another storage tier, has waited

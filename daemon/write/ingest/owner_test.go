@@ -1,0 +1,54 @@
+package ingest
+
+import (
+	"context"
+	"io"
+	"testing"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// TestForward loses a forwarded append or its answer. The row is added once, and an error is definite only if the owner has answered.
+func TestForward(t *testing.T) {
+	for name, c := range map[string]struct {
+		id               int64 // 0 exists
+		arrives, answers bool
+		want             fault.Code
+	}{
+		"answered":               {9, true, true, ""},
+		"rejected":               {0, true, true, fault.KeyExists},
+		"lost answer":            {9, true, false, ""},
+		"lost request":           {9, false, false, ""},
+		"lost request, rejected": {0, false, false, fault.OutcomeUnknown},
+	} {
+		t.Run(name, func(t *testing.T) {
+			gr, table := newKeyedTable(t)
+			g := gr.g
+			g.wg.Go(gr.run)
+			calls := 0
+			g.Forward = func(ctx context.Context, _ string, change []byte) (answer []byte, err error) {
+				calls++
+				if c.arrives {
+					answer, err = g.Receive(ctx, change)
+				}
+				if !c.answers {
+					return nil, io.EOF
+				}
+				return answer, err
+			}
+
+			id := wire.BatchID{Producer: "p", Seq: 1}
+			_, err := g.Append(t.Context(), table.Name, keyedRows(table, 5, c.id), id)
+			if calls != 1 || (err != nil || c.want != "") && !fault.IsCode(err, c.want) {
+				t.Errorf("%d calls, %v; want one, and %q", calls, err, c.want)
+			}
+			if now, _ := g.find(t.Context(), table.Name); now.Commit.TotalRows != 5+min(c.id, 1) {
+				t.Errorf("the table has %d rows", now.Commit.TotalRows)
+			}
+			if avoided := g.ownerFor(table, &request{id: id}) == ""; avoided == c.answers {
+				t.Errorf("the owner is avoided: %v", avoided)
+			}
+		})
+	}
+}
