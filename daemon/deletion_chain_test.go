@@ -31,7 +31,8 @@ func (r *testNode) createChained() {
 // wantIDsFrom checks that a table has the ids from first to 39.
 func (r *testNode) wantIDsFrom(table string, first int) {
 	r.t.Helper()
-	if got, want := r.answerWith(wire.ArchivedRestore, "SELECT count(DISTINCT x), min(x) FROM "+table), fmt.Sprint([]int{40 - first, first}); got != want {
+	want := fmt.Sprint([]int{40 - first, first})
+	if got := r.answerWith(wire.ArchivedRestore, "SELECT count(DISTINCT x), min(x) FROM "+table); got != want {
 		r.t.Errorf("%s: got %s; want %s", table, got, want)
 	}
 }
