@@ -82,23 +82,45 @@ func (t *Table) commitsUpTo(version int64, s *Schema) []wire.Commit {
 // operations maps Tarn's commit operations to Iceberg's. The default is "overwrite".
 var operations = map[string]string{"create": "append", "append": "append", "alter": "append", "undrop": "append", "merge": "replace", "delete": "delete"}
 
-func (t *Table) snapshots(commits []wire.Commit) (snapshots, log []object) {
+// snapshotJSON and its parts are structs, unlike the rest of the metadata, because a table has up to 1,000 of them.
+type snapshotJSON struct {
+	List       string      `json:"manifest-list"`
+	Parent     int64       `json:"parent-snapshot-id,omitempty"` // also if it is not shown, so that an incremental scan fails at a gap
+	Schema     int         `json:"schema-id"`
+	Sequence   int64       `json:"sequence-number"`
+	ID         int64       `json:"snapshot-id"`
+	Summary    summaryJSON `json:"summary"`
+	TimeMillis int64       `json:"timestamp-ms"`
+}
+
+type summaryJSON struct {
+	AddedFiles      int64  `json:"added-data-files,string"`
+	AddedRows       int64  `json:"added-records,string"`
+	Operation       string `json:"operation"`
+	Files           int64  `json:"total-data-files,string"`
+	DeleteFiles     int64  `json:"total-delete-files,string"`
+	EqualityDeletes int64  `json:"total-equality-deletes,string"`
+	Deleted         int64  `json:"total-position-deletes,string"`
+	Rows            int64  `json:"total-records,string"`
+}
+
+type logEntryJSON struct {
+	ID         int64 `json:"snapshot-id"`
+	TimeMillis int64 `json:"timestamp-ms"`
+}
+
+func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log []logEntryJSON) {
 	for i, n := range t.counts.at(commits) {
 		c := commits[i]
-		snapshot := object{
-			"snapshot-id": c.Version, "sequence-number": c.Version, "timestamp-ms": c.Time.UnixMilli(), "schema-id": c.SchemaID,
-			"manifest-list": t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)),
-			"summary": map[string]string{
-				"operation": cmp.Or(operations[c.Operation], "overwrite"), "added-data-files": fmt.Sprint(n.addedFiles), "added-records": fmt.Sprint(n.addedRows),
-				"total-data-files": fmt.Sprint(n.files), "total-records": fmt.Sprint(n.rows),
-				"total-delete-files": fmt.Sprint(n.deleteFiles), "total-position-deletes": fmt.Sprint(n.deleted), "total-equality-deletes": "0",
+		snapshots = append(snapshots, snapshotJSON{
+			ID: c.Version, Parent: c.Version - 1, Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: c.SchemaID,
+			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)),
+			Summary: summaryJSON{
+				Operation: cmp.Or(operations[c.Operation], "overwrite"), AddedFiles: n.addedFiles, AddedRows: n.addedRows,
+				Files: n.files, Rows: n.rows, DeleteFiles: n.deleteFiles, Deleted: n.deleted,
 			},
-		}
-		if c.Version > 1 {
-			snapshot["parent-snapshot-id"] = c.Version - 1 // also if it is not shown, so that an incremental scan fails at a gap
-		}
-		snapshots = append(snapshots, snapshot)
-		log = append(log, object{"snapshot-id": c.Version, "timestamp-ms": c.Time.UnixMilli()})
+		})
+		log = append(log, logEntryJSON{c.Version, c.Time.UnixMilli()})
 	}
 	return snapshots, log
 }

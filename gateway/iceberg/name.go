@@ -40,7 +40,7 @@ func (t *Table) seal(s *Schema) string {
 
 // ListName returns the file name of a table version's manifest list, given that version's schema.
 func (t *Table) ListName(version int64, s *Schema) string {
-	return fmt.Sprintf("metadata/snap-%d-%s.avro", version, t.seal(s))
+	return fmt.Sprintf("metadata/snap-%d-%s.avro", version, s.seal())
 }
 
 // FindList returns the table version for a manifest list's file name. It returns false unless that version is retained.
@@ -71,7 +71,7 @@ type File struct {
 func (t *Table) FileName(f File) string {
 	switch f.Kind {
 	case Data:
-		return fmt.Sprintf("data/part-%s-%d-%s.parquet", wire.SegmentID(f.Entry.Segment), f.Schema.ID, t.seal(f.Schema))
+		return fmt.Sprintf("data/part-%s-%d-%s.parquet", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Schema.seal())
 	case PositionDeletes:
 		return t.deletesName(f) + ".parquet"
 	}
@@ -79,7 +79,7 @@ func (t *Table) FileName(f File) string {
 }
 
 func (t *Table) deletesName(f File) string {
-	return fmt.Sprintf("data/deletes-%s-%d-%d-%s", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, t.seal(f.Schema))
+	return fmt.Sprintf("data/deletes-%s-%d-%d-%s", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, f.Schema.seal())
 }
 
 // DataURL returns a data file's URL. For a delete file, it returns the URL of the data file that the deletes apply to.

@@ -30,6 +30,7 @@ type Schema struct {
 	columns []column // in the order of Stored
 	lastID  int32
 	hash    func() uint64 // of the columns
+	seal    func() string // caches Table.seal
 }
 
 // column is a top-level field of a schema.

@@ -76,7 +76,7 @@ const manifestName = "metadata/manifest-%d-%d-%d-%d-%x-%x-%x-%s"
 // ManifestName returns a manifest's file name, relative to the table's location. The name encodes the files' kind and schema,
 // the segment id range and a hash, so that FindManifest can rebuild the manifest from it.
 func (t *Table) ManifestName(m ManifestRef) string {
-	return fmt.Sprintf(manifestName, m.kind, m.format, m.schema, m.addedBy, m.first, m.last, m.hash, t.seal(t.Schema(m.schema))+".avro")
+	return fmt.Sprintf(manifestName, m.kind, m.format, m.schema, m.addedBy, m.first, m.last, m.hash, t.Schema(m.schema).seal()+".avro")
 }
 
 func has(e wire.Entry, version int64) bool {

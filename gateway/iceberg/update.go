@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"sync"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
@@ -22,6 +23,9 @@ func (t *Table) Update(ledger wire.Ledger) (*Table, error) {
 	next := &Table{Ledger: ledger, bucket: t.bucket, schemas: numberSchemas(ledger.Schemas)}
 	next.spec = newSpec(next.schemas[0].Stored, ledger.PartitionBy)
 	next.Entries = nil
+	for _, s := range next.schemas {
+		s.seal = sync.OnceValue(func() string { return next.seal(s) })
+	}
 
 	removed := append(t.replacedBy(ledger.Entries), t.expiredIn(next)...)
 	added := slices.DeleteFunc(ledger.Entries, func(e wire.Entry) bool { return !next.retains(e) })
