@@ -42,7 +42,7 @@ MIXED := ./daemon ./daemon/query/scan ./client ./format ./tiering ./internal/fil
 CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode)$$
 
-.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-tiers bench-vaults clean help
+.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-vaults clean help
 
 build: ## bin/tarn
 	$(GO) build -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
@@ -204,6 +204,11 @@ endif
 bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/engines/installed ## the mount beside local Parquet files, and the gateway beside plain servers; WORK=name,… ROWS=n narrow it down; BENCHFLAGS=-fresh loads the lake again
 	cd bench && CGO_ENABLED=1 $(GO) build -o ../bin/tarn-bench-files ./files
 	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-files $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS)
+
+bench-growth: sql ## small operations with 100 times the segments or tables, then concurrent writes; WORK=regexp BENCHFLAGS=… narrow it down
+	cd bench && $(GO) build -o ../bin/tarn-bench-growth ./growth
+	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-growth -work '$(WORK)' $(BENCHFLAGS)
+	$(if $(WORK),,$(GO) test -run '^$$' -bench '^BenchmarkWrite' -benchtime 1x -timeout 30m ./daemon)
 
 bench-vaults: ## backup, restore and archive with a vault of 50 MB/s
 	$(GO) test -run '^$$' -bench '^BenchmarkVault' -benchtime 1x -timeout 30m ./daemon

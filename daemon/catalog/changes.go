@@ -60,6 +60,20 @@ func (s *State) ChangedTables(after uint64) (ids []TableID, ok bool) {
 	return slices.Compact(ids), true
 }
 
+// TablesChangedSince returns the newest snapshots of at least the tables that were created or changed after an earlier state.
+func (s *State) TablesChangedSince(before *State) (changed []*Snapshot) {
+	ids, ok := s.ChangedTables(before.index)
+	if !ok || before.recovery.ID != s.recovery.ID {
+		return s.Tables()
+	}
+	for _, id := range ids {
+		if t, ok := s.TableStore.tables.Get(id); ok {
+			changed = append(changed, t.newest)
+		}
+	}
+	return changed
+}
+
 // changeLog lists the latest changes of tables, newest first. It is local to a process: Raft snapshots omit it, and no command reads it.
 type changeLog struct {
 	index         uint64 // of the command that is being applied

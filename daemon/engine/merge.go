@@ -28,7 +28,7 @@ func (e *Engine) MergeConfig(g *ingest.Ingester) merge.Config {
 		StorageClassOf: func(view *catalog.State, t *catalog.Snapshot) shards.StorageClass {
 			return repair.StorageClassOf(view, t.Options)
 		},
-		Tables:   e.Places.ByTier,
+		Tiers:    e.Places,
 		LessSafe: repair.LessSafe,
 		Logger:   e.cfg.Logger, Target: e.cfg.MergeTarget, Memory: e.cfg.Memory / 8, HasMemory: e.cfg.MergeRoom,
 	}

@@ -251,6 +251,18 @@ func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 	return all
 }
 
+// Divide is ByTier for some partitions of one table. It uses the free space that the last call of ByTier found.
+func (p *Placer) Divide(view *catalog.State, t *catalog.Snapshot) []*catalog.Snapshot {
+	all := []*catalog.Snapshot{t}
+	if by := catalog.PolicyOf(t.Options); by != nil {
+		all = p.divide(t, by)
+	}
+	for i, t := range all {
+		all[i] = onlyOnDisks(view, t)
+	}
+	return all
+}
+
 // onlyOnDisks returns a table without the segments that have copies in vaults. A merge would invalidate these copies.
 func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
 	if view.Following() != nil {

@@ -29,6 +29,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/fault"
@@ -46,11 +47,8 @@ type Config struct {
 	Shards         *shards.Store
 	Open           func(context.Context, *catalog.Segment) (*format.Reader, error)
 	StorageClassOf func(*catalog.State, *catalog.Snapshot) shards.StorageClass // for merged segments of a table
+	Tiers          *lifecycle.Placer
 	Logger         *slog.Logger
-
-	// Tables returns the tables of a state; default: State.Tables. A table that spans several storage tiers appears once for
-	// each tier, with that tier's segments.
-	Tables func(*catalog.State) []*catalog.Snapshot
 
 	// LessSafe, if not nil, reports whether the old scheme tolerates fewer failures on a tier than the merged scheme.
 	LessSafe func(view *catalog.State, tier string, old, merged tiering.Scheme) bool
@@ -69,9 +67,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Memory <= 0 {
 		c.Memory = 64 << 20
-	}
-	if c.Tables == nil {
-		c.Tables = (*catalog.State).Tables
 	}
 	if c.HasMemory == nil {
 		c.HasMemory = func() bool { return true }

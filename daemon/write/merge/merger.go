@@ -94,9 +94,10 @@ func (m *Merger) Totals() Totals {
 
 // watch periodically recounts each table's level 0 segments that wait for a merge, independently of running merges.
 func (m *Merger) watch() {
+	list := newWorklist(m.Target, 0, FinalLevel)
 	m.eachView(pollInterval, func(view *catalog.State) {
 		backlog := map[catalog.TableID]int{}
-		for _, t := range m.Tables(view) {
+		for _, t := range m.pending(view, list) {
 			backlog[t.ID] += m.policy(view, t, false).Backlog(t)
 		}
 		m.mu.Lock()
@@ -105,18 +106,45 @@ func (m *Merger) watch() {
 	})
 }
 
-// work is a merge worker's loop: it polls the catalog and runs the merges for segment size tiers [from, to), one at a time.
+// work is a merge worker's loop: it runs the merges for segment size tiers [from, to), one at a time.
 func (m *Merger) work(every time.Duration, from, to int) {
+	list := newWorklist(m.Target, from, to)
+	var nextSweep time.Time
 	m.eachView(every, func(*catalog.State) {
 		for busy := true; busy && m.ctx.Err() == nil; {
-			busy = false
-			for _, t := range m.Tables(m.View()) {
-				if job := m.policy(m.View(), t, true).Next(t, from, to); job != nil && m.runJob(job) {
-					busy = true
-				}
+			view := m.View()
+			if time.Now().Before(nextSweep) {
+				busy, _ = m.mergeEach(m.pending(view, list), list.from, list.to)
+				continue
+			}
+
+			var moved bool
+			busy, moved = m.mergeEach(m.Tiers.ByTier(view), from, to)
+			if !moved {
+				nextSweep = time.Now().Add(sweepInterval(view))
 			}
 		}
 	})
+}
+
+// pending returns the tables of a worklist, divided by storage tier.
+func (m *Merger) pending(view *catalog.State, list *worklist) (all []*catalog.Snapshot) {
+	for _, t := range list.tables(view) {
+		all = append(all, m.Tiers.Divide(view, t)...)
+	}
+	return all
+}
+
+// mergeEach runs at most one job for each table. It reports whether there may be more to do at once, and whether a job was one that only
+// a sweep finds.
+func (m *Merger) mergeEach(tables []*catalog.Snapshot, from, to int) (busy, moved bool) {
+	for _, t := range tables {
+		if job := m.policy(m.View(), t, true).Next(t, from, to); job != nil && m.runJob(job) {
+			busy = true
+			moved = moved || len(job.Parts[0].Inputs) < fanIn
+		}
+	}
+	return busy, moved
 }
 
 // eachView calls f for new states of the catalog, at most once for each interval, until

@@ -23,7 +23,7 @@ const (
 
 	// FinalLevel is the level of a segment that has reached its target size. The lower levels are the size tiers; fresh
 	// segments have level 0.
-	FinalLevel = 9
+	FinalLevel = catalog.FinalLevel
 
 	// large is the first size tier whose merges are slow. These merges have a separate worker, so that fresh segments do not
 	// wait for them.

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"runtime"
+	"time"
+
+	"github.com/tarnlake/tarn/bench/engine"
+	"golang.org/x/sync/errgroup"
+)
+
+// lake is a running node with merges on, and without a result cache.
+type lake struct {
+	*engine.Node
+	size  int           // segments or tables
+	start time.Duration // CPU time from the node's start until it was idle
+}
+
+// openLake starts a node on a lake of the given size. If dir does not have that lake, an earlier node fills it.
+func openLake(ctx context.Context, dir string, d dimension, size int) (l *lake, err error) {
+	l = &lake{size: size}
+	dir = filepath.Join(dir, fmt.Sprint(size, "-", d.unit))
+	flags := []string{"--merge", "on", "--memory-limit", "4GiB"}
+	if *profiles != "" && size == d.size {
+		flags = append(flags, "--profiles", "on", "--http", *profiles)
+	}
+
+	_, missing := os.Stat(dir)
+	l.Node, err = engine.StartNode(ctx, os.Getenv("TARN_BIN"), dir, runtime.NumCPU(), flags...)
+	if err != nil {
+		return nil, err
+	}
+	if missing == nil {
+		l.awaitIdle()
+		return l, nil
+	}
+
+	log.Printf("· writing %d %s", size, d.unit)
+	if err := errors.Join(d.fill(ctx, l), l.Close()); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	return openLake(ctx, filepath.Dir(dir), d, size)
+}
+
+// awaitIdle waits up to five minutes for a second in which the node uses less than 5 % of a core.
+func (l *lake) awaitIdle() {
+	for range 300 {
+		l.start = l.cpu()
+		time.Sleep(time.Second)
+		if l.cpu()-l.start < 50*time.Millisecond {
+			return
+		}
+	}
+}
+
+// cpu returns the CPU time of the node's processes.
+func (l *lake) cpu() time.Duration {
+	used, err := engine.TreeCPU(l.PID())
+	if err != nil {
+		log.Panic("the node has ended: ", err)
+	}
+	return used
+}
+
+// execute runs a statement, and discards its rows.
+func (l *lake) execute(ctx context.Context, format string, args ...any) error {
+	return l.Drain(ctx, fmt.Sprintf(format, args...))
+}
+
+const (
+	columns = `id BIGINT NOT NULL, part BIGINT, ts TIMESTAMP, name VARCHAR, country VARCHAR, price DECIMAL(12,2), score DOUBLE, qty INTEGER,
+		paid BOOLEAN, born DATE`
+	otherValues = `TIMESTAMP '2026-01-01 10:00:00', 'Customer', 'DE', 9.90, 0.5, 3, true, DATE '1980-01-01'` // after id and part
+
+	segmentRows       = 4
+	segmentsPerCommit = 500
+)
+
+// fillSegments creates the table big, with one segment in each partition so that merges leave it alone, and the empty table t0.
+func fillSegments(ctx context.Context, l *lake) error {
+	err := errors.Join(
+		l.execute(ctx, "CREATE TABLE big (%s, PRIMARY KEY (id)) PARTITION BY (part) SORTED BY (id)", columns),
+		l.execute(ctx, "CREATE TABLE t0 (%s)", columns),
+	)
+	for first := 0; first < l.size && err == nil; first += segmentsPerCommit {
+		end := min(l.size, first+segmentsPerCommit)
+		err = l.execute(ctx, "INSERT INTO big SELECT i, i // %d, %s FROM range(%d, %d) AS r(i)", segmentRows, otherValues, first*segmentRows, end*segmentRows)
+	}
+	return err
+}
+
+// fillTables creates the tables t0, t1 and so on, each with one row.
+func fillTables(ctx context.Context, l *lake) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(8)
+	for i := range l.size {
+		g.Go(func() error {
+			if err := l.execute(ctx, "CREATE TABLE t%d (%s)", i, columns); err != nil {
+				return err
+			}
+			return l.execute(ctx, "INSERT INTO t%d VALUES (1, 1, %s)", i, otherValues)
+		})
+	}
+	return g.Wait()
+}

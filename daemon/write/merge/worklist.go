@@ -1,0 +1,110 @@
+package merge
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// worklist follows the commits of the catalog, and keeps the partitions that have enough segments for a merge in the size tiers
+// [from, to). Only new segments can cause that, so the cost follows the commits and not the size of the lake. It is not safe for
+// concurrent use.
+type worklist struct {
+	policy   Policy // only Target is set
+	from, to int
+
+	seen    *catalog.State
+	pending map[catalog.TableID]partitions
+}
+
+// partitions has partition values by their schema.PartitionKey.
+type partitions map[string][]schema.PartitionValue
+
+func newWorklist(target int64, from, to int) *worklist {
+	return &worklist{policy: Policy{Target: target}, from: from, to: min(to, FinalLevel), seen: catalog.NewState(), pending: map[catalog.TableID]partitions{}}
+}
+
+// tables returns the tables that have work, each with the mergeable segments of the partitions that have work.
+func (w *worklist) tables(view *catalog.State) (all []*catalog.Snapshot) {
+	for _, t := range view.TablesChangedSince(w.seen) {
+		w.noteAdded(t)
+	}
+	w.seen = view
+
+	for _, id := range slices.Sorted(maps.Keys(w.pending)) {
+		if t, err := view.TableByID(id); err == nil {
+			if segments := w.pendingSegments(t); len(segments) > 0 {
+				all = append(all, t.WithSegments(segments))
+				continue
+			}
+		}
+		delete(w.pending, id)
+	}
+	return all
+}
+
+// noteAdded marks the partitions with new segments as pending.
+func (w *worklist) noteAdded(t *catalog.Snapshot) {
+	since := catalog.Version(0)
+	if before, err := w.seen.TableByID(t.ID); err == nil {
+		since = before.Version
+	}
+	if w.pending[t.ID] == nil {
+		w.pending[t.ID] = partitions{}
+	}
+
+	added, _, _ := t.ChangesSince(since)
+	for _, seg := range added {
+		if tier := w.policy.tier(seg); w.from <= tier && tier < w.to {
+			w.pending[t.ID][schema.PartitionKey(seg.Partition)] = seg.Partition
+		}
+	}
+}
+
+// pendingSegments returns the mergeable segments of a table's pending partitions, and forgets the partitions without work.
+func (w *worklist) pendingSegments(t *catalog.Snapshot) (all []*catalog.Segment) {
+	agesTogether := t.Options.StoragePolicy != "" && len(t.PartitionBy) > 0 // the storage tier depends on all segments of the partition
+	left := partitions{}
+	for key, values := range w.pending[t.ID] {
+		segments := t.InPartition(values, func(sum catalog.Totals) bool { return sum.Smallest < w.policy.full() })
+		if !w.fillsTier(segments) {
+			continue
+		}
+		if agesTogether {
+			segments = t.InPartition(values, func(catalog.Totals) bool { return true })
+		}
+		left[key] = values
+		all = append(all, segments...)
+	}
+	w.pending[t.ID] = left
+	return all
+}
+
+// fillsTier reports whether a size tier has enough of a partition's segments for a merge.
+func (w *worklist) fillsTier(segments []*catalog.Segment) bool {
+	var count [FinalLevel + 1]int
+	for _, seg := range segments {
+		count[w.policy.tier(seg)]++
+	}
+	return slices.Max(count[w.from:w.to]) >= fanIn
+}
+
+// A sweep visits all segments, to find the work that no commit announces: rows have aged, disks were added, or space was freed. The
+// interval between sweeps grows with the lake, so that they take a constant share of a core.
+const (
+	freeSweep        = 1000 // segments that are swept at every poll
+	sweepPerSegment  = 5 * time.Millisecond
+	segmentsPerTable = 10 // a table costs as much as this many segments
+	maxSweepInterval = 10 * time.Minute
+)
+
+func sweepInterval(view *catalog.State) time.Duration {
+	size := 0
+	for _, t := range view.Tables() {
+		size += segmentsPerTable + t.SegmentCount()
+	}
+	return min(time.Duration(max(0, size-freeSweep))*sweepPerSegment, maxSweepInterval)
+}
