@@ -99,7 +99,7 @@ func New(c Config) *Server {
 	w := &writes{engine: e, statements: st, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
 
 	h := handlers{}
-	for _, part := range append(adminParts(c), t, q, st, tx, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c), t, q, st, tx, &positions{e.Catalog, tx}, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
 

@@ -42,6 +42,8 @@ type TableCopy struct {
 
 	Remember Loads `json:"remember,omitzero"`
 	Forget   Loads `json:"forget,omitzero"`
+
+	Positions []wire.Position `json:"positions,omitempty"`
 }
 
 func (*ApplyBackup) kind() kind { return kind{"apply_backup", onFollower} }
@@ -203,7 +205,7 @@ func (c *CommitSegments) restoreFor(s *State) error {
 	if id, _ := s.Namespace.tables.Get(t.name); id != t.id {
 		err = cmp.Or(err, s.Namespace.checkFree(t.name))
 	}
-	if err := cmp.Or(err, c.Restore.Remember.check()); err != nil {
+	if err := cmp.Or(err, c.Restore.Remember.check(), t.restorePositions(c.Restore.Positions, s.index)); err != nil {
 		return err
 	}
 

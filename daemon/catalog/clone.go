@@ -97,6 +97,7 @@ func (t *table) branch(at *Snapshot) *table {
 	next.options = t.optionsFor(at.Schema)
 	next.holds = nil
 	next.legal = nil
+	next.positions = nil
 	next.sources = append([]TableID{t.id}, t.sources...)
 	next.commits = collections.List[Commit]{}
 	next.producers = collections.NewWindow[producer]()

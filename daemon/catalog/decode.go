@@ -205,7 +205,8 @@ func (d *decoder) takeTable(r tableRecord) error {
 	t.keyedSince = r.KeyedSince
 	t.holds = r.Holds
 	t.legal = r.Legal
-	if err := t.checkHeldVersions(); err != nil {
+	t.positions = r.Positions
+	if err := errors.Join(t.checkHeldVersions(), t.checkPositions()); err != nil {
 		return err
 	}
 

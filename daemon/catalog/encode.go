@@ -119,6 +119,7 @@ type tableRecord struct {
 	KeyedSince int         `json:"keyed_since,omitempty"`
 	Holds      []hold      `json:"holds,omitempty"`
 	Legal      []legalHold `json:"legal_holds,omitempty"`
+	Positions  []position  `json:"positions,omitempty"`
 }
 
 type dropRecord struct {
@@ -310,7 +311,7 @@ func (e *encoder) storage(s *State) {
 func (e *encoder) table(t *table, dropped *dropRecord) {
 	r := tableRecord{
 		ID: t.id, TableDefinition: t.definition(), Created: t.created, Forgot: t.forgot,
-		Dropped: dropped, Sources: t.sources, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal,
+		Dropped: dropped, Sources: t.sources, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal, Positions: t.positions,
 	}
 	e.put(record{Table: &r})
 	for _, c := range t.commits.View() {

@@ -111,6 +111,7 @@ func (s *State) expire(kept *selection, inUse []TableVersion) {
 	t := *kept.table
 	t.commits = kept.commits()
 	t.legal = t.lastingHolds(s.time, inUse)
+	t.markLostPositions()
 	s.dropUnreferenced(&t)
 	t.keys = t.keys.Edit()
 	t.trimKeys()

@@ -14,6 +14,7 @@ import (
 //   - the version before each of the last RetainVersions statements that removed or changed rows, for RetainFor;
 //   - the table at each full hour, for RetainFor, and at each full minute, for 6 hours. These instants are the same in all tables;
 //   - versions that queries read, or may have begun to read;
+//   - versions that a reader's position retains;
 //   - the newest RetainVersions versions, if the option was set.
 //
 // Other recent versions stay as far as a space budget allows. They are expensive because they keep the inputs of merges: a row that
@@ -131,6 +132,7 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 	s.keepFrom(s.newest(s.table.options.RetainVersions))
 	s.keepFrom(max(recent, s.currentAt(now.Add(-readersKeep))))
 	s.keepInstants(now)
+	s.keepPositions(now)
 	each, from := files.costs(s.kept)
 	budget -= others[0] - from[0]
 

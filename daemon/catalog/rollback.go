@@ -37,6 +37,9 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
+	if err := old.checkRollbackPositions(before); err != nil {
+		return Result{}, err
+	}
 	before = s.TableStore.WithRestored(before)
 	if err := cmp.Or(old.checkRollback(before), old.checkRollbackConstraints(before), old.checkComplete(before), s.Vaults.checkKnown(before)); err != nil {
 		return Result{}, err

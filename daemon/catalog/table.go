@@ -24,7 +24,8 @@ type table struct {
 	sort      []schema.SortKey
 	holds     []hold
 	legal     []legalHold
-	sources   []TableID // clone ancestry: the source table, its source, and so on
+	positions []position // sorted by name
+	sources   []TableID  // clone ancestry: the source table, its source, and so on
 
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 

@@ -35,7 +35,7 @@ func selectAmounts(ctx context.Context, from *engine.Readers, t *catalog.Snapsho
 }
 
 // stateOf reads the bank's tables in a catalog state. Their names have a suffix.
-func stateOf(ctx context.Context, from *engine.Readers, view *catalog.State, suffix string) (state bank.State, err error) {
+func (c *cluster) stateOf(ctx context.Context, from *engine.Readers, view *catalog.State, suffix string) (state bank.State, err error) {
 	for i, name := range bank.Tables {
 		t, err := view.Table(name + suffix)
 		if err == nil {
@@ -43,6 +43,9 @@ func stateOf(ctx context.Context, from *engine.Readers, view *catalog.State, suf
 		}
 		if err != nil {
 			return state, err
+		}
+		if i == bank.Journal {
+			c.auditPositions(view, t)
 		}
 	}
 	return state, nil
@@ -80,7 +83,7 @@ func (b *bankWork) auditPresent(ctx context.Context, l *process) error {
 		return err
 	}
 	r.To = time.Now()
-	r.State, err = stateOf(ctx, l.eng.Load().Readers, view, "")
+	r.State, err = b.c.stateOf(ctx, l.eng.Load().Readers, view, "")
 	if err == nil && l.power.on() {
 		b.verify("I16", r)
 	}

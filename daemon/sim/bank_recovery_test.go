@@ -62,7 +62,7 @@ func (c *cluster) recoverImage(rng *rand.Rand) (state bank.State, err error) {
 
 	view := base.Recovered(c.nodes[0].id, "recovery", time.Now(), g.LastEpoch()).WithLaterRows(later)
 	readers := engine.NewReaders(shards.NewStore(disks...), func() *catalog.State { return view }, func(catalog.ShardAt, error) {}, format.NewCache(64<<20))
-	return stateOf(c.ctx, readers, view, "")
+	return c.stateOf(c.ctx, readers, view, "")
 }
 
 // crashImage mounts copies of all disks, taken at one instant.

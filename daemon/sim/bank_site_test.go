@@ -87,7 +87,7 @@ func (b *bankWork) auditBackup(l *process, name string, r bank.Read) {
 		}
 	}
 	if err == nil {
-		r.State, err = stateOf(b.c.ctx, l.eng.Load().Readers, l.catalog().View(), suffix)
+		r.State, err = b.c.stateOf(b.c.ctx, l.eng.Load().Readers, l.catalog().View(), suffix)
 	}
 	if err != nil {
 		b.c.check.fail("I22", "restoring backup %s: %v", name, err)
@@ -154,7 +154,7 @@ func (b *bankWork) auditStandby(l *process, followed time.Time) {
 	if followed.IsZero() && len(view.Tables()) == 0 {
 		return
 	}
-	state, err := stateOf(b.c.ctx, l.eng.Load().Readers, view, "")
+	state, err := b.c.stateOf(b.c.ctx, l.eng.Load().Readers, view, "")
 	switch {
 	case !l.power.on():
 	case err != nil:

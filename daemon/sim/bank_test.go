@@ -249,7 +249,7 @@ func (b *bankWork) write(ctx context.Context, rng *rand.Rand, l *process, id str
 			return err
 		}
 	}
-	return nil
+	return countTransfer(ctx, l, t)
 }
 
 // addTo is UPDATE … SET amount = amount + $amount WHERE id = $account.

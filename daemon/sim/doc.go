@@ -43,4 +43,5 @@
 //	I22  a backup has the bank's state at one instant of its call  auditBackup
 //	I23  a second site has only states that the bank had           auditStandby
 //	I24  so has a catalog that is rebuilt from the disks           recoverImages
+//	I25  in all these states, positions match the rows             auditPositions
 package sim

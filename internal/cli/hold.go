@@ -126,7 +126,7 @@ func holdList(conn *connection, out *output) *cobra.Command {
 				texts("hold", s, func(r row) string { return r.Name }),
 				texts("table", s, func(r row) string { return r.Table }),
 				texts("partition", s, func(r row) string { return r.Partition }),
-				texts("version", s, heldVersion),
+				texts("version", s, func(r row) string { return optionalVersion(r.Version) }),
 				texts("vaults", s, func(r row) string { return strings.Join(r.Vaults, ", ") }),
 				times("until", s, func(r row) time.Time { return r.Until }),
 				flags("locked", s, func(r row) bool { return r.Locked }),
@@ -138,12 +138,12 @@ func holdList(conn *connection, out *output) *cobra.Command {
 	})
 }
 
-// heldVersion returns the table version that a legal hold retains, as text, or "" if the hold names no version.
-func heldVersion(h wire.Hold) string {
-	if h.Version == 0 {
+// optionalVersion returns a table version as text, or "" for 0.
+func optionalVersion(version int64) string {
+	if version == 0 {
 		return ""
 	}
-	return strconv.FormatInt(h.Version, 10)
+	return strconv.FormatInt(version, 10)
 }
 
 func holdRelease(conn *connection, term *terminal) *cobra.Command {

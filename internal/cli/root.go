@@ -81,6 +81,7 @@ add --cert, or --token and --ca.`,
 	root.AddCommand(
 		ingestCommand(conn, out), queryCommand(conn, out), sqlCommand(conn, out), scanCommand(conn, out), generateCommand(term),
 		tableCommand(conn, out), segmentCommand(conn, out), tierCommand(conn, out), vaultCommand(conn, out), backupCommand(conn, out), holdCommand(conn, out),
+		positionCommand(conn, out),
 		serverCommand(term), gatewayCommand(conn, term), mountCommand(conn, out), mountHelperCommand(conn, out), umountCommand(),
 		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out), stripeCommand(conn, out), tokenCommand(conn, out),
 		fsckCommand(out), recoverCommand(conn, out), checkpointCommand(term), versionCommand(term),

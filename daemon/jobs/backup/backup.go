@@ -49,7 +49,8 @@ type Table struct {
 	Deleted  map[string]string  `json:"deleted,omitempty"` // hashes of the files with deleted rows, by name
 	Loads    catalog.Loads      `json:"loads,omitzero"`
 
-	TotalDeleted int64 `json:"total_deleted,omitempty"` // see catalog.Commit
+	Positions    []wire.Position `json:"positions,omitempty"`
+	TotalDeleted int64           `json:"total_deleted,omitempty"` // see catalog.Commit
 }
 
 const (
@@ -73,7 +74,7 @@ func describe(view *catalog.State, cluster string, now time.Time) *Backup {
 
 func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
 	out := Table{
-		TableDefinition: view.TableStore.Definition(t.ID), ID: t.ID, Version: t.Version, Rows: t.Commit.TotalRows,
+		TableDefinition: view.TableStore.Definition(t.ID), ID: t.ID, Version: t.Version, Rows: t.Commit.TotalRows, Positions: view.TableStore.Positions(t.ID),
 		Segments: t.Segments(), Deleted: map[string]string{}, Loads: view.TableStore.Loads(t.ID), TotalDeleted: t.Commit.TotalDeleted,
 	}
 	for _, seg := range out.Segments {

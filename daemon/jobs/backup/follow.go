@@ -90,7 +90,8 @@ func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
 			matched[id] = true
 			local = store.EvenDropped(id)
 		}
-		if d := p.compare(t, local); d.changesRows() || !store.HasDefinition(d.commit.Table, t.TableDefinition) {
+		d := p.compare(t, local)
+		if d.changesRows() || !store.HasDefinition(d.commit.Table, t.TableDefinition) || !store.HasPositions(d.commit.Table, t.Positions) {
 			p.tables = append(p.tables, d)
 		}
 	}

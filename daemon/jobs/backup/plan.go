@@ -47,7 +47,7 @@ func (b *Backup) detail() string { return "backup " + b.Name }
 func (p *plan) compare(t Table, local *catalog.Snapshot) *tablePlan {
 	copied := &catalog.TableCopy{
 		TableDefinition: t.TableDefinition, Exists: local != nil, TotalDeleted: t.TotalDeleted,
-		Remember: t.Loads, Sources: map[catalog.SegmentID]catalog.Source{},
+		Remember: t.Loads, Positions: t.Positions, Sources: map[catalog.SegmentID]catalog.Source{},
 	}
 	commit := &catalog.CommitSegments{Restore: copied, Operation: operation, Detail: p.backup.detail(), KeysAt: catalog.KeysKept}
 	d := &tablePlan{Table: t, local: local, commit: commit, deletions: map[catalog.SegmentID]*catalog.Segment{}}

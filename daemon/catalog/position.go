@@ -1,0 +1,184 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&MovePosition{}) }
+
+// MovePosition changes a named value of a table by compare-and-set; see wire.MovePosition. It adds no table version. A Transaction
+// commits it together with rows. See docs/decisions/0195-positions.md.
+type MovePosition struct {
+	Table  TableID `json:"table"`
+	Name   string  `json:"name"`
+	From   string  `json:"from,omitempty"`
+	To     string  `json:"to,omitempty"`
+	Retain Version `json:"retain,omitempty"`
+}
+
+// Limits for positions.
+const (
+	maxPositions     = 1000    // per table
+	maxPositionBytes = 4096    // of a value; a GTID set can be long
+	maxPositionLag   = 100_000 // versions that a position retains
+)
+
+// position is a table's record of a wire.Position.
+type position struct {
+	wire.Position
+	Index uint64 `json:"index"` // Raft index of its last move
+}
+
+func (c *MovePosition) kind() kind {
+	if c.To == "" {
+		return kind{"move_position", transactional | onFullDisk}
+	}
+	return kind{"move_position", transactional}
+}
+
+func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
+	switch {
+	case c.From == "":
+		return audit.Entry{Change: "position create", Object: r.Table.Name, Detail: c.Name}
+	case c.To == "":
+		return audit.Entry{Change: "position drop", Object: r.Table.Name, Detail: c.Name}
+	}
+	return audit.Entry{}
+}
+
+func (c *MovePosition) apply(s *State) (Result, error) {
+	old, ok := s.TableStore.tables.Get(c.Table)
+	if !ok {
+		return Result{}, fault.Errorf(fault.TableNotFound, "table id %d does not exist or was dropped", c.Table)
+	}
+	i, exists := slices.BinarySearchFunc(old.positions, c.Name, func(p position, name string) int { return strings.Compare(p.Name, name) })
+	var current position
+	if exists {
+		current = old.positions[i]
+	}
+	if err := cmp.Or(c.check(), c.admit(old, current)); err != nil {
+		return Result{}, err
+	}
+
+	t := *old
+	t.positions = slices.Delete(slices.Clone(old.positions), i, i+btoi(exists))
+	if c.To != "" {
+		t.positions = slices.Insert(t.positions, i, position{wire.Position{Name: c.Name, Value: c.To, Moved: s.time, Retain: int64(c.Retain)}, s.index})
+	}
+	s.TableStore.set(&t)
+	return Result{Table: t.newest, Version: t.newest.Version}, nil
+}
+
+func (c *MovePosition) check() error {
+	if c.To == "" && c.Retain != 0 {
+		return fault.Errorf(fault.InvalidArgument, "a dropped position cannot retain a version")
+	}
+	return cmp.Or(CheckText("position name", c.Name, MaxIDBytes), CheckText("position value", cmp.Or(c.To, c.From), maxPositionBytes))
+}
+
+// admit compares the move with the current position, which is zero if it does not exist.
+func (c *MovePosition) admit(t *table, current position) error {
+	var err *fault.Error
+	switch {
+	case current.Value == "" && c.From != "":
+		err = fault.Errorf(fault.Conflict, "table %q has no position %q", t.name, c.Name)
+	case current.Value != "" && c.From == "":
+		err = fault.Errorf(fault.Conflict, "position %q of table %q already exists, at %.100q", c.Name, t.name, current.Value)
+	case current.Value != c.From:
+		err = fault.Errorf(fault.Conflict, "position %q of table %q is at %.100q, not at %.100q", c.Name, t.name, current.Value, c.From)
+	case current.Value == "" && len(t.positions) >= maxPositions:
+		err = fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d positions", t.name, maxPositions)
+	case current.Lost && c.To != "":
+		return fault.Errorf(fault.VersionNotFound, "position %q of table %q is lost: its versions have expired, or the table was restored from a backup", c.Name, t.name).
+			WithHint("tarn position drop %s %s; then read a new snapshot", t.name, c.Name)
+	case c.Retain != 0 && !t.keepsAllFrom(c.Retain):
+		return fault.Errorf(fault.VersionNotFound, "position %q cannot retain version %d of table %q, because it or a later version is not kept", c.Name, c.Retain, t.name).
+			WithHint("tarn table history %s", t.name)
+	default:
+		return nil
+	}
+	return err.WithHint("tarn position list %s", t.name)
+}
+
+// keepsAllFrom reports whether the table has a version and all later versions.
+func (t *table) keepsAllFrom(v Version) bool {
+	i, found := findVersion(t.commits.View(), v)
+	return found && Version(t.commits.Len()-1-i) == t.newest.Version-v
+}
+
+// keepPositions selects the versions that readers' positions retain. A position loses that right when it is more than RetainFor or
+// maxPositionLag versions behind, so that a forgotten reader cannot fill the disks.
+func (s *selection) keepPositions(now time.Time) {
+	oldest := max(s.newest(maxPositionLag), s.currentAt(now.Add(-s.table.newest.Options.RetainFor)))
+	first := len(s.versions)
+	for _, p := range s.table.positions {
+		if i, found := findVersion(s.versions, Version(p.Retain)); found && !p.Lost && i >= oldest {
+			first = min(first, i)
+		}
+	}
+	s.keepFrom(first)
+}
+
+// markLostPositions updates the positions of t, a copy of a table, after versions have expired.
+func (t *table) markLostPositions() {
+	t.positions = slices.Clone(t.positions)
+	for i, p := range t.positions {
+		t.positions[i].Lost = p.Lost || p.Retain != 0 && !t.keepsAllFrom(Version(p.Retain))
+	}
+}
+
+// checkRollbackPositions rejects a rollback past the last move of a writer's position, because the writer would never send the
+// removed rows again.
+func (t *table) checkRollbackPositions(to *Snapshot) error {
+	for _, p := range t.positions {
+		if p.Retain == 0 && p.Index > to.Commit.Index {
+			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because position %q has moved since", t.name, to.Version, p.Name).
+				WithHint("stop its writer, then: tarn position drop %s %s", t.name, p.Name)
+		}
+	}
+	return nil
+}
+
+// restorePositions replaces the positions of t, a copy of a table, with those of a backup. Readers' positions are lost, because a
+// restored table has other version numbers.
+func (t *table) restorePositions(all []wire.Position, index uint64) error {
+	t.positions = nil
+	for _, p := range all {
+		p.Lost = p.Retain != 0
+		t.positions = append(t.positions, position{p, index})
+	}
+	return t.checkPositions()
+}
+
+// checkPositions validates positions from a backup or a Raft snapshot.
+func (t *table) checkPositions() (err error) {
+	for i, p := range t.positions {
+		if i >= maxPositions || i > 0 && p.Name <= t.positions[i-1].Name || !encodable(p.Moved) {
+			return fault.Errorf(fault.InvalidArgument, "position %.100q of table %q is invalid or out of order", p.Name, t.name)
+		}
+		err = cmp.Or(err, (&MovePosition{Name: p.Name, To: p.Value}).check())
+	}
+	return err
+}
+
+// Positions returns the positions of a table, sorted by name. The table may be dropped, or missing.
+func (ts *TableStore) Positions(id TableID) (all []wire.Position) {
+	if t := ts.tableEvenDropped(id); t != nil {
+		for _, p := range t.positions {
+			all = append(all, p.Position)
+		}
+	}
+	return all
+}
+
+// HasPositions reports whether a table has exactly these positions, whether they are lost or not.
+func (ts *TableStore) HasPositions(id TableID, all []wire.Position) bool {
+	return slices.EqualFunc(ts.Positions(id), all, func(a, b wire.Position) bool { return a.Name == b.Name && a.Value == b.Value && a.Retain == b.Retain })
+}
