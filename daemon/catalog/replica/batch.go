@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -95,12 +94,22 @@ func (q *commitQueue) add(commit *queuedCommit) (start bool) {
 	return start
 }
 
-// take removes the commits of the next entry.
-func (q *commitQueue) take() []*queuedCommit {
+// take removes the commits of the next entry: at most one for each table. Versions of a table with the same Raft index count as one
+// transaction, so retention would not keep the version between them, and a rollback to it would be refused.
+func (q *commitQueue) take() (next []*queuedCommit) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	next := slices.Clone(q.waiting[:min(len(q.waiting), maxBatchCommits)])
-	q.waiting = slices.Delete(q.waiting, 0, len(next))
+	var later []*queuedCommit
+	taken := map[catalog.TableID]bool{}
+	for _, one := range q.waiting {
+		if taken[one.Commit.Table] || len(next) == maxBatchCommits {
+			later = append(later, one)
+			continue
+		}
+		taken[one.Commit.Table] = true
+		next = append(next, one)
+	}
+	q.waiting = later
 	q.active = len(next) > 0
 	return next
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -37,6 +38,21 @@ func TestCommitsShareAnEntry(t *testing.T) {
 		committed := i != 1
 		if all[i].err != nil || r.Index != all[0].result.Index || (r.Err == nil) != committed || (table.Commit.By == table.Name) != committed {
 			t.Errorf("table %s: %+v, %v, commit %+v; want committed: %v", table.Name, r, all[i].err, table.Commit, committed)
+		}
+	}
+}
+
+// TestCommitsOfOneTableHaveSeparateEntries: in one entry, the table's history would show them as one transaction.
+func TestCommitsOfOneTableHaveSeparateEntries(t *testing.T) {
+	var q commitQueue
+	var all []*queuedCommit
+	for i, table := range []catalog.TableID{1, 1, 2, 1} {
+		all = append(all, &queuedCommit{BatchedCommit: catalog.BatchedCommit{Commit: catalog.CommitSegments{Table: table}}})
+		q.add(all[i])
+	}
+	for i, want := range [][]*queuedCommit{{all[0], all[2]}, {all[1]}, {all[3]}, nil} {
+		if got := q.take(); !slices.Equal(got, want) {
+			t.Errorf("entry %d has the commits %v; want %v", i, got, want)
 		}
 	}
 }
