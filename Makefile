@@ -208,7 +208,9 @@ bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/en
 bench-growth: sql ## small operations with 100 times the segments or tables, then concurrent writes; WORK=regexp BENCHFLAGS=… narrow it down
 	cd bench && $(GO) build -o ../bin/tarn-bench-growth ./growth
 	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-growth -work '$(WORK)' $(BENCHFLAGS)
-	$(if $(WORK),,$(GO) test -run '^$$' -bench '^BenchmarkWrite' -benchtime 1x -timeout 30m ./daemon)
+	$(if $(WORK),,for run in Updates:600 Merge:5 UpsertBytes:100 Tables:2000; do \
+	  $(GO) test -run '^$$' -bench "^BenchmarkWrite$${run%:*}" -benchtime "$${run#*:}x" -timeout 30m ./daemon || exit 1; \
+	done)
 
 bench-vaults: ## backup, restore and archive with a vault of 50 MB/s
 	$(GO) test -run '^$$' -bench '^BenchmarkVault' -benchtime 1x -timeout 30m ./daemon

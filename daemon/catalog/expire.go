@@ -36,7 +36,9 @@ func (c *ExpireVersions) apply(s *State) (Result, error) {
 		s.purge(d)
 	}
 	for _, t := range s.TableStore.tables.Values() {
-		s.expire(s.retained(t, s.time, c.InUse), c.InUse)
+		if t.mayExpire() {
+			s.expire(s.retained(t, s.time, c.InUse), c.InUse)
+		}
 	}
 	return Result{}, nil
 }
@@ -47,8 +49,14 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 		now = s.time
 	}
 	return len(s.TableStore.outdated(now))+len(s.abandonedSchemas(now)) > 0 || slices.ContainsFunc(s.TableStore.tables.Values(), func(t *table) bool {
-		return s.retained(t, now, inUse).changesTable(now, inUse)
+		return t.mayExpire() && s.retained(t, now, inUse).changesTable(now, inUse)
 	})
+}
+
+// mayExpire is false for a table of which retention certainly keeps everything: its versions are few, and take no extra space.
+func (t *table) mayExpire() bool {
+	span := int64(t.newest.Version - t.commits.View()[0].Version)
+	return len(t.legal) > 0 || t.all.Len() > t.live[byPosition].Len() || span >= t.newest.Options.RetainVersions
 }
 
 // retained selects the versions of a table that retention keeps at a time.

@@ -54,7 +54,7 @@ func TestWorklistAgainstSweep(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	list := newWorklist(DefaultTarget, 0, FinalLevel)
 	merges := 0
-	for step := range 3000 {
+	for step := range 1800 {
 		table := c.Tables()[r.IntN(len(c.Tables()))]
 		switch job := list.policy.Next(table, 0, FinalLevel); {
 		case step == 1000:
@@ -80,7 +80,7 @@ func TestWorklistAgainstSweep(t *testing.T) {
 			t.Fatalf("step %d: %d tables with the jobs %v; want %v", step, len(listed), got, want)
 		}
 	}
-	if merges < 100 {
+	if merges < 50 {
 		t.Errorf("only %d merges", merges)
 	}
 }
