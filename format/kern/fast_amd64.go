@@ -531,23 +531,24 @@ func widenAVX2(dst, src unsafe.Pointer, size uintptr, isSigned bool) {
 }
 
 func codesFast[T Uint](dst *[Vector]uint16, src *[Vector]T, base T) bool {
-	if now != avx512 {
-		return false
-	}
-
 	d := unsafe.Pointer(dst)
 	s := unsafe.Pointer(src)
-	switch unsafe.Sizeof(base) {
-	case 1:
+	switch size := unsafe.Sizeof(base); {
+	case now == avx2 && size == 1:
+		codes8y(d, s, uint8(base))
+	case now == avx2 && size == 2:
+		codes16y(d, s, uint16(base))
+	case now != avx512:
+		return false
+	case size == 1:
 		codes8z(d, s, uint8(base))
-	case 2:
+	case size == 2:
 		codes16z(d, s, uint16(base))
-	case 4:
+	case size == 4:
 		codes32z(d, s, uint16(base))
-	case 8:
+	default:
 		codes64z(d, s, uint16(base))
 	}
-
 	return true
 }
 

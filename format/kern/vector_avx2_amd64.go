@@ -740,6 +740,24 @@ func addy(dst, a, b unsafe.Pointer) {
 	archsimd.ClearAVXUpperBits()
 }
 
+// codes8y and codes16y are Codes.
+func codes8y(dst, src unsafe.Pointer, base uint8) {
+	b := archsimd.BroadcastUint8x16(base)
+	for i := range 64 {
+		x := archsimd.LoadUint8x16((*[16]uint8)(unsafe.Add(src, i*16)))
+		x.Sub(b).ExtendToUint16().Store((*[16]uint16)(unsafe.Add(dst, i*32)))
+	}
+	archsimd.ClearAVXUpperBits()
+}
+
+func codes16y(dst, src unsafe.Pointer, base uint16) {
+	b := archsimd.BroadcastUint16x16(base)
+	for i := range 64 {
+		archsimd.LoadUint16x16((*[16]uint16)(unsafe.Add(src, i*32))).Sub(b).Store((*[16]uint16)(unsafe.Add(dst, i*32)))
+	}
+	archsimd.ClearAVXUpperBits()
+}
+
 // combineCodesy is Combine.
 func combineCodesy(codes, more unsafe.Pointer, by uint16) {
 	x := archsimd.BroadcastUint16x16(by)
