@@ -17,6 +17,7 @@ import (
 // lake is a running node with merges on, and without a result cache.
 type lake struct {
 	*engine.Node
+	clients
 	size  int           // segments or tables
 	start time.Duration // CPU time from the node's start until it was idle
 }
@@ -26,6 +27,7 @@ func openLake(ctx context.Context, dir string, d dimension, size int) (l *lake, 
 	l = &lake{size: size}
 	dir = filepath.Join(dir, fmt.Sprint(size, "-", d.unit))
 	flags := []string{"--merge", "on", "--memory-limit", "4GiB"}
+	flags = append(flags, l.listenFlags()...)
 	if *profiles != "" && size == d.size {
 		flags = append(flags, "--profiles", "on", "--http", *profiles)
 	}
@@ -58,11 +60,15 @@ func (l *lake) awaitIdle() {
 	}
 }
 
-// cpu returns the CPU time of the node's processes.
+// cpu returns the CPU time of the node's processes and of the mount.
 func (l *lake) cpu() time.Duration {
 	used, err := engine.TreeCPU(l.PID())
 	if err != nil {
 		log.Panic("the node has ended: ", err)
+	}
+	if l.mount != nil {
+		mount, _ := engine.ProcessCPU(l.mount.Process.Pid) // if it has ended, the operation fails
+		used += mount
 	}
 	return used
 }
