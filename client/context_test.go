@@ -153,9 +153,11 @@ func calls(c *client.Client) map[string]func(context.Context) error {
 		}
 		all[name] = func(ctx context.Context) error {
 			in := []reflect.Value{reflect.ValueOf(ctx)}
-			for at := 1; at < takes.NumIn() && !(takes.IsVariadic() && at == takes.NumIn()-1); at++ {
+			for at := 1; at < takes.NumIn(); at++ {
 				v, ok := arguments[takes.In(at)]
-				if !ok {
+				if takes.IsVariadic() && at == takes.NumIn()-1 {
+					v = reflect.ValueOf("t") // a table name, or a parameter
+				} else if !ok {
 					v = reflect.Zero(takes.In(at))
 				}
 				in = append(in, v)

@@ -76,7 +76,8 @@ func TestWorklistAgainstSweep(t *testing.T) {
 		}
 
 		listed := list.tables(c.State)
-		if got, want := nextJobs(list.policy, listed), nextJobs(list.policy, c.Tables()); !reflect.DeepEqual(got, want) || len(listed) != len(want) {
+		want := nextJobs(list.policy, c.Tables())
+		if got := nextJobs(list.policy, listed); !reflect.DeepEqual(got, want) || len(listed) != len(want) {
 			t.Fatalf("step %d: %d tables with the jobs %v; want %v", step, len(listed), got, want)
 		}
 	}
