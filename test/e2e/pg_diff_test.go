@@ -139,6 +139,9 @@ func (d *pgDiff) skipsError(st pgStatement, got pgResult) bool {
 	}
 	for _, e := range st.subexpressions {
 		if want, got := d.both("SELECT " + st.withLiterals(e) + " FROM t"); want.err != nil {
+			if got.err == nil && want.hasValueInTarn() { // a documented difference, and not the statement's error
+				continue
+			}
 			isWider := got.err == nil && got.types[0] == pgtype.Int8OID && strings.Contains(want.err.Error(), "integer out of range")
 			return want.class() == "22" && got.err != nil || isWider
 		}
