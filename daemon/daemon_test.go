@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -468,7 +469,6 @@ func TestSendTimeout(t *testing.T) {
 	}
 }
 
-// TestGenericFlightClient uses only the client of arrow-go, with a path and with SQL.
 // TestProgress asks for the progress of a query whose rows nobody reads, and again after it was canceled.
 func TestProgress(t *testing.T) {
 	t.Parallel()
@@ -481,9 +481,11 @@ func TestProgress(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	ctx, id := client.WithProgress(ctx)
-	if _, err := c.SQL(ctx, "SELECT id * 1.5, country, price FROM orders"); err != nil {
+	result, err := c.SQL(ctx, "SELECT id * 1.5, country, price FROM orders")
+	if err != nil {
 		t.Fatal(err)
 	}
+	defer runtime.KeepAlive(result) // garbage collection would cancel the query
 	now, err := c.Progress(t.Context(), id)
 	if err != nil || now.Total != 600_000 || now.Rows == 0 {
 		t.Errorf("got %+v, %v; want some of 600000 rows", now, err)
@@ -498,6 +500,7 @@ func TestProgress(t *testing.T) {
 	}
 }
 
+// TestGenericFlightClient uses only the client of arrow-go, with a path and with SQL.
 func TestGenericFlightClient(t *testing.T) {
 	t.Parallel()
 	n, c := start(t, t.TempDir())
