@@ -10,7 +10,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
-	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"golang.org/x/sync/errgroup"
@@ -36,7 +35,8 @@ type Search struct {
 	// Skip lists segments that are known to contain none of the searched keys.
 	Skip map[catalog.SegmentID]bool
 
-	found map[catalog.SegmentID][]Match // of all searched segments, also rows that are deleted
+	found  map[catalog.SegmentID][]Match // of all searched segments, also rows that are deleted
+	sorted []int64                       // the keys, if they are a few integers
 }
 
 // In returns a table version's live rows that have a searched key, by segment position.
@@ -117,6 +117,7 @@ const blocksAtOnce = 4
 func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
 	if s.found == nil {
 		s.found = map[catalog.SegmentID][]Match{}
+		s.sorted = s.Set.fewInts()
 	}
 
 	var pred *index.Pred
@@ -275,7 +276,7 @@ func (s *Search) block(ctx context.Context, in *Segment, b int, rows []Match) ([
 		return nil, err
 	}
 	if column != nil {
-		return s.ints(column, first, rows), nil
+		return s.ints(column.Ints(), first, rows), nil
 	}
 
 	keys, err := in.Keys(ctx, b, nil)
@@ -288,25 +289,4 @@ func (s *Search) block(ctx context.Context, in *Segment, b int, rows []Match) ([
 		}
 	}
 	return rows, nil
-}
-
-// ints scans an integer key column, and appends the rows with a searched key.
-func (s *Search) ints(c *format.Column, first uint32, rows []Match) []Match {
-	var values [kern.Vector]int64
-	filter := s.Set.filter // most keys end here, without a call
-	count := c.Rows()
-	for at := 0; at < count; at += kern.Vector {
-		c.Ints().ReadVector(&values, at/kern.Vector)
-		for i, value := range values[:min(kern.Vector, count-at)] {
-			k := Key{lo: uint64(value)}
-			h := hashOf(k)
-			if !mayHave(filter, h) {
-				continue
-			}
-			if n := s.Set.find(k, h); n >= 0 {
-				rows = append(rows, Match{Row: first + uint32(at+i), Key: uint32(n)})
-			}
-		}
-	}
-	return rows
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -141,6 +142,38 @@ func TestZones(t *testing.T) {
 		}
 		if _, err := s.In(t.Context(), table); read != c.read || (err != nil) != c.read {
 			t.Errorf("keys from %d to %d: the segment was read: %v, %v; want %v", c.lo, c.hi, read, err, c.read)
+		}
+	}
+}
+
+// TestSearchFewInts searches ordered, scattered and repeated values, with key counts on both sides of maxComparedKeys.
+func TestSearchFewInts(t *testing.T) {
+	for name, valueOf := range map[string]func(row int64) int64{
+		"ordered":   func(row int64) int64 { return 2*row - 1000 },
+		"scattered": func(row int64) int64 { return row * 0x1e3779b97f4a7c15 },
+		"repeated":  func(row int64) int64 { return row % 5000 },
+		"constant":  func(int64) int64 { return 7 },
+	} {
+		ids := make([]int64, format.BlockRows+1500)
+		for row := range ids {
+			ids[row] = valueOf(int64(row))
+		}
+		table, open := numbersOf(t, ids, "id")
+		for _, count := range []int{1, maxComparedKeys, 3 * maxComparedKeys} {
+			set := Of(table).NewSet(count)
+			for i := range count {
+				set.Add(Key{lo: uint64(ids[len(ids)-1-i*1301] + int64(i%2))})
+			}
+			var want []Match
+			for row, id := range ids {
+				if n := set.Find(Key{lo: uint64(id)}); n >= 0 {
+					want = append(want, Match{Row: uint32(row), Key: uint32(n)})
+				}
+			}
+			found, err := (&Search{Open: open, Columns: Of(table), Set: set}).In(t.Context(), table)
+			if err != nil || !slices.Equal(found[0], want) {
+				t.Errorf("%d keys in %s values: %d rows, %v; want %d", count, name, len(found[0]), err, len(want))
+			}
 		}
 	}
 }
