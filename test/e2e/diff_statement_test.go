@@ -31,7 +31,7 @@ import (
 // TestDifferentialStatements runs random queries and changes over all types in four ways: as written, forced through tarn-sqld,
 // with parameters, and in plain DuckDB. Values, types, names, error classes and changed rows must be equal.
 //
-// TARN_DIFF_FOR=20m runs from a random seed on all cores, for that long and for at least 1,000 statements per minute of it.
+// TARN_DIFF_FOR=20m runs from a random seed on all cores, for that long and for at least statementsPerMinute.
 // TARN_DIFF_SEED=n replays the statement with seed n.
 func TestDifferentialStatements(t *testing.T) {
 	t.Parallel()
@@ -41,7 +41,7 @@ func TestDifferentialStatements(t *testing.T) {
 	switch seed := uint64(envInt(t, "TARN_DIFF_SEED", 0)); {
 	case duration > 0:
 		first := rand.Uint64N(1e12)
-		seeds = &seedRange{until: time.Now().Add(duration), last: first + uint64(1000*duration.Minutes())}
+		seeds = &seedRange{until: time.Now().Add(duration), last: first + uint64(statementsPerMinute*duration.Minutes())}
 		seeds.taken.Store(first)
 		workers = runtime.GOMAXPROCS(0)
 	case seed > 0:
@@ -64,6 +64,9 @@ func TestDifferentialStatements(t *testing.T) {
 		t.Errorf("too few statements have a result")
 	}
 }
+
+// statementsPerMinute is the minimum statement count for each minute of TARN_DIFF_FOR. On a slow machine, the run takes longer.
+const statementsPerMinute = 1000
 
 // seedRange hands out consecutive seeds, until it has passed both a last seed and a deadline. It is safe for concurrent use.
 type seedRange struct {

@@ -23,7 +23,8 @@ import (
 // TestDifferentialPostgres sends random queries and changes to the PostgreSQL port and to PostgreSQL. Values, column names,
 // changed rows and error classes must be equal, apart from the differences in docs/reference/postgresql.md.
 //
-// TARN_DIFF_FOR=20m runs it for that long. TARN_DIFF_SEED=n replays the round with that seed.
+// TARN_DIFF_FOR=20m runs it for that long, and for at least statementsPerMinute.
+// TARN_DIFF_SEED=n replays the round with that seed.
 func TestDifferentialPostgres(t *testing.T) {
 	t.Parallel()
 	d := &pgDiff{t: t, postgres: connectTo(t, startPostgreSQL(t)), tarn: connectTo(t, startPostgresPort(t))}
@@ -34,6 +35,7 @@ func TestDifferentialPostgres(t *testing.T) {
 	case err == nil:
 	case duration > 0:
 		seed = rand.Uint64N(1e12)
+		rounds += int(statementsPerMinute*duration.Minutes()) / pgRoundStatements
 	default:
 		rounds = 3
 	}
