@@ -35,10 +35,10 @@ GORACE := GOEXPERIMENT= CGO_ENABLED=1 $(GOTEST) -race -short
 NODES := ./daemon ./daemon/sim
 
 # Under the race detector, make test runs all tests of CONCURRENT, and the tests of MIXED that match CONCURRENT_TESTS.
-CONCURRENT := ./daemon/catalog/replica ./daemon/catalog/collections ./daemon/api/... ./daemon/auth ./daemon/cluster/... ./daemon/jobs/... \
+CONCURRENT := ./daemon/catalog/replica ./daemon/api/... ./daemon/auth ./daemon/cluster/... ./daemon/jobs/... \
   ./daemon/query/ordered ./daemon/query/quota ./daemon/statement/... ./daemon/storage/... ./daemon/write/... ./fuse/... ./gateway \
   ./tiering/blockcache ./tiering/vault/... ./internal/job ./internal/progress ./internal/files/source/pipe ./format/kern
-MIXED := ./daemon ./daemon/query/scan ./client ./format ./tiering ./internal/files/part ./internal/files/source
+MIXED := ./daemon ./daemon/catalog ./daemon/query/scan ./client ./format ./tiering ./internal/files/part ./internal/files/source
 CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode)$$
 

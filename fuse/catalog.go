@@ -155,7 +155,7 @@ func (c *catalog) load(dir string, info *wire.TableInfo) (*table, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.retire(dir, old, removed)
-	if c.listing.Table(dir) == nil { // it was dropped or renamed meanwhile
+	if c.listing.Table(dir) == nil { // concurrently dropped or renamed
 		c.retire(dir, t, t.missingIn(&table{}))
 	} else {
 		c.tables[dir] = t

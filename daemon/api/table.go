@@ -149,7 +149,7 @@ func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) error {
 		}
 	}
 	req.ValidatedAt = int64(t.Version)
-	if slices.ContainsFunc(t.Segments(), func(seg *catalog.Segment) bool { return seg.IsArchived() }) {
+	if slices.ContainsFunc(slices.Collect(t.InVaults()), (*catalog.Segment).IsArchived) {
 		return fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
 	}
 	return s.engine.Ingester().CheckKey(ctx, t, req.Options.PrimaryKey)

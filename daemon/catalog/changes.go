@@ -1,6 +1,9 @@
 package catalog
 
-import "slices"
+import (
+	"iter"
+	"slices"
+)
 
 // ChangesSince returns the segment entries that the snapshot has and an earlier version v lacks, and the reverse, in table order. A
 // segment that lost rows is in both. The cost follows the number of changes after v.
@@ -17,7 +20,7 @@ func (t *Snapshot) ChangesSince(v Version) (added, removed []*Segment, ok bool) 
 }
 
 func (t *table) changesBetween(old, next Version) (added, removed []*Segment) {
-	for seg := range t.all.where(func(sum Totals) bool { return sum.changed > min(old, next) }) {
+	for seg := range t.all.ChangedAfter(min(old, next)) {
 		switch {
 		case seg.isIn(old) == seg.isIn(next):
 		case seg.isIn(next):
@@ -27,6 +30,11 @@ func (t *table) changesBetween(old, next Version) (added, removed []*Segment) {
 		}
 	}
 	return added, removed
+}
+
+// ChangedAfter yields the entries that a version after v has added or removed. The cost follows their number.
+func (t *Tree) ChangedAfter(v Version) iter.Seq[*Segment] {
+	return t.where(func(sum Totals) bool { return sum.changed > v })
 }
 
 // entriesNotIn returns at least the entries that another snapshot lacks, in table order.

@@ -56,14 +56,17 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 // mayExpire is false for a table of which retention certainly keeps everything: its versions are few, and take no extra space.
 func (t *table) mayExpire() bool {
 	span := int64(t.newest.Version - t.commits.View()[0].Version)
-	return len(t.legal) > 0 || t.all.Len() > t.live[byPosition].Len() || span >= t.newest.Options.RetainVersions
+	return len(t.legal) > 0 || t.hasOldEntries() || span >= t.newest.Options.RetainVersions
 }
+
+// hasOldEntries reports whether old versions have segment entries that the newest version lacks, and so take extra space.
+func (t *table) hasOldEntries() bool { return t.all.Len() > t.live[byPosition].Len() }
 
 // retained selects the versions of a table that retention keeps at a time.
 func (s *State) retained(t *table, now time.Time, inUse []TableVersion) *selection {
 	kept := newSelection(t, inUse)
 	files := versionedFiles{}
-	if t.all.Len() > t.newest.SegmentCount() { // otherwise old versions take no space
+	if t.hasOldEntries() {
 		files = s.filesOf(t)
 	}
 	kept.retain(files, now)

@@ -146,7 +146,7 @@ func (t *table) checkRollbackPositions(to *Snapshot) error {
 	return nil
 }
 
-// restorePositions replaces the positions of t, a copy of a table, with those of a backup. Readers' positions are lost, because a
+// restorePositions replaces the positions of t, a copy of a table, with a backup's positions. Readers' positions are lost, because a
 // restored table has other version numbers.
 func (t *table) restorePositions(all []wire.Position, index uint64) error {
 	t.positions = nil

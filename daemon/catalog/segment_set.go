@@ -87,7 +87,7 @@ func (t *table) segmentsAt(v Version) *segmentSet {
 	return set
 }
 
-// listedSegments returns a set whose table order is that of the list.
+// listedSegments returns a set whose table order is the list order.
 func listedSegments(list []*Segment) *segmentSet {
 	return &segmentSet{
 		list: func() []*Segment { return list },

@@ -54,7 +54,7 @@ func (o order) search(entries []*Segment, seg *Segment) int {
 	return i
 }
 
-// merged returns entries without those of remove, and with those of add. All are sorted.
+// merged returns entries minus remove, plus add. The arguments and the result are sorted.
 func (o order) merged(entries, remove, add []*Segment) []*Segment {
 	out := make([]*Segment, 0, len(entries)+len(add))
 	for _, seg := range entries {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/tarnlake/tarn/index"
@@ -57,6 +58,27 @@ func TestTreeAgainstSlices(t *testing.T) {
 			checkNode(t, tree)
 		}
 	}
+}
+
+// TestTreeConcurrentReads computes the lazy summaries of shared subtrees from several goroutines, while a writer derives new trees.
+func TestTreeConcurrentReads(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 0))
+	tree := newTree(order{field: 1}, nil)
+	var readers sync.WaitGroup
+	for n := range int64(300) {
+		read := tree
+		readers.Go(func() {
+			bounded := int64(0)
+			for _, b := range read.Bounds() {
+				bounded += b.Rows
+			}
+			if total := read.Totals().Rows; total != 10*n || bounded != total {
+				t.Errorf("%d entries: %d rows in the totals, %d in the bounds", n, total, bounded)
+			}
+		})
+		tree = tree.update(nil, []*Segment{randomEntry(r)})
+	}
+	readers.Wait()
 }
 
 func checkEntries(t *testing.T, tree *Tree, want []*Segment) {

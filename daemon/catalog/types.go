@@ -96,7 +96,7 @@ type Segment struct {
 type Deleted struct {
 	Version Version   `json:"version"`        // version of the most recent deletion
 	File    SegmentID `json:"file"`           // deletion file with the row bitmap; 0: see Archived.Deleted
-	Rows    int64     `json:"rows"`           // including those of Base
+	Rows    int64     `json:"rows"`           // including Base.Rows
 	Base    *Deleted  `json:"base,omitempty"` // the earlier deletions, if File has only a delta
 }
 

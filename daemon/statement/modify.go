@@ -24,9 +24,8 @@ import (
 //	UPDATE orders SET price = 2 * price WHERE id = 7
 //	SELECT "tarn.rowid", id, (2 * price) FROM "target table" AS orders WHERE (id = 7)
 //
-// One commit deletes these rows and adds the new ones. If another commit has changed any of the same rows meanwhile, the statement
-// is retried. So it is if a merge has moved them, and their new positions are unknown. That retry blocks merges, because they would
-// starve a long statement.
+// One commit deletes the old rows and adds the new rows. The statement restarts after a write conflict, or if a merge has moved its
+// rows to unknown positions. A restart after a merge blocks further merges, because they would starve a long statement.
 
 // maxConflicts limits the retries of a statement after write conflicts.
 const maxConflicts = 50

@@ -52,7 +52,7 @@ func splitAt(entries []wire.Entry, bit uint64) (low, high []wire.Entry) {
 	return entries[:cut], entries[cut:]
 }
 
-// with returns the trie without some entries, and with others. Both are sorted. It copies only the changed paths.
+// with returns the trie with entries removed and added. Both lists are sorted. It copies only the changed paths.
 func (n *trie) with(added, removed []wire.Entry, bit uint64) *trie {
 	switch {
 	case len(added)+len(removed) == 0:

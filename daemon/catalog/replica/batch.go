@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/internal/retry"
 )
 
-// A node has one Raft log entry with small commits in flight. The commits that arrive meanwhile, of any table, share the next entry.
+// A node has one Raft log entry with small commits in flight. Queued commits, of any table, share the next entry.
 // So an idle node proposes at once. See docs/decisions/0198-shared-entries-and-table-owners.md.
 
 const (

@@ -155,7 +155,7 @@ func (o *outcome) assign(numbers []uint32, owner int32) {
 	}
 }
 
-// advance raises a key's sequence value to that of a row. It returns false if the row is older.
+// advance raises a key's sequence value to a row's value. It returns false if the row is older.
 func (o *outcome) advance(key uint32, sequence []int64, row int) bool {
 	if o.highest == nil {
 		return true

@@ -49,7 +49,7 @@ func (l *Load) isSmallStatement() bool {
 	return changes && int64(buffered) == l.rows && l.writer.held <= smallStatementBytes && len(l.deleted.by) <= smallStatementSegments
 }
 
-// commitInGroup commits a small statement together with others.
+// commitInGroup commits a small statement in a group commit.
 func (l *Load) commitInGroup() (wire.Receipt, error) {
 	defer l.writer.abort()
 	rows, err := l.bufferedRows()

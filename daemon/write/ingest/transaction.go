@@ -126,20 +126,6 @@ func changedSegments(base, t *catalog.Snapshot) (added []*catalog.Segment, befor
 	return added, before
 }
 
-// changedTables returns at least the tables that a transaction has created or changed.
-func changedTables(tx *replica.Transaction) (tables []*catalog.Snapshot) {
-	ids, ok := tx.State().ChangedTables(tx.Base().Index())
-	if !ok {
-		return tx.State().Tables()
-	}
-	for _, id := range ids {
-		if t, err := tx.State().TableByID(id); err == nil {
-			tables = append(tables, t)
-		}
-	}
-	return tables
-}
-
 // commitAttempts limits how often a transaction's commit is rebuilt after concurrent changes to its tables.
 const commitAttempts = 50
 
@@ -269,7 +255,7 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 		}
 	}
 
-	for _, t := range changedTables(c.t) {
+	for _, t := range c.t.State().TablesChangedSince(c.t.Base()) {
 		if before, err := c.t.Base().TableByID(t.ID); err == nil && before.Version == t.Version {
 			continue
 		}
