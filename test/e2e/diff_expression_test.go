@@ -73,6 +73,31 @@ func TestAggregateTypes(t *testing.T) {
 	}
 }
 
+// TestTimestampRounding compares casts that both round and change the time zone, near 1970 and near daylight saving transitions.
+func TestTimestampRounding(t *testing.T) {
+	t.Parallel()
+	d := newEdgeDiffer(t)
+	for _, zone := range []string{"Europe/Berlin", "America/Sao_Paulo"} {
+		d.setZone(t, zone)
+		for _, value := range edges("1969-12-31 23:59:59.5|1970-01-01 00:00:00.0005|1969-12-31 23:30:00.0000005|2024-03-31 01:59:59.9999996|2024-10-27 01:59:59.9999996") {
+			for _, from := range edges("TIMESTAMPTZ|TIMESTAMPTZ_NS|TIMESTAMP_NS") {
+				for _, to := range edges("TIMESTAMP_S|TIMESTAMP_MS|TIMESTAMP|TIMESTAMPTZ|TIME|DATE") {
+					query := fmt.Sprintf("SELECT '%s'::TIMESTAMP_NS::%s::%s::VARCHAR FROM edges WHERE id = 0", value, from, to)
+					if _, err := d.lake.plan(query, false); err != nil {
+						continue
+					}
+					if problem := d.compareRows(t, query, false); problem != "" {
+						t.Errorf("in %s: %s", zone, problem)
+					}
+				}
+			}
+		}
+	}
+	if d.alike < 60 {
+		t.Errorf("the engine computes %d casts; want at least 60", d.alike)
+	}
+}
+
 // edgeColumn is a column of the table edges, with the text of its values. They repeat, so that the rows pair them differently.
 type edgeColumn struct {
 	name, typ string

@@ -68,10 +68,12 @@ func convertTime(v int64, from, to arrow.DataType, zone *time.Location) (int64, 
 		return v / infinity(from) * infinity(to), FamilyOf(to) == Timestamps
 	}
 
-	at := roundedFor(v, from, to)
-	switch {
-	case isZoned(from) && !isZoned(to):
+	at := instantIn(from, v)
+	if isZoned(from) && !isZoned(to) { // DuckDB rounds the local time
 		at.sec += tzdb.OffsetAt(at.sec, zone)
+	}
+	at = at.roundedFor(from, to)
+	switch {
 	case isZoned(to) && !isZoned(from):
 		at.sec = tzdb.FromLocal(at.sec, zone)
 	case FamilyOf(from) == Timestamps && FamilyOf(to) == Times:
@@ -86,21 +88,23 @@ func convertTime(v int64, from, to arrow.DataType, zone *time.Location) (int64, 
 	return at.in(to)
 }
 
-// roundedFor returns v as an instant, rounded half away from 1970 to the unit of the type to. On the way to a date, DuckDB
-// rounds a TIMESTAMP_NS to microseconds.
-func roundedFor(v int64, from, to arrow.DataType) instant {
+// roundedFor rounds an instant half away from 1970 to the unit of the type to. On the way to a date, DuckDB rounds a TIMESTAMP_NS
+// to microseconds.
+func (at instant) roundedFor(from, to arrow.DataType) instant {
 	if to.ID() == arrow.DATE32 && !isZoned(from) {
 		to = micros
 	}
 	if from.ID() == arrow.DATE32 || to.ID() == arrow.DATE32 || perSecond(to) >= perSecond(from) {
-		return instantIn(from, v)
+		return at
 	}
 
-	halves := v / (perSecond(from) / perSecond(to) / 2)
-	if halves < 0 {
-		return instantIn(to, (halves-1)/2)
+	unit := 1e9 / perSecond(to)
+	nsec := at.nsec + unit/2
+	if at.sec < 0 {
+		nsec--
 	}
-	return instantIn(to, (halves+1)/2)
+	nsec -= nsec % unit
+	return instant{at.sec + nsec/1e9, nsec % 1e9}
 }
 
 // perSecond returns the number of values per second in a time, timestamp or duration type.
