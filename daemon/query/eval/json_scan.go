@@ -1,7 +1,9 @@
 package eval
 
 import (
+	"encoding/binary"
 	"math"
+	mathbits "math/bits"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -81,9 +83,48 @@ func (s *jsonStep) selects(i int, key string) bool {
 	return unquoteJSON(key) == s.key
 }
 
-// skipJSON reads a value. It is not recursive, because the depth is unlimited.
+// skipJSON reads a value.
 func skipJSON(text string, at int) int {
-	closers := make([]byte, 0, 16) // of the open containers
+	switch c, at := jsonToken(text, at); c {
+	case '"':
+		return skipJSONString(text, at)
+	case '[':
+		return skipJSONContainer(text, skipIntegerElements(text, at), ']')
+	case '{':
+		return skipJSONContainer(text, at, '}')
+	default:
+		return skipJSONScalar(text, at)
+	}
+}
+
+// skipIntegerElements is the fast path for arrays of positive integers. From an opening bracket, it reads to the comma after the last
+// such element. If they fill the array, it stops at the last digit, and the closing bracket follows as it would after a comma.
+func skipIntegerElements(text string, at int) int {
+	for end := at + 1; end < len(text) && text[end]-'1' <= 8; end++ {
+		for end++; end < len(text) && text[end]-'0' <= 9; {
+			end++
+		}
+		switch byteAt(text, end) {
+		case ',':
+			at = end
+		case ']':
+			return end - 1
+		default:
+			return at
+		}
+	}
+	return at
+}
+
+// skipJSONContainer reads the rest of an array or object, from its opening bracket or a comma. It is not recursive, because the depth
+// is unlimited.
+func skipJSONContainer(text string, at int, closer byte) int {
+	_, at, more := jsonMember(text, at+1, closer)
+	if !more {
+		return at
+	}
+
+	closers := append(make([]byte, 0, 16), closer) // of the open containers
 	for {
 		var c byte
 		c, at = jsonToken(text, at)
@@ -140,7 +181,7 @@ func jsonMember(text string, at int, closer byte) (key string, end int, more boo
 
 // jsonToken skips white space, and returns the next byte, or 0 at the end.
 func jsonToken(text string, at int) (c byte, start int) {
-	for ; at < len(text); at++ {
+	for ; uint(at) < uint(len(text)); at++ {
 		if c := text[at]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
 			return c, at
 		}
@@ -166,19 +207,38 @@ func expectJSON(text string, at int, c byte) int {
 }
 
 func skipJSONString(text string, at int) int {
-	for at++; at < len(text) && text[at] >= ' '; at++ {
-		switch text[at] {
-		case '"':
-			return at + 1
-		case '\\':
-			_, size := jsonEscape(text[at:])
-			if size == 0 {
-				return malformed
+	for at++; at < len(text); {
+		if at+8 <= len(text) {
+			plain := plainJSONBytes(binary.LittleEndian.Uint64([]byte(text[at : at+8])))
+			at += plain
+			if plain == 8 {
+				continue
 			}
-			at += size - 1
 		}
+
+		size := 1
+		switch c := text[at]; {
+		case c == '"':
+			return at + 1
+		case c == '\\':
+			_, size = jsonEscape(text[at:])
+		case c < ' ':
+			size = 0
+		}
+		if size == 0 {
+			break
+		}
+		at += size
 	}
 	return malformed
+}
+
+// plainJSONBytes counts the low bytes of a word that precede the first quote, backslash or control character. The tests for zero and
+// small bytes are from Warren, Hacker's Delight, section 6-1.
+func plainJSONBytes(word uint64) int {
+	const each = 0x0101010101010101
+	special := ((word ^ each*'"') - each) | ((word ^ each*'\\') - each) | (word - each*' ')
+	return mathbits.TrailingZeros64(special&^word&(each*0x80)) / 8
 }
 
 // The letters of JSON's short escape sequences, and the characters that they stand for.

@@ -59,7 +59,7 @@ func normalJSONScalar(value string) string {
 	switch {
 	case value == "-0":
 		return "0"
-	case value[0] > '9' || !strings.ContainsAny(value, ".eE"):
+	case value[0] > '9' || skipDigits(value, 0) == len(value) || !strings.ContainsAny(value, ".eE"):
 		return value
 	}
 
