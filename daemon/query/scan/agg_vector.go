@@ -2,6 +2,7 @@ package scan
 
 import (
 	"math"
+	mathbits "math/bits"
 	"slices"
 	"sync"
 
@@ -31,7 +32,8 @@ import (
 // 8), (DE, 1, 7).
 //
 // With several keys, a code combines those of all keys: code1 * size2 + code2. Up to maxPasses codes, each code gets a mask of
-// its rows, and the kernels run once for each mask. With more codes, the kernels add row by row, by code.
+// its rows, and the kernels run once for each mask. With more codes, the kernels add row by row, by code, unless
+// each vector has only a few of them, like the days of a time series.
 //
 // This works if keys are dictionaries or integers in a narrow range, and if the aggregates are counts, or sums, minima and
 // maxima of integers and decimals. agg_vector_computed.go extends it to computed keys and to conditions.
@@ -187,7 +189,9 @@ type vectorAgg struct {
 	rowCodes  [kern.Vector]uint16  // by row: its code
 	keyCodes  [kern.Vector]uint16  // by row: its code in a single key
 	splitMask *kern.Mask           // the rows that passed
-	codeMasks [maxPasses]kern.Mask // by code: its rows in splitMask
+	passCodes []int32              // the codes in splitMask, in the order of their first row
+	codeMasks [maxPasses]kern.Mask // the rows of each code in passCodes
+	byRow     bool                 // the rest of the block is aggregated without codeMasks
 
 	vectorSums []int64 // by input, see addSums
 
@@ -223,6 +227,9 @@ const (
 
 // maxPasses is the largest number of groups for which one masked SIMD pass per group is faster than aggregating row by row.
 const maxPasses = 8
+
+// maxClusteredPasses is maxPasses for the groups of one vector, if the block has more groups.
+const maxClusteredPasses = 3
 
 var freeVectorAggs = sync.Pool{New: func() any { return new(vectorAgg) }}
 
@@ -268,6 +275,8 @@ func (t *vectorAgg) begin(p *Plan, b blockRows) (ok bool) {
 		t.conditions = append(t.conditions, masks)
 	}
 
+	t.byRow = false
+	t.firstSeenOrder = t.firstSeenOrder[:0]
 	t.registers = extend(t.registers, plan.len())
 	t.rowCounts = cleared(t.rowCounts, t.codeCount)
 	t.states = extend(t.states, len(plan.inputs))
@@ -307,8 +316,8 @@ func (t *vectorAgg) splitJoint() {
 	}
 	sums := t.states[t.jointInput].sums
 	for c, both := range t.jointCountSums {
-		t.rowCounts[c] = kern.CountOf(both)
-		sums[c] = kern.SumOf(both)
+		t.rowCounts[c] += kern.CountOf(both)
+		sums[c] += kern.SumOf(both)
 	}
 }
 
@@ -376,8 +385,8 @@ func (t *vectorAgg) addVector(plan *vectorAggPlan, b *eval.Batch, m *kern.Mask, 
 		t.readCodes(k)
 	}
 
-	t.makeCodeMasks(m)
-	if t.jointInput < 0 {
+	t.byRow = t.byRow || !t.makeCodeMasks(m)
+	if t.jointInput < 0 || !t.byRow {
 		t.count(t.rowCounts, m)
 	}
 
@@ -401,7 +410,7 @@ func (t *vectorAgg) addVector(plan *vectorAggPlan, b *eval.Batch, m *kern.Mask, 
 		}
 		values := &t.registers[plan.index(input.reg)]
 		switch {
-		case i == t.jointInput:
+		case i == t.jointInput && t.byRow:
 			kern.GroupCountSum(t.jointCountSums, &t.rowCodes, values, rows)
 		case input.wantSum:
 			t.sum(state.sums, values, rows)
@@ -430,39 +439,63 @@ func (t *vectorAgg) addSums(plan *vectorAggPlan, b *eval.Batch, k int) bool {
 	return true
 }
 
-// makeCodeMasks splits the row mask m into one mask per GROUP BY group, if there are few groups.
-func (t *vectorAgg) makeCodeMasks(m *kern.Mask) {
+// makeCodeMasks splits the row mask m into one mask per GROUP BY group, and adds new groups to firstSeenOrder. It returns false if
+// aggregating row by row is faster.
+func (t *vectorAgg) makeCodeMasks(m *kern.Mask) bool {
 	t.splitMask = m
-	switch {
-	case t.codeCount > maxPasses:
-	case len(t.keys) == 0:
+	t.passCodes = t.passCodes[:0]
+	if len(t.keys) == 0 {
+		t.passCodes = append(t.passCodes, 0)
 		t.codeMasks[0] = *m
-	default:
-		for c := range t.codeCount {
-			kern.CompareTo(&t.codeMasks[c], kern.Eq, &t.rowCodes, uint16(c))
-			t.codeMasks[c].And(m)
+		return true
+	}
+
+	limit := maxPasses
+	if t.codeCount > maxPasses {
+		limit = maxClusteredPasses * m.Count() / kern.Vector // a pass also pays for the excluded rows
+	}
+	left := *m
+	for w := range left {
+		for left[w] != 0 {
+			if len(t.passCodes) == limit {
+				return false
+			}
+			left.AndNot(t.addPass(t.rowCodes[64*w+mathbits.TrailingZeros64(left[w])]))
 		}
 	}
+	return true
+}
+
+// addPass adds a code to passCodes, and returns its rows.
+func (t *vectorAgg) addPass(code uint16) *kern.Mask {
+	rows := &t.codeMasks[len(t.passCodes)]
+	kern.CompareTo(rows, kern.Eq, &t.rowCodes, code)
+	rows.And(t.splitMask)
+	t.passCodes = append(t.passCodes, int32(code))
+	if t.rowCounts[code] == 0 {
+		t.firstSeenOrder = append(t.firstSeenOrder, int32(code))
+	}
+	return rows
 }
 
 // eachCode calls f for each GROUP BY group with rows in the mask m, passing the group's code and rows. m must be a subset of
 // splitMask.
 func (t *vectorAgg) eachCode(m *kern.Mask, f func(code int, rows *kern.Mask)) {
-	for c := range t.codeCount {
-		rows := &t.codeMasks[c]
+	for i, code := range t.passCodes {
+		rows := &t.codeMasks[i]
 		if m != t.splitMask {
 			t.scratchMask = *rows
 			t.scratchMask.And(m)
 			rows = &t.scratchMask
 		}
 		if rows.Any() {
-			f(c, rows)
+			f(int(code), rows)
 		}
 	}
 }
 
 func (t *vectorAgg) count(into []int64, m *kern.Mask) {
-	if t.codeCount > maxPasses {
+	if t.byRow {
 		kern.GroupCount(into, &t.rowCodes, m)
 		return
 	}
@@ -470,7 +503,7 @@ func (t *vectorAgg) count(into []int64, m *kern.Mask) {
 }
 
 func (t *vectorAgg) sum(into []int64, v *[kern.Vector]int64, m *kern.Mask) {
-	if t.codeCount > maxPasses {
+	if t.byRow {
 		kern.GroupSumNarrow(into, &t.rowCodes, v, m)
 		return
 	}
@@ -478,7 +511,7 @@ func (t *vectorAgg) sum(into []int64, v *[kern.Vector]int64, m *kern.Mask) {
 }
 
 func (t *vectorAgg) bound(into *vectorAggState, v *[kern.Vector]int64, m *kern.Mask) {
-	if t.codeCount > maxPasses {
+	if t.byRow {
 		kern.GroupMinMax(into.mins, into.maxs, &t.rowCodes, v, m)
 		return
 	}

@@ -123,6 +123,10 @@ func (t *vectorAgg) listPresentCodes() []int32 {
 // inFirstSeenOrder sorts a block's GROUP BY groups, given as key codes, by their first row. It rereads rows until it has seen
 // every group.
 func (t *vectorAgg) inFirstSeenOrder(present []int32, masks []kern.Mask) []int32 {
+	if len(t.firstSeenOrder) == len(present) { // see makeCodeMasks
+		return t.firstSeenOrder
+	}
+
 	t.notYetSeen = resized(t.notYetSeen, eval.Words(t.codeCount))
 	clear(t.notYetSeen)
 	for _, c := range present {

@@ -159,3 +159,16 @@ func TestVectorAggApplies(t *testing.T) {
 		}
 	}
 }
+
+// TestVectorAggClustered groups by keys that form runs. The filter makes the rest of a block switch to aggregation by row.
+func TestVectorAggClustered(t *testing.T) {
+	l := vectorAggLake(t, rand.New(rand.NewPCG(5, 5)), 20_000)
+	for _, key := range []string{"runs", "runs * 7 % 11", "flag"} {
+		for _, filter := range []string{"runs <> 3", "runs < 9 OR tiny = 0", "tiny < 2"} {
+			query := fmt.Sprintf("SELECT %s, count(*), sum(price), min(wide), sum(some) FILTER (WHERE tiny > 0) FROM t WHERE %s GROUP BY 1", key, filter)
+			if got, want := runBothWays(t, l, query); !slices.Equal(got, want) || !isVectorized(t, l, query) {
+				t.Errorf("%s\n got %q\nwant %q, vectorized", query, clip(got), clip(want))
+			}
+		}
+	}
+}
