@@ -109,22 +109,36 @@ func (m *Merger) watch() {
 // work is a merge worker's loop: it runs the merges for segment size tiers [from, to), one at a time.
 func (m *Merger) work(every time.Duration, from, to int) {
 	list := newWorklist(m.Target, from, to)
+	sweeps := newTableSweeps(m.View())
 	var nextSweep time.Time
 	m.eachView(every, func(*catalog.State) {
 		for busy := true; busy && m.ctx.Err() == nil; {
 			view := m.View()
 			if time.Now().Before(nextSweep) {
 				busy, _ = m.mergeEach(m.pending(view, list), list.from, list.to)
+				busy = m.sweepChanged(view, sweeps, from, to) || busy
 				continue
 			}
 
 			var moved bool
 			busy, moved = m.mergeEach(m.Tiers.ByTier(view), from, to)
 			if !moved {
-				nextSweep = time.Now().Add(sweepInterval(view))
+				nextSweep = time.Now().Add(sweepInterval(view.Tables()...))
 			}
+			sweeps.seen = view
 		}
 	})
+}
+
+// sweepChanged sweeps the changed tables that are due, and reports whether there may be more to do at once.
+func (m *Merger) sweepChanged(view *catalog.State, sweeps *tableSweeps, from, to int) (busy bool) {
+	for _, t := range sweeps.due(view, time.Now()) {
+		if _, moved := m.mergeEach(m.Tiers.Divide(view, t), from, to); moved {
+			sweeps.schedule(t.ID, time.Now())
+			busy = true
+		}
+	}
+	return busy
 }
 
 // pending returns the tables of a worklist, divided by storage tier.

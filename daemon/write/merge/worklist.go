@@ -3,7 +3,6 @@ package merge
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/schema"
@@ -90,21 +89,4 @@ func (w *worklist) fillsTier(segments []*catalog.Segment) bool {
 		count[w.policy.tier(seg)]++
 	}
 	return slices.Max(count[w.from:w.to]) >= fanIn
-}
-
-// A sweep visits all segments, to find the work that no commit announces: rows have aged, disks were added, or space was freed. The
-// interval between sweeps grows with the lake, so that they take a constant share of a core.
-const (
-	freeSweep        = 1000 // segments that are swept at every poll
-	sweepPerSegment  = 5 * time.Millisecond
-	segmentsPerTable = 10 // a table costs as much as this many segments
-	maxSweepInterval = 10 * time.Minute
-)
-
-func sweepInterval(view *catalog.State) time.Duration {
-	size := 0
-	for _, t := range view.Tables() {
-		size += segmentsPerTable + t.SegmentCount()
-	}
-	return min(time.Duration(max(0, size-freeSweep))*sweepPerSegment, maxSweepInterval)
 }

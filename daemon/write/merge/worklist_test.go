@@ -20,6 +20,15 @@ type testCatalog struct {
 	t *testing.T
 }
 
+// newTestCatalog returns a catalog with the empty table t.
+func newTestCatalog(t *testing.T) *testCatalog {
+	c := &testCatalog{catalog.NewState(), t}
+	c.apply(&catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}},
+		&catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}}, &catalog.OpenEpoch{Node: "n"},
+		&catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "p", Type: arrow.PrimitiveTypes.Int64}}, PartitionBy: []string{"p"}}})
+	return c
+}
+
 func (c *testCatalog) apply(changes ...catalog.Change) {
 	for _, change := range changes {
 		var r catalog.Result
@@ -46,11 +55,7 @@ func (c *testCatalog) commit(table *catalog.Snapshot, part Part, bytes int64, le
 
 // TestWorklistAgainstSweep expects the same jobs and backlog from the worklist as from all segments.
 func TestWorklistAgainstSweep(t *testing.T) {
-	c := &testCatalog{catalog.NewState(), t}
-	c.apply(&catalog.RegisterNode{Node: "n", Name: "n", Disks: []catalog.DiskFacts{{ID: "d", Tier: "hot", Bytes: 1 << 40}}},
-		&catalog.SetGroup{ID: 1, Tier: "hot", Scheme: tiering.Scheme{Data: 1}, Disks: []string{"d"}}, &catalog.OpenEpoch{Node: "n"},
-		&catalog.CreateTable{CreateTable: wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "p", Type: arrow.PrimitiveTypes.Int64}}, PartitionBy: []string{"p"}}})
-
+	c := newTestCatalog(t)
 	r := rand.New(rand.NewPCG(1, 1))
 	list := newWorklist(DefaultTarget, 0, FinalLevel)
 	merges := 0
