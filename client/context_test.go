@@ -156,6 +156,9 @@ func calls(c *client.Client) map[string]func(context.Context) error {
 			for at := 1; at < takes.NumIn(); at++ {
 				v, ok := arguments[takes.In(at)]
 				if takes.IsVariadic() && at == takes.NumIn()-1 {
+					if takes.In(at).Elem().Kind() == reflect.Struct {
+						break
+					}
 					v = reflect.ValueOf("t") // a table name, or a parameter
 				} else if !ok {
 					v = reflect.Zero(takes.In(at))

@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// Descriptor is the command of a FlightDescriptor. Exactly one of Query, SQL and Put is set.
+// Descriptor is the command of a FlightDescriptor. Exactly one of Query, SQL, Put and Write is set.
 // Other Flight clients may also send plain SQL as the command, or the name of a table as the
 // path, to read the whole table or to load rows.
 type Descriptor struct {
@@ -16,6 +16,7 @@ type Descriptor struct {
 	Query *expr.Query `json:"query,omitempty"` // GetFlightInfo, GetSchema
 	At    expr.At     `json:"at,omitzero"`     // with SQL: the version to read; it overrides AS OF in the text
 	Put   *Put        `json:"put,omitempty"`   // DoPut
+	Write *Write      `json:"write,omitempty"` // DoPut
 }
 
 // Ticket is a DoGet ticket, which holds a query. Without a fixed version, DoGet reads the newest version, or the version at the

@@ -96,10 +96,10 @@ func New(c Config) *Server {
 		engine: e, transactions: tx, tables: t, queries: q, archiver: c.Archiver, memory: memory, meters: c.Meters, metrics: counters,
 		sendTimeout: c.SendTimeout, checkLogSpace: c.CheckLogSpace,
 	}
-	w := &writes{engine: e, statements: st, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
+	w := &writes{engine: e, statements: st, positions: &positions{e.Catalog, tx}, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
 
 	h := handlers{}
-	for _, part := range append(adminParts(c), t, q, st, tx, &positions{e.Catalog, tx}, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c), t, q, st, tx, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
 

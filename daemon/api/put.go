@@ -19,14 +19,15 @@ import (
 // writes handles Flight DoPut streams, which append or bulk-load rows into tables.
 type writes struct {
 	engine        *engine.Engine
-	statements    *statements // for the condition of wire.ModeReplace
+	statements    *statements
+	positions     *positions
 	memory        *receive.Memory
 	metrics       *metrics
 	work          *sync.RWMutex
 	checkLogSpace func() error
 }
 
-// put receives rows, as appends or as a load; see wire.Put.
+// put receives rows, as appends, as a load, or for several tables; see wire.Put and wire.Write.
 func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 	if err := s.checkLogSpace(); err != nil {
 		return err
@@ -41,25 +42,26 @@ func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 	}
 
 	defer rows.Release()
-	put, err := putOf(rows.Descriptor())
-	if err != nil {
+	d, err := putOf(rows.Descriptor())
+	switch {
+	case err != nil:
 		return err
+	case d.Write != nil:
+		return s.writeTables(stream, d.Write)
+	case d.Put.Mode == wire.ModeAppend || d.Put.Each:
+		return s.append(stream, rows, d.Put)
 	}
-
-	if put.Mode == wire.ModeAppend || put.Each {
-		return s.append(stream, rows, put)
-	}
-
-	return s.load(in, rows, put)
+	return s.load(in, rows, d.Put)
 }
 
-func putOf(d *flight.FlightDescriptor) (*wire.Put, error) {
+// putOf returns the descriptor of a DoPut stream, in which either Put or Write is set.
+func putOf(d *flight.FlightDescriptor) (*wire.Descriptor, error) {
 	hint := "name the table as path, or send {\"put\":{\"table\":…}} as command"
 	switch {
 	case d == nil:
 		return nil, fault.Errorf(fault.InvalidArgument, "the stream names no target table").WithHint("%s", hint)
 	case d.Type == flight.DescriptorPATH && len(d.Path) == 1:
-		return &wire.Put{Table: d.Path[0], Mode: wire.ModeLoad}, nil
+		return &wire.Descriptor{Put: &wire.Put{Table: d.Path[0], Mode: wire.ModeLoad}}, nil
 	}
 
 	if err := checkSize(d.Cmd); err != nil {
@@ -67,10 +69,13 @@ func putOf(d *flight.FlightDescriptor) (*wire.Put, error) {
 	}
 
 	var desc wire.Descriptor
-	if err := json.Unmarshal(d.Cmd, &desc); err != nil || desc.Put == nil {
+	if err := json.Unmarshal(d.Cmd, &desc); err != nil || (desc.Put == nil) == (desc.Write == nil) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the stream names no target table").WithHint("%s", hint)
 	}
-	return desc.Put, checkPut(*desc.Put)
+	if desc.Write != nil {
+		return &desc, nil
+	}
+	return &desc, checkPut(*desc.Put)
 }
 
 // putModes reports for each stream mode whether it can commit each batch separately.

@@ -18,6 +18,7 @@ type Put struct {
 	dictionaries map[int64]int64 // bytes, by id
 	hasSchema    bool
 	last         int64
+	received     int64 // bytes of all messages, and of their parsed headers
 }
 
 // Put returns the verified form of a stream. The caller must close it.
@@ -33,6 +34,9 @@ func (s *Put) Allocator() memory.Allocator { return &s.decoded }
 
 // Last returns the size of the last message, in bytes.
 func (s *Put) Last() int64 { return s.last }
+
+// Total returns the bytes that the stream has received or allocated so far. That bounds the memory of batches that are kept.
+func (s *Put) Total() int64 { return s.received + s.decoded.total }
 
 // Close returns the stream's schema, dictionaries and last batch to the budget.
 func (s *Put) Close() {
@@ -54,6 +58,7 @@ func (s *Put) Recv() (*flight.FlightData, error) {
 		return nil, fault.Errorf(fault.BadInput, "%w", err)
 	}
 
+	s.received += s.last + int64(m.Tables)*tableBytes
 	if err := s.keepSchema(m); err != nil {
 		return nil, err
 	}
@@ -111,9 +116,11 @@ type allocator struct {
 	memory.GoAllocator
 	lease *share.Lease
 	limit int64
+	total int64 // bytes that were ever allocated
 }
 
 func (a *allocator) take(size int) {
+	a.total += int64(size)
 	if !a.lease.Add(int64(size)) {
 		panic(fmt.Errorf("%w: the batches in progress need more than %d MiB; send smaller batches, or fewer at once", wire.ErrBudget, a.limit>>20))
 	}

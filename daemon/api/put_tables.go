@@ -1,0 +1,115 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/receive"
+	"github.com/tarnlake/tarn/internal/share"
+)
+
+// writeTables receives and commits a wire.Write. The transaction begins only after the last batch, so that a slow client holds no
+// row locks, and a write conflict can be retried.
+func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.Write) error {
+	ctx := stream.Context()
+	if err := cmp.Or(checkWrite(req), checkStatementID(headerOf(ctx, wire.StatementHeader))); err != nil {
+		return err
+	}
+	kept := s.memory.Keep(ctx)
+	defer kept.Close()
+
+	var batches []arrow.RecordBatch
+	for _, change := range req.Changes {
+		batch, err := s.receiveChange(stream, change.Table, kept)
+		if err != nil {
+			return err
+		}
+		batches = append(batches, batch)
+	}
+	if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
+		return cmp.Or[error](err, fault.Errorf(fault.BadInput, "the stream has more messages than its %d changes; nothing was committed", len(batches)))
+	}
+
+	if err := s.commitWrite(ctx, req, batches); err != nil {
+		return err
+	}
+	return stream.Send(&flight.PutResult{})
+}
+
+func checkWrite(req *wire.Write) error {
+	if n := len(req.Changes) + len(req.Positions); n > wire.MaxWriteParts {
+		return fault.Errorf(fault.LimitExceeded, "the write has %d changes and positions; the limit is %d", n, wire.MaxWriteParts).WithHint("use a transaction")
+	}
+	for _, change := range req.Changes {
+		if !putModes[cmp.Or(change.Mode, wire.ModeAppend)] {
+			return fault.Errorf(fault.InvalidArgument, "invalid mode %q for table %q; valid modes: append, upsert, delete", change.Mode, change.Table)
+		}
+	}
+	return nil
+}
+
+// receiveChange reads a schema and one record batch, and charges them to kept.
+func (s *writes) receiveChange(stream flight.FlightService_DoPutServer, table string, kept *share.Lease) (arrow.RecordBatch, error) {
+	in := s.memory.Put(stream)
+	defer in.Close()
+	rows, err := receive.NewRows(in, in.Allocator())
+	if err != nil {
+		return nil, fault.Errorf(fault.BadInput, "the change of table %q does not start with a schema: %w", table, err)
+	}
+	defer rows.Release()
+	if !rows.Next() {
+		return nil, cmp.Or[error](readError(stream.Context(), rows), fault.Errorf(fault.BadInput, "the change of table %q has no record batch", table))
+	}
+
+	if !kept.Add(in.Total()) {
+		return nil, fault.Errorf(fault.LimitExceeded, "the node has no memory for the rows of this write; nothing was committed").
+			WithHint("send fewer rows, or load them in a transaction")
+	}
+	rows.RecordBatch().Retain()
+	return rows.RecordBatch(), nil
+}
+
+func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arrow.RecordBatch) error {
+	s.work.RLock()
+	defer s.work.RUnlock()
+	end, err := beginWrite(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+
+	rows := int64(0)
+	err = s.statements.atomically(ctx, func(ctx context.Context) (err error) {
+		rows, err = s.applyWrite(ctx, req, batches)
+		return err
+	})
+	if err == nil {
+		s.metrics.committed(rows)
+	}
+	return err
+}
+
+// applyWrite makes the changes in the transaction of ctx, and returns the number of added rows. It moves the positions first, so
+// that a stale writer writes no files.
+func (s *writes) applyWrite(ctx context.Context, req *wire.Write, batches []arrow.RecordBatch) (rows int64, _ error) {
+	for _, move := range req.Positions {
+		if err := s.positions.move(ctx, move); err != nil {
+			return 0, err
+		}
+	}
+	for i, change := range req.Changes {
+		put := wire.Put{Table: change.Table, Mode: cmp.Or(change.Mode, wire.ModeAppend)}
+		r, err := s.engine.Ingester().Change(ctx, put, batches[i], wire.Sent{})
+		if err != nil {
+			return 0, err
+		}
+		rows += r.Rows
+	}
+	return rows, nil
+}

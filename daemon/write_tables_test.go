@@ -1,0 +1,79 @@
+package daemon
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func changeOf(table, mode string, ids ...int) client.TableWrite {
+	return client.TableWrite{Table: table, Mode: mode, Rows: accounts(len(ids), func(row int) int { return ids[row] })}
+}
+
+// wantWritten compares the ids in the tables a and b.
+func (r *testNode) wantWritten(want string) {
+	r.t.Helper()
+	if got := fmt.Sprint(r.query("SELECT id FROM a ORDER BY id"), r.query("SELECT id FROM b ORDER BY id")); got != want {
+		r.t.Fatalf("the tables have %s; want %s", got, want)
+	}
+}
+
+func TestWriteTables(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	ctx := t.Context()
+	r.queries("CREATE TABLE a "+accountColumns, "CREATE TABLE b "+accountColumns)
+	move := wire.MovePosition{Table: "a", Name: "source", To: "1"}
+	r.wantCode(r.c.Write(ctx, nil), "")
+	r.wantCode(r.c.Write(ctx, []client.TableWrite{
+		changeOf("a", "", 1, 2, 3), changeOf("b", wire.ModeUpsert, 7), changeOf("a", wire.ModeDelete, 2), changeOf("b", ""),
+	}, move), "")
+	r.wantWritten("[1 3] [7]")
+
+	valid := changeOf("a", wire.ModeDelete, 1)
+	r.wantCode(r.c.Write(ctx, []client.TableWrite{valid}, move), fault.Conflict)
+	move.From = "1"
+	move.To = "2"
+	for invalid, code := range map[client.TableWrite]fault.Code{
+		changeOf("b", "", 7):       fault.KeyExists,
+		changeOf("missing", "", 7): fault.TableNotFound,
+		{Table: "b"}:               fault.InvalidArgument,
+
+		changeOf("b", wire.ModeReplace, make([]int, 500_000)...): fault.InvalidArgument, // rejected while the client is sending
+	} {
+		r.wantCode(r.c.Write(ctx, []client.TableWrite{valid, invalid, valid}, move), code)
+	}
+	r.wantWritten("[1 3] [7]")
+
+	tx, err := r.c.Begin(ctx)
+	r.wantCode(err, "")
+	r.wantCode(r.c.Write(tx.In(ctx), []client.TableWrite{valid, changeOf("b", "", 8)}, move), "")
+	r.wantWritten("[1 3] [7]")
+	r.wantCode(tx.Commit(ctx), "")
+	r.wantWritten("[3] [7 8]")
+}
+
+// TestWriteTablesConcurrently runs several copies of a writer. The position admits each batch once.
+func TestWriteTablesConcurrently(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE a (id BIGINT, n BIGINT, noise BIGINT)", "CREATE TABLE b (id BIGINT, n BIGINT, noise BIGINT)")
+	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "a", Name: "source", To: "0"}), "")
+	var writers sync.WaitGroup
+	for range 4 {
+		writers.Go(func() {
+			for n := range 5 {
+				move := wire.MovePosition{Table: "a", Name: "source", From: fmt.Sprint(n), To: fmt.Sprint(n + 1)}
+				if err := r.c.Write(t.Context(), []client.TableWrite{changeOf("a", "", n), changeOf("b", "", n)}, move); err != nil && !fault.IsCode(err, fault.Conflict) {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	writers.Wait()
+	r.wantWritten("[0 1 2 3 4] [0 1 2 3 4]")
+}
