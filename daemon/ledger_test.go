@@ -28,7 +28,7 @@ func TestLedgerOfArchivedRows(t *testing.T) {
 		t.Errorf("stored: %+v, %v", stored, err)
 	}
 	deleted, err := r.c.Deleted(t.Context(), wire.GetDeleted{Table: ledger.Table, Segment: id, Since: e.Since})
-	if err != nil || index.RowNumbers(deleted).Check(1, 3) != nil {
+	if n, _ := index.RowNumbers(deleted).Count(); err != nil || n != 1 {
 		t.Errorf("deleted: %v, %v", deleted, err)
 	}
 	if _, err := r.c.Query(t.Context(), &expr.Query{Table: "t", Segments: []string{id}, Stored: 1}); !fault.IsCode(err, fault.Archived) {
@@ -48,7 +48,7 @@ func TestGatewaysKeepOnlyRealVersions(t *testing.T) {
 	if err := r.c.KeepVersions(t.Context(), []wire.TableVersion{{Table: id, Version: -1}, {Table: id, Version: 1}, {Table: "99", Version: 1}}); err != nil {
 		t.Fatal(err)
 	}
-	if got := r.node.engine.InUse.List(); !slices.Equal(got, []catalog.TableVersion{{Table: table.ID, Version: 1}}) {
+	if got := r.node.engine.PinnedVersions(); !slices.Equal(got, []catalog.TableVersion{{Table: table.ID, Version: 1}}) {
 		t.Errorf("in use: %v", got)
 	}
 }

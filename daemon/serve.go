@@ -52,7 +52,7 @@ func (n *Node) newGRPC() *grpc.Server {
 	n.api.RegisterPeer(s, peer.ServerConfig{
 		Cluster: n.id.Cluster, Node: n.id.Node, Version: n.cfg.Version, Epoch: n.ownEpoch, Shards: n.engine.Shards, Catalog: n.engine.Catalog,
 		Report: n.monitor.encodeReport, Scrub: n.engine.StartScrub, AttachDisk: n.disks.attachDisk, Now: n.cfg.Clock.Wall, ObserveClock: n.clock.Observe,
-		InUse: n.engine.InUse.List, Keys: n.network.keys.Load, Hello: n.engine.Catalog.Hello, Foreign: n.refuseForeign, Moved: n.engine.Moved,
+		InUse: n.engine.PinnedVersions, Keys: n.network.keys.Load, Hello: n.engine.Catalog.Hello, Foreign: n.refuseForeign, Moved: n.engine.Moved,
 		Running: n.engine.InUse.Running, Reclaim: n.engine.Reclaim, Receive: n.engine.Receive,
 	})
 	return s

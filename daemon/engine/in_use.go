@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -24,8 +25,15 @@ const (
 // VersionsInUse tracks the table versions that a node's queries read, so that they do not expire. It is safe for concurrent
 // use; the zero value is empty.
 type VersionsInUse struct {
-	mu  sync.Mutex
-	all map[catalog.TableVersion]*versionUse
+	mu     sync.Mutex
+	all    map[catalog.TableVersion]*versionUse
+	states map[*stateUse]struct{}
+}
+
+// stateUse is a transaction or backup that may read any table of a catalog state.
+type stateUse struct {
+	*catalog.State
+	since time.Time
 }
 
 type versionUse struct {
@@ -53,16 +61,20 @@ func (u *VersionsInUse) Begin(v catalog.TableVersion) (end func(again bool)) {
 	return func(again bool) { u.end(v, use, again) }
 }
 
-// Keep pins the version of every table in a catalog state against expiry, until release is called.
+// Keep pins the version of every table in a catalog state against expiry, until release is called. It takes constant time.
 func (u *VersionsInUse) Keep(s *catalog.State) (release func()) {
-	var ends []func(bool)
-	for _, t := range s.Tables() {
-		ends = append(ends, u.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version}))
+	use := &stateUse{s, time.Now()}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.states == nil {
+		u.states = map[*stateUse]struct{}{}
 	}
+	u.states[use] = struct{}{}
+
 	return func() {
-		for _, end := range ends {
-			end(false)
-		}
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		delete(u.states, use)
 	}
 }
 
@@ -78,39 +90,59 @@ func (u *VersionsInUse) end(v catalog.TableVersion, use *versionUse, again bool)
 	}
 }
 
-// List returns the table versions that queries have pinned, except for short queries. Above maxInUse, it prefers versions with
-// running readers, and then the oldest versions.
-func (u *VersionsInUse) List() []catalog.TableVersion {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	now := time.Now()
-	var list []catalog.TableVersion
-	for v, use := range u.all {
-		switch {
-		case now.Before(use.until), use.queries > 0 && now.Sub(use.since) >= shortQuery:
-			list = append(list, v)
-		case use.queries == 0:
-			delete(u.all, v)
-		}
-	}
-
-	slices.SortFunc(list, func(a, b catalog.TableVersion) int {
+// List returns the table versions that queries have pinned, except for short queries. Above maxInUse, it omits the newest versions
+// in view, which cannot expire yet. It then prefers versions with running readers, and then the oldest versions.
+func (u *VersionsInUse) List(view *catalog.State) []catalog.TableVersion {
+	readers := u.readers(shortQuery)
+	list := slices.SortedFunc(maps.Keys(readers), func(a, b catalog.TableVersion) int {
 		return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.Table, b.Table))
 	})
 	if len(list) > maxInUse {
-		slices.SortStableFunc(list, func(a, b catalog.TableVersion) int { return cmp.Compare(u.all[b].queries, u.all[a].queries) })
+		list = slices.DeleteFunc(list, func(v catalog.TableVersion) bool {
+			t, err := view.TableByID(v.Table)
+			return err == nil && t.Version == v.Version
+		})
+		slices.SortStableFunc(list, func(a, b catalog.TableVersion) int { return cmp.Compare(readers[b], readers[a]) })
 	}
 	return list[:min(len(list), maxInUse)]
 }
 
 // Running returns all table versions that are being read now, by short queries too, and none whose reader may only return.
 func (u *VersionsInUse) Running() (list []catalog.TableVersion) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for v, use := range u.all {
-		if use.queries > 0 {
+	for v, running := range u.readers(0) {
+		if running > 0 {
 			list = append(list, v)
 		}
 	}
 	return list
 }
+
+// readers counts the running readers of each version that has been read for at least minAge, or whose reader may return.
+func (u *VersionsInUse) readers(minAge time.Duration) map[catalog.TableVersion]int {
+	u.mu.Lock()
+	now := time.Now()
+	readers := map[catalog.TableVersion]int{}
+	for v, use := range u.all {
+		switch {
+		case now.Before(use.until), use.queries > 0 && now.Sub(use.since) >= minAge:
+			readers[v] = use.queries
+		case use.queries == 0:
+			delete(u.all, v)
+		}
+	}
+	states := slices.Collect(maps.Keys(u.states))
+	u.mu.Unlock()
+
+	for _, use := range states {
+		if now.Sub(use.since) < minAge {
+			continue
+		}
+		for _, t := range use.Tables() {
+			readers[catalog.TableVersion{Table: t.ID, Version: t.Version}]++
+		}
+	}
+	return readers
+}
+
+// PinnedVersions is VersionsInUse.List for the node's newest catalog state.
+func (e *Engine) PinnedVersions() []catalog.TableVersion { return e.InUse.List(e.Catalog.View()) }

@@ -1,12 +1,16 @@
 package engine
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // TestVersionsInUse: a version is in use while a query runs that is not a short one, and for a while
@@ -17,7 +21,7 @@ func TestVersionsInUse(t *testing.T) {
 		v := func(n catalog.Version) catalog.TableVersion { return catalog.TableVersion{Table: 1, Version: n} }
 		wants := func(when string, want ...catalog.TableVersion) {
 			t.Helper()
-			if got := u.List(); !slices.Equal(got, want) {
+			if got := u.List(catalog.NewState()); !slices.Equal(got, want) {
 				t.Errorf("%s: %v; want %v", when, got, want)
 			}
 		}
@@ -43,8 +47,39 @@ func TestVersionsInUse(t *testing.T) {
 			u.Begin(v(n))(true)
 		}
 		time.Sleep(shortQuery)
-		if !slices.Contains(u.List(), v(1000)) {
+		if !slices.Contains(u.List(catalog.NewState()), v(1000)) {
 			t.Error("readers who may come back have displaced a running query")
+		}
+	})
+}
+
+// TestTransactionAmongManyTables: unchanged tables do not displace the version that a transaction would lose.
+func TestTransactionAmongManyTables(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		view := catalog.NewState()
+		apply := func(change catalog.Change) (r catalog.Result) {
+			view, r = view.Apply(catalog.Command{Change: change, Time: time.Now()}, view.Index()+1)
+			if r.Err != nil {
+				t.Fatal(r.Err)
+			}
+			return r
+		}
+		var last *catalog.Snapshot
+		for n := range 2 * maxInUse {
+			fields := []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}
+			last = apply(&catalog.CreateTable{CreateTable: wire.CreateTable{Name: fmt.Sprint("t", n), Fields: fields}}).Table
+		}
+
+		var u VersionsInUse
+		release := u.Keep(view)
+		apply(&catalog.AlterTable{Name: last.Name, RenameTo: "changed"})
+		time.Sleep(shortQuery)
+		if got := u.List(view); !slices.Equal(got, []catalog.TableVersion{{Table: last.ID, Version: last.Version}}) || len(u.Running()) != 2*maxInUse {
+			t.Errorf("pinned %v of %d versions; want the changed table", got, len(u.Running()))
+		}
+		release()
+		if got := u.Running(); len(got) > 0 {
+			t.Errorf("pinned after the transaction: %v", got)
 		}
 	})
 }

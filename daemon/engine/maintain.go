@@ -151,7 +151,7 @@ func (e *Engine) Expire(ctx context.Context) {
 
 // versionsInUse returns the table versions that queries on any node read, and false if the other nodes' versions are not known yet.
 func (e *Engine) versionsInUse() ([]catalog.TableVersion, bool) {
-	own := e.InUse.List()
+	own := e.PinnedVersions()
 	if e.cfg.VersionsInUse == nil {
 		return own, true
 	}
