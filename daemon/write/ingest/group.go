@@ -309,7 +309,7 @@ func (gr *group) flushFirst(all []*request) (rest []*request) {
 		return rest
 	}
 
-	segments, err := gr.write(t, next.requests, next.parts)
+	segments, err := gr.writeFiles(t, next)
 	if err != nil {
 		gr.answerAll(next.all, wire.Receipt{}, err)
 		return rest
@@ -485,6 +485,29 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 		}
 	}
 	return out, nil
+}
+
+// writeFiles writes a group commit's segments and its deletion file concurrently, so that their disk flushes overlap.
+func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments []newSegment, err error) {
+	var writing sync.WaitGroup
+	writing.Go(func() { segments, err = gr.write(t, next.requests, next.parts) })
+	first, at, failed := next.prepare(gr.g.ctx)
+	writing.Wait()
+	if err != nil {
+		gr.g.Discard(first.Stripes)
+		return nil, err
+	}
+
+	again := next.prepare
+	isFirst := true
+	next.prepare = func(ctx context.Context) (catalog.CommitSegments, catalog.Version, error) {
+		if !isFirst {
+			return again(ctx)
+		}
+		isFirst = false
+		return first, at, failed
+	}
+	return segments, nil
 }
 
 // write writes a segment for each partition, unless all clients have disconnected.
