@@ -83,6 +83,20 @@ func (c *Cache) Open(segment uint64, r io.ReaderAt, size int64) (*Reader, error)
 	return openIn(cachedSegment{c, segment}, r, size)
 }
 
+// Derived returns a value that is computed from a segment's content, and keeps it in the reader's cache. key, below 1<<63, tells the
+// values of one segment apart. compute returns the value and its size in bytes. Callers share the value, and must not change it.
+func Derived[T any](r *Reader, key uint64, compute func() (T, int, error)) (T, error) {
+	key |= 1 << 63 // no file offset is that large
+	if known, ok := r.cache.get(key).(*T); ok {
+		return *known, nil
+	}
+	value, bytes, err := compute()
+	if err == nil {
+		r.cache.put(key, &value, bytes)
+	}
+	return value, err
+}
+
 // CacheStats counts the hits and misses of a cache. Bytes is its current size.
 type CacheStats struct{ Hits, Misses, Bytes int64 }
 

@@ -1,7 +1,6 @@
 package index
 
 import (
-	"fmt"
 	"math/bits"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -20,15 +19,6 @@ func NewRowNumbers(before RowNumbers, more *roaring.Bitmap) (RowNumbers, error) 
 	all.Or(more)
 	all.RunOptimize()
 	return all.ToBytes()
-}
-
-// Check verifies that the serialized row bitmap is well-formed, has cardinality card, and contains only numbers below rows.
-func (s RowNumbers) Check(card, rows int64) error {
-	got, err := checkRows(s, rows)
-	if err == nil && got != card {
-		err = fmt.Errorf("the row set has %d rows, expected %d", got, card)
-	}
-	return err
 }
 
 // Count verifies the whole serialized row bitmap and returns how many rows it has.

@@ -73,11 +73,11 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 	return stored, nil
 }
 
-// KeptSegments returns the distinct segments of all retained versions of a table, except versions that were rolled back.
-func (ts *TableStore) KeptSegments(id TableID) []*Segment {
+// KeptSegments returns the segment entries of all retained versions of a table, except versions that were rolled back.
+func (ts *TableStore) KeptSegments(id TableID) Walker {
 	t, ok := ts.tables.Get(id)
 	if !ok {
-		return nil
+		return new(Tree).Walk
 	}
 
 	var rollbacks [][2]Version // each has undone the versions between these
@@ -87,15 +87,7 @@ func (ts *TableStore) KeptSegments(id TableID) []*Segment {
 			rollbacks = append(rollbacks, [2]Version{Version(to), c.Version})
 		}
 	}
-	undone := func(v Version) bool {
-		return slices.ContainsFunc(rollbacks, func(r [2]Version) bool { return r[0] < v && v < r[1] })
-	}
-
-	var kept []*Segment
-	for seg := range t.all.All() {
-		if !undone(seg.Added) && (len(kept) == 0 || kept[len(kept)-1].ID != seg.ID) {
-			kept = append(kept, seg)
-		}
-	}
-	return kept
+	return Walker(t.all.Walk).Only(func(seg *Segment) bool {
+		return !slices.ContainsFunc(rollbacks, func(r [2]Version) bool { return r[0] < seg.Added && seg.Added < r[1] })
+	})
 }

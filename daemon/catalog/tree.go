@@ -42,6 +42,18 @@ func (t *Tree) Walk(enter func(*Tree) bool) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) { t.walk(enter, yield) }
 }
 
+// Walker is the type of Tree.Walk: a set of segment entries in which a search can skip subtrees.
+type Walker func(enter func(*Tree) bool) iter.Seq[*Segment]
+
+// Only returns a Walker for the entries that satisfy a condition.
+func (w Walker) Only(holds func(*Segment) bool) Walker {
+	return func(enter func(*Tree) bool) iter.Seq[*Segment] {
+		return func(yield func(*Segment) bool) {
+			w(enter)(func(seg *Segment) bool { return !holds(seg) || yield(seg) })
+		}
+	}
+}
+
 func (t *Tree) walk(enter func(*Tree) bool, yield func(*Segment) bool) bool {
 	for _, seg := range t.entries {
 		if !yield(seg) {

@@ -75,13 +75,8 @@ func (s *Segment) isRevised() bool { return s.Removed != 0 || s.From != 0 || s.D
 
 // where yields the entries whose own Totals satisfy a condition, which must then hold for all subtrees that contain them.
 func (t *Tree) where(holds func(Totals) bool) iter.Seq[*Segment] {
-	return func(yield func(*Segment) bool) {
-		for seg := range t.Walk(func(sub *Tree) bool { return holds(*sub.Totals()) }) {
-			if holds(totalsOf(seg)) && !yield(seg) {
-				return
-			}
-		}
-	}
+	matching := Walker(t.Walk).Only(func(seg *Segment) bool { return holds(totalsOf(seg)) })
+	return matching(func(sub *Tree) bool { return holds(*sub.Totals()) })
 }
 
 // revised yields the entries for which isRevised holds.

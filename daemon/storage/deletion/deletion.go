@@ -74,8 +74,16 @@ type Files struct {
 	read map[catalog.SegmentID]file
 }
 
-// file is a deletion file loaded into memory.
-type file map[catalog.SegmentID]Delta
+// file is a deletion file loaded into memory. It is immutable, because queries share it through the segment cache.
+type file map[catalog.SegmentID]entry
+
+// entry is a parsed Delta.
+type entry struct {
+	Delta
+	bitmap *roaring.Bitmap // shares the memory of Rows
+	count  int64
+	err    error // the bitmap is malformed, which fails only the reads of its own segment
+}
 
 // Rows returns a segment's deleted rows, or nil; callers must not modify them. If seg.Except names another table version's
 // entry for the segment, the rows that are live in that version count as deleted, too. The error is fault.Corrupt if a
@@ -92,15 +100,24 @@ func (f *Files) Rows(ctx context.Context, seg *catalog.Segment) (index.RowNumber
 	return elsewhere.Without(deleted, seg.Rows)
 }
 
+// deleted returns the union of a segment's chain. It is cached with the newest file.
 func (f *Files) deleted(ctx context.Context, seg *catalog.Segment) (index.RowNumbers, error) {
 	chain, err := f.Chain(ctx, seg)
 	if err != nil || len(chain) == 0 {
 		return nil, err
 	}
 	if len(chain) == 1 {
-		return chain[0], nil
+		return chain[0].Rows, nil
 	}
-	return union(seg, chain, roaring.New(), seg.Deleted.Rows)
+
+	newest, err := f.Open(ctx, &catalog.Segment{ID: seg.DeletedFile()})
+	if err != nil {
+		return nil, err
+	}
+	return format.Derived(newest, uint64(seg.ID), func() (index.RowNumbers, int, error) {
+		all, err := union(seg, chain, roaring.New(), seg.Deleted.Rows)
+		return all, cap(all), err
+	})
 }
 
 func (f *Files) file(ctx context.Context, id catalog.SegmentID) (file, error) {
@@ -112,7 +129,10 @@ func (f *Files) file(ctx context.Context, id catalog.SegmentID) (file, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, err := read(ctx, r)
+	out, err := format.Derived(r, 0, func() (file, int, error) { // no segment has id 0
+		out, err := read(ctx, r)
+		return out, out.bytes(), err
+	})
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "file %s: %w", id, err)
 	}
@@ -137,10 +157,31 @@ func read(ctx context.Context, r *format.Reader) (file, error) {
 				d.Base = catalog.SegmentID(block[2].(*array.Uint64).Value(i))
 				d.BaseRows = block[3].(*array.Int64).Value(i)
 			}
-			out[catalog.SegmentID(segment)] = d
+			out[catalog.SegmentID(segment)] = parse(d)
 		}
 	}
 	return out, nil
+}
+
+func parse(d Delta) entry {
+	count, err := d.Rows.Count()
+	bitmap := roaring.New()
+	if err == nil {
+		_, err = bitmap.FromBuffer(d.Rows)
+	}
+	if err != nil {
+		bitmap.Clear()
+	}
+	return entry{d, bitmap, count, err}
+}
+
+// bytes estimates the memory of the file.
+func (f file) bytes() (n int) {
+	const perEntry, perContainer = 256, 64
+	for _, e := range f {
+		n += perEntry + len(e.Rows) + perContainer*int(e.bitmap.Stats().Containers)
+	}
+	return n
 }
 
 // Total is the number of a segment's deleted rows in a deletion file and its bases.
@@ -159,12 +200,11 @@ func Count(ctx context.Context, r *format.Reader) (totals map[catalog.SegmentID]
 		return nil, true, err
 	}
 	totals = map[catalog.SegmentID]Total{}
-	for segment, d := range f {
-		n, err := d.Rows.Count()
-		if err != nil {
-			return nil, true, err
+	for segment, e := range f {
+		if e.err != nil {
+			return nil, true, e.err
 		}
-		totals[segment] = Total{d.BaseRows + n, d.Base}
+		totals[segment] = Total{e.BaseRows + e.count, e.Base}
 	}
 	return totals, true, nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/index"
 )
 
-// A segment's deleted rows are a chain of disjoint bitmaps. A new one absorbs those that are not much larger than itself:
+// A segment's deleted rows are a chain of disjoint bitmaps. A new bitmap absorbs the bitmaps that are not much larger than itself:
 //
 //	before              10,000 ← 900 ← 100
 //	delete 10 rows      10,000 ← 900 ← 100 ← 10
@@ -59,13 +59,26 @@ func baseFor(seg *catalog.Segment, total int64) *catalog.Deleted {
 	return nil
 }
 
-// Chain returns a segment's deleted rows as disjoint sets, which is cheaper than Rows. It ignores seg.Except.
-func (f *Files) Chain(ctx context.Context, seg *catalog.Segment) ([]index.RowNumbers, error) {
+// Chain is a segment's deleted rows as disjoint sets, the newest first. It is safe for concurrent use.
+type Chain []entry
+
+// Contains reports whether a row is deleted.
+func (c Chain) Contains(row uint32) bool {
+	return slices.ContainsFunc(c, func(e entry) bool { return e.bitmap.Contains(row) })
+}
+
+// Intersects reports whether any of the rows is deleted.
+func (c Chain) Intersects(rows *roaring.Bitmap) bool {
+	return slices.ContainsFunc(c, func(e entry) bool { return e.bitmap.Intersects(rows) })
+}
+
+// Chain returns a segment's deleted rows without uniting them, which is cheaper than Rows. It ignores seg.Except.
+func (f *Files) Chain(ctx context.Context, seg *catalog.Segment) (Chain, error) {
 	return f.chainAbove(ctx, seg, 0)
 }
 
 // chainAbove returns a segment's bitmaps, the newest first, down to the base that has baseRows rows.
-func (f *Files) chainAbove(ctx context.Context, seg *catalog.Segment, baseRows int64) (chain []index.RowNumbers, _ error) {
+func (f *Files) chainAbove(ctx context.Context, seg *catalog.Segment, baseRows int64) (chain Chain, _ error) {
 	id := seg.DeletedFile()
 	for left := seg.Rows - seg.LiveRows(); left > baseRows; {
 		from, err := f.file(ctx, id)
@@ -76,11 +89,14 @@ func (f *Files) chainAbove(ctx context.Context, seg *catalog.Segment, baseRows i
 		if !ok || d.BaseRows < baseRows || d.BaseRows >= left {
 			return nil, fault.Errorf(fault.Corrupt, "deletion file %s has no deleted rows of segment %s", id, seg.ID)
 		}
-		if err := d.Rows.Check(left-d.BaseRows, seg.Rows); err != nil {
-			return nil, fault.Errorf(fault.Corrupt, "deletion file %s: deleted rows of segment %s: %w", id, seg.ID, err)
+		if d.err != nil {
+			return nil, fault.Errorf(fault.Corrupt, "deletion file %s: deleted rows of segment %s: %w", id, seg.ID, d.err)
+		}
+		if d.count != left-d.BaseRows || int64(d.bitmap.Maximum()) >= seg.Rows {
+			return nil, fault.Errorf(fault.Corrupt, "deletion file %s does not have %d of the %d rows of segment %s", id, left-d.BaseRows, seg.Rows, seg.ID)
 		}
 
-		chain = append(chain, d.Rows)
+		chain = append(chain, d)
 		id = d.Base
 		left = d.BaseRows
 	}
@@ -88,9 +104,9 @@ func (f *Files) chainAbove(ctx context.Context, seg *catalog.Segment, baseRows i
 }
 
 // union adds a segment's bitmaps to all, and verifies that the result has count rows.
-func union(seg *catalog.Segment, chain []index.RowNumbers, all *roaring.Bitmap, count int64) (index.RowNumbers, error) {
-	for _, numbers := range chain {
-		larger, err := numbers.Bitmap()
+func union(seg *catalog.Segment, chain Chain, all *roaring.Bitmap, count int64) (index.RowNumbers, error) {
+	for _, e := range chain {
+		larger, err := e.Rows.Bitmap()
 		if err != nil {
 			return nil, err
 		}

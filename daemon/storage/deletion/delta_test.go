@@ -15,8 +15,9 @@ import (
 // TestChain deletes ever fewer rows, which gives the longest chain, and then three at a time.
 func TestChain(t *testing.T) {
 	stored := map[catalog.SegmentID][]byte{}
+	cache := format.NewCache(8 << 20)
 	files := Files{Open: func(_ context.Context, f *catalog.Segment) (*format.Reader, error) {
-		return format.Open(bytes.NewReader(stored[f.ID]), int64(len(stored[f.ID])))
+		return cache.Open(uint64(f.ID), bytes.NewReader(stored[f.ID]), int64(len(stored[f.ID])))
 	}}
 	seg := &catalog.Segment{ID: 1, Rows: 1 << 20}
 	live := rand.Perm(1 << 20)
@@ -41,6 +42,10 @@ func TestChain(t *testing.T) {
 		written += total - d.BaseRows
 		seg.Deleted = &catalog.Deleted{File: id, Rows: total, Base: baseFor(seg, total)}
 
+		files = Files{Open: files.Open}
+		if chain, err := files.Chain(t.Context(), seg); !chain.Contains(want.Minimum()) || !chain.Intersects(more) || chain.Contains(uint32(live[0])) {
+			t.Fatalf("step %d: the chain has wrong rows, %v", step, err)
+		}
 		numbers, err := files.Rows(t.Context(), seg)
 		if got, _ := numbers.Bitmap(); err != nil || !got.Equals(want) || len(seg.Files()) > 1+maxChain {
 			t.Fatalf("step %d: %d rows in the files %v, %v; want %d", step, got.GetCardinality(), seg.Files(), err, total)

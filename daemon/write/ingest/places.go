@@ -18,11 +18,10 @@ type places struct {
 	table *catalog.Snapshot       // the newest version; nil: the table was dropped
 	found map[int]*roaring.Bitmap // rows by the position of their segment in table
 	files deletion.Files
-	gone  map[catalog.SegmentID]*roaring.Bitmap // cache of the deleted rows in table
 }
 
 func (g *Ingester) newPlaces(ctx context.Context, t *catalog.Snapshot) *places {
-	return &places{g: g, ctx: ctx, table: t, found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: g.Open}, gone: map[catalog.SegmentID]*roaring.Bitmap{}}
+	return &places{g: g, ctx: ctx, table: t, found: map[int]*roaring.Bitmap{}, files: deletion.Files{Open: g.Open}}
 }
 
 // rebase returns the newest positions of rows that were live in an older version. The error is fault.Conflict if any of them is not.
@@ -60,10 +59,8 @@ func (p *places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, 
 		return false, nil
 	}
 	if seg := p.table.Segment(id); seg != nil {
-		if p.gone[id] == nil {
-			p.gone[id], err = p.deleted(p.ctx, seg)
-		}
-		if err != nil || p.gone[id].Intersects(rows) {
+		gone, err := p.files.Chain(p.ctx, seg)
+		if err != nil || gone.Intersects(rows) {
 			return false, err
 		}
 		addRows(p.found, p.table.IndexOf(seg), rows)

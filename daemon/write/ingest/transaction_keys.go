@@ -94,7 +94,7 @@ func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, set *keys.S
 	}
 
 	search := keys.Search{Open: c.g.Open, Columns: sequencedKeys(now), Set: set}
-	kept := slices.DeleteFunc(c.t.Base().TableStore.KeptSegments(t.ID), func(seg *catalog.Segment) bool { return !c.now.TableStore.IsReferenced(seg.ID) })
+	kept := c.t.Base().TableStore.KeptSegments(t.ID).Only(func(seg *catalog.Segment) bool { return c.now.TableStore.IsReferenced(seg.ID) })
 	before, err := search.Highest(c.g.ctx, now, kept)
 	if err != nil {
 		return err

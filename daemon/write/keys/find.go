@@ -2,10 +2,8 @@ package keys
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"slices"
-	"sync"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -41,7 +39,7 @@ type Search struct {
 
 // In returns a table version's live rows that have a searched key, by segment position.
 func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, error) {
-	if err := s.searchNew(ctx, t); err != nil {
+	if _, err := s.searchNew(ctx, t, t.Search(s.Columns.fields[0].ID).Walk); err != nil {
 		return nil, err
 	}
 
@@ -56,11 +54,8 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 		if err != nil {
 			return nil, err
 		}
-		for _, gone := range chain {
-			rows, err = withoutDeleted(rows, gone)
-			if err != nil {
-				return nil, fmt.Errorf("deleted rows of segment %s: %w", seg.ID, err)
-			}
+		if len(chain) > 0 {
+			rows = slices.DeleteFunc(slices.Clone(rows), func(m Match) bool { return chain.Contains(m.Row) })
 		}
 		if len(rows) > 0 {
 			live[t.IndexOf(seg)] = rows
@@ -71,8 +66,9 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 
 // Highest returns each searched primary key's highest value in the sequence (row version) column of the segments, including
 // deleted rows.
-func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, segments []*catalog.Segment) ([]int64, error) {
-	if err := s.searchNew(ctx, t.WithSegments(segments)); err != nil {
+func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, walk catalog.Walker) ([]int64, error) {
+	segments, err := s.searchNew(ctx, t, walk)
+	if err != nil {
 		return nil, err
 	}
 	highest := make([]int64, s.Set.Len())
@@ -90,31 +86,15 @@ func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, segments []*c
 // Matched reports whether a segment has a live or deleted row with a searched key.
 func (s *Search) Matched(id catalog.SegmentID) bool { return len(s.found[id]) > 0 }
 
-// withoutDeleted filters out matches whose rows are deleted. Matches are in row order.
-func withoutDeleted(all []Match, gone index.RowNumbers) ([]Match, error) {
-	var live []Match
-	var mask index.Mask
-	block := -1
-	for _, m := range all {
-		if at := int(m.Row / format.BlockRows); at != block {
-			block = at
-			mask.First(format.BlockRows)
-			if _, err := gone.Remove(block, &mask); err != nil {
-				return nil, err
-			}
-		}
-		if mask.Has(int(m.Row % format.BlockRows)) {
-			live = append(live, m)
-		}
-	}
-	return live, nil
-}
+// Numbers of blocks in one unit of parallel work.
+const (
+	blocksAtOnce           = 4
+	blocksAtOnceForFewInts = 64 // most blocks are pruned, or take microseconds
+)
 
-// blocksAtOnce is the number of blocks in one unit of parallel work.
-const blocksAtOnce = 4
-
-// searchNew looks for the primary keys in a table version's segments that have no cached result yet, in parallel.
-func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
+// searchNew looks for the primary keys in the segments of t that have no cached result yet. It returns all segments whose zone maps
+// may have a key.
+func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot, walk catalog.Walker) (candidates []*catalog.Segment, _ error) {
 	if s.found == nil {
 		s.found = map[catalog.SegmentID][]Match{}
 		s.sorted = s.Set.fewInts()
@@ -124,15 +104,29 @@ func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
 	if s.Filter != nil {
 		pred = s.Filter.pred()
 	}
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(cpu.Count())
-	var mu sync.Mutex
-	pieces := map[catalog.SegmentID][][]Match{}
 	mayMatch := func(seg *catalog.Segment) bool {
 		return index.Prune(s.predFor(t, seg, pred), seg.Zones.Of) != index.None
 	}
-	for seg := range t.Search(s.Columns.fields[0].ID).Walk(func(sub *catalog.Tree) bool { return slices.ContainsFunc(sub.Bounds(), mayMatch) }) {
-		if _, known := s.found[seg.ID]; known || s.Skip[seg.ID] || !mayMatch(seg) {
+	for seg := range walk(func(sub *catalog.Tree) bool { return slices.ContainsFunc(sub.Bounds(), mayMatch) }) {
+		if !s.Skip[seg.ID] && mayMatch(seg) {
+			candidates = append(candidates, seg)
+		}
+	}
+	return candidates, s.searchEach(ctx, t, candidates, pred)
+}
+
+// searchEach searches segments in parallel, and records the results in s.found.
+func (s *Search) searchEach(ctx context.Context, t *catalog.Snapshot, segments []*catalog.Segment, pred *index.Pred) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(cpu.Count())
+	step := blocksAtOnce
+	if s.sorted != nil {
+		step = blocksAtOnceForFewInts
+	}
+
+	pieces := map[catalog.SegmentID][][]Match{}
+	for _, seg := range segments {
+		if _, known := s.found[seg.ID]; known {
 			continue
 		}
 		s.found[seg.ID] = nil
@@ -145,14 +139,11 @@ func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot) error {
 			continue
 		}
 
-		own := make([][]Match, (in.r.Blocks()+blocksAtOnce-1)/blocksAtOnce)
+		own := make([][]Match, (in.r.Blocks()+step-1)/step)
 		pieces[seg.ID] = own
 		for n := range own {
-			g.Go(func() error {
-				rows, err := s.search(ctx, in, n*blocksAtOnce, min((n+1)*blocksAtOnce, in.r.Blocks()))
-				mu.Lock()
-				defer mu.Unlock()
-				own[n] = rows
+			g.Go(func() (err error) {
+				own[n], err = s.search(ctx, in, n*step, min((n+1)*step, in.r.Blocks()))
 				return err
 			})
 		}
