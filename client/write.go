@@ -28,7 +28,8 @@ type TableWrite struct {
 //	}, wire.MovePosition{Table: "orders", Name: "shop", From: "100", To: "200"})
 //
 // After any error except fault.OutcomeUnknown, nothing was committed. fault.Conflict means that a position is not at From, or that
-// write conflicts persisted. The node holds all rows in memory; after fault.LimitExceeded, use Load in a Transaction instead.
+// write conflicts persisted. The node holds all rows in memory; after fault.LimitExceeded, use Load in a Transaction instead. Like
+// Load, Write is not retried after fault.Unavailable, but the next call uses another node.
 func (c *Client) Write(ctx context.Context, changes []TableWrite, positions ...wire.MovePosition) error {
 	w := newWrite()
 	at := c.dialer.address()

@@ -176,7 +176,7 @@ func sourceOf(p prepared, t *flight.Ticket) wire.Forwarded {
 	return wire.Forwarded{Statement: ticket.Source}
 }
 
-// DoPut receives rows, as appends or as a load; see wire.Put.
+// DoPut receives rows; see wire.Put and wire.Write.
 func (s *service) DoPut(stream flight.FlightService_DoPutServer) error { return s.writes.put(stream) }
 
 // ListFlights lists the tables.

@@ -47,7 +47,7 @@ func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 	case err != nil:
 		return err
 	case d.Write != nil:
-		return s.writeTables(stream, d.Write)
+		return s.writeTables(stream, d.Write, 2*int64(len(rows.Descriptor().GetCmd()))) // as JSON, and parsed
 	case d.Put.Mode == wire.ModeAppend || d.Put.Each:
 		return s.append(stream, rows, d.Put)
 	}
@@ -69,11 +69,14 @@ func putOf(d *flight.FlightDescriptor) (*wire.Descriptor, error) {
 	}
 
 	var desc wire.Descriptor
-	if err := json.Unmarshal(d.Cmd, &desc); err != nil || (desc.Put == nil) == (desc.Write == nil) {
+	if err := json.Unmarshal(d.Cmd, &desc); err != nil || desc.Put == nil && desc.Write == nil {
 		return nil, fault.Errorf(fault.InvalidArgument, "the stream names no target table").WithHint("%s", hint)
 	}
-	if desc.Write != nil {
+	switch {
+	case desc.Put == nil:
 		return &desc, nil
+	case desc.Write != nil:
+		return nil, fault.Errorf(fault.InvalidArgument, `the descriptor has both "put" and "write"`)
 	}
 	return &desc, checkPut(*desc.Put)
 }
@@ -98,6 +101,20 @@ func checkPut(put wire.Put) error {
 	return checkStatementID(put.ID)
 }
 
+// begin is beginWrite, and also makes a shutdown wait until end is called.
+func (s *writes) begin(ctx context.Context) (end func(), err error) {
+	s.work.RLock()
+	endWrite, err := beginWrite(ctx)
+	if err != nil {
+		s.work.RUnlock()
+		return nil, err
+	}
+	return func() {
+		endWrite()
+		s.work.RUnlock()
+	}, nil
+}
+
 // append commits and acknowledges each batch of a stream.
 func (s *writes) append(stream flight.FlightService_DoPutServer, rows *receive.Rows, put *wire.Put) error {
 	for rows.Next() {
@@ -115,9 +132,7 @@ func (s *writes) append(stream flight.FlightService_DoPutServer, rows *receive.R
 }
 
 func (s *writes) appendBatch(stream flight.FlightService_DoPutServer, put *wire.Put, batch arrow.RecordBatch, sent wire.Sent) error {
-	s.work.RLock()
-	defer s.work.RUnlock()
-	end, err := beginWrite(stream.Context())
+	end, err := s.begin(stream.Context())
 	if err != nil {
 		return err
 	}
@@ -134,10 +149,8 @@ func (s *writes) appendBatch(stream flight.FlightService_DoPutServer, put *wire.
 
 // load writes all batches of a DoPut stream as one commit, once the client has closed its side.
 func (s *writes) load(stream *receive.Put, rows *receive.Rows, put *wire.Put) error {
-	s.work.RLock()
-	defer s.work.RUnlock()
 	ctx := stream.Context()
-	endWrite, err := beginWrite(ctx)
+	endWrite, err := s.begin(ctx)
 	if err != nil {
 		return err
 	}

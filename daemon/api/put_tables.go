@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -16,13 +17,16 @@ import (
 
 // writeTables receives and commits a wire.Write. The transaction begins only after the last batch, so that a slow client holds no
 // row locks, and a write conflict can be retried.
-func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.Write) error {
+func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.Write, requestBytes int64) error {
 	ctx := stream.Context()
 	if err := cmp.Or(checkWrite(req), checkStatementID(headerOf(ctx, wire.StatementHeader))); err != nil {
 		return err
 	}
 	kept := s.memory.Keep(ctx)
 	defer kept.Close()
+	if !kept.Add(requestBytes) {
+		return errWriteMemory
+	}
 
 	var batches []arrow.RecordBatch
 	for _, change := range req.Changes {
@@ -42,12 +46,15 @@ func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.
 	return stream.Send(&flight.PutResult{})
 }
 
+var errWriteMemory = fault.Errorf(fault.LimitExceeded, "the node has no memory for this write; nothing was committed").
+	WithHint("send fewer rows or fewer concurrent writes, or load the rows in a transaction")
+
 func checkWrite(req *wire.Write) error {
 	if n := len(req.Changes) + len(req.Positions); n > wire.MaxWriteParts {
 		return fault.Errorf(fault.LimitExceeded, "the write has %d changes and positions; the limit is %d", n, wire.MaxWriteParts).WithHint("use a transaction")
 	}
 	for _, change := range req.Changes {
-		if !putModes[cmp.Or(change.Mode, wire.ModeAppend)] {
+		if !slices.Contains([]string{"", wire.ModeAppend, wire.ModeUpsert, wire.ModeDelete}, change.Mode) {
 			return fault.Errorf(fault.InvalidArgument, "invalid mode %q for table %q; valid modes: append, upsert, delete", change.Mode, change.Table)
 		}
 	}
@@ -68,42 +75,40 @@ func (s *writes) receiveChange(stream flight.FlightService_DoPutServer, table st
 	}
 
 	if !kept.Add(in.Total()) {
-		return nil, fault.Errorf(fault.LimitExceeded, "the node has no memory for the rows of this write; nothing was committed").
-			WithHint("send fewer rows, or load them in a transaction")
+		return nil, errWriteMemory
 	}
 	rows.RecordBatch().Retain()
 	return rows.RecordBatch(), nil
 }
 
 func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arrow.RecordBatch) error {
-	s.work.RLock()
-	defer s.work.RUnlock()
-	end, err := beginWrite(ctx)
+	end, err := s.begin(ctx)
 	if err != nil {
 		return err
 	}
 	defer end()
 
 	rows := int64(0)
+	var notMoved error
 	err = s.statements.atomically(ctx, func(ctx context.Context) (err error) {
-		rows, err = s.applyWrite(ctx, req, batches)
+		for _, move := range req.Positions { // first, so that a stale writer writes no files
+			notMoved = s.positions.move(ctx, move)
+			if notMoved != nil {
+				return context.Canceled // a retry would find the same conflict
+			}
+		}
+		rows, err = s.applyChanges(ctx, req.Changes, batches)
 		return err
 	})
 	if err == nil {
 		s.metrics.committed(rows)
 	}
-	return err
+	return cmp.Or(notMoved, err)
 }
 
-// applyWrite makes the changes in the transaction of ctx, and returns the number of added rows. It moves the positions first, so
-// that a stale writer writes no files.
-func (s *writes) applyWrite(ctx context.Context, req *wire.Write, batches []arrow.RecordBatch) (rows int64, _ error) {
-	for _, move := range req.Positions {
-		if err := s.positions.move(ctx, move); err != nil {
-			return 0, err
-		}
-	}
-	for i, change := range req.Changes {
+// applyChanges makes the changes in the transaction of ctx, and returns the number of added rows.
+func (s *writes) applyChanges(ctx context.Context, changes []wire.TableWrite, batches []arrow.RecordBatch) (rows int64, _ error) {
+	for i, change := range changes {
 		put := wire.Put{Table: change.Table, Mode: cmp.Or(change.Mode, wire.ModeAppend)}
 		r, err := s.engine.Ingester().Change(ctx, put, batches[i], wire.Sent{})
 		if err != nil {

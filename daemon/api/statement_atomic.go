@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -12,8 +13,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// atomicAttempts limits how often a statement with several changes runs again after a write conflict.
-const atomicAttempts = 5
+// atomicRetries applies to write conflicts of a statement with several changes. The backoff lets the other transaction end.
+var atomicRetries = retry.Policy{Attempts: 10, Delay: 10 * time.Millisecond, MaxDelay: time.Second, Jitter: true}
 
 // atomically runs a statement whose changes take effect together or not at all: under a savepoint of the client's transaction,
 // or else in a transaction of its own.
@@ -28,7 +29,7 @@ func (s *statements) atomically(ctx context.Context, run func(context.Context) e
 	if t := replica.TransactionOf(ctx); t != nil {
 		return s.underSavepoint(ctx, t, run)
 	}
-	return retry.Policy{Attempts: atomicAttempts}.Do(ctx, func() (bool, error) {
+	return atomicRetries.Do(ctx, func() (bool, error) {
 		err := s.inTransaction(ctx, id, run)
 		return fault.IsCode(err, fault.Conflict), err
 	})
