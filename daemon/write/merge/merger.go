@@ -114,26 +114,27 @@ func (m *Merger) work(every time.Duration, from, to int) {
 	m.eachView(every, func(*catalog.State) {
 		for busy := true; busy && m.ctx.Err() == nil; {
 			view := m.View()
-			if time.Now().Before(nextSweep) {
+			changed, wholeLake := sweeps.due(view, time.Now())
+			if !wholeLake && time.Now().Before(nextSweep) {
 				busy, _ = m.mergeEach(m.pending(view, list), list.from, list.to)
-				busy = m.sweepChanged(view, sweeps, from, to) || busy
+				busy = m.sweepTables(changed, sweeps, from, to) || busy
 				continue
 			}
 
 			var moved bool
 			busy, moved = m.mergeEach(m.Tiers.ByTier(view), from, to)
+			nextSweep = time.Now()
 			if !moved {
-				nextSweep = time.Now().Add(sweepInterval(view.Tables()...))
+				nextSweep = nextSweep.Add(sweepInterval(view.Tables()...))
 			}
-			sweeps.seen = view
 		}
 	})
 }
 
-// sweepChanged sweeps the changed tables that are due, and reports whether there may be more to do at once.
-func (m *Merger) sweepChanged(view *catalog.State, sweeps *tableSweeps, from, to int) (busy bool) {
-	for _, t := range sweeps.due(view, time.Now()) {
-		if _, moved := m.mergeEach(m.Tiers.Divide(view, t), from, to); moved {
+// sweepTables runs at most one job for each table and tier, and reports whether there may be more to do at once.
+func (m *Merger) sweepTables(tables []*catalog.Snapshot, sweeps *tableSweeps, from, to int) (busy bool) {
+	for _, t := range tables {
+		if _, moved := m.mergeEach(m.Tiers.Divide(m.View(), t), from, to); moved {
 			sweeps.schedule(t.ID, time.Now())
 			busy = true
 		}

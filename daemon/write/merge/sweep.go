@@ -9,7 +9,7 @@ import (
 )
 
 // A sweep visits all segments of a table, to find moves between tiers, stripes to form, and segments with many deleted rows. Tables
-// are swept after their commits. The whole lake is swept for the work that no commit announces: rows have aged, disks were added, or
+// are swept after their commits. The whole lake is swept for work that no commit triggers: rows have aged, disks were added, or
 // space was freed. Intervals grow with the number of segments, so that sweeps take a constant share of a core.
 const (
 	freeSweep        = 1000 // segments that are swept at every poll
@@ -41,14 +41,12 @@ func newTableSweeps(swept *catalog.State) *tableSweeps {
 	return &tableSweeps{seen: swept, pending: map[catalog.TableID]tableSweep{}}
 }
 
-// due returns the tables to sweep now.
-func (s *tableSweeps) due(view *catalog.State, now time.Time) (tables []*catalog.Snapshot) {
+// due returns the tables to sweep now. wholeLake reports that storage options have changed, which affects the free space of tiers.
+func (s *tableSweeps) due(view *catalog.State, now time.Time) (tables []*catalog.Snapshot, wholeLake bool) {
 	for _, t := range view.TablesChangedSince(s.seen) {
-		if before, err := s.seen.TableByID(t.ID); err == nil && !sameStorage(before, t) {
-			s.schedule(t.ID, now)
-		} else {
-			s.schedule(t.ID, now.Add(pollIntervalLarge+sweepInterval(t)))
-		}
+		before, err := s.seen.TableByID(t.ID)
+		wholeLake = wholeLake || err == nil && !sameStorage(before, t)
+		s.schedule(t.ID, now.Add(pollIntervalLarge+sweepInterval(t)))
 	}
 	s.seen = view
 
@@ -67,7 +65,7 @@ func (s *tableSweeps) due(view *catalog.State, now time.Time) (tables []*catalog
 			s.pending[id] = tableSweep{at: now.Add(maxFreshWait + pollIntervalLarge + sweepInterval(t)), last: true}
 		}
 	}
-	return tables
+	return tables, wholeLake
 }
 
 // schedule requests a sweep of a table, at the given time or earlier.

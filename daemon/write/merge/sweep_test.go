@@ -16,8 +16,8 @@ func TestSweepsFollowCommits(t *testing.T) {
 	want := func(after time.Duration, tables int, when string) {
 		t.Helper()
 		now = now.Add(after)
-		if got := sweeps.due(c.State, now); len(got) != tables {
-			t.Errorf("%s: %d tables are due; want %d", when, len(got), tables)
+		if got, wholeLake := sweeps.due(c.State, now); len(got) != tables || wholeLake {
+			t.Errorf("%s: %d tables are due, whole lake %v; want %d", when, len(got), wholeLake, tables)
 		}
 	}
 	add := func() { c.commit(c.Tables()[0], Part{Values: []schema.PartitionValue{{Text: "1"}}}, 100, 0) }
@@ -31,7 +31,9 @@ func TestSweepsFollowCommits(t *testing.T) {
 	want(time.Hour, 0, "after the last sweep")
 
 	c.apply(&catalog.AlterTable{Name: "t", Options: &wire.TableOptions{Scheme: "4+2"}})
-	want(0, 1, "at a new scheme")
+	if _, wholeLake := sweeps.due(c.State, now); !wholeLake {
+		t.Error("a new scheme starts no sweep")
+	}
 	c.apply(&catalog.DropTable{Name: "t"})
 	want(time.Hour, 0, "after a drop")
 }
