@@ -83,8 +83,8 @@ func (c *Cache) Open(segment uint64, r io.ReaderAt, size int64) (*Reader, error)
 	return openIn(cachedSegment{c, segment}, r, size)
 }
 
-// Derived returns a value that is computed from a segment's content, and keeps it in the reader's cache. key, below 1<<63, tells the
-// values of one segment apart. compute returns the value and its size in bytes. Callers share the value, and must not change it.
+// Derived returns a value that is computed from a segment's content, and keeps it in the reader's cache. key, below 1<<63, distinguishes
+// the values of one segment. compute returns the value and its size in bytes. Callers share the value, and must not change it.
 func Derived[T any](r *Reader, key uint64, compute func() (T, int, error)) (T, error) {
 	key |= 1 << 63 // no file offset is that large
 	if known, ok := r.cache.get(key).(*T); ok {

@@ -117,7 +117,7 @@ func (u *VersionsInUse) Running() (list []catalog.TableVersion) {
 	return list
 }
 
-// readers counts the running readers of each version that has been read for at least minAge, or whose reader may return.
+// readers counts the running readers of each version that has been read for at least minAge, or is in its grace period.
 func (u *VersionsInUse) readers(minAge time.Duration) map[catalog.TableVersion]int {
 	u.mu.Lock()
 	now := time.Now()

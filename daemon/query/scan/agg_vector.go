@@ -452,7 +452,7 @@ func (t *vectorAgg) makeCodeMasks(m *kern.Mask) bool {
 
 	limit := maxPasses
 	if t.codeCount > maxPasses {
-		limit = maxClusteredPasses * m.Count() / kern.Vector // a pass also pays for the excluded rows
+		limit = maxClusteredPasses * m.Count() / kern.Vector // a pass also scans the filtered rows
 	}
 	left := *m
 	for w := range left {

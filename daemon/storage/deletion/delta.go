@@ -72,7 +72,7 @@ func (c Chain) Intersects(rows *roaring.Bitmap) bool {
 	return slices.ContainsFunc(c, func(e entry) bool { return e.bitmap.Intersects(rows) })
 }
 
-// Chain returns a segment's deleted rows without uniting them, which is cheaper than Rows. It ignores seg.Except.
+// Chain returns a segment's deleted rows without computing their union, which is cheaper than Rows. It ignores seg.Except.
 func (f *Files) Chain(ctx context.Context, seg *catalog.Segment) (Chain, error) {
 	return f.chainAbove(ctx, seg, 0)
 }

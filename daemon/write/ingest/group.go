@@ -376,7 +376,24 @@ type plannedCommit struct {
 	outcome  *outcome   // of all; prepare updates it
 	requests []*request // that succeed
 	parts    map[string]*buffered
-	prepare  prepareCommit
+
+	resolver *resolver
+	base     catalog.CommitSegments  // see resolver.complete
+	first    *catalog.CommitSegments // the command of the first attempt; nil after that attempt
+}
+
+// prepare is the group's prepareCommit. After a write conflict, it repeats the primary key lookup.
+func (p *plannedCommit) prepare(ctx context.Context) (catalog.CommitSegments, catalog.Version, error) {
+	k := p.resolver
+	if first := p.first; first != nil {
+		p.first = nil
+		return *first, k.table.Version, nil
+	}
+	if err := k.resolveAgain(ctx, p.outcome); err != nil {
+		return p.base, 0, err
+	}
+	cmd, err := k.complete(ctx, p.outcome, p.base)
+	return cmd, k.table.Version, err
 }
 
 // plan returns the group commit of the requests that have neither duplicate primary keys nor write conflicts.
@@ -387,7 +404,7 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (*plannedCommit, error
 		return nil, err
 	}
 
-	out := &plannedCommit{all: requestsOf(all), outcome: o, parts: map[string]*buffered{}}
+	out := &plannedCommit{all: requestsOf(all), outcome: o, resolver: k, parts: map[string]*buffered{}}
 	for i, r := range all {
 		if o.errs[i] != nil {
 			continue
@@ -400,9 +417,9 @@ func (gr *group) plan(t *catalog.Snapshot, all []fitting) (*plannedCommit, error
 		out.requests = append(out.requests, r.request)
 	}
 
-	out.prepare = k.prepare(o, catalog.CommitSegments{
+	out.base = catalog.CommitSegments{
 		Table: t.ID, SchemaID: t.Schema.ID, Operation: k.operation(o), Producers: producersOf(out.requests), Affected: affectedBy(out.requests),
-	})
+	}
 	return out, nil
 }
 
@@ -491,22 +508,14 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments []newSegment, err error) {
 	var writing sync.WaitGroup
 	writing.Go(func() { segments, err = gr.write(t, next.requests, next.parts) })
-	first, at, failed := next.prepare(gr.g.ctx)
+	first, failed := next.resolver.complete(gr.g.ctx, next.outcome, next.base)
 	writing.Wait()
-	if err != nil {
+	if err := cmp.Or(err, failed); err != nil {
 		gr.g.Discard(first.Stripes)
+		gr.g.discard(segments, gr.g.Catalog.View().Index())
 		return nil, err
 	}
-
-	again := next.prepare
-	isFirst := true
-	next.prepare = func(ctx context.Context) (catalog.CommitSegments, catalog.Version, error) {
-		if !isFirst {
-			return again(ctx)
-		}
-		isFirst = false
-		return first, at, failed
-	}
+	next.first = &first
 	return segments, nil
 }
 

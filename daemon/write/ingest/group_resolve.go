@@ -262,26 +262,15 @@ func (k *resolver) lasting(o *outcome, request int) ([]part, error) {
 	return parts, nil
 }
 
-// prepare returns a function that builds a group commit's command, and repeats the primary key lookup after a write conflict. o
-// is the lookup's result for the first table version tried.
-func (k *resolver) prepare(o *outcome, cmd catalog.CommitSegments) prepareCommit {
-	first := true
-	return func(ctx context.Context) (catalog.CommitSegments, catalog.Version, error) {
-		if !first {
-			if err := k.resolveAgain(ctx, o); err != nil {
-				return cmd, 0, err
-			}
-		}
-
-		first = false
-		next := cmd
-		if k.search != nil {
-			next.KeysAt = k.table.Version
-		} else if len(k.table.Options.PrimaryKey) > 0 {
-			next.KeysAt = catalog.KeysKept
-		}
-		return next, k.table.Version, k.g.deleteRows(ctx, &next, k.table, o.deleted, nil)
+// complete adds the deletions and the key check of an outcome to a group commit's command, and writes its deletion file.
+func (k *resolver) complete(ctx context.Context, o *outcome, cmd catalog.CommitSegments) (catalog.CommitSegments, error) {
+	if k.search != nil {
+		cmd.KeysAt = k.table.Version
+	} else if len(k.table.Options.PrimaryKey) > 0 {
+		cmd.KeysAt = catalog.KeysKept
 	}
+	err := k.g.deleteRows(ctx, &cmd, k.table, o.deleted, nil)
+	return cmd, err
 }
 
 // resolveAgain updates o for the table's newest version. The error is fault.Conflict if the written segments do not fit that version.

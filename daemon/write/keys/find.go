@@ -92,7 +92,7 @@ const (
 	blocksAtOnceForFewInts = 64 // most blocks are pruned, or take microseconds
 )
 
-// searchNew looks for the primary keys in the segments of t that have no cached result yet. It returns all segments whose zone maps
+// searchNew looks for the primary keys in the segments of walk that have no cached result yet. It returns all segments whose zone maps
 // may have a key.
 func (s *Search) searchNew(ctx context.Context, t *catalog.Snapshot, walk catalog.Walker) (candidates []*catalog.Segment, _ error) {
 	if s.found == nil {

@@ -61,7 +61,7 @@ func (s *Search) compareInts(column *codec.Ints, keys []int64, first uint32) (ro
 // hashInts decodes the column, and looks up each value in the key set.
 func (s *Search) hashInts(column *codec.Ints, first uint32, rows []Match) []Match {
 	var values [kern.Vector]int64
-	filter := s.Set.filter // most keys end here, without a call
+	filter := s.Set.filter // rejects most values without a call
 	count := column.Len()
 	for at := 0; at < count; at += kern.Vector {
 		column.ReadVector(&values, at/kern.Vector)
