@@ -291,12 +291,18 @@ func TestDiskDrained(t *testing.T) {
 func TestPlacementDuringRebuild(t *testing.T) {
 	t.Parallel()
 	r := &testNode{t: t, dir: t.TempDir(), rate: 1} // a byte a second
-	r.addDisks(5)
+
+	// A group that is being rebalanced occupies four disks. It needs a free disk besides the draining disk.
+	r.addDisks(6)
 	r.start()
 	makeTable(t, r.c)
 	r.append(0, 100)
-	leaving := r.disk(r.disks[0].Path).ID
-	lost := r.disk(r.disks[1].Path).ID
+	used := 0
+	for shardsIn(t, r.disks[used].Path) == 0 {
+		used++
+	}
+	leaving := r.disk(r.disks[used].Path).ID
+	lost := r.disk(r.disks[used+1].Path).ID
 	if err := client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: leaving, Change: wire.DiskDrain}); err != nil {
 		t.Fatal(err)
 	}
