@@ -114,6 +114,11 @@ func (r *testNode) checkTierReport() {
 			r.t.Fatal(err)
 		}
 	}
+	r.until("a report that matches the disks", func(*catalog.State) bool { return r.tierReportMatches() })
+}
+
+// tierReportMatches may be false while expired files are being collected.
+func (r *testNode) tierReportMatches() bool {
 	report, err := client.Call(r.t.Context(), r.c, wire.ActionTierReport, wire.None{})
 	if err != nil {
 		r.t.Fatal(err)
@@ -139,8 +144,10 @@ func (r *testNode) checkTierReport() {
 		}
 	}
 	if !maps.Equal(bytes, stored) || math.Abs(cost-want) > 1e-12 || report.Hot <= cost || len(report.Free) > 0 {
-		r.t.Errorf("the report has %v bytes for %g, and %g on the fastest tier; the disks have %v for %g", bytes, cost, report.Hot, stored, want)
+		r.t.Logf("the report has %v bytes for %g, and %g on the fastest tier; the disks have %v for %g", bytes, cost, report.Hot, stored, want)
+		return false
 	}
+	return true
 }
 
 // TestReadRowsStay: a partition that queries read stays on its tier, whatever its age.
