@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
@@ -169,7 +170,7 @@ func TestCheckpointsAreOnAllDisks(t *testing.T) {
 	if recovered.Index() >= view.Index() {
 		t.Fatalf("index %d; want one below %d", recovered.Index(), view.Index())
 	}
-	if err := recovery.NewCheckpointer(func() *catalog.State { return recovered }, disks, slog.Default()).Save(); err != nil {
+	if err := recovery.NewCheckpointer(recovery.CheckpointConfig{View: func() *catalog.State { return recovered }, Disks: disks, Manifests: manifest.Offline(), Logger: slog.Default()}).Save(); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range disks() {

@@ -98,15 +98,15 @@ func usersOnly(h http.HandlerFunc) http.HandlerFunc {
 
 // watchMerges registers the merge metrics.
 func (m *metrics) watchMerges(n *Node) {
-	for kind, is := range map[string]func(level int) bool{
-		"fresh":  func(level int) bool { return level == 0 },
-		"merged": func(level int) bool { return level > 0 && level < merge.FinalLevel },
-		"final":  func(level int) bool { return level >= merge.FinalLevel },
+	for kind, count := range map[string]func(*catalog.Snapshot) int{
+		"fresh":  func(t *catalog.Snapshot) int { return t.Totals().Fresh },
+		"merged": func(t *catalog.Snapshot) int { return t.SegmentCount() - t.Totals().Fresh - t.Totals().Final },
+		"final":  func(t *catalog.Snapshot) int { return t.Totals().Final },
 	} {
 		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "tarn_segments", Help: "Segments of the newest versions, by kind: fresh (not merged yet), merged (will be merged again) or final.",
 			ConstLabels: prometheus.Labels{"kind": kind},
-		}, func() float64 { return float64(segmentsOf(n.engine.Catalog.View(), is)) }))
+		}, func() float64 { return float64(segmentsOf(n.engine.Catalog.View(), count)) }))
 	}
 
 	counter := func(name, help string, of func(merge.Totals) int64) {
@@ -122,15 +122,10 @@ func (m *metrics) watchMerges(n *Node) {
 	}, func() float64 { return float64(n.engine.BacklogOfAll()) }))
 }
 
-// segmentsOf counts the live segments whose merge level satisfies is.
-func segmentsOf(view *catalog.State, is func(level int) bool) int {
-	count := 0
+// segmentsOf adds up a segment count over all tables.
+func segmentsOf(view *catalog.State, count func(*catalog.Snapshot) int) (sum int) {
 	for _, t := range view.Tables() {
-		for _, s := range t.Segments() {
-			if is(s.Level) {
-				count++
-			}
-		}
+		sum += count(t)
 	}
-	return count
+	return sum
 }

@@ -53,7 +53,7 @@ func (n *Node) newGRPC() *grpc.Server {
 		Cluster: n.id.Cluster, Node: n.id.Node, Version: n.cfg.Version, Epoch: n.ownEpoch, Shards: n.engine.Shards, Catalog: n.engine.Catalog,
 		Report: n.monitor.encodeReport, Scrub: n.engine.StartScrub, AttachDisk: n.disks.attachDisk, Now: n.cfg.Clock.Wall, ObserveClock: n.clock.Observe,
 		InUse: n.engine.PinnedVersions, Keys: n.network.keys.Load, Hello: n.engine.Catalog.Hello, Foreign: n.refuseForeign, Moved: n.engine.Moved,
-		Running: n.engine.InUse.Running, Reclaim: n.engine.Reclaim, Receive: n.engine.Receive,
+		Running: n.engine.InUse.Running, Reclaim: n.engine.Reclaim, Receive: n.engine.Receive, Manifest: n.engine.Catalog.Manifests.Content,
 	})
 	return s
 }

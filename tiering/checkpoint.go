@@ -19,6 +19,12 @@ const (
 	checkpointKeep = 2         // number of checkpoints retained
 )
 
+// ManifestDir is the directory for the manifests to which checkpoints refer. The catalog writes it through FS.
+const ManifestDir = "manifests"
+
+// FS returns the disk's filesystem.
+func (m *Disk) FS() FS { return m.fs }
+
 // PutCheckpoint writes a catalog checkpoint to the disk and makes it durable, replacing any checkpoint of the same name. write
 // produces the content. Only the two checkpoints whose names sort last are kept. It may use the reserve of a full disk, because
 // garbage is collected only after a checkpoint.

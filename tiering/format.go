@@ -71,7 +71,7 @@ func checkUnused(fsys FS, dir string) error {
 
 	for _, e := range entries {
 		switch e.Name() {
-		case dataDir, tmpDir, trashDir, checkpointDir:
+		case dataDir, tmpDir, trashDir, checkpointDir, ManifestDir:
 			err = checkNoFiles(fsys, filepath.Join(dir, e.Name()))
 		case HeaderName + ".tmp", "lost+found":
 		default:

@@ -194,7 +194,7 @@ func (s *statements) queryUnheld(request wire.Forwarded, out flight.FlightServic
 		return err
 	}
 
-	for _, seg := range t.Segments() {
+	for seg := range t.All() {
 		if !view.IsHeld(t.ID, seg) {
 			q.Segments = append(q.Segments, seg.ID.String())
 		}

@@ -68,7 +68,7 @@ func stripesOfTable(ctx context.Context, view *catalog.State, table, from string
 	}
 
 	var ids []catalog.SegmentID
-	for _, seg := range t.Segments() {
+	for seg := range t.All() {
 		if at, ok := view.Topology.Locate(seg.ID); ok && at.ID > behind {
 			ids = append(ids, at.ID)
 		}

@@ -86,7 +86,7 @@ func (v *validation) scan(ctx context.Context, t, next *catalog.Snapshot, added 
 	for _, f := range read.Fields {
 		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
 	}
-	for _, seg := range t.Segments() {
+	for seg := range t.All() {
 		if !v.valid[seg.ID] {
 			q.Segments = append(q.Segments, seg.ID.String())
 		}
@@ -103,7 +103,7 @@ func (v *validation) scan(ctx context.Context, t, next *catalog.Snapshot, added 
 			return err
 		}
 	}
-	for _, seg := range t.Segments() {
+	for seg := range t.All() {
 		v.valid[seg.ID] = seg.LiveRows() == seg.Rows // a rollback may bring deleted rows back
 	}
 	return nil

@@ -33,6 +33,7 @@ var calls = map[string]Role{
 	peerService + "Ping":        Node,
 	peerService + "Propose":     Node,
 	peerService + "ReadIndex":   Node,
+	peerService + "Manifest":    Node,
 	peerService + "StatShard":   Node,
 	peerService + "HashShard":   Node,
 	peerService + "TrashShard":  Node,

@@ -53,6 +53,9 @@ func (s *State) tick(cmd Command, index uint64) *State {
 	next := *s
 	next.index = index
 	next.TableStore.changes.index = index
+	if !cmd.has(routine | transactional) {
+		next.barrier = index
+	}
 	next.advance(cmd.Time)
 	next.by = audit.Named(cmd.By, s.Topology.nodeName)
 	next.forgetProposals()

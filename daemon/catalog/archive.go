@@ -58,7 +58,7 @@ type NoteCopies struct {
 	Restored bool        `json:"restored,omitempty"` // the copies are the files from which the segments were restored
 }
 
-func (*NoteCopies) kind() kind { return kind{"note_copies", onFollower} }
+func (*NoteCopies) kind() kind { return kind{"note_copies", routine | onFollower} }
 
 func (*NoteCopies) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -74,7 +74,7 @@ func (c *NoteCopies) apply(s *State) (Result, error) {
 		c.noteOrigins(s)
 		return Result{}, nil
 	}
-	copies := edit(&s.Vaults.copies)
+	copies := &s.Vaults.copies
 	for _, id := range c.Segments {
 		names, _ := copies.Get(id)
 		_, onDisks := s.Topology.shards.Get(id)
@@ -162,7 +162,7 @@ func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 			back[filesOf(seg)] = seg
 		}
 	}
-	segments := slices.Clone(t.Segments())
+	segments := t.Segments()
 	for i, seg := range segments {
 		if !seg.IsArchived() {
 			continue
@@ -273,7 +273,7 @@ func (vs *Vaults) checkKnown(t *Snapshot) error {
 // still on disk. Backup files are not included.
 func (s *State) EachInVaults(f func(FileHash)) {
 	s.TableStore.eachTable(func(t *table) bool {
-		for seg := range t.all.All() {
+		for seg := range t.all.inVaults() {
 			for _, file := range seg.vaultFiles() {
 				f(file)
 			}

@@ -68,7 +68,7 @@ func (c *SetClock) apply(s *State) (Result, error) {
 // AdvanceClock changes only the cluster time, as any command does. Afterwards no commit can get an earlier time.
 type AdvanceClock struct{}
 
-func (*AdvanceClock) kind() kind { return kind{"advance_clock", onFollower | onFullDisk} }
+func (*AdvanceClock) kind() kind { return kind{"advance_clock", routine | onFollower | onFullDisk} }
 
 func (*AdvanceClock) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

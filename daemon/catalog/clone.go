@@ -67,10 +67,8 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 		t.options.StoragePolicy = by.String()
 	}
 
-	all := make([]*Segment, len(before.Segments()))
-	edit(&s.TableStore.segments)
-	edit(&s.TableStore.shared)
-	for i, seg := range before.Segments() {
+	all := before.Segments()
+	for i, seg := range all {
 		entry := *seg
 		entry.Removed = 0
 		all[i] = &entry

@@ -53,9 +53,10 @@ type kind struct {
 type traits uint8
 
 const (
-	transactional traits = 1 << iota // allowed in a Transaction
+	transactional traits = 1 << iota // allowed in a Transaction; implies routine
 	onFullDisk                       // allowed on a full disk: it frees space, is needed before that, or revokes access
 	onFollower                       // allowed on a read-only second site, see Follow
+	routine                          // allowed in an incremental checkpoint: it neither contains nor reads secrets
 )
 
 func (c Command) has(t traits) bool { return c.Change != nil && c.Change.kind().traits&t != 0 }

@@ -322,7 +322,7 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	}
 	s.Topology.addStripes(c.Stripes)
 	if c.Delete != nil {
-		edit(&s.TableStore.segments).Set(c.Delete.File.Segment, segmentRef{t.id, version})
+		s.TableStore.segments.Set(c.Delete.File.Segment, segmentRef{t.id, version})
 	}
 	if c.Hold != "" {
 		t.holds = t.holdsBeside(c.Hold, s.time)
@@ -385,13 +385,14 @@ func (ts *TableStore) add(t *table, segments []Segment, version Version) []*Segm
 		return nil
 	}
 	added := make([]*Segment, len(segments))
-	refs := edit(&ts.segments)
+	ids := make([]SegmentID, len(segments))
 	for i, seg := range segments {
 		seg.Added = version
 		seg.Removed = 0
 		added[i] = &seg
-		refs.Set(seg.ID, segmentRef{t.id, version})
+		ids[i] = seg.ID
 	}
+	ts.segments.SetAll(ids, segmentRef{t.id, version})
 	slices.SortFunc(added, func(a, b *Segment) int { return cmp.Compare(a.ID, b.ID) })
 	t.all = t.all.update(nil, added)
 	t.live = t.live.update(nil, added)

@@ -58,7 +58,7 @@ func (c *CreateTable) newFields() []schema.Field { return c.Fields }
 // ReserveTable returns an unused table id, for segments that are written before their table exists.
 type ReserveTable struct{}
 
-func (*ReserveTable) kind() kind { return kind{"reserve_table", onFollower} }
+func (*ReserveTable) kind() kind { return kind{"reserve_table", routine | onFollower} }
 
 func (*ReserveTable) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

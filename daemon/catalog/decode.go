@@ -2,41 +2,71 @@ package catalog
 
 import (
 	"bufio"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/zeebo/xxh3"
 )
 
-// DecodeState reads a catalog state from a Raft snapshot (see State.Encode). Damaged or inconsistent data is an error. Memory use is
-// limited by the size of the records.
+// DecodeState reads the output of State.Encode, and keeps its manifests in memory. Damaged or inconsistent data is an error. Memory use
+// is limited by the size of the records.
 func DecodeState(r io.Reader) (*State, error) {
+	s, err := DecodeRoot(r, manifest.Offline())
+	if err != nil || s.manifests.Len() == 0 {
+		return s, err
+	}
+	if err := s.manifests.Verify(); err != nil {
+		return nil, err
+	}
+	return s, s.Check()
+}
+
+// DecodeRoot reads the output of State.EncodeRoot, without reading a manifest from store. Damaged data is an error. A state without
+// manifests must also pass State.Check.
+func DecodeRoot(r io.Reader, store *manifest.Store) (*State, error) {
+	z, err := openRecords(r)
+	if err != nil {
+		return nil, err
+	}
+	defer z.Close()
+	return decodeRecords(z, store)
+}
+
+// ManifestsOf returns the manifest names in the output of State.EncodeRoot. It decodes only the first record.
+func ManifestsOf(r io.Reader) ([]string, error) {
+	z, err := openRecords(r)
+	if err != nil {
+		return nil, err
+	}
+	defer z.Close()
+	var first struct{ Meta metaRecord }
+	err = json.NewDecoder(io.LimitReader(z, maxRecordBytes)).Decode(&first)
+	return first.Meta.Manifests.Names(), err
+}
+
+func openRecords(r io.Reader) (*zstd.Decoder, error) {
 	magic := make([]byte, len(stateMagic))
 	if _, err := io.ReadFull(r, magic); err != nil {
 		return nil, fmt.Errorf("catalog snapshot: %w", err)
 	}
-	if string(magic) == "TARNCAT\x01" {
+	if string(magic) > "TARNCAT" && string(magic) < stateMagic {
 		return nil, errors.New("catalog snapshot: written by a development build before Tarn 0.1.0, whose format this build cannot read")
 	}
 	if string(magic) != stateMagic {
 		return nil, fmt.Errorf("catalog snapshot: unknown magic bytes %q; this build reads %q", magic, stateMagic)
 	}
-	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindowBytes))
-	if err != nil {
-		return nil, err
-	}
-	defer z.Close()
-	return decodeRecords(z)
+	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindowBytes))
 }
 
 // decodeRecords builds a catalog state from a Raft snapshot's JSON records, one per line.
-func decodeRecords(r io.Reader) (*State, error) {
-	d := &decoder{s: NewState(), hash: xxh3.New(), archived: map[SegmentID]bool{}}
+func decodeRecords(r io.Reader, store *manifest.Store) (*State, error) {
+	d := &decoder{s: NewState(), store: store, hash: xxh3.New()}
 	if err := d.read(r); err != nil {
 		return nil, fmt.Errorf("catalog snapshot: record %d: %w", d.records+1, err)
 	}
@@ -48,10 +78,12 @@ const maxWindowBytes = 64 << 20
 
 // decoder builds a catalog state from the records of a Raft snapshot.
 type decoder struct {
-	s       *State
-	hash    *xxh3.Hasher
-	records int64
-	ended   bool
+	s        *State
+	store    *manifest.Store
+	hash     *xxh3.Hasher
+	records  int64
+	ended    bool
+	hasFiles bool
 
 	proposed uint64 // index of the last proposal
 
@@ -59,9 +91,7 @@ type decoder struct {
 	table   *table      // table to which the next records belong; added to s when complete
 	dropped *dropRecord // nil: table was not dropped
 	commits []Commit
-	all     []*Segment
-
-	archived map[SegmentID]bool // segments of all tables
+	trees   []byte
 }
 
 func (d *decoder) read(r io.Reader) error {
@@ -100,15 +130,9 @@ func (d *decoder) take(r record) error {
 
 	switch {
 	case r.Meta != nil:
-		d.s.index = r.Meta.Index
-		d.s.TableStore.changes.horizon = r.Meta.Index
-		d.s.time = r.Meta.Time
-		d.s.Epochs.last = r.Meta.LastEpoch
-		d.s.TableStore.lastID = r.Meta.LastTable
-		d.s.protocol = r.Meta.Protocol
-		d.s.follow = r.Meta.Follow
-		d.s.Vaults.backups = r.Meta.Backups
-		return d.takeRecovery(r.Meta.Recovery)
+		return d.takeMeta(r.Meta)
+	case r.Manifest != nil:
+		return d.store.Import(r.Manifest.Name, r.Manifest.Content)
 	case r.Proposal != nil:
 		return d.takeProposal(*r.Proposal)
 	case r.Epoch != nil:
@@ -123,11 +147,11 @@ func (d *decoder) take(r record) error {
 		return d.takeTable(*r.Table)
 	case r.End != nil:
 		return d.takeEnd(*r.End)
-	case r.Vault != nil, r.Copies != nil, r.Part != nil:
+	case r.Vault != nil, r.Wanted != nil, r.Part != nil:
 		return d.takeVault(r)
 	case r.Schema != nil, r.View != nil, r.Statement != nil, r.Outcomes != nil:
 		return d.takeNames(r)
-	case r.Node != nil, r.Disk != nil, r.Group != nil, r.Stripe != nil, r.Garbage != nil:
+	case r.Node != nil, r.Disk != nil, r.Group != nil, r.Files != nil, r.Incomplete != 0, r.Garbage != nil:
 		return d.takeStorage(r)
 	case d.table == nil:
 		return errors.New("a table's record precedes the table itself")
@@ -136,19 +160,35 @@ func (d *decoder) take(r record) error {
 	return d.takePart(r)
 }
 
-// takePart decodes a Raft snapshot record about the current table: a commit, segment, producer or idempotency key.
+func (d *decoder) takeMeta(m *metaRecord) (err error) {
+	d.s.index = m.Index
+	d.s.barrier = m.Index
+	d.s.time = m.Time
+	d.s.protocol = m.Protocol
+	d.s.follow = m.Follow
+	d.s.Epochs.last = m.LastEpoch
+	d.s.TableStore.changes.horizon = m.Index
+	d.s.TableStore.lastID = m.LastTable
+	d.s.TableStore.unspilled = m.Unspilled
+	d.s.Vaults.backups = m.Backups
+	d.s.manifests, err = d.store.Open(m.Manifests)
+	return errors.Join(err, d.takeRecovery(m.Recovery))
+}
+
+// takePart decodes a Raft snapshot record about the current table: its trees, a commit, producer or idempotency key.
 func (d *decoder) takePart(r record) error {
 	switch {
 	case r.Commit != nil:
 		return d.takeCommit(*r.Commit)
-	case r.Segment != nil:
-		return d.takeSegment(r.Segment)
+	case r.Trees != nil && d.trees == nil:
+		d.trees = r.Trees
+		return nil
 	case r.Producer != nil:
 		return takeEntry(d.table.producers, r.Producer.ID, producer{r.Producer.Seq, r.Producer.Version, r.Producer.At, r.Producer.Affected})
 	case r.Key != nil:
 		return takeEntry(d.table.keys, r.Key.Key, r.Key.Keyed)
 	}
-	return errors.New("the record is empty")
+	return errors.New("the record is empty or a duplicate")
 }
 
 func takeEntry[V any](w collections.Window[V], key string, value V) error {
@@ -213,7 +253,7 @@ func (d *decoder) takeTable(r tableRecord) error {
 	d.table = t
 	d.dropped = r.Dropped
 	d.commits = nil
-	d.all = nil
+	d.trees = nil
 	return nil
 }
 
@@ -230,47 +270,6 @@ func (d *decoder) takeCommit(c Commit) error {
 	return nil
 }
 
-func (d *decoder) takeSegment(s *Segment) error {
-	newest := Version(0)
-	if n := len(d.commits); n > 0 {
-		newest = d.commits[n-1].Version
-	}
-
-	switch {
-	case s.Added < 1 || s.Added > newest,
-		s.From != 0 && s.From <= s.Added || s.From > newest,
-		s.Removed != 0 && (s.Removed <= s.Since() || s.Removed > newest),
-		s.Deleted != nil && (s.Deleted.Version < s.Added || s.Deleted.Version > s.Since() || s.Deleted.File == 0 && !s.IsArchived() || s.Deleted.Rows < 1 || s.Deleted.Rows > s.Rows),
-		d.table.schemas[s.SchemaID] == nil,
-		len(s.Partition) != len(d.table.partition):
-		return fmt.Errorf("segment %s does not match its table", s.ID)
-	}
-
-	again := false // another entry of the last segment
-	if n := len(d.all); n > 0 {
-		last := d.all[n-1]
-		if compareSegments(last, s) >= 0 {
-			return fmt.Errorf("segment %s is out of order after segment %s", s.ID, last.ID)
-		}
-		again = last.ID == s.ID && last.Removed != 0 && last.Removed <= s.Since()
-	}
-
-	ref, known := d.s.TableStore.segments.Get(s.ID)
-	if here := slices.Contains(d.s.TableStore.tablesOf(s.ID), d.table.id); here && !again || known && ref.added != s.Added {
-		return fmt.Errorf("segment %s is a duplicate", s.ID)
-	}
-	d.s.TableStore.refer(s.ID, d.table.id, s.Added)
-	for deleted := range s.Deleted.Chain() {
-		d.s.TableStore.refer(deleted.File, d.table.id, deleted.Version)
-	}
-	if s.IsArchived() {
-		d.archived[s.ID] = true
-	}
-
-	d.all = append(d.all, s)
-	return nil
-}
-
 // finishTable adds the table being decoded to the catalog state, once all its Raft snapshot records were read.
 func (d *decoder) finishTable() error {
 	t := d.table
@@ -284,7 +283,9 @@ func (d *decoder) finishTable() error {
 	}
 
 	t.commits = collections.ListOf(d.commits)
-	t.setSegments(d.all)
+	if err := d.s.manifests.Decode(d.trees, t.codeTrees); err != nil {
+		return fmt.Errorf("the segments of table %q: %w", t.name, err)
+	}
 	t.publish()
 	if err := t.checkFieldsOf(t.newest.Schema); err != nil {
 		return err
@@ -322,7 +323,10 @@ func (d *decoder) takeEnd(r endRecord) error {
 		return errors.New("the number or hash of the records does not match: the snapshot is damaged")
 	}
 	d.ended = true
-	return errors.Join(d.finishTable(), d.checkShards())
+	if err := d.finishTable(); err != nil || d.s.manifests.Len() > 0 {
+		return err
+	}
+	return d.s.Check()
 }
 
 func (d *decoder) takeVault(r record) error {
@@ -337,11 +341,7 @@ func (d *decoder) takeVault(r record) error {
 		d.s.parts.Set(r.Part.Of, parts{r.Part.Since, append(p.bytes, r.Part.Bytes)})
 		return nil
 	}
-	if c := r.Copies; c.Until.IsZero() {
-		d.s.Vaults.copies.Set(c.Segment, c.Vaults)
-	} else {
-		d.s.Vaults.wanted.Set(c.Segment, c.Until)
-	}
+	d.s.Vaults.wanted.Set(r.Wanted.Segment, r.Wanted.Until)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/zeebo/xxh3"
 )
 
@@ -23,23 +24,25 @@ import (
 //	trust {join} {token} {certificate}
 //	{audit}
 //	{node} {disk} {group}
-//	{table {commit} {segment} {producer} {key}}, and the same again for dropped tables
+//	{table {commit} trees {producer} {key}}, and the same again for dropped tables
 //	{schema} {view} {statement} outcomes
-//	{stripe} {garbage}
-//	{vault} {copies} {part}
+//	files {incomplete} {garbage}
+//	{vault} {wanted} {part}
+//	{manifest}, in an export
 //	end
 //
+// The records trees and files have the roots and the changed nodes of B+ trees in binary form, with references to manifests.
 // Proposals, txns, producers, keys and statements are ordered by age, everything else by id. The same state always has the same bytes.
 // The end record has the number and the hash of all other records, so that truncation and damage are detected.
 
 // stateMagic begins the catalog's Raft snapshots. Its last byte is the format version.
-const stateMagic = "TARNCAT\x02"
+const stateMagic = "TARNCAT\x03"
 
 // maxRecordBytes is the size limit for a Raft snapshot record. Most records are smaller than a command (MaxCommandBytes), but a table
 // record has all schemas that the table ever had.
 const maxRecordBytes = 512 << 20
 
-// record is one JSON line of the catalog's Raft snapshot. Exactly one pointer is set. The JSON names are part of the disk format.
+// record is one JSON line of the catalog's Raft snapshot. Exactly one field is set. The JSON names are part of the disk format.
 type record struct {
 	Meta     *metaRecord     `json:"meta,omitempty"`
 	Proposal *proposalRecord `json:"proposal,omitempty"`
@@ -47,16 +50,19 @@ type record struct {
 	Txn      *txnRecord      `json:"txn,omitempty"`
 	Table    *tableRecord    `json:"table,omitempty"`
 	Commit   *Commit         `json:"commit,omitempty"`
-	Segment  *Segment        `json:"segment,omitempty"`
+	Trees    []byte          `json:"trees,omitempty"`
 	Producer *producerRecord `json:"producer,omitempty"`
 	Key      *keyRecord      `json:"key,omitempty"`
 	Node     *Node           `json:"node,omitempty"`
 	Disk     *Disk           `json:"disk,omitempty"`
-	Group    *Group          `json:"group,omitempty"`
-	Stripe   *stripeRecord   `json:"stripe,omitempty"`
+	Group    *groupRecord    `json:"group,omitempty"`
+	Files    []byte          `json:"files,omitempty"`
 	Garbage  *garbageRecord  `json:"garbage,omitempty"`
 	Audit    *audit.Entry    `json:"audit,omitempty"`
 	End      *endRecord      `json:"end,omitempty"`
+
+	Incomplete SegmentID       `json:"incomplete,omitempty"`
+	Manifest   *manifestRecord `json:"manifest,omitempty"`
 
 	Schema    *schemaRecord    `json:"schema,omitempty"`
 	View      *wire.View       `json:"view,omitempty"`
@@ -64,7 +70,7 @@ type record struct {
 	Outcomes  *outcomesRecord  `json:"outcomes,omitempty"`
 
 	Vault  *Vault        `json:"vault,omitempty"`
-	Copies *copiesRecord `json:"copies,omitempty"`
+	Wanted *wantedRecord `json:"wanted,omitempty"`
 	Part   *partRecord   `json:"part,omitempty"`
 
 	Trust       *trustRecord      `json:"trust,omitempty"`
@@ -83,6 +89,9 @@ type metaRecord struct {
 	Follow    *Follow   `json:"follow,omitempty"`
 
 	Backups []NoteBackup `json:"backups,omitempty"`
+
+	Manifests manifest.Listing `json:"manifests"`
+	Unspilled int              `json:"unspilled,omitempty"`
 }
 
 // partRecord is the Raft snapshot record for one chunk of a large command whose last chunk has not arrived. Chunks are stored in order.
@@ -157,11 +166,14 @@ type outcomesRecord struct {
 	Fences  []string  `json:"fences,omitempty"`
 }
 
-type stripeRecord struct {
-	Stripe
-	Missing     Slots         `json:"missing,omitempty"`
-	Gone        Slots         `json:"gone,omitempty"`
-	Quarantined []Quarantined `json:"quarantined,omitempty"`
+type groupRecord struct {
+	Group
+	groupLoad
+}
+
+type manifestRecord struct {
+	Name    string `json:"name"`
+	Content []byte `json:"content"`
 }
 
 type garbageRecord struct {
@@ -170,11 +182,10 @@ type garbageRecord struct {
 	Replaced bool  `json:"replaced,omitempty"`
 }
 
-// copiesRecord is the Raft snapshot record for a segment's copies in vaults, or for a request to restore an archived segment.
-type copiesRecord struct {
+// wantedRecord is the Raft snapshot record for a request to restore an archived segment.
+type wantedRecord struct {
 	Segment SegmentID `json:"segment"`
-	Vaults  []string  `json:"vaults,omitempty"`
-	Until   time.Time `json:"until,omitzero"`
+	Until   time.Time `json:"until"`
 }
 
 type endRecord struct {
@@ -182,8 +193,14 @@ type endRecord struct {
 	Hash    string `json:"hash"` // xxh3-128 of the lines before it, in hexadecimal
 }
 
-// Encode writes the catalog state as a Raft snapshot. It may run while later commands are applied, because s never changes.
-func (s *State) Encode(w io.Writer) error {
+// Encode writes the catalog state with copies of its manifests, for DecodeState.
+func (s *State) Encode(w io.Writer) error { return s.encode(w, s.manifests) }
+
+// EncodeRoot writes the catalog state with references to its manifests, as a Raft snapshot. It may run while later commands are applied,
+// because s never changes.
+func (s *State) EncodeRoot(w io.Writer) error { return s.encode(w, manifest.Set{}) }
+
+func (s *State) encode(w io.Writer, attached manifest.Set) error {
 	if _, err := io.WriteString(w, stateMagic); err != nil {
 		return err
 	}
@@ -194,8 +211,12 @@ func (s *State) Encode(w io.Writer) error {
 	}
 	e := newEncoder(z)
 	e.state(s)
+	err = attached.Each(func(name string, content []byte) error {
+		e.put(record{Manifest: &manifestRecord{name, content}})
+		return nil
+	})
 	e.end()
-	return errors.Join(e.err, z.Close())
+	return errors.Join(err, e.err, z.Close())
 }
 
 // encoder writes the records of the catalog's Raft snapshot, and keeps the first error.
@@ -238,7 +259,7 @@ func (e *encoder) end() {
 }
 
 func (e *encoder) state(s *State) {
-	meta := metaRecord{s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups}
+	meta := metaRecord{s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.manifests.Listing(), s.TableStore.unspilled}
 	if s.recovery.Number > 0 {
 		meta.Recovery = &s.recovery
 	}
@@ -270,10 +291,10 @@ func (e *encoder) state(s *State) {
 	})
 
 	e.names(s)
-	s.Topology.stripes.Scan(func(_ SegmentID, st *stripe) bool {
-		e.put(record{Stripe: &stripeRecord{st.Stripe, st.missing, st.gone, st.quarantined}})
-		return e.err == nil
-	})
+	e.put(record{Files: manifest.Encode(s.codeFileMaps)})
+	for id := range s.Topology.incomplete.Scan {
+		e.put(record{Incomplete: id})
+	}
 
 	s.Topology.garbage.Scan(func(_ SegmentID, d *garbageStripe) bool {
 		e.put(record{Garbage: &garbageRecord{d.Stripe, d.slots, d.replaced}})
@@ -303,8 +324,8 @@ func (e *encoder) storage(s *State) {
 	for _, d := range s.Topology.Disks() {
 		e.put(record{Disk: d})
 	}
-	for _, g := range s.Topology.Groups() {
-		e.put(record{Group: &g})
+	for _, g := range s.Topology.groups.Values() {
+		e.put(record{Group: &groupRecord{g.Group, g.load}})
 	}
 }
 
@@ -317,9 +338,7 @@ func (e *encoder) table(t *table, dropped *dropRecord) {
 	for _, c := range t.commits.View() {
 		e.put(record{Commit: &c})
 	}
-	for s := range t.all.All() {
-		e.put(record{Segment: s})
-	}
+	e.put(record{Trees: manifest.Encode(t.codeTrees)})
 	t.producers.Each(func(id string, p producer) {
 		e.put(record{Producer: &producerRecord{id, p.seq, p.version, p.at, p.affected}})
 	})
@@ -335,12 +354,8 @@ func (e *encoder) vaults(s *State) {
 	for _, v := range s.Vaults.byName.Values() {
 		e.put(record{Vault: &v})
 	}
-	s.Vaults.copies.Scan(func(id SegmentID, names []string) bool {
-		e.put(record{Copies: &copiesRecord{Segment: id, Vaults: names}})
-		return e.err == nil
-	})
 	s.Vaults.wanted.Scan(func(id SegmentID, until time.Time) bool {
-		e.put(record{Copies: &copiesRecord{Segment: id, Until: until}})
+		e.put(record{Wanted: &wantedRecord{id, until}})
 		return e.err == nil
 	})
 	s.parts.Scan(func(of string, p parts) bool {

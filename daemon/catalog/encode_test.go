@@ -3,7 +3,6 @@ package catalog
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
@@ -73,12 +73,12 @@ func story(t testing.TB) *State {
 
 func TestTheStoryHoldsEverything(t *testing.T) {
 	text := plainRecords(t, encoded(t, story(t)))
-	for _, kind := range []string{"meta", "proposal", "epoch", "txn", "table", "commit", "segment", "producer", "key", "node", "disk", "group", "stripe", "garbage", "trust", "join", "token", "certificate", "schema", "view", "statement", "end"} {
+	for _, kind := range []string{"meta", "proposal", "epoch", "txn", "table", "commit", "trees", "producer", "key", "node", "disk", "group", "files", "garbage", "trust", "join", "token", "certificate", "schema", "view", "statement", "end"} {
 		if !strings.Contains(text, `{"`+kind+`":`) {
 			t.Errorf("no %s record in the story: the tests with it do not cover that", kind)
 		}
 	}
-	if !strings.Contains(text, `"removed":`) {
+	if orders, _ := story(t).tableNamed("orders"); !orders.hasOldEntries() {
 		t.Error("no removed segment in the story")
 	}
 }
@@ -120,8 +120,8 @@ func plainRecords(t testing.TB, b []byte) string {
 	return string(text)
 }
 
-// withEnd returns lines as the records of a snapshot, with an end that fits.
-func withEnd(t testing.TB, lines ...string) io.Reader {
+// decodeLines decodes lines as the records of a snapshot, with an end that fits.
+func decodeLines(t testing.TB, lines ...string) (*State, error) {
 	t.Helper()
 	var b bytes.Buffer
 	e := newEncoder(&b)
@@ -132,7 +132,7 @@ func withEnd(t testing.TB, lines ...string) io.Reader {
 	if e.err != nil {
 		t.Fatal(e.err)
 	}
-	return &b
+	return decodeRecords(&b, manifest.Offline())
 }
 
 func TestRestoredStateIsTheSame(t *testing.T) {
@@ -187,7 +187,7 @@ func TestDamagedSnapshots(t *testing.T) {
 	if _, err := DecodeState(bytes.NewReader(append(bytes.Clone(want), want[len(stateMagic):]...))); err == nil {
 		t.Error("a second stream behind the end: no error")
 	}
-	newer := append([]byte("TARNCAT\x03"), want[len(stateMagic):]...)
+	newer := append([]byte("TARNCAT\x04"), want[len(stateMagic):]...)
 	if _, err := DecodeState(bytes.NewReader(newer)); err == nil || !strings.Contains(err.Error(), "this build reads") {
 		t.Errorf("a newer version: got %v", err)
 	}
@@ -198,17 +198,17 @@ func TestDamagedSnapshots(t *testing.T) {
 func TestContradictorySnapshots(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(plainRecords(t, encoded(t, story(t)))), "\n")
 	lines = lines[:len(lines)-1] // without the end
-	if _, err := decodeRecords(withEnd(t, lines...)); err != nil {
+	if _, err := decodeLines(t, lines...); err != nil {
 		t.Fatalf("unchanged: %v", err)
 	}
 	refused := 0
 	for i := range lines {
 		without := append(append([]string{}, lines[:i]...), lines[i+1:]...)
 		twice := append(append(append([]string{}, lines[:i+1]...), lines[i]), lines[i+1:]...)
-		if checkDecoded(t)(decodeRecords(withEnd(t, without...))) != nil {
+		if checkDecoded(t)(decodeLines(t, without...)) != nil {
 			refused++
 		}
-		if checkDecoded(t)(decodeRecords(withEnd(t, twice...))) == nil {
+		if checkDecoded(t)(decodeLines(t, twice...)) == nil {
 			t.Errorf("record doubled: no error: %s", lines[i])
 		}
 	}
@@ -218,7 +218,7 @@ func TestContradictorySnapshots(t *testing.T) {
 	for _, bad := range []string{
 		`{}`, `null`, `{"meta":{}}`, `{"future":{}}`, `{"commit":{"version":1,"schema":1}}`, `[]`, `{"txn":{"id":"x"}}`,
 	} {
-		if _, err := decodeRecords(withEnd(t, `{"meta":{"index":1,"last_epoch":0,"last_table":0}}`, bad)); err == nil {
+		if _, err := decodeLines(t, `{"meta":{"index":1,"last_epoch":0,"last_table":0}}`, bad); err == nil {
 			t.Errorf("record %s: no error", bad)
 		}
 	}
@@ -263,7 +263,7 @@ func FuzzRecords(f *testing.F) {
 	f.Add(text[:strings.LastIndexByte(text, '\n')])
 	f.Add(`{"meta":{"index":1,"last_epoch":1,"last_table":1}}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		_ = checkDecoded(t)(decodeRecords(withEnd(t, strings.Split(text, "\n")...)))
+		_ = checkDecoded(t)(decodeLines(t, strings.Split(text, "\n")...))
 	})
 }
 

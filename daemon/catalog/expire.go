@@ -22,7 +22,7 @@ type ExpireVersions struct {
 	InUse []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
 }
 
-func (*ExpireVersions) kind() kind { return kind{"expire_versions", onFollower | onFullDisk} }
+func (*ExpireVersions) kind() kind { return kind{"expire_versions", routine | onFollower | onFullDisk} }
 
 func (*ExpireVersions) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

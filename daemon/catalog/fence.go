@@ -47,7 +47,7 @@ const (
 var ErrFenced = fault.Errorf(fault.Conflict, "the write was abandoned by its client, or began too long ago; nothing was committed").
 	WithHint("run it again; if the error persists, check the client's clock")
 
-func (*Fence) kind() kind { return kind{"fence", onFollower | onFullDisk} }
+func (*Fence) kind() kind { return kind{"fence", routine | onFollower | onFullDisk} }
 
 func (*Fence) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

@@ -13,7 +13,7 @@ type ForgetShards struct {
 	Shards []GarbageShards `json:"shards"`
 }
 
-func (*ForgetShards) kind() kind { return kind{"forget_shards", onFollower | onFullDisk} }
+func (*ForgetShards) kind() kind { return kind{"forget_shards", routine | onFollower | onFullDisk} }
 
 func (*ForgetShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -42,7 +42,7 @@ func (top *Topology) release(id SegmentID, replaced bool) {
 	if old.live > 1 {
 		next := *old
 		next.live--
-		edit(&top.stripes).Set(at, &next)
+		top.stripes.Set(at, &next)
 		return
 	}
 
@@ -52,10 +52,9 @@ func (top *Topology) release(id SegmentID, replaced bool) {
 		st.gone = 0
 	})
 
-	g.stripes.Delete(at)
-	g.bytes -= old.slotBytes()
-	g.data -= old.dataBytes()
-	edit(&top.stripes).Delete(at)
+	top.members.remove(old)
+	g.load.count(old, -1)
+	top.stripes.Delete(at)
 	for i := range g.Slots {
 		top.finishMove(g, i)
 	}
@@ -88,7 +87,7 @@ func (top *Topology) forget(id SegmentID, slots Slots) {
 	}
 	edit(&top.garbage).Delete(id)
 	for _, m := range left.Data {
-		edit(&top.shards).Delete(m.Segment)
+		top.shards.Delete(m.Segment)
 	}
 }
 

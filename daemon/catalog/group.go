@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
-	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
@@ -37,7 +36,7 @@ func (c *SetGroup) apply(s *State) (Result, error) {
 	if there {
 		g = s.Topology.editGroup(c.ID)
 	} else {
-		g = &group{Group: Group{ID: c.ID, Tier: c.Tier}, stripes: collections.NewMap[SegmentID, struct{}]()}
+		g = &group{Group: Group{ID: c.ID, Tier: c.Tier}}
 		edit(&s.Topology.groups).Set(g.ID, g)
 	}
 
@@ -48,7 +47,7 @@ func (c *SetGroup) apply(s *State) (Result, error) {
 		switch {
 		case i == len(g.Slots):
 			g.Slots = append(g.Slots, Slot{Disk: disk})
-			g.missing = append(g.missing, 0)
+			g.load.Missing = append(g.load.Missing, 0)
 			s.Topology.markSlotMissing(g, i)
 		case disk == g.Slots[i].From:
 			s.Topology.revertSlot(g, i)
@@ -77,7 +76,7 @@ func (c *RemoveGroup) apply(s *State) (Result, error) {
 	if !ok || g.Index != c.IfIndex {
 		return Result{}, fault.Errorf(fault.Conflict, "placement group %d has changed since catalog index %d", c.ID, c.IfIndex)
 	}
-	if g.stripes.Len() > 0 || s.Topology.HasGarbage(c.ID) {
+	if g.load.Stripes > 0 || s.Topology.HasGarbage(c.ID) {
 		return Result{}, fault.Errorf(fault.Conflict, "placement group %d cannot be removed: it still has stripes", c.ID)
 	}
 	edit(&s.Topology.groups).Delete(c.ID)
@@ -177,19 +176,18 @@ func (top *Topology) endMove(g *group, i int) {
 
 // finishMove completes the move of a placement group's slot (shard position) if the new disk has all its shards.
 func (top *Topology) finishMove(g *group, i int) {
-	if g.missing[i] == 0 && g.Slots[i].From != "" {
+	if g.load.Missing[i] == 0 && g.Slots[i].From != "" {
 		top.endMove(g, i)
 	}
 }
 
 // eachStripe applies change to every stripe of a placement group that has a shard at the position slot.
 func (top *Topology) eachStripe(g *group, slot int, change func(*stripe)) {
-	g.stripes.Scan(func(id SegmentID, _ struct{}) bool {
+	for id := range top.members.of(g.ID, 0) {
 		if st, _ := top.stripes.Get(id); st.used(g.Scheme).Has(slot) {
 			top.change(g, st, change)
 		}
-		return true
-	})
+	}
 }
 
 // markDiskMissing marks all shards on a lost disk as missing. Moves of shards to that disk are canceled.
@@ -250,14 +248,7 @@ func (top *Topology) GroupLoad(id GroupID) (stripes int, bytes int64, missing []
 	if !ok {
 		return 0, 0, nil
 	}
-	return g.stripes.Len(), g.bytes, slices.Clone(g.missing)
-}
-
-// add enters a stripe in an unpublished copy of a placement group, and counts its bytes.
-func (g *group) add(st *stripe) {
-	g.stripes.Set(st.ID, struct{}{})
-	g.bytes += st.slotBytes()
-	g.data += st.dataBytes()
+	return g.load.Stripes, g.load.Bytes, slices.Clone(g.load.Missing)
 }
 
 // GroupData returns the bytes of all segments in a placement group, without copies and parity.
@@ -266,5 +257,5 @@ func (top *Topology) GroupData(id GroupID) int64 {
 	if !ok {
 		return 0
 	}
-	return g.data
+	return g.load.Data
 }

@@ -2,16 +2,35 @@ package catalog
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
+	"os"
 	"testing"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
 )
+
+func TestMain(m *testing.M) {
+	if flag.Parse(); flag.Lookup("test.bench").Value.String() == "" {
+		btree.Fanout = 4
+	}
+	os.Exit(m.Run())
+}
+
+// spilled moves entries to manifests in memory, a few at a time. It stops in long histories, which would take minutes.
+func spilled(s *State) *State {
+	if s.index > 1000 {
+		return s
+	}
+	return s.Spill(manifest.Offline(), 8)
+}
 
 // fields are the columns of every test table: id int64, price int32, day date.
 func fields() []schema.Field {
@@ -108,6 +127,7 @@ func (w *world) apply(cmd Command) Result {
 	}
 	var r Result
 	w.s, r = w.s.Apply(cmd, index)
+	w.s = spilled(w.s)
 	return r
 }
 

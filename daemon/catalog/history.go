@@ -21,14 +21,13 @@ func (s *State) Entries(name, id string) (*Snapshot, []Commit, *Tree, error) {
 // fault.VersionNotFound if there are none.
 func (ts *TableStore) EntriesOf(table *Snapshot, segment string) (found []*Segment, _ error) {
 	id, _ := ParseSegmentID(segment) // no segment has id 0
-	ref, onDisk := ts.segments.Get(id)
+	ref, _ := ts.segments.Get(id)
 	if t, ok := ts.tables.Get(table.ID); ok {
 		for seg := range t.all.from(&Segment{ID: id, Added: ref.added}) {
-			if seg.ID == id {
-				found = append(found, seg)
-			} else if onDisk || found != nil {
+			if seg.ID != id {
 				break
 			}
+			found = append(found, seg)
 		}
 	}
 	if found == nil {
@@ -77,7 +76,7 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 func (ts *TableStore) KeptSegments(id TableID) Walker {
 	t, ok := ts.tables.Get(id)
 	if !ok {
-		return new(Tree).Walk
+		return newTree(order{}, nil).Walk
 	}
 
 	var rollbacks [][2]Version // each has undone the versions between these

@@ -28,7 +28,7 @@ type HoldSegments struct {
 	Segments []SegmentID   `json:"segments,omitempty"` // the inputs of a merge
 }
 
-func (*HoldSegments) kind() kind { return kind{"hold_segments", onFollower} }
+func (*HoldSegments) kind() kind { return kind{"hold_segments", routine | onFollower} }
 
 func (*HoldSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

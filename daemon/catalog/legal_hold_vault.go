@@ -26,7 +26,7 @@ func (s *State) CheckMayArchive(table TableID, seg *Segment, vaults []string) er
 
 // vaultsOf returns the vaults that have archived rows under a legal hold. A new hold names them.
 func (t *table) vaultsOf(h legalHold) (names []string) {
-	for seg := range t.all.All() {
+	for seg := range t.all.inVaults() {
 		isHeld := seg.Removed == 0 && h.Covers(seg.Partition)
 		if h.Commit != nil {
 			isHeld = seg.Since() <= h.Commit.Version && (seg.Removed == 0 || h.Commit.Version < seg.Removed)

@@ -47,6 +47,7 @@ const (
 func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next := *s
 	next.index++
+	next.barrier = next.index
 	next.forgetProposals()
 	at = at.UTC().Round(0)
 	if at.After(s.time) {

@@ -156,13 +156,12 @@ func (top *Topology) Incomplete(f func(Location) bool) {
 	})
 }
 
+// StripeCount returns the number of stripes that are not garbage.
+func (top *Topology) StripeCount() int { return top.stripes.Len() }
+
 // Stripes calls f for every stripe of a placement group, ordered by id and starting at from, until f returns false.
 func (top *Topology) Stripes(id GroupID, from SegmentID, f func(Location) bool) {
-	g, ok := top.groups.Get(id)
-	if !ok {
-		return
-	}
-	for id := range g.stripes.From(from) {
+	for id := range top.members.of(id, from) {
 		if st, _ := top.stripes.Get(id); !f(top.location(st, 0)) {
 			return
 		}
@@ -192,11 +191,15 @@ func (s *State) Verdict(disk string, f ShardFile) Verdict {
 	if _, gone := s.Topology.garbage.Get(at); gone {
 		return Trash
 	}
-	_, open := s.Epochs.open.Get(f.ID.Epoch())
-	if open || s.recovery.inDoubt(f.ID.Epoch()) || f.ID.Epoch() == 0 || f.ID.Epoch() > s.Epochs.last {
-		return Wait
+	if s.HasEnded(f.ID.Epoch()) {
+		return Trash
 	}
-	return Trash
+	return Wait
+}
+
+// HasEnded reports whether an epoch (node incarnation) is certainly closed, so that its uncommitted files are garbage.
+func (s *State) HasEnded(e Epoch) bool {
+	return !s.Epochs.open.Contains(e) && !s.recovery.inDoubt(e) && e != 0 && e <= s.Epochs.last
 }
 
 // OwnedBy reports whether a file is uncommitted and was created by a node in its current incarnation (epoch e). Only that node may then

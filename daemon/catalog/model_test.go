@@ -106,6 +106,7 @@ func (m *machine) apply(cmd Command) Result {
 	cmd.Time = m.now
 	m.before = m.s
 	m.s, r = m.s.Apply(cmd, m.s.Index()+1)
+	m.s = spilled(m.s)
 	return r
 }
 

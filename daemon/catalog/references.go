@@ -15,7 +15,7 @@ type segmentRef struct {
 	added Version // the same in all tables, because a clone keeps the numbers of versions
 }
 
-// refer records that a table references a segment or deletion file. The maps ts.segments and ts.shared must be unpublished copies.
+// refer records that a table references a segment or deletion file.
 func (ts *TableStore) refer(id SegmentID, table TableID, added Version) {
 	all := ts.tablesOf(id)
 	at, known := slices.BinarySearch(all, table)
@@ -57,8 +57,9 @@ func (ts *TableStore) cameFrom(id SegmentID, table TableID) bool {
 // discard removes a table's references to segment and deletion files. Files without other references become garbage. replaced says
 // whether their rows are in newer segments.
 func (s *State) discard(table TableID, ids []SegmentID, replaced bool) {
-	refs := edit(&s.TableStore.segments)
-	shared := edit(&s.TableStore.shared)
+	s.TableStore.unspilled += len(ids)
+	refs := &s.TableStore.segments
+	shared := &s.TableStore.shared
 	for _, id := range ids {
 		left := slices.DeleteFunc(slices.Clone(s.TableStore.tablesOf(id)), func(t TableID) bool { return t == table })
 		if len(left) > 1 {

@@ -49,7 +49,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	version := t.newest.Version + 1
 	entry := Commit{Operation: operationRollback, Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID}
 	wanted := map[SegmentID]*Segment{}
-	for _, seg := range before.Segments() {
+	for seg := range before.All() {
 		wanted[seg.ID] = seg
 	}
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -23,12 +24,17 @@ const (
 type forest [treeKinds]*Tree
 
 // update is Tree.update for all trees.
-func (f forest) update(remove, add []*Segment) (next forest) {
+func (f forest) update(remove, add []*Segment) forest {
+	return f.mapped(func(tree *Tree) *Tree { return tree.update(remove, add) })
+}
+
+// mapped returns the result of change for each tree.
+func (f forest) mapped(change func(*Tree) *Tree) (next forest) {
 	for kind, tree := range f {
 		if same := slices.Index(f[:kind], tree); same >= 0 {
 			next[kind] = next[same]
 		} else {
-			next[kind] = tree.update(remove, add)
+			next[kind] = change(tree)
 		}
 	}
 	return next
@@ -39,7 +45,7 @@ func (f forest) sortedBy(orders [treeKinds]order) forest {
 	for kind, o := range orders {
 		if same := slices.Index(orders[:kind], o); same >= 0 {
 			f[kind] = f[same]
-		} else if f[kind].order != o {
+		} else if f[kind].order() != o {
 			f[kind] = newTree(o, slices.Collect(f.All()))
 		}
 	}
@@ -62,38 +68,36 @@ func (t *Snapshot) treeOrders() (orders [treeKinds]order) {
 	return orders
 }
 
-// segmentSet has the segments of a Snapshot. Its trees and its list are built on first use.
+// segmentSet has the segments of a Snapshot. Its trees are built on first use.
 type segmentSet struct {
 	build func(kind int) *Tree
 	trees [treeKinds]struct {
 		sync.Once
 		*Tree
 	}
-	list func() []*Segment
 
-	table     *table                   // nil: the segments were listed, see Snapshot.WithSegments
+	table     *table // nil: the segments were listed, see Snapshot.WithSegments
+	list      []*Segment
 	positions func() map[SegmentID]int // of listed segments, which may have any order
 }
 
 // segmentsAt returns the segments of a retained version. An old version's trees are the newest trees with the later changes undone.
 func (t *table) segmentsAt(v Version) *segmentSet {
-	set := &segmentSet{table: t, build: func(kind int) *Tree {
+	return &segmentSet{table: t, build: func(kind int) *Tree {
 		if v == t.newest.Version {
 			return t.live[kind]
 		}
 		return t.live[kind].update(t.changesBetween(v, t.newest.Version))
 	}}
-	set.list = sync.OnceValue(func() []*Segment { return slices.Clip(slices.Collect(set.tree(byPosition).All())) })
-	return set
 }
 
 // listedSegments returns a set whose table order is the list order.
 func listedSegments(list []*Segment) *segmentSet {
 	return &segmentSet{
-		list: func() []*Segment { return list },
+		list: list,
 		build: func(kind int) *Tree {
 			if kind == byPosition {
-				return rootOf(order{}, leaves(order{}, list))
+				return (*Tree)(btree.New(order{}, list))
 			}
 			return newTree(order{id: kind == byID, partition: kind == byPartition}, list)
 		},
@@ -117,12 +121,20 @@ func (s *segmentSet) tree(kind int) *Tree {
 
 func (t *Snapshot) set() *segmentSet { return cmp.Or(t.segments, noSegments) }
 
-// Segments returns all segments in table order: by the version that added them, then by id. The first call takes linear time, so a
-// statement should use Search, Segment or SegmentAt instead. Do not change the slice, because it is shared.
-func (t *Snapshot) Segments() []*Segment { return t.set().list() }
+// All yields all segments in table order: by the version that added them, then by id. It takes linear time, so a statement should use
+// Search, Segment or SegmentAt instead.
+func (t *Snapshot) All() iter.Seq[*Segment] {
+	if set := t.set(); set.table != nil {
+		return set.tree(byPosition).All()
+	}
+	return slices.Values(t.set().list)
+}
+
+// Segments returns a new slice with the results of All. It takes linear time and memory.
+func (t *Snapshot) Segments() []*Segment { return slices.Collect(t.All()) }
 
 // SegmentCount returns the number of segments.
-func (t *Snapshot) SegmentCount() int { return t.set().tree(byPosition).len }
+func (t *Snapshot) SegmentCount() int { return t.set().tree(byPosition).Len() }
 
 // Totals returns the summary of all segments. Do not change it, because it is shared.
 func (t *Snapshot) Totals() *Totals { return t.set().tree(byPosition).Totals() }
@@ -134,15 +146,11 @@ func (t *Snapshot) Bytes() int64 { return t.Totals().Bytes }
 func (t *Snapshot) Partitions() int { return t.set().tree(byPartition).Totals().partitions }
 
 // SegmentAt returns Segments()[i], in logarithmic time.
-func (t *Snapshot) SegmentAt(i int) *Segment { return t.set().tree(byPosition).at(i) }
+func (t *Snapshot) SegmentAt(i int) *Segment { return t.set().tree(byPosition).node().At(i) }
 
 // Segment returns the entry of a segment, or nil, in logarithmic time.
 func (t *Snapshot) Segment(id SegmentID) *Segment {
-	tree := t.set().tree(byID)
-	if i := tree.rank(&Segment{ID: id}); i < tree.len && tree.at(i).ID == id {
-		return tree.at(i)
-	}
-	return nil
+	return t.set().tree(byID).firstOf(id, 0)
 }
 
 // IndexOf returns the index in Segments of the entry with seg's id, or -1, in logarithmic time. seg may be from another version.
@@ -154,7 +162,8 @@ func (t *Snapshot) IndexOf(seg *Segment) int {
 	case set.table == nil:
 		return set.positions()[seg.ID]
 	default:
-		return set.tree(byPosition).rank(own)
+		_, rank, _ := set.tree(byPosition).node().Find(own)
+		return rank
 	}
 }
 
@@ -170,7 +179,7 @@ func (t *Snapshot) Named(ids []string) ([]*Segment, error) {
 		}
 	}
 	t.Sort(found)
-	return slices.Compact(found), nil
+	return slices.CompactFunc(found, func(a, b *Segment) bool { return a.ID == b.ID }), nil
 }
 
 // Sort puts some of the snapshot's segments into table order.
@@ -206,7 +215,7 @@ func (t *Snapshot) Search(fields ...int32) *Tree {
 func (t *Snapshot) InPartition(values []schema.PartitionValue, holds func(Totals) bool) (found []*Segment) {
 	overlaps := func(sub *Tree) bool {
 		sum := sub.Totals()
-		return holds(*sum) && comparePartitions(sub.first.Partition, values) <= 0 && comparePartitions(values, sum.last.Partition) <= 0
+		return holds(*sum) && comparePartitions(sub.First.Partition, values) <= 0 && comparePartitions(values, sum.last.Partition) <= 0
 	}
 	for seg := range t.set().tree(byPartition).Walk(overlaps) {
 		if slices.Equal(seg.Partition, values) && holds(totalsOf(seg)) {
@@ -219,5 +228,5 @@ func (t *Snapshot) InPartition(values []schema.PartitionValue, holds func(Totals
 
 // InVaults yields the segments that are archived or were restored from an archive, in table order.
 func (t *Snapshot) InVaults() iter.Seq[*Segment] {
-	return t.set().tree(byPosition).where(func(sum Totals) bool { return sum.Archived > 0 })
+	return t.set().tree(byPosition).inVaults()
 }

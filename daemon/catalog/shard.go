@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -22,7 +23,7 @@ type PlaceShards struct {
 	Shards []ShardAt `json:"shards"`
 }
 
-func (*PlaceShards) kind() kind { return kind{"place_shards", onFollower} }
+func (*PlaceShards) kind() kind { return kind{"place_shards", routine | onFollower} }
 
 func (*PlaceShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -45,7 +46,7 @@ type MissShards struct {
 	Shards []ShardAt `json:"shards"`
 }
 
-func (*MissShards) kind() kind { return kind{"miss_shards", onFollower} }
+func (*MissShards) kind() kind { return kind{"miss_shards", routine | onFollower} }
 
 func (*MissShards) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
@@ -92,7 +93,7 @@ func (c *QuarantineShard) apply(s *State) (Result, error) {
 	next := *st
 	next.quarantined = slices.DeleteFunc(slices.Clone(st.quarantined), func(p Quarantined) bool { return p.Slot == c.Slot })
 	next.quarantined = append(next.quarantined, Quarantined{Slot: c.Slot, Reason: reason, Since: s.time})
-	edit(&s.Topology.stripes).Set(next.ID, &next)
+	s.Topology.stripes.Set(next.ID, &next)
 	return Result{}, nil
 }
 
@@ -121,26 +122,23 @@ func (top *Topology) shardAt(m ShardAt) (*stripe, *group) {
 	return st, g
 }
 
-// readmit ends the quarantine of a placement group's shards whose rebuild has failed, so that it is tried again.
+// readmit is endQuarantine for the stripes of a placement group.
 func (top *Topology) readmit(g *group) {
-	g.stripes.Scan(func(id SegmentID, _ struct{}) bool {
-		if st, _ := top.stripes.Get(id); len(st.quarantined) > 0 {
-			next := *st
-			next.quarantined = nil
-			edit(&top.stripes).Set(id, &next)
-		}
-		return true
-	})
+	if slices.Max(g.load.Missing) > 0 {
+		top.endQuarantine(top.members.of(g.ID, 0))
+	}
 }
 
-// readmitIncomplete ends the quarantine of all shards whose rebuild has failed. It visits only stripes with missing shards.
-func (top *Topology) readmitIncomplete() {
-	top.incomplete.Scan(func(id SegmentID, _ struct{}) bool {
+// endQuarantine ends the quarantine of shards whose rebuild has failed, so that it is tried again.
+func (top *Topology) endQuarantine(stripes iter.Seq[SegmentID]) {
+	for id := range stripes {
 		if st, _ := top.stripes.Get(id); len(st.quarantined) > 0 {
 			next := *st
 			next.quarantined = nil
-			edit(&top.stripes).Set(id, &next)
+			top.stripes.Set(id, &next)
 		}
-		return true
-	})
+	}
 }
+
+// readmitIncomplete is endQuarantine for all stripes. It visits only stripes with missing shards.
+func (top *Topology) readmitIncomplete() { top.endQuarantine(slices.Values(top.incomplete.Keys())) }

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -28,6 +29,9 @@ type State struct {
 	follow   *Follow  // nil: the cluster is not a second site
 	recovery Recovery // the latest recovery
 	protocol Protocol // 0: the first
+
+	manifests manifest.Set
+	barrier   uint64 // see ReplayableFrom; not stored
 
 	index uint64
 	time  time.Time      // time of the newest command; only SetClock moves it backwards
@@ -61,6 +65,10 @@ func NewState() *State {
 
 // Index returns the Raft index of the last applied command.
 func (s *State) Index() uint64 { return s.index }
+
+// ReplayableFrom reports whether s.ForDisks() follows from base.ForDisks() and the commands between them, and whether these commands
+// are free of secrets.
+func (s *State) ReplayableFrom(base *State) bool { return s.barrier <= base.index }
 
 // Time returns the cluster's clock: the time of the newest command.
 func (s *State) Time() time.Time { return s.time }

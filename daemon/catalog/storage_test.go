@@ -42,6 +42,7 @@ func (r *clusterModel) apply(cmd Command) Result {
 	var res Result
 	cmd.Time = testStart
 	r.s, res = r.s.Apply(cmd, r.s.Index()+1)
+	r.s = spilled(r.s)
 	return res
 }
 
@@ -329,14 +330,14 @@ func (r *clusterModel) checkCounts(t *rapid.T, missing map[GroupID]int, incomple
 	for _, g := range r.s.Topology.groups.Values() {
 		sum := 0
 		r.checkData(t, g)
-		for i, n := range g.missing {
+		for i, n := range g.load.Missing {
 			sum += n
 			if n == 0 && g.Slots[i].From != "" {
 				t.Fatalf("slot %d of group %d misses nothing and still moves", i, g.ID)
 			}
 		}
 		if sum != missing[g.ID] {
-			t.Fatalf("group %d: got %v missing members; want %d", g.ID, g.missing, missing[g.ID])
+			t.Fatalf("group %d: got %v missing members; want %d", g.ID, g.load.Missing, missing[g.ID])
 		}
 	}
 	n := 0

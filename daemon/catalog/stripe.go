@@ -141,7 +141,8 @@ func (top *Topology) addStripes(stripes []NewStripe) {
 	for _, ns := range stripes {
 		g := top.editGroup(ns.Group)
 		st := &stripe{Stripe: ns.Stripe, live: len(ns.Data)}
-		g.add(st)
+		g.load.count(st, 1)
+		top.members.add(st)
 		top.change(g, st, func(st *stripe) {
 			for i, slot := range g.Slots {
 				if !st.used(g.Scheme).Has(i) {
@@ -155,9 +156,11 @@ func (top *Topology) addStripes(stripes []NewStripe) {
 				}
 			}
 		})
-		for _, m := range ns.Data {
-			edit(&top.shards).Set(m.Segment, st.ID)
+		ids := make([]SegmentID, len(ns.Data))
+		for i, m := range ns.Data {
+			ids[i] = m.Segment
 		}
+		top.shards.SetAll(ids, st.ID)
 	}
 }
 
@@ -174,12 +177,9 @@ func (top *Topology) change(g *group, st *stripe, change func(*stripe)) {
 		before = old.missing
 	}
 
-	for i := range g.missing {
-		g.missing[i] += btoi(next.missing.Has(i)) - btoi(before.Has(i))
-	}
-
+	g.load.countMissing(before, next.missing)
 	next.quarantined = slices.DeleteFunc(slices.Clone(next.quarantined), func(p Quarantined) bool { return !next.missing.Has(p.Slot) })
-	edit(&top.stripes).Set(next.ID, &next)
+	top.stripes.Set(next.ID, &next)
 	switch {
 	case next.missing != 0 && before == 0:
 		edit(&top.incomplete).Set(next.ID, struct{}{})
@@ -199,9 +199,8 @@ func btoi(b bool) int {
 func (top *Topology) editGroup(id GroupID) *group {
 	g, _ := top.groups.Get(id)
 	next := *g
-	next.stripes = g.stripes.Clone()
 	next.Slots = slices.Clone(g.Slots)
-	next.missing = slices.Clone(g.missing)
+	next.load.Missing = slices.Clone(g.load.Missing)
 	edit(&top.groups).Set(id, &next)
 	return &next
 }

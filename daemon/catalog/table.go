@@ -49,17 +49,10 @@ type producer struct {
 
 func (t *table) lastCommit() Commit { return t.commits.View()[t.commits.Len()-1] }
 
-// setSegments replaces all segments of t, which are in the order of compareSegments.
+// setSegments gives a new table its segments, which are all live.
 func (t *table) setSegments(all []*Segment) {
-	var live []*Segment
-	for _, seg := range all {
-		if seg.Removed == 0 {
-			live = append(live, seg)
-		}
-	}
 	t.all = newTree(order{}, all)
-	tree := newTree(order{}, live)
-	t.live = forest{tree, tree, tree, tree} // publish sorts them
+	t.live = forest{t.all, t.all, t.all, t.all} // publish sorts them
 }
 
 // publish creates the snapshot of the table's newest version, after a change. t is immutable from then on.

@@ -14,8 +14,10 @@ type TableStore struct {
 	lastID   TableID // also counts views
 	tables   collections.Map[TableID, *table]
 	dropped  collections.Map[TableID, *droppedTable]
-	segments collections.Map[SegmentID, segmentRef] // all referenced segments, including old versions and dropped tables
-	shared   collections.Map[SegmentID, []TableID]  // for segments in several tables: these tables, ordered by id
+	segments fileMap[segmentRef] // all referenced segments, including old versions and dropped tables
+	shared   fileMap[[]TableID]  // for segments in several tables: these tables, ordered by id
+
+	unspilled int // tree nodes that were changed, and files that were discarded, since the last Spill
 
 	changes changeLog
 	altered *bool // replaced when the schema of a table changes; only the address matters
@@ -25,15 +27,17 @@ func newTableStore() TableStore {
 	return TableStore{
 		tables:   collections.NewMap[TableID, *table](),
 		dropped:  collections.NewMap[TableID, *droppedTable](),
-		segments: collections.NewMap[SegmentID, segmentRef](),
-		shared:   collections.NewMap[SegmentID, []TableID](),
+		segments: newFileMap((*segmentRef).code),
+		shared:   newFileMap(codeTableIDs),
 	}
 }
 
 // set stores a table under its id, replacing its previous state.
 func (ts *TableStore) set(t *table) {
 	ts.changes.add(t.id)
-	if old, ok := edit(&ts.tables).Set(t.id, t); ok && old.newest.Schema != t.newest.Schema {
+	old, ok := edit(&ts.tables).Set(t.id, t)
+	ts.unspilled += max(0, t.unspilled()-old.unspilled())
+	if ok && old.newest.Schema != t.newest.Schema {
 		ts.altered = new(bool)
 	}
 }
@@ -72,13 +76,7 @@ func (ts *TableStore) eachTable(f func(*table) bool) {
 // liveEntry returns the entry of a segment in the newest version of a table, or nil.
 func (ts *TableStore) liveEntry(t *table, id SegmentID) *Segment {
 	ref, _ := ts.segments.Get(id)
-	for seg := range t.live[byPosition].from(&Segment{ID: id, Added: ref.added}) {
-		if seg.ID == id {
-			return seg
-		}
-		break
-	}
-	return nil
+	return t.live[byPosition].firstOf(id, ref.added)
 }
 
 // SegmentOf returns a segment's newest catalog entry, and its table's newest snapshot. If clones share the segment, it prefers the first

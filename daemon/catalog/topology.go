@@ -14,10 +14,11 @@ type Topology struct {
 	nodes      collections.Map[string, *Node]
 	disks      collections.Map[string, *Disk]
 	groups     collections.Map[GroupID, *group]
-	stripes    collections.Map[SegmentID, *stripe]        // with at least one referenced segment
+	stripes    fileMap[*stripe] // with at least one referenced segment
+	members    groupMembers
 	incomplete collections.Map[SegmentID, struct{}]       // stripes with missing shards
 	garbage    collections.Map[SegmentID, *garbageStripe] // stripes without references, whose files may still exist
-	shards     collections.Map[SegmentID, SegmentID]      // the stripe of each segment, also in garbage
+	shards     fileMap[SegmentID]                         // the stripe of each segment, also in garbage
 }
 
 func newTopology() Topology {
@@ -25,10 +26,11 @@ func newTopology() Topology {
 		nodes:      collections.NewMap[string, *Node](),
 		disks:      collections.NewMap[string, *Disk](),
 		groups:     collections.NewMap[GroupID, *group](),
-		stripes:    collections.NewMap[SegmentID, *stripe](),
+		stripes:    newFileMap(codeStripe),
+		members:    newGroupMembers(),
 		incomplete: collections.NewMap[SegmentID, struct{}](),
 		garbage:    collections.NewMap[SegmentID, *garbageStripe](),
-		shards:     collections.NewMap[SegmentID, SegmentID](),
+		shards:     newFileMap((*SegmentID).code),
 	}
 }
 
@@ -230,13 +232,31 @@ type stripe struct {
 	quarantined []Quarantined // missing shards whose rebuild has failed
 }
 
-// group is a placement group with its stripes.
+// group is a placement group with the totals of its stripes.
 type group struct {
 	Group
-	stripes collections.Map[SegmentID, struct{}]
-	missing []int // number of missing shards, by slot
-	bytes   int64 // size of all stripes, per slot
-	data    int64 // bytes of all segments
+	load groupLoad
+}
+
+type groupLoad struct {
+	Stripes int   `json:"stripes"`
+	Missing []int `json:"missing"` // number of missing shards, by slot
+	Bytes   int64 `json:"bytes"`   // size of all stripes, per slot
+	Data    int64 `json:"data"`    // bytes of all segments
+}
+
+// count adds a stripe if sign is 1, and subtracts it if sign is -1.
+func (l *groupLoad) count(st *stripe, sign int) {
+	l.Stripes += sign
+	l.Bytes += int64(sign) * st.slotBytes()
+	l.Data += int64(sign) * st.dataBytes()
+}
+
+// countMissing records a change of a stripe's missing shards.
+func (l *groupLoad) countMissing(before, after Slots) {
+	for i := range l.Missing {
+		l.Missing[i] += btoi(after.Has(i)) - btoi(before.Has(i))
+	}
 }
 
 // garbageStripe is a stripe that no table version refers to, with the slots (shard positions) whose files may still exist.

@@ -21,7 +21,7 @@ type Transaction struct {
 	Changes []Command `json:"changes"` // without Proposal, Time and By
 }
 
-func (*Transaction) kind() kind { return kind{"transaction", 0} }
+func (*Transaction) kind() kind { return kind{"transaction", routine} }
 
 func (*Transaction) audit(*State, Result) audit.Entry { return audit.Entry{} }
 

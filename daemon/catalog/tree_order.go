@@ -16,7 +16,8 @@ type order struct {
 	field     int32 // then by the minimum of this column; 0: none
 }
 
-func (o order) compare(a, b *Segment) int {
+// Compare implements btree.Layout.
+func (o order) Compare(a, b *Segment) int {
 	if o.id && a.ID != b.ID {
 		return cmp.Compare(a.ID, b.ID)
 	}
@@ -42,28 +43,8 @@ func comparePartitions(a, b []schema.PartitionValue) int {
 
 // sorted returns the entries if they are in order, and otherwise a sorted copy.
 func (o order) sorted(entries []*Segment) []*Segment {
-	if slices.IsSortedFunc(entries, o.compare) {
+	if slices.IsSortedFunc(entries, o.Compare) {
 		return entries
 	}
-	return slices.SortedFunc(slices.Values(entries), o.compare)
-}
-
-// search returns the number of sorted entries that come before seg.
-func (o order) search(entries []*Segment, seg *Segment) int {
-	i, _ := slices.BinarySearchFunc(entries, seg, o.compare)
-	return i
-}
-
-// merged returns entries minus remove, plus add. The arguments and the result are sorted.
-func (o order) merged(entries, remove, add []*Segment) []*Segment {
-	out := make([]*Segment, 0, len(entries)+len(add))
-	for _, seg := range entries {
-		before, replaced := slices.BinarySearchFunc(add, seg, o.compare)
-		out = append(out, add[:before]...)
-		add = add[before:]
-		if _, removed := slices.BinarySearchFunc(remove, seg, o.compare); !removed && !replaced {
-			out = append(out, seg)
-		}
-	}
-	return append(out, add...)
+	return slices.SortedFunc(slices.Values(entries), o.Compare)
 }

@@ -5,46 +5,57 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"sync/atomic"
 )
 
 // FinalLevel is the level of a segment that has reached its target size, and is not merged with other segments again.
 const FinalLevel = 9
+
+// summary is computed on first use for a subtree in memory, and is stored with the reference to a subtree in a manifest.
+type summary struct {
+	totals atomic.Pointer[Totals]
+	bounds atomic.Pointer[[]*Segment]
+}
 
 // Totals summarizes the entries of a Tree.
 type Totals struct {
 	Rows     int64 // including deleted rows
 	Bytes    int64
 	Archived int   // entries with Segment.Archived: archived or restored
+	Fresh    int   // entries of level 0
+	Final    int   // entries of FinalLevel
 	Smallest int64 // bytes of the smallest segment below FinalLevel; math.MaxInt64: none
 
-	last       *Segment
-	partitions int     // runs of entries with the same partition values
-	changed    Version // the newest version that added or removed an entry
-	revised    int     // see Segment.isRevised
-	plainSpace int64   // disk space of the other entries
+	last       *Segment // may have only the fields of the table order, and Partition
+	partitions int      // runs of entries with the same partition values
+	changed    Version  // the newest version that added or removed an entry
+	revised    int      // see Segment.isRevised
+	plainSpace int64    // disk space of the other entries
 }
 
 // Totals returns the summary of all entries. Do not change it, because it is shared. After a commit, only the changed paths are
 // summarized again.
 func (t *Tree) Totals() *Totals {
-	if known := t.totals.Load(); known != nil {
+	if known := t.Summary.totals.Load(); known != nil {
 		return known
 	}
 
 	sum := &Totals{Smallest: math.MaxInt64}
-	for _, seg := range t.entries {
+	_, entries := t.node().Items()
+	for _, seg := range entries {
 		sum.add(seg, totalsOf(seg))
 	}
-	for _, child := range t.children {
-		sum.add(child.first, *child.Totals())
+	for _, child := range t.Children() {
+		sum.add(child.First, *child.Totals())
 	}
-	t.totals.Store(sum)
+	t.Summary.totals.Store(sum)
 	return sum
 }
 
 func totalsOf(seg *Segment) Totals {
 	t := Totals{
 		Rows: seg.Rows, Bytes: seg.Bytes, Archived: btoi(seg.Archived != nil), Smallest: math.MaxInt64,
+		Fresh: btoi(seg.Level == 0), Final: btoi(seg.Level >= FinalLevel),
 		last: seg, partitions: 1, changed: max(seg.Since(), seg.Removed), revised: btoi(seg.isRevised()),
 	}
 	if seg.Level < FinalLevel && !seg.IsArchived() {
@@ -61,6 +72,8 @@ func (t *Totals) add(first *Segment, next Totals) {
 	t.Rows += next.Rows
 	t.Bytes += next.Bytes
 	t.Archived += next.Archived
+	t.Fresh += next.Fresh
+	t.Final += next.Final
 	t.Smallest = min(t.Smallest, next.Smallest)
 	t.partitions += next.partitions - btoi(t.last != nil && slices.Equal(t.last.Partition, first.Partition))
 	t.last = next.last
@@ -84,6 +97,11 @@ func (t *Tree) revised() iter.Seq[*Segment] {
 	return t.where(func(sum Totals) bool { return sum.revised > 0 })
 }
 
+// inVaults yields the entries that are archived or were restored from an archive.
+func (t *Tree) inVaults() iter.Seq[*Segment] {
+	return t.where(func(sum Totals) bool { return sum.Archived > 0 })
+}
+
 // plainSpaceAt returns the disk space of a version's entries that were never revised. The tree is in table order.
 func (t *Tree) plainSpaceAt(v Version) (space int64) {
 	straddles := func(sub *Tree) bool {
@@ -91,7 +109,7 @@ func (t *Tree) plainSpaceAt(v Version) (space int64) {
 			space += sum.plainSpace
 			return false
 		}
-		return sub.first.Added <= v
+		return sub.First.Added <= v
 	}
 	for seg := range t.Walk(straddles) {
 		if seg.Added <= v {
@@ -111,15 +129,16 @@ func (t *Tree) plainSpaceAt(v Version) (space int64) {
 //
 // It has no id and no file. Do not change the results, because they are shared.
 func (t *Tree) Bounds() []*Segment {
-	if known := t.bounds.Load(); known != nil {
+	if known := t.Summary.bounds.Load(); known != nil {
 		return *known
 	}
 
-	all := extendBounds(nil, t.entries)
-	for _, child := range t.children {
+	_, entries := t.node().Items()
+	all := extendBounds(nil, entries)
+	for _, child := range t.Children() {
 		all = extendBounds(all, child.Bounds())
 	}
-	t.bounds.Store(&all)
+	t.Summary.bounds.Store(&all)
 	return all
 }
 

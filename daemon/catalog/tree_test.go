@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -51,7 +52,7 @@ func TestTreeAgainstSlices(t *testing.T) {
 				add = append(add, randomEntry(r))
 			}
 			tree = tree.update(remove, add)
-			models[tree] = slices.SortedFunc(slices.Values(append(kept, add...)), o.compare)
+			models[tree] = slices.SortedFunc(slices.Values(append(kept, add...)), o.Compare)
 		}
 		for tree, want := range models {
 			checkEntries(t, tree, want)
@@ -84,18 +85,18 @@ func TestTreeConcurrentReads(t *testing.T) {
 func checkEntries(t *testing.T, tree *Tree, want []*Segment) {
 	t.Helper()
 	if !slices.Equal(slices.Collect(tree.All()), want) || tree.Len() != len(want) {
-		t.Fatalf("order %+v: the tree's %d entries differ from the model's %d", tree.order, tree.Len(), len(want))
+		t.Fatalf("order %+v: the tree's %d entries differ from the model's %d", tree.order(), tree.Len(), len(want))
 	}
 	space := int64(0)
 	for i, seg := range want {
-		if tree.at(i) != seg || tree.rank(seg) != i {
-			t.Fatalf("entry %d has rank %d", i, tree.rank(seg))
+		if _, rank, _ := tree.node().Find(seg); tree.node().At(i) != seg || rank != i {
+			t.Fatalf("entry %d has rank %d", i, rank)
 		}
 		if seg.Added <= 50 && seg.Deleted == nil {
 			space += DiskSpace(seg.Bytes)
 		}
 	}
-	if got := tree.plainSpaceAt(50); tree.order == (order{}) && got != space {
+	if got := tree.plainSpaceAt(50); tree.order() == (order{}) && got != space {
 		t.Fatalf("version 50 takes %d bytes, want %d", got, space)
 	}
 	if !slices.Equal(slices.Collect(tree.revised()), slices.DeleteFunc(slices.Clone(want), func(s *Segment) bool { return s.Deleted == nil })) {
@@ -105,17 +106,18 @@ func checkEntries(t *testing.T, tree *Tree, want []*Segment) {
 
 // checkNode checks the balance and the summaries of a subtree, and returns its height.
 func checkNode(t *testing.T, node *Tree) (height int) {
-	for i, child := range node.children {
+	for i, child := range node.Children() {
 		h := checkNode(t, child)
-		if i > 0 && h != height || child.fanout() < minFanout || child.fanout() > maxFanout {
-			t.Fatalf("a node has height %d beside %d, and fanout %d", h, height, child.fanout())
+		children, entries := child.node().Items()
+		if fanout := len(children) + len(entries); i > 0 && h != height || fanout < btree.Fanout/4 || fanout > btree.Fanout {
+			t.Fatalf("a node has height %d beside %d, and fanout %d", h, height, fanout)
 		}
 		height = h
 	}
 
 	runs := slices.CompactFunc(slices.Collect(node.All()), func(a, b *Segment) bool { return slices.Equal(a.Partition, b.Partition) })
-	if sum := node.Totals(); sum.partitions != len(runs) || sum.Rows != 10*int64(node.len) {
-		t.Fatalf("totals %+v for %d entries in %d partitions", sum, node.len, len(runs))
+	if sum := node.Totals(); sum.partitions != len(runs) || sum.Rows != 10*int64(node.Len()) {
+		t.Fatalf("totals %+v for %d entries in %d partitions", sum, node.Len(), len(runs))
 	}
 	for _, b := range node.Bounds() {
 		checkBounds(t, b, slices.DeleteFunc(slices.Collect(node.All()), func(s *Segment) bool { return s.SchemaID != b.SchemaID }))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -16,7 +17,7 @@ func init() { register(&AddVault{}, &RemoveVault{}) }
 // Vaults has the backup and archive targets, and the progress of copies to them and restores from them.
 type Vaults struct {
 	byName collections.Map[string, Vault]
-	copies collections.Map[SegmentID, []string]  // vaults with a copy of a segment that is still on disks
+	copies fileMap[[]string]                     // vaults with a copy of a segment that is still on disks
 	wanted collections.Map[SegmentID, time.Time] // archived segments to restore, and until when
 
 	backups []NoteBackup // oldest first
@@ -25,7 +26,7 @@ type Vaults struct {
 func newVaults() Vaults {
 	return Vaults{
 		byName: collections.NewMap[string, Vault](),
-		copies: collections.NewMap[SegmentID, []string](),
+		copies: newFileMap(func(names *[]string, c *manifest.Codec) { c.Strings(names) }),
 		wanted: collections.NewMap[SegmentID, time.Time](),
 	}
 }
@@ -111,11 +112,9 @@ func (c *RemoveVault) apply(s *State) (Result, error) {
 	s.TableStore.forgetVault(c.Name)
 	v.Removed = true
 	edit(&s.Vaults.byName).Set(v.Name, v)
-	copies := edit(&s.Vaults.copies)
-	for _, id := range copies.Keys() {
-		names, _ := copies.Get(id)
+	for id, names := range s.Vaults.copies.Scan {
 		if slices.Contains(names, c.Name) {
-			copies.Set(id, without(names, c.Name))
+			s.Vaults.copies.Set(id, without(names, c.Name))
 		}
 	}
 	return Result{}, nil
@@ -175,7 +174,7 @@ func (c *RemoveVault) check(s *State) (err error) {
 // refersTo returns a table, dropped or not, with a version that references a vault, or "".
 func (ts *TableStore) refersTo(vault string) (name string) {
 	ts.eachTable(func(t *table) bool {
-		for seg := range t.all.All() {
+		for seg := range t.all.inVaults() {
 			if seg.Archived != nil && slices.Contains(seg.Archived.Vaults, vault) {
 				name = t.name
 				return false
@@ -188,7 +187,7 @@ func (ts *TableStore) refersTo(vault string) (name string) {
 
 // checkRowsIn rejects the removal of a vault with rows of a table, unless enough other vaults have them.
 func (vs *Vaults) checkRowsIn(t *table, vault string) error {
-	for seg := range t.all.All() {
+	for seg := range t.all.inVaults() {
 		if !seg.IsArchived() || !slices.Contains(seg.Archived.Vaults, vault) {
 			continue
 		}
@@ -209,7 +208,7 @@ func (vs *Vaults) checkRowsIn(t *table, vault string) error {
 func (ts *TableStore) forgetVault(vault string) {
 	var in []*Segment
 	ts.tables.Scan(func(_ TableID, t *table) bool {
-		for seg := range t.live.All() {
+		for seg := range t.newest.InVaults() {
 			if seg.Archived != nil && slices.Contains(seg.Archived.Vaults, vault) {
 				in = append(in, seg)
 			}
@@ -250,6 +249,6 @@ func (vs *Vaults) checkSafe(names []string) error {
 
 // forget removes the vault copy records and the restore request of a segment that no table references.
 func (vs *Vaults) forget(id SegmentID) {
-	edit(&vs.copies).Delete(id)
+	vs.copies.Delete(id)
 	edit(&vs.wanted).Delete(id)
 }

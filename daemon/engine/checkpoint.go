@@ -2,17 +2,29 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/internal/job"
 )
+
+func (e *Engine) newCheckpointer() *recovery.Checkpointer {
+	return recovery.NewCheckpointer(recovery.CheckpointConfig{
+		View: e.Catalog.View, Log: e.Catalog.Entries, Manifests: e.Catalog.Manifests.Store, Disks: e.Shards.LocalDisks,
+		IncrementalFrom: e.cfg.IncrementalFrom, Logger: e.cfg.Logger,
+	})
+}
+
+// SweepManifests deletes the manifests that no reader, Raft snapshot or checkpoint of this node needs.
+func (e *Engine) SweepManifests() error { return e.Catalog.Manifests.Collect(recovery.ManifestsOn) }
 
 // checkpointJob writes a catalog checkpoint to this node's disks whenever the catalog has changed, and when the node stops.
 func (e *Engine) checkpointJob() job.Job {
 	return job.Job{
 		Name:    "checkpoint",
 		Pause:   func() time.Duration { return max(e.cfg.CheckpointEvery, e.Checkpoints.Spacing()) },
-		Run:     func(context.Context) error { return e.Checkpoints.Save() },
+		Run:     func(context.Context) error { return errors.Join(e.Checkpoints.Save(), e.SweepManifests()) },
 		Release: e.SaveCheckpoint,
 	}
 }

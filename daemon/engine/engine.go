@@ -11,6 +11,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,7 +49,7 @@ type Config struct {
 	// Registration returns the command that registers this node and its disks.
 	Registration func() (*catalog.RegisterNode, error)
 
-	Memory int64         // in bytes; a quarter is for ingest, an eighth for merges
+	Memory int64         // in bytes; a quarter is for ingest, an eighth for merges, a sixteenth for manifests
 	Parts  *format.Cache // read cache for segments
 
 	// Blocks, if not nil, returns the cache for segments on slow tiers, or nil if there is none.
@@ -79,6 +80,8 @@ type Config struct {
 	// VersionsInUse returns the versions that queries of other nodes read; false: not known yet.
 	// Nil: there are no other nodes.
 	VersionsInUse func() ([]catalog.TableVersion, bool)
+
+	IncrementalFrom int // see recovery.CheckpointConfig
 
 	TrashFor        time.Duration // how long deleted files stay in the trash
 	MaintainEvery   time.Duration // default 10 seconds
@@ -144,6 +147,7 @@ type Engine struct {
 	rebuildNow job.Signal
 	damaged    chan catalog.ShardAt
 	repairing  atomic.Bool
+	reconciled bool // by Begin
 
 	expireFrom time.Time    // no version expires before this time; see doubtLeap
 	swept      atomic.Int64 // time of the last sweep, in Unix nanoseconds
@@ -179,6 +183,8 @@ func Open(cfg Config) (*Engine, error) {
 		e.forward = network.Forward
 	}
 
+	cfg.Replica.Disks = func(view *catalog.State) []*tiering.Disk { return recovery.Staying(view, e.Shards.LocalDisks()) }
+	cfg.Replica.CacheBytes = cmp.Or(cfg.Replica.CacheBytes, cfg.Memory/16)
 	var err error
 	e.Catalog, err = replica.Open(cfg.Replica)
 	if err != nil {
@@ -188,7 +194,7 @@ func Open(cfg Config) (*Engine, error) {
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
 	e.Readers.blocks = cfg.Blocks
 	e.Places = &lifecycle.Placer{Open: e.Readers.OpenSegment, Now: e.Catalog.Now, Logger: cfg.Logger, Reads: lifecycle.Reads{Now: e.Catalog.Now}}
-	e.Checkpoints = recovery.NewCheckpointer(e.Catalog.View, e.Shards.LocalDisks, cfg.Logger)
+	e.Checkpoints = e.newCheckpointer()
 	e.Sweeper = &repair.Sweeper{
 		Shards: e.Shards, Logger: cfg.Logger, Read: e.Catalog.Read, View: e.Catalog.View, Propose: e.Must, Forget: e.Readers.Forget,
 		Checkpoints: e.Checkpoints,
@@ -291,18 +297,30 @@ func (e *Engine) Begin(ctx context.Context) error {
 		Catalog: e.Catalog, Shards: e.Shards, Epoch: e.Epoch(), Cluster: e.cfg.Replica.Cluster, Node: e.cfg.Replica.Node, Forward: e.forward,
 		Logger: e.cfg.Logger, Memory: e.cfg.Memory / 4, Backlog: e.Backlog, Open: e.Readers.OpenSegment, Moved: e.movedAnywhere,
 	})
-	if _, err := e.Sweeper.Reconcile(ctx, e.Shards.LocalDisks()...); err != nil {
-		e.cfg.Logger.Error("comparing disks with the catalog", "error", err) // each scrub tries again
+	if e.reconciled = e.Catalog.View().Topology.StripeCount() <= reconcileAtStart; e.reconciled {
+		e.reconcile(ctx)
 	}
 	e.startMerging(g)
 	e.ingest.Store(g)
 	return nil
 }
 
+// reconcileAtStart is the number of stripes up to which a start waits for reconcile. A larger lake is reconciled in the background.
+const reconcileAtStart = 5000
+
+func (e *Engine) reconcile(ctx context.Context) {
+	if _, err := e.Sweeper.Reconcile(ctx, e.Shards.LocalDisks()...); err != nil && ctx.Err() == nil {
+		e.cfg.Logger.Error("comparing disks with the catalog", "error", err) // each scrub tries again
+	}
+}
+
 // Run starts placement, rebuilds, scrubs, checkpoints and version expiry in the background. They end with ctx, and Close waits for them.
 func (e *Engine) Run(ctx context.Context) {
 	e.Jobs.Start(ctx, e.placementJob(), e.rebuildJob(), e.maintenanceJob(), e.checkpointJob())
 	e.wg.Go(func() { e.checkDamaged(ctx) })
+	if !e.reconciled {
+		e.wg.Go(func() { e.reconcile(ctx) })
+	}
 	e.scrubs.Range(func(_, s any) bool {
 		e.wg.Go(func() { s.(*repair.Scrub).Run(ctx) })
 		return true

@@ -28,7 +28,10 @@ func (e *Engine) OpenScrub(m *tiering.Disk) *repair.Scrub {
 	cfg.Shards = e.Shards
 	cfg.View = e.Catalog.View
 	cfg.Logger = e.cfg.Logger
-	cfg.Compare = e.Sweeper.ReconcileDisk
+	cfg.Compare = func(ctx context.Context, disk string) (missing int, _ error) {
+		e.Catalog.Manifests.ScrubDisk(ctx, m)
+		return e.Sweeper.ReconcileDisk(ctx, disk)
+	}
 	cfg.ReportDamaged = e.damagedFound
 	cfg.Yield = e.yieldToRepair
 	cfg.SaveState = func(st repair.ScrubState) error { return e.cfg.KeepScrub(m.ID(), st) }

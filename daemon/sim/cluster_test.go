@@ -33,11 +33,12 @@ type config struct {
 	tiers        bool          // each node has a cold disk, to which old rows move
 	vaults       bool          // old rows move to vaults
 	bank         bankConfig
+	manifests    manifestConfig
 }
 
 func (c config) String() string {
-	return fmt.Sprintf("%d nodes of %d disks, %d producers, faults of kinds %v for %v, nodes are lost after %v, reconcile %v, scrub in %v, merge to %d, retain %v, scheme %q, tiers %v, vaults %v, bank %+v",
-		c.nodes, c.disks, c.producers, c.kinds, c.faults, c.lostAfter, c.reconcile, c.scrub, c.target, c.retain, c.scheme, c.tiers, c.vaults, c.bank)
+	return fmt.Sprintf("%d nodes of %d disks, %d producers, faults of kinds %v for %v, nodes are lost after %v, reconcile %v, scrub in %v, merge to %d, retain %v, scheme %q, tiers %v, vaults %v, bank %+v, manifests %+v",
+		c.nodes, c.disks, c.producers, c.kinds, c.faults, c.lostAfter, c.reconcile, c.scrub, c.target, c.retain, c.scheme, c.tiers, c.vaults, c.bank, c.manifests)
 }
 
 // newConfig chooses a cluster and its kinds of faults. Each seed has only some kinds, so
@@ -75,6 +76,7 @@ func choose(seed uint64) (config, []disturbance) {
 	cfg := newConfig(rng)
 	plan := newPlan(rng, cfg)
 	cfg.bank = newBankConfig(rng)
+	cfg.manifests = newManifestConfig(rng, cfg.nodes)
 	cfg.vaults = hasVaults(seed)
 	return cfg, plan
 }
@@ -91,7 +93,8 @@ type cluster struct {
 	logger *slog.Logger
 	ctx    context.Context // of the whole run
 
-	vaults map[string]*vaultStore // by place
+	vaults    map[string]*vaultStore // by place
+	manifests manifestArchive
 
 	started atomic.Pointer[time.Time] // the last start of a node
 }
@@ -155,15 +158,13 @@ func (c *cluster) run(plan []disturbance) {
 	defer cancel()
 	w.begin()
 	bank.begin()
+	disturbing, calm := context.WithCancel(ctx)
+	watching.Go(func() { c.damageManifests(disturbing) })
 	if c.cfg.vaults {
-		disturbing, calm := context.WithCancel(ctx)
 		watching.Go(func() { c.disturbVaults(disturbing) })
-		defer calm()
-		c.runPlan(plan)
-		calm()
-	} else {
-		c.runPlan(plan)
 	}
+	c.runPlan(plan)
+	calm()
 	c.heal()
 	w.finish()
 	if c.cfg.vaults && !c.check.failed() {
@@ -177,12 +178,14 @@ func (c *cluster) run(plan []disturbance) {
 	c.quiesce()
 	c.check.everything()
 	bank.close()
+	c.check.manifests()
 }
 
 // start starts the nodes and forms the cluster.
 func (c *cluster) start() bool {
 	for i := range c.cfg.nodes {
 		n := &node{c: c, id: fmt.Sprint("n", i+1), volume: newVolume(), turn: make(chan struct{}, 1), scrubbed: map[string]repair.ScrubState{}}
+		n.raftDrive = newDrive(n, 0)
 		for d := range c.cfg.disks {
 			n.drives = append(n.drives, newDrive(n, d+1))
 		}

@@ -80,6 +80,12 @@ func (m *processDisk) Create(name string, mode fs.FileMode) (tiering.Handle, err
 }
 
 func (m *processDisk) Open(name string) (tiering.Handle, error) {
+	if path.Dir(name) == manifestDir {
+		if !m.process.power.on() {
+			return m.process.c.manifests.open(path.Base(name))
+		}
+		return m.fs.Open(name)
+	}
 	if err := m.read(name); err != nil {
 		return nil, err
 	}
@@ -93,6 +99,9 @@ func (m *processDisk) Rename(from, to string) error {
 	}
 	if strings.Contains(to, "/trash/") {
 		m.process.c.check.trashed(m.drive.id, path.Base(from))
+	}
+	if path.Dir(to) == manifestDir {
+		m.process.c.manifests.add(m.fs, from, path.Base(to))
 	}
 	return m.fs.Rename(from, to)
 }

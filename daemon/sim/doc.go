@@ -44,4 +44,6 @@
 //	I23  a second site has only states that the bank had           auditStandby
 //	I24  so has a catalog that is rebuilt from the disks           recoverImages
 //	I25  in all these states, positions match the rows             auditPositions
+//	I26  at rest all nodes have the same, consistent manifests,
+//	     intact on each disk, and no others                        manifests
 package sim

@@ -33,6 +33,8 @@ type node struct {
 	drives []*drive
 	volume *volume
 
+	raftDrive *drive // has the manifests beside the volume
+
 	turn chan struct{} // of capacity 1: held by who ends or begins a process
 
 	mu       sync.Mutex
@@ -158,7 +160,7 @@ func (n *node) stopNow() {
 }
 
 func (n *node) reboot() {
-	for _, d := range n.drives {
+	for _, d := range append([]*drive{n.raftDrive}, n.drives...) {
 		d.fs.Store(d.fs.Load().Reboot(rand.New(rand.NewPCG(n.c.seed, uint64(n.c.dice.below(1<<30))))))
 	}
 	if v := n.volume.last; v != nil && failpoint.On(failpoint.SkipLogSync) {
@@ -215,6 +217,7 @@ func (l *process) open(join bool) error {
 		Replica: replica.Config{
 			Node: l.node.id, Cluster: l.c.id, Bootstrap: !join, Join: join,
 			Volume: l.node.volume.mount(l), SnapshotEvery: 64, Logger: l.c.logger,
+			SpillAfter: l.c.cfg.manifests.spillAfter, CacheBytes: l.c.cfg.manifests.cacheBytes,
 			Fatal: func(err error) { l.c.check.fail("I13", "node %s: %v", l.node.id, err) },
 		},
 		Connect: func(*engine.Engine) (engine.Network, error) {
@@ -226,7 +229,7 @@ func (l *process) open(join bool) error {
 		KeepScrub:    func(disk string, st repair.ScrubState) error { l.node.keepScrub(l, disk, st); return nil },
 		Scrub:        repair.ScrubConfig{Every: l.c.cfg.scrub, Wait: l.c.cfg.scrub / 4},
 
-		MaintainEvery: maintainEvery, DoubtEvery: 2 * time.Second,
+		MaintainEvery: maintainEvery, DoubtEvery: 2 * time.Second, IncrementalFrom: l.c.cfg.manifests.incrementalFrom,
 		CheckpointEvery: time.Minute, // longer than some versions are kept, so that garbage collection has to write checkpoints
 	})
 	if err != nil {

@@ -8,10 +8,13 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog/btree"
 )
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400) // a run keeps little and makes much
+	btree.Fanout = 6
 	os.Exit(m.Run())
 }
 

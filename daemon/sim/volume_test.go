@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/internal/failpoint"
 )
@@ -47,7 +48,7 @@ var (
 
 func (v *volume) mount(l *process) *replica.Volume {
 	s := &log{process: l, vol: v}
-	return &replica.Volume{Log: s, Snapshots: snapshots{s}}
+	return &replica.Volume{Log: s, Snapshots: snapshots{s}, Manifests: manifest.Dir{FS: l.node.raftDrive.mount(l), Path: manifestDir}}
 }
 
 func (s *log) change(f func(*volume)) error {

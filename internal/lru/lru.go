@@ -58,6 +58,17 @@ func (c *Cache[K, V]) Remove(key K) {
 	c.remove(c.byKey[key])
 }
 
+// RemoveFunc removes the values whose keys satisfy a condition.
+func (c *Cache[K, V]) RemoveFunc(holds func(K) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, element := range c.byKey {
+		if holds(key) {
+			c.remove(element)
+		}
+	}
+}
+
 // Clear removes all values.
 func (c *Cache[K, V]) Clear() {
 	c.mu.Lock()

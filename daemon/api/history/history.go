@@ -128,7 +128,7 @@ func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.Stor
 		return list, errTooMany
 	}
 
-	for _, seg := range t.Segments() {
+	for seg := range t.All() {
 		stored := wire.Stored{Segment: filesizes.Describe(t, seg)}
 		for _, f := range t.Schema.Fields {
 			stored.Zones = append(stored.Zones, zoneOf(t, seg, f))

@@ -169,6 +169,14 @@ func (p memPeers) ReadIndex(ctx context.Context, node string) (index uint64, err
 	return index, err
 }
 
+func (p memPeers) Manifest(_ context.Context, node, name string) (content []byte, err error) {
+	err = p.call(node, func(c *Catalog) error {
+		content, err = c.Manifests.Content(name)
+		return err
+	})
+	return content, err
+}
+
 func (p memPeers) call(node string, do func(*Catalog) error) error {
 	p.net.mu.Lock()
 	c, what := p.net.nodes[node].Catalog, p.net.mishaps(p.node, node)

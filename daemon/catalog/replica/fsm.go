@@ -3,13 +3,16 @@ package replica
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
 // fsm is Raft's state machine: one goroutine applies commands, any number of goroutines read.
@@ -18,6 +21,11 @@ type fsm struct {
 	waiters   waiters
 	failStop  *failStop
 	protocols catalog.ProtocolRange
+
+	manifests   *manifest.Store
+	spillAfter  int
+	received    atomic.Pointer[catalog.State] // keeps the manifests of a snapshot that is being installed
+	replayBytes atomic.Int64                  // of the log entries that were applied since the last snapshot
 
 	applying sync.Mutex // see State.Apply
 	large    largeEntry
@@ -36,8 +44,8 @@ type published struct {
 // position identifies a Raft log entry. The term is known only for entries after a snapshot.
 type position struct{ index, term uint64 }
 
-func newFSM(p *failStop, protocols catalog.ProtocolRange) *fsm {
-	f := &fsm{failStop: p, protocols: protocols}
+func newFSM(p *failStop, cfg Config, manifests *manifest.Store) *fsm {
+	f := &fsm{failStop: p, protocols: cfg.Protocols, manifests: manifests, spillAfter: cfg.SpillAfter}
 	f.now.Store(&published{catalog.NewState(), make(chan struct{}), position{}, make(chan struct{})})
 	f.large.turn = make(chan struct{}, 1)
 	return f
@@ -89,6 +97,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		var r catalog.Result
 		s, r = s.Apply(cmd, l.Index)
+		s = s.Spill(f.manifests, f.spillAfter)
+		f.replayBytes.Add(int64(len(l.Data)))
 		answers = append(answers, answer{cmd.Proposal.ID, r})
 	}
 
@@ -172,7 +182,8 @@ func isBarrier(data []byte) bool { return len(data) == 0 }
 
 // Snapshot captures the current catalog state for a Raft snapshot. It costs nothing, because states are immutable.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	return &snapshot{f.now.Load().state, f.failStop}, nil
+	f.replayBytes.Store(0)
+	return &snapshot{f.now.Load().state, f}, nil
 }
 
 // Restore replaces the catalog state with a Raft snapshot.
@@ -184,28 +195,43 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	f.publish(s, position{index: s.Index()})
 	f.waiters.skipTo(s)
+	f.received.Store(nil)
 	return nil
 }
 
 // read decodes a Raft snapshot and checks that this node supports its cluster protocol version.
 func (f *fsm) read(r io.Reader) (*catalog.State, error) {
-	s, err := catalog.DecodeState(r)
+	s, err := catalog.DecodeRoot(r, f.manifests)
 	if err == nil {
 		err = f.protocols.Understands(s)
 	}
 	return s, err
 }
 
-// check validates a Raft snapshot without installing it.
+// check validates a Raft snapshot from the leader and fetches its manifests, without installing it.
 func (f *fsm) check(r io.Reader) error {
-	_, err := f.read(r)
-	return err
+	s, err := f.read(r)
+	if err != nil {
+		return err
+	}
+	f.received.Store(s)
+	return f.saveManifests(s)
+}
+
+// saveManifests fails unless a state's manifests are durable beside the Raft log.
+func (f *fsm) saveManifests(s *catalog.State) error {
+	for dir, err := range f.manifests.Save(s.Manifests().Names()) {
+		if dir.Disk() == nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // snapshot is a catalog state that is written to disk as a Raft snapshot, while later commands are applied.
 type snapshot struct {
-	state    *catalog.State
-	failStop *failStop
+	state *catalog.State
+	fsm   *fsm
 }
 
 // Persist writes the Raft snapshot. A failed write only loses this snapshot; a failed fsync, in Close, stops the node.
@@ -213,12 +239,13 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	if own, ok := sink.(*checkedSink); ok {
 		own.skipCheck()
 	}
-	if err := s.state.Encode(sink); err != nil {
+	defer runtime.KeepAlive(s.state) // which keeps its manifests until the snapshot does
+	if err := errors.Join(s.fsm.saveManifests(s.state), s.state.EncodeRoot(sink)); err != nil {
 		_ = sink.Cancel() // the first error matters more
 		return err
 	}
 	if err := sink.Close(); err != nil {
-		s.failStop.kill(fmt.Errorf("raft snapshot: %w", err))
+		s.fsm.failStop.kill(fmt.Errorf("raft snapshot: %w", err))
 	}
 	return nil
 }

@@ -18,7 +18,9 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 )
@@ -46,14 +48,14 @@ type Contents struct {
 
 // Inspect reads the catalog in a directory and changes nothing. Damage is reported in
 // Contents.Problems. The error is for a directory that cannot be read at all, or that a process
-// uses (fault.Conflict).
-func Inspect(dir string) (*Contents, error) {
+// uses (fault.Conflict). The data disks have further copies of the manifests.
+func Inspect(dir string, disks ...*tiering.Disk) (*Contents, error) {
 	at := filepath.Join(storeDir(dir), "log.db")
 	if _, err := os.Stat(at); err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the catalog is missing: %w", err).WithHint(missingHint)
 	}
 
-	x := &inspection{dir: dir, r: &Contents{}}
+	x := &inspection{dir: dir, r: &Contents{}, manifests: manifest.Offline(ManifestDirs(dir, disks)...)}
 	if err := x.snapshots(); err != nil {
 		return nil, err
 	}
@@ -72,6 +74,11 @@ func Inspect(dir string) (*Contents, error) {
 
 	x.conclude()
 	return x.r, nil
+}
+
+// ManifestDirs returns the directories with the manifests of the catalog in dir.
+func ManifestDirs(dir string, disks []*tiering.Disk) []manifest.Dir {
+	return append([]manifest.Dir{manifest.In(storeDir(dir))}, manifest.On(disks...)...)
 }
 
 // LastEntry returns the last Raft log index of a stopped node's catalog replica, or 0 if none can be read.
@@ -124,10 +131,11 @@ func catchDamage(at string, f func() error) (err error) {
 
 // inspection is the working state while Inspect reads a stopped node's Raft snapshots and log.
 type inspection struct {
-	dir    string
-	r      *Contents
-	state  *catalog.State // newest intact snapshot, plus the entries applied so far
-	broken bool           // an entry after state is missing
+	dir       string
+	r         *Contents
+	manifests *manifest.Store
+	state     *catalog.State // newest intact snapshot, plus the entries applied so far
+	broken    bool           // an entry after state is missing
 }
 
 func (x *inspection) problem(err error) { x.r.Problems = append(x.r.Problems, err) }
@@ -156,7 +164,7 @@ func (x *inspection) snapshots() error {
 		if !e.IsDir() || strings.HasSuffix(e.Name(), ".tmp") {
 			continue
 		}
-		meta, s, err := readSnapshot(filepath.Join(at, e.Name()))
+		meta, s, err := readSnapshot(filepath.Join(at, e.Name()), x.manifests)
 		switch {
 		case err != nil:
 			x.problem(fault.Errorf(fault.Corrupt, "the catalog's snapshot %s is damaged: %w", filepath.Join(at, e.Name()), err))
@@ -176,7 +184,7 @@ func (x *inspection) snapshots() error {
 const maxMetaBytes = 1 << 20
 
 // readSnapshot reads a snapshot in Raft's layout: state.bin, and meta.json with its CRC-64.
-func readSnapshot(dir string) (meta raft.SnapshotMeta, s *catalog.State, err error) {
+func readSnapshot(dir string, manifests *manifest.Store) (meta raft.SnapshotMeta, s *catalog.State, err error) {
 	b, err := readBounded(filepath.Join(dir, "meta.json"), maxMetaBytes)
 	if err != nil {
 		return meta, nil, err
@@ -207,7 +215,10 @@ func readSnapshot(dir string) (meta raft.SnapshotMeta, s *catalog.State, err err
 		return meta, nil, err
 	}
 
-	s, err = catalog.DecodeState(bufio.NewReaderSize(f, 1<<20))
+	s, err = catalog.DecodeRoot(bufio.NewReaderSize(f, 1<<20), manifests)
+	if err == nil {
+		err = s.Manifests().Verify()
+	}
 	return file.SnapshotMeta, s, err
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Peers forwards proposals and read index requests to the Raft leader on another node. Both calls return when ctx ends.
+// Peers forwards proposals and read index requests to the Raft leader, and fetches manifests. All calls return when ctx ends.
 type Peers interface {
 	// Propose sends an entry to a node, which calls Catalog.ApplyEntry. It returns the errors of
 	// that call, and fault.Unavailable if there is no answer.
@@ -16,6 +16,9 @@ type Peers interface {
 
 	// ReadIndex returns the result of Catalog.ReadIndex on a node.
 	ReadIndex(ctx context.Context, node string) (uint64, error)
+
+	// Manifest returns the result of Catalog.Manifests.Content on a node.
+	Manifest(ctx context.Context, node, name string) ([]byte, error)
 }
 
 // NotLeader is the error that a follower returns for calls that only the leader answers. The call had no effect. Over the
@@ -44,6 +47,10 @@ func (noPeers) Propose(_ context.Context, node string, _ []byte) (uint64, error)
 }
 
 func (noPeers) ReadIndex(_ context.Context, node string) (uint64, error) { return 0, unreachable(node) }
+
+func (noPeers) Manifest(_ context.Context, node, _ string) ([]byte, error) {
+	return nil, unreachable(node)
+}
 
 func unreachable(node string) error {
 	return fault.Errorf(fault.Unavailable, "node %s leads the catalog and cannot be reached: this node was started without a network", node)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
 // follower confirms everything, or nothing.
@@ -29,7 +28,7 @@ func TestNoNewsWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, inner := raft.NewInmemTransport("a")
 		to := &follower{InmemTransport: inner}
-		states := newFSM(nil, catalog.BuildProtocols())
+		states := newFSM(nil, Config{}.withDefaults(), nil)
 		q := &quiet{fsm: states, end: make(chan struct{})}
 		l := &link{Transport: to, node: "a", stalled: func() bool { return false }, quiet: q}
 		wants := func(what string, want time.Duration, req raft.AppendEntriesRequest) {

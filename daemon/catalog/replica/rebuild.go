@@ -60,7 +60,7 @@ func putSnapshot(cfg Config, d *storage, s *catalog.State, term uint64) error {
 	if err != nil {
 		return err
 	}
-	if err := s.Encode(sink); err != nil {
+	if err := errors.Join(s.Manifests().Each(d.manifests.Write), s.EncodeRoot(sink)); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	return sink.Close()

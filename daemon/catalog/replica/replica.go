@@ -32,6 +32,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 // Config describes a node's catalog replica. Zero values of optional fields mean the defaults.
@@ -53,6 +54,11 @@ type Config struct {
 	Protocols     catalog.ProtocolRange // supported by this node; default: catalog.BuildProtocols
 	Volume        *Volume               // log, votes and snapshots; default: files in Dir
 	SnapshotEvery uint64                // log entries between snapshots; default 4096
+
+	// Disks returns the data disks that keep copies of the manifests; default: none.
+	Disks      func(*catalog.State) []*tiering.Disk
+	CacheBytes int64 // for decoded pages of manifests; see manifest.Config
+	SpillAfter int   // see catalog.State.Spill; the same on all nodes
 
 	// Fatal is called once, when the Raft volume fails or hangs, or when the log cannot be applied. The process must end,
 	// because the state of the disk is unknown. If Fatal returns, the catalog answers no further calls. Default: panic.
@@ -93,6 +99,10 @@ func (c Config) withDefaults() Config {
 	}
 
 	c.SnapshotEvery = cmp.Or(c.SnapshotEvery, 4096)
+	c.SpillAfter = cmp.Or(c.SpillAfter, catalog.SpillAfter)
+	if c.Disks == nil {
+		c.Disks = func(*catalog.State) []*tiering.Disk { return nil }
+	}
 	if c.wrap == nil {
 		c.wrap = func(b backend) backend { return b }
 	}
@@ -110,6 +120,8 @@ type Catalog struct {
 	fsm      *fsm
 	failStop *failStop
 	lead     *leadership
+
+	Manifests *Manifests
 
 	catchUp catchUp
 
@@ -185,7 +197,8 @@ func open(cfg Config) (*Catalog, error) {
 		cfg.Fatal(err)
 	})
 
-	c.fsm = newFSM(c.failStop, cfg.Protocols)
+	c.Manifests = newManifests(c, disk)
+	c.fsm = newFSM(c.failStop, cfg, c.Manifests.Store)
 	c.store = &store{checksummedLog: checksummedLog{cfg.wrap(disk.bolt.backend)}, failStop: c.failStop, close: disk.Close}
 	if err := catchDamage(storeDir(cfg.Dir), c.store.verify); err != nil {
 		return nil, errors.Join(err, disk.Close())
@@ -211,6 +224,7 @@ func open(cfg Config) (*Catalog, error) {
 		return nil, errors.Join(fmt.Errorf("catalog in %s: %w", cfg.Dir, err), disk.Close())
 	}
 
+	c.Manifests.start()
 	c.raft.RegisterObserver(c.lead.observer())
 	c.lead.setLeader(c.Leader() != "")
 	c.lead.changed() // a leader may have been elected before the observer was registered
@@ -336,6 +350,7 @@ func (c *Catalog) Close() error {
 	var err error
 	c.closing.Do(func() {
 		c.end(errClosed)
+		c.Manifests.stop()
 		err = c.raft.Shutdown().Error() // closes the transport, too
 		c.link.heartbeats.close()
 		err = errors.Join(err, c.store.close())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/fault"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -22,6 +23,7 @@ const missingHint = "check that the right disk is mounted; if the catalog is los
 //
 //	store/log.db      bbolt: the Raft log, votes, terms, and the ids of node and cluster
 //	store/snapshots/  the two newest snapshots
+//	store/manifests/  older segment entries, to which the snapshots refer
 //	store.tmp/        an unfinished store
 //	ballast           reserved space, see KeepBallast
 func storeDir(dir string) string { return filepath.Join(dir, "store") }
@@ -125,6 +127,7 @@ var (
 type storage struct {
 	bolt      checksummedLog
 	snapshots raft.SnapshotStore
+	manifests manifest.Dir
 	close     func() error
 }
 
@@ -136,10 +139,11 @@ type Volume struct {
 		raft.StableStore // raftboltdb.ErrKeyNotFound for a key that was never set
 	}
 	Snapshots raft.SnapshotStore
+	Manifests manifest.Dir
 }
 
 func (v *Volume) storage() *storage {
-	return &storage{bolt: checksummedLog{v.Log}, snapshots: v.Snapshots, close: func() error { return nil }}
+	return &storage{bolt: checksummedLog{v.Log}, snapshots: v.Snapshots, manifests: v.Manifests, close: func() error { return nil }}
 }
 
 // prepareVolume initializes an empty Volume, the alternative to Raft's files, if the node is to bootstrap or join a cluster.
@@ -187,7 +191,7 @@ func openStorage(cfg Config, dir string) (*storage, error) {
 		return nil, errors.Join(err, bolt.Close())
 	}
 
-	return &storage{checksummedLog{bolt}, snapshots, bolt.Close}, nil
+	return &storage{checksummedLog{bolt}, snapshots, manifest.In(dir), bolt.Close}, nil
 }
 
 func (d *storage) Close() error { return d.close() }

@@ -161,7 +161,7 @@ func callWithBody[A any](ctx context.Context, c *Client, node, name string, head
 		return a, nil, err
 	}
 	out := new(frame)
-	if err := conn.Invoke(c.withCaller(ctx, node), method(name), in, out); err != nil {
+	if err := conn.Invoke(c.withCaller(ctx, node), method(name), in, out, grpc.MaxCallRecvMsgSize(max(most, maxChunk)+maxHeader)); err != nil {
 		return a, nil, fault.FromError(err)
 	}
 	a, err = decode[A](out, most)

@@ -65,6 +65,9 @@ type ServerConfig struct {
 	// Moved returns the new positions of a segment's rows after a merge on this node; nil: the node does not merge.
 	Moved func(id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 
+	// Manifest returns a catalog manifest. Nil rejects such calls.
+	Manifest func(name string) ([]byte, error)
+
 	// Receive commits a change from Client.Forward. Nil rejects such calls.
 	Receive func(ctx context.Context, change []byte) ([]byte, error)
 
@@ -109,6 +112,7 @@ var service = grpc.ServiceDesc{
 		unary(ping, 0, (*Server).ping),
 		unary(propose, maxEntry, (*Server).propose),
 		unary(readIndex, 0, (*Server).readIndex),
+		unary(readManifest, 0, (*Server).readManifest),
 		unary(statShard, 0, (*Server).statShard),
 		unary(hashShard, 0, (*Server).hashShard),
 		unary(trashShard, 0, (*Server).trashShard),
@@ -176,7 +180,7 @@ func streamed(serve func(*Server, grpc.ServerStream) error) grpc.StreamHandler {
 }
 
 // beforeEpoch lists the RPCs that a starting node may make before the catalog has given it an epoch (incarnation number).
-var beforeEpoch = map[string]bool{ping: true, propose: true, readIndex: true}
+var beforeEpoch = map[string]bool{ping: true, propose: true, readIndex: true, readManifest: true}
 
 // admit rejects calls that are not from an active node of the cluster, or not for this
 // node.
@@ -203,16 +207,10 @@ func (s *Server) admit(ctx context.Context, lifeless bool) error {
 		return nil
 	case c.epoch == 0:
 		return fault.Errorf(fault.Conflict, "node %s has not opened an epoch yet", c.node)
-	case isClosed(s.cfg.Catalog.View(), c.epoch):
+	case s.cfg.Catalog.View().HasEnded(c.epoch):
 		return fault.Errorf(fault.Conflict, "epoch %d of node %s is closed", c.epoch, c.node)
 	}
 	return nil
-}
-
-// isClosed reports whether a node's epoch (incarnation) has ended, because the node has restarted or was evicted. It asks whether the
-// epoch's never-used segment id 0 is garbage, as every uncommitted file of a closed epoch is.
-func isClosed(view *catalog.State, epoch catalog.Epoch) bool {
-	return view.Verdict("", catalog.SegmentFile(catalog.NewSegmentID(epoch, 0))) == catalog.Trash
 }
 
 // maxCall is the longest deadline for any call except a shard write.

@@ -19,7 +19,7 @@ func wantedFrom(view *catalog.State, name string, now time.Time) (all []inTable)
 		return nil
 	}
 	for _, t := range view.Tables() {
-		for _, seg := range t.Segments() {
+		for seg := range t.All() {
 			if now.Before(wanted[seg.ID]) && seg.IsArchived() && slices.Contains(seg.Archived.Vaults, name) {
 				all = appendTo(all, t, seg)
 			}

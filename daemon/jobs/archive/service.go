@@ -30,7 +30,7 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 	for _, v := range view.Vaults.All() {
 		out := wire.Vault{Name: v.Name, Place: v.Place, Durable: v.Durable, Encrypted: v.Key != "", Connected: a.reachesSoon(ctx, v)}
 		for _, t := range view.Tables() {
-			for _, seg := range t.Segments() {
+			for seg := range t.All() {
 				if seg.IsArchived() && slices.Contains(seg.Archived.Vaults, v.Name) {
 					out.Rows += seg.LiveRows()
 					out.Bytes += seg.Archived.Bytes
@@ -171,7 +171,7 @@ func nowArchived(view *catalog.State, segments []*catalog.Segment) (now []*catal
 		wanted[catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}] = true
 	}
 	for _, t := range view.Tables() {
-		for _, seg := range t.Segments() {
+		for seg := range t.All() {
 			if seg.IsArchived() && wanted[catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}] {
 				now = append(now, seg)
 			}
@@ -188,7 +188,7 @@ func Explain(view *catalog.State, t *catalog.Snapshot, needed *scan.ArchivedErro
 		return needed
 	}
 	there := map[catalog.SegmentID]bool{}
-	for _, seg := range newest.Segments() {
+	for seg := range newest.All() {
 		there[seg.ID] = true
 	}
 	if !slices.ContainsFunc(needed.Segments, func(seg *catalog.Segment) bool { return !there[seg.ID] }) {

@@ -71,7 +71,7 @@ func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultRe
 // restoredFrom returns the restored segments whose original files should be in a vault.
 func restoredFrom(view *catalog.State, name string) (all []*catalog.Segment) {
 	for _, t := range view.Tables() {
-		for _, seg := range t.Segments() {
+		for seg := range t.All() {
 			if seg.Archived != nil && !seg.IsArchived() && slices.Contains(seg.Archived.Vaults, name) {
 				all = append(all, seg)
 			}
@@ -84,7 +84,7 @@ func restoredFrom(view *catalog.State, name string) (all []*catalog.Segment) {
 func copiesOf(view *catalog.State, name string) map[vault.Ref]catalog.SegmentID {
 	all := map[vault.Ref]catalog.SegmentID{}
 	for _, t := range view.Tables() {
-		for _, seg := range t.Segments() {
+		for seg := range t.All() {
 			if !slices.Contains(view.Vaults.CopiesOf(seg.ID), name) {
 				continue
 			}
@@ -106,7 +106,7 @@ type archivedFile struct {
 func archivedFiles(view *catalog.State, name string) map[vault.Ref]*archivedFile {
 	all := map[vault.Ref]*archivedFile{}
 	for _, t := range view.Tables() {
-		for _, seg := range t.Segments() {
+		for seg := range t.All() {
 			if seg.Archived == nil || !slices.Contains(seg.Archived.Vaults, name) {
 				continue
 			}

@@ -66,7 +66,7 @@ func (p *plan) compare(t Table, local *catalog.Snapshot) *tablePlan {
 
 func (d *tablePlan) compareSegments() {
 	have := map[catalog.FileHash]*catalog.Segment{}
-	for _, seg := range d.local.Segments() {
+	for seg := range d.local.All() {
 		if seg.Source != nil { // otherwise a recovery has found it on a disk
 			have[seg.Source.File] = seg
 		}
@@ -87,7 +87,7 @@ func (d *tablePlan) compareSegments() {
 		}
 	}
 
-	for _, seg := range d.local.Segments() {
+	for seg := range d.local.All() {
 		if !kept[seg.ID] {
 			d.commit.Remove = append(d.commit.Remove, seg.ID)
 			d.commit.Seen = append(d.commit.Seen, seg.DeletedFile())

@@ -16,7 +16,7 @@ const terabyte = 1e12
 func Report(view *catalog.State) (r wire.TierReport) {
 	owners := map[catalog.SegmentID]string{}
 	for _, t := range view.Tables() {
-		for _, seg := range t.Segments() {
+		for seg := range t.All() {
 			owners[seg.ID] = t.Name
 		}
 	}

@@ -73,7 +73,7 @@ func (p *Placer) members(view *catalog.State) (members []*member, used map[strin
 	for _, t := range view.Tables() {
 		by := catalog.PolicyOf(t.Options)
 		if by == nil {
-			for _, seg := range t.Segments() {
+			for seg := range t.All() {
 				on, bytes := storedOn(view, seg)
 				used[on] += float64(bytes)
 			}

@@ -126,7 +126,7 @@ func (g *Group) decide(by *policy.Policy, now time.Time) {
 func groupsOf(t *catalog.Snapshot) []*Group {
 	var all []*Group
 	at := map[string]*Group{}
-	for _, seg := range t.Segments() {
+	for seg := range t.All() {
 		key := groupKey(seg)
 		if at[key] == nil {
 			at[key] = &Group{Partition: seg.Partition}

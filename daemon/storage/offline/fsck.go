@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
@@ -100,8 +101,8 @@ func reportCatalog(r *replica.Contents) CatalogReport {
 
 	for _, t := range r.State.Tables() {
 		c.Tables++
-		c.Segments += len(t.Segments())
-		for _, s := range t.Segments() {
+		c.Segments += t.SegmentCount()
+		for s := range t.All() {
 			c.Rows += s.LiveRows()
 		}
 	}
@@ -142,7 +143,8 @@ const nextCatalog = "in a cluster: tarn recover --rejoin --dir DIR, if other vot
 // catalog checks a stopped node's catalog replica and records its problems. It returns the catalog state, or nil if it is
 // unreadable.
 func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, error) {
-	r, err := replica.Inspect(nodedir.RaftDir(dir))
+	disks := availableDisks(dir, id)
+	r, err := replica.Inspect(nodedir.RaftDir(dir), disks...)
 	if fault.IsCode(err, fault.Conflict) {
 		return nil, err
 	}
@@ -162,7 +164,24 @@ func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, e
 	}
 
 	c.Catalog = reportCatalog(r)
+	if r.State != nil {
+		c.manifests(r.State, replica.ManifestDirs(nodedir.RaftDir(dir), recovery.Staying(r.State, disks)))
+	}
 	return r.State, nil
+}
+
+// manifests checks each copy of a state's manifests, and the consistency of their entries.
+func (c *FsckReport) manifests(s *catalog.State, dirs []manifest.Dir) {
+	for _, d := range dirs {
+		for _, name := range s.Manifests().Names() {
+			if err := d.Verify(name); err != nil {
+				c.problem(recovery.Problem{Kind: recovery.Damaged, Where: filepath.Join(d.Path, name), What: err.Error(), Next: "start the node: a scrub replaces the copy"})
+			}
+		}
+	}
+	if err := s.Check(); err != nil {
+		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: dirs[0].Path, What: err.Error(), Next: nextCatalog})
+	}
 }
 
 // disks checks the node's disks, and the additional disks in more.

@@ -52,7 +52,8 @@ func Recover(ctx context.Context, dir string, confirm func(RecoveryPlan) (string
 	}
 
 	defer lock.Close()
-	own, err := replica.Inspect(nodedir.RaftDir(dir))
+	disks := availableDisks(dir, id)
+	own, err := replica.Inspect(nodedir.RaftDir(dir), disks...)
 	if err != nil {
 		return done, err
 	}
@@ -61,7 +62,7 @@ func Recover(ctx context.Context, dir string, confirm func(RecoveryPlan) (string
 		return done, err
 	}
 
-	r := &recoverer{dir: dir, id: id, own: own, disks: availableDisks(dir, id)}
+	r := &recoverer{dir: dir, id: id, own: own, disks: disks}
 	r.chooseNewest()
 	return r.run(ctx, confirm)
 }
@@ -128,7 +129,7 @@ func Rejoin(dir string, anyway bool, confirm func(RecoveryPlan) (string, error))
 	}
 
 	s := RecoveryPlan{Node: id.Node, Cluster: id.Cluster}
-	if r, err := replica.Inspect(nodedir.RaftDir(dir)); err == nil {
+	if r, err := replica.Inspect(nodedir.RaftDir(dir), availableDisks(dir, id)...); err == nil {
 		s.Catalog = reportCatalog(r)
 		s.SoleVoter = r.SoleVoter(id.Node)
 	}

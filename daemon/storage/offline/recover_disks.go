@@ -88,7 +88,7 @@ func (r *recoverer) identify(more []nodedir.DiskConfig) error {
 
 // examine reads the node's own catalog replica, if it is readable.
 func (r *recoverer) examine() error {
-	x, err := replica.Inspect(nodedir.RaftDir(r.dir))
+	x, err := replica.Inspect(nodedir.RaftDir(r.dir), availableDisks(r.dir, r.id)...)
 	if err != nil || x.State == nil || x.Last == 0 {
 		return nil // missing or damaged: the checkpoints remain
 	}

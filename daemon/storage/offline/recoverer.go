@@ -2,12 +2,14 @@ package offline
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
@@ -72,9 +74,9 @@ func (r *recoverer) run(ctx context.Context, confirm func(RecoveryPlan) (string,
 	if err != nil {
 		return done, err
 	}
-	next, err := reread(r.base.AfterRecovery(r.lastRecovery()).Recovered(r.id.Node, uuid.NewString(), time.Now(), g.LastEpoch()).WithLaterRows(later))
-	if err != nil {
-		return done, err
+	next := r.base.AfterRecovery(r.lastRecovery()).Recovered(r.id.Node, uuid.NewString(), time.Now(), g.LastEpoch()).WithLaterRows(later)
+	if err := checkRecovered(next); err != nil {
+		return done, fault.Errorf(fault.Internal, "the recovered catalog is inconsistent; nothing was changed: %w", err)
 	}
 
 	plan := r.plan(next, g)
@@ -91,7 +93,7 @@ func (r *recoverer) run(ctx context.Context, confirm func(RecoveryPlan) (string,
 // lastRecovery returns the number of the latest catalog recovery that the node's replica or checkpoints record. The next
 // recovery needs a higher number, or it would count as older.
 func (r *recoverer) lastRecovery() (last uint64) {
-	if own, err := replica.Inspect(nodedir.RaftDir(r.dir)); err == nil && own.State != nil {
+	if own, err := replica.Inspect(nodedir.RaftDir(r.dir), r.disks...); err == nil && own.State != nil {
 		last = own.State.Recovery().Number
 	}
 	for _, m := range r.disks {
@@ -102,17 +104,14 @@ func (r *recoverer) lastRecovery() (last uint64) {
 	return last
 }
 
-// reread encodes and decodes a recovered catalog state, so that an inconsistency shows now and not at the next start.
-func reread(s *catalog.State) (*catalog.State, error) {
+// checkRecovered encodes and decodes a recovered catalog state, so that an inconsistency shows now and not at the next start.
+func checkRecovered(s *catalog.State) error {
 	var b bytes.Buffer
-	if err := s.Encode(&b); err != nil {
-		return nil, err
+	if err := s.EncodeRoot(&b); err != nil {
+		return err
 	}
-	again, err := catalog.DecodeState(&b)
-	if err != nil {
-		return nil, fault.Errorf(fault.Internal, "the recovered catalog is inconsistent; nothing was changed: %w", err)
-	}
-	return again, nil
+	_, err := catalog.DecodeRoot(&b, manifest.Offline())
+	return cmp.Or(err, s.Check())
 }
 
 func (r *recoverer) plan(next *catalog.State, g *recovery.Gatherer) RecoveryPlan {

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -68,7 +69,7 @@ func NewestOf(disks []*tiering.Disk) (s *catalog.State, damage error) {
 	}
 	for _, path := range slices.SortedFunc(maps.Keys(on), newestFirst) {
 		err := on[path].ReadCheckpoint(path, func(r io.Reader) (err error) {
-			s, err = catalog.DecodeState(r)
+			s, err = decodeCheckpoint(r, manifest.Offline(manifest.On(disks...)...))
 			return err
 		})
 		if err == nil {
@@ -79,14 +80,14 @@ func NewestOf(disks []*tiering.Disk) (s *catalog.State, damage error) {
 	return nil, damage
 }
 
-// ReadCheckpoint reads the catalog state in a checkpoint file, and verifies its checksums.
+// ReadCheckpoint reads the catalog state in an exported checkpoint, or in a checkpoint on its disk, and verifies its checksums.
 func ReadCheckpoint(path string) (*catalog.State, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	s, err := catalog.DecodeState(f)
+	s, err := decodeCheckpoint(f, manifest.Offline(manifest.In(filepath.Join(path, "..", ".."))))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

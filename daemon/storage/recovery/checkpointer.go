@@ -1,7 +1,7 @@
 package recovery
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -18,9 +20,8 @@ import (
 // newest checkpoint on any set of disks refers to no file that was removed from them. See docs/decisions/0177-recovery-to-a-checkpoint.md.
 // It is safe for concurrent use.
 type Checkpointer struct {
-	view   func() *catalog.State
-	disks  func() []*tiering.Disk
-	logger *slog.Logger
+	cfg    CheckpointConfig
+	base   *base         // guarded by saving; nil: the newest checkpoint is complete in itself
 	saving chan struct{} // a lock; the simulation's clock would stand still while goroutines wait for a mutex
 
 	mu       sync.Mutex
@@ -29,9 +30,24 @@ type Checkpointer struct {
 	bytes    int            // size of newest
 }
 
-// NewCheckpointer returns a Checkpointer for a node's disks. view returns the newest committed state that the node has applied.
-func NewCheckpointer(view func() *catalog.State, disks func() []*tiering.Disk, logger *slog.Logger) *Checkpointer {
-	return &Checkpointer{view: view, disks: disks, logger: logger, saving: make(chan struct{}, 1)}
+// CheckpointConfig has the dependencies of a Checkpointer.
+type CheckpointConfig struct {
+	View      func() *catalog.State // the newest committed state that the node has applied
+	Disks     func() []*tiering.Disk
+	Manifests *manifest.Store
+	Logger    *slog.Logger
+
+	// Log returns the commands after one index up to another index, or an error if they were compacted.
+	Log func(after, last uint64) ([]replica.Entry, error)
+
+	// IncrementalFrom is the size of a complete checkpoint, in bytes, from which the next checkpoints are incremental; default 32 KiB.
+	IncrementalFrom int
+}
+
+// NewCheckpointer returns a Checkpointer for a node's disks.
+func NewCheckpointer(cfg CheckpointConfig) *Checkpointer {
+	cfg.IncrementalFrom = cmp.Or(cfg.IncrementalFrom, 32<<10)
+	return &Checkpointer{cfg: cfg, saving: make(chan struct{}, 1)}
 }
 
 // Save writes a checkpoint of the current state, unless the disks have it. It fails only if no disk accepts it; the error then
@@ -39,69 +55,77 @@ func NewCheckpointer(view func() *catalog.State, disks func() []*tiering.Disk, l
 func (c *Checkpointer) Save() error {
 	c.saving <- struct{}{}
 	defer func() { <-c.saving }()
-	view := c.view()
+	view := c.cfg.View()
 	before := c.Newest()
 	if before != nil && before.Index() >= view.Index() {
 		return nil
 	}
 
-	var encoded bytes.Buffer
-	if err := view.ForDisks().Encode(&encoded); err != nil {
-		return err
+	encoded, manifests, err := c.encode(view)
+	if err == nil {
+		err = c.write(view, encoded, manifests)
 	}
-	if err := c.write(view, encoded.Bytes()); err != nil {
+	if err != nil {
+		c.base = nil // it may be the manifest that cannot be read
 		return err
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.newest = view
-	c.bytes = encoded.Len()
+	c.bytes = len(encoded)
 	if before != nil {
 		c.previous = before.Index()
 	}
 	return nil
 }
 
-// write stores an encoded checkpoint on all disks in parallel, and deletes the checkpoints of disks that are being removed, unless
-// the node has no other disk.
-func (c *Checkpointer) write(view *catalog.State, encoded []byte) error {
-	var staying, leaving []*tiering.Disk
-	for _, m := range c.disks() {
-		if isLeaving(view, m.ID()) {
-			leaving = append(leaving, m)
-		} else {
-			staying = append(staying, m)
-		}
-	}
-	if len(staying) == 0 { // a drain may never end, and until then a recovery needs these disks
-		staying = slices.DeleteFunc(leaving, func(m *tiering.Disk) bool { return isRemoved(view, m.ID()) })
-		leaving = nil
-	}
+// write stores a checkpoint and its manifests on all disks in parallel, and deletes those of disks that are being removed.
+func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []string) error {
+	disks := c.cfg.Disks()
+	staying := Staying(view, disks)
 	if len(staying) == 0 {
 		return nil // the other nodes have the catalog and all shards
 	}
 
-	content := func(w io.Writer) error {
-		_, err := w.Write(encoded)
-		return err
-	}
+	failed := c.cfg.Manifests.Save(manifests, manifest.On(staying...)...)
 	errs := make([]error, len(staying))
 	var writers sync.WaitGroup
-	for i, m := range staying {
-		writers.Go(func() { errs[i] = m.PutCheckpoint(CheckpointName(view), content) })
+	for i, dir := range manifest.On(staying...) {
+		writers.Go(func() {
+			errs[i] = dir.Disk().PutCheckpoint(CheckpointName(view), func(w io.Writer) error {
+				_, err := w.Write(encoded)
+				return errors.Join(failed[dir], err)
+			})
+		})
 	}
 	writers.Wait()
 	if !slices.Contains(errs, nil) {
 		return fmt.Errorf("no disk of the node accepts a catalog checkpoint: %w", errors.Join(errs...))
 	}
 
-	for _, m := range leaving {
-		if err := m.DropCheckpoints(); err != nil {
-			c.logger.Warn("cannot delete the catalog checkpoint from a disk that is being removed", "disk", m.ID(), "path", m.Dir(), "error", err)
+	for _, dir := range manifest.On(disks...) {
+		m := dir.Disk()
+		if slices.Contains(staying, m) {
+			continue
+		}
+		if err := errors.Join(m.DropCheckpoints(), c.cfg.Manifests.Drop(dir)); err != nil {
+			c.cfg.Logger.Warn("cannot delete the catalog checkpoint from a disk that is being removed", "disk", m.ID(), "path", m.Dir(), "error", err)
 		}
 	}
 	return nil
+}
+
+// Staying returns the disks of a node that keep checkpoints and manifests. Disks that are being removed keep them only if the node has
+// no other disk, because a drain may never end, and until then a recovery needs them.
+func Staying(view *catalog.State, disks []*tiering.Disk) []*tiering.Disk {
+	without := func(excluded func(*catalog.State, string) bool) []*tiering.Disk {
+		return slices.DeleteFunc(slices.Clone(disks), func(m *tiering.Disk) bool { return excluded(view, m.ID()) })
+	}
+	if staying := without(isLeaving); len(staying) > 0 {
+		return staying
+	}
+	return without(isRemoved)
 }
 
 // isLeaving reports whether a disk is being removed from the cluster, or was removed.

@@ -19,7 +19,7 @@ type MissingRows struct {
 func (g *Gatherer) Missing(s *catalog.State) (missing []MissingRows) {
 	for _, t := range s.Tables() {
 		rows := int64(0)
-		for _, seg := range t.Segments() {
+		for seg := range t.All() {
 			if slices.ContainsFunc(seg.Files(), func(id catalog.SegmentID) bool { return !g.canRead(s, id) }) {
 				rows += seg.LiveRows()
 			}

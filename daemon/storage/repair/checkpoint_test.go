@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/tiering"
@@ -18,7 +19,7 @@ func checkpointed(t *testing.T) (*shardstest.TestCluster, *Sweeper, catalog.Shar
 	r := shardstest.New(t, 3, 1)
 	at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 1}, "n1d1", "n2d1"), content(1, 1000))
 	s := reconciler(r, "n1")
-	s.Checkpoints = recovery.NewCheckpointer(r.State, r.Store("n1").LocalDisks, s.Logger)
+	s.Checkpoints = recovery.NewCheckpointer(recovery.CheckpointConfig{View: r.State, Disks: r.Store("n1").LocalDisks, Manifests: manifest.Offline(), Logger: s.Logger})
 	if err := s.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,10 +1,12 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 
@@ -161,7 +163,7 @@ func (s *Sweeper) Reconcile(ctx context.Context, disks ...*tiering.Disk) (missin
 	missing = s.reportMissing(ctx, view, there) // first, because a missing shard keeps the rest of its stripe from being garbage
 	for disk, files := range there {
 		m, _ := s.Shards.LocalDisk(disk)
-		for f := range files {
+		for _, f := range slices.SortedFunc(maps.Keys(files), func(a, b catalog.ShardFile) int { return cmp.Compare(a.ID, b.ID) }) { // in the order of the manifests
 			if view.Verdict(disk, f) != catalog.Keep {
 				s.trashIfGarbage(m, f, false)
 			}
@@ -202,6 +204,9 @@ func (s *Sweeper) inventory(m *tiering.Disk) (map[catalog.ShardFile]bool, error)
 func (s *Sweeper) reportMissing(ctx context.Context, view *catalog.State, there map[string]map[catalog.ShardFile]bool) int {
 	var missed []catalog.ShardAt
 	for _, g := range view.Topology.Groups() {
+		if !slices.ContainsFunc(g.Slots, func(s catalog.Slot) bool { return there[s.Disk] != nil || there[s.From] != nil }) {
+			continue
+		}
 		view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 			for i := range g.Slots {
 				if _, used := at.Shard(g.Scheme, i); !used {
@@ -213,7 +218,7 @@ func (s *Sweeper) reportMissing(ctx context.Context, view *catalog.State, there 
 					}
 				}
 			}
-			return true
+			return ctx.Err() == nil
 		})
 	}
 

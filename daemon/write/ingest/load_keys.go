@@ -135,11 +135,11 @@ func (k *loadKeys) find(ctx context.Context, t *catalog.Snapshot, deleted *delet
 		if part == k.whole { // its search remembers the segments
 			return nil
 		}
-		for _, seg := range t.Segments() {
+		for seg := range t.All() {
 			matched[seg.ID] = matched[seg.ID] || part.search.Matched(seg.ID)
 		}
 	}
-	for _, seg := range t.Segments() {
+	for seg := range t.All() {
 		k.without[seg.ID] = !matched[seg.ID]
 	}
 	return nil

@@ -119,7 +119,7 @@ func (s *Segment) Exists(ctx context.Context, row uint32) error {
 func (c *Columns) Sources(ctx context.Context, open Opener, t *catalog.Snapshot) ([]Source, error) {
 	files := deletion.Files{Open: open}
 	var all []Source
-	for _, seg := range t.Segments() {
+	for seg := range t.All() {
 		in, err := c.Open(ctx, open, t, seg)
 		if err != nil {
 			return nil, err

@@ -126,7 +126,7 @@ type tierBucket struct {
 // tierBuckets groups the segments in size tiers [from, to) by partition and tier, in commit order.
 func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]*catalog.Segment {
 	all := map[tierBucket][]*catalog.Segment{}
-	for _, s := range t.Segments() {
+	for s := range t.All() {
 		tier := p.tier(s)
 		if tier < from || tier >= to {
 			continue

@@ -1,0 +1,148 @@
+package catalog
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+)
+
+// Check returns an error if segment entries, references, stripes and placement groups contradict each other. It reads all manifests.
+func (s *State) Check() error {
+	references := 0
+	for t := range s.TableStore.eachTable {
+		files, err := s.checkEntries(t)
+		if err == nil {
+			err = t.checkTrees()
+		}
+		if err != nil {
+			return fmt.Errorf("table %q: %w", t.name, err)
+		}
+		references += files
+	}
+
+	for _, tables := range s.TableStore.shared.Scan {
+		references -= len(tables) - 1
+	}
+	if references != s.TableStore.segments.Len() {
+		return fmt.Errorf("tables have %d files, but %d are referenced", references, s.TableStore.segments.Len())
+	}
+	return s.checkStripes()
+}
+
+// checkEntries checks the segment entries of all versions of a table, and returns the number of their files.
+func (s *State) checkEntries(t *table) (files int, _ error) {
+	deletions := map[SegmentID]bool{}
+	var last *Segment
+	for seg := range t.all.All() {
+		again := last != nil && last.ID == seg.ID
+		if last != nil && compareSegments(last, seg) >= 0 || again && (last.Removed == 0 || last.Removed > seg.Since()) {
+			return 0, fmt.Errorf("segment %s is out of order after segment %s", seg.ID, last.ID)
+		}
+		if ref, _ := s.TableStore.segments.Get(seg.ID); !t.fits(seg) || ref.added != seg.Added {
+			return 0, fmt.Errorf("segment %s does not match its table", seg.ID)
+		}
+		for _, id := range seg.Files() {
+			if _, onDisks := s.Topology.Locate(id); !onDisks && !seg.IsArchived() || !slices.Contains(s.TableStore.tablesOf(id), t.id) {
+				return 0, fmt.Errorf("file %s is in no stripe, or is not referenced", id)
+			}
+		}
+		for d := range seg.Deleted.Chain() {
+			deletions[d.File] = true
+		}
+		files += btoi(!again)
+		last = seg
+	}
+	return files + len(deletions), nil
+}
+
+// fits reports whether an entry's versions, schema and partition are possible in the table.
+func (t *table) fits(s *Segment) bool {
+	switch newest := t.newest.Version; {
+	case s.Added < 1 || s.Added > newest,
+		s.From != 0 && s.From <= s.Added || s.From > newest,
+		s.Removed != 0 && (s.Removed <= s.Since() || s.Removed > newest),
+		s.Deleted != nil && (s.Deleted.Version < s.Added || s.Deleted.Version > s.Since() || s.Deleted.File == 0 && !s.IsArchived()),
+		s.Deleted != nil && (s.Deleted.Rows < 1 || s.Deleted.Rows > s.Rows):
+		return false
+	}
+	return t.schemas[s.SchemaID] != nil && len(s.Partition) == len(t.partition)
+}
+
+// checkTrees checks that each tree of the newest version has exactly the live entries.
+func (t *table) checkTrees() error {
+	live := 0
+	for seg := range t.all.All() {
+		if seg.Removed != 0 {
+			continue
+		}
+		live++
+		for _, tree := range t.live {
+			if same, _, found := tree.node().Find(seg); !found || same.Hash != seg.Hash || !reflect.DeepEqual(same.Deleted, seg.Deleted) {
+				return fmt.Errorf("segment %s differs between the trees", seg.ID)
+			}
+		}
+	}
+	if slices.ContainsFunc(t.live[:], func(tree *Tree) bool { return tree.Len() != live }) {
+		return fmt.Errorf("a tree has more than the %d live segments", live)
+	}
+	return nil
+}
+
+// checkStripes checks all stripes, and the maps and counts that are derived from them.
+func (s *State) checkStripes() error {
+	top := &s.Topology
+	var stripes, incomplete, shards int
+	for _, g := range top.groups.Values() {
+		load := groupLoad{Missing: make([]int, len(g.Slots))}
+		for id := range top.members.of(g.ID, 0) {
+			st, ok := top.stripes.Get(id)
+			if !ok || st.ID != id || st.Group != g.ID || !s.isValid(&st.Stripe, st.live) || !top.hasValidShards(g, st) {
+				return fmt.Errorf("stripe %s of group %d is invalid", id, g.ID)
+			}
+			load.count(st, 1)
+			load.countMissing(0, st.missing)
+			incomplete += btoi(st.missing != 0)
+			shards += len(st.Data)
+		}
+		if stripes += load.Stripes; !reflect.DeepEqual(load, g.load) {
+			return fmt.Errorf("placement group %d counts %+v, but has %+v", g.ID, g.load, load)
+		}
+	}
+
+	for _, d := range top.garbage.Values() {
+		if g, _ := top.groups.Get(d.Group); !s.isValid(&d.Stripe, 0) || d.slots == 0 || d.slots&^d.used(g.Scheme) != 0 {
+			return fmt.Errorf("garbage stripe %s is invalid", d.ID)
+		}
+		shards += len(d.Data)
+	}
+	if stripes != top.stripes.Len() || stripes != top.members.root.Entries || incomplete != top.incomplete.Len() || shards != top.shards.Len() {
+		return fmt.Errorf("the catalog lists more than the %d stripes of its placement groups", stripes)
+	}
+	return nil
+}
+
+// isValid reports whether a stripe matches its placement group, and has the given number of referenced segments.
+func (s *State) isValid(st *Stripe, live int) bool {
+	g, ok := s.Topology.groups.Get(st.Group)
+	if !ok || len(st.Data) == 0 || st.Data[0].Segment != st.ID || len(st.Data) > g.Scheme.Data {
+		return false
+	}
+	for _, m := range st.Data {
+		if at, _ := s.Topology.shards.Get(m.Segment); at != st.ID {
+			return false
+		}
+		live -= btoi(s.TableStore.IsReferenced(m.Segment))
+	}
+	return live == 0 && (len(st.Parity) == g.Scheme.Parity || g.Scheme.Copies() && len(st.Parity) == 0)
+}
+
+// hasValidShards reports whether the missing, moving and quarantined shards of a live stripe are possible in its placement group.
+func (top *Topology) hasValidShards(g *group, st *stripe) bool {
+	for i, slot := range g.Slots {
+		if slot.From == "" && st.gone.Has(i) {
+			return false
+		}
+	}
+	return st.live > 0 && (st.missing|st.gone)&^st.used(g.Scheme) == 0 && top.incomplete.Contains(st.ID) == (st.missing != 0) &&
+		!slices.ContainsFunc(st.quarantined, func(q Quarantined) bool { return q.Slot < 0 || !st.missing.Has(q.Slot) })
+}

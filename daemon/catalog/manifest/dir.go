@@ -1,0 +1,117 @@
+package manifest
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// Dir is a directory with copies of manifests. It is created on first use.
+type Dir struct {
+	FS   tiering.FS // must be comparable
+	Path string
+
+	disk *tiering.Disk // nil: it is not on a data disk
+}
+
+// In returns the manifest directory below a directory of the operating system.
+func In(parent string) Dir {
+	return Dir{FS: tiering.OSFS{}, Path: filepath.Join(parent, tiering.ManifestDir)}
+}
+
+// On returns the manifest directories of data disks.
+func On(disks ...*tiering.Disk) (dirs []Dir) {
+	for _, m := range disks {
+		dirs = append(dirs, Dir{m.FS(), filepath.Join(m.Dir(), tiering.ManifestDir), m})
+	}
+	return dirs
+}
+
+// Disk returns the data disk that has the directory, or nil.
+func (d Dir) Disk() *tiering.Disk { return d.disk }
+
+// Names lists the manifests.
+func (d Dir) Names() (names []string, _ error) {
+	entries, err := d.FS.ReadDir(d.Path)
+	if tiering.IsNotExist(err) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if IsName(e.Name()) {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
+// Verify reads a manifest and compares it with its checksums.
+func (d Dir) Verify(name string) error {
+	_, err := d.read(name, source.content)
+	return err
+}
+
+func (d Dir) read(name string, part func(source) ([]byte, error)) ([]byte, error) {
+	f, err := d.FS.Open(filepath.Join(d.Path, name))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	return part(source{io.NewSectionReader(f, 0, info.Size()), name})
+}
+
+// temporary is a fixed name, so that the next write replaces the leftover of a crash.
+const temporary = "new.tmp"
+
+// Write stores a manifest durably, and replaces an existing copy. It may use the reserve of a full disk, like a checkpoint. Only one
+// goroutine at a time may write to a directory.
+func (d Dir) Write(name string, content []byte) error {
+	if err := d.suspect(); err != nil {
+		return err
+	}
+	if err := d.FS.Mkdir(d.Path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err := d.remove(temporary); err != nil {
+		return err
+	}
+
+	f, err := d.FS.Create(filepath.Join(d.Path, temporary), 0o400)
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(content); err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, d.remove(temporary))
+	}
+	if err := d.FS.Rename(filepath.Join(d.Path, temporary), filepath.Join(d.Path, name)); err != nil {
+		return err
+	}
+	return d.sync()
+}
+
+func (d Dir) suspect() error {
+	if d.disk == nil {
+		return nil
+	}
+	return d.disk.Suspect()
+}
+
+func (d Dir) sync() error {
+	return errors.Join(d.FS.SyncDir(filepath.Dir(d.Path)), d.FS.SyncDir(d.Path))
+}
+
+func (d Dir) remove(name string) error {
+	if err := d.FS.Remove(filepath.Join(d.Path, name)); !tiering.IsNotExist(err) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+// Package manifest stores the pages of the catalog's trees in immutable files, the manifests.
+//
+//	w := set.NewWriter(store, liveBytes)
+//	ref := w.Add(leaf.code)                 // the page is readable at once, from memory
+//	set = w.Finish(ref)
+//	store.Save(set.Names())                 // copies it to each directory of the node
+//
+// A manifest is named by the hash of its pages. All nodes derive the same manifests from the Raft log, so a [Store] can replace
+// a damaged copy from another disk or another node. See docs/decisions/0201-manifests.md.
+package manifest
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/zeebo/xxh3"
+)
+
+// A manifest with n pages has this layout. Numbers are little-endian uint64.
+//
+//	magic
+//	n+1 offsets      of each page, and of the end of the file
+//	n pages          xxh3 checksum, then an S2 block
+//
+// The checksum is seeded with the file's name and the page number, so a page in the wrong place is detected too.
+const magic = "TARNMAN\x01"
+
+// IsName reports whether a text is the file name of a manifest.
+var IsName = regexp.MustCompile(`^[0-9a-f]{32}\.manifest$`).MatchString
+
+var errDamaged = errors.New("checksum mismatch")
+
+// builder collects the pages of one manifest. Equal pages are stored once.
+type builder struct {
+	blocks  [][]byte
+	numbers map[xxh3.Uint128]int // by the hash of the page
+	hashes  []byte               // of the uncompressed pages, because compression may differ between nodes
+	scratch []byte
+}
+
+// add returns the number of a page. It does not retain the slice.
+func (b *builder) add(page []byte) int {
+	hash := xxh3.Hash128(page)
+	if number, known := b.numbers[hash]; known {
+		return number
+	}
+	if b.numbers == nil {
+		b.numbers = map[xxh3.Uint128]int{}
+	}
+
+	b.numbers[hash] = len(b.blocks)
+	b.hashes = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b.hashes, hash.Lo), hash.Hi)
+	b.scratch = s2.Encode(b.scratch[:cap(b.scratch)], page)
+	b.blocks = append(b.blocks, bytes.Clone(b.scratch))
+	return len(b.blocks) - 1
+}
+
+func (b *builder) finish() (name string, content []byte) {
+	name = fmt.Sprintf("%x.manifest", xxh3.Hash128(b.hashes).Bytes())
+	end := offsetAt(len(b.blocks) + 1)
+	head := binary.LittleEndian.AppendUint64([]byte(magic), uint64(end))
+	for _, block := range b.blocks {
+		end += int64(8 + len(block))
+		head = binary.LittleEndian.AppendUint64(head, uint64(end))
+	}
+
+	content = append(make([]byte, 0, end), head...)
+	for number, block := range b.blocks {
+		content = append(binary.LittleEndian.AppendUint64(content, checksum(name, number, block)), block...)
+	}
+	return name, content
+}
+
+// offsetAt returns the file position at which a page's offset is stored.
+func offsetAt(page int) int64 { return int64(len(magic)) + 8*int64(page) }
+
+func checksum(name string, page int, block []byte) uint64 {
+	return xxh3.HashSeed(block, xxh3.HashString(name)+uint64(page))
+}
+
+// source is one copy of a manifest.
+type source struct {
+	*io.SectionReader
+	name string
+}
+
+func sourceOf(name string, content []byte) source {
+	return source{io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content))), name}
+}
+
+// block returns a verified, compressed page, and the offset of its end.
+func (s source) block(page int) (block []byte, end int64, _ error) {
+	var offsets [16]byte
+	if _, err := s.ReadAt(offsets[:], offsetAt(page)); err != nil {
+		return nil, 0, err
+	}
+	start := int64(binary.LittleEndian.Uint64(offsets[:]))
+	end = int64(binary.LittleEndian.Uint64(offsets[8:]))
+	if start < 0 || end < start || end-start < 8 || end > s.Size() {
+		return nil, 0, errDamaged
+	}
+
+	stored := make([]byte, end-start)
+	if _, err := s.ReadAt(stored, start); err != nil {
+		return nil, 0, err
+	}
+	if binary.LittleEndian.Uint64(stored) != checksum(s.name, page, stored[8:]) {
+		return nil, 0, errDamaged
+	}
+	return stored[8:], end, nil
+}
+
+func (s source) page(number int) ([]byte, error) {
+	block, _, err := s.block(number)
+	if err != nil {
+		return nil, err
+	}
+	return s2.Decode(nil, block)
+}
+
+// content returns the whole file, verified.
+func (s source) content() ([]byte, error) {
+	content := make([]byte, s.Size())
+	if _, err := s.ReadAt(content, 0); err != nil {
+		return nil, err
+	}
+	return content, verify(s.name, content)
+}
+
+func verify(name string, content []byte) (err error) {
+	s := sourceOf(name, content)
+	pages := 0
+	for end := int64(-1); end != s.Size(); pages++ {
+		if _, end, err = s.block(pages); err != nil {
+			return err
+		}
+	}
+	if !bytes.HasPrefix(content, binary.LittleEndian.AppendUint64([]byte(magic), uint64(offsetAt(pages+1)))) {
+		return errDamaged
+	}
+	return nil
+}

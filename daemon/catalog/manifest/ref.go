@@ -1,0 +1,67 @@
+package manifest
+
+import "fmt"
+
+// Ref refers to a page, and through it to the pages of a subtree. The zero value refers to nothing.
+type Ref struct {
+	span   *span // includes the manifests from oldest to file
+	file   int   // manifest number
+	page   int
+	oldest int   // lowest manifest number in the subtree
+	bytes  int64 // of the subtree's pages
+}
+
+// IsZero reports whether r refers to nothing.
+func (r *Ref) IsZero() bool { return r.span == nil }
+
+// Bytes returns the uncompressed size of the subtree's pages.
+func (r *Ref) Bytes() int64 { return r.bytes }
+
+// Code encodes or decodes the reference.
+func (r *Ref) Code(c *Codec) {
+	Int(c, &r.file)
+	Int(c, &r.page)
+	Int(c, &r.oldest)
+	Int(c, &r.bytes)
+	if s := c.within; c.decoding && c.Require(s != nil && s.first <= r.oldest && r.oldest <= r.file && r.file < s.end()) {
+		r.span = s
+		if c.narrow {
+			r.span = r.ownSpan()
+		}
+	}
+}
+
+// ownSpan returns a span with only the manifests of r's subtree.
+func (r *Ref) ownSpan() *span {
+	s := r.span
+	return s.store.pin(&span{s.store, r.oldest, s.files[r.oldest-s.first : r.file-s.first+1]})
+}
+
+// pageKey identifies a decoded page in the cache.
+type pageKey struct {
+	file   string
+	page   int
+	oldest int
+	kind   any
+}
+
+// Read returns the value that decode makes of the page, from the cache if possible. kind is comparable, and distinguishes the decoders.
+// inner says whether the page has references. If no disk and no node has an intact copy, Read calls Config.Fatal.
+func (r *Ref) Read(kind any, inner bool, decode func(*Codec) any) (value any) {
+	store := r.span.store
+	key := pageKey{r.span.files[r.file-r.span.first].Name, r.page, r.oldest, kind}
+	if value, ok := store.cache.Get(key); ok {
+		return value
+	}
+
+	page := store.mustRead(key.file, key.page)
+	c := &Codec{buf: page, memory: len(page)}
+	if inner {
+		c.within = r.ownSpan()
+	}
+	if err := c.decode(func(c *Codec) { value = decode(c) }); err != nil {
+		store.cfg.Fatal(fmt.Errorf("manifest %s, page %d: %w", key.file, key.page, err))
+	}
+	r.span.store.cache.Put(key, value, int64(c.memory)) // r.span has pinned the file until here
+	return value
+}

@@ -1,0 +1,136 @@
+package manifest
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// Save makes the named manifests durable in Config.Dirs and in more, and returns the error of each directory that still lacks any.
+// It also writes new manifests, and replaces damaged copies. A manifest without an intact local copy is fetched from another node.
+func (s *Store) Save(names []string, more ...Dir) (failed map[Dir]error) {
+	defer s.lock()()
+	dirs := slices.DeleteFunc(slices.Clone(s.cfg.Dirs()), func(d Dir) bool { return slices.Contains(more, d) })
+	dirs = append(dirs, more...)
+	failed = s.list(dirs)
+	for _, name := range names {
+		s.copyTo(dirs, name, failed)
+	}
+
+	for _, name := range s.unsaved() {
+		s.copyTo(dirs, name, maps.Clone(failed)) // the caller does not need it
+	}
+	return failed
+}
+
+func (s *Store) lock() (unlock func()) {
+	s.writing <- struct{}{}
+	return func() { <-s.writing }
+}
+
+// list reads the names in new directories, and forgets the directories that have left.
+func (s *Store) list(dirs []Dir) map[Dir]error {
+	failed := map[Dir]error{}
+	listed := map[Dir]map[string]bool{}
+	for _, d := range dirs {
+		if known := s.intact[d]; known != nil { // only the holder of the write lock changes the outer map
+			listed[d] = known
+			continue
+		}
+		names, err := d.Names()
+		if err == nil && len(names) > 0 {
+			err = d.sync() // the previous process may have ended after a rename
+		}
+		if err != nil {
+			failed[d] = err
+			continue
+		}
+		listed[d] = map[string]bool{}
+		for _, name := range names {
+			listed[d][name] = true
+		}
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.intact = listed
+	return failed
+}
+
+// unsaved returns the manifests that are only in memory, or have a damaged copy.
+func (s *Store) unsaved() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	names := slices.Collect(maps.Keys(s.held))
+	for _, copies := range s.intact {
+		for name, intact := range copies {
+			if !intact {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// lacking returns the directories that need a copy of a manifest, and have not failed. A held manifest replaces all copies, because it
+// may have been fetched for damage in directories that were not listed yet.
+func (s *Store) lacking(dirs []Dir, name string, failed map[Dir]error) (to []Dir) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range dirs {
+		if failed[d] == nil && (!s.intact[d][name] || s.held[name] != nil) {
+			to = append(to, d)
+		}
+	}
+	return to
+}
+
+// copyTo writes a manifest to the directories that lack it, in parallel, and adds their errors to failed.
+func (s *Store) copyTo(dirs []Dir, name string, failed map[Dir]error) {
+	if len(s.lacking(dirs, name, failed)) == 0 {
+		return
+	}
+	content, unreadable := s.Content(name)
+	if unreadable != nil && s.fetch(name) {
+		content, unreadable = s.Content(name)
+	}
+
+	var writers sync.WaitGroup
+	for _, d := range s.lacking(dirs, name, failed) {
+		writers.Go(func() {
+			err := unreadable
+			if err == nil {
+				err = d.Write(name, content)
+			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.intact[d][name] = err == nil
+			if err != nil {
+				failed[d] = err
+			} else {
+				delete(s.held, name)
+			}
+		})
+	}
+	writers.Wait()
+}
+
+// Scrub verifies the copies in a directory, until ctx ends. The next Save replaces the damaged and lost copies.
+func (s *Store) Scrub(ctx context.Context, d Dir) {
+	for _, name := range s.namesIn(d) {
+		if ctx.Err() != nil {
+			return
+		}
+		if err := d.Verify(name); err != nil {
+			s.markDamaged(d, name, err)
+		}
+	}
+}
+
+func (s *Store) namesIn(d Dir) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.intact[d]))
+}

@@ -1,0 +1,89 @@
+package manifest
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Set is the list of manifests of one catalog state, numbered in the order of their creation. It is immutable. The zero value is empty.
+type Set struct {
+	all    *span // nil: no manifest was ever written
+	live   int64 // bytes of the pages that were in use when the newest manifest was written
+	credit int64 // bytes of old manifests that the next Writer may clean
+}
+
+// Listing describes a Set in a Raft snapshot.
+type Listing struct {
+	First  int    `json:"first"` // number of Files[0]
+	Live   int64  `json:"live"`
+	Credit int64  `json:"credit"`
+	Files  []File `json:"files,omitempty"`
+}
+
+// File describes a manifest.
+type File struct {
+	Name  string `json:"name"`
+	Bytes int64  `json:"bytes"` // of all pages, before deduplication and compression
+}
+
+// span is a range of consecutive manifests. Store.Sweep keeps their files while the span is reachable, so that a query can go on
+// reading an old catalog state.
+type span struct {
+	store *Store
+	first int
+	files []File
+}
+
+func (s *span) end() int { return s.first + len(s.files) }
+
+// Open returns the Set of a listing. It reads no file.
+func (s *Store) Open(l Listing) (Set, error) {
+	if i := slices.IndexFunc(l.Files, func(f File) bool { return !IsName(f.Name) }); i >= 0 {
+		return Set{}, fmt.Errorf("%.50q is not the name of a manifest", l.Files[i].Name)
+	}
+	return Set{s.pin(&span{s, l.First, l.Files}), l.Live, l.Credit}, nil
+}
+
+// Listing returns the description of the set. Do not change its files, because they are shared.
+func (s Set) Listing() Listing {
+	if s.all == nil {
+		return Listing{}
+	}
+	return Listing{s.all.first, s.live, s.credit, s.all.files}
+}
+
+// Names returns the file names, oldest first.
+func (l Listing) Names() (names []string) {
+	for _, f := range l.Files {
+		names = append(names, f.Name)
+	}
+	return names
+}
+
+// Names returns the file names, oldest first.
+func (s Set) Names() []string { return s.Listing().Names() }
+
+// Len returns the number of manifests.
+func (s Set) Len() int { return len(s.Listing().Files) }
+
+// Each reads and verifies each manifest, and calls f with its content. It returns the first error.
+func (s Set) Each(f func(name string, content []byte) error) error {
+	for _, name := range s.Names() {
+		content, err := s.all.store.Content(name)
+		if err == nil {
+			err = f(name, content)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Verify returns an error unless the node has an intact copy of each manifest.
+func (s Set) Verify() error { return s.Each(func(string, []byte) error { return nil }) }
+
+// Decode is the function Decode for values that refer to pages of the set.
+func (s Set) Decode(b []byte, code func(*Codec)) error {
+	return (&Codec{buf: b, within: s.all, narrow: true}).decode(code)
+}

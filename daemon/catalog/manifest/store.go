@@ -1,0 +1,145 @@
+package manifest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"log/slog"
+	"sync"
+	"time"
+	"weak"
+
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/lru"
+)
+
+// Config has the dependencies of a Store. Its functions may be called concurrently.
+type Config struct {
+	Dirs       func() []Dir                       // each gets a copy of every manifest; the first is read first
+	Fetch      func(name string) iter.Seq[[]byte] // yields the copies of other nodes, unverified
+	CacheBytes int64                              // memory limit for decoded pages; default 32 MiB
+	Logger     *slog.Logger
+
+	// Fatal is called when a page has been unreadable for the time Patience. It must not return.
+	Fatal    func(error)
+	Patience time.Duration
+}
+
+// Store reads, copies, repairs and deletes the manifests of a node. It is safe for concurrent use.
+type Store struct {
+	// Unsaved gets a signal when there is a new manifest or a damaged copy, which Save would write.
+	Unsaved job.Signal
+
+	cfg     Config
+	cache   *lru.Cache[pageKey, any]
+	writing chan struct{} // a lock; the simulation's clock would stand still while goroutines wait for a mutex
+
+	mu     sync.Mutex
+	held   map[string][]byte       // manifests that are in no directory yet
+	intact map[Dir]map[string]bool // the copies in each listed directory; false: damaged or lost
+	pins   []weak.Pointer[span]
+}
+
+// NewStore returns a Store. It reads no file.
+func NewStore(cfg Config) *Store {
+	return &Store{
+		Unsaved: job.NewSignal(), cfg: cfg, cache: lru.New[pageKey, any](cmp.Or(cfg.CacheBytes, 32<<20)), writing: make(chan struct{}, 1),
+		held: map[string][]byte{}, intact: map[Dir]map[string]bool{},
+	}
+}
+
+// Offline returns a Store for the directories of a stopped node. An unreadable page panics, so call Set.Verify first.
+func Offline(dirs ...Dir) *Store {
+	return NewStore(Config{
+		Dirs: func() []Dir { return dirs }, Fetch: func(string) iter.Seq[[]byte] { return func(func([]byte) bool) {} },
+		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { panic(err) },
+	})
+}
+
+// Import verifies a manifest, and keeps it in memory until Save.
+func (s *Store) Import(name string, content []byte) error {
+	if err := verify(name, content); err != nil {
+		return fmt.Errorf("manifest %.50s: %w", name, err)
+	}
+	s.hold(name, content)
+	return nil
+}
+
+func (s *Store) hold(name string, content []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held[name] = content
+	s.Unsaved.Send()
+}
+
+// Content returns a verified manifest from this node, or fault.Corrupt. Do not change it, because it may be shared.
+func (s *Store) Content(name string) ([]byte, error) { return s.read(name, source.content) }
+
+// Page returns a verified page from this node, or fault.Corrupt.
+func (s *Store) Page(name string, number int) ([]byte, error) {
+	return s.read(name, func(from source) ([]byte, error) { return from.page(number) })
+}
+
+// read returns a part of the first copy in which that part is intact.
+func (s *Store) read(name string, part func(source) ([]byte, error)) ([]byte, error) {
+	if !IsName(name) {
+		return nil, fault.Errorf(fault.InvalidArgument, "%.50q is not the name of a manifest", name)
+	}
+	s.mu.Lock()
+	content, held := s.held[name]
+	s.mu.Unlock()
+	if held {
+		return part(sourceOf(name, content))
+	}
+
+	var errs error
+	for _, d := range s.cfg.Dirs() {
+		b, err := d.read(name, part)
+		if err == nil {
+			return b, nil
+		}
+		s.markDamaged(d, name, err)
+		errs = errors.Join(errs, fmt.Errorf("%s: %w", d.Path, err))
+	}
+	return nil, fault.Errorf(fault.Corrupt, "there is no intact copy of manifest %s: %w", name, cmp.Or(errs, fs.ErrNotExist))
+}
+
+func (s *Store) markDamaged(d Dir, name string, why error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.intact[d][name] {
+		s.intact[d][name] = false
+		s.cfg.Logger.Warn("a copy of a manifest is damaged and will be replaced", "dir", d.Path, "manifest", name, "error", why)
+		s.Unsaved.Send()
+	}
+}
+
+// fetch imports a manifest from another node, and reports whether any node had it.
+func (s *Store) fetch(name string) bool {
+	for content := range s.cfg.Fetch(name) {
+		if s.Import(name, content) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// mustRead returns a page from any disk or node. A replica that cannot read its state can neither apply nor skip a command.
+func (s *Store) mustRead(name string, number int) []byte {
+	for waited := time.Duration(0); ; waited += time.Second {
+		page, err := s.Page(name, number)
+		if err != nil && s.fetch(name) {
+			page, err = s.Page(name, number)
+		}
+		if err == nil {
+			return page
+		}
+		if waited >= s.cfg.Patience {
+			s.cfg.Fatal(fmt.Errorf("%w; check the disks and start the other nodes, or run: tarn fsck --dir DIR", err))
+		}
+		time.Sleep(time.Second)
+	}
+}

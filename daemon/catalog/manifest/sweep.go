@@ -1,0 +1,88 @@
+package manifest
+
+import (
+	"errors"
+	"slices"
+	"weak"
+)
+
+// pin registers a span, so that Sweep keeps its manifests until the Go runtime has freed it.
+func (s *Store) pin(p *span) *span {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.pins) == cap(s.pins) {
+		s.pins = slices.DeleteFunc(s.pins, func(p weak.Pointer[span]) bool { return p.Value() == nil })
+		s.pins = slices.Grow(s.pins, len(s.pins))
+	}
+	s.pins = append(s.pins, weak.Make(p))
+	return p
+}
+
+// pinned returns the manifests that this process may still read. Most spans lie within newest.
+func (s *Store) pinned(newest Listing) map[string]bool {
+	s.mu.Lock()
+	pins := slices.Clone(s.pins)
+	s.mu.Unlock()
+
+	names := map[string]bool{}
+	for _, f := range newest.Files {
+		names[f.Name] = true
+	}
+	for _, pin := range pins {
+		if p := pin.Value(); p != nil && !p.isWithin(newest) {
+			for _, f := range p.files {
+				names[f.Name] = true
+			}
+		}
+	}
+	return names
+}
+
+func (s *span) isWithin(l Listing) bool {
+	return s.first >= l.First && s.end() <= l.First+len(l.Files) && slices.Equal(s.files, l.Files[s.first-l.First:s.end()-l.First])
+}
+
+// Sweep deletes the manifests that neither this process nor a stored state needs. newest is the set of the current state. stored
+// returns the manifests that a directory must keep for Raft snapshots and checkpoints; if it fails, the directory is skipped.
+func (s *Store) Sweep(newest Set, stored func(Dir) ([]string, error)) (errs error) {
+	defer s.lock()()
+	first := newest.Listing().First
+	s.cache.RemoveFunc(func(key pageKey) bool { return key.oldest < first }) // they pin old manifests
+
+	pinned := s.pinned(newest.Listing()) // before stored: a state stays pinned until its snapshot is complete
+	for _, d := range s.cfg.Dirs() {
+		unused := slices.DeleteFunc(s.namesIn(d), func(name string) bool { return pinned[name] })
+		if len(unused) == 0 || d.suspect() != nil {
+			continue
+		}
+		keep, err := stored(d)
+		if err == nil {
+			err = s.remove(d, unused, keep)
+		}
+		errs = errors.Join(errs, err)
+	}
+	return errs
+}
+
+// Drop deletes all manifests in a directory that Config.Dirs no longer returns.
+func (s *Store) Drop(d Dir) error {
+	defer s.lock()()
+	names, err := d.Names()
+	return errors.Join(err, s.remove(d, names, nil))
+}
+
+func (s *Store) remove(d Dir, names, except []string) error {
+	except = slices.Sorted(slices.Values(except))
+	for _, name := range names {
+		if _, keep := slices.BinarySearch(except, name); keep {
+			continue
+		}
+		if err := d.remove(name); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		delete(s.intact[d], name)
+		s.mu.Unlock()
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package manifest
+
+import "slices"
+
+// fileBytes is the uncompressed size at which a Writer starts another manifest.
+const fileBytes = 16 << 20
+
+// Writer derives the next Set. It does no I/O, and its result depends only on its inputs. It is not safe for concurrent use.
+//
+// Space is reclaimed as in a log-structured file system (Rosenblum and Ousterhout, 1992): while less than half of the bytes are in use,
+// the pages of the oldest manifests are written again, and these manifests leave the set.
+type Writer struct {
+	all     span
+	horizon int // pages of older manifests must be written again
+	credit  int64
+	open    builder
+	bytes   int64   // of the open manifest
+	spans   []*span // that end with the open manifest
+	codec   Codec
+}
+
+// NewWriter begins the set that follows s, in the store of s or else in the given store. live is the sum of Ref.Bytes over
+// all subtrees that are still in use.
+func (s Set) NewWriter(store *Store, live int64) *Writer {
+	if s.all != nil {
+		store = s.all.store
+	}
+	l := s.Listing()
+	w := &Writer{all: span{store, l.First, slices.Clip(l.Files)}, horizon: l.First}
+	total := int64(0)
+	for _, f := range l.Files {
+		total += f.Bytes
+	}
+	if total <= 2*live {
+		return w
+	}
+
+	// Cleaning twice the bytes that became garbage keeps pace with it, at a cost that follows the change.
+	w.credit = s.credit + 2*(s.live-live)
+	for _, f := range l.Files {
+		if f.Bytes > w.credit {
+			break
+		}
+		w.credit -= f.Bytes
+		w.horizon++
+	}
+	return w
+}
+
+// Keeps reports whether a subtree can stay in its manifests.
+func (w *Writer) Keeps(r *Ref) bool { return !r.IsZero() && r.oldest >= w.horizon }
+
+// Add writes a page, which refers to the given subtrees. The page can be read after Finish.
+func (w *Writer) Add(code func(*Codec), subtrees ...*Ref) Ref {
+	w.codec.buf = w.codec.buf[:0]
+	code(&w.codec)
+	r := Ref{file: w.all.end(), page: w.open.add(w.codec.buf), oldest: w.all.end(), bytes: int64(len(w.codec.buf))}
+	w.bytes += r.bytes
+	for _, sub := range subtrees {
+		r.oldest = min(r.oldest, sub.oldest)
+		r.bytes += sub.bytes
+	}
+
+	r.span = &span{store: w.all.store, first: r.oldest}
+	w.spans = append(w.spans, r.span)
+	if w.bytes >= fileBytes {
+		w.seal()
+	}
+	return r
+}
+
+func (w *Writer) seal() {
+	if len(w.spans) == 0 {
+		return
+	}
+	name, content := w.open.finish()
+	w.all.files = append(w.all.files, File{name, w.bytes})
+	for _, s := range w.spans {
+		s.files = w.all.files[s.first-w.all.first:]
+		s.store.pin(s)
+	}
+	w.all.store.hold(name, content)
+	w.open = builder{}
+	w.bytes = 0
+	w.spans = nil
+}
+
+// Finish returns the set of manifests that the given subtrees need.
+func (w *Writer) Finish(subtrees ...*Ref) (next Set) {
+	w.seal()
+	next.credit = w.credit
+	oldest := w.all.end()
+	for _, sub := range subtrees {
+		oldest = min(oldest, sub.oldest)
+		next.live += sub.bytes
+	}
+	next.all = w.all.store.pin(&span{w.all.store, oldest, w.all.files[oldest-w.all.first:]})
+	return next
+}

@@ -1,0 +1,160 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/tiering"
+)
+
+// Manifests keeps a replica's manifests beside the Raft log, and on each data disk. It is safe for concurrent use.
+type Manifests struct {
+	*manifest.Store
+	catalog          *Catalog
+	storage          *storage
+	started, stopped chan struct{}
+	ofSnapshot       map[string][]string // manifest names by snapshot id; guarded by Store.Sweep
+}
+
+// patience is how long a page may be unreadable on all disks and nodes before the node stops.
+const patience = time.Minute
+
+func newManifests(c *Catalog, disk *storage) *Manifests {
+	m := &Manifests{catalog: c, storage: disk, started: make(chan struct{}), stopped: make(chan struct{})}
+	m.Store = manifest.NewStore(manifest.Config{
+		Dirs: m.Dirs, Fetch: m.fromPeers, CacheBytes: c.cfg.CacheBytes, Logger: c.cfg.Logger, Fatal: c.failStop.kill, Patience: patience,
+	})
+	return m
+}
+
+// Dirs returns the directories that keep copies, starting with the directory beside the Raft log.
+func (m *Manifests) Dirs() []manifest.Dir {
+	return append([]manifest.Dir{m.storage.manifests}, manifest.On(m.catalog.cfg.Disks(m.catalog.View())...)...)
+}
+
+// fromPeers yields the copies of a manifest on other nodes. The leader comes first, because a new replica knows no other node.
+func (m *Manifests) fromPeers(name string) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		<-m.started
+		c := m.catalog
+		leader := c.Leader()
+		for i, s := range append([]Server{{Node: leader}}, c.Servers()...) {
+			if s.Node == "" || s.Node == c.cfg.Node || i > 0 && s.Node == leader {
+				continue
+			}
+			if content, err := c.cfg.Peers.Manifest(c.open, s.Node, name); err == nil && !yield(content) {
+				return
+			}
+		}
+	}
+}
+
+// start begins to save manifests in the background. Raft must be running.
+func (m *Manifests) start() {
+	close(m.started)
+	go func() {
+		defer close(m.stopped)
+		for m.catalog.open.Err() == nil {
+			m.save()
+			select {
+			case <-m.Unsaved:
+				m.snapshotAfter(maxReplayBytes)
+			case <-m.catalog.open.Done():
+			}
+		}
+		m.snapshotAfter(maxReplayBytes / 32)
+	}()
+}
+
+func (m *Manifests) stop() { <-m.stopped }
+
+func (m *Manifests) save() {
+	for dir, err := range m.Save(m.catalog.View().Manifests().Names()) {
+		m.catalog.cfg.Logger.Warn("cannot save a manifest", "dir", dir.Path, "error", err) // the next checkpoint or snapshot tries again
+	}
+}
+
+// maxReplayBytes limits the log that a start replays after a crash. Raft itself counts only entries.
+const maxReplayBytes = 16 << 20
+
+func (m *Manifests) snapshotAfter(replayBytes int64) {
+	if c := m.catalog; c.fsm.replayBytes.Load() >= replayBytes && c.failStop.err() == nil {
+		_ = c.raft.Snapshot().Error() // Raft logs a failure
+	}
+}
+
+// ScrubDisk verifies and repairs the copies on a data disk. The scrub of the first disk includes the copies beside the Raft log.
+func (m *Manifests) ScrubDisk(ctx context.Context, disk *tiering.Disk) {
+	dirs := m.Dirs()
+	for i, d := range dirs {
+		if d.Disk() == disk || i == 0 && len(dirs) > 1 && dirs[1].Disk() == disk {
+			m.Scrub(ctx, d)
+		}
+	}
+}
+
+// Collect deletes the manifests that no reader and no Raft snapshot needs. checkpointed returns those that a data disk must keep.
+func (m *Manifests) Collect(checkpointed func(*tiering.Disk) ([]string, error)) error {
+	return m.Sweep(m.catalog.View().Manifests(), func(d manifest.Dir) ([]string, error) {
+		names, err := m.inSnapshots()
+		if err != nil || d.Disk() == nil {
+			return names, err
+		}
+		more, err := checkpointed(d.Disk())
+		return append(names, more...), err
+	})
+}
+
+func (m *Manifests) inSnapshots() (all []string, _ error) {
+	snapshots, err := m.storage.snapshots.List()
+	if err != nil {
+		return nil, err
+	}
+	current := map[string][]string{}
+	for _, s := range snapshots {
+		names, known := m.ofSnapshot[s.ID]
+		if !known {
+			if names, err = m.inSnapshot(s.ID); err != nil {
+				return nil, err
+			}
+		}
+		current[s.ID] = names
+		all = append(all, names...)
+	}
+	m.ofSnapshot = current
+	return all, nil
+}
+
+func (m *Manifests) inSnapshot(id string) ([]string, error) {
+	_, r, err := m.storage.snapshots.Open(id)
+	if err != nil {
+		return nil, err
+	}
+	names, err := catalog.ManifestsOf(r)
+	return names, errors.Join(err, r.Close())
+}
+
+// Entry is an encoded command with its Raft log index.
+type Entry struct {
+	Index   uint64
+	Command []byte
+}
+
+// Entries returns the applied commands after one index up to another index. It fails if the log was compacted.
+func (c *Catalog) Entries(after, last uint64) (entries []Entry, _ error) {
+	for i := after + 1; i <= last; i++ {
+		var l raft.Log
+		if err := c.store.GetLog(i, &l); err != nil {
+			return nil, err
+		}
+		if l.Type == raft.LogCommand && !isBarrier(l.Data) {
+			entries = append(entries, Entry{i, l.Data})
+		}
+	}
+	return entries, nil
+}

@@ -1,0 +1,114 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+)
+
+// SpillAfter is the default limit for Spill. It gives manifests of a few thousand entries.
+const SpillAfter = 512
+
+// Manifests returns the manifests that have the state's older entries.
+func (s *State) Manifests() manifest.Set { return s.manifests }
+
+// Spill returns an equal state whose trees have only their roots in memory, if about limit tree nodes have changed since the last
+// time. Otherwise it returns s. store gets the manifests, unless s already has a store.
+//
+// It is deterministic like Apply, and has the same rule for concurrent use. Replicas that call it after each command get equal manifests.
+func (s *State) Spill(store *manifest.Store, limit int) *State {
+	changed := s.TableStore.unspilled
+	for _, root := range s.fileMaps() {
+		changed += (*root).Unspilled()
+	}
+	if changed < limit {
+		return s
+	}
+
+	live := int64(0)
+	for _, page := range s.pages() {
+		live += page.Bytes()
+	}
+	w := s.manifests.NewWriter(store, live)
+	next := *s
+	for _, root := range next.fileMaps() {
+		*root = (*root).Spill(w)
+	}
+	next.TableStore.spill(w)
+	next.manifests = w.Finish(next.pages()...)
+	return &next
+}
+
+func (s *State) fileMaps() [6]**fileNode {
+	top := &s.Topology
+	return [...]**fileNode{&top.stripes.root, &top.shards.root, &top.members.root, &s.TableStore.segments.root, &s.TableStore.shared.root, &s.Vaults.copies.root}
+}
+
+func (s *State) codeFileMaps(c *manifest.Codec) {
+	for _, root := range s.fileMaps() {
+		btree.Code(c, (*root).Layout, root)
+	}
+}
+
+// pages returns the references to the highest subtrees that are in manifests.
+func (s *State) pages() (refs []*manifest.Ref) {
+	for _, root := range s.fileMaps() {
+		refs = (*root).AppendPages(refs)
+	}
+	for t := range s.TableStore.eachTable {
+		for tree := range t.trees {
+			refs = tree.node().AppendPages(refs)
+		}
+	}
+	return refs
+}
+
+// spill is not a change of the tables, so it bypasses the change log.
+func (ts *TableStore) spill(w *manifest.Writer) {
+	ts.unspilled = 0
+	for _, t := range ts.tables.Values() {
+		if next := t.spilled(w); next != t {
+			edit(&ts.tables).Set(t.id, next)
+		}
+	}
+	for _, d := range ts.dropped.Values() {
+		next := *d
+		if next.table = d.spilled(w); next.table != d.table {
+			edit(&ts.dropped).Set(d.id, &next)
+		}
+	}
+}
+
+func (t *table) spilled(w *manifest.Writer) *table {
+	spill := func(tree *Tree) *Tree { return (*Tree)(tree.node().Spill(w)) }
+	all := spill(t.all)
+	live := t.live.mapped(spill)
+	if all == t.all && live == t.live {
+		return t
+	}
+	next := *t
+	next.all = all
+	next.live = live
+	return next.publish()
+}
+
+// trees yields each of the table's trees once.
+func (t *table) trees(yield func(*Tree) bool) {
+	for kind, tree := range t.live {
+		if !slices.Contains(t.live[:kind], tree) && !yield(tree) {
+			return
+		}
+	}
+	yield(t.all)
+}
+
+// unspilled returns the number of tree nodes that are only in memory, without the roots. t may be nil.
+func (t *table) unspilled() (nodes int) {
+	if t != nil {
+		for tree := range t.trees {
+			nodes += tree.node().Unspilled()
+		}
+	}
+	return nodes
+}

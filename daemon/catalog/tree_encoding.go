@@ -1,0 +1,120 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/daemon/catalog/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/index"
+)
+
+// codeTrees codes a table's trees. Kinds with the same order share a tree.
+func (t *table) codeTrees(c *manifest.Codec) {
+	codeTree(c, order{}, &t.all)
+	orders := t.snapshot(t.lastCommit(), nil).treeOrders()
+	for kind, o := range orders {
+		if same := slices.Index(orders[:kind], o); same < 0 {
+			codeTree(c, o, &t.live[kind])
+		} else if c.Decoding() {
+			t.live[kind] = t.live[same]
+		}
+	}
+}
+
+func codeTree(c *manifest.Codec, o order, tree **Tree) {
+	root := (*tree).node()
+	if btree.Code(c, o, &root); c.Decoding() {
+		*tree = (*Tree)(root)
+	}
+}
+
+// CodeEntry implements btree.Layout.
+func (order) CodeEntry(c *manifest.Codec, entry **Segment) {
+	s := manifest.Pointer(c, entry)
+	s.codeKey(c)
+	for _, n := range []*int64{&s.Rows, &s.Bytes, &s.Sizes.Bounds.Parquet, &s.Sizes.Bounds.Arrow, &s.Sizes.Text.CSV, &s.Sizes.Text.JSON} {
+		manifest.Int(c, n)
+	}
+	manifest.Int(c, &s.SchemaID)
+	manifest.Int(c, &s.Level)
+	manifest.Int(c, &s.Removed)
+	c.String(&s.Hash)
+
+	for d := &s.Deleted; manifest.Optional(c, d); d = &(*d).Base {
+		manifest.Int(c, &(*d).Version)
+		manifest.Int(c, &(*d).File)
+		manifest.Int(c, &(*d).Rows)
+	}
+	if manifest.Optional(c, &s.Archived) {
+		c.JSON(s.Archived)
+	}
+	if manifest.Optional(c, &s.Source) {
+		c.JSON(s.Source)
+	}
+}
+
+// codeKey codes the fields by which entries can be ordered.
+func (s *Segment) codeKey(c *manifest.Codec) {
+	manifest.Int(c, &s.ID)
+	manifest.Int(c, &s.Added)
+	manifest.Int(c, &s.From)
+	for i := range manifest.Slice(c, &s.Partition) {
+		c.String(&s.Partition[i].Text)
+		c.Bools(&s.Partition[i].Null)
+	}
+	for i := range manifest.Slice(c, &s.Zones) {
+		z := &s.Zones[i]
+		manifest.Int(c, &z.Field)
+		manifest.Int(c, &z.Rows)
+		manifest.Int(c, &z.Nulls)
+		c.Bools(&z.MinExact, &z.MaxExact)
+		c.Bytes(&z.Min)
+		c.Bytes(&z.Max)
+	}
+}
+
+// codeKey codes only the part of an entry that the order compares.
+func (o order) codeKey(c *manifest.Codec, entry **Segment) {
+	if c.Decoding() {
+		manifest.Pointer(c, entry).codeKey(c)
+		return
+	}
+
+	key := **entry
+	key.Zones = nil
+	if o.field != 0 {
+		key.Zones = index.Zones{{Field: o.field, Zone: index.Zone{Min: zoneOf(*entry, o.field).Min}}}
+	}
+	key.codeKey(c)
+}
+
+// CodeSummary implements btree.Layout.
+func (o order) CodeSummary(c *manifest.Codec, n *treeNode) {
+	var sum *Totals
+	var bounds []*Segment
+	if !c.Decoding() {
+		sum = (*Tree)(n).Totals()
+		bounds = (*Tree)(n).Bounds()
+	}
+
+	o.codeKey(c, &n.First)
+	manifest.Pointer(c, &sum).code(c)
+	for i := range manifest.Slice(c, &bounds) {
+		o.CodeEntry(c, &bounds[i])
+	}
+	if c.Decoding() {
+		n.Summary.totals.Store(sum)
+		n.Summary.bounds.Store(&bounds)
+	}
+}
+
+func (t *Totals) code(c *manifest.Codec) {
+	for _, n := range []*int64{&t.Rows, &t.Bytes, &t.Smallest, &t.plainSpace} {
+		manifest.Int(c, n)
+	}
+	for _, n := range []*int{&t.Archived, &t.Fresh, &t.Final, &t.partitions, &t.revised} {
+		manifest.Int(c, n)
+	}
+	manifest.Int(c, &t.changed)
+	order{}.codeKey(c, &t.last)
+}
