@@ -4,6 +4,9 @@ import (
 	"flag"
 	"os"
 	"testing"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/btree"
 )
 
 // testsAtATime is more than most machines have processors, because tests of clusters mostly wait for elections and timeouts.
@@ -17,6 +20,10 @@ func TestMain(m *testing.M) {
 		if err := flag.Set("test.parallel", testsAtATime); err != nil {
 			panic(err)
 		}
+	}
+	if flag.Lookup("test.bench").Value.String() == "" { // small tables get manifests too
+		btree.Fanout = 4
+		catalog.SpillAfter = 32
 	}
 	os.Exit(m.Run())
 }

@@ -184,8 +184,11 @@ func (e *Engine) ResetPeak() error {
 }
 
 // Peak returns the most memory that the process has held, in bytes.
-func (e *Engine) Peak() (int64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", e.cmd.Process.Pid))
+func (e *Engine) Peak() (int64, error) { return ProcessPeak(e.cmd.Process.Pid) }
+
+// ProcessPeak is Engine.Peak for any process.
+func ProcessPeak(pid int) (int64, error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, err
 	}

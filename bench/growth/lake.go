@@ -43,10 +43,21 @@ func openLake(ctx context.Context, dir string, d dimension, size int) (l *lake, 
 	}
 
 	log.Printf("· writing %d %s", size, d.unit)
-	if err := errors.Join(d.fill(ctx, l), l.Close()); err != nil {
+	if err := d.fill(ctx, l, dir); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return openLake(ctx, filepath.Dir(dir), d, size)
+}
+
+// filler fills the empty lake in dir, and stops its node.
+type filler func(ctx context.Context, l *lake, dir string) error
+
+func online(fill func(context.Context, *lake) error) filler {
+	return func(ctx context.Context, l *lake, _ string) error { return errors.Join(fill(ctx, l), l.Close()) }
+}
+
+func offline(fill func(dir string, size int) error) filler {
+	return func(_ context.Context, l *lake, dir string) error { return errors.Join(l.Close(), fill(dir, l.size)) }
 }
 
 // awaitIdle waits up to five minutes for a second in which the node uses less than 5 % of a core.

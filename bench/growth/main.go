@@ -1,7 +1,8 @@
 // Command growth measures how the CPU time of small operations grows with the size of a lake: make bench-growth.
 //
-// It starts a node with a small lake and a node with a hundred times as many segments or tables. Both run each operation at the same
-// time and rate. The figure is the CPU time of a node's processes per operation, including their background work.
+// It starts a node with a small lake and a node with a hundred times as many segments or tables, or a thousand times as many made-up
+// segment entries. Both run each operation at the same time and rate. The figure is the CPU time of a node's processes per operation,
+// including their background work.
 package main
 
 import (
@@ -14,13 +15,13 @@ import (
 	"os"
 	"regexp"
 	"time"
-)
 
-// maxGrowth is the target: the large lake's CPU time divided by the small lake's.
-const maxGrowth = 2
+	"github.com/tarnlake/tarn/bench/engine"
+)
 
 var (
 	segments = flag.Int("segments", 100_000, "segments of the large table; 0 skips it")
+	entries  = flag.Int("entries", 10_000_000, "made-up segment entries of the large catalog; 0 skips it")
 	tables   = flag.Int("tables", 10_000, "tables of the large lake; 0 skips it")
 	work     = flag.String("work", "", "regular expression for the operations to run")
 	duration = flag.Duration("for", 20*time.Second, "duration of each operation's measurement")
@@ -47,7 +48,11 @@ func run(ctx context.Context) error {
 	}
 	defer os.RemoveAll(scratch)
 
-	for _, d := range []dimension{{"segments", *segments, fillSegments, segmentOperations}, {"tables", *tables, fillTables, tableOperations}} {
+	for _, d := range []dimension{
+		{"segments", *segments, 100, 2, online(fillSegments), segmentOperations},
+		{"tables", *tables, 100, 2, online(fillTables), tableOperations},
+		{"entries", *entries, 1000, 3, offline(fillEntries), entryOperations},
+	} {
 		if d.size == 0 {
 			continue
 		}
@@ -61,14 +66,16 @@ func run(ctx context.Context) error {
 // dimension is a way in which a lake grows.
 type dimension struct {
 	unit       string
-	size       int // of the large lake
-	fill       func(context.Context, *lake) error
+	size       int     // of the large lake
+	factor     int     // size divided by the size of the small lake
+	maxGrowth  float64 // the target: the large lake's CPU time divided by the small lake's
+	fill       filler
 	operations []operation
 }
 
 // compare prints a Markdown table with one row for each operation.
 func (d dimension) compare(ctx context.Context, dir string, selected *regexp.Regexp) error {
-	small, err := openLake(ctx, dir, d, max(2, d.size/100))
+	small, err := openLake(ctx, dir, d, max(2, d.size/d.factor))
 	if err != nil {
 		return err
 	}
@@ -90,12 +97,16 @@ func (d dimension) compare(ctx context.Context, dir string, selected *regexp.Reg
 			return fmt.Errorf("%s: %w", op.name, err)
 		}
 		verdict := ""
-		if used[1] > maxGrowth*used[0] {
+		if millis(used[1]) > d.maxGrowth*millis(used[0]) {
 			verdict = ", **missed**"
 		}
 		fmt.Printf("| %s | %.2f | %.2f | %.1f×%s |\n", op.name, millis(used[0]), millis(used[1]), float64(used[1])/float64(used[0]), verdict)
 	}
-	return nil
+
+	smallPeak, err1 := engine.ProcessPeak(small.PID())
+	largePeak, err2 := engine.ProcessPeak(large.PID())
+	fmt.Printf("| peak memory of the node, MiB | %d | %d | |\n", smallPeak>>20, largePeak>>20)
+	return errors.Join(err1, err2)
 }
 
 // measure returns each lake's CPU time per run, after one run that warms it up.

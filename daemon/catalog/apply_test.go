@@ -11,6 +11,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
@@ -601,6 +602,8 @@ func versionsOf(commits []Commit) (versions []Version) {
 // TestOldVersionsAreThinned: what a steady table leaves is one version a minute,
 // then one an hour, and a full minute or hour is still answered exactly.
 func TestOldVersionsAreThinned(t *testing.T) {
+	defer func(fanout int) { btree.Fanout = fanout }(btree.Fanout)
+	btree.Fanout = 64 // it builds the trees of thousands of versions
 	w, e, table := ready(t, wire.TableOptions{RetainVersions: 10})
 	for i := range uint32(30 * 60 * 6) { // 30 hours, one in ten seconds
 		cmd := commitOf(e, table, i+1)

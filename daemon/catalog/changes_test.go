@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"reflect"
 	"slices"
 
 	"pgregory.net/rapid"
@@ -9,15 +10,27 @@ import (
 // checkChanges compares ChangesSince, and the lookups in an old version, with the lists of segments.
 func checkChanges(t *rapid.T, old, newest *Snapshot) {
 	added, removed, ok := newest.ChangesSince(old.Version)
-	if !ok || !slices.Equal(added, difference(newest.Segments(), old.Segments())) || !slices.Equal(removed, difference(old.Segments(), newest.Segments())) {
+	if !ok || !reflect.DeepEqual(added, onlyIn(newest, old)) || !reflect.DeepEqual(removed, onlyIn(old, newest)) {
 		t.Fatalf("from version %d to %d: added %v, removed %v, %v", old.Version, newest.Version, added, removed, ok)
 	}
 	for i, seg := range old.Segments() {
 		inPartition := old.InPartition(seg.Partition, func(Totals) bool { return true })
-		if old.SegmentAt(i) != seg || old.Segment(seg.ID) != seg || old.IndexOf(seg) != i || !slices.Contains(inPartition, seg) {
+		same := func(other *Segment) bool { return reflect.DeepEqual(other, seg) }
+		if !same(old.SegmentAt(i)) || !same(old.Segment(seg.ID)) || old.IndexOf(seg) != i || !slices.ContainsFunc(inPartition, same) {
 			t.Fatalf("segment %s is not found at index %d of version %d", seg.ID, i, old.Version)
 		}
 	}
+}
+
+// onlyIn returns the entries that a has and b lacks.
+func onlyIn(a, b *Snapshot) (entries []*Segment) {
+	other := b.Segments()
+	for seg := range a.All() {
+		if !slices.ContainsFunc(other, func(o *Segment) bool { return reflect.DeepEqual(o, seg) }) {
+			entries = append(entries, seg)
+		}
+	}
+	return entries
 }
 
 // checkChangedTables checks that exactly the changed tables are reported.

@@ -8,6 +8,10 @@ import (
 
 // Check returns an error if segment entries, references, stripes and placement groups contradict each other. It reads all manifests.
 func (s *State) Check() error {
+	if err := s.checkStripes(); err != nil {
+		return err
+	}
+
 	references := 0
 	for t := range s.TableStore.eachTable {
 		files, err := s.checkEntries(t)
@@ -26,7 +30,7 @@ func (s *State) Check() error {
 	if references != s.TableStore.segments.Len() {
 		return fmt.Errorf("tables have %d files, but %d are referenced", references, s.TableStore.segments.Len())
 	}
-	return s.checkStripes()
+	return nil
 }
 
 // checkEntries checks the segment entries of all versions of a table, and returns the number of their files.

@@ -104,9 +104,9 @@ func newMachine() *machine {
 func (m *machine) apply(cmd Command) Result {
 	var r Result
 	cmd.Time = m.now
+	m.s = spilled(m.s)
 	m.before = m.s
 	m.s, r = m.s.Apply(cmd, m.s.Index()+1)
-	m.s = spilled(m.s)
 	return r
 }
 

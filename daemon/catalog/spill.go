@@ -7,8 +7,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
-// SpillAfter is the default limit for Spill. It gives manifests of a few thousand entries.
-const SpillAfter = 512
+// SpillAfter is the default limit for Spill. It gives manifests of a few thousand entries. Tests lower it with btree.Fanout.
+var SpillAfter = 512
 
 // Manifests returns the manifests that have the state's older entries.
 func (s *State) Manifests() manifest.Set { return s.manifests }

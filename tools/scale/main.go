@@ -19,16 +19,20 @@ import (
 func main() {
 	nodes := flag.Int("nodes", 1000, "simulate placement for clusters of up to this many nodes")
 	page := flag.String("write", "", "write the tables into this Markdown file instead of printing them")
+	only := flag.String("only", "", "compute only this section, such as metadata")
 	flag.Parse()
-	if err := run(*nodes, *page); err != nil {
+	if err := run(*nodes, *page, *only); err != nil {
 		fmt.Fprintln(os.Stderr, "scale:", err)
 		os.Exit(1)
 	}
 }
 
-func run(nodes int, page string) error {
+func run(nodes int, page, only string) error {
 	tables := map[string]table{}
 	for _, s := range sections(nodes) {
+		if only != "" && s.name != only {
+			continue
+		}
 		start := time.Now()
 		made, err := s.tables()
 		if err != nil {

@@ -1,0 +1,168 @@
+package manifest
+
+import (
+	"bytes"
+	"errors"
+	"iter"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering/crashfs"
+)
+
+func newDir() Dir { return Dir{FS: crashfs.New(), Path: "/manifests"} }
+
+func (d Dir) crashFS() *crashfs.FS { return d.FS.(*crashfs.FS) }
+
+// write returns the set that follows s, with only the given pages.
+func write(s Set, store *Store, texts ...string) (_ Set, refs []*Ref) {
+	w := s.NewWriter(store, 0)
+	for _, text := range texts {
+		refs = append(refs, new(w.Add(func(c *Codec) { c.String(&text) })))
+	}
+	return w.Finish(refs...), refs
+}
+
+// read bypasses the cache.
+func read(r *Ref) string {
+	return r.Read(new(int), false, func(c *Codec) any {
+		var text string
+		c.String(&text)
+		return text
+	}).(string)
+}
+
+func mustSave(t *testing.T, store *Store, s Set) {
+	t.Helper()
+	if failed := store.Save(s.Names()); len(failed) > 0 {
+		t.Fatal(failed)
+	}
+}
+
+func sample() (name string, content []byte) {
+	var b builder
+	b.add([]byte("first"))
+	b.add([]byte(strings.Repeat("second", 20)))
+	return b.finish()
+}
+
+func TestEveryDamageIsDetected(t *testing.T) {
+	name, content := sample()
+	if verify(name, content) != nil || verify("other", content) == nil || verify(name, append(content, 0)) == nil {
+		t.Fatal("only the intact file with its own name must pass")
+	}
+	for bit := range 8 * len(content) {
+		flipped := bytes.Clone(content)
+		flipped[bit/8] ^= 1 << (bit % 8)
+		if verify(name, flipped) == nil || verify(name, content[:bit/8]) == nil {
+			t.Errorf("a flip or cut at bit %d passes", bit)
+		}
+		if page, err := sourceOf(name, flipped).page(0); err == nil && string(page) != "first" {
+			t.Errorf("bit %d: read %q", bit, page)
+		}
+	}
+}
+
+func FuzzManifest(f *testing.F) {
+	name, content := sample()
+	f.Add(content)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if verify(name, b) == nil && !bytes.Equal(b, content) {
+			t.Error("another file passes")
+		}
+	})
+}
+
+func TestCopiesAreRepaired(t *testing.T) {
+	dirs := []Dir{newDir(), newDir()}
+	store := Offline(dirs...)
+	set, refs := write(Set{}, store, "a", "b")
+	name := set.Names()[0]
+	content, _ := store.Content(name)
+	flip := func(d Dir) error { return d.crashFS().Flip(d.Path+"/"+name, int64(8*len(content)-1)) }
+	mustSave(t, store, set)
+
+	for what, damage := range map[string]func() error{
+		"found by a read": func() error { return flip(dirs[0]) },
+		"found by a scrub": func() error {
+			defer store.Scrub(t.Context(), dirs[1])
+			return dirs[1].remove(name)
+		},
+		"fetched from the second peer": func() error {
+			store.cfg.Fetch = func(string) iter.Seq[[]byte] { return slices.Values([][]byte{content[1:], content}) }
+			return errors.Join(dirs[0].remove(name), flip(dirs[1]))
+		},
+	} {
+		if err := damage(); err != nil || read(refs[1]) != "b" {
+			t.Fatal(what, err)
+		}
+		mustSave(t, store, Set{})
+		if err := errors.Join(dirs[0].Verify(name), dirs[1].Verify(name)); err != nil || len(store.held) > 0 {
+			t.Errorf("%s: %v, with %d manifests in memory", what, err, len(store.held))
+		}
+	}
+}
+
+func TestLosingAllCopiesIsFatal(t *testing.T) {
+	dir := newDir()
+	store := Offline(dir)
+	set, refs := write(Set{}, store, "a")
+	mustSave(t, store, set)
+	if err := dir.remove(set.Names()[0]); err != nil || set.Verify() == nil || store.Save(set.Names())[dir] == nil {
+		t.Fatal("the loss is not reported", err)
+	}
+	defer func() {
+		if err, _ := recover().(error); !fault.IsCode(err, fault.Corrupt) {
+			t.Errorf("got %v; want CORRUPT", err)
+		}
+	}()
+	read(refs[0])
+}
+
+func TestPowerCutDuringSave(t *testing.T) {
+	for cut, saved := 0, false; !saved; cut++ {
+		dir := newDir()
+		dir.crashFS().CutAt(cut)
+		store := Offline(dir)
+		set, refs := write(Set{}, store, "a")
+		if saved = store.Save(set.Names())[dir] == nil; !saved && read(refs[0]) != "a" {
+			t.Fatal("an unsaved manifest has left the memory")
+		}
+		for seed := range uint64(20) {
+			after := Dir{FS: dir.crashFS().Image(rand.New(rand.NewPCG(seed, 0))), Path: dir.Path}
+			if names, _ := after.Names(); (saved || len(names) > 0) && after.Verify(set.Names()[0]) != nil {
+				t.Fatalf("cut at %d, saved %v: the manifest is incomplete", cut, saved)
+			}
+		}
+	}
+}
+
+func TestSweepKeepsWhatIsNeeded(t *testing.T) {
+	dir := newDir()
+	store := Offline(dir)
+	set, reader := write(Set{}, store, "in use")
+	set, _ = write(set, store, "checkpointed")
+	checkpointed := set.Names()
+	set, _ = write(set, store, "garbage")
+	set, _ = write(set, store, "newest")
+	mustSave(t, store, set)
+
+	sweep := func(stored []string, failure error, want int) {
+		t.Helper()
+		runtime.GC()
+		err := store.Sweep(set, func(Dir) ([]string, error) { return stored, failure })
+		if names, _ := dir.Names(); len(names) != want || !errors.Is(err, failure) || set.Verify() != nil {
+			t.Fatalf("%d manifests are left, %v; want %d", len(names), err, want)
+		}
+	}
+	sweep(nil, errDamaged, 4)
+	sweep(checkpointed, nil, 3)
+	sweep(nil, nil, 2)
+	read(reader[0])
+	reader[0] = nil
+	sweep(nil, nil, 1)
+}
