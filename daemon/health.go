@@ -5,6 +5,7 @@ import (
 	"maps"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -24,8 +25,8 @@ type monitor struct {
 // healthCache caches the result of repair.HealthOf, which is slow when many shards are missing, and is requested often.
 type healthCache struct {
 	mu         sync.Mutex
-	view       *catalog.State
-	unreadable map[string]bool // disks that were unreadable then
+	view       weak.Pointer[catalog.State] // does not pin manifests
+	unreadable map[string]bool             // disks that were unreadable then
 	health     repair.Health
 	expires    time.Time // until then the result is used if the same disks are unreadable
 }
@@ -39,12 +40,12 @@ func (j *healthCache) of(view *catalog.State, silent []string) repair.Health {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	away := repair.UnreadableDisks(view, silent...)
-	if maps.Equal(j.unreadable, away) && (j.view == view || time.Now().Before(j.expires)) {
+	if maps.Equal(j.unreadable, away) && (j.view.Value() == view || time.Now().Before(j.expires)) {
 		return j.health
 	}
 	begun := time.Now()
 	j.health = repair.HealthOf(view, silent...)
-	j.view = view
+	j.view = weak.Make(view)
 	j.unreadable = away
 	j.expires = begun.Add(healthCacheShare * time.Since(begun))
 	return j.health

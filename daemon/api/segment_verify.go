@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -52,11 +51,12 @@ func chooseSegments(t *catalog.Snapshot, ids []string) ([]*catalog.Segment, erro
 	}
 	var chosen []*catalog.Segment
 	for _, id := range ids {
-		i := slices.IndexFunc(t.Segments(), func(s *catalog.Segment) bool { return s.ID.String() == id })
-		if i < 0 {
+		parsed, _ := catalog.ParseSegmentID(id) // no segment has id 0
+		seg := t.Segment(parsed)
+		if seg == nil {
 			return nil, fault.Errorf(fault.InvalidArgument, "table %q has no segment %q", t.Name, id).WithHint("tarn segment list %s", t.Name)
 		}
-		chosen = append(chosen, t.Segments()[i])
+		chosen = append(chosen, seg)
 	}
 	return chosen, nil
 }

@@ -194,7 +194,11 @@ func (s *statements) queryUnheld(request wire.Forwarded, out flight.FlightServic
 		return err
 	}
 
-	for seg := range t.All() {
+	candidates, err := scan.New(out.Context(), t, &expr.Query{Table: t.Name, Where: q.Where}, scan.Options{SkipArchived: true})
+	if err != nil {
+		return err
+	}
+	for _, seg := range candidates.Segments() {
 		if !view.IsHeld(t.ID, seg) {
 			q.Segments = append(q.Segments, seg.ID.String())
 		}

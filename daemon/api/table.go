@@ -149,8 +149,10 @@ func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) error {
 		}
 	}
 	req.ValidatedAt = int64(t.Version)
-	if slices.ContainsFunc(slices.Collect(t.InVaults()), (*catalog.Segment).IsArchived) {
-		return fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
+	for seg := range t.InVaults() {
+		if seg.IsArchived() {
+			return fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
+		}
 	}
 	return s.engine.Ingester().CheckKey(ctx, t, req.Options.PrimaryKey)
 }

@@ -145,7 +145,7 @@ func (s *Segment) vaultFiles() []FileHash {
 // that was restored after the snapshot's version has the same rows.
 func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 	now, ok := ts.tables.Get(t.ID)
-	if !ok {
+	if !ok || t.Totals().Archived == 0 {
 		return t
 	}
 	type files struct{ rows, deleted FileHash }
@@ -162,6 +162,10 @@ func (ts *TableStore) WithRestored(t *Snapshot) *Snapshot {
 			back[filesOf(seg)] = seg
 		}
 	}
+	if len(back) == 0 {
+		return t
+	}
+
 	segments := t.Segments()
 	for i, seg := range segments {
 		if !seg.IsArchived() {

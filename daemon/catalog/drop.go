@@ -252,6 +252,9 @@ func (s *State) purge(d *droppedTable) {
 
 // bytesOnlyOf returns the size of a table's segments that no clone shares.
 func (ts *TableStore) bytesOnlyOf(t *table) (total int64) {
+	if ts.shared.Len() == 0 && !t.hasOldEntries() {
+		return t.newest.Bytes()
+	}
 	for seg := range t.lastEntries() {
 		if _, shared := ts.shared.Get(seg.ID); !shared {
 			total += seg.Bytes

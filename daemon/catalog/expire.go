@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 
@@ -67,7 +68,7 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) *selecti
 	kept := newSelection(t, inUse)
 	files := versionedFiles{}
 	if t.hasOldEntries() {
-		files = s.filesOf(t)
+		files = s.filesOf(t, t.retentionHorizon())
 	}
 	kept.retain(files, now)
 	return kept
@@ -132,14 +133,29 @@ func (s *State) expire(kept *selection, inUse []TableVersion) {
 // dropUnreferenced turns the segments of t that no retained version contains into garbage.
 func (s *State) dropUnreferenced(t *table) {
 	var gone []*Segment
-	for seg := range t.all.revised() {
+	for seg := range t.all.where(func(sum Totals) bool { return sum.removed > 0 }) {
 		if !t.sees(seg) {
 			gone = append(gone, seg)
 		}
 	}
 	if len(gone) > 0 {
 		t.all = t.all.update(gone, nil)
-		s.discard(t.id, unreferenced(gone, t.all.revised()), true)
+		s.discard(t.id, unreferenced(gone, t.sharingFiles(gone)), true)
+	}
+}
+
+// sharingFiles yields at least one entry for each file of the given entries that the table still references.
+func (t *table) sharingFiles(entries []*Segment) iter.Seq[*Segment] {
+	return func(yield func(*Segment) bool) {
+		var deletions []SegmentID
+		for _, seg := range entries {
+			if other := t.all.firstOf(seg.ID, seg.Added); other != nil && !yield(other) {
+				return
+			}
+			deletions = append(deletions, seg.Files()[1:]...)
+		}
+		slices.Sort(deletions)
+		t.all.where(func(sum Totals) bool { return sum.deletions.containsAny(deletions) })(yield)
 	}
 }
 

@@ -17,11 +17,23 @@ type versionedFile struct {
 // versionedFiles are files on disk of the retained versions of a table, by id.
 type versionedFiles map[SegmentID]versionedFile
 
-// filesOf returns the files of a table's revised entries. Archived segments take no disk space, and are left out.
-func (s *State) filesOf(t *table) versionedFiles {
+// retentionHorizon returns the version up to which retention takes revised entries from Totals instead of visiting them. That ignores
+// their deletion files, so it is done only if there are many.
+func (t *table) retentionHorizon() Version {
+	if t.all.Totals().revised <= WindowSize {
+		return 0
+	}
+	return t.commits.View()[0].Version
+}
+
+// filesOf returns the files of a table's entries that were revised after a version. The live segments that were revised earlier count
+// as one file with id 0. Archived segments take no disk space, and are left out.
+func (s *State) filesOf(t *table, after Version) versionedFiles {
 	files := versionedFiles{}
 	commits := t.commits.View()
-	for seg := range t.all.revised() {
+	earlier := t.all.Totals().revisedSpace
+	for seg := range t.all.revisedAfter(after) {
+		earlier -= totalsOf(seg).revisedSpace
 		first, _ := findVersion(commits, seg.Since())
 		end := len(commits)
 		if seg.Removed != 0 {
@@ -35,6 +47,7 @@ func (s *State) filesOf(t *table) versionedFiles {
 			}
 		}
 	}
+	files[0] = versionedFile{0, len(commits), earlier}
 	return files
 }
 
@@ -93,7 +106,7 @@ func (files versionedFiles) costs(kept []bool) (each, from []int64) {
 func (s *State) OldVersions(id TableID) wire.OldVersions {
 	t, _ := s.TableStore.tables.Get(id)
 	old := wire.OldVersions{Table: t.name, Versions: t.commits.Len() - 1, Since: t.periodOf(0).since.Time}
-	for file, f := range s.filesOf(t) {
+	for file, f := range s.filesOf(t, 0) {
 		if f.end < t.commits.Len() && !s.TableStore.isLiveIn(file, id) {
 			old.Bytes += f.bytes
 		}

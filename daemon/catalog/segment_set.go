@@ -213,17 +213,26 @@ func (t *Snapshot) Search(fields ...int32) *Tree {
 // InPartition returns the segments of a partition whose own Totals satisfy a condition, in table order. The condition must then also
 // hold for the Totals of any set of segments that includes them.
 func (t *Snapshot) InPartition(values []schema.PartitionValue, holds func(Totals) bool) (found []*Segment) {
-	overlaps := func(sub *Tree) bool {
-		sum := sub.Totals()
-		return holds(*sum) && comparePartitions(sub.First.Partition, values) <= 0 && comparePartitions(values, sum.last.Partition) <= 0
-	}
-	for seg := range t.set().tree(byPartition).Walk(overlaps) {
-		if slices.Equal(seg.Partition, values) && holds(totalsOf(seg)) {
+	for seg := range t.WalkPartition(values, func(sub *Tree) bool { return holds(*sub.Totals()) }) {
+		if holds(totalsOf(seg)) {
 			found = append(found, seg)
 		}
 	}
 	t.Sort(found)
 	return found
+}
+
+// WalkPartition is Tree.Walk for the segments of one partition. The subtrees at its ends may include other partitions.
+func (t *Snapshot) WalkPartition(values []schema.PartitionValue, enter func(*Tree) bool) iter.Seq[*Segment] {
+	inside := Walker(t.set().tree(byPartition).Walk).Only(func(seg *Segment) bool { return slices.Equal(seg.Partition, values) })
+	return inside(func(sub *Tree) bool {
+		return comparePartitions(sub.First.Partition, values) <= 0 && comparePartitions(values, sub.Totals().last.Partition) <= 0 && enter(sub)
+	})
+}
+
+// Where yields the segments whose own Totals satisfy a condition, in table order. The condition is like that of InPartition.
+func (t *Snapshot) Where(holds func(Totals) bool) iter.Seq[*Segment] {
+	return t.set().tree(byPosition).where(holds)
 }
 
 // InVaults yields the segments that are archived or were restored from an archive, in table order.

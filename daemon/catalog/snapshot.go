@@ -26,6 +26,7 @@ type Snapshot struct {
 	Stored      bool // the snapshot comes from State.Stored and includes deleted rows
 
 	segments *segmentSet        // nil: none
+	whole    *Snapshot          // set by Subset
 	declared *wire.TableOptions // the table's own options, if On has overridden Options
 }
 

@@ -109,12 +109,14 @@ func (o order) CodeSummary(c *manifest.Codec, n *treeNode) {
 }
 
 func (t *Totals) code(c *manifest.Codec) {
-	for _, n := range []*int64{&t.Rows, &t.Bytes, &t.Smallest, &t.plainSpace} {
+	for _, n := range []*int64{&t.Rows, &t.Bytes, &t.Smallest, &t.plainSpace, &t.revisedSpace} {
 		manifest.Int(c, n)
 	}
-	for _, n := range []*int{&t.Archived, &t.Fresh, &t.Final, &t.partitions, &t.revised} {
+	for _, n := range []*int{&t.Archived, &t.Fresh, &t.Final, &t.partitions, &t.revised, &t.removed} {
 		manifest.Int(c, n)
 	}
 	manifest.Int(c, &t.changed)
+	manifest.Int(c, &t.deletions.low)
+	manifest.Int(c, &t.deletions.high)
 	order{}.codeKey(c, &t.last)
 }

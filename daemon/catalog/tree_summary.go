@@ -31,7 +31,26 @@ type Totals struct {
 	changed    Version  // the newest version that added or removed an entry
 	revised    int      // see Segment.isRevised
 	plainSpace int64    // disk space of the other entries
+
+	removed      int     // entries that only old versions have
+	revisedSpace int64   // disk space of the revised entries that are live, without deletion files
+	deletions    idRange // includes the ids of all deletion files
 }
+
+// idRange is a closed interval of file ids. The zero value is empty.
+type idRange struct{ low, high SegmentID }
+
+func (r idRange) union(o idRange) idRange {
+	return idRange{min(cmp.Or(r.low, o.low), cmp.Or(o.low, r.low)), max(r.high, o.high)}
+}
+
+func (r idRange) containsAny(sorted []SegmentID) bool {
+	i, _ := slices.BinarySearch(sorted, r.low)
+	return i < len(sorted) && sorted[i] <= r.high
+}
+
+// ChangedAfter reports whether a version after v has added or removed an entry.
+func (t *Totals) ChangedAfter(v Version) bool { return t.changed > v }
 
 // Totals returns the summary of all entries. Do not change it, because it is shared. After a commit, only the changed paths are
 // summarized again.
@@ -56,13 +75,20 @@ func totalsOf(seg *Segment) Totals {
 	t := Totals{
 		Rows: seg.Rows, Bytes: seg.Bytes, Archived: btoi(seg.Archived != nil), Smallest: math.MaxInt64,
 		Fresh: btoi(seg.Level == 0), Final: btoi(seg.Level >= FinalLevel),
-		last: seg, partitions: 1, changed: max(seg.Since(), seg.Removed), revised: btoi(seg.isRevised()),
+		last: seg, partitions: 1, changed: max(seg.Since(), seg.Removed), revised: btoi(seg.isRevised()), removed: btoi(seg.Removed != 0),
 	}
 	if seg.Level < FinalLevel && !seg.IsArchived() {
 		t.Smallest = seg.Bytes
 	}
-	if !seg.isRevised() && !seg.IsArchived() {
+	switch {
+	case seg.IsArchived() || seg.Removed != 0:
+	case seg.isRevised():
+		t.revisedSpace = DiskSpace(seg.Bytes)
+	default:
 		t.plainSpace = DiskSpace(seg.Bytes)
+	}
+	for d := range seg.Deleted.Chain() {
+		t.deletions = t.deletions.union(idRange{d.File, d.File})
 	}
 	return t
 }
@@ -80,6 +106,9 @@ func (t *Totals) add(first *Segment, next Totals) {
 	t.changed = max(t.changed, next.changed)
 	t.revised += next.revised
 	t.plainSpace += next.plainSpace
+	t.removed += next.removed
+	t.revisedSpace += next.revisedSpace
+	t.deletions = t.deletions.union(next.deletions)
 }
 
 // isRevised reports whether a segment was removed or lost rows. Otherwise the entry shares no file with another entry of its table,
@@ -92,9 +121,9 @@ func (t *Tree) where(holds func(Totals) bool) iter.Seq[*Segment] {
 	return matching(func(sub *Tree) bool { return holds(*sub.Totals()) })
 }
 
-// revised yields the entries for which isRevised holds.
-func (t *Tree) revised() iter.Seq[*Segment] {
-	return t.where(func(sum Totals) bool { return sum.revised > 0 })
+// revisedAfter yields the entries for which isRevised holds, and that a version after v has added or removed.
+func (t *Tree) revisedAfter(v Version) iter.Seq[*Segment] {
+	return t.where(func(sum Totals) bool { return sum.revised > 0 && sum.changed > v })
 }
 
 // inVaults yields the entries that are archived or were restored from an archive.

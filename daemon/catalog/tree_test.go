@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -99,7 +100,7 @@ func checkEntries(t *testing.T, tree *Tree, want []*Segment) {
 	if got := tree.plainSpaceAt(50); tree.order() == (order{}) && got != space {
 		t.Fatalf("version 50 takes %d bytes, want %d", got, space)
 	}
-	if !slices.Equal(slices.Collect(tree.revised()), slices.DeleteFunc(slices.Clone(want), func(s *Segment) bool { return s.Deleted == nil })) {
+	if !slices.Equal(slices.Collect(tree.revisedAfter(0)), slices.DeleteFunc(slices.Clone(want), func(s *Segment) bool { return s.Deleted == nil })) {
 		t.Fatal("the revised entries differ")
 	}
 }
@@ -150,5 +151,23 @@ func TestChangeLogForgetsOldChanges(t *testing.T) {
 		if ids, ok := s.ChangedTables(after); ok != (want >= 0) || len(ids) != max(0, want) {
 			t.Errorf("after index %d: %d tables, %v; want %d", after, len(ids), ok, want)
 		}
+	}
+}
+
+// TestRetentionSkipsOldDeletions has many segments that lost rows before the oldest version, in pairs that share a deletion file.
+func TestRetentionSkipsOldDeletions(t *testing.T) {
+	var entries []*Segment
+	for id := range SegmentID(2 * WindowSize) {
+		entries = append(entries, &Segment{ID: 1 + id, Added: 1, From: 2, Bytes: fileBlock, Deleted: &Deleted{File: 1<<32 + id/2}})
+	}
+	gone := entries[:3]
+	kept := &table{all: newTree(order{}, entries[3:]), commits: collections.ListOf([]Commit{{Version: 3}})}
+
+	sharing := slices.Collect(kept.sharingFiles(gone))
+	if got := unreferenced(gone, slices.Values(sharing)); len(sharing) != 1 || !slices.Equal(got, unreferenced(gone, kept.all.All())) {
+		t.Errorf("%d entries share files, and %v are garbage", len(sharing), got)
+	}
+	if files := NewState().filesOf(kept, kept.retentionHorizon()); len(files) != 1 || files[0].bytes != kept.all.Totals().Bytes {
+		t.Errorf("got %v; want one file with the space of all segments", files)
 	}
 }

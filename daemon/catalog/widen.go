@@ -83,8 +83,8 @@ func (t *table) proveFit(f schema.Field, to arrow.DataType) error {
 	}
 
 	zones := map[int]index.Zone{} // by schema
-	for seg := range t.live.All() {
-		zones[seg.SchemaID] = zones[seg.SchemaID].Merge(zoneOf(seg, f.ID))
+	for _, bounds := range t.live[byPosition].Bounds() {
+		zones[bounds.SchemaID] = zoneOf(bounds, f.ID)
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(zones)) {

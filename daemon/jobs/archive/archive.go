@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/tiering/policy"
@@ -37,8 +38,9 @@ type Archiver struct {
 	Logger  *slog.Logger
 	Places  vaultcopy.Places
 
-	wake job.Signal
-	step sync.Mutex
+	wake    job.Signal
+	step    sync.Mutex
+	windows lifecycle.Sweep // guarded by step
 
 	mu       sync.Mutex
 	busy     map[catalog.Vault]bool // vaults that a goroutine is serving
@@ -50,7 +52,10 @@ const interval = 20 * time.Second
 
 // New returns an archiver.
 func New(e *engine.Engine, cluster string, places vaultcopy.Places, logger *slog.Logger) *Archiver {
-	return &Archiver{Engine: e, Cluster: cluster, Logger: logger, Places: places, wake: job.NewSignal(), busy: map[catalog.Vault]bool{}, problems: map[string]string{}}
+	return &Archiver{
+		Engine: e, Cluster: cluster, Logger: logger, Places: places, wake: job.NewSignal(),
+		windows: lifecycle.Sweep{Tables: usesVaults}, busy: map[catalog.Vault]bool{}, problems: map[string]string{},
+	}
 }
 
 // Job returns the background job that periodically archives rows to vaults and restores requested rows.
@@ -70,21 +75,18 @@ func (a *Archiver) Step(ctx context.Context) error {
 	if len(view.Vaults.All()) == 0 || a.Engine.Ingester() == nil {
 		return nil
 	}
-	a.serveAll(ctx, view)
-	if !a.Engine.Catalog.Leads() {
-		return nil
-	}
-	return a.commit(ctx)
+	a.serveAll(ctx, view, view.Vaults.All(), a.missing(ctx, view, lifecycle.SmallTables(view)...))
+	view = a.Engine.Catalog.View()
+	return errors.Join(a.commit(ctx, view, lifecycle.SmallTables(view)...), a.sweepLargeTables(ctx))
 }
 
 // maxWait is how long an archiver run waits for its vaults. A hanging vault, such as a dead NFS mount, blocks only its own
 // goroutine.
 const maxWait = time.Minute
 
-func (a *Archiver) serveAll(ctx context.Context, view *catalog.State) {
-	missing := a.missing(ctx, view)
+func (a *Archiver) serveAll(ctx context.Context, view *catalog.State, vaults []catalog.Vault, missing map[string]missing) {
 	var group sync.WaitGroup
-	for _, v := range view.Vaults.All() {
+	for _, v := range vaults {
 		if !a.begin(v) {
 			continue
 		}
@@ -190,9 +192,9 @@ type inTable struct {
 }
 
 // archivable calls f with each segment that a policy assigns to vaults, including archived segments, and with the vault names.
-func (a *Archiver) archivable(ctx context.Context, view *catalog.State, f func(t *catalog.Snapshot, seg *catalog.Segment, names []string)) {
+func (a *Archiver) archivable(ctx context.Context, view *catalog.State, tables []*catalog.Snapshot, f func(t *catalog.Snapshot, seg *catalog.Segment, names []string)) {
 	now := a.Engine.Catalog.Now()
-	for _, t := range view.Tables() {
+	for _, t := range tables {
 		by := catalog.PolicyOf(t.Options)
 		if by == nil || by.Vaults == nil {
 			continue

@@ -13,10 +13,13 @@ import (
 )
 
 // commit archives the segments whose vault copies are complete: their catalog entries no longer refer to disk files.
-func (a *Archiver) commit(ctx context.Context) error {
-	view := a.Engine.Catalog.View()
+// Only the leader does that.
+func (a *Archiver) commit(ctx context.Context, view *catalog.State, tables ...*catalog.Snapshot) error {
+	if !a.Engine.Catalog.Leads() {
+		return nil
+	}
 	changes := map[catalog.TableID][]change{}
-	a.archivable(ctx, view, func(t *catalog.Snapshot, seg *catalog.Segment, names []string) {
+	a.archivable(ctx, view, tables, func(t *catalog.Snapshot, seg *catalog.Segment, names []string) {
 		switch {
 		case seg.IsArchived():
 		case hasOrigin(seg, names) && containsAll(seg.Archived.Intact, names):
@@ -27,7 +30,7 @@ func (a *Archiver) commit(ctx context.Context) error {
 	})
 
 	var errs []error
-	for _, t := range view.Tables() {
+	for _, t := range tables {
 		errs = append(errs, a.expire(ctx, view, t))
 		for some := range slices.Chunk(changes[t.ID], maxAtOnce) {
 			errs = append(errs, a.replace(ctx, t, some))
@@ -79,7 +82,7 @@ func withoutFiles(seg *catalog.Segment, from catalog.Archived) change {
 // expire removes archived rows that are past their retention. Their files stay until the vaults are pruned.
 func (a *Archiver) expire(ctx context.Context, view *catalog.State, t *catalog.Snapshot) error {
 	by := catalog.PolicyOf(t.Options)
-	if by == nil || by.Delete == 0 {
+	if by == nil || by.Delete == 0 || t.Totals().Archived == 0 {
 		return nil
 	}
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: "delete", Expired: true, Detail: "archived rows after " + policy.Text(by.Delete)}

@@ -18,12 +18,20 @@ type missing struct {
 	archived []inTable          // that only other vaults have, because the policy has changed
 }
 
+func (m missing) count() int {
+	n := len(m.restored)
+	for _, in := range slices.Concat(m.segments, m.archived) {
+		n += len(in.segments)
+	}
+	return n
+}
+
 func (m missing) isEmpty() bool { return len(m.segments)+len(m.restored)+len(m.archived) == 0 }
 
 // missing returns, by vault name, the segments that storage policies assign to a vault but that it is not known to have.
-func (a *Archiver) missing(ctx context.Context, view *catalog.State) map[string]missing {
+func (a *Archiver) missing(ctx context.Context, view *catalog.State, tables ...*catalog.Snapshot) map[string]missing {
 	all := map[string]missing{}
-	a.archivable(ctx, view, func(t *catalog.Snapshot, seg *catalog.Segment, names []string) {
+	a.archivable(ctx, view, tables, func(t *catalog.Snapshot, seg *catalog.Segment, names []string) {
 		if !seg.IsArchived() && hasAll(view, seg, names...) {
 			return
 		}

@@ -19,10 +19,18 @@ func wantedFrom(view *catalog.State, name string, now time.Time) (all []inTable)
 		return nil
 	}
 	for _, t := range view.Tables() {
-		for seg := range t.All() {
-			if now.Before(wanted[seg.ID]) && seg.IsArchived() && slices.Contains(seg.Archived.Vaults, name) {
-				all = appendTo(all, t, seg)
+		if t.Totals().Archived == 0 {
+			continue
+		}
+		var segments []*catalog.Segment
+		for id, until := range wanted {
+			if seg := t.Segment(id); seg != nil && now.Before(until) && seg.IsArchived() && slices.Contains(seg.Archived.Vaults, name) {
+				segments = append(segments, seg)
 			}
+		}
+		t.Sort(segments)
+		if len(segments) > 0 {
+			all = append(all, inTable{t, segments})
 		}
 	}
 	return all

@@ -26,11 +26,11 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 	if err != nil {
 		return list, err
 	}
-	missing := a.missing(ctx, view)
+	waiting := a.waitingBytes(ctx, view)
 	for _, v := range view.Vaults.All() {
 		out := wire.Vault{Name: v.Name, Place: v.Place, Durable: v.Durable, Encrypted: v.Key != "", Connected: a.reachesSoon(ctx, v)}
 		for _, t := range view.Tables() {
-			for seg := range t.All() {
+			for seg := range t.InVaults() {
 				if seg.IsArchived() && slices.Contains(seg.Archived.Vaults, v.Name) {
 					out.Rows += seg.LiveRows()
 					out.Bytes += seg.Archived.Bytes
@@ -38,7 +38,7 @@ func (a *Archiver) List(ctx context.Context, _ struct{}) (list wire.VaultList, e
 			}
 		}
 		out.Problem = a.problem(v.Name)
-		out.Waiting = bytesOf(missing[v.Name].segments)
+		out.Waiting = waiting[v.Name]
 		out.Restoring = bytesOf(wantedFrom(view, v.Name, a.Engine.Catalog.Now()))
 		list.Vaults = append(list.Vaults, out)
 	}
@@ -171,7 +171,7 @@ func nowArchived(view *catalog.State, segments []*catalog.Segment) (now []*catal
 		wanted[catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}] = true
 	}
 	for _, t := range view.Tables() {
-		for seg := range t.All() {
+		for seg := range t.InVaults() {
 			if seg.IsArchived() && wanted[catalog.FileHash{File: seg.Archived.File, Hash: seg.Archived.Hash}] {
 				now = append(now, seg)
 			}
@@ -187,11 +187,7 @@ func Explain(view *catalog.State, t *catalog.Snapshot, needed *scan.ArchivedErro
 	if err != nil || newest.Version == t.Version {
 		return needed
 	}
-	there := map[catalog.SegmentID]bool{}
-	for seg := range newest.All() {
-		there[seg.ID] = true
-	}
-	if !slices.ContainsFunc(needed.Segments, func(seg *catalog.Segment) bool { return !there[seg.ID] }) {
+	if !slices.ContainsFunc(needed.Segments, func(seg *catalog.Segment) bool { return newest.Segment(seg.ID) == nil }) {
 		return needed
 	}
 	clone := fmt.Sprintf("%s_%d", t.Name, t.Version)

@@ -71,8 +71,8 @@ func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultRe
 // restoredFrom returns the restored segments whose original files should be in a vault.
 func restoredFrom(view *catalog.State, name string) (all []*catalog.Segment) {
 	for _, t := range view.Tables() {
-		for seg := range t.All() {
-			if seg.Archived != nil && !seg.IsArchived() && slices.Contains(seg.Archived.Vaults, name) {
+		for seg := range t.InVaults() {
+			if !seg.IsArchived() && slices.Contains(seg.Archived.Vaults, name) {
 				all = append(all, seg)
 			}
 		}
@@ -106,8 +106,8 @@ type archivedFile struct {
 func archivedFiles(view *catalog.State, name string) map[vault.Ref]*archivedFile {
 	all := map[vault.Ref]*archivedFile{}
 	for _, t := range view.Tables() {
-		for seg := range t.All() {
-			if seg.Archived == nil || !slices.Contains(seg.Archived.Vaults, name) {
+		for seg := range t.InVaults() {
+			if !slices.Contains(seg.Archived.Vaults, name) {
 				continue
 			}
 			f := &archivedFile{vaultcopy.FolderOf(t, seg), seg.Archived.Vaults}

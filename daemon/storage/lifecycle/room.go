@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/tiering"
@@ -27,7 +28,7 @@ type member struct {
 }
 
 // makeRoom returns the partitions that must move to a slower tier for lack of space, with their new tiers.
-func (p *Placer) makeRoom(view *catalog.State) map[readKey]string {
+func (p *Placer) makeRoom(view *catalog.State) (moved map[readKey]string, cutoffs map[catalog.TableID][]*Group) {
 	size := map[string]float64{} // capacity of each tier, in bytes
 	for _, d := range view.Topology.Disks() {
 		if d.State != catalog.DiskLost && !d.Leaves() {
@@ -36,7 +37,33 @@ func (p *Placer) makeRoom(view *catalog.State) map[readKey]string {
 	}
 
 	members, used := p.members(view)
-	return fit(members, used, size)
+	moved = fit(members, used, size)
+	return moved, cutoffsOf(members, moved)
+}
+
+// cutoffsOf returns for each table the group of the highest priority that was demoted to each tier.
+func cutoffsOf(members []*member, moved map[readKey]string) map[catalog.TableID][]*Group {
+	all := map[catalog.TableID][]*Group{}
+	for _, m := range members {
+		known := all[m.at.table]
+		if moved[m.at] != "" && (known == nil || policy.Slower(m.Tier, known[len(known)-1].Tier)) {
+			all[m.at.table] = append(known, m.Group)
+		}
+	}
+	return all
+}
+
+// demotedTo returns the tier to which a group moves for lack of space, or "". The caller holds p.mu.
+func (p *Placer) demotedTo(t *catalog.Snapshot, g *Group) (tier string) {
+	if !t.Whole().IsLarge() {
+		return p.moved[readKey{t.ID, groupKey(g.Segments[0])}]
+	}
+	for _, cutoff := range p.cutoffs[t.ID] {
+		if byPriority(cutoff, g) <= 0 {
+			tier = cutoff.Tier
+		}
+	}
+	return tier
 }
 
 // fit demotes partitions to slower tiers until no tier is overfull, and returns their new tiers. used has the bytes of tables
@@ -70,29 +97,88 @@ func fit(members []*member, used, size map[string]float64) map[readKey]string {
 // bytes of the other tables by tier.
 func (p *Placer) members(view *catalog.State) (members []*member, used map[string]float64) {
 	used = map[string]float64{}
+	samples := map[catalog.TableID]sample{}
 	for _, t := range view.Tables() {
-		by := catalog.PolicyOf(t.Options)
-		if by == nil {
-			for seg := range t.All() {
-				on, bytes := storedOn(view, seg)
-				used[on] += float64(bytes)
-			}
-			continue
+		s := p.sampleOf(view, t)
+		if t.IsLarge() {
+			samples[t.ID] = s
 		}
-		for _, g := range p.decided(context.Background(), t, by) {
-			m := &member{Group: g, at: readKey{t.ID, groupKey(g.Segments[0])}, policy: by}
-			for _, seg := range g.Segments {
-				on, bytes := storedOn(view, seg)
-				m.on = on
-				m.bytes += bytes
-			}
-			members = append(members, m)
+		for tier, bytes := range s.used {
+			used[tier] += bytes
+		}
+		for _, m := range s.members {
+			m.Group = new(*m.Group) // fit changes it
+			members = append(members, &m)
 		}
 	}
-	slices.SortStableFunc(members, func(a, b *member) int {
-		return cmp.Or(before(a.Kept != nil, b.Kept != nil), before(a.Newest.IsZero(), b.Newest.IsZero()), b.Newest.Compare(a.Newest))
-	})
+	slices.SortStableFunc(members, func(a, b *member) int { return byPriority(a.Group, b.Group) })
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.samples = samples
 	return members, used
+}
+
+func byPriority(a, b *Group) int {
+	return cmp.Or(before(a.Kept != nil, b.Kept != nil), before(a.Newest.IsZero(), b.Newest.IsZero()), b.Newest.Compare(a.Newest))
+}
+
+// The space of a large table is estimated from about sampleSize evenly spaced segments.
+const (
+	sampleSize  = 1024
+	sampleEvery = 10 * time.Minute
+)
+
+// sample is the disk space of a table. It is exact for a small table.
+type sample struct {
+	members []member           // with a storage policy
+	used    map[string]float64 // without: bytes by tier
+	policy  string
+	at      time.Time
+}
+
+func (p *Placer) sampleOf(view *catalog.State, t *catalog.Snapshot) sample {
+	if !t.IsLarge() {
+		return p.measure(view, t, 1)
+	}
+	p.mu.Lock()
+	last := p.samples[t.ID]
+	p.mu.Unlock()
+	if last.policy == t.Options.StoragePolicy && p.Now().Sub(last.at).Abs() < sampleEvery {
+		return last
+	}
+
+	var segments []*catalog.Segment
+	stride := t.SegmentCount() / sampleSize
+	for i := stride / 2; i < t.SegmentCount(); i += stride {
+		segments = append(segments, t.SegmentAt(i))
+	}
+	return p.measure(view, t.Subset(segments), int64(stride))
+}
+
+// measure returns the space of t's segments, each of which counts weight times.
+func (p *Placer) measure(view *catalog.State, t *catalog.Snapshot, weight int64) sample {
+	s := sample{used: map[string]float64{}, policy: t.Options.StoragePolicy, at: p.Now()}
+	by := catalog.PolicyOf(t.Options)
+	if by == nil {
+		for seg := range t.All() {
+			on, bytes := storedOn(view, seg)
+			s.used[on] += float64(weight * bytes)
+		}
+		return s
+	}
+
+	for _, g := range p.decided(context.Background(), t, by) {
+		m := member{Group: g, at: readKey{t.ID, groupKey(g.Segments[0])}, policy: by}
+		for _, seg := range g.Segments {
+			on, bytes := storedOn(view, seg)
+			m.on = on
+			m.bytes += weight * bytes
+		}
+		g.Segments = nil // frees the entries
+		s.members = append(s.members, m)
+	}
+	return s
 }
 
 // before orders true before false.

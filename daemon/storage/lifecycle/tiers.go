@@ -36,7 +36,9 @@ type Placer struct {
 	mu       sync.Mutex
 	newest   map[segmentColumn]time.Time
 	divided  map[catalog.TableID]division
-	moved    map[readKey]string // new tiers of the groups that were demoted for lack of space
+	moved    map[readKey]string           // new tiers of the groups that were demoted for lack of space
+	cutoffs  map[catalog.TableID][]*Group // replaces moved for large tables; see cutoffsOf
+	samples  map[catalog.TableID]sample
 	movedAt  time.Time
 	policies []string // as of movedAt
 }
@@ -75,7 +77,7 @@ func (p *Placer) Of(ctx context.Context, t *catalog.Snapshot, by *policy.Policy)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, g := range groups {
-		if to := p.moved[readKey{t.ID, groupKey(g.Segments[0])}]; to != "" && policy.Slower(to, g.Tier) {
+		if to := p.demotedTo(t, g); to != "" && policy.Slower(to, g.Tier) {
 			g.Full = g.Tier
 			g.Tier = to
 		}
@@ -88,16 +90,7 @@ func (p *Placer) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Po
 	now := p.Now()
 	groups := groupsOf(t)
 	for _, g := range groups {
-		for _, seg := range g.Segments {
-			newest, err := p.newestRow(ctx, t, seg, by.By)
-			if err != nil {
-				g.Err = fmt.Errorf("the age of segment %s cannot be read: %w", seg.ID, err)
-				break
-			}
-			if newest.After(g.Newest) {
-				g.Newest = newest
-			}
-		}
+		g.Err = p.findNewest(ctx, t.Whole(), g, t.Schema.Fields[t.Schema.Index(by.By)].ID)
 		if g.Err == nil {
 			if len(by.Keep) > 0 {
 				g.Reads = p.Reads.of(t.ID, groupKey(g.Segments[0]))
@@ -106,6 +99,40 @@ func (p *Placer) decided(ctx context.Context, t *catalog.Snapshot, by *policy.Po
 		}
 	}
 	return groups
+}
+
+// findNewest sets g.Newest. In a large table g may be part of a partition, whose age then comes from the bounds of its subtrees.
+func (p *Placer) findNewest(ctx context.Context, t *catalog.Snapshot, g *Group, field int32) error {
+	segments := slices.Values(g.Segments)
+	if t.IsLarge() && len(g.Partition) > 0 {
+		segments = t.WalkPartition(g.Partition, func(sub *catalog.Tree) bool { return !g.includeBounds(t, sub, field) })
+	}
+	for seg := range segments {
+		newest, err := p.newestRow(ctx, t, seg, field)
+		if err != nil {
+			return fmt.Errorf("the age of segment %s cannot be read: %w", seg.ID, err)
+		}
+		g.include(newest)
+	}
+	return nil
+}
+
+// includeBounds raises g.Newest to the newest row of a subtree. It returns false if the bounds do not tell that for g's partition.
+func (g *Group) includeBounds(t *catalog.Snapshot, sub *catalog.Tree, field int32) bool {
+	for _, bounds := range sub.Bounds() {
+		newest, known := newestInCatalog(t, bounds, field)
+		if !known || !slices.Equal(bounds.Partition, g.Partition) {
+			return false
+		}
+		g.include(newest)
+	}
+	return true
+}
+
+func (g *Group) include(row time.Time) {
+	if row.After(g.Newest) {
+		g.Newest = row
+	}
 }
 
 // decide sets a partition's target tier from its age and read count. A partition without any timestamp never ages.
@@ -138,11 +165,15 @@ func groupsOf(t *catalog.Snapshot) []*Group {
 }
 
 // newestRow returns the time of a segment's newest row. Rows without a time never age.
-func (p *Placer) newestRow(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, column string) (time.Time, error) {
-	field := t.Schema.Fields[t.Schema.Index(column)].ID
-	if seg.IsArchived() {
-		return newestArchived(t, seg, field)
+func (p *Placer) newestRow(ctx context.Context, t *catalog.Snapshot, seg *catalog.Segment, field int32) (time.Time, error) {
+	if newest, known := newestInCatalog(t, seg, field); known && (seg.IsArchived() || t.IsLarge()) {
+		return newest, nil
 	}
+	if seg.IsArchived() {
+		column := t.Schema.Fields[t.Schema.ByID(field)].Name
+		return time.Time{}, fmt.Errorf("segment %s is archived, and the catalog does not know its newest value in column %s", seg.ID, column)
+	}
+
 	at := segmentColumn{seg.ID, field}
 	p.mu.Lock()
 	newest, known := p.newest[at]
@@ -166,21 +197,18 @@ func (p *Placer) newestRow(ctx context.Context, t *catalog.Snapshot, seg *catalo
 	return newest, nil
 }
 
-// newestArchived returns the time of an archived segment's newest row, from the zone maps in the catalog.
-func newestArchived(t *catalog.Snapshot, seg *catalog.Segment, field int32) (newest time.Time, err error) {
+// newestInCatalog returns the time of a segment's newest row, from the zone maps in the catalog.
+func newestInCatalog(t *catalog.Snapshot, seg *catalog.Segment, field int32) (newest time.Time, known bool) {
 	of := t.Schemas[seg.SchemaID]
 	i := of.ByID(field)
 	if i < 0 {
-		return newest, nil
+		return newest, true
 	}
 	zone, known := seg.Zones.Of(field)
-	if !known || len(zone.Max) != 8 && zone.Nulls < zone.Rows {
-		return newest, fmt.Errorf("segment %s is archived, and the catalog does not know its newest value in column %s", seg.ID, of.Fields[i].Name)
-	}
 	if len(zone.Max) != 8 {
-		return newest, nil
+		return newest, known && zone.Nulls >= zone.Rows
 	}
-	return timeOf(of.Fields[i].Type, int64(binary.BigEndian.Uint64(zone.Max)^1<<63)), nil
+	return timeOf(of.Fields[i].Type, int64(binary.BigEndian.Uint64(zone.Max)^1<<63)), true
 }
 
 // maxRemembered limits the number of cached segment ages, which take 40 bytes each.
@@ -227,13 +255,13 @@ func timeOf(t arrow.DataType, value int64) time.Time {
 	return time.Time{}
 }
 
-// ByTier returns the merge job's input: all tables, without the segments that have copies in vaults. A table with a storage
+// ByTier returns the merge job's input: all small tables, without the segments that have copies in vaults. A table with a storage
 // policy appears once per target tier, with the segments that belong there. Segments whose age cannot be read are left out.
 func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 	p.updateRoom(view)
 	var all []*catalog.Snapshot
 	divided := map[catalog.TableID]division{}
-	for _, t := range view.Tables() {
+	for _, t := range SmallTables(view) {
 		by := catalog.PolicyOf(t.Options)
 		if by == nil {
 			all = append(all, onlyOnDisks(view, t))
@@ -251,7 +279,7 @@ func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 	return all
 }
 
-// Divide is ByTier for some partitions of one table. It uses the free space that the last call of ByTier found.
+// Divide is ByTier for some partitions of one table, or any Subset of a large table. It uses the free space that ByTier last found.
 func (p *Placer) Divide(view *catalog.State, t *catalog.Snapshot) []*catalog.Snapshot {
 	all := []*catalog.Snapshot{t}
 	if by := catalog.PolicyOf(t.Options); by != nil {
@@ -268,12 +296,13 @@ func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
 	if view.Following() != nil {
 		return t.WithSegments(nil) // a merge would make them differ from those of the other cluster
 	}
-	if len(view.Vaults.All()) == 0 {
+	by := catalog.PolicyOf(t.Options)
+	toVaults := by != nil && by.Vaults != nil
+	if len(view.Vaults.All()) == 0 || !toVaults && t.Totals().Archived == 0 {
 		return t
 	}
-	by := catalog.PolicyOf(t.Options)
-	return t.WithSegments(slices.DeleteFunc(slices.Clone(t.Segments()), func(seg *catalog.Segment) bool {
-		return seg.IsArchived() || by != nil && by.Vaults != nil && (seg.Archived != nil || len(view.Vaults.CopiesOf(seg.ID)) > 0)
+	return t.WithSegments(slices.DeleteFunc(t.Segments(), func(seg *catalog.Segment) bool {
+		return seg.IsArchived() || toVaults && (seg.Archived != nil || len(view.Vaults.CopiesOf(seg.ID)) > 0)
 	}))
 }
 
@@ -293,10 +322,11 @@ func (p *Placer) updateRoom(view *catalog.State) {
 	if same && (passed >= 0 && passed < divideEvery || len(policies) == 0) {
 		return
 	}
-	moved := p.makeRoom(view)
+	moved, cutoffs := p.makeRoom(view)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.moved = moved
+	p.cutoffs = cutoffs
 	p.movedAt = now
 	p.policies = policies
 	p.divided = nil
@@ -332,7 +362,7 @@ func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) (tables []*catal
 		if on[tier] == nil {
 			continue
 		}
-		segments := slices.DeleteFunc(slices.Clone(t.Segments()), func(seg *catalog.Segment) bool { return !on[tier][seg.ID] })
+		segments := slices.DeleteFunc(t.Segments(), func(seg *catalog.Segment) bool { return !on[tier][seg.ID] })
 		tables = append(tables, t.On(tier, profileOn(tier)).WithSegments(segments))
 	}
 	return tables

@@ -108,16 +108,19 @@ func UnreadableDisks(view *catalog.State, silent ...string) map[string]bool {
 // which hold most stripes, it uses the group totals.
 func (j *assessment) groups() {
 	most := -1
+	data := int64(0)
 	whole := func(g catalog.Group) bool { return j.unreadableSlots(g) == 0 }
 	all := j.view.Topology.Groups()
 	for _, g := range all {
 		stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
 		j.Stripes += stripes
+		data += j.view.Topology.GroupData(g.ID)
 		if stripes > 0 && whole(g) {
 			most = max(most, g.Scheme.Parity)
 		}
 	}
 
+	rowsPerByte := float64(newestRows(j.view)) / float64(max(1, data))
 	for _, g := range all {
 		j.addHeld(g)
 		j.addUnplaceable(g)
@@ -128,19 +131,19 @@ func (j *assessment) groups() {
 			j.updateSpare(g, 0)
 		}
 		if !whole(g) || g.Scheme.Parity < most {
-			j.addEachStripe(g)
+			j.addWeakerGroup(g, rowsPerByte)
 			continue
 		}
-		j.addWholeGroup(g)
+		j.addWholeGroup(g, 0, 0)
 	}
 
 	if c := j.classes[most]; c != nil {
-		c.Rows += newestRows(j.view) - j.rows
+		c.Rows = max(0, c.Rows+newestRows(j.view)-j.rows)
 	}
 }
 
 // addWholeGroup adds a placement group's complete stripes to the redundancy summary, using the group's totals.
-func (j *assessment) addWholeGroup(g catalog.Group) {
+func (j *assessment) addWholeGroup(g catalog.Group, unread catalog.Slots, rowsPerByte float64) {
 	stripes, _, _ := j.view.Topology.GroupLoad(g.ID)
 	bytes := j.view.Topology.GroupData(g.ID)
 	if counted := j.incomplete[g.ID]; counted != nil {
@@ -148,13 +151,26 @@ func (j *assessment) addWholeGroup(g catalog.Group) {
 		bytes -= counted.Bytes
 	}
 	if stripes > 0 {
-		c := j.class(g.Scheme.Parity)
+		j.updateSpare(g, unread)
+		rows := int64(float64(bytes) * rowsPerByte)
+		j.rows += rows
+		c := j.class(g.Scheme.Parity - unread.Len())
+		c.Rows += rows
 		c.Stripes += stripes
 		c.Bytes += bytes
 	}
 }
 
-func (j *assessment) addEachStripe(g catalog.Group) {
+// maxExactStripes is the size of a lake up to which the rows of each redundancy class are counted exactly.
+const maxExactStripes = 50_000
+
+// addWeakerGroup adds the complete stripes of a group that has less redundancy than others. In a large lake it estimates their rows, and
+// assumes that they use all slots. Unreadable stripes are always counted exactly.
+func (j *assessment) addWeakerGroup(g catalog.Group, rowsPerByte float64) {
+	if unread := j.unreadableSlots(g); j.Stripes > maxExactStripes && unread.Len() <= g.Scheme.Parity {
+		j.addWholeGroup(g, unread, rowsPerByte)
+		return
+	}
 	j.view.Topology.Stripes(g.ID, 0, func(at catalog.Location) bool {
 		if at.Missing == 0 {
 			j.stripe(at)

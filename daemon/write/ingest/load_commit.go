@@ -203,14 +203,14 @@ func (l *Load) replacedIn(t *catalog.Snapshot) (*deletedRows, error) {
 		return &all.deleted, err
 	}
 
-	covered := map[string]bool{}
+	covered := map[string][]schema.PartitionValue{}
 	for _, s := range l.written {
-		covered[schema.PartitionKey(s.Partition)] = true
+		covered[schema.PartitionKey(s.Partition)] = s.Partition
 	}
 	out := &deletedRows{by: map[int]*roaring.Bitmap{}}
-	for i, seg := range t.Segments() {
-		if covered[schema.PartitionKey(seg.Partition)] {
-			out.by[i] = nil // all rows
+	for _, values := range covered {
+		for seg := range t.WalkPartition(values, func(*catalog.Tree) bool { return true }) {
+			out.by[t.IndexOf(seg)] = nil // all rows
 		}
 	}
 	return out, nil

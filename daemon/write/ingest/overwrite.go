@@ -27,7 +27,7 @@ func (l *Load) overwrittenIn(t *catalog.Snapshot) (*deletedRows, error) {
 	}
 
 	all := &deletedRows{by: map[int]*roaring.Bitmap{}}
-	for i := range t.Segments() {
+	for i := range t.SegmentCount() {
 		all.by[i] = nil
 	}
 	return all, nil

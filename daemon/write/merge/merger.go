@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/fault"
@@ -108,37 +109,70 @@ func (m *Merger) watch() {
 
 // work is a merge worker's loop: it runs the merges for segment size tiers [from, to), one at a time.
 func (m *Merger) work(every time.Duration, from, to int) {
-	list := newWorklist(m.Target, from, to)
-	sweeps := newTableSweeps(m.View())
-	var nextSweep time.Time
+	w := &worker{Merger: m, from: from, to: to, list: newWorklist(m.Target, from, to), sweeps: newTableSweeps(m.View())}
+	if to <= FinalLevel {
+		w.windows.Segments = w.list.policy.hasMergeable
+	}
 	m.eachView(every, func(*catalog.State) {
 		for busy := true; busy && m.ctx.Err() == nil; {
-			view := m.View()
-			changed, wholeLake := sweeps.due(view, time.Now())
-			if !wholeLake && time.Now().Before(nextSweep) {
-				busy, _ = m.mergeEach(m.pending(view, list), list.from, list.to)
-				busy = m.sweepTables(changed, sweeps, from, to) || busy
-				continue
-			}
-
-			var moved bool
-			busy, moved = m.mergeEach(m.Tiers.ByTier(view), from, to)
-			nextSweep = time.Now()
-			if !moved {
-				nextSweep = nextSweep.Add(sweepInterval(view.Tables()...))
-			}
+			busy = w.step(m.View())
 		}
 	})
 }
 
-// sweepTables runs at most one job for each table and tier, and reports whether there may be more to do at once.
-func (m *Merger) sweepTables(tables []*catalog.Snapshot, sweeps *tableSweeps, from, to int) (busy bool) {
-	for _, t := range tables {
-		if _, moved := m.mergeEach(m.Tiers.Divide(m.View(), t), from, to); moved {
-			sweeps.schedule(t.ID, time.Now())
-			busy = true
-		}
+// worker finds the jobs of the size tiers [from, to).
+type worker struct {
+	*Merger
+	from, to  int
+	list      *worklist
+	sweeps    *tableSweeps
+	windows   lifecycle.Sweep
+	nextSweep time.Time // of all small tables
+}
+
+// step gives each table a turn, and reports whether there may be more to do at once.
+func (w *worker) step(view *catalog.State) (busy bool) {
+	pending := w.list.tables(view)
+	changed, wholeLake := w.sweeps.due(view, time.Now())
+	if wholeLake || !time.Now().Before(w.nextSweep) {
+		busy = w.sweepSmallTables(view)
+		isSmall := func(t *catalog.Snapshot) bool { return !t.Whole().IsLarge() }
+		pending = slices.DeleteFunc(pending, isSmall)
+		changed = slices.DeleteFunc(changed, isSmall)
 	}
+
+	for _, t := range pending {
+		merged, _ := w.mergeEach(w.Tiers.Divide(view, t), w.list.from, w.list.to)
+		busy = busy || merged
+	}
+	for _, t := range changed {
+		busy = w.sweepChanged(t) || busy
+	}
+	return w.windows.Step(w.View, time.Now(), w.sweepWindow) || busy
+}
+
+func (w *worker) sweepSmallTables(view *catalog.State) (busy bool) {
+	busy, moved := w.mergeEach(w.Tiers.ByTier(view), w.from, w.to)
+	w.nextSweep = time.Now()
+	if !moved {
+		w.nextSweep = w.nextSweep.Add(sweepInterval(lifecycle.SmallTables(view)...))
+	}
+	return busy
+}
+
+func (w *worker) sweepChanged(t *catalog.Snapshot) (moved bool) {
+	if t.IsLarge() {
+		t, _ = t.Window(t.SegmentAt(t.SegmentCount()-sweptSegments(t)), w.windows.Segments)
+	}
+	_, moved = w.mergeEach(w.Tiers.Divide(w.View(), t), w.from, w.to)
+	if moved {
+		w.sweeps.schedule(t.ID, time.Now())
+	}
+	return moved
+}
+
+func (w *worker) sweepWindow(view *catalog.State, window *catalog.Snapshot) (busy bool) {
+	busy, _ = w.mergeEach(w.Tiers.Divide(view, window), w.from, w.to)
 	return busy
 }
 

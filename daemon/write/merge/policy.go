@@ -96,6 +96,9 @@ const (
 // full returns the size in bytes from which a segment is no longer merged with other segments: 3/4 of the target size.
 func (p Policy) full() int64 { return p.Target * 3 / 4 }
 
+// hasMergeable reports whether any of the summarized segments is in a size tier below FinalLevel.
+func (p Policy) hasMergeable(sum catalog.Totals) bool { return sum.Smallest < p.full() }
+
 // tier returns a segment's size tier for size-tiered merging, not its storage tier. It is never below the segment's
 // level, so each merge moves its rows to a higher size tier.
 func (p Policy) tier(s *catalog.Segment) int {

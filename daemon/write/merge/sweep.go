@@ -11,6 +11,7 @@ import (
 // A sweep visits all segments of a table, to find moves between tiers, stripes to form, and segments with many deleted rows. Tables
 // are swept after their commits. The whole lake is swept for work that no commit triggers: rows have aged, disks were added, or
 // space was freed. Intervals grow with the number of segments, so that sweeps take a constant share of a core.
+// Of a large table only the newest window is swept after commits, and a lifecycle.Sweep finds all other work.
 const (
 	freeSweep        = 1000 // segments that are swept at every poll
 	sweepPerSegment  = 5 * time.Millisecond
@@ -21,9 +22,17 @@ const (
 func sweepInterval(tables ...*catalog.Snapshot) time.Duration {
 	size := 0
 	for _, t := range tables {
-		size += segmentsPerTable + t.SegmentCount()
+		size += segmentsPerTable + sweptSegments(t)
 	}
 	return min(time.Duration(max(0, size-freeSweep))*sweepPerSegment, maxSweepInterval)
+}
+
+// sweptSegments returns how many of a table's newest segments are swept after its commits.
+func sweptSegments(t *catalog.Snapshot) int {
+	if t.IsLarge() {
+		return catalog.WindowSize
+	}
+	return t.SegmentCount()
 }
 
 // tableSweeps schedules the sweeps of changed tables. It is not safe for concurrent use.

@@ -36,7 +36,7 @@ func (w *worklist) tables(view *catalog.State) (all []*catalog.Snapshot) {
 	for _, id := range slices.Sorted(maps.Keys(w.pending)) {
 		if t, err := view.TableByID(id); err == nil {
 			if segments := w.pendingSegments(t); len(segments) > 0 {
-				all = append(all, t.WithSegments(segments))
+				all = append(all, t.Subset(segments))
 				continue
 			}
 		}
@@ -48,15 +48,14 @@ func (w *worklist) tables(view *catalog.State) (all []*catalog.Snapshot) {
 // noteAdded marks the partitions with new segments as pending.
 func (w *worklist) noteAdded(t *catalog.Snapshot) {
 	since := catalog.Version(0)
-	if before, err := w.seen.TableByID(t.ID); err == nil {
+	if before, err := w.seen.TableByID(t.ID); err == nil && before.Version <= t.Version {
 		since = before.Version
 	}
 	if w.pending[t.ID] == nil {
 		w.pending[t.ID] = partitions{}
 	}
 
-	added, _, _ := t.ChangesSince(since)
-	for _, seg := range added {
+	for seg := range t.Where(func(sum catalog.Totals) bool { return sum.ChangedAfter(since) && w.policy.hasMergeable(sum) }) {
 		if tier := w.policy.tier(seg); w.from <= tier && tier < w.to {
 			w.pending[t.ID][schema.PartitionKey(seg.Partition)] = seg.Partition
 		}
@@ -68,11 +67,11 @@ func (w *worklist) pendingSegments(t *catalog.Snapshot) (all []*catalog.Segment)
 	agesTogether := t.Options.StoragePolicy != "" && len(t.PartitionBy) > 0 // the storage tier depends on all segments of the partition
 	left := partitions{}
 	for key, values := range w.pending[t.ID] {
-		segments := t.InPartition(values, func(sum catalog.Totals) bool { return sum.Smallest < w.policy.full() })
+		segments := t.InPartition(values, w.policy.hasMergeable)
 		if !w.fillsTier(segments) {
 			continue
 		}
-		if agesTogether {
+		if agesTogether && !t.IsLarge() { // a large table has the age in its bounds
 			segments = t.InPartition(values, func(catalog.Totals) bool { return true })
 		}
 		left[key] = values

@@ -1,0 +1,82 @@
+package lifecycle
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+)
+
+// windowPause is the idle time for each window without work.
+const windowPause = 15 * time.Second
+
+// SmallTables returns the tables that a background job may list at once. A Sweep visits the others.
+func SmallTables(view *catalog.State) []*catalog.Snapshot {
+	return slices.DeleteFunc(view.Tables(), (*catalog.Snapshot).IsLarge)
+}
+
+// Sweep cycles through the segments of large tables, one window at a time. It is not safe for concurrent use.
+type Sweep struct {
+	Tables   func(*catalog.Snapshot) bool // nil: all large tables
+	Segments func(catalog.Totals) bool    // see Snapshot.Where; nil: all
+
+	cursors map[catalog.TableID]*cursor
+	listed  time.Time // when cursors was last updated
+}
+
+type cursor struct {
+	first   *catalog.Segment // of the next window
+	due     time.Time
+	storage [3]string
+}
+
+func storageOf(t *catalog.Snapshot) [3]string {
+	return [...]string{t.Options.Tier, t.Options.Scheme, t.Options.StoragePolicy}
+}
+
+// Step visits one window of each table that is due. If visit reports work, so does Step, and the same window is due again at once.
+func (s *Sweep) Step(newest func() *catalog.State, now time.Time, visit func(*catalog.State, *catalog.Snapshot) bool) (busy bool) {
+	if now.Sub(s.listed) >= windowPause {
+		s.listTables(newest(), now)
+	}
+	for id, c := range s.cursors {
+		view := newest()
+		t, err := view.TableByID(id)
+		if err != nil || !t.IsLarge() || !c.isDue(t, now) {
+			continue
+		}
+		if window, next := t.Window(c.first, s.Segments); visit(view, window) {
+			busy = true
+		} else {
+			c.first = next
+			c.due = now.Add(time.Duration(len(s.cursors)) * windowPause)
+		}
+	}
+	return busy
+}
+
+// listTables gives each large table a cursor. It starts at a random segment, so that frequent restarts starve no part of a table.
+func (s *Sweep) listTables(view *catalog.State, now time.Time) {
+	cursors := map[catalog.TableID]*cursor{}
+	for _, t := range view.Tables() {
+		switch {
+		case !t.IsLarge() || s.Tables != nil && !s.Tables(t):
+		case s.cursors[t.ID] != nil:
+			cursors[t.ID] = s.cursors[t.ID]
+		default:
+			due := now.Add(time.Duration(len(cursors)+1) * windowPause)
+			cursors[t.ID] = &cursor{t.SegmentAt(rand.IntN(t.SegmentCount())), due, storageOf(t)}
+		}
+	}
+	s.cursors = cursors
+	s.listed = now
+}
+
+// isDue reports whether the pause has ended. New storage options end it, and rewind the cursor to the oldest segments.
+func (c *cursor) isDue(t *catalog.Snapshot, now time.Time) bool {
+	if c.storage != storageOf(t) {
+		*c = cursor{storage: storageOf(t)}
+	}
+	return !now.Before(c.due)
+}
