@@ -158,9 +158,7 @@ func (ds *disks) forgetRemoved(view *catalog.State, seen map[string]bool) {
 	for _, d := range before {
 		if !slices.Contains(stay, d) {
 			if m, mounted := ds.n.engine.Shards.LocalDisk(d.ID); mounted {
-				if err := m.DropCheckpoints(); err != nil {
-					ds.n.cfg.Logger.Warn("a removed disk still has a checkpoint with the cluster's secrets", "disk", d.ID, "error", err)
-				}
+				ds.n.engine.Checkpoints.Drop(m)
 			}
 			ds.n.id.UnlockDisk(nodedir.Absolute(ds.n.cfg.Dir, d.Path)) // so that it can be unmounted
 		}

@@ -168,7 +168,8 @@ func TestReadRowsStay(t *testing.T) {
 	}
 	r.alter(wire.TableOptions{StoragePolicy: "hot for 1 day, then cold; keep hot while read more than 3 times a week"})
 	for range 5 {
-		r.count("SELECT count(*) FROM t WHERE x = 2")
+		r.count("SELECT count(*) FROM t WHERE x = 1") // reads only the catalog
+		r.count("SELECT count(DISTINCT day) FROM t WHERE x = 2")
 	}
 
 	r.until("rows to move", func(*catalog.State) bool {

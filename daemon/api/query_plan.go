@@ -41,7 +41,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 		p, err = s.restored(ctx, &fixed, opts, needed)
 	}
 	if err == nil && evict != nil {
-		s.engine.Places.Reads.Count(snap, p.Segments())
+		s.engine.Places.Reads.Count(snap, p.Opened)
 	}
 	return p, &fixed, err
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -59,7 +60,8 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 		detail, err = s.alterDefinition(&t, a)
 	}
 	if err == nil {
-		err = old.checkValidated(t.preview(), Version(a.ValidatedAt))
+		next := t.preview()
+		err = cmp.Or(old.newest.checkOrders(next), old.checkValidated(next, Version(a.ValidatedAt)))
 	}
 	if err != nil {
 		return Result{}, err

@@ -13,9 +13,9 @@ func (s *State) Check() error {
 	}
 
 	references := 0
-	for t := range s.TableStore.eachTable {
+	for t := range s.TableStore.referrers {
 		files, err := s.checkEntries(t)
-		if err == nil {
+		if err == nil && !s.TableStore.purging.Contains(t.id) {
 			err = t.checkTrees()
 		}
 		if err != nil {
@@ -108,7 +108,8 @@ func (s *State) checkStripes() error {
 			incomplete += btoi(st.missing != 0)
 			shards += len(st.Data)
 		}
-		if stripes += load.Stripes; !reflect.DeepEqual(load, g.load) {
+		stripes += load.Stripes
+		if !reflect.DeepEqual(load, g.load) {
 			return fmt.Errorf("placement group %d counts %+v, but has %+v", g.ID, g.load, load)
 		}
 	}

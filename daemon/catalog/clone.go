@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"time"
@@ -54,7 +55,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := from.checkComplete(before); err != nil {
+	if err := cmp.Or(from.checkComplete(before), before.checkCopyable("a clone")); err != nil {
 		return Result{}, err
 	}
 

@@ -123,7 +123,7 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 
 // checkReserved rejects a new table's id if it was not reserved or is in use.
 func (ts *TableStore) checkReserved(id TableID) error {
-	if id <= 0 || id > ts.lastID || ts.tableEvenDropped(id) != nil {
+	if id <= 0 || id > ts.lastID || ts.referrer(id) != nil {
 		return fault.Errorf(fault.InvalidArgument, "table id %d is not reserved", id)
 	}
 	return nil

@@ -230,7 +230,7 @@ func (d *decoder) takeTable(r tableRecord) error {
 
 	_, nameThere := d.s.Namespace.tables.Get(r.Name)
 	nameThere = nameThere && r.Dropped == nil
-	if d.s.TableStore.tableEvenDropped(r.ID) != nil || nameThere || r.ID <= 0 || r.ID > d.s.TableStore.lastID {
+	if d.s.TableStore.referrer(r.ID) != nil || nameThere || r.ID <= 0 || r.ID > d.s.TableStore.lastID {
 		return fmt.Errorf("table %d, %q, is invalid or a duplicate", r.ID, r.Name)
 	}
 
@@ -291,6 +291,10 @@ func (d *decoder) finishTable() error {
 		return err
 	}
 
+	if d.dropped != nil && d.dropped.Purging {
+		d.s.TableStore.purging.Set(t.id, t)
+		return nil
+	}
 	if d.dropped != nil {
 		d.s.TableStore.dropped.Set(t.id, &droppedTable{t, d.dropped.At, d.dropped.By, d.dropped.Replaced})
 		return nil

@@ -49,7 +49,7 @@ func (c *DropTable) apply(s *State) (Result, error) {
 	edit(&s.TableStore.tables).Delete(t.id)
 	s.TableStore.changes.add(t.id)
 	if c.IfVersion != 0 && !t.hasRows() || wire.IsTemporary(t.name) {
-		s.discardAll(t)
+		s.purgeEntries(t)
 		return Result{Version: t.newest.Version}, nil
 	}
 
@@ -183,9 +183,9 @@ func (ts *TableStore) Dropped() []Dropped {
 	return all
 }
 
-// HasPurgeable reports whether PurgeDropped would delete a table.
+// HasPurgeable reports whether PurgeDropped would delete a table, and no earlier purge is still freeing space.
 func (ts *TableStore) HasPurgeable() bool {
-	return slices.ContainsFunc(ts.dropped.Values(), func(d *droppedTable) bool { return !d.replaced })
+	return ts.purging.Len() == 0 && slices.ContainsFunc(ts.dropped.Values(), func(d *droppedTable) bool { return !d.replaced })
 }
 
 // droppedByAge returns the dropped tables in the order in which they were dropped.
@@ -217,11 +217,6 @@ func (d *droppedTable) missing() error {
 		WithHint("tarn table undrop %s", d.name)
 }
 
-// discardAll removes the references to all segments of a table.
-func (s *State) discardAll(t *table) {
-	s.discard(t.id, unreferenced(slices.Collect(t.all.All()), func(func(*Segment) bool) {}), false)
-}
-
 // droppedNamed finds a dropped table by its name or id.
 func (s *State) droppedNamed(name string) (*droppedTable, error) {
 	if d := s.TableStore.lastDropped(name); d != nil {
@@ -242,12 +237,6 @@ func (s *State) droppedNamed(name string) (*droppedTable, error) {
 // outdated returns the dropped tables whose undrop period has ended.
 func (ts *TableStore) outdated(now time.Time) []*droppedTable {
 	return slices.DeleteFunc(ts.dropped.Values(), func(d *droppedTable) bool { return now.Before(d.until()) })
-}
-
-// purge deletes a dropped table: its segments become garbage.
-func (s *State) purge(d *droppedTable) {
-	edit(&s.TableStore.dropped).Delete(d.id)
-	s.discardAll(d.table)
 }
 
 // bytesOnlyOf returns the size of a table's segments that no clone shares.

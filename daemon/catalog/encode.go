@@ -135,6 +135,7 @@ type dropRecord struct {
 	At       time.Time `json:"at"`
 	By       string    `json:"by,omitempty"`
 	Replaced bool      `json:"replaced,omitempty"`
+	Purging  bool      `json:"purging,omitempty"`
 }
 
 type producerRecord struct {
@@ -286,9 +287,13 @@ func (e *encoder) state(s *State) {
 	})
 
 	s.TableStore.dropped.Scan(func(_ TableID, d *droppedTable) bool {
-		e.table(d.table, &dropRecord{d.at, d.by, d.replaced})
+		e.table(d.table, &dropRecord{d.at, d.by, d.replaced, false})
 		return e.err == nil
 	})
+
+	for _, t := range s.TableStore.purging.Scan {
+		e.table(t, &dropRecord{Purging: true})
+	}
 
 	e.names(s)
 	e.put(record{Files: manifest.Encode(s.codeFileMaps)})

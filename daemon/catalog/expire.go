@@ -33,6 +33,9 @@ func (c *ExpireVersions) apply(s *State) (Result, error) {
 			return Result{}, err
 		}
 	}
+	if t := s.nextPurge(); t != nil {
+		s.purgeEntries(t)
+	}
 	for _, d := range s.TableStore.outdated(s.time) {
 		s.purge(d)
 	}
@@ -49,7 +52,8 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	if now.Before(s.time) {
 		now = s.time
 	}
-	return len(s.TableStore.outdated(now))+len(s.abandonedSchemas(now)) > 0 || slices.ContainsFunc(s.TableStore.tables.Values(), func(t *table) bool {
+	purges := s.nextPurge() != nil || len(s.TableStore.outdated(now))+len(s.abandonedSchemas(now)) > 0
+	return purges || slices.ContainsFunc(s.TableStore.tables.Values(), func(t *table) bool {
 		return t.mayExpire() && s.retained(t, now, inUse).changesTable(now, inUse)
 	})
 }

@@ -30,7 +30,8 @@ type fileLayout struct {
 func newFileMap[V any](code func(*V, *manifest.Codec)) fileMap[V] {
 	return fileMap[V]{btree.New(&fileLayout{func(c *manifest.Codec, value *any) {
 		v, _ := (*value).(*V)
-		if code(manifest.Pointer(c, &v), c); c.Decoding() {
+		code(manifest.Pointer(c, &v), c)
+		if c.Decoding() {
 			*value = v
 		}
 	}}, nil)}

@@ -50,7 +50,7 @@ func (ts *TableStore) isLiveIn(id SegmentID, beside TableID) bool {
 // cameFrom reports whether a file is referenced by the given table or by a clone of it.
 func (ts *TableStore) cameFrom(id SegmentID, table TableID) bool {
 	return slices.ContainsFunc(ts.tablesOf(id), func(has TableID) bool {
-		return has == table || slices.Contains(ts.tableEvenDropped(has).sources, table)
+		return has == table || slices.Contains(ts.referrer(has).sources, table)
 	})
 }
 

@@ -49,12 +49,12 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	version := t.newest.Version + 1
 	entry := Commit{Operation: operationRollback, Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID}
 	wanted := map[SegmentID]*Segment{}
-	for seg := range before.All() {
+	for _, seg := range before.entriesNotIn(old.newest) {
 		wanted[seg.ID] = seg
 	}
 
 	var ended, again []*Segment
-	for seg := range t.live.All() {
+	for _, seg := range old.newest.entriesNotIn(before) {
 		if seg.sameRows(wanted[seg.ID]) {
 			delete(wanted, seg.ID)
 			continue

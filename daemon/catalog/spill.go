@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
@@ -56,7 +57,7 @@ func (s *State) pages() (refs []*manifest.Ref) {
 	for _, root := range s.fileMaps() {
 		refs = (*root).AppendPages(refs)
 	}
-	for t := range s.TableStore.eachTable {
+	for t := range s.TableStore.referrers {
 		for tree := range t.trees {
 			refs = tree.node().AppendPages(refs)
 		}
@@ -67,14 +68,17 @@ func (s *State) pages() (refs []*manifest.Ref) {
 // spill is not a change of the tables, so it bypasses the change log.
 func (ts *TableStore) spill(w *manifest.Writer) {
 	ts.unspilled = 0
-	for _, t := range ts.tables.Values() {
-		if next := t.spilled(w); next != t {
-			edit(&ts.tables).Set(t.id, next)
+	for _, tables := range []*collections.Map[TableID, *table]{&ts.tables, &ts.purging} {
+		for _, t := range tables.Values() {
+			if next := t.spilled(w); next != t {
+				edit(tables).Set(t.id, next)
+			}
 		}
 	}
 	for _, d := range ts.dropped.Values() {
 		next := *d
-		if next.table = d.spilled(w); next.table != d.table {
+		next.table = d.spilled(w)
+		if next.table != d.table {
 			edit(&ts.dropped).Set(d.id, &next)
 		}
 	}

@@ -14,8 +14,9 @@ type TableStore struct {
 	lastID   TableID // also counts views
 	tables   collections.Map[TableID, *table]
 	dropped  collections.Map[TableID, *droppedTable]
-	segments fileMap[segmentRef] // all referenced segments, including old versions and dropped tables
-	shared   fileMap[[]TableID]  // for segments in several tables: these tables, ordered by id
+	purging  collections.Map[TableID, *table] // see purgeStep
+	segments fileMap[segmentRef]              // all referenced segments, including old versions and dropped tables
+	shared   fileMap[[]TableID]               // for segments in several tables: these tables, ordered by id
 
 	unspilled int // tree nodes that were changed, and files that were discarded, since the last Spill
 
@@ -27,6 +28,7 @@ func newTableStore() TableStore {
 	return TableStore{
 		tables:   collections.NewMap[TableID, *table](),
 		dropped:  collections.NewMap[TableID, *droppedTable](),
+		purging:  collections.NewMap[TableID, *table](),
 		segments: newFileMap((*segmentRef).code),
 		shared:   newFileMap(codeTableIDs),
 	}
@@ -84,7 +86,7 @@ func (ts *TableStore) liveEntry(t *table, id SegmentID) *Segment {
 func (ts *TableStore) SegmentOf(id SegmentID) (seg *Segment, in *Snapshot, ok bool) {
 	ref, _ := ts.segments.Get(id)
 	for _, table := range ts.tablesOf(id) {
-		t := ts.tableEvenDropped(table)
+		t := ts.referrer(table)
 		next := t.lastEntry(id, ref.added)
 		if next == nil { // it is a deletion file
 			return nil, nil, false

@@ -23,7 +23,8 @@ func (t *table) codeTrees(c *manifest.Codec) {
 
 func codeTree(c *manifest.Codec, o order, tree **Tree) {
 	root := (*tree).node()
-	if btree.Code(c, o, &root); c.Decoding() {
+	btree.Code(c, o, &root)
+	if c.Decoding() {
 		*tree = (*Tree)(root)
 	}
 }

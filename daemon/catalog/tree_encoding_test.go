@@ -12,7 +12,8 @@ import (
 // fillFields gives each field of a value its own number, down to a depth of pointers.
 func fillFields(v reflect.Value, next *int64, depth int) {
 	v = reflect.NewAt(v.Type(), unsafe.Pointer(v.UnsafeAddr())).Elem() // also unexported fields
-	switch *next++; {
+	*next++
+	switch {
 	case v.Type() == reflect.TypeFor[time.Time]():
 		v.Set(reflect.ValueOf(time.Unix(*next, 0).UTC()))
 	case v.Kind() == reflect.Struct:

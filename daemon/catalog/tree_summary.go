@@ -199,9 +199,13 @@ func (s *Segment) extend(seg *Segment) {
 	s.Partition = s.Partition[:shared]
 
 	known := s.Zones[:0]
-	for _, f := range s.Zones {
-		if z, ok := seg.Zones.Of(f.Field); ok {
-			f.Zone = f.Merge(z)
+	others := seg.Zones
+	for _, f := range s.Zones { // both are ordered by field
+		for len(others) > 0 && others[0].Field < f.Field {
+			others = others[1:]
+		}
+		if len(others) > 0 && others[0].Field == f.Field {
+			f.Zone = f.Merge(others[0].Zone)
 			known = append(known, f)
 		}
 	}

@@ -144,6 +144,7 @@ type Engine struct {
 	forward ingest.Forwarder
 
 	placeNow   job.Signal
+	planned    atomic.Pointer[placementInput]
 	rebuildNow job.Signal
 	damaged    chan catalog.ShardAt
 	repairing  atomic.Bool
@@ -183,7 +184,7 @@ func Open(cfg Config) (*Engine, error) {
 		e.forward = network.Forward
 	}
 
-	cfg.Replica.Disks = func(view *catalog.State) []*tiering.Disk { return recovery.Staying(view, e.Shards.LocalDisks()) }
+	cfg.Replica.Disks = e.Shards.LocalDisks
 	cfg.Replica.CacheBytes = cmp.Or(cfg.Replica.CacheBytes, cfg.Memory/16)
 	var err error
 	e.Catalog, err = replica.Open(cfg.Replica)
@@ -297,7 +298,8 @@ func (e *Engine) Begin(ctx context.Context) error {
 		Catalog: e.Catalog, Shards: e.Shards, Epoch: e.Epoch(), Cluster: e.cfg.Replica.Cluster, Node: e.cfg.Replica.Node, Forward: e.forward,
 		Logger: e.cfg.Logger, Memory: e.cfg.Memory / 4, Backlog: e.Backlog, Open: e.Readers.OpenSegment, Moved: e.movedAnywhere,
 	})
-	if e.reconciled = e.Catalog.View().Topology.StripeCount() <= reconcileAtStart; e.reconciled {
+	e.reconciled = e.Catalog.View().Topology.StripeCount() <= reconcileAtStart
+	if e.reconciled {
 		e.reconcile(ctx)
 	}
 	e.startMerging(g)

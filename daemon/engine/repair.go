@@ -2,11 +2,13 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 // repairEvery is how often the node checks placement groups and missing shards.
@@ -17,7 +19,26 @@ func (e *Engine) Place(ctx context.Context) error {
 	if !e.Catalog.Leads() {
 		return nil
 	}
-	return repair.UpdatePlacement(ctx, e.Catalog.View(), e.Shards.Fill, e.Must)
+	view := e.Catalog.View()
+	now := placementInput{index: view.Index()}
+	for _, d := range view.Topology.Disks() {
+		now.fills = append(now.fills, e.Shards.Fill(d.ID))
+	}
+	if last := e.planned.Load(); last != nil && last.index == now.index && slices.Equal(last.fills, now.fills) {
+		return nil
+	}
+
+	err := repair.UpdatePlacement(ctx, view, e.Shards.Fill, e.Must)
+	if err == nil {
+		e.planned.Store(&now)
+	}
+	return err
+}
+
+// placementInput identifies the inputs of a placement plan, so that an idle cluster is not planned again.
+type placementInput struct {
+	index uint64
+	fills []tiering.Fill
 }
 
 // placementJob returns the periodic job that updates the placement groups on the Raft leader, and then triggers shard rebuilds on every

@@ -61,7 +61,8 @@ func (l *Lake) Apply(change catalog.Change) (r catalog.Result) {
 		return r
 	}
 	at := cmp.Or(l.State.Time(), time.Unix(1_800_000_000, 0)).Add(time.Duration(l.rng.Int64N(1e6)))
-	if l.State, r = l.State.Apply(catalog.Command{Time: at, Change: change}, l.State.Index()+1); r.Err != nil {
+	l.State, r = l.State.Apply(catalog.Command{Time: at, Change: change}, l.State.Index()+1)
+	if r.Err != nil {
 		l.Err = r.Err
 	}
 	return r

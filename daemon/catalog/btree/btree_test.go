@@ -19,7 +19,8 @@ func (*ints) Compare(a, b int) int                   { return cmp.Compare(a, b) 
 func (*ints) CodeSummary(c *manifest.Codec, n *tree) { manifest.Int(c, &n.First) }
 
 func (l *ints) CodeEntry(c *manifest.Codec, e *int) {
-	if manifest.Int(c, e); c.Decoding() {
+	manifest.Int(c, e)
+	if c.Decoding() {
 		l.decoded++
 	} else {
 		l.encoded++
@@ -65,7 +66,8 @@ func TestAgainstAMap(t *testing.T) {
 		remove := sequence(rng.IntN(5000)-1000, 1<<rng.IntN(14), 1+rng.IntN(2))
 		add := sequence(rng.IntN(5000), 1<<rng.IntN(13)-1, 1+rng.IntN(2))
 		for i, e := range slices.Concat(remove, add) {
-			if model[e] = true; i < len(remove) {
+			model[e] = true
+			if i < len(remove) {
 				delete(model, e)
 			}
 		}
@@ -73,7 +75,8 @@ func TestAgainstAMap(t *testing.T) {
 		want := slices.Sorted(maps.Keys(model))
 		spills := rng.IntN(2) == 0
 		for _, r := range []*replica{&steady, &restarting} {
-			if r.root = r.root.Update(remove, add); spills {
+			r.root = r.root.Update(remove, add)
+			if spills {
 				r.spill()
 			}
 			checkTree(t, r.root, want, rng.IntN(5000))
@@ -101,13 +104,15 @@ func TestCostFollowsTheChange(t *testing.T) {
 	layout := new(ints)
 	r := replica{root: New(layout, sequence(0, size, 1))}
 	r.spill()
-	if r.root.Find(size / 3); layout.decoded > Fanout || r.root.Unspilled() > 0 {
+	r.root.Find(size / 3)
+	if layout.decoded > Fanout || r.root.Unspilled() > 0 {
 		t.Errorf("a lookup decodes %d entries, and %d nodes are in memory", layout.decoded, r.root.Unspilled())
 	}
 
 	rng := rand.New(rand.NewPCG(1, 0))
 	for i := range updates {
-		if r.root = r.root.Update(nil, []int{rng.IntN(size)}); i%4 == 0 {
+		r.root = r.root.Update(nil, []int{rng.IntN(size)})
+		if i%4 == 0 {
 			r.spill()
 		}
 	}
@@ -120,7 +125,8 @@ func TestCostFollowsTheChange(t *testing.T) {
 	}
 
 	r.root = r.root.Update(sequence(0, size, 1), nil)
-	if r.spill(); r.set.Len() > 0 {
+	r.spill()
+	if r.set.Len() > 0 {
 		t.Errorf("an empty tree has %d manifests", r.set.Len())
 	}
 }

@@ -101,7 +101,8 @@ func (n *Node[E, S]) codeItems(c *manifest.Codec, in *items[E, S]) {
 
 func (n *Node[E, S]) codeChild(c *manifest.Codec) {
 	resident := n.items != nil
-	if c.Bools(&resident); resident {
+	c.Bools(&resident)
+	if resident {
 		n.codeResident(c)
 	} else {
 		n.page.Code(c)

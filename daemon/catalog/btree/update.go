@@ -53,7 +53,8 @@ func (n *Node[E, S]) merged(entries, remove, add []E) []E {
 		removes := len(add) == 0 || len(remove) > 0 && n.Layout.Compare(remove[0], add[0]) < 0
 		i, found := slices.BinarySearchFunc(entries, n.lowest(remove, add), n.Layout.Compare)
 		out = append(out, entries[:i]...)
-		if entries = entries[i:]; found {
+		entries = entries[i:]
+		if found {
 			entries = entries[1:]
 		}
 		if removes {

@@ -1,18 +1,21 @@
 package manifest
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
 	"path/filepath"
+	"syscall"
 
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // Dir is a directory with copies of manifests. It is created on first use.
 type Dir struct {
-	FS   tiering.FS // must be comparable
-	Path string
+	FS      tiering.FS // must be comparable
+	Path    string
+	Reserve int64 // free bytes that a write must leave
 
 	disk *tiering.Disk // nil: it is not on a data disk
 }
@@ -25,7 +28,7 @@ func In(parent string) Dir {
 // On returns the manifest directories of data disks.
 func On(disks ...*tiering.Disk) (dirs []Dir) {
 	for _, m := range disks {
-		dirs = append(dirs, Dir{m.FS(), filepath.Join(m.Dir(), tiering.ManifestDir), m})
+		dirs = append(dirs, Dir{FS: m.FS(), Path: filepath.Join(m.Dir(), tiering.ManifestDir), disk: m})
 	}
 	return dirs
 }
@@ -69,7 +72,7 @@ func (d Dir) read(name string, part func(source) ([]byte, error)) ([]byte, error
 // temporary is a fixed name, so that the next write replaces the leftover of a crash.
 const temporary = "new.tmp"
 
-// Write stores a manifest durably, and replaces an existing copy. It may use the reserve of a full disk, like a checkpoint. Only one
+// Write stores a manifest durably, and replaces an existing copy. Like a checkpoint, it ignores the watermarks of a disk. Only one
 // goroutine at a time may write to a directory.
 func (d Dir) Write(name string, content []byte) error {
 	if err := d.suspect(); err != nil {
@@ -78,7 +81,7 @@ func (d Dir) Write(name string, content []byte) error {
 	if err := d.FS.Mkdir(d.Path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := d.remove(temporary); err != nil {
+	if err := cmp.Or(d.remove(temporary), d.checkSpace(len(content))); err != nil {
 		return err
 	}
 
@@ -86,7 +89,8 @@ func (d Dir) Write(name string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.Write(content); err == nil {
+	_, err = f.Write(content)
+	if err == nil {
 		err = f.Sync()
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
@@ -96,6 +100,13 @@ func (d Dir) Write(name string, content []byte) error {
 		return err
 	}
 	return d.sync()
+}
+
+func (d Dir) checkSpace(bytes int) error {
+	if space, err := d.FS.Space(d.Path); err == nil && space.Free-int64(bytes) < d.Reserve {
+		return &fs.PathError{Op: "write", Path: d.Path, Err: syscall.ENOSPC}
+	}
+	return nil
 }
 
 func (d Dir) suspect() error {

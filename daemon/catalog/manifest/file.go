@@ -136,7 +136,8 @@ func verify(name string, content []byte) (err error) {
 	s := sourceOf(name, content)
 	pages := 0
 	for end := int64(-1); end != s.Size(); pages++ {
-		if _, end, err = s.block(pages); err != nil {
+		_, end, err = s.block(pages)
+		if err != nil {
 			return err
 		}
 	}

@@ -2,12 +2,14 @@ package manifest
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"iter"
 	"math/rand/v2"
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/tarnlake/tarn/fault"
@@ -93,7 +95,7 @@ func TestCopiesAreRepaired(t *testing.T) {
 			return dirs[1].remove(name)
 		},
 		"fetched from the second peer": func() error {
-			store.cfg.Fetch = func(string) iter.Seq[[]byte] { return slices.Values([][]byte{content[1:], content}) }
+			store.cfg.Fetch = func(context.Context, string) iter.Seq[[]byte] { return slices.Values([][]byte{content[1:], content}) }
 			return errors.Join(dirs[0].remove(name), flip(dirs[1]))
 		},
 	} {
@@ -115,12 +117,14 @@ func TestLosingAllCopiesIsFatal(t *testing.T) {
 	if err := dir.remove(set.Names()[0]); err != nil || set.Verify() == nil || store.Save(set.Names())[dir] == nil {
 		t.Fatal("the loss is not reported", err)
 	}
-	defer func() {
-		if err, _ := recover().(error); !fault.IsCode(err, fault.Corrupt) {
-			t.Errorf("got %v; want CORRUPT", err)
-		}
+	err := func() (err error) {
+		defer Recover(&err)
+		read(refs[0])
+		return nil
 	}()
-	read(refs[0])
+	if !fault.IsCode(err, fault.Corrupt) {
+		t.Errorf("got %v; want CORRUPT", err)
+	}
 }
 
 func TestPowerCutDuringSave(t *testing.T) {
@@ -129,7 +133,8 @@ func TestPowerCutDuringSave(t *testing.T) {
 		dir.crashFS().CutAt(cut)
 		store := Offline(dir)
 		set, refs := write(Set{}, store, "a")
-		if saved = store.Save(set.Names())[dir] == nil; !saved && read(refs[0]) != "a" {
+		saved = store.Save(set.Names())[dir] == nil
+		if !saved && read(refs[0]) != "a" {
 			t.Fatal("an unsaved manifest has left the memory")
 		}
 		for seed := range uint64(20) {
@@ -165,4 +170,28 @@ func TestSweepKeepsWhatIsNeeded(t *testing.T) {
 	read(reader[0])
 	reader[0] = nil
 	sweep(nil, nil, 1)
+}
+
+func TestLostManifestDoesNotBlockOthers(t *testing.T) {
+	dir := newDir()
+	store := Offline(dir)
+	lost, _ := sample()
+	set, _ := write(Set{}, store, "a")
+	if store.Save([]string{lost, set.Names()[0]})[dir] == nil || dir.Verify(set.Names()[0]) != nil {
+		t.Error("the loss is not reported, or the next manifest is not saved")
+	}
+}
+
+func TestFullDirectory(t *testing.T) {
+	dir := newDir()
+	dir.Reserve = 1 << 40
+	store := Offline(dir)
+	set, _ := write(Set{}, store, "garbage")
+	set, refs := write(set, store, "a")
+	err := store.Save(set.Names())[dir]
+	runtime.GC()
+	swept := store.Sweep(set, func(Dir) ([]string, error) { return nil, nil })
+	if !errors.Is(err, syscall.ENOSPC) || swept != nil || len(store.held) != 1 || read(refs[0]) != "a" {
+		t.Errorf("got %v, %v, and %d manifests in memory; want ENOSPC and 1", err, swept, len(store.held))
+	}
 }

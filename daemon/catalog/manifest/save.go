@@ -9,19 +9,25 @@ import (
 
 // Save makes the named manifests durable in Config.Dirs and in more, and returns the error of each directory that still lacks any.
 // It also writes new manifests, and replaces damaged copies. A manifest without an intact local copy is fetched from another node.
-func (s *Store) Save(names []string, more ...Dir) (failed map[Dir]error) {
+func (s *Store) Save(names []string, more ...Dir) map[Dir]error {
 	defer s.lock()()
 	dirs := slices.DeleteFunc(slices.Clone(s.cfg.Dirs()), func(d Dir) bool { return slices.Contains(more, d) })
 	dirs = append(dirs, more...)
-	failed = s.list(dirs)
+	failed := s.list(dirs)
+	incomplete := map[Dir]error{} // these directories still get the other manifests
 	for _, name := range names {
-		s.copyTo(dirs, name, failed)
+		if err := s.copyTo(dirs, name, failed); err != nil {
+			for _, d := range s.lacking(dirs, name, failed) {
+				incomplete[d] = err
+			}
+		}
 	}
+	maps.Copy(incomplete, failed)
 
 	for _, name := range s.unsaved() {
-		s.copyTo(dirs, name, maps.Clone(failed)) // the caller does not need it
+		_ = s.copyTo(dirs, name, failed) // the caller does not need it
 	}
-	return failed
+	return incomplete
 }
 
 func (s *Store) lock() (unlock func()) {
@@ -87,23 +93,24 @@ func (s *Store) lacking(dirs []Dir, name string, failed map[Dir]error) (to []Dir
 	return to
 }
 
-// copyTo writes a manifest to the directories that lack it, in parallel, and adds their errors to failed.
-func (s *Store) copyTo(dirs []Dir, name string, failed map[Dir]error) {
+// copyTo writes a manifest to the directories that lack it, in parallel, and adds their errors to failed. It returns an error if
+// the manifest cannot be read.
+func (s *Store) copyTo(dirs []Dir, name string, failed map[Dir]error) error {
 	if len(s.lacking(dirs, name, failed)) == 0 {
-		return
+		return nil
 	}
 	content, unreadable := s.Content(name)
-	if unreadable != nil && s.fetch(name) {
+	if unreadable != nil && s.fetch(s.cfg.Running, name) {
 		content, unreadable = s.Content(name)
+	}
+	if unreadable != nil {
+		return unreadable
 	}
 
 	var writers sync.WaitGroup
 	for _, d := range s.lacking(dirs, name, failed) {
 		writers.Go(func() {
-			err := unreadable
-			if err == nil {
-				err = d.Write(name, content)
-			}
+			err := d.Write(name, content)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.intact[d][name] = err == nil
@@ -115,6 +122,7 @@ func (s *Store) copyTo(dirs []Dir, name string, failed map[Dir]error) {
 		})
 	}
 	writers.Wait()
+	return nil
 }
 
 // Scrub verifies the copies in a directory, until ctx ends. The next Save replaces the damaged and lost copies.

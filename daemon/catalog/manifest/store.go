@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,9 +19,14 @@ import (
 
 // Config has the dependencies of a Store. Its functions may be called concurrently.
 type Config struct {
-	Dirs       func() []Dir                       // each gets a copy of every manifest; the first is read first
-	Fetch      func(name string) iter.Seq[[]byte] // yields the copies of other nodes, unverified
-	CacheBytes int64                              // memory limit for decoded pages; default 32 MiB
+	Dirs    func() []Dir // each gets a copy of every manifest
+	Sources func() []Dir // are read in order; they include Dirs
+
+	// Fetch yields the copies of other nodes, unverified. Save stops fetching when Running ends.
+	Fetch   func(ctx context.Context, name string) iter.Seq[[]byte]
+	Running context.Context
+
+	CacheBytes int64 // memory limit for decoded pages; default 32 MiB
 	Logger     *slog.Logger
 
 	// Fatal is called when a page has been unreadable for the time Patience. It must not return.
@@ -53,10 +59,25 @@ func NewStore(cfg Config) *Store {
 
 // Offline returns a Store for the directories of a stopped node. An unreadable page panics, so call Set.Verify first.
 func Offline(dirs ...Dir) *Store {
+	all := func() []Dir { return dirs }
 	return NewStore(Config{
-		Dirs: func() []Dir { return dirs }, Fetch: func(string) iter.Seq[[]byte] { return func(func([]byte) bool) {} },
-		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { panic(err) },
+		Dirs: all, Sources: all, Running: context.Background(),
+		Fetch:  func(context.Context, string) iter.Seq[[]byte] { return func(func([]byte) bool) {} },
+		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { panic(unreadable{err}) },
 	})
+}
+
+type unreadable struct{ error }
+
+// Recover, when deferred, turns the panic of an Offline store into an error.
+func Recover(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case unreadable:
+		*err = p.error
+	default:
+		panic(p)
+	}
 }
 
 // Import verifies a manifest, and keeps it in memory until Save.
@@ -96,7 +117,7 @@ func (s *Store) read(name string, part func(source) ([]byte, error)) ([]byte, er
 	}
 
 	var errs error
-	for _, d := range s.cfg.Dirs() {
+	for _, d := range s.cfg.Sources() {
 		b, err := d.read(name, part)
 		if err == nil {
 			return b, nil
@@ -118,8 +139,8 @@ func (s *Store) markDamaged(d Dir, name string, why error) {
 }
 
 // fetch imports a manifest from another node, and reports whether any node had it.
-func (s *Store) fetch(name string) bool {
-	for content := range s.cfg.Fetch(name) {
+func (s *Store) fetch(ctx context.Context, name string) bool {
+	for content := range s.cfg.Fetch(ctx, name) {
 		if s.Import(name, content) == nil {
 			return true
 		}
@@ -131,7 +152,7 @@ func (s *Store) fetch(name string) bool {
 func (s *Store) mustRead(name string, number int) []byte {
 	for waited := time.Duration(0); ; waited += time.Second {
 		page, err := s.Page(name, number)
-		if err != nil && s.fetch(name) {
+		if err != nil && s.fetch(context.Background(), name) {
 			page, err = s.Page(name, number)
 		}
 		if err == nil {

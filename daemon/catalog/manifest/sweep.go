@@ -49,7 +49,9 @@ func (s *Store) Sweep(newest Set, stored func(Dir) ([]string, error)) (errs erro
 	first := newest.Listing().First
 	s.cache.RemoveFunc(func(key pageKey) bool { return key.oldest < first }) // they pin old manifests
 
+	unsaved := s.unsaved()               // before pinned: a new manifest is pinned before it is held
 	pinned := s.pinned(newest.Listing()) // before stored: a state stays pinned until its snapshot is complete
+	s.release(unsaved, pinned)
 	for _, d := range s.cfg.Dirs() {
 		unused := slices.DeleteFunc(s.namesIn(d), func(name string) bool { return pinned[name] })
 		if len(unused) == 0 || d.suspect() != nil {
@@ -62,6 +64,17 @@ func (s *Store) Sweep(newest Set, stored func(Dir) ([]string, error)) (errs erro
 		errs = errors.Join(errs, err)
 	}
 	return errs
+}
+
+// release forgets the manifests that became garbage before any directory accepted them.
+func (s *Store) release(held []string, pinned map[string]bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range held {
+		if !pinned[name] {
+			delete(s.held, name)
+		}
+	}
 }
 
 // Drop deletes all manifests in a directory that Config.Dirs no longer returns.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 )
 
 // fsm is Raft's state machine: one goroutine applies commands, any number of goroutines read.
@@ -22,7 +21,7 @@ type fsm struct {
 	failStop  *failStop
 	protocols catalog.ProtocolRange
 
-	manifests   *manifest.Store
+	manifests   *Manifests
 	spillAfter  int
 	received    atomic.Pointer[catalog.State] // keeps the manifests of a snapshot that is being installed
 	replayBytes atomic.Int64                  // of the log entries that were applied since the last snapshot
@@ -44,7 +43,7 @@ type published struct {
 // position identifies a Raft log entry. The term is known only for entries after a snapshot.
 type position struct{ index, term uint64 }
 
-func newFSM(p *failStop, cfg Config, manifests *manifest.Store) *fsm {
+func newFSM(p *failStop, cfg Config, manifests *Manifests) *fsm {
 	f := &fsm{failStop: p, protocols: cfg.Protocols, manifests: manifests, spillAfter: cfg.SpillAfter}
 	f.now.Store(&published{catalog.NewState(), make(chan struct{}), position{}, make(chan struct{})})
 	f.large.turn = make(chan struct{}, 1)
@@ -97,7 +96,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		var r catalog.Result
 		s, r = s.Apply(cmd, l.Index)
-		s = s.Spill(f.manifests, f.spillAfter)
+		s = s.Spill(f.manifests.Store, f.spillAfter)
 		f.replayBytes.Add(int64(len(l.Data)))
 		answers = append(answers, answer{cmd.Proposal.ID, r})
 	}
@@ -201,7 +200,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 
 // read decodes a Raft snapshot and checks that this node supports its cluster protocol version.
 func (f *fsm) read(r io.Reader) (*catalog.State, error) {
-	s, err := catalog.DecodeRoot(r, f.manifests)
+	s, err := catalog.DecodeRoot(r, f.manifests.Store)
 	if err == nil {
 		err = f.protocols.Understands(s)
 	}
@@ -215,17 +214,7 @@ func (f *fsm) check(r io.Reader) error {
 		return err
 	}
 	f.received.Store(s)
-	return f.saveManifests(s)
-}
-
-// saveManifests fails unless a state's manifests are durable beside the Raft log.
-func (f *fsm) saveManifests(s *catalog.State) error {
-	for dir, err := range f.manifests.Save(s.Manifests().Names()) {
-		if dir.Disk() == nil {
-			return err
-		}
-	}
-	return nil
+	return f.manifests.save(s)
 }
 
 // snapshot is a catalog state that is written to disk as a Raft snapshot, while later commands are applied.
@@ -240,7 +229,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 		own.skipCheck()
 	}
 	defer runtime.KeepAlive(s.state) // which keeps its manifests until the snapshot does
-	if err := errors.Join(s.fsm.saveManifests(s.state), s.state.EncodeRoot(sink)); err != nil {
+	if err := errors.Join(s.fsm.manifests.save(s.state), s.state.EncodeRoot(sink)); err != nil {
 		_ = sink.Cancel() // the first error matters more
 		return err
 	}

@@ -55,7 +55,7 @@ func Inspect(dir string, disks ...*tiering.Disk) (*Contents, error) {
 		return nil, fault.Errorf(fault.Corrupt, "the catalog is missing: %w", err).WithHint(missingHint)
 	}
 
-	x := &inspection{dir: dir, r: &Contents{}, manifests: manifest.Offline(ManifestDirs(dir, disks)...)}
+	x := &inspection{dir: dir, r: &Contents{}, manifests: manifest.Offline(append(manifest.On(disks...), ManifestDir(dir))...)}
 	if err := x.snapshots(); err != nil {
 		return nil, err
 	}
@@ -76,10 +76,8 @@ func Inspect(dir string, disks ...*tiering.Disk) (*Contents, error) {
 	return x.r, nil
 }
 
-// ManifestDirs returns the directories with the manifests of the catalog in dir.
-func ManifestDirs(dir string, disks []*tiering.Disk) []manifest.Dir {
-	return append([]manifest.Dir{manifest.In(storeDir(dir))}, manifest.On(disks...)...)
-}
+// ManifestDir returns the directory beside the Raft log with the manifests of the catalog in dir.
+func ManifestDir(dir string) manifest.Dir { return manifest.In(storeDir(dir)) }
 
 // LastEntry returns the last Raft log index of a stopped node's catalog replica, or 0 if none can be read.
 func LastEntry(dir string) (last uint64) {

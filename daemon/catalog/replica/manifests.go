@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -19,6 +20,7 @@ type Manifests struct {
 	storage          *storage
 	started, stopped chan struct{}
 	ofSnapshot       map[string][]string // manifest names by snapshot id; guarded by Store.Sweep
+	snapshots        int                 // how many there are at least
 }
 
 // patience is how long a page may be unreadable on all disks and nodes before the node stops.
@@ -27,18 +29,27 @@ const patience = time.Minute
 func newManifests(c *Catalog, disk *storage) *Manifests {
 	m := &Manifests{catalog: c, storage: disk, started: make(chan struct{}), stopped: make(chan struct{})}
 	m.Store = manifest.NewStore(manifest.Config{
-		Dirs: m.Dirs, Fetch: m.fromPeers, CacheBytes: c.cfg.CacheBytes, Logger: c.cfg.Logger, Fatal: c.failStop.kill, Patience: patience,
+		Dirs: m.Dirs, Sources: func() []manifest.Dir { return m.dirsOn(c.cfg.Disks()) }, Fetch: m.fromPeers, Running: c.open,
+		CacheBytes: c.cfg.CacheBytes, Logger: c.cfg.Logger, Fatal: c.failStop.kill, Patience: patience,
 	})
+	listed, _ := disk.snapshots.List() // Raft reports the error
+	m.snapshots = len(listed)
 	return m
 }
 
 // Dirs returns the directories that keep copies, starting with the directory beside the Raft log.
 func (m *Manifests) Dirs() []manifest.Dir {
-	return append([]manifest.Dir{m.storage.manifests}, manifest.On(m.catalog.cfg.Disks(m.catalog.View())...)...)
+	return m.dirsOn(Staying(m.catalog.View(), m.catalog.cfg.Disks()))
+}
+
+func (m *Manifests) dirsOn(disks []*tiering.Disk) []manifest.Dir {
+	own := m.storage.manifests
+	own.Reserve = lowSpace // for the log, whose writes must not fail
+	return append([]manifest.Dir{own}, manifest.On(disks...)...)
 }
 
 // fromPeers yields the copies of a manifest on other nodes. The leader comes first, because a new replica knows no other node.
-func (m *Manifests) fromPeers(name string) iter.Seq[[]byte] {
+func (m *Manifests) fromPeers(ctx context.Context, name string) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		<-m.started
 		c := m.catalog
@@ -47,7 +58,7 @@ func (m *Manifests) fromPeers(name string) iter.Seq[[]byte] {
 			if s.Node == "" || s.Node == c.cfg.Node || i > 0 && s.Node == leader {
 				continue
 			}
-			if content, err := c.cfg.Peers.Manifest(c.open, s.Node, name); err == nil && !yield(content) {
+			if content, err := c.cfg.Peers.Manifest(ctx, s.Node, name); err == nil && !yield(content) {
 				return
 			}
 		}
@@ -60,7 +71,7 @@ func (m *Manifests) start() {
 	go func() {
 		defer close(m.stopped)
 		for m.catalog.open.Err() == nil {
-			m.save()
+			_ = m.save(m.catalog.View()) // the next checkpoint or snapshot tries again
 			select {
 			case <-m.Unsaved:
 				m.snapshotAfter(maxReplayBytes)
@@ -73,10 +84,17 @@ func (m *Manifests) start() {
 
 func (m *Manifests) stop() { <-m.stopped }
 
-func (m *Manifests) save() {
-	for dir, err := range m.Save(m.catalog.View().Manifests().Names()) {
-		m.catalog.cfg.Logger.Warn("cannot save a manifest", "dir", dir.Path, "error", err) // the next checkpoint or snapshot tries again
+// save fails unless a state's manifests are durable beside the Raft log or, if there is no space, on a data disk.
+func (m *Manifests) save(s *catalog.State) error {
+	dirs := m.Dirs()
+	failed := m.Save(s.Manifests().Names(), dirs...)
+	for dir, err := range failed {
+		m.catalog.cfg.Logger.Warn("cannot save a manifest", "dir", dir.Path, "error", err)
 	}
+	if err := failed[dirs[0]]; !errors.Is(err, syscall.ENOSPC) || len(failed) >= len(dirs) {
+		return err
+	}
+	return nil
 }
 
 // maxReplayBytes limits the log that a start replays after a crash. Raft itself counts only entries.
@@ -115,11 +133,17 @@ func (m *Manifests) inSnapshots() (all []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(snapshots) < m.snapshots { // List skips them silently
+		return nil, errors.New("a Raft snapshot cannot be read")
+	}
+	m.snapshots = len(snapshots)
+
 	current := map[string][]string{}
 	for _, s := range snapshots {
 		names, known := m.ofSnapshot[s.ID]
 		if !known {
-			if names, err = m.inSnapshot(s.ID); err != nil {
+			names, err = m.inSnapshot(s.ID)
+			if err != nil {
 				return nil, err
 			}
 		}

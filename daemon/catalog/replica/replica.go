@@ -55,8 +55,8 @@ type Config struct {
 	Volume        *Volume               // log, votes and snapshots; default: files in Dir
 	SnapshotEvery uint64                // log entries between snapshots; default 4096
 
-	// Disks returns the data disks that keep copies of the manifests; default: none.
-	Disks      func(*catalog.State) []*tiering.Disk
+	// Disks returns the node's data disks, which keep copies of the manifests; default: none.
+	Disks      func() []*tiering.Disk
 	CacheBytes int64 // for decoded pages of manifests; see manifest.Config
 	SpillAfter int   // see catalog.State.Spill; the same on all nodes
 
@@ -101,7 +101,7 @@ func (c Config) withDefaults() Config {
 	c.SnapshotEvery = cmp.Or(c.SnapshotEvery, 4096)
 	c.SpillAfter = cmp.Or(c.SpillAfter, catalog.SpillAfter)
 	if c.Disks == nil {
-		c.Disks = func(*catalog.State) []*tiering.Disk { return nil }
+		c.Disks = func() []*tiering.Disk { return nil }
 	}
 	if c.wrap == nil {
 		c.wrap = func(b backend) backend { return b }
@@ -198,7 +198,7 @@ func open(cfg Config) (*Catalog, error) {
 	})
 
 	c.Manifests = newManifests(c, disk)
-	c.fsm = newFSM(c.failStop, cfg, c.Manifests.Store)
+	c.fsm = newFSM(c.failStop, cfg, c.Manifests)
 	c.store = &store{checksummedLog: checksummedLog{cfg.wrap(disk.bolt.backend)}, failStop: c.failStop, close: disk.Close}
 	if err := catchDamage(storeDir(cfg.Dir), c.store.verify); err != nil {
 		return nil, errors.Join(err, disk.Close())

@@ -43,8 +43,8 @@ type Archiver struct {
 	windows lifecycle.Sweep // guarded by step
 
 	mu       sync.Mutex
-	busy     map[catalog.Vault]bool // vaults that a goroutine is serving
-	problems map[string]string      // last error by vault name
+	busy     map[catalog.Vault]time.Time // vaults that a goroutine is serving, and since when
+	problems map[string]string           // last error by vault name
 }
 
 // interval is the time between archiver runs.
@@ -54,7 +54,7 @@ const interval = 20 * time.Second
 func New(e *engine.Engine, cluster string, places vaultcopy.Places, logger *slog.Logger) *Archiver {
 	return &Archiver{
 		Engine: e, Cluster: cluster, Logger: logger, Places: places, wake: job.NewSignal(),
-		windows: lifecycle.Sweep{Tables: usesVaults}, busy: map[catalog.Vault]bool{}, problems: map[string]string{},
+		windows: lifecycle.Sweep{Tables: usesVaults}, busy: map[catalog.Vault]time.Time{}, problems: map[string]string{},
 	}
 }
 
@@ -113,8 +113,10 @@ func (a *Archiver) serveAll(ctx context.Context, view *catalog.State, vaults []c
 func (a *Archiver) begin(v catalog.Vault) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	free := !a.busy[v]
-	a.busy[v] = true
+	free := a.busy[v].IsZero()
+	if free {
+		a.busy[v] = time.Now()
+	}
 	return free
 }
 

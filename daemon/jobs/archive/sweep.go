@@ -30,6 +30,9 @@ func (a *Archiver) sweepLargeTables(ctx context.Context) (err error) {
 	return err
 }
 
+// maxBusy is how long a sweep waits for a vault to copy a window. After that the vault may hang, and must not stop the other vaults.
+const maxBusy = time.Hour
+
 // copyWindow serves the vaults that lack segments of a window. It reports whether any has got some, and whether any is still busy.
 func (a *Archiver) copyWindow(ctx context.Context, view *catalog.State, window *catalog.Snapshot) (copied, copying bool) {
 	before := a.missing(ctx, view, window)
@@ -48,7 +51,7 @@ func (a *Archiver) copyWindow(ctx context.Context, view *catalog.State, window *
 func (a *Archiver) isBusy(v catalog.Vault) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.busy[v]
+	return time.Since(a.busy[v]) < maxBusy
 }
 
 // refresh returns the newest state, and its entries for the segments of a window. There are none unless the table is still large.

@@ -157,6 +157,15 @@ func (p *Plan) Version() catalog.TableVersion {
 	return catalog.TableVersion{Table: p.snap.ID, Version: p.snap.Version}
 }
 
+// Opened yields the Segments that the catalog cannot answer for.
+func (p *Plan) Opened(yield func(*catalog.Segment) bool) {
+	for _, seg := range p.Segments() {
+		if !p.answeredBy(seg) && !yield(seg) {
+			return
+		}
+	}
+}
+
 // Segments returns the segments that the query may read. The caller must not change them.
 func (p *Plan) Segments() []*catalog.Segment {
 	if i := slices.IndexFunc(p.segments, isSummary); i >= 0 {

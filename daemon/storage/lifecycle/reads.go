@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"iter"
 	"math"
 	"os"
 	"slices"
@@ -59,7 +60,7 @@ const (
 )
 
 // Count records a query's read for each partition that its segments belong to.
-func (r *Reads) Count(t *catalog.Snapshot, segments []*catalog.Segment) {
+func (r *Reads) Count(t *catalog.Snapshot, segments iter.Seq[*catalog.Segment]) {
 	by := catalog.PolicyOf(t.Options)
 	if by == nil || len(by.Keep) == 0 || len(t.PartitionBy) == 0 {
 		return
@@ -71,7 +72,7 @@ func (r *Reads) Count(t *catalog.Snapshot, segments []*catalog.Segment) {
 		r.own = map[readKey]readCount{}
 	}
 	seen := map[string]bool{}
-	for _, seg := range segments {
+	for seg := range segments {
 		key := groupKey(seg)
 		if seen[key] {
 			continue

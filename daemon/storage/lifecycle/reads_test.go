@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"math"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -29,10 +30,10 @@ func TestReads(t *testing.T) {
 	for day := range 70 { // 7 times a week
 		now = now.AddDate(0, 0, 1)
 		if day > 0 {
-			r.Count(table, []*catalog.Segment{old, old})
+			r.Count(table, slices.Values([]*catalog.Segment{old, old}))
 		}
 	}
-	r.Count(table, []*catalog.Segment{recent})
+	r.Count(table, slices.Values([]*catalog.Segment{recent}))
 	check("every day for ten weeks", old, 7.51)
 	check("now", recent, 1)
 
@@ -56,7 +57,7 @@ func TestReads(t *testing.T) {
 	if err := r.Load(filepath.Join(t.TempDir(), "missing")); err != nil {
 		t.Errorf("without a file: %v", err)
 	}
-	r.Count(&catalog.Snapshot{ID: 8}, []*catalog.Segment{old})
+	r.Count(&catalog.Snapshot{ID: 8}, slices.Values([]*catalog.Segment{old}))
 	if got := r.of(8, groupKey(old)); got != 0 {
 		t.Errorf("a table without a policy has %v reads", got)
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/fault"
@@ -28,6 +30,16 @@ func ExportCheckpoint(dir, file string) (index uint64, err error) {
 		return 0, err
 	}
 
+	for range 3 { // a running node may delete the manifests of a checkpoint while it is read
+		index, err = export(dir, id, file)
+		if !fault.IsCode(err, fault.Corrupt) {
+			break
+		}
+	}
+	return index, err
+}
+
+func export(dir string, id nodedir.Identity, file string) (index uint64, _ error) {
 	s, err := NewestCheckpoint(dir, id)
 	if err != nil {
 		return 0, err
@@ -58,7 +70,7 @@ func NewestCheckpoint(dir string, id nodedir.Identity) (*catalog.State, error) {
 		}
 		disks = append(disks, m)
 	}
-	s, err := recovery.NewestOf(disks)
+	s, err := recovery.NewestOf(disks, manifestDir(dir))
 	if s == nil {
 		why := cmp.Or(errors.Join(append(errs, err)...), fs.ErrNotExist)
 		return nil, fault.Errorf(fault.Corrupt, "there is no intact checkpoint of the catalog in %s: %w", dir, why)
@@ -92,11 +104,13 @@ func RecoverFromCheckpoint(ctx context.Context, dir, file string, confirm func(R
 	}
 
 	r := &recoverer{dir: dir, id: id, base: s, disks: availableDisks(dir, id)}
-	if newest, _ := recovery.NewestOf(r.disks); newest != nil && recovery.CheckpointName(newest) > recovery.CheckpointName(s) {
+	if newest, _ := recovery.NewestOf(r.disks, manifestDir(dir)); newest != nil && recovery.CheckpointName(newest) > recovery.CheckpointName(s) {
 		r.problem(recovery.Problem{Kind: recovery.Unknown, Where: dir, What: "the disks have a newer checkpoint, which --from-disks would use"})
 	}
 	return r.run(ctx, confirm)
 }
+
+func manifestDir(nodeDir string) manifest.Dir { return replica.ManifestDir(nodedir.RaftDir(nodeDir)) }
 
 // noKeys returns the error for a recovery that cannot find the cluster's keys.
 func noKeys(dir string) error {

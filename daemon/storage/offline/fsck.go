@@ -17,6 +17,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -164,23 +165,26 @@ func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, e
 	}
 
 	c.Catalog = reportCatalog(r)
-	if r.State != nil {
-		c.manifests(r.State, replica.ManifestDirs(nodedir.RaftDir(dir), recovery.Staying(r.State, disks)))
+	for _, d := range manifest.On(disks...) {
+		names, _ := recovery.ManifestsOn(d.Disk()) // a damaged checkpoint names none
+		c.manifests(d, names)
+	}
+	if r.State == nil {
+		return nil, nil
+	}
+	c.manifests(manifestDir(dir), r.State.Manifests().Names())
+	if err := r.State.Check(); err != nil {
+		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: nodedir.RaftDir(dir), What: err.Error(), Next: nextCatalog})
 	}
 	return r.State, nil
 }
 
-// manifests checks each copy of a state's manifests, and the consistency of their entries.
-func (c *FsckReport) manifests(s *catalog.State, dirs []manifest.Dir) {
-	for _, d := range dirs {
-		for _, name := range s.Manifests().Names() {
-			if err := d.Verify(name); err != nil {
-				c.problem(recovery.Problem{Kind: recovery.Damaged, Where: filepath.Join(d.Path, name), What: err.Error(), Next: "start the node: a scrub replaces the copy"})
-			}
+func (c *FsckReport) manifests(d manifest.Dir, names []string) {
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if err := d.Verify(name); err != nil {
+			c.problem(recovery.Problem{Kind: recovery.Damaged, Where: filepath.Join(d.Path, name), What: err.Error(), Next: "start the node: a scrub replaces the copy"})
 		}
-	}
-	if err := s.Check(); err != nil {
-		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: dirs[0].Path, What: err.Error(), Next: nextCatalog})
 	}
 }
 

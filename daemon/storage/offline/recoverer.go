@@ -39,7 +39,7 @@ func (r *recoverer) chooseNewest() {
 		r.base = r.own.State
 	}
 
-	s, damage := recovery.NewestOf(r.disks)
+	s, damage := recovery.NewestOf(r.disks, manifestDir(r.dir))
 	if damage != nil {
 		r.problem(recovery.Problem{Kind: recovery.Damaged, Where: "checkpoint", What: damage.Error(), Next: "nothing: the newest intact state is used"})
 	}

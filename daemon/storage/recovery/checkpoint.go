@@ -53,8 +53,8 @@ func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 }
 
 // NewestOf reads the newest intact catalog checkpoint on several disks, and returns the errors of newer, damaged ones. Without an
-// intact checkpoint the state is nil.
-func NewestOf(disks []*tiering.Disk) (s *catalog.State, damage error) {
+// intact checkpoint the state is nil. more has further copies of the manifests.
+func NewestOf(disks []*tiering.Disk, more ...manifest.Dir) (s *catalog.State, damage error) {
 	on := map[string]*tiering.Disk{} // by path
 	for _, m := range disks {
 		paths, err := m.Checkpoints()
@@ -69,7 +69,7 @@ func NewestOf(disks []*tiering.Disk) (s *catalog.State, damage error) {
 	}
 	for _, path := range slices.SortedFunc(maps.Keys(on), newestFirst) {
 		err := on[path].ReadCheckpoint(path, func(r io.Reader) (err error) {
-			s, err = decodeCheckpoint(r, manifest.Offline(manifest.On(disks...)...))
+			s, err = decodeCheckpoint(r, manifest.Offline(append(manifest.On(disks...), more...)...))
 			return err
 		})
 		if err == nil {

@@ -83,7 +83,7 @@ func (c *Checkpointer) Save() error {
 // write stores a checkpoint and its manifests on all disks in parallel, and deletes those of disks that are being removed.
 func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []string) error {
 	disks := c.cfg.Disks()
-	staying := Staying(view, disks)
+	staying := replica.Staying(view, disks)
 	if len(staying) == 0 {
 		return nil // the other nodes have the catalog and all shards
 	}
@@ -104,39 +104,22 @@ func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []st
 		return fmt.Errorf("no disk of the node accepts a catalog checkpoint: %w", errors.Join(errs...))
 	}
 
-	for _, dir := range manifest.On(disks...) {
-		m := dir.Disk()
-		if slices.Contains(staying, m) {
-			continue
-		}
-		if err := errors.Join(m.DropCheckpoints(), c.cfg.Manifests.Drop(dir)); err != nil {
-			c.cfg.Logger.Warn("cannot delete the catalog checkpoint from a disk that is being removed", "disk", m.ID(), "path", m.Dir(), "error", err)
+	for _, m := range disks {
+		if !slices.Contains(staying, m) {
+			c.Drop(m)
 		}
 	}
 	return nil
 }
 
-// Staying returns the disks of a node that keep checkpoints and manifests. Disks that are being removed keep them only if the node has
-// no other disk, because a drain may never end, and until then a recovery needs them.
-func Staying(view *catalog.State, disks []*tiering.Disk) []*tiering.Disk {
-	without := func(excluded func(*catalog.State, string) bool) []*tiering.Disk {
-		return slices.DeleteFunc(slices.Clone(disks), func(m *tiering.Disk) bool { return excluded(view, m.ID()) })
+// Drop deletes the checkpoints and manifests of a disk that is being removed, unless its path has another disk by now.
+func (c *Checkpointer) Drop(m *tiering.Disk) {
+	if m.Check() != nil {
+		return
 	}
-	if staying := without(isLeaving); len(staying) > 0 {
-		return staying
+	if err := errors.Join(m.DropCheckpoints(), c.cfg.Manifests.Drop(manifest.On(m)[0])); err != nil {
+		c.cfg.Logger.Warn("cannot delete the catalog checkpoint from a disk that is being removed", "disk", m.ID(), "path", m.Dir(), "error", err)
 	}
-	return without(isRemoved)
-}
-
-// isLeaving reports whether a disk is being removed from the cluster, or was removed.
-func isLeaving(view *catalog.State, disk string) bool {
-	d, known := view.Topology.Disk(disk)
-	return known && d.Leaves() || isRemoved(view, disk)
-}
-
-func isRemoved(view *catalog.State, disk string) bool {
-	_, known := view.Topology.Disk(disk)
-	return !known && len(view.Topology.Disks()) > 0
 }
 
 // Newest returns the state in the newest checkpoint that this process has saved, or nil.

@@ -47,7 +47,8 @@ func readIncrement(r *bufio.Reader) (*increment, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b = b[len(incrementMagic):]; len(b) < 8 || binary.LittleEndian.Uint64(b) != xxh3.Hash(b[8:]) {
+	b = b[len(incrementMagic):]
+	if len(b) < 8 || binary.LittleEndian.Uint64(b) != xxh3.Hash(b[8:]) {
 		return nil, errors.New("incremental checkpoint: checksum mismatch")
 	}
 	in := new(increment)
@@ -153,7 +154,8 @@ func (in *increment) replay(store *manifest.Store) (*catalog.State, error) {
 	return s, err
 }
 
-func applyBatch(s *catalog.State, block []byte) (*catalog.State, error) {
+func applyBatch(s *catalog.State, block []byte) (_ *catalog.State, err error) {
+	defer manifest.Recover(&err)
 	var entries batch
 	encoded, err := s2.Decode(nil, block)
 	if err := errors.Join(err, manifest.Decode(encoded, entries.code)); err != nil {
