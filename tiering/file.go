@@ -26,6 +26,7 @@ type Writer struct {
 	name string
 	file Handle // nil once the writer has ended
 	hash *xxh3.Hasher
+	head []byte // the unwritten bytes of a small file
 	size int64
 	sent int64 // bytes for which kernel writeback has started
 	room int64 // file size up to which free space was checked
@@ -125,17 +126,36 @@ func (w *Writer) Write(p []byte) (int, error) {
 		}
 	}
 
-	n, err := w.file.Write(p)
-	w.hash.Write(p[:n])
-	w.size += int64(n)
-	if err != nil {
-		w.err = w.m.blame(err)
+	w.hash.Write(p)
+	w.size += int64(len(p))
+	if w.size <= smallFileBytes {
+		w.head = append(w.head, p...)
+		return len(p), nil
+	}
+	if err := w.flush(p); err != nil {
+		return 0, err
 	}
 	if w.size-w.sent >= writeBehind {
 		w.writeOut()
 	}
+	return len(p), nil
+}
 
-	return n, w.err
+// smallFileBytes is the size up to which a file is written with one system call, by Commit.
+const smallFileBytes = 16 << 10
+
+// flush writes the buffered bytes and p, and returns the writer's first failure.
+func (w *Writer) flush(p []byte) error {
+	for _, part := range [][]byte{w.head, p} {
+		if len(part) == 0 || w.err != nil {
+			continue
+		}
+		if _, err := w.file.Write(part); err != nil {
+			w.err = w.m.blame(err)
+		}
+	}
+	w.head = nil
+	return w.err
 }
 
 // writeBehind is the number of bytes after which kernel writeback is started, to shorten the final sync.
@@ -206,8 +226,8 @@ func (m *Disk) Keep(name string) error {
 
 // syncAndClose makes the content durable and closes the file.
 func (w *Writer) syncAndClose() error {
-	if w.err != nil {
-		return w.err
+	if err := w.flush(nil); err != nil {
+		return err
 	}
 	if err := w.m.Suspect(); err != nil {
 		return err

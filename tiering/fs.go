@@ -60,9 +60,22 @@ func (f osFile) Sync() error {
 	}
 }
 
+// openFile is os.OpenFile without the attempt to register the file with the poller, which takes five system calls.
+func openFile(path string, flags int, mode fs.FileMode) (*os.File, error) {
+	for {
+		fd, err := unix.Open(path, flags|unix.O_CLOEXEC, uint32(mode.Perm()))
+		if err == nil {
+			return os.NewFile(uintptr(fd), path), nil
+		}
+		if err != unix.EINTR {
+			return nil, &fs.PathError{Op: "open", Path: path, Err: err}
+		}
+	}
+}
+
 // Create creates a file for writing.
 func (OSFS) Create(path string, mode fs.FileMode) (Handle, error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	f, err := openFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +84,7 @@ func (OSFS) Create(path string, mode fs.FileMode) (Handle, error) {
 
 // Open opens a file for reading.
 func (OSFS) Open(path string) (Handle, error) {
-	f, err := os.Open(path)
+	f, err := openFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +105,7 @@ func (OSFS) ReadDir(path string) ([]fs.DirEntry, error) { return os.ReadDir(path
 
 // SyncDir makes the names in a directory durable.
 func (OSFS) SyncDir(path string) error {
-	d, err := os.Open(path)
+	d, err := openFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}

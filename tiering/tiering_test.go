@@ -512,3 +512,29 @@ func TestMeasureSpeed(t *testing.T) {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
+
+// TestSmallWrites: only a small file stays in memory until its commit.
+func TestSmallWrites(t *testing.T) {
+	eachFS(t, func(t *testing.T, m *Disk) {
+		for lines, onDisk := range map[int]int64{100: 0, 5000: 25_000} {
+			name := fmt.Sprint("lines", lines)
+			w, err := m.Create(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var want strings.Builder
+			for n := range lines {
+				fmt.Fprintf(io.MultiWriter(w, &want), "%4d\n", n)
+			}
+			if open, err := m.Leftovers(); err != nil || open[0].Size != onDisk {
+				t.Errorf("before the commit: %v, %v; want %d bytes", open, err, onDisk)
+			}
+			if _, err := w.Commit(); err != nil {
+				t.Fatal(err)
+			}
+			if f, err := m.Open(name); err != nil || readAll(t, f) != want.String() {
+				t.Errorf("%s has other content, %v", name, err)
+			}
+		}
+	})
+}

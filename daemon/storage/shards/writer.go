@@ -150,8 +150,10 @@ func (w *Writer) begin(view *catalog.State, slot int) (*replicaWriter, error) {
 		}
 	}
 	if m, here := w.store.LocalDisk(id); here {
-		if err := m.CheckFill(w.kind); err != nil {
-			return nil, err
+		if w.kind != fresh { // Create checks that level
+			if err := m.CheckFill(w.kind); err != nil {
+				return nil, err
+			}
 		}
 		to, err := m.Create(file.String())
 		if err != nil {
