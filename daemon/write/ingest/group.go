@@ -33,8 +33,9 @@ type group struct {
 	in    chan *request
 
 	// Only run uses these.
-	began  time.Time // start of the last write
-	shared time.Time // end of the last write that had several requests
+	began    time.Time // start of the last write
+	shared   time.Time // end of the last write that had several requests
+	budgeted time.Time // see fileBudget.charge
 
 	joining int // appends that are about to enter the queue; guarded by Ingester.mu
 
@@ -507,7 +508,12 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 // writeFiles writes a group commit's segments and its deletion file concurrently, so that their disk flushes overlap.
 func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments []newSegment, err error) {
 	var writing sync.WaitGroup
-	writing.Go(func() { segments, err = gr.write(t, next.requests, next.parts) })
+	write := func() { segments, err = gr.write(t, next.requests, next.parts) }
+	if len(next.outcome.deleted) > 0 {
+		writing.Go(write)
+	} else {
+		write()
+	}
 	first, failed := next.resolver.complete(gr.g.ctx, next.outcome, next.base)
 	writing.Wait()
 	if err := cmp.Or(err, failed); err != nil {
@@ -516,6 +522,7 @@ func (gr *group) writeFiles(t *catalog.Snapshot, next *plannedCommit) (segments 
 		return nil, err
 	}
 	next.first = &first
+	gr.budgeted = gr.g.files.charge(time.Now(), len(segments)+len(first.Stripes))
 	return segments, nil
 }
 
@@ -526,21 +533,17 @@ func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*
 	var mu sync.Mutex
 	var segments []newSegment
 	for _, b := range parts {
+		if len(parts) == 1 { // a new goroutine would have to grow its stack
+			return gr.writePartition(t, fresh, b)
+		}
 		writers.Go(func() error {
-			if !isWanted(fresh) {
-				return errGone
-			}
-			from := t.Origin(b.values, nil)
-			if fresh[0].statement != nil {
-				from.Change = catalog.ChangeUpdate
-			}
-			s, err := gr.g.writeSegmentWithRetry(gr.g.ctx, t, from, b.batches)
+			s, err := gr.writePartition(t, fresh, b)
 			if err != nil {
 				return err
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			segments = append(segments, *s)
+			segments = append(segments, s...)
 			return nil
 		})
 	}
@@ -551,6 +554,22 @@ func (gr *group) write(t *catalog.Snapshot, fresh []*request, parts map[string]*
 	}
 
 	return segments, nil
+}
+
+// writePartition returns one new segment, or none after an error.
+func (gr *group) writePartition(t *catalog.Snapshot, fresh []*request, b *buffered) ([]newSegment, error) {
+	if !isWanted(fresh) {
+		return nil, errGone
+	}
+	from := t.Origin(b.values, nil)
+	if fresh[0].statement != nil {
+		from.Change = catalog.ChangeUpdate
+	}
+	s, err := gr.g.writeSegmentWithRetry(gr.g.ctx, t, from, b.batches)
+	if err != nil {
+		return nil, err
+	}
+	return []newSegment{*s}, nil
 }
 
 // callersOf returns the distinct clients behind a group commit's appends, for the audit log.

@@ -43,7 +43,8 @@ func (gr *group) delay(r *request) time.Duration {
 	if t, err := gr.g.Catalog.View().TableByID(gr.table); err == nil && r.statement == nil {
 		interval = cmp.Or(t.Options.FlushInterval, DefaultFlushInterval)
 	}
-	return groupDelay(backlogInterval(interval, gr.g.backlog(gr.table)), time.Since(gr.began), time.Since(gr.shared))
+	interval = max(backlogInterval(interval, gr.g.backlog(gr.table)), gr.budgeted.Sub(gr.began))
+	return groupDelay(interval, time.Since(gr.began), time.Since(gr.shared))
 }
 
 // groupDelay returns the time until one interval after the last write began, which limits the number of versions, and until

@@ -68,6 +68,7 @@ type Ingester struct {
 	Config
 	lastID   atomic.Uint32
 	lastTxn  atomic.Uint64
+	files    fileBudget
 	appends  workMemory
 	forwards workMemory   // separate from appends, or two owners could wait for each other
 	silent   sync.Map     // by node id: the time.Time at which a forwarded change got no answer
