@@ -21,12 +21,13 @@ import (
 
 // exchange returns the nodes over which a scan can be distributed. A retried call that may have crashed a node (see
 // wire.SuspectHeader) runs only locally, so that it cannot crash more nodes.
-func (s *queries) exchange(ctx context.Context) scan.Exchange {
+func (s *queries) exchange(ctx context.Context, p *scan.Plan) scan.Exchange {
 	if s.peers == nil || isSuspect(ctx) || !mayAskOthers(ctx) {
 		return scan.Exchange{}
 	}
 	view := s.engine.Catalog.View()
 	nodes := &locations{self: s.self, user: userOf(ctx), view: view, peers: s.peers, meter: s.meters.Of(ctx), load: map[string]int64{}}
+	nodes.isLookup = p.IsKeyLookup()
 	return scan.Exchange{Index: view.Index(), Nodes: nodes}
 }
 
@@ -37,6 +38,8 @@ type locations struct {
 	view  *catalog.State
 	peers *peer.Client
 	meter *progress.Meter // the query's progress meter; nil: none
+
+	isLookup bool // the scan reads little of each segment
 
 	mu   sync.Mutex
 	load map[string]int64 // bytes assigned so far, by node
@@ -54,7 +57,7 @@ func (h *locations) Place(seg *catalog.Segment) string { return h.named(h.assign
 func (h *locations) assign(seg *catalog.Segment, nodes []string) (node string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(nodes) == 0 || h.load[h.self]+seg.Bytes < minRemoteBytes && slices.Contains(nodes, h.self) {
+	if len(nodes) == 0 || (h.isLookup || h.load[h.self]+seg.Bytes < minRemoteBytes) && slices.Contains(nodes, h.self) {
 		node = h.self
 	} else {
 		least := slices.MinFunc(nodes, func(a, b string) int { return cmp.Compare(h.load[a], h.load[b]) })

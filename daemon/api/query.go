@@ -69,6 +69,9 @@ func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGe
 		return s.fallback.query(ctx, end, request, request.Refusal, stream)
 	}
 
+	if request.Target != nil { // the statement began with a linearizable read
+		ctx = withState(ctx, s.engine.Catalog.ViewIn(ctx))
+	}
 	p, err := s.prepare(ctx, len(request.SQL), func() (*sql.Statement, error) {
 		parsed, err := sql.ParseGenerated(request.Statement)
 		if err == nil {
@@ -130,7 +133,7 @@ func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query pr
 
 	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
 		w := wire.NewBatchWriter(timedStream{out, stream}, p.Schema(), true)
-		for part, err := range p.RunExchange(ctx, s.engine.Readers, pages, s.exchange(ctx)) {
+		for part, err := range p.RunExchange(ctx, s.engine.Readers, pages, s.exchange(ctx, p)) {
 			if err != nil {
 				return scanError(ctx, err)
 			}

@@ -153,6 +153,11 @@ func (s *queries) withOneState(ctx context.Context) context.Context {
 	return context.WithValue(ctx, stateKey{}, sync.OnceValues(func() (*catalog.State, error) { return s.engine.Catalog.Read(ctx) }))
 }
 
+// withState returns a context in which state returns view.
+func withState(ctx context.Context, view *catalog.State) context.Context {
+	return context.WithValue(ctx, stateKey{}, func() (*catalog.State, error) { return view, nil })
+}
+
 // state returns the catalog state that a query reads.
 func (s *queries) state(ctx context.Context) (*catalog.State, error) {
 	if read, ok := ctx.Value(stateKey{}).(func() (*catalog.State, error)); ok {

@@ -35,11 +35,11 @@ func (s *queries) explain(ctx context.Context, q expr.Query) (_ wire.Explanation
 // explanation describes a planned query. With analyze it also runs the query, and discards the rows.
 func (s *queries) explanation(ctx context.Context, p prepared, analyze bool) (wire.Explanation, error) {
 	defer s.engine.InUse.Begin(p.plan.Version())(false)
-	e, err := p.plan.Explain(ctx, s.engine.Readers, s.exchange(ctx))
+	e, err := p.plan.Explain(ctx, s.engine.Readers, s.exchange(ctx, p.plan))
 	e.Query = sql.Format(p.pinned)
 	e.Plan = append(e.Plan, p.sides...)
 	if err == nil && analyze {
-		e.Actual, err = p.plan.Analyze(ctx, s.engine.Readers, s.exchange(ctx))
+		e.Actual, err = p.plan.Analyze(ctx, s.engine.Readers, s.exchange(ctx, p.plan))
 	}
 	if err != nil {
 		return e, scanError(ctx, err)

@@ -115,7 +115,7 @@ func (r *sideReader) scan(ctx context.Context, q *expr.Query) (*arrow.Schema, it
 	}
 	return p.Schema(), func(yield func(arrow.RecordBatch, error) bool) {
 		defer r.engine.InUse.Begin(p.Version())(false)
-		for part, err := range p.RunExchange(ctx, r.engine.Readers, 0, r.exchange(ctx)) {
+		for part, err := range p.RunExchange(ctx, r.engine.Readers, 0, r.exchange(ctx, p)) {
 			if err == nil {
 				size := pushdown.BytesOf(part.Batch)
 				r.bytes += size

@@ -106,10 +106,12 @@ func (n *Node) orConflict(ctx context.Context, t *catalog.Snapshot, err error) e
 // checkName returns fault.Conflict if table t was renamed or dropped, or the version being read expired, during a DML
 // statement: its query may then have read the wrong table. err is that query's error.
 func (n *Node) checkName(ctx context.Context, t *catalog.Snapshot, err error) error {
-	view, failed := n.Ingester.Catalog.Read(ctx)
-	if failed != nil {
-		return failed
+	if n.mayLag || err != nil {
+		if _, failed := n.Ingester.Catalog.Read(ctx); failed != nil {
+			return failed
+		}
 	}
+	view := n.Ingester.Catalog.ViewIn(ctx)
 	if now, failed := view.Table(t.Name); failed != nil || now.ID != t.ID {
 		return fault.Errorf(fault.Conflict, "table %q was renamed or dropped concurrently", t.Name)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"runtime/debug"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -45,7 +46,9 @@ func inDuckDB(r wire.Forwarded, feature, otherwise string) wire.Forwarded {
 
 // run starts a query, with the rights of the statement's caller.
 func (n *Node) run(ctx context.Context, r wire.Forwarded) (*query, error) {
-	return start(ctx, func(out *stream) error { return n.Query(r, out) })
+	q, err := start(ctx, func(out *stream) error { return n.Query(r, out) })
+	n.mayLag = n.mayLag || err != nil || !q.rows.isLocal.Load()
+	return q, err
 }
 
 // each runs a generated query, and calls f for each result batch. It returns the result schema.
@@ -132,7 +135,8 @@ type stream struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	messages chan *flight.FlightData
-	err      error // the query's error, valid once messages is closed
+	err      error       // the query's error, valid once messages is closed
+	isLocal  atomic.Bool // the query was planned on this node's catalog replica
 }
 
 // fill runs the query that feeds the stream.
@@ -156,8 +160,13 @@ func (s *stream) end() {
 // Context implements grpc.ServerStream.
 func (s *stream) Context() context.Context { return s.ctx }
 
-// SetHeader implements grpc.ServerStream. The header is ignored.
-func (s *stream) SetHeader(metadata.MD) error { return nil }
+// SetHeader implements grpc.ServerStream. Only the node's engine reports a version.
+func (s *stream) SetHeader(header metadata.MD) error {
+	for _, version := range header.Get(wire.VersionHeader) {
+		s.isLocal.Store(version != "0")
+	}
+	return nil
+}
 
 // Send implements flight.FlightService_DoGetServer.
 func (s *stream) Send(m *flight.FlightData) error {

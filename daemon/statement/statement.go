@@ -69,6 +69,7 @@ type Node struct {
 
 	now        time.Time      // of the statement, in the session's time zone
 	target     *wire.Target   // the table version that the current attempt changes
+	mayLag     bool           // a query may have read a newer catalog state than this node has
 	returning  *sql.Returning // nil: the statement returns the number of its rows
 	answer     *answer
 	repeatable bool // each run of the statement inserts and returns the same rows

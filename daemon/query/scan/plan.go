@@ -277,3 +277,19 @@ func (p *Plan) window() int64 {
 
 // isTop reports whether an ungrouped query has ORDER BY with a LIMIT small enough for the top-N algorithm.
 func (p *Plan) isTop() bool { return !p.grouped && len(p.order) > 0 && p.window() <= maxTop }
+
+// IsKeyLookup reports whether the filter compares each column of the primary key with a constant.
+func (p *Plan) IsKeyLookup() bool {
+	t := p.snap
+	return len(t.Options.PrimaryKey) > 0 && !slices.ContainsFunc(t.Options.PrimaryKey, func(name string) bool {
+		i := t.Schema.Index(name)
+		return i < 0 || !hasEquality(p.pred, t.Schema.Fields[i].ID)
+	})
+}
+
+func hasEquality(pred *index.Pred, field int32) bool {
+	if pred != nil && pred.Op == index.And {
+		return slices.ContainsFunc(pred.Args, func(arg *index.Pred) bool { return hasEquality(arg, field) })
+	}
+	return pred != nil && pred.Op == index.Eq && pred.Field == field
+}

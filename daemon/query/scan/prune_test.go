@@ -80,3 +80,16 @@ func parameters(t *testing.T, values []string) (list wire.Parameters) {
 	}
 	return list
 }
+
+func TestIsKeyLookup(t *testing.T) {
+	l := newLake(t, "a int64", "b string", "c int64")
+	l.snap.Options.PrimaryKey = []string{"a", "b"}
+	for where, want := range map[string]bool{
+		"a = 1 AND c > 2 AND b = 'x'": true, "a = 1": false, "a = 1 OR b = 'x'": false, "a > 1 AND b = 'x'": false, "a = c AND b = 'x'": false,
+	} {
+		p, err := New(t.Context(), l.snap, parse(t, "SELECT * FROM t WHERE "+where), Options{Pool: NewPool(1<<30, 1)})
+		if err != nil || p.IsKeyLookup() != want {
+			t.Errorf("%s: %v; want %v", where, err, want)
+		}
+	}
+}
