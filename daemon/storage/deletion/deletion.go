@@ -71,7 +71,12 @@ func Write(to io.Writer, id catalog.SegmentID, table catalog.TableID, deleted ma
 type Files struct {
 	Open func(context.Context, *catalog.Segment) (*format.Reader, error)
 
-	read map[catalog.SegmentID]file
+	read map[catalog.SegmentID]openFile
+}
+
+type openFile struct {
+	file
+	reader *format.Reader
 }
 
 // file is a deletion file loaded into memory. It is immutable, because queries share it through the segment cache.
@@ -110,19 +115,15 @@ func (f *Files) deleted(ctx context.Context, seg *catalog.Segment) (index.RowNum
 		return chain[0].Rows, nil
 	}
 
-	newest, err := f.Open(ctx, &catalog.Segment{ID: seg.DeletedFile()})
-	if err != nil {
-		return nil, err
-	}
-	return format.Derived(newest, uint64(seg.ID), func() (index.RowNumbers, int, error) {
+	return format.Derived(f.read[seg.DeletedFile()].reader, uint64(seg.ID), func() (index.RowNumbers, int, error) {
 		all, err := union(seg, chain, roaring.New(), seg.Deleted.Rows)
 		return all, cap(all), err
 	})
 }
 
 func (f *Files) file(ctx context.Context, id catalog.SegmentID) (file, error) {
-	if known := f.read[id]; known != nil {
-		return known, nil
+	if known, ok := f.read[id]; ok {
+		return known.file, nil
 	}
 
 	r, err := f.Open(ctx, &catalog.Segment{ID: id})
@@ -137,9 +138,9 @@ func (f *Files) file(ctx context.Context, id catalog.SegmentID) (file, error) {
 		return nil, fault.Errorf(fault.Corrupt, "file %s: %w", id, err)
 	}
 	if f.read == nil {
-		f.read = map[catalog.SegmentID]file{}
+		f.read = map[catalog.SegmentID]openFile{}
 	}
-	f.read[id] = out
+	f.read[id] = openFile{out, r}
 	return out, nil
 }
 

@@ -14,12 +14,12 @@ import (
 //
 //	before              10,000 ← 900 ← 100
 //	delete 10 rows      10,000 ← 900 ← 100 ← 10
-//	delete 20 rows      10,000 ← 900 ← 130
+//	delete 30 rows      10,000 ← 900 ← 140
 //
 // See docs/decisions/0197-deletion-deltas.md.
 
 const (
-	foldRatio = 4 // each bitmap has at least this many times the rows of the next
+	foldRatio = 3 // each bitmap has at least this many times the rows of the next
 	maxChain  = 8 // files
 )
 
