@@ -1,7 +1,6 @@
 package keys
 
 import (
-	"math/bits"
 	"slices"
 	"sort"
 
@@ -41,6 +40,7 @@ func (s *Search) ints(column *codec.Ints, first uint32, rows []Match) []Match {
 // compareInts searches the encoded column for each key. It skips the vectors whose bounds exclude the key.
 func (s *Search) compareInts(column *codec.Ints, keys []int64, first uint32) (rows []Match) {
 	masks := make([]kern.Mask, kern.MasksFor(column.Len()))
+	var found [kern.Vector]uint32
 	for _, key := range keys {
 		for v := range masks {
 			masks[v].First(min(kern.Vector, column.Len()-v*kern.Vector))
@@ -48,9 +48,9 @@ func (s *Search) compareInts(column *codec.Ints, keys []int64, first uint32) (ro
 		column.Within(masks, key, key)
 
 		number := uint32(s.Set.Find(Key{lo: uint64(key)}))
-		for i, word := range kern.MaskWordsOf(masks) {
-			for ; word != 0; word &= word - 1 {
-				rows = append(rows, Match{Row: first + uint32(64*i+bits.TrailingZeros64(word)), Key: number})
+		for v := range masks {
+			for _, row := range found[:kern.Rows(&found, &masks[v], first+uint32(v*kern.Vector))] {
+				rows = append(rows, Match{Row: row, Key: number})
 			}
 		}
 	}
