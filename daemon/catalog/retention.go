@@ -78,7 +78,7 @@ func newSelection(t *table, inUse []TableVersion) *selection {
 	s := &selection{table: t, versions: t.commits.View(), periods: t.periods(), kept: make([]bool, t.commits.Len())}
 	s.keepFrom(len(s.versions) - 1)
 	for _, v := range inUse {
-		if i, found := findVersion(s.versions, v.Version); found && v.Table == t.id {
+		if i, found := v.findIn(t.id, s.versions); found {
 			s.keep(i)
 		}
 	}

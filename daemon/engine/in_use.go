@@ -25,15 +25,8 @@ const (
 // VersionsInUse tracks the table versions that a node's queries read, so that they do not expire. It is safe for concurrent
 // use; the zero value is empty.
 type VersionsInUse struct {
-	mu     sync.Mutex
-	all    map[catalog.TableVersion]*versionUse
-	states map[*stateUse]struct{}
-}
-
-// stateUse is a transaction or backup that may read any table of a catalog state.
-type stateUse struct {
-	*catalog.State
-	since time.Time
+	mu  sync.Mutex
+	all map[catalog.TableVersion]*versionUse
 }
 
 type versionUse struct {
@@ -63,19 +56,8 @@ func (u *VersionsInUse) Begin(v catalog.TableVersion) (end func(again bool)) {
 
 // Keep pins the version of every table in a catalog state against expiry, until release is called. It takes constant time.
 func (u *VersionsInUse) Keep(s *catalog.State) (release func()) {
-	use := &stateUse{s, time.Now()}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.states == nil {
-		u.states = map[*stateUse]struct{}{}
-	}
-	u.states[use] = struct{}{}
-
-	return func() {
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		delete(u.states, use)
-	}
+	end := u.Begin(s.Pin())
+	return sync.OnceFunc(func() { end(false) })
 }
 
 func (u *VersionsInUse) end(v catalog.TableVersion, use *versionUse, again bool) {
@@ -120,6 +102,7 @@ func (u *VersionsInUse) Running() (list []catalog.TableVersion) {
 // readers counts the running readers of each version that has been read for at least minAge, or is in its grace period.
 func (u *VersionsInUse) readers(minAge time.Duration) map[catalog.TableVersion]int {
 	u.mu.Lock()
+	defer u.mu.Unlock()
 	now := time.Now()
 	readers := map[catalog.TableVersion]int{}
 	for v, use := range u.all {
@@ -128,17 +111,6 @@ func (u *VersionsInUse) readers(minAge time.Duration) map[catalog.TableVersion]i
 			readers[v] = use.queries
 		case use.queries == 0:
 			delete(u.all, v)
-		}
-	}
-	states := slices.Collect(maps.Keys(u.states))
-	u.mu.Unlock()
-
-	for _, use := range states {
-		if now.Sub(use.since) < minAge {
-			continue
-		}
-		for _, t := range use.Tables() {
-			readers[catalog.TableVersion{Table: t.ID, Version: t.Version}]++
 		}
 	}
 	return readers

@@ -53,7 +53,7 @@ func TestVersionsInUse(t *testing.T) {
 	})
 }
 
-// TestTransactionAmongManyTables: unchanged tables do not displace the version that a transaction would lose.
+// TestTransactionAmongManyTables: one pin keeps the versions of all tables, and no others.
 func TestTransactionAmongManyTables(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		view := catalog.NewState()
@@ -64,18 +64,27 @@ func TestTransactionAmongManyTables(t *testing.T) {
 			}
 			return r
 		}
-		var last *catalog.Snapshot
+		renameAll := func(from, to string) {
+			for n := range 2 * maxInUse {
+				apply(&catalog.AlterTable{Name: fmt.Sprint(from, n), RenameTo: fmt.Sprint(to, n)})
+			}
+		}
 		for n := range 2 * maxInUse {
 			fields := []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}
-			last = apply(&catalog.CreateTable{CreateTable: wire.CreateTable{Name: fmt.Sprint("t", n), Fields: fields}}).Table
+			apply(&catalog.CreateTable{CreateTable: wire.CreateTable{Name: fmt.Sprint("a", n), Fields: fields}})
 		}
 
 		var u VersionsInUse
+		renameAll("a", "b")
 		release := u.Keep(view)
-		apply(&catalog.AlterTable{Name: last.Name, RenameTo: "changed"})
+		renameAll("b", "c")
+		renameAll("c", "d")
 		time.Sleep(shortQuery)
-		if got := u.List(view); !slices.Equal(got, []catalog.TableVersion{{Table: last.ID, Version: last.Version}}) || len(u.Running()) != 2*maxInUse {
-			t.Errorf("pinned %v of %d versions; want the changed table", got, len(u.Running()))
+		apply(&catalog.ExpireEarly{Before: time.Now(), InUse: u.List(view)})
+		for _, table := range view.Tables() {
+			if kept, err := view.History(table.Name); err != nil || len(kept) != 2 || kept[0].Version != 2 {
+				t.Fatalf("table %s has %v, %v; want versions 2 and 4", table.Name, kept, err)
+			}
 		}
 		release()
 		if got := u.Running(); len(got) > 0 {
