@@ -153,6 +153,9 @@ func pause(rng *rand.Rand, most time.Duration) { time.Sleep(time.Duration(rng.In
 
 // transfer runs one transaction on a node, and records its outcome.
 func (b *bankWork) transfer(ctx context.Context, rng *rand.Rand, l *process) error {
+	if rng.IntN(4) == 0 {
+		return b.transferInOneCall(ctx, rng, l)
+	}
 	id, err := l.transactions.Begin(ctx, "")
 	if err != nil {
 		return err
@@ -199,7 +202,11 @@ func (b *bankWork) resolve(rng *rand.Rand, id string, t *bank.Transfer) {
 
 // commit records the answer to one commit call. Each answer must be true (I19). It returns an error if the outcome is unknown.
 func (b *bankWork) commit(ctx context.Context, l *process, id string, t *bank.Transfer) error {
-	err := l.transactions.Commit(ctx, "", id)
+	return b.record(l, t, l.transactions.Commit(ctx, "", id))
+}
+
+// record is commit for a call that has returned err.
+func (b *bankWork) record(l *process, t *bank.Transfer, err error) error {
 	switch {
 	case !l.power.on() || b.c.net.forgets():
 		return errCut
@@ -237,19 +244,24 @@ func (b *bankWork) write(ctx context.Context, rng *rand.Rand, l *process, id str
 		},
 	} {
 		pause(rng, 700*time.Millisecond)
-		load, _, err := l.eng.Load().Ingester().NewStatement(ctx, bank.Tables[table], wire.Sent{})
-		if err != nil {
-			return err
-		}
-		if err := change(load); err != nil {
-			load.Abort()
-			return err
-		}
-		if _, err := load.Commit(); err != nil {
+		if err := runStatement(ctx, l, table, change); err != nil {
 			return err
 		}
 	}
 	return countTransfer(ctx, l, t)
+}
+
+func runStatement(ctx context.Context, l *process, table int, change func(*ingest.Load) error) error {
+	load, _, err := l.eng.Load().Ingester().NewStatement(ctx, bank.Tables[table], wire.Sent{})
+	if err != nil {
+		return err
+	}
+	if err := change(load); err != nil {
+		load.Abort()
+		return err
+	}
+	_, err = load.Commit()
+	return err
 }
 
 // addTo is UPDATE … SET amount = amount + $amount WHERE id = $account.
