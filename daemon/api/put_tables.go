@@ -3,13 +3,16 @@ package api
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/share"
@@ -28,18 +31,14 @@ func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.
 		return errWriteMemory
 	}
 
-	var batches []arrow.RecordBatch
-	for _, change := range req.Changes {
-		batch, err := s.receiveChange(stream, change.Table, kept)
-		if err != nil {
-			return err
-		}
-		batches = append(batches, batch)
+	deadline := time.AfterFunc(s.statements.sendTimeout, func() { receive.Interrupt(ctx, errWriteStalled) }) // the batches hold memory
+	batches, err := s.receiveChanges(stream, req.Changes, kept)
+	if !deadline.Stop() {
+		return errWriteStalled
 	}
-	if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
-		return cmp.Or[error](err, fault.Errorf(fault.BadInput, "the stream has more messages than its %d changes; nothing was committed", len(batches)))
+	if err != nil {
+		return err
 	}
-
 	if err := s.commitWrite(ctx, req, batches); err != nil {
 		return err
 	}
@@ -61,9 +60,48 @@ func checkWrite(req *wire.Write) error {
 	return nil
 }
 
+var errWriteStalled = fault.Errorf(fault.DeadlineExceeded, "the rows of the write did not arrive in time; nothing was committed").
+	WithHint("send them without pauses, or raise --send-timeout of the node")
+
+// receiveChanges reads the rest of the stream.
+func (s *writes) receiveChanges(stream flight.FlightService_DoPutServer, changes []wire.TableWrite, kept *share.Lease) (batches []arrow.RecordBatch, _ error) {
+	for _, change := range changes {
+		batch, err := s.receiveChange(stream, change.Table, kept)
+		if err != nil {
+			return nil, err
+		}
+		batches = append(batches, batch)
+	}
+	if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
+		return nil, cmp.Or[error](err, fault.Errorf(fault.BadInput, "the stream has more messages than its %d changes; nothing was committed", len(batches)))
+	}
+	return batches, nil
+}
+
+// encapsulated is a stream whose Arrow IPC messages may arrive as application metadata, because pyarrow cannot change the schema
+// of a stream.
+type encapsulated struct {
+	flight.FlightService_DoPutServer
+}
+
+// Recv implements flight.DataStreamReader.
+func (s encapsulated) Recv() (*flight.FlightData, error) {
+	const prefix = 8 // a continuation marker, and the length of the header
+	d, err := s.FlightService_DoPutServer.Recv()
+	if err != nil || len(d.DataHeader) > 0 {
+		return d, err
+	}
+	if m := d.AppMetadata; len(m) > prefix {
+		if end := prefix + int64(binary.LittleEndian.Uint32(m[4:])); prefix < end && end <= int64(len(m)) {
+			return &flight.FlightData{DataHeader: m[prefix:end], DataBody: m[end:]}, nil
+		}
+	}
+	return nil, fault.Errorf(fault.BadInput, "a message of the write is not an Arrow IPC message")
+}
+
 // receiveChange reads a schema and one record batch, and charges them to kept.
 func (s *writes) receiveChange(stream flight.FlightService_DoPutServer, table string, kept *share.Lease) (arrow.RecordBatch, error) {
-	in := s.memory.Put(stream)
+	in := s.memory.Put(encapsulated{stream})
 	defer in.Close()
 	rows, err := receive.NewRows(in, in.Allocator())
 	if err != nil {
@@ -89,12 +127,10 @@ func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arr
 	defer end()
 
 	rows := int64(0)
-	var notMoved error
 	err = s.statements.atomically(ctx, func(ctx context.Context) (err error) {
 		for _, move := range req.Positions { // first, so that a stale writer writes no files
-			notMoved = s.positions.move(ctx, move)
-			if notMoved != nil {
-				return context.Canceled // a retry would find the same conflict
+			if err := s.positions.move(ctx, move); err != nil {
+				return transaction.Final(err) // a retry would find the same conflict
 			}
 		}
 		rows, err = s.applyChanges(ctx, req.Changes, batches)
@@ -103,7 +139,7 @@ func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arr
 	if err == nil {
 		s.metrics.committed(rows)
 	}
-	return cmp.Or(notMoved, err)
+	return err
 }
 
 // applyChanges makes the changes in the transaction of ctx, and returns the number of added rows.

@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
 )
 
 // CallBytes is the memory that each call may use outside the budget, because gRPC receives that much before the handler reads
@@ -163,6 +164,13 @@ func (s *counted) RecvMsg(v any) (err error) {
 // Keep returns an empty lease for the bytes that a handler holds for longer than one message. The handler must close it.
 func (m *Memory) Keep(ctx context.Context) *share.Lease {
 	return m.kept.Open(share.CallerOf(ctx).User, nil)
+}
+
+// Interrupt ends a call with an error while its handler is running, which unblocks a pending receive.
+func Interrupt(ctx context.Context, reason error) {
+	if s, ok := grpc.ServerTransportStreamFromContext(ctx).(interface{ WriteStatus(*status.Status) error }); ok {
+		_ = s.WriteStatus(status.Convert(reason)) // fails only if the call has ended
+	}
 }
 
 // transport is the gRPC transport stream of a call. gRPC does not export the type, only its read methods.

@@ -23,6 +23,7 @@ from .lake import Lake, connect
 from .result import Result
 from .table import Commit, Table
 from .transaction import Transaction
+from .write_tables import MovePosition, TableWrite
 
 __all__ = [
     "Commit",
@@ -33,12 +34,14 @@ __all__ = [
     "InterfaceError",
     "InternalError",
     "Lake",
+    "MovePosition",
     "NotSupportedError",
     "OperationalError",
     "ProgrammingError",
     "Receipt",
     "Result",
     "Table",
+    "TableWrite",
     "Transaction",
     "connect",
 ]

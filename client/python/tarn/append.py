@@ -83,7 +83,7 @@ class Appender:
             idle = self._idle.setdefault((table, mode), [])
             producer = idle.pop() if idle else _Producer(self._connection, table, mode)
         write = producer.begin()
-        batch = _one_batch(rows)
+        batch = one_batch(rows)
         receipt = self._write(write, lambda client: producer.send(client, batch), lambda: None, timeout)
         with self._lock:  # a producer is not reused after an error, because its sequence number may have been consumed
             idle.append(producer)
@@ -271,8 +271,11 @@ class _Stream:
         return Receipt(sent["version"], sent["rows"], sent.get("duplicate", False), sent.get("replaced", 0), sent.get("deleted", 0))
 
 
-def _one_batch(rows: pa.Table) -> pa.RecordBatch:
+def one_batch(rows: pa.Table) -> pa.RecordBatch:
+    """Returns the rows as one batch."""
     batches = rows.combine_chunks().to_batches()
+    if len(batches) > 1:
+        raise error("LIMIT_EXCEEDED", "the rows do not fit one batch", "append them in a transaction")
     return batches[0] if batches else pa.RecordBatch.from_pylist([], schema=rows.schema)
 
 

@@ -20,6 +20,7 @@ from .result import Result
 from .statement import Statement, request
 from .table import Table
 from .types import conform, type_text
+from .write_tables import MovePosition, TableWrite, write_tables
 
 if TYPE_CHECKING:
     from .transaction import Transaction
@@ -123,6 +124,26 @@ class Lake:
             if current == known and failure.code != "TABLE_NOT_FOUND":
                 raise
         return self._appender.append(table, conform(sent, current), key, timeout, change)  # the table has changed since the last call
+
+    def write(self, changes: Sequence[TableWrite], positions: Sequence[MovePosition] = ()) -> None:
+        """Applies changes to several tables in order, and moves positions, in one commit.
+
+            lake.write([TableWrite("orders", orders), TableWrite("stock", stock, "upsert")], [MovePosition("orders", "shop", "100", "200")])
+
+        An Error with the code CONFLICT means that a position has another value, or that write conflicts persisted. The node
+        holds all rows in memory; use a transaction for large changes.
+        """
+        write_tables(self._connection, [self._conformed(change) for change in changes], positions)
+
+    def _conformed(self, change: TableWrite) -> TableWrite:
+        known = self._schema_of(flight.FlightDescriptor.for_path(change.table))
+        if change.mode != "delete":
+            self._check_defaults(change.table, sparse_keys(change.rows))
+        return change._replace(rows=conform(to_arrow(change.rows, None, known), known))
+
+    def positions(self, table: str) -> dict[str, str]:
+        """Returns the values of a table's positions, by name."""
+        return {p["name"]: p["value"] for p in self._act("tarn.table.position.list", {"table": table}).get("positions") or []}
 
     def _check_defaults(self, table: str, sparse: set[str]) -> None:
         """Rejects rows that omit a column with a default while other rows have it, because a batch would send null for them."""

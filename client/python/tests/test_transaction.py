@@ -44,3 +44,29 @@ def test_append_reports_its_own_error(lake: tarn.Lake) -> None:
     with pytest.raises(tarn.Error) as raised, lake.transaction() as tx:
         tx.append("typed", [{"id": [1]}])
     assert raised.value.code == "SCHEMA_MISMATCH"
+
+
+def test_write(lake: tarn.Lake) -> None:
+    lake.sql("CREATE TABLE sold (item VARCHAR)")
+    lake.sql("CREATE TABLE on_hand (id BIGINT PRIMARY KEY, n INTEGER)")
+    sold = tarn.TableWrite("sold", pd.DataFrame({"item": pd.Categorical(["pen", "ink"] * 200_000)}))
+    stock = [tarn.TableWrite("on_hand", {"id": [1, 2], "n": [5, 6]}, "upsert"), tarn.TableWrite("on_hand", {"id": [2]}, "delete")]
+    move = tarn.MovePosition("sold", "shop", "", "1")
+    assert lake.positions("sold") == {}
+    lake.write([sold, *stock], [move])
+
+    for code, changes, moves in [
+        ("CONFLICT", [sold], [move]),
+        ("KEY_EXISTS", [sold, tarn.TableWrite("on_hand", {"id": [1]})], []),
+        ("INVALID_ARGUMENT", [sold._replace(mode="replace")] * 5, []),  # rejected while the client is sending
+    ]:
+        with pytest.raises(tarn.Error) as raised:
+            lake.write(changes, moves)
+        assert raised.value.code == code
+    with lake.transaction() as tx:
+        tx.write([sold])
+        tx.rollback()
+
+    assert lake.positions("sold") == {"shop": "1"}
+    assert lake.sql("SELECT count(*) FROM sold").fetchall() == [(400_000,)]
+    assert lake.sql("SELECT * FROM on_hand").fetchall() == [(1, 5)]
