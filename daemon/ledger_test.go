@@ -28,7 +28,10 @@ func TestLedgerOfArchivedRows(t *testing.T) {
 		t.Errorf("stored: %+v, %v", stored, err)
 	}
 	deleted, err := r.c.Deleted(t.Context(), wire.GetDeleted{Table: ledger.Table, Segment: id, Since: e.Since})
-	if n, _ := index.RowNumbers(deleted).Count(); err != nil || n != 1 {
+	if err != nil {
+		t.Fatal(err)
+	}
+	if rows, err := index.RowNumbers(deleted).Bitmap(); err != nil || rows.GetCardinality() != 1 || rows.Maximum() >= 3 {
 		t.Errorf("deleted: %v, %v", deleted, err)
 	}
 	if _, err := r.c.Query(t.Context(), &expr.Query{Table: "t", Segments: []string{id}, Stored: 1}); !fault.IsCode(err, fault.Archived) {
