@@ -209,7 +209,7 @@ bench-growth: sql ## small operations with 100 times the segments or tables, the
 	cd bench && $(GO) build -o ../bin/tarn-bench-growth ./growth
 	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-growth -work '$(WORK)' $(BENCHFLAGS)
 	$(if $(WORK),,for run in Updates:600 Merge:5 UpsertBytes:100 Tables:2000; do \
-	  $(GO) test -run '^$$' -bench "^BenchmarkWrite$${run%:*}" -benchtime "$${run#*:}x" -timeout 30m ./daemon || exit 1; \
+	  TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -run '^$$' -bench "^BenchmarkWrite$${run%:*}" -benchtime "$${run#*:}x" -timeout 30m ./daemon || exit 1; \
 	done)
 
 bench-vaults: ## backup, restore and archive with a vault of 50 MB/s

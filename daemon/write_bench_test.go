@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -111,14 +112,20 @@ func BenchmarkWriteUpdates(b *testing.B) {
 	}
 }
 
-// BenchmarkWriteMerge changes 100,000 rows of a million, alone and beside upserts of other rows. The statement commits like MERGE,
-// which would need tarn-sqld.
+// BenchmarkWriteMerge changes 100,000 rows of a million, alone and beside upserts of other rows. Its CPU time excludes tarn-sqld.
 func BenchmarkWriteMerge(b *testing.B) {
+	sqld := os.Getenv("TARN_SQLD_BIN")
+	if sqld == "" {
+		b.Skip("TARN_SQLD_BIN is not set: make bench-growth runs this benchmark")
+	}
 	for _, upserts := range []bool{false, true} {
 		b.Run(fmt.Sprint("upserts=", upserts), func(b *testing.B) {
-			c := newQuietCluster(b, 1).dial(0)
+			cluster := &testCluster{t: b, log: slog.New(slog.DiscardHandler), sqld: sqld}
+			cluster.form(1)
+			c := cluster.dial(0)
 			createAccounts(b, c, "t", 1e6)
 			createAccounts(b, c, "source", 1e5)
+			execute(b, c, "SELECT row_number() OVER ()") // starts tarn-sqld
 			var done atomic.Bool
 			var wg sync.WaitGroup
 			wg.Go(func() {
@@ -127,7 +134,7 @@ func BenchmarkWriteMerge(b *testing.B) {
 				}
 			})
 			measureWrites(b, 1, func(_, call int) {
-				execute(b, c, "INSERT INTO t SELECT 10 * id + %d, n, noise FROM source ON CONFLICT (id) DO UPDATE SET n = excluded.n", call%9)
+				execute(b, c, "MERGE INTO t USING source s ON t.id = 10 * s.id + %d WHEN MATCHED THEN UPDATE SET n = s.n", call%9)
 			})
 			done.Store(true)
 			wg.Wait()
