@@ -30,8 +30,8 @@ type work struct {
 }
 
 var works = []work{
-	{"warm", []table{lines, parts}, (*bench).warm},
-	{"first", []table{lines, parts}, (*bench).firstTouch},
+	{"warm", []table{lines, parts, orderLines}, (*bench).warm},
+	{"first", []table{lines, parts, orderLines}, (*bench).firstTouch},
 	{"list", []table{many}, (*bench).list},
 	{"row", []table{large}, (*bench).firstRow},
 	{"stream", []table{lines}, (*bench).stream},

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// query is a DuckDB query. LINES and PARTS are placeholders for those tables' files.
+// query is a DuckDB query. LINES, PARTS and ORDER_LINES are placeholders for those tables' files.
 type query struct {
 	name, text string
 	firstTouch float64 // target
@@ -27,13 +27,18 @@ var queries = []query{
 	{"one of 40 partitions", "SELECT mode, count(*), sum(quantity), sum(extended_price) FROM LINES WHERE region = 'r07' GROUP BY ALL", 1.5},
 }
 
+// mountQueries adds the monthly revenue of demo.sh, which is many users' first query.
+var mountQueries = append(slices.Clip(queries), query{
+	"order lines by month", "SELECT year(ordered_at), month(ordered_at), count(*), sum(quantity * unit_price) FROM ORDER_LINES GROUP BY ALL", 2.5,
+})
+
 // allColumns is a query that reads every value of the order lines table.
 var allColumns = query{name: "all columns", text: "SELECT bit_xor(hash(COLUMNS(*))) FROM LINES"}
 
 // on returns the query's SQL for the tables below a directory.
 func (q query) on(root string) string {
 	files := func(t table) string { return fmt.Sprintf("read_parquet('%s/%s/**/*.parquet')", root, t.name) }
-	return strings.NewReplacer("LINES", files(lines), "PARTS", files(parts)).Replace(q.text)
+	return strings.NewReplacer("ORDER_LINES", files(orderLines), "LINES", files(lines), "PARTS", files(parts)).Replace(q.text)
 }
 
 // trial has the times of a query on the mount and on the local files.
@@ -84,7 +89,7 @@ func (b *bench) repeat(once func() error) error {
 // warm benchmarks queries on the mount with warm caches, against local files.
 func (b *bench) warm(ctx context.Context) error {
 	return b.withMount(ctx, func(m mount) error {
-		for _, q := range queries {
+		for _, q := range mountQueries {
 			if err := b.warmQuery(ctx, m, q); err != nil {
 				return err
 			}
@@ -111,7 +116,7 @@ func (b *bench) warmQuery(ctx context.Context, m mount, q query) error {
 // firstTouch benchmarks queries with cold mount caches, by using a new mount for each run. The node keeps running, and the
 // local baseline files stay in the page cache.
 func (b *bench) firstTouch(ctx context.Context) error {
-	for _, q := range queries {
+	for _, q := range mountQueries {
 		t, err := b.newTrial(ctx, q)
 		if err != nil {
 			return err

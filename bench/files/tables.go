@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/internal/generate"
@@ -23,6 +26,8 @@ var (
 	parts = table{"parts", "", (*bench).writeParts}
 	many  = table{"many", "shop", (*bench).writeMany}
 	large = table{"large", "", (*bench).writeLarge}
+
+	orderLines = table{"order_lines", "month(ordered_at)", (*bench).writeOrderLines}
 )
 
 const regions = 40
@@ -109,6 +114,25 @@ func (b *bench) writeLines(dir string) error {
 		}
 	}
 	return nil
+}
+
+// writeOrderLines writes the order lines of "tarn generate", with one file for each month.
+func (b *bench) writeOrderLines(dir string) error {
+	all := b.path("order_lines.parquet")
+	defer os.Remove(all)
+	shop := generate.Retail(1, b.rows)
+	i := slices.IndexFunc(shop, func(t generate.Table) bool { return t.Name == "order_lines" })
+	if err := writeGenerated(all, shop[i]); err != nil {
+		return err
+	}
+
+	err := b.duck.Exec(fmt.Sprintf(`COPY (SELECT *, strftime(ordered_at, '%%Y-%%m') AS month FROM '%s')
+		TO '%s' (FORMAT parquet, COMPRESSION zstd, PARTITION_BY month)`, all, dir))
+	months, _ := filepath.Glob(dir + "/month=*")
+	for _, month := range months { // otherwise the load would add a column
+		err = errors.Join(err, os.Rename(month, strings.Replace(month, "/month=", "/", 1)))
+	}
+	return err
 }
 
 func writeGenerated(path string, t generate.Table) error {
