@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"runtime"
 	"runtime/debug"
 	"slices"
 
@@ -19,6 +20,10 @@ import (
 
 // programBytes is the memory that a mount may use beyond --memory-limit before the garbage collector works harder.
 const programBytes = 40 << 20
+
+// spareThreads is added to GOMAXPROCS for the goroutines that block in a read of /dev/fuse. Without an idle processor, Go's monitor
+// thread takes theirs away and wakes another thread, for almost every request.
+const spareThreads = 6
 
 func mountCommand(conn *connection, out *output) *cobra.Command {
 	var opts fuse.Options
@@ -90,6 +95,7 @@ func serveMount(ctx context.Context, conn *connection, term *terminal, dir strin
 		if err != nil {
 			return err
 		}
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + spareThreads)) // after Mount, which derives its readers from it
 		if err := supervisor.Ready(); err != nil {
 			return errors.Join(err, m.Unmount())
 		}
