@@ -86,7 +86,7 @@ func (c *Client) decodeBlocks(rows *rows, next wire.Rows, out *delivery) error {
 		if d.err != nil {
 			return d.err
 		}
-		err := deliverAll(d.batch, out)
+		err := deliverAll(d.batch, out, options.WholeBlocks)
 		d.batch.Release()
 		p.memory.Release(b.reserved)
 		if err != nil {
@@ -96,7 +96,10 @@ func (c *Client) decodeBlocks(rows *rows, next wire.Rows, out *delivery) error {
 	return status.FromContextError(ctx.Err()).Err()
 }
 
-func deliverAll(batch arrow.RecordBatch, out *delivery) error {
+func deliverAll(batch arrow.RecordBatch, out *delivery, whole bool) error {
+	if whole {
+		return out.deliver(batch)
+	}
 	for from := int64(0); from < batch.NumRows(); from += batchRows {
 		part := batch.NewSlice(from, min(from+batchRows, batch.NumRows()))
 		for small := range wire.Slices(part, batchBytes) {

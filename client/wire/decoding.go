@@ -9,6 +9,9 @@ type Decoding struct {
 
 	// Unexpanded allows batches with the column types of format.DecodeUnexpanded instead of the result's types.
 	Unexpanded bool
+
+	// WholeBlocks delivers each decoded block as one batch, however large it is.
+	WholeBlocks bool
 }
 
 type decodingKey struct{}

@@ -81,7 +81,7 @@ func (a *arrowFiles) plan(layout wire.Layout) (*plan, error) {
 	}
 
 	p.footer = a.footer(p.pieces)
-	p.encode = func(dst []byte, i int, rows []arrow.RecordBatch) ([]byte, error) {
+	p.encode = func(dst []byte, i int, rows []arrow.RecordBatch, _ int) ([]byte, error) {
 		return a.encode(dst, rows, layout.Rows[p.pieces[i].block], int(p.pieces[i].size))
 	}
 	if len(p.pieces) == 0 {

@@ -19,8 +19,8 @@ type plan struct {
 	end    int64  // of the last piece, or of the unused bytes behind it
 	footer []byte // nil: the file has no unused bytes either
 
-	// encode appends the bytes of a piece, given its rows in its column.
-	encode func(dst []byte, piece int, rows []arrow.RecordBatch) ([]byte, error)
+	// encode appends the bytes of a piece, given its rows. A piece of one column finds it at an index in these rows.
+	encode func(dst []byte, piece int, rows []arrow.RecordBatch, column int) ([]byte, error)
 }
 
 // piece is a byte range of a file that is rendered and cached as a unit. It encodes one column of a block, or all the block's
@@ -151,6 +151,7 @@ func (f *File) Borrow(ctx context.Context, off int64, most int) (Loan, error) {
 
 // borrowPiece returns a zero-copy view of n bytes within the file's byte range f.pieces[i], which it renders on a cache miss.
 func (f *File) borrowPiece(ctx context.Context, i int, from, n int64) (Loan, error) {
+	f.files.projection.add(f.pieces[i].column)
 	e, err := f.cache.get(ctx, f.cache.pieces, f.key(i), f.pieces[i].size, func(ctx context.Context, e *entry) { f.make(ctx, i, e) })
 	if err != nil {
 		return Loan{}, err

@@ -11,7 +11,7 @@ import (
 
 // Revision is hashed into every file name. Increment it whenever the rendered bytes of any format change;
 // TestNamesKeepTheirBytes detects that.
-const Revision = 1
+const Revision = 2
 
 // Namer names the parts of one version of a table:
 //

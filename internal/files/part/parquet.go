@@ -51,7 +51,7 @@ func (p *parquetFiles) largestGroup() int64 {
 			if l.physical != typeByteArray {
 				bound = bound[:min(longestBound, max(1, l.plainWidth()))]
 			}
-			c := chunk{&leaves[i], wire.LeafSize{Entries: most, Bytes: most, Distinct: most, DistinctBytes: most}}
+			c := chunk{leaf: &leaves[i], LeafSize: wire.LeafSize{Entries: most, Bytes: most, Distinct: most, DistinctBytes: most}}
 			g.chunks = append(g.chunks, placed{chunk: c, at: math.MaxInt64 >> 2, min: bound, max: bound})
 		}
 	}
@@ -107,8 +107,11 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 		for g, block := range blocks {
 			piece := p.chunksOf(column, layout, block)
 			at := out.end
-			for _, c := range piece {
-				groups[g].chunks = append(groups[g].chunks, p.place(c, at, column, layout, block))
+			for i := range piece {
+				c := p.place(piece[i], at, column, layout, block)
+				c.useRange()
+				piece[i] = c.chunk
+				groups[g].chunks = append(groups[g].chunks, c)
 				dictionary, data := c.sizes()
 				at += int64(dictionary + data)
 			}
@@ -119,8 +122,8 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 	}
 
 	out.footer = p.schema.appendFooter(nil, groups)
-	out.encode = func(dst []byte, i int, rows []arrow.RecordBatch) ([]byte, error) {
-		return p.encode(dst, p.file.Field(out.pieces[i].column), chunks[i], columnOf(rows, 0))
+	out.encode = func(dst []byte, i int, rows []arrow.RecordBatch, column int) ([]byte, error) {
+		return p.encode(dst, p.file.Field(out.pieces[i].column), chunks[i], columnOf(rows, column))
 	}
 	if len(blocks) == 1 && gapOf(total) == 0 && out.end <= smallFile {
 		p.join(out, chunks)
@@ -132,7 +135,7 @@ func (p *parquetFiles) plan(layout wire.Layout) (*plan, error) {
 func (p *parquetFiles) join(out *plan, chunks [][]chunk) {
 	first := out.pieces[0]
 	out.pieces = []piece{{at: first.at, size: out.end - first.at, block: first.block, column: allColumns}}
-	out.encode = func(dst []byte, _ int, rows []arrow.RecordBatch) (_ []byte, err error) {
+	out.encode = func(dst []byte, _ int, rows []arrow.RecordBatch, _ int) (_ []byte, err error) {
 		for i := 0; i < len(chunks) && err == nil; i++ {
 			dst, err = p.encode(dst, p.file.Field(i), chunks[i], columnOf(rows, i))
 		}
@@ -145,10 +148,10 @@ func (p *parquetFiles) chunksOf(column int, layout wire.Layout, block int) (chun
 	c := &layout.Columns[column]
 	leaves := p.schema.leaves[column]
 	if c.Leaves == nil {
-		return []chunk{{&leaves[0], wire.LeafSize{Entries: layout.Rows[block], Values: layout.Rows[block] - c.Nulls[block]}}}
+		return []chunk{{leaf: &leaves[0], LeafSize: wire.LeafSize{Entries: layout.Rows[block], Values: layout.Rows[block] - c.Nulls[block]}}}
 	}
 	for i, size := range c.Leaves[block] {
-		chunks = append(chunks, chunk{&leaves[i], size})
+		chunks = append(chunks, chunk{leaf: &leaves[i], LeafSize: size})
 	}
 	return chunks
 }

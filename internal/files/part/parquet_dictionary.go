@@ -47,17 +47,29 @@ func encodeTexts(codes []uint32, parts []schema.Leaf, distinct int) (d *dictiona
 func (d *dictionary) recode(codes []uint32, l schema.Leaf) bool {
 	a := l.Values.(*array.Dictionary)
 	known := make([]uint32, a.Dictionary().Len()) // new code plus 1, indexed by the page's code
-	for i, stored := range present(codesOf(a), l)[:len(codes)] {
-		if known[stored] == 0 {
-			code, ok := d.codeOf(schema.BytesAt(a.Dictionary(), int(stored)))
-			if !ok {
-				return false
-			}
-			known[stored] = code + 1
+	stored := present(codesOf(a), l)[:len(codes)]
+	for i := translate(codes, stored, known); i < len(codes); i += translate(codes[i:], stored[i:], known) {
+		code, ok := d.codeOf(schema.BytesAt(a.Dictionary(), int(stored[i])))
+		if !ok {
+			return false
 		}
-		codes[i] = known[stored] - 1
+		known[stored[i]] = code + 1
 	}
 	return true
+}
+
+// translate sets codes up to the first stored code that is not known, and returns their number. It is not inlined, so that its
+// variables stay in registers.
+//
+//go:noinline
+func translate(codes []uint32, stored []uint16, known []uint32) int {
+	for i, s := range stored[:len(codes)] {
+		if known[s] == 0 {
+			return i
+		}
+		codes[i] = known[s] - 1
+	}
+	return len(codes)
 }
 
 // encode sets the dictionary code for each value in a leaf column. The common case, a short string found at the first probe,

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
@@ -24,12 +25,20 @@ const (
 type chunk struct {
 	leaf *leaf
 	wire.LeafSize
+	base uint64 // first value of an integer dictionary; see useRange
+}
+
+func (c *chunk) dictionaryBytes() int {
+	if c.leaf.physical == typeInt64 {
+		return 8 * c.Distinct
+	}
+	return 4*c.Distinct + c.DistinctBytes
 }
 
 // sizes returns the dictionary page size and the data page size, including their headers.
 func (c *chunk) sizes() (dictionary, data int) {
 	if c.Distinct > 0 {
-		n := 4*c.Distinct + c.DistinctBytes
+		n := c.dictionaryBytes()
 		dictionary = len(pageHeader(true, n, c.Distinct, plain)) + n
 	}
 	n := c.dataBytes()
@@ -134,10 +143,20 @@ func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 	if have.Entries != c.Entries || have.Values != c.Values {
 		return nil, fmt.Errorf("column chunk has %d values in %d entries; the segment layout predicts %d in %d", have.Values, have.Entries, c.Values, c.Entries)
 	}
-	if c.Distinct == 0 {
-		return appendValues(c.appendLevels(b, parts), c.leaf, parts), nil
-	}
 
+	switch {
+	case c.Distinct == 0:
+		return appendValues(c.appendLevels(b, parts), c.leaf, parts), nil
+	case c.leaf.physical == typeInt32:
+		return appendRange[uint32](b, c, parts)
+	case c.leaf.physical == typeInt64:
+		return appendRange[uint64](b, c, parts)
+	}
+	return c.appendTexts(b, parts)
+}
+
+// appendTexts encodes a string column chunk with a dictionary.
+func (c *chunk) appendTexts(b []byte, parts []schema.Leaf) ([]byte, error) {
 	scratch := format.Recycled.Allocate(4 * c.Values)
 	defer format.Recycled.Free(scratch)
 	codes := arrow.GetData[uint32](scratch)
@@ -145,12 +164,11 @@ func (c *chunk) append(b []byte, parts []schema.Leaf) ([]byte, error) {
 	if !ok || len(d.texts) != c.Distinct || d.bytes != c.DistinctBytes {
 		return nil, fmt.Errorf("the dictionary does not match the layout, which has %d distinct values in %d bytes", c.Distinct, c.DistinctBytes)
 	}
-	b = append(b, pageHeader(true, 4*c.Distinct+c.DistinctBytes, c.Distinct, plain)...)
+	b = append(b, pageHeader(true, c.dictionaryBytes(), c.Distinct, plain)...)
 	for _, text := range d.texts {
 		b = appendText(b, text)
 	}
-	width := codeBits(c.Distinct)
-	return appendPacked(append(c.appendLevels(b, parts), byte(width)), codes, width), nil
+	return appendCodes(c.appendLevels(b, parts), codes, 0, c.Distinct)
 }
 
 // appendLevels writes the data page header and the length-prefixed repetition and definition levels.
@@ -162,7 +180,7 @@ func (c *chunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
 			levels = append(levels, l.Rep...)
 		}
 		b = le.AppendUint32(b, uint32(levelBytes(most, c.Entries, false)-4))
-		b = appendPacked(b, levels, bits.Len(uint(most)))
+		b, _ = appendPacked(b, levels, 0, uint8(most))
 	}
 
 	most := c.leaf.maxDef
@@ -180,18 +198,31 @@ func (c *chunk) appendLevels(b []byte, parts []schema.Leaf) []byte {
 		}
 		levels = append(levels, l.Def...)
 	}
-	return appendPacked(b, levels, bits.Len(uint(most)))
+	b, _ = appendPacked(b, levels, 0, uint8(most))
+	return b
 }
 
-// appendPacked writes numbers as one bit-packed run of Parquet's hybrid encoding, lowest bit first.
-func appendPacked[T uint8 | uint32](b []byte, values []T, width int) []byte {
+// appendPacked writes the differences between values and base as one bit-packed run of Parquet's hybrid encoding, lowest bit first. It
+// returns false if a difference exceeds most.
+func appendPacked[T uint8 | uint32 | uint64](b []byte, values []T, base, most T) (_ []byte, ok bool) {
+	width := codeBits(int(most) + 1)
 	groups := (len(values) + 7) / 8
 	b = binary.AppendUvarint(b, uint64(groups)<<1|1)
 	end := len(b) + groups*width
+	if width < 16 {
+		b = slices.Grow(b, groups*width+16)
+		whole := packGroups(b[len(b):cap(b)], values, base, most, width)
+		b = b[:len(b)+whole*width]
+		values = values[8*whole:]
+	}
+
 	word := uint64(0)
 	have := uint(0)
 	for _, v := range values {
-		word |= uint64(v) << (have & 63)
+		if v-base > most {
+			return nil, false
+		}
+		word |= uint64(v-base) << (have & 63)
 		have += uint(width)
 		if have >= 32 {
 			b = le.AppendUint32(b, uint32(word))
@@ -202,5 +233,29 @@ func appendPacked[T uint8 | uint32](b []byte, values []T, width int) []byte {
 	for ; len(b) < end; word >>= 8 {
 		b = append(b, byte(word))
 	}
-	return b
+	return b, true
+}
+
+// packGroups is the fast path of appendPacked for groups of eight valid values with less than 16 bits, and returns the number of
+// groups. It needs 16 spare bytes in out. It multiplies, because shifts by a variable are slower.
+func packGroups[T uint8 | uint32 | uint64](out []byte, values []T, base, most T, width int) (n int) {
+	one := uint64(1) << width
+	four := uint64(1) << (4 * width)
+	for ; n < len(values)/8; n++ {
+		v := (*[8]T)(values[8*n:])
+		if v[0]-base > most || v[1]-base > most || v[2]-base > most || v[3]-base > most {
+			break
+		}
+		low := uint64(v[0]-base) + one*(uint64(v[1]-base)+one*(uint64(v[2]-base)+one*uint64(v[3]-base)))
+		group := (*[16]byte)(out[n*width:])
+		le.PutUint64(group[:], low)
+
+		if v[4]-base > most || v[5]-base > most || v[6]-base > most || v[7]-base > most {
+			break
+		}
+		carry, high := bits.Mul64(four, uint64(v[4]-base)+one*(uint64(v[5]-base)+one*(uint64(v[6]-base)+one*uint64(v[7]-base))))
+		le.PutUint64(group[:], low|high)
+		le.PutUint64(group[8:], carry)
+	}
+	return n
 }

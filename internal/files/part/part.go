@@ -20,6 +20,7 @@ import (
 	"context"
 	"iter"
 	"sync"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
@@ -93,11 +94,17 @@ func FilesOf(columns wire.SchemaInfo) func(Format) (*Files, error) {
 	return func(f Format) (*Files, error) { return all[f]() }
 }
 
-// Files renders a table's segments as files in one format. It is immutable.
+// Files renders a table's segments as files in one format. It is safe for concurrent use.
 type Files struct {
 	format  Format
 	columns *arrow.Schema
 	encoding
+
+	projection projection
+}
+
+func newFiles(format Format, s *schema.Schema) *Files {
+	return &Files{format: format, columns: s.Arrow(), projection: projection{expires: make([]atomic.Int64, len(s.Fields))}}
 }
 
 // encoding renders segments in one file format: Parquet, Arrow, or text (CSV and NDJSON).
@@ -112,7 +119,7 @@ type encoding interface {
 // NewFiles returns a renderer that presents a table's segments as files in one format. It fails with fault.Unsupported if the
 // format cannot represent a column type in schema s.
 func NewFiles(format Format, s *schema.Schema) (*Files, error) {
-	f := &Files{format: format, columns: s.Arrow()}
+	f := newFiles(format, s)
 	var err error
 	switch format {
 	case Parquet:
@@ -133,12 +140,13 @@ func NewFiles(format Format, s *schema.Schema) (*Files, error) {
 // NewNumberedFiles returns a Parquet renderer whose files have field ids at all nesting levels, as Iceberg requires. ids lists
 // the ids of all columns and their nested fields, elements, keys and values, in preorder.
 func NewNumberedFiles(s *schema.Schema, ids []int32) (*Files, error) {
-	columns := s.Arrow()
-	p, err := newParquetFiles(columns, ids)
+	f := newFiles(Parquet, s)
+	p, err := newParquetFiles(f.columns, ids)
 	if err != nil {
 		return nil, err
 	}
-	return &Files{format: Parquet, columns: columns, encoding: p}, nil
+	f.encoding = p
+	return f, nil
 }
 
 // Size returns the file size for a segment without contacting the cluster. If the size is not known, the file must be opened.

@@ -462,14 +462,14 @@ func TestNamesKeepTheirBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if name, _ := namer.Name(wire.Segment{ID: "00000001-00000001"}); name != "part-00000001-00000001-66da2d86b09e" {
+	if name, _ := namer.Name(wire.Segment{ID: "00000001-00000001"}); name != "part-00000001-00000001-9fc35b1c1a45" {
 		t.Errorf("the name is %s", name)
 	}
 
 	c := startLake(t)
 	createTable(t, c, "t", rowsOfAllTypes(t, 100))
 	for format, want := range map[part.Format]string{
-		part.Parquet: "2db746b50a065449", part.CSV: "7c681e0bdddc3ad0", part.NDJSON: "b374b71b727a39ce", part.Arrow: "c656cc097f0d2eb8",
+		part.Parquet: "b3d4f6bf0841ee35", part.CSV: "7c681e0bdddc3ad0", part.NDJSON: "b374b71b727a39ce", part.Arrow: "c656cc097f0d2eb8",
 	} {
 		files, _ := openParts(t, c, "t", format, newCache())
 		if got := fmt.Sprintf("%016x", xxh3.Hash(contents(t, files[0]))); got != want {

@@ -3,6 +3,7 @@ package part
 import (
 	"context"
 	"runtime/debug"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
@@ -11,34 +12,27 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Limits on how much of a file one scan renders.
-const (
-	fewBytes   = 2 << 20 // minimum read-ahead, because a request costs as much as rendering half of it
-	mostPieces = 32
-)
-
-// stream is the read-ahead state of one column.
-type stream struct {
-	next  int   // first piece that has not been rendered yet
-	bytes int64 // size of the read-ahead window
-}
-
-// make scans the segment to fill cache entry e with the file's byte range f.pieces[first]. The same scan renders the following
-// blocks of that column, as read-ahead.
+// make scans the segment to fill cache entry e with the file's byte range f.pieces[first]. The same scan renders the read-ahead.
 func (f *File) make(ctx context.Context, first int, e *entry) {
 	f.cache.workers <- struct{}{}
 	defer func() { <-f.cache.workers }()
+	f.fill(ctx, f.reserve(first, e))
+}
 
-	entries := f.takeAhead(first, e)
-	made := 0
-	err := guarded(f.part, func() error {
-		return f.render(ctx, first, first+len(entries), func(data []byte) {
-			f.cache.pieces.fill(entries[made], data, nil)
-			made++
-		})
-	})
-	for _, e := range entries[made:] {
-		f.cache.pieces.fill(e, nil, err)
+// fill stores data or an error in all entries. A failed scan is repeated for each column, because damage in one column must not
+// affect the readers of another.
+func (f *File) fill(ctx context.Context, windows []window) {
+	err := guarded(f.part, func() error { return f.render(ctx, windows) })
+	if err != nil && len(windows) > 1 {
+		for i := range windows {
+			f.fill(ctx, windows[i:i+1])
+		}
+		return
+	}
+	for _, e := range windows[0].entries {
+		if e != nil {
+			f.cache.pieces.fill(e, nil, err)
+		}
 	}
 }
 
@@ -53,64 +47,19 @@ func guarded(p Part, work func() error) (err error) {
 	return work()
 }
 
-// takeAhead reserves the cache entries for one scan to fill, beginning with e. The read-ahead grows while a column is read
-// sequentially.
-func (f *File) takeAhead(first int, e *entry) []*entry {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	column := f.pieces[first].column
-	s := f.streams[column]
-	switch {
-	case f.restOfColumn(first) <= fewBytes:
-		s.bytes = fewBytes
-	case s.next == first && s.bytes > 0:
-		s.bytes *= 4
-	default:
-		s.bytes = e.bytes
-	}
-	s.bytes = min(s.bytes, f.cache.scanBytes())
-
-	entries := []*entry{e}
-	bytes := e.bytes
-	for s.next = first + 1; s.next < len(f.pieces) && len(entries) < mostPieces; s.next++ {
-		p := f.pieces[s.next]
-		bytes += p.size
-		if p.column != column || bytes > s.bytes {
-			break
-		}
-		ahead := f.cache.pieces.takeNew(f.key(s.next), p.size)
-		if ahead == nil {
-			break
-		}
-		entries = append(entries, ahead)
-	}
-	f.streams[column] = s
-	return entries
-}
-
-// restOfColumn returns the number of file bytes from the start of f.pieces[first] to the end of that column's data.
-func (f *file) restOfColumn(first int) (bytes int64) {
-	for _, p := range f.pieces[first:] {
-		if p.column != f.pieces[first].column {
-			break
-		}
-		bytes += p.size
-	}
-	return bytes
-}
-
-// render scans the segment rows for the file's byte ranges f.pieces[first:end], and yields each range encoded. The last range
-// is held back until the scan ends, to detect surplus rows.
-func (f *File) render(ctx context.Context, first, end int, yield func([]byte)) error {
+// render fills windows over the same blocks with one scan. The last block is held back until the scan ends, to detect surplus rows.
+func (f *File) render(ctx context.Context, windows []window) error {
+	pieces := f.pieces[windows[0].first:][:len(windows[0].entries)]
+	columns := f.columnsOf(windows)
 	var rows []arrow.RecordBatch // of the next piece
 	defer func() { release(rows) }()
-	next := first
-	missing := int64(f.rows[f.pieces[next].block])
+	next := 0
+	missing := int64(f.rows[pieces[next].block])
 
-	decoding := wire.Decoding{Recycle: true, Unexpanded: f.files.format != Arrow}
-	for batch, err := range f.lake.Scan(wire.WithDecoding(ctx, decoding), f.query(ctx, first, end)) {
+	decoding := wire.Decoding{Recycle: true, Unexpanded: f.files.format != Arrow, WholeBlocks: f.files.format == Parquet}
+	for batch, err := range f.lake.Scan(wire.WithDecoding(ctx, decoding), f.query(ctx, pieces, columns)) {
 		if err == nil {
-			err = f.checkColumns(batch, f.pieces[first].column)
+			err = f.checkColumns(batch, columns)
 		}
 		if err != nil {
 			return err
@@ -123,68 +72,89 @@ func (f *File) render(ctx context.Context, first, end int, yield func([]byte)) e
 			rows = append(rows, batch.NewSlice(from, from+n))
 			from += n
 			missing -= n
-			if missing > 0 || next == end-1 {
+			if missing > 0 || next == len(pieces)-1 {
 				continue
 			}
-			if err := f.finish(next, rows, yield); err != nil {
+			if err := f.finish(windows, next, rows); err != nil {
 				return err
 			}
 			rows = release(rows)
 			next++
-			missing = int64(f.rows[f.pieces[next].block])
+			missing = int64(f.rows[pieces[next].block])
 		}
 	}
 
 	if missing > 0 {
 		return f.damaged("the scan returned fewer rows than the segment layout predicts")
 	}
-	return f.finish(next, rows, yield)
+	return f.finish(windows, next, rows)
 }
 
-func (f *File) query(ctx context.Context, first, end int) *expr.Query {
+// columnsOf returns the columns that a scan must read to fill the windows.
+func (f *File) columnsOf(windows []window) (columns []arrow.Field) {
+	for _, w := range windows {
+		column := f.pieces[w.first].column
+		if column == allColumns {
+			return f.files.columns.Fields()
+		}
+		columns = append(columns, f.files.columns.Field(column))
+	}
+	return columns
+}
+
+func (f *File) query(ctx context.Context, pieces []piece, columns []arrow.Field) *expr.Query {
 	q := &expr.Query{
 		Table: f.part.Table, At: f.part.At(ctx), Segments: []string{f.part.Segment.ID}, Stored: f.part.Stored,
-		Blocks: &expr.Blocks{First: f.pieces[first].block, End: f.pieces[end-1].block + 1},
+		Blocks: &expr.Blocks{First: pieces[0].block, End: pieces[len(pieces)-1].block + 1},
 	}
-	if column := f.pieces[first].column; column != allColumns {
-		q.Select = []expr.Item{{Expr: expr.Col(f.files.columns.Field(column).Name)}}
+	if pieces[0].column != allColumns {
+		for _, c := range columns {
+			q.Select = append(q.Select, expr.Item{Expr: expr.Col(c.Name)})
+		}
 	}
 	return q
 }
 
 // checkColumns verifies that a scan returned the table's column types.
-func (f *File) checkColumns(batch arrow.RecordBatch, column int) error {
-	want := f.files.columns.NumFields()
-	if column != allColumns {
-		want = 1
-	}
-	same := int(batch.NumCols()) == want
-	for i := 0; same && i < want; i++ {
-		same = arrow.TypeEqual(format.Expanded(batch.Column(i).DataType()), f.files.columns.Field(max(i, column)).Type)
-	}
-	if !same {
+func (f *File) checkColumns(batch arrow.RecordBatch, want []arrow.Field) error {
+	hasType := func(a arrow.Array, c arrow.Field) bool { return arrow.TypeEqual(format.Expanded(a.DataType()), c.Type) }
+	if !slices.EqualFunc(batch.Columns(), want, hasType) {
 		return fault.Errorf(fault.Internal, "a scan of table %q returned unexpected columns: %s", f.part.Table, batch.Schema())
 	}
 	return nil
 }
 
-// finish encodes one block's scanned rows as the file's byte range f.pieces[i], and checks that the result has the predicted
-// size.
-func (f *File) finish(i int, rows []arrow.RecordBatch, yield func([]byte)) error {
+// finish fills entry i of each window from one block's rows.
+func (f *File) finish(windows []window, i int, rows []arrow.RecordBatch) error {
+	for column, w := range windows {
+		if w.entries[i] == nil {
+			continue
+		}
+		data, err := f.encodePiece(w.first+i, rows, column)
+		if err != nil {
+			return err
+		}
+		f.cache.pieces.fill(w.entries[i], data, nil)
+		w.entries[i] = nil
+	}
+	return nil
+}
+
+// encodePiece returns the file's byte range f.pieces[i], and checks that it has the predicted size.
+func (f *File) encodePiece(i int, rows []arrow.RecordBatch, column int) ([]byte, error) {
 	const slack = 64 // encoders write whole words
 	size := f.pieces[i].size
-	data, err := f.encode(f.cache.memory.Allocate(int(size) + slack)[:0], i, rows)
+	data, err := f.encode(f.cache.memory.Allocate(int(size) + slack)[:0], i, rows, column)
 	if fault.IsCode(err, fault.Unsupported) {
-		return err
+		return nil, err
 	}
 	if err != nil {
-		return f.damaged("block %d: %v", f.pieces[i].block, err)
+		return nil, f.damaged("block %d: %v", f.pieces[i].block, err)
 	}
 	if int64(len(data)) != size {
-		return f.damaged("block %d has %d bytes as %s, but its layout predicts %d", f.pieces[i].block, len(data), f.files.format, size)
+		return nil, f.damaged("block %d has %d bytes as %s, but its layout predicts %d", f.pieces[i].block, len(data), f.files.format, size)
 	}
-	yield(data)
-	return nil
+	return data, nil
 }
 
 func release(rows []arrow.RecordBatch) (empty []arrow.RecordBatch) {

@@ -52,7 +52,7 @@ func (t *textFiles) plan(layout wire.Layout) (*plan, error) {
 	return p, nil
 }
 
-func (t *textFiles) encode(dst []byte, _ int, batches []arrow.RecordBatch) ([]byte, error) {
+func (t *textFiles) encode(dst []byte, _ int, batches []arrow.RecordBatch, _ int) ([]byte, error) {
 	lines := t.lines.Get().(*sink.Lines)
 	for _, rows := range batches {
 		dst = lines.Append(dst, rows)
