@@ -49,6 +49,9 @@ func (s *Search) compareInts(column *codec.Ints, keys []int64, first uint32) (ro
 
 		number := uint32(s.Set.Find(Key{lo: uint64(key)}))
 		for v := range masks {
+			if !masks[v].Any() {
+				continue
+			}
 			for _, row := range found[:kern.Rows(&found, &masks[v], first+uint32(v*kern.Vector))] {
 				rows = append(rows, Match{Row: row, Key: number})
 			}
