@@ -26,21 +26,23 @@ func (s checksummedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft
 
 // StoreLogs appends Raft log entries, after adding checksums to new entries and verifying those from the leader.
 func (s checksummedLog) StoreLogs(logs []*raft.Log) error {
-	if err := addChecksums(logs); err != nil {
+	if err := addChecksums(logs, catalog.DecodeCommand); err != nil {
 		return err
 	}
 	return s.backend.StoreLogs(logs)
 }
 
+type decoder func(entry []byte) (catalog.Command, error)
+
 // addChecksums adds checksums to new Raft log entries, and verifies the checksums of replicated entries.
-func addChecksums(logs []*raft.Log) error {
+func addChecksums(logs []*raft.Log, decode decoder) error {
 	for _, l := range logs {
 		if len(l.Extensions) == 0 {
 			l.Extensions = binary.LittleEndian.AppendUint64(nil, entrySum(l))
 		} else if !checksumMatches(l) {
 			return fmt.Errorf("entry %d: %w: the checksum does not match", l.Index, errInvalidEntry)
 		}
-		if err := checkKind(l); err != nil {
+		if err := checkKind(l, decode); err != nil {
 			return fmt.Errorf("entry %d: %w: %v", l.Index, errInvalidEntry, err)
 		}
 	}
@@ -49,7 +51,7 @@ func addChecksums(logs []*raft.Log) error {
 
 // checkKind rejects Raft log entries that would crash the node at every start: commands that do not decode, unreadable configurations,
 // and entry types from before Raft had configurations.
-func checkKind(l *raft.Log) (err error) {
+func checkKind(l *raft.Log, decode decoder) (err error) {
 	switch l.Type {
 	case raft.LogNoop, raft.LogBarrier:
 		return nil
@@ -57,7 +59,7 @@ func checkKind(l *raft.Log) (err error) {
 		if len(l.Data) == 0 { // a barrier, see fsm.go
 			return nil
 		}
-		_, err := catalog.DecodeCommand(l.Data)
+		_, err := decode(l.Data)
 		return err
 	case raft.LogConfiguration:
 		return checkConfiguration(l.Data)

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +26,7 @@ type fsm struct {
 	replayBytes atomic.Int64                  // of the log entries that were applied since the last snapshot
 
 	applying sync.Mutex // see State.Apply
-	large    largeEntry
+	decoded  decodedCommands
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -44,9 +43,8 @@ type published struct {
 type position struct{ index, term uint64 }
 
 func newFSM(p *failStop, cfg Config, manifests *Manifests) *fsm {
-	f := &fsm{failStop: p, protocols: cfg.Protocols, manifests: manifests, spillAfter: cfg.SpillAfter}
+	f := &fsm{failStop: p, protocols: cfg.Protocols, manifests: manifests, spillAfter: cfg.SpillAfter, decoded: newDecodedCommands()}
 	f.now.Store(&published{catalog.NewState(), make(chan struct{}), position{}, make(chan struct{})})
-	f.large.turn = make(chan struct{}, 1)
 	return f
 }
 
@@ -89,7 +87,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		if l.Type != raft.LogCommand || isBarrier(l.Data) {
 			continue
 		}
-		cmd, err := f.large.decode(l.Data)
+		cmd, err := f.decoded.take(l.Data)
 		if err != nil {
 			// Skipping the entry would make this replica differ from the others.
 			f.failStop.kill(fmt.Errorf("raft log entry %d: %w", l.Index, err))
@@ -109,60 +107,6 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.publish(s, position{last.Index, last.Term})
 	f.waiters.answer(answers)
 	return make([]any, len(logs)) // not used: see waiters
-}
-
-// largeEntry caches the decoded form of a large catalog command that this node proposes, because decoding in the Raft state machine would
-// block all reads. Only one is in flight at a time, to limit memory.
-type largeEntry struct {
-	turn chan struct{} // semaphore with one slot
-
-	mu    sync.Mutex
-	entry []byte
-	cmd   catalog.Command
-}
-
-// largeBytes is the size from which a Raft log entry is decoded in advance, outside the state machine. Decoding it takes about 10 ms.
-const largeBytes = 256 << 10
-
-// prepare decodes a large Raft log entry that this node proposes, so that the state machine need not. Call done once it is applied.
-func (e *largeEntry) prepare(ctx context.Context, entry []byte) (done func(), err error) {
-	if len(entry) < largeBytes {
-		return func() {}, nil
-	}
-	select {
-	case e.turn <- struct{}{}:
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	cmd, err := catalog.DecodeCommand(entry)
-	if err != nil {
-		<-e.turn
-		return nil, err
-	}
-	e.set(entry, cmd)
-	return func() {
-		e.set(nil, catalog.Command{})
-		<-e.turn
-	}, nil
-}
-
-func (e *largeEntry) set(entry []byte, cmd catalog.Command) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.entry = entry
-	e.cmd = cmd
-}
-
-// decode returns the catalog command in a Raft log entry, from the cache if it was decoded in advance.
-func (e *largeEntry) decode(entry []byte) (catalog.Command, error) {
-	e.mu.Lock()
-	known := e.entry
-	cmd := e.cmd
-	e.mu.Unlock()
-	if len(known) > 0 && bytes.Equal(known, entry) {
-		return cmd, nil
-	}
-	return catalog.DecodeCommand(entry)
 }
 
 // dryRun returns the newest catalog state, and the state and result that cmd would give, without changing anything.

@@ -92,7 +92,7 @@ func (c *Catalog) proposeOnce(ctx context.Context, cmd catalog.Command) (catalog
 		return catalog.Result{}, err
 	}
 
-	done, err := c.fsm.large.prepare(ctx, entry)
+	done, err := c.fsm.decoded.prepare(ctx, entry)
 	if err != nil {
 		return catalog.Result{}, notProposed(err)
 	}

@@ -199,7 +199,7 @@ func open(cfg Config) (*Catalog, error) {
 
 	c.Manifests = newManifests(c, disk)
 	c.fsm = newFSM(c.failStop, cfg, c.Manifests)
-	c.store = &store{checksummedLog: checksummedLog{cfg.wrap(disk.bolt.backend)}, failStop: c.failStop, close: disk.Close}
+	c.store = &store{checksummedLog: checksummedLog{cfg.wrap(disk.bolt.backend)}, failStop: c.failStop, decode: c.fsm.decoded.decode, close: disk.Close}
 	if err := catchDamage(storeDir(cfg.Dir), c.store.verify); err != nil {
 		return nil, errors.Join(err, disk.Close())
 	}

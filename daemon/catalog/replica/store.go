@@ -259,6 +259,7 @@ type backend interface {
 type store struct {
 	checksummedLog
 	failStop *failStop
+	decode   decoder
 	watch    *watchdog // nil: there is no other voter
 	quiet    *quiet    // nil: there is no other node
 	close    func() error
@@ -298,7 +299,7 @@ func (s *store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l})
 
 // StoreLogs appends Raft log entries with one fsync. The watchdog for hanging disks does not count the time for validation.
 func (s *store) StoreLogs(logs []*raft.Log) error {
-	if err := addChecksums(logs); err != nil {
+	if err := addChecksums(logs, s.decode); err != nil {
 		return s.check("append", err)
 	}
 	if len(logs) > 0 {
