@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/jobs/salvage"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -193,6 +194,26 @@ func TestRepeatedLoadIsNotLoadedAgain(t *testing.T) {
 	load(0)
 	loadLaterRows(t, r.c)
 	r.checkRows(20)
+}
+
+func TestLaterRowsOfATableWithAPosition(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	makeTable(t, r.c)
+	r.must(&catalog.MovePosition{Table: r.node.engine.Catalog.View().Tables()[0].ID, Name: "source", To: "0"})
+	r.checkpoint()
+	r.append(0, 10)
+	r.crash()
+	r.recoverFromDisks()
+
+	request := wire.LoadLaterRows{ID: r.node.engine.Catalog.View().Recovery().Later[0].ID}
+	if _, err := salvage.Load(t.Context(), r.node.engine, request); !fault.IsCode(err, fault.Conflict) {
+		t.Errorf("got %v; want CONFLICT", err)
+	}
+	request.Force = true
+	_, err := salvage.Load(t.Context(), r.node.engine, request)
+	failOn(t, err)
+	r.checkRows(10)
 }
 
 // TestRecoveryFromThePreviousCheckpoint damages the newest checkpoint after files were collected. They come back from the trash, and a

@@ -26,6 +26,7 @@ func (mo *monitor) report() health.Report {
 		r.Evictions = *pending
 	}
 
+	r.LostManifests = mo.n.engine.Catalog.Manifests.Lost(mo.n.engine.Catalog.View().Manifests())
 	r.Reads = mo.n.engine.Places.Reads.Own()
 	r.Reads = r.Reads[:min(len(r.Reads), maxReportedReads)]
 	for _, m := range mo.n.engine.Shards.LocalDisks() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -76,4 +77,16 @@ func TestWriteTablesConcurrently(t *testing.T) {
 	}
 	writers.Wait()
 	r.wantWritten("[0 1 2 3 4] [0 1 2 3 4]")
+}
+
+// TestPriorityExpires takes a table's lock and never releases it. Other writers must not wait for ever.
+func TestPriorityExpires(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE a "+accountColumns, "CREATE TABLE b "+accountColumns)
+	id := r.node.engine.Catalog.View().Tables()[0].ID
+	_, priority := r.node.engine.Ingester().WithPriority(t.Context())
+	priority.Take([]catalog.TableID{id, id})
+	r.wantCode(r.c.Write(t.Context(), []client.TableWrite{changeOf("a", wire.ModeUpsert, 1), changeOf("b", "", 2)}), "")
+	r.wantWritten("[1] [2]")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/receive"
@@ -126,8 +127,15 @@ func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arr
 	}
 	defer end()
 
+	ctx, priority := s.engine.Ingester().WithPriority(ctx)
+	defer priority.Release()
 	rows := int64(0)
+	retried := false
 	err = s.statements.atomically(ctx, func(ctx context.Context) (err error) {
+		if retried {
+			priority.Take(changedTables(s.engine.Catalog.View(), req))
+		}
+		retried = true
 		for _, move := range req.Positions { // first, so that a stale writer writes no files
 			if err := s.positions.move(ctx, move); err != nil {
 				return transaction.Final(err) // a retry would find the same conflict
@@ -140,6 +148,15 @@ func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arr
 		s.metrics.committed(rows)
 	}
 	return err
+}
+
+func changedTables(view *catalog.State, req *wire.Write) (ids []catalog.TableID) {
+	for _, change := range req.Changes {
+		if t, err := view.Table(change.Table); err == nil {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
 }
 
 // applyChanges makes the changes in the transaction of ctx, and returns the number of added rows.

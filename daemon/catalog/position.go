@@ -98,8 +98,10 @@ func (c *MovePosition) admit(t *table, current position) error {
 	case current.Lost && c.To != "":
 		return fault.Errorf(fault.VersionNotFound, "position %q of table %q is lost: its versions have expired, or the table was restored from a backup", c.Name, t.name).
 			WithHint("tarn position drop %s %s; then read a new snapshot", t.name, c.Name)
+	case current.Value != "" && c.To != "" && (current.Retain == 0) != (c.Retain == 0):
+		err = fault.Errorf(fault.InvalidArgument, "position %q of table %q must retain a version in all its moves, or in none", c.Name, t.name)
 	case c.Retain != 0 && !t.keepsAllFrom(c.Retain):
-		return fault.Errorf(fault.VersionNotFound, "position %q cannot retain version %d of table %q, because it or a later version is not kept", c.Name, c.Retain, t.name).
+		return fault.Errorf(fault.VersionNotFound, "position %q cannot retain version %d of table %q, because it does not exist, or it or a later version is not kept", c.Name, c.Retain, t.name).
 			WithHint("tarn table history %s", t.name)
 	default:
 		return nil

@@ -41,6 +41,7 @@ func TestPositionRetainsVersions(t *testing.T) {
 	want(fault.InvalidArgument, &MovePosition{Table: 1, Name: "feed", To: strings.Repeat("x", maxPositionBytes+1)})
 	want(fault.VersionNotFound, &MovePosition{Table: 1, Name: "feed", To: "a", Retain: 6})
 	want("", &MovePosition{Table: 1, Name: "feed", To: "a", Retain: 2})
+	want(fault.InvalidArgument, &MovePosition{Table: 1, Name: "feed", From: "a", To: "b"})
 	expireAfter(time.Hour, false, 2, 3, 4, 5)
 	want("", &MovePosition{Table: 1, Name: "feed", From: "a", To: "b", Retain: 4})
 	expireAfter(time.Hour, false, 4, 5)

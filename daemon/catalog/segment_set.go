@@ -230,6 +230,33 @@ func (t *Snapshot) WalkPartition(values []schema.PartitionValue, enter func(*Tre
 	})
 }
 
+// PartitionsWith yields at least the partitions with n or more segments that satisfy a condition like that of InPartition. It may yield
+// a partition twice.
+func (t *Snapshot) PartitionsWith(n int, holds func(Totals) bool, yield func([]schema.PartitionValue)) {
+	enter := func(sub *Tree) bool {
+		sum := sub.Totals()
+		longest := sub.Len() - sum.partitions + 1
+		if holds(*sum) && longest < n { // only the partitions at its ends can have more
+			yield(sub.First.Partition)
+			yield(sum.last.Partition)
+		}
+		return holds(*sum) && longest >= n
+	}
+
+	var current []schema.PartitionValue
+	count := 0
+	for seg := range t.set().tree(byPartition).Walk(enter) {
+		if !slices.Equal(seg.Partition, current) {
+			current = seg.Partition
+			count = 0
+		}
+		count += btoi(holds(totalsOf(seg)))
+		if count == n {
+			yield(current)
+		}
+	}
+}
+
 // Where yields the segments whose own Totals satisfy a condition, in table order. The condition is like that of InPartition.
 func (t *Snapshot) Where(holds func(Totals) bool) iter.Seq[*Segment] {
 	return t.set().tree(byPosition).where(holds)

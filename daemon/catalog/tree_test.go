@@ -171,3 +171,24 @@ func TestRetentionSkipsOldDeletions(t *testing.T) {
 		t.Errorf("got %v; want one file with the space of all segments", files)
 	}
 }
+
+func TestPartitionsWith(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 0))
+	small := func(sum Totals) bool { return sum.Smallest < 800<<10 }
+	for size := range 300 {
+		var entries []*Segment
+		counts := map[string]int{}
+		for range size {
+			seg := randomEntry(r)
+			entries = append(entries, seg)
+			counts[schema.PartitionKey(seg.Partition)] += btoi(small(totalsOf(seg)))
+		}
+		n := 2 + size%5
+		new(Snapshot).WithSegments(entries).PartitionsWith(n, small, func(p []schema.PartitionValue) { delete(counts, schema.PartitionKey(p)) })
+		for key, count := range counts {
+			if count >= n {
+				t.Fatalf("%d entries: partition %q with %d small segments is missing", size, key, count)
+			}
+		}
+	}
+}

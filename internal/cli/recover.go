@@ -118,7 +118,7 @@ func printRecovered(w io.Writer, p offline.RecoveryPlan) {
 	case !p.Checkpoint:
 		printCatalog(w, c)
 	case c.Last == 0:
-		fmt.Fprintln(w, "catalog: lost, and no checkpoint was found; the lake will be empty until you load the later rows")
+		fmt.Fprintln(w, "catalog: lost, and no intact checkpoint was found; the lake will be empty until you load the later rows")
 	default:
 		fmt.Fprintf(w, "catalog: returns to the checkpoint of entry %d, written %s; %s with %s and %s\n",
 			c.Last, timeOrNever(c), fault.Count(c.Tables, "table"), fault.Count(c.Segments, "segment"), fault.Count(c.Rows, "row"))

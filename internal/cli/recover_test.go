@@ -56,7 +56,7 @@ func TestRecover(t *testing.T) {
 	c.in = "lake\n"
 	c.run("recover", "--from-disks", "--dir", "@lake").fails(2, "is not the id of this cluster")
 	c.run("recover", "--from-disks", "--yes", "--dir", "@lake").matches(
-		"no checkpoint was found", "new table t: 2 rows inserted", "recovery 1 is complete", "tarn recover rows", "next: tarn server --dir @lake")
+		"no intact checkpoint was found", "new table t: 2 rows inserted", "recovery 1 is complete", "tarn recover rows", "next: tarn server --dir @lake")
 	c.during("lake", func() {
 		c.run("recover", "rows").matches("t,true,2,0,0,false,false")
 		c.run("recover", "rows", "--table", "u", "--load").fails(4, "has no later rows")

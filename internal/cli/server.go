@@ -49,7 +49,7 @@ the file.`,
 	flags.String("profiles", "off", "`on|off`: serve pprof profiles to you and --allow-users, at /debug/pprof/ on the --http address")
 	flags.String("memory-limit", "auto", "`SIZE` memory limit of the process, or auto: a quarter of the machine's memory, at least 512MiB")
 	flags.String("trash-for", "24h", "`TIME` how long deleted files stay in the trash and can be restored")
-	flags.String("send-timeout", "5m", "cancel a query if the client reads no rows for `TIME`")
+	flags.String("send-timeout", "5m", "cancel a query whose client reads no rows, or an incomplete multi-table write, after `TIME`")
 	flags.String("repair-rate", "auto", "`SIZE` repair bandwidth limit per second, or auto: based on disk speed, and unlimited for rows at risk")
 	flags.String("merge", "on", "`on|off`: merge (compact) small segments in the background")
 	flags.String("merge-target", "256MiB", "`SIZE` target size of merged segments")

@@ -85,7 +85,7 @@ func metadataTables() ([]table, error) {
 	wide, err3 := slope(measuredSegments/3, withSegments(50))
 	perManifest := measuredSegments / float64(withSegments(10)(measuredSegments).State.Manifests().Len())
 
-	entries := table{name: "entries", head: []string{"one more", "in manifests", "in a snapshot", "in memory"}}
+	entries := table{name: "entries", head: []string{"entry", "in manifests", "in a snapshot", "in memory"}}
 	inBytes := func(n float64) string { return count(math.Round(n)) + " B" }
 	entries.add("group of 10+4", "", inBytes(group.snapshot), inBytes(group.memory))
 	entries.add("segment of 10 columns", inBytes(narrow.manifests), "", "")

@@ -12,7 +12,7 @@ import pyarrow.flight as flight
 
 from .append import one_batch
 from .connection import Connection
-from .error import FlightFailure, from_flight
+from .error import FlightFailure, error, from_flight
 from .interrupt import interruptible
 from .write import Write
 
@@ -32,14 +32,17 @@ class MovePosition(NamedTuple):
     name: str
     old: str
     new: str
+    retain: int = 0  # for a reader: the oldest table version to keep
 
 
 def write_tables(connection: Connection, changes: Sequence[TableWrite], positions: Sequence[MovePosition]) -> None:
     """Commits changes whose rows are Arrow tables, without a retry, which a transaction could not deduplicate."""
+    if not all(isinstance(field, str) for p in positions for field in p[:4]):
+        raise error("INVALID_ARGUMENT", "position values must be strings", "convert an offset with str()")
     write = Write()
     request = {
         "changes": [{"table": c.table, "mode": c.mode} for c in changes],
-        "positions": [{"table": p.table, "name": p.name, "from": p.old, "to": p.new} for p in positions],
+        "positions": [{"table": p.table, "name": p.name, "from": p.old, "to": p.new, "retain": p.retain} for p in positions],
     }
     command = flight.FlightDescriptor.for_command(json.dumps({"write": request}))
     messages = [message for change in changes for message in _messages(change.rows)]

@@ -53,6 +53,8 @@ def test_write(lake: tarn.Lake) -> None:
     stock = [tarn.TableWrite("on_hand", {"id": [1, 2], "n": [5, 6]}, "upsert"), tarn.TableWrite("on_hand", {"id": [2]}, "delete")]
     move = tarn.MovePosition("sold", "shop", "", "1")
     assert lake.positions("sold") == {}
+    with pytest.raises(tarn.Error, match="must be strings"):
+        lake.write([], [tarn.MovePosition._make(["sold", "shop", "", 1, 0])])
     lake.write([sold, *stock], [move])
 
     for code, changes, moves in [

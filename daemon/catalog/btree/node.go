@@ -53,7 +53,7 @@ func New[E, S any](l Layout[E, S], entries []E) *Node[E, S] {
 func (n *Node[E, S]) Items() (children []*Node[E, S], entries []E) {
 	in := n.items
 	if in == nil {
-		in = n.page.Read(n.Layout, n.height > 0, n.decodePage).(*items[E, S])
+		in = n.page.Read(n.Layout, n.decodePage).(*items[E, S])
 	}
 	return in.children, in.entries
 }

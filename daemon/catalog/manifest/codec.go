@@ -21,7 +21,7 @@ type Codec struct {
 	err      error
 	memory   int   // bytes that the decoded values take beside buf
 	within   *span // the manifests that decoded references may name
-	narrow   bool  // each reference gets a span of its own, because it may outlive the others
+	last     *span // of the previous reference, which the next may share
 }
 
 // Encode returns the encoding of the values that code visits.

@@ -31,7 +31,7 @@ func write(s Set, store *Store, texts ...string) (_ Set, refs []*Ref) {
 
 // read bypasses the cache.
 func read(r *Ref) string {
-	return r.Read(new(int), false, func(c *Codec) any {
+	return r.Read(new(int), func(c *Codec) any {
 		var text string
 		c.String(&text)
 		return text
@@ -94,11 +94,15 @@ func TestCopiesAreRepaired(t *testing.T) {
 			defer store.Scrub(t.Context(), dirs[1])
 			return dirs[1].remove(name)
 		},
+		"assembled from two damaged copies": func() error {
+			return errors.Join(flip(dirs[0]), dirs[1].crashFS().Flip(dirs[1].Path+"/"+name, 8*offsetAt(3)))
+		},
 		"fetched from the second peer": func() error {
 			store.cfg.Fetch = func(context.Context, string) iter.Seq[[]byte] { return slices.Values([][]byte{content[1:], content}) }
 			return errors.Join(dirs[0].remove(name), flip(dirs[1]))
 		},
 	} {
+		store.cfg.Fetch = Offline().cfg.Fetch
 		if err := damage(); err != nil || read(refs[1]) != "b" {
 			t.Fatal(what, err)
 		}
@@ -114,7 +118,7 @@ func TestLosingAllCopiesIsFatal(t *testing.T) {
 	store := Offline(dir)
 	set, refs := write(Set{}, store, "a")
 	mustSave(t, store, set)
-	if err := dir.remove(set.Names()[0]); err != nil || set.Verify() == nil || store.Save(set.Names())[dir] == nil {
+	if err := dir.remove(set.Names()[0]); err != nil || set.Verify() == nil || store.Save(set.Names())[dir] == nil || store.Lost(set) != 1 {
 		t.Fatal("the loss is not reported", err)
 	}
 	err := func() (err error) {

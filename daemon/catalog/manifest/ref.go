@@ -4,7 +4,7 @@ import "fmt"
 
 // Ref refers to a page, and through it to the pages of a subtree. The zero value refers to nothing.
 type Ref struct {
-	span   *span // includes the manifests from oldest to file
+	span   *span // the manifests from oldest to file
 	file   int   // manifest number
 	page   int
 	oldest int   // lowest manifest number in the subtree
@@ -24,17 +24,11 @@ func (r *Ref) Code(c *Codec) {
 	Int(c, &r.oldest)
 	Int(c, &r.bytes)
 	if s := c.within; c.decoding && c.Require(s != nil && s.first <= r.oldest && r.oldest <= r.file && r.file < s.end()) {
-		r.span = s
-		if c.narrow {
-			r.span = r.ownSpan()
+		if c.last == nil || c.last.first != r.oldest || c.last.end() != r.file+1 {
+			c.last = s.store.pin(&span{s.store, r.oldest, s.files[r.oldest-s.first : r.file-s.first+1]})
 		}
+		r.span = c.last
 	}
-}
-
-// ownSpan returns a span with only the manifests of r's subtree.
-func (r *Ref) ownSpan() *span {
-	s := r.span
-	return s.store.pin(&span{s.store, r.oldest, s.files[r.oldest-s.first : r.file-s.first+1]})
 }
 
 // pageKey identifies a decoded page in the cache.
@@ -46,8 +40,8 @@ type pageKey struct {
 }
 
 // Read returns the value that decode makes of the page, from the cache if possible. kind is comparable, and distinguishes the decoders.
-// inner says whether the page has references. If no disk and no node has an intact copy, Read calls Config.Fatal.
-func (r *Ref) Read(kind any, inner bool, decode func(*Codec) any) (value any) {
+// If no disk and no node has an intact copy, Read calls Config.Fatal.
+func (r *Ref) Read(kind any, decode func(*Codec) any) (value any) {
 	store := r.span.store
 	key := pageKey{r.span.files[r.file-r.span.first].Name, r.page, r.oldest, kind}
 	if value, ok := store.cache.Get(key); ok {
@@ -55,13 +49,10 @@ func (r *Ref) Read(kind any, inner bool, decode func(*Codec) any) (value any) {
 	}
 
 	page := store.mustRead(key.file, key.page)
-	c := &Codec{buf: page, memory: len(page)}
-	if inner {
-		c.within = r.ownSpan()
-	}
+	c := &Codec{buf: page, memory: len(page), within: r.span}
 	if err := c.decode(func(c *Codec) { value = decode(c) }); err != nil {
 		store.cfg.Fatal(fmt.Errorf("manifest %s, page %d: %w", key.file, key.page, err))
 	}
-	r.span.store.cache.Put(key, value, int64(c.memory)) // r.span has pinned the file until here
+	store.cache.Put(key, value, int64(c.memory))
 	return value
 }

@@ -85,5 +85,5 @@ func (s Set) Verify() error { return s.Each(func(string, []byte) error { return 
 
 // Decode is the function Decode for values that refer to pages of the set.
 func (s Set) Decode(b []byte, code func(*Codec)) error {
-	return (&Codec{buf: b, within: s.all, narrow: true}).decode(code)
+	return (&Codec{buf: b, within: s.all}).decode(code)
 }

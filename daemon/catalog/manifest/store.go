@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"iter"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 	"weak"
@@ -97,7 +97,41 @@ func (s *Store) hold(name string, content []byte) {
 }
 
 // Content returns a verified manifest from this node, or fault.Corrupt. Do not change it, because it may be shared.
-func (s *Store) Content(name string) ([]byte, error) { return s.read(name, source.content) }
+func (s *Store) Content(name string) ([]byte, error) {
+	content, err := s.read(name, source.content)
+	if err == nil {
+		return content, nil
+	}
+
+	var b builder // all copies are damaged, but perhaps in different pages
+	for number := 0; ; number++ {
+		page, err := s.Page(name, number)
+		if err != nil {
+			break
+		}
+		b.add(page)
+	}
+	if hash, content := b.finish(); hash == name {
+		return content, nil
+	}
+	return nil, err
+}
+
+// Lost counts the manifests of a set that are known to have no intact copy on this node.
+func (s *Store) Lost(set Set) (lost int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, f := range set.Listing().Files {
+		found := len(s.intact) == 0 || s.held[f.Name] != nil
+		for _, copies := range s.intact {
+			found = found || copies[f.Name]
+		}
+		if !found {
+			lost++
+		}
+	}
+	return lost
+}
 
 // Page returns a verified page from this node, or fault.Corrupt.
 func (s *Store) Page(name string, number int) ([]byte, error) {
@@ -116,16 +150,16 @@ func (s *Store) read(name string, part func(source) ([]byte, error)) ([]byte, er
 		return part(sourceOf(name, content))
 	}
 
-	var errs error
+	var failures []string
 	for _, d := range s.cfg.Sources() {
 		b, err := d.read(name, part)
 		if err == nil {
 			return b, nil
 		}
 		s.markDamaged(d, name, err)
-		errs = errors.Join(errs, fmt.Errorf("%s: %w", d.Path, err))
+		failures = append(failures, fmt.Sprintf("; %s: %v", d.Path, cmp.Or(errors.Unwrap(err), err)))
 	}
-	return nil, fault.Errorf(fault.Corrupt, "there is no intact copy of manifest %s: %w", name, cmp.Or(errs, fs.ErrNotExist))
+	return nil, fault.Errorf(fault.Corrupt, "there is no intact copy of manifest %s%s", name, strings.Join(failures, ""))
 }
 
 func (s *Store) markDamaged(d Dir, name string, why error) {

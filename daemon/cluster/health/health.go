@@ -44,6 +44,8 @@ type Report struct {
 	Disks     []DiskReport      `json:"disks"`
 	Evictions []PendingEviction `json:"evictions,omitempty"` // disks that are down, on any node; only from the leader
 
+	LostManifests int `json:"lost_manifests,omitempty"` // without an intact copy on the node
+
 	// Reads has the partitions that queries of the node read most; see lifecycle.Reads.
 	Reads []lifecycle.PartitionReads `json:"reads,omitempty"`
 

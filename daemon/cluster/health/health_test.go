@@ -455,6 +455,15 @@ node_copied danger: a copy of node n3 runs at 10.0.0.9:7460, with the same ident
   stop the node at 10.0.0.9:7460 and delete its directory; a new node needs an empty one: tarn cluster token
 next stop the node at 10.0.0.9:7460 and delete its directory; a new node needs an empty one: tarn cluster token
 `},
+	{"a manifest is lost", func(f *Facts) { f.Reports["N1"] = Report{LostManifests: 2} }, `
+danger: any 2 disks or 2 nodes may be lost
+if one more disk fails, nothing is lost
+writing goes on if any 1 node fails
+votes 3/3 n1
+manifest_lost danger: node n1 has no intact copy of 2 catalog manifests: it writes no checkpoints, and may stop at any time
+  start the other nodes, which have copies; on a single node, make a backup before any restart
+next start the other nodes, which have copies; on a single node, make a backup before any restart
+`},
 	{"the only vote", func(f *Facts) {
 		f.Nodes = f.Nodes[:2]
 		f.Disks = f.Disks[:2]

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -36,6 +37,7 @@ const (
 	DiskTier          = "disk_tier"
 	ShardsQuarantined = "shards_quarantined"
 	MergeBacklog      = "merge_backlog"
+	ManifestLost      = "manifest_lost"
 	CatalogClock      = "catalog_clock"
 	OldAuthority      = "old_authority"
 )
@@ -43,7 +45,7 @@ const (
 // Codes lists the codes of all problems.
 var Codes = []string{
 	RowsOutOfReach, RowsAtRisk, NoLeader, VotesShort, NodeDown, NodeLost, NodeHeld, NodeSilent, NodeUnready, NodeCopied,
-	DiskSuspect, DiskDown, DiskLost, DiskDrained, DiskNoPlace, DiskFilling, DiskBad, DiskTier, ShardsQuarantined, MergeBacklog, CatalogClock, OldAuthority,
+	DiskSuspect, DiskDown, DiskLost, DiskDrained, DiskNoPlace, DiskFilling, DiskBad, DiskTier, ShardsQuarantined, MergeBacklog, ManifestLost, CatalogClock, OldAuthority,
 }
 
 const (
@@ -55,8 +57,20 @@ const (
 
 // problems returns all health problems of the cluster, the worst first.
 func (f Facts) problems() []wire.Problem {
-	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.clock(), f.authority())
+	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.manifests(), f.clock(), f.authority())
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
+	return all
+}
+
+// manifests returns a problem for each node that will stop when it needs a page of a lost manifest.
+func (f Facts) manifests() (all []wire.Problem) {
+	for _, n := range f.Nodes {
+		if lost := f.Reports[n.ID].LostManifests; lost > 0 {
+			all = append(all, wire.Problem{Code: ManifestLost, Level: wire.LevelDanger, Node: n.Name,
+				Text: fmt.Sprintf("node %s has no intact copy of %s: it writes no checkpoints, and may stop at any time", n.Name, fault.Count(lost, "catalog manifest")),
+				Next: "start the other nodes, which have copies; on a single node, make a backup before any restart"})
+		}
+	}
 	return all
 }
 

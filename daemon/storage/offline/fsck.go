@@ -165,26 +165,36 @@ func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, e
 	}
 
 	c.Catalog = reportCatalog(r)
+	store := manifest.Offline(append(manifest.On(disks...), manifestDir(dir))...)
 	for _, d := range manifest.On(disks...) {
 		names, _ := recovery.ManifestsOn(d.Disk()) // a damaged checkpoint names none
-		c.manifests(d, names)
+		c.manifests(d, names, store)
 	}
 	if r.State == nil {
 		return nil, nil
 	}
-	c.manifests(manifestDir(dir), r.State.Manifests().Names())
+	c.manifests(manifestDir(dir), r.State.Manifests().Names(), store)
 	if err := r.State.Check(); err != nil {
 		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: nodedir.RaftDir(dir), What: err.Error(), Next: nextCatalog})
 	}
 	return r.State, nil
 }
 
-func (c *FsckReport) manifests(d manifest.Dir, names []string) {
+func (c *FsckReport) manifests(d manifest.Dir, names []string, store *manifest.Store) {
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		if err := d.Verify(name); err != nil {
-			c.problem(recovery.Problem{Kind: recovery.Damaged, Where: filepath.Join(d.Path, name), What: err.Error(), Next: "start the node: a scrub replaces the copy"})
+		err := d.Verify(name)
+		if err == nil {
+			continue
 		}
+		p := recovery.Problem{Kind: recovery.Damaged, Where: filepath.Join(d.Path, name), What: err.Error(), Next: "start the node: a scrub replaces the copy"}
+		if tiering.IsNotExist(err) {
+			p.Kind = recovery.Missing
+		}
+		if _, err := store.Content(name); err != nil {
+			p.Next = "in a cluster: start the node, which fetches a copy; else: tarn recover --from-checkpoint FILE, or restore a backup"
+		}
+		c.problem(p)
 	}
 }
 

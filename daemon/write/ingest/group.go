@@ -278,7 +278,7 @@ func (gr *group) flush(all []*request) {
 
 // flushFirst writes and commits as many appends as fit into one group commit, and returns the remaining appends.
 func (gr *group) flushFirst(all []*request) (rest []*request) {
-	defer gr.g.lockTable(gr.table, slices.ContainsFunc(all, func(r *request) bool { return r.statement != nil }))()
+	defer gr.g.lockTable(gr.g.ctx, gr.table, slices.ContainsFunc(all, func(r *request) bool { return r.statement != nil }))()
 	view, err := gr.g.Catalog.Read(gr.g.ctx)
 	if err != nil {
 		gr.answerAll(all, wire.Receipt{}, err)

@@ -18,9 +18,9 @@ import (
 
 // lockTable serializes this node's commits that depend on a table's newest version, because they delete rows or the table has a
 // primary key. It does nothing for other commits. The lock only saves retries: the catalog detects all conflicts.
-func (g *Ingester) lockTable(id catalog.TableID, deletes bool) (unlock func()) {
+func (g *Ingester) lockTable(ctx context.Context, id catalog.TableID, deletes bool) (unlock func()) {
 	t, err := g.Catalog.View().TableByID(id)
-	if err != nil || len(t.Options.PrimaryKey) == 0 && !deletes {
+	if err != nil || len(t.Options.PrimaryKey) == 0 && !deletes || hasPriority(ctx) {
 		return func() {}
 	}
 

@@ -130,7 +130,7 @@ func (g *Ingester) begin(ctx context.Context, t *catalog.Snapshot, mode string) 
 		return nil, err
 	}
 	g.loads.Add(1)
-	l := &Load{slot: slot, g: g, ctx: g.within(ctx), table: t, mode: mode, by: audit.CallersOf(ctx), began: g.Catalog.Now().UTC()}
+	l := &Load{slot: slot, g: g, ctx: inheritPriority(g.within(ctx), ctx), table: t, mode: mode, by: audit.CallersOf(ctx), began: g.Catalog.Now().UTC()}
 	to := t
 	if l.lastWins() {
 		to = staged(t, mode)

@@ -34,7 +34,7 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		return wire.Receipt{Version: int64(l.table.Version)}, nil
 	}
 
-	defer l.g.lockTable(l.table.ID, len(l.deleted.by) > 0 || l.mode == wire.ModeReplace)()
+	defer l.g.lockTable(l.ctx, l.table.ID, len(l.deleted.by) > 0 || l.mode == wire.ModeReplace)()
 	if l.needsKeys() {
 		l.keys, err = l.newLoadKeys(l.ctx)
 		if err != nil {

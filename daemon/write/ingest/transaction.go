@@ -101,7 +101,7 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 		}
 		if !free || !tx.Claim(seg.ID, rows) {
 			return fault.Errorf(fault.Conflict, "write conflict in table %q: a concurrent transaction has changed the same rows", t.Name).
-				WithHint("ROLLBACK, and run the transaction again")
+				WithHint("run it again; in a transaction, ROLLBACK first")
 		}
 	}
 	return nil
@@ -140,7 +140,7 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 
 	deletes := deletesByTable(changes)
 	for _, table := range slices.Sorted(maps.Keys(deletes)) { // in order, against deadlocks
-		defer g.lockTable(table, deletes[table])()
+		defer g.lockTable(ctx, table, deletes[table])()
 	}
 
 	ctx = audit.WithCallers(g.ctx, audit.CallersOf(ctx)) // it goes on without its client

@@ -55,9 +55,14 @@ func (w *worklist) noteAdded(t *catalog.Snapshot) {
 		w.pending[t.ID] = partitions{}
 	}
 
+	note := func(values []schema.PartitionValue) { w.pending[t.ID][schema.PartitionKey(values)] = values }
+	if since == 0 {
+		t.PartitionsWith(fanIn, w.policy.hasMergeable, note)
+		return
+	}
 	for seg := range t.Where(func(sum catalog.Totals) bool { return sum.ChangedAfter(since) && w.policy.hasMergeable(sum) }) {
 		if tier := w.policy.tier(seg); w.from <= tier && tier < w.to {
-			w.pending[t.ID][schema.PartitionKey(seg.Partition)] = seg.Partition
+			note(seg.Partition)
 		}
 	}
 }

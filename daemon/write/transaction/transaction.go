@@ -96,7 +96,8 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	if o.Keep != nil {
 		e.release = o.Keep(t.Base())
 	}
-	abandon := func() { _ = o.RollBack(context.Background(), user, e.id) }
+	key := e.id // the runtime may keep a stopped timer, which must not pin the state
+	abandon := func() { _ = o.RollBack(context.Background(), user, key) }
 	e.timer = time.AfterFunc(o.Idle, abandon)
 	e.unwatch = o.credentials.Watch(auth.UserOf(ctx), func(error) { go abandon() })
 	if o.byID == nil {
