@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -117,8 +116,10 @@ func TestManifestsAreRepairedFromDataDisks(t *testing.T) {
 func TestManifestsAreFetchedFromPeers(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t, 3)
+	for _, n := range c.nodes {
+		n.engine.StopMerging() // so that the peers keep the manifests
+	}
 	r := spill(t, c.testNode(2))
-	defer runtime.KeepAlive(c.nodes[0].engine.Catalog.View()) // a peer keeps the manifests despite merges
 	cfg := c.sameAddresses(2)
 	c.stop(2)
 	r.snapshotManifests()

@@ -1,7 +1,9 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -34,10 +36,12 @@ func (r *testNode) runAll(script string) {
 func (r *testNode) crash() {
 	r.t.Helper()
 	for i, d := range r.disks {
-		r.disks[i].Path = filepath.Join(r.t.TempDir(), "disk")
-		if err := os.CopyFS(r.disks[i].Path, os.DirFS(d.Path)); err != nil {
-			r.t.Fatal(err)
+		err := fs.ErrNotExist
+		for try := 0; try < 5 && errors.Is(err, fs.ErrNotExist); try++ { // a new manifest may be renamed during the copy
+			r.disks[i].Path = filepath.Join(r.t.TempDir(), "disk")
+			err = os.CopyFS(r.disks[i].Path, os.DirFS(d.Path))
 		}
+		failOn(r.t, err)
 	}
 	r.stop()
 	r.dir = r.t.TempDir()

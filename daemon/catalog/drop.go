@@ -123,6 +123,10 @@ func (*PurgeDropped) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 // apply purges dropped tables, oldest first, until 5% of the total disk space is freed.
 func (*PurgeDropped) apply(s *State) (Result, error) {
+	if s.continuePurge() {
+		return Result{}, nil
+	}
+
 	wanted := int64(1)
 	for _, d := range s.Topology.Disks() {
 		wanted += d.Bytes / 20
@@ -183,9 +187,9 @@ func (ts *TableStore) Dropped() []Dropped {
 	return all
 }
 
-// HasPurgeable reports whether PurgeDropped would delete a table, and no earlier purge is still freeing space.
+// HasPurgeable reports whether PurgeDropped would delete anything.
 func (ts *TableStore) HasPurgeable() bool {
-	return ts.purging.Len() == 0 && slices.ContainsFunc(ts.dropped.Values(), func(d *droppedTable) bool { return !d.replaced })
+	return ts.purging.Len() > 0 || slices.ContainsFunc(ts.dropped.Values(), func(d *droppedTable) bool { return !d.replaced })
 }
 
 // droppedByAge returns the dropped tables in the order in which they were dropped.

@@ -33,8 +33,8 @@ func (c *ExpireVersions) apply(s *State) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if t := s.nextPurge(); t != nil {
-		s.purgeEntries(t)
+	if s.purgeIsDue() {
+		s.continuePurge()
 	}
 	for _, d := range s.TableStore.outdated(s.time) {
 		s.purge(d)
@@ -52,7 +52,7 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 	if now.Before(s.time) {
 		now = s.time
 	}
-	purges := s.nextPurge() != nil || len(s.TableStore.outdated(now))+len(s.abandonedSchemas(now)) > 0
+	purges := s.purgeIsDue() || len(s.TableStore.outdated(now))+len(s.abandonedSchemas(now)) > 0
 	return purges || slices.ContainsFunc(s.TableStore.tables.Values(), func(t *table) bool {
 		return t.mayExpire() && s.retained(t, now, inUse).changesTable(now, inUse)
 	})
@@ -97,6 +97,7 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
+	s.continuePurge()
 	for _, d := range s.TableStore.dropped.Values() {
 		if c.covers(d.table) && !d.at.After(c.Before) {
 			s.purge(d)

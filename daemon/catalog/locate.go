@@ -156,6 +156,20 @@ func (top *Topology) Incomplete(f func(Location) bool) {
 	})
 }
 
+// IncompleteDisks yields the disk of each slot with missing shards.
+func (top *Topology) IncompleteDisks(yield func(string) bool) {
+	if top.incomplete.Len() == 0 {
+		return
+	}
+	for _, g := range top.groups.Scan {
+		for i, slot := range g.Slots {
+			if g.load.Missing[i] > 0 && !yield(slot.Disk) {
+				return
+			}
+		}
+	}
+}
+
 // StripeCount returns the number of stripes that are not garbage.
 func (top *Topology) StripeCount() int { return top.stripes.Len() }
 

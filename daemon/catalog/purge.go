@@ -31,13 +31,18 @@ func (s *State) purgeEntries(t *table) {
 	}
 }
 
-// nextPurge returns a table whose purge can continue, because the nodes have collected most of the garbage, or nil.
-func (s *State) nextPurge() *table {
-	if s.Topology.garbage.Len() > purgeStep {
-		return nil
+// purgeIsDue reports whether a purge is unfinished, and the nodes have collected most of its garbage.
+func (s *State) purgeIsDue() bool {
+	return s.TableStore.purging.Len() > 0 && s.Topology.garbage.Len() <= purgeStep
+}
+
+// continuePurge takes one step of an unfinished purge, and reports whether there was any.
+func (s *State) continuePurge() bool {
+	t, unfinished := s.TableStore.purging.Get(s.TableStore.purging.Min())
+	if unfinished {
+		s.purgeEntries(t)
 	}
-	t, _ := s.TableStore.purging.Get(s.TableStore.purging.Min())
-	return t
+	return unfinished
 }
 
 // referrer returns a table that tablesOf lists.

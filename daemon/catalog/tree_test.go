@@ -110,7 +110,7 @@ func checkNode(t *testing.T, node *Tree) (height int) {
 	for i, child := range node.Children() {
 		h := checkNode(t, child)
 		children, entries := child.node().Items()
-		if fanout := len(children) + len(entries); i > 0 && h != height || fanout < btree.Fanout/4 || fanout > btree.Fanout {
+		if fanout := len(children) + len(entries); i > 0 && h != height || fanout < max(2, btree.Fanout/4) || fanout > btree.Fanout {
 			t.Fatalf("a node has height %d beside %d, and fanout %d", h, height, fanout)
 		}
 		height = h

@@ -2,7 +2,8 @@
 // access rights.
 //
 // [State] is an immutable value, and [State.Apply] returns the next state for a [Command]. Apply is a pure function without
-// clock or randomness, whose only I/O is to read the state's immutable manifests, so every node computes the same state. For example, a [CommitSegments] with two segments adds a
+// clock or randomness, whose only I/O is to read the state's immutable manifests, so every node computes the same state.
+// For example, a [CommitSegments] with two segments adds a
 // table version in which both are live; a retry of the same transaction returns the first result and changes nothing.
 //
 // Each kind of command is a type that implements [Change]. The state's parts are [Topology], [TableStore], [Namespace],

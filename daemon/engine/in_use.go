@@ -84,7 +84,9 @@ func (u *VersionsInUse) List(view *catalog.State) []catalog.TableVersion {
 			t, err := view.TableByID(v.Table)
 			return err == nil && t.Version == v.Version
 		})
-		slices.SortStableFunc(list, func(a, b catalog.TableVersion) int { return cmp.Compare(readers[b], readers[a]) })
+		slices.SortStableFunc(list, func(a, b catalog.TableVersion) int {
+			return cmp.Or(cmp.Compare(min(a.Table, 1), min(b.Table, 1)), cmp.Compare(readers[b], readers[a])) // table 0 pins all tables
+		})
 	}
 	return list[:min(len(list), maxInUse)]
 }

@@ -25,7 +25,7 @@ func (r *Ref) Code(c *Codec) {
 	Int(c, &r.bytes)
 	if s := c.within; c.decoding && c.Require(s != nil && s.first <= r.oldest && r.oldest <= r.file && r.file < s.end()) {
 		if c.last == nil || c.last.first != r.oldest || c.last.end() != r.file+1 {
-			c.last = s.store.pin(&span{s.store, r.oldest, s.files[r.oldest-s.first : r.file-s.first+1]})
+			c.last = s.part(r.oldest, r.file+1)
 		}
 		r.span = c.last
 	}
@@ -33,25 +33,27 @@ func (r *Ref) Code(c *Codec) {
 
 // pageKey identifies a decoded page in the cache.
 type pageKey struct {
-	file   string
-	page   int
-	oldest int
-	kind   any
+	history *history
+	file    int
+	page    int
+	oldest  int
+	kind    any
 }
 
 // Read returns the value that decode makes of the page, from the cache if possible. kind is comparable, and distinguishes the decoders.
 // If no disk and no node has an intact copy, Read calls Config.Fatal.
 func (r *Ref) Read(kind any, decode func(*Codec) any) (value any) {
 	store := r.span.store
-	key := pageKey{r.span.files[r.file-r.span.first].Name, r.page, r.oldest, kind}
+	key := pageKey{r.span.history, r.file, r.page, r.oldest, kind}
 	if value, ok := store.cache.Get(key); ok {
 		return value
 	}
 
-	page := store.mustRead(key.file, key.page)
+	name := r.span.files[r.file-r.span.first].Name
+	page := store.mustRead(name, key.page)
 	c := &Codec{buf: page, memory: len(page), within: r.span}
 	if err := c.decode(func(c *Codec) { value = decode(c) }); err != nil {
-		store.cfg.Fatal(fmt.Errorf("manifest %s, page %d: %w", key.file, key.page, err))
+		store.cfg.Fatal(fmt.Errorf("manifest %s, page %d: %w", name, key.page, err))
 	}
 	store.cache.Put(key, value, int64(c.memory))
 	return value

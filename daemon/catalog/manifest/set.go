@@ -29,9 +29,17 @@ type File struct {
 // span is a range of consecutive manifests. Store.Sweep keeps their files while the span is reachable, so that a query can go on
 // reading an old catalog state.
 type span struct {
-	store *Store
+	*history
 	first int
 	files []File
+}
+
+// history is a sequence of sets that follow from each other, so that equal numbers mean equal manifests.
+type history struct{ store *Store }
+
+// part returns a pinned span with the manifests from first to end-1.
+func (s *span) part(first, end int) *span {
+	return s.store.pin(&span{s.history, first, s.files[first-s.first : end-s.first]})
 }
 
 func (s *span) end() int { return s.first + len(s.files) }
@@ -41,7 +49,7 @@ func (s *Store) Open(l Listing) (Set, error) {
 	if i := slices.IndexFunc(l.Files, func(f File) bool { return !IsName(f.Name) }); i >= 0 {
 		return Set{}, fmt.Errorf("%.50q is not the name of a manifest", l.Files[i].Name)
 	}
-	return Set{s.pin(&span{s, l.First, l.Files}), l.Live, l.Credit}, nil
+	return Set{s.pin(&span{&history{s}, l.First, l.Files}), l.Live, l.Credit}, nil
 }
 
 // Listing returns the description of the set. Do not change its files, because they are shared.

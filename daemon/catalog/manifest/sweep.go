@@ -19,17 +19,17 @@ func (s *Store) pin(p *span) *span {
 }
 
 // pinned returns the manifests that this process may still read. Most spans lie within newest.
-func (s *Store) pinned(newest Listing) map[string]bool {
+func (s *Store) pinned(newest Set) map[string]bool {
 	s.mu.Lock()
 	pins := slices.Clone(s.pins)
 	s.mu.Unlock()
 
 	names := map[string]bool{}
-	for _, f := range newest.Files {
+	for _, f := range newest.Listing().Files {
 		names[f.Name] = true
 	}
 	for _, pin := range pins {
-		if p := pin.Value(); p != nil && !p.isWithin(newest) {
+		if p := pin.Value(); p != nil && !p.isWithin(newest.all) {
 			for _, f := range p.files {
 				names[f.Name] = true
 			}
@@ -38,19 +38,20 @@ func (s *Store) pinned(newest Listing) map[string]bool {
 	return names
 }
 
-func (s *span) isWithin(l Listing) bool {
-	return s.first >= l.First && s.end() <= l.First+len(l.Files) && slices.Equal(s.files, l.Files[s.first-l.First:s.end()-l.First])
+func (s *span) isWithin(o *span) bool {
+	return o != nil && s.history == o.history && s.first >= o.first && s.end() <= o.end()
 }
 
 // Sweep deletes the manifests that neither this process nor a stored state needs. newest is the set of the current state. stored
 // returns the manifests that a directory must keep for Raft snapshots and checkpoints; if it fails, the directory is skipped.
 func (s *Store) Sweep(newest Set, stored func(Dir) ([]string, error)) (errs error) {
 	defer s.lock()()
-	first := newest.Listing().First
-	s.cache.RemoveFunc(func(key pageKey) bool { return key.oldest < first }) // they pin old manifests
+	s.cache.RemoveFunc(func(key pageKey) bool { // they pin old manifests
+		return newest.all == nil || key.history != newest.all.history || key.oldest < newest.all.first
+	})
 
-	unsaved := s.unsaved()               // before pinned: a new manifest is pinned before it is held
-	pinned := s.pinned(newest.Listing()) // before stored: a state stays pinned until its snapshot is complete
+	unsaved := s.unsaved()     // before pinned: a new manifest is pinned before it is held
+	pinned := s.pinned(newest) // before stored: a state stays pinned until its snapshot is complete
 	s.release(unsaved, pinned)
 	for _, d := range s.cfg.Dirs() {
 		unused := slices.DeleteFunc(s.namesIn(d), func(name string) bool { return pinned[name] })

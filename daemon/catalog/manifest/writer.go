@@ -22,11 +22,12 @@ type Writer struct {
 // NewWriter begins the set that follows s, in the store of s or else in the given store. live is the sum of Ref.Bytes over
 // all subtrees that are still in use.
 func (s Set) NewWriter(store *Store, live int64) *Writer {
+	h := &history{store}
 	if s.all != nil {
-		store = s.all.store
+		h = s.all.history
 	}
 	l := s.Listing()
-	w := &Writer{all: span{store, l.First, slices.Clip(l.Files)}, horizon: l.First}
+	w := &Writer{all: span{h, l.First, slices.Clip(l.Files)}, horizon: l.First}
 	total := int64(0)
 	for _, f := range l.Files {
 		total += f.Bytes
@@ -61,7 +62,7 @@ func (w *Writer) Add(code func(*Codec), subtrees ...*Ref) Ref {
 		r.bytes += sub.bytes
 	}
 
-	r.span = &span{store: w.all.store, first: r.oldest}
+	r.span = &span{history: w.all.history, first: r.oldest}
 	w.spans = append(w.spans, r.span)
 	if w.bytes >= fileBytes {
 		w.seal()
@@ -94,6 +95,6 @@ func (w *Writer) Finish(subtrees ...*Ref) (next Set) {
 		oldest = min(oldest, sub.oldest)
 		next.live += sub.bytes
 	}
-	next.all = w.all.store.pin(&span{w.all.store, oldest, w.all.files[oldest-w.all.first:]})
+	next.all = w.all.part(oldest, w.all.end())
 	return next
 }

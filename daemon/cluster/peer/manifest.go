@@ -17,6 +17,8 @@ type manifestHeader struct {
 
 // Manifest returns another node's copy of a catalog manifest.
 func (c *Client) Manifest(ctx context.Context, node, name string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.readTime(16<<20))
+	defer cancel()
 	_, content, err := callWithBody[empty](ctx, c, node, readManifest, manifestHeader{name}, nil, maxManifest)
 	return content, err
 }

@@ -105,12 +105,7 @@ func (all deletionFiles) chain(file, segment catalog.SegmentID) (d *catalog.Dele
 	return d, whole
 }
 
-func (t *tableFiles) recovered() []*catalog.Segment {
-	if t.table == nil {
-		return nil
-	}
-	return t.table.Segments()
-}
+func (t *tableFiles) recovered() *catalog.Snapshot { return cmp.Or(t.table, new(catalog.Snapshot)) }
 
 // dropMergedBefore drops the files whose rows were merged into segments of the recovered table, and the outputs of failed merges of
 // such files. A disk that was away when they were collected still has them.
@@ -125,7 +120,7 @@ func (t *tableFiles) dropMergedBefore(lineage func(catalog.SegmentID) *catalog.M
 	slices.Sort(ids)
 
 	merged := map[catalog.SegmentID]bool{}
-	for _, seg := range t.recovered() {
+	for seg := range t.recovered().All() {
 		if m := lineage(seg.ID); m != nil {
 			for _, id := range slices.Concat(m.Replaces, idset.Among(m.Older, ids)) {
 				merged[id] = true
@@ -160,7 +155,7 @@ func (t *tableFiles) summarize(id catalog.TableID) (later catalog.LaterTable, ch
 	}
 
 	slices.SortFunc(t.segments, byAge)
-	if len(t.recovered()) == 0 && (t.base.Index() == 0 || t.lacksInputs()) {
+	if t.recovered().SegmentCount() == 0 && (t.base.Index() == 0 || t.lacksInputs()) {
 		t.addNewestRows(&later)
 	} else {
 		t.addWrittenRows(&later)
@@ -176,7 +171,7 @@ func byAge(a, b Segment) int {
 // addWrittenRows adds the segments as clients wrote them. Deletions are only counted, because an uncommitted one must not hide a row.
 func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
 	later.Incomplete = t.lacksInputs()
-	for _, seg := range t.recovered() {
+	for seg := range t.recovered().All() {
 		later.Deleted += max(0, t.deleted[seg.ID].Rows-(seg.Rows-seg.LiveRows()))
 	}
 

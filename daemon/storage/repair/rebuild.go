@@ -115,6 +115,9 @@ func (i item) shard() catalog.ShardAt {
 
 // queue returns the shards that this node has to rebuild, the most urgent first.
 func (r *Rebuilder) queue(view *catalog.State) []item {
+	if !r.missesShards(view) {
+		return nil
+	}
 	var all []item
 	view.Topology.Incomplete(func(at catalog.Location) bool {
 		for slot := range at.Group.Slots {
@@ -126,6 +129,16 @@ func (r *Rebuilder) queue(view *catalog.State) []item {
 	})
 	slices.SortStableFunc(all, func(a, b item) int { return cmp.Compare(a.at.Spare(), b.at.Spare()) })
 	return all
+}
+
+// missesShards reports whether a local disk lacks any shard, without reading a manifest.
+func (r *Rebuilder) missesShards(view *catalog.State) bool {
+	for disk := range view.Topology.IncompleteDisks {
+		if _, here := r.Shards.LocalDisk(disk); here {
+			return true
+		}
+	}
+	return false
 }
 
 // isWritable reports whether a rebuilt shard can be written to its disk. A draining disk still receives the shards that were

@@ -38,6 +38,7 @@ func (gr *group) collect(first *request) []*request {
 }
 
 // delay returns how long a request waits for its group to fill. Statements ignore the flush interval, because waiting makes conflicts likelier.
+// They do wait for the file budget.
 func (gr *group) delay(r *request) time.Duration {
 	interval := time.Duration(0)
 	if t, err := gr.g.Catalog.View().TableByID(gr.table); err == nil && r.statement == nil {

@@ -20,7 +20,7 @@ import (
 // primary key. It does nothing for other commits. The lock only saves retries: the catalog detects all conflicts.
 func (g *Ingester) lockTable(ctx context.Context, id catalog.TableID, deletes bool) (unlock func()) {
 	t, err := g.Catalog.View().TableByID(id)
-	if err != nil || len(t.Options.PrimaryKey) == 0 && !deletes || hasPriority(ctx) {
+	if err != nil || len(t.Options.PrimaryKey) == 0 && !deletes || hasPriority(ctx, id) {
 		return func() {}
 	}
 

@@ -12,7 +12,9 @@ import (
 // concurrent use.
 type Priority struct {
 	g       *Ingester
-	release func() // nil: not taken
+	tables  []catalog.TableID
+	held    context.Context // ends with the locks; nil: not taken
+	release func()
 }
 
 type priorityKey struct{}
@@ -30,9 +32,9 @@ func inheritPriority(ctx, from context.Context) context.Context {
 	return context.WithValue(ctx, priorityKey{}, from.Value(priorityKey{}))
 }
 
-func hasPriority(ctx context.Context) bool {
+func hasPriority(ctx context.Context, table catalog.TableID) bool {
 	p, ok := ctx.Value(priorityKey{}).(*Priority)
-	return ok && p.release != nil
+	return ok && slices.Contains(p.tables, table) && p.held.Err() == nil
 }
 
 // Take locks tables until Release, for at most maxPriority. Only the first call has an effect.
@@ -40,15 +42,11 @@ func (p *Priority) Take(tables []catalog.TableID) {
 	if p.release != nil {
 		return
 	}
-	var unlocks []func()
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(tables))) {
-		unlocks = append(unlocks, p.g.lockTable(p.g.ctx, id, false))
+	p.held, p.release = context.WithTimeout(p.g.ctx, maxPriority)
+	p.tables = slices.Compact(slices.Sorted(slices.Values(tables)))
+	for _, id := range p.tables {
+		context.AfterFunc(p.held, p.g.lockTable(p.g.ctx, id, false))
 	}
-	held, release := context.WithTimeout(p.g.ctx, maxPriority)
-	for _, unlock := range unlocks {
-		context.AfterFunc(held, unlock)
-	}
-	p.release = release
 }
 
 // Release ends the pause.

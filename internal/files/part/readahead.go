@@ -1,6 +1,10 @@
 package part
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/tarnlake/tarn/format"
+)
 
 // Limits on how much of a file one scan renders.
 const (
@@ -54,12 +58,13 @@ func (f *File) reserve(first int, e *entry) []window {
 	budget := f.cache.scanBytes() - f.bytesOf(first, n)
 	for i := first % perColumn; i < len(f.pieces); i += perColumn {
 		column := f.pieces[i].column
-		if !f.files.projection.has(column) || f.streams[column].next > i || f.bytesOf(i, n) > budget {
+		cost := max(f.bytesOf(i, n), 8*min(f.part.Segment.Rows, format.BlockRows)) // a decoded block may be larger than its pieces
+		if !f.files.projection.has(column) || f.streams[column].next > i || cost > budget {
 			continue
 		}
 		if w, ok := f.takeWindow(i, n); ok {
 			windows = append(windows, w)
-			budget -= f.bytesOf(i, n)
+			budget -= cost
 			f.streams[column] = stream{next: i + n, bytes: f.bytesOf(i, n)}
 		}
 	}

@@ -23,15 +23,15 @@ func (f *File) make(ctx context.Context, first int, e *entry) {
 // affect the readers of another.
 func (f *File) fill(ctx context.Context, windows []window) {
 	err := guarded(f.part, func() error { return f.render(ctx, windows) })
-	if err != nil && len(windows) > 1 {
-		for i := range windows {
+	for i, w := range windows {
+		if err != nil && len(windows) > 1 && !fault.IsCode(err, fault.Unavailable) {
 			f.fill(ctx, windows[i:i+1])
+			continue
 		}
-		return
-	}
-	for _, e := range windows[0].entries {
-		if e != nil {
-			f.cache.pieces.fill(e, nil, err)
+		for _, e := range w.entries {
+			if e != nil {
+				f.cache.pieces.fill(e, nil, err)
+			}
 		}
 	}
 }
