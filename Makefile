@@ -205,7 +205,7 @@ bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/en
 	cd bench && CGO_ENABLED=1 $(GO) build -o ../bin/tarn-bench-files ./files
 	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-files $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS)
 
-bench-growth: sql ## small operations with 100 times the segments or tables, then concurrent writes; WORK=regexp BENCHFLAGS=… narrow it down
+bench-growth: sql ## small operations with 100 times the segments or tables and with 10 million entries (10 GB), then concurrent writes; WORK=regexp BENCHFLAGS=… narrow it down
 	cd bench && $(GO) build -o ../bin/tarn-bench-growth ./growth
 	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-growth -work '$(WORK)' $(BENCHFLAGS)
 	$(if $(WORK),,for run in Updates:600 Merge:5 UpsertBytes:100 Tables:2000; do \

@@ -13,7 +13,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/share"
@@ -133,7 +135,7 @@ func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arr
 	retried := false
 	err = s.statements.atomically(ctx, func(ctx context.Context) (err error) {
 		if retried {
-			priority.Take(changedTables(s.engine.Catalog.View(), req))
+			priority.Take(changedTables(ctx, s.engine.Catalog.View(), req))
 		}
 		retried = true
 		for _, move := range req.Positions { // first, so that a stale writer writes no files
@@ -150,9 +152,9 @@ func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arr
 	return err
 }
 
-func changedTables(view *catalog.State, req *wire.Write) (ids []catalog.TableID) {
+func changedTables(ctx context.Context, view *catalog.State, req *wire.Write) (ids []catalog.TableID) {
 	for _, change := range req.Changes {
-		if t, err := view.Table(change.Table); err == nil {
+		if t, err := access.Resolve(ctx, view, change.Table, expr.At{}, access.Write); err == nil {
 			ids = append(ids, t.ID)
 		}
 	}
