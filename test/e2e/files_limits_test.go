@@ -19,8 +19,6 @@ type readerLimit struct {
 }
 
 var readerLimits = []readerLimit{
-	{readers: "duckdb", columns: "nanos.utc_ns", reason: "timestamps with a zone have microseconds"},
-	{readers: "duckdb", columns: "times.ns wider_times.c_2", reason: "times in Parquet files have microseconds"},
 	{readers: "parquet-go", columns: "halves.f16 halves.l", reason: "it has no float16, and returns the two bytes"},
 
 	{readers: "clickhouse clickhouse-ipc", columns: "instants.us", reason: "every timestamp has a zone", reduce: withoutZones},
