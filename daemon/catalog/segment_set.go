@@ -210,8 +210,7 @@ func (t *Snapshot) Search(fields ...int32) *Tree {
 	return set.tree(byPosition)
 }
 
-// InPartition returns the segments of a partition whose own Totals satisfy a condition, in table order. The condition must then also
-// hold for the Totals of any set of segments that includes them.
+// InPartition returns a partition's segments that match a monotonic predicate (see Where), in table order.
 func (t *Snapshot) InPartition(values []schema.PartitionValue, holds func(Totals) bool) (found []*Segment) {
 	for seg := range t.WalkPartition(values, func(sub *Tree) bool { return holds(*sub.Totals()) }) {
 		if holds(totalsOf(seg)) {
@@ -230,8 +229,8 @@ func (t *Snapshot) WalkPartition(values []schema.PartitionValue, enter func(*Tre
 	})
 }
 
-// PartitionsWith yields at least the partitions with n or more segments that satisfy a condition like that of InPartition. It may yield
-// a partition twice.
+// PartitionsWith yields each partition in which at least n segments match a monotonic predicate (see Where). The result may include
+// false positives and duplicates.
 func (t *Snapshot) PartitionsWith(n int, holds func(Totals) bool, yield func([]schema.PartitionValue)) {
 	enter := func(sub *Tree) bool {
 		sum := sub.Totals()
@@ -257,7 +256,8 @@ func (t *Snapshot) PartitionsWith(n int, holds func(Totals) bool, yield func([]s
 	}
 }
 
-// Where yields the segments whose own Totals satisfy a condition, in table order. The condition is like that of InPartition.
+// Where yields the segments whose Totals match a predicate, in table order. The predicate prunes subtrees, so it must be monotonic:
+// if it matches a segment, it must match every subtree that contains the segment.
 func (t *Snapshot) Where(holds func(Totals) bool) iter.Seq[*Segment] {
 	return t.set().tree(byPosition).where(holds)
 }

@@ -13,7 +13,7 @@ const WindowSize = 4096
 // IsLarge reports whether the snapshot has too many segments for a background job to list them.
 func (t *Snapshot) IsLarge() bool { return t.SegmentCount() > 4*WindowSize }
 
-// Subset is like WithSegments for some of the snapshot's own segments. Whole leads back to all of them.
+// Subset is like WithSegments for some of the snapshot's own segments. Whole returns the original snapshot.
 func (t *Snapshot) Subset(segments []*Segment) *Snapshot {
 	next := t.WithSegments(segments)
 	next.whole = t.Whole()
@@ -24,7 +24,7 @@ func (t *Snapshot) Subset(segments []*Segment) *Snapshot {
 func (t *Snapshot) Whole() *Snapshot { return cmp.Or(t.whole, t) }
 
 // Window returns a Subset with up to WindowSize segments in table order, and the first segment of the next window, or nil.
-// first may be from another version; nil is the start of the table. holds is a condition as for Where, or nil.
+// first may be from another version; nil is the start of the table. holds is a monotonic predicate (see Where), or nil.
 func (t *Snapshot) Window(first *Segment, holds func(Totals) bool) (window *Snapshot, next *Segment) {
 	var segments []*Segment
 	for seg := range t.Where(func(sum Totals) bool {

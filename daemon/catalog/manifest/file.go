@@ -1,8 +1,8 @@
 // Package manifest stores the pages of the catalog's trees in immutable files, the manifests.
 //
 //	w := set.NewWriter(store, liveBytes)
-//	ref := w.Add(leaf.code)                 // the page is readable at once, from memory
-//	set = w.Finish(ref)
+//	ref := w.Add(leaf.code)
+//	set = w.Finish(&ref)                    // the page is now readable, from memory
 //	store.Save(set.Names())                 // copies it to each directory of the node
 //
 // A manifest is named by the hash of its pages. All nodes derive the same manifests from the Raft log, so a [Store] can replace

@@ -20,7 +20,7 @@ type Manifests struct {
 	storage          *storage
 	started, stopped chan struct{}
 	ofSnapshot       map[string][]string // manifest names by snapshot id; guarded by Store.Sweep
-	snapshots        int                 // how many there are at least
+	snapshots        int                 // lower bound for the snapshot count
 }
 
 // patience is how long a page may be unreadable on all disks and nodes before the node stops.
@@ -116,7 +116,7 @@ func (m *Manifests) ScrubDisk(ctx context.Context, disk *tiering.Disk) {
 	}
 }
 
-// Collect deletes the manifests that no reader and no Raft snapshot needs. checkpointed returns those that a data disk must keep.
+// Collect deletes the manifests that no reader and no Raft snapshot needs. checkpointed lists the manifests of a disk's checkpoints.
 func (m *Manifests) Collect(checkpointed func(*tiering.Disk) ([]string, error)) error {
 	return m.Sweep(m.catalog.View().Manifests(), func(d manifest.Dir) ([]string, error) {
 		names, err := m.inSnapshots()
@@ -133,7 +133,7 @@ func (m *Manifests) inSnapshots() (all []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(snapshots) < m.snapshots { // List skips them silently
+	if len(snapshots) < m.snapshots { // List omits unreadable snapshots without an error
 		return nil, errors.New("a Raft snapshot cannot be read")
 	}
 	m.snapshots = len(snapshots)

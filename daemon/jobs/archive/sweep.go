@@ -33,7 +33,7 @@ func (a *Archiver) sweepLargeTables(ctx context.Context) (err error) {
 // maxBusy is how long a sweep waits for a vault to copy a window. After that the vault may hang, and must not stop the other vaults.
 const maxBusy = time.Hour
 
-// copyWindow serves the vaults that lack segments of a window. It reports whether any has got some, and whether any is still busy.
+// copyWindow copies a window's missing segments to the vaults. It reports whether it made progress, and whether a copy is still running.
 func (a *Archiver) copyWindow(ctx context.Context, view *catalog.State, window *catalog.Snapshot) (copied, copying bool) {
 	before := a.missing(ctx, view, window)
 	vaults := slices.DeleteFunc(slices.Clone(view.Vaults.All()), func(v catalog.Vault) bool { return before[v.Name].isEmpty() })

@@ -80,7 +80,8 @@ func (c *Checkpointer) Save() error {
 	return nil
 }
 
-// write stores a checkpoint and its manifests on all disks in parallel, and deletes those of disks that are being removed.
+// write stores a checkpoint and its manifests on all disks in parallel. It deletes checkpoints and manifests from disks that are
+// being removed.
 func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []string) error {
 	disks := c.cfg.Disks()
 	staying := replica.Staying(view, disks)
@@ -112,7 +113,7 @@ func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []st
 	return nil
 }
 
-// Drop deletes the checkpoints and manifests of a disk that is being removed, unless its path has another disk by now.
+// Drop deletes the checkpoints and manifests of a disk that is being removed, unless another disk is mounted at its path.
 func (c *Checkpointer) Drop(m *tiering.Disk) {
 	if m.Check() != nil {
 		return

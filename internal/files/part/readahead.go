@@ -24,7 +24,7 @@ type window struct {
 	entries []*entry // to be filled; nil for a piece that is cached already
 }
 
-// projection predicts the columns that a query reads in its next file or block: those that it has read in the previous ones. It is
+// projection predicts the columns that a query reads in its next file or block from the columns that it read recently. It is
 // safe for concurrent use.
 type projection struct {
 	scans   atomic.Int64
