@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 )
 
 // Checkpoints are copies of the catalog, from which it can be restored if it is lost.
@@ -15,8 +14,7 @@ import (
 const (
 	checkpointDir  = "catalog"
 	checkpointEnd  = ".ckpt"
-	checkpointTmp  = "new.tmp" // a fixed name, so that the next checkpoint replaces the leftover of a crash
-	checkpointKeep = 2         // number of checkpoints retained
+	checkpointKeep = 2 // number of checkpoints retained
 )
 
 // ManifestDir is the directory for the manifests to which checkpoints refer. The catalog writes it through FS.
@@ -25,60 +23,21 @@ const ManifestDir = "manifests"
 // FS returns the disk's filesystem.
 func (m *Disk) FS() FS { return m.fs }
 
-// PutCheckpoint writes a catalog checkpoint to the disk and makes it durable, replacing any checkpoint of the same name. write
-// produces the content. Only the two checkpoints whose names sort last are kept. It may use the reserve of a full disk, because
-// garbage is collected only after a checkpoint.
-func (m *Disk) PutCheckpoint(name string, write func(io.Writer) error) error {
-	if err := errors.Join(checkName(name), m.Suspect()); err != nil {
+// PutCheckpoint writes a catalog checkpoint to the disk and makes it durable, replacing any checkpoint of the same name. Only the
+// two checkpoints whose names sort last are kept. It may use the reserve of a full disk, because garbage is collected only after
+// a checkpoint.
+func (m *Disk) PutCheckpoint(name string, content []byte) error {
+	if err := checkName(name); err != nil {
 		return err
 	}
 
 	m.points.Lock()
 	defer m.points.Unlock()
-	dir := filepath.Join(m.dir, checkpointDir)
-	if err := m.fs.Mkdir(dir, modeDir); err != nil && !errors.Is(err, fs.ErrExist) {
-		return m.blame(err)
-	}
-
-	tmp := filepath.Join(dir, checkpointTmp)
-	at := filepath.Join(dir, name+checkpointEnd)
-	if err := m.fs.Remove(tmp); err != nil && !IsNotExist(err) {
-		return m.blame(err)
-	}
-	if err := m.writeNew(tmp, write); err != nil {
-		return errors.Join(err, m.fs.Remove(tmp))
-	}
-	if err := m.fs.Rename(tmp, at); err != nil {
-		return m.blame(err)
-	}
-	if err := errors.Join(m.syncDir(m.dir), m.syncDir(dir)); err != nil {
+	path := filepath.Join(m.dir, checkpointDir, name+checkpointEnd)
+	if err := m.Change(func() error { return ReplaceFile(m.fs, path, content) }); err != nil {
 		return err
 	}
-
 	return m.keepCheckpoints(checkpointKeep)
-}
-
-// writeNew writes and syncs a file that only its owner can read.
-func (m *Disk) writeNew(path string, write func(io.Writer) error) error {
-	f, err := m.fs.Create(path, modeCheckpoint)
-	if err != nil {
-		return m.blame(err)
-	}
-	if err := write(f); err != nil {
-		return errors.Join(m.blameSpace(err), f.Close())
-	}
-	if err := f.Sync(); err != nil {
-		return errors.Join(m.markSuspect(err), f.Close())
-	}
-	return f.Close()
-}
-
-// blameSpace makes err wrap ErrDiskFull if the disk has no space. Other errors may be the writer's own.
-func (m *Disk) blameSpace(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return m.blame(err)
-	}
-	return err
 }
 
 // ReadCheckpoint calls read with the content of a catalog checkpoint, given a path from Checkpoints.

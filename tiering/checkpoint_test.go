@@ -14,10 +14,7 @@ import (
 )
 
 func putCheckpoint(m *Disk, n int) error {
-	return m.PutCheckpoint(fmt.Sprintf("%04d", n), func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "state %d", n)
-		return err
-	})
+	return m.PutCheckpoint(fmt.Sprintf("%04d", n), fmt.Appendf(nil, "state %d", n))
 }
 
 // TestCheckpointsOutliveCrashes cuts the power before every operation of the
@@ -90,16 +87,16 @@ func TestCheckpointsAreSecret(t *testing.T) {
 func TestCheckpointThatFailsLeavesNothing(t *testing.T) {
 	disk := crashfs.New()
 	m := format(t, disk)
-	broken := errors.New("broken")
-	if err := m.PutCheckpoint("a", func(io.Writer) error { return broken }); !errors.Is(err, broken) {
-		t.Errorf("got %v; want %v", err, broken)
+	disk.SetCapacity(1 << 16)
+	if err := m.PutCheckpoint("a", make([]byte, 1<<17)); !errors.Is(err, ErrDiskFull) {
+		t.Errorf("got %v; want %v", err, ErrDiskFull)
 	}
 	entries, err := disk.ReadDir("/m/catalog")
 	if err != nil || len(entries) != 0 {
 		t.Errorf("%v, %v is left; want nothing", entries, err)
 	}
 	if m.Suspect() != nil {
-		t.Errorf("the disk is suspect for what its caller did: %v", m.Suspect())
+		t.Errorf("a full disk is suspect: %v", m.Suspect())
 	}
 	disk.FailSync(func(string) error { return errors.New("no sync") })
 	if err := putCheckpoint(m, 1); !errors.Is(err, ErrSuspect) || m.Suspect() == nil {

@@ -1,8 +1,6 @@
 package manifest
 
 import (
-	"cmp"
-	"errors"
 	"io"
 	"io/fs"
 	"path/filepath"
@@ -69,55 +67,32 @@ func (d Dir) read(name string, part func(source) ([]byte, error)) ([]byte, error
 	return part(source{io.NewSectionReader(f, 0, info.Size()), name})
 }
 
-// temporary is a fixed name, so that the next write replaces the leftover of a crash.
-const temporary = "new.tmp"
-
 // Write stores a manifest durably, and replaces an existing copy. Like a checkpoint, it ignores the watermarks of a disk. Only one
 // goroutine at a time may write to a directory.
 func (d Dir) Write(name string, content []byte) error {
-	if err := d.suspect(); err != nil {
+	if err := d.checkSpace(len(content)); err != nil {
 		return err
 	}
-	if err := d.FS.Mkdir(d.Path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	if err := cmp.Or(d.remove(temporary), d.checkSpace(len(content))); err != nil {
-		return err
-	}
-
-	f, err := d.FS.Create(filepath.Join(d.Path, temporary), 0o400)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, d.remove(temporary))
-	}
-	if err := d.FS.Rename(filepath.Join(d.Path, temporary), filepath.Join(d.Path, name)); err != nil {
-		return err
-	}
-	return d.sync()
+	return d.change(func() error { return tiering.ReplaceFile(d.FS, filepath.Join(d.Path, name), content) })
 }
 
 func (d Dir) checkSpace(bytes int) error {
-	if space, err := d.FS.Space(d.Path); err == nil && space.Free-int64(bytes) < d.Reserve {
+	if space, err := d.FS.Space(filepath.Dir(d.Path)); err == nil && space.Free-int64(bytes) < d.Reserve {
 		return &fs.PathError{Op: "write", Path: d.Path, Err: syscall.ENOSPC}
 	}
 	return nil
 }
 
-func (d Dir) suspect() error {
+// change makes a failed write count against the directory's data disk.
+func (d Dir) change(write func() error) error {
 	if d.disk == nil {
-		return nil
+		return write()
 	}
-	return d.disk.Suspect()
+	return d.disk.Change(write)
 }
 
 func (d Dir) sync() error {
-	return errors.Join(d.FS.SyncDir(filepath.Dir(d.Path)), d.FS.SyncDir(d.Path))
+	return d.change(func() error { return tiering.SyncNames(d.FS, d.Path) })
 }
 
 func (d Dir) remove(name string) error {

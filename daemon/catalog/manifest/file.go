@@ -15,7 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
+	"strings"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/zeebo/xxh3"
@@ -31,7 +31,10 @@ import (
 const magic = "TARNMAN\x01"
 
 // IsName reports whether a text is the file name of a manifest.
-var IsName = regexp.MustCompile(`^[0-9a-f]{32}\.manifest$`).MatchString
+func IsName(text string) bool {
+	hash, ok := strings.CutSuffix(text, ".manifest")
+	return ok && len(hash) == 32 && strings.Trim(hash, "0123456789abcdef") == ""
+}
 
 var errDamaged = errors.New("checksum mismatch")
 

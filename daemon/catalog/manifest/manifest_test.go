@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/crashfs"
 )
 
@@ -197,5 +198,22 @@ func TestFullDirectory(t *testing.T) {
 	swept := store.Sweep(set, func(Dir) ([]string, error) { return nil, nil })
 	if !errors.Is(err, syscall.ENOSPC) || swept != nil || len(store.held) != 1 || read(refs[0]) != "a" {
 		t.Errorf("got %v, %v, and %d manifests in memory; want ENOSPC and 1", err, swept, len(store.held))
+	}
+}
+
+func TestFailedSyncMakesTheDiskSuspect(t *testing.T) {
+	const cluster = "6f1d2c3b-4a59-4687-9123-456789abcdef"
+	files := crashfs.New()
+	if err := tiering.Format(files, "/disk", cluster, "d1"); err != nil {
+		t.Fatal(err)
+	}
+	disk, err := tiering.Mount(files, "/disk", cluster)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	files.FailSync(func(string) error { return syscall.ENOSPC })
+	if err := On(disk)[0].Write(sample()); !errors.Is(err, tiering.ErrSuspect) || disk.Suspect() == nil {
+		t.Errorf("got %v; want a suspect disk", err)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"slices"
 	"sync"
@@ -94,10 +93,10 @@ func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []st
 	var writers sync.WaitGroup
 	for i, dir := range manifest.On(staying...) {
 		writers.Go(func() {
-			errs[i] = dir.Disk().PutCheckpoint(CheckpointName(view), func(w io.Writer) error {
-				_, err := w.Write(encoded)
-				return errors.Join(failed[dir], err)
-			})
+			errs[i] = failed[dir]
+			if errs[i] == nil {
+				errs[i] = dir.Disk().PutCheckpoint(CheckpointName(view), encoded)
+			}
 		})
 	}
 	writers.Wait()
@@ -115,10 +114,11 @@ func (c *Checkpointer) write(view *catalog.State, encoded []byte, manifests []st
 
 // Drop deletes the checkpoints and manifests of a disk that is being removed, unless another disk is mounted at its path.
 func (c *Checkpointer) Drop(m *tiering.Disk) {
-	if m.Check() != nil {
-		return
+	err := m.Check()
+	if err == nil {
+		err = errors.Join(m.DropCheckpoints(), c.cfg.Manifests.Drop(manifest.On(m)[0]))
 	}
-	if err := errors.Join(m.DropCheckpoints(), c.cfg.Manifests.Drop(manifest.On(m)[0])); err != nil {
+	if err != nil {
 		c.cfg.Logger.Warn("cannot delete the catalog checkpoint from a disk that is being removed", "disk", m.ID(), "path", m.Dir(), "error", err)
 	}
 }
