@@ -143,6 +143,19 @@ func TestFsckFindsDamage(t *testing.T) {
 	}
 }
 
+func TestFsckFindsADamagedCheckpoint(t *testing.T) {
+	t.Parallel()
+	dir := stoppedNode(t)
+	files, err := filepath.Glob(filepath.Join(dir, "disks", "0", "catalog", "*.ckpt"))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("checkpoints: %v, %v", files, err)
+	}
+	flip(t, files[0], 2)
+	if got := kinds(fsck(t, dir)); !slices.Equal(got, []recovery.Kind{recovery.Damaged}) {
+		t.Errorf("kinds are %v; want a damaged file", got)
+	}
+}
+
 // TestFsckFindsAnyFlip flips bits in the log of the catalog. Fsck finds each one that
 // matters, and never panics.
 func TestFsckFindsAnyFlip(t *testing.T) {

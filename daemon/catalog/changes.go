@@ -34,7 +34,7 @@ func (t *table) changesBetween(old, next Version) (added, removed []*Segment) {
 
 // ChangedAfter yields the entries that a version after v has added or removed. The cost follows their number.
 func (t *Tree) ChangedAfter(v Version) iter.Seq[*Segment] {
-	return t.where(func(sum Totals) bool { return sum.changed > v })
+	return t.where(func(sum Totals) bool { return sum.ChangedAfter(v) })
 }
 
 // entriesNotIn returns at least the entries that another snapshot lacks, in table order.

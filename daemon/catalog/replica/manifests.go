@@ -58,7 +58,10 @@ func (m *Manifests) fromPeers(ctx context.Context, name string) iter.Seq[[]byte]
 			if s.Node == "" || s.Node == c.cfg.Node || i > 0 && s.Node == leader {
 				continue
 			}
-			if content, err := c.cfg.Peers.Manifest(ctx, s.Node, name); err == nil && !yield(content) {
+			content, err := c.cfg.Peers.Manifest(ctx, s.Node, name)
+			if err != nil {
+				c.cfg.Logger.Info("cannot fetch a manifest from a node", "manifest", name, "node", s.Node, "error", err)
+			} else if !yield(content) {
 				return
 			}
 		}

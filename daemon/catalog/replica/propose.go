@@ -161,7 +161,7 @@ func (c *Catalog) sendTo(ctx context.Context, leader string, entry []byte, w *wa
 // not lead, it does nothing and returns *NotLeader. An entry that does not decode is fault.InvalidArgument and never reaches the log.
 // After fault.OutcomeUnknown the entry may be in the log.
 func (c *Catalog) ApplyEntry(ctx context.Context, entry []byte) (index uint64, err error) {
-	cmd, err := checkEntry(entry)
+	cmd, err := c.checkEntry(entry)
 	if err != nil {
 		return 0, err
 	}
@@ -211,8 +211,8 @@ func (c *Catalog) withLeaderTime(cmd catalog.Command, entry []byte) ([]byte, err
 
 // checkEntry decodes and validates a Raft log entry from another node before it is appended, because an unreadable entry would stop every
 // node.
-func checkEntry(entry []byte) (catalog.Command, error) {
-	cmd, err := catalog.DecodeCommand(entry)
+func (c *Catalog) checkEntry(entry []byte) (catalog.Command, error) {
+	cmd, err := c.fsm.decoded.decode(entry)
 	if err != nil {
 		return cmd, fault.Errorf(fault.InvalidArgument, "the Raft log entry was rejected: %w", err).WithHint("check that both nodes run the same version")
 	}

@@ -167,7 +167,10 @@ func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, e
 	c.Catalog = reportCatalog(r)
 	store := manifest.Offline(append(manifest.On(disks...), manifestDir(dir))...)
 	for _, d := range manifest.On(disks...) {
-		names, _ := recovery.ManifestsOn(d.Disk()) // a damaged checkpoint names none
+		names, err := recovery.ManifestsOn(d.Disk())
+		if err != nil {
+			c.problem(recovery.Problem{Kind: recovery.Damaged, Where: d.Disk().Dir(), What: err.Error(), Next: "start the node: new checkpoints replace the file"})
+		}
 		c.manifests(d, names, store)
 	}
 	if r.State == nil {

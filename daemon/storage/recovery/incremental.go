@@ -177,8 +177,11 @@ func ManifestsOn(m *tiering.Disk) (all []string, err error) {
 	for _, path := range paths {
 		err = errors.Join(err, m.ReadCheckpoint(path, func(from io.Reader) error {
 			names, err := manifestsOf(bufio.NewReader(from))
+			if err != nil {
+				return fmt.Errorf("%s: %w", path, err)
+			}
 			all = append(all, names...)
-			return err
+			return nil
 		}))
 	}
 	return all, err
