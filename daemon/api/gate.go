@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"google.golang.org/grpc"
 )
 
@@ -46,6 +47,7 @@ func (s *gate) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerIn
 }
 
 func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) (err error) {
+	cpu.GrowStack()
 	defer func() { err = s.guard(stream.Context(), info.FullMethod, recover(), err) }()
 	if err := s.checkStarted(info.FullMethod); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc/metadata"
 )
@@ -141,6 +142,7 @@ type stream struct {
 
 // fill runs the query that feeds the stream.
 func (s *stream) fill(run func() error) {
+	cpu.GrowStack()
 	defer close(s.messages)
 	defer func() {
 		if v := recover(); v != nil {
