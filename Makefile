@@ -205,12 +205,23 @@ bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/en
 	cd bench && CGO_ENABLED=1 $(GO) build -o ../bin/tarn-bench-files ./files
 	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-files $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS)
 
-bench-growth: sql ## small operations with 100 times the segments or tables and with 10 million entries (10 GB), then concurrent writes; WORK=regexp BENCHFLAGS=… narrow it down
+GROWTH_PAGE := docs/internals/benchmarks-growth.md
+bench-growth: sql ## small operations with 100 times the segments or tables and with 10 million entries (10 GB), then concurrent writes; writes its page, unless WORK=regexp narrows it down
 	cd bench && $(GO) build -o ../bin/tarn-bench-growth ./growth
+ifneq ($(WORK),)
 	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-growth -work '$(WORK)' $(BENCHFLAGS)
-	$(if $(WORK),,for run in Updates:600 Merge:5 UpsertBytes:100 Tables:2000; do \
-	  TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -run '^$$' -bench "^BenchmarkWrite$${run%:*}" -benchtime "$${run#*:}x" -timeout 30m ./daemon || exit 1; \
-	done)
+else
+	set -eo pipefail; { \
+	  sed '/^<!-- results/q' $(GROWTH_PAGE); \
+	  TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-growth $(BENCHFLAGS); \
+	  printf '\n## Concurrent writes\n\n```\n'; \
+	  for run in Updates:2000 Merge:5 UpsertBytes:100 Tables:2000; do \
+	    TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -run '^$$' -bench "^BenchmarkWrite$${run%:*}" -benchtime "$${run#*:}x" -timeout 30m ./daemon | \
+	      tee bin/growth.log | grep -E '^Benchmark.*/op' | tr -s ' \t' ' ' || { cat bin/growth.log >&2; exit 1; }; \
+	  done; \
+	  echo '```'; \
+	} | tee bin/growth.md; mv bin/growth.md $(GROWTH_PAGE)
+endif
 
 bench-vaults: ## backup, restore and archive with a vault of 50 MB/s
 	$(GO) test -run '^$$' -bench '^BenchmarkVault' -benchtime 1x -timeout 30m ./daemon

@@ -97,14 +97,14 @@ func measureWrites(b *testing.B, clients int, write func(client, call int)) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "op/s")
 }
 
-// BenchmarkWriteUpdates updates different rows in a table of a million.
+// BenchmarkWriteUpdates updates different rows in a table of a million. The clients are spread over the first "through" nodes.
 func BenchmarkWriteUpdates(b *testing.B) {
-	for _, with := range []struct{ nodes, clients int }{{1, 1}, {1, 32}, {3, 32}} {
-		b.Run(fmt.Sprintf("nodes=%d/clients=%d", with.nodes, with.clients), func(b *testing.B) {
+	for _, with := range []struct{ nodes, through, clients int }{{1, 1, 1}, {1, 1, 32}, {3, 1, 32}, {3, 3, 32}} {
+		b.Run(fmt.Sprintf("nodes=%d/through=%d/clients=%d", with.nodes, with.through, with.clients), func(b *testing.B) {
 			cluster := newQuietCluster(b, with.nodes)
 			var clients []*client.Client
 			for i := range with.clients {
-				clients = append(clients, cluster.dial(i%with.nodes))
+				clients = append(clients, cluster.dial(i%with.through))
 			}
 			createAccounts(b, clients[0], "t", 1e6)
 			measureWrites(b, with.clients, func(c, call int) { execute(b, clients[c], "UPDATE t SET n = n + 1 WHERE id = %d", call*7919%1e6) })
