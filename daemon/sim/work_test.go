@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -115,9 +116,15 @@ type work struct {
 	c    *cluster
 	wg   sync.WaitGroup
 	last chan struct{} // closed: each client does one thing more and ends
+
+	lastErr atomic.Pointer[error] // of any client's try
 }
 
-func newWork(c *cluster) *work { return &work{c: c, last: make(chan struct{})} }
+func newWork(c *cluster) *work {
+	w := &work{c: c, last: make(chan struct{})}
+	w.lastErr.Store(new(error))
+	return w
+}
 
 func (w *work) begin() {
 	for i := range w.c.cfg.producers {
@@ -145,7 +152,7 @@ func (w *work) finish() {
 	select {
 	case <-done:
 	case <-time.After(servedWithin):
-		w.c.check.fail("I12", "clients wait for more than %v after all faults ended: %s", servedWithin, w.c.state())
+		w.c.check.fail("I12", "clients wait for more than %v after all faults ended: %s last error: %v", servedWithin, w.c.state(), *w.lastErr.Load())
 		<-done
 	}
 }
@@ -323,6 +330,7 @@ func deleteBatch(ctx context.Context, l *process, load *ingest.Load, b batchID) 
 		if err != nil {
 			return err
 		}
+		load.Affected += rec.NumRows() // as DELETE does; otherwise a retry has no result once the version has expired
 		if err := load.Delete(rec.Column(0).(*array.Int64).Int64Values()); err != nil {
 			return err
 		}
@@ -396,6 +404,7 @@ func (w *work) until(rng *rand.Rand, do func(context.Context, *process) error) b
 			if err == nil && l.power.on() && !w.c.net.forgets() {
 				return true
 			}
+			w.lastErr.Store(&err)
 			w.c.check.note("tries that failed")
 		}
 		time.Sleep(time.Duration(50+rng.IntN(500)) * time.Millisecond)
