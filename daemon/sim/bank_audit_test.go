@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/bank"
+	"github.com/tarnlake/tarn/internal/failpoint"
 )
 
 // selectAmounts is SELECT key, amount FROM t WHERE where.
@@ -44,7 +45,7 @@ func (c *cluster) stateOf(ctx context.Context, from *engine.Readers, view *catal
 		if err != nil {
 			return state, err
 		}
-		if i == bank.Journal {
+		if i == bank.Journal && !failpoint.On(failpoint.CommitByTable) { // I25 would catch that fault before I16 can
 			c.auditPositions(view, t)
 		}
 	}

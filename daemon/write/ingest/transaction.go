@@ -154,7 +154,7 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 		}
 
 		if failpoint.On(failpoint.CommitByTable) {
-			g.commitFirstChange(ctx, cmd.Change.(*catalog.Transaction))
+			g.commitAllButLast(ctx, cmd.Change.(*catalog.Transaction))
 		}
 		cmd.Statement = id
 		r, rejected, err := g.offer(ctx, id, cmd, g.Catalog.Propose)
@@ -192,9 +192,12 @@ func deletesByTable(changes []catalog.Command) map[catalog.TableID]bool {
 	return deletes
 }
 
-// commitFirstChange implements failpoint.CommitByTable.
-func (g *Ingester) commitFirstChange(ctx context.Context, t *catalog.Transaction) {
-	if _, err := g.Catalog.Change(ctx, t.Changes[0]); err == nil {
+// commitAllButLast implements failpoint.CommitByTable.
+func (g *Ingester) commitAllButLast(ctx context.Context, t *catalog.Transaction) {
+	for len(t.Changes) > 1 {
+		if _, err := g.Catalog.Change(ctx, t.Changes[0]); err != nil {
+			return
+		}
 		t.Changes = t.Changes[1:]
 		time.Sleep(time.Second)
 	}
