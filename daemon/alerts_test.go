@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
 // alertRules reads docs/operations/alerts.yml: the expression of each alert.
@@ -112,6 +114,7 @@ func TestAlerts(t *testing.T) {
 	makeTable(t, r.c)
 	r.append(0, 100)
 	r.until("all copies", complete)
+	r.must(&catalog.SetSchedule{Vault: "shelf", Every: time.Hour})
 	healthy := scrape(t, m)
 	for name, expr := range rules {
 		_, asked := evaluate(expr, healthy, fresh)
@@ -141,6 +144,9 @@ func TestAlerts(t *testing.T) {
 		"TarnShardsQuarantined": healthy.with(t, "tarn_shards_quarantined", "job=tarn", 1),
 		"TarnElections":         healthy.with(t, "tarn_raft_term", "job=tarn", 1000),
 		"TarnScrubOverdue":      healthy.with(t, "tarn_scrub_age_seconds", disk, month.Seconds()),
+		"TarnBackupFailing":     healthy.with(t, "tarn_backup_schedule_failing", "vault=shelf", 1),
+		"TarnBackupOverdue":     healthy.with(t, "tarn_backup_schedule_age_seconds", "vault=shelf", month.Seconds()),
+		"TarnStandbyBehind":     healthy.with(t, "tarn_standby_age_seconds", "job=tarn", month.Seconds()),
 		"TarnClockWrong":        healthy.with(t, "tarn_clock_ahead_seconds", "job=tarn", -3600),
 	}
 	r.node.engine.Shards.LocalDisks()[0].SetSuspect(errors.New("fsync: input/output error"))

@@ -368,7 +368,7 @@ func (n *Node) openStorage(background context.Context) error {
 		roots = vaultcopy.DefaultRoots(n.cfg.Dir, n.id.Secured)
 	}
 	n.archiver = archive.New(n.engine, n.id.Cluster, roots.Store, n.cfg.Logger)
-	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: roots.Store}
+	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: roots.Store, Logger: n.cfg.Logger}
 	n.api = n.newAPI()
 
 	if n.id.Fresh {

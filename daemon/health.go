@@ -57,7 +57,7 @@ func (mo *monitor) health(ctx context.Context) wire.Health {
 	f := health.Facts{
 		Now: time.Now(), Ahead: view.Time().Sub(mo.n.clock.Wall()), Nodes: view.Topology.Nodes(), Disks: view.Topology.Disks(),
 		Votes: mo.votes(), Held: mo.heldNodes(), Reports: mo.reports(ctx, view),
-		Recovered: view.Recovery().Time, Rotating: view.Trust().Rotation != auth.RotateNot,
+		Recovered: view.Recovery().Time, Rotating: view.Trust().Rotation != auth.RotateNot, Schedules: view.Vaults.Schedules(),
 	}
 	f.Shards = mo.healthCache.of(view, f.Silent())
 	return health.Of(f)

@@ -72,6 +72,7 @@ func (m *healthMetrics) Describe(out chan<- *prometheus.Desc) {
 		m.survives, m.stripes, m.stripeRows, m.stripeBytes, m.missing, m.missingBytes, m.quarantined, m.repaired,
 		m.nodes, m.disks, m.voters, m.leads, m.term, m.committed, m.applied, m.lag, m.catalog,
 		m.size, m.free, m.suspect, m.synced, m.scrubbing, m.scrubRead, m.scrubLeft, m.scrubBad, m.scrubUnrecoverable, m.scrubEnded, m.scrubAge, m.refused,
+		backupAge, standbyAge, scheduleAge, scheduleInterval, scheduleFailing,
 	} {
 		out <- d
 	}
@@ -95,6 +96,7 @@ func (m *healthMetrics) Collect(out chan<- prometheus.Metric) {
 	m.rows(to, m.n.monitor.healthCache.of(view, m.n.monitor.silentNodes(view)))
 	m.shards(to, view)
 	m.agreement(to)
+	m.backups(to, view)
 	for _, disk := range m.n.engine.Shards.LocalDisks() {
 		m.disk(to, disk)
 	}

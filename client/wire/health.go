@@ -110,6 +110,16 @@ type Status struct {
 	Protocol   int       `json:"protocol"`   // version of the protocol that the cluster uses
 
 	Standby *Standby `json:"standby,omitempty"` // nil: the cluster accepts writes
+
+	LastBackup  *LastBackup   `json:"last_backup,omitempty"` // nil: the cluster has written no backup
+	Schedules   int           `json:"schedules"`             // number of schedules for backups and following
+	Maintenance []Maintenance `json:"maintenance,omitempty"` // nodes whose eviction is suspended
+}
+
+// LastBackup names the last backup that a cluster has written to any vault.
+type LastBackup struct {
+	Name string    `json:"name"`
+	Time time.Time `json:"time"` // when it was taken
 }
 
 // Standby is the replication state of a read-only cluster that follows the backups of a primary cluster.

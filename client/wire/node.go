@@ -13,6 +13,7 @@ var (
 	ActionEvictNode   = declare[NodeName, None]("tarn.node.evict", credential.Admin, once, "evict a node that will not return")
 	ActionRemoveNode  = declare[NodeName, None]("tarn.node.remove", credential.Admin, once, "remove an empty node from the cluster")
 	ActionReplaceNode = declare[ReplaceNode, None]("tarn.node.replace", credential.Admin, once, "replace a node")
+	ActionMaintenance = declare[SetMaintenance, Maintenance]("tarn.node.maintenance", credential.Admin, retry, "suspend or resume the eviction of a node")
 )
 
 // NodeList lists the nodes of the cluster.
@@ -35,6 +36,8 @@ type Node struct {
 	Gossip    string    `json:"gossip,omitempty"` // state in gossip
 	Held      string    `json:"held,omitempty"`   // why it is not marked as down although it seems to be
 	Disks     int       `json:"disks"`
+
+	MaintenanceUntil time.Time `json:"maintenance_until,omitzero"` // zero: not in maintenance
 }
 
 // NodeName identifies a node by its name or its id, which may be abbreviated.
@@ -47,4 +50,16 @@ type NodeName struct {
 type ReplaceNode struct {
 	Node string `json:"node"` // name or id of the old node
 	By   string `json:"by"`   // name or id of the new node
+}
+
+// SetMaintenance suspends the automatic eviction of a node and its disks, or resumes it.
+type SetMaintenance struct {
+	Node string        `json:"node"`          // name or id
+	For  time.Duration `json:"for,omitempty"` // from now, at most 7 days; 0: end the maintenance
+}
+
+// Maintenance is the time window in which a node and its disks are not evicted automatically.
+type Maintenance struct {
+	Node  string    `json:"node"`           // its name
+	Until time.Time `json:"until,omitzero"` // zero: the maintenance has ended
 }

@@ -30,6 +30,7 @@ func (s *nodes) register(h handlers) {
 	handle(h, wire.ActionEvictNode, s.evictNode)
 	handle(h, wire.ActionRemoveNode, s.removeNode)
 	handle(h, wire.ActionReplaceNode, s.replaceNode)
+	handle(h, wire.ActionMaintenance, s.setMaintenance)
 }
 
 // nodes lists the nodes of the cluster with their state in the catalog, in gossip and in
@@ -48,13 +49,34 @@ func (s *nodes) nodes(ctx context.Context, _ wire.None) (list wire.NodeList, err
 	votes, gossip, held := s.states()
 	reports := s.reports(ctx, view)
 	for _, n := range view.Topology.Nodes() {
-		list.Nodes = append(list.Nodes, wire.Node{
+		node := wire.Node{
 			ID: n.ID, Name: n.Name, Address: n.Address, Zone: n.Zone, Version: n.Version, Protocols: n.Protocols.String(), State: string(n.State), Reason: cmp.Or(n.Reason, reports[n.ID].Clock), Since: n.Since,
 			Vote: votes[n.ID], Gossip: gossip[n.ID], Held: held[n.ID], Disks: disks[n.ID],
-		})
+		}
+		if n.InMaintenance(s.engine.Catalog.Now()) {
+			node.MaintenanceUntil = n.MaintenanceUntil
+		}
+		list.Nodes = append(list.Nodes, node)
 	}
 
 	return list, nil
+}
+
+// setMaintenance suspends or resumes the automatic eviction of a node and its disks.
+func (s *nodes) setMaintenance(ctx context.Context, req wire.SetMaintenance) (wire.Maintenance, error) {
+	_, n, err := readNode(ctx, s.engine.Catalog, req.Node)
+	if err != nil {
+		return wire.Maintenance{}, err
+	}
+	if _, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.SetMaintenance{Node: n.ID, For: req.For}}); err != nil {
+		return wire.Maintenance{}, err
+	}
+
+	_, n, err = readNode(ctx, s.engine.Catalog, n.ID)
+	if err != nil {
+		return wire.Maintenance{}, err
+	}
+	return wire.Maintenance{Node: n.Name, Until: n.MaintenanceUntil}, nil
 }
 
 // drainNode moves the shards of a node to other nodes.

@@ -32,11 +32,22 @@ func (s *status) register(h handlers) {
 
 func (s *status) status(ctx context.Context, _ wire.None) (wire.Status, error) {
 	h := s.health(ctx)
+	vaults := &s.catalog.View().Vaults
 	return wire.Status{
 		Version: s.node.Version, Node: s.node.Node, Cluster: s.node.Cluster,
 		Started: s.node.Started, Ready: s.ready() && h.Votes.Leader != "", Tables: len(access.Tables(ctx, s.catalog.View())),
 		Redundancy: h.Summary, Health: h, Protocol: int(s.catalog.View().Protocol()), Standby: s.standby(),
+		LastBackup: vaults.LastBackup(), Schedules: len(vaults.Schedules()), Maintenance: s.maintenance(),
 	}, nil
+}
+
+func (s *status) maintenance() (all []wire.Maintenance) {
+	for _, n := range s.catalog.View().Topology.Nodes() {
+		if n.InMaintenance(s.catalog.Now()) {
+			all = append(all, wire.Maintenance{Node: n.Name, Until: n.MaintenanceUntil})
+		}
+	}
+	return all
 }
 
 func (s *status) standby() *wire.Standby {

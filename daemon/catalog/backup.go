@@ -247,6 +247,8 @@ func (t *Snapshot) keyFields() (ids []int32) {
 type NoteBackup struct {
 	Vault  string `json:"vault"`  // Vault.ID
 	Digest string `json:"digest"` // of the manifest, which includes its name
+
+	Backup wire.LastBackup `json:"backup,omitzero"`
 }
 
 // maxBackupNotes limits the vaults whose last backup is recorded.
@@ -268,4 +270,13 @@ func (c *NoteBackup) apply(s *State) (Result, error) {
 // IsLastBackup reports whether the manifest with this digest is the last that this cluster has written to one of its vaults.
 func (vs *Vaults) IsLastBackup(digest string) bool {
 	return slices.ContainsFunc(vs.backups, func(n NoteBackup) bool { return n.Digest == digest })
+}
+
+// LastBackup returns the last backup that this cluster has written to any vault, or nil.
+func (vs *Vaults) LastBackup() *wire.LastBackup {
+	if len(vs.backups) == 0 {
+		return nil
+	}
+	last := vs.backups[len(vs.backups)-1].Backup
+	return &last
 }

@@ -171,6 +171,7 @@ func (d *decoder) takeMeta(m *metaRecord) (err error) {
 	d.s.TableStore.lastID = m.LastTable
 	d.s.TableStore.unspilled = m.Unspilled
 	d.s.Vaults.backups = m.Backups
+	d.s.Vaults.schedules = m.Schedules
 	d.s.manifests, err = d.store.Open(m.Manifests)
 	return errors.Join(err, d.takeRecovery(m.Recovery))
 }

@@ -88,7 +88,8 @@ type metaRecord struct {
 	Protocol  Protocol  `json:"protocol,omitempty"`
 	Follow    *Follow   `json:"follow,omitempty"`
 
-	Backups []NoteBackup `json:"backups,omitempty"`
+	Backups   []NoteBackup         `json:"backups,omitempty"`
+	Schedules []wire.ScheduleState `json:"schedules,omitempty"`
 
 	Manifests manifest.Listing `json:"manifests"`
 	Unspilled int              `json:"unspilled,omitempty"`
@@ -260,7 +261,7 @@ func (e *encoder) end() {
 }
 
 func (e *encoder) state(s *State) {
-	meta := metaRecord{s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.manifests.Listing(), s.TableStore.unspilled}
+	meta := metaRecord{s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.Vaults.schedules, s.manifests.Listing(), s.TableStore.unspilled}
 	if s.recovery.Number > 0 {
 		meta.Recovery = &s.recovery
 	}

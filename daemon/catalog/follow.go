@@ -49,6 +49,7 @@ func (c *Promote) apply(s *State) (Result, error) {
 	}
 	holds := s.follow.Holds
 	s.follow = nil
+	s.Vaults.removeSchedules(func(schedule wire.ScheduleState) bool { return schedule.Follow })
 	s.restoreHolds(holds)
 	return Result{}, nil
 }

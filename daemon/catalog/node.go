@@ -33,8 +33,11 @@ func (c *RegisterNode) apply(s *State) (Result, error) {
 	}
 
 	n := &Node{ID: c.Node, Name: c.Name, Address: c.Address, Gossip: c.Gossip, Zone: c.Zone, Version: c.Version, Protocols: c.Protocols, NoMerge: c.NoMerge, State: NodeUp, Since: s.time}
-	if old, ok := s.Topology.nodes.Get(c.Node); ok && old.State == NodeUp {
-		n.Since = old.Since
+	if old, ok := s.Topology.nodes.Get(c.Node); ok {
+		n.MaintenanceUntil = old.MaintenanceUntil
+		if old.State == NodeUp {
+			n.Since = old.Since
+		}
 	}
 
 	edit(&s.Topology.nodes).Set(n.ID, n)

@@ -47,6 +47,8 @@ type Node struct {
 	State     NodeState     `json:"state"`
 	Reason    string        `json:"reason,omitempty"` // why it is in this state, for display
 	Since     time.Time     `json:"since,omitzero"`   // when it entered this state
+
+	MaintenanceUntil time.Time `json:"maintenance_until,omitzero"` // see SetMaintenance
 }
 
 // LockedOut reports whether the cluster refuses the node's certificate, because an operator evicted it. A node that was evicted

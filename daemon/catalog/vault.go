@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
@@ -20,7 +21,8 @@ type Vaults struct {
 	copies fileMap[[]string]                     // vaults with a copy of a segment that is still on disks
 	wanted collections.Map[SegmentID, time.Time] // archived segments to restore, and until when
 
-	backups []NoteBackup // oldest first
+	backups   []NoteBackup         // oldest first
+	schedules []wire.ScheduleState // oldest first
 }
 
 func newVaults() Vaults {
@@ -150,8 +152,11 @@ func (vs *Vaults) Wanted() map[SegmentID]time.Time {
 	return all
 }
 
-// check rejects the removal of a vault that a storage policy names, or that has archived rows.
+// check rejects the removal of a vault that a schedule or a storage policy names, or that has archived rows.
 func (c *RemoveVault) check(s *State) (err error) {
+	if s.Vaults.scheduleOf(c.Name) >= 0 {
+		return fault.Errorf(fault.Conflict, "vault %q has a schedule", c.Name).WithHint("tarn backup schedule remove %s", c.Name)
+	}
 	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
 		if by := PolicyOf(t.newest.Options); by != nil && slices.Contains(by.Vaults, c.Name) {
 			err = fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q", t.name, c.Name).

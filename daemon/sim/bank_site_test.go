@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"time"
 
@@ -38,6 +39,7 @@ func (c *cluster) stopSite(site *cluster) {
 
 func (l *process) backups() *backup.Service {
 	return &backup.Service{
+		Logger: slog.New(slog.DiscardHandler),
 		Engine: l.eng.Load(), Cluster: l.c.id, Now: time.Now, Places: l.place,
 		Meter: func(context.Context) (*progress.Meter, func()) { return nil, func() {} },
 	}

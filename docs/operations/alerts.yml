@@ -69,3 +69,18 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "The clock of {{ $labels.instance }} is wrong."}
+      - alert: TarnBackupFailing
+        expr: max by (job, vault) (tarn_backup_schedule_failing) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "The schedule of vault {{ $labels.vault }} fails: tarn backup schedule list"}
+      - alert: TarnBackupOverdue
+        expr: tarn_backup_schedule_age_seconds / tarn_backup_schedule_interval_seconds > 2 and tarn_backup_schedule_age_seconds > 600
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The schedule of vault {{ $labels.vault }} is overdue: tarn backup schedule list"}
+      - alert: TarnStandbyBehind
+        expr: max by (job) (tarn_standby_age_seconds) > 86400 * 2
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The second site is more than two days behind: tarn status"}

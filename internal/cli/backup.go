@@ -12,19 +12,18 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/span"
 )
 
 func backupCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "backup", Short: "Back up and restore tables, and run a standby cluster"})
-	c.AddCommand(backupCreate(conn, out.terminal), backupList(conn, out), backupVerify(conn, out.terminal), backupPrune(conn, out.terminal), backupRestore(conn, out.terminal), backupFollow(conn, out.terminal), backupPromote(conn, out.terminal))
+	c.AddCommand(backupCreate(conn, out.terminal), backupList(conn, out), backupVerify(conn, out.terminal), backupPrune(conn, out.terminal), backupRestore(conn, out.terminal), backupFollow(conn, out.terminal), backupPromote(conn, out.terminal), backupSchedule(conn, out))
 	return group(c)
 }
 
 func backupCreate(conn *connection, term *terminal) *cobra.Command {
 	req := wire.CreateBackup{}
-	every := ""
+	var every, keep string
 	c := &cobra.Command{
 		Use:   "create VAULT",
 		Short: "Back up all tables",
@@ -35,23 +34,31 @@ s3://BUCKET/FOLDER. Only segments that are not yet in the vault are copied. Back
 are stored as plain tar archives.
 
 The first backup into an empty directory requires --new. This prevents a backup
-into the mount point of an unmounted disk.`,
-		Example: "  tarn backup create /mnt/shelf --new\n  tarn backup create tape\n  tarn backup create cloud --every 1m",
+into the mount point of an unmounted disk.
+
+With --every, the cluster repeats the backup by itself: see "tarn backup schedule".
+The leader runs it, so every node must reach the vault.`,
+		Example: "  tarn backup create /mnt/shelf --new\n  tarn backup create tape\n  tarn backup create cloud --every 1h --keep 30d",
 		Args:    args(cobra.ExactArgs(1)),
 	}
 	c.Flags().BoolVar(&req.New, "new", false, "allow the first backup into an empty directory")
-	c.Flags().StringVar(&every, "every", "", "`TIME` interval between backups; runs until interrupted (default: back up once)")
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.Flags().StringVar(&every, "every", "", "`TIME` also store a schedule with this interval (default: back up once)")
+	c.Flags().StringVar(&keep, "keep", "", "`AGE` with --every: prune older backups after each scheduled backup (default: keep all)")
+	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
 		req.Vault = args[0]
-		return repeat(c.Context(), conn, term, every, func(ctx context.Context, n *client.Client) error {
-			b, err := callWithProgress(ctx, n, term, wire.ActionCreateBackup, req)
-			if err == nil {
-				fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s copied\n", b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
-				printArchived(term, b.Archived, req.Vault)
-			}
+		schedule, err := parseSchedule(req.Vault, every, keep)
+		if err != nil {
 			return err
-		})
-	}
+		}
+
+		b, err := callWithProgress(ctx, n, term, wire.ActionCreateBackup, req)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(term.stdout, "backup %s has %s in %s; %s copied\n", b.Name, fault.Count(b.Rows, "row"), fault.Count(len(b.Tables), "table"), health.Bytes(b.CopiedBytes))
+		printArchived(term, b.Archived, req.Vault)
+		return storeSchedule(ctx, n, term, schedule)
+	})
 	return c
 }
 
@@ -59,31 +66,6 @@ into the mount point of an unmounted disk.`,
 func printArchived(term *terminal, elsewhere wire.ArchivedElsewhere, vault string) {
 	if others := slices.DeleteFunc(elsewhere.Vaults, func(name string) bool { return name == vault }); len(others) > 0 {
 		fmt.Fprintf(term.stdout, "%s are archived: also keep the vaults %s\n", fault.Count(elsewhere.Rows, "row"), strings.Join(others, " and "))
-	}
-}
-
-// repeat calls f with a connected client: once, or in a loop if every is an interval such as 1h. In the loop, retryable errors
-// are only printed.
-func repeat(ctx context.Context, conn *connection, term *terminal, every string, f func(context.Context, *client.Client) error) error {
-	once := func() error { return conn.withClient(ctx, func(n *client.Client) error { return f(ctx, n) }) }
-	if every == "" {
-		return once()
-	}
-	pause, err := span.Parse(every)
-	if err != nil {
-		return err
-	}
-	for {
-		err := once()
-		if err != nil && !fault.FromError(err).Retryable() && !fault.IsCode(err, fault.OutcomeUnknown) {
-			return err
-		}
-		if err != nil {
-			term.printError(err)
-		}
-		if retry.Sleep(ctx, pause) != nil {
-			return nil
-		}
 	}
 }
 
@@ -98,26 +80,33 @@ read-only until "tarn backup promote". Each run copies only the changes since th
 previous run, and commits them at once. New vaults, storage policies and legal holds
 require confirmation.
 
+With --every, the cluster keeps following by itself until it is promoted. It pauses at
+a backup that requires confirmation, unless --yes was given.
+
 On the primary cluster, run "tarn backup create VAULT --every 1m" with the same vault.`,
 		Example: "  tarn backup follow 's3://lake/backups?region=eu-central-1' --every 1m",
 		Args:    args(cobra.ExactArgs(1)),
 	}
-	c.Flags().StringVar(&every, "every", "", "`TIME` interval between checks for a new backup; runs until interrupted (default: check once)")
+	c.Flags().StringVar(&every, "every", "", "`TIME` also store a schedule with this interval (default: check once)")
 	settings := confirmationFlags(c, term)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		last := ""
-		review := wire.ReviewBackup{RestoreBackup: wire.RestoreBackup{Vault: args[0]}, Follow: true}
-		return repeat(c.Context(), conn, term, every, func(ctx context.Context, n *client.Client) error {
-			f, err := confirmed(ctx, n, settings, review, func(digest string) (wire.Followed, error) {
-				return callWithProgress(ctx, n, term, wire.ActionFollow, wire.FollowBackups{Vault: args[0], Confirm: digest})
-			})
-			if err == nil && f.Backup != last {
-				fmt.Fprintf(term.stdout, "applied backup %s: %s changed, %s copied\n", f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
-				last = f.Backup
-			}
+	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		schedule, err := parseSchedule(args[0], every, "")
+		if err != nil {
 			return err
+		}
+		schedule.Follow = true
+		schedule.AcceptSettings = settings.yes
+
+		review := wire.ReviewBackup{RestoreBackup: wire.RestoreBackup{Vault: args[0]}, Follow: true}
+		f, err := confirmed(ctx, n, settings, review, func(digest string) (wire.Followed, error) {
+			return callWithProgress(ctx, n, term, wire.ActionFollow, wire.FollowBackups{Vault: args[0], Confirm: digest})
 		})
-	}
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(term.stdout, "applied backup %s: %s changed, %s copied\n", f.Backup, fault.Count(f.Tables, "table"), health.Bytes(f.Bytes))
+		return storeSchedule(ctx, n, term, schedule)
+	})
 	return c
 }
 

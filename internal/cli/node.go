@@ -2,16 +2,18 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
 )
 
 func nodeCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "node", Short: "List, drain, replace and evict nodes"})
-	c.AddCommand(nodeList(conn, out), nodeReplace(conn), nodeEvict(conn),
+	c.AddCommand(nodeList(conn, out), nodeReplace(conn), nodeEvict(conn), nodeMaintenance(conn, out.terminal),
 		nameCommand(conn, "drain NODE", "Move all data off a node", "  tarn node drain n3",
 			func(ctx context.Context, n *client.Client, node string) error {
 				return client.Do(ctx, n, wire.ActionDrainNode, wire.NodeName{Node: node})
@@ -40,6 +42,47 @@ Use "tarn node drain" for a node that is still running.`
 		func(ctx context.Context, n *client.Client, node string) error {
 			return client.Do(ctx, n, wire.ActionEvictNode, wire.NodeName{Node: node, Force: true})
 		})
+}
+
+func nodeMaintenance(conn *connection, term *terminal) *cobra.Command {
+	length := ""
+	end := false
+	c := &cobra.Command{
+		Use:   "maintenance NODE",
+		Short: "Suspend the automatic eviction of a node and its disks",
+		Long: `Suspend the automatic eviction of a node and its disks, for planned work. Otherwise a
+node that stays down for 15 minutes is evicted, and its shards are rebuilt elsewhere.
+
+Maintenance outlasts restarts, and ends by itself. The 15 minutes begin at its end.
+While the node is down, rows have less redundancy; "tarn status" shows how much.`,
+		Example: "  tarn node maintenance n3 --for 1h\n  tarn node maintenance n3 --end",
+		Args:    args(cobra.ExactArgs(1)),
+	}
+	c.Flags().StringVar(&length, "for", "", "`TIME` length of the maintenance from now, at most 7d")
+	c.Flags().BoolVar(&end, "end", false, "end the maintenance now")
+	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+		if end == (length != "") {
+			return fault.Errorf(fault.InvalidArgument, "maintenance needs either --for or --end").WithHint("tarn node maintenance %s --for 1h", args[0])
+		}
+		window, err := optionalSpan("for", length)
+		if err != nil {
+			return err
+		}
+
+		m, err := client.Call(ctx, n, wire.ActionMaintenance, wire.SetMaintenance{Node: args[0], For: window})
+		if err == nil {
+			fmt.Fprintln(term.stdout, maintenanceText(m))
+		}
+		return err
+	})
+	return c
+}
+
+func maintenanceText(m wire.Maintenance) string {
+	if m.Until.IsZero() {
+		return fmt.Sprintf("node %s is not in maintenance", m.Node)
+	}
+	return fmt.Sprintf("node %s is in maintenance until %s UTC", m.Node, m.Until.UTC().Format(time.DateTime))
 }
 
 func nodeReplace(conn *connection) *cobra.Command {
@@ -77,6 +120,7 @@ func nodeList(conn *connection, out *output) *cobra.Command {
 				texts("name", s, func(r row) string { return r.Name }),
 				texts("state", s, func(r row) string { return r.State }),
 				times("since", s, func(r row) time.Time { return r.Since }),
+				times("maintenance_until", s, func(r row) time.Time { return r.MaintenanceUntil }),
 				texts("vote", s, func(r row) string { return r.Vote }),
 				texts("gossip", s, func(r row) string { return r.Gossip }),
 				texts("zone", s, func(r row) string { return r.Zone }),

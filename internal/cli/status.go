@@ -52,7 +52,9 @@ func statusPairs(s wire.Status, addr string, now time.Time) []pair {
 	pairs = append(pairs, pair{"writing", writingText(s, now)})
 	pairs = append(pairs, problemPairs(s.Health, now)...)
 	pairs = append(pairs, section("activity", s.Health.Work, workText)...)
+	pairs = append(pairs, section("planned", s.Maintenance, maintenanceText)...)
 	return append(pairs,
+		pair{"backup", backupText(s, now)},
 		pair{"tables", fmt.Sprint(s.Tables)},
 		pair{"node", nodeText(s, addr, now)},
 		pair{"version", fmt.Sprintf("%s; the cluster uses protocol %d", s.Version, s.Protocol)},
@@ -66,6 +68,18 @@ func writingText(s wire.Status, now time.Time) string {
 		return s.Health.Writing
 	}
 	return fmt.Sprintf("read-only standby of vault %s, at backup %s (%s old)", s.Standby.Vault, s.Standby.Backup, now.Sub(s.Standby.Time).Round(time.Second))
+}
+
+// backupText gives the age of the last backup, and the number of schedules.
+func backupText(s wire.Status, now time.Time) string {
+	text := "none"
+	if b := s.LastBackup; b != nil {
+		text = fmt.Sprintf("%s (%s old)", b.Name, now.Sub(b.Time).Round(time.Second))
+	}
+	if s.Schedules == 0 {
+		return text + "; no schedule"
+	}
+	return text + "; " + fault.Count(s.Schedules, "schedule")
 }
 
 // problemPairs lists the worst problems and the recommended next step.

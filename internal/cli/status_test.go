@@ -40,6 +40,7 @@ next      start it again
 activity  rebuild: 310 shards, 2.0 GiB left, 3 waiting for their disk or node, 180.0 MiB/s, about 12s
           scrub: 2 disks, 1.0 TiB left
           merge: 12 fresh segments
+backup    none; no schedule
 tables    3
 node      5d0f at 127.0.0.1:7460, ready, up 1h30m0s
 version   1.2; the cluster uses protocol 3

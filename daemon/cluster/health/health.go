@@ -30,6 +30,8 @@ type Facts struct {
 	Reports   map[string]Report // by node; a node that is up and has none did not answer
 	Recovered time.Time         // the last recovery of the cluster; zero: never
 	Rotating  bool              // a certificate authority rotation is in progress
+
+	Schedules []wire.ScheduleState // of backups and following
 }
 
 // Report is a node's own health data, such as disk usage, rebuild rate and clock errors. Nodes exchange it as JSON.

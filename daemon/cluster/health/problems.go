@@ -40,12 +40,15 @@ const (
 	ManifestLost      = "manifest_lost"
 	CatalogClock      = "catalog_clock"
 	OldAuthority      = "old_authority"
+	BackupFailed      = "backup_failed"
+	BackupOverdue     = "backup_overdue"
 )
 
 // Codes lists the codes of all problems.
 var Codes = []string{
 	RowsOutOfReach, RowsAtRisk, NoLeader, VotesShort, NodeDown, NodeLost, NodeHeld, NodeSilent, NodeUnready, NodeCopied,
 	DiskSuspect, DiskDown, DiskLost, DiskDrained, DiskNoPlace, DiskFilling, DiskBad, DiskTier, ShardsQuarantined, MergeBacklog, ManifestLost, CatalogClock, OldAuthority,
+	BackupFailed, BackupOverdue,
 }
 
 const (
@@ -57,7 +60,7 @@ const (
 
 // problems returns all health problems of the cluster, the worst first.
 func (f Facts) problems() []wire.Problem {
-	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.manifests(), f.clock(), f.authority())
+	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.manifests(), f.clock(), f.authority(), f.schedules())
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
 	return all
 }
@@ -195,6 +198,11 @@ func (f Facts) nodes() (all []wire.Problem) {
 		p := wire.Problem{Level: wire.LevelWarning, Node: n.Name}
 		report, reported := f.Reports[n.ID]
 		switch {
+		case n.State == catalog.NodeDown && n.InMaintenance(f.Now):
+			p.Code = NodeDown
+			p.Since = n.Since
+			p.Text = fmt.Sprintf("node %s is down for maintenance: its rows are read and written elsewhere, and are not rebuilt", n.Name)
+			p.Next = f.restart(n) + "; then: tarn node maintenance " + n.Name + " --end"
 		case n.State == catalog.NodeDown:
 			p.Code = NodeDown
 			p.Since = n.Since

@@ -62,6 +62,8 @@ type Sign struct {
 	Epoch  catalog.Epoch     // in the catalog; 0: none is open
 	Gossip bool              // alive according to gossip
 	Ping   bool              // answered the last ping of the leader
+
+	Maintenance bool // the node is not declared lost; Config.LostAfter begins when the maintenance ends
 }
 
 // Verdict lists the node state changes that one failure detection round has decided.
@@ -94,6 +96,7 @@ func New(cfg Config) *Detector { return &Detector{cfg: cfg.withDefaults(), last:
 type record struct {
 	epoch  catalog.Epoch
 	silent span // no sign of either kind
+	absent span // silent, and not in maintenance
 	steady span // signs of both kinds
 
 	proposed   catalog.NodeState // state in a command that the catalog does not show yet, or empty
@@ -158,6 +161,7 @@ func (j *Detector) observe(now time.Duration, nodes []Sign) {
 			rec = &record{epoch: s.Epoch}
 		}
 		rec.silent.note(!s.Gossip && !s.Ping, now)
+		rec.absent.note(rec.silent.is && !s.Maintenance, now)
 		rec.steady.note(s.Gossip && s.Ping, now)
 		j.nodes[s.Node] = rec
 	}
@@ -212,7 +216,7 @@ func (h *evaluation) evaluate(s suspect, v *Verdict) {
 		}
 	case s.State == catalog.NodeDown && s.steady.lasts(h.now, h.cfg.Steady):
 		h.command(s, catalog.NodeUp, "", v)
-	case s.State == catalog.NodeDown && s.silent.lasts(h.now, h.cfg.LostAfter):
+	case s.State == catalog.NodeDown && s.absent.lasts(h.now, h.cfg.LostAfter):
 		if h.allow(s, catalog.NodeLost, h.up, &h.lost, v) {
 			h.command(s, catalog.NodeLost, fmt.Sprintf("it has been silent for %v", h.silence(s)), v)
 		}

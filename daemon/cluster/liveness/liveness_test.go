@@ -244,3 +244,14 @@ func TestAskedAgain(t *testing.T) {
 	}
 	c.want(t, "11s n1 down", "1m11s n1 down")
 }
+
+// A node in maintenance goes down, but is lost only 15 minutes after the maintenance.
+func TestMaintenance(t *testing.T) {
+	c := newTestCluster(5)
+	c.nodes[2].Maintenance = true
+	c.see(false, false, 2)
+	c.pass(time.Hour)
+	c.nodes[2].Maintenance = false
+	c.pass(time.Hour)
+	c.want(t, "11s n2 down", "1h15m1s n2 lost")
+}

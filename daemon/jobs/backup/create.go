@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
@@ -63,7 +64,8 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 		if err != nil {
 			return done, err
 		}
-		return done, e.Must(ctx, catalog.Command{Change: &catalog.NoteBackup{Vault: id, Digest: done.Backup.digest}})
+		note := &catalog.NoteBackup{Vault: id, Digest: done.Backup.digest, Backup: wire.LastBackup{Name: done.Backup.Name, Time: done.Backup.Time}}
+		return done, e.Must(ctx, catalog.Command{Change: note})
 	}
 }
 

@@ -45,11 +45,14 @@ func (p *plan) checkConfirmed(digest string) error {
 		return nil
 	}
 	return &unconfirmedError{fault.Errorf(fault.InvalidArgument, "backup %s installs settings that were not confirmed, and nothing was changed: %s", r.Backup, strings.Join(r.Settings, "; ")).
-		WithHint("review them with the action %s, and confirm its digest", wire.ActionReviewBackup.Name)}
+		WithHint("review them with the action %s, and confirm its digest", wire.ActionReviewBackup.Name), r.Digest}
 }
 
 // unconfirmedError reports that a backup was not applied because its settings need a confirmation.
-type unconfirmedError struct{ error }
+type unconfirmedError struct {
+	error
+	digest string // that confirms the settings
+}
 
 func (e *unconfirmedError) Unwrap() error { return e.error }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -22,6 +23,7 @@ type Service struct {
 	Now     func() time.Time
 	Meter   func(context.Context) (m *progress.Meter, end func()) // of a call
 	Places  vaultcopy.Places
+	Logger  *slog.Logger
 }
 
 func (s *Service) open(ctx context.Context, name string, shared bool) (v *vault.Vault, leave func(), err error) {
@@ -49,6 +51,7 @@ func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wi
 	if err != nil {
 		return created, err
 	}
+	s.Logger.Info("a backup was written", "backup", done.Backup.Name, "vault", req.Vault, "tables", len(done.Backup.Tables), "copied_bytes", done.Bytes)
 	return wire.CreatedBackup{Backup: done.Backup.summary(), CopiedFiles: done.Files, CopiedBytes: done.Bytes}, nil
 }
 
@@ -103,7 +106,11 @@ func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire
 	if err := s.Engine.Checkpoints.Save(); err != nil { // an older checkpoint may need archived rows that view has dropped
 		return pruned, err
 	}
-	return Prune(v, view, s.Now().Add(-req.Keep), req.Archives)
+	pruned, err = Prune(v, view, s.Now().Add(-req.Keep), req.Archives)
+	if n := len(pruned.Backups); n > 0 {
+		s.Logger.Info("old backups were pruned", "vault", req.Vault, "backups", n, "oldest", pruned.Backups[n-1], "newest", pruned.Backups[0])
+	}
+	return pruned, err
 }
 
 // Restore restores tables from a backup.
@@ -119,14 +126,19 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 	}
 	meter, end := s.Meter(ctx)
 	defer end()
-	return Restore(ctx, s.Engine, v, b, req, meter)
+	done, err = Restore(ctx, s.Engine, v, b, req, meter)
+	if len(done.Tables) > 0 {
+		s.Logger.Info("a backup was restored", "backup", b.Name, "vault", req.Vault, "tables", len(done.Tables))
+	}
+	return done, err
 }
 
 // Follow advances a standby cluster to the newest backup in a vault. It does not lock the vault, so that the primary cluster can
 // write its next backup concurrently.
 func (s *Service) Follow(ctx context.Context, req wire.FollowBackups) (done wire.Followed, err error) {
 	v, b, err := s.find(ctx, req.Vault, "")
-	if err == nil && !b.isFollowed(s.Engine.Catalog.View()) { // the backup's volumes may be newer than v
+	isNew := err == nil && !b.isFollowed(s.Engine.Catalog.View())
+	if isNew { // the backup's volumes may be newer than v
 		v, err = s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
 	}
 	if err != nil {
@@ -134,7 +146,11 @@ func (s *Service) Follow(ctx context.Context, req wire.FollowBackups) (done wire
 	}
 	meter, end := s.Meter(ctx)
 	defer end()
-	return Follow(ctx, s.Engine, v, b, req, meter)
+	done, err = Follow(ctx, s.Engine, v, b, req, meter)
+	if err == nil && isNew {
+		s.Logger.Info("a backup of the primary cluster was applied", "backup", b.Name, "vault", req.Vault, "tables", done.Tables, "copied_bytes", done.Bytes)
+	}
+	return done, err
 }
 
 // find reads a backup without locking its vault.
@@ -166,6 +182,9 @@ func (s *Service) Promote(ctx context.Context, req wire.Promote) (done wire.Prom
 	}
 
 	done, err = Promote(ctx, s.Engine, s.Now())
+	if done.Backup != "" {
+		s.Logger.Warn("this cluster was promoted and accepts writes", "backup", done.Backup, "missing", done.Missing.Round(time.Second))
+	}
 	if problem != nil {
 		done.Problem = fault.FromError(problem).Message
 	}

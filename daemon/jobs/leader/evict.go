@@ -41,7 +41,7 @@ func (le *Leader) EvictionJob() job.Job {
 // rebuilt elsewhere. now is the time since this node became the leader.
 func (le *Leader) EvictDisks(ctx context.Context, evaluate *liveness.DiskDetector, now time.Duration) {
 	view := le.Engine.Catalog.View()
-	lost, pending := evaluate.Round(now, diskSigns(view), le.whyKept)
+	lost, pending := evaluate.Round(now, diskSigns(view, le.Engine.Catalog.Now()), le.whyKept)
 	le.storeEvictions(pending)
 	if lost == "" {
 		return
@@ -57,14 +57,14 @@ func evict(disk string) catalog.Command {
 	return catalog.Command{Change: &catalog.SetDiskState{Disk: disk, State: catalog.DiskLost, Reason: catalog.StayedDown}}
 }
 
-// diskSigns returns each disk's state as input for the disk failure detector. Disks of an unreachable node and disks that are
-// being replaced do not count as down.
-func diskSigns(view *catalog.State) (all []liveness.DiskSign) {
+// diskSigns returns each disk's state as input for the disk failure detector. Disks of a node that is unreachable or in
+// maintenance, and disks that are being replaced, do not count as down.
+func diskSigns(view *catalog.State, now time.Time) (all []liveness.DiskSign) {
 	for _, d := range view.Topology.Disks() {
 		n, ok := view.Topology.Node(d.Node)
 		all = append(all, liveness.DiskSign{
 			Disk: d.ID, Epoch: view.Epochs.Of(d.Node),
-			Down: d.State == catalog.DiskDown && d.ReplacedBy == "" && ok && n.State == catalog.NodeUp,
+			Down: d.State == catalog.DiskDown && d.ReplacedBy == "" && ok && n.State == catalog.NodeUp && !n.InMaintenance(now),
 		})
 	}
 	return all

@@ -173,6 +173,7 @@ func (l *term) evaluateNodes(ctx context.Context, view *catalog.State, answered 
 	for _, node := range view.Topology.Nodes() {
 		round.Nodes = append(round.Nodes, liveness.Sign{
 			Node: node.ID, State: node.State, Epoch: view.Epochs.Of(node.ID), Gossip: heard[node.ID], Ping: answered[node.ID],
+			Maintenance: node.InMaintenance(l.Engine.Catalog.Now()),
 		})
 	}
 

@@ -1,0 +1,129 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
+)
+
+func init() { register(&SetSchedule{}, &RemoveSchedule{}, &NoteScheduledRun{}) }
+
+// Limits of backup schedules.
+const (
+	maxSchedules        = 100
+	minScheduleInterval = time.Second
+)
+
+// SetSchedule adds or replaces the schedule of a vault. The first run is due after one interval. A second site follows one vault,
+// so a schedule for following also replaces an earlier schedule for following.
+type SetSchedule wire.Schedule
+
+func (*SetSchedule) kind() kind { return kind{"set_schedule", onFollower} }
+
+func (c *SetSchedule) audit(*State, Result) audit.Entry {
+	detail := "back up every " + span.Text(c.Every)
+	if c.Follow {
+		detail = "follow every " + span.Text(c.Every)
+	}
+	if c.Keep > 0 {
+		detail += ", keep " + span.Text(c.Keep)
+	}
+	if c.AcceptSettings {
+		detail += ", accept any settings"
+	}
+	return audit.Entry{Change: "backup schedule", Object: c.Vault, Detail: detail}
+}
+
+func (c *SetSchedule) apply(s *State) (Result, error) {
+	if err := cmp.Or(CheckText("vault", c.Vault, maxKeyBytes), c.check(s)); err != nil {
+		return Result{}, err
+	}
+
+	s.Vaults.removeSchedules(func(old wire.ScheduleState) bool { return old.Vault == c.Vault || old.Follow && c.Follow })
+	if len(s.Vaults.schedules) >= maxSchedules {
+		return Result{}, fault.Errorf(fault.Conflict, "the cluster already has %d backup schedules", maxSchedules).WithHint("tarn backup schedule list")
+	}
+	s.Vaults.schedules = append(s.Vaults.schedules, wire.ScheduleState{Schedule: wire.Schedule(*c), Since: s.time})
+	return Result{}, nil
+}
+
+func (c *SetSchedule) check(s *State) error {
+	switch {
+	case c.Every < minScheduleInterval:
+		return fault.Errorf(fault.InvalidArgument, "the interval of a schedule must be at least %v, not %v", minScheduleInterval, c.Every)
+	case c.Keep < 0:
+		return fault.Errorf(fault.InvalidArgument, "invalid backup retention period %v", c.Keep)
+	case c.Follow && c.Keep > 0:
+		return fault.Errorf(fault.InvalidArgument, "a second site cannot prune the backups that it follows").WithHint("set --keep on the primary cluster")
+	case !c.Follow && c.AcceptSettings:
+		return fault.Errorf(fault.InvalidArgument, "only a schedule for following installs settings")
+	case c.Follow && s.follow == nil:
+		return fault.Errorf(fault.Conflict, "this cluster is not following another cluster").WithHint("tarn backup follow %s", c.Vault)
+	}
+	return nil
+}
+
+// RemoveSchedule removes the schedule of a vault. The backups stay.
+type RemoveSchedule struct {
+	Vault string `json:"vault"`
+}
+
+func (*RemoveSchedule) kind() kind { return kind{"remove_schedule", onFollower | onFullDisk} }
+
+func (c *RemoveSchedule) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "backup schedule remove", Object: c.Vault}
+}
+
+func (c *RemoveSchedule) apply(s *State) (Result, error) {
+	if s.Vaults.scheduleOf(c.Vault) < 0 {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "vault %q has no schedule", c.Vault).WithHint("tarn backup schedule list")
+	}
+	s.Vaults.removeSchedules(func(old wire.ScheduleState) bool { return old.Vault == c.Vault })
+	return Result{}, nil
+}
+
+// NoteScheduledRun records the outcome of a scheduled run, so that the next leader continues the schedule.
+type NoteScheduledRun struct {
+	Vault   string    `json:"vault"`
+	Started time.Time `json:"started"`
+	Error   string    `json:"error,omitempty"` // "": success
+}
+
+func (*NoteScheduledRun) kind() kind {
+	return kind{"note_scheduled_run", onFollower | onFullDisk | routine}
+}
+
+func (*NoteScheduledRun) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *NoteScheduledRun) apply(s *State) (Result, error) {
+	i := s.Vaults.scheduleOf(c.Vault)
+	if i < 0 { // removed during the run
+		return Result{}, nil
+	}
+
+	s.Vaults.schedules = slices.Clone(s.Vaults.schedules)
+	state := &s.Vaults.schedules[i]
+	state.LastRun = c.Started
+	state.Error = c.Error
+	if c.Error == "" {
+		state.LastSuccess = c.Started
+	}
+	return Result{}, nil
+}
+
+// Schedules returns the schedules for backups and following, oldest first. Do not change the slice, because it is shared.
+func (vs *Vaults) Schedules() []wire.ScheduleState { return vs.schedules }
+
+// scheduleOf returns the index of a vault's schedule, or -1.
+func (vs *Vaults) scheduleOf(vault string) int {
+	return slices.IndexFunc(vs.schedules, func(s wire.ScheduleState) bool { return s.Vault == vault })
+}
+
+func (vs *Vaults) removeSchedules(match func(wire.ScheduleState) bool) {
+	vs.schedules = slices.DeleteFunc(slices.Clone(vs.schedules), match)
+}

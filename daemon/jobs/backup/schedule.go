@@ -1,0 +1,123 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/job"
+)
+
+const (
+	scheduleInterval = time.Second // between two checks for due runs
+	maxErrorBytes    = 1000        // of a run's error in the catalog
+)
+
+// Schedules lists the schedules of backups and following.
+func (s *Service) Schedules(ctx context.Context, _ wire.None) (wire.ScheduleList, error) {
+	view, err := s.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return wire.ScheduleList{}, err
+	}
+	return wire.ScheduleList{Schedules: view.Vaults.Schedules()}, nil
+}
+
+// SetSchedule stores a schedule. It rejects a vault that this node cannot open, and backups to a vault of another cluster.
+func (s *Service) SetSchedule(ctx context.Context, req wire.Schedule) (wire.None, error) {
+	if err := checkNoTransaction(ctx); err != nil {
+		return wire.None{}, err
+	}
+	v, err := s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
+	if err == nil && !req.Follow {
+		err = vaultcopy.CheckOwner(v, s.Cluster)
+	}
+	if err != nil {
+		return wire.None{}, err
+	}
+	return wire.None{}, s.Engine.Must(ctx, catalog.Command{Change: (*catalog.SetSchedule)(&req)})
+}
+
+// RemoveSchedule removes the schedule of a vault. A run that has started continues.
+func (s *Service) RemoveSchedule(ctx context.Context, req wire.VaultName) (wire.None, error) {
+	return wire.None{}, s.Engine.Must(ctx, catalog.Command{Change: &catalog.RemoveSchedule{Vault: req.Vault}})
+}
+
+// ScheduleJob returns the leader's job that runs the due schedules, one after the other. Its only state is in the catalog.
+func (s *Service) ScheduleJob() job.Job {
+	return job.Job{Name: "backup-schedules", Owner: job.Leader, Delay: scheduleInterval, Every: scheduleInterval, Run: s.runDue}
+}
+
+func (s *Service) runDue(ctx context.Context) error {
+	if _, found := s.nextDue(s.Engine.Catalog.View()); !found {
+		return nil
+	}
+	view, err := s.Engine.Catalog.Read(ctx) // a new leader may not have applied the last run yet
+	if err != nil {
+		return err
+	}
+	due, found := s.nextDue(view)
+	if !found {
+		return nil
+	}
+
+	note := &catalog.NoteScheduledRun{Vault: due.Vault, Started: s.Now()}
+	err = s.run(ctx, due.Schedule)
+	if ctx.Err() != nil { // the run stays due for the next leader
+		return ctx.Err()
+	}
+	if err != nil {
+		note.Error = shortMessage(err)
+	}
+	if err != nil && note.Error != due.Error {
+		s.Logger.Warn("a scheduled run has failed and will be retried", "vault", due.Vault, "follow", due.Follow, "error", err)
+	}
+	return s.Engine.Must(ctx, catalog.Command{Change: note})
+}
+
+// nextDue returns the schedule that has been due for the longest time. A last run in the future was timed by a wrong clock, so its
+// schedule is due too.
+func (s *Service) nextDue(view *catalog.State) (due wire.ScheduleState, found bool) {
+	now := s.Now()
+	for _, one := range view.Vaults.Schedules() {
+		wait := one.NextRun().Sub(now)
+		if (wait <= 0 || wait > one.Every+time.Minute) && (!found || one.NextRun().Before(due.NextRun())) {
+			due = one
+			found = true
+		}
+	}
+	return due, found
+}
+
+func (s *Service) run(ctx context.Context, schedule wire.Schedule) error {
+	if schedule.Follow {
+		return s.runFollow(ctx, schedule)
+	}
+	if _, err := s.Create(ctx, wire.CreateBackup{Vault: schedule.Vault}); err != nil || schedule.Keep == 0 {
+		return err
+	}
+	_, err := s.Prune(ctx, wire.PruneBackups{Vault: schedule.Vault, Keep: schedule.Keep})
+	return err
+}
+
+func (s *Service) runFollow(ctx context.Context, schedule wire.Schedule) error {
+	_, err := s.Follow(ctx, wire.FollowBackups{Vault: schedule.Vault})
+	unconfirmed, is := errors.AsType[*unconfirmedError](err)
+	switch {
+	case !is:
+		return err
+	case !schedule.AcceptSettings:
+		return fault.Errorf(fault.InvalidArgument, "the newest backup has settings that need a confirmation: tarn backup follow %s", schedule.Vault)
+	}
+	_, err = s.Follow(ctx, wire.FollowBackups{Vault: schedule.Vault, Confirm: unconfirmed.digest})
+	return err
+}
+
+func shortMessage(err error) string {
+	text := fault.FromError(err).Message
+	return strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
+}

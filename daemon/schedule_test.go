@@ -1,0 +1,76 @@
+package daemon
+
+import (
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
+)
+
+func mustCall[Request, Response any](t *testing.T, c *client.Client, a wire.Action[Request, Response], req Request) Response {
+	t.Helper()
+	res, err := client.Call(t.Context(), c, a, req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return res
+}
+
+// TestScheduleSurvivesLeader: the next leader writes and prunes backups. Maintenance outlasts the restart of the old leader.
+func TestScheduleSurvivesLeader(t *testing.T) {
+	t.Parallel()
+	vault := t.TempDir()
+	c := &testCluster{t: t, vaults: []string{vault}}
+	c.form(3)
+	c.createTable(0)
+	if err := c.append(0, 0, 100); err != nil {
+		t.Fatal(err)
+	}
+	old := c.leader()
+	admin := c.dial((old + 1) % 3)
+	mustCall(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	mustCall(t, admin, wire.ActionSetSchedule, wire.Schedule{Vault: vault, Every: 2 * time.Second, Keep: time.Millisecond})
+	mustCall(t, admin, wire.ActionMaintenance, wire.SetMaintenance{Node: c.config(old).Name, For: time.Hour})
+
+	c.stop(old)
+	stopped := time.Now()
+	c.until("only backups of the next leader", func() bool {
+		list, err := client.Call(t.Context(), admin, wire.ActionBackups, wire.VaultName{Vault: vault})
+		return err == nil && len(list.Backups) == 1 && list.Backups[0].Time.After(stopped) && list.Backups[0].Rows == 100
+	})
+
+	c.start(old)
+	s := mustCall(t, c.dial(old), wire.ActionStatus, wire.None{})
+	if s.LastBackup == nil || s.Schedules != 1 || len(s.Maintenance) != 1 {
+		t.Errorf("status has backup %v, %d schedules and maintenance %v", s.LastBackup, s.Schedules, s.Maintenance)
+	}
+}
+
+// TestScheduledFollow: a second site follows by itself and reports a missing vault. The promotion ends the schedule.
+func TestScheduledFollow(t *testing.T) {
+	t.Parallel()
+	s := newSites(t)
+	s.step("CREATE TABLE a (x BIGINT)")
+	mustCall(t, s.second.c, wire.ActionSetSchedule, wire.Schedule{Vault: s.vault, Every: time.Second, Follow: true})
+	s.primary.queries("INSERT INTO a VALUES (1)")
+	b := s.primary.backUpTo(s.vault)
+	s.second.until("the next backup", func(view *catalog.State) bool { return view.Following().Backup == b.Name })
+
+	if err := os.RemoveAll(s.vault); err != nil {
+		t.Fatal(err)
+	}
+	s.second.until("a problem", func(*catalog.State) bool {
+		problems := mustCall(t, s.second.c, wire.ActionStatus, wire.None{}).Health.Problems
+		return slices.ContainsFunc(problems, func(p wire.Problem) bool { return p.Code == health.BackupFailed })
+	})
+
+	mustCall(t, s.second.c, wire.ActionPromote, wire.Promote{AsIs: true})
+	if left := mustCall(t, s.second.c, wire.ActionSchedules, wire.None{}).Schedules; len(left) > 0 {
+		t.Errorf("schedules after the promotion: %v", left)
+	}
+}
