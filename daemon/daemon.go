@@ -199,6 +199,8 @@ type Node struct {
 	sidecar   *sidecar.Sidecar // nil: there is none
 	delegates auth.Delegates   // callers on whose behalf the sidecar reads
 
+	logCatalog atomic.Pointer[replica.Catalog] // see nodeNames
+
 	grpc     *grpc.Server
 	listener net.Listener
 	http     *http.Server
@@ -265,10 +267,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 
-	n.cfg.Logger = n.cfg.Logger.With("self", n.id.Node)
+	n.cfg.Logger = slog.New(nodeNames{n.cfg.Logger.Handler(), &n.logCatalog}).With("self", n.cfg.Name)
 	n.id.Logger = n.cfg.Logger
 
-	n.cfg.Logger.Info("the node is starting", "name", n.cfg.Name, "version", n.cfg.Version, "dir", n.cfg.Dir, "address", n.listener.Addr())
+	n.cfg.Logger.Info("the node is starting", "id", n.id.Node, "version", n.cfg.Version, "dir", n.cfg.Dir, "address", n.listener.Addr())
 	err = n.openStorage(background)
 	if err != nil {
 		return nil, err
@@ -362,6 +364,7 @@ func (n *Node) openStorage(background context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.logCatalog.Store(n.engine.Catalog)
 	n.connectLeader()
 	roots := n.cfg.VaultRoots
 	if len(roots) == 0 {

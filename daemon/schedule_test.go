@@ -1,8 +1,10 @@
 package daemon
 
 import (
+	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,6 +45,13 @@ func TestScheduleSurvivesLeader(t *testing.T) {
 		list, err := client.Call(t.Context(), admin, wire.ActionBackups, wire.VaultName{Vault: vault})
 		return err == nil && len(list.Backups) == 1 && list.Backups[0].Time.After(stopped) && list.Backups[0].Rows == 100
 	})
+
+	var log strings.Builder
+	next := c.running()
+	slog.New(nodeNames{slog.NewTextHandler(&log, nil), &next.logCatalog}).Info("test", "node", next.id.Node)
+	if !strings.Contains(log.String(), "node="+next.cfg.Name) {
+		t.Errorf("the log does not name the node: %s", &log)
+	}
 
 	c.start(old)
 	s := mustCall(t, c.dial(old), wire.ActionStatus, wire.None{})

@@ -153,7 +153,7 @@ func backupList(conn *connection, out *output) *cobra.Command {
 				texts("backup", s, func(b wire.Backup) string { return b.Name }),
 				texts("tables", s, func(b wire.Backup) string { return strings.Join(b.Tables, ", ") }),
 				numbers("rows", s, func(b wire.Backup) int64 { return b.Rows }),
-				numbers("bytes", s, func(b wire.Backup) int64 { return b.Bytes }),
+				sizes("bytes", s, func(b wire.Backup) int64 { return b.Bytes }),
 				texts("problem", s, func(b wire.Backup) string { return b.Problem }),
 			)
 		}),

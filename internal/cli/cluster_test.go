@@ -81,7 +81,7 @@ func TestNodes(t *testing.T) {
 	t.Parallel()
 	c, g := newGuarded(t)
 	c.env["TARN_CERT"] = filepath.Join(c.dir, "admin.pem")
-	c.run("node", "list").matches("^n1,up,,leader,", "^n2,down,.*,silent,$")
+	c.run("node", "list").matches("^n1,up,,leader,", "^n2,down,.*,silent,,$")
 	c.run("node", "drain", "n2").ok("")
 	c.run("node", "remove", "n2").ok("")
 	if want := []string{"tarn.node.drain n2", "tarn.node.remove n2"}; !slices.Equal(g.asked, want) {

@@ -68,9 +68,9 @@ func diskList(conn *connection, out *output) *cobra.Command {
 				times("since", s, func(r row) time.Time { return r.Since }),
 				numbers("slots", s, func(r row) int64 { return int64(r.Slots) }),
 				numbers("missing", s, func(r row) int64 { return int64(r.Missing) }),
-				numbers("used", s, func(r row) int64 { return r.Used }),
-				numbers("free", s, func(r row) int64 { return r.Free }),
-				numbers("bytes", s, func(r row) int64 { return r.Bytes }),
+				sizes("used", s, func(r row) int64 { return r.Used }),
+				sizes("free", s, func(r row) int64 { return r.Free }),
+				sizes("bytes", s, func(r row) int64 { return r.Bytes }),
 				texts("cost", s, func(r row) string { return priceText(r.Cost) }),
 				texts("speed", s, func(r row) string { return speedText(r.Speed) }),
 				texts("scrub", s, func(r row) string { return scrubText(r.Scrub) }),
@@ -319,7 +319,7 @@ func listTrash(out *output, dir string) error {
 	type row = tiering.Deleted
 	return out.printList(
 		texts("file", trash, func(r row) string { return r.Name }),
-		numbers("bytes", trash, func(r row) int64 { return r.Size }),
+		sizes("bytes", trash, func(r row) int64 { return r.Size }),
 		numbers("index", trash, func(r row) int64 { return int64(r.Index) }),
 	)
 }

@@ -14,6 +14,8 @@ import (
 type column struct {
 	name   string
 	values arrow.Array
+
+	display arrow.Array // replaces values in the table format; nil: none
 }
 
 // texts builds a string column for a printed list, with one value per row. Empty strings become null.

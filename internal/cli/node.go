@@ -120,7 +120,6 @@ func nodeList(conn *connection, out *output) *cobra.Command {
 				texts("name", s, func(r row) string { return r.Name }),
 				texts("state", s, func(r row) string { return r.State }),
 				times("since", s, func(r row) time.Time { return r.Since }),
-				times("maintenance_until", s, func(r row) time.Time { return r.MaintenanceUntil }),
 				texts("vote", s, func(r row) string { return r.Vote }),
 				texts("gossip", s, func(r row) string { return r.Gossip }),
 				texts("zone", s, func(r row) string { return r.Zone }),
@@ -131,6 +130,7 @@ func nodeList(conn *connection, out *output) *cobra.Command {
 				texts("id", s, func(r row) string { return r.ID }),
 				texts("reason", s, func(r row) string { return r.Reason }),
 				texts("held", s, func(r row) string { return r.Held }),
+				times("maintenance_until", s, func(r row) time.Time { return r.MaintenanceUntil }),
 			)
 		}),
 	})

@@ -84,9 +84,16 @@ func (o *output) checkFormat() error { return o.printer().Check() }
 
 // printList writes columns in the format of --output.
 func (o *output) printList(columns ...column) error {
+	var hidden []string
+	if o.format == "table" {
+		columns, hidden = forPeople(columns, o.width)
+	}
+
 	s, batch := listOf(columns...)
-	_, err := o.printRows(s, one(batch), all)
-	return err
+	if _, err := o.printRows(s, one(batch), all); err != nil || len(hidden) == 0 {
+		return err
+	}
+	return o.printWrapped("not shown: " + strings.Join(hidden, ", ") + "; use a wider terminal or --output json")
 }
 
 // printMessage prints a node's response as JSON if --output is json or ndjson. Otherwise it calls text.

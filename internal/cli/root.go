@@ -84,7 +84,7 @@ add --cert, or --token and --ca.`,
 		positionCommand(conn, out),
 		serverCommand(term), gatewayCommand(conn, term), mountCommand(conn, out), mountHelperCommand(conn, out), umountCommand(),
 		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out), stripeCommand(conn, out), tokenCommand(conn, out),
-		fsckCommand(out), recoverCommand(conn, out), checkpointCommand(term), versionCommand(term),
+		doctorCommand(out), debugCommand(conn, term), fsckCommand(out), recoverCommand(conn, out), checkpointCommand(term), versionCommand(term),
 	)
 	group(root)
 	return root

@@ -75,7 +75,7 @@ func listSegments(ctx context.Context, out *output, n *client.Client, table stri
 		texts("segment", s, func(r row) string { return r.ID }),
 		texts("partition", s, func(r row) string { return partitionOf(info, r.Partition) }),
 		numbers("rows", s, func(r row) int64 { return r.Rows }),
-		numbers("bytes", s, func(r row) int64 { return r.Bytes }),
+		sizes("bytes", s, func(r row) int64 { return r.Bytes }),
 		numbers("level", s, func(r row) int64 { return int64(r.Level) }),
 		numbers("added", s, func(r row) int64 { return r.Added }),
 		times("committed", s, func(r row) time.Time { return r.Committed }),
@@ -215,9 +215,9 @@ func printStats(out *output, file io.ReaderAt, size int64) error {
 		numbers("rows", stats, func(r row) int64 { return r.Rows }),
 		numbers("nulls", stats, func(r row) int64 { return r.Nulls }),
 		numbers("pages", stats, func(r row) int64 { return int64(r.Pages) }),
-		numbers("bytes", stats, func(r row) int64 { return r.Bytes }),
+		sizes("bytes", stats, func(r row) int64 { return r.Bytes }),
 		texts("encodings", stats, func(r row) string { return encodingsText(r.Encodings) }),
-		numbers("index_bytes", stats, indexBytes),
+		sizes("index_bytes", stats, indexBytes),
 		texts("indexes", stats, indexesText),
 	)
 }

@@ -78,7 +78,7 @@ func printStripes(out *output, stripes []wire.Stripe, err error) error {
 		texts("disk", s, func(r shard) string { return r.Disk }),
 		texts("from", s, func(r shard) string { return r.From }),
 		texts("file", s, func(r shard) string { return r.File }),
-		numbers("bytes", s, func(r shard) int64 { return r.Bytes }),
+		sizes("bytes", s, func(r shard) int64 { return r.Bytes }),
 		texts("table", s, func(r shard) string { return r.Table }),
 		texts("partition", s, func(r shard) string { return r.Partition }),
 		numbers("rows", s, func(r shard) int64 { return r.Rows }),

@@ -91,7 +91,7 @@ func listOldVersions(ctx context.Context, out *output, n *client.Client) error {
 		texts("table", t, func(r row) string { return r.Table }),
 		numbers("old_versions", t, func(r row) int64 { return int64(r.Versions) }),
 		numbers("replaced_tables", t, func(r row) int64 { return int64(r.Replaced) }),
-		numbers("bytes", t, func(r row) int64 { return r.Bytes }),
+		sizes("bytes", t, func(r row) int64 { return r.Bytes }),
 		times("since", t, func(r row) time.Time { return r.Since }),
 	)
 }

@@ -149,7 +149,7 @@ func listPlaces(ctx context.Context, conn *connection, out *output, table string
 			texts("tier", all, func(r row) string { return r.Tier }),
 			texts("target", all, func(r row) string { return r.Target }),
 			numbers("rows", all, func(r row) int64 { return r.Rows }),
-			numbers("bytes", all, func(r row) int64 { return r.Bytes }),
+			sizes("bytes", all, func(r row) int64 { return r.Bytes }),
 			times("until", all, func(r row) time.Time { return r.Until }),
 			texts("reason", all, func(r row) string { return r.Reason }),
 		)

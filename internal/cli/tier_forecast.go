@@ -204,7 +204,7 @@ func printForecast(out *output, all []costs, every int, svg string) error {
 	}
 	err := out.printList(
 		texts("month", some, func(c costs) string { return c.month.Format("2006-01") }),
-		numbers("bytes", some, func(c costs) int64 { return c.bytes }),
+		sizes("bytes", some, func(c costs) int64 { return c.bytes }),
 		amounts("cost", some, func(c costs) float64 { return c.cost }),
 		amounts("fastest", some, func(c costs) float64 { return c.fastest }),
 	)

@@ -88,7 +88,7 @@ func vaultList(conn *connection, out *output) *cobra.Command {
 				texts("place", s, func(v row) string { return v.Place }),
 				texts("state", s, stateOfVault),
 				numbers("rows", s, func(v row) int64 { return v.Rows }),
-				numbers("bytes", s, func(v row) int64 { return v.Bytes }),
+				sizes("bytes", s, func(v row) int64 { return v.Bytes }),
 				numbers("waiting", s, func(v row) int64 { return v.Waiting }),
 				numbers("restoring", s, func(v row) int64 { return v.Restoring }),
 				texts("problem", s, func(v row) string { return v.Problem }),

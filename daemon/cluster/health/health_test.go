@@ -252,6 +252,23 @@ old_authority warning: the cluster has a new certificate authority, and still tr
   give clients new certificates, then: tarn cluster rotate-authority --finish
 next give clients new certificates, then: tarn cluster rotate-authority --finish
 `},
+	{"schedules fail or are overdue", func(f *Facts) {
+		f.Schedules = []wire.ScheduleState{
+			{Schedule: wire.Schedule{Vault: "a", Every: time.Hour}, Since: now.Add(-time.Hour), Error: "not mounted"},
+			{Schedule: wire.Schedule{Vault: "b", Every: time.Hour, Follow: true}, LastSuccess: now.Add(-3 * time.Hour)},
+			{Schedule: wire.Schedule{Vault: "c", Every: time.Minute}, LastSuccess: now.Add(-5 * time.Minute)},
+		}
+	}, `
+warning: any 2 disks or 2 nodes may be lost
+if one more disk fails, nothing is lost
+writing goes on if any 1 node fails
+votes 3/3 n1
+backup_failed warning: the scheduled backup to vault a has failed; no run has succeeded for 1h0m0s
+  tarn backup schedule list
+backup_overdue warning: following vault b is overdue; no run has finished for 3h0m0s
+  tarn backup schedule list
+next tarn backup schedule list
+`},
 	{"a node is not ready", func(f *Facts) {
 		r := f.Reports["N2"]
 		r.Unready = "it catches up"

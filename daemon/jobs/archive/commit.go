@@ -124,6 +124,9 @@ func (a *Archiver) replace(ctx context.Context, t *catalog.Snapshot, changes []c
 	if fault.IsCode(err, fault.Conflict) {
 		return nil
 	}
+	if err == nil {
+		a.Logger.Info("segments were archived", "table", t.Name, "segments", len(changes), "detail", cmd.Detail)
+	}
 	return err
 }
 

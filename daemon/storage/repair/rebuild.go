@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -45,7 +46,9 @@ type Rebuilder struct {
 	damaged map[catalog.ShardAt]bool // cannot be rebuilt yet; used by ReportDamaged and RetryDamaged only
 
 	waiting       map[catalog.ShardAt]waitingShard // in the current pass
-	loggedWaiting int                              // see logWaiting
+	unlogged      int                              // placed shards; see logPlaced
+	loggedAt      time.Time
+	loggedWaiting int // see logWaiting
 
 	// Meter, if not nil, counts the bytes of shards that were written.
 	Meter *Meter
@@ -65,6 +68,7 @@ func (r *Rebuilder) limitRate(ctx context.Context, i item, bytes int64) error {
 func (r *Rebuilder) Pass(ctx context.Context, view *catalog.State) (placed int, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	defer r.logPlaced()
 	var done []catalog.ShardAt
 	r.waiting = map[catalog.ShardAt]waitingShard{}
 	l := r.newWorkQueue(view)
@@ -86,6 +90,7 @@ func (r *Rebuilder) Pass(ctx context.Context, view *catalog.State) (placed int, 
 			if err != nil {
 				stop()
 			}
+			r.logPlaced()
 			placed += len(done)
 			done = nil
 		}
@@ -447,8 +452,19 @@ func (r *Rebuilder) confirm(ctx context.Context, done []catalog.ShardAt) error {
 	err := r.Propose(ctx, catalog.Command{Change: &catalog.PlaceShards{Shards: done}})
 	if err == nil {
 		r.markWhole(done...)
+		r.unlogged += len(done)
 	}
 	return err
+}
+
+// logPlaced logs the number of shards that were placed since the last such line, at most once a minute.
+func (r *Rebuilder) logPlaced() {
+	if r.unlogged == 0 || time.Since(r.loggedAt) < time.Minute {
+		return
+	}
+	r.Logger.Info("shards were moved to or rebuilt on this node", "shards", r.unlogged)
+	r.unlogged = 0
+	r.loggedAt = time.Now()
 }
 
 func (r *Rebuilder) markWhole(shards ...catalog.ShardAt) {

@@ -334,6 +334,17 @@ func (m *Merger) skippedNow() map[catalog.SegmentID]bool {
 	return out
 }
 
+// tiersOf returns the storage tiers of a merge's input and output. Both are "" for fresh segments, whose merges are routine.
+func (m *Merger) tiersOf(job *Job) (from, to string) {
+	view := m.View()
+	first := job.Parts[0].Inputs[0]
+	at, ok := view.Topology.Locate(first.ID)
+	if !ok || first.Level == 0 {
+		return "", ""
+	}
+	return at.Group.Tier, m.currentClass(view, job).Tier
+}
+
 // runJob does a merge and reports whether there may be more to do at once. The inputs of
 // a failed merge are skipped for a while, so that other merges can go on.
 func (m *Merger) runJob(job *Job) bool {
@@ -341,6 +352,7 @@ func (m *Merger) runJob(job *Job) bool {
 		return false
 	}
 
+	from, to := m.tiersOf(job)
 	began := time.Now()
 	done, err := m.Run(m.ctx, job)
 	if m.ctx.Err() != nil {
@@ -348,6 +360,9 @@ func (m *Merger) runJob(job *Job) bool {
 	}
 
 	m.count(done, err)
+	if err == nil && from != to {
+		m.Logger.Info("segments were moved to another tier", "table", job.Table.Name, "segments", done.Inputs, "bytes", done.Written, "from", from, "tier", to)
+	}
 	if err == nil {
 		m.Logger.Debug("merged", "table", job.Table.Name, "segments", done.Inputs, "to", done.Outputs, "bytes", done.Written, "stripes", done.Stripes, "took", time.Since(began))
 		return true

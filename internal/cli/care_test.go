@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"compress/gzip"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tarnlake/tarn/daemon"
+)
+
+func TestDoctor(t *testing.T) {
+	t.Parallel()
+	c := atRest(t)
+	dir := filepath.Join(t.TempDir(), "lake")
+	doctor := func(listen string) result { return c.run("doctor", "--dir", dir, "--listen", listen, "--http", "none") }
+	doctor("127.0.0.1:0").matches("disk: .* free", "fsync: ", "clock: ", "limits: ", "port: .* is free", "certificate: ")
+
+	other, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	if r := doctor(other.Addr().String()); r.code == 0 || !strings.Contains(r.err, "ss -tulpn") {
+		t.Errorf("a port in use: exit code %d, %s", r.code, r.err)
+	}
+
+	n, err := daemon.Start(t.Context(), daemon.Config{Dir: dir, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	doctor(n.Addr()).matches("the node is running")
+}
+
+// TestBundleHasNoMarkers plants markers in rows, partition values, statements, errors and secrets.
+func TestBundleHasNoMarkers(t *testing.T) {
+	t.Parallel()
+	c := newCLI(t)
+	c.env["AWS_SECRET_ACCESS_KEY"] = "MARKER-secret"
+	c.write("in.csv", "p,v\nMARKER-partition,MARKER-row\n")
+	c.run("ingest", "t", "@in.csv", "--create", "--partition-by", "p").matches()
+	c.run("query", "UPDATE t SET v = 'MARKER-update' WHERE p = 'MARKER-partition'").matches()
+	c.run("query", "CREATE TABLE d (v VARCHAR DEFAULT 'MARKER-default')").matches()
+	failed := c.run("query", "SELECT 'MARKER-error'::BIGINT FROM t")
+	vault := t.TempDir()
+	added := c.run("vault", "add", "shelf", vault, "--encrypt")
+	if !strings.Contains(added.out, "AGE-SECRET-KEY") || !strings.Contains(failed.err, "MARKER") {
+		t.Fatalf("the markers are not planted: %s %s", added.err, failed.err)
+	}
+	c.run("backup", "create", "shelf", "--every", "1h", "--keep", "30d").matches("repeats this every")
+
+	var log strings.Builder
+	slog.New(slog.NewTextHandler(&log, nil)).Warn("a call has failed", "table", "t", "error", failed.err+`" table=MARKER-forged`, "key", added.out)
+	c.write("node.log", log.String()+"panic: MARKER-panic\n")
+	c.run("debug", "bundle", "@b.tar.gz", "--log", "@node.log").matches("has audit.json, disks.json, log.txt, nodes.json, schedules.json, status.json")
+
+	f, err := os.Open(filepath.Join(c.dir, "b.tar.gz"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	zip, err := gzip.NewReader(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	content, err := io.ReadAll(zip)
+	text := string(content)
+	if err != nil || strings.Contains(text, "MARKER") || strings.Contains(text, "AGE-SECRET") || !strings.Contains(text, `msg="a call has failed" table=t error=(redacted)`) {
+		t.Errorf("%v; the bundle has:\n%s", err, strings.ReplaceAll(text, "\x00", ""))
+	}
+}
+
+func TestMaintenanceCommand(t *testing.T) {
+	t.Parallel()
+	c := newCLI(t)
+	name, _ := os.Hostname()
+	c.run("node", "maintenance", name).fails(2, "--for or --end")
+	c.run("node", "maintenance", name, "--for", "8d").fails(2, "the limit is 7d")
+	c.run("node", "maintenance", name, "--for", "1h").matches("is in maintenance until")
+	c.run("status").matches("^planned .* in maintenance", "^backup +none; no schedule")
+	c.run("node", "maintenance", name, "--end").matches("is not in maintenance")
+}
+
+func TestListsForPeople(t *testing.T) {
+	rows := []string{strings.Repeat("x", 20)}
+	same := func(s string) string { return s }
+	columns := []column{
+		texts("name", rows, same), sizes("bytes", rows, func(string) int64 { return 3 << 20 }),
+		texts("zone", rows, func(string) string { return "" }), texts("id", rows, same), texts("reason", rows, same),
+	}
+	shown, hidden := forPeople(columns, 60)
+	if tableWidth(shown) > 60 || !slices.Equal(hidden, []string{"id"}) || shown[1].values.ValueStr(0) != "3.0 MiB" || columns[1].values.ValueStr(0) != "3145728" {
+		t.Errorf("shown %v, hidden %v", shown, hidden)
+	}
+}
