@@ -26,6 +26,12 @@ func TestDiskStaysDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.start()
+	r.must(&catalog.SetMaintenance{Node: r.node.id.Node, For: time.Hour})
+	r.watchDownDisks(30 * time.Minute)
+	if pending := *r.node.leader.Evictions(); len(pending) > 0 {
+		t.Errorf("evictions during maintenance: %v", pending)
+	}
+	r.must(&catalog.SetMaintenance{Node: r.node.id.Node})
 	r.wantEviction(10*time.Minute, "it is evicted in 5m0s")
 	r.until("the eviction of the disk", func(view *catalog.State) bool {
 		r.watchDownDisks(16 * time.Minute) // it is held as long as the only disk for a slot gives another one away

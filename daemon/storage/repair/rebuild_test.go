@@ -487,6 +487,6 @@ func TestWaitingIsLoggedOnce(t *testing.T) {
 	pass("shards=2")
 	pass()
 	r.Down()
-	pass("level=INFO msg=\"no more shards wait for")
+	pass("shards were moved to or rebuilt on this node", "level=INFO msg=\"no more shards wait for")
 	pass()
 }
