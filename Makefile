@@ -42,7 +42,7 @@ MIXED := ./daemon ./daemon/catalog ./daemon/query/scan ./client ./format ./tieri
 CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode)$$
 
-.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-vaults clean help
+.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
 
 build: ## bin/tarn
 	$(GO) build -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
@@ -222,6 +222,10 @@ else
 	  echo '```'; \
 	} | tee bin/growth.md; mv bin/growth.md $(GROWTH_PAGE)
 endif
+
+bench-system: ## the cost of the query log for small queries, and of the system tables for an idle node (6 minutes)
+	$(GO) test -run '^$$' -bench '^BenchmarkSystemQueryLog' -benchtime 10x ./daemon
+	$(GO) test -run '^$$' -bench '^BenchmarkSystemIdle' -benchtime 1x ./daemon
 
 bench-vaults: ## backup, restore and archive with a vault of 50 MB/s
 	$(GO) test -run '^$$' -bench '^BenchmarkVault' -benchtime 1x -timeout 30m ./daemon

@@ -76,7 +76,7 @@ func lost(err error) bool {
 // gone reports whether err means that the node stopped or the connection broke. A node
 // that stops cancels its running calls, or cannot tell their outcome.
 func gone(ctx context.Context, err error) bool {
-	if err == nil || ctx.Err() != nil {
+	if err == nil || ctx.Err() != nil || fault.FromError(err).State == Killed {
 		return false
 	}
 	return lost(err) || fault.IsCode(err, fault.Canceled) || fault.IsCode(err, fault.OutcomeUnknown)
@@ -93,3 +93,6 @@ func unable(err error) bool {
 func (c *Client) passes(ctx context.Context, err error) bool {
 	return unable(err) && ctx.Err() == nil && len(c.dialer.addrs) > 1
 }
+
+// Killed is the state of the error of a query that KILL QUERY has ended. Unlike other cancellations by a node, it is not retried.
+const Killed fault.State = "57014"

@@ -39,6 +39,8 @@ type testCluster struct {
 	nodes     []*Node // nil: stopped
 	admin     []byte
 	vaults    []string // allowed roots; nil: the default
+
+	systemRetention time.Duration
 }
 
 // newTestCluster starts a cluster of n nodes and waits until all have their votes.
@@ -106,7 +108,7 @@ func (c *testCluster) config(i int) Config {
 	for d := range c.disks {
 		disks = append(disks, nodedir.DiskConfig{Path: filepath.Join(c.dirs[i], fmt.Sprintf("disk%d", d)), Tier: tiering.Tiers[0]})
 	}
-	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, Name: fmt.Sprintf("node%d", i), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults}
+	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults}
 }
 
 func (c *testCluster) start(i int) { c.startWith(i, c.config(i)) }

@@ -77,6 +77,7 @@ type Config struct {
 	SQLDMemory      int64                 // memory limit of all tarn-sqld processes, in bytes; default DefaultSQLDMemory
 	SQLDSpill       int64                 // limit for their temporary files in Dir, in bytes; default DefaultSQLDSpill
 	ReadCache       int64                 // size of the cache in Dir for slow tiers, in bytes; 0: none
+	SystemRetention time.Duration         // of system.query_log and system.metrics; 0: this node writes neither
 	ResultCache     int64                 // size of the result cache, in bytes; part of MemoryLimit; 0: none
 	VaultRoots      vaultcopy.Roots       // allowed locations of vaults; default vaultcopy.DefaultRoots
 	Clock           clock.Config          // default: the machine's clock

@@ -5,22 +5,34 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 )
 
-// deleteOldRows deletes the rows that have outlived their table's storage policy.
+// deleteOldRows deletes the rows that have outlived their table's storage policy, or the retention of the system tables.
 func (n *Node) deleteOldRows(ctx context.Context) {
 	for _, t := range n.engine.Catalog.View().Tables() {
-		by := catalog.PolicyOf(t.Options)
-		if by == nil || by.Delete == 0 {
+		tooOld := n.expiredRows(t) // archive.Archiver deletes archived rows
+		if tooOld == nil {
 			continue
 		}
-		tooOld := isBefore(t, by.By, n.clock.Now().Add(-by.Delete)) // archive.Archiver deletes archived rows
 		if err := n.api.DeleteUnheld(ctx, t.Name, tooOld); err != nil && ctx.Err() == nil {
 			n.cfg.Logger.Warn("cannot delete expired rows; will retry", "table", t.Name, "error", err)
 		}
 	}
+}
+
+// expiredRows returns the condition for a table's expired rows, or nil if its rows never expire. System tables lose whole days,
+// which are their partitions.
+func (n *Node) expiredRows(t *catalog.Snapshot) *expr.Expr {
+	if wire.IsSystemTable(t.Name) && n.cfg.SystemRetention > 0 {
+		return isBefore(t, t.Schema.Fields[0].Name, n.clock.Now().Add(-n.cfg.SystemRetention).Truncate(24*time.Hour))
+	}
+	if by := catalog.PolicyOf(t.Options); by != nil && by.Delete != 0 {
+		return isBefore(t, by.By, n.clock.Now().Add(-by.Delete))
+	}
+	return nil
 }
 
 // isBefore returns the condition column < end.

@@ -25,7 +25,7 @@ func (m *metrics) watch(n *Node) {
 	gauge := func(name, help string, f func() float64) {
 		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f))
 	}
-	gauge("tarn_tables", "Tables in the catalog.", func() float64 { return float64(len(n.engine.Catalog.View().Tables())) })
+	gauge("tarn_tables", "Tables in the catalog.", func() float64 { return float64(n.engine.Catalog.View().UserTables()) })
 	gauge("tarn_catalog_index", "Index of the last applied catalog command.", func() float64 { return float64(n.engine.Catalog.View().Index()) })
 	cache := n.engine.Readers.Cache()
 	counter := func(name, help string, f func(format.CacheStats) int64) {

@@ -23,6 +23,7 @@ func (n *Node) startJobs(ctx context.Context) {
 		n.removedDisksJob(), n.disks.checkJob(), n.clockJob(), n.readCountsJob(), n.archiver.Job(),
 		n.leader.EvictionJob(), n.retentionJob(), n.backups.ScheduleJob(),
 	)
+	n.engine.Jobs.Start(ctx, n.api.Jobs()...)
 }
 
 // startClusterJobs starts the jobs that a cluster node needs while it is still starting.

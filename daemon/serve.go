@@ -26,7 +26,7 @@ func (n *Node) newAPI() *api.Server {
 		Engine: n.engine, Backups: n.backups, Archiver: n.archiver, Clock: n.clock, ScanMemory: n.scanMemory, Meters: &n.meters, Work: &n.work,
 		Ready: n.serving.Load, Health: n.monitor.health, Reports: n.monitor.reports, NodeStates: n.monitor.nodeStates,
 		AttachDisk: n.disks.attachDisk, CheckLogSpace: n.disks.checkLogSpace, RepairRate: n.disks.repairRate,
-		CheckRowLoss: n.leader.CheckRowLoss,
+		CheckRowLoss: n.leader.CheckRowLoss, SystemRetention: n.cfg.SystemRetention,
 	}
 	if n.network != nil {
 		cfg.Peers = n.network.peers

@@ -88,14 +88,18 @@ var (
 // Message summarizes an Arrow IPC message's metadata.
 type Message struct {
 	BodyBytes    int64
+	Rows         int64 // of a record batch
 	Tables       int   // of the metadata: a few for each field of a schema
 	IsDictionary bool  // the reader keeps its values until the stream ends
 	DictionaryID int64 // of a dictionary
 	IsDelta      bool  // the values are added to the dictionary, and do not replace it
 }
 
-// dictionaryBatch is the type of a message with a dictionary, in Arrow's union of types.
-const dictionaryBatch = 2
+// Types of messages, in Arrow's union of types.
+const (
+	dictionaryBatch = 2
+	recordBatch     = 3
+)
 
 // VerifyMessage verifies the metadata of an Arrow IPC message from an untrusted source. After
 // that, Arrow's reader can read the message safely.
@@ -106,6 +110,11 @@ func VerifyMessage(buf []byte) (Message, error) {
 		return Message{}, errFlat
 	}
 	m := Message{BodyBytes: v.number(root, 3, 8), Tables: maxFlatTables - v.left}
+	if at, present := v.field(root, 2); present && v.number(root, 1, 1) == recordBatch {
+		if at, ok = v.offset(at); ok {
+			m.Rows = v.number(at, 0, 8)
+		}
+	}
 	if v.number(root, 1, 1) == dictionaryBatch {
 		at, _ := v.field(root, 2)
 		at, ok = v.offset(at)

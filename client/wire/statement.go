@@ -49,6 +49,7 @@ type Statement struct {
 
 // PostgresSession is a client's identity and settings, as PostgreSQL's system catalogs report them. It grants no rights.
 type PostgresSession struct {
+	ID       int64             `json:"id,omitempty"` // see SessionState
 	User     string            `json:"user,omitempty"`
 	Database string            `json:"database,omitempty"`
 	Settings map[string]string `json:"settings,omitempty"`

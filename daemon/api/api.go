@@ -28,6 +28,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/statement/relay"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/cpu"
+	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -37,14 +38,15 @@ import (
 
 // Config has the dependencies of the API. All fields are required, unless they say otherwise.
 type Config struct {
-	Node, Cluster string // UUIDs
-	Version       string // of this build
-	Started       time.Time
-	MemoryLimit   int64         // of the process, in bytes
-	ResultCache   int64         // size in bytes; 0: none
-	SendTimeout   time.Duration // time limit for a client to receive a batch
-	Logger        *slog.Logger
-	Metrics       prometheus.Registerer
+	Node, Cluster   string // UUIDs
+	Version         string // of this build
+	Started         time.Time
+	MemoryLimit     int64         // of the process, in bytes
+	ResultCache     int64         // size in bytes; 0: none
+	SystemRetention time.Duration // of system.query_log and system.metrics; 0: this node writes neither
+	SendTimeout     time.Duration // time limit for a client to receive a batch
+	Logger          *slog.Logger
+	Metrics         prometheus.Registerer
 
 	Engine     *engine.Engine
 	Peers      *peer.Client // nil without a cluster
@@ -86,6 +88,9 @@ func New(c Config) *Server {
 		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
 		planning: share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))), sendTimeout: c.SendTimeout, ready: c.Ready, parsed: sql.NewCache(),
 	}
+	registry, recorder := newActivity(c, counters)
+	q.registry = registry
+	live := &activities{engine: e, self: c.Node, peers: c.Peers, registry: registry, recorder: recorder}
 	if c.ResultCache > 0 {
 		q.results = resultcache.New(c.ResultCache)
 	}
@@ -99,12 +104,13 @@ func New(c Config) *Server {
 	w := &writes{engine: e, statements: st, positions: &positions{e.Catalog, tx}, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
 
 	h := handlers{}
-	for _, part := range append(adminParts(c), t, q, st, tx, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c), t, q, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
+	q.system = newSystem(c, h, q, live)
 
 	return &Server{
-		service:      &service{catalog: e.Catalog, queries: q, statements: st, writes: w, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
+		service:      &service{catalog: e.Catalog, queries: q, activities: live, statements: st, writes: w, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
 		gate:         &gate{ready: c.Ready, work: c.Work, scanMemory: c.ScanMemory, metrics: counters, logger: c.Logger},
 		transactions: tx,
 		maxReceive:   maxReceive,
@@ -153,10 +159,11 @@ func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 	return server
 }
 
-// RegisterPeer adds the node-to-node service to a server from NewGRPC. It sets cfg.Scan and cfg.Statement.
+// RegisterPeer adds the node-to-node service to a server from NewGRPC. It sets cfg.Scan, cfg.Statement and cfg.Activity.
 func (s *Server) RegisterPeer(server *grpc.Server, cfg peer.ServerConfig) {
 	cfg.Scan = s.service.queries.scanFragment
 	cfg.Statement = s.service.queries.fallback.answerStatement
+	cfg.Activity = s.service.activities.answerPeer
 	peer.Register(server, cfg)
 }
 
@@ -178,5 +185,13 @@ func (s *Server) DeleteUnheld(ctx context.Context, table string, where *expr.Exp
 	return err
 }
 
-// Close rolls back all open transactions.
-func (s *Server) Close() { s.transactions.open.Close() }
+// Jobs returns the background jobs that write the stored system tables.
+func (s *Server) Jobs() []job.Job { return s.service.activities.recorder.jobs() }
+
+// Close rolls back all open transactions, ends the calls that wait for signals, and writes the buffered rows of the system tables.
+// Call it once.
+func (s *Server) Close() {
+	s.transactions.open.Close()
+	s.service.activities.registry.Close()
+	s.service.activities.recorder.close()
+}

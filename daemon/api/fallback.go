@@ -8,13 +8,13 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/statement/relay"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -36,8 +36,17 @@ func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, reque
 		return err
 	}
 
+	query := activity.Of(ctx)
+	if !request.Generated {
+		query.SetPlan(activity.Plan{Kind: "tarn-sqld"})
+	}
+	ctx, forget := s.meters.share(ctx, s.meters.Of(ctx))
+	defer forget()
 	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
 		return s.relay.Query(ctx, node, statement, func(m *flight.FlightData) error {
+			if header, err := wire.VerifyMessage(m.DataHeader); err == nil && !request.Generated {
+				query.AddResult(header.Rows, 0)
+			}
 			return out.send(proto.Size(m), func() error { return stream.Send(m) })
 		})
 	})
@@ -106,10 +115,7 @@ func (s *fallback) answerStatement(ctx context.Context, request []byte, meter *p
 		return fault.Errorf(fault.Unsupported, "this node has no tarn-sqld")
 	}
 
-	id, end := s.meters.byID.Add(meter)
+	ctx, end := s.meters.share(ctx, meter) // as if the client had called this node
 	defer end()
-	headers, _ := metadata.FromIncomingContext(ctx)
-	headers = headers.Copy()
-	headers.Set(wire.ProgressHeader, id) // as if the client had called this node
-	return s.relay.Answer(metadata.NewIncomingContext(ctx, headers), request, send)
+	return s.relay.Answer(ctx, request, send)
 }

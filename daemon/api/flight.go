@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -24,6 +25,7 @@ type service struct {
 	flight.BaseFlightServer
 	catalog        *replica.Catalog
 	queries        *queries
+	activities     *activities
 	statements     *statements
 	writes         *writes
 	saveCheckpoint func()
@@ -105,6 +107,8 @@ func (s *service) schemaOf(ctx context.Context, p prepared) ([]byte, error) {
 	switch {
 	case p.Change != nil:
 		return s.statements.schema(ctx, p.Statement)
+	case p.Kill != nil:
+		return flight.SerializeSchema(killResult().Schema(), memory.DefaultAllocator), nil
 	case p.Setting != nil:
 		return flight.SerializeSchema(settingResult(p.Setting).Schema(), memory.DefaultAllocator), nil
 	case p.Ping != nil:
@@ -120,17 +124,17 @@ func (s *service) schemaOf(ctx context.Context, p prepared) ([]byte, error) {
 }
 
 // DoGet runs the query or SQL statement in a ticket.
-func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
-	_, end := s.queries.meters.Begin(stream.Context())
-	defer end()
+func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServer) (err error) {
 	ctx, leave := s.queries.running.enter(stream.Context())
 	defer leave()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	ctx, end := s.queries.track(ctx, cancel)
+	defer func() { err = end(err) }()
 
 	p, entry, err := s.queries.prepareCached(ctx, t.GetTicket(), cancel)
 	defer entry.Close()
-	var out grpc.ServerStream = &contextStream{stream, ctx}
+	var out grpc.ServerStream = &countedStream{contextStream{stream, ctx}, activity.Of(ctx)}
 	switch {
 	case err != nil:
 		return err
@@ -141,7 +145,8 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 	}
 
 	err = s.execute(ctx, cancel, p, t, &grpc.GenericServerStream[flight.Ticket, flight.FlightData]{ServerStream: out})
-	if err == nil {
+	if err == nil && entry.Entry != nil {
+		entry.Rows = activity.Of(ctx).ResultRows()
 		s.queries.store(ctx, entry)
 	}
 	return err
@@ -150,9 +155,15 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 // execute runs the prepared statement of a ticket, and sends its result. cancel ends ctx.
 func (s *service) execute(ctx context.Context, cancel context.CancelCauseFunc, p prepared, t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
 	defer s.queries.planJoins(ctx, &p, cancel, false)()
+	activity.Of(ctx).SetPlan(planOf(p))
 	switch {
 	case p.Change != nil:
 		return s.statements.change(p.Statement, stream)
+	case p.Kill != nil:
+		if _, err := s.activities.kill(ctx, *p.Kill); err != nil {
+			return err
+		}
+		return sendRow(killResult(), stream)
 	case p.Setting != nil:
 		return sendRow(settingResult(p.Setting), stream)
 	case p.Ping != nil:

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"sync/atomic"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/daemon/api/resultcache"
 	"github.com/tarnlake/tarn/fault"
@@ -13,6 +15,8 @@ type metrics struct {
 	rowsOut prometheus.Counter
 	scans   prometheus.Counter
 	errors  *prometheus.CounterVec
+
+	rowsCommitted atomic.Int64 // the value of rowsIn, for system.metrics
 }
 
 func newMetrics(registry prometheus.Registerer) *metrics {
@@ -46,4 +50,5 @@ func watchResultCache(registry prometheus.Registerer, cache *resultcache.Cache) 
 func (m *metrics) committed(rows int64) {
 	m.appends.Inc()
 	m.rowsIn.Add(float64(rows))
+	m.rowsCommitted.Add(rows)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/api/resultcache"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
@@ -32,6 +33,8 @@ type queries struct {
 	scanMemory  *scan.Pool
 	planning    *share.Pool // turns for long requests
 	running     running
+	registry    *activity.Registry
+	system      *system
 	meters      *Meters
 	metrics     *metrics
 	sendTimeout time.Duration
@@ -87,6 +90,7 @@ func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGe
 	case p.Refusal != nil:
 		return s.fallback.query(ctx, end, request, p.Refusal, stream)
 	}
+	p.isGenerated = true
 	return s.runOrSpill(ctx, end, p, func() wire.Forwarded { return request }, stream)
 }
 
@@ -144,6 +148,9 @@ func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query pr
 				return err
 			}
 			s.metrics.rowsOut.Add(float64(part.Count()))
+			if !query.isGenerated {
+				activity.Of(ctx).AddResult(int64(part.Count()), 0)
+			}
 		}
 		if err := start(); err != nil {
 			return err

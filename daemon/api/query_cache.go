@@ -9,6 +9,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/api/resultcache"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -39,6 +40,7 @@ func (s *queries) prepareCached(ctx context.Context, request []byte, evict func(
 		if err != nil {
 			return nil, err
 		}
+		noteText(ctx, d)
 		if err := s.checkSchemaVersion(ctx, d.SchemaVersion); err != nil {
 			return nil, err
 		}
@@ -136,8 +138,12 @@ func (s *queries) sendCached(ctx context.Context, end context.CancelCauseFunc, e
 		return err
 	}
 
+	query := activity.Of(ctx)
+	query.SetPlan(activity.Plan{Kind: "result cache"})
+	query.AddResult(e.Rows, 0)
 	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
 		for _, m := range e.Messages {
+			query.AddResult(0, int64(len(m)))
 			if err := (timedStream{out, stream}).SendMsg(wire.Encoded{Data: mem.BufferSlice{mem.SliceBuffer(m)}}); err != nil {
 				return err
 			}

@@ -90,7 +90,7 @@ func lookUpSource(ctx context.Context, state *catalog.State) func(name string) (
 			return viewInfo(v), true
 		}
 		table, err := access.Resolve(ctx, state, name, expr.At{}, access.Read)
-		if err != nil {
+		if err != nil || wire.IsSystemTable(name) { // tarn-sqld joins system tables
 			return wire.TableInfo{}, false
 		}
 		return tableInfo(table), true

@@ -25,6 +25,10 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	}
 	fixed := *q
 	fixed.Now = cmp.Or(q.Now, time.Now())
+	if wire.IsSystemTable(q.Table) && access.IsClient(ctx) {
+		p, err := s.system.plan(ctx, &fixed, evict)
+		return p, &fixed, err
+	}
 	view, err := s.readFor(ctx, &fixed)
 	if err != nil {
 		return nil, nil, err
@@ -119,9 +123,10 @@ type prepared struct {
 	result arrow.RecordBatch // of Show, or of a UNION ALL
 	pinned *expr.Query       // Query at the version that plan reads
 
-	isJoined bool       // see planJoins
-	sides    []string   // for EXPLAIN
-	branches []prepared // for the EXPLAIN of a UNION ALL
+	isGenerated bool       // its rows go to a write, not to the client
+	isJoined    bool       // see planJoins
+	sides       []string   // for EXPLAIN
+	branches    []prepared // for the EXPLAIN of a UNION ALL
 }
 
 // prepare parses and plans a request. size is its length in bytes.

@@ -5,16 +5,31 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
+	"google.golang.org/grpc/metadata"
 )
 
 // Meters has the progress meters of running calls, by the id in wire.ProgressHeader. The zero value is ready for use.
 type Meters struct{ byID progress.Meters }
 
-// Of returns a call's progress meter, or nil if the client did not request progress.
+// Of returns a call's progress meter, or nil if it has none.
 func (m *Meters) Of(ctx context.Context) *progress.Meter {
+	if q := activity.Of(ctx); q != nil {
+		return &q.Meter
+	}
 	return m.byID.Of(headerOf(ctx, wire.ProgressHeader))
+}
+
+// share returns a context whose header wire.ProgressHeader identifies meter, until end is called. tarn-sqld passes the header on
+// with its scans.
+func (m *Meters) share(ctx context.Context, meter *progress.Meter) (_ context.Context, end func()) {
+	id, end := m.byID.Add(meter)
+	headers, _ := metadata.FromIncomingContext(ctx)
+	headers = metadata.Join(headers)
+	headers.Set(wire.ProgressHeader, id)
+	return metadata.NewIncomingContext(ctx, headers), end
 }
 
 // Begin registers a call's progress meter until end is called.

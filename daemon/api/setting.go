@@ -6,6 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
@@ -42,6 +43,7 @@ func sendRow(row arrow.RecordBatch, stream flight.FlightService_DoGetServer) err
 	if err := sendVersion(stream, 0); err != nil {
 		return err
 	}
+	activity.Of(stream.Context()).AddResult(1, 0)
 	w := wire.NewBatchWriter(stream, row.Schema(), true)
 	if err := w.Write(row, nil); err != nil {
 		return err

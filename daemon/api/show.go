@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -18,6 +19,9 @@ import (
 
 // show answers SHOW CREATE, DESCRIBE HISTORY or DESCRIBE from the catalog.
 func (s *queries) show(ctx context.Context, show *sql.Show) (arrow.RecordBatch, error) {
+	if t, err := s.system.empty(show.Name); err == nil && show.Kind == sql.ShowColumns {
+		return showColumns(tableInfo(t.Snapshot)), nil
+	}
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -122,6 +126,7 @@ func sendResult(ctx context.Context, timeout time.Duration, stream flight.Flight
 	return sendRows(ctx, end, sendTimeout(ctx, timeout), func(out *sender) error {
 		w := wire.NewBatchWriter(timedStream{out, stream}, as, true)
 		for _, batch := range batches {
+			activity.Of(ctx).AddResult(batch.NumRows(), 0)
 			if err := sendBatch(w, batch); err != nil {
 				return err
 			}

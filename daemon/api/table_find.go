@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -18,7 +19,15 @@ func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire
 		return list, err
 	}
 
-	for _, name := range withDependencies(ctx, view, req.Names) {
+	for _, name := range s.withDependencies(ctx, view, req.Names) {
+		if wire.IsSystemTable(name) {
+			info, err := s.queries.system.describe(ctx, name)
+			if err != nil {
+				return list, err
+			}
+			list.Tables = append(list.Tables, info)
+			continue
+		}
 		if v, ok := access.View(ctx, view, name); ok {
 			list.Views = append(list.Views, viewInfo(v))
 			continue
@@ -33,9 +42,12 @@ func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire
 }
 
 // withDependencies returns the sorted names of the tables and views that match names, and of their transitive dependencies.
-func withDependencies(ctx context.Context, view *catalog.State, names []string) []string {
+func (s *tables) withDependencies(ctx context.Context, view *catalog.State, names []string) []string {
 	found := map[string]bool{}
 	for i := 0; i < len(names); i++ {
+		if s.queries.system.has(names[i]) {
+			found[strings.ToLower(names[i])] = true
+		}
 		for _, name := range access.Matching(ctx, view, names[i]) {
 			if v, ok := access.View(ctx, view, name); ok && !found[name] {
 				names = append(names, v.Dependencies...)

@@ -49,10 +49,10 @@ func (w watcher) watch(ctx context.Context, after wire.Cursor) (out wire.Changes
 	}
 
 	for _, id := range ids {
-		if t, err := access.Resolve(ctx, view, "", expr.At{Table: fmt.Sprint(id)}, access.Read); err == nil {
-			out.Tables = append(out.Tables, tableInfo(t))
-		} else {
+		if t, err := access.Resolve(ctx, view, "", expr.At{Table: fmt.Sprint(id)}, access.Read); err != nil {
 			out.Removed = append(out.Removed, fmt.Sprint(id))
+		} else if !wire.IsSystemTable(t.Name) {
+			out.Tables = append(out.Tables, tableInfo(t))
 		}
 	}
 	return out, nil

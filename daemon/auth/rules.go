@@ -48,6 +48,7 @@ var calls = map[string]Role{
 	peerService + "MovedRows":   Node,
 	peerService + "Running":     Node,
 	peerService + "Reclaim":     Node,
+	peerService + "Activity":    Node,
 }
 
 // CheckRole rejects a caller who lacks the minimum role (least) for an operation, or whose credentials were revoked during the call.

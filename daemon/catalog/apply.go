@@ -111,7 +111,7 @@ func (s *State) record(c Change, before *State, r Result) {
 		return
 	}
 	e := c.audit(before, r)
-	if e.Change == "" || wire.IsTemporary(e.Object) {
+	if e.Change == "" || wire.IsTemporary(e.Object) || wire.IsSystemTable(e.Object) {
 		return
 	}
 

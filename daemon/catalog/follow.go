@@ -67,7 +67,7 @@ func (s *State) CheckFollows(backup string) error {
 
 // CheckMayFollow returns fault.Conflict unless the cluster can become a second site.
 func (s *State) CheckMayFollow() error {
-	if s.follow != nil || s.TableStore.tables.Len()+s.Namespace.views.Len() > 0 {
+	if s.follow != nil || s.UserTables()+s.Namespace.views.Len() > 0 {
 		return fault.Errorf(fault.Conflict, "the cluster is not empty, so it cannot follow another cluster").
 			WithHint("use an empty cluster; or restore single tables: tarn backup restore VAULT --table NAME")
 	}
@@ -77,10 +77,22 @@ func (s *State) CheckMayFollow() error {
 // checkFollowing rejects writes on a second site. It also rejects merges, because the next backup would copy their inputs again.
 // Archived segments may move to and from their vaults, because they keep their Source.
 func (s *State) checkFollowing(cmd Command) error {
-	if s.follow == nil || cmd.has(onFollower) && !mergesSources(cmd.Change) {
+	if s.follow == nil || cmd.has(onFollower) && !mergesSources(cmd.Change) || s.changesSystemTable(cmd.Change) {
 		return nil
 	}
 	return s.follow.readOnly()
+}
+
+// changesSystemTable reports whether a change creates a system table or changes its rows. Each site has its own system tables.
+func (s *State) changesSystemTable(change Change) bool {
+	switch c := change.(type) {
+	case *CreateTable:
+		return wire.IsSystemTable(c.Name)
+	case *CommitSegments:
+		t, ok := s.TableStore.tables.Get(c.Table)
+		return ok && wire.IsSystemTable(t.name)
+	}
+	return false
 }
 
 func mergesSources(change Change) bool {

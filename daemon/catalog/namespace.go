@@ -107,7 +107,7 @@ type Definitions struct {
 // Definitions returns the identity of the state's definitions, in constant time.
 func (s *State) Definitions() Definitions { return Definitions{s.Namespace, s.TableStore.altered} }
 
-// WithoutTemporary returns a read-only state in which temporary tables, views and schemas have no names, for a backup.
+// WithoutTemporary returns a read-only state in which system tables and temporary tables, views and schemas have no names, for a backup.
 func (s *State) WithoutTemporary() *State {
 	next := *s
 	next.Namespace = Namespace{permanent(s.Namespace.tables), permanent(s.Namespace.views), permanent(s.Namespace.schemas)}
@@ -117,7 +117,7 @@ func (s *State) WithoutTemporary() *State {
 func permanent[V any](all collections.Map[string, V]) collections.Map[string, V] {
 	kept := collections.NewMap[string, V]()
 	all.Scan(func(name string, v V) bool {
-		if !wire.IsTemporary(name) {
+		if !wire.IsTemporary(name) && !wire.IsSystemTable(name) {
 			kept.Set(name, v)
 		}
 		return true

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
@@ -130,6 +131,17 @@ func (s *State) Tables() []*Snapshot {
 		return true
 	})
 	return all
+}
+
+// UserTables returns the number of tables that are not system tables.
+func (s *State) UserTables() int {
+	n := s.Namespace.tables.Len()
+	for _, name := range []string{wire.QueryLogTable, wire.MetricsTable} {
+		if _, ok := s.Namespace.tables.Get(name); ok {
+			n--
+		}
+	}
+	return n
 }
 
 // History returns a table's commits that retention has kept, oldest first. Do not change the slice, because it is shared.

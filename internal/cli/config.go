@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/pelletier/go-toml/v2"
@@ -60,10 +61,12 @@ type serverFile struct {
 	S3URL       string   `toml:"s3_url"`
 	S3Memory    any      `toml:"s3_memory"` // text, or a number of bytes
 	S3AccessLog string   `toml:"s3_access_log"`
+
+	SystemRetention string `toml:"system_retention"`
 }
 
 // serverKeys lists the valid keys in a node's configuration file.
-var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
 // value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
@@ -71,7 +74,7 @@ func (f *serverFile) value(key string) string {
 		"dir": f.Dir, "name": f.Name, "listen": f.Listen, "allow_users": f.AllowUsers, "http": f.HTTP, "http_hosts": f.HTTPHosts, "profiles": f.Profiles,
 		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
 		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache), "result_cache": sizeText(f.ResultCache),
-		"vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
+		"system_retention": f.SystemRetention, "vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
 		"postgres": f.Postgres, "flight_sql": f.FlightSQL, "sql_cert": f.SQLCert, "sql_key": f.SQLKey,
 		"s3": f.S3, "s3_cert": f.S3Cert, "s3_key": f.S3Key, "s3_plain_http": f.S3PlainHTTP, "s3_url": f.S3URL, "s3_memory": sizeText(f.S3Memory), "s3_access_log": f.S3AccessLog,
 	}[key]
@@ -301,6 +304,10 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	if err != nil {
 		return cfg, about("result_cache", err)
 	}
+	cfg.SystemRetention, err = systemRetention(get("system_retention"))
+	if err != nil {
+		return cfg, about("system_retention", err)
+	}
 	cfg.VaultRoots = sql.SplitList(get("vault_roots"))
 	if err := cfg.VaultRoots.Check(); err != nil {
 		return cfg, about("vault_roots", err)
@@ -315,6 +322,14 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	}
 	cfg.Logger, err = term.logger(get("log_level"))
 	return cfg, err
+}
+
+// systemRetention parses the retention of the stored system tables. It returns 0 for none.
+func systemRetention(text string) (time.Duration, error) {
+	if text == "none" {
+		return 0, nil
+	}
+	return span.Parse(text)
 }
 
 // minReadCache is the smallest read cache, in bytes: room for a few blocks.

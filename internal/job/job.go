@@ -61,6 +61,7 @@ func (s Signal) Send() {
 type Status struct {
 	Name         string
 	Owner        Owner
+	Running      bool
 	LastRun      time.Time // start of the last finished run; zero: none
 	LastError    error     // of the last finished run
 	Failures     int       // consecutive failed runs
@@ -118,6 +119,9 @@ func (r *Runner) loop(ctx context.Context, j Job, slot int, s Status) {
 			s.FailingSince = time.Time{}
 		} else {
 			owned = true
+			r.mu.Lock()
+			r.status[slot].Running = true
+			r.mu.Unlock()
 			if err := j.Run(ctx); ctx.Err() == nil { // a canceled run is no failure
 				s.record(r.Logger, start, err)
 			}

@@ -9,13 +9,14 @@ package progress
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/google/uuid"
 )
 
 // Meter counts the rows that a statement's scans have to read, and the rows already read or skipped. A nil Meter counts
 // nothing. It is safe for concurrent use.
-type Meter struct{ expected, done atomic.Int64 }
+type Meter struct{ expected, done, busy atomic.Int64 }
 
 // Expect adds the row count of a starting scan to the expected total.
 func (m *Meter) Expect(rows int64) {
@@ -30,6 +31,16 @@ func (m *Meter) Done(rows int64) {
 		m.done.Add(rows)
 	}
 }
+
+// AddBusy adds the time that a worker has spent on a task since start.
+func (m *Meter) AddBusy(start time.Time) {
+	if m != nil {
+		m.busy.Add(int64(time.Since(start)))
+	}
+}
+
+// Busy returns the total time of all tasks.
+func (m *Meter) Busy() time.Duration { return time.Duration(m.busy.Load()) }
 
 // Rows returns the rows read or skipped so far, and the total rows of all started scans.
 func (m *Meter) Rows() (done, expected int64) {
@@ -56,11 +67,14 @@ type entry struct {
 const maxID = 64
 
 // Begin registers a meter under id until end is called. It does nothing if id is empty or longer than maxID.
-func (m *Meters) Begin(id string) (end func()) {
+func (m *Meters) Begin(id string) (end func()) { return m.Keep(id, new(Meter)) }
+
+// Keep is like Begin for an existing meter.
+func (m *Meters) Keep(id string, meter *Meter) (end func()) {
 	if id == "" || len(id) > maxID {
 		return func() {}
 	}
-	return m.keep(id, new(Meter))
+	return m.keep(id, meter)
 }
 
 // Add registers an existing meter under a new id, until end is called.

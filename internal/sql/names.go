@@ -1,8 +1,10 @@
 package sql
 
 import (
-	"github.com/tarnlake/tarn/client/wire"
 	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
 )
 
 // qualifiedName reads the name of a table or view, and the schema in front of it, if there is one.
@@ -13,7 +15,7 @@ func (p *parser) qualifiedName() (in, name string) {
 	}
 
 	p.next()
-	if wire.IsSystemSchema(name) {
+	if wire.IsSystemSchema(name) && !strings.EqualFold(name, "system") {
 		p.fail(unsupported("the schema " + name).WithHint("tarn table list"))
 	}
 	return name, p.next().text

@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
-// Statement is a parsed statement. Exactly one of Query, Change, Setting, Show and Refusal is set.
+// Statement is a parsed statement. Exactly one of Query, Change, Setting, Show, Kill and Refusal is set.
 type Statement struct {
 	Source wire.Statement // with numbered parameters, and the time zone's canonical name
 	Verb   string         // such as SELECT or DELETE
@@ -16,6 +16,7 @@ type Statement struct {
 	Change  *Change
 	Setting *Setting
 	Show    *Show
+	Kill    *wire.KillQuery
 	Refusal error // why the statement is not in the engine's grammar; tarn-sqld may still run it
 
 	Ping    *Ping           // not nil: the node can answer despite Refusal
@@ -69,6 +70,9 @@ func checkParameters(s syntax.Statement, values wire.Parameters) error {
 func (p *parser) anyStatement(source wire.Statement) (*Statement, error) {
 	if p.sees("EXPLAIN") {
 		return p.explain(source)
+	}
+	if p.sees("KILL") {
+		return parseKill(source)
 	}
 	if show := (ddlParser{p}).show(); show != nil {
 		return &Statement{Source: source, Verb: p.outline.Verb(), Show: show}, p.err

@@ -21,14 +21,14 @@ type Cacheable struct {
 	Inputs []string // the names of tables and views
 }
 
-// CacheableOf returns a query as a Cacheable, or nil if it is not deterministic, or reads an old version or another database.
+// CacheableOf returns a query as a Cacheable, or nil if it is not deterministic, or reads an old version, a system table or another database.
 func CacheableOf(query syntax.Statement) *Cacheable {
 	if !IsDeterministic(query) {
 		return nil
 	}
 	c := &Cacheable{Text: query.String()}
 	for _, t := range query.Tables() {
-		if t.Database != "" || t.TimeTravel != nil {
+		if t.Database != "" || t.TimeTravel != nil || wire.IsSystemTable(wire.JoinName(t.Schema, t.Name)) {
 			return nil
 		}
 		c.Inputs = append(c.Inputs, wire.JoinName(t.Schema, t.Name))

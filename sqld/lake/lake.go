@@ -43,6 +43,11 @@ func (e *Engine) With(x Extension) *Engine { return &Engine{e.db, e.node, x} }
 // List describes all tables, views and schemas.
 func (e *Engine) List(ctx context.Context) (wire.TableList, error) { return e.node.List(ctx) }
 
+// Sessions returns the PostgreSQL sessions that the caller may see.
+func (e *Engine) Sessions(ctx context.Context) (wire.SessionList, error) {
+	return client.Call(ctx, e.node, wire.ActionSessions, wire.None{})
+}
+
 // Answer is a statement's result.
 type Answer struct {
 	conn      *duck.Conn

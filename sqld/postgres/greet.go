@@ -75,6 +75,7 @@ func (s *Server) begin(ctx context.Context, n *session, parameters map[string]st
 	err := n.open(ctx, parameters)
 	if err == nil {
 		s.register(n)
+		n.announce()
 		n.welcome()
 		err = n.conn.flush()
 	}

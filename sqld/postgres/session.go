@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -50,6 +51,9 @@ type session struct {
 	key          wire.SessionKey // to its temporary tables
 	hasTemporary bool            // its schema for temporary tables exists
 
+	state        atomic.Pointer[wire.SessionState] // as the node should list it
+	stateChanged chan struct{}                     // has an element until the change is reported
+
 	mu      sync.Mutex
 	running *portal
 }
@@ -80,6 +84,7 @@ func (s *session) serve() {
 	s.statements = map[string]*prepared{}
 	s.portals = map[string]*portal{}
 	s.limitIdleTime()
+	defer s.watchActivity()()
 	defer s.sendEnd()
 	defer context.AfterFunc(s.socket.Context(), func() {
 		s.cancel()
@@ -241,6 +246,7 @@ func (s *session) ready() error {
 	}
 
 	s.report()
+	s.noteState()
 	s.conn.send(&pgproto3.ReadyForQuery{TxStatus: s.tx.status})
 	defer s.limitIdleTime()
 	return s.conn.flush()

@@ -18,9 +18,16 @@ func (s *session) planCatalog(st syntax.Statement, parameters wire.Parameters) j
 			if err != nil {
 				return nil, err
 			}
-			return s.node.Schema(ctx, s.catalog(s.settings.current).Statement(query, parameters))
+			found, err := s.node.Schema(ctx, s.catalog(s.settings.current).Statement(query, parameters))
+			if err != nil {
+				return nil, err
+			}
+			return signaledSchema(found), nil
 		},
 		open: func(ctx context.Context) (source, error) {
+			if err := checkSignals(st); err != nil {
+				return nil, err
+			}
 			query, err := s.translate(ctx, st, parameters)
 			if err != nil {
 				return nil, err
@@ -29,12 +36,16 @@ func (s *session) planCatalog(st syntax.Statement, parameters wire.Parameters) j
 			if err != nil {
 				return nil, err
 			}
-			return queryNode(ctx, s.node, s.catalog(seen).Statement(query, parameters))
+			rows, err := queryNode(ctx, s.node, s.catalog(seen).Statement(query, parameters))
+			if err != nil {
+				return nil, err
+			}
+			return signalingRows{rows, ctx, s.node}, nil
 		},
 	}
 }
 
 func (s *session) catalog(settings map[string]string) *catalog.Catalog {
-	described := catalog.Session{User: s.settings.user, Database: s.settings.database, Settings: settings}
+	described := catalog.Session{ID: int64(s.id), User: s.settings.user, Database: s.settings.database, Settings: settings}
 	return &catalog.Catalog{Node: s.node, Session: described, TimeZone: s.settings.zone().String()}
 }

@@ -57,6 +57,7 @@ func New(limit int64) *Cache { return &Cache{limit: limit, entries: map[string]*
 type Entry struct {
 	Version  string   // the value of wire.VersionHeader
 	Messages [][]byte // serialized
+	Rows     int64    // in Messages
 
 	cache    *Cache
 	key      string

@@ -31,11 +31,13 @@ var roles = map[Privilege]auth.Role{Read: auth.Reader, Write: auth.Writer, Alter
 
 // Authorize rejects a caller who lacks a privilege on a table or view, which need not exist.
 func Authorize(ctx context.Context, name string, p Privilege) error {
-	return cmp.Or(auth.CheckRole(ctx, roles[p], string(p)+" "+name), checkSession(ctx, name))
+	return cmp.Or(auth.CheckRole(ctx, roles[p], string(p)+" "+name), checkSession(ctx, name), checkSystem(ctx, name, p))
 }
 
-// Allowed reports whether the caller may read a table or view. Listings leave out the rest.
-func Allowed(ctx context.Context, name string) bool { return Authorize(ctx, name, Read) == nil }
+// Allowed reports whether listings include a table or view: the caller may read it, and it is not a system table.
+func Allowed(ctx context.Context, name string) bool {
+	return !wire.IsSystemTable(name) && Authorize(ctx, name, Read) == nil
+}
 
 // Resolve returns a version of a table, if the caller has a privilege on it. A zero at means the newest version.
 func Resolve(ctx context.Context, view *catalog.State, name string, at expr.At, p Privilege) (*catalog.Snapshot, error) {

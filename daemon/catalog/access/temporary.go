@@ -16,14 +16,14 @@ import (
 // checkSession rejects a client's use of another session's temporary table, view or schema.
 func checkSession(ctx context.Context, name string) error {
 	schema := wire.TemporarySchema(name)
-	if schema == "" || !isClient(ctx) || schema == SessionOf(ctx).Schema() {
+	if schema == "" || !IsClient(ctx) || schema == SessionOf(ctx).Schema() {
 		return nil
 	}
 	return fault.Errorf(fault.PermissionDenied, "cannot access temporary tables of other sessions")
 }
 
-// isClient reports whether ctx belongs to a Flight call, rather than to a background job or to a call between nodes.
-func isClient(ctx context.Context) bool {
+// IsClient reports whether ctx belongs to a Flight call, rather than to a background job or to a call between nodes.
+func IsClient(ctx context.Context) bool {
 	method, _ := grpc.Method(ctx)
 	return strings.HasPrefix(method, "/arrow.flight.")
 }

@@ -62,6 +62,9 @@ type ServerConfig struct {
 	// Statement runs a statement in the tarn-sqld of this node and sends its result, like Scan.
 	Statement func(ctx context.Context, request []byte, meter *progress.Meter, send func([]byte) error) error
 
+	// Activity answers Client.Activity. Nil rejects such calls.
+	Activity func(ctx context.Context, request []byte) ([]byte, error)
+
 	// Moved returns the new positions of a segment's rows after a merge on this node; nil: the node does not merge.
 	Moved func(id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 
@@ -123,6 +126,7 @@ var service = grpc.ServiceDesc{
 		unary(forward, maxForwarded, (*Server).forward),
 		unary(running, 0, (*Server).running),
 		unary(reclaim, 0, (*Server).reclaim),
+		unary(activity, maxHeader, (*Server).activity),
 	},
 	Streams: []grpc.StreamDesc{
 		{StreamName: createShard, ClientStreams: true, Handler: streamed((*Server).createShard)},

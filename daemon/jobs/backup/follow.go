@@ -96,7 +96,7 @@ func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
 		}
 	}
 
-	for _, t := range slices.DeleteFunc(p.view.Tables(), func(t *catalog.Snapshot) bool { return matched[t.ID] }) {
+	for _, t := range slices.DeleteFunc(p.view.Tables(), func(t *catalog.Snapshot) bool { return matched[t.ID] || wire.IsSystemTable(t.Name) }) {
 		p.command.Drop = append(p.command.Drop, t.Name)
 	}
 }

@@ -137,7 +137,7 @@ func (p *Plan) segmentTasks(ctx context.Context, o Opener, deleted *deletion.Fil
 		return yield(task{seg: seg, rows: int(seg.LiveRows()), all: true}, nil)
 	}
 
-	r, err := o.OpenSegment(ctx, seg)
+	r, err := p.openSegment(ctx, o, seg)
 	if err != nil {
 		yield(task{}, fmt.Errorf("segment %s: %w", seg.ID, err))
 		return false

@@ -68,7 +68,7 @@ func (p *Plan) count(ctx context.Context, o Opener, e *wire.Explanation) (done u
 			done.segments++
 			continue
 		}
-		r, err := o.OpenSegment(ctx, seg)
+		r, err := p.openSegment(ctx, o, seg)
 		if err != nil {
 			return done, fmt.Errorf("segment %s: %w", seg.ID, err)
 		}

@@ -70,6 +70,8 @@ type Options struct {
 	NoPrune     bool            // read every block, without zone maps and indexes; for tests
 
 	SkipArchived bool // skip rows that are in vaults instead of returning an ArchivedError
+
+	only *format.Reader // see NewInMemory
 }
 
 const (
@@ -156,6 +158,9 @@ type orderKey struct {
 func (p *Plan) Version() catalog.TableVersion {
 	return catalog.TableVersion{Table: p.snap.ID, Version: p.snap.Version}
 }
+
+// SegmentsBeforePruning returns the number of segments that the query would read without its filter.
+func (p *Plan) SegmentsBeforePruning() int { return p.pruned.requested }
 
 // Opened yields the Segments that the catalog cannot answer for.
 func (p *Plan) Opened(yield func(*catalog.Segment) bool) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -147,6 +148,7 @@ func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *wri
 func (p *Plan) blockResults(ctx context.Context, o Opener, accept format.Features, limit *groupLimit, b *quota.Query) iter.Seq2[*blockResult, error] {
 	kept := newKeptPartials(p, b)
 	workers := &ordered.Workers[task, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: func(ctx context.Context, t task) (*blockResult, error) {
+		defer p.opts.Meter.AddBusy(time.Now())
 		out, err := p.work(ctx, t, accept, kept, limit)
 		if err != nil {
 			return nil, &failure{t.nth, err}

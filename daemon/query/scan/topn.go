@@ -6,6 +6,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -118,6 +119,7 @@ func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topR
 	bound := newTopBound(best.window)
 	find := func(ctx context.Context, t rankedTask) (*topResult, error) {
 		defer p.opts.Meter.Done(t.count())
+		defer p.opts.Meter.AddBusy(time.Now())
 		if p.analyzed != nil && !bound.excludes(t) {
 			p.analyzed.add(t.task)
 		}

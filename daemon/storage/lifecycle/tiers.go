@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
@@ -293,7 +294,7 @@ func (p *Placer) Divide(view *catalog.State, t *catalog.Snapshot) []*catalog.Sna
 
 // onlyOnDisks returns a table without the segments that have copies in vaults. A merge would invalidate these copies.
 func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
-	if view.Following() != nil {
+	if view.Following() != nil && !wire.IsSystemTable(t.Name) {
 		return t.WithSegments(nil) // a merge would make them differ from those of the other cluster
 	}
 	by := catalog.PolicyOf(t.Options)

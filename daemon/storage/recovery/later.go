@@ -57,7 +57,7 @@ func laterTables(base *catalog.State, found Found, lineage func(catalog.SegmentI
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(files))) { // the newest table gets a contested name
 		files[id].dropMergedBefore(lineage)
 		t, changed := files[id].summarize(id)
-		if !changed || wire.IsTemporary(t.Table) { // its session has ended
+		if !changed || wire.IsTemporary(t.Table) || wire.IsSystemTable(t.Table) { // its session has ended, or its rows are expendable
 			continue
 		}
 		if _, err := base.Table(t.Table); t.New && (err == nil || names[t.Table]) {

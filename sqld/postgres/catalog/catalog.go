@@ -75,6 +75,7 @@ type extension struct {
 // Extend implements lake.Extension: it adds the views and functions that a statement names.
 func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string) error {
 	d := &definer{conn: conn, session: x.session, done: map[string]bool{}}
+	d.sessions = sync.OnceValues(func() (wire.SessionList, error) { return x.tables.Sessions(ctx) })
 	d.load = sync.OnceValue(func() error {
 		all, err := x.tables.List(ctx)
 		d.objects = newObjects(all)

@@ -3,7 +3,8 @@
 --
 -- Package catalog adds tarn_objects (oid, kind, schema, name, rows, bytes, query, comment, columns), tarn_columns (relid,
 -- num, name, type, modifier, required, initial, comment), tarn_constraints (oid, relid, name, kind, condition, keys),
--- tarn_dependencies (objid, refobjid) and tarn_settings (name, setting). $user and $database are texts, $path is a list of texts,
+-- tarn_dependencies (objid, refobjid), tarn_settings (name, setting) and tarn_sessions (see session.go). $pid is a number,
+-- $user and $database are texts, $path is a list of texts,
 -- and $catalogs maps the names of catalogs to their OIDs.
 
 -- Types
@@ -150,7 +151,14 @@ CREATE MACRO current_schemas(_implicit) AS CASE WHEN _implicit THEN ['pg_catalog
 CREATE MACRO current_setting(_name) AS tarn_setting(_name);
 CREATE MACRO tarn_setting(_name) AS (SELECT setting FROM tarn_settings WHERE name = lower(_name)), (_name, _missing) AS (SELECT setting FROM tarn_settings WHERE name = lower(_name));
 CREATE MACRO set_config(_name, _value, _local) AS _value;
-CREATE MACRO pg_backend_pid() AS 0;
+CREATE MACRO pg_backend_pid() AS $pid::INTEGER;
+CREATE MACRO pg_cancel_backend(_pid) AS {'pg_cancel_backend': _pid::BIGINT};
+CREATE MACRO pg_terminate_backend(_pid) AS {'pg_terminate_backend': _pid::BIGINT};
+CREATE VIEW pg_stat_activity AS SELECT (SELECT min(oid) FROM pg_database) AS datid, "database" AS datname, pid::INTEGER AS pid, NULL::BIGINT AS usesysid, name AS usename,
+	application AS application_name, nullif(host, '') AS client_addr, NULL::VARCHAR AS client_hostname, nullif(port, 0)::INTEGER AS client_port,
+	to_timestamp(started / 1e6) AS backend_start, NULL::TIMESTAMPTZ AS xact_start, to_timestamp(nullif(query_started, 0) / 1e6) AS query_start,
+	NULL::TIMESTAMPTZ AS state_change, NULL::VARCHAR AS wait_event_type, NULL::VARCHAR AS wait_event, state, query, 'client backend' AS backend_type
+	FROM tarn_sessions;
 CREATE MACRO pg_is_in_recovery() AS tarn_setting('in_hot_standby') = 'on';
 CREATE MACRO pg_postmaster_start_time() AS now();
 CREATE MACRO pg_conf_load_time() AS now();

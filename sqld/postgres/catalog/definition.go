@@ -3,10 +3,12 @@ package catalog
 import (
 	_ "embed" // for the definitions
 	"fmt"
+	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/duck"
 )
@@ -59,6 +61,8 @@ type definer struct {
 	objects []object
 	views   func() (map[string]*arrow.Schema, error) // columns by name
 	done    map[string]bool
+
+	sessions func() (wire.SessionList, error)
 }
 
 func (d *definer) define(st syntax.Statement) error {
@@ -76,7 +80,7 @@ func (d *definer) define(st syntax.Statement) error {
 }
 
 func (d *definer) addSource(name string) error {
-	if name != "tarn_settings" {
+	if name != "tarn_settings" && name != "tarn_sessions" {
 		if err := d.load(); err != nil {
 			return err
 		}
@@ -102,7 +106,7 @@ func (d *definer) add(name string) error {
 	for _, schema := range SearchPath(d.session.Settings["search_path"]) {
 		path = append(path, syntax.QuoteText(schema))
 	}
-	texts := strings.NewReplacer("$catalogs", catalogMap(),
+	texts := strings.NewReplacer("$catalogs", catalogMap(), "$pid", strconv.FormatInt(d.session.ID, 10),
 		"$user", syntax.QuoteText(d.session.User), "$database", syntax.QuoteText(d.session.Database), "$path", "["+strings.Join(path, ", ")+"]")
 	return d.conn.Define(texts.Replace(found.text))
 }

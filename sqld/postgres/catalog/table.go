@@ -19,6 +19,7 @@ var sources = map[string]func(*definer) duck.Table{
 	"tarn_constraints":  (*definer).constraintTable,
 	"tarn_dependencies": (*definer).dependencyTable,
 	"tarn_columns":      (*definer).columnTable,
+	"tarn_sessions":     (*definer).sessionTable,
 	"tarn_settings":     (*definer).settingTable,
 }
 

@@ -1,0 +1,108 @@
+package activity
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+)
+
+// Entry is a finished statement.
+type Entry struct {
+	Started                           time.Time
+	User                              string
+	SQL                               string // without literals, once Log.Take has returned it
+	Plan                              Plan
+	Elapsed, CPU                      time.Duration
+	RowsRead, ResultRows, ResultBytes int64
+	Error                             *fault.Error // nil: success; it has no literals
+
+	prefix string
+	number int64
+}
+
+// ID returns the id that the statement had while it was running.
+func (e *Entry) ID() string { return queryID(e.prefix, e.number) }
+
+func (r *Registry) entryOf(q *Query, elapsed time.Duration, err error) *Entry {
+	e := &Entry{
+		Started: q.started, User: q.user, SQL: q.sql(), Elapsed: elapsed, CPU: q.Meter.Busy(),
+		ResultRows: q.rows.Load(), ResultBytes: q.bytes.Load(), prefix: r.prefix, number: q.number,
+	}
+	e.RowsRead, _ = q.Meter.Rows()
+	if p := q.plan.Load(); p != nil {
+		e.Plan = *p
+	}
+	if err != nil {
+		e.Error = withoutValues(fault.FromError(err))
+	}
+	return e
+}
+
+// withoutValues drops the message of an error that may quote literals or rows, such as a duplicate key.
+func withoutValues(e *fault.Error) *fault.Error {
+	kept := &fault.Error{Code: e.Code, State: e.State}
+	switch e.Code {
+	case fault.Canceled, fault.DeadlineExceeded, fault.Unavailable, fault.DiskFull:
+		kept.Message = clip(e.Message, maxMessage)
+	}
+	return kept
+}
+
+// Sizes in bytes.
+const (
+	maxMessage    = 256
+	entryOverhead = 256
+	maxLogBytes   = 16 << 20
+)
+
+// Log buffers finished statements until they are written. It drops statements while it has 16 MiB. It is safe for concurrent use.
+type Log struct {
+	Due     job.Signal   // is sent when a quarter of the buffer is used
+	Dropped atomic.Int64 // statements that were not stored
+
+	mu      sync.Mutex
+	entries []*Entry
+	bytes   int
+}
+
+// NewLog returns an empty buffer.
+func NewLog() *Log { return &Log{Due: job.NewSignal()} }
+
+func (l *Log) add(e *Entry) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.bytes >= maxLogBytes {
+		l.Dropped.Add(1)
+		return
+	}
+	wasDue := l.bytes >= maxLogBytes/4
+	l.entries = append(l.entries, e)
+	l.bytes += entryOverhead + len(e.SQL)
+	if !wasDue && l.bytes >= maxLogBytes/4 {
+		l.Due.Send()
+	}
+}
+
+// Take empties the buffer and returns its entries. Literals are removed here, so that queries do not wait for that.
+func (l *Log) Take() []*Entry {
+	l.mu.Lock()
+	entries := l.entries
+	l.entries = nil
+	l.bytes = 0
+	l.mu.Unlock()
+
+	redacted := map[string]string{}
+	for _, e := range entries {
+		text, known := redacted[e.SQL]
+		if !known {
+			text = syntax.Redact(e.SQL)
+			redacted[e.SQL] = text
+		}
+		e.SQL = text
+	}
+	return entries
+}

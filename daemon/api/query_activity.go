@@ -1,0 +1,78 @@
+package api
+
+import (
+	"context"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
+)
+
+// track lists a client's statement in system.queries until end is called with its error. end returns the error for the client.
+// The scans of tarn-sqld are not listed, because they are part of a listed statement.
+func (s *queries) track(ctx context.Context, cancel context.CancelCauseFunc) (_ context.Context, end func(error) error) {
+	if headerOf(ctx, wire.DelegateHeader) != "" {
+		return ctx, func(err error) error { return err }
+	}
+	ctx, q := s.registry.Begin(ctx, userOf(ctx), access.SessionOf(ctx), cancel)
+	forget := s.meters.byID.Keep(headerOf(ctx, wire.ProgressHeader), &q.Meter)
+	return ctx, func(err error) error {
+		if err != nil && fault.FromError(err).Code == fault.Canceled && endReason(ctx) != nil {
+			err = endReason(ctx)
+		}
+		forget()
+		s.registry.End(q, err)
+		return err
+	}
+}
+
+// noteText records the SQL of a tracked statement.
+func noteText(ctx context.Context, d wire.Descriptor) {
+	if q := activity.Of(ctx); q != nil && d.Query == nil {
+		q.SetText(d.SQL)
+	} else if q != nil && scan.Check(d.Query) == nil {
+		q.SetText(sql.Format(d.Query))
+	}
+}
+
+// planOf summarizes a prepared statement for the query log.
+func planOf(p prepared) activity.Plan {
+	switch {
+	case p.Change != nil:
+		return activity.Plan{Kind: "write"}
+	case p.plan == nil || p.Refusal != nil:
+		return activity.Plan{Kind: "node"}
+	}
+	plan := activity.Plan{Kind: "scan", Table: p.pinned.Table, Read: len(p.plan.Segments()), Segments: p.plan.SegmentsBeforePruning()}
+	if p.isJoined {
+		plan.Kind = "join and scan"
+	}
+	return plan
+}
+
+// killResult is the result of KILL QUERY: the number of ended queries.
+func killResult() arrow.RecordBatch {
+	return resultOf(numberColumn("killed", []int64{1}, func(n int64) int64 { return n }))
+}
+
+// countedStream counts the rows and bytes of a statement's result.
+type countedStream struct {
+	contextStream
+	query *activity.Query
+}
+
+// SendMsg implements grpc.ServerStream. The senders of encoded messages count their rows themselves.
+func (s *countedStream) SendMsg(m any) error {
+	switch m := m.(type) {
+	case wire.Encoded:
+		s.query.AddResult(0, int64(m.Data.Len()))
+	case *flight.FlightData:
+		s.query.AddResult(0, int64(len(m.DataHeader)+len(m.DataBody)))
+	}
+	return s.ServerStream.SendMsg(m)
+}

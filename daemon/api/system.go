@@ -1,0 +1,254 @@
+package api
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/systable"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// system gives queries the tables of the schema system, as their caller may see them.
+type system struct {
+	queries    *queries
+	activities *activities
+	tables     map[string]systemTable // by name
+}
+
+// systemTable is a table of the schema system.
+type systemTable struct {
+	schema *schema.Schema
+	rows   func(context.Context) (arrow.RecordBatch, error) // nil: the rows are stored in the lake
+}
+
+// computed returns a system table whose rows are computed for each query.
+func computed[T any](t *systable.Table[T], list func(context.Context) ([]T, error)) systemTable {
+	return systemTable{t.Schema, func(ctx context.Context) (arrow.RecordBatch, error) {
+		rows, err := list(ctx)
+		return t.Batch(rows), err
+	}}
+}
+
+// listed returns a function that runs an action without arguments, and selects the rows in its response.
+func listed[Response, T any](h handlers, action wire.Action[wire.None, Response], rows func(Response) []T) func(context.Context) ([]T, error) {
+	return func(ctx context.Context) ([]T, error) {
+		response, err := h[action.Name](ctx, []byte("{}"))
+		if err != nil {
+			return nil, err
+		}
+		return rows(response.(Response)), nil
+	}
+}
+
+// newSystem returns the system tables. It uses only handlers whose actions are open to readers, because it checks no roles.
+func newSystem(c Config, h handlers, q *queries, a *activities) *system {
+	return &system{queries: q, activities: a, tables: map[string]systemTable{
+		wire.QueryLogTable:  {schema: systable.QueryLog.Schema},
+		wire.MetricsTable:   {schema: systable.Metrics.Schema},
+		"system.queries":    computed(systable.Queries, listed(h, wire.ActionQueries, func(l wire.QueryList) []wire.RunningQuery { return l.Queries })),
+		"system.sessions":   computed(systable.Sessions, listed(h, wire.ActionSessions, func(l wire.SessionList) []wire.OpenSession { return l.Sessions })),
+		"system.jobs":       computed(systable.Jobs, listed(h, wire.ActionJobs, func(l wire.JobList) []wire.Job { return l.Jobs })),
+		"system.nodes":      computed(systable.Nodes, listed(h, wire.ActionNodes, func(l wire.NodeList) []wire.Node { return l.Nodes })),
+		"system.disks":      computed(systable.Disks, listed(h, wire.ActionDisks, func(l wire.DiskList) []wire.Disk { return l.Disks })),
+		"system.tables":     computed(systable.Tables, listed(h, wire.ActionListTables, func(l wire.TableList) []wire.TableInfo { return l.Tables })),
+		"system.partitions": computed(systable.Partitions, q.partitions),
+		"system.backups":    computed(systable.Backups, func(ctx context.Context) ([]systable.Backup, error) { return listBackups(ctx, c) }),
+	}}
+}
+
+// has reports whether a name belongs to a system table.
+func (s *system) has(name string) bool { return s.tables[strings.ToLower(name)].schema != nil }
+
+// systemRows is a system table as one caller sees it: a stored snapshot, or an empty snapshot and rows in memory.
+type systemRows struct {
+	*catalog.Snapshot
+	batches []arrow.RecordBatch
+}
+
+func (r systemRows) isStored() bool { return r.ID != 0 }
+
+// empty returns a system table without rows.
+func (s *system) empty(name string) (systemRows, error) {
+	name = strings.ToLower(name)
+	if !s.has(name) {
+		return systemRows{}, fault.Errorf(fault.TableNotFound, "table %q does not exist", name).
+			WithHint("the system tables are %s", strings.Join(slices.Sorted(maps.Keys(s.tables)), ", "))
+	}
+	columns := s.tables[name].schema
+	return systemRows{Snapshot: &catalog.Snapshot{Name: name, Schema: columns, Schemas: map[int]*schema.Schema{columns.ID: columns}}}, nil
+}
+
+// read returns the rows of a system table. Only a stored snapshot has versions.
+func (s *system) read(ctx context.Context, name string, at expr.At) (systemRows, error) {
+	r, err := s.empty(name)
+	if err != nil {
+		return r, err
+	}
+	if compute := s.tables[r.Name].rows; compute != nil {
+		batch, err := compute(ctx)
+		r.batches = append(r.batches, batch)
+		return r, err
+	}
+
+	stored, err := s.stored(ctx, r.Name, at)
+	switch {
+	case fault.IsCode(err, fault.TableNotFound): // nothing was written yet
+		return r, nil
+	case err != nil:
+		return r, err
+	case r.Name == wire.QueryLogTable && !viewerOf(ctx).IsAdmin:
+		r.batches, err = s.ownLog(ctx, stored)
+		return r, err
+	}
+	return systemRows{Snapshot: stored}, nil
+}
+
+// stored returns a version of a stored system table, whatever the caller's role. For the newest version, all nodes first write
+// their buffered rows. Without a quorum it returns the version that this node has.
+func (s *system) stored(call context.Context, name string, at expr.At) (*catalog.Snapshot, error) {
+	at.Table = ""
+	if at == (expr.At{}) {
+		s.activities.broadcast(call, activityRequest{Flush: name})
+	}
+	ctx, cancel := detached(call, activityTimeout)
+	defer cancel()
+	view, err := s.queries.engine.Catalog.Read(ctx)
+	if err != nil {
+		view = s.queries.engine.Catalog.View()
+	}
+	return access.Resolve(ctx, view, name, at, access.Read)
+}
+
+// maxOwnLog is the number of their newest statements that users other than administrators see.
+const maxOwnLog = 10_000
+
+// ownLog copies the caller's statements from the query log. A filter within the caller's query would not be enough, because
+// errors and plans can reveal rows that a filter removes.
+func (s *system) ownLog(ctx context.Context, log *catalog.Snapshot) (batches []arrow.RecordBatch, _ error) {
+	p, err := scan.New(ctx, log, &expr.Query{
+		Table: log.Name, Where: expr.New(expr.Eq, expr.Col("user_name"), expr.Lit(expr.String, userOf(ctx))),
+		OrderBy: []expr.Order{{Expr: expr.Col("started"), Desc: true}}, Limit: new(int64(maxOwnLog)),
+	}, scan.Options{MemoryBytes: s.queries.scanMemory.Limit(), Pool: s.queries.scanMemory, User: userOf(ctx)})
+	if err != nil {
+		return nil, err
+	}
+	defer s.queries.engine.InUse.Begin(p.Version())(false)
+	for batch, err := range p.Run(ctx, s.queries.engine.Readers) {
+		if err != nil {
+			return nil, err
+		}
+		batch.Retain()
+		batches = append(batches, batch)
+	}
+	return batches, nil
+}
+
+// plan is queries.plan for a system table. It pins q to the version that it reads.
+func (s *system) plan(ctx context.Context, q *expr.Query, evict func(error)) (*scan.Plan, error) {
+	r, err := s.empty(q.Table)
+	if err == nil && evict != nil { // otherwise the plan is not run
+		r, err = s.read(ctx, q.Table, q.At)
+	}
+	switch hasVersion := q.At.Version != 0 || !q.At.Time.IsZero(); {
+	case err != nil:
+		return nil, err
+	case hasVersion && evict != nil && !r.isStored() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0:
+		return nil, fault.Errorf(fault.Unsupported, "%s has no old versions and no segments", r.Name).WithHint("query its current rows")
+	}
+
+	q.At = expr.At{Version: int64(r.Version)}
+	opts := s.queries.scanOptions(ctx, evict)
+	if r.isStored() {
+		return scan.New(ctx, r.Snapshot, q, opts)
+	}
+	return scan.NewInMemory(ctx, r.Snapshot, r.batches, q, opts)
+}
+
+// describe returns a system table's columns and its number of rows, which tarn-sqld uses for count(*).
+func (s *system) describe(ctx context.Context, name string) (wire.TableInfo, error) {
+	r, err := s.read(ctx, name, expr.At{})
+	if err != nil {
+		return wire.TableInfo{}, err
+	}
+	info := tableInfo(r.Snapshot)
+	for _, batch := range r.batches {
+		info.Rows += batch.NumRows()
+	}
+	return info, nil
+}
+
+// partitions returns the rows of system.partitions.
+func (s *queries) partitions(ctx context.Context) (rows []systable.Partition, _ error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range access.Tables(ctx, view) {
+		positions := map[[2]string]int{} // in rows, by partition and tier
+		for seg := range t.All() {
+			key := [2]string{t.PartitionText(seg.Partition), "vault"}
+			if at, ok := view.Topology.Locate(seg.ID); ok {
+				key[1] = at.Group.Tier
+			}
+			if _, known := positions[key]; !known {
+				positions[key] = len(rows)
+				rows = append(rows, systable.Partition{Table: t.Name, Name: key[0], Tier: key[1]})
+			}
+			row := &rows[positions[key]]
+			row.Rows += seg.LiveRows()
+			row.Bytes += seg.Bytes
+			row.Segments++
+		}
+	}
+	return rows, ctx.Err()
+}
+
+// vaultTimeout limits the wait for the list of a vault's backups.
+const vaultTimeout = 10 * time.Second
+
+// listBackups returns the rows of system.backups, which only administrators see. A vault that cannot be read gets a row with the
+// problem.
+func listBackups(ctx context.Context, c Config) (rows []systable.Backup, _ error) {
+	if !viewerOf(ctx).IsAdmin {
+		return nil, nil
+	}
+	for _, vault := range backupVaults(c.Engine.Catalog.View()) {
+		limited, cancel := context.WithTimeout(ctx, vaultTimeout)
+		list, err := c.Backups.List(limited, wire.VaultName{Vault: vault})
+		cancel()
+		if err != nil {
+			list.Backups = []wire.Backup{{Problem: fault.FromError(err).Message}}
+		}
+		for _, b := range list.Backups {
+			rows = append(rows, systable.Backup{Backup: b, Vault: vault})
+		}
+	}
+	return rows, ctx.Err()
+}
+
+// backupVaults returns the vaults that the catalog knows.
+func backupVaults(view *catalog.State) (names []string) {
+	for _, v := range view.Vaults.All() {
+		if !v.Removed {
+			names = append(names, v.Name)
+		}
+	}
+	for _, s := range view.Vaults.Schedules() {
+		names = append(names, s.Vault)
+	}
+	if f := view.Following(); f != nil {
+		names = append(names, f.Vault)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

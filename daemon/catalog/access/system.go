@@ -1,0 +1,21 @@
+package access
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// checkSystem protects the stored form of the system tables: only nodes change it, and only administrators read it. A gateway in
+// the node's process has the role of a node, and must not serve it.
+func checkSystem(ctx context.Context, name string, p Privilege) error {
+	if !wire.IsSystemTable(name) || !IsClient(ctx) {
+		return nil
+	}
+	if caller, _ := auth.PrincipalOf(ctx); p != Read || caller.Role == auth.Node {
+		return fault.Errorf(fault.PermissionDenied, "%s %s is not allowed: the schema system is reserved, and only queries read it", p, name)
+	}
+	return auth.CheckRole(ctx, auth.Admin, "reading the stored form of "+name)
+}

@@ -1,0 +1,252 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/systable"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+)
+
+const week = 7 * 24 * time.Hour
+
+// trySQL returns the rows of a statement, with | between cells and ; between rows.
+func trySQL(ctx context.Context, c *client.Client, text string) (string, error) {
+	r, err := c.Execute(ctx, wire.Statement{SQL: text})
+	if err != nil {
+		return "", err
+	}
+	var rows []string
+	for batch, err := range r.Batches() {
+		if err != nil {
+			return "", err
+		}
+		for i := range int(batch.NumRows()) {
+			var cells []string
+			for _, column := range batch.Columns() {
+				cells = append(cells, column.ValueStr(i))
+			}
+			rows = append(rows, strings.Join(cells, "|"))
+		}
+	}
+	return strings.Join(rows, ";"), nil
+}
+
+func wantSQL(t testing.TB, c *client.Client, text, want string) {
+	t.Helper()
+	if got, err := trySQL(t.Context(), c, text); err != nil || got != want {
+		t.Errorf("%s = %q, %v; want %q", text, got, err, want)
+	}
+}
+
+// newRecordingCluster returns a cluster whose nodes write the stored system tables, with a table t of 200,000 rows.
+func newRecordingCluster(t *testing.T, nodes int) *testCluster {
+	c := &testCluster{t: t, systemRetention: week}
+	c.form(nodes)
+	c.createTable(0)
+	orPanic(0, c.append(0, 0, 200_000))
+	return c
+}
+
+func (c *testCluster) dialWriter(i int, name string) *client.Client {
+	admin := c.dial(i)
+	secret := orPanic(client.Call(c.t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: "writer"}))
+	cl := orPanic(client.Dial(c.t.Context(), c.nodes[i].Addr(), client.WithToken(secret.Text, orPanic(admin.Authorities(c.t.Context())))))
+	c.t.Cleanup(func() { cl.Close() })
+	return cl
+}
+
+// newRecordingNode returns a single node with a result cache. retention is Config.SystemRetention.
+func newRecordingNode(t testing.TB, retention time.Duration) *testNode {
+	r := &testNode{t: t, dir: t.TempDir()}
+	r.node = orPanic(Start(t.Context(), Config{Dir: r.dir, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler), ResultCache: 1 << 20, SystemRetention: retention}))
+	t.Cleanup(func() { r.node.Close() })
+	r.c = orPanic(client.Dial(t.Context(), r.node.Addr()))
+	t.Cleanup(func() { r.c.Close() })
+	return r
+}
+
+func TestSystemTablesOfCluster(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	c := newRecordingCluster(t, 3)
+	admin, ada, bob := c.dial(0), c.dialWriter(1, "ada"), c.dialWriter(2, "bob")
+
+	// The result has 400 MB, so the query runs until it is read.
+	stalled := orPanic(ada.Execute(ctx, wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}))
+	wantSQL(t, admin, "SELECT node, rows_total FROM system.queries WHERE user_name = 'ada'", "node1|200000")
+	wantSQL(t, bob, "SELECT user_name FROM SYSTEM.queries", "bob")
+	id := orPanic(trySQL(ctx, admin, "SELECT id FROM system.queries WHERE user_name = 'ada'"))
+	if _, err := trySQL(ctx, bob, "KILL QUERY '"+id+"'"); !fault.IsCode(err, fault.InvalidArgument) {
+		t.Errorf("killing the query of another user: %v", err)
+	}
+	wantSQL(t, admin, "KILL QUERY '"+id+"'", "1")
+	var ended error
+	for _, ended = range stalled.Batches() {
+	}
+	if !fault.IsCode(ended, fault.Canceled) || !strings.Contains(ended.Error(), "killed by") {
+		t.Errorf("the killed query ended with %v", ended)
+	}
+
+	wantSQL(t, bob, "SELECT n FROM t WHERE n = 4711 -- marker", "4711")
+	if _, err := trySQL(ctx, bob, "INSERT INTO t VALUES ('marker')"); err == nil {
+		t.Error("inserted a text into an integer column")
+	}
+	wantSQL(t, admin, "SELECT node, error_code FROM system.query_log WHERE id = '"+id+"'", "node1|CANCELED")
+	wantSQL(t, admin, "SELECT user_name, result_rows, result_bytes > 0, plan LIKE 'scan t: 1 of %' FROM system.query_log WHERE query = 'SELECT n FROM t WHERE n = ?'", "bob|1|true|true")
+	if log := orPanic(trySQL(ctx, admin, "SELECT * FROM system.query_log")); strings.Contains(log, "marker") || !strings.Contains(log, "INSERT INTO t VALUES (?)") {
+		t.Errorf("the log has a literal, or lacks the INSERT: %s", log)
+	}
+	wantSQL(t, bob, "SELECT user_name FROM system.query_log GROUP BY user_name", "bob")
+	wantSQL(t, bob, "SELECT count(DISTINCT node) FROM system.metrics WHERE name = 'disk_capacity_bytes' AND value > 0", "3")
+
+	for _, text := range []string{"DELETE FROM system.query_log", "DROP TABLE system.metrics", "CREATE TABLE system.mine (n BIGINT)"} {
+		if _, err := trySQL(ctx, admin, text); !fault.IsCode(err, fault.PermissionDenied) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	if _, err := trySQL(ctx, bob, "CREATE TABLE copied CLONE system.query_log"); !fault.IsCode(err, fault.PermissionDenied) {
+		t.Errorf("a writer cloned the log: %v", err)
+	}
+	wantSQL(t, admin, "SELECT name, row_count FROM system.tables", "t|200000")
+	wantSQL(t, admin, "SELECT table_name, sum(row_count) FROM system.partitions GROUP BY 1", "t|200000")
+
+	c.stop(2)
+	c.until("a leader", func() bool { _, _, err := c.trySums(0); return err == nil })
+	wantSQL(t, admin, "SELECT DISTINCT node FROM system.jobs ORDER BY node", "node0;node1")
+	wantSQL(t, admin, "SELECT count(*) FROM system.nodes", "3")
+	wantSQL(t, admin, "SELECT count(*) FROM system.disks", "3")
+	wantSQL(t, admin, "SELECT count(*) FROM system.query_log WHERE id = '"+id+"'", "1")
+
+	c.stop(1) // no quorum
+	list := orPanic(client.Call(ctx, admin, wire.ActionQueries, wire.None{}))
+	if !slices.Equal(list.Unreachable, []string{"node1", "node2"}) {
+		t.Errorf("unreachable: %v", list.Unreachable)
+	}
+	wantSQL(t, admin, "SELECT node FROM system.queries", "node0")
+}
+
+func TestEachSiteHasItsOwnLog(t *testing.T) {
+	t.Parallel()
+	primary, second := newRecordingNode(t, week), newRecordingNode(t, week)
+	const logged = "SELECT query FROM system.query_log WHERE query LIKE 'SELECT _ AS %'"
+	primary.queries("CREATE TABLE t (n BIGINT)", "SELECT 1 AS first_site")
+	second.queries("SELECT 2 AS before")
+	wantSQL(t, primary.c, logged, "SELECT ? AS first_site")
+	wantSQL(t, second.c, logged, "SELECT ? AS before")
+
+	primary.addVault("safe")
+	b := primary.backUpTo("safe")
+	if !slices.Equal(b.Tables, []string{"t"}) {
+		t.Errorf("the backup has the tables %v", b.Tables)
+	}
+	wantSQL(t, primary.c, "SELECT vault, name, tables FROM system.backups", "safe|"+b.Name+"|1")
+
+	place := t.TempDir()
+	primary.backUpTo(place)
+	orPanic(second.follow(place))
+	second.queries("SELECT 3 AS after")
+	wantSQL(t, second.c, logged+" ORDER BY started", "SELECT ? AS before;SELECT ? AS after")
+
+	old := systable.Sample{Time: time.Now().Add(-week - 25*time.Hour), Name: "old"}
+	recent := systable.Sample{Time: time.Now().Add(-week + time.Hour), Name: "recent"}
+	for _, site := range []*testNode{primary, second} {
+		wantSQL(t, site.c, "SELECT count(*) FROM system.metrics WHERE name = 'queries_per_second'", "1")
+		orPanic(site.node.engine.Ingester().Append(t.Context(), wire.MetricsTable, systable.Metrics.Batch([]systable.Sample{old, recent}), wire.BatchID{}))
+		site.node.deleteOldRows(t.Context())
+		wantSQL(t, site.c, "SELECT name FROM system.metrics WHERE node IS NULL", "recent")
+		if changes := orPanic(client.Call(t.Context(), site.c, wire.ActionWatch, wire.Cursor{})); len(changes.Tables) != 1 {
+			t.Errorf("a mount sees %d tables", len(changes.Tables))
+		}
+	}
+}
+
+func TestFailedLogBatchIsDroppedAndCounted(t *testing.T) {
+	t.Parallel()
+	r := newRecordingNode(t, week)
+	r.must(&catalog.CreateTable{CreateTable: wire.CreateTable{Name: wire.QueryLogTable, Fields: systable.Metrics.Schema.Fields}}) // other columns
+	r.queries("SELECT 1", "SELECT 2")
+	wantSQL(t, r.c, "SELECT count(*) FROM system.query_log", "0")
+
+	dropped := 0.0
+	for _, family := range orPanic(r.node.metrics.registry.Gather()) {
+		if family.GetName() == "tarn_system_rows_dropped_total" {
+			for _, m := range family.Metric {
+				dropped += m.GetCounter().GetValue()
+			}
+		}
+	}
+	if dropped != 2 {
+		t.Errorf("dropped %v rows, want 2", dropped)
+	}
+}
+
+func processCPU() time.Duration {
+	var u syscall.Rusage
+	orPanic(0, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// BenchmarkSystemQueryLog compares the CPU time of key lookups on a node with the query log and on a node without it. It includes
+// the client, and the writes of the log. Each query has another text, which is the worst case for the log.
+func BenchmarkSystemQueryLog(b *testing.B) {
+	const round = 5000
+	nodes := []*testNode{newRecordingNode(b, 0), newRecordingNode(b, week)}
+	for _, r := range nodes {
+		r.queries("CREATE TABLE t (n BIGINT)", "INSERT INTO t VALUES (1), (500000), (999999)")
+	}
+
+	var spent [2]time.Duration
+	for b.Loop() {
+		for i := range round / 100 * len(nodes) { // short turns, so that both nodes see the same machine load
+			start := processCPU()
+			for range 100 {
+				nodes[i%2].query(fmt.Sprint("SELECT n FROM t WHERE n = ", rand.N(1_000_000)))
+			}
+			spent[i%2] += processCPU() - start
+		}
+		start := processCPU()
+		nodes[1].query("SELECT count(*) FROM system.query_log")
+		spent[1] += processCPU() - start
+	}
+	b.ReportMetric(float64(spent[0].Microseconds())/float64(round*b.N), "µs/query")
+	b.ReportMetric(100*(spent[1].Seconds()/spent[0].Seconds()-1), "%overhead")
+}
+
+// BenchmarkSystemIdle measures the CPU time and the file growth of an idle node, over one interval between batches.
+func BenchmarkSystemIdle(b *testing.B) {
+	const interval = 5 * time.Minute
+	r := newRecordingNode(b, week)
+	r.query("SELECT count(*) FROM system.metrics")
+	size := func() (bytes int64) {
+		orPanic(0, filepath.WalkDir(r.dir, func(_ string, d fs.DirEntry, err error) error {
+			if err != nil {
+				return nil // the file was removed
+			}
+			if info, err := d.Info(); err == nil && !d.IsDir() {
+				bytes += info.Size()
+			}
+			return nil
+		}))
+		return bytes
+	}
+
+	bytes, start := size(), processCPU()
+	for b.Loop() {
+		time.Sleep(interval + 5*time.Second)
+	}
+	b.ReportMetric((processCPU()-start).Seconds()/b.Elapsed().Seconds(), "cores")
+	b.ReportMetric(float64(size()-bytes)/1e6*float64(week/interval)/float64(b.N), "MB/week")
+}

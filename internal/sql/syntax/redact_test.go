@@ -1,0 +1,21 @@
+package syntax
+
+import "testing"
+
+func TestRedact(t *testing.T) {
+	for text, want := range map[string]string{
+		"SELECT * FROM t WHERE name = 'Ada' LIMIT 10 -- by Bob":   "SELECT * FROM t WHERE name = ? LIMIT ?",
+		"select E'a\\'b', $$x$$, X'00', 1.5e3, $1, \"c 1\" /*x*/": `select ?, ?, ?, ?, $1, "c 1"`,
+		"SELECT password, secret FROM users;":                     "SELECT password, secret FROM users;",
+		"INSERT INTO t VALUES (1, 'truncated in the mid":          "INSERT INTO t VALUES (?, ?",
+		"SELECT $tag$truncated":                                   "SELECT ?",
+		"CREATE SECRET s (TYPE s3, KEY_ID abc)":                   "CREATE SECRET ?",
+		`ALTER USER ada PASSWORD "abc"`:                           "ALTER USER ada PASSWORD ?",
+		"SET s3_secret_access_key = abc":                          "SET s3_secret_access_key = ?",
+		"SELECT 1; CREATE SECRET s (KEY_ID abc)":                  "SELECT ?; ?",
+	} {
+		if got := Redact(text); got != want {
+			t.Errorf("Redact(%q) = %q, want %q", text, got, want)
+		}
+	}
+}
