@@ -82,7 +82,9 @@ func TestSystemTablesOfCluster(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	c := newRecordingCluster(t, 3)
-	admin, ada, bob := c.dial(0), c.dialWriter(1, "ada"), c.dialWriter(2, "bob")
+	admin := c.dial(0)
+	ada := c.dialWriter(1, "ada")
+	bob := c.dialWriter(2, "bob")
 
 	// The result has 400 MB, so the query runs until it is read.
 	stalled := orPanic(ada.Execute(ctx, wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}))
@@ -140,7 +142,8 @@ func TestSystemTablesOfCluster(t *testing.T) {
 
 func TestEachSiteHasItsOwnLog(t *testing.T) {
 	t.Parallel()
-	primary, second := newRecordingNode(t, week), newRecordingNode(t, week)
+	primary := newRecordingNode(t, week)
+	second := newRecordingNode(t, week)
 	const logged = "SELECT query FROM system.query_log WHERE query LIKE 'SELECT _ AS %'"
 	primary.queries("CREATE TABLE t (n BIGINT)", "SELECT 1 AS first_site")
 	second.queries("SELECT 2 AS before")
@@ -243,7 +246,8 @@ func BenchmarkSystemIdle(b *testing.B) {
 		return bytes
 	}
 
-	bytes, start := size(), processCPU()
+	bytes := size()
+	start := processCPU()
 	for b.Loop() {
 		time.Sleep(interval + 5*time.Second)
 	}

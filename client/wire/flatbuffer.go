@@ -111,8 +111,8 @@ func VerifyMessage(buf []byte) (Message, error) {
 	}
 	m := Message{BodyBytes: v.number(root, 3, 8), Tables: maxFlatTables - v.left}
 	if at, present := v.field(root, 2); present && v.number(root, 1, 1) == recordBatch {
-		if at, ok = v.offset(at); ok {
-			m.Rows = v.number(at, 0, 8)
+		if batch, valid := v.offset(at); valid {
+			m.Rows = v.number(batch, 0, 8)
 		}
 	}
 	if v.number(root, 1, 1) == dictionaryBatch {
