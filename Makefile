@@ -291,6 +291,21 @@ bin/python/bin/pip:
 	fi
 	python3 -m venv bin/python
 
+.PHONY: test-console
+test-console: build bin/console/installed ## the console in Chromium, on three nodes, with axe-core; installs both. PICTURES=dir writes screenshots
+	NODE_PATH=$(CURDIR)/bin/console/node_modules TARN_BIN=$(CURDIR)/bin/tarn PICTURES=$(abspath $(PICTURES)) node test/console/console.js
+
+BROWSER_TOOLS := chromium fonts-inter nodejs npm
+bin/console/installed: test/console/package.json
+	@command -v chromium >/dev/null && command -v npm >/dev/null && exit 0; \
+	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(BROWSER_TOOLS) >/dev/null; \
+	else \
+	  echo 'this needs Chromium and Node.js: sudo apt-get install $(BROWSER_TOOLS)'; exit 1; \
+	fi
+	mkdir -p bin/console && cp $< bin/console && npm install --silent --no-audit --no-fund --prefix bin/console
+	touch $@
+
 # The tools of test-tools. The files with versions say which ones work together.
 TOOLS := chromium odbc-postgresql python3-venv unixodbc
 .PHONY: tools

@@ -195,6 +195,9 @@ The node runs until Ctrl-C. In another terminal:
   export TARN_ADDR=$TARN_ADDR
   $bin table list
   ls $PWD/$mnt
+
+The console; this link works once, within ten minutes:
+  $(tarn console 2>/dev/null)
 END
   wait "$server" || die "the node has stopped: $(tail -n 5 "$lake/server.log")"
 }

@@ -14,6 +14,7 @@ package daemon
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -57,6 +58,7 @@ type Config struct {
 	Listen          string                // host:port for Flight; port 0: any free port
 	HTTP            string                // host:port for health and metrics; empty: none
 	HTTPHosts       []string              // further host names that HTTP requests may have
+	HTTPCert        *tls.Certificate      // makes the HTTP port use TLS; nil: plain HTTP
 	Profiles        bool                  // serves pprof profiles over HTTP, to Users only
 	Users           private.Users         // local users who may use a node without TLS, and read profiles; default: this user and root
 	Join            Join                  // the cluster that a new node joins; zero: a new cluster
@@ -85,6 +87,9 @@ type Config struct {
 	Logger          *slog.Logger          // default: slog.Default()
 	protocols       catalog.ProtocolRange // default: those of this build; tests simulate other builds
 	Fatal           func(error)           // called after an error that must end the process; default: log and exit with status 1
+
+	// Console returns the handler for the HTTP port's other paths; see Node.Redeem. Start calls it before it waits for a quorum. Nil: none.
+	Console func(*Node) http.Handler
 
 	// fs returns a disk's file system; default: the operating system's. Benchmarks substitute slow disks.
 	fs func(disk string) tiering.FS
@@ -206,6 +211,7 @@ type Node struct {
 	listener net.Listener
 	http     *http.Server
 	httpAddr string
+	links    consoleLinks
 
 	work        sync.RWMutex // read-locked during each call; see drain
 	stop        context.CancelFunc
@@ -451,7 +457,7 @@ func (n *Node) serve(l net.Listener) {
 // httpConnections limits the HTTP connections, which are all anonymous.
 const httpConnections = 1024
 
-// serveHTTP serves health and metrics, if Config.HTTP is set.
+// serveHTTP serves health, metrics and the console, if Config.HTTP is set.
 func (n *Node) serveHTTP() error {
 	if n.cfg.HTTP == "" {
 		return nil
@@ -465,8 +471,12 @@ func (n *Node) serveHTTP() error {
 
 	n.httpAddr = l.Addr().String()
 	l = share.NewPort(share.PortConfig{Anonymous: httpConnections}).Listen(n.cfg.Users.Identify(l))
+	if n.cfg.HTTPCert != nil {
+		l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{*n.cfg.HTTPCert}, MinVersion: tls.VersionTLS12})
+	}
 	n.http = &http.Server{
-		Handler: n.monitor.httpHandler(), MaxHeaderBytes: 16 << 10,
+		ErrorLog: slog.NewLogLogger(n.cfg.Logger.Handler(), slog.LevelDebug),
+		Handler:  n.monitor.httpHandler(), MaxHeaderBytes: 16 << 10,
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 10 * time.Second, WriteTimeout: 5 * time.Minute,
 	}
 	n.wg.Go(func() {

@@ -40,7 +40,7 @@ func (m *metrics) watch(n *Node) {
 	m.registry.MustRegister(newHealthMetrics(n))
 }
 
-// httpHandler serves health, metrics and, with Config.Profiles, profiles. It never returns rows.
+// httpHandler serves health, metrics and, if they are configured, profiles and the console. Only the console returns rows.
 func (mo *monitor) httpHandler() http.Handler {
 	mo.n.metrics.watch(mo.n)
 	mux := http.NewServeMux()
@@ -51,6 +51,9 @@ func (mo *monitor) httpHandler() http.Handler {
 		mux.HandleFunc("GET /debug/pprof/", usersOnly(pprof.Index))
 		mux.HandleFunc("GET /debug/pprof/profile", usersOnly(pprof.Profile))
 		mux.HandleFunc("GET /debug/pprof/trace", usersOnly(pprof.Trace))
+	}
+	if mo.n.cfg.Console != nil {
+		mux.Handle("/", mo.n.consoleHandler())
 	}
 	return servedHosts(mo.n.cfg, mux)
 }

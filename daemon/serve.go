@@ -28,6 +28,7 @@ func (n *Node) newAPI() *api.Server {
 		AttachDisk: n.disks.attachDisk, CheckLogSpace: n.disks.checkLogSpace, RepairRate: n.disks.repairRate,
 		CheckRowLoss: n.leader.CheckRowLoss, SystemRetention: n.cfg.SystemRetention,
 	}
+	cfg.ConsoleLink = n.consoleLink
 	if n.network != nil {
 		cfg.Peers = n.network.peers
 	}

@@ -38,6 +38,9 @@ import (
 
 // Config has the dependencies of the API. All fields are required, unless they say otherwise.
 type Config struct {
+	// ConsoleLink handles wire.ActionConsoleLink.
+	ConsoleLink func(context.Context, wire.None) (wire.ConsoleLink, error)
+
 	Node, Cluster   string // UUIDs
 	Version         string // of this build
 	Started         time.Time
@@ -104,6 +107,7 @@ func New(c Config) *Server {
 	w := &writes{engine: e, statements: st, positions: &positions{e.Catalog, tx}, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
 
 	h := handlers{}
+	handle(h, wire.ActionConsoleLink, c.ConsoleLink)
 	for _, part := range append(adminParts(c), t, q, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}

@@ -29,6 +29,7 @@ type reports func(context.Context, *catalog.State) map[string]health.Report
 
 func (s *disks) register(h handlers) {
 	handle(h, wire.ActionDisks, s.disks)
+	handle(h, wire.ActionKnownDisks, s.knownDisks)
 	handle(h, wire.ActionAddDisk, s.addDisk)
 	handle(h, wire.ActionSetDisk, s.setDisk)
 	handle(h, wire.ActionReplaceDisk, s.replaceDisk)
@@ -42,7 +43,14 @@ func (s *disks) disks(ctx context.Context, _ wire.None) (wire.DiskList, error) {
 	if err != nil {
 		return wire.DiskList{}, err
 	}
+	return s.disksOf(ctx, view)
+}
 
+func (s *disks) knownDisks(ctx context.Context, _ wire.None) (wire.DiskList, error) {
+	return s.disksOf(ctx, s.engine.Catalog.View())
+}
+
+func (s *disks) disksOf(ctx context.Context, view *catalog.State) (wire.DiskList, error) {
 	var list wire.DiskList
 	at := map[string]*wire.Disk{}
 	reports := s.reports(ctx, view)

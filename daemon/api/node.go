@@ -26,6 +26,7 @@ type nodes struct {
 
 func (s *nodes) register(h handlers) {
 	handle(h, wire.ActionNodes, s.nodes)
+	handle(h, wire.ActionKnownNodes, s.knownNodes)
 	handle(h, wire.ActionDrainNode, s.drainNode)
 	handle(h, wire.ActionEvictNode, s.evictNode)
 	handle(h, wire.ActionRemoveNode, s.removeNode)
@@ -40,7 +41,14 @@ func (s *nodes) nodes(ctx context.Context, _ wire.None) (list wire.NodeList, err
 	if err != nil {
 		return list, err
 	}
+	return s.nodesOf(ctx, view)
+}
 
+func (s *nodes) knownNodes(ctx context.Context, _ wire.None) (wire.NodeList, error) {
+	return s.nodesOf(ctx, s.engine.Catalog.View())
+}
+
+func (s *nodes) nodesOf(ctx context.Context, view *catalog.State) (list wire.NodeList, _ error) {
 	disks := map[string]int{}
 	for _, d := range view.Topology.Disks() {
 		disks[d.Node]++

@@ -30,6 +30,8 @@ type serverFile struct {
 	AllowUsers  string   `toml:"allow_users"`
 	HTTP        string   `toml:"http"`
 	HTTPHosts   string   `toml:"http_hosts"`
+	HTTPCert    string   `toml:"http_cert"`
+	HTTPKey     string   `toml:"http_key"`
 	Profiles    string   `toml:"profiles"`
 	MemoryLimit any      `toml:"memory_limit"` // text, or a number of bytes
 	TrashFor    string   `toml:"trash_for"`
@@ -66,7 +68,7 @@ type serverFile struct {
 }
 
 // serverKeys lists the valid keys in a node's configuration file.
-var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
 // value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
@@ -75,6 +77,7 @@ func (f *serverFile) value(key string) string {
 		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
 		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache), "result_cache": sizeText(f.ResultCache),
 		"system_retention": f.SystemRetention, "vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
+		"http_cert": f.HTTPCert, "http_key": f.HTTPKey,
 		"postgres": f.Postgres, "flight_sql": f.FlightSQL, "sql_cert": f.SQLCert, "sql_key": f.SQLKey,
 		"s3": f.S3, "s3_cert": f.S3Cert, "s3_key": f.S3Key, "s3_plain_http": f.S3PlainHTTP, "s3_url": f.S3URL, "s3_memory": sizeText(f.S3Memory), "s3_access_log": f.S3AccessLog,
 	}[key]
@@ -237,6 +240,10 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 		return cfg, err
 	}
 	cfg.HTTPHosts = sql.SplitList(get("http_hosts"))
+	cfg.HTTPCert, err = httpCertificate(cfg.HTTP, get("http_cert"), get("http_key"))
+	if err != nil {
+		return cfg, err
+	}
 	cfg.Profiles, err = isOn("profiles", get("profiles"))
 	if err != nil {
 		return cfg, err

@@ -83,7 +83,7 @@ add --cert, or --token and --ca.`,
 		tableCommand(conn, out), segmentCommand(conn, out), tierCommand(conn, out), vaultCommand(conn, out), backupCommand(conn, out), holdCommand(conn, out),
 		positionCommand(conn, out),
 		queriesCommand(conn, out),
-		serverCommand(term), gatewayCommand(conn, term), mountCommand(conn, out), mountHelperCommand(conn, out), umountCommand(),
+		serverCommand(term), consoleCommand(conn), gatewayCommand(conn, term), mountCommand(conn, out), mountHelperCommand(conn, out), umountCommand(),
 		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out), stripeCommand(conn, out), tokenCommand(conn, out),
 		doctorCommand(out), debugCommand(conn, term), fsckCommand(out), recoverCommand(conn, out), checkpointCommand(term), versionCommand(term),
 	)

@@ -44,7 +44,9 @@ the file.`,
 	flags.String("advertise", "", "`HOST:PORT` address at which other nodes reach this node, if it differs from --listen")
 	flags.String("gossip", "", "`HOST:PORT` address for gossip between nodes, UDP and TCP (default: port "+daemon.DefaultGossip+" on the --listen host)")
 	flags.String("zone", "", "`ZONE` failure domain of the node, such as its rack; replicas are placed in different zones")
-	flags.String("http", "127.0.0.1:7461", "`HOST:PORT` listen address for health checks and metrics, or none")
+	flags.String("http", "127.0.0.1:7461", "`HOST:PORT` listen address for the console, health checks and metrics, or none")
+	flags.String("http-cert", "", "`FILE` TLS certificate for --http, in PEM format; the console needs it beyond loopback")
+	flags.String("http-key", "", "`FILE` private key of the --http-cert certificate")
 	flags.String("http-hosts", "", "`NAME,…`: additional host names accepted in the Host header of HTTP requests")
 	flags.String("profiles", "off", "`on|off`: serve pprof profiles to you and --allow-users, at /debug/pprof/ on the --http address")
 	flags.String("memory-limit", "auto", "`SIZE` memory limit of the process, or auto: a quarter of the machine's memory, at least 512MiB")
@@ -84,6 +86,7 @@ func privateFiles() { unix.Umask(0o077) }
 // serve runs a node until ctx ends or the node fails.
 func serve(ctx context.Context, term *terminal, cfg nodeConfig) error {
 	privateFiles()
+	defer addConsole(&cfg.Config)()
 	node, err := daemon.Start(ctx, cfg.Config)
 	if err != nil {
 		return err

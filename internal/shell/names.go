@@ -113,6 +113,40 @@ func (l *lookup) load(ctx context.Context) *names {
 	return n
 }
 
+// Completer offers the shell's completions to other editors. It is safe for concurrent use.
+type Completer struct {
+	mu     sync.Mutex
+	lookup *lookup
+	loaded time.Time
+}
+
+// NewCompleter returns a Completer for the tables that a client can see.
+func NewCompleter(c *client.Client) *Completer { return &Completer{lookup: newLookup(c)} }
+
+// Completion is a word that may replace the partial word at the cursor.
+type Completion struct {
+	Text string `json:"text"`
+	Kind string `json:"kind"` // columns, tables, schemas, functions or keywords
+}
+
+// Complete returns the partial word before a byte offset of text, and its completions. Table names may be five seconds old.
+func (c *Completer) Complete(text string, cursor int) (start string, found []Completion) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.loaded) > 5*time.Second {
+		c.lookup.forget()
+		c.loaded = time.Now()
+	}
+
+	start, all := c.lookup.names(text).complete(text, cursor)
+	for _, one := range all {
+		if one.kind != "commands" {
+			found = append(found, Completion{one.text, one.kind})
+		}
+	}
+	return start, found
+}
+
 // engineFunctions returns the functions of the built-in engine.
 func engineFunctions() []string {
 	return slices.Sorted(slices.Values(append(expr.FunctionNames(), "cast", "extract")))

@@ -1,0 +1,158 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/shell"
+)
+
+const (
+	sessionLife     = 12 * time.Hour
+	sessionsPerUser = 16 // a further login ends the user's oldest session
+	maxFormBytes    = 1 << 20
+)
+
+// session is a logged-in browser. It does not change after the login.
+type session struct {
+	User, Role, CSRF string
+
+	secret    string // value of the cookie
+	uploads   string // directory
+	expires   time.Time
+	lake      *client.Client
+	completer *shell.Completer
+}
+
+// cookie returns the session cookie. Its name has the port, because the nodes of one host share their cookies.
+func cookie(r *http.Request, secret string) *http.Cookie {
+	_, port, _ := net.SplitHostPort(r.Host)
+	return &http.Cookie{Name: "tarn-" + port, Value: secret, Path: "/", HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteLaxMode}
+}
+
+func sameSecret(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
+
+func (c *Console) login(w http.ResponseWriter, r *http.Request) {
+	s, err := c.newSession(r.Context(), r.URL.Query().Get("code"))
+	if err != nil {
+		(&visit{w: w, r: r}).fail(err)
+		return
+	}
+
+	c.mu.Lock()
+	c.sessions = append(c.sessions, s)
+	own := slices.DeleteFunc(slices.Clone(c.sessions), func(other *session) bool { return other.User != s.User })
+	c.mu.Unlock()
+	c.endSessions(func(other *session) bool {
+		return len(own) > sessionsPerUser && other == own[0] || time.Now().After(other.expires)
+	})
+
+	http.SetCookie(w, cookie(r, s.secret))
+	http.Redirect(w, r, "/", http.StatusSeeOther)
+}
+
+func (c *Console) newSession(ctx context.Context, code string) (*session, error) {
+	login, err := c.cfg.Redeem(code)
+	if err != nil {
+		return nil, err
+	}
+	lake, err := client.Dial(ctx, client.DefaultAddr, client.WithConnection(login.Conn), client.WithSmallBuffers())
+	if err != nil {
+		login.Conn.Close()
+		return nil, err
+	}
+	user, err := lake.WhoAmI(ctx)
+	if err != nil {
+		lake.Close()
+		return nil, err
+	}
+
+	expires := time.Now().Add(sessionLife)
+	if !login.Expires.IsZero() && login.Expires.Before(expires) {
+		expires = login.Expires
+	}
+	return &session{
+		User: cmp.Or(user.Name, "local user"), Role: login.Role, CSRF: rand.Text(), secret: rand.Text(),
+		uploads: filepath.Join(c.cfg.UploadDir, rand.Text()), expires: expires, lake: lake, completer: shell.NewCompleter(lake),
+	}, nil
+}
+
+func (c *Console) endSessions(ends func(*session) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sessions = slices.DeleteFunc(c.sessions, func(s *session) bool {
+		if !ends(s) {
+			return false
+		}
+		s.lake.Close()
+		_ = os.RemoveAll(s.uploads) // otherwise the next start removes it
+		return true
+	})
+}
+
+func (c *Console) logout(v *visit) {
+	c.endSessions(func(s *session) bool { return s == v.session })
+	http.Redirect(v.w, v.r, "/", http.StatusSeeOther)
+}
+
+func (c *Console) sessionOf(r *http.Request) (*session, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if sent, err := r.Cookie(cookie(r, "").Name); err == nil {
+		for _, s := range c.sessions {
+			if sameSecret(s.secret, sent.Value) && time.Now().Before(s.expires) {
+				return s, nil
+			}
+		}
+	}
+	return nil, fault.Errorf(fault.Unauthenticated, "You are not logged in. Run this command, and open the link that it prints.").WithHint("tarn console")
+}
+
+// authenticated serves a page to sessions whose credentials are still valid. A POST also needs the session's CSRF token.
+func (c *Console) authenticated(page func(*visit)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		v := &visit{w: w, r: r}
+		s, err := c.sessionOf(r)
+		if err == nil {
+			_, err = s.lake.WhoAmI(r.Context())
+		}
+		if err == nil && r.Method == http.MethodPost {
+			err = v.checkToken(s.CSRF)
+		}
+		if err != nil {
+			v.fail(err)
+			return
+		}
+		v.session = s
+		page(v)
+	}
+}
+
+// checkToken reads a form up to its CSRF token. In an upload, the token is the first part.
+func (v *visit) checkToken(want string) error {
+	var sent string
+	if v.r.URL.Path == "/upload" {
+		sent = v.openUpload()
+	} else {
+		v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxFormBytes)
+		if err := v.r.ParseForm(); err != nil {
+			return fault.Errorf(fault.InvalidArgument, "reading the form: %w", err)
+		}
+		sent = v.r.PostForm.Get("csrf")
+	}
+	if !sameSecret(sent, want) {
+		return fault.Errorf(fault.PermissionDenied, "the form does not belong to this session; reload the page")
+	}
+	_ = http.NewResponseController(v.w).SetWriteDeadline(time.Time{}) // statements and loads may take long
+	return nil
+}

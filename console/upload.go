@@ -1,0 +1,126 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/files/load"
+)
+
+const maxUploadBytes = 256 << 20
+
+// openUpload starts to read a multipart form, and returns its first part.
+func (v *visit) openUpload() string {
+	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxUploadBytes)
+	parts, err := v.r.MultipartReader()
+	if err != nil {
+		return ""
+	}
+	first, err := parts.NextPart()
+	if err != nil {
+		return ""
+	}
+	v.parts = parts
+	token, _ := io.ReadAll(io.LimitReader(first, 64)) // an incomplete token is refused
+	return string(token)
+}
+
+// store replaces the session's file with the uploaded file, and returns its name.
+func (v *visit) store() (string, error) {
+	if !credential.Role(v.Role).May(credential.Writer) {
+		return "", fault.Errorf(fault.PermissionDenied, "%s has the role %s; loading a file needs the role writer", v.User, v.Role)
+	}
+	part, err := v.parts.NextPart()
+	if err != nil || part.FileName() == "" {
+		return "", fault.Errorf(fault.InvalidArgument, "the form has no file")
+	}
+	if err := errors.Join(os.RemoveAll(v.uploads), os.MkdirAll(v.uploads, 0o700)); err != nil {
+		return "", err
+	}
+	f, err := os.Create(v.uploadPath(part.FileName()))
+	if err != nil {
+		return "", err
+	}
+
+	_, err = io.Copy(f, part)
+	if err := errors.Join(err, f.Close()); err != nil {
+		_ = os.RemoveAll(v.uploads)
+		return "", fault.Errorf(fault.InvalidArgument, "receiving the file, which may have up to %s: %w", byteText(maxUploadBytes), err).
+			WithHint("tarn ingest TABLE %s --create", shellWord(part.FileName()))
+	}
+	return part.FileName(), nil
+}
+
+func (v *visit) uploadPath(name string) string {
+	return filepath.Join(v.uploads, filepath.Base(filepath.Clean("/"+name)))
+}
+
+// withLoader runs f when no other upload is being read. It removes the node's directory from f's error.
+func (c *Console) withLoader(v *visit, f func() error) error {
+	select {
+	case c.loading <- struct{}{}:
+		defer func() { <-c.loading }()
+	case <-v.r.Context().Done():
+		return v.r.Context().Err()
+	}
+	err := f()
+	if err == nil {
+		return nil
+	}
+	e := *fault.FromError(err)
+	e.Message = strings.ReplaceAll(e.Message, v.uploads+"/", "")
+	e.Hint = strings.ReplaceAll(e.Hint, v.uploads+"/", "")
+	return &e
+}
+
+// upload receives a file, and shows its inferred types. It loads nothing.
+func (c *Console) upload(v *visit) {
+	name, err := v.store()
+	stem, _, _ := strings.Cut(name, ".")
+	d := data{"File": name, "Name": cmp.Or(stem, "upload")}
+	if err == nil {
+		err = c.withLoader(v, func() (err error) {
+			d["Findings"], d["Schema"], err = load.Explain(v.r.Context(), load.Options{Files: []string{v.uploadPath(name)}})
+			return err
+		})
+	}
+	if err != nil {
+		v.fail(err)
+		return
+	}
+	v.render("upload", "Tables", d)
+}
+
+// load loads the session's file into a new or existing table.
+func (c *Console) load(v *visit) {
+	form := v.r.PostForm
+	opts := load.Options{Table: form.Get("table"), Files: []string{v.uploadPath(form.Get("file"))}, Create: true}
+	opts.NewTable.Types = map[string]string{}
+	for key := range form {
+		if column, isType := strings.CutPrefix(key, "type:"); isType && form.Get(key) != "" {
+			opts.NewTable.Types[column] = form.Get(key)
+		}
+	}
+
+	err := c.withLoader(v, func() error {
+		loader, err := load.Open(v.r.Context(), v.lake, opts)
+		if err == nil {
+			_, err = loader.Run(v.r.Context())
+		}
+		return err
+	})
+	if err != nil {
+		v.fail(err)
+		return
+	}
+	_ = os.RemoveAll(v.uploads) // otherwise the end of the session removes it
+	http.Redirect(v.w, v.r, "/table?name="+url.QueryEscape(opts.Table), http.StatusSeeOther)
+}

@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"net/http"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/console"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func consoleCommand(conn *connection) *cobra.Command {
+	return conn.addFlags(&cobra.Command{
+		Use:   "console",
+		Short: "Print a login link for the web console",
+		Long: `Print a link that logs a browser in to the node's web console, with your rights.
+The link works once, within ten minutes. It needs no quorum.
+
+The console is on the node's --http port. Beyond loopback, the node needs --http-cert.`,
+		Example: "  tarn console\n  xdg-open \"$(tarn console)\"",
+		Args:    args(cobra.NoArgs),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			link, err := client.Call(ctx, n, wire.ActionConsoleLink, wire.None{})
+			if err != nil {
+				return err
+			}
+			conn.term.note("this link logs you in once, within ten minutes")
+			return conn.term.printLine("%s", link.URL)
+		}),
+	})
+}
+
+// httpCertificate loads the certificate of the HTTP port. It returns nil if the port has no TLS.
+func httpCertificate(addr, cert, key string) (*tls.Certificate, error) {
+	switch {
+	case cert == "" && key == "":
+		return nil, nil
+	case addr == "":
+		return nil, fault.Errorf(fault.InvalidArgument, "--http-cert and --http-key cannot be used with --http none").WithHint("use --http 0.0.0.0:7461")
+	}
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	if err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "--http-cert, --http-key: %w", err).WithHint("give both files, in PEM format")
+	}
+	return &pair, nil
+}
+
+// addConsole makes a node serve the console. Call the result after the node has stopped.
+func addConsole(cfg *daemon.Config) (closeConsole func()) {
+	var node *daemon.Node
+	c := console.New(console.Config{
+		UploadDir: filepath.Join(cfg.Dir, "uploads"),
+		Redeem: func(code string) (console.Login, error) {
+			login, err := node.Redeem(code)
+			return console.Login(login), err
+		},
+	})
+	cfg.Console = func(n *daemon.Node) http.Handler {
+		node = n
+		c.RemoveUploads() // only now is the directory locked
+		return c
+	}
+	return c.Close
+}
