@@ -22,9 +22,9 @@ type Config struct {
 
 // Login is the result of a login link.
 type Login struct {
-	Conn    net.Conn  // to the node, with the user's rights; the console closes it
-	Role    string    // for display, and to refuse uploads early; the node checks all rights
-	Expires time.Time // of the user's credentials; zero: unknown
+	Serve   func(net.Conn) // starts to serve the node's API on a connection, with the user's rights, until its peer closes it
+	Role    string         // for display, and to refuse uploads early; the node checks all rights
+	Expires time.Time      // of the user's credentials; zero: unknown
 }
 
 // Console is an http.Handler. It is safe for concurrent use.

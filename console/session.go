@@ -14,6 +14,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/inherit"
 	"github.com/tarnlake/tarn/internal/shell"
 )
 
@@ -31,6 +32,7 @@ type session struct {
 	uploads   string // directory
 	expires   time.Time
 	lake      *client.Client
+	serve     func(net.Conn) // see Login.Serve
 	completer *shell.Completer
 }
 
@@ -66,9 +68,14 @@ func (c *Console) newSession(ctx context.Context, code string) (*session, error)
 	if err != nil {
 		return nil, err
 	}
-	lake, err := client.Dial(ctx, client.DefaultAddr, client.WithConnection(login.Conn), client.WithSmallBuffers())
+	ours, nodes, err := inherit.Both()
 	if err != nil {
-		login.Conn.Close()
+		return nil, err
+	}
+	login.Serve(nodes)
+	lake, err := client.Dial(ctx, client.DefaultAddr, client.WithConnection(ours), client.WithSmallBuffers())
+	if err != nil {
+		ours.Close()
 		return nil, err
 	}
 	user, err := lake.WhoAmI(ctx)
@@ -83,7 +90,7 @@ func (c *Console) newSession(ctx context.Context, code string) (*session, error)
 	}
 	return &session{
 		User: cmp.Or(user.Name, "local user"), Role: login.Role, CSRF: rand.Text(), secret: rand.Text(),
-		uploads: filepath.Join(c.cfg.UploadDir, rand.Text()), expires: expires, lake: lake, completer: shell.NewCompleter(lake),
+		uploads: filepath.Join(c.cfg.UploadDir, rand.Text()), expires: expires, lake: lake, serve: login.Serve, completer: shell.NewCompleter(lake),
 	}, nil
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/internal/files/load"
 )
 
 const maxUploadBytes = 256 << 20
@@ -63,64 +62,57 @@ func (v *visit) uploadPath(name string) string {
 	return filepath.Join(v.uploads, filepath.Base(filepath.Clean("/"+name)))
 }
 
-// withLoader runs f when no other upload is being read. It removes the node's directory from f's error.
-func (c *Console) withLoader(v *visit, f func() error) error {
+// withLoader runs a request when no other upload is being read. It removes the node's directory from errors.
+func (c *Console) withLoader(v *visit, req loadRequest) (loadResult, error) {
 	select {
 	case c.loading <- struct{}{}:
 		defer func() { <-c.loading }()
 	case <-v.r.Context().Done():
-		return v.r.Context().Err()
+		return loadResult{}, v.r.Context().Err()
 	}
-	err := f()
+	result, err := v.runLoader(v.r.Context(), req)
 	if err == nil {
-		return nil
+		return result, nil
 	}
 	e := *fault.FromError(err)
 	e.Message = strings.ReplaceAll(e.Message, v.uploads+"/", "")
 	e.Hint = strings.ReplaceAll(e.Hint, v.uploads+"/", "")
-	return &e
+	return result, &e
 }
 
 // upload receives a file, and shows its inferred types. It loads nothing.
 func (c *Console) upload(v *visit) {
 	name, err := v.store()
-	stem, _, _ := strings.Cut(name, ".")
-	d := data{"File": name, "Name": cmp.Or(stem, "upload")}
+	var found loadResult
 	if err == nil {
-		err = c.withLoader(v, func() (err error) {
-			d["Findings"], d["Schema"], err = load.Explain(v.r.Context(), load.Options{Files: []string{v.uploadPath(name)}})
-			return err
-		})
+		found, err = c.withLoader(v, loadRequest{File: v.uploadPath(name)})
 	}
 	if err != nil {
 		v.fail(err)
 		return
 	}
-	v.render("upload", "Tables", d)
+	stem, _, _ := strings.Cut(name, ".")
+	v.render("upload", "Tables", data{"File": name, "Name": cmp.Or(stem, "upload"), "Findings": found.Findings, "Columns": found.Columns})
 }
 
 // load loads the session's file into a new or existing table.
 func (c *Console) load(v *visit) {
 	form := v.r.PostForm
-	opts := load.Options{Table: form.Get("table"), Files: []string{v.uploadPath(form.Get("file"))}, Create: true}
-	opts.NewTable.Types = map[string]string{}
+	req := loadRequest{File: v.uploadPath(form.Get("file")), Table: form.Get("table"), Types: map[string]string{}}
+	if req.Table == "" {
+		v.fail(fault.Errorf(fault.InvalidArgument, "the form has no table name"))
+		return
+	}
 	for key := range form {
 		if column, isType := strings.CutPrefix(key, "type:"); isType && form.Get(key) != "" {
-			opts.NewTable.Types[column] = form.Get(key)
+			req.Types[column] = form.Get(key)
 		}
 	}
 
-	err := c.withLoader(v, func() error {
-		loader, err := load.Open(v.r.Context(), v.lake, opts)
-		if err == nil {
-			_, err = loader.Run(v.r.Context())
-		}
-		return err
-	})
-	if err != nil {
+	if _, err := c.withLoader(v, req); err != nil {
 		v.fail(err)
 		return
 	}
 	_ = os.RemoveAll(v.uploads) // otherwise the end of the session removes it
-	http.Redirect(v.w, v.r, "/table?name="+url.QueryEscape(opts.Table), http.StatusSeeOther)
+	http.Redirect(v.w, v.r, "/table?name="+url.QueryEscape(req.Table), http.StatusSeeOther)
 }

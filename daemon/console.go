@@ -92,9 +92,9 @@ func (n *Node) consoleLink(ctx context.Context, _ wire.None) (wire.ConsoleLink, 
 
 // ConsoleLogin is the result of a login link.
 type ConsoleLogin struct {
-	Conn    net.Conn  // for client.WithConnection; its calls have the rights of the link's creator. The receiver closes it
-	Role    string    // of the link's creator
-	Expires time.Time // of the creator's certificate; zero: none
+	Serve   func(net.Conn) // starts to serve the API on a connection, with the rights of the link's creator, until its peer closes it
+	Role    string         // of the link's creator
+	Expires time.Time      // of the creator's certificate; zero: none
 }
 
 // Redeem uses up the code of a login link. It fails with fault.Unauthenticated if the code is unknown, used or expired.
@@ -103,13 +103,9 @@ func (n *Node) Redeem(code string) (ConsoleLogin, error) {
 	if err != nil {
 		return ConsoleLogin{}, err
 	}
-	ours, theirs, err := inherit.Both()
-	if err != nil {
-		return ConsoleLogin{}, err
-	}
-	go n.serveLocal(inherit.Listener(ours), func(g *auth.Guard) { g.Own = &user })
 
-	login := ConsoleLogin{Conn: theirs, Role: string(user.Role)}
+	serve := func(conn net.Conn) { go n.serveLocal(inherit.Listener(conn), func(g *auth.Guard) { g.Own = &user }) }
+	login := ConsoleLogin{Serve: serve, Role: string(user.Role)}
 	if user.Via == auth.ViaCertificate {
 		login.Expires = n.network.guard.State().Certificates[user.ID].Expires
 	}

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"bytes"
 	"io"
 	"log/slog"
+	"mime/multipart"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
@@ -71,5 +73,31 @@ func TestConsole(t *testing.T) {
 	visit("/tables", nil, 200, "/table?name=t")
 	visit("/cluster", nil, 200, "data-node")
 	visit("/activity", nil, 200, "table create")
+	upload(t, browser, origin, token[1], "id,city\n1,Oslo\n2,Bergen\n", "BIGINT")
+	loading := url.Values{"csrf": {token[1]}, "file": {"cities.csv"}, "table": {"cities"}, "type:city": {"BIGINT"}}
+	visit("/load", loading, 400, "Oslo")
+	loading.Del("type:city")
+	loading.Set("table", "towns")
+	visit("/load", loading, 200, "Bergen")
 	visit("/logout", url.Values{"csrf": {token[1]}}, 401, "not logged in")
+}
+
+// upload drops the file cities.csv, and expects a text on the page of its inferred types.
+func upload(t *testing.T, browser *http.Client, origin, token, content, want string) {
+	t.Helper()
+	var body bytes.Buffer
+	form := multipart.NewWriter(&body)
+	_ = form.WriteField("csrf", token)
+	file, _ := form.CreateFormFile("file", "cities.csv")
+	_, _ = io.WriteString(file, content)
+	form.Close()
+
+	res, err := browser.Post(origin+"/upload", form.FormDataContentType(), &body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if page, _ := io.ReadAll(res.Body); res.StatusCode != http.StatusOK || !bytes.Contains(page, []byte(want)) {
+		t.Errorf("upload: status %d, want %q in:\n%s", res.StatusCode, want, page)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/console"
 	"github.com/tarnlake/tarn/fuse/service"
 	"golang.org/x/term"
 )
@@ -22,6 +23,7 @@ var version = ""
 
 // Main runs the command in os.Args and returns its exit code. If release is empty, the Go module version is used.
 func Main(release string) int {
+	console.RunIfLoader()
 	version = release
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
