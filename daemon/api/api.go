@@ -111,7 +111,7 @@ func New(c Config) *Server {
 	for _, part := range append(adminParts(c), t, q, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
-	q.system = newSystem(c, h, q, live)
+	q.system = newSystem(c, h, q, live, memory)
 
 	return &Server{
 		service:      &service{catalog: e.Catalog, queries: q, activities: live, statements: st, writes: w, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/receive"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -22,6 +24,7 @@ import (
 type system struct {
 	queries    *queries
 	activities *activities
+	memory     *receive.Memory        // accounts for the rows in memory
 	tables     map[string]systemTable // by name
 }
 
@@ -51,8 +54,8 @@ func listed[Response, T any](h handlers, action wire.Action[wire.None, Response]
 }
 
 // newSystem returns the system tables. It uses only handlers whose actions are open to readers, because it checks no roles.
-func newSystem(c Config, h handlers, q *queries, a *activities) *system {
-	return &system{queries: q, activities: a, tables: map[string]systemTable{
+func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.Memory) *system {
+	return &system{queries: q, activities: a, memory: memory, tables: map[string]systemTable{
 		wire.QueryLogTable:  {schema: systable.QueryLog.Schema},
 		wire.MetricsTable:   {schema: systable.Metrics.Schema},
 		"system.queries":    computed(systable.Queries, listed(h, wire.ActionQueries, func(l wire.QueryList) []wire.RunningQuery { return l.Queries })),
@@ -97,7 +100,7 @@ func (s *system) read(ctx context.Context, name string, at expr.At) (systemRows,
 	if compute := s.tables[r.Name].rows; compute != nil {
 		batch, err := compute(ctx)
 		r.batches = append(r.batches, batch)
-		return r, err
+		return r, cmp.Or(err, s.keep(ctx, batch))
 	}
 
 	stored, err := s.stored(ctx, r.Name, at)
@@ -111,6 +114,17 @@ func (s *system) read(ctx context.Context, name string, at expr.At) (systemRows,
 		return r, err
 	}
 	return systemRows{Snapshot: stored}, nil
+}
+
+// keep reserves the memory of a batch until the call ends.
+func (s *system) keep(call context.Context, batch arrow.RecordBatch) error {
+	lease := s.memory.Keep(call)
+	context.AfterFunc(call, lease.Close)
+	if !lease.Add(schema.BatchBytes(batch)) {
+		return fault.Errorf(fault.LimitExceeded, "not enough memory for the rows of a system table").
+			WithHint("run fewer queries at once, or raise --memory-limit of the node")
+	}
+	return nil
 }
 
 // stored returns a version of a stored system table, whatever the caller's role. For the newest version, all nodes first write
@@ -144,6 +158,9 @@ func (s *system) ownLog(ctx context.Context, log *catalog.Snapshot) (batches []a
 	}
 	defer s.queries.engine.InUse.Begin(p.Version())(false)
 	for batch, err := range p.Run(ctx, s.queries.engine.Readers) {
+		if err == nil {
+			err = s.keep(ctx, batch)
+		}
 		if err != nil {
 			return nil, err
 		}
