@@ -157,7 +157,7 @@ class Connection:
     def _after(self, failure: Error, client: flight.FlightClient, left: int, suspect: bool) -> None:
         """Abandons the node if the call may be retried on another node, and otherwise raises the failure."""
         other = failure.is_unable and len(self.addresses) > 1
-        if not other and not failure.is_lost and failure.code not in ("CANCELED", "OUTCOME_UNKNOWN"):
+        if failure.is_killed or not other and not failure.is_lost and failure.code not in ("CANCELED", "OUTCOME_UNKNOWN"):
             raise failure
         self.leave(client, skip=failure.is_unable)
         if failure.is_lost and suspect:

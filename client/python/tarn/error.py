@@ -23,6 +23,7 @@ class Error(Exception):
         self.code = code
         self.hint = hint
         self._answered = answered  # False: the connection broke
+        self.is_killed = False  # by KILL QUERY
 
     @property
     def is_lost(self) -> bool:
@@ -42,7 +43,7 @@ class Error(Exception):
     @property
     def is_retryable(self) -> bool:
         """Whether the same call may succeed later. A node that stops cancels its calls."""
-        return self.code in ("UNAVAILABLE", "CONFLICT", "DEADLINE_EXCEEDED", "CANCELED")
+        return not self.is_killed and self.code in ("UNAVAILABLE", "CONFLICT", "DEADLINE_EXCEEDED", "CANCELED")
 
 
 class InterfaceError(Error):
@@ -127,7 +128,9 @@ def from_flight(cause: BaseException) -> Error:
     _, found, tail = text.partition(_marker)
     if found:
         sent, _ = json.JSONDecoder().raw_decode(tail)
-        return error(sent["code"], sent["message"], sent.get("hint", ""))
+        failure = error(sent["code"], sent["message"], sent.get("hint", ""))
+        failure.is_killed = sent.get("sqlstate") == "57014"
+        return failure
 
     text = text.partition(". gRPC client debug context")[0]
     text = text.partition("error, with message: ")[2] or text

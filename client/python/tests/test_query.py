@@ -128,6 +128,21 @@ def test_errors(lake: tarn.Lake) -> None:
         lake.append("numbrs", {"n": [1]})
 
 
+def test_killed_query_is_not_retried(lake: tarn.Lake, joins: None) -> None:
+    """The statement would take hours. It is killed once."""
+
+    def kill() -> None:
+        while not (found := lake.sql("SELECT id FROM system.queries WHERE query LIKE 'SELECT sum(cbrt%'").fetchall()):
+            pass
+        lake.sql(f"KILL QUERY '{found[0][0]}'")
+
+    killer = threading.Thread(target=kill, daemon=True)
+    killer.start()
+    with pytest.raises(tarn.Error, match="killed"):
+        lake.sql("SELECT sum(cbrt(a.n * b.n)) FROM numbers a, numbers b, numbers c").fetchall()
+    killer.join()
+
+
 def test_interrupt_cancels(lake: tarn.Lake, joins: None) -> None:
     """The statement would take hours. After Ctrl-C, the node does not work on it any more."""
     started = []
