@@ -189,9 +189,19 @@ func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.Ta
 	return tableInfo(r.Table), nil
 }
 
+// resolveNamed is resolve for a command that names its table. A table id in at would override the name, so that the rights on
+// another table were checked.
+func (s *tables) resolveNamed(ctx context.Context, name string, at expr.At, p access.Privilege) (*catalog.Snapshot, error) {
+	t, err := resolve(ctx, s.engine.Catalog, name, at, p)
+	if err == nil && at.Table != "" && t.Name != name {
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q does not have the id %s", name, at.Table).WithHint("give only the version or the time")
+	}
+	return t, err
+}
+
 // rollbackTable rolls back a table to an earlier version.
 func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wire.TableInfo, error) {
-	before, err := resolve(ctx, s.engine.Catalog, req.Name, req.To, access.Write)
+	before, err := s.resolveNamed(ctx, req.Name, req.To, access.Write)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
@@ -208,7 +218,7 @@ func (s *tables) cloneTable(ctx context.Context, req wire.CloneTable) (wire.Tabl
 	if err := access.Authorize(ctx, req.As, access.Alter); err != nil {
 		return wire.TableInfo{}, err
 	}
-	from, err := resolve(ctx, s.engine.Catalog, req.Name, req.At, access.Read)
+	from, err := s.resolveNamed(ctx, req.Name, req.At, access.Read)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
