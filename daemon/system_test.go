@@ -17,7 +17,9 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/systable"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"google.golang.org/grpc/metadata"
 )
 
 const week = 7 * 24 * time.Hour
@@ -121,6 +123,14 @@ func TestSystemTablesOfCluster(t *testing.T) {
 	}
 	if _, err := trySQL(ctx, bob, "CREATE TABLE copied CLONE system.query_log"); !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("a writer cloned the log: %v", err)
+	}
+	byID := wire.CloneTable{Name: wire.QueryLogTable, As: "copied", At: expr.At{Table: orPanic(bob.Table(ctx, "t", expr.At{})).ID, Version: 2}}
+	if _, err := client.Call(ctx, bob, wire.ActionClone, byID); !fault.IsCode(err, fault.InvalidArgument) {
+		t.Errorf("a writer cloned the log with the id of another table: %v", err)
+	}
+	disguised := metadata.AppendToOutgoingContext(ctx, wire.DelegateHeader, "x")
+	if got, err := trySQL(disguised, bob, "SELECT user_name FROM system.queries"); got != "bob" {
+		t.Errorf("a query with a forged header is not listed: %q, %v", got, err)
 	}
 	wantSQL(t, admin, "SELECT name, row_count FROM system.tables", "t|200000")
 	wantSQL(t, admin, "SELECT table_name, sum(row_count) FROM system.partitions GROUP BY 1", "t|200000")

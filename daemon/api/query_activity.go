@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/activity"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/fault"
@@ -16,7 +17,7 @@ import (
 // track lists a client's statement in system.queries until end is called with its error. end returns the error for the client.
 // The scans of tarn-sqld are not listed, because they are part of a listed statement.
 func (s *queries) track(ctx context.Context, cancel context.CancelCauseFunc) (_ context.Context, end func(error) error) {
-	if headerOf(ctx, wire.DelegateHeader) != "" {
+	if auth.IsDelegated(ctx) {
 		return ctx, func(err error) error { return err }
 	}
 	ctx, q := s.registry.Begin(ctx, userOf(ctx), access.SessionOf(ctx), cancel)

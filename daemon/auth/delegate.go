@@ -44,3 +44,12 @@ func (d *Delegates) caller(ctx context.Context) (Principal, error) {
 	}
 	return Principal{}, fault.Errorf(fault.Unauthenticated, "the call does not belong to a running statement")
 }
+
+// IsDelegated reports whether tarn-sqld makes a call on behalf of a statement. In a cluster, the header alone proves nothing, because any
+// client can send it.
+func IsDelegated(ctx context.Context) bool {
+	if g, guarded := ctx.Value(guardKey{}).(*Guard); guarded {
+		return g.Delegates != nil
+	}
+	return len(metadata.ValueFromIncomingContext(ctx, wire.DelegateHeader)) > 0
+}
