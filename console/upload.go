@@ -3,12 +3,14 @@ package console
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/fault"
@@ -49,13 +51,31 @@ func (v *visit) store() (string, error) {
 		return "", err
 	}
 
-	_, err = io.Copy(f, part)
+	_, err = io.Copy(reserveKeeper{f}, part)
 	if err := errors.Join(err, f.Close()); err != nil {
 		_ = os.RemoveAll(v.uploads)
 		return "", fault.Errorf(fault.InvalidArgument, "receiving the file, which may have up to %s: %w", byteText(maxUploadBytes), err).
 			WithHint("tarn ingest TABLE %s --create", shellWord(part.FileName()))
 	}
 	return part.FileName(), nil
+}
+
+// reserveBytes is the free space that uploads leave, because their file system may also hold the node's catalog.
+const reserveBytes = 1 << 30
+
+// reserveKeeper writes to a file until its file system has only reserveBytes left.
+type reserveKeeper struct{ file *os.File }
+
+// Write implements io.Writer.
+func (k reserveKeeper) Write(p []byte) (int, error) {
+	var space syscall.Statfs_t
+	if err := syscall.Fstatfs(int(k.file.Fd()), &space); err != nil {
+		return 0, err
+	}
+	if int64(space.Bavail)*int64(space.Bsize) < reserveBytes {
+		return 0, fmt.Errorf("the node's directory has less than %s of free space", byteText(reserveBytes))
+	}
+	return k.file.Write(p)
 }
 
 func (v *visit) uploadPath(name string) string {

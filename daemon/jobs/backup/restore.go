@@ -107,6 +107,10 @@ func (b *Backup) contains(name string) bool {
 
 // addTable plans to restore a table under a name. A renamed copy is for inspection, so it gets no storage policy and no holds.
 func (p *plan) addTable(t Table, name string, holds []wire.Hold) error {
+	if wire.IsSystemTable(name) {
+		return fault.Errorf(fault.InvalidArgument, "table name %q is in the reserved schema system; nothing was restored", name).
+			WithHint("restore it under another name: --table %s --as NAME", t.Name)
+	}
 	_, isView := p.view.Namespace.View(name)
 	if _, err := p.view.Table(name); err == nil || isView {
 		return fault.Errorf(fault.TableExists, "table %q already exists; nothing was restored", name).
