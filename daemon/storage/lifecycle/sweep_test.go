@@ -2,8 +2,10 @@ package lifecycle
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
@@ -20,7 +22,9 @@ const (
 )
 
 // largeLake has one table, which fills 7/6 of the hot tier. Segment i has one byte, and a row of second i.
-func largeLake(t *testing.T) *catalog.State {
+func largeLake(t *testing.T) *catalog.State { return lakeOf(t, testSegments) }
+
+func lakeOf(t *testing.T, segments int) *catalog.State {
 	s := catalog.NewState()
 	apply := func(change catalog.Change) {
 		next, r := s.Apply(catalog.Command{Change: change}, s.Index()+1)
@@ -38,7 +42,7 @@ func largeLake(t *testing.T) *catalog.State {
 	}})
 
 	table := s.Tables()[0]
-	for first := 0; first < testSegments; first += 512 {
+	for first := 0; first < segments; first += 512 {
 		c := &catalog.CommitSegments{Txn: fmt.Sprint(first), Epoch: 1, Table: table.ID, SchemaID: table.Schema.ID}
 		for i := first; i < first+512; i++ {
 			id := catalog.NewSegmentID(1, uint32(i))
@@ -109,4 +113,20 @@ func TestWindowsAgreeOnTiers(t *testing.T) {
 	if segments != testSegments {
 		t.Errorf("the windows have %d of %d segments", segments, testSegments)
 	}
+}
+
+// TestPlacerPinsNoSnapshot: a cached snapshot would keep obsolete manifests on the disks.
+func TestPlacerPinsNoSnapshot(t *testing.T) {
+	p := &Placer{Now: func() time.Time { return time.Unix(testSegments, 0) }}
+	view := lakeOf(t, 512)
+	for seg := range view.Tables()[0].All() { // there are no files to read
+		p.remember(segmentColumn{seg.ID, view.Tables()[0].Schema.Fields[0].ID}, p.Now())
+	}
+
+	whole := weak.Make(p.ByTier(view)[0].Whole())
+	runtime.GC()
+	if whole.Value() != nil {
+		t.Error("the snapshot is still reachable")
+	}
+	runtime.KeepAlive(p)
 }

@@ -44,11 +44,11 @@ type Placer struct {
 	policies []string // as of movedAt
 }
 
-// division is a table's segments, split by target tier.
+// division is the target tier of each segment of a table version. It holds no snapshot, which would pin obsolete manifests.
 type division struct {
 	version catalog.Version
 	at      time.Time
-	tables  []*catalog.Snapshot
+	on      map[string]map[catalog.SegmentID]bool // by tier
 }
 
 // divideEvery is how long a table version's target tiers are cached before they are recomputed from the rows' ages.
@@ -270,7 +270,7 @@ func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 		}
 		d := p.divisionOf(t, by)
 		divided[t.ID] = d
-		for _, t := range d.tables {
+		for _, t := range d.split(t) {
 			all = append(all, onlyOnDisks(view, t))
 		}
 	}
@@ -284,7 +284,7 @@ func (p *Placer) ByTier(view *catalog.State) []*catalog.Snapshot {
 func (p *Placer) Divide(view *catalog.State, t *catalog.Snapshot) []*catalog.Snapshot {
 	all := []*catalog.Snapshot{t}
 	if by := catalog.PolicyOf(t.Options); by != nil {
-		all = p.divide(t, by)
+		all = p.divide(t, by).split(t)
 	}
 	for i, t := range all {
 		all[i] = onlyOnDisks(view, t)
@@ -342,11 +342,11 @@ func (p *Placer) divisionOf(t *catalog.Snapshot, by *policy.Policy) division {
 	if passed := now.Sub(last.at); last.version == t.Version && passed >= 0 && passed < divideEvery {
 		return last
 	}
-	return division{t.Version, now, p.divide(t, by)}
+	return p.divide(t, by)
 }
 
-func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) (tables []*catalog.Snapshot) {
-	on := map[string]map[catalog.SegmentID]bool{} // by tier
+func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) division {
+	on := map[string]map[catalog.SegmentID]bool{}
 	for _, g := range p.Of(context.Background(), t, by) {
 		if g.Err != nil {
 			p.Logger.Warn("cannot determine the age of rows; they stay on their tier", "table", t.Name, "segments", len(g.Segments), "error", g.Err)
@@ -359,11 +359,16 @@ func (p *Placer) divide(t *catalog.Snapshot, by *policy.Policy) (tables []*catal
 			on[g.Tier][seg.ID] = true
 		}
 	}
+	return division{t.Version, p.Now(), on}
+}
+
+// split returns a snapshot of t for each target tier, with the segments that belong on that tier.
+func (d division) split(t *catalog.Snapshot) (tables []*catalog.Snapshot) {
 	for _, tier := range tiering.Tiers {
-		if on[tier] == nil {
+		if d.on[tier] == nil {
 			continue
 		}
-		segments := slices.DeleteFunc(t.Segments(), func(seg *catalog.Segment) bool { return !on[tier][seg.ID] })
+		segments := slices.DeleteFunc(t.Segments(), func(seg *catalog.Segment) bool { return !d.on[tier][seg.ID] })
 		tables = append(tables, t.On(tier, profileOn(tier)).WithSegments(segments))
 	}
 	return tables
