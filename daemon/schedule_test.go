@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/fault"
 )
 
 func mustCall[Request, Response any](t *testing.T, c *client.Client, a wire.Action[Request, Response], req Request) Response {
@@ -60,7 +61,7 @@ func TestScheduleSurvivesLeader(t *testing.T) {
 	}
 }
 
-// TestScheduledFollow: a second site follows by itself and reports a missing vault. The promotion ends the schedule.
+// TestScheduledFollow: a second site follows automatically and reports a missing vault. The promotion ends the schedule.
 func TestScheduledFollow(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
@@ -82,4 +83,16 @@ func TestScheduledFollow(t *testing.T) {
 	if left := mustCall(t, s.second.c, wire.ActionSchedules, wire.None{}).Schedules; len(left) > 0 {
 		t.Errorf("schedules after the promotion: %v", left)
 	}
+}
+
+// TestScheduledFollowAfterPromotion: a run that was due before the promotion of a site without tables leaves the site writable.
+func TestScheduledFollowAfterPromotion(t *testing.T) {
+	t.Parallel()
+	s := newSites(t)
+	s.step()
+	mustCall(t, s.second.c, wire.ActionPromote, wire.Promote{AsIs: true})
+	if _, err := client.Call(t.Context(), s.second.c, wire.ActionFollow, wire.FollowBackups{Vault: s.vault, Continue: true}); !fault.IsCode(err, fault.Conflict) {
+		t.Errorf("got %v; want a conflict", err)
+	}
+	s.second.queries("CREATE TABLE a (x BIGINT)")
 }

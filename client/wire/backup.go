@@ -76,6 +76,9 @@ type RestoreBackup struct {
 type FollowBackups struct {
 	Vault   string `json:"vault"`
 	Confirm string `json:"confirm,omitempty"` // BackupReview.Digest
+
+	// Continue rejects a cluster that is not a second site, so that a call cannot undo a concurrent promotion.
+	Continue bool `json:"continue,omitempty"`
 }
 
 // Promote makes a standby cluster writable.

@@ -30,6 +30,9 @@ func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, re
 	if err != nil || b.isFollowed(view) {
 		return done, err
 	}
+	if req.Continue && view.Following() == nil {
+		return done, view.CheckFollows("")
+	}
 	p, err := planStep(view, b, req.Vault, e.Catalog.Now())
 	if err != nil {
 		return done, err

@@ -105,7 +105,7 @@ func (s *Service) run(ctx context.Context, schedule wire.Schedule) error {
 }
 
 func (s *Service) runFollow(ctx context.Context, schedule wire.Schedule) error {
-	_, err := s.Follow(ctx, wire.FollowBackups{Vault: schedule.Vault})
+	_, err := s.Follow(ctx, wire.FollowBackups{Vault: schedule.Vault, Continue: true})
 	unconfirmed, is := errors.AsType[*unconfirmedError](err)
 	switch {
 	case !is:
@@ -113,7 +113,7 @@ func (s *Service) runFollow(ctx context.Context, schedule wire.Schedule) error {
 	case !schedule.AcceptSettings:
 		return fault.Errorf(fault.InvalidArgument, "the newest backup has settings that need a confirmation: tarn backup follow %s", schedule.Vault)
 	}
-	_, err = s.Follow(ctx, wire.FollowBackups{Vault: schedule.Vault, Confirm: unconfirmed.digest})
+	_, err = s.Follow(ctx, wire.FollowBackups{Vault: schedule.Vault, Continue: true, Confirm: unconfirmed.digest})
 	return err
 }
 

@@ -175,7 +175,7 @@ func (s *Service) Promote(ctx context.Context, req wire.Promote) (done wire.Prom
 
 	var problem error
 	if !req.AsIs {
-		_, problem = s.Follow(ctx, wire.FollowBackups{Vault: at.Vault, Confirm: req.Confirm})
+		_, problem = s.Follow(ctx, wire.FollowBackups{Vault: at.Vault, Continue: true, Confirm: req.Confirm})
 	}
 	if _, is := errors.AsType[*unconfirmedError](problem); is { // going on would lose the backup's commits for good
 		return done, problem
