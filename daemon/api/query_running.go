@@ -29,7 +29,7 @@ func (m *Meters) share(ctx context.Context, meter *progress.Meter) (_ context.Co
 	headers, _ := metadata.FromIncomingContext(ctx)
 	headers = metadata.Join(headers)
 	headers.Set(wire.ProgressHeader, id)
-	return metadata.NewIncomingContext(ctx, headers), end
+	return progress.With(metadata.NewIncomingContext(ctx, headers), meter), end
 }
 
 // Begin registers a call's progress meter until end is called.

@@ -7,6 +7,7 @@
 package progress
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +17,7 @@ import (
 
 // Meter counts the rows that a statement's scans have to read, and the rows already read or skipped. A nil Meter counts
 // nothing. It is safe for concurrent use.
-type Meter struct{ expected, done, busy atomic.Int64 }
+type Meter struct{ expected, done, cpu atomic.Int64 }
 
 // Expect adds the row count of a starting scan to the expected total.
 func (m *Meter) Expect(rows int64) {
@@ -32,15 +33,31 @@ func (m *Meter) Done(rows int64) {
 	}
 }
 
-// AddBusy adds the time that a worker has spent on a task since start.
-func (m *Meter) AddBusy(start time.Time) {
+// AddCPU adds CPU time that a process or another node has spent on the statement.
+func (m *Meter) AddCPU(d time.Duration) {
 	if m != nil {
-		m.busy.Add(int64(time.Since(start)))
+		m.cpu.Add(int64(d))
 	}
 }
 
-// Busy returns the total time of all tasks.
-func (m *Meter) Busy() time.Duration { return time.Duration(m.busy.Load()) }
+// AddBusy adds the time that a worker has spent on a task since start. It counts as CPU time.
+func (m *Meter) AddBusy(start time.Time) { m.AddCPU(time.Since(start)) }
+
+// CPU returns the statement's total CPU time.
+func (m *Meter) CPU() time.Duration { return time.Duration(m.cpu.Load()) }
+
+type meterKey struct{}
+
+// With returns a context that carries a meter.
+func With(ctx context.Context, m *Meter) context.Context {
+	return context.WithValue(ctx, meterKey{}, m)
+}
+
+// From returns the meter of a context, or nil.
+func From(ctx context.Context) *Meter {
+	m, _ := ctx.Value(meterKey{}).(*Meter)
+	return m
+}
 
 // Rows returns the rows read or skipped so far, and the total rows of all started scans.
 func (m *Meter) Rows() (done, expected int64) {

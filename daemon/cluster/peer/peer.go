@@ -23,6 +23,7 @@ import (
 	"context"
 	"encoding/json"
 	"strconv"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -90,8 +91,9 @@ type (
 		Ahead int64 `json:"ahead,omitempty"` // nanoseconds by which the receiver's clock is ahead of the others, if Known
 	}
 	workHeader struct { // of each message from a node that works on a fragment or statement
-		Rows     int64 `json:"rows,omitempty"` // read so far
-		Expected int64 `json:"expected,omitempty"`
+		Rows     int64         `json:"rows,omitempty"` // read so far
+		Expected int64         `json:"expected,omitempty"`
+		CPU      time.Duration `json:"cpu,omitempty"`
 	}
 	indexHeader struct {
 		Index uint64 `json:"index"`

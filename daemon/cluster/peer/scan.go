@@ -63,7 +63,7 @@ func (c *Client) work(ctx context.Context, node, name string, request []byte, me
 		}
 
 		if !errors.Is(err, io.EOF) {
-			remote.set(workHeader{}) // another node does the work again
+			remote.set(workHeader{CPU: remote.last.CPU}) // another node does the work again
 		}
 		switch {
 		case errors.Is(err, io.EOF):
@@ -77,7 +77,7 @@ func (c *Client) work(ctx context.Context, node, name string, request []byte, me
 	}
 }
 
-// remoteProgress adds the row counts that another node reports for a scan or statement to the local progress meter.
+// remoteProgress adds the row counts and CPU time that another node reports for a scan or statement to the local progress meter.
 type remoteProgress struct {
 	meter *progress.Meter
 	last  workHeader
@@ -96,6 +96,7 @@ func (p *remoteProgress) read(f *frame) {
 func (p *remoteProgress) set(now workHeader) {
 	p.meter.Done(now.Rows - p.last.Rows)
 	p.meter.Expect(now.Expected - p.last.Expected)
+	p.meter.AddCPU(now.CPU - p.last.CPU)
 	p.last = now
 }
 
@@ -151,7 +152,10 @@ func answerWork(stream grpc.ServerStream, serve func(ctx context.Context, reques
 	}
 	out := &heartbeatStream{stream: stream}
 	defer out.beat(stream.Context())()
-	return serve(stream.Context(), in.DataBody, &out.meter, out.send)
+	if err := serve(stream.Context(), in.DataBody, &out.meter, out.send); err != nil {
+		return err
+	}
+	return out.send(nil) // the final counts
 }
 
 // heartbeatStream is a gRPC stream that also sends heartbeats with the call's progress. It is safe for concurrent use.
@@ -164,7 +168,7 @@ type heartbeatStream struct {
 func (b *heartbeatStream) send(body []byte) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var h workHeader
+	h := workHeader{CPU: b.meter.CPU()}
 	h.Rows, h.Expected = b.meter.Rows()
 	f, err := newFrame(h, body)
 	if err != nil {

@@ -259,6 +259,7 @@ func TestProgress(t *testing.T) {
 		if string(fragment) == "fails" {
 			return fault.Errorf(fault.Corrupt, "a bad block")
 		}
+		defer meter.AddCPU(time.Second) // after the last result
 		return send([]byte("rest"))
 	}})
 
@@ -272,6 +273,9 @@ func TestProgress(t *testing.T) {
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: got %d rows; want %d", fragment, got, want)
+		}
+		if fragment == "works" && m.CPU() != time.Second {
+			t.Errorf("got CPU time %v; want 1s", m.CPU())
 		}
 	}
 }

@@ -42,6 +42,7 @@ type process struct {
 	cmd    *exec.Cmd
 	flight flight.Client
 	output head
+	cpu    cpuAccount
 	cause  atomic.Pointer[error] // why the node has stopped the process; nil: it has not
 	ended  chan struct{}
 

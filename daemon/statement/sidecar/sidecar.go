@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/progress"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -146,6 +147,7 @@ func (s *Sidecar) attempt(ctx context.Context, user auth.Principal, t *ticket, f
 		return true, err
 	}
 	defer s.release(p)
+	defer p.cpu.begin(progress.From(ctx), p.cpuTime)()
 
 	sent, err := f(p, t)
 	return sent || p.hasEnded() && !isOutOfMemory(err), err
