@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -197,6 +198,9 @@ func checkCertificates(cfg nodeConfig, id nodedir.Identity) (all []finding) {
 	if cfg.s3 != nil && cfg.s3.CertFile != "" {
 		all = append(all, checkCertificate(cfg.s3.CertFile, cfg.s3.KeyFile, "replace the file: openssl x509 -noout -dates -in "+cfg.s3.CertFile))
 	}
+	if cfg.HTTPCert != nil {
+		all = append(all, checkValidity("the certificate of --http-cert", cfg.HTTPCert.Leaf, "replace the file, and restart the node"))
+	}
 	if len(all) == 0 {
 		return []finding{{"certificate", findingOK, "the node has no certificate, and needs none until it is part of a cluster", ""}}
 	}
@@ -208,15 +212,18 @@ func checkCertificate(path, keyPath, renew string) finding {
 	if err != nil {
 		return finding{"certificate", findingError, fmt.Sprintf("cannot use %s: %v", path, err), "ls -l " + keyPath}
 	}
+	return checkValidity(path, pair.Leaf, renew)
+}
 
-	until := credential.Stamp(pair.Leaf.NotAfter)
-	switch left := time.Until(pair.Leaf.NotAfter); {
-	case time.Now().Before(pair.Leaf.NotBefore):
-		return finding{"certificate", findingError, path + " is not valid before " + credential.Stamp(pair.Leaf.NotBefore), "timedatectl"}
+func checkValidity(name string, cert *x509.Certificate, renew string) finding {
+	until := credential.Stamp(cert.NotAfter)
+	switch left := time.Until(cert.NotAfter); {
+	case time.Now().Before(cert.NotBefore):
+		return finding{"certificate", findingError, name + " is not valid before " + credential.Stamp(cert.NotBefore), "timedatectl"}
 	case left <= 0:
-		return finding{"certificate", findingError, path + " expired at " + until, renew}
+		return finding{"certificate", findingError, name + " expired at " + until, renew}
 	case left < expiresSoon:
-		return finding{"certificate", findingWarning, path + " expires at " + until, renew}
+		return finding{"certificate", findingWarning, name + " expires at " + until, renew}
 	}
-	return finding{"certificate", findingOK, path + " is valid until " + until, ""}
+	return finding{"certificate", findingOK, name + " is valid until " + until, ""}
 }
