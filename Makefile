@@ -199,6 +199,7 @@ bench: sql ## side by side with the peers; WORK=name,… ROWS=n BENCHFLAGS=… n
 	cd bench && CGO_ENABLED=1 $(GO) build -o ../bin/tarn-bench . && \
 	  TARN_BIN=$(CURDIR)/bin/tarn ../bin/tarn-bench $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS)
 	$(if $(ROWS),,cd bench && CGO_ENABLED=0 $(GO) run ./report)
+	$(if $(ROWS)$(WORK),,$(MAKE) bench-system)
 endif
 
 bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/engines/installed ## the mount beside local Parquet files, and the gateway beside plain servers; WORK=name,… ROWS=n narrow it down; BENCHFLAGS=-fresh loads the lake again

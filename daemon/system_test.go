@@ -54,7 +54,7 @@ func wantSQL(t testing.TB, c *client.Client, text, want string) {
 }
 
 // newRecordingCluster returns a cluster whose nodes write the stored system tables, with a table t of 200,000 rows.
-func newRecordingCluster(t *testing.T, nodes int) *testCluster {
+func newRecordingCluster(t testing.TB, nodes int) *testCluster {
 	c := &testCluster{t: t, systemRetention: week}
 	c.form(nodes)
 	c.createTable(0)
@@ -238,13 +238,13 @@ func BenchmarkSystemQueryLog(b *testing.B) {
 	b.ReportMetric(100*(spent[1].Seconds()/spent[0].Seconds()-1), "%overhead")
 }
 
-// BenchmarkSystemIdle measures the CPU time and the file growth of an idle node, over one interval between batches.
+// BenchmarkSystemIdle measures the CPU time of each node of an idle cluster and the file growth of all nodes, over one interval between batches.
 func BenchmarkSystemIdle(b *testing.B) {
 	const interval = 5 * time.Minute
-	r := newRecordingNode(b, week)
-	r.query("SELECT count(*) FROM system.metrics")
-	size := func() (bytes int64) {
-		orPanic(0, filepath.WalkDir(r.dir, func(_ string, d fs.DirEntry, err error) error {
+	c := newRecordingCluster(b, 3)
+	orPanic(trySQL(b.Context(), c.dial(0), "SELECT count(*) FROM system.metrics"))
+	size := func(dir string) (bytes int64) {
+		orPanic(0, filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 			if err != nil {
 				return nil // the file was removed
 			}
@@ -255,12 +255,14 @@ func BenchmarkSystemIdle(b *testing.B) {
 		}))
 		return bytes
 	}
+	total := func() int64 { return size(c.dirs[0]) + size(c.dirs[1]) + size(c.dirs[2]) }
 
-	bytes := size()
+	time.Sleep(10 * time.Second) // for the first merges and checkpoints
+	bytes := total()
 	start := processCPU()
 	for b.Loop() {
 		time.Sleep(interval + 5*time.Second)
 	}
-	b.ReportMetric((processCPU()-start).Seconds()/b.Elapsed().Seconds(), "cores")
-	b.ReportMetric(float64(size()-bytes)/1e6*float64(week/interval)/float64(b.N), "MB/week")
+	b.ReportMetric((processCPU()-start).Seconds()/b.Elapsed().Seconds()/3, "cores/node")
+	b.ReportMetric(float64(total()-bytes)/1e6*float64(week/interval)/float64(b.N), "MB/week")
 }
