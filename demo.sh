@@ -6,7 +6,7 @@
 #                per directory or name; default: files of an example shop
 #   ROWS=n       total number of rows of the example shop
 #
-# On a terminal the node runs until Ctrl-C. Elsewhere the tour ends by itself. In
+# On a terminal the node runs until Ctrl-C. Elsewhere the tour ends automatically. In
 # both cases the script stops the node, unmounts, and removes its directory.
 set -euo pipefail
 cd "$(dirname "$0")"

@@ -150,7 +150,7 @@ func (ds *disks) fillElsewhere(disk string) tiering.Fill {
 //   - after a stall has ended for a while, it is up again.
 //
 // An operator's decision has priority: a draining disk continues to drain when it works, and its shards are rebuilt from other
-// shards when it is down. A disk that the cluster has evicted by itself is used again when it works.
+// shards when it is down. A disk that was evicted automatically is used again when it works.
 func (ds *disks) reportState(ctx context.Context, m *tiering.Disk) {
 	d, ok := ds.n.engine.Catalog.View().Topology.Disk(m.ID())
 	if !ok || d.Node != ds.n.id.Node { // it was moved to another node

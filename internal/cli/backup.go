@@ -36,7 +36,7 @@ are stored as plain tar archives.
 The first backup into an empty directory requires --new. This prevents a backup
 into the mount point of an unmounted disk.
 
-With --every, the cluster repeats the backup by itself: see "tarn backup schedule".
+With --every, the cluster runs the backup on a schedule: see "tarn backup schedule".
 The leader runs it, so every node must reach the vault.`,
 		Example: "  tarn backup create /mnt/shelf --new\n  tarn backup create tape\n  tarn backup create cloud --every 1h --keep 30d",
 		Args:    args(cobra.ExactArgs(1)),
@@ -80,7 +80,7 @@ read-only until "tarn backup promote". Each run copies only the changes since th
 previous run, and commits them at once. New vaults, storage policies and legal holds
 require confirmation.
 
-With --every, the cluster keeps following by itself until it is promoted. It pauses at
+With --every, the cluster follows on a schedule until it is promoted. It pauses at
 a backup that requires confirmation, unless --yes was given.
 
 On the primary cluster, run "tarn backup create VAULT --every 1m" with the same vault.`,

@@ -53,7 +53,8 @@ func nodeMaintenance(conn *connection, term *terminal) *cobra.Command {
 		Long: `Suspend the automatic eviction of a node and its disks, for planned work. Otherwise a
 node that stays down for 15 minutes is evicted, and its shards are rebuilt elsewhere.
 
-Maintenance outlasts restarts, and ends by itself. The 15 minutes begin at its end.
+Maintenance mode persists across restarts and expires automatically. The eviction
+timeout of 15 minutes starts when maintenance mode ends.
 While the node is down, rows have less redundancy; "tarn status" shows how much.`,
 		Example: "  tarn node maintenance n3 --for 1h\n  tarn node maintenance n3 --end",
 		Args:    args(cobra.ExactArgs(1)),

@@ -320,7 +320,7 @@ func (s *session) run(p *portal, work func() error) error {
 	}
 
 	err := work()
-	if err != nil && p.job.changes != "" && p.rows != nil && s.tx.node == nil { // it has committed by itself
+	if err != nil && p.job.changes != "" && p.rows != nil && s.tx.node == nil { // autocommit has committed it
 		return fault.ResultLost(err)
 	}
 	return inClientTerms(p.statement, s.exact(p, because(p.ctx, err)))

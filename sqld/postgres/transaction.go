@@ -19,7 +19,7 @@ const (
 // transaction is the session's transaction. Outside of a block it is implicit, and ends with the Query or Sync message.
 //
 // It starts on the node only when a statement needs it: many clients begin blocks that they never use, and an implicit
-// transaction's only statement commits by itself.
+// transaction's only statement runs in autocommit mode.
 type transaction struct {
 	status     byte
 	continues  bool                // more statements may follow the running one in the implicit transaction

@@ -20,7 +20,7 @@ import (
 )
 
 // Caller is the identity of whoever asked for a change. It is zero for a node without certificates,
-// and for changes that the cluster makes by itself.
+// and for automatic changes.
 type Caller struct {
 	Name string `json:"name,omitempty"` // certificate or token name; "node ID" for a node
 	Via  string `json:"via,omitempty"`  // "token ID" or "certificate SERIAL"

@@ -333,6 +333,6 @@ func (o *Open) Close() {
 	}
 	o.mu.Unlock()
 	for _, e := range all {
-		_ = o.RollBack(context.Background(), e.user, e.id) // it may have ended by itself
+		_ = o.RollBack(context.Background(), e.user, e.id) // it may have ended already
 	}
 }

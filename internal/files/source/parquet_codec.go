@@ -6,7 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/parquet/compress"
 )
 
-// Two kinds of compressed Parquet pages that arrow-go does not read by itself.
+// Two kinds of compressed Parquet pages that arrow-go has no codec for.
 func init() {
 	snappy, _ := compress.GetCodec(compress.Codecs.Snappy)
 	compress.RegisterCodec(compress.Codecs.Snappy, emptyPages{snappy, snappy.(compress.StreamingCodec)})
