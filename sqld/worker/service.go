@@ -44,7 +44,7 @@ func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func
 	}
 
 	s.running++
-	ended := guardEnd(ctx, statement.SQL)
+	ended := s.guardEnd(ctx, statement.SQL)
 	return func() {
 		ended()
 		s.db.RemoveSpillMarker()
@@ -52,6 +52,13 @@ func (s *service) begin(ctx context.Context, statement wire.Forwarded) (end func
 		defer s.mu.Unlock()
 		s.running--
 	}
+}
+
+// isAlone reports whether only one statement is running.
+func (s *service) isAlone() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.running == 1
 }
 
 // minHeap is the smallest memory limit, in bytes, at which Go's garbage collector does not run all the time.

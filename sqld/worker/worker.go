@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/inherit"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/sqld/duck"
 	"github.com/tarnlake/tarn/sqld/lake"
 	"google.golang.org/grpc"
@@ -74,18 +75,26 @@ func run(o duck.Options) error {
 	return nil
 }
 
-// endAfterStop is the grace period for a statement whose client has disconnected.
-const endAfterStop = 30 * time.Second
+// Grace periods for a canceled statement. The longer period applies while an exit would also fail other statements.
+const (
+	graceAlone  = 3 * time.Second
+	graceShared = 30 * time.Second
+)
 
-// guardEnd exits the process if a statement keeps running long after its client has disconnected, because DuckDB does not interrupt
+// guardEnd exits the process if a statement keeps running after it was canceled, because DuckDB does not interrupt
 // a function that computes a single value. The caller must call ended.
-func guardEnd(ctx context.Context, statement string) (ended func()) {
+func (s *service) guardEnd(ctx context.Context, statement string) (ended func()) {
 	over := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
-		select {
-		case <-over:
-		case <-time.After(endAfterStop):
-			exit("a statement was still running %v after it was canceled: %.100q", endAfterStop, statement)
+		for waited := graceAlone; ; waited += graceAlone {
+			select {
+			case <-over:
+				return
+			case <-time.After(graceAlone):
+			}
+			if waited >= graceShared || s.isAlone() {
+				exit("a statement was still running %v after it was canceled: %.100q", waited, syntax.Redact(statement))
+			}
 		}
 	})
 	return func() {
