@@ -1,6 +1,7 @@
 package activity
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,11 +43,20 @@ func (r *Registry) entryOf(q *Query, elapsed time.Duration, err error) *Entry {
 	return e
 }
 
+// isRejected reports whether the statement may have failed to parse or bind.
+func (e *Entry) isRejected() bool {
+	return e.Error != nil && !slices.Contains(executionErrors, e.Error.Code)
+}
+
+// executionErrors are the errors of valid statements.
+var executionErrors = []fault.Code{
+	fault.Canceled, fault.DeadlineExceeded, fault.LimitExceeded, fault.Conflict, fault.KeyExists, fault.NotNullViolation, fault.CheckViolation, fault.OutcomeUnknown,
+}
+
 // withoutValues drops the message of an error that may quote literals or rows, such as a duplicate key.
 func withoutValues(e *fault.Error) *fault.Error {
 	kept := &fault.Error{Code: e.Code, State: e.State}
-	switch e.Code {
-	case fault.Canceled, fault.DeadlineExceeded, fault.Unavailable, fault.DiskFull:
+	if e.Code == fault.Canceled || e.Code == fault.DeadlineExceeded {
 		kept.Message = clip(e.Message, maxMessage)
 	}
 	return kept
@@ -97,6 +107,10 @@ func (l *Log) Take() []*Entry {
 
 	redacted := map[string]string{}
 	for _, e := range entries {
+		if e.isRejected() {
+			e.SQL = syntax.RedactRejected(e.SQL)
+			continue
+		}
 		text, known := redacted[e.SQL]
 		if !known {
 			text = syntax.Redact(e.SQL)

@@ -1,6 +1,9 @@
 package syntax
 
-import "strings"
+import (
+	"strings"
+	"unicode"
+)
 
 // Redact returns a text with ? in place of each literal, and without comments:
 //
@@ -9,25 +12,42 @@ import "strings"
 //
 // A secret need not be a literal. So SET ends at its value, and other statements that are neither queries nor changes of rows end
 // after the words SECRET, PASSWORD and IDENTIFIED. The text may be invalid or truncated.
-func Redact(text string) string {
+func Redact(text string) string { return redact(text, false) }
+
+// RedactRejected is Redact for a statement that did not parse or bind. Its values may have wrong quotes or none, so it ends where
+// the first value may begin:
+//
+//	SELECT * FROM t WHERE name = 'O'Brien' LIMIT 10
+//	SELECT * FROM t WHERE name = ?
+func RedactRejected(text string) string { return redact(text, true) }
+
+func redact(text string, isRejected bool) string {
 	var out strings.Builder
-	var first Token
+	var first, last Token
 	end := 0
 	for t := range Scan(text) {
+		if t.Kind == Word && last.Kind == Number && t.from == end { // the digits of 0xCAFE
+			end = t.to
+			continue
+		}
 		if out.Len() == 0 {
 			first = t
 		} else if t.from > end {
 			out.WriteByte(' ')
 		}
+		last = t
 		end = t.to
 
+		if isRejected && !isPlain(t) {
+			return out.String() + "?"
+		}
 		switch t.Kind {
 		case Text, Hex, Bits, Number:
 			out.WriteByte('?')
 		default:
 			out.WriteString(text[t.from:t.to])
 		}
-		if t.IsSymbol(";") || precedesSecret(first, t) {
+		if t.IsSymbol(";") || precedesSecret(first, t) || isRejected && precedesValue(t) {
 			if !t.IsSymbol(";") || strings.Trim(text[end:], "; \t\r\n") != "" {
 				out.WriteString(" ?")
 			}
@@ -35,6 +55,21 @@ func Redact(text string) string {
 		}
 	}
 	return out.String()
+}
+
+// isPlain reports whether a token is an unquoted ASCII word, or a common operator or punctuation mark.
+func isPlain(t Token) bool {
+	if t.Kind == Symbol {
+		return strings.Trim(t.Text, "*,.();=<>!") == ""
+	}
+	return t.Kind == Word && !strings.ContainsFunc(t.Text, func(r rune) bool { return r > unicode.MaxASCII })
+}
+
+var valueWords = WordSet("VALUES IN LIKE ILIKE BETWEEN")
+
+// precedesValue reports whether a value usually follows a token.
+func precedesValue(t Token) bool {
+	return t.Kind == Symbol && strings.ContainsAny(t.Text, "=<>") || t.Kind == Word && valueWords[strings.ToUpper(t.Text)]
 }
 
 var rowVerbs = WordSet("SELECT WITH FROM INSERT UPDATE DELETE MERGE")
