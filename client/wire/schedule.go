@@ -28,7 +28,7 @@ type Schedule struct {
 // ScheduleState is a schedule and the outcome of its runs. The times of runs are their starts; zero: no such run.
 type ScheduleState struct {
 	Schedule
-	Since       time.Time `json:"since"` // when the schedule was set
+	Since       time.Time `json:"since"` // when the schedule was first set
 	LastRun     time.Time `json:"last_run,omitzero"`
 	LastSuccess time.Time `json:"last_success,omitzero"`
 	Error       string    `json:"error,omitempty"` // of the last run

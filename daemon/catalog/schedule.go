@@ -19,8 +19,8 @@ const (
 	minScheduleInterval = time.Second
 )
 
-// SetSchedule adds or replaces the schedule of a vault. The first run is due after one interval. A second site follows one vault,
-// so a schedule for following also replaces an earlier schedule for following.
+// SetSchedule adds or replaces the schedule of a vault. The first run is due after one interval. A changed schedule keeps the
+// outcome of its runs. A second site follows one vault, so a schedule for following also replaces an earlier schedule for following.
 type SetSchedule wire.Schedule
 
 func (*SetSchedule) kind() kind { return kind{"set_schedule", onFollower} }
@@ -44,11 +44,17 @@ func (c *SetSchedule) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
+	state := wire.ScheduleState{Since: s.time}
+	if i := s.Vaults.scheduleOf(c.Vault); i >= 0 && s.Vaults.schedules[i].Follow == c.Follow {
+		state = s.Vaults.schedules[i]
+	}
+	state.Schedule = wire.Schedule(*c)
+
 	s.Vaults.removeSchedules(func(old wire.ScheduleState) bool { return old.Vault == c.Vault || old.Follow && c.Follow })
 	if len(s.Vaults.schedules) >= maxSchedules {
 		return Result{}, fault.Errorf(fault.Conflict, "the cluster already has %d backup schedules", maxSchedules).WithHint("tarn backup schedule list")
 	}
-	s.Vaults.schedules = append(s.Vaults.schedules, wire.ScheduleState{Schedule: wire.Schedule(*c), Since: s.time})
+	s.Vaults.schedules = append(s.Vaults.schedules, state)
 	return Result{}, nil
 }
 

@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,24 +49,53 @@ func (s *Service) RemoveSchedule(ctx context.Context, req wire.VaultName) (wire.
 	return wire.None{}, s.Engine.Must(ctx, catalog.Command{Change: &catalog.RemoveSchedule{Vault: req.Vault}})
 }
 
-// ScheduleJob returns the leader's job that runs the due schedules, one after the other. Its only state is in the catalog.
+// ScheduleJob returns the leader's job that runs the due schedules. Its only state is in the catalog.
 func (s *Service) ScheduleJob() job.Job {
 	return job.Job{Name: "backup-schedules", Owner: job.Leader, Delay: scheduleInterval, Every: scheduleInterval, Run: s.runDue}
 }
 
-func (s *Service) runDue(ctx context.Context) error {
-	if _, found := s.nextDue(s.Engine.Catalog.View()); !found {
-		return nil
+// runDue returns when no schedule is running. Schedules run concurrently, so that a vault that hangs delays no other vault.
+func (s *Service) runDue(ctx context.Context) (failed error) {
+	type outcome struct {
+		vault string
+		err   error
 	}
+	running := map[string]bool{}
+	ended := make(chan outcome)
+	for {
+		for _, one := range s.Engine.Catalog.View().Vaults.Schedules() {
+			if !running[one.Vault] && s.isDue(one) && failed == nil && ctx.Err() == nil && s.Engine.Catalog.Leads() {
+				running[one.Vault] = true
+				go func() { ended <- outcome{one.Vault, s.runIfDue(ctx, one.Vault)} }()
+			}
+		}
+		if len(running) == 0 {
+			return failed
+		}
+
+		select {
+		case o := <-ended:
+			delete(running, o.vault)
+			failed = cmp.Or(failed, o.err)
+		case <-time.After(scheduleInterval):
+			failed = nil
+		}
+	}
+}
+
+// runIfDue runs the schedule of a vault, and commits the outcome.
+func (s *Service) runIfDue(ctx context.Context, vault string) error {
 	view, err := s.Engine.Catalog.Read(ctx) // a new leader may not have applied the last run yet
 	if err != nil {
 		return err
 	}
-	due, found := s.nextDue(view)
-	if !found {
+	all := view.Vaults.Schedules()
+	i := slices.IndexFunc(all, func(one wire.ScheduleState) bool { return one.Vault == vault && s.isDue(one) })
+	if i < 0 {
 		return nil
 	}
 
+	due := all[i]
 	note := &catalog.NoteScheduledRun{Vault: due.Vault, Started: s.Now()}
 	err = s.run(ctx, due.Schedule)
 	if ctx.Err() != nil { // the run stays due for the next leader
@@ -79,18 +110,10 @@ func (s *Service) runDue(ctx context.Context) error {
 	return s.Engine.Must(ctx, catalog.Command{Change: note})
 }
 
-// nextDue returns the schedule that has been due for the longest time. A last run in the future was timed by a wrong clock, so its
-// schedule is due too.
-func (s *Service) nextDue(view *catalog.State) (due wire.ScheduleState, found bool) {
-	now := s.Now()
-	for _, one := range view.Vaults.Schedules() {
-		wait := one.NextRun().Sub(now)
-		if (wait <= 0 || wait > one.Every+time.Minute) && (!found || one.NextRun().Before(due.NextRun())) {
-			due = one
-			found = true
-		}
-	}
-	return due, found
+// isDue reports whether a schedule should run now. A last run in the future was timed by a wrong clock, so its schedule is due too.
+func (s *Service) isDue(schedule wire.ScheduleState) bool {
+	wait := schedule.NextRun().Sub(s.Now())
+	return wait <= 0 || wait > schedule.Every+time.Minute
 }
 
 func (s *Service) run(ctx context.Context, schedule wire.Schedule) error {
