@@ -21,6 +21,10 @@ func TestDoctor(t *testing.T) {
 	doctor := func(listen string) result { return c.run("doctor", "--dir", dir, "--listen", listen, "--http", "none") }
 	doctor("127.0.0.1:0").matches("disk: .* free", "fsync: ", "clock: ", "limits: ", "port: .* is free", "certificate: ")
 
+	if r := c.run("doctor", "--dir", dir, "--listen", "127.0.0.1:1", "--http", "127.0.0.1:1"); !strings.Contains(r.out, "also the port of --listen") {
+		t.Errorf("one port for two flags: %s%s", r.out, r.err)
+	}
+
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +62,7 @@ func TestBundleHasNoMarkers(t *testing.T) {
 	var log strings.Builder
 	slog.New(slog.NewTextHandler(&log, nil)).Warn("a call has failed", "table", "t", "error", failed.err+`" table=MARKER-forged`, "key", added.out)
 	c.write("node.log", log.String()+"panic: MARKER-panic\n")
-	c.run("debug", "bundle", "@b.tar.gz", "--log", "@node.log").matches("has audit.json, disks.json, log.txt, nodes.json, schedules.json, status.json")
+	c.run("debug", "bundle", "@b.tar.gz", "--log", "@node.log").matches("has audit.json, disks.json, jobs.json, log.txt, nodes.json, schedules.json, status.json")
 
 	f, err := os.Open(filepath.Join(c.dir, "b.tar.gz"))
 	if err != nil {

@@ -27,9 +27,9 @@ func debugCommand(conn *connection, term *terminal) *cobra.Command {
 	bundle := &cobra.Command{
 		Use:   "bundle FILE",
 		Short: "Write the state of the cluster to an archive, without rows and secrets",
-		Long: `Write a .tar.gz archive for a bug report: the status, nodes, disks, backup schedules
-and audit log, and with --log the log of a node. It has names, addresses and paths,
-but no rows, partition values, statements or secrets. Errors in the log are removed,
+		Long: `Write a .tar.gz archive for a bug report: the status, nodes, disks, jobs, backup
+schedules and audit log, and with --log the log of a node. It has names, addresses and
+paths, but no rows, partition values, statements or secrets. Error texts are removed,
 because they may quote values. Parts that are unavailable are listed in missing.txt.`,
 		Example: "  tarn debug bundle bundle.tar.gz\n  journalctl -u tarn -o cat > tarn.log; tarn debug bundle bundle.tar.gz --log tarn.log",
 		Args:    args(cobra.ExactArgs(1)),
@@ -66,13 +66,16 @@ const bundleCallTime = 10 * time.Second
 
 func (b bundleFiles) addCluster(ctx context.Context, n *client.Client) {
 	addResponse(ctx, b, n, "status.json", wire.ActionStatus, nil)
-	addResponse(ctx, b, n, "nodes.json", wire.ActionNodes, nil)
-	addResponse(ctx, b, n, "disks.json", wire.ActionDisks, nil)
+	addResponse(ctx, b, n, "nodes.json", wire.ActionKnownNodes, nil)
+	addResponse(ctx, b, n, "disks.json", wire.ActionKnownDisks, nil)
+	addResponse(ctx, b, n, "jobs.json", wire.ActionJobs, func(list *wire.JobList) {
+		for i := range list.Jobs {
+			hideError(&list.Jobs[i].Error)
+		}
+	})
 	addResponse(ctx, b, n, "schedules.json", wire.ActionSchedules, func(list *wire.ScheduleList) {
 		for i := range list.Schedules {
-			if list.Schedules[i].Error != "" { // may name a partition
-				list.Schedules[i].Error = redacted
-			}
+			hideError(&list.Schedules[i].Error)
 		}
 	})
 	addResponse(ctx, b, n, "audit.json", wire.ActionAudit, func(log *wire.AuditLog) {
@@ -80,6 +83,13 @@ func (b bundleFiles) addCluster(ctx context.Context, n *client.Client) {
 			log.Changes[i] = wire.Change{Time: c.Time, Last: c.Last, Times: c.Times, Change: c.Change}
 		}
 	})
+}
+
+// hideError redacts the text of an error, which may name a partition.
+func hideError(text *string) {
+	if *text != "" {
+		*text = redacted
+	}
 }
 
 // addResponse adds the response of an action as JSON. redact may be nil.

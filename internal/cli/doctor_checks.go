@@ -74,7 +74,11 @@ func checkDirectory(path string, known bool) []finding {
 	}
 	took, err := timeFsync(dir)
 	if err != nil {
-		return []finding{{"disk", findingError, fmt.Sprintf("cannot write to %s: %v", path, err), "sudo install -d -o $(id -un) " + path}}
+		next := "findmnt --target " + dir + "; df -h " + dir
+		if errors.Is(err, fs.ErrPermission) {
+			next = "sudo install -d -o $(id -un) " + path
+		}
+		return []finding{{"disk", findingError, fmt.Sprintf("cannot write to %s: %v", path, err), next}}
 	}
 
 	space := finding{"disk", findingOK, fmt.Sprintf("%s has %s free", path, health.Bytes(int64(stat.Bavail)*int64(stat.Bsize))), ""}
@@ -148,10 +152,14 @@ func checkPorts(cfg nodeConfig, id nodedir.Identity) (all []finding) {
 		ports = append(ports, port{"s3", "tcp", cfg.s3.Listen})
 	}
 
-	for _, p := range slices.DeleteFunc(ports, func(p port) bool { return p.addr == "" }) {
+	ports = slices.DeleteFunc(ports, func(p port) bool { return p.addr == "" })
+	for i, p := range ports {
+		same := slices.IndexFunc(ports[:i], func(other port) bool { return other.network == p.network && overlap(other.addr, p.addr) })
 		name := fmt.Sprintf("%s (%s, %s)", p.addr, p.flag, p.network)
 		_, number, _ := net.SplitHostPort(p.addr)
 		switch err := bindOnce(p.network, p.addr); {
+		case same >= 0:
+			all = append(all, finding{"port", findingError, name + " is also the port of --" + ports[same].flag, "choose another port for --" + p.flag})
 		case err == nil:
 			all = append(all, finding{"port", findingOK, name + " is free", ""})
 		case !errors.Is(err, unix.EADDRINUSE):
@@ -163,6 +171,14 @@ func checkPorts(cfg nodeConfig, id nodedir.Identity) (all []finding) {
 		}
 	}
 	return all
+}
+
+// overlap reports whether two addresses cannot both be bound.
+func overlap(a, b string) bool {
+	hostA, portA, _ := net.SplitHostPort(a)
+	hostB, portB, _ := net.SplitHostPort(b)
+	isAny := func(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+	return portA == portB && portA != "0" && (hostA == hostB || isAny(hostA) || isAny(hostB))
 }
 
 func bindOnce(network, addr string) (err error) {
