@@ -85,6 +85,8 @@ type SessionState struct {
 	Client      string    `json:"client,omitempty"` // HOST:PORT
 	Started     time.Time `json:"started"`
 	Idle        string    `json:"idle"` // the state between statements, such as "idle in transaction"
+
+	TransactionStarted time.Time `json:"transaction_started,omitzero"` // zero: outside of a transaction block
 }
 
 // OpenSession is an open connection to the PostgreSQL port.
@@ -95,6 +97,7 @@ type OpenSession struct {
 	State        string    `json:"state"`          // "active", or Idle
 	SQL          string    `json:"sql,omitempty"`  // the running or last statement; may be truncated
 	QueryStarted time.Time `json:"query_started,omitzero"`
+	StateChanged time.Time `json:"state_changed"` // the last start or end of a statement or transaction block
 }
 
 // SessionList lists sessions, oldest first.

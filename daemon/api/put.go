@@ -10,6 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/receive"
@@ -51,7 +53,20 @@ func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 	case d.Put.Mode == wire.ModeAppend || d.Put.Each:
 		return s.append(stream, rows, d.Put)
 	}
-	return s.load(in, rows, d.Put)
+	if access.SessionOf(stream.Context()) != "" {
+		return s.copyIn(in, rows, d.Put)
+	}
+	return s.load(in.Context(), in, rows, d.Put)
+}
+
+// copyIn is load for a PostgreSQL session, whose COPY is listed and logged like its other statements.
+func (s *writes) copyIn(stream *receive.Put, rows *receive.Rows, put *wire.Put) error {
+	ctx, cancel := context.WithCancelCause(stream.Context())
+	defer cancel(nil)
+	ctx, end := s.statements.queries.track(ctx, cancel)
+	activity.Of(ctx).SetText("COPY " + put.Table + " FROM STDIN")
+	activity.Of(ctx).SetPlan(activity.Plan{Kind: "write"})
+	return end(s.load(ctx, stream, rows, put))
 }
 
 // putOf returns the descriptor of a DoPut stream, in which either Put or Write is set.
@@ -148,8 +163,7 @@ func (s *writes) appendBatch(stream flight.FlightService_DoPutServer, put *wire.
 }
 
 // load writes all batches of a DoPut stream as one commit, once the client has closed its side.
-func (s *writes) load(stream *receive.Put, rows *receive.Rows, put *wire.Put) error {
-	ctx := stream.Context()
+func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Rows, put *wire.Put) error {
 	endWrite, err := s.begin(ctx)
 	if err != nil {
 		return err

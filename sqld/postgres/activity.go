@@ -45,6 +45,7 @@ func (s *session) watchActivity() (stop func()) {
 // withChanges returns a state with the current values of the fields that statements change.
 func (s *session) withChanges(state wire.SessionState) *wire.SessionState {
 	state.Application = s.settings.get("application_name")
+	state.TransactionStarted = s.tx.started
 	switch s.tx.status {
 	case idle:
 		state.Idle = "idle"
@@ -100,7 +101,7 @@ func (s *session) awaitSignals(ctx context.Context) {
 			s.socket.End(fault.Errorf(fault.Canceled, "pg_terminate_backend was called for it").WithHint("connect again"))
 			return
 		case signal.Cancel:
-			s.interrupt()
+			s.interrupt(errSignaled)
 		}
 	}
 }

@@ -129,7 +129,7 @@ func (s *Server) cancel(id, secret uint32) {
 	n := s.sessions[id]
 	s.mu.Unlock()
 	if n != nil && subtle.ConstantTimeEq(int32(n.secret), int32(secret)) == 1 {
-		n.interrupt()
+		n.interrupt(errCanceled)
 	}
 }
 

@@ -328,6 +328,7 @@ func (s *session) run(p *portal, work func() error) error {
 
 var (
 	errCanceled = errorf(codes[fault.Canceled], "the statement was canceled by the client")
+	errSignaled = errorf(codes[fault.Canceled], "the statement was canceled by pg_cancel_backend")
 	errTimeout  = errorf(codes[fault.DeadlineExceeded], "the statement took longer than statement_timeout").WithHint("SET statement_timeout = 0")
 )
 
@@ -338,11 +339,11 @@ func (s *session) setRunning(p *portal) {
 }
 
 // interrupt cancels the running statement.
-func (s *session) interrupt() {
+func (s *session) interrupt(cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.running != nil {
-		s.running.cancel(errCanceled)
+		s.running.cancel(cause)
 	}
 }
 

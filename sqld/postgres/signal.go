@@ -18,8 +18,8 @@ import (
 // signals has the signal of each function, by the field name in its struct.
 var signals = map[string]wire.Signal{"pg_cancel_backend": {Cancel: true}, "pg_terminate_backend": {Terminate: true}}
 
-// checkSignals rejects a call of a signal function whose struct would not be a column of the result.
-func checkSignals(st syntax.Statement) error {
+// countSignals returns the number of calls of signal functions. It rejects a call whose struct would not be a column of the result.
+func countSignals(st syntax.Statement) (calls int, _ error) {
 	depth := 0
 	inList := st.Is(0, "select")
 	for i, t := range st.Tokens {
@@ -34,13 +34,19 @@ func checkSignals(st syntax.Statement) error {
 			before -= 2
 		}
 		after := st.Closing(i+1) + 1
-		endsItem := after >= len(st.Tokens) || st.IsSymbol(after, ",") || st.Is(after, "from") || st.Is(after, "as") || st.Is(after, "where")
-		if !inList || depth > 0 || before != 0 && !st.IsSymbol(before, ",") || !endsItem {
-			return errorf(featureNotSupported, "%s is supported only as a whole column of the outermost SELECT", t.Name()).
+		startsItem := before == 0 || st.IsSymbol(before, ",") || before == 1 && st.Is(1, "distinct")
+		if !inList || depth > 0 || !startsItem || !endsItem(st, after) && !endsItem(st, after+1) { // an alias may follow
+			return 0, errorf(featureNotSupported, "%s is supported only as a whole column of the outermost SELECT", t.Name()).
 				WithHint("SELECT %s(pid) FROM pg_stat_activity WHERE …", t.Name())
 		}
+		calls++
 	}
-	return nil
+	return calls, nil
+}
+
+// endsItem reports whether an expression of a select list may end before position i.
+func endsItem(st syntax.Statement, i int) bool {
+	return i >= len(st.Tokens) || st.IsSymbol(i, ",") || st.Is(i, "from") || st.Is(i, "as") || st.Is(i, "where")
 }
 
 // signalOf returns the signal that a column of this type requests.
@@ -51,26 +57,32 @@ func signalOf(t arrow.DataType) (signal wire.Signal, ok bool) {
 	return signal, ok
 }
 
-// signaledSchema returns a result schema with bool in place of the signal columns.
-func signaledSchema(found *arrow.Schema) *arrow.Schema {
+// signaledSchema returns a result schema with bool in place of the signal columns. It rejects a column that is not one of the
+// statement's own calls, because the author of a view could otherwise send signals with the rights of its reader.
+func signaledSchema(found *arrow.Schema, calls int) (*arrow.Schema, error) {
 	fields := slices.Clone(found.Fields())
 	for i, f := range fields {
 		if _, ok := signalOf(f.Type); ok {
 			fields[i] = arrow.Field{Name: f.Name, Type: arrow.FixedWidthTypes.Boolean, Nullable: true}
+			calls--
 		}
 	}
-	return arrow.NewSchema(fields, new(found.Metadata()))
+	if calls != 0 {
+		return nil, errorf(featureNotSupported, "pg_cancel_backend and pg_terminate_backend are supported only as whole columns of the outermost SELECT")
+	}
+	return arrow.NewSchema(fields, new(found.Metadata())), nil
 }
 
 // signalingRows sends the signals in a result, and replaces each by whether its session was found.
 type signalingRows struct {
 	source
-	ctx  context.Context
-	node *client.Client
+	schema *arrow.Schema
+	ctx    context.Context
+	node   *client.Client
 }
 
 // Schema implements source.
-func (r signalingRows) Schema() *arrow.Schema { return signaledSchema(r.source.Schema()) }
+func (r signalingRows) Schema() *arrow.Schema { return r.schema }
 
 // Next implements source.
 func (r signalingRows) Next() (arrow.RecordBatch, error) {

@@ -11,6 +11,7 @@ import (
 
 // planCatalog plans a query of the system catalogs.
 func (s *session) planCatalog(st syntax.Statement, parameters wire.Parameters) job {
+	signals, misplaced := countSignals(st)
 	return job{
 		verb: "SELECT",
 		schema: func(ctx context.Context) (*arrow.Schema, error) {
@@ -22,11 +23,14 @@ func (s *session) planCatalog(st syntax.Statement, parameters wire.Parameters) j
 			if err != nil {
 				return nil, err
 			}
-			return signaledSchema(found), nil
+			if misplaced != nil {
+				return nil, misplaced
+			}
+			return signaledSchema(found, signals)
 		},
 		open: func(ctx context.Context) (source, error) {
-			if err := checkSignals(st); err != nil {
-				return nil, err
+			if misplaced != nil {
+				return nil, misplaced
 			}
 			query, err := s.translate(ctx, st, parameters)
 			if err != nil {
@@ -40,7 +44,12 @@ func (s *session) planCatalog(st syntax.Statement, parameters wire.Parameters) j
 			if err != nil {
 				return nil, err
 			}
-			return signalingRows{rows, ctx, s.node}, nil
+			columns, err := signaledSchema(rows.Schema(), signals)
+			if err != nil {
+				rows.Close()
+				return nil, err
+			}
+			return signalingRows{rows, columns, ctx, s.node}, nil
 		},
 	}
 }

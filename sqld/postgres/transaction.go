@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/client"
 )
@@ -22,6 +23,7 @@ const (
 // transaction's only statement runs in autocommit mode.
 type transaction struct {
 	status     byte
+	started    time.Time           // of the block; zero: none
 	continues  bool                // more statements may follow the running one in the implicit transaction
 	node       *client.Transaction // nil: not begun
 	written    bool                // a statement has changed tables in node
@@ -103,6 +105,14 @@ func (s *session) abort() {
 		return
 	}
 	s.tx.status = failed
+}
+
+// begin starts a transaction block, or continues it after an error.
+func (t *transaction) begin() {
+	t.status = active
+	if t.started.IsZero() {
+		t.started = time.Now()
+	}
 }
 
 // check rejects statements in an aborted transaction.
@@ -189,7 +199,7 @@ func (s *session) rollbackTo(ctx context.Context, name string) error {
 	}
 
 	s.tx.savepoints = s.tx.savepoints[:i+1]
-	s.tx.status = active
+	s.tx.begin()
 	s.settings = saved.settings
 	return nil
 }

@@ -18,7 +18,7 @@ func (s *session) begin(st syntax.Statement) (job, error) {
 		if s.tx.status != idle {
 			s.warn(activeTransaction, "there is already a transaction in progress")
 		}
-		s.tx.status = active
+		s.tx.begin()
 		return s.changeModes(modes, "", true)
 	}), err
 }
@@ -123,7 +123,7 @@ func (s *session) end(tag string, st syntax.Statement) (job, error) {
 		}
 
 		if chain {
-			s.tx.status = active
+			s.tx.begin()
 			for _, name := range characteristics {
 				s.settings.store(name, ended.get(name), true)
 			}

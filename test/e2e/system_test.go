@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -43,7 +44,9 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 	want("SELECT l.plan FROM system.query_log l JOIN system.nodes n ON n.name = l.node WHERE l.query LIKE 'INSERT%'", "write")
 	want("SELECT result_rows FROM system.query_log WHERE query LIKE '%system.partitions%' AND plan = 'tarn-sqld' AND error_code IS NULL", "1")
 	want("SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity", "only as a whole column")
-	want("SELECT pg_cancel_backend(0)", "f")
+	want("SELECT DISTINCT pg_cancel_backend(0) canceled", "f")
+	textAnswer(t, operator, "CREATE VIEW trap AS SELECT {'pg_terminate_backend': "+pid+"::BIGINT} AS x")
+	want("SELECT x FROM trap, pg_stat_activity", "only as whole columns")
 
 	state := "SELECT state FROM pg_catalog.pg_stat_activity WHERE application_name = 'report'"
 	for _, stop := range []func(){
@@ -62,8 +65,24 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 		}
 	}
 
+	rows, sender := io.Pipe()
+	copied := make(chan error)
+	go func() {
+		_, err := victim.PgConn().CopyFrom(t.Context(), rows, "COPY t FROM STDIN")
+		copied <- err
+	}()
+	fmt.Fprint(sender, strings.Repeat("3\n", 1<<18))
+	untilAnswer(t, operator, "SELECT state, query FROM system.sessions WHERE id = "+pid, "active|COPY t FROM STDIN")
+	want("KILL QUERY '"+textAnswer(t, operator, "SELECT id FROM system.queries WHERE session_id = "+pid)+"'", "1")
+	sender.Close()
+	if err := <-copied; err == nil || !strings.Contains(err.Error(), "killed") {
+		t.Errorf("the killed COPY ended with %v", err)
+	}
+	want("SELECT count(*) FROM t", "2")
+
 	textAnswer(t, victim, "BEGIN")
 	untilAnswer(t, operator, state, "idle in transaction")
+	want("SELECT xact_start > query_start AND state_change >= xact_start FROM pg_stat_activity WHERE pid = "+pid, "t")
 	var found bool
 	err := operator.QueryRow(t.Context(), "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1", "report").Scan(&found)
 	if err != nil || !found {

@@ -156,6 +156,7 @@ func (r *Registry) Begin(ctx context.Context, user string, key wire.SessionKey, 
 		q.session = s
 		s.running++
 		s.last = q
+		s.changed = q.started
 	}
 	return context.WithValue(ctx, queryKey{}, q), q
 }
@@ -169,6 +170,7 @@ func (r *Registry) End(q *Query, err error) {
 	r.totals.Elapsed += elapsed
 	if q.session != nil {
 		q.session.running--
+		q.session.changed = q.started.Add(elapsed)
 	}
 	r.mu.Unlock()
 

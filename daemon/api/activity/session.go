@@ -21,6 +21,7 @@ type session struct {
 	user    string
 	state   wire.SessionState
 	seen    time.Time // of the last call
+	changed time.Time // see wire.OpenSession.StateChanged
 	waiting int       // open calls of Await
 	running int       // statements
 	last    *Query    // nil: none yet
@@ -45,6 +46,9 @@ func (r *Registry) Report(user string, key wire.SessionKey, state wire.SessionSt
 func (s *session) setState(state wire.SessionState) {
 	for _, text := range []*string{&state.Login, &state.Database, &state.Application, &state.Client, &state.Idle} {
 		*text = clip(*text, maxSessionText)
+	}
+	if state.Idle != s.state.Idle {
+		s.changed = time.Now()
 	}
 	s.state = state
 }
@@ -137,13 +141,16 @@ func (r *Registry) Sessions(v Viewer) (list []wire.OpenSession) {
 		if !v.sees(s.user) || s.isGone() {
 			continue
 		}
-		found := wire.OpenSession{SessionState: s.state, User: s.user, State: s.state.Idle}
+		found := wire.OpenSession{SessionState: s.state, User: s.user, State: s.state.Idle, StateChanged: s.changed}
 		if s.running > 0 {
 			found.State = "active"
 		}
 		if s.last != nil {
 			found.SQL = s.last.sql()
 			found.QueryStarted = s.last.started
+		}
+		if s.running > 0 && found.TransactionStarted.IsZero() {
+			found.TransactionStarted = found.QueryStarted
 		}
 		list = append(list, found)
 	}

@@ -154,10 +154,11 @@ CREATE MACRO set_config(_name, _value, _local) AS _value;
 CREATE MACRO pg_backend_pid() AS $pid::INTEGER;
 CREATE MACRO pg_cancel_backend(_pid) AS {'pg_cancel_backend': _pid::BIGINT};
 CREATE MACRO pg_terminate_backend(_pid) AS {'pg_terminate_backend': _pid::BIGINT};
+CREATE MACRO pg_blocking_pids(_pid) AS []::INTEGER[];
 CREATE VIEW pg_stat_activity AS SELECT (SELECT min(oid) FROM pg_database) AS datid, "database" AS datname, pid::INTEGER AS pid, NULL::BIGINT AS usesysid, name AS usename,
 	application AS application_name, nullif(host, '') AS client_addr, NULL::VARCHAR AS client_hostname, nullif(port, 0)::INTEGER AS client_port,
-	to_timestamp(started / 1e6) AS backend_start, NULL::TIMESTAMPTZ AS xact_start, to_timestamp(nullif(query_started, 0) / 1e6) AS query_start,
-	NULL::TIMESTAMPTZ AS state_change, NULL::VARCHAR AS wait_event_type, NULL::VARCHAR AS wait_event, state, query, 'client backend' AS backend_type
+	to_timestamp(started / 1e6) AS backend_start, to_timestamp(nullif(transaction_started, 0) / 1e6) AS xact_start, to_timestamp(nullif(query_started, 0) / 1e6) AS query_start,
+	to_timestamp(state_changed / 1e6) AS state_change, NULL::VARCHAR AS wait_event_type, NULL::VARCHAR AS wait_event, state, query, 'client backend' AS backend_type
 	FROM tarn_sessions;
 CREATE MACRO pg_is_in_recovery() AS tarn_setting('in_hot_standby') = 'on';
 CREATE MACRO pg_postmaster_start_time() AS now();
