@@ -5,6 +5,7 @@ SHELL       := /bin/bash
 GO          ?= go
 VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+NFPM        := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3
 FUZZTIME    ?= 30s
 
 export CGO_ENABLED ?= 0
@@ -305,6 +306,41 @@ bin/console/installed: test/console/package.json
 	  echo 'this needs Chromium and Node.js: sudo apt-get install $(BROWSER_TOOLS)'; exit 1; \
 	fi
 	mkdir -p bin/console && cp $< bin/console && npm install --silent --no-audit --no-fund --prefix bin/console
+	touch $@
+
+# A package's version must sort: 0.1.0+5.g1a2b3c4 is five commits after the tag v0.1.0.
+PACKAGE_VERSION = $(shell { git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || \
+  echo "v0.0.0-$$(git rev-list --count HEAD)-g$$(git describe --always --dirty --exclude '*')"; } | sed -E 's/^v//; s/-([0-9]+)-g/+\1.g/; s/-dirty/.dirty/; s/^([0-9.]+)\.dirty/\1+dirty/')
+PACKAGES ?= bin/packages
+.PHONY: packages
+packages: VERSION = $(PACKAGE_VERSION)
+packages: sql bin/nfpm ## a tarball, a .deb and an .rpm in bin/packages; VERSION=0.2.0 sets their version
+	deploy/package/build.sh '$(VERSION)' '$(PACKAGES)'
+
+bin/nfpm:
+	GOBIN=$(CURDIR)/bin $(GO) install $(NFPM)
+
+DEPLOY_TOOLS := debootstrap iproute2 jq openssh-client systemd-container
+.PHONY: test-deploy deploy-tools
+test-deploy: bin/deploy/root bin/deploy/promtool bin/deploy/ansible/installed ## the packages and the Ansible role on four machines that boot systemd: install, upgrade under load, remove; needs root
+	for version in 1.0.0 1.0.1; do $(MAKE) packages VERSION=$$version PACKAGES=bin/deploy/packages || exit 1; done
+	test/deploy/deploy.sh
+
+deploy-tools:
+	@[ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null || { echo 'this needs root, on Debian or Ubuntu'; exit 1; }
+	@dpkg -s $(DEPLOY_TOOLS) >/dev/null 2>&1 || \
+	  { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $(DEPLOY_TOOLS) >/dev/null; }
+
+bin/deploy/root: | deploy-tools
+	test/deploy/debootstrap.sh $@
+
+# Unpacked, because installing the package would start a Prometheus server. Newer releases have a package promtool.
+bin/deploy/promtool: | deploy-tools
+	mkdir -p $@.partial && cd $@.partial && { apt-get download -qq promtool 2>/dev/null || apt-get download -qq prometheus; } && dpkg-deb -x *.deb .
+	mv $@.partial/usr/bin/promtool $@ && rm -r $@.partial
+
+bin/deploy/ansible/installed: | bin/python/bin/pip
+	python3 -m venv $(@D) && $(@D)/bin/pip install -q --disable-pip-version-check 'ansible-core==2.19.*'
 	touch $@
 
 # The tools of test-tools. The files with versions say which ones work together.

@@ -32,7 +32,7 @@ certificates. It reads the same configuration as "tarn server", and works before
 first start and beside a running node. Run it as the node's user.
 
 It writes one temporary file to each disk. It fails if a check finds an error.`,
-		Example: "  tarn doctor --dir ./lake\n  sudo -u tarn tarn doctor --config /etc/tarn.toml",
+		Example: "  tarn doctor --dir ./lake\n  sudo -u tarn tarn doctor --config /etc/tarn/tarn.toml",
 		Args:    args(cobra.NoArgs),
 	}
 	server := serverCommand(out.terminal)

@@ -29,7 +29,7 @@ variable, such as TARN_MEMORY_LIMIT. Flags override the environment, which overr
 the file.`,
 		Example: `  tarn server --dir ./lake
   tarn server --dir ./lake --postgres :5432 --flight-sql :7464
-  tarn server --config /etc/tarn.toml --listen 0.0.0.0:7460
+  tarn server --config /etc/tarn/tarn.toml --listen 0.0.0.0:7460
   tarn server --dir ./lake --listen 0.0.0.0:7460 --join rack1:7460 --token @join.token`,
 		Args: args(cobra.NoArgs),
 	}

@@ -1,0 +1,61 @@
+#!/bin/bash
+# Packs bin/tarn and bin/tarn-sqld as a tarball, a .deb and an .rpm. "make packages" runs it in the root of the repository.
+#
+#     build.sh VERSION DIR
+set -euo pipefail
+umask 022
+
+export VERSION=${1#v} ARCH=$(go env GOARCH)
+if ! [[ $VERSION =~ ^[0-9]+\.[0-9]+\.[0-9]+([-+][0-9A-Za-z.+]+)?$ ]]; then
+	echo "VERSION=$1 is not a semantic version, such as 0.2.0 or 0.2.0-rc1" >&2
+	exit 2
+fi
+mkdir -p "$2"
+out=$(realpath "$2")
+here=deploy/package
+nfpm=$PWD/bin/nfpm
+stage=$(mktemp -d)
+trap 'rm -rf "$stage"' EXIT
+usr=$stage/usr
+
+# put MODE DIR FILE… copies files into a directory below usr.
+put() { install -D -m "$1" -t "$usr/$2" "${@:3}"; }
+
+# write FILE stores standard input below usr.
+write() { install -D -m 644 /dev/stdin "$usr/$1"; }
+
+put 755 bin bin/tarn bin/tarn-sqld
+put 644 lib/systemd/system $here/systemd/*.service
+write lib/sysusers.d/tarn.conf <$here/systemd/sysusers.conf
+write lib/tmpfiles.d/tarn.conf <$here/systemd/tmpfiles.conf
+put 644 share/tarn/etc $here/etc/{tarn.toml,mount.env}
+put 600 share/tarn/etc $here/etc/tarn.env
+put 644 share/tarn docs/operations/{alerts.yml,dashboard.json}
+put 644 share/doc/tarn LICENSE CHANGELOG.md
+go run ./tools/dist notices cmd/tarn sqld | write share/doc/tarn/THIRD-PARTY-NOTICES
+bin/tarn completion bash | write share/bash-completion/completions/tarn
+bin/tarn completion zsh | write share/zsh/site-functions/_tarn
+bin/tarn completion fish | write share/fish/vendor_completions.d/tarn.fish
+go run ./tools/dist man bin "$usr/share/man/man1" "$VERSION"
+gzip -9n "$usr"/share/man/man1/*
+
+# tarn-sqld needs C and C++ libraries as new as those that it was linked with.
+export GLIBC=$(objdump -T bin/tarn-sqld | grep -oP 'GLIBC_\K[0-9.]+' | sort -V | tail -1)
+export GCC=$(g++ -dumpversion | cut -d. -f1)
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+cp -r $here/nfpm.yaml $here/scripts "$stage"
+cd "$stage"
+
+name=tarn-$VERSION-linux-$ARCH
+for format in deb rpm; do
+	"$nfpm" package --packager $format --target "$out/$name.$format"
+done
+
+# The tarball is for /usr/local.
+sed -i 's|/usr/bin/tarn|/usr/local/bin/tarn|' usr/lib/systemd/system/*
+mv usr "$name"
+tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -czf "$out/$name.tar.gz" "$name"
+echo "created tarball: $out/$name.tar.gz"
+
+cd "$out"
+sha256sum "$name".{deb,rpm,tar.gz} >"$name.sha256"
