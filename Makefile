@@ -225,9 +225,10 @@ else
 	} | tee bin/growth.md; mv bin/growth.md $(GROWTH_PAGE)
 endif
 
-bench-system: ## the cost of the query log for small queries, and of the system tables for an idle node (6 minutes)
+bench-system: ## the cost of the query log for small queries, of the system tables for an idle node, and of the console's pages in a large cluster (8 minutes)
 	$(GO) test -run '^$$' -bench '^BenchmarkSystemQueryLog' -benchtime 10x ./daemon
 	$(GO) test -run '^$$' -bench '^BenchmarkSystemIdle' -benchtime 1x ./daemon
+	$(GO) test -run '^$$' -bench '^BenchmarkSystemConsole' -benchtime 5x ./daemon
 
 bench-vaults: ## backup, restore and archive with a vault of 50 MB/s
 	$(GO) test -run '^$$' -bench '^BenchmarkVault' -benchtime 1x -timeout 30m ./daemon
@@ -293,13 +294,18 @@ bin/python/bin/pip:
 	fi
 	python3 -m venv bin/python
 
-.PHONY: test-console
-test-console: build bin/console/installed ## the console in Chromium, on three nodes, with axe-core; installs both. PICTURES=dir writes screenshots
+.PHONY: test-console console-pictures
+PICTURES ?= bin/console/pictures
+test-console: build bin/console/installed ## the console in Chromium, on three nodes, with axe-core; installs both, and writes screenshots to bin/console/pictures
 	NODE_PATH=$(CURDIR)/bin/console/node_modules TARN_BIN=$(CURDIR)/bin/tarn PICTURES=$(abspath $(PICTURES)) node test/console/console.js
 
-BROWSER_TOOLS := chromium fonts-inter nodejs npm
+console-pictures: test-console ## replaces the console's screenshots in the README and the docs
+	for picture in docs/guides/console/*.png; do cp $(PICTURES)/$${picture##*/} $$picture || exit 1; done
+
+# Debian's npm conflicts with other builds of Node.js, so only missing programs are installed.
+BROWSER_TOOLS = $(if $(shell command -v chromium),,chromium fonts-inter) $(if $(shell command -v npm),,nodejs npm)
 bin/console/installed: test/console/package.json
-	@command -v chromium >/dev/null && command -v npm >/dev/null && exit 0; \
+	@test -z '$(strip $(BROWSER_TOOLS))' && exit 0; \
 	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
 	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(BROWSER_TOOLS) >/dev/null; \
 	else \

@@ -2,44 +2,18 @@ package console
 
 import (
 	"cmp"
-	"context"
-	"fmt"
-	"html/template"
-	"net/http"
 	"slices"
-	"time"
 
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-func overview(v *visit) {
-	v.render("overview", "Overview", data{"Status": call(v, wire.ActionStatus, wire.None{})})
-}
-
-// plots is separate from the overview, because queries need a quorum.
-func plots(v *visit) {
-	type plot struct {
-		Title, SQL string
-		Chart      *section[template.HTML]
-	}
-	var all []plot
-	since := time.Now().Add(-6 * time.Hour).UTC().Format(time.DateTime)
-	for _, p := range []struct{ title, metric, value string }{
-		{"Rows in", "rows_in_per_second", `sum(value) AS "rows per second"`},
-		{"Queries", "queries_per_second", `sum(value) AS "queries per second"`},
-		{"Latency", "query_latency_ms", `max(value) AS "milliseconds, slowest node"`},
-		{"Space", "disk_used_bytes", `sum(value) AS "bytes used"`},
-	} {
-		text := fmt.Sprintf(`SELECT date_trunc('minute', "time") AS minute, %s FROM system.metrics WHERE name = '%s' AND "time" >= '%s' GROUP BY 1`, p.value, p.metric, since)
-		all = append(all, plot{p.title, text, fetch(v, func(ctx context.Context) (template.HTML, error) { return chartOf(ctx, v.lake, text) })})
-	}
-	v.render("plots", "Overview", data{"Plots": all})
-}
+// mostCards is the number of nodes that the Cluster page shows in detail. A larger cluster has a small tile for each node.
+const mostCards = 12
 
 type zone struct {
 	Name  string
 	Nodes []node
+	Tiers []tierSpace
 }
 
 type node struct {
@@ -47,58 +21,74 @@ type node struct {
 	Drives []wire.Disk
 }
 
-func cluster(v *visit) {
-	status := call(v, wire.ActionStatus, wire.None{})
-	nodes := call(v, wire.ActionKnownNodes, wire.None{})
-	disks := call(v, wire.ActionKnownDisks, wire.None{})
-	v.calls.Wait()
-	v.render("cluster", "Cluster", data{"Status": status, "Zones": byZone(nodes.Data.Nodes, disks.Data.Disks), "Err": cmp.Or(nodes.Err, disks.Err)})
+// tierSpace sums up the disks of one tier.
+type tierSpace struct {
+	Tier        string
+	Disks       int
+	Used, Bytes int64
 }
 
-func byZone(nodes []wire.Node, disks []wire.Disk) (zones []zone) {
+func cluster(v *visit) {
+	status := call(v, wire.ActionStatus, wire.None{})
+	known := call(v, wire.ActionKnownNodes, wire.None{})
+	disks := call(v, wire.ActionKnownDisks, wire.None{})
+	v.calls.Wait()
+
+	nodes := nodesOf(known.Data.Nodes, disks.Data.Disks, status.Data.Health.Problems)
+	d := data{"Status": status, "Zones": byZone(nodes), "Tiles": len(nodes) > mostCards, "Err": cmp.Or(known.Err, disks.Err)}
+	if at := slices.IndexFunc(nodes, func(n node) bool { return n.Name == v.r.FormValue("node") }); at >= 0 {
+		d["Selected"] = nodes[at]
+	}
+	v.render("cluster", "Cluster", d)
+}
+
+var tierOrder = []string{"hot", "warm", "cold", "archive"}
+
+func compareTiers(a, b string) int { return slices.Index(tierOrder, a) - slices.Index(tierOrder, b) }
+
+// nodesOf returns the nodes with their disks, by zone and name.
+func nodesOf(known []wire.Node, disks []wire.Disk, problems []wire.Problem) (nodes []node) {
 	byNode := map[string][]wire.Disk{}
-	slices.SortFunc(disks, func(a, b wire.Disk) int { return cmp.Or(cmp.Compare(a.Tier, b.Tier), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(disks, func(a, b wire.Disk) int { return cmp.Or(compareTiers(a.Tier, b.Tier), cmp.Compare(a.ID, b.ID)) })
 	for _, d := range disks {
 		byNode[d.Node] = append(byNode[d.Node], d)
 	}
 
-	slices.SortFunc(nodes, func(a, b wire.Node) int { return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(known, func(a, b wire.Node) int { // shorter names first, so that n9 precedes n10
+		return cmp.Or(cmp.Compare(a.Zone, b.Zone), len(a.Name)-len(b.Name), cmp.Compare(a.Name, b.Name))
+	})
+	for _, n := range known {
+		isSilent := slices.ContainsFunc(problems, func(p wire.Problem) bool { return p.Code == "node_silent" && p.Node == n.Name })
+		if n.State == "up" && (isSilent || n.Held != "" || n.Gossip != "" && n.Gossip != "alive") {
+			n.State = "unreachable" // without a quorum, nobody can mark it as down
+		}
+		nodes = append(nodes, node{n, byNode[n.Name]})
+	}
+	return nodes
+}
+
+func byZone(nodes []node) (zones []zone) {
 	for _, n := range nodes {
 		if len(zones) == 0 || zones[len(zones)-1].Name != n.Zone {
 			zones = append(zones, zone{Name: n.Zone})
 		}
-		if n.State == "up" && n.Gossip != "" && n.Gossip != "alive" {
-			n.State = "unreachable" // without a quorum, nobody can mark it as down
-		}
-		last := &zones[len(zones)-1]
-		last.Nodes = append(last.Nodes, node{n, byNode[n.Name]})
+		zones[len(zones)-1].add(n)
 	}
 	return zones
 }
 
-func activity(v *visit) {
-	queries := call(v, wire.ActionQueries, wire.None{})
-	jobs := call(v, wire.ActionJobs, wire.None{})
-	d := data{"Queries": queries, "Jobs": jobs, "Status": call(v, wire.ActionStatus, wire.None{})}
-	if v.Role == "admin" {
-		d["Schedules"] = call(v, wire.ActionSchedules, wire.None{})
-		d["Audit"] = fetch(v, func(ctx context.Context) ([]wire.Change, error) {
-			log, err := client.Call(ctx, v.lake, wire.ActionAudit, wire.None{})
-			slices.Reverse(log.Changes)
-			return log.Changes[:min(len(log.Changes), pageRows)], err
-		})
+func (z *zone) add(n node) {
+	z.Nodes = append(z.Nodes, n)
+	for _, d := range n.Drives {
+		if d.State == "lost" {
+			continue
+		}
+		at, found := slices.BinarySearchFunc(z.Tiers, d.Tier, func(t tierSpace, tier string) int { return compareTiers(t.Tier, tier) })
+		if !found {
+			z.Tiers = slices.Insert(z.Tiers, at, tierSpace{Tier: d.Tier})
+		}
+		z.Tiers[at].Disks++
+		z.Tiers[at].Used += d.Used
+		z.Tiers[at].Bytes += d.Bytes
 	}
-	v.calls.Wait()
-
-	slices.SortStableFunc(jobs.Data.Jobs, func(a, b wire.Job) int { return cmp.Compare(b.Failures, a.Failures) })
-	d["JobPage"], d["Previous"], d["Next"] = paginate(v, jobs.Data.Jobs)
-	v.render("activity", "Activity", d)
-}
-
-func kill(v *visit) {
-	if err := client.Do(v.r.Context(), v.lake, wire.ActionKillQuery, wire.KillQuery{ID: v.r.PostFormValue("id")}); err != nil {
-		v.fail(err)
-		return
-	}
-	http.Redirect(v.w, v.r, "/activity", http.StatusSeeOther)
 }

@@ -48,8 +48,9 @@ func New(cfg Config) *Console {
 	mux.HandleFunc("GET /login", c.login)
 	for pattern, page := range map[string]func(*visit){
 		"GET /{$}": overview, "GET /plots": plots, "GET /cluster": cluster, "GET /tables": tables, "GET /table": table,
-		"POST /upload": c.upload, "POST /load": c.load, "GET /sql": editor, "POST /sql": runSQL, "POST /complete": complete,
-		"GET /activity": activity, "POST /kill": kill, "POST /logout": c.logout,
+		"POST /upload": c.upload, "POST /load": c.load, "POST /load-command": showLoadCommand,
+		"GET /sql": editor, "POST /sql": runSQL, "POST /complete": complete,
+		"GET /activity": activity, "GET /queries": queries, "GET /backups": backups, "POST /kill": kill, "POST /logout": c.logout,
 	} {
 		mux.Handle(pattern, c.authenticated(page))
 	}

@@ -91,7 +91,7 @@ func RunIfLoader() {
 }
 
 func loadInChild(ctx context.Context) (result loadResult, _ error) {
-	if err := syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: loaderBytes, Max: loaderBytes}); err != nil {
+	if err := limitMemory(); err != nil {
 		return result, err
 	}
 	var req loadRequest
@@ -109,6 +109,16 @@ func loadInChild(ctx context.Context) (result loadResult, _ error) {
 		return result, err
 	}
 	return loadResult{Findings: findings, Columns: inferred.Fields}, nil
+}
+
+// limitMemory lowers the limit of writable memory to loaderBytes. The race detector's shadow memory counts, and leaves about a fifth.
+func limitMemory() error {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_DATA, &limit); err != nil {
+		return err
+	}
+	limit.Cur = min(limit.Cur, loaderBytes)
+	return syscall.Setrlimit(syscall.RLIMIT_DATA, &limit)
 }
 
 func loadFile(ctx context.Context, opts load.Options) error {

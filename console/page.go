@@ -3,11 +3,9 @@ package console
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"html/template"
 	"mime/multipart"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -62,8 +60,11 @@ type data = map[string]any
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"bytes": byteText, "count": countText, "ago": ago, "word": shellWord, "type": schema.TypeText, "fault": fault.FromError,
-		"list":  func(items ...string) []string { return items },
-		"stamp": func(t time.Time) string { return t.UTC().Format(time.DateTime) },
+		"commands": withCommands, "percent": percent, "cut": strings.TrimPrefix, "clip": func(text string) string { return clip([]byte(text)) },
+		"integer": func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) },
+		"seconds": func(n int64) time.Duration { return time.Duration(n) * time.Second },
+		"list":    func(items ...string) []string { return items },
+		"stamp":   func(t time.Time) string { return t.UTC().Format(time.DateTime) },
 	}).ParseFS(files, "pages/*.html"))
 })
 
@@ -99,62 +100,62 @@ func (v *visit) fail(err error) {
 	v.renderStatus(status, "failure", title, data{"Err": err})
 }
 
-// pageRows is the length of one page of a list.
-const pageRows = 100
+// Lengths of one page of a list.
+const (
+	pageRows    = 50 // of a list that fills the page
+	sectionRows = 10 // of a list among others
+)
 
-// paginate returns the requested page of a list, and the numbers of the previous and next page, or 0.
-func paginate[T any](v *visit, all []T) (_ []T, previous, next int) {
-	page, _ := strconv.Atoi(v.r.FormValue("page"))
-	page = min(max(page, 1), max(len(all)-1, 0)/pageRows+1)
-	if page*pageRows < len(all) {
-		next = page + 1
-	}
-	return all[(page-1)*pageRows : min(page*pageRows, len(all))], page - 1, next
+// paged is one page of a list.
+type paged[T any] struct {
+	Rows               []T
+	First, Last, Total int    // First and Last count from 1
+	Previous, Next     string // URLs; "": no such page
 }
 
-func byteText(n int64) string {
-	if n < 1024 {
-		return fmt.Sprintf("%d B", n)
+// paginate returns the page of a list that the query parameter name selects. The list's section must have name as its id.
+func paginate[T any](v *visit, name string, rows int, all []T) paged[T] {
+	page, _ := strconv.Atoi(v.r.URL.Query().Get(name))
+	pages := max(len(all)-1, 0)/rows + 1
+	page = min(max(page, 1), pages)
+	link := func(to int) string {
+		if to < 1 || to > pages {
+			return ""
+		}
+		query := v.r.URL.Query()
+		query.Set(name, strconv.Itoa(to))
+		return "?" + query.Encode() + "#" + name
 	}
-	size := float64(n) / 1024
-	unit := 0
-	for size >= 1024 {
-		size /= 1024
-		unit++
-	}
-	return fmt.Sprintf("%.1f %ciB", size, "KMGTPE"[unit])
+	first := (page - 1) * rows
+	last := min(first+rows, len(all))
+	return paged[T]{all[first:last], first + 1, last, len(all), link(page - 1), link(page + 1)}
 }
 
-// countText formats a non-negative integer with thousands separators.
-func countText(n any) string {
-	text := fmt.Sprint(n)
-	for i := len(text) - 3; i > 0; i -= 3 {
-		text = text[:i] + "," + text[i:]
-	}
-	return text
+// fetchPage is fetch for one page of a list.
+func fetchPage[T any](v *visit, name string, get func(context.Context) ([]T, error)) *section[paged[T]] {
+	return fetch(v, func(ctx context.Context) (paged[T], error) {
+		all, err := get(ctx)
+		return paginate(v, name, sectionRows, all), err
+	})
 }
 
-func ago(t time.Time) string {
-	switch d := max(time.Since(t), 0); {
-	case t.IsZero():
-		return "never"
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%.0f s ago", d.Seconds())
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%.0f min ago", d.Minutes())
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%.0f h ago", d.Hours())
-	default:
-		return fmt.Sprintf("%.0f days ago", d.Hours()/24)
-	}
-}
-
-var plainWord = regexp.MustCompile(`^[\w./:=,-]+$`)
-
-// shellWord quotes text as one argument of a command.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+// fetchRecords is fetchPage for the rows of a query, as text.
+func fetchRecords(v *visit, name, text string) *section[paged[[]string]] {
+	return fetchPage(v, name, func(ctx context.Context) (all [][]string, _ error) {
+		rows, err := v.lake.SQL(ctx, text)
+		if err != nil {
+			return nil, err
+		}
+		for cells, err := range cellsOf(rows) {
+			if err != nil {
+				return nil, err
+			}
+			record := make([]string, len(cells))
+			for i, c := range cells {
+				record[i] = c.Text
+			}
+			all = append(all, record)
+		}
+		return all, nil
+	})
 }

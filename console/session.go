@@ -31,6 +31,7 @@ type session struct {
 	secret    string // value of the cookie
 	uploads   string // directory
 	expires   time.Time
+	expiry    *time.Timer // ends the session
 	lake      *client.Client
 	serve     func(net.Conn) // see Login.Serve
 	completer *shell.Completer
@@ -53,11 +54,12 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 
 	c.mu.Lock()
 	c.sessions = append(c.sessions, s)
+	s.expiry = time.AfterFunc(time.Until(s.expires), func() { c.endSession(s) })
 	own := slices.DeleteFunc(slices.Clone(c.sessions), func(other *session) bool { return other.User != s.User })
 	c.mu.Unlock()
-	c.endSessions(func(other *session) bool {
-		return len(own) > sessionsPerUser && other == own[0] || time.Now().After(other.expires)
-	})
+	if len(own) > sessionsPerUser {
+		c.endSession(own[0])
+	}
 
 	http.SetCookie(w, cookie(r, s.secret))
 	http.Redirect(w, r, "/", http.StatusSeeOther)
@@ -94,6 +96,10 @@ func (c *Console) newSession(ctx context.Context, code string) (*session, error)
 	}, nil
 }
 
+func (c *Console) endSession(s *session) {
+	c.endSessions(func(other *session) bool { return other == s })
+}
+
 func (c *Console) endSessions(ends func(*session) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,6 +107,7 @@ func (c *Console) endSessions(ends func(*session) bool) {
 		if !ends(s) {
 			return false
 		}
+		s.expiry.Stop()
 		s.lake.Close()
 		_ = os.RemoveAll(s.uploads) // otherwise the next start removes it
 		return true
@@ -108,7 +115,7 @@ func (c *Console) endSessions(ends func(*session) bool) {
 }
 
 func (c *Console) logout(v *visit) {
-	c.endSessions(func(s *session) bool { return s == v.session })
+	c.endSession(v.session)
 	http.Redirect(v.w, v.r, "/", http.StatusSeeOther)
 }
 
@@ -131,7 +138,7 @@ func (c *Console) authenticated(page func(*visit)) http.HandlerFunc {
 		v := &visit{w: w, r: r}
 		s, err := c.sessionOf(r)
 		if err == nil {
-			_, err = s.lake.WhoAmI(r.Context())
+			err = c.checkCredentials(r.Context(), s)
 		}
 		if err == nil && r.Method == http.MethodPost {
 			err = v.checkToken(s.CSRF)
@@ -143,6 +150,15 @@ func (c *Console) authenticated(page func(*visit)) http.HandlerFunc {
 		v.session = s
 		page(v)
 	}
+}
+
+// checkCredentials ends a session whose token or certificate was revoked.
+func (c *Console) checkCredentials(ctx context.Context, s *session) error {
+	_, err := s.lake.WhoAmI(ctx)
+	if fault.IsCode(err, fault.Unauthenticated) {
+		c.endSession(s)
+	}
+	return err
 }
 
 // checkToken reads a form up to its CSRF token. In an upload, the token is the first part.

@@ -14,16 +14,18 @@ import (
 	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/internal/shell"
 	"github.com/tarnlake/tarn/internal/shell/chart"
+	sqlsession "github.com/tarnlake/tarn/internal/shell/session"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Limits of a result in a page. A download has none.
+// Limits of the results in a page. A download has none.
 const (
-	gridRows   = 1000
-	gridCells  = 50_000
-	cellBytes  = 300
-	chartCells = 100_000
+	maxStatements = 100
+	gridRows      = 1000
+	gridCells     = 50_000
+	cellBytes     = 300
+	chartCells    = 100_000
 )
 
 func editor(v *visit) { v.render("sql", "SQL", data{"SQL": v.r.FormValue("sql")}) }
@@ -32,27 +34,28 @@ func runSQL(v *visit) {
 	ctx, cancel := context.WithCancel(v.r.Context())
 	defer cancel() // stops a query whose rows are left unread
 
-	text := v.r.PostForm.Get("sql")
+	text := strings.ReplaceAll(v.r.PostForm.Get("sql"), "\r\n", "\n")
 	view := v.r.PostForm.Get("view")
 	statements := syntax.Split(text)
-	isQuery := len(statements) == 1 && statements[0].IsQuery() && !statements[0].IsWrite()
-	d := data{"SQL": text, "View": view, "Repeatable": isQuery, "Command": "tarn sql " + shellWord(text)}
+	isQuery := len(statements) == 1 && statements[0].IsQuery()
+	d := data{"SQL": text, "View": view, "Statements": len(statements), "Repeatable": isQuery, "Command": "tarn sql -c " + shellWord(text)}
 	started := time.Now()
 
 	var err error
 	switch {
-	case len(statements) != 1:
-		err = fault.Errorf(fault.InvalidArgument, "the console runs one statement at a time, not %d", len(statements)).WithHint("tarn sql")
+	case len(statements) == 0 || len(statements) > maxStatements:
+		err = fault.Errorf(fault.InvalidArgument, "the console runs 1 to %d statements at a time, not %d", maxStatements, len(statements)).
+			WithHint("tarn sql FILE")
 	case view == "table":
-		err = v.execute(ctx, text, d)
+		d["Results"], err = v.runScript(ctx, statements)
 	case !isQuery:
-		err = fault.Errorf(fault.InvalidArgument, "charts, plans and downloads need a query; nothing was run")
+		err = fault.Errorf(fault.InvalidArgument, "charts, plans and downloads need a single query; nothing was run")
 	case view == "chart":
 		d["Command"] = "tarn query --chart " + shellWord(text)
 		d["Chart"], err = chartOf(ctx, v.lake, text)
 	case view == "plan":
-		d["Command"] = "tarn sql " + shellWord("EXPLAIN "+text)
-		err = v.execute(ctx, "EXPLAIN "+text, d)
+		d["Command"] = "tarn sql -c " + shellWord("EXPLAIN "+text)
+		d["Results"], err = v.runScript(ctx, syntax.Split("EXPLAIN "+text))
 	default:
 		err = v.download(ctx, text, view)
 		if err == nil {
@@ -64,78 +67,57 @@ func runSQL(v *visit) {
 	v.render("sql", "SQL", d)
 }
 
-// execute runs a statement, and adds its result to d.
-func (v *visit) execute(ctx context.Context, text string, d data) error {
-	rows, err := v.lake.SQL(ctx, text)
+// result is the outcome of one statement: rows, a text, or an error.
+type result struct {
+	SQL  string
+	Grid *grid
+	Text string
+	Err  error
+}
+
+// runScript runs statements in one SQL session, until one fails. It rolls back a transaction that stays open, and returns that as an error.
+func (v *visit) runScript(ctx context.Context, statements []syntax.Statement) (results []result, _ error) {
+	s := sqlsession.New(v.lake)
+	for _, statement := range statements {
+		r := result{SQL: statement.String()}
+		r.Err = r.execute(ctx, s, len(statements))
+		results = append(results, r)
+		if r.Err != nil {
+			break
+		}
+	}
+	if !s.Open() {
+		return results, nil
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sectionTime)
+	defer cancel()
+	_ = s.Close(ctx) // otherwise the transaction times out on the node
+	return results, fault.Errorf(fault.InvalidArgument, "the transaction was rolled back, because the statements ended without COMMIT")
+}
+
+// execute runs r.SQL, as one of so many statements.
+func (r *result) execute(ctx context.Context, s *sqlsession.Session, statements int) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // stops a query whose rows are left unread
+	rows, err := s.Execute(ctx, r.SQL)
 	if err != nil {
 		return err
 	}
-	_, isCount := rows.Command()
+
 	switch {
-	case isCount:
+	case rows == nil || shell.IsRowCount(rows):
 		count, done, err := shell.RowCount(rows)
-		d["Text"] = strings.TrimSpace(count + " " + done)
+		r.Text = strings.TrimSpace(count + " " + done)
 		return err
-	case shell.ReturnsText(text):
+	case shell.ReturnsText(r.SQL):
 		var lines strings.Builder
 		err = sink.Printer{Out: &lines}.PrintText(rows.Batches())
-		d["Text"] = lines.String()
+		r.Text = lines.String()
 	default:
-		d["Grid"], err = gridOf(rows)
+		r.Grid, err = gridOf(rows, statements)
 	}
 	return err
-}
-
-// grid is the start of a result, as text.
-type grid struct {
-	Columns []cell
-	Rows    [][]cell
-	More    bool // rows were left out
-}
-
-type cell struct{ Text, Class string }
-
-func gridOf(rows *client.Result) (*grid, error) {
-	g := new(grid)
-	for _, f := range rows.Schema().Fields() {
-		column := cell{Text: f.Name}
-		if id := f.Type.ID(); arrow.IsInteger(id) || arrow.IsFloating(id) || arrow.IsDecimal(id) {
-			column.Class = "number"
-		}
-		g.Columns = append(g.Columns, column)
-	}
-
-	for batch, err := range rows.Batches() {
-		if err != nil {
-			return nil, err
-		}
-		var texts []schema.AppendText
-		for _, values := range batch.Columns() {
-			texts = append(texts, schema.CellOf(values))
-		}
-		for row := range int(batch.NumRows()) {
-			if len(g.Rows) == gridRows || len(g.Rows)*len(g.Columns) >= gridCells {
-				g.More = true
-				return g, nil
-			}
-			line := make([]cell, len(texts))
-			for i, text := range texts {
-				line[i] = cell{"NULL", "null " + g.Columns[i].Class}
-				if values := batch.Column(i); !values.IsNull(row) && values.DataType().ID() != arrow.NULL {
-					line[i] = cell{clip(text(nil, row)), g.Columns[i].Class}
-				}
-			}
-			g.Rows = append(g.Rows, line)
-		}
-	}
-	return g, nil
-}
-
-func clip(text []byte) string {
-	if len(text) > cellBytes {
-		return strings.ToValidUTF8(string(text[:cellBytes]), "") + "…"
-	}
-	return string(text)
 }
 
 // chartOf runs a query and draws it. A result without rows gives "".

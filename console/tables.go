@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -10,6 +11,14 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
+// tableOrders has the orders of the list of tables, by the heading of their column. The default is the name.
+var tableOrders = map[string]func(a, b wire.TableInfo) int{
+	"Rows":       func(a, b wire.TableInfo) int { return cmp.Compare(b.Rows, a.Rows) },
+	"Size":       func(a, b wire.TableInfo) int { return cmp.Compare(b.Bytes, a.Bytes) },
+	"Partitions": func(a, b wire.TableInfo) int { return cmp.Compare(b.Partitions, a.Partitions) },
+	"Changed":    func(a, b wire.TableInfo) int { return b.Committed.Compare(a.Committed) },
+}
+
 func tables(v *visit) {
 	list := call(v, wire.ActionListTables, wire.None{})
 	v.calls.Wait()
@@ -18,9 +27,14 @@ func tables(v *visit) {
 	all := slices.DeleteFunc(append(list.Data.Tables, list.Data.Views...), func(t wire.TableInfo) bool {
 		return !strings.Contains(strings.ToLower(t.Name), strings.ToLower(filter))
 	})
-	d := data{"Err": list.Err, "Filter": filter, "Total": len(all)}
-	d["Tables"], d["Previous"], d["Next"] = paginate(v, all)
-	v.render("tables", "Tables", d)
+	order := v.r.FormValue("order")
+	compare := tableOrders[order]
+	if compare == nil {
+		order = "Name"
+		compare = func(a, b wire.TableInfo) int { return cmp.Compare(a.Name, b.Name) }
+	}
+	slices.SortStableFunc(all, compare)
+	v.render("tables", "Tables", data{"Err": list.Err, "Filter": filter, "Order": order, "Tables": paginate(v, "tables", pageRows, all)})
 }
 
 func table(v *visit) {
@@ -38,22 +52,21 @@ func table(v *visit) {
 		if err != nil {
 			return nil, err
 		}
-		return gridOf(rows)
+		return gridOf(rows, 1)
 	})}
 	if info.Data.View == nil {
-		d["History"] = fetch(v, func(ctx context.Context) ([]wire.Commit, error) {
+		d["History"] = fetchPage(v, "history", func(ctx context.Context) ([]wire.Commit, error) {
 			commits, err := v.lake.History(ctx, name.Name)
 			slices.Reverse(commits)
-			return commits[:min(len(commits), pageRows)], err
+			return commits, err
 		})
 		d["Cost"] = fetch(v, func(ctx context.Context) ([]wire.TierShare, error) {
 			report, err := client.Call(ctx, v.lake, wire.ActionTierReport, wire.None{})
 			return slices.DeleteFunc(report.Shares, func(s wire.TierShare) bool { return s.Table != info.Data.Name }), err
 		})
-		tiers := call(v, wire.ActionTiers, name)
-		v.calls.Wait()
-		d["Tiers"] = tiers
-		d["Places"], d["Previous"], d["Next"] = paginate(v, tiers.Data.Places)
+		partitions := "SELECT partition_name, tier, row_count, bytes FROM system.partitions WHERE table_name = '" + info.Data.Name + "' ORDER BY 1 DESC, 2"
+		d["PartitionsSQL"] = partitions // a table name has no quotes
+		d["Partitions"] = fetchRecords(v, "partitions", partitions)
 	}
 	v.render("table", "Tables", d)
 }

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -100,37 +103,67 @@ func (c *Console) withLoader(v *visit, req loadRequest) (loadResult, error) {
 	return result, &e
 }
 
+var notInTableName = regexp.MustCompile(`[^\w-]+`)
+
 // upload receives a file, and shows its inferred types. It loads nothing.
 func (c *Console) upload(v *visit) {
 	name, err := v.store()
-	var found loadResult
-	if err == nil {
-		found, err = c.withLoader(v, loadRequest{File: v.uploadPath(name)})
-	}
 	if err != nil {
 		v.fail(err)
 		return
 	}
 	stem, _, _ := strings.Cut(name, ".")
-	v.render("upload", "Tables", data{"File": name, "Name": cmp.Or(stem, "upload"), "Findings": found.Findings, "Columns": found.Columns})
+	table := strings.Trim(notInTableName.ReplaceAllString(stem, "_"), "_-")
+	c.showTypes(v, loadRequest{File: v.uploadPath(name), Table: cmp.Or(table, "upload")}, nil)
 }
+
+// showTypes sends the form for a load, with the error of the last attempt.
+func (c *Console) showTypes(v *visit, req loadRequest, failure error) {
+	found, err := c.withLoader(v, loadRequest{File: req.File})
+	if err != nil {
+		v.fail(cmp.Or(failure, err))
+		return
+	}
+	status := http.StatusOK
+	if failure != nil {
+		status = http.StatusBadRequest
+	}
+	v.renderStatus(status, "upload", "Tables", data{"File": filepath.Base(req.File), "Load": req, "Found": found, "Err": failure})
+}
+
+// loadForm returns the request in the form of showTypes.
+func (v *visit) loadForm() loadRequest {
+	form := v.r.PostForm
+	req := loadRequest{File: v.uploadPath(form.Get("file")), Table: form.Get("table"), Types: map[string]string{}}
+	for key := range form {
+		if column, isType := strings.CutPrefix(key, "type:"); isType && strings.TrimSpace(form.Get(key)) != "" {
+			req.Types[column] = strings.TrimSpace(form.Get(key))
+		}
+	}
+	return req
+}
+
+// Command returns the command that loads the file in the same way.
+func (r loadRequest) Command() string {
+	command := "tarn ingest " + shellWord(r.Table) + " " + shellWord(filepath.Base(r.File)) + " --create"
+	for _, column := range slices.Sorted(maps.Keys(r.Types)) {
+		command += " --types " + shellWord(column+"="+r.Types[column])
+	}
+	return command
+}
+
+// showLoadCommand sends the command for a form that is being edited.
+func showLoadCommand(v *visit) { v.render("load-command", "Tables", data{"Load": v.loadForm()}) }
 
 // load loads the session's file into a new or existing table.
 func (c *Console) load(v *visit) {
-	form := v.r.PostForm
-	req := loadRequest{File: v.uploadPath(form.Get("file")), Table: form.Get("table"), Types: map[string]string{}}
+	req := v.loadForm()
 	if req.Table == "" {
-		v.fail(fault.Errorf(fault.InvalidArgument, "the form has no table name"))
+		c.showTypes(v, req, fault.Errorf(fault.InvalidArgument, "the form has no table name"))
 		return
 	}
-	for key := range form {
-		if column, isType := strings.CutPrefix(key, "type:"); isType && form.Get(key) != "" {
-			req.Types[column] = form.Get(key)
-		}
-	}
-
 	if _, err := c.withLoader(v, req); err != nil {
-		v.fail(err)
+		c.showTypes(v, req, err)
 		return
 	}
 	_ = os.RemoveAll(v.uploads) // otherwise the end of the session removes it

@@ -18,7 +18,7 @@ import (
 
 // report returns this node's health report.
 func (mo *monitor) report() health.Report {
-	r := health.Report{Node: mo.n.id.Node, Rate: mo.n.engine.Rebuilt.Rate(), Rebuilt: mo.n.engine.Rebuilt.Total(), Backlog: mo.n.engine.BacklogOfAll(), Log: mo.n.engine.Catalog.LogLatency(), Clock: mo.n.clockReport(), Unready: strings.Join(mo.localProblems(), "; ")}
+	r := health.Report{Node: mo.n.id.Node, Rate: mo.n.engine.Rebuilt.Rate(), Rebuilt: mo.n.engine.Rebuilt.Current(), Backlog: mo.n.engine.BacklogOfAll(), Log: mo.n.engine.Catalog.LogLatency(), Clock: mo.n.clockReport(), Unready: strings.Join(mo.localProblems(), "; ")}
 	if mo.n.network != nil {
 		r.Copies = mo.n.network.gossip.Copies()
 	}

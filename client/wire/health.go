@@ -24,6 +24,13 @@ type Health struct {
 	QuarantinedShards []QuarantinedShard `json:"quarantined_shards"` // the first hundred of them
 	Problems          []Problem          `json:"problems"`           // worst first
 	Votes             Votes              `json:"votes"`
+	Repair            *RepairProgress    `json:"repair,omitempty"` // nil: no shard is being rebuilt or moved
+}
+
+// RepairProgress counts the bytes of all rebuilds and moves since the cluster last had none. A node that restarts forgets its part of Done.
+type RepairProgress struct {
+	Done  int64 `json:"bytes_done"`
+	Total int64 `json:"bytes_total"`
 }
 
 // Severity levels of a cluster's health and of each problem.

@@ -1,14 +1,26 @@
 // Pages work without this script. It adds refreshing, file drop and completion.
 const $ = (selector) => document.querySelector(selector);
 const pause = (seconds) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));
+const post = (form) => ({ method: "POST", body: new URLSearchParams(new FormData(form)) });
 
-// update replaces an element's content with that of the same element in a new page, unless the user is working in it.
+// replace swaps an element's content, and keeps the scroll positions and the focus. A link or button keeps the focus only if its
+// target is the same, so that Enter never cancels another query.
+function replace(element, content) {
+  const all = (selector) => [...element.querySelectorAll(selector)], focusable = "a, button, [tabindex]";
+  const key = (e) => e.getAttribute("href") ?? e.value ?? all("[tabindex]").indexOf(e);
+  const focused = all(focusable).filter((e) => e === document.activeElement).map(key);
+  const positions = all(".scroll, pre").map((e) => [e.scrollLeft, e.scrollTop]);
+  element.replaceChildren(...content);
+  all(".scroll, pre").forEach((e, i) => e.scrollTo(...positions[i] ?? [0, 0]));
+  all(focusable).find((e) => focused.includes(key(e)))?.focus({ preventScroll: true });
+}
+
+// update replaces an element's content with that of the same element in a new page, unless the user has selected text in it.
 async function update(element, url, options) {
   try {
     const page = new DOMParser().parseFromString(await (await fetch(url, options)).text(), "text/html");
     const content = page.getElementById(element.id).childNodes;
-    const inUse = element.contains(document.activeElement) || getSelection().containsNode(element, true) && !getSelection().isCollapsed;
-    if (!inUse) element.replaceChildren(...content);
+    if (getSelection().isCollapsed || !getSelection().containsNode(element, true)) replace(element, content);
     $("#stale").hidden = true;
   } catch {
     $("#stale").hidden = false;
@@ -16,18 +28,18 @@ async function update(element, url, options) {
 }
 
 document.querySelectorAll("[data-refresh]").forEach(async (element) => {
-  const { source, refresh } = element.dataset;
-  if (source) await update(element, source);
+  const { source = location.pathname, refresh, deferred } = element.dataset;
+  if (deferred !== undefined) await update(element, source + location.search);
   for (;;) {
     await pause(refresh);
-    if (!document.hidden) await update(element, source ?? location.href);
+    if (!document.hidden) await update(element, source + location.search);
   }
 });
 
 document.querySelectorAll("#repeat").forEach(async (form) => {
   for (;;) {
     await pause(5);
-    if (form.querySelector(":checked")) await update($("#result"), "/sql", { method: "POST", body: new URLSearchParams(new FormData(form)) });
+    if (form.querySelector(":checked")) await update($("#result"), "/sql", post(form));
   }
 });
 
@@ -36,13 +48,27 @@ if (drop) {
   drop.file.onchange = () => drop.requestSubmit();
   document.ondragover = (event) => { event.preventDefault(); drop.classList.add("over"); };
   document.ondragleave = () => drop.classList.remove("over");
-  document.ondrop = (event) => { event.preventDefault(); drop.file.files = event.dataTransfer.files; drop.requestSubmit(); };
+  document.ondrop = (event) => {
+    event.preventDefault();
+    drop.classList.remove("over");
+    drop.file.files = event.dataTransfer.files;
+    drop.file.setCustomValidity(drop.file.files.length > 1 ? "Drop one file at a time." : "");
+    drop.requestSubmit();
+    drop.file.setCustomValidity("");
+  };
+}
+
+const load = $("#load");
+if (load) {
+  let last = Promise.resolve(); // keeps the responses in order
+  load.oninput = () => { last = last.then(() => update($("#load-command"), "/load-command", post(load))); };
 }
 
 const editor = $("#editor");
 if (editor) {
   const text = editor.sql, list = $("#completions");
   let timer;
+  text.setSelectionRange(text.value.length, text.value.length);
   const suggest = async () => {
     const { value, selectionStart: at } = text;
     const body = new URLSearchParams({ csrf: editor.csrf.value, before: value.slice(0, at), after: value.slice(at) });

@@ -87,6 +87,9 @@ func (e *Engine) rebuild(ctx context.Context) (placed int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if !repair.IsPending(view) {
+		e.Rebuilt.EndRepair()
+	}
 	e.repairing.Store(true)
 	defer e.repairing.Store(false)
 	return e.Rebuild.Pass(ctx, view)

@@ -2,12 +2,18 @@ package cli
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"io"
 	"log/slog"
 	"mime/multipart"
 	"net/http"
 	"net/http/cookiejar"
+	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -15,9 +21,19 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 )
 
-func TestConsole(t *testing.T) {
-	t.Parallel()
-	cfg := daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", HTTP: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
+// browser is logged in to the console of a node of its own.
+type browser struct {
+	*http.Client
+	t            *testing.T
+	origin, csrf string
+}
+
+// newBrowser starts a node, and logs in with the link of tarn console. The browser trusts cfg.HTTPCert.
+func newBrowser(t *testing.T, cfg daemon.Config) *browser {
+	cfg.Dir = t.TempDir()
+	cfg.Listen = "127.0.0.1:0"
+	cfg.HTTP = "127.0.0.1:0"
+	cfg.Logger = slog.New(slog.DiscardHandler)
 	t.Cleanup(addConsole(&cfg))
 	n, err := daemon.Start(t.Context(), cfg)
 	if err != nil {
@@ -26,40 +42,95 @@ func TestConsole(t *testing.T) {
 	t.Cleanup(func() { n.Close() })
 
 	jar, _ := cookiejar.New(nil)
-	browser := &http.Client{Jar: jar}
-	origin := "http://" + n.HTTPAddr()
-	visit := func(path string, form url.Values, status int, want string) string {
-		t.Helper()
-		send := browser.Get
-		if form != nil {
-			send = func(to string) (*http.Response, error) { return browser.PostForm(to, form) }
-		}
-		res, err := send(origin + path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer res.Body.Close()
-		body, _ := io.ReadAll(res.Body)
-		page := string(body)
-		if res.StatusCode != status || !strings.Contains(page, want) || strings.Contains(page, "<script>") || res.Header.Get("Content-Security-Policy") == "" {
-			t.Errorf("%s %v: status %d, want %d and %q in:\n%s", path, form, res.StatusCode, status, want, page)
-		}
-		return page
+	b := &browser{Client: &http.Client{Jar: jar}, t: t, origin: "http://" + n.HTTPAddr()}
+	if cfg.HTTPCert != nil {
+		roots := x509.NewCertPool()
+		roots.AddCert(cfg.HTTPCert.Leaf)
+		b.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}
+		b.origin = "https://" + n.HTTPAddr()
 	}
 
-	visit("/tables", nil, 401, "tarn console")
+	b.visit("/tables", nil, 401, "tarn console")
 	c := &cli{t: t, dir: t.TempDir(), env: map[string]string{"TARN_ADDR": n.Addr()}}
-	link := strings.TrimPrefix(strings.TrimSpace(c.run("console").out), origin)
-	token := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(visit(link, nil, 200, "tarn status"))
+	link, found := strings.CutPrefix(strings.TrimSpace(c.run("console").out), b.origin)
+	if !found {
+		t.Fatalf("the link %s is not at %s", link, b.origin)
+	}
+	token := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(b.visit(link, nil, 200, "tarn status"))
 	if token == nil {
 		t.FailNow()
 	}
-	visit(link, nil, 401, "already used")
-	run := func(view, text, want string) {
-		t.Helper()
-		visit("/sql", url.Values{"csrf": {token[1]}, "view": {view}, "sql": {text}}, 200, want)
+	b.csrf = token[1]
+	b.visit(link, nil, 401, "already used")
+	return b
+}
+
+// visit gets a page, or posts a form, and expects a status and a text.
+func (b *browser) visit(path string, form url.Values, status int, want string) string {
+	b.t.Helper()
+	send := b.Get
+	if form != nil {
+		send = func(to string) (*http.Response, error) { return b.PostForm(to, form) }
+	}
+	res, err := send(b.origin + path)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	defer res.Body.Close()
+	body, _ := io.ReadAll(res.Body)
+	page := string(body)
+	if res.StatusCode != status || !strings.Contains(page, want) || strings.Contains(page, "<script>") || res.Header.Get("Content-Security-Policy") == "" {
+		b.t.Errorf("%s %v: status %d, want %d and %q in:\n%s", path, form, res.StatusCode, status, want, page)
+	}
+	return page
+}
+
+func (b *browser) run(view, text, want string) {
+	b.t.Helper()
+	b.visit("/sql", url.Values{"csrf": {b.csrf}, "view": {view}, "sql": {text}}, 200, want)
+}
+
+func TestConsoleRunsScripts(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t, daemon.Config{})
+	b.run("table", "CREATE TABLE t (n BIGINT); BEGIN; INSERT INTO t VALUES (100); COMMIT; SELECT sum(n) FROM t", ">100</td>")
+	b.run("table", "BEGIN; INSERT INTO t VALUES (20)", "rolled back")
+	b.run("table", "INSERT INTO t VALUES (3); SELECT nothing FROM t; INSERT INTO t VALUES (4000)", `class="error"`)
+	b.run("chart", "SELECT n FROM t; DELETE FROM t", "nothing was run")
+	b.run("table", strings.Repeat("DELETE FROM t;", 101), "1 to 100 statements")
+	b.run("table", "SELECT sum(n) FROM t", ">103</td>")
+}
+
+func TestConsoleOverTLS(t *testing.T) {
+	t.Parallel()
+	source := httptest.NewTLSServer(nil) // has a certificate for 127.0.0.1
+	source.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(source.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "http.pem")
+	blocks := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: source.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	if err := os.WriteFile(file, blocks, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cert, err := httpCertificate("127.0.0.1:0", file, file)
+	if err != nil {
+		t.Fatal(err)
 	}
 
+	b := newBrowser(t, daemon.Config{HTTPCert: cert})
+	b.visit("/cluster", nil, 200, "data-node")
+	res, err := b.Get(strings.Replace(b.origin, "https", "http", 1))
+	if err == nil && res.StatusCode != http.StatusBadRequest {
+		t.Errorf("a request without TLS got the status %d", res.StatusCode)
+	}
+}
+
+func TestConsole(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t, daemon.Config{})
+	visit, run := b.visit, b.run
 	create := `CREATE TABLE t ("<script>" VARCHAR, n BIGINT)`
 	visit("/sql", url.Values{"view": {"table"}, "sql": {create}}, 403, "reload")
 	run("table", create, "done")
@@ -68,31 +139,36 @@ func TestConsole(t *testing.T) {
 	run("chart", "DELETE FROM t", "nothing was run")
 	run("plan", "SELECT n FROM t", "segments")
 	run("csv", "SELECT n FROM t", "n\n7\n")
-	visit("/complete", url.Values{"csrf": {token[1]}, "before": {"SEL"}}, 200, "SELECT")
+	visit("/complete", url.Values{"csrf": {b.csrf}, "before": {"SEL"}}, 200, "SELECT")
 	visit("/table?name=t", nil, 200, "&lt;script&gt;")
+	visit("/table?name=t", nil, 200, "all rows") // a table without a storage policy also has tiers
 	visit("/tables", nil, 200, "/table?name=t")
 	visit("/cluster", nil, 200, "data-node")
 	visit("/activity", nil, 200, "table create")
-	upload(t, browser, origin, token[1], "id,city\n1,Oslo\n2,Bergen\n", "BIGINT")
-	loading := url.Values{"csrf": {token[1]}, "file": {"cities.csv"}, "table": {"cities"}, "type:city": {"BIGINT"}}
-	visit("/load", loading, 400, "Oslo")
+	b.upload("id,city\n1,Oslo\n2,Bergen\n", "BIGINT")
+	loading := url.Values{"csrf": {b.csrf}, "file": {"cities.csv"}, "table": {"cities"}, "type:city": {"BIGINT"}}
+	visit("/load-command", loading, 200, "tarn ingest cities cities.csv --create --types city=BIGINT<")
+	if page := visit("/load", loading, 400, "Oslo"); !strings.Contains(page, `name="type:city" value="BIGINT"`) {
+		t.Errorf("a failed load forgets the types:\n%s", page)
+	}
 	loading.Del("type:city")
 	loading.Set("table", "towns")
 	visit("/load", loading, 200, "Bergen")
-	visit("/logout", url.Values{"csrf": {token[1]}}, 401, "not logged in")
+	visit("/logout", url.Values{"csrf": {b.csrf}}, 401, "not logged in")
 }
 
 // upload drops the file cities.csv, and expects a text on the page of its inferred types.
-func upload(t *testing.T, browser *http.Client, origin, token, content, want string) {
+func (b *browser) upload(content, want string) {
+	t := b.t
 	t.Helper()
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
-	_ = form.WriteField("csrf", token)
+	_ = form.WriteField("csrf", b.csrf)
 	file, _ := form.CreateFormFile("file", "cities.csv")
 	_, _ = io.WriteString(file, content)
 	form.Close()
 
-	res, err := browser.Post(origin+"/upload", form.FormDataContentType(), &body)
+	res, err := b.Post(b.origin+"/upload", form.FormDataContentType(), &body)
 	if err != nil {
 		t.Fatal(err)
 	}

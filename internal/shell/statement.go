@@ -39,7 +39,7 @@ func (s *Shell) execute(ctx context.Context, text string) error {
 
 	out := s.output(p)
 	switch {
-	case rows == nil || isRowCount(rows):
+	case rows == nil || IsRowCount(rows):
 		err = s.printWritten(out, rows)
 	case s.Printer.Format == "table" && ReturnsText(text):
 		err = s.printer(out).PrintText(rows.Batches())
@@ -122,7 +122,8 @@ func isCommitted(text string, result *client.Result) bool {
 	return verb != ""
 }
 
-func isRowCount(result *client.Result) bool {
+// IsRowCount reports whether a result is for RowCount, and has no rows to show.
+func IsRowCount(result *client.Result) bool {
 	_, isCount := result.Command()
 	return isCount
 }

@@ -1,16 +1,19 @@
-// Drives Chromium against three real nodes; see make test-console. PICTURES names a directory for screenshots.
+// Drives Chromium against three real nodes; see make test-console. It writes screenshots to the directory PICTURES.
 const assert = require("assert"), fs = require("fs"), os = require("os"), { spawn, execFileSync } = require("child_process");
 const { chromium } = require("playwright-core"), axe = require("axe-core");
 
 const bin = process.env.TARN_BIN, dir = fs.mkdtempSync(os.tmpdir() + "/tarn-console-"), nodes = {}, children = [];
 const env = { ...process.env, TARN_ADDR: "127.0.43.1:17460", TARN_CERT: dir + "/n1/admin.pem" };
-const tarn = (...args) => execFileSync(bin, args, { env, encoding: "utf8" }).trim();
+const tarn = (...args) => execFileSync(bin, args, { env, encoding: "utf8", stdio: "pipe" }).trim();
+const disks = () => JSON.parse(tarn("disk", "list", "--output", "json"));
 process.on("exit", () => { children.forEach((child) => child.kill("SIGKILL")); fs.rmSync(dir, { recursive: true, maxRetries: 5 }); });
 
 function start(i, ...more) {
   const host = "127.0.43." + i;
+  ["hot", "hot", "cold"].forEach((tier, d) => more.push("--disk", `${dir}/n${i}-disk${d},tier=${tier}`));
   nodes[i] = spawn(bin, ["server", "--dir", `${dir}/n${i}`, "--name", "n" + i, "--zone", "rack" + i, "--listen", host + ":17460", "--gossip", host + ":17462",
-    "--http", host + ":17461", "--watermarks", "none", "--log-level", "error", ...more], { stdio: ["ignore", "pipe", "inherit"] });
+    "--http", host + ":17461", "--watermarks", "none", "--log-level", "error", "--sqld", "none", "--repair-rate", "256KiB", "--vault-roots", dir,
+    ...more], { stdio: ["ignore", "pipe", "inherit"] });
   children.push(nodes[i]);
   return new Promise((resolve, reject) => { nodes[i].stdout.once("data", resolve); nodes[i].once("exit", reject); });
 }
@@ -24,26 +27,38 @@ async function login(browser, ...credentials) {
   return page;
 }
 
-// check runs axe-core in light, and in dark on a phone, and takes the screenshots.
+// check runs axe-core in dark, on a phone and in light, and takes the screenshots.
 async function check(page, name) {
-  for (const [colorScheme, width, suffix] of [["dark", 390, "-phone"], ["light", 1280, ""]]) {
+  for (const [colorScheme, width, suffix] of [["dark", 390, "-phone"], ["dark", 1280, "-dark"], ["light", 1280, ""]]) {
     await page.emulateMedia({ colorScheme });
-    await page.setViewportSize({ width, height: 800 });
+    await page.setViewportSize({ width, height: 600 });
+    await page.screenshot({ path: `${process.env.PICTURES}/${name}${suffix}.png`, fullPage: true });
     const { violations } = await page.evaluate(axe.source + ";axe.run()");
     assert.deepEqual(violations.filter((v) => ["serious", "critical"].includes(v.impact)).map((v) => `${name}: ${v.id}: ${v.nodes[0].html}`), []);
     assert(await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), name + " is wider than the screen");
-    if (process.env.PICTURES) await page.screenshot({ path: `${process.env.PICTURES}/${name}${suffix}.png` });
   }
   console.log("ok", name);
 }
 
-async function load(page, name, table, rows) {
+// runCommands runs the commands that a page shows, except those that contain a text.
+async function runCommands(page, except = "\0") {
+  const commands = (await page.locator(".command").allTextContents()).filter((command) => !command.includes(except));
+  assert(commands.length > 0);
+  for (const command of commands) execFileSync("sh", ["-c", command.replace(/^tarn/, '"$TARN_BIN"')], { env, cwd: dir, stdio: "pipe" });
+}
+
+// drop drags a file from outside the browser onto the Tables page.
+async function drop(page, name, rows) {
+  fs.writeFileSync(`${dir}/${name}`, rows.join("\n"));
   await page.click("nav >> text=Tables");
-  await page.setInputFiles("#file", { name, mimeType: "text/csv", buffer: Buffer.from(rows.join("\n")) });
-  await page.fill("[name=table]", table);
-  await check(page, "upload");
-  await page.click("button.primary");
-  await page.waitForURL(/table\?/);
+  await page.waitForURL(/tables/);
+  const input = await page.context().newCDPSession(page), data = { items: [], files: [`${dir}/${name}`], dragOperationsMask: 1 };
+  const drag = (type) => input.send("Input.dispatchDragEvent", { type, x: 600, y: 400, data });
+  await drag("dragEnter");
+  await drag("dragOver");
+  await page.waitForSelector("#drop.over");
+  await drag("drop");
+  await page.waitForURL(/upload/);
 }
 
 async function run(page, sql, button) {
@@ -54,6 +69,212 @@ async function run(page, sql, button) {
   return page.innerText("#result");
 }
 
+const post = async (page, path, form) =>
+  page.request.post(new URL(path, page.url()).href, { form: { csrf: await page.inputValue("header [name=csrf]"), ...form } });
+
+async function loadsFile(page) {
+  const order = (_, i) => `${new Date(Date.UTC(2025, 0, 1 + i % 53)).toISOString().slice(0, 10)},${["DE", "FR", "SE"][i % 3]},${(20 + i % 53 * (1 + i % 3) / 4 + i * i % 97 / 2).toFixed(2)}`;
+  await drop(page, "orders.csv", ["day,country,total", ...Array.from({ length: 1590 }, order)]);
+  await page.fill("[name='type:total']", "DECIMAL(12,2)");
+  await page.waitForSelector(`#load-command:has-text("--create --types 'total=DECIMAL(12,2)'")`);
+  await check(page, "upload");
+  await runCommands(page, "--create");
+  await page.click("button.primary");
+  await page.waitForURL(/table\?/);
+  assert.match(await page.innerText("main"), /1,590[^]*DECIMAL\(12, ?2\)/);
+  assert.deepEqual(await page.locator("div.error").allInnerTexts(), []);
+}
+
+async function showsTables(page) {
+  tarn("ingest", "sales", dir + "/orders.csv", "--create", "--partition-by", "country,month(day)");
+  for (let i = 0; i < 11; i++) tarn("ingest", "sales", dir + "/orders.csv");
+  for (const { disk, tier } of disks()) tarn("disk", "set", disk, "cost=" + (tier === "hot" ? 20 : 4));
+  await page.click("nav >> text=Tables");
+  await page.click("th >> text=Rows");
+  await page.waitForSelector("tbody tr:first-child:has-text('sales')");
+  await check(page, "tables");
+  await runCommands(page);
+  await page.click("a:text-is('sales')");
+  await page.waitForSelector("#partitions tr:has-text('country=SE'):has-text('hot')");
+  await check(page, "table");
+  await runCommands(page);
+  assert.doesNotMatch(await page.innerText("#history"), /create/);
+  await page.click("#history [rel=next]");
+  await page.waitForURL(/history=2/);
+  assert.doesNotMatch(await page.innerText("#history tbody"), /^13\s/m);
+  await page.goto(page.url().replace("history=2", "history=999"));
+  assert.match(await page.innerText("#history"), /create/);
+}
+
+async function escapesNames(page) {
+  const name = "<script>alert(1)</script><img src=x onerror=alert(1)>";
+  await drop(page, "<script>.csv", [name + ",n", name + ",1"]);
+  await page.fill("[name=table]", name);
+  await page.click("button.primary");
+  await page.waitForSelector("div.error:has-text('<script>')"); // Tarn refuses this table name
+  assert.equal(await page.inputValue("[name=table]"), name);
+  assert.equal(await page.locator("main script, main img").count(), 0);
+  await check(page, "refusal");
+  await page.fill("[name=table]", "odd");
+  await page.click("button.primary");
+  await page.waitForSelector("th:has-text('<script>')");
+  assert.equal(await page.locator("main script, main img").count(), 0);
+  for (const [sql, button] of [[`CREATE TABLE "${name}" (n BIGINT)`, "Run"], ["SELECT * FROM odd", "Chart"], ["SELECT * FROM odd", "Plan"]]) {
+    await run(page, sql, button);
+    assert.equal(await page.locator("main script, main img").count(), 0);
+  }
+  await page.goto(new URL("/table?name=" + encodeURIComponent(name), page.url()).href);
+  assert.match(await page.innerText("div.error"), /<script>/);
+}
+
+async function runsSQL(page) {
+  await run(page, "SELECT day, country, sum(total) AS revenue\nFROM orders\nGROUP BY day, country", "Chart");
+  assert.equal(await page.locator("#result polyline").count(), 3);
+  await check(page, "sql");
+  await runCommands(page);
+  const [download] = await Promise.all([page.waitForEvent("download"), page.click("text=Download CSV")]);
+  assert.equal(fs.readFileSync(await download.path(), "utf8").trim().split("\n").length, 1 + 53 * 3);
+
+  await run(page, "BEGIN;\nINSERT INTO odd (n) VALUES (2);\nCOMMIT;\nSELECT country, count(*) AS orders, sum(total) AS revenue FROM orders GROUP BY 1 ORDER BY 1;\nSELECT nothing FROM orders", "Run");
+  await check(page, "script");
+  await run(page, "SELECT country, sum(total) FROM orders WHERE day > DATE '2025-02-01' GROUP BY 1", "Plan");
+  await check(page, "plan");
+  await runCommands(page);
+  await run(page, "SELECT sum(n) AS total FROM odd", "Run");
+  await page.check("#repeat [type=checkbox]");
+  tarn("sql", "-c", "INSERT INTO odd (n) VALUES (700)");
+  await page.waitForSelector("#result td:text-is('703')");
+}
+
+async function worksByKeyboard(page) {
+  const focused = () => page.evaluate(() => {
+    const e = document.activeElement;
+    return getComputedStyle(e).outlineStyle !== "none" && e.getBoundingClientRect().top >= 0 ? e.textContent.trim() : "invisible focus";
+  });
+  await page.goto(new URL("/tables", page.url()).href);
+  for (const want of ["Skip to content", "Tarn", "Overview", "Cluster", "Tables", "SQL", "Activity", "Log out"]) {
+    await page.keyboard.press("Tab");
+    assert.equal(await focused(), want);
+  }
+  await page.reload();
+  for (const key of ["Tab", "Enter", "Tab"]) await page.keyboard.press(key);
+  assert.equal(await page.evaluate("document.activeElement.id"), "file");
+
+  await page.goto(new URL("/sql", page.url()).href);
+  await page.waitForSelector("textarea:focus");
+  await page.keyboard.type("SELECT count(*) FROM orde");
+  await page.keyboard.press("Control+Space");
+  await page.waitForFunction(() => document.querySelector("textarea").value.endsWith("orders"));
+  await page.keyboard.press("Control+Enter");
+  await page.waitForSelector("#result td:text-is('1590')");
+  console.log("ok keyboard");
+}
+
+async function limitsReader(browser) {
+  const token = tarn("token", "create", "bob", "--role", "reader");
+  fs.writeFileSync(dir + "/ca.pem", tarn("cluster", "ca"));
+  const reader = await login(browser, "--cert", "", "--ca", dir + "/ca.pem", "--token", token);
+  assert.match(await run(reader, "DROP TABLE orders", "Run"), /role/);
+  assert.match(await run(reader, "SELECT count(*) FROM orders", "Run"), /1590/);
+  const multipart = { csrf: await reader.inputValue("header [name=csrf]"), file: { name: "a.csv", mimeType: "text/csv", buffer: Buffer.from("n\n1") } };
+  assert.equal((await reader.request.post(new URL("/upload", reader.url()).href, { multipart })).status(), 403);
+  for (const tab of ["Overview", "Cluster", "Tables", "Activity"]) {
+    await reader.click("nav >> text=" + tab);
+    await reader.waitForSelector(`h1:text-is('${tab}')`);
+    await reader.waitForSelector("[data-deferred] > a", { state: "detached" });
+    assert.deepEqual(await reader.locator("div.error, #audit, #drop").allInnerTexts(), []);
+  }
+  return reader;
+}
+
+async function cancelsQuery(page, reader) {
+  // Nobody reads this result, so the query runs until it is cancelled.
+  fs.writeFileSync(dir + "/big.csv", "n,text\n" + Array.from({ length: 200000 }, (_, i) => `${i},${"x".repeat(100)}${(i * 7919 % 100003).toString(36)}${Math.random()}`).join("\n"));
+  tarn("ingest", "big", dir + "/big.csv", "--create");
+  tarn("vault", "add", "shelf", dir + "/shelf");
+  tarn("backup", "create", "shelf", "--every", "6h");
+  const wide = Array.from({ length: 12 }, (_, i) => `text || '${i}' AS c${i}`).join(", ");
+  const runaway = spawn(bin, ["query", "--cert", dir + "/ana.pem", "--output", "csv", `SELECT ${wide} FROM big`], { env });
+  children.push(runaway);
+  const ended = new Promise((resolve) => runaway.once("exit", resolve));
+  await page.click("nav >> text=Activity");
+  const cancel = page.locator(".query:has(b:text-is('ana')) button"), id = await cancel.getAttribute("value");
+  await page.waitForSelector("#backups tr:has-text('MiB')");
+  await check(page, "activity");
+  await runCommands(page, "kill");
+  await page.click("#audit [rel=next]");
+  await page.waitForSelector("#audit .pager:has-text('11–')");
+
+  assert.doesNotMatch(await reader.innerText("#queries"), /FROM big/);
+  assert.equal((await post(reader, "/kill", { id })).status(), 400);
+
+  const before = await cancel.elementHandle();
+  await cancel.focus();
+  await page.waitForFunction((button) => !button.isConnected, before); // the focus must survive a refresh
+  await Promise.all([page.waitForResponse(/kill/), page.keyboard.press("Enter")]);
+  runaway.stdout.resume();
+  assert.notEqual(await ended, 0);
+}
+
+async function endsRevokedSession(reader) {
+  tarn("token", "revoke", "bob");
+  await reader.waitForSelector("#stale");
+  assert.equal((await reader.reload()).status(), 401);
+  await reader.reload();
+  assert.match(await reader.innerText("main"), /not logged in/);
+  await check(reader, "login");
+}
+
+async function watchesRepair(page) {
+  await page.click("nav >> text=Cluster");
+  const fullest = disks().sort((a, b) => b.used - a.used)[0];
+  tarn("disk", "drain", fullest.disk);
+  await page.waitForFunction(() => { const bar = document.querySelector("progress.repair"); return bar?.position > 0 && bar.position < 1; });
+  await check(page, "repair");
+  await page.waitForSelector("progress.repair", { state: "detached" });
+  tarn("disk", "remove", fullest.disk);
+}
+
+async function watchesNode(page) {
+  nodes[3].kill("SIGKILL");
+  await page.waitForSelector("[data-node=n3].down");
+  await check(page, "cluster");
+  await start(3);
+  await page.waitForSelector("[data-node=n3].up");
+  await page.waitForSelector(".health.ok");
+  await runCommands(page);
+}
+
+async function showsOverview(page) {
+  await page.click("nav >> text=Overview");
+  await page.waitForSelector("#plots section");
+  assert.deepEqual(await page.locator("#plots .error").allInnerTexts(), []);
+  assert.equal(await page.locator("#plots polyline").count(), 4);
+  await check(page, "overview");
+}
+
+// A frozen node accepts connections and never answers.
+async function survivesFailures(browser, page) {
+  nodes[3].kill("SIGSTOP");
+  await page.click("nav >> text=Cluster");
+  await page.waitForSelector("[data-node=n3]:not(.up)");
+  for (const path of ["/", "/cluster", "/activity", "/tables", "/table?name=orders", "/plots"]) {
+    assert.equal((await page.goto(new URL(path, page.url()).href)).status(), 200, path);
+    if (["/", "/cluster"].includes(path)) assert.match(await page.innerText(".health"), /n3/);
+  }
+  console.log("ok with a frozen node");
+
+  nodes[2].kill("SIGKILL");
+  const alone = await login(browser);
+  await alone.waitForSelector(".health.danger");
+  await alone.waitForSelector("#plots .error");
+  await check(alone, "no-quorum");
+  await alone.click("nav >> text=Cluster");
+  await alone.waitForSelector("[data-node=n2]:not(.up)");
+  assert.equal(await alone.locator(".disk").count(), 8);
+  assert.deepEqual(await alone.locator("div.error").allInnerTexts(), []);
+}
+
 (async () => {
   tarn("cluster", "init", "--dir", dir + "/n1");
   await start(1);
@@ -62,51 +283,12 @@ async function run(page, sql, button) {
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium" });
   const page = await login(browser);
 
-  const order = (_, i) => `${new Date(Date.UTC(2025, 0, 1 + i % 53)).toISOString().slice(0, 10)},${["DE", "FR", "SE"][i % 3]},${(20 + i % 53 * (1 + i % 3) / 4 + i * i % 97 / 2).toFixed(2)}`;
-  await load(page, "orders.csv", "orders", ["day,country,total", ...Array.from({ length: 1590 }, order)]);
-  assert.match(await page.innerText(".figures"), /1,590/);
-  await check(page, "table");
-  await run(page, "SELECT day, country, sum(total) AS revenue\nFROM orders\nGROUP BY day, country", "Chart");
-  assert.equal(await page.locator("#result polyline").count(), 3);
-  await check(page, "sql");
-
-  const reader = await login(browser, "--cert", dir + "/ana.pem");
-  assert.match(await run(reader, "DROP TABLE orders", "Run"), /role/);
-  assert.match(await run(reader, "SELECT count(*) FROM orders", "Run"), /1590/);
-
-  // Nobody reads this result, so the query runs until it is cancelled.
-  fs.writeFileSync(dir + "/big.csv", "n,text\n" + Array.from({ length: 200000 }, (_, i) => `${i},${"x".repeat(100)}${i}`).join("\n"));
-  tarn("ingest", "big", dir + "/big.csv", "--create");
-  const wide = Array.from({ length: 12 }, (_, i) => `text || '${i}' AS c${i}`).join(", ");
-  const runaway = spawn(bin, ["query", "--cert", dir + "/ana.pem", "--output", "csv", `SELECT ${wide} FROM big`], { env });
-  children.push(runaway);
-  const ended = new Promise((resolve) => runaway.once("exit", resolve));
-  await page.click("nav >> text=Activity");
-  await page.waitForSelector("#live tr:has-text('ana')");
-  await check(page, "activity");
-  await Promise.all([page.waitForResponse(/kill/), page.click("#live tr:has-text('ana') button")]);
-  runaway.stdout.resume();
-  assert.notEqual(await ended, 0);
-
-  await page.click("nav >> text=Overview");
-  await page.waitForSelector("#plots section");
-  assert.deepEqual(await page.locator("#plots .error").allInnerTexts(), []);
-  await check(page, "overview");
-
-  await page.click("nav >> text=Cluster");
-  nodes[3].kill("SIGKILL");
-  await page.waitForSelector("[data-node=n3]:not(.up)");
-  await check(page, "cluster");
-  await start(3);
-  await page.waitForSelector("[data-node=n3].up");
-
-  nodes[2].kill("SIGKILL");
-  nodes[3].kill("SIGKILL");
-  const alone = await login(browser);
-  await alone.waitForSelector(".health:not(.ok)");
-  await alone.click("nav >> text=Cluster");
-  await alone.waitForSelector("[data-node=n2]:not(.up)");
-  console.log("ok without a quorum");
+  for (const step of [loadsFile, showsTables, escapesNames, runsSQL, worksByKeyboard]) await step(page);
+  const reader = await limitsReader(browser);
+  await cancelsQuery(page, reader);
+  await endsRevokedSession(reader);
+  for (const step of [watchesRepair, watchesNode, showsOverview]) await step(page);
+  await survivesFailures(browser, page);
   await browser.close();
   process.exit(0);
 })().catch((error) => { console.error(error); process.exit(1); });

@@ -1,9 +1,12 @@
 package e2e
 
 import (
+	"net/http"
+	"net/http/cookiejar"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -69,6 +72,26 @@ func TestDemo(t *testing.T) {
 		f.Close()
 		wantAll(t, out, "6000 orders, ") // counted by awk, on the mount
 	}
+}
+
+func TestDemoLinkLogsInOnce(t *testing.T) {
+	t.Parallel()
+	dir := checkout(t)
+	term := openTerminal(t, 200, "sh", "-c", `trap : INT; INPUT= ROWS=4000 "$0"; echo "ended with $?"; read -r line`, filepath.Join(dir, "demo.sh"))
+	link := regexp.MustCompile(`http://\S+/login\?code=\w+`).FindString(term.waitFor("The console", "/login?code="))
+	for _, want := range []int{http.StatusOK, http.StatusUnauthorized} {
+		jar, _ := cookiejar.New(nil)
+		res, err := (&http.Client{Jar: jar}).Get(link)
+		if err != nil {
+			t.Fatal(err)
+		}
+		res.Body.Close()
+		if res.StatusCode != want {
+			t.Errorf("status %d, want %d", res.StatusCode, want)
+		}
+	}
+	term.press("C-c")
+	term.waitFor("ended with 0")
 }
 
 func TestDemoOfOwnFiles(t *testing.T) {

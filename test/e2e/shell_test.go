@@ -22,6 +22,15 @@ const patience = time.Minute
 // openShell runs "tarn sql" in a terminal of that width, with 24 rows. The home directory keeps the history.
 func (n *node) openShell(t *testing.T, home string, width int, env ...string) *terminal {
 	t.Helper()
+	command := []string{"env", "HOME=" + home, "TARN_ADDR=" + n.addr, "LC_ALL=C.UTF-8", "PAGER=less"}
+	term := openTerminal(t, width, append(append(command, env...), bin, "sql")...)
+	term.waitFor(`\q quits`, "tarn>")
+	return term
+}
+
+// openTerminal runs a command in a terminal of that width, with 24 rows.
+func openTerminal(t *testing.T, width int, command ...string) *terminal {
+	t.Helper()
 	if _, err := exec.LookPath("tmux"); err != nil {
 		if out, err := exec.Command("apt-get", "install", "-y", "-qq", "tmux").CombinedOutput(); err != nil {
 			t.Skipf("this test needs tmux, which cannot be installed: %v\n%s", err, out)
@@ -29,11 +38,8 @@ func (n *node) openShell(t *testing.T, home string, width int, env ...string) *t
 	}
 
 	term := &terminal{t, filepath.Join(t.TempDir(), "tmux")}
-	command := []string{"env", "HOME=" + home, "TARN_ADDR=" + n.addr, "LC_ALL=C.UTF-8", "PAGER=less"}
-	command = append(append(command, env...), bin, "sql")
 	term.tmux(append([]string{"new-session", "-d", "-x", fmt.Sprint(width), "-y", "24"}, command...)...)
 	t.Cleanup(func() { exec.Command("tmux", "-S", term.socket, "kill-server").Run() })
-	term.waitFor(`\q quits`, "tarn>")
 	return term
 }
 

@@ -38,7 +38,7 @@ type Facts struct {
 type Report struct {
 	Node      string            `json:"node"`
 	Rate      int64             `json:"rate"`              // speed of rebuilds over the last minute, in bytes per second
-	Rebuilt   int64             `json:"rebuilt"`           // bytes rebuilt since the node started
+	Rebuilt   int64             `json:"rebuilt"`           // bytes rebuilt or moved since the cluster last had nothing to repair
 	Backlog   int               `json:"backlog"`           // fresh segments that wait for a merge
 	Log       time.Duration     `json:"log,omitempty"`     // Raft log write latency; 0: unknown
 	Clock     string            `json:"clock,omitempty"`   // description of a clock error
@@ -93,6 +93,9 @@ func Of(f Facts) wire.Health {
 		h.QuarantinedShards = append(h.QuarantinedShards, wire.QuarantinedShard{
 			Stripe: a.Stripe.String(), Slot: a.Slot, Disk: a.Disk, Node: f.nodeOf(a.Disk), Reason: a.Reason, Since: a.Since,
 		})
+	}
+	if moves(h.Work) {
+		h.Repair = f.repairProgress()
 	}
 	h.Level = level(h)
 	h.Next = next(h.Problems)

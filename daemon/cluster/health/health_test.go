@@ -631,3 +631,16 @@ func TestRemainingText(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairProgress(t *testing.T) {
+	f := healthy()
+	f.Reports["N1"] = Report{Node: "N1", Rebuilt: 30}
+	f.Reports["N2"] = Report{Node: "N2", Rebuilt: 10}
+	if got := Of(f).Repair; got != nil {
+		t.Errorf("without a repair: %+v", got)
+	}
+	f.Shards.Pending = []repair.PendingShards{{Disk: "D2", Kind: repair.Rebuild, Shards: 1, Bytes: 50}, {Disk: "D3", Kind: repair.Drain, Shards: 1, Bytes: 10}}
+	if got := Of(f).Repair; got == nil || *got != (wire.RepairProgress{Done: 40, Total: 100}) {
+		t.Errorf("got %+v, want 40 of 100 bytes", got)
+	}
+}

@@ -59,6 +59,19 @@ func (f Facts) pendingWork(kind repair.Kind) wire.Work {
 	return w
 }
 
+// repairProgress sums up all kinds of repair, because they share one queue on each node.
+func (f Facts) repairProgress() *wire.RepairProgress {
+	p := new(wire.RepairProgress)
+	for _, r := range f.Reports {
+		p.Done += r.Rebuilt
+	}
+	p.Total = p.Done
+	for _, l := range f.Shards.Pending {
+		p.Total += l.Bytes
+	}
+	return p
+}
+
 // accepts reports whether rebuilt or moved shards can be written to a disk now: it is up or draining, and its node is up.
 func (f Facts) accepts(disk string) bool {
 	d := f.disk(disk)

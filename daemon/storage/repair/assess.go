@@ -47,6 +47,15 @@ func CountUnrecoverable(view *catalog.State) (stripes int) {
 	return stripes
 }
 
+// IsPending reports whether any node has a shard to rebuild or move. Quarantined shards do not count.
+func IsPending(view *catalog.State) (pending bool) {
+	view.Topology.Incomplete(func(at catalog.Location) bool {
+		pending = pending || at.Missing.Len() > len(at.Quarantined)
+		return !pending
+	})
+	return pending
+}
+
 // CountUnreadable counts the stripes that are not lost, but have too many shards on currently unreadable disks.
 func CountUnreadable(view *catalog.State) (stripes int) {
 	view.Topology.Incomplete(func(at catalog.Location) bool {

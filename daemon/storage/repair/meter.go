@@ -14,6 +14,7 @@ type Meter struct {
 	since   time.Time
 	buckets [meterSeconds]bucket
 	total   int64
+	earlier int64 // the part of total before the last EndRepair
 }
 
 const meterSeconds = 60
@@ -45,6 +46,20 @@ func (m *Meter) Total() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.total
+}
+
+// EndRepair sets the count of Current to zero.
+func (m *Meter) EndRepair() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.earlier = m.total
+}
+
+// Current returns the bytes recorded since the last EndRepair.
+func (m *Meter) Current() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.total - m.earlier
 }
 
 // Rate returns the bytes per second over the last minute, or since the start of the meter

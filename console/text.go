@@ -1,0 +1,75 @@
+package console
+
+import (
+	"fmt"
+	"html"
+	"html/template"
+	"regexp"
+	"strings"
+	"time"
+)
+
+func byteText(n int64) string {
+	if n < 1024 {
+		return fmt.Sprintf("%d B", n)
+	}
+	size := float64(n) / 1024
+	unit := 0
+	for size >= 1024 {
+		size /= 1024
+		unit++
+	}
+	return fmt.Sprintf("%.1f %ciB", size, "KMGTPE"[unit])
+}
+
+// countText formats a non-negative integer with thousands separators.
+func countText(n any) string {
+	text := fmt.Sprint(n)
+	for i := len(text) - 3; i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
+
+func ago(t time.Time) string {
+	switch d := max(time.Since(t), 0); {
+	case t.IsZero():
+		return "never"
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%.0f s ago", d.Seconds())
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%.0f min ago", d.Minutes())
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%.0f h ago", d.Hours())
+	default:
+		return fmt.Sprintf("%.0f days ago", d.Hours()/24)
+	}
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:=,-]+$`)
+
+// shellWord quotes text as one argument of a command.
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	if strings.Contains(text, "'") && !strings.ContainsAny(text, "\"$`\\!") {
+		return `"` + text + `"`
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+var commandInText = regexp.MustCompile(`\btarn [^;]+`)
+
+// withCommands marks up the commands in a text such as "wait until it is empty; then: tarn disk remove 7f3a".
+func withCommands(text string) template.HTML {
+	var b strings.Builder
+	end := 0
+	for _, at := range commandInText.FindAllStringIndex(text, -1) {
+		fmt.Fprintf(&b, `%s<code class="command">%s</code>`, html.EscapeString(text[end:at[0]]), html.EscapeString(text[at[0]:at[1]]))
+		end = at[1]
+	}
+	return template.HTML(b.String() + html.EscapeString(text[end:]))
+}
+
+func percent(part, total int64) int { return int(100 * float64(part) / float64(max(total, 1))) }

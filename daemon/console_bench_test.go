@@ -1,0 +1,224 @@
+package daemon
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/console"
+	"github.com/tarnlake/tarn/daemon/api/systable"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/expr"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+)
+
+const (
+	consoleNodes  = 100
+	consoleDisks  = 12 // of each simulated node
+	consoleTables = 10_000
+)
+
+// BenchmarkSystemConsole measures the CPU time of each console page, in a cluster of one real and 99 simulated nodes with 10,000 tables
+// and a day of metrics. The time is that of the whole process, so it includes the simulated nodes and background jobs; no-page shows their share.
+func BenchmarkSystemConsole(b *testing.B) {
+	n, lake := startConsoleNode(b)
+	fillConsoleTables(b, n, lake)
+	fillConsoleMetrics(b, n, lake)
+	for i := 1; i < consoleNodes; i++ {
+		simulateNode(b, n, i)
+	}
+	for index := uint64(0); index != n.engine.Catalog.View().Index() || len(n.engine.Catalog.Servers()) < consoleNodes; time.Sleep(5 * time.Second) {
+		index = n.engine.Catalog.View().Index() // the leader is still adding replicas and placement groups
+	}
+
+	browser := &http.Client{Jar: orPanic(cookiejar.New(nil))}
+	link := orPanic(client.Call(b.Context(), lake, wire.ActionConsoleLink, wire.None{}))
+	csrf := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(readPage(b, orPanic(browser.Get(link.URL)), "tarn status"))[1:]
+	b.Run("no-page", func(b *testing.B) {
+		start := processCPU()
+		for b.Loop() {
+			time.Sleep(time.Second)
+		}
+		b.ReportMetric((processCPU()-start).Seconds()/b.Elapsed().Seconds(), "cores")
+	})
+	for _, page := range []struct {
+		name, path, want string
+		form             url.Values
+	}{
+		{"overview", "/", "10,000", nil},
+		{"plots", "/plots", "polyline", nil},
+		{"cluster", "/cluster", "node99", nil},
+		{"tables", "/tables", "10,000", nil},
+		{"table", "/table?name=t5000", "Customer", nil},
+		{"sql", "/sql", "t9999", url.Values{"csrf": csrf, "view": {"table"}, "sql": {"SELECT * FROM system.tables ORDER BY 1 DESC"}}},
+		{"completion", "/complete", "t999", url.Values{"csrf": csrf, "before": {"SELECT * FROM t999"}}},
+		{"activity", "/activity", "of 99", nil},
+	} {
+		b.Run(page.name, func(b *testing.B) {
+			address := "http://" + n.HTTPAddr() + page.path
+			var slowest time.Duration
+			var size int
+			for b.Loop() {
+				start := processCPU()
+				if page.form == nil {
+					size = len(readPage(b, orPanic(browser.Get(address)), page.want))
+				} else {
+					size = len(readPage(b, orPanic(browser.PostForm(address, page.form)), page.want))
+				}
+				slowest = max(slowest, processCPU()-start)
+			}
+			b.ReportMetric(slowest.Seconds()*1000, "max-cpu-ms")
+			b.ReportMetric(float64(size)/1000, "kB")
+		})
+	}
+}
+
+// readPage returns a page that must contain a text, and no error.
+func readPage(b *testing.B, res *http.Response, want string) string {
+	defer res.Body.Close()
+	page := string(orPanic(io.ReadAll(res.Body)))
+	if !strings.Contains(page, want) || strings.Contains(page, `<div class="error">`) {
+		b.Fatalf("want %q and no error in:\n%.8000s", want, page)
+	}
+	return page
+}
+
+func startConsoleNode(b *testing.B) (*Node, *client.Client) {
+	c := &testCluster{t: b, systemRetention: week, log: slog.New(slog.DiscardHandler)}
+	cfg := c.config(0)
+	cfg.HTTP = "127.0.0.1:0"
+	cfg.MemoryLimit = 4 << 30
+	cfg.Console = func(n *Node) http.Handler {
+		pages := console.New(console.Config{UploadDir: b.TempDir(), Redeem: func(code string) (console.Login, error) {
+			login, err := n.Redeem(code)
+			return console.Login(login), err
+		}})
+		b.Cleanup(pages.Close)
+		return pages
+	}
+	c.admin = orPanic(os.ReadFile(orPanic(offline.InitCluster(b.Context(), cfg.Dir, cfg.Logger)).Admin))
+	c.startWith(0, cfg)
+	return c.nodes[0], c.dial(0)
+}
+
+func drain(ctx context.Context, lake *client.Client, text string) error {
+	rows, err := lake.SQL(ctx, text)
+	if err != nil {
+		return err
+	}
+	for _, err := range rows.Batches() {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fillConsoleTables creates tables with ten columns and one row.
+func fillConsoleTables(b *testing.B, n *Node, lake *client.Client) {
+	orPanic(0, drain(b.Context(), lake, `CREATE TABLE t0 (id BIGINT NOT NULL, part BIGINT, ts TIMESTAMP, name VARCHAR, country VARCHAR,
+		price DECIMAL(12,2), score DOUBLE, qty INTEGER, paid BOOLEAN, born DATE)`))
+	orPanic(0, drain(b.Context(), lake, "INSERT INTO t0 (id, name) VALUES (1, 'Customer')"))
+	fields := orPanic(lake.Table(b.Context(), "t0", expr.At{})).Schema.Fields
+
+	g, ctx := errgroup.WithContext(b.Context())
+	g.SetLimit(64)
+	for i := 1; i < consoleTables; i++ {
+		g.Go(func() error {
+			create := &catalog.CreateTable{CreateTable: wire.CreateTable{Name: fmt.Sprint("t", i), Fields: fields}}
+			if err := n.engine.Must(ctx, catalog.Command{Change: create}); err != nil {
+				return err
+			}
+			return drain(ctx, lake, fmt.Sprintf("INSERT INTO t%d (id, name) VALUES (1, 'Customer')", i))
+		})
+	}
+	orPanic(0, g.Wait())
+}
+
+// fillConsoleMetrics writes the samples of all nodes for one day.
+func fillConsoleMetrics(b *testing.B, n *Node, lake *client.Client) {
+	orPanic(0, drain(b.Context(), lake, "SELECT count(*) FROM system.metrics")) // creates the table
+	for hour := range 24 {
+		var samples []systable.Sample
+		for i := range 60 * consoleNodes {
+			at := time.Now().Add(time.Duration((hour-24)*60+i/consoleNodes) * time.Minute)
+			for _, name := range []string{"rows_in_per_second", "queries_per_second", "query_latency_ms", "disk_used_bytes", "disk_capacity_bytes"} {
+				samples = append(samples, systable.Sample{Time: at, Node: fmt.Sprint("node", i%consoleNodes), Name: name, Value: 1000 * rand.Float64()})
+			}
+		}
+		orPanic(n.engine.Ingester().Append(b.Context(), wire.MetricsTable, systable.Metrics.Batch(samples), wire.BatchID{}))
+	}
+}
+
+// emptyCatalog keeps a simulated node from becoming a voter, because its replica never catches up.
+type emptyCatalog struct{ peer.Catalog }
+
+func (emptyCatalog) View() *catalog.State { return catalog.NewState() }
+
+// simulateNode registers a node that answers pings and requests for its health and activity, over TLS. It stores nothing, so its disks are
+// in tiers that no table uses.
+func simulateNode(b *testing.B, n *Node, i int) {
+	l := orPanic(net.Listen("tcp", "127.0.0.1:0"))
+	node := catalog.RegisterNode{
+		Node: uuid.NewString(), Name: fmt.Sprint("node", i), Zone: fmt.Sprint("rack", i%5), Address: l.Addr().String(), Protocols: catalog.BuildProtocols(), NoMerge: true,
+	}
+	report := health.Report{Node: node.Node}
+	for d := range consoleDisks {
+		disk := catalog.DiskFacts{ID: uuid.NewString(), Tier: []string{"warm", "cold", "cold"}[d%3], Bytes: 16 << 40}
+		node.Disks = append(node.Disks, disk)
+		report.Disks = append(report.Disks, health.DiskReport{ID: disk.ID, Path: fmt.Sprint("/srv/disk", d), Total: disk.Bytes, Free: disk.Bytes})
+	}
+	var jobs []wire.Job
+	for _, job := range n.engine.Jobs.Status() {
+		jobs = append(jobs, wire.Job{Name: job.Name, LastRun: time.Now()})
+	}
+
+	key, csr, err := credential.NewRequest()
+	orPanic(0, err)
+	cert := orPanic(auth.NewCertificate(key, orPanic(n.engine.Catalog.View().Trust().SignNode(time.Now(), csr, node.Node))))
+	side := auth.Side{Roots: n.network.roots, Certificate: func() *tls.Certificate { return cert }, Now: time.Now, Check: func(auth.Peer) error { return nil }}
+	port := auth.NewSplitter(l, side, n.network.refusals, auth.SplitConfig{}) // its Raft connections stay unanswered
+	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()))
+	peer.Register(server, peer.ServerConfig{
+		Cluster: n.id.Cluster, Node: node.Node, Epoch: func() catalog.Epoch { return 0 }, Catalog: emptyCatalog{}, Hello: n.engine.Catalog.Hello,
+		Report: func(context.Context) ([]byte, error) { return json.Marshal(report) },
+		Activity: func(_ context.Context, request []byte) ([]byte, error) {
+			switch {
+			case strings.Contains(string(request), `"jobs"`):
+				return json.Marshal(wire.JobList{Jobs: jobs})
+			case strings.Contains(string(request), `"queries"`):
+				return json.Marshal(wire.QueryList{Queries: []wire.RunningQuery{{ID: node.Node, User: "ana", Started: time.Now(), SQL: "SELECT * FROM t1"}}})
+			}
+			return []byte("{}"), nil
+		},
+	})
+	go func() { _ = port.Serve() }()
+	go func() { _ = server.Serve(port.Listener(auth.ProtocolGRPC)) }()
+	b.Cleanup(func() {
+		server.Stop()
+		port.Close()
+	})
+	orPanic(0, n.engine.Must(b.Context(), catalog.Command{Change: &node}))
+}
