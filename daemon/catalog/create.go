@@ -29,7 +29,7 @@ func (c *CreateTable) apply(s *State) (Result, error) {
 	if err := checkTableName(c.Name); err != nil {
 		return Result{}, err
 	}
-	if old, err := s.tableNamed(c.Name); err == nil {
+	if old, ok := s.findTable(c.Name); ok {
 		switch {
 		case c.IfNotExists:
 			return Result{Table: old.newest, Version: old.newest.Version, Duplicate: true}, nil
@@ -100,7 +100,7 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	if old, err := s.tableNamed(c.Create.Name); err == nil {
+	if old, ok := s.findTable(c.Create.Name); ok {
 		r := Result{Table: old.newest, Version: old.newest.Version}
 		r.Duplicates = s.TableStore.duplicates(old.id, c.Producers)
 		r.Duplicate = c.Create.IfNotExists

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -226,11 +227,18 @@ func (top *Topology) groupsOn(disk string) []*group {
 
 // Groups returns all placement groups, ordered by id. Do not change their disk lists (Slots), which are shared.
 func (top *Topology) Groups() []Group {
-	all := make([]Group, 0, top.groups.Len())
-	for _, g := range top.groups.Values() {
-		all = append(all, g.Group)
+	return slices.AppendSeq(make([]Group, 0, top.groups.Len()), top.GroupsFrom(0))
+}
+
+// GroupsFrom iterates over the placement groups with an id of at least first, ordered by id. Do not change their disk lists.
+func (top *Topology) GroupsFrom(first GroupID) iter.Seq[Group] {
+	return func(yield func(Group) bool) {
+		for _, g := range top.groups.From(first) {
+			if !yield(g.Group) {
+				return
+			}
+		}
 	}
-	return all
 }
 
 // Group returns a placement group. Do not change its disk list (Slots), which is shared.

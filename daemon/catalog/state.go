@@ -92,11 +92,19 @@ func (s *State) TableByID(id TableID) (*Snapshot, error) {
 	return t.newest, nil
 }
 
+// findTable is tableNamed for callers that expect a missing table: the error of tableNamed compares the name with all table names.
+func (s *State) findTable(name string) (*table, bool) {
+	id, ok := s.Namespace.tables.Get(name)
+	if !ok {
+		return nil, false
+	}
+	return s.TableStore.tables.Get(id)
+}
+
 // tableNamed finds a table by its exact name. The result type is error, not *fault.Error, so that a
 // nil error compares as nil.
 func (s *State) tableNamed(name string) (*table, error) {
-	if id, ok := s.Namespace.tables.Get(name); ok {
-		t, _ := s.TableStore.tables.Get(id)
+	if t, ok := s.findTable(name); ok {
 		return t, nil
 	}
 	if s.Namespace.kindOf(name) == "view" {

@@ -220,9 +220,9 @@ func (s *Scrub) next() (at catalog.Location, slot int, ok bool) {
 	defer s.mu.Unlock()
 	view := s.cfg.View()
 	pass := &s.state.Pass
-	for _, g := range view.Topology.Groups() {
+	for g := range view.Topology.GroupsFrom(pass.Group) {
 		i := slotOn(g, s.cfg.Disk)
-		if i < 0 || g.ID < pass.Group {
+		if i < 0 {
 			continue
 		}
 		from := catalog.SegmentID(0)

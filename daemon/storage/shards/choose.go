@@ -25,12 +25,12 @@ func (q quorum) reaches(want quorum) bool { return q.copies >= want.copies && q.
 
 // quorumOf returns how many replicas of a segment, on how many nodes, must be durable before it can be committed. If the tier
 // has disks on several nodes, that is two replicas on two nodes; a placement group on a single node must then wait for a disk
-// on another. Otherwise it is two replicas, or one if the group has no second disk.
-func quorumOf(view *catalog.State, g catalog.Group) quorum {
+// on another. Otherwise it is two replicas, or one if the group has no second disk. tierNodes is the result of nodesOf.
+func quorumOf(view *catalog.State, g catalog.Group, tierNodes int) quorum {
 	if failpoint.On(failpoint.AckOneCopy) {
 		return quorum{1, 1}
 	}
-	if nodesOf(view, g.Tier) > 1 {
+	if tierNodes > 1 {
 		return quorum{2, 2}
 	}
 	nodes := map[string]bool{}
@@ -77,8 +77,9 @@ func (s *Store) groupFor(view *catalog.State, tier string, id catalog.SegmentID,
 	}
 	best := groups[0]
 	most := groupScore{open: -1}
+	tierNodes := nodesOf(view, tier)
 	for _, g := range groups {
-		p := s.scoreGroup(view, g, kind, nil)
+		p := s.scoreGroup(view, g, tierNodes, kind, nil)
 		p.weight = xxh3.HashString(fmt.Sprint(id, g.ID))
 		if p.compare(most) > 0 {
 			best = g
@@ -98,7 +99,7 @@ func (s *Store) groupsOf(view *catalog.State, tier string, kind tiering.Fill) []
 }
 
 // scoreGroup rates a placement group for a new segment by its writable disks, ignoring slow disks and those in avoid.
-func (s *Store) scoreGroup(view *catalog.State, g catalog.Group, kind tiering.Fill, avoid map[string]bool) (p groupScore) {
+func (s *Store) scoreGroup(view *catalog.State, g catalog.Group, tierNodes int, kind tiering.Fill, avoid map[string]bool) (p groupScore) {
 	nodes := map[string]bool{}
 	for _, slot := range g.Slots {
 		if avoid[slot.Disk] || s.avoids(slot.Disk) || s.isSlow(slot.Disk) || !s.open(view, slot.Disk, kind) {
@@ -111,7 +112,7 @@ func (s *Store) scoreGroup(view *catalog.State, g catalog.Group, kind tiering.Fi
 			p.here = true
 		}
 	}
-	p.enough = quorum{p.open, len(nodes)}.reaches(quorumOf(view, g))
+	p.enough = quorum{p.open, len(nodes)}.reaches(quorumOf(view, g, tierNodes))
 	return p
 }
 
@@ -141,7 +142,8 @@ func (s *Store) isSlow(disk string) bool {
 // hasAlternative reports whether any placement group can take a new L0 segment now, without using the given disks.
 func (s *Store) hasAlternative(view *catalog.State, without map[string]bool) bool {
 	return slices.ContainsFunc(IngestTiers(view), func(tier string) bool {
-		return slices.ContainsFunc(s.groupsOf(view, tier, fresh), func(g catalog.Group) bool { return s.scoreGroup(view, g, fresh, without).enough })
+		tierNodes := nodesOf(view, tier)
+		return slices.ContainsFunc(s.groupsOf(view, tier, fresh), func(g catalog.Group) bool { return s.scoreGroup(view, g, tierNodes, fresh, without).enough })
 	})
 }
 

@@ -105,7 +105,7 @@ func (s *Store) create(view *catalog.State, tier string, id catalog.SegmentID, k
 }
 
 func (s *Store) createIn(view *catalog.State, g catalog.Group, id catalog.SegmentID, kind tiering.Fill) (*Writer, error) {
-	w := &Writer{store: s, id: id, group: g, kind: kind, need: quorumOf(view, g), view: view, copies: make([]*replicaWriter, len(g.Slots))}
+	w := &Writer{store: s, id: id, group: g, kind: kind, need: quorumOf(view, g, nodesOf(view, g.Tier)), view: view, copies: make([]*replicaWriter, len(g.Slots))}
 	var avoided []int
 	for slot := range g.Slots {
 		if s.avoids(g.Slots[slot].Disk) || s.isSlow(g.Slots[slot].Disk) {

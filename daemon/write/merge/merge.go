@@ -46,7 +46,7 @@ type Config struct {
 	Ingest         *ingest.Ingester // assigns segment ids and commits
 	Shards         *shards.Store
 	Open           func(context.Context, *catalog.Segment) (*format.Reader, error)
-	StorageClassOf func(*catalog.State, *catalog.Snapshot) shards.StorageClass // for merged segments of a table
+	StorageClassOf func(*catalog.State, *catalog.Snapshot) shards.StorageClass // for merged segments; depends only on the table's tier and scheme
 	Tiers          *lifecycle.Placer
 	Logger         *slog.Logger
 

@@ -98,8 +98,9 @@ func (m *Merger) watch() {
 	list := newWorklist(m.Target, 0, FinalLevel)
 	m.eachView(pollInterval, func(view *catalog.State) {
 		backlog := map[catalog.TableID]int{}
+		known := destinations{}
 		for _, t := range m.pending(view, list) {
-			backlog[t.ID] += m.policy(view, t, false).Backlog(t)
+			backlog[t.ID] += m.policy(view, known, t, false).Backlog(t)
 		}
 		m.mu.Lock()
 		m.backlog = backlog
@@ -109,7 +110,7 @@ func (m *Merger) watch() {
 
 // work is a merge worker's loop: it runs the merges for segment size tiers [from, to), one at a time.
 func (m *Merger) work(every time.Duration, from, to int) {
-	w := &worker{Merger: m, from: from, to: to, list: newWorklist(m.Target, from, to), sweeps: newTableSweeps(m.View())}
+	w := &worker{Merger: m, from: from, to: to, list: newWorklist(m.Target, from, to), sweeps: newTableSweeps(m.View()), known: destinations{}}
 	if to <= FinalLevel {
 		w.windows.Segments = w.list.policy.hasMergeable
 	}
@@ -127,11 +128,13 @@ type worker struct {
 	list      *worklist
 	sweeps    *tableSweeps
 	windows   lifecycle.Sweep
-	nextSweep time.Time // of all small tables
+	nextSweep time.Time    // of all small tables
+	known     destinations // since the start of the step or the last job
 }
 
 // step gives each table a turn, and reports whether there may be more to do at once.
 func (w *worker) step(view *catalog.State) (busy bool) {
+	clear(w.known)
 	pending := w.list.tables(view)
 	changed, wholeLake := w.sweeps.due(view, time.Now())
 	if wholeLake || !time.Now().Before(w.nextSweep) {
@@ -186,12 +189,17 @@ func (m *Merger) pending(view *catalog.State, list *worklist) (all []*catalog.Sn
 
 // mergeEach runs at most one job for each table. It reports whether there may be more to do at once, and whether a job was one that only
 // a sweep finds.
-func (m *Merger) mergeEach(tables []*catalog.Snapshot, from, to int) (busy, moved bool) {
+func (w *worker) mergeEach(tables []*catalog.Snapshot, from, to int) (busy, moved bool) {
 	for _, t := range tables {
-		if job := m.policy(m.View(), t, true).Next(t, from, to); job != nil && m.runJob(job) {
+		job := w.policy(w.View(), w.known, t, true).Next(t, from, to)
+		if job == nil {
+			continue
+		}
+		if w.runJob(job) {
 			busy = true
 			moved = moved || len(job.Parts[0].Inputs) < fanIn
 		}
+		clear(w.known) // disks may have filled up or failed during the job
 	}
 	return busy, moved
 }
@@ -217,24 +225,17 @@ func (m *Merger) eachView(every time.Duration, f func(*catalog.State)) {
 
 // policy returns the merge policy of a table. With own set it skips partitions of other
 // nodes.
-func (m *Merger) policy(view *catalog.State, t *catalog.Snapshot, own bool) Policy {
-	class := m.StorageClassOf(view, t)
-	p := Policy{Target: m.Target, Width: class.Scheme.Data}
-	if class.Scheme.Copies() && !m.Shards.AcceptsMerged(view, class.Tier) || !class.Scheme.Copies() && !m.Shards.CanStripe(view, class) {
-		p.Width = 0
-	}
-
-	hasSpace := m.Shards.AcceptsMerged(view, class.Tier)
-	lessSafe := m.lessSafe(view, class)
+func (m *Merger) policy(view *catalog.State, known destinations, t *catalog.Snapshot, own bool) Policy {
+	to := known.of(m, view, t)
+	p := Policy{Target: m.Target, Width: to.width}
 	p.Placement = func(id catalog.SegmentID) Placement {
-		if s := placement(view, id, class, t.Options, lessSafe); s != Misplaced || hasSpace {
+		if s := placement(view, id, to.class, t.Options, to.lessSafe); s != Misplaced || to.hasSpace {
 			return s
 		}
 		return Final // until there is space
 	}
 	p.WaitedLongEnough = m.waitedLongEnough
 	skipped := m.skippedNow()
-	up := upNodes(view)
 	held := view.HeldVersion(t.ID, time.Now())
 	p.Skip = func(t catalog.TableID, partition string, s *catalog.Segment) bool {
 		if _, out := skipped[s.ID]; out || s.Added <= held { // a statement is about to change it
@@ -243,7 +244,7 @@ func (m *Merger) policy(view *catalog.State, t *catalog.Snapshot, own bool) Poli
 		if p.tier(s) == FinalLevel { // stripes are formed of several partitions
 			partition = ""
 		}
-		return own && ingest.OwnerOf(up, t, partition) != m.Node
+		return own && ingest.OwnerOf(to.owners, t, partition) != m.Node
 	}
 	return p
 }
