@@ -45,7 +45,8 @@ func New(cfg Config) *Console {
 	c := &Console{cfg: cfg, loading: make(chan struct{}, 1)}
 	mux := http.NewServeMux()
 	mux.Handle("GET /static/{file}", http.FileServerFS(files))
-	mux.HandleFunc("GET /login", c.login)
+	mux.HandleFunc("GET /login", confirmLogin)
+	mux.HandleFunc("POST /login", c.login)
 	for pattern, page := range map[string]func(*visit){
 		"GET /{$}": overview, "GET /plots": plots, "GET /cluster": cluster, "GET /tables": tables, "GET /table": table,
 		"POST /upload": c.upload, "POST /load": c.load, "POST /load-command": showLoadCommand,

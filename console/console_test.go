@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -14,10 +15,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/fault"
 )
 
 func TestPlainHTTPOnlyOnLoopback(t *testing.T) {
@@ -60,7 +64,7 @@ func TestExpiryRemovesUploads(t *testing.T) {
 	defer c.Close()
 
 	login := httptest.NewRecorder()
-	c.login(login, httptest.NewRequest("GET", "https://localhost/login", nil))
+	c.login(login, httptest.NewRequest("POST", "https://localhost/login", nil))
 	if cookies := login.Result().Cookies(); len(cookies) != 1 || !cookies[0].Secure || !cookies[0].HttpOnly {
 		t.Fatalf("cookies %v:\n%s", cookies, login.Body)
 	}
@@ -71,7 +75,8 @@ func TestExpiryRemovesUploads(t *testing.T) {
 
 	s.expiry.Reset(0) // no request follows
 	for deadline := time.Now().Add(time.Minute); !errors.Is(err, fs.ErrNotExist); time.Sleep(time.Millisecond) {
-		if _, err = os.Stat(s.uploads); time.Now().After(deadline) {
+		_, err = os.Stat(s.uploads)
+		if time.Now().After(deadline) {
 			t.Fatal("the uploads of an expired session remain")
 		}
 	}
@@ -121,4 +126,26 @@ func TestZonesSumUpTheirTiers(t *testing.T) {
 	if want := "2 n9 up unreachable [{hot 1 3 5} {cold 2 3 20}]\n"; got != want {
 		t.Errorf("got %swant %s", got, want)
 	}
+}
+
+func TestTotalsCountEachNodeOnce(t *testing.T) {
+	const minute = 60_000_000
+	got := totalsOf(map[nodeMinute]float64{
+		{"a", 0}: 1, {"a", minute}: 2, {"a", 2 * minute}: 3,
+		{"b", 0}: 10, // then stops
+	})
+	if want := (map[arrow.Timestamp]float64{0: 11, minute: 12, 2 * minute: 3}); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestBusyLoaderRefusesUploads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(Config{})
+		c.loading <- struct{}{}
+		_, err := c.withLoader(&visit{r: httptest.NewRequest("POST", "/load", nil)}, loadRequest{})
+		if !fault.IsCode(err, fault.Unavailable) {
+			t.Errorf("got %v, want the code Unavailable", err)
+		}
+	})
 }

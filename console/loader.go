@@ -56,12 +56,16 @@ func (s *session) runLoader(ctx context.Context, req loadRequest) (result loadRe
 	out, err := child.Output()
 	if err == nil {
 		err = json.Unmarshal(out, &result)
+	} else if ctx.Err() != nil {
+		err = context.Cause(ctx)
 	}
 
 	switch {
 	case err != nil && req.Table != "":
 		return result, fault.Errorf(fault.OutcomeUnknown, "the loader has stopped, and the outcome is unknown: %w", err).
 			WithHint("tarn table history %s", shellWord(req.Table))
+	case err != nil && ctx.Err() != nil:
+		return result, fault.Errorf(fault.LimitExceeded, "the loader has stopped: %w", err).WithHint("tarn ingest TABLE FILE --create")
 	case err != nil:
 		return result, fault.Errorf(fault.LimitExceeded, "the loader has stopped; the file may need more than %s of memory: %w", byteText(loaderBytes), err).
 			WithHint("tarn ingest TABLE FILE --create")

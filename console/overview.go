@@ -4,9 +4,17 @@ import (
 	"context"
 	"fmt"
 	"html/template"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/shell/chart"
 )
 
 func overview(v *visit) {
@@ -19,17 +27,70 @@ func plots(v *visit) {
 		Title, SQL string
 		Chart      *section[template.HTML]
 	}
-	const total = "avg(value) * count(DISTINCT node)" // not sum, because readers cause further samples within a minute
-	var all []plot
 	since := time.Now().Add(-6 * time.Hour).UTC().Format(time.DateTime)
-	for _, p := range []struct{ title, metric, value string }{
-		{"Rows in", "rows_in_per_second", total + ` AS "rows per second"`},
-		{"Queries", "queries_per_second", total + ` AS "queries per second"`},
-		{"Latency", "query_latency_ms", `max(value) AS "milliseconds, slowest node"`},
-		{"Space", "disk_used_bytes", total + ` AS "bytes used"`},
-	} {
-		text := fmt.Sprintf(`SELECT date_trunc('minute', "time") AS minute, %s FROM system.metrics WHERE name = '%s' AND "time" >= '%s' GROUP BY 1`, p.value, p.metric, since)
-		all = append(all, plot{p.title, text, fetch(v, func(ctx context.Context) (template.HTML, error) { return chartOf(ctx, v.lake, text) })})
+	newPlot := func(title, metric, columns, keys string, draw func(context.Context, *client.Client, string) (template.HTML, error)) plot {
+		text := fmt.Sprintf(`SELECT date_trunc('minute', "time") AS minute, %s FROM system.metrics WHERE name = '%s' AND "time" >= '%s' GROUP BY %s`, columns, metric, since, keys)
+		return plot{title, text, fetch(v, func(ctx context.Context) (template.HTML, error) { return draw(ctx, v.lake, text) })}
 	}
-	v.render("plots", "Overview", data{"Plots": all})
+	v.render("plots", "Overview", data{"Plots": []plot{
+		newPlot("Rows in", "rows_in_per_second", `node, avg(value) AS "rows per second"`, "1, 2", chartOfTotals),
+		newPlot("Queries", "queries_per_second", `node, avg(value) AS "queries per second"`, "1, 2", chartOfTotals),
+		newPlot("Latency", "query_latency_ms", `max(value) AS "milliseconds, slowest node"`, "1", chartOf),
+		newPlot("Space", "disk_used_bytes", `node, avg(value) AS "bytes used"`, "1, 2", chartOfTotals),
+	}})
+}
+
+// chartOfTotals runs a query of minutes, nodes and values, and draws the sum of all nodes. The query averages each node's samples, because
+// readers cause further samples within a minute. A sum of averages in SQL would need tarn-sqld.
+func chartOfTotals(ctx context.Context, lake *client.Client, text string) (template.HTML, error) {
+	rows, err := lake.SQL(ctx, text)
+	if err != nil {
+		return "", err
+	}
+	averages := map[nodeMinute]float64{}
+	for batch, err := range rows.Batches() {
+		if err != nil {
+			return "", err
+		}
+		minutes := batch.Column(0).(*array.Timestamp)
+		values := batch.Column(2).(*array.Float64)
+		for i := range minutes.Len() {
+			averages[nodeMinute{strings.Clone(batch.Column(1).ValueStr(i)), minutes.Value(i)}] = values.Value(i)
+		}
+	}
+	if len(averages) == 0 {
+		return "", nil
+	}
+
+	columns := arrow.NewSchema([]arrow.Field{rows.Schema().Field(0), rows.Schema().Field(2)}, nil)
+	b := array.NewRecordBuilder(memory.DefaultAllocator, columns)
+	totals := totalsOf(averages)
+	for _, minute := range slices.Sorted(maps.Keys(totals)) {
+		b.Field(0).(*array.TimestampBuilder).Append(minute)
+		b.Field(1).(*array.Float64Builder).Append(totals[minute])
+	}
+	markup, err := chart.HTML(columns, func(yield func(arrow.RecordBatch, error) bool) { yield(b.NewRecordBatch(), nil) })
+	return template.HTML(markup), err // chart.HTML escapes all text
+}
+
+type nodeMinute struct {
+	node   string
+	minute arrow.Timestamp // microseconds
+}
+
+// totalsOf sums the nodes' values by minute. A value also counts for the next minute if the node has no sample there, because nodes
+// sample at different seconds.
+func totalsOf(values map[nodeMinute]float64) map[arrow.Timestamp]float64 {
+	totals := map[arrow.Timestamp]float64{}
+	for at, value := range values {
+		totals[at.minute] += value
+	}
+	for at, value := range values {
+		at.minute += arrow.Timestamp(time.Minute.Microseconds())
+		_, sampled := values[at]
+		if _, plotted := totals[at.minute]; plotted && !sampled {
+			totals[at.minute] += value
+		}
+	}
+	return totals
 }

@@ -45,6 +45,11 @@ func cookie(r *http.Request, secret string) *http.Cookie {
 
 func sameSecret(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
+// confirmLogin shows a form that posts to the login link. A GET must not redeem the code, because chat programs fetch links for previews.
+func confirmLogin(w http.ResponseWriter, r *http.Request) {
+	(&visit{w: w, r: r}).render("login", "Log in", data{})
+}
+
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	s, err := c.newSession(r.Context(), r.URL.Query().Get("code"))
 	if err != nil {

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/fault"
@@ -85,15 +87,26 @@ func (v *visit) uploadPath(name string) string {
 	return filepath.Join(v.uploads, filepath.Base(filepath.Clean("/"+name)))
 }
 
+// Time limits of the loader, so that a stalled load does not block other users.
+const (
+	loaderTime = 10 * time.Minute
+	loaderWait = 30 * time.Second
+)
+
 // withLoader runs a request when no other upload is being read. It removes the node's directory from errors.
 func (c *Console) withLoader(v *visit, req loadRequest) (loadResult, error) {
 	select {
 	case c.loading <- struct{}{}:
 		defer func() { <-c.loading }()
+	case <-time.After(loaderWait):
+		return loadResult{}, fault.Errorf(fault.Unavailable, "the node is still reading another uploaded file after %s; try again later", loaderWait).
+			WithHint("tarn ingest TABLE FILE --create")
 	case <-v.r.Context().Done():
 		return loadResult{}, v.r.Context().Err()
 	}
-	result, err := v.runLoader(v.r.Context(), req)
+	ctx, cancel := context.WithTimeoutCause(v.r.Context(), loaderTime, fmt.Errorf("it exceeded the time limit of %s", loaderTime))
+	defer cancel()
+	result, err := v.runLoader(ctx, req)
 	if err == nil {
 		return result, nil
 	}

@@ -55,7 +55,7 @@ func BenchmarkSystemConsole(b *testing.B) {
 
 	browser := &http.Client{Jar: orPanic(cookiejar.New(nil))}
 	link := orPanic(client.Call(b.Context(), lake, wire.ActionConsoleLink, wire.None{}))
-	csrf := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(readPage(b, orPanic(browser.Get(link.URL)), "tarn status"))[1:]
+	csrf := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(readPage(b, orPanic(browser.PostForm(link.URL, nil)), "tarn status"))[1:]
 	b.Run("no-page", func(b *testing.B) {
 		start := processCPU()
 		for b.Loop() {

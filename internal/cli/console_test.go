@@ -50,18 +50,22 @@ func newBrowser(t *testing.T, cfg daemon.Config) *browser {
 		b.origin = "https://" + n.HTTPAddr()
 	}
 
-	b.visit("/tables", nil, 401, "tarn console")
 	c := &cli{t: t, dir: t.TempDir(), env: map[string]string{"TARN_ADDR": n.Addr()}}
 	link, found := strings.CutPrefix(strings.TrimSpace(c.run("console").out), b.origin)
 	if !found {
 		t.Fatalf("the link %s is not at %s", link, b.origin)
 	}
-	token := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(b.visit(link, nil, 200, "tarn status"))
+	if res, err := b.Head(b.origin + link); err != nil || res.Body.Close() != nil {
+		t.Fatal(err)
+	}
+	b.visit(link, nil, 200, "Log in") // like HEAD, a link preview leaves the link valid
+	b.visit("/tables", nil, 401, "tarn console")
+	token := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(b.visit(link, url.Values{}, 200, "tarn status"))
 	if token == nil {
 		t.FailNow()
 	}
 	b.csrf = token[1]
-	b.visit(link, nil, 401, "already used")
+	b.visit(link, url.Values{}, 401, "already used")
 	return b
 }
 
@@ -130,7 +134,8 @@ func TestConsoleOverTLS(t *testing.T) {
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t, daemon.Config{})
-	visit, run := b.visit, b.run
+	visit := b.visit
+	run := b.run
 	create := `CREATE TABLE t ("<script>" VARCHAR, n BIGINT)`
 	visit("/sql", url.Values{"view": {"table"}, "sql": {create}}, 403, "reload")
 	run("table", create, "done")

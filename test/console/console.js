@@ -24,6 +24,9 @@ async function login(browser, ...credentials) {
   page.on("dialog", () => assert.fail("a name ran as a script"));
   page.on("pageerror", (error) => assert.fail(error));
   await page.goto(tarn("console", ...credentials));
+  if (credentials.length) await check(page, "link");
+  await page.click("main button");
+  await page.waitForSelector("nav");
   return page;
 }
 
@@ -191,6 +194,7 @@ async function cancelsQuery(page, reader) {
   // Nobody reads this result, so the query runs until it is cancelled.
   fs.writeFileSync(dir + "/big.csv", "n,text\n" + Array.from({ length: 200000 }, (_, i) => `${i},${"x".repeat(100)}${(i * 7919 % 100003).toString(36)}${Math.random()}`).join("\n"));
   tarn("ingest", "big", dir + "/big.csv", "--create");
+  fs.mkdirSync(dir + "/shelf");
   tarn("vault", "add", "shelf", dir + "/shelf");
   tarn("backup", "create", "shelf", "--every", "6h");
   const wide = Array.from({ length: 12 }, (_, i) => `text || '${i}' AS c${i}`).join(", ");

@@ -81,7 +81,7 @@ func TestDemoLinkLogsInOnce(t *testing.T) {
 	link := regexp.MustCompile(`http://\S+/login\?code=\w+`).FindString(term.waitFor("The console", "/login?code="))
 	for _, want := range []int{http.StatusOK, http.StatusUnauthorized} {
 		jar, _ := cookiejar.New(nil)
-		res, err := (&http.Client{Jar: jar}).Get(link)
+		res, err := (&http.Client{Jar: jar}).PostForm(link, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
