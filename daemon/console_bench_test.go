@@ -177,6 +177,21 @@ type emptyCatalog struct{ peer.Catalog }
 
 func (emptyCatalog) View() *catalog.State { return catalog.NewState() }
 
+// discardConnections reads from connections and never answers. A real node keeps its Raft connections open; if they were refused, the
+// leader's TLS handshakes would dominate the measurement.
+func discardConnections(l net.Listener) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		go func() {
+			defer conn.Close()
+			_, _ = io.Copy(io.Discard, conn)
+		}()
+	}
+}
+
 // simulateNode registers a node that answers pings and requests for its health and activity, over TLS. It stores nothing, so its disks are
 // in tiers that no table uses.
 func simulateNode(b *testing.B, n *Node, i int) {
@@ -199,7 +214,7 @@ func simulateNode(b *testing.B, n *Node, i int) {
 	orPanic(0, err)
 	cert := orPanic(auth.NewCertificate(key, orPanic(n.engine.Catalog.View().Trust().SignNode(time.Now(), csr, node.Node))))
 	side := auth.Side{Roots: n.network.roots, Certificate: func() *tls.Certificate { return cert }, Now: time.Now, Check: func(auth.Peer) error { return nil }}
-	port := auth.NewSplitter(l, side, n.network.refusals, auth.SplitConfig{}) // its Raft connections stay unanswered
+	port := auth.NewSplitter(l, side, n.network.refusals, auth.SplitConfig{})
 	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()))
 	peer.Register(server, peer.ServerConfig{
 		Cluster: n.id.Cluster, Node: node.Node, Epoch: func() catalog.Epoch { return 0 }, Catalog: emptyCatalog{}, Hello: n.engine.Catalog.Hello,
@@ -215,6 +230,7 @@ func simulateNode(b *testing.B, n *Node, i int) {
 		},
 	})
 	go func() { _ = port.Serve() }()
+	go discardConnections(port.Listener(auth.ProtocolRaft))
 	go func() { _ = server.Serve(port.Listener(auth.ProtocolGRPC)) }()
 	b.Cleanup(func() {
 		server.Stop()
