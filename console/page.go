@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -63,8 +64,9 @@ var templates = sync.OnceValue(func() *template.Template {
 		"commands": withCommands, "percent": percent, "cut": strings.TrimPrefix, "clip": func(text string) string { return clip([]byte(text)) },
 		"integer": func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) },
 		"seconds": func(n int64) time.Duration { return time.Duration(n) * time.Second },
-		"list":    func(items ...string) []string { return items },
-		"stamp":   func(t time.Time) string { return t.UTC().Format(time.DateTime) },
+		"span":    span.Text, "join": strings.Join,
+		"list":  func(items ...string) []string { return items },
+		"stamp": func(t time.Time) string { return t.UTC().Format(time.DateTime) },
 	}).ParseFS(files, "pages/*.html"))
 })
 

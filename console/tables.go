@@ -20,7 +20,7 @@ var tableOrders = map[string]func(a, b wire.TableInfo) int{
 }
 
 func tables(v *visit) {
-	list := call(v, wire.ActionListTables, wire.None{})
+	list := call(v, wire.ActionTableSizes, wire.None{})
 	v.calls.Wait()
 
 	filter := v.r.FormValue("filter")
@@ -54,7 +54,7 @@ func table(v *visit) {
 		}
 		return gridOf(rows, 1)
 	})}
-	if info.Data.View == nil {
+	if info.Data.View == nil && !info.Data.Restricted {
 		d["History"] = fetchPage(v, "history", func(ctx context.Context) ([]wire.Commit, error) {
 			commits, err := v.lake.History(ctx, name.Name)
 			slices.Reverse(commits)

@@ -41,7 +41,7 @@ func (v *visit) openUpload() string {
 
 // store replaces the session's file with the uploaded file, and returns its name.
 func (v *visit) store() (string, error) {
-	if !credential.Role(v.Role).May(credential.Writer) {
+	if credential.Role(v.Role) == credential.Reader { // the node checks the privileges of a user
 		return "", fault.Errorf(fault.PermissionDenied, "%s has the role %s; loading a file needs the role writer", v.User, v.Role)
 	}
 	part, err := v.parts.NextPart()

@@ -105,7 +105,10 @@ func (n *Node) Redeem(code string) (ConsoleLogin, error) {
 	}
 
 	serve := func(conn net.Conn) { go n.serveLocal(inherit.Listener(conn), func(g *auth.Guard) { g.Own = &user }) }
-	login := ConsoleLogin{Serve: serve, Role: string(user.Role)}
+	login := ConsoleLogin{Serve: serve, Role: string(user.Issued())}
+	if user.Role == auth.Admin {
+		login.Role = string(auth.Admin)
+	}
 	if user.Via == auth.ViaCertificate {
 		login.Expires = n.network.guard.State().Certificates[user.ID].Expires
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/fault"
@@ -139,7 +140,7 @@ func TestHoldMerges(t *testing.T) {
 	r := newMergingNode(t, 1, 16<<10)
 	makeTable(t, r.c)
 	r.append(0, 50)
-	load, _, err := r.node.engine.Ingester().NewStatement(t.Context(), "t", wire.Sent{})
+	load, _, err := r.node.engine.Ingester().NewStatement(t.Context(), "t", wire.Sent{}, access.Write)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,6 +77,10 @@ func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, now func() time.Ti
 	})
 	w.side = auth.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: now, Check: w.check}
 	w.guard = &auth.Guard{State: func() auth.State { return w.view().Trust() }, Ready: ready, Now: now, Refusals: w.refusals, Check: w.check}
+	w.guard.Rank = func(user auth.Role) (auth.Role, bool) {
+		all := w.view().Rights
+		return all.Subject("", user).Rank, all.CheckLogin(user) == nil
+	}
 	w.splitter = auth.NewSplitter(l, w.side, w.refusals, auth.SplitConfig{Clients: int(cfg.MemoryLimit / connectionBytes)})
 	w.closeSplitter = sync.OnceValue(w.splitter.Close)
 	streams := auth.NewRaftLayer(w.splitter.Listener(auth.ProtocolRaft), w.side, w.locateServer, (&net.Dialer{}).DialContext)

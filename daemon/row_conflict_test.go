@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/fault"
@@ -54,7 +55,7 @@ func TestConflictsAreByRow(t *testing.T) {
 		base := r.table()
 		var loads []*ingest.Load
 		for row := range 4 {
-			load, _, err := r.node.engine.Ingester().NewStatement(t.Context(), "t", wire.Sent{})
+			load, _, err := r.node.engine.Ingester().NewStatement(t.Context(), "t", wire.Sent{}, access.Write)
 			if err == nil {
 				rows := accounts(added, func(i int) int { return 100 + row*added + i })
 				err = errors.Join(load.Delete([]int64{deletion.RowID(0, uint32(row))}), load.Write(t.Context(), rows, 0))

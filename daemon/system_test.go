@@ -62,14 +62,6 @@ func newRecordingCluster(t testing.TB, nodes int) *testCluster {
 	return c
 }
 
-func (c *testCluster) dialWriter(i int, name string) *client.Client {
-	admin := c.dial(i)
-	secret := orPanic(client.Call(c.t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: "writer"}))
-	cl := orPanic(client.Dial(c.t.Context(), c.nodes[i].Addr(), client.WithToken(secret.Text, orPanic(admin.Authorities(c.t.Context())))))
-	c.t.Cleanup(func() { cl.Close() })
-	return cl
-}
-
 // newRecordingNode returns a single node with a result cache. retention is Config.SystemRetention.
 func newRecordingNode(t testing.TB, retention time.Duration) *testNode {
 	r := &testNode{t: t, dir: t.TempDir()}
@@ -85,8 +77,8 @@ func TestSystemTablesOfCluster(t *testing.T) {
 	ctx := t.Context()
 	c := newRecordingCluster(t, 3)
 	admin := c.dial(0)
-	ada := c.dialWriter(1, "ada")
-	bob := c.dialWriter(2, "bob")
+	ada := c.dialAs(1, "ada", "writer")
+	bob := c.dialAs(2, "bob", "writer")
 
 	// The result has 400 MB, so the query runs until it is read.
 	stalled := orPanic(ada.Execute(ctx, wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}))

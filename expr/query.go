@@ -49,6 +49,9 @@ type Query struct {
 	// with the columns of that schema. The segment may belong to any retained version. Iceberg data files are read this way,
 	// because they must never change.
 	Stored int `json:"stored,omitempty"`
+
+	// Restriction is set by the node that plans the query, from the caller's rights. A client's value is ignored.
+	Restriction *Restriction `json:"restriction,omitempty"`
 }
 
 // Join is the small side of a join. It travels with the query, so that all nodes join the same rows.

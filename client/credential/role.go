@@ -32,10 +32,13 @@ func (r Role) May(least Role) bool {
 	return known && ranks[r] >= need
 }
 
-// ParseClientRole reads the role of a client: reader, writer, admin or gateway.
+// IsUser reports whether r is not built in, but names a user of CREATE USER, whose grants are the credential's permissions.
+func (r Role) IsUser() bool { return ranks[r] == 0 && r != Gateway && r != "public" && r != "" }
+
+// ParseClientRole reads the role of a client: reader, writer, admin, gateway, or the name of a user.
 func ParseClientRole(text string) (Role, error) {
-	if r := Role(text); r == Reader || r == Writer || r == Admin || r == Gateway {
+	if r := Role(text); r == Reader || r == Writer || r == Admin || r == Gateway || r.IsUser() && IsName(text) {
 		return r, nil
 	}
-	return "", fault.Errorf(fault.InvalidArgument, "%s is not a client role", Quote(text)).WithHint("reader, writer, admin or gateway")
+	return "", fault.Errorf(fault.InvalidArgument, "%s is not a client role", Quote(text)).WithHint("reader, writer, admin, gateway, or the name of a user")
 }

@@ -12,6 +12,7 @@ import (
 type ActionInfo struct {
 	Name        string
 	Role        credential.Role // minimum role of the caller
+	ByGrants    bool            // a user may call it without that role; the handler then checks the user's privileges
 	Retry       bool            // a client may repeat the call on another node
 	Description string
 }
@@ -34,7 +35,12 @@ var actions = map[string]ActionInfo{}
 
 // declare adds an action to the API. Call it only to initialize a package variable.
 func declare[Request, Response any](name string, role credential.Role, retry bool, description string) Action[Request, Response] {
-	return Action[Request, Response](addAction(ActionInfo{name, role, retry, description}))
+	return Action[Request, Response](addAction(ActionInfo{name, role, false, retry, description}))
+}
+
+// declareByGrants is like declare, for an action with ActionInfo.ByGrants.
+func declareByGrants[Request, Response any](name string, role credential.Role, retry bool, description string) Action[Request, Response] {
+	return Action[Request, Response](addAction(ActionInfo{name, role, true, retry, description}))
 }
 
 func addAction(a ActionInfo) ActionInfo {

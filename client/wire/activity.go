@@ -10,16 +10,16 @@ import (
 // Actions on the running work of the whole cluster. Administrators see and end the queries and sessions of all users, and other
 // callers their own.
 var (
-	ActionQueries   = declare[None, QueryList]("tarn.query.list", credential.Reader, retry, "list running queries")
-	ActionKillQuery = declare[KillQuery, None]("tarn.query.kill", credential.Reader, once, "end a running query")
+	ActionQueries   = declareByGrants[None, QueryList]("tarn.query.list", credential.Reader, retry, "list running queries")
+	ActionKillQuery = declareByGrants[KillQuery, None]("tarn.query.kill", credential.Reader, once, "end a running query")
 	ActionJobs      = declare[None, JobList]("tarn.job.list", credential.Reader, retry, "list background jobs")
 
-	ActionSessions      = declare[None, SessionList]("tarn.session.list", credential.Reader, retry, "list PostgreSQL sessions")
-	ActionSignalSession = declare[SignalSession, Signaled]("tarn.session.signal", credential.Reader, once, "cancel the statement of a session, or end the session")
-	ActionReportSession = declare[SessionState, None]("tarn.session.report", credential.Reader, retry, "register or update the caller's session")
+	ActionSessions      = declareByGrants[None, SessionList]("tarn.session.list", credential.Reader, retry, "list PostgreSQL sessions")
+	ActionSignalSession = declareByGrants[SignalSession, Signaled]("tarn.session.signal", credential.Reader, once, "cancel the statement of a session, or end the session")
+	ActionReportSession = declareByGrants[SessionState, None]("tarn.session.report", credential.Reader, retry, "register or update the caller's session")
 
 	// ActionAwaitSignal is not retried, because retries after a node's death run one at a time, and this call is long.
-	ActionAwaitSignal = declare[SessionState, Signal]("tarn.session.await", credential.Reader, once, "wait for a signal to the caller's session")
+	ActionAwaitSignal = declareByGrants[SessionState, Signal]("tarn.session.await", credential.Reader, once, "wait for a signal to the caller's session")
 )
 
 // The system tables whose rows are stored in the lake. All other system tables are computed for each query.

@@ -12,7 +12,7 @@ var (
 	ActionAudit       = declare[None, AuditLog]("tarn.cluster.audit", credential.Admin, retry, "show the audit log")
 	ActionRekey       = declare[None, None]("tarn.cluster.rekey", credential.Admin, once, "rotate the gossip key")
 	ActionRotate      = declare[RotateAuthority, Rotation]("tarn.cluster.rotate", credential.Admin, once, "rotate the certificate authority")
-	ActionAuthorities = declare[None, Authorities]("tarn.cluster.authorities", credential.Reader, retry, "get the CA certificates")
+	ActionAuthorities = declareByGrants[None, Authorities]("tarn.cluster.authorities", credential.Reader, retry, "get the CA certificates")
 )
 
 // SetClock requests the time of the catalog's commit clock. With Set, that clock is first reset to the nodes' wall-clock time.

@@ -8,7 +8,7 @@ import (
 
 // Actions for the console. None needs a quorum: the lists come from the catalog replica of the node that answers, and may be outdated.
 var (
-	ActionConsoleLink = declare[None, ConsoleLink]("tarn.console.link", credential.Reader, retry, "create a login link for the console")
+	ActionConsoleLink = declareByGrants[None, ConsoleLink]("tarn.console.link", credential.Reader, retry, "create a login link for the console")
 	ActionKnownNodes  = declare[None, NodeList]("tarn.node.known", credential.Reader, retry, "list nodes, also without a quorum")
 	ActionKnownDisks  = declare[None, DiskList]("tarn.disk.known", credential.Reader, retry, "list disks, also without a quorum")
 )

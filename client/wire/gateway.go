@@ -8,7 +8,7 @@ import (
 
 // Actions for gateways and their users. Only admins get the S3 keys of other users.
 var (
-	ActionAccessKey = declare[GetAccessKey, AccessKey]("tarn.token.key", credential.Reader, retry, "get the S3 key of an access token")
+	ActionAccessKey = declareByGrants[GetAccessKey, AccessKey]("tarn.token.key", credential.Reader, retry, "get the S3 key of an access token")
 	ActionHello     = declare[None, Hello]("tarn.gateway.hello", credential.Gateway, retry, "tell a gateway whether users must log in")
 	ActionIdentify  = declare[Claim, User]("tarn.gateway.identify", credential.Gateway, retry, "authenticate a gateway user")
 	ActionSession   = declare[NewSession, Session]("tarn.gateway.session", credential.Gateway, retry, "create temporary credentials for a gateway user")

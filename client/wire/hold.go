@@ -9,7 +9,7 @@ import (
 // Actions on legal holds. Readers may list holds, to see why a change was rejected.
 var (
 	ActionSetHold     = declare[SetHold, Hold]("tarn.hold.set", credential.Admin, once, "set or extend a legal hold")
-	ActionHolds       = declare[None, HoldList]("tarn.hold.list", credential.Reader, retry, "list legal holds")
+	ActionHolds       = declareByGrants[None, HoldList]("tarn.hold.list", credential.Reader, retry, "list legal holds")
 	ActionReleaseHold = declare[ReleaseHold, None]("tarn.hold.release", credential.Admin, once, "release a legal hold")
 )
 

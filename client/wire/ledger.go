@@ -12,9 +12,9 @@ import (
 
 // Actions from which a gateway builds Iceberg metadata.
 var (
-	ActionLedger  = declare[GetLedger, Ledger]("tarn.table.ledger", credential.Reader, retry, "list the segments of all retained versions of a table")
-	ActionStored  = declare[GetStored, StoredList]("tarn.segment.stored", credential.Reader, retry, "describe segments, including their deleted rows")
-	ActionDeleted = declare[GetDeleted, DeletedRows]("tarn.segment.deleted", credential.Reader, retry, "get the deletion bitmap of a segment")
+	ActionLedger  = declareByGrants[GetLedger, Ledger]("tarn.table.ledger", credential.Reader, retry, "list the segments of all retained versions of a table")
+	ActionStored  = declareByGrants[GetStored, StoredList]("tarn.segment.stored", credential.Reader, retry, "describe segments, including their deleted rows")
+	ActionDeleted = declareByGrants[GetDeleted, DeletedRows]("tarn.segment.deleted", credential.Reader, retry, "get the deletion bitmap of a segment")
 )
 
 // GetLedger requests the segments in each retained version of a table; see Ledger.

@@ -17,6 +17,11 @@ type View struct {
 
 	// Dependencies are the tables and views that Query names, sorted, in the case in which it names them.
 	Dependencies []string `json:"dependencies,omitempty"`
+
+	// AsOwner is set for a view whose query runs with its owner's rights. Clients read it like a table, instead of running its query.
+	AsOwner bool `json:"as_owner,omitempty"`
+
+	Rules *Rules `json:"rules,omitempty"` // nil: none; clients do not get them
 }
 
 // CreateView requests a new view. Views and tables share one namespace.
@@ -25,6 +30,7 @@ type CreateView struct {
 	Columns      []string `json:"columns,omitempty"`
 	Query        string   `json:"query"`
 	Dependencies []string `json:"dependencies,omitempty"` // see View
+	AsOwner      bool     `json:"as_owner,omitempty"`     // see View
 	Replace      bool     `json:"replace,omitempty"`
 	IfNotExists  bool     `json:"if_not_exists,omitempty"`
 }
@@ -37,6 +43,7 @@ type DropView struct {
 
 // CreateSchema requests an empty schema. A schema that has tables exists implicitly.
 type CreateSchema struct {
+	Owner       string `json:"owner,omitempty"` // "": the caller
 	Name        string `json:"name"`
 	IfNotExists bool   `json:"if_not_exists,omitempty"`
 }

@@ -11,7 +11,7 @@ import (
 
 // ActionResolve decides the outcome of a write that was not answered. Either it has been committed, or the catalog records that
 // it never will be. The request has the write's id, from NewID: a statement or load is batch 1 of the producer with its id.
-var ActionResolve = declare[Sent, Outcome]("tarn.write.resolve", credential.Writer, retry, "report that a write was committed, or prevent its commit")
+var ActionResolve = declareByGrants[Sent, Outcome]("tarn.write.resolve", credential.Writer, retry, "report that a write was committed, or prevent its commit")
 
 // Outcome is the final outcome of a write.
 type Outcome struct {

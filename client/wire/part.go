@@ -7,7 +7,7 @@ import (
 )
 
 // ActionLayout returns a segment's block sizes, for clients that present the segment as a file.
-var ActionLayout = declare[GetLayout, Layout]("tarn.segment.layout", credential.Reader, retry, "describe the blocks of a segment")
+var ActionLayout = declareByGrants[GetLayout, Layout]("tarn.segment.layout", credential.Reader, retry, "describe the blocks of a segment")
 
 // GetLayout requests a segment's per-block row counts and sizes in a table version, to present the segment as a file.
 type GetLayout struct {

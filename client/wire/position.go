@@ -8,8 +8,8 @@ import (
 
 // Actions on positions.
 var (
-	ActionMovePosition = declare[MovePosition, None]("tarn.table.position.move", credential.Writer, once, "create, move or drop a position, by compare-and-set")
-	ActionPositions    = declare[ListPositions, PositionList]("tarn.table.position.list", credential.Reader, retry, "list the positions of a table")
+	ActionMovePosition = declareByGrants[MovePosition, None]("tarn.table.position.move", credential.Writer, once, "create, move or drop a position, by compare-and-set")
+	ActionPositions    = declareByGrants[ListPositions, PositionList]("tarn.table.position.list", credential.Reader, retry, "list the positions of a table")
 )
 
 // MovePosition changes a position from one value to another, and fails with fault.Conflict if it is not at From. In a transaction,

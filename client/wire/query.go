@@ -13,11 +13,11 @@ import (
 
 // Actions on queries.
 var (
-	ActionExplain  = declare[expr.Query, Explanation]("tarn.query.explain", credential.Reader, retry, "show the plan of a query")
-	ActionProgress = declare[GetProgress, Progress]("tarn.query.progress", credential.Reader, once, "show the progress of a running query")
-	ActionCancel   = declare[CancelQuery, Canceled]("tarn.query.cancel", credential.Reader, once, "cancel a running query of the caller")
+	ActionExplain  = declareByGrants[expr.Query, Explanation]("tarn.query.explain", credential.Reader, retry, "show the plan of a query")
+	ActionProgress = declareByGrants[GetProgress, Progress]("tarn.query.progress", credential.Reader, once, "show the progress of a running query")
+	ActionCancel   = declareByGrants[CancelQuery, Canceled]("tarn.query.cancel", credential.Reader, once, "cancel a running query of the caller")
 
-	ActionSchemaVersion = declare[None, SchemaVersion]("tarn.query.schema_version", credential.Reader, retry, "show the version that DDL changes")
+	ActionSchemaVersion = declareByGrants[None, SchemaVersion]("tarn.query.schema_version", credential.Reader, retry, "show the version that DDL changes")
 )
 
 // SchemaVersion identifies the names and definitions of all tables and views, as one node sees them. Any DDL changes it, and it may
@@ -32,6 +32,8 @@ const StalePlan fault.State = "55T01"
 
 // Explanation is the plan of a query, with the amount of data that it would read.
 type Explanation struct {
+	Restricted bool `json:"restricted,omitempty"` // the caller may not read all of the table, so the counts are zero
+
 	Query           string   `json:"query"`
 	Version         int64    `json:"version"`
 	Segments        int      `json:"segments"`
@@ -64,6 +66,10 @@ func (e Explanation) String() string {
 	}
 
 	add("query", "%s", e.Query)
+	if e.Restricted {
+		add("rows", "hidden, because a row policy, mask or column privilege applies")
+		return strings.Join(lines, "\n")
+	}
 	add("version", "%d", e.Version)
 	add("segments", "read %d of %d (%d pruned by partition, %d by zone map)", e.SegmentsRead, e.Segments, e.PrunedPartition, e.PrunedZone)
 	add("blocks", "read %d of %d (%d pruned by index)", e.BlocksRead, e.Blocks, e.BlocksByIndex)

@@ -8,7 +8,7 @@ import (
 
 // Actions on old table versions.
 var (
-	ActionOldVersions = declare[GetTable, OldVersionsList]("tarn.table.old_versions", credential.Reader, retry, "show the size of old table versions")
+	ActionOldVersions = declareByGrants[GetTable, OldVersionsList]("tarn.table.old_versions", credential.Reader, retry, "show the size of old table versions")
 	ActionExpire      = declare[Expire, Expired]("tarn.table.expire", credential.Admin, once, "delete old versions, dropped tables and the trash now")
 )
 

@@ -9,7 +9,7 @@ import (
 
 // Actions on segments.
 var (
-	ActionSegments = declare[GetTable, SegmentList]("tarn.segment.list", credential.Reader, retry, "list the segments of a table")
+	ActionSegments = declareByGrants[GetTable, SegmentList]("tarn.segment.list", credential.Reader, retry, "list the segments of a table")
 	ActionSegment  = declare[VerifySegments, SegmentReport]("tarn.segment.verify", credential.Reader, retry, "verify the checksums of segments on disk")
 )
 

@@ -12,17 +12,18 @@ import (
 
 // Actions on tables.
 var (
-	ActionCreateTable = declare[CreateTable, TableInfo]("tarn.table.create", credential.Writer, once, "create a table")
-	ActionListTables  = declare[None, TableList]("tarn.table.list", credential.Reader, retry, "list tables, views and schemas")
-	ActionFindTables  = declare[FindTables, TableList]("tarn.table.find", credential.Reader, retry, "describe tables and views by name")
-	ActionGetTable    = declare[GetTable, TableInfo]("tarn.table.get", credential.Reader, retry, "describe a table or view")
-	ActionHistory     = declare[GetTable, History]("tarn.table.history", credential.Reader, retry, "list the versions of a table")
-	ActionAlterTable  = declare[AlterTable, TableInfo]("tarn.table.alter", credential.Writer, once, "change the schema or options of a table")
-	ActionDropTable   = declare[DropTable, None]("tarn.table.drop", credential.Writer, once, "drop a table")
-	ActionUndropTable = declare[UndropTable, TableInfo]("tarn.table.undrop", credential.Writer, once, "restore a dropped table")
-	ActionRollback    = declare[RollbackTable, TableInfo]("tarn.table.rollback", credential.Writer, once, "roll back a table to an earlier version")
-	ActionClone       = declare[CloneTable, TableInfo]("tarn.table.clone", credential.Writer, once, "clone a table without copying rows")
-	ActionDiff        = declare[Diff, DiffVersions]("tarn.table.diff", credential.Reader, retry, "resolve two table versions for a diff")
+	ActionCreateTable = declareByGrants[CreateTable, TableInfo]("tarn.table.create", credential.Writer, once, "create a table")
+	ActionListTables  = declareByGrants[None, TableList]("tarn.table.list", credential.Reader, retry, "list tables, views and schemas")
+	ActionTableSizes  = declareByGrants[None, TableList]("tarn.table.sizes", credential.Reader, retry, "list tables, views and schemas, without columns and options")
+	ActionFindTables  = declareByGrants[FindTables, TableList]("tarn.table.find", credential.Reader, retry, "describe tables and views by name")
+	ActionGetTable    = declareByGrants[GetTable, TableInfo]("tarn.table.get", credential.Reader, retry, "describe a table or view")
+	ActionHistory     = declareByGrants[GetTable, History]("tarn.table.history", credential.Reader, retry, "list the versions of a table")
+	ActionAlterTable  = declareByGrants[AlterTable, TableInfo]("tarn.table.alter", credential.Writer, once, "change the schema or options of a table")
+	ActionDropTable   = declareByGrants[DropTable, None]("tarn.table.drop", credential.Writer, once, "drop a table")
+	ActionUndropTable = declareByGrants[UndropTable, TableInfo]("tarn.table.undrop", credential.Writer, once, "restore a dropped table")
+	ActionRollback    = declareByGrants[RollbackTable, TableInfo]("tarn.table.rollback", credential.Writer, once, "roll back a table to an earlier version")
+	ActionClone       = declareByGrants[CloneTable, TableInfo]("tarn.table.clone", credential.Writer, once, "clone a table without copying rows")
+	ActionDiff        = declareByGrants[Diff, DiffVersions]("tarn.table.diff", credential.Reader, retry, "resolve two table versions for a diff")
 )
 
 // CreateTable requests a new table. The node assigns the ids of the fields.
@@ -165,6 +166,9 @@ type TableInfo struct {
 	Segments    int                `json:"segments"`
 	Partitions  int                `json:"partitions"`
 	View        *View              `json:"view,omitempty"` // nil: it is a table
+
+	// Restricted is set if the caller may not read all rows and values. Rows, Bytes, Segments and Partitions are then zero.
+	Restricted bool `json:"restricted,omitempty"`
 }
 
 // PartitionText returns the partition expressions, such as "country, day(at)".

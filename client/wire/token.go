@@ -14,7 +14,7 @@ var (
 	ActionCreateToken = declare[CreateToken, Secret]("tarn.token.create", credential.Admin, once, "create an access token")
 	ActionListTokens  = declare[None, TokenList]("tarn.token.list", credential.Admin, retry, "list access tokens")
 	ActionRevokeToken = declare[Revoke, None]("tarn.token.revoke", credential.Admin, once, "revoke an access token")
-	ActionWhoAmI      = declare[None, User]("tarn.token.whoami", credential.Reader, retry, "get the name of the caller")
+	ActionWhoAmI      = declareByGrants[None, User]("tarn.token.whoami", credential.Reader, retry, "get the name of the caller")
 	ActionIssueCert   = declare[IssueCertificate, IssuedCertificate]("tarn.cert.issue", credential.Admin, once, "issue a client certificate")
 	ActionListCerts   = declare[None, CertificateList]("tarn.cert.list", credential.Admin, retry, "list client certificates")
 	ActionRevokeCert  = declare[Revoke, None]("tarn.cert.revoke", credential.Admin, once, "revoke a client certificate")

@@ -4,8 +4,8 @@ import "github.com/tarnlake/tarn/client/credential"
 
 // Actions on transactions. Committing changes needs the writer role.
 var (
-	ActionBegin       = declare[None, Transaction]("tarn.transaction.begin", credential.Reader, retry, "begin a transaction")
-	ActionTransaction = declare[TransactionStep, None]("tarn.transaction.step", credential.Reader, once, "commit, roll back or manage savepoints")
+	ActionBegin       = declareByGrants[None, Transaction]("tarn.transaction.begin", credential.Reader, retry, "begin a transaction")
+	ActionTransaction = declareByGrants[TransactionStep, None]("tarn.transaction.step", credential.Reader, once, "commit, roll back or manage savepoints")
 )
 
 // Transaction is an open transaction. It exists only on the node that has begun it.

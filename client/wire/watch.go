@@ -8,8 +8,8 @@ import (
 // Actions that return the changes after a cursor. A cursor is valid on all nodes. If it is zero or too old, the response has
 // Reset set, and replaces the caller's state. See docs/decisions/0200-watch.md.
 var (
-	ActionWatch      = declare[Cursor, Changes]("tarn.watch", credential.Reader, retry, "list the tables that changed after a cursor")
-	ActionWatchTable = declare[WatchTable, TableChanges]("tarn.table.watch", credential.Reader, retry, "list the segments that changed after a version")
+	ActionWatch      = declareByGrants[Cursor, Changes]("tarn.watch", credential.Reader, retry, "list the tables that changed after a cursor")
+	ActionWatchTable = declareByGrants[WatchTable, TableChanges]("tarn.table.watch", credential.Reader, retry, "list the segments that changed after a version")
 )
 
 // Cursor identifies a catalog state.

@@ -93,8 +93,8 @@ func propose(ctx context.Context, c *replica.Catalog, cmd catalog.Command) (cata
 	return c.Change(ctx, cmd)
 }
 
-// resolve looks up a table version in the newest catalog state, and checks that the caller has privilege p on it.
-func resolve(ctx context.Context, c *replica.Catalog, name string, at expr.At, p access.Privilege) (*catalog.Snapshot, error) {
+// resolve looks up a table version in the newest catalog state, and checks that the caller meets need p on it.
+func resolve(ctx context.Context, c *replica.Catalog, name string, at expr.At, p access.Need) (*catalog.Snapshot, error) {
 	view, at, err := c.ReadAt(ctx, name, at)
 	if err != nil {
 		return nil, err

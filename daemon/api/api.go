@@ -91,6 +91,7 @@ func New(c Config) *Server {
 		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
 		planning: share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))), sendTimeout: c.SendTimeout, ready: c.Ready, parsed: sql.NewCache(),
 	}
+	sqld.limitsOf = q.limitsOf
 	registry, recorder := newActivity(c, counters)
 	q.registry = registry
 	live := &activities{engine: e, self: c.Node, peers: c.Peers, registry: registry, recorder: recorder}
@@ -138,6 +139,7 @@ func adminParts(c Config) []part {
 		&tiers{engine: e, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
 		&vaults{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},
 		&holds{catalog: e.Catalog},
+		grants{e.Catalog},
 		&tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers},
 		&rotation{catalog: e.Catalog, self: c.Node, peers: c.Peers},
 	}

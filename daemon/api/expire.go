@@ -38,7 +38,7 @@ func (s *retention) oldVersions(ctx context.Context, req wire.GetTable) (list wi
 		return list, err
 	}
 	if req.Name == "" {
-		for _, t := range access.Tables(ctx, view) {
+		for _, t := range access.Tables(ctx, view, access.Read) {
 			list.Tables = append(list.Tables, view.OldVersions(t.ID))
 		}
 		return list, nil
@@ -87,7 +87,7 @@ func (s *retention) expire(ctx context.Context, req wire.Expire) (done wire.Expi
 
 // countExpired compares the catalog states around an expiry of the named table, or of all tables.
 func countExpired(ctx context.Context, before, after *catalog.State, name string) (done wire.Expired) {
-	for _, t := range access.Tables(ctx, before) {
+	for _, t := range access.Tables(ctx, before, access.Read) {
 		had, _ := before.History(t.Name)
 		has, err := after.History(t.Name)
 		if err != nil || name != "" && name != t.Name {

@@ -22,6 +22,7 @@ import (
 type fallback struct {
 	relay       *relay.Relay // nil: this node never uses tarn-sqld
 	meters      *Meters
+	limitsOf    func(context.Context) wire.Limits
 	sendTimeout time.Duration
 }
 
@@ -90,6 +91,7 @@ func (s *fallback) beyondEngine(ctx context.Context, request wire.Forwarded, ref
 			WithHint("connect to node %s, which has tarn-sqld, or COMMIT first", node)
 	}
 	request.Refusal = e
+	request.MemoryBytes = s.limitsOf(ctx).Memory
 	return request, node, nil
 }
 

@@ -65,9 +65,11 @@ func (s *service) ticketFor(p prepared) ([]byte, error) {
 	if p.Query != nil && p.Refusal == nil && p.Explain == nil {
 		s.queries.engine.InUse.Begin(p.plan.Version())(true)
 		const maxWithSource = 64 << 10
-		ticket, err := json.Marshal(wire.Ticket{Query: *p.pinned, Source: p.Source})
+		query := *p.pinned
+		query.Restriction = nil // it has the keys of masks
+		ticket, err := json.Marshal(wire.Ticket{Query: query, Source: p.Source})
 		if len(ticket) > maxWithSource {
-			return json.Marshal(wire.Ticket{Query: *p.pinned})
+			return json.Marshal(wire.Ticket{Query: query})
 		}
 		return ticket, err
 	}
@@ -129,8 +131,11 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 	defer leave()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	ctx, end := s.queries.track(ctx, cancel)
+	ctx, end, err := s.queries.track(ctx, cancel)
 	defer func() { err = end(err) }()
+	if err != nil {
+		return err
+	}
 
 	p, entry, err := s.queries.prepareCached(ctx, t.GetTicket(), cancel)
 	defer entry.Close()
@@ -158,7 +163,11 @@ func (s *service) execute(ctx context.Context, cancel context.CancelCauseFunc, p
 	activity.Of(ctx).SetPlan(planOf(p))
 	switch {
 	case p.Change != nil:
-		return s.statements.change(p.Statement, stream)
+		err := s.statements.change(p.Statement, stream)
+		if err == nil && p.Change.Rights != nil {
+			s.checkpoint(ctx)
+		}
+		return err
 	case p.Kill != nil:
 		if _, err := s.activities.kill(ctx, *p.Kill); err != nil {
 			return err
@@ -197,12 +206,17 @@ func (s *service) ListFlights(_ *flight.Criteria, stream flight.FlightService_Li
 		return err
 	}
 
-	for _, t := range access.Tables(stream.Context(), view) {
+	for _, t := range access.Tables(stream.Context(), view, access.Describe) {
+		visible := infoFor(stream.Context(), view, t)
+		if visible.Restricted {
+			visible.Rows = -1 // unknown
+			visible.Bytes = -1
+		}
 		info := &flight.FlightInfo{
 			Schema:           flight.SerializeSchema(t.Schema.Arrow(), memory.DefaultAllocator),
 			FlightDescriptor: &flight.FlightDescriptor{Type: flight.DescriptorPATH, Path: []string{t.Name}},
-			TotalRecords:     t.Commit.TotalRows,
-			TotalBytes:       t.Bytes(),
+			TotalRecords:     visible.Rows,
+			TotalBytes:       visible.Bytes,
 		}
 		if err := stream.Send(info); err != nil {
 			return err

@@ -24,7 +24,7 @@ func headerOf(ctx context.Context, name string) string {
 func userOf(ctx context.Context) string {
 	caller, _ := auth.PrincipalOf(ctx)
 	if caller.Role != auth.Node {
-		return caller.Name
+		return caller.User()
 	}
 	return headerOf(ctx, wire.UserHeader)
 }
@@ -55,9 +55,9 @@ func mayAskOthers(ctx context.Context) bool {
 	return t == nil || len(t.Changes()) == 0
 }
 
-// checkWriter rejects a caller who lacks the writer role or was revoked during the call.
+// checkWriter rejects a caller who is neither a writer nor a user, or was revoked during the call.
 func checkWriter(ctx context.Context) error {
-	return auth.CheckRole(ctx, auth.Writer, "a statement that changes tables")
+	return auth.CheckRoleOrUser(ctx, auth.Writer, "a statement that changes tables")
 }
 
 // contextStream is a gRPC stream with a replaced context.

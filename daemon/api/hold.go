@@ -47,7 +47,7 @@ func (s *holds) holds(ctx context.Context, _ wire.None) (wire.HoldList, error) {
 	if err != nil {
 		return wire.HoldList{}, err
 	}
-	hidden := func(h wire.Hold) bool { return !access.Allowed(ctx, h.Table) }
+	hidden := func(h wire.Hold) bool { return !access.Allowed(ctx, view, h.Table, access.Read) }
 	return wire.HoldList{Holds: slices.DeleteFunc(view.LegalHolds(), hidden)}, nil
 }
 

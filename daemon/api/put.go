@@ -63,7 +63,10 @@ func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 func (s *writes) copyIn(stream *receive.Put, rows *receive.Rows, put *wire.Put) error {
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
-	ctx, end := s.statements.queries.track(ctx, cancel)
+	ctx, end, err := s.statements.queries.track(ctx, cancel)
+	if err != nil {
+		return end(err)
+	}
 	activity.Of(ctx).SetText("COPY " + put.Table + " FROM STDIN")
 	activity.Of(ctx).SetPlan(activity.Plan{Kind: "write"})
 	return end(s.load(ctx, stream, rows, put))

@@ -154,7 +154,7 @@ func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arr
 
 func changedTables(ctx context.Context, view *catalog.State, req *wire.Write) (ids []catalog.TableID) {
 	for _, change := range req.Changes {
-		if t, err := access.Resolve(ctx, view, change.Table, expr.At{}, access.Write); err == nil {
+		if t, err := access.Resolve(ctx, view, change.Table, expr.At{}, access.Changing(0).WithPolicies()); err == nil {
 			ids = append(ids, t.ID)
 		}
 	}

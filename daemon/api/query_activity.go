@@ -15,21 +15,24 @@ import (
 )
 
 // track lists a client's statement in system.queries until end is called with its error. end returns the error for the client.
+// The statement must not run if overLimit is set.
 // The scans of tarn-sqld are not listed, because they are part of a listed statement.
-func (s *queries) track(ctx context.Context, cancel context.CancelCauseFunc) (_ context.Context, end func(error) error) {
+func (s *queries) track(ctx context.Context, cancel context.CancelCauseFunc) (_ context.Context, end func(error) error, overLimit error) {
 	if auth.IsDelegated(ctx) {
-		return ctx, func(err error) error { return err }
+		return ctx, func(err error) error { return err }, nil
 	}
 	ctx, q := s.registry.Begin(ctx, userOf(ctx), access.SessionOf(ctx), cancel)
+	stop, overLimit := s.enforceLimits(ctx, q, cancel)
 	forget := s.meters.byID.Keep(headerOf(ctx, wire.ProgressHeader), &q.Meter)
 	return ctx, func(err error) error {
 		if err != nil && fault.FromError(err).Code == fault.Canceled && endReason(ctx) != nil {
 			err = endReason(ctx)
 		}
+		stop()
 		forget()
 		s.registry.End(q, err)
 		return err
-	}
+	}, overLimit
 }
 
 // noteText records the SQL of a tracked statement.
@@ -48,6 +51,9 @@ func planOf(p prepared) activity.Plan {
 		return activity.Plan{Kind: "write"}
 	case p.plan == nil || p.Refusal != nil:
 		return activity.Plan{Kind: "node"}
+	}
+	if p.plan.IsRestricted() {
+		return activity.Plan{Kind: "restricted scan"}
 	}
 	plan := activity.Plan{Kind: "scan", Table: p.pinned.Table, Read: len(p.plan.Segments()), Segments: p.plan.SegmentsBeforePruning()}
 	if p.isJoined {

@@ -34,6 +34,9 @@ func (s *queries) explain(ctx context.Context, q expr.Query) (_ wire.Explanation
 
 // explanation describes a planned query. With analyze it also runs the query, and discards the rows.
 func (s *queries) explanation(ctx context.Context, p prepared, analyze bool) (wire.Explanation, error) {
+	if p.plan.IsRestricted() { // counts after pruning would reveal hidden values
+		return wire.Explanation{Query: sql.Format(p.pinned), Plan: p.sides, Restricted: true}, nil
+	}
 	defer s.engine.InUse.Begin(p.plan.Version())(false)
 	e, err := p.plan.Explain(ctx, s.engine.Readers, s.exchange(ctx, p.plan))
 	e.Query = sql.Format(p.pinned)

@@ -27,7 +27,7 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 		return func() {}
 	}
 	if p.Query != nil {
-		if _, isView := access.View(ctx, state, p.Query.Table); !isView {
+		if v, isView := access.View(ctx, state, p.Query.Table); !isView || v.AsOwner {
 			return func() {}
 		}
 	}
@@ -83,17 +83,24 @@ func (s *queries) planWhole(ctx context.Context, p *prepared, planner *pushdown.
 // manyWastedBytes is the size of the rows read for a failed plan beyond which tarn-sqld does not try again.
 const manyWastedBytes = 1 << 20
 
+// assumedRows is the size that a join's planner assumes for a table whose size is hidden.
+const assumedRows = 1 << 20
+
 // lookUpSource returns a function that finds the tables and views that the caller may read in a catalog state.
 func lookUpSource(ctx context.Context, state *catalog.State) func(name string) (wire.TableInfo, bool) {
 	return func(name string) (wire.TableInfo, bool) {
 		if v, ok := access.View(ctx, state, name); ok {
-			return viewInfo(v), true
+			return viewInfo(v), !v.AsOwner // tarn-sqld joins it
 		}
-		table, err := access.Resolve(ctx, state, name, expr.At{}, access.Read)
+		table, err := access.Resolve(ctx, state, name, expr.At{}, access.Select)
 		if err != nil || wire.IsSystemTable(name) { // tarn-sqld joins system tables
 			return wire.TableInfo{}, false
 		}
-		return tableInfo(table), true
+		info := infoFor(ctx, state, table)
+		if info.Restricted { // its size must not decide the plan, which EXPLAIN shows
+			info.Rows = assumedRows
+		}
+		return info, true
 	}
 }
 

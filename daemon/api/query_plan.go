@@ -8,11 +8,13 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/tarnlake/tarn/internal/sql"
 )
@@ -26,12 +28,17 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	fixed := *q
 	fixed.Now = cmp.Or(q.Now, time.Now())
 	if wire.IsSystemTable(q.Table) && access.IsClient(ctx) {
+		fixed.Restriction = nil
 		p, err := s.system.plan(ctx, &fixed, evict)
 		return p, &fixed, err
 	}
 	view, err := s.readFor(ctx, &fixed)
 	if err != nil {
 		return nil, nil, err
+	}
+	if v, ok := access.View(ctx, view, q.Table); ok && v.AsOwner {
+		p, err := s.planOwnerView(ctx, v, &fixed, evict)
+		return p, &fixed, err
 	}
 	snap, err := access.Query(ctx, view, &fixed)
 	if err != nil {
@@ -67,7 +74,7 @@ func (s *queries) readFor(ctx context.Context, q *expr.Query) (view *catalog.Sta
 // restored replans a query that needs archived rows, after restoring the rows if the client has requested that.
 func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options, needed *scan.ArchivedError) (*scan.Plan, error) {
 	if archivedOf(ctx) == wire.ArchivedRestore {
-		if err := checkWriter(ctx); err != nil {
+		if err := auth.CheckRole(ctx, auth.Writer, "restoring archived rows"); err != nil {
 			return nil, err
 		}
 		if _, err := s.archiver.RestoreSegments(ctx, needed.Segments, archive.DefaultFor, true, s.meters.Of(ctx)); err != nil {
@@ -84,6 +91,9 @@ func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options
 	}
 	p, err := scan.New(ctx, view.TableStore.WithRestored(snap), q, opts)
 	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
+		if q.Restriction != nil { // the details name partitions and count rows
+			return nil, fault.Errorf(fault.Archived, "the query may need archived rows of table %q", snap.Name).WithHint("the owner can run: tarn tier restore %s", snap.Name)
+		}
 		return nil, archive.Explain(view, snap, needed)
 	}
 	return p, err
@@ -93,6 +103,7 @@ func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options
 // (see quota.Config). A retried call that may have crashed a node gets a small separate pool.
 func (s *queries) scanOptions(ctx context.Context, evict func(error)) scan.Options {
 	opts := scan.Options{MemoryBytes: s.scanMemory.Limit(), Pool: s.scanMemory, User: userOf(ctx), Evict: evict, Meter: s.meters.Of(ctx)}
+	opts.RoleMemory = s.limitsOf(ctx).Memory
 	if isSuspect(ctx) {
 		opts.Pool = s.scanMemory.Suspects()
 		opts.MemoryBytes = opts.Pool.Limit()

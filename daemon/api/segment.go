@@ -86,6 +86,9 @@ func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout,
 	if err != nil {
 		return wire.Layout{}, err
 	}
+	if _, err := access.Resolve(ctx, view, req.Table, at, access.Read); err != nil && req.Stored == 0 {
+		return wire.Layout{}, err
+	}
 	t, err := access.Query(ctx, view, &expr.Query{Table: req.Table, At: at, Segments: []string{req.Segment}, Stored: req.Stored})
 	if err != nil {
 		return wire.Layout{}, err

@@ -29,7 +29,11 @@ func (s *queries) show(ctx context.Context, show *sql.Show) (arrow.RecordBatch, 
 	if v, ok := access.View(ctx, view, show.Name); ok && show.Kind == sql.ShowCreate {
 		return showCreate(viewInfo(v)), nil
 	}
-	t, err := access.Resolve(ctx, view, show.Name, expr.At{}, access.Read)
+	need := access.Describe
+	if show.Kind == sql.ShowHistory {
+		need = access.Read
+	}
+	t, err := access.Resolve(ctx, view, show.Name, expr.At{}, need)
 	if err != nil {
 		return nil, err
 	}

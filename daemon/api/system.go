@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/systable"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/scan"
@@ -45,6 +46,11 @@ func computed[T any](t *systable.Table[T], list func(context.Context) ([]T, erro
 // listed returns a function that runs an action without arguments, and selects the rows in its response.
 func listed[Response, T any](h handlers, action wire.Action[wire.None, Response], rows func(Response) []T) func(context.Context) ([]T, error) {
 	return func(ctx context.Context) ([]T, error) {
+		if !action.ByGrants {
+			if err := auth.CheckRole(ctx, action.Role, "this system table"); err != nil {
+				return nil, err
+			}
+		}
 		response, err := h[action.Name](ctx, []byte("{}"))
 		if err != nil {
 			return nil, err
@@ -53,7 +59,7 @@ func listed[Response, T any](h handlers, action wire.Action[wire.None, Response]
 	}
 }
 
-// newSystem returns the system tables. It uses only handlers whose actions are open to readers, because it checks no roles.
+// newSystem returns the system tables.
 func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.Memory) *system {
 	return &system{queries: q, activities: a, memory: memory, tables: map[string]systemTable{
 		wire.QueryLogTable:  {schema: systable.QueryLog.Schema},
@@ -64,6 +70,11 @@ func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.
 		"system.nodes":      computed(systable.Nodes, listed(h, wire.ActionNodes, func(l wire.NodeList) []wire.Node { return l.Nodes })),
 		"system.disks":      computed(systable.Disks, listed(h, wire.ActionDisks, func(l wire.DiskList) []wire.Disk { return l.Disks })),
 		"system.tables":     computed(systable.Tables, listed(h, wire.ActionListTables, func(l wire.TableList) []wire.TableInfo { return l.Tables })),
+		"system.roles":      computed(systable.Roles, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.RoleInfo { return l.Roles })),
+		"system.grants":     computed(systable.Grants, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.GrantInfo { return l.Grants })),
+		"system.policies":   computed(systable.Policies, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.PolicyInfo { return l.Policies })),
+		"system.tags":       computed(systable.Tags, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.TagInfo { return l.Tags })),
+		"system.masks":      computed(systable.Masks, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.MaskInfo { return l.Masks })),
 		"system.partitions": computed(systable.Partitions, q.partitions),
 		"system.backups":    computed(systable.Backups, func(ctx context.Context) ([]systable.Backup, error) { return listBackups(ctx, c) }),
 	}}
@@ -103,6 +114,11 @@ func (s *system) read(ctx context.Context, name string, at expr.At) (systemRows,
 		return r, cmp.Or(err, s.keep(ctx, batch))
 	}
 
+	if r.Name == wire.MetricsTable {
+		if err := auth.CheckRole(ctx, auth.Reader, r.Name); err != nil {
+			return r, err
+		}
+	}
 	stored, err := s.stored(ctx, r.Name, at)
 	switch {
 	case fault.IsCode(err, fault.TableNotFound): // nothing was written yet
@@ -121,7 +137,7 @@ func (s *system) keep(call context.Context, batch arrow.RecordBatch) error {
 	lease := s.memory.Keep(call)
 	context.AfterFunc(call, lease.Close)
 	if !lease.Add(schema.BatchBytes(batch)) {
-		return fault.Errorf(fault.LimitExceeded, "not enough memory for the rows of a system table").
+		return fault.Errorf(fault.LimitExceeded, "not enough memory for the rows of a system table or a view").
 			WithHint("run fewer queries at once, or raise --memory-limit of the node")
 	}
 	return nil
@@ -210,7 +226,7 @@ func (s *queries) partitions(ctx context.Context) (rows []systable.Partition, _ 
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range access.Tables(ctx, view) {
+	for _, t := range access.Tables(ctx, view, access.Read) {
 		positions := map[[2]string]int{} // in rows, by partition and tier
 		for seg := range t.All() {
 			key := [2]string{t.PartitionText(seg.Partition), "vault"}

@@ -30,6 +30,7 @@ func (s *tables) register(h handlers) {
 	handle(h, wire.ActionRollback, s.rollbackTable)
 	handle(h, wire.ActionClone, s.cloneTable)
 	handle(h, wire.ActionListTables, s.listTables)
+	handle(h, wire.ActionTableSizes, s.listSizes)
 	handle(h, wire.ActionFindTables, s.findTables)
 	handle(h, wire.ActionGetTable, s.getTable)
 	handle(h, wire.ActionHistory, s.history)
@@ -47,7 +48,7 @@ func (s *tables) createTable(ctx context.Context, req wire.CreateTable) (wire.Ta
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	return tableInfo(r.Table), nil
+	return infoFor(ctx, s.engine.Catalog.ViewIn(ctx), r.Table), nil // with IF NOT EXISTS, it may be another user's table
 }
 
 func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
@@ -191,7 +192,7 @@ func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.Ta
 
 // resolveNamed is resolve for a command that names its table. A table id in at would override the name, so that the rights on
 // another table were checked.
-func (s *tables) resolveNamed(ctx context.Context, name string, at expr.At, p access.Privilege) (*catalog.Snapshot, error) {
+func (s *tables) resolveNamed(ctx context.Context, name string, at expr.At, p access.Need) (*catalog.Snapshot, error) {
 	t, err := resolve(ctx, s.engine.Catalog, name, at, p)
 	if err == nil && at.Table != "" && t.Name != name {
 		return nil, fault.Errorf(fault.InvalidArgument, "table %q does not have the id %s", name, at.Table).WithHint("give only the version or the time")
@@ -201,7 +202,7 @@ func (s *tables) resolveNamed(ctx context.Context, name string, at expr.At, p ac
 
 // rollbackTable rolls back a table to an earlier version.
 func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wire.TableInfo, error) {
-	before, err := s.resolveNamed(ctx, req.Name, req.To, access.Write)
+	before, err := s.resolveNamed(ctx, req.Name, req.To, access.Alter)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
@@ -110,6 +111,15 @@ func (s *tables) checkStorageClass(ctx context.Context, table string, o wire.Tab
 func (s *tables) checkCreate(ctx context.Context, req wire.CreateTable) error {
 	if err := access.Authorize(ctx, req.Name, access.Alter); err != nil {
 		return err
+	}
+	if !auth.HasRole(ctx, auth.Writer) { // the catalog would reject CREATE TABLE AS only after its query has run
+		view, err := s.engine.Catalog.Read(ctx)
+		if err == nil {
+			err = view.CheckCreates(access.Caller(ctx, view), req.Name)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	if err := checkTable(req); err != nil {
 		return err

@@ -32,11 +32,11 @@ func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire
 			list.Views = append(list.Views, viewInfo(v))
 			continue
 		}
-		t, err := access.Resolve(ctx, view, name, expr.At{}, access.Read)
+		t, err := access.Resolve(ctx, view, name, expr.At{}, access.Describe)
 		if err != nil {
 			return list, err
 		}
-		list.Tables = append(list.Tables, tableInfo(t))
+		list.Tables = append(list.Tables, infoFor(ctx, view, t))
 	}
 	return list, nil
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -22,16 +23,23 @@ func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInf
 		return s.describeView(ctx, v)
 	}
 
-	t, err := access.Resolve(ctx, view, req.Name, at, access.Read)
+	t, err := access.Resolve(ctx, view, req.Name, at, access.Describe)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	return tableInfo(t), nil
+	return infoFor(ctx, view, t), nil
 }
 
 // describeView describes a view with its current result columns.
 func (s *tables) describeView(ctx context.Context, v *wire.View) (wire.TableInfo, error) {
 	info := viewInfo(v)
+	if v.AsOwner {
+		columns, _, err := s.queries.runAsOwner(ctx, v, "", false)
+		if err == nil {
+			info.Schema = wire.SchemaInfo{ID: columns.ID, Fields: columns.Fields}
+		}
+		return info, err
+	}
 	found, err := s.fallback.viewSchema(ctx, v)
 	if err != nil {
 		return info, err
@@ -45,7 +53,9 @@ func (s *tables) describeView(ctx context.Context, v *wire.View) (wire.TableInfo
 }
 
 func viewInfo(v *wire.View) wire.TableInfo {
-	return wire.TableInfo{Name: v.Name, ID: v.ID, Committed: v.Created, View: v}
+	shown := *v
+	shown.Rules = nil
+	return wire.TableInfo{Name: v.Name, ID: v.ID, Committed: v.Created, View: &shown}
 }
 
 func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, error) {
@@ -54,8 +64,8 @@ func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, e
 		return wire.TableList{}, err
 	}
 	var list wire.TableList
-	for _, t := range access.Tables(ctx, view) {
-		list.Tables = append(list.Tables, tableInfo(t))
+	for _, t := range access.Tables(ctx, view, access.Describe) {
+		list.Tables = append(list.Tables, infoFor(ctx, view, t))
 	}
 	for _, v := range access.Views(ctx, view) {
 		list.Views = append(list.Views, viewInfo(v))
@@ -69,6 +79,37 @@ func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, e
 	return list, nil
 }
 
+// listSizes handles wire.ActionTableSizes. Columns are most of a listing's bytes and decoding time.
+func (s *tables) listSizes(ctx context.Context, _ wire.None) (wire.TableList, error) {
+	list, err := s.listTables(ctx, wire.None{})
+	for i := range list.Tables {
+		t := &list.Tables[i]
+		t.Schema = wire.SchemaInfo{}
+		t.PartitionBy = nil
+		t.SortBy = nil
+		t.Options = wire.TableOptions{}
+	}
+	return list, err
+}
+
+// infoFor describes a table as the caller sees it.
+func infoFor(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
+	a := access.Of(ctx, view, t)
+	if a.ReadsAll() {
+		return tableInfo(t)
+	}
+	info := tableInfo(t.WithSegments(nil))
+	info.Restricted = true
+	info.Rows = 0
+	info.Options.Noncanonical = nil
+	info.Schema.Fields = slices.Clone(info.Schema.Fields)
+	for i, f := range info.Schema.Fields {
+		info.Schema.Fields[i].Nullable = f.Nullable || a.IsMasked(f.ID)
+	}
+	return info
+}
+
+// tableInfo describes a table for a caller who may read all of it.
 func tableInfo(t *catalog.Snapshot) wire.TableInfo {
 	return wire.TableInfo{
 		Name: t.Name, ID: fmt.Sprint(t.ID),
@@ -113,12 +154,12 @@ func historyOf(view *catalog.State, t *catalog.Snapshot) (wire.History, error) {
 
 // diffVersions resolves the two table versions for a diff.
 func (s *tables) diffVersions(ctx context.Context, req wire.Diff) (wire.DiffVersions, error) {
-	from, err := resolve(ctx, s.engine.Catalog, req.Name, req.From, access.Read)
+	from, err := resolve(ctx, s.engine.Catalog, req.Name, req.From, access.Select)
 	if err != nil {
 		return wire.DiffVersions{}, err
 	}
 	req.To.Table = fmt.Sprint(from.ID)
-	to, err := resolve(ctx, s.engine.Catalog, req.Name, req.To, access.Read)
+	to, err := resolve(ctx, s.engine.Catalog, req.Name, req.To, access.Select)
 	if err != nil {
 		return wire.DiffVersions{}, err
 	}

@@ -146,6 +146,6 @@ func (s *tiers) tierReport(ctx context.Context, _ wire.None) (wire.TierReport, e
 		return wire.TierReport{}, err
 	}
 	report := lifecycle.Report(view)
-	report.Shares = slices.DeleteFunc(report.Shares, func(share wire.TierShare) bool { return !access.Allowed(ctx, share.Table) })
+	report.Shares = slices.DeleteFunc(report.Shares, func(share wire.TierShare) bool { return !access.Allowed(ctx, view, share.Table, access.Read) })
 	return report, nil
 }

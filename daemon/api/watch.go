@@ -42,7 +42,7 @@ func (w watcher) watch(ctx context.Context, after wire.Cursor) (out wire.Changes
 	ids, ok := view.ChangedTables(after.Index)
 	out.Reset = !ok || after.Lineage != out.Cursor.Lineage
 	if out.Reset {
-		for _, t := range access.Tables(ctx, view) {
+		for _, t := range access.Tables(ctx, view, access.Read) {
 			out.Tables = append(out.Tables, tableInfo(t))
 		}
 		return out, nil

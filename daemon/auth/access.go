@@ -114,9 +114,22 @@ func (s State) HasToken(now time.Time, id string) bool {
 // Principal is the authenticated caller of an API.
 type Principal struct {
 	Name string // client name, token name or node UUID
-	Role Role
-	Via  string // ViaCertificate, ViaToken or ViaGateway
+	Role Role   // for a user: the highest built-in role of which the user is a member, or else the user's name
+	Via  string // such as ViaToken
 	ID   string // the certificate's serial, or the token's id
+	As   Role   // the role of the token or certificate, if that is a user or a gateway has lowered it; otherwise ""
+	For  string // with ViaView: the user who reads the view
+}
+
+// Issued returns the role of the principal's token or certificate.
+func (p Principal) Issued() Role { return cmp.Or(p.As, p.Role) }
+
+// User returns the name of the principal's user, or else of its token or certificate.
+func (p Principal) User() string {
+	if role := p.Issued(); role.IsUser() && p.For == "" {
+		return string(role)
+	}
+	return cmp.Or(p.For, p.Name)
 }
 
 // How a principal has authenticated.
@@ -124,4 +137,5 @@ const (
 	ViaCertificate = "certificate"
 	ViaToken       = "token"
 	ViaGateway     = "gateway" // a gateway calls on behalf of a token's owner
+	ViaView        = "view"    // the node runs the query of a view with the rights of the view's owner
 )

@@ -16,6 +16,21 @@ func (s State) CheckAdminLeft(next State, now time.Time) error {
 		WithHint("first create another admin: tarn cluster cert issue NAME --role admin --out FILE; to revoke it anyway: --force")
 }
 
+// CheckUnused returns fault.InvalidArgument if a valid token or certificate has a role.
+func (s State) CheckUnused(now time.Time, role Role) error {
+	for _, t := range s.AccessTokens() {
+		if t.Role == role && !expired(t.Expires, now) {
+			return fault.Errorf(fault.InvalidArgument, "user %q cannot be dropped, because it has the token %s", role, t.Name).WithHint("tarn token revoke %s", t.Name)
+		}
+	}
+	for _, c := range s.ClientCertificates() {
+		if c.Role == role && !c.Revoked && now.Before(c.Expires) {
+			return fault.Errorf(fault.InvalidArgument, "user %q cannot be dropped, because it has the certificate %s", role, c.Name).WithHint("tarn cluster cert revoke %s", c.Serial)
+		}
+	}
+	return nil
+}
+
 func (s State) hasAdmin(now time.Time) bool {
 	for _, c := range s.Certificates {
 		if c.Role == Admin && !c.Revoked && now.Before(c.Expires) {

@@ -45,6 +45,20 @@ func (d *Delegates) caller(ctx context.Context) (Principal, error) {
 	return Principal{}, fault.Errorf(fault.Unauthenticated, "the call does not belong to a running statement")
 }
 
+// AsOwner returns a context for the query of a view that runs as its owner, whose credential has a name and a role. It may only
+// read. Its ID differs from that of any client, so it gets a tarn-sqld process of its own.
+func AsOwner(ctx context.Context, name string, role Role) context.Context {
+	reader, guarded := PrincipalOf(ctx)
+	if !guarded {
+		return ctx
+	}
+	owner := Principal{Name: name, Role: Reader, As: role, Via: ViaView, ID: "owner " + string(role) + " " + name, For: reader.User()}
+	if role.IsUser() {
+		owner.Role = role // system tables need a built-in role, which a view does not lend
+	}
+	return context.WithValue(ctx, principalKey{}, owner)
+}
+
 // IsDelegated reports whether tarn-sqld makes a call on behalf of a statement. In a cluster, the header alone proves nothing, because any
 // client can send it.
 func IsDelegated(ctx context.Context) bool {

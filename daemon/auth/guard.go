@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -27,6 +28,9 @@ type Guard struct {
 	// Check may reject a caller with a valid certificate; see Side.Check. It is called for each call,
 	// so that a node is locked out at once and not only on its next connection. Nil accepts all.
 	Check func(Peer) error
+
+	// Rank returns the highest built-in role of which a user is a member, or "". mayLogin is false after ALTER USER … NOLOGIN.
+	Rank func(user Role) (rank Role, mayLogin bool)
 
 	// Delegates is set only for the guard of calls from tarn-sqld, which have neither a certificate nor a token.
 	Delegates *Delegates
@@ -107,25 +111,49 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 	}
 	p, err := g.caller(ctx)
 	conn := connOf(ctx).shared()
+	if err == nil {
+		p, err = g.ranked(p)
+	}
 	if err == nil && conn != nil && p.Role != Node {
 		err = conn.Login(g.user(p))
 	}
 	if users := metadata.ValueFromIncomingContext(ctx, wire.ForHeader); err == nil && len(users) > 0 {
 		p, err = g.known(g.State().actFor(g.Now(), p, users[0]))
+		if err == nil {
+			p, err = g.ranked(p)
+		}
 	}
 	if err == nil {
-		err = allow(p, calls[method], method)
+		err = allow(p, calls[method], strings.HasPrefix(method, flightService), method)
 	}
 	if err != nil {
 		return ctx, g.refuse(ctx, method, p, err)
 	}
-	ctx = share.WithCaller(ctx, share.Caller{User: p.Name, Conn: conn})
+	ctx = share.WithCaller(ctx, share.Caller{User: p.User(), Conn: conn})
 	return context.WithValue(context.WithValue(ctx, guardKey{}, g), principalKey{}, p), nil
+}
+
+// ranked gives the principal of a user its current role.
+func (g *Guard) ranked(p Principal) (Principal, error) {
+	user := p.Issued()
+	if !user.IsUser() || p.Via == ViaView {
+		return p, nil
+	}
+	rank, mayLogin := g.Rank(user)
+	if !mayLogin {
+		return g.known(p, fault.Errorf(fault.Unauthenticated, "user %s is not permitted to log in", user).WithHint("an administrator can run: ALTER USER %s LOGIN", user))
+	}
+	if p.Via == ViaGateway && rank != "" {
+		rank = Reader
+	}
+	p.As = user
+	p.Role = cmp.Or(rank, user)
+	return p, nil
 }
 
 // user returns a principal as the owner of shares.
 func (g *Guard) user(p Principal) share.User {
-	return share.User{Name: p.Name, Credential: p.ID, Verify: func(context.Context) error { return g.State().recheck(g.Now(), p) }}
+	return share.User{Name: p.User(), Credential: p.ID, Verify: func(context.Context) error { return g.Recheck(p) }}
 }
 
 // UserOf returns the caller as the owner of shares, or the zero value for a call that bypasses authentication.
@@ -220,7 +248,7 @@ func (s *guarded) Context() context.Context { return s.ctx }
 // their work is done.
 func (s *guarded) SendMsg(m any) error {
 	if s.method == doGet || s.method == doExchange {
-		if err := s.guard.State().recheck(s.guard.Now(), s.who); err != nil {
+		if err := s.guard.recheckCall(s.who); err != nil {
 			return s.guard.refuse(s.ctx, s.method, s.who, err)
 		}
 	}
@@ -232,7 +260,7 @@ func (s *guarded) RecvMsg(m any) error {
 		return err
 	}
 	what := s.method
-	err := s.guard.State().recheck(s.guard.Now(), s.who)
+	err := s.guard.recheckCall(s.who)
 	if err == nil && s.method == doAction {
 		what, err = s.action(m)
 	}
@@ -248,17 +276,32 @@ func (s *guarded) action(m any) (string, error) {
 	if !ok {
 		return s.method, fault.Errorf(fault.Internal, "the Flight action has no name")
 	}
-	return named.GetType(), allow(s.who, wire.ActionNamed(named.GetType()).Role, named.GetType())
+	a := wire.ActionNamed(named.GetType())
+	return named.GetType(), allow(s.who, a.Role, a.ByGrants, named.GetType())
 }
 
-// Recheck rejects an authenticated caller whose token or certificate is no longer valid.
-func (g *Guard) Recheck(p Principal) error { return g.State().recheck(g.Now(), p) }
+// Recheck rejects an authenticated caller whose token or certificate is no longer valid, or whose user may not log in.
+func (g *Guard) Recheck(p Principal) error {
+	_, err := g.ranked(p)
+	return cmp.Or(g.State().recheck(g.Now(), p), err)
+}
+
+// recheckCall is like Recheck, but also ends a call whose user has lost a built-in role since it began.
+func (g *Guard) recheckCall(p Principal) error {
+	now, err := g.ranked(p)
+	if err == nil && p.As.IsUser() && p.Role.May(Reader) && !now.Role.May(p.Role) {
+		err = fault.Errorf(fault.PermissionDenied, "the role %s was revoked from %s", p.Role, p.As)
+	}
+	return cmp.Or(g.State().recheck(g.Now(), p), err)
+}
 
 // recheck rejects an authenticated caller whose token or certificate has since been revoked, or whose token has expired.
 func (s State) recheck(now time.Time, p Principal) error {
 	switch {
 	case p.Role == Node:
 		return nil // Splitter.Recheck closes the connections of removed nodes
+	case p.Via == ViaView:
+		return nil // the call of the view's reader is checked
 	case p.Via == ViaToken || p.Via == ViaGateway:
 		if !s.HasToken(now, p.ID) {
 			return fault.Errorf(fault.Unauthenticated, "access token %s was revoked or has expired", p.ID)

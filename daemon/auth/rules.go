@@ -54,12 +54,21 @@ var calls = map[string]Role{
 // CheckRole rejects a caller who lacks the minimum role (least) for an operation, or whose credentials were revoked during the call.
 // Calls that bypass authentication (Guard) pass, because they come from the node's own machine.
 func CheckRole(ctx context.Context, least Role, operation string) error {
+	return checkRole(ctx, least, false, operation)
+}
+
+// CheckRoleOrUser is like CheckRole, but also passes a user, whose privileges the caller must check.
+func CheckRoleOrUser(ctx context.Context, least Role, operation string) error {
+	return checkRole(ctx, least, true, operation)
+}
+
+func checkRole(ctx context.Context, least Role, byGrants bool, operation string) error {
 	g, guarded := ctx.Value(guardKey{}).(*Guard)
 	if !guarded {
 		return nil
 	}
 	p, _ := PrincipalOf(ctx)
-	if err := cmp.Or(g.State().recheck(g.Now(), p), allow(p, least, operation)); err != nil {
+	if err := cmp.Or(g.recheckCall(p), allow(p, least, byGrants, operation)); err != nil {
 		return g.refuse(ctx, operation, p, err)
 	}
 	return nil
@@ -73,12 +82,20 @@ func HasRole(ctx context.Context, least Role) bool {
 }
 
 // allow rejects a principal who lacks an operation's minimum role. An empty role means an unknown operation, which is rejected too.
-func allow(p Principal, least Role, operation string) error {
+// With byGrants a user passes too, but only to read if it calls through a gateway or a view.
+func allow(p Principal, least Role, byGrants bool, operation string) error {
 	if least == "" {
 		return fault.Errorf(fault.PermissionDenied, "there is no permission for %s", credential.Quote(operation))
 	}
 	if p.Role.May(least) || operation == doAction && p.Role == Gateway {
 		return nil
+	}
+	if p.As.IsUser() && byGrants && (least == Reader || least == Writer && p.Via != ViaGateway && p.Via != ViaView) {
+		return nil
+	}
+	if p.As.IsUser() {
+		return fault.Errorf(fault.PermissionDenied, "%s needs the role %s, which user %s does not have", operation, least, p.As).
+			WithHint("an administrator can run: GRANT %s TO %s", least, p.As)
 	}
 	return fault.Errorf(fault.PermissionDenied, "%s has the role %s; %s needs the role %s", p.Name, p.Role, operation, least).
 		WithHint("an admin can create a token with that role: tarn token create NAME --role %s", least)

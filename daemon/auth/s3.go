@@ -190,7 +190,7 @@ func (s State) user(now time.Time, id string) wire.User {
 		return refusal("access token %s was revoked, or belongs to another cluster", credential.Quote(id))
 	case expired(t.Expires, now):
 		return wire.User{Refusal: fmt.Sprintf("access token %s expired at %s", id, credential.Stamp(t.Expires)), Expired: true}
-	case !t.Role.May(Reader):
+	case !t.Role.May(Reader) && !t.Role.IsUser():
 		return refusal("access token %s has the role %s, which may not read", id, t.Role)
 	}
 	return wire.User{ID: id, Name: t.Name}
@@ -214,16 +214,16 @@ func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Sco
 	return user
 }
 
-// actFor returns the principal for a call that a gateway makes on behalf of an access token's owner. Its role is reader, because gateways
+// actFor returns the principal for a call that a gateway makes on behalf of an access token's owner. Its role is at most reader, because gateways
 // do not write.
 func (s State) actFor(now time.Time, gateway Principal, token string) (Principal, error) {
 	const what = "a call for another user"
-	if err := allow(gateway, Gateway, what); err != nil {
+	if err := allow(gateway, Gateway, false, what); err != nil {
 		return gateway, err
 	}
 	user := s.user(now, token)
 	if user.Refusal != "" {
 		return gateway, fault.Errorf(fault.Unauthenticated, "%s", user.Refusal)
 	}
-	return Principal{Name: user.Name, Role: Reader, Via: ViaGateway, ID: user.ID}, nil
+	return Principal{Name: user.Name, Role: Reader, Via: ViaGateway, ID: user.ID, As: s.Tokens[token].Role}, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
@@ -20,9 +21,6 @@ func init() { register(&AlterTable{}) }
 type AlterTable wire.AlterTable
 
 func (c *AlterTable) kind() kind {
-	if c.RenameTo != "" || c.Comment != nil { // of a table or a view
-		return kind{"alter_table", transactional}
-	}
 	return kind{"alter_table", transactional}
 }
 
@@ -38,12 +36,21 @@ func (c *AlterTable) audit(_ *State, r Result) audit.Entry {
 
 func (c *AlterTable) apply(s *State) (Result, error) {
 	a := wire.AlterTable(*c)
+	if err := s.checkManages(a.Name); err != nil {
+		return Result{}, err
+	}
+	if err := s.CheckCreates(s.caller(), a.RenameTo); err != nil && a.RenameTo != "" {
+		return Result{}, err
+	}
+
 	v, isView := s.Namespace.views.Get(a.Name)
 	switch {
 	case changes(a) != 1:
 		return Result{}, fault.Errorf(fault.InvalidArgument, "ALTER of table %q has %d changes; want 1", a.Name, changes(a))
 	case isView && a.RenameTo != "":
-		return s.Namespace.renameView(v, a.RenameTo)
+		renamed := *v
+		renamed.Rules = rights.Redefined(s.caller(), v.Rules)
+		return s.Namespace.renameView(&renamed, a.RenameTo)
 	case isView && a.Comment != nil:
 		return s.Namespace.commentView(v, *a.Comment)
 	}
@@ -101,7 +108,11 @@ func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 	case a.DropConstraint != "":
 		return "drop constraint " + a.DropConstraint, t.dropConstraint(a.DropConstraint)
 	case a.Drop != "":
-		if err := t.checkHeldColumn(s.time, a.Drop, "dropped"); err != nil {
+		if err := cmp.Or(t.checkHeldColumn(s.time, a.Drop, "dropped"), t.checkUnprotected(a.Drop, "dropped")); err != nil {
+			return "", err
+		}
+	case a.Widen != nil:
+		if err := t.checkUnprotected(a.Widen.Column, "changed to another type"); err != nil {
 			return "", err
 		}
 	case a.Rename != nil:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -25,6 +26,9 @@ type ApplyBackup struct {
 	Drop   []string          `json:"drop,omitempty"`   // tables
 	Tables []*CommitSegments `json:"tables,omitempty"` // new and changed tables; each has Restore set
 	Holds  []wire.Hold       `json:"holds,omitempty"`  // to set
+
+	// Rights replace those of a second site. A restore adds the roles and rules that the cluster lacks. nil: no change.
+	Rights *rights.State `json:"rights,omitempty"`
 
 	// A second site drops the views and schemas that are not listed.
 	Views   []*wire.View `json:"views,omitempty"`
@@ -60,6 +64,16 @@ func (c *ApplyBackup) audit(*State, Result) audit.Entry {
 
 func (c *ApplyBackup) apply(s *State) (Result, error) {
 	if err := c.admit(s); err != nil {
+		return Result{}, err
+	}
+	switch {
+	case c.Rights == nil || reflect.DeepEqual(c.Rights, s.Rights):
+	case c.Follow != nil:
+		*s.editRights() = *c.Rights
+	default:
+		s.editRights().Add(c.Rights)
+	}
+	if err := s.Rights.CheckMemberships(); err != nil {
 		return Result{}, err
 	}
 	if c.Follow != nil {
@@ -153,6 +167,7 @@ func (c *ApplyBackup) setViews(s *State) error {
 	var changed []*wire.View
 	for _, from := range c.Views {
 		v := *from
+		v.Rules = s.Rights.WithKnownRoles(v.Rules)
 		old, exists := s.Namespace.views.Get(v.Name)
 		if exists && c.Follow != nil {
 			v.ID = old.ID
@@ -193,6 +208,7 @@ func (c *CommitSegments) restoreFor(s *State) error {
 		return err
 	}
 
+	t.rules = s.Rights.WithKnownRoles(t.rules)
 	old := s.TableStore.tableEvenDropped(c.Table)
 	switch {
 	case !c.Restore.Exists:
@@ -227,6 +243,7 @@ func (t table) redefined(as *table) *table {
 	t.schemas = maps.Clone(t.schemas) // its older versions need them
 	maps.Copy(t.schemas, as.schemas)
 	t.sort = as.sort
+	t.rules = as.rules
 
 	pending := t.lastCommit()
 	pending.SchemaID = as.newest.Schema.ID

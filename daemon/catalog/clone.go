@@ -9,13 +9,14 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
 )
 
 func init() { register(&CloneTable{}) }
 
-// CloneTable creates a table with the rows, columns and options of a source table at a version. Both tables share their
+// CloneTable creates a table with the rows, columns, options and access rules of a source table at a version. Both tables share their
 // segments until either changes.
 type CloneTable struct {
 	Name string  `json:"name"`
@@ -38,7 +39,8 @@ func (*CloneTable) audit(_ *State, r Result) audit.Entry {
 // apply creates the clone from the segment entries of the source table's version. The clone continues the source's version numbers, so
 // that the entries keep their order and their commits.
 func (c *CloneTable) apply(s *State) (Result, error) {
-	if err := checkTableName(c.As); err != nil {
+	who := s.caller()
+	if err := cmp.Or(checkTableName(c.As), s.require(who, c.Name, rights.Access.ReadsAll), s.CheckCreates(who, c.As)); err != nil {
 		return Result{}, err
 	}
 	if err := s.Namespace.checkFree(c.As); err != nil {
@@ -63,6 +65,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	t := from.branch(before)
 	t.id = s.TableStore.lastID
 	t.name = c.As
+	t.rules = s.Rights.ForNew(who, t.name, from.rules)
 	if by := PolicyOf(t.options); by != nil && c.KeepOld {
 		by.Delete = 0
 		t.options.StoragePolicy = by.String()

@@ -246,16 +246,13 @@ func renameChecked(checks []wire.Check, rename func(string) string) (renamed []w
 	return renamed
 }
 
-func renameColumns(e *expr.Expr, rename func(string) string) *expr.Expr {
-	next := *e
-	if e.Op == expr.Column {
-		next.Name = rename(e.Name)
-	}
-	next.Args = nil
-	for _, a := range e.Args {
-		next.Args = append(next.Args, renameColumns(a, rename))
-	}
-	return &next
+func renameColumns(condition *expr.Expr, rename func(string) string) *expr.Expr {
+	return expr.Rewrite(condition, func(e *expr.Expr) *expr.Expr {
+		if e.Op == expr.Column {
+			e.Name = rename(e.Name)
+		}
+		return e
+	})
 }
 
 // revalidateChecks marks the check constraints on a column as new in a schema, because its new type may change their results.

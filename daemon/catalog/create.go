@@ -29,26 +29,35 @@ func (c *CreateTable) apply(s *State) (Result, error) {
 	if err := checkTableName(c.Name); err != nil {
 		return Result{}, err
 	}
-	if old, ok := s.findTable(c.Name); ok {
-		switch {
-		case c.IfNotExists:
-			return Result{Table: old.newest, Version: old.newest.Version, Duplicate: true}, nil
-		case !c.Replace:
-			return Result{}, ExistsError(c.Name)
-		}
-		if r, err := (&DropTable{Name: c.Name, replaced: true}).apply(s); err != nil {
-			return r, err
-		}
+	old, err := s.existing(c.Name)
+	switch {
+	case err != nil:
+		return Result{}, err
+	case old != nil && c.IfNotExists:
+		return Result{Table: old.newest, Version: old.newest.Version, Duplicate: true}, nil
+	case old != nil && !c.Replace:
+		return Result{}, ExistsError(c.Name)
+	case c.Reserved == 0:
+		s.TableStore.lastID++
+		return s.createAs(c.CreateTable, s.TableStore.lastID, old)
 	}
+	if err := s.TableStore.checkReserved(c.Reserved); err != nil {
+		return Result{}, err
+	}
+	return s.createAs(c.CreateTable, c.Reserved, old)
+}
 
-	if c.Reserved != 0 {
-		if err := s.TableStore.checkReserved(c.Reserved); err != nil {
-			return Result{}, err
-		}
-		return s.createAs(c.CreateTable, c.Reserved)
+// existing authorizes the creation of a table, and returns the table that has its name, or nil.
+func (s *State) existing(name string) (*table, error) {
+	who := s.caller()
+	if err := s.CheckCreates(who, name); err != nil {
+		return nil, err
 	}
-	s.TableStore.lastID++
-	return s.createAs(c.CreateTable, s.TableStore.lastID)
+	t, exists := s.findTable(name)
+	if exists && !s.AccessTo(who, name).IsVisible() {
+		return nil, ExistsError(name)
+	}
+	return t, nil
 }
 
 func (c *CreateTable) tableNames() []string { return []string{c.Name} }
@@ -74,8 +83,13 @@ func (s *State) Reserve(id TableID) *State {
 	return &next
 }
 
-// createAs creates a table with an unused id.
-func (s *State) createAs(c wire.CreateTable, id TableID) (Result, error) {
+// createAs creates a table with an unused id. It drops the table replaced, unless that is nil, and keeps its access rules.
+func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Result, error) {
+	if replaced != nil {
+		if r, err := (&DropTable{Name: c.Name, replaced: true}).apply(s); err != nil {
+			return r, err
+		}
+	}
 	if err := s.Namespace.checkFree(c.Name); err != nil {
 		return Result{}, err
 	}
@@ -85,6 +99,14 @@ func (s *State) createAs(c wire.CreateTable, id TableID) (Result, error) {
 	}
 
 	if err := s.Vaults.checkPolicy(t); err != nil {
+		return Result{}, err
+	}
+
+	t.rules = s.Rights.ForNew(s.caller(), t.name, nil)
+	if replaced != nil {
+		t.rules, err = s.Rights.Carry(t.name, replaced.rules, replaced.newest.Schema, t.schemas[1])
+	}
+	if err != nil {
 		return Result{}, err
 	}
 
@@ -100,7 +122,11 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	if old, ok := s.findTable(c.Create.Name); ok {
+	old, err := s.existing(c.Create.Name)
+	if err != nil {
+		return Result{}, err
+	}
+	if old != nil {
 		r := Result{Table: old.newest, Version: old.newest.Version}
 		r.Duplicates = s.TableStore.duplicates(old.id, c.Producers)
 		r.Duplicate = c.Create.IfNotExists
@@ -110,15 +136,12 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 		if !c.Create.Replace || len(r.Duplicates) > 0 {
 			return r, ExistsError(c.Create.Name)
 		}
-		if r, err := (&DropTable{Name: c.Create.Name, replaced: true}).apply(s); err != nil {
-			return r, err
-		}
 	}
 
 	if err := s.TableStore.checkReserved(c.Table); err != nil {
 		return Result{}, err
 	}
-	return s.createAs(*c.Create, c.Table)
+	return s.createAs(*c.Create, c.Table, old)
 }
 
 // checkReserved rejects a new table's id if it was not reserved or is in use.

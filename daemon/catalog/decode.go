@@ -141,6 +141,9 @@ func (d *decoder) take(r record) error {
 		return d.takeTxn(*r.Txn)
 	case r.Trust != nil, r.Join != nil, r.Token != nil, r.Certificate != nil:
 		return d.takeTrust(r)
+	case r.Rights != nil:
+		d.s.Rights = r.Rights
+		return nil
 	case r.Audit != nil:
 		return d.s.audit.Restore(*r.Audit)
 	case r.Table != nil:

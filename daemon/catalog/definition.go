@@ -21,10 +21,11 @@ type TableDefinition struct {
 	Schemas     []wire.SchemaInfo  `json:"schemas"` // ascending by id: the schemas of older segments, and the current schema
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
 	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
+	Rules       *wire.Rules        `json:"rules,omitempty"`
 }
 
 func (t *table) definition() TableDefinition {
-	d := TableDefinition{Name: t.name, Options: t.options, LastField: t.lastField, PartitionBy: t.partition, SortBy: t.sort}
+	d := TableDefinition{Name: t.name, Options: t.options, LastField: t.lastField, PartitionBy: t.partition, SortBy: t.sort, Rules: t.rules}
 	for _, id := range slices.Sorted(maps.Keys(t.schemas)) {
 		d.Schemas = append(d.Schemas, wire.SchemaInfo{ID: id, Fields: t.schemas[id].Fields})
 	}
@@ -50,6 +51,20 @@ func (ts *TableStore) HasDefinition(id TableID, d TableDefinition) bool {
 	return reflect.DeepEqual(now, d)
 }
 
+// WithCurrentRules returns the definition from an earlier backup of a table with the access rules that the table has now, even if it is
+// dropped. It returns d unchanged if the table is gone, or its id was reused after a recovery.
+func (ts *TableStore) WithCurrentRules(id TableID, d TableDefinition) TableDefinition {
+	t := ts.tableEvenDropped(id)
+	if t == nil || len(d.Schemas) == 0 {
+		return d
+	}
+	if last := d.Schemas[len(d.Schemas)-1]; t.schemas[last.ID] != nil && reflect.DeepEqual(t.schemas[last.ID].Fields, last.Fields) {
+		d.Rules = t.rules
+		d.LastField = max(d.LastField, t.lastField) // so that no new column gets the rules of a later column
+	}
+	return d
+}
+
 // Continues reports whether d can be a later definition of a table, which may be dropped. A cluster that was recovered to an
 // earlier state may have reused the ids of the table or its schemas.
 func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
@@ -69,7 +84,7 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 // table builds a table from the definition, without id and versions.
 func (d TableDefinition) table() (*table, error) {
 	t := &table{
-		name: d.Name, options: d.Options, lastField: d.LastField, schemas: map[int]*schema.Schema{}, partition: d.PartitionBy, sort: d.SortBy,
+		name: d.Name, options: d.Options, lastField: d.LastField, schemas: map[int]*schema.Schema{}, partition: d.PartitionBy, sort: d.SortBy, rules: d.Rules,
 		producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](),
 	}
 	for _, info := range d.Schemas {

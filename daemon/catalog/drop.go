@@ -33,6 +33,9 @@ func (c *DropTable) audit(*State, Result) audit.Entry {
 }
 
 func (c *DropTable) apply(s *State) (Result, error) {
+	if err := s.checkManages(c.Name); err != nil {
+		return Result{}, err
+	}
 	t, err := s.tableNamed(c.Name)
 	if err != nil {
 		return Result{}, err
@@ -93,14 +96,18 @@ func (*UndropTable) audit(_ *State, r Result) audit.Entry {
 }
 
 func (c *UndropTable) apply(s *State) (Result, error) {
+	who := s.caller()
 	d, err := s.droppedNamed(c.Name)
+	if err != nil && who.Rank == "" || err == nil && !s.Rights.Access(who, d.name, d.rules).Manages() {
+		return Result{}, fault.Errorf(fault.TableNotFound, "there is no dropped table %q that %s owns", c.Name, who.User).WithHint("tarn table list --dropped")
+	}
 	if err != nil {
 		return Result{}, err
 	}
 
 	t := *d.table
 	t.name = cmp.Or(c.As, t.name)
-	if err := checkTableName(t.name); err != nil {
+	if err := cmp.Or(checkTableName(t.name), s.CheckCreates(who, t.name)); err != nil {
 		return Result{}, err
 	}
 	if kind := s.Namespace.kindOf(t.name); kind != "" {

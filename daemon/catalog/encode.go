@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/zeebo/xxh3"
 )
 
@@ -25,7 +26,7 @@ import (
 //	{audit}
 //	{node} {disk} {group}
 //	{table {commit} trees {producer} {key}}, and the same again for dropped tables
-//	{schema} {view} {statement} outcomes
+//	{schema} rights {view} {statement} outcomes
 //	files {incomplete} {garbage}
 //	{vault} {wanted} {part}
 //	{manifest}, in an export
@@ -68,6 +69,8 @@ type record struct {
 	View      *wire.View       `json:"view,omitempty"`
 	Statement *statementRecord `json:"statement,omitempty"`
 	Outcomes  *outcomesRecord  `json:"outcomes,omitempty"`
+
+	Rights *rights.State `json:"rights,omitempty"`
 
 	Vault  *Vault        `json:"vault,omitempty"`
 	Wanted *wantedRecord `json:"wanted,omitempty"`
@@ -314,6 +317,7 @@ func (e *encoder) names(s *State) {
 		token, _ := s.Namespace.schemas.Get(name)
 		e.put(record{Schema: &schemaRecord{name, token}})
 	}
+	e.put(record{Rights: s.Rights})
 	for _, v := range s.Namespace.Views() {
 		e.put(record{View: v})
 	}

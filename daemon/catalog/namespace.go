@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -97,15 +98,18 @@ func (ns *Namespace) kindOf(name string) string {
 	return ""
 }
 
-// Definitions identifies the names and definitions of all tables and views within one process. States with equal Definitions differ
+// Definitions identifies the names, definitions and access rules of all tables and views within one process. States with equal Definitions differ
 // at most in rows. Commits of rows do not change it.
 type Definitions struct {
 	names   Namespace
 	altered *bool
+	rights  *rights.State
 }
 
 // Definitions returns the identity of the state's definitions, in constant time.
-func (s *State) Definitions() Definitions { return Definitions{s.Namespace, s.TableStore.altered} }
+func (s *State) Definitions() Definitions {
+	return Definitions{s.Namespace, s.TableStore.altered, s.Rights}
+}
 
 // WithoutTemporary returns a read-only state in which system tables and temporary tables, views and schemas have no names, for a backup.
 func (s *State) WithoutTemporary() *State {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -24,12 +25,12 @@ func (c *CreateSchema) audit(*State, Result) audit.Entry {
 func (c *CreateSchema) apply(s *State) (Result, error) {
 	_, created := s.Namespace.schemas.Get(c.Name)
 	switch {
-	case !c.IfNotExists && s.Namespace.HasSchema(c.Name):
+	case !c.IfNotExists && s.Namespace.HasSchema(c.Name) && s.SeesSchema(s.caller(), c.Name):
 		return Result{}, fault.Errorf(fault.TableExists, "schema %q already exists", c.Name).WithHint("CREATE SCHEMA IF NOT EXISTS %s", expr.Col(c.Name))
-	case created || wire.IsDefaultSchema(c.Name):
+	case created && s.SeesSchema(s.caller(), c.Name) || wire.IsDefaultSchema(c.Name):
 		return Result{Duplicate: true}, nil
 	}
-	if err := checkSchemaName(c.Name); err != nil {
+	if err := cmp.Or(checkSchemaName(c.Name), s.setSchemaOwner(c.Name, c.Owner)); err != nil {
 		return Result{}, err
 	}
 	token := ""
@@ -65,6 +66,12 @@ func (c *DropSchema) audit(*State, Result) audit.Entry {
 }
 
 func (c *DropSchema) apply(s *State) (Result, error) {
+	if err := s.checkDropsSchema(c.Name); err != nil && c.IfExists && fault.IsCode(err, fault.TableNotFound) {
+		return Result{Duplicate: true}, nil
+	} else if err != nil {
+		return Result{}, err
+	}
+
 	inside := s.Namespace.in(c.Name)
 	_, created := s.Namespace.schemas.Get(c.Name)
 	switch {
@@ -81,15 +88,18 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 	}
 
 	for _, name := range inside {
+		var drop Change = &DropTable{Name: name}
 		if s.Namespace.kindOf(name) == "view" {
-			edit(&s.Namespace.views).Delete(name)
-			continue
+			drop = &DropView{Name: name}
 		}
-		if _, err := (&DropTable{Name: name}).apply(s); err != nil {
+		if _, err := drop.apply(s); err != nil {
 			return Result{}, err
 		}
 	}
 	edit(&s.Namespace.schemas).Delete(c.Name)
+	if s.Rights.Mentions(c.Name) {
+		s.editRights().DropSchema(c.Name)
+	}
 	return Result{}, nil
 }
 

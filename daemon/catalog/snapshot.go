@@ -23,7 +23,8 @@ type Snapshot struct {
 	PartitionBy []schema.Transform
 	SortBy      []schema.SortKey
 	Options     wire.TableOptions
-	Stored      bool // the snapshot comes from State.Stored and includes deleted rows
+	Rules       *wire.Rules // the current rules, whatever the version; nil: none
+	Stored      bool        // the snapshot comes from State.Stored and includes deleted rows
 
 	segments *segmentSet        // nil: none
 	whole    *Snapshot          // set by Subset

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -24,6 +25,7 @@ type State struct {
 	Namespace  Namespace
 	Vaults     Vaults
 	Epochs     Epochs
+	Rights     *rights.State // never nil
 
 	trust    auth.State // zero before InitTrust
 	audit    audit.Log
@@ -56,6 +58,7 @@ func NewState() *State {
 		Namespace:  newNamespace(),
 		Vaults:     newVaults(),
 		Epochs:     Epochs{open: collections.NewMap[Epoch, *epoch]()},
+		Rights:     &rights.State{},
 		audit:      audit.NewLog(),
 		Proposals:  collections.NewWindow[uint64](),
 		statements: collections.NewWindow[statement](),

@@ -22,6 +22,7 @@ type table struct {
 	schemas   map[int]*schema.Schema // by id; all that the table ever had
 	partition []schema.Transform
 	sort      []schema.SortKey
+	rules     *wire.Rules // nil: none
 	holds     []hold
 	legal     []legalHold
 	positions []position // sorted by name
@@ -66,7 +67,7 @@ func (t *table) snapshot(c Commit, segments *segmentSet) *Snapshot {
 	return &Snapshot{
 		ID: t.id, Name: t.name, Created: t.created, Version: c.Version, Commit: c,
 		Schema: t.schemas[c.SchemaID], Schemas: t.schemas,
-		PartitionBy: t.partition, SortBy: t.sort, Options: withDefaults(t.options),
+		PartitionBy: t.partition, SortBy: t.sort, Options: withDefaults(t.options), Rules: t.rules,
 		segments: segments,
 	}
 }

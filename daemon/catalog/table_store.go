@@ -39,7 +39,7 @@ func (ts *TableStore) set(t *table) {
 	ts.changes.add(t.id)
 	old, ok := edit(&ts.tables).Set(t.id, t)
 	ts.unspilled += max(0, t.unspilled()-old.unspilled())
-	if ok && old.newest.Schema != t.newest.Schema {
+	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)
 	}
 }

@@ -19,6 +19,9 @@ func (c *CreateToken) audit(*State, Result) audit.Entry {
 }
 
 func (c *CreateToken) apply(s *State) (Result, error) {
+	if err := s.Rights.CheckLogin(c.Role); err != nil {
+		return Result{}, err
+	}
 	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithToken(s.time, auth.AccessToken(*c)) })
 }
 
@@ -49,6 +52,9 @@ func (c *IssueCertificate) audit(*State, Result) audit.Entry {
 }
 
 func (c *IssueCertificate) apply(s *State) (Result, error) {
+	if err := s.Rights.CheckLogin(c.Role); err != nil {
+		return Result{}, err
+	}
 	return s.changeTrust(func(t auth.State) (auth.State, error) { return t.WithCertificate(s.time, auth.Certificate(*c)) })
 }
 

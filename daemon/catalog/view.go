@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -22,24 +23,31 @@ func (c *CreateView) audit(*State, Result) audit.Entry {
 }
 
 func (c *CreateView) apply(s *State) (Result, error) {
+	if err := s.CheckCreates(s.caller(), c.Name); err != nil {
+		return Result{}, err
+	}
 	old, exists := s.Namespace.views.Get(c.Name)
 	if exists && c.IfNotExists {
 		return Result{Duplicate: true}, nil
 	}
-	if !exists || !c.Replace {
-		if err := s.Namespace.checkFree(c.Name); err != nil {
-			return Result{}, err
-		}
+	err := s.Namespace.checkFree(c.Name)
+	if exists && c.Replace {
+		err = s.checkManages(c.Name)
+	}
+	if err != nil {
+		return Result{}, err
 	}
 
-	v := &wire.View{Name: c.Name, Columns: c.Columns, Query: c.Query, Dependencies: c.Dependencies, Created: s.time, By: audit.Names(s.by)}
+	v := &wire.View{Name: c.Name, Columns: c.Columns, Query: c.Query, Dependencies: c.Dependencies, AsOwner: c.AsOwner, Created: s.time, By: audit.Names(s.by)}
 	if err := cmp.Or(s.Namespace.checkCycle(v, ""), checkPermanent(v)); err != nil {
 		return Result{}, err
 	}
 	if exists {
 		v.ID = old.ID
 		v.Comment = old.Comment
+		v.Rules = rights.Redefined(s.caller(), old.Rules)
 	} else {
+		v.Rules = s.Rights.ForNew(s.caller(), v.Name, nil)
 		s.TableStore.lastID++
 		v.ID = fmt.Sprint(s.TableStore.lastID)
 	}
@@ -74,6 +82,9 @@ func (c *DropView) audit(*State, Result) audit.Entry {
 }
 
 func (c *DropView) apply(s *State) (Result, error) {
+	if err := s.checkManages(c.Name); err != nil {
+		return Result{}, err
+	}
 	switch {
 	case s.Namespace.kindOf(c.Name) == "table":
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", c.Name).WithHint("DROP TABLE %s", c.Name)

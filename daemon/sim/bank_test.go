@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -252,7 +253,7 @@ func (b *bankWork) write(ctx context.Context, rng *rand.Rand, l *process, id str
 }
 
 func runStatement(ctx context.Context, l *process, table int, change func(*ingest.Load) error) error {
-	load, _, err := l.eng.Load().Ingester().NewStatement(ctx, bank.Tables[table], wire.Sent{})
+	load, _, err := l.eng.Load().Ingester().NewStatement(ctx, bank.Tables[table], wire.Sent{}, access.Write)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
@@ -303,7 +304,7 @@ func (w *work) erase(rng *rand.Rand) {
 // eraseOnce deletes the rows of a batch from its table or a clone, unless an earlier try has done so.
 func eraseOnce(ctx context.Context, l *process, table string, b batchID) error {
 	id := wire.Sent{BatchID: wire.BatchID{Producer: fmt.Sprint("erase-", b.seq), Seq: 1}}
-	load, done, err := l.eng.Load().Ingester().NewStatement(ctx, table, id)
+	load, done, err := l.eng.Load().Ingester().NewStatement(ctx, table, id, access.Write)
 	if err != nil || done != nil {
 		return err
 	}

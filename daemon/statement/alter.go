@@ -24,7 +24,7 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 		return err
 	}
 	_, isView := access.View(ctx, view, a.Name)
-	_, missing := access.Resolve(ctx, view, a.Name, expr.At{}, access.Read)
+	_, missing := access.Resolve(ctx, view, a.Name, expr.At{}, access.Describe)
 	first := a.Actions[0].Changes[0]
 	switch {
 	case a.IfExists && !isView && missing != nil:
@@ -117,7 +117,7 @@ func (n *Node) fill(ctx context.Context, table string) error {
 	if err := n.CheckSpace(); err != nil {
 		return err
 	}
-	load, _, err := n.Ingester.NewStatement(ctx, table, wire.Sent{})
+	load, _, err := n.newLoad(ctx, table, wire.Sent{}, access.Alter)
 	if err != nil {
 		return err
 	}

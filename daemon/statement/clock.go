@@ -24,7 +24,7 @@ func (n *Node) checkClocks(ctx context.Context) error {
 		return err
 	}
 	for _, t := range tables {
-		table, err := access.Resolve(ctx, view, wire.JoinName(t.Schema, t.Name), expr.At{}, access.Read)
+		table, err := access.Resolve(ctx, view, wire.JoinName(t.Schema, t.Name), expr.At{}, access.Describe)
 		for _, name := range clocks {
 			if err == nil && table.Schema.Index(name) >= 0 { // the statement reports an unknown table
 				return fault.Errorf(fault.InvalidArgument, "%s is ambiguous: table %q has a column with that name", name, table.Name).

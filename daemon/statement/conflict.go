@@ -46,11 +46,10 @@ func (n *Node) planUpdate(t *catalog.Snapshot, i *sql.Insert, set []sql.Assignme
 	return u, nil
 }
 
-// unchanged plans a column that keeps its value. The existing row's columns follow the computed values.
+// unchanged plans a column that keeps its value.
 func (u *conflictUpdate) unchanged(p *rowPlan, f schema.Field) columnSource {
 	u.readsExisting = u.readsExisting || !slices.Contains(p.table.Options.PrimaryKey, f.Name)
-	at := position(p.fields, f)
-	return func(values []arrow.Array, _ int) (arrow.Array, error) { return values[len(p.computed)+at], nil }
+	return storedValues(p, f)
 }
 
 // apply calls f with the new values and the numbers of the pairs that satisfy the condition.

@@ -46,7 +46,7 @@ func (n *Node) dependents(ctx context.Context, d *sql.Drop) (views []string, err
 
 	gone := slices.DeleteFunc(slices.Clone(d.Names), func(name string) bool {
 		_, isView := access.View(ctx, state, name)
-		_, missing := access.Resolve(ctx, state, name, expr.At{}, access.Read)
+		_, missing := access.Resolve(ctx, state, name, expr.At{}, access.Describe)
 		return !isView && missing != nil
 	})
 	named := len(gone)

@@ -2,6 +2,7 @@ package statement
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -11,13 +12,28 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // block identifies a block by its segment's position in a table version.
 type block struct{ segment, number int }
 
-// fetch returns all columns of the rows with the given distinct ids, in that order. It reads only the blocks with these rows.
+// fetch returns all columns of the rows with the given distinct ids, in that order.
 func (n *Node) fetch(ctx context.Context, t *catalog.Snapshot, ids []int64) ([]arrow.Array, error) {
+	found, err := n.fetchSome(ctx, t, t.Schema.Fields, ids, nil)
+	if err != nil {
+		return nil, err
+	}
+	if len(found.positions) != len(ids) {
+		return nil, fault.Errorf(fault.Archived, "%d of the conflicting rows of table %q cannot be read", len(ids)-len(found.positions), t.Name).
+			WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
+	}
+	return found.gather(len(ids))
+}
+
+// fetchSome returns columns of those rows with the given distinct ids that pass a restriction, which may be nil. It reads only the
+// blocks with these rows.
+func (n *Node) fetchSome(ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, r *expr.Restriction) (*scattered, error) {
 	positions := make(map[int64]int32, len(ids))
 	blocks := map[block]bool{}
 	for i, id := range ids {
@@ -28,7 +44,7 @@ func (n *Node) fetch(ctx context.Context, t *catalog.Snapshot, ids []int64) ([]a
 
 	var found scattered
 	for b := range blocks {
-		for batch, err := range n.Scan(ctx, blockQuery(t, b)) {
+		for batch, err := range n.Scan(ctx, blockQuery(t, columns, b, r)) {
 			if err == nil {
 				err = addWanted(&found, batch, positions)
 			}
@@ -37,20 +53,16 @@ func (n *Node) fetch(ctx context.Context, t *catalog.Snapshot, ids []int64) ([]a
 			}
 		}
 	}
-	if len(found.positions) != len(ids) {
-		return nil, fault.Errorf(fault.Archived, "%d of the conflicting rows of table %q cannot be read", len(ids)-len(found.positions), t.Name).
-			WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
-	}
-	return found.gather(len(ids))
+	return &found, nil
 }
 
-// blockQuery returns the query for the ids and all columns of a block's rows.
-func blockQuery(t *catalog.Snapshot, b block) *expr.Query {
+// blockQuery returns the query for the ids and some columns of a block's rows.
+func blockQuery(t *catalog.Snapshot, columns []schema.Field, b block, r *expr.Restriction) *expr.Query {
 	q := &expr.Query{
-		Table: t.Name, At: expr.At{Version: int64(t.Version)}, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}},
-		Segments: []string{t.SegmentAt(b.segment).ID.String()}, Blocks: &expr.Blocks{First: b.number, End: b.number + 1},
+		Table: t.Name, At: expr.At{Version: int64(t.Version), Table: fmt.Sprint(t.ID)}, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}},
+		Segments: []string{t.SegmentAt(b.segment).ID.String()}, Blocks: &expr.Blocks{First: b.number, End: b.number + 1}, Restriction: r,
 	}
-	for _, f := range t.Schema.Fields {
+	for _, f := range columns {
 		q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
 	}
 	return q

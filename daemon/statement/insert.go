@@ -19,16 +19,35 @@ func (n *Node) insert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire
 	if err := n.CheckSpace(); err != nil {
 		return nil, err
 	}
+	need := insertNeed(i)
 	switch {
 	case i.Conflict != nil:
-		return n.untilCommitted(ctx, i.Table, sent, func(load *ingest.Load) (int64, error) { return n.upsert(ctx, load, i) })
+		return n.untilCommitted(ctx, i.Table, sent, need, func(load *ingest.Load) (int64, error) { return n.upsert(ctx, load, i) })
 	case i.Overwrite:
-		return n.untilCommitted(ctx, i.Table, sent, func(load *ingest.Load) (int64, error) { return n.overwrite(ctx, load, i) })
+		return n.untilCommitted(ctx, i.Table, sent, need, func(load *ingest.Load) (int64, error) { return n.overwrite(ctx, load, i) })
 	case i.Rows != nil:
 		return n.insertValues(ctx, i, sent)
 	}
 
-	load, before, err := n.Ingester.NewStatement(ctx, i.Table, sent)
+	return n.insertAlone(ctx, i, sent)
+}
+
+// insertNeed returns what an INSERT needs of its caller. The forms that remove rows refuse a caller with a row policy or mask.
+func insertNeed(i *sql.Insert) access.Need {
+	switch {
+	case i.Overwrite:
+		return access.Changing(wire.Insert | wire.Delete)
+	case i.Conflict == nil:
+		return access.Changing(wire.Insert).WithPolicies().WithColumns()
+	case i.Conflict.Set == nil && !i.Conflict.Replace:
+		return access.Changing(wire.Insert).WithPolicies()
+	}
+	return access.Changing(wire.Select | wire.Insert | wire.Update)
+}
+
+// insertAlone runs INSERT as a load.
+func (n *Node) insertAlone(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire.Receipt, error) {
+	load, before, err := n.newLoad(ctx, i.Table, sent, insertNeed(i))
 	if err != nil || before != nil {
 		return before, err
 	}
@@ -41,9 +60,13 @@ func (n *Node) insertValues(ctx context.Context, i *sql.Insert, sent wire.Sent) 
 	if err != nil {
 		return nil, err
 	}
-	t, err := access.Resolve(ctx, view, i.Table, expr.At{}, access.Write)
+	t, err := access.Resolve(ctx, view, i.Table, expr.At{}, insertNeed(i))
 	if err != nil {
 		return nil, err
+	}
+	n.access = access.Of(ctx, view, t)
+	if !n.access.Has(wire.Insert) || n.access.IsRestricted() {
+		return n.insertAlone(ctx, i, sent)
 	}
 	if err := n.beginAnswer(ctx, t.Schema.Fields); err != nil {
 		return nil, err
@@ -137,6 +160,9 @@ func (n *Node) eachProposed(ctx context.Context, t *catalog.Snapshot, i *sql.Ins
 
 // inserted completes new rows, and evaluates RETURNING for them. Omitted columns without a default are added only for RETURNING.
 func (n *Node) inserted(ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch) (arrow.RecordBatch, error) {
+	if err := n.checkInserted(t, rows); err != nil {
+		return nil, err
+	}
 	rows, err := n.withDefaults(t, rows, n.answer != nil)
 	if err != nil {
 		return nil, err

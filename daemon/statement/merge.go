@@ -8,18 +8,25 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/statement/assign"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
+var mergePrivileges = map[sql.MergeAction]wire.Privileges{sql.MergeInsert: wire.Insert, sql.MergeUpdate: wire.Update, sql.MergeDelete: wire.Delete}
+
 // merge runs MERGE.
 func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.Receipt, error) {
 	if err := n.CheckSpace(); err != nil {
 		return nil, err
 	}
-	return n.untilCommitted(ctx, m.Table, sent, func(load *ingest.Load) (int64, error) { return n.mergeInto(ctx, load, m) })
+	privileges := wire.Select
+	for _, c := range m.Clauses {
+		privileges |= mergePrivileges[c.Action]
+	}
+	return n.untilCommitted(ctx, m.Table, sent, access.Changing(privileges), func(load *ingest.Load) (int64, error) { return n.mergeInto(ctx, load, m) })
 }
 
 // mergeInto adds the changes of a MERGE to a load, and returns the affected row count.

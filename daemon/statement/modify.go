@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
@@ -32,11 +33,11 @@ const maxConflicts = 50
 
 // untilCommitted runs a statement that changes rows, and retries it after write conflicts. collect reads the affected rows and
 // returns their number.
-func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent, collect func(*ingest.Load) (rows int64, err error)) (*wire.Receipt, error) {
+func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent, need access.Need, collect func(*ingest.Load) (rows int64, err error)) (*wire.Receipt, error) {
 	lostToMerge := false
 	for try := 0; ; try++ {
 		var read *catalog.Snapshot
-		r, err := n.tryOnce(ctx, table, sent, func(load *ingest.Load) (int64, error) {
+		r, err := n.tryOnce(ctx, table, sent, need, func(load *ingest.Load) (int64, error) {
 			read = load.Table()
 			if lostToMerge {
 				if err := load.HoldMerges(ctx); err != nil {
@@ -55,8 +56,8 @@ func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent,
 	}
 }
 
-func (n *Node) tryOnce(ctx context.Context, table string, sent wire.Sent, collect func(*ingest.Load) (rows int64, err error)) (*wire.Receipt, error) {
-	load, before, err := n.Ingester.NewStatement(ctx, table, sent)
+func (n *Node) tryOnce(ctx context.Context, table string, sent wire.Sent, need access.Need, collect func(*ingest.Load) (rows int64, err error)) (*wire.Receipt, error) {
+	load, before, err := n.newLoad(ctx, table, sent, need)
 	if err != nil || before != nil {
 		return before, err
 	}
@@ -132,7 +133,11 @@ func (n *Node) modify(ctx context.Context, m *sql.Modify, sent wire.Sent) (*wire
 			return nil, err
 		}
 	}
-	return n.untilCommitted(ctx, m.Table, sent, func(load *ingest.Load) (int64, error) { return n.modifyRows(ctx, load, m) })
+	r, err := n.untilCommitted(ctx, m.Table, sent, needOf(m), func(load *ingest.Load) (int64, error) { return n.modifyRows(ctx, load, m) })
+	if n.access.IsVisible() && !n.access.ReadsAll() {
+		err = withoutValues(m.Table, err, fault.KeyExists, fault.Conflict)
+	}
+	return r, err
 }
 
 // modifyRows adds the changes of a DELETE or UPDATE to a load, and returns the affected row count.
@@ -143,6 +148,10 @@ func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify)
 		columns = t.Schema.Fields
 		load.KeepsKeys = !assignsKey(t, m.Set)
 	}
+	if !n.access.ReadsAll() || !n.access.Has(needOf(m).Privileges()) {
+		return n.modifyRestricted(ctx, load, m, columns)
+	}
+
 	plan, err := n.planRows(t, columns, m.Set, oldValues(m.Alias))
 	if err != nil {
 		return 0, err

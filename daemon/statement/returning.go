@@ -82,6 +82,9 @@ func (n *Node) beginAnswer(ctx context.Context, columns []schema.Field) error {
 	}
 
 	a := &answer{node: n, places: placesOf(n.returning, columns)}
+	if err := n.checkReturned(columns, a.places); err != nil {
+		return err
+	}
 	if a.places != nil {
 		a.schema = a.picked(columns)
 		n.answer = a
@@ -217,7 +220,7 @@ func (n *Node) Schema(ctx context.Context, c *sql.Change) (*arrow.Schema, error)
 	if err != nil {
 		return nil, err
 	}
-	t, err := access.Resolve(ctx, view, c.Returning.Table, expr.At{}, access.Read)
+	t, err := access.Resolve(ctx, view, c.Returning.Table, expr.At{}, access.Select)
 	if err != nil {
 		return nil, err
 	}
@@ -227,6 +230,7 @@ func (n *Node) Schema(ctx context.Context, c *sql.Change) (*arrow.Schema, error)
 		columns = append(slices.Clip(columns), mergeAction)
 	}
 	n.returning = c.Returning
+	n.access = access.Of(ctx, view, t)
 	if err := n.beginAnswer(ctx, columns); err != nil {
 		return nil, err
 	}

@@ -18,6 +18,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -69,6 +71,7 @@ type Node struct {
 
 	now        time.Time      // of the statement, in the session's time zone
 	target     *wire.Target   // the table version that the current attempt changes
+	access     rights.Access  // of the caller to the changed table
 	mayLag     bool           // a query may have read a newer catalog state than this node has
 	returning  *sql.Returning // nil: the statement returns the number of its rows
 	answer     *answer
@@ -129,6 +132,8 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 		return nil, err
 	case c.Index != nil:
 		return nil, n.createIndex(ctx, c.Index)
+	case c.Rights != nil:
+		return nil, n.changeRights(ctx, *c.Rights)
 	case c.Drop != nil:
 		return nil, n.drop(ctx, c.Drop)
 	}
@@ -180,6 +185,16 @@ func (n *Node) createAs(ctx context.Context, c *sql.Create, sent wire.Sent) (*wi
 		}
 		return load.Write(ctx, stored, 0)
 	}))
+}
+
+// newLoad begins the load of a statement that changes the rows of a table; see ingest.Ingester.NewStatement.
+func (n *Node) newLoad(ctx context.Context, table string, sent wire.Sent, need access.Need) (*ingest.Load, *wire.Receipt, error) {
+	load, before, err := n.Ingester.NewStatement(ctx, table, sent, need)
+	if load != nil {
+		n.access = load.Access()
+		load.ReadsRows = n.returning != nil
+	}
+	return load, before, err
 }
 
 // commit commits a load, unless writing its rows has failed with err.

@@ -134,10 +134,10 @@ func listTables(ctx context.Context, out *output, n *client.Client) error {
 	type row = wire.TableInfo
 	return out.printList(
 		texts("table", t, func(r row) string { return r.Name }),
-		numbers("rows", t, func(r row) int64 { return r.Rows }),
-		sizes("bytes", t, func(r row) int64 { return r.Bytes }),
-		numbers("segments", t, func(r row) int64 { return int64(r.Segments) }),
-		numbers("partitions", t, func(r row) int64 { return int64(r.Partitions) }),
+		unlessRestricted(t, numbers("rows", t, func(r row) int64 { return r.Rows })),
+		unlessRestricted(t, sizes("bytes", t, func(r row) int64 { return r.Bytes })),
+		unlessRestricted(t, numbers("segments", t, func(r row) int64 { return int64(r.Segments) })),
+		unlessRestricted(t, numbers("partitions", t, func(r row) int64 { return int64(r.Partitions) })),
 		numbers("version", t, func(r row) int64 { return r.Version }),
 		times("committed", t, func(r row) time.Time { return r.Committed }),
 		texts("partition_by", t, row.PartitionText),
@@ -213,12 +213,18 @@ func settings(info wire.TableInfo) []pair {
 	for _, c := range info.Options.Checks {
 		checks = append(checks, fmt.Sprintf("%s (%s)", c.Name, c.Condition))
 	}
+	rows := fmt.Sprint(info.Rows)
+	stored := fmt.Sprintf("%s in %s, %s", health.Bytes(info.Bytes), fault.Count(info.Segments, "segment"), fault.Count(info.Partitions, "partition"))
+	if info.Restricted {
+		rows = "hidden, because you may not read all of the table"
+		stored = ""
+	}
 	return []pair{
 		{"table", info.Name},
 		{"comment", info.Options.Comment},
 		{"version", fmt.Sprintf("%d, committed %s", info.Version, info.Committed.UTC().Format(time.RFC3339))},
-		{"rows", fmt.Sprint(info.Rows)},
-		{"stored", fmt.Sprintf("%s in %s, %s", health.Bytes(info.Bytes), fault.Count(info.Segments, "segment"), fault.Count(info.Partitions, "partition"))},
+		{"rows", rows},
+		{"stored", stored},
 		{"partition by", info.PartitionText()},
 		{"sort by", info.SortText()},
 		{"primary key", strings.Join(info.Options.PrimaryKey, ", ")},

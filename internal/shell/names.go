@@ -72,7 +72,7 @@ func newLookup(c *client.Client) *lookup {
 // forget drops the cached table names.
 func (l *lookup) forget() { l.known = nil }
 
-// names returns the names for completion, including the columns of views that the statement mentions.
+// names returns the names for completion, including the columns of the tables that the statement mentions.
 func (l *lookup) names(statement string) names {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTime)
 	defer cancel()
@@ -81,12 +81,12 @@ func (l *lookup) names(statement string) names {
 	}
 
 	mentioned := map[string]bool{}
-	for _, t := range syntax.First(statement).Tables() {
-		mentioned[strings.ToLower(wire.JoinName(t.Schema, t.Name))] = true
+	for _, t := range l.known.tablesOf(slices.Collect(syntax.Scan(statement))) {
+		mentioned[strings.ToLower(t.name)] = true
 	}
 
 	for i, t := range l.known.tables {
-		if t.view && t.columns == nil && mentioned[strings.ToLower(t.name)] {
+		if t.columns == nil && mentioned[strings.ToLower(t.name)] {
 			info, err := l.client.Table(ctx, t.name, expr.At{})
 			if err == nil {
 				l.known.tables[i].columns = columnsOf(info.Schema.Fields)
@@ -98,14 +98,14 @@ func (l *lookup) names(statement string) names {
 
 func (l *lookup) load(ctx context.Context) *names {
 	n := &names{functions: l.functions()}
-	list, err := l.client.List(ctx)
+	list, err := client.Call(ctx, l.client, wire.ActionTableSizes, wire.None{})
 	if err != nil {
 		return n
 	}
 
 	n.schemas = list.Schemas
 	for _, t := range list.Tables {
-		n.tables = append(n.tables, table{name: t.Name, columns: columnsOf(t.Schema.Fields)})
+		n.tables = append(n.tables, table{name: t.Name})
 	}
 	for _, t := range list.Views {
 		n.tables = append(n.tables, table{name: t.Name, view: true})

@@ -16,6 +16,7 @@ type Change struct {
 	Alter       *Alter
 	Index       *Index
 	Drop        *Drop
+	Rights      *wire.ChangeRights
 	Transaction string // BEGIN, COMMIT or ROLLBACK
 
 	CreateView   *wire.CreateView

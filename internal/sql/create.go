@@ -23,8 +23,9 @@ type Create struct {
 
 // definition parses a DDL statement. It returns nil for other statements.
 func (p ddlParser) definition() *Change {
-	var c *Change
+	c := &Change{Rights: rightsParser{p}.statement()}
 	switch {
+	case c.Rights != nil:
 	case p.accept("CREATE"):
 		c = p.create()
 	case p.accept("ALTER", "TABLE"):

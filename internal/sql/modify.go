@@ -21,6 +21,8 @@ type Modify struct {
 	Set   []Assignment // UPDATE; nil: rows are deleted
 	From  Range        // other tables, after FROM or USING
 	Where Expression   // empty: all rows
+
+	Truncate bool
 }
 
 // Assignment is column = value in a SET clause.
@@ -113,6 +115,7 @@ func (p *parser) update() *Modify {
 func (p *parser) truncate() *Modify {
 	p.accept("TABLE")
 	m := p.targetTable()
+	m.Truncate = true
 	if p.sees(",") {
 		p.fail(unsupported("TRUNCATE of several tables").WithHint("truncate each table, in one transaction"))
 	}

@@ -24,7 +24,7 @@ func (p *parser) qualifiedName() (in, name string) {
 // tableName reads the name of a table or view: orders, or shop.orders.
 func (p *parser) tableName() string { return wire.JoinName(p.qualifiedName()) }
 
-// createView parses the rest of CREATE [OR REPLACE] VIEW [IF NOT EXISTS] name [(columns)] AS query.
+// createView parses the rest of CREATE [OR REPLACE] VIEW [IF NOT EXISTS] name [(columns)] [WITH (option)] AS query.
 func (p *parser) createView() *Change {
 	v := &wire.CreateView{}
 	v.Replace, v.IfNotExists = p.onExisting("VIEW")
@@ -33,12 +33,30 @@ func (p *parser) createView() *Change {
 	if p.sees("(") {
 		v.Columns = p.names()
 	}
-	if p.sees("WITH") {
-		p.fail(unsupported("a view option").WithHint("remove the WITH list"))
+	if p.accept("WITH") {
+		v.AsOwner = p.viewOption()
 	}
 	p.expect("AS")
 	p.viewQuery(v)
 	return &Change{CreateView: v, Schema: in}
+}
+
+// viewOption parses (security_invoker [= {true | false}]), and reports whether the view runs as its owner.
+func (p *parser) viewOption() (asOwner bool) {
+	p.expect("(")
+	if !p.accept("SECURITY_INVOKER") {
+		p.fail(unsupported("this view option").WithHint("a view has one option: WITH (security_invoker = false) makes it run as its owner"))
+	}
+	if p.accept("=") {
+		value := upper(p.at(0).text)
+		asOwner = value == "FALSE" || value == "OFF"
+		if !asOwner && value != "TRUE" && value != "ON" {
+			p.syntaxError()
+		}
+		p.next()
+	}
+	p.expect(")")
+	return asOwner
 }
 
 // viewQuery reads the rest of the statement as a view's query. Semicolons and comments after its last token are not stored, so
@@ -69,8 +87,8 @@ func (p *parser) viewQuery(v *wire.CreateView) {
 func (p *parser) createSchema() *Change {
 	s := &wire.CreateSchema{IfNotExists: p.accept("IF", "NOT", "EXISTS")}
 	s.Name = p.name()
-	if p.sees("AUTHORIZATION") {
-		p.refuseWord("schemas have no owners; privileges come from the role of a token")
+	if p.accept("AUTHORIZATION") {
+		s.Owner = rightsParser{ddlParser{p}}.foldedName()
 	}
 	p.finish()
 	return &Change{CreateSchema: s}

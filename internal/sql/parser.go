@@ -17,11 +17,12 @@ type parser struct {
 	outline    syntax.Statement // the same tokens, as written
 	pos        int
 	err        error
-	fragment   bool // a list without SELECT before it
-	inWhere    bool // a WHERE clause is being parsed
-	subqueries bool // scalar subqueries are accepted; see Subquery
-	depth      int  // current recursion depth
-	repeated   int  // terms duplicated so far; see repeat
+	fragment   bool   // a list without SELECT before it
+	inWhere    bool   // a WHERE clause is being parsed
+	subqueries bool   // scalar subqueries are accepted; see Subquery
+	rule       string // "policy" or "mask" while its expression is parsed
+	depth      int    // current recursion depth
+	repeated   int    // terms duplicated so far; see repeat
 
 	generic       bool // parameters are placeholders; see parseGeneric
 	readParameter bool // a parameter has been consumed

@@ -28,6 +28,8 @@ func (p *parser) primary() node {
 		return p.interval()
 	case t.kind == word && !isReserved(t) && p.at(1).kind == str, t.is("TIMESTAMP") && p.at(2).is("TIME") && p.at(3).is("ZONE"):
 		return p.typedLiteral()
+	case p.seesRuleFunction():
+		return p.ruleFunction()
 	case t.kind == word && clocks[upper(t.text)]:
 		return p.clock()
 	case t.isName() && p.at(1).is("(") && !isReserved(t):

@@ -62,8 +62,6 @@ var instead = map[string]string{
 	"DEALLOCATE": "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
 	"EXECUTE":    "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
 	"PREPARE":    "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
-	"GRANT":      "privileges come from the role of a token: tarn token create NAME --role reader",
-	"REVOKE":     "tarn token revoke NAME",
 	"INSTALL":    "DuckDB extensions cannot be loaded",
 	"LOAD":       "DuckDB extensions cannot be loaded; load files with tarn ingest TABLE FILE",
 	"PRAGMA":     "tarn table list, tarn table describe NAME, tarn status",
@@ -87,8 +85,6 @@ func otherwise(object string) string {
 		return "use a built-in type: VARCHAR for an ENUM, STRUCT(a INTEGER, …) for a composite type"
 	case "DATABASE":
 		return "a cluster is one database; use schemas to group tables: CREATE SCHEMA shop"
-	case "USER", "ROLE":
-		return "tarn token create NAME --role reader"
 	}
 	return "tarn table create, tarn table alter and tarn table drop"
 }

@@ -106,6 +106,9 @@ func formatView(name string, v *wire.View) string {
 	if v.Columns != nil {
 		text += " (" + joinNames(v.Columns) + ")"
 	}
+	if v.AsOwner {
+		text += " WITH (security_invoker = false)"
+	}
 	text += " AS " + v.Query
 	if v.Comment != "" {
 		text += fmt.Sprintf(";\nCOMMENT ON VIEW %s IS %s", name, expr.Str(v.Comment))

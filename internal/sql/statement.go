@@ -74,6 +74,13 @@ func (p *parser) anyStatement(source wire.Statement) (*Statement, error) {
 	if p.sees("KILL") {
 		return parseKill(source)
 	}
+	if query := (rightsParser{ddlParser{p}}).rightsQuery(); query != "" {
+		if p.err != nil {
+			return nil, p.err
+		}
+		source.SQL = query
+		return ParseStatement(source)
+	}
 	if show := (ddlParser{p}).show(); show != nil {
 		return &Statement{Source: source, Verb: p.outline.Verb(), Show: show}, p.err
 	}

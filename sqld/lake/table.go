@@ -60,7 +60,7 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 	}
 
 	scan := func(numbers []int) iter.Seq2[arrow.RecordBatch, error] {
-		if len(numbers) == 0 && (t.filter == nil || t.exact) {
+		if len(numbers) == 0 && (t.filter == nil && !t.info.Restricted || t.filter != nil && t.exact) {
 			return onlyCount(t.rows)
 		}
 		q := t.query()
@@ -72,6 +72,9 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 		}
 		if len(numbers) == 0 { // its rows were not counted
 			q.Select = items[:1]
+		}
+		if len(numbers) == 0 && t.info.Restricted { // the first column may not be granted
+			q.Select = []expr.Item{{Expr: expr.Lit(expr.Bool, "true")}}
 		}
 		batches := errs.watch(e.scan(ctx, q))
 		if slices.ContainsFunc(numbers, func(n int) bool { return n > stored }) {
@@ -155,6 +158,9 @@ const assumedShare = 20
 // estimate returns the row count to report to DuckDB, inflated so that it is correct after DuckDB applies its default filter
 // selectivity.
 func (t *table) estimate() int64 {
+	if t.passing == nil && t.info.Restricted {
+		return mostSearched
+	}
 	if t.passing == nil {
 		return t.rows
 	}

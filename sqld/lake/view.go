@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/pushdown"
@@ -33,6 +34,9 @@ func (r *relations) addView(ctx context.Context, info wire.TableInfo) (string, e
 		return r.names[info.Name], r.broken[info.Name]
 	}
 
+	if info.View.AsOwner {
+		return r.addOwnerView(ctx, info.Name)
+	}
 	name := r.newName(info.Name)
 	r.broken[info.Name] = viewError{fault.Errorf(fault.InvalidArgument, "view %q refers to itself", info.Name).
 		WithHint("CREATE OR REPLACE VIEW %s AS …", syntax.QuoteName(info.Name))} // until it is defined
@@ -47,6 +51,17 @@ func (r *relations) addView(ctx context.Context, info wire.TableInfo) (string, e
 		r.names[info.Name] = name
 	}
 	return name, err
+}
+
+// addOwnerView registers a view that runs as its owner as a table, whose rows the node computes.
+func (r *relations) addOwnerView(ctx context.Context, name string) (string, error) {
+	info, err := r.engine.node.Table(ctx, name, expr.At{})
+	if err != nil {
+		return "", viewError{err}
+	}
+	info.View = nil
+	info.Restricted = true
+	return r.addReference(ctx, name, info)
 }
 
 func (r *relations) defineView(ctx context.Context, name string, v *wire.View) error {

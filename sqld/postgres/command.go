@@ -68,7 +68,6 @@ func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, er
 
 // unsupportedCommands maps PostgreSQL's commands that Tarn lacks to hints.
 var unsupportedCommands = map[string]string{
-	"GRANT": "tarn token create NAME --role reader", "REVOKE": "tarn token revoke NAME",
 	"VACUUM": "nodes merge segments and free space automatically", "CLUSTER": "sort_by orders the rows of a table", "REINDEX": "nodes maintain indexes automatically",
 	"PREPARE": "use the driver's prepared statements", "EXECUTE": "use the driver's prepared statements",
 	"LISTEN": "", "NOTIFY": "", "DO": "", "CHECKPOINT": "", "REFRESH": "",

@@ -45,7 +45,7 @@ func (s *session) planQuery(st syntax.Statement, parameters wire.Parameters) job
 
 // readsSystemCatalogs reports whether a query needs the catalog emulation.
 func readsSystemCatalogs(st syntax.Statement) bool {
-	return sql.ParsePing(st) == nil && catalog.Knows(st)
+	return sql.ParsePing(st) == nil && !st.ShowsRights() && catalog.Knows(st)
 }
 
 // planNode plans a statement whose rows come from a node.

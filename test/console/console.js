@@ -257,6 +257,19 @@ async function showsOverview(page) {
   await check(page, "overview");
 }
 
+async function explainsAccess(page) {
+  tarn("sql", "-c", `CREATE ROLE analyst; CREATE USER eve IN ROLE analyst ATTRIBUTES (country = 'DE'); CREATE TABLE people (country VARCHAR, email VARCHAR);
+    GRANT SELECT ON people TO analyst; CREATE POLICY own ON people TO analyst USING (country = user_attribute('country'));
+    ALTER TABLE people ALTER email SET TAG pii; CREATE MASK hide ON TAG pii USING keyed_hash(value)`);
+  await page.click("nav >> text=Access");
+  await page.fill("#explain [name=user]", "eve");
+  await page.fill("#explain [name=table]", "people");
+  await page.click("text=Explain access");
+  await page.waitForSelector("#explain td >> text=granted to analyst");
+  assert.match(await page.innerText("#explain"), /country = 'DE'[^]*hide/);
+  await check(page, "access");
+}
+
 // A frozen node accepts connections and never answers.
 async function survivesFailures(browser, page) {
   nodes[3].kill("SIGSTOP");
@@ -291,7 +304,7 @@ async function survivesFailures(browser, page) {
   const reader = await limitsReader(browser);
   await cancelsQuery(page, reader);
   await endsRevokedSession(reader);
-  for (const step of [watchesRepair, watchesNode, showsOverview]) await step(page);
+  for (const step of [watchesRepair, watchesNode, showsOverview, explainsAccess]) await step(page);
   await survivesFailures(browser, page);
   await browser.close();
   process.exit(0);

@@ -50,7 +50,8 @@ func (e *Entry) isRejected() bool {
 
 // executionErrors are the errors of valid statements.
 var executionErrors = []fault.Code{
-	fault.Canceled, fault.DeadlineExceeded, fault.LimitExceeded, fault.Conflict, fault.KeyExists, fault.NotNullViolation, fault.CheckViolation, fault.OutcomeUnknown,
+	fault.Canceled, fault.DeadlineExceeded, fault.LimitExceeded, fault.Conflict, fault.OutcomeUnknown,
+	fault.SchemaMismatch, fault.KeyExists, fault.NotNullViolation, fault.CheckViolation,
 }
 
 // withoutValues drops the message of an error that may quote literals or rows, such as a duplicate key.

@@ -179,6 +179,18 @@ func (r *Registry) End(q *Query, err error) {
 	}
 }
 
+// Preceding returns the number of running statements of q's user that began before q.
+func (r *Registry) Preceding(q *Query) (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, other := range r.running {
+		if other.user == q.user && other.number < q.number {
+			n++
+		}
+	}
+	return n
+}
+
 // Totals returns the counts since the node has started.
 func (r *Registry) Totals() Totals {
 	r.mu.Lock()

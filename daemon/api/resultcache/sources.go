@@ -27,7 +27,7 @@ type source struct {
 const maxViewBytes = 64 << 10
 
 // Resolve returns the sources of a query in a catalog state. ok is false if its result must not be cached: query is nil, or one of its views
-// is not deterministic, or a name is something other than the current version of a table or view that the caller may read.
+// is not deterministic, or a name is something other than the current version of a table or view of which the caller may read all.
 func Resolve(ctx context.Context, state *catalog.State, query *sql.Cacheable) (_ Sources, ok bool) {
 	r := &resolver{ctx: ctx, state: state}
 	ok = r.addQuery(query)
@@ -60,7 +60,7 @@ func (r *resolver) add(name string) bool {
 func (r *resolver) addView(v *wire.View) bool {
 	r.viewBytes += len(v.Query) // which also ends a cycle
 	r.sources = append(r.sources, source{view: weak.Make(v)})
-	return r.viewBytes <= maxViewBytes && r.addQuery(sql.CacheableOf(syntax.First(v.Query)))
+	return !v.AsOwner && r.viewBytes <= maxViewBytes && r.addQuery(sql.CacheableOf(syntax.First(v.Query)))
 }
 
 // addMatching adds the table or view with this name, or else the only one whose name differs from it only in case.

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -62,6 +63,13 @@ func optional[T any](name string, value func(T) int64) column[T] {
 	return column[T]{name, arrow.PrimitiveTypes.Int64, func(b array.Builder, row T) {
 		v := value(row)
 		b.(*array.Int64Builder).AppendValues([]int64{v}, []bool{v != 0})
+	}}
+}
+
+// statistic returns an integer column that is null for a table of which the caller may not read all.
+func statistic(name string, value func(wire.TableInfo) int64) column[wire.TableInfo] {
+	return column[wire.TableInfo]{name, arrow.PrimitiveTypes.Int64, func(b array.Builder, t wire.TableInfo) {
+		b.(*array.Int64Builder).AppendValues([]int64{value(t)}, []bool{!t.Restricted})
 	}}
 }
 

@@ -1,100 +1,192 @@
 // Package access gives API handlers the tables that their caller may use.
 //
-// Resolve is the only way from a table name to its snapshot, and Authorize is the only privilege check. The other functions are
-// built on these two. The caller is the principal in the context (see auth.PrincipalOf). Privileges follow from its role.
-// Temporary tables are private to their session, whatever the role.
+// Resolve is the only way from a table name to its snapshot, and check is the only privilege check for reads and writes of rows. The caller
+// is the principal in the context (see auth.PrincipalOf), and package rights decides on its privileges. Temporary tables are private to
+// their session, whatever the role.
 package access
 
 import (
 	"cmp"
 	"context"
-	"slices"
+	"reflect"
+	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 )
 
-// Privilege is an access right on a table or view. Its text appears in errors.
-type Privilege string
+// Need is what an operation requires of its caller on a table or view.
+type Need struct {
+	verb       string          // for errors
+	role       auth.Role       // of a caller who is not a user
+	privileges wire.Privileges // 0: any privilege
+	restricted bool            // the operation applies row policies and masks itself, or reads no rows
+	columns    bool            // the operation checks column privileges itself
+	manages    bool
+}
 
-// Privileges on tables and views.
-const (
-	Read  Privilege = "reading"  // rows, statistics, history and definition
-	Write Privilege = "writing"  // insert, update, delete, roll back and restore rows
-	Alter Privilege = "altering" // create, change and drop
-	Pin   Privilege = "pinning"  // keep a version from expiring, without reading it
+// The needs of operations. Read and Write are safe for any operation, because they refuse a caller with a row policy or mask.
+var (
+	Describe = Need{verb: "reading", role: auth.Reader, restricted: true, columns: true}                          // the definition
+	Select   = Need{verb: "reading", role: auth.Reader, privileges: wire.Select, restricted: true, columns: true} // rows, through Query
+	Read     = Need{verb: "reading", role: auth.Reader, privileges: wire.Select}                                  // statistics, history and stored rows
+	Write    = Changing(wire.PolicyCommands)
+	Alter    = Need{verb: "altering", role: auth.Writer, manages: true}    // create, change and drop
+	Pin      = Need{verb: "pinning", role: auth.Gateway, restricted: true} // keep a version from expiring, without reading it
 )
 
-var roles = map[Privilege]auth.Role{Read: auth.Reader, Write: auth.Writer, Alter: auth.Writer, Pin: auth.Gateway}
+// Changing returns the need of a write with privileges.
+func Changing(p wire.Privileges) Need { return Need{verb: "writing", role: auth.Writer, privileges: p} }
 
-// Authorize rejects a caller who lacks a privilege on a table or view, which need not exist.
-func Authorize(ctx context.Context, name string, p Privilege) error {
-	return cmp.Or(auth.CheckRole(ctx, roles[p], string(p)+" "+name), checkSession(ctx, name), checkSystem(ctx, name, p))
+// WithPolicies returns the need of an operation that applies the caller's row policies itself.
+func (n Need) WithPolicies() Need {
+	n.restricted = true
+	return n
 }
 
-// Allowed reports whether listings include a table or view: the caller may read it, and it is not a system table.
-func Allowed(ctx context.Context, name string) bool {
-	return !wire.IsSystemTable(name) && Authorize(ctx, name, Read) == nil
+// WithColumns returns the need of an operation that checks the caller's column privileges itself.
+func (n Need) WithColumns() Need {
+	n.columns = true
+	return n
 }
 
-// Resolve returns a version of a table, if the caller has a privilege on it. A zero at means the newest version.
-func Resolve(ctx context.Context, view *catalog.State, name string, at expr.At, p Privilege) (*catalog.Snapshot, error) {
-	if err := checkSession(ctx, name); err != nil { // before any error that shows whether the table exists
-		return nil, err
+// Privileges returns the privileges that the operation needs.
+func (n Need) Privileges() wire.Privileges { return n.privileges }
+
+type trustedKey struct{}
+
+// Trusted returns a context whose queries read all rows and values, subject only to their own expr.Query.Restriction. It is for
+// the node's own queries within a statement, whose results do not reach the caller.
+func Trusted(ctx context.Context) context.Context { return context.WithValue(ctx, trustedKey{}, true) }
+
+func isTrusted(ctx context.Context) bool { return ctx.Value(trustedKey{}) != nil }
+
+// Caller returns the caller with its roles in a catalog state.
+func Caller(ctx context.Context, view *catalog.State) rights.Subject {
+	p, guarded := auth.PrincipalOf(ctx)
+	if !guarded || isTrusted(ctx) {
+		return rights.Superuser
 	}
+	return view.Rights.Subject(p.Name, p.Issued())
+}
+
+// Of returns the caller's access to a table.
+func Of(ctx context.Context, view *catalog.State, t *catalog.Snapshot) rights.Access {
+	return view.Rights.Access(Caller(ctx, view), t.Name, t.Rules)
+}
+
+// Authorize rejects a caller whose role or session rules out an operation on a name, whatever the grants. The table need not exist.
+// For DDL that is enough, because the catalog checks the rest.
+func Authorize(ctx context.Context, name string, n Need) error {
+	return cmp.Or(auth.CheckRoleOrUser(ctx, n.role, n.verb+" "+name), checkSession(ctx, name), checkSystem(ctx, name, n))
+}
+
+// check rejects an access that does not meet a need.
+func check(a rights.Access, name string, n Need) error {
+	switch {
+	case n == Pin:
+	case n.manages && !a.Manages():
+		return a.NeedsOwner(name)
+	case !a.IsVisible() || !a.Has(n.privileges) && !(n.columns && a.HasSome(n.privileges)):
+		return a.Lacks(name, n.privileges, "")
+	case !n.restricted && a.IsRestricted():
+		return a.NeedsAll(name)
+	}
+	return nil
+}
+
+// Resolve returns a version of a table, if the caller meets a need on it. A zero at means the newest version. A table on which the
+// caller has no privilege gives the same error as a missing table.
+func Resolve(ctx context.Context, view *catalog.State, name string, at expr.At, n Need) (*catalog.Snapshot, error) {
+	t, _, err := resolve(ctx, view, name, at, n)
+	return t, err
+}
+
+func resolve(ctx context.Context, view *catalog.State, name string, at expr.At, n Need) (_ *catalog.Snapshot, a rights.Access, _ error) {
+	if err := checkSession(ctx, name); err != nil { // before any error that shows whether the table exists
+		return nil, a, err
+	}
+	who := Caller(ctx, view)
 	t, err := view.Snapshot(name, expr.At{Table: at.Table})
+	if err != nil {
+		if who.Rank == "" && (at.Table != "" || !view.AccessTo(who, name).IsVisible()) { // a visible view keeps its error
+			err = who.Hidden(name)
+		}
+		return nil, a, err
+	}
+
+	a = view.Rights.Access(who, t.Name, t.Rules) // not name, because at.Table overrides it
+	if n != Pin && who.Rank == "" && !a.IsVisible() {
+		return nil, a, a.Lacks(name, n.privileges, "")
+	}
+	if err := cmp.Or(Authorize(ctx, t.Name, n), check(a, t.Name, n), checkUnchanged(ctx, who, t)); err != nil {
+		return nil, a, err
+	}
+	t, err = view.Snapshot(name, at) // its errors describe the table's history
+	return t, a, err
+}
+
+// checkUnchanged rejects a use of a table in a transaction if the caller's access to the table has changed since the transaction began.
+// Otherwise an open transaction would outlast a revocation.
+func checkUnchanged(ctx context.Context, who rights.Subject, t *catalog.Snapshot) error {
+	tx := replica.TransactionOf(ctx)
+	if tx == nil || who.IsAdmin() {
+		return nil
+	}
+	base, newest := tx.Base(), tx.Newest()
+	before, now := base.TableStore.EvenDropped(t.ID), newest.TableStore.EvenDropped(t.ID)
+	switch {
+	case before == nil || now == nil, base.Rights == newest.Rights && before.Rules == now.Rules:
+	case !reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now)):
+		return fault.Errorf(fault.Conflict, "the privileges of %s on table %q have changed during the transaction", who.User, t.Name).
+			WithHint("ROLLBACK, and run the transaction again")
+	}
+	return nil
+}
+
+// Recheck rejects a caller who no longer meets a need on a table at the end of a write, or whose policies have changed since it had the
+// access before. A dropped table passes.
+func Recheck(ctx context.Context, view *catalog.State, t *catalog.Snapshot, n Need, before rights.Access) error {
+	now, err := view.TableByID(t.ID)
+	if err != nil {
+		return nil
+	}
+	a := Of(ctx, view, now)
+	if err := cmp.Or(check(a, t.Name, n), checkUnchanged(ctx, a.Who, t)); err != nil || !a.IsRestricted() || reflect.DeepEqual(a, before) {
+		return err
+	}
+	return fault.Errorf(fault.Conflict, "the policies or masks of table %q have changed during the write", t.Name).WithHint("try again")
+}
+
+// Query returns the table snapshot that a query reads (see catalog.State.Queried), and sets the query's restriction to the part that the
+// caller may read.
+func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Snapshot, error) {
+	need := Select
+	if q.Stored != 0 {
+		need = Read
+	}
+	t, a, err := resolve(ctx, view, q.Table, expr.At{Table: q.At.Table}, need)
 	if err != nil {
 		return nil, err
 	}
-	if err := Authorize(ctx, t.Name, p); err != nil { // not name, because at.Table overrides it
-		return nil, err
-	}
-	return view.Snapshot(name, at) // its errors describe the table's history
-}
-
-// Query returns the table snapshot that a query reads, if the caller may read the table. See catalog.State.Queried.
-func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Snapshot, error) {
-	if _, err := Resolve(ctx, view, q.Table, expr.At{Table: q.At.Table}, Read); err != nil {
-		return nil, err
-	}
 	if q.Except != (expr.At{}) {
-		if _, err := Resolve(ctx, view, q.Table, expr.At{Table: q.Except.Table}, Read); err != nil {
+		other, err := Resolve(ctx, view, q.Table, expr.At{Table: q.Except.Table}, need)
+		if err == nil && other.ID != t.ID && !(a.ReadsAll() && Of(ctx, view, other).ReadsAll()) {
+			err = a.NeedsAll(t.Name)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
-	return view.Queried(q.Table, q)
-}
 
-// Segment returns a segment and its table, if a table that the caller may read has it.
-func Segment(ctx context.Context, view *catalog.State, id catalog.SegmentID) (*catalog.Segment, *catalog.Snapshot, bool) {
-	seg, t, ok := view.TableStore.SegmentOf(id)
-	if !ok || !Allowed(ctx, t.Name) {
-		return nil, nil, false
+	t, err = view.Queried(q.Table, q)
+	if err == nil && !isTrusted(ctx) {
+		q.Restriction = a.Restriction(t.Schema, time.Now())
 	}
-	return seg, t, true
-}
-
-// View returns a view, if it exists and the caller may read it.
-func View(ctx context.Context, view *catalog.State, name string) (*wire.View, bool) {
-	if !Allowed(ctx, name) {
-		return nil, false
-	}
-	return view.Namespace.View(name)
-}
-
-// Tables returns the newest versions of the tables that the caller may read, sorted by name.
-func Tables(ctx context.Context, view *catalog.State) []*catalog.Snapshot {
-	return slices.DeleteFunc(view.Tables(), func(t *catalog.Snapshot) bool { return !Allowed(ctx, t.Name) })
-}
-
-// Views returns the views that the caller may read, sorted by name.
-func Views(ctx context.Context, view *catalog.State) []*wire.View {
-	return slices.DeleteFunc(view.Namespace.Views(), func(v *wire.View) bool { return !Allowed(ctx, v.Name) })
-}
-
-// Dropped returns the restorable tables that the caller may read, most recently dropped first.
-func Dropped(ctx context.Context, view *catalog.State) []catalog.Dropped {
-	return slices.DeleteFunc(view.TableStore.Dropped(), func(d catalog.Dropped) bool { return !Allowed(ctx, d.Table.Name) })
+	return t, err
 }

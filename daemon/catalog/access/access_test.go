@@ -36,21 +36,21 @@ func TestPrivileges(t *testing.T) {
 		t.Fatal(r.Err)
 	}
 
-	for role, may := range map[auth.Role]map[Privilege]bool{
+	for role, may := range map[auth.Role]map[Need]bool{
 		auth.Reader:  {Read: true},
 		auth.Writer:  {Read: true, Write: true, Alter: true},
 		auth.Admin:   {Read: true, Write: true, Alter: true, Pin: true},
 		auth.Gateway: {Pin: true},
 	} {
 		ctx := callOf(t, role)
-		for p := range roles {
+		for _, p := range []Need{Read, Write, Alter, Pin} {
 			_, err := Resolve(ctx, view, "t", expr.At{}, p)
-			if may[p] && err != nil || !may[p] && !fault.IsCode(err, fault.PermissionDenied) {
-				t.Errorf("%s, %s: got %v; want allowed: %v", role, p, err, may[p])
+			if may[p] && err != nil || !may[p] && !fault.IsCode(err, fault.PermissionDenied) && (role != auth.Gateway || !fault.IsCode(err, fault.TableNotFound)) {
+				t.Errorf("%s, %v: got %v; want allowed: %v", role, p, err, may[p])
 			}
 		}
 		_, err := Query(ctx, view, &expr.Query{Table: "t"})
-		if listed := len(Tables(ctx, view)) == 1; listed != may[Read] || (err == nil) != may[Read] {
+		if listed := len(Tables(ctx, view, Read)) == 1; listed != may[Read] || (err == nil) != may[Read] {
 			t.Errorf("%s: listed: %v, query: %v; want allowed: %v", role, listed, err, may[Read])
 		}
 	}

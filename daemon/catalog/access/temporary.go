@@ -44,7 +44,10 @@ func AuthorizeSchema(ctx context.Context, name string) error {
 
 // Schemas returns the sorted names of the schemas that the caller may list.
 func Schemas(ctx context.Context, view *catalog.State) []string {
-	return slices.DeleteFunc(view.Namespace.Schemas(), func(name string) bool { return isForeign(ctx, name) && !auth.HasRole(ctx, auth.Admin) })
+	who := Caller(ctx, view)
+	return slices.DeleteFunc(view.Namespace.Schemas(), func(name string) bool {
+		return isForeign(ctx, name) && !auth.HasRole(ctx, auth.Admin) || !view.SeesSchema(who, name)
+	})
 }
 
 // isForeign reports whether a schema is another user's temporary schema.

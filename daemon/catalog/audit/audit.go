@@ -24,6 +24,8 @@ import (
 type Caller struct {
 	Name string `json:"name,omitempty"` // certificate or token name; "node ID" for a node
 	Via  string `json:"via,omitempty"`  // "token ID" or "certificate SERIAL"
+
+	Role auth.Role `json:"role,omitempty"` // of the token or certificate
 }
 
 // Token returns the id of the caller's access token, or "" if it has logged in otherwise.
@@ -55,7 +57,7 @@ func CallersOf(ctx context.Context) []Caller {
 	if p.Role == auth.Node {
 		name = nodePrefix + p.Name
 	}
-	return []Caller{{Name: name, Via: p.Via + " " + p.ID}}
+	return []Caller{{Name: name, Via: p.Via + " " + p.ID, Role: p.Issued()}}
 }
 
 // nodePrefix marks a caller name in the audit log as a node. It has a space, so no client has such a name.

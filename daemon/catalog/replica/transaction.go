@@ -7,6 +7,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -59,6 +60,9 @@ func TransactionOf(ctx context.Context) *Transaction {
 
 // Base returns the catalog state at the transaction's start.
 func (t *Transaction) Base() *catalog.State { return t.base }
+
+// Newest returns this node's newest catalog state, outside the transaction.
+func (t *Transaction) Newest() *catalog.State { return t.catalog.View() }
 
 // State returns the transaction's private catalog state, with its uncommitted changes.
 func (t *Transaction) State() *catalog.State {
@@ -180,7 +184,9 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	next, r := t.apply(cmd)
+	local := cmd
+	local.By = audit.CallersOf(ctx)
+	next, r := t.apply(local)
 	if r.Err == nil && next != t.state {
 		t.state = next
 		t.changes = append(t.changes, cmd)

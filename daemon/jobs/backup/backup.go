@@ -16,6 +16,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -24,14 +25,15 @@ import (
 
 // Backup is the manifest of a backup. Its JSON is part of the vault format: fields may be added but never renamed.
 type Backup struct {
-	Name    string       `json:"name"` // the formatted Time
-	Cluster string       `json:"cluster"`
-	Vault   string       `json:"vault"` // id of the vault to which it was written
-	Time    time.Time    `json:"time"`
-	Index   uint64       `json:"index"` // catalog log index
-	Tables  []Table      `json:"tables"`
-	Views   []*wire.View `json:"views,omitempty"`
-	Schemas []string     `json:"schemas,omitempty"`
+	Name    string        `json:"name"` // the formatted Time
+	Cluster string        `json:"cluster"`
+	Vault   string        `json:"vault"` // id of the vault to which it was written
+	Time    time.Time     `json:"time"`
+	Index   uint64        `json:"index"` // catalog log index
+	Tables  []Table       `json:"tables"`
+	Views   []*wire.View  `json:"views,omitempty"`
+	Schemas []string      `json:"schemas,omitempty"`
+	Rights  *rights.State `json:"rights,omitempty"`
 
 	Vaults []catalog.Vault `json:"vaults,omitempty"` // that hold archived rows, without their keys
 	Holds  []wire.Hold     `json:"holds,omitempty"`
@@ -62,6 +64,7 @@ const (
 // describe returns the backup manifest for a catalog state.
 func describe(view *catalog.State, cluster string, now time.Time) *Backup {
 	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Namespace.Views(), Schemas: view.Namespace.CreatedSchemas(), Holds: view.LegalHolds()}
+	b.Rights = view.Rights
 	for _, v := range view.Vaults.All() {
 		v.Key = ""
 		b.Vaults = append(b.Vaults, v)

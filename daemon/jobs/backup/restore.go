@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
@@ -21,7 +21,7 @@ func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, r
 	if err != nil {
 		return done, err
 	}
-	p, err := planRestore(view, b, req, e.Catalog.Now())
+	p, err := planRestore(e, view, b, req)
 	if err != nil {
 		return done, err
 	}
@@ -42,7 +42,7 @@ func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, r
 	return done, checkHoldsSet(ctx, e, p.holds)
 }
 
-func planRestore(view *catalog.State, b *Backup, req wire.RestoreBackup, now time.Time) (*plan, error) {
+func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.RestoreBackup) (*plan, error) {
 	if view.Following() != nil {
 		return nil, fault.Errorf(fault.Conflict, "cannot restore while this cluster is following another cluster").WithHint("tarn backup promote")
 	}
@@ -52,16 +52,26 @@ func planRestore(view *catalog.State, b *Backup, req wire.RestoreBackup, now tim
 	}
 
 	p := &plan{view: view, backup: b, command: catalog.ApplyBackup{Backup: b.Name}}
-	holds := activeHolds(b.Holds, now)
+	holds := activeHolds(b.Holds, e.Catalog.Now())
+	isOwn := b.Cluster == e.Ingester().Cluster
 	for _, t := range tables {
 		if req.Table == "" && b.isRestored(view, t.Name) {
 			continue
+		}
+		if isOwn {
+			t.TableDefinition = view.TableStore.WithCurrentRules(t.ID, t.TableDefinition)
 		}
 		if err := p.addTable(t, cmp.Or(req.As, t.Name), holds); err != nil {
 			return nil, err
 		}
 	}
 	p.command.Holds = p.holds
+	if !isOwn { // a cluster's own backup must not bring back a dropped role or mask
+		p.command.Rights = b.Rights
+	}
+	if req.Table != "" && p.command.Rights != nil {
+		p.command.Rights = &rights.State{Masks: b.Rights.Masks}
+	}
 
 	if req.Table == "" {
 		p.command.Schemas = b.Schemas

@@ -16,7 +16,7 @@ import (
 // A manifest can make a cluster write rows to a foreign vault, delete rows by a storage policy, or keep rows for ever. So an
 // administrator reviews these settings, and confirms them by the digest of their text.
 
-// review lists the vaults, storage policies and legal holds that the plan installs. All texts from the manifest are quoted, so
+// review lists the vaults, storage policies, legal holds and administrators that the plan installs. All texts from the manifest are quoted, so
 // that they cannot imitate other lines or control a terminal.
 func (p *plan) review() wire.BackupReview {
 	r := wire.BackupReview{Backup: p.backup.Name}
@@ -32,10 +32,27 @@ func (p *plan) review() wire.BackupReview {
 		r.Settings = append(r.Settings, describeHold(h))
 	}
 
+	for _, user := range p.newAdmins() {
+		r.Settings = append(r.Settings, fmt.Sprintf("user %+q has the role admin", user))
+	}
 	if len(r.Settings) > 0 {
 		r.Digest = digestOf(fmt.Appendf(nil, "%q %q", p.backup.Cluster, r.Settings))[:40]
 	}
 	return r
+}
+
+// newAdmins returns the users whom the plan makes administrators.
+func (p *plan) newAdmins() []string {
+	next := p.command.Rights
+	if next == nil {
+		return nil
+	}
+	if p.command.Follow == nil {
+		next = new(*p.view.Rights)
+		next.Add(p.command.Rights)
+	}
+	known := p.view.Rights.Admins()
+	return slices.DeleteFunc(next.Admins(), func(user string) bool { return slices.Contains(known, user) })
 }
 
 // checkConfirmed rejects a plan whose settings differ from the confirmed settings.

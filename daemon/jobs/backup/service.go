@@ -209,7 +209,7 @@ func (s *Service) Review(ctx context.Context, req wire.ReviewBackup) (r wire.Bac
 	if req.Follow {
 		p, err = planStep(view, b, req.Vault, s.Engine.Catalog.Now())
 	} else {
-		p, err = planRestore(view, b, req.RestoreBackup, s.Engine.Catalog.Now())
+		p, err = planRestore(s.Engine, view, b, req.RestoreBackup)
 	}
 	if err != nil {
 		return r, err

@@ -16,6 +16,9 @@ type Binder struct {
 	// Column looks up a column by its exact name, as returned by Resolver.
 	Column func(name string) (*ColNode, error)
 
+	// Mask returns the node that replaces a column, or nil if the column has no mask. It may be nil.
+	Mask func(name string) (Node, error)
+
 	// Known maps the text of already computed expressions, namely GROUP BY keys and aggregates, to their batch columns.
 	Known map[string]*ColNode
 
@@ -47,7 +50,7 @@ func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 
 	switch e.Op {
 	case expr.Column:
-		return b.Column(e.Name)
+		return b.column(e.Name)
 	case expr.Literal:
 		return b.literal(e)
 	case expr.Add, expr.Sub, expr.Mul, expr.Div, expr.IntDiv, expr.Mod:
@@ -75,6 +78,15 @@ func (b *Binder) Bind(e *expr.Expr) (Node, error) {
 			WithHint("filter aggregates with HAVING")
 	}
 	return b.predicate(e)
+}
+
+func (b *Binder) column(name string) (Node, error) {
+	if b.Mask != nil {
+		if masked, err := b.Mask(name); masked != nil || err != nil {
+			return masked, err
+		}
+	}
+	return b.Column(name)
 }
 
 // Result is like Bind for a value that is returned or grouped. As in tarn-sqld, a NULL without a type is a VARCHAR then.

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -66,6 +67,8 @@ func functionOf(name string) function {
 func (b *Binder) call(e *expr.Expr) (Node, error) {
 	arity, ok := expr.Functions[e.Name]
 	switch {
+	case e.Name == wire.KeyedHash && len(e.Args) == 2:
+		return b.keyedHash(e)
 	case !ok:
 		return nil, fault.Errorf(fault.Unsupported, "unknown function %s", e.Name).
 			WithHint("one of %s", strings.Join(expr.FunctionNames(), ", "))

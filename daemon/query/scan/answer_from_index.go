@@ -76,7 +76,7 @@ func valueDirectory(ctx context.Context, p *Plan, r *format.Reader, col *eval.Co
 // countedColumn returns the only column of a grouped query, if that column's distinct values and their row counts can answer
 // the query.
 func countedColumn(p *Plan) (*eval.ColNode, bool) {
-	if !p.grouped || p.opts.NoPrune || len(p.keys) > 1 {
+	if !p.grouped || p.opts.NoPrune || len(p.keys) > 1 || p.IsRestricted() {
 		return nil, false
 	}
 

@@ -66,7 +66,16 @@ func hasAggregate(e *expr.Expr) bool {
 
 // input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query stage s.
 func (c *compiler) input(s step) *eval.Binder {
-	return &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, ExactDecimals: c.p.q.ExactDecimals, Joins: c.joins, Column: func(name string) (*eval.ColNode, error) {
+	b := &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, ExactDecimals: c.p.q.ExactDecimals, Joins: c.joins, Column: c.columns(s)}
+	if c.p.q.Restriction != nil {
+		b.Mask = func(name string) (eval.Node, error) { return c.mask(s, name) }
+	}
+	return b
+}
+
+// columns returns the function that binds stored columns, and adds them to the plan's inputs for query stage s.
+func (c *compiler) columns(s step) func(name string) (*eval.ColNode, error) {
+	return func(name string) (*eval.ColNode, error) {
 		f := rowIDField
 		if i := c.p.snap.Schema.Index(name); i >= 0 { // names are resolved
 			f = c.p.snap.Schema.Fields[i]
@@ -78,16 +87,18 @@ func (c *compiler) input(s step) *eval.Binder {
 			c.p.inputs = append(c.p.inputs, input{field: f, step: s})
 		}
 		return &eval.ColNode{T: f.Type, Slot: slot, Field: f.ID}, nil
-	}}
+	}
 }
 
 func (c *compiler) where(e *expr.Expr) error {
 	e, err := c.names.Resolve(e)
-	if e == nil || err != nil {
-		return err
+	if e != nil && err == nil {
+		c.p.filter, err = c.input(forFilter).Condition(e)
 	}
-	c.p.filter, err = c.input(forFilter).Condition(e)
-	if err != nil {
+	if err == nil {
+		err = c.applyPolicy()
+	}
+	if c.p.filter == nil || err != nil {
 		return err
 	}
 	c.p.conjuncts = conjuncts(c.p.filter, eval.SlotsOf)

@@ -17,10 +17,11 @@ import (
 type Fragment struct {
 	Format int             `json:"format"` // fragmentFormat
 	Table  catalog.TableID `json:"table"`
-	Index  uint64          `json:"index"`           // catalog log index at planning time; the node must have applied it
-	Query  expr.Query      `json:"query"`           // with a pinned version, and segments in table order
-	Yield  Yield           `json:"yield"`           // must match what the node derives from the query
-	Pages  format.Features `json:"pages,omitempty"` // accepted features of stored pages, as in RunStored
+	Index  uint64          `json:"index"`            // catalog log index at planning time; the node must have applied it
+	Query  expr.Query      `json:"query"`            // with a pinned version, and segments in table order
+	Yield  Yield           `json:"yield"`            // must match what the node derives from the query
+	Pages  format.Features `json:"pages,omitempty"`  // accepted features of stored pages, as in RunStored
+	Memory int64           `json:"memory,omitempty"` // Options.RoleMemory
 
 	request []byte // the bytes of the request
 }
@@ -63,7 +64,7 @@ func newFragment(p *Plan, index uint64, accept format.Features) *Fragment {
 	for i, seg := range p.segments {
 		q.Segments[i] = seg.ID.String()
 	}
-	return &Fragment{Format: fragmentFormat, Table: p.snap.ID, Index: index, Query: q, Yield: yieldOf(p), Pages: accept}
+	return &Fragment{Format: fragmentFormat, Table: p.snap.ID, Index: index, Query: q, Yield: yieldOf(p), Pages: accept, Memory: p.opts.RoleMemory}
 }
 
 // withSegments returns a copy of p that scans the given segments.
@@ -139,6 +140,7 @@ func (s *Fragment) plan(ctx context.Context, view *catalog.State, opts Options) 
 }
 
 func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Options) (*Plan, error) {
+	opts.RoleMemory = s.Memory
 	p, err := New(ctx, snap, &s.Query, opts)
 	if err != nil {
 		return nil, err

@@ -61,6 +61,7 @@ func NewPool(limit int64, workers int) *Pool { return quota.NewPool(limit, worke
 // Options are the limits of one query. Zero values select the defaults.
 type Options struct {
 	MemoryBytes int64           // limit for groups, sort buffers and buffered results; default 256 MiB
+	RoleMemory  int64           // the caller's max_memory, which lowers MemoryBytes here and on other nodes; 0: none
 	Pool        *Pool           // shared by all queries; default: a private pool with unlimited memory and one worker per CPU
 	User        string          // identity for fair sharing of the pool
 	Evict       func(error)     // see quota.Config
@@ -70,6 +71,8 @@ type Options struct {
 	NoPrune     bool            // read every block, without zone maps and indexes; for tests
 
 	SkipArchived bool // skip rows that are in vaults instead of returning an ArchivedError
+
+	Validate bool // the errors of a restriction have their cause
 
 	only *format.Reader // see NewInMemory
 }
@@ -86,6 +89,7 @@ func (o Options) withDefaults() Options {
 	if o.MemoryBytes <= 0 {
 		o.MemoryBytes = defaultMemoryBytes
 	}
+	o.MemoryBytes = min(o.MemoryBytes, cmp.Or(o.RoleMemory, o.MemoryBytes))
 	if o.BatchRows <= 0 {
 		o.BatchRows = defaultBatchRows
 	}
@@ -187,6 +191,9 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 		return nil, err
 	}
 	p := &Plan{snap: snap, q: q, opts: opts.withDefaults(), limit: math.MaxInt64, offset: q.Offset}
+	if p.IsRestricted() {
+		p.opts.Meter = nil
+	}
 	if q.Limit != nil {
 		p.limit = *q.Limit
 	}

@@ -74,9 +74,9 @@ func (p *Plan) result(ctx context.Context, run func(*writer) error) iter.Seq2[Pa
 }
 
 // passesThrough reports whether the query only selects plain columns, without aggregates, ORDER BY, LIMIT or OFFSET. Its blocks
-// can then be sent without decoding.
+// can then be sent without decoding, unless they have rows that the caller may not see.
 func (p *Plan) passesThrough() bool {
-	if p.grouped || len(p.order) > 0 || p.limit != math.MaxInt64 || p.offset != 0 {
+	if p.IsRestricted() || p.grouped || len(p.order) > 0 || p.limit != math.MaxInt64 || p.offset != 0 {
 		return false
 	}
 	for _, n := range p.items {

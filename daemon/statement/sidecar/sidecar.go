@@ -9,6 +9,7 @@
 package sidecar
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -102,11 +103,12 @@ func (s *Sidecar) Schema(ctx context.Context, user auth.Principal, statement wir
 	return found, err
 }
 
-// withLimits adds the user's share of the memory to a statement, and the same fraction of the spill space.
+// withLimits adds the user's share of the memory to a statement, unless it has a lower limit, and the same fraction of the spill space.
 func (s *Sidecar) withLimits(statement wire.Forwarded, t *ticket) wire.Forwarded {
-	statement.MemoryBytes = t.share
+	limit := statement.MemoryBytes
+	statement.MemoryBytes = min(t.share, cmp.Or(limit, t.share))
 	statement.OverdraftBytes = 0
-	if t.overdraws {
+	if t.overdraws && limit == 0 {
 		statement.OverdraftBytes = t.share / 4 * 3
 	}
 	statement.SpillBytes = int64(float64(t.share) / float64(s.cfg.MemoryBytes) * float64(s.cfg.SpillBytes))

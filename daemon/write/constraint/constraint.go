@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
@@ -37,7 +38,7 @@ type check struct {
 func Bind(table string, s *schema.Schema, checks []wire.Check) (*Checks, error) {
 	bound := &Checks{table: table, schema: s}
 	for _, c := range checks {
-		next, err := bind(s, c)
+		next, err := bind(s, c, time.Time{})
 		if err != nil {
 			return nil, fault.Errorf(fault.FromError(err).Code, "table %q: CHECK (%s): %w", table, c.Condition, err).WithHint("%s", fault.FromError(err).Hint)
 		}
@@ -46,9 +47,9 @@ func Bind(table string, s *schema.Schema, checks []wire.Check) (*Checks, error) 
 	return bound, nil
 }
 
-func bind(s *schema.Schema, c wire.Check) (bound check, err error) {
+func bind(s *schema.Schema, c wire.Check, now time.Time) (bound check, err error) {
 	bound.Check = c
-	binder := &eval.Binder{Column: func(name string) (*eval.ColNode, error) {
+	binder := &eval.Binder{Now: now, Column: func(name string) (*eval.ColNode, error) {
 		i := s.Index(name)
 		if i < 0 {
 			return nil, fault.Errorf(fault.ColumnNotFound, "no column %q", name)

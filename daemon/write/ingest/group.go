@@ -90,7 +90,7 @@ func (g *Ingester) change(ctx context.Context, put wire.Put, batch arrow.RecordB
 		return *before, nil, nil
 	}
 
-	if needsLoad(t, put) {
+	if needsLoad(t, put) || !g.isUnchecked(ctx, t, put) {
 		r, err := g.changeAlone(ctx, put, batch, sent)
 		return r, nil, err
 	}
@@ -138,14 +138,15 @@ func (g *Ingester) submit(ctx context.Context, t *catalog.Snapshot, own *request
 // find returns a table from the local catalog state. If it is missing, find reads the newest state, because another node may
 // just have created it.
 func (g *Ingester) find(ctx context.Context, table string) (*catalog.Snapshot, error) {
-	if t, err := access.Resolve(ctx, g.Catalog.View(), table, expr.At{}, access.Write); err == nil {
+	need := access.Changing(0).WithPolicies() // see isUnchecked
+	if t, err := access.Resolve(ctx, g.Catalog.View(), table, expr.At{}, need); err == nil {
 		return t, nil
 	}
 	view, err := g.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return access.Resolve(ctx, view, table, expr.At{}, access.Write)
+	return access.Resolve(ctx, view, table, expr.At{}, need)
 }
 
 // group returns a table's group committer, starting it if necessary. It cannot stop for idleness until the caller calls joined.

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
@@ -88,7 +89,7 @@ func TestStatementsShareACommit(t *testing.T) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}
-	if _, r, err := gr.g.NewStatement(t.Context(), "keyed", wire.Sent{BatchID: all[0].id}); err != nil || r == nil || r.Rows != 1 {
+	if _, r, err := gr.g.NewStatement(t.Context(), "keyed", wire.Sent{BatchID: all[0].id}, access.Write); err != nil || r == nil || r.Rows != 1 {
 		t.Errorf("a retry gets %+v, %v; want its own row count", r, err)
 	}
 }

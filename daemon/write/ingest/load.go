@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -49,6 +50,13 @@ type Load struct {
 	// Affected is the row count of a statement, which a retry gets again. Set it before Commit.
 	Affected int64
 
+	// ReadsRows means that new rows must also pass the caller's policies for SELECT. Set it before Write.
+	ReadsRows bool
+
+	access  rights.Access // of the caller, when the load began
+	need    access.Need
+	recheck func() error // of the caller's privileges; nil: the load has no caller, or creates its table
+
 	deleted   deletedRows
 	replaced  func(catalog.Version, func([]int64) error) error // see Replace, also for the next field
 	checkRows func([]arrow.Array) error
@@ -76,19 +84,19 @@ func (g *Ingester) NewLoad(ctx context.Context, table, key string) (*Load, *wire
 
 // NewChange begins a load like NewLoad, in the write mode that put names, such as upsert, delete or replace.
 func (g *Ingester) NewChange(ctx context.Context, put wire.Put) (*Load, *wire.Receipt, error) {
-	view, t, err := g.tableNamed(ctx, put.Table)
+	view, t, err := g.tableNamed(ctx, put.Table, needOf(put))
 	if err != nil {
 		return nil, nil, err
 	}
 	if k, ok := view.TableStore.CommittedKey(t.ID, put.Key); ok {
 		return nil, &wire.Receipt{Version: int64(k.Version), Duplicate: true, Content: k.Content, Undone: k.IsUndone()}, nil
 	}
-	l, err := g.beginChange(ctx, t, put)
+	l, err := g.beginChange(ctx, view, t, put)
 	return l, nil, err
 }
 
 // beginChange begins a load into t in the mode that put requests.
-func (g *Ingester) beginChange(ctx context.Context, t *catalog.Snapshot, put wire.Put) (*Load, error) {
+func (g *Ingester) beginChange(ctx context.Context, view *catalog.State, t *catalog.Snapshot, put wire.Put) (*Load, error) {
 	if err := checkMode(t, modeOf(put)); err != nil {
 		return nil, err
 	}
@@ -100,6 +108,7 @@ func (g *Ingester) beginChange(ctx context.Context, t *catalog.Snapshot, put wir
 	if err != nil {
 		return nil, err
 	}
+	l.guard(ctx, view, needOf(put))
 	l.key = put.Key
 	l.batch = wire.BatchID{Producer: put.ID, Seq: 1}
 	l.writer.key = put.Key
@@ -108,7 +117,7 @@ func (g *Ingester) beginChange(ctx context.Context, t *catalog.Snapshot, put wir
 }
 
 // tableNamed looks up a load's table, and also returns the catalog state that contains it.
-func (g *Ingester) tableNamed(ctx context.Context, name string) (*catalog.State, *catalog.Snapshot, error) {
+func (g *Ingester) tableNamed(ctx context.Context, name string, need access.Need) (*catalog.State, *catalog.Snapshot, error) {
 	if g.ctx.Err() != nil {
 		return nil, nil, errStopping
 	}
@@ -116,7 +125,7 @@ func (g *Ingester) tableNamed(ctx context.Context, name string) (*catalog.State,
 	if err != nil {
 		return nil, nil, err
 	}
-	t, err := access.Resolve(ctx, view, name, expr.At{}, access.Write)
+	t, err := access.Resolve(ctx, view, name, expr.At{}, need)
 	return view, t, err
 }
 
@@ -218,6 +227,9 @@ func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) 
 		cols, err = l.onlyKeys(batch)
 	} else {
 		cols, err = admit(l.table, batch, l.began)
+	}
+	if err == nil {
+		err = l.verifyPolicy(cols)
 	}
 	if err == nil && l.checkRows != nil && batch.NumRows() > 0 {
 		err = l.checkRows(cols)

@@ -17,6 +17,9 @@ import (
 func (l *Load) Commit() (wire.Receipt, error) {
 	defer l.end()
 	err := l.split(l.writer.ctx)
+	if err == nil && l.recheck != nil {
+		err = l.recheck()
+	}
 	if err == nil && l.isSmallStatement() {
 		return l.commitInGroup()
 	}

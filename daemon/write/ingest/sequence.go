@@ -51,7 +51,7 @@ func needsLoad(t *catalog.Snapshot, put wire.Put) bool {
 
 // changeAlone applies a batch as its own load, bypassing the group commit. That is needed in transactions; see also needsLoad.
 func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.RecordBatch, sent wire.Sent) (wire.Receipt, error) {
-	view, t, err := g.tableNamed(ctx, put.Table)
+	view, t, err := g.tableNamed(ctx, put.Table, needOf(put))
 	if err != nil {
 		return wire.Receipt{}, err
 	}
@@ -59,7 +59,7 @@ func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.Re
 		return wire.Receipt{Version: int64(v), Duplicate: true, Seq: sent.Seq}, nil
 	}
 
-	l, err := g.beginChange(ctx, t, put)
+	l, err := g.beginChange(ctx, view, t, put)
 	if err != nil {
 		return wire.Receipt{}, err
 	}

@@ -18,8 +18,8 @@ import (
 
 // NewStatement begins the load that writes a SQL statement's changes. If the table has already committed the statement,
 // NewStatement returns the receipt of that commit and no Load.
-func (g *Ingester) NewStatement(ctx context.Context, table string, sent wire.Sent) (*Load, *wire.Receipt, error) {
-	view, t, err := g.tableNamed(ctx, table)
+func (g *Ingester) NewStatement(ctx context.Context, table string, sent wire.Sent, need access.Need) (*Load, *wire.Receipt, error) {
+	view, t, err := g.tableNamed(ctx, table, need)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -33,6 +33,7 @@ func (g *Ingester) NewStatement(ctx context.Context, table string, sent wire.Sen
 	if err != nil {
 		return nil, nil, err
 	}
+	l.guard(ctx, view, need)
 	l.batch = sent.BatchID
 	return l, nil, nil
 }

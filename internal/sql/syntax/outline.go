@@ -5,7 +5,7 @@ import "slices"
 // writes has the verbs of statements that change the lake or control a transaction.
 var writes = map[string]bool{
 	"ALTER": true, "CREATE": true, "DELETE": true, "DROP": true, "INSERT": true, "MERGE": true, "TRUNCATE": true, "UPDATE": true,
-	"COMMENT": true, "RESTORE": true, "UNDROP": true,
+	"COMMENT": true, "RESTORE": true, "UNDROP": true, "GRANT": true, "REVOKE": true,
 	"ABORT": true, "BEGIN": true, "COMMIT": true, "END": true, "ROLLBACK": true, "START": true,
 }
 

@@ -9,7 +9,12 @@ import "strings"
 //
 // Common table expressions, table functions and the object that CREATE names are excluded. Only the keywords before a table
 // name are interpreted, so an invalid statement has an outline too.
-func (s Statement) Tables() []Table { return s.findTables().found }
+func (s Statement) Tables() []Table {
+	if s.ChangesRights() || s.ShowsRights() {
+		return s.ruledTables()
+	}
+	return s.findTables().found
+}
 
 // CTEs maps the token index of each reference to a common table expression to the index of its name in the WITH clause.
 func (s Statement) CTEs() map[int]int { return s.findTables().references }

@@ -1,0 +1,77 @@
+package access
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+)
+
+// Allowed reports whether listings include a table or view: the caller meets a need on it, and it is not a system table.
+func Allowed(ctx context.Context, view *catalog.State, name string, n Need) bool {
+	return isListed(ctx, view.AccessTo(Caller(ctx, view), name), name, n)
+}
+
+func isListed(ctx context.Context, a rights.Access, name string, n Need) bool {
+	return !wire.IsSystemTable(name) && checkSession(ctx, name) == nil && check(a, name, n) == nil
+}
+
+// Segment returns a segment and its table, if the caller may read all of that table.
+func Segment(ctx context.Context, view *catalog.State, id catalog.SegmentID) (*catalog.Segment, *catalog.Snapshot, bool) {
+	seg, t, ok := view.TableStore.SegmentOf(id)
+	if !ok || !isListed(ctx, Of(ctx, view, t), t.Name, Read) {
+		return nil, nil, false
+	}
+	return seg, t, true
+}
+
+// View returns a view, if it exists and the caller may read it.
+func View(ctx context.Context, view *catalog.State, name string) (*wire.View, bool) {
+	v, ok := view.Namespace.View(name)
+	if !ok || !isReadable(ctx, view, v) {
+		return nil, false
+	}
+	return v, true
+}
+
+// isReadable reports whether the caller may read a view. The query of a view that runs as its owner does not expand the views of other
+// owners, because they could replace them by any query.
+func isReadable(ctx context.Context, view *catalog.State, v *wire.View) bool {
+	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView && !v.AsOwner {
+		if name, role := rights.OwnerOf(v.Rules); role != auth.Admin && (name != p.Name || role != p.As) {
+			return false
+		}
+	}
+	return Allowed(ctx, view, v.Name, Select)
+}
+
+// Tables returns the newest versions of the tables on which the caller meets a need, sorted by name.
+func Tables(ctx context.Context, view *catalog.State, n Need) []*catalog.Snapshot {
+	who := Caller(ctx, view)
+	return slices.DeleteFunc(view.Tables(), func(t *catalog.Snapshot) bool {
+		return !isListed(ctx, view.Rights.Access(who, t.Name, t.Rules), t.Name, n)
+	})
+}
+
+// Views returns the views that the caller may read, sorted by name.
+func Views(ctx context.Context, view *catalog.State) []*wire.View {
+	return slices.DeleteFunc(view.Namespace.Views(), func(v *wire.View) bool { return !isReadable(ctx, view, v) })
+}
+
+// Dropped returns the restorable tables of which the caller may read all, most recently dropped first.
+func Dropped(ctx context.Context, view *catalog.State) []catalog.Dropped {
+	return slices.DeleteFunc(view.TableStore.Dropped(), func(d catalog.Dropped) bool { return !isListed(ctx, Of(ctx, view, d.Table), d.Table.Name, Read) })
+}
+
+// Matching returns the names of the tables and views that the caller can see, and that equal name if case is ignored.
+func Matching(ctx context.Context, view *catalog.State, name string) []string {
+	return slices.DeleteFunc(view.Namespace.Matching(name), func(name string) bool {
+		if v, isView := view.Namespace.View(name); isView {
+			return !isReadable(ctx, view, v)
+		}
+		return !Allowed(ctx, view, name, Describe)
+	})
+}

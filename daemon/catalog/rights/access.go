@@ -1,0 +1,260 @@
+package rights
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Access is what one subject may do with one table or view.
+type Access struct {
+	Who     Subject
+	IsOwner bool // also for administrators
+
+	table    wire.Privileges
+	columns  map[int32]wire.Privileges // beyond table, by field id
+	noUsage  bool                      // the subject may not use the schema, so its privileges have no effect
+	filtered bool                      // row-level security applies
+	policies []wire.Policy             // that name a role of the subject
+	masks    map[int32]wire.Mask       // by field id
+}
+
+// Access returns the access of a subject to the table or view with a name and rules, which may be nil.
+func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
+	a := Access{Who: who, IsOwner: who.Owns(rules), table: granted(who, rules, 0)}
+	a.noUsage = who.Rank == "" && s.OnSchema(who, SchemaOf(name))&wire.Usage == 0
+	switch {
+	case a.IsOwner || who.Rank == credential.Writer:
+		a.table = wire.TablePrivileges
+	case who.readOnly:
+		a.table = wire.Select
+	case who.Rank == credential.Reader:
+		a.table |= wire.Select
+	}
+	if rules != nil && !a.IsOwner {
+		a.addRules(s, rules)
+	}
+	return a
+}
+
+func (a *Access) addRules(s *State, rules *wire.Rules) {
+	for _, g := range rules.Grants {
+		if g.Field != 0 && a.Who.Is(g.Role) && !a.Who.readOnly {
+			a.columns = set(a.columns, g.Field, a.columns[g.Field]|g.Privileges)
+		}
+	}
+	a.filtered = rules.RowSecurity || len(rules.Policies) > 0
+	a.policies = without(rules.Policies, func(p wire.Policy) bool { return !slices.ContainsFunc(p.Roles, a.Who.Is) })
+	for _, tag := range rules.Tags {
+		if m, ok := s.MaskOf(tag.Name); ok && !slices.ContainsFunc(m.Except, a.Who.Is) {
+			a.masks = set(a.masks, tag.Field, m)
+		}
+	}
+}
+
+func set[V any](m map[int32]V, key int32, value V) map[int32]V {
+	if m == nil {
+		m = map[int32]V{}
+	}
+	m[key] = value
+	return m
+}
+
+// Has reports whether the subject has privileges on the whole table.
+func (a Access) Has(p wire.Privileges) bool { return !a.noUsage && a.table&p == p }
+
+// HasOn reports whether the subject has privileges on a column.
+func (a Access) HasOn(field int32, p wire.Privileges) bool {
+	return !a.noUsage && (a.table|a.columns[field])&p == p
+}
+
+// some returns the privileges on the table or on any of its columns.
+func (a Access) some() wire.Privileges {
+	p := a.table
+	for _, more := range a.columns {
+		p |= more
+	}
+	return p
+}
+
+// HasSome reports whether the subject has privileges on at least some columns.
+func (a Access) HasSome(p wire.Privileges) bool { return !a.noUsage && a.some()&p == p }
+
+// IsVisible reports whether listings have the table.
+func (a Access) IsVisible() bool { return !a.noUsage && a.some() != 0 }
+
+// IsMasked reports whether a mask hides a column's values.
+func (a Access) IsMasked(field int32) bool { return a.masks[field].Using != nil }
+
+// IsRestricted reports whether row-level security or a mask applies.
+func (a Access) IsRestricted() bool { return a.filtered || len(a.masks) > 0 }
+
+// ReadsAll reports whether the subject may read all stored values, and thus statistics.
+func (a Access) ReadsAll() bool { return a.Has(wire.Select) && !a.IsRestricted() }
+
+// Manages reports whether the subject may alter, roll back and drop the table.
+func (a Access) Manages() bool {
+	return !a.noUsage && (a.IsOwner || a.Who.Rank == credential.Writer && !a.IsRestricted())
+}
+
+// Restriction returns the part of a table version that the subject may read, or nil for all of it.
+func (a Access) Restriction(s *schema.Schema, now time.Time) *expr.Restriction {
+	if a.ReadsAll() {
+		return nil
+	}
+	r := &expr.Restriction{Where: a.Using(s, wire.Select), Masks: map[string]*expr.Expr{}, Now: now}
+	for _, f := range s.Fields {
+		if !a.HasOn(f.ID, wire.Select) {
+			r.Denied = append(r.Denied, f.Name)
+		} else if a.IsMasked(f.ID) {
+			r.Masks[f.Name] = a.Who.Masked(a.masks[f.ID], f.Name)
+		}
+	}
+	return r
+}
+
+// Using returns the condition for the existing rows that all of the commands may use, or nil for all rows.
+func (a Access) Using(s *schema.Schema, commands wire.Privileges) *expr.Expr {
+	return a.condition(s, commands, 0)
+}
+
+// Check returns the condition for the new rows of the commands, or nil for all rows. Add wire.Select if the statement reads rows.
+func (a Access) Check(s *schema.Schema, commands wire.Privileges) *expr.Expr {
+	return a.condition(s, commands, wire.Insert|wire.Update)
+}
+
+// condition combines the policies of commands: for each command, one permissive policy and all restrictive policies must hold. It
+// prefers WITH CHECK to USING for the commands in checked.
+func (a Access) condition(s *schema.Schema, commands, checked wire.Privileges) *expr.Expr {
+	if !a.filtered {
+		return nil
+	}
+	var all []*expr.Expr
+	for command := wire.Select; command <= wire.Delete; command <<= 1 {
+		if commands&command == 0 {
+			continue
+		}
+		var permissive []*expr.Expr
+		for _, p := range a.policies {
+			e := p.Using
+			if checked&command != 0 && p.Check != nil {
+				e = p.Check
+			}
+			switch {
+			case p.Commands&command == 0 || e == nil:
+			case p.Restrictive:
+				all = append(all, e)
+			default:
+				permissive = append(permissive, e)
+			}
+		}
+		all = append(all, cmp.Or(expr.AnyOf(permissive), boolean(false)))
+	}
+	return a.Who.Substitute(WithNames(expr.AllOf(all), s))
+}
+
+func boolean(value bool) *expr.Expr { return expr.Lit(expr.Bool, strconv.FormatBool(value)) }
+
+// WithNames replaces the field ids in a stored condition by column names. A column that the schema lacks is null.
+func WithNames(condition *expr.Expr, s *schema.Schema) *expr.Expr {
+	return expr.Rewrite(condition, func(e *expr.Expr) *expr.Expr {
+		if e.Op != expr.Column {
+			return e
+		}
+		if i := s.ByID(fieldOf(e)); i >= 0 {
+			return expr.Col(s.Fields[i].Name)
+		}
+		return expr.Lit(expr.Null, "")
+	})
+}
+
+func fieldOf(column *expr.Expr) int32 {
+	id, _ := strconv.ParseInt(column.Name, 10, 32) // no field has the id 0
+	return int32(id)
+}
+
+// Substitute replaces current_user, user_attribute and pg_has_role by their values for the subject. A missing attribute is null.
+func (who Subject) Substitute(condition *expr.Expr) *expr.Expr {
+	return expr.Rewrite(condition, func(e *expr.Expr) *expr.Expr {
+		switch {
+		case e.Op != expr.Call:
+		case e.Name == wire.CurrentUser:
+			return expr.Str(who.User)
+		case len(e.Args) == 0 || e.Args[0].Lit == nil:
+		case e.Name == wire.HasRole:
+			return boolean(who.Is(e.Args[0].Lit.Text))
+		case e.Name == wire.UserAttribute:
+			if value, ok := who.attributes[e.Args[0].Lit.Text]; ok {
+				return expr.Str(value)
+			}
+			return expr.Lit(expr.Null, "")
+		}
+		return e
+	})
+}
+
+// Masked returns the value of a masked column for the subject.
+func (who Subject) Masked(m wire.Mask, column string) *expr.Expr {
+	return expr.Rewrite(who.Substitute(m.Using), func(e *expr.Expr) *expr.Expr {
+		switch {
+		case e.Op == expr.Column:
+			return expr.Col(column)
+		case e.Op == expr.Call && e.Name == wire.KeyedHash:
+			e.Args = append(e.Args, expr.Str(m.Key))
+		}
+		return e
+	})
+}
+
+// Hidden returns the error for a table or view that the subject cannot see. It is the same whether or not the object exists.
+func (who Subject) Hidden(name string) error {
+	return fault.Errorf(fault.TableNotFound, "table %q does not exist, or %s has no privilege on it", name, who.User).WithHint("tarn table list")
+}
+
+// Lacks returns the error for missing privileges on a table or view, or on one of its columns if column is not "".
+func (a Access) Lacks(name string, p wire.Privileges, column string) error {
+	switch {
+	case a.some() == 0:
+		return a.Who.Hidden(name)
+	case a.noUsage:
+		return a.Who.LacksOnSchema(SchemaOf(name), wire.Usage)
+	case column != "":
+		return Denied("permission denied for table %q: %s lacks the privilege %s on column %q", name, a.Who.User, p, column).
+			WithHint("the owner can run: GRANT %s (%s) ON %s TO %s", p, expr.Col(column), name, expr.Col(a.Who.User))
+	}
+	p &^= a.table
+	return Denied("permission denied for table %q: %s lacks the privilege %s", name, a.Who.User, p).
+		WithHint("the owner can run: GRANT %s ON %s TO %s", p, name, expr.Col(a.Who.User))
+}
+
+// LacksOnSchema returns the error for missing privileges on a schema.
+func (who Subject) LacksOnSchema(name string, p wire.Privileges) error {
+	return Denied("permission denied for schema %q: %s lacks the privilege %s", name, who.User, p).
+		WithHint("the owner can run: GRANT %s ON SCHEMA %s TO %s", p, expr.Col(name), expr.Col(who.User))
+}
+
+// NeedsAll returns the error for an operation that row-level security or a mask rules out.
+func (a Access) NeedsAll(name string) error {
+	return Denied("permission denied for table %q: the operation needs all rows and values, but a row policy or mask applies to %s", name, a.Who.User).
+		WithHint("tarn access explain %s %s", a.Who.User, name)
+}
+
+// NeedsOwner returns the error for a subject that may not change a table or view.
+func (a Access) NeedsOwner(name string) error {
+	if !a.IsVisible() {
+		return a.Lacks(name, 0, "")
+	}
+	return Denied("permission denied: %s must be the owner of %q", a.Who.User, name).WithHint("SHOW GRANTS ON %s", name)
+}
+
+// Denied returns a fault.PermissionDenied.
+func Denied(format string, args ...any) *fault.Error {
+	return fault.Errorf(fault.PermissionDenied, format, args...)
+}

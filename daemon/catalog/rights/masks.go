@@ -1,0 +1,71 @@
+package rights
+
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+const maxMasks = 1000
+
+// MaskOf returns the mask of a tag.
+func (s *State) MaskOf(tag string) (wire.Mask, bool) {
+	i := slices.IndexFunc(s.Masks, func(m wire.Mask) bool { return m.Tag == tag })
+	if i < 0 {
+		return wire.Mask{}, false
+	}
+	return s.Masks[i], true
+}
+
+// CreateMask adds a mask. A replaced mask keeps its key, so that hashes that were exported earlier still match.
+func (s *State) CreateMask(c wire.CreateMask) error {
+	if err := s.CheckRoles(c.Except...); err != nil {
+		return err
+	}
+	for _, old := range s.Masks {
+		switch {
+		case old.Name == c.Name && c.Replace:
+			c.Key = old.Key
+		case old.Name == c.Name:
+			return invalid("mask %q already exists", c.Name).WithState(fault.DuplicateObject).WithHint("CREATE OR REPLACE MASK")
+		case old.Tag == c.Tag:
+			return invalid("tag %q already has the mask %q", c.Tag, old.Name).WithHint("CREATE OR REPLACE MASK %s", old.Name)
+		}
+	}
+	s.Masks = append(without(s.Masks, func(m wire.Mask) bool { return m.Name == c.Name }), c.Mask)
+	if c.Using == nil || len(s.Masks) > maxMasks {
+		return invalid("a mask needs an expression, and the cluster may have %d masks", maxMasks)
+	}
+	return nil
+}
+
+// DropMasks removes masks.
+func (s *State) DropMasks(c wire.DropNames) error {
+	for _, name := range c.Names {
+		before := len(s.Masks)
+		s.Masks = without(s.Masks, func(m wire.Mask) bool { return m.Name == name })
+		if len(s.Masks) == before && !c.IfExists {
+			return invalid("mask %q does not exist", name).WithState(fault.UndefinedObject).WithHint("SHOW MASKS")
+		}
+	}
+	return nil
+}
+
+// CheckMasks rejects two masks on one column of a table. rules may be nil.
+func (s *State) CheckMasks(table string, rules *wire.Rules) error {
+	if rules == nil {
+		return nil
+	}
+	first := map[int32]string{}
+	for _, tag := range rules.Tags {
+		m, masked := s.MaskOf(tag.Name)
+		if masked && first[tag.Field] != "" {
+			return invalid("a column of table %q would have two masks, %q and %q", table, first[tag.Field], m.Name).WithHint("SHOW TAGS ON %s", table)
+		}
+		if masked {
+			first[tag.Field] = m.Name
+		}
+	}
+	return nil
+}

@@ -1,0 +1,209 @@
+// Package rights decides what a caller may do with a table, from roles, grants, row policies and masks:
+//
+//	who := state.Subject("ana-laptop", "ana")
+//	a := state.Access(who, "shop.orders", table.Rules)
+//	if a.Has(wire.Select) { query.Restriction = a.Restriction(table.Schema, now) }
+//
+// All functions are pure, and all values are immutable and safe for concurrent use. The semantics are those of PostgreSQL 17, sections
+// 5.8 and 5.9 of its manual. See docs/decisions/0221-grants-policies-and-masks.md.
+package rights
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/client/wire"
+)
+
+// State has the rules that belong to no single table or view. Its JSON is part of the disk format. Methods that change it are
+// called on a copy, and replace its maps and slices instead of changing them.
+type State struct {
+	Roles    map[string]wire.Role   `json:"roles,omitempty"`   // a built-in role is listed only if it has limits
+	Schemas  map[string]*wire.Rules `json:"schemas,omitempty"` // by name; see Schema
+	Masks    []wire.Mask            `json:"masks,omitempty"`
+	Defaults []Default              `json:"defaults,omitempty"`
+}
+
+// Default is a grant for tables and views that are created later.
+type Default struct {
+	Creator string `json:"creator,omitempty"` // as in wire.Rules.Owner, or Admin; "": anyone
+	Schema  string `json:"schema,omitempty"`  // "": all schemas
+	wire.Grant
+}
+
+// Names of the built-in roles.
+const (
+	Reader = string(credential.Reader)
+	Writer = string(credential.Writer)
+	Admin  = string(credential.Admin)
+)
+
+// includes has the built-in roles, with the next lower role.
+var includes = map[string][]string{Reader: nil, Writer: {Reader}, Admin: {Writer}, string(credential.Node): {Admin}}
+
+// credentialOwner precedes the name of a writer's token or certificate in wire.Rules.Owner. It has a space, so no role has such a name.
+const credentialOwner = "token "
+
+// Subject is a caller with its roles.
+type Subject struct {
+	User       string          // current_user: the user, or else the name of the token or certificate
+	Owner      string          // the owner of the objects that it creates; see wire.Rules.Owner
+	Roles      []string        // all roles of which it is a member, directly or not, with wire.Public
+	Rank       credential.Role // the highest built-in role among Roles; "": none
+	attributes map[string]string
+	readOnly   bool // grants to wire.Public do not make a reader's credential a writer
+}
+
+// Superuser is the subject of calls without authentication, and of the cluster's own work.
+var Superuser = Subject{User: Admin, Roles: []string{Admin, Writer, Reader, wire.Public}, Rank: credential.Admin}
+
+// Subject returns the caller whose token or certificate has a name and a role, which is a built-in role or a user. It does not
+// check whether the user may log in.
+func (s *State) Subject(name string, role credential.Role) Subject {
+	who := Subject{User: name, readOnly: role == credential.Reader}
+	switch r, exists := s.Roles[string(role)]; {
+	case role == credential.Writer:
+		who.Owner = credentialOwner + name
+	case role.IsUser() && exists:
+		who.User = string(role)
+		who.Owner = who.User
+		who.attributes = r.Attributes
+	case role.IsUser() || role == credential.Gateway:
+		return Subject{User: name}
+	}
+
+	who.Roles = append(s.closure(string(role)), wire.Public)
+	for _, rank := range []string{Reader, Writer, Admin} {
+		if who.Is(rank) {
+			who.Rank = credential.Role(rank)
+		}
+	}
+	return who
+}
+
+// closure returns a role, followed by all roles of which it is a member.
+func (s *State) closure(role string) []string {
+	all := append(make([]string, 0, 8), role)
+	for i := 0; i < len(all); i++ {
+		for _, parent := range slices.Concat(includes[all[i]], s.Roles[all[i]].MemberOf) {
+			if !slices.Contains(all, parent) {
+				all = append(all, parent)
+			}
+		}
+	}
+	return all
+}
+
+// Is reports whether the subject is a member of a role.
+func (who Subject) Is(role string) bool { return slices.Contains(who.Roles, role) }
+
+// IsAdmin reports whether the subject bypasses all rules.
+func (who Subject) IsAdmin() bool { return who.Rank == credential.Admin }
+
+// Owns reports whether the subject has the rights of an object's owner. rules may be nil.
+func (who Subject) Owns(rules *wire.Rules) bool {
+	return who.IsAdmin() || rules != nil && rules.Owner != "" && (rules.Owner == who.Owner || who.Is(rules.Owner))
+}
+
+// Limits returns the lowest limits among the subject's roles. Administrators have none, so that they can always change them.
+func (s *State) Limits(who Subject) (l wire.Limits) {
+	if who.IsAdmin() {
+		return l
+	}
+	for _, role := range who.Roles {
+		of := s.Roles[role].Limits
+		l = wire.Limits{Memory: lowest(l.Memory, of.Memory), Queries: lowest(l.Queries, of.Queries), Timeout: lowest(l.Timeout, of.Timeout)}
+	}
+	return l
+}
+
+// lowest returns the lower of two limits, of which 0 is none.
+func lowest[T ~int | ~int64](a, b T) T { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// SchemaOf returns the name of the schema of a table or view.
+func SchemaOf(name string) string {
+	schema, _ := wire.SplitName(name)
+	return SchemaName(schema)
+}
+
+// SchemaName returns the canonical name of a schema: the default schema has several.
+func SchemaName(schema string) string {
+	if schema == "" || wire.IsDefaultSchema(schema) {
+		return wire.Public
+	}
+	return schema
+}
+
+// publicSchema has the initial rules of the default schema.
+var publicSchema = &wire.Rules{Grants: []wire.Grant{{Role: wire.Public, Privileges: wire.Usage}}}
+
+// Schema returns the rules of a schema with a canonical name, or nil.
+func (s *State) Schema(name string) *wire.Rules {
+	rules, isSet := s.Schemas[name]
+	if !isSet && name == wire.Public {
+		return publicSchema
+	}
+	return rules
+}
+
+// SetSchema replaces the rules of a schema.
+func (s *State) SetSchema(name string, rules *wire.Rules) { s.Schemas = with(s.Schemas, name, rules) }
+
+// Mentions reports whether a schema has rules or default privileges.
+func (s *State) Mentions(schema string) bool {
+	return s.Schemas[schema] != nil || slices.ContainsFunc(s.Defaults, func(d Default) bool { return d.Schema == schema })
+}
+
+// DropSchema removes the rules of a schema, and its default privileges.
+func (s *State) DropSchema(name string) {
+	s.Schemas = maps.Clone(s.Schemas)
+	delete(s.Schemas, name)
+	s.Defaults = without(s.Defaults, func(d Default) bool { return d.Schema == name })
+}
+
+// OnSchema returns the privileges of a subject on a schema with a canonical name.
+func (s *State) OnSchema(who Subject, name string) wire.Privileges {
+	rules := s.Schema(name)
+	switch {
+	case who.Rank.May(credential.Writer) || who.Owns(rules):
+		return wire.SchemaPrivileges
+	case who.readOnly:
+		return wire.Usage
+	case who.Rank == credential.Reader:
+		return wire.Usage | granted(who, rules, 0)
+	}
+	return granted(who, rules, 0)
+}
+
+// granted returns the privileges that grants give to a subject on a field, or with 0 on the whole object. rules may be nil.
+func granted(who Subject, rules *wire.Rules, field int32) (p wire.Privileges) {
+	if rules == nil {
+		return 0
+	}
+	for _, g := range rules.Grants {
+		if g.Field == field && who.Is(g.Role) {
+			p |= g.Privileges
+		}
+	}
+	return p
+}
+
+// with returns a copy of m with a key set.
+func with[V any](m map[string]V, key string, value V) map[string]V {
+	next := map[string]V{}
+	maps.Copy(next, m)
+	next[key] = value
+	return next
+}
+
+// without returns a copy of list without the elements that match, or nil if none is left.
+func without[T any](list []T, match func(T) bool) (left []T) {
+	for _, v := range list {
+		if !match(v) {
+			left = append(left, v)
+		}
+	}
+	return left
+}

@@ -1,0 +1,332 @@
+package rights
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Limits for the rules of one object.
+const (
+	maxGrants   = 10_000
+	maxPolicies = 200
+	maxTags     = 10_000
+	maxTerms    = 1000 // of a policy's condition
+)
+
+// Editor changes a copy of the rules of one table, view or schema.
+type Editor struct {
+	wire.Rules
+	state   *State
+	name    string
+	columns *schema.Schema // nil: not a table
+}
+
+// Edit returns an editor for the rules, which may be nil, of an object with a name. columns is nil unless the object is a table.
+func (s *State) Edit(name string, rules *wire.Rules, columns *schema.Schema) *Editor {
+	return &Editor{Rules: *cmp.Or(rules, &wire.Rules{}), state: s, name: name, columns: columns}
+}
+
+// Result returns the changed rules.
+func (e *Editor) Result() (*wire.Rules, error) {
+	if len(e.Grants) > maxGrants || len(e.Policies) > maxPolicies || len(e.Tags) > maxTags {
+		return nil, fault.Errorf(fault.LimitExceeded, "%q may have %d grants, %d policies and %d tags", e.name, maxGrants, maxPolicies, maxTags)
+	}
+	return new(e.Rules), e.state.CheckMasks(e.name, &e.Rules)
+}
+
+func (e *Editor) field(column string) (int32, error) {
+	if e.columns == nil {
+		return 0, fault.Errorf(fault.Unsupported, "%q is not a table, so it has no column privileges, tags or policies", e.name)
+	}
+	i := e.columns.Index(column)
+	if i < 0 {
+		return 0, fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s", e.name, column, fault.DidYouMean(column, e.columns.Names()))
+	}
+	return e.columns.Fields[i].ID, nil
+}
+
+// Grant grants or revokes privileges. Revoking a privilege on a table also revokes it on its columns.
+func (e *Editor) Grant(c wire.GrantOn) error {
+	for _, role := range c.Roles {
+		e.change(wire.Grant{Role: role, Privileges: c.Privileges}, c.Revoke)
+		for _, column := range slices.Sorted(maps.Keys(c.Columns)) {
+			field, err := e.field(column)
+			if err != nil {
+				return err
+			}
+			e.change(wire.Grant{Role: role, Field: field, Privileges: c.Columns[column]}, c.Revoke)
+		}
+	}
+	return nil
+}
+
+func (e *Editor) change(c wire.Grant, revoke bool) {
+	var grants []wire.Grant
+	for _, g := range e.Grants {
+		switch {
+		case g.Role != c.Role:
+		case revoke && (c.Field == 0 || c.Field == g.Field):
+			g.Privileges &^= c.Privileges
+		case !revoke && c.Field == g.Field:
+			g.Privileges |= c.Privileges
+			c.Privileges = 0
+		}
+		grants = append(grants, g)
+	}
+	if !revoke {
+		grants = append(grants, c)
+	}
+	e.Grants = without(grants, func(g wire.Grant) bool { return g.Privileges == 0 })
+}
+
+// Alter changes the owner, the row-level security or the tags.
+func (e *Editor) Alter(who Subject, c wire.AlterRules) error {
+	switch {
+	case c.Owner != "":
+		return e.setOwner(who, c.Owner)
+	case e.columns == nil:
+		_, err := e.field("")
+		return err
+	case c.Tags != nil:
+		return e.tag(*c.Tags)
+	case c.RowSecurity == nil:
+		return e.changePolicy(c)
+	case !*c.RowSecurity && len(e.Policies) > 0:
+		return invalid("table %q has policies, which always apply", e.name).WithHint("DROP POLICY %s ON %s", e.Policies[0].Name, e.name)
+	}
+	e.RowSecurity = *c.RowSecurity
+	return nil
+}
+
+// setOwner gives the object to a role of the subject. Only administrators may give it to others, who would then bypass its rules.
+func (e *Editor) setOwner(who Subject, role string) error {
+	switch {
+	case role == wire.Public || role == Reader:
+		return invalid("the role %q cannot own %q", role, e.name)
+	case !who.IsAdmin() && !who.Is(role):
+		return Denied("permission denied: %s must be a member of the new owner %q", who.User, role)
+	case role == Admin:
+		e.Owner = ""
+	default:
+		e.Owner = role
+	}
+	return e.state.CheckRoles(role)
+}
+
+func (e *Editor) tag(c wire.ColumnTags) error {
+	field, err := e.field(c.Column)
+	for _, name := range c.Names {
+		tag := wire.Tag{Field: field, Name: name}
+		if c.Unset && err == nil && !slices.Contains(e.Tags, tag) {
+			return invalid("column %q of table %q has no tag %q", c.Column, e.name, name).WithHint("SHOW TAGS ON %s", e.name)
+		}
+		e.Tags = without(e.Tags, func(other wire.Tag) bool { return other == tag })
+		if !c.Unset {
+			e.Tags = append(e.Tags, tag)
+		}
+	}
+	return err
+}
+
+func (e *Editor) changePolicy(c wire.AlterRules) error {
+	p := *cmp.Or(c.CreatePolicy, c.AlterPolicy, &wire.Policy{Name: c.DropPolicy})
+	i := slices.IndexFunc(e.Policies, func(old wire.Policy) bool { return old.Name == p.Name })
+	switch {
+	case i >= 0 && c.CreatePolicy != nil:
+		return invalid("policy %q of table %q already exists", p.Name, e.name).WithState(fault.DuplicateObject).WithHint("ALTER POLICY %s ON %s …", p.Name, e.name)
+	case i < 0 && c.CreatePolicy == nil && !c.IfExists:
+		return invalid("policy %q of table %q does not exist", p.Name, e.name).WithState(fault.UndefinedObject).WithHint("SHOW POLICIES ON %s", e.name)
+	}
+
+	var usingErr, checkErr error
+	p.Using, usingErr = e.withFields(p.Using)
+	p.Check, checkErr = e.withFields(p.Check)
+	if c.AlterPolicy != nil && i >= 0 {
+		p = altered(e.Policies[i], p)
+	}
+	e.Policies = without(e.Policies, func(old wire.Policy) bool { return old.Name == p.Name })
+	if c.DropPolicy == "" {
+		e.Policies = append(e.Policies, p)
+	}
+	return cmp.Or(usingErr, checkErr, checkClauses(p), e.state.CheckRoles(p.Roles...))
+}
+
+func altered(old, change wire.Policy) wire.Policy {
+	old.Using = cmp.Or(change.Using, old.Using)
+	old.Check = cmp.Or(change.Check, old.Check)
+	if change.Roles != nil {
+		old.Roles = change.Roles
+	}
+	return old
+}
+
+// checkClauses rejects a condition that a policy's command would ignore.
+func checkClauses(p wire.Policy) error {
+	switch {
+	case p.Commands == wire.Insert && p.Using != nil:
+		return invalid("a policy for INSERT has only WITH CHECK, not USING")
+	case (p.Commands == wire.Select || p.Commands == wire.Delete) && p.Check != nil:
+		return invalid("a policy for %s has only USING, not WITH CHECK", p.Commands)
+	}
+	return nil
+}
+
+// withFields is the inverse of WithNames.
+func (e *Editor) withFields(condition *expr.Expr) (_ *expr.Expr, err error) {
+	terms := 0
+	stored := expr.Rewrite(condition, func(n *expr.Expr) *expr.Expr {
+		terms += n.Terms()
+		if n.Op != expr.Column {
+			return n
+		}
+		field, missing := e.field(n.Name)
+		err = cmp.Or(err, missing)
+		return expr.Col(strconv.Itoa(int(field)))
+	})
+	if terms > maxTerms {
+		err = fault.Errorf(fault.LimitExceeded, "a condition of a policy may have %d terms", maxTerms)
+	}
+	return stored, err
+}
+
+// PolicyUsing returns the name of a policy that reads a column, or "". rules may be nil.
+func PolicyUsing(rules *wire.Rules, field int32) string {
+	reads := func(e *expr.Expr) bool { return e.Op == expr.Column && fieldOf(e) == field }
+	for _, p := range cmp.Or(rules, &wire.Rules{}).Policies {
+		if p.Using != nil && expr.Contains(p.Using, reads) || p.Check != nil && expr.Contains(p.Check, reads) {
+			return p.Name
+		}
+	}
+	return ""
+}
+
+// Carry returns the rules of a table for the table that replaces it, in which columns with the same names have other ids. It fails if a
+// policy reads a column that the new table lacks.
+func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (_ *wire.Rules, err error) {
+	if rules == nil {
+		return nil, nil
+	}
+	e := s.Edit(name, &wire.Rules{Owner: rules.Owner, RowSecurity: rules.RowSecurity}, to)
+	ids := map[int32]int32{0: 0}
+	for _, f := range from.Fields {
+		if i := to.Index(f.Name); i >= 0 {
+			ids[f.ID] = to.Fields[i].ID
+		} else if policy := PolicyUsing(rules, f.ID); policy != "" {
+			return nil, invalid("table %q cannot be replaced: its policy %q reads column %q, which the new table lacks", name, policy, f.Name).
+				WithHint("DROP POLICY %s ON %s", policy, name)
+		}
+	}
+
+	for _, g := range rules.Grants {
+		if id, ok := ids[g.Field]; ok {
+			e.Grants = append(e.Grants, wire.Grant{Role: g.Role, Field: id, Privileges: g.Privileges})
+		}
+	}
+	for _, tag := range rules.Tags {
+		if id, ok := ids[tag.Field]; ok {
+			e.Tags = append(e.Tags, wire.Tag{Field: id, Name: tag.Name})
+		}
+	}
+	for _, p := range rules.Policies {
+		p.Using, _ = e.withFields(WithNames(p.Using, from)) // all columns exist
+		p.Check, _ = e.withFields(WithNames(p.Check, from))
+		e.Policies = append(e.Policies, p)
+	}
+	return e.Result()
+}
+
+// ForNew returns the rules of a table or view that a subject creates. inherited has the rules of a clone's source, or is nil.
+func (s *State) ForNew(who Subject, name string, inherited *wire.Rules) *wire.Rules {
+	e := s.Edit(name, inherited, nil)
+	if !who.IsAdmin() || inherited == nil {
+		e.Owner = who.Owner
+	}
+	for _, d := range s.Defaults {
+		byCreator := d.Creator == "" || d.Creator == cmp.Or(who.Owner, Admin)
+		if byCreator && (d.Schema == "" || d.Schema == SchemaOf(name)) && !wire.IsTemporary(name) && !wire.IsSystemTable(name) {
+			e.change(d.Grant, false)
+		}
+	}
+	if inherited == nil && e.Owner == "" && e.Grants == nil {
+		return nil
+	}
+	return new(e.Rules)
+}
+
+// Redefined returns the rules of a view that a subject replaces or renames. A writer who is not its owner becomes the owner, because it
+// could otherwise choose a query that runs with the rights of another owner. rules may be nil.
+func Redefined(who Subject, rules *wire.Rules) *wire.Rules {
+	if who.Owns(rules) {
+		return rules
+	}
+	next := *cmp.Or(rules, &wire.Rules{})
+	next.Owner = who.Owner
+	return &next
+}
+
+// OwnerOf returns the name and the role of the credential with which a view runs as its owner. rules may be nil.
+func OwnerOf(rules *wire.Rules) (name string, role credential.Role) {
+	owner := cmp.Or(cmp.Or(rules, &wire.Rules{}).Owner, Admin)
+	if name, ok := strings.CutPrefix(owner, credentialOwner); ok {
+		return name, credential.Writer
+	}
+	return owner, credential.Role(owner)
+}
+
+// GrantDefault changes the privileges on the tables and views that are created later.
+func (s *State) GrantDefault(who Subject, c wire.GrantOn) error {
+	creators := c.Creators
+	switch {
+	case c.On == wire.OnFuture:
+		creators = []string{""}
+	case creators == nil:
+		creators = []string{cmp.Or(who.Owner, Admin)}
+	}
+	schemas := c.Names
+	if schemas == nil {
+		schemas = []string{""}
+	}
+
+	for _, creator := range creators {
+		if !who.IsAdmin() && (creator == "" || creator != who.Owner && !who.Is(creator)) {
+			return Denied("permission denied: %s may only set the default privileges of its own tables", who.User).WithHint("ALTER DEFAULT PRIVILEGES GRANT …")
+		}
+		for _, schema := range schemas {
+			for _, role := range c.Roles {
+				s.changeDefault(Default{creator, schema, wire.Grant{Role: role, Privileges: c.Privileges}}, c.Revoke)
+			}
+		}
+	}
+	if len(s.Defaults) > maxGrants {
+		return fault.Errorf(fault.LimitExceeded, "the cluster may have %d default privileges", maxGrants)
+	}
+	return s.CheckRoles(c.Creators...)
+}
+
+func (s *State) changeDefault(c Default, revoke bool) {
+	before := wire.Privileges(0)
+	s.Defaults = without(s.Defaults, func(d Default) bool {
+		same := d.Creator == c.Creator && d.Schema == c.Schema && d.Role == c.Role
+		if same {
+			before = d.Privileges
+		}
+		return same
+	})
+	if revoke {
+		c.Privileges = before &^ c.Privileges
+	} else {
+		c.Privileges |= before
+	}
+	if c.Privileges != 0 {
+		s.Defaults = append(s.Defaults, c)
+	}
+}

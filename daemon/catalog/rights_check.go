@@ -1,0 +1,112 @@
+package catalog
+
+import (
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// DDL is authorized here, when it is applied, because a name may mean another table by then: CREATE OR REPLACE TABLE t AS … may run for
+// an hour, during which another user creates t. Reads and writes of rows name their table by id, and package access authorizes them.
+
+// caller returns the subject that has requested the current command.
+func (s *State) caller() rights.Subject {
+	if len(s.by) == 0 || s.by[0].Role == "" {
+		return rights.Superuser
+	}
+	return s.Rights.Subject(s.by[0].Name, s.by[0].Role)
+}
+
+// AccessTo returns the access of a subject to a table or view. For a free name, it is the access to a table without rules.
+func (s *State) AccessTo(who rights.Subject, name string) rights.Access {
+	var rules *wire.Rules
+	if t, ok := s.findTable(name); ok {
+		rules = t.rules
+	} else if v, ok := s.Namespace.views.Get(name); ok {
+		rules = v.Rules
+	}
+	return s.Rights.Access(who, name, rules)
+}
+
+// require rejects a subject whose access to a table or view is not enough. A missing table passes only for a subject that sees all
+// tables, because the later error suggests other names.
+func (s *State) require(who rights.Subject, name string, isEnough func(rights.Access) bool) error {
+	a := s.AccessTo(who, name)
+	if isEnough(a) || who.Rank != "" && s.Namespace.kindOf(name) == "" {
+		return nil
+	}
+	return a.NeedsOwner(name)
+}
+
+// checkManages rejects a caller who may not alter, roll back or drop a table or view.
+func (s *State) checkManages(name string) error {
+	return s.require(s.caller(), name, rights.Access.Manages)
+}
+
+// CheckCreates rejects a subject that may not create a table or view with a name.
+func (s *State) CheckCreates(who rights.Subject, name string) error {
+	schema := rights.SchemaOf(name)
+	if missing := wire.SchemaPrivileges &^ s.Rights.OnSchema(who, schema); missing != 0 {
+		return who.LacksOnSchema(schema, missing)
+	}
+	return nil
+}
+
+// SeesSchema reports whether listings for a subject have a schema, if it exists.
+func (s *State) SeesSchema(who rights.Subject, name string) bool {
+	return rights.SchemaName(name) == wire.Public || s.Rights.OnSchema(who, name) != 0
+}
+
+// checkSchemaVisible rejects a schema that is missing, reserved or hidden from a subject.
+func (s *State) checkSchemaVisible(who rights.Subject, name string) error {
+	if !s.Namespace.HasSchema(name) || !s.SeesSchema(who, name) || wire.IsSystemSchema(name) || wire.IsTemporary(name) {
+		return fault.Errorf(fault.TableNotFound, "schema %q does not exist, or %s has no privilege on it", name, who.User).WithHint("tarn table list")
+	}
+	return nil
+}
+
+// checkDropsSchema rejects a caller who may not drop a schema. Each of its tables is authorized separately.
+func (s *State) checkDropsSchema(name string) error {
+	who := s.caller()
+	if who.Rank.May(credential.Writer) || who.Owns(s.Rights.Schema(name)) {
+		return nil
+	}
+	if err := s.checkSchemaVisible(who, name); err != nil {
+		return err
+	}
+	return rights.Denied("permission denied: %s must be the owner of schema %q", who.User, name)
+}
+
+// setSchemaOwner authorizes CREATE SCHEMA, and records the owner: the caller, unless owner names a role.
+func (s *State) setSchemaOwner(name, owner string) error {
+	who := s.caller()
+	if !who.Rank.May(credential.Writer) {
+		return rights.Denied("permission denied: %s needs the role writer to create a schema", who.User).
+			WithHint("an administrator can run: CREATE SCHEMA %s AUTHORIZATION %s", name, who.User)
+	}
+	if wire.IsTemporary(name) || s.Namespace.HasSchema(name) || who.Owner == "" && owner == "" {
+		return nil
+	}
+	rules, err := edited(s.Rights.Edit(name, &wire.Rules{Owner: who.Owner}, nil), func(e *rights.Editor) error {
+		if owner == "" {
+			return nil
+		}
+		return e.Alter(who, wire.AlterRules{Owner: owner})
+	})
+	s.editRights().SetSchema(name, rules)
+	return err
+}
+
+// checkUnprotected rejects a change of a column that a policy reads.
+func (t *table) checkUnprotected(column, change string) error {
+	i := t.newest.Schema.Index(column)
+	if i < 0 {
+		return nil
+	}
+	if policy := rights.PolicyUsing(t.rules, t.newest.Schema.Fields[i].ID); policy != "" {
+		return fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be %s: policy %q reads it", t.name, column, change, policy).
+			WithState(fault.DependentObjects).WithHint("in one transaction: DROP POLICY %s ON %s, change the column, and CREATE POLICY", policy, t.name)
+	}
+	return nil
+}

@@ -1,0 +1,25 @@
+package constraint
+
+import (
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// VerifyPolicy returns fault.PermissionDenied unless the condition of a row policy is true for all new rows. cols has one array for
+// each column of s. The error quotes no value, because an UPDATE carries over values that its caller may not see.
+func VerifyPolicy(table string, s *schema.Schema, condition *expr.Expr, now time.Time, cols []arrow.Array) error {
+	holds := &expr.Expr{Op: expr.Call, Name: "coalesce", Args: []*expr.Expr{condition, expr.Lit(expr.Bool, "false")}}
+	bound, err := bind(s, wire.Check{Condition: holds}, now)
+	if err == nil {
+		err = (&Checks{table: table, schema: s, all: []check{bound}}).Verify(cols)
+	}
+	if err != nil {
+		return fault.Errorf(fault.PermissionDenied, "new row violates row-level security policy for table %q", table).WithHint("SHOW POLICIES ON %s", table)
+	}
+	return nil
+}

@@ -1,0 +1,55 @@
+package ingest
+
+import (
+	"context"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/write/constraint"
+)
+
+// needOf returns what a write needs of its caller. The modes that remove rows refuse a caller with a row policy or mask, because they
+// would change hidden rows.
+func needOf(put wire.Put) access.Need {
+	switch put.Mode {
+	case wire.ModeUpsert:
+		return access.Changing(wire.Select | wire.Insert | wire.Update)
+	case wire.ModeDelete:
+		return access.Changing(wire.Select | wire.Delete)
+	case wire.ModeReplace:
+		return access.Changing(wire.Select | wire.Insert | wire.Delete)
+	}
+	return access.Changing(wire.Insert).WithPolicies()
+}
+
+// isUnchecked reports whether a caller's batch needs no check beyond the table's constraints, so that it can share a group commit.
+func (g *Ingester) isUnchecked(ctx context.Context, t *catalog.Snapshot, put wire.Put) bool {
+	a := access.Of(ctx, g.Catalog.View(), t)
+	return a.Has(needOf(put).Privileges()) && !a.IsRestricted()
+}
+
+// guard subjects a load to its caller's row policies, and to a revocation before its commit.
+func (l *Load) guard(ctx context.Context, view *catalog.State, need access.Need) {
+	l.access = access.Of(ctx, view, l.table)
+	l.need = need
+	l.recheck = func() error { return access.Recheck(ctx, l.g.Catalog.ViewIn(ctx), l.table, need, l.access) }
+}
+
+// Access returns the caller's access to the table when the load began.
+func (l *Load) Access() rights.Access { return l.access }
+
+// verifyPolicy rejects new rows that the caller's policies do not allow.
+func (l *Load) verifyPolicy(cols []arrow.Array) error {
+	commands := l.need.Privileges() & (wire.Insert | wire.Update)
+	if l.ReadsRows {
+		commands |= wire.Select
+	}
+	condition := l.access.Check(l.table.Schema, commands)
+	if condition == nil {
+		return nil
+	}
+	return constraint.VerifyPolicy(l.table.Name, l.table.Schema, condition, l.began, cols)
+}

@@ -1,0 +1,218 @@
+package e2e
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// securedLake is a cluster of one node with a PostgreSQL port.
+type securedLake struct {
+	*node
+	admin string // path of the administrator's certificate
+}
+
+func startSecuredLake(t *testing.T) securedLake {
+	dir := filepath.Join(t.TempDir(), "lake")
+	(&node{t: t}).tarn("cluster", "init", "--dir", dir)
+	program, err := sqldPath()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return securedLake{startNode(t, dir, "--sqld", program, "--gossip", "127.0.0.1:0", "--postgres", "127.0.0.1:0"), filepath.Join(dir, "admin.pem")}
+}
+
+// connectAs opens a session with a new token that has a role.
+func (l securedLake) connectAs(t *testing.T, role string, statements ...string) *pgx.Conn {
+	token := strings.TrimSpace(l.tarn("token", "create", "token-"+role, "--role", role, "--cert", l.admin))
+	_, port, _ := net.SplitHostPort(l.announced("PostgreSQL"))
+	return connectTo(t, fmt.Sprintf("host=localhost port=%s user=%s password=%s sslmode=require", port, role, token), statements...)
+}
+
+func anyText(r *rand.Rand, choices ...string) string { return choices[r.IntN(len(choices))] }
+
+// randomRules returns statements that give table s.t grants and policies.
+func randomRules(r *rand.Rand) (script []string) {
+	role := func() string { return anyText(r, "u0", "u1", "g0", "g1", "PUBLIC") }
+	condition := func() string {
+		return anyText(r, "true", "false", "a > 2", "a IS NULL", "b < 4", "id IN (1, 2, 3, 9)", "who = current_user", "who <> current_user OR a = 1",
+			"who = user_attribute('peer')", "pg_has_role('g0', 'member')", "a = b", "NOT (a > 3 AND b > 1)")
+	}
+	for range r.IntN(12) {
+		privilege := anyText(r, "SELECT", "SELECT", "ALL", "INSERT", "UPDATE", "DELETE", "SELECT (id, a)", "SELECT (b), UPDATE (a)", "INSERT (id, a)", "ALL (id)")
+		script = append(script, anyText(r,
+			"GRANT "+privilege+" ON s.t TO "+role(), "GRANT "+privilege+" ON TABLE s.t TO "+role()+", "+role(), "GRANT SELECT, UPDATE ON ALL TABLES IN SCHEMA s TO "+role(),
+			"GRANT ALL ON s.t TO "+role(), "REVOKE "+privilege+" ON s.t FROM "+role(), "GRANT "+anyText(r, "g0", "g1")+" TO "+anyText(r, "u0", "u1"), "GRANT g0 TO g1"))
+	}
+	for i := range r.IntN(5) {
+		using, check := " USING ("+condition()+")", " WITH CHECK ("+condition()+")"
+		clauses := [][2]string{{"ALL", using}, {"ALL", using + check}, {"ALL", check}, {"SELECT", using}, {"INSERT", check}, {"UPDATE", using}, {"UPDATE", using + check}, {"DELETE", using}}[r.IntN(8)]
+		script = append(script, "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY",
+			fmt.Sprintf("CREATE POLICY p%d ON s.t AS %s FOR %s TO %s%s", i, anyText(r, "PERMISSIVE", "PERMISSIVE", "RESTRICTIVE"), clauses[0], role(), clauses[1]))
+	}
+	return append(script, anyText(r, "GRANT USAGE ON SCHEMA s TO PUBLIC", "GRANT USAGE ON SCHEMA s TO PUBLIC", "GRANT USAGE ON SCHEMA s TO "+role()),
+		"ALTER TABLE s.t OWNER TO "+anyText(r, "keeper", "keeper", "keeper", "keeper", "keeper", "keeper", "u0", "g1"))
+}
+
+var rightsStatements = []string{
+	"SELECT * FROM s.t", "SELECT id, a FROM s.t WHERE a > 1", "SELECT count(*) FROM s.t", "SELECT b, count(*) FROM s.t GROUP BY b",
+	"SELECT id, row_number() OVER (ORDER BY id) FROM s.t", "SELECT x.id FROM s.t x JOIN s.t y ON x.id = y.a",
+	"INSERT INTO s.t VALUES (9, 3, 3, 'u0')", "INSERT INTO s.t (id, a) VALUES (9, 1)", "INSERT INTO s.t (id, a) VALUES (9, 5) RETURNING id",
+	"INSERT INTO s.t SELECT id + 10, a, b, who FROM s.t",
+	"UPDATE s.t SET a = 3", "UPDATE s.t SET a = b WHERE id < 4", "UPDATE s.t SET who = 'u1' WHERE a > 2 RETURNING id", "UPDATE s.t SET b = a + 1",
+	"DELETE FROM s.t", "DELETE FROM s.t WHERE a < 3", "DELETE FROM s.t WHERE id = 2 RETURNING a",
+}
+
+// outcomeOf returns the command tag and the sorted rows of a statement, or "refused". It rolls the statement back.
+func outcomeOf(t *testing.T, c *pgx.Conn, statement string) (outcome string, err error) {
+	defer textAnswer(t, c, "ROLLBACK")
+	results, err := c.PgConn().Exec(t.Context(), "BEGIN; "+statement).ReadAll()
+	if err != nil {
+		return "refused", err
+	}
+	var rows []string
+	for _, row := range results[1].Rows {
+		rows = append(rows, fmt.Sprintf("%q", row))
+	}
+	slices.Sort(rows)
+	return fmt.Sprint(results[1].CommandTag, rows), nil
+}
+
+// TestRightsAgreeWithPostgreSQL compares rows and refusals under random grants and policies.
+func TestRightsAgreeWithPostgreSQL(t *testing.T) {
+	t.Parallel()
+	const roles = "CREATE ROLE keeper; CREATE ROLE g0; CREATE ROLE g1; CREATE USER u0; CREATE USER u1; CREATE SCHEMA s"
+	server := startPostgreSQL(t)
+	lake := startSecuredLake(t)
+	admins := []*pgx.Conn{
+		lake.connectAs(t, "admin", roles, "ALTER USER u0 SET ATTRIBUTES (peer = 'u1')"),
+		connectTo(t, server, roles, "CREATE FUNCTION user_attribute(text) RETURNS text LANGUAGE sql AS $$SELECT CASE current_user WHEN 'u0' THEN 'u1' END$$"),
+	}
+	users := map[string][2]*pgx.Conn{}
+	for _, name := range []string{"u0", "u1"} {
+		users[name] = [2]*pgx.Conn{lake.connectAs(t, name), connectTo(t, server, "SET ROLE "+name)}
+	}
+
+	sets, allowed := 1000, 0
+	if testing.Short() {
+		sets = 25
+	}
+	for seed := range uint64(sets) {
+		r := rand.New(rand.NewPCG(seed, 44))
+		script := `DROP TABLE IF EXISTS s.t; REVOKE g0, g1 FROM u0, u1; REVOKE g0 FROM g1; REVOKE ALL ON SCHEMA s FROM u0, u1, g0, g1, PUBLIC;
+			CREATE TABLE s.t (id INTEGER, a INTEGER, b INTEGER, who TEXT);
+			INSERT INTO s.t VALUES (1, 1, 1, 'u0'), (2, 2, 5, 'u1'), (3, 3, 3, NULL), (4, NULL, 2, 'u0'), (5, 5, NULL, 'u1');` + strings.Join(randomRules(r), ";\n")
+		for _, admin := range admins {
+			if got := textAnswer(t, admin, script); got != "" {
+				t.Fatalf("%s: %s", script, got)
+			}
+		}
+		for range 8 {
+			name, statement := anyText(r, "u0", "u1"), anyText(r, rightsStatements...)
+			got, gotErr := outcomeOf(t, users[name][0], statement)
+			want, wantErr := outcomeOf(t, users[name][1], statement)
+			if got != want {
+				t.Fatalf("seed %d: %s\nas %s: %s\nTarn: %s %v\nPostgreSQL: %s %v", seed, script, name, statement, got, gotErr, want, wantErr)
+			}
+			if gotErr == nil {
+				allowed++
+			}
+		}
+	}
+	t.Logf("%d of %d statements were allowed", allowed, 8*sets)
+	if allowed < sets {
+		t.Error("too few statements were allowed to compare rows")
+	}
+}
+
+// randomProbe returns a query that tries to learn about the hidden rows and values of table t.
+func randomProbe(r *rand.Rand) string {
+	number := fmt.Sprint(r.IntN(30_000))
+	value := func() string {
+		return anyText(r, "id", "email", "salary", "code", "country", "CAST(code AS INTEGER)", "length(email)", "id * 9223372036854775807", "CAST(email AS INTEGER)",
+			"CAST(id AS SMALLINT)", "md5(email)", "CAST(country AS INTEGER)", "coalesce(salary, id)")
+	}
+	where := anyText(r, "true", "id = "+number, "id > "+number, "email LIKE 'secret%'", "salary > "+number, "country <> 'DE'", "country IS NULL", value()+" IS NOT NULL",
+		"CAST(code AS INTEGER) > "+number, "code = 'secret1'", "id > 30000 AND CAST(id AS SMALLINT) > 0", "reverse(code) LIKE '%terces'")
+	from := " FROM t WHERE " + where
+	return anyText(r,
+		"SELECT count(*)"+from, "SELECT min("+value()+"), max("+value()+")"+from, "SELECT count(DISTINCT "+value()+")"+from,
+		"SELECT "+value()+from+" ORDER BY "+value()+" DESC, id LIMIT 3", "SELECT country, count(*)"+from+" GROUP BY country",
+		"SELECT rank() OVER (ORDER BY "+value()+", id), id"+from+" ORDER BY id LIMIT 3", "SELECT count(*) FROM t a WHERE a.id IN (SELECT id + 1"+from+")",
+		"EXPLAIN SELECT "+value()+from, "SELECT * FROM t WHERE id = "+number, "SELECT relname, reltuples, relpages FROM pg_class WHERE relname IN ('t', 'payroll')",
+		"SELECT name, row_count, bytes FROM system.tables", "SELECT * FROM system.partitions", "SELECT * FROM payroll", "SELECT * FROM payrol", "SHOW TABLES",
+		"SELECT column_name, max, count FROM (SUMMARIZE t)", "DELETE"+from+" AND id < 0", "UPDATE t SET code = code WHERE id < 0 AND "+where)
+}
+
+// TestHiddenValuesDoNotMatter sends the same requests before and after all hidden rows, values and tables have changed.
+func TestHiddenValuesDoNotMatter(t *testing.T) {
+	t.Parallel()
+	lake := startSecuredLake(t)
+	admin := lake.connectAs(t, "admin", `CREATE TABLE t (id BIGINT, country TEXT, email TEXT, salary INTEGER, code TEXT); CREATE USER ana; GRANT ALL ON t TO ana;
+		CREATE POLICY own ON t USING (country = 'DE'); ALTER TABLE t ALTER email SET TAG pii; ALTER TABLE t ALTER salary SET TAG money;
+		CREATE MASK hide ON TAG pii USING '***'; CREATE MASK nothing ON TAG money USING NULL`,
+		"INSERT INTO t SELECT range, 'DE', 'secret', 1, range::TEXT FROM range(0, 30000, 3)")
+	ana := lake.connectAs(t, "ana")
+
+	requests := 1000
+	if testing.Short() {
+		requests = 120
+	}
+	answers := func() (all []string) {
+		r := rand.New(rand.NewPCG(1, 44))
+		for range requests {
+			probe := randomProbe(r)
+			all = append(all, probe+"\n"+strings.NewReplacer("version 2", "", "version 3", "", "VERSION 2", "", "VERSION 3", "").Replace(textAnswer(t, ana, probe)))
+		}
+		return all
+	}
+	before := answers()
+	if got := textAnswer(t, admin, `INSERT OVERWRITE t SELECT range, CASE WHEN range % 3 = 0 AND range < 30000 THEN 'DE' WHEN range % 2 = 0 THEN 'secret' END,
+		'secret' || range, range, CASE WHEN range % 3 = 0 AND range < 30000 THEN range::TEXT ELSE 'secret' || range END FROM range(70000);
+		CREATE TABLE payroll AS SELECT 'secret' AS name`); got != "" {
+		t.Fatal(got)
+	}
+	for i, after := range answers() {
+		if after != before[i] {
+			t.Errorf("before: %s\nafter: %s", before[i], after)
+		}
+	}
+}
+
+func TestViewThatRunsAsItsOwner(t *testing.T) {
+	t.Parallel()
+	lake := startSecuredLake(t)
+	admin := lake.connectAs(t, "admin", `CREATE TABLE pay (team TEXT, code TEXT, salary INTEGER); INSERT INTO pay VALUES ('a', '1', 10), ('a', '2', 20), ('b', 'secret', 99);
+		CREATE POLICY none ON pay USING (false); CREATE USER ana;
+		CREATE VIEW plain AS SELECT * FROM pay;
+		CREATE VIEW team_a (name, code) WITH (security_invoker = false) AS SELECT team, code FROM plain WHERE team = 'a';
+		CREATE VIEW totals WITH (security_invoker = false) AS SELECT team, sum(salary) AS total FROM pay GROUP BY team;
+		CREATE VIEW broken WITH (security_invoker = false) AS SELECT CAST(code AS INTEGER) AS n FROM pay;
+		GRANT SELECT ON plain, team_a, totals, broken TO ana`)
+	ana := lake.connectAs(t, "ana")
+	etl := lake.connectAs(t, "writer")
+	want := func(c *pgx.Conn, query, want string) {
+		t.Helper()
+		if got := textAnswer(t, c, query); !strings.Contains(got, want) || strings.Contains(got, "secret") {
+			t.Errorf("%s = %q, want %q", query, got, want)
+		}
+	}
+
+	want(ana, "SELECT * FROM plain", "does not exist")
+	want(ana, "SELECT * FROM totals ORDER BY team", "a|30\nb|99")
+	want(ana, "SELECT count(*), max(name) FROM team_a WHERE CAST(code AS INTEGER) > 1", "1|a")
+	want(ana, "BEGIN; SELECT count(*), max(total) FROM team_a JOIN totals ON name = team", "2|30")
+	want(ana, "COMMIT; SELECT * FROM broken", "has failed")
+	want(ana, "SELECT column_name FROM information_schema.columns WHERE table_name = 'team_a'", "name\ncode")
+	want(admin, "SHOW CREATE VIEW totals", "security_invoker = false")
+
+	// A writer must not borrow the owner's rights by replacing the view, or a view that it reads.
+	want(etl, "CREATE OR REPLACE VIEW totals WITH (security_invoker = false) AS SELECT count(*) FROM pay; SELECT * FROM totals", "0")
+	want(etl, "CREATE OR REPLACE VIEW plain AS SELECT 'a' AS team, code FROM pay; SELECT * FROM team_a", "has failed")
+}
