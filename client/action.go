@@ -15,7 +15,7 @@ import (
 //
 //	list, err := client.Call(ctx, c, wire.ActionNodes, wire.None{})
 //
-// If the node fails and the action has Retry set, Call repeats it on another node.
+// If the node is starting, or fails during an action with Retry set, Call repeats it on another node.
 func Call[Request, Response any](ctx context.Context, c *Client, action wire.Action[Request, Response], req Request) (res Response, err error) {
 	err = c.call(ctx, wire.ActionInfo(action), req, &res)
 	return res, err
@@ -61,7 +61,8 @@ func (c *Client) callResolvable(ctx context.Context, action wire.ActionInfo, req
 // send sends an action, with failover if it may be repeated.
 func (c *Client) send(ctx context.Context, w *write, action wire.ActionInfo, req, res any) error {
 	return c.again(ctx, new(suspicion), func(ctx context.Context) (bool, error) {
-		return action.Retry, c.sendOnce(ctx, w, action.Name, req, res)
+		err := c.sendOnce(ctx, w, action.Name, req, res)
+		return action.Retry || isStarting(err), err
 	})
 }
 

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -87,6 +88,14 @@ func gone(ctx context.Context, err error) bool {
 func unable(err error) bool {
 	e := fault.FromError(err)
 	return err != nil && e.Code == fault.Unavailable && e.Unwrap() == nil
+}
+
+// Starting begins the message of a node that has rejected a call because it is not ready yet.
+const Starting = "the node is starting"
+
+// isStarting reports whether a node has rejected a call before it could have any effect.
+func isStarting(err error) bool {
+	return unable(err) && strings.HasPrefix(fault.FromError(err).Message, Starting)
 }
 
 // passes reports whether a call can fail over to another node after the current node was unavailable.

@@ -164,7 +164,7 @@ func onlyHere(ctx context.Context, addr string) error {
 	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	for _, ip := range ips {
 		if !isHere(ip.Unmap()) {
-			return fault.Errorf(fault.InvalidArgument, "%s is another machine, and without TLS only addresses on loopback are allowed", addr).
+			return fault.Errorf(fault.InvalidArgument, "%s is not a loopback address, so the connection needs TLS", addr).
 				WithHint("give --cert FILE, or --token and --ca")
 		}
 	}

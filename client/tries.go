@@ -73,9 +73,9 @@ func (t *tries) why(addr string, secure bool, ended error) *fault.Error {
 	case errors.As(err, &notTLS) || secure && errors.Is(err, io.EOF):
 		return fault.Errorf(fault.Unavailable, "the server does not speak TLS (%w)", err).WithHint("connect to a standalone node from its own machine, without --cert and --token")
 	case errors.As(err, &network) && network.Op == "dial" && secure: // a node of a cluster
-		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("restart the cluster's nodes with their existing directories: tarn server --dir DIR; do not initialize or delete anything")
+		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("restart the cluster's nodes with their existing directories: tarn server --dir DIR, or systemctl start tarn; do not initialize or delete anything")
 	case errors.As(err, &network) && network.Op == "dial":
-		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("start a node with: tarn server --dir DIR --listen %s   (or name another with --addr)", addr)
+		return fault.Errorf(fault.Unavailable, "%w", err).WithHint("start a node with: tarn server --dir DIR --listen %s   (or name another with --addr; a node of a cluster also needs --cert)", addr)
 	case err != nil:
 		return fault.Errorf(fault.Unavailable, "%w", err)
 	case secure:

@@ -74,7 +74,7 @@ func (l *consoleLinks) redeem(code string, now time.Time) (auth.Principal, error
 	link, known := l.byCode[key]
 	delete(l.byCode, key)
 	if !known || !now.Before(link.expires) {
-		return auth.Principal{}, fault.Errorf(fault.Unauthenticated, "this login link was already used, or is older than ten minutes").WithHint("tarn console")
+		return auth.Principal{}, fault.Errorf(fault.Unauthenticated, "this login link was already used, is older than ten minutes, or is for another node").WithHint("tarn console")
 	}
 	return link.user, nil
 }
@@ -85,7 +85,8 @@ func (n *Node) consoleLink(ctx context.Context, _ wire.None) (wire.ConsoleLink, 
 	if !guarded {
 		user.Role = auth.Admin // like every user of a node without logins
 	} else if user.Role == auth.Node || user.Via == auth.ViaGateway {
-		return wire.ConsoleLink{}, fault.Errorf(fault.PermissionDenied, "only a client with its own certificate or token can log in to the console")
+		return wire.ConsoleLink{}, fault.Errorf(fault.PermissionDenied, "only a client with its own certificate or token can log in to the console").
+			WithHint("use admin.pem, or: tarn cluster cert issue NAME --role admin --out FILE")
 	}
 	return n.links.issue(user, time.Now())
 }

@@ -21,6 +21,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -339,6 +340,7 @@ func (n *Node) checkExposed() error {
 		return nil
 	}
 	if n.id.Fresh {
+		_ = os.Remove(filepath.Join(n.cfg.Dir, nodedir.IdentityName)) // or else the node could not join a cluster later
 		return fault.Errorf(fault.InvalidArgument, "a new node in %s would listen on %s without TLS", n.cfg.Dir, n.listener.Addr()).
 			WithHint("restart a cluster node with its previous directory; join a new node with --join HOST:PORT --token TOKEN; only for a new cluster: tarn cluster init --dir %s", n.cfg.Dir)
 	}

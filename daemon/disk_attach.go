@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering"
+	"golang.org/x/sys/unix"
 )
 
 // attachDisk attaches a directory as a disk to this running node, as --disk does at startup. Attaching an existing disk again
@@ -44,7 +45,7 @@ func (ds *disks) attachDisk(p peer.AttachDisk) (facts catalog.DiskFacts, err err
 	m, err := ds.n.id.AddDisk(nodedir.DiskConfig{Path: p.Path, Tier: p.Tier})
 	if err != nil {
 		ds.n.id.Disks = before
-		return facts, err
+		return facts, withAccessHint(err, p.Path)
 	}
 
 	if m == nil {
@@ -223,4 +224,15 @@ type disks struct {
 	logLatencies atomic.Pointer[map[string]time.Duration] // Raft log write latency by node
 	slowLog      atomic.Pointer[error]                    // why this node should not lead
 	listMu       sync.Mutex                               // held while the list of disks changes
+}
+
+// withAccessHint adds the remedy to an error about a directory that the node may not write.
+func withAccessHint(err error, path string) error {
+	switch {
+	case errors.Is(err, unix.EACCES):
+		return fault.FromError(err).WithHint("give the directory to the node's user, as in: sudo install -d -o tarn -g tarn %s", path)
+	case errors.Is(err, unix.EROFS):
+		return fault.FromError(err).WithHint("mount it writable; with systemd, also add it to ReadWritePaths: sudo systemctl edit tarn")
+	}
+	return err
 }

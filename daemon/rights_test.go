@@ -153,6 +153,12 @@ func TestRightsOfWrites(t *testing.T) {
 func TestWriterIsSubjectToPolicies(t *testing.T) {
 	c, admin, _ := newShop(t, 1)
 	etl := c.dialAs(0, "etl", "writer")
+	wantRefusal(t, admin, "CREATE USER etl", "name of a token")
+	for _, name := range []string{"ana", "admin"} {
+		if _, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: name, Role: "reader"}); !fault.IsCode(err, fault.Conflict) {
+			t.Errorf("a reader's token with the name %s: %v", name, err)
+		}
+	}
 	wantRefusal(t, etl, "DROP TABLE shop.orders", "must be the owner")
 	wantRefusal(t, etl, "ALTER TABLE shop.orders ALTER email UNSET TAG pii", "must be the owner")
 	wantSQL(t, etl, "DELETE FROM shop.orders", "0")

@@ -37,6 +37,7 @@ func TestScheduleSurvivesLeader(t *testing.T) {
 	old := c.leader()
 	admin := c.dial((old + 1) % 3)
 	mustCall(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	mustCall(t, admin, wire.ActionSetSchedule, wire.Schedule{Vault: vault + "/", Every: time.Hour}) // the next schedule replaces it
 	mustCall(t, admin, wire.ActionSetSchedule, wire.Schedule{Vault: vault, Every: 2 * time.Second, Keep: time.Millisecond})
 	mustCall(t, admin, wire.ActionMaintenance, wire.SetMaintenance{Node: c.config(old).Name, For: time.Hour})
 
@@ -58,6 +59,31 @@ func TestScheduleSurvivesLeader(t *testing.T) {
 	s := mustCall(t, c.dial(old), wire.ActionStatus, wire.None{})
 	if s.LastBackup == nil || s.Schedules != 1 || len(s.Maintenance) != 1 {
 		t.Errorf("status has backup %v, %d schedules and maintenance %v", s.LastBackup, s.Schedules, s.Maintenance)
+	}
+}
+
+// TestScheduleNeedsASharedVault: a node that cannot open the vault would fail as the leader.
+func TestScheduleNeedsASharedVault(t *testing.T) {
+	t.Parallel()
+	vault := t.TempDir()
+	c := &testCluster{t: t, vaults: []string{vault}}
+	c.form(3)
+	c.createTable(0)
+	c.stop(2)
+	c.vaults = []string{t.TempDir()}
+	c.start(2)
+	admin := c.dial(0)
+	first := mustCall(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	c.until("the refusal", func() bool {
+		err := client.Do(t.Context(), admin, wire.ActionSetSchedule, wire.Schedule{Vault: vault, Every: time.Hour})
+		return err != nil && strings.Contains(err.Error(), "node node2 does not find")
+	})
+
+	runScript(t, admin, "DROP TABLE t")
+	mustCall(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault})
+	_, err := client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t"})
+	if err == nil || !strings.Contains(err.Error(), "has it is "+first.Backup.Name) {
+		t.Errorf("restoring a table that the newest backup lacks: %v", err)
 	}
 }
 

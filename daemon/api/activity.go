@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/jobs/backup"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/job"
 )
@@ -28,12 +29,14 @@ type activities struct {
 	peers    *peer.Client // nil without a cluster
 	registry *activity.Registry
 	recorder *recorder
+	backups  *backup.Service
 }
 
 func (s *activities) register(h handlers) {
 	handle(h, wire.ActionQueries, s.queries)
 	handle(h, wire.ActionKillQuery, s.kill)
 	handle(h, wire.ActionJobs, s.jobs)
+	handle(h, wire.ActionSetSchedule, s.setSchedule)
 	handle(h, wire.ActionSessions, s.sessions)
 	handle(h, wire.ActionSignalSession, s.signal)
 	handle(h, wire.ActionReportSession, func(ctx context.Context, state wire.SessionState) (wire.None, error) {
@@ -53,6 +56,7 @@ type activityRequest struct {
 	Kill     string              `json:"kill,omitempty"` // a query id
 	Signal   *wire.SignalSession `json:"signal,omitempty"`
 	Flush    string              `json:"flush,omitempty"` // a stored system table
+	Vault    string              `json:"vault,omitempty"` // its name or location
 }
 
 // activityResponse is the response of one node, or the union of several responses.
@@ -61,8 +65,10 @@ type activityResponse struct {
 	Sessions []wire.OpenSession  `json:"sessions,omitempty"`
 	Jobs     []wire.Job          `json:"jobs,omitempty"`
 	Found    bool                `json:"found,omitempty"` // for Kill and Signal
+	VaultID  string              `json:"vault_id,omitempty"`
 
-	unreachable []string // node names
+	unreachable []string          // node names
+	vaultIDs    map[string]string // by node name
 }
 
 // add merges the response of a node.
@@ -80,6 +86,7 @@ func (r *activityResponse) add(node string, other activityResponse) {
 		r.Jobs = append(r.Jobs, j)
 	}
 	r.Found = r.Found || other.Found
+	r.vaultIDs[node] = other.VaultID
 }
 
 func viewerOf(ctx context.Context) activity.Viewer {
@@ -92,6 +99,7 @@ const activityTimeout = 3 * time.Second
 // broadcast sends a request to all nodes that are up, on behalf of the caller. A kill goes only to the node of its query.
 func (s *activities) broadcast(call context.Context, req activityRequest) (all activityResponse) {
 	req.Viewer = viewerOf(call)
+	all.vaultIDs = map[string]string{}
 	ctx, cancel := detached(call, activityTimeout)
 	defer cancel()
 
@@ -168,6 +176,8 @@ func (s *activities) answer(ctx context.Context, req activityRequest) (r activit
 		r.Found = s.registry.Kill(req.Viewer, req.Kill, reason)
 	case req.Signal != nil:
 		r.Found = s.registry.Signal(req.Viewer, req.Signal.ID, req.Signal.Signal)
+	case req.Vault != "":
+		r.VaultID = s.backups.VaultID(ctx, req.Vault)
 	case req.Flush != "":
 		s.recorder.flushForReader(ctx, req.Flush)
 	}

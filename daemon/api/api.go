@@ -94,7 +94,7 @@ func New(c Config) *Server {
 	sqld.limitsOf = q.limitsOf
 	registry, recorder := newActivity(c, counters)
 	q.registry = registry
-	live := &activities{engine: e, self: c.Node, peers: c.Peers, registry: registry, recorder: recorder}
+	live := &activities{engine: e, self: c.Node, peers: c.Peers, registry: registry, recorder: recorder, backups: c.Backups}
 	if c.ResultCache > 0 {
 		q.results = resultcache.New(c.ResultCache)
 	}

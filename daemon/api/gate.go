@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/fault"
@@ -66,7 +67,7 @@ func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 }
 
 // ErrStarting is the error of calls that arrive before the node has started.
-var ErrStarting = fault.Errorf(fault.Unavailable, "the node is starting: it is catching up with its cluster").WithHint("try again, or use another node")
+var ErrStarting = fault.Errorf(fault.Unavailable, client.Starting+": it is catching up with its cluster").WithHint("try again, or use another node")
 
 // checkStarted rejects clients until the node has started. Other nodes are served, because their own start may depend on this
 // node.

@@ -69,6 +69,11 @@ func (s *writes) copyIn(stream *receive.Put, rows *receive.Rows, put *wire.Put) 
 	}
 	activity.Of(ctx).SetText("COPY " + put.Table + " FROM STDIN")
 	activity.Of(ctx).SetPlan(activity.Plan{Kind: "write"})
+	defer context.AfterFunc(ctx, func() {
+		if stream.Context().Err() == nil { // it was killed, or has timed out
+			s.statements.queries.registry.Interrupt(activity.Of(ctx))
+		}
+	})()
 	return end(s.load(ctx, stream, rows, put))
 }
 

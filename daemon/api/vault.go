@@ -27,7 +27,6 @@ func (s *vaults) register(h handlers) {
 	handle(h, wire.ActionFollow, s.backups.Follow)
 	handle(h, wire.ActionPromote, s.backups.Promote)
 	handle(h, wire.ActionSchedules, s.backups.Schedules)
-	handle(h, wire.ActionSetSchedule, s.backups.SetSchedule)
 	handle(h, wire.ActionRemoveSchedule, s.backups.RemoveSchedule)
 	handle(h, wire.ActionVaults, s.archiver.List)
 	handle(h, wire.ActionAddVault, s.archiver.Add)

@@ -31,6 +31,21 @@ func (s State) CheckUnused(now time.Time, role Role) error {
 	return nil
 }
 
+// RolesNamed returns the roles of the valid tokens and certificates with a name, in any order.
+func (s State) RolesNamed(now time.Time, name string) (roles []Role) {
+	for _, t := range s.Tokens {
+		if t.Name == name && !expired(t.Expires, now) {
+			roles = append(roles, t.Role)
+		}
+	}
+	for _, c := range s.Certificates {
+		if c.Name == name && !c.Revoked && now.Before(c.Expires) {
+			roles = append(roles, c.Role)
+		}
+	}
+	return roles
+}
+
 func (s State) hasAdmin(now time.Time) bool {
 	for _, c := range s.Certificates {
 		if c.Role == Admin && !c.Revoked && now.Before(c.Expires) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/share"
@@ -215,7 +216,7 @@ func (g *Guard) caller(ctx context.Context) (Principal, error) {
 // because the caller's token or certificate may be new.
 func (g *Guard) known(p Principal, err error) (Principal, error) {
 	if err != nil && g.Ready != nil && !g.Ready() {
-		err = fault.Errorf(fault.Unavailable, "the node is starting and does not know all tokens and certificates yet").WithHint("try again, or use another node")
+		err = fault.Errorf(fault.Unavailable, client.Starting+" and does not know all tokens and certificates yet").WithHint("try again, or use another node")
 	}
 	return p, err
 }

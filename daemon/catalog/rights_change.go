@@ -44,9 +44,9 @@ func (c *ChangeRights) apply(s *State) (Result, error) {
 	all := s.editRights()
 	switch {
 	case c.CreateRole != nil:
-		return Result{}, all.CreateRole(*c.CreateRole)
+		return Result{}, cmp.Or(all.CreateRole(*c.CreateRole), s.checkUserName(c.CreateRole.Name))
 	case c.AlterRole != nil:
-		return Result{}, all.AlterRole(*c.AlterRole)
+		return Result{}, cmp.Or(all.AlterRole(*c.AlterRole), s.checkUserName(c.AlterRole.Name))
 	case c.DropRoles != nil:
 		return Result{}, s.dropRoles(*c.DropRoles)
 	case c.Membership != nil:

@@ -157,6 +157,8 @@ type Engine struct {
 	placed groupsByDisk // at the last ClearMoved
 
 	wg sync.WaitGroup
+
+	failing sync.Map // see warnOnce
 }
 
 // Open opens the catalog and the storage components. Call Close afterwards, even if Register or Begin fails.

@@ -21,13 +21,21 @@ func (e *Engine) maintenanceJob() job.Job {
 		e.KeepBallast()
 		ripe := trash.olderThan(e.cfg.TrashFor)
 		for _, m := range e.Shards.LocalDisks() {
-			if err := m.EmptyTrash(ripe); err != nil {
-				e.cfg.Logger.Warn("emptying the trash", "disk", m.ID(), "error", err)
-			}
+			e.warnOnce("emptying the trash", m.ID(), m.EmptyTrash(ripe))
 		}
 		e.Relieve()
 		return nil
 	}}
+}
+
+// warnOnce logs the error of a task on a disk, unless its previous run has failed too. err may be nil.
+func (e *Engine) warnOnce(task string, disk any, err error) {
+	key := [2]any{task, disk}
+	if err == nil {
+		e.failing.Delete(key)
+	} else if _, known := e.failing.Swap(key, nil); !known {
+		e.cfg.Logger.Warn(task, "disk", disk, "error", err)
+	}
 }
 
 // Relieve empties the trash of nearly full disks early, oldest entries first. Once a disk is too full for merges, free space
@@ -35,9 +43,7 @@ func (e *Engine) maintenanceJob() job.Job {
 func (e *Engine) Relieve() {
 	for _, m := range e.Shards.LocalDisks() {
 		emptied, err := m.EmptyTrashAt(tiering.FillNoMerges)
-		if err != nil {
-			e.cfg.Logger.Warn("emptying the trash early", "disk", m.ID(), "error", err)
-		}
+		e.warnOnce("emptying the trash early", m.ID(), err)
 		if emptied > 0 {
 			e.cfg.Logger.Info("the trash was emptied early, the disk is nearly full", "disk", m.ID(), "deletions", emptied)
 		}

@@ -129,6 +129,9 @@ func (n *Node) insertInto(ctx context.Context, load *ingest.Load, i *sql.Insert)
 func (n *Node) eachProposed(ctx context.Context, t *catalog.Snapshot, i *sql.Insert, f func(arrow.RecordBatch) error) error {
 	if i.Rows != nil {
 		rows, err := n.values(ctx, t, i)
+		if err == nil {
+			err = n.checkInserted(t, namesOf(rows.Schema()))
+		}
 		if err != nil {
 			return err
 		}
@@ -146,6 +149,9 @@ func (n *Node) eachProposed(ctx context.Context, t *catalog.Snapshot, i *sql.Ins
 		names = namesOf(result.Schema())
 	}
 	fields, err := targetColumns(t, names, result.Schema().NumFields())
+	if err == nil {
+		err = n.checkInserted(t, (&schema.Schema{Fields: fields}).Names())
+	}
 	if err != nil {
 		return err
 	}
@@ -160,9 +166,6 @@ func (n *Node) eachProposed(ctx context.Context, t *catalog.Snapshot, i *sql.Ins
 
 // inserted completes new rows, and evaluates RETURNING for them. Omitted columns without a default are added only for RETURNING.
 func (n *Node) inserted(ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch) (arrow.RecordBatch, error) {
-	if err := n.checkInserted(t, rows); err != nil {
-		return nil, err
-	}
 	rows, err := n.withDefaults(t, rows, n.answer != nil)
 	if err != nil {
 		return nil, err

@@ -113,12 +113,9 @@ func (n *Node) checkAssignments(t *catalog.Snapshot, set []sql.Assignment) error
 	return nil
 }
 
-// checkInserted rejects new rows with a column on which the caller lacks the privilege INSERT.
-func (n *Node) checkInserted(t *catalog.Snapshot, rows arrow.RecordBatch) error {
-	if n.access.Has(wire.Insert) {
-		return nil
-	}
-	for _, name := range namesOf(rows.Schema()) {
+// checkInserted rejects target columns on which the caller lacks the privilege INSERT.
+func (n *Node) checkInserted(t *catalog.Snapshot, columns []string) error {
+	for _, name := range columns {
 		if !n.access.HasOn(t.Schema.Fields[t.Schema.Index(name)].ID, wire.Insert) {
 			return n.access.Lacks(t.Name, wire.Insert, name)
 		}

@@ -213,7 +213,7 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	get := func(key string) string { return setting(c, term, file, key) }
 	cfg.Dir = get("dir")
 	if cfg.Dir == "" {
-		return cfg, fault.Errorf(fault.InvalidArgument, "--dir is missing").WithHint("tarn server --dir DIR")
+		return cfg, fault.Errorf(fault.InvalidArgument, "--dir is missing").WithHint("give --dir DIR, or after a package installation --config /etc/tarn/tarn.toml")
 	}
 	cfg.Disks, err = diskSettings(c, term, file)
 	if err != nil {

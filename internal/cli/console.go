@@ -3,7 +3,10 @@ package cli
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
+	"net"
 	"net/http"
+	"net/url"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -19,7 +22,7 @@ func consoleCommand(conn *connection) *cobra.Command {
 		Use:   "console",
 		Short: "Print a login link for the web console",
 		Long: `Print a link that logs a browser in to the node's web console, with your rights.
-The link works once, within ten minutes. It needs no quorum.
+The link works once, and expires after ten minutes. It needs no quorum.
 
 The console is on the node's --http port. Beyond loopback, the node needs --http-cert.`,
 		Example: "  tarn console\n  xdg-open \"$(tarn console)\"",
@@ -29,10 +32,25 @@ The console is on the node's --http port. Beyond loopback, the node needs --http
 			if err != nil {
 				return err
 			}
-			conn.term.note("this link logs you in once, within ten minutes")
+			conn.term.note("this link works once, and expires after ten minutes%s", tunnelAdvice(ctx, n, link.URL))
 			return conn.term.printLine("%s", link.URL)
 		}),
 	})
+}
+
+// tunnelAdvice says how to open a loopback link of a node on another machine, or returns "".
+func tunnelAdvice(ctx context.Context, n *client.Client, link string) string {
+	console, err := url.Parse(link)
+	if err != nil || console.Scheme != "http" {
+		return ""
+	}
+	status, _ := n.Status(ctx) // after an error, no node is found
+	node, _ := knownNode(ctx, n, status.Node)
+	host, _, _ := net.SplitHostPort(node.Address)
+	if host == "" || net.ParseIP(host).IsLoopback() {
+		return ""
+	}
+	return fmt.Sprintf("; open it on node %s, or first run: ssh -L %s:%s %s", node.Name, console.Port(), console.Host, host)
 }
 
 // httpCertificate loads the certificate of the HTTP port. It returns nil if the port has no TLS.
@@ -45,7 +63,7 @@ func httpCertificate(addr, cert, key string) (*tls.Certificate, error) {
 	}
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "--http-cert, --http-key: %w", err).WithHint("give both files, in PEM format")
+		return nil, fault.Errorf(fault.InvalidArgument, "--http-cert, --http-key: %w", err).WithHint("give both files in PEM format, readable by the node's user")
 	}
 	return &pair, nil
 }

@@ -121,7 +121,7 @@ var (
 
 	// safeLogKeys are the attributes whose values are never rows, statements or secrets.
 	safeLogKeys = []string{"time", "level", "msg", "self", "node", "peer", "name", "version", "address", "disk", "state", "tier", "job", "table",
-		"backup", "segments", "shards", "stripes", "bytes", "copied_bytes", "took", "after"}
+		"backup", "segments", "shards", "stripes", "bytes", "copied_bytes", "took", "after", "term", "fsync"}
 )
 
 // addLog adds the records of a node's log, with only the values of safeLogKeys. It drops all other lines.

@@ -22,8 +22,8 @@ func sizes[R any](name string, rows []R, value func(R) int64) column {
 	return c
 }
 
-// essentialColumns explain a fault, so they are never hidden for lack of space.
-var essentialColumns = []string{"state", "reason", "held", "maintenance_until", "problem", "error"}
+// essentialColumns explain a fault or identify a row, so they are never hidden for lack of space.
+var essentialColumns = []string{"state", "reason", "held", "maintenance_until", "problem", "error", "query"}
 
 // forPeople returns the columns for the table format. To fit a terminal's width (0: no limit), it drops the empty columns,
 // abbreviates disk ids, and then hides columns from the right, sizes last.

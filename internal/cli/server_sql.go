@@ -66,7 +66,7 @@ func (s sqlPorts) checkCertificate() error {
 		return fault.Errorf(fault.InvalidArgument, "--sql-cert and --sql-key need --postgres or --flight-sql").WithHint("add --postgres :5432")
 	}
 	if _, err := tls.LoadX509KeyPair(s.cert, s.key); err != nil {
-		return fault.Errorf(fault.InvalidArgument, "--sql-cert, --sql-key: %w", err).WithHint("give both files, in PEM format")
+		return fault.Errorf(fault.InvalidArgument, "--sql-cert, --sql-key: %w", err).WithHint("give both files in PEM format, readable by the node's user")
 	}
 	return nil
 }

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,7 +36,24 @@ func printStatus(c *cobra.Command, out *output, n *client.Client) error {
 	if err != nil {
 		return err
 	}
-	return out.printMessage(s, func() error { return out.printPairs(statusPairs(s, n.Addr(), time.Now())) })
+	return out.printMessage(s, func() error {
+		addr := n.Addr()
+		if node, ok := knownNode(c.Context(), n, s.Node); ok {
+			s.Node = node.Name
+			addr = cmp.Or(node.Address, addr)
+		}
+		return out.printPairs(statusPairs(s, addr, time.Now()))
+	})
+}
+
+// knownNode returns the node with an id, if the caller may list nodes.
+func knownNode(ctx context.Context, n *client.Client, id string) (wire.Node, bool) {
+	list, _ := client.Call(ctx, n, wire.ActionKnownNodes, wire.None{}) // empty after an error
+	i := slices.IndexFunc(list.Nodes, func(node wire.Node) bool { return node.ID == id })
+	if i < 0 {
+		return wire.Node{}, false
+	}
+	return list.Nodes[i], true
 }
 
 // maxProblems is how many problems a status lists; the worst come first.

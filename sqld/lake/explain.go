@@ -24,7 +24,9 @@ func describe(tables map[int64]*table, notes []string, inOrder bool) string {
 			continue
 		}
 		line := fmt.Sprintf("  %s, version %d: ", t.info.Name, t.info.Version)
-		if t.filter == nil {
+		if t.info.Restricted {
+			line += "its statistics are hidden"
+		} else if t.filter == nil {
 			line += fault.Count(t.rows, "row")
 		} else {
 			if !t.exact {

@@ -328,7 +328,7 @@ func (s *session) run(p *portal, work func() error) error {
 
 var (
 	errCanceled = errorf(codes[fault.Canceled], "the statement was canceled by the client")
-	errSignaled = errorf(codes[fault.Canceled], "the statement was canceled by pg_cancel_backend")
+	errSignaled = errorf(codes[fault.Canceled], "the statement was canceled by pg_cancel_backend, KILL QUERY or a timeout")
 	errTimeout  = errorf(codes[fault.DeadlineExceeded], "the statement took longer than statement_timeout").WithHint("SET statement_timeout = 0")
 )
 

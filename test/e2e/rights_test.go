@@ -16,6 +16,7 @@ import (
 type securedLake struct {
 	*node
 	admin string // path of the administrator's certificate
+	port  string // of PostgreSQL
 }
 
 func startSecuredLake(t *testing.T) securedLake {
@@ -25,14 +26,15 @@ func startSecuredLake(t *testing.T) securedLake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return securedLake{startNode(t, dir, "--sqld", program, "--gossip", "127.0.0.1:0", "--postgres", "127.0.0.1:0"), filepath.Join(dir, "admin.pem")}
+	n := startNode(t, dir, "--sqld", program, "--gossip", "127.0.0.1:0", "--postgres", "127.0.0.1:0")
+	_, port, _ := net.SplitHostPort(n.announced("PostgreSQL"))
+	return securedLake{n, filepath.Join(dir, "admin.pem"), port}
 }
 
 // connectAs opens a session with a new token that has a role.
 func (l securedLake) connectAs(t *testing.T, role string, statements ...string) *pgx.Conn {
 	token := strings.TrimSpace(l.tarn("token", "create", "token-"+role, "--role", role, "--cert", l.admin))
-	_, port, _ := net.SplitHostPort(l.announced("PostgreSQL"))
-	return connectTo(t, fmt.Sprintf("host=localhost port=%s user=%s password=%s sslmode=require", port, role, token), statements...)
+	return connectTo(t, fmt.Sprintf("host=localhost port=%s user=%s password=%s sslmode=require", l.port, role, token), statements...)
 }
 
 func anyText(r *rand.Rand, choices ...string) string { return choices[r.IntN(len(choices))] }

@@ -74,8 +74,9 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 	fmt.Fprint(sender, strings.Repeat("3\n", 1<<18))
 	untilAnswer(t, operator, "SELECT state, query FROM system.sessions WHERE id = "+pid, "active|COPY t FROM STDIN")
 	want("KILL QUERY '"+textAnswer(t, operator, "SELECT id FROM system.queries WHERE session_id = "+pid)+"'", "1")
+	untilAnswer(t, operator, "SELECT count(*) FROM system.queries WHERE session_id = "+pid, "0") // although its client has stalled
 	sender.Close()
-	if err := <-copied; err == nil || !strings.Contains(err.Error(), "killed") {
+	if err := <-copied; err == nil || !strings.Contains(err.Error(), "57014") {
 		t.Errorf("the killed COPY ended with %v", err)
 	}
 	want("SELECT count(*) FROM t", "2")

@@ -123,14 +123,27 @@ func (r *Registry) Signal(v Viewer, id int64, signal wire.Signal) (found bool) {
 			continue
 		}
 		found = true
-		s.signal.Cancel = s.signal.Cancel || signal.Cancel
-		s.signal.Terminate = s.signal.Terminate || signal.Terminate
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		s.send(signal)
 	}
 	return found
+}
+
+// Interrupt makes the port cancel a running statement of its session, because the statement may be waiting for its client.
+func (r *Registry) Interrupt(q *Query) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if q != nil && q.session != nil && r.running[q.number] == q {
+		q.session.send(wire.Signal{Cancel: true})
+	}
+}
+
+func (s *session) send(signal wire.Signal) {
+	s.signal.Cancel = s.signal.Cancel || signal.Cancel
+	s.signal.Terminate = s.signal.Terminate || signal.Terminate
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
 }
 
 // Sessions returns the sessions that v sees, in any order and without node names.

@@ -2,7 +2,9 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -22,6 +24,9 @@ func List(v *vault.Vault) (list []wire.Backup, err error) {
 	}
 	for _, name := range names {
 		b, err := read(v, name)
+		if errors.Is(err, fs.ErrNotExist) { // it was pruned just now
+			continue
+		}
 		if err != nil {
 			list = append(list, wire.Backup{Name: name, Problem: err.Error()})
 			continue

@@ -80,6 +80,20 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 	return p, cmp.Or(err, p.addVaults())
 }
 
+// checkContains rejects the restore of a table that b lacks but another backup has, and names the newest such backup.
+func checkContains(v *vault.Vault, b *Backup, req wire.RestoreBackup) error {
+	if req.Table == "" || b.contains(req.Table) {
+		return nil
+	}
+	all, _ := List(v) // without a list, choose reports the missing table
+	i := slices.IndexFunc(all, func(other wire.Backup) bool { return slices.Contains(other.Tables, req.Table) })
+	if i < 0 {
+		return nil
+	}
+	return fault.Errorf(fault.TableNotFound, "backup %s has no table %q; the newest backup that has it is %s", b.Name, req.Table, all[i].Name).
+		WithHint("tarn backup restore %s --table %s --backup %s", req.Vault, req.Table, all[i].Name)
+}
+
 // choose returns the tables that a request selects.
 func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 	if req.As != "" && req.Table == "" {

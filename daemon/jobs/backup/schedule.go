@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/tiering/vault"
 )
 
 const (
@@ -29,7 +30,8 @@ func (s *Service) Schedules(ctx context.Context, _ wire.None) (wire.ScheduleList
 	return wire.ScheduleList{Schedules: view.Vaults.Schedules()}, nil
 }
 
-// SetSchedule stores a schedule. It rejects a vault that this node cannot open, and backups to a vault of another cluster.
+// SetSchedule stores a schedule, in place of any schedule that names the same vault differently.
+// It rejects a vault that this node cannot open, and backups to a vault of another cluster.
 func (s *Service) SetSchedule(ctx context.Context, req wire.Schedule) (wire.None, error) {
 	if err := checkNoTransaction(ctx); err != nil {
 		return wire.None{}, err
@@ -41,7 +43,29 @@ func (s *Service) SetSchedule(ctx context.Context, req wire.Schedule) (wire.None
 	if err != nil {
 		return wire.None{}, err
 	}
+
+	id := idOf(v)
+	for _, old := range s.Engine.Catalog.View().Vaults.Schedules() {
+		if old.Vault != req.Vault && id != "" && s.VaultID(ctx, old.Vault) == id { // the old retention would prune the new backups
+			req.Vault = old.Vault
+		}
+	}
 	return wire.None{}, s.Engine.Must(ctx, catalog.Command{Change: (*catalog.SetSchedule)(&req)})
+}
+
+// idOf returns the id of a vault, or "" before its first backup.
+func idOf(v *vault.Vault) string {
+	_, id, _ := vaultcopy.IDs(v) // "" after an error
+	return id
+}
+
+// VaultID returns the id of the vault that this node finds under a name or location, or "" if it finds none.
+func (s *Service) VaultID(ctx context.Context, name string) string {
+	v, err := s.Places.Read(ctx, s.Engine.Catalog.View(), name)
+	if err != nil {
+		return ""
+	}
+	return idOf(v)
 }
 
 // RemoveSchedule removes the schedule of a vault. A run that has started continues.
@@ -103,6 +127,9 @@ func (s *Service) runIfDue(ctx context.Context, vault string) error {
 	}
 	if err != nil {
 		note.Error = shortMessage(err)
+		if node, ok := view.Topology.Node(s.Engine.Ingester().Node); ok && len(view.Topology.Nodes()) > 1 {
+			note.Error = "on node " + node.Name + ": " + note.Error
+		}
 	}
 	if err != nil && note.Error != due.Error {
 		s.Logger.Warn("a scheduled run has failed and will be retried", "vault", due.Vault, "follow", due.Follow, "error", err)

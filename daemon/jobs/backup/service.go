@@ -55,13 +55,15 @@ func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wi
 	return wire.CreatedBackup{Backup: done.Backup.summary(), CopiedFiles: done.Files, CopiedBytes: done.Bytes}, nil
 }
 
-// List returns the backups in a vault.
+// List returns the backups in a vault. It takes no lock, so that it neither waits for a backup nor makes a backup fail.
 func (s *Service) List(ctx context.Context, req wire.VaultName) (list wire.BackupList, err error) {
-	v, leave, err := s.open(ctx, req.Vault, true)
+	if err := checkNoTransaction(ctx); err != nil {
+		return list, err
+	}
+	v, err := s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
 	if err != nil {
 		return list, err
 	}
-	defer leave()
 	list.Backups, err = List(v)
 	return list, err
 }
@@ -121,6 +123,9 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 	}
 	defer leave()
 	b, err := Find(v, req.Backup)
+	if err == nil {
+		err = checkContains(v, b, req)
+	}
 	if err != nil {
 		return done, err
 	}
@@ -200,7 +205,10 @@ func (s *Service) Review(ctx context.Context, req wire.ReviewBackup) (r wire.Bac
 	if at := view.Following(); at != nil {
 		req.Vault = cmp.Or(req.Vault, at.Vault)
 	}
-	_, b, err := s.find(ctx, req.Vault, req.Backup)
+	v, b, err := s.find(ctx, req.Vault, req.Backup)
+	if err == nil {
+		err = checkContains(v, b, req.RestoreBackup)
+	}
 	if err != nil {
 		return r, err
 	}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"regexp"
+	"slices"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -48,6 +50,10 @@ func (p Places) ClaimNamed(ctx context.Context, view *catalog.State, name, clust
 	at, err := find(view, name)
 	if err != nil || at.ID != "" { // a registered vault is claimed already, so an empty directory is the wrong disk
 		return err
+	}
+	if slices.ContainsFunc(view.Vaults.Schedules(), func(s wire.ScheduleState) bool { return s.Vault == name }) && !p.Reachable(ctx, at) {
+		return fault.Errorf(fault.Conflict, "%s has a schedule, so it is a vault already, but this node does not find that vault", name).
+			WithHint("mount the same storage on every node; or start anew: tarn backup schedule remove %s", name)
 	}
 	return p.Claim(ctx, at, cluster)
 }

@@ -140,6 +140,9 @@ func explained(name string, err error) error {
 	if errors.Is(err, vault.ErrNotRegular) {
 		return fault.Errorf(fault.InvalidArgument, "vault %s: %w", name, err).WithHint("replace it with a regular file or directory, or choose another vault")
 	}
+	if errors.Is(err, fs.ErrPermission) {
+		return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).WithHint("give the vault to the node's user, as in: sudo chown tarn: DIR")
+	}
 	return fault.Errorf(fault.Unavailable, "vault %s: %w", name, err).WithHint("mount the vault, or create the directory on the node")
 }
 
@@ -159,7 +162,8 @@ func (p Places) OpenPlace(ctx context.Context, at catalog.Vault, shared bool) (v
 		leave, err = store.Lock(shared)
 	}
 	if errors.Is(err, vault.ErrInUse) {
-		return nil, nil, fault.Errorf(fault.Conflict, "vault %s is in use by another backup, restore or prune", name).WithHint("retry when that operation has finished")
+		return nil, nil, fault.Errorf(fault.Conflict, "vault %s is in use by another backup, restore or prune", name).
+			WithHint("retry when that operation has finished; a frozen node keeps its lock until its process ends")
 	}
 	if err != nil {
 		return nil, nil, explained(name, err)
