@@ -33,7 +33,8 @@ func (p rightsParser) statement() *wire.ChangeRights {
 	case p.at(1).is("POLICY") && (p.sees("CREATE") || p.sees("ALTER") || p.sees("DROP")):
 		c.Rules = p.policy()
 	default:
-		if c.Rules = p.alterRules(); c.Rules == nil {
+		c.Rules = p.alterRules()
+		if c.Rules == nil {
 			return nil
 		}
 	}
@@ -167,9 +168,11 @@ func (p rightsParser) grantTarget(g *wire.GrantOn) {
 
 // checkPrivileges expands ALL, and rejects privileges that the objects do not have.
 func (p rightsParser) checkPrivileges(g *wire.GrantOn, all bool) {
-	kind, possible := "tables", wire.TablePrivileges
+	kind := "tables"
+	possible := wire.TablePrivileges
 	if g.On == wire.OnSchemas {
-		kind, possible = "schemas", wire.SchemaPrivileges
+		kind = "schemas"
+		possible = wire.SchemaPrivileges
 	}
 	if all {
 		g.Privileges = possible

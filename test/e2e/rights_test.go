@@ -53,7 +53,8 @@ func randomRules(r *rand.Rand) (script []string) {
 			"GRANT ALL ON s.t TO "+role(), "REVOKE "+privilege+" ON s.t FROM "+role(), "GRANT "+anyText(r, "g0", "g1")+" TO "+anyText(r, "u0", "u1"), "GRANT g0 TO g1"))
 	}
 	for i := range r.IntN(5) {
-		using, check := " USING ("+condition()+")", " WITH CHECK ("+condition()+")"
+		using := " USING (" + condition() + ")"
+		check := " WITH CHECK (" + condition() + ")"
 		clauses := [][2]string{{"ALL", using}, {"ALL", using + check}, {"ALL", check}, {"SELECT", using}, {"INSERT", check}, {"UPDATE", using}, {"UPDATE", using + check}, {"DELETE", using}}[r.IntN(8)]
 		script = append(script, "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY",
 			fmt.Sprintf("CREATE POLICY p%d ON s.t AS %s FOR %s TO %s%s", i, anyText(r, "PERMISSIVE", "PERMISSIVE", "RESTRICTIVE"), clauses[0], role(), clauses[1]))
@@ -101,7 +102,8 @@ func TestRightsAgreeWithPostgreSQL(t *testing.T) {
 		users[name] = [2]*pgx.Conn{lake.connectAs(t, name), connectTo(t, server, "SET ROLE "+name)}
 	}
 
-	sets, allowed := 1000, 0
+	allowed := 0
+	sets := 1000
 	if testing.Short() {
 		sets = 25
 	}
@@ -116,7 +118,8 @@ func TestRightsAgreeWithPostgreSQL(t *testing.T) {
 			}
 		}
 		for range 8 {
-			name, statement := anyText(r, "u0", "u1"), anyText(r, rightsStatements...)
+			name := anyText(r, "u0", "u1")
+			statement := anyText(r, rightsStatements...)
 			got, gotErr := outcomeOf(t, users[name][0], statement)
 			want, wantErr := outcomeOf(t, users[name][1], statement)
 			if got != want {

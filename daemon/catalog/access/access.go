@@ -138,8 +138,10 @@ func checkUnchanged(ctx context.Context, who rights.Subject, t *catalog.Snapshot
 	if tx == nil || who.IsAdmin() {
 		return nil
 	}
-	base, newest := tx.Base(), tx.Newest()
-	before, now := base.TableStore.EvenDropped(t.ID), newest.TableStore.EvenDropped(t.ID)
+	base := tx.Base()
+	newest := tx.Newest()
+	before := base.TableStore.EvenDropped(t.ID)
+	now := newest.TableStore.EvenDropped(t.ID)
 	switch {
 	case before == nil || now == nil, base.Rights == newest.Rights && before.Rules == now.Rules:
 	case !reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now)):

@@ -44,7 +44,8 @@ func (c *compiler) applyPolicy() error {
 
 // mask returns the value of a masked column, or nil for a column that the caller may read.
 func (c *compiler) mask(s step, name string) (eval.Node, error) {
-	r, t := c.p.q.Restriction, c.p.snap
+	r := c.p.q.Restriction
+	t := c.p.snap
 	if slices.Contains(r.Denied, name) {
 		return nil, fault.Errorf(fault.PermissionDenied, "permission denied for table %q: the privilege SELECT on column %q is missing", t.Name, name).
 			WithHint("select only the granted columns: SHOW GRANTS ON %s", t.Name)
