@@ -17,10 +17,11 @@ func activity(v *visit) {
 		return list.Jobs, err
 	})}
 	if v.Role == "admin" {
-		d["Audit"] = fetchPage(v, "audit", func(ctx context.Context) ([]wire.Change, error) {
-			log, err := client.Call(ctx, v.lake, wire.ActionAudit, wire.None{})
-			slices.Reverse(log.Changes)
-			return log.Changes, err
+		d["Audit"] = fetchPage(v, "audit", func(ctx context.Context) ([]wire.AuditEntry, error) {
+			page, err := client.Call(ctx, v.lake, wire.ActionAudit, wire.ReadAudit{Newest: true})
+			slices.Reverse(page.Entries)
+			slices.SortStableFunc(page.Entries, func(a, b wire.AuditEntry) int { return b.Last.Compare(a.Last) })
+			return page.Entries, err
 		})
 	}
 	v.render("activity", "Activity", v.withQueries(d))

@@ -39,7 +39,7 @@ func TestAuditLog(t *testing.T) {
 	if err := etl.DropTable(t.Context(), "t"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := client.Call(t.Context(), etl, wire.ActionAudit, wire.None{}); !fault.IsCode(err, fault.PermissionDenied) {
+	if _, err := client.Call(t.Context(), etl, wire.ActionAudit, wire.ReadAudit{Newest: true}); !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("the log for a writer: got %v; want PERMISSION_DENIED", err)
 	}
 	if dropped, err := etl.DroppedTables(t.Context()); err != nil || len(dropped) != 1 || dropped[0].By != "etl" || dropped[0].Rows != 10 {
@@ -52,19 +52,19 @@ func TestAuditLog(t *testing.T) {
 		t.Errorf("after undrop: got %d rows; want 10", rows)
 	}
 
-	log, err := client.Call(t.Context(), admin, wire.ActionAudit, wire.None{})
+	log, err := client.Call(t.Context(), admin, wire.ActionAudit, wire.ReadAudit{Newest: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, e := range log.Changes {
-		got = append(got, fmt.Sprintf("%s %s %s", e.By, e.Change, e.Object))
+	for _, e := range log.Entries {
+		got = append(got, fmt.Sprintf("%s %s %s", e.User, e.Change, e.Object))
 	}
-	want := "admin token create etl|admin table create t|admin table append t|etl table drop t|admin table undrop t"
+	want := "admin token create etl|admin table create t|etl table drop t|admin table undrop t|admin table append t|etl refusal "
 	if text := strings.Join(got, "|"); !strings.HasSuffix(text, want) {
 		t.Errorf("got %s\nwant %s", text, want)
 	}
-	if via := log.Changes[len(log.Changes)-2].Via; via != "token "+secret.ID {
+	if via := log.Entries[len(log.Entries)-4].Via; via != "token "+secret.ID {
 		t.Errorf("the drop was made via %q; want the token %s", via, secret.ID)
 	}
 

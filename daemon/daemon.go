@@ -81,6 +81,7 @@ type Config struct {
 	SQLDSpill       int64                 // limit for their temporary files in Dir, in bytes; default DefaultSQLDSpill
 	ReadCache       int64                 // size of the cache in Dir for slow tiers, in bytes; 0: none
 	SystemRetention time.Duration         // of system.query_log and system.metrics; 0: this node writes neither
+	AuditRetention  time.Duration         // of system.audit; 0: forever
 	ResultCache     int64                 // size of the result cache, in bytes; part of MemoryLimit; 0: none
 	VaultRoots      vaultcopy.Roots       // allowed locations of vaults; default vaultcopy.DefaultRoots
 	Clock           clock.Config          // default: the machine's clock

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -13,7 +14,7 @@ import (
 // deleteOldRows deletes the rows that have outlived their table's storage policy, or the retention of the system tables.
 func (n *Node) deleteOldRows(ctx context.Context) {
 	for _, t := range n.engine.Catalog.View().Tables() {
-		tooOld := n.expiredRows(t) // archive.Archiver deletes archived rows
+		tooOld := n.expiredRows(ctx, t) // archive.Archiver deletes archived rows
 		if tooOld == nil {
 			continue
 		}
@@ -25,7 +26,10 @@ func (n *Node) deleteOldRows(ctx context.Context) {
 
 // expiredRows returns the condition for a table's expired rows, or nil if its rows never expire. System tables lose whole days,
 // which are their partitions.
-func (n *Node) expiredRows(t *catalog.Snapshot) *expr.Expr {
+func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr {
+	if t.Name == wire.AuditTable {
+		return n.expiredAudit(ctx)
+	}
 	if wire.IsSystemTable(t.Name) && n.cfg.SystemRetention > 0 {
 		return isBefore(t, t.Schema.Fields[0].Name, n.clock.Now().Add(-n.cfg.SystemRetention).Truncate(24*time.Hour))
 	}
@@ -33,6 +37,21 @@ func (n *Node) expiredRows(t *catalog.Snapshot) *expr.Expr {
 		return isBefore(t, by.By, n.clock.Now().Add(-by.Delete))
 	}
 	return nil
+}
+
+// expiredAudit is expiredRows for system.audit, which only loses the start of its hash chain.
+func (n *Node) expiredAudit(ctx context.Context) *expr.Expr {
+	if n.cfg.AuditRetention == 0 {
+		return nil
+	}
+	through, err := n.api.ExpireAudit(ctx, n.clock.Now().Add(-n.cfg.AuditRetention).Truncate(24*time.Hour))
+	if err != nil && ctx.Err() == nil {
+		n.cfg.Logger.Warn("cannot expire audit entries; will retry", "error", err)
+	}
+	if err != nil || through == 0 {
+		return nil
+	}
+	return expr.New(expr.Le, expr.Col("number"), expr.Num(strconv.FormatInt(through, 10)))
 }
 
 // isBefore returns the condition column < end.

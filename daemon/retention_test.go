@@ -210,7 +210,7 @@ func TestExpireOnFullDisks(t *testing.T) {
 			t.Errorf("disk %s has %d shards, and trash %v, %v; want none", m.ID(), shardsIn(t, m.Dir()), trash, err)
 		}
 	}
-	if log := c.nodes[0].engine.Catalog.View().AuditLog(); log[len(log)-1].Change != "table expire" {
+	if log := c.nodes[0].engine.Catalog.View().AuditLog().Sealed(); log[len(log)-1].Change != "table expire" {
 		t.Errorf("the audit log ends with %+v", log[len(log)-1])
 	}
 }

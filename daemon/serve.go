@@ -36,7 +36,11 @@ func (n *Node) newAPI() *api.Server {
 		n.sidecar = n.newSidecar()
 		cfg.Relay = n.newRelay()
 	}
-	return api.New(cfg)
+	server := api.New(cfg)
+	if n.network != nil {
+		n.network.guard.Refused = server.Refused
+	}
+	return server
 }
 
 // newGRPC returns the server for the node's port. A single node admits only its local users. In a cluster it authenticates

@@ -88,7 +88,8 @@ func (r reader) fileObject(ctx context.Context, t *iceberg.Table, f iceberg.File
 	if err != nil {
 		return s3.Object{}, err
 	}
-	return file.object(ctx, binaryType)
+	o, err := file.object(ctx, binaryType)
+	return r.audited(t.Table, o), err
 }
 
 // dataFormat describes how Iceberg data files are rendered for one schema.

@@ -56,7 +56,8 @@ func (r reader) partObject(ctx context.Context, v *version, p *placedPart, forma
 	}
 	at := func(context.Context) expr.At { return expr.At{Table: v.info.ID, Version: v.info.Version} }
 	f := lazyFile{files: files, lake: r, cache: r.pieces, part: part.Part{Key: p.key, Table: v.info.Name, Segment: p.segment, At: at}}
-	return f.object(ctx, contentTypes[format])
+	o, err := f.object(ctx, contentTypes[format])
+	return r.audited(v.info.ID, o), err
 }
 
 // openPart returns a table's data file as an S3 object. The file may belong to any retained version, because merges replace

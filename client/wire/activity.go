@@ -22,7 +22,7 @@ var (
 	ActionAwaitSignal = declareByGrants[SessionState, Signal]("tarn.session.await", credential.Reader, once, "wait for a signal to the caller's session")
 )
 
-// The system tables whose rows are stored in the lake. All other system tables are computed for each query.
+// The system tables whose rows are stored in the lake, besides AuditTable. All other system tables are computed for each query.
 const (
 	QueryLogTable = "system.query_log"
 	MetricsTable  = "system.metrics"

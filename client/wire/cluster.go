@@ -9,7 +9,6 @@ import (
 // Actions on the cluster as a whole.
 var (
 	ActionClock       = declare[SetClock, Clock]("tarn.cluster.clock", credential.Admin, once, "show or set the time of the catalog")
-	ActionAudit       = declare[None, AuditLog]("tarn.cluster.audit", credential.Admin, retry, "show the audit log")
 	ActionRekey       = declare[None, None]("tarn.cluster.rekey", credential.Admin, once, "rotate the gossip key")
 	ActionRotate      = declare[RotateAuthority, Rotation]("tarn.cluster.rotate", credential.Admin, once, "rotate the certificate authority")
 	ActionAuthorities = declareByGrants[None, Authorities]("tarn.cluster.authorities", credential.Reader, retry, "get the CA certificates")
@@ -49,22 +48,4 @@ type ExposedSecret struct {
 // Authorities has the CA certificates that clients must trust, in DER, newest first.
 type Authorities struct {
 	Certificates [][]byte `json:"certificates"`
-}
-
-// AuditLog lists who has changed tables, tokens, certificates, nodes and disks,
-// oldest first.
-type AuditLog struct {
-	Changes []Change `json:"changes"`
-}
-
-// Change is an audit log entry: one change, or all appends of a client to a table within an hour.
-type Change struct {
-	Time   time.Time `json:"time"`             // of the first change
-	Last   time.Time `json:"last"`             // of the last change
-	Times  int64     `json:"times"`            // number of changes
-	By     string    `json:"by,omitempty"`     // name of the client; empty: the cluster itself, or a node without certificates
-	Via    string    `json:"via,omitempty"`    // "token ID" or "certificate SERIAL"
-	Change string    `json:"change"`           // as on the command line: "table drop"
-	Object string    `json:"object,omitempty"` // its name: "orders"
-	Detail string    `json:"detail,omitempty"`
 }

@@ -30,6 +30,7 @@ type activities struct {
 	registry *activity.Registry
 	recorder *recorder
 	backups  *backup.Service
+	auditor  *auditor
 }
 
 func (s *activities) register(h handlers) {
@@ -178,6 +179,8 @@ func (s *activities) answer(ctx context.Context, req activityRequest) (r activit
 		r.Found = s.registry.Signal(req.Viewer, req.Signal.ID, req.Signal.Signal)
 	case req.Vault != "":
 		r.VaultID = s.backups.VaultID(ctx, req.Vault)
+	case req.Flush == wire.AuditTable:
+		_ = s.auditor.flush(ctx) // the events stay in the buffer
 	case req.Flush != "":
 		s.recorder.flushForReader(ctx, req.Flush)
 	}

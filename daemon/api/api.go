@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/resultcache"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
@@ -94,7 +95,8 @@ func New(c Config) *Server {
 	sqld.limitsOf = q.limitsOf
 	registry, recorder := newActivity(c, counters)
 	q.registry = registry
-	live := &activities{engine: e, self: c.Node, peers: c.Peers, registry: registry, recorder: recorder, backups: c.Backups}
+	q.auditor = newAuditor(e)
+	live := &activities{engine: e, self: c.Node, peers: c.Peers, registry: registry, recorder: recorder, auditor: q.auditor, backups: c.Backups}
 	if c.ResultCache > 0 {
 		q.results = resultcache.New(c.ResultCache)
 	}
@@ -113,6 +115,8 @@ func New(c Config) *Server {
 		part.register(h)
 	}
 	q.system = newSystem(c, h, q, live, memory)
+	handle(h, wire.ActionAudit, q.system.auditPage)
+	handle(h, wire.ActionAuditDownload, q.auditor.recordDownload)
 
 	return &Server{
 		service:      &service{catalog: e.Catalog, queries: q, activities: live, statements: st, writes: w, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
@@ -158,8 +162,8 @@ func (s *Server) NewGRPC(options ...grpc.ServerOption) *grpc.Server {
 		grpc.ChainUnaryInterceptor(s.gate.guardUnary),
 		grpc.ChainStreamInterceptor(s.gate.guardStream, messages.Interceptor(gen.FlightService_ServiceDesc.ServiceName)),
 	}, options, []grpc.ServerOption{
-		grpc.ChainUnaryInterceptor(s.transactions.interceptUnary),
-		grpc.ChainStreamInterceptor(s.transactions.interceptStream),
+		grpc.ChainUnaryInterceptor(s.service.queries.auditor.interceptUnary, s.transactions.interceptUnary),
+		grpc.ChainStreamInterceptor(s.service.queries.auditor.interceptStream, s.transactions.interceptStream),
 	})...)
 	server.RegisterService(messages.Service(gen.FlightService_ServiceDesc), s.service)
 	return server
@@ -192,7 +196,14 @@ func (s *Server) DeleteUnheld(ctx context.Context, table string, where *expr.Exp
 }
 
 // Jobs returns the background jobs that write the stored system tables.
-func (s *Server) Jobs() []job.Job { return s.service.activities.recorder.jobs() }
+func (s *Server) Jobs() []job.Job {
+	return append(s.service.activities.recorder.jobs(), s.service.queries.auditor.jobs()...)
+}
+
+// Refused implements auth.Guard.Refused.
+func (s *Server) Refused(ctx context.Context, p auth.Principal, err error) {
+	s.service.queries.auditor.countRefusal(ctx, p, err)
+}
 
 // Close rolls back all open transactions, ends the calls that wait for signals, and writes the buffered rows of the system tables.
 // Call it once.
@@ -200,4 +211,5 @@ func (s *Server) Close() {
 	s.transactions.open.Close()
 	s.service.activities.registry.Close()
 	s.service.activities.recorder.close()
+	s.service.queries.auditor.close()
 }

@@ -35,6 +35,7 @@ type queries struct {
 	running     running
 	registry    *activity.Registry
 	system      *system
+	auditor     *auditor
 	meters      *Meters
 	metrics     *metrics
 	sendTimeout time.Duration

@@ -31,7 +31,7 @@ func (s *queries) track(ctx context.Context, cancel context.CancelCauseFunc) (_ 
 		stop()
 		forget()
 		s.registry.End(q, err)
-		return err
+		return withStatement(ctx, err)
 	}, overLimit
 }
 

@@ -39,6 +39,9 @@ func (s grants) list(ctx context.Context, _ wire.None) (wire.RightsList, error) 
 	for _, v := range access.Views(ctx, view) {
 		objects = append(objects, rights.Object{Type: "view", Name: v.Name, Rules: v.Rules})
 	}
+	if view.Rights.Audit != nil && access.CheckReadsAudit(ctx, view) == nil {
+		objects = append(objects, rights.Object{Type: "table", Name: wire.AuditTable, Rules: view.Rights.Audit})
+	}
 	return view.Rights.List(access.Caller(ctx, view), objects), nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
@@ -53,6 +54,7 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 	end = sync.OnceFunc(end)
 	defer end()
 	c := parsed.Change
+	ctx = audit.WithQuery(ctx, redacted(parsed.Source.SQL))
 
 	kept := s.memory.Keep(ctx)
 	defer kept.Close()

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 
@@ -13,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 )
 
-// status reports the health, clock and audit log of the cluster.
+// status reports the health and clock of the cluster.
 type status struct {
 	catalog *replica.Catalog
 	node    wire.Status // the fields that never change
@@ -27,7 +26,6 @@ func (s *status) register(h handlers) {
 	handle(h, wire.ActionStatus, s.status)
 	handle(h, wire.ActionWhoAmI, s.whoAmI)
 	handle(h, wire.ActionClock, s.setClock)
-	handle(h, wire.ActionAudit, s.auditLog)
 }
 
 func (s *status) status(ctx context.Context, _ wire.None) (wire.Status, error) {
@@ -72,19 +70,4 @@ func (s *status) setClock(ctx context.Context, req wire.SetClock) (wire.Clock, e
 		s.logger.Info("the time of the catalog was set", "to", s.catalog.View().Time())
 	}
 	return wire.Clock{Catalog: s.catalog.View().Time(), Nodes: s.clock.Wall()}, nil
-}
-
-// auditLog lists who has changed tables, tokens, certificates, nodes and disks.
-func (s *status) auditLog(ctx context.Context, _ wire.None) (log wire.AuditLog, err error) {
-	view, err := s.catalog.Read(ctx)
-	if err != nil {
-		return log, err
-	}
-	for _, e := range view.AuditLog() {
-		log.Changes = append(log.Changes, wire.Change{
-			Time: e.Time, Last: cmp.Or(e.Last, e.Time), Times: max(e.Times, 1),
-			By: e.By.Name, Via: e.By.Via, Change: e.Change, Object: e.Object, Detail: e.Detail,
-		})
-	}
-	return log, nil
 }

@@ -63,6 +63,7 @@ func listed[Response, T any](h handlers, action wire.Action[wire.None, Response]
 func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.Memory) *system {
 	return &system{queries: q, activities: a, memory: memory, tables: map[string]systemTable{
 		wire.QueryLogTable:  {schema: systable.QueryLog.Schema},
+		wire.AuditTable:     {schema: systable.Audit.Schema},
 		wire.MetricsTable:   {schema: systable.Metrics.Schema},
 		"system.queries":    computed(systable.Queries, listed(h, wire.ActionQueries, func(l wire.QueryList) []wire.RunningQuery { return l.Queries })),
 		"system.sessions":   computed(systable.Sessions, listed(h, wire.ActionSessions, func(l wire.SessionList) []wire.OpenSession { return l.Sessions })),
@@ -114,6 +115,9 @@ func (s *system) read(ctx context.Context, name string, at expr.At) (systemRows,
 		return r, cmp.Or(err, s.keep(ctx, batch))
 	}
 
+	if r.Name == wire.AuditTable {
+		return s.readAudit(ctx, r, at)
+	}
 	if r.Name == wire.MetricsTable {
 		if err := auth.CheckRole(ctx, auth.Reader, r.Name); err != nil {
 			return r, err
@@ -144,19 +148,23 @@ func (s *system) keep(call context.Context, batch arrow.RecordBatch) error {
 }
 
 // stored returns a version of a stored system table, whatever the caller's role. For the newest version, all nodes first write
-// their buffered rows. Without a quorum it returns the version that this node has.
+// their buffered rows.
 func (s *system) stored(call context.Context, name string, at expr.At) (*catalog.Snapshot, error) {
 	at.Table = ""
 	if at == (expr.At{}) {
 		s.activities.broadcast(call, activityRequest{Flush: name})
 	}
+	return access.Resolve(context.Background(), s.newest(call), name, at, access.Read)
+}
+
+// newest returns the newest catalog state, outside the call's transaction. Without a quorum it returns the state that this node has.
+func (s *system) newest(call context.Context) *catalog.State {
 	ctx, cancel := detached(call, activityTimeout)
 	defer cancel()
-	view, err := s.queries.engine.Catalog.Read(ctx)
-	if err != nil {
-		view = s.queries.engine.Catalog.View()
+	if view, err := s.queries.engine.Catalog.Read(ctx); err == nil {
+		return view
 	}
-	return access.Resolve(ctx, view, name, at, access.Read)
+	return s.queries.engine.Catalog.View()
 }
 
 // maxOwnLog is the number of their newest statements that users other than administrators see.
@@ -164,11 +172,17 @@ const maxOwnLog = 10_000
 
 // ownLog copies the caller's statements from the query log. A filter within the caller's query would not be enough, because
 // errors and plans can reveal rows that a filter removes.
-func (s *system) ownLog(ctx context.Context, log *catalog.Snapshot) (batches []arrow.RecordBatch, _ error) {
-	p, err := scan.New(ctx, log, &expr.Query{
-		Table: log.Name, Where: expr.New(expr.Eq, expr.Col("user_name"), expr.Lit(expr.String, userOf(ctx))),
+func (s *system) ownLog(ctx context.Context, log *catalog.Snapshot) ([]arrow.RecordBatch, error) {
+	return s.collect(ctx, log, &expr.Query{
+		Where:   expr.New(expr.Eq, expr.Col("user_name"), expr.Lit(expr.String, userOf(ctx))),
 		OrderBy: []expr.Order{{Expr: expr.Col("started"), Desc: true}}, Limit: new(int64(maxOwnLog)),
-	}, scan.Options{MemoryBytes: s.queries.scanMemory.Limit(), Pool: s.queries.scanMemory, User: userOf(ctx)})
+	})
+}
+
+// collect runs a query on a stored system table. The memory of its result is reserved until the call ends.
+func (s *system) collect(ctx context.Context, t *catalog.Snapshot, q *expr.Query) (batches []arrow.RecordBatch, _ error) {
+	q.Table = t.Name
+	p, err := scan.New(ctx, t, q, scan.Options{MemoryBytes: s.queries.scanMemory.Limit(), Pool: s.queries.scanMemory, User: userOf(ctx)})
 	if err != nil {
 		return nil, err
 	}

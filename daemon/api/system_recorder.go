@@ -170,14 +170,14 @@ func (r *recorder) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	for _, table := range []string{wire.QueryLogTable, wire.MetricsTable} {
-		if r.exists(table) {
+		if systemTableExists(r.engine, table) {
 			_ = r.flush(ctx, table) // the node stops anyway
 		}
 	}
 }
 
-func (r *recorder) exists(table string) bool {
-	_, err := access.Resolve(context.Background(), r.engine.Catalog.View(), table, expr.At{}, access.Read)
+func systemTableExists(e *engine.Engine, table string) bool {
+	_, err := access.Resolve(context.Background(), e.Catalog.View(), table, expr.At{}, access.Read)
 	return err == nil
 }
 
@@ -215,11 +215,8 @@ func (r *recorder) write(ctx context.Context, table string, columns *schema.Sche
 		return nil
 	}
 	err := r.checkLogSpace()
-	if err == nil && !r.exists(table) {
-		_, err = r.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{
-			Name: table, Fields: columns.Fields, IfNotExists: true, PartitionBy: []string{"day(" + columns.Fields[0].Name + ")"},
-			Options: wire.TableOptions{RetainFor: time.Hour},
-		}}})
+	if err == nil {
+		err = createSystemTable(ctx, r.engine, table, columns)
 	}
 	if err == nil {
 		_, err = r.engine.Ingester().Append(ctx, table, rows, wire.BatchID{})
@@ -227,5 +224,17 @@ func (r *recorder) write(ctx context.Context, table string, columns *schema.Sche
 	if err != nil {
 		dropped.Add(rows.NumRows())
 	}
+	return err
+}
+
+// createSystemTable creates a stored system table, unless it exists. Its first column is a time.
+func createSystemTable(ctx context.Context, e *engine.Engine, table string, columns *schema.Schema) error {
+	if systemTableExists(e, table) {
+		return nil
+	}
+	_, err := e.Catalog.Change(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{
+		Name: table, Fields: columns.Fields, IfNotExists: true, PartitionBy: []string{"day(" + columns.Fields[0].Name + ")"},
+		Options: wire.TableOptions{RetainFor: time.Hour},
+	}}})
 	return err
 }

@@ -33,6 +33,9 @@ type Guard struct {
 	// Rank returns the highest built-in role of which a user is a member, or "". mayLogin is false after ALTER USER … NOLOGIN.
 	Rank func(user Role) (rank Role, mayLogin bool)
 
+	// Refused is told of each call that is rejected before its handler runs. The principal is zero if the caller is unknown. It may be nil.
+	Refused func(context.Context, Principal, error)
+
 	// Delegates is set only for the guard of calls from tarn-sqld, which have neither a certificate nor a token.
 	Delegates *Delegates
 
@@ -128,6 +131,9 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 		err = allow(p, calls[method], strings.HasPrefix(method, flightService), method)
 	}
 	if err != nil {
+		if g.Refused != nil {
+			g.Refused(ctx, p, err)
+		}
 		return ctx, g.refuse(ctx, method, p, err)
 	}
 	ctx = share.WithCaller(ctx, share.Caller{User: p.User(), Conn: conn})

@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -103,26 +102,3 @@ func (s *State) commitTo(t *table, c Commit) Result {
 }
 
 func invalid(err error) error { return fault.Errorf(fault.InvalidArgument, "%w", err) }
-
-// record adds an applied change to the audit log, once for each client that requested it. Duplicates and retries are
-// not recorded.
-func (s *State) record(c Change, before *State, r Result) {
-	if r.Duplicate || r.Index != s.index {
-		return
-	}
-	e := c.audit(before, r)
-	if e.Change == "" || wire.IsTemporary(e.Object) || wire.IsSystemTable(e.Object) {
-		return
-	}
-
-	callers := s.by
-	if len(callers) == 0 {
-		callers = []audit.Caller{{}}
-	}
-
-	e.Time = s.time
-	for _, caller := range callers {
-		e.By = caller
-		s.audit = s.audit.With(e)
-	}
-}

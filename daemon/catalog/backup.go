@@ -273,7 +273,9 @@ const maxBackupNotes = 1000
 
 func (*NoteBackup) kind() kind { return kind{"note_backup", onFollower | onFullDisk} }
 
-func (*NoteBackup) audit(*State, Result) audit.Entry { return audit.Entry{} }
+func (c *NoteBackup) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "backup create", Object: c.Backup.Name, Detail: "vault id " + c.Vault}
+}
 
 func (c *NoteBackup) apply(s *State) (Result, error) {
 	if err := cmp.Or(CheckText("vault id", c.Vault, MaxIDBytes), CheckText("manifest digest", c.Digest, MaxIDBytes)); err != nil {

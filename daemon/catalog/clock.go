@@ -29,7 +29,9 @@ type SetClock struct {
 
 func (*SetClock) kind() kind { return kind{"set_clock", onFollower} }
 
-func (*SetClock) audit(*State, Result) audit.Entry { return audit.Entry{} }
+func (*SetClock) audit(before *State, _ Result) audit.Entry {
+	return audit.Entry{Change: "cluster clock", Detail: "from " + timeText(before.time)}
+}
 
 func (c *SetClock) apply(s *State) (Result, error) {
 	to := c.To.UTC().Round(0)

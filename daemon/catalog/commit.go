@@ -88,15 +88,20 @@ func (c *CommitSegments) kind() kind {
 }
 
 func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
+	if r.Table == nil || c.Operation == OperationMerge {
+		return audit.Entry{}
+	}
+	commit := r.Table.Commit
+	e := audit.Entry{Change: "table " + commit.Operation, Object: r.Table.Name, Detail: c.Detail, Added: commit.Rows, Deleted: commit.Deleted}
 	switch {
 	case c.Restore != nil:
-		return audit.Entry{Change: "table restore", Object: c.Restore.Name, Detail: c.Detail}
+		e.Change = "table restore"
 	case c.Create != nil:
-		return audit.Entry{Change: "table create", Object: c.Create.Name}
-	case r.Table != nil && changesRows[r.Table.Commit.Operation]:
-		return audit.Entry{Change: "table " + r.Table.Commit.Operation, Object: r.Table.Name, Times: 1}
+		e.Change = "table create"
+	default:
+		e.Times = 1
 	}
-	return audit.Entry{}
+	return e
 }
 
 // apply adds one version to a table. It recognizes a retry before any check that can reject, because the caller deletes its
@@ -151,9 +156,6 @@ type NewStripe struct {
 	Stripe
 	Placed []string `json:"placed"`
 }
-
-// changesRows has the commit operations that the audit log records as row changes: append, delete and update, but not merges.
-var changesRows = map[string]bool{"append": true, "delete": true, "update": true}
 
 // OperationMerge is the CommitSegments.Operation of a merge, which leaves the table's rows unchanged.
 const OperationMerge = "merge"
@@ -348,6 +350,11 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	for _, seg := range added {
 		entry.Rows += seg.LiveRows()
 		entry.Bytes += seg.Bytes
+	}
+	if t.name == wire.AuditTable && c.Key != "" {
+		if err := s.storeAudit(c.Key, entry.Rows); err != nil {
+			return Result{}, err
+		}
 	}
 	entry.TotalRows += entry.Rows // commitTo adds the rows of the version before
 	t.noteNoncanonical(c.Noncanonical)

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/schema"
@@ -143,6 +144,11 @@ func (d *decoder) take(r record) error {
 		return d.takeTrust(r)
 	case r.Rights != nil:
 		d.s.Rights = r.Rights
+		return nil
+	case r.AuditEnds != nil && d.s.audit.Ends != audit.Ends{}:
+		return errors.New("the ends of the audit log appear twice")
+	case r.AuditEnds != nil:
+		d.s.audit.Ends = *r.AuditEnds
 		return nil
 	case r.Audit != nil:
 		return d.s.audit.Restore(*r.Audit)

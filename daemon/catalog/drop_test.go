@@ -151,10 +151,10 @@ func TestWhoDidWhat(t *testing.T) {
 	w.must(undrop("t", ""))
 
 	var got []string
-	for _, entry := range w.s.AuditLog() {
-		got = append(got, fmt.Sprintf("%s: %s %s %d", entry.By.Name, entry.Change, entry.Object, entry.Times))
+	for _, entry := range w.s.AuditLog().All() {
+		got = append(got, fmt.Sprintf("%s: %s %s %d", entry.User, entry.Change, entry.Object, entry.Times))
 	}
-	want := ": table create t 0|etl: table append t 3|node storage: table append t 1|ana: table drop t 0|: table undrop t 0"
+	want := ": table create t 1|ana: table drop t 1|: table undrop t 1|etl: table append t 3|node storage: table append t 1"
 	if text := strings.Join(got, "|"); text != want {
 		t.Errorf("audit log: got %s\nwant %s", text, want)
 	}

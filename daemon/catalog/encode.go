@@ -23,7 +23,7 @@ import (
 //	{proposal}
 //	{epoch {txn}}
 //	trust {join} {token} {certificate}
-//	{audit}
+//	audit_ends {audit}
 //	{node} {disk} {group}
 //	{table {commit} trees {producer} {key}}, and the same again for dropped tables
 //	{schema} rights {view} {statement} outcomes
@@ -62,6 +62,7 @@ type record struct {
 	Audit    *audit.Entry    `json:"audit,omitempty"`
 	End      *endRecord      `json:"end,omitempty"`
 
+	AuditEnds  *audit.Ends     `json:"audit_ends,omitempty"`
 	Incomplete SegmentID       `json:"incomplete,omitempty"`
 	Manifest   *manifestRecord `json:"manifest,omitempty"`
 
@@ -280,6 +281,9 @@ func (e *encoder) state(s *State) {
 	})
 
 	e.trust(s.trust)
+	if s.audit.Head.Number > 0 {
+		e.put(record{AuditEnds: &s.audit.Ends})
+	}
 	for _, entry := range s.audit.All() {
 		e.put(record{Audit: &entry})
 	}

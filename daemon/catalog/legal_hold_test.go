@@ -273,9 +273,9 @@ func TestSetHold(t *testing.T) {
 		t.Errorf("the holds are %+v", holds)
 	}
 	var log []string
-	for _, e := range h.s.AuditLog() {
-		if strings.HasPrefix(e.Change, "hold ") && e.By.Name != "" {
-			log = append(log, fmt.Sprintf("%s: %s %s: %s", e.By.Name, e.Change, e.Object, e.Detail))
+	for _, e := range h.s.AuditLog().All() {
+		if strings.HasPrefix(e.Change, "hold ") && e.User != "" {
+			log = append(log, fmt.Sprintf("%s: %s %s: %s", e.User, e.Change, e.Object, e.Detail))
 		}
 	}
 	want := "ana: hold set tax: table s.t, partition price=2, until 2033-03-01 12:00:00, locked: § 147 AO|" +

@@ -141,8 +141,11 @@ func (s *State) editEach(who rights.Subject, names []string, change func(*rights
 
 // editRules changes the rules of a table or view that a subject owns.
 func (s *State) editRules(who rights.Subject, name string, change func(*rights.Editor) error) error {
+	if strings.EqualFold(name, wire.AuditTable) {
+		return s.editRights().EditAudit(who, change)
+	}
 	if wire.IsSystemTable(name) || wire.IsTemporary(name) {
-		return fault.Errorf(fault.Unsupported, "system tables and temporary tables have no privileges, policies or tags")
+		return fault.Errorf(fault.Unsupported, "temporary tables, and system tables other than system.audit, have no privileges, policies or tags")
 	}
 	if err := s.require(who, name, func(a rights.Access) bool { return a.IsOwner && a.Manages() }); err != nil {
 		return err

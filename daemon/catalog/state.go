@@ -147,7 +147,7 @@ func (s *State) Tables() []*Snapshot {
 // UserTables returns the number of tables that are not system tables.
 func (s *State) UserTables() int {
 	n := s.Namespace.tables.Len()
-	for _, name := range []string{wire.QueryLogTable, wire.MetricsTable} {
+	for _, name := range []string{wire.QueryLogTable, wire.MetricsTable, wire.AuditTable} {
 		if _, ok := s.Namespace.tables.Get(name); ok {
 			n--
 		}
@@ -192,6 +192,3 @@ func edit[K cmp.Ordered, V any](m *collections.Map[K, V]) collections.Map[K, V] 
 	*m = (*m).Clone()
 	return *m
 }
-
-// AuditLog returns who changed tables, tokens, certificates, nodes and disks, oldest first.
-func (s *State) AuditLog() []audit.Entry { return s.audit.All() }

@@ -225,8 +225,8 @@ func TestWhoChangedTheCluster(t *testing.T) {
 	}
 
 	var got []string
-	for _, e := range w.s.AuditLog() {
-		if e.By.Name == "eve" && e.By.Via == "token 1" {
+	for _, e := range w.s.AuditLog().All() {
+		if e.User == "eve" && e.Via == "token 1" {
 			got = append(got, e.Change+" "+e.Object)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 func clusterCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "cluster", Short: "Create a cluster, and manage join tokens, certificates and keys"})
-	c.AddCommand(clusterInit(out.terminal), clusterToken(conn, out), clusterRekey(conn), clusterClock(conn, out), clusterRotate(conn, out.terminal), clusterAudit(conn, out), clusterCA(conn, out.terminal), certCommand(conn, out))
+	c.AddCommand(clusterInit(out.terminal), clusterToken(conn, out), clusterRekey(conn), clusterClock(conn, out), clusterRotate(conn, out.terminal), clusterCA(conn, out.terminal), certCommand(conn, out))
 	return group(c)
 }
 
@@ -185,41 +185,7 @@ if a node was stolen, these secrets are still exposed:`
   your own keys on its machine (--sql-key, --s3-key) and its clients' tokens
     replace: install new certificates; tarn token revoke NAME
   credentials that the attacker has created since the theft
-    find: tarn cluster audit; tarn token list; tarn cluster cert list`)
-}
-
-func clusterAudit(conn *connection, out *output) *cobra.Command {
-	return out.formatFlag(&cobra.Command{
-		Use:   "audit",
-		Short: "Show the audit log",
-		Long: `Show the audit log of changes to tables, tokens, certificates, nodes and disks, oldest
-first. Each entry names the client's certificate or token and the equivalent command.
-A client's appends to the same table within an hour share an entry. The log keeps the
-newest 10,000 entries about tables, views and schemas, and the newest 10,000 other entries.
-
-An entry without a client name comes from the cluster itself, or from a node that
-runs without TLS.`,
-		Example: "  tarn cluster audit\n  tarn cluster audit --output json",
-		Args:    args(cobra.NoArgs),
-		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
-			list, err := client.Call(ctx, n, wire.ActionAudit, wire.None{})
-			if err != nil {
-				return err
-			}
-			s := list.Changes
-			type row = wire.Change
-			return out.printList(
-				times("time", s, func(r row) time.Time { return r.Time }),
-				texts("by", s, func(r row) string { return r.By }),
-				texts("change", s, func(r row) string { return r.Change }),
-				texts("object", s, func(r row) string { return r.Object }),
-				texts("detail", s, func(r row) string { return r.Detail }),
-				numbers("times", s, func(r row) int64 { return r.Times }),
-				times("last", s, func(r row) time.Time { return r.Last }),
-				texts("via", s, func(r row) string { return r.Via }),
-			)
-		}),
-	})
+    find: tarn audit list; tarn token list; tarn cluster cert list`)
 }
 
 func clusterCA(conn *connection, term *terminal) *cobra.Command {

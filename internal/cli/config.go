@@ -65,10 +65,11 @@ type serverFile struct {
 	S3AccessLog string   `toml:"s3_access_log"`
 
 	SystemRetention string `toml:"system_retention"`
+	AuditRetention  string `toml:"audit_retention"`
 }
 
 // serverKeys lists the valid keys in a node's configuration file.
-var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "audit_retention", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
 // value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
@@ -76,7 +77,7 @@ func (f *serverFile) value(key string) string {
 		"dir": f.Dir, "name": f.Name, "listen": f.Listen, "allow_users": f.AllowUsers, "http": f.HTTP, "http_hosts": f.HTTPHosts, "profiles": f.Profiles,
 		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
 		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache), "result_cache": sizeText(f.ResultCache),
-		"system_retention": f.SystemRetention, "vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
+		"system_retention": f.SystemRetention, "audit_retention": f.AuditRetention, "vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
 		"http_cert": f.HTTPCert, "http_key": f.HTTPKey,
 		"postgres": f.Postgres, "flight_sql": f.FlightSQL, "sql_cert": f.SQLCert, "sql_key": f.SQLKey,
 		"s3": f.S3, "s3_cert": f.S3Cert, "s3_key": f.S3Key, "s3_plain_http": f.S3PlainHTTP, "s3_url": f.S3URL, "s3_memory": sizeText(f.S3Memory), "s3_access_log": f.S3AccessLog,
@@ -315,6 +316,10 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	if err != nil {
 		return cfg, about("system_retention", err)
 	}
+	cfg.AuditRetention, err = auditRetention(get("audit_retention"))
+	if err != nil {
+		return cfg, about("audit_retention", err)
+	}
 	cfg.VaultRoots = sql.SplitList(get("vault_roots"))
 	if err := cfg.VaultRoots.Check(); err != nil {
 		return cfg, about("vault_roots", err)
@@ -337,6 +342,18 @@ func systemRetention(text string) (time.Duration, error) {
 		return 0, nil
 	}
 	return span.Parse(text)
+}
+
+// auditRetention parses the retention of system.audit. It returns 0 for forever.
+func auditRetention(text string) (time.Duration, error) {
+	if text == "forever" {
+		return 0, nil
+	}
+	d, err := span.Parse(text)
+	if err == nil && d < 24*time.Hour {
+		err = fault.Errorf(fault.InvalidArgument, "the audit log cannot be kept for less than a day").WithHint("give a time such as 365d, or forever")
+	}
+	return d, err
 }
 
 // minReadCache is the smallest read cache, in bytes: room for a few blocks.

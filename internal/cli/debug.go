@@ -78,9 +78,9 @@ func (b bundleFiles) addCluster(ctx context.Context, n *client.Client) {
 			hideError(&list.Schedules[i].Error)
 		}
 	})
-	addResponse(ctx, b, n, "audit.json", wire.ActionAudit, func(log *wire.AuditLog) {
-		for i, c := range log.Changes {
-			log.Changes[i] = wire.Change{Time: c.Time, Last: c.Last, Times: c.Times, Change: c.Change}
+	addResponseTo(ctx, b, n, "audit.json", wire.ActionAudit, wire.ReadAudit{Newest: true}, func(page *wire.AuditPage) {
+		for i, e := range page.Entries {
+			page.Entries[i] = wire.AuditEntry{Time: e.Time, Last: e.Last, Times: e.Times, Change: e.Change}
 		}
 	})
 }
@@ -94,9 +94,14 @@ func hideError(text *string) {
 
 // addResponse adds the response of an action as JSON. redact may be nil.
 func addResponse[Response any](ctx context.Context, b bundleFiles, n *client.Client, name string, a wire.Action[wire.None, Response], redact func(*Response)) {
+	addResponseTo(ctx, b, n, name, a, wire.None{}, redact)
+}
+
+// addResponseTo is addResponse for an action with a request.
+func addResponseTo[Request, Response any](ctx context.Context, b bundleFiles, n *client.Client, name string, a wire.Action[Request, Response], req Request, redact func(*Response)) {
 	ctx, cancel := context.WithTimeout(ctx, bundleCallTime)
 	defer cancel()
-	res, err := client.Call(ctx, n, a, wire.None{})
+	res, err := client.Call(ctx, n, a, req)
 	if err == nil {
 		if redact != nil {
 			redact(&res)

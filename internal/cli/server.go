@@ -63,6 +63,7 @@ the file.`,
 	flags.String("read-cache", "10GiB", "`SIZE` size of the cache in DIR for frequently read data from slower tiers, or none")
 	flags.String("result-cache", "auto", "`SIZE` memory for the results of repeated queries; 0 disables the cache, and auto is 1/32 of --memory-limit")
 	flags.String("system-retention", "7d", "`TIME` how long system.query_log and system.metrics keep their rows, or none: write neither")
+	flags.String("audit-retention", "365d", "`TIME` how long system.audit keeps its entries, or forever")
 	flags.String("vault-roots", "", "`DIR,…` directories and s3:// addresses below which vaults are allowed (default: anywhere on a single node; in a cluster /mnt, /media, /run/media, /srv, the parent of DIR and any bucket)")
 	flags.String("log-level", "info", "`LEVEL` log level: debug, info, warn or error")
 	flags.String("config", term.getenv("TARN_CONFIG"), "`FILE` TOML configuration file (TARN_CONFIG)")

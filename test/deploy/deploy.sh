@@ -145,7 +145,7 @@ test_upgrade_under_load() {
 	echo "$ROWS writes during the upgrade"
 	equal rows "$(value 'SELECT count(*), count(DISTINCT id) FROM writes')" "$ROWS,$ROWS"
 	equal nodes "$(nodes '"\(.version):\(.maintenance_until)"')" "$NEW:null $NEW:null $NEW:null"
-	equal 'maintenance commands' "$(tarn cluster audit --output csv | grep -ci maintenance)" 6
+	equal 'maintenance commands' "$(tarn audit list --output csv | grep -ci maintenance)" 6
 	equal 'order of restarts' "$(for name in n1 n2 n3; do on $name "journalctl -u tarn -o short-unix --since @$since"; done |
 		sort -n | sed -nE 's/^\S+ (n.) .*(Stopping|the node is ready).*/\1 \2/p' | paste -sd,)" \
 		'n1 Stopping,n1 the node is ready,n2 Stopping,n2 the node is ready,n3 Stopping,n3 the node is ready'

@@ -96,7 +96,7 @@ func TestWritersAndReaders(t *testing.T) {
 	if h := c.all().tarn("table", "history", "t", "--output", "csv"); strings.Count(h, ",walt") != 2 {
 		t.Errorf("history of t:\n%s\nwant two versions by walt", h)
 	}
-	if log := c.all().tarn("cluster", "audit", "--output", "csv"); strings.Count(log, "walt") < 4 || strings.Contains(log, "sqld") {
+	if log := c.all().tarn("audit", "list", "--output", "csv"); strings.Count(log, "walt") < 4 || strings.Contains(log, "sqld") {
 		t.Errorf("audit log:\n%s\nwant the changes of walt", log)
 	}
 }

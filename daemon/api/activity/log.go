@@ -30,7 +30,7 @@ func (e *Entry) ID() string { return queryID(e.prefix, e.number) }
 
 func (r *Registry) entryOf(q *Query, elapsed time.Duration, err error) *Entry {
 	e := &Entry{
-		Started: q.started, User: q.user, SQL: q.sql(), Elapsed: elapsed, CPU: q.Meter.CPU(),
+		Started: q.started, User: q.user, SQL: q.Text(), Elapsed: elapsed, CPU: q.Meter.CPU(),
 		ResultRows: q.rows.Load(), ResultBytes: q.bytes.Load(), prefix: r.prefix, number: q.number,
 	}
 	e.RowsRead, _ = q.Meter.Rows()

@@ -137,7 +137,11 @@ func (q *Query) ResultRows() int64 {
 	return q.rows.Load()
 }
 
-func (q *Query) sql() string {
+// Text returns the statement's SQL, or "".
+func (q *Query) Text() string {
+	if q == nil {
+		return ""
+	}
 	if text := q.text.Load(); text != nil {
 		return *text
 	}
@@ -208,7 +212,7 @@ func (r *Registry) Queries(v Viewer) (list []wire.RunningQuery) {
 		if !v.sees(q.user) {
 			continue
 		}
-		found := wire.RunningQuery{ID: queryID(r.prefix, q.number), User: q.user, Started: q.started, SQL: q.sql()}
+		found := wire.RunningQuery{ID: queryID(r.prefix, q.number), User: q.user, Started: q.started, SQL: q.Text()}
 		found.RowsRead, found.RowsTotal = q.Meter.Rows()
 		if q.session != nil {
 			found.Session = q.session.state.ID

@@ -159,7 +159,7 @@ func (r *Registry) Sessions(v Viewer) (list []wire.OpenSession) {
 			found.State = "active"
 		}
 		if s.last != nil {
-			found.SQL = s.last.sql()
+			found.SQL = s.last.Text()
 			found.QueryStarted = s.last.started
 		}
 		if s.running > 0 && found.TransactionStarted.IsZero() {

@@ -28,6 +28,7 @@ const maxViewBytes = 64 << 10
 
 // Resolve returns the sources of a query in a catalog state. ok is false if its result must not be cached: query is nil, or one of its views
 // is not deterministic, or a name is something other than the current version of a table or view of which the caller may read all.
+// A table with tags is not cached either, because its reads are audited.
 func Resolve(ctx context.Context, state *catalog.State, query *sql.Cacheable) (_ Sources, ok bool) {
 	r := &resolver{ctx: ctx, state: state}
 	ok = r.addQuery(query)
@@ -54,7 +55,7 @@ func (r *resolver) add(name string) bool {
 	if err == nil {
 		r.sources = append(r.sources, source{table: weak.Make(t)})
 	}
-	return err == nil
+	return err == nil && len(access.Tags(r.ctx, t)) == 0
 }
 
 func (r *resolver) addView(v *wire.View) bool {

@@ -24,6 +24,7 @@ type State struct {
 	Schemas  map[string]*wire.Rules `json:"schemas,omitempty"` // by name; see Schema
 	Masks    []wire.Mask            `json:"masks,omitempty"`
 	Defaults []Default              `json:"defaults,omitempty"`
+	Audit    *wire.Rules            `json:"audit,omitempty"` // of system.audit; nil: none
 }
 
 // Default is a grant for tables and views that are created later.

@@ -154,6 +154,7 @@ func (s *State) DropRole(name string) error {
 		}
 		s.SetSchema(schema, WithoutRole(s.Schemas[schema], name))
 	}
+	s.Audit = WithoutRole(s.Audit, name)
 	s.Defaults = without(s.Defaults, func(d Default) bool { return is(d.Role) || is(d.Creator) })
 	s.Masks = slices.Clone(s.Masks)
 	for i, m := range s.Masks {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
@@ -111,8 +113,18 @@ func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire
 	pruned, err = Prune(v, view, s.Now().Add(-req.Keep), req.Archives)
 	if n := len(pruned.Backups); n > 0 {
 		s.Logger.Info("old backups were pruned", "vault", req.Vault, "backups", n, "oldest", pruned.Backups[n-1], "newest", pruned.Backups[0])
+		err = cmp.Or(err, s.recordPruned(ctx, req.Vault, pruned.Backups))
 	}
 	return pruned, err
+}
+
+// recordPruned adds the removal of backups, newest first, to the audit log.
+func (s *Service) recordPruned(ctx context.Context, vault string, names []string) error {
+	e := audit.Entry{Change: "backup prune", Object: vault, Detail: fault.Count(len(names), "backup") + " from " + names[len(names)-1] + " to " + names[0]}
+	if by := audit.CallersOf(ctx); len(by) > 0 {
+		e = by[0].Attribute(e)
+	}
+	return s.Engine.Must(ctx, catalog.Command{Change: &catalog.RecordAudit{Entries: []audit.Entry{e}}})
 }
 
 // Restore restores tables from a backup.

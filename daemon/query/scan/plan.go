@@ -163,6 +163,11 @@ func (p *Plan) Version() catalog.TableVersion {
 	return catalog.TableVersion{Table: p.snap.ID, Version: p.snap.Version}
 }
 
+// Reads reports whether the query, its row policy or a mask uses a column.
+func (p *Plan) Reads(field int32) bool {
+	return slices.ContainsFunc(p.inputs, func(in input) bool { return in.field.ID == field })
+}
+
 // SegmentsBeforePruning returns the number of segments that the query would read without its filter.
 func (p *Plan) SegmentsBeforePruning() int { return p.pruned.requested }
 

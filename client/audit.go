@@ -1,0 +1,30 @@
+package client
+
+import (
+	"context"
+	"iter"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// AuditLog yields the pages of the audit log after an entry number, or with 0 from its start. The caller needs the privilege SELECT on system.audit.
+func (c *Client) AuditLog(ctx context.Context, after int64) iter.Seq2[wire.AuditPage, error] {
+	return func(yield func(wire.AuditPage, error) bool) {
+		req := wire.ReadAudit{Seal: true}
+		if after > 0 {
+			req.From = after + 1
+		}
+		for {
+			page, err := Call(ctx, c, wire.ActionAudit, req)
+			if err == nil && req.From != 0 && page.Expired >= req.From {
+				page.Entries = nil
+				err = fault.Errorf(fault.VersionNotFound, "audit entries %d to %d have expired", req.From, page.Expired).WithHint("read the log from its start")
+			}
+			if !yield(page, err) || err != nil || page.Next == 0 {
+				return
+			}
+			req = wire.ReadAudit{From: page.Next}
+		}
+	}
+}

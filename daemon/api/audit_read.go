@@ -1,0 +1,162 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/systable"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// auditPageSize is the number of sealed or stored entries in a wire.AuditPage.
+const auditPageSize = 1000
+
+// auditState is the audit log in one catalog state.
+type auditState struct {
+	audit.Log
+	table *catalog.Snapshot // nil: nothing was stored yet
+}
+
+// auditState returns the newest state of the audit log.
+func (s *system) auditState(call context.Context) (auditState, error) {
+	view := s.newest(call)
+	t, err := access.Resolve(context.Background(), view, wire.AuditTable, expr.At{}, access.Read)
+	if fault.IsCode(err, fault.TableNotFound) {
+		err = nil
+	}
+	return auditState{view.AuditLog(), t}, err
+}
+
+// readAudit is read for system.audit. It first stores all entries. If that fails, as on full disks, it copies the table to memory and adds
+// the other entries, so that the result is complete.
+func (s *system) readAudit(call context.Context, r systemRows, at expr.At) (systemRows, error) {
+	if err := access.CheckReadsAudit(call, s.newest(call)); err != nil {
+		return r, err
+	}
+	if at.Version != 0 || !at.Time.IsZero() {
+		t, err := s.stored(call, wire.AuditTable, at)
+		return systemRows{Snapshot: t}, err
+	}
+
+	s.activities.broadcast(call, activityRequest{Flush: wire.AuditTable})
+	ctx, cancel := detached(call, flushTimeout)
+	defer cancel()
+	failed := s.queries.auditor.store(ctx, 0)
+	log, err := s.auditState(call)
+	if err != nil {
+		return r, err
+	}
+	if log.table != nil && failed == nil {
+		return systemRows{Snapshot: log.table}, nil
+	}
+	if log.table != nil {
+		r.batches, err = s.collect(call, log.table, &expr.Query{})
+	}
+	r.batches = append(r.batches, systable.Audit.Batch(log.All()))
+	return r, cmp.Or(err, s.keep(call, r.batches[len(r.batches)-1]))
+}
+
+// auditPage handles wire.ActionAudit.
+func (s *system) auditPage(call context.Context, req wire.ReadAudit) (page wire.AuditPage, err error) {
+	if err := access.CheckReadsAudit(call, s.newest(call)); err != nil {
+		return page, err
+	}
+	if req.Seal || req.Newest {
+		s.activities.broadcast(call, activityRequest{Flush: wire.AuditTable})
+	}
+	if req.Seal {
+		ctx, cancel := detached(call, flushTimeout)
+		defer cancel()
+		if err := s.queries.auditor.seal(ctx, 0); err != nil {
+			return page, err
+		}
+	}
+	log, err := s.auditState(call)
+	if err != nil {
+		return page, err
+	}
+
+	page = wire.AuditPage{Expired: log.Expired, Head: log.Head}
+	if req.Newest {
+		req.From = max(1, log.Head.Number-auditPageSize+1)
+	}
+	if start := max(req.From, log.Expired+1); start <= log.Head.Number-auditPageSize {
+		page.Next = start + auditPageSize
+	}
+	page.Entries, err = s.auditRange(call, log, req.From, page.Next)
+	if req.Newest {
+		page.Entries = append(page.Entries, log.Open()...)
+	}
+	return page, err
+}
+
+// auditRange returns the stored and sealed entries whose numbers are at least from and below end. A bound of 0 is open, so that the pages
+// together have all rows, whatever their numbers.
+func (s *system) auditRange(ctx context.Context, log auditState, from, end int64) (entries []audit.Entry, err error) {
+	number := expr.Col("number")
+	var bounds []*expr.Expr
+	if from != 0 {
+		bounds = append(bounds, expr.New(expr.Ge, number, expr.Num(strconv.FormatInt(from, 10))))
+	}
+	if end != 0 {
+		bounds = append(bounds, expr.New(expr.Lt, number, expr.Num(strconv.FormatInt(end, 10))))
+	}
+	where := expr.AllOf(bounds)
+	if from == 0 && end != 0 {
+		where = expr.AnyOf([]*expr.Expr{where, expr.New(expr.IsNull, number)})
+	}
+
+	var batches []arrow.RecordBatch
+	if log.table != nil {
+		batches, err = s.collect(ctx, log.table, &expr.Query{Where: where})
+	}
+	for _, batch := range batches {
+		entries = append(entries, systable.AuditEntries(batch)...)
+	}
+	slices.SortStableFunc(entries, func(a, b audit.Entry) int { return cmp.Compare(a.Number, b.Number) })
+	for _, e := range log.Sealed() {
+		if e.Number >= from && e.Number < cmp.Or(end, math.MaxInt64) {
+			entries = append(entries, e)
+		}
+	}
+	return entries, err
+}
+
+// ExpireAudit ends the retention of the oldest audit entries, up to the first entry with an event at or after a time. It returns the number
+// of the last expired entry. The caller deletes the rows.
+func (s *Server) ExpireAudit(ctx context.Context, before time.Time) (through int64, _ error) {
+	ctx, cancel := context.WithCancel(ctx) // releases the memory of the result
+	defer cancel()
+	system := s.service.queries.system
+	log, err := system.auditState(ctx)
+	if err != nil || log.table == nil {
+		return 0, err
+	}
+	batches, err := system.collect(ctx, log.table, &expr.Query{
+		Select:  []expr.Item{{Expr: expr.Col("number")}},
+		Where:   expr.New(expr.Ge, expr.Col("last_time"), expr.Lit(expr.Timestamp, before.UTC().Format("2006-01-02 15:04:05Z07:00"))),
+		OrderBy: []expr.Order{{Expr: expr.Col("number")}}, Limit: new(int64(1)),
+	})
+	through = log.Stored()
+	for _, batch := range batches {
+		if batch.NumRows() > 0 {
+			through = batch.Column(0).(*array.Int64).Value(0) - 1
+		}
+	}
+	if err != nil || through <= log.Expired {
+		return log.Expired, err
+	}
+	_, err = s.service.catalog.Change(ctx, catalog.Command{Change: &catalog.ExpireAudit{Through: through}})
+	return through, err
+}

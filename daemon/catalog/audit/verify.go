@@ -1,0 +1,75 @@
+package audit
+
+import (
+	"iter"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// Verified describes an intact hash chain.
+type Verified struct {
+	Entries int64          `json:"entries"`
+	Head    wire.AuditLink `json:"head"`
+}
+
+// Verify checks that no entry was edited, removed or inserted, and returns fault.Corrupt for the first such entry. anchor is the head of
+// an earlier verification, or zero. Only an anchor reveals a chain that was rewritten together with the catalog.
+func Verify(pages iter.Seq2[wire.AuditPage, error], anchor wire.AuditLink) (v Verified, _ error) {
+	var head wire.AuditLink
+	isAnchored := anchor == wire.AuditLink{}
+	for page, err := range pages {
+		if err != nil {
+			return v, err
+		}
+		for _, e := range page.Entries {
+			if v.Entries == 0 { // retention removes entries after it has advanced Expired
+				v.Head = wire.AuditLink{Number: min(e.Number-1, page.Expired), Hash: e.Previous}
+				isAnchored = isAnchored || v.Head == anchor
+			}
+			if err := checkNext(v.Head, e); err != nil {
+				return v, err
+			}
+			v = Verified{v.Entries + 1, linkOf(e)}
+			isAnchored = isAnchored || v.Head == anchor
+		}
+		head = page.Head
+	}
+
+	switch {
+	case v.Head.Number < head.Number:
+		return v, missing(v.Head.Number+1, head.Number)
+	case v.Head != head:
+		return v, broken("its last entry %d differs from the last entry %d in the catalog", v.Head.Number, head.Number)
+	case !isAnchored && anchor.Number < v.Head.Number-v.Entries:
+		return v, fault.Errorf(fault.VersionNotFound, "entry %d of the anchor has expired", anchor.Number).WithHint("use a newer anchor")
+	case !isAnchored:
+		return v, broken("it has no entry %d with the hash of the anchor", anchor.Number)
+	}
+	return v, nil
+}
+
+func checkNext(last wire.AuditLink, e Entry) error {
+	switch {
+	case e.Hash != hashOf(e):
+		return broken("entry %d was edited", e.Number)
+	case e.Number <= last.Number:
+		return broken("entry %d was inserted after entry %d", e.Number, last.Number)
+	case e.Number > last.Number+1:
+		return missing(last.Number+1, e.Number-1)
+	case e.Previous != last.Hash:
+		return broken("entry %d or entry %d was replaced", last.Number, e.Number)
+	}
+	return nil
+}
+
+func missing(first, last int64) error {
+	if first == last {
+		return broken("entry %d is missing", first)
+	}
+	return broken("entries %d to %d are missing", first, last)
+}
+
+func broken(format string, args ...any) error {
+	return fault.Errorf(fault.Corrupt, "the audit log is not intact: "+format, args...).WithHint("compare it with an earlier output of tarn audit export")
+}
