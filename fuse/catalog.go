@@ -25,6 +25,7 @@ type catalog struct {
 
 	mu      sync.Mutex
 	listing *listing
+	expired time.Time            // a listing up to this time is stale, whatever its age
 	tables  map[string]*table    // newest loaded snapshots, by directory
 	leases  map[string]leaseHold // by path within a tree, from its "/"
 	swept   time.Time            // when expired leases were last dropped
@@ -67,10 +68,19 @@ func (c *catalog) list(ctx context.Context) (*listing, error) {
 
 // fresh returns the cached table list, or nil if it is older than maxAge.
 func (c *catalog) fresh() *listing {
-	if l := c.latest(); !l.at.IsZero() && c.now().Sub(l.at) < c.maxAge {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l := c.listing; l.at.After(c.expired) && c.now().Sub(l.at) < c.maxAge {
 		return l
 	}
 	return nil
+}
+
+// expire makes the next call of list ask the cluster.
+func (c *catalog) expire() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.expired = c.listing.at
 }
 
 // latest returns the cached table listing without a request. It is empty until the first refresh.
@@ -80,15 +90,19 @@ func (c *catalog) latest() *listing {
 	return c.listing
 }
 
-// refresh applies the changes since the cached listing.
+// refresh applies the changes since the cached listing. If the cluster rejects the mount's credentials, all tables leave the listing.
 func (c *catalog) refresh() (*listing, error) {
 	old := c.latest()
 	begun := c.now()
 	changes, err := c.lake.Watch(c.life, old.cursor)
-	if err != nil {
+	if errnoOf(err) == syscall.EACCES {
+		changes = wire.Changes{Reset: true}
+		begun = time.Time{}
+	} else if err != nil {
 		return nil, err
 	}
 	l, changed := old.apply(changes, begun)
+	l.refusal = err
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,7 +113,7 @@ func (c *catalog) refresh() (*listing, error) {
 			delete(c.tables, dir)
 		}
 	}
-	return l, nil
+	return l, err
 }
 
 // table returns the snapshot of the table in dir, at most maxAge old, or ENOENT

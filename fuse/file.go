@@ -50,6 +50,9 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 	if p.cause != nil {
 		return nil, p.cause
 	}
+	if err := f.view.newest.catalog.checkOpen(ctx, p); err != nil {
+		return nil, err
+	}
 	files, err := p.files(f.format)
 	if err != nil {
 		return nil, err
@@ -123,6 +126,7 @@ var (
 	_ fs.NodeOpener      = (*partNode)(nil)
 	_ fs.NodeGetxattrer  = (*partNode)(nil)
 	_ fs.NodeListxattrer = (*partNode)(nil)
+	_ fs.NodeOnForgetter = (*partNode)(nil)
 )
 
 // placeholderSize is the reported size of a part whose real size cannot be determined. It exceeds any real size, so readers
@@ -168,6 +172,7 @@ func (n *partNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint3
 	if writes(flags) {
 		return nil, 0, syscall.EROFS
 	}
+	n.m.opened.nodes.Store(n, nil)
 	file, err := n.open(ctx)
 	if err != nil {
 		return nil, 0, n.failed("open", err)
@@ -194,6 +199,9 @@ var (
 func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadResult, syscall.Errno) {
 	if len(dest) == 0 { // go-fuse does not call Done for an empty answer
 		return fuse.ReadResultData(nil), 0
+	}
+	if err := h.n.m.newest.catalog.latest().check(h.n.part); err != nil {
+		return nil, h.n.failed("read", err)
 	}
 	l, err := patiently(ctx, func(ctx context.Context) (part.Loan, error) {
 		first, err := h.file.Borrow(ctx, off, len(dest))

@@ -15,15 +15,21 @@ type listing struct {
 	committed time.Time                          // of the newest known commit
 	infos     btree.Map[string, *wire.TableInfo] // by directory
 	dirs      btree.Map[string, string]          // by table id
+
+	revocations int   // how often a table has left the listing
+	refusal     error // why the cluster has rejected the mount's credentials; the listing is then empty
 }
 
 // apply returns the listing after some changes, and the former directories of the changed tables. Calls must not be concurrent.
 func (l *listing) apply(changes wire.Changes, at time.Time) (next *listing, changed []string) {
+	next = &listing{at: at, cursor: changes.Cursor, revocations: l.revocations}
 	if changes.Reset {
 		changed = l.infos.Keys()
-		l = &listing{}
+	} else {
+		next.committed = l.committed
+		next.infos = *l.infos.Copy()
+		next.dirs = *l.dirs.Copy()
 	}
-	next = &listing{at: at, cursor: changes.Cursor, committed: l.committed, infos: *l.infos.Copy(), dirs: *l.dirs.Copy()}
 
 	ids := changes.Removed
 	for _, info := range changes.Tables {
@@ -41,7 +47,18 @@ func (l *listing) apply(changes wire.Changes, at time.Time) (next *listing, chan
 		next.infos.Set(part.TableDir(info.Name), &info)
 		next.committed = later(next.committed, info.Committed)
 	}
+	for _, dir := range changed {
+		if old := l.Table(dir); !next.has(old.ID) {
+			next.revocations++
+		}
+	}
 	return next, changed
+}
+
+// has reports whether the listing has a table.
+func (l *listing) has(id string) bool {
+	_, found := l.dirs.Get(id)
+	return found
 }
 
 // Table returns the table in a directory, or nil.

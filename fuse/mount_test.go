@@ -408,16 +408,15 @@ func TestGoneFromTheListingStaysReadable(t *testing.T) {
 		t.Errorf("write to it: %v; want EROFS", err)
 	}
 	known := filepath.Join(dir, logPart+".parquet")
-	before, err := os.ReadFile(known)
-	if err != nil {
+	if _, err := os.ReadFile(known); err != nil {
 		t.Fatal(err)
 	}
 	l.drop("log")
 	if got := names(t, dir); slices.Contains(got, "log") {
 		t.Errorf("a dropped table is still listed: %q", got)
 	}
-	if after, err := os.ReadFile(known); err != nil || !bytes.Equal(before, after) {
-		t.Errorf("a file of a dropped table: %d bytes, %v; want the %d of before", len(after), err, len(before))
+	if _, err := os.ReadFile(known); !errors.Is(err, syscall.ESTALE) {
+		t.Errorf("a cached file of a dropped table: %v; want ESTALE", err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "log/part-00000001-00000009.parquet")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a file that never was: %v", err)

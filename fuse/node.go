@@ -22,6 +22,7 @@ type lakeFS struct {
 	life     context.Context // ends with the mount
 	past     pastViews
 	newest   *view
+	opened   openedFiles
 	cache    *part.Cache
 	box      *dropbox.Box    // nil: the mount has no drop box
 	unsized  chan []partFile // to be measured in the background

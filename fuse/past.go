@@ -97,6 +97,15 @@ func (p *pastViews) use(v *view) {
 	}
 }
 
+// expire makes all time travel directories refresh their listings.
+func (p *pastViews) expire() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, v := range p.loaded {
+		v.catalog.expire()
+	}
+}
+
 // pastLake is a Lake that presents the tables as of a version or a point in time.
 type pastLake struct {
 	Lake

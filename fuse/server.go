@@ -101,6 +101,7 @@ func mount(ctx, life context.Context, dir string, lake Lake, opts Options) (*Ser
 	}
 
 	go m.measure()
+	go m.watchRevocations()
 	return &Server{dir: point, source: source, kernel: kernel, cache: m.cache, box: m.box, log: m.log, gone: make(chan struct{})}, nil
 }
 

@@ -227,8 +227,10 @@ type loadedTable struct {
 	}
 }
 
-func (l *testLake) load(table string) (loaded loadedTable) {
-	_, answer := rest(l.Gateway, l.token, "GET namespaces/public/tables/"+table, "")
+func (l *testLake) load(table string) loadedTable { return l.loadAs(l.token, table) }
+
+func (l *testLake) loadAs(token, table string) (loaded loadedTable) {
+	_, answer := rest(l.Gateway, token, "GET namespaces/public/tables/"+table, "")
 	if err := json.Unmarshal([]byte(answer), &loaded); err != nil || loaded.Location == "" {
 		l.Fatal(answer, err)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/gateway/iceberg"
+	"github.com/tarnlake/tarn/gateway/s3"
 )
 
 // ledgerBytes estimates the memory size of a table's ledger (its versions and their segments).
@@ -47,6 +48,7 @@ func (r reader) newest(ctx context.Context, which wire.GetLedger) (*iceberg.Tabl
 	}
 	r.ledgers.put(t.Table, t, start)
 	r.seen.put(r.seenKey(which), t.Table, start)
+	r.seen.put(r.seenKey(wire.GetLedger{Table: t.Table}), t.Table, start) // for revocable
 	return t, nil
 }
 
@@ -66,4 +68,17 @@ func (r reader) recent(ctx context.Context, which wire.GetLedger) (*iceberg.Tabl
 		return t, nil
 	}
 	return r.newest(ctx, which)
+}
+
+// revocable returns an object of table t whose download fails within a second after the user loses access to the table. The node
+// does not see a download from the gateway's caches.
+func (r reader) revocable(t *iceberg.Table, o s3.Object) s3.Object {
+	bytesAt := o.BytesAt
+	o.BytesAt = func(ctx context.Context, off int64, most int) ([]byte, error) {
+		if _, err := r.recent(ctx, wire.GetLedger{Table: t.Table}); err != nil {
+			return nil, err
+		}
+		return bytesAt(ctx, off, most)
+	}
+	return o
 }

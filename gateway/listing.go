@@ -43,7 +43,7 @@ func (r reader) listParts(ctx context.Context, page *s3.Page) error {
 }
 
 // listTable adds a table's files to a listing page, if the table exists. It fails if the table is dropped midway, because a
-// short listing would look complete.
+// short listing would look complete. A listing of several tables omits those that the user may not read.
 func (r reader) listTable(ctx context.Context, dir string, page *s3.Page) error {
 	const dropped = "table %q was dropped during the listing"
 	v, continues, err := r.versionToList(ctx, dir, page)
@@ -51,6 +51,7 @@ func (r reader) listTable(ctx context.Context, dir string, page *s3.Page) error 
 		err = r.listVersion(ctx, dir, v, page)
 	}
 	switch {
+	case fault.IsCode(err, fault.PermissionDenied) && v == nil && !continues && !strings.HasPrefix(page.Prefix, dir):
 	case !fault.IsCode(err, fault.TableNotFound):
 		return err
 	case continues:

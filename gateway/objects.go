@@ -50,7 +50,7 @@ func (r reader) openIceberg(ctx context.Context, table, name string) (s3.Object,
 			return s3.Object{}, err
 		}
 		if o, err := r.icebergObject(ctx, t, name); !fault.IsCode(err, fault.VersionNotFound) {
-			return o, err
+			return r.revocable(t, o), err
 		}
 	}
 
@@ -58,7 +58,8 @@ func (r reader) openIceberg(ctx context.Context, table, name string) (s3.Object,
 	if err != nil {
 		return s3.Object{}, err
 	}
-	return r.icebergObject(ctx, t, name)
+	o, err := r.icebergObject(ctx, t, name)
+	return r.revocable(t, o), err
 }
 
 func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, name string) (s3.Object, error) {

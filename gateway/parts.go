@@ -84,7 +84,8 @@ func (r reader) openPart(ctx context.Context, key string) (s3.Object, error) {
 			}
 			if p, found := v.parts.Get(stem); found {
 				r.leases.extend(t.Table, c.entry, r.cfg.now())
-				return r.partObject(ctx, v, p, at.format)
+				o, err := r.partObject(ctx, v, p, at.format)
+				return r.revocable(t, o), err
 			}
 		}
 	}

@@ -1,0 +1,63 @@
+package fuse
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
+)
+
+// The kernel serves cached pages without asking the mount. So the mount polls the table list, and invalidates the pages of the files
+// that its user may no longer read. A dropped table looks like a revoked table, because a node does not reveal hidden tables.
+
+// check rejects a part that the mount's user may no longer read.
+func (l *listing) check(p *tablePart) error {
+	if l.has(p.tableID) {
+		return nil
+	}
+	return cmp.Or[error](l.refusal, fault.Errorf(fault.VersionNotFound, "table %q was dropped, or the privileges on it have changed", p.table).WithHint("list the table again"))
+}
+
+// checkOpen is like check, but refreshes the listing before it rejects a part, because the part may be newer than the listing.
+func (c *catalog) checkOpen(ctx context.Context, p *tablePart) error {
+	if c.latest().check(p) == nil {
+		return nil
+	}
+	c.expire()
+	if _, err := c.list(ctx); err != nil {
+		return err
+	}
+	return c.latest().check(p)
+}
+
+// openedFiles is the set of data files of which the kernel may have pages. It is safe for concurrent use.
+type openedFiles struct{ nodes sync.Map }
+
+// OnForget is called when the kernel has dropped the inode and its pages.
+func (n *partNode) OnForget() { n.m.opened.nodes.Delete(n) }
+
+// invalidate drops the kernel's pages of the files that a listing rejects, also from memory mappings.
+func (o *openedFiles) invalidate(l *listing) {
+	for key := range o.nodes.Range {
+		if n := key.(*partNode); l.check(n.part) != nil {
+			n.NotifyContent(0, 0) // it fails only if the kernel no longer has the inode
+		}
+	}
+}
+
+// watchRevocations invalidates cached pages within Options.Refresh of a revocation, until the mount ends.
+func (m *lakeFS) watchRevocations() {
+	const shortestPause = 50 * time.Millisecond
+	handled := 0
+	for retry.Sleep(m.life, max(m.opts.Refresh/4, shortestPause)) == nil {
+		_, _ = m.newest.catalog.list(m.life) // operations report an unavailable cluster
+		if l := m.newest.catalog.latest(); l.revocations != handled {
+			handled = l.revocations
+			m.past.expire()
+			m.opened.invalidate(l)
+		}
+	}
+}
