@@ -52,6 +52,10 @@ type Query struct {
 
 	// Restriction is set by the node that plans the query, from the caller's rights. A client's value is ignored.
 	Restriction *Restriction `json:"restriction,omitempty"`
+
+	// RestrictionID, if set, must be the caller's current wire.TableInfo.Restriction. Files are read this way, because they are cached by
+	// name. Policies and masks then cannot call now().
+	RestrictionID *string `json:"restriction_id,omitempty"`
 }
 
 // Join is the small side of a join. It travels with the query, so that all nodes join the same rows.

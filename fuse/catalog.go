@@ -108,7 +108,7 @@ func (c *catalog) refresh() (*listing, error) {
 	defer c.mu.Unlock()
 	c.listing = l
 	for _, dir := range changed {
-		if t := c.tables[dir]; t != nil && l.Table(dir) == nil {
+		if t := c.tables[dir]; t != nil && (l.Table(dir) == nil || l.Table(dir).Restriction != t.info.Restriction) {
 			c.retire(dir, t, t.missingIn(&table{}))
 			delete(c.tables, dir)
 		}
@@ -129,7 +129,7 @@ func (c *catalog) table(ctx context.Context, dir string) (*table, error) {
 		return nil, syscall.ENOENT
 	}
 	isCurrent := func(t *table) bool {
-		return t.cursor.Lineage == l.cursor.Lineage && t.info.ID == info.ID && t.info.Version >= info.Version
+		return t.cursor.Lineage == l.cursor.Lineage && t.info.ID == info.ID && t.info.Restriction == info.Restriction && t.info.Version >= info.Version
 	}
 	if t := c.cached(dir); isCurrent(t) {
 		return t, nil

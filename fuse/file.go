@@ -59,7 +59,7 @@ func (f partFile) open(ctx context.Context) (*part.File, error) {
 	}
 
 	file, err := patiently(ctx, func(ctx context.Context) (*part.File, error) {
-		return files.Open(ctx, f.view.lake, part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: f.at}, f.view.cache)
+		return files.Open(ctx, f.view.lake, part.Part{Key: p.key, Table: p.table, Segment: p.segment, At: f.at, Restriction: p.restriction}, f.view.cache)
 	})
 	if _, known := f.size(); err == nil && !known {
 		p.measured.Store(f.format, file.Size())

@@ -16,7 +16,7 @@ type listing struct {
 	infos     btree.Map[string, *wire.TableInfo] // by directory
 	dirs      btree.Map[string, string]          // by table id
 
-	revocations int   // how often a table has left the listing
+	revocations int   // how often a table has left the listing, or its restriction has changed
 	refusal     error // why the cluster has rejected the mount's credentials; the listing is then empty
 }
 
@@ -48,17 +48,17 @@ func (l *listing) apply(changes wire.Changes, at time.Time) (next *listing, chan
 		next.committed = later(next.committed, info.Committed)
 	}
 	for _, dir := range changed {
-		if old := l.Table(dir); !next.has(old.ID) {
+		if old := l.Table(dir); !next.has(old.ID, old.Restriction) {
 			next.revocations++
 		}
 	}
 	return next, changed
 }
 
-// has reports whether the listing has a table.
-func (l *listing) has(id string) bool {
-	_, found := l.dirs.Get(id)
-	return found
+// has reports whether the listing has a table with a restriction.
+func (l *listing) has(id, restriction string) bool {
+	dir, found := l.dirs.Get(id)
+	return found && l.Table(dir).Restriction == restriction
 }
 
 // Table returns the table in a directory, or nil.

@@ -131,9 +131,10 @@ func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error
 		switch {
 		case err == nil:
 			old.Name = info.Name
+			old.Restriction = info.Restriction
 			then = append(then, old)
 		case fault.IsCode(err, fault.VersionNotFound) && l.at.Version == 0 && !l.at.Time.Before(info.Created):
-			then = append(then, wire.TableInfo{Name: info.Name, ID: info.ID})
+			then = append(then, wire.TableInfo{Name: info.Name, ID: info.ID, Restriction: info.Restriction})
 		case !fault.IsCode(err, fault.VersionNotFound) && !fault.IsCode(err, fault.TableNotFound):
 			return wire.Changes{}, err
 		}

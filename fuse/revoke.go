@@ -15,10 +15,10 @@ import (
 
 // check rejects a part that the mount's user may no longer read.
 func (l *listing) check(p *tablePart) error {
-	if l.has(p.tableID) {
+	if l.has(p.tableID, p.restriction) {
 		return nil
 	}
-	return cmp.Or[error](l.refusal, fault.Errorf(fault.VersionNotFound, "table %q was dropped, or the privileges on it have changed", p.table).WithHint("list the table again"))
+	return cmp.Or[error](l.refusal, fault.Errorf(fault.VersionNotFound, "table %q was dropped, or its privileges, policies or masks have changed", p.table).WithHint("list the table again"))
 }
 
 // checkOpen is like check, but refreshes the listing before it rejects a part, because the part may be newer than the listing.

@@ -2,6 +2,8 @@ package fuse
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -63,7 +65,7 @@ func eventually(t *testing.T, what string, holds func() bool) {
 // TestRevocationDropsCachedPages reads only open files after each revocation, so no request of a program tells the mount about it.
 func TestRevocationDropsCachedPages(t *testing.T) {
 	dir, run := mountAsUser(t)
-	run("INSERT INTO t VALUES (4, 'DE', 'secret4')") // the version before it is read below .at
+	run("INSERT INTO t VALUES (4, 'DE', 'secret4')")
 	for _, change := range []struct {
 		revoke, grant string
 		want          syscall.Errno
@@ -74,10 +76,11 @@ func TestRevocationDropsCachedPages(t *testing.T) {
 		{"CREATE MASK m ON TAG pii USING '***'", "DROP MASK m", syscall.ESTALE},
 		{"ALTER USER bob NOLOGIN", "ALTER USER bob LOGIN", syscall.EACCES},
 	} {
-		paths := slices.Concat(must(filepath.Glob(dir+"/t/*/*")), must(filepath.Glob(dir+"/.csv/t/*/*")), must(filepath.Glob(dir+"/.at/2/t/*/*")))
-		if len(paths) != 8 {
-			t.Fatalf("before %s: %q", change.revoke, paths)
-		}
+		var paths []string
+		eventually(t, "all files before "+change.revoke, func() bool {
+			paths = slices.Concat(must(filepath.Glob(dir+"/t/*/*")), must(filepath.Glob(dir+"/.csv/t/*/*")), must(filepath.Glob(dir+"/.at/2/t/*/*")))
+			return len(paths) == 8
+		})
 		var open []*os.File
 		for _, path := range paths {
 			must(os.ReadFile(path))
@@ -97,5 +100,54 @@ func TestRevocationDropsCachedPages(t *testing.T) {
 			}
 		}
 		run(change.grant)
+	}
+}
+
+// contents returns the sorted directories and contents of the files below root. It fails if a name or a file has the word secret.
+func contents(t *testing.T, root string) (all []string) {
+	t.Helper()
+	must(0, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		data := string(must(os.ReadFile(path)))
+		if size := must(d.Info()).Size(); strings.Contains(path+data, "secret") || size != int64(len(data)) {
+			t.Errorf("%s, listed with %d bytes: %q", path, size, data)
+		}
+		all = append(all, strings.TrimPrefix(filepath.Dir(path), root)+" "+data)
+		return nil
+	}))
+	slices.Sort(all)
+	return all
+}
+
+func TestFilteredFiles(t *testing.T) {
+	dir, run := mountAsUser(t)
+	for _, step := range []struct{ script, tree, want string }{
+		{"CREATE POLICY own ON t USING (country = 'DE'); CREATE MASK m ON TAG pii USING '***'", "/.csv", "[/country=DE id,country,email\n1,DE,***\n3,DE,***\n]"},
+		{"DELETE FROM t WHERE id = 1", "/.csv", "[/country=DE id,country,email\n3,DE,***\n]"},
+		{"REVOKE SELECT ON t FROM bob; GRANT SELECT (id, email) ON t TO bob", "/.csv", "[ id,email\n3,***\n]"},
+		{"CREATE OR REPLACE MASK m ON TAG pii USING 'x'", "/.at/2/.csv", "[ id,email\n1,x\n3,x\n]"},
+		{"ALTER POLICY own ON t USING (id > 3)", "/.csv", "[ id,email\n]"},
+	} {
+		run(step.script)
+		if got := fmt.Sprint(contents(t, dir+step.tree+"/t")); got != step.want {
+			t.Errorf("after %s: %q; want %q", step.script, got, step.want)
+		}
+		for _, tree := range []string{"", "/.ndjson", "/.arrow"} {
+			if got := contents(t, dir+tree+"/t"); len(got) != 1 {
+				t.Errorf("after %s: %s has %q", step.script, tree, got)
+			}
+		}
+	}
+
+	run("DROP POLICY own ON t; DROP MASK m; GRANT SELECT ON t TO bob")
+	if got := names(t, dir+"/t"); !slices.Equal(got, []string{"country=DE", "country=secret"}) {
+		t.Errorf("without a restriction: %q", got)
+	}
+
+	run("CREATE POLICY recent ON t USING (now() > TIMESTAMP '2000-01-01 00:00:00')")
+	if entries, err := os.ReadDir(dir + "/t"); !errors.Is(err, syscall.EACCES) || strings.Contains(fmt.Sprint(entries), "secret") {
+		t.Errorf("with a policy that depends on the time: %v, %v; want EACCES", entries, err)
 	}
 }

@@ -32,8 +32,8 @@ func (b *bucket) Open(ctx context.Context, key string) (s3.Object, error) {
 	if err := b.checkScope(key); err != nil {
 		return s3.Object{}, err
 	}
-	if table, name, is := splitIceberg(key); is {
-		return b.openIceberg(ctx, table, name)
+	if table, is := icebergTable(key); is {
+		return b.openIceberg(ctx, table, key)
 	}
 	return b.openPart(ctx, key)
 }
@@ -43,7 +43,7 @@ func (b *bucket) List(ctx context.Context, page *s3.Page) error {
 	if err := b.checkScope(page.Prefix); err != nil {
 		return err
 	}
-	if table, _, is := splitIceberg(page.Prefix); is {
+	if table, is := icebergTable(page.Prefix); is {
 		return b.listIceberg(ctx, table, page)
 	}
 	return b.listParts(ctx, page)
@@ -57,11 +57,11 @@ func (b *bucket) checkScope(key string) error {
 	return nil
 }
 
-// splitIceberg splits an S3 key below iceberg.Root into the table id and the file name.
-func splitIceberg(key string) (table, name string, is bool) {
+// icebergTable returns the table id in an S3 key below iceberg.Root.
+func icebergTable(key string) (table string, is bool) {
 	rest, isBelow := strings.CutPrefix(key, iceberg.Root)
-	table, name, hasTable := strings.Cut(rest, "/")
-	return table, name, isBelow && hasTable && isNumber(table)
+	table, _, hasTable := strings.Cut(rest, "/")
+	return table, isBelow && hasTable && isNumber(table)
 }
 
 // isNumber reports whether text is a positive integer in canonical form.

@@ -22,7 +22,7 @@ import (
 func (r reader) stored(ctx context.Context, t *iceberg.Table, files []iceberg.File) (all []wire.Stored, _ error) {
 	s := files[0].Schema
 	for some := range slices.Chunk(files, wire.MaxStoredZones/len(s.Stored.Fields)) {
-		req := wire.GetStored{Table: t.Table, Schema: s.ID}
+		req := wire.GetStored{Table: t.Table, Schema: s.ID, Restriction: t.Restriction}
 		for _, f := range some {
 			req.Segments = append(req.Segments, wire.SegmentID(f.Entry.Segment))
 		}
@@ -58,7 +58,7 @@ func (r reader) details(ctx context.Context, t *iceberg.Table, f iceberg.File, s
 
 // fileKey returns a cache key that identifies a file's content.
 func fileKey(t *iceberg.Table, f iceberg.File) string {
-	return fmt.Sprintf("%x", xxh3.HashString128(t.FileName(f)).Bytes())
+	return fmt.Sprintf("%x", xxh3.HashString128(t.Restriction+t.FileName(f)).Bytes())
 }
 
 // fileObject returns an Iceberg data file or delete file as an S3 object.
@@ -119,8 +119,13 @@ func (r reader) dataFile(ctx context.Context, t *iceberg.Table, f iceberg.File, 
 		seg.Bounds = &schema.FileBounds{Parquet: 2 * seg.Bounds.Parquet}
 	}
 	seg.Committed = icebergTime
-	at := func(context.Context) expr.At { return expr.At{Table: t.Table} }
-	p := part.Part{Key: fileKey(t, f), Table: t.Name, Segment: seg, At: at, Stored: s.ID}
+	at := expr.At{Table: t.Table}
+	p := part.Part{Key: fileKey(t, f), Table: t.Name, Segment: seg, At: func(context.Context) expr.At { return at }, Restriction: t.Restriction}
+	if t.Restriction == "" {
+		p.Stored = s.ID
+	} else {
+		at.Version = t.LastWith(f.Entry)
+	}
 	return &lazyFile{files: format.Files, lake: fileTypes{r, s.Stored}, part: p, cache: r.pieces}, nil
 }
 

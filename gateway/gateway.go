@@ -64,8 +64,8 @@ type Gateway struct {
 	url     string // of the listener
 
 	users     *memo[wire.User]
-	ledgers   *memo[*iceberg.Table] // latest ledger of each table, by id
-	seen      *memo[string]         // table ids, by user and requested table name or id
+	ledgers   *memo[*iceberg.Table] // latest ledger of each table and restriction, by iceberg.Table.Dir
+	seen      *memo[string]         // keys of ledgers, by user and requested table name or id
 	versions  *memo[*version]
 	bases     *memo[string]       // key of each table's newest entry in versions
 	pins      *memo[string]       // pinned versions of listings, by the last key of the previous page

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway/iceberg"
 	"github.com/tarnlake/tarn/gateway/s3"
 )
@@ -25,11 +26,11 @@ func (r reader) seenKey(which wire.GetLedger) string {
 // newest fetches a table's Iceberg representation, including its latest commit.
 func (r reader) newest(ctx context.Context, which wire.GetLedger) (*iceberg.Table, error) {
 	start := r.cfg.now()
-	id, found := r.seen.find(r.seenKey(which), forever)
+	key, found := r.seen.find(r.seenKey(which), forever)
 	if !found {
-		id = which.Table
+		key = iceberg.Root + which.Table
 	}
-	t, found := r.ledgers.find(id, forever)
+	t, found := r.ledgers.find(key, forever) // the node ignores its tag and cursor if the user has another restriction
 	if found {
 		which.Known = t.Tag
 		which.After = t.Cursor
@@ -46,39 +47,53 @@ func (r reader) newest(ctx context.Context, which wire.GetLedger) (*iceberg.Tabl
 	if err != nil {
 		return nil, err
 	}
-	r.ledgers.put(t.Table, t, start)
-	r.seen.put(r.seenKey(which), t.Table, start)
-	r.seen.put(r.seenKey(wire.GetLedger{Table: t.Table}), t.Table, start) // for revocable
+	r.ledgers.put(t.Dir(), t, start)
+	r.seen.put(r.seenKey(which), t.Dir(), start)
+	r.seen.put(r.seenKey(wire.GetLedger{Table: t.Table}), t.Dir(), start) // for revocable
 	return t, nil
 }
 
 // recent returns a table from the cache if the same user has loaded it within the last second.
 func (r reader) recent(ctx context.Context, which wire.GetLedger) (*iceberg.Table, error) {
-	id, err := r.seen.get(ctx, r.seenKey(which), recently, func(ctx context.Context) (string, error) {
+	key, err := r.seen.get(ctx, r.seenKey(which), recently, func(ctx context.Context) (string, error) {
 		t, err := r.newest(ctx, which)
 		if err != nil {
 			return "", err
 		}
-		return t.Table, nil
+		return t.Dir(), nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	if t, found := r.ledgers.find(id, forever); found {
+	if t, found := r.ledgers.find(key, forever); found {
 		return t, nil
 	}
 	return r.newest(ctx, which)
 }
 
-// revocable returns an object of table t whose download fails within a second after the user loses access to the table. The node
+// revocable returns an object of table t whose download fails within a second after the user's access to the table changes. The node
 // does not see a download from the gateway's caches.
 func (r reader) revocable(t *iceberg.Table, o s3.Object) s3.Object {
 	bytesAt := o.BytesAt
 	o.BytesAt = func(ctx context.Context, off int64, most int) ([]byte, error) {
-		if _, err := r.recent(ctx, wire.GetLedger{Table: t.Table}); err != nil {
+		now, err := r.recent(ctx, wire.GetLedger{Table: t.Table})
+		if err == nil {
+			err = checkRestriction(t, now.Restriction)
+		}
+		if err != nil {
 			return nil, err
 		}
 		return bytesAt(ctx, off, most)
 	}
 	return o
+}
+
+var errRestriction = fault.Errorf(fault.VersionNotFound, "the privileges, policies or masks of the table have changed").WithHint("list or load the table again")
+
+// checkRestriction fails unless t has the user's current restriction.
+func checkRestriction(t *iceberg.Table, current string) error {
+	if t.Restriction != current {
+		return errRestriction
+	}
+	return nil
 }

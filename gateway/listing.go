@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"sort"
 	"strings"
@@ -84,14 +85,18 @@ func (r reader) list(ctx context.Context) (wire.TableList, error) {
 func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_ *version, continues bool, _ error) {
 	at := placeOf(dir)
 	which := wire.GetLedger{Name: at.table}
-	pinned := placeOf(page.Pin + "/") // it has the id of the table instead of its name
-	continues = pinned.version != 0 && strings.HasPrefix(page.After, dir)
+	var table, pinned int64
+	_, _ = fmt.Sscanf(page.Pin, "%d@%d", &table, &pinned) // a page may have no pin
+	continues = pinned != 0 && strings.HasPrefix(page.After, dir)
 	if continues {
-		which = wire.GetLedger{Table: pinned.table}
-		at.version = pinned.version
+		which = wire.GetLedger{Table: fmt.Sprint(table)}
+		at.version = pinned
 	}
 
 	t, err := r.newest(ctx, which)
+	if err == nil && continues && page.Pin != pinOf(t.Table, pinned, t.Restriction) {
+		err = errRestriction
+	}
 	if err != nil {
 		return nil, continues, err
 	}
@@ -103,6 +108,11 @@ func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_
 		r.leases.begin(t.Table, at.version, r.cfg.now())
 	}
 	return v, continues, err
+}
+
+// pinOf returns the s3.Page.Pin of a table version. It covers the restriction, because all file names change with it.
+func pinOf(table string, version int64, restriction string) string {
+	return fmt.Sprint(table, "@", version, "@", crc32.ChecksumIEEE([]byte(restriction)))
 }
 
 // listVersion adds a table version's files, below dir, to a listing page.
@@ -128,7 +138,7 @@ func (r reader) listVersion(ctx context.Context, dir string, v *version, page *s
 		}
 	}
 	if page.Last != before {
-		page.Pin = fmt.Sprint(v.info.ID, "@", v.info.Version)
+		page.Pin = pinOf(v.info.ID, v.info.Version, v.info.Restriction)
 	}
 
 	infos := make([]s3.Info, len(listed))

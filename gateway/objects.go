@@ -34,22 +34,22 @@ func (b body) object() s3.Object {
 	}
 }
 
-// memoKey returns the cache key for a table's file.
+// memoKey returns the cache key for a table's file. It includes the restriction.
 func memoKey(t *iceberg.Table, name string) string {
-	return t.Cluster + t.Lineage + iceberg.Prefix(t.Table) + name
+	return t.Cluster + t.Lineage + t.Dir() + "/" + name
 }
 
 var errUnknownFile = fault.Errorf(fault.VersionNotFound, "no retained version of the table has this file").WithHint("load the table again")
 
 // openIceberg returns one of a table's Iceberg files (metadata, manifest, data or deletes) as an S3 object.
-func (r reader) openIceberg(ctx context.Context, table, name string) (s3.Object, error) {
+func (r reader) openIceberg(ctx context.Context, table, key string) (s3.Object, error) {
 	which := wire.GetLedger{Table: table}
-	if name != iceberg.HintName {
+	if !strings.HasSuffix(key, iceberg.HintName) {
 		t, err := r.recent(ctx, which)
 		if err != nil {
 			return s3.Object{}, err
 		}
-		if o, err := r.icebergObject(ctx, t, name); !fault.IsCode(err, fault.VersionNotFound) {
+		if o, err := r.icebergObject(ctx, t, key); !fault.IsCode(err, fault.VersionNotFound) {
 			return r.revocable(t, o), err
 		}
 	}
@@ -58,11 +58,15 @@ func (r reader) openIceberg(ctx context.Context, table, name string) (s3.Object,
 	if err != nil {
 		return s3.Object{}, err
 	}
-	o, err := r.icebergObject(ctx, t, name)
+	o, err := r.icebergObject(ctx, t, key)
 	return r.revocable(t, o), err
 }
 
-func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, name string) (s3.Object, error) {
+func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, key string) (s3.Object, error) {
+	name, isBelow := strings.CutPrefix(key, t.Dir()+"/")
+	if !isBelow {
+		return s3.Object{}, fault.Errorf(fault.VersionNotFound, "for this user, the location of the table is %s", t.Location()).WithHint("load the table again")
+	}
 	if f, is := t.FindFile(name); is {
 		r.leases.extend(t.Table, f.Entry, r.cfg.now())
 		return r.fileObject(ctx, t, f)
@@ -155,11 +159,11 @@ func (r reader) listIceberg(ctx context.Context, table string, page *s3.Page) er
 		return err
 	}
 	for _, name := range []string{iceberg.HintedName(t.Newest()), iceberg.HintName} {
-		key := iceberg.Prefix(table) + name
+		key := t.Dir() + "/" + name
 		if !page.Offer(key) {
 			continue
 		}
-		o, err := r.icebergObject(ctx, t, name)
+		o, err := r.icebergObject(ctx, t, key)
 		if err != nil {
 			return err
 		}

@@ -55,7 +55,7 @@ func (r reader) partObject(ctx context.Context, v *version, p *placedPart, forma
 		return s3.Object{}, err
 	}
 	at := func(context.Context) expr.At { return expr.At{Table: v.info.ID, Version: v.info.Version} }
-	f := lazyFile{files: files, lake: r, cache: r.pieces, part: part.Part{Key: p.key, Table: v.info.Name, Segment: p.segment, At: at}}
+	f := lazyFile{files: files, lake: r, cache: r.pieces, part: part.Part{Key: p.key, Table: v.info.Name, Segment: p.segment, At: at, Restriction: v.info.Restriction}}
 	o, err := f.object(ctx, contentTypes[format])
 	return r.audited(v.info.ID, o), err
 }

@@ -41,6 +41,9 @@ func (r reader) version(ctx context.Context, t *iceberg.Table, number int64) (*v
 	return r.versions.get(ctx, key, forever, func(ctx context.Context) (*version, error) {
 		base := r.baseVersion(t)
 		changes, err := ask(ctx, r.user, r.lake.WatchTable, wire.WatchTable{Name: t.Name, At: expr.At{Table: t.Table, Version: number}, After: base.cursor})
+		if err == nil {
+			err = checkRestriction(t, changes.Table.Restriction)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -39,6 +39,9 @@ type Ledger struct {
 	Cluster string `json:"cluster,omitempty"`
 	Lineage string `json:"lineage,omitempty"`
 
+	// Restriction is TableInfo.Restriction. If it is set, the ledger has one schema, and each entry is a file with only visible, live rows.
+	Restriction string `json:"restriction,omitempty"`
+
 	// A Partial ledger has only the entries that began or ended after GetLedger.After. The caller drops those that no kept version has.
 	Partial bool        `json:"partial,omitempty"`
 	Cursor  TableCursor `json:"cursor,omitzero"`
@@ -120,6 +123,8 @@ type GetStored struct {
 	Table    string   `json:"table"` // id
 	Schema   int      `json:"schema"`
 	Segments []string `json:"segments"`
+
+	Restriction string `json:"restriction,omitempty"` // of the Ledger; if it is set, the response has no zone maps
 }
 
 // MaxStoredZones limits the zone maps (segments times columns) that one GetStored request may ask for.

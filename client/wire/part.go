@@ -16,6 +16,8 @@ type GetLayout struct {
 	Segment string  `json:"segment"`
 	Text    bool    `json:"text,omitempty"`   // the answer has Text instead of Columns
 	Stored  int     `json:"stored,omitempty"` // see expr.Query.Stored
+
+	Restriction string `json:"restriction,omitempty"` // see expr.Query.RestrictionID
 }
 
 // Layout describes the live rows of a segment in a table version, block by block. It determines the size of an uncompressed

@@ -169,6 +169,10 @@ type TableInfo struct {
 
 	// Restricted is set if the caller may not read all rows and values. Rows, Bytes, Segments and Partitions are then zero.
 	Restricted bool `json:"restricted,omitempty"`
+
+	// Restriction identifies the rows, columns and values in a restricted caller's files; "": all. Only ActionWatch and ActionWatchTable set
+	// it. Schema and PartitionBy are then those of the files, and ActionWatchTable counts the visible Segments.
+	Restriction string `json:"restriction,omitempty"`
 }
 
 // PartitionText returns the partition expressions, such as "country, day(at)".

@@ -45,7 +45,7 @@ type WatchTable struct {
 type TableChanges struct {
 	Cursor  TableCursor `json:"cursor"` // for the next request
 	Table   TableInfo   `json:"table"`
-	Reset   bool        `json:"reset,omitempty"` // Added has all segments; also after a schema change, which changes their file sizes
+	Reset   bool        `json:"reset,omitempty"` // Added has all segments; also after a schema change, and always for a restricted caller
 	Added   []Segment   `json:"added,omitempty"`
 	Removed []Segment   `json:"removed,omitempty"`
 }

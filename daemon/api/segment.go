@@ -3,11 +3,14 @@ package api
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/filesizes"
+	"github.com/tarnlake/tarn/daemon/api/filtered"
 	"github.com/tarnlake/tarn/daemon/api/history"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -21,15 +24,20 @@ type segments struct {
 	engine  *engine.Engine
 	queries *queries
 	cluster string // UUID
+
+	filtered *filtered.Service
 }
 
 func (s *segments) register(h handlers) {
+	s.filtered = filtered.New(func(ctx context.Context, view *catalog.State, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+		return s.queries.rows(withState(ctx, view), q)
+	})
 	handle(h, wire.ActionSegments, s.segments)
 	handle(h, wire.ActionSegment, s.verify)
 	handle(h, wire.ActionLayout, s.layout)
 	handle(h, wire.ActionKeep, s.keepVersions)
 
-	ledgers := history.Service{Cluster: s.cluster, Read: s.engine.Catalog.Read, Open: s.engine.Readers.OpenSegment}
+	ledgers := history.Service{Cluster: s.cluster, Read: s.engine.Catalog.Read, Open: s.engine.Readers.OpenSegment, Filtered: s.filtered}
 	handle(h, wire.ActionLedger, ledgers.Ledger)
 	handle(h, wire.ActionStored, ledgers.Stored)
 	handle(h, wire.ActionDeleted, ledgers.Deleted)
@@ -86,19 +94,22 @@ func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout,
 	if err != nil {
 		return wire.Layout{}, err
 	}
-	if _, err := access.Resolve(ctx, view, req.Table, at, access.Read); err != nil && req.Stored == 0 {
-		return wire.Layout{}, err
-	}
-	t, err := access.Query(ctx, view, &expr.Query{Table: req.Table, At: at, Segments: []string{req.Segment}, Stored: req.Stored})
+	t, err := access.Query(ctx, view, &expr.Query{Table: req.Table, At: at, Segments: []string{req.Segment}, Stored: req.Stored, RestrictionID: &req.Restriction})
 	if err != nil {
 		return wire.Layout{}, err
 	}
+	s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true) // the rows are read next
+	switch f, err := s.filtered.Open(ctx, view, t); {
+	case err != nil:
+		return wire.Layout{}, err
+	case f != nil:
+		return f.Layout(ctx, req.Segment, req.Text)
+	}
+
 	segments, err := t.Named([]string{req.Segment})
 	if err != nil {
 		return wire.Layout{}, err
 	}
-
-	s.engine.InUse.Begin(catalog.TableVersion{Table: t.ID, Version: t.Version})(true) // the rows are read next
 	source := filesizes.Source{Open: s.engine.Readers.OpenSegment, Rows: s.queries.rows}
 	if req.Text {
 		return source.Text(ctx, t, segments[0])

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/filtered"
 	"github.com/tarnlake/tarn/daemon/api/history"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -42,20 +43,28 @@ func (w watcher) watch(ctx context.Context, after wire.Cursor) (out wire.Changes
 	ids, ok := view.ChangedTables(after.Index)
 	out.Reset = !ok || after.Lineage != out.Cursor.Lineage
 	if out.Reset {
-		for _, t := range access.Tables(ctx, view, access.Read) {
-			out.Tables = append(out.Tables, tableInfo(t))
+		for _, t := range access.Tables(ctx, view, access.Select) {
+			out.Tables = append(out.Tables, watchedInfo(ctx, view, t))
 		}
 		return out, nil
 	}
 
 	for _, id := range ids {
-		if t, err := access.Resolve(ctx, view, "", expr.At{Table: fmt.Sprint(id)}, access.Read); err != nil {
+		if t, err := access.Resolve(ctx, view, "", expr.At{Table: fmt.Sprint(id)}, access.Select); err != nil {
 			out.Removed = append(out.Removed, fmt.Sprint(id))
 		} else if !wire.IsSystemTable(t.Name) {
-			out.Tables = append(out.Tables, tableInfo(t))
+			out.Tables = append(out.Tables, watchedInfo(ctx, view, t))
 		}
 	}
 	return out, nil
+}
+
+// watchedInfo describes a table as the caller's files have it.
+func watchedInfo(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
+	if access.Of(ctx, view, t).ReadsAll() {
+		return tableInfo(t)
+	}
+	return filtered.Describe(ctx, view, t)
 }
 
 func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.TableChanges, error) {
@@ -63,7 +72,7 @@ func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.Tabl
 	if err != nil {
 		return wire.TableChanges{}, err
 	}
-	t, err := access.Resolve(ctx, view, req.Name, at, access.Read)
+	t, err := access.Resolve(ctx, view, req.Name, at, access.Select)
 	if err != nil {
 		return wire.TableChanges{}, err
 	}
@@ -71,12 +80,37 @@ func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.Tabl
 	if err != nil {
 		return wire.TableChanges{}, err
 	}
+	switch f, err := w.history.Filtered.Open(ctx, view, t); {
+	case err != nil:
+		return wire.TableChanges{}, err
+	case f != nil:
+		return filteredSegments(ctx, t, f, commits, w.history.Cursor(view).Lineage)
+	}
 
 	added, removed, reset := segmentChanges(w.history.Base(view, t, req.After), t)
 	return wire.TableChanges{
 		Cursor: w.history.TableCursor(view, t), Table: tableInfo(t), Reset: reset,
 		Added: describeSegments(t, commits, added), Removed: describeSegments(t, commits, removed),
 	}, nil
+}
+
+// filteredSegments lists all segments with visible rows. Its cursor names no table, so the next response is complete too, whatever the
+// caller's restriction is by then.
+func filteredSegments(ctx context.Context, t *catalog.Snapshot, f *filtered.Table, commits []catalog.Commit, lineage string) (wire.TableChanges, error) {
+	out := wire.TableChanges{Cursor: wire.TableCursor{Lineage: lineage}, Table: f.Info, Reset: true}
+	for seg := range t.All() {
+		rows, err := f.Count(ctx, seg, t.Version)
+		if err != nil {
+			return wire.TableChanges{}, err
+		}
+		if rows > 0 {
+			file := f.Segment(seg, rows)
+			file.Committed = committed(commits, seg.Since())
+			out.Added = append(out.Added, file)
+		}
+	}
+	out.Table.Segments = len(out.Added)
+	return out, nil
 }
 
 // segmentChanges returns the changes from base, which may be nil, to t; see wire.TableChanges.

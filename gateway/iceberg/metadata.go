@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Metadata returns the table metadata JSON as of a version, and its file name below Prefix. Content and name change as older
+// Metadata returns the table metadata JSON as of a version, and its file name below Dir. Content and name change as older
 // versions expire. It fails with fault.VersionNotFound unless the version is retained. onlyNewest omits older snapshots.
 func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []byte, _ error) {
 	s, err := t.SchemaAt(version)
@@ -112,6 +112,9 @@ type logEntryJSON struct {
 func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log []logEntryJSON) {
 	for i, n := range t.counts.at(commits) {
 		c := commits[i]
+		if c.Operation == "delete" && t.Restriction != "" { // it replaces data files
+			c.Operation = ""
+		}
 		snapshots = append(snapshots, snapshotJSON{
 			ID: c.Version, Parent: c.Version - 1, Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: c.SchemaID,
 			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)),

@@ -19,6 +19,9 @@ import (
 //	data/deletes-SEGMENT-3-42-SEAL.parquet or .puffin  the segment's deleted rows as of version 42
 //
 // A SEAL is a hash of all other inputs to the content, because engines cache files by their names.
+//
+// The files of a restricted user are below .iceberg/7/RESTRICTION/. There are no delete files, so each deletion gives a segment a new
+// data file, such as data/part-SEGMENT-3-42-SEAL.parquet.
 
 // Root is the S3 key prefix for the Iceberg files of all tables.
 const Root = ".iceberg/"
@@ -30,8 +33,11 @@ const revision = 1
 // Prefix returns the S3 key prefix for a table's Iceberg files, given the table id.
 func Prefix(table string) string { return Root + table + "/" }
 
+// Dir returns the S3 key prefix of the table's location, without a final slash.
+func (t *Table) Dir() string { return strings.TrimSuffix(Prefix(t.Table)+t.Restriction, "/") }
+
 // Location returns the table's URL, without a final slash.
-func (t *Table) Location() string { return "s3://" + t.bucket + "/" + Root + t.Table }
+func (t *Table) Location() string { return "s3://" + t.bucket + "/" + t.Dir() }
 
 func (t *Table) seal(s *Schema) string {
 	text := fmt.Sprint(revision, part.Revision, t.Cluster, t.Lineage, " ", t.Table, " ", s.hash())
@@ -69,10 +75,12 @@ type File struct {
 
 // FileName returns a data or delete file's name, relative to the table's location.
 func (t *Table) FileName(f File) string {
-	switch f.Kind {
-	case Data:
+	switch {
+	case f.Kind == Data && t.Restriction != "":
+		return fmt.Sprintf("data/part-%s-%d-%d-%s.parquet", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, f.Schema.seal())
+	case f.Kind == Data:
 		return fmt.Sprintf("data/part-%s-%d-%s.parquet", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Schema.seal())
-	case PositionDeletes:
+	case f.Kind == PositionDeletes:
 		return t.deletesName(f) + ".parquet"
 	}
 	return t.deletesName(f) + ".puffin"

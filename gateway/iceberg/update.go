@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sort"
@@ -67,6 +68,16 @@ func (t *Table) versionsUpTo(last int64) (n int64) {
 		n += max(0, min(span.Last, last)-span.First+1)
 	}
 	return n
+}
+
+// LastWith returns the newest retained version that has an entry, or 0.
+func (t *Table) LastWith(e wire.Entry) int64 {
+	for _, span := range slices.Backward(t.Kept) {
+		if last := min(span.Last, cmp.Or(e.Until, math.MaxInt64)-1); last >= max(span.First, e.Since) {
+			return last
+		}
+	}
+	return 0
 }
 
 // retains reports whether a retained version has an entry.

@@ -93,7 +93,7 @@ func (s *segment) measure(ctx context.Context) (measured bool, err error) {
 		s.unknown[block] = nil // frees the dictionaries after this block
 		q := &expr.Query{
 			Table: s.table.Name, At: expr.At{Version: int64(s.table.Version), Table: fmt.Sprint(s.table.ID)},
-			Segments: []string{s.entry.ID.String()}, Blocks: &expr.Blocks{First: block, End: block + 1},
+			Segments: []string{s.entry.ID.String()}, Blocks: &expr.Blocks{First: block, End: block + 1}, RestrictionID: new(""),
 		}
 		if s.table.Stored {
 			q.Stored = s.table.Schema.ID

@@ -45,7 +45,12 @@ func (s *segment) addText(ctx context.Context, f schema.Field, blocks []schema.T
 			blocks[b] = blocks[b].Plus(stored[b].Text)
 			continue
 		}
-		s.unknown[b] = append(s.unknown[b], measure{f.Name, func(a arrow.Array) { blocks[b] = blocks[b].Plus(schema.TextSizeOf(a)) }})
+		s.unknown[b] = append(s.unknown[b], measureText(f, blocks, b))
 	}
 	return nil
+}
+
+// measureText returns a callback that adds a column's length as text to one block's total.
+func measureText(f schema.Field, blocks []schema.TextSize, block int) measure {
+	return measure{f.Name, func(a arrow.Array) { blocks[block] = blocks[block].Plus(schema.TextSizeOf(a)) }}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/filesizes"
+	"github.com/tarnlake/tarn/daemon/api/filtered"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -27,6 +28,8 @@ type Service struct {
 	Cluster string // UUID
 	Read    func(context.Context) (*catalog.State, error)
 	Open    func(context.Context, *catalog.Segment) (*format.Reader, error)
+
+	Filtered *filtered.Service
 }
 
 // Ledger lists the segments in each retained version of a table.
@@ -35,9 +38,15 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 	if err != nil {
 		return wire.Ledger{}, err
 	}
-	t, err := access.Resolve(ctx, view, req.Name, expr.At{Table: req.Table}, access.Read)
+	t, err := access.Resolve(ctx, view, req.Name, expr.At{Table: req.Table}, access.Select)
 	if err != nil {
 		return wire.Ledger{}, err
+	}
+	switch f, err := s.Filtered.Open(ctx, view, t); {
+	case err != nil:
+		return wire.Ledger{}, err
+	case f != nil:
+		return s.filteredLedger(ctx, view, t, f, req.Known)
 	}
 	_, commits, entries, err := view.Entries(t.Name, req.Table)
 	if err != nil {
@@ -116,9 +125,18 @@ func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.Stor
 	if len(req.Segments) > wire.MaxStoredZones {
 		return list, errTooMany
 	}
-	t, err := access.Resolve(ctx, view, "", expr.At{Table: req.Table}, access.Read)
+	t, err := access.Resolve(ctx, view, "", expr.At{Table: req.Table}, access.Select)
+	if err == nil {
+		err = access.CheckRestriction(ctx, view, t, req.Restriction)
+	}
 	if err != nil {
 		return list, err
+	}
+	switch f, err := s.Filtered.Open(ctx, view, t); {
+	case err != nil:
+		return list, err
+	case f != nil:
+		return filteredStored(ctx, view, t, f, req.Segments)
 	}
 	t, err = view.Stored(t.Name, req.Table, req.Schema, req.Segments)
 	if err != nil {

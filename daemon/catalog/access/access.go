@@ -186,9 +186,16 @@ func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Sn
 		}
 	}
 
+	now := time.Now()
+	if q.RestrictionID != nil {
+		if err := CheckRestriction(ctx, view, t, *q.RestrictionID); err != nil {
+			return nil, err
+		}
+		now = time.Time{}
+	}
 	t, err = view.Queried(q.Table, q)
 	if err == nil && !isTrusted(ctx) {
-		q.Restriction = a.Restriction(t.Schema, time.Now())
+		q.Restriction = a.Restriction(t.Schema, now)
 	}
 	return t, err
 }

@@ -25,7 +25,7 @@ func (c *Cache) layout(ctx context.Context, lake Lake, p Part, text bool) (wire.
 		}
 	}
 
-	layout, err := lake.Layout(ctx, wire.GetLayout{Table: p.Table, At: p.At(ctx), Segment: p.Segment.ID, Text: text, Stored: p.Stored})
+	layout, err := lake.Layout(ctx, wire.GetLayout{Table: p.Table, At: p.At(ctx), Segment: p.Segment.ID, Text: text, Stored: p.Stored, Restriction: p.Restriction})
 	if err == nil && layout.Measured && c.layouts != "" {
 		writeLayout(path, layout)
 	}

@@ -18,7 +18,7 @@ const Revision = 2
 //	part-00000003-00000001-5f0c2a9e71d4
 //
 // The segment id is followed by a hash of everything that the file content depends on, so the name changes with the rows, the
-// columns and Revision. A Namer is immutable.
+// columns, the reader's restriction and Revision. A Namer is immutable.
 type Namer struct{ table string }
 
 // NewNamer returns the Namer for a table version's files.
@@ -27,7 +27,7 @@ func NewNamer(info wire.TableInfo) (Namer, error) {
 	if err != nil {
 		return Namer{}, fault.Errorf(fault.Internal, "table %q: schema: %w", info.Name, err)
 	}
-	return Namer{fmt.Sprintf("%d %s %x", Revision, info.ID, xxh3.Hash128(columns).Bytes())}, nil
+	return Namer{fmt.Sprintf("%d %s %x%s", Revision, info.ID, xxh3.Hash128(columns).Bytes(), info.Restriction)}, nil
 }
 
 // Name returns the base name of a segment's files, and the full hash as key. The key identifies the content, even across

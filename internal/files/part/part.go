@@ -11,9 +11,9 @@
 // Files are uncompressed, so the size of each piece follows from the segment's layout: stored statistics about value sizes.
 // Parquet and Arrow files are padded to an upper bound that is computed from the catalog.
 //
-// A file depends on nothing but the segment, its deleted rows and the table's columns, so it has the same bytes on every
-// node. See [Namer] for what keeps that true from release to release, and docs/decisions/0152-files-without-rendering.md for
-// the reasons.
+// A file depends on nothing but the segment, its deleted rows, the table's columns and the reader's restriction, so it has
+// the same bytes on every node. See [Namer] for what keeps that true from release to release, and
+// docs/decisions/0152-files-without-rendering.md for the reasons.
 package part
 
 import (
@@ -65,6 +65,8 @@ type Part struct {
 	At func(context.Context) expr.At
 
 	Stored int // see expr.Query.Stored
+
+	Restriction string // of the listing that has the segment; see wire.TableInfo.Restriction
 }
 
 // Empty returns a segment without rows. Its files expose the schema of an empty table.

@@ -104,10 +104,10 @@ func (f *File) columnsOf(windows []window) (columns []arrow.Field) {
 
 func (f *File) query(ctx context.Context, pieces []piece, columns []arrow.Field) *expr.Query {
 	q := &expr.Query{
-		Table: f.part.Table, At: f.part.At(ctx), Segments: []string{f.part.Segment.ID}, Stored: f.part.Stored,
+		Table: f.part.Table, At: f.part.At(ctx), Segments: []string{f.part.Segment.ID}, Stored: f.part.Stored, RestrictionID: &f.part.Restriction,
 		Blocks: &expr.Blocks{First: pieces[0].block, End: pieces[len(pieces)-1].block + 1},
 	}
-	if pieces[0].column != allColumns {
+	if pieces[0].column != allColumns || f.part.Restriction != "" { // SELECT * needs the privilege on all columns
 		for _, c := range columns {
 			q.Select = append(q.Select, expr.Item{Expr: expr.Col(c.Name)})
 		}

@@ -1,0 +1,111 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/filtered"
+	"github.com/tarnlake/tarn/daemon/catalog"
+)
+
+// filteredHistory is the part of a table's history that a restricted caller gets: the retained versions since the last schema change.
+// So it has no former columns, and policies and masks are known to fit all its versions.
+type filteredHistory struct {
+	*filtered.Table
+	commits []catalog.Commit
+}
+
+func newFilteredHistory(t *filtered.Table, commits []catalog.Commit) filteredHistory {
+	first := len(commits) - 1
+	for first > 0 && commits[first-1].SchemaID == t.Info.Schema.ID {
+		first--
+	}
+	return filteredHistory{t, commits[first:]}
+}
+
+// before returns the number of commits before a version.
+func (h filteredHistory) before(v catalog.Version) int {
+	return sort.Search(len(h.commits), func(i int) bool { return h.commits[i].Version >= v })
+}
+
+// rowsOf returns the visible rows of a segment entry, or 0 if no version of the history has the entry.
+func (h filteredHistory) rowsOf(ctx context.Context, seg *catalog.Segment) (int64, error) {
+	end := len(h.commits)
+	if seg.Removed != 0 {
+		end = h.before(seg.Removed)
+	}
+	if end == 0 || h.commits[end-1].Version < seg.Since() {
+		return 0, nil
+	}
+	return h.Count(ctx, seg, h.commits[end-1].Version)
+}
+
+// filteredLedger is Ledger for a restricted caller. Each entry with visible rows is a data file of its own, without deleted rows.
+func (s Service) filteredLedger(ctx context.Context, view *catalog.State, t *catalog.Snapshot, f *filtered.Table, known string) (wire.Ledger, error) {
+	_, commits, entries, err := view.Entries(t.Name, f.Info.ID)
+	if err != nil {
+		return wire.Ledger{}, err
+	}
+	h := newFilteredHistory(f, commits)
+	out := wire.Ledger{Table: f.Info.ID, Name: t.Name, Tag: fmt.Sprint(t.Version, len(h.commits), " ", f.Info.Restriction)}
+	if known == out.Tag {
+		return out, nil
+	}
+
+	for seg := range entries.All() {
+		if seg.IsArchived() && seg.Removed != 0 { // such versions stay unreadable after a restore
+			h.commits = h.commits[h.before(seg.Removed):]
+		}
+	}
+	for seg := range entries.All() {
+		rows, err := h.rowsOf(ctx, seg)
+		if err != nil {
+			return wire.Ledger{}, err
+		}
+		if since := int64(seg.Since()); rows > 0 {
+			out.Entries = append(out.Entries, wire.Entry{
+				Segment: uint64(seg.ID), Schema: int64(t.Schema.ID), Added: since, Since: since, Until: int64(seg.Removed), Rows: rows,
+			})
+		}
+	}
+
+	out.Cluster = s.Cluster
+	out.Lineage = view.Recovery().ID
+	out.Restriction = f.Info.Restriction
+	out.Schemas = []wire.SchemaInfo{f.Info.Schema}
+	out.PartitionBy = f.Info.PartitionBy
+	out.Kept = spans(h.commits)
+	out.Commits = shown(h.commits, view.TableStore.Validity(t.ID)[len(commits)-len(h.commits):])
+	return out, nil
+}
+
+// filteredStored is Stored for a restricted caller. It has no zone maps, and describes each segment's newest entry with visible rows.
+func filteredStored(ctx context.Context, view *catalog.State, t *catalog.Snapshot, f *filtered.Table, segments []string) (list wire.StoredList, _ error) {
+	commits, err := view.History(t.Name)
+	if err != nil {
+		return list, err
+	}
+	h := newFilteredHistory(f, commits)
+	for _, id := range segments {
+		entries, _ := view.TableStore.EntriesOf(t, id) // a missing segment gets the error of a hidden segment
+		seg, err := h.newestVisible(ctx, entries)
+		if seg.Rows == 0 {
+			return wire.StoredList{}, cmp.Or(err, f.NoFile(id))
+		}
+		list.Segments = append(list.Segments, wire.Stored{Segment: seg})
+	}
+	return list, nil
+}
+
+func (h filteredHistory) newestVisible(ctx context.Context, entries []*catalog.Segment) (wire.Segment, error) {
+	for _, seg := range slices.Backward(entries) {
+		if rows, err := h.rowsOf(ctx, seg); rows > 0 || err != nil {
+			return h.Segment(seg, rows), err
+		}
+	}
+	return wire.Segment{}, nil
+}

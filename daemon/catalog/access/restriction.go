@@ -1,0 +1,25 @@
+package access
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// RestrictionID identifies the caller's restriction on a table; see wire.TableInfo.Restriction. It differs between clusters and after
+// a recovery, which reuses ids, so that file names need no hash of the hidden rows.
+func RestrictionID(ctx context.Context, view *catalog.State, t *catalog.Snapshot) string {
+	return Of(ctx, view, t).RestrictionID(fmt.Sprint(t.ID, t.Created.UnixNano(), " ", view.Recovery().ID))
+}
+
+// CheckRestriction rejects a read for a file that was listed under another restriction than the caller's current one. Otherwise the
+// rows would be cached under the wrong name.
+func CheckRestriction(ctx context.Context, view *catalog.State, t *catalog.Snapshot, id string) error {
+	if id == RestrictionID(ctx, view, t) {
+		return nil
+	}
+	return fault.Errorf(fault.VersionNotFound, "the privileges, policies or masks of table %q have changed since its files were listed", t.Name).
+		WithHint("list the table again")
+}
