@@ -128,7 +128,8 @@ func TestFilteredFiles(t *testing.T) {
 		{"DELETE FROM t WHERE id = 1", "/.csv", "[/country=DE id,country,email\n3,DE,***\n]"},
 		{"REVOKE SELECT ON t FROM bob; GRANT SELECT (id, email) ON t TO bob", "/.csv", "[ id,email\n3,***\n]"},
 		{"CREATE OR REPLACE MASK m ON TAG pii USING 'x'", "/.at/2/.csv", "[ id,email\n1,x\n3,x\n]"},
-		{"ALTER POLICY own ON t USING (id > 3)", "/.csv", "[ id,email\n]"},
+		{"ALTER POLICY own ON t USING (id = 3 AND user_attribute('level') IS NULL)", "/.csv", "[ id,email\n3,x\n]"},
+		{"ALTER USER bob SET ATTRIBUTES (level = '1')", "/.csv", "[ id,email\n]"},
 	} {
 		run(step.script)
 		if got := fmt.Sprint(contents(t, dir+step.tree+"/t")); got != step.want {

@@ -62,7 +62,7 @@ func (m *memo[V]) put(key string, value V, at time.Time) {
 }
 
 // get returns a cached value younger than maxAge, or loads it. Concurrent callers share one load, which continues if its first
-// caller cancels. Errors are not cached.
+// caller cancels. Errors are not cached. A refusal is not shared, because the load runs on behalf of its first caller.
 func (m *memo[V]) get(ctx context.Context, key string, maxAge time.Duration, load func(context.Context) (V, error)) (V, error) {
 	const loadTime = 10 * time.Minute // older segments have to be measured
 	value, found := m.find(key, maxAge)
@@ -70,7 +70,9 @@ func (m *memo[V]) get(ctx context.Context, key string, maxAge time.Duration, loa
 		return value, nil
 	}
 
+	isFirst := false
 	loaded := m.loading.DoChan(key, func() (_ any, err error) {
+		isFirst = true
 		defer recoverInto(&err)
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTime)
 		defer cancel()
@@ -83,11 +85,19 @@ func (m *memo[V]) get(ctx context.Context, key string, maxAge time.Duration, loa
 	})
 	select {
 	case result := <-loaded:
+		if !isFirst && isRefusal(result.Err) {
+			return m.get(ctx, key, maxAge, load)
+		}
 		value, _ = result.Val.(V)
 		return value, result.Err
 	case <-ctx.Done():
 		return value, ctx.Err()
 	}
+}
+
+// isRefusal reports whether an error may result from a user's privileges or restriction.
+func isRefusal(err error) bool {
+	return fault.IsCode(err, fault.PermissionDenied) || fault.IsCode(err, fault.TableNotFound) || fault.IsCode(err, fault.VersionNotFound)
 }
 
 // recoverInto turns a panic into an error, because a gateway may share its process with a node. It must be deferred.

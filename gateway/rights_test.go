@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -10,12 +11,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 )
 
 // script runs statements that are separated by semicolons.
@@ -89,7 +92,8 @@ func TestRevocationReachesCaches(t *testing.T) {
 	l.create("t")
 	l.append("t", 0, 6, "a", "b")
 	l.script("DELETE FROM t WHERE id = 0; ALTER TABLE t ALTER p SET TAG pii; CREATE USER bob; GRANT SELECT ON t TO bob; CREATE USER boss IN ROLE admin")
-	bob, boss := l.login("bob"), l.login("boss")
+	bob := l.login("bob")
+	boss := l.login("boss")
 	for _, change := range revocations {
 		t.Log(change[0])
 		cached := l.objects(bob)
@@ -236,7 +240,8 @@ func TestStaleListingFillsNoCache(t *testing.T) {
 	frozen := time.Now()
 	l.Gateway = must(Start(t.Context(), l.own, Config{Listen: "127.0.0.1:0", Logger: quiet, now: func() time.Time { return frozen }}))
 	defer l.Close()
-	ana, eva = l.reconnect(ana), l.reconnect(eva)
+	ana = l.reconnect(ana)
+	eva = l.reconnect(eva)
 	for key := range want {
 		l.sql("REVOKE admin FROM eva")
 		l.loadAs(eva.token, "t")
@@ -291,7 +296,8 @@ func TestNodeRefusesOtherRestrictions(t *testing.T) {
 	own := must(c.Ledger(ctx, wire.GetLedger{Name: "t"}))
 	other := must(dial(t, l.node, client.WithToken(bob.token, trusted)).Ledger(ctx, wire.GetLedger{Name: "t"}))
 	segments := must(l.admin.WatchTable(ctx, wire.WatchTable{Name: "t"})).Added
-	mixed, hidden := segments[0].ID, segments[1].ID
+	mixed := segments[0].ID
+	hidden := segments[1].ID
 
 	accepted := func(restriction, segment string, stored int) (n int) {
 		_, described := c.Stored(ctx, wire.GetStored{Table: own.Table, Schema: 1, Segments: []string{segment}, Restriction: restriction})
@@ -314,4 +320,19 @@ func TestNodeRefusesOtherRestrictions(t *testing.T) {
 	if s := listed.Added[0]; s.Rows != 2 || s.Hash != "" || s.Bytes != 0 || s.Bounds != nil || s.Text != nil {
 		t.Errorf("%+v", s)
 	}
+}
+
+// TestRefusalIsNotShared: otherwise a revocation could give another user an empty listing.
+func TestRefusalIsNotShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemo(time.Now, 1000, constant[string](1))
+		go m.get(t.Context(), "key", forever, func(context.Context) (string, error) {
+			time.Sleep(time.Second)
+			return "", fault.Errorf(fault.TableNotFound, "hidden")
+		})
+		synctest.Wait()
+		if got, err := m.get(t.Context(), "key", forever, func(context.Context) (string, error) { return "files", nil }); got != "files" {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
 }
