@@ -389,7 +389,7 @@ func TestRefusals(t *testing.T) {
 		{"nobody there", "127.0.0.1:1", client.WithCertificate(good), fault.Unavailable, "do not initialize or delete anything"},
 		{"nobody there, plain", "127.0.0.1:1", nil, fault.Unavailable, "refused"},
 		{"no credentials", addr, nil, fault.Unavailable, "--cert FILE"},
-		{"plain to another machine", "192.0.2.1:7460", nil, fault.InvalidArgument, "without TLS only addresses on loopback"},
+		{"plain to another machine", "192.0.2.1:7460", nil, fault.InvalidArgument, "so the connection needs TLS"},
 		{"one is another machine", plain + ",[2001:db8::1]:7460", nil, fault.InvalidArgument, "[2001:db8::1]:7460 is not a loopback address"},
 		{"no authority", addr, client.WithCertificate(leaf), fault.InvalidArgument, "authority"},
 		{"no certificate", addr, client.WithCertificate(cas), fault.InvalidArgument, "private key"},

@@ -83,7 +83,7 @@ func TestTokensThatAreNotMade(t *testing.T) {
 		life time.Duration
 	}{
 		"name": {"a b", Reader, 0}, "no name": {"", Reader, 0}, "node": {"etl", Node, 0},
-		"role": {"etl", "root", 0}, "life": {"etl", Reader, -1},
+		"role": {"etl", "public", 0}, "life": {"etl", Reader, -1},
 	} {
 		_, _, err := NewAccessToken(noon, rand.Reader, c.name, c.role, c.life)
 		t.Log(name)

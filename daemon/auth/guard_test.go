@@ -413,7 +413,7 @@ func TestAFloodOfRefusalsIsFewLines(t *testing.T) {
 }
 
 func TestLongNamesAreClipped(t *testing.T) {
-	err := allow(Principal{Role: Node}, "", strings.Repeat("/x\n", 10_000))
+	err := allow(Principal{Role: Node}, "", false, strings.Repeat("/x\n", 10_000))
 	wantError(t, err, fault.PermissionDenied, "there is no permission")
 	if len(err.Error()) > 300 || strings.Contains(err.Error(), "\n") {
 		t.Errorf("the message is %d bytes: %q", len(err.Error()), err)

@@ -40,8 +40,8 @@ func rootsIn(t *testing.T, cert *tls.Certificate) *Roots {
 	return r
 }
 
-// client issues a certificate and its record.
-func client(t *testing.T, s State, name string) (*tls.Certificate, State) {
+// signClient issues a certificate and its record.
+func signClient(t *testing.T, s State, name string) (*tls.Certificate, State) {
 	t.Helper()
 	key, csr, err := credential.NewRequest()
 	if err != nil {
@@ -67,11 +67,11 @@ func client(t *testing.T, s State, name string) (*tls.Certificate, State) {
 func TestRotation(t *testing.T) {
 	s := newState(t)
 	node := uuid.NewString()
-	old, s := client(t, s, "old")
+	old, s := signClient(t, s, "old")
 	before := issue(t, s, noon, Node, node, NodeLife)
 
 	s = rotated(t, s, RotateClients)
-	fresh, s := client(t, s, "fresh")
+	fresh, s := signClient(t, s, "fresh")
 	now := issue(t, s, noon, Node, node, NodeLife)
 	check := func(step, what string, by *Roots, cert *tls.Certificate, use x509.ExtKeyUsage, want bool) {
 		t.Helper()

@@ -263,7 +263,7 @@ func TestWrongCredentials(t *testing.T) {
 		{"--token=@" + file("none") + " --ca " + file("ca.pem"), "", 2, "--token: open @none"},
 		{"--token " + token + " --ca " + file("token.txt"), "", 2, "no CA certificate"},
 		{"--token " + token[:20] + " --ca " + file("ca.pem"), "", 13, "cut short"},
-		{"--addr 192.0.2.1:7460", "", 2, "without TLS only addresses on loopback"},
+		{"--addr 192.0.2.1:7460", "", 2, "so the connection needs TLS"},
 		{"--addr 127.0.0.1:1,nowhere", "", 2, "HOST:PORT"},
 	} {
 		r := c.with(test.env, test.flags)
