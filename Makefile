@@ -303,6 +303,22 @@ test-console: build bin/console/installed ## the console in Chromium, on three n
 console-pictures: test-console ## replaces the console's screenshots in the README and the docs
 	for picture in docs/guides/console/*.png; do cp $(PICTURES)/$${picture##*/} $$picture || exit 1; done
 
+.PHONY: test-login
+KEYCLOAK_VERSION = 26.7.3
+KEYCLOAK = bin/keycloak/keycloak-quarkus-dist-$(KEYCLOAK_VERSION).tar.gz
+test-login: sql bin/console/installed bin/python/installed $(KEYCLOAK) ## logins at a real Keycloak, with Chromium, a mount, psql and Python; installs them
+	NODE_PATH=$(CURDIR)/bin/console/node_modules TARN_BIN=$(CURDIR)/bin/tarn PYTHON=$(CURDIR)/bin/python/bin/python KEYCLOAK=$(CURDIR)/$(KEYCLOAK) node test/login/login.js
+
+LOGIN_TOOLS = $(if $(shell command -v mvn),,maven default-jre-headless) $(if $(shell command -v psql),,postgresql-client) $(if $(shell command -v curl),,curl)
+$(KEYCLOAK):
+	@test -z '$(strip $(LOGIN_TOOLS))' && exit 0; \
+	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(LOGIN_TOOLS) >/dev/null; \
+	else \
+	  echo 'this needs Java, Maven, psql and curl: sudo apt-get install $(LOGIN_TOOLS)'; exit 1; \
+	fi
+	mkdir -p $(@D) && cd $(@D) && mvn -q -B dependency:copy -Dartifact=org.keycloak:keycloak-quarkus-dist:$(KEYCLOAK_VERSION):tar.gz -DoutputDirectory=.
+
 # Debian's npm conflicts with other builds of Node.js, so only missing programs are installed.
 BROWSER_TOOLS = $(if $(shell command -v chromium),,chromium fonts-inter) $(if $(shell command -v npm),,nodejs npm)
 bin/console/installed: test/console/package.json

@@ -65,6 +65,10 @@ func (s *silent) GetSchema(ctx context.Context, _ *flight.FlightDescriptor) (*fl
 	return nil, s.wait(ctx)
 }
 
+func (s *silent) Handshake(stream flight.FlightService_HandshakeServer) error {
+	return s.wait(stream.Context())
+}
+
 func (s *silent) DoPut(stream flight.FlightService_DoPutServer) error {
 	return s.wait(stream.Context())
 }

@@ -200,8 +200,8 @@ func (d *dialer) options() []grpc.DialOption {
 	if d.given != nil {
 		options = append(options, grpc.WithIdleTimeout(0)) // there is no second connection
 	}
-	if d.secrets.token != "" {
-		options = append(options, grpc.WithPerRPCCredentials(bearer(d.secrets.token)))
+	if d.secrets.token != nil {
+		options = append(options, grpc.WithPerRPCCredentials(d.secrets.token))
 	}
 	return options
 }

@@ -18,7 +18,7 @@ import (
 // secrets holds a client's credentials and trusted certificate authorities.
 type secrets struct {
 	certificate *tls.Certificate
-	token       string
+	token       bearer
 	roots       *credential.Roots
 	err         error // invalid options
 }
@@ -49,7 +49,7 @@ func WithToken(token string, caPEM []byte) Option {
 			err = checkToken(token)
 		}
 		s.secrets.err = errors.Join(s.secrets.err, err)
-		s.secrets.token, s.secrets.roots = token, roots
+		s.secrets.token, s.secrets.roots = func() string { return token }, roots
 	}
 }
 
@@ -136,12 +136,12 @@ type overTLS struct{ credentials.CommonAuthInfo }
 // AuthType implements credentials.AuthInfo.
 func (overTLS) AuthType() string { return "tls" }
 
-// bearer is an access token that gRPC sends in the authorization header of each call.
-type bearer string
+// bearer returns the access token that gRPC sends in the authorization header of each call.
+type bearer func() string
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
 func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return map[string]string{"authorization": "Bearer " + string(b)}, nil
+	return map[string]string{"authorization": "Bearer " + b()}, nil
 }
 
 // RequireTransportSecurity implements credentials.PerRPCCredentials.

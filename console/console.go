@@ -18,9 +18,10 @@ import (
 type Config struct {
 	Redeem    func(code string) (Login, error) // uses up the code of a login link
 	UploadDir string                           // holds dropped files until they are loaded; the console owns it
+	Provider  Provider
 }
 
-// Login is the result of a login link.
+// Login is the result of a login link, or of a login at the identity provider.
 type Login struct {
 	Serve   func(net.Conn) // starts to serve the node's API on a connection, with the user's rights, until its peer closes it
 	Role    string         // for display, and to refuse uploads early; the node checks all rights
@@ -47,6 +48,8 @@ func New(cfg Config) *Console {
 	mux.Handle("GET /static/{file}", http.FileServerFS(files))
 	mux.HandleFunc("GET /login", confirmLogin)
 	mux.HandleFunc("POST /login", c.login)
+	mux.Handle("GET /login/provider", c.withProvider(c.redirectToProvider))
+	mux.Handle("GET "+callbackPath, c.withProvider(c.returnFromProvider))
 	for pattern, page := range map[string]func(*visit){
 		"GET /{$}": overview, "GET /plots": plots, "GET /cluster": cluster, "GET /tables": tables, "GET /table": table,
 		"POST /upload": c.upload, "POST /load": c.load, "POST /load-command": showLoadCommand,

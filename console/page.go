@@ -25,6 +25,8 @@ type visit struct {
 	r     *http.Request
 	parts *multipart.Reader // of an upload
 	calls sync.WaitGroup    // see fetch
+
+	hasProvider bool // the cluster has an identity provider
 }
 
 // section is a part of a page that can fail without failing the page.
@@ -99,7 +101,7 @@ func (v *visit) fail(err error) {
 	case fault.Unavailable:
 		status = http.StatusServiceUnavailable
 	}
-	v.renderStatus(status, "failure", title, data{"Err": err})
+	v.renderStatus(status, "failure", title, data{"Err": err, "Provider": v.hasProvider && status == http.StatusUnauthorized})
 }
 
 // Lengths of one page of a list.

@@ -51,10 +51,20 @@ func confirmLogin(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
-	s, err := c.newSession(r.Context(), r.URL.Query().Get("code"))
+	login, err := c.cfg.Redeem(r.URL.Query().Get("code"))
+	if err == nil {
+		err = c.startSession(w, r, login)
+	}
 	if err != nil {
 		(&visit{w: w, r: r}).fail(err)
-		return
+	}
+}
+
+// startSession gives the browser a session, and redirects it to the overview.
+func (c *Console) startSession(w http.ResponseWriter, r *http.Request, login Login) error {
+	s, err := c.newSession(r.Context(), login)
+	if err != nil {
+		return err
 	}
 
 	c.mu.Lock()
@@ -68,13 +78,10 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 
 	http.SetCookie(w, cookie(r, s.secret))
 	http.Redirect(w, r, "/", http.StatusSeeOther)
+	return nil
 }
 
-func (c *Console) newSession(ctx context.Context, code string) (*session, error) {
-	login, err := c.cfg.Redeem(code)
-	if err != nil {
-		return nil, err
-	}
+func (c *Console) newSession(ctx context.Context, login Login) (*session, error) {
 	ours, nodes, err := inherit.Both()
 	if err != nil {
 		return nil, err
@@ -140,7 +147,7 @@ func (c *Console) sessionOf(r *http.Request) (*session, error) {
 // authenticated serves a page to sessions whose credentials are still valid. A POST also needs the session's CSRF token.
 func (c *Console) authenticated(page func(*visit)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		v := &visit{w: w, r: r}
+		v := &visit{w: w, r: r, hasProvider: c.hasProvider()}
 		s, err := c.sessionOf(r)
 		if err == nil {
 			err = c.checkCredentials(r.Context(), s)

@@ -104,7 +104,10 @@ func (n *Node) Redeem(code string) (ConsoleLogin, error) {
 	if err != nil {
 		return ConsoleLogin{}, err
 	}
+	return n.consoleLogin(user), nil
+}
 
+func (n *Node) consoleLogin(user auth.Principal) ConsoleLogin {
 	serve := func(conn net.Conn) { go n.serveLocal(inherit.Listener(conn), func(g *auth.Guard) { g.Own = &user }) }
 	login := ConsoleLogin{Serve: serve, Role: string(user.Issued())}
 	if user.Role == auth.Admin {
@@ -113,7 +116,7 @@ func (n *Node) Redeem(code string) (ConsoleLogin, error) {
 	if user.Via == auth.ViaCertificate {
 		login.Expires = n.network.guard.State().Certificates[user.ID].Expires
 	}
-	return login, nil
+	return login
 }
 
 // consoleOrigin returns the start of the console's URLs, or "" if the HTTP port has neither TLS nor a loopback address.

@@ -234,20 +234,19 @@ func TestRoleLimits(t *testing.T) {
 	wantRefusal(t, ana, "SELECT n, count(*) FROM t GROUP BY n", "memory")
 
 	// The result has 400 MB, so the query runs until it is read.
-	stall := func() *client.Result {
-		return orPanic(ana.Execute(t.Context(), wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}))
-	}
+	wide := wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}
 	runScript(t, admin, "ALTER ROLE analyst RESET max_memory; ALTER USER ana SET max_concurrent_queries = 1")
-	stall()
+	orPanic(ana.Execute(t.Context(), wide))
 	wantRefusal(t, ana, "SELECT count(*) FROM t", "max_concurrent_queries")
 
 	runScript(t, admin, "ALTER USER ana RESET max_concurrent_queries; ALTER ROLE public SET statement_timeout = '2s'")
-	late := stall()
-	c.until("the timeout", func() bool {
-		return orPanic(trySQL(t.Context(), admin, "SELECT count(*) FROM system.queries WHERE user_name = 'ana'")) == "1"
-	})
-	var ended error
-	for _, ended = range late.Batches() {
+	late, ended := ana.Execute(t.Context(), wide)
+	if ended == nil { // on a slow machine, the timeout can precede the first rows
+		c.until("the timeout", func() bool {
+			return orPanic(trySQL(t.Context(), admin, "SELECT count(*) FROM system.queries WHERE user_name = 'ana'")) == "1"
+		})
+		for _, ended = range late.Batches() {
+		}
 	}
 	if !fault.IsCode(ended, fault.DeadlineExceeded) || !strings.Contains(ended.Error(), "statement_timeout") {
 		t.Errorf("the slow query ended with %v", ended)

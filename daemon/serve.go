@@ -53,7 +53,9 @@ func (n *Node) newGRPC() *grpc.Server {
 			return reason
 		}))
 	}
-	s := n.api.NewGRPC(n.network.guard.ServerOptions()...)
+	guard := *n.network.guard
+	guard.Login = n.api.Logins.Serve
+	s := n.api.NewGRPC(guard.ServerOptions()...)
 	n.api.RegisterPeer(s, peer.ServerConfig{
 		Cluster: n.id.Cluster, Node: n.id.Node, Version: n.cfg.Version, Epoch: n.ownEpoch, Shards: n.engine.Shards, Catalog: n.engine.Catalog,
 		Report: n.monitor.encodeReport, Scrub: n.engine.StartScrub, AttachDisk: n.disks.attachDisk, Now: n.cfg.Clock.Wall, ObserveClock: n.clock.Observe,

@@ -102,6 +102,7 @@ type Role struct {
 	MemberOf   []string          `json:"member_of,omitempty"`
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Limits     Limits            `json:"limits,omitzero"`
+	Account    Account           `json:"account,omitzero"` // of a user that a login has created; its groups are its memberships
 }
 
 // Limits restrict the statements of each member of a role. A zero field means no limit.

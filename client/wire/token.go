@@ -43,7 +43,7 @@ type JoinToken struct {
 // CreateToken requests an access token. A zero For means that it never expires.
 type CreateToken struct {
 	Name string        `json:"name"`
-	Role string        `json:"role"` // reader, writer, admin or gateway
+	Role string        `json:"role"` // reader, writer, admin, gateway, or the name of a user
 	For  time.Duration `json:"for,omitempty"`
 }
 
@@ -78,7 +78,7 @@ type Token struct {
 // client. A zero For means a year.
 type IssueCertificate struct {
 	Name string        `json:"name"`
-	Role string        `json:"role"` // reader, writer, admin or gateway
+	Role string        `json:"role"` // reader, writer, admin, gateway, or the name of a user
 	CSR  []byte        `json:"csr"`  // DER
 	For  time.Duration `json:"for,omitempty"`
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/resultcache"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/auth/openid"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
@@ -74,6 +75,8 @@ type Config struct {
 
 // Server is the API of one node. It is safe for concurrent use.
 type Server struct {
+	Logins *Logins
+
 	service      *service
 	gate         *gate
 	transactions *transactions
@@ -111,7 +114,8 @@ func New(c Config) *Server {
 
 	h := handlers{}
 	handle(h, wire.ActionConsoleLink, c.ConsoleLink)
-	for _, part := range append(adminParts(c), t, q, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	logins := &Logins{tokens: &tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers}, client: openid.New()}
+	for _, part := range append(adminParts(c), logins, t, q, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
 	q.system = newSystem(c, h, q, live, memory)
@@ -119,6 +123,7 @@ func New(c Config) *Server {
 	handle(h, wire.ActionAuditDownload, q.auditor.recordDownload)
 
 	return &Server{
+		Logins:       logins,
 		service:      &service{catalog: e.Catalog, queries: q, activities: live, statements: st, writes: w, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
 		gate:         &gate{ready: c.Ready, work: c.Work, scanMemory: c.ScanMemory, metrics: counters, logger: c.Logger},
 		transactions: tx,

@@ -22,6 +22,7 @@ type AccessToken struct {
 	Hash    []byte    `json:"hash"` // SHA-256 of the text
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero"` // zero: never
+	Login   bool      `json:"login,omitempty"`  // it is the result of a login; see State.WithLogin
 }
 
 // NewAccessToken creates an access token for a client. It returns the text, to be shown once and
@@ -97,10 +98,10 @@ func (s State) Authenticate(now time.Time, text string) (Principal, error) {
 	id := letters.EncodeToString(fields[:idSize])
 	t, known := s.Tokens[id]
 	if !known || !hashMatches(text, t.Hash) {
-		return Principal{}, fault.Errorf(fault.Unauthenticated, "access token %s was revoked, or belongs to another cluster", id).WithHint("create a new token with tarn token create")
+		return Principal{}, fault.Errorf(fault.Unauthenticated, "access token %s was revoked, or belongs to another cluster", id).WithHint("create a new token with tarn token create, or run tarn login")
 	}
 	if expired(t.Expires, now) {
-		return Principal{}, fault.Errorf(fault.Unauthenticated, "access token %s (%s) expired at %s", id, t.Name, credential.Stamp(t.Expires)).WithHint("create a new token with tarn token create")
+		return Principal{}, fault.Errorf(fault.Unauthenticated, "access token %s (%s) expired at %s", id, t.Name, credential.Stamp(t.Expires)).WithHint("%s", t.replacement())
 	}
 	return Principal{Name: t.Name, Role: t.Role, Via: ViaToken, ID: id}, nil
 }

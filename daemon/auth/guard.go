@@ -36,6 +36,9 @@ type Guard struct {
 	// Refused is told of each call that is rejected before its handler runs. The principal is zero if the caller is unknown. It may be nil.
 	Refused func(context.Context, Principal, error)
 
+	// Login serves a Handshake call with wire.LoginHeader, whose caller has no credentials. If it is nil, such a call is not special.
+	Login func(grpc.ServerStream) error
+
 	// Delegates is set only for the guard of calls from tarn-sqld, which have neither a certificate nor a token.
 	Delegates *Delegates
 
@@ -78,6 +81,9 @@ func PrincipalOf(ctx context.Context) (Principal, bool) {
 
 // Tap authenticates and authorizes a call before gRPC creates its stream. It implements tap.ServerInHandle.
 func (g *Guard) Tap(ctx context.Context, info *tap.Info) (context.Context, error) {
+	if g.isLogin(ctx, info.FullMethodName) {
+		return ctx, nil
+	}
 	return g.authorize(ctx, info.FullMethodName)
 }
 
@@ -92,6 +98,9 @@ func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 
 // Stream is the gRPC interceptor that authenticates and authorizes streaming calls.
 func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+	if g.isLogin(stream.Context(), info.FullMethod) {
+		return g.serveLogin(stream)
+	}
 	ctx, err := g.authorize(stream.Context(), info.FullMethod)
 	if err != nil {
 		return err

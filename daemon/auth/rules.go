@@ -10,6 +10,7 @@ import (
 
 const (
 	flightService = "/arrow.flight.protocol.FlightService/"
+	handshake     = flightService + "Handshake"
 	doAction      = flightService + "DoAction"
 	doGet         = flightService + "DoGet"
 	doExchange    = flightService + "DoExchange"
@@ -19,7 +20,7 @@ const (
 // calls has the minimum role for each gRPC method; unlisted methods are rejected. Each Flight action also has its own role
 // (wire.ActionInfo).
 var calls = map[string]Role{
-	flightService + "Handshake":      Reader,
+	handshake:                        Reader,
 	flightService + "ListFlights":    Reader,
 	flightService + "GetFlightInfo":  Reader,
 	flightService + "PollFlightInfo": Reader,

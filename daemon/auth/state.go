@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -23,6 +24,7 @@ type State struct {
 	Joins        map[string]JoinSecret  `json:"joins,omitempty"`
 	Tokens       map[string]AccessToken `json:"tokens,omitempty"`
 	Certificates map[string]Certificate `json:"certificates,omitempty"` // client certificates by serial
+	Provider     *wire.Provider         `json:"provider,omitempty"`     // nil: there are no logins
 }
 
 // Limits on the number of tokens and certificates.

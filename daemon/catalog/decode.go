@@ -79,12 +79,13 @@ const maxWindowBytes = 64 << 20
 
 // decoder builds a catalog state from the records of a Raft snapshot.
 type decoder struct {
-	s        *State
-	store    *manifest.Store
-	hash     *xxh3.Hasher
-	records  int64
-	ended    bool
-	hasFiles bool
+	s         *State
+	store     *manifest.Store
+	hash      *xxh3.Hasher
+	records   int64
+	ended     bool
+	hasFiles  bool
+	hasRights bool
 
 	proposed uint64 // index of the last proposal
 
@@ -142,8 +143,11 @@ func (d *decoder) take(r record) error {
 		return d.takeTxn(*r.Txn)
 	case r.Trust != nil, r.Join != nil, r.Token != nil, r.Certificate != nil:
 		return d.takeTrust(r)
+	case r.Rights != nil && d.hasRights:
+		return errors.New("the rights appear twice")
 	case r.Rights != nil:
 		d.s.Rights = r.Rights
+		d.hasRights = true
 		return nil
 	case r.AuditEnds != nil && d.s.audit.Ends != audit.Ends{}:
 		return errors.New("the ends of the audit log appear twice")

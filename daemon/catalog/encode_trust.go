@@ -4,18 +4,21 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/fault"
 )
 
-// trustRecord is the Raft snapshot record for the cluster id, the certificate authorities, the gossip keys and the S3 root secret.
+// trustRecord is the Raft snapshot record for the cluster id, the certificate authorities, the gossip keys, the S3 root secret and the
+// identity provider.
 type trustRecord struct {
 	Cluster    string    `json:"cluster"`
 	CAs        []auth.CA `json:"cas"`
 	GossipKeys [][]byte  `json:"gossip_keys"`
 
-	Rotation auth.Rotation `json:"rotation,omitempty"`
-	S3Root   []byte        `json:"s3_root,omitempty"`
+	Rotation auth.Rotation  `json:"rotation,omitempty"`
+	S3Root   []byte         `json:"s3_root,omitempty"`
+	Provider *wire.Provider `json:"provider,omitempty"`
 }
 
 func (e *encoder) trust(t auth.State) {
@@ -23,7 +26,7 @@ func (e *encoder) trust(t auth.State) {
 		return
 	}
 
-	e.put(record{Trust: &trustRecord{t.Cluster, t.CAs, t.GossipKeys, t.Rotation, t.S3Root}})
+	e.put(record{Trust: &trustRecord{t.Cluster, t.CAs, t.GossipKeys, t.Rotation, t.S3Root, t.Provider}})
 	for _, id := range slices.Sorted(maps.Keys(t.Joins)) {
 		j := t.Joins[id]
 		e.put(record{Join: &j})
@@ -48,7 +51,7 @@ func (d *decoder) takeTrust(r record) error {
 	}
 	switch {
 	case r.Trust != nil:
-		*t = auth.State{Cluster: r.Trust.Cluster, CAs: r.Trust.CAs, GossipKeys: r.Trust.GossipKeys, Rotation: r.Trust.Rotation, S3Root: r.Trust.S3Root}
+		*t = auth.State{Cluster: r.Trust.Cluster, CAs: r.Trust.CAs, GossipKeys: r.Trust.GossipKeys, Rotation: r.Trust.Rotation, S3Root: r.Trust.S3Root, Provider: r.Trust.Provider}
 		return CheckText("cluster id", t.Cluster, MaxIDBytes)
 	case r.Join != nil:
 		return takeNew(&t.Joins, r.Join.ID, *r.Join)

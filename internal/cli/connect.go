@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/login"
 	"github.com/tarnlake/tarn/internal/shell"
 )
 
@@ -39,6 +40,8 @@ func (conn *connection) run(f func(ctx context.Context, n *client.Client, args [
 
 // withClient runs f with a connection to a node.
 func (conn *connection) withClient(ctx context.Context, f func(*client.Client) error) error {
+	ctx, stopRenewal := context.WithCancel(ctx)
+	defer stopRenewal()
 	c, err := conn.dial(ctx)
 	if err != nil {
 		return err
@@ -60,7 +63,7 @@ func (conn *connection) dial(ctx context.Context, options ...client.Option) (*cl
 	return client.Dial(ctx, conn.addr, append(options, secrets...)...)
 }
 
-// credentials reads the certificate or the token. If either flag is given, the
+// credentials reads the certificate or the token, or else the saved login. If either flag is given, the
 // environment is ignored.
 func (conn *connection) credentials(ctx context.Context) ([]client.Option, error) {
 	cert, token, ca := conn.cert, conn.token, cmp.Or(conn.ca, conn.term.getenv("TARN_CA"))
@@ -68,15 +71,17 @@ func (conn *connection) credentials(ctx context.Context) ([]client.Option, error
 		cert = conn.term.getenv("TARN_CERT")
 		token = conn.term.getenv("TARN_TOKEN")
 	}
-	switch {
+	switch _, isLoggedIn := login.Find(conn.term.getenv, conn.addr); {
 	case cert != "" && token != "":
 		return nil, fault.Errorf(fault.InvalidArgument, "both a certificate and a token are set; only one can be used").WithHint("use either --cert, or --token and --ca")
 	case cert != "":
 		return conn.certificateOptions(ctx, cert, ca)
 	case token != "":
 		return conn.tokenOptions(ctx, token, ca)
+	case isLoggedIn:
+		return conn.loginOptions(ctx)
 	case conn.ca != "":
-		return nil, fault.Errorf(fault.InvalidArgument, "--ca verifies the cluster, but does not authenticate the client").WithHint("add --token, or use --cert")
+		return nil, fault.Errorf(fault.InvalidArgument, "--ca verifies the cluster, but does not authenticate the client").WithHint("add --token, or use --cert, or run tarn login")
 	}
 	return nil, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/console"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth/openid"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -76,6 +77,16 @@ func addConsole(cfg *daemon.Config) (closeConsole func()) {
 		Redeem: func(code string) (console.Login, error) {
 			login, err := node.Redeem(code)
 			return console.Login(login), err
+		},
+		Provider: console.Provider{
+			Exists: func() bool { return node.HasProvider() },
+			LoginURL: func(ctx context.Context, r console.Redirect) (string, error) {
+				return node.LoginURL(ctx, openid.Redirect(r))
+			},
+			Exchange: func(ctx context.Context, r console.Redirect, code string) (console.Login, error) {
+				login, err := node.Exchange(ctx, openid.Redirect(r), code)
+				return console.Login(login), err
+			},
 		},
 	})
 	cfg.Console = func(n *daemon.Node) http.Handler {

@@ -66,7 +66,7 @@ files, runs queries, and exposes every table as Parquet, CSV and Arrow files.
   tarn mount ./mnt                              mount all tables as files
 
 Commands connect to the node at --addr, TARN_ADDR or ` + client.DefaultAddr + `. For a cluster,
-add --cert, or --token and --ca.`,
+run "tarn login", or add --cert, or --token and --ca.`,
 		Version:       versionText(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -82,7 +82,7 @@ add --cert, or --token and --ca.`,
 		ingestCommand(conn, out), queryCommand(conn, out), sqlCommand(conn, out), scanCommand(conn, out), generateCommand(term),
 		tableCommand(conn, out), segmentCommand(conn, out), tierCommand(conn, out), vaultCommand(conn, out), backupCommand(conn, out), holdCommand(conn, out),
 		positionCommand(conn, out),
-		queriesCommand(conn, out), accessCommand(conn, out), auditCommand(conn, out),
+		queriesCommand(conn, out), accessCommand(conn, out), auditCommand(conn, out), loginCommand(conn, out), logoutCommand(conn),
 		serverCommand(term), consoleCommand(conn), gatewayCommand(conn, term), mountCommand(conn, out), mountHelperCommand(conn, out), umountCommand(),
 		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out), stripeCommand(conn, out), tokenCommand(conn, out),
 		doctorCommand(out), debugCommand(conn, term), fsckCommand(out), recoverCommand(conn, out), checkpointCommand(term), versionCommand(term),

@@ -92,10 +92,12 @@ class Connection:
         with self._lock:
             self._closed = True
             self._client = None
+        if self.credentials.login and not self._in_transaction:
+            self.credentials.login.close()
 
     def call_options(self, headers: Headers | None = None, timeout: float | None = None) -> flight.FlightCallOptions:
         """Returns the options of a call, with the headers of the credentials."""
-        return flight.FlightCallOptions(headers=self._headers + (headers or []), timeout=timeout)
+        return flight.FlightCallOptions(headers=self._headers + self.credentials.login_headers() + (headers or []), timeout=timeout)
 
     def _connect(self) -> flight.FlightClient:
         failures: list[Error] = []

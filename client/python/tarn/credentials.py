@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from .error import error
+from .login import Login
 
 # The name in the certificate of every node, whatever its address. The cluster's CA signs no other names.
 NODE_NAME = "node.tarn.internal"
@@ -27,16 +28,19 @@ class Credentials:
     cert: str = ""
     token: str = field(default="", repr=False)  # tracebacks may show the object
     ca: str = ""
+    login: Login | None = None  # instead of cert and token
 
     @classmethod
-    def find(cls, cert: str, token: str, ca: str, env: Mapping[str, str] = os.environ) -> Credentials:
-        """Returns credentials from the arguments, or else from TARN_CERT, TARN_TOKEN and TARN_CA."""
-        if ca and not cert and not token:
-            raise error("INVALID_ARGUMENT", "ca identifies the cluster, not the user", "also pass token, or pass cert")
+    def find(cls, cert: str, token: str, ca: str, addresses: str, program: str, env: Mapping[str, str] = os.environ) -> Credentials:
+        """Returns credentials from the arguments, or else from TARN_CERT, TARN_TOKEN and TARN_CA, or else the saved login."""
+        only_ca = ca and not cert and not token
         if not cert and not token:
             cert = env.get("TARN_CERT", "")
             token = env.get("TARN_TOKEN", "")
-        found = cls(cert, token, ca or env.get("TARN_CA", ""))
+        ca = ca or env.get("TARN_CA", "")
+        found = cls(cert, token, ca, None if cert or token else Login.find(addresses, ca, program, env))
+        if only_ca and not found.login:
+            raise error("INVALID_ARGUMENT", "ca identifies the cluster, not the user", "also pass token, or pass cert, or run tarn login")
         if cert and token:
             raise error("INVALID_ARGUMENT", "both a certificate and a token are given; a call uses only one", "pass cert, or token and ca")
         if token and not found.ca:
@@ -50,14 +54,14 @@ class Credentials:
     @property
     def secure(self) -> bool:
         """Whether the connection has TLS."""
-        return bool(self.cert or self.token)
+        return bool(self.cert or self.token or self.login)
 
     def environment(self) -> dict[str, str]:
         """Returns the variables with which the tarn program uses the same credentials."""
         return {"TARN_CERT": self.cert, "TARN_TOKEN": self.token, "TARN_CA": self.ca if self.secure else ""}
 
     def headers(self) -> list[tuple[bytes, bytes]]:
-        """Returns the headers of each call."""
+        """Returns the headers that are the same for each call."""
         if not self.token:
             return []
         text = _read("token", self.token[1:]).decode().strip() if self.token.startswith("@") else self.token
@@ -65,12 +69,16 @@ class Credentials:
             raise error("INVALID_ARGUMENT", "this is not an access token: it is empty, too long, or more than one word", "tarn token create NAME")
         return [(b"authorization", b"Bearer " + text.encode())]
 
+    def login_headers(self) -> list[tuple[bytes, bytes]]:
+        """Returns the headers of the saved login, whose token may change."""
+        return [(b"authorization", b"Bearer " + self.login.token().encode())] if self.login else []
+
     def options(self) -> dict[str, Any]:
         """Returns the options of a FlightClient."""
         if not self.secure:
             return {}
         if not self.cert:
-            return {"tls_root_certs": _read("ca", self.ca), "override_hostname": NODE_NAME}
+            return {"tls_root_certs": self.login.ca if self.login and not self.ca else _read("ca", self.ca), "override_hostname": NODE_NAME}
 
         pem = _read("cert", self.cert)
         key = _key.search(pem)

@@ -34,11 +34,11 @@ def connect(address: str = "", *, cert: str = "", token: str = "", ca: str = "",
         lake = tarn.connect("n1:7460,n2:7460", token="@ana.token", ca="ca.pem")
 
     The first reachable address is used, with failover to the rest. cert, token and ca are as on the command line.
-    Omitted arguments default to TARN_ADDR, TARN_CERT, TARN_TOKEN and TARN_CA. program is the tarn executable for
-    Lake.load; the default is TARN_BIN, or tarn in PATH.
+    Omitted arguments default to TARN_ADDR, TARN_CERT, TARN_TOKEN and TARN_CA, and then to the saved login of "tarn login".
+    program is the tarn executable for Lake.load and for renewing a login; the default is TARN_BIN, or tarn in PATH.
     """
     address = address or os.environ.get("TARN_ADDR", "") or DEFAULT_ADDRESS
-    return Lake(Connection(address, Credentials.find(cert, token, ca)), program)
+    return Lake(Connection(address, Credentials.find(cert, token, ca, address, program)), program)
 
 
 class Lake:

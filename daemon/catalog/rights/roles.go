@@ -79,14 +79,7 @@ func (s *State) AlterRole(c wire.AlterRole) error {
 	assign(&r.Limits.Memory, c.Memory)
 	assign(&r.Limits.Queries, c.Queries)
 	assign(&r.Limits.Timeout, c.Timeout)
-	for name, value := range c.Attributes {
-		r.Attributes = with(r.Attributes, name, "")
-		if value == nil {
-			delete(r.Attributes, name)
-		} else {
-			r.Attributes[name] = *value
-		}
-	}
+	r.Attributes = withAttributes(r.Attributes, c.Attributes)
 	if len(c.Attributes) > 0 && !r.Login {
 		return invalid("role %q is not a user, so it cannot have attributes", c.Name)
 	}
@@ -123,6 +116,9 @@ func (s *State) ChangeMembers(c wire.Membership) error {
 			switch {
 			case isBuiltIn(member) || role == wire.Public:
 				return invalid("the membership of %q in %q cannot be changed", member, role)
+			case r.Account != (wire.Account{}):
+				return invalid("the memberships of user %q are its groups at the identity provider", member).
+					WithHint("change its groups there, or grant %s to the role of one of its groups", role)
 			case c.Revoke:
 			case slices.Contains(s.closure(role), member):
 				return invalid("role %q is a member of role %q, so the grant would form a cycle", role, member)

@@ -1,0 +1,144 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/login"
+)
+
+func loginCommand(conn *connection, out *output) *cobra.Command {
+	c := conn.addFlags(&cobra.Command{
+		Use:   "login",
+		Short: "Log in with the cluster's identity provider",
+		Long: `Log in with the cluster's OpenID Connect provider. Open the printed page in a browser
+on any device. The first login needs --ca.
+
+The login is saved in ~/.local/state/tarn/logins. Commands, mounts and the Python
+package use and renew it if they have the same address, and no certificate or token.`,
+		Example: "  export TARN_ADDR=n1:7460,n2:7460\n  tarn login --ca ca.pem",
+		Args:    args(cobra.NoArgs),
+		RunE:    func(c *cobra.Command, _ []string) error { return conn.login(c.Context()) },
+	})
+	c.AddCommand(loginToken(conn), providerCommand(conn, out))
+	return c
+}
+
+func (conn *connection) login(ctx context.Context) error {
+	term := conn.term
+	cluster, exists, err := conn.loginCluster(ctx)
+	if err == nil && exists && cluster.CA == nil {
+		cluster.CA, err = cluster.SavedAuthorities()
+	}
+	switch {
+	case err != nil:
+		return err
+	case cluster.File == "":
+		return fault.Errorf(fault.InvalidArgument, "there is no directory for the login").WithHint("set HOME or XDG_STATE_HOME")
+	case cluster.CA == nil:
+		return fault.Errorf(fault.InvalidArgument, "a login needs --ca, so that it is never sent to an unverified server").
+			WithHint("--ca FILE, or TARN_CA: an administrator gets it from \"tarn cluster ca\"")
+	}
+
+	l, err := cluster.Start(ctx, func(page, code string) {
+		fmt.Fprintf(term.stderr, "Open this page, and confirm the code %s:\n  %s\n", code, page)
+	})
+	if err != nil {
+		return err
+	}
+	if term.getenv("TARN_CERT") != "" || term.getenv("TARN_TOKEN") != "" {
+		fmt.Fprintln(term.stderr, "tarn: commands use this login only after: unset TARN_CERT TARN_TOKEN")
+	}
+	return term.printDone("logged in as %s", l.User)
+}
+
+func loginToken(conn *connection) *cobra.Command {
+	return &cobra.Command{
+		Use:   "token",
+		Short: "Print the token of the saved login",
+		Long: `Print the token of the saved login, and renew it first if that is due. The token is a
+password for SQL clients. "tarn token key" prints its S3 key.`,
+		Example: "  PGPASSWORD=$(tarn login token) psql -h n1 -U ana",
+		Args:    args(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			cluster, err := conn.savedLogin(c.Context())
+			if err != nil {
+				return err
+			}
+			l, err := conn.currentLogin(c.Context(), cluster)
+			if err != nil {
+				return err
+			}
+			return conn.term.printLine("%s", l.Token)
+		},
+	}
+}
+
+func logoutCommand(conn *connection) *cobra.Command {
+	return conn.addFlags(&cobra.Command{
+		Use:     "logout",
+		Short:   "Delete the saved login, and revoke its token",
+		Example: "  tarn logout",
+		Args:    args(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			cluster, err := conn.savedLogin(c.Context())
+			if err != nil {
+				return err
+			}
+			return cluster.End(c.Context())
+		},
+	})
+}
+
+// loginCluster returns the cluster at --addr, and whether it has a saved login.
+func (conn *connection) loginCluster(ctx context.Context) (c login.Cluster, exists bool, err error) {
+	if conn.cert != "" || conn.token != "" {
+		return c, false, fault.Errorf(fault.InvalidArgument, "a login uses neither --cert nor --token")
+	}
+	c.Addr = conn.addr
+	c.File, exists = login.Find(conn.term.getenv, conn.addr)
+	if ca := cmp.Or(conn.ca, conn.term.getenv("TARN_CA")); ca != "" {
+		c.CA, err = conn.term.readSecret(ctx, "--ca", ca)
+	}
+	return c, exists, err
+}
+
+// savedLogin is like loginCluster, but fails without a saved login.
+func (conn *connection) savedLogin(ctx context.Context) (login.Cluster, error) {
+	c, exists, err := conn.loginCluster(ctx)
+	if err == nil && !exists {
+		err = fault.Errorf(fault.Unauthenticated, "you are not logged in at %s", conn.addr).WithHint("tarn login")
+	}
+	return c, err
+}
+
+// currentLogin returns a valid login. A failed renewal is only a warning until the token expires.
+func (conn *connection) currentLogin(ctx context.Context, c login.Cluster) (login.Login, error) {
+	l, err := c.Current(ctx)
+	if err != nil && l.IsValid() {
+		conn.warnOfRenewal(err)
+		return l, nil
+	}
+	return l, err
+}
+
+func (conn *connection) warnOfRenewal(err error) {
+	fmt.Fprintf(conn.term.stderr, "tarn: the login was not renewed: %s\n", fault.FromError(err).Message)
+}
+
+// loginOptions returns the credentials of the saved login, which is renewed until ctx ends.
+func (conn *connection) loginOptions(ctx context.Context) ([]client.Option, error) {
+	c, err := conn.savedLogin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l, err := conn.currentLogin(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return []client.Option{client.WithTokenSource(c.Keep(ctx, l, conn.warnOfRenewal), c.Authorities(l))}, nil
+}

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/coreos/go-oidc/v3/oidc/oidctest"
+	"golang.org/x/oauth2"
+)
+
+type claims = map[string]any
+
+// identityProvider is an OpenID Connect provider at which one account is always logged in. Each code and refresh token works once.
+type identityProvider struct {
+	*httptest.Server
+	key      *ecdsa.PrivateKey
+	requests atomic.Int64
+	isDown   atomic.Bool
+
+	mu      sync.Mutex
+	account claims
+	grants  map[string]url.Values // the request that has created each code or refresh token
+}
+
+func newSigningKey() *ecdsa.PrivateKey {
+	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	return key
+}
+
+func newIdentityProvider(t *testing.T) *identityProvider {
+	p := &identityProvider{key: newSigningKey(), grants: map[string]url.Values{}}
+	p.account = claims{"sub": "1", "preferred_username": "ana", "groups": []string{"/analyst", "admin", "unknown"}, "address": claims{"country": "DE"}}
+	p.Server = httptest.NewServer(p)
+	t.Cleanup(p.Close)
+	return p
+}
+
+func (p *identityProvider) set(changes claims) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.Copy(p.account, changes)
+}
+
+// sign returns an ID token of the account, with some other claims.
+func (p *identityProvider) sign(key *ecdsa.PrivateKey, changes claims) string {
+	all := claims{"iss": p.URL, "aud": "tarn", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}
+	p.mu.Lock()
+	maps.Copy(all, p.account)
+	p.mu.Unlock()
+	maps.Copy(all, changes)
+	payload, _ := json.Marshal(all)
+	return oidctest.SignIDToken(key, "key", oidc.ES256, string(payload))
+}
+
+func (p *identityProvider) grant(request url.Values) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	code := rand.Text()
+	p.grants[code] = request
+	return code
+}
+
+func (p *identityProvider) redeem(form url.Values) (request url.Values, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	code := form.Get("code") + form.Get("device_code") + form.Get("refresh_token")
+	request, ok = p.grants[code]
+	delete(p.grants, code)
+	return request, ok && (form.Has("refresh_token") || request.Get("code_challenge") == oauth2.S256ChallengeFromVerifier(form.Get("code_verifier")))
+}
+
+func (p *identityProvider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	p.requests.Add(1)
+	_ = r.ParseForm()
+	answer := func(status int, body claims) {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(status)
+		_ = json.NewEncoder(w).Encode(body)
+	}
+
+	switch path := r.URL.Path; {
+	case p.isDown.Load():
+		http.Error(w, "maintenance", http.StatusServiceUnavailable)
+	case path == "/.well-known/openid-configuration":
+		answer(200, claims{"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token", "jwks_uri": p.URL + "/keys",
+			"device_authorization_endpoint": p.URL + "/device", "id_token_signing_alg_values_supported": []string{oidc.ES256}})
+	case path == "/device":
+		answer(200, claims{"device_code": p.grant(r.Form), "user_code": "WDJB-MJHT", "verification_uri": p.URL + "/confirm", "interval": 1, "expires_in": 600})
+	case path == "/authorize":
+		http.Redirect(w, r, r.Form.Get("redirect_uri")+"?state="+r.Form.Get("state")+"&code="+p.grant(r.Form), http.StatusFound)
+	case path != "/token":
+		keys := oidctest.Server{PublicKeys: []oidctest.PublicKey{{PublicKey: p.key.Public(), KeyID: "key", Algorithm: oidc.ES256}}}
+		keys.ServeHTTP(w, r)
+	default:
+		request, ok := p.redeem(r.Form)
+		if !ok {
+			answer(400, claims{"error": "invalid_grant"})
+			return
+		}
+		answer(200, claims{"access_token": "unused", "refresh_token": p.grant(nil), "id_token": p.sign(p.key, claims{"nonce": request.Get("nonce")})})
+	}
+}
