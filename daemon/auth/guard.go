@@ -140,9 +140,7 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 		err = allow(p, calls[method], strings.HasPrefix(method, flightService), method)
 	}
 	if err != nil {
-		if g.Refused != nil {
-			g.Refused(ctx, p, err)
-		}
+		g.audit(ctx, p, err)
 		return ctx, g.refuse(ctx, method, p, err)
 	}
 	ctx = share.WithCaller(ctx, share.Caller{User: p.User(), Conn: conn})
@@ -180,6 +178,12 @@ func UserOf(ctx context.Context) share.User {
 	}
 	p, _ := PrincipalOf(ctx)
 	return g.user(p)
+}
+
+func (g *Guard) audit(ctx context.Context, p Principal, refusal error) {
+	if g.Refused != nil {
+		g.Refused(ctx, p, refusal)
+	}
 }
 
 func (g *Guard) refuse(ctx context.Context, what string, p Principal, err error) error {

@@ -27,6 +27,7 @@ func (g *Guard) isLogin(ctx context.Context, method string) bool {
 
 func (g *Guard) serveLogin(stream grpc.ServerStream) error {
 	if err := g.Login(stream); err != nil {
+		g.audit(stream.Context(), Principal{}, err)
 		return g.refuse(stream.Context(), "a login", Principal{}, err)
 	}
 	return nil

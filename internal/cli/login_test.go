@@ -122,7 +122,7 @@ func TestLoginByDeviceCode(t *testing.T) {
 	l.user.run("login", "provider", "remove").fails(15, "needs the role admin")
 	l.admin.run("query", "GRANT admin TO ana").fails(2, "identity provider")
 	l.admin.run("login", "provider", "show").matches("country=address.country", "1h")
-	l.admin.run("cluster", "audit").matches("user login.*ana.*roles analyst")
+	l.admin.run("audit", "list").matches("user login.*ana.*roles analyst")
 
 	token := l.user.run("login", "token").out
 	key := l.user.run("token", "key").out
