@@ -175,15 +175,15 @@ func calls(c *client.Client) map[string]func(context.Context) error {
 	return all
 }
 
-// errorOf returns the error among the results of a call, or that of the rows that it returns.
+// errorOf returns the error among the results of a call, or the first error of the iterator that it returns.
 func errorOf(results []reflect.Value) error {
-	last := results[len(results)-1].Interface()
-	if rows, ok := last.(iter.Seq2[arrow.RecordBatch, error]); ok {
-		for _, err := range rows {
-			return err
+	last := results[len(results)-1]
+	if last.Type().CanSeq2() {
+		for _, last = range last.Seq2() {
+			break
 		}
 	}
-	err, _ := last.(error)
+	err, _ := last.Interface().(error)
 	return err
 }
 

@@ -16,7 +16,8 @@ func TestIdentityIsReadStrictly(t *testing.T) {
 		"tarn://" + cluster + "/node/" + node:          true,
 		"tarn://" + cluster + "/reader/a.b@c-d":        true,
 		"tarn://" + cluster + "/node/n1":               false,
-		"tarn://" + cluster + "/root/etl":              false,
+		"tarn://" + cluster + "/ana/laptop":            true, // a user
+		"tarn://" + cluster + "/public/etl":            false,
 		"tarn://" + cluster + "/reader/":               false,
 		"tarn://" + cluster + "/reader/a/b":            false,
 		"tarn://" + cluster + "/reader/a%2Fb":          false,
