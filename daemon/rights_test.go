@@ -196,6 +196,32 @@ func TestRevocationReachesTransactions(t *testing.T) {
 	wantRefusal(t, ana, "SELECT 1", "not permitted to log in")
 }
 
+func TestNoTransactionOutlastsARevocation(t *testing.T) {
+	_, admin, ana := newShop(t, 1)
+	for _, c := range []struct{ grant, revoke, read string }{
+		{"GRANT admin TO ana", "REVOKE admin FROM ana", "shop.salaries"},
+		{"GRANT SELECT ON shop.salaries TO ana", "CREATE OR REPLACE TABLE shop.salaries (n BIGINT); REVOKE SELECT ON shop.salaries FROM ana", "shop.salaries"},
+	} {
+		runScript(t, admin, c.grant)
+		in := orPanic(ana.Begin(t.Context())).In(t.Context())
+		orPanic(trySQL(in, ana, "SELECT count(*) FROM "+c.read))
+		runScript(t, admin, c.revoke)
+		if got, err := trySQL(in, ana, "SELECT count(*) FROM "+c.read); err == nil {
+			t.Errorf("after %s: %q; want an error", c.revoke, got)
+		}
+	}
+}
+
+func TestNamesOfOtherOwners(t *testing.T) {
+	_, admin, ana := newShop(t, 1)
+	runScript(t, admin, "CREATE SCHEMA own AUTHORIZATION ana; CREATE TABLE own.secret (n BIGINT); CREATE TABLE own.teams (n BIGINT)")
+	runScript(t, ana, `CREATE TABLE own.mine (n BIGINT); ALTER TABLE own.mine RENAME TO "Mine"`)
+	wantRefusal(t, ana, `CREATE TABLE own."TEAMS" (n BIGINT)`, "differs only in case")
+	wantRefusal(t, ana, `ALTER TABLE own."Mine" RENAME TO "Teams"`, "differs only in case")
+	wantRefusal(t, ana, "DROP SCHEMA own", "of other owners")
+	wantRefusal(t, ana, "DROP SCHEMA own CASCADE", "of other owners")
+}
+
 // TestActionsHaveRules calls each declared action as a user without privileges, naming a hidden table wherever a request has a name.
 func TestActionsHaveRules(t *testing.T) {
 	c, admin, _ := newShop(t, 1)

@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"slices"
+
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -44,11 +46,17 @@ func (s *State) checkManages(name string) error {
 	return s.require(s.caller(), name, rights.Access.Manages)
 }
 
-// CheckCreates rejects a subject that may not create a table or view with a name.
+// CheckCreates rejects a subject that may not create a table or view with a name. An exact match precedes a match in another
+// case, so a name that differs only in case from another owner's table could take that table's place in the queries of other users.
 func (s *State) CheckCreates(who rights.Subject, name string) error {
 	schema := rights.SchemaOf(name)
 	if missing := wire.SchemaPrivileges &^ s.Rights.OnSchema(who, schema); missing != 0 {
 		return who.LacksOnSchema(schema, missing)
+	}
+	for _, other := range s.Namespace.Matching(name) {
+		if other != name && !s.AccessTo(who, other).Manages() {
+			return fault.Errorf(fault.TableExists, "%q differs only in case from a table or view of another owner", name).WithHint("use another name")
+		}
 	}
 	return nil
 }
@@ -76,6 +84,15 @@ func (s *State) checkDropsSchema(name string) error {
 		return err
 	}
 	return rights.Denied("permission denied: %s must be the owner of schema %q", who.User, name)
+}
+
+// checkNoneHidden rejects the drop of a schema with tables or views that the caller cannot see, without naming them.
+func (s *State) checkNoneHidden(schema string, inside []string) error {
+	who := s.caller()
+	if slices.ContainsFunc(inside, func(name string) bool { return !s.AccessTo(who, name).IsVisible() }) {
+		return rights.Denied("permission denied: schema %q contains tables or views of other owners", schema).WithHint("ask an administrator to drop it")
+	}
+	return nil
 }
 
 // setSchemaOwner authorizes CREATE SCHEMA, and records the owner: the caller, unless owner names a role.

@@ -73,6 +73,9 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 	}
 
 	inside := s.Namespace.in(c.Name)
+	if err := s.checkNoneHidden(c.Name, inside); err != nil {
+		return Result{}, err
+	}
 	_, created := s.Namespace.schemas.Get(c.Name)
 	switch {
 	case wire.IsDefaultSchema(c.Name) || wire.IsSystemSchema(c.Name):

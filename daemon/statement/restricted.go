@@ -47,11 +47,13 @@ func (n *Node) modifyRestricted(ctx context.Context, load *ingest.Load, m *sql.M
 	}
 
 	load.ReadsRows = load.ReadsRows || !m.Where.IsEmpty() || !m.From.IsEmpty() || !m.With.IsEmpty() || len(plan.computed) > 0
-	asCaller := ctx
-	if !load.ReadsRows { // the query has no expression of the caller, so it needs neither the privilege SELECT nor its policies
-		asCaller = access.Trusted(ctx)
+	asCaller := access.Trusted(ctx) // a query without expressions of the caller needs neither the privilege SELECT nor its policies
+	commands := needOf(m).Privileges()
+	if load.ReadsRows {
+		asCaller = ctx
+		commands |= wire.Select // again, so that the policies do not depend on the row ids from the caller's query
 	}
-	allowed := &expr.Restriction{Where: n.access.Using(t.Schema, needOf(m).Privileges()), Now: n.now}
+	allowed := &expr.Restriction{Where: n.access.Using(t.Schema, commands), Now: n.now}
 
 	_, err = n.each(asCaller, n.generated(m.Query(plan.computed)), func(batch arrow.RecordBatch) error {
 		ids := batch.Column(0).(*array.Int64).Int64Values()

@@ -98,7 +98,7 @@ func listOldVersions(ctx context.Context, out *output, n *client.Client) error {
 
 // describeOldVersions returns the line of "tarn table describe" about a table's old versions. It is empty for a view.
 func describeOldVersions(ctx context.Context, n *client.Client, info wire.TableInfo) (pair, error) {
-	if info.View != nil {
+	if info.View != nil || info.Restricted {
 		return pair{}, nil
 	}
 	list, err := client.Call(ctx, n, wire.ActionOldVersions, wire.GetTable{Name: info.Name})

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -65,6 +66,11 @@ func (p *parser) change() *Change {
 
 // changeRows parses a DML statement with an optional RETURNING clause. with is its leading WITH clause.
 func (p *parser) changeRows(with Range) *Change {
+	if slices.ContainsFunc(with.tokens, func(t token) bool { return strings.EqualFold(t.text, wire.TargetTable) }) {
+		// A query with this name would replace the target, and could forge row ids.
+		p.fail(fault.Errorf(fault.InvalidArgument, "%q is reserved in WITH", wire.TargetTable).WithHint("use another name, or a parameter for the value"))
+	}
+
 	c := &Change{}
 	table := ""
 	alias := ""

@@ -229,7 +229,7 @@ func TestErrors(t *testing.T) {
 		{"DECLARE c CURSOR FOR SELECT 1", "25P01", "BEGIN, or DECLARE … CURSOR WITH HOLD FOR …"},
 		{"SET client_encoding = 'LATIN1'", "0A000", "SET client_encoding = 'UTF8'"},
 		{"SAVEPOINT s", "25P01", "BEGIN"},
-		{"GRANT SELECT ON orders TO ana", "0A000", ""},
+		{"GRANT SELECT ON orders TO ana", "42704", ""},
 		{"DEALLOCATE nothing", "26000", ""},
 	} {
 		_, err := c.Exec(t.Context(), test.text)

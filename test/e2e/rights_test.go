@@ -217,6 +217,11 @@ func TestViewThatRunsAsItsOwner(t *testing.T) {
 	want(ana, "SELECT column_name FROM information_schema.columns WHERE table_name = 'team_a'", "name\ncode")
 	want(admin, "SHOW CREATE VIEW totals", "security_invoker = false")
 
+	// An open transaction does not outlast a revocation.
+	want(ana, "BEGIN; SELECT max(total) FROM totals", "99")
+	want(admin, "REVOKE SELECT ON totals FROM ana; SELECT 1", "1")
+	want(ana, "SELECT max(total) FROM totals", "does not exist")
+
 	// A writer must not borrow the owner's rights by replacing the view, or a view that it reads.
 	want(etl, "CREATE OR REPLACE VIEW totals WITH (security_invoker = false) AS SELECT count(*) FROM pay; SELECT * FROM totals", "0")
 	want(etl, "CREATE OR REPLACE VIEW plain AS SELECT 'a' AS team, code FROM pay; SELECT * FROM team_a", "has failed")

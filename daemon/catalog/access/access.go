@@ -124,7 +124,7 @@ func resolve(ctx context.Context, view *catalog.State, name string, at expr.At, 
 	if n != Pin && who.Rank == "" && !a.IsVisible() {
 		return nil, a, a.Lacks(name, n.privileges, "")
 	}
-	if err := cmp.Or(Authorize(ctx, t.Name, n), check(a, t.Name, n), checkUnchanged(ctx, who, t)); err != nil {
+	if err := cmp.Or(Authorize(ctx, t.Name, n), check(a, t.Name, n), checkUnchanged(ctx, t, n)); err != nil {
 		return nil, a, err
 	}
 	t, err = view.Snapshot(name, at) // its errors describe the table's history
@@ -133,22 +133,36 @@ func resolve(ctx context.Context, view *catalog.State, name string, at expr.At, 
 
 // checkUnchanged rejects a use of a table in a transaction if the caller's access to the table has changed since the transaction began.
 // Otherwise an open transaction would outlast a revocation.
-func checkUnchanged(ctx context.Context, who rights.Subject, t *catalog.Snapshot) error {
+func checkUnchanged(ctx context.Context, t *catalog.Snapshot, n Need) error {
 	tx := replica.TransactionOf(ctx)
-	if tx == nil || who.IsAdmin() {
+	if tx == nil {
 		return nil
 	}
 	base := tx.Base()
 	newest := tx.Newest()
+	who := Caller(ctx, newest)
+	if who.IsAdmin() {
+		return nil
+	}
+
 	before := base.TableStore.EvenDropped(t.ID)
 	now := newest.TableStore.EvenDropped(t.ID)
-	switch {
-	case before == nil || now == nil, base.Rights == newest.Rights && before.Rules == now.Rules:
-	case !reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now)):
+	if before == nil || now == nil {
+		return nil
+	}
+	changed := (base.Rights != newest.Rights || before.Rules != now.Rules) && !reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now))
+	if changed || isRevokedOnReplacement(ctx, newest, before, n) {
 		return fault.Errorf(fault.Conflict, "the privileges of %s on table %q have changed during the transaction", who.User, t.Name).
 			WithHint("ROLLBACK, and run the transaction again")
 	}
 	return nil
+}
+
+// isRevokedOnReplacement reports whether another table has taken the name of t, and the caller does not meet a need on it. GRANT and
+// REVOKE no longer reach a replaced table.
+func isRevokedOnReplacement(ctx context.Context, newest *catalog.State, t *catalog.Snapshot, n Need) bool {
+	named, err := newest.Snapshot(t.Name, expr.At{})
+	return err == nil && named.ID != t.ID && check(Of(ctx, newest, named), t.Name, n) != nil
 }
 
 // Recheck rejects a caller who no longer meets a need on a table at the end of a write, or whose policies have changed since it had the
@@ -159,7 +173,7 @@ func Recheck(ctx context.Context, view *catalog.State, t *catalog.Snapshot, n Ne
 		return nil
 	}
 	a := Of(ctx, view, now)
-	if err := cmp.Or(check(a, t.Name, n), checkUnchanged(ctx, a.Who, t)); err != nil || !a.IsRestricted() || reflect.DeepEqual(a, before) {
+	if err := cmp.Or(check(a, t.Name, n), checkUnchanged(ctx, t, n)); err != nil || !a.IsRestricted() || reflect.DeepEqual(a, before) {
 		return err
 	}
 	return fault.Errorf(fault.Conflict, "the policies or masks of table %q have changed during the write", t.Name).WithHint("try again")

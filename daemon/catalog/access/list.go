@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -42,6 +43,11 @@ func View(ctx context.Context, view *catalog.State, name string) (*wire.View, bo
 func isReadable(ctx context.Context, view *catalog.State, v *wire.View) bool {
 	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView && !v.AsOwner {
 		if name, role := rights.OwnerOf(v.Rules); role != auth.Admin && (name != p.Name || role != p.As) {
+			return false
+		}
+	}
+	if tx := replica.TransactionOf(ctx); tx != nil { // an open transaction must not outlast a revocation
+		if _, existed := tx.Base().Namespace.View(v.Name); existed && !Allowed(ctx, tx.Newest(), v.Name, Select) {
 			return false
 		}
 	}
