@@ -72,6 +72,9 @@ func newLookup(c *client.Client) *lookup {
 // forget drops the cached table names.
 func (l *lookup) forget() { l.known = nil }
 
+// maxGuessedTables is the number of tables whose columns are offered before a statement mentions any table.
+const maxGuessedTables = 50
+
 // names returns the names for completion, including the columns of the tables that the statement mentions.
 func (l *lookup) names(statement string) names {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTime)
@@ -86,18 +89,22 @@ func (l *lookup) names(statement string) names {
 	}
 
 	for i, t := range l.known.tables {
-		if t.columns == nil && mentioned[strings.ToLower(t.name)] {
+		guessed := len(mentioned) == 0 && !t.view && i < maxGuessedTables
+		if t.columns == nil && (guessed || mentioned[strings.ToLower(t.name)]) {
 			info, err := l.client.Table(ctx, t.name, expr.At{})
 			if err == nil {
 				l.known.tables[i].columns = columnsOf(info.Schema.Fields)
 			}
 		}
 	}
+	if l.known.functions == nil {
+		l.known.functions = l.functions() // last, because it may wait for tarn-sqld beyond the deadline of ctx
+	}
 	return *l.known
 }
 
 func (l *lookup) load(ctx context.Context) *names {
-	n := &names{functions: l.functions()}
+	n := &names{}
 	list, err := client.Call(ctx, l.client, wire.ActionTableSizes, wire.None{})
 	if err != nil {
 		return n

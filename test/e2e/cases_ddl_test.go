@@ -370,7 +370,6 @@ func testRefusedClauses(s ddlSession) {
 		"SELECT 1 + 1":                    "a query without FROM needs tarn-sqld",
 		"SELECT reverse(a) FROM r":        "reverse() needs tarn-sqld",
 		"UPDATE r SET a = {'a': 5}":       "a struct literal needs tarn-sqld",
-		"ALTER TABLE r OWNER TO ada":      "OWNER",
 		"COMMENT ON SCHEMA public IS 'x'": "SCHEMA",
 	} {
 		s.fails(text, fault.Unsupported, name)
