@@ -155,7 +155,7 @@ async function worksByKeyboard(page) {
     return getComputedStyle(e).outlineStyle !== "none" && e.getBoundingClientRect().top >= 0 ? e.textContent.trim() : "invisible focus";
   });
   await page.goto(new URL("/tables", page.url()).href);
-  for (const want of ["Skip to content", "Tarn", "Overview", "Cluster", "Tables", "SQL", "Activity", "Log out"]) {
+  for (const want of ["Skip to content", "Tarn", "Overview", "Cluster", "Tables", "SQL", "Activity", "Access", "Log out"]) {
     await page.keyboard.press("Tab");
     assert.equal(await focused(), want);
   }
