@@ -3,6 +3,7 @@ package daemon
 import (
 	"encoding/json"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -262,7 +263,7 @@ func TestRoleLimits(t *testing.T) {
 	// The result has 400 MB, so the query runs until it is read.
 	wide := wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}
 	runScript(t, admin, "ALTER ROLE analyst RESET max_memory; ALTER USER ana SET max_concurrent_queries = 1")
-	orPanic(ana.Execute(t.Context(), wide))
+	defer runtime.KeepAlive(orPanic(ana.Execute(t.Context(), wide))) // the collection of a result cancels its query
 	wantRefusal(t, ana, "SELECT count(*) FROM t", "max_concurrent_queries")
 
 	runScript(t, admin, "ALTER USER ana RESET max_concurrent_queries; ALTER ROLE public SET statement_timeout = '2s'")
