@@ -41,7 +41,7 @@ const (
 )
 
 // BenchmarkSystemConsole measures the CPU time of each console page, in a cluster of one real and 99 simulated nodes with 10,000 tables
-// and a day of metrics. The time is that of the whole process, so it includes the simulated nodes and background jobs; no-page shows their share.
+// and a day of metrics. Process CPU time includes the simulated nodes and background jobs; no-page is the baseline.
 func BenchmarkSystemConsole(b *testing.B) {
 	n, lake := startConsoleNode(b)
 	fillConsoleTables(b, n, lake)

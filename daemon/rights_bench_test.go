@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 )
 
-// BenchmarkRights compares the CPU time of a user's query with that of an administrator's query that has the same result, including the
+// BenchmarkRights compares the CPU times of a user's query and an equivalent administrator's query, including the
 // client. The node has no result cache.
 func BenchmarkRights(b *testing.B) {
 	c := &testCluster{t: b}

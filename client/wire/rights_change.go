@@ -85,7 +85,7 @@ type AlterRules struct {
 	Owner        string      `json:"owner,omitempty"`
 	RowSecurity  *bool       `json:"row_security,omitempty"`
 	CreatePolicy *Policy     `json:"create_policy,omitempty"`
-	AlterPolicy  *Policy     `json:"alter_policy,omitempty"` // its roles and conditions replace those of the policy, unless they are nil
+	AlterPolicy  *Policy     `json:"alter_policy,omitempty"` // the new roles and conditions; a nil field is left unchanged
 	DropPolicy   string      `json:"drop_policy,omitempty"`
 	Tags         *ColumnTags `json:"tags,omitempty"`
 }

@@ -171,7 +171,7 @@ type TableInfo struct {
 	Restricted bool `json:"restricted,omitempty"`
 
 	// Restriction identifies the rows, columns and values in a restricted caller's files; "": all. Only ActionWatch and ActionWatchTable set
-	// it. Schema and PartitionBy are then those of the files, and ActionWatchTable counts the visible Segments.
+	// it. Schema and PartitionBy then describe the filtered files, and ActionWatchTable counts the visible Segments.
 	Restriction string `json:"restriction,omitempty"`
 }
 

@@ -46,7 +46,7 @@ func (d *Delegates) caller(ctx context.Context) (Principal, error) {
 }
 
 // AsOwner returns a context for the query of a view that runs as its owner, whose credential has a name and a role. It may only
-// read. Its ID differs from that of any client, so it gets a tarn-sqld process of its own.
+// read. No client has the principal's ID, so the query gets a separate tarn-sqld process.
 func AsOwner(ctx context.Context, name string, role Role) context.Context {
 	reader, guarded := PrincipalOf(ctx)
 	if !guarded {

@@ -27,7 +27,7 @@ type ApplyBackup struct {
 	Tables []*CommitSegments `json:"tables,omitempty"` // new and changed tables; each has Restore set
 	Holds  []wire.Hold       `json:"holds,omitempty"`  // to set
 
-	// Rights replace those of a second site. A restore adds the roles and rules that the cluster lacks. nil: no change.
+	// Rights replace a second site's roles and rules. A restore adds the roles and rules that the cluster lacks. nil: no change.
 	Rights *rights.State `json:"rights,omitempty"`
 
 	// A second site drops the views and schemas that are not listed.

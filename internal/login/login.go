@@ -39,7 +39,7 @@ func (l Login) isDue() bool { return time.Now().Unix() >= l.RenewAt }
 // Cluster is a cluster at which a user logs in.
 type Cluster struct {
 	Addr string // as for client.Dial
-	CA   []byte // PEM; nil: that of the saved login
+	CA   []byte // PEM; nil: the saved login's CA
 	File string // of the saved login
 }
 

@@ -4,7 +4,7 @@
 //	a := state.Access(who, "shop.orders", table.Rules)
 //	if a.Has(wire.Select) { query.Restriction = a.Restriction(table.Schema, now) }
 //
-// All functions are pure, and all values are immutable and safe for concurrent use. The semantics are those of PostgreSQL 17, sections
+// All functions are pure, and all values are immutable and safe for concurrent use. The semantics follow PostgreSQL 17, sections
 // 5.8 and 5.9 of its manual. See docs/decisions/0221-grants-policies-and-masks.md.
 package rights
 
