@@ -49,7 +49,7 @@ func TestAuditOfChanges(t *testing.T) {
 	wantAudit(t, admin, "action, object_name", "object_name LIKE 'system.%'", "table rights|system.audit|1;token create|system.x|1")
 	wantAudit(t, admin, "user_name, action", "action LIKE 'backup%'", "admin|backup create|2;admin|backup prune|1;admin|backup restore|1")
 	wantAudit(t, admin, "rows_added, rows_deleted", "query LIKE 'INSERT OR REPLACE%' AND action LIKE 'table%'", "1|1|1")
-	if all := orPanic(trySQL(t.Context(), ana, "SELECT * FROM system.audit")); strings.Contains(all, "secret1") || strings.Contains(all, "'") {
+	if all := orPanic(trySQL(t.Context(), ana, "SELECT * FROM system.audit")); strings.Contains(all, "secret1") || strings.Count(all, "'") > 2 { // only ana's attribute is quoted
 		t.Errorf("the audit log has a literal: %s", all)
 	}
 }

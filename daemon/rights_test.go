@@ -115,25 +115,29 @@ func TestRightsOfWrites(t *testing.T) {
 	wantSQL(t, ana, "UPDATE shop.orders SET total = total + 10 RETURNING id", "1;3")
 	wantSQL(t, ana, "INSERT INTO shop.orders VALUES (5, 'DE', 'new', '', 1)", "1")
 	wantSQL(t, ana, "DELETE FROM shop.orders WHERE id IN (2, 3)", "1")
-	wantSQL(t, admin, "SELECT id, email, total FROM shop.orders ORDER BY id", "1|secret1|15;2|secret2|6;4|(null)|8;5|new|1")
+	wantSQL(t, ana, "INSERT INTO shop.orders (id, country, total) VALUES (5, 'DE', 2) ON CONFLICT (id) DO UPDATE SET total = excluded.total", "1")
+	wantSQL(t, admin, "SELECT id, email, total FROM shop.orders ORDER BY id", "1|secret1|15;2|secret2|6;4|(null)|8;5|new|2")
+	wantSQL(t, ana, `SELECT count("tarn.rowid"), count(*) FILTER (WHERE "tarn.rowid" BETWEEN 0 AND 1e12) FROM shop.orders`, "2|0")
 
 	for statement, text := range map[string]string{
-		"INSERT INTO shop.orders VALUES (6, 'FR', '', '', 1)":            "violates row-level security",
-		"INSERT INTO shop.orders (id) VALUES (6)":                        "violates row-level security",
-		"UPDATE shop.orders SET country = 'FR'":                          "violates row-level security",
-		"UPDATE shop.orders SET email = '***'":                           "is masked",
-		"UPDATE shop.orders SET code = lower(email)":                     "is masked",
-		"UPDATE shop.orders SET total = 1 RETURNING *":                   "is masked",
-		"UPDATE shop.orders SET total = -1":                              "its values are hidden",
-		"INSERT OR REPLACE INTO shop.orders VALUES (2, 'DE', '', '', 1)": "row policy or mask",
-		"TRUNCATE shop.orders":                                           "lacks the privilege TRUNCATE",
-		"DROP TABLE shop.orders":                                         "must be the owner",
-		"DROP TABLE shop.salaries":                                       "does not exist",
-		"DROP SCHEMA shop CASCADE":                                       "must be the owner",
-		"DROP POLICY own ON shop.orders":                                 "must be the owner",
-		"GRANT SELECT ON shop.salaries TO ana":                           "does not exist",
-		"GRANT admin TO ana":                                             "needs the role admin",
-		"CREATE TABLE mine (n BIGINT)":                                   "lacks the privilege CREATE",
+		"INSERT INTO shop.orders VALUES (6, 'FR', '', '', 1)":               "violates row-level security",
+		"INSERT INTO shop.orders (id) VALUES (6)":                           "violates row-level security",
+		"UPDATE shop.orders SET country = 'FR'":                             "violates row-level security",
+		"UPDATE shop.orders SET email = '***'":                              "is masked",
+		"UPDATE shop.orders SET code = lower(email)":                        "is masked",
+		"UPDATE shop.orders SET total = 1 RETURNING *":                      "is masked",
+		"UPDATE shop.orders SET total = -1":                                 "its values are hidden",
+		"INSERT OR REPLACE INTO shop.orders VALUES (2, 'DE', '', '', 1)":    "is masked",
+		"INSERT OR REPLACE INTO shop.orders (id, country) VALUES (2, 'DE')": "existing row violates row-level security",
+		"INSERT OVERWRITE shop.orders VALUES (2, 'DE', '', '', 1)":          "row policy or mask",
+		"TRUNCATE shop.orders":                                              "lacks the privilege TRUNCATE",
+		"DROP TABLE shop.orders":                                            "must be the owner",
+		"DROP TABLE shop.salaries":                                          "does not exist",
+		"DROP SCHEMA shop CASCADE":                                          "must be the owner",
+		"DROP POLICY own ON shop.orders":                                    "must be the owner",
+		"GRANT SELECT ON shop.salaries TO ana":                              "does not exist",
+		"GRANT admin TO ana":                                                "needs the role admin",
+		"CREATE TABLE mine (n BIGINT)":                                      "lacks the privilege CREATE",
 	} {
 		wantRefusal(t, ana, statement, text)
 	}
@@ -176,7 +180,7 @@ func TestRulesThatCanFailAreRejected(t *testing.T) {
 	wantRefusal(t, admin, "CREATE POLICY p ON shop.orders USING (CAST(code AS INTEGER) > 1)", "can fail")
 	wantRefusal(t, admin, "CREATE POLICY p ON shop.orders USING (nope = 1)", "no column")
 	wantRefusal(t, admin, "CREATE POLICY p ON shop.orders USING (id IN (SELECT 1))", "a subquery is not allowed")
-	wantRefusal(t, admin, "ALTER TABLE shop.orders ALTER total SET TAG pii", "does not fit")
+	wantRefusal(t, admin, "ALTER TABLE shop.orders ALTER total SET TAG pii", "is invalid")
 	wantRefusal(t, admin, "CREATE USER bob PASSWORD 'secret'", "no passwords")
 	runScript(t, admin, "CREATE MASK nothing ON TAG money USING NULL; ALTER TABLE shop.orders ALTER total SET TAG money")
 	wantRefusal(t, admin, "ALTER TABLE shop.orders ALTER email SET TAG money", "two masks")
@@ -301,4 +305,38 @@ func TestRightsInBackups(t *testing.T) {
 		apply(other.dial(0))
 		wantSQL(t, other.dialAs(0, "laptop", "ana"), "SELECT id, email FROM shop.orders ORDER BY id", "1|***;3|***")
 	}
+}
+
+func TestRevocationCancelsRunningScan(t *testing.T) {
+	c, admin, ana := newShop(t, 1)
+	createAccounts(t, admin, "big", 4e6) // more than the buffers of a stream hold
+	runScript(t, admin, "GRANT SELECT ON big TO ana")
+	result, err := ana.SQL(t.Context(), "SELECT * FROM big")
+	if err != nil {
+		t.Fatal(err)
+	}
+	runScript(t, admin, "REVOKE SELECT ON big FROM ana")
+	c.until("the end of the scan", func() bool {
+		return execute(t, admin, "SELECT count(*) FROM system.queries WHERE user_name = 'ana'") == "0"
+	})
+	for _, err = range result.Batches() {
+	}
+	if !fault.IsCode(err, fault.PermissionDenied) {
+		t.Errorf("the scan ended with %v", err)
+	}
+}
+
+func TestRulesHaveNoDanglingNames(t *testing.T) {
+	_, admin, ana := newShop(t, 1)
+	wantRefusal(t, admin, "CREATE POLICY p ON shop.orders USING (NOT pg_has_role('intern', 'member'))", `role "intern" does not exist`)
+	runScript(t, admin, "CREATE ROLE intern; CREATE POLICY p ON shop.orders USING (NOT pg_has_role('intern', 'member'))")
+	wantRefusal(t, admin, "DROP ROLE intern", `policy "p"`)
+
+	runScript(t, admin, "ALTER TABLE shop.salaries ADD COLUMN n BIGINT; GRANT SELECT (n) ON shop.salaries TO ana; ALTER TABLE shop.salaries DROP COLUMN n")
+	wantRefusal(t, ana, "SELECT count(*) FROM shop.salaries", "does not exist")
+
+	runScript(t, admin, "ALTER TABLE shop.orders OWNER TO ana")
+	wantRefusal(t, ana, "REVOKE ALL ON ALL TABLES IN SCHEMA shop FROM PUBLIC", "other owners")
+	runScript(t, admin, "ALTER USER ana SET ATTRIBUTES (country = 'US') -- secret")
+	wantSQL(t, admin, "SELECT detail FROM system.audit WHERE object_name = 'ana' AND detail LIKE 'ALTER%'", "ALTER USER ana SET ATTRIBUTES (country = 'US')")
 }

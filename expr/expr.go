@@ -139,7 +139,7 @@ var Functions = map[string]Arity{
 	"year": {1, 1}, "quarter": {1, 1}, "month": {1, 1}, "week": {1, 1}, "day": {1, 1}, "dayofyear": {1, 1}, "dayofweek": {1, 1}, "isodow": {1, 1},
 	"hour": {1, 1}, "minute": {1, 1}, "second": {1, 1}, "epoch": {1, 1}, "to_timestamp": {1, 1}, "strftime": {2, 2},
 
-	"lower": {1, 1}, "upper": {1, 1}, "length": {1, 1}, "substr": {2, 3}, "left": {2, 2}, "split_part": {3, 3},
+	"lower": {1, 1}, "upper": {1, 1}, "length": {1, 1}, "substr": {2, 3}, "left": {2, 2}, "right": {2, 2}, "split_part": {3, 3},
 	"contains": {2, 2}, "starts_with": {2, 2}, "ends_with": {2, 2}, "regexp_matches": {2, 2}, "regexp_extract": {2, 3},
 	"concat": {1, MaxBranches}, "regexp_replace": {3, 3}, "replace": {3, 3}, "trim": {1, 2}, "ltrim": {1, 2}, "rtrim": {1, 2},
 	"has_token": {2, 2}, // whether a text contains a word, given as a string literal

@@ -9,6 +9,7 @@ type Restriction struct {
 	Masks  map[string]*Expr `json:"masks,omitempty"`  // the values of masked columns, by exact name
 	Denied []string         `json:"denied,omitempty"` // exact names of the columns without the privilege SELECT
 	Now    time.Time        `json:"now,omitzero"`     // the value of now(), which the caller cannot choose
+	IDKey  *[32]byte        `json:"id_key,omitempty"` // encrypts row ids; nil: they are plain
 }
 
 // Rewrite returns a copy of e in which replace has replaced each node, after the node's arguments. replace may change and return

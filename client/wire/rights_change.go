@@ -5,7 +5,7 @@ import "time"
 // ChangeRights is a statement that changes roles or access rules, such as GRANT. Exactly one of its pointers is set. Its JSON is part of
 // the disk format.
 type ChangeRights struct {
-	Text string `json:"text"` // the statement without its literals, for the audit log
+	Text string `json:"text"` // for the audit log: the statement, without the literals of policies and masks
 
 	CreateRole *CreateRole `json:"create_role,omitempty"`
 	AlterRole  *AlterRole  `json:"alter_role,omitempty"`

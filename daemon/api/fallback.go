@@ -43,7 +43,7 @@ func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, reque
 	}
 	ctx, forget := s.meters.share(ctx, s.meters.Of(ctx))
 	defer forget()
-	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
+	err = sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
 		return s.relay.Query(ctx, node, statement, func(m *flight.FlightData) error {
 			if header, err := wire.VerifyMessage(m.DataHeader); err == nil && !request.Generated {
 				query.AddResult(header.Rows, 0)
@@ -51,6 +51,10 @@ func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, reque
 			return out.send(proto.Size(m), func() error { return stream.Send(m) })
 		})
 	})
+	if err != nil && statement.MemoryBytes > 0 && fault.FromError(err).State == fault.OutOfMemory {
+		return fault.FromError(err).WithHint("select fewer rows or columns; the max_memory of %s is %d MiB", userOf(ctx), statement.MemoryBytes>>20)
+	}
+	return err
 }
 
 // schema returns the serialized result schema of a statement that the built-in engine has rejected.

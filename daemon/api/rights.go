@@ -53,6 +53,7 @@ func (s grants) explain(ctx context.Context, req wire.ExplainAccess) (wire.Acces
 	o := rights.Object{Name: req.Table}
 	if v, ok := access.View(ctx, view, req.Table); ok {
 		o.Rules = v.Rules
+		o.AsCaller = !v.AsOwner
 	} else if t, err := access.Resolve(ctx, view, req.Table, expr.At{}, access.Describe); err == nil {
 		o.Rules = t.Rules
 		o.Columns = t.Schema
@@ -103,7 +104,7 @@ func (s *queries) limitsOf(ctx context.Context) wire.Limits {
 func (s *queries) enforceLimits(ctx context.Context, q *activity.Query, cancel context.CancelCauseFunc) (stop func() bool, err error) {
 	l := s.limitsOf(ctx)
 	if l.Queries > 0 && s.registry.Preceding(q) >= l.Queries {
-		err = fault.Errorf(fault.LimitExceeded, "%s already runs %s on this node, which is its max_concurrent_queries", userOf(ctx), fault.Count(l.Queries, "statement")).
+		err = fault.Errorf(fault.LimitExceeded, "%s has reached max_concurrent_queries (%d) on this node", userOf(ctx), l.Queries).
 			WithHint("try again later; tarn queries list")
 	}
 	if l.Timeout == 0 {
@@ -112,4 +113,27 @@ func (s *queries) enforceLimits(ctx context.Context, q *activity.Query, cancel c
 	return time.AfterFunc(l.Timeout, func() {
 		cancel(fault.Errorf(fault.DeadlineExceeded, "the statement took longer than %v, the statement_timeout of %s", l.Timeout, userOf(ctx)).WithHint("SHOW ROLES"))
 	}).Stop, err
+}
+
+// revocationInterval is the interval at which a running scan checks its caller's access again.
+const revocationInterval = 500 * time.Millisecond
+
+// cancelOnRevocation cancels a scan of table t, which was authorized in view, once its caller's access has changed. It ends with ctx.
+func (s *queries) cancelOnRevocation(ctx context.Context, view *catalog.State, t *catalog.Snapshot, cancel func(error)) {
+	before := access.Of(ctx, view, t)
+	if before.Who.Owner == "" && before.Who.IsAdmin() {
+		return
+	}
+	var check func()
+	check = func() {
+		if ctx.Err() != nil {
+			return
+		}
+		if err := access.RecheckRead(ctx, s.engine.Catalog.View(), t, before); err != nil {
+			cancel(err)
+			return
+		}
+		time.AfterFunc(revocationInterval, check)
+	}
+	time.AfterFunc(revocationInterval, check)
 }

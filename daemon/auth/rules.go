@@ -96,7 +96,7 @@ func allow(p Principal, least Role, byGrants bool, operation string) error {
 	}
 	if p.As.IsUser() {
 		return fault.Errorf(fault.PermissionDenied, "%s needs the role %s, which user %s does not have", operation, least, p.As).
-			WithHint("an administrator can run: GRANT %s TO %s", least, p.As)
+			WithHint("ask an administrator; the role %s has privileges on all tables", least)
 	}
 	return fault.Errorf(fault.PermissionDenied, "%s has the role %s; %s needs the role %s", p.Name, p.Role, operation, least).
 		WithHint("an admin can create a token with that role: tarn token create NAME --role %s", least)

@@ -26,6 +26,10 @@ func (c *ChangeRights) audit(*State, Result) audit.Entry {
 		return audit.Entry{Change: "table rights", Object: c.Rules.Name, Detail: c.Text}
 	case c.Grant != nil:
 		return audit.Entry{Change: "table rights", Object: strings.Join(c.Grant.Names, ", "), Detail: c.Text}
+	case c.CreateRole != nil:
+		return audit.Entry{Change: "access change", Object: c.CreateRole.Name, Detail: c.Text}
+	case c.AlterRole != nil:
+		return audit.Entry{Change: "access change", Object: c.AlterRole.Name, Detail: c.Text}
 	}
 	return audit.Entry{Change: "access change", Detail: c.Text}
 }
@@ -95,7 +99,7 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 		case c.On == wire.OnSchemas:
 			err = s.editSchemaRules(who, c.Names[i], change)
 		case c.On == wire.OnAllTables:
-			err = s.editEach(who, s.visibleIn(who, c.Names[i]), change)
+			err = s.editAll(who, c.Names[i], change)
 		}
 		if err != nil {
 			return err
@@ -107,11 +111,13 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 	return nil
 }
 
-// visibleIn returns the tables and views of a schema that a subject can see.
-func (s *State) visibleIn(who rights.Subject, schema string) []string {
-	return slices.DeleteFunc(slices.Concat(s.Namespace.tables.Keys(), s.Namespace.views.Keys()), func(name string) bool {
-		return rights.SchemaOf(name) != schema || !s.AccessTo(who, name).IsVisible()
-	})
+// editAll changes the rules of all tables and views of a schema, which the subject must own.
+func (s *State) editAll(who rights.Subject, schema string, change func(*rights.Editor) error) error {
+	names := slices.DeleteFunc(slices.Concat(s.Namespace.tables.Keys(), s.Namespace.views.Keys()), func(name string) bool { return rights.SchemaOf(name) != schema })
+	if err := s.checkNoneHidden(schema, names); err != nil {
+		return err
+	}
+	return s.editEach(who, names, change)
 }
 
 func (s *State) alterRules(who rights.Subject, c wire.AlterRules) error {

@@ -77,7 +77,7 @@ func (s *State) checkSchemaVisible(who rights.Subject, name string) error {
 // checkDropsSchema rejects a caller who may not drop a schema. Each of its tables is authorized separately.
 func (s *State) checkDropsSchema(name string) error {
 	who := s.caller()
-	if who.Rank.May(credential.Writer) || who.Owns(s.Rights.Schema(name)) {
+	if who.Rank.May(credential.Writer) || who.Owns(s.Rights.Schema(name)) || wire.IsTemporary(name) { // see access.AuthorizeSchema
 		return nil
 	}
 	if err := s.checkSchemaVisible(who, name); err != nil {
@@ -86,11 +86,11 @@ func (s *State) checkDropsSchema(name string) error {
 	return rights.Denied("permission denied: %s must be the owner of schema %q", who.User, name)
 }
 
-// checkNoneHidden rejects the drop of a schema with tables or views that the caller cannot see, without naming them.
+// checkNoneHidden rejects a change of all objects in a schema with tables or views that the caller cannot see, without naming them.
 func (s *State) checkNoneHidden(schema string, inside []string) error {
 	who := s.caller()
 	if slices.ContainsFunc(inside, func(name string) bool { return !s.AccessTo(who, name).IsVisible() }) {
-		return rights.Denied("permission denied: schema %q contains tables or views of other owners", schema).WithHint("ask an administrator to drop it")
+		return rights.Denied("permission denied: schema %q contains tables or views of other owners", schema).WithHint("ask an administrator, or name the tables")
 	}
 	return nil
 }
@@ -98,7 +98,11 @@ func (s *State) checkNoneHidden(schema string, inside []string) error {
 // setSchemaOwner authorizes CREATE SCHEMA, and records the owner: the caller, unless owner names a role.
 func (s *State) setSchemaOwner(name, owner string) error {
 	who := s.caller()
-	if !who.Rank.May(credential.Writer) {
+	if wire.IsTemporary(name) && !s.Rights.CreatesTables(who) {
+		return rights.Denied("permission denied: temporary tables need the privilege CREATE on a schema, which %s lacks", who.User).
+			WithHint("an administrator can run: CREATE SCHEMA scratch; GRANT USAGE, CREATE ON SCHEMA scratch TO %s", who.User)
+	}
+	if !wire.IsTemporary(name) && !who.Rank.May(credential.Writer) {
 		return rights.Denied("permission denied: %s needs the role writer to create a schema", who.User).
 			WithHint("an administrator can run: CREATE SCHEMA %s AUTHORIZATION %s", name, who.User)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -58,6 +59,7 @@ func (t *table) setSegments(all []*Segment) {
 
 // publish creates the snapshot of the table's newest version, after a change. t is immutable from then on.
 func (t *table) publish() *table {
+	t.rules = rights.WithoutDropped(t.rules, t.schemas[t.lastCommit().SchemaID])
 	t.newest = t.snapshot(t.lastCommit(), t.segmentsAt(t.lastCommit().Version))
 	t.live = t.live.sortedBy(t.newest.treeOrders())
 	return t

@@ -33,6 +33,9 @@ func (n *Node) planUpdate(t *catalog.Snapshot, i *sql.Insert, set []sql.Assignme
 	}
 
 	u.plan, err = n.planRows(t, t.Schema.Fields, set, u.unchanged)
+	if err == nil {
+		err = n.checkUpsert(t, set)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -52,10 +55,11 @@ func (u *conflictUpdate) unchanged(p *rowPlan, f schema.Field) columnSource {
 	return storedValues(p, f)
 }
 
-// apply calls f with the new values and the numbers of the pairs that satisfy the condition.
-func (u *conflictUpdate) apply(ctx context.Context, pairs []arrow.Array, f func(updated arrow.RecordBatch, rows []int32) error) error {
+// apply calls f with the new values and the numbers of the pairs that satisfy the condition. Unassigned columns come from
+// stored, because the existing rows in pairs may be masked.
+func (u *conflictUpdate) apply(ctx context.Context, pairs, stored []arrow.Array, f func(updated arrow.RecordBatch, rows []int32) error) error {
 	update := func(computed []arrow.Array, rows []int32) error {
-		existing, err := take(pairs[:len(u.plan.fields)], rows)
+		existing, err := take(stored, rows)
 		if err != nil {
 			return err
 		}
@@ -85,5 +89,5 @@ func (u *conflictUpdate) validate(ctx context.Context) error {
 	if u.hasQueried {
 		return nil
 	}
-	return u.apply(ctx, noRows(u.pair.Fields).Columns(), func(arrow.RecordBatch, []int32) error { return nil })
+	return u.apply(ctx, noRows(u.pair.Fields).Columns(), noRows(u.plan.fields).Columns(), func(arrow.RecordBatch, []int32) error { return nil })
 }

@@ -18,9 +18,9 @@ import (
 // block identifies a block by its segment's position in a table version.
 type block struct{ segment, number int }
 
-// fetch returns all columns of the rows with the given distinct ids, in that order.
-func (n *Node) fetch(ctx context.Context, t *catalog.Snapshot, ids []int64) ([]arrow.Array, error) {
-	found, err := n.fetchSome(ctx, t, t.Schema.Fields, ids, nil)
+// fetch returns all columns of the rows with the given distinct ids, in that order. r may be nil, and must hide none of these rows.
+func (n *Node) fetch(ctx context.Context, t *catalog.Snapshot, ids []int64, r *expr.Restriction) ([]arrow.Array, error) {
+	found, err := n.fetchSome(ctx, t, t.Schema.Fields, ids, r)
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ func (n *Node) insert(ctx context.Context, i *sql.Insert, sent wire.Sent) (*wire
 	return n.insertAlone(ctx, i, sent)
 }
 
-// insertNeed returns what an INSERT needs of its caller. The forms that remove rows refuse a caller with a row policy or mask.
+// insertNeed returns what an INSERT needs of its caller. INSERT OVERWRITE refuses a caller with a row policy or mask.
 func insertNeed(i *sql.Insert) access.Need {
 	switch {
 	case i.Overwrite:
@@ -42,7 +42,7 @@ func insertNeed(i *sql.Insert) access.Need {
 	case i.Conflict.Set == nil && !i.Conflict.Replace:
 		return access.Changing(wire.Insert).WithPolicies()
 	}
-	return access.Changing(wire.Select | wire.Insert | wire.Update)
+	return access.Changing(wire.Select | wire.Insert | wire.Update).WithPolicies()
 }
 
 // insertAlone runs INSERT as a load.

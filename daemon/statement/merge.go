@@ -13,9 +13,13 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/schema"
 )
 
 var mergePrivileges = map[sql.MergeAction]wire.Privileges{sql.MergeInsert: wire.Insert, sql.MergeUpdate: wire.Update, sql.MergeDelete: wire.Delete}
+
+// mergeChecks has the commands whose policies the new rows of an action must pass.
+var mergeChecks = map[sql.MergeAction]wire.Privileges{sql.MergeInsert: wire.Insert, sql.MergeUpdate: wire.Update | wire.Select}
 
 // merge runs MERGE.
 func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.Receipt, error) {
@@ -26,12 +30,14 @@ func (n *Node) merge(ctx context.Context, m *sql.Merge, sent wire.Sent) (*wire.R
 	for _, c := range m.Clauses {
 		privileges |= mergePrivileges[c.Action]
 	}
-	return n.untilCommitted(ctx, m.Table, sent, access.Changing(privileges), func(load *ingest.Load) (int64, error) { return n.mergeInto(ctx, load, m) })
+	need := access.Changing(privileges).WithPolicies().WithColumns()
+	return n.untilCommitted(ctx, m.Table, sent, need, func(load *ingest.Load) (int64, error) { return n.mergeInto(ctx, load, m) })
 }
 
 // mergeInto adds the changes of a MERGE to a load, and returns the affected row count.
 func (n *Node) mergeInto(ctx context.Context, load *ingest.Load, m *sql.Merge) (count int64, err error) {
 	t := load.Table()
+	load.VerifiesPolicies = true
 	plans := make([]*rowPlan, len(m.Clauses))
 	values := make([][]sql.Expression, len(m.Clauses))
 	for i, c := range m.Clauses {
@@ -71,11 +77,15 @@ func (n *Node) mergeRequest(query string) wire.Forwarded {
 
 // planClause plans the rows that a WHEN clause writes or returns. An ERROR clause computes only its message.
 func (n *Node) planClause(ctx context.Context, t *catalog.Snapshot, m *sql.Merge, c sql.WhenClause) (*rowPlan, error) {
+	unchanged := oldValues(m.Alias)
+	if !n.access.ReadsAll() {
+		unchanged = storedValues
+	}
 	switch {
 	case c.Action == sql.MergeError && !c.Message.IsEmpty():
 		return &rowPlan{computed: []sql.Expression{c.Message}}, nil
 	case c.Action == sql.MergeDelete && n.returning != nil:
-		return n.planRows(t, t.Schema.Fields, nil, oldValues(m.Alias))
+		return n.planRows(t, t.Schema.Fields, nil, unchanged)
 	case c.Action != sql.MergeUpdate && c.Action != sql.MergeInsert:
 		return &rowPlan{}, nil
 	}
@@ -84,10 +94,16 @@ func (n *Node) planClause(ctx context.Context, t *catalog.Snapshot, m *sql.Merge
 	if err != nil {
 		return nil, err
 	}
+	check := n.checkAssignments
 	if c.Action == sql.MergeInsert {
-		return n.planRows(t, t.Schema.Fields, set, (*rowPlan).defaults)
+		unchanged = (*rowPlan).defaults
+		check = n.checkInsertedValues
 	}
-	return n.planRows(t, t.Schema.Fields, set, oldValues(m.Alias))
+	plan, err := n.planRows(t, t.Schema.Fields, set, unchanged)
+	if err != nil {
+		return nil, err
+	}
+	return plan, check(t, set)
 }
 
 // assignmentsOf returns the assignments of a MERGE's UPDATE or INSERT, also if it does not name its columns.
@@ -133,21 +149,37 @@ func (n *Node) applyClause(ctx context.Context, load *ingest.Load, action sql.Me
 	if action == sql.MergeError {
 		return n.mergeError(columns[1:])
 	}
+	var stored []arrow.Array
 	if action != sql.MergeInsert {
-		err = load.Delete(columns[0].(*array.Int64).Int64Values())
+		stored, err = n.deleteMatched(ctx, load, plan.fields, columns[0], mergePrivileges[action])
 	}
 	if err != nil || plan.fields == nil {
 		return err
 	}
 
-	changed, err := plan.rows(columns[1:], len(rows))
+	changed, err := plan.rows(slices.Concat(columns[1:], stored), len(rows))
+	if err == nil && action != sql.MergeDelete {
+		err = load.VerifyPolicy(mergeChecks[action], changed.Columns())
+	}
 	if err == nil {
 		err = n.answer.addMerged(ctx, changed, action)
 	}
 	if err != nil || action == sql.MergeDelete {
 		return err
 	}
-	return load.Write(ctx, changed, 0)
+	return n.writeChanged(ctx, load, changed)
+}
+
+// deleteMatched deletes the rows that a WHEN clause updates or deletes. For a restricted caller, it returns their stored columns.
+func (n *Node) deleteMatched(ctx context.Context, load *ingest.Load, columns []schema.Field, rowIDs arrow.Array, command wire.Privileges) ([]arrow.Array, error) {
+	ids, err := n.plainIDs(ctx, load.Table(), rowIDs)
+	if err == nil {
+		err = load.Delete(ids)
+	}
+	if err != nil || n.access.ReadsAll() {
+		return nil, err
+	}
+	return n.fetchMatched(ctx, load.Table(), columns, ids, command)
 }
 
 // mergeError returns the error of WHEN … THEN ERROR. messages has one column, or none if the clause has no message.

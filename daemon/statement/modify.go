@@ -47,7 +47,7 @@ func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent,
 			return collect(load)
 		})
 		if !fault.IsCode(err, fault.Conflict) || try == maxConflicts || replica.TransactionOf(ctx) != nil {
-			return r, err
+			return r, n.withoutValues(table, err, fault.KeyExists, fault.Conflict)
 		}
 		lostToMerge = lostToMerge || read != nil && n.Ingester.Catalog.View().TableStore.MergedSince(read.ID, read.Version)
 		if retry.Sleep(ctx, time.Duration(min(try, 20))*5*time.Millisecond) != nil {
@@ -133,11 +133,7 @@ func (n *Node) modify(ctx context.Context, m *sql.Modify, sent wire.Sent) (*wire
 			return nil, err
 		}
 	}
-	r, err := n.untilCommitted(ctx, m.Table, sent, needOf(m), func(load *ingest.Load) (int64, error) { return n.modifyRows(ctx, load, m) })
-	if n.access.IsVisible() && !n.access.ReadsAll() {
-		err = withoutValues(m.Table, err, fault.KeyExists, fault.Conflict)
-	}
-	return r, err
+	return n.untilCommitted(ctx, m.Table, sent, needOf(m), func(load *ingest.Load) (int64, error) { return n.modifyRows(ctx, load, m) })
 }
 
 // modifyRows adds the changes of a DELETE or UPDATE to a load, and returns the affected row count.
@@ -148,7 +144,7 @@ func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify)
 		columns = t.Schema.Fields
 		load.KeepsKeys = !assignsKey(t, m.Set)
 	}
-	if !n.access.ReadsAll() || !n.access.Has(needOf(m).Privileges()) {
+	if !n.isUnrestricted(needOf(m).Privileges()) {
 		return n.modifyRestricted(ctx, load, m, columns)
 	}
 

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/expr"
@@ -35,9 +34,6 @@ func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 	case c.CreateSchema != nil:
 		change = (*catalog.CreateSchema)(c.CreateSchema)
 		err = access.Authorize(ctx, c.CreateSchema.Name, access.Alter)
-		if err == nil && wire.IsTemporary(c.CreateSchema.Name) {
-			err = auth.CheckRole(ctx, auth.Writer, "a temporary table")
-		}
 	default:
 		change = (*catalog.DropSchema)(c.DropSchema)
 		err = access.AuthorizeSchema(ctx, c.DropSchema.Name)

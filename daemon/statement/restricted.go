@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -32,7 +33,10 @@ func needOf(m *sql.Modify) access.Need {
 	return access.Changing(wire.Delete).WithPolicies()
 }
 
-// modifyRestricted is modifyRows for such a caller.
+// isUnrestricted reports whether the caller reads all of the table, and has privileges on all its columns.
+func (n *Node) isUnrestricted(p wire.Privileges) bool { return n.access.ReadsAll() && n.access.Has(p) }
+
+// modifyRestricted is modifyRows for a restricted caller.
 func (n *Node) modifyRestricted(ctx context.Context, load *ingest.Load, m *sql.Modify, columns []schema.Field) (count int64, err error) {
 	t := load.Table()
 	plan, err := n.planRows(t, columns, m.Set, storedValues)
@@ -46,50 +50,86 @@ func (n *Node) modifyRestricted(ctx context.Context, load *ingest.Load, m *sql.M
 		return 0, err
 	}
 
-	load.ReadsRows = load.ReadsRows || !m.Where.IsEmpty() || !m.From.IsEmpty() || !m.With.IsEmpty() || len(plan.computed) > 0
+	load.ReadsRows = load.ReadsRows || m.Where.MayRead() || !m.From.IsEmpty() || !m.With.IsEmpty() || len(plan.computed) > 0
 	asCaller := access.Trusted(ctx) // a query without expressions of the caller needs neither the privilege SELECT nor its policies
 	commands := needOf(m).Privileges()
 	if load.ReadsRows {
 		asCaller = ctx
 		commands |= wire.Select // again, so that the policies do not depend on the row ids from the caller's query
 	}
-	allowed := &expr.Restriction{Where: n.access.Using(t.Schema, commands), Now: n.now}
 
 	_, err = n.each(asCaller, n.generated(m.Query(plan.computed)), func(batch arrow.RecordBatch) error {
-		ids := batch.Column(0).(*array.Int64).Int64Values()
-		found, err := n.fetchSome(access.Trusted(ctx), t, columns, ids, allowed)
-		if err != nil || len(found.positions) == 0 {
+		ids, err := n.plainIDs(asCaller, t, batch.Column(0))
+		if err != nil {
 			return err
 		}
-		count += int64(len(found.positions))
-		kept := slices.Sorted(slices.Values(found.positions))
+		stored, kept, err := n.fetchAllowed(ctx, t, columns, ids, commands)
+		if err != nil || len(kept) == 0 {
+			return err
+		}
+		count += int64(len(kept))
 		if err := load.Delete(pick(ids, kept)); err != nil || columns == nil {
 			return err
 		}
 
-		rows, err := changedRows(plan, batch, found, kept)
+		computed, err := take(batch.Columns()[1:], kept)
+		if err != nil {
+			return err
+		}
+		rows, err := plan.rows(slices.Concat(computed, stored), len(kept))
 		if err == nil {
 			err = n.answer.add(ctx, rows)
 		}
 		if err != nil || m.Set == nil {
 			return err
 		}
-		return withoutValues(t.Name, load.Write(ctx, rows, 0), fault.CheckViolation, fault.InvalidArgument, fault.BadInput)
+		return n.writeChanged(ctx, load, rows)
 	})
 	return count, err
 }
 
-// changedRows combines the kept rows of a query's batch with their stored values.
-func changedRows(plan *rowPlan, batch arrow.RecordBatch, found *scattered, kept []int32) (arrow.RecordBatch, error) {
-	stored, err := found.gather(int(batch.NumRows()))
-	if err != nil {
-		return nil, err
+// plainIDs returns the row ids from a query that ran with ctx, and decrypts them if the query was restricted.
+func (n *Node) plainIDs(ctx context.Context, t *catalog.Snapshot, column arrow.Array) ([]int64, error) {
+	ids := column.(*array.Int64).Int64Values()
+	if n.access.ReadsAll() || access.IsTrusted(ctx) {
+		return ids, nil
 	}
-	computed, err := take(batch.Columns()[1:], kept)
-	if err != nil {
-		return nil, err
+	cipher := deletion.NewIDCipher(*access.RowIDKey(n.Ingester.Catalog.ViewIn(ctx), t))
+	plain := make([]int64, len(ids))
+	for i, id := range ids {
+		plain[i] = cipher.Decrypt(id)
+		if segment, row := deletion.PlaceOf(plain[i]); segment < 0 || segment >= t.SegmentCount() || int64(row) >= t.SegmentAt(segment).Rows {
+			return nil, fault.Errorf(fault.Conflict, "the caller's privileges or the key of the row ids have changed")
+		}
 	}
-	return plan.rows(slices.Concat(computed, stored), len(kept))
+	return plain, nil
+}
+
+// fetchAllowed returns the stored columns of those rows with the given distinct ids that the caller's policies for commands allow, and
+// the ascending positions of these rows in ids.
+func (n *Node) fetchAllowed(ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, commands wire.Privileges) (stored []arrow.Array, kept []int32, err error) {
+	allowed := &expr.Restriction{Where: n.access.Using(t.Schema, commands), Now: n.now}
+	found, err := n.fetchSome(access.Trusted(ctx), t, columns, ids, allowed)
+	if err != nil || len(found.positions) == 0 {
+		return nil, nil, err
+	}
+	stored, err = found.gather(len(ids))
+	return stored, slices.Sorted(slices.Values(found.positions)), err
+}
+
+// fetchMatched returns the stored columns of the rows that a MERGE or upsert changes. As in PostgreSQL, it fails if a policy does not
+// allow the command for a row.
+func (n *Node) fetchMatched(ctx context.Context, t *catalog.Snapshot, columns []schema.Field, ids []int64, command wire.Privileges) ([]arrow.Array, error) {
+	stored, kept, err := n.fetchAllowed(ctx, t, columns, ids, wire.Select|command)
+	if err == nil && len(kept) < len(ids) {
+		err = rights.Denied("existing row violates row-level security policy (USING expression) for table %q", t.Name).WithHint("SHOW POLICIES ON %s", t.Name)
+	}
+	return stored, err
+}
+
+// writeChanged writes rows that have stored values, which an error must not quote to a restricted caller.
+func (n *Node) writeChanged(ctx context.Context, load *ingest.Load, rows arrow.RecordBatch) error {
+	return n.withoutValues(load.Table().Name, load.Write(ctx, rows, 0), fault.CheckViolation, fault.InvalidArgument, fault.BadInput)
 }
 
 // storedValues plans a column that keeps its value. The stored row's columns follow the computed values.
@@ -115,6 +155,17 @@ func (n *Node) checkAssignments(t *catalog.Snapshot, set []sql.Assignment) error
 	return nil
 }
 
+// checkUpsert rejects an ON CONFLICT DO UPDATE that would link a masked key to its row.
+func (n *Node) checkUpsert(t *catalog.Snapshot, set []sql.Assignment) error {
+	for _, name := range t.Options.PrimaryKey {
+		if n.access.IsMasked(t.Schema.Fields[t.Schema.Index(name)].ID) {
+			return rights.Denied("permission denied for table %q: key column %q is masked for %s, so ON CONFLICT cannot update", t.Name, name, n.access.Who.User).
+				WithHint("use UPDATE, and INSERT … ON CONFLICT DO NOTHING")
+		}
+	}
+	return n.checkAssignments(t, set)
+}
+
 // checkInserted rejects target columns on which the caller lacks the privilege INSERT.
 func (n *Node) checkInserted(t *catalog.Snapshot, columns []string) error {
 	for _, name := range columns {
@@ -123,6 +174,11 @@ func (n *Node) checkInserted(t *catalog.Snapshot, columns []string) error {
 		}
 	}
 	return nil
+}
+
+// checkInsertedValues is checkInserted for the INSERT of a MERGE.
+func (n *Node) checkInsertedValues(t *catalog.Snapshot, set []sql.Assignment) error {
+	return n.checkInserted(t, columnsOf(set))
 }
 
 // checkReturned rejects a RETURNING list that may read a hidden column, because it is evaluated over stored values. places is nil for a
@@ -141,9 +197,10 @@ func (n *Node) checkReturned(columns []schema.Field, places []int) error {
 	return nil
 }
 
-// withoutValues replaces the message of an error with one of the codes, because it may quote stored values. err may be nil.
-func withoutValues(table string, err error, codes ...fault.Code) error {
-	if err == nil || !slices.Contains(codes, fault.FromError(err).Code) {
+// withoutValues replaces the message of an error with one of the codes for a restricted caller, because it may quote stored values. err
+// may be nil.
+func (n *Node) withoutValues(table string, err error, codes ...fault.Code) error {
+	if err == nil || !n.access.IsVisible() || n.access.ReadsAll() || !slices.Contains(codes, fault.FromError(err).Code) {
 		return err
 	}
 	code := fault.FromError(err).Code

@@ -55,11 +55,7 @@ type unassigned func(*rowPlan, schema.Field) columnSource
 // planRows plans rows with the given columns of a table. It rejects a SET clause that names an unknown column or assigns a
 // column twice.
 func (n *Node) planRows(t *catalog.Snapshot, fields []schema.Field, set []sql.Assignment, otherwise unassigned) (*rowPlan, error) {
-	names := make([]string, len(set))
-	for i, a := range set {
-		names[i] = a.Column
-	}
-	assigned, err := targetColumns(t, names, len(names))
+	assigned, err := targetColumns(t, columnsOf(set), len(set))
 	if err != nil {
 		return nil, err
 	}
@@ -73,6 +69,14 @@ func (n *Node) planRows(t *catalog.Snapshot, fields []schema.Field, set []sql.As
 		}
 	}
 	return p, nil
+}
+
+func columnsOf(set []sql.Assignment) []string {
+	names := make([]string, len(set))
+	for i, a := range set {
+		names[i] = a.Column
+	}
+	return names
 }
 
 // value plans a column that is assigned an expression.

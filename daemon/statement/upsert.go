@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/schema"
@@ -36,6 +37,13 @@ func (n *Node) upsert(ctx context.Context, load *ingest.Load, i *sql.Insert) (_ 
 		return 0, err
 	}
 
+	load.VerifiesPolicies = true
+	load.ReadsRows = load.ReadsRows || !i.Conflict.Ignores() || i.Conflict.Key != nil
+	for _, name := range i.Conflict.Key { // as in PostgreSQL
+		if !n.access.HasOn(t.Schema.Fields[t.Schema.Index(name)].ID, wire.Select) {
+			return 0, n.access.Lacks(t.Name, wire.Select, name)
+		}
+	}
 	u := &upserter{node: n, load: load, insert: i}
 	if i.Conflict.Set != nil {
 		u.update, err = n.planUpdate(t, i, i.Conflict.Set)
@@ -84,6 +92,9 @@ func (u *upserter) flush(ctx context.Context) error {
 		return nil
 	}
 	proposed, err := concatenate(u.pending)
+	if err == nil {
+		err = u.load.VerifyPolicy(wire.Insert, proposed) // as in PostgreSQL, also the rows that have a conflict
+	}
 	if err != nil {
 		return err
 	}
@@ -125,7 +136,7 @@ func (u *upserter) flush(ctx context.Context) error {
 	if err := u.node.answer.add(ctx, rows); err != nil {
 		return err
 	}
-	return u.load.Write(ctx, rows, 0)
+	return u.node.writeChanged(ctx, u.load, rows)
 }
 
 // updateRows applies DO UPDATE to the conflicting proposed rows: it deletes the existing rows, and adds their new values to
@@ -135,17 +146,37 @@ func (u *upserter) updateRows(ctx context.Context, proposed []arrow.Array, ids [
 	if err != nil {
 		return err
 	}
-	existing := excluded // they have the same key
-	if u.update.readsExisting {
-		existing, err = u.node.fetch(ctx, u.load.Table(), pick(ids, conflicting))
-	}
+	visible, stored, err := u.existingRows(ctx, pick(ids, conflicting), excluded)
 	if err != nil {
 		return err
 	}
 
-	return u.update.apply(ctx, slices.Concat(existing, excluded), func(updated arrow.RecordBatch, rows []int32) error {
+	return u.update.apply(ctx, slices.Concat(visible, excluded), stored, func(updated arrow.RecordBatch, rows []int32) error {
+		if err := u.load.VerifyPolicy(wire.Update, updated.Columns()); err != nil {
+			return err
+		}
 		positions := pick(conflicting, rows)
 		written.add(updated.Columns(), positions)
 		return u.load.Delete(pick(ids, positions))
 	})
+}
+
+// existingRows returns the rows with these ids as the caller sees them, and as they are stored. excluded has the same keys, so it stands
+// for both if the update needs no other column.
+func (u *upserter) existingRows(ctx context.Context, ids []int64, excluded []arrow.Array) (visible, stored []arrow.Array, err error) {
+	n := u.node
+	t := u.load.Table()
+	switch {
+	case !n.access.ReadsAll():
+		stored, err = n.fetchMatched(ctx, t, t.Schema.Fields, ids, wire.Update)
+		if err != nil {
+			return nil, nil, err
+		}
+		visible, err = n.fetch(access.Trusted(ctx), t, ids, n.access.Restriction(t.Schema, n.now))
+		return visible, stored, err
+	case u.update.readsExisting:
+		stored, err = n.fetch(ctx, t, ids, nil)
+		return stored, stored, err
+	}
+	return excluded, excluded, nil
 }

@@ -44,7 +44,7 @@ func (p ddlParser) alterView() *Alter {
 	in, name := p.qualifiedName()
 	a.Name = wire.JoinName(in, name)
 	if !p.rename(a, in, name) {
-		p.refuseWord("ALTER VIEW only supports RENAME TO and SET SCHEMA; to change the query: CREATE OR REPLACE VIEW " + a.Name + " AS …")
+		p.refuseWord("ALTER VIEW only supports RENAME TO, SET SCHEMA and OWNER TO; to change the query: CREATE OR REPLACE VIEW " + a.Name + " AS …")
 	}
 	p.finish()
 	return a

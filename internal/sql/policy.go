@@ -21,6 +21,9 @@ func (p rightsParser) policy() *wire.AlterRules {
 	policy := &wire.Policy{Name: p.foldedName()}
 	p.expect("ON")
 	r.Name = p.tableName()
+	if p.sees("RENAME") {
+		p.refuseWord("in one transaction: DROP POLICY, and CREATE POLICY")
+	}
 
 	switch verb {
 	case "DROP":

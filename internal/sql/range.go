@@ -51,6 +51,11 @@ func (r Range) Mentions(table string) bool {
 	})
 }
 
+// MayRead reports whether a condition may read a column or table. It is false only for conditions such as true and 1 = 1.
+func (r Range) MayRead() bool {
+	return slices.ContainsFunc(r.tokens, func(t token) bool { return t.kind != number && !t.is("TRUE") && !t.is("=") })
+}
+
 // at returns token i, or an empty token.
 func (r Range) at(i int) token {
 	if i < 0 || i >= len(r.tokens) {

@@ -30,6 +30,10 @@ func (p rightsParser) statement() *wire.ChangeRights {
 		c.CreateMask = p.createMask()
 	case p.accept("DROP", "MASK"):
 		c.DropMasks = &wire.DropNames{IfExists: p.accept("IF", "EXISTS"), Names: p.foldedNames()}
+	case p.sees("ALTER", "MASK"):
+		p.fail(unsupported("ALTER MASK").WithHint("use CREATE OR REPLACE MASK"))
+	case p.sees("REASSIGN", "OWNED") || p.sees("DROP", "OWNED"):
+		p.fail(unsupported(upper(p.at(0).text) + " OWNED").WithHint("SHOW GRANTS lists the owners; use ALTER TABLE … OWNER TO, or DROP TABLE"))
 	case p.at(1).is("POLICY") && (p.sees("CREATE") || p.sees("ALTER") || p.sees("DROP")):
 		c.Rules = p.policy()
 	default:
@@ -41,6 +45,10 @@ func (p rightsParser) statement() *wire.ChangeRights {
 	p.finish()
 	const maxText = 1000
 	c.Text = syntax.Redact(p.text)
+	if c.CreateRole != nil || c.AlterRole != nil { // attributes and limits are the change itself, and no values of rows
+		text, _ := syntax.WithoutComments(p.text) // it has parsed
+		c.Text = strings.TrimSpace(text)
+	}
 	c.Text = strings.ToValidUTF8(c.Text[:min(len(c.Text), maxText)], "")
 	return c
 }

@@ -40,10 +40,14 @@ func (p rightsParser) roleOption(login *bool) {
 	case "INHERIT", "NOSUPERUSER", "NOCREATEDB", "NOCREATEROLE", "NOREPLICATION", "NOBYPASSRLS":
 	case "PASSWORD", "ENCRYPTED", "IDENTIFIED":
 		p.fail(fault.Errorf(fault.Unsupported, "users have no passwords").WithHint("a token is the password: tarn token create NAME --role USER"))
-	case "SUPERUSER", "CREATEROLE", "BYPASSRLS":
-		p.refuseWord("GRANT admin TO name")
+	case "SUPERUSER", "CREATEROLE":
+		p.refuseWord("members of the role admin have all privileges, and manage roles")
+	case "BYPASSRLS":
+		p.refuseWord("CREATE POLICY everything ON table TO role USING (true)")
 	case "CONNECTION":
-		p.refuseWord("ALTER ROLE name SET max_concurrent_queries = 4")
+		p.fail(unsupported("CONNECTION LIMIT").WithHint("ALTER ROLE name SET max_concurrent_queries = 4"))
+	case "VALID":
+		p.fail(unsupported("VALID UNTIL").WithHint("tokens expire instead: tarn token create --help"))
 	default:
 		p.refuseAction("roles have the options LOGIN, NOLOGIN, IN ROLE and ATTRIBUTES")
 	}

@@ -140,6 +140,8 @@ func (s *settings) parse(name, v string) (string, error) {
 		return "", errorf(limitExceeded, "a setting can have at most %d bytes", maxSettingBytes)
 	case (name == "role" || name == "session_authorization") && v == s.user:
 		return v, nil
+	case name == "role" && !strings.EqualFold(v, "none"):
+		return "", errorf(featureNotSupported, "SET ROLE is not supported").WithHint("tarn access explain USER TABLE shows the access of another user")
 	}
 
 	canonical, err := d.parse(v)

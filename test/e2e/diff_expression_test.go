@@ -395,7 +395,7 @@ func (g *edgeAsker) textFunction(x string) string {
 	pattern := g.quoted(g.pick(`\d+`, `^(\d+)-(\d)`, `(?i)(ss|s)$`, `(ß|Σ)$`, `\B`, `(?<n>a)`, `(x)?(.)`, `[^\w ]`, `\pL+?`, `a|ab|(a_b)`, `\b(1|10)`, `^$`, `.5`))
 	n := g.pick("0", "1", "1", "2", "3", "30")
 	return g.pick(
-		fmt.Sprintf("substr(%s, %s)", x, n), fmt.Sprintf("substring(%s, %s, %s)", x, n, g.pick("0", "1", "4")), fmt.Sprintf("left(%s, %s)", x, n),
+		fmt.Sprintf("substr(%s, %s)", x, n), fmt.Sprintf("substring(%s, %s, %s)", x, n, g.pick("0", "1", "4")), fmt.Sprintf("left(%s, %s)", x, n), fmt.Sprintf("right(%s, %s)", x, n),
 		fmt.Sprintf("split_part(%s, %s, %s)", x, part, n), fmt.Sprintf("%s(%s, %s)", g.pick("contains", "starts_with", "ends_with"), x, part),
 		fmt.Sprintf("%s(%s%s)", g.pick("trim", "ltrim", "RTRIM"), x, g.pick("", ", "+part)), fmt.Sprintf("replace(%s, %s, %s)", x, part, g.pick("''", "'ßx'")),
 		fmt.Sprintf("(%s %s %s)", x, g.pick("~", "!~"), pattern), fmt.Sprintf("substring(%s FROM %s%s)", x, n, g.pick("", " FOR 2")),

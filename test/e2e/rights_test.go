@@ -70,6 +70,12 @@ var rightsStatements = []string{
 	"INSERT INTO s.t SELECT id + 10, a, b, who FROM s.t",
 	"UPDATE s.t SET a = 3", "UPDATE s.t SET a = b WHERE id < 4", "UPDATE s.t SET who = 'u1' WHERE a > 2 RETURNING id", "UPDATE s.t SET b = a + 1",
 	"DELETE FROM s.t", "DELETE FROM s.t WHERE a < 3", "DELETE FROM s.t WHERE id = 2 RETURNING a",
+	"INSERT INTO s.t VALUES (2, 3, 3, 'u0'), (9, 3, 3, 'u0') ON CONFLICT (id) DO UPDATE SET a = excluded.a + t.b RETURNING id, a",
+	"INSERT INTO s.t VALUES (1, 4, 1, 'u1') ON CONFLICT (id) DO UPDATE SET who = excluded.who",
+	"INSERT INTO s.t VALUES (2, 3, 3, 'u0'), (9, 1, 3, 'u1') ON CONFLICT (id) DO NOTHING", "INSERT INTO s.t VALUES (2, 3, 3, 'u0') ON CONFLICT DO NOTHING",
+	"UPDATE s.t SET a = 0 WHERE true", "DELETE FROM s.t WHERE 1 = 1",
+	"MERGE INTO s.t USING (VALUES (1), (3), (9)) v (k) ON id = k WHEN MATCHED THEN UPDATE SET a = k + b",
+	"MERGE INTO s.t USING (VALUES (2), (9)) v (k) ON id = k WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT (id, a) VALUES (k + 20, 3)",
 }
 
 // outcomeOf returns the command tag and the sorted rows of a statement, or "refused". It rolls the statement back.
@@ -110,7 +116,7 @@ func TestRightsAgreeWithPostgreSQL(t *testing.T) {
 	for seed := range uint64(sets) {
 		r := rand.New(rand.NewPCG(seed, 44))
 		script := `DROP TABLE IF EXISTS s.t; REVOKE g0, g1 FROM u0, u1; REVOKE g0 FROM g1; REVOKE ALL ON SCHEMA s FROM u0, u1, g0, g1, PUBLIC;
-			CREATE TABLE s.t (id INTEGER, a INTEGER, b INTEGER, who TEXT);
+			CREATE TABLE s.t (id INTEGER PRIMARY KEY, a INTEGER, b INTEGER, who TEXT);
 			INSERT INTO s.t VALUES (1, 1, 1, 'u0'), (2, 2, 5, 'u1'), (3, 3, 3, NULL), (4, NULL, 2, 'u0'), (5, 5, NULL, 'u1');` + strings.Join(randomRules(r), ";\n")
 		for _, admin := range admins {
 			if got := textAnswer(t, admin, script); got != "" {
@@ -225,4 +231,26 @@ func TestViewThatRunsAsItsOwner(t *testing.T) {
 	// A writer must not borrow the owner's rights by replacing the view, or a view that it reads.
 	want(etl, "CREATE OR REPLACE VIEW totals WITH (security_invoker = false) AS SELECT count(*) FROM pay; SELECT * FROM totals", "0")
 	want(etl, "CREATE OR REPLACE VIEW plain AS SELECT 'a' AS team, code FROM pay; SELECT * FROM team_a", "has failed")
+}
+
+func TestTemporaryTablesOfUsers(t *testing.T) {
+	t.Parallel()
+	lake := startSecuredLake(t)
+	admin := lake.connectAs(t, "admin", "CREATE USER ana; CREATE SCHEMA scratch")
+	ana := lake.connectAs(t, "ana")
+	for _, step := range []struct {
+		c               *pgx.Conn
+		statement, want string
+	}{
+		{ana, "CREATE TEMP TABLE t (n INTEGER)", "privilege CREATE"},
+		{admin, "GRANT USAGE, CREATE ON SCHEMA scratch TO ana", ""},
+		{ana, "CREATE TEMP TABLE t AS SELECT 1 AS n; UPDATE t SET n = n + 6; SELECT n FROM t", "7"},
+		{admin, "REVOKE CREATE ON SCHEMA scratch FROM ana", ""},
+		{ana, "CREATE TEMP TABLE u (n INTEGER)", "privilege CREATE"},
+		{ana, "DISCARD TEMP; SELECT n FROM t", "does not exist"},
+	} {
+		if got := textAnswer(t, step.c, step.statement); !strings.Contains(got, step.want) || step.want == "" && got != "" {
+			t.Errorf("%s = %q, want %q", step.statement, got, step.want)
+		}
+	}
 }

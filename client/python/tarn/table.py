@@ -40,7 +40,7 @@ class Table:
         self.name: str = info["name"]
         self.is_view = "view" in info
         self.query: str = info["view"]["query"] if self.is_view else ""
-        self.rows: int | None = None if self.is_view else info["rows"]
+        self.rows: int | None = None if self.is_view or info.get("restricted") else info["rows"]
         self.version: int | None = None if self.is_view else info["version"]
 
     @property
@@ -100,6 +100,8 @@ class Table:
     def __repr__(self) -> str:
         if self.is_view:
             return f"<view {self.name}>"
+        if self.rows is None:
+            return f"<table {self.name}: restricted, version {self.version}>"
         return f"<table {self.name}: {self.rows:,} rows, version {self.version}>"
 
     def _repr_html_(self) -> str:

@@ -10,17 +10,22 @@ import (
 // claims is the payload of a verified ID token.
 type claims map[string]json.RawMessage
 
-// find returns a claim, or nil if it is missing or null. A name such as realm_access.roles may also be a path.
+// find returns a claim, or nil if it is missing or null. A name such as realm_access.roles may also be a path, whose keys may
+// contain dots.
 func (c claims) find(name string) json.RawMessage {
 	if value, ok := c[name]; ok && string(value) != "null" {
 		return value
 	}
-	var inner claims
-	outer, rest, isPath := strings.Cut(name, ".")
-	if !isPath || json.Unmarshal(c[outer], &inner) != nil {
-		return nil
+	for i, char := range name {
+		var inner claims
+		if char != '.' || json.Unmarshal(c[name[:i]], &inner) != nil {
+			continue
+		}
+		if value := inner.find(name[i+1:]); value != nil {
+			return value
+		}
 	}
-	return inner.find(rest)
+	return nil
 }
 
 // text returns a claim that is a string, or else "".
@@ -35,7 +40,7 @@ func (c claims) read(p wire.Provider, subject string) (out wire.Claims, err erro
 	if out.Name == "" {
 		return out, refused("it lacks the claim %q with the user's name", p.UserClaim)
 	}
-	if p.UserClaim == "email" && string(c["email_verified"]) == "false" {
+	if p.UserClaim == "email" && strings.EqualFold(strings.Trim(string(c["email_verified"]), `"`), "false") {
 		return out, refused("its e-mail address is not verified")
 	}
 	for name, claim := range p.Attributes {
@@ -64,6 +69,8 @@ func (c claims) attribute(name string) (*string, error) {
 // groups returns the names in a claim, without the leading slash of Keycloak's group paths.
 func (c claims) groups(name string) (groups []string, _ error) {
 	switch value := c.find(name); {
+	case value == nil && (c.find("_claim_names."+name) != nil || c.find("hasgroups") != nil): // a restrictive policy may name an omitted group
+		return nil, refused("the provider has omitted the claim %q, because the user has too many groups", name)
 	case value == nil:
 	case value[0] == '"':
 		groups = []string{c.text(name)}

@@ -64,12 +64,13 @@ type trustedKey struct{}
 // the node's own queries within a statement, whose results do not reach the caller.
 func Trusted(ctx context.Context) context.Context { return context.WithValue(ctx, trustedKey{}, true) }
 
-func isTrusted(ctx context.Context) bool { return ctx.Value(trustedKey{}) != nil }
+// IsTrusted reports whether a context is from Trusted.
+func IsTrusted(ctx context.Context) bool { return ctx.Value(trustedKey{}) != nil }
 
 // Caller returns the caller with its roles in a catalog state.
 func Caller(ctx context.Context, view *catalog.State) rights.Subject {
 	p, guarded := auth.PrincipalOf(ctx)
-	if !guarded || isTrusted(ctx) {
+	if !guarded || IsTrusted(ctx) {
 		return rights.Superuser
 	}
 	return view.Rights.Subject(p.Name, p.Issued())
@@ -208,8 +209,11 @@ func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Sn
 		now = time.Time{}
 	}
 	t, err = view.Queried(q.Table, q)
-	if err == nil && !isTrusted(ctx) {
-		q.Restriction = a.Restriction(t.Schema, now)
+	if err != nil || IsTrusted(ctx) {
+		return t, err
 	}
-	return t, err
+	if q.Restriction = a.Restriction(t.Schema, now); q.Restriction != nil {
+		q.Restriction.IDKey = RowIDKey(view, t)
+	}
+	return t, nil
 }

@@ -16,6 +16,7 @@ type Object struct {
 	Type, Name string
 	Rules      *wire.Rules    // nil: none
 	Columns    *schema.Schema // nil: not a table
+	AsCaller   bool           // a view that runs as its caller
 }
 
 // List returns the roles and masks, and the rules of objects, that a subject may see. The subject must be able to see the objects.
@@ -110,6 +111,9 @@ func (s *State) Explain(who Subject, o Object) wire.Access {
 		c := wire.CommandAccess{Command: p.String(), Allowed: a.HasSome(p), Reason: a.reason(o, p)}
 		if p == wire.Truncate && c.Allowed && a.IsRestricted() {
 			c = wire.CommandAccess{Command: c.Command, Reason: "a row policy or mask applies"}
+		}
+		if c.Allowed && o.AsCaller {
+			c.Reason += "; the view also needs privileges on its tables"
 		}
 		if c.Allowed && p != wire.Insert {
 			c.Rows = text(a.Using(o.Columns, p))

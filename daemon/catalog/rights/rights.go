@@ -172,10 +172,23 @@ func (s *State) OnSchema(who Subject, name string) wire.Privileges {
 		return wire.SchemaPrivileges
 	case who.readOnly:
 		return wire.Usage
-	case who.Rank == credential.Reader:
+	case wire.IsTemporary(name) && s.CreatesTables(who):
+		return wire.SchemaPrivileges
+	case wire.IsTemporary(name) || who.Rank == credential.Reader:
 		return wire.Usage | granted(who, rules, 0)
 	}
 	return granted(who, rules, 0)
+}
+
+// CreatesTables reports whether a subject has the privilege CREATE on some schema. Temporary tables need no more, because the subject
+// can store rows anyway.
+func (s *State) CreatesTables(who Subject) bool {
+	for name := range s.Schemas {
+		if !wire.IsTemporary(name) && s.OnSchema(who, name)&wire.Create != 0 {
+			return true
+		}
+	}
+	return who.Rank.May(credential.Writer)
 }
 
 // granted returns the privileges that grants give to a subject on a field, or with 0 on the whole object. rules may be nil.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -39,7 +40,7 @@ func (s *State) CheckRoles(names ...string) error {
 // CheckLogin rejects a role that a token or certificate cannot have.
 func (s *State) CheckLogin(role credential.Role) error {
 	if role.IsUser() && !s.Roles[string(role)].Login {
-		return invalid("%q is neither a built-in role nor a user", role).WithHint("use reader, writer, admin or gateway; or first: CREATE USER %s", role)
+		return invalid("%q is neither a built-in role nor a user", role).WithHint("use reader, writer, admin or gateway; or create a user: CREATE USER name [IN ROLE role]")
 	}
 	return nil
 }
@@ -71,7 +72,7 @@ func (s *State) AlterRole(c wire.AlterRole) error {
 		return err
 	}
 	if c.Name == Admin || isBuiltIn(c.Name) && (c.Login != nil || c.Attributes != nil) {
-		return invalid("the built-in role %q cannot be changed in this way", c.Name)
+		return invalid("the built-in role %q cannot be altered", c.Name).WithHint("only the limits of reader, writer and public can be set")
 	}
 
 	r := s.Roles[c.Name]
@@ -154,9 +155,28 @@ func (s *State) DropRole(name string) error {
 	s.Defaults = without(s.Defaults, func(d Default) bool { return is(d.Role) || is(d.Creator) })
 	s.Masks = slices.Clone(s.Masks)
 	for i, m := range s.Masks {
+		if slices.Contains(testedRoles(m.Using), name) {
+			return invalid("role %q cannot be dropped, because mask %q names it", name, m.Name).WithState(fault.DependentObjects).WithHint("DROP MASK %s", m.Name)
+		}
 		s.Masks[i].Except = without(m.Except, is)
 	}
 	return nil
+}
+
+// rolesOf returns the roles that a policy names, also in pg_has_role.
+func rolesOf(p wire.Policy) []string {
+	return slices.Concat(p.Roles, testedRoles(p.Using), testedRoles(p.Check))
+}
+
+// testedRoles returns the arguments of pg_has_role in an expression, which may be nil.
+func testedRoles(condition *expr.Expr) (roles []string) {
+	expr.Rewrite(condition, func(e *expr.Expr) *expr.Expr {
+		if e.Op == expr.Call && e.Name == wire.HasRole && len(e.Args) > 0 && e.Args[0].Lit != nil {
+			roles = append(roles, e.Args[0].Lit.Text)
+		}
+		return e
+	})
+	return roles
 }
 
 // CheckUnused rejects dropping a role that owns an object, or that one of its policies names. kind and name describe the object.
@@ -169,7 +189,7 @@ func CheckUnused(rules *wire.Rules, role, kind, name string) error {
 			WithHint("ALTER %s %s OWNER TO admin", strings.ToUpper(kind), name)
 	}
 	for _, p := range rules.Policies {
-		if slices.Contains(p.Roles, role) {
+		if slices.Contains(rolesOf(p), role) {
 			return invalid("role %q cannot be dropped, because policy %q of table %q names it", role, p.Name, name).WithState(fault.DependentObjects).
 				WithHint("DROP POLICY %s ON %s", p.Name, name)
 		}

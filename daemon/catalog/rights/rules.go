@@ -157,7 +157,7 @@ func (e *Editor) changePolicy(c wire.AlterRules) error {
 	if c.DropPolicy == "" {
 		e.Policies = append(e.Policies, p)
 	}
-	return cmp.Or(usingErr, checkErr, checkClauses(p), e.state.CheckRoles(p.Roles...))
+	return cmp.Or(usingErr, checkErr, checkClauses(p), e.state.CheckRoles(rolesOf(p)...))
 }
 
 func altered(old, change wire.Policy) wire.Policy {
@@ -196,6 +196,18 @@ func (e *Editor) withFields(condition *expr.Expr) (_ *expr.Expr, err error) {
 		err = fault.Errorf(fault.LimitExceeded, "a condition of a policy may have %d terms", maxTerms)
 	}
 	return stored, err
+}
+
+// WithoutDropped returns rules without the privileges on columns that a schema lacks. It returns its argument, which may be nil, if there
+// are no such privileges. Tags remain, because older versions have these columns.
+func WithoutDropped(rules *wire.Rules, s *schema.Schema) *wire.Rules {
+	isDropped := func(g wire.Grant) bool { return g.Field != 0 && s.ByID(g.Field) < 0 }
+	if rules == nil || !slices.ContainsFunc(rules.Grants, isDropped) {
+		return rules
+	}
+	next := *rules
+	next.Grants = without(rules.Grants, isDropped)
+	return &next
 }
 
 // PolicyUsing returns the name of a policy that reads a column, or "". rules may be nil.

@@ -57,7 +57,7 @@ func textFunctions(name string) stringMap {
 	}
 	return map[string]stringMap{
 		"lower": plain(strings.ToLower), "upper": plain(toUpper),
-		"substr": (*Binder).substr, "left": (*Binder).left, "split_part": (*Binder).splitPart,
+		"substr": (*Binder).substr, "left": (*Binder).left, "right": (*Binder).right, "split_part": (*Binder).splitPart,
 		"trim": trimming(strings.TrimFunc), "ltrim": trimming(strings.TrimLeftFunc), "rtrim": trimming(strings.TrimRightFunc),
 	}[name]
 }
@@ -82,6 +82,11 @@ func firstCharacters(s string, n int) string {
 func (b *Binder) left(e *expr.Expr) (func(string) string, error) {
 	n, err := b.intArgument(e, 1, bigint, 0, math.MaxInt32)
 	return func(s string) string { return firstCharacters(s, n) }, err
+}
+
+func (b *Binder) right(e *expr.Expr) (func(string) string, error) {
+	n, err := b.intArgument(e, 1, bigint, 0, math.MaxInt32)
+	return func(s string) string { return s[len(firstCharacters(s, max(0, int(characterCount(s))-n))):] }, err
 }
 
 func (b *Binder) substr(e *expr.Expr) (func(string) string, error) {

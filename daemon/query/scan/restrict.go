@@ -73,13 +73,13 @@ func (c *compiler) mask(s step, name string) (eval.Node, error) {
 }
 
 var errMayFail = fault.Errorf(fault.InvalidArgument, "it can fail for some values, and the error would reveal them").
-	WithHint("do not cast a column to a narrower type, and do no arithmetic on it: compare the column with a constant")
+	WithHint("arithmetic, narrowing casts and date_trunc can overflow; compare the column with a constant, or use CASE")
 
 // unusable returns the error for a policy or mask that cannot be bound. The cause may quote the key of a mask, so only Options.Validate
 // adds it. The code keeps the query from being tried in tarn-sqld.
 func (c *compiler) unusable(what string, cause error) error {
 	if c.p.opts.Validate {
-		return fault.Errorf(fault.InvalidArgument, "%s does not fit table %q: %w", what, c.p.snap.Name, cause)
+		return fault.Errorf(fault.InvalidArgument, "%s is invalid for table %q: %w", what, c.p.snap.Name, cause)
 	}
 	return fault.Errorf(fault.PermissionDenied, "%s of table %q cannot be evaluated for this user and table version", what, c.p.snap.Name).
 		WithHint("an administrator can compare the column types with the user's attributes: tarn access explain USER %s", c.p.snap.Name)

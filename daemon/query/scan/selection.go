@@ -176,6 +176,11 @@ var rowIDField = schema.Field{Name: wire.RowID, Type: arrow.PrimitiveTypes.Int64
 // rowIDs returns the row ids of a block's rows that passed the filter.
 func rowIDs(p *Plan, t task, s *selection) arrow.Array {
 	first := deletion.RowID(p.snap.IndexOf(t.seg), uint32(t.block)*format.BlockRows)
+	encrypt := func(id int64) int64 { return id }
+	if r := p.q.Restriction; r != nil && r.IDKey != nil {
+		encrypt = deletion.NewIDCipher(*r.IDKey).Encrypt
+	}
+
 	b := array.NewInt64Builder(eval.Mem)
 	defer b.Release()
 	b.Reserve(s.N)
@@ -184,7 +189,7 @@ func rowIDs(p *Plan, t task, s *selection) arrow.Array {
 		if s.Rows != nil {
 			row = int64(s.Rows[i])
 		}
-		b.UnsafeAppend(first + row)
+		b.UnsafeAppend(encrypt(first + row))
 	}
 	return b.NewArray()
 }

@@ -14,9 +14,10 @@ import (
 
 // deletedRows is the set of rows that a load deletes.
 type deletedRows struct {
-	by      map[int]*roaring.Bitmap // by the position of their segment in a version of the table; nil: all its rows
-	current int                     // position of the last segment
-	bytes   int64                   // memory of the other segments' bitmaps
+	by          map[int]*roaring.Bitmap // by the position of their segment in a version of the table; nil: all its rows
+	current     int                     // position of the last segment
+	currentRows int64                   // row count of that segment
+	bytes       int64                   // memory of the other segments' bitmaps
 }
 
 // Delete deletes rows of the load's base version by row id (see deletion.RowID), in any order. Commit then fails with
@@ -27,12 +28,12 @@ func (l *Load) Delete(ids []int64) error {
 	for _, id := range ids {
 		segment, row := deletion.PlaceOf(id)
 		if segment != d.current || d.by == nil {
-			if segment < 0 || segment >= l.table.SegmentCount() || int64(row) >= l.table.SegmentAt(segment).Rows {
-				return fault.Errorf(fault.Internal, "table %q has no row with the id %d", l.table.Name, id)
-			}
-			if err := d.enter(segment, l.g.loadMemory()/2); err != nil {
+			if err := d.enter(l.table, segment, l.g.loadMemory()/2); err != nil {
 				return err
 			}
+		}
+		if int64(row) >= d.currentRows {
+			return fault.Errorf(fault.InvalidArgument, "table %q has no row with the id %d", l.table.Name, id)
 		}
 		if !d.by[segment].CheckedAdd(row) {
 			return fault.Errorf(fault.InvalidArgument, "a row of table %q would be changed twice, because it matches several rows of the source", l.table.Name).
@@ -44,7 +45,10 @@ func (l *Load) Delete(ids []int64) error {
 
 // enter makes a segment's deletion bitmap the current one for adding rows, and compresses the previous bitmap. The error is
 // fault.LimitExceeded if the other segments' bitmaps exceed limit bytes.
-func (d *deletedRows) enter(segment int, limit int64) error {
+func (d *deletedRows) enter(t *catalog.Snapshot, segment int, limit int64) error {
+	if segment < 0 || segment >= t.SegmentCount() {
+		return fault.Errorf(fault.InvalidArgument, "table %q has no segment at position %d", t.Name, segment)
+	}
 	if d.by == nil {
 		d.by = map[int]*roaring.Bitmap{}
 		d.current = -1
@@ -54,6 +58,7 @@ func (d *deletedRows) enter(segment int, limit int64) error {
 		d.bytes += int64(last.GetSizeInBytes())
 	}
 	d.current = segment
+	d.currentRows = t.SegmentAt(segment).Rows
 	if again := d.by[segment]; again != nil {
 		d.bytes -= int64(again.GetSizeInBytes())
 	} else {

@@ -53,6 +53,9 @@ type Load struct {
 	// ReadsRows means that new rows must also pass the caller's policies for SELECT. Set it before Write.
 	ReadsRows bool
 
+	// VerifiesPolicies means that the writer calls VerifyPolicy, because it inserts some rows and updates other rows. Set it before Write.
+	VerifiesPolicies bool
+
 	access  rights.Access // of the caller, when the load began
 	need    access.Need
 	recheck func() error // of the caller's privileges; nil: the load has no caller, or creates its table
@@ -228,8 +231,8 @@ func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) 
 	} else {
 		cols, err = admit(l.table, batch, l.began)
 	}
-	if err == nil {
-		err = l.verifyPolicy(cols)
+	if err == nil && !l.VerifiesPolicies {
+		err = l.VerifyPolicy(l.need.Privileges()&(wire.Insert|wire.Update), cols)
 	}
 	if err == nil && l.checkRows != nil && batch.NumRows() > 0 {
 		err = l.checkRows(cols)

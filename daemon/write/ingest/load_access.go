@@ -41,9 +41,9 @@ func (l *Load) guard(ctx context.Context, view *catalog.State, need access.Need)
 // Access returns the caller's access to the table when the load began.
 func (l *Load) Access() rights.Access { return l.access }
 
-// verifyPolicy rejects new rows that the caller's policies do not allow.
-func (l *Load) verifyPolicy(cols []arrow.Array) error {
-	commands := l.need.Privileges() & (wire.Insert | wire.Update)
+// VerifyPolicy rejects new rows that the caller's policies for commands do not allow. cols has all columns of the table. Write calls it
+// for all commands of the load, unless VerifiesPolicies is set.
+func (l *Load) VerifyPolicy(commands wire.Privileges, cols []arrow.Array) error {
 	if l.ReadsRows {
 		commands |= wire.Select
 	}

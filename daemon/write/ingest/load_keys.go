@@ -149,7 +149,7 @@ func (k *loadKeys) find(ctx context.Context, t *catalog.Snapshot, deleted *delet
 // other modes return a duplicate key error, unless the rows are deleted anyway.
 func (k *loadKeys) take(ctx context.Context, t *catalog.Snapshot, segment int, rows []keys.Match, deleted *deletedRows, memory int64) error {
 	if k.l.lastWins() && k.l.mode != wire.ModeReplace {
-		if err := deleted.enter(segment, memory); err != nil {
+		if err := deleted.enter(t, segment, memory); err != nil {
 			return err
 		}
 		for _, m := range rows {
