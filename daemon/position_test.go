@@ -100,3 +100,16 @@ func TestPositionsInBackups(t *testing.T) {
 	r.wantPositions("p", "1 feed=2 source=1")
 	r.wantPositions("q", "1 feed=2(lost) source=1")
 }
+
+func TestRollbackIntoTransactionOfPosition(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	tx := orPanic(r.c.Begin(t.Context()))
+	in := tx.In(t.Context())
+	orPanic(trySQL(in, r.c, "CREATE TABLE p (x BIGINT)"))
+	orPanic(trySQL(in, r.c, "INSERT INTO p VALUES (1)"))
+	r.wantCode(client.Do(in, r.c, wire.ActionMovePosition, wire.MovePosition{Table: "p", Name: "source", To: "1"}), "")
+	r.wantCode(tx.Commit(t.Context()), "")
+	_, err := r.c.RollbackTable(t.Context(), "p", expr.At{Version: 1})
+	r.wantCode(err, fault.InvalidArgument)
+}

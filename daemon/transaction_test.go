@@ -2,6 +2,7 @@ package daemon_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -289,5 +290,24 @@ func TestReplaceInTransaction(t *testing.T) {
 	}
 	if got := answer(t.Context(), t, c, "SELECT id FROM t"); got != "7" {
 		t.Errorf("got %s; want 7", got)
+	}
+}
+
+func TestRollbackToSavepointReleasesRows(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, t.TempDir())
+	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0)")
+	first, one := begin(t, c)
+	second, two := begin(t, c)
+	must(one, t, c, "UPDATE t SET v = 1 WHERE id = 1")
+	if err := tryAndUndo(one, t, c, first, "UPDATE t SET v = 1 WHERE id = 2"); err != nil {
+		t.Fatal(err)
+	}
+	must(two, t, c, "UPDATE t SET v = 2 WHERE id = 2")
+	if err := tryAndUndo(two, t, c, second, "UPDATE t SET v = 2 WHERE id = 1"); !fault.IsCode(err, fault.Conflict) {
+		t.Errorf("a row that was changed before the savepoint: %v", err)
+	}
+	if err := errors.Join(first.Commit(t.Context()), second.Commit(t.Context())); err != nil {
+		t.Error(err)
 	}
 }

@@ -123,14 +123,15 @@ func (t *table) checkRollbackConstraints(to *Snapshot) error {
 }
 
 // checkComplete rejects a version in the middle of a transaction as the source of a rollback or clone. A transaction commits
-// its DDL before its rows, so the version may violate its own constraints.
+// its DDL before its rows, so the version may violate its own constraints, or lack the rows of a writer's position.
 func (t *table) checkComplete(at *Snapshot) error {
 	commits := t.commits.View()
 	last, _ := findVersion(commits, at.Version)
 	for last+1 < len(commits) && commits[last+1].Index == at.Commit.Index {
 		last++
 	}
-	if commits[last].Version == at.Version || at.Commit.TotalRows == 0 {
+	hasMoved := slices.ContainsFunc(t.positions, func(p position) bool { return p.Retain == 0 && p.Index == at.Commit.Index })
+	if commits[last].Version == at.Version || at.Commit.TotalRows == 0 && !hasMoved {
 		return nil
 	}
 	return fault.Errorf(fault.InvalidArgument, "version %d of table %q has only a part of a transaction's changes", at.Version, t.name).

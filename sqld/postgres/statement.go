@@ -167,6 +167,9 @@ func commandName(st syntax.Statement) string {
 	case "TRUNCATE", "RESTORE", "UNDROP":
 		return verb + " TABLE"
 	case "CREATE", "ALTER", "DROP":
+		if st.Is(1, "default") {
+			return "ALTER DEFAULT PRIVILEGES"
+		}
 		kind := 1
 		for slices.Contains([]string{"OR", "REPLACE", "UNIQUE", "UNLOGGED"}, st.Word(kind)) {
 			kind++

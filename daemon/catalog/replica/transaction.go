@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -30,6 +31,7 @@ type Transaction struct {
 	mu      sync.Mutex
 	state   *catalog.State
 	changes []catalog.Command
+	claimed []claim                    // in order, for RollBack
 	held    map[catalog.TableID]func() // release functions registered by Hold
 }
 
@@ -37,6 +39,7 @@ type Transaction struct {
 type Savepoint struct {
 	state   *catalog.State
 	changes int
+	claimed int
 }
 
 // Begin returns a transaction that sees the newest catalog state.
@@ -112,9 +115,17 @@ type claims struct {
 	by map[catalog.SegmentID]map[*Transaction]*roaring.Bitmap
 }
 
+// claim has the rows that one call of Claim has added.
+type claim struct {
+	segment catalog.SegmentID
+	rows    *roaring.Bitmap
+}
+
 // Claim records that the transaction deletes rows of a segment. It returns false if another open transaction of this node has
-// deleted any of them. The bitmap is retained and must not be modified.
+// deleted any of them.
 func (t *Transaction) Claim(id catalog.SegmentID, rows *roaring.Bitmap) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	all := &t.catalog.claims
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -129,11 +140,21 @@ func (t *Transaction) Claim(id catalog.SegmentID, rows *roaring.Bitmap) bool {
 	if all.by[id] == nil {
 		all.by[id] = map[*Transaction]*roaring.Bitmap{}
 	}
-	if before := all.by[id][t]; before != nil {
-		rows = roaring.Or(before, rows)
-	}
-	all.by[id][t] = rows
+	before := cmp.Or(all.by[id][t], roaring.New())
+	t.claimed = append(t.claimed, claim{id, roaring.AndNot(rows, before)})
+	all.by[id][t] = roaring.Or(before, rows)
 	return true
+}
+
+// undo forgets some claims of a transaction.
+func (c *claims) undo(t *Transaction, undone []claim) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, claim := range undone {
+		if rows := c.by[claim.segment][t]; rows != nil {
+			rows.AndNot(claim.rows)
+		}
+	}
 }
 
 // release forgets which rows a transaction has deleted.
@@ -152,7 +173,7 @@ func (c *claims) release(t *Transaction) {
 func (t *Transaction) Save() Savepoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return Savepoint{t.state, len(t.changes)}
+	return Savepoint{t.state, len(t.changes), len(t.claimed)}
 }
 
 // RollBack undoes all changes since a savepoint, and returns them.
@@ -162,6 +183,8 @@ func (t *Transaction) RollBack(to Savepoint) (undone []catalog.Command) {
 	undone = slices.Clone(t.changes[to.changes:])
 	t.changes = t.changes[:to.changes]
 	t.state = to.state
+	t.catalog.claims.undo(t, t.claimed[to.claimed:])
+	t.claimed = t.claimed[:to.claimed]
 	return undone
 }
 

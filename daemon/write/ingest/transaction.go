@@ -144,8 +144,9 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 	}
 
 	ctx = audit.WithCallers(g.ctx, audit.CallersOf(ctx)) // it goes on without its client
+	kept := &keptKeys{keys: map[catalog.TableID]*ownKeys{}}
 	for attempt := 1; ; attempt++ {
-		c := &transactionCommit{g: g, t: t, stripes: stripesOf(changes), used: map[catalog.SegmentID]bool{}}
+		c := &transactionCommit{g: g, t: t, kept: kept, stripes: stripesOf(changes), used: map[catalog.SegmentID]bool{}}
 		cmd, err := c.command(ctx, changes)
 		if err != nil {
 			g.Discard(c.made)
@@ -227,6 +228,7 @@ func stripesOf(changes []catalog.Command) map[catalog.SegmentID]catalog.NewStrip
 type transactionCommit struct {
 	g       *Ingester
 	t       *replica.Transaction
+	kept    *keptKeys
 	stripes map[catalog.SegmentID]catalog.NewStripe // written by the transaction
 	used    map[catalog.SegmentID]bool              // stripes that the commit refers to
 	made    []catalog.NewStripe                     // written for this attempt

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -43,27 +44,11 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 
 	changed, _ := changedSegments(base, deleted.table) // not only new ones: a rollback brings deleted rows back
 	theirs := deleted.table.WithSegments(changed)
-	own, before := changedSegments(base, t)
-	own = slices.DeleteFunc(slices.Clone(own), func(seg *catalog.Segment) bool { return before[seg.ID] != nil })
-	rows := int64(0)
-	for _, seg := range own {
-		rows += seg.Rows
-	}
-	inside := c.t.In(c.g.ctx)
-	columns := keys.Of(t)
-	sources, err := columns.Sources(inside, c.g.Open, t.WithSegments(own))
-	if err != nil {
-		return err
-	}
-
-	parts := int(keys.SetBytes(rows)/(c.g.loadMemory()/2)) + 1
-	for n := range parts {
-		part := keys.Part{Number: n, Of: parts}
-		set := columns.NewSet(int(rows/int64(parts)*5/4) + 1000)
-		if err := columns.Collect(inside, set, part, sources); err != nil {
+	for own, err := range c.ownKeys(base, t) {
+		if err != nil {
 			return err
 		}
-		found, err := (&keys.Search{Open: c.g.Open, Columns: columns, Set: set}).In(c.g.ctx, theirs)
+		found, err := own.live.In(c.g.ctx, theirs)
 		if err != nil {
 			return err
 		}
@@ -73,33 +58,89 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 				return conflict(t, "a concurrent transaction or rollback has added the same primary keys")
 			}
 		}
-		if err := c.checkSequences(t, deleted.table, set, part, sources); err != nil {
+		if err := c.checkSequences(t, deleted.table, own); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// ownKeys has the searches for a part of the primary keys that a transaction has written to a table.
+type ownKeys struct {
+	live      keys.Search // for its new rows
+	sequenced keys.Search // also for its tombstones; unused without a sequence column
+}
+
+// keptKeys has the keys that the attempts of a commit share.
+type keptKeys struct {
+	keys  map[catalog.TableID]*ownKeys
+	bytes int64
+}
+
+// ownKeys yields the transaction's keys of a table, in parts that fit in memory. A single part is kept for later attempts, which then
+// search only the newest segments. Otherwise steady commits of other nodes would starve a large transaction.
+func (c *transactionCommit) ownKeys(base, t *catalog.Snapshot) iter.Seq2[*ownKeys, error] {
+	return func(yield func(*ownKeys, error) bool) {
+		if kept := c.kept.keys[t.ID]; kept != nil {
+			yield(kept, nil)
+			return
+		}
+		segments, before := changedSegments(base, t)
+		segments = slices.DeleteFunc(slices.Clone(segments), func(seg *catalog.Segment) bool { return before[seg.ID] != nil })
+		rows := int64(0)
+		for _, seg := range segments {
+			rows += seg.Rows
+		}
+
+		bytes := keys.SetBytes(rows)
+		if t.Options.SequenceBy != "" {
+			bytes *= 2
+		}
+		parts := int(bytes/(c.g.loadMemory()/2)) + 1
+		for n := range parts {
+			own, err := c.collectKeys(t.WithSegments(segments), keys.Part{Number: n, Of: parts}, int(rows/int64(parts)*5/4)+1000)
+			if err == nil && c.kept.bytes+bytes < c.g.loadMemory()/2 {
+				c.kept.bytes += bytes
+				c.kept.keys[t.ID] = own
+			}
+			if !yield(own, err) {
+				return
+			}
+		}
+	}
+}
+
+// collectKeys reads a part of the keys in the transaction's new segments. size is the expected number of keys.
+func (c *transactionCommit) collectKeys(written *catalog.Snapshot, part keys.Part, size int) (*ownKeys, error) {
+	inside := c.t.In(c.g.ctx)
+	columns := keys.Of(written)
+	sources, err := columns.Sources(inside, c.g.Open, written)
+	if err != nil {
+		return nil, err
+	}
+	own := &ownKeys{live: keys.Search{Open: c.g.Open, Columns: columns, Set: columns.NewSet(size)}}
+	if err := columns.Collect(inside, own.live.Set, part, sources); err != nil || written.Options.SequenceBy == "" {
+		return own, err
+	}
+	own.sequenced = keys.Search{Open: c.g.Open, Columns: sequencedKeys(written), Set: columns.NewSet(size)}
+	return own, keys.CollectAll(inside, own.sequenced.Set, part, sources)
+}
+
 // checkSequences returns fault.Conflict if a concurrent commit has raised the sequence value of a key that the transaction wrote or
-// deleted. t and now are the transaction's and the cluster's version of the table. It adds the keys of tombstones to set.
-func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, set *keys.Set, part keys.Part, own []keys.Source) error {
+// deleted. t and now are the transaction's and the cluster's version of the table.
+func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *ownKeys) error {
 	if t.Options.SequenceBy == "" {
 		return nil
 	}
 	if t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy {
 		return conflict(t, "it was altered, and rows were added concurrently")
 	}
-	if err := keys.CollectAll(c.t.In(c.g.ctx), set, part, own); err != nil {
-		return err
-	}
-
-	search := keys.Search{Open: c.g.Open, Columns: sequencedKeys(now), Set: set}
 	kept := c.t.Base().TableStore.KeptSegments(t.ID).Only(func(seg *catalog.Segment) bool { return c.now.TableStore.IsReferenced(seg.ID) })
-	before, err := search.Highest(c.g.ctx, now, kept)
+	before, err := own.sequenced.Highest(c.g.ctx, now, kept)
 	if err != nil {
 		return err
 	}
-	after, err := search.Highest(c.g.ctx, now, c.now.TableStore.KeptSegments(t.ID))
+	after, err := own.sequenced.Highest(c.g.ctx, now, c.now.TableStore.KeptSegments(t.ID))
 	for key := range after {
 		if after[key] > before[key] {
 			return conflict(t, "a concurrent commit has changed the same primary keys")
