@@ -142,6 +142,50 @@ func TestSystemTablesOfCluster(t *testing.T) {
 	wantSQL(t, admin, "SELECT node FROM system.queries", "node0")
 }
 
+// TestKillDuringCommit kills each write as soon as it is listed. The client, the killer, the table and the log must agree on the outcome.
+func TestKillDuringCommit(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	r := newRecordingNode(t, week)
+	r.queries("CREATE TABLE t (n BIGINT)", "INSERT INTO t VALUES (0)")
+	const attempts = 50
+	committed := 0
+	for range attempts {
+		ended := make(chan error, 1)
+		go func() {
+			_, err := trySQL(ctx, r.c, "UPDATE t SET n = n + 1")
+			ended <- err
+		}()
+		isKilled := false
+		for len(ended) == 0 && !isKilled {
+			for _, q := range orPanic(client.Call(ctx, r.c, wire.ActionQueries, wire.None{})).Queries {
+				isKilled = q.RowsRead > 0 && client.Do(ctx, r.c, wire.ActionKillQuery, wire.KillQuery{ID: q.ID}) == nil
+			}
+		}
+		if err := <-ended; err == nil && !isKilled {
+			committed++
+		} else if !isKilled || !fault.IsCode(err, fault.Canceled) {
+			t.Fatalf("killed: %v; the write ended with %v", isKilled, err)
+		}
+	}
+	wantSQL(t, r.c, "SELECT n FROM t", fmt.Sprint(committed))
+	wantSQL(t, r.c, "SELECT count(*), count(error_code) FROM system.query_log WHERE query LIKE 'UPDATE%'", fmt.Sprint(attempts, "|", attempts-committed))
+}
+
+func TestReplayIsNotLogged(t *testing.T) {
+	t.Parallel()
+	r := newRecordingNode(t, week)
+	retry := metadata.AppendToOutgoingContext(t.Context(), wire.WaitedHeader, "1s")
+	for _, text := range []string{"CREATE TABLE t (n BIGINT)", "INSERT INTO t VALUES (1)"} {
+		write := wire.Statement{SQL: text, ID: wire.NewID(time.Now())}
+		for range 2 {
+			for range orPanic(r.c.Execute(retry, write)).Batches() {
+			}
+		}
+	}
+	wantSQL(t, r.c, "SELECT count(*) FROM system.query_log", "2")
+}
+
 func TestEachSiteHasItsOwnLog(t *testing.T) {
 	t.Parallel()
 	primary := newRecordingNode(t, week)

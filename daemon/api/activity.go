@@ -65,7 +65,7 @@ type activityResponse struct {
 	Queries  []wire.RunningQuery `json:"queries,omitempty"`
 	Sessions []wire.OpenSession  `json:"sessions,omitempty"`
 	Jobs     []wire.Job          `json:"jobs,omitempty"`
-	Found    bool                `json:"found,omitempty"` // for Kill and Signal
+	Found    *activity.Target    `json:"found,omitempty"` // for Kill and Signal
 	VaultID  string              `json:"vault_id,omitempty"`
 
 	unreachable []string          // node names
@@ -86,7 +86,7 @@ func (r *activityResponse) add(node string, other activityResponse) {
 		j.Node = node
 		r.Jobs = append(r.Jobs, j)
 	}
-	r.Found = r.Found || other.Found
+	r.Found = cmp.Or(r.Found, other.Found)
 	r.vaultIDs[node] = other.VaultID
 }
 
@@ -225,7 +225,9 @@ func (s *activities) kill(ctx context.Context, req wire.KillQuery) (wire.None, e
 		r = s.broadcast(ctx, activityRequest{Kill: req.ID})
 	}
 	switch {
-	case r.Found:
+	case r.Found != nil && r.Found.IsCommitted:
+		return wire.None{}, fault.Errorf(fault.InvalidArgument, "query %s cannot be killed, because its write has already committed", req.ID).WithHint("tarn table history TABLE")
+	case r.Found != nil:
 		return wire.None{}, nil
 	case len(r.unreachable) > 0:
 		return wire.None{}, fault.Errorf(fault.DeadlineExceeded, "node %s, which ran query %s, does not respond", r.unreachable[0], req.ID).WithHint("tarn status")
@@ -234,5 +236,5 @@ func (s *activities) kill(ctx context.Context, req wire.KillQuery) (wire.None, e
 }
 
 func (s *activities) signal(ctx context.Context, req wire.SignalSession) (wire.Signaled, error) {
-	return wire.Signaled{Found: s.broadcast(ctx, activityRequest{Signal: &req}).Found}, nil
+	return wire.Signaled{Found: s.broadcast(ctx, activityRequest{Signal: &req}).Found != nil}, nil
 }

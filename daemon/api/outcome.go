@@ -4,7 +4,9 @@ import (
 	"context"
 	"strings"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
@@ -18,6 +20,29 @@ func (s *statements) resolveWrite(ctx context.Context, req wire.Sent) (wire.Outc
 	}
 	r, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.Fence{BatchID: req.BatchID, Waited: req.Waited}})
 	return wire.Outcome{Committed: r.Duplicate, Version: int64(r.Version), Deleted: r.Deleted}, err
+}
+
+// fenceKilled returns the error for a write that has failed with err. If a kill or a statement timeout has left the outcome unknown, it
+// fences the write first. Otherwise the client would retry it.
+func (s *statements) fenceKilled(call context.Context, id wire.BatchID, err error) error {
+	reason := endReason(call)
+	if reason == nil || fault.FromError(reason).State != client.Killed && !fault.IsCode(reason, fault.DeadlineExceeded) {
+		return err
+	}
+	if !fault.IsCode(err, fault.OutcomeUnknown) || id.Producer == "" || replica.TransactionOf(call) != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), activityTimeout)
+	defer cancel()
+	switch outcome, unknown := s.resolveWrite(ctx, wire.Sent{BatchID: id}); {
+	case unknown != nil:
+		return err
+	case outcome.Committed:
+		activity.Of(call).SetCommitted(false)
+		return fault.ResultLost(reason)
+	}
+	return reason
 }
 
 // checkStatementID rejects an id that could be a transaction's, because its owner could then be prevented from committing.

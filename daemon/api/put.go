@@ -68,7 +68,7 @@ func (s *writes) copyIn(stream *receive.Put, rows *receive.Rows, put *wire.Put) 
 		return end(err)
 	}
 	activity.Of(ctx).SetText("COPY " + put.Table + " FROM STDIN")
-	activity.Of(ctx).SetPlan(activity.Plan{Kind: "write"})
+	activity.Of(ctx).SetPlan(activity.Plan{Kind: activity.Write})
 	defer context.AfterFunc(ctx, func() {
 		if stream.Context().Err() == nil { // it was killed, or has timed out
 			s.statements.queries.registry.Interrupt(activity.Of(ctx))
@@ -231,9 +231,10 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	committed = true
 	r, err := l.Commit()
 	if err != nil {
-		return err
+		return s.statements.fenceKilled(ctx, wire.BatchID{Producer: put.ID, Seq: 1}, err)
 	}
 
+	activity.Of(ctx).SetCommitted(false)
 	s.metrics.committed(r.Rows)
 	return sendReceipt(stream, r)
 }

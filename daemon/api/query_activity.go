@@ -48,7 +48,7 @@ func noteText(ctx context.Context, d wire.Descriptor) {
 func planOf(p prepared) activity.Plan {
 	switch {
 	case p.Change != nil:
-		return activity.Plan{Kind: "write"}
+		return activity.Plan{Kind: activity.Write}
 	case p.plan == nil || p.Refusal != nil:
 		return activity.Plan{Kind: "node"}
 	}

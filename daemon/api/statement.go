@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -65,6 +66,7 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 	node := s.runner(ctx)
 	node.Source = parsed.Source
 	node.Keep = kept.Add
+	isKnown := s.engine.Catalog.ViewIn(ctx).HasStatement(sent.Producer)
 	receipt, err := node.Run(ctx, c, sent)
 	for try := 0; fault.IsCode(err, fault.Archived) && archivedOf(wanted) == wire.ArchivedRestore && try < 3; try++ {
 		if needed, is := errors.AsType[*scan.ArchivedError](err); is {
@@ -81,9 +83,15 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 	}
 	if err != nil {
 		s.transactions.abort(ctx, err) // also if the client has canceled the statement
-		return s.orHeld(ctx, c.Modified(), err)
+		return s.fenceKilled(ctx, sent.BatchID, s.orHeld(ctx, c.Modified(), err))
 	}
 
+	if receipt != nil {
+		isKnown = receipt.Duplicate
+	}
+	if isReplay := isKnown && sent.Waited > 0; isReplay || !node.DryRun && replica.TransactionOf(ctx) == nil {
+		activity.Of(ctx).SetCommitted(isReplay)
+	}
 	if receipt != nil && !receipt.Duplicate {
 		s.metrics.committed(receipt.Rows)
 	}

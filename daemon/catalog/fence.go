@@ -117,6 +117,12 @@ func (s *State) addFence(id string) error {
 	return nil
 }
 
+// HasStatement reports whether a statement with this id has changed definitions. FindBatch finds the statements that change rows.
+func (s *State) HasStatement(id string) bool {
+	_, ok := s.repeatedStatement(id)
+	return ok
+}
+
 // IsFenced reports whether a write with this id is rejected, unless it was committed before.
 func (s *State) IsFenced(id string) bool {
 	if _, ok := s.fences.Get(id); ok || id > s.horizon {

@@ -64,7 +64,10 @@ func (r *copyRows) batches() iter.Seq2[arrow.RecordBatch, error] {
 				return
 			}
 		}
-		if err != io.EOF {
+		if err == io.EOF { // the client may still abort after an end marker
+			_, err = io.Copy(io.Discard, r.in)
+		}
+		if err != nil {
 			yield(nil, err)
 		}
 	}

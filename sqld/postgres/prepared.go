@@ -187,13 +187,12 @@ func (s *session) execute(m pgproto3.Execute) error {
 		return err
 	}
 
-	if s.tx.status == idle {
+	if s.tx.status == idle || p.job.always { // COMMIT needs its Sync even if the session ends meanwhile
 		s.next, err = s.receive()
 		if err != nil {
 			return err
 		}
-		_, isLast := s.next.(*pgproto3.Sync)
-		s.tx.continues = !isLast
+		s.tx.continues = !s.isSyncNext()
 		defer func() { s.tx.continues = false }()
 	}
 	return s.run(p, func() error { return p.execute(s.conn, int64(m.MaxRows)) })

@@ -41,6 +41,7 @@ type session struct {
 	plans       planCache
 	held        int  // bytes of statements and portals
 	skipping    bool // after an error, messages are discarded until the next Sync
+	isCutOff    bool // the end of the session has interrupted a statement, whose error is not sent
 	sawReadOnly bool // a write was refused as read-only since the last checkStandby
 
 	opened       int // number of the latest portal
@@ -91,7 +92,7 @@ func (s *session) serve() {
 		_ = s.socket.SetReadDeadline(time.Now())
 	})()
 
-	for !s.isEnded() {
+	for !s.isEnded() || s.isSyncNext() {
 		m, err := s.receive()
 		if _, end := m.(*pgproto3.Terminate); end || err != nil {
 			return
@@ -109,9 +110,18 @@ func (s *session) serve() {
 // isEnded reports whether the port has ended the session, because its token was revoked or another user needed its place.
 func (s *session) isEnded() bool { return s.socket.Context().Err() != nil }
 
+// isSyncNext reports whether Sync was received, but is not answered yet.
+func (s *session) isSyncNext() bool {
+	_, is := s.next.(*pgproto3.Sync)
+	return is
+}
+
 // sendEnd tells the client why the port has ended the session, if it has.
 func (s *session) sendEnd() {
-	if reason, ok := errors.AsType[*fault.Error](context.Cause(s.socket.Context())); ok {
+	switch reason, ok := errors.AsType[*fault.Error](context.Cause(s.socket.Context())); {
+	case ok && s.tx.status == idle && s.tx.written && s.tx.node == nil: // an autocommit COPY, before its Sync
+		s.fatal(fault.ResultLost(reason))
+	case ok:
 		s.fatal(errorf(adminShutdown, "terminating the session: %s", reason.Message).WithHint("%s", reason.Hint))
 	}
 }
@@ -230,14 +240,15 @@ func (s *session) extended(m pgproto3.FrontendMessage) error {
 	return errorf(featureNotSupported, "message type %T is not supported", m)
 }
 
-// ready commits the implicit transaction, and sends ReadyForQuery.
+// ready commits the implicit transaction, and sends ReadyForQuery. An ended session sends it too, because drivers would take a
+// fatal error before it for the statement's outcome.
 func (s *session) ready() error {
 	if s.tx.status == idle {
 		if err := s.commit(s.ctx); err != nil {
 			s.fail(err)
 		}
 	}
-	if s.isEnded() {
+	if s.isCutOff {
 		return nil
 	}
 	if s.tx.status == idle && s.busy != nil {
@@ -256,7 +267,8 @@ func (s *session) ready() error {
 func (s *session) fail(err error) {
 	s.abort()
 	s.sawReadOnly = s.sawReadOnly || coded(err).code == readOnlyTransaction
-	if !s.isEnded() { // the outcome of an interrupted write is unknown
+	s.isCutOff = s.isEnded() && coded(err).code != codes[fault.OutcomeUnknown]
+	if !s.isCutOff {
 		s.conn.send(response(err, "ERROR"))
 	}
 }

@@ -37,7 +37,7 @@ func (r *Registry) entryOf(q *Query, elapsed time.Duration, err error) *Entry {
 	if p := q.plan.Load(); p != nil {
 		e.Plan = *p
 	}
-	if err != nil {
+	if err != nil && !q.isCommitted.Load() {
 		e.Error = withoutValues(fault.FromError(err))
 	}
 	return e

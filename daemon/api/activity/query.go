@@ -71,7 +71,13 @@ type Query struct {
 	text        atomic.Pointer[string]
 	plan        atomic.Pointer[Plan]
 	rows, bytes atomic.Int64 // of the result
+
+	isCommitted, isReplay atomic.Bool
+	ended                 chan struct{} // closed by End; nil until Kill needs it. Registry.mu guards it
 }
+
+// Write is the Plan.Kind of a statement that changes tables.
+const Write = "write"
 
 // Plan summarizes how a statement runs. It has no literals.
 type Plan struct {
@@ -118,6 +124,15 @@ func (q *Query) SetText(sql string) {
 func (q *Query) SetPlan(p Plan) {
 	if q != nil {
 		q.plan.Store(&p)
+	}
+}
+
+// SetCommitted records that a write has taken effect, so that it is logged as a success even if its result is lost. A replay only
+// fetches the result of an earlier attempt, and is not logged.
+func (q *Query) SetCommitted(isReplay bool) {
+	if q != nil {
+		q.isCommitted.Store(true)
+		q.isReplay.Store(isReplay)
 	}
 }
 
@@ -176,9 +191,12 @@ func (r *Registry) End(q *Query, err error) {
 		q.session.running--
 		q.session.changed = q.started.Add(elapsed)
 	}
+	if q.ended != nil {
+		close(q.ended)
+	}
 	r.mu.Unlock()
 
-	if r.log != nil {
+	if r.log != nil && !q.isReplay.Load() {
 		r.log.add(r.entryOf(q, elapsed, err))
 	}
 }
@@ -222,16 +240,34 @@ func (r *Registry) Queries(v Viewer) (list []wire.RunningQuery) {
 	return list
 }
 
-// Kill cancels a statement with a reason, and reports whether v sees it.
-func (r *Registry) Kill(v Viewer, id string, reason error) bool {
+// Target describes the statement or session that a kill or signal was for.
+type Target struct {
+	IsCommitted bool `json:"committed,omitempty"` // the kill came too late
+}
+
+// killWait limits how long Kill waits for the outcome of a write.
+const killWait = 2 * time.Second
+
+// Kill cancels a statement with a reason, and waits for the outcome of a write. It returns nil if v does not see the statement.
+func (r *Registry) Kill(v Viewer, id string, reason error) *Target {
 	digits, isOwn := strings.CutPrefix(id, r.prefix)
 	number, _ := strconv.ParseInt(digits, 36, 64) // no query has the number 0
 	r.mu.Lock()
 	q := r.running[number]
+	if q != nil && q.ended == nil {
+		q.ended = make(chan struct{})
+	}
 	r.mu.Unlock()
 	if !isOwn || q == nil || !v.sees(q.user) {
-		return false
+		return nil
 	}
+
 	q.cancel(reason)
-	return true
+	if p := q.plan.Load(); p != nil && p.Kind == Write {
+		select {
+		case <-q.ended:
+		case <-time.After(killWait):
+		}
+	}
+	return &Target{IsCommitted: q.isCommitted.Load()}
 }

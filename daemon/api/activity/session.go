@@ -114,15 +114,15 @@ func (r *Registry) Await(ctx context.Context, user string, key wire.SessionKey, 
 	return signal, err
 }
 
-// Signal sends a signal to the session with an id, and reports whether v sees the session.
-func (r *Registry) Signal(v Viewer, id int64, signal wire.Signal) (found bool) {
+// Signal sends a signal to the session with an id, and returns nil if v does not see the session.
+func (r *Registry) Signal(v Viewer, id int64, signal wire.Signal) (found *Target) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range r.sessions {
 		if s.state.ID != id || !v.sees(s.user) || s.isGone() {
 			continue
 		}
-		found = true
+		found = &Target{}
 		s.send(signal)
 	}
 	return found
