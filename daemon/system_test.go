@@ -186,6 +186,19 @@ func TestReplayIsNotLogged(t *testing.T) {
 	wantSQL(t, r.c, "SELECT count(*) FROM system.query_log", "2")
 }
 
+func TestLogsOmitUnparsedWords(t *testing.T) {
+	t.Parallel()
+	c := newRecordingCluster(t, 1)
+	reader := c.dialAs(0, "ada", "reader")
+	for _, text := range []string{"hunter2", "SELECT n FORM hunter2 WHERE n = 1", "UPDATE hunter2 now", "CREATE VIEW v AS SELECT hunter2 is mine", "SELECT nope FROM t"} {
+		if _, err := trySQL(t.Context(), reader, text); err == nil {
+			t.Errorf("%s has succeeded", text)
+		}
+	}
+	wantSQL(t, reader, "SELECT query FROM system.query_log ORDER BY started", "?;SELECT ? WHERE ?;UPDATE ?;CREATE VIEW v AS SELECT ? is ?;SELECT nope FROM t")
+	wantAudit(t, c.dial(0), "query", "action = 'refusal'", "CREATE VIEW v AS SELECT ? is ?|1")
+}
+
 func TestEachSiteHasItsOwnLog(t *testing.T) {
 	t.Parallel()
 	primary := newRecordingNode(t, week)

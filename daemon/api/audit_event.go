@@ -161,7 +161,7 @@ func (a *auditor) countRefusal(ctx context.Context, p auth.Principal, err error)
 		}
 	}
 	if refused, ok := errors.AsType[refusedStatement](err); ok {
-		e.Query = syntax.RedactRejected(refused.text)
+		e.Query = activity.RedactRejected(refused.text)
 	}
 	a.count(e)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -43,9 +44,36 @@ func (r *Registry) entryOf(q *Query, elapsed time.Duration, err error) *Entry {
 	return e
 }
 
-// isRejected reports whether the statement may have failed to parse or bind.
-func (e *Entry) isRejected() bool {
-	return e.Error != nil && !slices.Contains(executionErrors, e.Error.Code)
+// isValid reports whether the statement has succeeded, or has failed only in its execution.
+func (e *Entry) isValid() bool {
+	return e.Error == nil || e.Plan.Kind != "" && slices.Contains(executionErrors, e.Error.Code)
+}
+
+// redactInvalid returns the text for the log of a statement that is not valid. Names are kept only if the error shows that it parsed.
+func (e *Entry) redactInvalid() string {
+	if e.Plan.Kind != "" && e.Error.State != "" || slices.Contains(nameErrors, e.Error.Code) {
+		return RedactRejected(e.SQL)
+	}
+	return sql.RedactUnparsed(e.SQL)
+}
+
+// RedactRejected is syntax.RedactRejected, but keeps only the keywords of the query within a write. A node may reject a write before it
+// parses that query.
+func RedactRejected(text string) string {
+	text = syntax.RedactRejected(text)
+	if st := syntax.First(text); st.IsWrite() {
+		for _, t := range st.Tokens {
+			if t.Is("as") || t.Is("select") {
+				return text[:t.Start()] + sql.RedactUnparsed(text[t.Start():])
+			}
+		}
+	}
+	return text
+}
+
+// nameErrors are errors about the objects that a parsed statement names.
+var nameErrors = []fault.Code{
+	fault.TableNotFound, fault.TableExists, fault.ColumnNotFound, fault.VersionNotFound, fault.PermissionDenied, fault.Archived, fault.Held,
 }
 
 // executionErrors are the errors of valid statements.
@@ -108,8 +136,8 @@ func (l *Log) Take() []*Entry {
 
 	redacted := map[string]string{}
 	for _, e := range entries {
-		if e.isRejected() {
-			e.SQL = syntax.RedactRejected(e.SQL)
+		if !e.isValid() {
+			e.SQL = e.redactInvalid()
 			continue
 		}
 		text, known := redacted[e.SQL]

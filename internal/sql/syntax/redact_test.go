@@ -13,6 +13,9 @@ func TestRedact(t *testing.T) {
 		"CREATE SECRET s (TYPE s3, KEY_ID abc)":                   "CREATE SECRET ?",
 		`ALTER USER ada PASSWORD "abc"`:                           "ALTER USER ada PASSWORD ?",
 		"SET s3_secret_access_key = abc":                          "SET s3_secret_access_key = ?",
+		`PIVOT t ON c IN (ada, "b c" AS d) USING sum(n)`:          "PIVOT t ON c IN (?, ? AS ?) USING sum(n)",
+		"FROM t PIVOT (max(n) FOR (a, b) IN ((x, y))) p":          "FROM t PIVOT (max(n) FOR (a, b) IN ((?, ?))) p",
+		"PIVOT t ON a IN (SELECT a FROM u), b IN (ada)":           "PIVOT t ON a IN (SELECT a FROM u), b IN (?)",
 		"SELECT 1; CREATE SECRET s (KEY_ID abc)":                  "SELECT ?; ?",
 	} {
 		if got := Redact(text); got != want {
