@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"iter"
@@ -53,12 +54,17 @@ func newCopyRows(in io.Reader, format *copyFormat, fields []schema.Field, zone *
 	return r, err
 }
 
-// batches yields the client's COPY rows as Arrow batches.
+// batches yields the client's COPY rows as Arrow batches. The first batch is empty, so that the node lists the COPY at once.
 func (r *copyRows) batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
-		err := r.header()
+		batch, err := r.finish(1)
+		if err == nil && !yield(batch, nil) {
+			return
+		}
+		if err == nil {
+			err = r.header()
+		}
 		for err == nil {
-			var batch arrow.RecordBatch
 			batch, err = r.batch()
 			if batch != nil && !yield(batch, nil) {
 				return
@@ -106,7 +112,12 @@ func (r *copyRows) batch() (_ arrow.RecordBatch, end error) {
 	if end != nil && end != io.EOF || r.row < first {
 		return nil, end
 	}
+	batch, err := r.finish(first)
+	return batch, cmp.Or(err, end)
+}
 
+// finish returns the decoded rows, from the row with the number first.
+func (r *copyRows) finish(first int64) (arrow.RecordBatch, error) {
 	columns := make([]arrow.Array, len(r.fields))
 	fields := make([]arrow.Field, len(r.fields))
 	for i, f := range r.fields {
@@ -120,7 +131,7 @@ func (r *copyRows) batch() (_ arrow.RecordBatch, end error) {
 			return nil, err
 		}
 	}
-	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, r.row+1-first), end
+	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, r.row+1-first), nil
 }
 
 func inCell(row int64, f schema.Field, err error) error {

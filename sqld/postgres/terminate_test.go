@@ -3,12 +3,14 @@ package postgres
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
 	"sync"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/tarnlake/tarn/client"
@@ -31,11 +33,13 @@ func (c heldConn) Read(p []byte) (int, error) {
 // until repeats a query until it has the wanted result.
 func until(t *testing.T, c *pgx.Conn, query, want string) {
 	t.Helper()
-	for got := ""; got != want; {
-		var err error
-		got, err = ask(t, c, query)
-		if err != nil {
-			t.Fatal(err)
+	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		got, err := ask(t, c, query)
+		if got == want {
+			return
+		}
+		if err != nil || time.Now().After(end) {
+			t.Fatalf("%s = %q, %v; want %q", query, got, err, want)
 		}
 	}
 }
@@ -97,4 +101,30 @@ func TestCopyAbortedAfterEndMarker(t *testing.T) {
 	if got, err := ask(t, c, "SELECT count(*) FROM orders WHERE id < 0"); got != "0" {
 		t.Errorf("the failed COPY has committed %s rows: %v", got, err)
 	}
+}
+
+func TestKillStalledCopy(t *testing.T) {
+	l := startLake(t, nil)
+	operator := l.dial(t, "")
+	victim := l.dial(t, "").PgConn()
+	rows, sender := io.Pipe()
+	copied := make(chan error)
+	go func() {
+		_, err := victim.CopyFrom(t.Context(), rows, "COPY orders (id) FROM STDIN")
+		copied <- err
+	}()
+	fmt.Fprintln(sender, -1)
+
+	const listed = " FROM system.queries WHERE query = 'COPY orders FROM STDIN'"
+	until(t, operator, "SELECT count(*)"+listed, "1")
+	id, _ := ask(t, operator, "SELECT id"+listed)
+	if _, err := ask(t, operator, "KILL QUERY '"+id+"'"); err != nil {
+		t.Fatal(err)
+	}
+	until(t, operator, "SELECT count(*)"+listed, "0")
+	sender.Close()
+	if err := <-copied; codeOf(err) != "57014" {
+		t.Errorf("the killed COPY ended with %v", err)
+	}
+	until(t, operator, "SELECT count(*) FROM orders WHERE id < 0", "0")
 }

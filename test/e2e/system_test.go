@@ -71,7 +71,7 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 		_, err := victim.PgConn().CopyFrom(t.Context(), rows, "COPY t FROM STDIN")
 		copied <- err
 	}()
-	fmt.Fprint(sender, strings.Repeat("3\n", 1<<18))
+	fmt.Fprintln(sender, 3)
 	untilAnswer(t, operator, "SELECT state, query FROM system.sessions WHERE id = "+pid, "active|COPY t FROM STDIN")
 	want("KILL QUERY '"+textAnswer(t, operator, "SELECT id FROM system.queries WHERE session_id = "+pid)+"'", "1")
 	untilAnswer(t, operator, "SELECT count(*) FROM system.queries WHERE session_id = "+pid, "0") // although its client has stalled
