@@ -2,6 +2,10 @@ package daemon
 
 import (
 	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/tiering"
+	"google.golang.org/grpc/metadata"
 )
 
 // wantAudit compares the distinct values of columns in the entries that match a condition, with their number of events.
@@ -102,6 +107,48 @@ func TestAuditOfRefusals(t *testing.T) {
 	orPanic(0, client.Do(t.Context(), admin, wire.ActionRevokeToken, wire.Revoke{Name: "old"}))
 	wantRefusal(t, revoked, "SELECT 1", "revoked")
 	wantSQL(t, admin, "SELECT DISTINCT via FROM system.audit WHERE user_name IS NULL AND detail LIKE '%was revoked%'", "address 127.0.0.1")
+}
+
+func TestAuditOfKillsAndConsoleLogins(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	c := newRecordingCluster(t, 1)
+	admin := c.dial(0)
+	ada := c.dialAs(0, "ada", "writer")
+	stalled := orPanic(ada.Execute(ctx, wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}))
+	id := orPanic(trySQL(ctx, admin, "SELECT id FROM system.queries WHERE user_name = 'ada'"))
+	wantSQL(t, admin, "KILL QUERY '"+id+"'", "1")
+	runtime.KeepAlive(stalled)
+
+	session := metadata.AppendToOutgoingContext(ctx, wire.SessionHeader, "ada:one")
+	signal := func(caller *client.Client, s wire.Signal) {
+		orPanic(0, client.Do(session, ada, wire.ActionReportSession, wire.SessionState{ID: 7}))
+		orPanic(client.Call(ctx, caller, wire.ActionSignalSession, wire.SignalSession{ID: 7, Signal: s}))
+	}
+	signal(ada, wire.Signal{Cancel: true})
+	signal(admin, wire.Signal{Cancel: true})
+	signal(admin, wire.Signal{Terminate: true})
+	wantAudit(t, admin, "user_name, action, object_name", "detail = 'user ada'", "admin|query kill|"+id+"|1;admin|session cancel|7|1;admin|session terminate|7|1")
+
+	c.nodes[0].links.open("http://console")
+	_, code, _ := strings.Cut(orPanic(client.Call(ctx, ada, wire.ActionConsoleLink, wire.None{})).URL, "code=")
+	for range 2 {
+		_, _ = c.nodes[0].Redeem(code)
+	}
+	wantAudit(t, admin, "user_name, action", "action IN ('console login', 'refusal')", "ada|console login|1;(null)|refusal|1")
+}
+
+func TestLostAuditEventsAreLogged(t *testing.T) {
+	t.Parallel()
+	log := orPanic(os.Create(filepath.Join(t.TempDir(), "log")))
+	defer log.Close()
+	n := orPanic(Start(t.Context(), Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.NewTextHandler(log, nil))}))
+	orPanic(0, n.engine.Catalog.Close())
+	_, _ = n.Redeem("unknown")
+	n.Close()
+	if text := string(orPanic(os.ReadFile(log.Name()))); !strings.Contains(text, "buffered audit events") {
+		t.Errorf("the log has only: %s", text)
+	}
 }
 
 func TestAuditorNeedsAGrant(t *testing.T) {

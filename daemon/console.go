@@ -101,13 +101,17 @@ type ConsoleLogin struct {
 // Redeem uses up the code of a login link. It fails with fault.Unauthenticated if the code is unknown, used or expired.
 func (n *Node) Redeem(code string) (ConsoleLogin, error) {
 	user, err := n.links.redeem(code, time.Now())
-	if err != nil {
-		return ConsoleLogin{}, err
+	if err == nil {
+		return n.consoleLogin(user), nil
 	}
-	return n.consoleLogin(user), nil
+	if n.serving.Load() {
+		n.api.Refused(context.Background(), user, err)
+	}
+	return ConsoleLogin{}, err
 }
 
 func (n *Node) consoleLogin(user auth.Principal) ConsoleLogin {
+	n.api.AuditConsoleLogin(user)
 	serve := func(conn net.Conn) { go n.serveLocal(inherit.Listener(conn), func(g *auth.Guard) { g.Own = &user }) }
 	login := ConsoleLogin{Serve: serve, Role: string(user.Issued())}
 	if user.Role == auth.Admin {

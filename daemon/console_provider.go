@@ -25,6 +25,7 @@ func (n *Node) LoginURL(ctx context.Context, r openid.Redirect) (string, error) 
 func (n *Node) Exchange(ctx context.Context, r openid.Redirect, code string) (ConsoleLogin, error) {
 	token, err := n.api.Logins.Exchange(ctx, r, code)
 	if err != nil {
+		n.api.Refused(ctx, auth.Principal{}, err)
 		return ConsoleLogin{}, err
 	}
 	user := auth.Principal{Name: token.Name, Role: token.Role, Via: auth.ViaToken, ID: token.ID, As: token.Role}

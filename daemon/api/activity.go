@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -228,6 +229,7 @@ func (s *activities) kill(ctx context.Context, req wire.KillQuery) (wire.None, e
 	case r.Found != nil && r.Found.IsCommitted:
 		return wire.None{}, fault.Errorf(fault.InvalidArgument, "query %s cannot be killed, because its write has already committed", req.ID).WithHint("tarn table history TABLE")
 	case r.Found != nil:
+		s.auditor.countKill(ctx, "query kill", req.ID, r.Found.User)
 		return wire.None{}, nil
 	case len(r.unreachable) > 0:
 		return wire.None{}, fault.Errorf(fault.DeadlineExceeded, "node %s, which ran query %s, does not respond", r.unreachable[0], req.ID).WithHint("tarn status")
@@ -236,5 +238,14 @@ func (s *activities) kill(ctx context.Context, req wire.KillQuery) (wire.None, e
 }
 
 func (s *activities) signal(ctx context.Context, req wire.SignalSession) (wire.Signaled, error) {
-	return wire.Signaled{Found: s.broadcast(ctx, activityRequest{Signal: &req}).Found != nil}, nil
+	target := s.broadcast(ctx, activityRequest{Signal: &req}).Found
+	if target == nil {
+		return wire.Signaled{}, nil
+	}
+	action := "session cancel"
+	if req.Terminate {
+		action = "session terminate"
+	}
+	s.auditor.countKill(ctx, action, strconv.FormatInt(req.ID, 10), target.User)
+	return wire.Signaled{Found: true}, nil
 }

@@ -98,7 +98,7 @@ func New(c Config) *Server {
 	sqld.limitsOf = q.limitsOf
 	registry, recorder := newActivity(c, counters)
 	q.registry = registry
-	q.auditor = newAuditor(e)
+	q.auditor = newAuditor(e, c.Logger)
 	live := &activities{engine: e, self: c.Node, peers: c.Peers, registry: registry, recorder: recorder, auditor: q.auditor, backups: c.Backups}
 	if c.ResultCache > 0 {
 		q.results = resultcache.New(c.ResultCache)
@@ -208,6 +208,12 @@ func (s *Server) Jobs() []job.Job {
 // Refused implements auth.Guard.Refused.
 func (s *Server) Refused(ctx context.Context, p auth.Principal, err error) {
 	s.service.queries.auditor.countRefusal(ctx, p, err)
+}
+
+// AuditConsoleLogin records a login to the console.
+func (s *Server) AuditConsoleLogin(p auth.Principal) {
+	a := s.service.queries.auditor
+	a.count(a.event(p, "console login"))
 }
 
 // Close rolls back all open transactions, ends the calls that wait for signals, and writes the buffered rows of the system tables.

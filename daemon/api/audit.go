@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -24,15 +25,16 @@ const (
 // concurrent use.
 type auditor struct {
 	engine   *engine.Engine
+	logger   *slog.Logger
 	flushing sync.Mutex
 
 	mu     sync.Mutex
-	buffer audit.Log       // refusals and repeated reads since the last flush
+	buffer audit.Log       // refusals, kills, console logins and repeated reads since the last flush
 	stored map[string]bool // keys of the reads that were recorded since the last flush
 }
 
-func newAuditor(e *engine.Engine) *auditor {
-	return &auditor{engine: e, buffer: audit.NewLog(), stored: map[string]bool{}}
+func newAuditor(e *engine.Engine, logger *slog.Logger) *auditor {
+	return &auditor{engine: e, logger: logger, buffer: audit.NewLog(), stored: map[string]bool{}}
 }
 
 func (a *auditor) jobs() []job.Job {
@@ -137,7 +139,9 @@ func (a *auditor) flush(ctx context.Context) error {
 func (a *auditor) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = a.flush(ctx) // the node stops anyway
+	if err := a.flush(ctx); err != nil {
+		a.logger.Error("the node stops without storing its buffered audit events", "error", err)
+	}
 }
 
 // seal seals the open entries with a minimum age.

@@ -122,6 +122,18 @@ func sortedList(names []string) string {
 	return strings.Join(slices.Compact(names), ", ")
 }
 
+// countKill buffers the end of a query or session, unless the caller is its owner. It needs no quorum, like the kill.
+func (a *auditor) countKill(ctx context.Context, action, id, owner string) {
+	if owner == userOf(ctx) {
+		return
+	}
+	caller, _ := auth.PrincipalOf(ctx)
+	e := a.event(caller, action)
+	e.Object = id
+	e.Detail = "user " + owner
+	a.count(e)
+}
+
 // refusedStatement is a refusal with its statement, on the way to the end of the call.
 type refusedStatement struct {
 	error

@@ -242,7 +242,8 @@ func (r *Registry) Queries(v Viewer) (list []wire.RunningQuery) {
 
 // Target describes the statement or session that a kill or signal was for.
 type Target struct {
-	IsCommitted bool `json:"committed,omitempty"` // the kill came too late
+	User        string `json:"user,omitempty"`
+	IsCommitted bool   `json:"committed,omitempty"` // the kill came too late
 }
 
 // killWait limits how long Kill waits for the outcome of a write.
@@ -269,5 +270,5 @@ func (r *Registry) Kill(v Viewer, id string, reason error) *Target {
 		case <-time.After(killWait):
 		}
 	}
-	return &Target{IsCommitted: q.isCommitted.Load()}
+	return &Target{User: q.user, IsCommitted: q.isCommitted.Load()}
 }

@@ -122,7 +122,7 @@ func (r *Registry) Signal(v Viewer, id int64, signal wire.Signal) (found *Target
 		if s.state.ID != id || !v.sees(s.user) || s.isGone() {
 			continue
 		}
-		found = &Target{}
+		found = &Target{User: s.user}
 		s.send(signal)
 	}
 	return found
