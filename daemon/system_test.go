@@ -15,6 +15,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/api/systable"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
@@ -197,6 +198,25 @@ func TestLogsOmitUnparsedWords(t *testing.T) {
 	}
 	wantSQL(t, reader, "SELECT query FROM system.query_log ORDER BY started", "?;SELECT ? WHERE ?;UPDATE ?;CREATE VIEW v AS SELECT ? is ?;SELECT nope FROM t")
 	wantAudit(t, c.dial(0), "query", "action = 'refusal'", "CREATE VIEW v AS SELECT ? is ?|1")
+}
+
+func TestUsersSeeAllOfTheirOwnLog(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	c := newRecordingCluster(t, 3)
+	admin := c.dial(0)
+	bob := c.dialAs(1, "bob", "reader")
+	wantSQL(t, admin, "SELECT 1 AS hidden", "1")
+	wantSQL(t, admin, "SELECT count(*) FROM system.query_log", "1")
+	rows := slices.Repeat([]systable.Logged{{Entry: &activity.Entry{Started: time.Now(), User: "bob", SQL: "7"}}}, 12_000)
+	orPanic(c.nodes[0].engine.Ingester().Append(ctx, wire.QueryLogTable, systable.QueryLog.Batch(rows), wire.BatchID{}))
+
+	wantSQL(t, bob, "SELECT count(*) FROM system.query_log WHERE CAST(query AS INTEGER) = 7", "12000") // would fail on the rows of admin
+	wantSQL(t, bob, "SELECT count(*), min(user_name) FROM system.query_log", "12001|bob")
+	found := orPanic(client.Call(ctx, bob, wire.ActionFindTables, wire.FindTables{Names: []string{wire.QueryLogTable}})).Tables[0]
+	if !found.Restricted || found.Rows != 0 || found.Bytes != 0 {
+		t.Errorf("tarn-sqld would count the rows of all users: %+v", found)
+	}
 }
 
 func TestEachSiteHasItsOwnLog(t *testing.T) {

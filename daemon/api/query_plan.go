@@ -28,7 +28,6 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	fixed := *q
 	fixed.Now = cmp.Or(q.Now, time.Now())
 	if wire.IsSystemTable(q.Table) && access.IsClient(ctx) {
-		fixed.Restriction = nil
 		p, err := s.system.plan(ctx, &fixed, evict)
 		return p, &fixed, err
 	}

@@ -87,7 +87,8 @@ func (s *system) has(name string) bool { return s.tables[strings.ToLower(name)].
 // systemRows is a system table as one caller sees it: a stored snapshot, or an empty snapshot and rows in memory.
 type systemRows struct {
 	*catalog.Snapshot
-	batches []arrow.RecordBatch
+	batches     []arrow.RecordBatch
+	restriction *expr.Restriction // of the stored snapshot; nil: none
 }
 
 func (r systemRows) isStored() bool { return r.ID != 0 }
@@ -130,10 +131,10 @@ func (s *system) read(ctx context.Context, name string, at expr.At) (systemRows,
 	case err != nil:
 		return r, err
 	case r.Name == wire.QueryLogTable && !viewerOf(ctx).IsAdmin:
-		r.batches, err = s.ownLog(ctx, stored)
-		return r, err
+		r.restriction = &expr.Restriction{Where: expr.New(expr.Eq, expr.Col("user_name"), expr.Lit(expr.String, userOf(ctx)))}
 	}
-	return systemRows{Snapshot: stored}, nil
+	r.Snapshot = stored
+	return r, nil
 }
 
 // keep reserves the memory of a batch until the call ends.
@@ -165,18 +166,6 @@ func (s *system) newest(call context.Context) *catalog.State {
 		return view
 	}
 	return s.queries.engine.Catalog.View()
-}
-
-// maxOwnLog is the number of their newest statements that users other than administrators see.
-const maxOwnLog = 10_000
-
-// ownLog copies the caller's statements from the query log. A filter within the caller's query would not be enough, because
-// errors and plans can reveal rows that a filter removes.
-func (s *system) ownLog(ctx context.Context, log *catalog.Snapshot) ([]arrow.RecordBatch, error) {
-	return s.collect(ctx, log, &expr.Query{
-		Where:   expr.New(expr.Eq, expr.Col("user_name"), expr.Lit(expr.String, userOf(ctx))),
-		OrderBy: []expr.Order{{Expr: expr.Col("started"), Desc: true}}, Limit: new(int64(maxOwnLog)),
-	})
 }
 
 // collect runs a query on a stored system table. The memory of its result is reserved until the call ends.
@@ -214,6 +203,7 @@ func (s *system) plan(ctx context.Context, q *expr.Query, evict func(error)) (*s
 	}
 
 	q.At = expr.At{Version: int64(r.Version)}
+	q.Restriction = r.restriction
 	opts := s.queries.scanOptions(ctx, evict)
 	if r.isStored() {
 		return scan.New(ctx, r.Snapshot, q, opts)
@@ -226,6 +216,9 @@ func (s *system) describe(ctx context.Context, name string) (wire.TableInfo, err
 	r, err := s.read(ctx, name, expr.At{})
 	if err != nil {
 		return wire.TableInfo{}, err
+	}
+	if r.restriction != nil {
+		return restrictedInfo(r.Snapshot), nil
 	}
 	info := tableInfo(r.Snapshot)
 	for _, batch := range r.batches {

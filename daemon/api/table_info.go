@@ -98,14 +98,20 @@ func infoFor(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire
 	if a.ReadsAll() {
 		return tableInfo(t)
 	}
-	info := tableInfo(t.WithSegments(nil))
-	info.Restricted = true
-	info.Rows = 0
-	info.Options.Noncanonical = nil
+	info := restrictedInfo(t)
 	info.Schema.Fields = slices.Clone(info.Schema.Fields)
 	for i, f := range info.Schema.Fields {
 		info.Schema.Fields[i].Nullable = f.Nullable || a.IsMasked(f.ID)
 	}
+	return info
+}
+
+// restrictedInfo describes a table without its counts and sizes.
+func restrictedInfo(t *catalog.Snapshot) wire.TableInfo {
+	info := tableInfo(t.WithSegments(nil))
+	info.Restricted = true
+	info.Rows = 0
+	info.Options.Noncanonical = nil
 	return info
 }
 
