@@ -77,11 +77,19 @@ func TestJoinToken(t *testing.T) {
 	c.run("cluster", "token", "--cert", "@etl.pem").fails(15, "needs the role admin")
 }
 
+func TestDiskChangesAreConfirmed(t *testing.T) {
+	t.Parallel()
+	c, _ := newGuarded(t)
+	c.env["TARN_CERT"] = filepath.Join(c.dir, "admin.pem")
+	c.run("disk", "replace", "7f3c", "a04e").matches("^disk 7f3c is being replaced by a04e$", "tarn disk remove 7f3c$")
+	c.run("disk", "remove", "7f3c").matches("^disk 7f3c was removed")
+}
+
 func TestNodes(t *testing.T) {
 	t.Parallel()
 	c, g := newGuarded(t)
 	c.env["TARN_CERT"] = filepath.Join(c.dir, "admin.pem")
-	c.run("node", "list").matches("^n1,up,,leader,", "^n2,down,.*,silent,,$")
+	c.run("node", "list").matches("^n1,up,,leader,.*\nn2,down,.*,silent,,$")
 	c.run("node", "drain", "n2").ok("")
 	c.run("node", "remove", "n2").ok("")
 	if want := []string{"tarn.node.drain n2", "tarn.node.remove n2"}; !slices.Equal(g.asked, want) {

@@ -97,7 +97,7 @@ func (g *guarded) answer(action *flight.Action, who auth.Principal) (any, error)
 		}
 		return list, nil
 	case wire.ActionNodes.Name:
-		return wire.NodeList{Nodes: []wire.Node{{ID: "5f0c", Name: "n1", State: "up", Vote: "leader", Disks: 2, Protocols: "1-2"}, {ID: "77aa", Name: "n2", State: "down", Reason: "silent"}}}, nil
+		return wire.NodeList{Nodes: []wire.Node{{ID: "17aa", Name: "n2", State: "down", Reason: "silent"}, {ID: "5f0c", Name: "n1", State: "up", Vote: "leader", Disks: 2, Protocols: "1-2"}}}, nil
 	case wire.ActionRevokeToken.Name:
 		var req wire.Revoke
 		read(&req)

@@ -21,15 +21,23 @@ import (
 
 func diskCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "disk", Short: "Manage disks: add, replace, drain, evict and scrub"})
-	c.AddCommand(diskList(conn, out), diskAdd(conn, out.terminal), diskSet(conn), diskBench(conn, out.terminal), diskScrub(conn), diskUndelete(out), diskReplace(conn), diskEvict(conn),
+	c.AddCommand(diskList(conn, out), diskAdd(conn, out.terminal), diskSet(conn), diskBench(conn, out.terminal), diskScrub(conn), diskUndelete(out), diskReplace(conn, out.terminal), diskEvict(conn),
 		diskChange(conn, "drain", wire.DiskDrain, "Move all data off a disk", `Move all data from a disk to other disks. The disk accepts no new data, and stays
 readable until it is empty.
 
 "tarn disk list" shows the progress. Then remove the disk: tarn disk remove ID`),
 		diskChange(conn, "use", wire.DiskUse, "Return a drained, evicted or suspect disk to service", `Return a disk to service after it was drained, evicted or marked as suspect.`),
-		diskChange(conn, "remove", wire.DiskRemove, "Remove an empty disk from the cluster", `Remove an empty disk from the cluster, after it was drained, replaced or evicted. If
-data is still being moved, the command fails and shows the remaining size and time.`))
+		diskRemove(conn, out.terminal))
 	return group(c)
+}
+
+func diskRemove(conn *connection, term *terminal) *cobra.Command {
+	c := diskChange(conn, "remove", wire.DiskRemove, "Remove an empty disk from the cluster", `Remove an empty disk from the cluster, after it was drained, replaced or evicted. If
+data is still being moved, the command fails and shows the remaining size and time.`)
+	c.PostRun = func(_ *cobra.Command, args []string) {
+		fmt.Fprintf(term.stdout, "disk %s was removed from the cluster, and can be unmounted\n", args[0])
+	}
+	return c
 }
 
 func diskEvict(conn *connection) *cobra.Command {
@@ -252,7 +260,7 @@ func priceText(cost float64) string {
 	return strconv.FormatFloat(cost, 'f', 2, 64)
 }
 
-func diskReplace(conn *connection) *cobra.Command {
+func diskReplace(conn *connection, term *terminal) *cobra.Command {
 	var node string
 	c := &cobra.Command{
 		Use:   "replace OLD NEW",
@@ -269,6 +277,9 @@ new disk, or a disk id from "tarn disk list".
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) error {
 		return client.Do(ctx, n, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: args[0], By: args[1], Node: node})
 	})
+	c.PostRun = func(_ *cobra.Command, args []string) {
+		fmt.Fprintf(term.stdout, "disk %s is being replaced by %s\nprogress: tarn status\nwhen it is empty: tarn disk remove %[1]s\n", args[0], args[1])
+	}
 	return c
 }
 

@@ -32,6 +32,11 @@ func TestReference(t *testing.T) {
 	}
 	term := &terminal{getenv: func(string) string { return "" }}
 	want := reference(rootCommand(term))
+	for _, text := range []string{" docs/", " deploy/", `"make `} {
+		if strings.Contains(want, text) {
+			t.Errorf("a help text has %q, but readers of the man pages have no repository", text)
+		}
+	}
 	if *update {
 		if err := os.WriteFile(cliDoc, []byte(head+marker+want), 0o644); err != nil {
 			t.Fatal(err)

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -116,6 +118,9 @@ func nodeList(conn *connection, out *output) *cobra.Command {
 				return err
 			}
 			s := list.Nodes
+			slices.SortStableFunc(s, func(a, b wire.Node) int { // shorter names first, so that n9 precedes n10
+				return cmp.Or(len(a.Name)-len(b.Name), cmp.Compare(a.Name, b.Name))
+			})
 			type row = wire.Node
 			return out.printList(
 				texts("name", s, func(r row) string { return r.Name }),

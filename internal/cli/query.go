@@ -33,10 +33,11 @@ func queryCommand(conn *connection, out *output) *cobra.Command {
 		Short: "Run an SQL statement",
 		Long: `Run an SQL statement. The node's built-in engine runs single-table SELECT statements with
 WHERE, GROUP BY, HAVING, ORDER BY, LIMIT and OFFSET. Other queries, such as joins, run
-in tarn-sqld (DuckDB), which "make sql" builds.
+in tarn-sqld (DuckDB), if that program is installed.
 
 Each statement that changes rows or definitions, such as INSERT, MERGE or CREATE TABLE,
-is one commit. The SQL reference, docs/reference/sql.md, lists all statements.
+is one commit. The SQL reference lists all statements:
+https://github.com/tarnlake/tarn/blob/main/docs/reference/sql.md
 
 For time travel, write FROM orders AS OF VERSION 42 or AS OF TIMESTAMP '…'. The --at
 flag does the same for queries that the built-in engine runs.`,

@@ -62,9 +62,10 @@ func TestNotices(t *testing.T) {
 	}
 	for text, want := range map[string]bool{
 		"\ngithub.com/hashicorp/raft@v": true, "Mozilla Public License": true, "The Go Authors": true,
-		"--- internal/snapref/LICENSE": true,  // of a package within klauspost/compress
-		"pgregory.net/rapid":           false, // only tests link it
-		ownModule:                      false,
+		"https://github.com/google/re2": true,  // bundled in DuckDB
+		"--- internal/snapref/LICENSE":  true,  // of a package within klauspost/compress
+		"pgregory.net/rapid":            false, // only tests link it
+		ownModule:                       false,
 	} {
 		if strings.Contains(notices.String(), text) != want {
 			t.Errorf("the notices contain %q: %v; want %v", text, !want, want)

@@ -22,9 +22,41 @@ const (
 Each section names a Go module and its version, followed by its license and notice files. Tarn uses the modules unmodified.
 "go mod download MODULE@VERSION" fetches the source code of a module.
 
-The module go.duckdb.org/libduckdb is a build of DuckDB (https://github.com/duckdb/duckdb). DuckDB bundles further libraries, among them
-ICU, RE2, Mbed TLS, Zstandard, Apache Thrift and the data generators of TPC-H and TPC-DS. Their licenses are in the directories
-"third_party" and "extension" of DuckDB's source code; provenance.json below names the commit.
+The module go.duckdb.org/libduckdb is a build of DuckDB (https://github.com/duckdb/duckdb), which bundles the following libraries. The
+module has no texts of their licenses. These texts are at the addresses below, and in the directories "third_party" and "extension" of
+DuckDB's source code; provenance.json below names the commit.
+
+  Apache Arrow ADBC, nanoarrow  Apache-2.0               https://github.com/apache/arrow-adbc
+  Apache Parquet format         Apache-2.0               https://github.com/apache/parquet-format
+  Apache Thrift                 Apache-2.0               https://github.com/apache/thrift
+  Brotli                        MIT                      https://github.com/google/brotli
+  concurrentqueue               BSD-2-Clause or BSL-1.0  https://github.com/cameron314/concurrentqueue
+  cpp-httplib                   MIT                      https://github.com/yhirose/cpp-httplib
+  fast_float                    MIT or Apache-2.0        https://github.com/fastfloat/fast_float
+  FastPFor                      Apache-2.0               https://github.com/fast-pack/FastPFor
+  fmt                           MIT                      https://github.com/fmtlib/fmt
+  FSST                          MIT                      https://github.com/cwida/fsst
+  HyperLogLog                   MIT and BSD-3-Clause     https://github.com/duckdb/duckdb/tree/main/third_party/hyperloglog
+  ICU                           Unicode-3.0              https://github.com/unicode-org/icu
+  jaro_winkler                  MIT                      https://github.com/rapidfuzz/jarowinkler-cpp
+  jemalloc                      BSD-2-Clause             https://github.com/jemalloc/jemalloc
+  LZ4                           BSD-2-Clause             https://github.com/lz4/lz4
+  Mbed TLS                      Apache-2.0               https://github.com/Mbed-TLS/mbedtls
+  miniz                         MIT                      https://github.com/richgel999/miniz
+  PCG                           MIT or Apache-2.0        https://github.com/imneme/pcg-cpp
+  pdqsort                       Zlib                     https://github.com/orlp/pdqsort
+  RE2                           BSD-3-Clause             https://github.com/google/re2
+  ska_sort                      BSL-1.0                  https://github.com/skarupke/ska_sort
+  SkipList                      MIT                      https://github.com/paulross/skiplist
+  Snappy                        BSD-3-Clause             https://github.com/google/snappy
+  t-digest                      Apache-2.0               https://github.com/derrickburns/tdigest
+  TPC-H dbgen, TPC-DS dsdgen    TPC EULA                 https://github.com/duckdb/duckdb/blob/main/extension/tpch/dbgen/LICENSE
+  utf8proc                      MIT                      https://github.com/JuliaStrings/utf8proc
+  vergesort                     MIT                      https://github.com/Morwenn/vergesort
+  yyjson                        MIT                      https://github.com/ibireme/yyjson
+  Zstandard                     BSD-3-Clause             https://github.com/facebook/zstd
+
+THE TPC SOFTWARE IS AVAILABLE WITHOUT CHARGE FROM TPC.
 `
 )
 

@@ -116,7 +116,7 @@ warning: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
-disk_no_place warning: disk D3 of node n3 cannot be emptied (it is lost): there is no other disk for 2 slots in placement groups, because their stripes need all disks
+disk_no_place warning: disk D3 of node n3 was evicted: its shards wait for a new disk, because the other disks cannot take them
   add a disk or a node: tarn disk add PATH; or use it again: tarn disk use D3
 next add a disk or a node: tarn disk add PATH; or use it again: tarn disk use D3
 `},
@@ -212,7 +212,7 @@ votes_short warning: 2 of 3 voters are up: if one more fails, nothing can be wri
   wait until the vote of the evicted node has gone to another one: tarn status
 node_lost warning: node n3 was evicted (requested by an operator): its shards wait for a new node, because the others cannot take them
   let a new node join: tarn cluster token; then: tarn node replace N3 NEW
-disk_no_place warning: disk D3 of node n3 cannot be emptied (it is lost): there is no other disk for 8 slots in placement groups, because their stripes need all disks
+disk_no_place warning: disk D3 of node n3 was evicted: its shards wait for a new disk, because the other disks cannot take them
   add a disk or a node: tarn disk add PATH; the disk itself may go into another node
 next let a new node join: tarn cluster token; then: tarn node replace N3 NEW
 `},
@@ -344,7 +344,7 @@ node_held warning: node n2 seems to be down, but is not marked as down: too many
   check the network first; then: tarn node list
 node_lost warning: node n3 was evicted: its shards are rebuilt on other nodes
   start node n3 again; if it is gone for good: tarn node evict N3
-disk_down warning: disk D2 of node n2 is down (it was not there when its node started); unless it comes back, it is evicted in 12m4s and its shards are rebuilt on other disks
+disk_down warning: disk D2 of node n2 is down (it was not there when its node started): it is evicted in 12m4s unless it comes back
   mount it and restart its node; if it will not come back: tarn disk replace D2 PATH
 merge_backlog warning: 1500 fresh segments wait to be merged: writers are slowed down, and rejected at 2048
   append larger batches, or raise the flush interval: tarn table alter TABLE set flush-interval=200ms

@@ -320,9 +320,9 @@ func (f Facts) report(d *catalog.Disk) (DiskReport, bool) {
 // stateOf returns the health problem for a disk that is slow, failed, down, evicted or drained, if any.
 func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 	why := because(cmp.Or(report.Reason, d.Reason))
-	switch unplaceable := f.Shards.Unplaceable[d.ID]; {
-	case unplaceable > 0:
-		return f.noPlace(d, unplaceable)
+	switch {
+	case f.Shards.Unplaceable[d.ID] > 0:
+		return f.noPlace(d)
 	case d.Leaves() && f.Shards.Held[d.ID].Slots == 0:
 		return wire.Problem{Code: DiskDrained, Text: "is drained and empty", Next: "tarn disk remove " + d.ID}
 	case d.State == catalog.DiskLost && !d.LostWithNode:
@@ -344,15 +344,18 @@ func (f Facts) stateOf(d *catalog.Disk, report DiskReport) wire.Problem {
 }
 
 // noPlace returns the health problem for a disk that cannot be emptied, because its placement groups have no other disk to use.
-func (f Facts) noPlace(d *catalog.Disk, slots int) wire.Problem {
+func (f Facts) noPlace(d *catalog.Disk) wire.Problem {
 	ofTier := ""
 	withTier := ""
 	if slices.Index(tiering.Tiers, d.Tier) > 0 {
 		ofTier = " of tier " + d.Tier
 		withTier = ",tier=" + d.Tier
 	}
-	return wire.Problem{Code: DiskNoPlace, Since: d.Since,
-		Text: fmt.Sprintf("cannot be emptied (it is %s): there is no other disk%s for %s in placement groups, because their stripes need all disks", d.State, ofTier, count(int64(slots), "slot", "slots")),
+	state := "cannot be emptied"
+	if d.State == catalog.DiskLost {
+		state = "was evicted"
+	}
+	return wire.Problem{Code: DiskNoPlace, Since: d.Since, Text: state + ": its shards wait for a new disk" + ofTier + ", because the other disks cannot take them",
 		Next: "add a disk or a node: tarn disk add PATH" + withTier + f.takeBack(d)}
 }
 
@@ -408,9 +411,9 @@ func (f Facts) evictionOf(disk string) string {
 			switch {
 			case eviction.Disk != disk:
 			case eviction.Held != "":
-				return "; it is not evicted automatically: " + eviction.Held
+				return ", and is not evicted automatically: " + eviction.Held
 			default:
-				return fmt.Sprintf("; unless it comes back, it is evicted in %v and its shards are rebuilt on other disks", time.Duration(eviction.Seconds)*time.Second)
+				return fmt.Sprintf(": it is evicted in %v unless it comes back", time.Duration(eviction.Seconds)*time.Second)
 			}
 		}
 	}

@@ -84,7 +84,7 @@ func (le *Leader) whyKept(disk string) string {
 	case err != nil:
 		return err.Error()
 	case kept > 0 && kept == slots:
-		return fmt.Sprintf("no other disk has space for its %d slots in placement groups", kept)
+		return "no other disk has space for its shards"
 	}
 	return ""
 }
