@@ -35,6 +35,8 @@ func ago(t time.Time) string {
 	switch d := max(time.Since(t), 0); {
 	case t.IsZero():
 		return "never"
+	case d < time.Second:
+		return "just now"
 	case d < 2*time.Minute:
 		return fmt.Sprintf("%.0f s ago", d.Seconds())
 	case d < 2*time.Hour:

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"context"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -88,19 +89,36 @@ func (l *lookup) names(statement string) names {
 		mentioned[strings.ToLower(t.name)] = true
 	}
 
+	missing := map[string]*table{}
 	for i, t := range l.known.tables {
 		guessed := len(mentioned) == 0 && !t.view && i < maxGuessedTables
 		if t.columns == nil && (guessed || mentioned[strings.ToLower(t.name)]) {
-			info, err := l.client.Table(ctx, t.name, expr.At{})
-			if err == nil {
-				l.known.tables[i].columns = columnsOf(info.Schema.Fields)
-			}
+			missing[t.name] = &l.known.tables[i]
 		}
 	}
+	l.loadColumns(ctx, missing)
 	if l.known.functions == nil {
 		l.known.functions = l.functions() // last, because it may wait for tarn-sqld beyond the deadline of ctx
 	}
 	return *l.known
+}
+
+// loadColumns sets the columns of tables, by name, with one call. Each view needs another call, in which the node binds its query.
+func (l *lookup) loadColumns(ctx context.Context, tables map[string]*table) {
+	if len(tables) == 0 {
+		return
+	}
+	list, _ := client.Call(ctx, l.client, wire.ActionFindTables, wire.FindTables{Names: slices.Collect(maps.Keys(tables))}) // empty after an error
+	for _, info := range append(list.Tables, list.Views...) {
+		t := tables[info.Name]
+		if t == nil { // a dependency of a view
+			continue
+		}
+		if t.view {
+			info, _ = l.client.Table(ctx, t.name, expr.At{})
+		}
+		t.columns = columnsOf(info.Schema.Fields)
+	}
 }
 
 func (l *lookup) load(ctx context.Context) *names {

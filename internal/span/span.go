@@ -26,13 +26,17 @@ func Parse(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// Text formats a duration for Parse, whole days as in 7d. Zero becomes "".
+// Text formats a duration for Parse, in the largest whole unit from minutes to days, as in 90m or 7d. Zero becomes "".
 func Text(d time.Duration) string {
 	switch {
 	case d == 0:
 		return ""
 	case d%day == 0:
 		return fmt.Sprintf("%dd", d/day)
+	case d%time.Hour == 0:
+		return fmt.Sprintf("%dh", d/time.Hour)
+	case d%time.Minute == 0:
+		return fmt.Sprintf("%dm", d/time.Minute)
 	}
 	return d.String()
 }
