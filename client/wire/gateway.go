@@ -63,6 +63,7 @@ type User struct {
 	Expired bool   `json:"expired,omitempty"` // the credentials have expired
 
 	Standby bool `json:"standby,omitempty"` // the cluster is a read-only standby; set only by ActionWhoAmI
+	Admin   bool `json:"admin,omitempty"`   // the user is an administrator; set only by ActionWhoAmI
 }
 
 // NewSession requests temporary credentials, valid for an hour or until the user's access token ends: an S3 key for one table,

@@ -45,6 +45,9 @@ func (p Privileges) String() string { return strings.Join(p.Names(), ", ") }
 // Public is the role of which every caller is a member.
 const Public = "public"
 
+// CredentialOwner precedes the name of a writer's token or certificate in Rules.Owner. It has a space, so no role has such a name.
+const CredentialOwner = "token "
+
 // Rules are the access rules of a table, view or schema. They name columns by field id, so that they apply to all versions of a table.
 // They are immutable, and their JSON is part of the disk format.
 type Rules struct {

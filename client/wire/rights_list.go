@@ -16,6 +16,12 @@ type RightsList struct {
 	Policies []PolicyInfo `json:"policies"`
 	Tags     []TagInfo    `json:"tags"`
 	Masks    []MaskInfo   `json:"masks"`
+
+	RowSecurity []string `json:"row_security,omitempty"` // the tables whose rows need a policy
+
+	// Caller is the caller's user. A token or certificate with a built-in role appears as a member of that role, named as in Rules.Owner.
+	Caller   RoleInfo `json:"caller"`
+	ReadOnly bool     `json:"read_only,omitempty"` // the caller never writes, whatever Public may do
 }
 
 // RoleInfo is a role with its name.

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -13,6 +14,12 @@ var volatileFunctions = syntax.WordSet(`AGE AGO PG_CONF_LOAD_TIME PG_POSTMASTER_
 	RANDOM SETSEED RESERVOIR_QUANTILE UUID UUIDV4 UUIDV7 GEN_RANDOM_UUID
 	CURRENT_QUERY TXID_CURRENT GETVARIABLE STATS VECTOR_TYPE PG_SLEEP SLEEP_MS
 	FORMAT_TYPE PG_GET_CONSTRAINTDEF PG_GET_VIEWDEF`)
+
+// UserFunctions return the caller's name. They need no parentheses.
+var UserFunctions = []string{"current_user", "current_role", "session_user", "user"}
+
+// MayBeUser reports whether a token names one of the UserFunctions, or else a column with such a name.
+func MayBeUser(t syntax.Token) bool { return slices.Contains(UserFunctions, strings.ToLower(t.Name())) }
 
 // Cacheable is a query whose result is determined by its parameters, the session's settings and the current versions of its inputs.
 // It is immutable.
@@ -42,8 +49,8 @@ func IsDeterministic(query syntax.Statement) bool {
 	if !query.IsQuery() || query.Is(0, "explain") {
 		return false
 	}
-	for i := range query.Tokens {
-		if isVolatile(query, i) {
+	for i, t := range query.Tokens {
+		if isVolatile(query, i) || MayBeUser(t) {
 			return false
 		}
 	}

@@ -15,6 +15,7 @@ func TestIsDeterministic(t *testing.T) {
 
 		"SELECT * FROM t WHERE at > now /* */ ()": false, `SELECT "NOW"()`: false, "SELECT main.random()": false, "SELECT d.age() FROM t": false,
 		"SELECT current_date": false, `SELECT "localtimestamp"`: false, "FROM t USING SAMPLE 5": false, "FROM t TABLESAMPLE 5%": false,
+		"FROM t WHERE who = CURRENT_USER": false, "SELECT user": false,
 		"FROM duckdb_tables()": false, "SHOW TABLES": false, "FROM (DESC)": false, "WITH c AS (FROM t) SHOW ALL": false,
 		"EXPLAIN ANALYZE FROM t": false, "WITH c AS (FROM t) DELETE FROM t": false, "SET TimeZone = 'UTC'": false, "": false,
 	} {

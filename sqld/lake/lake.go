@@ -48,6 +48,11 @@ func (e *Engine) Sessions(ctx context.Context) (wire.SessionList, error) {
 	return client.Call(ctx, e.node, wire.ActionSessions, wire.None{})
 }
 
+// Rights returns the roles and rules that the caller may see.
+func (e *Engine) Rights(ctx context.Context) (wire.RightsList, error) {
+	return client.Call(ctx, e.node, wire.ActionRights, wire.None{})
+}
+
 // Answer is a statement's result.
 type Answer struct {
 	conn      *duck.Conn

@@ -48,7 +48,7 @@ func (r *relations) resolveNames(ctx context.Context, w *rewrite) error {
 
 	w.quoteAt()
 	r.listed = r.listed || listsTables(w.original)
-	return nil
+	return r.defineUser(ctx, w.original)
 }
 
 // references resolves the table references of a statement.

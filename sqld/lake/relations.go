@@ -35,6 +35,7 @@ type relations struct {
 	separate bool // each reference to a table gets a relation of its own
 	copied   bool // a table has several relations
 	listed   bool // the statement reads DuckDB's catalog
+	hasUser  bool // see defineUser
 }
 
 // find returns the table or view with a name. If no name matches exactly, case is ignored.

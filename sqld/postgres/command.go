@@ -31,6 +31,10 @@ func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, er
 		}
 	case "DISCARD":
 		return s.discard(st)
+	case "PREPARE":
+		return s.prepareCommand(st)
+	case "EXECUTE":
+		return s.executeCommand(st)
 	case "DEALLOCATE":
 		return s.deallocate(st)
 	case "UNLISTEN": // no session listens
@@ -69,7 +73,6 @@ func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, er
 // unsupportedCommands maps PostgreSQL's commands that Tarn lacks to hints.
 var unsupportedCommands = map[string]string{
 	"VACUUM": "nodes merge segments and free space automatically", "CLUSTER": "sort_by orders the rows of a table", "REINDEX": "nodes maintain indexes automatically",
-	"PREPARE": "use the driver's prepared statements", "EXECUTE": "use the driver's prepared statements",
 	"LISTEN": "", "NOTIFY": "", "DO": "", "CHECKPOINT": "", "REFRESH": "",
 }
 

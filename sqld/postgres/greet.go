@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
@@ -120,6 +121,7 @@ func (n *session) open(ctx context.Context, parameters map[string]string) (err e
 	if err != nil {
 		return refused(err, fault.Unauthenticated)
 	}
+	n.setUser(found)
 	if found.Standby {
 		n.setStandby("on")
 	}
@@ -130,6 +132,15 @@ func (n *session) open(ctx context.Context, parameters map[string]string) (err e
 		return errorf(tooManyConnections, "%s", fault.FromError(err).Message).WithHint("close other sessions, or raise --max-sessions of tarn-sqld")
 	}
 	return nil
+}
+
+// setUser replaces the user name that the client has sent by the user whose privileges the session has.
+func (n *session) setUser(u wire.User) {
+	n.settings.user = u.Name
+	n.setFixed("session_authorization", u.Name)
+	if u.Admin {
+		n.setFixed("is_superuser", "on")
+	}
 }
 
 // refused reports a rejected token as PostgreSQL's "password authentication failed". wrongToken is the fault code that means a

@@ -189,7 +189,7 @@ func TestStatements(t *testing.T) {
 			{"SELECT relname FROM pg_class WHERE oid = CAST($1 AS regclass) AND relnatts = $2", []any{"orders", int16(4)}, "orders"},
 			{"ANALYZE orders", nil, ""},
 			{"SELECT 1 + $1::int", []any{int32(2)}, "3"},
-			{"SELECT current_user, current_database(), current_schema()", nil, "ana|shop|public"},
+			{"SELECT current_user, current_database(), current_schema()", nil, "admin|shop|public"},
 			{"SHOW standard_conforming_strings", nil, "on"},
 		} {
 			got, err := ask(t, c, test.text, test.args...)
@@ -400,14 +400,14 @@ func TestPsql(t *testing.T) {
 		want    []string // lines of the output
 	}{
 		{"SELECT id, country FROM orders WHERE id < 3 ORDER BY id", []string{"0|", "1|DE", "2|IT"}},
-		{`\d`, []string{"public|orders|table|ana"}},
-		{`\dt`, []string{"public|orders|table|ana"}},
-		{`\dt ord*`, []string{"public|orders|table|ana"}},
+		{`\d`, []string{"public|orders|table|admin"}},
+		{`\dt`, []string{"public|orders|table|admin"}},
+		{`\dt ord*`, []string{"public|orders|table|admin"}},
 		{`\d orders`, []string{"id|bigint||not null|", "country|text|||", "total|numeric(10,2)|||", "placed|timestamp with time zone|||"}},
 		{`\d+ orders`, []string{"id|bigint||not null||plain|||", "country|text||||extended|||"}},
-		{`\l`, []string{"shop|ana|UTF8|C|C||libc|"}},
-		{`\dn`, []string{"public|ana"}},
-		{`\du`, []string{"ana||{}"}},
+		{`\l`, []string{"shop|admin|UTF8|C|C||libc|"}},
+		{`\dn`, []string{"public|admin"}},
+		{`\du`, []string{"admin|Superuser, Create role, Bypass RLS|{writer}"}},
 		{`\df`, nil},
 		{`\di`, nil},
 		{`\dv`, nil},

@@ -304,7 +304,7 @@ func (s *session) query(m *pgproto3.Query) {
 
 // runOnce runs a statement of the simple protocol.
 func (s *session) runOnce(statement syntax.Statement) error {
-	if n := statement.Parameters(); n > 0 {
+	if n := statement.Parameters(); n > 0 && !statement.Is(0, "prepare") {
 		return errorf(undefinedParameter, "there is no parameter $%d", n)
 	}
 	p, err := s.newPortal(statement, nil, nil)

@@ -90,16 +90,25 @@ func TestSessions(t *testing.T) {
 			SELECT placed FROM orders WHERE id = 0 -> 1970-01-01 05:30:00+05:30
 			SET TIME ZONE INTERVAL '+02:00' HOUR TO MINUTE; SHOW timezone -> <+02>-02
 			SET TIME ZONE LOCAL; SHOW timezone -> UTC`,
+		"PREPARE and EXECUTE": `
+			PREPARE p (bigint) AS SELECT id + $1 FROM orders WHERE id = $1; EXECUTE p('7') -> 14
+			PREPARE p AS SELECT 1 -> 42P05
+			EXECUTE p -> 0A000
+			EXECUTE p(random()) -> 0A000
+			PREPARE q AS SELECT $1 -> 0A000
+			PREPARE q AS EXECUTE q -> 0A000
+			PREPARE -> 0A000
+			DEALLOCATE p; EXECUTE p(1) -> 26000`,
 		"honored or refused": `
 			SET client_encoding = '''utf-8'''; SET DateStyle = ISO, DMY; SHOW datestyle -> ISO, DMY
 			SET intervalstyle = iso_8601; SELECT INTERVAL '14 months 90 minutes' -> P1Y2MT1H30M
 			SET extra_float_digits = 0; SELECT 0.1::DOUBLE + 0.2::DOUBLE -> 0.3
-			SET work_mem = '1GB'; SET ROLE ana; SET SESSION AUTHORIZATION DEFAULT; RESET ROLE -> RESET
+			SET work_mem = '1GB'; SET ROLE admin; SET SESSION AUTHORIZATION DEFAULT; RESET ROLE -> RESET
 			SET DateStyle = 'German' -> 0A000
 			SET IntervalStyle = sql_standard -> 0A000
 			SET bytea_output = escape -> 0A000
 			SET standard_conforming_strings = off -> 0A000
-			SET ROLE admin -> 0A000
+			SET ROLE ana -> 0A000
 			SET nosuch = 1 -> 42704
 			RESET nosuch -> 42704
 			SET server_version = 16 -> 55P02

@@ -35,7 +35,6 @@ func newSettings(startup map[string]string, version string) (settings, error) {
 		s.current[name] = d.initial
 	}
 	s.current["server_version"] = serverVersion + " (Tarn " + version + ")"
-	s.current["session_authorization"] = s.user
 	s.initial = s.current
 
 	given, err := parseOptions(startup["options"])

@@ -6,9 +6,12 @@ package postgres
 func (s *session) isStandby() bool { return s.settings.get("in_hot_standby") == "on" }
 
 // setStandby sets in_hot_standby, which RESET keeps. No transaction may be open.
-func (s *session) setStandby(v string) {
-	s.settings.store("in_hot_standby", v, false)
-	s.settings.initial = withValue(s.settings.initial, "in_hot_standby", v)
+func (s *session) setStandby(v string) { s.setFixed("in_hot_standby", v) }
+
+// setFixed changes a setting that the client can neither set nor reset.
+func (s *session) setFixed(name, v string) {
+	s.settings.store(name, v, false)
+	s.settings.initial = withValue(s.settings.initial, name, v)
 	s.restart()
 }
 

@@ -33,6 +33,9 @@ var dumpedLake = []string{
 	`INSERT INTO kinds (s, l) VALUES ('', '{}')`,
 	`CREATE VIEW matching AS SELECT i4, f4::float, i8::numeric FROM kinds WHERE s ~ '^a\s' AND s SIMILAR TO 'a%' AND b = '\x00ff' AND 1 = ANY(l)`,
 	`CREATE VIEW a_count (n) AS SELECT count(*) FROM matching, shop.orders`,
+	`CREATE ROLE analyst; CREATE ROLE keeper; ALTER TABLE kinds OWNER TO keeper; GRANT USAGE ON SCHEMA shop TO analyst`,
+	`GRANT SELECT, INSERT ON kinds TO analyst; GRANT SELECT (id) ON shop.orders TO analyst; GRANT SELECT ON a_count TO PUBLIC`,
+	`CREATE POLICY own ON shop.orders FOR SELECT TO analyst, keeper USING (status = current_user); CREATE POLICY small ON shop.orders AS RESTRICTIVE WITH CHECK (id < 9)`,
 }
 
 // TestDriverPgDump restores a dump of a lake into PostgreSQL, and compares the rows and the definitions.
@@ -43,6 +46,7 @@ func TestDriverPgDump(t *testing.T) {
 	original := connectTo(t, tarn, dumpedLake...)
 
 	var problems bytes.Buffer
+	connectTo(t, postgres, "CREATE ROLE admin SUPERUSER; CREATE ROLE analyst; CREATE ROLE keeper")
 	cmd := exec.CommandContext(t.Context(), postgresProgram(t, "pg_dump"), tarn)
 	cmd.Stderr = &problems
 	dump, err := cmd.Output()
@@ -65,6 +69,11 @@ func TestDriverPgDump(t *testing.T) {
 			WHERE table_name IN ('orders', 'kinds') ORDER BY 1, 2`,
 		`SELECT conname, contype, conkey FROM pg_constraint WHERE conrelid = 'shop.orders'::regclass ORDER BY 1`,
 		`SELECT obj_description('shop.orders'::regclass, 'pg_class'), col_description('shop.orders'::regclass, 4)`,
+		`SELECT tablename, tableowner, rowsecurity FROM pg_tables WHERE tablename IN ('orders', 'kinds') ORDER BY 1`,
+		`SELECT policyname, permissive, roles, cmd, qual IS NULL, with_check FROM pg_policies ORDER BY 1`,
+		`SELECT grantor, grantee, table_name, privilege_type FROM information_schema.table_privileges WHERE table_schema = 'public' AND grantee <> grantor ORDER BY 3, 4`,
+		`SELECT attname, attacl FROM pg_attribute WHERE attrelid = 'shop.orders'::regclass AND attacl IS NOT NULL`,
+		`SELECT nspacl FROM pg_namespace WHERE nspname = 'shop'`,
 		`INSERT INTO shop.orders (id, "Line", status) VALUES (2, 1, '_') RETURNING price, placed IS NULL, token IS NULL`,
 	} {
 		if got, want := textAnswer(t, restored, query), textAnswer(t, original, query); got != want || got == "" {

@@ -186,14 +186,14 @@ func TestPsqlViews(t *testing.T) {
 	n.tarn("query", "CREATE VIEW large AS SELECT id, total FROM orders WHERE total > 100")
 	host, port := servePostgres(t, n)
 	for command, want := range map[string]string{
-		`\d`:                "public|large|view|ana\npublic|orders|table|ana\n",
+		`\d`:                "public|large|view|admin\npublic|orders|table|admin\n",
 		`\d large`:          "id|bigint|||\ntotal|numeric(10,2)|||\n",
 		`\d shop.customers`: "id|bigint||not null|\n",
-		`\dt`:               "public|orders|table|ana\n",
-		`\dt shop.*`:        "shop|customers|table|ana\n",
-		`\dv`:               "public|large|view|ana\n",
+		`\dt`:               "public|orders|table|admin\n",
+		`\dt shop.*`:        "shop|customers|table|admin\n",
+		`\dv`:               "public|large|view|admin\n",
 		`\sv large`:         "CREATE OR REPLACE VIEW public.large AS\nSELECT id, total FROM orders WHERE total > 100\n",
-		`\dn`:               "public|ana\nshop|ana\n",
+		`\dn`:               "public|admin\nshop|admin\n",
 	} {
 		out, err := exec.CommandContext(t.Context(), psql, "-X", "-A", "-t", "-h", host, "-p", port, "-U", "ana", "-c", command, "lake").CombinedOutput()
 		if err != nil || string(out) != want {

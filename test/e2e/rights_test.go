@@ -78,6 +78,10 @@ var rightsStatements = []string{
 	"MERGE INTO s.t USING (VALUES (2), (9)) v (k) ON id = k WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT (id, a) VALUES (k + 20, 3)",
 }
 
+// privilegeQuery reports the privileges of the role %[1]s.
+const privilegeQuery = `SELECT has_table_privilege('%[1]s', 's.t', 'SELECT'), has_table_privilege('%[1]s', 's.t', 'insert, delete'), has_schema_privilege('%[1]s', 's', 'USAGE'),
+	has_column_privilege('%[1]s', 's.t', 'a', 'UPDATE'), has_any_column_privilege('%[1]s', 's.t', 'SELECT'), pg_has_role('%[1]s', 'g0', 'MEMBER')`
+
 // outcomeOf returns the command tag and the sorted rows of a statement, or "refused". It rolls the statement back.
 func outcomeOf(t *testing.T, c *pgx.Conn, statement string) (outcome string, err error) {
 	defer textAnswer(t, c, "ROLLBACK")
@@ -122,6 +126,10 @@ func TestRightsAgreeWithPostgreSQL(t *testing.T) {
 			if got := textAnswer(t, admin, script); got != "" {
 				t.Fatalf("%s: %s", script, got)
 			}
+		}
+		privileges := fmt.Sprintf(privilegeQuery, []string{"u0", "u1", "g1"}[seed%3])
+		if got, want := textAnswer(t, admins[0], privileges), textAnswer(t, admins[1], privileges); got != want {
+			t.Fatalf("seed %d: %s\n%s\nTarn: %s\nPostgreSQL: %s", seed, script, privileges, got, want)
 		}
 		for range 8 {
 			name := anyText(r, "u0", "u1")

@@ -38,7 +38,7 @@ func TestSystemTablesOnPostgresPort(t *testing.T) {
 	}
 
 	untilAnswer(t, victim, "SELECT pg_backend_pid()", pid)
-	want("SELECT state, usename FROM pg_stat_activity WHERE pid = pg_backend_pid()", "active|ana")
+	want("SELECT state, usename FROM pg_stat_activity WHERE pid = pg_backend_pid()", "active|admin")
 	want("SELECT t.name, p.row_count FROM system.tables t JOIN system.partitions p ON p.table_name = t.name", "t|2")
 	want("SELECT count(*) FROM system.nodes, system.sessions", "2")
 	want("SELECT l.plan FROM system.query_log l JOIN system.nodes n ON n.name = l.node WHERE l.query LIKE 'INSERT%'", "write")

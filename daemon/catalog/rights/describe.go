@@ -21,6 +21,8 @@ type Object struct {
 
 // List returns the roles and masks, and the rules of objects, that a subject may see. The subject must be able to see the objects.
 func (s *State) List(who Subject, objects []Object) (list wire.RightsList) {
+	list.Caller = s.describeCaller(who)
+	list.ReadOnly = who.readOnly
 	names := slices.Concat([]string{Reader, Writer, Admin, wire.Public}, slices.Collect(maps.Keys(s.Roles)))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
@@ -42,6 +44,14 @@ func (s *State) List(who Subject, objects []Object) (list wire.RightsList) {
 	return list
 }
 
+// describeCaller returns wire.RightsList.Caller.
+func (s *State) describeCaller(who Subject) wire.RoleInfo {
+	if who.Rank == "" || who.Roles[0] == who.User {
+		return wire.RoleInfo{Name: who.User, Role: wire.Role{Login: true, MemberOf: s.Roles[who.User].MemberOf}}
+	}
+	return wire.RoleInfo{Name: wire.CredentialOwner + who.User, Role: wire.Role{Login: true, MemberOf: []string{string(who.Rank)}}}
+}
+
 func (s *State) listRules(list *wire.RightsList, who Subject, o Object) {
 	rules := cmp.Or(o.Rules, &wire.Rules{})
 	sees := func(role string) bool { return who.Owns(rules) || who.Is(role) }
@@ -50,6 +60,9 @@ func (s *State) listRules(list *wire.RightsList, who Subject, o Object) {
 		if column := o.column(g.Field); sees(g.Role) && (g.Field == 0 || column != "") {
 			list.Grants = appendGrants(list.Grants, wire.GrantInfo{Type: o.Type, Object: o.Name, Column: column}, g)
 		}
+	}
+	if rules.RowSecurity || len(rules.Policies) > 0 {
+		list.RowSecurity = append(list.RowSecurity, o.Name)
 	}
 	for _, p := range rules.Policies {
 		if slices.ContainsFunc(p.Roles, sees) {

@@ -44,7 +44,7 @@ func union[V any](other, preferred map[string]V) map[string]V {
 // privileges. rules may be nil.
 func (s *State) WithKnownRoles(rules *wire.Rules) *wire.Rules {
 	for _, role := range RolesIn(rules) {
-		if role != "" && !strings.HasPrefix(role, credentialOwner) && s.CheckRoles(role) != nil {
+		if role != "" && !strings.HasPrefix(role, wire.CredentialOwner) && s.CheckRoles(role) != nil {
 			rules = WithoutRole(rules, role)
 		}
 	}

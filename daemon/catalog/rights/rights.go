@@ -44,9 +44,6 @@ const (
 // includes has the built-in roles, with the next lower role.
 var includes = map[string][]string{Reader: nil, Writer: {Reader}, Admin: {Writer}, string(credential.Node): {Admin}}
 
-// credentialOwner precedes the name of a writer's token or certificate in wire.Rules.Owner. It has a space, so no role has such a name.
-const credentialOwner = "token "
-
 // Subject is a caller with its roles.
 type Subject struct {
 	User       string          // current_user: the user, or else the name of the token or certificate
@@ -66,7 +63,7 @@ func (s *State) Subject(name string, role credential.Role) Subject {
 	who := Subject{User: name, readOnly: role == credential.Reader}
 	switch r, exists := s.Roles[string(role)]; {
 	case role == credential.Writer:
-		who.Owner = credentialOwner + name
+		who.Owner = wire.CredentialOwner + name
 	case role.IsUser() && exists:
 		who.User = string(role)
 		who.Owner = who.User

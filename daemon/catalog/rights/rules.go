@@ -288,7 +288,7 @@ func Redefined(who Subject, rules *wire.Rules) *wire.Rules {
 // OwnerOf returns the name and the role of the credential with which a view runs as its owner. rules may be nil.
 func OwnerOf(rules *wire.Rules) (name string, role credential.Role) {
 	owner := cmp.Or(cmp.Or(rules, &wire.Rules{}).Owner, Admin)
-	if name, ok := strings.CutPrefix(owner, credentialOwner); ok {
+	if name, ok := strings.CutPrefix(owner, wire.CredentialOwner); ok {
 		return name, credential.Writer
 	}
 	return owner, credential.Role(owner)

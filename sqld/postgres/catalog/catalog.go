@@ -76,6 +76,11 @@ type extension struct {
 func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string) error {
 	d := &definer{conn: conn, session: x.session, done: map[string]bool{}}
 	d.sessions = sync.OnceValues(func() (wire.SessionList, error) { return x.tables.Sessions(ctx) })
+	d.loadRights = sync.OnceValue(func() error {
+		list, err := x.tables.Rights(ctx)
+		d.rights = newRights(list)
+		return err
+	})
 	d.load = sync.OnceValue(func() error {
 		all, err := x.tables.List(ctx)
 		d.objects = newObjects(all)

@@ -1,9 +1,10 @@
 -- The system catalogs of PostgreSQL 15, as far as clients ask for them. Each statement that names one of these
 -- views or functions gets it in its connection. Columns that no client has asked for are missing.
 --
--- Package catalog adds tarn_objects (oid, kind, schema, name, rows, bytes, query, comment, columns), tarn_columns (relid,
--- num, name, type, modifier, required, initial, comment), tarn_constraints (oid, relid, name, kind, condition, keys),
--- tarn_dependencies (objid, refobjid), tarn_settings (name, setting) and tarn_sessions (see session.go). $pid is a number,
+-- Package catalog adds tarn_objects (oid, kind, schema, name, rows, bytes, query, comment, owner, acl, secured, columns), tarn_columns (relid,
+-- num, name, type, modifier, required, initial, comment, acl), tarn_constraints (oid, relid, name, kind, condition, keys),
+-- tarn_dependencies (objid, refobjid), tarn_settings (name, setting), tarn_sessions (see session.go), and tarn_roles, tarn_members,
+-- tarn_grants and tarn_policies (see rights.go). $pid is a number,
 -- $user and $database are texts, $path is a list of texts,
 -- and $catalogs maps the names of catalogs to their OIDs.
 
@@ -58,38 +59,38 @@ CREATE VIEW pg_proc AS SELECT oid::BIGINT AS oid, proname, 11::BIGINT AS proname
 
 -- Schemas, tables and views
 
-CREATE VIEW tarn_schemas AS SELECT oid::BIGINT AS oid, name FROM (VALUES (11, 'pg_catalog'), (2200, 'public'), (13000, 'information_schema')) AS t(oid, name)
-	UNION ALL SELECT oid, name FROM tarn_objects WHERE kind = 'n';
+CREATE VIEW tarn_schemas AS SELECT oid::BIGINT AS oid, name, 10::BIGINT AS owner, '' AS acl FROM (VALUES (11, 'pg_catalog'), (13000, 'information_schema')) AS t(oid, name)
+	UNION ALL SELECT oid, name, owner, acl FROM tarn_objects WHERE kind = 'n';
 
-CREATE VIEW tarn_tables AS SELECT o.oid, o.kind, o.schema, s.oid AS namespace, o.name, o.rows, o.bytes, o.query, o.comment, o.columns FROM tarn_objects o JOIN tarn_schemas s ON s.name = o.schema
-	WHERE o.kind <> 'n';
+CREATE VIEW tarn_tables AS SELECT o.oid, o.kind, o.schema, s.oid AS namespace, o.name, o.rows, o.bytes, o.query, o.comment, o.columns, o.owner, o.acl, o.secured
+	FROM tarn_objects o JOIN tarn_schemas s ON s.name = o.schema WHERE o.kind <> 'n';
 
-CREATE VIEW pg_namespace AS SELECT oid, name AS nspname, 10::BIGINT AS nspowner, if(oid = 2200, [quote_ident($user) || '=UC/' || quote_ident($user), '=U/' || quote_ident($user)], NULL) AS nspacl FROM tarn_schemas;
+CREATE VIEW pg_namespace AS SELECT oid, name AS nspname, owner AS nspowner, tarn_acl(acl) AS nspacl FROM tarn_schemas;
 
 -- A primary key has the OID of its index.
-CREATE VIEW tarn_rules AS SELECT c.oid, c.relid, c.name, c.kind, c.condition, c.keys::BIGINT[] AS keys, t.schema, t.namespace, t.name AS table_name
+CREATE VIEW tarn_rules AS SELECT c.oid, c.relid, c.name, c.kind, c.condition, c.keys::BIGINT[] AS keys, t.schema, t.namespace, t.name AS table_name, t.owner
 	FROM tarn_constraints c JOIN tarn_tables t ON t.oid = c.relid;
 
 CREATE VIEW tarn_keys AS SELECT r.oid, r.relid, r.name, r.kind, r.schema, r.table_name, c.name AS column_name, list_position(r.keys, c.num) AS position, c.type, c.modifier
 	FROM tarn_rules r JOIN tarn_columns c ON c.relid = r.relid AND list_contains(r.keys, c.num);
 
-CREATE VIEW tarn_relations AS SELECT oid, kind, schema, namespace, name, rows, bytes, columns FROM tarn_tables
-	UNION ALL SELECT oid, 'i', schema, namespace, name, 0, 0, len(keys) FROM tarn_rules WHERE kind = 'p';
+CREATE VIEW tarn_relations AS SELECT oid, kind, schema, namespace, name, rows, bytes, columns, owner, acl, secured FROM tarn_tables
+	UNION ALL SELECT oid, 'i', schema, namespace, name, 0, 0, len(keys), owner, '', false FROM tarn_rules WHERE kind = 'p';
 
-CREATE VIEW pg_class AS SELECT oid, name AS relname, namespace AS relnamespace, 0::BIGINT AS reltype, 0::BIGINT AS reloftype, 10::BIGINT AS relowner, CASE kind WHEN 'r' THEN 2 WHEN 'i' THEN 403 ELSE 0 END::BIGINT AS relam,
+CREATE VIEW pg_class AS SELECT oid, name AS relname, namespace AS relnamespace, 0::BIGINT AS reltype, 0::BIGINT AS reloftype, owner AS relowner, CASE kind WHEN 'r' THEN 2 WHEN 'i' THEN 403 ELSE 0 END::BIGINT AS relam,
 	oid AS relfilenode, 0::BIGINT AS reltablespace, (bytes // 8192)::INTEGER AS relpages, rows::FLOAT AS reltuples, 0 AS relallvisible, 0::BIGINT AS reltoastrelid, coalesce(has_key, false) AS relhasindex,
 	false AS relisshared, 'p' AS relpersistence, kind AS relkind, columns::SMALLINT AS relnatts, coalesce(checks, 0)::SMALLINT AS relchecks,
-	false AS relhasrules, false AS relhastriggers, false AS relhassubclass, false AS relrowsecurity, false AS relforcerowsecurity, true AS relispopulated, 'd' AS relreplident,
-	false AS relispartition, 0::BIGINT AS relrewrite, NULL::VARCHAR[] AS relacl, NULL::VARCHAR[] AS reloptions, NULL::VARCHAR AS relpartbound, false AS relhasoids,
+	false AS relhasrules, false AS relhastriggers, false AS relhassubclass, secured AS relrowsecurity, false AS relforcerowsecurity, true AS relispopulated, 'd' AS relreplident,
+	false AS relispartition, 0::BIGINT AS relrewrite, tarn_acl(acl) AS relacl, NULL::VARCHAR[] AS reloptions, NULL::VARCHAR AS relpartbound, false AS relhasoids,
 	0::BIGINT AS relfrozenxid, 0::BIGINT AS relminmxid
 	FROM tarn_relations LEFT JOIN (SELECT relid, bool_or(kind = 'p') AS has_key, count_if(kind = 'c') AS checks FROM tarn_constraints GROUP BY relid) ON relid = oid;
 
 CREATE VIEW pg_attribute AS SELECT relid AS attrelid, name AS attname, type AS atttypid, -1 AS attstattarget, t.typlen::SMALLINT AS attlen, num::SMALLINT AS attnum, 0 AS attndims, -1 AS attcacheoff,
 	modifier AS atttypmod, t.typlen BETWEEN 1 AND 8 AS attbyval, 'i' AS attalign, tarn_storage(type, t.typlen) AS attstorage, '' AS attcompression, required AS attnotnull, initial <> '' AS atthasdef, false AS atthasmissing,
-	'' AS attidentity, '' AS attgenerated, false AS attisdropped, true AS attislocal, 0 AS attinhcount, 0::BIGINT AS attcollation, NULL::VARCHAR[] AS attacl, NULL::VARCHAR[] AS attoptions,
+	'' AS attidentity, '' AS attgenerated, false AS attisdropped, true AS attislocal, 0 AS attinhcount, 0::BIGINT AS attcollation, tarn_acl(acl) AS attacl, NULL::VARCHAR[] AS attoptions,
 	NULL::VARCHAR[] AS attfdwoptions, NULL::VARCHAR AS attmissingval
-	FROM (SELECT relid, num, name, type, modifier, required, initial FROM tarn_columns
-		UNION ALL SELECT oid, position, column_name, type, modifier, false, '' FROM tarn_keys WHERE kind = 'p')
+	FROM (SELECT relid, num, name, type, modifier, required, initial, acl FROM tarn_columns
+		UNION ALL SELECT oid, position, column_name, type, modifier, false, '', '' FROM tarn_keys WHERE kind = 'p')
 	LEFT JOIN tarn_all_types t ON t.oid = type;
 
 CREATE VIEW pg_attrdef AS SELECT (1 << 30) + 16384 + row_number() OVER (ORDER BY relid, num) AS oid, relid AS adrelid, num::SMALLINT AS adnum, initial AS adbin FROM tarn_columns WHERE initial <> '';
@@ -112,10 +113,10 @@ CREATE VIEW pg_description AS SELECT oid AS objoid, 1259::BIGINT AS classoid, 0 
 
 CREATE VIEW pg_depend AS SELECT 1259::BIGINT AS classid, objid, 0 AS objsubid, 1259::BIGINT AS refclassid, refobjid, 0 AS refobjsubid, 'n' AS deptype FROM tarn_dependencies;
 
-CREATE VIEW pg_tables AS SELECT schema AS schemaname, name AS tablename, $user AS tableowner, NULL::VARCHAR AS tablespace, oid IN (SELECT indrelid FROM pg_index) AS hasindexes, false AS hasrules, false AS hastriggers, false AS rowsecurity
+CREATE VIEW pg_tables AS SELECT schema AS schemaname, name AS tablename, pg_get_userbyid(owner) AS tableowner, NULL::VARCHAR AS tablespace, oid IN (SELECT indrelid FROM pg_index) AS hasindexes, false AS hasrules, false AS hastriggers, secured AS rowsecurity
 	FROM tarn_tables WHERE kind = 'r';
 
-CREATE VIEW pg_views AS SELECT schema AS schemaname, name AS viewname, $user AS viewowner, query AS definition FROM tarn_tables WHERE kind = 'v';
+CREATE VIEW pg_views AS SELECT schema AS schemaname, name AS viewname, pg_get_userbyid(owner) AS viewowner, query AS definition FROM tarn_tables WHERE kind = 'v';
 
 CREATE VIEW pg_stat_user_tables AS SELECT oid AS relid, schema AS schemaname, name AS relname, 0::BIGINT AS seq_scan, 0::BIGINT AS idx_scan, rows AS n_live_tup, 0::BIGINT AS n_dead_tup FROM tarn_tables
 	WHERE kind = 'r';
@@ -126,14 +127,6 @@ CREATE VIEW pg_am AS SELECT oid::BIGINT AS oid, amname, 0::BIGINT AS amhandler, 
 
 CREATE VIEW pg_database AS SELECT 1::BIGINT AS oid, $database AS datname, 10::BIGINT AS datdba, 6 AS encoding, 'c' AS datlocprovider, 'C' AS datcollate, 'C' AS datctype, NULL::VARCHAR AS daticulocale,
 	false AS datistemplate, true AS datallowconn, -1 AS datconnlimit, 1663::BIGINT AS dattablespace, NULL::VARCHAR[] AS datacl;
-
-CREATE VIEW pg_roles AS SELECT $user AS rolname, false AS rolsuper, true AS rolinherit, false AS rolcreaterole, false AS rolcreatedb, true AS rolcanlogin, false AS rolreplication, -1 AS rolconnlimit,
-	'********' AS rolpassword, NULL::TIMESTAMPTZ AS rolvaliduntil, false AS rolbypassrls, NULL::VARCHAR[] AS rolconfig, 10::BIGINT AS oid;
-
-CREATE VIEW pg_authid AS FROM pg_roles;
-
-CREATE VIEW pg_user AS SELECT rolname AS usename, oid AS usesysid, false AS usecreatedb, false AS usesuper, false AS userepl, false AS usebypassrls, rolpassword AS passwd,
-	rolvaliduntil AS valuntil, rolconfig AS useconfig FROM pg_roles;
 
 CREATE VIEW pg_settings AS SELECT name, setting, NULL::VARCHAR AS unit, '' AS category, '' AS short_desc, NULL::VARCHAR AS extra_desc, 'user' AS context, 'string' AS vartype, 'default' AS source,
 	NULL::VARCHAR AS min_val, NULL::VARCHAR AS max_val, NULL::VARCHAR[] AS enumvals, setting AS boot_val, setting AS reset_val, false AS pending_restart
@@ -184,30 +177,89 @@ CREATE MACRO tarn_to_regproc(_name) AS coalesce(try_cast(_name AS BIGINT), (SELE
 CREATE MACRO tarn_from_regproc(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, proname AS _shown FROM pg_proc) WHERE _number = _oid), '-');
 CREATE MACRO tarn_to_regnamespace(_name) AS coalesce(try_cast(_name AS BIGINT), (SELECT oid FROM pg_namespace WHERE nspname = tarn_plain(_name)));
 CREATE MACRO tarn_from_regnamespace(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, nspname AS _shown FROM pg_namespace) WHERE _number = _oid), _oid::VARCHAR);
-CREATE MACRO tarn_to_regrole(_name) AS 10::BIGINT;
-CREATE MACRO tarn_from_regrole(_oid) AS $user;
-CREATE MACRO pg_get_userbyid(_oid) AS $user;
+CREATE MACRO tarn_to_regrole(_name) AS coalesce(try_cast(_name AS BIGINT), tarn_role(tarn_plain(_name)));
+CREATE MACRO tarn_from_regrole(_oid) AS pg_get_userbyid(_oid);
+CREATE MACRO pg_get_userbyid(_oid) AS coalesce((SELECT _shown FROM (SELECT oid AS _number, name AS _shown FROM tarn_roles) WHERE _number = _oid), 'unknown (OID=' || _oid || ')');
 CREATE MACRO pg_encoding_to_char(_encoding) AS 'UTF8';
 CREATE MACRO pg_char_to_encoding(_name) AS 6;
 CREATE MACRO parse_ident(_name) AS string_split(replace(_name, '"', ''), '.');
 CREATE MACRO pg_get_keywords() AS TABLE SELECT keyword_name AS word, CASE keyword_category WHEN 'reserved' THEN 'R' ELSE 'U' END AS catcode FROM duckdb_keywords();
 CREATE MACRO quote_literal(_text) AS '''' || replace(_text::VARCHAR, '''', '''''') || '''';
 CREATE MACRO pg_my_temp_schema() AS 0::BIGINT;
-CREATE MACRO acldefault(_kind, _owner) AS if(_kind = 'n', [quote_ident($user) || '=UC/' || quote_ident($user)], []);
+CREATE MACRO acldefault(_kind, _owner) AS (SELECT CASE _kind WHEN 'n' THEN [_shown || '=UC/' || _shown] WHEN 'r' THEN [_shown || '=arwdD/' || _shown] ELSE [] END
+	FROM (SELECT oid AS _number, quoted AS _shown FROM tarn_roles) WHERE _number = _owner);
 CREATE MACRO pg_options_to_table(_options) AS TABLE SELECT NULL::VARCHAR AS option_name, NULL::VARCHAR AS option_value WHERE false;
 CREATE MACRO quote_ident(_name) AS CASE WHEN regexp_full_match(_name, '[a-z_][a-z0-9_$]*') THEN _name ELSE '"' || replace(_name, '"', '""') || '"' END;
 
--- Whoever is connected may read all tables; the nodes check what else a role may do.
+-- Roles and privileges, as far as SHOW ROLES, SHOW GRANTS and SHOW POLICIES reveal them to the caller. The OID 0 is PUBLIC.
 
-CREATE MACRO has_table_privilege(_table, _privilege) AS upper(_privilege) = 'SELECT', (_user, _table, _privilege) AS upper(_privilege) = 'SELECT';
-CREATE MACRO has_column_privilege(_table, _column, _privilege) AS upper(_privilege) = 'SELECT', (_user, _table, _column, _privilege) AS upper(_privilege) = 'SELECT';
-CREATE MACRO has_any_column_privilege(_table, _privilege) AS upper(_privilege) = 'SELECT', (_user, _table, _privilege) AS upper(_privilege) = 'SELECT';
-CREATE MACRO has_schema_privilege(_schema, _privilege) AS upper(_privilege) = 'USAGE', (_user, _schema, _privilege) AS upper(_privilege) = 'USAGE';
-CREATE MACRO has_database_privilege(_database, _privilege) AS upper(_privilege) = 'CONNECT', (_user, _database, _privilege) AS upper(_privilege) = 'CONNECT';
+CREATE VIEW pg_roles AS SELECT name AS rolname, if(listed OR super, super, NULL) AS rolsuper, true AS rolinherit, rolsuper AS rolcreaterole, false AS rolcreatedb,
+	if(listed, login, NULL) AS rolcanlogin, false AS rolreplication, -1 AS rolconnlimit, '********' AS rolpassword, NULL::TIMESTAMPTZ AS rolvaliduntil, rolsuper AS rolbypassrls,
+	NULL::VARCHAR[] AS rolconfig, oid FROM tarn_roles WHERE oid <> 0;
+
+CREATE VIEW pg_authid AS FROM pg_roles;
+
+CREATE VIEW pg_user AS SELECT rolname AS usename, oid AS usesysid, false AS usecreatedb, rolsuper AS usesuper, false AS userepl, rolbypassrls AS usebypassrls, rolpassword AS passwd,
+	rolvaliduntil AS valuntil, rolconfig AS useconfig FROM pg_roles WHERE rolcanlogin;
+
+CREATE VIEW pg_auth_members AS SELECT roleid, member, 10::BIGINT AS grantor, false AS admin_option FROM tarn_members WHERE direct;
+
+CREATE VIEW tarn_table_policies AS SELECT p.oid, relid, t.schema, t.name AS table_name, p.name, command, permissive, list(roleid ORDER BY r.name) AS roleids, list(r.name ORDER BY r.name) AS roles,
+	'(' || nullif(using_condition, '') || ')' AS qual, '(' || nullif(check_condition, '') || ')' AS with_check
+	FROM tarn_policies p JOIN tarn_tables t ON t.oid = relid JOIN tarn_roles r ON r.oid = roleid GROUP BY ALL;
+
+CREATE VIEW pg_policy AS SELECT oid, name AS polname, relid AS polrelid, CASE command WHEN 'SELECT' THEN 'r' WHEN 'INSERT' THEN 'a' WHEN 'UPDATE' THEN 'w' WHEN 'DELETE' THEN 'd' ELSE '*' END AS polcmd,
+	permissive AS polpermissive, if(0 IN roleids, [0::BIGINT], roleids) AS polroles, qual AS polqual, with_check AS polwithcheck FROM tarn_table_policies;
+
+CREATE VIEW pg_policies AS SELECT schema AS schemaname, table_name AS tablename, name AS policyname, if(permissive, 'PERMISSIVE', 'RESTRICTIVE') AS permissive,
+	if(0 IN roleids, ['public'], roles) AS roles, command AS cmd, qual, with_check FROM tarn_table_policies;
+
+CREATE VIEW information_schema_table_privileges AS SELECT DISTINCT pg_get_userbyid(t.owner) AS grantor, if(r.oid = 0, 'PUBLIC', r.name) AS grantee, $database AS table_catalog, schema AS table_schema,
+	t.name AS table_name, privilege AS privilege_type, if(r.oid = t.owner, 'YES', 'NO') AS is_grantable, if(privilege = 'SELECT', 'YES', 'NO') AS with_hierarchy
+	FROM tarn_grants g JOIN tarn_tables t ON t.oid = objid JOIN tarn_roles r ON r.oid = g.grantee WHERE num = 0 AND NOT implied;
+
+CREATE VIEW information_schema_role_table_grants AS FROM information_schema_table_privileges WHERE grantee <> 'PUBLIC' OR pg_has_role(grantor, 'USAGE');
+
+CREATE MACRO tarn_acl(_items) AS string_split(nullif(_items, ''), chr(10));
+
+-- The OID of a role whose privileges the caller may see. Its argument is a name or an OID.
+CREATE MACRO tarn_subject(_role) AS coalesce((SELECT _number FROM (SELECT oid AS _number, name AS _shown FROM tarn_roles WHERE listed) WHERE _role::VARCHAR IN (_shown, _number::VARCHAR)),
+	error('role "' || _role || '" does not exist, or ' || $user || ' is not a member of it; see SHOW ROLES'));
+CREATE MACRO tarn_role(_role) AS (SELECT first(_number ORDER BY _listed DESC) FROM (SELECT oid AS _number, name AS _shown, listed AS _listed FROM tarn_roles) WHERE _role::VARCHAR IN (_shown, _number::VARCHAR));
+CREATE MACRO tarn_privileges(_names, _known) AS list_transform(string_split(upper(_names), ','),
+	lambda _name: CASE WHEN list_contains(_known, trim(_name)) THEN trim(_name) ELSE error('the privilege ' || trim(_name) || ' is not supported here; use ' || array_to_string(_known, ', ')) END);
+
+-- _held is a role's OID, and after a space an object's OID. For a column, its number or * follows after a dot.
+CREATE VIEW tarn_held AS SELECT member || ' ' || objid || unnest(if(num = 0, [''], ['.' || num, '.*'])) AS _held, privilege AS _granted
+	FROM tarn_grants JOIN tarn_members ON roleid = grantee
+	UNION ALL SELECT oid || unnest([' 11', ' 13000']), 'USAGE' FROM tarn_roles;
+CREATE MACRO tarn_holds(_user, _object, _asked) AS CASE WHEN len(_asked) > 0
+	THEN tarn_subject(_user) || ' ' || _object IN (SELECT _held FROM tarn_held WHERE list_contains(_asked, _granted)) END;
+CREATE MACRO tarn_table(_table) AS (SELECT first(_oid ORDER BY list_position($path, _in) NULLS LAST) FROM (SELECT oid AS _oid, schema AS _in, name AS _bare FROM tarn_objects WHERE kind <> 'n')
+	WHERE tarn_plain(_table) IN (_oid::VARCHAR, tarn_shown(_in, _bare)) OR _bare = replace(_table::VARCHAR, '"', '') AND list_contains($path, _in));
+
+CREATE MACRO tarn_on_table(_user, _table, _privilege) AS tarn_holds(_user, tarn_table(_table),
+	tarn_privileges(_privilege, ['SELECT', 'INSERT', 'UPDATE', 'DELETE', 'TRUNCATE', 'REFERENCES', 'TRIGGER']));
+CREATE MACRO tarn_on_column(_user, _table, _number, _privilege) AS CASE WHEN _number IS NOT NULL THEN tarn_on_table(_user, _table, _privilege)
+	OR tarn_holds(_user, tarn_table(_table) || '.' || _number, tarn_privileges(_privilege, ['SELECT', 'INSERT', 'UPDATE', 'REFERENCES'])) END;
+CREATE MACRO tarn_column(_table, _column) AS (SELECT _num FROM (SELECT relid AS _relid, num AS _num, name AS _shown FROM tarn_columns)
+	WHERE _relid = tarn_table(_table) AND _column::VARCHAR IN (_shown, _num::VARCHAR));
+CREATE MACRO tarn_on_schema(_user, _schema, _privilege) AS tarn_holds(_user, (SELECT _oid FROM (SELECT oid AS _oid, name AS _shown FROM tarn_schemas) WHERE _schema::VARCHAR IN (_shown, _oid::VARCHAR)),
+	tarn_privileges(_privilege, ['USAGE', 'CREATE']));
+CREATE MACRO tarn_on_role(_user, _role, _privilege) AS CASE WHEN len(tarn_privileges(_privilege, ['MEMBER', 'USAGE'])) > 0 AND _role IS NOT NULL
+	THEN tarn_subject(_user) || ' ' || coalesce(tarn_role(_role), -1) IN (SELECT member || ' ' || roleid FROM tarn_members) END;
+CREATE MACRO tarn_on_database(_user, _privilege) AS tarn_on_role(_user, 'writer', 'MEMBER') OR 'CONNECT' IN tarn_privileges(_privilege, ['CONNECT', 'CREATE', 'TEMPORARY', 'TEMP']);
+
+CREATE MACRO has_table_privilege(_table, _privilege) AS tarn_on_table($user, _table, _privilege), (_user, _table, _privilege) AS tarn_on_table(_user, _table, _privilege);
+CREATE MACRO has_column_privilege(_table, _column, _privilege) AS tarn_on_column($user, _table, tarn_column(_table, _column), _privilege),
+	(_user, _table, _column, _privilege) AS tarn_on_column(_user, _table, tarn_column(_table, _column), _privilege);
+CREATE MACRO has_any_column_privilege(_table, _privilege) AS tarn_on_column($user, _table, '*', _privilege), (_user, _table, _privilege) AS tarn_on_column(_user, _table, '*', _privilege);
+CREATE MACRO has_schema_privilege(_schema, _privilege) AS tarn_on_schema($user, _schema, _privilege), (_user, _schema, _privilege) AS tarn_on_schema(_user, _schema, _privilege);
+CREATE MACRO has_database_privilege(_database, _privilege) AS tarn_on_database($user, _privilege), (_user, _database, _privilege) AS tarn_on_database(_user, _privilege);
+CREATE MACRO pg_has_role(_role, _privilege) AS tarn_on_role($user, _role, _privilege), (_user, _role, _privilege) AS tarn_on_role(_user, _role, _privilege);
 CREATE MACRO has_function_privilege(_function, _privilege) AS true, (_user, _function, _privilege) AS true;
 CREATE MACRO has_sequence_privilege(_sequence, _privilege) AS false, (_user, _sequence, _privilege) AS false;
 CREATE MACRO has_tablespace_privilege(_space, _privilege) AS false, (_user, _space, _privilege) AS false;
-CREATE MACRO pg_has_role(_role, _privilege) AS true, (_user, _role, _privilege) AS true;
 
 CREATE MACRO pg_table_is_visible(_oid) AS coalesce((SELECT _visible FROM (SELECT oid AS _number, list_contains($path, schema) AS _visible FROM tarn_relations) WHERE _number = _oid), true);
 CREATE MACRO pg_type_is_visible(_oid) AS true;
@@ -262,7 +314,7 @@ CREATE MACRO _pg_expandarray(_array) AS unnest([{'x': _array[i], 'n': i} FOR i I
 
 -- The information schema. The names have a _ where a statement has a dot.
 
-CREATE VIEW information_schema_schemata AS SELECT $database AS catalog_name, nspname AS schema_name, $user AS schema_owner, NULL::VARCHAR AS default_character_set_name FROM pg_namespace;
+CREATE VIEW information_schema_schemata AS SELECT $database AS catalog_name, nspname AS schema_name, pg_get_userbyid(nspowner) AS schema_owner, NULL::VARCHAR AS default_character_set_name FROM pg_namespace;
 
 CREATE VIEW information_schema_tables AS SELECT $database AS table_catalog, schema AS table_schema, name AS table_name, CASE kind WHEN 'v' THEN 'VIEW' ELSE 'BASE TABLE' END AS table_type, NULL::VARCHAR AS self_referencing_column_name,
 	'NO' AS is_insertable_into, 'NO' AS is_typed FROM tarn_tables;

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	_ "embed" // for the definitions
 	"fmt"
 	"strconv"
@@ -62,6 +63,9 @@ type definer struct {
 	views   func() (map[string]*arrow.Schema, error) // columns by name
 	done    map[string]bool
 
+	loadRights func() error // sets rights
+	rights     *rights
+
 	sessions func() (wire.SessionList, error)
 }
 
@@ -80,12 +84,19 @@ func (d *definer) define(st syntax.Statement) error {
 }
 
 func (d *definer) addSource(name string) error {
-	if name != "tarn_settings" && name != "tarn_sessions" {
-		if err := d.load(); err != nil {
-			return err
-		}
+	var err error
+	switch name {
+	case "tarn_settings", "tarn_sessions":
+	case "tarn_roles", "tarn_members":
+		err = d.loadRights()
+	case "tarn_grants", "tarn_policies":
+		err = cmp.Or(d.load(), d.loadRights())
+	default:
+		err = d.load()
 	}
-	_, err := d.conn.AddTable(name, sources[name](d))
+	if err == nil {
+		_, err = d.conn.AddTable(name, sources[name](d))
+	}
 	return err
 }
 

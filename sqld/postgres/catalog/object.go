@@ -39,7 +39,7 @@ func newObjects(all wire.TableList) []object {
 		found = append(found, object{kind: "n", name: name, info: wire.TableInfo{ID: "schema " + name}})
 	}
 	number(found)
-	return found
+	return append(found, object{oid: 2200, kind: "n", name: wire.Public})
 }
 
 // firstOID is the first OID that PostgreSQL does not reserve.
@@ -49,17 +49,7 @@ const firstOID = 16384
 // all nodes.
 func number(all []object) {
 	slices.SortFunc(all, func(a, b object) int { return cmp.Compare(a.info.ID, b.info.ID) })
-	taken := map[int64]bool{}
-	next := func(id string) int64 {
-		h := fnv.New32a()
-		_, _ = h.Write([]byte(id)) // never fails
-		n := firstOID + int64(h.Sum32()>>1)%(1<<30)
-		for taken[n] {
-			n++
-		}
-		taken[n] = true
-		return n
-	}
+	next := oids{}.next
 	for i, o := range all {
 		all[i].oid = next(o.info.ID)
 		all[i].constraints = []int64{next(o.info.ID + " key")}
@@ -67,4 +57,19 @@ func number(all []object) {
 			all[i].constraints = append(all[i].constraints, next(o.info.ID+" check "+check.Name))
 		}
 	}
+}
+
+// oids is a set of assigned OIDs.
+type oids map[int64]bool
+
+// next assigns the first free OID from the hash of an id.
+func (taken oids) next(id string) int64 {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(id)) // never fails
+	n := firstOID + int64(h.Sum32()>>1)%(1<<30)
+	for taken[n] {
+		n++
+	}
+	taken[n] = true
+	return n
 }

@@ -11,7 +11,7 @@ import (
 // catalogOIDs has the OIDs of the system catalogs whose rows have comments or dependencies.
 var catalogOIDs = map[string]int{
 	"pg_type": 1247, "pg_attribute": 1249, "pg_proc": 1255, "pg_class": 1259, "pg_database": 1262, "pg_am": 2601, "pg_attrdef": 2604, "pg_constraint": 2606,
-	"pg_namespace": 2615, "pg_rewrite": 2618, "pg_extension": 3079,
+	"pg_namespace": 2615, "pg_rewrite": 2618, "pg_extension": 3079, "pg_policy": 3256,
 }
 
 // catalogMap returns catalogOIDs as a MAP literal.

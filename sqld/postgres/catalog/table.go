@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sqld/duck"
 	"github.com/tarnlake/tarn/sqld/postgres/value"
@@ -21,6 +22,10 @@ var sources = map[string]func(*definer) duck.Table{
 	"tarn_columns":      (*definer).columnTable,
 	"tarn_sessions":     (*definer).sessionTable,
 	"tarn_settings":     (*definer).settingTable,
+	"tarn_roles":        (*definer).roleTable,
+	"tarn_members":      (*definer).memberTable,
+	"tarn_grants":       (*definer).grantTable,
+	"tarn_policies":     (*definer).policyTable,
 }
 
 // table returns a DuckDB table of int64, string and bool values, whose rows are generated on read. Columns that are not read
@@ -79,8 +84,8 @@ func build(all *arrow.Schema, rows iter.Seq[[]any]) arrow.RecordBatch {
 }
 
 func (d *definer) objectTable() duck.Table {
-	names := []string{"oid", "kind", "schema", "name", "rows", "bytes", "query", "comment", "columns"}
-	types := []arrow.DataType{integers, texts, texts, texts, integers, integers, texts, texts, integers}
+	names := []string{"oid", "kind", "schema", "name", "rows", "bytes", "query", "comment", "owner", "acl", "secured", "columns"}
+	types := []arrow.DataType{integers, texts, texts, texts, integers, integers, texts, texts, integers, texts, bools, integers}
 	return table(names, types, len(d.objects), func(columns []int) (iter.Seq[[]any], error) {
 		width := func(object) int { return 0 }
 		if slices.Contains(columns, len(names)-1) {
@@ -89,14 +94,27 @@ func (d *definer) objectTable() duck.Table {
 			}
 			width = func(o object) int { return len(d.columnsOf(o)) }
 		}
+		r, err := d.rightsFor(names, columns)
 		return func(yield func([]any) bool) {
 			for _, o := range d.objects {
-				if !yield([]any{o.oid, o.kind, o.schema, o.name, o.info.Rows, o.info.Bytes, d.viewDefinition(o), o.info.Comment(), int64(width(o))}) {
+				if !yield([]any{
+					o.oid, o.kind, o.schema, o.name, o.info.Rows, o.info.Bytes, d.viewDefinition(o), o.info.Comment(),
+					r.owner(o).oid, r.acl(o, ""), r.secured[o.info.Name], int64(width(o)),
+				}) {
 					return
 				}
 			}
-		}, nil
+		}, err
 	})
+}
+
+// rightsFor asks the node for the rights only if a scan reads a column that depends on them.
+func (d *definer) rightsFor(names []string, columns []int) (*rights, error) {
+	if !slices.ContainsFunc(columns, func(c int) bool { return names[c] == "owner" || names[c] == "acl" || names[c] == "secured" }) {
+		return newRights(wire.RightsList{}), nil
+	}
+	err := d.loadRights()
+	return d.rights, err
 }
 
 // columnsOf returns the columns of a table or view. That makes DuckDB bind all views, so it is not called for statements that
@@ -126,18 +144,24 @@ func (d *definer) columnTable() duck.Table {
 		}
 		count += len(o.info.Schema.Schema().Fields)
 	}
-	names := []string{"relid", "num", "name", "type", "modifier", "required", "initial", "comment"}
-	types := []arrow.DataType{integers, integers, texts, integers, integers, bools, texts, texts}
-	return table(names, types, count, func([]int) (iter.Seq[[]any], error) { return d.columnRows() })
+	names := []string{"relid", "num", "name", "type", "modifier", "required", "initial", "comment", "acl"}
+	types := []arrow.DataType{integers, integers, texts, integers, integers, bools, texts, texts, texts}
+	return table(names, types, count, func(columns []int) (iter.Seq[[]any], error) {
+		r, err := d.rightsFor(names, columns)
+		if err != nil {
+			return nil, err
+		}
+		return d.columnRows(r)
+	})
 }
 
-func (d *definer) columnRows() (iter.Seq[[]any], error) {
+func (d *definer) columnRows(r *rights) (iter.Seq[[]any], error) {
 	_, err := d.views()
 	return func(yield func([]any) bool) {
 		for _, o := range d.objects {
 			for n, f := range d.columnsOf(o) {
 				t := typeOf(f.Type)
-				if !yield([]any{o.oid, int64(n + 1), f.Name, int64(t.OID), int64(t.Modifier), !f.Nullable, portableDefault(f), f.Doc}) {
+				if !yield([]any{o.oid, int64(n + 1), f.Name, int64(t.OID), int64(t.Modifier), !f.Nullable, portableDefault(f), f.Doc, r.acl(o, f.Name)}) {
 					return
 				}
 			}

@@ -34,7 +34,7 @@ type Session struct {
 // Translate returns the statement in Tarn's dialect, or an error if it would silently have another meaning there.
 func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
 	if st.ChangesRights() || st.ShowsRights() { // the node parses them, and DuckDB never sees them
-		return st, nil
+		return rewrite(st, func(e *editor, i int) { qualifiers(e, i, s.Database) })
 	}
 	st, err := Normalize(st, s.Database)
 	if err != nil {

@@ -3,7 +3,7 @@
 SELECT current_schema(), session_user;
 ----
 current_schema|session_user
-public|ana
+public|admin
 
 SHOW search_path;
 ----
@@ -193,11 +193,11 @@ SELECT 0
 
 -- Users, encodings and disks
 -- columns: rolname, rolcanlogin
--- needed: ^ana\|
+-- needed: ^admin\|
 SELECT u.oid, u.*, d.description FROM pg_catalog.pg_roles u LEFT JOIN pg_catalog.pg_shdescription d ON d.objoid = u.oid ORDER BY u.rolname;
 ----
 rolname|rolcanlogin
-ana|t
+admin|t
 pg_checkpoint|f
 pg_database_owner|f
 pg_execute_server_program|f
@@ -210,6 +210,8 @@ pg_signal_backend|f
 pg_stat_scan_tables|f
 pg_write_all_data|f
 pg_write_server_files|f
+reader|f
+writer|f
 
 SELECT e.contoencoding AS number, pg_catalog.pg_encoding_to_char(e.contoencoding) AS name FROM pg_catalog.pg_conversion e WHERE e.conname = 'none' GROUP BY e.contoencoding ORDER BY 2;
 ----

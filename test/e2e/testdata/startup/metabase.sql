@@ -154,7 +154,7 @@ quote_ident
 SELECT current_user;
 ----
 current_user
-ana
+admin
 
 SET ROLE NONE;
 ----
