@@ -219,6 +219,59 @@ func TestAuditVerifyAndRetention(t *testing.T) {
 	wantVerified(t, r.c, "<nil>")
 }
 
+// TestAuditLogSurvivesDisasters replicates a cluster to a second site, and restores a backup of the promoted site in a third cluster.
+func TestAuditLogSurvivesDisasters(t *testing.T) {
+	t.Parallel()
+	s := newSites(t)
+	first := wire.RestoredAuditTable(s.primary.node.id.Cluster)
+	s.step("CREATE TABLE t (x BIGINT)")
+	anchor := orPanic(audit.Verify(s.primary.c.AuditLog(t.Context(), 0), wire.AuditLink{})).Head
+	s.step("CREATE TABLE u (x BIGINT)")
+	s.primary.stop()
+	orPanic(client.Call(t.Context(), s.second.c, wire.ActionPromote, wire.Promote{}))
+	vault := t.TempDir()
+	s.second.backUpTo(vault)
+
+	third := newTestNode(t, 1)
+	logs := orPanic(third.restore(wire.RestoreBackup{Vault: vault})).Audit
+	second := wire.RestoredAuditTable(s.second.node.id.Cluster)
+	if own := orPanic(audit.Verify(third.c.AuditLog(t.Context(), 0), wire.AuditLink{})); len(logs) != 2 || len(own.Restored) != 2 {
+		t.Errorf("restored %v, and the verification lists %v; want two audit logs", logs, own.Restored)
+	}
+	wantSQL(t, third.c, "SELECT count(*) FROM "+second+" WHERE action = 'backup promote'", "1")
+	for _, r := range []*testNode{s.second, third} {
+		r.node.cfg.SystemRetention = time.Nanosecond
+		if table := orPanic(r.node.engine.Catalog.View().Table(first)); r.node.expiredRows(t.Context(), table) != nil {
+			t.Error("the retention of the query log applies to a restored audit log")
+		}
+		orPanic(audit.Verify(r.c.RestoredAuditLog(t.Context(), first, 0), anchor))
+		wantSQL(t, r.c, "SELECT object_name FROM "+first+" WHERE action = 'table create' ORDER BY number", "t;u")
+		if _, err := trySQL(t.Context(), r.c, "DELETE FROM "+first); !fault.IsCode(err, fault.PermissionDenied) {
+			t.Errorf("a change of a restored audit log: %v", err)
+		}
+	}
+
+	third.tamper("UPDATE " + first + " SET user_name = 'bob' WHERE number = 2")
+	if _, err := audit.Verify(third.c.RestoredAuditLog(t.Context(), first, 0), anchor); !fault.IsCode(err, fault.Corrupt) {
+		t.Errorf("an edited entry: %v", err)
+	}
+	if through := orPanic(third.node.api.ExpireAudit(t.Context(), second, time.Now().Add(time.Hour))); through == 0 {
+		t.Error("a restored audit log never expires")
+	}
+}
+
+func TestRestoredAuditLogNeedsAGrant(t *testing.T) {
+	vault := t.TempDir()
+	source := newTestNode(t, 1)
+	source.query("CREATE TABLE t (x BIGINT)")
+	source.backUpTo(vault)
+	_, admin, ana := newShop(t, 1, vault)
+	query := "SELECT count(*) > 0 FROM " + orPanic(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault})).Audit[0]
+	wantRefusal(t, ana, query, "lacks the privilege SELECT")
+	runScript(t, admin, "GRANT SELECT ON system.audit TO ana")
+	wantSQL(t, ana, query, "true")
+}
+
 func TestAuditOnFullDisks(t *testing.T) {
 	c, admin, ana := newShop(t, 1)
 	runScript(t, admin, "CREATE OR REPLACE MASK hide ON TAG pii USING keyed_hash(value); SELECT count(*) FROM system.audit")

@@ -33,6 +33,9 @@ func (r *testNode) backUpTo(place string) wire.CreatedBackup {
 	return b
 }
 
+// omitAudit keeps new audit entries out of backups, for tests that count bytes or volumes.
+func (r *testNode) omitAudit() { r.node.backups.StoreAudit = nil }
+
 // follow applies the newest backup, and confirms its settings.
 func (r *testNode) follow(place string) (wire.Followed, error) {
 	review, _ := client.Call(r.t.Context(), r.c, wire.ActionReviewBackup, wire.ReviewBackup{RestoreBackup: wire.RestoreBackup{Vault: place}, Follow: true})
@@ -93,7 +96,7 @@ func (r *testNode) contents() string {
 	for _, v := range view.Namespace.Views() {
 		text += fmt.Sprintln(v.Name, v.Query, v.Comment)
 	}
-	for _, t := range view.Tables() {
+	for _, t := range view.WithoutTemporary().Tables() {
 		text += fmt.Sprintln(t.Name, t.Schema.Names(), t.Commit.TotalRows, r.query("SELECT count(*), min(x), max(x) FROM "+t.Name))
 	}
 	return text
@@ -127,6 +130,7 @@ func numbers(values ...int64) func(func(arrow.RecordBatch, error) bool) {
 func TestFollowCommitsOnce(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
+	s.primary.omitAudit()
 	step := func(statements ...string) wire.Followed {
 		t.Helper()
 		before := s.second.node.engine.Catalog.View().Index()
@@ -225,6 +229,7 @@ func TestPromoteDuringStep(t *testing.T) {
 func TestFollowCopiesDeletionsOnly(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
+	s.primary.omitAudit()
 	s.primary.query("CREATE TABLE t (x BIGINT)")
 	values := []int64{-1, -2}
 	for range 50_000 {

@@ -70,7 +70,7 @@ func TestBackup(t *testing.T) {
 	r.query("INSERT INTO orders VALUES (400, 'IT', 'later')")
 	r.query("DELETE FROM shop.keyed")
 	second, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
-	if err != nil || second.CopiedFiles > first.CopiedFiles/2 && second.CopiedFiles > 3 {
+	if err != nil || second.CopiedFiles > first.CopiedFiles/2 && second.CopiedFiles > 4 {
 		t.Errorf("the second backup copied %d files, %v; the first one %d", second.CopiedFiles, err, first.CopiedFiles)
 	}
 	report, err := client.Call(t.Context(), r.c, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
@@ -124,6 +124,7 @@ func TestBackup(t *testing.T) {
 func TestDamagedVault(t *testing.T) {
 	t.Parallel()
 	r := newTestNode(t, 2)
+	r.omitAudit()
 	makeTable(t, r.c)
 	r.append(0, 100)
 	vault := t.TempDir()
@@ -192,6 +193,7 @@ func TestFollow(t *testing.T) {
 	r := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
 	r.addDisks(2)
 	r.start()
+	r.omitAudit()
 	vault := t.TempDir()
 	backUp := func() {
 		t.Helper()

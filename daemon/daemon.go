@@ -382,6 +382,7 @@ func (n *Node) openStorage(background context.Context) error {
 	}
 	n.archiver = archive.New(n.engine, n.id.Cluster, roots.Store, n.cfg.Logger)
 	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: roots.Store, Logger: n.cfg.Logger}
+	n.backups.StoreAudit = func(ctx context.Context) error { return n.api.StoreAudit(ctx) }
 	n.api = n.newAPI()
 
 	if n.id.Fresh {

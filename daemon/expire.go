@@ -27,8 +27,8 @@ func (n *Node) deleteOldRows(ctx context.Context) {
 // expiredRows returns the condition for a table's expired rows, or nil if its rows never expire. System tables lose whole days,
 // which are their partitions.
 func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr {
-	if t.Name == wire.AuditTable {
-		return n.expiredAudit(ctx)
+	if t.Name == wire.AuditTable || wire.IsRestoredAudit(t.Name) {
+		return n.expiredAudit(ctx, t.Name)
 	}
 	if wire.IsSystemTable(t.Name) && n.cfg.SystemRetention > 0 {
 		return isBefore(t, t.Schema.Fields[0].Name, n.clock.Now().Add(-n.cfg.SystemRetention).Truncate(24*time.Hour))
@@ -39,12 +39,12 @@ func (n *Node) expiredRows(ctx context.Context, t *catalog.Snapshot) *expr.Expr 
 	return nil
 }
 
-// expiredAudit is expiredRows for system.audit, which only loses the start of its hash chain.
-func (n *Node) expiredAudit(ctx context.Context) *expr.Expr {
-	if n.cfg.AuditRetention == 0 {
+// expiredAudit is expiredRows for an audit log, which only loses the start of its hash chain. A second site follows the primary's retention.
+func (n *Node) expiredAudit(ctx context.Context, table string) *expr.Expr {
+	if n.cfg.AuditRetention == 0 || table != wire.AuditTable && n.engine.Catalog.View().Following() != nil {
 		return nil
 	}
-	through, err := n.api.ExpireAudit(ctx, n.clock.Now().Add(-n.cfg.AuditRetention).Truncate(24*time.Hour))
+	through, err := n.api.ExpireAudit(ctx, table, n.clock.Now().Add(-n.cfg.AuditRetention).Truncate(24*time.Hour))
 	if err != nil && ctx.Err() == nil {
 		n.cfg.Logger.Warn("cannot expire audit entries; will retry", "error", err)
 	}

@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/client/credential"
@@ -8,6 +10,12 @@ import (
 
 // AuditTable is the stored system table with the audit log.
 const AuditTable = "system.audit"
+
+// RestoredAuditTable returns the name that a cluster's audit log has in other clusters, after a restore or on a second site.
+func RestoredAuditTable(cluster string) string { return fmt.Sprintf("%s_%.8s", AuditTable, cluster) }
+
+// IsRestoredAudit reports whether a name has the form of a RestoredAuditTable.
+func IsRestoredAudit(name string) bool { return strings.HasPrefix(name, AuditTable+"_") }
 
 // Actions on the audit log.
 var (
@@ -24,9 +32,10 @@ type AuditDownload struct {
 
 // ReadAudit requests a page of the audit log. The zero value requests the oldest entries.
 type ReadAudit struct {
-	From   int64 `json:"from,omitempty"`   // number of the first entry, such as AuditPage.Next
-	Seal   bool  `json:"seal,omitempty"`   // first seal the open entries, so that the log has all events until now
-	Newest bool  `json:"newest,omitempty"` // the last page, followed by the open entries
+	Table  string `json:"table,omitempty"`  // a RestoredAuditTable; "": AuditTable
+	From   int64  `json:"from,omitempty"`   // number of the first entry, such as AuditPage.Next
+	Seal   bool   `json:"seal,omitempty"`   // first seal the open entries, so that the log has all events until now
+	Newest bool   `json:"newest,omitempty"` // the last page, followed by the open entries
 }
 
 // AuditPage has consecutive entries of the audit log, and the ends of the hash chain according to the catalog.
@@ -35,6 +44,8 @@ type AuditPage struct {
 	Next    int64        `json:"next,omitempty"` // 0: this is the last page
 	Expired int64        `json:"expired"`        // number of the last entry that retention has removed
 	Head    AuditLink    `json:"head"`           // of the newest entry
+
+	Restored []string `json:"restored,omitempty"` // the tables with the audit logs of other clusters
 }
 
 // AuditLink identifies an audit entry and, through the hash chain, all entries before it.

@@ -115,6 +115,8 @@ type RestoredBackup struct {
 	Backup   string            `json:"backup"`
 	Tables   []RestoredTable   `json:"tables"`
 	Archived ArchivedElsewhere `json:"archived,omitzero"`
+
+	Audit []string `json:"audit,omitempty"` // the restored audit logs; see RestoredAuditTable
 }
 
 // VerifyBackup requests that the files of a backup are read and verified; Backup "" means all backups.

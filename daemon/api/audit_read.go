@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/systable"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -17,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // auditPageSize is the number of sealed or stored entries in a wire.AuditPage.
@@ -28,9 +28,12 @@ type auditState struct {
 	table *catalog.Snapshot // nil: nothing was stored yet
 }
 
-// auditState returns the newest state of the audit log.
-func (s *system) auditState(call context.Context) (auditState, error) {
+// auditState returns the newest state of system.audit, or of a restored audit log.
+func (s *system) auditState(call context.Context, table string) (auditState, error) {
 	view := s.newest(call)
+	if table != wire.AuditTable {
+		return s.restoredAudit(call, view, table)
+	}
 	t, err := access.Resolve(context.Background(), view, wire.AuditTable, expr.At{}, access.Read)
 	if fault.IsCode(err, fault.TableNotFound) {
 		err = nil
@@ -38,22 +41,62 @@ func (s *system) auditState(call context.Context) (auditState, error) {
 	return auditState{view.AuditLog(), t}, err
 }
 
-// readAudit is read for system.audit. It first stores all entries. If that fails, as on full disks, it copies the table to memory and adds
+// restoredAudit returns the audit log of another cluster. The catalog does not have the ends of its chain, so they come from its rows.
+func (s *system) restoredAudit(ctx context.Context, view *catalog.State, table string) (log auditState, err error) {
+	if !slices.Contains(view.RestoredAuditLogs(), table) {
+		return log, fault.Errorf(fault.TableNotFound, "%q is not a restored audit log", table).WithHint("tarn audit verify lists them")
+	}
+	log.Log = audit.NewLog()
+	log.table, err = access.Resolve(context.Background(), view, table, expr.At{}, access.Read)
+	if err != nil {
+		return log, err
+	}
+	if !slices.EqualFunc(log.table.Schema.Fields, systable.Audit.Schema.Fields, func(a, b schema.Field) bool { return arrow.TypeEqual(a.Type, b.Type) }) {
+		return log, fault.Errorf(fault.Corrupt, "%s does not have the columns of an audit log", table).WithHint("check who can write to the vault of its backup")
+	}
+	first, firstErr := s.firstAudit(ctx, log.table, nil, false)
+	last, lastErr := s.firstAudit(ctx, log.table, nil, true)
+	log.Ends = audit.Ends{Expired: max(0, first.Number-1), Head: wire.AuditLink{Number: last.Number, Hash: last.Hash}}
+	return log, cmp.Or(firstErr, lastErr)
+}
+
+// firstAudit returns the first or last stored entry that meets a condition, or the zero value.
+func (s *system) firstAudit(ctx context.Context, t *catalog.Snapshot, where *expr.Expr, isLast bool) (audit.Entry, error) {
+	batches, err := s.collect(ctx, t, &expr.Query{Where: where, OrderBy: []expr.Order{{Expr: expr.Col("number"), Desc: isLast}}, Limit: new(int64(1))})
+	for _, batch := range batches {
+		if batch.NumRows() > 0 {
+			return systable.AuditEntries(batch)[0], nil
+		}
+	}
+	return audit.Entry{}, err
+}
+
+// StoreAudit moves the audit entries of all nodes to system.audit.
+func (s *Server) StoreAudit(ctx context.Context) error {
+	return s.service.queries.system.storeAudit(ctx)
+}
+
+func (s *system) storeAudit(call context.Context) error {
+	s.activities.broadcast(call, activityRequest{Flush: wire.AuditTable})
+	ctx, cancel := detached(call, flushTimeout)
+	defer cancel()
+	return s.queries.auditor.store(ctx, 0)
+}
+
+// readAudit is read for an audit log. It first stores all entries. If that fails, as on full disks, it copies the table to memory and adds
 // the other entries, so that the result is complete.
 func (s *system) readAudit(call context.Context, r systemRows, at expr.At) (systemRows, error) {
 	if err := access.CheckReadsAudit(call, s.newest(call)); err != nil {
 		return r, err
 	}
-	if at.Version != 0 || !at.Time.IsZero() {
-		t, err := s.stored(call, wire.AuditTable, at)
+	if at.Version != 0 || !at.Time.IsZero() || r.Name != wire.AuditTable {
+		at.Table = ""
+		t, err := access.Resolve(context.Background(), s.newest(call), r.Name, at, access.Read)
 		return systemRows{Snapshot: t}, err
 	}
 
-	s.activities.broadcast(call, activityRequest{Flush: wire.AuditTable})
-	ctx, cancel := detached(call, flushTimeout)
-	defer cancel()
-	failed := s.queries.auditor.store(ctx, 0)
-	log, err := s.auditState(call)
+	failed := s.storeAudit(call)
+	log, err := s.auditState(call, r.Name)
 	if err != nil {
 		return r, err
 	}
@@ -82,12 +125,15 @@ func (s *system) auditPage(call context.Context, req wire.ReadAudit) (page wire.
 			return page, err
 		}
 	}
-	log, err := s.auditState(call)
+	log, err := s.auditState(call, cmp.Or(req.Table, wire.AuditTable))
 	if err != nil {
 		return page, err
 	}
 
 	page = wire.AuditPage{Expired: log.Expired, Head: log.Head}
+	if req.Table == "" {
+		page.Restored = s.queries.engine.Catalog.View().RestoredAuditLogs()
+	}
 	if req.Newest {
 		req.From = max(1, log.Head.Number-auditPageSize+1)
 	}
@@ -133,29 +179,23 @@ func (s *system) auditRange(ctx context.Context, log auditState, from, end int64
 	return entries, err
 }
 
-// ExpireAudit ends the retention of the oldest audit entries, up to the first entry with an event at or after a time. It returns the number
+// ExpireAudit ends the retention of the oldest entries of an audit log, up to the first entry with an event at or after a time. It returns the number
 // of the last expired entry. The caller deletes the rows.
-func (s *Server) ExpireAudit(ctx context.Context, before time.Time) (through int64, _ error) {
+func (s *Server) ExpireAudit(ctx context.Context, table string, before time.Time) (through int64, _ error) {
 	ctx, cancel := context.WithCancel(ctx) // releases the memory of the result
 	defer cancel()
 	system := s.service.queries.system
-	log, err := system.auditState(ctx)
+	log, err := system.auditState(ctx, table)
 	if err != nil || log.table == nil {
 		return 0, err
 	}
-	batches, err := system.collect(ctx, log.table, &expr.Query{
-		Select:  []expr.Item{{Expr: expr.Col("number")}},
-		Where:   expr.New(expr.Ge, expr.Col("last_time"), expr.Lit(expr.Timestamp, before.UTC().Format("2006-01-02 15:04:05Z07:00"))),
-		OrderBy: []expr.Order{{Expr: expr.Col("number")}}, Limit: new(int64(1)),
-	})
-	through = log.Stored()
-	for _, batch := range batches {
-		if batch.NumRows() > 0 {
-			through = batch.Column(0).(*array.Int64).Value(0) - 1
-		}
-	}
+	kept, err := system.firstAudit(ctx, log.table, expr.New(expr.Ge, expr.Col("last_time"), expr.Lit(expr.Timestamp, before.UTC().Format("2006-01-02 15:04:05Z07:00"))), false)
+	through = cmp.Or(kept.Number, log.Stored()+1) - 1
 	if err != nil || through <= log.Expired {
 		return log.Expired, err
+	}
+	if table != wire.AuditTable {
+		return through, nil
 	}
 	_, err = s.service.catalog.Change(ctx, catalog.Command{Change: &catalog.ExpireAudit{Through: through}})
 	return through, err

@@ -82,7 +82,15 @@ func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.
 }
 
 // has reports whether a name belongs to a system table.
-func (s *system) has(name string) bool { return s.tables[strings.ToLower(name)].schema != nil }
+func (s *system) has(name string) bool { return s.schemaOf(strings.ToLower(name)) != nil }
+
+// schemaOf returns the columns of a system table, or nil.
+func (s *system) schemaOf(name string) *schema.Schema {
+	if wire.IsRestoredAudit(name) && slices.Contains(s.queries.engine.Catalog.View().RestoredAuditLogs(), name) {
+		name = wire.AuditTable
+	}
+	return s.tables[name].schema
+}
 
 // systemRows is a system table as one caller sees it: a stored snapshot, or an empty snapshot and rows in memory.
 type systemRows struct {
@@ -96,11 +104,11 @@ func (r systemRows) isStored() bool { return r.ID != 0 }
 // empty returns a system table without rows.
 func (s *system) empty(name string) (systemRows, error) {
 	name = strings.ToLower(name)
-	if !s.has(name) {
+	columns := s.schemaOf(name)
+	if columns == nil {
 		return systemRows{}, fault.Errorf(fault.TableNotFound, "table %q does not exist", name).
 			WithHint("the system tables are %s", strings.Join(slices.Sorted(maps.Keys(s.tables)), ", "))
 	}
-	columns := s.tables[name].schema
 	return systemRows{Snapshot: &catalog.Snapshot{Name: name, Schema: columns, Schemas: map[int]*schema.Schema{columns.ID: columns}}}, nil
 }
 
@@ -116,7 +124,7 @@ func (s *system) read(ctx context.Context, name string, at expr.At) (systemRows,
 		return r, cmp.Or(err, s.keep(ctx, batch))
 	}
 
-	if r.Name == wire.AuditTable {
+	if r.Name == wire.AuditTable || wire.IsRestoredAudit(r.Name) {
 		return s.readAudit(ctx, r, at)
 	}
 	if r.Name == wire.MetricsTable {

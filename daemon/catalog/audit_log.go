@@ -16,6 +16,17 @@ func init() { register(&RecordAudit{}, &SealAudit{}, &ExpireAudit{}) }
 // AuditLog returns the ends of the audit log's hash chain, and the entries that are not yet in system.audit.
 func (s *State) AuditLog() audit.Log { return s.audit }
 
+// RestoredAuditLogs returns the names of the tables with the audit logs of other clusters.
+func (s *State) RestoredAuditLogs() (names []string) {
+	for name := range s.Namespace.tables.From(wire.RestoredAuditTable("")) {
+		if !wire.IsRestoredAudit(name) {
+			break
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
 // record adds an applied change to the audit log, once for each client that requested it. Duplicates and retries are
 // not recorded.
 func (s *State) record(c Change, before *State, r Result) {

@@ -146,7 +146,7 @@ func (s *State) Tables() []*Snapshot {
 
 // UserTables returns the number of tables that are not system tables.
 func (s *State) UserTables() int {
-	n := s.Namespace.tables.Len()
+	n := s.Namespace.tables.Len() - len(s.RestoredAuditLogs())
 	for _, name := range []string{wire.QueryLogTable, wire.MetricsTable, wire.AuditTable} {
 		if _, ok := s.Namespace.tables.Get(name); ok {
 			n--

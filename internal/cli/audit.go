@@ -62,6 +62,7 @@ a failed login.`,
 
 func auditExport(conn *connection, out *output) *cobra.Command {
 	var after int64
+	var table string
 	c := &cobra.Command{
 		Use:     "export",
 		Short:   "Print the audit log as JSON lines",
@@ -75,7 +76,7 @@ func auditExport(conn *connection, out *output) *cobra.Command {
 			w := bufio.NewWriter(out.dataOut())
 			lines := json.NewEncoder(w)
 			lines.SetEscapeHTML(false)
-			for page, err := range n.AuditLog(ctx, after) {
+			for page, err := range n.RestoredAuditLog(ctx, table, after) {
 				for _, e := range page.Entries {
 					err = cmp.Or(err, lines.Encode(e))
 				}
@@ -87,11 +88,14 @@ func auditExport(conn *connection, out *output) *cobra.Command {
 		}),
 	}
 	c.Flags().Int64Var(&after, "after", 0, "`NUMBER` omit the entries up to this number")
+	c.Flags().StringVar(&table, "table", "", restoredAuditUsage)
 	return c
 }
 
+const restoredAuditUsage = "`NAME` use this restored audit log of another cluster, such as system.audit_3f9a01c2"
+
 func auditVerify(conn *connection, out *output) *cobra.Command {
-	var anchorText string
+	var anchorText, table string
 	c := &cobra.Command{
 		Use:   "verify [FILE]",
 		Short: "Check that no audit entry was edited or removed",
@@ -100,7 +104,10 @@ with CORRUPT at the first entry that was edited, removed or inserted.
 
 Keep the printed anchor outside the cluster, and pass it to the next run. Only an anchor
 reveals that an attacker with control of the nodes has rewritten the whole chain, or that
-the end of a file is missing.`,
+the end of a file is missing.
+
+After a restore, and on a second site, it also lists the audit logs of other clusters.
+Verify each with --table.`,
 		Example: "  tarn audit verify\n  tarn audit verify --anchor \"$(cat anchor.txt)\"\n  tarn audit verify audit.jsonl",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(c *cobra.Command, files []string) error {
@@ -109,7 +116,9 @@ the end of a file is missing.`,
 				return err
 			}
 			if len(files) == 0 {
-				return conn.withClient(c.Context(), func(n *client.Client) error { return verifyAudit(out, n.AuditLog(c.Context(), 0), anchor) })
+				return conn.withClient(c.Context(), func(n *client.Client) error {
+					return verifyAudit(out, n.RestoredAuditLog(c.Context(), table, 0), anchor)
+				})
 			}
 			file, err := out.openInput(c.Context(), files[0])
 			if err != nil {
@@ -120,6 +129,7 @@ the end of a file is missing.`,
 		},
 	}
 	c.Flags().StringVar(&anchorText, "anchor", "", "`NUMBER:HASH` from an earlier run; the log must still have this entry")
+	c.Flags().StringVar(&table, "table", "", restoredAuditUsage)
 	return out.reportFlag(c)
 }
 
@@ -136,10 +146,14 @@ func verifyAudit(out *output, pages iter.Seq2[wire.AuditPage, error], anchor wir
 		return err
 	}
 	return out.printMessage(v, func() error {
-		if v.Entries == 0 {
-			return out.printLine("the audit log is empty")
+		text := "the audit log is empty"
+		if v.Entries > 0 {
+			text = fmt.Sprintf("entries %d to %d are intact\nanchor %d:%s", v.Head.Number-v.Entries+1, v.Head.Number, v.Head.Number, v.Head.Hash)
 		}
-		return out.printLine("entries %d to %d are intact\nanchor %d:%s", v.Head.Number-v.Entries+1, v.Head.Number, v.Head.Number, v.Head.Hash)
+		for _, table := range v.Restored {
+			text += "\nfor the restored audit log of another cluster: tarn audit verify --table " + table
+		}
+		return out.printLine("%s", text)
 	})
 }
 

@@ -244,6 +244,9 @@ Vaults, storage policies and legal holds in the backup require confirmation.`,
 		for _, t := range done.Tables {
 			fmt.Fprintf(term.stdout, "%s: %s\n", t.Name, fault.Count(t.Rows, "row"))
 		}
+		for _, table := range done.Audit {
+			fmt.Fprintf(term.stdout, "%s: the audit log of the backed-up cluster\n", table)
+		}
 		if err == nil && len(done.Tables) == 0 {
 			fmt.Fprintf(term.stdout, "backup %s has no further tables to restore\n", done.Backup)
 		}

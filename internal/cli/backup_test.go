@@ -19,7 +19,10 @@ func TestRestoreConfirmation(t *testing.T) {
 	refused.fails(2, `legal hold "case" on table "t"`, "nothing was changed", "--yes")
 	script.run("backup", "restore", vault, "--confirm", "other").fails(2, "nothing was changed")
 	digest := regexp.MustCompile(`--confirm (\w+)`).FindStringSubmatch(refused.err)[1]
-	script.run("backup", "restore", vault, "--confirm", digest).ok("t: 0 rows")
+	script.run("backup", "restore", vault, "--confirm", digest).matches("^t: 0 rows", `system.audit_\w+: the audit log`)
+	restored := regexp.MustCompile(`--table (\S+)`).FindStringSubmatch(script.run("audit", "verify").out)[1]
+	script.run("audit", "verify", "--table", restored).matches("^entries 1 to [0-9]+ are intact")
+	script.run("audit", "export", "--table", restored).matches(`"action":"hold set"`)
 	script.run("hold", "list").matches("^case,t")
 	script.run("backup", "restore", vault).matches("no further tables")
 	script.run("backup", "restore", vault, "--exclude", "typo").fails(4, "no table or view")

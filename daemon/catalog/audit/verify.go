@@ -11,6 +11,8 @@ import (
 type Verified struct {
 	Entries int64          `json:"entries"`
 	Head    wire.AuditLink `json:"head"`
+
+	Restored []string `json:"restored,omitempty"` // other audit logs, which were not verified
 }
 
 // Verify checks that no entry was edited, removed or inserted, and returns fault.Corrupt for the first such entry. anchor is the head of
@@ -30,10 +32,11 @@ func Verify(pages iter.Seq2[wire.AuditPage, error], anchor wire.AuditLink) (v Ve
 			if err := checkNext(v.Head, e); err != nil {
 				return v, err
 			}
-			v = Verified{v.Entries + 1, linkOf(e)}
+			v = Verified{Entries: v.Entries + 1, Head: linkOf(e)}
 			isAnchored = isAnchored || v.Head == anchor
 		}
 		head = page.Head
+		v.Restored = page.Restored
 	}
 
 	switch {

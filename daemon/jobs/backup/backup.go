@@ -34,6 +34,7 @@ type Backup struct {
 	Views   []*wire.View  `json:"views,omitempty"`
 	Schemas []string      `json:"schemas,omitempty"`
 	Rights  *rights.State `json:"rights,omitempty"`
+	Audit   []Table       `json:"audit,omitempty"` // the audit logs of the cluster and its predecessors, named by wire.RestoredAuditTable
 
 	Vaults []catalog.Vault `json:"vaults,omitempty"` // that hold archived rows, without their keys
 	Holds  []wire.Hold     `json:"holds,omitempty"`
@@ -62,9 +63,11 @@ const (
 )
 
 // describe returns the backup manifest for a catalog state.
-func describe(view *catalog.State, cluster string, now time.Time) *Backup {
+func describe(whole *catalog.State, cluster string, now time.Time) *Backup {
+	view := whole.WithoutTemporary()
 	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Namespace.Views(), Schemas: view.Namespace.CreatedSchemas(), Holds: view.LegalHolds()}
 	b.Rights = view.Rights
+	b.Audit = describeAudit(whole, cluster)
 	for _, v := range view.Vaults.All() {
 		v.Key = ""
 		b.Vaults = append(b.Vaults, v)
@@ -74,6 +77,23 @@ func describe(view *catalog.State, cluster string, now time.Time) *Backup {
 	}
 	return b
 }
+
+// describeAudit returns the audit logs in a catalog state. The cluster's own log supersedes a copy that has returned with a restore.
+func describeAudit(view *catalog.State, cluster string) (logs []Table) {
+	own := wire.RestoredAuditTable(cluster)
+	for _, t := range view.Tables() {
+		if t.Name == wire.AuditTable || wire.IsRestoredAudit(t.Name) && t.Name != own {
+			logs = append(logs, describeTable(view, t))
+		}
+		if t.Name == wire.AuditTable {
+			logs[len(logs)-1].Name = own
+		}
+	}
+	return logs
+}
+
+// allTables returns the tables, followed by the audit logs.
+func (b *Backup) allTables() []Table { return slices.Concat(b.Tables, b.Audit) }
 
 func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
 	out := Table{

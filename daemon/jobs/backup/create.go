@@ -46,7 +46,7 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 		if err != nil {
 			return done, err
 		}
-		done.Backup = describe(view.WithoutTemporary(), o.Cluster, o.Now)
+		done.Backup = describe(view, o.Cluster, o.Now)
 		done.Backup.Vault = id
 		if failpoint.On(failpoint.BackupByTable) {
 			view = done.Backup.describeLater(e, view)
@@ -81,15 +81,23 @@ func (b *Backup) describeLater(e *engine.Engine, view *catalog.State) *catalog.S
 	return view
 }
 
-// copyTables copies the files of a backup that the vault does not have.
+// copyTables copies the files of a backup that the vault does not have. Audit logs get volumes of their own, because their long
+// retention would keep deleted rows from being pruned.
 func copyTables(ctx context.Context, c *vaultcopy.Copier, b *Backup, meter *progress.Meter) error {
 	defer c.Engine.InUse.Keep(c.View)()
 	defer c.Abort()
-	for _, t := range b.Tables {
+	for _, t := range b.allTables() {
 		meter.Expect(t.Rows)
 	}
-	for _, t := range b.Tables {
-		in, err := c.View.Table(t.Name)
+	if err := copyFiles(ctx, c, b.Audit, meter); err != nil {
+		return err
+	}
+	return copyFiles(ctx, c, b.Tables, meter)
+}
+
+func copyFiles(ctx context.Context, c *vaultcopy.Copier, tables []Table, meter *progress.Meter) error {
+	for _, t := range tables {
+		in, err := c.View.TableByID(t.ID)
 		if err != nil {
 			return err
 		}

@@ -45,7 +45,7 @@ func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, re
 	if fault.IsCode(err, fault.Conflict) && b.isFollowed(e.Catalog.View()) { // by a concurrent call
 		return done, nil
 	}
-	done.Tables = len(p.tables) + len(p.command.Drop)
+	done.Tables = len(slices.DeleteFunc(p.tables, (*tablePlan).isAudit)) + len(p.command.Drop)
 	done.Bytes = p.copiedBytes
 	return done, err
 }
@@ -87,7 +87,7 @@ func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
 	p.command.Follow.Tables = next
 
 	matched := map[catalog.TableID]bool{}
-	for _, t := range p.backup.Tables {
+	for _, t := range p.backup.allTables() {
 		var local *catalog.Snapshot
 		if id := ids[t.ID]; !matched[id] && store.Continues(id, t.TableDefinition) {
 			matched[id] = true
@@ -99,8 +99,10 @@ func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
 		}
 	}
 
-	for _, t := range slices.DeleteFunc(p.view.Tables(), func(t *catalog.Snapshot) bool { return matched[t.ID] || wire.IsSystemTable(t.Name) }) {
-		p.command.Drop = append(p.command.Drop, t.Name)
+	for _, t := range p.view.Tables() {
+		if !matched[t.ID] && (!wire.IsSystemTable(t.Name) || p.backup.hasAudit(t.Name)) {
+			p.command.Drop = append(p.command.Drop, t.Name)
+		}
 	}
 }
 

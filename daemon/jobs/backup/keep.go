@@ -136,7 +136,7 @@ type need struct {
 
 func (b *Backup) needs() map[vault.Ref]need {
 	all := map[vault.Ref]need{}
-	for _, t := range b.Tables {
+	for _, t := range b.allTables() {
 		_ = t.files(func(file catalog.FileHash, of *catalog.Segment, rows int64) error {
 			all[vaultcopy.RefOf(file.File, file.Hash)] = need{rows, of.IsArchived()}
 			return nil

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
@@ -89,8 +90,10 @@ func (b *Backup) check(name, cluster, id string) error {
 		return fmt.Errorf("it is from cluster %q, but the vault belongs to cluster %q", b.Cluster, cluster)
 	case id != "" && b.Vault != "" && b.Vault != id:
 		return fmt.Errorf("it was written to the vault with id %q, but this vault has id %q", b.Vault, id)
-	case slices.Contains(b.Views, nil) || slices.ContainsFunc(b.Tables, Table.isMalformed):
+	case slices.Contains(b.Views, nil) || slices.ContainsFunc(b.allTables(), Table.isMalformed):
 		return errors.New("a view or segment is incomplete")
+	case slices.ContainsFunc(b.Audit, func(t Table) bool { return !wire.IsRestoredAudit(t.Name) }):
+		return errors.New("an audit log has the name of another table")
 	}
 	return nil
 }

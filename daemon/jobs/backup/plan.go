@@ -38,6 +38,8 @@ type tablePlan struct {
 	deletions map[catalog.SegmentID]*catalog.Segment // segments with other deleted rows, by local id
 }
 
+func (d *tablePlan) isAudit() bool { return wire.IsRestoredAudit(d.Name) }
+
 // operation and detail label restore commits in the table history.
 const operation = "restore"
 

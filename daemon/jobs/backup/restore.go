@@ -14,7 +14,7 @@ import (
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// Restore creates the tables that req selects from a backup, in one commit. Without req.Table it also restores the views and schemas,
+// Restore creates the tables that req selects from a backup, in one commit. Without req.Table it also restores the views, schemas and audit logs,
 // and skips tables that were restored from this backup and have not changed since. It changes nothing if a name is taken.
 func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, req wire.RestoreBackup, meter *progress.Meter) (done wire.RestoredBackup, err error) {
 	view, err := e.Catalog.Read(ctx)
@@ -34,6 +34,10 @@ func Restore(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, r
 
 	var tables []Table
 	for _, t := range p.tables {
+		if t.isAudit() {
+			done.Audit = append(done.Audit, t.Name)
+			continue
+		}
 		tables = append(tables, t.Table)
 		done.Tables = append(done.Tables, wire.RestoredTable{Name: t.Name, Version: 1, Rows: t.Rows, Segments: len(t.Segments)})
 	}
@@ -73,6 +77,9 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 		p.command.Rights = &rights.State{Masks: b.Rights.Masks}
 	}
 
+	if req.Table == "" && !isOwn {
+		p.addAudit(req.Exclude)
+	}
 	if req.Table == "" {
 		p.command.Schemas = b.Schemas
 		err = p.addViews(req.Exclude)
@@ -100,7 +107,7 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "--as requires exactly one table").WithHint("--table orders --as %s", req.As)
 	}
 	for _, name := range req.Exclude {
-		if !b.contains(name) {
+		if !b.contains(name) && !b.hasAudit(name) {
 			return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table or view %q", b.Name, name).WithHint("tarn backup list VAULT --output json")
 		}
 	}
@@ -149,6 +156,19 @@ func (p *plan) addTable(t Table, name string, holds []wire.Hold) error {
 	}
 	p.tables = append(p.tables, p.compare(t, nil))
 	return nil
+}
+
+func (b *Backup) hasAudit(name string) bool {
+	return slices.ContainsFunc(b.Audit, func(t Table) bool { return t.Name == name })
+}
+
+// addAudit plans to restore the audit logs that the cluster lacks.
+func (p *plan) addAudit(exclude []string) {
+	for _, t := range p.backup.Audit {
+		if _, err := p.view.Table(t.Name); err != nil && !slices.Contains(exclude, t.Name) {
+			p.tables = append(p.tables, p.compare(t, nil))
+		}
+	}
 }
 
 // addViews plans to restore the views that the cluster lacks.

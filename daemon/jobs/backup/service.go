@@ -26,6 +26,8 @@ type Service struct {
 	Meter   func(context.Context) (m *progress.Meter, end func()) // of a call
 	Places  vaultcopy.Places
 	Logger  *slog.Logger
+
+	StoreAudit func(context.Context) error // moves all audit entries to system.audit; may be nil
 }
 
 func (s *Service) open(ctx context.Context, name string, shared bool) (v *vault.Vault, leave func(), err error) {
@@ -49,12 +51,23 @@ func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wi
 	defer leave()
 	meter, end := s.Meter(ctx)
 	defer end()
+	s.storeAudit(ctx)
 	done, err := Create(ctx, s.Engine, v, Options{Cluster: s.Cluster, Now: s.Now(), Meter: meter})
 	if err != nil {
 		return created, err
 	}
 	s.Logger.Info("a backup was written", "backup", done.Backup.Name, "vault", req.Vault, "tables", len(done.Backup.Tables), "copied_bytes", done.Bytes)
 	return wire.CreatedBackup{Backup: done.Backup.summary(), CopiedFiles: done.Files, CopiedBytes: done.Bytes}, nil
+}
+
+// storeAudit completes the audit log for a backup. A failure, as on full disks, must not prevent the backup.
+func (s *Service) storeAudit(ctx context.Context) {
+	if s.StoreAudit == nil {
+		return
+	}
+	if err := s.StoreAudit(ctx); err != nil {
+		s.Logger.Warn("the backup omits the newest audit entries, because they cannot be stored", "error", err)
+	}
 }
 
 // List returns the backups in a vault. It takes no lock, so that it neither waits for a backup nor makes a backup fail.

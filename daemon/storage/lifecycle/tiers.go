@@ -294,7 +294,7 @@ func (p *Placer) Divide(view *catalog.State, t *catalog.Snapshot) []*catalog.Sna
 
 // onlyOnDisks returns a table without the segments that have copies in vaults. A merge would invalidate these copies.
 func onlyOnDisks(view *catalog.State, t *catalog.Snapshot) *catalog.Snapshot {
-	if view.Following() != nil && !wire.IsSystemTable(t.Name) {
+	if view.Following() != nil && (!wire.IsSystemTable(t.Name) || wire.IsRestoredAudit(t.Name)) {
 		return t.WithSegments(nil) // a merge would make them differ from those of the other cluster
 	}
 	by := catalog.PolicyOf(t.Options)
