@@ -54,6 +54,8 @@ type DeviceFlow struct {
 	Scopes    []string `json:"scopes"`
 	DeviceURL string   `json:"device_url"`
 	TokenURL  string   `json:"token_url"`
+
+	RevocationURL string `json:"revocation_url,omitempty"` // RFC 7009; "": the provider has none with TLS
 }
 
 // Account identifies a person at an identity provider. Unlike a name or an e-mail address, it is never reassigned.

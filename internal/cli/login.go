@@ -81,7 +81,7 @@ password for SQL clients. "tarn token key" prints its S3 key.`,
 func logoutCommand(conn *connection) *cobra.Command {
 	return conn.addFlags(&cobra.Command{
 		Use:     "logout",
-		Short:   "Delete the saved login, and revoke its token",
+		Short:   "Delete the saved login, and revoke its tokens",
 		Example: "  tarn logout",
 		Args:    args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -89,7 +89,9 @@ func logoutCommand(conn *connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cluster.End(c.Context())
+			return cluster.End(c.Context(), func(err error) {
+				fmt.Fprintf(conn.term.stderr, "tarn: the refresh token was not revoked: %s; end the session at the identity provider\n", fault.FromError(err).Message)
+			})
 		},
 	})
 }

@@ -94,9 +94,11 @@ func (p *identityProvider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "maintenance", http.StatusServiceUnavailable)
 	case path == "/.well-known/openid-configuration":
 		answer(200, claims{"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token", "jwks_uri": p.URL + "/keys",
-			"device_authorization_endpoint": p.URL + "/device", "id_token_signing_alg_values_supported": []string{oidc.ES256}})
+			"device_authorization_endpoint": p.URL + "/device", "revocation_endpoint": p.URL + "/revoke", "id_token_signing_alg_values_supported": []string{oidc.ES256}})
 	case path == "/device":
 		answer(200, claims{"device_code": p.grant(r.Form), "user_code": "WDJB-MJHT", "verification_uri": p.URL + "/confirm", "interval": 1, "expires_in": 600})
+	case path == "/revoke" && r.PostForm.Get("client_id") == "tarn":
+		p.redeem(url.Values{"refresh_token": r.PostForm["token"]})
 	case path == "/authorize":
 		http.Redirect(w, r, r.Form.Get("redirect_uri")+"?state="+r.Form.Get("state")+"&code="+p.grant(r.Form), http.StatusFound)
 	case path != "/token":

@@ -112,6 +112,25 @@ func (l *loginLake) dial(option client.Option) *client.Client {
 	return c
 }
 
+func TestLogoutRevokesRefreshToken(t *testing.T) {
+	l := newLoginLake(t)
+	l.logIn()
+	var refresh string
+	l.edit(func(saved *login.Login) {
+		refresh = saved.RefreshToken
+		saved.Expires = 0 // the refresh token outlasts the login token
+	})
+	l.user.run("logout").ok("")
+	if _, works := l.provider.redeem(url.Values{"refresh_token": {refresh}}); works {
+		t.Error("the refresh token works after the logout")
+	}
+
+	l.logIn()
+	l.provider.isDown.Store(true)
+	l.user.run("logout").fails(0, "the refresh token was not revoked", "503")
+	l.user.run("login", "token").fails(13, "not logged in")
+}
+
 func TestLoginByDeviceCode(t *testing.T) {
 	l := newLoginLake(t)
 	l.user.run("login").fails(2, "needs --ca")

@@ -9,6 +9,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -204,13 +206,49 @@ func (c Cluster) Keep(ctx context.Context, first Login, warn func(error)) (token
 	return func() string { return *current.Load() }
 }
 
-// End deletes the saved login, and then revokes its token.
-func (c Cluster) End(ctx context.Context) error {
-	l, damaged := c.load()
-	if err := c.locked(c.remove); err != nil || damaged != nil || !l.IsValid() {
+// End deletes the saved login, and then revokes its tokens. warn gets a failure to revoke the refresh token.
+func (c Cluster) End(ctx context.Context, warn func(error)) error {
+	var l Login
+	err := c.locked(func() error {
+		l, _ = c.load() // under the lock, because a renewal replaces the refresh token; a damaged file has no tokens
+		return c.remove()
+	})
+	if err != nil {
 		return err
 	}
+	err = c.revokeToken(ctx, l)
+	if failure := l.revokeRefreshToken(ctx); failure != nil {
+		warn(failure)
+	}
+	return err
+}
 
+// revokeRefreshToken implements RFC 7009.
+func (l Login) revokeRefreshToken(ctx context.Context) error {
+	if l.RefreshToken == "" || l.Provider.RevocationURL == "" {
+		return nil
+	}
+	form := url.Values{"token": {l.RefreshToken}, "token_type_hint": {"refresh_token"}, "client_id": {l.Provider.ClientID}}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, l.Provider.RevocationURL, strings.NewReader(form.Encode()))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	res, err := (&http.Client{Timeout: requestTime}).Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		return fault.Errorf(fault.Unavailable, "%s answered with status %d", l.Provider.RevocationURL, res.StatusCode)
+	}
+	return nil
+}
+
+func (c Cluster) revokeToken(ctx context.Context, l Login) error {
+	if !l.IsValid() {
+		return nil
+	}
 	n, err := client.Dial(ctx, c.Addr, client.WithToken(l.Token, c.Authorities(l)))
 	if err == nil {
 		defer n.Close()

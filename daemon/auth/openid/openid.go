@@ -87,7 +87,14 @@ func (c *Client) DeviceFlow(ctx context.Context, p wire.Provider) (wire.DeviceFl
 		return wire.DeviceFlow{}, fault.Errorf(fault.Unsupported, "the identity provider %s has no device authorization endpoint with TLS", p.Issuer).
 			WithHint("an administrator can enable the device authorization grant at the provider")
 	}
-	return wire.DeviceFlow{ClientID: p.ClientID, Scopes: scopes(p), DeviceURL: at.DeviceAuthURL, TokenURL: at.TokenURL}, nil
+	flow := wire.DeviceFlow{ClientID: p.ClientID, Scopes: scopes(p), DeviceURL: at.DeviceAuthURL, TokenURL: at.TokenURL}
+	var revocation struct {
+		URL string `json:"revocation_endpoint"`
+	}
+	if found.Claims(&revocation) == nil && isSecure(revocation.URL) {
+		flow.RevocationURL = revocation.URL
+	}
+	return flow, nil
 }
 
 func scopes(p wire.Provider) []string { return append([]string{oidc.ScopeOpenID}, p.Scopes...) }
