@@ -99,6 +99,7 @@ func (c *catalog) refresh() (*listing, error) {
 		changes = wire.Changes{Reset: true}
 		begun = time.Time{}
 	} else if err != nil {
+		c.suspendIfStale(old, err)
 		return nil, err
 	}
 	l, changed := old.apply(changes, begun)

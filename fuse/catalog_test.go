@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
 )
 
 type clock struct {
@@ -50,6 +51,29 @@ func TestCatalogAge(t *testing.T) {
 	at.advance(1)
 	if got := parts(); got != 2 {
 		t.Errorf("%d parts after a second; want 2", got)
+	}
+}
+
+func TestLongOutageRevokesParts(t *testing.T) {
+	l := shopLake()
+	at := &clock{now: epoch}
+	c := newCatalog(t.Context(), l, time.Second, at.Now)
+	_, e, _ := must(c.table(t.Context(), "log")).root.entries.Min()
+	l.setDown(fault.Errorf(fault.Unavailable, "down"))
+	for _, step := range []struct {
+		wait        time.Duration
+		revocations int
+		errno       syscall.Errno
+	}{{maxOutage - 1, 0, 0}, {1, 1, syscall.EIO}, {maxOutage, 1, syscall.EIO}} {
+		at.advance(step.wait)
+		_, _ = c.list(t.Context())
+		if got := c.latest(); got.revocations != step.revocations || errnoOf(got.check(e.part)) != step.errno || got.Table("log") == nil {
+			t.Errorf("%+v: %d revocations, %v, tables %v", step, got.revocations, got.check(e.part), got.Dirs())
+		}
+	}
+	l.setDown(nil)
+	if err := c.checkOpen(t.Context(), e.part); err != nil {
+		t.Errorf("after the outage: %v", err)
 	}
 }
 

@@ -88,6 +88,9 @@ const (
 	// has left the listing, because query engines list files first and open them
 	// later.
 	lease = 15 * time.Minute
+
+	// maxOutage is how long cached bytes stay readable while the mount cannot learn of revocations.
+	maxOutage = 5 * time.Minute
 )
 
 func (o Options) withDefaults() (Options, error) {

@@ -17,7 +17,7 @@ type listing struct {
 	dirs      btree.Map[string, string]          // by table id
 
 	revocations int   // how often a table has left the listing, or its restriction has changed
-	refusal     error // why the cluster has rejected the mount's credentials; the listing is then empty
+	refusal     error // why no part may be read: a long outage, or rejected credentials, which also empty the listing
 }
 
 // apply returns the listing after some changes, and the former directories of the changed tables. Calls must not be concurrent.

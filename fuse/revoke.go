@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 )
@@ -15,10 +16,25 @@ import (
 
 // check rejects a part that the mount's user may no longer read.
 func (l *listing) check(p *tablePart) error {
-	if l.has(p.tableID, p.restriction) {
+	if l.refusal == nil && l.has(p.tableID, p.restriction) {
 		return nil
 	}
 	return cmp.Or[error](l.refusal, fault.Errorf(fault.VersionNotFound, "table %q was dropped, or its privileges, policies or masks have changed", p.table).WithHint("list the table again"))
+}
+
+// suspendIfStale rejects all parts until the next refresh, if an outage has lasted for maxOutage. The listing keeps its tables,
+// because engines would take an empty directory for an empty table.
+func (c *catalog) suspendIfStale(old *listing, cause error) {
+	if old.refusal != nil || c.now().Sub(old.at) < maxOutage {
+		return
+	}
+	l, _ := old.apply(wire.Changes{Cursor: old.cursor}, old.at)
+	l.refusal = cause
+	l.revocations++
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.listing = l
 }
 
 // checkOpen is like check, but refreshes the listing before it rejects a part, because the part may be newer than the listing.
