@@ -262,3 +262,14 @@ func TestTemporaryTablesOfUsers(t *testing.T) {
 		}
 	}
 }
+
+func TestNoTransactionOutlastsARevokedView(t *testing.T) {
+	t.Parallel()
+	lake := startSecuredLake(t)
+	admin := lake.connectAs(t, "admin", "CREATE USER ana; CREATE VIEW v AS SELECT 'secret' AS name; GRANT SELECT ON v TO ana")
+	ana := lake.connectAs(t, "ana", "BEGIN", "SELECT * FROM v")
+	textAnswer(t, admin, "REVOKE SELECT ON v FROM ana; DROP VIEW v")
+	if got := textAnswer(t, ana, "SELECT * FROM v"); strings.Contains(got, "secret") {
+		t.Errorf("after the revocation: %s", got)
+	}
+}

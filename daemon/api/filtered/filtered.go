@@ -76,7 +76,7 @@ func Describe(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wir
 // Open returns the caller's part of a table version, or nil if the caller may read all of it. The caller must meet access.Select. It fails
 // with fault.PermissionDenied if that part cannot be presented as files.
 func (s *Service) Open(ctx context.Context, view *catalog.State, t *catalog.Snapshot) (*Table, error) {
-	r := access.Of(ctx, view, t).Restriction(t.Schema, time.Now())
+	r := access.Of(ctx, view, t).Restriction(t.Schema, time.Time{})
 	if r == nil {
 		return nil, nil
 	}
@@ -92,19 +92,16 @@ func (t *Table) checkImmutable(ctx context.Context, r *expr.Restriction) error {
 	if len(t.Info.Schema.Fields) == 0 {
 		return rights.Denied("permission denied for table %q: version %d has none of the granted columns", t.Info.Name, t.Info.Version)
 	}
-	bind := func() error {
+	bind := func(now time.Time) error {
+		r.Now = now
 		_, err := scan.New(ctx, t.snap.WithSegments(nil), &expr.Query{Table: t.Info.Name, Select: t.columns(), Restriction: r}, scan.Options{})
 		return err
 	}
-	if err := bind(); err != nil {
+	if err := bind(time.Time{}); err == nil || bind(time.Now()) != nil { // only a failure needs the second call, to find its cause
 		return err
 	}
-	r.Now = time.Time{}
-	if bind() != nil {
-		return rights.Denied("table %q cannot be read as files, because a row policy or mask depends on the current time", t.Info.Name).
-			WithHint("query the table with SQL, or ask its owner to replace now() by a constant")
-	}
-	return nil
+	return rights.Denied("table %q cannot be read as files, because a row policy or mask depends on the current time", t.Info.Name).
+		WithHint("query the table with SQL, or ask its owner to replace now() by a constant")
 }
 
 func (t *Table) columns() (items []expr.Item) {

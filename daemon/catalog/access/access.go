@@ -152,18 +152,20 @@ func checkUnchanged(ctx context.Context, t *catalog.Snapshot, n Need) error {
 		return nil
 	}
 	changed := (base.Rights != newest.Rights || before.Rules != now.Rules) && !reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now))
-	if changed || isRevokedOnReplacement(ctx, newest, before, n) {
+	named, err := newest.Table(before.Name)
+	isReplaced := err == nil && named.ID != t.ID // GRANT and REVOKE no longer reach a replaced table
+	if changed || isReplaced && isRevoked(ctx, before.Name, n) {
 		return fault.Errorf(fault.Conflict, "the privileges of %s on table %q have changed during the transaction", who.User, t.Name).
 			WithHint("ROLLBACK, and run the transaction again")
 	}
 	return nil
 }
 
-// isRevokedOnReplacement reports whether another table has taken the name of t, and the caller does not meet a need on it. GRANT and
-// REVOKE no longer reach a replaced table.
-func isRevokedOnReplacement(ctx context.Context, newest *catalog.State, t *catalog.Snapshot, n Need) bool {
-	named, err := newest.Snapshot(t.Name, expr.At{})
-	return err == nil && named.ID != t.ID && check(Of(ctx, newest, named), t.Name, n) != nil
+// isRevoked reports whether the caller met a need on a name when its transaction began, but does not meet it in the newest state.
+func isRevoked(ctx context.Context, name string, n Need) bool {
+	meets := func(view *catalog.State) bool { return check(view.AccessTo(Caller(ctx, view), name), name, n) == nil }
+	tx := replica.TransactionOf(ctx)
+	return tx != nil && !meets(tx.Newest()) && meets(tx.Base())
 }
 
 // Recheck rejects a caller who no longer meets a need on a table at the end of a write, or whose policies have changed since it had the

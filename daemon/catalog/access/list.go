@@ -7,7 +7,6 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
@@ -46,12 +45,7 @@ func isReadable(ctx context.Context, view *catalog.State, v *wire.View) bool {
 			return false
 		}
 	}
-	if tx := replica.TransactionOf(ctx); tx != nil { // an open transaction must not outlast a revocation
-		if _, existed := tx.Base().Namespace.View(v.Name); existed && !Allowed(ctx, tx.Newest(), v.Name, Select) {
-			return false
-		}
-	}
-	return Allowed(ctx, view, v.Name, Select)
+	return Allowed(ctx, view, v.Name, Select) && !isRevoked(ctx, v.Name, Select)
 }
 
 // Tables returns the newest versions of the tables on which the caller meets a need, sorted by name.
