@@ -62,8 +62,10 @@ type User struct {
 	Refusal string `json:"refusal,omitempty"` // why the claim was rejected; "": it was accepted
 	Expired bool   `json:"expired,omitempty"` // the credentials have expired
 
-	Standby bool `json:"standby,omitempty"` // the cluster is a read-only standby; set only by ActionWhoAmI
-	Admin   bool `json:"admin,omitempty"`   // the user is an administrator; set only by ActionWhoAmI
+	// Only ActionWhoAmI sets these.
+	Cluster string `json:"cluster,omitempty"` // UUID
+	Standby bool   `json:"standby,omitempty"` // the cluster is a read-only standby
+	Admin   bool   `json:"admin,omitempty"`   // the user is an administrator
 }
 
 // NewSession requests temporary credentials, valid for an hour or until the user's access token ends: an S3 key for one table,

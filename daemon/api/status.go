@@ -58,7 +58,7 @@ func (s *status) standby() *wire.Standby {
 
 func (s *status) whoAmI(ctx context.Context, _ wire.None) (wire.User, error) {
 	who := access.Caller(ctx, s.catalog.View())
-	return wire.User{ID: auth.UserOf(ctx).Credential, Name: who.User, Admin: who.IsAdmin(), Standby: s.standby() != nil}, nil
+	return wire.User{ID: auth.UserOf(ctx).Credential, Name: who.User, Admin: who.IsAdmin(), Cluster: s.node.Cluster, Standby: s.standby() != nil}, nil
 }
 
 // setClock returns the time of the catalog's commit clock. With req.Set, it first resets that clock to wall-clock time.

@@ -36,8 +36,8 @@ const Name = ".ingest"
 // Lake is the access to a cluster that the drop box needs; *client.Client
 // implements it. It must be safe for concurrent use.
 type Lake interface {
-	// Status returns the cluster status, which includes the cluster id.
-	Status(ctx context.Context) (wire.Status, error)
+	// WhoAmI describes the caller, and has the cluster id. It needs no privilege.
+	WhoAmI(ctx context.Context) (wire.User, error)
 
 	// Table describes the table called name at the snapshot at.
 	Table(ctx context.Context, name string, at expr.At) (wire.TableInfo, error)
@@ -122,12 +122,12 @@ type Stats struct {
 // Open starts a drop box, and resumes loading the files that an earlier mount has left in its local spool directory. ctx limits
 // only this call. The caller must close the box.
 func Open(ctx context.Context, lake Lake, opts Options) (*Box, error) {
-	status, err := lake.Status(ctx)
+	user, err := lake.WhoAmI(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	spool, err := openSpool(ctx, opts.CacheDir, status.Cluster, opts.MountDir)
+	spool, err := openSpool(ctx, opts.CacheDir, user.Cluster, opts.MountDir)
 	if err != nil {
 		return nil, err
 	}

@@ -167,6 +167,19 @@ func TestOutage(t *testing.T) {
 	}
 }
 
+func TestUserWithOnlyInsert(t *testing.T) {
+	x := start(t, time.Millisecond)
+	x.lake.change(func() { x.lake.insertOnly = true })
+	for _, text := range []string{"duplicate: false", "duplicate: true"} {
+		x.sh(`rm -f a.csv.done; printf 'n\n1\n' > a.csv`)
+		x.wantReceipt("a.csv.done", text)
+	}
+	x.lake.change(func() { x.lake.down = errDenied })
+	x.sh(`printf 'n\n2\n' > b.csv`)
+	x.wantReceipt("b.csv.rejected", "PERMISSION_DENIED")
+	x.wantValues(1)
+}
+
 // TestUnknownOutcome restarts the mount after a load without an answer.
 func TestUnknownOutcome(t *testing.T) {
 	forget := func(l *fakeLake) {

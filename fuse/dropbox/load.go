@@ -158,11 +158,20 @@ func (j *job) begin(ctx context.Context, table wire.TableInfo) error {
 		return nil
 	}
 
-	commits, err := j.box.lake.History(ctx, table.Name)
+	commits, err := j.history(ctx)
 	if err != nil || len(commits) > 0 && commits[0].Version <= first.Version+1 {
 		return err
 	}
 	return j.unknownOutcome("the table has had too many commits since version " + strconv.FormatInt(first.Version, 10) + " to remember it")
+}
+
+// history returns the retained versions of the table, or none if the user may not read all of it.
+func (j *job) history(ctx context.Context) ([]wire.Commit, error) {
+	commits, err := j.box.lake.History(ctx, j.file.folder.table)
+	if fault.IsCode(err, fault.PermissionDenied) {
+		return nil, nil
+	}
+	return commits, err
 }
 
 func (j *job) unknownOutcome(why string) error {
@@ -187,7 +196,7 @@ func (j *job) record(first *attempt) error {
 
 // earlier describes the earlier commit with the file's idempotency key.
 func (j *job) earlier(ctx context.Context, version int64) (result, error) {
-	commits, err := j.box.lake.History(ctx, j.file.folder.table)
+	commits, err := j.history(ctx)
 	if err != nil {
 		return result{}, err
 	}

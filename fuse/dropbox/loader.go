@@ -83,10 +83,11 @@ func (j *job) finish(ctx context.Context) error {
 // mismatches lists the error codes of rows that do not fit the table.
 var mismatches = []fault.Code{fault.SchemaMismatch, fault.KeyExists, fault.NotNullViolation, fault.CheckViolation}
 
-// permanent lists the error codes for which a file is rejected. Loads that fail otherwise are retried, even after credential
-// errors, which the next mount may fix.
+// permanent lists the error codes for which a file is rejected. Loads that fail otherwise are retried, even after a failed
+// authentication, which the next mount may fix.
 var permanent = append([]fault.Code{
 	fault.InvalidArgument, fault.Unsupported, fault.TableNotFound, fault.ColumnNotFound, fault.BadInput, fault.Held, fault.LimitExceeded,
+	fault.PermissionDenied,
 }, mismatches...)
 
 func isPermanent(err error) bool {

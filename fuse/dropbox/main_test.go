@@ -44,9 +44,12 @@ type fakeLake struct {
 	down       error // the answer to every load
 	loseAnswer bool  // the next load commits, and then the lake is down
 	loseCommit bool  // the next load does not commit, and then the lake is down
+	insertOnly bool  // the user lacks SELECT
 }
 
 var errDown = fault.Errorf(fault.Unavailable, "no node answers")
+
+var errDenied = fault.Errorf(fault.PermissionDenied, "permission denied")
 
 func (l *fakeLake) change(f func()) {
 	l.mu.Lock()
@@ -56,8 +59,8 @@ func (l *fakeLake) change(f func()) {
 
 func (l *fakeLake) version() int64 { return l.commits[len(l.commits)-1].Version }
 
-func (l *fakeLake) Status(context.Context) (wire.Status, error) {
-	return wire.Status{Cluster: "c1"}, nil
+func (l *fakeLake) WhoAmI(context.Context) (wire.User, error) {
+	return wire.User{Cluster: "c1"}, nil
 }
 
 func (l *fakeLake) Table(_ context.Context, name string, _ expr.At) (wire.TableInfo, error) {
@@ -67,7 +70,7 @@ func (l *fakeLake) Table(_ context.Context, name string, _ expr.At) (wire.TableI
 		return wire.TableInfo{}, fault.Errorf(fault.TableNotFound, "table %q does not exist", name)
 	}
 	fields := []schema.Field{{ID: 1, Name: "n", Type: arrow.PrimitiveTypes.Int64, Nullable: true}}
-	return wire.TableInfo{Name: name, ID: l.id, Version: l.version(), Schema: wire.SchemaInfo{Fields: fields}}, nil
+	return wire.TableInfo{Name: name, ID: l.id, Version: l.version(), Restricted: l.insertOnly, Schema: wire.SchemaInfo{Fields: fields}}, nil
 }
 
 type tableMap map[string]*wire.TableInfo
@@ -77,7 +80,7 @@ func (m tableMap) Dirs() []string                   { return slices.Sorted(maps.
 
 func (l *fakeLake) tables(ctx context.Context) Tables {
 	info, err := l.Table(ctx, "orders", expr.At{})
-	if err != nil {
+	if err != nil || info.Restricted {
 		return tableMap{}
 	}
 	return tableMap{"orders": &info}
@@ -86,6 +89,9 @@ func (l *fakeLake) tables(ctx context.Context) Tables {
 func (l *fakeLake) History(context.Context, string) ([]wire.Commit, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.insertOnly {
+		return nil, errDenied
+	}
 	return slices.Clone(l.commits), nil
 }
 

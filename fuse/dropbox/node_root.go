@@ -4,9 +4,12 @@ import (
 	"context"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
 )
 
 // rootNode is the inode of the drop box directory, .ingest. It has a subdirectory for each table, and for each dropped table
@@ -66,7 +69,7 @@ func (b *Box) findFolder(ctx context.Context, name string) *folder {
 		return d
 	}
 
-	info := b.opts.Tables(ctx).Table(name)
+	info := b.findTable(ctx, name)
 	if info == nil {
 		return nil
 	}
@@ -75,6 +78,22 @@ func (b *Box) findFolder(ctx context.Context, name string) *folder {
 	defer b.mu.Unlock()
 	return b.folderOf(name, info.Name)
 }
+
+// findTable returns the table with a directory name, or nil. The mount does not list a table on which the user has only INSERT.
+func (b *Box) findTable(ctx context.Context, name string) *wire.TableInfo {
+	if info := b.opts.Tables(ctx).Table(name); info != nil {
+		return info
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	if info, err := b.lake.Table(ctx, name, expr.At{}); err == nil && info.Restricted {
+		return &info
+	}
+	return nil
+}
+
+// findTimeout limits how long a cluster that is down delays the lookup of an unlisted table.
+const findTimeout = 2 * time.Second
 
 // Readdir lists the drop box's per-table directories.
 func (r *rootNode) Readdir(ctx context.Context) (fs.DirStream, syscall.Errno) {
