@@ -100,6 +100,7 @@ func (t *table) branch(at *Snapshot) *table {
 	next.holds = nil
 	next.legal = nil
 	next.positions = nil
+	next.predecessors = nil
 	next.sources = append([]TableID{t.id}, t.sources...)
 	next.commits = collections.List[Commit]{}
 	next.producers = collections.NewWindow[producer]()

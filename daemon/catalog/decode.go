@@ -256,6 +256,7 @@ func (d *decoder) takeTable(r tableRecord) error {
 	t.created = r.Created
 	t.forgot = r.Forgot
 	t.sources = r.Sources
+	t.predecessors = r.Replaces
 	t.keyedSince = r.KeyedSince
 	t.holds = r.Holds
 	t.legal = r.Legal

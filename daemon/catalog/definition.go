@@ -52,14 +52,19 @@ func (ts *TableStore) HasDefinition(id TableID, d TableDefinition) bool {
 }
 
 // WithCurrentRules returns the definition from an earlier backup of a table with the access rules that the table has now, even if it is
-// dropped. It returns d unchanged if the table is gone, or its id was reused after a recovery.
-func (ts *TableStore) WithCurrentRules(id TableID, d TableDefinition) TableDefinition {
-	t := ts.tableEvenDropped(id)
-	if t == nil || len(d.Schemas) == 0 {
+// dropped or replaced. It returns d unchanged if the table is gone without a successor, or its id was reused after a recovery.
+func (s *State) WithCurrentRules(id TableID, d TableDefinition) TableDefinition {
+	if len(d.Schemas) == 0 {
 		return d
 	}
-	if last := d.Schemas[len(d.Schemas)-1]; t.schemas[last.ID] != nil && reflect.DeepEqual(t.schemas[last.ID].Fields, last.Fields) {
-		d.Rules = t.rules
+	last := d.Schemas[len(d.Schemas)-1]
+	t := s.TableStore.tableEvenDropped(id)
+	if t == nil {
+		if all := s.TableStore.successors(); all[id] != nil {
+			d.Rules = all.rulesOf(s, id, d.Rules, last.Schema())
+		}
+	} else if t.schemas[last.ID] != nil && reflect.DeepEqual(t.schemas[last.ID].Fields, last.Fields) {
+		d.Rules = s.EvenDropped(id).Rules
 		d.LastField = max(d.LastField, t.lastField) // so that no new column gets the rules of a later column
 	}
 	return d

@@ -56,6 +56,10 @@ func (c *DropTable) apply(s *State) (Result, error) {
 		return Result{Version: t.newest.Version}, nil
 	}
 
+	if c.replaced {
+		t = new(*t)
+		t.predecessors = nil
+	}
 	edit(&s.TableStore.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by), c.replaced})
 	s.limitDropped(t.name)
 	return Result{Version: t.newest.Version}, nil
@@ -98,7 +102,7 @@ func (*UndropTable) audit(_ *State, r Result) audit.Entry {
 func (c *UndropTable) apply(s *State) (Result, error) {
 	who := s.caller()
 	d, err := s.droppedNamed(c.Name)
-	if err != nil && who.Rank == "" || err == nil && !s.Rights.Access(who, d.name, d.rules).Manages() {
+	if err != nil && who.Rank == "" || err == nil && !s.Rights.Access(who, d.name, s.EvenDropped(d.id).Rules).Manages() {
 		return Result{}, fault.Errorf(fault.TableNotFound, "there is no dropped table %q that %s owns", c.Name, who.User).WithHint("tarn table list --dropped")
 	}
 	if err != nil {
@@ -106,6 +110,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	}
 
 	t := *d.table
+	t.rules = s.EvenDropped(d.id).Rules
 	t.name = cmp.Or(c.As, t.name)
 	if err := cmp.Or(checkTableName(t.name), s.CheckCreates(who, t.name)); err != nil {
 		return Result{}, err

@@ -130,6 +130,7 @@ type tableRecord struct {
 	Forgot     time.Time   `json:"producers_evicted_at,omitzero"`
 	Dropped    *dropRecord `json:"dropped,omitempty"`
 	Sources    []TableID   `json:"sources,omitempty"`
+	Replaces   []TableID   `json:"replaces,omitempty"`
 	KeyedSince int         `json:"keyed_since,omitempty"`
 	Holds      []hold      `json:"holds,omitempty"`
 	Legal      []legalHold `json:"legal_holds,omitempty"`
@@ -346,7 +347,7 @@ func (e *encoder) storage(s *State) {
 func (e *encoder) table(t *table, dropped *dropRecord) {
 	r := tableRecord{
 		ID: t.id, TableDefinition: t.definition(), Created: t.created, Forgot: t.forgot,
-		Dropped: dropped, Sources: t.sources, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal, Positions: t.positions,
+		Dropped: dropped, Sources: t.sources, Replaces: t.predecessors, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal, Positions: t.positions,
 	}
 	e.put(record{Table: &r})
 	for _, c := range t.commits.View() {

@@ -2,11 +2,13 @@ package catalog
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -97,7 +99,13 @@ func (s *State) Queried(name string, q *expr.Query) (*Snapshot, error) {
 	if err != nil || q.Except == (expr.At{}) {
 		return t, err
 	}
-	other, err := s.Snapshot(name, q.Except)
+	except := q.Except
+	except.Table = fmt.Sprint(t.ID)
+	if q.Except.Table != "" && q.Except.Table != except.Table {
+		return nil, fault.Errorf(fault.InvalidArgument, `"except" must be a version of table %q, which has the id %s`, t.Name, except.Table).
+			WithHint("give only the version or the time")
+	}
+	other, err := s.Snapshot(name, except)
 	if err != nil {
 		return nil, err
 	}

@@ -29,6 +29,8 @@ type table struct {
 	positions []position // sorted by name
 	sources   []TableID  // clone ancestry: the source table, its source, and so on
 
+	predecessors []TableID // the tables that it has replaced, directly or not, oldest first; nil once it is replaced itself
+
 	keyedSince int // the first schema whose versions have the primary key; 0: all have it
 
 	commits   collections.List[Commit] // kept versions, oldest first

@@ -147,13 +147,13 @@ func checkUnchanged(ctx context.Context, t *catalog.Snapshot, n Need) error {
 	}
 
 	before := base.TableStore.EvenDropped(t.ID)
-	now := newest.TableStore.EvenDropped(t.ID)
+	now := newest.EvenDropped(t.ID)
 	if before == nil || now == nil {
 		return nil
 	}
 	changed := (base.Rights != newest.Rights || before.Rules != now.Rules) && !reflect.DeepEqual(Of(ctx, base, before), Of(ctx, newest, now))
 	named, err := newest.Table(before.Name)
-	isReplaced := err == nil && named.ID != t.ID // GRANT and REVOKE no longer reach a replaced table
+	isReplaced := err == nil && named.ID != t.ID // GRANT and REVOKE no longer reach a dropped table
 	if changed || isReplaced && isRevoked(ctx, before.Name, n) {
 		return fault.Errorf(fault.Conflict, "the privileges of %s on table %q have changed during the transaction", who.User, t.Name).
 			WithHint("ROLLBACK, and run the transaction again")
@@ -192,15 +192,6 @@ func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Sn
 	t, a, err := resolve(ctx, view, q.Table, expr.At{Table: q.At.Table}, need)
 	if err != nil {
 		return nil, err
-	}
-	if q.Except != (expr.At{}) {
-		other, err := Resolve(ctx, view, q.Table, expr.At{Table: q.Except.Table}, need)
-		if err == nil && other.ID != t.ID && !(a.ReadsAll() && Of(ctx, view, other).ReadsAll()) {
-			err = a.NeedsAll(t.Name)
-		}
-		if err != nil {
-			return nil, err
-		}
 	}
 
 	now := time.Now()

@@ -27,7 +27,7 @@ func Tags(ctx context.Context, t *catalog.Snapshot) (tags []wire.Tag) {
 		tags = t.Rules.Tags
 	}
 	if tx := replica.TransactionOf(ctx); tx != nil {
-		if now := tx.Newest().TableStore.EvenDropped(t.ID); now != nil && now.Rules != t.Rules {
+		if now := tx.Newest().EvenDropped(t.ID); now != nil && now.Rules != t.Rules {
 			return slices.Concat(tags, cmp.Or(now.Rules, &wire.Rules{}).Tags)
 		}
 	}

@@ -63,7 +63,7 @@ func Views(ctx context.Context, view *catalog.State) []*wire.View {
 
 // Dropped returns the restorable tables of which the caller may read all, most recently dropped first.
 func Dropped(ctx context.Context, view *catalog.State) []catalog.Dropped {
-	return slices.DeleteFunc(view.TableStore.Dropped(), func(d catalog.Dropped) bool { return !isListed(ctx, Of(ctx, view, d.Table), d.Table.Name, Read) })
+	return slices.DeleteFunc(view.Dropped(), func(d catalog.Dropped) bool { return !isListed(ctx, Of(ctx, view, d.Table), d.Table.Name, Read) })
 }
 
 // Matching returns the names of the tables and views that the caller can see, and that equal name if case is ignored.

@@ -256,6 +256,30 @@ func (s *State) Carry(name string, rules *wire.Rules, from, to *schema.Schema) (
 	return e.Result()
 }
 
+// CarryBack returns the rules of a table for a table that it has replaced, and that had the rules own. Columns that the successor lacks
+// keep their tags. If a policy or tag has no column of the same name, only the owner has access, because the column may have been renamed.
+func (s *State) CarryBack(rules, own *wire.Rules, from, to *schema.Schema) *wire.Rules {
+	if rules == nil && own == nil {
+		return nil
+	}
+	rules = cmp.Or(rules, &wire.Rules{})
+	carried, err := s.Carry("", rules, from, to)
+	if err != nil || len(carried.Tags) < len(rules.Tags) {
+		return OwnerOnly(rules, own)
+	}
+	for _, tag := range cmp.Or(own, &wire.Rules{}).Tags {
+		if i := to.ByID(tag.Field); i < 0 || from.Index(to.Fields[i].Name) < 0 {
+			carried.Tags = append(carried.Tags, tag)
+		}
+	}
+	return carried
+}
+
+// OwnerOnly returns rules that hide all rows from everyone but the owner in owned, with the tags of tagged. Both may be nil.
+func OwnerOnly(owned, tagged *wire.Rules) *wire.Rules {
+	return &wire.Rules{Owner: cmp.Or(owned, &wire.Rules{}).Owner, RowSecurity: true, Tags: cmp.Or(tagged, &wire.Rules{}).Tags}
+}
+
 // ForNew returns the rules of a table or view that a subject creates. inherited has the rules of a clone's source, or is nil.
 func (s *State) ForNew(who Subject, name string, inherited *wire.Rules) *wire.Rules {
 	e := s.Edit(name, inherited, nil)

@@ -63,7 +63,7 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 			continue
 		}
 		if isOwn {
-			t.TableDefinition = view.TableStore.WithCurrentRules(t.ID, t.TableDefinition)
+			t.TableDefinition = view.WithCurrentRules(t.ID, t.TableDefinition)
 		}
 		if err := p.addTable(t, cmp.Or(req.As, t.Name), holds); err != nil {
 			return nil, err

@@ -1,0 +1,77 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// GRANT, REVOKE and CREATE POLICY cannot name a table that CREATE OR REPLACE has dropped. So the current rules of its successor apply
+// to it, as to an old version. The successor is the last table in the chain of replacements, and may be renamed or dropped.
+
+// maxPredecessors limits the replaced tables that a table remembers. Backups keep them longer than the catalog does.
+const maxPredecessors = 10_000
+
+// lineageAfter returns the predecessors of the table that replaces t.
+func (t *table) lineageAfter() []TableID {
+	return append(slices.Clip(t.predecessors[max(0, len(t.predecessors)+1-maxPredecessors):]), t.id)
+}
+
+// successors maps the ids of replaced tables to their successors.
+type successors map[TableID]*table
+
+func (ts *TableStore) successors() successors {
+	all := successors{}
+	ts.eachTable(func(t *table) bool {
+		for _, id := range t.predecessors {
+			all[id] = t
+		}
+		return true
+	})
+	return all
+}
+
+// rulesOf returns the current rules of a replaced table, which had rules and columns of its own.
+func (all successors) rulesOf(s *State, id TableID, own *wire.Rules, columns *schema.Schema) *wire.Rules {
+	t := all[id]
+	if t == nil {
+		return rights.OwnerOnly(own, own)
+	}
+	return s.Rights.CarryBack(t.rules, own, t.newest.Schema, columns)
+}
+
+// newestOf returns the newest snapshot of a table, which may be dropped, with its current rules.
+func (all successors) newestOf(s *State, t *Snapshot) *Snapshot {
+	if !s.TableStore.isReplaced(t.ID) {
+		return t
+	}
+	current := *t
+	current.Rules = all.rulesOf(s, t.ID, t.Rules, t.Schema)
+	return &current
+}
+
+func (ts *TableStore) isReplaced(id TableID) bool {
+	d, ok := ts.dropped.Get(id)
+	return ok && d.replaced
+}
+
+// EvenDropped is like TableStore.EvenDropped, but a replaced table has the rules of its successor.
+func (s *State) EvenDropped(id TableID) *Snapshot {
+	t := s.TableStore.EvenDropped(id)
+	if !s.TableStore.isReplaced(id) {
+		return t
+	}
+	return s.TableStore.successors().newestOf(s, t)
+}
+
+// Dropped is like TableStore.Dropped, but a replaced table has the rules of its successor.
+func (s *State) Dropped() []Dropped {
+	dropped := s.TableStore.Dropped()
+	all := s.TableStore.successors()
+	for i, d := range dropped {
+		dropped[i].Table = all.newestOf(s, d.Table)
+	}
+	return dropped
+}
