@@ -86,10 +86,11 @@ func (s *service) checkpoint(ctx context.Context) {
 
 // propose commits a command in the catalog, at most once for each statement id. A rejection is an error.
 func propose(ctx context.Context, c *replica.Catalog, cmd catalog.Command) (catalog.Result, error) {
-	cmd.Statement = headerOf(ctx, wire.StatementHeader)
-	if err := checkStatementID(cmd.Statement); err != nil {
+	id, err := statementID(ctx)
+	if err != nil {
 		return catalog.Result{}, err
 	}
+	cmd.Statement = id
 	return c.Change(ctx, cmd)
 }
 

@@ -115,7 +115,7 @@ func New(c Config) *Server {
 	h := handlers{}
 	handle(h, wire.ActionConsoleLink, c.ConsoleLink)
 	logins := &Logins{tokens: &tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers}, client: openid.New()}
-	for _, part := range append(adminParts(c), logins, t, q, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c, q.auditor), logins, t, q, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
 	q.system = newSystem(c, h, q, live, memory)
@@ -135,7 +135,7 @@ func New(c Config) *Server {
 type part interface{ register(handlers) }
 
 // adminParts returns the handlers of the administrative actions, grouped by subject: status, nodes, disks and so on.
-func adminParts(c Config) []part {
+func adminParts(c Config, a *auditor) []part {
 	e := c.Engine
 	node := wire.Status{Version: c.Version, Node: c.Node, Cluster: c.Cluster, Started: c.Started}
 	return []part{
@@ -145,7 +145,7 @@ func adminParts(c Config) []part {
 		&stripes{engine: e},
 		&laterRows{engine: e},
 		&retention{engine: e, self: c.Node, peers: c.Peers},
-		&tiers{engine: e, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
+		&tiers{engine: e, auditor: a, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
 		&vaults{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},
 		&holds{catalog: e.Catalog},
 		grants{e.Catalog},

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/schema"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
 )
@@ -55,6 +56,24 @@ func (a *auditor) recordQuery(ctx context.Context, view *catalog.State, t *catal
 		text = sql.Format(q)
 	}
 	return a.recordRead(ctx, view, t, tags, redacted(text))
+}
+
+// recordColumns records that an operation other than a query reads the stored values of some columns, if they have tags.
+func (a *auditor) recordColumns(ctx context.Context, view *catalog.State, t *catalog.Snapshot, reads func(field int32) bool) error {
+	tags := slices.DeleteFunc(slices.Clone(access.Tags(ctx, t)), func(tag wire.Tag) bool { return !reads(tag.Field) })
+	if len(tags) == 0 {
+		return nil
+	}
+	return a.recordRead(ctx, view, t, tags, redacted(activity.Of(ctx).Text()))
+}
+
+// recordPartitions is recordColumns for a listing with partition values. Listings omit masked columns.
+func (a *auditor) recordPartitions(ctx context.Context, view *catalog.State, t *catalog.Snapshot) error {
+	return a.recordColumns(ctx, view, t, func(field int32) bool { return isPartitionedBy(t, field) && !access.Of(ctx, view, t).IsMasked(field) })
+}
+
+func isPartitionedBy(t *catalog.Snapshot, field int32) bool {
+	return slices.ContainsFunc(t.PartitionBy, func(p schema.Transform) bool { return p.FieldID == field })
 }
 
 // recordDownload handles wire.ActionAuditDownload.

@@ -2,11 +2,14 @@ package api
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"strings"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/activity"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
@@ -18,6 +21,7 @@ func (s *statements) resolveWrite(ctx context.Context, req wire.Sent) (wire.Outc
 	if err := checkStatementID(req.Producer); err != nil {
 		return wire.Outcome{}, err
 	}
+	req.Producer = scoped(ctx, req.Producer)
 	r, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.Fence{BatchID: req.BatchID, Waited: req.Waited}})
 	return wire.Outcome{Committed: r.Duplicate, Version: int64(r.Version), Deleted: r.Deleted}, err
 }
@@ -51,6 +55,36 @@ func checkStatementID(id string) error {
 		return fault.Errorf(fault.InvalidArgument, "statement id %.80q: want at most %d bytes, without %q", id, catalog.MaxIDBytes, transaction.OwnerMark)
 	}
 	return nil
+}
+
+// scopeMark separates a client's id from the hash of its user.
+const scopeMark = " @@"
+
+// scoped returns the form in which the catalog records a client's statement id, producer id or idempotency key. Each user has ids of its
+// own, so that it can neither suppress nor look up the writes of other users. Credentials with built-in roles share their ids, so that a
+// rotated token still recognizes its retries.
+func scoped(ctx context.Context, id string) string {
+	switch p, _ := auth.PrincipalOf(ctx); {
+	case id != "" && p.Issued().IsUser():
+		return fmt.Sprintf("%s%s%.8x", id, scopeMark, sha256.Sum256([]byte(p.User())))
+	case strings.Contains(id, scopeMark): // it must not pass for the id of a user
+		return id + scopeMark
+	}
+	return id
+}
+
+// unscoped is the inverse of scoped.
+func unscoped(id string) string {
+	if i := strings.LastIndex(id, scopeMark); i >= 0 {
+		return id[:i]
+	}
+	return id
+}
+
+// statementID returns the call's statement id, scoped to its caller, or "".
+func statementID(ctx context.Context) (string, error) {
+	id := headerOf(ctx, wire.StatementHeader)
+	return scoped(ctx, id), checkStatementID(id)
 }
 
 // beginWrite keeps the call's transaction, if it has one, from rolling back to a savepoint until end is called. Otherwise a

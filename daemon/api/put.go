@@ -50,7 +50,11 @@ func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 		return err
 	case d.Write != nil:
 		return s.writeTables(stream, d.Write, 2*int64(len(rows.Descriptor().GetCmd()))) // as JSON, and parsed
-	case d.Put.Mode == wire.ModeAppend || d.Put.Each:
+	}
+
+	d.Put.ID = scoped(stream.Context(), d.Put.ID)
+	d.Put.Key = scoped(stream.Context(), d.Put.Key)
+	if d.Put.Mode == wire.ModeAppend || d.Put.Each {
 		return s.append(stream, rows, d.Put)
 	}
 	if access.SessionOf(stream.Context()) != "" {
@@ -147,6 +151,7 @@ func (s *writes) append(stream flight.FlightService_DoPutServer, rows *receive.R
 				return fault.Errorf(fault.InvalidArgument, "the batch's metadata is not a batch id: %w", err)
 			}
 		}
+		sent.Producer = scoped(stream.Context(), sent.Producer)
 		if err := s.appendBatch(stream, put, rows.RecordBatch(), sent); err != nil {
 			return err
 		}

@@ -95,7 +95,7 @@ func (s *queries) restored(ctx context.Context, q *expr.Query, opts scan.Options
 		if q.Restriction != nil { // the details name partitions and count rows
 			return nil, fault.Errorf(fault.Archived, "the query may need archived rows of table %q", snap.Name).WithHint("the owner can run: tarn tier restore %s", snap.Name)
 		}
-		return nil, archive.Explain(view, snap, needed)
+		return nil, cmp.Or[error](s.auditor.recordPartitions(ctx, view, snap), archive.Explain(view, snap, needed))
 	}
 	return p, err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/activity"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"google.golang.org/grpc/metadata"
@@ -14,8 +15,12 @@ import (
 // Meters has the progress meters of running calls, by the id in wire.ProgressHeader. The zero value is ready for use.
 type Meters struct{ byID progress.Meters }
 
-// Of returns a call's progress meter, or nil if it has none.
+// Of returns a call's progress meter, or nil if it has none. The query of a view that runs as its owner has none, because the
+// reader may not know the sizes of its tables.
 func (m *Meters) Of(ctx context.Context) *progress.Meter {
+	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView {
+		return nil
+	}
 	if q := activity.Of(ctx); q != nil {
 		return &q.Meter
 	}

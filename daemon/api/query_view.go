@@ -17,14 +17,15 @@ import (
 )
 
 // A view that runs as its owner is a security barrier. Its query runs to the end, with the owner's rights and apart from the reader's
-// query, which then scans the result in memory. So no condition of the reader meets a row that the view excludes.
+// query, which then scans the result in memory. So no condition of the reader meets a row that the view excludes. The view's query runs
+// in UTC, like a policy, because the reader's time zone would move its conditions.
 
 // planOwnerView is plan for such a view.
 func (s *queries) planOwnerView(ctx context.Context, v *wire.View, q *expr.Query, evict func(error)) (*scan.Plan, error) {
 	if q.At.Version != 0 || !q.At.Time.IsZero() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0 {
 		return nil, fault.Errorf(fault.Unsupported, "view %q has no old versions and no segments", v.Name).WithHint("query its current rows")
 	}
-	columns, batches, err := s.runAsOwner(ctx, v, q.TimeZone, evict != nil)
+	columns, batches, err := s.runAsOwner(ctx, v, evict != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -39,12 +40,11 @@ func (s *queries) planOwnerView(ctx context.Context, v *wire.View, q *expr.Query
 }
 
 // runAsOwner returns the columns of such a view, and its rows if withRows is set. Their memory is reserved until the call ends.
-func (s *queries) runAsOwner(ctx context.Context, v *wire.View, zone string, withRows bool) (_ *schema.Schema, batches []arrow.RecordBatch, _ error) {
+func (s *queries) runAsOwner(ctx context.Context, v *wire.View, withRows bool) (_ *schema.Schema, batches []arrow.RecordBatch, _ error) {
 	request := wire.Forward(v.Query)
 	if !withRows {
 		request = wire.Forward("SELECT * FROM (" + v.Query + "\n) LIMIT 0")
 	}
-	request.TimeZone = zone
 
 	name, role := rights.OwnerOf(v.Rules)
 	fields, err := statement.Collect(auth.AsOwner(withArchived(ctx, wire.ArchivedFail), name, role), s.query, request, func(batch arrow.RecordBatch) error {

@@ -41,7 +41,7 @@ func (s *segments) register(h handlers) {
 	handle(h, wire.ActionLedger, ledgers.Ledger)
 	handle(h, wire.ActionStored, ledgers.Stored)
 	handle(h, wire.ActionDeleted, ledgers.Deleted)
-	watcher{s.engine.Catalog, ledgers}.register(h)
+	watcher{s.engine.Catalog, ledgers, s.queries.auditor}.register(h)
 }
 
 func (s *segments) segments(ctx context.Context, req wire.GetTable) (wire.SegmentList, error) {
@@ -51,6 +51,9 @@ func (s *segments) segments(ctx context.Context, req wire.GetTable) (wire.Segmen
 	}
 
 	t, err := access.Resolve(ctx, view, req.Name, at, access.Read)
+	if err == nil {
+		err = s.queries.auditor.recordPartitions(ctx, view, t)
+	}
 	if err != nil {
 		return wire.SegmentList{}, err
 	}

@@ -168,7 +168,7 @@ func sentAs(ctx context.Context, id string) (context.Context, wire.Sent, error) 
 	md, _ := metadata.FromIncomingContext(ctx)
 	md = md.Copy()
 	md.Set(wire.StatementHeader, id)
-	return metadata.NewIncomingContext(ctx, md), wire.Sent{BatchID: wire.BatchID{Producer: id, Seq: 1}, Waited: waited}, nil
+	return metadata.NewIncomingContext(ctx, md), wire.Sent{BatchID: wire.BatchID{Producer: scoped(ctx, id), Seq: 1}, Waited: waited}, nil
 }
 
 // schema returns the serialized result schema of a statement that changes tables, without running it.

@@ -12,10 +12,13 @@ import (
 // atomically runs a statement whose changes take effect together or not at all: under a savepoint of the client's transaction,
 // or else in a transaction of its own.
 func (s *statements) atomically(ctx context.Context, run func(context.Context) error) error {
-	id := cmp.Or(headerOf(ctx, wire.StatementHeader), rand.Text())
+	id, err := statementID(ctx)
+	if err != nil {
+		return err
+	}
 	headers, _ := metadata.FromIncomingContext(ctx)
 	headers = headers.Copy()
 	headers.Delete(wire.StatementHeader)                // the second change would count as a retry of the first
 	headers.Set(wire.ArchivedHeader, wire.ArchivedFail) // a rewrite must not skip rows
-	return s.transactions.open.Run(metadata.NewIncomingContext(ctx, headers), id, run)
+	return s.transactions.open.Run(metadata.NewIncomingContext(ctx, headers), cmp.Or(id, rand.Text()), run)
 }

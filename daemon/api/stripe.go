@@ -120,7 +120,9 @@ func describeShard(ctx context.Context, view *catalog.State, at catalog.Location
 	m.Segment = file.Segment.String()
 	if seg, t, ok := access.Segment(ctx, view, file.Segment); ok {
 		m.Table = t.Name
-		m.Partition = t.PartitionText(seg.Partition)
+		if !slices.ContainsFunc(access.Tags(ctx, t), func(tag wire.Tag) bool { return isPartitionedBy(t, tag.Field) }) { // it is not audited
+			m.Partition = t.PartitionText(seg.Partition)
+		}
 		m.Rows = seg.LiveRows()
 		m.Replaced = seg.Removed != 0
 	}

@@ -242,6 +242,9 @@ func (s *queries) partitions(ctx context.Context) (rows []systable.Partition, _ 
 		return nil, err
 	}
 	for _, t := range access.Tables(ctx, view, access.Read) {
+		if err := s.auditor.recordPartitions(ctx, view, t); err != nil {
+			return nil, err
+		}
 		positions := map[[2]string]int{} // in rows, by partition and tier
 		for seg := range t.All() {
 			key := [2]string{t.PartitionText(seg.Partition), "vault"}

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 
@@ -44,11 +45,30 @@ func (s *tables) createTable(ctx context.Context, req wire.CreateTable) (wire.Ta
 	if err := s.checkRoom(catalog.SchemaBytes(req.Fields)); err != nil {
 		return wire.TableInfo{}, err
 	}
-	r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: &catalog.CreateTable{CreateTable: req}})
+	return s.commit(ctx, &catalog.CreateTable{CreateTable: req})
+}
+
+// commit proposes a change, and describes its table.
+func (s *tables) commit(ctx context.Context, c catalog.Change) (wire.TableInfo, error) {
+	r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: c})
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	return infoFor(ctx, s.engine.Catalog.ViewIn(ctx), r.Table), nil // with IF NOT EXISTS, it may be another user's table
+	return s.describeResult(ctx, r)
+}
+
+// describeResult describes the table of a command's result as the caller sees it now. With IF NOT EXISTS it may be the table of
+// another user, and with a repeated statement id the table of another command.
+func (s *tables) describeResult(ctx context.Context, r catalog.Result) (wire.TableInfo, error) {
+	if r.Table == nil {
+		return wire.TableInfo{}, fault.Errorf(fault.InvalidArgument, "the statement id belongs to another command").
+			WithHint("send a new id in the header %s with each statement", wire.StatementHeader)
+	}
+	view := s.engine.Catalog.ViewIn(ctx)
+	if r.Duplicate && !access.Of(ctx, view, r.Table).IsVisible() {
+		return wire.TableInfo{}, fault.ResultLost(errors.New("your privileges on its table have been revoked since"))
+	}
+	return infoFor(ctx, view, r.Table), nil
 }
 
 func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.TableInfo, error) {
@@ -104,7 +124,7 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 		return wire.TableInfo{Name: cmp.Or(req.RenameTo, req.Name)}, nil
 	}
 
-	return tableInfo(r.Table), nil
+	return s.describeResult(ctx, r)
 }
 
 // checkNewName authorizes the new name of a table or view, if there is one. A permanent table cannot become temporary, because it
@@ -155,6 +175,10 @@ func (s *tables) checkNewKey(ctx context.Context, req *wire.AlterTable) error {
 			return fault.Errorf(fault.Archived, "table %q has archived rows, whose keys cannot be compared", t.Name).WithHint("restore the archived rows: tarn tier restore %s --for 7d", t.Name)
 		}
 	}
+	isKey := func(field int32) bool { return slices.Contains(req.Options.PrimaryKey, columnName(t, field)) }
+	if err := s.queries.auditor.recordColumns(ctx, s.engine.Catalog.ViewIn(ctx), t, isKey); err != nil { // the error quotes a duplicate
+		return err
+	}
 	return s.engine.Ingester().CheckKey(ctx, t, req.Options.PrimaryKey)
 }
 
@@ -182,12 +206,7 @@ func (s *tables) undropTable(ctx context.Context, req wire.UndropTable) (wire.Ta
 	if err := cmp.Or(access.Authorize(ctx, req.Name, access.Alter), checkNewName(ctx, req.Name, req.As)); err != nil {
 		return wire.TableInfo{}, err
 	}
-	cmd := catalog.Command{Change: &catalog.UndropTable{Name: req.Name, As: req.As}}
-	r, err := propose(ctx, s.engine.Catalog, cmd)
-	if err != nil {
-		return wire.TableInfo{}, err
-	}
-	return tableInfo(r.Table), nil
+	return s.commit(ctx, &catalog.UndropTable{Name: req.Name, As: req.As})
 }
 
 // resolveNamed is resolve for a command that names its table. A table id in at would override the name, so that the rights on
@@ -206,12 +225,7 @@ func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wir
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	cmd := catalog.Command{Change: &catalog.RollbackTable{Name: req.Name, To: before.Version}}
-	r, err := propose(ctx, s.engine.Catalog, cmd)
-	if err != nil {
-		return wire.TableInfo{}, err
-	}
-	return tableInfo(r.Table), nil
+	return s.commit(ctx, &catalog.RollbackTable{Name: req.Name, To: before.Version})
 }
 
 // cloneTable creates a zero-copy clone of a table.
@@ -230,9 +244,9 @@ func (s *tables) cloneTable(ctx context.Context, req wire.CloneTable) (wire.Tabl
 	if by := catalog.PolicyOf(from.Options); req.At != (expr.At{}) && by != nil && by.Delete > 0 {
 		clone.KeepOld = true
 	}
-	r, err := propose(ctx, s.engine.Catalog, catalog.Command{Change: clone})
-	if err != nil {
+	// The owner of the clone can remove its tags.
+	if err := s.queries.auditor.recordColumns(ctx, s.engine.Catalog.ViewIn(ctx), from, func(int32) bool { return true }); err != nil {
 		return wire.TableInfo{}, err
 	}
-	return tableInfo(r.Table), nil
+	return s.commit(ctx, clone)
 }

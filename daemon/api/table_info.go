@@ -34,7 +34,7 @@ func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInf
 func (s *tables) describeView(ctx context.Context, v *wire.View) (wire.TableInfo, error) {
 	info := viewInfo(v)
 	if v.AsOwner {
-		columns, _, err := s.queries.runAsOwner(ctx, v, "", false)
+		columns, _, err := s.queries.runAsOwner(ctx, v, false)
 		if err == nil {
 			info.Schema = wire.SchemaInfo{ID: columns.ID, Fields: columns.Fields}
 		}
@@ -150,7 +150,7 @@ func historyOf(view *catalog.State, t *catalog.Snapshot) (wire.History, error) {
 	for i, c := range commits {
 		h.Commits[i] = wire.Commit{
 			Version: int64(c.Version), Time: c.Time, Operation: c.Operation, Detail: c.Detail,
-			Rows: c.Rows, Deleted: c.Deleted, Bytes: c.Bytes, Segments: c.Segments, TotalRows: c.TotalRows, SchemaID: c.SchemaID, Key: c.Key, By: c.By,
+			Rows: c.Rows, Deleted: c.Deleted, Bytes: c.Bytes, Segments: c.Segments, TotalRows: c.TotalRows, SchemaID: c.SchemaID, Key: unscoped(c.Key), By: c.By,
 			Validity: validity[i],
 		}
 	}

@@ -24,6 +24,7 @@ import (
 type tiers struct {
 	engine     *engine.Engine
 	archiver   *archive.Archiver
+	auditor    *auditor
 	clock      *clock.Guard
 	repairRate func() int64
 }
@@ -46,6 +47,10 @@ func (s *tiers) tiers(ctx context.Context, req wire.GetTable) (list wire.TierLis
 	by := catalog.PolicyOf(t.Options)
 	if by == nil {
 		return list, fault.Errorf(fault.InvalidArgument, "table %q has no storage policy", t.Name).WithHint("tarn tier set %s '%s'", t.Name, policy.Example)
+	}
+
+	if err := s.auditor.recordPartitions(ctx, view, t); err != nil {
+		return list, err
 	}
 
 	list.Policy = by.String()

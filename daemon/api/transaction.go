@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
@@ -78,7 +79,23 @@ func (s *transactions) withTransaction(ctx context.Context) (_ context.Context, 
 	if id == "" {
 		return ctx, func() {}, nil
 	}
+	if err := s.awaitRevocations(ctx); err != nil {
+		if ctx.Err() == nil { // the call may be a write
+			s.abort(ctx, err)
+		}
+		return nil, nil, err
+	}
 	return s.open.Enter(ctx, userOf(ctx), id)
+}
+
+// awaitRevocations makes a linearizable read before a call in a transaction, whose privileges are checked against this node's newest
+// state. Otherwise a node that is cut off would miss a revocation. The scans of tarn-sqld rely on the read of their statement.
+func (s *transactions) awaitRevocations(ctx context.Context) error {
+	if p, guarded := auth.PrincipalOf(ctx); !guarded || p.Issued() == auth.Admin || auth.IsDelegated(ctx) {
+		return nil
+	}
+	_, err := s.engine.Catalog.Read(ctx)
+	return err
 }
 
 func (s *transactions) interceptUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {

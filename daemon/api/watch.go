@@ -18,6 +18,7 @@ import (
 type watcher struct {
 	catalog *replica.Catalog
 	history history.Service
+	auditor *auditor
 }
 
 func (w watcher) register(h handlers) {
@@ -73,6 +74,9 @@ func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.Tabl
 		return wire.TableChanges{}, err
 	}
 	t, err := access.Resolve(ctx, view, req.Name, at, access.Select)
+	if err == nil {
+		err = w.auditor.recordPartitions(ctx, view, t)
+	}
 	if err != nil {
 		return wire.TableChanges{}, err
 	}

@@ -53,7 +53,7 @@ func (*Fence) audit(*State, Result) audit.Entry { return audit.Entry{} }
 
 func (c *Fence) apply(s *State) (Result, error) {
 	if r, ok := s.repeatedStatement(c.Producer); ok {
-		return s.committedAs(r.Table, r.Version), nil
+		return Result{Table: r.Table, Version: r.Version, Duplicate: true}, nil // with IF NOT EXISTS, the version is another client's commit
 	}
 	if t, v, ok := s.TableStore.FindBatch(c.BatchID); ok {
 		return s.committedAs(t, v), nil
@@ -74,12 +74,9 @@ func (c *Fence) apply(s *State) (Result, error) {
 	return Result{}, s.addFence(c.Producer)
 }
 
-// committedAs returns the result for a write that became version v of a table, which is nil for a write without a table.
+// committedAs returns the result for a write that became version v of a table.
 func (s *State) committedAs(in *Snapshot, v Version) Result {
 	r := Result{Table: in, Version: v, Duplicate: true}
-	if in == nil {
-		return r
-	}
 	commits := s.TableStore.tableEvenDropped(in.ID).commits.View()
 	if i, kept := findVersion(commits, v); kept {
 		r.Deleted = commits[i].Deleted

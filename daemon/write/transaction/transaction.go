@@ -215,7 +215,7 @@ func (o *Open) resolve(ctx context.Context, user, id string) error {
 	}
 	lost := fault.Errorf(fault.Conflict, "the transaction was not committed: its connection or node has failed, or it was idle for %v", o.Idle).
 		WithHint("run the transaction again")
-	if fault.IsCode(auth.CheckRole(ctx, auth.Writer, "a commit"), fault.PermissionDenied) { // so it has no changes
+	if fault.IsCode(auth.CheckRoleOrUser(ctx, auth.Writer, "a commit"), fault.PermissionDenied) { // so it has no changes
 		return lost
 	}
 

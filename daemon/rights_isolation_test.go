@@ -1,0 +1,189 @@
+package daemon
+
+import (
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+)
+
+func TestReplacedTableHasTheRulesOfItsSuccessor(t *testing.T) {
+	vault := t.TempDir()
+	c, admin, ana := newShop(t, 1, vault)
+	runScript(t, admin, `CREATE TABLE t (mail VARCHAR, phone VARCHAR); INSERT INTO t VALUES ('secret', 'secret'); ALTER TABLE t ALTER phone SET TAG pii;
+		GRANT SELECT ON t TO ana; CREATE TABLE plain (n BIGINT); GRANT SELECT ON plain TO ana`)
+	mustCall(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	first := orPanic(admin.Table(t.Context(), "t", expr.At{})).ID
+	in := orPanic(ana.Begin(t.Context())).In(t.Context())
+	runScript(t, admin, `CREATE OR REPLACE TABLE t AS SELECT mail FROM t; CREATE OR REPLACE TABLE t AS SELECT 1 AS n, mail FROM t; ALTER TABLE t RENAME TO u;
+		ALTER TABLE u ALTER mail SET TAG pii; CREATE OR REPLACE TABLE plain (n BIGINT); REVOKE SELECT ON plain FROM ana`)
+	if got, err := trySQL(in, ana, "SELECT mail FROM t"); !fault.IsCode(err, fault.Conflict) {
+		t.Errorf("in an older transaction: %q, %v", got, err)
+	}
+	if dropped := orPanic(ana.DroppedTables(t.Context())); len(dropped) > 0 {
+		t.Errorf("ana sees %+v", dropped)
+	}
+
+	c.stop(0)
+	c.start(0)
+	admin = c.dial(0)
+	etl := c.dialAs(0, "etl", "writer")
+	wantRefusal(t, etl, "UNDROP TABLE t", "no dropped table")
+	runScript(t, admin, "UNDROP TABLE t")
+	wantSQL(t, etl, "SELECT mail FROM t", "***")
+	if _, err := etl.UndropTable(t.Context(), wire.UndropTable{Name: first, As: "mine"}); !fault.IsCode(err, fault.TableNotFound) {
+		t.Errorf("the undrop of the first table: %v", err)
+	}
+	for _, name := range []string{"before_purge", "after_purge"} {
+		mustCall(t, admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t", As: name})
+		wantSQL(t, etl, "SELECT * FROM "+name, "***|***")
+		mustCall(t, admin, wire.ActionExpire, wire.Expire{All: true})
+	}
+	runScript(t, admin, "ALTER TABLE u RENAME mail TO address")
+	mustCall(t, admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t", As: "closed"})
+	wantSQL(t, etl, "SELECT count(*) FROM closed", "0")
+}
+
+// appendAs appends a batch with a fixed id, which package client does not offer.
+func (c *testCluster) appendAs(name, role, table string, batch arrow.RecordBatch, id wire.BatchID) {
+	token := orPanic(client.Call(c.t.Context(), c.dial(0), wire.ActionCreateToken, wire.CreateToken{Name: name, Role: role})).Text
+	conn := orPanic(flight.NewClientWithMiddleware(c.nodes[0].Addr(), nil, nil, grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{InsecureSkipVerify: true}))))
+	defer conn.Close()
+	stream := orPanic(conn.DoPut(metadata.AppendToOutgoingContext(c.t.Context(), "authorization", "Bearer "+token)))
+	w := flight.NewRecordWriter(stream, ipc.WithSchema(batch.Schema()))
+	w.SetFlightDescriptor(&flight.FlightDescriptor{Type: flight.DescriptorCMD, Cmd: orPanic(json.Marshal(wire.Descriptor{Put: &wire.Put{Table: table, Mode: wire.ModeAppend}}))})
+	orPanic(0, w.WriteWithAppMetadata(batch, orPanic(json.Marshal(id))))
+	orPanic(stream.Recv())
+}
+
+func TestIDsOfWritesBelongToTheirUser(t *testing.T) {
+	c, admin, _ := newShop(t, 1)
+	runScript(t, admin, "CREATE USER fra; CREATE USER eve; CREATE TABLE t (n BIGINT); GRANT INSERT ON t TO ana, fra")
+	columns := arrow.NewSchema([]arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}, nil)
+	id := wire.NewID(time.Now())
+	for i, role := range []string{"ana", "fra", "ana", "writer", "writer"} {
+		batch, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader(fmt.Sprintf(`[{"n": %d}]`, i)))
+		orPanic(0, err)
+		user := c.dialAs(0, fmt.Sprint("token", i), role)
+		orPanic(user.Load(t.Context(), "t", "june.csv", func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) }))
+		for range orPanic(user.Execute(t.Context(), wire.Statement{SQL: fmt.Sprintf("INSERT INTO t VALUES (%d)", i), ID: id})).Batches() {
+		}
+		c.appendAs(fmt.Sprint("producer", i), role, "t", batch, wire.BatchID{Producer: "etl", Seq: 2})
+	}
+	wantSQL(t, admin, "SELECT n, count(*) FROM t GROUP BY n ORDER BY n", "0|3;1|3;3|3")
+	if key := orPanic(admin.History(t.Context(), "t"))[1].Key; key != "june.csv" {
+		t.Errorf("the history has the key %q", key)
+	}
+
+	for user, want := range map[string]bool{"eve": false, "fra": true} {
+		caller := c.dialAs(0, "for-"+user, user)
+		if got := mustCall(t, caller, wire.ActionResolve, wire.Sent{BatchID: wire.BatchID{Producer: id, Seq: 1}}); got.Committed != want {
+			t.Errorf("%s resolves the statement as %+v", user, got)
+		}
+		if orPanic(caller.WhoAmI(t.Context())).Cluster != orPanic(admin.Status(t.Context())).Cluster {
+			t.Errorf("%s does not get the cluster id", user)
+		}
+	}
+}
+
+func TestUserRepeatsACommit(t *testing.T) {
+	_, _, ana := newShop(t, 1)
+	tx := mustCall(t, ana, wire.ActionBegin, wire.None{})
+	orPanic(trySQL(metadata.AppendToOutgoingContext(t.Context(), wire.TransactionHeader, tx.ID), ana, "DELETE FROM shop.orders"))
+	for range 2 {
+		mustCall(t, ana, wire.ActionTransaction, wire.TransactionStep{ID: tx.ID, Do: wire.StepCommit})
+	}
+}
+
+func TestRepeatedStatementIDRevealsNothing(t *testing.T) {
+	c, admin, _ := newShop(t, 1)
+	etl := c.dialAs(0, "etl", "writer")
+	ctx := metadata.AppendToOutgoingContext(t.Context(), wire.StatementHeader, wire.NewID(time.Now()))
+	fields := orPanic(admin.Table(t.Context(), "shop.salaries", expr.At{})).Schema.Fields
+	orPanic(etl.CreateTable(ctx, wire.CreateTable{Name: "shop.orders", Fields: fields, IfNotExists: true}))
+	if info, err := etl.UndropTable(ctx, wire.UndropTable{Name: "x"}); info.Rows != 0 || info.Bytes != 0 {
+		t.Errorf("the result of a restricted writer: %+v, %v", info, err)
+	}
+
+	ctx = metadata.AppendToOutgoingContext(t.Context(), wire.StatementHeader, wire.NewID(time.Now()))
+	orPanic(0, etl.DropTable(ctx, "shop.salaries"))
+	if _, err := etl.UndropTable(ctx, wire.UndropTable{Name: "x"}); !fault.IsCode(err, fault.InvalidArgument) {
+		t.Errorf("the id of a command without a table: %v", err)
+	}
+}
+
+func TestOwnerViewIsIndependentOfItsReader(t *testing.T) {
+	t.Parallel()
+	c := &testCluster{t: t, systemRetention: week}
+	c.form(1)
+	admin := c.dial(0)
+	runScript(t, admin, `CREATE USER eve; CREATE TABLE events (ts TIMESTAMPTZ, name VARCHAR);
+		INSERT INTO events VALUES ('2026-01-01 12:00:00+00', 'public'), ('2026-01-02 05:00:00+00', 'secret'), ('2026-01-03 00:00:00+00', 'secret')`)
+	view := wire.CreateView{Name: "released", Query: "SELECT name FROM events WHERE ts < '2026-01-02'", AsOwner: true} // CREATE VIEW needs tarn-sqld
+	orPanic(c.nodes[0].engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.CreateView{CreateView: view}}))
+	runScript(t, admin, "GRANT SELECT ON released TO eve")
+
+	eve := c.dialAs(0, "laptop", "eve")
+	for batch, err := range eve.Scan(t.Context(), &expr.Query{Table: "released", TimeZone: "Etc/GMT+12"}) {
+		if err != nil || batch.NumRows() != 1 {
+			t.Errorf("in another time zone: %v, %v", batch, err)
+		}
+	}
+	wantSQL(t, eve, "SELECT name FROM released", "public")
+	wantSQL(t, eve, "SELECT count(*) > 0, count(*) FILTER (WHERE rows_read > 1) FROM system.query_log WHERE query LIKE '%released%'", "true|0")
+}
+
+func TestTransactionOnANodeThatIsCutOff(t *testing.T) {
+	c, _, ana := newShop(t, 3)
+	in := orPanic(ana.Begin(t.Context())).In(t.Context())
+	orPanic(trySQL(in, ana, "SELECT id FROM shop.orders"))
+	c.stop(0)
+	c.stop(1)
+	if got, err := trySQL(in, ana, "SELECT id FROM shop.orders"); err == nil {
+		t.Errorf("without a quorum: %q; want an error", got)
+	}
+}
+
+func TestAuditOfReadsWithoutAQuery(t *testing.T) {
+	c, admin, _ := newShop(t, 1)
+	runScript(t, admin, `CREATE TABLE t (mail VARCHAR, phone VARCHAR) PARTITION BY (mail); INSERT INTO t VALUES ('a', '1'), ('b', '1');
+		ALTER TABLE t ALTER mail SET TAG contact; ALTER TABLE t ALTER phone SET TAG contact`)
+	const session = wire.SessionKey("a:b")
+	inSession := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, string(session))
+	orPanic(trySQL(inSession, c.dialAs(0, "clone", "writer"), "CREATE SCHEMA "+session.Schema()))
+	orPanic(c.dialAs(0, "cloner", "writer").CloneTable(inSession, "t", session.Schema()+".copy", expr.At{}))
+	wantRefusal(t, c.dialAs(0, "key", "writer"), "ALTER TABLE t ADD PRIMARY KEY (phone)", "phone = 1")
+	runScript(t, c.dialAs(0, "partitions", "reader"), "SELECT * FROM system.partitions")
+	orPanic(c.dialAs(0, "segments", "reader").Segments(t.Context(), "t", expr.At{}))
+	orPanic(c.dialAs(0, "watch", "reader").WatchTable(t.Context(), wire.WatchTable{Name: "t"}))
+	wantAudit(t, admin, "user_name, column_names", "action = 'read' AND object_name = 't'",
+		"cloner|mail, phone|1;key|phone|1;partitions|mail|1;segments|mail|1;watch|mail|1")
+	wantAudit(t, admin, "user_name, detail", "action = 'table clone'", "cloner|of t at version 2|1")
+}
+
+func TestExceptOfAnotherTable(t *testing.T) {
+	_, admin, _ := newShop(t, 1)
+	other := orPanic(admin.Table(t.Context(), "shop.salaries", expr.At{})).ID
+	if _, err := admin.Explain(t.Context(), &expr.Query{Table: "shop.orders", Except: expr.At{Table: other}}); !fault.IsCode(err, fault.InvalidArgument) {
+		t.Errorf("got %v; want a refusal", err)
+	}
+	if diff := orPanic(admin.Diff(t.Context(), "shop.orders", expr.At{Version: 1}, expr.At{})); diff.To != 2 {
+		t.Errorf("the diff ends at version %d", diff.To)
+	}
+}
