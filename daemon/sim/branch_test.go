@@ -30,13 +30,7 @@ func (w *work) branch(rng *rand.Rand) {
 		if w.clone(rng, source, name) {
 			w.change(rng, name)
 		}
-		w.until(rng, func(ctx context.Context, l *process) error {
-			err := l.must(ctx, catalog.Command{Change: &catalog.DropTable{Name: name}})
-			if fault.IsCode(err, fault.TableNotFound) {
-				return nil
-			}
-			return err
-		})
+		w.drop(rng, name)
 		time.Sleep(time.Duration(rng.IntN(5000)) * time.Millisecond)
 	}
 }

@@ -483,32 +483,43 @@ func rowsOf(ctx context.Context, l *process, view *catalog.State, table string, 
 	if err != nil {
 		return nil, nil, err
 	}
+	got, err := scanRows(ctx, l, snap, allRows(table))
+	return got, snap, err
+}
+
+func allRows(table string) *expr.Query {
 	q, err := sql.Parse("SELECT producer, seq, n, sum FROM t")
 	if err != nil {
-		return nil, nil, err
+		panic(err)
 	}
+	q.Table = table
+	return q
+}
+
+// scanRows runs a query of allRows, and returns the row numbers of each batch.
+func scanRows(ctx context.Context, l *process, snap *catalog.Snapshot, q *expr.Query) (map[batchID][]int64, error) {
 	p, err := scan.New(context.Background(), snap, q, scan.Options{Pool: scan.NewPool(1<<40, 1)})
 	if err != nil {
-		return nil, nil, l.restore(ctx, err)
+		return nil, l.restore(ctx, err)
 	}
 	got := map[batchID][]int64{}
 	for rec, err := range p.Run(ctx, l.eng.Load().Readers) {
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		producer := rec.Column(0).(*array.String)
 		seq := rec.Column(1).(*array.Int64)
 		n := rec.Column(2).(*array.Int64)
 		sum := rec.Column(3).(*array.Int64)
 		for i := range int(rec.NumRows()) {
-			b := batchID{sourceOf(table), strings.Clone(producer.Value(i)), seq.Value(i)}
+			b := batchID{sourceOf(q.Table), strings.Clone(producer.Value(i)), seq.Value(i)}
 			if sum.Value(i) != b.sum(n.Value(i)) {
-				return nil, nil, fmt.Errorf("%w: batch %v, row %d", errWrong, b, n.Value(i))
+				return nil, fmt.Errorf("%w: batch %v, row %d", errWrong, b, n.Value(i))
 			}
 			got[b] = append(got[b], n.Value(i))
 		}
 	}
-	return got, snap, nil
+	return got, nil
 }
 
 var errWrong = errors.New("wrong bytes")

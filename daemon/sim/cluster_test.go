@@ -158,6 +158,8 @@ func (c *cluster) run(plan []disturbance) {
 	defer cancel()
 	w.begin()
 	bank.begin()
+	rights := newRightsWork(w)
+	w.wg.Go(rights.run)
 	disturbing, calm := context.WithCancel(ctx)
 	watching.Go(func() { c.damageManifests(disturbing) })
 	if c.cfg.vaults {
@@ -177,6 +179,7 @@ func (c *cluster) run(plan []disturbance) {
 	c.lastDamage(plan)
 	c.quiesce()
 	c.check.everything()
+	rights.checkAudit()
 	bank.close()
 	c.check.manifests()
 }

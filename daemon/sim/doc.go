@@ -46,4 +46,9 @@
 //	I25  in all these states, positions match the rows             auditPositions
 //	I26  at rest all nodes have the same, consistent manifests,
 //	     intact on each disk, and no others                        manifests
+//	I27  a user's read follows the acknowledged grants and policy:
+//	     it is refused, or has exactly the rows that pass          rightsWork.read
+//	I28  a clone keeps the rules of its source                     rightsWork.read
+//	I29  at rest all nodes have the same, intact audit chain, with
+//	     each acknowledged change of rights once and in order      checkAudit
 package sim

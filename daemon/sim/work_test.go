@@ -374,15 +374,19 @@ func (w *work) administer(rng *rand.Rand) {
 				return err
 			})
 		}
-		w.until(rng, func(ctx context.Context, l *process) error {
-			err := l.must(ctx, catalog.Command{Change: &catalog.DropTable{Name: name}})
-			if fault.IsCode(err, fault.TableNotFound) {
-				return nil // an earlier try
-			}
-			return err
-		})
+		w.drop(rng, name)
 		time.Sleep(time.Duration(2000+rng.IntN(8000)) * time.Millisecond)
 	}
+}
+
+func (w *work) drop(rng *rand.Rand, table string) {
+	w.until(rng, func(ctx context.Context, l *process) error {
+		err := l.must(ctx, catalog.Command{Change: &catalog.DropTable{Name: table}})
+		if fault.IsCode(err, fault.TableNotFound) {
+			return nil // an earlier try
+		}
+		return err
+	})
 }
 
 func (w *work) ended() bool {
