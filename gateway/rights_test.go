@@ -287,6 +287,19 @@ func TestFilteredTableFollowsChanges(t *testing.T) {
 	}
 }
 
+// TestFilteredFilesAfterRollback gives a segment two states with equally many visible rows, which must not share a file.
+func TestFilteredFilesAfterRollback(t *testing.T) {
+	l, ana, _ := newSharedLake(t, "")
+	l.sql("DELETE FROM t WHERE id = 1")
+	l.sql("RESTORE TABLE t TO VERSION AS OF 3")
+	l.sql("DELETE FROM t WHERE id = 3")
+	l.sql("DELETE FROM t WHERE id = 2") // a hidden row
+	l.aSecondLater()
+	if got, want := l.ids(ana), "[[] [1 3 5] [1 3] [1 3] [3] [1 3] [1] [1]]"; got != want {
+		t.Errorf("got %s; want %s", got, want)
+	}
+}
+
 // TestNodeRefusesOtherRestrictions calls the node directly, as a modified mount could.
 func TestNodeRefusesOtherRestrictions(t *testing.T) {
 	l, ana, bob := newSharedLake(t, "")
@@ -309,7 +322,7 @@ func TestNodeRefusesOtherRestrictions(t *testing.T) {
 		return len(slices.DeleteFunc([]error{described, measured, deleted, scanned}, func(err error) bool { return err != nil }))
 	}
 	got := []int{accepted(own.Restriction, mixed, 0), accepted(own.Restriction, mixed, 1), accepted(own.Restriction, hidden, 0), accepted(other.Restriction, mixed, 0), accepted("", mixed, 0)}
-	if want := []int{3, 1, 1, 0, 0}; !slices.Equal(got, want) {
+	if want := []int{3, 1, 0, 0, 0}; !slices.Equal(got, want) {
 		t.Errorf("accepted %v calls; want %v", got, want)
 	}
 

@@ -70,14 +70,15 @@ type Entry struct {
 	Until   int64 // 0: the newest version has it
 	Rows    int64 // including deleted rows
 	Deleted int64
+	State   int64 // of a restricted caller's file: it identifies the deleted visible rows; 0: none
 }
 
 // Entries lists which table versions each segment belongs to. It is encoded as varints within JSON, because a table may have
 // millions of entries.
 type Entries []Entry
 
-func (e *Entry) numbers() [6]*int64 {
-	return [...]*int64{&e.Schema, &e.Added, &e.Since, &e.Until, &e.Rows, &e.Deleted}
+func (e *Entry) numbers() [7]*int64 {
+	return [...]*int64{&e.Schema, &e.Added, &e.Since, &e.Until, &e.Rows, &e.Deleted, &e.State}
 }
 
 // MarshalJSON implements json.Marshaler.

@@ -12,7 +12,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/activity"
+	"github.com/tarnlake/tarn/daemon/api/filtered"
 	"github.com/tarnlake/tarn/daemon/api/resultcache"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
@@ -36,6 +38,7 @@ type queries struct {
 	registry    *activity.Registry
 	system      *system
 	auditor     *auditor
+	filtered    *filtered.Service
 	meters      *Meters
 	metrics     *metrics
 	sendTimeout time.Duration
@@ -176,6 +179,17 @@ func (s *queries) rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Recor
 			}
 		}
 	}
+}
+
+// scanUnrestricted implements filtered.Scan.
+func (s *queries) scanUnrestricted(ctx context.Context, snap *catalog.Snapshot, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
+	opts := s.scanOptions(ctx, nil)
+	opts.Meter = nil // it would count hidden rows
+	p, err := scan.New(ctx, snap, q, opts)
+	if err != nil {
+		return func(yield func(arrow.RecordBatch, error) bool) { yield(nil, err) }
+	}
+	return p.Run(ctx, s.engine.Readers)
 }
 
 func scanError(ctx context.Context, err error) error {

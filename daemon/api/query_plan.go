@@ -40,6 +40,9 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 		return p, &fixed, err
 	}
 	snap, err := access.Query(ctx, view, &fixed)
+	if err == nil {
+		err = s.filtered.CheckSegments(ctx, view, snap, &fixed)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -31,7 +31,8 @@ type segments struct {
 func (s *segments) register(h handlers) {
 	s.filtered = filtered.New(func(ctx context.Context, view *catalog.State, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
 		return s.queries.rows(withState(ctx, view), q)
-	})
+	}, s.queries.scanUnrestricted)
+	s.queries.filtered = s.filtered
 	handle(h, wire.ActionSegments, s.segments)
 	handle(h, wire.ActionSegment, s.verify)
 	handle(h, wire.ActionLayout, s.layout)

@@ -107,11 +107,15 @@ func filteredSegments(ctx context.Context, t *catalog.Snapshot, f *filtered.Tabl
 		if err != nil {
 			return wire.TableChanges{}, err
 		}
-		if rows > 0 {
-			file := f.Segment(seg, rows)
-			file.Committed = committed(commits, seg.Since())
-			out.Added = append(out.Added, file)
+		if rows == 0 {
+			continue
 		}
+		file, err := f.Segment(ctx, seg, rows)
+		if err != nil {
+			return wire.TableChanges{}, err
+		}
+		file.Committed = committed(commits, seg.Added) // a later commit may have deleted only hidden rows
+		out.Added = append(out.Added, file)
 	}
 	out.Table.Segments = len(out.Added)
 	return out, nil

@@ -20,8 +20,8 @@ import (
 //
 // A SEAL is a hash of all other inputs to the content, because engines cache files by their names.
 //
-// The files of a restricted user are below .iceberg/7/RESTRICTION/. There are no delete files, so each deletion gives a segment a new
-// data file, such as data/part-SEGMENT-3-42-SEAL.parquet.
+// The files of a restricted user are below .iceberg/7/RESTRICTION/. There are no delete files, so each deletion of visible rows gives a
+// segment a new data file, data/part-SEGMENT-3-STATE-SEAL.parquet; see wire.Entry.State.
 
 // Root is the S3 key prefix for the Iceberg files of all tables.
 const Root = ".iceberg/"
@@ -77,7 +77,7 @@ type File struct {
 func (t *Table) FileName(f File) string {
 	switch {
 	case f.Kind == Data && t.Restriction != "":
-		return fmt.Sprintf("data/part-%s-%d-%d-%s.parquet", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, f.Schema.seal())
+		return fmt.Sprintf("data/part-%s-%d-%016x-%s.parquet", wire.SegmentID(f.Entry.Segment), f.Schema.ID, uint64(f.Entry.State), f.Schema.seal())
 	case f.Kind == Data:
 		return fmt.Sprintf("data/part-%s-%d-%s.parquet", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Schema.seal())
 	case f.Kind == PositionDeletes:

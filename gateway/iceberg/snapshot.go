@@ -68,7 +68,7 @@ func (f File) sequence() int64 {
 // hash identifies a file within a manifest. A manifest's hash is the sum of its file hashes, so that FindManifest can update it
 // incrementally from version to version.
 func (f File) hash() uint64 {
-	return xxh3.Hash(le.AppendUint64(le.AppendUint64(make([]byte, 0, 16), f.Entry.Segment), uint64(f.sequence())))
+	return xxh3.Hash(le.AppendUint64(le.AppendUint64(make([]byte, 0, 16), f.Entry.Segment), uint64(f.sequence()^f.Entry.State)))
 }
 
 const manifestName = "metadata/manifest-%d-%d-%d-%d-%x-%x-%x-%s"

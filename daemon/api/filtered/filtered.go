@@ -27,19 +27,24 @@ import (
 // Rows runs a query as the caller, in a catalog state. Each batch is valid until the next.
 type Rows func(context.Context, *catalog.State, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
 
+// Scan runs a query on a snapshot, without the caller's restriction. Each batch is valid until the next.
+type Scan func(context.Context, *catalog.Snapshot, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
+
 // Service caches the counts and sizes of filtered segments. It is safe for concurrent use.
 type Service struct {
 	rows    Rows
+	scan    Scan
 	counts  *lru.Cache[fileKey, int64]
+	states  *lru.Cache[fileKey, int64]
 	layouts *lru.Cache[fileKey, wire.Layout]
 }
 
-// cacheBytes limits each of the two caches.
+// cacheBytes limits each cache.
 const cacheBytes = 32 << 20
 
 // New returns a service with empty caches.
-func New(rows Rows) *Service {
-	return &Service{rows, lru.New[fileKey, int64](cacheBytes), lru.New[fileKey, wire.Layout](cacheBytes)}
+func New(rows Rows, scan Scan) *Service {
+	return &Service{rows, scan, lru.New[fileKey, int64](cacheBytes), lru.New[fileKey, int64](cacheBytes), lru.New[fileKey, wire.Layout](cacheBytes)}
 }
 
 // Table is a table version as a restricted caller sees it.
@@ -49,7 +54,7 @@ type Table struct {
 	*Service
 	view   *catalog.State
 	snap   *catalog.Snapshot
-	hasAll bool // no row policy applies
+	policy *expr.Expr // the condition for visible rows; nil: no row policy applies
 }
 
 // Describe returns the columns and partition expressions of a restricted caller's files. It has no counts.
@@ -83,7 +88,7 @@ func (s *Service) Open(ctx context.Context, view *catalog.State, t *catalog.Snap
 	if replica.TransactionOf(ctx) != nil { // other commits may get the ids of its schemas, which are cache keys
 		return nil, fault.Errorf(fault.Unsupported, "filtered files cannot be read in a transaction")
 	}
-	f := &Table{Info: Describe(ctx, view, t), Service: s, view: view, snap: t, hasAll: r.Where == nil}
+	f := &Table{Info: Describe(ctx, view, t), Service: s, view: view, snap: t, policy: r.Where}
 	return f, f.checkImmutable(ctx, r)
 }
 

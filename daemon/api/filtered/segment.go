@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/filesizes"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
@@ -46,14 +47,14 @@ func (t *Table) Count(ctx context.Context, seg *catalog.Segment, v catalog.Versi
 }
 
 func (t *Table) count(ctx context.Context, seg *catalog.Segment, v catalog.Version) (int64, error) {
-	if t.hasAll {
+	if t.policy == nil {
 		return seg.LiveRows(), nil
 	}
 	n, found := t.counts.Get(t.keyOf(seg))
 	if found {
 		return n, nil
 	}
-	for batch, err := range t.rows(ctx, t.view, t.query(seg, v, []expr.Item{{Expr: &expr.Expr{Op: expr.Count, Args: []*expr.Expr{{Op: expr.Star}}}}})) {
+	for batch, err := range t.rows(context.WithValue(ctx, countingKey{}, true), t.view, t.query(seg, v, []expr.Item{{Expr: &expr.Expr{Op: expr.Count, Args: []*expr.Expr{{Op: expr.Star}}}}})) {
 		if err != nil {
 			return 0, err
 		}
@@ -66,14 +67,15 @@ func (t *Table) count(ctx context.Context, seg *catalog.Segment, v catalog.Versi
 }
 
 // Segment describes the file of a segment entry with visible rows. Its size is unknown, so clients request its Layout.
-func (t *Table) Segment(seg *catalog.Segment, rows int64) wire.Segment {
+func (t *Table) Segment(ctx context.Context, seg *catalog.Segment, rows int64) (wire.Segment, error) {
 	out := wire.Segment{
 		ID: seg.ID.String(), Partition: t.partitionOf(seg), Rows: rows, SchemaID: t.Info.Schema.ID, Added: int64(seg.Added), Blocks: format.BlocksOf(seg.Rows),
 	}
-	if seg.Deleted != nil {
-		out.Deleted = seg.Deleted.File.String()
+	state, err := t.State(ctx, seg)
+	if state != 0 {
+		out.Deleted = catalog.SegmentID(state).String()
 	}
-	return out
+	return out, err
 }
 
 // NoFile returns the error for a segment that does not exist or has no visible rows.
@@ -81,15 +83,48 @@ func (t *Table) NoFile(segment string) error {
 	return fault.Errorf(fault.VersionNotFound, "table %q has no file for segment %.40q", t.Info.Name, segment).WithHint("list the table again")
 }
 
-// Layout returns the row counts and sizes of a segment's file; see wire.GetLayout.
-func (t *Table) Layout(ctx context.Context, segment string, text bool) (wire.Layout, error) {
+// withFile returns the entry of a segment that has visible rows.
+func (t *Table) withFile(ctx context.Context, segment string) (*catalog.Segment, error) {
 	id, _ := catalog.ParseSegmentID(segment) // no segment has id 0
 	seg := t.snap.Segment(id)
 	if seg == nil {
-		return wire.Layout{}, t.NoFile(segment)
+		return nil, t.NoFile(segment)
 	}
 	if n, err := t.Count(ctx, seg, t.snap.Version); n == 0 {
-		return wire.Layout{}, cmp.Or(err, t.NoFile(segment))
+		return nil, cmp.Or(err, t.NoFile(segment))
+	}
+	return seg, nil
+}
+
+// countingKey marks the queries that find out whether a segment has visible rows.
+type countingKey struct{}
+
+// CheckSegments rejects a query under a row policy that names a segment without visible rows, as if the segment did not exist. Otherwise
+// the caller could find the hidden segments and their numbers of blocks. snap is the result of access.Query.
+func (s *Service) CheckSegments(ctx context.Context, view *catalog.State, snap *catalog.Snapshot, q *expr.Query) error {
+	if len(q.Segments) == 0 || q.Restriction == nil || q.Restriction.Where == nil || ctx.Value(countingKey{}) != nil {
+		return nil
+	}
+	t, err := s.Open(ctx, view, snap)
+	if t == nil || err != nil {
+		return err
+	}
+	if q.Except != (expr.At{}) { // snap has only the changed segments, also if only hidden rows have changed
+		return access.Of(ctx, view, snap).NeedsAll(snap.Name)
+	}
+	for _, segment := range q.Segments {
+		if _, err := t.withFile(ctx, segment); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Layout returns the row counts and sizes of a segment's file; see wire.GetLayout.
+func (t *Table) Layout(ctx context.Context, segment string, text bool) (wire.Layout, error) {
+	seg, err := t.withFile(ctx, segment)
+	if err != nil {
+		return wire.Layout{}, err
 	}
 
 	key := t.keyOf(seg)

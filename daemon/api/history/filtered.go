@@ -44,6 +44,40 @@ func (h filteredHistory) rowsOf(ctx context.Context, seg *catalog.Segment) (int6
 	return h.Count(ctx, seg, h.commits[end-1].Version)
 }
 
+// entryOf returns the ledger entry of a segment entry, which has no rows unless it is a file. It names only versions of the history.
+func (h filteredHistory) entryOf(ctx context.Context, seg *catalog.Segment) (wire.Entry, error) {
+	rows, err := h.rowsOf(ctx, seg)
+	if rows == 0 || err != nil {
+		return wire.Entry{}, err
+	}
+	e := wire.Entry{Segment: uint64(seg.ID), Schema: int64(h.Info.Schema.ID), Added: int64(seg.Added), Since: h.firstFrom(seg.Since()), Rows: rows}
+	if seg.Removed != 0 {
+		e.Until = h.firstFrom(seg.Removed)
+	}
+	e.State, err = h.State(ctx, seg)
+	return e, err
+}
+
+// firstFrom returns the first version of the history that is not before v. v must not be after the newest version.
+func (h filteredHistory) firstFrom(v catalog.Version) int64 {
+	return int64(h.commits[h.before(v)].Version)
+}
+
+// joined sorts entries, and joins the consecutive entries of a segment between which only hidden rows were deleted.
+func joined(entries []wire.Entry) (all []wire.Entry) {
+	slices.SortFunc(entries, func(a, b wire.Entry) int {
+		return cmp.Or(cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Since, b.Since))
+	})
+	for _, e := range entries {
+		if last := len(all) - 1; last >= 0 && all[last].Segment == e.Segment && all[last].Until == e.Since && all[last].State == e.State {
+			all[last].Until = e.Until
+			continue
+		}
+		all = append(all, e)
+	}
+	return all
+}
+
 // filteredLedger is Ledger for a restricted caller. Each entry with visible rows is a data file of its own, without deleted rows.
 func (s Service) filteredLedger(ctx context.Context, view *catalog.State, t *catalog.Snapshot, f *filtered.Table, known string) (wire.Ledger, error) {
 	_, commits, entries, err := view.Entries(t.Name, f.Info.ID)
@@ -62,16 +96,15 @@ func (s Service) filteredLedger(ctx context.Context, view *catalog.State, t *cat
 		}
 	}
 	for seg := range entries.All() {
-		rows, err := h.rowsOf(ctx, seg)
+		e, err := h.entryOf(ctx, seg)
 		if err != nil {
 			return wire.Ledger{}, err
 		}
-		if since := int64(seg.Since()); rows > 0 {
-			out.Entries = append(out.Entries, wire.Entry{
-				Segment: uint64(seg.ID), Schema: int64(t.Schema.ID), Added: since, Since: since, Until: int64(seg.Removed), Rows: rows,
-			})
+		if e.Rows > 0 {
+			out.Entries = append(out.Entries, e)
 		}
 	}
+	out.Entries = joined(out.Entries)
 
 	out.Cluster = s.Cluster
 	out.Lineage = view.Recovery().ID
@@ -93,7 +126,7 @@ func filteredStored(ctx context.Context, view *catalog.State, t *catalog.Snapsho
 	for _, id := range segments {
 		entries, _ := view.TableStore.EntriesOf(t, id) // a missing segment gets the error of a hidden segment
 		seg, err := h.newestVisible(ctx, entries)
-		if seg.Rows == 0 {
+		if seg.Rows == 0 || err != nil {
 			return wire.StoredList{}, cmp.Or(err, f.NoFile(id))
 		}
 		list.Segments = append(list.Segments, wire.Stored{Segment: seg})
@@ -103,8 +136,12 @@ func filteredStored(ctx context.Context, view *catalog.State, t *catalog.Snapsho
 
 func (h filteredHistory) newestVisible(ctx context.Context, entries []*catalog.Segment) (wire.Segment, error) {
 	for _, seg := range slices.Backward(entries) {
-		if rows, err := h.rowsOf(ctx, seg); rows > 0 || err != nil {
-			return h.Segment(seg, rows), err
+		rows, err := h.rowsOf(ctx, seg)
+		if err != nil {
+			return wire.Segment{}, err
+		}
+		if rows > 0 {
+			return h.Segment(ctx, seg, rows)
 		}
 	}
 	return wire.Segment{}, nil
