@@ -112,7 +112,11 @@ func (v visitor) flight(addr string) *flightsql.Client {
 }
 
 func (v visitor) postgres(ctx context.Context) (*pgx.Conn, error) {
-	return pgx.Connect(ctx, fmt.Sprintf("postgres://u:%s@%s/lake?sslmode=require", v.Token, v.Postgres))
+	return pgx.Connect(ctx, v.postgresURL())
+}
+
+func (v visitor) postgresURL() string {
+	return fmt.Sprintf("postgres://u:%s@%s/lake?sslmode=require", v.Token, v.Postgres)
 }
 
 // request returns a signed request to the gateway.

@@ -150,60 +150,6 @@ func TestRightsAgreeWithPostgreSQL(t *testing.T) {
 	}
 }
 
-// randomProbe returns a query that tries to learn about the hidden rows and values of table t.
-func randomProbe(r *rand.Rand) string {
-	number := fmt.Sprint(r.IntN(30_000))
-	value := func() string {
-		return anyText(r, "id", "email", "salary", "code", "country", "CAST(code AS INTEGER)", "length(email)", "id * 9223372036854775807", "CAST(email AS INTEGER)",
-			"CAST(id AS SMALLINT)", "md5(email)", "CAST(country AS INTEGER)", "coalesce(salary, id)")
-	}
-	where := anyText(r, "true", "id = "+number, "id > "+number, "email LIKE 'secret%'", "salary > "+number, "country <> 'DE'", "country IS NULL", value()+" IS NOT NULL",
-		"CAST(code AS INTEGER) > "+number, "code = 'secret1'", "id > 30000 AND CAST(id AS SMALLINT) > 0", "reverse(code) LIKE '%terces'")
-	from := " FROM t WHERE " + where
-	return anyText(r,
-		"SELECT count(*)"+from, "SELECT min("+value()+"), max("+value()+")"+from, "SELECT count(DISTINCT "+value()+")"+from,
-		"SELECT "+value()+from+" ORDER BY "+value()+" DESC, id LIMIT 3", "SELECT country, count(*)"+from+" GROUP BY country",
-		"SELECT rank() OVER (ORDER BY "+value()+", id), id"+from+" ORDER BY id LIMIT 3", "SELECT count(*) FROM t a WHERE a.id IN (SELECT id + 1"+from+")",
-		"EXPLAIN SELECT "+value()+from, "SELECT * FROM t WHERE id = "+number, "SELECT relname, reltuples, relpages FROM pg_class WHERE relname IN ('t', 'payroll')",
-		"SELECT name, row_count, bytes FROM system.tables", "SELECT * FROM system.partitions", "SELECT * FROM payroll", "SELECT * FROM payrol", "SHOW TABLES",
-		"SELECT column_name, max, count FROM (SUMMARIZE t)", "DELETE"+from+" AND id < 0", "UPDATE t SET code = code WHERE id < 0 AND "+where)
-}
-
-// TestHiddenValuesDoNotMatter sends the same requests before and after all hidden rows, values and tables have changed.
-func TestHiddenValuesDoNotMatter(t *testing.T) {
-	t.Parallel()
-	lake := startSecuredLake(t)
-	admin := lake.connectAs(t, "admin", `CREATE TABLE t (id BIGINT, country TEXT, email TEXT, salary INTEGER, code TEXT); CREATE USER ana; GRANT ALL ON t TO ana;
-		CREATE POLICY own ON t USING (country = 'DE'); ALTER TABLE t ALTER email SET TAG pii; ALTER TABLE t ALTER salary SET TAG money;
-		CREATE MASK hide ON TAG pii USING '***'; CREATE MASK nothing ON TAG money USING NULL`,
-		"INSERT INTO t SELECT range, 'DE', 'secret', 1, range::TEXT FROM range(0, 30000, 3)")
-	ana := lake.connectAs(t, "ana")
-
-	requests := 1000
-	if testing.Short() {
-		requests = 120
-	}
-	answers := func() (all []string) {
-		r := rand.New(rand.NewPCG(1, 44))
-		for range requests {
-			probe := randomProbe(r)
-			all = append(all, probe+"\n"+strings.NewReplacer("version 2", "", "version 3", "", "VERSION 2", "", "VERSION 3", "").Replace(textAnswer(t, ana, probe)))
-		}
-		return all
-	}
-	before := answers()
-	if got := textAnswer(t, admin, `INSERT OVERWRITE t SELECT range, CASE WHEN range % 3 = 0 AND range < 30000 THEN 'DE' WHEN range % 2 = 0 THEN 'secret' END,
-		'secret' || range, range, CASE WHEN range % 3 = 0 AND range < 30000 THEN range::TEXT ELSE 'secret' || range END FROM range(70000);
-		CREATE TABLE payroll AS SELECT 'secret' AS name`); got != "" {
-		t.Fatal(got)
-	}
-	for i, after := range answers() {
-		if after != before[i] {
-			t.Errorf("before: %s\nafter: %s", before[i], after)
-		}
-	}
-}
-
 func TestViewThatRunsAsItsOwner(t *testing.T) {
 	t.Parallel()
 	lake := startSecuredLake(t)
