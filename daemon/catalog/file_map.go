@@ -61,7 +61,7 @@ func (e *fileEntry) codeKey(c *manifest.Codec) {
 
 // Get returns the value of a key.
 func (m fileMap[V]) Get(id SegmentID) (value V, found bool) {
-	e, _, found := m.root.Find(fileEntry{id: id})
+	e, found := m.root.Get(fileEntry{id: id})
 	if found {
 		value = *e.value.(*V)
 	}

@@ -90,7 +90,20 @@ func (n *Node[E, S]) From(first E, yield func(E) bool) bool {
 	return true
 }
 
-// Find returns the entry that compares equal to key, if there is one, and the number of entries that sort before key.
+// Get returns the entry that compares equal to key.
+func (n *Node[E, S]) Get(key E) (entry E, found bool) {
+	children, entries := n.Items()
+	for children != nil {
+		children, entries = children[n.childOf(children, key)].Items()
+	}
+	i, found := slices.BinarySearchFunc(entries, key, n.Layout.Compare)
+	if found {
+		entry = entries[i]
+	}
+	return entry, found
+}
+
+// Find is like Get, and also returns the number of entries that sort before key.
 func (n *Node[E, S]) Find(key E) (entry E, rank int, found bool) {
 	children, entries := n.Items()
 	for children != nil {
