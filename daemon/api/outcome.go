@@ -22,6 +22,11 @@ func (s *statements) resolveWrite(ctx context.Context, req wire.Sent) (wire.Outc
 		return wire.Outcome{}, err
 	}
 	req.Producer = scoped(ctx, req.Producer)
+	return s.fence(ctx, req)
+}
+
+// fence is resolveWrite for an id that is already scoped.
+func (s *statements) fence(ctx context.Context, req wire.Sent) (wire.Outcome, error) {
 	r, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.Fence{BatchID: req.BatchID, Waited: req.Waited}})
 	return wire.Outcome{Committed: r.Duplicate, Version: int64(r.Version), Deleted: r.Deleted}, err
 }
@@ -39,7 +44,7 @@ func (s *statements) fenceKilled(call context.Context, id wire.BatchID, err erro
 
 	ctx, cancel := context.WithTimeout(context.Background(), activityTimeout)
 	defer cancel()
-	switch outcome, unknown := s.resolveWrite(ctx, wire.Sent{BatchID: id}); {
+	switch outcome, unknown := s.fence(ctx, wire.Sent{BatchID: id}); {
 	case unknown != nil:
 		return err
 	case outcome.Committed:
