@@ -295,7 +295,8 @@ func TestFilteredFilesAfterRollback(t *testing.T) {
 	l.sql("DELETE FROM t WHERE id = 3")
 	l.sql("DELETE FROM t WHERE id = 2") // a hidden row
 	l.aSecondLater()
-	if got, want := l.ids(ana), "[[] [1 3 5] [1 3] [1 3] [3] [1 3] [1] [1]]"; got != want {
+	const want = "[[] [1 3 5] [1 3] [1 3] [3] [1 3] [1] [1]]"
+	if got := l.ids(ana); got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
 }

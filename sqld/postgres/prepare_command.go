@@ -78,7 +78,8 @@ func substitute(query syntax.Statement, args []syntax.Statement, text func(param
 			continue
 		}
 		query.Tokens[i].Text = " " + text(t.Text, args[t.Index()-1].String()) + " "
-		if added += len(query.Tokens[i].Text); added > maxSubstituted {
+		added += len(query.Tokens[i].Text)
+		if added > maxSubstituted {
 			return query, errorf(limitExceeded, "the arguments are longer than %d bytes", maxSubstituted).WithHint("use the driver's prepared statements")
 		}
 	}

@@ -89,7 +89,8 @@ func listFlights(ctx context.Context, c flight.Client) reply {
 	stream, err := c.ListFlights(ctx, &flight.Criteria{})
 	for err == nil {
 		var info *flight.FlightInfo
-		if info, err = stream.Recv(); err == nil {
+		info, err = stream.Recv()
+		if err == nil {
 			r.text += fmt.Sprintln(info.FlightDescriptor.Path, schemaText(info.Schema), info.TotalRecords, info.TotalBytes)
 		}
 	}

@@ -111,9 +111,11 @@ func (p prober) rawQuery(u twinUser) *expr.Query {
 		case 2:
 			q.Segments = []string{p.segment(table)}
 		case 3:
-			q.Segments, q.Stored = []string{p.segment(table)}, 1
+			q.Segments = []string{p.segment(table)}
+			q.Stored = 1
 		case 4:
-			q.Segments, q.Blocks = []string{p.segment(table)}, &expr.Blocks{First: p.IntN(2), End: 1 + p.IntN(2)}
+			q.Segments = []string{p.segment(table)}
+			q.Blocks = &expr.Blocks{First: p.IntN(2), End: 1 + p.IntN(2)}
 		case 5:
 			q.Restriction = &expr.Restriction{}
 		case 6:

@@ -44,7 +44,8 @@ func twinScript(secret bool) []string {
 
 	script := strings.Split(strings.ReplaceAll(twinRules, "COLUMNS", twinColumns), ";")
 	for _, filled := range [][2]string{{"t", masked}, {"shop.orders", "'a', 1"}} {
-		table, values := filled[0], filled[1]
+		table := filled[0]
+		values := filled[1]
 		script = append(script,
 			insert(table, 0, "DE", values), insert(table, 5000, "SE", values), insert(table, 10_000, "DE", values), insert(table, 15_000, "SE", values),
 			"INSERT INTO "+table+" "+either("VALUES (1, 'DE', 9, 'a', 1, 'a')", hidden(20_000, "SE")),

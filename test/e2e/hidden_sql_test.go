@@ -70,11 +70,16 @@ func probeConsole(t *testing.T, u twinUser) func(prober) reply {
 		path := p.text("/", "/plots", "/cluster", "/tables?order="+p.text("Name", "Rows", "Size", "Partitions"), "/tables?filter="+p.text("s", "pay"),
 			"/table?name="+table, "/table?name="+table, "/access", "/access?user=ana&table="+table, "/sql", "/activity", "/queries", "/backups")
 		var form url.Values
-		switch p.IntN(8) {
+		switch p.IntN(10) {
 		case 0:
-			path, form = "/complete", url.Values{"before": {p.text("FROM ", "FROM pay", "FROM s", "FROM shop.", "FROM "+table+" WHERE ", "FROM "+table+" WHERE c")}}
-		case 1, 2, 3, 4:
-			path, form = "/sql", url.Values{"sql": {p.script()}, "view": {p.text("table", "table", "table", "table", "chart", "plan", "csv")}}
+			path = "/complete"
+			form = url.Values{"before": {p.text("FROM ", "FROM pay", "FROM s", "FROM shop.", "FROM "+table+" WHERE ", "FROM "+table+" WHERE c")}}
+		case 1: // only of rows, because a chart of the catalog has times as coordinates
+			path = "/sql"
+			form = url.Values{"sql": {p.scan(table)}, "view": {"chart"}}
+		case 2, 3, 4, 5:
+			path = "/sql"
+			form = url.Values{"sql": {p.script()}, "view": {p.text("table", "table", "table", "table", "plan", "csv")}}
 		}
 
 		res, err := func() (*http.Response, error) {

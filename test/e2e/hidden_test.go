@@ -61,7 +61,8 @@ func TestHiddenValuesDoNotMatter(t *testing.T) {
 	if testing.Short() {
 		requests = 30
 	}
-	plain, secret := startTwin(t, false), startTwin(t, true)
+	plain := startTwin(t, false)
+	secret := startTwin(t, true)
 
 	for _, port := range hiddenPorts {
 		t.Run(port.name, func(t *testing.T) {
@@ -88,7 +89,8 @@ func (c twinClients) send(i uint64) (plain, secret reply) {
 // machine delays its planning.
 func (c twinClients) sendUntilEqual(i uint64) (plain, secret reply) {
 	for range 3 {
-		if plain, secret = c.send(i); plain.normalized() == secret.normalized() || secret.hasMarker() {
+		plain, secret = c.send(i)
+		if plain.normalized() == secret.normalized() || secret.hasMarker() {
 			break
 		}
 	}
@@ -99,7 +101,9 @@ func (c twinClients) wantEqual(t *testing.T, requests uint64) {
 	var withData, leaks uint64
 	for i := range requests {
 		plain, secret := c.sendUntilEqual(i)
-		if a, b := plain.normalized(), secret.normalized(); a != b || secret.hasMarker() {
+		a := plain.normalized()
+		b := secret.normalized()
+		if a != b || secret.hasMarker() {
 			t.Errorf("TARN_HIDDEN_SEED=%d, request %d: %s\nhas the marker: %v\n%s", c.seed, i, secret.request, secret.hasMarker(), aroundDifference(a, b))
 			leaks++
 		}

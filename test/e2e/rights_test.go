@@ -128,7 +128,8 @@ func TestRightsAgreeWithPostgreSQL(t *testing.T) {
 			}
 		}
 		privileges := fmt.Sprintf(privilegeQuery, []string{"u0", "u1", "g1"}[seed%3])
-		if got, want := textAnswer(t, admins[0], privileges), textAnswer(t, admins[1], privileges); got != want {
+		want := textAnswer(t, admins[1], privileges)
+		if got := textAnswer(t, admins[0], privileges); got != want {
 			t.Fatalf("seed %d: %s\n%s\nTarn: %s\nPostgreSQL: %s", seed, script, privileges, got, want)
 		}
 		for range 8 {

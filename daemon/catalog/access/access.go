@@ -205,7 +205,8 @@ func Query(ctx context.Context, view *catalog.State, q *expr.Query) (*catalog.Sn
 	if err != nil || IsTrusted(ctx) {
 		return t, err
 	}
-	if q.Restriction = a.Restriction(t.Schema, now); q.Restriction != nil {
+	q.Restriction = a.Restriction(t.Schema, now)
+	if q.Restriction != nil {
 		q.Restriction.IDKey = RowIDKey(view, t)
 	}
 	return t, nil
