@@ -96,6 +96,7 @@ func New(c Config) *Server {
 		planning: share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))), sendTimeout: c.SendTimeout, ready: c.Ready, parsed: sql.NewCache(),
 	}
 	sqld.limitsOf = q.limitsOf
+	q.revocations.catalog = e.Catalog
 	registry, recorder := newActivity(c, counters)
 	q.registry = registry
 	q.auditor = newAuditor(e, c.Logger)

@@ -38,6 +38,7 @@ type queries struct {
 	registry    *activity.Registry
 	system      *system
 	auditor     *auditor
+	revocations revocations
 	filtered    *filtered.Service
 	meters      *Meters
 	metrics     *metrics

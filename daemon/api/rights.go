@@ -114,26 +114,3 @@ func (s *queries) enforceLimits(ctx context.Context, q *activity.Query, cancel c
 		cancel(fault.Errorf(fault.DeadlineExceeded, "the statement took longer than %v, the statement_timeout of %s", l.Timeout, userOf(ctx)).WithHint("SHOW ROLES"))
 	}).Stop, err
 }
-
-// revocationInterval is the interval at which a running scan checks its caller's access again.
-const revocationInterval = 500 * time.Millisecond
-
-// cancelOnRevocation cancels a scan of table t, which was authorized in view, once its caller's access has changed. It ends with ctx.
-func (s *queries) cancelOnRevocation(ctx context.Context, view *catalog.State, t *catalog.Snapshot, cancel func(error)) {
-	before := access.Of(ctx, view, t)
-	if before.Who.Owner == "" && before.Who.IsAdmin() {
-		return
-	}
-	var check func()
-	check = func() {
-		if ctx.Err() != nil {
-			return
-		}
-		if err := access.RecheckRead(ctx, s.engine.Catalog.View(), t, before); err != nil {
-			cancel(err)
-			return
-		}
-		time.AfterFunc(revocationInterval, check)
-	}
-	time.AfterFunc(revocationInterval, check)
-}
