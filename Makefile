@@ -225,7 +225,7 @@ else
 	} | tee bin/growth.md; mv bin/growth.md $(GROWTH_PAGE)
 endif
 
-bench-system: ## the cost of the query log for small queries, of grants and row policies, of the system tables for an idle node, and of the console's pages in a large cluster (8 minutes)
+bench-system: ## the cost of the query log for small queries, of grants and row policies, of the system tables for an idle node, and of the console's pages in a large cluster (15 minutes)
 	$(GO) test -run '^$$' -bench '^BenchmarkSystemQueryLog' -benchtime 10x ./daemon
 	$(GO) test -run '^$$' -bench '^BenchmarkRights' -benchtime 20x ./daemon
 	$(GO) test -run '^$$' -bench '^BenchmarkSystemIdle' -benchtime 1x ./daemon

@@ -326,7 +326,7 @@ func BenchmarkSystemIdle(b *testing.B) {
 	}
 	total := func() int64 { return size(c.dirs[0]) + size(c.dirs[1]) + size(c.dirs[2]) }
 
-	time.Sleep(10 * time.Second) // for the first merges and checkpoints
+	time.Sleep(interval + 10*time.Second) // the first batch has the log and the audit entries of the setup
 	bytes := total()
 	start := processCPU()
 	for b.Loop() {
