@@ -187,7 +187,7 @@ func (s *session) execute(m pgproto3.Execute) error {
 		return err
 	}
 
-	if s.tx.status == idle || p.job.always { // COMMIT needs its Sync even if the session ends meanwhile
+	if s.tx.status == idle || p.job.always { // COMMIT needs its Sync even if the session is terminated during the commit
 		s.next, err = s.receive()
 		if err != nil {
 			return err
