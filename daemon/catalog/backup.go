@@ -50,6 +50,9 @@ type TableCopy struct {
 	Positions []wire.Position `json:"positions,omitempty"`
 }
 
+// OperationRestore is the CommitSegments.Operation of a commit that copies a table from a backup.
+const OperationRestore = "restore"
+
 func (*ApplyBackup) kind() kind { return kind{"apply_backup", onFollower} }
 
 func (c *ApplyBackup) audit(*State, Result) audit.Entry {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"cmp"
 	"fmt"
 	"maps"
@@ -27,6 +28,8 @@ type CloneTable struct {
 	// within minutes.
 	KeepOld bool `json:"keep_old,omitempty"`
 }
+
+const operationClone = "clone"
 
 func (*CloneTable) kind() kind { return kind{"clone_table", 0} }
 
@@ -71,22 +74,25 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 		t.options.StoragePolicy = by.String()
 	}
 
-	all := before.Segments()
-	for i, seg := range all {
-		entry := *seg
-		entry.Removed = 0
-		all[i] = &entry
+	live := before.Segments()
+	for i, seg := range live {
+		live[i] = new(*seg)
+		live[i].Removed = 0
+	}
+	tombstones := s.TableStore.Tombstones(before)
+	for _, seg := range slices.Concat(live, tombstones) {
 		s.TableStore.refer(seg.ID, t.id, seg.Added)
 		for d := range seg.Deleted.Chain() {
 			s.TableStore.refer(d.File, t.id, d.Version)
 		}
 	}
-	t.setSegments(all)
+	t.setSegments(live)
+	t.all = t.all.update(nil, tombstones)
 
 	edit(&s.Namespace.tables).Set(t.name, t.id)
 	return s.commitTo(t, Commit{
-		Version: before.Version + 1, Operation: "clone", Detail: fmt.Sprintf("of %s at version %d", c.Name, before.Version),
-		SchemaID: before.Schema.ID, Segments: len(all), TotalRows: before.Commit.TotalRows,
+		Version: before.Version + 1, Operation: operationClone, Detail: fmt.Sprintf("of %s at version %d", c.Name, before.Version),
+		SchemaID: before.Schema.ID, Segments: len(live), TotalRows: before.Commit.TotalRows,
 	}), nil
 }
 

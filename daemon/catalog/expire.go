@@ -166,7 +166,7 @@ func (t *table) sharingFiles(entries []*Segment) iter.Seq[*Segment] {
 
 // sees reports whether a retained version contains a segment entry.
 func (t *table) sees(seg *Segment) bool {
-	if seg.Removed == 0 || t.isHeldEntry(seg) {
+	if seg.Removed == 0 || t.isHeldEntry(seg) || t.isInherited(seg) {
 		return true
 	}
 	i, _ := findVersion(t.commits.View(), seg.Since())

@@ -26,7 +26,7 @@ type Follow struct {
 // Source identifies the primary cluster's segment from which a second site's segment was copied.
 type Source struct {
 	File    FileHash `json:"file"`
-	Deleted FileHash `json:"deleted,omitzero"` // its deletion file
+	Deleted FileHash `json:"deleted,omitzero"` // its deletion file; File if Segment.IsAllDeleted
 }
 
 // Following returns the replication state of a second site, or nil. Do not change it, because it is shared.

@@ -79,14 +79,21 @@ func (ts *TableStore) KeptSegments(id TableID) Walker {
 		return newTree(order{}, nil).Walk
 	}
 
+	isUndone := t.undoneAt(t.newest.Version)
+	return Walker(t.all.Walk).Only(func(seg *Segment) bool { return !isUndone(seg) })
+}
+
+// undoneAt returns a test for the segments whose commit was rolled back by a version up to v.
+func (t *table) undoneAt(v Version) func(*Segment) bool {
 	var rollbacks [][2]Version // each has undone the versions between these
 	for _, c := range slices.Backward(t.commits.View()) {
 		to, ok := wire.Commit{Operation: c.Operation, Detail: c.Detail}.RolledBackTo()
-		if ok && (rollbacks == nil || c.Version <= rollbacks[len(rollbacks)-1][0]) { // otherwise it was undone itself
+		if ok && c.Version <= v { // a later rollback does not count, and neither does a rollback that was undone itself
 			rollbacks = append(rollbacks, [2]Version{Version(to), c.Version})
+			v = Version(to)
 		}
 	}
-	return Walker(t.all.Walk).Only(func(seg *Segment) bool {
-		return !slices.ContainsFunc(rollbacks, func(r [2]Version) bool { return r[0] < seg.Added && seg.Added < r[1] })
-	})
+	return func(seg *Segment) bool {
+		return slices.ContainsFunc(rollbacks, func(r [2]Version) bool { return r[0] < seg.Added && seg.Added < r[1] })
+	}
 }

@@ -100,6 +100,9 @@ func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
 		TableDefinition: view.TableStore.Definition(t.ID), ID: t.ID, Version: t.Version, Rows: t.Commit.TotalRows, Positions: view.TableStore.Positions(t.ID),
 		Segments: t.Segments(), Deleted: map[string]string{}, Loads: view.TableStore.Loads(t.ID), TotalDeleted: t.Commit.TotalDeleted,
 	}
+	for _, seg := range view.TableStore.Tombstones(t) {
+		out.Segments = append(out.Segments, seg.AllDeleted())
+	}
 	for _, seg := range out.Segments {
 		for d := range seg.Deleted.Chain() {
 			if at, ok := view.Topology.Locate(d.File); ok {

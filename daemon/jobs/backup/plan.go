@@ -40,9 +40,7 @@ type tablePlan struct {
 
 func (d *tablePlan) isAudit() bool { return wire.IsRestoredAudit(d.Name) }
 
-// operation and detail label restore commits in the table history.
-const operation = "restore"
-
+// detail labels restore commits in the table history.
 func (b *Backup) detail() string { return "backup " + b.Name }
 
 // compare returns the changes that turn local, which may be nil, into the backup's table t.
@@ -51,7 +49,7 @@ func (p *plan) compare(t Table, local *catalog.Snapshot) *tablePlan {
 		TableDefinition: t.TableDefinition, Exists: local != nil, TotalDeleted: t.TotalDeleted,
 		Remember: t.Loads, Positions: t.Positions, Sources: map[catalog.SegmentID]catalog.Source{},
 	}
-	commit := &catalog.CommitSegments{Restore: copied, Operation: operation, Detail: p.backup.detail(), KeysAt: catalog.KeysKept}
+	commit := &catalog.CommitSegments{Restore: copied, Operation: catalog.OperationRestore, Detail: p.backup.detail(), KeysAt: catalog.KeysKept}
 	d := &tablePlan{Table: t, local: local, commit: commit, deletions: map[catalog.SegmentID]*catalog.Segment{}}
 	if local == nil {
 		d.missing = t.Segments
@@ -100,7 +98,9 @@ func (d *tablePlan) compareSegments() {
 // originOf identifies a segment and its deleted rows in the backed-up cluster.
 func (t Table) originOf(seg *catalog.Segment) catalog.Source {
 	source := catalog.Source{File: catalog.FileHash{File: seg.ID, Hash: seg.Hash}}
-	if id := seg.DeletedFile(); id != 0 {
+	if seg.IsAllDeleted() {
+		source.Deleted = source.File
+	} else if id := seg.DeletedFile(); id != 0 {
 		source.Deleted = catalog.FileHash{File: id, Hash: t.Deleted[baseOf(id)]}
 	}
 	return source

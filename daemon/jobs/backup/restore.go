@@ -124,7 +124,7 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 // isRestored reports whether a table was restored from this backup, and has only been merged since.
 func (b *Backup) isRestored(view *catalog.State, table string) bool {
 	history, _ := view.History(table) // empty if the table does not exist
-	if len(history) == 0 || history[0].Operation != operation || history[0].Detail != b.detail() {
+	if len(history) == 0 || history[0].Operation != catalog.OperationRestore || history[0].Detail != b.detail() {
 		return false
 	}
 	isComplete := int(history[len(history)-1].Version-history[0].Version) == len(history)-1

@@ -71,12 +71,9 @@ func (f *Fetcher) Fetch(ctx context.Context, s Source) (*catalog.Segment, error)
 	if err != nil {
 		return nil, damagedFile(s.File.File, err)
 	}
-	var gone *roaring.Bitmap
-	if len(s.Deleted) > 0 {
-		gone, err = f.deletedRows(ctx, s)
-		if err != nil {
-			return nil, damagedFile(s.Deleted[0].File, err)
-		}
+	gone, err := f.deletedRows(ctx, s)
+	if err != nil {
+		return nil, err
 	}
 	next, stripe, err := f.ingest.Restore(ctx, f.table, s.Segment, from, s.Replaces)
 	if err != nil {
@@ -111,28 +108,31 @@ func (f *Fetcher) Add(ctx context.Context, s Source) (*catalog.Segment, error) {
 
 // FetchDeleted fetches only the deleted rows of a segment, for its earlier copy with the id local.
 func (f *Fetcher) FetchDeleted(ctx context.Context, s Source, local catalog.SegmentID) error {
-	if len(s.Deleted) == 0 {
-		return nil
-	}
 	gone, err := f.deletedRows(ctx, s)
-	if err != nil {
-		return damagedFile(s.Deleted[0].File, err)
+	if gone != nil {
+		f.gone[local] = gone
 	}
-	f.gone[local] = gone
-	return nil
+	return err
 }
 
-// deletedRows returns the rows of a segment that were deleted.
+// deletedRows returns the deleted rows of a segment, or nil if it has none.
 func (f *Fetcher) deletedRows(ctx context.Context, s Source) (*roaring.Bitmap, error) {
+	if s.Segment.IsAllDeleted() {
+		return roaring.Flip(roaring.New(), 0, uint64(s.Segment.Rows)), nil
+	}
+	if len(s.Deleted) == 0 {
+		return nil, nil
+	}
 	for _, d := range s.Deleted {
 		f.hashes[d.File] = d.Hash
 	}
 	entry := &catalog.Segment{ID: s.File.File, Rows: s.Segment.Rows, Deleted: &catalog.Deleted{File: s.Deleted[0].File, Rows: s.Segment.Rows - s.Segment.LiveRows()}}
 	rows, err := f.files.Rows(ctx, entry)
 	if err != nil {
-		return nil, err
+		return nil, damagedFile(s.Deleted[0].File, err)
 	}
-	return rows.Bitmap()
+	gone, err := rows.Bitmap()
+	return gone, damagedFile(s.Deleted[0].File, err)
 }
 
 // openDeleted opens a file with deleted rows. It is small, so it is read into memory.

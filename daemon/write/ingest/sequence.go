@@ -20,7 +20,8 @@ import (
 //	upsert  id 7, seq 4     has no effect, because it is older than the deletion
 //
 // The deletion itself is a row with id 7 and seq 5. Its commit deletes it as well, so no version shows it. But its segment
-// stays as long as a version that has it, and a search for the highest value of a key reads deleted rows, too.
+// stays as long as a version that has it, and a search for the highest value of a key reads deleted rows, too. Clones and
+// backups keep such segments; see catalog.TableStore.Tombstones.
 
 // sequenceOf returns the sequence column, which orders changes to the same key, or nil.
 func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {

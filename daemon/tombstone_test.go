@@ -1,0 +1,73 @@
+package daemon
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/merge"
+)
+
+func sequenced(rows string) arrow.RecordBatch {
+	columns := arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "value", Type: arrow.PrimitiveTypes.Int64}}, nil)
+	batch, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader(rows))
+	return orPanic(batch, err)
+}
+
+// deleteAndMerge leaves table t with key 1. The tombstones of keys 2 and 3, with the sequence values 30 and 10, are only in old versions.
+// The deletion of key 4 was rolled back.
+func (r *testNode) deleteAndMerge() {
+	r.t.Helper()
+	before := r.versionOf("t")
+	orPanic(r.c.Delete(r.t.Context(), "t", sequenced(`[{"id": 4, "value": 30}]`)))
+	r.must(&catalog.RollbackTable{Name: "t", To: catalog.Version(before)})
+	orPanic(r.c.Delete(r.t.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
+	r.query("DELETE FROM t WHERE id = 3")
+	table := r.table()
+	if done, err := r.merger().Run(r.t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}); err != nil || done.Version == 0 {
+		r.t.Fatalf("the merge ended with %+v, %v", done, err)
+	}
+}
+
+// wantKeysAfterLateUpserts upserts keys 2, 3 and 4 with sequence values below their tombstones, and compares the table's keys.
+func (r *testNode) wantKeysAfterLateUpserts(table, want string) {
+	r.t.Helper()
+	orPanic(r.c.Upsert(r.t.Context(), table, sequenced(`[{"id": 2, "value": 20}, {"id": 3, "value": 5}, {"id": 4, "value": 5}]`)))
+	if got := fmt.Sprint(r.query("SELECT id FROM " + table + " ORDER BY id")); got != want {
+		r.t.Errorf("table %s has the keys %s; want %s", table, got, want)
+	}
+}
+
+func TestCopiesKeepTombstones(t *testing.T) {
+	t.Parallel()
+	s := newSites(t)
+	r := s.primary
+	s.step("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT, x BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10, 1), (2, 10, 2), (3, 10, 3)")
+	r.deleteAndMerge()
+	r.must(&catalog.CloneTable{Name: "t", As: "cloned"})
+	r.must(&catalog.CloneTable{Name: "cloned", As: "cloned_twice"})
+	r.must(&catalog.CloneTable{Name: "t", As: "expired"})
+	s.step()
+	orPanic(r.restore(wire.RestoreBackup{Vault: s.vault, Table: "t", As: "restored"}))
+	orPanic(r.restore(wire.RestoreBackup{Vault: s.vault, Table: "cloned", As: "restored_clone"}))
+
+	r.must(&catalog.ExpireEarly{Table: "t", Before: time.Now()})
+	r.must(&catalog.ExpireEarly{Table: "cloned", Before: time.Now()}) // its only version stays
+	r.stop()
+	r.start()
+	for _, table := range []string{"cloned", "cloned_twice", "restored", "restored_clone"} {
+		r.wantKeysAfterLateUpserts(table, "[1 4]")
+	}
+	s.second.must(&catalog.Promote{Backup: s.second.node.engine.Catalog.View().Following().Backup})
+	s.second.wantKeysAfterLateUpserts("t", "[1 4]")
+
+	r.query("UPDATE expired SET x = 0")
+	r.must(&catalog.ExpireEarly{Table: "expired", Before: time.Now()})
+	r.wantKeysAfterLateUpserts("expired", "[1 2 3 4]")
+}
