@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"time"
@@ -34,8 +33,7 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	}
 
 	opts := s.scanOptions(ctx, evict)
-	limit := min(opts.MemoryBytes, cmp.Or(opts.RoleMemory, opts.MemoryBytes))
-	sides := &sideReader{queries: s, evict: evict, budget: opts.Pool.Open(ctx, quota.Config{User: opts.User, Limit: limit, Small: true, Evict: evict})}
+	sides := &sideReader{queries: s, evict: evict, budget: opts.Pool.Open(ctx, quota.Config{User: opts.User, Limit: opts.MemoryLimit(), Small: true, Evict: evict})}
 	_, _, unavailable := s.fallback.beyondEngine(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
 	planner := &pushdown.Planner{Scan: sides.scan, TimeZone: p.Source.TimeZone, Now: time.Now(), SchemaOnly: schemaOnly, Alone: unavailable != nil}
 	planner.ExactDecimals = p.Source.ExactDecimals

@@ -144,7 +144,7 @@ func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify)
 		columns = t.Schema.Fields
 		load.KeepsKeys = !assignsKey(t, m.Set)
 	}
-	if !n.isUnrestricted(needOf(m).Privileges()) {
+	if !n.access.ReadsAll() || !n.access.Has(needOf(m).Privileges()) {
 		return n.modifyRestricted(ctx, load, m, columns)
 	}
 

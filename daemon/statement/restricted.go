@@ -33,9 +33,6 @@ func needOf(m *sql.Modify) access.Need {
 	return access.Changing(wire.Delete).WithPolicies()
 }
 
-// isUnrestricted reports whether the caller reads all of the table, and has privileges on all its columns.
-func (n *Node) isUnrestricted(p wire.Privileges) bool { return n.access.ReadsAll() && n.access.Has(p) }
-
 // modifyRestricted is modifyRows for a restricted caller.
 func (n *Node) modifyRestricted(ctx context.Context, load *ingest.Load, m *sql.Modify, columns []schema.Field) (count int64, err error) {
 	t := load.Table()

@@ -82,6 +82,9 @@ const (
 	defaultBatchRows   = 16 << 10
 )
 
+// MemoryLimit returns the lower of MemoryBytes and RoleMemory.
+func (o Options) MemoryLimit() int64 { return min(o.MemoryBytes, cmp.Or(o.RoleMemory, o.MemoryBytes)) }
+
 func (o Options) withDefaults() Options {
 	if o.Pool == nil {
 		o.Pool = NewPool(math.MaxInt64, cpu.Count())
@@ -89,7 +92,7 @@ func (o Options) withDefaults() Options {
 	if o.MemoryBytes <= 0 {
 		o.MemoryBytes = defaultMemoryBytes
 	}
-	o.MemoryBytes = min(o.MemoryBytes, cmp.Or(o.RoleMemory, o.MemoryBytes))
+	o.MemoryBytes = o.MemoryLimit()
 	if o.BatchRows <= 0 {
 		o.BatchRows = defaultBatchRows
 	}
