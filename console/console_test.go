@@ -18,7 +18,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/fault"
@@ -130,11 +129,11 @@ func TestZonesSumUpTheirTiers(t *testing.T) {
 
 func TestTotalsCountEachNodeOnce(t *testing.T) {
 	const minute = 60_000_000
-	got := totalsOf(map[nodeMinute]float64{
-		{"a", 0}: 1, {"a", minute}: 2, {"a", 2 * minute}: 3,
-		{"b", 0}: 10, // then stops
+	got := totalsOf(map[string]series{
+		"a": {0: 1, minute: 2, 2 * minute: 3},
+		"b": {0: 10}, // then stops
 	})
-	if want := (map[arrow.Timestamp]float64{0: 11, minute: 12, 2 * minute: 3}); !maps.Equal(got, want) {
+	if want := (series{0: 11, minute: 12, 2 * minute: 3}); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

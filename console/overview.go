@@ -47,7 +47,7 @@ func chartOfTotals(ctx context.Context, lake *client.Client, text string) (templ
 	if err != nil {
 		return "", err
 	}
-	averages := map[nodeMinute]float64{}
+	averages := map[string]series{}
 	for batch, err := range rows.Batches() {
 		if err != nil {
 			return "", err
@@ -55,7 +55,11 @@ func chartOfTotals(ctx context.Context, lake *client.Client, text string) (templ
 		minutes := batch.Column(0).(*array.Timestamp)
 		values := batch.Column(2).(*array.Float64)
 		for i := range minutes.Len() {
-			averages[nodeMinute{strings.Clone(batch.Column(1).ValueStr(i)), minutes.Value(i)}] = values.Value(i)
+			node := batch.Column(1).ValueStr(i)
+			if averages[node] == nil {
+				averages[strings.Clone(node)] = series{}
+			}
+			averages[node][minutes.Value(i)] = values.Value(i)
 		}
 	}
 	if len(averages) == 0 {
@@ -73,23 +77,23 @@ func chartOfTotals(ctx context.Context, lake *client.Client, text string) (templ
 	return template.HTML(markup), err // chart.HTML escapes all text
 }
 
-type nodeMinute struct {
-	node   string
-	minute arrow.Timestamp // microseconds
-}
+// series has a value for each minute.
+type series map[arrow.Timestamp]float64
 
-// totalsOf sums the nodes' values by minute. A value also counts for the next minute if the node has no sample there, because nodes
+// totalsOf sums the nodes' series. A value also counts for the next minute if the node has no sample there, because nodes
 // sample at different seconds.
-func totalsOf(values map[nodeMinute]float64) map[arrow.Timestamp]float64 {
-	totals := map[arrow.Timestamp]float64{}
-	for at, value := range values {
-		totals[at.minute] += value
+func totalsOf(nodes map[string]series) series {
+	totals := series{}
+	for _, values := range nodes {
+		for minute, value := range values {
+			totals[minute] += value
+		}
 	}
-	for at, value := range values {
-		at.minute += arrow.Timestamp(time.Minute.Microseconds())
-		_, sampled := values[at]
-		if _, plotted := totals[at.minute]; plotted && !sampled {
-			totals[at.minute] += value
+	for minute := range totals {
+		for _, values := range nodes {
+			if _, sampled := values[minute]; !sampled {
+				totals[minute] += values[minute-arrow.Timestamp(time.Minute.Microseconds())]
+			}
 		}
 	}
 	return totals
