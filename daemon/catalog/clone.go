@@ -1,10 +1,10 @@
 package catalog
 
 import (
-	"slices"
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"

@@ -39,7 +39,9 @@ func (t *table) isInherited(seg *Segment) bool {
 }
 
 // IsAllDeleted reports whether an entry is from AllDeleted.
-func (s *Segment) IsAllDeleted() bool { return s.Deleted != nil && s.Deleted.File == 0 && !s.IsArchived() }
+func (s *Segment) IsAllDeleted() bool {
+	return s.Deleted != nil && s.Deleted.File == 0 && !s.IsArchived()
+}
 
 // AllDeleted returns the entry of a backup for a segment with tombstones: all rows are deleted, without a deletion file.
 func (s Segment) AllDeleted() *Segment {

@@ -65,7 +65,10 @@ func (s *session) openCursor(ctx context.Context, name string, query syntax.Stat
 
 	p.hold = hold
 	defer p.follow(ctx)()
-	if err := p.start(); err != nil {
+	if err = p.start(); err == nil {
+		err = p.recordRules()
+	}
+	if err != nil {
 		p.close()
 		return err
 	}
@@ -96,7 +99,12 @@ func (s *session) fetch(st syntax.Statement) (job, error) {
 		if err != nil || p.rows == nil {
 			return nil, orNoCursor(err, name)
 		}
-		return &fetched{cursor: p, left: most, leave: p.follow(ctx)}, nil
+		leave := p.follow(ctx)
+		if err := p.reauthorize(); err != nil {
+			leave()
+			return nil, err
+		}
+		return &fetched{cursor: p, left: most, leave: leave}, nil
 	}
 
 	if st.Word(0) == "MOVE" {

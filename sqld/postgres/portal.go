@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -31,6 +32,8 @@ type portal struct {
 	cancel context.CancelCauseFunc
 	rows   *reader // nil: not started, or without rows
 	ended  bool    // all rows are sent
+
+	authorization authorization
 }
 
 // job is a planned statement: functions that either produce its result rows or run it as a command.
@@ -118,6 +121,7 @@ func (p *portal) start() error {
 		return err
 	}
 	p.rows = r
+	p.authorization.at = time.Now()
 	return nil
 }
 
@@ -172,6 +176,9 @@ func (p *portal) execute(c *conn, most int64) error {
 		return p.command(c)
 	}
 
+	if err := p.reauthorize(); err != nil {
+		return err
+	}
 	if err := p.start(); err != nil {
 		return err
 	}
@@ -187,6 +194,9 @@ func (p *portal) execute(c *conn, most int64) error {
 	case err != nil:
 		return err
 	case sent == most:
+		if err := p.recordRules(); err != nil {
+			return err
+		}
 		c.send(&pgproto3.PortalSuspended{})
 	default:
 		c.send(complete(p.tag(sent)))

@@ -220,3 +220,35 @@ func TestNoTransactionOutlastsARevokedView(t *testing.T) {
 		t.Errorf("after the revocation: %s", got)
 	}
 }
+
+// TestNoCursorOutlastsARevocation fetches rows that were sorted before the change.
+func TestNoCursorOutlastsARevocation(t *testing.T) {
+	t.Parallel()
+	lake := startSecuredLake(t)
+	admin := lake.connectAs(t, "admin", "CREATE USER ana")
+	ana := lake.connectAs(t, "ana")
+	for i, c := range []struct{ declare, change string }{
+		{"BEGIN; DECLARE c CURSOR FOR %s", "REVOKE SELECT ON %s FROM ana"},
+		{"BEGIN; DECLARE c CURSOR FOR %s", "CREATE POLICY none ON %s USING (false)"},
+		{"DECLARE c CURSOR WITH HOLD FOR %s", "REVOKE SELECT ON %s FROM ana"},
+		{"DECLARE c CURSOR WITH HOLD FOR %s", "CREATE POLICY none ON %s USING (false)"},
+	} {
+		table := fmt.Sprint("t", i)
+		textAnswer(t, admin, fmt.Sprintf("CREATE TABLE %s AS SELECT range AS n FROM range(10000); GRANT SELECT ON %[1]s TO ana", table))
+		textAnswer(t, ana, "ROLLBACK; CLOSE ALL")
+		textAnswer(t, ana, fmt.Sprintf(c.declare, "SELECT 'row' FROM "+table+" ORDER BY n"))
+		if got := textAnswer(t, ana, "FETCH 1 FROM c"); got != "row" {
+			t.Fatalf("%s: %s", c.declare, got)
+		}
+
+		textAnswer(t, admin, fmt.Sprintf(c.change, table))
+		got := ""
+		eventually(t, "the end of the cursor", func() bool {
+			got = textAnswer(t, ana, "FETCH 1 FROM c")
+			return got != "row"
+		})
+		if !strings.Contains(got, "have changed") && !strings.Contains(got, "does not exist") {
+			t.Errorf("%s; %s: FETCH gives %q, want a refusal", c.declare, c.change, got)
+		}
+	}
+}
