@@ -41,7 +41,7 @@ CONCURRENT := ./daemon/catalog/replica ./daemon/api/... ./daemon/auth ./daemon/c
   ./tiering/blockcache ./tiering/vault/... ./internal/job ./internal/progress ./internal/files/source/pipe ./format/kern
 MIXED := ./daemon ./daemon/catalog ./daemon/query/scan ./client ./format ./tiering ./internal/files/part ./internal/files/source
 CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
-CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode)$$
+CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode|IdempotentProducers|KafkaRights|TopicCompaction)$$
 
 .PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
 
@@ -55,7 +55,7 @@ env: ## the build settings, for your own go commands: eval "$(make env)"
 	@echo "export CGO_ENABLED=$$CGO_ENABLED CGO_CFLAGS=\"$$CGO_CFLAGS\" GOEXPERIMENT=$$GOEXPERIMENT GOFLAGS=\"$$GOFLAGS\""
 
 test: deps ## a short form of every kind of test; prints the time of each stage
-	@SHORT=-short tools/stages.sh sql lint unit kernel-tiers race e2e test-python engines-short cluster-short test-s3
+	@SHORT=-short tools/stages.sh sql lint unit kernel-tiers race e2e test-python engines-short cluster-short kafka-short test-s3
 
 long: deps ## random tests with all their rounds, the race detector on all packages, the plain build; prints the time of each stage
 	@tools/stages.sh sql unit kernel-tiers plain race-all e2e differential differential-tiers test-s3
@@ -126,6 +126,25 @@ test-drivers: sql clients bin/drivers/installed ## every type by parameters in p
 
 test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them (1.2 GiB). PICTURE=docs/guides/superset.png writes the picture of docs/guides/bi-tools.md
 	cd test/e2e && CGO_ENABLED=1 TARN_TOOLS=$(CURDIR)/bin/tools/bin TARN_SUPERSET=$(CURDIR)/bin/superset/bin TARN_PICTURE=$(abspath $(PICTURE)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run 'TestDBT|TestODBC|TestSuperset' ./...
+
+.PHONY: test-kafka kafka-short bench-streams
+KAFKA_TESTS = cd test/kafka && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 60m -count=1
+KAFKA_JARS  = TARN_KAFKA_JARS=$(CURDIR)/bin/jars/kafka
+KAFKA_TOOLS = $(if $(shell command -v kcat),,kcat) $(if $(wildcard /usr/lib/postgresql/*/bin/initdb),,postgresql)
+test-kafka: build java-tools bin/jars/kafka.installed ## real Kafka clients, Debezium and a million records under faults; random requests beside Apache Kafka; installs them
+	@test -z '$(strip $(KAFKA_TOOLS))' && exit 0; \
+	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(KAFKA_TOOLS) >/dev/null; \
+	else \
+	  echo 'to test librdkafka and Debezium, too: sudo apt-get install $(KAFKA_TOOLS)'; \
+	fi
+	$(call KAFKA_TESTS,$(KAFKA_JARS)) -v $(FLAGS) .
+
+kafka-short: build
+	$(call KAFKA_TESTS,) -short .
+
+bench-streams: build java-tools bin/jars/kafka.installed ## producers beside Apache Kafka, and the latency on three nodes (8 minutes)
+	$(call KAFKA_TESTS,$(KAFKA_JARS)) -run '^$$' -bench '$(or $(WORK),.)' -benchtime 1x .
 
 test-s3: bin/versitygw ## vaults in a bucket of a real S3 server, which it builds, with faults of the network
 	TARN_S3_SERVER=$(CURDIR)/bin/versitygw $(GO) test -count=1 $(SHORT) ./tiering/vault/...

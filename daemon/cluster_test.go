@@ -31,6 +31,7 @@ import (
 type testCluster struct {
 	t         testing.TB
 	sqld      string
+	kafka     string                // the nodes' Kafka port; "": none
 	disks     int                   // of each node; 0: one of its own
 	merge     int64                 // target of merges; 0: the default
 	protocols catalog.ProtocolRange // what the nodes' build speaks; zero: this one
@@ -108,7 +109,7 @@ func (c *testCluster) config(i int) Config {
 	for d := range c.disks {
 		disks = append(disks, nodedir.DiskConfig{Path: filepath.Join(c.dirs[i], fmt.Sprintf("disk%d", d)), Tier: tiering.Tiers[0]})
 	}
-	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults}
+	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults, Kafka: KafkaConfig{Listen: c.kafka}}
 }
 
 func (c *testCluster) start(i int) { c.startWith(i, c.config(i)) }

@@ -5,6 +5,7 @@
 //
 //	serve.go     connects package api to the port, tarn-sqld and in-process clients
 //	disk_*.go    watches and attaches the disks of the node
+//	kafka.go     opens the Kafka port
 //	jobs.go      schedules the background jobs
 //	network.go   TLS, gossip and calls to other nodes
 //
@@ -41,6 +42,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/statement/sidecar"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/daemon/topic"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
@@ -53,13 +55,14 @@ import (
 
 // Config has the options of a node. Only Dir and Listen are required.
 type Config struct {
-	Dir             string                // node directory; created by the first start
-	Disks           []nodedir.DiskConfig  // disks to add if they are new; default: one disk in Dir
-	Name            string                // unique node name; default: host name
-	Listen          string                // host:port for Flight; port 0: any free port
-	HTTP            string                // host:port for health and metrics; empty: none
-	HTTPHosts       []string              // further host names that HTTP requests may have
-	HTTPCert        *tls.Certificate      // makes the HTTP port use TLS; nil: plain HTTP
+	Dir             string               // node directory; created by the first start
+	Disks           []nodedir.DiskConfig // disks to add if they are new; default: one disk in Dir
+	Name            string               // unique node name; default: host name
+	Listen          string               // host:port for Flight; port 0: any free port
+	HTTP            string               // host:port for health and metrics; empty: none
+	HTTPHosts       []string             // further host names that HTTP requests may have
+	HTTPCert        *tls.Certificate     // makes the HTTP port use TLS; nil: plain HTTP
+	Kafka           KafkaConfig
 	Profiles        bool                  // serves pprof profiles over HTTP, to Users only
 	Users           private.Users         // local users who may use a node without TLS, and read profiles; default: this user and root
 	Join            Join                  // the cluster that a new node joins; zero: a new cluster
@@ -214,6 +217,7 @@ type Node struct {
 	http     *http.Server
 	httpAddr string
 	links    consoleLinks
+	broker   broker
 
 	work        sync.RWMutex // read-locked during each call; see drain
 	stop        context.CancelFunc
@@ -276,6 +280,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 
+	if err := n.listenKafka(); err != nil {
+		return nil, err
+	}
+
 	n.cfg.Logger = slog.New(nodeNames{n.cfg.Logger.Handler(), &n.logCatalog}).With("self", n.cfg.Name)
 	n.id.Logger = n.cfg.Logger
 
@@ -293,6 +301,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 
 	n.engine.Run(background)
+	n.serveKafka()
 	n.startJobs(background)
 	n.serving.Store(true)
 	n.cfg.Logger.Info("the node is ready", "after", time.Since(n.started).Round(time.Millisecond))
@@ -384,6 +393,7 @@ func (n *Node) openStorage(background context.Context) error {
 	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: roots.Store, Logger: n.cfg.Logger}
 	n.backups.StoreAudit = func(ctx context.Context) error { return n.api.StoreAudit(ctx) }
 	n.api = n.newAPI()
+	n.broker.topics = topic.New(topic.Config{Engine: n.engine, Node: n.id.Node, Memory: n.cfg.MemoryLimit / 8, Rows: n.api.Rows, CheckSpace: n.disks.checkLogSpace})
 
 	if n.id.Fresh {
 		err = n.id.MarkInitialized(n.cfg.Dir)
@@ -526,8 +536,10 @@ func (n *Node) shut(reason error) {
 		n.leader.HandOver()
 		n.engine.StopMerging()
 		n.serving.Store(false)
+		n.broker.closePort()
 		n.api.Close()
 		n.engine.StopIngest()
+		n.broker.topics.Close()
 		n.drain()
 		n.err = errors.Join(reason, n.release())
 		close(n.end)
@@ -540,6 +552,7 @@ func (n *Node) abandon() {
 		if n.grpc != nil {
 			n.grpc.Stop()
 		}
+		n.broker.closePort()
 		_ = n.release() // the first error is returned
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -34,6 +35,8 @@ type testNode struct {
 	clock clock.Config
 	rate  int64 // of repair; 0: the default
 	fs    func(disk string) tiering.FS
+	kafka string    // its Kafka port; "": none
+	log   io.Writer // nil: none
 	node  *Node
 	c     *client.Client
 }
@@ -53,10 +56,14 @@ func (r *testNode) addDisks(n int) {
 
 func (r *testNode) start() {
 	r.t.Helper()
+	log := slog.DiscardHandler
+	if r.log != nil {
+		log = slog.NewTextHandler(r.log, nil)
+	}
 	node, err := Start(r.t.Context(), Config{
 		Dir: r.dir, Disks: r.disks, Listen: "127.0.0.1:0", NoMerge: r.merge == 0, MergeTarget: r.merge, Clock: r.clock, RepairRate: r.rate, ReadCache: 8 << 20, fs: r.fs,
-		CheckpointEvery: time.Hour,
-		Logger:          slog.New(slog.DiscardHandler), Fatal: func(err error) { r.t.Errorf("fatal: %v", err) },
+		CheckpointEvery: time.Hour, Kafka: KafkaConfig{Listen: r.kafka},
+		Logger: slog.New(log), Fatal: func(err error) { r.t.Errorf("fatal: %v", err) },
 	})
 	if err != nil {
 		r.t.Fatal(err)

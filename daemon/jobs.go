@@ -21,7 +21,7 @@ const (
 func (n *Node) startJobs(ctx context.Context) {
 	n.engine.Jobs.Start(ctx,
 		n.removedDisksJob(), n.disks.checkJob(), n.clockJob(), n.readCountsJob(), n.archiver.Job(),
-		n.leader.EvictionJob(), n.retentionJob(), n.backups.ScheduleJob(),
+		n.leader.EvictionJob(), n.retentionJob(), n.topicCleanupJob(), n.backups.ScheduleJob(),
 	)
 	n.engine.Jobs.Start(ctx, n.api.Jobs()...)
 }

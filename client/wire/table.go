@@ -87,6 +87,8 @@ type TableOptions struct {
 	// regardless of arrival order. The value Auto removes the option.
 	SequenceBy string `json:"sequence_by,omitempty"`
 
+	Topic TopicOptions `json:"topic,omitzero"`
+
 	// Noncanonical lists the integer columns that a loaded file wrote in a non-canonical form, such as 17850.0. Loads add to
 	// it. See Widen.Exact.
 	Noncanonical []string `json:"noncanonical,omitempty"`

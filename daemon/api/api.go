@@ -104,6 +104,7 @@ func New(c Config) *Server {
 	if c.ResultCache > 0 {
 		q.results = resultcache.New(c.ResultCache)
 	}
+	c.Metrics.MustRegister(topics{e.Catalog}.maxLag())
 	watchResultCache(c.Metrics, q.results)
 	tx := newTransactions(e)
 	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}

@@ -33,6 +33,9 @@ func (s *positions) movePosition(ctx context.Context, req wire.MovePosition) (wi
 
 func (s *positions) move(ctx context.Context, req wire.MovePosition) error {
 	t, err := resolve(ctx, s.catalog, req.Table, expr.At{}, access.Write)
+	if err == nil {
+		err = t.CheckNotTopic("moving a position")
+	}
 	if err != nil {
 		return err
 	}

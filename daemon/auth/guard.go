@@ -143,8 +143,12 @@ func (g *Guard) authorize(ctx context.Context, method string) (context.Context, 
 		g.audit(ctx, p, err)
 		return ctx, g.refuse(ctx, method, p, err)
 	}
+	return g.withPrincipal(ctx, p, conn), nil
+}
+
+func (g *Guard) withPrincipal(ctx context.Context, p Principal, conn *share.Conn) context.Context {
 	ctx = share.WithCaller(ctx, share.Caller{User: p.User(), Conn: conn})
-	return context.WithValue(context.WithValue(ctx, guardKey{}, g), principalKey{}, p), nil
+	return context.WithValue(context.WithValue(ctx, guardKey{}, g), principalKey{}, p)
 }
 
 // ranked gives the principal of a user its current role.

@@ -103,9 +103,10 @@ func (t *table) branch(at *Snapshot) *table {
 	next.schemas = maps.Clone(t.schemas)
 	maps.DeleteFunc(next.schemas, func(id int, _ *schema.Schema) bool { return id > at.Schema.ID })
 	next.options = t.optionsFor(at.Schema)
+	next.options.Topic = wire.TopicOptions{}
 	next.holds = nil
 	next.legal = nil
-	next.positions = nil
+	next.positions = newPositions()
 	next.predecessors = nil
 	next.sources = append([]TableID{t.id}, t.sources...)
 	next.commits = collections.List[Commit]{}

@@ -59,6 +59,9 @@ type CommitSegments struct {
 	// of a producer must be committed in the order of their numbers.
 	Producers []wire.BatchID `json:"producers,omitempty"`
 
+	// Positions move together with the rows. Their field Table is not used.
+	Positions []MovePosition `json:"positions,omitempty"`
+
 	// Affected has the row count of each statement among the Producers, for the answer to a retry.
 	Affected map[string]int64 `json:"affected,omitempty"`
 
@@ -286,7 +289,7 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 	if err := t.checkNoncanonical(c); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(t.checkWriter(c), t.checkKeysAt(c)); err != nil {
+	if err := cmp.Or(t.checkTopicCommit(c), t.checkWriter(c), t.checkKeysAt(c)); err != nil {
 		return nil, err
 	}
 	return t, s.Topology.admitStripes(c.Stripes)
@@ -311,6 +314,11 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	}
 	if err := s.TableStore.checkFreeOfHolds(s.time, &t, c.Hold, slices.Sorted(maps.Keys(changes)), c.Operation == OperationMerge); err != nil {
 		return Result{}, err
+	}
+	for _, move := range c.Positions {
+		if err := move.applyTo(s, &t); err != nil {
+			return Result{}, err
+		}
 	}
 	if err := c.checkHeldRows(s, &t, changes); err != nil {
 		return Result{}, err

@@ -130,7 +130,7 @@ func (t *table) checkComplete(at *Snapshot) error {
 	for last+1 < len(commits) && commits[last+1].Index == at.Commit.Index {
 		last++
 	}
-	hasMoved := slices.ContainsFunc(t.positions, func(p position) bool { return p.Retain == 0 && p.Index == at.Commit.Index })
+	hasMoved := slices.ContainsFunc(t.positions.Values(), func(p position) bool { return p.Retain == 0 && p.Index == at.Commit.Index })
 	if commits[last].Version == at.Version || at.Commit.TotalRows == 0 && !hasMoved {
 		return nil
 	}

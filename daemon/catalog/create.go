@@ -174,6 +174,10 @@ func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 }
 
 func newTable(c wire.CreateTable) (*table, error) {
+	c, err := withTopicLayout(c)
+	if err != nil {
+		return nil, err
+	}
 	first, err := firstSchema(c.Fields)
 	if err != nil {
 		return nil, err
@@ -182,7 +186,7 @@ func newTable(c wire.CreateTable) (*table, error) {
 	t := &table{
 		name: c.Name, options: c.Options, lastField: int32(len(first.Fields)),
 		schemas:   map[int]*schema.Schema{1: first},
-		producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](),
+		producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](), positions: newPositions(),
 	}
 	t.setSegments(nil)
 

@@ -260,8 +260,7 @@ func (d *decoder) takeTable(r tableRecord) error {
 	t.keyedSince = r.KeyedSince
 	t.holds = r.Holds
 	t.legal = r.Legal
-	t.positions = r.Positions
-	if err := errors.Join(t.checkHeldVersions(), t.checkPositions()); err != nil {
+	if err := errors.Join(t.checkHeldVersions(), t.setPositions(r.Positions)); err != nil {
 		return err
 	}
 

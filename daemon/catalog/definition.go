@@ -90,7 +90,7 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 func (d TableDefinition) table() (*table, error) {
 	t := &table{
 		name: d.Name, options: d.Options, lastField: d.LastField, schemas: map[int]*schema.Schema{}, partition: d.PartitionBy, sort: d.SortBy, rules: d.Rules,
-		producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](),
+		producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](), positions: newPositions(),
 	}
 	for _, info := range d.Schemas {
 		s := info.Schema()

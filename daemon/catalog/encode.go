@@ -347,7 +347,7 @@ func (e *encoder) storage(s *State) {
 func (e *encoder) table(t *table, dropped *dropRecord) {
 	r := tableRecord{
 		ID: t.id, TableDefinition: t.definition(), Created: t.created, Forgot: t.forgot,
-		Dropped: dropped, Sources: t.sources, Replaces: t.predecessors, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal, Positions: t.positions,
+		Dropped: dropped, Sources: t.sources, Replaces: t.predecessors, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal, Positions: t.positions.Values(),
 	}
 	e.put(record{Table: &r})
 	for _, c := range t.commits.View() {

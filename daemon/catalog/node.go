@@ -16,6 +16,7 @@ type RegisterNode struct {
 	Name      string        `json:"name"`
 	Address   string        `json:"address,omitempty"` // host:port
 	Gossip    string        `json:"gossip,omitempty"`  // host:port
+	Kafka     string        `json:"kafka,omitempty"`   // host:port for Kafka clients; "": none
 	Zone      string        `json:"zone,omitempty"`
 	Version   string        `json:"version,omitempty"`
 	Protocols ProtocolRange `json:"protocols,omitzero"`
@@ -32,7 +33,7 @@ func (c *RegisterNode) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	n := &Node{ID: c.Node, Name: c.Name, Address: c.Address, Gossip: c.Gossip, Zone: c.Zone, Version: c.Version, Protocols: c.Protocols, NoMerge: c.NoMerge, State: NodeUp, Since: s.time}
+	n := &Node{ID: c.Node, Name: c.Name, Address: c.Address, Gossip: c.Gossip, Kafka: c.Kafka, Zone: c.Zone, Version: c.Version, Protocols: c.Protocols, NoMerge: c.NoMerge, State: NodeUp, Since: s.time}
 	if old, ok := s.Topology.nodes.Get(c.Node); ok {
 		n.MaintenanceUntil = old.MaintenanceUntil
 		if old.State == NodeUp {

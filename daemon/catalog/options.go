@@ -44,8 +44,7 @@ func checkOptions(o wire.TableOptions) error {
 	if err != nil {
 		return invalid(err)
 	}
-
-	return nil
+	return checkTopicOptions(o)
 }
 
 func checkOwnScheme(text string) error {
@@ -82,6 +81,7 @@ func MergeOptions(old, changed wire.TableOptions) wire.TableOptions {
 	old.Tier = override(old.Tier, changed.Tier)
 	old.SequenceBy = override(old.SequenceBy, changed.SequenceBy)
 	old.StoragePolicy = override(old.StoragePolicy, changed.StoragePolicy)
+	old.Topic = mergeTopicOptions(old.Topic, changed.Topic)
 	if changed.Lookup != nil {
 		old.Lookup = changed.Lookup
 	}

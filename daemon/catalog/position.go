@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -30,6 +31,18 @@ const (
 	maxPositionLag   = 100_000 // versions that a position retains
 )
 
+// MaxTopicPositions limits the positions of a topic, which has several for each partition and consumer group.
+const MaxTopicPositions = 25_000
+
+func (t *table) maxPositions() int {
+	if t.options.IsTopic() {
+		return MaxTopicPositions
+	}
+	return maxPositions
+}
+
+func newPositions() collections.Map[string, position] { return collections.NewMap[string, position]() }
+
 // position is a table's record of a wire.Position.
 type position struct {
 	wire.Position
@@ -45,6 +58,7 @@ func (c *MovePosition) kind() kind {
 
 func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
 	switch {
+	case r.Table.Options.IsTopic(): // offsets
 	case c.From == "":
 		return audit.Entry{Change: "position create", Object: r.Table.Name, Detail: c.Name}
 	case c.To == "":
@@ -58,22 +72,26 @@ func (c *MovePosition) apply(s *State) (Result, error) {
 	if !ok {
 		return Result{}, fault.Errorf(fault.TableNotFound, "table id %d does not exist or was dropped", c.Table)
 	}
-	i, exists := slices.BinarySearchFunc(old.positions, c.Name, func(p position, name string) int { return strings.Compare(p.Name, name) })
-	var current position
-	if exists {
-		current = old.positions[i]
-	}
-	if err := cmp.Or(c.check(), c.admit(old, current)); err != nil {
-		return Result{}, err
-	}
-
 	t := *old
-	t.positions = slices.Delete(slices.Clone(old.positions), i, i+btoi(exists))
-	if c.To != "" {
-		t.positions = slices.Insert(t.positions, i, position{wire.Position{Name: c.Name, Value: c.To, Moved: s.time, Retain: int64(c.Retain)}, s.index})
+	if err := c.applyTo(s, &t); err != nil {
+		return Result{}, err
 	}
 	s.TableStore.set(&t)
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
+}
+
+// applyTo moves the position in t, a copy of a table.
+func (c *MovePosition) applyTo(s *State, t *table) error {
+	current, _ := t.positions.Get(c.Name)
+	if err := cmp.Or(c.check(), c.admit(t, current)); err != nil {
+		return err
+	}
+	if c.To == "" {
+		edit(&t.positions).Delete(c.Name)
+	} else {
+		edit(&t.positions).Set(c.Name, position{wire.Position{Name: c.Name, Value: c.To, Moved: s.time, Retain: int64(c.Retain)}, s.index})
+	}
+	return nil
 }
 
 func (c *MovePosition) check() error {
@@ -93,8 +111,8 @@ func (c *MovePosition) admit(t *table, current position) error {
 		err = fault.Errorf(fault.Conflict, "position %q of table %q already exists, at %.100q", c.Name, t.name, current.Value)
 	case current.Value != c.From:
 		err = fault.Errorf(fault.Conflict, "position %q of table %q is at %.100q, not at %.100q", c.Name, t.name, current.Value, c.From)
-	case current.Value == "" && len(t.positions) >= maxPositions:
-		err = fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d positions", t.name, maxPositions)
+	case current.Value == "" && t.positions.Len() >= t.maxPositions():
+		err = fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d positions", t.name, t.maxPositions())
 	case current.Lost && c.To != "":
 		return fault.Errorf(fault.VersionNotFound, "position %q of table %q is lost: its versions have expired, or the table was restored from a backup", c.Name, t.name).
 			WithHint("tarn position drop %s %s; then read a new snapshot", t.name, c.Name)
@@ -120,7 +138,7 @@ func (t *table) keepsAllFrom(v Version) bool {
 func (s *selection) keepPositions(now time.Time) {
 	oldest := max(s.newest(maxPositionLag), s.currentAt(now.Add(-s.table.newest.Options.RetainFor)))
 	first := len(s.versions)
-	for _, p := range s.table.positions {
+	for _, p := range s.table.positions.Scan {
 		if i, found := findVersion(s.versions, Version(p.Retain)); found && !p.Lost && i >= oldest {
 			first = min(first, i)
 		}
@@ -130,16 +148,18 @@ func (s *selection) keepPositions(now time.Time) {
 
 // markLostPositions updates the positions of t, a copy of a table, after versions have expired.
 func (t *table) markLostPositions() {
-	t.positions = slices.Clone(t.positions)
-	for i, p := range t.positions {
-		t.positions[i].Lost = p.Lost || p.Retain != 0 && !t.keepsAllFrom(Version(p.Retain))
+	for _, p := range t.positions.Scan {
+		if !p.Lost && p.Retain != 0 && !t.keepsAllFrom(Version(p.Retain)) {
+			p.Lost = true
+			edit(&t.positions).Set(p.Name, p)
+		}
 	}
 }
 
 // checkRollbackPositions rejects a rollback past the last move of a writer's position, because the writer would never send the
 // removed rows again.
 func (t *table) checkRollbackPositions(to *Snapshot) error {
-	for _, p := range t.positions {
+	for _, p := range t.positions.Scan {
 		if p.Retain == 0 && p.Index > to.Commit.Index {
 			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because position %q has moved since", t.name, to.Version, p.Name).
 				WithHint("stop its writer, then: tarn position drop %s %s", t.name, p.Name)
@@ -151,29 +171,49 @@ func (t *table) checkRollbackPositions(to *Snapshot) error {
 // restorePositions replaces the positions of t, a copy of a table, with a backup's positions. Readers' positions are lost, because a
 // restored table has other version numbers.
 func (t *table) restorePositions(all []wire.Position, index uint64) error {
-	t.positions = nil
+	var restored []position
 	for _, p := range all {
 		p.Lost = p.Retain != 0
-		t.positions = append(t.positions, position{p, index})
+		restored = append(restored, position{p, index})
 	}
-	return t.checkPositions()
+	return t.setPositions(restored)
 }
 
-// checkPositions validates positions from a backup or a Raft snapshot.
-func (t *table) checkPositions() (err error) {
-	for i, p := range t.positions {
-		if i >= maxPositions || i > 0 && p.Name <= t.positions[i-1].Name || !encodable(p.Moved) {
+// setPositions validates positions from a backup or a Raft snapshot, and gives them to t, a copy of a table.
+func (t *table) setPositions(all []position) (err error) {
+	t.positions = newPositions()
+	for i, p := range all {
+		if i >= t.maxPositions() || i > 0 && p.Name <= all[i-1].Name || !encodable(p.Moved) {
 			return fault.Errorf(fault.InvalidArgument, "position %.100q of table %q is invalid or out of order", p.Name, t.name)
 		}
 		err = cmp.Or(err, (&MovePosition{Name: p.Name, To: p.Value}).check())
+		t.positions.Set(p.Name, p)
 	}
 	return err
 }
 
-// Positions returns the positions of a table, sorted by name. The table may be dropped, or missing.
-func (ts *TableStore) Positions(id TableID) (all []wire.Position) {
+// Position returns a position of a table, which may be dropped or missing. The result is zero if there is no such position.
+func (ts *TableStore) Position(id TableID, name string) (p wire.Position) {
 	if t := ts.tableEvenDropped(id); t != nil {
-		for _, p := range t.positions {
+		found, _ := t.positions.Get(name)
+		p = found.Position
+	}
+	return p
+}
+
+// PositionCount returns the number of positions of a table, which must exist.
+func (ts *TableStore) PositionCount(id TableID) int { return ts.tableEvenDropped(id).positions.Len() }
+
+// Positions returns the positions of a table, sorted by name. The table may be dropped, or missing.
+func (ts *TableStore) Positions(id TableID) []wire.Position { return ts.PositionsWith(id, "") }
+
+// PositionsWith is like Positions, for the names with a prefix.
+func (ts *TableStore) PositionsWith(id TableID, prefix string) (all []wire.Position) {
+	if t := ts.tableEvenDropped(id); t != nil {
+		for name, p := range t.positions.From(prefix) {
+			if !strings.HasPrefix(name, prefix) {
+				break
+			}
 			all = append(all, p.Position)
 		}
 	}

@@ -26,8 +26,8 @@ type table struct {
 	rules     *wire.Rules // nil: none
 	holds     []hold
 	legal     []legalHold
-	positions []position // sorted by name
-	sources   []TableID  // clone ancestry: the source table, its source, and so on
+	positions collections.Map[string, position] // by name
+	sources   []TableID                         // clone ancestry: the source table, its source, and so on
 
 	predecessors []TableID // the tables that it has replaced, directly or not, oldest first; nil once it is replaced itself
 

@@ -43,6 +43,7 @@ type Node struct {
 	Zone      string        `json:"zone,omitempty"`    // failure domain above the node; empty: none
 	Version   string        `json:"version,omitempty"` // build version
 	Protocols ProtocolRange `json:"protocols,omitzero"`
+	Kafka     string        `json:"kafka,omitempty"`    // host:port for Kafka clients; "": none
 	NoMerge   bool          `json:"no_merge,omitempty"` // the node does not merge
 	State     NodeState     `json:"state"`
 	Reason    string        `json:"reason,omitempty"` // why it is in this state, for display

@@ -23,53 +23,57 @@ import (
 // serverFile is a node's configuration file. Every key is also a flag (--memory-limit for memory_limit) and an environment variable
 // (TARN_MEMORY_LIMIT). Flags override the environment, which overrides the file.
 type serverFile struct {
-	Dir         string   `toml:"dir"`
-	Name        string   `toml:"name"`
-	Disk        []string `toml:"disk"`
-	Listen      string   `toml:"listen"`
-	AllowUsers  string   `toml:"allow_users"`
-	HTTP        string   `toml:"http"`
-	HTTPHosts   string   `toml:"http_hosts"`
-	HTTPCert    string   `toml:"http_cert"`
-	HTTPKey     string   `toml:"http_key"`
-	Profiles    string   `toml:"profiles"`
-	MemoryLimit any      `toml:"memory_limit"` // text, or a number of bytes
-	TrashFor    string   `toml:"trash_for"`
-	SendTimeout string   `toml:"send_timeout"`
-	RepairRate  any      `toml:"repair_rate"` // text, or a number of bytes
-	Merge       string   `toml:"merge"`
-	MergeTarget any      `toml:"merge_target"` // text, or a number of bytes
-	LogLevel    string   `toml:"log_level"`
-	Watermarks  string   `toml:"watermarks"`
-	StallAfter  string   `toml:"stall_after"`
-	SQLD        string   `toml:"sqld"`
-	SQLDMemory  any      `toml:"sqld_memory"`  // text, or a number of bytes
-	SQLDSpill   any      `toml:"sqld_spill"`   // text, or a number of bytes
-	ReadCache   any      `toml:"read_cache"`   // text, or a number of bytes
-	ResultCache any      `toml:"result_cache"` // text, or a number of bytes
-	VaultRoots  string   `toml:"vault_roots"`
-	Gossip      string   `toml:"gossip"`
-	Advertise   string   `toml:"advertise"`
-	Zone        string   `toml:"zone"`
-	Join        string   `toml:"join"`
-	Postgres    string   `toml:"postgres"`
-	FlightSQL   string   `toml:"flight_sql"`
-	SQLCert     string   `toml:"sql_cert"`
-	SQLKey      string   `toml:"sql_key"`
-	S3          string   `toml:"s3"`
-	S3Cert      string   `toml:"s3_cert"`
-	S3Key       string   `toml:"s3_key"`
-	S3PlainHTTP string   `toml:"s3_plain_http"`
-	S3URL       string   `toml:"s3_url"`
-	S3Memory    any      `toml:"s3_memory"` // text, or a number of bytes
-	S3AccessLog string   `toml:"s3_access_log"`
+	Dir            string   `toml:"dir"`
+	Name           string   `toml:"name"`
+	Disk           []string `toml:"disk"`
+	Listen         string   `toml:"listen"`
+	AllowUsers     string   `toml:"allow_users"`
+	HTTP           string   `toml:"http"`
+	HTTPHosts      string   `toml:"http_hosts"`
+	HTTPCert       string   `toml:"http_cert"`
+	HTTPKey        string   `toml:"http_key"`
+	Profiles       string   `toml:"profiles"`
+	MemoryLimit    any      `toml:"memory_limit"` // text, or a number of bytes
+	TrashFor       string   `toml:"trash_for"`
+	SendTimeout    string   `toml:"send_timeout"`
+	RepairRate     any      `toml:"repair_rate"` // text, or a number of bytes
+	Merge          string   `toml:"merge"`
+	MergeTarget    any      `toml:"merge_target"` // text, or a number of bytes
+	LogLevel       string   `toml:"log_level"`
+	Watermarks     string   `toml:"watermarks"`
+	StallAfter     string   `toml:"stall_after"`
+	SQLD           string   `toml:"sqld"`
+	SQLDMemory     any      `toml:"sqld_memory"`  // text, or a number of bytes
+	SQLDSpill      any      `toml:"sqld_spill"`   // text, or a number of bytes
+	ReadCache      any      `toml:"read_cache"`   // text, or a number of bytes
+	ResultCache    any      `toml:"result_cache"` // text, or a number of bytes
+	VaultRoots     string   `toml:"vault_roots"`
+	Gossip         string   `toml:"gossip"`
+	Advertise      string   `toml:"advertise"`
+	Zone           string   `toml:"zone"`
+	Join           string   `toml:"join"`
+	Kafka          string   `toml:"kafka"`
+	KafkaAdvertise string   `toml:"kafka_advertise"`
+	KafkaCert      string   `toml:"kafka_cert"`
+	KafkaKey       string   `toml:"kafka_key"`
+	Postgres       string   `toml:"postgres"`
+	FlightSQL      string   `toml:"flight_sql"`
+	SQLCert        string   `toml:"sql_cert"`
+	SQLKey         string   `toml:"sql_key"`
+	S3             string   `toml:"s3"`
+	S3Cert         string   `toml:"s3_cert"`
+	S3Key          string   `toml:"s3_key"`
+	S3PlainHTTP    string   `toml:"s3_plain_http"`
+	S3URL          string   `toml:"s3_url"`
+	S3Memory       any      `toml:"s3_memory"` // text, or a number of bytes
+	S3AccessLog    string   `toml:"s3_access_log"`
 
 	SystemRetention string `toml:"system_retention"`
 	AuditRetention  string `toml:"audit_retention"`
 }
 
 // serverKeys lists the valid keys in a node's configuration file.
-var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "audit_retention", "vault_roots", "gossip", "advertise", "zone", "join", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "audit_retention", "vault_roots", "gossip", "advertise", "zone", "join", "kafka", "kafka_advertise", "kafka_cert", "kafka_key", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
 // value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
@@ -79,6 +83,7 @@ func (f *serverFile) value(key string) string {
 		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache), "result_cache": sizeText(f.ResultCache),
 		"system_retention": f.SystemRetention, "audit_retention": f.AuditRetention, "vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
 		"http_cert": f.HTTPCert, "http_key": f.HTTPKey,
+		"kafka": f.Kafka, "kafka_advertise": f.KafkaAdvertise, "kafka_cert": f.KafkaCert, "kafka_key": f.KafkaKey,
 		"postgres": f.Postgres, "flight_sql": f.FlightSQL, "sql_cert": f.SQLCert, "sql_key": f.SQLKey,
 		"s3": f.S3, "s3_cert": f.S3Cert, "s3_key": f.S3Key, "s3_plain_http": f.S3PlainHTTP, "s3_url": f.S3URL, "s3_memory": sizeText(f.S3Memory), "s3_access_log": f.S3AccessLog,
 	}[key]
@@ -241,7 +246,7 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 		return cfg, err
 	}
 	cfg.HTTPHosts = sql.SplitList(get("http_hosts"))
-	cfg.HTTPCert, err = httpCertificate(cfg.HTTP, get("http_cert"), get("http_key"))
+	cfg.HTTPCert, err = portCertificate("--http", cfg.HTTP, get("http_cert"), get("http_key"))
 	if err != nil {
 		return cfg, err
 	}
@@ -323,6 +328,10 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	cfg.VaultRoots = sql.SplitList(get("vault_roots"))
 	if err := cfg.VaultRoots.Check(); err != nil {
 		return cfg, about("vault_roots", err)
+	}
+	cfg.Kafka, err = kafkaSettings(get)
+	if err != nil {
+		return cfg, err
 	}
 	cfg.sql, err = sqlSettings(get, cfg.SQLD)
 	if err != nil {

@@ -54,17 +54,17 @@ func tunnelAdvice(ctx context.Context, n *client.Client, link string) string {
 	return fmt.Sprintf("; open it on node %s, or first run: ssh -L %s:%s %s", node.Name, console.Port(), console.Host, host)
 }
 
-// httpCertificate loads the certificate of the HTTP port. It returns nil if the port has no TLS.
-func httpCertificate(addr, cert, key string) (*tls.Certificate, error) {
+// portCertificate loads the certificate of the port with a flag. It returns nil if the port has no TLS.
+func portCertificate(flag, addr, cert, key string) (*tls.Certificate, error) {
 	switch {
 	case cert == "" && key == "":
 		return nil, nil
 	case addr == "":
-		return nil, fault.Errorf(fault.InvalidArgument, "--http-cert and --http-key cannot be used with --http none").WithHint("use --http 0.0.0.0:7461")
+		return nil, fault.Errorf(fault.InvalidArgument, "%s-cert and %[1]s-key cannot be used with %[1]s none", flag).WithHint("use %s HOST:PORT", flag)
 	}
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "--http-cert, --http-key: %w", err).WithHint("give both files in PEM format, readable by the node's user")
+		return nil, fault.Errorf(fault.InvalidArgument, "%s-cert, %[1]s-key: %w", flag, err).WithHint("give both files in PEM format, readable by the node's user")
 	}
 	return &pair, nil
 }

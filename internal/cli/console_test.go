@@ -118,7 +118,7 @@ func TestConsoleOverTLS(t *testing.T) {
 	if err := os.WriteFile(file, blocks, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cert, err := httpCertificate("127.0.0.1:0", file, file)
+	cert, err := portCertificate("--http", "127.0.0.1:0", file, file)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,6 +67,7 @@ the file.`,
 	flags.String("vault-roots", "", "`DIR,…` directories and s3:// addresses below which vaults are allowed (default: anywhere on a single node; in a cluster /mnt, /media, /run/media, /srv, the parent of DIR and any bucket)")
 	flags.String("log-level", "info", "`LEVEL` log level: debug, info, warn or error")
 	flags.String("config", term.getenv("TARN_CONFIG"), "`FILE` TOML configuration file (TARN_CONFIG)")
+	addKafkaFlags(c)
 	addSQLFlags(c)
 	addS3Flags(c)
 	_ = c.MarkFlagDirname("dir")
@@ -93,6 +94,10 @@ func serve(ctx context.Context, term *terminal, cfg nodeConfig) error {
 		return err
 	}
 	fmt.Fprintf(term.stdout, "tarn: ready at %s%s, lake in %s\n", node.Addr(), httpPart(node.HTTPAddr()), cfg.Dir)
+
+	if addr := node.KafkaAddr(); addr != "" {
+		fmt.Fprintf(term.stdout, "tarn: Kafka at %s\n", addr)
+	}
 
 	ctx, stop := context.WithCancel(ctx) // it ends with Ctrl-C or SIGTERM, or with the node
 	defer stop()

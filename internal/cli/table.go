@@ -229,6 +229,7 @@ func settings(info wire.TableInfo) []pair {
 		{"sort by", info.SortText()},
 		{"primary key", strings.Join(info.Options.PrimaryKey, ", ")},
 		{"checks", strings.Join(checks, ", ")},
+		{"topic", topicText(info.Options)},
 		{"sequence by", info.Options.SequenceBy},
 		{"lookup", strings.Join(info.Options.Lookup, ", ")},
 		{"text", strings.Join(info.Options.Text, ", ")},

@@ -44,7 +44,17 @@ Options that apply to new rows:
   text=COL,…                columns that get a full-text index, for has_token
   profile=PROFILE           compression profile: default, fast or compact
   sequence-by=COL           sequence column: for each primary key, the row with
-                            the highest value wins, regardless of arrival order`,
+                            the highest value wins, regardless of arrival order
+
+Options of a Kafka topic:
+
+  topic-partitions=N        number of partitions; it can only grow
+  topic-cleanup=POLICY      delete, compact, or compact,delete
+  topic-retention=TIME      age from which records are deleted
+  topic-retention-bytes=N   size limit of a partition
+  topic-tombstone-retention=TIME
+                            how long compaction keeps tombstones
+  topic-max-batch-bytes=N   size limit of a produced record batch`,
 		Example: `  tarn table alter orders add "note VARCHAR"
   tarn table alter orders rename price unit_price
   tarn table alter orders widen quantity 'DECIMAL(12,2)'

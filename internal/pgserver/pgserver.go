@@ -35,21 +35,22 @@ type Server struct {
 	cmd *exec.Cmd // nil: not started
 }
 
-// Start returns a server with an empty database, or ErrNotInstalled. The caller must call Stop.
-func Start() (*Server, error) {
+// Start returns a server with an empty database, or ErrNotInstalled. The caller must call Stop. options are
+// further arguments of the program postgres.
+func Start(options ...string) (*Server, error) {
 	dir, err := os.MkdirTemp("", "tarn-pg") // socket paths are short
 	if err != nil {
 		return nil, err
 	}
 	s := &Server{dir: dir}
-	if err := s.start(); err != nil {
+	if err := s.start(options); err != nil {
 		s.Stop()
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *Server) start() error {
+func (s *Server) start(options []string) error {
 	initdb, err := s.command("initdb", "--no-sync", "-A", "trust", "-U", "ana", "-E", "UTF8", "--locale", "C.UTF-8")
 	if err != nil {
 		return err
@@ -58,7 +59,7 @@ func (s *Server) start() error {
 		return fmt.Errorf("initdb: %w\n%s", err, out)
 	}
 
-	cmd, err := s.command("postgres", "-k", s.dir, "-h", "", "-F", "-c", "timezone=UTC", "-c", "jit=off", "-c", "log_min_messages=log")
+	cmd, err := s.command("postgres", append([]string{"-k", s.dir, "-h", "", "-F", "-c", "timezone=UTC", "-c", "jit=off", "-c", "log_min_messages=log"}, options...)...)
 	if err != nil {
 		return err
 	}

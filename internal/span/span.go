@@ -12,8 +12,13 @@ import (
 
 const day = 24 * time.Hour
 
-// Parse reads a positive duration in Go's syntax, or in whole days.
+var units = map[string]string{"second": "s", "minute": "m", "hour": "h", "day": "d"}
+
+// Parse reads a positive duration in Go's syntax, in whole days, or with a word as its unit, as in "12 hours".
 func Parse(text string) (time.Duration, error) {
+	if number, word, ok := strings.Cut(text, " "); ok && units[strings.TrimSuffix(word, "s")] != "" {
+		text = number + units[strings.TrimSuffix(word, "s")]
+	}
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		if n, err := strconv.Atoi(days); err == nil && n > 0 && n < 100_000 {
 			return time.Duration(n) * day, nil

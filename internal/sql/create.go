@@ -91,6 +91,8 @@ func (p ddlParser) createTable() *Change {
 	p.tableClauses(&c.Table)
 
 	switch {
+	case c.Table.Options.IsTopic(): // it may omit its columns
+		p.finish()
 	case len(c.Table.Fields) == 0:
 		p.expect("AS")
 		c.Query = p.rest()

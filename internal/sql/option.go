@@ -14,6 +14,7 @@ import (
 // OptionNames lists the table options that can be altered.
 var OptionNames = []string{
 	"flush_interval", "retain_versions", "retain_for", "profile", "tier", "scheme", "storage_policy", "lookup", "text", "primary_key", "sequence_by",
+	"topic", "topic_partitions", "topic_cleanup", "topic_retention", "topic_retention_bytes", "topic_tombstone_retention", "topic_max_batch_bytes",
 }
 
 // optionOf returns a pointer to the field of o for a name in OptionNames, or nil.
@@ -22,6 +23,8 @@ func optionOf(o *wire.TableOptions, name string) any {
 		"flush_interval": &o.FlushInterval, "retain_versions": &o.RetainVersions, "retain_for": &o.RetainFor,
 		"profile": &o.Profile, "tier": &o.Tier, "scheme": &o.Scheme, "storage_policy": &o.StoragePolicy,
 		"lookup": &o.Lookup, "text": &o.Text, "primary_key": &o.PrimaryKey, "sequence_by": &o.SequenceBy,
+		"topic": &o.Topic.Format, "topic_partitions": &o.Topic.Partitions, "topic_cleanup": &o.Topic.Cleanup, "topic_retention": &o.Topic.Retention,
+		"topic_retention_bytes": &o.Topic.RetentionBytes, "topic_tombstone_retention": &o.Topic.TombstoneRetention, "topic_max_batch_bytes": &o.Topic.MaxBatchBytes,
 	}[name]
 }
 

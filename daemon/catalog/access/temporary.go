@@ -22,10 +22,15 @@ func checkSession(ctx context.Context, name string) error {
 	return fault.Errorf(fault.PermissionDenied, "cannot access temporary tables of other sessions")
 }
 
-// IsClient reports whether ctx belongs to a Flight call, rather than to a background job or to a call between nodes.
+type clientKey struct{}
+
+// AsClient returns the context for a client's request that has arrived on another port than Flight.
+func AsClient(ctx context.Context) context.Context { return context.WithValue(ctx, clientKey{}, true) }
+
+// IsClient reports whether ctx belongs to a client's request, rather than to a background job or to a call between nodes.
 func IsClient(ctx context.Context) bool {
 	method, _ := grpc.Method(ctx)
-	return strings.HasPrefix(method, "/arrow.flight.")
+	return strings.HasPrefix(method, "/arrow.flight.") || ctx.Value(clientKey{}) != nil
 }
 
 // SessionOf returns the caller's session key, or "".

@@ -136,7 +136,8 @@ func (b *Backup) contains(name string) bool {
 		slices.ContainsFunc(b.Views, func(v *wire.View) bool { return v.Name == name })
 }
 
-// addTable plans to restore a table under a name. A renamed copy is for inspection, so it gets no storage policy and no holds.
+// addTable plans to restore a table under a name. A renamed copy is for inspection, so it is not a topic, and gets no storage policy and
+// no holds.
 func (p *plan) addTable(t Table, name string, holds []wire.Hold) error {
 	if wire.IsSystemTable(name) {
 		return fault.Errorf(fault.InvalidArgument, "table name %q is in the reserved schema system; nothing was restored", name).
@@ -153,6 +154,10 @@ func (p *plan) addTable(t Table, name string, holds []wire.Hold) error {
 	} else {
 		t.Name = name
 		t.Options.StoragePolicy = ""
+		if t.Options.IsTopic() {
+			t.Options.Topic = wire.TopicOptions{}
+			t.Positions = nil
+		}
 	}
 	p.tables = append(p.tables, p.compare(t, nil))
 	return nil

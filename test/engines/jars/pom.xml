@@ -15,6 +15,7 @@
 
   <modules>
     <module>iceberg</module>
+    <module>kafka</module>
     <module>spark</module>
     <module>trino</module>
     <module>trino-iceberg</module>

@@ -1,0 +1,165 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// A topic is a table whose rows have offsets. Package topic assigns them, and keeps the bounds of the partitions in positions. The rules
+// here reject every other change that could give two records the same offset. See docs/decisions/0230-topics.md.
+
+// Topic is the parsed form of wire.TopicOptions, with defaults.
+type Topic struct {
+	Partitions         int32
+	Deletes, Compacts  bool
+	Retention          time.Duration // 0: forever
+	RetentionBytes     int64         // 0: no limit
+	TombstoneRetention time.Duration
+	MaxBatchBytes      int64
+}
+
+// Defaults of a new topic's table options. Its rows are deleted steadily, so old versions would double its size.
+const (
+	topicFlushInterval = 10 * time.Millisecond
+	topicRetainFor     = time.Hour
+)
+
+// ParseTopic parses the options of a topic. It fails only for options that no table has.
+func ParseTopic(o wire.TopicOptions) (t Topic, err error) {
+	duration := func(name, text string) (d time.Duration) {
+		if text != "" && err == nil {
+			if d, err = span.Parse(text); err != nil {
+				err = fault.Errorf(fault.InvalidArgument, "%s: %w", name, err).WithHint("%s = '7 days'", name)
+			}
+		}
+		return d
+	}
+	number := func(name, text string, limit int64) int64 {
+		n, invalid := strconv.ParseInt(text, 10, 64)
+		if text != "" && (invalid != nil || n < 1 || n > limit) {
+			err = fault.Errorf(fault.InvalidArgument, "%s is %.40q; want a number from 1 to %d", name, text, limit)
+		}
+		return n
+	}
+
+	t.Partitions = int32(number("topic_partitions", strconv.FormatInt(cmp.Or(o.Partitions, 1), 10), wire.MaxTopicPartitions))
+	t.Retention = duration("topic_retention", o.Retention)
+	t.RetentionBytes = number("topic_retention_bytes", o.RetentionBytes, 1<<63-1)
+	t.TombstoneRetention = cmp.Or(duration("topic_tombstone_retention", o.TombstoneRetention), 24*time.Hour)
+	t.MaxBatchBytes = cmp.Or(number("topic_max_batch_bytes", o.MaxBatchBytes, wire.MaxTopicBatchBytes), wire.MaxTopicBatchBytes)
+	for policy := range strings.SplitSeq(cmp.Or(o.Cleanup, wire.CleanupDelete), ",") {
+		switch strings.TrimSpace(policy) {
+		case wire.CleanupDelete:
+			t.Deletes = true
+		case wire.CleanupCompact:
+			t.Compacts = true
+		default:
+			err = fault.Errorf(fault.InvalidArgument, "topic_cleanup is %.40q; want delete, compact, or compact,delete", o.Cleanup)
+		}
+	}
+	return t, err
+}
+
+// checkTopicOptions validates a table's topic options, and its other options if it is a topic.
+func checkTopicOptions(o wire.TableOptions) error {
+	switch by := PolicyOf(o); {
+	case o.Topic == wire.TopicOptions{}:
+		return nil
+	case !o.IsTopic():
+		return fault.Errorf(fault.InvalidArgument, "the table has options of a topic, but is not a topic").WithHint("CREATE TABLE name WITH (topic = 'raw', …)")
+	case o.Topic.Format != wire.TopicRaw:
+		return fault.Errorf(fault.Unsupported, "topic format %.40q is not supported", o.Topic.Format).WithHint("topic = 'raw' stores keys and values as bytes")
+	case len(o.PrimaryKey) > 0 || len(o.Checks) > 0:
+		return fault.Errorf(fault.InvalidArgument, "a raw topic cannot have constraints").WithHint("to keep only the last record of each key: topic_cleanup = 'compact'")
+	case by != nil && (by.Delete != 0 || len(by.Vaults) > 0):
+		return fault.Errorf(fault.InvalidArgument, "the storage policy of a topic cannot archive or delete rows").WithHint("to delete old records, use the option topic_retention")
+	}
+	_, err := ParseTopic(o.Topic)
+	return err
+}
+
+func mergeTopicOptions(old, changed wire.TopicOptions) wire.TopicOptions {
+	return wire.TopicOptions{
+		Format: override(old.Format, changed.Format), Partitions: cmp.Or(changed.Partitions, old.Partitions), Cleanup: override(old.Cleanup, changed.Cleanup),
+		Retention: override(old.Retention, changed.Retention), RetentionBytes: override(old.RetentionBytes, changed.RetentionBytes),
+		TombstoneRetention: override(old.TombstoneRetention, changed.TombstoneRetention), MaxBatchBytes: override(old.MaxBatchBytes, changed.MaxBatchBytes),
+	}
+}
+
+// withTopicLayout completes the definition of a new topic. It may repeat the columns and the sort key, as SHOW CREATE TABLE does.
+func withTopicLayout(c wire.CreateTable) (wire.CreateTable, error) {
+	if !c.Options.IsTopic() {
+		return c, nil
+	}
+	fields := wire.TopicFields()
+	isSame := func(a, b schema.Field) bool {
+		return a.Name == b.Name && a.Type != nil && schema.TypeText(a.Type) == schema.TypeText(b.Type) && a.Nullable == b.Nullable && !a.HasDefault()
+	}
+	sortBy := []string{fields[0].Name, fields[1].Name}
+	isSorted := len(c.SortBy) == 0 || slices.EqualFunc(c.SortBy, sortBy, func(a, b string) bool { return strings.Trim(a, `"`) == b })
+	if err := checkTopicOptions(c.Options); err != nil {
+		return c, err
+	}
+	if len(c.Fields) > 0 && !slices.EqualFunc(c.Fields, fields, isSame) || len(c.PartitionBy) > 0 || !isSorted {
+		return c, fault.Errorf(fault.InvalidArgument, "a raw topic has fixed columns and a fixed sort key, and no partition expressions").
+			WithHint("CREATE TABLE %s WITH (topic = 'raw')", c.Name)
+	}
+
+	if len(c.Fields) == 0 {
+		c.Fields = fields
+	}
+	c.SortBy = sortBy
+	c.Options.FlushInterval = cmp.Or(c.Options.FlushInterval, topicFlushInterval)
+	c.Options.RetainFor = cmp.Or(c.Options.RetainFor, topicRetainFor)
+	return c, checkTopicName(c.Name)
+}
+
+func checkTopicName(name string) error {
+	if wire.IsTemporary(name) || wire.IsSystemTable(name) {
+		return fault.Errorf(fault.InvalidArgument, "topic %q cannot be a temporary or system table", name)
+	}
+	return nil
+}
+
+// checkTopicAlter rejects a change of a topic's columns, format or offsets. next is the altered copy of t.
+func (t *table) checkTopicAlter(a wire.AlterTable, next *table) error {
+	old := t.options.Topic
+	now := next.options.Topic
+	isComment := a.Column != nil && a.Column.Default == nil && a.Column.Nullable == nil
+	switch {
+	case now.Format != old.Format:
+		return fault.Errorf(fault.Unsupported, "the option topic of table %q cannot be altered", t.name).WithHint("CREATE TABLE name WITH (topic = 'raw')")
+	case !t.options.IsTopic():
+		return nil
+	case max(now.Partitions, 1) < old.Partitions:
+		return fault.Errorf(fault.InvalidArgument, "topic %q has %d partitions, and partitions cannot be removed", t.name, old.Partitions)
+	case next.lastSchema() != t.lastSchema() && !isComment:
+		return fault.Errorf(fault.Unsupported, "the columns of topic %q cannot be altered", t.name).WithHint("create a view over it, or a clone: tarn table clone %s NAME", t.name)
+	}
+	return checkTopicName(next.name)
+}
+
+// CheckNotTopic rejects an operation, such as "a rollback", on a topic.
+func (t *Snapshot) CheckNotTopic(operation string) error {
+	if !t.Options.IsTopic() {
+		return nil
+	}
+	return fault.Errorf(fault.Unsupported, "%s is not supported for table %q, because it is a topic", operation, t.Name).
+		WithHint("produce records with a Kafka client; a clone is an ordinary table: tarn table clone %s NAME", t.Name)
+}
+
+// checkTopicCommit rejects new rows of a topic that have not been assigned offsets.
+func (t *table) checkTopicCommit(c *CommitSegments) error {
+	if len(c.Segments) == 0 || len(c.Positions) > 0 || c.Operation == OperationMerge || c.Restore != nil {
+		return nil
+	}
+	return t.newest.CheckNotTopic("adding or updating rows")
+}

@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/kafka"
+	"github.com/tarnlake/tarn/daemon/topic"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/job"
+)
+
+// KafkaConfig has the options of a node's Kafka port.
+type KafkaConfig struct {
+	Listen    string           // host:port; empty: none
+	Advertise string           // host:port for clients; default: Listen, or an address of the machine
+	Cert      *tls.Certificate // makes the port use TLS; nil: plain TCP, on loopback only
+}
+
+// broker has a node's topics, and its Kafka port if it has one.
+type broker struct {
+	topics   *topic.Service
+	listener net.Listener
+	address  string // advertised
+	server   *kafka.Server
+}
+
+// listenKafka opens the Kafka port before the node registers its address. Without logins, a port on all interfaces means loopback.
+func (n *Node) listenKafka() (err error) {
+	cfg := n.cfg.Kafka
+	if cfg.Listen == "" {
+		return nil
+	}
+	if host, port, _ := net.SplitHostPort(cfg.Listen); host == "" && !n.id.Secured {
+		cfg.Listen = net.JoinHostPort("127.0.0.1", port)
+	}
+	n.broker.listener, err = net.Listen("tcp", cfg.Listen)
+	if err != nil {
+		return fault.Errorf(fault.Unavailable, "listening on %s: %w", cfg.Listen, err).WithHint("choose another port with --kafka")
+	}
+	n.broker.address = advertised(Config{Advertise: cfg.Advertise}, n.broker.listener)
+
+	switch addr := n.broker.listener.Addr().(*net.TCPAddr); {
+	case addr.IP.IsLoopback():
+	case !n.id.Secured:
+		return fault.Errorf(fault.InvalidArgument, "a node without logins serves Kafka clients on loopback only, not on %s", addr).
+			WithHint("tarn cluster init --dir %s enables logins; then restart the node with --kafka-cert", n.cfg.Dir)
+	case cfg.Cert == nil:
+		return fault.Errorf(fault.InvalidArgument, "the Kafka port %s needs TLS, because clients send access tokens", addr).WithHint("--kafka-cert FILE --kafka-key FILE")
+	}
+	return nil
+}
+
+// serveKafka starts the broker of a node that is ready.
+func (n *Node) serveKafka() {
+	b := &n.broker
+	if b.listener == nil {
+		return
+	}
+	cfg := kafka.Config{Topics: b.topics, Cluster: n.id.Cluster, Memory: n.cfg.MemoryLimit / 16, Logger: n.cfg.Logger, Metrics: n.metrics.registry, Do: n.api.Do}
+	if cert := n.cfg.Kafka.Cert; cert != nil {
+		cfg.TLS = &tls.Config{Certificates: []tls.Certificate{*cert}, MinVersion: tls.VersionTLS12}
+	}
+	l := b.listener
+	if n.network != nil {
+		cfg.Guard = n.network.guard
+	} else {
+		l = n.cfg.Users.Guard(l)
+	}
+	b.server = kafka.Serve(cfg, l)
+}
+
+// KafkaAddr returns the host:port that Kafka clients use, or "".
+func (n *Node) KafkaAddr() string { return n.broker.address }
+
+// closePort ends the connections of Kafka clients.
+func (b *broker) closePort() {
+	if b.server != nil {
+		b.server.Close()
+	} else if b.listener != nil {
+		b.listener.Close()
+	}
+}
+
+// topicCleanupInterval is the default of Kafka's log.retention.check.interval.ms.
+const topicCleanupInterval = 5 * time.Minute
+
+// topicCleanupJob applies the retention and compaction of topics.
+func (n *Node) topicCleanupJob() job.Job {
+	return job.Job{Name: "topic-cleanup", Owner: job.Leader, Delay: time.Minute, Every: topicCleanupInterval, Run: func(ctx context.Context) error {
+		if n.clock.Wrong() != nil {
+			return nil
+		}
+		return n.broker.topics.Clean(ctx, n.clock.Now())
+	}}
+}

@@ -1,0 +1,165 @@
+package kafka
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/topic"
+	"github.com/tarnlake/tarn/daemon/topic/code"
+	"github.com/tarnlake/tarn/internal/span"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// config is a topic configuration of Kafka that stands for a table option.
+type config struct {
+	option   func(*wire.TopicOptions) *string
+	standard string // the value without the option
+	isMillis bool   // the option is a duration
+}
+
+const unlimited = "-1"
+
+var configs = map[string]config{
+	"cleanup.policy":      {func(o *wire.TopicOptions) *string { return &o.Cleanup }, wire.CleanupDelete, false},
+	"retention.ms":        {func(o *wire.TopicOptions) *string { return &o.Retention }, unlimited, true},
+	"retention.bytes":     {func(o *wire.TopicOptions) *string { return &o.RetentionBytes }, unlimited, false},
+	"delete.retention.ms": {func(o *wire.TopicOptions) *string { return &o.TombstoneRetention }, "86400000", true},
+	"max.message.bytes":   {func(o *wire.TopicOptions) *string { return &o.MaxBatchBytes }, strconv.Itoa(wire.MaxTopicBatchBytes), false},
+}
+
+// fixedConfigs describe what every topic does. The first value is reported, and the other values ask for no more than that.
+var fixedConfigs = map[string][]string{
+	"message.timestamp.type":         {"CreateTime"},
+	"compression.type":               {"producer"},
+	"min.insync.replicas":            {"1", "2"},
+	"flush.messages":                 {"1"},
+	"min.compaction.lag.ms":          {"0"},
+	"unclean.leader.election.enable": {"false"},
+}
+
+// fileConfigs tune Kafka's log files, and have no effect that a client could rely on. Frameworks set them on their own topics.
+var fileConfigs = []string{"segment.bytes", "segment.ms", "segment.index.bytes", "min.cleanable.dirty.ratio"}
+
+// setConfig sets the option for a configuration. A nil value resets it.
+func setConfig(o *wire.TopicOptions, name string, value *string) error {
+	c, isOption := configs[name]
+	switch fixed := fixedConfigs[name]; {
+	case fixed != nil && value != nil && !slices.Contains(fixed, *value):
+		return code.Errorf(code.InvalidConfig, "%s can only be %s", name, strings.Join(fixed, " or "))
+	case fixed != nil || slices.Contains(fileConfigs, name):
+		return nil
+	case !isOption:
+		return code.Errorf(code.InvalidConfig, "the topic configuration %.100q is not supported; use %s", name, strings.Join(slices.Sorted(maps.Keys(configs)), ", "))
+	}
+
+	text, err := c.optionFor(*cmp.Or(value, &c.standard))
+	var alone wire.TopicOptions
+	*c.option(&alone) = text
+	if _, invalid := catalog.ParseTopic(alone); err != nil || invalid != nil || text == "" && value != nil && *value == "" {
+		return code.Errorf(code.InvalidConfig, "invalid value %.40q for %s: %v", *value, name, cmp.Or(invalid, err, errEmpty))
+	}
+	*c.option(o) = cmp.Or(text, wire.Auto)
+	return nil
+}
+
+var errEmpty = errors.New("it is empty")
+
+// foreverMillis is a duration from which a retention means forever. Debezium uses the largest integer.
+const foreverMillis = int64(200 * 365 * 24 * time.Hour / time.Millisecond)
+
+// optionFor converts the value of a configuration to the value of its option, which is "" for the default.
+func (c config) optionFor(value string) (string, error) {
+	if value == c.standard {
+		return "", nil
+	}
+	if !c.isMillis {
+		return value, nil
+	}
+	millis, err := strconv.ParseInt(value, 10, 64)
+	switch {
+	case err != nil || millis < 0:
+		return "", errors.New("want a number of milliseconds")
+	case millis >= foreverMillis && c.standard == unlimited:
+		return "", nil
+	}
+	return span.Text(time.Duration(max(1, min(millis, foreverMillis))) * time.Millisecond), nil
+}
+
+// describeOptions returns the configurations of a topic, or only those with the given names.
+func describeOptions(o wire.TopicOptions, names []string) (all []kmsg.DescribeConfigsResponseResourceConfig) {
+	for name, c := range configs {
+		d := kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &c.standard, Source: kmsg.ConfigSourceDefaultConfig}
+		if text := *c.option(&o); text != "" {
+			if duration, err := span.Parse(text); c.isMillis && err == nil {
+				text = strconv.FormatInt(duration.Milliseconds(), 10)
+			}
+			d.Value, d.Source = &text, kmsg.ConfigSourceDynamicTopicConfig
+		}
+		all = append(all, d)
+	}
+	for name, values := range fixedConfigs {
+		all = append(all, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &values[0], ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig})
+	}
+	slices.SortFunc(all, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.DeleteFunc(all, func(d kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return len(names) > 0 && !slices.Contains(names, d.Name)
+	})
+}
+
+var errNotTopic = code.Errorf(code.InvalidRequest, "only topics have a configuration that Kafka clients can change")
+
+// describeConfigs returns no configurations for a broker.
+func (r *call) describeConfigs(req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
+	view, err := r.read(r.ctx)
+	if err != nil {
+		return nil, err
+	}
+	res := &kmsg.DescribeConfigsResponse{}
+	for _, asked := range req.Resources {
+		d := kmsg.DescribeConfigsResponseResource{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName}
+		if asked.ResourceType == kmsg.ConfigResourceTypeTopic {
+			t, err := topic.Resolve(r.ctx, view, asked.ResourceName, access.Describe)
+			if d.ErrorCode, d.ErrorMessage = r.codeOf(r.ctx, err), messageOf(err); err == nil {
+				d.Configs = describeOptions(t.Table.Options.Topic, asked.ConfigNames)
+			}
+		}
+		res.Resources = append(res.Resources, d)
+	}
+	return res, nil
+}
+
+func (r *call) alterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
+	res := &kmsg.IncrementalAlterConfigsResponse{}
+	for _, asked := range req.Resources {
+		err := errNotTopic
+		if asked.ResourceType == kmsg.ConfigResourceTypeTopic {
+			err = r.alterTopic(asked.ResourceName, req.ValidateOnly, func(_ *topic.Topic, changes *wire.TopicOptions) error { return applyConfigs(changes, asked.Configs) })
+		}
+		res.Resources = append(res.Resources, kmsg.IncrementalAlterConfigsResponseResource{
+			ResourceType: asked.ResourceType, ResourceName: asked.ResourceName, ErrorCode: r.adminCode(err, code.InvalidConfig), ErrorMessage: messageOf(err),
+		})
+	}
+	return res, nil
+}
+
+func applyConfigs(changes *wire.TopicOptions, all []kmsg.IncrementalAlterConfigsRequestResourceConfig) (err error) {
+	for _, c := range all {
+		switch c.Op {
+		case kmsg.IncrementalAlterConfigOpSet:
+			err = cmp.Or(err, setConfig(changes, c.Name, c.Value))
+		case kmsg.IncrementalAlterConfigOpDelete:
+			err = cmp.Or(err, setConfig(changes, c.Name, nil))
+		default:
+			return code.Errorf(code.InvalidConfig, "%.100s can be set or deleted, but not appended to or subtracted from", c.Name)
+		}
+	}
+	return err
+}

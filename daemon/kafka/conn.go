@@ -1,0 +1,207 @@
+package kafka
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"runtime/debug"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/internal/private"
+	"github.com/tarnlake/tarn/internal/share"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	readAhead    = 16               // produce requests of a connection that may wait for their commits
+	loginTime    = 10 * time.Second // from the start of a connection
+	transferTime = 30 * time.Second // for a request or response, which holds memory
+)
+
+// conn is a client's connection. One goroutine reads and handles the requests, and another writes the responses in the same order. Only
+// produce requests overlap.
+type conn struct {
+	*Server
+	socket *share.Conn
+	stream net.Conn // above TLS
+	in     *bufio.Reader
+	login  login
+
+	pending chan *call
+	written chan struct{} // signals the response to a request that does not overlap
+}
+
+// call is a request and its response.
+type call struct {
+	*conn
+	ctx         context.Context // with the caller
+	request     kmsg.Request
+	correlation int32
+	clientID    string
+	size        int            // of the request, in bytes
+	hasRead     bool           // see led
+	leases      []*share.Lease // until the response is written
+
+	// respond returns the response, or nil for none. An error closes the connection.
+	respond func() (kmsg.Response, error)
+}
+
+func (s *Server) serve(socket *share.Conn) {
+	defer socket.Close()
+	defer context.AfterFunc(s.ctx, func() { socket.Close() })()
+	c := &conn{Server: s, socket: socket, stream: socket, pending: make(chan *call, readAhead), written: make(chan struct{}, 1)}
+	if s.TLS != nil {
+		c.stream = tls.Server(socket, s.TLS)
+	}
+	c.in = bufio.NewReader(c.stream)
+
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		c.writeResponses()
+	}()
+	err := c.readRequests()
+	close(c.pending)
+	<-done
+	if !errors.Is(err, io.EOF) && socket.Context().Err() == nil {
+		s.Logger.Info("a Kafka connection was closed", "from", socket.RemoteAddr(), "reason", err)
+	}
+}
+
+func (c *conn) readRequests() (err error) {
+	defer c.recover(&err)
+	if c.Guard != nil {
+		err = c.socket.SetDeadline(time.Now().Add(loginTime))
+	} else if err = private.Refusal(c.socket.LocalAddr()); err == nil {
+		err = c.socket.Login(share.User{})
+	}
+	for err == nil {
+		err = c.next()
+	}
+	return err
+}
+
+// recover turns a panic into an error, so that it ends only this connection.
+func (c *conn) recover(err *error) {
+	if p := recover(); p != nil {
+		c.Logger.Error("panic in a Kafka request", "panic", p, "stack", string(debug.Stack()))
+		*err = fmt.Errorf("internal error: %v", p)
+	}
+}
+
+// next reads and handles one request.
+func (c *conn) next() error {
+	head, err := c.in.Peek(headBytes)
+	if err != nil {
+		return err
+	}
+	size, key := int(int32(binary.BigEndian.Uint32(head))), kmsg.Key(binary.BigEndian.Uint16(head[4:]))
+	a, err := c.apiFor(key, size)
+	if err != nil {
+		return err
+	}
+	r := &call{conn: c}
+	if r.ctx, err = c.authenticate(access.AsClient(c.socket.Context())); err != nil {
+		return err
+	}
+	if !c.isAnonymous() {
+		defer c.socket.Busy()()
+	}
+
+	isQueued := false
+	defer func() {
+		if !isQueued {
+			r.release()
+		}
+	}()
+	if err := r.receive(a, size); err != nil {
+		return err
+	}
+	if key != kmsg.Produce {
+		r.respond = func() (kmsg.Response, error) { return a.handle(r) }
+	} else {
+		r.respond = r.produce(r.request.(*kmsg.ProduceRequest))
+		r.release()
+	}
+
+	isQueued = true
+	c.pending <- r
+	if key != kmsg.Produce {
+		<-c.written
+	}
+	return c.login.failure
+}
+
+// receive reads and decodes a request, once there is memory for it.
+func (r *call) receive(a api, size int) error {
+	if !r.isAnonymous() {
+		if _, err := r.reserve(r.requests, a.memoryFor(size)); err != nil {
+			return err
+		}
+		_ = r.socket.SetReadDeadline(time.Now().Add(transferTime)) // a closed connection fails in the read
+		defer r.socket.SetReadDeadline(time.Time{})
+	}
+	frame := make([]byte, 4+size)
+	if _, err := io.ReadFull(r.in, frame); err != nil {
+		return err
+	}
+	return r.decode(a, frame[4:])
+}
+
+// reserve waits for memory, which the call holds until its response is written.
+func (r *call) reserve(pool *share.Pool, bytes int) (*share.Lease, error) {
+	lease, err := pool.Wait(r.ctx, share.CallerOf(r.ctx).User, int64(bytes))
+	if err == nil {
+		r.leases = append(r.leases, lease)
+	}
+	return lease, err
+}
+
+func (r *call) release() {
+	for _, lease := range r.leases {
+		lease.Close()
+	}
+	r.leases = nil
+}
+
+// writeResponses answers the pending calls. After a failure it only discards them.
+func (c *conn) writeResponses() {
+	var failure error
+	for r := range c.pending {
+		if failure == nil {
+			if failure = r.send(); failure != nil {
+				c.Logger.Debug("a Kafka request has no response", "from", c.socket.RemoteAddr(), "reason", failure)
+				c.socket.Close()
+			}
+		}
+		r.release()
+		if r.request.Key() != kmsg.Produce.Int16() {
+			c.written <- struct{}{}
+		}
+	}
+}
+
+func (r *call) send() (err error) {
+	defer r.recover(&err)
+	response, err := r.respond()
+	if err != nil || response == nil {
+		return err
+	}
+	response.SetVersion(r.request.GetVersion())
+	out := binary.BigEndian.AppendUint32(make([]byte, 4, 512+recordBytesOf(response)), uint32(r.correlation))
+	if response.IsFlexible() && response.Key() != kmsg.ApiVersions.Int16() {
+		out = append(out, 0) // no tagged fields
+	}
+	out = response.AppendTo(out)
+	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
+
+	_ = r.socket.SetWriteDeadline(time.Now().Add(transferTime)) // a closed connection fails in the write
+	_, err = r.stream.Write(out)
+	return err
+}

@@ -1,0 +1,156 @@
+package kafka
+
+import (
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/topic"
+	"github.com/tarnlake/tarn/daemon/topic/code"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/zeebo/xxh3"
+)
+
+// noBroker is the id of a broker that is not known.
+const noBroker = -1
+
+// brokerOf describes a node, which may be nil. Its id is below 2³⁰, because the Java client counts coordinators down from 2³¹.
+func brokerOf(n *catalog.Node) kmsg.MetadataResponseBroker {
+	if n == nil {
+		return kmsg.MetadataResponseBroker{NodeID: noBroker, Port: -1}
+	}
+	host, portText, _ := net.SplitHostPort(n.Kafka) // the node has validated it
+	port, _ := strconv.Atoi(portText)
+	b := kmsg.MetadataResponseBroker{NodeID: int32(xxh3.HashString(n.ID) % 1e9), Host: host, Port: int32(port)}
+	if n.Zone != "" {
+		b.Rack = &n.Zone
+	}
+	return b
+}
+
+// controller returns the id of the broker for administrative requests. Any broker serves them.
+func (s *Server) controller(view *catalog.State) int32 {
+	return brokerOf(topic.Coordinator(view, "")).NodeID
+}
+
+func (r *call) describeCluster(*kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
+	view, err := r.read(r.ctx)
+	if err != nil {
+		return nil, err
+	}
+	res := kmsg.NewPtrDescribeClusterResponse()
+	res.ClusterID, res.ControllerID = r.Cluster, r.controller(view)
+	for _, n := range topic.Brokers(view) {
+		b := brokerOf(n)
+		res.Brokers = append(res.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
+	}
+	return res, nil
+}
+
+// metadata closes the connection if the node has no quorum, so that the client asks another broker.
+func (r *call) metadata(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+	view, err := r.read(r.ctx)
+	if err != nil {
+		return nil, err
+	}
+	res := kmsg.NewPtrMetadataResponse()
+	res.ClusterID, res.ControllerID = &r.Cluster, r.controller(view)
+	for _, n := range topic.Brokers(view) {
+		res.Brokers = append(res.Brokers, brokerOf(n))
+	}
+
+	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
+		for _, t := range topic.All(r.ctx, view, access.Describe) {
+			res.Topics = append(res.Topics, describeTopic(t))
+		}
+	}
+	seen := map[any]bool{}
+	for _, asked := range req.Topics {
+		switch {
+		case asked.TopicID != [16]byte{} && !seen[asked.TopicID]:
+			seen[asked.TopicID] = true
+			res.Topics = append(res.Topics, r.topicWithID(view, asked.TopicID))
+		case asked.TopicID == [16]byte{} && asked.Topic != nil && !seen[*asked.Topic]:
+			seen[*asked.Topic] = true
+			res.Topics = append(res.Topics, r.topicNamed(view, *asked.Topic, req.AllowAutoTopicCreation || req.Version < 4))
+		}
+	}
+	return res, nil
+}
+
+func (r *call) topicWithID(view *catalog.State, id [16]byte) kmsg.MetadataResponseTopic {
+	all := topic.All(r.ctx, view, access.Describe)
+	if i := slices.IndexFunc(all, func(t *topic.Topic) bool { return t.ID() == id }); i >= 0 {
+		return describeTopic(all[i])
+	}
+	missing := kmsg.NewMetadataResponseTopic()
+	missing.ErrorCode, missing.TopicID, missing.Topic = code.UnknownTopicID, id, new("")
+	return missing
+}
+
+// topicNamed describes a topic. If mayCreate is set, it creates a missing topic, provided that the caller may create a table of that name.
+func (r *call) topicNamed(view *catalog.State, name string, mayCreate bool) kmsg.MetadataResponseTopic {
+	t, err := topic.Resolve(r.ctx, view, name, access.Describe)
+	if mayCreate && fault.IsCode(err, fault.TableNotFound) && view.CheckCreates(access.Caller(r.ctx, view), name) == nil {
+		failure := r.Do(r.ctx, wire.ActionCreateTable.Name, wire.CreateTable{Name: name, Options: wire.TableOptions{Topic: wire.TopicOptions{Format: wire.TopicRaw}}})
+		if t, err = r.resolveNewest(name, access.Describe); fault.IsCode(failure, fault.InvalidArgument) {
+			err = code.Errorf(code.InvalidTopic, "%v", failure)
+		}
+	}
+	if err == nil {
+		return describeTopic(t)
+	}
+	missing := kmsg.NewMetadataResponseTopic()
+	missing.ErrorCode, missing.Topic = r.codeOf(r.ctx, err), &name
+	if missing.ErrorCode == code.NotLeaderOrFollower {
+		missing.ErrorCode = code.LeaderNotAvailable
+	}
+	return missing
+}
+
+// resolveNewest returns a topic after a linearizable read.
+func (r *call) resolveNewest(name string, need access.Need) (*topic.Topic, error) {
+	view, err := r.read(r.ctx)
+	if err != nil {
+		return nil, err
+	}
+	return topic.Resolve(r.ctx, view, name, need)
+}
+
+// describeTopic lists the leader as the only replica, because redundancy is not a matter of brokers. Without leader epochs, clients do not
+// check for truncation, which cannot happen.
+func describeTopic(t *topic.Topic) kmsg.MetadataResponseTopic {
+	d := kmsg.NewMetadataResponseTopic()
+	d.Topic, d.TopicID = &t.Table.Name, t.ID()
+	p := kmsg.NewMetadataResponseTopicPartition()
+	if p.Leader = brokerOf(t.Leader()).NodeID; p.Leader == noBroker {
+		p.ErrorCode = code.LeaderNotAvailable
+	} else {
+		p.Replicas = []int32{p.Leader}
+		p.ISR = p.Replicas
+	}
+	for ; p.Partition < t.Partitions; p.Partition++ {
+		d.Partitions = append(d.Partitions, p)
+	}
+	return d
+}
+
+// initProducerID refuses transactions with a code that clients treat as fatal.
+func (r *call) initProducerID(req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
+	if req.TransactionalID != nil {
+		return &kmsg.InitProducerIDResponse{ErrorCode: code.TransactionalIDAuthorizationFailed, ProducerID: -1, ProducerEpoch: -1}, nil
+	}
+	return &kmsg.InitProducerIDResponse{ProducerID: r.newProducerID()}, nil
+}
+
+// newProducerID returns the time in milliseconds, followed by a counter that begins at a random number. So ids grow with time, and
+// differ from the ids in a topic that was restored from another cluster.
+func (s *Server) newProducerID() int64 {
+	const counterBits = 21
+	return time.Now().UnixMilli()<<counterBits | int64(s.producers.Add(1))&(1<<counterBits-1)
+}

@@ -1,0 +1,123 @@
+package kafka
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/topic"
+	"github.com/tarnlake/tarn/daemon/topic/code"
+	"github.com/tarnlake/tarn/daemon/topic/record"
+	"github.com/tarnlake/tarn/internal/share"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// produced is a partition's part of a produce request.
+type produced struct {
+	response *kmsg.ProduceResponseTopicPartition
+	append   *topic.Append // nil: err is set
+	records  int32
+	err      error
+}
+
+// minProduceTimeout is the least time for a commit, whatever the request says.
+const minProduceTimeout = time.Second
+
+// produce queues the batches of a request, and returns a function that waits for their commits. Every value of acks waits for the commit,
+// but acks=0 gets no response.
+func (r *call) produce(req *kmsg.ProduceRequest) func() (kmsg.Response, error) {
+	res := &kmsg.ProduceResponse{Topics: make([]kmsg.ProduceResponseTopic, len(req.Topics))}
+	var all []produced
+	for i, asked := range req.Topics {
+		res.Topics[i] = kmsg.ProduceResponseTopic{Topic: asked.Topic, Partitions: make([]kmsg.ProduceResponseTopicPartition, len(asked.Partitions))}
+		t, err := r.producedTopic(req, asked.Topic)
+		for j, part := range asked.Partitions {
+			p := produced{response: &res.Topics[i].Partitions[j], err: err}
+			p.response.Default()
+			p.response.Partition = part.Partition
+			if err == nil {
+				p.append, p.records, p.err = r.append(t, part)
+				p.response.LogStartOffset = t.Start(part.Partition)
+			}
+			all = append(all, p)
+		}
+	}
+	req.Topics = nil // the call outlives its lease on their memory
+
+	return func() (kmsg.Response, error) {
+		ctx, cancel := context.WithTimeout(r.ctx, max(time.Duration(req.TimeoutMillis)*time.Millisecond, minProduceTimeout))
+		defer cancel()
+		var failure error
+		for _, p := range all {
+			failure = cmp.Or(failure, r.complete(ctx, p))
+		}
+		if req.Acks == 0 { // closing the connection makes the producer refresh its metadata
+			return nil, failure
+		}
+		return res, nil
+	}
+}
+
+func (r *call) producedTopic(req *kmsg.ProduceRequest, name string) (*topic.Topic, error) {
+	switch {
+	case req.Acks < -1 || req.Acks > 1:
+		return nil, code.Errorf(code.InvalidRequiredAcks, "acks is %d; want 0, 1 or -1", req.Acks)
+	case req.TransactionID != nil:
+		return nil, errTransactions
+	}
+	return r.led(name, topic.Produce)
+}
+
+var errTransactions = code.Errorf(code.TransactionalIDAuthorizationFailed, "Kafka transactions are not supported by Tarn; remove transactional.id, and use an idempotent producer")
+
+// led returns a topic that this node leads. It trusts the local catalog state only if that has the topic.
+func (r *call) led(name string, need access.Need) (*topic.Topic, error) {
+	t, err := topic.Resolve(r.ctx, r.view(), name, need)
+	if err != nil && !r.hasRead {
+		r.hasRead = true
+		t, err = r.resolveNewest(name, need)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return t, r.Topics.CheckLeads(t)
+}
+
+// append validates and queues a batch.
+func (r *call) append(t *topic.Topic, part kmsg.ProduceRequestTopicPartition) (_ *topic.Append, records int32, _ error) {
+	if err := t.CheckPartition(part.Partition); err != nil {
+		return nil, 0, err
+	}
+	if int64(len(part.Records)) > t.MaxBatchBytes {
+		return nil, 0, code.Errorf(code.MessageTooLarge, "the record batch has %d bytes; the limit of topic %q is %d", len(part.Records), t.Table.Name, t.MaxBatchBytes)
+	}
+	if record.IsCompressed(part.Records) {
+		memory, err := r.decoding.Wait(r.ctx, share.CallerOf(r.ctx).User, record.DecompressionBytes)
+		if err != nil {
+			return nil, 0, err
+		}
+		defer memory.Close()
+	}
+	b, err := record.Parse(bytes.Clone(part.Records))
+	if err != nil {
+		return nil, 0, err
+	}
+	records = b.Count
+	a, err := r.Topics.Append(r.ctx, t, part.Partition, b)
+	return a, records, err
+}
+
+// complete waits for a batch's commit, and fills in its response.
+func (r *call) complete(ctx context.Context, p produced) (err error) {
+	if err = p.err; err == nil {
+		p.response.BaseOffset, err = p.append.Wait(ctx)
+	}
+	if err == nil {
+		r.produced.Add(float64(p.records))
+		return nil
+	}
+	p.response.BaseOffset, p.response.ErrorCode, p.response.ErrorMessage = -1, r.codeOf(r.ctx, err), messageOf(err)
+	return err
+}

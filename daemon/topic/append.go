@@ -1,0 +1,177 @@
+package topic
+
+import (
+	"context"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/topic/code"
+	"github.com/tarnlake/tarn/daemon/topic/record"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/share"
+)
+
+// Produce is the need of a producer. A mask does not restrict it, but a row policy does; see Service.Append.
+var Produce = access.Changing(wire.Insert).WithPolicies()
+
+// Append is a record batch on its way into a partition.
+type Append struct {
+	partition int32
+	batch     *record.Batch
+	by        []audit.Caller
+	memory    *share.Lease
+
+	done   chan struct{}
+	offset int64
+	err    error
+}
+
+// Wait returns the offset of the batch's first record once it is durable and visible. If ctx ends first, the batch may still be committed.
+func (a *Append) Wait(ctx context.Context) (int64, error) {
+	select {
+	case <-a.done:
+		return a.offset, a.err
+	case <-ctx.Done():
+		return 0, code.Errorf(code.RequestTimedOut, "the batch was not committed in time, and its outcome is unknown")
+	}
+}
+
+func (a *Append) finish(err error) {
+	a.err = err
+	a.batch = nil
+	a.memory.Close()
+	close(a.done)
+}
+
+var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
+
+// Append queues a batch for a topic that was resolved with Produce, and takes ownership of it. It waits for memory, but not for the commit.
+// Batches are committed in the order of the calls.
+func (s *Service) Append(ctx context.Context, t *Topic, partition int32, b *record.Batch) (*Append, error) {
+	if access.Of(ctx, t.view, t.Table).Check(t.Table.Schema, wire.Insert) != nil {
+		return nil, rights.Denied("permission denied for topic %q: Kafka producers cannot be subject to row policies", t.Table.Name)
+	}
+	if t.Compacts && !b.HasKeys {
+		return nil, code.Errorf(code.InvalidRecord, "topic %q is compacted, so each record needs a key", t.Table.Name)
+	}
+	if memoryOf(b) > 4*s.waiting.Limit() {
+		return nil, code.Errorf(code.MessageTooLarge, "the batch of %d records needs too much memory; send smaller batches, or raise --memory-limit", b.Count)
+	}
+	memory, err := s.waiting.Wait(ctx, share.CallerOf(ctx).User, memoryOf(b))
+	if err != nil {
+		return nil, err
+	}
+	a := &Append{partition: partition, batch: b, by: audit.CallersOf(ctx), memory: memory, done: make(chan struct{})}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil {
+		memory.Close()
+		return nil, errStopping
+	}
+	to := s.appenders[t.Table.ID]
+	if to == nil {
+		to = &appender{Service: s, table: t.Table.ID, queued: make(chan struct{}, 1)}
+		s.appenders[t.Table.ID] = to
+		s.wg.Go(to.run)
+	}
+	to.queue = append(to.queue, a)
+	signal(to.queued)
+	return a, nil
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// appender forms the group commits of a topic. An idle topic commits at once; batches that arrive during a commit share the next commit.
+type appender struct {
+	*Service
+	table  catalog.TableID
+	queued chan struct{}
+	queue  []*Append // guarded by Service.mu
+
+	// Only run uses these.
+	ends      []int64             // by partition, after the last commit
+	producers map[int64]*producer // valid as long as the topic has these ends
+}
+
+const (
+	groupBytes   = 8 << 20 // of the records in a group commit, unless its first batch is larger
+	maxProducers = 10_000  // whose sequence numbers a topic keeps in memory
+	appenderIdle = 10 * time.Minute
+)
+
+func (w *appender) run() {
+	idle := time.NewTimer(appenderIdle)
+	defer idle.Stop()
+	for {
+		if all := w.take(); len(all) > 0 {
+			w.commitAll(all)
+			idle.Reset(appenderIdle)
+			continue
+		}
+		select {
+		case <-w.queued:
+			continue
+		case <-idle.C:
+		case <-w.ctx.Done():
+		}
+		if w.endIfIdle() {
+			return
+		}
+	}
+}
+
+// take removes the batches for the next group commit from the queue.
+func (w *appender) take() []*Append {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	n := 0
+	for bytes := 0; n < len(w.queue) && bytes < groupBytes; n++ {
+		bytes += w.queue[n].batch.RecordBytes()
+	}
+	all := w.queue[:n:n]
+	w.queue = w.queue[n:]
+	return all
+}
+
+func (w *appender) endIfIdle() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.queue) == 0 {
+		delete(w.appenders, w.table)
+	}
+	return len(w.queue) == 0
+}
+
+// commitAll answers the batches, and waits until the next commit is due.
+func (w *appender) commitAll(all []*Append) {
+	var due time.Time
+	for len(all) > 0 {
+		g, err := w.begin()
+		if err != nil {
+			for _, a := range all {
+				a.finish(err)
+			}
+			return
+		}
+		all = g.fill(all)
+		due = g.commit()
+	}
+
+	w.mu.Lock()
+	isFull := len(w.queue) > 0 && w.waiting.Used() > w.waiting.Limit()/2
+	w.mu.Unlock()
+	if !isFull {
+		_ = retry.Sleep(w.ctx, time.Until(due)) // after Close, begin fails
+	}
+}

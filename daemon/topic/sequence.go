@@ -1,0 +1,79 @@
+package topic
+
+import (
+	"context"
+	"math"
+
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/topic/code"
+	"github.com/tarnlake/tarn/daemon/topic/record"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// An idempotent producer numbers its records in each partition. The numbers are stored in the rows, so a new leader, a restored backup
+// and a second site all recognize a retry by a query. Producer ids grow with time, so zone maps answer the query for a new producer.
+
+// addSequence adds to a sequence number, which wraps at 2³¹.
+func addSequence(sequence, n int32) int32 { return (sequence + n) & math.MaxInt32 }
+
+// expected is the next batch of a producer in a partition. The zero value is that of a new producer.
+type expected struct {
+	epoch    int16
+	sequence int32
+	isKnown  bool // the partition has a record of the producer
+	isExact  bool // no later record of the producer can have been deleted
+}
+
+// isRetry reports whether a batch precedes the expected batch. The error is for a batch that neither precedes nor follows.
+func (e expected) isRetry(b *record.Batch) (bool, error) {
+	if b.ProducerEpoch < e.epoch {
+		return false, code.Errorf(code.InvalidProducerEpoch, "epoch %d of producer %d is older than its epoch %d", b.ProducerEpoch, b.ProducerID, e.epoch)
+	}
+	if b.ProducerEpoch > e.epoch {
+		e = expected{isExact: e.isExact}
+	}
+	behind := addSequence(e.sequence, -b.BaseSequence)
+	switch isBehind := e.isKnown && behind <= math.MaxInt32/2; {
+	case behind == 0, !isBehind && !e.isExact:
+		return false, nil
+	case isBehind && behind >= b.Count:
+		return true, nil
+	}
+	return false, code.Errorf(code.OutOfOrderSequence, "the batch of producer %d has the sequence number %d; want %d", b.ProducerID, b.BaseSequence, e.sequence)
+}
+
+// producer has a producer's expected batches.
+type producer struct {
+	partitions map[int32]expected
+	isExact    bool // for the other partitions
+}
+
+func (p *producer) expects(partition int32) expected {
+	if e, ok := p.partitions[partition]; ok {
+		return e
+	}
+	return expected{isExact: p.isExact}
+}
+
+// loadProducer finds a producer's last record in each partition.
+func (s *Service) loadProducer(ctx context.Context, t *Topic, id int64) (*producer, error) {
+	last := func(column *expr.Expr) *expr.Expr { return expr.New(expr.ArgMax, column, offsetColumn) }
+	rows, err := s.numbers(access.Trusted(ctx), t.byPartition(compare(producerColumn, expr.Eq, id), last(epochColumn), last(sequenceColumn)))
+	p := &producer{partitions: map[int32]expected{}, isExact: t.Table.Commit.TotalDeleted == 0}
+	for _, row := range rows {
+		p.partitions[int32(row[0])] = expected{epoch: int16(row[1]), sequence: addSequence(int32(row[2]), 1), isKnown: true, isExact: p.isExact}
+	}
+	return p, err
+}
+
+// offsetOfRetry returns the offset that a batch got in its first attempt.
+func (s *Service) offsetOfRetry(ctx context.Context, t *Topic, partition int32, b *record.Batch) (int64, error) {
+	offset, err := s.aggregate(access.Trusted(ctx), t, expr.Max, and(
+		compare(producerColumn, expr.Eq, b.ProducerID), compare(partitionColumn, expr.Eq, partition),
+		compare(epochColumn, expr.Eq, b.ProducerEpoch), compare(sequenceColumn, expr.Eq, b.BaseSequence),
+	))
+	if err == nil && offset == record.None {
+		err = code.Errorf(code.DuplicateSequence, "the batch was committed before, and its first record has been deleted")
+	}
+	return offset, err
+}

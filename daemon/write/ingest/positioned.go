@@ -1,0 +1,35 @@
+package ingest
+
+import (
+	"context"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+)
+
+// AppendAt commits a batch together with moves of the table's positions, for a writer that forms its own group commits. The batch has
+// the schema of t, which has neither partitions nor constraints. The error is fault.Conflict if a position has moved. due is the earliest
+// time for the writer's next commit.
+func (g *Ingester) AppendAt(t *catalog.Snapshot, batch arrow.RecordBatch, moves []catalog.MovePosition, by []audit.Caller) (r catalog.Result, due time.Time, err error) {
+	due = time.Now().Add(backlogInterval(t.Options.FlushInterval, g.backlog(t.ID)))
+	if err := g.checkBacklog(t.ID, t.Name); err != nil {
+		return r, due, err
+	}
+	s, err := g.writeSegmentWithRetry(g.ctx, t, t.Origin(nil, nil), []arrow.RecordBatch{batch})
+	if err != nil {
+		return r, due, err
+	}
+	if budgeted := g.files.charge(time.Now(), 1); budgeted.After(due) {
+		due = budgeted
+	}
+
+	r, err = g.commit(g.ctx, func(context.Context) (catalog.CommitSegments, catalog.Version, error) {
+		return catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Positions: moves}, 0, nil
+	}, []newSegment{*s}, by)
+	if err == nil && r.Err != nil {
+		err = r.Err
+	}
+	return r, due, err
+}

@@ -1,0 +1,123 @@
+package kafka
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// poll returns the next n records.
+func poll(t testing.TB, c *kgo.Client, n int) (all []*kgo.Record) {
+	t.Helper()
+	for ctx := patient(t); len(all) < n; {
+		fetches := c.PollRecords(ctx, n-len(all))
+		if err := fetches.Err(); err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, fetches.Records()...)
+	}
+	return all
+}
+
+func TestFranzGo(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	ctx := patient(t)
+	value := strings.Repeat("compressible ", 100)
+	for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
+		producer := connect(t, n.broker(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec))
+		r := &kgo.Record{Topic: "shop.web.clicks", Key: fmt.Append(nil, i), Value: []byte(value), Timestamp: time.UnixMilli(int64(1000 * i))}
+		want(t, "offset", must(producer.ProduceSync(ctx, r).First()).Offset, int64(i))
+	}
+	want(t, "SQL", n.sql(`SELECT count(*) FROM shop."web.clicks"`), "5")
+
+	consume := func(records int) (keys string) {
+		c := connect(t, n.broker(), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("shop.web.clicks"), kgo.DisableAutoCommit())
+		defer c.Close()
+		all := poll(t, c, records)
+		for _, r := range all {
+			keys += string(r.Key)
+			want(t, "value", string(r.Value), value)
+		}
+		must(0, c.CommitRecords(ctx, all...))
+		return keys
+	}
+	want(t, "first member", consume(2), "01")
+	want(t, "lag", n.sql("SELECT group_id, lag FROM system.consumer_offsets"), "g,3")
+	n.kill()
+	n.serve()
+	want(t, "second member", consume(3), "234")
+
+	admin := kadm.NewClient(connect(t, n.broker()))
+	want(t, "by time", must(admin.ListOffsetsAfterMilli(ctx, 1500, "shop.web.clicks"))["shop.web.clicks"][0].Offset, 2)
+	want(t, "groups", fmt.Sprint(must(admin.ListGroups(ctx)).Groups()), "[g]")
+	want(t, "deleting the group", must(admin.DeleteGroup(ctx, "g")).Err, nil)
+	want(t, "offsets", n.sql("SELECT count(*) FROM system.consumer_offsets"), "0")
+
+	transactional := connect(t, n.broker(), kgo.TransactionalID("tx"))
+	if _, _, err := transactional.ProducerID(ctx); !errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
+		t.Errorf("a transactional producer gets %v", err)
+	}
+}
+
+func TestAdministration(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	ctx := patient(t)
+	c := connect(t, n.broker(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	admin := kadm.NewClient(c)
+	createTopic(t, c, "t", 2, map[string]*string{"retention.ms": new("604800000")})
+	for config, refusal := range map[string]error{"flush.messages=1": nil, "retention.ms=soon": kerr.InvalidConfig, "unknown=1": kerr.InvalidConfig, "message.timestamp.type=LogAppendTime": kerr.InvalidConfig} {
+		name, value, _ := strings.Cut(config, "=")
+		want(t, config, must(admin.ValidateCreateTopics(ctx, 1, 1, map[string]*string{name: &value}, "u"))["u"].Err, refusal)
+	}
+	want(t, "an existing name", must(admin.CreateTopics(ctx, 1, 1, nil, "t"))["t"].Err, error(kerr.TopicAlreadyExists))
+	want(t, "more partitions", must(admin.UpdatePartitions(ctx, 3, "t")).Error(), nil)
+	want(t, "altering", must(admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact,delete")}}, "t"))[0].Err, nil)
+	if got := n.sql("SHOW CREATE TABLE t"); !strings.Contains(got, "topic_partitions = '3', topic_cleanup = 'compact,delete', topic_retention = '7d'") {
+		t.Errorf("the table is %s", got)
+	}
+
+	for i := range 5 {
+		must(c.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: 1, Key: fmt.Append(nil, i)}).First())
+	}
+	var before kadm.Offsets
+	before.AddOffset("t", 1, 3, -1)
+	want(t, "deleting records", must(admin.DeleteRecords(ctx, before)).Error(), nil)
+	want(t, "start", must(admin.ListStartOffsets(ctx, "t"))["t"][1].Offset, 3)
+	want(t, "rows", n.sql("SELECT count(*) FROM t"), "2")
+	must(admin.DeleteTopic(ctx, "t"))
+	want(t, "topics", n.sql("SELECT count(*) FROM system.topics"), "0")
+}
+
+func TestTokensOverTLS(t *testing.T) {
+	t.Parallel()
+	web := httptest.NewTLSServer(nil) // only for its certificate
+	web.Close()
+	cert := web.TLS.Certificates[0]
+	file := filepath.Join(t.TempDir(), "kafka.pem")
+	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(cert.PrivateKey))})
+	must(0, os.WriteFile(file, append(key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]})...), 0o600))
+	nodes, token := startCluster(t, 1, "--kafka-cert", file, "--kafka-key", file)
+
+	roots := x509.NewCertPool()
+	roots.AddCert(web.Certificate())
+	secure := kgo.DialTLSConfig(&tls.Config{RootCAs: roots, ServerName: "example.com"})
+	c := connect(t, nodes[0].broker(), secure, withToken(token), kgo.AllowAutoTopicCreation())
+	must(c.ProduceSync(patient(t), &kgo.Record{Topic: "t"}).First())
+	if err := connect(t, nodes[0].broker(), secure, withToken("wrong")).Ping(patient(t)); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		t.Errorf("a wrong token gets %v", err)
+	}
+}

@@ -1,0 +1,204 @@
+// Package kafka tests the program tarn with unmodified Kafka clients, and beside Apache Kafka. "make test-kafka" sets these variables:
+//
+//	TARN_BIN         the program
+//	TARN_KAFKA_JARS  a directory with Kafka's jars; without it, the tests that need Java are skipped
+package kafka
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// patience only ends a test that has failed.
+const patience = 10 * time.Minute
+
+func patient(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func until(t testing.TB, what string, done func() bool) {
+	t.Helper()
+	for ctx := patient(t); !done(); time.Sleep(100 * time.Millisecond) {
+		if ctx.Err() != nil {
+			t.Fatalf("timeout while waiting for %s", what)
+		}
+	}
+}
+
+// process is a server with its own loopback address, so that its ports are free and survive a restart.
+type process struct {
+	t       testing.TB
+	ip, dir string
+	cmd     *exec.Cmd
+	ended   chan struct{}
+}
+
+func newProcess(t testing.TB) *process {
+	p := &process{t: t, ip: fmt.Sprintf("127.%d.%d.%d", 1+rand.N(250), rand.N(256), 1+rand.N(250)), dir: t.TempDir()}
+	t.Cleanup(func() {
+		p.kill()
+		if log := p.log(); t.Failed() {
+			t.Logf("the log of %s ends with:\n%s", p.ip, log[max(0, len(log)-3000):])
+		}
+	})
+	return p
+}
+
+func (p *process) broker() string { return p.ip + ":9092" }
+
+func (p *process) log() string {
+	text, _ := os.ReadFile(filepath.Join(p.dir, "log")) // empty before the first start
+	return string(text)
+}
+
+// start runs a command until its output has a text.
+func (p *process) start(cmd *exec.Cmd, ready string) {
+	p.t.Helper()
+	log := must(os.OpenFile(filepath.Join(p.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600))
+	defer log.Close()
+	before := len(p.log())
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	must(0, cmd.Start())
+	ended := make(chan struct{})
+	p.cmd, p.ended = cmd, ended
+	go func() {
+		_ = cmd.Wait() // the log has the reason
+		close(ended)
+	}()
+	until(p.t, ready, func() bool {
+		select {
+		case <-ended:
+			p.t.Fatalf("%s has ended at its start", cmd.Path)
+		default:
+		}
+		return strings.Contains(p.log()[before:], ready)
+	})
+}
+
+func (p *process) kill() {
+	if p.cmd != nil {
+		_ = p.cmd.Process.Kill() // it may have ended
+		<-p.ended
+	}
+}
+
+// run returns the output of a command that must succeed.
+func run(t testing.TB, cmd *exec.Cmd, input string) string {
+	t.Helper()
+	var log bytes.Buffer
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &log
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s%s", cmd, err, out, log.Bytes()[max(0, log.Len()-3000):])
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// node is a node of Tarn with a Kafka port.
+type node struct {
+	*process
+	admin string // certificate file; "": the node has no logins
+	flags []string
+}
+
+func tarn(t testing.TB, args ...string) *exec.Cmd {
+	if os.Getenv("TARN_BIN") == "" {
+		t.Skip("TARN_BIN is not set; run make test-kafka")
+	}
+	return exec.CommandContext(patient(t), os.Getenv("TARN_BIN"), args...)
+}
+
+func startNode(t testing.TB) *node {
+	n := &node{process: newProcess(t)}
+	n.serve()
+	return n
+}
+
+// startCluster starts nodes with logins, and returns a writer's token.
+func startCluster(t testing.TB, size int, flags ...string) (nodes []*node, token string) {
+	for i := range size {
+		n := &node{process: newProcess(t), flags: flags}
+		nodes = append(nodes, n)
+		n.admin = filepath.Join(nodes[0].dir, "lake", "admin.pem")
+		if i == 0 {
+			run(t, tarn(t, "cluster", "init", "--dir", filepath.Dir(n.admin)), "")
+			n.serve()
+		} else {
+			n.serve("--join", nodes[0].ip+":7460", "--token", nodes[0].tarn("cluster", "token"))
+		}
+	}
+	until(t, "the voters", func() bool { return size < 3 || strings.Contains(nodes[0].tarn("status"), "1 node") })
+	return nodes, nodes[0].tarn("token", "create", "app", "--role", "writer")
+}
+
+func (n *node) serve(more ...string) {
+	n.t.Helper()
+	args := []string{"server", "--dir", filepath.Join(n.dir, "lake"), "--name", "node-" + strings.ReplaceAll(n.ip, ".", "-"), "--listen", n.ip + ":7460", "--http", "none", "--sqld", "none", "--kafka", n.broker()}
+	n.start(tarn(n.t, append(append(args, n.flags...), more...)...), "tarn: Kafka at")
+}
+
+func (n *node) tarn(args ...string) string {
+	n.t.Helper()
+	args = append(args, "--addr", n.ip+":7460")
+	if n.admin != "" {
+		args = append(args, "--cert", n.admin)
+	}
+	return run(n.t, tarn(n.t, args...), "")
+}
+
+// sql returns a result as CSV, without its header.
+func (n *node) sql(query string) string {
+	n.t.Helper()
+	_, rows, _ := strings.Cut(n.tarn("query", query, "--output", "csv"), "\n")
+	return rows
+}
+
+func connect(t testing.TB, broker string, options ...kgo.Opt) *kgo.Client {
+	c := must(kgo.NewClient(append(options, kgo.SeedBrokers(broker), kgo.MetadataMinAge(100*time.Millisecond))...))
+	t.Cleanup(c.Close)
+	return c
+}
+
+func withToken(token string) kgo.Opt {
+	return kgo.SASL(plain.Auth{User: "tarn", Pass: token}.AsMechanism())
+}
+
+// createTopic returns when the topic has leaders.
+func createTopic(t testing.TB, c *kgo.Client, name string, partitions int32, configs map[string]*string) {
+	t.Helper()
+	admin := kadm.NewClient(c)
+	must(admin.CreateTopic(patient(t), partitions, -1, configs, name))
+	until(t, "the leaders", func() bool {
+		ends, err := admin.ListEndOffsets(patient(t), name)
+		return err == nil && ends.Error() == nil
+	})
+}
+
+func want[T comparable](t testing.TB, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
