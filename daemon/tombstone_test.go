@@ -20,12 +20,14 @@ func sequenced(rows string) arrow.RecordBatch {
 	return orPanic(batch, err)
 }
 
-// deleteAndMerge leaves table t with key 1. The tombstones of keys 2 and 3, with the sequence values 30 and 10, are only in old versions.
-// The deletion of key 4 was rolled back.
-func (r *testNode) deleteAndMerge() {
+// deleteAndMerge leaves table t with key 1. The tombstone of key 2, with the sequence value 30, and the deleted row of key 3 are only in
+// old versions. The deletion of key 4 was replicated, and then rolled back.
+func (s sites) deleteAndMerge() {
+	r := s.primary
 	r.t.Helper()
 	before := r.versionOf("t")
 	orPanic(r.c.Delete(r.t.Context(), "t", sequenced(`[{"id": 4, "value": 30}]`)))
+	s.step()
 	r.must(&catalog.RollbackTable{Name: "t", To: catalog.Version(before)})
 	orPanic(r.c.Delete(r.t.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
 	r.query("DELETE FROM t WHERE id = 3")
@@ -35,7 +37,7 @@ func (r *testNode) deleteAndMerge() {
 	}
 }
 
-// wantKeysAfterLateUpserts upserts keys 2, 3 and 4 with sequence values below their tombstones, and compares the table's keys.
+// wantKeysAfterLateUpserts upserts keys 2, 3 and 4 with lower sequence values than they had, and compares the table's keys.
 func (r *testNode) wantKeysAfterLateUpserts(table, want string) {
 	r.t.Helper()
 	orPanic(r.c.Upsert(r.t.Context(), table, sequenced(`[{"id": 2, "value": 20}, {"id": 3, "value": 5}, {"id": 4, "value": 5}]`)))
@@ -49,7 +51,7 @@ func TestCopiesKeepTombstones(t *testing.T) {
 	s := newSites(t)
 	r := s.primary
 	s.step("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT, x BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10, 1), (2, 10, 2), (3, 10, 3)")
-	r.deleteAndMerge()
+	s.deleteAndMerge()
 	r.must(&catalog.CloneTable{Name: "t", As: "cloned"})
 	r.must(&catalog.CloneTable{Name: "cloned", As: "cloned_twice"})
 	r.must(&catalog.CloneTable{Name: "t", As: "expired"})
@@ -58,16 +60,15 @@ func TestCopiesKeepTombstones(t *testing.T) {
 	orPanic(r.restore(wire.RestoreBackup{Vault: s.vault, Table: "cloned", As: "restored_clone"}))
 
 	r.must(&catalog.ExpireEarly{Table: "t", Before: time.Now()})
-	r.must(&catalog.ExpireEarly{Table: "cloned", Before: time.Now()}) // its only version stays
+	r.must(&catalog.ExpireVersions{})
 	r.stop()
 	r.start()
 	for _, table := range []string{"cloned", "cloned_twice", "restored", "restored_clone"} {
-		r.wantKeysAfterLateUpserts(table, "[1 4]")
+		r.wantKeysAfterLateUpserts(table, "[1 3 4]")
 	}
 	s.second.must(&catalog.Promote{Backup: s.second.node.engine.Catalog.View().Following().Backup})
-	s.second.wantKeysAfterLateUpserts("t", "[1 4]")
+	s.second.wantKeysAfterLateUpserts("t", "[1 3 4]")
 
-	r.query("UPDATE expired SET x = 0")
 	r.must(&catalog.ExpireEarly{Table: "expired", Before: time.Now()})
 	r.wantKeysAfterLateUpserts("expired", "[1 2 3 4]")
 }

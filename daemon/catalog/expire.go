@@ -75,6 +75,7 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) *selecti
 		files = s.filesOf(t, t.retentionHorizon())
 	}
 	kept.retain(files, now)
+	kept.expireInherited(now.Add(-t.newest.Options.RetainFor))
 	return kept
 }
 
@@ -107,6 +108,7 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 		if c.covers(t) {
 			kept := newSelection(t, c.InUse)
 			kept.keepFrom(kept.currentAt(c.Before))
+			kept.expireInherited(c.Before)
 			s.expire(kept, c.InUse)
 		}
 	}
@@ -117,7 +119,7 @@ func (c *ExpireEarly) covers(t *table) bool { return c.Table == "" || c.Table ==
 
 // changesTable reports whether State.expire would change the table at a time.
 func (s *selection) changesTable(now time.Time, inUse []TableVersion) bool {
-	return slices.Contains(s.kept, false) || len(s.table.lastingHolds(now, inUse)) < len(s.table.legal)
+	return s.dropsInherited || slices.Contains(s.kept, false) || len(s.table.lastingHolds(now, inUse)) < len(s.table.legal)
 }
 
 // expire drops a table's versions that are not selected, and its legal holds that have ended.
@@ -129,17 +131,17 @@ func (s *State) expire(kept *selection, inUse []TableVersion) {
 	t.commits = kept.commits()
 	t.legal = t.lastingHolds(s.time, inUse)
 	t.markLostPositions()
-	s.dropUnreferenced(&t)
+	s.dropUnreferenced(&t, kept.dropsInherited)
 	t.keys = t.keys.Edit()
 	t.trimKeys()
 	s.TableStore.set(t.publish())
 }
 
 // dropUnreferenced turns the segments of t that no retained version contains into garbage.
-func (s *State) dropUnreferenced(t *table) {
+func (s *State) dropUnreferenced(t *table, dropsInherited bool) {
 	var gone []*Segment
-	for seg := range t.all.where(func(sum Totals) bool { return sum.removed > 0 }) {
-		if !t.sees(seg) {
+	for seg := range t.removedEntries() {
+		if !t.sees(seg) && (dropsInherited || !t.isInherited(seg)) {
 			gone = append(gone, seg)
 		}
 	}
@@ -166,7 +168,7 @@ func (t *table) sharingFiles(entries []*Segment) iter.Seq[*Segment] {
 
 // sees reports whether a retained version contains a segment entry.
 func (t *table) sees(seg *Segment) bool {
-	if seg.Removed == 0 || t.isHeldEntry(seg) || t.isInherited(seg) {
+	if seg.Removed == 0 || t.isHeldEntry(seg) {
 		return true
 	}
 	i, _ := findVersion(t.commits.View(), seg.Since())

@@ -83,7 +83,8 @@ func (ts *TableStore) KeptSegments(id TableID) Walker {
 	return Walker(t.all.Walk).Only(func(seg *Segment) bool { return !isUndone(seg) })
 }
 
-// undoneAt returns a test for the segments whose commit was rolled back by a version up to v.
+// undoneAt returns a test for the segments whose commit was rolled back by a version up to v. On a second site, it also holds for the
+// entries that a backup has ended, because each backup has all tombstones that still count.
 func (t *table) undoneAt(v Version) func(*Segment) bool {
 	var rollbacks [][2]Version // each has undone the versions between these
 	for _, c := range slices.Backward(t.commits.View()) {
@@ -94,6 +95,6 @@ func (t *table) undoneAt(v Version) func(*Segment) bool {
 		}
 	}
 	return func(seg *Segment) bool {
-		return slices.ContainsFunc(rollbacks, func(r [2]Version) bool { return r[0] < seg.Added && seg.Added < r[1] })
+		return seg.Removed != 0 && t.operationOf(seg.Removed) == OperationRestore || slices.ContainsFunc(rollbacks, func(r [2]Version) bool { return r[0] < seg.Added && seg.Added < r[1] })
 	}
 }

@@ -71,6 +71,8 @@ type selection struct {
 	versions []Commit
 	periods  []period
 	kept     []bool
+
+	dropsInherited bool // see expireInherited
 }
 
 // newSelection selects a table's newest version, and the versions that queries read.

@@ -1,41 +1,64 @@
 package catalog
 
 import (
-	"slices"
+	"iter"
+	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// Tombstones returns the segments that a table version no longer has, but whose deleted rows still reject late changes by their sequence
-// values (see KeptSegments). Clones and backups keep them, because they have no other versions. The entries are copies, in table order.
+// Tombstones returns the segments with tombstones (see KeptSegments) that a table version no longer has. Clones and backups keep them,
+// because they have no other versions. They have only keys and sequence values, so no deleted row is copied. The entries are copies, in
+// table order.
 func (ts *TableStore) Tombstones(at *Snapshot) (found []*Segment) {
 	t, ok := ts.tables.Get(at.ID)
 	if !ok || len(at.Options.PrimaryKey) == 0 {
 		return nil
 	}
-
 	isUndone := t.undoneAt(at.Version)
-	for seg := range t.all.where(func(sum Totals) bool { return sum.removed > 0 }) {
+	for seg := range t.removedEntries() {
 		isGone := seg.Removed <= at.Version && at.Segment(seg.ID) == nil
-		isListed := len(found) > 0 && found[len(found)-1].ID == seg.ID
-		hasTombstones := seg.LiveRows() == 0 || at.Options.SequenceBy != "" && t.mayDeleteKeys(seg.Removed)
-		if isGone && !isListed && hasTombstones && !isUndone(seg) && !seg.IsArchived() && t.checkOlder(seg, at.Schema.ID) == nil {
+		if isGone && t.hasOnlyTombstones(seg) && !isUndone(seg) && !seg.IsArchived() && t.checkOlder(seg, at.Schema.ID) == nil {
 			found = append(found, new(*seg))
 		}
 	}
 	return found
 }
 
-// mayDeleteKeys reports whether a version may have deleted rows without replacing them. It is true if the version has expired.
-func (t *table) mayDeleteKeys(v Version) bool {
-	i, kept := findVersion(t.commits.View(), v)
-	return !kept || !slices.Contains([]string{OperationMerge, OperationRestore, wire.ModeUpsert}, t.commits.View()[i].Operation)
+func (t *table) removedEntries() iter.Seq[*Segment] {
+	return t.all.where(func(sum Totals) bool { return sum.removed > 0 })
 }
 
-// isInherited reports whether an entry has tombstones from a clone's source table. They stay as long as the clone's first version.
+// hasOnlyTombstones reports whether an entry is the first of a segment that never had live rows. Merges and upserts can write such
+// segments too, but with whole rows.
+func (t *table) hasOnlyTombstones(seg *Segment) bool {
+	operation := t.operationOf(seg.Added)
+	return seg.From == 0 && seg.LiveRows() == 0 && operation != OperationMerge && operation != wire.ModeUpsert
+}
+
+// operationOf returns the operation of a version, or "" if it has expired.
+func (t *table) operationOf(v Version) string {
+	if i, kept := findVersion(t.commits.View(), v); kept {
+		return t.commits.View()[i].Operation
+	}
+	return ""
+}
+
+// isInherited reports whether an entry has tombstones from a clone's source table.
 func (t *table) isInherited(seg *Segment) bool {
 	first := &t.commits.View()[0]
 	return first.Operation == operationClone && seg.Removed != 0 && seg.Removed < first.Version
+}
+
+// expireInherited makes a selection drop a clone's inherited tombstones, if the clone was made until a time. They also end with its first
+// version.
+func (s *selection) expireInherited(until time.Time) {
+	if first := s.versions[0]; first.Operation != operationClone || first.Time.After(until) || len(s.table.options.PrimaryKey) == 0 {
+		return
+	}
+	for seg := range s.table.removedEntries() {
+		s.dropsInherited = s.dropsInherited || s.table.isInherited(seg)
+	}
 }
 
 // IsAllDeleted reports whether an entry is from AllDeleted.
