@@ -6,7 +6,24 @@ import "github.com/tarnlake/tarn/client/credential"
 var (
 	ActionRights        = declareByGrants[None, RightsList]("tarn.access.list", credential.Reader, retry, "list roles, grants, policies, tags and masks")
 	ActionExplainAccess = declareByGrants[ExplainAccess, Access]("tarn.access.explain", credential.Reader, retry, "show what a user may do with a table")
+	ActionReads         = declareByGrants[FindTables, ReadList]("tarn.access.reads", credential.Reader, retry, "record the caller's access to the tables and views of a query")
+	ActionCheckReads    = declareByGrants[ReadList, None]("tarn.access.check_reads", credential.Reader, retry, "check that the caller still has a recorded access")
 )
+
+// ReadList is the caller's access to the tables and views of a query. A server that buffers the query's rows for a user has it checked
+// before it sends more rows.
+type ReadList struct {
+	Reads   []Read `json:"reads,omitempty"`
+	IsAdmin bool   `json:"is_admin,omitempty"` // the caller reads everything, and Reads is empty
+}
+
+// Read is an access to a table or view. Its fields are opaque.
+type Read struct {
+	Table     int64  `json:"table,omitempty"`
+	View      string `json:"view,omitempty"`
+	OwnerView string `json:"owner_view,omitempty"` // the view whose owner reads; "": the caller reads
+	Access    string `json:"access"`
+}
 
 // RightsList has the roles and rules that the caller may see: the rules of its own objects, and the roles and rules that apply to it.
 // Administrators see all.

@@ -22,6 +22,24 @@ type grants struct{ catalog *replica.Catalog }
 func (s grants) register(h handlers) {
 	handle(h, wire.ActionRights, s.list)
 	handle(h, wire.ActionExplainAccess, s.explain)
+	handle(h, wire.ActionReads, s.reads)
+	handle(h, wire.ActionCheckReads, s.checkReads)
+}
+
+func (s grants) reads(ctx context.Context, req wire.FindTables) (wire.ReadList, error) {
+	view, err := s.catalog.Read(ctx)
+	if err != nil {
+		return wire.ReadList{}, err
+	}
+	return wire.ReadList{Reads: access.Reads(ctx, view, req.Names), IsAdmin: access.Caller(ctx, view).IsAdmin()}, nil
+}
+
+func (s grants) checkReads(ctx context.Context, req wire.ReadList) (wire.None, error) {
+	view, err := s.catalog.Read(ctx)
+	if err != nil {
+		return wire.None{}, err
+	}
+	return wire.None{}, access.CheckReads(ctx, view, req.Reads)
 }
 
 func (s grants) list(ctx context.Context, _ wire.None) (wire.RightsList, error) {

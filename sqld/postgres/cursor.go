@@ -66,7 +66,7 @@ func (s *session) openCursor(ctx context.Context, name string, query syntax.Stat
 	p.hold = hold
 	defer p.follow(ctx)()
 	if err = p.start(); err == nil {
-		err = p.recordRules()
+		err = p.recordReads()
 	}
 	if err != nil {
 		p.close()
@@ -99,12 +99,7 @@ func (s *session) fetch(st syntax.Statement) (job, error) {
 		if err != nil || p.rows == nil {
 			return nil, orNoCursor(err, name)
 		}
-		leave := p.follow(ctx)
-		if err := p.reauthorize(); err != nil {
-			leave()
-			return nil, err
-		}
-		return &fetched{cursor: p, left: most, leave: leave}, nil
+		return &fetched{cursor: p, left: most, leave: p.follow(ctx)}, nil
 	}
 
 	if st.Word(0) == "MOVE" {
@@ -169,6 +164,9 @@ func (f *fetched) Schema() *arrow.Schema { return f.cursor.rows.Schema() }
 func (f *fetched) Next() (arrow.RecordBatch, error) {
 	if f.left == 0 || f.cursor.ended {
 		return nil, io.EOF
+	}
+	if err := f.cursor.reauthorize(); err != nil {
+		return nil, err
 	}
 	rows, err := f.cursor.rows.take(f.left)
 	if err != nil {

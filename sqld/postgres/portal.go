@@ -176,6 +176,7 @@ func (p *portal) execute(c *conn, most int64) error {
 		return p.command(c)
 	}
 
+	p.restartIfStale()
 	if err := p.reauthorize(); err != nil {
 		return err
 	}
@@ -194,7 +195,7 @@ func (p *portal) execute(c *conn, most int64) error {
 	case err != nil:
 		return err
 	case sent == most:
-		if err := p.recordRules(); err != nil {
+		if err := p.recordReads(); err != nil {
 			return err
 		}
 		c.send(&pgproto3.PortalSuspended{})

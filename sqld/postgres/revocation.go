@@ -1,78 +1,77 @@
 package postgres
 
 import (
-	"context"
-	"reflect"
-	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // The node cancels a running scan after a revocation. But a cursor or suspended portal may have rows that are already sorted or
-// buffered, so its query is authorized again before it continues.
+// buffered, so its reads are checked again before it continues.
 
 // authorizationTime is the time for which a portal's authorization is valid.
 const authorizationTime = 500 * time.Millisecond
 
 // authorization is the state of a started portal's privilege checks.
 type authorization struct {
-	at      time.Time
-	isAdmin bool
-	rules   *wire.RightsList // of a portal outside a transaction; nil: not recorded
+	at         time.Time
+	isRecorded bool
+	reads      []wire.Read
 }
 
-// reauthorize rejects further rows of a started query whose user has lost access. Planning the query again detects a missing privilege,
-// and in a transaction also changed policies and masks.
+// recordReads stores the tables and views of a portal that may pause, with the user's access to them.
+func (p *portal) recordReads() error {
+	rows, fromNode := p.rows.source.(*nodeRows)
+	if !fromNode || p.authorization.isRecorded {
+		return nil
+	}
+	var names wire.FindTables
+	for _, t := range syntax.First(rows.statement.SQL).Tables() {
+		names.Names = append(names.Names, wire.JoinName(t.Schema, t.Name))
+	}
+	ctx := p.ctx
+	inTransaction := !p.hold && p.session.tx.node != nil
+	if inTransaction {
+		ctx = p.session.tx.node.In(ctx)
+	}
+	found, err := client.Call(ctx, p.session.node, wire.ActionReads, names)
+	if err == nil && !inTransaction && !found.IsAdmin && p.job.changes == "" { // it omits a table that was revoked while the query started
+		_, err = p.session.node.Schema(ctx, rows.statement)
+	}
+	p.authorization.reads, p.authorization.isRecorded = found.Reads, err == nil
+	return err
+}
+
+// reauthorize rejects further rows of a portal whose user has lost access. The check runs outside the transaction, on the newest state.
 func (p *portal) reauthorize() error {
+	if p.rows == nil {
+		return nil
+	}
+	if from, isFetch := p.rows.source.(*fetched); isFetch { // it may have buffered rows of its cursor
+		return from.cursor.reauthorize()
+	}
 	a := &p.authorization
-	if p.rows == nil || p.ended || p.job.verb != "SELECT" || p.job.changes != "" || time.Since(a.at) < authorizationTime {
+	if len(a.reads) == 0 || p.ended || time.Since(a.at) < authorizationTime {
 		return nil
 	}
 	now := time.Now()
-	ctx, err := p.within()
-	if err == nil && a.rules != nil {
-		err = p.compareRules(ctx)
-	}
-	if err == nil && !a.isAdmin { // an administrator's cursor outlives DROP TABLE
-		_, err = p.job.schema(ctx)
-	}
+	err := client.Do(p.ctx, p.session.node, wire.ActionCheckReads, wire.ReadList{Reads: a.reads})
 	if err == nil {
 		a.at = now
 	}
 	return err
 }
 
-// recordRules stores the user's roles, policies and masks for a portal that has no transaction.
-func (p *portal) recordRules() (err error) {
-	if a := &p.authorization; a.rules == nil && (p.hold || p.session.tx.node == nil) {
-		a.rules, a.isAdmin, err = p.session.rules(p.ctx)
+// restartIfStale discards a query that Describe has started, if the client has waited before its Execute. No row has been sent.
+func (p *portal) restartIfStale() {
+	if p.rows == nil || p.ended || p.authorization.isRecorded || p.job.changes != "" || time.Since(p.authorization.at) < authorizationTime {
+		return
 	}
-	return err
-}
-
-func (p *portal) compareRules(ctx context.Context) error {
-	rules, isAdmin, err := p.session.rules(ctx)
-	if err != nil || isAdmin || reflect.DeepEqual(rules, p.authorization.rules) {
-		p.authorization.isAdmin = isAdmin
-		return err
+	if _, fromNode := p.rows.source.(*nodeRows); fromNode {
+		p.expected, _ = typesOf(p.rows.Schema()) // describe has accepted them
+		p.rows.Close()
+		p.rows = nil
 	}
-	return fault.Errorf(fault.PermissionDenied, "the roles, policies or masks of %s have changed since the cursor was opened", p.session.user).
-		WithHint("close the cursor, and open it again")
-}
-
-// rules returns the roles, policies and masks that apply to the session's user. It omits the privileges, which change with each new table.
-func (s *session) rules(ctx context.Context) (rules *wire.RightsList, isAdmin bool, _ error) {
-	list, err := client.Call(ctx, s.node, wire.ActionRights, wire.None{})
-	if err != nil {
-		return nil, false, err
-	}
-	list.Grants = nil
-	if slices.ContainsFunc(list.Roles, func(r wire.RoleInfo) bool { return r.Name == string(credential.Admin) }) {
-		return &wire.RightsList{}, true, nil
-	}
-	return &list, false, nil
 }

@@ -28,9 +28,10 @@ type source interface {
 
 // nodeRows are rows that a node sends.
 type nodeRows struct {
-	schema *arrow.Schema
-	next   func() (arrow.RecordBatch, error, bool)
-	stop   func()
+	statement wire.Statement
+	schema    *arrow.Schema
+	next      func() (arrow.RecordBatch, error, bool)
+	stop      func()
 }
 
 func queryNode(ctx context.Context, node *client.Client, statement wire.Statement) (source, error) {
@@ -39,7 +40,7 @@ func queryNode(ctx context.Context, node *client.Client, statement wire.Statemen
 		return nil, err
 	}
 	next, stop := iter.Pull2(result.Batches())
-	return &nodeRows{result.Schema(), next, stop}, nil
+	return &nodeRows{statement, result.Schema(), next, stop}, nil
 }
 
 // Schema implements source.

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgproto3"
 )
 
 // securedLake is a cluster of one node with a PostgreSQL port.
@@ -225,30 +227,89 @@ func TestNoTransactionOutlastsARevokedView(t *testing.T) {
 func TestNoCursorOutlastsARevocation(t *testing.T) {
 	t.Parallel()
 	lake := startSecuredLake(t)
-	admin := lake.connectAs(t, "admin", "CREATE USER ana")
+	admin := lake.connectAs(t, "admin", "CREATE USER ana; CREATE USER own; GRANT CREATE ON SCHEMA public TO ana, own")
 	ana := lake.connectAs(t, "ana")
-	for i, c := range []struct{ declare, change string }{
-		{"BEGIN; DECLARE c CURSOR FOR %s", "REVOKE SELECT ON %s FROM ana"},
-		{"BEGIN; DECLARE c CURSOR FOR %s", "CREATE POLICY none ON %s USING (false)"},
-		{"DECLARE c CURSOR WITH HOLD FOR %s", "REVOKE SELECT ON %s FROM ana"},
-		{"DECLARE c CURSOR WITH HOLD FOR %s", "CREATE POLICY none ON %s USING (false)"},
+	const held = "DECLARE c CURSOR WITH HOLD FOR SELECT 'row' FROM %s ORDER BY n"
+	const inBlock = "BEGIN; DECLARE c CURSOR FOR SELECT 'row' FROM %s ORDER BY n"
+	const ownerView = "; CREATE VIEW $v WITH (security_invoker = false) AS SELECT * FROM $t; GRANT SELECT ON $t TO own; ALTER VIEW $v OWNER TO own; GRANT SELECT ON $v TO ana"
+	for i, c := range []struct{ setup, declare, from, change string }{
+		{"", inBlock, "$t", "REVOKE SELECT ON $t FROM ana"},
+		{"", inBlock, "$t", "CREATE POLICY none ON $t USING (false)"},
+		{"", held, "$t", "ALTER TABLE $t RENAME TO $v; REVOKE SELECT ON $v FROM ana"},
+		{"; CREATE POLICY none ON $t USING (false); ALTER TABLE $t OWNER TO ana", held, "$t", "ALTER TABLE $t OWNER TO own; GRANT SELECT ON $t TO ana"},
+		{"; CREATE VIEW $v AS SELECT * FROM $t; GRANT SELECT ON $v TO ana", held, "$v", "REVOKE SELECT ON $t FROM ana; CREATE OR REPLACE VIEW $v AS SELECT 1 AS n"},
+		{ownerView, held, "$v", "CREATE POLICY none ON $t TO own USING (false)"},
 	} {
-		table := fmt.Sprint("t", i)
-		textAnswer(t, admin, fmt.Sprintf("CREATE TABLE %s AS SELECT range AS n FROM range(10000); GRANT SELECT ON %[1]s TO ana", table))
-		textAnswer(t, ana, "ROLLBACK; CLOSE ALL")
-		textAnswer(t, ana, fmt.Sprintf(c.declare, "SELECT 'row' FROM "+table+" ORDER BY n"))
-		if got := textAnswer(t, ana, "FETCH 1 FROM c"); got != "row" {
-			t.Fatalf("%s: %s", c.declare, got)
+		run := func(conn *pgx.Conn, script string) {
+			t.Helper()
+			if got := textAnswer(t, conn, strings.NewReplacer("$t", fmt.Sprint("t", i), "$v", fmt.Sprint("v", i)).Replace(script)); got != "" {
+				t.Fatalf("%s: %s", script, got)
+			}
+		}
+		run(admin, "CREATE TABLE $t AS SELECT range AS n FROM range(10000); GRANT SELECT ON $t TO ana"+c.setup)
+		run(ana, fmt.Sprintf(c.declare, c.from))
+		got := textAnswer(t, ana, "FETCH 1 FROM c")
+		if got != "row" {
+			t.Fatalf("case %d: %s", i, got)
 		}
 
-		textAnswer(t, admin, fmt.Sprintf(c.change, table))
-		got := ""
+		run(admin, c.change)
 		eventually(t, "the end of the cursor", func() bool {
 			got = textAnswer(t, ana, "FETCH 1 FROM c")
 			return got != "row"
 		})
-		if !strings.Contains(got, "have changed") && !strings.Contains(got, "does not exist") {
-			t.Errorf("%s; %s: FETCH gives %q, want a refusal", c.declare, c.change, got)
+		if !strings.Contains(got, "have changed") {
+			t.Errorf("after %s, FETCH gives %q; want a refusal", c.change, got)
+		}
+		run(ana, "ROLLBACK; CLOSE ALL")
+	}
+}
+
+// TestPortalsAfterAPause waits for longer than an authorization is valid.
+func TestPortalsAfterAPause(t *testing.T) {
+	t.Parallel()
+	lake := startSecuredLake(t)
+	admin := lake.connectAs(t, "admin", `CREATE USER ana; GRANT CREATE ON SCHEMA public TO ana;
+		CREATE TABLE t AS SELECT range AS n FROM range(10); CREATE TABLE other (n BIGINT); GRANT ALL ON t, other TO ana`)
+	ana := lake.connectAs(t, "ana", "CREATE TABLE own AS SELECT 7 AS n", "DECLARE kept CURSOR WITH HOLD FOR SELECT n FROM own", "DROP TABLE own")
+	wire := ana.PgConn().Frontend()
+	exchange := func(messages ...pgproto3.FrontendMessage) (rows int, failure string) {
+		for _, m := range messages {
+			wire.Send(m)
+		}
+		wire.Send(&pgproto3.Flush{})
+		for err := wire.Flush(); err == nil; {
+			var m pgproto3.BackendMessage
+			switch m, err = wire.Receive(); m := m.(type) {
+			case *pgproto3.DataRow:
+				rows++
+			case *pgproto3.ErrorResponse:
+				return rows, m.Message
+			case *pgproto3.RowDescription, *pgproto3.PortalSuspended, *pgproto3.CommandComplete:
+				return rows, ""
+			}
+		}
+		return rows, "the connection has failed"
+	}
+	open := func(name, query string, next pgproto3.FrontendMessage) {
+		if _, failure := exchange(&pgproto3.Parse{Query: query}, &pgproto3.Bind{DestinationPortal: name}, next); failure != "" {
+			t.Fatal(failure)
+		}
+	}
+	textAnswer(t, ana, "DECLARE c CURSOR WITH HOLD FOR SELECT n FROM t ORDER BY n")
+	open("described", "SELECT n FROM t ORDER BY n", &pgproto3.Describe{ObjectType: 'P', Name: "described"})
+	open("fetching", "FETCH ALL FROM c", &pgproto3.Execute{Portal: "fetching", MaxRows: 1})
+	textAnswer(t, admin, "CREATE POLICY none ON t USING (false); CREATE POLICY none ON other USING (false)")
+	time.Sleep(time.Second)
+
+	if rows, failure := exchange(&pgproto3.Parse{Query: "FETCH ALL FROM kept"}, &pgproto3.Bind{}, &pgproto3.Execute{}); rows != 1 {
+		t.Errorf("a cursor over a dropped table has %d rows: %s", rows, failure)
+	}
+	for _, name := range []string{"described", "fetching"} {
+		if rows, failure := exchange(&pgproto3.Execute{Portal: name}); rows != 0 || failure != "" && !strings.Contains(failure, "have changed") {
+			t.Errorf("portal %s has %d rows after a new policy: %s", name, rows, failure)
+		} else if failure != "" {
+			return // the session skips messages until Sync
 		}
 	}
 }
