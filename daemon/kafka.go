@@ -56,10 +56,11 @@ func (n *Node) listenKafka() (err error) {
 // serveKafka starts the broker of a node that is ready.
 func (n *Node) serveKafka() {
 	b := &n.broker
+	counters := kafka.NewMetrics(n.metrics.registry)
 	if b.listener == nil {
 		return
 	}
-	cfg := kafka.Config{Topics: b.topics, Cluster: n.id.Cluster, Memory: n.cfg.MemoryLimit / 16, Logger: n.cfg.Logger, Metrics: n.metrics.registry, Do: n.api.Do}
+	cfg := kafka.Config{Topics: b.topics, Cluster: n.id.Cluster, Memory: n.cfg.MemoryLimit / 16, Logger: n.cfg.Logger, Metrics: counters, Do: n.api.Do}
 	if cert := n.cfg.Kafka.Cert; cert != nil {
 		cfg.TLS = &tls.Config{Certificates: []tls.Certificate{*cert}, MinVersion: tls.VersionTLS12}
 	}

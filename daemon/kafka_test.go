@@ -118,15 +118,23 @@ func TestIdempotentProducers(t *testing.T) {
 	k = r.restartBroker()
 	steps(sender{8, 0, math.MaxInt32}, "8", sender{8, 0, 1}, "10", sender{8, 0, math.MaxInt32}, "8", sender{8, 0, 5}, outOfOrder)
 
+	// A batch that was overtaken is never acknowledged, and a producer that is newer than the deletion has no gaps.
+	steps(sender{8, 0, math.MaxInt32 - 2}, outOfOrder)
+	k.produce("t", anonymous, keyed("x=1"))
+	steps(sender{k.do(&kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse).ProducerID + 1<<30, 0, 2}, outOfOrder)
+
 	// Retries that overlap their first attempts.
 	var sent []kmsg.Request
 	for _, sequence := range []int32{0, 0, 1, 0, 1, 2} {
 		sent = append(sent, produceRequest("t", 0, sender{9, 0, sequence}, keyed("c=3")))
 		k.send(sent[len(sent)-1])
 	}
-	for i, want := range []string{"12", "12", "13", "12", "13", "14"} {
+	for i, want := range []string{"13", "13", "14", "13", "14", "15"} {
 		wantEqual(t, fmt.Sprint("request ", i), outcomeOf(orPanic(k.receive(sent[i]))), want)
 	}
+
+	r.query("CREATE OR REPLACE TABLE t WITH (topic = 'raw')")
+	steps(sender{9, 0, 3}, "0")
 }
 
 func TestTopicRetention(t *testing.T) {
@@ -136,6 +144,9 @@ func TestTopicRetention(t *testing.T) {
 		records[i].TimestampDelta64 = time.Now().Add(map[string]time.Duration{"old": -3 * time.Hour}[string(record.Value)]).UnixMilli()
 	}
 	k.produce("t", anonymous, records)
+	for _, never := range []int64{-1, time.Now().Add(2 * time.Hour).UnixMilli()} {
+		wantEqual(t, "a record that would not expire", k.produce("t", anonymous, []kmsg.Record{{TimestampDelta64: never}}), errorText(code.InvalidTimestamp))
+	}
 	r.cleanTopics(0)
 	wantEqual(t, "before the start", k.log("t", 1), errorText(code.OffsetOutOfRange))
 	wantEqual(t, "log", k.log("t", 2), "2:c=new 3:d=old 4:e=new end 5")
@@ -144,6 +155,20 @@ func TestTopicRetention(t *testing.T) {
 	r.cleanTopics(3 * time.Hour)
 	wantEqual(t, "bounds", fmt.Sprint(r.query("SELECT start_offset, end_offset FROM system.topics")), "[5|5]")
 	wantEqual(t, "next offset", k.produce("t", anonymous, keyed("f=1")), "5")
+}
+
+func TestTopicRetentionBySize(t *testing.T) {
+	r, k := newBroker(t, ", topic_partitions = 2, topic_retention_bytes = 100000")
+	k.produce("t", anonymous, slices.Repeat(keyed("a=1"), 3000))
+	r.query(`DELETE FROM t WHERE "offset" BETWEEN 1 AND 2998`)
+	large := make([]kmsg.Record, 4000)
+	for i := range large {
+		large[i].Value = fmt.Append(nil, rand.Uint64(), rand.Uint64(), rand.Uint64(), rand.Uint64(), rand.Uint64(), rand.Uint64())
+	}
+	k.do(produceRequest("t", 1, anonymous, large))
+	r.cleanTopics(0)
+	wantEqual(t, "the small partition", k.log("t", 0), "0:a=1 2999:a=1 end 3000")
+	wantEqual(t, "the large partition", fmt.Sprint(r.query("SELECT start_offset BETWEEN 1 AND 3900 FROM system.topics WHERE partition = 1")), "[true]")
 }
 
 func TestTopicCompaction(t *testing.T) {
@@ -155,13 +180,16 @@ func TestTopicCompaction(t *testing.T) {
 	k.produce("t", anonymous, keyed("b=2", "c"))
 	r.cleanTopics(time.Hour)
 	wantEqual(t, "second", k.log("t", 0), "2:a=2 4:b=2 5:c end 6")
-	r.cleanTopics(25 * time.Hour)
-	r.cleanTopics(50 * time.Hour)
-	wantEqual(t, "without the tombstone", k.log("t", 0), "2:a=2 4:b=2 end 6")
-	wantEqual(t, "in the gap at the end", k.log("t", 5), "end 6")
+	k.produce("t", anonymous, keyed("b"))
+	for days := range time.Duration(4) {
+		r.cleanTopics(days * 25 * time.Hour)
+	}
+	wantEqual(t, "only the last tombstone", k.log("t", 0), "2:a=2 6:b end 7")
+	r.query(`DELETE FROM t WHERE "offset" = 6`)
+	wantEqual(t, "in the gap at the end", k.log("t", 5), "end 7")
 
 	r.query(`DELETE FROM t`)
-	k.produce("t", anonymous, slices.Repeat(keyed("x=1"), 100))
+	k.produce("t", anonymous, slices.Repeat(keyed("x=1"), 99))
 	r.query(`DELETE FROM t WHERE "offset" < 105`)
 	wantEqual(t, "after DELETE", k.log("t", 0), "105:x=1 end 106")
 }
@@ -170,7 +198,7 @@ func TestOnlyProducersAddRecords(t *testing.T) {
 	r, k := newBroker(t, ", topic_partitions = 2")
 	k.produce("t", anonymous, keyed("a=1"))
 	for statement, want := range map[string]string{
-		`INSERT INTO t SELECT * FROM t`:                                  "it is a topic",
+		`INSERT INTO t (value) VALUES (NULL)`:                            "it is a topic",
 		`UPDATE t SET "offset" = 7`:                                      "it is a topic",
 		`ALTER TABLE t ADD COLUMN x BIGINT`:                              "cannot be altered",
 		`ALTER TABLE t RENAME COLUMN "key" TO k`:                         "cannot be altered",
@@ -278,6 +306,8 @@ func TestKafkaRights(t *testing.T) {
 	wantEqual(t, "listed", len(ana.do(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse).Topics), 1)
 	wantEqual(t, "drop", ana.do(&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"t"}}).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode, code.TopicAuthorizationFailed)
 	wantEqual(t, "own group", ana.commit("g", "t", 1), code.None)
+	join := &kmsg.JoinGroupRequest{Group: "g", SessionTimeoutMillis: 10_000, ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{}}}
+	wantEqual(t, "joining another user's group", app.do(join).(*kmsg.JoinGroupResponse).ErrorCode, code.GroupAuthorizationFailed)
 	wantEqual(t, "another user's group", bob.commit("g", "t", 0), code.GroupAuthorizationFailed)
 
 	runScript(t, admin, `ALTER TABLE t ALTER "value" SET TAG pii; CREATE MASK hide ON TAG pii USING NULL EXCEPT bob`)

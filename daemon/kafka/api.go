@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/topic/code"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -38,7 +37,7 @@ func init() {
 	declare(kmsg.SASLHandshake, 0, 1, (*call).saslHandshake)
 	declare(kmsg.SASLAuthenticate, 0, 2, (*call).saslAuthenticate)
 	declare(kmsg.Metadata, 0, 12, (*call).metadata)
-	declare(kmsg.DescribeCluster, 0, 0, (*call).describeCluster)
+	declare(kmsg.DescribeCluster, 0, 2, (*call).describeCluster)
 
 	declare(kmsg.FindCoordinator, 0, 3, (*call).findCoordinator)
 	declare(kmsg.JoinGroup, 0, 8, (*call).joinGroup)
@@ -57,27 +56,28 @@ func init() {
 	declare(kmsg.CreatePartitions, 0, 3, (*call).createPartitions)
 	declare(kmsg.DeleteRecords, 0, 2, (*call).deleteRecords)
 	declare(kmsg.DescribeConfigs, 1, 4, (*call).describeConfigs)
+	declare(kmsg.AlterConfigs, 0, 2, (*call).replaceConfigs)
 	declare(kmsg.IncrementalAlterConfigs, 0, 1, (*call).alterConfigs)
 }
 
 // Limits for a request.
 const (
-	headBytes       = 4 + 2   // the size and the key
-	minRequestBytes = 10      // a header with a null client id
-	maxLoginBytes   = 4 << 10 // before a login
-	maxRequestBytes = 1 << 20 // unless it is a produce request
-	maxProduceBytes = wire.MaxTopicBatchBytes + 1<<20
-	maxElements     = 20_000 // in all its arrays, such as topics and partitions
+	headBytes         = 4 + 2     // the size and the key
+	minRequestBytes   = 10        // a header with a null client id
+	smallRequestBytes = 4 << 10   // the limit before a login; such requests need no reservation
+	maxRequestBytes   = 1 << 20   // unless it is a produce request
+	maxProduceBytes   = 100 << 20 // as in Kafka; less on a small node
+	maxElements       = 20_000    // in all its arrays, such as topics and partitions
 )
 
 // apiFor returns the type of a request. The protocol has no response for an unknown type or an invalid size.
 func (c *conn) apiFor(key kmsg.Key, size int) (api, error) {
 	limit := maxRequestBytes
 	if key == kmsg.Produce {
-		limit = maxProduceBytes
+		limit = int(min(c.Memory/2, maxProduceBytes))
 	}
 	if c.isAnonymous() {
-		limit = maxLoginBytes
+		limit = smallRequestBytes
 	}
 	a, ok := apis[key]
 	switch {
@@ -125,9 +125,6 @@ func (r *call) decode(a api, frame []byte) error {
 	}
 	if err := r.request.ReadFrom(body); err != nil {
 		return fmt.Errorf("the request %s is malformed: %w", a.key.Name(), err)
-	}
-	if n := elementsIn(reflect.ValueOf(r.request).Elem()); n > maxElements {
-		return fmt.Errorf("the request %s has %d topics, partitions or other elements; the limit is %d", a.key.Name(), n, maxElements)
 	}
 	return nil
 }

@@ -54,8 +54,10 @@ func setConfig(o *wire.TopicOptions, name string, value *string) error {
 	switch fixed := fixedConfigs[name]; {
 	case fixed != nil && value != nil && !slices.Contains(fixed, *value):
 		return code.Errorf(code.InvalidConfig, "%s can only be %s", name, strings.Join(fixed, " or "))
-	case fixed != nil || slices.Contains(fileConfigs, name):
+	case fixed != nil || slices.Contains(fileConfigs, name) && (value == nil || isNumber(*value)):
 		return nil
+	case slices.Contains(fileConfigs, name):
+		return code.Errorf(code.InvalidConfig, "%s must be a number", name)
 	case !isOption:
 		return code.Errorf(code.InvalidConfig, "the topic configuration %.100q is not supported; use %s", name, strings.Join(slices.Sorted(maps.Keys(configs)), ", "))
 	}
@@ -68,6 +70,11 @@ func setConfig(o *wire.TopicOptions, name string, value *string) error {
 	}
 	*c.option(o) = cmp.Or(text, wire.Auto)
 	return nil
+}
+
+func isNumber(text string) bool {
+	_, err := strconv.ParseFloat(text, 64)
+	return err == nil
 }
 
 var errEmpty = errors.New("it is empty")
@@ -148,6 +155,27 @@ func (r *call) alterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.Inc
 		})
 	}
 	return res, nil
+}
+
+// replaceConfigs is alterConfigs for older clients. It resets the configurations that a request omits.
+func (r *call) replaceConfigs(req *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigsResponse, error) {
+	incremental := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: req.ValidateOnly}
+	for _, asked := range req.Resources {
+		changes := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName}
+		for name := range configs {
+			changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+		}
+		for _, c := range asked.Configs {
+			changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Name, Value: c.Value})
+		}
+		incremental.Resources = append(incremental.Resources, changes)
+	}
+	altered, err := r.alterConfigs(incremental)
+	res := &kmsg.AlterConfigsResponse{}
+	for _, a := range altered.Resources {
+		res.Resources = append(res.Resources, kmsg.AlterConfigsResponseResource(a))
+	}
+	return res, err
 }
 
 func applyConfigs(changes *wire.TopicOptions, all []kmsg.IncrementalAlterConfigsRequestResourceConfig) (err error) {

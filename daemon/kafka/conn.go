@@ -9,10 +9,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"reflect"
 	"runtime/debug"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -44,9 +46,10 @@ type call struct {
 	request     kmsg.Request
 	correlation int32
 	clientID    string
-	size        int            // of the request, in bytes
-	hasRead     bool           // see led
-	leases      []*share.Lease // until the response is written
+	size        int  // of the request, in bytes
+	hasRead     bool // see led
+	leases      []*share.Lease
+	elements    *share.Lease // until the response is written; nil: none
 
 	// respond returns the response, or nil for none. An error closes the connection.
 	respond func() (kmsg.Response, error)
@@ -117,7 +120,7 @@ func (c *conn) next() error {
 	isQueued := false
 	defer func() {
 		if !isQueued {
-			r.release()
+			r.end()
 		}
 	}()
 	if err := r.receive(a, size); err != nil {
@@ -138,10 +141,10 @@ func (c *conn) next() error {
 	return c.login.failure
 }
 
-// receive reads and decodes a request, once there is memory for it.
+// receive reads and decodes a request, once there is memory for it. Small requests, such as heartbeats, never wait.
 func (r *call) receive(a api, size int) error {
-	if !r.isAnonymous() {
-		if _, err := r.reserve(r.requests, a.memoryFor(size)); err != nil {
+	if size > smallRequestBytes {
+		if _, err := r.reserve(r.requests, size); err != nil {
 			return err
 		}
 		_ = r.socket.SetReadDeadline(time.Now().Add(transferTime)) // a closed connection fails in the read
@@ -151,10 +154,41 @@ func (r *call) receive(a api, size int) error {
 	if _, err := io.ReadFull(r.in, frame); err != nil {
 		return err
 	}
-	return r.decode(a, frame[4:])
+	if size > smallRequestBytes {
+		memory, err := r.decoding.Wait(r.ctx, share.CallerOf(r.ctx).User, int64(a.memoryFor(size)))
+		if err != nil {
+			return err
+		}
+		defer memory.Close()
+	}
+	if err := r.decode(a, frame[4:]); err != nil {
+		return err
+	}
+	return r.chargeElements()
 }
 
-// reserve waits for memory, which the call holds until its response is written.
+// elementBytes is the memory of a topic, partition or other element of a request, with its response.
+const elementBytes = 400
+
+var errRequestMemory = fault.Errorf(fault.LimitExceeded, "the node has no memory for a request with so many partitions").WithHint("raise --memory-limit")
+
+// chargeElements accounts for a decoded request. It does not wait, because a fetch holds this memory while it waits for records.
+func (r *call) chargeElements() error {
+	n := elementsIn(reflect.ValueOf(r.request).Elem())
+	if n > maxElements {
+		return fmt.Errorf("the request has %d topics, partitions or other elements; the limit is %d", n, maxElements)
+	}
+	if n*elementBytes <= smallRequestBytes {
+		return nil
+	}
+	r.elements = r.decoded.Open(share.CallerOf(r.ctx).User, func() { r.socket.End(errRequestMemory) })
+	if !r.elements.Set(int64(n * elementBytes)) {
+		return errRequestMemory
+	}
+	return nil
+}
+
+// reserve waits for memory, which the call holds until release.
 func (r *call) reserve(pool *share.Pool, bytes int) (*share.Lease, error) {
 	lease, err := pool.Wait(r.ctx, share.CallerOf(r.ctx).User, int64(bytes))
 	if err == nil {
@@ -170,6 +204,14 @@ func (r *call) release() {
 	r.leases = nil
 }
 
+// end releases all memory of the call.
+func (r *call) end() {
+	r.release()
+	if r.elements != nil {
+		r.elements.Close()
+	}
+}
+
 // writeResponses answers the pending calls. After a failure it only discards them.
 func (c *conn) writeResponses() {
 	var failure error
@@ -180,7 +222,7 @@ func (c *conn) writeResponses() {
 				c.socket.Close()
 			}
 		}
-		r.release()
+		r.end()
 		if r.request.Key() != kmsg.Produce.Int16() {
 			c.written <- struct{}{}
 		}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -10,14 +11,16 @@ import (
 	"github.com/tarnlake/tarn/daemon/topic"
 	"github.com/tarnlake/tarn/daemon/topic/code"
 	"github.com/tarnlake/tarn/daemon/topic/record"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Limits for a fetch.
 const (
-	maxFetchBytes = 4 << 20 // unless its first batch is larger
-	maxFetchWait  = time.Minute
-	fetchCopies   = 3 // of a response, while it is read and encoded
+	maxFetchBytes     = 4 << 20 // unless its first batch is larger
+	minPartitionBytes = 64      // that are worth a read
+	maxFetchWait      = time.Minute
+	fetchCopies       = 3 // of a response, while it is read and encoded
 )
 
 // fetchable is a partition that has records for a fetch.
@@ -45,7 +48,11 @@ func (r *call) fetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 		view, err := r.read(r.ctx)
 		plan = r.planFetch(req, view, err, true)
 	}
-	return plan.response, r.readRecords(req, plan.parts)
+	err := r.readRecords(req, plan.parts)
+	if len(plan.parts) > 0 && !slices.ContainsFunc(plan.parts, func(f fetchable) bool { return !record.IsEmpty(f.response.RecordBatches) }) {
+		_ = retry.Sleep(r.ctx, min(time.Duration(req.MaxWaitMillis)*time.Millisecond, time.Second)) // a client that cannot skip a gap would spin
+	}
+	return plan.response, err
 }
 
 // awaitRecords waits until the local catalog state has enough records for a fetch, or an error.
@@ -142,35 +149,49 @@ func (r *call) readRecords(req *kmsg.FetchRequest, parts []fetchable) error {
 	for _, f := range parts {
 		wanted += max(1, int(f.asked.PartitionMaxBytes))
 	}
-	left := max(1, min(wanted, int(req.MaxBytes), maxFetchBytes))
-	memory, err := r.reserve(r.responses, fetchCopies*left)
-	if err != nil {
-		return err
-	}
-
-	total := 0
+	limit := max(1, min(wanted, int(req.MaxBytes), maxFetchBytes))
 	first := rand.N(len(parts))
-	for _, f := range slices.Concat(parts[first:], parts[:first]) {
-		batches, err := r.readPartition(f, min(left, max(1, int(f.asked.PartitionMaxBytes))), req.Version >= firstVersionWithZstd)
-		if err != nil {
-			f.response.ErrorCode = r.codeOf(r.ctx, err)
-		} else if total == 0 || len(batches) <= left {
+	parts = slices.Concat(parts[first:], parts[:first])
+	needed, err := r.readWithin(req, parts, limit)
+	for needed > 0 && err == nil { // again if the batch has left the cache
+		parts[0].asked.PartitionMaxBytes = int32(needed)
+		needed, err = r.readWithin(req, parts[:1], needed)
+	}
+	return err
+}
+
+// readWithin reads partitions up to a size limit. If the first partition needs more, it reads nothing and returns that size.
+func (r *call) readWithin(req *kmsg.FetchRequest, parts []fetchable, limit int) (needed int, _ error) {
+	memory, err := r.reserve(r.responses, fetchCopies*limit)
+	if err != nil {
+		return 0, err
+	}
+	total := 0
+	for i, f := range parts {
+		batches, err := r.readPartition(f, min(limit-total, max(1, int(f.asked.PartitionMaxBytes))), req.Version >= firstVersionWithZstd)
+		size, isTooLarge := errors.AsType[topic.TooLarge](err)
+		switch {
+		case isTooLarge && i == 0:
+			memory.Close()
+			return int(size), nil
+		case err == nil:
 			f.response.RecordBatches = batches
+		case !isTooLarge:
+			f.response.ErrorCode = r.codeOf(r.ctx, err)
 		}
-		total += len(f.response.RecordBatches)
-		if left -= len(batches); left <= 0 {
+		if total += len(batches); limit-total < minPartitionBytes {
 			break
 		}
 	}
-	memory.Set(int64(2 * total)) // a larger first batch may not fit, and keeps the earlier amount
+	memory.Set(int64(min(2*total, fetchCopies*limit)))
 	r.fetched.Add(float64(total))
-	return nil
+	return 0, nil
 }
 
 func (r *call) readPartition(f fetchable, limit int, usesTail bool) ([]byte, error) {
 	if usesTail {
-		if batches := r.Topics.ReadTail(f.topic, f.asked.Partition, f.asked.FetchOffset, limit); batches != nil {
-			return batches, nil
+		if batches, err := r.Topics.ReadTail(f.topic, f.asked.Partition, f.asked.FetchOffset, limit); batches != nil || err != nil {
+			return batches, err
 		}
 	}
 	return r.Topics.Read(r.ctx, f.topic, f.asked.Partition, f.asked.FetchOffset, limit)

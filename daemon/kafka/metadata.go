@@ -2,9 +2,8 @@ package kafka
 
 import (
 	"net"
-	"slices"
 	"strconv"
-	"time"
+	"sync"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -70,11 +69,12 @@ func (r *call) metadata(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 		}
 	}
 	seen := map[any]bool{}
+	byID := sync.OnceValue(func() map[[16]byte]*topic.Topic { return r.topicsByID(view) })
 	for _, asked := range req.Topics {
 		switch {
 		case asked.TopicID != [16]byte{} && !seen[asked.TopicID]:
 			seen[asked.TopicID] = true
-			res.Topics = append(res.Topics, r.topicWithID(view, asked.TopicID))
+			res.Topics = append(res.Topics, topicWithID(byID(), asked.TopicID))
 		case asked.TopicID == [16]byte{} && asked.Topic != nil && !seen[*asked.Topic]:
 			seen[*asked.Topic] = true
 			res.Topics = append(res.Topics, r.topicNamed(view, *asked.Topic, req.AllowAutoTopicCreation || req.Version < 4))
@@ -83,10 +83,18 @@ func (r *call) metadata(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 	return res, nil
 }
 
-func (r *call) topicWithID(view *catalog.State, id [16]byte) kmsg.MetadataResponseTopic {
-	all := topic.All(r.ctx, view, access.Describe)
-	if i := slices.IndexFunc(all, func(t *topic.Topic) bool { return t.ID() == id }); i >= 0 {
-		return describeTopic(all[i])
+// topicsByID returns the topics that the caller can see.
+func (r *call) topicsByID(view *catalog.State) map[[16]byte]*topic.Topic {
+	byID := map[[16]byte]*topic.Topic{}
+	for _, t := range topic.All(r.ctx, view, access.Describe) {
+		byID[t.ID()] = t
+	}
+	return byID
+}
+
+func topicWithID(byID map[[16]byte]*topic.Topic, id [16]byte) kmsg.MetadataResponseTopic {
+	if t := byID[id]; t != nil {
+		return describeTopic(t)
 	}
 	missing := kmsg.NewMetadataResponseTopic()
 	missing.ErrorCode, missing.TopicID, missing.Topic = code.UnknownTopicID, id, new("")
@@ -145,12 +153,5 @@ func (r *call) initProducerID(req *kmsg.InitProducerIDRequest) (*kmsg.InitProduc
 	if req.TransactionalID != nil {
 		return &kmsg.InitProducerIDResponse{ErrorCode: code.TransactionalIDAuthorizationFailed, ProducerID: -1, ProducerEpoch: -1}, nil
 	}
-	return &kmsg.InitProducerIDResponse{ProducerID: r.newProducerID()}, nil
-}
-
-// newProducerID returns the time in milliseconds, followed by a counter that begins at a random number. So ids grow with time, and
-// differ from the ids in a topic that was restored from another cluster.
-func (s *Server) newProducerID() int64 {
-	const counterBits = 21
-	return time.Now().UnixMilli()<<counterBits | int64(s.producers.Add(1))&(1<<counterBits-1)
+	return &kmsg.InitProducerIDResponse{ProducerID: r.Topics.NewProducerID()}, nil
 }

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -184,20 +183,20 @@ func (r *call) offsetFetch(req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchRespo
 
 // fetchOffsets returns -1 for a partition without an offset, even if its topic is missing.
 func (r *call) fetchOffsets(view *catalog.State, refusal code.Code, id string, asked kmsg.OffsetFetchRequestTopic) kmsg.OffsetFetchResponseTopic {
-	var offsets []topic.Offset
+	var t *topic.Topic
 	if refusal == code.None {
-		t, err := topic.Resolve(r.ctx, view, asked.Topic, access.Read)
-		if c := r.codeOf(r.ctx, err); err == nil {
-			offsets = t.Offsets(id)
-		} else if c == code.TopicAuthorizationFailed {
-			refusal = c
+		var err error
+		if t, err = topic.Resolve(r.ctx, view, asked.Topic, access.Read); r.codeOf(r.ctx, err) == code.TopicAuthorizationFailed {
+			refusal = code.TopicAuthorizationFailed
 		}
 	}
 	res := kmsg.OffsetFetchResponseTopic{Topic: asked.Topic}
 	for _, partition := range asked.Partitions {
 		p := kmsg.OffsetFetchResponseTopicPartition{Partition: partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: refusal}
-		if i := slices.IndexFunc(offsets, func(o topic.Offset) bool { return o.Partition == partition }); i >= 0 {
-			p.Offset, p.Metadata = offsets[i].Offset, new(string(offsets[i].Metadata))
+		if t != nil {
+			if o, found := t.Offset(id, partition); found {
+				p.Offset, p.Metadata = o.Offset, new(string(o.Metadata))
+			}
 		}
 		res.Partitions = append(res.Partitions, p)
 	}

@@ -22,6 +22,11 @@ type produced struct {
 	err      error
 }
 
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
 // minProduceTimeout is the least time for a commit, whatever the request says.
 const minProduceTimeout = time.Second
 
@@ -30,6 +35,7 @@ const minProduceTimeout = time.Second
 func (r *call) produce(req *kmsg.ProduceRequest) func() (kmsg.Response, error) {
 	res := &kmsg.ProduceResponse{Topics: make([]kmsg.ProduceResponseTopic, len(req.Topics))}
 	var all []produced
+	seen := map[topicPartition]bool{}
 	for i, asked := range req.Topics {
 		res.Topics[i] = kmsg.ProduceResponseTopic{Topic: asked.Topic, Partitions: make([]kmsg.ProduceResponseTopicPartition, len(asked.Partitions))}
 		t, err := r.producedTopic(req, asked.Topic)
@@ -37,7 +43,9 @@ func (r *call) produce(req *kmsg.ProduceRequest) func() (kmsg.Response, error) {
 			p := produced{response: &res.Topics[i].Partitions[j], err: err}
 			p.response.Default()
 			p.response.Partition = part.Partition
-			if err == nil {
+			if key := (topicPartition{asked.Topic, part.Partition}); seen[key] {
+				p.err = code.Errorf(code.InvalidRequest, "the request has two batches for partition %d", part.Partition)
+			} else if seen[key] = true; err == nil {
 				p.append, p.records, p.err = r.append(t, part)
 				p.response.LogStartOffset = t.Start(part.Partition)
 			}

@@ -15,10 +15,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -37,12 +35,25 @@ type Config struct {
 	Cluster string
 	TLS     *tls.Config // nil: plain TCP
 	Guard   *auth.Guard // nil: the node has no logins
-	Memory  int64       // in bytes, for each of requests, responses and decompression
+	Memory  int64       // in bytes, for each of raw requests, decoded requests and responses
 	Logger  *slog.Logger
-	Metrics prometheus.Registerer
+	Metrics
 
 	// Do runs an action of package wire with the rights of the caller in the context.
 	Do func(ctx context.Context, action string, request any) error
+}
+
+// Metrics are the counters of a Server.
+type Metrics struct{ produced, fetched prometheus.Counter }
+
+// NewMetrics registers the counters. A node without a Kafka port has them too.
+func NewMetrics(r prometheus.Registerer) Metrics {
+	m := Metrics{
+		produced: prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_kafka_produced_records_total", Help: "Records that were acknowledged to Kafka producers."}),
+		fetched:  prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_kafka_fetched_bytes_total", Help: "Bytes of record batches that were sent to Kafka consumers."}),
+	}
+	r.MustRegister(m.produced, m.fetched)
+	return m
 }
 
 // Server is a Kafka broker. It is safe for concurrent use.
@@ -50,10 +61,8 @@ type Server struct {
 	Config
 	port        *share.Port
 	coordinator *coordinator
-	producers   atomic.Uint32 // see newProducerID
 
-	requests, decoding, responses *share.Pool // bytes
-	produced, fetched             prometheus.Counter
+	requests, decoding, decoded, responses *share.Pool // bytes
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -71,12 +80,9 @@ func Serve(cfg Config, l net.Listener) *Server {
 	s := &Server{
 		Config: cfg, port: share.NewPort(share.PortConfig{Anonymous: anonymousConnections, Users: userConnections}),
 		requests: share.NewPool(share.WithReserve(cfg.Memory)), responses: share.NewPool(share.WithReserve(cfg.Memory)),
+		decoded:  share.NewPool(share.WithReserve(cfg.Memory)),
 		decoding: share.NewPool(share.Limits{Max: max(cfg.Memory, 2*record.DecompressionBytes)}),
-		produced: prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_kafka_produced_records_total", Help: "Records that were acknowledged to Kafka producers."}),
-		fetched:  prometheus.NewCounter(prometheus.CounterOpts{Name: "tarn_kafka_fetched_bytes_total", Help: "Bytes of record batches that were sent to Kafka consumers."}),
 	}
-	cfg.Metrics.MustRegister(s.produced, s.fetched)
-	s.producers.Store(rand.Uint32())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.coordinator = newCoordinator(s)
 

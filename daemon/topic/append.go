@@ -53,14 +53,8 @@ var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
 // Append queues a batch for a topic that was resolved with Produce, and takes ownership of it. It waits for memory, but not for the commit.
 // Batches are committed in the order of the calls.
 func (s *Service) Append(ctx context.Context, t *Topic, partition int32, b *record.Batch) (*Append, error) {
-	if access.Of(ctx, t.view, t.Table).Check(t.Table.Schema, wire.Insert) != nil {
-		return nil, rights.Denied("permission denied for topic %q: Kafka producers cannot be subject to row policies", t.Table.Name)
-	}
-	if t.Compacts && !b.HasKeys {
-		return nil, code.Errorf(code.InvalidRecord, "topic %q is compacted, so each record needs a key", t.Table.Name)
-	}
-	if memoryOf(b) > 4*s.waiting.Limit() {
-		return nil, code.Errorf(code.MessageTooLarge, "the batch of %d records needs too much memory; send smaller batches, or raise --memory-limit", b.Count)
+	if err := s.admit(ctx, t, b); err != nil {
+		return nil, err
 	}
 	memory, err := s.waiting.Wait(ctx, share.CallerOf(ctx).User, memoryOf(b))
 	if err != nil {
@@ -85,6 +79,26 @@ func (s *Service) Append(ctx context.Context, t *Topic, partition int32, b *reco
 	return a, nil
 }
 
+// maxTimestampLead is Kafka's default for message.timestamp.after.max.ms.
+const maxTimestampLead = time.Hour
+
+// admit rejects a batch that the caller may not append, or that retention or compaction could not handle.
+func (s *Service) admit(ctx context.Context, t *Topic, b *record.Batch) error {
+	if access.Of(ctx, t.view, t.Table).Check(t.Table.Schema, wire.Insert) != nil {
+		return rights.Denied("permission denied for topic %q: Kafka producers cannot be subject to row policies", t.Table.Name)
+	}
+	if t.Compacts && !b.HasKeys {
+		return code.Errorf(code.InvalidRecord, "topic %q is compacted, so each record needs a key", t.Table.Name)
+	}
+	if memoryOf(b) > 4*s.waiting.Limit() {
+		return code.Errorf(code.MessageTooLarge, "the batch of %d records needs too much memory; send smaller batches, or raise --memory-limit", b.Count)
+	}
+	if t.Deletes && t.Retention != 0 && (!b.HasTimestamps || b.Latest > s.Engine.Catalog.Now().Add(maxTimestampLead).UnixMilli()) {
+		return code.Errorf(code.InvalidTimestamp, "topic %q has a retention, so each record needs a timestamp that is at most an hour ahead", t.Table.Name)
+	}
+	return nil
+}
+
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -105,9 +119,9 @@ type appender struct {
 }
 
 const (
-	groupBytes   = 8 << 20 // of the records in a group commit, unless its first batch is larger
-	maxProducers = 10_000  // whose sequence numbers a topic keeps in memory
-	appenderIdle = 10 * time.Minute
+	groupBytes   = 8 << 20        // of the records in a group commit, unless its first batch is larger
+	maxProducers = 10_000         // whose sequence numbers a topic keeps in memory
+	appenderIdle = 24 * time.Hour // after which the topic forgets them
 )
 
 func (w *appender) run() {

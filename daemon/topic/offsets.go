@@ -3,12 +3,15 @@ package topic
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/topic/code"
 	"github.com/tarnlake/tarn/internal/share"
 )
@@ -36,16 +39,44 @@ type Offset struct {
 
 // Offsets returns the committed offsets of a group, or of all groups if group is "".
 func (t *Topic) Offsets(group string) (all []Offset) {
-	for _, p := range t.view.TableStore.PositionsWith(t.Table.ID, groupPrefix+group) {
-		name := strings.TrimPrefix(p.Name, groupPrefix)
-		cut := max(0, strings.LastIndexByte(name, '/'))
-		partition, err := strconv.ParseInt(strings.TrimPrefix(name[cut:], "/"), 10, 32)
-		o := Offset{Group: name[:cut], Partition: int32(partition), Committed: p.Moved}
-		if err == nil && (group == "" || o.Group == group) && json.Unmarshal([]byte(p.Value), &o) == nil {
+	prefix := groupPrefix
+	if group != "" {
+		prefix = prefixOf(group)
+	}
+	for _, p := range t.view.TableStore.PositionsWith(t.Table.ID, prefix) {
+		if o, ok := parseOffset(p); ok && (group == "" || o.Group == group) {
 			all = append(all, o)
 		}
 	}
 	return all
+}
+
+// Offset returns the committed offset of a group in a partition.
+func (t *Topic) Offset(group string, partition int32) (_ Offset, found bool) {
+	return parseOffset(t.position(prefixOf(group), partition))
+}
+
+func prefixOf(group string) string { return groupPrefix + group + "/" }
+
+func parseOffset(p wire.Position) (Offset, bool) {
+	name := strings.TrimPrefix(p.Name, groupPrefix)
+	cut := max(0, strings.LastIndexByte(name, '/'))
+	partition, err := strconv.ParseInt(strings.TrimPrefix(name[cut:], "/"), 10, 32)
+	o := Offset{Group: name[:cut], Partition: int32(partition), Committed: p.Moved}
+	ok := err == nil && json.Unmarshal([]byte(p.Value), &o) == nil
+	return o, ok
+}
+
+// GroupOwners returns the users who own committed offsets of a group, in any topic.
+func GroupOwners(view *catalog.State, group string) (users []string) {
+	for _, t := range All(context.Background(), view, access.Describe) {
+		for _, o := range t.Offsets(group) {
+			if !slices.Contains(users, o.User) {
+				users = append(users, o.User)
+			}
+		}
+	}
+	return users
 }
 
 // OffsetChanges collects changes of one group's offsets for one commit; see Service.CommitOffsets.
@@ -53,8 +84,8 @@ type OffsetChanges struct {
 	Group string
 
 	moves []catalog.MovePosition
-	index map[offsetKey]int // in moves
-	added map[catalog.TableID]int
+	index map[offsetKey]int       // in moves
+	room  map[catalog.TableID]int // the number of offsets that the caller may add
 }
 
 type offsetKey struct {
@@ -64,7 +95,7 @@ type offsetKey struct {
 
 // Set adds a new offset for a partition. A nil offset deletes the committed offset.
 func (c *OffsetChanges) Set(ctx context.Context, t *Topic, partition int32, to *Offset) error {
-	move := t.move(groupPrefix+c.Group+"/", partition, 0)
+	move := t.move(prefixOf(c.Group), partition, 0)
 	move.To = ""
 	owner := Offset{User: share.CallerOf(ctx).User}
 	if move.From != "" {
@@ -72,7 +103,7 @@ func (c *OffsetChanges) Set(ctx context.Context, t *Topic, partition int32, to *
 	}
 	if c.index == nil {
 		c.index = map[offsetKey]int{}
-		c.added = map[catalog.TableID]int{}
+		c.room = map[catalog.TableID]int{}
 	}
 
 	switch {
@@ -83,14 +114,30 @@ func (c *OffsetChanges) Set(ctx context.Context, t *Topic, partition int32, to *
 	case to == nil:
 	case len(to.Metadata) > MaxMetadataBytes:
 		return code.Errorf(code.OffsetMetadataTooLarge, "the metadata of an offset has more than %d bytes", MaxMetadataBytes)
-	case move.From == "" && t.view.TableStore.PositionCount(t.Table.ID)+c.added[t.Table.ID] >= maxGroupOffsets:
-		return code.Errorf(code.InvalidCommitOffsetSize, "topic %q has reached the limit of %d committed offsets; delete unused consumer groups", t.Table.Name, maxGroupOffsets)
+	case move.From == "" && !c.reserve(t, owner.User):
+		return code.Errorf(code.InvalidCommitOffsetSize, "topic %q has too many committed offsets; delete unused consumer groups", t.Table.Name)
 	default:
 		value, _ := json.Marshal(Offset{Offset: to.Offset, Metadata: to.Metadata, User: owner.User}) // these types always have JSON
 		move.To = string(value)
 	}
 	c.add(offsetKey{t.Table.ID, partition}, move)
 	return nil
+}
+
+// reserve reports whether a user may add an offset to a topic. A user gets at most half of the limit, so that other users have room.
+func (c *OffsetChanges) reserve(t *Topic, user string) bool {
+	room, known := c.room[t.Table.ID]
+	if !known {
+		own := 0
+		for _, o := range t.Offsets("") {
+			if o.User == user {
+				own++
+			}
+		}
+		room = min(maxGroupOffsets/2-own, maxGroupOffsets-t.view.TableStore.PositionCount(t.Table.ID))
+	}
+	c.room[t.Table.ID] = room - 1
+	return room > 0
 }
 
 // add adds a move, unless it changes nothing: idle consumers repeat their commits. The last move of a partition wins.
@@ -100,9 +147,6 @@ func (c *OffsetChanges) add(key offsetKey, move catalog.MovePosition) {
 	} else if move.From != move.To {
 		c.index[key] = len(c.moves)
 		c.moves = append(c.moves, move)
-	}
-	if move.From == "" {
-		c.added[key.table]++
 	}
 }
 

@@ -3,6 +3,7 @@ package topic
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -11,9 +12,15 @@ import (
 	"github.com/tarnlake/tarn/format"
 )
 
-// Read scans the records of a partition from an offset between its start and its end. It returns one record batch of about limit bytes,
-// but with at least one record. The batch is empty if the next records were deleted; the consumer then continues behind them.
-// It needs up to three times limit in memory.
+// TooLarge is the error of a read whose first record or batch exceeds the limit. Its value is the limit that is needed.
+type TooLarge int
+
+// Error implements error.
+func (e TooLarge) Error() string { return fmt.Sprintf("the next records need %d bytes", int(e)) }
+
+// Read scans the records of a partition from an offset between its start and its end. It returns one record batch, whose records have at
+// most limit bytes. The batch is empty if the next records were deleted; the consumer then continues behind them. It needs up to three
+// times limit in memory.
 func (s *Service) Read(ctx context.Context, t *Topic, partition int32, offset int64, limit int) ([]byte, error) {
 	w := window{end: min(t.End(partition), offset+min(format.BlockRows, minWindow+int64(limit)/t.RecordBytes())), limit: limit}
 	for batch, err := range s.Rows(ctx, t.query(between(partition, offset, w.end), offsetColumn, timestampColumn, keyColumn, valueColumn, headersColumn)) {
@@ -25,6 +32,9 @@ func (s *Service) Read(ctx context.Context, t *Topic, partition int32, offset in
 	w.trim()
 	if len(w.records) > 0 {
 		return record.AppendBatch(make([]byte, 0, w.bytes+256), w.records[0].Offset, w.end, w.records), nil
+	}
+	if w.needed > 0 {
+		return nil, TooLarge(w.needed)
 	}
 
 	next, err := s.aggregate(ctx, t, expr.Min, between(partition, w.end, t.End(partition)))
@@ -56,11 +66,16 @@ type window struct {
 	limit   int
 	records []record.Stored
 	bytes   int
+	needed  int // the size of a record that alone exceeds the limit, and has ended the window
 }
 
 func (w *window) add(rows storedRows) {
 	for i, offset := range rows.offset.Int64Values() {
 		if offset >= w.end {
+			continue
+		}
+		if size := rows.sizeAt(i) + recordOverhead; size > w.limit {
+			w.end, w.needed = offset, size
 			continue
 		}
 		r := rows.at(i)
@@ -78,8 +93,8 @@ func (w *window) trim() {
 	w.records = slices.CompactFunc(w.records, func(a, b record.Stored) bool { return a.Offset == b.Offset })
 	w.bytes = 0
 	for i, r := range w.records {
-		if i > 0 && w.bytes+len(r.Fields)+recordOverhead > w.limit {
-			w.end = r.Offset
+		if r.Offset >= w.end || w.bytes+len(r.Fields)+recordOverhead > w.limit {
+			w.end = min(w.end, r.Offset)
 			w.records = slices.Delete(w.records, i, len(w.records))
 			return
 		}

@@ -52,15 +52,12 @@ func (s *Service) clean(ctx context.Context, id catalog.TableID, now time.Time) 
 // retainedFrom returns the first offsets that retention keeps, by partition. Retention removes only a prefix, because consumers treat a
 // gap as lost data: an old record stays as long as an earlier record stays.
 func (s *Service) retainedFrom(ctx context.Context, t *Topic, now time.Time) (map[int32]int64, error) {
-	starts := map[int32]int64{}
-	if totals := t.Table.Totals(); t.Deletes && t.RetentionBytes != 0 && totals.Bytes > t.RetentionBytes {
-		records := int64(float64(t.RetentionBytes)/float64(totals.Bytes)*float64(totals.Rows)) + 1
-		for p := range t.Partitions {
-			starts[p] = t.End(p) - records
-		}
+	if !t.Deletes {
+		return nil, nil
 	}
-	if !t.Deletes || t.Retention == 0 {
-		return starts, nil
+	starts, err := s.retainedBySize(ctx, t)
+	if err != nil || t.Retention == 0 {
+		return starts, err
 	}
 
 	oldest := now.Add(-t.Retention)
@@ -75,6 +72,23 @@ func (s *Service) retainedFrom(ctx context.Context, t *Topic, now time.Time) (ma
 			kept = end
 		}
 		starts[p] = max(starts[p], kept)
+	}
+	return starts, err
+}
+
+// retainedBySize is retainedFrom for the size limit, with the topic's average record size. A partition with gaps may need several runs.
+func (s *Service) retainedBySize(ctx context.Context, t *Topic) (map[int32]int64, error) {
+	starts := map[int32]int64{}
+	totals := t.Table.Totals()
+	if t.RetentionBytes == 0 || totals.Bytes <= t.RetentionBytes {
+		return starts, nil
+	}
+	allowed := int64(float64(t.RetentionBytes)/float64(totals.Bytes)*float64(totals.Rows)) + 1
+	rows, err := s.numbers(ctx, t.byPartition(nil, expr.New(expr.Min, offsetColumn), expr.New(expr.Count, offsetColumn)))
+	for _, row := range rows {
+		if first, records := row[1], row[2]; records > allowed {
+			starts[int32(row[0])] = first + records - allowed
+		}
 	}
 	return starts, err
 }

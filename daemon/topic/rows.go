@@ -2,6 +2,7 @@ package topic
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -119,9 +120,20 @@ func newStoredRows(batch arrow.RecordBatch) storedRows {
 	}
 }
 
+// sizeAt returns at least the size of a row's fields.
+func (s storedRows) sizeAt(row int) int {
+	const lengthBytes = binary.MaxVarintLen32
+	size := s.key.ValueLen(row) + s.value.ValueLen(row) + 3*lengthBytes
+	first, end := s.headers.ValueOffsets(row)
+	for i := int(first); i < int(end); i++ {
+		size += s.headerName.ValueLen(i) + s.headerValue.ValueLen(i) + 2*lengthBytes
+	}
+	return size
+}
+
 // at returns a copy of a row.
 func (s storedRows) at(row int) record.Stored {
-	fields := make([]byte, 0, s.key.ValueLen(row)+s.value.ValueLen(row)+8)
+	fields := make([]byte, 0, s.sizeAt(row))
 	fields = appendBytes(appendBytes(fields, s.key, row), s.value, row)
 	first, end := s.headers.ValueOffsets(row)
 	fields = record.AppendCount(fields, int(end-first))

@@ -3,7 +3,10 @@ package topic
 import (
 	"context"
 	"math"
+	"slices"
+	"time"
 
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/topic/code"
 	"github.com/tarnlake/tarn/daemon/topic/record"
@@ -12,6 +15,15 @@ import (
 
 // An idempotent producer numbers its records in each partition. The numbers are stored in the rows, so a new leader, a restored backup
 // and a second site all recognize a retry by a query. Producer ids grow with time, so zone maps answer the query for a new producer.
+
+// counterBits are the low bits of a producer id.
+const counterBits = 21
+
+// NewProducerID returns the time in milliseconds, followed by a counter that begins at a random number. So the id also differs from the
+// ids in a topic that was restored from another cluster.
+func (s *Service) NewProducerID() int64 {
+	return s.Engine.Catalog.Now().UnixMilli()<<counterBits | int64(s.producerIDs.Add(1))&(1<<counterBits-1)
+}
 
 // addSequence adds to a sequence number, which wraps at 2³¹.
 func addSequence(sequence, n int32) int32 { return (sequence + n) & math.MaxInt32 }
@@ -59,21 +71,32 @@ func (p *producer) expects(partition int32) expected {
 func (s *Service) loadProducer(ctx context.Context, t *Topic, id int64) (*producer, error) {
 	last := func(column *expr.Expr) *expr.Expr { return expr.New(expr.ArgMax, column, offsetColumn) }
 	rows, err := s.numbers(access.Trusted(ctx), t.byPartition(compare(producerColumn, expr.Eq, id), last(epochColumn), last(sequenceColumn)))
-	p := &producer{partitions: map[int32]expected{}, isExact: t.Table.Commit.TotalDeleted == 0}
+	p := &producer{partitions: map[int32]expected{}, isExact: !t.hasDeletedSince(time.UnixMilli(id >> counterBits))}
 	for _, row := range rows {
 		p.partitions[int32(row[0])] = expected{epoch: int16(row[1]), sequence: addSequence(int32(row[2]), 1), isKnown: true, isExact: p.isExact}
 	}
 	return p, err
 }
 
-// offsetOfRetry returns the offset that a batch got in its first attempt.
+// hasDeletedSince reports whether records may have been deleted after a time, also with an earlier topic of the same name.
+func (t *Topic) hasDeletedSince(since time.Time) bool {
+	history, _ := t.view.History(t.Table.Name) // the table exists
+	before := int64(0)
+	if i, _ := slices.BinarySearchFunc(history, since, func(c catalog.Commit, t time.Time) int { return c.Time.Compare(t) }); i > 0 {
+		before = history[i-1].TotalDeleted
+	}
+	isPredecessor := func(d catalog.Dropped) bool { return d.Table.Name == t.Table.Name && d.Time.After(since) }
+	return t.Table.Commit.TotalDeleted > before || since.Before(t.Table.Created) && slices.ContainsFunc(t.view.TableStore.Dropped(), isPredecessor)
+}
+
+// offsetOfRetry returns the offset that a batch got in its first attempt. It never acknowledges a batch that it does not find.
 func (s *Service) offsetOfRetry(ctx context.Context, t *Topic, partition int32, b *record.Batch) (int64, error) {
 	offset, err := s.aggregate(access.Trusted(ctx), t, expr.Max, and(
 		compare(producerColumn, expr.Eq, b.ProducerID), compare(partitionColumn, expr.Eq, partition),
 		compare(epochColumn, expr.Eq, b.ProducerEpoch), compare(sequenceColumn, expr.Eq, b.BaseSequence),
 	))
 	if err == nil && offset == record.None {
-		err = code.Errorf(code.DuplicateSequence, "the batch was committed before, and its first record has been deleted")
+		err = code.Errorf(code.OutOfOrderSequence, "the batch of producer %d precedes its last batch, but is not in the topic", b.ProducerID)
 	}
 	return offset, err
 }

@@ -39,19 +39,22 @@ func (w *appender) publish(r catalog.Result, batches []*Append) {
 }
 
 // ReadTail is like Read, for the newest batches only. It returns nil if the batch at offset is not cached, or if the read must be audited.
-func (s *Service) ReadTail(t *Topic, partition int32, offset int64, limit int) (batches []byte) {
+func (s *Service) ReadTail(t *Topic, partition int32, offset int64, limit int) (batches []byte, _ error) {
 	if t.Table.Rules != nil && len(t.Table.Rules.Tags) > 0 {
-		return nil
+		return nil, nil
 	}
 	for end := t.End(partition); offset < end; {
 		b, ok := s.tail.Get(tailKey{t.Table.ID, t.Table.Commit.TotalDeleted, partition, offset})
-		if !ok || batches != nil && len(batches)+len(b.bytes) > limit {
+		if ok && batches == nil && len(b.bytes) > limit {
+			return nil, TooLarge(len(b.bytes))
+		}
+		if !ok || len(batches)+len(b.bytes) > limit {
 			break
 		}
 		batches = append(batches, b.bytes...)
 		offset += int64(b.count)
 	}
-	return batches
+	return batches, nil
 }
 
 // Watch signals c, whose capacity is 1, after each commit of this node to a topic, until stop is called.

@@ -13,9 +13,11 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
@@ -46,8 +48,9 @@ type Config struct {
 // Service appends to the topics that this node leads, and reads and cleans any topic. It is safe for concurrent use.
 type Service struct {
 	Config
-	waiting *share.Pool // bytes of uncommitted batches
-	tail    *lru.Cache[tailKey, tailBatch]
+	waiting     *share.Pool // bytes of uncommitted batches
+	producerIDs atomic.Uint32
+	tail        *lru.Cache[tailKey, tailBatch]
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -64,6 +67,7 @@ func New(cfg Config) *Service {
 		Config: cfg, waiting: share.NewPool(share.WithReserve(cfg.Memory)), tail: lru.New[tailKey, tailBatch](cfg.Memory / 4),
 		appenders: map[catalog.TableID]*appender{}, watchers: map[catalog.TableID]map[chan struct{}]bool{},
 	}
+	s.producerIDs.Store(rand.Uint32())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }

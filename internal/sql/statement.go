@@ -145,7 +145,7 @@ func (p *parser) checkSingle() error {
 		}
 	}
 	if count > 1 {
-		return fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", count).WithHint("run a script with tarn sql -f FILE")
+		return fault.Errorf(fault.InvalidArgument, "found %d statements; expected one", count).WithHint("run a script with tarn sql FILE")
 	}
 	return nil
 }

@@ -85,6 +85,7 @@ func TestAdministration(t *testing.T) {
 	}
 	want(t, "an existing name", must(admin.CreateTopics(ctx, 1, 1, nil, "t"))["t"].Err, error(kerr.TopicAlreadyExists))
 	want(t, "more partitions", must(admin.UpdatePartitions(ctx, 3, "t")).Error(), nil)
+	want(t, "replacing", must(admin.AlterTopicConfigsState(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("604800000")}}, "t"))[0].Err, nil)
 	want(t, "altering", must(admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact,delete")}}, "t"))[0].Err, nil)
 	if got := n.sql("SHOW CREATE TABLE t"); !strings.Contains(got, "topic_partitions = '3', topic_cleanup = 'compact,delete', topic_retention = '7d'") {
 		t.Errorf("the table is %s", got)

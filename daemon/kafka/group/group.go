@@ -28,7 +28,13 @@ const (
 // emptyRetention is how long an empty group keeps its generation.
 const emptyRetention = 10 * time.Minute
 
-// Limits, as in Kafka.
+// Limits of a group, which bound the time of its operations.
+const (
+	maxMembers   = 2000
+	maxProtocols = 16 // of a member
+)
+
+// Limits for timeouts, as in Kafka.
 const (
 	minSession   = 6 * time.Second
 	maxSession   = 30 * time.Minute

@@ -67,7 +67,7 @@ func (g *Group) admit(now time.Time, req *kmsg.JoinGroupRequest, session time.Du
 	switch {
 	case session < minSession || session > maxSession:
 		return nil, code.InvalidSessionTimeout
-	case !g.supports(req, cmp.Or(static, g.withID(req.MemberID))):
+	case len(req.Protocols) > maxProtocols || !g.supports(req, cmp.Or(static, g.withID(req.MemberID))):
 		return nil, code.InconsistentGroupProtocol
 	case req.MemberID != "" && !isPending:
 		return g.identify(req.MemberID, req.InstanceID)
@@ -80,6 +80,8 @@ func (g *Group) admit(now time.Time, req *kmsg.JoinGroupRequest, session time.Du
 		}
 		static.id = newID
 		return static, code.None
+	case !isPending && len(g.members)+len(g.pending) >= maxMembers:
+		return nil, code.GroupMaxSizeReached
 	case !isPending && req.InstanceID == nil && req.Version >= firstVersionWithIDs:
 		g.pending[newID] = now.Add(session)
 		return nil, code.MemberIDRequired
@@ -176,10 +178,12 @@ func (g *Group) vote() (best string) {
 
 func (g *Group) joinResponse(to *member) *kmsg.JoinGroupResponse {
 	r := &kmsg.JoinGroupResponse{Generation: g.generation, ProtocolType: new(g.protocolType), Protocol: new(g.protocol), LeaderID: g.leader, MemberID: to.id}
+	if to.id != g.leader {
+		return r
+	}
 	for _, m := range g.members {
-		if metadata, _ := m.metadata(g.protocol); to.id == g.leader {
-			r.Members = append(r.Members, kmsg.JoinGroupResponseMember{MemberID: m.id, InstanceID: m.instance, ProtocolMetadata: metadata})
-		}
+		metadata, _ := m.metadata(g.protocol)
+		r.Members = append(r.Members, kmsg.JoinGroupResponseMember{MemberID: m.id, InstanceID: m.instance, ProtocolMetadata: metadata})
 	}
 	return r
 }

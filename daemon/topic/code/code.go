@@ -48,7 +48,6 @@ const (
 	InvalidRequest                     = 42
 	PolicyViolation                    = 44
 	OutOfOrderSequence                 = 45
-	DuplicateSequence                  = 46
 	InvalidProducerEpoch               = 47
 	TransactionalIDAuthorizationFailed = 53
 	StorageError                       = 56

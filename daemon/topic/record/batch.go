@@ -61,6 +61,9 @@ type Batch struct {
 	Headers int    // in all records
 	HasKeys bool   // no key is null
 
+	HasTimestamps bool  // no timestamp is None
+	Latest        int64 // the highest timestamp
+
 	ProducerID    int64 // negative: the producer is not idempotent
 	ProducerEpoch int16
 	BaseSequence  int32
@@ -116,9 +119,9 @@ func checkHeader(bytes []byte) error {
 	return nil
 }
 
-// checkRecords validates the records, and sets Headers and HasKeys.
+// checkRecords validates the records, and sets the fields that summarize them.
 func (b *Batch) checkRecords() error {
-	b.HasKeys = true
+	b.HasKeys, b.HasTimestamps, b.Latest = true, true, minTimestamp
 	in := reader{rest: b.records}
 	for i := range b.Count {
 		r, delta := in.record(b.baseTimestamp)
@@ -129,6 +132,8 @@ func (b *Batch) checkRecords() error {
 			return code.Errorf(code.InvalidTimestamp, "the timestamp %d of record %d is outside the years 1 to 9999; its unit is milliseconds", r.Timestamp, i)
 		}
 		b.Headers += r.HeaderCount
+		b.HasTimestamps = b.HasTimestamps && r.Timestamp != None
+		b.Latest = max(b.Latest, r.Timestamp)
 		b.HasKeys = b.HasKeys && r.Key != nil
 	}
 	if len(in.rest) > 0 {

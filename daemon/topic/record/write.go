@@ -60,3 +60,6 @@ func AppendBatch(dst []byte, first, end int64, records []Stored) []byte {
 	order.PutUint32(batch[atCRC:], crc32.Checksum(batch[atAttributes:], castagnoli))
 	return dst
 }
+
+// IsEmpty reports whether bytes are one batch without records.
+func IsEmpty(bytes []byte) bool { return len(bytes) == headerBytes }

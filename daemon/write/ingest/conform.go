@@ -54,6 +54,9 @@ func conform(mem memory.Allocator, table string, s *schema.Schema, batch arrow.R
 
 // admit converts a batch like conform, and verifies the table's check constraints.
 func admit(t *catalog.Snapshot, batch arrow.RecordBatch, now time.Time) ([]arrow.Array, error) {
+	if err := t.CheckNotTopic("adding or updating rows"); err != nil && batch.NumRows() > 0 {
+		return nil, err
+	}
 	cols, err := conform(memAllocator, t.Name, t.Schema, batch, now)
 	if err != nil {
 		return nil, err
