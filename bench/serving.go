@@ -122,7 +122,19 @@ func (b *bench) serveTarn(ctx context.Context, flags ...string) (*pgSession, err
 		n.Close()
 		os.RemoveAll(lake)
 	}}
+	awaitPort(addr)
 	return s, s.connect(ctx, "postgres://ana@"+addr+"/lake?sslmode=disable")
+}
+
+// awaitPort waits for up to a minute, because a node opens its PostgreSQL port after it is ready.
+func awaitPort(addr string) {
+	for range 600 {
+		if conn, err := net.Dial("tcp", addr); err == nil {
+			conn.Close()
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
 func freeAddress() (string, error) {
