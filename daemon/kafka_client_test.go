@@ -38,7 +38,8 @@ func (k *kafkaClient) receive(req kmsg.Request) (kmsg.Response, error) {
 	if _, err := io.ReadFull(k.conn, frame); err != nil {
 		return nil, err
 	}
-	res, body := req.ResponseKind(), frame[4:]
+	res := req.ResponseKind()
+	body := frame[4:]
 	if req.IsFlexible() {
 		body = body[1:]
 	}
@@ -136,9 +137,11 @@ func (k *kafkaClient) fetch(topic string, partition int32, offset int64, limit i
 			orPanic(0, r.ReadFrom(body[:n+int(size)]))
 			r.OffsetDelta += int32(b.FirstOffset)
 			r.TimestampDelta64 += b.FirstTimestamp
-			records, body = append(records, r), body[n+int(size):]
+			records = append(records, r)
+			body = body[n+int(size):]
 		}
-		rest, next = rest[12+b.Length:], b.FirstOffset+int64(b.LastOffsetDelta)+1
+		rest = rest[12+b.Length:]
+		next = b.FirstOffset + int64(b.LastOffsetDelta) + 1
 	}
 	return records, next, p.ErrorCode
 }
@@ -148,7 +151,8 @@ func (k *kafkaClient) consume(topic string, offset int64, limit int32) (all []km
 	k.t.Helper()
 	for {
 		records, next, c := k.fetch(topic, 0, offset, limit)
-		if all = append(all, records...); next == offset {
+		all = append(all, records...)
+		if next == offset {
 			return all, next, c
 		}
 		offset = next
@@ -164,7 +168,8 @@ func (k *kafkaClient) log(topic string, offset int64) string {
 	}
 	text := ""
 	for _, r := range records {
-		if text += fmt.Sprintf("%d:%s", r.OffsetDelta, r.Key); r.Value != nil {
+		text += fmt.Sprintf("%d:%s", r.OffsetDelta, r.Key)
+		if r.Value != nil {
 			text += "=" + string(r.Value)
 		}
 		text += " "

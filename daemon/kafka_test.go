@@ -293,7 +293,9 @@ func (c *testCluster) kafkaAs(i int, token string) *kafkaClient {
 func TestKafkaRights(t *testing.T) {
 	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t WITH (topic = 'raw'); CREATE TABLE secret WITH (topic = 'raw');
 		CREATE USER app; CREATE USER ana; CREATE USER bob; GRANT INSERT ON t TO app; GRANT SELECT ON t TO ana, bob`)
-	app, ana, bob := c.kafkaAs(0, c.tokenFor(admin, "app")), c.kafkaAs(0, c.tokenFor(admin, "ana")), c.kafkaAs(0, c.tokenFor(admin, "bob"))
+	app := c.kafkaAs(0, c.tokenFor(admin, "app"))
+	ana := c.kafkaAs(0, c.tokenFor(admin, "ana"))
+	bob := c.kafkaAs(0, c.tokenFor(admin, "bob"))
 	denied := errorText(code.TopicAuthorizationFailed)
 	wantEqual(t, "producer", app.produce("t", sender{7, 0, 0}, keyed("a=1")), "0")
 	wantEqual(t, "producer reads", app.log("t", 0), denied)
@@ -336,7 +338,8 @@ func TestTopicLeaderFailsOver(t *testing.T) {
 	leader := func() (found int) {
 		c.until("a leader", func() bool {
 			for i, n := range c.nodes {
-				if found = i; n != nil {
+				found = i
+				if n != nil {
 					view := orPanic(n.engine.Catalog.Read(t.Context()))
 					if topic.All(t.Context(), view, topic.Produce)[0].Leader().ID == n.id.Node {
 						return true

@@ -36,7 +36,8 @@ const (
 func ParseTopic(o wire.TopicOptions) (t Topic, err error) {
 	duration := func(name, text string) (d time.Duration) {
 		if text != "" && err == nil {
-			if d, err = span.Parse(text); err != nil {
+			d, err = span.Parse(text)
+			if err != nil {
 				err = fault.Errorf(fault.InvalidArgument, "%s: %w", name, err).WithHint("%s = '7 days'", name)
 			}
 		}

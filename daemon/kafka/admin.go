@@ -30,9 +30,12 @@ func (r *call) createTopics(req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsRe
 	for _, asked := range req.Topics {
 		created := kmsg.NewCreateTopicsResponseTopic()
 		options, err := r.createTopic(asked, req.ValidateOnly)
-		created.Topic, created.ErrorCode, created.ErrorMessage = asked.Topic, r.adminCode(err, code.InvalidTopic), messageOf(err)
+		created.Topic = asked.Topic
+		created.ErrorCode = r.adminCode(err, code.InvalidTopic)
+		created.ErrorMessage = messageOf(err)
 		if err == nil {
-			created.NumPartitions, created.ReplicationFactor = int32(options.Partitions), 1
+			created.NumPartitions = int32(options.Partitions)
+			created.ReplicationFactor = 1
 			for _, c := range describeOptions(options, nil) {
 				created.Configs = append(created.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: c.Name, Value: c.Value, ReadOnly: c.ReadOnly, Source: int8(c.Source)})
 			}
@@ -142,7 +145,8 @@ func (r *call) truncate(asked kmsg.DeleteRecordsRequestTopic) (parts []kmsg.Dele
 	t, refusal := r.resolveNewest(asked.Topic, access.Changing(wire.Select|wire.Delete))
 	starts := map[int32]int64{}
 	for _, p := range asked.Partitions {
-		start, err := int64(-1), refusal
+		start := int64(-1)
+		err := refusal
 		if err == nil {
 			start, err = startAt(t, p)
 		}

@@ -108,7 +108,8 @@ func describeOptions(o wire.TopicOptions, names []string) (all []kmsg.DescribeCo
 			if duration, err := span.Parse(text); c.isMillis && err == nil {
 				text = strconv.FormatInt(duration.Milliseconds(), 10)
 			}
-			d.Value, d.Source = &text, kmsg.ConfigSourceDynamicTopicConfig
+			d.Value = &text
+			d.Source = kmsg.ConfigSourceDynamicTopicConfig
 		}
 		all = append(all, d)
 	}
@@ -134,7 +135,9 @@ func (r *call) describeConfigs(req *kmsg.DescribeConfigsRequest) (*kmsg.Describe
 		d := kmsg.DescribeConfigsResponseResource{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName}
 		if asked.ResourceType == kmsg.ConfigResourceTypeTopic {
 			t, err := topic.Resolve(r.ctx, view, asked.ResourceName, access.Describe)
-			if d.ErrorCode, d.ErrorMessage = r.codeOf(r.ctx, err), messageOf(err); err == nil {
+			d.ErrorCode = r.codeOf(r.ctx, err)
+			d.ErrorMessage = messageOf(err)
+			if err == nil {
 				d.Configs = describeOptions(t.Table.Options.Topic, asked.ConfigNames)
 			}
 		}

@@ -79,15 +79,22 @@ func (s *Server) serve(socket *share.Conn) {
 
 func (c *conn) readRequests() (err error) {
 	defer c.recover(&err)
-	if c.Guard != nil {
-		err = c.socket.SetDeadline(time.Now().Add(loginTime))
-	} else if err = private.Refusal(c.socket.LocalAddr()); err == nil {
-		err = c.socket.Login(share.User{})
-	}
+	err = c.admit()
 	for err == nil {
 		err = c.next()
 	}
 	return err
+}
+
+// admit starts the time for a login. A node without logins admits only its local users.
+func (c *conn) admit() error {
+	if c.Guard != nil {
+		return c.socket.SetDeadline(time.Now().Add(loginTime))
+	}
+	if err := private.Refusal(c.socket.LocalAddr()); err != nil {
+		return err
+	}
+	return c.socket.Login(share.User{})
 }
 
 // recover turns a panic into an error, so that it ends only this connection.
@@ -104,13 +111,15 @@ func (c *conn) next() error {
 	if err != nil {
 		return err
 	}
-	size, key := int(int32(binary.BigEndian.Uint32(head))), kmsg.Key(binary.BigEndian.Uint16(head[4:]))
+	size := int(int32(binary.BigEndian.Uint32(head)))
+	key := kmsg.Key(binary.BigEndian.Uint16(head[4:]))
 	a, err := c.apiFor(key, size)
 	if err != nil {
 		return err
 	}
 	r := &call{conn: c}
-	if r.ctx, err = c.authenticate(access.AsClient(c.socket.Context())); err != nil {
+	r.ctx, err = c.authenticate(access.AsClient(c.socket.Context()))
+	if err != nil {
 		return err
 	}
 	if !c.isAnonymous() {
@@ -217,7 +226,8 @@ func (c *conn) writeResponses() {
 	var failure error
 	for r := range c.pending {
 		if failure == nil {
-			if failure = r.send(); failure != nil {
+			failure = r.send()
+			if failure != nil {
 				c.Logger.Debug("a Kafka request has no response", "from", c.socket.RemoteAddr(), "reason", failure)
 				c.socket.Close()
 			}

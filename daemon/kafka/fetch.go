@@ -119,20 +119,26 @@ func (r *call) ledIn(view *catalog.State, failure error, name string) (*topic.To
 
 // begin fills in the partition's bounds, and checks the offset.
 func (f fetchable) begin(err error) error {
-	p, res := f.asked.Partition, f.response
+	p := f.asked.Partition
+	res := f.response
 	res.Default()
-	res.Partition, res.HighWatermark, res.RecordBatches = p, -1, []byte{}
+	res.Partition = p
+	res.HighWatermark = -1
+	res.RecordBatches = []byte{}
 	if err == nil {
 		err = f.topic.CheckPartition(p)
 	}
 	if err != nil {
 		return err
 	}
-	start, end := f.topic.Start(p), f.topic.End(p)
+	start := f.topic.Start(p)
+	end := f.topic.End(p)
 	if offset := f.asked.FetchOffset; offset < start || offset > end {
 		return code.Errorf(code.OffsetOutOfRange, "offset %d is outside the range from %d to %d", offset, start, end)
 	}
-	res.LogStartOffset, res.HighWatermark, res.LastStableOffset = start, end, end
+	res.LogStartOffset = start
+	res.HighWatermark = end
+	res.LastStableOffset = end
 	return nil
 }
 
@@ -179,7 +185,8 @@ func (r *call) readWithin(req *kmsg.FetchRequest, parts []fetchable, limit int) 
 		case !isTooLarge:
 			f.response.ErrorCode = r.codeOf(r.ctx, err)
 		}
-		if total += len(batches); limit-total < minPartitionBytes {
+		total += len(batches)
+		if limit-total < minPartitionBytes {
 			break
 		}
 	}
@@ -231,7 +238,9 @@ func (r *call) listOffsets(req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsRespo
 				p.Offset, p.Timestamp, err = r.offsetAt(t, part.Partition, part.Timestamp)
 			}
 			if err != nil {
-				p.ErrorCode, p.Offset, p.Timestamp = r.codeOf(r.ctx, err), record.None, record.None
+				p.ErrorCode = r.codeOf(r.ctx, err)
+				p.Offset = record.None
+				p.Timestamp = record.None
 			}
 			listed.Partitions = append(listed.Partitions, p)
 		}

@@ -132,9 +132,11 @@ func (r *call) describeGroup(view *catalog.State, id string, hasOffsets bool) km
 		d = g.Describe()
 		return code.None
 	})
-	d.ErrorCode, d.Group = refusal, id
+	d.ErrorCode = refusal
+	d.Group = id
 	if d.State == group.Dead && hasOffsets {
-		d.State, d.ProtocolType = group.Empty, "consumer"
+		d.State = group.Empty
+		d.ProtocolType = "consumer"
 	}
 	return d
 }

@@ -43,7 +43,8 @@ func (r *call) describeCluster(*kmsg.DescribeClusterRequest) (*kmsg.DescribeClus
 		return nil, err
 	}
 	res := kmsg.NewPtrDescribeClusterResponse()
-	res.ClusterID, res.ControllerID = r.Cluster, r.controller(view)
+	res.ClusterID = r.Cluster
+	res.ControllerID = r.controller(view)
 	for _, n := range topic.Brokers(view) {
 		b := brokerOf(n)
 		res.Brokers = append(res.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
@@ -58,7 +59,8 @@ func (r *call) metadata(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 		return nil, err
 	}
 	res := kmsg.NewPtrMetadataResponse()
-	res.ClusterID, res.ControllerID = &r.Cluster, r.controller(view)
+	res.ClusterID = &r.Cluster
+	res.ControllerID = r.controller(view)
 	for _, n := range topic.Brokers(view) {
 		res.Brokers = append(res.Brokers, brokerOf(n))
 	}
@@ -97,7 +99,9 @@ func topicWithID(byID map[[16]byte]*topic.Topic, id [16]byte) kmsg.MetadataRespo
 		return describeTopic(t)
 	}
 	missing := kmsg.NewMetadataResponseTopic()
-	missing.ErrorCode, missing.TopicID, missing.Topic = code.UnknownTopicID, id, new("")
+	missing.ErrorCode = code.UnknownTopicID
+	missing.TopicID = id
+	missing.Topic = new("")
 	return missing
 }
 
@@ -106,7 +110,8 @@ func (r *call) topicNamed(view *catalog.State, name string, mayCreate bool) kmsg
 	t, err := topic.Resolve(r.ctx, view, name, access.Describe)
 	if mayCreate && fault.IsCode(err, fault.TableNotFound) && view.CheckCreates(access.Caller(r.ctx, view), name) == nil {
 		failure := r.Do(r.ctx, wire.ActionCreateTable.Name, wire.CreateTable{Name: name, Options: wire.TableOptions{Topic: wire.TopicOptions{Format: wire.TopicRaw}}})
-		if t, err = r.resolveNewest(name, access.Describe); fault.IsCode(failure, fault.InvalidArgument) {
+		t, err = r.resolveNewest(name, access.Describe)
+		if fault.IsCode(failure, fault.InvalidArgument) {
 			err = code.Errorf(code.InvalidTopic, "%v", failure)
 		}
 	}
@@ -114,7 +119,8 @@ func (r *call) topicNamed(view *catalog.State, name string, mayCreate bool) kmsg
 		return describeTopic(t)
 	}
 	missing := kmsg.NewMetadataResponseTopic()
-	missing.ErrorCode, missing.Topic = r.codeOf(r.ctx, err), &name
+	missing.ErrorCode = r.codeOf(r.ctx, err)
+	missing.Topic = &name
 	if missing.ErrorCode == code.NotLeaderOrFollower {
 		missing.ErrorCode = code.LeaderNotAvailable
 	}
@@ -134,9 +140,11 @@ func (r *call) resolveNewest(name string, need access.Need) (*topic.Topic, error
 // check for truncation, which cannot happen.
 func describeTopic(t *topic.Topic) kmsg.MetadataResponseTopic {
 	d := kmsg.NewMetadataResponseTopic()
-	d.Topic, d.TopicID = &t.Table.Name, t.ID()
+	d.Topic = &t.Table.Name
+	d.TopicID = t.ID()
 	p := kmsg.NewMetadataResponseTopicPartition()
-	if p.Leader = brokerOf(t.Leader()).NodeID; p.Leader == noBroker {
+	p.Leader = brokerOf(t.Leader()).NodeID
+	if p.Leader == noBroker {
 		p.ErrorCode = code.LeaderNotAvailable
 	} else {
 		p.Replicas = []int32{p.Leader}

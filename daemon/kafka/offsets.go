@@ -49,7 +49,8 @@ func (r *call) changeOffsets(id string, check func(*group.Group) code.Code, coll
 
 // set changes the offset of a partition, and sets result now or after the commit. A nil offset deletes it.
 func (c *offsetChanges) set(name string, partition int32, to *topic.Offset, result *code.Code) {
-	if *result = c.refusal; c.view == nil {
+	*result = c.refusal
+	if c.view == nil {
 		return
 	}
 	t, err := topic.Resolve(c.ctx, c.view, name, access.Read)
@@ -62,7 +63,8 @@ func (c *offsetChanges) set(name string, partition int32, to *topic.Offset, resu
 	if err == nil {
 		err = c.changes.Set(c.ctx, t, partition, to)
 	}
-	if *result = c.codeOf(c.ctx, err); err == nil {
+	*result = c.codeOf(c.ctx, err)
+	if err == nil {
 		c.codes = append(c.codes, result)
 	}
 }
@@ -186,7 +188,8 @@ func (r *call) fetchOffsets(view *catalog.State, refusal code.Code, id string, a
 	var t *topic.Topic
 	if refusal == code.None {
 		var err error
-		if t, err = topic.Resolve(r.ctx, view, asked.Topic, access.Read); r.codeOf(r.ctx, err) == code.TopicAuthorizationFailed {
+		t, err = topic.Resolve(r.ctx, view, asked.Topic, access.Read)
+		if r.codeOf(r.ctx, err) == code.TopicAuthorizationFailed {
 			refusal = code.TopicAuthorizationFailed
 		}
 	}
@@ -195,7 +198,8 @@ func (r *call) fetchOffsets(view *catalog.State, refusal code.Code, id string, a
 		p := kmsg.OffsetFetchResponseTopicPartition{Partition: partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: refusal}
 		if t != nil {
 			if o, found := t.Offset(id, partition); found {
-				p.Offset, p.Metadata = o.Offset, new(string(o.Metadata))
+				p.Offset = o.Offset
+				p.Metadata = new(string(o.Metadata))
 			}
 		}
 		res.Partitions = append(res.Partitions, p)

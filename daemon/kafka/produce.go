@@ -43,12 +43,14 @@ func (r *call) produce(req *kmsg.ProduceRequest) func() (kmsg.Response, error) {
 			p := produced{response: &res.Topics[i].Partitions[j], err: err}
 			p.response.Default()
 			p.response.Partition = part.Partition
-			if key := (topicPartition{asked.Topic, part.Partition}); seen[key] {
+			key := topicPartition{asked.Topic, part.Partition}
+			if seen[key] {
 				p.err = code.Errorf(code.InvalidRequest, "the request has two batches for partition %d", part.Partition)
-			} else if seen[key] = true; err == nil {
+			} else if err == nil {
 				p.append, p.records, p.err = r.append(t, part)
 				p.response.LogStartOffset = t.Start(part.Partition)
 			}
+			seen[key] = true
 			all = append(all, p)
 		}
 	}
@@ -119,13 +121,16 @@ func (r *call) append(t *topic.Topic, part kmsg.ProduceRequestTopicPartition) (_
 
 // complete waits for a batch's commit, and fills in its response.
 func (r *call) complete(ctx context.Context, p produced) (err error) {
-	if err = p.err; err == nil {
+	err = p.err
+	if err == nil {
 		p.response.BaseOffset, err = p.append.Wait(ctx)
 	}
 	if err == nil {
 		r.produced.Add(float64(p.records))
 		return nil
 	}
-	p.response.BaseOffset, p.response.ErrorCode, p.response.ErrorMessage = -1, r.codeOf(r.ctx, err), messageOf(err)
+	p.response.BaseOffset = -1
+	p.response.ErrorCode = r.codeOf(r.ctx, err)
+	p.response.ErrorMessage = messageOf(err)
 	return err
 }

@@ -110,7 +110,8 @@ func (g *groupCommit) checkSequence(a *Append) (isRetry bool, err error) {
 	}
 	p := g.w.producers[b.ProducerID]
 	if p == nil {
-		if p, err = g.w.loadProducer(g.w.ctx, g.topic, b.ProducerID); err != nil {
+		p, err = g.w.loadProducer(g.w.ctx, g.topic, b.ProducerID)
+		if err != nil {
 			return false, err
 		}
 		g.w.producers[b.ProducerID] = p
@@ -118,7 +119,8 @@ func (g *groupCommit) checkSequence(a *Append) (isRetry bool, err error) {
 
 	key := producerPartition{b.ProducerID, a.partition}
 	e := cmp.Or(g.expected[key], p.expects(a.partition))
-	if isRetry, err = e.isRetry(b); isRetry || err != nil {
+	isRetry, err = e.isRetry(b)
+	if isRetry || err != nil {
 		return isRetry, err
 	}
 	if !e.isExact { // if the commit fails, the next batch must not overtake this batch

@@ -75,7 +75,8 @@ func (w *window) add(rows storedRows) {
 			continue
 		}
 		if size := rows.sizeAt(i) + recordOverhead; size > w.limit {
-			w.end, w.needed = offset, size
+			w.end = offset
+			w.needed = size
 			continue
 		}
 		r := rows.at(i)

@@ -63,7 +63,8 @@ func (s *Service) retainedFrom(ctx context.Context, t *Topic, now time.Time) (ma
 	oldest := now.Add(-t.Retention)
 	expired, err := s.numbers(ctx, t.byPartition(compareTime(expr.Lt, oldest), expr.New(expr.Max, offsetColumn)))
 	for _, row := range expired {
-		p, end := int32(row[0]), row[1]+1
+		p := int32(row[0])
+		end := row[1] + 1
 		kept, err := s.aggregate(ctx, t, expr.Min, and(between(p, t.Start(p), end), compareTime(expr.Ge, oldest)))
 		if err != nil {
 			return nil, err
@@ -86,8 +87,8 @@ func (s *Service) retainedBySize(ctx context.Context, t *Topic) (map[int32]int64
 	allowed := int64(float64(t.RetentionBytes)/float64(totals.Bytes)*float64(totals.Rows)) + 1
 	rows, err := s.numbers(ctx, t.byPartition(nil, expr.New(expr.Min, offsetColumn), expr.New(expr.Count, offsetColumn)))
 	for _, row := range rows {
-		if first, records := row[1], row[2]; records > allowed {
-			starts[int32(row[0])] = first + records - allowed
+		if excess := row[2] - allowed; excess > 0 {
+			starts[int32(row[0])] = row[1] + excess
 		}
 	}
 	return starts, err
@@ -127,12 +128,11 @@ func (s *Service) deleteRows(ctx context.Context, t *Topic, where *expr.Expr, co
 	if err != nil {
 		return err
 	}
-	deleted := 0
 	if load.Table().ID != t.Table.ID {
-		err = fault.Errorf(fault.TableNotFound, "topic %q was renamed or dropped concurrently", t.Table.Name)
-	} else if err = load.HoldMerges(ctx); err == nil {
-		deleted, err = s.markDeleted(ctx, load, where, columns, matches)
+		load.Abort()
+		return fault.Errorf(fault.TableNotFound, "topic %q was renamed or dropped concurrently", t.Table.Name)
 	}
+	deleted, err := s.markDeleted(ctx, load, where, columns, matches)
 	if err != nil || deleted == 0 {
 		load.Abort()
 		return err
@@ -142,6 +142,9 @@ func (s *Service) deleteRows(ctx context.Context, t *Topic, where *expr.Expr, co
 }
 
 func (s *Service) markDeleted(ctx context.Context, load *ingest.Load, where *expr.Expr, columns []*expr.Expr, matches func([]arrow.Array, int) bool) (deleted int, _ error) {
+	if err := load.HoldMerges(ctx); err != nil {
+		return 0, err
+	}
 	at := Topic{Table: load.Table()}
 	for batch, err := range s.Rows(ctx, at.query(where, append(columns, expr.Col(wire.RowID))...)) {
 		if err != nil {

@@ -40,7 +40,8 @@ func rowsOf(columns *arrow.Schema, batches []*Append) arrow.RecordBatch {
 		key: f[3].(*array.BinaryBuilder), value: f[4].(*array.BinaryBuilder), headers: f[5].(*array.ListBuilder),
 		producer: f[6].(*array.Int64Builder), epoch: f[7].(*array.Int32Builder), sequence: f[8].(*array.Int32Builder),
 	}
-	rows, bytes := 0, 0
+	rows := 0
+	bytes := 0
 	for _, a := range batches {
 		rows += int(a.batch.Count)
 		bytes += a.batch.RecordBytes()

@@ -65,7 +65,8 @@ func (s *session) openCursor(ctx context.Context, name string, query syntax.Stat
 
 	p.hold = hold
 	defer p.follow(ctx)()
-	if err = p.start(); err == nil {
+	err = p.start()
+	if err == nil {
 		err = p.recordReads()
 	}
 	if err != nil {

@@ -40,7 +40,8 @@ func (p *portal) recordReads() error {
 	if err == nil && !inTransaction && !found.IsAdmin && p.job.changes == "" { // it omits a table that was revoked while the query started
 		_, err = p.session.node.Schema(ctx, rows.statement)
 	}
-	p.authorization.reads, p.authorization.isRecorded = found.Reads, err == nil
+	p.authorization.reads = found.Reads
+	p.authorization.isRecorded = err == nil
 	return err
 }
 

@@ -280,7 +280,8 @@ func TestPortalsAfterAPause(t *testing.T) {
 		wire.Send(&pgproto3.Flush{})
 		for err := wire.Flush(); err == nil; {
 			var m pgproto3.BackendMessage
-			switch m, err = wire.Receive(); m := m.(type) {
+			m, err = wire.Receive()
+			switch m := m.(type) {
 			case *pgproto3.DataRow:
 				rows++
 			case *pgproto3.ErrorResponse:

@@ -85,7 +85,8 @@ func BenchmarkProduce(b *testing.B) {
 func produceFor(b *testing.B, d time.Duration, broker, topic string, clients, batch int, values [][]byte) (records, bytes float64) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	ctx, end := patient(b), time.Now().Add(d)
+	ctx := patient(b)
+	end := time.Now().Add(d)
 	for range clients {
 		c := connect(b, broker, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ManualFlushing(), kgo.MaxBufferedRecords(2*batch))
 		wg.Go(func() {
@@ -112,7 +113,8 @@ func BenchmarkLatency(b *testing.B) {
 	values := events(1 << 16)
 	for _, rate := range []int{5000, 20_000, 50_000} {
 		b.Run(fmt.Sprint(rate, "-per-second"), func(b *testing.B) {
-			topic, records := fmt.Sprint("t", rate), 20*rate
+			topic := fmt.Sprint("t", rate)
+			records := 20 * rate
 			producer := connect(b, nodes[0].broker(), withToken(token), kgo.ProducerLinger(0))
 			createTopic(b, producer, topic, 4, nil)
 			consumer := connect(b, nodes[1].broker(), withToken(token), kgo.ConsumeTopics(topic))

@@ -56,14 +56,16 @@ func (s *session) nextBatch(sent []batch) (b batch, isRetry bool) {
 		return b, false
 	}
 	last := sent[len(sent)-1]
-	b.epoch, b.sequence = last.epoch, last.sequence+int32(len(last.records))
+	b.epoch = last.epoch
+	b.sequence = last.sequence + int32(len(last.records))
 	switch s.rng.IntN(12) {
 	case 0, 1:
 		return sent[len(sent)-1-s.rng.IntN(min(5, len(sent)))], true
 	case 2:
 		b.sequence += 1 + s.rng.Int32N(5)
 	case 3:
-		b.epoch, b.sequence = b.epoch+1, s.rng.Int32N(2)
+		b.epoch++
+		b.sequence = s.rng.Int32N(2)
 	case 4:
 		b.epoch = max(0, b.epoch-1)
 	}
@@ -85,7 +87,8 @@ func (b batch) encode(producer int64) []byte {
 }
 
 func (s *session) produce() string {
-	producer, partition := s.rng.IntN(3), s.partition()
+	producer := s.rng.IntN(3)
+	partition := s.partition()
 	key := [2]int{producer, int(partition)}
 	b, isRetry := s.nextBatch(s.sent[key])
 	p := s.do(&kmsg.ProduceRequest{Topics: []kmsg.ProduceRequestTopic{{Topic: s.name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b.encode(int64(producer))}}}}}).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
@@ -98,7 +101,8 @@ func (s *session) produce() string {
 
 func (s *session) fetch() string {
 	asked := kmsg.NewFetchRequestTopicPartition()
-	asked.Partition, asked.PartitionMaxBytes = s.partition(), 1<<20
+	asked.Partition = s.partition()
+	asked.PartitionMaxBytes = 1 << 20
 	asked.FetchOffset = s.rng.Int64N(s.ends[asked.Partition%2] + 3)
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: s.name, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
@@ -118,7 +122,8 @@ func (s *session) fetch() string {
 
 func (s *session) listOffsets() string {
 	asked := kmsg.NewListOffsetsRequestTopicPartition()
-	asked.Partition, asked.Timestamp = s.partition(), []int64{-1, -2, s.rng.Int64N(1100)}[s.rng.IntN(3)]
+	asked.Partition = s.partition()
+	asked.Timestamp = []int64{-1, -2, s.rng.Int64N(1100)}[s.rng.IntN(3)]
 	p := s.do(&kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: s.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}}).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
 	return fmt.Sprintf("list %d at %d: offset %d, time %d, %v", asked.Partition, asked.Timestamp, p.Offset, p.Timestamp, kerr.ErrorForCode(p.ErrorCode))
 }
@@ -138,7 +143,8 @@ func (s *session) rebalance() string {
 	case 0, 1:
 		protocols := []kmsg.JoinGroupRequestProtocol{{Name: "p", Metadata: []byte{byte(s.rng.IntN(2))}}}
 		res := s.do(&kmsg.JoinGroupRequest{Group: s.name, MemberID: s.member, SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 600_000, ProtocolType: "test", Protocols: protocols}).(*kmsg.JoinGroupResponse)
-		s.member, s.generation = res.MemberID, res.Generation
+		s.member = res.MemberID
+		s.generation = res.Generation
 		return fmt.Sprintf("join: generation %d, %d members, %v", res.Generation, len(res.Members), kerr.ErrorForCode(res.ErrorCode))
 	case 2, 3:
 		assignments := []kmsg.SyncGroupRequestGroupAssignment{{MemberID: s.member, MemberAssignment: []byte{byte(s.rng.Int())}}}
@@ -149,7 +155,8 @@ func (s *session) rebalance() string {
 		return fmt.Sprintf("heartbeat %d: %v", generation, kerr.ErrorForCode(res.ErrorCode))
 	}
 	res := s.do(&kmsg.LeaveGroupRequest{Group: s.name, Members: []kmsg.LeaveGroupRequestMember{{MemberID: s.member}}}).(*kmsg.LeaveGroupResponse)
-	s.member, s.generation = "", -1
+	s.member = ""
+	s.generation = -1
 	return fmt.Sprint("leave: ", kerr.ErrorForCode(max(res.ErrorCode, append(res.Members, kmsg.LeaveGroupResponseMember{})[0].ErrorCode)))
 }
 
@@ -180,7 +187,8 @@ func TestAgreesWithKafka(t *testing.T) {
 			sessions = append(sessions, s)
 		}
 		for step := range 1000 {
-			if kafka, tarn := sessions[0].step(), sessions[1].step(); kafka != tarn {
+			kafka := sessions[0].step()
+			if tarn := sessions[1].step(); kafka != tarn {
 				t.Errorf("seed %d, step %d:\nKafka: %.500s\nTarn:  %.500s", seed, step, kafka, tarn)
 				break
 			}

@@ -20,9 +20,11 @@ const faultPartitions = 4
 // value i, so its offset shows a lost, doubled or reordered record.
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	records, faults := 1_000_000, 8
+	records := 1_000_000
+	faults := 8
 	if testing.Short() {
-		records, faults = 20_000, 1
+		records = 20_000
+		faults = 1
 	}
 	nodes, token := startCluster(t, 3)
 	options := []kgo.Opt{withToken(token), kgo.ProduceRequestTimeout(3 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.DialTimeout(2 * time.Second)}
@@ -35,7 +37,8 @@ func TestFaults(t *testing.T) {
 	var acknowledged atomic.Int64
 	began := time.Now()
 	for round := range faults {
-		first, end := round*records/faults, (round+1)*records/faults
+		first := round * records / faults
+		end := (round + 1) * records / faults
 		leader := leaderOf(nodes)
 		produced := make(chan struct{})
 		go func() {
@@ -77,7 +80,8 @@ func produceRange(t *testing.T, c *kgo.Client, first, end int, acknowledged *ato
 		}
 		offset := int64(i / faultPartitions)
 		c.Produce(ctx, &kgo.Record{Topic: "t", Partition: int32(i % faultPartitions), Value: fmt.Append(nil, offset)}, func(r *kgo.Record, err error) {
-			if acknowledged.Add(1); (err != nil || r.Offset != offset) && !t.Failed() {
+			acknowledged.Add(1)
+			if (err != nil || r.Offset != offset) && !t.Failed() {
 				t.Errorf("record %d has the offset %d and the error %v", offset, r.Offset, err)
 			}
 		})

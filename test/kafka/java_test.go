@@ -81,7 +81,8 @@ func TestJavaTools(t *testing.T) {
 // TestKafkaConnect runs Debezium in a distributed worker, which keeps its state in compacted topics and has its own group protocol.
 func TestKafkaConnect(t *testing.T) {
 	java(t, "")
-	n, worker := startNode(t), newProcess(t)
+	n := startNode(t)
+	worker := newProcess(t)
 	pg, err := pgserver.Start("-h", worker.ip, "-c", "wal_level=logical")
 	if errors.Is(err, pgserver.ErrNotInstalled) {
 		t.Skip(err)

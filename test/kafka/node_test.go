@@ -79,10 +79,13 @@ func (p *process) start(cmd *exec.Cmd, ready string) {
 	log := must(os.OpenFile(filepath.Join(p.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600))
 	defer log.Close()
 	before := len(p.log())
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(0, cmd.Start())
 	ended := make(chan struct{})
-	p.cmd, p.ended = cmd, ended
+	p.cmd = cmd
+	p.ended = ended
 	go func() {
 		_ = cmd.Wait() // the log has the reason
 		close(ended)
@@ -108,7 +111,8 @@ func (p *process) kill() {
 func run(t testing.TB, cmd *exec.Cmd, input string) string {
 	t.Helper()
 	var log bytes.Buffer
-	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &log
+	cmd.Stdin = strings.NewReader(input)
+	cmd.Stderr = &log
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s%s", cmd, err, out, log.Bytes()[max(0, log.Len()-3000):])

@@ -48,7 +48,8 @@ func readOf(view *catalog.State, caller rights.Subject, name string, ownerView *
 	if ownerView != nil {
 		read.OwnerView = ownerView.ID
 	}
-	if v, _ = view.Namespace.View(name); v != nil {
+	v, _ = view.Namespace.View(name)
+	if v != nil {
 		read.View = v.ID
 	} else if t, err := view.Table(name); err == nil {
 		read.Table = int64(t.ID)

@@ -217,7 +217,8 @@ func (m *member) fail(c code.Code) {
 // Describe returns the group's state and members, without its id.
 func (g *Group) Describe() kmsg.DescribeGroupsResponseGroup {
 	d := kmsg.NewDescribeGroupsResponseGroup()
-	if d.State = g.state; g.IsNew() {
+	d.State = g.state
+	if g.IsNew() {
 		d.State = Dead
 	}
 	d.ProtocolType = g.protocolType

@@ -39,7 +39,10 @@ func (w *world) join(c *consumer) {
 	}
 	w.Join(w.now, req, Client{}, fmt.Sprint("member", w.ids), func(res *kmsg.JoinGroupResponse) {
 		w.waiting--
-		c.id, c.generation, c.members, c.assignment = res.MemberID, res.Generation, res.Members, ""
+		c.id = res.MemberID
+		c.generation = res.Generation
+		c.members = res.Members
+		c.assignment = ""
 		c.proceed(res.ErrorCode, (*world).sync)
 	})
 }
@@ -62,7 +65,8 @@ func (w *world) beat(c *consumer) {
 }
 
 func (c *consumer) proceed(result code.Code, next func(*world, *consumer)) {
-	switch c.next = (*world).join; result {
+	c.next = (*world).join
+	switch result {
 	case code.None:
 		c.next = next
 	case code.UnknownMemberID:
@@ -79,8 +83,8 @@ func (w *world) step(c *consumer) {
 	}
 }
 
-// settle runs all consumers for a time.
-func (w *world) settle(all []*consumer, d time.Duration) {
+// run runs all consumers for a time.
+func (w *world) run(all []*consumer, d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(time.Second) {
 		w.Tick(w.now)
 		for _, c := range all {
@@ -102,8 +106,8 @@ func (w *world) wantAssigned(all []*consumer) {
 	}
 }
 
-// TestGroupsSettle crashes, restarts and delays consumers at random. Afterwards each consumer must have its own assignment.
-func TestGroupsSettle(t *testing.T) {
+// TestGroupsBecomeStable crashes, restarts and delays consumers at random. Afterwards each consumer must have its own assignment.
+func TestGroupsBecomeStable(t *testing.T) {
 	for seed := range uint64(2000) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		w := &world{Group: New(), t: t}
@@ -125,7 +129,7 @@ func TestGroupsSettle(t *testing.T) {
 				w.step(all[i])
 			}
 		}
-		w.settle(all, 2*time.Minute)
+		w.run(all, 2*time.Minute)
 		w.wantAssigned(all)
 	}
 }
@@ -133,10 +137,11 @@ func TestGroupsSettle(t *testing.T) {
 func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
 	w := &world{Group: New(), t: t}
 	all := []*consumer{{next: (*world).join, instance: new("a")}, {next: (*world).join}}
-	w.settle(all, time.Minute)
-	old, generation := all[0], w.generation
+	w.run(all, time.Minute)
+	old := all[0]
+	generation := w.generation
 	all[0] = &consumer{next: (*world).join, instance: old.instance}
-	w.settle(all, time.Minute)
+	w.run(all, time.Minute)
 	w.wantAssigned(all)
 	commit := &kmsg.OffsetCommitRequest{MemberID: old.id, InstanceID: old.instance, Generation: generation}
 	if c := w.CheckCommit(w.now, commit); w.generation != generation || c != code.FencedInstanceID {

@@ -37,15 +37,19 @@ func (g *Group) Join(now time.Time, req *kmsg.JoinGroupRequest, from Client, new
 	before, _ := m.metadata(g.protocol)
 	hasRestarted := req.MemberID == "" && m.protocols != nil
 	m.fail(code.RebalanceInProgress) // an earlier request, whose connection is gone
-	m.client, m.protocols, m.joined = from, req.Protocols, answer
-	m.session, m.expires = session, now.Add(session)
+	m.client = from
+	m.protocols = req.Protocols
+	m.joined = answer
+	m.session = session
+	m.expires = now.Add(session)
 	m.rebalance = min(cmp.Or(max(time.Duration(req.RebalanceTimeoutMillis)*time.Millisecond, 0), session), maxRebalance)
 	g.protocolType = req.ProtocolType
 
 	switch after, keepsProtocol := m.metadata(g.protocol); {
 	case g.state == Stable && hasRestarted && keepsProtocol && sameTopics(before, after): // it gets its assignment back
 		r := g.joinResponse(m)
-		r.LeaderID, r.Members = "", nil // so that a former leader computes no assignment
+		r.LeaderID = "" // so that a former leader computes no assignment
+		r.Members = nil
 		m.answerJoin(r)
 	case !hasRestarted && isSame && (g.state == Completing || g.state == Stable && m.id != g.leader): // it has lost the response
 		m.answerJoin(g.joinResponse(m))
@@ -147,7 +151,8 @@ func (g *Group) completeJoin(now time.Time) {
 	}
 	g.generation++
 	if len(g.members) == 0 {
-		g.state, g.deadline = Empty, now.Add(emptyRetention)
+		g.state = Empty
+		g.deadline = now.Add(emptyRetention)
 		return
 	}
 	g.enter(now, Completing)
@@ -169,7 +174,8 @@ func (g *Group) vote() (best string) {
 	}
 	for _, m := range g.members {
 		name := m.protocols[slices.IndexFunc(m.protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return isCommon[p.Name] })].Name
-		if votes[name]++; len(votes) == 1 || votes[name] > votes[best] {
+		votes[name]++
+		if len(votes) == 1 || votes[name] > votes[best] {
 			best = name
 		}
 	}

@@ -121,7 +121,9 @@ func checkHeader(bytes []byte) error {
 
 // checkRecords validates the records, and sets the fields that summarize them.
 func (b *Batch) checkRecords() error {
-	b.HasKeys, b.HasTimestamps, b.Latest = true, true, minTimestamp
+	b.HasKeys = true
+	b.HasTimestamps = true
+	b.Latest = minTimestamp
 	in := reader{rest: b.records}
 	for i := range b.Count {
 		r, delta := in.record(b.baseTimestamp)

@@ -38,7 +38,8 @@ func decompress(compression uint16, src []byte) (out []byte, err error) {
 		return src, nil
 	case withGzip:
 		var r *gzip.Reader
-		if r, err = gzip.NewReader(bytes.NewReader(src)); err == nil {
+		r, err = gzip.NewReader(bytes.NewReader(src))
+		if err == nil {
 			out, err = readLimited(r)
 		}
 	case withSnappy:

@@ -93,7 +93,8 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		records, headers := int32(0), 0
+		records := int32(0)
+		headers := 0
 		for r := range b.Records {
 			records++
 			for range r.Headers {

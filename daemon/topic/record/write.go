@@ -33,7 +33,8 @@ const MaxOffsets = math.MaxInt32
 // empty, and a consumer still continues at end.
 func AppendBatch(dst []byte, first, end int64, records []Stored) []byte {
 	start := len(dst)
-	base, latest := int64(None), int64(None)
+	base := int64(None)
+	latest := int64(None)
 	if len(records) > 0 {
 		base = records[0].Timestamp
 	}
