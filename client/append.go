@@ -40,6 +40,9 @@ func (c *Client) Delete(ctx context.Context, table string, batch arrow.RecordBat
 
 // change sends a batch as one commit, and retries until a node responds.
 func (c *Client) change(ctx context.Context, put wire.Put, batch arrow.RecordBatch) (wire.Receipt, error) {
+	if err := ctx.Err(); err != nil { // otherwise the batch could be committed before its stream is canceled
+		return wire.Receipt{}, fault.FromError(err)
+	}
 	l, err := c.takeStream(put, transactionIn(ctx))
 	if err != nil {
 		return wire.Receipt{}, err
