@@ -48,7 +48,7 @@ func (r *call) createTopics(req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsRe
 	return res, nil
 }
 
-// createTopic accepts a replication factor up to the number of nodes, as Kafka does. The redundancy is that of any table.
+// createTopic accepts a replication factor up to the number of nodes, as Kafka does. It does not change the redundancy.
 func (r *call) createTopic(asked kmsg.CreateTopicsRequestTopic, onlyValidates bool) (o wire.TopicOptions, err error) {
 	view, err := r.read(r.ctx)
 	if err != nil {

@@ -28,7 +28,7 @@ func (s *Service) NewProducerID() int64 {
 // addSequence adds to a sequence number, which wraps at 2³¹.
 func addSequence(sequence, n int32) int32 { return (sequence + n) & math.MaxInt32 }
 
-// expected is the next batch of a producer in a partition. The zero value is that of a new producer.
+// expected is the next batch of a producer in a partition. The zero value stands for a new producer.
 type expected struct {
 	epoch    int16
 	sequence int32
