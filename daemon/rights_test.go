@@ -340,3 +340,13 @@ func TestRulesHaveNoDanglingNames(t *testing.T) {
 	runScript(t, admin, "ALTER USER ana SET ATTRIBUTES (country = 'US') -- secret")
 	wantSQL(t, admin, "SELECT detail FROM system.audit WHERE object_name = 'ana' AND detail LIKE 'ALTER%'", "ALTER USER ana SET ATTRIBUTES (country = 'US')")
 }
+
+func TestQueryLogCountsNoHiddenRows(t *testing.T) {
+	t.Parallel()
+	c := &testCluster{t: t, systemRetention: week}
+	c.form(1)
+	runScript(t, c.dial(0), shopScript)
+	ana := c.dialAs(0, "laptop", "ana")
+	runScript(t, ana, "UPDATE shop.orders SET total = 1; DELETE FROM shop.orders WHERE id = 1; DELETE FROM shop.orders")
+	wantSQL(t, ana, "SELECT count(*), max(rows_read) FROM system.query_log WHERE query LIKE '%shop.orders%'", "3|0")
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"google.golang.org/grpc/metadata"
@@ -16,9 +17,9 @@ import (
 type Meters struct{ byID progress.Meters }
 
 // Of returns a call's progress meter, or nil if it has none. The query of a view that runs as its owner has none, because the
-// reader may not know the sizes of its tables.
+// reader may not know the sizes of its tables. Neither has a trusted query, which reads hidden rows.
 func (m *Meters) Of(ctx context.Context) *progress.Meter {
-	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView {
+	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView || access.IsTrusted(ctx) {
 		return nil
 	}
 	if q := activity.Of(ctx); q != nil {
