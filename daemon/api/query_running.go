@@ -17,7 +17,7 @@ import (
 type Meters struct{ byID progress.Meters }
 
 // Of returns a call's progress meter, or nil if it has none. The query of a view that runs as its owner has none, because the
-// reader may not know the sizes of its tables. Neither has a trusted query, which reads hidden rows.
+// reader may not know the sizes of its tables. A trusted query has none either, because it reads hidden rows.
 func (m *Meters) Of(ctx context.Context) *progress.Meter {
 	if p, _ := auth.PrincipalOf(ctx); p.Via == auth.ViaView || access.IsTrusted(ctx) {
 		return nil

@@ -50,8 +50,8 @@ func (t *table) isInherited(seg *Segment) bool {
 	return first.Operation == operationClone && seg.Removed != 0 && seg.Removed < first.Version
 }
 
-// expireInherited makes a selection drop a clone's inherited tombstones, if the clone was made until a time. They also end with its first
-// version.
+// expireInherited expires a clone's inherited tombstones in a selection, if the clone was created at or before a cutoff time. They also
+// expire with the clone's first version.
 func (s *selection) expireInherited(until time.Time) {
 	if first := s.versions[0]; first.Operation != operationClone || first.Time.After(until) || len(s.table.options.PrimaryKey) == 0 {
 		return

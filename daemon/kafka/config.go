@@ -35,7 +35,7 @@ var configs = map[string]config{
 	"max.message.bytes":   {func(o *wire.TopicOptions) *string { return &o.MaxBatchBytes }, strconv.Itoa(wire.MaxTopicBatchBytes), false},
 }
 
-// fixedConfigs describe what every topic does. The first value is reported, and the other values ask for no more than that.
+// fixedConfigs are the topic configs that cannot be changed. The first value is reported; the other values are accepted.
 var fixedConfigs = map[string][]string{
 	"message.timestamp.type":         {"CreateTime"},
 	"compression.type":               {"producer"},

@@ -86,7 +86,7 @@ func (c *conn) readRequests() (err error) {
 	return err
 }
 
-// admit starts the time for a login. A node without logins admits only its local users.
+// admit starts the authentication timeout. A node without authentication admits only its local users.
 func (c *conn) admit() error {
 	if c.Guard != nil {
 		return c.socket.SetDeadline(time.Now().Add(loginTime))

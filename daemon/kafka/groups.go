@@ -38,7 +38,7 @@ func (r *call) findCoordinator(req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoor
 	return res, nil
 }
 
-// withGroup is coordinator.with after a linearizable read, so that a node that is cut off does not keep its members.
+// withGroup is coordinator.with after a linearizable read, so that a node in a network partition stops coordinating the group.
 func (r *call) withGroup(id string, growth int, use func(*group.Group) code.Code) (*catalog.State, code.Code) {
 	view, err := r.read(r.ctx)
 	if err != nil {
@@ -47,7 +47,8 @@ func (r *call) withGroup(id string, growth int, use func(*group.Group) code.Code
 	return view, r.coordinator.with(r.ctx, view, id, growth, use)
 }
 
-// await returns a group's answer. The request's memory is released first, because the group has accounted for what it keeps.
+// await waits for a JoinGroup or SyncGroup response. It releases the request's memory first, because the group's own lease covers
+// member metadata and assignments.
 func await[Response any](r *call, answer chan Response) (res Response, _ error) {
 	r.release()
 	select {

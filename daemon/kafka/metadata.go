@@ -136,7 +136,7 @@ func (r *call) resolveNewest(name string, need access.Need) (*topic.Topic, error
 	return topic.Resolve(r.ctx, view, name, need)
 }
 
-// describeTopic lists the leader as the only replica, because redundancy is not a matter of brokers. Without leader epochs, clients do not
+// describeTopic lists the leader as the only replica, because the storage layer provides redundancy. Without leader epochs, clients do not
 // check for truncation, which cannot happen.
 func describeTopic(t *topic.Topic) kmsg.MetadataResponseTopic {
 	d := kmsg.NewMetadataResponseTopic()

@@ -16,10 +16,10 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 )
 
-// Produce is the need of a producer. A mask does not restrict it, but a row policy does; see Service.Append.
+// Produce is the access that a producer requires. A mask does not restrict it, but a row policy does; see Service.Append.
 var Produce = access.Changing(wire.Insert).WithPolicies()
 
-// Append is a record batch on its way into a partition.
+// Append is a request to append a record batch to a partition.
 type Append struct {
 	partition int32
 	batch     *record.Batch

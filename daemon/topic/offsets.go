@@ -155,7 +155,7 @@ func (s *Service) CommitOffsets(ctx context.Context, c *OffsetChanges) error {
 	return s.commitMoves(ctx, c.moves)
 }
 
-// MayActFor reports whether the caller is a user, or an administrator. The user "" is the owner of a node without logins, whose
+// MayActFor reports whether the caller is the given user or an administrator. The user "" is the owner of a node without logins, whose
 // consumer groups anyone may take over.
 func MayActFor(ctx context.Context, user string) bool {
 	return user == "" || user == share.CallerOf(ctx).User || auth.HasRole(ctx, auth.Admin)

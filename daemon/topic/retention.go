@@ -50,7 +50,7 @@ func (s *Service) clean(ctx context.Context, id catalog.TableID, now time.Time) 
 }
 
 // retainedFrom returns the first offsets that retention keeps, by partition. Retention removes only a prefix, because consumers treat a
-// gap as lost data: an old record stays as long as an earlier record stays.
+// gap as lost data: an expired record is retained while any record with a lower offset is retained.
 func (s *Service) retainedFrom(ctx context.Context, t *Topic, now time.Time) (map[int32]int64, error) {
 	if !t.Deletes {
 		return nil, nil

@@ -119,7 +119,7 @@ func All(ctx context.Context, view *catalog.State, need access.Need) (all []*Top
 	return all
 }
 
-// ID returns the topic id. It changes after a recovery, which may take offsets back.
+// ID returns the topic id. It changes after a recovery, which may rewind offsets.
 func (t *Topic) ID() [16]byte {
 	return xxh3.HashString128(fmt.Sprint(t.Table.ID, t.Table.Created.UnixNano(), " ", t.view.Recovery().ID)).Bytes()
 }

@@ -37,7 +37,7 @@ func (p *portal) recordReads() error {
 		ctx = p.session.tx.node.In(ctx)
 	}
 	found, err := client.Call(ctx, p.session.node, wire.ActionReads, names)
-	if err == nil && !inTransaction && !found.IsAdmin && p.job.changes == "" { // it omits a table that was revoked while the query started
+	if err == nil && !inTransaction && !found.IsAdmin && p.job.changes == "" { // found omits tables revoked during query start
 		_, err = p.session.node.Schema(ctx, rows.statement)
 	}
 	p.authorization.reads = found.Reads

@@ -41,7 +41,7 @@ const (
 	maxRebalance = 24 * time.Hour
 )
 
-// Group is a consumer group. It is not safe for concurrent use. A request that waits for other members is answered through a function,
+// Group is a consumer group. It is not safe for concurrent use. A request that waits for other members is answered through a callback,
 // which is called exactly once and must not block.
 type Group struct {
 	state        string
@@ -77,7 +77,7 @@ func New() *Group { return &Group{state: Empty, pending: map[string]time.Time{}}
 // State returns the state of the group.
 func (g *Group) State() string { return g.state }
 
-// IsNew reports whether the group is like the result of New, and can be forgotten.
+// IsNew reports whether the group is in its initial state, so that the coordinator can remove it.
 func (g *Group) IsNew() bool { return len(g.members)+len(g.pending) == 0 && g.generation == 0 }
 
 // Bytes estimates the group's memory.
@@ -169,7 +169,7 @@ func (g *Group) Leave(now time.Time, id string, instance *string) code.Code {
 	return c
 }
 
-// Tick expires sessions, and ends a rebalance that has waited long enough.
+// Tick expires sessions, and completes a rebalance whose deadline has passed.
 func (g *Group) Tick(now time.Time) {
 	maps.DeleteFunc(g.pending, func(_ string, expires time.Time) bool { return now.After(expires) })
 	isLate := g.state != Stable && now.After(g.deadline)
