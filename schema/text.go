@@ -100,6 +100,19 @@ func timeText(a arrow.Array) AppendText {
 	return nil
 }
 
+// AppendTemporal appends the text of a date, time or timestamp, as TextOf does. v counts the unit of t.
+func AppendTemporal(dst []byte, t arrow.DataType, v int64) []byte {
+	timed, hasUnit := t.(arrow.TemporalWithUnit)
+	if !hasUnit {
+		return appendDate(dst, v)
+	}
+	per, frac := unit(timed.TimeUnit())
+	if stamp, ok := t.(*arrow.TimestampType); ok {
+		return appendStamp(dst, v, per, frac, stamp.TimeZone != "")
+	}
+	return appendClock(dst, v, per, frac)
+}
+
 func unit(u arrow.TimeUnit) (perSecond int64, fracDigits int) {
 	return int64(1e9) / int64(u.Multiplier()), unitDigits[u]
 }

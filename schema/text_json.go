@@ -36,7 +36,7 @@ func drainedJSON(a arrow.Array, d drain) AppendText {
 	case *array.Float16, *array.Float32, *array.Float64:
 		return jsonFloat(TextOf(a))
 	case *array.String:
-		return func(dst []byte, i int) []byte { return appendJSONString(dst, a.Value(i)) }
+		return func(dst []byte, i int) []byte { return AppendJSONString(dst, a.Value(i)) }
 	case *array.Struct:
 		return jsonStruct(a, d)
 	case *array.Map: // must precede the list case, because a map is also a list
@@ -95,7 +95,7 @@ func jsonStruct(a *array.Struct, d drain) AppendText {
 	names := make([][]byte, a.NumField())
 	for f := range fields {
 		fields[f] = orNull(a.Field(f), drainedJSON(a.Field(f), d))
-		names[f] = append(appendJSONString(nil, t.Field(f).Name), ':')
+		names[f] = append(AppendJSONString(nil, t.Field(f).Name), ':')
 	}
 	return func(dst []byte, i int) []byte {
 		dst = append(dst, '{')
@@ -165,8 +165,8 @@ func distinct(keys *array.String, a *array.Map, i int) bool {
 
 const hexDigits = "0123456789abcdef"
 
-// appendJSONString escapes only the characters for which RFC 8259 requires it. Invalid UTF-8 becomes U+FFFD.
-func appendJSONString(dst []byte, s string) []byte {
+// AppendJSONString escapes only the characters for which RFC 8259 requires it. Invalid UTF-8 becomes U+FFFD.
+func AppendJSONString(dst []byte, s string) []byte {
 	plain := plainPrefix(s)
 	dst = append(append(dst, '"'), s[:plain]...)
 	for i := plain; i < len(s); {

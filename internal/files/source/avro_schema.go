@@ -91,18 +91,7 @@ func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
 		t.open = append(t.open, fullName(n))
 		defer func() { t.open = t.open[:len(t.open)-1] }()
 	}
-	if logical, ok := avroLogical[n.Type+" "+n.LogicalType]; ok {
-		return logical, nil
-	}
-	if n.LogicalType == "decimal" && (n.Type == "bytes" || n.Type == "fixed") {
-		if n.Precision > 38 {
-			return nil, fmt.Errorf("DECIMAL(%d,%d) has more than 38 digits", n.Precision, n.Scale)
-		}
-		return &arrow.Decimal128Type{Precision: int32(n.Precision), Scale: int32(n.Scale)}, nil
-	}
 	switch n.Type {
-	case "fixed":
-		return &arrow.FixedSizeBinaryType{ByteWidth: n.Size}, nil
 	case "array":
 		elem, err := t.arrowType(n.Items)
 		if err != nil {
@@ -119,6 +108,23 @@ func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
 		return t.structType(n)
 	case "union":
 		return t.union(n)
+	}
+	return AvroScalarType(n)
+}
+
+// AvroScalarType returns the column type for an Avro primitive, enum or fixed, with its logical type.
+func AvroScalarType(n *avro.SchemaNode) (arrow.DataType, error) {
+	if logical, ok := avroLogical[n.Type+" "+n.LogicalType]; ok {
+		return logical, nil
+	}
+	if n.LogicalType == "decimal" && (n.Type == "bytes" || n.Type == "fixed") {
+		if n.Precision > 38 {
+			return nil, fmt.Errorf("DECIMAL(%d,%d) has more than 38 digits", n.Precision, n.Scale)
+		}
+		return &arrow.Decimal128Type{Precision: int32(n.Precision), Scale: int32(n.Scale)}, nil
+	}
+	if n.Type == "fixed" {
+		return &arrow.FixedSizeBinaryType{ByteWidth: n.Size}, nil
 	}
 	if plain, ok := avroPlain[n.Type]; ok {
 		return plain, nil

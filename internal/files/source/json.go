@@ -284,7 +284,7 @@ func (s *Source) startJSON(format string, opts Options) error {
 	}
 	r := &jsonReader{batch: newBatchBuilder(target), fields: target.Fields, byKey: byKey, maxRows: opts.BatchRows, rejects: s.rejects}
 	for i, b := range r.batch.builders {
-		r.columns = append(r.columns, newJSONAppender(b, s.spellingOf(target.Fields[i].Name)))
+		r.columns = append(r.columns, newJSONAppender(b, s.spellingOf(target.Fields[i].Name), nil))
 	}
 	r.at = make([]int32, len(r.columns))
 	w := newWindow(io.MultiReader(bytes.NewReader(sample), s.in.head), maxRowBytes)

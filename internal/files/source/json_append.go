@@ -14,20 +14,9 @@ import (
 // meaningless after an error.
 type jsonAppender func(v *value, i int32) error
 
-func newJSONAppender(b array.Builder, s *spelling) jsonAppender {
-	var add jsonAppender
-	switch b := b.(type) {
-	case *array.MapBuilder: // before list, which it also is
-		add = mapAppender(b, s)
-	case *array.ListBuilder:
-		add = listAppender(b, s)
-	case *array.StructBuilder:
-		add = structAppender(b, s)
-	case *array.StringBuilder:
-		add = textValueAppender(b)
-	default:
-		add = scalarAppender(b, s)
-	}
+// newJSONAppender returns the appender for b. declared is the values' type according to their schema, or nil for plain JSON.
+func newJSONAppender(b array.Builder, s *spelling, declared arrow.DataType) jsonAppender {
+	add := valueAppender(b, s, declared)
 	return func(v *value, i int32) error {
 		if v.nodes[i].kind == nodeNull {
 			b.AppendNull()
@@ -35,6 +24,24 @@ func newJSONAppender(b array.Builder, s *spelling) jsonAppender {
 		}
 		return add(v, i)
 	}
+}
+
+// valueAppender returns the appender for values that are not null.
+func valueAppender(b array.Builder, s *spelling, declared arrow.DataType) jsonAppender {
+	if declared != nil && !castsByText(declared, b.Type()) {
+		return castAppender(b, declared)
+	}
+	switch b := b.(type) {
+	case *array.MapBuilder: // before list, which it also is
+		return mapAppender(b, s, declared)
+	case *array.ListBuilder:
+		return listAppender(b, s, declared)
+	case *array.StructBuilder:
+		return structAppender(b, s, declared)
+	case *array.StringBuilder:
+		return textValueAppender(b)
+	}
+	return scalarAppender(b, s)
 }
 
 // misfitNode returns the error for a JSON value that does not match its column's type.
@@ -70,8 +77,9 @@ func textValueAppender(b *array.StringBuilder) jsonAppender {
 	}
 }
 
-func listAppender(b *array.ListBuilder, s *spelling) jsonAppender {
-	elem := newJSONAppender(b.ValueBuilder(), s)
+func listAppender(b *array.ListBuilder, s *spelling, declared arrow.DataType) jsonAppender {
+	elem := newJSONAppender(b.ValueBuilder(), s, declaredChild(declared, "item"))
+	elemBytes := schema.NullBytes(b.ValueBuilder().Type(), 1)
 	return func(v *value, i int32) error {
 		n := v.nodes[i]
 		if n.kind != nodeArray {
@@ -81,6 +89,9 @@ func listAppender(b *array.ListBuilder, s *spelling) jsonAppender {
 		b.Append(true)
 		var first error
 		for at := i + 1; at < n.end; at = v.nodes[at].end {
+			if !v.charge(elemBytes) {
+				return errSparse
+			}
 			if err := elem(v, at); err != nil && first == nil {
 				first = err
 			}
@@ -91,12 +102,12 @@ func listAppender(b *array.ListBuilder, s *spelling) jsonAppender {
 
 // structAppender returns a function that appends JSON objects to a struct column. An unknown or duplicate key is an error,
 // because its value would be lost.
-func structAppender(b *array.StructBuilder, s *spelling) jsonAppender {
+func structAppender(b *array.StructBuilder, s *spelling, declared arrow.DataType) jsonAppender {
 	t := b.Type().(*arrow.StructType)
 	fields := make([]jsonAppender, t.NumFields())
 	index := map[string]int{}
 	for f := range fields {
-		fields[f] = newJSONAppender(b.FieldBuilder(f), s)
+		fields[f] = newJSONAppender(b.FieldBuilder(f), s, declaredChild(declared, t.Field(f).Name))
 		index[t.Field(f).Name] = f
 	}
 	at := make([]int32, len(fields))
@@ -126,6 +137,9 @@ func locate(v *value, i int32, index map[string]int, at []int32) error {
 	var bad error
 	for k := i + 1; k < v.nodes[i].end; k = v.nodes[k+1].end {
 		f, ok := index[string(v.nodes[k].text)]
+		if !ok && v.isRecord && v.nodes[k+1].kind == nodeNull {
+			continue
+		}
 		if !ok || at[f] != 0 {
 			bad = errKey{string(v.nodes[k].text), ok}
 			continue
@@ -150,9 +164,11 @@ func (e errKey) Error() string {
 
 // mapAppender returns a function that appends to a map column from JSON objects, or from arrays of {"key": …, "value": …}, the
 // form for non-string keys.
-func mapAppender(b *array.MapBuilder, s *spelling) jsonAppender {
-	key := newJSONAppender(b.KeyBuilder(), s)
-	item := newJSONAppender(b.ItemBuilder(), s)
+func mapAppender(b *array.MapBuilder, s *spelling, declared arrow.DataType) jsonAppender {
+	checkKey := keyChecker(b.KeyBuilder().Type(), declaredChild(declared, "key"))
+	key := newJSONAppender(b.KeyBuilder(), s, declaredChild(declared, "key"))
+	item := newJSONAppender(b.ItemBuilder(), s, declaredChild(declared, "value"))
+	entryBytes := schema.NullBytes(b.ValueBuilder().Type(), 1)
 	return func(v *value, i int32) error {
 		n := v.nodes[i]
 		if n.kind != nodeArray && n.kind != nodeObject {
@@ -176,11 +192,33 @@ func mapAppender(b *array.MapBuilder, s *spelling) jsonAppender {
 					continue
 				}
 			}
+			if !v.charge(entryBytes) {
+				return errSparse
+			}
+			if err := checkKey(v, k); err != nil {
+				return err
+			}
 			if err := errors.Join(key(v, k), item(v, val)); err != nil && first == nil {
 				first = err
 			}
 		}
 		return first
+	}
+}
+
+// keyChecker returns a function that converts a map key and discards it. A bad key must not reach the map's builder, because it
+// would be appended as null, and Arrow panics on a null key.
+func keyChecker(t, declared arrow.DataType) jsonAppender {
+	if t.ID() == arrow.STRING && (declared == nil || declared.ID() == arrow.STRING) {
+		return func(*value, int32) error { return nil }
+	}
+	b := array.NewBuilder(mem, t)
+	add := newJSONAppender(b, nil, declared)
+	return func(v *value, i int32) error {
+		if b.Len() == 256 {
+			b.NewArray().Release()
+		}
+		return add(v, i)
 	}
 }
 
@@ -199,7 +237,7 @@ func entry(v *value, i int32) (key, val int32, err error) {
 
 // jsonTextAppender returns a function that parses a text cell as JSON and appends it to a list, struct or map column.
 func jsonTextAppender(b array.Builder, s *spelling) appender {
-	add := newJSONAppender(b, s)
+	add := newJSONAppender(b, s, nil)
 	v := &value{}
 	return func(text []byte) error {
 		n, err := v.parse(text, true)

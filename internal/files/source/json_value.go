@@ -12,6 +12,9 @@ import (
 type value struct {
 	nodes   []node
 	scratch []byte // strings that had escapes
+
+	isRecord bool  // the value is a Document: unknown keys may be null, and budget applies
+	budget   int64 // bytes that elements of lists and maps may still take in Arrow
 }
 
 type nodeKind byte

@@ -1,0 +1,224 @@
+package decode
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+// protoType writes the values of a Protobuf type as JSON.
+type protoType struct {
+	shape
+	write func(w *writer, v protoreflect.Value) error
+}
+
+// protoCompiler has the compiled message types of one schema.
+type protoCompiler map[protoreflect.FullName]*protoType
+
+func compileProtobuf(s *Schema) (transcoder, error) {
+	file, err := ParseProtobuf(s)
+	if err != nil {
+		return nil, err
+	}
+
+	c := protoCompiler{}
+	return func(w *writer, data []byte, prefixed bool) (arrow.DataType, error) {
+		descriptor, data, err := messageOf(file, data, prefixed)
+		if err != nil {
+			return nil, err
+		}
+		m := dynamicpb.NewMessage(descriptor)
+		if err := (proto.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(data, m); err != nil {
+			return nil, fmt.Errorf("not a message of type %s: %w", descriptor.FullName(), err)
+		}
+		t := c.message(descriptor)
+		return t.declared, t.write(w, protoreflect.ValueOfMessage(m))
+	}, nil
+}
+
+var errMessageIndex = errors.New("the message index after the schema id is not in the schema")
+
+// messageOf reads the path to a nested message type that follows Confluent's prefix: a count, and that many indexes. The count 0
+// and data without a prefix mean the first message.
+func messageOf(file protoreflect.FileDescriptor, data []byte, prefixed bool) (m protoreflect.MessageDescriptor, rest []byte, err error) {
+	in := avroInput{rest: data} // the same zigzag integers
+	var count int64
+	if prefixed {
+		count = in.long()
+	}
+
+	messages := file.Messages()
+	for range max(count, 1) {
+		var i int64
+		if count > 0 {
+			i = in.long()
+		}
+		if in.err != nil || count < 0 || i < 0 || i >= int64(messages.Len()) {
+			return nil, nil, errMessageIndex
+		}
+		m = messages.Get(int(i))
+		messages = m.Messages()
+	}
+	return m, in.rest, nil
+}
+
+func (c protoCompiler) message(d protoreflect.MessageDescriptor) *protoType {
+	if t := c[d.FullName()]; t != nil {
+		return t
+	}
+	t := &protoType{shape: documentShape} // the shape of a reference from inside the type
+	c[d.FullName()] = t
+
+	result, ok := c.wellKnown(d)
+	if !ok {
+		result = c.record(d)
+	}
+	t.shape = result.shape
+	t.write = func(w *writer, v protoreflect.Value) error {
+		if number, _, n := protowire.ConsumeTag(v.Message().GetUnknown()); n > 0 {
+			return fmt.Errorf("field number %d is not in message %s, or has another type", number, d.FullName())
+		}
+		return result.write(w, v)
+	}
+	return t
+}
+
+// record compiles a message. A field with presence is left out if it is not set and has no default.
+func (c protoCompiler) record(d protoreflect.MessageDescriptor) protoType {
+	var names, keys []string
+	var shapes []shape
+	var fields []*protoType
+	descriptors := d.Fields()
+	for i := range descriptors.Len() {
+		f := descriptors.Get(i)
+		names = append(names, string(f.Name()))
+		keys = append(keys, keyText(names[i]))
+		fields = append(fields, c.field(f))
+		shapes = append(shapes, fields[i].shape)
+	}
+
+	return protoType{structShape(names, shapes), func(w *writer, v protoreflect.Value) error {
+		if err := w.open('{'); err != nil {
+			return err
+		}
+		depth := w.depth
+		m := v.Message()
+		for i, t := range fields {
+			f := descriptors.Get(i)
+			if f.HasPresence() && !m.Has(f) && (!f.HasDefault() || f.ContainingOneof() != nil) {
+				continue
+			}
+			if err := t.writeNext(w, keys[i], m.Get(f)); err != nil {
+				return inMember(depth, names[i], err)
+			}
+		}
+		w.close('}')
+		return nil
+	}}
+}
+
+// writeNext writes a member or an element.
+func (t *protoType) writeNext(w *writer, key string, v protoreflect.Value) error {
+	if err := w.next(key); err != nil {
+		return err
+	}
+	return t.write(w, v)
+}
+
+func (c protoCompiler) field(f protoreflect.FieldDescriptor) *protoType {
+	switch {
+	case f.IsMap():
+		return protoMap(c.single(f.MapKey()), c.single(f.MapValue()))
+	case f.IsList():
+		return protoList(c.single(f))
+	}
+	return c.single(f)
+}
+
+func protoList(elem *protoType) *protoType {
+	return &protoType{listShape(elem.shape), func(w *writer, v protoreflect.Value) error {
+		if err := w.open('['); err != nil {
+			return err
+		}
+		list := v.List()
+		for i := range list.Len() {
+			if err := elem.writeNext(w, "", list.Get(i)); err != nil {
+				return err
+			}
+		}
+		w.close(']')
+		return nil
+	}}
+}
+
+// protoMap compiles a map. Its entries are sorted by the text of their keys, because they have no order.
+func protoMap(key, value *protoType) *protoType {
+	return &protoType{mapShape(key.shape, value.shape), func(w *writer, v protoreflect.Value) error {
+		if err := w.open('{'); err != nil {
+			return err
+		}
+		var keys []protoreflect.MapKey
+		for k := range v.Map().Range {
+			keys = append(keys, k)
+		}
+		slices.SortFunc(keys, func(a, b protoreflect.MapKey) int { return cmp.Compare(a.String(), b.String()) })
+
+		for _, k := range keys {
+			if err := cmp.Or(w.next(""), w.string(k.String())); err != nil {
+				return err
+			}
+			w.raw(":")
+			if err := value.write(w, v.Map().Get(k)); err != nil {
+				return err
+			}
+		}
+		w.close('}')
+		return nil
+	}}
+}
+
+// single compiles one value of a field.
+func (c protoCompiler) single(f protoreflect.FieldDescriptor) *protoType {
+	scalar := func(t arrow.DataType, write func(*writer, protoreflect.Value)) *protoType {
+		return &protoType{leaf(t), func(w *writer, v protoreflect.Value) error { write(w, v); return nil }}
+	}
+	signed := func(w *writer, v protoreflect.Value) { w.buf = strconv.AppendInt(w.buf, v.Int(), 10) }
+	unsigned := func(w *writer, v protoreflect.Value) { w.buf = strconv.AppendUint(w.buf, v.Uint(), 10) }
+
+	switch f.Kind() {
+	case protoreflect.BoolKind:
+		return scalar(arrow.FixedWidthTypes.Boolean, func(w *writer, v protoreflect.Value) { w.buf = strconv.AppendBool(w.buf, v.Bool()) })
+	case protoreflect.Int32Kind, protoreflect.Sint32Kind, protoreflect.Sfixed32Kind:
+		return scalar(arrow.PrimitiveTypes.Int32, signed)
+	case protoreflect.Int64Kind, protoreflect.Sint64Kind, protoreflect.Sfixed64Kind:
+		return scalar(arrow.PrimitiveTypes.Int64, signed)
+	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
+		return scalar(arrow.PrimitiveTypes.Uint32, unsigned)
+	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
+		return scalar(arrow.PrimitiveTypes.Uint64, unsigned)
+	case protoreflect.FloatKind:
+		return scalar(arrow.PrimitiveTypes.Float32, func(w *writer, v protoreflect.Value) { w.float(v.Float(), 32) })
+	case protoreflect.DoubleKind:
+		return scalar(arrow.PrimitiveTypes.Float64, func(w *writer, v protoreflect.Value) { w.float(v.Float(), 64) })
+	case protoreflect.BytesKind:
+		return scalar(arrow.BinaryTypes.Binary, func(w *writer, v protoreflect.Value) { w.hex(v.Bytes()) })
+	case protoreflect.StringKind:
+		return &protoType{leaf(arrow.BinaryTypes.String), func(w *writer, v protoreflect.Value) error { return w.string(v.String()) }}
+	case protoreflect.EnumKind:
+		return &protoType{leaf(arrow.BinaryTypes.String), func(w *writer, v protoreflect.Value) error {
+			if symbol := f.Enum().Values().ByNumber(v.Enum()); symbol != nil {
+				return w.string(string(symbol.Name()))
+			}
+			return w.string(strconv.Itoa(int(v.Enum())))
+		}}
+	}
+	return c.message(f.Message())
+}

@@ -1,0 +1,137 @@
+package decode
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+)
+
+// The types of a schema, as Confluent's registry names them.
+const (
+	AvroSchema     = "AVRO"
+	ProtobufSchema = "PROTOBUF"
+	JSONSchema     = "JSON"
+)
+
+// Schema is a schema of the registry. It is immutable.
+type Schema struct {
+	Type       string // AvroSchema, ProtobufSchema or JSONSchema
+	Text       string // for Protobuf, either .proto text or a FileDescriptorProto in base64
+	References []Reference
+}
+
+// Reference is a schema that another schema imports. References must not form a cycle.
+type Reference struct {
+	Name   string // an Avro type, or the path of a Protobuf import
+	Schema *Schema
+}
+
+// Imports returns the direct and indirect references, each name once, and each after the references that it needs.
+func (s *Schema) Imports() []Reference {
+	var all []Reference
+	seen := map[string]bool{}
+	var visit func(*Schema)
+	visit = func(s *Schema) {
+		for _, r := range s.References {
+			if !seen[r.Name] {
+				seen[r.Name] = true
+				visit(r.Schema)
+				all = append(all, r)
+			}
+		}
+	}
+	visit(s)
+	return all
+}
+
+// transcoder writes a binary key or value as JSON, and returns its declared type. prefixed means that data followed Confluent's
+// prefix.
+type transcoder func(w *writer, data []byte, prefixed bool) (arrow.DataType, error)
+
+// compiled is a schema that is ready for decoding.
+type compiled struct {
+	schemaType string
+	textBytes  int
+	transcode  transcoder // nil for JSON Schema, whose data is JSON already
+	err        error
+}
+
+func compile(s *Schema, format string) *compiled {
+	c := &compiled{schemaType: s.Type, textBytes: len(s.Text)}
+	for _, r := range s.Imports() {
+		c.textBytes += len(r.Schema.Text)
+	}
+	switch s.Type {
+	case AvroSchema:
+		c.transcode, c.err = compileAvro(s, format == Debezium)
+	case ProtobufSchema:
+		c.transcode, c.err = compileProtobuf(s)
+	case JSONSchema:
+	default:
+		c.err = fmt.Errorf("unknown schema type %q", s.Type)
+	}
+	return c
+}
+
+// maxCachedBytes limits the total text of a decoder's compiled schemas.
+const maxCachedBytes = 4 << 20
+
+// schemaCache compiles each schema once.
+type schemaCache struct {
+	format   string
+	lookup   func(int32) (*Schema, error)
+	fallback *compiled // Config.Default
+	byID     map[int32]*compiled
+	connect  map[string]*connectType // by the schema's text
+	bytes    int
+}
+
+func newSchemaCache(config Config) (*schemaCache, error) {
+	c := &schemaCache{format: config.Format, lookup: config.Schemas, byID: map[int32]*compiled{}, connect: map[string]*connectType{}}
+	if config.Default == nil {
+		return c, nil
+	}
+	c.fallback = compile(config.Default, c.format)
+	if err := errors.Join(c.fallback.err, c.checkFormat(c.fallback)); err != nil {
+		return nil, fmt.Errorf("the default schema: %w", err)
+	}
+	return c, nil
+}
+
+// checkFormat returns an error if the topic's values cannot have the schema's type.
+func (c *schemaCache) checkFormat(s *compiled) error {
+	if strings.EqualFold(s.schemaType, c.format) || c.format == Debezium && s.schemaType != ProtobufSchema {
+		return nil
+	}
+	return fmt.Errorf("the schema has type %s, but the topic has format %s", s.schemaType, c.format)
+}
+
+func (c *schemaCache) get(id int32) (*compiled, error) {
+	if s := c.byID[id]; s != nil {
+		return s, s.err
+	}
+	if c.lookup == nil {
+		return nil, errors.New("there is no schema registry")
+	}
+	found, err := c.lookup(id)
+	if err != nil {
+		return nil, err
+	}
+
+	s := compile(found, c.format)
+	c.reserve(s.textBytes)
+	c.byID[id] = s
+	return s, s.err
+}
+
+// reserve makes room for a schema's text.
+func (c *schemaCache) reserve(bytes int) {
+	c.bytes += bytes
+	if c.bytes > maxCachedBytes {
+		clear(c.byID)
+		clear(c.connect)
+		c.bytes = bytes
+	}
+}
