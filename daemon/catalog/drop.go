@@ -50,6 +50,7 @@ func (c *DropTable) apply(s *State) (Result, error) {
 
 	edit(&s.Namespace.tables).Delete(t.name)
 	edit(&s.TableStore.tables).Delete(t.id)
+	s.TableStore.indexTopic(t.id, false)
 	s.TableStore.changes.add(t.id)
 	if c.IfVersion != 0 && !t.hasRows() || wire.IsTemporary(t.name) {
 		s.purgeEntries(t)
@@ -221,6 +222,12 @@ func (ts *TableStore) lastDropped(name string) *droppedTable {
 		return true
 	})
 	return last
+}
+
+// WasDroppedAfter reports whether a table of a name was dropped or replaced after a time, and is not yet purged.
+func (ts *TableStore) WasDroppedAfter(name string, since time.Time) bool {
+	d := ts.lastDropped(name)
+	return d != nil && d.at.After(since)
 }
 
 // missing returns the "table was dropped" error, with a hint to undrop it.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 type TableStore struct {
 	lastID   TableID // also counts views
 	tables   collections.Map[TableID, *table]
+	topics   collections.Map[TableID, bool] // the tables that are topics
 	dropped  collections.Map[TableID, *droppedTable]
 	purging  collections.Map[TableID, *table] // see purgeStep
 	segments fileMap[segmentRef]              // all referenced segments, including old versions and dropped tables
@@ -27,6 +29,7 @@ type TableStore struct {
 func newTableStore() TableStore {
 	return TableStore{
 		tables:   collections.NewMap[TableID, *table](),
+		topics:   collections.NewMap[TableID, bool](),
 		dropped:  collections.NewMap[TableID, *droppedTable](),
 		purging:  collections.NewMap[TableID, *table](),
 		segments: newFileMap((*segmentRef).code),
@@ -42,6 +45,27 @@ func (ts *TableStore) set(t *table) {
 	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)
 	}
+	ts.indexTopic(t.id, t.options.IsTopic())
+}
+
+func (ts *TableStore) indexTopic(id TableID, isTopic bool) {
+	switch {
+	case isTopic == ts.topics.Contains(id):
+	case isTopic:
+		edit(&ts.topics).Set(id, true)
+	default:
+		edit(&ts.topics).Delete(id)
+	}
+}
+
+// Topics returns the tables that are topics, sorted by name.
+func (ts *TableStore) Topics() (all []*Snapshot) {
+	for _, id := range ts.topics.Keys() {
+		t, _ := ts.tables.Get(id)
+		all = append(all, t.newest)
+	}
+	slices.SortFunc(all, func(a, b *Snapshot) int { return cmp.Compare(a.Name, b.Name) })
+	return all
 }
 
 // tableEvenDropped returns a table, even if it is dropped but not yet purged, or nil.

@@ -17,18 +17,31 @@ import (
 type api struct {
 	key      kmsg.Key
 	min, max int16 // versions
-	handle   func(*call) (kmsg.Response, error)
+	maxBytes int
+
+	// expansion is the most memory for each byte of a decoded request. An element of two bytes can become a large struct.
+	expansion int
+
+	// begin runs before earlier requests have their responses. Unless overlaps is set, the next request waits for the response.
+	begin    func(*call) responder
+	overlaps bool
 }
+
+// responder returns the response to a request, or nil for none. It runs after the earlier responses. An error closes the connection.
+type responder func() (kmsg.Response, error)
 
 // apis has the supported requests. It is constant after initialization.
 var apis = map[kmsg.Key]api{}
 
 func declare[Request kmsg.Request, Response kmsg.Response](key kmsg.Key, min, max int16, handle func(*call, Request) (Response, error)) {
-	apis[key] = api{key, min, max, func(r *call) (kmsg.Response, error) { return handle(r, r.request.(Request)) }}
+	apis[key] = api{key: key, min: min, max: max, maxBytes: maxRequestBytes, expansion: 100, begin: func(r *call) responder {
+		return func() (kmsg.Response, error) { return handle(r, r.request.(Request)) }
+	}}
 }
 
 func init() {
-	apis[kmsg.Produce] = api{key: kmsg.Produce, max: 8} // from version 0, or older librdkafka does not compress; see conn.next
+	// Produce begins at version 0, or older librdkafka does not compress.
+	apis[kmsg.Produce] = api{key: kmsg.Produce, max: 8, maxBytes: maxProduceBytes, expansion: 8, begin: (*call).produce, overlaps: true}
 	declare(kmsg.Fetch, 4, 12, (*call).fetch)
 	declare(kmsg.ListOffsets, 1, 7, (*call).listOffsets)
 	declare(kmsg.InitProducerID, 0, 4, (*call).initProducerID)
@@ -72,14 +85,11 @@ const (
 
 // apiFor returns the type of a request. The protocol has no response for an unknown type or an invalid size.
 func (c *conn) apiFor(key kmsg.Key, size int) (api, error) {
-	limit := maxRequestBytes
-	if key == kmsg.Produce {
-		limit = int(min(c.Memory/2, maxProduceBytes))
-	}
+	a, ok := apis[key]
+	limit := min(a.maxBytes, max(maxRequestBytes, int(c.Memory/2)))
 	if c.isAnonymous() {
 		limit = smallRequestBytes
 	}
-	a, ok := apis[key]
 	switch {
 	case !ok:
 		return a, fmt.Errorf("the request %s (key %d) is not supported, or the client does not use this port's security protocol", key.Name(), key)
@@ -91,17 +101,9 @@ func (c *conn) apiFor(key kmsg.Key, size int) (api, error) {
 	return a, nil
 }
 
-// memoryFor returns the most memory that a request of a size needs when it is decoded. An element of two bytes can become a large struct,
-// but produce requests have no such elements.
-func (a api) memoryFor(size int) int {
-	if a.key == kmsg.Produce {
-		return 8 * size
-	}
-	return 100 * size
-}
-
 // decode parses a request's header and body, which stay in use.
-func (r *call) decode(a api, frame []byte) error {
+func (r *call) decode(frame []byte) error {
+	a := r.api
 	version := int16(binary.BigEndian.Uint16(frame[2:]))
 	r.correlation = int32(binary.BigEndian.Uint32(frame[4:]))
 	r.size = len(frame)

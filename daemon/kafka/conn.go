@@ -43,16 +43,15 @@ type conn struct {
 type call struct {
 	*conn
 	ctx         context.Context // with the caller
+	api         api
 	request     kmsg.Request
 	correlation int32
 	clientID    string
 	size        int  // of the request, in bytes
-	hasRead     bool // see led
+	hasRead     bool // see producedTopic
 	leases      []*share.Lease
 	elements    *share.Lease // until the response is written; nil: none
-
-	// respond returns the response, or nil for none. An error closes the connection.
-	respond func() (kmsg.Response, error)
+	respond     responder
 }
 
 func (s *Server) serve(socket *share.Conn) {
@@ -112,12 +111,11 @@ func (c *conn) next() error {
 		return err
 	}
 	size := int(int32(binary.BigEndian.Uint32(head)))
-	key := kmsg.Key(binary.BigEndian.Uint16(head[4:]))
-	a, err := c.apiFor(key, size)
+	a, err := c.apiFor(kmsg.Key(binary.BigEndian.Uint16(head[4:])), size)
 	if err != nil {
 		return err
 	}
-	r := &call{conn: c}
+	r := &call{conn: c, api: a}
 	r.ctx, err = c.authenticate(access.AsClient(c.socket.Context()))
 	if err != nil {
 		return err
@@ -132,26 +130,21 @@ func (c *conn) next() error {
 			r.end()
 		}
 	}()
-	if err := r.receive(a, size); err != nil {
+	if err := r.receive(size); err != nil {
 		return err
 	}
-	if key != kmsg.Produce {
-		r.respond = func() (kmsg.Response, error) { return a.handle(r) }
-	} else {
-		r.respond = r.produce(r.request.(*kmsg.ProduceRequest))
-		r.release()
-	}
+	r.respond = a.begin(r)
 
 	isQueued = true
 	c.pending <- r
-	if key != kmsg.Produce {
+	if !a.overlaps {
 		<-c.written
 	}
 	return c.login.failure
 }
 
 // receive reads and decodes a request, once there is memory for it. Small requests, such as heartbeats, never wait.
-func (r *call) receive(a api, size int) error {
+func (r *call) receive(size int) error {
 	if size > smallRequestBytes {
 		if _, err := r.reserve(r.requests, size); err != nil {
 			return err
@@ -164,13 +157,13 @@ func (r *call) receive(a api, size int) error {
 		return err
 	}
 	if size > smallRequestBytes {
-		memory, err := r.decoding.Wait(r.ctx, share.CallerOf(r.ctx).User, int64(a.memoryFor(size)))
+		memory, err := r.decoding.Wait(r.ctx, share.CallerOf(r.ctx).User, int64(r.api.expansion*size))
 		if err != nil {
 			return err
 		}
 		defer memory.Close()
 	}
-	if err := r.decode(a, frame[4:]); err != nil {
+	if err := r.decode(frame[4:]); err != nil {
 		return err
 	}
 	return r.chargeElements()
@@ -233,7 +226,7 @@ func (c *conn) writeResponses() {
 			}
 		}
 		r.end()
-		if r.request.Key() != kmsg.Produce.Int16() {
+		if !r.api.overlaps {
 			c.written <- struct{}{}
 		}
 	}

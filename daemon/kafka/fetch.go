@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -33,6 +34,7 @@ type fetchable struct {
 // fetchPlan is the response to a fetch in one catalog state, without its records.
 type fetchPlan struct {
 	response *kmsg.FetchResponse
+	tables   []catalog.TableID
 	parts    []fetchable
 	bytes    int64 // an estimate
 	hasError bool
@@ -57,27 +59,33 @@ func (r *call) fetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 
 // awaitRecords waits until the local catalog state has enough records for a fetch, or an error.
 func (r *call) awaitRecords(req *kmsg.FetchRequest) fetchPlan {
+	view := r.view()
+	plan := r.planFetch(req, view, nil, false)
+	if plan.isReady(req) {
+		return plan
+	}
 	committed := make(chan struct{}, 1)
-	for _, asked := range req.Topics {
-		if t, err := topic.Resolve(r.ctx, r.view(), asked.Topic, access.Read); err == nil {
-			defer r.Topics.Watch(t.Table.ID, committed)()
-		}
+	for _, id := range plan.tables {
+		defer r.Topics.Watch(id, committed)()
 	}
-	timeout := time.NewTimer(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
-	defer timeout.Stop()
-	for isLate := false; ; {
-		plan := r.planFetch(req, r.view(), nil, false)
-		if isLate || plan.hasError || plan.bytes >= int64(req.MinBytes) {
-			return plan
+
+	ctx, cancel := context.WithTimeout(r.ctx, min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
+	defer cancel()
+	for !plan.isReady(req) && ctx.Err() == nil {
+		if r.view() == view { // otherwise a commit may have preceded Watch
+			select {
+			case <-committed:
+			case <-ctx.Done():
+			}
 		}
-		select {
-		case <-committed:
-		case <-timeout.C:
-			isLate = true
-		case <-r.ctx.Done():
-			return plan
-		}
+		view = r.view()
+		plan = r.planFetch(req, view, nil, false)
 	}
+	return plan
+}
+
+func (p fetchPlan) isReady(req *kmsg.FetchRequest) bool {
+	return p.hasError || p.bytes >= int64(req.MinBytes)
 }
 
 // planFetch checks the partitions of a fetch in a catalog state. If failure is set, all partitions get that error. Errors are reported
@@ -87,7 +95,10 @@ func (r *call) planFetch(req *kmsg.FetchRequest, view *catalog.State, failure er
 	for i, asked := range req.Topics {
 		parts := make([]kmsg.FetchResponseTopicPartition, len(asked.Partitions))
 		plan.response.Topics[i] = kmsg.FetchResponseTopic{Topic: asked.Topic, Partitions: parts}
-		t, refusal := r.ledIn(view, failure, asked.Topic)
+		t, refusal := r.led(view, failure, asked.Topic, access.Read)
+		if refusal == nil {
+			plan.tables = append(plan.tables, t.Table.ID)
+		}
 		for j := range parts {
 			f := fetchable{t, &asked.Partitions[j], &parts[j]}
 			err := f.begin(refusal)
@@ -103,18 +114,6 @@ func (r *call) planFetch(req *kmsg.FetchRequest, view *catalog.State, failure er
 		}
 	}
 	return plan
-}
-
-// ledIn returns a topic that this node leads and the caller may read, or else failure.
-func (r *call) ledIn(view *catalog.State, failure error, name string) (*topic.Topic, error) {
-	if failure != nil {
-		return nil, failure
-	}
-	t, err := topic.Resolve(r.ctx, view, name, access.Read)
-	if err != nil {
-		return nil, err
-	}
-	return t, r.Topics.CheckLeads(t)
 }
 
 // begin fills in the partition's bounds, and checks the offset.
@@ -228,7 +227,7 @@ func (r *call) listOffsets(req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsRespo
 	view, failure := r.read(r.ctx)
 	res := &kmsg.ListOffsetsResponse{}
 	for _, asked := range req.Topics {
-		t, refusal := r.ledIn(view, failure, asked.Topic)
+		t, refusal := r.led(view, failure, asked.Topic, access.Read)
 		listed := kmsg.ListOffsetsResponseTopic{Topic: asked.Topic}
 		for _, part := range asked.Partitions {
 			p := kmsg.NewListOffsetsResponseTopicPartition()

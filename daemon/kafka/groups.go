@@ -64,9 +64,8 @@ func (r *call) joinGroup(req *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, e
 	from := group.Client{ID: r.clientID, Host: "/" + host}
 	id := fmt.Sprintf("%.100s-%s", *cmp.Or(req.InstanceID, &r.clientID), rand.Text())
 	answer := make(chan *kmsg.JoinGroupResponse, 1)
-	owners := topic.GroupOwners(r.view(), req.Group)
 	_, refusal := r.withGroup(req.Group, r.size+1024, func(g *group.Group) code.Code {
-		if g.IsNew() && owners != nil && !slices.ContainsFunc(owners, func(user string) bool { return topic.MayActFor(r.ctx, user) }) {
+		if g.IsNew() && !topic.MayStartGroup(r.ctx, r.view(), req.Group) {
 			return code.GroupAuthorizationFailed
 		}
 		for i, p := range req.Protocols {

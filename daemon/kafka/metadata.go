@@ -136,6 +136,18 @@ func (r *call) resolveNewest(name string, need access.Need) (*topic.Topic, error
 	return topic.Resolve(r.ctx, view, name, need)
 }
 
+// led returns a topic that this node leads. failure is the error of the read that returned view, and takes precedence.
+func (r *call) led(view *catalog.State, failure error, name string, need access.Need) (*topic.Topic, error) {
+	if failure != nil {
+		return nil, failure
+	}
+	t, err := topic.Resolve(r.ctx, view, name, need)
+	if err != nil {
+		return nil, err
+	}
+	return t, r.Topics.CheckLeads(t)
+}
+
 // describeTopic lists the leader as the only replica, because the storage layer provides redundancy. Without leader epochs, clients do not
 // check for truncation, which cannot happen.
 func describeTopic(t *topic.Topic) kmsg.MetadataResponseTopic {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/topic"
 	"github.com/tarnlake/tarn/daemon/topic/code"
 	"github.com/tarnlake/tarn/daemon/topic/record"
@@ -32,7 +31,8 @@ const minProduceTimeout = time.Second
 
 // produce queues the batches of a request, and returns a function that waits for their commits. Every value of acks waits for the commit,
 // but acks=0 gets no response.
-func (r *call) produce(req *kmsg.ProduceRequest) func() (kmsg.Response, error) {
+func (r *call) produce() responder {
+	req := r.request.(*kmsg.ProduceRequest)
 	res := &kmsg.ProduceResponse{Topics: make([]kmsg.ProduceResponseTopic, len(req.Topics))}
 	var all []produced
 	seen := map[topicPartition]bool{}
@@ -55,6 +55,7 @@ func (r *call) produce(req *kmsg.ProduceRequest) func() (kmsg.Response, error) {
 		}
 	}
 	req.Topics = nil // the call outlives its lease on their memory
+	r.release()
 
 	return func() (kmsg.Response, error) {
 		ctx, cancel := context.WithTimeout(r.ctx, max(time.Duration(req.TimeoutMillis)*time.Millisecond, minProduceTimeout))
@@ -77,23 +78,16 @@ func (r *call) producedTopic(req *kmsg.ProduceRequest, name string) (*topic.Topi
 	case req.TransactionID != nil:
 		return nil, errTransactions
 	}
-	return r.led(name, topic.Produce)
+	t, err := r.led(r.view(), nil, name, topic.Produce)
+	if err != nil && !r.hasRead { // the local catalog state may lag
+		r.hasRead = true
+		view, failure := r.read(r.ctx)
+		return r.led(view, failure, name, topic.Produce)
+	}
+	return t, err
 }
 
 var errTransactions = code.Errorf(code.TransactionalIDAuthorizationFailed, "Kafka transactions are not supported by Tarn; remove transactional.id, and use an idempotent producer")
-
-// led returns a topic that this node leads. It trusts the local catalog state only if that has the topic.
-func (r *call) led(name string, need access.Need) (*topic.Topic, error) {
-	t, err := topic.Resolve(r.ctx, r.view(), name, need)
-	if err != nil && !r.hasRead {
-		r.hasRead = true
-		t, err = r.resolveNewest(name, need)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return t, r.Topics.CheckLeads(t)
-}
 
 // append validates and queues a batch.
 func (r *call) append(t *topic.Topic, part kmsg.ProduceRequestTopicPartition) (_ *topic.Append, records int32, _ error) {

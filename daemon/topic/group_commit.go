@@ -155,14 +155,7 @@ func (g *groupCommit) commit() (due time.Time) {
 	return due
 }
 
-// callers returns the distinct producers, for the audit log.
-func (g *groupCommit) callers() (by []audit.Caller) {
-	for _, a := range g.batches {
-		for _, c := range a.by {
-			if !slices.Contains(by, c) {
-				by = append(by, c)
-			}
-		}
-	}
-	return by
+// callers returns the producers, for the audit log.
+func (g *groupCommit) callers() []audit.Caller {
+	return audit.Distinct(g.batches, func(a *Append) []audit.Caller { return a.by })
 }

@@ -3,7 +3,6 @@ package topic
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -67,16 +66,18 @@ func parseOffset(p wire.Position) (Offset, bool) {
 	return o, ok
 }
 
-// GroupOwners returns the users who own committed offsets of a group, in any topic.
-func GroupOwners(view *catalog.State, group string) (users []string) {
+// MayStartGroup reports whether the caller may be the first member of a group: it has no committed offsets, or some are the caller's.
+func MayStartGroup(ctx context.Context, view *catalog.State, group string) bool {
+	isFree := true
 	for _, t := range All(context.Background(), view, access.Describe) {
 		for _, o := range t.Offsets(group) {
-			if !slices.Contains(users, o.User) {
-				users = append(users, o.User)
+			if MayActFor(ctx, o.User) {
+				return true
 			}
+			isFree = false
 		}
 	}
-	return users
+	return isFree
 }
 
 // OffsetChanges collects changes of one group's offsets for one commit; see Service.CommitOffsets.

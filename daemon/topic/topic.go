@@ -110,11 +110,9 @@ func of(view *catalog.State, t *catalog.Snapshot) (*Topic, error) {
 
 // All returns the topics on which the caller meets a need, sorted by name.
 func All(ctx context.Context, view *catalog.State, need access.Need) (all []*Topic) {
-	for _, table := range access.Tables(ctx, view, need) {
-		if table.Options.IsTopic() {
-			t, _ := of(view, table) // the catalog has validated the options
-			all = append(all, t)
-		}
+	for _, table := range access.Topics(ctx, view, need) {
+		t, _ := of(view, table) // the catalog has validated the options
+		all = append(all, t)
 	}
 	return all
 }

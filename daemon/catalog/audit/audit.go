@@ -78,6 +78,18 @@ func CallersOf(ctx context.Context) []Caller {
 	return []Caller{c}
 }
 
+// Distinct returns the clients behind the requests that share a commit, without repetitions.
+func Distinct[Request any](all []Request, callers func(Request) []Caller) (by []Caller) {
+	for _, r := range all {
+		for _, c := range callers(r) {
+			if !slices.Contains(by, c) {
+				by = append(by, c)
+			}
+		}
+	}
+	return by
+}
+
 // CallerOf returns the identity of a principal.
 func CallerOf(p auth.Principal) Caller {
 	name := p.Name

@@ -573,21 +573,9 @@ func (gr *group) writePartition(t *catalog.Snapshot, fresh []*request, b *buffer
 	return []newSegment{*s}, nil
 }
 
-// callersOf returns the distinct clients behind a group commit's appends, for the audit log.
-func callersOf(all []*request) (by []audit.Caller) {
-	for _, r := range all {
-		for _, c := range r.by {
-			if !slices.Contains(by, c) {
-				by = append(by, c)
-			}
-		}
-	}
-	return by
-}
-
 // commit commits a group commit's segments and replies to its requests. It returns the requests to retry after a rejection.
 func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*request) {
-	by := callersOf(next.requests)
+	by := audit.Distinct(next.requests, func(r *request) []audit.Caller { return r.by })
 	if failpoint.On(failpoint.AckEarly) {
 		gr.answerEach(next, 0, 0)
 		next.all = nil
