@@ -50,6 +50,7 @@ type Node struct {
 	Since     time.Time     `json:"since,omitzero"`   // when it entered this state
 
 	MaintenanceUntil time.Time `json:"maintenance_until,omitzero"` // see SetMaintenance
+	BrokerSuspended  bool      `json:"broker_suspended,omitempty"` // see SuspendBroker
 }
 
 // LockedOut reports whether the cluster refuses the node's certificate, because an operator evicted it. A node that was evicted

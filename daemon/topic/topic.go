@@ -170,9 +170,9 @@ func (s *Service) commitMoves(ctx context.Context, moves []catalog.MovePosition)
 	return s.Engine.Must(ctx, catalog.Command{Change: all})
 }
 
-// Brokers returns the nodes that are up and have a Kafka port.
+// Brokers returns the nodes that are up and have a Kafka port, unless they are suspended.
 func Brokers(view *catalog.State) []*catalog.Node {
-	return slices.DeleteFunc(view.Topology.Nodes(), func(n *catalog.Node) bool { return n.State != catalog.NodeUp || n.Kafka == "" })
+	return slices.DeleteFunc(view.Topology.Nodes(), func(n *catalog.Node) bool { return n.State != catalog.NodeUp || n.Kafka == "" || n.BrokerSuspended })
 }
 
 // Leader returns the broker that leads all partitions of the topic, or nil.

@@ -1,6 +1,7 @@
 // Package leader has the jobs that only the leader of the catalog runs:
 //
 //	membership.go  pings all nodes, marks them up, down or lost, and assigns Raft replicas and votes
+//	broker.go      suspends Kafka brokers that do not answer
 //	handover.go    transfers the leadership if this node stops, has a wrong clock or a slow log
 //	evict.go       evicts disks that stay down
 //

@@ -46,6 +46,7 @@ type term struct {
 
 	indexes      map[string]uint64 // applied log index of each node, from its last answer
 	answerStreak map[string]int    // successive rounds in which a node has answered
+	missStreak   map[string]int    // or has not answered
 	inUse        map[string]inUse  // versions that queries of each node read
 
 	ahead       map[string]time.Duration // clock differences in the last round; see clock.Compare
@@ -61,6 +62,7 @@ func (l *term) round(ctx context.Context) error {
 	}
 	view := l.Engine.Catalog.View()
 	l.evaluateNodes(ctx, view, l.ping(ctx, view))
+	l.suspendBrokers(ctx, view)
 	if l.yield(ctx, view) {
 		return nil
 	}
