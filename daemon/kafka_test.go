@@ -194,6 +194,18 @@ func TestTopicCompaction(t *testing.T) {
 	wantEqual(t, "after DELETE", k.log("t", 0), "105:x=1 end 106")
 }
 
+func TestTopicDirtyRatio(t *testing.T) {
+	r, k := newBroker(t, ", topic_cleanup = 'compact', topic_config = 'min.cleanable.dirty.ratio=0.4'")
+	k.produce("t", anonymous, keyed("a=1", "b=1", "c=1"))
+	r.cleanTopics(0)
+	k.produce("t", anonymous, keyed("a=2"))
+	r.cleanTopics(0)
+	wantEqual(t, "a quarter is new", k.log("t", 0), "0:a=1 1:b=1 2:c=1 3:a=2 end 4")
+	r.query("ALTER TABLE t SET (topic_config = 'min.cleanable.dirty.ratio=0.2')")
+	r.cleanTopics(0)
+	wantEqual(t, "with a lower ratio", k.log("t", 0), "1:b=1 2:c=1 3:a=2 end 4")
+}
+
 func TestOnlyProducersAddRecords(t *testing.T) {
 	r, k := newBroker(t, ", topic_partitions = 2")
 	k.produce("t", anonymous, keyed("a=1"))
@@ -206,6 +218,8 @@ func TestOnlyProducersAddRecords(t *testing.T) {
 		`ALTER TABLE t RESET (topic)`:                                    "topic",
 		`ALTER TABLE t SET (topic_partitions = 1)`:                       "cannot be removed",
 		`ALTER TABLE t SET (topic_retention = 'soon')`:                   "not a duration",
+		`ALTER TABLE t SET (topic_config = 'segment.ms=soon')`:           "want a number",
+		`ALTER TABLE t SET (topic_config = 'preallocate')`:               "unknown configuration",
 		`CREATE TABLE u (x BIGINT) WITH (topic = 'raw')`:                 "fixed columns",
 		`CREATE TABLE u (x BIGINT) WITH (topic = 'json')`:                "not supported",
 		`CREATE TABLE u (x BIGINT) WITH (topic_retention = '1 day')`:     "is not a topic",
@@ -227,7 +241,12 @@ func TestOnlyProducersAddRecords(t *testing.T) {
 	wantEqual(t, "renamed", k.produce("renamed", anonymous, keyed("b=2")), "1")
 	r.query(strings.Replace(r.query("SHOW CREATE TABLE renamed")[0], "renamed", "again", 1))
 	wantEqual(t, "from SHOW CREATE TABLE", k.log("again", 0), "end 0")
-	for _, name := range []string{"system.topics", "system.new", "_private", "a b"} {
+	for _, name := range []string{"_schemas", "__debezium-heartbeat.x"} {
+		wantEqual(t, name, k.describe(name), code.None)
+		wantEqual(t, name, k.produce(name, anonymous, keyed("a=1")), "0")
+	}
+	wantEqual(t, "in SQL", fmt.Sprint(r.query(`SELECT count(*) FROM _schemas`), r.query(`SELECT count(*) FROM "__debezium-heartbeat".x`)), "[1] [1]")
+	for _, name := range []string{"system.topics", "system.new", ".private", "a b"} {
 		if k.describe(name) == code.None {
 			t.Errorf("topic %q was created", name)
 		}
@@ -355,7 +374,9 @@ func TestTopicLeaderFailsOver(t *testing.T) {
 	wantEqual(t, "on the leader", c.kafkaAs(first, token).produce("t", sender{7, 0, 0}, keyed("a=1")), "0")
 
 	c.stop(first)
-	c.until("the node to be down", func() bool { return len(topic.Brokers(c.running().engine.Catalog.View())) == 2 })
+	c.until("the broker to be suspended", func() bool {
+		return slices.ContainsFunc(c.running().engine.Catalog.View().Topology.Nodes(), func(n *catalog.Node) bool { return n.BrokerSuspended })
+	})
 	k := c.kafkaAs(leader(), token)
 	wantEqual(t, "a retry", k.produce("t", sender{7, 0, 0}, keyed("a=1")), "0")
 	wantEqual(t, "the next batch", k.produce("t", sender{7, 0, 1}, keyed("b=2")), "1")

@@ -16,6 +16,10 @@ type TopicOptions struct {
 	RetentionBytes     string `json:"retention_bytes,omitempty"`     // stored bytes for each partition; default: no limit
 	TombstoneRetention string `json:"tombstone_retention,omitempty"` // a duration; default 1 day
 	MaxBatchBytes      string `json:"max_batch_bytes,omitempty"`     // of a produced record batch; default and limit MaxTopicBatchBytes
+
+	// Config has the Kafka configurations that have no field, as in "segment.ms=600000,min.insync.replicas=2". In AlterTable it changes only
+	// the configurations that it names, and "segment.ms=" resets that configuration.
+	Config string `json:"config,omitempty"`
 }
 
 // Values and limits of TopicOptions.

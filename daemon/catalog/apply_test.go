@@ -83,7 +83,6 @@ func TestCreateTableRefuses(t *testing.T) {
 		"no name":             func(c *wire.CreateTable) { c.Name = "" },
 		"slash":               func(c *wire.CreateTable) { c.Name = "a/b" },
 		"dot":                 func(c *wire.CreateTable) { c.Name = ".t" },
-		"underscore":          func(c *wire.CreateTable) { c.Name = "_t" },
 		"umlaut":              func(c *wire.CreateTable) { c.Name = "für" },
 		"long name":           func(c *wire.CreateTable) { c.Name = strings.Repeat("a", 256) },
 		"no fields":           func(c *wire.CreateTable) { c.Fields = nil },

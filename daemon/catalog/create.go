@@ -222,8 +222,8 @@ func checkTableName(name string) error {
 	bad := strings.IndexFunc(name, func(r rune) bool {
 		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || r == '_' || r == '-' || r == '.')
 	})
-	if name == "" || len(name) > schema.MaxNameBytes || bad >= 0 || name[0] == '.' || name[0] == '_' {
-		return fault.Errorf(fault.InvalidArgument, "table name %.80q: want 1 to %d letters, digits, '_', '-' or '.', the first of them a letter, a digit or '-'", name, schema.MaxNameBytes)
+	if name == "" || len(name) > schema.MaxNameBytes || bad >= 0 || name[0] == '.' {
+		return fault.Errorf(fault.InvalidArgument, "table name %.80q: want 1 to %d letters, digits, '_', '-' or '.', without a leading '.'", name, schema.MaxNameBytes)
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func checkTopicOptions(o wire.TableOptions) error {
 		return fault.Errorf(fault.InvalidArgument, "the storage policy of a topic cannot archive or delete rows").WithHint("to delete old records, use the option topic_retention")
 	}
 	_, err := ParseTopic(o.Topic)
-	return err
+	return cmp.Or(err, CheckTopicConfig(o.Topic.Config))
 }
 
 func mergeTopicOptions(old, changed wire.TopicOptions) wire.TopicOptions {
@@ -92,6 +92,7 @@ func mergeTopicOptions(old, changed wire.TopicOptions) wire.TopicOptions {
 		Format: override(old.Format, changed.Format), Partitions: cmp.Or(changed.Partitions, old.Partitions), Cleanup: override(old.Cleanup, changed.Cleanup),
 		Retention: override(old.Retention, changed.Retention), RetentionBytes: override(old.RetentionBytes, changed.RetentionBytes),
 		TombstoneRetention: override(old.TombstoneRetention, changed.TombstoneRetention), MaxBatchBytes: override(old.MaxBatchBytes, changed.MaxBatchBytes),
+		Config: mergeTopicConfig(old.Config, changed.Config),
 	}
 }
 

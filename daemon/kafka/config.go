@@ -35,31 +35,33 @@ var configs = map[string]config{
 	"max.message.bytes":   {func(o *wire.TopicOptions) *string { return &o.MaxBatchBytes }, strconv.Itoa(wire.MaxTopicBatchBytes), false},
 }
 
-// fixedConfigs are the topic configs that cannot be changed. The first value is reported; the other values are accepted.
-var fixedConfigs = map[string][]string{
-	"message.timestamp.type":         {"CreateTime"},
-	"compression.type":               {"producer"},
-	"min.insync.replicas":            {"1", "2"},
-	"flush.messages":                 {"1"},
-	"min.compaction.lag.ms":          {"0"},
-	"unclean.leader.election.enable": {"false"},
+// fixedConfigs are the configurations that have the same value in every topic.
+var fixedConfigs = map[string]string{
+	"message.timestamp.type":         "CreateTime",
+	"compression.type":               "producer",
+	"flush.messages":                 "1",
+	"min.compaction.lag.ms":          "0",
+	"unclean.leader.election.enable": "false",
 }
 
-// fileConfigs tune Kafka's log files, and have no effect that a client could rely on. Frameworks set them on their own topics.
-var fileConfigs = []string{"segment.bytes", "segment.ms", "segment.index.bytes", "min.cleanable.dirty.ratio"}
+// otherConfigs has the defaults of the configurations in the option topic_config.
+var otherConfigs = catalog.DefaultTopicConfig()
+
+// changeableConfigs has the names of configs and otherConfigs.
+var changeableConfigs = slices.Concat(slices.Sorted(maps.Keys(configs)), slices.Sorted(maps.Keys(otherConfigs)))
 
 // setConfig sets the option for a configuration. A nil value resets it.
 func setConfig(o *wire.TopicOptions, name string, value *string) error {
 	c, isOption := configs[name]
 	switch fixed := fixedConfigs[name]; {
-	case fixed != nil && value != nil && !slices.Contains(fixed, *value):
-		return code.Errorf(code.InvalidConfig, "%s can only be %s", name, strings.Join(fixed, " or "))
-	case fixed != nil || slices.Contains(fileConfigs, name) && (value == nil || isNumber(*value)):
+	case fixed != "" && value != nil && *value != fixed:
+		return code.Errorf(code.InvalidConfig, "%s can only be %s", name, fixed)
+	case fixed != "":
 		return nil
-	case slices.Contains(fileConfigs, name):
-		return code.Errorf(code.InvalidConfig, "%s must be a number", name)
+	case otherConfigs[name] != "":
+		return setOtherConfig(o, name, value)
 	case !isOption:
-		return code.Errorf(code.InvalidConfig, "the topic configuration %.100q is not supported; use %s", name, strings.Join(slices.Sorted(maps.Keys(configs)), ", "))
+		return code.Errorf(code.InvalidConfig, "the topic configuration %.100q is not supported; use %s", name, strings.Join(changeableConfigs, ", "))
 	}
 
 	text, err := c.optionFor(*cmp.Or(value, &c.standard))
@@ -72,9 +74,16 @@ func setConfig(o *wire.TopicOptions, name string, value *string) error {
 	return nil
 }
 
-func isNumber(text string) bool {
-	_, err := strconv.ParseFloat(text, 64)
-	return err == nil
+func setOtherConfig(o *wire.TopicOptions, name string, value *string) error {
+	pair := name + "="
+	if value != nil {
+		pair += strings.ReplaceAll(*value, ",", ";") // a comma would begin another configuration
+		if err := catalog.CheckTopicConfig(pair); err != nil {
+			return code.Errorf(code.InvalidConfig, "%v", err)
+		}
+	}
+	o.Config += "," + pair
+	return nil
 }
 
 var errEmpty = errors.New("it is empty")
@@ -113,8 +122,17 @@ func describeOptions(o wire.TopicOptions, names []string) (all []kmsg.DescribeCo
 		}
 		all = append(all, d)
 	}
-	for name, values := range fixedConfigs {
-		all = append(all, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &values[0], ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig})
+	set := catalog.SplitTopicConfig(o.Config)
+	for name, standard := range otherConfigs {
+		d := kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &standard, Source: kmsg.ConfigSourceDefaultConfig}
+		if value, isSet := set[name]; isSet {
+			d.Value = &value
+			d.Source = kmsg.ConfigSourceDynamicTopicConfig
+		}
+		all = append(all, d)
+	}
+	for name, value := range fixedConfigs {
+		all = append(all, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value, ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig})
 	}
 	slices.SortFunc(all, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
 	return slices.DeleteFunc(all, func(d kmsg.DescribeConfigsResponseResourceConfig) bool {
@@ -165,7 +183,7 @@ func (r *call) replaceConfigs(req *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigs
 	incremental := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: req.ValidateOnly}
 	for _, asked := range req.Resources {
 		changes := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName}
-		for name := range configs {
+		for _, name := range changeableConfigs {
 			changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
 		}
 		for _, c := range asked.Configs {

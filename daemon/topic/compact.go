@@ -3,6 +3,7 @@ package topic
 import (
 	"context"
 	"math/rand/v2"
+	"strconv"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -20,18 +21,14 @@ const (
 	compactionStep = 100_000 // offsets in one scan for the key map
 	maxKeys        = 300_000 // in the key map, of about 50 bytes each; a step may exceed it
 
-	smallTopic = 1_000_000 // rows up to which any new record is worth a compaction
+	smallTopic = 1_000_000 // rows up to which any new record is worth a compaction, by default
 )
 
 // compact compacts the partitions of a topic that have expired tombstones, or enough new records to pay for a scan of their keys.
 func (s *Service) compact(ctx context.Context, t *Topic, now time.Time) error {
-	dirty := int64(0)
+	isDue := t.isCompactionDue()
 	for p := range t.Partitions {
-		dirty += t.End(p) - t.compacted(p)
-	}
-	rows := t.Table.Commit.TotalRows
-	for p := range t.Partitions {
-		isDirty := t.compacted(p) < t.End(p) && (rows <= smallTopic || 2*dirty >= rows)
+		isDirty := t.compacted(p) < t.End(p) && isDue
 		if !isDirty && t.expiredTombstones(p, now) == 0 {
 			continue
 		}
@@ -44,6 +41,20 @@ func (s *Service) compact(ctx context.Context, t *Topic, now time.Time) error {
 		}
 	}
 	return nil
+}
+
+// isCompactionDue reports whether the share of new records exceeds the topic's dirty ratio.
+func (t *Topic) isCompactionDue() bool {
+	dirty := int64(0)
+	for p := range t.Partitions {
+		dirty += t.End(p) - t.compacted(p)
+	}
+	rows := t.Table.Commit.TotalRows
+	ratio, err := strconv.ParseFloat(catalog.SplitTopicConfig(t.Table.Options.Topic.Config)[catalog.DirtyRatioConfig], 64)
+	if err != nil { // it is not set
+		return rows <= smallTopic || 2*dirty >= rows
+	}
+	return float64(min(dirty, rows)) > ratio*float64(rows)
 }
 
 func (t *Topic) compacted(p int32) int64 { return max(t.offset(compactedPrefix, p), t.Start(p)) }

@@ -54,7 +54,8 @@ Options of a Kafka topic:
   topic-retention-bytes=N   size limit of a partition
   topic-tombstone-retention=TIME
                             how long compaction keeps tombstones
-  topic-max-batch-bytes=N   size limit of a produced record batch`,
+  topic-max-batch-bytes=N   size limit of a produced record batch
+  topic-config=NAME=VALUE   another of Kafka's configurations`,
 		Example: `  tarn table alter orders add "note VARCHAR"
   tarn table alter orders rename price unit_price
   tarn table alter orders widen quantity 'DECIMAL(12,2)'

@@ -15,6 +15,7 @@ import (
 var OptionNames = []string{
 	"flush_interval", "retain_versions", "retain_for", "profile", "tier", "scheme", "storage_policy", "lookup", "text", "primary_key", "sequence_by",
 	"topic", "topic_partitions", "topic_cleanup", "topic_retention", "topic_retention_bytes", "topic_tombstone_retention", "topic_max_batch_bytes",
+	"topic_config",
 }
 
 // optionOf returns a pointer to the field of o for a name in OptionNames, or nil.
@@ -25,6 +26,7 @@ func optionOf(o *wire.TableOptions, name string) any {
 		"lookup": &o.Lookup, "text": &o.Text, "primary_key": &o.PrimaryKey, "sequence_by": &o.SequenceBy,
 		"topic": &o.Topic.Format, "topic_partitions": &o.Topic.Partitions, "topic_cleanup": &o.Topic.Cleanup, "topic_retention": &o.Topic.Retention,
 		"topic_retention_bytes": &o.Topic.RetentionBytes, "topic_tombstone_retention": &o.Topic.TombstoneRetention, "topic_max_batch_bytes": &o.Topic.MaxBatchBytes,
+		"topic_config": &o.Topic.Config,
 	}[name]
 }
 

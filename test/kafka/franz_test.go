@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // poll returns the next n records.
@@ -79,7 +80,7 @@ func TestAdministration(t *testing.T) {
 	c := connect(t, n.broker(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	admin := kadm.NewClient(c)
 	createTopic(t, c, "t", 2, map[string]*string{"retention.ms": new("604800000")})
-	for config, refusal := range map[string]error{"flush.messages=1": nil, "retention.ms=soon": kerr.InvalidConfig, "unknown=1": kerr.InvalidConfig, "message.timestamp.type=LogAppendTime": kerr.InvalidConfig} {
+	for config, refusal := range map[string]error{"flush.messages=1": nil, "retention.ms=soon": kerr.InvalidConfig, "unknown=1": kerr.InvalidConfig, "min.insync.replicas=3": kerr.InvalidConfig, "message.timestamp.type=LogAppendTime": kerr.InvalidConfig} {
 		name, value, _ := strings.Cut(config, "=")
 		want(t, config, must(admin.ValidateCreateTopics(ctx, 1, 1, map[string]*string{name: &value}, "u"))["u"].Err, refusal)
 	}
@@ -101,6 +102,26 @@ func TestAdministration(t *testing.T) {
 	want(t, "rows", n.sql("SELECT count(*) FROM t"), "2")
 	must(admin.DeleteTopic(ctx, "t"))
 	want(t, "topics", n.sql("SELECT count(*) FROM system.topics"), "0")
+}
+
+func TestConfigsReadBack(t *testing.T) {
+	t.Parallel()
+	c := connect(t, startNode(t).broker())
+	admin := kadm.NewClient(c)
+	changed := func() (text string) {
+		for _, c := range must(admin.DescribeTopicConfigs(patient(t), "t"))[0].Configs {
+			if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				text += c.Key + "=" + *c.Value + " "
+			}
+		}
+		return text
+	}
+	createTopic(t, c, "t", 1, map[string]*string{"min.insync.replicas": new("2"), "segment.bytes": new("52428800"), "segment.ms": new("600000")})
+	want(t, "created", changed(), "min.insync.replicas=2 segment.bytes=52428800 segment.ms=600000 ")
+	must(admin.AlterTopicConfigs(patient(t), []kadm.AlterConfig{{Name: "segment.ms", Op: kadm.DeleteConfig}, {Name: "min.cleanable.dirty.ratio", Value: new("0.01")}}, "t"))
+	want(t, "altered", changed(), "min.cleanable.dirty.ratio=0.01 min.insync.replicas=2 segment.bytes=52428800 ")
+	must(admin.AlterTopicConfigsState(patient(t), []kadm.AlterConfig{{Name: "segment.ms", Value: new("1")}}, "t"))
+	want(t, "replaced", changed(), "segment.ms=1 ")
 }
 
 func TestTokensOverTLS(t *testing.T) {

@@ -94,7 +94,7 @@ func TestKafkaConnect(t *testing.T) {
 
 	config := fmt.Sprintf("bootstrap.servers=%s\ngroup.id=connect\nlisteners=http://%s:8083\nplugin.discovery=service_load\n", n.broker(), worker.ip)
 	for _, name := range []string{"config", "offset", "status"} {
-		config += fmt.Sprintf("%s.storage.topic=connect-%[1]s\n%[1]s.storage.replication.factor=-1\n", name)
+		config += fmt.Sprintf("%s.storage.topic=_connect-%[1]s\n%[1]s.storage.replication.factor=-1\n", name)
 	}
 	config += "key.converter=org.apache.kafka.connect.json.JsonConverter\nvalue.converter=org.apache.kafka.connect.json.JsonConverter\n"
 	worker.start(java(t, "org.apache.kafka.connect.cli.ConnectDistributed", writeFile(worker.dir, "connect.properties", config)), "Finished starting connectors and tasks")
