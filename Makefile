@@ -143,8 +143,8 @@ test-kafka: build java-tools bin/jars/kafka.installed ## real Kafka clients, Deb
 kafka-short: build
 	$(call KAFKA_TESTS,) -short .
 
-bench-streams: build java-tools bin/jars/kafka.installed ## producers beside Apache Kafka, and the latency on three nodes (8 minutes)
-	$(call KAFKA_TESTS,$(KAFKA_JARS)) -run '^$$' -bench '$(or $(WORK),.)' -benchtime 1x .
+bench-streams: build java-tools bin/jars/kafka.installed ## producers beside Apache Kafka, the latency on three nodes, and 200 topics (12 minutes); WORK=regexp FOR=10s narrow it down; PROFILES=dir
+	$(call KAFKA_TESTS,$(KAFKA_JARS) TARN_BENCH_FOR=$(FOR) TARN_BENCH_PROFILES=$(abspath $(PROFILES))) -run '^$$' -bench '$(or $(WORK),.)' -benchtime 1x .
 
 test-s3: bin/versitygw ## vaults in a bucket of a real S3 server, which it builds, with faults of the network
 	TARN_S3_SERVER=$(CURDIR)/bin/versitygw $(GO) test -count=1 $(SHORT) ./tiering/vault/...

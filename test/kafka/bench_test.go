@@ -1,12 +1,14 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -48,37 +50,100 @@ func events(n int) (all [][]byte) {
 // durable makes Kafka flush each batch before its response, as Tarn does.
 var durable = map[string]*string{"flush.messages": new("1")}
 
-// eachBroker runs a benchmark once on Kafka and once on Tarn, in a new topic.
-func eachBroker(b *testing.B, brokers map[string]*process, name string, run func(b *testing.B, p *process, topic string)) {
-	for _, broker := range []string{"kafka", "tarn"} {
-		b.Run(name+"/"+broker, func(b *testing.B) {
-			createTopic(b, connect(b, brokers[broker].broker()), name, 1, durable)
-			run(b, brokers[broker], name)
+// runTime returns how long each case runs: a minute, or TARN_BENCH_FOR.
+func runTime() time.Duration {
+	return must(time.ParseDuration(cmp.Or(os.Getenv("TARN_BENCH_FOR"), "1m")))
+}
+
+// profiled makes a node serve the profiles for process.profile.
+func profiled(n *node) []string { return []string{"--http", n.ip + ":7461", "--profiles", "on"} }
+
+// profile writes a node's CPU profile of the next runTime into the directory TARN_BENCH_PROFILES, if that is set.
+func (p *process) profile(b *testing.B) (wait func()) {
+	var wg sync.WaitGroup
+	if dir := os.Getenv("TARN_BENCH_PROFILES"); dir != "" {
+		wg.Go(func() {
+			res := must(http.Get(fmt.Sprintf("http://%s:7461/debug/pprof/profile?seconds=%.0f", p.ip, runTime().Seconds())))
+			defer res.Body.Close()
+			writeFile(dir, strings.ReplaceAll(b.Name(), "/", "-")+".pprof", string(must(io.ReadAll(res.Body))))
+		})
+	}
+	return wg.Wait
+}
+
+// settledCPU returns the CPU time of a process once it has finished its merges, and so uses less than 3 % of a core.
+func (p *process) settledCPU() time.Duration {
+	for {
+		before := p.cpu()
+		time.Sleep(3 * time.Second)
+		if now := p.cpu(); now-before < 90*time.Millisecond {
+			return now
+		}
+	}
+}
+
+const typedEvents = `(id BIGINT, "at" TIMESTAMPTZ, "user" VARCHAR, country VARCHAR, page VARCHAR, agent VARCHAR, amount DECIMAL(9,2)) WITH (topic = 'json')`
+
+// BenchmarkProduce compares one node with one Kafka broker. Each client waits for its response. x-kafka is a ratio of CPU times, or of
+// rates for the Java producer.
+func BenchmarkProduce(b *testing.B) {
+	n := startNode(b)
+	n.kill()
+	n.serve(profiled(n)...)
+	brokers := map[string]*process{"kafka": startKafka(b), "tarn": n.process}
+	values := events(1 << 20)
+	for _, shape := range [][2]int{{32, 100}, {4, 10_000}} {
+		kafka := 0.0
+		for _, name := range []string{"kafka", "tarn", "json"} {
+			b.Run(fmt.Sprintf("%dx%d/%s", shape[0], shape[1], name), func(b *testing.B) {
+				p := cmp.Or(brokers[name], n.process)
+				topic := fmt.Sprint(name, shape[1])
+				if name == "json" {
+					n.sql("CREATE TABLE " + topic + " " + typedEvents)
+				} else {
+					createTopic(b, connect(b, p.broker()), topic, 1, durable)
+				}
+				if name != "kafka" {
+					defer p.profile(b)()
+				}
+
+				before := p.cpu()
+				records, bytes := produceFor(b, runTime(), p.broker(), topic, shape[0], shape[1], values)
+				micros := float64((p.settledCPU() - before).Microseconds()) / records
+				b.ReportMetric(micros, "cpu-µs/record")
+				b.ReportMetric(records/runTime().Seconds(), "records/s")
+				compare(b, name, &kafka, micros)
+				if name != "kafka" {
+					want(b, "rows", n.sql("SELECT count(*) FROM "+topic), fmt.Sprint(int(records)))
+					b.ReportMetric(100*number(n.sql("SELECT bytes FROM system.tables WHERE name = '"+topic+"'"))/bytes, "stored-%")
+				}
+			})
+		}
+	}
+
+	kafka := 0.0
+	for _, name := range []string{"kafka", "tarn"} {
+		b.Run("java/"+name, func(b *testing.B) {
+			createTopic(b, connect(b, brokers[name].broker()), "java", 1, durable)
+			records := fmt.Sprint(10_000 * int(runTime().Seconds()))
+			args := "--num-records " + records + " --throughput -1 --record-size 167 --topic java --bootstrap-server " + brokers[name].broker()
+			out := run(b, java(b, "org.apache.kafka.tools.ProducerPerformance", strings.Fields(args)...), "")
+			rate := number(regexp.MustCompile(records + ` records sent, ([\d.]+)`).FindStringSubmatch(out)[1])
+			b.ReportMetric(rate, "records/s")
+			compare(b, name, &kafka, rate)
 		})
 	}
 }
 
-// BenchmarkProduce compares one node with one Kafka broker, for a minute each. Each client waits for its response.
-func BenchmarkProduce(b *testing.B) {
-	n := startNode(b)
-	brokers := map[string]*process{"kafka": startKafka(b), "tarn": n.process}
-	values := events(1 << 20)
-	for _, shape := range [][2]int{{32, 100}, {4, 10_000}} {
-		eachBroker(b, brokers, fmt.Sprintf("%dx%d", shape[0], shape[1]), func(b *testing.B, p *process, topic string) {
-			before := p.cpu()
-			records, bytes := produceFor(b, time.Minute, p.broker(), topic, shape[0], shape[1], values)
-			b.ReportMetric(float64((p.cpu()-before).Microseconds())/records, "cpu-µs/record")
-			b.ReportMetric(records/time.Minute.Seconds(), "records/s")
-			if p == n.process {
-				stored := must(strconv.ParseFloat(n.sql("SELECT bytes FROM system.tables WHERE name = '"+topic+"'"), 64))
-				b.ReportMetric(100*stored/bytes, "stored-%")
-			}
-		})
+func number(text string) float64 { return must(strconv.ParseFloat(text, 64)) }
+
+// compare stores Kafka's result, or reports the ratio to it.
+func compare(b *testing.B, name string, kafka *float64, result float64) {
+	if name == "kafka" {
+		*kafka = result
+	} else if *kafka > 0 {
+		b.ReportMetric(result / *kafka, "x-kafka")
 	}
-	eachBroker(b, brokers, "java", func(b *testing.B, p *process, topic string) {
-		out := run(b, java(b, "org.apache.kafka.tools.ProducerPerformance", strings.Fields("--num-records 600000 --throughput -1 --record-size 167 --topic "+topic+" --bootstrap-server "+p.broker())...), "")
-		b.ReportMetric(must(strconv.ParseFloat(regexp.MustCompile(`600000 records sent, ([\d.]+)`).FindStringSubmatch(out)[1], 64)), "records/s")
-	})
 }
 
 // produceFor returns the number of records that some clients have produced in a time, and the size of their values.
@@ -94,7 +159,9 @@ func produceFor(b *testing.B, d time.Duration, broker, topic string, clients, ba
 				mu.Lock()
 				next := values[int(records)%(len(values)-batch):][:batch]
 				records += float64(batch)
-				bytes += float64(len(slices.Concat(next...)))
+				for _, value := range next {
+					bytes += float64(len(value))
+				}
 				mu.Unlock()
 				for _, value := range next {
 					c.Produce(ctx, &kgo.Record{Topic: topic, Value: value}, func(_ *kgo.Record, err error) { must(0, err) })
@@ -105,36 +172,4 @@ func produceFor(b *testing.B, d time.Duration, broker, topic string, clients, ba
 	}
 	wg.Wait()
 	return records, bytes
-}
-
-// BenchmarkLatency measures the time from produce to consume on three nodes, for 20 seconds at each rate.
-func BenchmarkLatency(b *testing.B) {
-	nodes, token := startCluster(b, 3)
-	values := events(1 << 16)
-	for _, rate := range []int{5000, 20_000, 50_000} {
-		b.Run(fmt.Sprint(rate, "-per-second"), func(b *testing.B) {
-			topic := fmt.Sprint("t", rate)
-			records := 20 * rate
-			producer := connect(b, nodes[0].broker(), withToken(token), kgo.ProducerLinger(0))
-			createTopic(b, producer, topic, 4, nil)
-			consumer := connect(b, nodes[1].broker(), withToken(token), kgo.ConsumeTopics(topic))
-			must(producer.ProduceSync(patient(b), &kgo.Record{Topic: topic}).First())
-			poll(b, consumer, 1)
-			go func() {
-				began := time.Now()
-				for i := range records {
-					due := began.Add(time.Duration(i) * time.Second / time.Duration(rate))
-					time.Sleep(time.Until(due))
-					producer.Produce(b.Context(), &kgo.Record{Topic: topic, Value: values[i%len(values)], Timestamp: due}, nil)
-				}
-			}()
-			var delays []time.Duration
-			for ctx := patient(b); len(delays) < records && ctx.Err() == nil; {
-				consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { delays = append(delays, time.Since(r.Timestamp)) })
-			}
-			slices.Sort(delays)
-			b.ReportMetric(float64(delays[records/2].Milliseconds()), "p50-ms")
-			b.ReportMetric(float64(delays[records*99/100].Milliseconds()), "p99-ms")
-		})
-	}
 }

@@ -39,7 +39,7 @@ func TestFaults(t *testing.T) {
 	for round := range faults {
 		first := round * records / faults
 		end := (round + 1) * records / faults
-		leader := leaderOf(nodes)
+		leader := leaderOf(nodes, "t")
 		produced := make(chan struct{})
 		go func() {
 			defer close(produced)
@@ -66,8 +66,8 @@ func TestFaults(t *testing.T) {
 	want(t, "table", nodes[1].sql(`SELECT count(*), count(DISTINCT "offset"), max("offset") FROM t`), fmt.Sprintf("%d,%d,%d", records, each, each-1))
 }
 
-func leaderOf(nodes []*node) *node {
-	name := nodes[0].sql("SELECT max(leader) FROM system.topics")
+func leaderOf(nodes []*node, topic string) *node {
+	name := nodes[0].sql("SELECT max(leader) FROM system.topics WHERE topic = '" + topic + "'")
 	return nodes[slices.IndexFunc(nodes, func(n *node) bool { return name == "node-"+strings.ReplaceAll(n.ip, ".", "-") })]
 }
 
