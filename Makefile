@@ -207,6 +207,7 @@ fuzz: ## every fuzz target for FUZZTIME each
 	done
 
 demo: build sql ## a guided tour; INPUT=path/to/files uses your own, ROWS=n changes the size
+	$(GO) build -o bin/produce ./tools/produce
 	INPUT='$(INPUT)' ROWS='$(ROWS)' ./demo.sh
 
 # With BASE there are no peers, so the benchmark program needs no cgo.

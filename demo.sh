@@ -16,7 +16,7 @@ rows=${ROWS:-2000000}
 lake=demo-lake
 mnt=$lake/mnt
 bin=$PWD/bin/tarn
-server= mount= made= started=$SECONDS
+server= broker= mount= made= started=$SECONDS
 interrupted=130 # the exit status of Ctrl-C: 0 once the tour is over
 
 main() {
@@ -74,6 +74,20 @@ shop_tour() {
   say 'What a query reads, and what it skips:'
   run "tarn query --explain \"SELECT count(*), sum(total) FROM orders WHERE ordered_at >= TIMESTAMP '2025-12-01 00:00:00'\""
   time_travel orders total
+  if [ -x "${bin%/*}/produce" ]; then show_events; fi
+}
+
+show_events() {
+  say 'A table can be a Kafka topic. Any Kafka client can send its events; bin/produce is like kcat -P.'
+  run "tarn query \"CREATE TABLE payments (id BIGINT PRIMARY KEY, total DECIMAL(9,2)) WITH (topic = 'json', changes = '7 days')\""
+  run "printf '%s\\n' '{\"id\": 1, \"total\": 19.90}' '{\"id\": 2, \"total\": 5}' | bin/produce $broker payments"
+  run "tarn query 'SELECT * FROM payments ORDER BY id'"
+  say 'An event is an upsert. A new field adds a column, and an event that does not fit is kept with its reason.'
+  run "printf '%s\\n' '{\"id\": 2, \"total\": 7.50, \"method\": \"card\"}' '{\"id\": 3, \"total\": \"free\"}' | bin/produce $broker payments"
+  run "tarn query 'SELECT * FROM payments ORDER BY id'"
+  run "tarn query 'SELECT decode(value) AS value, reason FROM payments\$rejects'"
+  say "The table's change feed:"
+  run 'tarn changes payments --since 1'
 }
 
 # --- the tour of the user's own files --------------------------------------
@@ -276,23 +290,24 @@ busy() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 start_node() {
   say "A node in $lake/node."
   local port
-  for port in $(seq 7460 2 7558); do
+  for port in $(seq 7460 3 7557); do
     if start_at "$port"; then
       export TARN_ADDR=127.0.0.1:$port
+      broker=127.0.0.1:$((port + 2))
       grep 'ready at' "$lake/server.log"
       echo
       run 'tarn status'
       return
     fi
   done
-  die 'no two ports from 7460 to 7559 are free'
+  die 'no three ports from 7460 to 7559 are free'
 }
 
-# start_at PORT starts the node there and on the next port, unless somebody
+# start_at PORT starts the node there and on the next two ports, unless somebody
 # else has one of them.
 start_at() {
-  local command="server --dir $lake/node --listen 127.0.0.1:$1 --http 127.0.0.1:$(($1 + 1))"
-  if busy "$1" || busy $(($1 + 1)); then return 1; fi
+  local command="server --dir $lake/node --listen 127.0.0.1:$1 --http 127.0.0.1:$(($1 + 1)) --kafka 127.0.0.1:$(($1 + 2))"
+  if busy "$1" || busy $(($1 + 1)) || busy $(($1 + 2)); then return 1; fi
   # shellcheck disable=SC2086 # words on purpose
   bound "$bin" $command >"$lake/server.log" 2>&1 &
   server=$!

@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"encoding/binary"
 	"iter"
-	"math/rand/v2"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -13,7 +11,6 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/zeebo/xxh3"
 )
 
 // Diff is the difference between two versions of a table.
@@ -85,14 +82,14 @@ func (d *Diff) Batches() iter.Seq2[arrow.RecordBatch, error] {
 			yield(nil, err)
 			return
 		}
-		removed := func(row xxh3.Uint128) bool {
+		removed := func(row schema.RowHash) bool {
 			if moved[row] == 0 {
 				return true
 			}
 			moved[row]--
 			return false
 		}
-		added := func(row xxh3.Uint128) bool { // moved now counts the rows that were not found among the removed ones
+		added := func(row schema.RowHash) bool { // moved now counts the rows that were not found among the removed ones
 			if moved[row] == 0 {
 				return false
 			}
@@ -129,7 +126,7 @@ func (d *Diff) Count() (removed, added int64, err error) {
 
 // moved counts the later version's candidate rows by hash, to recognize rows that a merge has only moved to another segment. It
 // returns nil if rows were only added or only removed.
-func (d *Diff) moved() (map[xxh3.Uint128]int32, error) {
+func (d *Diff) moved() (map[schema.RowHash]int32, error) {
 	if d.removed.size == 0 || d.added.size == 0 {
 		return nil, nil
 	}
@@ -138,12 +135,12 @@ func (d *Diff) moved() (map[xxh3.Uint128]int32, error) {
 			WithHint("compare versions that are closer together")
 	}
 
-	moved := make(map[xxh3.Uint128]int32, d.added.size)
+	moved := make(map[schema.RowHash]int32, d.added.size)
 	for batch, err := range d.added.rows.Batches() {
 		if err != nil {
 			return nil, err
 		}
-		for _, row := range hashRows(batch) {
+		for _, row := range schema.HashRows(batch.Columns()) {
 			moved[row]++
 		}
 	}
@@ -152,7 +149,7 @@ func (d *Diff) moved() (map[xxh3.Uint128]int32, error) {
 
 // each yields one half of a diff, with "-" or "+" as the first column. differs selects rows by hash; nil selects all rows. It
 // returns false if yield did, or after an error.
-func (s side) each(as *arrow.Schema, differs func(xxh3.Uint128) bool, yield func(arrow.RecordBatch, error) bool) bool {
+func (s side) each(as *arrow.Schema, differs func(schema.RowHash) bool, yield func(arrow.RecordBatch, error) bool) bool {
 	for batch, err := range s.rows.Batches() {
 		columns := []arrow.Array(nil)
 		if err == nil {
@@ -178,12 +175,12 @@ func (s side) each(as *arrow.Schema, differs func(xxh3.Uint128) bool, yield func
 }
 
 // chosen filters a batch down to the rows whose hash satisfies differs, and returns its columns. A nil differs keeps all rows.
-func chosen(batch arrow.RecordBatch, differs func(xxh3.Uint128) bool) ([]arrow.Array, error) {
+func chosen(batch arrow.RecordBatch, differs func(schema.RowHash) bool) ([]arrow.Array, error) {
 	if differs == nil {
 		return batch.Columns(), nil
 	}
 	var rows []int32
-	for i, row := range hashRows(batch) {
+	for i, row := range schema.HashRows(batch.Columns()) {
 		if differs(row) {
 			rows = append(rows, int32(i))
 		}
@@ -197,44 +194,4 @@ func chosen(batch arrow.RecordBatch, differs func(xxh3.Uint128) bool) ([]arrow.A
 		}
 	}
 	return columns, nil
-}
-
-// rowSeed keeps a writer from choosing rows with equal hashes, which would hide a change.
-var rowSeed = rand.Uint64()
-
-// hashRows returns one hash per row.
-func hashRows(batch arrow.RecordBatch) []xxh3.Uint128 {
-	hashes := make([]xxh3.Uint128, batch.NumRows())
-	var row []byte
-	for i := range hashes {
-		row = row[:0]
-		for _, c := range batch.Columns() {
-			row = appendValue(row, c, i)
-		}
-		hashes[i] = xxh3.Hash128Seed(row, rowSeed)
-	}
-	return hashes
-}
-
-// appendValue appends an encoding of value i of a column, for hashing rows. Only equal values have the same encoding.
-func appendValue(to []byte, c arrow.Array, i int) []byte {
-	if c.IsNull(i) {
-		return append(to, 0)
-	}
-	if own, ok := c.(array.ExtensionArray); ok {
-		return appendValue(to, own.Storage(), i)
-	}
-	to = append(to, 1)
-	width, fixed := c.DataType().(arrow.FixedWidthDataType)
-	if fixed && width.BitWidth()%8 == 0 && len(c.Data().Children()) == 0 && c.Data().Dictionary() == nil {
-		size := width.BitWidth() / 8
-		at := (c.Data().Offset() + i) * size
-		return append(to, c.Data().Buffers()[1].Bytes()[at:at+size]...)
-	}
-	text := c.ValueStr(i)
-	if s, ok := c.(*array.String); ok {
-		text = s.Value(i)
-	}
-	to = binary.AppendUvarint(to, uint64(len(text)))
-	return append(to, text...)
 }

@@ -53,7 +53,7 @@ func New(cfg Config) *Console {
 	for pattern, page := range map[string]func(*visit){
 		"GET /{$}": overview, "GET /plots": plots, "GET /cluster": cluster, "GET /tables": tables, "GET /table": table,
 		"POST /upload": c.upload, "POST /load": c.load, "POST /load-command": showLoadCommand,
-		"GET /access": access, "GET /sql": editor, "POST /sql": runSQL, "POST /complete": complete,
+		"GET /streams": streams, "GET /access": access, "GET /sql": editor, "POST /sql": runSQL, "POST /complete": complete,
 		"GET /activity": activity, "GET /queries": queries, "GET /backups": backups, "POST /kill": kill, "POST /logout": c.logout,
 	} {
 		mux.Handle(pattern, c.authenticated(page))

@@ -42,7 +42,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/statement/sidecar"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
-	"github.com/tarnlake/tarn/daemon/topic"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
@@ -393,7 +392,7 @@ func (n *Node) openStorage(background context.Context) error {
 	n.backups = &backup.Service{Engine: n.engine, Cluster: n.id.Cluster, Now: n.clock.Now, Meter: n.meters.Begin, Places: roots.Store, Logger: n.cfg.Logger}
 	n.backups.StoreAudit = func(ctx context.Context) error { return n.api.StoreAudit(ctx) }
 	n.api = n.newAPI()
-	n.broker.topics = topic.New(topic.Config{Engine: n.engine, Node: n.id.Node, Memory: n.cfg.MemoryLimit / 8, Rows: n.api.Rows, CheckSpace: n.disks.checkLogSpace})
+	n.broker.topics = n.api.Topics
 
 	if n.id.Fresh {
 		err = n.id.MarkInitialized(n.cfg.Dir)

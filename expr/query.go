@@ -91,6 +91,9 @@ type At struct {
 	Version int64     `json:"version,omitempty"`
 	Time    time.Time `json:"time,omitzero"`
 
+	// Since, if set, restricts a change feed to the changes after this version of its table. It is an error if any of them has expired.
+	Since int64 `json:"since,omitempty"`
+
 	// Table, if set, pins the table by id, in case its name is reused by another table. If empty, the table is found by name.
 	Table string `json:"table,omitempty"`
 }

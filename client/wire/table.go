@@ -89,6 +89,9 @@ type TableOptions struct {
 
 	Topic TopicOptions `json:"topic,omitzero"`
 
+	// Changes gives the table a change feed, which keeps each change for this duration, such as "7 days". The value Auto drops the feed.
+	Changes string `json:"changes,omitempty"`
+
 	// Noncanonical lists the integer columns that a loaded file wrote in a non-canonical form, such as 17850.0. Loads add to
 	// it. See Widen.Exact.
 	Noncanonical []string `json:"noncanonical,omitempty"`
@@ -169,12 +172,20 @@ type TableInfo struct {
 	Partitions  int                `json:"partitions"`
 	View        *View              `json:"view,omitempty"` // nil: it is a table
 
+	// Since repeats expr.At.Since of the request.
+	Since int64 `json:"since,omitempty"`
+
 	// Restricted is set if the caller may not read all rows and values. Rows, Bytes, Segments and Partitions are then zero.
 	Restricted bool `json:"restricted,omitempty"`
 
 	// Restriction identifies the rows, columns and values in a restricted caller's files; "": all. Only ActionWatch and ActionWatchTable set
 	// it. Schema and PartitionBy then describe the filtered files, and ActionWatchTable counts the visible Segments.
 	Restriction string `json:"restriction,omitempty"`
+}
+
+// At returns the selection of the described rows for a query.
+func (info TableInfo) At() expr.At {
+	return expr.At{Version: info.Version, Table: info.ID, Since: info.Since}
 }
 
 // PartitionText returns the partition expressions, such as "country, day(at)".

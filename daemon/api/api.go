@@ -28,6 +28,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/statement"
 	"github.com/tarnlake/tarn/daemon/statement/relay"
+	"github.com/tarnlake/tarn/daemon/topic"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/job"
@@ -76,6 +77,7 @@ type Config struct {
 // Server is the API of one node. It is safe for concurrent use.
 type Server struct {
 	Logins *Logins
+	Topics *topic.Service // close it after the engine's ingester
 
 	service      *service
 	gate         *gate
@@ -104,8 +106,9 @@ func New(c Config) *Server {
 	if c.ResultCache > 0 {
 		q.results = resultcache.New(c.ResultCache)
 	}
-	c.Metrics.MustRegister(topics{e.Catalog}.maxLag())
 	watchResultCache(c.Metrics, q.results)
+	q.streams = newStreams(c, q)
+	c.Metrics.MustRegister(q.streams.gauges()...)
 	tx := newTransactions(e)
 	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}
 	st := &statements{
@@ -117,7 +120,7 @@ func New(c Config) *Server {
 	h := handlers{}
 	handle(h, wire.ActionConsoleLink, c.ConsoleLink)
 	logins := &Logins{tokens: &tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers}, client: openid.New()}
-	for _, part := range append(adminParts(c, q.auditor), logins, t, q, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c, q.auditor), logins, t, q, q.streams, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
 	q.system = newSystem(c, h, q, live, memory)
@@ -126,6 +129,7 @@ func New(c Config) *Server {
 
 	return &Server{
 		Logins:       logins,
+		Topics:       q.streams.topics,
 		service:      &service{catalog: e.Catalog, queries: q, activities: live, statements: st, writes: w, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
 		gate:         &gate{ready: c.Ready, work: c.Work, scanMemory: c.ScanMemory, metrics: counters, logger: c.Logger},
 		transactions: tx,
@@ -202,9 +206,9 @@ func (s *Server) DeleteUnheld(ctx context.Context, table string, where *expr.Exp
 	return err
 }
 
-// Jobs returns the background jobs that write the stored system tables.
+// Jobs returns the background jobs that write the stored system tables, fill typed topics and change feeds, and call webhooks.
 func (s *Server) Jobs() []job.Job {
-	return append(s.service.activities.recorder.jobs(), s.service.queries.auditor.jobs()...)
+	return slices.Concat(s.service.activities.recorder.jobs(), s.service.queries.auditor.jobs(), s.service.queries.streams.jobs())
 }
 
 // Refused implements auth.Guard.Refused.

@@ -36,6 +36,9 @@ func (s *positions) move(ctx context.Context, req wire.MovePosition) error {
 	if err == nil {
 		err = t.CheckNotTopic("moving a position")
 	}
+	if err == nil && catalog.IsOwnPosition(req.Name) {
+		err = fault.Errorf(fault.InvalidArgument, "position %q: names that begin with $ are reserved for change feeds and topics", req.Name)
+	}
 	if err != nil {
 		return err
 	}

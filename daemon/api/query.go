@@ -37,6 +37,7 @@ type queries struct {
 	running     running
 	registry    *activity.Registry
 	system      *system
+	streams     *streams
 	auditor     *auditor
 	revocations revocations
 	filtered    *filtered.Service

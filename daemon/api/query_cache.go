@@ -41,6 +41,7 @@ func (s *queries) prepareCached(ctx context.Context, request []byte, evict func(
 			return nil, err
 		}
 		noteText(ctx, d)
+		s.streams.awaitFeeds(ctx, d.SQL)
 		if err := s.checkSchemaVersion(ctx, d.SchemaVersion); err != nil {
 			return nil, err
 		}

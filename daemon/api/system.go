@@ -76,8 +76,10 @@ func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.
 		"system.policies":         computed(systable.Policies, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.PolicyInfo { return l.Policies })),
 		"system.tags":             computed(systable.Tags, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.TagInfo { return l.Tags })),
 		"system.masks":            computed(systable.Masks, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.MaskInfo { return l.Masks })),
-		"system.topics":           computed(systable.Topics, topics{c.Engine.Catalog}.partitions),
-		"system.consumer_offsets": computed(systable.ConsumerOffsets, topics{c.Engine.Catalog}.offsets),
+		"system.topics":           computed(systable.Topics, q.streams.partitions),
+		"system.consumer_offsets": computed(systable.ConsumerOffsets, q.streams.offsets),
+		"system.change_feeds":     computed(systable.ChangeFeeds, q.streams.changeFeeds),
+		"system.webhooks":         computed(systable.Webhooks, listed(h, wire.ActionWebhooks, func(l wire.WebhookList) []wire.WebhookInfo { return l.Webhooks })),
 		"system.partitions":       computed(systable.Partitions, q.partitions),
 		"system.backups":          computed(systable.Backups, func(ctx context.Context) ([]systable.Backup, error) { return listBackups(ctx, c) }),
 	}}

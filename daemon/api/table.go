@@ -116,6 +116,12 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 		}
 	}
 
+	if typed, err := s.queries.streams.withFormat(ctx, req); err != nil {
+		return wire.TableInfo{}, err
+	} else if typed != nil {
+		return s.createTable(ctx, *typed)
+	}
+
 	r, err := s.proposeAlter(ctx, req)
 	if err != nil {
 		return wire.TableInfo{}, err

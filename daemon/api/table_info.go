@@ -27,7 +27,9 @@ func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInf
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	return infoFor(ctx, view, t), nil
+	info := infoFor(ctx, view, t)
+	info.Since = at.Since
+	return info, nil
 }
 
 // describeView describes a view with its current result columns.

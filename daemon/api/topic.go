@@ -4,22 +4,15 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"iter"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/systable"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/feed/webhook"
 	"github.com/tarnlake/tarn/daemon/topic"
-	"github.com/tarnlake/tarn/expr"
 )
-
-// Rows runs a query for another port than Flight, with the rights and the quota of the caller in the context.
-func (s *Server) Rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
-	return s.service.queries.rows(ctx, q)
-}
 
 // Do runs an action for another port than Flight. Its handler must check the caller's grants; see wire.Declaration.ByGrants.
 func (s *Server) Do(ctx context.Context, action string, request any) error {
@@ -30,30 +23,38 @@ func (s *Server) Do(ctx context.Context, action string, request any) error {
 	return err
 }
 
-// topics lists the topics that a caller may read, for system tables and metrics.
-type topics struct{ catalog *replica.Catalog }
-
 func partitionOf(t *topic.Topic, p int32) systable.TopicPartition {
-	return systable.TopicPartition{Topic: t.Table.Name, Partition: int64(p), Start: t.Start(p), End: t.End(p)}
+	format := t.Source.Options.Topic.Format
+	if t.Feed != nil {
+		format = "changes"
+	}
+	return systable.TopicPartition{Topic: t.Name, Format: format, Partition: int64(p), Start: t.Start(p), End: t.End(p), Unapplied: t.Unapplied(p)}
 }
 
-func (s topics) partitions(ctx context.Context) (all []systable.TopicPartition, _ error) {
-	view, err := s.catalog.Read(ctx)
+// partitions lists the partitions of the topics that the caller may read.
+func (s *streams) partitions(ctx context.Context) (all []systable.TopicPartition, _ error) {
+	view, err := s.topics.Engine.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, t := range topic.All(ctx, view, access.Read) {
+		rejected, err := s.topics.Rejected(ctx, t)
+		if err != nil {
+			return nil, err
+		}
 		leader := cmp.Or(t.Leader(), &catalog.Node{})
 		for p := range t.Partitions {
-			all = append(all, partitionOf(t, p))
-			all[len(all)-1].Leader = leader.Name
+			row := partitionOf(t, p)
+			row.Leader = leader.Name
+			row.Rejected = rejected[p]
+			all = append(all, row)
 		}
 	}
 	return all, nil
 }
 
-func (s topics) offsets(ctx context.Context) ([]systable.ConsumerOffset, error) {
-	view, err := s.catalog.Read(ctx)
+func (s *streams) offsets(ctx context.Context) ([]systable.ConsumerOffset, error) {
+	view, err := s.topics.Engine.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -69,14 +70,62 @@ func offsetsIn(ctx context.Context, view *catalog.State) (all []systable.Consume
 	return all
 }
 
-// maxLag returns a gauge without labels, because metrics are readable without a login and names of topics are not.
-func (s topics) maxLag() prometheus.Collector {
-	opts := prometheus.GaugeOpts{Name: "tarn_kafka_max_consumer_lag", Help: "The largest lag of a consumer group in a partition, in offsets."}
-	return prometheus.NewGaugeFunc(opts, func() float64 {
-		lag := int64(0)
-		for _, o := range offsetsIn(context.Background(), s.catalog.View()) {
-			lag = max(lag, o.Lag())
+// changeFeeds lists the feeds that the caller may read.
+func (s *streams) changeFeeds(ctx context.Context) (all []*catalog.Feed, _ error) {
+	view, err := s.topics.Engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range topic.All(ctx, view, access.Read) {
+		if t.Feed != nil {
+			all = append(all, t.Feed)
 		}
-		return float64(lag)
-	})
+	}
+	return all, nil
+}
+
+// gauges returns metrics without labels, because metrics are readable without a login and names of tables are not.
+func (s *streams) gauges() []prometheus.Collector {
+	ctx := context.Background()
+	gauge := func(name, help string, value func(*catalog.State) int64) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value(s.topics.Engine.Catalog.View())) })
+	}
+	return []prometheus.Collector{
+		gauge("tarn_kafka_max_consumer_lag", "The largest lag of a consumer group in a partition, in offsets.", func(view *catalog.State) (lag int64) {
+			for _, o := range offsetsIn(ctx, view) {
+				lag = max(lag, o.Lag())
+			}
+			return lag
+		}),
+		gauge("tarn_kafka_rejected_records", "Records of typed topics that wait in a table of rejected records.", func(view *catalog.State) (n int64) {
+			for _, t := range topic.All(ctx, view, access.Describe) {
+				if rejects := t.Rejects(); rejects != nil {
+					n += rejects.Commit.TotalRows
+				}
+			}
+			return n
+		}),
+		gauge("tarn_feed_max_lag_versions", "The largest number of table versions that a change feed has not reached.", func(view *catalog.State) (lag int64) {
+			for _, t := range topic.All(ctx, view, access.Describe) {
+				if t.Feed != nil && !t.Feed.IsBroken {
+					lag = max(lag, int64(t.Source.Version-t.Feed.Reached))
+				}
+			}
+			return lag
+		}),
+		gauge("tarn_webhook_max_lag", "The largest number of changes that a webhook has not delivered.", func(view *catalog.State) (lag int64) {
+			for _, w := range webhook.Describe(view) {
+				lag = max(lag, w.Lag)
+			}
+			return lag
+		}),
+		gauge("tarn_webhooks_failing", "Webhooks that are retrying or stopped.", func(view *catalog.State) (n int64) {
+			for _, w := range webhook.Describe(view) {
+				if w.State != wire.WebhookActive && view.Following() == nil {
+					n++
+				}
+			}
+			return n
+		}),
+	}
 }

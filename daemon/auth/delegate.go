@@ -59,6 +59,11 @@ func AsOwner(ctx context.Context, name string, role Role) context.Context {
 	return context.WithValue(ctx, principalKey{}, owner)
 }
 
+// AsWebhook returns a context for the queries of a webhook, which reads with the rights of a role.
+func AsWebhook(ctx context.Context, webhook string, role Role) context.Context {
+	return context.WithValue(ctx, principalKey{}, Principal{Name: "webhook " + webhook, Role: role, ID: "webhook " + string(role) + " " + webhook})
+}
+
 // IsDelegated reports whether tarn-sqld makes a call on behalf of a statement. In a cluster, the header alone proves nothing, because any
 // client can send it.
 func IsDelegated(ctx context.Context) bool {

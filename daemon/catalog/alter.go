@@ -36,7 +36,7 @@ func (c *AlterTable) audit(_ *State, r Result) audit.Entry {
 
 func (c *AlterTable) apply(s *State) (Result, error) {
 	a := wire.AlterTable(*c)
-	if err := s.checkManages(a.Name); err != nil {
+	if err := cmp.Or(s.checkManages(a.Name), s.checkNotCompanion(a.Name, "altered")); err != nil {
 		return Result{}, err
 	}
 	if err := s.CheckCreates(s.caller(), a.RenameTo); err != nil && a.RenameTo != "" {

@@ -19,6 +19,14 @@ func (s *State) Apply(cmd Command, index uint64) (*State, Result) {
 	return now.execute(cmd)
 }
 
+// Private returns a copy of s for the uncommitted changes of a transaction. Companion tables follow these changes only at the commit,
+// because their ids are not reserved.
+func (s *State) Private() *State {
+	next := *s
+	next.isPrivate = true
+	return &next
+}
+
 // execute returns the state after a catalog command, without advancing Raft index or time. It returns s for a rejection or a retry.
 func (s *State) execute(cmd Command) (*State, Result) {
 	if cmd.Change == nil {
@@ -36,6 +44,9 @@ func (s *State) execute(cmd Command) (*State, Result) {
 
 	next := *s
 	r, err := cmd.Change.apply(&next)
+	if err == nil && !s.isPrivate {
+		err = next.syncCompanions(s)
+	}
 	r.Index = cmp.Or(r.Index, s.index) // a retry has the index of its first entry
 	if err != nil {
 		r.Err = fault.FromError(err)

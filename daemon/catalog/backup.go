@@ -139,7 +139,7 @@ func (c *ApplyBackup) changes() (all []Change) {
 		all = append(all, (*AddVault)(&v))
 	}
 	for _, name := range c.Drop {
-		all = append(all, &DropTable{Name: name})
+		all = append(all, &DropTable{Name: name, copied: true})
 	}
 	for _, commit := range c.Tables {
 		all = append(all, commit)
@@ -247,6 +247,7 @@ func (t table) redefined(as *table) *table {
 	maps.Copy(t.schemas, as.schemas)
 	t.sort = as.sort
 	t.rules = as.rules
+	t.webhooks = as.webhooks
 
 	pending := t.lastCommit()
 	pending.SchemaID = as.newest.Schema.ID

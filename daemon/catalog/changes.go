@@ -3,6 +3,8 @@ package catalog
 import (
 	"iter"
 	"slices"
+
+	"github.com/tarnlake/tarn/expr"
 )
 
 // ChangesSince returns the segment entries that the snapshot has and an earlier version v lacks, and the reverse, in table order. A
@@ -99,6 +101,20 @@ type tableChange struct {
 // keptChanges is the minimum number of table changes that a changeLog keeps.
 const keptChanges = 1 << 14
 
+// since returns the tables that were changed after an earlier copy of the log, in ascending order.
+func (l changeLog) since(before changeLog) (ids []TableID) {
+	for _, c := range []*tableChange{l.recent, l.older} {
+		for ; c != nil && c != before.recent; c = c.previous {
+			ids = append(ids, c.table)
+		}
+		if c != nil {
+			break
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
 func (l *changeLog) add(table TableID) {
 	if l.len == keptChanges {
 		if l.older != nil {
@@ -108,4 +124,53 @@ func (l *changeLog) add(table TableID) {
 	}
 	l.recent = &tableChange{table, l.index, l.recent}
 	l.len++
+}
+
+// DetailTransaction is the Commit.Detail of the versions with a transaction's rows.
+const DetailTransaction = "in a transaction"
+
+// CommitsAfter yields the part of a table's history after a version. The versions of a transaction come together, because only the last of
+// them is a consistent state.
+func CommitsAfter(history []Commit, v Version) iter.Seq[[]Commit] {
+	return func(yield func([]Commit) bool) {
+		first, _ := findVersion(history, v+1)
+		for rest := history[first:]; len(rest) > 0; {
+			n := 1
+			for n < len(rest) && rest[n].isAtomicWith(rest[0]) && rest[n].Detail == DetailTransaction {
+				n++
+			}
+			if !yield(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
+}
+
+// ChangesRows reports whether a version may have other rows than the previous version.
+func (c Commit) ChangesRows() bool {
+	return c.Operation == operationRollback || c.Operation != OperationMerge && c.Rows+c.Deleted > 0
+}
+
+// Difference returns the rows that consecutive versions of a table have added and removed, with the columns of t, its newest version. Both
+// contain the rows that were written again.
+func (s *State) Difference(t *Snapshot, versions []Commit) (added, removed *Snapshot, _ error) {
+	before, err := s.Snapshot(t.Name, expr.At{Version: int64(versions[0].Version - 1)})
+	if err != nil {
+		return nil, nil, err
+	}
+	after, err := s.Snapshot(t.Name, expr.At{Version: int64(versions[len(versions)-1].Version)})
+	if err != nil {
+		return nil, nil, err
+	}
+
+	gained := after.Except(before).Segments()
+	if versions[0].Operation != operationRollback { // only a rollback undeletes rows
+		gained = slices.DeleteFunc(gained, func(seg *Segment) bool { return seg.Except != nil })
+	}
+	added = s.TableStore.WithRestored(after.WithSegments(gained))
+	removed = s.TableStore.WithRestored(before.Except(after))
+	added.Schema = t.Schema
+	removed.Schema = t.Schema
+	return added, removed, nil
 }

@@ -91,7 +91,7 @@ func (c *CommitSegments) kind() kind {
 }
 
 func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
-	if r.Table == nil || c.Operation == OperationMerge {
+	if r.Table == nil || c.Operation == OperationMerge || wire.IsFeed(r.Table.Name) && c.Restore == nil {
 		return audit.Entry{}
 	}
 	commit := r.Table.Commit

@@ -94,6 +94,9 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Resul
 		return Result{}, err
 	}
 	t, err := newTable(c)
+	if err == nil && replaced.passesLogTo(c) {
+		err = t.inheritTopic(replaced)
+	}
 	if err != nil {
 		return Result{}, err
 	}
@@ -138,6 +141,9 @@ func (c *CommitSegments) createFor(s *State) (Result, error) {
 			return r, ExistsError(c.Create.Name)
 		}
 	}
+	if old.passesLogTo(*c.Create) {
+		return Result{}, errReplaceTopicAs(old)
+	}
 
 	if err := s.TableStore.checkReserved(c.Table); err != nil {
 		return Result{}, err
@@ -177,6 +183,9 @@ func newTable(c wire.CreateTable) (*table, error) {
 	c, err := withTopicLayout(c)
 	if err != nil {
 		return nil, err
+	}
+	if c.Options.IsTypedTopic() && len(c.Fields) == 0 {
+		return nil, errNoTopicColumns(c)
 	}
 	first, err := firstSchema(c.Fields)
 	if err != nil {

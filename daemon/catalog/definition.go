@@ -22,10 +22,11 @@ type TableDefinition struct {
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
 	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
 	Rules       *wire.Rules        `json:"rules,omitempty"`
+	Webhooks    []wire.Webhook     `json:"webhooks,omitempty"`
 }
 
 func (t *table) definition() TableDefinition {
-	d := TableDefinition{Name: t.name, Options: t.options, LastField: t.lastField, PartitionBy: t.partition, SortBy: t.sort, Rules: t.rules}
+	d := TableDefinition{Name: t.name, Options: t.options, LastField: t.lastField, PartitionBy: t.partition, SortBy: t.sort, Rules: t.rules, Webhooks: t.webhooks}
 	for _, id := range slices.Sorted(maps.Keys(t.schemas)) {
 		d.Schemas = append(d.Schemas, wire.SchemaInfo{ID: id, Fields: t.schemas[id].Fields})
 	}
@@ -90,7 +91,7 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 func (d TableDefinition) table() (*table, error) {
 	t := &table{
 		name: d.Name, options: d.Options, lastField: d.LastField, schemas: map[int]*schema.Schema{}, partition: d.PartitionBy, sort: d.SortBy, rules: d.Rules,
-		producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](), positions: newPositions(),
+		webhooks: d.Webhooks, producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](), positions: newPositions(),
 	}
 	for _, info := range d.Schemas {
 		s := info.Schema()
@@ -107,7 +108,8 @@ func (d TableDefinition) table() (*table, error) {
 		}
 		t.schemas[s.ID] = s
 	}
-	return t, errors.Join(checkTableName(d.Name), checkOptions(d.Options))
+	parent, _ := wire.SplitCompanion(d.Name)
+	return t, errors.Join(checkTableName(parent), checkOptions(d.Options))
 }
 
 // restored builds an empty table from a backup's table definition. Its version is 0 until the first commit.

@@ -24,6 +24,7 @@ type DropTable struct {
 	IfVersion Version `json:"if_version,omitempty"`
 
 	replaced bool // by CREATE OR REPLACE
+	copied   bool // a second site repeats the primary's drop
 }
 
 func (*DropTable) kind() kind { return kind{"drop_table", transactional | onFullDisk} }
@@ -43,27 +44,33 @@ func (c *DropTable) apply(s *State) (Result, error) {
 	if c.IfVersion != 0 && (t.id != c.ID || t.newest.Version != c.IfVersion) {
 		return Result{}, fault.Errorf(fault.Conflict, "table %q has changed since version %d", t.name, c.IfVersion)
 	}
-
-	if err := t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), func(legalHold) bool { return true }); err != nil {
+	if err := s.checkNotCompanion(t.name, "dropped"); err != nil && !c.copied {
 		return Result{}, err
 	}
-
 	edit(&s.Namespace.tables).Delete(t.name)
+	return Result{Version: t.newest.Version}, s.drop(t, c.replaced, c.IfVersion != 0 && !t.hasRows() || wire.IsTemporary(t.name))
+}
+
+// drop drops or purges a table whose name was removed.
+func (s *State) drop(t *table, replaced, purge bool) error {
+	if err := t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold); err != nil {
+		return err
+	}
 	edit(&s.TableStore.tables).Delete(t.id)
 	s.TableStore.indexTopic(t.id, false)
 	s.TableStore.changes.add(t.id)
-	if c.IfVersion != 0 && !t.hasRows() || wire.IsTemporary(t.name) {
+	if purge {
 		s.purgeEntries(t)
-		return Result{Version: t.newest.Version}, nil
+		return nil
 	}
 
-	if c.replaced {
+	if replaced {
 		t = new(*t)
 		t.predecessors = nil
 	}
-	edit(&s.TableStore.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by), c.replaced})
+	edit(&s.TableStore.dropped).Set(t.id, &droppedTable{t, s.time, audit.Names(s.by), replaced})
 	s.limitDropped(t.name)
-	return Result{Version: t.newest.Version}, nil
+	return nil
 }
 
 // limitDropped enforces maxDropped after the named table was dropped, by purging the oldest table that may go.
@@ -113,6 +120,11 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	t := *d.table
 	t.rules = s.EvenDropped(d.id).Rules
 	t.name = cmp.Or(c.As, t.name)
+	t.webhooks = nil
+	if parent, suffix := wire.SplitCompanion(t.name); suffix != "" {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "table %q is restored together with table %q, or under another name", t.name, parent).
+			WithHint("tarn table undrop '%s' --as NAME", c.Name)
+	}
 	if err := cmp.Or(checkTableName(t.name), s.CheckCreates(who, t.name)); err != nil {
 		return Result{}, err
 	}

@@ -271,6 +271,11 @@ func (h legalHold) rows(of []*Segment) (n int64) {
 // checkHeldRows rejects a commit that removes rows under a legal hold. A merge may replace their segments if the row count stays the
 // same.
 func (c *CommitSegments) checkHeldRows(s *State, t *table, changes map[SegmentID]segmentChange) error {
+	if len(changes) > 0 && c.Operation != OperationMerge && c.Restore == nil {
+		if err := s.checkParentHolds(t); err != nil {
+			return err
+		}
+	}
 	if len(t.legal) == 0 {
 		return nil
 	}

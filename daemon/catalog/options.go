@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,7 +45,7 @@ func checkOptions(o wire.TableOptions) error {
 	if err != nil {
 		return invalid(err)
 	}
-	return checkTopicOptions(o)
+	return cmp.Or(checkTopicOptions(o), checkFeedOption(o))
 }
 
 func checkOwnScheme(text string) error {
@@ -82,6 +83,7 @@ func MergeOptions(old, changed wire.TableOptions) wire.TableOptions {
 	old.SequenceBy = override(old.SequenceBy, changed.SequenceBy)
 	old.StoragePolicy = override(old.StoragePolicy, changed.StoragePolicy)
 	old.Topic = mergeTopicOptions(old.Topic, changed.Topic)
+	old.Changes = override(old.Changes, changed.Changes)
 	if changed.Lookup != nil {
 		old.Lookup = changed.Lookup
 	}

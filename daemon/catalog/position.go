@@ -35,10 +35,22 @@ const (
 const MaxTopicPositions = 25_000
 
 func (t *table) maxPositions() int {
-	if t.options.IsTopic() {
+	if t.options.Topic.Format != "" || wire.IsFeed(t.name) {
 		return MaxTopicPositions
 	}
 	return maxPositions
+}
+
+// IsOwnPosition reports whether a position belongs to a change feed or a typed topic, so that no client may move it.
+func IsOwnPosition(name string) bool { return strings.HasPrefix(name, "$") }
+
+// dropPositions removes the positions with a prefix from t, a copy of a table.
+func (t *table) dropPositions(prefix string) {
+	for _, name := range t.positions.Keys() {
+		if strings.HasPrefix(name, prefix) {
+			edit(&t.positions).Delete(name)
+		}
+	}
 }
 
 func newPositions() collections.Map[string, position] { return collections.NewMap[string, position]() }
@@ -58,7 +70,7 @@ func (c *MovePosition) kind() kind {
 
 func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
 	switch {
-	case r.Table.Options.IsTopic(): // offsets
+	case r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name) || IsOwnPosition(c.Name): // offsets
 	case c.From == "":
 		return audit.Entry{Change: "position create", Object: r.Table.Name, Detail: c.Name}
 	case c.To == "":
@@ -136,10 +148,14 @@ func (t *table) keepsAllFrom(v Version) bool {
 // keepPositions selects the versions that readers' positions retain. A position loses that right when it is more than RetainFor or
 // maxPositionLag versions behind, so that a forgotten reader cannot fill the disks.
 func (s *selection) keepPositions(now time.Time) {
-	oldest := max(s.newest(maxPositionLag), s.currentAt(now.Add(-s.table.newest.Options.RetainFor)))
+	o := s.table.newest.Options
 	first := len(s.versions)
 	for _, p := range s.table.positions.Scan {
-		if i, found := findVersion(s.versions, Version(p.Retain)); found && !p.Lost && i >= oldest {
+		keep := o.RetainFor
+		if p.Name == feedPosition {
+			keep = max(keep, feedRetention(o))
+		}
+		if i, found := findVersion(s.versions, Version(p.Retain)); found && !p.Lost && i >= max(s.newest(maxPositionLag), s.currentAt(now.Add(-keep))) {
 			first = min(first, i)
 		}
 	}
@@ -160,7 +176,12 @@ func (t *table) markLostPositions() {
 // removed rows again.
 func (t *table) checkRollbackPositions(to *Snapshot) error {
 	for _, p := range t.positions.Scan {
-		if p.Retain == 0 && p.Index > to.Commit.Index {
+		switch {
+		case p.Retain != 0 || p.Index <= to.Commit.Index:
+		case IsOwnPosition(p.Name):
+			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because its topic has received records since", t.name, to.Version).
+				WithHint("clone the version: tarn table clone %s NEW --at %d", t.name, to.Version)
+		default:
 			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because position %q has moved since", t.name, to.Version, p.Name).
 				WithHint("stop its writer, then: tarn position drop %s %s", t.name, p.Name)
 		}

@@ -73,7 +73,9 @@ func (s *State) editRights() *rights.State {
 // checkMasks rejects two masks on one column of any table, including the tables that can be undropped.
 func (s *State) checkMasks() (err error) {
 	for _, t := range s.TableStore.evenDropped() {
-		err = cmp.Or(err, s.Rights.CheckMasks(t.name, t.rules))
+		if !wire.IsCompanion(t.name) {
+			err = cmp.Or(err, s.Rights.CheckMasks(t.name, t.rules))
+		}
 	}
 	return err
 }
@@ -113,7 +115,9 @@ func (s *State) grant(who rights.Subject, c wire.GrantOn) error {
 
 // editAll changes the rules of all tables and views of a schema, which the subject must own.
 func (s *State) editAll(who rights.Subject, schema string, change func(*rights.Editor) error) error {
-	names := slices.DeleteFunc(slices.Concat(s.Namespace.tables.Keys(), s.Namespace.views.Keys()), func(name string) bool { return rights.SchemaOf(name) != schema })
+	names := slices.DeleteFunc(slices.Concat(s.Namespace.tables.Keys(), s.Namespace.views.Keys()), func(name string) bool {
+		return rights.SchemaOf(name) != schema || wire.IsCompanion(name)
+	})
 	if err := s.checkNoneHidden(schema, names); err != nil {
 		return err
 	}
@@ -154,6 +158,9 @@ func (s *State) editRules(who rights.Subject, name string, change func(*rights.E
 		return fault.Errorf(fault.Unsupported, "temporary tables, and system tables other than system.audit, have no privileges, policies or tags")
 	}
 	if err := s.require(who, name, func(a rights.Access) bool { return a.IsOwner && a.Manages() }); err != nil {
+		return err
+	}
+	if err := s.checkNotCompanion(name, "given its own privileges, policies or tags"); err != nil {
 		return err
 	}
 
@@ -225,7 +232,7 @@ func (s *State) forgetRole(role string) (err error) {
 		}
 	}
 	for _, t := range s.TableStore.tables.Values() {
-		err = cmp.Or(err, rights.CheckUnused(t.rules, role, "table", t.name))
+		err = cmp.Or(err, rights.CheckUnused(t.rules, role, "table", t.name), t.checkNoWebhookRunsAs(role))
 		if rules := rights.WithoutRole(t.rules, role); rules != t.rules {
 			s.TableStore.set(t.withRules(rules))
 		}

@@ -28,7 +28,7 @@ func (*RollbackTable) audit(_ *State, r Result) audit.Entry {
 // apply removes the segments that the earlier table version lacks, and adds its other segments back. No data is rewritten, because
 // retention has kept these segments.
 func (c *RollbackTable) apply(s *State) (Result, error) {
-	if err := s.checkManages(c.Name); err != nil {
+	if err := cmp.Or(s.checkManages(c.Name), s.checkNotCompanion(c.Name, "rolled back")); err != nil {
 		return Result{}, err
 	}
 	before, err := s.Snapshot(c.Name, expr.At{Version: int64(c.To)})

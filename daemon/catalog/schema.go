@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -90,7 +91,7 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 			WithHint("DROP SCHEMA %s CASCADE drops its tables and views, too", expr.Col(c.Name))
 	}
 
-	for _, name := range inside {
+	for _, name := range slices.DeleteFunc(inside, wire.IsCompanion) {
 		var drop Change = &DropTable{Name: name}
 		if s.Namespace.kindOf(name) == "view" {
 			drop = &DropView{Name: name}

@@ -35,6 +35,7 @@ type State struct {
 
 	manifests manifest.Set
 	barrier   uint64 // see ReplayableFrom; not stored
+	isPrivate bool   // see Private
 
 	index uint64
 	time  time.Time      // time of the newest command; only SetClock moves it backwards
@@ -170,6 +171,12 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 	t, err := s.tableOf(name, at.Table)
 	if err != nil {
 		return nil, err
+	}
+
+	if at.Since != 0 {
+		if err := s.checkSince(t, Version(at.Since)); err != nil {
+			return nil, err
+		}
 	}
 
 	c := t.lastCommit()

@@ -27,6 +27,7 @@ type table struct {
 	holds     []hold
 	legal     []legalHold
 	positions collections.Map[string, position] // by name
+	webhooks  []wire.Webhook                    // of a change feed, sorted by name
 	sources   []TableID                         // clone ancestry: the source table, its source, and so on
 
 	predecessors []TableID // the tables that it has replaced, directly or not, oldest first; nil once it is replaced itself

@@ -14,7 +14,7 @@ import (
 type TableStore struct {
 	lastID   TableID // also counts views
 	tables   collections.Map[TableID, *table]
-	topics   collections.Map[TableID, bool] // the tables that are topics
+	topics   collections.Map[TableID, bool] // see Topics
 	dropped  collections.Map[TableID, *droppedTable]
 	purging  collections.Map[TableID, *table] // see purgeStep
 	segments fileMap[segmentRef]              // all referenced segments, including old versions and dropped tables
@@ -45,7 +45,7 @@ func (ts *TableStore) set(t *table) {
 	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)
 	}
-	ts.indexTopic(t.id, t.options.IsTopic())
+	ts.indexTopic(t.id, t.options.IsTopic() || wire.IsFeed(t.name))
 }
 
 func (ts *TableStore) indexTopic(id TableID, isTopic bool) {
@@ -58,7 +58,7 @@ func (ts *TableStore) indexTopic(id TableID, isTopic bool) {
 	}
 }
 
-// Topics returns the tables that are topics, sorted by name.
+// Topics returns the raw topics, the logs of typed topics and the change feeds, sorted by name.
 func (ts *TableStore) Topics() (all []*Snapshot) {
 	for _, id := range ts.topics.Keys() {
 		t, _ := ts.tables.Get(id)

@@ -74,10 +74,12 @@ func checkTopicOptions(o wire.TableOptions) error {
 	switch by := PolicyOf(o); {
 	case o.Topic == wire.TopicOptions{}:
 		return nil
-	case !o.IsTopic():
+	case o.Topic.Format == "":
 		return fault.Errorf(fault.InvalidArgument, "the table has options of a topic, but is not a topic").WithHint("CREATE TABLE name WITH (topic = 'raw', …)")
-	case o.Topic.Format != wire.TopicRaw:
-		return fault.Errorf(fault.Unsupported, "topic format %.40q is not supported", o.Topic.Format).WithHint("topic = 'raw' stores keys and values as bytes")
+	case o.IsTypedTopic():
+		return checkTypedTopic(o)
+	case o.Topic.NewFields != "" || o.Changes != "":
+		return fault.Errorf(fault.InvalidArgument, "a raw topic has neither the option topic_new_fields nor a change feed").WithHint("give it a format: ALTER TABLE name SET (topic = 'json')")
 	case len(o.PrimaryKey) > 0 || len(o.Checks) > 0:
 		return fault.Errorf(fault.InvalidArgument, "a raw topic cannot have constraints").WithHint("to keep only the last record of each key: topic_cleanup = 'compact'")
 	case by != nil && (by.Delete != 0 || len(by.Vaults) > 0):
@@ -88,11 +90,15 @@ func checkTopicOptions(o wire.TableOptions) error {
 }
 
 func mergeTopicOptions(old, changed wire.TopicOptions) wire.TopicOptions {
+	if changed == (wire.TopicOptions{Format: wire.Auto}) {
+		return wire.TopicOptions{}
+	}
 	return wire.TopicOptions{
 		Format: override(old.Format, changed.Format), Partitions: cmp.Or(changed.Partitions, old.Partitions), Cleanup: override(old.Cleanup, changed.Cleanup),
 		Retention: override(old.Retention, changed.Retention), RetentionBytes: override(old.RetentionBytes, changed.RetentionBytes),
 		TombstoneRetention: override(old.TombstoneRetention, changed.TombstoneRetention), MaxBatchBytes: override(old.MaxBatchBytes, changed.MaxBatchBytes),
-		Config: mergeTopicConfig(old.Config, changed.Config),
+		Config:    mergeTopicConfig(old.Config, changed.Config),
+		NewFields: override(old.NewFields, changed.NewFields),
 	}
 }
 
@@ -126,7 +132,7 @@ func withTopicLayout(c wire.CreateTable) (wire.CreateTable, error) {
 
 func checkTopicName(name string) error {
 	if wire.IsTemporary(name) || wire.IsSystemTable(name) {
-		return fault.Errorf(fault.InvalidArgument, "topic %q cannot be a temporary or system table", name)
+		return fault.Errorf(fault.InvalidArgument, "table %q is a temporary or system table, so it can neither be a topic nor have a change feed", name)
 	}
 	return nil
 }
@@ -137,12 +143,13 @@ func (t *table) checkTopicAlter(a wire.AlterTable, next *table) error {
 	now := next.options.Topic
 	isComment := a.Column != nil && a.Column.Default == nil && a.Column.Nullable == nil
 	switch {
-	case now.Format != old.Format:
-		return fault.Errorf(fault.Unsupported, "the option topic of table %q cannot be altered", t.name).WithHint("CREATE TABLE name WITH (topic = 'raw')")
+	case t.options.IsTopic() != next.options.IsTopic():
+		return fault.Errorf(fault.Unsupported, "table %q cannot change between a raw topic and an ordinary table", t.name).
+			WithHint("CREATE TABLE name WITH (topic = 'raw') creates a raw topic, and its clone is an ordinary table")
+	case now.Format != "" && max(now.Partitions, 1) < old.Partitions:
+		return errFewerPartitions(t)
 	case !t.options.IsTopic():
 		return nil
-	case max(now.Partitions, 1) < old.Partitions:
-		return fault.Errorf(fault.InvalidArgument, "topic %q has %d partitions, and partitions cannot be removed", t.name, old.Partitions)
 	case next.lastSchema() != t.lastSchema() && !isComment:
 		return fault.Errorf(fault.Unsupported, "the columns of topic %q cannot be altered", t.name).WithHint("create a view over it, or a clone: tarn table clone %s NAME", t.name)
 	}

@@ -171,7 +171,7 @@ func startAt(t *topic.Topic, p kmsg.DeleteRecordsRequestTopicPartition) (int64, 
 	case err != nil:
 		return -1, err
 	case !t.Deletes:
-		return -1, code.Errorf(code.PolicyViolation, "the cleanup policy of topic %q does not include delete", t.Table.Name)
+		return -1, code.Errorf(code.PolicyViolation, "the cleanup policy of topic %q does not include delete", t.Name)
 	case p.Offset == latestOffset:
 		return t.End(p.Partition), nil
 	case p.Offset < 0 || p.Offset > t.End(p.Partition):

@@ -156,7 +156,7 @@ func (r *call) describeConfigs(req *kmsg.DescribeConfigsRequest) (*kmsg.Describe
 			d.ErrorCode = r.codeOf(r.ctx, err)
 			d.ErrorMessage = messageOf(err)
 			if err == nil {
-				d.Configs = describeOptions(t.Table.Options.Topic, asked.ConfigNames)
+				d.Configs = describeOptions(t.Options(), asked.ConfigNames)
 			}
 		}
 		res.Resources = append(res.Resources, d)

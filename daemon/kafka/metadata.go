@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/daemon/topic"
 	"github.com/tarnlake/tarn/daemon/topic/code"
 	"github.com/tarnlake/tarn/fault"
@@ -45,7 +46,7 @@ func (r *call) describeCluster(*kmsg.DescribeClusterRequest) (*kmsg.DescribeClus
 	res := kmsg.NewPtrDescribeClusterResponse()
 	res.ClusterID = r.Cluster
 	res.ControllerID = r.controller(view)
-	for _, n := range topic.Brokers(view) {
+	for _, n := range stream.Brokers(view) {
 		b := brokerOf(n)
 		res.Brokers = append(res.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
 	}
@@ -61,7 +62,7 @@ func (r *call) metadata(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 	res := kmsg.NewPtrMetadataResponse()
 	res.ClusterID = &r.Cluster
 	res.ControllerID = r.controller(view)
-	for _, n := range topic.Brokers(view) {
+	for _, n := range stream.Brokers(view) {
 		res.Brokers = append(res.Brokers, brokerOf(n))
 	}
 
@@ -152,7 +153,7 @@ func (r *call) led(view *catalog.State, failure error, name string, need access.
 // check for truncation, which cannot happen.
 func describeTopic(t *topic.Topic) kmsg.MetadataResponseTopic {
 	d := kmsg.NewMetadataResponseTopic()
-	d.Topic = &t.Table.Name
+	d.Topic = &t.Name
 	d.TopicID = t.ID()
 	p := kmsg.NewMetadataResponseTopicPartition()
 	p.Leader = brokerOf(t.Leader()).NodeID

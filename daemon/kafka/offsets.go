@@ -154,7 +154,7 @@ func (r *call) offsetsOf(view *catalog.State, refusal code.Code, id string) map[
 	}
 	for _, t := range topic.All(r.ctx, view, access.Read) {
 		if offsets := t.Offsets(id); offsets != nil {
-			all[t.Table.Name] = offsets
+			all[t.Name] = offsets
 		}
 	}
 	return all

@@ -95,7 +95,7 @@ func (r *call) append(t *topic.Topic, part kmsg.ProduceRequestTopicPartition) (_
 		return nil, 0, err
 	}
 	if int64(len(part.Records)) > t.MaxBatchBytes {
-		return nil, 0, code.Errorf(code.MessageTooLarge, "the record batch has %d bytes; the limit of topic %q is %d", len(part.Records), t.Table.Name, t.MaxBatchBytes)
+		return nil, 0, code.Errorf(code.MessageTooLarge, "the record batch has %d bytes; the limit of topic %q is %d", len(part.Records), t.Name, t.MaxBatchBytes)
 	}
 	if record.IsCompressed(part.Records) {
 		memory, err := r.decoding.Wait(r.ctx, share.CallerOf(r.ctx).User, record.DecompressionBytes)

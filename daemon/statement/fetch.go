@@ -3,6 +3,7 @@ package statement
 import (
 	"context"
 	"fmt"
+	"iter"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -17,6 +18,11 @@ import (
 
 // block identifies a block by its segment's position in a table version.
 type block struct{ segment, number int }
+
+// Fetch returns all columns of the rows with the given distinct ids, in that order. scan is Node.Scan.
+func Fetch(ctx context.Context, scan func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error], t *catalog.Snapshot, ids []int64) ([]arrow.Array, error) {
+	return (&Node{Scan: scan}).fetch(ctx, t, ids, nil)
+}
 
 // fetch returns all columns of the rows with the given distinct ids, in that order. r may be nil, and must hide none of these rows.
 func (n *Node) fetch(ctx context.Context, t *catalog.Snapshot, ids []int64, r *expr.Restriction) ([]arrow.Array, error) {

@@ -48,6 +48,8 @@ func (a *Append) finish(err error) {
 	close(a.done)
 }
 
+var errOtherLeader = fault.Errorf(fault.Conflict, "another node has appended to the topic concurrently")
+
 var errStopping = fault.Errorf(fault.Unavailable, "the node is stopping")
 
 // Append queues a batch for a topic that was resolved with Produce, and takes ownership of it. It waits for memory, but not for the commit.
@@ -84,17 +86,17 @@ const maxTimestampLead = time.Hour
 
 // admit rejects a batch that the caller may not append, or that retention or compaction could not handle.
 func (s *Service) admit(ctx context.Context, t *Topic, b *record.Batch) error {
-	if access.Of(ctx, t.view, t.Table).Check(t.Table.Schema, wire.Insert) != nil {
-		return rights.Denied("permission denied for topic %q: Kafka producers cannot be subject to row policies", t.Table.Name)
+	if access.Of(ctx, t.view, t.Source).Check(t.Source.Schema, wire.Insert) != nil {
+		return rights.Denied("permission denied for topic %q: Kafka producers cannot be subject to row policies", t.Name)
 	}
 	if t.Compacts && !b.HasKeys {
-		return code.Errorf(code.InvalidRecord, "topic %q is compacted, so each record needs a key", t.Table.Name)
+		return code.Errorf(code.InvalidRecord, "topic %q is compacted, so each record needs a key", t.Name)
 	}
 	if memoryOf(b) > 4*s.waiting.Limit() {
 		return code.Errorf(code.MessageTooLarge, "the batch of %d records needs too much memory; send smaller batches, or raise --memory-limit", b.Count)
 	}
 	if t.Deletes && t.Retention != 0 && (!b.HasTimestamps || b.Latest > s.Engine.Catalog.Now().Add(maxTimestampLead).UnixMilli()) {
-		return code.Errorf(code.InvalidTimestamp, "topic %q has a retention, so each record needs a timestamp that is at most an hour ahead", t.Table.Name)
+		return code.Errorf(code.InvalidTimestamp, "topic %q has a retention, so each record needs a timestamp that is at most an hour ahead", t.Name)
 	}
 	return nil
 }

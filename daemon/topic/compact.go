@@ -83,7 +83,7 @@ func (s *Service) compactPartition(ctx context.Context, id catalog.TableID, p in
 		if err := s.deleteSuperseded(ctx, t, p, until, last, expired); err != nil {
 			return err
 		}
-		if err := s.commitMoves(ctx, t.movesAfterCompaction(p, until, expired)); err != nil || until >= end {
+		if err := s.Move(ctx, t.movesAfterCompaction(p, until, expired)...); err != nil || until >= end {
 			return err
 		}
 	}
@@ -131,7 +131,7 @@ var keySeed = rand.Uint64()
 // deleteSuperseded deletes the records before the offset until whose keys have a later offset in last, and the tombstones before expired.
 func (s *Service) deleteSuperseded(ctx context.Context, t *Topic, p int32, until int64, last map[xxh3.Uint128]int64, expired int64) error {
 	where := and(between(p, 0, min(until, t.End(p)-1)), hasKey) // the last record stays, because some clients cannot skip a gap at the end
-	return s.deleteRows(ctx, t, where, []*expr.Expr{offsetColumn, keyColumn, expr.New(expr.IsNull, valueColumn)}, func(columns []arrow.Array, row int) bool {
+	return s.Delete(ctx, t.Table, where, []*expr.Expr{offsetColumn, keyColumn, expr.New(expr.IsNull, valueColumn)}, func(columns []arrow.Array, row int) bool {
 		offset := columns[0].(*array.Int64).Value(row)
 		return offset < last[hashKey(columns[1].(*array.Binary).Value(row))] || offset < expired && columns[2].(*array.Boolean).Value(row)
 	})

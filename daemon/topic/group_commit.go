@@ -68,14 +68,14 @@ func (s *Service) adoptRecovered(ctx context.Context, t *Topic) (*Topic, error) 
 	if t.view.Recovery().Number == 0 {
 		return t, nil
 	}
-	rows, err := s.numbers(access.Trusted(ctx), t.byPartition(nil, expr.New(expr.Max, offsetColumn)))
+	rows, err := s.Numbers(access.Trusted(ctx), byPartition(t.Table, nil, expr.New(expr.Max, offsetColumn)))
 	var moves []catalog.MovePosition
 	for _, row := range rows {
 		if p := int32(row[0]); row[1] >= t.End(p) {
 			moves = append(moves, t.move(endPrefix, p, row[1]+1))
 		}
 	}
-	if err := cmp.Or(err, s.commitMoves(ctx, moves)); err != nil {
+	if err := cmp.Or(err, s.Move(ctx, moves...)); err != nil {
 		return nil, err
 	}
 	return s.newest(ctx, t.Table.ID)
@@ -141,7 +141,7 @@ func (g *groupCommit) commit() (due time.Time) {
 			moves = append(moves, g.topic.move(endPrefix, int32(p), end))
 		}
 	}
-	r, due, err := g.w.Engine.Ingester().AppendAt(g.topic.Table, rowsOf(g.topic.Table.Schema.Arrow(), g.batches), moves, g.callers())
+	r, due, err := g.write(rowsOf(g.topic.Table.Schema.Arrow(), g.batches), moves)
 	if err == nil {
 		g.w.ends = g.ends
 		for key, e := range g.expected {

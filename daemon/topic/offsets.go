@@ -116,7 +116,7 @@ func (c *OffsetChanges) Set(ctx context.Context, t *Topic, partition int32, to *
 	case len(to.Metadata) > MaxMetadataBytes:
 		return code.Errorf(code.OffsetMetadataTooLarge, "the metadata of an offset has more than %d bytes", MaxMetadataBytes)
 	case move.From == "" && !c.reserve(t, owner.User):
-		return code.Errorf(code.InvalidCommitOffsetSize, "topic %q has too many committed offsets; delete unused consumer groups", t.Table.Name)
+		return code.Errorf(code.InvalidCommitOffsetSize, "topic %q has too many committed offsets; delete unused consumer groups", t.Name)
 	default:
 		value, _ := json.Marshal(Offset{Offset: to.Offset, Metadata: to.Metadata, User: owner.User}) // these types always have JSON
 		move.To = string(value)
@@ -153,7 +153,7 @@ func (c *OffsetChanges) add(key offsetKey, move catalog.MovePosition) {
 
 // CommitOffsets applies changes atomically. The error is fault.Conflict if an offset was changed concurrently.
 func (s *Service) CommitOffsets(ctx context.Context, c *OffsetChanges) error {
-	return s.commitMoves(ctx, c.moves)
+	return s.Move(ctx, c.moves...)
 }
 
 // MayActFor reports whether the caller is the given user or an administrator. The user "" is the owner of a node without logins, whose

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/feed"
 	"github.com/tarnlake/tarn/daemon/topic/record"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/format"
@@ -22,6 +23,9 @@ func (e TooLarge) Error() string { return fmt.Sprintf("the next records need %d 
 // most limit bytes. The batch is empty if the next records were deleted; the consumer then continues behind them. It needs up to three
 // times limit in memory.
 func (s *Service) Read(ctx context.Context, t *Topic, partition int32, offset int64, limit int) ([]byte, error) {
+	if t.Feed != nil {
+		return s.readFeed(ctx, t, offset, limit)
+	}
 	w := window{end: min(t.End(partition), offset+min(format.BlockRows, minWindow+int64(limit)/t.RecordBytes())), limit: limit}
 	for batch, err := range s.Rows(ctx, t.query(between(partition, offset, w.end), offsetColumn, timestampColumn, keyColumn, valueColumn, headersColumn)) {
 		if err != nil {
@@ -49,6 +53,9 @@ func (s *Service) Read(ctx context.Context, t *Topic, partition int32, offset in
 
 // RecordBytes estimates the size of an uncompressed record.
 func (t *Topic) RecordBytes() int64 {
+	if t.Feed != nil {
+		return feed.EventBytes(t.Feed)
+	}
 	const compression = 3
 	totals := t.Table.Totals()
 	return recordOverhead + compression*totals.Bytes/max(totals.Rows, 1)
@@ -109,8 +116,11 @@ func (s *Service) FirstAt(ctx context.Context, t *Topic, partition int32, millis
 	if millis > record.MaxTimestamp {
 		return record.None, record.None, nil
 	}
+	if t.Feed != nil {
+		return s.Feeds.FirstAt(ctx, t.Feed, millis)
+	}
 	where := and(between(partition, t.Start(partition), t.End(partition)), compareTime(expr.Ge, time.UnixMilli(millis)))
-	rows, err := s.numbers(ctx, t.query(where, expr.New(expr.Min, offsetColumn), expr.New(expr.ArgMin, timestampColumn, offsetColumn)))
+	rows, err := s.Numbers(ctx, t.query(where, expr.New(expr.Min, offsetColumn), expr.New(expr.ArgMin, timestampColumn, offsetColumn)))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -119,7 +129,11 @@ func (s *Service) FirstAt(ctx context.Context, t *Topic, partition int32, millis
 
 // FirstAtLatest is FirstAt for the partition's highest timestamp.
 func (s *Service) FirstAtLatest(ctx context.Context, t *Topic, partition int32) (offset, timestamp int64, _ error) {
-	rows, err := s.numbers(ctx, t.query(between(partition, t.Start(partition), t.End(partition)), expr.New(expr.Max, timestampColumn)))
+	q := t.query(between(partition, t.Start(partition), t.End(partition)), expr.New(expr.Max, timestampColumn))
+	if t.Feed != nil {
+		q = feed.LatestQuery(t.Feed)
+	}
+	rows, err := s.Numbers(ctx, q)
 	if err != nil {
 		return 0, 0, err
 	}

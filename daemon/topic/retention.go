@@ -6,18 +6,15 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/daemon/topic/record"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Clean applies the retention and compaction of all topics at a time. A failure in one topic does not stop the other topics.
+// Clean applies the retention and compaction of all topics and change feeds at a time. A failure in one topic does not stop the other topics.
 func (s *Service) Clean(ctx context.Context, now time.Time) (failures error) {
 	view := s.Engine.Catalog.View()
 	if view.Following() != nil {
@@ -25,7 +22,7 @@ func (s *Service) Clean(ctx context.Context, now time.Time) (failures error) {
 	}
 	for _, t := range All(ctx, view, access.Describe) {
 		if err := s.clean(ctx, t.Table.ID, now); err != nil && !fault.IsCode(err, fault.TableNotFound) {
-			failures = errors.Join(failures, fmt.Errorf("topic %q: %w", t.Table.Name, err))
+			failures = errors.Join(failures, fmt.Errorf("topic %q: %w", t.Name, err))
 		}
 	}
 	return failures
@@ -33,10 +30,13 @@ func (s *Service) Clean(ctx context.Context, now time.Time) (failures error) {
 
 func (s *Service) clean(ctx context.Context, id catalog.TableID, now time.Time) error {
 	t, err := s.newest(ctx, id)
+	if err == nil && t.Feed != nil {
+		return s.Feeds.Expire(ctx, t.Feed, now)
+	}
 	if err == nil {
 		t, err = s.adoptRecovered(ctx, t)
 	}
-	if err != nil {
+	if err != nil || t.allUnapplied() > 0 { // the table needs these records
 		return err
 	}
 	starts, err := s.retainedFrom(ctx, t, now)
@@ -61,7 +61,7 @@ func (s *Service) retainedFrom(ctx context.Context, t *Topic, now time.Time) (ma
 	}
 
 	oldest := now.Add(-t.Retention)
-	expired, err := s.numbers(ctx, t.byPartition(compareTime(expr.Lt, oldest), expr.New(expr.Max, offsetColumn)))
+	expired, err := s.Numbers(ctx, byPartition(t.Table, compareTime(expr.Lt, oldest), expr.New(expr.Max, offsetColumn)))
 	for _, row := range expired {
 		p := int32(row[0])
 		end := row[1] + 1
@@ -85,7 +85,7 @@ func (s *Service) retainedBySize(ctx context.Context, t *Topic) (map[int32]int64
 		return starts, nil
 	}
 	allowed := int64(float64(t.RetentionBytes)/float64(totals.Bytes)*float64(totals.Rows)) + 1
-	rows, err := s.numbers(ctx, t.byPartition(nil, expr.New(expr.Min, offsetColumn), expr.New(expr.Count, offsetColumn)))
+	rows, err := s.Numbers(ctx, byPartition(t.Table, nil, expr.New(expr.Min, offsetColumn), expr.New(expr.Count, offsetColumn)))
 	for _, row := range rows {
 		if excess := row[2] - allowed; excess > 0 {
 			starts[int32(row[0])] = row[1] + excess
@@ -105,61 +105,18 @@ func (s *Service) Truncate(ctx context.Context, t *Topic, starts map[int32]int64
 			moves = append(moves, t.move(startPrefix, p, start))
 		}
 		if start > 0 {
-			before = append(before, and(compare(partitionColumn, expr.Eq, p), compare(offsetColumn, expr.Lt, start)))
+			before = append(before, and(stream.Compare(partitionColumn, expr.Eq, p), stream.Compare(offsetColumn, expr.Lt, start)))
 		}
 	}
-	if err := s.commitMoves(ctx, moves); err != nil || len(before) == 0 {
+	if err := s.Move(ctx, moves...); err != nil || len(before) == 0 {
 		return err
 	}
 	where := expr.AnyOf(before)
 	if first, err := s.aggregate(ctx, t, expr.Min, where); err != nil || first == record.None {
 		return err
 	}
-	if err := s.deleteRows(ctx, t, where, nil, nil); !fault.IsCode(err, fault.Held) {
+	if err := s.Delete(ctx, t.Table, where, nil, nil); !fault.IsCode(err, fault.Held) {
 		return err
 	}
 	return nil
-}
-
-// deleteRows deletes the rows that match a condition and, unless it is nil, a function of some columns. It pauses the topic's merges,
-// which would otherwise starve it.
-func (s *Service) deleteRows(ctx context.Context, t *Topic, where *expr.Expr, columns []*expr.Expr, matches func([]arrow.Array, int) bool) error {
-	load, _, err := s.Engine.Ingester().NewStatement(ctx, t.Table.Name, wire.Sent{}, access.Changing(wire.Delete))
-	if err != nil {
-		return err
-	}
-	if load.Table().ID != t.Table.ID {
-		load.Abort()
-		return fault.Errorf(fault.TableNotFound, "topic %q was renamed or dropped concurrently", t.Table.Name)
-	}
-	deleted, err := s.markDeleted(ctx, load, where, columns, matches)
-	if err != nil || deleted == 0 {
-		load.Abort()
-		return err
-	}
-	_, err = load.Commit()
-	return err
-}
-
-func (s *Service) markDeleted(ctx context.Context, load *ingest.Load, where *expr.Expr, columns []*expr.Expr, matches func([]arrow.Array, int) bool) (deleted int, _ error) {
-	if err := load.HoldMerges(ctx); err != nil {
-		return 0, err
-	}
-	at := Topic{Table: load.Table()}
-	for batch, err := range s.Rows(ctx, at.query(where, append(columns, expr.Col(wire.RowID))...)) {
-		if err != nil {
-			return 0, err
-		}
-		var ids []int64
-		for row, id := range batch.Column(len(columns)).(*array.Int64).Int64Values() {
-			if matches == nil || matches(batch.Columns(), row) {
-				ids = append(ids, id)
-			}
-		}
-		deleted += len(ids)
-		if err := load.Delete(ids); err != nil {
-			return 0, err
-		}
-	}
-	return deleted, nil
 }

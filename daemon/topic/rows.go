@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/daemon/topic/record"
 )
 
@@ -142,7 +143,7 @@ func (s storedRows) at(row int) record.Stored {
 		name := s.headerName.Value(i)
 		fields = appendBytes(append(record.AppendCount(fields, len(name)), name...), s.headerValue, i)
 	}
-	return record.Stored{Offset: s.offset.Value(row), Timestamp: numberAt(s.timestamp, row), Fields: fields}
+	return record.Stored{Offset: s.offset.Value(row), Timestamp: stream.NumberAt(s.timestamp, row), Fields: fields}
 }
 
 func appendBytes(fields []byte, column *array.Binary, row int) []byte {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/daemon/topic/code"
 	"github.com/tarnlake/tarn/daemon/topic/record"
 	"github.com/tarnlake/tarn/expr"
@@ -70,7 +71,7 @@ func (p *producer) expects(partition int32) expected {
 // loadProducer finds a producer's last record in each partition.
 func (s *Service) loadProducer(ctx context.Context, t *Topic, id int64) (*producer, error) {
 	last := func(column *expr.Expr) *expr.Expr { return expr.New(expr.ArgMax, column, offsetColumn) }
-	rows, err := s.numbers(access.Trusted(ctx), t.byPartition(compare(producerColumn, expr.Eq, id), last(epochColumn), last(sequenceColumn)))
+	rows, err := s.Numbers(access.Trusted(ctx), byPartition(t.Table, stream.Compare(producerColumn, expr.Eq, id), last(epochColumn), last(sequenceColumn)))
 	p := &producer{partitions: map[int32]expected{}, isExact: !t.hasDeletedSince(time.UnixMilli(id >> counterBits))}
 	for _, row := range rows {
 		p.partitions[int32(row[0])] = expected{epoch: int16(row[1]), sequence: addSequence(int32(row[2]), 1), isKnown: true, isExact: p.isExact}
@@ -91,8 +92,8 @@ func (t *Topic) hasDeletedSince(since time.Time) bool {
 // offsetOfRetry returns the offset that a batch got in its first attempt. It never acknowledges a batch that it does not find.
 func (s *Service) offsetOfRetry(ctx context.Context, t *Topic, partition int32, b *record.Batch) (int64, error) {
 	offset, err := s.aggregate(access.Trusted(ctx), t, expr.Max, and(
-		compare(producerColumn, expr.Eq, b.ProducerID), compare(partitionColumn, expr.Eq, partition),
-		compare(epochColumn, expr.Eq, b.ProducerEpoch), compare(sequenceColumn, expr.Eq, b.BaseSequence),
+		stream.Compare(producerColumn, expr.Eq, b.ProducerID), stream.Compare(partitionColumn, expr.Eq, partition),
+		stream.Compare(epochColumn, expr.Eq, b.ProducerEpoch), stream.Compare(sequenceColumn, expr.Eq, b.BaseSequence),
 	))
 	if err == nil && offset == record.None {
 		err = code.Errorf(code.OutOfOrderSequence, "the batch of producer %d precedes its last batch, but is not in the topic", b.ProducerID)

@@ -30,10 +30,13 @@ func (w *appender) publish(r catalog.Result, batches []*Append) {
 			w.tail.Put(tailKey{w.table, r.Table.Commit.TotalDeleted, a.partition, a.offset}, tailBatch{a.batch.Bytes, a.batch.Count}, int64(len(a.batch.Bytes))+tailEntryBytes)
 		}
 	}
+	w.wakeConsumers(w.table)
+}
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for c := range w.watchers[w.table] {
+func (s *Service) wakeConsumers(table catalog.TableID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.watchers[table] {
 		signal(c)
 	}
 }

@@ -12,19 +12,19 @@ package topic
 import (
 	"context"
 	"fmt"
-	"iter"
 	"math/rand/v2"
-	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
-	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/feed"
+	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/daemon/topic/code"
+	"github.com/tarnlake/tarn/daemon/topic/typed"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/lru"
@@ -34,15 +34,9 @@ import (
 
 // Config has the dependencies of a Service. All fields are required.
 type Config struct {
-	Engine *engine.Engine
-	Node   string // id of this node
-	Memory int64  // in bytes, for batches that wait for their commit; a quarter as much caches the newest batches
-
-	// Rows runs a query with the rights of the caller in the context.
-	Rows func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error]
-
-	// CheckSpace rejects new rows while the catalog's disk is nearly full.
-	CheckSpace func() error
+	*stream.Lake
+	Feeds  *feed.Service
+	Memory int64 // in bytes, for batches that wait for their commit; a quarter as much caches the newest batches
 }
 
 // Service appends to the topics that this node leads, and reads and cleans any topic. It is safe for concurrent use.
@@ -51,6 +45,7 @@ type Service struct {
 	waiting     *share.Pool // bytes of uncommitted batches
 	producerIDs atomic.Uint32
 	tail        *lru.Cache[tailKey, tailBatch]
+	converters  *lru.Cache[catalog.TableID, *converter]
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -65,8 +60,10 @@ type Service struct {
 func New(cfg Config) *Service {
 	s := &Service{
 		Config: cfg, waiting: share.NewPool(share.WithReserve(cfg.Memory)), tail: lru.New[tailKey, tailBatch](cfg.Memory / 4),
-		appenders: map[catalog.TableID]*appender{}, watchers: map[catalog.TableID]map[chan struct{}]bool{},
+		converters: lru.New[catalog.TableID, *converter](maxConverters),
+		appenders:  map[catalog.TableID]*appender{}, watchers: map[catalog.TableID]map[chan struct{}]bool{},
 	}
+	cfg.Feeds.Committed = s.wakeConsumers
 	s.producerIDs.Store(rand.Uint32())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -82,7 +79,10 @@ func (s *Service) Close() {
 
 // Topic is a topic in one catalog state. It is immutable.
 type Topic struct {
-	Table *catalog.Snapshot
+	Name   string
+	Table  *catalog.Snapshot // has the records and the positions
+	Source *catalog.Snapshot // whose grants and options apply: Table itself, a typed table, or the table of a change feed
+	Feed   *catalog.Feed     // nil: it is not a change feed
 	catalog.Topic
 	view *catalog.State
 }
@@ -90,29 +90,64 @@ type Topic struct {
 // Resolve returns a topic, if the caller meets a need on its table. The error has code.UnknownTopicOrPartition for a missing or hidden
 // table, and code.InvalidTopic for an ordinary table.
 func Resolve(ctx context.Context, view *catalog.State, name string, need access.Need) (*Topic, error) {
-	if _, isView := access.View(ctx, view, name); isView {
-		return nil, code.Errorf(code.InvalidTopic, "%q is a view, not a topic", name)
+	if source, isFeed := strings.CutSuffix(name, FeedSuffix); isFeed && view.HasFeed(source) {
+		return resolveFeed(ctx, view, source, need)
+	}
+	if _, isView := access.View(ctx, view, name); isView || wire.IsCompanion(name) {
+		return nil, code.Errorf(code.InvalidTopic, "%q is a view or a companion table, not a topic", name)
 	}
 	t, err := access.Resolve(ctx, view, name, expr.At{}, need)
+	if err == nil && need == Produce && t.Options.IsTypedTopic() {
+		_, err = access.Resolve(ctx, view, name, expr.At{}, needOfRecords(t))
+	}
 	if err != nil {
 		return nil, err
 	}
 	return of(view, t)
 }
 
-func of(view *catalog.State, t *catalog.Snapshot) (*Topic, error) {
-	if !t.Options.IsTopic() {
-		return nil, code.Errorf(code.InvalidTopic, "table %q is not a topic", t.Name)
+// needOfRecords returns what the records of a typed topic can do to its table.
+func needOfRecords(t *catalog.Snapshot) access.Need {
+	if typed.DependsOnOrder(t) {
+		return access.Changing(wire.Insert | wire.Update | wire.Delete)
 	}
-	options, err := catalog.ParseTopic(t.Options.Topic)
-	return &Topic{t, options, view}, err
+	return access.Changing(wire.Insert)
 }
 
-// All returns the topics on which the caller meets a need, sorted by name.
+// of returns the topic of a raw topic's table, a typed table, a log or a change feed.
+func of(view *catalog.State, t *catalog.Snapshot) (_ *Topic, err error) {
+	if wire.IsFeed(t.Name) {
+		f, err := view.Feed(t.Name)
+		if err != nil {
+			return nil, err
+		}
+		return ofFeed(view, f), nil
+	}
+
+	name, _ := wire.SplitCompanion(t.Name)
+	topic := &Topic{Name: name, Table: t, Source: t, view: view}
+	if name != t.Name {
+		topic.Source, err = view.Table(name)
+	} else if t.Options.IsTypedTopic() {
+		topic.Table, err = view.Table(name + wire.LogSuffix)
+	}
+	if err != nil || !topic.Table.Options.IsTopic() {
+		return nil, code.Errorf(code.InvalidTopic, "table %q is not a topic", t.Name)
+	}
+	topic.Topic, err = catalog.ParseTopic(topic.Table.Options.Topic)
+	return topic, err
+}
+
+// All returns the topics on which the caller meets a need, sorted by the names of their tables.
 func All(ctx context.Context, view *catalog.State, need access.Need) (all []*Topic) {
-	for _, table := range access.Topics(ctx, view, need) {
-		t, _ := of(view, table) // the catalog has validated the options
-		all = append(all, t)
+	for _, table := range access.Topics(ctx, view, access.Describe) {
+		t, err := of(view, table)
+		if err == nil && need != access.Describe {
+			t, err = Resolve(ctx, view, t.Name, need)
+		}
+		if err == nil && t.Table == table {
+			all = append(all, t)
+		}
 	}
 	return all
 }
@@ -125,7 +160,7 @@ func (t *Topic) ID() [16]byte {
 // CheckPartition returns code.UnknownTopicOrPartition for a partition that the topic lacks.
 func (t *Topic) CheckPartition(p int32) error {
 	if p < 0 || p >= t.Partitions {
-		return code.Errorf(code.UnknownTopicOrPartition, "topic %q has no partition %d", t.Table.Name, p)
+		return code.Errorf(code.UnknownTopicOrPartition, "topic %q has no partition %d", t.Name, p)
 	}
 	return nil
 }
@@ -158,23 +193,6 @@ func (t *Topic) move(prefix string, p int32, to int64) catalog.MovePosition {
 	return catalog.MovePosition{Table: t.Table.ID, Name: prefix + strconv.Itoa(int(p)), From: t.position(prefix, p).Value, To: strconv.FormatInt(to, 10)}
 }
 
-// commitMoves moves positions atomically.
-func (s *Service) commitMoves(ctx context.Context, moves []catalog.MovePosition) error {
-	if len(moves) == 0 {
-		return nil
-	}
-	all := &catalog.Transaction{}
-	for i := range moves {
-		all.Changes = append(all.Changes, catalog.Command{Change: &moves[i]})
-	}
-	return s.Engine.Must(ctx, catalog.Command{Change: all})
-}
-
-// Brokers returns the nodes that are up and have a Kafka port, unless they are suspended.
-func Brokers(view *catalog.State) []*catalog.Node {
-	return slices.DeleteFunc(view.Topology.Nodes(), func(n *catalog.Node) bool { return n.State != catalog.NodeUp || n.Kafka == "" || n.BrokerSuspended })
-}
-
 // Leader returns the broker that leads all partitions of the topic, or nil.
 func (t *Topic) Leader() *catalog.Node { return owner(t.view, t.Table.ID, "") }
 
@@ -183,7 +201,7 @@ func Coordinator(view *catalog.State, group string) *catalog.Node { return owner
 
 func owner(view *catalog.State, table catalog.TableID, key string) *catalog.Node {
 	var ids []string
-	for _, n := range Brokers(view) {
+	for _, n := range stream.Brokers(view) {
 		ids = append(ids, n.ID)
 	}
 	n, _ := view.Topology.Node(ingest.OwnerOf(ids, table, key))
@@ -193,7 +211,7 @@ func owner(view *catalog.State, table catalog.TableID, key string) *catalog.Node
 // CheckLeads returns code.NotLeaderOrFollower unless this node leads a topic.
 func (s *Service) CheckLeads(t *Topic) error {
 	if n := t.Leader(); n == nil || n.ID != s.Node {
-		return code.Errorf(code.NotLeaderOrFollower, "this node does not lead topic %q", t.Table.Name)
+		return code.Errorf(code.NotLeaderOrFollower, "this node does not lead topic %q", t.Name)
 	}
 	return nil
 }

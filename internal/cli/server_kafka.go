@@ -37,7 +37,7 @@ func kafkaSettings(get func(key string) string) (cfg daemon.KafkaConfig, err err
 
 // topicText describes the options of a topic, or returns "" for another table.
 func topicText(o wire.TableOptions) string {
-	if !o.IsTopic() {
+	if o.Topic.Format == "" {
 		return ""
 	}
 	t := o.Topic

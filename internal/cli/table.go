@@ -230,6 +230,7 @@ func settings(info wire.TableInfo) []pair {
 		{"primary key", strings.Join(info.Options.PrimaryKey, ", ")},
 		{"checks", strings.Join(checks, ", ")},
 		{"topic", topicText(info.Options)},
+		{"change feed", info.Options.Changes},
 		{"sequence by", info.Options.SequenceBy},
 		{"lookup", strings.Join(info.Options.Lookup, ", ")},
 		{"text", strings.Join(info.Options.Text, ", ")},

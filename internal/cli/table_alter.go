@@ -39,6 +39,7 @@ Options that apply to all rows:
 
 Options that apply to new rows:
 
+  changes=TIME              retention of the change feed
   flush-interval=TIME       group commit window: how long appends are batched
   lookup=COL,…              columns that get a point lookup index
   text=COL,…                columns that get a full-text index, for has_token
@@ -48,6 +49,8 @@ Options that apply to new rows:
 
 Options of a Kafka topic:
 
+  topic=FORMAT              json, avro, protobuf or debezium: records become rows
+  topic-new-fields=ACTION   for a field without a column: add, ignore or reject
   topic-partitions=N        number of partitions; it can only grow
   topic-cleanup=POLICY      delete, compact, or compact,delete
   topic-retention=TIME      age from which records are deleted

@@ -91,7 +91,7 @@ func (p ddlParser) createTable() *Change {
 	p.tableClauses(&c.Table)
 
 	switch {
-	case c.Table.Options.IsTopic(): // it may omit its columns
+	case c.Table.Options.IsTopic(), c.Table.Options.IsTypedTopic() && !p.sees("AS"): // it may omit its columns
 		p.finish()
 	case len(c.Table.Fields) == 0:
 		p.expect("AS")

@@ -16,6 +16,7 @@ var OptionNames = []string{
 	"flush_interval", "retain_versions", "retain_for", "profile", "tier", "scheme", "storage_policy", "lookup", "text", "primary_key", "sequence_by",
 	"topic", "topic_partitions", "topic_cleanup", "topic_retention", "topic_retention_bytes", "topic_tombstone_retention", "topic_max_batch_bytes",
 	"topic_config",
+	"topic_new_fields", "changes",
 }
 
 // optionOf returns a pointer to the field of o for a name in OptionNames, or nil.
@@ -27,6 +28,7 @@ func optionOf(o *wire.TableOptions, name string) any {
 		"topic": &o.Topic.Format, "topic_partitions": &o.Topic.Partitions, "topic_cleanup": &o.Topic.Cleanup, "topic_retention": &o.Topic.Retention,
 		"topic_retention_bytes": &o.Topic.RetentionBytes, "topic_tombstone_retention": &o.Topic.TombstoneRetention, "topic_max_batch_bytes": &o.Topic.MaxBatchBytes,
 		"topic_config": &o.Topic.Config,
+		"topic_new_fields": &o.Topic.NewFields, "changes": &o.Changes,
 	}[name]
 }
 

@@ -95,7 +95,7 @@ func (p *parser) alias() string {
 		return p.name()
 	}
 	t := p.at(0)
-	if t.kind == quoted || t.kind == word && !expr.IsKeyword(t.text) && !t.is("OFFSET") {
+	if t.kind == quoted || t.kind == word && !expr.IsKeyword(t.text) && !t.is("OFFSET") && !p.seesAsOf() {
 		return p.next().text
 	}
 	return ""
@@ -193,19 +193,27 @@ func (p *parser) checkQualifiers(table, alias string) {
 }
 
 func (p *parser) seesAsOf() bool {
-	return p.sees("AS", "OF") && (p.at(2).is("TIMESTAMP") || p.at(2).is("VERSION"))
+	return p.sees("AS", "OF") && (p.at(2).is("TIMESTAMP") || p.at(2).is("VERSION")) || p.sees("SINCE", "VERSION")
 }
 
-// asOf reads AS OF TIMESTAMP 'time' and AS OF VERSION n.
+// asOf reads AS OF TIMESTAMP 'time' and AS OF VERSION n, or SINCE VERSION n.
 func (p *parser) asOf(q *expr.Query) {
-	p.pos += 3 // AS OF VERSION
+	isSince := p.accept("SINCE", "VERSION")
+	if !isSince {
+		p.pos += 3 // AS OF VERSION
+	}
 	e := p.unary().e
 	if p.err != nil {
 		return
 	}
 	var err error
+	isNumber := e.Op == expr.Literal && (e.Lit.Kind == expr.Number || e.Lit.Kind == expr.Typed && isDigits(e.Lit.Text))
 	switch {
-	case e.Op == expr.Literal && (e.Lit.Kind == expr.Number || e.Lit.Kind == expr.Typed && isDigits(e.Lit.Text)):
+	case isSince && isNumber:
+		q.At.Since, err = positive(e.Lit.Text, "SINCE VERSION")
+	case isSince:
+		err = fault.Errorf(fault.InvalidArgument, "SINCE VERSION requires a number; got %s", e)
+	case isNumber:
 		q.At.Version, err = positive(e.Lit.Text, "AS OF VERSION")
 	case e.Op == expr.Literal && (e.Lit.Kind == expr.String || e.Lit.Kind == expr.Timestamp || e.Lit.Kind == expr.Date || e.Lit.Kind == expr.Typed):
 		q.At.Time, err = ParseTimeIn(e.Lit.Text, p.zone)

@@ -177,7 +177,7 @@ func (t *table) conditions() []*expr.Expr {
 
 // query returns a query for the rows that DuckDB needs, without output columns.
 func (t *table) query() *expr.Query {
-	return &expr.Query{Table: t.info.Name, At: expr.At{Version: t.info.Version, Table: t.info.ID}, Where: t.filter}
+	return &expr.Query{Table: t.info.Name, At: t.info.At(), Where: t.filter}
 }
 
 // filterable returns the column names for filter pushdown, with "" for columns whose type DuckDB changes, such as durations.

@@ -28,7 +28,14 @@ func (r *relations) addVersion(ctx context.Context, ref reference) (string, erro
 	}
 
 	info.Name = ref.info.Name
-	return r.addReference(ctx, fmt.Sprintf("%s @%d", info.Name, info.Version), info)
+	return r.addReference(ctx, versionName(info), info)
+}
+
+func versionName(info wire.TableInfo) string {
+	if info.Since != 0 {
+		return fmt.Sprintf("%s since %d", info.Name, info.Since)
+	}
+	return fmt.Sprintf("%s @%d", info.Name, info.Version)
 }
 
 // versionOf evaluates a time travel clause, whose value is a literal or a parameter, perhaps with a type.
@@ -45,12 +52,15 @@ func versionOf(clause *syntax.TimeTravel, parameters wire.Parameters, zone strin
 	}
 
 	text := constantText(value.Tokens[0], parameters)
-	if clause.Unit == "VERSION" {
+	switch clause.Unit {
+	case "VERSION":
 		at.Version, err = strconv.ParseInt(text, 10, 64)
-	} else {
+	case "SINCE":
+		at.Since, err = strconv.ParseInt(text, 10, 64)
+	default:
 		at.Time, err = sql.ParseTimeIn(text, zone)
 	}
-	if err != nil || at == (expr.At{}) || at.Version < 0 {
+	if err != nil || at == (expr.At{}) || at.Version < 0 || at.Since < 0 {
 		return at, fault.Errorf(fault.InvalidArgument, "%s is not a valid table version", clause.Value).WithHint(hint)
 	}
 	return at, nil

@@ -62,7 +62,7 @@ func withoutVersionParameters(st syntax.Statement, types []value.Parameter) synt
 			continue
 		}
 		oid := uint32(value.TimestampTZ)
-		if at.Unit == "VERSION" {
+		if at.Unit != "TIMESTAMP" {
 			oid = value.Int8
 		}
 		resolveType(types, at.Value.Parameters(), value.Parameter{OID: oid})

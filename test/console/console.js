@@ -155,7 +155,7 @@ async function worksByKeyboard(page) {
     return getComputedStyle(e).outlineStyle !== "none" && e.getBoundingClientRect().top >= 0 ? e.textContent.trim() : "invisible focus";
   });
   await page.goto(new URL("/tables", page.url()).href);
-  for (const want of ["Skip to content", "Tarn", "Overview", "Cluster", "Tables", "SQL", "Activity", "Access", "Log out"]) {
+  for (const want of ["Skip to content", "Tarn", "Overview", "Cluster", "Tables", "SQL", "Activity", "Streams", "Access", "Log out"]) {
     await page.keyboard.press("Tab");
     assert.equal(await focused(), want);
   }
@@ -257,6 +257,16 @@ async function showsOverview(page) {
   await check(page, "overview");
 }
 
+async function showsStreams(page) {
+  tarn("sql", "-c", "CREATE TABLE payments (id BIGINT PRIMARY KEY) WITH (topic = 'json', changes = '7 days')");
+  tarn("webhook", "create", "payments", "billing", "--url", "http://127.0.0.1:1/hook");
+  await page.click("nav >> text=Streams");
+  assert.match(await page.innerText("#topics"), /payments\s+json/);
+  assert.match(await page.innerText("#feeds"), /payments\s+7 days/);
+  assert.match(await page.innerText("#webhooks"), /billing[^]*active/);
+  await check(page, "streams");
+}
+
 async function explainsAccess(page) {
   tarn("sql", "-c", `CREATE ROLE analyst; CREATE USER eve IN ROLE analyst ATTRIBUTES (country = 'DE'); CREATE TABLE people (country VARCHAR, email VARCHAR);
     GRANT SELECT ON people TO analyst; CREATE POLICY own ON people TO analyst USING (country = user_attribute('country'));
@@ -304,7 +314,7 @@ async function survivesFailures(browser, page) {
   const reader = await limitsReader(browser);
   await cancelsQuery(page, reader);
   await endsRevokedSession(reader);
-  for (const step of [watchesRepair, watchesNode, showsOverview, explainsAccess]) await step(page);
+  for (const step of [watchesRepair, watchesNode, showsOverview, showsStreams, explainsAccess]) await step(page);
   await survivesFailures(browser, page);
   await browser.close();
   process.exit(0);

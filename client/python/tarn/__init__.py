@@ -8,6 +8,7 @@
 """
 
 from .append import Receipt
+from .changes import Changes
 from .error import (
     DatabaseError,
     DataError,
@@ -26,6 +27,7 @@ from .transaction import Transaction
 from .write_tables import MovePosition, TableWrite
 
 __all__ = [
+    "Changes",
     "Commit",
     "DataError",
     "DatabaseError",

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from html import escape
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pyarrow as pa
 
+from .changes import Changes, read_changes
 from .parameters import quote
 from .show import NO_FORMULAS
 
@@ -82,6 +83,17 @@ class Table:
             Commit(c["version"], _time(c["time"]), c["operation"], c["rows"], c["total_rows"], c.get("detail", ""), c.get("key", ""), c.get("by", ""))
             for c in commits
         ]
+
+    def changes(self, since: str | int | None = None, follow: bool = False) -> Iterator[Changes]:
+        """Reads the table's change feed, in commit order and without gaps.
+
+            for changes in orders.changes(since=saved, follow=True):
+                apply(changes.rows)
+
+        since is a Changes.position, a version, or "now". Without it, the rows begin with a snapshot. follow waits for new changes.
+        An Error with the code VERSION_NOT_FOUND means that the next changes have expired.
+        """
+        return read_changes(self._lake._connection, self.name, since, follow)
 
     def clone(self, name: str, at: int | dt.date | str | None = None) -> Table:
         """Creates a table with the rows, columns and options of this one, and returns it. No row is copied.

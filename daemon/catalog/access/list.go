@@ -16,7 +16,7 @@ func Allowed(ctx context.Context, view *catalog.State, name string, n Need) bool
 }
 
 func isListed(ctx context.Context, a rights.Access, name string, n Need) bool {
-	return !wire.IsSystemTable(name) && checkSession(ctx, name) == nil && check(a, name, n) == nil
+	return !wire.IsSystemTable(name) && checkSession(ctx, name) == nil && check(a, name, n) == nil && checkCompanion(ctx, a, name, n) == nil
 }
 
 // Segment returns a segment and its table, if the caller may read all of that table.

@@ -222,7 +222,7 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 func (t *Transaction) apply(cmd catalog.Command) (*catalog.State, catalog.Result) {
 	t.catalog.fsm.applying.Lock()
 	defer t.catalog.fsm.applying.Unlock()
-	return t.state.Apply(cmd, t.state.Index()+1)
+	return t.state.Private().Apply(cmd, t.state.Index()+1)
 }
 
 // reserve gets an unused table id from the cluster, outside the transaction.

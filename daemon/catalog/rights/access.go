@@ -41,6 +41,10 @@ func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
 	if rules != nil && !a.IsOwner {
 		a.addRules(s, rules)
 	}
+	if len(a.masks) > 0 && wire.HasRawRecords(name) {
+		a.masks = nil
+		a.filtered = true
+	}
 	return a
 }
 

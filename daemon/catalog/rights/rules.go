@@ -180,6 +180,11 @@ func checkClauses(p wire.Policy) error {
 	return nil
 }
 
+// WithFields returns the stored form of a condition on a table's columns; see WithNames.
+func (s *State) WithFields(table string, condition *expr.Expr, columns *schema.Schema) (*expr.Expr, error) {
+	return s.Edit(table, nil, columns).withFields(condition)
+}
+
 // withFields is the inverse of WithNames.
 func (e *Editor) withFields(condition *expr.Expr) (_ *expr.Expr, err error) {
 	terms := 0
@@ -212,13 +217,17 @@ func WithoutDropped(rules *wire.Rules, s *schema.Schema) *wire.Rules {
 
 // PolicyUsing returns the name of a policy that reads a column, or "". rules may be nil.
 func PolicyUsing(rules *wire.Rules, field int32) string {
-	reads := func(e *expr.Expr) bool { return e.Op == expr.Column && fieldOf(e) == field }
 	for _, p := range cmp.Or(rules, &wire.Rules{}).Policies {
-		if p.Using != nil && expr.Contains(p.Using, reads) || p.Check != nil && expr.Contains(p.Check, reads) {
+		if Reads(p.Using, field) || Reads(p.Check, field) {
 			return p.Name
 		}
 	}
 	return ""
+}
+
+// Reads reports whether a stored condition, which may be nil, reads a column.
+func Reads(condition *expr.Expr, field int32) bool {
+	return condition != nil && expr.Contains(condition, func(e *expr.Expr) bool { return e.Op == expr.Column && fieldOf(e) == field })
 }
 
 // Carry returns the rules of a table for the table that replaces it, in which columns with the same names have other ids. It fails if a

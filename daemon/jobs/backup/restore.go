@@ -106,6 +106,10 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 	if req.As != "" && req.Table == "" {
 		return nil, fault.Errorf(fault.InvalidArgument, "--as requires exactly one table").WithHint("--table orders --as %s", req.As)
 	}
+	if parent, suffix := wire.SplitCompanion(cmp.Or(req.As, req.Table)); suffix != "" {
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q is restored together with table %q, or under another name", parent+suffix, parent).
+			WithHint("--table %s, or --as NAME", parent)
+	}
 	for _, name := range req.Exclude {
 		if !b.contains(name) && !b.hasAudit(name) {
 			return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table or view %q", b.Name, name).WithHint("tarn backup list VAULT --output json")
@@ -113,7 +117,9 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 	}
 
 	tables := slices.DeleteFunc(slices.Clone(b.Tables), func(t Table) bool {
-		return req.Table != "" && t.Name != req.Table || slices.Contains(req.Exclude, t.Name)
+		parent, _ := wire.SplitCompanion(t.Name)
+		isSelected := req.Table == "" || t.Name == req.Table || parent == req.Table && req.As == ""
+		return !isSelected || slices.Contains(req.Exclude, t.Name) || slices.Contains(req.Exclude, parent)
 	})
 	if req.Table != "" && len(tables) == 0 {
 		return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table %q", b.Name, req.Table).WithHint("tarn backup list VAULT --output json")
@@ -154,7 +160,8 @@ func (p *plan) addTable(t Table, name string, holds []wire.Hold) error {
 	} else {
 		t.Name = name
 		t.Options.StoragePolicy = ""
-		if t.Options.IsTopic() {
+		t.Webhooks = nil
+		if t.Options.Topic.Format != "" {
 			t.Options.Topic = wire.TopicOptions{}
 			t.Positions = nil
 		}

@@ -47,6 +47,9 @@ type Config struct {
 	// AddColumns reports fields without a column in Changes.NewColumns. Without it, such a field rejects its record unless it is null.
 	AddColumns bool
 
+	// IgnoreFields skips the fields without a column. It excludes AddColumns.
+	IgnoreFields bool
+
 	// Schemas returns the schema for an id in Confluent's prefix. An error rejects the record, and is not cached. It may be nil.
 	Schemas func(id int32) (*Schema, error)
 
@@ -232,7 +235,7 @@ func (d *Decoder) upsert(index int32, r *Record, value datum) error {
 func (d *Decoder) checkUnknown(unknown []field) error {
 	for _, f := range unknown {
 		switch {
-		case f.IsNull():
+		case f.IsNull() || d.config.IgnoreFields:
 		case !d.config.AddColumns:
 			return fmt.Errorf("field %.60q is not a column of the table", f.name)
 		case d.config.Format == Debezium && f.declared == nil:

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/write/keys"
 )
@@ -21,12 +22,21 @@ func (l *Load) FindKeys(ctx context.Context, rows arrow.RecordBatch) (ids []int6
 	if err != nil {
 		return nil, nil, err
 	}
+	return l.findKeys(ctx, keys.Of(l.table).From(all))
+}
 
+// FindRows looks up values of a table's primary key, and returns the id of each row (see deletion.RowID). The id is -1 for a missing key and
+// for the repetition of a key.
+func (g *Ingester) FindRows(ctx context.Context, t *catalog.Snapshot, key []arrow.Array) (ids []int64, err error) {
+	ids, _, err = (&Load{g: g, table: t}).findKeys(ctx, key)
+	return ids, err
+}
+
+func (l *Load) findKeys(ctx context.Context, cols []arrow.Array) (ids []int64, again []bool, _ error) {
 	columns := keys.Of(l.table)
-	cols := columns.From(all)
 	filter := columns.NewFilter()
 	filter.Add(cols)
-	set := columns.NewSet(int(rows.NumRows()))
+	set := columns.NewSet(cols[0].Len())
 	var firsts []int // rows by the number of their key
 	for row, key := range columns.Keys(nil, cols) {
 		ids = append(ids, -1)

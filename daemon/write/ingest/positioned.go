@@ -11,8 +11,8 @@ import (
 
 // AppendAt commits a batch together with moves of the table's positions, for a writer that forms its own group commits. The batch has
 // the schema of t, which has neither partitions nor constraints. The error is fault.Conflict if a position has moved. due is the earliest
-// time for the writer's next commit.
-func (g *Ingester) AppendAt(t *catalog.Snapshot, batch arrow.RecordBatch, moves []catalog.MovePosition, by []audit.Caller) (r catalog.Result, due time.Time, err error) {
+// time for the writer's next commit. Only the transaction in ctx counts, not its cancellation.
+func (g *Ingester) AppendAt(ctx context.Context, t *catalog.Snapshot, batch arrow.RecordBatch, moves []catalog.MovePosition, by []audit.Caller) (r catalog.Result, due time.Time, err error) {
 	due = time.Now().Add(backlogInterval(t.Options.FlushInterval, g.backlog(t.ID)))
 	if err := g.checkBacklog(t.ID, t.Name); err != nil {
 		return r, due, err
@@ -25,7 +25,7 @@ func (g *Ingester) AppendAt(t *catalog.Snapshot, batch arrow.RecordBatch, moves 
 		due = budgeted
 	}
 
-	r, err = g.commit(g.ctx, func(context.Context) (catalog.CommitSegments, catalog.Version, error) {
+	r, err = g.commit(g.within(ctx), func(context.Context) (catalog.CommitSegments, catalog.Version, error) {
 		return catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Positions: moves}, 0, nil
 	}, []newSegment{*s}, by)
 	if err == nil && r.Err != nil {

@@ -398,20 +398,25 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 // newCommit returns an empty commit command for one table and schema version, as part of a transaction.
 func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.CommitSegments {
 	return &catalog.CommitSegments{
-		Txn: c.g.newTxn(), Epoch: c.g.Epoch, Table: t.ID, SchemaID: schema, ValidatedIn: t.Schema.ID, Operation: "append", Detail: "in a transaction",
+		Txn: c.g.newTxn(), Epoch: c.g.Epoch, Table: t.ID, SchemaID: schema, ValidatedIn: t.Schema.ID, Operation: "append", Detail: catalog.DetailTransaction,
 	}
 }
 
-// withLoadKeys adds the idempotency keys of the transaction's loads to a table's commits. Each commit carries at most one key.
+// withLoadKeys adds the idempotency keys and the positions of the transaction's loads to a table's commits. Each commit carries at most
+// one key.
 func (c *transactionCommit) withLoadKeys(t *catalog.Snapshot, commits []*catalog.CommitSegments) []*catalog.CommitSegments {
 	next := 0
 	for _, change := range c.t.Changes() {
 		load, _ := change.Change.(*catalog.CommitSegments)
-		if load == nil || load.Table != t.ID || load.Key == "" {
+		if load == nil || load.Table != t.ID || load.Key == "" && load.Positions == nil {
 			continue
 		}
 		if next == len(commits) {
 			commits = append(commits, c.newCommit(t, t.Schema.ID))
+		}
+		commits[0].Positions = append(commits[0].Positions, load.Positions...)
+		if load.Key == "" {
+			continue
 		}
 		commits[next].Key = load.Key
 		commits[next].Content = load.Content

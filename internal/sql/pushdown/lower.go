@@ -282,7 +282,7 @@ func (l *lowering) query(outputs []expr.Item, ordered bool) *expr.Query {
 }
 
 func (t *Table) query() *expr.Query {
-	return &expr.Query{Table: t.Info.Name, At: expr.At{Version: t.Info.Version, Table: t.Info.ID}, SQL: true, Subquery: true}
+	return &expr.Query{Table: t.Info.Name, At: t.Info.At(), SQL: true, Subquery: true}
 }
 
 func (l *lowering) isLocal(c *expr.Expr) bool { return only(c, []*input{l.root}) }

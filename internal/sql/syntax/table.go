@@ -23,9 +23,10 @@ const (
 	Object                   // of ALTER, DROP, TRUNCATE, COPY, CLONE, RESTORE, COMMENT or CREATE INDEX
 )
 
-// TimeTravel is one of the clauses AS OF VERSION 42, AS OF TIMESTAMP '…', AT (VERSION => 42) and AT (TIMESTAMP => …).
+// TimeTravel is one of the clauses AS OF VERSION 42, AS OF TIMESTAMP '…', AT (VERSION => 42), AT (TIMESTAMP => …) and, for a change
+// feed, SINCE VERSION 42.
 type TimeTravel struct {
-	Unit       string // VERSION or TIMESTAMP
+	Unit       string // VERSION, TIMESTAMP or SINCE
 	Value      Statement
 	Start, End int // token range of the clause
 }
@@ -94,7 +95,7 @@ func (s Statement) aliasAt(i int, role Role) (alias string, end int) {
 		i++
 	case !s.isName(i) || afterSource[word] || role == Target && afterTarget[word]:
 		return "", i
-	case word == "AT" && s.IsSymbol(i+1, "("), s.isNearest(i), (word == "APPROX" || word == "EXACT") && s.isNearest(i+1):
+	case word == "AT" && s.IsSymbol(i+1, "("), s.Is(i, "since", "version"), s.isNearest(i), (word == "APPROX" || word == "EXACT") && s.isNearest(i+1):
 		return "", i
 	}
 
@@ -113,6 +114,9 @@ func (s Statement) isNearest(i int) bool {
 func (s Statement) timeTravelAt(i int) *TimeTravel {
 	unit := s.Word(i + 2)
 	switch {
+	case s.Is(i, "since", "version"):
+		end := s.operandEnd(i + 2)
+		return &TimeTravel{Unit: "SINCE", Value: s.Until(end).From(i + 2), Start: i, End: end}
 	case unit != "VERSION" && unit != "TIMESTAMP":
 	case s.Is(i, "as", "of"):
 		end := s.operandEnd(i + 3)

@@ -1,0 +1,35 @@
+package wire
+
+import "strings"
+
+// Suffixes of companion tables, which the catalog creates, renames and drops together with their parent table.
+const (
+	LogSuffix     = "$log"     // the records of a typed topic; see TopicFields
+	RejectsSuffix = "$rejects" // its records that did not become rows; see RejectFields
+	FeedSuffix    = "$changes" // the change feed; see FeedFields
+)
+
+// SplitCompanion returns the parent table and the suffix of a companion table. For any other table it returns the name and "".
+func SplitCompanion(name string) (parent, suffix string) {
+	at := strings.LastIndexByte(name, '$')
+	if at < 0 {
+		return name, ""
+	}
+	switch name[at:] {
+	case LogSuffix, RejectsSuffix, FeedSuffix:
+		return name[:at], name[at:]
+	}
+	return name, ""
+}
+
+// IsCompanion reports whether a name is that of a companion table.
+func IsCompanion(name string) bool {
+	_, suffix := SplitCompanion(name)
+	return suffix != ""
+}
+
+// IsFeed reports whether a name is that of a change feed.
+func IsFeed(name string) bool { return strings.HasSuffix(name, FeedSuffix) }
+
+// HasRawRecords reports whether a name is that of a typed topic's log or rejected records, which no policy or mask can filter.
+func HasRawRecords(name string) bool { return IsCompanion(name) && !IsFeed(name) }

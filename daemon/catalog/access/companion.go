@@ -1,0 +1,47 @@
+package access
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// checkCompanion rejects a client's write to a companion table, and a restricted user's access to raw records. A client may delete raw
+// records, but no changes, because a feed must not have gaps.
+func checkCompanion(ctx context.Context, a rights.Access, name string, n Need) error {
+	parent, suffix := wire.SplitCompanion(name)
+	switch {
+	case suffix == "" || IsTrusted(ctx):
+	case n.privileges&(wire.Insert|wire.Update) != 0 || n.privileges&wire.Delete != 0 && suffix == wire.FeedSuffix:
+		return fault.Errorf(fault.Unsupported, "table %q is read-only, because it follows table %q", name, parent).WithHint("write to %s", parent)
+	case suffix != wire.FeedSuffix && n.privileges != 0 && a.IsRestricted():
+		return rights.Denied("permission denied for table %q: raw records cannot be filtered, but a row policy or mask of table %q applies to %s", name, parent, a.Who.User).
+			WithHint("read %s or its change feed", parent)
+	}
+	return nil
+}
+
+// applySince restricts a query on a change feed to the changes after expr.At.Since.
+func applySince(view *catalog.State, t *catalog.Snapshot, q *expr.Query) error {
+	if q.At.Since == 0 {
+		return nil
+	}
+	f, err := view.Feed(t.Name)
+	if err != nil {
+		return err
+	}
+	compare := func(column string, op expr.Op, n int64) *expr.Expr {
+		return expr.New(op, expr.Col(column), expr.Num(strconv.FormatInt(n, 10)))
+	}
+	all := []*expr.Expr{compare(wire.CommitVersionColumn, expr.Gt, q.At.Since), compare(wire.ChangeOffsetColumn, expr.Ge, f.Start)}
+	if q.Where != nil {
+		all = append(all, q.Where)
+	}
+	q.Where = expr.AllOf(all)
+	return nil
+}

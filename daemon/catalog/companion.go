@@ -1,0 +1,298 @@
+package catalog
+
+import (
+	"cmp"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// A companion table has the name of its parent with a suffix, and exists while the parent's options ask for it:
+//
+//	orders           WITH (topic = 'json', changes = '7 days')
+//	orders$log       the topic's records
+//	orders$rejects   the records that did not become rows
+//	orders$changes   the change feed
+//
+// No command alters a companion directly. After each command, syncCompanions derives its name, columns, options and rules from the parent.
+// Otherwise it is an ordinary table, so merges, repair and backups need no special case. See docs/decisions/0231-companion-tables.md.
+
+// companionSuffixes returns the suffixes of the companions that a table, which may be nil, must have.
+func (t *table) companionSuffixes() (suffixes []string) {
+	if t == nil {
+		return nil
+	}
+	if t.options.IsTypedTopic() {
+		suffixes = append(suffixes, wire.LogSuffix, wire.RejectsSuffix)
+	}
+	if t.options.Changes != "" {
+		suffixes = append(suffixes, wire.FeedSuffix)
+	}
+	return suffixes
+}
+
+// parentChange is a table before and after a command. nil means that it did not exist, or was dropped.
+type parentChange struct{ old, now *table }
+
+func (c parentChange) affectsCompanions() bool {
+	if c.old.companionSuffixes() == nil && c.now.companionSuffixes() == nil {
+		return false
+	}
+	return c.old == nil || c.now == nil || c.old.name != c.now.name || c.old.rules != c.now.rules ||
+		c.old.newest.Schema != c.now.newest.Schema || !reflect.DeepEqual(c.old.options, c.now.options)
+}
+
+type companionOf struct {
+	parent TableID
+	suffix string
+}
+
+// companionSync is one run of syncCompanions.
+type companionSync struct {
+	*State
+	before   *State
+	detached map[companionOf]*table // companions without a name, so that two parents can swap their names
+}
+
+// syncCompanions updates the companions of the tables that have changed since an earlier state. A second site copies them instead.
+func (s *State) syncCompanions(before *State) error {
+	if s.follow != nil {
+		return nil
+	}
+	var changes []parentChange
+	for _, id := range s.TableStore.changes.since(before.TableStore.changes) {
+		old, _ := before.TableStore.tables.Get(id)
+		now, _ := s.TableStore.tables.Get(id)
+		if c := (parentChange{old, now}); c.affectsCompanions() {
+			changes = append(changes, c)
+		}
+	}
+	if changes == nil {
+		return nil
+	}
+
+	sync := companionSync{s, before, map[companionOf]*table{}}
+	for _, c := range changes {
+		sync.detach(c.old)
+	}
+	for _, c := range changes {
+		for _, suffix := range c.now.companionSuffixes() {
+			if err := sync.attach(c.now.id, suffix); err != nil {
+				return err
+			}
+		}
+	}
+	return sync.dropDetached(changes)
+}
+
+func (s companionSync) detach(parent *table) {
+	for _, suffix := range parent.companionSuffixes() {
+		if c, ok := s.findTable(parent.name + suffix); ok {
+			edit(&s.Namespace.tables).Delete(c.name)
+			s.detached[companionOf{parent.id, suffix}] = c
+		}
+	}
+}
+
+// attach gives a table a companion: its earlier companion if there is one, or else an empty table.
+func (s companionSync) attach(id TableID, suffix string) error {
+	parent, _ := s.TableStore.tables.Get(id)
+	if err := checkTopicName(parent.name); err != nil {
+		return err
+	}
+	if len(parent.name+suffix) > schema.MaxNameBytes {
+		return fault.Errorf(fault.InvalidArgument, "table name %.80q is too long for the suffix %s", parent.name, suffix)
+	}
+	want, err := parent.companion(suffix)
+	if err != nil {
+		return err
+	}
+
+	old := s.find(parent, suffix)
+	if old == nil {
+		s.TableStore.lastID++
+		want.id = s.TableStore.lastID
+		s.TableStore.set(s.beginCompanion(*parent, want))
+		edit(&s.Namespace.tables).Set(want.name, want.id)
+		s.commitTo(want, Commit{Operation: "create", SchemaID: 1})
+		return nil
+	}
+	edit(&s.Namespace.tables).Set(want.name, old.id)
+	return s.mirror(old, want)
+}
+
+// beginCompanion sets the positions of a new companion, and returns its parent with the matching positions.
+func (s *State) beginCompanion(parent table, c *table) *table {
+	switch _, suffix := wire.SplitCompanion(c.name); suffix {
+	case wire.LogSuffix:
+		parent.dropPositions(AppliedPrefix)
+	case wire.FeedSuffix:
+		s.beginFeed(&parent, c)
+	}
+	return &parent
+}
+
+// find returns the existing table that becomes a companion, or nil.
+func (s companionSync) find(parent *table, suffix string) *table {
+	if c := s.take(companionOf{parent.id, suffix}); c != nil {
+		return c
+	}
+	if c, restored := s.findTable(parent.name + suffix); restored {
+		return c
+	}
+	if _, existed := s.before.TableStore.tables.Get(parent.id); existed {
+		return nil
+	}
+	if d, undropped := s.before.TableStore.dropped.Get(parent.id); undropped {
+		i := slices.IndexFunc(s.TableStore.dropped.Values(), func(c *droppedTable) bool { return c.name == d.name+suffix && c.at.Equal(d.at) })
+		if i >= 0 {
+			return s.undrop(s.TableStore.dropped.Values()[i])
+		}
+	}
+	if suffix == wire.LogSuffix {
+		return s.inheritedLog(parent)
+	}
+	return nil
+}
+
+// inheritedLog returns the records of the topic that a new typed topic has just replaced, or nil.
+func (s companionSync) inheritedLog(parent *table) *table {
+	for _, id := range slices.Backward(parent.predecessors) { // a transaction may replace a table several times
+		if _, existed := s.before.TableStore.tables.Get(id); !existed {
+			continue
+		}
+		if d, ok := s.TableStore.dropped.Get(id); ok && d.options.IsTopic() {
+			return s.undrop(d)
+		}
+		return s.take(companionOf{id, wire.LogSuffix})
+	}
+	return nil
+}
+
+func (s companionSync) take(of companionOf) *table {
+	defer delete(s.detached, of)
+	return s.detached[of]
+}
+
+func (s companionSync) undrop(d *droppedTable) *table {
+	edit(&s.TableStore.dropped).Delete(d.id)
+	s.TableStore.set(d.table)
+	return d.table
+}
+
+// dropDetached drops the companions that no table needs any more.
+func (s companionSync) dropDetached(changes []parentChange) error {
+	for _, change := range changes {
+		for _, suffix := range change.old.companionSuffixes() {
+			c := s.take(companionOf{change.old.id, suffix})
+			if c == nil {
+				continue
+			}
+			c = c.withRules(rights.OwnerOnly(c.rules, c.rules)) // later rules of the parent will not reach it
+			if err := cmp.Or(s.endCompanion(change, c), s.drop(c, false, false)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// endCompanion removes the positions that a parent had for a companion.
+func (s *State) endCompanion(change parentChange, c *table) error {
+	if _, isNameTaken := s.findTable(change.old.name); len(c.webhooks) > 0 && (change.now != nil || isNameTaken) {
+		return c.neededByWebhook(c.webhooks[0], "its change feed")
+	}
+	if change.now == nil {
+		return nil
+	}
+
+	now, _ := s.TableStore.tables.Get(change.now.id)
+	parent := *now
+	if wire.IsFeed(c.name) {
+		parent.dropPositions(feedPosition)
+	} else {
+		parent.dropPositions(AppliedPrefix)
+	}
+	s.TableStore.set(&parent)
+	return parent.checkHolds(s.time, c.removal(), anyHold)
+}
+
+// companion returns the definition that a companion of t must have, as an unpublished table without an id.
+func (t *table) companion(suffix string) (*table, error) {
+	o := t.options
+	c := wire.CreateTable{Name: t.name + suffix, Options: wire.TableOptions{Scheme: o.Scheme, Tier: o.Tier}}
+	rules := rights.ForRawRecords(t.rules)
+	switch suffix {
+	case wire.FeedSuffix:
+		return t.feed(c)
+	case wire.LogSuffix:
+		c.Options.FlushInterval = o.FlushInterval
+		c.Options.Topic = o.Topic
+		c.Options.Topic.Format = wire.TopicRaw
+		c.Options.Topic.NewFields = ""
+	case wire.RejectsSuffix:
+		c.Fields = wire.RejectFields()
+		c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}
+		c.Options.RetainFor = topicRetainFor
+	}
+	companion, err := newTable(c)
+	if err == nil {
+		companion.rules = rules
+	}
+	return companion, err
+}
+
+// mirror gives a companion the definition of want.
+func (s *State) mirror(old, want *table) error {
+	t := *old
+	t.name = want.name
+	t.options = want.options
+	t.rules = want.rules
+	t.lastField = max(t.lastField, want.lastField)
+	fields := want.schemas[1].Fields
+	isSame := func(a, b schema.Field) bool {
+		return a.ID == b.ID && a.Name == b.Name && arrow.TypeEqual(a.Type, b.Type)
+	}
+
+	switch {
+	case !slices.EqualFunc(old.newest.Schema.Fields, fields, isSame):
+		if err := old.checkFollows(fields); err != nil {
+			return err
+		}
+		next := &schema.Schema{ID: old.lastSchema() + 1, Fields: fields}
+		t.schemas = maps.Clone(t.schemas)
+		t.schemas[next.ID] = next
+	case t.name == old.name && reflect.DeepEqual(t.options, old.options):
+		s.TableStore.set(t.publish())
+		return nil
+	}
+	s.commitTo(&t, Commit{Operation: "alter", Detail: "follows its parent table", SchemaID: t.lastSchema()})
+	return nil
+}
+
+// checkNotCompanion rejects an operation, such as "dropped", on a companion whose parent exists.
+func (s *State) checkNotCompanion(name, operation string) error {
+	parent, suffix := wire.SplitCompanion(name)
+	if _, exists := s.findTable(parent); suffix == "" || !exists {
+		return nil
+	}
+	return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it follows table %q", name, operation, parent).
+		WithHint("name %s instead; its options are topic and changes", parent)
+}
+
+// checkParentHolds rejects a commit that deletes rows of a companion whose parent has a legal hold.
+func (s *State) checkParentHolds(t *table) error {
+	name, suffix := wire.SplitCompanion(t.name)
+	if parent, exists := s.findTable(name); suffix != "" && exists {
+		return parent.checkHolds(s.time, t.removal(), anyHold)
+	}
+	return nil
+}
+
+func anyHold(legalHold) bool { return true }

@@ -1,0 +1,217 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Positions of a change feed. Package feed moves them.
+const (
+	feedPosition = wire.FeedSuffix // on the source table: the last version whose changes are in the feed
+
+	feedStart  = "start/0" // the offsets, under the names that a topic uses
+	feedEnd    = "end/0"
+	feedSince  = "since"  // the oldest version after which the feed has all changes
+	feedOrigin = "origin" // Recovery.Number when the offsets were assigned
+)
+
+// Feed is the change feed of a table in one catalog state. It is immutable.
+type Feed struct {
+	Source, Table  *Snapshot
+	Start, End     int64   // the offsets of the changes that a reader may request
+	Since, Reached Version // these changes lead from one version of Source to the other
+	Retention      time.Duration
+
+	// IsBroken means that the changes after Reached are unknown, or that readers may have seen other changes at the next offsets. The
+	// feed must restart.
+	IsBroken bool
+
+	state *State
+}
+
+// Feed returns the change feed of a table, given the name of the table or of its feed.
+func (s *State) Feed(name string) (*Feed, error) {
+	name = strings.TrimSuffix(name, wire.FeedSuffix)
+	source, err := s.tableNamed(name)
+	if err != nil {
+		return nil, err
+	}
+	t, ok := s.findTable(name + wire.FeedSuffix)
+	if !ok {
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no change feed", name).WithHint("ALTER TABLE %s SET (changes = '7 days')", name)
+	}
+
+	reached, _ := source.positions.Get(feedPosition)
+	return &Feed{
+		Source: source.newest, Table: t.newest, state: s, Retention: feedRetention(source.options),
+		Start: t.number(feedStart), End: t.number(feedEnd), Since: Version(t.number(feedSince)), Reached: Version(reached.Retain),
+		IsBroken: reached.Lost || reached.Retain == 0 || t.number(feedOrigin) != int64(s.recovery.Number),
+	}, nil
+}
+
+// HasFeed reports whether a table exists and has a change feed.
+func (s *State) HasFeed(table string) bool {
+	return s.Namespace.tables.Contains(table + wire.FeedSuffix)
+}
+
+// number returns the value of a position that holds a number, or 0.
+func (t *table) number(name string) int64 {
+	p, _ := t.positions.Get(name)
+	n, _ := strconv.ParseInt(p.Value, 10, 64)
+	return n
+}
+
+func feedRetention(o wire.TableOptions) time.Duration {
+	d, _ := span.Parse(o.Changes) // 0 without a feed
+	return d
+}
+
+// IsBehind reports whether the feed must advance or restart.
+func (f *Feed) IsBehind() bool { return f.IsBroken || f.Reached < f.Source.Version }
+
+// Snapshot returns the source table at the version that the feed has reached.
+func (f *Feed) Snapshot() (*Snapshot, error) {
+	return f.state.Snapshot(f.Source.Name, expr.At{Version: int64(f.Reached)})
+}
+
+func (f *Feed) move(name string, to int64) MovePosition {
+	return MovePosition{Table: f.Table.ID, Name: name, From: f.state.TableStore.Position(f.Table.ID, name).Value, To: strconv.FormatInt(to, 10)}
+}
+
+func (f *Feed) reach(v Version) MovePosition {
+	from := f.state.TableStore.Position(f.Source.ID, feedPosition).Value
+	return MovePosition{Table: f.Source.ID, Name: feedPosition, From: from, To: strconv.FormatInt(int64(v), 10), Retain: v}
+}
+
+// Advance returns the moves that must commit with the changes up to a version, whose offsets end before end.
+func (f *Feed) Advance(to Version, end int64) []MovePosition {
+	return []MovePosition{f.reach(to), f.move(feedEnd, end)}
+}
+
+// Expire returns the moves that end the readability of the changes up to a version, whose offsets end before start.
+func (f *Feed) Expire(upTo Version, start int64) []MovePosition {
+	return []MovePosition{f.move(feedSince, int64(upTo)), f.move(feedStart, start)}
+}
+
+// Restart returns the moves that continue a feed at the newest version, so that all its readers get an error. The offsets jump to the time in
+// microseconds, which is beyond every offset that was assigned before a restore or a recovery.
+func (f *Feed) Restart(now time.Time) (moves []MovePosition) {
+	reach := f.reach(f.Source.Version)
+	if reach.From != "" {
+		moves = append(moves, MovePosition{Table: reach.Table, Name: reach.Name, From: reach.From}) // a lost position cannot move
+		reach.From = ""
+	}
+	next := max(f.End+1, now.UnixMicro())
+	return slices.Concat(moves, f.Expire(f.Source.Version, next), []MovePosition{reach, f.move(feedEnd, next), f.move(feedOrigin, int64(f.state.recovery.Number))})
+}
+
+// CheckSince returns fault.VersionNotFound unless the feed has, or will have, all changes after a version.
+func (f *Feed) CheckSince(v Version) error {
+	switch {
+	case v > f.Source.Version:
+		return fault.Errorf(fault.VersionNotFound, "table %q has no version %d; the newest is %d", f.Source.Name, v, f.Source.Version)
+	case f.IsBroken:
+		return f.Gap("after version " + strconv.FormatInt(int64(v), 10))
+	case v < f.Since:
+		return f.Gap("between versions " + strconv.FormatInt(int64(v), 10) + " and " + strconv.FormatInt(int64(f.Since), 10))
+	}
+	return nil
+}
+
+func (s *State) checkSince(t *table, v Version) error {
+	if !wire.IsFeed(t.name) {
+		return fault.Errorf(fault.InvalidArgument, "SINCE VERSION applies to a change feed, not to table %q", t.name).WithHint("FROM %s%s SINCE VERSION %d", t.name, wire.FeedSuffix, v)
+	}
+	f, err := s.Feed(t.name)
+	if err != nil {
+		return err
+	}
+	return f.CheckSince(v)
+}
+
+// Gap returns the error for a reader that needs changes which the feed lacks, such as those "after version 3".
+func (f *Feed) Gap(which string) *fault.Error {
+	return fault.Errorf(fault.VersionNotFound, "the change feed of table %q lacks the changes %s: they have expired, or the feed began or restarted later", f.Source.Name, which).
+		WithHint("begin again with a snapshot: tarn changes %s", f.Source.Name)
+}
+
+// beginFeed sets the positions of an empty feed and of its source, which are unpublished copies.
+func (s *State) beginFeed(source, feed *table) {
+	version := int64(source.newest.Version)
+	set := func(t *table, name string, value, retain int64) {
+		edit(&t.positions).Set(name, position{wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain}, s.index})
+	}
+	set(source, feedPosition, version, version)
+	set(feed, feedSince, version, 0)
+	set(feed, feedOrigin, int64(s.recovery.Number), 0)
+}
+
+// feed completes the definition of t's change feed. It has t's field ids, so that renames and t's rules apply to it.
+func (t *table) feed(c wire.CreateTable) (*table, error) {
+	own := wire.FeedFields()
+	c.Fields = own
+	c.SortBy = []string{wire.ChangeOffsetColumn, wire.ChangeTypeColumn + " desc"}
+	c.Options.RetainFor = topicRetainFor
+	feed, err := newTable(c)
+	if err != nil {
+		return nil, err
+	}
+
+	columns := &schema.Schema{ID: 1, Fields: slices.Clone(own)}
+	for _, f := range t.newest.Schema.Fields {
+		if columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0 {
+			return nil, fault.Errorf(fault.InvalidArgument, "table %q cannot have both a change feed and the column %q, because the feed adds that column", t.name, f.Name).
+				WithHint("give the column another name")
+		}
+		columns.Fields = append(columns.Fields, schema.Field{ID: f.ID, Name: f.Name, Type: f.Type, Nullable: true})
+	}
+	for i, key := range feed.sort {
+		feed.sort[i].FieldID = own[key.FieldID-1].ID
+	}
+	feed.schemas[1] = columns
+	feed.lastField = max(t.lastField, own[len(own)-1].ID)
+	feed.rules = rights.ForFeed(t.rules)
+	if err := columns.Validate(); err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "the change feed of table %q: %w", t.name, err)
+	}
+	return feed, nil
+}
+
+// checkFollows rejects new columns of a feed if its rows or its webhooks cannot have them.
+func (t *table) checkFollows(fields []schema.Field) error {
+	next := &schema.Schema{Fields: fields}
+	for _, f := range t.newest.Schema.Fields {
+		var err error
+		if i := next.ByID(f.ID); i < 0 {
+			err = t.checkNoWebhookReads(f)
+		} else if !arrow.TypeEqual(f.Type, fields[i].Type) {
+			err = cmp.Or(t.checkNoWebhookReads(f), t.checkWiden(t.newest.Schema, f, fields[i].Type))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkFeedOption(o wire.TableOptions) error {
+	if _, err := span.Parse(cmp.Or(o.Changes, "1h")); err != nil {
+		return fault.Errorf(fault.InvalidArgument, "changes: %w", err).WithHint("changes = '7 days' is how long the change feed keeps a change")
+	}
+	if by := PolicyOf(o); o.Changes != "" && by != nil && by.Delete != 0 && len(by.Vaults) > 0 {
+		return fault.Errorf(fault.InvalidArgument, "a table with a change feed cannot delete archived rows, because the feed would have to read them").
+			WithHint("remove the archive or the delete rule from its storage policy")
+	}
+	return nil
+}

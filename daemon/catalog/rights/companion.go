@@ -1,0 +1,49 @@
+package rights
+
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+)
+
+// ForFeed returns the rules of a table's change feed, which has the same field ids. A role that may read any column may also read the
+// feed's own columns. rules may be nil.
+func ForFeed(rules *wire.Rules) *wire.Rules {
+	if rules == nil {
+		return nil
+	}
+	feed := *rules
+	feed.Grants = slices.Clone(rules.Grants)
+	var roles []string
+	for _, g := range rules.Grants {
+		if g.Field == 0 || g.Privileges&wire.Select == 0 || slices.Contains(roles, g.Role) {
+			continue
+		}
+		roles = append(roles, g.Role)
+		for _, f := range wire.FeedFields() {
+			feed.Grants = append(feed.Grants, wire.Grant{Role: g.Role, Field: f.ID, Privileges: wire.Select})
+		}
+	}
+	return &feed
+}
+
+// The field ids of key and value in wire.TopicFields and wire.RejectFields.
+const keyField, valueField = 4, 5
+
+// ForRawRecords returns the rules of a typed topic's log and rejected records. Privileges on columns do not count, and keys and values have
+// all tags of the table. A user with any policy or mask sees no record; see State.Access. rules may be nil.
+func ForRawRecords(rules *wire.Rules) *wire.Rules {
+	if rules == nil {
+		return nil
+	}
+	raw := &wire.Rules{
+		Owner: rules.Owner, RowSecurity: rules.RowSecurity || len(rules.Policies) > 0,
+		Grants: without(rules.Grants, func(g wire.Grant) bool { return g.Field != 0 }),
+	}
+	for _, tag := range rules.Tags {
+		if !slices.Contains(raw.Tags, wire.Tag{Field: keyField, Name: tag.Name}) {
+			raw.Tags = append(raw.Tags, wire.Tag{Field: keyField, Name: tag.Name}, wire.Tag{Field: valueField, Name: tag.Name})
+		}
+	}
+	return raw
+}

@@ -1,0 +1,149 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+func init() { register(&CreateWebhook{}, &DropWebhook{}, &SkipWebhook{}) }
+
+// WebhookPrefix, with a webhook's name, is the position of a change feed that holds the webhook's progress. Its first value is the
+// offset of the next change.
+const WebhookPrefix = "webhook/"
+
+// maxWebhooks limits the webhooks of a table.
+const maxWebhooks = 100
+
+// CreateWebhook adds a webhook to the change feed of a table. The proposer has validated its URL, secret and condition.
+type CreateWebhook struct {
+	Table   string       `json:"table"`
+	Feed    TableID      `json:"feed"` // whose field ids the condition has
+	Webhook wire.Webhook `json:"webhook"`
+}
+
+func (*CreateWebhook) kind() kind { return kind{"create_webhook", 0} }
+
+func (c *CreateWebhook) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "webhook create", Object: c.Table, Detail: c.Webhook.Name + " to " + wire.OriginOf(c.Webhook.URL) + " as " + cmp.Or(c.Webhook.User, rights.Admin)}
+}
+
+func (c *CreateWebhook) apply(s *State) (Result, error) {
+	w := c.Webhook
+	old, ok := s.findTable(c.Table + wire.FeedSuffix)
+	switch {
+	case !ok || old.id != c.Feed:
+		return Result{}, fault.Errorf(fault.Conflict, "the change feed of table %q was dropped concurrently", c.Table)
+	case checkTableName(w.Name) != nil || len(WebhookPrefix+w.Name) > MaxIDBytes:
+		return Result{}, fault.Errorf(fault.InvalidArgument, "webhook name %.80q: want up to 240 letters, digits, '_', '-' or '.'", w.Name)
+	case old.webhook(w.Name) >= 0:
+		return Result{}, fault.Errorf(fault.TableExists, "table %q already has a webhook %q", c.Table, w.Name).WithHint("tarn webhook list")
+	case len(old.webhooks) == maxWebhooks:
+		return Result{}, fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d webhooks", c.Table, maxWebhooks)
+	}
+	if err := s.Rights.CheckRoles(cmp.Or(w.User, rights.Admin)); err != nil {
+		return Result{}, err
+	}
+
+	t := *old
+	t.webhooks = append(slices.Clip(t.webhooks), w)
+	slices.SortFunc(t.webhooks, func(a, b wire.Webhook) int { return cmp.Compare(a.Name, b.Name) })
+	return Result{}, s.skipToEnd(&t, w.Name)
+}
+
+// skipToEnd moves a webhook to the end of its feed, an unpublished copy, and stores the feed.
+func (s *State) skipToEnd(t *table, webhook string) error {
+	old, _ := t.positions.Get(WebhookPrefix + webhook)
+	move := MovePosition{Name: WebhookPrefix + webhook, From: old.Value, To: strconv.FormatInt(t.number(feedEnd), 10)}
+	err := move.applyTo(s, t)
+	s.TableStore.set(t)
+	return err
+}
+
+// SkipWebhook discards the changes that a webhook has not delivered.
+type SkipWebhook wire.WebhookName
+
+func (*SkipWebhook) kind() kind { return kind{"skip_webhook", 0} }
+
+func (c *SkipWebhook) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "webhook skip", Object: c.Table, Detail: c.Name}
+}
+
+func (c *SkipWebhook) apply(s *State) (Result, error) {
+	t, err := s.feedWith(wire.WebhookName(*c))
+	if err != nil {
+		return Result{}, err
+	}
+	return Result{}, s.skipToEnd(t, c.Name)
+}
+
+// DropWebhook removes a webhook with its position.
+type DropWebhook wire.WebhookName
+
+func (*DropWebhook) kind() kind { return kind{"drop_webhook", onFullDisk} }
+
+func (c *DropWebhook) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "webhook drop", Object: c.Table, Detail: c.Name}
+}
+
+func (c *DropWebhook) apply(s *State) (Result, error) {
+	t, err := s.feedWith(wire.WebhookName(*c))
+	if err != nil {
+		return Result{}, err
+	}
+	t.webhooks = slices.DeleteFunc(slices.Clone(t.webhooks), func(w wire.Webhook) bool { return w.Name == c.Name })
+	edit(&t.positions).Delete(WebhookPrefix + c.Name)
+	s.TableStore.set(t)
+	return Result{}, nil
+}
+
+// feedWith returns a copy of the feed that has a webhook.
+func (s *State) feedWith(w wire.WebhookName) (*table, error) {
+	t, ok := s.findTable(w.Table + wire.FeedSuffix)
+	if !ok || t.webhook(w.Name) < 0 {
+		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no webhook %q", w.Table, w.Name).WithHint("tarn webhook list")
+	}
+	return new(*t), nil
+}
+
+func (t *table) webhook(name string) int {
+	return slices.IndexFunc(t.webhooks, func(w wire.Webhook) bool { return w.Name == name })
+}
+
+// Webhooks returns the webhooks of a change feed, sorted by name. Do not change the slice, because it is shared.
+func (ts *TableStore) Webhooks(feed TableID) []wire.Webhook {
+	if t, ok := ts.tables.Get(feed); ok {
+		return t.webhooks
+	}
+	return nil
+}
+
+// checkNoWebhookReads rejects the removal of a feed's column, or a change of its type, if a webhook's condition reads it.
+func (t *table) checkNoWebhookReads(f schema.Field) error {
+	for _, w := range t.webhooks {
+		if rights.Reads(w.Where, f.ID) {
+			return t.neededByWebhook(w, "column "+strconv.Quote(f.Name))
+		}
+	}
+	return nil
+}
+
+// checkNoWebhookRunsAs rejects the removal of a webhook's user, because a later user with that name could have other privileges.
+func (t *table) checkNoWebhookRunsAs(role string) error {
+	if i := slices.IndexFunc(t.webhooks, func(w wire.Webhook) bool { return w.User == role }); i >= 0 {
+		return t.neededByWebhook(t.webhooks[i], "role "+strconv.Quote(role))
+	}
+	return nil
+}
+
+func (t *table) neededByWebhook(w wire.Webhook, what string) error {
+	source, _ := wire.SplitCompanion(t.name)
+	return fault.Errorf(fault.InvalidArgument, "webhook %q of table %q depends on %s", w.Name, source, what).
+		WithState(fault.DependentObjects).WithHint("tarn webhook drop %s %s", source, w.Name)
+}

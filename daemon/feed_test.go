@@ -1,0 +1,347 @@
+package daemon
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/topic/code"
+	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// newStreamNode returns a node with a Kafka port that has run a script.
+func newStreamNode(t *testing.T, script string) (*testNode, *kafkaClient) {
+	t.Parallel()
+	r := &testNode{t: t, dir: t.TempDir(), kafka: "127.0.0.1:0"}
+	r.addDisks(1)
+	r.start()
+	r.runAll(script)
+	return r, dialKafka(t, r.node)
+}
+
+func (r *testNode) want(query, want string) {
+	r.t.Helper()
+	wantEqual(r.t, query, strings.Join(r.query(query), " "), want)
+}
+
+// follower is a copy of a table that only its change feed maintains.
+type follower struct {
+	position string
+	rows     map[string]int
+}
+
+func (f *follower) catchUp(t *testing.T, c *client.Client, table string) error {
+	if f.rows == nil {
+		f.rows = map[string]int{}
+	}
+	for batch, err := range c.Changes(t.Context(), table, client.ChangesOptions{Since: f.position}) {
+		if err != nil {
+			return err
+		}
+		if batch.Rows == nil {
+			f.position = batch.Position
+			continue
+		}
+		for i := range int(batch.Rows.NumRows()) {
+			var cells []string
+			for _, column := range batch.Rows.Columns()[len(wire.FeedFields()):] {
+				cells = append(cells, column.ValueStr(i))
+			}
+			f.apply(t, batch.Rows.Column(0).ValueStr(i), strings.Join(cells, "|"))
+		}
+	}
+	return nil
+}
+
+// apply ignores trailing nulls, so that a new column changes no row.
+func (f *follower) apply(t *testing.T, kind, row string) {
+	row = withoutTrailingNulls(row)
+	f.rows[row]++
+	if kind == wire.ChangeDelete || kind == wire.ChangePreimage {
+		f.rows[row] -= 2
+	}
+	if f.rows[row] < 0 {
+		t.Fatalf("%s of the missing row %s", kind, row)
+	}
+	if f.rows[row] == 0 {
+		delete(f.rows, row)
+	}
+}
+
+var trailingNulls = regexp.MustCompile(`(\|\(null\))+$`)
+
+func withoutTrailingNulls(row string) string { return trailingNulls.ReplaceAllString(row, "") }
+
+func (f *follower) wantEqual(t *testing.T, c *client.Client, table string, rows []string) {
+	t.Helper()
+	if err := f.catchUp(t, c, table); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]int{}
+	for _, row := range rows {
+		want[withoutTrailingNulls(row)]++
+	}
+	if !maps.Equal(f.rows, want) {
+		t.Fatalf("the follower has %v; the table has %v", f.rows, want)
+	}
+}
+
+// feedWorkload runs random statements on a table with a change feed.
+type feedWorkload struct {
+	*testNode
+	rng           *rand.Rand
+	name, column  string
+	isKeyed       bool
+	nextID, added int
+	versions      []int64
+}
+
+func (w *feedWorkload) step() {
+	low := w.rng.IntN(w.nextID + 1)
+	where := fmt.Sprintf("id BETWEEN %d AND %d", low, low+w.rng.IntN(10))
+	switch n := w.rng.IntN(20); {
+	case n < 5:
+		w.insert()
+	case n < 9:
+		w.query(fmt.Sprintf("UPDATE %s SET %s = %d WHERE %s", w.name, w.column, w.rng.IntN(3), where))
+	case n < 11:
+		w.query("DELETE FROM " + w.name + " WHERE " + where)
+	case n < 13:
+		w.transaction(where)
+	case n < 15:
+		table := orPanic(w.node.engine.Catalog.View().Table(w.name))
+		if table.SegmentCount() > 1 {
+			_, _ = w.merger().Run(w.t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}) // it may lose to the node's merger
+		}
+	case n < 17:
+		_, _ = trySQL(w.t.Context(), w.c, fmt.Sprintf("RESTORE TABLE %s TO VERSION AS OF %d", w.name, w.versions[w.rng.IntN(len(w.versions))])) // it may have expired
+	default:
+		w.alter(n - 17)
+	}
+	w.versions = append(w.versions, w.versionOf(w.name))
+}
+
+func (w *feedWorkload) insert() {
+	var rows []string
+	for range 1 + w.rng.IntN(8) {
+		id := w.nextID
+		if !w.isKeyed {
+			id = w.rng.IntN(w.nextID + 1)
+		}
+		w.nextID++
+		rows = append(rows, fmt.Sprintf("(%d, %d, 'n%[2]d')", id, w.rng.IntN(3)))
+	}
+	w.query(fmt.Sprintf("INSERT INTO %s (id, %s, note) VALUES %s", w.name, w.column, strings.Join(rows, ", ")))
+}
+
+func (w *feedWorkload) transaction(where string) {
+	tx := orPanic(w.c.Begin(w.t.Context()))
+	w.nextID++
+	for _, statement := range []string{
+		fmt.Sprintf("UPDATE %s SET %s = %[2]s + 1 WHERE %s", w.name, w.column, where),
+		fmt.Sprintf("INSERT INTO %s (id) VALUES (%d)", w.name, w.nextID-1),
+		fmt.Sprintf("DELETE FROM %s WHERE id %% 7 = 0 AND %s", w.name, where),
+	} {
+		orPanic(trySQL(tx.In(w.t.Context()), w.c, statement))
+	}
+	if err := tx.Commit(w.t.Context()); err != nil && !fault.IsCode(err, fault.Conflict) {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *feedWorkload) alter(kind int) {
+	w.added++
+	name := fmt.Sprint("n", w.added)
+	switch kind {
+	case 0:
+		w.query("ALTER TABLE " + w.name + " RENAME TO " + name)
+		w.name = name
+	case 1:
+		w.query("ALTER TABLE " + w.name + " RENAME COLUMN " + w.column + " TO " + name)
+		w.query("ALTER TABLE " + w.name + " ALTER COLUMN " + name + " TYPE BIGINT")
+		w.column = name
+	default:
+		w.query("ALTER TABLE " + w.name + " ADD COLUMN " + name + []string{" TEXT", " TEXT DEFAULT 'x'"}[w.rng.IntN(2)])
+	}
+}
+
+func TestSnapshotPlusFeedEqualsTable(t *testing.T) {
+	seeds := 40
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			w := &feedWorkload{rng: rand.New(rand.NewPCG(45, uint64(seed))), name: "t", column: "v", isKeyed: seed%2 == 0, versions: []int64{1}}
+			w.testNode, _ = newStreamNode(t, "CREATE TABLE t (id BIGINT"+map[bool]string{true: " PRIMARY KEY"}[w.isKeyed]+", v INTEGER, note TEXT)")
+			w.insert()
+			w.query("ALTER TABLE t SET (changes = '7 days')")
+			var followers []*follower
+			for step := range 60 {
+				if step%15 == 0 {
+					followers = append(followers, &follower{})
+					followers[len(followers)-1].wantEqual(t, w.c, w.name, w.query("SELECT * FROM "+w.name))
+				}
+				w.step()
+				if step == 40 {
+					w.stop()
+					w.start()
+				}
+			}
+			for _, f := range followers {
+				f.wantEqual(t, w.c, w.name, w.query("SELECT * FROM "+w.name))
+			}
+		})
+	}
+}
+
+const ordersWithFeed = `CREATE TABLE t (id BIGINT PRIMARY KEY, country TEXT, email TEXT) WITH (changes = '1 hour');
+	INSERT INTO t VALUES (1, 'DE', 'a@x'); INSERT INTO t VALUES (2, 'FR', 'b@x');
+	UPDATE t SET country = 'DE' WHERE id = 2; UPDATE t SET country = country; DELETE FROM t WHERE id = 1`
+
+var timesAndSource = regexp.MustCompile(`,"source":\{[^}]*\}|,"ts_ms":\d+\}`)
+
+// events returns the events of a feed's topic, without their source and time.
+func (k *kafkaClient) events(topic string, offset int64) string {
+	return strings.ReplaceAll(timesAndSource.ReplaceAllString(k.log(topic, offset), ""), `"`, "")
+}
+
+func TestFeedOnEveryPort(t *testing.T) {
+	r, k := newStreamNode(t, ordersWithFeed)
+	const changes = "SELECT _change_offset, _change_type, id, country FROM t$changes SINCE VERSION %s ORDER BY 1, 2 DESC"
+	r.want(fmt.Sprintf(changes, "1"), "0|insert|1|DE 1|insert|2|FR 2|update_preimage|2|FR 2|update_postimage|2|DE 3|delete|1|DE")
+	r.want(fmt.Sprintf(changes, r.query("SELECT max(_commit_version) FROM t$changes WHERE id = 2")[0]), "3|delete|1|DE")
+	wantEqual(t, "topic", k.events("t.changes", 1), "1:{id:2}={before:null,after:{id:2,country:FR,email:b@x},op:c "+
+		"2:{id:2}={before:{id:2,country:FR,email:b@x},after:{id:2,country:DE,email:b@x},op:u 3:{id:1}={before:{id:1,country:DE,email:a@x},after:null,op:d end 4")
+	small, _, _ := k.consume("t.changes", 0, 1)
+	wantEqual(t, "events with a limit of one byte", len(small), 4)
+	wantEqual(t, "commit", k.commit("g", "t.changes", 1), code.None)
+	r.want("SELECT topic, lag FROM system.consumer_offsets", "t.changes|3")
+	r.want("SELECT table_name, end_offset, table_version - reached_version FROM system.change_feeds", "t|4|0")
+
+	wantEqual(t, "produce", k.produce("t.changes", anonymous, keyed("a=1")), errorText(code.InvalidTopic))
+	wantRefusal(t, r.c, "DELETE FROM t$changes", "read-only")
+	wantRefusal(t, r.c, "INSERT INTO t$changes SELECT * FROM t$changes", "read-only")
+	wantRefusal(t, r.c, "DROP TABLE t$changes", "follows table")
+	wantRefusal(t, r.c, "ALTER TABLE t$changes ADD COLUMN x INT", "follows table")
+	wantRefusal(t, r.c, "ALTER TABLE t ADD COLUMN _change_type INT", "the feed adds that column")
+	wantRefusal(t, r.c, "CREATE TABLE u$changes (x INT)", "table name")
+	wantRefusal(t, r.c, "SELECT * FROM t SINCE VERSION 1", "applies to a change feed")
+	wantRefusal(t, r.c, "SELECT * FROM t$changes SINCE VERSION 1000", "no version 1000")
+}
+
+func TestLateReaderOfFeedGetsAnError(t *testing.T) {
+	r, k := newStreamNode(t, ordersWithFeed)
+	var late, current follower
+	late.wantEqual(t, r.c, "t", r.query("SELECT * FROM t"))
+	r.query("INSERT INTO t VALUES (3, 'PL', NULL)")
+	current.wantEqual(t, r.c, "t", r.query("SELECT * FROM t"))
+
+	r.cleanTopics(2 * time.Hour)
+	r.want("SELECT count(*) FROM t$changes", "0")
+	r.wantCode(late.catchUp(t, r.c, "t"), fault.VersionNotFound)
+	r.wantCode((&follower{position: "1"}).catchUp(t, r.c, "t"), fault.VersionNotFound)
+	wantRefusal(t, r.c, "SELECT * FROM t$changes SINCE VERSION 1", "lacks the changes")
+	wantEqual(t, "consumer", k.log("t.changes", 4), errorText(code.OffsetOutOfRange))
+	r.query("DELETE FROM t WHERE id = 2")
+	current.wantEqual(t, r.c, "t", r.query("SELECT * FROM t"))
+
+	r.runAll("ALTER TABLE t RESET (changes); ALTER TABLE t SET (changes = '1 day')")
+	r.wantCode(current.catchUp(t, r.c, "t"), fault.VersionNotFound)
+}
+
+func TestFeedRestartsAfterRestoreAndRecovery(t *testing.T) {
+	r, _ := newStreamNode(t, ordersWithFeed)
+	var reader follower
+	reader.wantEqual(t, r.c, "t", r.query("SELECT * FROM t"))
+	vault := t.TempDir()
+	r.backUpTo(vault)
+	wantRestart := func(r *testNode) {
+		t.Helper()
+		r.wantCode(reader.catchUp(t, r.c, "t"), fault.VersionNotFound)
+		wantEqual(t, "consumer", dialKafka(t, r.node).log("t.changes", 4), errorText(code.OffsetOutOfRange))
+		var again follower
+		again.wantEqual(t, r.c, "t", r.query("SELECT * FROM t"))
+		r.query("INSERT INTO t VALUES (9, 'PL', NULL)")
+		again.wantEqual(t, r.c, "t", r.query("SELECT * FROM t"))
+		r.want("SELECT count(*) FROM t$changes", "6")
+	}
+
+	second := &testNode{t: t, dir: t.TempDir(), kafka: "127.0.0.1:0"}
+	second.start()
+	orPanic(second.follow(vault))
+	second.want("SELECT count(*) FROM t$changes", "5")
+	second.must(&catalog.Promote{Backup: second.node.engine.Catalog.View().Following().Backup})
+	wantRestart(second)
+
+	r.checkpoint()
+	r.crash()
+	r.recoverFromDisks()
+	wantRestart(r)
+	r.query("DROP TABLE t")
+	orPanic(r.restore(wire.RestoreBackup{Vault: vault, Table: "t"}))
+	wantRestart(r)
+}
+
+func TestCompanionsFollowTheirTable(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE SCHEMA s; CREATE TABLE s.a (id BIGINT) WITH (topic = 'json', changes = '1 day'); CREATE TABLE s.b (id BIGINT) WITH (changes = '1 day')")
+	wantTables := func(want string) {
+		t.Helper()
+		var names []string
+		for _, table := range r.node.engine.Catalog.View().Tables() {
+			if !wire.IsSystemTable(table.Name) {
+				names = append(names, table.Name)
+			}
+		}
+		wantEqual(t, "tables", strings.Join(names, " "), want)
+	}
+	k.produce("s.a", anonymous, values(`{"id": 1}`, "bad"))
+	tx := orPanic(r.c.Begin(t.Context()))
+	for _, statement := range []string{"ALTER TABLE s.a RENAME TO c", "ALTER TABLE s.b RENAME TO a", "ALTER TABLE s.c RENAME TO b"} {
+		orPanic(trySQL(tx.In(t.Context()), r.c, statement))
+	}
+	r.wantCode(tx.Commit(t.Context()), "")
+	wantTables("s.a s.a$changes s.b s.b$changes s.b$log s.b$rejects")
+
+	r.query("DROP SCHEMA s CASCADE")
+	wantTables("")
+	orPanic(client.Call(t.Context(), r.c, wire.ActionUndropTable, wire.UndropTable{Name: "s.b", As: "t"}))
+	wantTables("t t$changes t$log t$rejects")
+	wantEqual(t, "offset", k.produce("t", anonymous, values(`{"id": 2}`)), "2")
+	r.want("SELECT id FROM t$changes ORDER BY 1", "1 2")
+	r.want("SELECT count(*) FROM t$rejects", "1")
+
+	r.runAll("CREATE TABLE u CLONE t; ALTER TABLE t RESET (topic)")
+	wantTables("t t$changes u u$changes")
+	wantEqual(t, "positions", len(orPanic(r.c.Positions(t.Context(), "t"))), 1)
+}
+
+func TestFeedObeysRights(t *testing.T) {
+	c, admin := newKafkaCluster(t, 1, ordersWithFeed+`; CREATE USER ana; CREATE USER bob; CREATE USER eve;
+		GRANT SELECT ON t TO ana; GRANT SELECT (id, country) ON t TO bob; ALTER TABLE t ALTER email SET TAG pii; CREATE MASK hide ON TAG pii USING 'hidden';
+		CREATE POLICY de ON t TO ana USING (country = 'DE'); CREATE POLICY everything ON t TO bob USING (true)`)
+	ana := c.dialAs(0, "ana", "ana")
+	var f follower
+	f.wantEqual(t, ana, "t", []string{"2|DE|hidden"})
+	runScript(t, admin, "INSERT INTO t VALUES (3, 'DE', 'c@x'), (4, 'PL', 'd@x'); UPDATE t SET country = 'PL' WHERE id = 2; ALTER TABLE t RENAME COLUMN country TO land")
+	f.wantEqual(t, ana, "t", []string{"3|DE|hidden"})
+	wantSQL(t, ana, "SELECT count(*) FROM t$changes WHERE land <> 'DE' OR email <> 'hidden'", "0")
+	(&follower{position: "1"}).wantEqual(t, c.dialAs(0, "bob", "bob"), "t", []string{"2|PL", "3|DE", "4|PL"})
+
+	events := c.kafkaAs(0, c.tokenFor(admin, "ana")).events("t.changes", 1)
+	if !strings.HasPrefix(events, "2:{id:2}={before:null,after:{id:2,land:DE,email:hidden},op:c") || slices.ContainsFunc([]string{"@", "FR", "PL"}, func(s string) bool { return strings.Contains(events, s) }) {
+		t.Errorf("ana consumed %s", events)
+	}
+	wantEqual(t, "without a grant", c.kafkaAs(0, c.tokenFor(admin, "eve")).log("t.changes", 0), errorText(code.UnknownTopicOrPartition))
+	runScript(t, admin, "REVOKE SELECT ON t FROM ana")
+	wantEqual(t, "revoked", fault.FromError(f.catchUp(t, ana, "t")).Code, fault.TableNotFound)
+}

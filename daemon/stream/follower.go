@@ -1,0 +1,169 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/retry"
+)
+
+// Task is a step of background work for a table. Two tasks with the same name never overlap on a node.
+type Task struct {
+	Name string // for errors, such as "table orders"
+	Run  func(context.Context) error
+}
+
+// Follower runs tasks when tables have changed. Each task has its own goroutine, so that a slow task delays no other table.
+type Follower struct {
+	Lake *Lake
+
+	// Follows reports whether a table can have tasks at all.
+	Follows func(*catalog.Snapshot) bool
+
+	// Due returns the tasks of a followed table that this node must run now. It is called after each commit to the table, after each of its
+	// tasks, and once a second.
+	Due func(*catalog.State, *catalog.Snapshot) []Task
+
+	seen     *catalog.State
+	followed map[catalog.TableID]bool
+	running  map[string]bool
+	failures map[string]failure
+	finished chan outcome
+	wg       sync.WaitGroup
+}
+
+type failure struct {
+	err   error
+	count int
+	next  time.Time
+}
+
+type outcome struct {
+	table catalog.TableID
+	task  string
+	err   error
+}
+
+var taskRetries = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: 10 * time.Second, Jitter: true}
+
+const (
+	recheckInterval = time.Second           // for retries, and for tables whose owner has failed
+	reportInterval  = 10 * time.Second      // of errors, to the job runner
+	commitInterval  = 10 * time.Millisecond // between two looks at the catalog
+)
+
+// Job returns the job that runs the follower. It fails while a task fails repeatedly. Call it once.
+func (f *Follower) Job(name string) job.Job {
+	f.followed = map[catalog.TableID]bool{}
+	f.running = map[string]bool{}
+	f.failures = map[string]failure{}
+	f.finished = make(chan outcome)
+	return job.Job{Name: name, Pause: func() time.Duration { return time.Millisecond }, Run: f.run, Release: f.wg.Wait}
+}
+
+func (f *Follower) run(ctx context.Context) error {
+	report := time.After(reportInterval)
+	recheck := time.NewTicker(recheckInterval)
+	defer recheck.Stop()
+	changed := f.startChanged(ctx)
+	var paused <-chan time.Time
+	for {
+		select {
+		case <-changed:
+			changed = nil
+			if paused == nil {
+				changed = f.startChanged(ctx)
+				paused = time.After(commitInterval)
+			}
+		case <-paused:
+			paused = nil
+			if changed == nil {
+				changed = f.startChanged(ctx)
+				paused = time.After(commitInterval)
+			}
+		case o := <-f.finished:
+			f.finish(o)
+			f.start(ctx, o.table)
+		case <-recheck.C:
+			f.start(ctx, slices.Collect(maps.Keys(f.followed))...)
+		case <-report:
+			return f.persistentErrors()
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// startChanged starts the tasks of the tables that have changed since its last call. It returns the signal of the next change.
+func (f *Follower) startChanged(ctx context.Context) <-chan struct{} {
+	next := f.Lake.Engine.Catalog.Changed()
+	view := f.Lake.Engine.Catalog.View()
+	var tables []*catalog.Snapshot
+	if f.seen == nil {
+		tables = view.Tables()
+	} else {
+		tables = view.TablesChangedSince(f.seen)
+	}
+	f.seen = view
+
+	for _, t := range tables {
+		if f.Follows(t) {
+			f.followed[t.ID] = true
+			f.start(ctx, t.ID)
+		}
+	}
+	return next
+}
+
+func (f *Follower) start(ctx context.Context, tables ...catalog.TableID) {
+	view := f.Lake.Engine.Catalog.View()
+	for _, id := range tables {
+		t, err := view.TableByID(id)
+		if err != nil || !f.Follows(t) {
+			delete(f.followed, id)
+			continue
+		}
+		for _, task := range f.Due(view, t) {
+			if f.running[task.Name] || time.Now().Before(f.failures[task.Name].next) {
+				continue
+			}
+			f.running[task.Name] = true
+			f.wg.Go(func() {
+				select {
+				case f.finished <- outcome{id, task.Name, task.Run(ctx)}:
+				case <-ctx.Done():
+				}
+			})
+		}
+	}
+}
+
+func (f *Follower) finish(o outcome) {
+	delete(f.running, o.task)
+	if o.err == nil {
+		delete(f.failures, o.task)
+		return
+	}
+	count := f.failures[o.task].count + 1
+	f.failures[o.task] = failure{o.err, count, time.Now().Add(taskRetries.Backoff(count))}
+}
+
+// persistentErrors returns the errors of the tasks that have failed repeatedly. It forgets the failures of tasks that are no longer due.
+func (f *Follower) persistentErrors() (all error) {
+	for _, name := range slices.Sorted(maps.Keys(f.failures)) {
+		switch last := f.failures[name]; {
+		case !f.running[name] && time.Since(last.next) > 2*recheckInterval:
+			delete(f.failures, name)
+		case last.count > 2:
+			all = errors.Join(all, fmt.Errorf("%s: %w", name, last.err))
+		}
+	}
+	return all
+}

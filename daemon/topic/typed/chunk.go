@@ -1,0 +1,238 @@
+package typed
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/topic/decode"
+	"github.com/tarnlake/tarn/daemon/write/constraint"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+var mem = memory.DefaultAllocator
+
+// chunk is a batch of records with their decoded changes.
+type chunk struct {
+	*Writer
+	decode.Changes
+	table    *catalog.Snapshot
+	records  arrow.RecordBatch
+	rejects  map[int32]string // reasons, by record
+	failures int              // of writes
+}
+
+func (c *chunk) apply(ctx context.Context) error {
+	for _, r := range c.Rejects {
+		c.rejects[r.Record] = r.Reason
+	}
+	for _, step := range []func(context.Context) error{c.fillDefaults, c.fillUnchanged, c.checkConstraints, c.writeAll, c.writeRejects} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *chunk) isRejected(record int32) bool {
+	_, is := c.rejects[record]
+	return is
+}
+
+// checkConstraints rejects the rows that violate a CHECK constraint. If a condition fails, write finds the row.
+func (c *chunk) checkConstraints(context.Context) error {
+	checks, err := constraint.Bind(c.table.Name, c.table.Schema, c.table.Options.Checks)
+	if err == nil && c.Rows != nil {
+		_ = checks.Violations(c.Rows.Columns(), func(row int, reason string) error {
+			c.rejects[c.RowRecords[row]] = "the row " + reason
+			return nil
+		})
+	}
+	return err
+}
+
+// isCausedByRecords reports whether a write would fail again with the same records, but may succeed with other records.
+func isCausedByRecords(err error) bool {
+	return err != nil && slices.Contains([]fault.Code{
+		fault.InvalidArgument, fault.Unsupported, fault.SchemaMismatch, fault.NotNullViolation, fault.CheckViolation, fault.BadInput,
+		fault.KeyExists, fault.Held, fault.Archived, fault.LimitExceeded,
+	}, fault.FromError(err).Code)
+}
+
+func (c *chunk) writeAll(ctx context.Context) error {
+	return c.isolate(ctx, 0, int32(c.records.NumRows()))
+}
+
+// maxFailures limits the search for the records that make a write fail. Beyond it, the neighbours of such a record are rejected with it, so
+// that a legal hold on a busy table does not stall its topic.
+const maxFailures = 64
+
+// isolate writes the records from first to end-1. If the table refuses them, it writes each half separately.
+func (c *chunk) isolate(ctx context.Context, first, end int32) error {
+	err := c.Lake.Atomically(ctx, func(ctx context.Context, _ *catalog.State) error { return c.write(ctx, first, end) })
+	if !isCausedByRecords(err) {
+		return err
+	}
+	c.failures++
+	if end-first > 1 && c.failures <= maxFailures {
+		middle := first + (end-first)/2
+		if err := c.isolate(ctx, first, middle); err != nil {
+			return err
+		}
+		return c.isolate(ctx, middle, end)
+	}
+
+	reason := err.Error()
+	if end-first > 1 {
+		reason = "this record or another record of the same commit was refused: " + reason
+	}
+	for record := first; record < end; record++ {
+		if !c.isRejected(record) {
+			c.rejects[record] = reason
+		}
+	}
+	return nil
+}
+
+// write applies the records from first to end-1. The last change of each key wins.
+func (c *chunk) write(ctx context.Context, first, end int32) error {
+	if truncates := c.accepted(c.Truncates, first, end); len(truncates) > 0 {
+		first = c.Truncates[truncates[len(truncates)-1]]
+		if err := c.truncate(ctx); err != nil {
+			return err
+		}
+	}
+
+	mode := wire.ModeAppend
+	if len(c.table.Options.PrimaryKey) > 0 {
+		mode = wire.ModeUpsert
+	}
+	rows := c.accepted(c.RowRecords, first, end)
+	if err := c.change(ctx, c.table.Name, mode, c.Rows, rows); err != nil {
+		return err
+	}
+	return c.delete(ctx, c.withoutLaterRows(c.accepted(c.DeleteRecords, first, end), rows))
+}
+
+// accepted returns the indexes in records of those from first to end-1 that are not rejected.
+func (c *chunk) accepted(records []int32, first, end int32) (indexes []int32) {
+	from, _ := slices.BinarySearch(records, first)
+	to, _ := slices.BinarySearch(records, end)
+	indexes = make([]int32, 0, to-from)
+	for i := from; i < to; i++ {
+		if len(c.rejects) == 0 || !c.isRejected(records[i]) {
+			indexes = append(indexes, int32(i))
+		}
+	}
+	return indexes
+}
+
+// withoutLaterRows returns the deletes whose key has no later row.
+func (c *chunk) withoutLaterRows(deletes, rows []int32) []int32 {
+	if len(deletes) == 0 || len(rows) == 0 {
+		return deletes
+	}
+	last := map[schema.RowHash]int32{}
+	keys := schema.HashRows(keyColumns(c.table, c.Rows))
+	for _, row := range rows {
+		last[keys[row]] = c.RowRecords[row]
+	}
+	keys = schema.HashRows(c.Deletes.Columns())
+	return slices.DeleteFunc(deletes, func(d int32) bool { return last[keys[d]] > c.DeleteRecords[d] })
+}
+
+// keyColumns returns the primary key of rows, which have a column for each of its names.
+func keyColumns(t *catalog.Snapshot, rows arrow.RecordBatch) (columns []arrow.Array) {
+	for _, name := range t.Options.PrimaryKey {
+		columns = append(columns, rows.Column(rows.Schema().FieldIndices(name)[0]))
+	}
+	return columns
+}
+
+// delete applies some of the deletes. A tombstone has no sequence value, so it gets that of the row that it deletes.
+func (c *chunk) delete(ctx context.Context, deletes []int32) error {
+	if len(deletes) == 0 || c.table.Options.SequenceBy == "" {
+		return c.change(ctx, c.table.Name, wire.ModeDelete, c.Deletes, deletes)
+	}
+	stored, _, err := c.lookUp(ctx, c.Deletes.Columns(), deletes)
+	if err != nil || stored == nil {
+		return err
+	}
+	_, err = c.Lake.Engine.Ingester().Change(ctx, wire.Put{Table: c.table.Name, Mode: wire.ModeDelete}, stored, wire.Sent{})
+	return err
+}
+
+// change writes some rows of a batch in a mode.
+func (c *chunk) change(ctx context.Context, table, mode string, batch arrow.RecordBatch, rows []int32) (err error) {
+	if len(rows) == 0 {
+		return nil
+	}
+	batch, err = Take(batch, rows)
+	if err == nil {
+		_, err = c.Lake.Engine.Ingester().Change(ctx, wire.Put{Table: table, Mode: mode}, batch, wire.Sent{})
+	}
+	return err
+}
+
+// Take returns some rows of a batch, which are in ascending order and distinct.
+func Take(batch arrow.RecordBatch, rows []int32) (_ arrow.RecordBatch, err error) {
+	if len(rows) == int(batch.NumRows()) {
+		return batch, nil
+	}
+	columns, err := takeEach(batch.Columns(), rows)
+	if err != nil {
+		return nil, err
+	}
+	return array.NewRecordBatch(batch.Schema(), columns, int64(len(rows))), nil
+}
+
+func takeEach(columns []arrow.Array, rows []int32) (taken []arrow.Array, _ error) {
+	for _, column := range columns {
+		some, err := schema.Take(mem, column, rows)
+		if err != nil {
+			return nil, err
+		}
+		taken = append(taken, some)
+	}
+	return taken, nil
+}
+
+func (c *chunk) truncate(ctx context.Context) error {
+	load, _, err := c.Lake.Engine.Ingester().NewStatement(ctx, c.table.Name, wire.Sent{}, access.Changing(wire.Delete))
+	if err != nil {
+		return err
+	}
+	load.Overwrite(false)
+	_, err = load.Commit()
+	return err
+}
+
+func (c *chunk) writeRejects(ctx context.Context) error {
+	if len(c.rejects) == 0 {
+		return nil
+	}
+	records := slices.Sorted(maps.Keys(c.rejects))
+	columns, err := takeEach(c.records.Columns()[:recordColumns], records)
+	if err != nil {
+		return err
+	}
+
+	all := (&schema.Schema{Fields: wire.RejectFields()}).Arrow()
+	own := array.NewRecordBuilder(mem, arrow.NewSchema(all.Fields()[recordColumns:], nil))
+	now := arrow.Timestamp(c.Lake.Engine.Catalog.Now().UnixMicro())
+	for _, record := range records {
+		own.Field(0).(*array.StringBuilder).Append(fmt.Sprintf("%.1000s", string([]rune(c.rejects[record]))))
+		own.Field(1).(*array.TimestampBuilder).Append(now)
+	}
+	rejects := array.NewRecordBatch(all, append(columns, own.NewRecordBatch().Columns()...), int64(len(records)))
+	_, err = c.Lake.Engine.Ingester().Change(ctx, wire.Put{Table: c.table.Name + wire.RejectsSuffix, Mode: wire.ModeAppend}, rejects, wire.Sent{})
+	return err
+}

@@ -1,0 +1,167 @@
+package daemon
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/topic"
+	"github.com/tarnlake/tarn/daemon/topic/code"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func values(all ...string) (records []kmsg.Record) {
+	for _, value := range all {
+		records = append(records, kmsg.Record{Value: []byte(value)})
+	}
+	return records
+}
+
+func (r *testNode) wantReplayed(want wire.Replayed) {
+	r.t.Helper()
+	wantEqual(r.t, "replay", orPanic(client.Call(r.t.Context(), r.c, wire.ActionReplay, wire.Replay{Topic: "t"})), want)
+}
+
+func (r *testNode) untilBackfilled() {
+	r.until("the backfill has ended", func(view *catalog.State) bool {
+		t := orPanic(topic.Resolve(r.t.Context(), view, "t", topic.Produce))
+		return t.Unapplied(0)+t.Unapplied(t.Partitions-1) == 0
+	})
+}
+
+func TestRecordsBecomeRows(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t (id SMALLINT NOT NULL, total DECIMAL(9,2) CHECK (total > 0), state TEXT DEFAULT 'new') WITH (topic = 'json')")
+	first := values(`{"id": 1, "total": 1.50}`, `{"id": 70000}`, `not json`, `{"id": 2, "total": -1}`, `{"id": 3, "state": null, "note": "x"}`)
+	wantEqual(t, "offset", k.produce("t", sender{7, 0, 0}, first), "0")
+	wantEqual(t, "a retry", k.produce("t", sender{7, 0, 0}, first), "0")
+	r.want("SELECT * FROM t ORDER BY id", "1|1.5|new|(null) 3|(null)|(null)|x")
+	r.want(`SELECT "offset", reason LIKE '%check constraint%' FROM t$rejects ORDER BY 1`, "1|false 2|false 3|true")
+	r.want("SELECT format, end_offset, rejected_records FROM system.topics", "json|5|3")
+	wantEqual(t, "log", k.log("t", 3), `3:={"id": 2, "total": -1} 4:={"id": 3, "state": null, "note": "x"} end 5`)
+	wantEqual(t, "one commit", orPanic(r.node.engine.Catalog.View().Table("t$log")).Commit.Index, r.table().Commit.Index)
+
+	r.runAll("ALTER TABLE t ALTER COLUMN id TYPE BIGINT; ALTER TABLE t DROP CONSTRAINT t_total_check")
+	r.wantReplayed(wire.Replayed{Applied: 2, Rejected: 1})
+	r.wantReplayed(wire.Replayed{Rejected: 1})
+	r.runAll("DELETE FROM t$rejects; ALTER TABLE t SET (topic_new_fields = 'ignore')")
+	k.produce("t", anonymous, values(`{"id": 4, "other": 1}`))
+	r.query("ALTER TABLE t SET (topic_new_fields = 'reject')")
+	k.produce("t", anonymous, values(`{"id": 5, "other": 1}`))
+	r.want("SELECT id FROM t ORDER BY id", "1 2 3 4 70000")
+	r.want(`SELECT "offset" FROM t$rejects`, "6")
+	wantRefusal(t, r.c, "RESTORE TABLE t TO VERSION AS OF 1", "has received records")
+	wantRefusal(t, r.c, "INSERT INTO t$rejects SELECT * FROM t$rejects", "read-only")
+}
+
+func TestKeyedTopic(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n TINYINT) WITH (topic = 'json', changes = '1 day')")
+	k.produce("t", anonymous, keyed(`1={"n": 1}`, `2={"n": 1}`, `3={"n": 1}`, `1={"n": 2}`, `2`, `3`, `3={"n": 3}`))
+	r.want("SELECT * FROM t ORDER BY id", "1|2 3|3")
+	r.want("SELECT _change_type, id FROM t$changes ORDER BY id", "insert|1 insert|3")
+
+	k.produce("t", anonymous, keyed(`1={"n": 1000}`, `3={"n": 3000}`, `4={"n": 4000}`, `4={"n": 4001}`, `5={"n": 5000}`))
+	k.produce("t", anonymous, keyed(`1={"n": 4}`, `5`))
+	r.query("ALTER TABLE t ALTER COLUMN n TYPE BIGINT")
+	r.wantReplayed(wire.Replayed{Applied: 3, Superseded: 2})
+	r.want("SELECT * FROM t ORDER BY id", "1|4 3|3000 4|4001")
+
+	r.query("ALTER TABLE t SET (sequence_by = 'n')")
+	k.produce("t", anonymous, keyed(`1={"n": 3}`, `3`, `4={"n": 4002}`, `6`))
+	r.want("SELECT * FROM t ORDER BY id", "1|4 4|4002")
+}
+
+func TestHeldTopicDoesNotBlock(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n INT) WITH (topic = 'json', topic_retention = '1 hour')")
+	now := time.Now().UnixMilli()
+	produce := func(pairs ...string) {
+		records := keyed(pairs...)
+		for i := range records {
+			records[i].TimestampDelta64 = now
+		}
+		k.produce("t", anonymous, records)
+	}
+	produce(`1={"n": 1}`)
+	r.must(&catalog.SetHold{Name: "case", Table: "t"})
+	produce(`2={"n": 2}`, `1={"n": 9}`, `3={"n": 3}`, `1`, `4={"n": 4}`)
+	r.want("SELECT * FROM t ORDER BY id", "1|1 2|2 3|3 4|4")
+	r.want(`SELECT "offset" FROM t$rejects ORDER BY 1`, "2 4")
+
+	r.cleanTopics(2 * time.Hour)
+	r.want("SELECT count(*) FROM t$log", "6")
+	wantRefusal(t, r.c, "DELETE FROM t$rejects", "case")
+	wantRefusal(t, r.c, "ALTER TABLE t RESET (topic)", "case")
+	r.must(&catalog.ReleaseHold{Name: "case"})
+	r.wantReplayed(wire.Replayed{Rejected: 2}) // the log no longer shows whether they are superseded
+}
+
+func TestRawTopicGetsAFormat(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t WITH (topic = 'raw', topic_partitions = 2)")
+	wantRefusal(t, r.c, "ALTER TABLE t SET (topic = 'json')", "cannot be inferred")
+	k.produce("t", sender{7, 0, 0}, values(`{"id": 1, "page": "/a"}`, `{"id": 1, "page": "/b"}`, "bad"))
+	k.do(produceRequest("t", 1, anonymous, values(`{"id": 2}`)))
+	wantEqual(t, "commit", k.commit("g", "t", 1), code.None)
+
+	r.query("ALTER TABLE t SET (topic = 'json')")
+	wantEqual(t, "offset", k.produce("t", sender{7, 0, 3}, values(`{"id": 3}`)), "3")
+	r.want("SELECT * FROM t ORDER BY 1, 2", "1|/a 1|/b 2|(null) 3|(null)")
+	wantEqual(t, "committed", k.committed("g", "t"), 1)
+
+	wantRefusal(t, r.c, "CREATE OR REPLACE TABLE t WITH (topic = 'json') AS SELECT * FROM t", "filled from the topic's log")
+	r.query("CREATE OR REPLACE TABLE t (id INT PRIMARY KEY, page TEXT) WITH (topic = 'json')")
+	r.untilBackfilled()
+	r.want("SELECT * FROM t ORDER BY 1", "1|/b 2|(null) 3|(null)")
+	r.want("SELECT count(*) FROM t$rejects", "1")
+
+	vault := t.TempDir()
+	r.backUpTo(vault)
+	r.query("DROP TABLE t")
+	orPanic(r.restore(wire.RestoreBackup{Vault: vault, Table: "t"}))
+	wantEqual(t, "offset after a restore", k.produce("t", sender{7, 0, 4}, values(`{"id": 4}`)), "4")
+	r.want("SELECT count(*) FROM t", "4")
+	r.want("SELECT count(*) FROM t$rejects", "1")
+}
+
+func TestDebeziumTopic(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n INT, body TEXT) WITH (topic = 'debezium')")
+	const unchanged = "__debezium_unavailable_value"
+	event := func(op string, id, n int, body string) string {
+		return fmt.Sprintf(`{"id": %d}={"op": %q, "before": null, "after": {"id": %[1]d, "n": %[3]d, "body": %q}}`, id, op, n, body)
+	}
+	k.produce("t", anonymous, keyed(event("r", 1, 0, "one"), event("c", 2, 0, "two"), event("u", 2, 1, unchanged), event("u", 2, 2, unchanged)))
+	moved := keyed(`{"id": 2}={"op": "d", "before": {"id": 2}}`, `{"id": 2}`, event("c", 3, 3, unchanged), event("u", 1, 1, unchanged), event("u", 9, 1, unchanged))
+	moved[2].Headers = []kmsg.Header{{Key: "__debezium.oldkey", Value: []byte(`{"id": 2}`)}}
+	k.produce("t", anonymous, moved)
+	r.want("SELECT * FROM t ORDER BY id", "1|1|one 3|3|two")
+	r.want("SELECT reason LIKE '%REPLICA IDENTITY%' FROM t$rejects", "true")
+
+	k.produce("t", anonymous, keyed(event("c", 4, 0, "four"), `={"op": "t"}`, event("c", 5, 0, "five")))
+	r.want("SELECT id FROM t", "5")
+}
+
+func TestTypedTopicRights(t *testing.T) {
+	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t (id BIGINT, email TEXT) WITH (topic = 'json'); CREATE TABLE k (id BIGINT PRIMARY KEY) WITH (topic = 'json');
+		CREATE USER app; CREATE USER ana; CREATE USER bob; GRANT INSERT ON t, k TO app; GRANT SELECT ON t TO ana; GRANT SELECT (id) ON t TO bob`)
+	app := c.kafkaAs(0, c.tokenFor(admin, "app"))
+	ana := c.kafkaAs(0, c.tokenFor(admin, "ana"))
+	denied := errorText(code.TopicAuthorizationFailed)
+	wantEqual(t, "producer", app.produce("t", anonymous, values(`{"id": 1, "email": "a@x", "new": 1}`, "b@x")), "0")
+	wantEqual(t, "an upsert with INSERT only", app.produce("k", anonymous, values(`{"id": 1}`)), denied)
+	wantEqual(t, "consumer", ana.log("t", 1), "1:=b@x end 2")
+	wantEqual(t, "a privilege on one column", c.kafkaAs(0, c.tokenFor(admin, "bob")).log("t", 0), denied)
+
+	runScript(t, admin, "ALTER TABLE t ALTER email SET TAG pii; CREATE MASK hide ON TAG pii USING 'hidden'")
+	wantEqual(t, "masked", ana.log("t", 0), denied)
+	for _, user := range []string{"ana", "bob"} {
+		as := c.dialAs(0, user, user)
+		wantSQL(t, as, "SELECT id FROM t", "1")
+		for _, statement := range []string{"SELECT count(*) FROM t$log", "SELECT reason FROM t$rejects", "CREATE TABLE copy CLONE t$log"} {
+			if got, err := trySQL(t.Context(), as, statement); err == nil || !strings.Contains(err.Error(), user) {
+				t.Errorf("%s as %s: %s, %v", statement, user, got, err)
+			}
+		}
+	}
+}
