@@ -36,7 +36,7 @@ func compileProtobuf(s *Schema) (transcoder, error) {
 			return nil, err
 		}
 		m := dynamicpb.NewMessage(descriptor)
-		if err := (proto.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(data, m); err != nil {
+		if err := (proto.UnmarshalOptions{RecursionLimit: maxDepth, AllowPartial: true}).Unmarshal(data, m); err != nil {
 			return nil, fmt.Errorf("not a message of type %s: %w", descriptor.FullName(), err)
 		}
 		t := c.message(descriptor)
@@ -113,7 +113,11 @@ func (c protoCompiler) record(d protoreflect.MessageDescriptor) protoType {
 		m := v.Message()
 		for i, t := range fields {
 			f := descriptors.Get(i)
-			if f.HasPresence() && !m.Has(f) && (!f.HasDefault() || f.ContainingOneof() != nil) {
+			isUnset := f.HasPresence() && !m.Has(f)
+			if isUnset && f.Cardinality() == protoreflect.Required {
+				return fmt.Errorf("required field %q is missing", names[i])
+			}
+			if isUnset && (!f.HasDefault() || f.ContainingOneof() != nil) {
 				continue
 			}
 			if err := t.writeNext(w, keys[i], m.Get(f)); err != nil {

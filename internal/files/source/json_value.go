@@ -1,8 +1,11 @@
 package source
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
+	"slices"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -81,7 +84,7 @@ func (p *jsonParser) space() {
 	}
 }
 
-func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
+func isSpace(c byte) bool { return c <= ' ' && (c == ' ' || c == '\t' || c == '\n' || c == '\r') }
 
 // peek skips white space and returns the next byte, or an error at the end.
 func (p *jsonParser) peek() (byte, error) {
@@ -130,7 +133,17 @@ func (p *jsonParser) value(depth int) error {
 // leaf records a JSON number, boolean or null whose text runs from start to the current position.
 func (p *jsonParser) leaf(k nodeKind, start int) {
 	text := p.in[start:p.pos]
-	p.v.nodes = append(p.v.nodes, node{k, int32(len(p.v.nodes) + 1), text, text})
+	p.v.add(k, text, text)
+}
+
+// add appends a node without members. It sets the fields in place, which is faster than copying a node.
+func (v *value) add(k nodeKind, text, raw []byte) {
+	v.nodes = slices.Grow(v.nodes, 1)[:len(v.nodes)+1]
+	n := &v.nodes[len(v.nodes)-1]
+	n.kind = k
+	n.end = int32(len(v.nodes))
+	n.text = text
+	n.raw = raw
 }
 
 func (p *jsonParser) word(w string, k nodeKind) error {
@@ -251,9 +264,16 @@ func (p *jsonParser) endOr(want string) error {
 // string parses a string. It copies only strings with escapes.
 func (p *jsonParser) string() error {
 	start := p.pos
+	plain := start + 1 + unescapedASCII(p.in[start+1:])
+	if plain < len(p.in) && p.in[plain] == '"' {
+		p.pos = plain + 1
+		p.v.add(nodeString, p.in[start+1:plain], p.in[start:p.pos])
+		return nil
+	}
+
 	escaped := false
 	ascii := true
-	for i := start + 1; i < len(p.in); i++ {
+	for i := plain; i < len(p.in); i++ {
 		switch c := p.in[i]; {
 		case c == '"':
 			p.pos = i + 1
@@ -271,6 +291,20 @@ func (p *jsonParser) string() error {
 	return errShort
 }
 
+// unescapedASCII returns the number of bytes before the first quote, backslash, control character or byte outside ASCII. It tests eight
+// bytes at a time, and does not count a shorter rest.
+func unescapedASCII(b []byte) (n int) {
+	const ones = 0x0101010101010101
+	for ; len(b)-n >= 8; n += 8 {
+		x := binary.LittleEndian.Uint64(b[n:])
+		special := (((x ^ '"'*ones) - ones) | ((x ^ '\\'*ones) - ones) | (x - ' '*ones) | x) & (0x80 * ones)
+		if special != 0 {
+			return n + bits.TrailingZeros64(special)/8
+		}
+	}
+	return n
+}
+
 func (p *jsonParser) finishString(start int, escaped, ascii bool) error {
 	raw := p.in[start:p.pos]
 	text := raw[1 : len(raw)-1]
@@ -284,7 +318,7 @@ func (p *jsonParser) finishString(start int, escaped, ascii bool) error {
 			return err
 		}
 	}
-	p.v.nodes = append(p.v.nodes, node{nodeString, int32(len(p.v.nodes) + 1), text, raw})
+	p.v.add(nodeString, text, raw)
 	return nil
 }
 
