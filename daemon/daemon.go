@@ -6,6 +6,7 @@
 //	serve.go     connects package api to the port, tarn-sqld and in-process clients
 //	disk_*.go    watches and attaches the disks of the node
 //	kafka.go     opens the Kafka port
+//	registry.go  serves the schema registry
 //	jobs.go      schedules the background jobs
 //	network.go   TLS, gossip and calls to other nodes
 //

@@ -40,13 +40,14 @@ func (m *metrics) watch(n *Node) {
 	m.registry.MustRegister(newHealthMetrics(n))
 }
 
-// httpHandler serves health, metrics and, if they are configured, profiles and the console. Only the console returns rows.
+// httpHandler serves health, metrics, the schema registry and, if they are configured, profiles and the console. Only the console returns rows.
 func (mo *monitor) httpHandler() http.Handler {
 	mo.n.metrics.watch(mo.n)
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", mo.healthz)
 	mux.HandleFunc("GET /readyz", mo.readyz)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(mo.n.metrics.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 128}))
+	mux.Handle(registryPath+"/", mo.n.registryHandler())
 	if mo.n.cfg.Profiles {
 		mux.HandleFunc("GET /debug/pprof/", usersOnly(pprof.Index))
 		mux.HandleFunc("GET /debug/pprof/profile", usersOnly(pprof.Profile))

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -29,6 +30,10 @@ type ApplyBackup struct {
 
 	// Rights replace a second site's roles and rules. A restore adds the roles and rules that the cluster lacks. nil: no change.
 	Rights *rights.State `json:"rights,omitempty"`
+
+	// Registry replaces a second site's schema registry. A restore adds its schemas; see subjects.State.Restore. nil: no change.
+	Registry *subjects.State `json:"registry,omitempty"`
+	IsOwn    bool            `json:"is_own,omitempty"` // the backup is of this cluster
 
 	// A second site drops the views and schemas that are not listed.
 	Views   []*wire.View `json:"views,omitempty"`
@@ -76,7 +81,7 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 	default:
 		s.editRights().Add(c.Rights)
 	}
-	if err := s.Rights.CheckMemberships(); err != nil {
+	if err := cmp.Or(s.Rights.CheckMemberships(), c.setRegistry(s)); err != nil {
 		return Result{}, err
 	}
 	if c.Follow != nil {

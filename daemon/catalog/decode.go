@@ -149,6 +149,11 @@ func (d *decoder) take(r record) error {
 		d.s.Rights = r.Rights
 		d.hasRights = true
 		return nil
+	case r.Registry != nil && (d.s.Registry.Revision > 0 || r.Registry.Revision == 0):
+		return errors.New("the schema registry appears twice, or has no revision")
+	case r.Registry != nil:
+		d.s.Registry = r.Registry
+		return r.Registry.Check()
 	case r.AuditEnds != nil && d.s.audit.Ends != audit.Ends{}:
 		return errors.New("the ends of the audit log appear twice")
 	case r.AuditEnds != nil:

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/zeebo/xxh3"
 )
 
@@ -26,7 +27,7 @@ import (
 //	audit_ends {audit}
 //	{node} {disk} {group}
 //	{table {commit} trees {producer} {key}}, and the same again for dropped tables
-//	{schema} rights {view} {statement} outcomes
+//	{schema} rights registry {view} {statement} outcomes
 //	files {incomplete} {garbage}
 //	{vault} {wanted} {part}
 //	{manifest}, in an export
@@ -71,7 +72,8 @@ type record struct {
 	Statement *statementRecord `json:"statement,omitempty"`
 	Outcomes  *outcomesRecord  `json:"outcomes,omitempty"`
 
-	Rights *rights.State `json:"rights,omitempty"`
+	Rights   *rights.State   `json:"rights,omitempty"`
+	Registry *subjects.State `json:"registry,omitempty"`
 
 	Vault  *Vault        `json:"vault,omitempty"`
 	Wanted *wantedRecord `json:"wanted,omitempty"`
@@ -323,6 +325,9 @@ func (e *encoder) names(s *State) {
 		e.put(record{Schema: &schemaRecord{name, token}})
 	}
 	e.put(record{Rights: s.Rights})
+	if s.Registry.Revision > 0 {
+		e.put(record{Registry: s.Registry})
+	}
 	for _, v := range s.Namespace.Views() {
 		e.put(record{View: v})
 	}

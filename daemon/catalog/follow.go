@@ -49,6 +49,7 @@ func (c *Promote) apply(s *State) (Result, error) {
 	}
 	holds := s.follow.Holds
 	s.follow = nil
+	s.Registry = s.Registry.SkipIDs()
 	s.Vaults.removeSchedules(func(schedule wire.ScheduleState) bool { return schedule.Follow })
 	s.restoreHolds(holds)
 	return Result{}, nil
@@ -67,7 +68,7 @@ func (s *State) CheckFollows(backup string) error {
 
 // CheckMayFollow returns fault.Conflict unless the cluster can become a second site.
 func (s *State) CheckMayFollow() error {
-	if s.follow != nil || s.UserTables()+s.Namespace.views.Len() > 0 {
+	if s.follow != nil || s.UserTables()+s.Namespace.views.Len()+len(s.Registry.Schemas) > 0 {
 		return fault.Errorf(fault.Conflict, "the cluster is not empty, so it cannot follow another cluster").
 			WithHint("use an empty cluster; or restore single tables: tarn backup restore VAULT --table NAME")
 	}

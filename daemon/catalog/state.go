@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -25,7 +26,8 @@ type State struct {
 	Namespace  Namespace
 	Vaults     Vaults
 	Epochs     Epochs
-	Rights     *rights.State // never nil
+	Rights     *rights.State   // never nil
+	Registry   *subjects.State // the schema registry; never nil
 
 	trust    auth.State // zero before InitTrust
 	audit    audit.Log
@@ -60,6 +62,7 @@ func NewState() *State {
 		Vaults:     newVaults(),
 		Epochs:     Epochs{open: collections.NewMap[Epoch, *epoch]()},
 		Rights:     &rights.State{},
+		Registry:   &subjects.State{},
 		audit:      audit.NewLog(),
 		Proposals:  collections.NewWindow[uint64](),
 		statements: collections.NewWindow[statement](),
@@ -95,6 +98,9 @@ func (s *State) TableByID(id TableID) (*Snapshot, error) {
 	}
 	return t.newest, nil
 }
+
+// HasName reports whether a table or view has exactly this name.
+func (s *State) HasName(name string) bool { return s.Namespace.kindOf(name) != "" }
 
 // findTable is tableNamed for callers that expect a missing table: the error of tableNamed compares the name with all table names.
 func (s *State) findTable(name string) (*table, bool) {

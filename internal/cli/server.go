@@ -98,6 +98,9 @@ func serve(ctx context.Context, term *terminal, cfg nodeConfig) error {
 	if addr := node.KafkaAddr(); addr != "" {
 		fmt.Fprintf(term.stdout, "tarn: Kafka at %s\n", addr)
 	}
+	if url := node.RegistryURL(); url != "" && node.KafkaAddr() != "" {
+		fmt.Fprintf(term.stdout, "tarn: schema registry at %s\n", url)
+	}
 
 	ctx, stop := context.WithCancel(ctx) // it ends with Ctrl-C or SIGTERM, or with the node
 	defer stop()

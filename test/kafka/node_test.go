@@ -1,7 +1,8 @@
 // Package kafka tests the program tarn with unmodified Kafka clients, and beside Apache Kafka. "make test-kafka" sets these variables:
 //
-//	TARN_BIN         the program
-//	TARN_KAFKA_JARS  a directory with Kafka's jars; without it, the tests that need Java are skipped
+//	TARN_BIN           the program
+//	TARN_KAFKA_JARS    a directory with Kafka's jars; without it, the tests that need Java are skipped
+//	TARN_KAFKA_PYTHON  a Python with confluent-kafka; without it, the tests of the schema registry are skipped
 package kafka
 
 import (

@@ -17,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -38,6 +39,8 @@ type Backup struct {
 
 	Vaults []catalog.Vault `json:"vaults,omitempty"` // that hold archived rows, without their keys
 	Holds  []wire.Hold     `json:"holds,omitempty"`
+
+	Registry *subjects.State `json:"registry,omitempty"` // nil: it was never used
 
 	digest string // SHA-256 of the stored JSON; see catalog.NoteBackup
 }
@@ -67,6 +70,9 @@ func describe(whole *catalog.State, cluster string, now time.Time) *Backup {
 	view := whole.WithoutTemporary()
 	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Namespace.Views(), Schemas: view.Namespace.CreatedSchemas(), Holds: view.LegalHolds()}
 	b.Rights = view.Rights
+	if view.Registry.Revision > 0 {
+		b.Registry = view.Registry
+	}
 	b.Audit = describeAudit(whole, cluster)
 	for _, v := range view.Vaults.All() {
 		v.Key = ""

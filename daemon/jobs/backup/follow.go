@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -73,6 +74,9 @@ func planStep(view *catalog.State, b *Backup, vault string, now time.Time) (*pla
 	next := &catalog.Follow{Vault: vault, Cluster: b.Cluster, Backup: b.Name, Time: b.Time, Holds: activeHolds(b.Holds, now)}
 	p := &plan{view: view, backup: b, holds: holdsBeyond(last.Holds, next.Holds)}
 	p.command = catalog.ApplyBackup{Backup: b.Name, Follow: next, After: last.Backup, Views: b.Views, Schemas: b.Schemas, Rights: b.Rights}
+	if !reflect.DeepEqual(b.Registry, view.Registry) {
+		p.command.Registry = b.Registry
+	}
 	p.compareTables(last.Tables)
 	return p, p.addVaults()
 }

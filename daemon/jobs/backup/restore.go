@@ -77,6 +77,9 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 		p.command.Rights = &rights.State{Masks: b.Rights.Masks}
 	}
 
+	if err := p.addRegistry(tables, req.Table == "", isOwn); err != nil {
+		return nil, err
+	}
 	if req.Table == "" && !isOwn {
 		p.addAudit(req.Exclude)
 	}
@@ -85,6 +88,20 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 		err = p.addViews(req.Exclude)
 	}
 	return p, cmp.Or(err, p.addVaults())
+}
+
+// addRegistry restores all schemas together with any topic, because a record may have any schema id. A whole backup also fills an empty
+// registry of another cluster.
+func (p *plan) addRegistry(chosen []Table, isWhole, isOwn bool) error {
+	hasTopics := slices.ContainsFunc(chosen, func(t Table) bool { return t.Options.IsTopic() || t.Options.IsTypedTopic() })
+	fills := isWhole && !isOwn && len(p.view.Registry.Subjects) == 0
+	if p.backup.Registry == nil || !hasTopics && !fills {
+		return nil
+	}
+	p.command.Registry = p.backup.Registry
+	p.command.IsOwn = isOwn
+	_, err := p.view.Registry.Restore(p.backup.Registry, isOwn) // a conflict is reported before files are copied
+	return err
 }
 
 // checkContains rejects the restore of a table that b lacks but another backup has, and names the newest such backup.

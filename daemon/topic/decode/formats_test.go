@@ -138,7 +138,11 @@ func TestProtobuf(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	serialized, _ := proto.Marshal(protodesc.ToFileDescriptorProto(file))
+	asInPython := protodesc.ToFileDescriptorProto(file)
+	for _, f := range asInPython.MessageType[1].Field {
+		f.JsonName = nil
+	}
+	serialized, _ := proto.Marshal(asInPython)
 	descriptor := &Schema{Type: ProtobufSchema, Text: base64.StdEncoding.EncodeToString(serialized), References: protoSample.References}
 
 	c := Config{Format: Protobuf, Table: tableOf(t, "total DECIMAL(9,2)"), AddColumns: true, Schemas: registry(protoSample, descriptor)}

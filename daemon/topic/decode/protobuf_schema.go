@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
@@ -54,7 +55,22 @@ func protobufSource(path, text string) protocompile.SearchResult {
 		return protocompile.SearchResult{Source: strings.NewReader(text)}
 	}
 	file.Name = &path
+	addJSONNames(file.MessageType)
 	return protocompile.SearchResult{Proto: file}
+}
+
+var wordStart = regexp.MustCompile(`_+[a-z]?`)
+
+// addJSONNames sets the default json_name, which the compiler needs and Python's descriptors lack.
+func addJSONNames(messages []*descriptorpb.DescriptorProto) {
+	for _, m := range messages {
+		for _, f := range m.Field {
+			if f.JsonName == nil {
+				f.JsonName = new(wordStart.ReplaceAllStringFunc(f.GetName(), func(s string) string { return strings.ToUpper(strings.Trim(s, "_")) }))
+			}
+		}
+		addJSONNames(m.NestedType)
+	}
 }
 
 const decimalProto = `package confluent.type; message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`
