@@ -40,7 +40,7 @@ func isText(t arrow.DataType) bool { return t.ID() == arrow.STRING || t.ID() == 
 // putDictionaries writes all column dictionaries contiguously.
 func (w *Writer) putDictionaries() {
 	m := takeMaker(w.opts.Profile)
-	defer makers.Put(m)
+	defer makers[w.opts.Profile].Put(m)
 	for i, b := range w.dictionaries {
 		if b == nil {
 			continue

@@ -13,20 +13,19 @@ import (
 
 // maker is the reusable state of one goroutine that encodes columns.
 type maker struct {
-	profile Profile
 	encoder *codec.Encoder
 	page    []byte
 	scratch index.Scratch
 }
 
 // makers pools encoder state across blocks and writers, because many writers may be open while few are active.
-var makers sync.Pool
+var makers [ProfileCompact + 1]sync.Pool // by profile
 
 func takeMaker(p Profile) *maker {
-	if m, ok := makers.Get().(*maker); ok && m.profile == p {
+	if m, ok := makers[p].Get().(*maker); ok {
 		return m
 	}
-	return &maker{profile: p, encoder: codec.NewEncoder(p)}
+	return &maker{encoder: codec.NewEncoder(p)}
 }
 
 // making is a function that encodes a column and returns a function that writes the result.
@@ -72,7 +71,7 @@ func (l *line) work(p Profile, do making) {
 	for {
 		i := int(l.next.Add(1)) - 1
 		if i >= l.n {
-			makers.Put(m)
+			makers[p].Put(m)
 			return
 		}
 		put, err := do(m, i)

@@ -89,6 +89,9 @@ func (r *call) producedTopic(req *kmsg.ProduceRequest, name string) (*topic.Topi
 
 var errTransactions = code.Errorf(code.TransactionalIDAuthorizationFailed, "Kafka transactions are not supported by Tarn; remove transactional.id, and use an idempotent producer")
 
+// maxRetainedBytes is the size of the rest of a request that its batch may keep in memory. That saves a copy if it is the only batch.
+const maxRetainedBytes = 128
+
 // append validates and queues a batch.
 func (r *call) append(t *topic.Topic, part kmsg.ProduceRequestTopicPartition) (_ *topic.Append, records int32, _ error) {
 	if err := t.CheckPartition(part.Partition); err != nil {
@@ -104,7 +107,10 @@ func (r *call) append(t *topic.Topic, part kmsg.ProduceRequestTopicPartition) (_
 		}
 		defer memory.Close()
 	}
-	b, err := record.Parse(bytes.Clone(part.Records))
+	if r.size-len(part.Records) > maxRetainedBytes {
+		part.Records = bytes.Clone(part.Records)
+	}
+	b, err := record.Parse(part.Records)
 	if err != nil {
 		return nil, 0, err
 	}

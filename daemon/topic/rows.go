@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/daemon/topic/record"
@@ -23,85 +24,126 @@ func memoryOf(b *record.Batch) int64 {
 	return int64(len(b.Bytes) + 3*b.RecordBytes() + 2*(rowBytes*int(b.Count)+headerBytes*b.Headers) + 512)
 }
 
-// rowBuilder has a builder for each column of wire.TopicFields.
+// rowBuilder has the columns of wire.TopicFields. It avoids Arrow's builders, which clear and check more.
 type rowBuilder struct {
-	partition, epoch, sequence *array.Int32Builder
-	offset, producer           *array.Int64Builder
-	timestamp                  *array.TimestampBuilder
-	key, value                 *array.BinaryBuilder
-	headers                    *array.ListBuilder
+	row int // the next row
+
+	partition, epoch, sequence  []int32
+	offset, timestamp, producer []int64
+	hasTimestamp, hasProducer   []byte // bitmaps
+	key, value                  bytesBuilder
+	headerEnds                  []int32
+	headerName, headerValue     bytesBuilder
 }
 
 // rowsOf returns the records of batches that have their offsets, in the order of the sort key.
 func rowsOf(columns *arrow.Schema, batches []*Append) arrow.RecordBatch {
-	all := array.NewRecordBuilder(memory.DefaultAllocator, columns)
-	f := all.Fields()
-	b := rowBuilder{
-		partition: f[0].(*array.Int32Builder), offset: f[1].(*array.Int64Builder), timestamp: f[2].(*array.TimestampBuilder),
-		key: f[3].(*array.BinaryBuilder), value: f[4].(*array.BinaryBuilder), headers: f[5].(*array.ListBuilder),
-		producer: f[6].(*array.Int64Builder), epoch: f[7].(*array.Int32Builder), sequence: f[8].(*array.Int32Builder),
-	}
-	rows := 0
-	bytes := 0
+	var rows, headers, bytes int
 	for _, a := range batches {
 		rows += int(a.batch.Count)
+		headers += a.batch.Headers
 		bytes += a.batch.RecordBytes()
 	}
-	all.Reserve(rows)
-	b.value.ReserveData(bytes)
-
-	for _, a := range slices.SortedStableFunc(slices.Values(batches), func(a, b *Append) int { return cmp.Compare(a.partition, b.partition) }) {
-		n := int32(0)
-		for r := range a.batch.Records {
-			b.partition.UnsafeAppend(a.partition)
-			b.offset.UnsafeAppend(a.offset + int64(n))
-			b.addRecord(r)
-			b.addProducer(a.batch, n)
-			n++
-		}
+	b := &rowBuilder{
+		partition: make([]int32, rows), epoch: make([]int32, rows), sequence: make([]int32, rows),
+		offset: make([]int64, rows), timestamp: make([]int64, rows), producer: make([]int64, rows),
+		hasTimestamp: newBitmap(rows), hasProducer: newBitmap(rows), key: newBytesBuilder(rows, 0), value: newBytesBuilder(rows, bytes),
+		headerEnds: make([]int32, rows+1), headerName: newBytesBuilder(headers, 0), headerValue: newBytesBuilder(headers, 0),
 	}
-	return all.NewRecordBatch()
+	for _, a := range slices.SortedStableFunc(slices.Values(batches), func(a, b *Append) int { return cmp.Compare(a.partition, b.partition) }) {
+		b.addBatch(a)
+	}
+	return b.finish(columns)
+}
+
+func (b *rowBuilder) addBatch(a *Append) {
+	n := int32(0)
+	for r := range a.batch.Records {
+		b.partition[b.row] = a.partition
+		b.offset[b.row] = a.offset + int64(n)
+		b.addRecord(r)
+		if a.batch.ProducerID >= 0 {
+			bitutil.SetBit(b.hasProducer, b.row)
+			b.producer[b.row] = a.batch.ProducerID
+			b.epoch[b.row] = int32(a.batch.ProducerEpoch)
+			b.sequence[b.row] = addSequence(a.batch.BaseSequence, n)
+		}
+		b.row++
+		n++
+	}
 }
 
 func (b *rowBuilder) addRecord(r record.Record) {
-	if r.Timestamp == record.None {
-		b.timestamp.AppendNull()
-	} else {
-		b.timestamp.UnsafeAppend(arrow.Timestamp(r.Timestamp * microsPerMilli))
+	if r.Timestamp != record.None {
+		bitutil.SetBit(b.hasTimestamp, b.row)
+		b.timestamp[b.row] = r.Timestamp * microsPerMilli
 	}
-	addBytes(b.key, r.Key)
-	addBytes(b.value, r.Value)
-	b.headers.Append(true)
+	b.key.add(r.Key)
+	b.value.add(r.Value)
+	b.headerEnds[b.row+1] = b.headerEnds[b.row] + int32(r.HeaderCount)
 	if r.HeaderCount == 0 {
 		return
 	}
-	header := b.headers.ValueBuilder().(*array.StructBuilder)
 	for name, value := range r.Headers {
-		header.Append(true)
-		header.FieldBuilder(0).(*array.StringBuilder).BinaryBuilder.Append(name)
-		addBytes(header.FieldBuilder(1).(*array.BinaryBuilder), value)
+		b.headerName.add(name)
+		b.headerValue.add(value)
 	}
 }
 
-// addProducer adds the producer and sequence number of record n in a batch.
-func (b *rowBuilder) addProducer(batch *record.Batch, n int32) {
-	if batch.ProducerID < 0 {
-		b.producer.AppendNull()
-		b.epoch.AppendNull()
-		b.sequence.AppendNull()
-		return
+func (b *rowBuilder) finish(columns *arrow.Schema) arrow.RecordBatch {
+	typeOf := func(i int) arrow.DataType { return columns.Field(i).Type }
+	header := array.NewData(typeOf(5).(*arrow.ListType).Elem(), int(b.headerEnds[b.row]), []*memory.Buffer{nil},
+		[]arrow.ArrayData{b.headerName.finish(arrow.BinaryTypes.String), b.headerValue.finish(arrow.BinaryTypes.Binary)}, 0, 0)
+	var arrays []arrow.Array
+	for _, data := range []arrow.ArrayData{
+		numbersOf(typeOf(0), nil, b.partition), numbersOf(typeOf(1), nil, b.offset), numbersOf(typeOf(2), b.hasTimestamp, b.timestamp),
+		b.key.finish(typeOf(3)), b.value.finish(typeOf(4)),
+		array.NewData(typeOf(5), b.row, []*memory.Buffer{nil, bufferOf(b.headerEnds)}, []arrow.ArrayData{header}, 0, 0),
+		numbersOf(typeOf(6), b.hasProducer, b.producer), numbersOf(typeOf(7), b.hasProducer, b.epoch), numbersOf(typeOf(8), b.hasProducer, b.sequence),
+	} {
+		arrays = append(arrays, array.MakeFromData(data))
 	}
-	b.producer.UnsafeAppend(batch.ProducerID)
-	b.epoch.UnsafeAppend(int32(batch.ProducerEpoch))
-	b.sequence.UnsafeAppend(addSequence(batch.BaseSequence, n))
+	return array.NewRecordBatch(columns, arrays, int64(b.row))
 }
 
-func addBytes(b *array.BinaryBuilder, value []byte) {
-	if value == nil {
-		b.AppendNull()
-	} else {
-		b.Append(value)
+func newBitmap(bits int) []byte { return make([]byte, bitutil.BytesForBits(int64(bits))) }
+
+func bufferOf[N int32 | int64](values []N) *memory.Buffer {
+	return memory.NewBufferBytes(arrow.GetBytes(values))
+}
+
+// numbersOf returns a column. It has no nulls if isValid is nil.
+func numbersOf[N int32 | int64](t arrow.DataType, isValid []byte, values []N) arrow.ArrayData {
+	if isValid == nil {
+		return array.NewData(t, len(values), []*memory.Buffer{nil, bufferOf(values)}, nil, 0, 0)
 	}
+	nulls := len(values) - bitutil.CountSetBits(isValid, 0, len(values))
+	return array.NewData(t, len(values), []*memory.Buffer{memory.NewBufferBytes(isValid), bufferOf(values)}, nil, nulls, 0)
+}
+
+// bytesBuilder builds a column of byte strings with a known number of rows.
+type bytesBuilder struct {
+	isValid, data []byte
+	ends          []int32
+}
+
+func newBytesBuilder(rows, bytes int) bytesBuilder {
+	return bytesBuilder{isValid: newBitmap(rows), data: make([]byte, 0, bytes), ends: make([]int32, 1, rows+1)}
+}
+
+// add adds a value, or null for nil.
+func (b *bytesBuilder) add(value []byte) {
+	if value != nil {
+		bitutil.SetBit(b.isValid, len(b.ends)-1)
+		b.data = append(b.data, value...)
+	}
+	b.ends = append(b.ends, int32(len(b.data)))
+}
+
+func (b *bytesBuilder) finish(t arrow.DataType) arrow.ArrayData {
+	rows := len(b.ends) - 1
+	buffers := []*memory.Buffer{memory.NewBufferBytes(b.isValid), bufferOf(b.ends), memory.NewBufferBytes(b.data)}
+	return array.NewData(t, rows, buffers, nil, rows-bitutil.CountSetBits(b.isValid, 0, rows), 0)
 }
 
 // storedRows decodes a batch of the columns offset, timestamp, key, value and headers.

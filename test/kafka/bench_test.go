@@ -103,7 +103,9 @@ func BenchmarkProduce(b *testing.B) {
 				} else {
 					createTopic(b, connect(b, p.broker()), topic, 1, durable)
 				}
-				if name != "kafka" {
+				if name == "kafka" { // until its code is compiled
+					produceFor(b, 20*time.Second, p.broker(), topic, shape[0], shape[1], values)
+				} else {
 					defer p.profile(b)()
 				}
 

@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/format"
 )
 
 // AppendAt commits a batch together with moves of the table's positions, for a writer that forms its own group commits. The batch has
@@ -17,7 +18,7 @@ func (g *Ingester) AppendAt(ctx context.Context, t *catalog.Snapshot, batch arro
 	if err := g.checkBacklog(t.ID, t.Name); err != nil {
 		return r, due, err
 	}
-	s, err := g.writeSegmentWithRetry(g.ctx, t, t.Origin(nil, nil), []arrow.RecordBatch{batch})
+	s, err := g.writeSegmentWithRetry(g.ctx, asFresh(t), t.Origin(nil, nil), []arrow.RecordBatch{batch})
 	if err != nil {
 		return r, due, err
 	}
@@ -32,4 +33,13 @@ func (g *Ingester) AppendAt(ctx context.Context, t *catalog.Snapshot, batch arro
 		err = r.Err
 	}
 	return r, due, err
+}
+
+// asFresh returns a table with the options for its level 0 segments. Those of a topic are not compressed, because that is half of the cost of
+// a commit, and a merge soon replaces them.
+func asFresh(t *catalog.Snapshot) *catalog.Snapshot {
+	if !t.Options.IsTopic() {
+		return t
+	}
+	return t.On(t.Options.Tier, format.ProfileFast.String())
 }

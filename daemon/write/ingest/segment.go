@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -132,6 +133,9 @@ func newSegmentWriter(to io.Writer, t *catalog.Snapshot, from catalog.Origin, id
 	opts.Lookup = fieldIDs(t.Schema, lookedUp(t))
 	opts.Text = fieldIDs(t.Schema, t.Options.Text)
 	opts.Profile = profile
+	if t.Options.IsTopic() && len(opts.Lookup)+len(opts.Text) == 0 { // zone maps find offsets and producers
+		opts.IndexRows = math.MaxInt
+	}
 	return format.NewWriter(to, t.Schema, info, opts)
 }
 

@@ -21,6 +21,11 @@ const (
 	maxInputs = 64 // inputs of one merge; each is an open file with a block in memory
 	maxTotal  = 8  // size limit for the inputs of one merge, in targets
 
+	// A topic is read by offset, so it can have more segments, and its records are merged less often.
+	topicFanIn       = 32
+	topicCompression = 4         // of a merged segment, relative to the uncompressed level 0 segments
+	minUncompressed  = 256 << 10 // bytes from which such a segment is compressed even if it stays alone
+
 	// FinalLevel is the level of a segment that has reached its target size. The lower levels are the size tiers; fresh
 	// segments have level 0.
 	FinalLevel = catalog.FinalLevel
@@ -142,19 +147,37 @@ func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]
 	return all
 }
 
+// isDue reports whether the segments of a size tier are enough for a merge.
+func (p Policy) isDue(t *catalog.Snapshot, segments []*catalog.Segment) bool {
+	if len(segments) < fanIn {
+		return false
+	}
+	if !t.Options.IsTopic() || len(segments) >= topicFanIn {
+		return true
+	}
+	weight := int64(0)
+	for _, s := range segments {
+		weight += s.Bytes
+		if s.Level == 0 { // it wastes space while it waits
+			weight += (topicCompression - 1) * s.Bytes
+		}
+	}
+	return weight >= p.Target
+}
+
 // Next returns the next merge for size tiers [from, to), or nil. The partition and size tier with the most segments goes first.
 func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 	var best tierBucket
-	most := fanIn - 1
+	most := 0
 	all := p.tierBuckets(t, from, to)
 	for at, segments := range all {
-		if n := len(segments); at.tier < FinalLevel && (n > most || n == most && n >= fanIn && at.before(best)) {
+		if n := len(segments); at.tier < FinalLevel && p.isDue(t, segments) && (n > most || n == most && at.before(best)) {
 			best = at
 			most = n
 		}
 	}
 
-	if most >= fanIn {
+	if most > 0 {
 		inputs := p.cut(all[best])
 		return &Job{Table: t, Tier: best.tier, Parts: []Part{{inputs[0].Partition, inputs}}}
 	}
@@ -167,7 +190,7 @@ func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 }
 
 // moveMisplaced returns a merge for small segments that are too few for a regular merge, but have the wrong storage tier or
-// scheme, or many deleted rows. Level 0 segments wait for a while, because more of them may come.
+// scheme, many deleted rows, or no compression. Level 0 segments wait for a while, because more of them may come.
 func (p Policy) moveMisplaced(t *catalog.Snapshot, all map[tierBucket][]*catalog.Segment) *Job {
 	if p.Width == 0 {
 		return nil
@@ -175,7 +198,8 @@ func (p Policy) moveMisplaced(t *catalog.Snapshot, all map[tierBucket][]*catalog
 	mayMove := t.Options.Tier != "" || t.Options.Scheme != "" // only such tables have segments in the wrong place
 	for at, segments := range all {
 		misplaced := slices.DeleteFunc(slices.Clone(segments), func(s *catalog.Segment) bool {
-			return !hasManyDeleted(s) && (!mayMove || p.Placement(s.ID) != Misplaced) || s.Level == 0 && (p.WaitedLongEnough == nil || !p.WaitedLongEnough(s.ID))
+			isUncompressed := t.Options.IsTopic() && s.Level == 0 && s.Bytes >= minUncompressed
+			return !isUncompressed && !hasManyDeleted(s) && (!mayMove || p.Placement(s.ID) != Misplaced) || s.Level == 0 && (p.WaitedLongEnough == nil || !p.WaitedLongEnough(s.ID))
 		})
 		if at.tier < FinalLevel && len(misplaced) > 0 {
 			inputs := p.cut(misplaced)
@@ -246,7 +270,7 @@ func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Seg
 // Backlog counts a table's level 0 segments in the partitions that have enough segments for a merge.
 func (p Policy) Backlog(t *catalog.Snapshot) (waiting int) {
 	for _, segments := range p.tierBuckets(t, 0, FinalLevel) {
-		if len(segments) < fanIn {
+		if !p.isDue(t, segments) {
 			continue
 		}
 		for _, s := range segments {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/schema"
 	"pgregory.net/rapid"
@@ -234,5 +235,30 @@ func TestManyDeletedRows(t *testing.T) {
 				t.Errorf("level %d, width %d: got %+v; want a merge of the segment", level, width, job)
 			}
 		}
+	}
+}
+
+func TestTopicsAreMergedLessOften(t *testing.T) {
+	for bytes, want := range map[int64]int{100 << 10: topicFanIn, 6 << 20: 11, 20 << 20: fanIn} {
+		l := newLedger(DefaultTarget, 1)
+		l.t.Options.Topic.Format = wire.TopicRaw
+		for l.policy.Next(l.t, 0, FinalLevel) == nil {
+			l.ingest("", bytes)
+		}
+		if got := l.t.SegmentCount(); got != want {
+			t.Errorf("%d segments of %d bytes are merged, want %d", got, bytes, want)
+		}
+	}
+}
+
+func TestUncompressedSegmentsDoNotStay(t *testing.T) {
+	l := newLedger(DefaultTarget, 1)
+	l.t.Options.Topic.Format = wire.TopicRaw
+	l.policy.WaitedLongEnough = func(catalog.SegmentID) bool { return true }
+	l.ingest("", minUncompressed-1)
+	l.add("", 1, minUncompressed)
+	large := l.add("", 0, minUncompressed)
+	if job := l.policy.Next(l.t, 0, FinalLevel); job == nil || !slices.Equal(job.Parts[0].Inputs, []*catalog.Segment{large}) {
+		t.Errorf("got %+v, want a merge of the large level 0 segment", job)
 	}
 }

@@ -73,7 +73,7 @@ func (w *worklist) pendingSegments(t *catalog.Snapshot) (all []*catalog.Segment)
 	left := partitions{}
 	for key, values := range w.pending[t.ID] {
 		segments := t.InPartition(values, w.policy.hasMergeable)
-		if !w.fillsTier(segments) {
+		if !w.fillsTier(t, segments) {
 			continue
 		}
 		if agesTogether && !t.IsLarge() { // a large table has the age in its bounds
@@ -87,10 +87,14 @@ func (w *worklist) pendingSegments(t *catalog.Snapshot) (all []*catalog.Segment)
 }
 
 // fillsTier reports whether a size tier has enough of a partition's segments for a merge.
-func (w *worklist) fillsTier(segments []*catalog.Segment) bool {
-	var count [FinalLevel + 1]int
-	for _, seg := range segments {
-		count[w.policy.tier(seg)]++
+func (w *worklist) fillsTier(t *catalog.Snapshot, segments []*catalog.Segment) bool {
+	if len(segments) < fanIn {
+		return false
 	}
-	return slices.Max(count[w.from:w.to]) >= fanIn
+	var tiers [FinalLevel + 1][]*catalog.Segment
+	for _, seg := range segments {
+		tier := w.policy.tier(seg)
+		tiers[tier] = append(tiers[tier], seg)
+	}
+	return slices.ContainsFunc(tiers[w.from:w.to], func(tier []*catalog.Segment) bool { return w.policy.isDue(t, tier) })
 }
