@@ -57,6 +57,7 @@ func init() {
 	declare(kmsg.SyncGroup, 0, 5, (*call).syncGroup)
 	declare(kmsg.Heartbeat, 0, 4, (*call).heartbeat)
 	declare(kmsg.LeaveGroup, 0, 5, (*call).leaveGroup)
+	declare(kmsg.ConsumerGroupHeartbeat, 0, 1, (*call).consumerGroupHeartbeat)
 	declare(kmsg.DescribeGroups, 0, 5, (*call).describeGroups)
 	declare(kmsg.ListGroups, 0, 4, (*call).listGroups)
 	declare(kmsg.DeleteGroups, 0, 2, (*call).deleteGroups)

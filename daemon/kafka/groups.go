@@ -100,6 +100,12 @@ func (r *call) heartbeat(req *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, e
 	return &kmsg.HeartbeatResponse{ErrorCode: c}, nil
 }
 
+// consumerGroupHeartbeat refuses the group protocol of KIP-848. If the request were not listed, librdkafka would retry silently.
+func (r *call) consumerGroupHeartbeat(*kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+	reason := "group.protocol=consumer is not supported by Tarn; set group.protocol=classic"
+	return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: code.UnsupportedVersion, ErrorMessage: &reason}, nil
+}
+
 func (r *call) leaveGroup(req *kmsg.LeaveGroupRequest) (*kmsg.LeaveGroupResponse, error) {
 	res := &kmsg.LeaveGroupResponse{}
 	_, res.ErrorCode = r.withGroup(req.Group, 0, func(g *group.Group) code.Code {

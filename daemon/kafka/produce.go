@@ -79,7 +79,8 @@ func (r *call) producedTopic(req *kmsg.ProduceRequest, name string) (*topic.Topi
 		return nil, errTransactions
 	}
 	t, err := r.led(r.view(), nil, name, topic.Produce)
-	if err != nil && !r.hasRead { // the local catalog state may lag
+	mayBeCutOff := r.Topics.Engine.Catalog.Leader() == "" // a timeout would not send the producer to another broker
+	if (err != nil || mayBeCutOff) && !r.hasRead {        // the local catalog state may lag
 		r.hasRead = true
 		view, failure := r.read(r.ctx)
 		return r.led(view, failure, name, topic.Produce)
