@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/topic/code"
 	"github.com/tarnlake/tarn/daemon/topic/record"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/share"
@@ -172,6 +173,7 @@ func (w *appender) endIfIdle() bool {
 // commitAll answers the batches, and waits until the next commit is due.
 func (w *appender) commitAll(all []*Append) {
 	var due time.Time
+	isShared := len(all) > 1
 	for len(all) > 0 {
 		g, err := w.begin()
 		if err != nil {
@@ -187,7 +189,11 @@ func (w *appender) commitAll(all []*Append) {
 	w.mu.Lock()
 	isFull := len(w.queue) > 0 && w.waiting.Used() > w.waiting.Limit()/2
 	w.mu.Unlock()
+	pause := time.Until(due)
+	if isShared {
+		pause = max(pause, ingest.RegroupDelay)
+	}
 	if !isFull {
-		_ = retry.Sleep(w.ctx, time.Until(due)) // after Close, begin fails
+		_ = retry.Sleep(w.ctx, pause) // after Close, begin fails
 	}
 }

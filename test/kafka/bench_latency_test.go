@@ -44,7 +44,10 @@ func atRate(perSecond, calls int, send func(i int, due time.Time)) {
 	}
 }
 
-const latencyTarget = 100 * time.Millisecond
+const (
+	latencyTarget = 100 * time.Millisecond
+	javaLinger    = 5 * time.Millisecond // the default of the Java producer
+)
 
 // BenchmarkLatency doubles the rate on three nodes until the 99th percentile misses latencyTarget. Each rate runs for a third of runTime.
 func BenchmarkLatency(b *testing.B) {
@@ -63,12 +66,12 @@ func BenchmarkLatency(b *testing.B) {
 func measureLatency(b *testing.B, nodes []*node, token string, rate int) time.Duration {
 	ctx := patient(b)
 	topic := fmt.Sprint("t", rate)
-	producer := connect(b, nodes[0].broker(), withToken(token), kgo.ProducerLinger(time.Millisecond), kgo.MaxBufferedRecords(rate))
+	producer := connect(b, nodes[0].broker(), withToken(token), kgo.ProducerLinger(javaLinger), kgo.MaxBufferedRecords(rate))
 	createTopic(b, producer, topic, 4, nil)
 	consumer := connect(b, nodes[1].broker(), withToken(token), kgo.ConsumeTopics(topic))
 	must(producer.ProduceSync(ctx, &kgo.Record{Topic: topic}).First())
 	poll(b, consumer, 1)
-	other := nodes[(slices.Index(nodes, leaderOf(nodes, topic))+1)%len(nodes)]
+	other := nodes[(slices.Index(nodes, leaderOf(nodes[0], nodes, topic))+1)%len(nodes)]
 	reader := must(client.Dial(ctx, other.ip+":7460", client.WithCertificate(must(os.ReadFile(other.admin)))))
 	defer reader.Close()
 

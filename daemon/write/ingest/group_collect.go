@@ -11,8 +11,8 @@ const groupBytes = 8 << 20
 // DefaultFlushInterval is the default for the minimum time between the group commits of a table's appends.
 const DefaultFlushInterval = 20 * time.Millisecond
 
-// regroupDelay is the minimum time after a shared commit, so that clients that got their receipts together share the next one, too.
-const regroupDelay = 2 * time.Millisecond
+// RegroupDelay is the minimum time after a shared commit, so that clients that got their receipts together share the next one, too.
+const RegroupDelay = 2 * time.Millisecond
 
 // collect gathers queued requests for one group commit, until any of them is due or they have groupBytes.
 func (gr *group) collect(first *request) []*request {
@@ -49,7 +49,7 @@ func (gr *group) delay(r *request) time.Duration {
 }
 
 // groupDelay returns the time until one interval after the last write began, which limits the number of versions, and until
-// regroupDelay after the last shared commit. So an idle table commits at once.
+// RegroupDelay after the last shared commit. So an idle table commits at once.
 func groupDelay(interval, sinceBegan, sinceShared time.Duration) time.Duration {
-	return max(0, interval-sinceBegan, regroupDelay-sinceShared)
+	return max(0, interval-sinceBegan, RegroupDelay-sinceShared)
 }
