@@ -160,6 +160,8 @@ func (c *cluster) run(plan []disturbance) {
 	bank.begin()
 	rights := newRightsWork(w)
 	w.wg.Go(rights.run)
+	topics := &topicWork{work: w}
+	w.wg.Go(topics.begin)
 	disturbing, calm := context.WithCancel(ctx)
 	watching.Go(func() { c.damageManifests(disturbing) })
 	if c.cfg.vaults {
@@ -176,6 +178,7 @@ func (c *cluster) run(plan []disturbance) {
 	if c.check.failed() {
 		return
 	}
+	topics.close()
 	c.lastDamage(plan)
 	c.quiesce()
 	c.check.everything()

@@ -51,4 +51,6 @@
 //	I28  a clone keeps the rules of its source                     rightsWork.read
 //	I29  at rest all nodes have the same, intact audit chain, with
 //	     each acknowledged change of rights once and in order      checkAudit
+//	I30  a topic has each acknowledged record once, at its offset,
+//	     in its producer's order and without gaps                   topicWork.observe, consume, close
 package sim

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/daemon/topic"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
@@ -73,6 +74,7 @@ type process struct {
 	step     atomic.Value                     // a string: how far the start is, for people
 
 	transactions *transaction.Open // nil until it serves
+	topics       *topic.Service    // likewise
 
 	last, stale *catalog.State // for a failpoint: that of the last read, and the one before
 }
@@ -193,6 +195,9 @@ func (l *process) end() {
 	if e := l.eng.Load(); e != nil {
 		_ = e.Close()
 	}
+	if l.topics != nil {
+		l.topics.Close()
+	}
 	l.c.check.worked(l)
 }
 
@@ -288,6 +293,7 @@ func (l *process) begin() error {
 	}
 	in := e.Ingester()
 	l.transactions = &transaction.Open{Catalog: e.Catalog, Idle: transaction.DefaultIdle, CommitChanges: in.CommitTransaction, Discard: in.DiscardChanges, Keep: e.InUse.Keep}
+	l.topics = l.newTopics()
 	l.serving.Store(true)
 	return nil
 }
@@ -296,7 +302,7 @@ func (l *process) begin() error {
 func (l *process) registration() (*catalog.RegisterNode, error) {
 	l.tries++
 	l.node.unanswered.Add(1)
-	reg := &catalog.RegisterNode{Node: l.node.id, Name: l.node.id, Address: l.node.id + ":1", Protocols: catalog.BuildProtocols()}
+	reg := &catalog.RegisterNode{Node: l.node.id, Name: l.node.id, Address: l.node.id + ":1", Kafka: l.node.id + ":2", Protocols: catalog.BuildProtocols()}
 	for i, d := range l.node.drives {
 		tier := "hot"
 		if l.c.cfg.tiers && i == 1 {
