@@ -275,6 +275,7 @@ func loadBase(t *testing.T, n *node) {
 	for _, table := range fuzzTables {
 		n.tarn(table.create()...)
 	}
+	n.tarn("query", "CREATE TABLE "+fuzzTopic+" WITH (topic = 'raw')")
 }
 
 // baseRows yields n rows of id, k and s.

@@ -31,7 +31,7 @@ func (f *fuzzer) anyone() visitor {
 }
 
 func (f *fuzzer) anyPort() string {
-	return one(f, f.user.Node, f.user.HTTP, f.user.Postgres, f.user.FlightSQL, f.user.S3)
+	return one(f, f.user.Node, f.user.HTTP, f.user.Postgres, f.user.FlightSQL, f.user.S3, f.user.Kafka)
 }
 
 // dialPort opens a TCP connection until ctx ends, or returns nil.

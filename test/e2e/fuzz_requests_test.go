@@ -73,6 +73,7 @@ func newFuzzer(t *testing.T, n *node, user, stranger visitor, seed uint64, worke
 		f.action, f.brokenAction, f.changeTables, f.changeRows, f.garbage, f.http, f.readPart,
 		f.damagedPut, f.inflatedPut, f.inflatedPut, f.flood, f.s3Request, f.s3Request, f.s3Request, f.s3Unread,
 		f.pgQuery, f.pgQuery, f.pgBind, f.pgBind, f.pgCursors, f.pgCopy, f.pgIdle, f.flightSQLQuery, f.flightSQLQuery, f.flightSQLAction,
+		f.kafkaRequest, f.kafkaRequest, f.kafkaProduce, f.kafkaProduce, f.kafkaFetch,
 	}
 	return f
 }

@@ -27,7 +27,7 @@ import (
 
 // visitor is a user of all ports of a node with logins. It can be sent to another process as JSON.
 type visitor struct {
-	Node, HTTP, Postgres, FlightSQL, S3 string // addresses
+	Node, HTTP, Postgres, FlightSQL, S3, Kafka string // addresses
 
 	CA    []byte
 	Token string
@@ -44,7 +44,7 @@ func startAllPorts(t *testing.T, flags ...string) (*node, visitor) {
 		t.Fatal(err)
 	}
 	const free = "127.0.0.1:0"
-	n := startNode(t, dir, append([]string{"--sqld", program, "--gossip", free, "--postgres", free, "--flight-sql", free, "--s3", free}, flags...)...)
+	n := startNode(t, dir, append([]string{"--sqld", program, "--gossip", free, "--postgres", free, "--flight-sql", free, "--s3", free, "--kafka", free}, flags...)...)
 
 	admin := filepath.Join(dir, "admin.pem")
 	pem, err := os.ReadFile(admin)
@@ -55,11 +55,11 @@ func startAllPorts(t *testing.T, flags ...string) (*node, visitor) {
 	n.options = []client.Option{client.WithCertificate(pem)}
 
 	at := map[string]string{}
-	for range 3 {
+	for range 4 {
 		protocol, addr, _ := strings.Cut(strings.TrimPrefix(<-n.lines, "tarn: "), " at ")
 		at[protocol] = strings.TrimPrefix(addr, "http://")
 	}
-	return n, visitor{Node: n.addr, HTTP: n.http, Postgres: at["PostgreSQL"], FlightSQL: at["Flight SQL"], S3: at["S3 and Iceberg"], CA: []byte(n.tarn("cluster", "ca"))}
+	return n, visitor{Node: n.addr, HTTP: n.http, Postgres: at["PostgreSQL"], FlightSQL: at["Flight SQL"], S3: at["S3 and Iceberg"], Kafka: at["Kafka"], CA: []byte(n.tarn("cluster", "ca"))}
 }
 
 // named returns the visitor with a new token.
