@@ -131,18 +131,17 @@ test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them 
 KAFKA_TESTS = cd test/kafka && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 60m -count=1
 KAFKA_JARS  = TARN_KAFKA_JARS=$(CURDIR)/bin/jars/kafka
 KAFKA_TOOLS = $(if $(shell command -v kcat),,kcat) $(if $(wildcard /usr/lib/postgresql/*/bin/initdb),,postgresql)
-test-kafka: build java-tools bin/jars/kafka.installed bin/kafka-python/installed ## real Kafka clients, Debezium and a million records under faults; random requests beside Apache Kafka; installs them
+test-kafka: build java-tools $(patsubst %,bin/jars/%.installed,kafka flink spark-kafka) bin/python/kafka.installed ## real Kafka clients, Debezium, Flink, Spark, and a million records under faults; random requests beside Apache Kafka; installs them
 	@test -z '$(strip $(KAFKA_TOOLS))' && exit 0; \
 	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
 	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(KAFKA_TOOLS) >/dev/null; \
 	else \
 	  echo 'to test librdkafka and Debezium, too: sudo apt-get install $(KAFKA_TOOLS)'; \
 	fi
-	$(call KAFKA_TESTS,$(KAFKA_JARS) TARN_KAFKA_PYTHON=$(CURDIR)/bin/kafka-python/bin/python) -v $(FLAGS) .
+	$(call KAFKA_TESTS,$(KAFKA_JARS) TARN_PYTHON=$(CURDIR)/bin/python/bin/python) -v $(FLAGS) .
 
-bin/kafka-python/installed: | bin/python/bin/pip
-	python3 -m venv bin/kafka-python
-	bin/kafka-python/bin/pip install -q --disable-pip-version-check 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2'
+bin/python/kafka.installed: | bin/python/bin/pip
+	bin/python/bin/pip install -q --disable-pip-version-check 'confluent-kafka[avro,json,protobuf,schemaregistry]'
 	touch $@
 
 kafka-short: build

@@ -167,17 +167,17 @@ func (b *bankTest) freeze(n *node) (mend func()) {
 // unplug disconnects a node from the other nodes and from clients.
 func (b *bankTest) unplug(n *node) (mend func()) {
 	b.history.Note("unplugging %s", n.name)
-	b.net.isolate(b.index(n))
-	return func() { b.net.rejoin(b.index(n)) }
+	b.net.Isolate(b.index(n))
+	return func() { b.net.Rejoin(b.index(n)) }
 }
 
 // partition disconnects a node from the other nodes. Clients still reach it.
 func (b *bankTest) partition(n *node) (mend func()) {
 	b.history.Note("partitioning %s", n.name)
 	for _, other := range b.without(n) {
-		b.net.split([]int{b.index(n)}, []int{b.index(other)})
+		b.net.Split([]int{b.index(n)}, []int{b.index(other)})
 	}
-	return b.net.heal
+	return b.net.Heal
 }
 
 // auditRecovery kills all nodes during transfers, and rebuilds the catalog from the disks of two of them, so that reads need parity.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/netns"
 )
 
 // patience is how long something may take that has to come. The machine may
@@ -25,7 +26,7 @@ func after(d time.Duration) <-chan time.Time { return time.After(d) }
 // cluster is a cluster of real processes.
 type cluster struct {
 	t     testing.TB
-	net   *network
+	net   *netns.Network
 	dir   string
 	nodes []*node
 	admin []byte // certificate
@@ -67,7 +68,7 @@ func (c *cluster) form(n int) {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(func() { c.remove(name) })
-	c.net = newNetwork(c.t, name)
+	c.net = netns.New(c.t, name)
 	first := c.add()
 	c.init(first)
 	first.start()
@@ -116,8 +117,8 @@ func lastWarnings(log string) string {
 func (c *cluster) add() *node {
 	c.t.Helper()
 	i := len(c.nodes)
-	c.net.plug(i)
-	n := &node{t: c.t, name: fmt.Sprintf("n%d", i), host: c.net.host(i), ip: c.net.address(i), addr: c.net.address(i) + ":7460"}
+	c.net.Plug(i)
+	n := &node{t: c.t, name: fmt.Sprintf("n%d", i), host: c.net.Host(i), ip: c.net.Address(i), addr: c.net.Address(i) + ":7460"}
 	n.merge = c.merge
 	n.bin = bin
 	if c.postgres {

@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/tarnlake/tarn/internal/netns"
 )
 
 // bin is the binary under test.
@@ -65,13 +67,13 @@ func run(m *testing.M) (status int) {
 
 // unable says why the tests cannot run here, or "".
 func unable() string {
-	switch _, err := exec.LookPath(ipCommand()); {
+	switch _, err := exec.LookPath(netns.Command()); {
 	case os.Getuid() != 0:
 		return "network namespaces and mounts need root"
 	case err != nil:
 		return "ip(8) is not installed (Debian: iproute2)"
 	}
-	if out, err := exec.Command(ipCommand(), "netns", "list").CombinedOutput(); err != nil {
+	if out, err := exec.Command(netns.Command(), "netns", "list").CombinedOutput(); err != nil {
 		return fmt.Sprintf("network namespaces cannot be used: %v %s", err, out)
 	}
 	return ""

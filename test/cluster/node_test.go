@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/tarnlake/tarn/internal/netns"
 )
 
 // node is one node of a cluster, running or not.
@@ -49,7 +51,7 @@ func (n *node) launch(more ...string) {
 	for _, d := range n.disks {
 		args = append(args, "--disk", d)
 	}
-	n.cmd = exec.Command(ipCommand(), append(args, more...)...)
+	n.cmd = exec.Command(netns.Command(), append(args, more...)...)
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -11,9 +11,9 @@ func TestIsolation(t *testing.T) {
 	w.more(20)
 
 	leader := c.leader()
-	c.net.isolate(c.index(leader))
+	c.net.Isolate(c.index(leader))
 	w.more(20)
-	c.net.rejoin(c.index(leader))
+	c.net.Rejoin(c.index(leader))
 	w.more(20)
 
 	w.halt()
@@ -40,9 +40,9 @@ func TestSplit(t *testing.T) {
 			many = append(many, i)
 		}
 	}
-	c.net.split(few, many)
+	c.net.Split(few, many)
 	w.more(20)
-	c.net.heal()
+	c.net.Heal()
 	w.more(20)
 
 	w.halt()
@@ -63,18 +63,18 @@ func TestOneWay(t *testing.T) {
 
 	mute := c.leader()
 	for _, n := range c.without(mute) {
-		c.net.cut(c.index(mute), c.index(n))
+		c.net.Cut(c.index(mute), c.index(n))
 	}
 	w.more(20)
-	c.net.heal()
+	c.net.Heal()
 	w.more(5)
 
 	deaf := c.leader()
 	for _, n := range c.without(deaf) {
-		c.net.cut(c.index(n), c.index(deaf))
+		c.net.Cut(c.index(n), c.index(deaf))
 	}
 	w.more(20)
-	c.net.heal()
+	c.net.Heal()
 	w.more(5)
 
 	w.halt()

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/tarnlake/tarn/internal/netns"
 )
 
 // Everything that a run makes (namespaces, links, mounts, directories) has a
@@ -19,14 +21,6 @@ var runPrefix = prefixOf(os.Getpid())
 const prefix = "tn"
 
 func prefixOf(pid int) string { return prefix + strconv.FormatInt(int64(pid), 36) }
-
-// ipCommand is where ip(8) is: not on every user's PATH.
-func ipCommand() string {
-	if at, err := exec.LookPath("ip"); err == nil {
-		return at
-	}
-	return "/usr/sbin/ip"
-}
 
 // sweepDead removes what earlier runs that were killed have left behind.
 func sweepDead() {
@@ -48,10 +42,10 @@ func sweep(name string) {
 		}
 	}
 	for _, ns := range namespaces(name) {
-		_ = exec.Command(ipCommand(), "netns", "delete", ns).Run()
+		_ = exec.Command(netns.Command(), "netns", "delete", ns).Run()
 	}
 	for _, link := range links(name) {
-		_ = exec.Command(ipCommand(), "link", "delete", link).Run()
+		_ = exec.Command(netns.Command(), "link", "delete", link).Run()
 	}
 	for _, mount := range mounts(name) {
 		_ = syscall.Unmount(mount, syscall.MNT_DETACH)
@@ -89,7 +83,7 @@ func begins(name, with string) bool {
 }
 
 func namespaces(with string) (names []string) {
-	out, _ := exec.Command(ipCommand(), "netns", "list").Output()
+	out, _ := exec.Command(netns.Command(), "netns", "list").Output()
 	for line := range strings.Lines(string(out)) {
 		if f := strings.Fields(line); len(f) > 0 && begins(f[0], with) {
 			names = append(names, f[0])
@@ -99,7 +93,7 @@ func namespaces(with string) (names []string) {
 }
 
 func pids(ns string) (all []int) {
-	out, _ := exec.Command(ipCommand(), "netns", "pids", ns).Output()
+	out, _ := exec.Command(netns.Command(), "netns", "pids", ns).Output()
 	for _, f := range strings.Fields(string(out)) {
 		if pid, err := strconv.Atoi(f); err == nil {
 			all = append(all, pid)
@@ -109,7 +103,7 @@ func pids(ns string) (all []int) {
 }
 
 func links(with string) (names []string) {
-	out, _ := exec.Command(ipCommand(), "-o", "link").Output()
+	out, _ := exec.Command(netns.Command(), "-o", "link").Output()
 	for line := range strings.Lines(string(out)) { // 7: NAME@PEER: <…
 		f := strings.Fields(line)
 		if len(f) < 2 {

@@ -124,19 +124,24 @@ func TestConfigsReadBack(t *testing.T) {
 	want(t, "replaced", changed(), "segment.ms=1 ")
 }
 
-func TestTokensOverTLS(t *testing.T) {
-	t.Parallel()
+// withTLS returns the flags of a node and the option of a client for a new certificate.
+func withTLS(t testing.TB) (flags []string, _ kgo.Opt) {
 	web := httptest.NewTLSServer(nil) // only for its certificate
 	web.Close()
 	cert := web.TLS.Certificates[0]
 	file := filepath.Join(t.TempDir(), "kafka.pem")
 	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(cert.PrivateKey))})
 	must(0, os.WriteFile(file, append(key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]})...), 0o600))
-	nodes, token := startCluster(t, 1, "--kafka-cert", file, "--kafka-key", file)
 
 	roots := x509.NewCertPool()
 	roots.AddCert(web.Certificate())
-	secure := kgo.DialTLSConfig(&tls.Config{RootCAs: roots, ServerName: "example.com"})
+	return []string{"--kafka-cert", file, "--kafka-key", file}, kgo.DialTLSConfig(&tls.Config{RootCAs: roots, ServerName: "example.com"})
+}
+
+func TestTokensOverTLS(t *testing.T) {
+	t.Parallel()
+	flags, secure := withTLS(t)
+	nodes, token := startCluster(t, 1, flags...)
 	c := connect(t, nodes[0].broker(), secure, withToken(token), kgo.AllowAutoTopicCreation())
 	must(c.ProduceSync(patient(t), &kgo.Record{Topic: "t"}).First())
 	if err := connect(t, nodes[0].broker(), secure, withToken("wrong")).Ping(patient(t)); !errors.Is(err, kerr.SaslAuthenticationFailed) {

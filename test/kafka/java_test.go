@@ -76,6 +76,10 @@ func TestJavaTools(t *testing.T) {
 	wantIn(t, got, "Offset:0 h:1 a one Offset:1 h:2 b two Offset:49001", "Offset:49010")
 	tool("", "consumer.group.ConsumerGroupCommand", "--group g --reset-offsets --to-offset 2 --topic t --execute")
 	wantIn(t, tool("", "consumer.group.ConsumerGroupCommand", "--group g --describe"), "g t 0 2 50002 50000")
+
+	args := "--topic t --timeout-ms 60000 --command-property group.protocol=consumer --bootstrap-server " + n.broker()
+	out, _ := java(t, "org.apache.kafka.tools.consumer.ConsoleConsumer", strings.Fields(args)...).CombinedOutput() // it must fail
+	wantIn(t, string(out), "does not support the new CONSUMER group protocol")
 }
 
 // TestKafkaConnect runs Debezium in a distributed worker, which keeps its state in compacted topics and has its own group protocol.

@@ -1,8 +1,8 @@
 // Package kafka tests the program tarn with unmodified Kafka clients, and beside Apache Kafka. "make test-kafka" sets these variables:
 //
-//	TARN_BIN           the program
-//	TARN_KAFKA_JARS    a directory with Kafka's jars; without it, the tests that need Java are skipped
-//	TARN_KAFKA_PYTHON  a Python with confluent-kafka; without it, the tests of the schema registry are skipped
+//	TARN_BIN         the program
+//	TARN_KAFKA_JARS  a directory with Kafka's jars, beside those of Flink and Spark; without it, the tests that need Java are skipped
+//	TARN_PYTHON      a Python with confluent-kafka
 package kafka
 
 import (
@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/internal/netns"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -126,6 +127,7 @@ type node struct {
 	*process
 	admin string // certificate file; "": the node has no logins
 	flags []string
+	host  string // its network namespace; "": none
 }
 
 func tarn(t testing.TB, args ...string) *exec.Cmd {
@@ -143,8 +145,18 @@ func startNode(t testing.TB) *node {
 
 // startCluster starts nodes with logins, and returns a writer's token.
 func startCluster(t testing.TB, size int, flags ...string) (nodes []*node, token string) {
+	return startClusterIn(t, nil, size, flags...)
+}
+
+// startClusterIn is startCluster in a network with namespaces, or on loopback if that is nil.
+func startClusterIn(t testing.TB, network *netns.Network, size int, flags ...string) (nodes []*node, token string) {
 	for i := range size {
 		n := &node{process: newProcess(t), flags: flags}
+		if network != nil {
+			network.Plug(i)
+			n.ip = network.Address(i)
+			n.host = network.Host(i)
+		}
 		nodes = append(nodes, n)
 		n.admin = filepath.Join(nodes[0].dir, "lake", "admin.pem")
 		if i == 0 {
@@ -161,7 +173,11 @@ func startCluster(t testing.TB, size int, flags ...string) (nodes []*node, token
 func (n *node) serve(more ...string) {
 	n.t.Helper()
 	args := []string{"server", "--dir", filepath.Join(n.dir, "lake"), "--name", "node-" + strings.ReplaceAll(n.ip, ".", "-"), "--listen", n.ip + ":7460", "--http", "none", "--sqld", "none", "--kafka", n.broker()}
-	n.start(tarn(n.t, append(append(args, n.flags...), more...)...), "tarn: Kafka at")
+	cmd := tarn(n.t, append(append(args, n.flags...), more...)...)
+	if n.host != "" {
+		cmd = exec.Command(netns.Command(), append([]string{"netns", "exec", n.host}, cmd.Args...)...)
+	}
+	n.start(cmd, "tarn: Kafka at")
 }
 
 func (n *node) tarn(args ...string) string {

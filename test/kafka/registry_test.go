@@ -8,8 +8,8 @@ import (
 
 // startRegistry starts a node with an HTTP port, which serves the schema registry.
 func startRegistry(t *testing.T) *node {
-	if os.Getenv("TARN_KAFKA_PYTHON") == "" {
-		t.Skip("TARN_KAFKA_PYTHON is not set; run make test-kafka")
+	if os.Getenv("TARN_PYTHON") == "" {
+		t.Skip("TARN_PYTHON is not set; run make test-kafka")
 	}
 	n := &node{process: newProcess(t)}
 	n.flags = []string{"--http", n.ip + ":7461"}
@@ -21,7 +21,7 @@ func startRegistry(t *testing.T) *node {
 func (n *node) python(args ...string) string {
 	n.t.Helper()
 	args = append([]string{"testdata/registry.py", n.broker(), "http://" + n.ip + ":7461/registry"}, args...)
-	return run(n.t, exec.CommandContext(patient(n.t), os.Getenv("TARN_KAFKA_PYTHON"), args...), "")
+	return run(n.t, exec.CommandContext(patient(n.t), os.Getenv("TARN_PYTHON"), args...), "")
 }
 
 // TestRegistrySerializers sends order 1 with a first schema, and order 2 with a second schema that adds the field note.

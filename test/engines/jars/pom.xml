@@ -14,9 +14,11 @@
   </properties>
 
   <modules>
+    <module>flink</module>
     <module>iceberg</module>
     <module>kafka</module>
     <module>spark</module>
+    <module>spark-kafka</module>
     <module>trino</module>
     <module>trino-iceberg</module>
   </modules>
