@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -99,7 +100,11 @@ func (r *exchangeResult) Recv() (*flight.FlightData, error) {
 		r.call = nil
 		return nil, io.EOF
 	case r.header == nil:
-		r.header = metadata.MD{wire.VersionHeader: {string(m.AppMetadata)}}
+		version, reads, hasReads := strings.Cut(string(m.AppMetadata), " ")
+		r.header = metadata.MD{wire.VersionHeader: {version}}
+		if hasReads {
+			r.header.Set(wire.ReadsHeader, reads)
+		}
 	}
 	return m, nil
 }

@@ -33,6 +33,8 @@ type Result struct {
 	version int64
 	suspect suspicion
 
+	authorization *authorization // nil: see Revocable
+
 	write *write      // the attempts to start the statement
 	sent  atomic.Bool // the statement was sent at least once
 
@@ -107,6 +109,7 @@ func (c *Client) startWrite(ctx context.Context, r *Result) (*Result, error) {
 func (c *Client) start(ctx context.Context, r *Result) (*Result, error) {
 	var first *rows
 	var version int64
+	began := time.Now()
 	err := c.again(ctx, &r.suspect, func(ctx context.Context) (_ bool, err error) {
 		first, version, err = r.resolve(ctx)
 		return true, err
@@ -118,6 +121,7 @@ func (c *Client) start(ctx context.Context, r *Result) (*Result, error) {
 		r.sql.SchemaVersion = "" // it was checked, and another node would reject a retry
 	}
 	r.version = version
+	r.authorization = first.authorization(began)
 	r.query.At = expr.At{Version: version}
 	r.schema = first.Schema()
 	r.first.Store(first)
@@ -169,6 +173,9 @@ func (r *Result) Version() int64 { return r.version }
 func (r *Result) Batches() iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		out := &delivery{yield: yield}
+		if r.authorization != nil {
+			out.yield = r.reauthorizing(yield)
+		}
 		err := r.c.again(r.ctx, &r.suspect, func(ctx context.Context) (bool, error) {
 			err := r.read(ctx, out, format.PageAbilities|format.Masks)
 			if _, isCount := r.Command(); isCount && out.rows > 0 { // the result is complete, even if the end of its stream is lost

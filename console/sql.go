@@ -156,7 +156,7 @@ func (v *visit) download(ctx context.Context, text, format string) error {
 	if format != "csv" && format != "parquet" {
 		return fault.Errorf(fault.InvalidArgument, "a download is csv or parquet, not %q", format)
 	}
-	rows, err := v.lake.SQL(ctx, text)
+	rows, err := v.lake.SQL(client.Revocable(ctx), text)
 	if err != nil {
 		return err
 	}

@@ -307,22 +307,25 @@ func TestRightsInBackups(t *testing.T) {
 	}
 }
 
-func TestRevocationCancelsRunningScan(t *testing.T) {
+func TestRevocationCancelsRunningQuery(t *testing.T) {
 	c, admin, ana := newShop(t, 1)
 	createAccounts(t, admin, "big", 4e6) // more than the buffers of a stream hold
-	runScript(t, admin, "GRANT SELECT ON big TO ana")
-	result, err := ana.SQL(t.Context(), "SELECT * FROM big")
-	if err != nil {
-		t.Fatal(err)
+	runScript(t, admin, "GRANT SELECT ON big TO ana; CREATE TABLE copy CLONE big")
+	var results []*client.Result
+	for _, name := range []string{"big", "copy"} {
+		results = append(results, orPanic(ana.SQL(t.Context(), "SELECT * FROM "+name)))
 	}
-	runScript(t, admin, "REVOKE SELECT ON big FROM ana")
-	c.until("the end of the scan", func() bool {
+	runScript(t, admin, "CREATE OR REPLACE TABLE copy (n BIGINT); REVOKE SELECT ON big, copy FROM ana")
+	c.until("the end of the queries", func() bool {
 		return execute(t, admin, "SELECT count(*) FROM system.queries WHERE user_name = 'ana'") == "0"
 	})
-	for _, err = range result.Batches() {
-	}
-	if !fault.IsCode(err, fault.PermissionDenied) {
-		t.Errorf("the scan ended with %v", err)
+	for i, result := range results {
+		var err error
+		for _, err = range result.Batches() {
+		}
+		if !fault.IsCode(err, fault.PermissionDenied) {
+			t.Errorf("query %d ended with %v", i, err)
+		}
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 // A DoExchange call runs several tickets, one after another, because starting a call costs more than a lookup by key:
 //
 //	client: a message with a ticket as its application metadata
-//	node:   the messages of DoGet, the first with the value of VersionHeader as its application metadata
+//	node:   the messages of DoGet, the first with the value of VersionHeader as its application metadata,
+//	        followed by a space and the value of ReadsHeader if there is one
 //	node:   an empty message, if it accepts another ticket
 //
 // The node may instead end the call after a result, and always ends it with an error.

@@ -31,6 +31,10 @@ type Ticket struct {
 // VersionHeader is the header in which DoGet returns the table version of its rows.
 const VersionHeader = "tarn-version"
 
+// ReadsHeader, with any value, asks DoGet for the caller's access to the sources of a result. The response has a ReadList in JSON in the
+// same header, unless the access cannot be revoked.
+const ReadsHeader = "tarn-reads"
+
 // SuspectHeader marks a retried read whose previous node died during the call. The read may have caused the crash, so a node
 // runs such calls one at a time, with little memory, and without other nodes.
 const SuspectHeader = "tarn-suspect"

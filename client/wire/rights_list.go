@@ -1,26 +1,32 @@
 package wire
 
-import "github.com/tarnlake/tarn/client/credential"
+import (
+	"time"
+
+	"github.com/tarnlake/tarn/client/credential"
+)
 
 // Actions that show who may do what. Statements change it; see ChangeRights.
 var (
 	ActionRights        = declareByGrants[None, RightsList]("tarn.access.list", credential.Reader, retry, "list roles, grants, policies, tags and masks")
 	ActionExplainAccess = declareByGrants[ExplainAccess, Access]("tarn.access.explain", credential.Reader, retry, "show what a user may do with a table")
-	ActionReads         = declareByGrants[FindTables, ReadList]("tarn.access.reads", credential.Reader, retry, "record the caller's access to the tables and views of a query")
 	ActionCheckReads    = declareByGrants[ReadList, None]("tarn.access.check_reads", credential.Reader, retry, "check that the caller still has a recorded access")
 )
 
+// ReadCheckInterval is the time for which a check of a ReadList is valid.
+const ReadCheckInterval = 500 * time.Millisecond
+
 // ReadList is the caller's access to the tables and views of a query. A server that buffers the query's rows for a user has it checked
-// before it sends more rows.
+// before it sends more rows; see ReadsHeader.
 type ReadList struct {
-	Reads   []Read `json:"reads,omitempty"`
-	IsAdmin bool   `json:"is_admin,omitempty"` // the caller reads everything, and Reads is empty
+	Reads []Read `json:"reads,omitempty"`
 }
 
 // Read is an access to a table or view. Its fields are opaque.
 type Read struct {
 	Table     int64  `json:"table,omitempty"`
 	View      string `json:"view,omitempty"`
+	Audit     bool   `json:"audit,omitempty"`
 	OwnerView string `json:"owner_view,omitempty"` // the view whose owner reads; "": the caller reads
 	Access    string `json:"access"`
 }

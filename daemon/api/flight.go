@@ -83,7 +83,7 @@ func (s *service) GetSchema(ctx context.Context, d *flight.FlightDescriptor) (*f
 	var entry cached
 	var err error
 	if d.GetType() == flight.DescriptorCMD {
-		p, entry, err = s.queries.prepareCached(ctx, d.GetCmd(), nil)
+		p, entry, err = s.queries.prepareCached(s.queries.withOneState(ctx), d.GetCmd(), nil)
 		defer entry.Close()
 	} else {
 		p, err = s.queries.prepare(ctx, len(d.GetCmd()), func() (*sql.Statement, error) { return s.queries.describedBy(ctx, d) }, nil)
@@ -137,8 +137,12 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 		return err
 	}
 
-	p, entry, err := s.queries.prepareCached(ctx, t.GetTicket(), cancel)
+	planning := s.queries.withOneState(ctx)
+	p, entry, err := s.queries.prepareCached(planning, t.GetTicket(), cancel)
 	defer entry.Close()
+	if err == nil {
+		err = s.queries.watchStatement(planning, p, entry, cancel, stream)
+	}
 	var out grpc.ServerStream = &countedStream{contextStream{stream, ctx}, activity.Of(ctx)}
 	switch {
 	case err != nil:

@@ -54,6 +54,7 @@ func (s *service) runTicket(ticket []byte, out *exchangeStream) error {
 type exchangeStream struct {
 	grpc.ServerStream
 	version []byte // for the next message; nil: none
+	reads   string // the value of wire.ReadsHeader, for the same message
 	sent    int    // bytes
 }
 
@@ -61,6 +62,9 @@ type exchangeStream struct {
 func (s *exchangeStream) SetHeader(headers metadata.MD) error {
 	for _, version := range headers.Get(wire.VersionHeader) {
 		s.version = []byte(version)
+	}
+	for _, reads := range headers.Get(wire.ReadsHeader) {
+		s.reads = " " + reads
 	}
 	return nil
 }
@@ -72,8 +76,9 @@ func (s *exchangeStream) SendMsg(m any) error {
 		return err
 	}
 	if s.version != nil {
-		encoded = encoded.WithMetadata(s.version)
+		encoded = encoded.WithMetadata(append(s.version, s.reads...))
 		s.version = nil
+		s.reads = ""
 	}
 	s.sent += encoded.Data.Len()
 	return s.ServerStream.SendMsg(encoded)

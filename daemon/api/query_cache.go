@@ -32,9 +32,8 @@ type cached struct {
 }
 
 // prepareCached is like prepare for the ticket or command of a client. If the result cache has the response to the call, it neither
-// parses nor plans the statement. The caller must close the entry, even after an error.
+// parses nor plans the statement. ctx must be from withOneState. The caller must close the entry, even after an error.
 func (s *queries) prepareCached(ctx context.Context, request []byte, evict func(error)) (p prepared, c cached, err error) {
-	ctx = s.withOneState(ctx)
 	p, err = s.prepare(ctx, len(request), func() (*sql.Statement, error) {
 		d, err := descriptorOf(ctx, request)
 		if err != nil {

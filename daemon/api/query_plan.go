@@ -55,7 +55,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	}
 	if err == nil && evict != nil {
 		s.engine.Places.Reads.Count(snap, p.Opened)
-		s.revocations.watch(authorizedScan{ctx, view, snap, evict})
+		s.revocations.watchScan(ctx, view, snap, evict)
 		err = s.auditor.recordQuery(ctx, view, snap, q, p)
 	}
 	return p, &fixed, err

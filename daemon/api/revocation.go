@@ -2,60 +2,134 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 )
 
-// revocationInterval is the interval between the access checks of running scans.
-const revocationInterval = 500 * time.Millisecond
-
-// revocations cancels running scans whose caller's access has changed. The scans share one timer, because most end before their first
-// check. It is safe for concurrent use.
+// revocations cancels running scans and queries whose caller's access has changed. They share one timer, because most end before their
+// first check. It is safe for concurrent use.
 type revocations struct {
 	catalog *replica.Catalog
 
-	mu    sync.Mutex
-	scans []authorizedScan // not empty exactly while the timer runs
+	mu      sync.Mutex
+	running []authorized // not empty exactly while the timer runs
 }
 
-// authorizedScan is a scan of a table that was authorized in a catalog state. It ends with ctx.
-type authorizedScan struct {
+// authorized is a scan or query that ends with ctx.
+type authorized struct {
 	ctx    context.Context
-	view   *catalog.State
-	table  *catalog.Snapshot
+	reads  func() []wire.Read
 	cancel func(error)
 }
 
-func (r *revocations) watch(s authorizedScan) {
-	if p, guarded := auth.PrincipalOf(s.ctx); !guarded || p.Issued() == auth.Admin {
-		return
+// isRevocable reports whether a caller can lose privileges while its token or certificate stays valid.
+func isRevocable(ctx context.Context) bool {
+	p, guarded := auth.PrincipalOf(ctx)
+	return guarded && p.Issued() != auth.Admin
+}
+
+// baselineOf returns the baseline of a query that reads a catalog state.
+func baselineOf(ctx context.Context, view *catalog.State) access.Baseline {
+	if tx := replica.TransactionOf(ctx); tx != nil {
+		return access.Baseline{Names: view, Rules: tx.Newest()}
 	}
+	return access.Baseline{Names: view, Rules: view}
+}
+
+// watchScan watches the scan of a table that was authorized in a catalog state.
+func (r *revocations) watchScan(ctx context.Context, view *catalog.State, t *catalog.Snapshot, cancel func(error)) {
+	if isRevocable(ctx) {
+		start := baselineOf(ctx, view)
+		r.watch(authorized{ctx, func() []wire.Read { return start.TableReads(ctx, t) }, cancel})
+	}
+}
+
+// watchStatement watches a client's query, whose result may outlast its scans, and answers wire.ReadsHeader. A write is not canceled,
+// because it may be committed.
+func (s *queries) watchStatement(ctx context.Context, p prepared, c cached, cancel func(error), stream grpc.ServerStream) (err error) {
+	if !isRevocable(ctx) || auth.IsDelegated(ctx) {
+		return nil
+	}
+	names := sourceNames(p, c)
+	if len(names) == 0 {
+		return nil
+	}
+	view := s.engine.Catalog.ViewIn(ctx)
+	if slices.ContainsFunc(names, needsQuorum) {
+		view, err = s.state(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	start := baselineOf(ctx, view)
+	reads := func() []wire.Read { return start.Reads(ctx, names) }
+	if p.Change == nil {
+		s.revocations.watch(authorized{ctx, reads, cancel})
+	}
+	if headerOf(ctx, wire.ReadsHeader) == "" {
+		return nil
+	}
+	text, err := json.Marshal(wire.ReadList{Reads: reads()})
+	if err != nil {
+		return err
+	}
+	return stream.SetHeader(metadata.Pairs(wire.ReadsHeader, string(text)))
+}
+
+// sourceNames returns the names of the tables and views whose rows a statement may return.
+func sourceNames(p prepared, c cached) (names []string) {
+	switch {
+	case c.query != nil:
+		return c.query.Inputs
+	case p.Query != nil && p.Refusal == nil:
+		return []string{p.Query.Table}
+	case p.Refusal != nil || p.Change != nil && p.Change.Returning != nil:
+		for _, t := range syntax.First(p.Source.SQL).Tables() {
+			names = append(names, wire.JoinName(t.Schema, t.Name))
+		}
+	}
+	return names
+}
+
+// needsQuorum is false for system.queries, pg_stat_activity and the like, which help to diagnose a cluster without a quorum.
+func needsQuorum(name string) bool {
+	return !wire.IsSystemTable(name) && !strings.HasPrefix(name, "pg_")
+}
+
+func (r *revocations) watch(a authorized) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.scans = append(r.scans, s)
-	if len(r.scans) == 1 {
-		time.AfterFunc(revocationInterval, r.check)
+	r.running = append(r.running, a)
+	if len(r.running) == 1 {
+		time.AfterFunc(wire.ReadCheckInterval, r.check)
 	}
 }
 
 func (r *revocations) check() {
 	r.mu.Lock()
-	r.scans = slices.DeleteFunc(r.scans, func(s authorizedScan) bool { return s.ctx.Err() != nil })
-	running := slices.Clone(r.scans)
+	r.running = slices.DeleteFunc(r.running, func(a authorized) bool { return a.ctx.Err() != nil })
+	running := slices.Clone(r.running)
 	if len(running) > 0 {
-		time.AfterFunc(revocationInterval, r.check)
+		time.AfterFunc(wire.ReadCheckInterval, r.check)
 	}
 	r.mu.Unlock()
 
-	for _, s := range running {
-		if err := access.RecheckRead(s.ctx, r.catalog.View(), s.table, access.Of(s.ctx, s.view, s.table)); err != nil {
-			s.cancel(err)
+	for _, a := range running {
+		if err := access.CheckReads(a.ctx, r.catalog.View(), a.reads()); err != nil {
+			a.cancel(err)
 		}
 	}
 }

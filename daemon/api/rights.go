@@ -22,16 +22,7 @@ type grants struct{ catalog *replica.Catalog }
 func (s grants) register(h handlers) {
 	handle(h, wire.ActionRights, s.list)
 	handle(h, wire.ActionExplainAccess, s.explain)
-	handle(h, wire.ActionReads, s.reads)
 	handle(h, wire.ActionCheckReads, s.checkReads)
-}
-
-func (s grants) reads(ctx context.Context, req wire.FindTables) (wire.ReadList, error) {
-	view, err := s.catalog.Read(ctx)
-	if err != nil {
-		return wire.ReadList{}, err
-	}
-	return wire.ReadList{Reads: access.Reads(ctx, view, req.Names), IsAdmin: access.Caller(ctx, view).IsAdmin()}, nil
 }
 
 func (s grants) checkReads(ctx context.Context, req wire.ReadList) (wire.None, error) {

@@ -91,7 +91,7 @@ func (s *transactions) withTransaction(ctx context.Context) (_ context.Context, 
 // awaitRevocations makes a linearizable read before a call in a transaction, whose privileges are checked against this node's newest
 // state. Otherwise a node that is cut off would miss a revocation. The scans of tarn-sqld rely on the read of their statement.
 func (s *transactions) awaitRevocations(ctx context.Context) error {
-	if p, guarded := auth.PrincipalOf(ctx); !guarded || p.Issued() == auth.Admin || auth.IsDelegated(ctx) {
+	if !isRevocable(ctx) || auth.IsDelegated(ctx) {
 		return nil
 	}
 	_, err := s.engine.Catalog.Read(ctx)

@@ -141,7 +141,7 @@ func execute(ctx context.Context, statement wire.Statement) (*client.Result, err
 	if err := checkLength(statement.SQL); err != nil {
 		return nil, err
 	}
-	result, err := nodeOf(ctx).Execute(ctx, inSession(ctx, statement))
+	result, err := nodeOf(ctx).Execute(client.Revocable(ctx), inSession(ctx, statement))
 	if err != nil {
 		return nil, err
 	}

@@ -65,9 +65,9 @@ func (p *portal) copyOut(c *conn) error {
 	}
 
 	rows, err := p.each(math.MaxInt64, func(rows *cells) error {
-		c.send(copyRow{f, quoted, head, rows})
+		row := copyRow{f, quoted, head, rows}
 		head = nil
-		return c.err
+		return p.sendRow(c, row)
 	})
 	if err != nil {
 		return err

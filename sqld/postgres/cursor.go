@@ -65,11 +65,7 @@ func (s *session) openCursor(ctx context.Context, name string, query syntax.Stat
 
 	p.hold = hold
 	defer p.follow(ctx)()
-	err = p.start()
-	if err == nil {
-		err = p.recordReads()
-	}
-	if err != nil {
+	if err := p.start(); err != nil {
 		p.close()
 		return err
 	}
@@ -166,9 +162,6 @@ func (f *fetched) Next() (arrow.RecordBatch, error) {
 	if f.left == 0 || f.cursor.ended {
 		return nil, io.EOF
 	}
-	if err := f.cursor.reauthorize(); err != nil {
-		return nil, err
-	}
 	rows, err := f.cursor.rows.take(f.left)
 	if err != nil {
 		f.cursor.ended = err == io.EOF
@@ -177,6 +170,9 @@ func (f *fetched) Next() (arrow.RecordBatch, error) {
 	f.left -= rows.NumRows()
 	return rows, nil
 }
+
+// Reauthorize implements source.
+func (f *fetched) Reauthorize() error { return f.cursor.rows.Reauthorize() }
 
 // Close implements source. The cursor stays open.
 func (f *fetched) Close() { f.leave() }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -32,8 +31,6 @@ type portal struct {
 	cancel context.CancelCauseFunc
 	rows   *reader // nil: not started, or without rows
 	ended  bool    // all rows are sent
-
-	authorization authorization
 }
 
 // job is a planned statement: functions that either produce its result rows or run it as a command.
@@ -121,7 +118,6 @@ func (p *portal) start() error {
 		return err
 	}
 	p.rows = r
-	p.authorization.at = time.Now()
 	return nil
 }
 
@@ -176,10 +172,6 @@ func (p *portal) execute(c *conn, most int64) error {
 		return p.command(c)
 	}
 
-	p.restartIfStale()
-	if err := p.reauthorize(); err != nil {
-		return err
-	}
 	if err := p.start(); err != nil {
 		return err
 	}
@@ -195,9 +187,6 @@ func (p *portal) execute(c *conn, most int64) error {
 	case err != nil:
 		return err
 	case sent == most:
-		if err := p.recordReads(); err != nil {
-			return err
-		}
 		c.send(&pgproto3.PortalSuspended{})
 	default:
 		c.send(complete(p.tag(sent)))
@@ -229,10 +218,16 @@ func complete(tag string) message { return &pgproto3.CommandComplete{CommandTag:
 
 // sendRows sends up to most rows.
 func (p *portal) sendRows(c *conn, most int64) (sent int64, err error) {
-	return p.each(most, func(rows *cells) error {
-		c.send(rows)
-		return c.err
-	})
+	return p.each(most, func(rows *cells) error { return p.sendRow(c, rows) })
+}
+
+// sendRow sends a message with a row. After a flush it checks the user's access, because a slow client takes long to read a batch.
+func (p *portal) sendRow(c *conn, row message) error {
+	c.send(row)
+	if c.err == nil && len(c.out) == 0 {
+		return p.rows.Reauthorize()
+	}
+	return c.err
 }
 
 // each calls send for the portal's next result rows, at most most of them.

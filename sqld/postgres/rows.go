@@ -23,28 +23,25 @@ import (
 type source interface {
 	Schema() *arrow.Schema
 	Next() (arrow.RecordBatch, error) // io.EOF after the last one; the caller must release it
+	Reauthorize() error               // rejects the rows that Next has returned, if the user has lost access since; see client.Result
 	Close()
 }
 
 // nodeRows are rows that a node sends.
 type nodeRows struct {
-	statement wire.Statement
-	schema    *arrow.Schema
-	next      func() (arrow.RecordBatch, error, bool)
-	stop      func()
+	*client.Result
+	next func() (arrow.RecordBatch, error, bool)
+	stop func()
 }
 
 func queryNode(ctx context.Context, node *client.Client, statement wire.Statement) (source, error) {
-	result, err := node.Execute(ctx, statement)
+	result, err := node.Execute(client.Revocable(ctx), statement)
 	if err != nil {
 		return nil, err
 	}
 	next, stop := iter.Pull2(result.Batches())
-	return &nodeRows{statement, result.Schema(), next, stop}, nil
+	return &nodeRows{result, next, stop}, nil
 }
-
-// Schema implements source.
-func (r *nodeRows) Schema() *arrow.Schema { return r.schema }
 
 // Next implements source.
 func (r *nodeRows) Next() (arrow.RecordBatch, error) {
@@ -92,6 +89,9 @@ func (r *oneText) Next() (arrow.RecordBatch, error) {
 	return b.NewRecordBatch(), nil
 }
 
+// Reauthorize implements source.
+func (r *oneText) Reauthorize() error { return nil }
+
 // Close implements source.
 func (r *oneText) Close() {}
 
@@ -118,6 +118,9 @@ func (r *reader) take(most int64) (arrow.RecordBatch, error) {
 	}
 	if r.err != nil {
 		return nil, r.err
+	}
+	if err := r.Reauthorize(); err != nil {
+		return nil, err
 	}
 
 	end := r.next + min(most, r.batch.NumRows()-r.next)

@@ -239,6 +239,10 @@ func TestNoCursorOutlastsARevocation(t *testing.T) {
 		{"; CREATE POLICY none ON $t USING (false); ALTER TABLE $t OWNER TO ana", held, "$t", "ALTER TABLE $t OWNER TO own; GRANT SELECT ON $t TO ana"},
 		{"; CREATE VIEW $v AS SELECT * FROM $t; GRANT SELECT ON $v TO ana", held, "$v", "REVOKE SELECT ON $t FROM ana; CREATE OR REPLACE VIEW $v AS SELECT 1 AS n"},
 		{ownerView, held, "$v", "CREATE POLICY none ON $t TO own USING (false)"},
+		{ownerView, held, "$v", "DROP VIEW $v"},
+		{"", held, "pg_namespace, $t", "REVOKE SELECT ON $t FROM ana"},
+		{"; REVOKE SELECT ON $t FROM ana; GRANT admin TO ana", held, "$t", "REVOKE admin FROM ana"},
+		{"; GRANT SELECT ON system.audit TO ana", held, "system.audit, $t", "REVOKE SELECT ON system.audit FROM ana"},
 	} {
 		run := func(conn *pgx.Conn, script string) {
 			t.Helper()
@@ -265,13 +269,21 @@ func TestNoCursorOutlastsARevocation(t *testing.T) {
 	}
 }
 
-// TestPortalsAfterAPause waits for longer than an authorization is valid.
+// TestPortalsAfterAPause waits for longer than an authorization is valid. Each portal needs a session, because an error closes all portals.
 func TestPortalsAfterAPause(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"described", "fetching"} {
+		t.Run(name, func(t *testing.T) { testPortalAfterAPause(t, name) })
+	}
+}
+
+func testPortalAfterAPause(t *testing.T, last string) {
 	t.Parallel()
 	lake := startSecuredLake(t)
 	admin := lake.connectAs(t, "admin", `CREATE USER ana; GRANT CREATE ON SCHEMA public TO ana;
 		CREATE TABLE t AS SELECT range AS n FROM range(10); CREATE TABLE other (n BIGINT); GRANT ALL ON t, other TO ana`)
-	ana := lake.connectAs(t, "ana", "CREATE TABLE own AS SELECT 7 AS n", "DECLARE kept CURSOR WITH HOLD FOR SELECT n FROM own", "DROP TABLE own")
+	ana := lake.connectAs(t, "ana", "CREATE TABLE own AS SELECT 7 AS n", "DECLARE kept CURSOR WITH HOLD FOR SELECT n FROM own", "DROP TABLE own",
+		"BEGIN", "CREATE VIEW uncommitted AS SELECT 7 AS n", "DECLARE private CURSOR FOR SELECT n FROM uncommitted")
 	wire := ana.PgConn().Frontend()
 	exchange := func(messages ...pgproto3.FrontendMessage) (rows int, failure string) {
 		for _, m := range messages {
@@ -297,20 +309,61 @@ func TestPortalsAfterAPause(t *testing.T) {
 			t.Fatal(failure)
 		}
 	}
-	textAnswer(t, ana, "DECLARE c CURSOR WITH HOLD FOR SELECT n FROM t ORDER BY n")
+	textAnswer(t, ana, "DECLARE c CURSOR FOR SELECT n FROM t ORDER BY n")
 	open("described", "SELECT n FROM t ORDER BY n", &pgproto3.Describe{ObjectType: 'P', Name: "described"})
 	open("fetching", "FETCH ALL FROM c", &pgproto3.Execute{Portal: "fetching", MaxRows: 1})
 	textAnswer(t, admin, "CREATE POLICY none ON t USING (false); CREATE POLICY none ON other USING (false)")
 	time.Sleep(time.Second)
 
-	if rows, failure := exchange(&pgproto3.Parse{Query: "FETCH ALL FROM kept"}, &pgproto3.Bind{}, &pgproto3.Execute{}); rows != 1 {
-		t.Errorf("a cursor over a dropped table has %d rows: %s", rows, failure)
-	}
-	for _, name := range []string{"described", "fetching"} {
-		if rows, failure := exchange(&pgproto3.Execute{Portal: name}); rows != 0 || failure != "" && !strings.Contains(failure, "have changed") {
-			t.Errorf("portal %s has %d rows after a new policy: %s", name, rows, failure)
-		} else if failure != "" {
-			return // the session skips messages until Sync
+	for _, name := range []string{"kept", "private"} {
+		if rows, failure := exchange(&pgproto3.Parse{Query: "FETCH ALL FROM " + name}, &pgproto3.Bind{}, &pgproto3.Execute{}); rows != 1 {
+			t.Errorf("cursor %s has %d rows: %s", name, rows, failure)
 		}
 	}
+	if rows, failure := exchange(&pgproto3.Execute{Portal: last}); rows != 0 || !strings.Contains(failure, "have changed") {
+		t.Errorf("the portal has %d rows after a new policy: %s", rows, failure)
+	}
+}
+
+// TestRevocationEndsAResponse pauses in the first row of a result whose scan has ended. The result is larger than the buffers of a socket.
+func TestRevocationEndsAResponse(t *testing.T) {
+	t.Parallel()
+	lake := startSecuredLake(t)
+	admin := lake.connectAs(t, "admin", "CREATE USER ana; CREATE TABLE t AS SELECT range AS n FROM range(1000); GRANT SELECT ON t TO ana")
+	ana := lake.connectAs(t, "ana").PgConn().Frontend()
+	ana.Send(&pgproto3.Query{String: "COPY (SELECT repeat('x', 30000) FROM t ORDER BY n) TO STDOUT"})
+	rows := 0
+	for err := ana.Flush(); err == nil; {
+		var m pgproto3.BackendMessage
+		switch m, err = ana.Receive(); m := m.(type) {
+		case *pgproto3.CopyData:
+			rows++
+			if rows == 1 {
+				textAnswer(t, admin, "REVOKE SELECT ON t FROM ana")
+				time.Sleep(time.Second)
+			}
+		case *pgproto3.ErrorResponse:
+			if rows == 0 || !strings.Contains(m.Message, "have changed") {
+				t.Errorf("after %d rows: %s", rows, m.Message)
+			}
+			return
+		case *pgproto3.CommandComplete:
+			t.Fatalf("all %d rows were sent", rows)
+		}
+	}
+	t.Error("the connection has failed")
+}
+
+// TestRevocationCancelsASortedResult leaves a result of tarn-sqld unread, whose scan has ended.
+func TestRevocationCancelsASortedResult(t *testing.T) {
+	t.Parallel()
+	lake := startSecuredLake(t)
+	admin := lake.connectAs(t, "admin", "CREATE USER ana; CREATE TABLE t AS SELECT range AS n FROM range(200000); CREATE VIEW v AS SELECT * FROM t; GRANT SELECT ON t, v TO ana")
+	lake.connectAs(t, "ana", "DECLARE c CURSOR WITH HOLD FOR SELECT repeat('x', CAST(500 + row_number() OVER (ORDER BY n) % 2 AS INTEGER)) FROM v")
+	const running = "SELECT count(*) FROM system.queries WHERE user_name = 'ana'"
+	if got := textAnswer(t, admin, running); got != "1" {
+		t.Fatalf("%s queries are running", got)
+	}
+	textAnswer(t, admin, "REVOKE SELECT ON v FROM ana")
+	eventually(t, "the end of the query", func() bool { return textAnswer(t, admin, running) == "0" })
 }

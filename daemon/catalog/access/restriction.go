@@ -6,9 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -31,24 +29,15 @@ func CheckRestriction(ctx context.Context, view *catalog.State, t *catalog.Snaps
 // RowIDKey returns the key that encrypts a table's row ids for restricted callers. It is the same on all nodes, and changes with the
 // gossip key, from which it is derived.
 func RowIDKey(view *catalog.State, t *catalog.Snapshot) *[32]byte {
-	var secret []byte
-	if keys := view.Trust().GossipKeys; len(keys) > 0 {
-		secret = keys[0]
-	}
-	mac := hmac.New(sha256.New, secret)
+	mac := hmac.New(sha256.New, clusterSecret(view))
 	fmt.Fprint(mac, "row ids of table ", t.ID)
 	return (*[32]byte)(mac.Sum(nil))
 }
 
-// RecheckRead rejects a running read of table t if its caller no longer has the rows, columns and values of the access before. A
-// dropped table passes.
-func RecheckRead(ctx context.Context, view *catalog.State, t *catalog.Snapshot, before rights.Access) error {
-	now, err := view.TableByID(t.ID)
-	if err != nil {
-		return nil
+// clusterSecret returns a key that all nodes share. It is nil on a node without logins.
+func clusterSecret(view *catalog.State) []byte {
+	if keys := view.Trust().GossipKeys; len(keys) > 0 {
+		return keys[0]
 	}
-	if a := Of(ctx, view, now); a.ReadsAll() || a.HasSome(wire.Select) && a.RestrictionID("") == before.RestrictionID("") {
-		return nil
-	}
-	return rights.Denied("the privileges of %s on table %q have changed during the query", before.Who.User, t.Name).WithHint("run the query again")
+	return nil
 }

@@ -1,0 +1,175 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+)
+
+// A query's rows may be sent long after they were read: from a sort, the result cache or a cursor. So the caller's access to the query's
+// sources is recorded for the catalog state of its start, and checked until the last row is sent. Reads name tables and views by id, so
+// renaming or replacing them changes nothing.
+
+// Baseline is the catalog at the start of a query.
+type Baseline struct {
+	Names *catalog.State // the state that the query reads
+	Rules *catalog.State // the same, except in a transaction, where it is the newest committed state
+}
+
+// Reads returns the caller's access to the tables and views with these names, and to the dependencies of the views. It omits what the
+// caller cannot read, uncommitted objects, and the system tables other than audit logs.
+func (b Baseline) Reads(ctx context.Context, names []string) []wire.Read {
+	r := &recorder{visible: newJudge(ctx, b.Names), seen: map[wire.Read]bool{}}
+	r.committed = r.visible
+	if b.Rules != b.Names {
+		r.committed = newJudge(ctx, b.Rules)
+	}
+	r.addNames(names, "")
+	return r.reads
+}
+
+// TableReads is Reads for a table that is already resolved.
+func (b Baseline) TableReads(ctx context.Context, t *catalog.Snapshot) []wire.Read {
+	r := &recorder{committed: newJudge(ctx, b.Rules)}
+	r.add(wire.Read{Table: int64(t.ID)})
+	return r.reads
+}
+
+// recorder collects reads.
+type recorder struct {
+	visible, committed *judge
+	seen               map[wire.Read]bool
+	reads              []wire.Read
+}
+
+func (r *recorder) addNames(names []string, ownerView string) {
+	for _, pattern := range names {
+		if folded := strings.ToLower(pattern); folded == wire.AuditTable || wire.IsRestoredAudit(folded) {
+			r.add(wire.Read{Audit: true})
+		}
+		if wire.IsSystemTable(pattern) {
+			continue
+		}
+		for _, name := range r.visible.view.Namespace.Matching(pattern) {
+			r.addName(name, ownerView)
+		}
+	}
+}
+
+func (r *recorder) addName(name, ownerView string) {
+	read := wire.Read{OwnerView: ownerView}
+	v, isView := r.visible.view.Namespace.View(name)
+	if isView {
+		read.View = v.ID
+	} else if t, err := r.visible.view.Table(name); err == nil {
+		read.Table = int64(t.ID)
+	}
+	if r.seen[read] {
+		return
+	}
+	r.seen[read] = true
+	r.add(read)
+
+	if !isView || r.visible.digest(read) == noAccess {
+		return
+	}
+	if v.AsOwner {
+		ownerView = v.ID
+	}
+	r.addNames(v.Dependencies, ownerView)
+}
+
+func (r *recorder) add(read wire.Read) {
+	read.Access = r.committed.digest(read)
+	if read.Access != noAccess && read.Access != missing {
+		r.reads = append(r.reads, read)
+	}
+}
+
+// CheckReads rejects a caller who no longer has the access that Baseline.Reads has recorded. Purged tables and dropped views pass, except
+// for the sources of a view that ran as its owner.
+func CheckReads(ctx context.Context, view *catalog.State, reads []wire.Read) error {
+	j := newJudge(ctx, view)
+	for _, read := range reads {
+		now := j.digest(read)
+		if now == noAccess || now != read.Access && now != fullAccess && now != missing {
+			return rights.Denied("the privileges, policies or masks of %s have changed since the query began", j.caller.User).WithHint("run the query again")
+		}
+	}
+	return nil
+}
+
+// The values of wire.Read.Access that are not hashes.
+const (
+	noAccess   = ""
+	fullAccess = "all"
+	missing    = "missing"
+)
+
+// judge computes the access of one caller in one catalog state.
+type judge struct {
+	view   *catalog.State
+	caller rights.Subject
+	views  map[string]*wire.View // by id; nil: not needed yet
+}
+
+func newJudge(ctx context.Context, view *catalog.State) *judge {
+	return &judge{view: view, caller: Caller(ctx, view)}
+}
+
+// digest identifies the readable part of a read's table or view.
+func (j *judge) digest(read wire.Read) string {
+	switch {
+	case read.Audit && j.view.Rights.CheckReadsAudit(j.caller) == nil:
+		return fullAccess
+	case read.Audit:
+		return noAccess
+	case read.OwnerView == "":
+		return j.digestFor(j.caller, read)
+	}
+
+	v := j.viewByID(read.OwnerView)
+	if v == nil || !v.AsOwner {
+		return noAccess
+	}
+	digest := j.digestFor(j.view.Rights.Subject(rights.OwnerOf(v.Rules)), read)
+	if digest == noAccess || digest == missing {
+		return digest
+	}
+	// The key keeps the caller from testing guesses of the owner's policies, and of the owner's access to other tables.
+	mac := hmac.New(sha256.New, clusterSecret(j.view))
+	fmt.Fprintf(mac, "read %d %q %q %s", read.Table, read.View, read.OwnerView, digest)
+	return fmt.Sprintf("%.16x", mac.Sum(nil))
+}
+
+func (j *judge) digestFor(who rights.Subject, read wire.Read) string {
+	var a rights.Access
+	if v := j.viewByID(read.View); v != nil {
+		a = j.view.Rights.Access(who, v.Name, v.Rules)
+	} else if t := j.view.EvenDropped(catalog.TableID(read.Table)); t != nil {
+		a = j.view.Rights.Access(who, t.Name, t.Rules)
+	} else {
+		return missing
+	}
+	if !a.HasSome(wire.Select) {
+		return noAccess
+	}
+	return cmp.Or(a.RestrictionID(""), fullAccess)
+}
+
+func (j *judge) viewByID(id string) *wire.View {
+	if id != "" && j.views == nil {
+		j.views = map[string]*wire.View{}
+		for _, v := range j.view.Namespace.Views() {
+			j.views[v.ID] = v
+		}
+	}
+	return j.views[id]
+}
