@@ -187,3 +187,39 @@ func TestExceptOfAnotherTable(t *testing.T) {
 		t.Errorf("the diff ends at version %d", diff.To)
 	}
 }
+
+// loadMail loads one row with the column mail. content is the hash of its source.
+func loadMail(t *testing.T, c *client.Client, key, content string) (wire.Receipt, error) {
+	columns := arrow.NewSchema([]arrow.Field{{Name: "mail", Type: arrow.BinaryTypes.String}}, nil)
+	batch, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader(`[{"mail": "guess"}]`))
+	orPanic(0, err)
+	once := client.Once{Key: key, Hash: func() (string, error) { return content, nil }}
+	return c.LoadOnce(t.Context(), "t", once, func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) })
+}
+
+func TestPseudonymsOfGuesses(t *testing.T) {
+	c, admin, ana := newShop(t, 1)
+	runScript(t, admin, `CREATE OR REPLACE MASK hide ON TAG pii USING upper(keyed_hash(value)); CREATE USER eve; CREATE USER loader; GRANT CREATE ON SCHEMA public TO eve;
+		CREATE TABLE t (n BIGINT, mail VARCHAR); INSERT INTO t VALUES (1, 'secret1'); ALTER TABLE t ALTER mail SET TAG pii; GRANT ALL ON t TO ana; GRANT INSERT ON t TO loader`)
+	for _, statement := range []string{
+		"INSERT INTO t VALUES (2, 'guess')",
+		"INSERT INTO t (mail) SELECT code FROM shop.orders",
+		"INSERT INTO shop.orders (id, country, email) VALUES (9, 'DE', 'guess') ON CONFLICT DO NOTHING",
+		"MERGE INTO t USING shop.orders o ON n = o.id WHEN NOT MATCHED THEN INSERT (mail) VALUES ('guess')",
+	} {
+		wantRefusal(t, ana, statement, "could test guesses")
+	}
+	for _, user := range []*client.Client{ana, c.dialAs(0, "etl", "writer")} {
+		if _, err := loadMail(t, user, "", ""); !fault.IsCode(err, fault.PermissionDenied) {
+			t.Errorf("a load of guesses: %v", err)
+		}
+	}
+	wantSQL(t, ana, "INSERT INTO t (n) VALUES (2)", "1")
+	orPanic(loadMail(t, c.dialAs(0, "pipeline", "loader"), "", ""))
+
+	runScript(t, c.dialAs(0, "desktop", "eve"), `CREATE TABLE guesses (n BIGINT, mail VARCHAR); INSERT INTO guesses VALUES (1, 'secret1');
+		ALTER TABLE guesses ALTER mail SET TAG pii; GRANT SELECT ON guesses TO ana`)
+	pseudonym := execute(t, ana, "SELECT email FROM shop.orders WHERE id = 1")
+	wantSQL(t, ana, "SELECT n FROM t WHERE mail = '"+pseudonym+"'", "1")
+	wantSQL(t, ana, "SELECT n, length(mail) FROM guesses WHERE mail <> '"+pseudonym+"'", "1|32")
+}

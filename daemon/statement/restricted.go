@@ -163,11 +163,15 @@ func (n *Node) checkUpsert(t *catalog.Snapshot, set []sql.Assignment) error {
 	return n.checkAssignments(t, set)
 }
 
-// checkInserted rejects target columns on which the caller lacks the privilege INSERT.
+// checkInserted rejects target columns on which the caller lacks the privilege INSERT, or could test guesses.
 func (n *Node) checkInserted(t *catalog.Snapshot, columns []string) error {
 	for _, name := range columns {
-		if !n.access.HasOn(t.Schema.Fields[t.Schema.Index(name)].ID, wire.Insert) {
+		f := t.Schema.Fields[t.Schema.Index(name)]
+		if !n.access.HasOn(f.ID, wire.Insert) {
 			return n.access.Lacks(t.Name, wire.Insert, name)
+		}
+		if err := n.access.CheckInsert(t.Name, f); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 )
 
-// Produce is the access that a producer requires. A mask does not restrict it, but a row policy does; see Service.Append.
+// Produce is the access that a producer requires. Service.admit checks row policies and masks.
 var Produce = access.Changing(wire.Insert).WithPolicies()
 
 // Append is a request to append a record batch to a partition.
@@ -87,7 +87,11 @@ const maxTimestampLead = time.Hour
 
 // admit rejects a batch that the caller may not append, or that retention or compaction could not handle.
 func (s *Service) admit(ctx context.Context, t *Topic, b *record.Batch) error {
-	if access.Of(ctx, t.view, t.Source).Check(t.Source.Schema, wire.Insert) != nil {
+	a := access.Of(ctx, t.view, t.Source)
+	if err := a.CheckInsert(t.Name, t.Source.Schema.Fields...); err != nil {
+		return err
+	}
+	if a.Check(t.Source.Schema, wire.Insert) != nil {
 		return rights.Denied("permission denied for topic %q: Kafka producers cannot be subject to row policies", t.Name)
 	}
 	if t.Compacts && !b.HasKeys {

@@ -58,6 +58,7 @@ func (a *Access) addRules(s *State, rules *wire.Rules) {
 	a.policies = without(rules.Policies, func(p wire.Policy) bool { return !slices.ContainsFunc(p.Roles, a.Who.Is) })
 	for _, tag := range rules.Tags {
 		if m, ok := s.MaskOf(tag.Name); ok && !slices.ContainsFunc(m.Except, a.Who.Is) {
+			m.Key += rules.Owner // see pseudonym.go
 			a.masks = set(a.masks, tag.Field, m)
 		}
 	}

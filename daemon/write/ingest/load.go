@@ -103,6 +103,9 @@ func (g *Ingester) beginChange(ctx context.Context, view *catalog.State, t *cata
 	if err := checkMode(t, modeOf(put)); err != nil {
 		return nil, err
 	}
+	if err := access.Of(ctx, view, t).CheckInsert(t.Name, t.Schema.Fields...); err != nil {
+		return nil, err
+	}
 	sequence, err := sequenceOf(t, put)
 	if err != nil {
 		return nil, err
