@@ -223,3 +223,26 @@ func TestPseudonymsOfGuesses(t *testing.T) {
 	wantSQL(t, ana, "SELECT n FROM t WHERE mail = '"+pseudonym+"'", "1")
 	wantSQL(t, ana, "SELECT n, length(mail) FROM guesses WHERE mail <> '"+pseudonym+"'", "1|32")
 }
+
+func TestLoadKeysOfARestrictedWriter(t *testing.T) {
+	c, admin, _ := newShop(t, 1)
+	runScript(t, admin, "CREATE TABLE t (mail VARCHAR)")
+	etl := c.dialAs(0, "etl", "writer")
+	want := func(who *client.Client, key, content string, isDuplicate bool) {
+		t.Helper()
+		if r, err := loadMail(t, who, key, content); err != nil || r.Duplicate != isDuplicate || r.Content == "secret" {
+			t.Errorf("the load of %s: %+v, %v", key, r, err)
+		}
+	}
+	want(etl, "may", "secret", false)
+	runScript(t, admin, "ALTER TABLE t ALTER mail SET TAG pii")
+	want(etl, "may", "guess", true)
+	want(etl, "june", "own", false)
+	want(admin, "june", "secret", false)
+	want(etl, "july", "own", false)
+	if _, err := loadMail(t, etl, "july", "changed"); err == nil {
+		t.Error("the writer's own key was accepted for another file")
+	}
+	runScript(t, admin, "DROP MASK hide")
+	want(etl, "july", "own", true)
+}

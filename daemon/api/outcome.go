@@ -11,8 +11,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -71,11 +73,52 @@ const scopeMark = " @@"
 func scoped(ctx context.Context, id string) string {
 	switch p, _ := auth.PrincipalOf(ctx); {
 	case id != "" && p.Issued().IsUser():
-		return fmt.Sprintf("%s%s%.8x", id, scopeMark, sha256.Sum256([]byte(p.User())))
+		return scopedTo(p.User(), id)
 	case strings.Contains(id, scopeMark): // it must not pass for the id of a user
 		return id + scopeMark
 	}
 	return id
+}
+
+func scopedTo(owner, id string) string {
+	return fmt.Sprintf("%s%s%.8x", id, scopeMark, sha256.Sum256([]byte(owner)))
+}
+
+// scopedKey is scoped for the idempotency key of a load. A writer to whom a policy or mask applies has keys of its own, like a user, because
+// it could otherwise suppress the loads of the table's owner. It still finds the keys that are committed, so that a change of the rules loads
+// no file twice.
+func (s *writes) scopedKey(ctx context.Context, put *wire.Put) (string, error) {
+	shared := scoped(ctx, put.Key)
+	if p, _ := auth.PrincipalOf(ctx); put.Key == "" || p.Issued() != auth.Writer {
+		return shared, nil
+	}
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return "", err
+	}
+	t, err := access.Resolve(ctx, view, put.Table, expr.At{}, access.Changing(0).WithPolicies())
+	if err != nil {
+		return "", err
+	}
+
+	a := access.Of(ctx, view, t)
+	own := scopedTo(a.Who.Owner, put.Key)
+	_, hasOwn := view.TableStore.CommittedKey(t.ID, own)
+	_, hasShared := view.TableStore.CommittedKey(t.ID, shared)
+	if hasOwn || a.IsRestricted() && !hasShared {
+		return own, nil
+	}
+	return shared, nil
+}
+
+// withoutForeignHash removes the content hash from the receipt of a shared key for a restricted writer, who could test guesses of the file.
+func (s *writes) withoutForeignHash(ctx context.Context, put *wire.Put, r wire.Receipt) wire.Receipt {
+	if p, _ := auth.PrincipalOf(ctx); p.Issued() == auth.Writer && scoped(ctx, unscoped(put.Key)) == put.Key {
+		if _, err := access.Resolve(ctx, s.engine.Catalog.ViewIn(ctx), put.Table, expr.At{}, access.Read); err != nil {
+			r.Content = ""
+		}
+	}
+	return r
 }
 
 // unscoped is the inverse of scoped.

@@ -53,7 +53,10 @@ func (s *writes) put(stream flight.FlightService_DoPutServer) error {
 	}
 
 	d.Put.ID = scoped(stream.Context(), d.Put.ID)
-	d.Put.Key = scoped(stream.Context(), d.Put.Key)
+	d.Put.Key, err = s.scopedKey(stream.Context(), d.Put)
+	if err != nil {
+		return err
+	}
 	if d.Put.Mode == wire.ModeAppend || d.Put.Each {
 		return s.append(stream, rows, d.Put)
 	}
@@ -189,7 +192,7 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	}
 
 	if known != nil {
-		return sendReceipt(stream, *known)
+		return sendReceipt(stream, s.withoutForeignHash(ctx, put, *known))
 	}
 
 	committed := false
