@@ -246,3 +246,25 @@ func TestLoadKeysOfARestrictedWriter(t *testing.T) {
 	runScript(t, admin, "DROP MASK hide")
 	want(etl, "july", "own", true)
 }
+
+func TestReplacedTableOnASecondSite(t *testing.T) {
+	vault := t.TempDir()
+	_, admin, _ := newShop(t, 1, vault)
+	site := &testCluster{t: t, vaults: []string{vault}}
+	site.form(1)
+	for i, script := range []string{
+		"CREATE TABLE t (mail VARCHAR); INSERT INTO t VALUES ('secret')",
+		"CREATE OR REPLACE TABLE t (mail VARCHAR); CREATE OR REPLACE TABLE t (n BIGINT, mail VARCHAR)",
+		"ALTER TABLE t RENAME TO u; ALTER TABLE u ALTER mail SET TAG pii",
+	} {
+		runScript(t, admin, script)
+		mustCall(t, admin, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: i == 0})
+		mustCall(t, site.dial(0), wire.ActionFollow, wire.FollowBackups{Vault: vault})
+	}
+	mustCall(t, site.dial(0), wire.ActionPromote, wire.Promote{})
+
+	etl := site.dialAs(0, "etl", "writer")
+	wantRefusal(t, etl, "UNDROP TABLE t", "no dropped table")
+	runScript(t, site.dial(0), "UNDROP TABLE t")
+	wantSQL(t, etl, "SELECT mail FROM t", "***")
+}

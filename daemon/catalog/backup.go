@@ -28,6 +28,9 @@ type ApplyBackup struct {
 	Tables []*CommitSegments `json:"tables,omitempty"` // new and changed tables; each has Restore set
 	Holds  []wire.Hold       `json:"holds,omitempty"`  // to set
 
+	// Replaced has the tables of a second site that were replaced on the primary cluster, by the name of their successor.
+	Replaced map[string][]TableID `json:"replaced,omitempty"`
+
 	// Rights replace a second site's roles and rules. A restore adds the roles and rules that the cluster lacks. nil: no change.
 	Rights *rights.State `json:"rights,omitempty"`
 
@@ -95,6 +98,11 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 		}
 	}
 
+	for _, name := range slices.Sorted(maps.Keys(c.Replaced)) {
+		if err := s.setPredecessors(name, c.Replaced[name]); err != nil {
+			return Result{}, err
+		}
+	}
 	if err := c.setViews(s); err != nil {
 		return Result{}, err
 	}

@@ -19,6 +19,30 @@ func (t *table) lineageAfter() []TableID {
 	return append(slices.Clip(t.predecessors[max(0, len(t.predecessors)+1-maxPredecessors):]), t.id)
 }
 
+// Predecessors returns the ids of the tables that a table has replaced. The table must exist or be dropped. Do not change the result.
+func (ts *TableStore) Predecessors(id TableID) []TableID {
+	return ts.tableEvenDropped(id).predecessors
+}
+
+// setPredecessors records on a second site which of its dropped tables a table has replaced on the primary cluster.
+func (s *State) setPredecessors(name string, ids []TableID) error {
+	t, err := s.tableNamed(name)
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		if d, ok := s.TableStore.dropped.Get(id); ok && !d.replaced {
+			old := *d.table
+			old.predecessors = nil
+			edit(&s.TableStore.dropped).Set(id, &droppedTable{&old, d.at, d.by, true})
+		}
+	}
+	next := *t
+	next.predecessors = ids
+	s.TableStore.set(next.publish())
+	return nil
+}
+
 // successors maps the ids of replaced tables to their successors.
 type successors map[TableID]*table
 

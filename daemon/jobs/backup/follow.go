@@ -97,6 +97,7 @@ func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
 			matched[id] = true
 			local = store.EvenDropped(id)
 		}
+		p.compareReplaced(t, local, next)
 		d := p.compare(t, local)
 		if d.changesRows() || !store.HasDefinition(d.commit.Table, t.TableDefinition) || !store.HasPositions(d.commit.Table, t.Positions) {
 			p.tables = append(p.tables, d)
@@ -108,6 +109,23 @@ func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
 			p.command.Drop = append(p.command.Drop, t.Name)
 		}
 	}
+}
+
+// compareReplaced plans that the local copies of the tables that t has replaced follow its rules. local is the copy of t, or nil.
+func (p *plan) compareReplaced(t Table, local *catalog.Snapshot, ids map[catalog.TableID]catalog.TableID) {
+	var replaced []catalog.TableID
+	for _, id := range t.Replaces {
+		if copied, ok := ids[id]; ok {
+			replaced = append(replaced, copied)
+		}
+	}
+	if replaced == nil || local != nil && slices.Equal(replaced, p.view.TableStore.Predecessors(local.ID)) {
+		return
+	}
+	if p.command.Replaced == nil {
+		p.command.Replaced = map[string][]catalog.TableID{}
+	}
+	p.command.Replaced[t.Name] = replaced
 }
 
 // Promote turns a standby cluster into a primary cluster, with the state of the last backup that it has applied. A step that is
