@@ -268,3 +268,21 @@ func TestReplacedTableOnASecondSite(t *testing.T) {
 	runScript(t, site.dial(0), "UNDROP TABLE t")
 	wantSQL(t, etl, "SELECT mail FROM t", "***")
 }
+
+func TestWatchOmitsCommitsOfHiddenTables(t *testing.T) {
+	_, admin, ana := newShop(t, 1)
+	runScript(t, admin, "CREATE SCHEMA closed; CREATE TABLE a (n BIGINT); CREATE TABLE b (n BIGINT); CREATE TABLE c (n BIGINT); GRANT SELECT ON a, b, c TO ana")
+	changes := orPanic(ana.Watch(t.Context(), wire.Cursor{}))
+	for script, removed := range map[string]int{
+		"INSERT INTO shop.salaries VALUES (1); CREATE TABLE hidden (n BIGINT)": 0,
+		"REVOKE SELECT ON a FROM ana; INSERT INTO a VALUES (1)":                1,
+		"ALTER TABLE b SET SCHEMA closed":                                      1,
+		"DROP TABLE c":                                                         1,
+	} {
+		runScript(t, admin, script)
+		changes = orPanic(ana.Watch(t.Context(), changes.Cursor))
+		if changes.Reset || len(changes.Removed) != removed {
+			t.Errorf("after %s: %+v", script, changes)
+		}
+	}
+}

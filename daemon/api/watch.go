@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/filtered"
@@ -50,10 +51,12 @@ func (w watcher) watch(ctx context.Context, after wire.Cursor) (out wire.Changes
 		return out, nil
 	}
 
+	maybeLost, _ := view.TablesWithChangedAccess(after.Index) // other ids would show when hidden tables are written
 	for _, id := range ids {
-		if t, err := access.Resolve(ctx, view, "", expr.At{Table: fmt.Sprint(id)}, access.Select); err != nil {
+		t, err := access.Resolve(ctx, view, "", expr.At{Table: fmt.Sprint(id)}, access.Select)
+		if _, isLost := slices.BinarySearch(maybeLost, id); err != nil && isLost {
 			out.Removed = append(out.Removed, fmt.Sprint(id))
-		} else if !wire.IsSystemTable(t.Name) {
+		} else if err == nil && !wire.IsSystemTable(t.Name) {
 			out.Tables = append(out.Tables, watchedInfo(ctx, view, t))
 		}
 	}

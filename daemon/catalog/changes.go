@@ -57,13 +57,24 @@ func (s *Segment) isIn(v Version) bool { return s.Since() <= v && (s.Removed == 
 //
 // ok is false if the node does not remember that far back, or has not reached the index. The caller must then list all tables.
 func (s *State) ChangedTables(after uint64) (ids []TableID, ok bool) {
+	return s.changedTables(after, false)
+}
+
+// TablesWithChangedAccess is like ChangedTables, but returns only the tables that were renamed or dropped, or whose rules have changed.
+func (s *State) TablesWithChangedAccess(after uint64) (ids []TableID, ok bool) {
+	return s.changedTables(after, true)
+}
+
+func (s *State) changedTables(after uint64, onlyAccess bool) (ids []TableID, ok bool) {
 	log := s.TableStore.changes
 	if after < log.horizon || after > s.index {
 		return nil, false
 	}
 	for _, c := range []*tableChange{log.recent, log.older} {
 		for ; c != nil && c.index > after; c = c.previous {
-			ids = append(ids, c.table)
+			if c.changesAccess || !onlyAccess {
+				ids = append(ids, c.table)
+			}
 		}
 	}
 	slices.Sort(ids)
@@ -96,6 +107,8 @@ type tableChange struct {
 	table    TableID
 	index    uint64
 	previous *tableChange
+
+	changesAccess bool
 }
 
 // keptChanges is the minimum number of table changes that a changeLog keeps.
@@ -115,14 +128,14 @@ func (l changeLog) since(before changeLog) (ids []TableID) {
 	return slices.Compact(ids)
 }
 
-func (l *changeLog) add(table TableID) {
+func (l *changeLog) add(table TableID, changesAccess bool) {
 	if l.len == keptChanges {
 		if l.older != nil {
 			l.horizon = l.older.index
 		}
 		*l = changeLog{index: l.index, horizon: l.horizon, older: l.recent}
 	}
-	l.recent = &tableChange{table, l.index, l.recent}
+	l.recent = &tableChange{table, l.index, l.recent, changesAccess}
 	l.len++
 }
 

@@ -58,7 +58,7 @@ func (s *State) drop(t *table, replaced, purge bool) error {
 	}
 	edit(&s.TableStore.tables).Delete(t.id)
 	s.TableStore.indexTopic(t.id, false)
-	s.TableStore.changes.add(t.id)
+	s.TableStore.changes.add(t.id, true)
 	if purge {
 		s.purgeEntries(t)
 		return nil

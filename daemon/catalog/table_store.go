@@ -39,8 +39,8 @@ func newTableStore() TableStore {
 
 // set stores a table under its id, replacing its previous state.
 func (ts *TableStore) set(t *table) {
-	ts.changes.add(t.id)
 	old, ok := edit(&ts.tables).Set(t.id, t)
+	ts.changes.add(t.id, ok && (old.name != t.name || old.rules != t.rules))
 	ts.unspilled += max(0, t.unspilled()-old.unspilled())
 	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)

@@ -145,7 +145,7 @@ func TestChangeLogForgetsOldChanges(t *testing.T) {
 	s := NewState()
 	for s.index < 2*keptChanges+5 {
 		s = s.tick(Command{}, s.index+1)
-		s.TableStore.changes.add(TableID(s.index))
+		s.TableStore.changes.add(TableID(s.index), false)
 	}
 	for after, want := range map[uint64]int{keptChanges - 1: -1, keptChanges: keptChanges + 5, s.index - 1: 1, s.index: 0, s.index + 1: -1} {
 		if ids, ok := s.ChangedTables(after); ok != (want >= 0) || len(ids) != max(0, want) {
