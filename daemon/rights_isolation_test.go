@@ -286,3 +286,13 @@ func TestWatchOmitsCommitsOfHiddenTables(t *testing.T) {
 		}
 	}
 }
+
+func TestAuditOfBounds(t *testing.T) {
+	c, admin, _ := newShop(t, 1)
+	runScript(t, admin, "CREATE TABLE t (mail VARCHAR); INSERT INTO t VALUES ('a'); ALTER TABLE t ALTER mail SET TAG unmasked")
+	table := orPanic(admin.Table(t.Context(), "t", expr.At{}))
+	segment := mustCall(t, admin, wire.ActionSegments, wire.GetTable{Name: "t"}).Segments[0].ID
+	mustCall(t, c.dialAs(0, "zones", "reader"), wire.ActionStored, wire.GetStored{Table: table.ID, Schema: table.Schema.ID, Segments: []string{segment}})
+	mustCall(t, c.dialAs(0, "blocks", "reader"), wire.ActionLayout, wire.GetLayout{Table: "t", Segment: segment})
+	wantSQL(t, admin, "SELECT DISTINCT user_name FROM system.audit WHERE action = 'read' AND column_names = 'mail' ORDER BY user_name", "blocks;zones")
+}

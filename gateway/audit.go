@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/s3"
 )
 
-// audited returns a data file whose download is recorded in the audit log, if its table has tagged columns. Users share cached files, so
+// audited returns a file whose download is recorded in the audit log, if its table has tagged columns. Users share cached files, so
 // the queries that render a file are not enough. The node is told at most once a second for each user and table.
 func (r reader) audited(tableID string, o s3.Object) s3.Object {
 	bytesAt := o.BytesAt

@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
@@ -13,14 +15,25 @@ func TestCachedDownloadsAreAudited(t *testing.T) {
 	l.create("t")
 	l.append("t", 0, 10, "a")
 	l.sql("ALTER TABLE t ALTER id SET TAG pii")
-	file := l.ana().list("t/", true)[0]
+	l.script("CREATE USER carl IN ROLE reader")
+	files := map[string]string{"bob": l.ana().list("t/", true)[0]}
+	for key := range l.objects(l.login("carl")) {
+		if strings.HasSuffix(key, ".avro") {
+			files[fmt.Sprint("manifest", len(files))] = key
+		}
+	}
+	if len(files) < 3 {
+		t.Fatalf("want a part, a manifest and a manifest list: %v", files)
+	}
 
-	l.newToken("bob", "reader")
-	key := must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "bob"}))
-	must(l.s3(l.Gateway, key.ID, key.Secret, "").get(file))
+	for user, file := range files {
+		l.newToken(user, "reader")
+		key := must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: user}))
+		must(l.s3(l.Gateway, key.ID, key.Secret, "").get(file))
 
-	entries := must(client.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
-	if !slices.ContainsFunc(entries, func(e wire.AuditEntry) bool { return e.User == "bob" && e.Change == "read" && e.Columns == "id" }) {
-		t.Errorf("the audit log lacks the download of bob: %+v", entries)
+		entries := must(client.Call(t.Context(), l.admin, wire.ActionAudit, wire.ReadAudit{Newest: true})).Entries
+		if !slices.ContainsFunc(entries, func(e wire.AuditEntry) bool { return e.User == user && e.Change == "read" && e.Columns == "id" }) {
+			t.Errorf("the audit log lacks the download of %s: %+v", file, entries)
+		}
 	}
 }

@@ -86,6 +86,9 @@ func (r reader) icebergObject(ctx context.Context, t *iceberg.Table, key string)
 		bytes, err := render(ctx, t, name)
 		return newBody(bytes), err
 	})
+	if strings.HasSuffix(name, ".avro") { // manifests and their lists have bounds
+		return r.audited(t.Table, b.object()), err
+	}
 	return b.object(), err
 }
 

@@ -40,7 +40,12 @@ func (s *segments) register(h handlers) {
 
 	ledgers := history.Service{Cluster: s.cluster, Read: s.engine.Catalog.Read, Open: s.engine.Readers.OpenSegment, Filtered: s.filtered}
 	handle(h, wire.ActionLedger, ledgers.Ledger)
-	handle(h, wire.ActionStored, ledgers.Stored)
+	handle(h, wire.ActionStored, func(ctx context.Context, req wire.GetStored) (wire.StoredList, error) {
+		if _, err := s.queries.auditor.recordDownload(ctx, wire.AuditDownload{Table: req.Table}); err != nil { // zone maps have values
+			return wire.StoredList{}, err
+		}
+		return ledgers.Stored(ctx, req)
+	})
 	handle(h, wire.ActionDeleted, ledgers.Deleted)
 	watcher{s.engine.Catalog, ledgers, s.queries.auditor}.register(h)
 }
@@ -117,6 +122,9 @@ func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout,
 	source := filesizes.Source{Open: s.engine.Readers.OpenSegment, Rows: s.queries.rows}
 	if req.Text {
 		return source.Text(ctx, t, segments[0])
+	}
+	if err := s.queries.auditor.recordColumns(ctx, view, t, func(int32) bool { return true }); err != nil { // it has the bounds of each block
+		return wire.Layout{}, err
 	}
 	return source.Columns(ctx, t, segments[0])
 }
