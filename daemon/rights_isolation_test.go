@@ -296,3 +296,14 @@ func TestAuditOfBounds(t *testing.T) {
 	mustCall(t, c.dialAs(0, "blocks", "reader"), wire.ActionLayout, wire.GetLayout{Table: "t", Segment: segment})
 	wantSQL(t, admin, "SELECT DISTINCT user_name FROM system.audit WHERE action = 'read' AND column_names = 'mail' ORDER BY user_name", "blocks;zones")
 }
+
+func TestSegmentsOfACloneHaveATime(t *testing.T) {
+	_, admin, ana := newShop(t, 1)
+	runScript(t, admin, "CREATE TABLE shop.copy CLONE shop.orders")
+	for _, user := range []*client.Client{admin, ana} {
+		changes := orPanic(user.WatchTable(t.Context(), wire.WatchTable{Name: "shop.copy"}))
+		if got := changes.Added[0].Committed; got.IsZero() || got.After(changes.Table.Committed) {
+			t.Errorf("the segment is from %v, and the clone from %v", got, changes.Table.Committed)
+		}
+	}
+}

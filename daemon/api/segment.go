@@ -87,12 +87,9 @@ func describeSegments(t *catalog.Snapshot, commits []catalog.Commit, segments []
 	return all
 }
 
-// committed returns the commit time of a version. For an expired version it returns the time of the next retained version, or
-// zero if the version precedes the whole history.
-func committed(history []catalog.Commit, v catalog.Version) (at time.Time) {
-	if v < history[0].Version {
-		return at
-	}
+// committed returns the commit time of a version. For a version that has expired, or that a clone has from its source, it returns the time
+// of the next retained version.
+func committed(history []catalog.Commit, v catalog.Version) time.Time {
 	i, _ := slices.BinarySearchFunc(history, v, func(c catalog.Commit, v catalog.Version) int { return cmp.Compare(c.Version, v) })
 	return history[i].Time
 }
