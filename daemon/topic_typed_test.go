@@ -165,3 +165,20 @@ func TestTypedTopicRights(t *testing.T) {
 		}
 	}
 }
+
+func TestLaterRowsOfTypedTopic(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT) WITH (topic = 'json', changes = '1 day')")
+	k.produce("t", anonymous, values(`{"id": 1}`))
+	r.checkpoint()
+	k.produce("t", anonymous, values(`{"id": 2}`))
+	r.want("SELECT count(*) FROM t$changes", "2")
+	r.crash()
+	r.recoverFromDisks()
+	for _, later := range r.node.engine.Catalog.View().LaterRows() {
+		_, err := client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: later.ID})
+		wantEqual(t, "loading "+later.Table+" has failed", err != nil, later.Table == "t$log")
+	}
+	dialKafka(t, r.node).produce("t", anonymous, values(`{"id": 3}`))
+	r.want("SELECT id FROM t ORDER BY 1", "1 2 3")
+	wantEqual(t, "problems", len(r.problems()), 0)
+}

@@ -93,7 +93,8 @@ func ParseOrigin(text string) (o Origin, err error) {
 }
 
 func (o Origin) check() error {
-	if err := checkTableName(o.Table); err != nil {
+	parent, _ := wire.SplitCompanion(o.Table)
+	if err := checkTableName(parent); err != nil {
 		return err
 	}
 	if len(o.Partition) != len(o.PartitionBy) || o.Version < 1 {

@@ -69,7 +69,13 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 	if s.later.Loaded {
 		return done, nil
 	}
-	if _, committed := s.view.TableStore.CommittedKey(s.later.TableID, s.later.ID); !committed {
+	_, committed := s.view.TableStore.CommittedKey(s.later.TableID, s.later.ID)
+	switch {
+	case wire.IsFeed(s.later.Table): // it has restarted, and gets the changes of its table's later rows again
+		done = wire.LoadedRows{Table: s.later.Table}
+	case wire.IsCompanion(s.later.Table):
+		return wire.LoadedRows{}, fault.Errorf(fault.Unsupported, "the later records of table %q cannot be loaded, because their offsets may have been assigned again", s.later.Table)
+	case !committed:
 		t, err := s.table(ctx)
 		if err == nil {
 			done, err = s.loadInto(ctx, t, force)
@@ -113,7 +119,7 @@ func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool
 		return wire.LoadedRows{}, fault.Errorf(fault.Conflict, "table %q has changed since the recovery, and its later rows could replace newer rows", t.Name).
 			WithHint("load them anyway: tarn recover rows --load --table %s --force", t.Name)
 	}
-	if !force && slices.ContainsFunc(s.view.TableStore.Positions(t.ID), func(p wire.Position) bool { return p.Retain == 0 }) {
+	if !force && slices.ContainsFunc(s.view.TableStore.Positions(t.ID), func(p wire.Position) bool { return p.Retain == 0 && !catalog.IsOwnPosition(p.Name) }) {
 		return wire.LoadedRows{}, fault.Errorf(fault.Conflict, "table %q has a writer's position, and that writer would write the later rows again", t.Name).
 			WithHint("restart the writer; or load them anyway: tarn recover rows --load --table %s --force", t.Name)
 	}
