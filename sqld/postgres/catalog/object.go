@@ -24,6 +24,9 @@ func newObjects(all wire.TableList) []object {
 	var found []object
 	schemas := slices.Clone(all.Schemas)
 	for _, info := range slices.Concat(all.Tables, all.Views) {
+		if wire.IsCompanion(info.Name) { // pg_dump could not restore it
+			continue
+		}
 		o := object{kind: "r", info: info}
 		o.schema, o.name = wire.SplitName(info.Name)
 		if o.schema == "" {
