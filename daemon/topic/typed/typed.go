@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -18,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/daemon/topic/decode"
+	"github.com/tarnlake/tarn/daemon/topic/registry"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -114,6 +116,13 @@ func (w *Writer) decoderConfig(view *catalog.State, t *catalog.Snapshot) (c deco
 	c = decode.Config{
 		Format: t.Options.Topic.Format, Table: t.Schema, PrimaryKey: t.Options.PrimaryKey,
 		AddColumns: newFields == "" || newFields == wire.NewFieldsAdd, IgnoreFields: newFields == wire.NewFieldsIgnore,
+	}
+	c.Schemas = func(id int32) (*decode.Schema, error) { return registry.Schemas(w.Lake.Engine.Catalog.View())(id) } // the decoder outlives view
+	if c.Format == decode.Avro || c.Format == decode.Protobuf {
+		c.Default, defaultSchema = registry.Latest(view, t.Name+"-value")
+	}
+	if c.Default != nil && !strings.EqualFold(c.Default.Type, c.Format) {
+		c.Default = nil
 	}
 	return c, defaultSchema
 }
