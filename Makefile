@@ -141,7 +141,7 @@ test-kafka: build java-tools $(patsubst %,bin/jars/%.installed,kafka flink spark
 	$(call KAFKA_TESTS,$(KAFKA_JARS) TARN_PYTHON=$(CURDIR)/bin/python/bin/python) -v $(FLAGS) .
 
 bin/python/kafka.installed: | bin/python/bin/pip
-	bin/python/bin/pip install -q --disable-pip-version-check 'confluent-kafka[avro,json,protobuf,schemaregistry]'
+	bin/python/bin/pip install -q --disable-pip-version-check 'confluent-kafka[avro,json,protobuf,schemaregistry]' standardwebhooks
 	touch $@
 
 kafka-short: build

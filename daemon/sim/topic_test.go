@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/feed"
 	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/daemon/topic"
 	"github.com/tarnlake/tarn/daemon/topic/code"
 	"github.com/tarnlake/tarn/daemon/topic/record"
@@ -45,12 +46,13 @@ type topicWork struct {
 }
 
 func (l *process) newTopics() *topic.Service {
-	return topic.New(topic.Config{Engine: l.eng.Load(), Node: l.node.id, Memory: 64 << 20, Rows: l.rows, CheckSpace: func() error { return nil }})
+	lake := &stream.Lake{Engine: l.eng.Load(), Node: l.node.id, Rows: l.rows, CheckSpace: func() error { return nil }}
+	return topic.New(topic.Config{Lake: lake, Feeds: feed.New(lake, scan.NewPool(1<<40, 1), 16<<20), Memory: 64 << 20})
 }
 
 // rows runs a query on the local catalog state.
 func (l *process) rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.RecordBatch, error] {
-	t, err := access.Resolve(ctx, l.catalog().View(), q.Table, q.At, access.Read)
+	t, err := access.Resolve(ctx, l.catalog().ViewIn(ctx), q.Table, q.At, access.Read)
 	if err == nil {
 		p, failure := scan.New(ctx, t, q, scan.Options{Pool: scan.NewPool(1<<40, 1)})
 		if failure == nil {
@@ -64,15 +66,15 @@ func (l *process) rows(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Recor
 func (t *topicWork) begin() {
 	t.log = map[eventAt]event{}
 	rng := rand.New(rand.NewPCG(t.c.seed, 500))
-	create := wire.CreateTable{Name: topicName, IfNotExists: true, Options: wire.TableOptions{Topic: wire.TopicOptions{Format: wire.TopicRaw, Partitions: topicPartitions}}}
 	if !t.until(rng, func(ctx context.Context, l *process) error {
-		return l.must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: create}})
+		return l.must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: t.definition()}})
 	}) {
 		return
 	}
 	for producer := range int32(topicProducers) {
 		t.wg.Go(func() { t.produce(producer, rand.New(rand.NewPCG(t.c.seed, uint64(510+producer)))) })
 	}
+	t.wg.Go(func() { t.followFeed(rand.New(rand.NewPCG(t.c.seed, 540))) })
 	t.wg.Go(func() { t.moveLeader(rand.New(rand.NewPCG(t.c.seed, 520))) })
 
 	var readers [topicPartitions]topicReader
@@ -142,7 +144,7 @@ func (t *topicWork) produce(producer int32, rng *rand.Rand) {
 func (t *topicWork) send(ctx context.Context, l *process, to *topic.Topic, producer, p int32, bounds []int32) error {
 	var appends []*topic.Append
 	for i, end := range bounds[1:] {
-		a, err := l.topics.Append(ctx, to, p, batchOfEvents(producer, bounds[i], end))
+		a, err := l.topics.Append(ctx, to, p, batchOfEvents(producer, p, bounds[i], end))
 		if err != nil {
 			return err
 		}
@@ -174,10 +176,11 @@ const (
 	atSequence    = 53
 )
 
-func batchOfEvents(producer, first, end int32) *record.Batch {
+func batchOfEvents(producer, partition, first, end int32) *record.Batch {
 	var records []record.Stored
 	for sequence := first; sequence < end; sequence++ {
-		fields := record.AppendField(record.AppendField(nil, nil), fmt.Append(nil, producer, sequence))
+		r := rowOfEvent(partition, event{producer, sequence})
+		fields := record.AppendField(record.AppendField(nil, nil), fmt.Appendf(nil, eventFormat, r[0], r[1], r[2], r[3]))
 		records = append(records, record.Stored{Offset: int64(sequence - first), Fields: record.AppendCount(fields, 0)})
 	}
 	bytes := record.AppendBatch(nil, 0, int64(end-first), records)
@@ -238,7 +241,7 @@ func (t *topicWork) checkBatch(p int32, r *topicReader, bytes []byte) {
 	}
 	for got := range b.Records {
 		var e event
-		if _, err := fmt.Sscan(string(got.Value), &e.producer, &e.sequence); err != nil || e.sequence != r.next[e.producer] {
+		if _, err := fmt.Sscanf(string(got.Value), eventFormat, &e.producer, new(int), new(int), &e.sequence); err != nil || e.sequence != r.next[e.producer] {
 			t.c.check.fail("I30", "partition %d has %q at offset %d; the next sequence numbers are %v", p, got.Value, r.offset, r.next)
 			return
 		}
@@ -259,4 +262,5 @@ func (t *topicWork) close() {
 			t.c.check.fail("I30", "partition %d has %d records; %d were acknowledged", p, r.offset, t.sent[p])
 		}
 	}
+	t.closeTyped(rng)
 }

@@ -28,7 +28,8 @@ type faultTopic struct {
 
 var faultTopics = []faultTopic{
 	{"raw", "CREATE TABLE t WITH (topic = 'raw', topic_partitions = 4)", [][3]string{{"partition", `"offset"`, "t"}}},
-	{"json", "CREATE TABLE t (p INTEGER, n BIGINT) WITH (topic = 'json', topic_partitions = 4)", [][3]string{{"partition", `"offset"`, `"t$log"`}, {"p", "n", "t"}}},
+	{"json", "CREATE TABLE t (p INTEGER, n BIGINT) WITH (topic = 'json', topic_partitions = 4, changes = '1 day')",
+		[][3]string{{"partition", `"offset"`, "t$log"}, {"p", "n", "t"}, {"p", "n", "t$changes SINCE VERSION 1"}}},
 }
 
 // valueAt returns the value of a record. It has its expected offset, which so shows a lost, doubled or reordered record.

@@ -119,6 +119,11 @@ func TestKafkaConnect(t *testing.T) {
 	psql("UPDATE orders SET total = 11 WHERE id = 1; DELETE FROM orders WHERE id = 2")
 	until(t, "the changes", records("5"))
 	want(t, "tombstones", n.sql(`SELECT "offset" FROM shop."public.orders" WHERE value IS NULL`), "4")
+
+	n.sql(`ALTER TABLE shop."public.orders" SET (topic = 'debezium', primary_key = 'id')`)
+	psql("ALTER TABLE orders ADD COLUMN price NUMERIC(9,2); INSERT INTO orders VALUES (3, 30, 2.50)")
+	until(t, "the new column", records("6"))
+	want(t, "rows", n.sql(`SELECT id, total, coalesce(price, 0) FROM shop."public.orders" ORDER BY id`), "1,11,0.00\n3,30,2.50")
 }
 
 func TestLibrdkafka(t *testing.T) {

@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"bufio"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 )
 
@@ -25,12 +27,19 @@ func (n *node) python(args ...string) string {
 }
 
 // TestRegistrySerializers sends order 1 with a first schema, and order 2 with a second schema that adds the field note.
+// Order 2 is rejected, and replayed after a fix.
 func TestRegistrySerializers(t *testing.T) {
 	n := startRegistry(t)
 	for _, format := range []string{"avro", "protobuf", "json"} {
-		n.sql("CREATE TABLE " + format + "_orders WITH (topic = 'raw')")
-		n.python("produce", format, format+"_orders")
-		want(t, format, n.python("consume", format, format+"_orders"), "1 Oslo -\n2 Rome gift")
+		table := format + "_orders"
+		n.sql("CREATE TABLE " + table + " (id BIGINT PRIMARY KEY CHECK (id < 2)) WITH (topic = '" + format + "')")
+		n.python("produce", format, table)
+		want(t, format, n.python("consume", format, table), "1 Oslo -\n2 Rome gift")
+		want(t, "rejected", n.sql("SELECT count(*) FROM "+table+"$rejects"), "1")
+
+		n.sql("ALTER TABLE " + table + " DROP CONSTRAINT " + table + "_id_check")
+		want(t, "replay", n.tarn("topic", "replay", table), "applied 1 record; 0 superseded by later records, 0 still rejected")
+		want(t, "rows", n.sql("SELECT id, address.city, coalesce(note, '-') FROM "+table+" ORDER BY id"), "1,Oslo,-\n2,Rome,gift")
 	}
 	want(t, "subjects", n.sql("SELECT subject, count(*) FROM system.subjects WHERE subject LIKE '%orders%' GROUP BY 1 ORDER BY 1"),
 		"avro_orders-value,2\njson_orders-value,2\nprotobuf_orders-value,2")
@@ -38,4 +47,24 @@ func TestRegistrySerializers(t *testing.T) {
 
 func TestRegistryClient(t *testing.T) {
 	want(t, "administration", startRegistry(t).python("administer"), "ok")
+}
+
+func TestStandardWebhooksVerifies(t *testing.T) {
+	n := startRegistry(t)
+	const secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
+	receiver := exec.CommandContext(patient(t), os.Getenv("TARN_PYTHON"), "testdata/webhook.py")
+	receiver.Env = append(os.Environ(), "SECRET="+secret)
+	receiver.Stderr = os.Stderr
+	lines := bufio.NewScanner(must(receiver.StdoutPipe()))
+	must(0, receiver.Start())
+	lines.Scan()
+
+	file := filepath.Join(t.TempDir(), "secret")
+	must(0, os.WriteFile(file, []byte(secret), 0o600))
+	n.sql("CREATE TABLE t (id BIGINT) WITH (changes = '1 day')")
+	n.tarn("webhook", "create", "t", "all", "--url", lines.Text(), "--secret-file", file)
+	n.sql("INSERT INTO t VALUES (1)")
+	lines.Scan()
+	want(t, "changes", lines.Text(), "[('c', {'id': 1})]")
+	must(0, receiver.Wait())
 }
