@@ -335,7 +335,8 @@ func TestRevocationEndsAResponse(t *testing.T) {
 	rows := 0
 	for err := ana.Flush(); err == nil; {
 		var m pgproto3.BackendMessage
-		switch m, err = ana.Receive(); m := m.(type) {
+		m, err = ana.Receive()
+		switch m := m.(type) {
 		case *pgproto3.CopyData:
 			rows++
 			if rows == 1 {

@@ -26,10 +26,10 @@ type Baseline struct {
 // Reads returns the caller's access to the tables and views with these names, and to the dependencies of the views. It omits what the
 // caller cannot read, uncommitted objects, and the system tables other than audit logs.
 func (b Baseline) Reads(ctx context.Context, names []string) []wire.Read {
-	r := &recorder{visible: newJudge(ctx, b.Names), seen: map[wire.Read]bool{}}
+	r := &recorder{visible: newChecker(ctx, b.Names), seen: map[wire.Read]bool{}}
 	r.committed = r.visible
 	if b.Rules != b.Names {
-		r.committed = newJudge(ctx, b.Rules)
+		r.committed = newChecker(ctx, b.Rules)
 	}
 	r.addNames(names, "")
 	return r.reads
@@ -37,14 +37,14 @@ func (b Baseline) Reads(ctx context.Context, names []string) []wire.Read {
 
 // TableReads is Reads for a table that is already resolved.
 func (b Baseline) TableReads(ctx context.Context, t *catalog.Snapshot) []wire.Read {
-	r := &recorder{committed: newJudge(ctx, b.Rules)}
+	r := &recorder{committed: newChecker(ctx, b.Rules)}
 	r.add(wire.Read{Table: int64(t.ID)})
 	return r.reads
 }
 
 // recorder collects reads.
 type recorder struct {
-	visible, committed *judge
+	visible, committed *checker
 	seen               map[wire.Read]bool
 	reads              []wire.Read
 }
@@ -96,11 +96,11 @@ func (r *recorder) add(read wire.Read) {
 // CheckReads rejects a caller who no longer has the access that Baseline.Reads has recorded. Purged tables and dropped views pass, except
 // for the sources of a view that ran as its owner.
 func CheckReads(ctx context.Context, view *catalog.State, reads []wire.Read) error {
-	j := newJudge(ctx, view)
+	c := newChecker(ctx, view)
 	for _, read := range reads {
-		now := j.digest(read)
+		now := c.digest(read)
 		if now == noAccess || now != read.Access && now != fullAccess && now != missing {
-			return rights.Denied("the privileges, policies or masks of %s have changed since the query began", j.caller.User).WithHint("run the query again")
+			return rights.Denied("the privileges, policies or masks of %s have changed since the query began", c.caller.User).WithHint("run the query again")
 		}
 	}
 	return nil
@@ -113,48 +113,48 @@ const (
 	missing    = "missing"
 )
 
-// judge computes the access of one caller in one catalog state.
-type judge struct {
+// checker computes the access of one caller in one catalog state.
+type checker struct {
 	view   *catalog.State
 	caller rights.Subject
 	views  map[string]*wire.View // by id; nil: not needed yet
 }
 
-func newJudge(ctx context.Context, view *catalog.State) *judge {
-	return &judge{view: view, caller: Caller(ctx, view)}
+func newChecker(ctx context.Context, view *catalog.State) *checker {
+	return &checker{view: view, caller: Caller(ctx, view)}
 }
 
 // digest identifies the readable part of a read's table or view.
-func (j *judge) digest(read wire.Read) string {
+func (c *checker) digest(read wire.Read) string {
 	switch {
-	case read.Audit && j.view.Rights.CheckReadsAudit(j.caller) == nil:
+	case read.Audit && c.view.Rights.CheckReadsAudit(c.caller) == nil:
 		return fullAccess
 	case read.Audit:
 		return noAccess
 	case read.OwnerView == "":
-		return j.digestFor(j.caller, read)
+		return c.digestFor(c.caller, read)
 	}
 
-	v := j.viewByID(read.OwnerView)
+	v := c.viewByID(read.OwnerView)
 	if v == nil || !v.AsOwner {
 		return noAccess
 	}
-	digest := j.digestFor(j.view.Rights.Subject(rights.OwnerOf(v.Rules)), read)
+	digest := c.digestFor(c.view.Rights.Subject(rights.OwnerOf(v.Rules)), read)
 	if digest == noAccess || digest == missing {
 		return digest
 	}
 	// The key keeps the caller from testing guesses of the owner's policies, and of the owner's access to other tables.
-	mac := hmac.New(sha256.New, clusterSecret(j.view))
+	mac := hmac.New(sha256.New, clusterSecret(c.view))
 	fmt.Fprintf(mac, "read %d %q %q %s", read.Table, read.View, read.OwnerView, digest)
 	return fmt.Sprintf("%.16x", mac.Sum(nil))
 }
 
-func (j *judge) digestFor(who rights.Subject, read wire.Read) string {
+func (c *checker) digestFor(who rights.Subject, read wire.Read) string {
 	var a rights.Access
-	if v := j.viewByID(read.View); v != nil {
-		a = j.view.Rights.Access(who, v.Name, v.Rules)
-	} else if t := j.view.EvenDropped(catalog.TableID(read.Table)); t != nil {
-		a = j.view.Rights.Access(who, t.Name, t.Rules)
+	if v := c.viewByID(read.View); v != nil {
+		a = c.view.Rights.Access(who, v.Name, v.Rules)
+	} else if t := c.view.EvenDropped(catalog.TableID(read.Table)); t != nil {
+		a = c.view.Rights.Access(who, t.Name, t.Rules)
 	} else {
 		return missing
 	}
@@ -164,12 +164,12 @@ func (j *judge) digestFor(who rights.Subject, read wire.Read) string {
 	return cmp.Or(a.RestrictionID(""), fullAccess)
 }
 
-func (j *judge) viewByID(id string) *wire.View {
-	if id != "" && j.views == nil {
-		j.views = map[string]*wire.View{}
-		for _, v := range j.view.Namespace.Views() {
-			j.views[v.ID] = v
+func (c *checker) viewByID(id string) *wire.View {
+	if id != "" && c.views == nil {
+		c.views = map[string]*wire.View{}
+		for _, v := range c.view.Namespace.Views() {
+			c.views[v.ID] = v
 		}
 	}
-	return j.views[id]
+	return c.views[id]
 }
