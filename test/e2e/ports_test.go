@@ -55,8 +55,12 @@ func startAllPorts(t *testing.T, flags ...string) (*node, visitor) {
 	n.options = []client.Option{client.WithCertificate(pem)}
 
 	at := map[string]string{}
-	for range 4 {
-		protocol, addr, _ := strings.Cut(strings.TrimPrefix(<-n.lines, "tarn: "), " at ")
+	for at["PostgreSQL"] == "" || at["Flight SQL"] == "" || at["S3 and Iceberg"] == "" || at["Kafka"] == "" {
+		line, isRunning := <-n.lines
+		if !isRunning {
+			t.Fatalf("the node has ended:\n%s", n.log)
+		}
+		protocol, addr, _ := strings.Cut(strings.TrimPrefix(line, "tarn: "), " at ")
 		at[protocol] = strings.TrimPrefix(addr, "http://")
 	}
 	return n, visitor{Node: n.addr, HTTP: n.http, Postgres: at["PostgreSQL"], FlightSQL: at["Flight SQL"], S3: at["S3 and Iceberg"], Kafka: at["Kafka"], CA: []byte(n.tarn("cluster", "ca"))}

@@ -52,7 +52,8 @@ const (
 // BenchmarkLatency doubles the rate on three nodes until the 99th percentile misses latencyTarget. Each rate runs for a third of runTime.
 func BenchmarkLatency(b *testing.B) {
 	nodes, token := startCluster(b, 3)
-	for rate, holds := 5000, true; holds; rate *= 2 {
+	holds := true
+	for rate := 5000; holds; rate *= 2 {
 		holds = false
 		b.Run(fmt.Sprint(rate, "-per-second"), func(b *testing.B) { holds = measureLatency(b, nodes, token, rate) < latencyTarget })
 		if holds {

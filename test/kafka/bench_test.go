@@ -71,8 +71,8 @@ func (p *process) profile(b *testing.B) (wait func()) {
 	return wg.Wait
 }
 
-// settledCPU returns the CPU time of a process once it has finished its merges, and so uses less than 3 % of a core.
-func (p *process) settledCPU() time.Duration {
+// finalCPU returns the CPU time of a process once it has finished its merges, and so uses less than 3 % of a core.
+func (p *process) finalCPU() time.Duration {
 	for {
 		before := p.cpu()
 		time.Sleep(3 * time.Second)
@@ -111,7 +111,7 @@ func BenchmarkProduce(b *testing.B) {
 
 				before := p.cpu()
 				records, bytes := produceFor(b, runTime(), p.broker(), topic, shape[0], shape[1], values)
-				micros := float64((p.settledCPU() - before).Microseconds()) / records
+				micros := float64((p.finalCPU() - before).Microseconds()) / records
 				b.ReportMetric(micros, "cpu-µs/record")
 				b.ReportMetric(records/runTime().Seconds(), "records/s")
 				compare(b, name, &kafka, micros)
