@@ -9,7 +9,7 @@ type streamList struct {
 
 var streamLists = []streamList{
 	{
-		Name: "topics", Title: "Topics", Columns: []any{"Topic", "Format", "Leader", "#Partitions", "#Offsets", "#Rejected records", "#Backfill lag"},
+		Name: "topics", Title: "Topics", Columns: []any{"Topic", "Format", "Leader", "#Partitions", "#Retained offsets", "#Rejected records", "#Backfill lag"},
 		SQL: "SELECT topic, format, leader, count(*), sum(end_offset - start_offset), sum(rejected_records), sum(backfill_lag) FROM system.topics GROUP BY 1, 2, 3 ORDER BY 1",
 	},
 	{

@@ -229,11 +229,12 @@ func TestFeedOnEveryPort(t *testing.T) {
 	r.want("SELECT table_name, end_offset, table_version - reached_version FROM system.change_feeds", "t|4|0")
 
 	wantEqual(t, "produce", k.produce("t.changes", anonymous, keyed("a=1")), errorText(code.InvalidTopic))
-	wantRefusal(t, r.c, "DELETE FROM t$changes", "read-only")
-	wantRefusal(t, r.c, "INSERT INTO t$changes SELECT * FROM t$changes", "read-only")
-	wantRefusal(t, r.c, "DROP TABLE t$changes", "follows table")
-	wantRefusal(t, r.c, "ALTER TABLE t$changes ADD COLUMN x INT", "follows table")
-	wantRefusal(t, r.c, "ALTER TABLE t ADD COLUMN _change_type INT", "the feed adds that column")
+	wantRefusal(t, r.c, "DELETE FROM t$changes", "is maintained by")
+	wantRefusal(t, r.c, "INSERT INTO t$changes SELECT * FROM t$changes", "is maintained by")
+	wantRefusal(t, r.c, "TRUNCATE t$changes", "is maintained by")
+	wantRefusal(t, r.c, "DROP TABLE t$changes", "is maintained by")
+	wantRefusal(t, r.c, "ALTER TABLE t$changes ADD COLUMN x INT", "is maintained by")
+	wantRefusal(t, r.c, "ALTER TABLE t ADD COLUMN _change_type INT", "the feed reserves that name")
 	wantRefusal(t, r.c, "CREATE TABLE u$changes (x INT)", "table name")
 	wantRefusal(t, r.c, "SELECT * FROM t SINCE VERSION 1", "applies to a change feed")
 	wantRefusal(t, r.c, "SELECT * FROM t$changes SINCE VERSION 1000", "no version 1000")
@@ -257,6 +258,10 @@ func TestLateReaderOfFeedGetsAnError(t *testing.T) {
 
 	r.runAll("ALTER TABLE t RESET (changes); ALTER TABLE t SET (changes = '1 day')")
 	r.wantCode(current.catchUp(t, r.c, "t"), fault.VersionNotFound)
+	wantEqual(t, "consumer of the earlier feed", k.log("t.changes", 0), errorText(code.OffsetOutOfRange))
+
+	r.runAll("CREATE OR REPLACE TABLE t WITH (changes = '1 day', primary_key = 'id') AS SELECT id FROM t; INSERT INTO t VALUES (7); INSERT INTO t VALUES (8)")
+	wantRefusal(t, r.c, "SELECT * FROM t$changes SINCE VERSION 3", "lacks the changes")
 }
 
 func TestFeedRestartsAfterRestoreAndRecovery(t *testing.T) {

@@ -221,7 +221,7 @@ func TestOnlyProducersAddRecords(t *testing.T) {
 		`ALTER TABLE t SET (topic_config = 'segment.ms=soon')`:           "want a number",
 		`ALTER TABLE t SET (topic_config = 'preallocate')`:               "unknown configuration",
 		`CREATE TABLE u (x BIGINT) WITH (topic = 'raw')`:                 "fixed columns",
-		`CREATE TABLE u (x BIGINT) WITH (topic = 'xml')`:                "not supported",
+		`CREATE TABLE u (x BIGINT) WITH (topic = 'xml')`:                 "not supported",
 		`CREATE TABLE u (x BIGINT) WITH (topic_retention = '1 day')`:     "is not a topic",
 		`CREATE TABLE u WITH (topic = 'raw', topic_partitions = 100000)`: "from 1 to 1000",
 	} {

@@ -54,7 +54,7 @@ func TestRecordsBecomeRows(t *testing.T) {
 	r.want("SELECT id FROM t ORDER BY id", "1 2 3 4 70000")
 	r.want(`SELECT "offset" FROM t$rejects`, "6")
 	wantRefusal(t, r.c, "RESTORE TABLE t TO VERSION AS OF 1", "has received records")
-	wantRefusal(t, r.c, "INSERT INTO t$rejects SELECT * FROM t$rejects", "read-only")
+	wantRefusal(t, r.c, "INSERT INTO t$rejects SELECT * FROM t$rejects", "is maintained by")
 }
 
 func TestKeyedTopic(t *testing.T) {
@@ -70,7 +70,7 @@ func TestKeyedTopic(t *testing.T) {
 	r.want("SELECT * FROM t ORDER BY id", "1|4 3|3000 4|4001")
 
 	r.query("ALTER TABLE t SET (sequence_by = 'n')")
-	k.produce("t", anonymous, keyed(`1={"n": 3}`, `3`, `4={"n": 4002}`, `6`))
+	k.produce("t", anonymous, keyed(`1={"n": 3}`, `3`, `4={"n": 4002}`, `6`, `7={"n": 10}`, `7`, `7={"n": 5}`))
 	r.want("SELECT * FROM t ORDER BY id", "1|4 4|4002")
 }
 
@@ -95,7 +95,8 @@ func TestHeldTopicDoesNotBlock(t *testing.T) {
 	wantRefusal(t, r.c, "DELETE FROM t$rejects", "case")
 	wantRefusal(t, r.c, "ALTER TABLE t RESET (topic)", "case")
 	r.must(&catalog.ReleaseHold{Name: "case"})
-	r.wantReplayed(wire.Replayed{Rejected: 2}) // the log no longer shows whether they are superseded
+	r.wantReplayed(wire.Replayed{Applied: 2})
+	r.want("SELECT id FROM t ORDER BY id", "2 3 4")
 }
 
 func TestRawTopicGetsAFormat(t *testing.T) {
@@ -181,4 +182,40 @@ func TestLaterRowsOfTypedTopic(t *testing.T) {
 	dialKafka(t, r.node).produce("t", anonymous, values(`{"id": 3}`))
 	r.want("SELECT id FROM t ORDER BY 1", "1 2 3")
 	wantEqual(t, "problems", len(r.problems()), 0)
+}
+
+func TestReplayNeverUndoesALaterRecord(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n TINYINT) WITH (topic = 'json', topic_cleanup = 'compact')")
+	k.produce("t", anonymous, keyed(`1={"n": 1000}`, `1`, `2={"n": 2000}`, `2={"n": "junk"}`, `3={"n": 3000}`, `3={"n": 3}`, `3={"n": "junk"}`, `4={"n": 4000}`))
+	r.cleanTopics(0)
+	r.runAll(`DELETE FROM t$log WHERE "offset" = 1; DELETE FROM t$rejects WHERE "offset" = 3; ALTER TABLE t ALTER COLUMN n TYPE BIGINT`)
+	r.wantReplayed(wire.Replayed{Applied: 1, Superseded: 1, Rejected: 3})
+	r.want("SELECT * FROM t ORDER BY id", "3|3 4|4000")
+	r.want(`SELECT "offset" FROM t$rejects ORDER BY 1`, "0 2 6")
+}
+
+func TestFieldsWithReservedAndFormerNames(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, email TEXT, phone TEXT) WITH (topic = 'json', changes = '1 day')")
+	r.runAll("ALTER TABLE t RENAME COLUMN id TO key; ALTER TABLE t RENAME COLUMN email TO mail; ALTER TABLE t DROP COLUMN phone")
+	k.produce("t", anonymous, values(`{"id": 1, "tarn.rowid": "x"}`, `{"id": 2, "_Change_Type": "x"}`, `{"id": 3, "email": "a@x", "phone": "1", "fine": true}`))
+	r.want("SELECT * FROM t", "3|a@x|true")
+	r.want("SELECT count(*) FROM t$rejects WHERE reason LIKE '%reserved%'", "2")
+	wantRefusal(t, r.c, `ALTER TABLE t ADD COLUMN "tarn.rowid" TEXT`, "reserves that name")
+
+	r.query("ALTER TABLE t ALTER mail SET TAG pii")
+	wantRefusal(t, r.c, "CREATE OR REPLACE TABLE t (key BIGINT) WITH (topic = 'json')", "lacks a tagged column")
+}
+
+func TestFeedFillsADebeziumTopic(t *testing.T) {
+	const columns = "(id BIGINT PRIMARY KEY, doc JSON, data BLOB, total DECIMAL(9,2), day DATE)"
+	r, k := newStreamNode(t, "CREATE TABLE s "+columns+" WITH (changes = '1 day'); CREATE TABLE t "+columns+" WITH (topic = 'debezium')")
+	r.runAll(`INSERT INTO s VALUES (1, '"123"', 'abc', 1.5, '2026-03-01'), (2, '{"a":1}', NULL, NULL, NULL); DELETE FROM s WHERE id = 2`)
+	r.want("SELECT count(*) FROM s$changes", "3")
+	events, _, _ := k.consume("s.changes", 0, 1<<20)
+	for i, e := range events {
+		events[i] = kmsg.Record{Key: e.Key, Value: e.Value}
+	}
+	wantEqual(t, "offset", k.produce("t", anonymous, events), "0")
+	r.want("SELECT reason FROM t$rejects", "")
+	r.want("SELECT * FROM t", r.query("SELECT * FROM s")[0])
 }

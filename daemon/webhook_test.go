@@ -16,6 +16,8 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/feed/webhook"
 	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -150,4 +152,15 @@ func TestWebhookConditionAndRights(t *testing.T) {
 	}
 	_, err := client.Call(t.Context(), c.dialAs(0, "writer", "writer"), wire.ActionCreateWebhook, wire.CreateWebhook{WebhookName: other, URL: "http://x"})
 	wantEqual(t, "a writer", fault.FromError(err).Code, fault.PermissionDenied)
+}
+
+func TestWebhookSkipsOnlyTheFailingChange(t *testing.T) {
+	node, _ := newStreamNode(t, "CREATE TABLE t (s TEXT) WITH (changes = '1 day')")
+	name := wire.WebhookName{Table: "t", Name: "numbers"}
+	r := newReceiver(t, node.c, wire.CreateWebhook{WebhookName: name, Where: "CAST(s AS INTEGER) > 5"})
+	node.query("INSERT INTO t VALUES ('7'), ('x'), ('9')")
+	node.until("the condition has failed", func(view *catalog.State) bool { return webhook.Describe(view)[0].State == wire.WebhookRetrying })
+	node.wantCode(client.Do(t.Context(), node.c, wire.ActionSkipWebhook, name), "")
+	node.until("the last change was delivered", func(view *catalog.State) bool { return webhook.Describe(view)[0].Lag == 0 })
+	r.want("cmap[] map[s:7]", "cmap[] map[s:9]")
 }

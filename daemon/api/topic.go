@@ -97,7 +97,7 @@ func (s *streams) gauges() []prometheus.Collector {
 			}
 			return lag
 		}),
-		gauge("tarn_kafka_rejected_records", "Records of typed topics that wait in a table of rejected records.", func(view *catalog.State) (n int64) {
+		gauge("tarn_kafka_rejected_records", "Rejected records of typed topics that were neither replayed nor deleted.", func(view *catalog.State) (n int64) {
 			for _, t := range topic.All(ctx, view, access.Describe) {
 				if rejects := t.Rejects(); rejects != nil {
 					n += rejects.Commit.TotalRows

@@ -68,7 +68,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	t := from.branch(before)
 	t.id = s.TableStore.lastID
 	t.name = c.As
-	t.rules = s.Rights.ForNew(who, t.name, from.rules)
+	t.rules = s.Rights.ForNew(who, t.name, rights.ForCopy(from.name, from.rules))
 	if by := PolicyOf(t.options); by != nil && c.KeepOld {
 		by.Delete = 0
 		t.options.StoragePolicy = by.String()

@@ -128,12 +128,12 @@ func (s companionSync) attach(id TableID, suffix string) error {
 }
 
 // beginCompanion sets the positions of a new companion, and returns its parent with the matching positions.
-func (s *State) beginCompanion(parent table, c *table) *table {
+func (s companionSync) beginCompanion(parent table, c *table) *table {
 	switch _, suffix := wire.SplitCompanion(c.name); suffix {
 	case wire.LogSuffix:
 		parent.dropPositions(AppliedPrefix)
 	case wire.FeedSuffix:
-		s.beginFeed(&parent, c)
+		s.beginFeed(&parent, c, s.before.HasFeed(parent.name))
 	}
 	return &parent
 }
@@ -282,8 +282,8 @@ func (s *State) checkNotCompanion(name, operation string) error {
 	if _, exists := s.findTable(parent); suffix == "" || !exists {
 		return nil
 	}
-	return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it follows table %q", name, operation, parent).
-		WithHint("name %s instead; its options are topic and changes", parent)
+	return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is maintained by table %q", name, operation, parent).
+		WithHint("change %s instead; ALTER TABLE %[1]s RESET (topic) or RESET (changes) drops its companion tables", parent)
 }
 
 // checkParentHolds rejects a commit that deletes rows of a companion whose parent has a legal hold.

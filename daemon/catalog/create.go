@@ -110,13 +110,20 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Resul
 		t.predecessors = replaced.lineageAfter()
 		t.rules, err = s.Rights.Carry(t.name, replaced.rules, replaced.newest.Schema, t.schemas[1])
 	}
+	if err == nil && replaced.passesLogTo(c) {
+		err = t.checkKeepsTags(replaced)
+	}
 	if err != nil {
 		return Result{}, err
 	}
 
+	first := Commit{Operation: "create", SchemaID: 1}
+	if replaced != nil && replaced.options.Changes != "" { // so that a reader's old version is an error
+		first.Version = replaced.newest.Version + 1
+	}
 	t.id = id
 	edit(&s.Namespace.tables).Set(t.name, t.id)
-	return s.commitTo(t, Commit{Operation: "create", SchemaID: 1}), nil
+	return s.commitTo(t, first), nil
 }
 
 // createFor creates the table for a commit that both creates and loads it. If the table exists, that is a duplicate result (IF NOT

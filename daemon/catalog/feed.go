@@ -47,9 +47,9 @@ func (s *State) Feed(name string) (*Feed, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, ok := s.findTable(name + wire.FeedSuffix)
-	if !ok {
-		return nil, fault.Errorf(fault.InvalidArgument, "table %q has no change feed", name).WithHint("ALTER TABLE %s SET (changes = '7 days')", name)
+	t, err := s.tableNamed(name + wire.FeedSuffix)
+	if err != nil {
+		return nil, errNoFeed(name)
 	}
 
 	reached, _ := source.positions.Get(feedPosition)
@@ -58,6 +58,10 @@ func (s *State) Feed(name string) (*Feed, error) {
 		Start: t.number(feedStart), End: t.number(feedEnd), Since: Version(t.number(feedSince)), Reached: Version(reached.Retain),
 		IsBroken: reached.Lost || reached.Retain == 0 || t.number(feedOrigin) != int64(s.recovery.Number),
 	}, nil
+}
+
+func errNoFeed(table string) error {
+	return fault.Errorf(fault.TableNotFound, "table %q has no change feed", table).WithHint("ALTER TABLE %s SET (changes = '7 days')", table)
 }
 
 // HasFeed reports whether a table exists and has a change feed.
@@ -142,18 +146,23 @@ func (s *State) checkSince(t *table, v Version) error {
 
 // Gap returns the error for a reader that needs changes which the feed lacks, such as those "after version 3".
 func (f *Feed) Gap(which string) *fault.Error {
-	return fault.Errorf(fault.VersionNotFound, "the change feed of table %q lacks the changes %s: they have expired, or the feed began or restarted later", f.Source.Name, which).
-		WithHint("begin again with a snapshot: tarn changes %s", f.Source.Name)
+	return fault.Errorf(fault.VersionNotFound, "the change feed of table %q lacks the changes %s: they have expired, or the feed was created or restarted later", f.Source.Name, which).
+		WithHint("discard the saved position, and begin with a snapshot: tarn changes %s", f.Source.Name)
 }
 
-// beginFeed sets the positions of an empty feed and of its source, which are unpublished copies.
-func (s *State) beginFeed(source, feed *table) {
+// beginFeed sets the positions of an empty feed and of its source, which are unpublished copies. isSuccessor means that the
+// feed takes the name of another feed.
+func (s *State) beginFeed(source, feed *table, isSuccessor bool) {
 	version := int64(source.newest.Version)
 	set := func(t *table, name string, value, retain int64) {
 		edit(&t.positions).Set(name, position{wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain}, s.index})
 	}
 	set(source, feedPosition, version, version)
 	set(feed, feedSince, version, 0)
+	if s.TableStore.lastDropped(feed.name) != nil || isSuccessor { // a Kafka consumer may still have an offset of the earlier feed
+		set(feed, feedStart, s.time.UnixMicro(), 0)
+		set(feed, feedEnd, s.time.UnixMicro(), 0)
+	}
 	set(feed, feedOrigin, int64(s.recovery.Number), 0)
 }
 
@@ -170,8 +179,8 @@ func (t *table) feed(c wire.CreateTable) (*table, error) {
 
 	columns := &schema.Schema{ID: 1, Fields: slices.Clone(own)}
 	for _, f := range t.newest.Schema.Fields {
-		if columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0 {
-			return nil, fault.Errorf(fault.InvalidArgument, "table %q cannot have both a change feed and the column %q, because the feed adds that column", t.name, f.Name).
+		if columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0 || strings.HasPrefix(strings.ToLower(f.Name), "tarn.") {
+			return nil, fault.Errorf(fault.InvalidArgument, "table %q cannot have both a change feed and the column %q, because the feed reserves that name", t.name, f.Name).
 				WithHint("give the column another name")
 		}
 		columns.Fields = append(columns.Fields, schema.Field{ID: f.ID, Name: f.Name, Type: f.Type, Nullable: true})

@@ -58,6 +58,9 @@ func (t *table) checkKeysAt(c *CommitSegments) error {
 // mayHaveNewKeys reports whether a table version after v may have added rows, and so primary keys. An expired version counts as yes.
 func (t *table) mayHaveNewKeys(v Version) bool {
 	commits := t.commits.View()
+	if commits[0].Operation == "create" { // a replacement may begin at a later version than its writer has assumed
+		v = max(v, commits[0].Version)
+	}
 	next := t.newest.Version
 	for i := len(commits) - 1; next > v; i-- {
 		if i < 0 || commits[i].Version != next || commits[i].addsKeys() {

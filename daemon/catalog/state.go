@@ -123,6 +123,9 @@ func (s *State) tableNamed(name string) (*table, error) {
 	if d := s.TableStore.lastDropped(name); d != nil {
 		return nil, d.missing()
 	}
+	if parent, _ := wire.SplitCompanion(name); wire.IsFeed(name) && s.Namespace.tables.Contains(parent) {
+		return nil, errNoFeed(parent)
+	}
 	near := suggest(name, s.Namespace.tables.Keys())
 	return nil, fault.Errorf(fault.TableNotFound, "table %q does not exist%s", name, near).WithHint("tarn table list")
 }

@@ -78,8 +78,10 @@ func checkTopicOptions(o wire.TableOptions) error {
 		return fault.Errorf(fault.InvalidArgument, "the table has options of a topic, but is not a topic").WithHint("CREATE TABLE name WITH (topic = 'raw', …)")
 	case o.IsTypedTopic():
 		return checkTypedTopic(o)
-	case o.Topic.NewFields != "" || o.Changes != "":
-		return fault.Errorf(fault.InvalidArgument, "a raw topic has neither the option topic_new_fields nor a change feed").WithHint("give it a format: ALTER TABLE name SET (topic = 'json')")
+	case o.Changes != "":
+		return fault.Errorf(fault.InvalidArgument, "a raw topic cannot have a change feed").WithHint("consume the topic itself")
+	case o.Topic.NewFields != "":
+		return fault.Errorf(fault.InvalidArgument, "the option topic_new_fields does not apply to a raw topic").WithHint("give it a format: ALTER TABLE name SET (topic = 'json')")
 	case len(o.PrimaryKey) > 0 || len(o.Checks) > 0:
 		return fault.Errorf(fault.InvalidArgument, "a raw topic cannot have constraints").WithHint("to keep only the last record of each key: topic_cleanup = 'compact'")
 	case by != nil && (by.Delete != 0 || len(by.Vaults) > 0):
@@ -144,7 +146,7 @@ func (t *table) checkTopicAlter(a wire.AlterTable, next *table) error {
 	isComment := a.Column != nil && a.Column.Default == nil && a.Column.Nullable == nil
 	switch {
 	case t.options.IsTopic() != next.options.IsTopic():
-		return fault.Errorf(fault.Unsupported, "table %q cannot change between a raw topic and an ordinary table", t.name).
+		return fault.Errorf(fault.Unsupported, "table %q cannot become a raw topic, and a raw topic cannot become an ordinary table", t.name).
 			WithHint("CREATE TABLE name WITH (topic = 'raw') creates a raw topic, and its clone is an ordinary table")
 	case now.Format != "" && max(now.Partitions, 1) < old.Partitions:
 		return errFewerPartitions(t)

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -29,9 +30,10 @@ func (t *table) passesLogTo(c wire.CreateTable) bool {
 	return t != nil && t.options.Topic.Format != "" && c.Options.IsTypedTopic()
 }
 
-// inheritTopic gives t, a new typed topic, the options of the topic that it replaces, unless t sets them.
+// inheritTopic gives t, a new typed topic, the options and the feed's retention of the topic that it replaces, unless t sets them.
 func (t *table) inheritTopic(old *table) error {
 	t.options.Topic = mergeTopicOptions(old.options.Topic, t.options.Topic)
+	t.options.Changes = cmp.Or(t.options.Changes, old.options.Changes)
 	if t.options.Topic.Partitions < old.options.Topic.Partitions {
 		return errFewerPartitions(old)
 	}
@@ -40,6 +42,15 @@ func (t *table) inheritTopic(old *table) error {
 			WithHint("in one transaction: remove them, give the topic its format, and protect its columns")
 	}
 	return nil
+}
+
+// checkKeepsTags rejects t as the successor of a topic if it lacks a tagged column, because the log has the values of that column.
+func (t *table) checkKeepsTags(old *table) error {
+	if old.rules == nil || len(t.rules.Tags) == len(old.rules.Tags) {
+		return nil
+	}
+	return fault.Errorf(fault.InvalidArgument, "topic %q cannot be replaced: the new table lacks a tagged column, whose values its log would expose", t.name).
+		WithHint("list all tagged columns (SHOW TAGS), or remove their tags")
 }
 
 func errFewerPartitions(t *table) error {

@@ -54,33 +54,36 @@ func (c *CreateWebhook) apply(s *State) (Result, error) {
 	t := *old
 	t.webhooks = append(slices.Clip(t.webhooks), w)
 	slices.SortFunc(t.webhooks, func(a, b wire.Webhook) int { return cmp.Compare(a.Name, b.Name) })
-	return Result{}, s.skipToEnd(&t, w.Name)
+	return Result{}, s.moveWebhook(&t, w.Name, t.number(feedEnd))
 }
 
-// skipToEnd moves a webhook to the end of its feed, an unpublished copy, and stores the feed.
-func (s *State) skipToEnd(t *table, webhook string) error {
+// moveWebhook moves a webhook to an offset of its feed, an unpublished copy, and stores the feed.
+func (s *State) moveWebhook(t *table, webhook string, offset int64) error {
 	old, _ := t.positions.Get(WebhookPrefix + webhook)
-	move := MovePosition{Name: WebhookPrefix + webhook, From: old.Value, To: strconv.FormatInt(t.number(feedEnd), 10)}
+	move := MovePosition{Name: WebhookPrefix + webhook, From: old.Value, To: strconv.FormatInt(offset, 10)}
 	err := move.applyTo(s, t)
 	s.TableStore.set(t)
 	return err
 }
 
-// SkipWebhook discards the changes that a webhook has not delivered.
-type SkipWebhook wire.WebhookName
+// SkipWebhook discards the undelivered changes of a webhook before an offset.
+type SkipWebhook struct {
+	wire.WebhookName
+	To int64 `json:"to"`
+}
 
 func (*SkipWebhook) kind() kind { return kind{"skip_webhook", 0} }
 
 func (c *SkipWebhook) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "webhook skip", Object: c.Table, Detail: c.Name}
+	return audit.Entry{Change: "webhook skip", Object: c.Table, Detail: c.Name + " to offset " + strconv.FormatInt(c.To, 10)}
 }
 
 func (c *SkipWebhook) apply(s *State) (Result, error) {
-	t, err := s.feedWith(wire.WebhookName(*c))
+	t, err := s.feedWith(c.WebhookName)
 	if err != nil {
 		return Result{}, err
 	}
-	return Result{}, s.skipToEnd(t, c.Name)
+	return Result{}, s.moveWebhook(t, c.Name, c.To)
 }
 
 // DropWebhook removes a webhook with its position.

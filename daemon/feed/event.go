@@ -41,17 +41,19 @@ func (s *Service) Events(ctx context.Context, f *catalog.Feed, from, end int64, 
 		q := changesQuery(f, r.columns, from, end)
 		q.Select = append(q.Select, expr.Item{Expr: asBoolean(cmp.Or(where, expr.Lit(expr.Bool, "true"))), As: matchColumn})
 		err := r.read(s.Rows(ctx, q))
-		if !fault.IsCode(err, fault.LimitExceeded) || end-from <= 1 {
+		if err == nil || end-from <= 1 || ctx.Err() != nil || fault.FromError(err).Retryable() {
 			return r.events, r.end, err
 		}
-		end = from + max(1, (end-from)/4) // the rows are larger than their estimate
+		end = from + max(1, (end-from)/4) // the rows are larger than their estimate, or the condition fails on a later row
 	}
 }
 
 const matchColumn = "tarn.matches"
 
 // asBoolean converts a condition as WHERE does.
-func asBoolean(condition *expr.Expr) *expr.Expr { return expr.New(expr.Not, expr.New(expr.Not, condition)) }
+func asBoolean(condition *expr.Expr) *expr.Expr {
+	return expr.New(expr.Not, expr.New(expr.Not, condition))
+}
 
 // eventReader joins the rows of a changesQuery, with a last column for the condition, into events.
 type eventReader struct {

@@ -26,7 +26,7 @@ var (
 	offsetColumn    = expr.Col(wire.ChangeOffsetColumn)
 )
 
-// Resolve returns the feed of a table, if the caller may read any of its rows.
+// Resolve returns the feed of a table, given the name of either, if the caller may read any of its rows.
 func Resolve(ctx context.Context, view *catalog.State, table string) (*catalog.Feed, error) {
 	if _, err := access.Resolve(ctx, view, table, expr.At{}, access.Select); err != nil {
 		return nil, err
@@ -78,6 +78,8 @@ func (s *Service) Next(ctx context.Context, req wire.NextChanges) (page wire.Cha
 	switch {
 	case err != nil:
 		return page, err
+	case f.Source.Name != req.Table:
+		return page, fault.Errorf(fault.InvalidArgument, "%q is a change feed", req.Table).WithHint("name its table: tarn changes %s", f.Source.Name)
 	case f.IsBroken:
 		return page, errBroken(s.Engine.Catalog.View(), f)
 	case req.Since == "":

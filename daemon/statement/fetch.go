@@ -21,6 +21,9 @@ type block struct{ segment, number int }
 
 // Fetch returns all columns of the rows with the given distinct ids, in that order. scan is Node.Scan.
 func Fetch(ctx context.Context, scan func(context.Context, *expr.Query) iter.Seq2[arrow.RecordBatch, error], t *catalog.Snapshot, ids []int64) ([]arrow.Array, error) {
+	if err := checkColumns(t); err != nil {
+		return nil, err
+	}
 	return (&Node{Scan: scan}).fetch(ctx, t, ids, nil)
 }
 

@@ -26,10 +26,14 @@ const (
 
 // compact compacts the partitions of a topic that have expired tombstones, or enough new records to pay for a scan of their keys.
 func (s *Service) compact(ctx context.Context, t *Topic, now time.Time) error {
+	rejected, err := s.Rejected(ctx, t)
+	if err != nil {
+		return err
+	}
 	isDue := t.isCompactionDue()
 	for p := range t.Partitions {
 		isDirty := t.compacted(p) < t.End(p) && isDue
-		if !isDirty && t.expiredTombstones(p, now) == 0 {
+		if !isDirty && t.expiredTombstones(p, now) == 0 || rejected[p] > 0 { // a replay needs all later records
 			continue
 		}
 		err := s.compactPartition(ctx, t.Table.ID, p, t.End(p), now)

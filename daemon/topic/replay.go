@@ -2,7 +2,6 @@ package topic
 
 import (
 	"context"
-	"math"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 	"github.com/apache/arrow-go/v18/arrow"
@@ -110,54 +109,78 @@ func (r *replay) step(ctx context.Context, table catalog.TableID) error {
 	return err
 }
 
-// apply replays the records before next. A record stays rejected if the log no longer shows whether a later record has replaced it.
+// apply replays the records before next, unless that could undo a later record.
 func (r *replay) apply(ctx context.Context, c *converter, t *Topic, records arrow.RecordBatch, next int64) (counts wire.Replayed, err error) {
-	superseded := make([]bool, records.NumRows())
-	first := r.next
+	currency := make([]typed.Currency, records.NumRows())
 	if typed.DependsOnOrder(t.Source) {
-		first = max(first, t.Start(r.partition)-1)
-		superseded, err = r.superseded(ctx, c, t, records)
-	}
-	if err == nil {
-		err = r.Delete(ctx, t.Rejects(), between(r.partition, first, next), nil, nil)
-	}
-	if err != nil {
-		return counts, err
+		currency, err = r.compare(ctx, c, t, records)
+		if err != nil {
+			return counts, err
+		}
 	}
 
 	var rows []int32
+	stay := map[int64]bool{}
 	for row, offset := range records.Column(1).(*array.Int64).Int64Values() {
-		switch {
-		case offset < first:
-			counts.Rejected++
-		case superseded[row]:
+		switch currency[row] {
+		case typed.Doubtful:
+			stay[offset] = true
+		case typed.Superseded:
 			counts.Superseded++
 		default:
 			rows = append(rows, int32(row))
 		}
 	}
+	leaves := func(columns []arrow.Array, row int) bool { return !stay[stream.NumberAt(columns[0], row)] }
+	if err := r.Delete(ctx, t.Rejects(), between(r.partition, r.next, next), []*expr.Expr{offsetColumn}, leaves); err != nil {
+		return counts, err
+	}
+
 	records, err = typed.Take(records, rows)
 	if err != nil {
 		return counts, err
 	}
-	rejected, err := c.Apply(ctx, t.view, t.Source, records)
-	counts.Rejected += int64(rejected)
+	rejected, err := c.Apply(ctx, t.Source, records)
+	counts.Rejected = int64(rejected + len(stay))
 	counts.Applied = int64(len(rows) - rejected)
 	return counts, err
 }
 
-func (r *replay) superseded(ctx context.Context, c *converter, t *Topic, records arrow.RecordBatch) ([]bool, error) {
-	rejected := roaring64.New()
-	for batch, err := range r.Rows(ctx, stream.Query(t.Rejects(), between(r.partition, r.next, math.MaxInt64), offsetColumn)) {
+// compare compares rejected records with the later records in the log. A record is doubtful if any of these was deleted.
+func (r *replay) compare(ctx context.Context, c *converter, t *Topic, records arrow.RecordBatch) ([]typed.Currency, error) {
+	end := t.applied(r.partition)
+	rejected, err := r.offsetsIn(ctx, t.Rejects(), end)
+	if err != nil {
+		return nil, err
+	}
+	logged, err := r.offsetsIn(ctx, t.Table, end)
+	if err != nil {
+		return nil, err
+	}
+	missing := roaring64.Flip(roaring64.Or(logged, rejected), uint64(r.next), uint64(max(r.next, end)))
+
+	later := r.Rows(ctx, stream.Query(t.Table, between(r.partition, r.next, end), recordColumns...))
+	currency, err := c.Compare(t.Source, records, later, func(offset int64) bool { return !rejected.Contains(uint64(offset)) })
+	for row := range currency {
+		if !missing.IsEmpty() && stream.NumberAt(records.Column(1), row) < int64(missing.Maximum()) {
+			currency[row] = max(currency[row], typed.Doubtful)
+		}
+	}
+	return currency, err
+}
+
+// offsetsIn returns the partition's offsets in a table, from the replay's next offset to end-1.
+func (r *replay) offsetsIn(ctx context.Context, t *catalog.Snapshot, end int64) (*roaring64.Bitmap, error) {
+	offsets := roaring64.New()
+	for batch, err := range r.Rows(ctx, stream.Query(t, between(r.partition, r.next, end), offsetColumn)) {
 		if err != nil {
 			return nil, err
 		}
 		for _, offset := range batch.Column(0).(*array.Int64).Int64Values() {
-			rejected.Add(uint64(offset))
+			offsets.Add(uint64(offset))
 		}
 	}
-	later := r.Rows(ctx, stream.Query(t.Table, between(r.partition, r.next, t.applied(r.partition)), recordColumns...))
-	return c.Superseded(t.view, t.Source, records, later, func(offset int64) bool { return !rejected.Contains(uint64(offset)) })
+	return offsets, nil
 }
 
 // concatenate joins batches with the same columns, and returns nil for no batches.

@@ -119,7 +119,7 @@ func (g *groupCommit) writeTyped(ctx context.Context, c *converter, view *catalo
 		moves = append(moves, t.moveApplied(int32(p), end))
 	}
 
-	if _, err := c.Apply(ctx, view, table, records); err != nil {
+	if _, err := c.Apply(ctx, table, records); err != nil {
 		return err
 	}
 	if err := appendLog(ctx); err != nil {
@@ -168,7 +168,7 @@ func (s *Service) backfill(ctx context.Context, c *converter) (found bool, _ err
 
 		records, next, err := s.readRecords(ctx, t.Table, p, t.applied(p), t.End(p))
 		if err == nil && records != nil {
-			_, err = c.Apply(ctx, view, table, records)
+			_, err = c.Apply(ctx, table, records)
 		}
 		if err != nil {
 			return err
@@ -237,7 +237,8 @@ func (s *Service) windowEnd(ctx context.Context, t *catalog.Snapshot, p int32, f
 func (s *Service) InferColumns(ctx context.Context, t *Topic, o wire.TableOptions) ([]schema.Field, error) {
 	const sampleRecords, samplePartitions = 1000, 16
 	sample := func(yield func(arrow.RecordBatch, error) bool) {
-		for p, sampled := int32(0), 0; p < t.Partitions && sampled < samplePartitions; p++ {
+		sampled := 0
+		for p := int32(0); p < t.Partitions && sampled < samplePartitions; p++ {
 			records, _, err := s.readRecords(ctx, t.Table, p, max(t.Start(p), t.End(p)-sampleRecords), t.End(p))
 			if records == nil && err == nil {
 				continue
@@ -248,5 +249,5 @@ func (s *Service) InferColumns(ctx context.Context, t *Topic, o wire.TableOption
 			}
 		}
 	}
-	return (&typed.Writer{Lake: s.Lake}).InferColumns(t.view, &catalog.Snapshot{Name: t.Name, Options: o}, sample)
+	return (&typed.Writer{Lake: s.Lake}).InferColumns(&catalog.Snapshot{Name: t.Name, Options: o}, sample)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,9 +30,9 @@ func changesCommand(conn *connection, term *terminal) *cobra.Command {
 			return printChanges(ctx, term, n, args[0], o, positionFile)
 		}),
 	})
-	c.Flags().StringVar(&o.Since, "since", "", "`POSITION` begin after this position or table version, or now")
+	c.Flags().StringVar(&o.Since, "since", "", "`POSITION` start after a feed position, a table version, or now")
 	c.Flags().BoolVarP(&o.Follow, "follow", "f", false, "wait for new changes")
-	c.Flags().StringVar(&positionFile, "position-file", "", "`FILE` save the position here, and resume at it instead of --since if the file exists")
+	c.Flags().StringVar(&positionFile, "position-file", "", "`FILE` store the position in this file; if it exists, resume from it and ignore --since")
 	return c
 }
 
@@ -39,6 +40,8 @@ func printChanges(ctx context.Context, term *terminal, n *client.Client, table s
 	if saved, err := os.ReadFile(positionFile); err == nil {
 		o.Since = strings.TrimSpace(string(saved))
 	} else if !errors.Is(err, fs.ErrNotExist) {
+		return fault.Errorf(fault.BadInput, "--position-file: %w", err)
+	} else if _, err := os.Stat(filepath.Dir(positionFile)); err != nil {
 		return fault.Errorf(fault.BadInput, "--position-file: %w", err)
 	}
 
@@ -58,9 +61,7 @@ func printChanges(ctx context.Context, term *terminal, n *client.Client, table s
 			return err
 		}
 	}
-	if positionFile == "" {
-		fmt.Fprintf(term.stderr, "to continue: tarn changes %s --since %s (offset %d of topic %[1]s.changes)\n", table, last.Position, last.Offset)
-	}
+	fmt.Fprintf(term.stderr, "to continue: tarn changes %s --since %s (offset %d of topic %[1]s.changes)\n", table, last.Position, last.Offset)
 	return nil
 }
 
@@ -84,8 +85,8 @@ func topicCommand(conn *connection, term *terminal) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "topic", Short: "Manage typed topics"})
 	c.AddCommand(&cobra.Command{
 		Use:     "replay TOPIC",
-		Short:   "Decode a topic's rejected records again, after a fix of its table or schema",
-		Example: "  tarn query 'SELECT reason, count(*) FROM orders$rejects GROUP BY 1'\n  tarn topic replay orders",
+		Short:   "Reprocess the rejected records of a topic",
+		Example: "  tarn query 'SELECT reason FROM orders$rejects LIMIT 10'\n  tarn topic replay orders",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
 			r, err := client.Call(ctx, n, wire.ActionReplay, wire.Replay{Topic: args[0]})

@@ -15,10 +15,10 @@ import (
 )
 
 func webhookCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "webhook", Short: "Send the changes of tables to URLs"})
+	c := conn.addFlags(&cobra.Command{Use: "webhook", Short: "Manage webhooks"})
 	c.AddCommand(
 		webhookCreate(conn, out.terminal), webhookList(conn, out),
-		webhookChange(conn, out.terminal, wire.ActionSkipWebhook, "skip", "Discard the undelivered changes of a webhook, and continue with new changes", "skipped the changes of"),
+		webhookChange(conn, out.terminal, wire.ActionSkipWebhook, "skip", "Skip the failing batch of a webhook, or the gap that has stopped it", "resumed"),
 		webhookChange(conn, out.terminal, wire.ActionDropWebhook, "drop", "Drop a webhook", "dropped"),
 	)
 	return group(c)
@@ -45,6 +45,8 @@ func webhookCreate(conn *connection, term *terminal) *cobra.Command {
 			if err == nil && secretFile == "" {
 				fmt.Fprintf(term.stderr, "created webhook %s; its secret is shown only once:\n", req.Name)
 				fmt.Fprintln(term.stdout, created.Secret)
+			} else if err == nil {
+				fmt.Fprintf(term.stderr, "created webhook %s\n", req.Name)
 			}
 			return err
 		}),
@@ -52,7 +54,7 @@ func webhookCreate(conn *connection, term *terminal) *cobra.Command {
 	c.Flags().StringVar(&req.URL, "url", "", "`URL` target of the POST requests")
 	c.Flags().StringVar(&req.Where, "where", "", "`CONDITION` send only the changes whose old or new row matches")
 	c.Flags().StringVar(&req.User, "as", "", "`USER` apply this user's grants, row policies and masks (default: admin)")
-	c.Flags().StringVar(&secretFile, "secret-file", "", "`FILE` with an existing secret, whsec_…")
+	c.Flags().StringVar(&secretFile, "secret-file", "", "`FILE` read the signing secret (whsec_…) from this file instead of generating it")
 	return c
 }
 

@@ -27,7 +27,7 @@ func optionOf(o *wire.TableOptions, name string) any {
 		"lookup": &o.Lookup, "text": &o.Text, "primary_key": &o.PrimaryKey, "sequence_by": &o.SequenceBy,
 		"topic": &o.Topic.Format, "topic_partitions": &o.Topic.Partitions, "topic_cleanup": &o.Topic.Cleanup, "topic_retention": &o.Topic.Retention,
 		"topic_retention_bytes": &o.Topic.RetentionBytes, "topic_tombstone_retention": &o.Topic.TombstoneRetention, "topic_max_batch_bytes": &o.Topic.MaxBatchBytes,
-		"topic_config": &o.Topic.Config,
+		"topic_config":     &o.Topic.Config,
 		"topic_new_fields": &o.Topic.NewFields, "changes": &o.Changes,
 	}[name]
 }

@@ -47,3 +47,14 @@ func ForRawRecords(rules *wire.Rules) *wire.Rules {
 	}
 	return raw
 }
+
+// ForCopy returns the rules that a copy of a table gets under another name. Masks cannot protect raw records, so a copy of tagged records
+// shows no rows until its owner creates a policy. rules may be nil.
+func ForCopy(name string, rules *wire.Rules) *wire.Rules {
+	if rules == nil || len(rules.Tags) == 0 || !wire.HasRawRecords(name) {
+		return rules
+	}
+	hidden := *rules
+	hidden.RowSecurity = true
+	return &hidden
+}

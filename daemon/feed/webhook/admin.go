@@ -1,13 +1,13 @@
 package webhook
 
 import (
-	"time"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"net/netip"
 	"net/url"
+	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -54,6 +54,8 @@ func (s *Service) Create(ctx context.Context, req wire.CreateWebhook) (created w
 func checkTarget(req wire.CreateWebhook) error {
 	u, err := url.Parse(req.URL)
 	switch key := keyOf(req.Secret); {
+	case req.URL == "":
+		return fault.Errorf(fault.InvalidArgument, "a webhook needs a URL").WithHint("--url https://example.com/hooks/orders")
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
 		return fault.Errorf(fault.InvalidArgument, "the target of a webhook must be an HTTP or HTTPS URL").WithHint("--url https://example.com/hooks/orders")
 	case len(key) < minKeyBytes || len(key) > maxKeyBytes:
@@ -100,13 +102,25 @@ func (s *Service) Drop(ctx context.Context, req wire.WebhookName) (wire.None, er
 	return wire.None{}, err
 }
 
-// Skip handles wire.ActionSkipWebhook.
+// Skip handles wire.ActionSkipWebhook. It discards only the failing batch, or the changes that the feed lacks.
 func (s *Service) Skip(ctx context.Context, req wire.WebhookName) (wire.None, error) {
 	f, err := s.feeds.CatchUp(ctx, req.Table)
 	if err != nil {
 		return wire.None{}, err
 	}
-	_, err = s.feeds.Engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.SkipWebhook{Table: f.Source.Name, Name: req.Name}})
+	skip := &catalog.SkipWebhook{WebhookName: req, To: f.End}
+	for _, h := range hooksOf(s.feeds.Engine.Catalog.View(), f.Table) {
+		switch {
+		case h.Name != req.Name:
+		case h.isStopped():
+			skip.To = h.feed.Start
+		case h.Failures > 0:
+			skip.To = max(h.End, h.Next+1)
+		default:
+			return wire.None{}, fault.Errorf(fault.InvalidArgument, "webhook %q is neither failing nor stopped", h.Name).WithHint("tarn webhook list")
+		}
+	}
+	_, err = s.feeds.Engine.Catalog.Change(ctx, catalog.Command{Change: skip})
 	return wire.None{}, err
 }
 
@@ -141,7 +155,7 @@ func (h *hook) describe() wire.WebhookInfo {
 	switch {
 	case h.isStopped():
 		info.State = wire.WebhookStopped
-		info.Error = "undelivered changes have expired, or the feed has restarted; to continue with new changes: tarn webhook skip " + info.Table + " " + h.Name
+		info.Error = "undelivered changes have expired, or the feed has restarted; to continue with the remaining changes: tarn webhook skip " + info.Table + " " + h.Name
 	case h.Failures > 0:
 		info.State = wire.WebhookRetrying
 	}

@@ -6,7 +6,6 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -37,7 +36,8 @@ func newClient() *http.Client {
 
 // checkAddress rejects addresses that no receiver has, such as that of a cloud's metadata service.
 func checkAddress(a netip.Addr) error {
-	if a = a.Unmap(); a.IsLinkLocalUnicast() || a.IsMulticast() || a.IsUnspecified() {
+	a = a.Unmap()
+	if a.IsLinkLocalUnicast() || a.IsMulticast() || a.IsUnspecified() {
 		return fmt.Errorf("the address %s is link-local, multicast or unspecified", a)
 	}
 	return nil
@@ -66,7 +66,8 @@ func (s *Service) send(ctx context.Context, h *hook, events []feed.Event) error 
 	defer res.Body.Close()
 	_, _ = io.CopyN(io.Discard, res.Body, 64<<10) // so that the connection is used again
 	if res.StatusCode/100 != 2 {
-		return fmt.Errorf("the receiver responded with HTTP status %d", res.StatusCode)
+		seconds, _ := strconv.ParseUint(res.Header.Get("Retry-After"), 10, 16) // 0 if it is absent or a date
+		return statusError{res.StatusCode, time.Duration(seconds) * time.Second}
 	}
 	return nil
 }
@@ -77,22 +78,28 @@ func (h *hook) identity() []byte {
 	return sum[:6]
 }
 
+// bodyOf joins the events as text, because encoding/json refuses deeply nested values.
 func bodyOf(h *hook, events []feed.Event) []byte {
-	type data struct {
-		Webhook string            `json:"webhook"`
-		Table   string            `json:"table"`
-		Changes []json.RawMessage `json:"changes"`
+	last := time.UnixMilli(events[len(events)-1].Millis).UTC().Format(time.RFC3339Nano)
+	body := fmt.Appendf(nil, `{"type":"table.changed","timestamp":%q,"data":{"webhook":%q,"table":%q,"changes":[`, last, h.Name, h.feed.Source.Name) // names are ASCII
+	for i, e := range events {
+		if i > 0 {
+			body = append(body, ',')
+		}
+		body = append(body, e.Value...)
 	}
-	message := struct {
-		Type      string    `json:"type"`
-		Timestamp time.Time `json:"timestamp"`
-		Data      data      `json:"data"`
-	}{"table.changed", time.UnixMilli(events[len(events)-1].Millis).UTC(), data{Webhook: h.Name, Table: h.feed.Source.Name}}
-	for _, e := range events {
-		message.Data.Changes = append(message.Data.Changes, e.Value)
-	}
-	body, _ := json.Marshal(message) // events are valid JSON
-	return body
+	return append(body, "]}}"...)
+}
+
+// statusError is a response that is not a success.
+type statusError struct {
+	status     int
+	retryAfter time.Duration
+}
+
+// Error implements error.
+func (e statusError) Error() string {
+	return fmt.Sprint("the receiver responded with HTTP status ", e.status)
 }
 
 const secretPrefix = "whsec_"

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -39,6 +40,8 @@ type progress struct {
 	End      int64  `json:"end,omitempty"` // of the batch that may have been sent; 0: none
 	Failures int    `json:"failures,omitempty"`
 	Error    string `json:"error,omitempty"`
+
+	RetryAfter time.Duration `json:"retry_after,omitempty"` // as the receiver has requested
 }
 
 // hook is a webhook in one catalog state.
@@ -70,7 +73,7 @@ func (h *hook) isStopped() bool { return h.feed.IsBroken || h.Next < h.feed.Star
 var backoff = retry.Policy{Delay: time.Second, MaxDelay: 5 * time.Minute}
 
 func (h *hook) isDue(now time.Time) bool {
-	isWaiting := h.Failures > 0 && now.Sub(h.position.Moved).Abs() < backoff.Backoff(h.Failures)
+	isWaiting := h.Failures > 0 && now.Sub(h.position.Moved).Abs() < max(backoff.Backoff(h.Failures), min(h.RetryAfter, time.Hour))
 	return !h.isStopped() && h.Next < h.feed.End && !isWaiting
 }
 
@@ -106,7 +109,8 @@ func (s *Service) deliver(ctx context.Context, h *hook) error {
 	}
 
 	if err != nil {
-		return s.move(ctx, h, progress{Next: h.Next, End: h.End, Failures: h.Failures + 1, Error: fmt.Sprintf("%.500s", err)})
+		status, _ := errors.AsType[statusError](err)
+		return s.move(ctx, h, progress{Next: h.Next, End: h.End, Failures: h.Failures + 1, Error: fmt.Sprintf("%.500s", err), RetryAfter: status.retryAfter})
 	}
 	return s.move(ctx, h, progress{Next: end})
 }

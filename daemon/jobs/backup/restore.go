@@ -175,6 +175,7 @@ func (p *plan) addTable(t Table, name string, holds []wire.Hold) error {
 	if name == t.Name {
 		p.holds = append(p.holds, slices.DeleteFunc(slices.Clone(holds), func(h wire.Hold) bool { return h.Table != name })...)
 	} else {
+		t.Rules = rights.ForCopy(t.Name, t.Rules)
 		t.Name = name
 		t.Options.StoragePolicy = ""
 		t.Webhooks = nil

@@ -48,7 +48,7 @@ func compileAvro(s *Schema, debezium bool) (transcoder, error) {
 	}
 
 	in := &avroInput{}
-	return func(w *writer, data []byte, _ bool) (arrow.DataType, error) {
+	return func(w *writer, data []byte) (arrow.DataType, error) {
 		*in = avroInput{rest: data}
 		err := root.write(w, in)
 		if in.err == nil && err == nil && len(in.rest) > 0 {

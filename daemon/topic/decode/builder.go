@@ -2,6 +2,7 @@ package decode
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/tarnlake/tarn/internal/files/source"
 	"github.com/tarnlake/tarn/schema"
@@ -14,6 +15,8 @@ type builder struct {
 	cells        []cell // the current row
 	hasUnchanged bool
 	unknown      []field
+	formerNames  map[string]string
+	isExported   bool        // the current event is from a change feed of Tarn, so its values need no conversion
 	schemaless   *schemaless // nil unless the format is debezium
 }
 
@@ -28,9 +31,9 @@ type field struct {
 	name []byte
 }
 
-func newBuilder(table *schema.Schema, format string) *builder {
-	b := &builder{RowBuilder: source.NewRowBuilder(table), fields: table.Fields, cells: make([]cell, len(table.Fields))}
-	if format == Debezium {
+func newBuilder(table *schema.Schema, c Config) *builder {
+	b := &builder{RowBuilder: source.NewRowBuilder(table), fields: table.Fields, formerNames: c.FormerNames, cells: make([]cell, len(table.Fields))}
+	if c.Format == Debezium {
 		b.schemaless = newSchemaless(table)
 	}
 	return b
@@ -46,6 +49,15 @@ func (b *builder) match(object datum) ([]field, error) {
 		i := next
 		if i >= len(b.fields) || b.fields[i].Name != string(name) {
 			i = b.Column(name)
+		}
+		if i < 0 && len(b.formerNames) > 0 {
+			current, isFormer := b.formerNames[strings.ToLower(string(name))]
+			if isFormer && current == "" {
+				continue
+			}
+			if isFormer {
+				i = b.Column([]byte(current))
+			}
 		}
 		value := datum{Node: member}
 		if object.declared != nil {
@@ -69,7 +81,8 @@ func (b *builder) match(object datum) ([]field, error) {
 // checkNulls returns an error if the current row violates NOT NULL.
 func (b *builder) checkNulls() error {
 	for i := range b.fields {
-		switch f, c := &b.fields[i], &b.cells[i]; {
+		f := &b.fields[i]
+		switch c := &b.cells[i]; {
 		case f.Nullable || !c.IsNull():
 		case c.Exists():
 			return fmt.Errorf("field %q is null, but the column is NOT NULL", f.Name)
@@ -88,7 +101,7 @@ func (b *builder) appendCells() (first error) {
 		switch {
 		case first != nil || b.cells[i].unchanged:
 			value = datum{}
-		case b.schemaless != nil && value.declared == nil:
+		case b.schemaless != nil && value.declared == nil && !b.isExported:
 			value, err = b.schemaless.convert(i, value.Node)
 		}
 		if appendErr := b.Append(i, value.Node, value.declared); err == nil {

@@ -13,14 +13,15 @@ import (
 // Limits of Config.AddColumns. A record that exceeds them is rejected.
 const (
 	MaxNewColumns = 300  // that one record adds
-	MaxColumns    = 1000 // to which records extend a table
+	MaxColumns    = 500  // to which records extend a table, because the catalog keeps every earlier schema
 	maxLeaves     = 1000 // scalar fields in the columns that one record adds; also in one column of a batch
 )
 
 // newColumns collects the columns that a batch adds.
 type newColumns struct {
-	columns []*newColumn
-	byName  map[string]*newColumn // in lower case
+	reserved []string
+	columns  []*newColumn
+	byName   map[string]*newColumn // in lower case
 }
 
 type newColumn struct {
@@ -87,6 +88,8 @@ func (c *newColumns) check(table *schema.Schema, fields []field) ([]schema.Field
 		}
 		leaves += schema.CountLeaves(t)
 		switch {
+		case strings.HasPrefix(name, "tarn.") || slices.Contains(c.reserved, name):
+			return nil, fmt.Errorf("field %.60q cannot become a column, because its name is reserved", f.name)
 		case total > MaxColumns:
 			return nil, fmt.Errorf("field %.60q is not a column, and records extend a table to at most %d columns", f.name, MaxColumns)
 		case leaves > maxLeaves:

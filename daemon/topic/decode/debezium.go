@@ -15,6 +15,12 @@ import (
 
 // event applies a change event in Debezium's envelope: {"op": "u", "before": …, "after": …}.
 func (d *Decoder) event(index int32, r *Record, envelope datum) error {
+	connector := envelope.Get("source").Get("connector")
+	d.rows.isExported = connector.IsString() && string(connector.Text()) == "tarn"
+	if d.deletes != nil {
+		d.deletes.isExported = d.rows.isExported
+	}
+
 	op := envelope.Get("op")
 	switch name := string(op.Text()); {
 	case !op.IsString():

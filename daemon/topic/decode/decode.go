@@ -50,11 +50,15 @@ type Config struct {
 	// IgnoreFields skips the fields without a column. It excludes AddColumns.
 	IgnoreFields bool
 
+	// FormerNames maps the lower-case names that columns had before to their current names, or to "" if the column was dropped. A field with
+	// such a name goes to the renamed column, or is skipped. So it never returns as a new column, which would lack the column's tags.
+	FormerNames map[string]string
+
+	// ReservedNames are lower-case names that a new column cannot have.
+	ReservedNames []string
+
 	// Schemas returns the schema for an id in Confluent's prefix. An error rejects the record, and is not cached. It may be nil.
 	Schemas func(id int32) (*Schema, error)
-
-	// Default is the schema of Avro or Protobuf values without Confluent's prefix. If it is nil, such records are rejected.
-	Default *Schema
 }
 
 // Changes is the result for a batch of records. Each record is in exactly one of RowRecords, DeleteRecords, Truncates and Rejects,
@@ -101,18 +105,15 @@ type Decoder struct {
 	out        Changes
 }
 
-// New returns a decoder, or an error for an unknown format or key column, or an invalid default schema.
+// New returns a decoder, or an error for an unknown format or key column.
 func New(c Config) (*Decoder, error) {
 	if !slices.Contains(Formats, c.Format) {
 		return nil, fmt.Errorf("unknown format %q; the formats are json, avro, protobuf and debezium", c.Format)
 	}
 	c.Table = cmp.Or(c.Table, &schema.Schema{})
-	schemas, err := newSchemaCache(c)
-	if err != nil {
-		return nil, err
-	}
+	schemas := newSchemaCache(c)
 
-	d := &Decoder{config: c, rows: newBuilder(c.Table, c.Format)}
+	d := &Decoder{config: c, rows: newBuilder(c.Table, c)}
 	d.key.schemas = schemas
 	d.value.schemas = schemas
 	d.value.keepWrapper = c.Format == JSON && c.Table.Index("payload") >= 0
@@ -130,8 +131,8 @@ func (d *Decoder) setPrimaryKey() error {
 		key.Fields = append(key.Fields, d.config.Table.Fields[i])
 	}
 	if len(key.Fields) > 0 {
-		d.deletes = newBuilder(key, d.config.Format)
-		d.oldKeys = newBuilder(key, d.config.Format)
+		d.deletes = newBuilder(key, d.config)
+		d.oldKeys = newBuilder(key, d.config)
 	}
 	return nil
 }
@@ -139,7 +140,7 @@ func (d *Decoder) setPrimaryKey() error {
 // Decode converts a batch of records, which must have less than 1 GiB. A bad record does not affect other records.
 func (d *Decoder) Decode(records []Record) Changes {
 	d.out = Changes{RowRecords: make([]int32, 0, len(records))}
-	d.added = newColumns{}
+	d.added = newColumns{reserved: d.config.ReservedNames}
 	for i := range records {
 		if err := d.record(int32(i), &records[i]); err != nil {
 			d.out.Rejects = append(d.out.Rejects, Reject{int32(i), reasonOf(err)})

@@ -205,7 +205,7 @@ func TestNewColumns(t *testing.T) {
 	expect(t, out, "1|1.000|1|NULL", "NULL|2.500|[1]|2026-01-02 03:04:05Z", "!no name", "!duplicate column", "!only in case", "!may add 300")
 
 	out, _ = decodeAll(t, c, values(wideRecord("a", 300), wideRecord("b", 300), wideRecord("c", 300), wideRecord("d", 300), `{"e":1}`))
-	expectEqual(t, out.RowRecords, "[0 1 2 4]")
+	expectEqual(t, out.RowRecords, "[0 4]")
 	out, _ = decodeAll(t, c, values(`{"a":null}`))
 	expect(t, out, "!no columns")
 }

@@ -56,7 +56,7 @@ func TestAvroTypes(t *testing.T) {
 	expectEqual(t, added, "id BIGINT; note VARCHAR; f FLOAT; ok BOOLEAN; total DECIMAL(9,2); raw BLOB; at TIMESTAMPTZ_MS; day DATE; e VARCHAR; es VARCHAR[]; "+
 		"m MAP(VARCHAR, DOUBLE); p STRUCT(x INTEGER); u JSON; next JSON; more VARCHAR")
 	expect(t, out, `1|NULL|0.1|true|-0.05|6869|2026-01-02 03:04:05.006Z|2026-01-02|B|["A"]|{"k":"-inf"}|{"x":7}|"s"|NULL|NULL`,
-		"2"+strings.Repeat("|NULL", 13)+"|é\n", `!field "f": the Avro data is cut off`, "!bytes follow", `!field "more"`, "!no default schema")
+		"2"+strings.Repeat("|NULL", 13)+"|é\n", `!field "f": the Avro data is cut off`, "!bytes follow", `!field "more"`, "!wire format")
 }
 
 func TestDeclaredTypesAreCastLikeFiles(t *testing.T) {
@@ -99,13 +99,6 @@ func TestAvroBombs(t *testing.T) {
 	out, _ := decodeAll(t, Config{Format: Avro, Table: tableOf(t, ""), AddColumns: true, Schemas: schemas},
 		[]Record{{Value: binary.AppendVarint(prefixed(1), math.MaxInt64)}, {Value: prefixed(2, []byte(strings.Repeat("\x02", 1000))...)}, {Value: prefixed(3)}})
 	expect(t, out, "!too many values", "!nested deeper", "!too many values")
-}
-
-func TestDefaultSchema(t *testing.T) {
-	s := avroRecord(`{"name":"a","type":"int"},{"name":"b","type":"string"}`)
-	out, _ := decodeAll(t, Config{Format: Avro, Table: tableOf(t, "a INTEGER; b VARCHAR"), Default: s, Schemas: registry(s)},
-		values("\x02\x02x", "\x00\x08long", string(prefixed(1, 4, 0))))
-	expect(t, out, "1|x", "0|long", "2|")
 }
 
 var protoSample = &Schema{Type: ProtobufSchema, Text: `syntax = "proto3";

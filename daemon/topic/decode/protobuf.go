@@ -30,8 +30,8 @@ func compileProtobuf(s *Schema) (transcoder, error) {
 	}
 
 	c := protoCompiler{}
-	return func(w *writer, data []byte, prefixed bool) (arrow.DataType, error) {
-		descriptor, data, err := messageOf(file, data, prefixed)
+	return func(w *writer, data []byte) (arrow.DataType, error) {
+		descriptor, data, err := messageOf(file, data)
 		if err != nil {
 			return nil, err
 		}
@@ -48,12 +48,9 @@ var errMessageIndex = errors.New("the message index after the schema id is not i
 
 // messageOf reads the path to a nested message type that follows Confluent's prefix: a count, and that many indexes. The count 0
 // and data without a prefix mean the first message.
-func messageOf(file protoreflect.FileDescriptor, data []byte, prefixed bool) (m protoreflect.MessageDescriptor, rest []byte, err error) {
+func messageOf(file protoreflect.FileDescriptor, data []byte) (m protoreflect.MessageDescriptor, rest []byte, err error) {
 	in := avroInput{rest: data} // the same zigzag integers
-	var count int64
-	if prefixed {
-		count = in.long()
-	}
+	count := in.long()
 
 	messages := file.Messages()
 	for range max(count, 1) {

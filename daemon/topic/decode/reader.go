@@ -29,32 +29,13 @@ const prefixBytes = 5
 func hasPrefix(data []byte) bool { return len(data) >= prefixBytes && data[0] == 0 }
 
 func (r *reader) readValue(data []byte) (datum, error) {
-	fallback := r.schemas.fallback
-	format := r.schemas.format
-	switch {
-	case hasPrefix(data) && fallback != nil && fallback.schemaType == AvroSchema:
-		return r.readAmbiguous(data)
+	switch format := r.schemas.format; {
 	case hasPrefix(data):
 		return r.readPrefixed(data, true)
-	case fallback != nil:
-		return r.readWith(fallback, data, false)
 	case format == Avro || format == Protobuf:
-		return datum{}, errors.New("the value does not begin with a schema id, and the topic has no default schema")
+		return datum{}, errors.New("the value is not in the Confluent wire format, which begins with a schema id")
 	}
 	return r.readJSON(data)
-}
-
-// readAmbiguous reads a value that begins with zero, which is either Confluent's prefix or Avro data of the default schema.
-func (r *reader) readAmbiguous(data []byte) (datum, error) {
-	_, plainErr := r.readWith(r.schemas.fallback, data, false)
-	value, err := r.readPrefixed(data, true)
-	switch {
-	case plainErr != nil:
-		return value, err
-	case err == nil:
-		return datum{}, errors.New("the value is valid both with a schema id and with the default schema")
-	}
-	return r.readWith(r.schemas.fallback, data, false)
 }
 
 // readKey reads the key for the given primary key columns. A null key gives the zero datum.
@@ -94,7 +75,7 @@ func (r *reader) readPrefixed(data []byte, isValue bool) (value datum, err error
 		err = r.schemas.checkFormat(s)
 	}
 	if err == nil {
-		value, err = r.readWith(s, data[prefixBytes:], true)
+		value, err = r.readWith(s, data[prefixBytes:])
 	}
 	if err != nil {
 		return datum{}, fmt.Errorf("schema id %d: %w", id, err)
@@ -102,12 +83,12 @@ func (r *reader) readPrefixed(data []byte, isValue bool) (value datum, err error
 	return value, nil
 }
 
-func (r *reader) readWith(s *compiled, data []byte, prefixed bool) (datum, error) {
+func (r *reader) readWith(s *compiled, data []byte) (datum, error) {
 	if s.transcode == nil {
 		return r.readJSON(data)
 	}
 	r.w.reset(len(data), s.textBytes)
-	declared, err := s.transcode(&r.w, data, prefixed)
+	declared, err := s.transcode(&r.w, data)
 	if err != nil {
 		return datum{}, err
 	}

@@ -46,9 +46,8 @@ func (s *Schema) Imports() []Reference {
 	return all
 }
 
-// transcoder writes a binary key or value as JSON, and returns its declared type. prefixed means that data followed Confluent's
-// prefix.
-type transcoder func(w *writer, data []byte, prefixed bool) (arrow.DataType, error)
+// transcoder writes a binary key or value as JSON, and returns its declared type. data follows the schema id.
+type transcoder func(w *writer, data []byte) (arrow.DataType, error)
 
 // compiled is a schema that is ready for decoding.
 type compiled struct {
@@ -80,24 +79,15 @@ const maxCachedBytes = 4 << 20
 
 // schemaCache compiles each schema once.
 type schemaCache struct {
-	format   string
-	lookup   func(int32) (*Schema, error)
-	fallback *compiled // Config.Default
-	byID     map[int32]*compiled
-	connect  map[string]*connectType // by the schema's text
-	bytes    int
+	format  string
+	lookup  func(int32) (*Schema, error)
+	byID    map[int32]*compiled
+	connect map[string]*connectType // by the schema's text
+	bytes   int
 }
 
-func newSchemaCache(config Config) (*schemaCache, error) {
-	c := &schemaCache{format: config.Format, lookup: config.Schemas, byID: map[int32]*compiled{}, connect: map[string]*connectType{}}
-	if config.Default == nil {
-		return c, nil
-	}
-	c.fallback = compile(config.Default, c.format)
-	if err := errors.Join(c.fallback.err, c.checkFormat(c.fallback)); err != nil {
-		return nil, fmt.Errorf("the default schema: %w", err)
-	}
-	return c, nil
+func newSchemaCache(config Config) *schemaCache {
+	return &schemaCache{format: config.Format, lookup: config.Schemas, byID: map[int32]*compiled{}, connect: map[string]*connectType{}}
 }
 
 // checkFormat returns an error if the topic's values cannot have the schema's type.

@@ -25,16 +25,6 @@ func Schemas(view *catalog.State) func(id int32) (*decode.Schema, error) {
 	}
 }
 
-// Latest returns the newest live version of a subject with its id, or nil. It checks no privileges.
-func Latest(view *catalog.State, subject string) (_ *decode.Schema, id int32) {
-	live := view.Registry.Subject(subject).Live()
-	if len(live) == 0 {
-		return nil, 0
-	}
-	id = live[len(live)-1].ID
-	return resolve(view.Registry, view.Registry.Schema(id)), id
-}
-
 // resolve returns a schema with the schemas that it imports.
 func resolve(state *subjects.State, root *subjects.Schema) *decode.Schema {
 	resolved := map[int32]*decode.Schema{}

@@ -33,6 +33,14 @@ type chunk struct {
 func (c *chunk) apply(ctx context.Context) error {
 	for _, r := range c.Rejects {
 		c.rejects[r.Record] = r.Reason
+		if c.refusal != nil {
+			c.rejects[r.Record] += "; new columns were refused: " + c.refusal.Error()
+		}
+	}
+	for _, record := range c.Truncates {
+		if c.table.Options.Topic.Partitions > 1 {
+			c.rejects[record] = "a truncate event needs a topic with one partition, because the order of several partitions is undefined"
+		}
 	}
 	for _, step := range []func(context.Context) error{c.fillDefaults, c.fillUnchanged, c.checkConstraints, c.writeAll, c.writeRejects} {
 		if err := step(ctx); err != nil {
@@ -110,7 +118,33 @@ func (c *chunk) write(ctx context.Context, first, end int32) error {
 			return err
 		}
 	}
+	for first < end {
+		next := c.endOfRun(first, end)
+		if err := c.writeRun(ctx, first, next); err != nil {
+			return err
+		}
+		first = next
+	}
+	return nil
+}
 
+// endOfRun returns the end of the records from first on whose deletes may follow all their rows. With a sequence column, a row after a
+// delete of its key does not cancel the delete, because the row may be older.
+func (c *chunk) endOfRun(first, end int32) int32 {
+	if c.table.Options.SequenceBy == "" {
+		return end
+	}
+	deletes := c.accepted(c.DeleteRecords, first, end)
+	final := c.withoutLaterRows(slices.Clone(deletes), c.accepted(c.RowRecords, first, end))
+	for i, d := range deletes {
+		if i >= len(final) || final[i] != d {
+			return c.DeleteRecords[d] + 1
+		}
+	}
+	return end
+}
+
+func (c *chunk) writeRun(ctx context.Context, first, end int32) error {
 	mode := wire.ModeAppend
 	if len(c.table.Options.PrimaryKey) > 0 {
 		mode = wire.ModeUpsert

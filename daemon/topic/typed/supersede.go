@@ -2,6 +2,7 @@ package typed
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -15,16 +16,28 @@ func DependsOnOrder(t *catalog.Snapshot) bool {
 	return len(t.Options.PrimaryKey) > 0 || t.Options.Topic.Format == decode.Debezium
 }
 
-// Superseded reports for each of some old records of a partition whether it must not be applied any more, because a later record has
-// replaced or deleted its key. later yields the partition's records after the first old record, in any order; isApplied selects those that
-// count. With a sequence column the table itself orders upserts.
-func (w *Writer) Superseded(view *catalog.State, t *catalog.Snapshot, old arrow.RecordBatch, later iter.Seq2[arrow.RecordBatch, error], isApplied func(offset int64) bool) ([]bool, error) {
-	keys, err := w.newKeyReader(view, t)
+// Currency says whether an old record may still be applied.
+type Currency uint8
+
+// Values of Currency.
+const (
+	Current    Currency = iota
+	Doubtful            // a later record has its key, but may have been discarded, or has only some values
+	Superseded          // a later record has replaced or deleted its key
+)
+
+// laterOffsets has for each Currency the last offset of a record that gives earlier records that currency.
+type laterOffsets [Superseded + 1]int64
+
+// Compare returns the currency of some old records of a partition. later yields the partition's records from the first old record on, in
+// any order; counts selects those that are not waiting for a replay. With a sequence column the table itself orders upserts.
+func (w *Writer) Compare(t *catalog.Snapshot, old arrow.RecordBatch, later iter.Seq2[arrow.RecordBatch, error], counts func(offset int64) bool) ([]Currency, error) {
+	keys, err := w.newKeyReader(t)
 	if err != nil {
 		return nil, err
 	}
-	last := map[schema.RowHash]int64{} // offsets, for the keys of old
-	keys.each(old, func(r keyedRecord) { last[r.key] = -1 })
+	byKey := map[schema.RowHash]*laterOffsets{}
+	keys.each(old, func(r keyedRecord) { byKey[r.key] = &laterOffsets{} })
 
 	var lastTruncate, lastOfAll int64
 	for batch, err := range later {
@@ -32,43 +45,53 @@ func (w *Writer) Superseded(view *catalog.State, t *catalog.Snapshot, old arrow.
 			return nil, err
 		}
 		keys.each(batch, func(r keyedRecord) {
-			if !isApplied(r.offset) {
+			if !counts(r.offset) {
 				return
 			}
 			lastOfAll = max(lastOfAll, r.offset)
-			if r.isTruncate {
+			if r.isTruncate && t.Options.Topic.Partitions <= 1 {
 				lastTruncate = max(lastTruncate, r.offset)
-			} else if before, isOld := last[r.key]; isOld && r.hasKey && (r.isDelete || t.Options.SequenceBy == "") {
-				last[r.key] = max(before, r.offset)
+			} else if last := byKey[r.key]; last != nil && r.hasKey && (r.isDelete || t.Options.SequenceBy == "") {
+				last[r.effect] = max(last[r.effect], r.offset)
 			}
 		})
 	}
 
-	superseded := make([]bool, old.NumRows())
+	all := make([]Currency, old.NumRows())
 	keys.each(old, func(r keyedRecord) {
-		superseded[r.index] = r.offset < lastTruncate || r.hasKey && r.offset < last[r.key] || r.isTruncate && r.offset < lastOfAll
+		switch last := byKey[r.key]; {
+		case r.offset < max(lastTruncate, last[Superseded]):
+			all[r.index] = Superseded
+		case r.offset < last[Doubtful], r.isTruncate && r.offset < lastOfAll:
+			all[r.index] = Doubtful
+		}
 	})
-	return superseded, nil
+	return all, nil
 }
 
-// keyReader decodes only the primary key of records, so that other fields cannot hide a record.
+// keyReader decodes the primary key of records separately, so that other fields cannot hide a record.
 type keyReader struct {
-	table   *catalog.Snapshot
-	decoder *decode.Decoder
+	isKeyed    bool
+	keys, rows *decode.Decoder
 }
 
-func (w *Writer) newKeyReader(view *catalog.State, t *catalog.Snapshot) (r keyReader, err error) {
-	c, _ := w.decoderConfig(view, t)
+func (w *Writer) newKeyReader(t *catalog.Snapshot) (r keyReader, err error) {
+	c := w.decoderConfig(t)
 	c.AddColumns = false
 	c.IgnoreFields = true
-	if len(c.PrimaryKey) > 0 {
+	r.isKeyed = len(c.PrimaryKey) > 0
+	r.rows, err = decode.New(c)
+	if err != nil {
+		return r, err
+	}
+
+	if r.isKeyed {
 		c.Table = &schema.Schema{}
 	}
 	for _, name := range c.PrimaryKey {
 		c.Table.Fields = append(c.Table.Fields, t.Schema.Fields[t.Schema.Index(name)])
 	}
-	r.table = t
-	r.decoder, err = decode.New(c)
+	r.keys, err = decode.New(c)
 	return r, err
 }
 
@@ -77,28 +100,45 @@ type keyedRecord struct {
 	offset                       int64
 	key                          schema.RowHash
 	hasKey, isDelete, isTruncate bool
+	effect                       Currency // on earlier records with its key
 }
 
-// each visits the records that can be decoded, in any order.
+// each visits the records whose key can be decoded, in any order.
 func (k keyReader) each(batch arrow.RecordBatch, visit func(keyedRecord)) {
 	offsets := batch.Column(offsetColumn).(*array.Int64)
-	changes := k.decoder.Decode(recordsOf(batch))
-	visitAll := func(records []int32, rows arrow.RecordBatch, r keyedRecord) {
+	records := recordsOf(batch)
+	effects := k.effectsOf(records)
+	visitAll := func(indexes []int32, rows arrow.RecordBatch, r keyedRecord) {
 		var keys []schema.RowHash
-		r.hasKey = rows != nil && len(k.table.Options.PrimaryKey) > 0
+		r.hasKey = rows != nil && k.isKeyed
 		if r.hasKey {
 			keys = schema.HashRows(rows.Columns())
 		}
-		for i, record := range records {
-			r.index = record
-			r.offset = offsets.Value(int(record))
+		for i, index := range indexes {
+			r.index = index
+			r.offset = offsets.Value(int(index))
+			r.effect = effects[index]
 			if r.hasKey {
 				r.key = keys[i]
 			}
 			visit(r)
 		}
 	}
+
+	changes := k.keys.Decode(records)
 	visitAll(changes.RowRecords, changes.Rows, keyedRecord{})
 	visitAll(changes.DeleteRecords, changes.Deletes, keyedRecord{isDelete: true})
 	visitAll(changes.Truncates, nil, keyedRecord{isTruncate: true})
+}
+
+func (k keyReader) effectsOf(records []decode.Record) []Currency {
+	effects := slices.Repeat([]Currency{Superseded}, len(records))
+	changes := k.rows.Decode(records)
+	for _, r := range changes.Rejects {
+		effects[r.Record] = Doubtful
+	}
+	for _, row := range slices.Concat(changes.Unchanged...) {
+		effects[changes.RowRecords[row]] = Doubtful
+	}
+	return effects
 }

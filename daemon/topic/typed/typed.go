@@ -5,10 +5,12 @@
 package typed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -31,16 +33,15 @@ type Writer struct {
 
 	decoder    *decode.Decoder
 	decoderFor decoderKey
-	refusal    error // of the last new columns, until the table's schema changes
+	refusal    error // of the new columns in the current call of Atomically
 }
 
 // decoderKey is what a decoder depends on.
 type decoderKey struct {
-	schema        *schema.Schema
-	topic         wire.TopicOptions
-	key           string
-	defaultSchema int32
-	isFull        bool
+	schema             *schema.Schema
+	topic              wire.TopicOptions
+	key                string
+	hasFeed, isRefused bool
 }
 
 // missingColumns is the error of Apply for records with new fields.
@@ -54,6 +55,7 @@ func (m missingColumns) Error() string {
 // Atomically runs a transaction that calls Apply, with the table at the start of the transaction. If records have new fields, it adds
 // their columns in a commit of its own, because a producer may not alter the table, and runs the transaction again.
 func (w *Writer) Atomically(ctx context.Context, run func(context.Context, *catalog.State, *catalog.Snapshot) error) error {
+	w.refusal = nil
 	for {
 		var t *catalog.Snapshot
 		err := w.Lake.Atomically(ctx, func(ctx context.Context, view *catalog.State) (err error) {
@@ -76,7 +78,7 @@ func (w *Writer) Atomically(ctx context.Context, run func(context.Context, *cata
 	}
 }
 
-// addColumns adds columns to a table. If the table cannot have them, the writer rejects records with new fields instead.
+// addColumns adds columns to a table. If the table cannot have them, the records with new fields are rejected instead.
 func (w *Writer) addColumns(ctx context.Context, t *catalog.Snapshot, columns []schema.Field) error {
 	all := &catalog.Transaction{Names: map[string]catalog.TableID{t.Name: t.ID}}
 	for _, f := range columns {
@@ -93,46 +95,55 @@ func (w *Writer) addColumns(ctx context.Context, t *catalog.Snapshot, columns []
 	return err
 }
 
-// maxColumns limits the columns that records add to a table, because the catalog keeps every earlier schema.
-const maxColumns = 500
-
-func (w *Writer) decoderOf(view *catalog.State, t *catalog.Snapshot) (_ *decode.Decoder, err error) {
-	if w.decoderFor.schema != t.Schema {
-		w.refusal = nil
-	}
-	c, defaultSchema := w.decoderConfig(view, t)
-	key := decoderKey{t.Schema, t.Options.Topic, fmt.Sprintf("%q", t.Options.PrimaryKey), defaultSchema, w.refusal != nil || len(t.Schema.Fields) >= maxColumns}
+func (w *Writer) decoderOf(t *catalog.Snapshot) (_ *decode.Decoder, err error) {
+	key := decoderKey{t.Schema, t.Options.Topic, fmt.Sprintf("%q", t.Options.PrimaryKey), t.Options.Changes != "", w.refusal != nil}
 	if w.decoder == nil || w.decoderFor != key {
-		c.AddColumns = c.AddColumns && !key.isFull
+		c := w.decoderConfig(t)
+		c.AddColumns = c.AddColumns && w.refusal == nil
 		w.decoder, err = decode.New(c)
 		w.decoderFor = key
 	}
 	return w.decoder, err
 }
 
-// decoderConfig also returns the id of the default schema, or 0.
-func (w *Writer) decoderConfig(view *catalog.State, t *catalog.Snapshot) (c decode.Config, defaultSchema int32) {
+func (w *Writer) decoderConfig(t *catalog.Snapshot) decode.Config {
 	newFields := t.Options.Topic.NewFields
-	c = decode.Config{
-		Format: t.Options.Topic.Format, Table: t.Schema, PrimaryKey: t.Options.PrimaryKey,
+	c := decode.Config{
+		Format: t.Options.Topic.Format, Table: t.Schema, PrimaryKey: t.Options.PrimaryKey, FormerNames: formerNames(t),
 		AddColumns: newFields == "" || newFields == wire.NewFieldsAdd, IgnoreFields: newFields == wire.NewFieldsIgnore,
+		Schemas: func(id int32) (*decode.Schema, error) { return registry.Schemas(w.Lake.Engine.Catalog.View())(id) },
 	}
-	c.Schemas = func(id int32) (*decode.Schema, error) { return registry.Schemas(w.Lake.Engine.Catalog.View())(id) } // the decoder outlives view
-	if c.Format == decode.Avro || c.Format == decode.Protobuf {
-		c.Default, defaultSchema = registry.Latest(view, t.Name+"-value")
+	if t.Options.Changes != "" {
+		for _, f := range wire.FeedFields() {
+			c.ReservedNames = append(c.ReservedNames, f.Name)
+		}
 	}
-	if c.Default != nil && !strings.EqualFold(c.Default.Type, c.Format) {
-		c.Default = nil
+	return c
+}
+
+// formerNames returns decode.Config.FormerNames. If several columns have had a name, the last of them counts.
+func formerNames(t *catalog.Snapshot) map[string]string {
+	current := map[int32]string{}
+	for _, f := range cmp.Or(t.Schema, &schema.Schema{}).Fields {
+		current[f.ID] = f.Name
 	}
-	return c, defaultSchema
+	names := map[string]string{}
+	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
+		for _, f := range t.Schemas[id].Fields {
+			if f.Name != current[f.ID] {
+				names[strings.ToLower(f.Name)] = current[f.ID]
+			}
+		}
+	}
+	return names
 }
 
 // chunkCells limits the cells that are decoded at once, because a small record becomes a large row in a wide table.
 const chunkCells = 1 << 19
 
-// Apply applies records to table t, within a transaction of Atomically that began at view. It returns the number of rejected records.
-func (w *Writer) Apply(ctx context.Context, view *catalog.State, t *catalog.Snapshot, records arrow.RecordBatch) (rejected int, _ error) {
-	decoder, err := w.decoderOf(view, t)
+// Apply applies records to table t, within a transaction of Atomically. It returns the number of rejected records.
+func (w *Writer) Apply(ctx context.Context, t *catalog.Snapshot, records arrow.RecordBatch) (rejected int, _ error) {
+	decoder, err := w.decoderOf(t)
 	if err != nil {
 		return 0, err
 	}
@@ -200,13 +211,13 @@ func bytesAt(column *array.Binary, row int) []byte {
 
 // InferColumns returns the columns of a new table for a sample of records. t has the table's name and options. The result is empty if no
 // record can be decoded.
-func (w *Writer) InferColumns(view *catalog.State, t *catalog.Snapshot, sample iter.Seq2[arrow.RecordBatch, error]) (columns []schema.Field, _ error) {
+func (w *Writer) InferColumns(t *catalog.Snapshot, sample iter.Seq2[arrow.RecordBatch, error]) (columns []schema.Field, _ error) {
 	for records, err := range sample {
 		if err != nil {
 			return nil, err
 		}
-		for more := true; more && len(columns) < maxColumns; {
-			c, _ := w.decoderConfig(view, t)
+		for more := true; more; {
+			c := w.decoderConfig(t)
 			c.Table = &schema.Schema{Fields: columns}
 			c.PrimaryKey = nil
 			c.AddColumns = true
