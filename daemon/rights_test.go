@@ -271,10 +271,10 @@ func TestRoleLimits(t *testing.T) {
 	wantRefusal(t, ana, "SELECT count(*) FROM t", "max_concurrent_queries")
 
 	runScript(t, admin, "ALTER USER ana RESET max_concurrent_queries; ALTER ROLE public SET statement_timeout = '2s'")
-	late, ended := ana.Execute(t.Context(), wide)
+	late, ended := ana.Execute(t.Context(), wire.Statement{SQL: wide.SQL + " AS late"})
 	if ended == nil { // on a slow machine, the timeout can precede the first rows
 		c.until("the timeout", func() bool {
-			return orPanic(trySQL(t.Context(), admin, "SELECT count(*) FROM system.queries WHERE user_name = 'ana'")) == "1"
+			return orPanic(trySQL(t.Context(), admin, "SELECT count(*) FROM system.queries WHERE user_name = 'ana' AND query LIKE '%late'")) == "0"
 		})
 		for _, ended = range late.Batches() {
 		}

@@ -55,7 +55,7 @@ func lookupMethods() map[string]int {
 
 func isDirectLookup(call *ast.CallExpr, lookups map[string]int) bool {
 	method, ok := call.Fun.(*ast.SelectorExpr)
-	if !ok || types.ExprString(method.X) == "access" {
+	if !ok || types.ExprString(method.X) == "access" || strings.HasPrefix(types.ExprString(method.X), "syntax.") { // the names in a statement
 		return false
 	}
 	if arguments, isLookup := lookups[method.Sel.Name]; !isLookup || arguments != len(call.Args) {

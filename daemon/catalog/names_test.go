@@ -93,7 +93,7 @@ func TestSchemas(t *testing.T) {
 		w.refuse(create(name), fault.TableExists)
 	}
 	w.must(Command{Change: &CreateSchema{Name: "public", IfNotExists: true}})
-	for _, name := range []string{"", "a.b", "a b", "_a"} {
+	for _, name := range []string{"", "a.b", "a b", "a$log"} {
 		w.refuse(create(name), fault.InvalidArgument)
 	}
 
