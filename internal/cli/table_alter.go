@@ -49,7 +49,7 @@ Options that apply to new rows:
 
 Options of a Kafka topic:
 
-  topic=FORMAT              json, avro, protobuf or debezium: records become rows
+  topic=FORMAT              json, avro, protobuf or debezium
   topic-new-fields=ACTION   for a field without a column: add, ignore or reject
   topic-partitions=N        number of partitions; it can only grow
   topic-cleanup=POLICY      delete, compact, or compact,delete
