@@ -6,7 +6,6 @@ import (
 	"iter"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/tarnlake/tarn/client/wire"
@@ -116,7 +115,7 @@ func validate(batch arrow.RecordBatch) error {
 		if int64(column.Len()) != batch.NumRows() {
 			return fault.Errorf(fault.BadInput, "column %q has %d values in a batch of %d rows", batch.ColumnName(i), column.Len(), batch.NumRows())
 		}
-		if err := array.ValidateFull(schema.WithNullBuffers(column)); err != nil {
+		if err := schema.Validate(column); err != nil {
 			return fault.Errorf(fault.BadInput, "column %q is not valid: %w", batch.ColumnName(i), err)
 		}
 	}
