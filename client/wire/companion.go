@@ -22,14 +22,14 @@ func SplitCompanion(name string) (parent, suffix string) {
 	return name, ""
 }
 
-// IsCompanion reports whether a name is that of a companion table.
+// IsCompanion reports whether name is a companion table name.
 func IsCompanion(name string) bool {
 	_, suffix := SplitCompanion(name)
 	return suffix != ""
 }
 
-// IsFeed reports whether a name is that of a change feed.
+// IsFeed reports whether name is a change feed name.
 func IsFeed(name string) bool { return strings.HasSuffix(name, FeedSuffix) }
 
-// HasRawRecords reports whether a name is that of a typed topic's log or rejected records, which no policy or mask can filter.
+// HasRawRecords reports whether name is a typed topic's log or rejected-records table. Policies and masks cannot filter raw records.
 func HasRawRecords(name string) bool { return IsCompanion(name) && !IsFeed(name) }

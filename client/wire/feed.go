@@ -12,7 +12,7 @@ import (
 // ActionNextChanges is the only action that a reader of a change feed needs.
 var ActionNextChanges = declareByGrants[NextChanges, ChangePage]("tarn.table.changes", credential.Reader, retry, "plan the next read of a table's change feed")
 
-// The columns that a change feed has before those of its table. The first three are named as in Delta Lake.
+// Change feed metadata columns, which precede the table's columns. The first three names match Delta Lake's.
 const (
 	ChangeTypeColumn      = "_change_type"
 	CommitVersionColumn   = "_commit_version"

@@ -66,7 +66,7 @@ func (d *diff) emitWhere(rows batches, kind string, matches func(position uint64
 	return nil
 }
 
-// bytesPerAddedRow is the memory of a pass.
+// bytesPerAddedRow is a pass's memory use per added row.
 const bytesPerAddedRow = 96
 
 // withPairs emits the net changes. It divides the rows by hash into a number of passes, to limit its memory.
@@ -89,7 +89,7 @@ func (d *diff) withPairs(passes uint64) error {
 	return d.emitWhere(d.added, wire.ChangeInsert, inserts.Contains)
 }
 
-// pass compares the rows whose keys have one remainder of their hash.
+// pass compares the rows in one hash partition of the keys.
 type pass struct {
 	*diff
 	number, of uint64

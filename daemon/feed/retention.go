@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Expire deletes the changes of a feed that are older than its retention at a time. It ends their readability first, so that a reader gets
+// Expire deletes the changes of a feed that are older than its retention at a time. It marks them expired first, so that a reader gets
 // an error instead of a gap. Changes under a legal hold stay in the feed's table.
 func (s *Service) Expire(ctx context.Context, f *catalog.Feed, now time.Time) error {
 	ctx = access.Trusted(ctx)

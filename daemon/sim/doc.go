@@ -54,6 +54,6 @@
 //	I30  a topic has each acknowledged record once, at its offset,
 //	     in its producer's order and without gaps                   topicWork.observe, consume, close
 //	I31  in every state a typed topic's rows and rejected records
-//	     are exactly those of its log                               topicWork.auditTyped
+//	     match its log exactly                                      topicWork.auditTyped
 //	I32  the changes in a feed amount to the version it has reached topicWork.auditFeed
 package sim

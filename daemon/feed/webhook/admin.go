@@ -20,7 +20,7 @@ import (
 	"github.com/tarnlake/tarn/internal/sql"
 )
 
-// Limits for a definition, in bytes. The key lengths are those of Standard Webhooks.
+// Size limits for a webhook definition, in bytes. The key lengths follow the Standard Webhooks specification.
 const (
 	maxTextBytes = 4096
 	minKeyBytes  = 24

@@ -34,7 +34,7 @@ func newClient() *http.Client {
 	return &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// checkAddress rejects addresses that no receiver has, such as that of a cloud's metadata service.
+// checkAddress rejects invalid destination addresses, such as a cloud metadata endpoint.
 func checkAddress(a netip.Addr) error {
 	a = a.Unmap()
 	if a.IsLinkLocalUnicast() || a.IsMulticast() || a.IsUnspecified() {

@@ -191,7 +191,7 @@ func keyColumns(t *catalog.Snapshot, rows arrow.RecordBatch) (columns []arrow.Ar
 	return columns
 }
 
-// delete applies some of the deletes. A tombstone has no sequence value, so it gets that of the row that it deletes.
+// delete applies some of the deletes. A tombstone has no sequence value, so it takes the deleted row's sequence value.
 func (c *chunk) delete(ctx context.Context, deletes []int32) error {
 	if len(deletes) == 0 || c.table.Options.SequenceBy == "" {
 		return c.change(ctx, c.table.Name, wire.ModeDelete, c.Deletes, deletes)

@@ -30,7 +30,7 @@ const (
 type laterOffsets [Superseded + 1]int64
 
 // Compare returns the currency of some old records of a partition. later yields the partition's records from the first old record on, in
-// any order; counts selects those that are not waiting for a replay. With a sequence column the table itself orders upserts.
+// any order; counts selects the records that are not waiting for a replay. With a sequence column the table itself orders upserts.
 func (w *Writer) Compare(t *catalog.Snapshot, old arrow.RecordBatch, later iter.Seq2[arrow.RecordBatch, error], counts func(offset int64) bool) ([]Currency, error) {
 	keys, err := w.newKeyReader(t)
 	if err != nil {
