@@ -45,8 +45,10 @@ func (ts *TableStore) set(t *table) {
 	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)
 	}
-	ts.indexTopic(t.id, t.options.IsTopic() || wire.IsFeed(t.name))
+	ts.indexTopic(t.id, t.isTopicOrFeed())
 }
+
+func (t *table) isTopicOrFeed() bool { return t.options.IsTopic() || wire.IsFeed(t.name) }
 
 func (ts *TableStore) indexTopic(id TableID, isTopic bool) {
 	switch {
