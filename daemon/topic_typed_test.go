@@ -143,6 +143,24 @@ func TestDebeziumTopic(t *testing.T) {
 	r.want("SELECT id FROM t", "5")
 }
 
+func TestPlaceholderAfterRejectedRecord(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n SMALLINT, body TEXT) WITH (topic = 'debezium')")
+	const unchanged = "__debezium_unavailable_value"
+	update := func(id, n int, body string) string {
+		return fmt.Sprintf(`{"id": %d}={"op": "u", "after": {"id": %[1]d, "n": %d, "body": %q}}`, id, n, body)
+	}
+	k.produce("t", anonymous, keyed(update(1, 0, "old"), update(2, 0, "old"), update(3, 0, "old")))
+	k.produce("t", anonymous, keyed(update(1, 1e6, "new"), update(1, 1, unchanged), update(2, 1e6, "new")))
+	k.produce("t", anonymous, keyed(update(2, 2, unchanged), update(3, 3, unchanged)))
+	r.want("SELECT * FROM t ORDER BY id", "1|0|old 2|0|old 3|3|old")
+
+	r.want("SELECT count(*) FROM t$rejects", "4")
+	r.runAll("ALTER TABLE t ALTER COLUMN n TYPE BIGINT")
+	r.wantReplayed(wire.Replayed{Applied: 4})
+	r.want("SELECT * FROM t ORDER BY id", "1|1|new 2|2|new 3|3|old")
+	r.want("SELECT count(*) FROM t$rejects", "0")
+}
+
 func TestTypedTopicRights(t *testing.T) {
 	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t (id BIGINT, email TEXT) WITH (topic = 'json'); CREATE TABLE k (id BIGINT PRIMARY KEY) WITH (topic = 'json');
 		CREATE USER app; CREATE USER ana; CREATE USER bob; GRANT INSERT ON t, k TO app; GRANT SELECT ON t TO ana; GRANT SELECT (id) ON t TO bob`)

@@ -167,3 +167,34 @@ func (t rangeTaker) texts() (offsets, text *memory.Buffer, err error) {
 	}
 	return memory.NewBufferBytes(bytesOf(ends)), memory.NewBufferBytes(bytes.Join(pieces, nil)), nil
 }
+
+// TakeColumns is Take for several columns. The results have garbage-collected memory.
+func TakeColumns(columns []arrow.Array, rows []int32) (taken []arrow.Array, err error) {
+	taken = make([]arrow.Array, len(columns))
+	for i, c := range columns {
+		taken[i], err = Take(memory.DefaultAllocator, c, rows)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return taken, nil
+}
+
+// ConcatenateColumns joins at least one group of columns with the same types. The result is the only group, or has garbage-collected memory.
+func ConcatenateColumns(groups [][]arrow.Array) (columns []arrow.Array, err error) {
+	if len(groups) == 1 {
+		return groups[0], nil
+	}
+	columns = make([]arrow.Array, len(groups[0]))
+	parts := make([]arrow.Array, len(groups))
+	for i := range columns {
+		for k, group := range groups {
+			parts[k] = group[i]
+		}
+		columns[i], err = array.Concatenate(parts, memory.DefaultAllocator)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return columns, nil
+}

@@ -94,9 +94,6 @@ func (r *eventReader) read(rows batches) error {
 		if err != nil {
 			return err
 		}
-		if last := batch.Column(int(batch.NumCols()) - 1); last.DataType().ID() != arrow.BOOL {
-			return fault.Errorf(fault.InvalidArgument, "the condition is not of the type BOOLEAN")
-		}
 		if !r.add(batch) {
 			return nil
 		}

@@ -140,14 +140,11 @@ func (w *writer) write(commit catalog.Commit, batch arrow.RecordBatch, changes [
 		own.Field(3).(*array.Int64Builder).Append(c.offset)
 	}
 
-	all := slices.Clone(own.NewRecordBatch().Columns())
-	for _, column := range batch.Columns() {
-		taken, err := schema.Take(memory.DefaultAllocator, column, rows)
-		if err != nil {
-			return err
-		}
-		all = append(all, taken)
+	taken, err := schema.TakeColumns(batch.Columns(), rows)
+	if err != nil {
+		return err
 	}
+	all := slices.Concat(own.NewRecordBatch().Columns(), taken)
 	return w.load.Write(w.ctx, array.NewRecordBatch(columns, all, int64(len(rows))), 0)
 }
 

@@ -24,18 +24,6 @@ func repeat(value arrow.Array, n int) (arrow.Array, error) {
 	return schema.Take(mem, value, make([]int32, n))
 }
 
-// take returns the given rows of each column.
-func take(columns []arrow.Array, rows []int32) (taken []arrow.Array, err error) {
-	taken = make([]arrow.Array, len(columns))
-	for i, c := range columns {
-		taken[i], err = schema.Take(mem, c, rows)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return taken, nil
-}
-
 // scattered collects rows that arrive in groups and out of order.
 type scattered struct {
 	groups    [][]arrow.Array // the columns of each group
@@ -62,30 +50,11 @@ func (s *scattered) gather(limit int) ([]arrow.Array, error) {
 		}
 	}
 
-	all, err := concatenate(s.groups)
+	all, err := schema.ConcatenateColumns(s.groups)
 	if err != nil {
 		return nil, err
 	}
-	return take(all, rows)
-}
-
-// concatenate joins groups of rows that have the same column types. There must be a group.
-func concatenate(groups [][]arrow.Array) (columns []arrow.Array, err error) {
-	if len(groups) == 1 {
-		return groups[0], nil
-	}
-	columns = make([]arrow.Array, len(groups[0]))
-	parts := make([]arrow.Array, len(groups))
-	for i := range columns {
-		for k, group := range groups {
-			parts[k] = group[i]
-		}
-		columns[i], err = array.Concatenate(parts, mem)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return columns, nil
+	return schema.TakeColumns(all, rows)
 }
 
 // pick returns the values at the given indexes.

@@ -59,7 +59,7 @@ func (u *conflictUpdate) unchanged(p *rowPlan, f schema.Field) columnSource {
 // stored, because the existing rows in pairs may be masked.
 func (u *conflictUpdate) apply(ctx context.Context, pairs, stored []arrow.Array, f func(updated arrow.RecordBatch, rows []int32) error) error {
 	update := func(computed []arrow.Array, rows []int32) error {
-		existing, err := take(stored, rows)
+		existing, err := schema.TakeColumns(stored, rows)
 		if err != nil {
 			return err
 		}

@@ -86,7 +86,7 @@ func addWanted(found *scattered, batch arrow.RecordBatch, positions map[int64]in
 			at = append(at, position)
 		}
 	}
-	columns, err := take(batch.Columns()[1:], rows)
+	columns, err := schema.TakeColumns(batch.Columns()[1:], rows)
 	found.add(columns, at)
 	return err
 }

@@ -142,7 +142,7 @@ func (n *Node) applyClause(ctx context.Context, load *ingest.Load, action sql.Me
 	if len(rows) == 0 {
 		return nil
 	}
-	columns, err := take(columns, rows)
+	columns, err := schema.TakeColumns(columns, rows)
 	if err != nil {
 		return err
 	}

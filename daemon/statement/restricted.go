@@ -69,7 +69,7 @@ func (n *Node) modifyRestricted(ctx context.Context, load *ingest.Load, m *sql.M
 			return err
 		}
 
-		computed, err := take(batch.Columns()[1:], kept)
+		computed, err := schema.TakeColumns(batch.Columns()[1:], kept)
 		if err != nil {
 			return err
 		}

@@ -91,7 +91,7 @@ func (u *upserter) flush(ctx context.Context) error {
 	if u.pending == nil {
 		return nil
 	}
-	proposed, err := concatenate(u.pending)
+	proposed, err := schema.ConcatenateColumns(u.pending)
 	if err == nil {
 		err = u.load.VerifyPolicy(wire.Insert, proposed) // as in PostgreSQL, also the rows that have a conflict
 	}
@@ -119,7 +119,7 @@ func (u *upserter) flush(ctx context.Context) error {
 	}
 
 	var written scattered
-	inserted, err := take(proposed, fresh)
+	inserted, err := schema.TakeColumns(proposed, fresh)
 	written.add(inserted, fresh)
 	if err == nil && conflicting != nil {
 		err = u.updateRows(ctx, proposed, ids, conflicting, &written)
@@ -142,7 +142,7 @@ func (u *upserter) flush(ctx context.Context) error {
 // updateRows applies DO UPDATE to the conflicting proposed rows: it deletes the existing rows, and adds their new values to
 // written. ids has the existing row's id for each proposed row.
 func (u *upserter) updateRows(ctx context.Context, proposed []arrow.Array, ids []int64, conflicting []int32, written *scattered) error {
-	excluded, err := take(proposed, conflicting)
+	excluded, err := schema.TakeColumns(proposed, conflicting)
 	if err != nil {
 		return err
 	}

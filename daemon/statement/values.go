@@ -143,7 +143,7 @@ func (n *Node) assignValues(t *catalog.Snapshot, c *valuesColumn, rows int) (arr
 		if len(same.positions) == 0 {
 			continue
 		}
-		values, err := concatenate(same.groups)
+		values, err := schema.ConcatenateColumns(same.groups)
 		if err != nil {
 			return nil, err
 		}

@@ -6,7 +6,6 @@ import (
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -111,9 +110,9 @@ func (r *replay) step(ctx context.Context, table catalog.TableID) error {
 
 // apply replays the records before next, unless that could undo a later record.
 func (r *replay) apply(ctx context.Context, c *converter, t *Topic, records arrow.RecordBatch, next int64) (counts wire.Replayed, err error) {
-	currency := make([]typed.Currency, records.NumRows())
+	staleness := make([]typed.Staleness, records.NumRows())
 	if typed.DependsOnOrder(t.Source) {
-		currency, err = r.compare(ctx, c, t, records)
+		staleness, err = r.compare(ctx, c, t, records)
 		if err != nil {
 			return counts, err
 		}
@@ -122,7 +121,7 @@ func (r *replay) apply(ctx context.Context, c *converter, t *Topic, records arro
 	var rows []int32
 	stay := map[int64]bool{}
 	for row, offset := range records.Column(1).(*array.Int64).Int64Values() {
-		switch currency[row] {
+		switch staleness[row] {
 		case typed.Doubtful:
 			stay[offset] = true
 		case typed.Superseded:
@@ -147,7 +146,7 @@ func (r *replay) apply(ctx context.Context, c *converter, t *Topic, records arro
 }
 
 // compare compares rejected records with the later records in the log. A record is doubtful if any of these was deleted.
-func (r *replay) compare(ctx context.Context, c *converter, t *Topic, records arrow.RecordBatch) ([]typed.Currency, error) {
+func (r *replay) compare(ctx context.Context, c *converter, t *Topic, records arrow.RecordBatch) ([]typed.Staleness, error) {
 	end := t.applied(r.partition)
 	rejected, err := r.offsetsIn(ctx, t.Rejects(), end)
 	if err != nil {
@@ -160,13 +159,13 @@ func (r *replay) compare(ctx context.Context, c *converter, t *Topic, records ar
 	missing := roaring64.Flip(roaring64.Or(logged, rejected), uint64(r.next), uint64(max(r.next, end)))
 
 	later := r.Rows(ctx, stream.Query(t.Table, between(r.partition, r.next, end), recordColumns...))
-	currency, err := c.Compare(t.Source, records, later, func(offset int64) bool { return !rejected.Contains(uint64(offset)) })
-	for row := range currency {
+	staleness, err := c.Compare(t.Source, records, later, func(offset int64) bool { return !rejected.Contains(uint64(offset)) })
+	for row := range staleness {
 		if !missing.IsEmpty() && stream.NumberAt(records.Column(1), row) < int64(missing.Maximum()) {
-			currency[row] = max(currency[row], typed.Doubtful)
+			staleness[row] = max(staleness[row], typed.Doubtful)
 		}
 	}
-	return currency, err
+	return staleness, err
 }
 
 // offsetsIn returns the partition's offsets in a table, from the replay's next offset to end-1.
@@ -181,23 +180,4 @@ func (r *replay) offsetsIn(ctx context.Context, t *catalog.Snapshot, end int64) 
 		}
 	}
 	return offsets, nil
-}
-
-// concatenate joins batches with the same columns, and returns nil for no batches.
-func concatenate(parts []arrow.RecordBatch) (_ arrow.RecordBatch, err error) {
-	if len(parts) == 0 {
-		return nil, nil
-	}
-	columns := make([]arrow.Array, parts[0].NumCols())
-	for i := range columns {
-		var all []arrow.Array
-		for _, part := range parts {
-			all = append(all, part.Column(i))
-		}
-		columns[i], err = array.Concatenate(all, memory.DefaultAllocator)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return array.NewRecordBatch(parts[0].Schema(), columns, int64(columns[0].Len())), nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -193,16 +194,24 @@ func (s *Service) readRecords(ctx context.Context, t *catalog.Snapshot, p int32,
 	}
 	q := stream.Query(t, between(p, first, next), recordColumns...)
 	q.OrderBy = []expr.Order{{Expr: offsetColumn}}
-	var parts []arrow.RecordBatch
+	var fields *arrow.Schema
+	var parts [][]arrow.Array
 	for batch, err := range s.Rows(ctx, q) {
 		if err != nil {
 			return nil, 0, err
 		}
 		batch.Retain()
-		parts = append(parts, batch)
+		fields = batch.Schema()
+		parts = append(parts, batch.Columns())
 	}
-	all, err := concatenate(parts)
-	return all, next, err
+	if parts == nil {
+		return nil, next, nil
+	}
+	columns, err := schema.ConcatenateColumns(parts)
+	if err != nil {
+		return nil, 0, err
+	}
+	return array.NewRecordBatch(fields, columns, int64(columns[0].Len())), next, nil
 }
 
 var recordColumns = []*expr.Expr{partitionColumn, offsetColumn, timestampColumn, keyColumn, valueColumn, headersColumn}

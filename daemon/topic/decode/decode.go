@@ -17,6 +17,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/files/source"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -29,9 +30,6 @@ const (
 	Debezium = "debezium"
 )
 
-// Formats lists the values of Config.Format.
-var Formats = []string{JSON, Avro, Protobuf, Debezium}
-
 // Record is a Kafka record. A nil key or value is null.
 type Record struct {
 	Key, Value []byte
@@ -40,7 +38,7 @@ type Record struct {
 
 // Config describes a topic's format and table.
 type Config struct {
-	Format     string
+	Format     string         // one of wire.TypedFormats
 	Table      *schema.Schema // may have no fields
 	PrimaryKey []string
 
@@ -107,7 +105,7 @@ type Decoder struct {
 
 // New returns a decoder, or an error for an unknown format or key column.
 func New(c Config) (*Decoder, error) {
-	if !slices.Contains(Formats, c.Format) {
+	if !slices.Contains(wire.TypedFormats, c.Format) {
 		return nil, fmt.Errorf("unknown format %q; the formats are json, avro, protobuf and debezium", c.Format)
 	}
 	c.Table = cmp.Or(c.Table, &schema.Schema{})

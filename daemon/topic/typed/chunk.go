@@ -221,22 +221,11 @@ func Take(batch arrow.RecordBatch, rows []int32) (_ arrow.RecordBatch, err error
 	if len(rows) == int(batch.NumRows()) {
 		return batch, nil
 	}
-	columns, err := takeEach(batch.Columns(), rows)
+	columns, err := schema.TakeColumns(batch.Columns(), rows)
 	if err != nil {
 		return nil, err
 	}
 	return array.NewRecordBatch(batch.Schema(), columns, int64(len(rows))), nil
-}
-
-func takeEach(columns []arrow.Array, rows []int32) (taken []arrow.Array, _ error) {
-	for _, column := range columns {
-		some, err := schema.Take(mem, column, rows)
-		if err != nil {
-			return nil, err
-		}
-		taken = append(taken, some)
-	}
-	return taken, nil
 }
 
 func (c *chunk) truncate(ctx context.Context) error {
@@ -254,7 +243,7 @@ func (c *chunk) writeRejects(ctx context.Context) error {
 		return nil
 	}
 	records := slices.Sorted(maps.Keys(c.rejects))
-	columns, err := takeEach(c.records.Columns()[:recordColumns], records)
+	columns, err := schema.TakeColumns(c.records.Columns()[:recordColumns], records)
 	if err != nil {
 		return err
 	}

@@ -71,6 +71,9 @@ func (c *chunk) fillUnchanged(ctx context.Context) error {
 	if c.Unchanged == nil {
 		return nil
 	}
+	if err := c.rejectAfterRejected(ctx); err != nil {
+		return err
+	}
 	predecessors, stored, err := c.predecessors(ctx)
 	if err != nil {
 		return err
@@ -154,7 +157,7 @@ func (c *chunk) previousKeys() ([]arrow.Array, error) {
 			return nil, err
 		}
 	}
-	return takeEach(keys, sources)
+	return schema.TakeColumns(keys, sources)
 }
 
 // lookUp reads the table's rows for some rows of key columns. stored is nil if no key exists, and indexes maps the rows whose key exists to
@@ -167,7 +170,7 @@ func (c *chunk) lookUp(ctx context.Context, keys []arrow.Array, rows []int32) (s
 	if err != nil {
 		return nil, nil, err
 	}
-	keys, err = takeEach(keys, rows)
+	keys, err = schema.TakeColumns(keys, rows)
 	if err != nil {
 		return nil, nil, err
 	}

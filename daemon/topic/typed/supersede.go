@@ -16,22 +16,22 @@ func DependsOnOrder(t *catalog.Snapshot) bool {
 	return len(t.Options.PrimaryKey) > 0 || t.Options.Topic.Format == decode.Debezium
 }
 
-// Currency says whether an old record may still be applied.
-type Currency uint8
+// Staleness says whether an old record may still be applied.
+type Staleness uint8
 
-// Values of Currency.
+// Values of Staleness.
 const (
-	Current    Currency = iota
-	Doubtful            // a later record has its key, but may have been discarded, or has only some values
-	Superseded          // a later record has replaced or deleted its key
+	Current    Staleness = iota
+	Doubtful             // a later record has its key, but may have been discarded, or has only some values
+	Superseded           // a later record has replaced or deleted its key
 )
 
-// laterOffsets has for each Currency the last offset of a record that gives earlier records that currency.
+// laterOffsets has for each Staleness the last offset of a record that gives earlier records that staleness.
 type laterOffsets [Superseded + 1]int64
 
-// Compare returns the currency of some old records of a partition. later yields the partition's records from the first old record on, in
+// Compare returns the staleness of some old records of a partition. later yields the partition's records from the first old record on, in
 // any order; counts selects the records that are not waiting for a replay. With a sequence column the table itself orders upserts.
-func (w *Writer) Compare(t *catalog.Snapshot, old arrow.RecordBatch, later iter.Seq2[arrow.RecordBatch, error], counts func(offset int64) bool) ([]Currency, error) {
+func (w *Writer) Compare(t *catalog.Snapshot, old arrow.RecordBatch, later iter.Seq2[arrow.RecordBatch, error], counts func(offset int64) bool) ([]Staleness, error) {
 	keys, err := w.newKeyReader(t)
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func (w *Writer) Compare(t *catalog.Snapshot, old arrow.RecordBatch, later iter.
 		})
 	}
 
-	all := make([]Currency, old.NumRows())
+	all := make([]Staleness, old.NumRows())
 	keys.each(old, func(r keyedRecord) {
 		switch last := byKey[r.key]; {
 		case r.offset < max(lastTruncate, last[Superseded]):
@@ -100,7 +100,7 @@ type keyedRecord struct {
 	offset                       int64
 	key                          schema.RowHash
 	hasKey, isDelete, isTruncate bool
-	effect                       Currency // on earlier records with its key
+	effect                       Staleness // on earlier records with its key
 }
 
 // each visits the records whose key can be decoded, in any order.
@@ -131,8 +131,8 @@ func (k keyReader) each(batch arrow.RecordBatch, visit func(keyedRecord)) {
 	visitAll(changes.Truncates, nil, keyedRecord{isTruncate: true})
 }
 
-func (k keyReader) effectsOf(records []decode.Record) []Currency {
-	effects := slices.Repeat([]Currency{Superseded}, len(records))
+func (k keyReader) effectsOf(records []decode.Record) []Staleness {
+	effects := slices.Repeat([]Staleness{Superseded}, len(records))
 	changes := k.rows.Decode(records)
 	for _, r := range changes.Rejects {
 		effects[r.Record] = Doubtful

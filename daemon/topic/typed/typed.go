@@ -172,11 +172,12 @@ func chunks(records arrow.RecordBatch, size int) iter.Seq[arrow.RecordBatch] {
 
 // Columns of a batch of records.
 const (
-	offsetColumn  = 1
-	keyColumn     = 3
-	valueColumn   = 4
-	headersColumn = 5
-	recordColumns = 6
+	partitionColumn = 0
+	offsetColumn    = 1
+	keyColumn       = 3
+	valueColumn     = 4
+	headersColumn   = 5
+	recordColumns   = 6
 )
 
 // recordsOf returns the records of a batch. They refer to its memory.

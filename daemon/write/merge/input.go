@@ -71,16 +71,7 @@ func (in *input) live(cols []arrow.Array) ([]arrow.Array, error) {
 	if some, err := in.deleted.Remove(in.next, &left); !some || err != nil {
 		return cols, err
 	}
-
-	rows := left.Rows()
-	for i, c := range cols {
-		var err error
-		cols[i], err = schema.Take(memory.DefaultAllocator, c, rows)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return cols, nil
+	return schema.TakeColumns(cols, left.Rows())
 }
 
 // typesOf returns a column's type history, through which its values are converted.
