@@ -9,13 +9,12 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
 
-// concatenated yields the input segments' rows one segment after the other, for a table without a sort key. It records each
+// concatenated yields the input segments' rows one segment after the other, if that is their sort order; see areInOrder. It records each
 // row's input in sources.
 func concatenated(ctx context.Context, as *arrow.Schema, inputs []*input, sources *rowSources) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
@@ -213,22 +212,13 @@ func (s *kWayMerge) gather(runs []*cursor, positions []int32) (arrow.RecordBatch
 		parts[i] = c.run()
 	}
 
-	cols := make([]arrow.Array, s.as.NumFields())
-	for i := range cols {
-		column := make([]arrow.Array, len(runs))
-		for k := range parts {
-			column[k] = parts[k][i]
-		}
-		joined, err := array.Concatenate(column, memory.DefaultAllocator)
-		if err != nil {
-			return nil, err
-		}
-		cols[i], err = schema.Take(memory.DefaultAllocator, joined, positions)
-		if err != nil {
-			return nil, err
-		}
+	cols, err := schema.ConcatenateColumns(parts)
+	if err == nil {
+		cols, err = schema.TakeColumns(cols, positions)
 	}
-
+	if err != nil {
+		return nil, err
+	}
 	return batchOf(s.as, cols), nil
 }
 

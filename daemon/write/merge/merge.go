@@ -209,7 +209,7 @@ func (m *Merger) rows(ctx context.Context, out *output, p Part) (Part, []catalog
 		from = append(from, catalog.Input{ID: s.ID, Merged: o.Merged})
 	}
 
-	if len(t.SortBy) == 0 {
+	if areInOrder(t.Schema, t.SortBy, p.Inputs) {
 		out.took(inputs)
 		return p, from, concatenated(ctx, as, inputs, out.sources), nil
 	}

@@ -237,14 +237,14 @@ func (m *Merger) policy(view *catalog.State, known destinations, t *catalog.Snap
 	p.WaitedLongEnough = m.waitedLongEnough
 	skipped := m.skippedNow()
 	held := view.HeldVersion(t.ID, time.Now())
-	p.Skip = func(t catalog.TableID, partition string, s *catalog.Segment) bool {
+	p.Skip = func(id catalog.TableID, partition string, s *catalog.Segment) bool {
 		if _, out := skipped[s.ID]; out || s.Added <= held { // a statement is about to change it
 			return true
 		}
-		if p.tier(s) == FinalLevel { // stripes are formed of several partitions
+		if p.tier(t, s) == FinalLevel { // stripes are formed of several partitions
 			partition = ""
 		}
-		return own && ingest.OwnerOf(to.owners, t, partition) != m.Node
+		return own && ingest.OwnerOf(to.owners, id, partition) != m.Node
 	}
 	return p
 }

@@ -21,7 +21,7 @@ const (
 	maxInputs = 64 // inputs of one merge; each is an open file with a block in memory
 	maxTotal  = 8  // size limit for the inputs of one merge, in targets
 
-	// A topic is read by offset, so it can have more segments, and its records are merged less often.
+	// A topic commits many times a second, and its segments have disjoint offsets and times. So it has more segments, and is merged less often.
 	topicFanIn       = 32
 	topicCompression = 4         // of a merged segment, relative to the uncompressed level 0 segments
 	minUncompressed  = 256 << 10 // bytes from which such a segment is compressed even if it stays alone
@@ -106,15 +106,18 @@ func (p Policy) hasMergeable(sum catalog.Totals) bool { return sum.Smallest < p.
 
 // tier returns a segment's size tier for size-tiered merging, not its storage tier. It is never below the segment's
 // level, so each merge moves its rows to a higher size tier.
-func (p Policy) tier(s *catalog.Segment) int {
-	if s.Level >= FinalLevel || s.Bytes >= p.full() {
+func (p Policy) tier(t *catalog.Snapshot, s *catalog.Segment) int {
+	switch {
+	case s.Level >= FinalLevel || s.Bytes >= p.full():
 		return FinalLevel
+	case s.Level == 0 && t.Options.IsTopic(): // consecutive commits are merged, so that the outputs do not overlap
+		return 0
 	}
-	t := 5
-	for size := p.Target / fanIn; t > 0 && s.Bytes < size; size /= fanIn {
-		t--
+	tier := 5
+	for size := p.Target / fanIn; tier > 0 && s.Bytes < size; size /= fanIn {
+		tier--
 	}
-	return max(t, s.Level)
+	return max(tier, s.Level)
 }
 
 // levelOf returns the level for the output segments of a merge in a size tier.
@@ -135,7 +138,7 @@ type tierBucket struct {
 func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]*catalog.Segment {
 	all := map[tierBucket][]*catalog.Segment{}
 	for s := range t.All() {
-		tier := p.tier(s)
+		tier := p.tier(t, s)
 		if tier < from || tier >= to {
 			continue
 		}
@@ -147,18 +150,23 @@ func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]
 	return all
 }
 
+// isEventLog reports whether a table is a topic whose rows are only appended.
+func isEventLog(t *catalog.Snapshot) bool {
+	return t.Options.IsTopic() || t.Options.IsTypedTopic() && len(t.Options.PrimaryKey)+len(t.PartitionBy) == 0
+}
+
 // isDue reports whether the segments of a size tier are enough for a merge.
 func (p Policy) isDue(t *catalog.Snapshot, segments []*catalog.Segment) bool {
 	if len(segments) < fanIn {
 		return false
 	}
-	if !t.Options.IsTopic() || len(segments) >= topicFanIn {
+	if !isEventLog(t) || len(segments) >= topicFanIn {
 		return true
 	}
 	weight := int64(0)
 	for _, s := range segments {
 		weight += s.Bytes
-		if s.Level == 0 { // it wastes space while it waits
+		if s.Level == 0 && t.Options.IsTopic() { // it wastes space while it waits
 			weight += (topicCompression - 1) * s.Bytes
 		}
 	}

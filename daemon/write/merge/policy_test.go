@@ -69,7 +69,7 @@ func (l *ledger) step(t *rapid.T, from, to int) bool {
 			t.Fatalf("inputs are not in the order of commit")
 		}
 		for _, s := range p.Inputs {
-			if schema.PartitionKey(s.Partition) != schema.PartitionKey(p.Values) || l.policy.tier(s) != job.Tier || l.striped[s.ID] && !l.misplaced[s.ID] {
+			if schema.PartitionKey(s.Partition) != schema.PartitionKey(p.Values) || l.policy.tier(l.t, s) != job.Tier || l.striped[s.ID] && !l.misplaced[s.ID] {
 				t.Fatalf("segment %+v in a merge of tier %d of %v", s, job.Tier, p.Values)
 			}
 			i := slices.Index(l.t.Segments(), s)
@@ -117,7 +117,7 @@ func (l *ledger) check(t *rapid.T, partitions int, steps float64) {
 	rows := int64(0)
 	for _, s := range l.t.Segments() {
 		rows += s.Rows
-		if tier := l.policy.tier(s); tier < FinalLevel {
+		if tier := l.policy.tier(l.t, s); tier < FinalLevel {
 			tierBuckets[tierBucket{schema.PartitionKey(s.Partition), tier}]++
 		} else if !l.striped[s.ID] {
 			loose++

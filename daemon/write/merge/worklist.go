@@ -61,7 +61,7 @@ func (w *worklist) noteAdded(t *catalog.Snapshot) {
 		return
 	}
 	for seg := range t.Where(func(sum catalog.Totals) bool { return sum.ChangedAfter(since) && w.policy.hasMergeable(sum) }) {
-		if tier := w.policy.tier(seg); w.from <= tier && tier < w.to {
+		if tier := w.policy.tier(t, seg); w.from <= tier && tier < w.to {
 			note(seg.Partition)
 		}
 	}
@@ -93,7 +93,7 @@ func (w *worklist) fillsTier(t *catalog.Snapshot, segments []*catalog.Segment) b
 	}
 	var tiers [FinalLevel + 1][]*catalog.Segment
 	for _, seg := range segments {
-		tier := w.policy.tier(seg)
+		tier := w.policy.tier(t, seg)
 		tiers[tier] = append(tiers[tier], seg)
 	}
 	return slices.ContainsFunc(tiers[w.from:w.to], func(tier []*catalog.Segment) bool { return w.policy.isDue(t, tier) })
