@@ -59,6 +59,9 @@ type Choices struct {
 // Choices returns a closed Writer's encoding choices, for other Writers with the same schema.
 func (w *Writer) Choices() Choices { return Choices{w.memory, w.unlisted} }
 
+// Encodings returns the choices without those of indexes, which hold only for segments of a similar size.
+func (c Choices) Encodings() Choices { return Choices{columns: c.columns} }
+
 // listed reports whether a column's distinct-value index is worth building: false if the earlier Writer found it too large.
 func (c Choices) listed(column int) bool { return column >= len(c.unlisted) || !c.unlisted[column] }
 

@@ -35,6 +35,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/lru"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -76,6 +77,7 @@ type Ingester struct {
 	loads    atomic.Int64 // running
 	running  *share.Pool  // semaphore for running loads
 	cpus     processors   // limits the CPU use of loads
+	choices  *lru.Cache[choiceKey, format.Choices]
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -94,7 +96,7 @@ func New(cfg Config) *Ingester {
 	g := &Ingester{
 		Config: cfg, groups: map[catalog.TableID]*group{}, locks: map[catalog.TableID]chan struct{}{},
 		appends: newWorkMemory(cfg.Memory / 4), slices: newWorkMemory(cfg.Memory / 4), running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
-		cpus: newProcessors(), forwards: newWorkMemory(cfg.Memory / 8),
+		cpus: newProcessors(), forwards: newWorkMemory(cfg.Memory / 8), choices: lru.New[choiceKey, format.Choices](cfg.Memory / 32),
 	}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	return g

@@ -65,6 +65,7 @@ type partitionWriter struct {
 
 	choices    format.Choices // encodings of a finished segment, reused by later segments
 	choiceRows int64          // rows of that segment
+	recent     format.Choices // from before the load
 
 	group *errgroup.Group
 	ctx   context.Context // of tasks: ends when one fails
@@ -102,6 +103,7 @@ type task struct {
 
 func newPartitionWriter(ctx context.Context, g *Ingester, t *catalog.Snapshot, written func(*newSegment) error) partitionWriter {
 	f := partitionWriter{g: g, table: t, written: written, maxOpen: segmentsOpen, parts: map[string]*openPartition{}, passed: map[string]bool{}}
+	f.recent = g.recentChoices(t)
 	f.group, f.ctx = errgroup.WithContext(ctx)
 	return f
 }
@@ -376,10 +378,13 @@ func (f *partitionWriter) learn(s *openSegment) {
 
 // choicesFor returns the encoding choices for a partition's new segment.
 func (f *partitionWriter) choicesFor(p *openPartition) format.Choices {
-	if f.outgrowsChoices(int64(p.rows)) {
-		return format.Choices{}
+	switch rows := int64(p.rows); {
+	case !f.outgrowsChoices(rows):
+		return f.choices
+	case isChoiceSample(rows):
+		return f.recent
 	}
-	return f.choices
+	return format.Choices{}
 }
 
 // outgrowsChoices reports whether a segment is much larger than the source of the choices, and so may have room for more indexes.

@@ -28,7 +28,15 @@ import (
 // writeSegment writes batches of one partition as one durable segment, sorted by the sort
 // key of the table. No version refers to the segment yet.
 func (g *Ingester) writeSegment(ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch) (*newSegment, error) {
-	s, err := g.openSegment(t, from, format.Choices{})
+	var like format.Choices
+	rows := int64(0)
+	for _, b := range batches {
+		rows += b.NumRows()
+	}
+	if isChoiceSample(rows) {
+		like = g.recentChoices(t)
+	}
+	s, err := g.openSegment(t, from, like)
 	if err != nil {
 		return nil, err
 	}
@@ -226,6 +234,7 @@ func (s *openSegment) finish() (err error) {
 		return storeError(err)
 	}
 	s.summary = &summary
+	s.keepChoices()
 	return nil
 }
 
