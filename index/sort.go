@@ -15,36 +15,52 @@ import (
 
 // IsSorted reports whether the rows of all batches are in sort key order.
 func (o Order) IsSorted(batches []arrow.RecordBatch) bool {
-	var prefixes []uint64
-	var last, key []byte
+	var last []byte
 	for _, batch := range batches {
 		if batch.NumRows() == 0 {
 			continue
 		}
 		cols := batch.Columns()
-		key = o.AppendKey(key[:0], cols, 0)
-		if bytes.Compare(last, key) > 0 {
+		if bytes.Compare(last, o.AppendKey(nil, cols, 0)) > 0 || !o.isSorted(cols, nil) {
 			return false
 		}
-
-		var exact bool
-		prefixes, exact = o.appendPrefixes(prefixes[:0], cols)
-		if !slices.IsSorted(prefixes) {
-			return false
-		}
-		for row := 1; !exact && row < len(prefixes); row++ {
-			if prefixes[row-1] != prefixes[row] {
-				continue
-			}
-			last = o.AppendKey(last[:0], cols, row-1)
-			key = o.AppendKey(key[:0], cols, row)
-			if bytes.Compare(last, key) > 0 {
-				return false
-			}
-		}
-		last = o.AppendKey(last[:0], cols, len(prefixes)-1)
+		last = o.AppendKey(last[:0], cols, int(batch.NumRows())-1)
 	}
 	return true
+}
+
+// isSorted compares some rows with their predecessors, one sort column at a time. nil stands for all rows.
+func (o Order) isSorted(cols []arrow.Array, rows []int32) bool {
+	prefixes, exact := o[:1].appendPrefixes(nil, cols)
+	if rows == nil && exact && len(o) == 1 {
+		return slices.IsSorted(prefixes)
+	}
+	if rows == nil {
+		rows = make([]int32, len(prefixes)-1)
+		for i := range rows {
+			rows[i] = int32(i + 1)
+		}
+	}
+
+	ties := rows[:0]
+	for _, row := range rows {
+		if prefixes[row-1] > prefixes[row] {
+			return false
+		}
+		if prefixes[row-1] == prefixes[row] {
+			ties = append(ties, row)
+		}
+	}
+	if exact || len(ties) == 0 {
+		return len(ties) == 0 || len(o) == 1 || o[1:].isSorted(cols, ties)
+	}
+
+	var last, key []byte
+	return !slices.ContainsFunc(ties, func(row int32) bool {
+		last = o.AppendKey(last[:0], cols, int(row)-1)
+		key = o.AppendKey(key[:0], cols, int(row))
+		return bytes.Compare(last, key) > 0
+	})
 }
 
 // Sort returns the row numbers of batches in sort key order. The rows of all batches are numbered consecutively. The sort is stable.

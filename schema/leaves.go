@@ -124,7 +124,8 @@ func (s slots) nulls(a arrow.Array) slots {
 // elements descends into a list during Dremel shredding: it returns an entry per list element, and a placeholder entry for each
 // null or empty list.
 func (s slots) elements(a array.ListLike) slots {
-	out := slots{maxDef: s.maxDef + 1, maxRep: s.maxRep + 1}
+	entries := len(s.at) // at least
+	out := slots{at: make([]int32, 0, entries), def: make([]uint8, 0, entries), rep: make([]uint8, 0, entries), maxDef: s.maxDef + 1, maxRep: s.maxRep + 1}
 	for i, at := range s.at {
 		def := uint8(0)
 		if s.def != nil {

@@ -121,8 +121,11 @@ func computedSize(a arrow.Array) (size TextSize, known bool) {
 	case *array.String:
 		return stringsSize(a)
 	case *array.Binary:
-		size = sumLengths(a, 2, func(i int) int { return 2 * a.ValueLen(i) })
-		return size.Plus(TextSize{CSV: sumLengths(a, 0, func(i int) int { return 2 * oneIf(a.ValueLen(i) == 0) }).CSV}), true
+		return blobsSize(a), true
+	case *array.List:
+		if a.ListValues().Len() == 0 {
+			return sumLengths(a, 0, func(int) int { return len("[]") }), true
+		}
 	}
 	if IsUUID(a.DataType()) {
 		return sumLengths(a, 2, func(int) int { return 36 }), true
@@ -147,6 +150,20 @@ func sumLengths(a arrow.Array, quotes int, length func(i int) int) TextSize {
 		}
 	}
 	return TextSize{int64(n), int64(n + quotes*(a.Len()-nulls))}
+}
+
+// blobsSize counts two hex digits for each byte. CSV quotes only an empty value.
+func blobsSize(a *array.Binary) TextSize {
+	if a.NullN() == a.Len() {
+		return TextSize{}
+	}
+	offsets := a.ValueOffsets()
+	empty := 0
+	size := sumLengths(a, 2, func(i int) int {
+		empty += oneIf(offsets[i] == offsets[i+1])
+		return 2 * int(offsets[i+1]-offsets[i])
+	})
+	return size.Plus(TextSize{CSV: int64(2 * empty)})
 }
 
 func intLength(v int64) int { return countDigits(magnitude(v)) + int(uint64(v)>>63) }

@@ -118,7 +118,10 @@ type appender struct {
 	*Service
 	table  catalog.TableID
 	queued chan struct{}
-	queue  []*Append // guarded by Service.mu
+
+	// Service.mu guards these.
+	queue   []*Append
+	fetched time.Time // by a consumer
 
 	// Only run uses these.
 	ends      []int64             // by partition, after the last commit

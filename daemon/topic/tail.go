@@ -1,10 +1,13 @@
 package topic
 
 import (
+	"time"
+
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// The leader keeps the newest batches as they were produced, so that a consumer that keeps up needs no scan.
+// The leader keeps the newest batches as they were produced, so that a consumer that keeps up needs no scan. A topic without
+// consumers is not cached.
 
 // tailKey identifies a batch. Any deletion in the table makes the cached batches unreachable.
 type tailKey struct {
@@ -22,9 +25,15 @@ type tailBatch struct {
 // tailEntryBytes is the cache's overhead for a batch.
 const tailEntryBytes = 256
 
+// consumerIdle is the time after a topic's last fetch at which its batches are no longer cached.
+const consumerIdle = time.Minute
+
 // publish caches the batches of a commit, and wakes the topic's consumers.
 func (w *appender) publish(r catalog.Result, batches []*Append) {
-	if r.Table != nil && r.Table.Version == r.Version { // otherwise a later version may have deleted them
+	w.mu.Lock()
+	hasConsumers := time.Since(w.fetched) < consumerIdle || w.watchers[w.table] != nil
+	w.mu.Unlock()
+	if hasConsumers && r.Table != nil && r.Table.Version == r.Version { // otherwise a later version may have deleted them
 		for _, a := range batches {
 			a.batch.SetBaseOffset(a.offset)
 			w.tail.Put(tailKey{w.table, r.Table.Commit.TotalDeleted, a.partition, a.offset}, tailBatch{a.batch.Bytes, a.batch.Count}, int64(len(a.batch.Bytes))+tailEntryBytes)
@@ -46,6 +55,7 @@ func (s *Service) ReadTail(t *Topic, partition int32, offset int64, limit int) (
 	if t.Table.Rules != nil && len(t.Table.Rules.Tags) > 0 {
 		return nil, nil
 	}
+	s.noteFetch(t.Table.ID)
 	for end := t.End(partition); offset < end; {
 		b, ok := s.tail.Get(tailKey{t.Table.ID, t.Table.Commit.TotalDeleted, partition, offset})
 		if ok && batches == nil && len(b.bytes) > limit {
@@ -58,6 +68,14 @@ func (s *Service) ReadTail(t *Topic, partition int32, offset int64, limit int) (
 		offset += int64(b.count)
 	}
 	return batches, nil
+}
+
+func (s *Service) noteFetch(table catalog.TableID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w := s.appenders[table]; w != nil {
+		w.fetched = time.Now()
+	}
 }
 
 // Watch signals c, whose capacity is 1, after each commit of this node to a topic, until stop is called.

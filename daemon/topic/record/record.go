@@ -44,6 +44,11 @@ type reader struct {
 func (in *reader) fail() { *in = reader{failed: true} }
 
 func (in *reader) varint() int64 {
+	if len(in.rest) > 0 && in.rest[0] < 0x80 {
+		b := int64(in.rest[0])
+		in.rest = in.rest[1:]
+		return b>>1 ^ -(b & 1)
+	}
 	v, n := binary.Varint(in.rest)
 	if n <= 0 {
 		in.fail()
