@@ -117,7 +117,7 @@ func BenchmarkProduce(b *testing.B) {
 				compare(b, name, &kafka, micros)
 				if name != "kafka" {
 					want(b, "rows", n.sql("SELECT count(*) FROM "+topic), fmt.Sprint(int(records)))
-					b.ReportMetric(100*number(n.sql("SELECT bytes FROM system.tables WHERE name = '"+topic+"'"))/bytes, "stored-%")
+					b.ReportMetric(100*number(n.sql("SELECT sum(bytes) FROM system.tables WHERE name IN ('"+topic+"', '"+topic+"$log')"))/bytes, "stored-%")
 				}
 			})
 		}
