@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"html/template"
+	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -162,10 +164,31 @@ func (v *visit) download(ctx context.Context, text, format string) error {
 	}
 	v.w.Header().Set("Content-Type", "application/octet-stream")
 	v.w.Header().Set("Content-Disposition", "attachment; filename=result."+format)
-	if _, err := (sink.Printer{Out: v.w, Format: format}).Print(rows.Schema(), rows.Batches(), -1); err != nil {
+	if _, err := (sink.Printer{Out: revocableWriter{v.w, rows}, Format: format}).Print(rows.Schema(), rows.Batches(), -1); err != nil {
 		panic(http.ErrAbortHandler)
 	}
 	return nil
+}
+
+// revocableWriter checks the user's access to a result before each 64 KiB, because Parquet buffers a whole row group.
+type revocableWriter struct {
+	out  io.Writer
+	rows *client.Result
+}
+
+// Write implements io.Writer.
+func (w revocableWriter) Write(p []byte) (written int, _ error) {
+	for chunk := range slices.Chunk(p, 64<<10) {
+		if err := w.rows.Reauthorize(); err != nil {
+			return written, err
+		}
+		n, err := w.out.Write(chunk)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
 }
 
 // complete returns the completions for the text before and after the cursor, as JSON.

@@ -137,11 +137,12 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 		return err
 	}
 
+	newest := s.catalog.View()
 	planning := s.queries.withOneState(ctx)
 	p, entry, err := s.queries.prepareCached(planning, t.GetTicket(), cancel)
 	defer entry.Close()
 	if err == nil {
-		err = s.queries.watchStatement(planning, p, entry, cancel, stream)
+		err = s.queries.watchStatement(planning, &p, entry, newest, cancel, stream)
 	}
 	var out grpc.ServerStream = &countedStream{contextStream{stream, ctx}, activity.Of(ctx)}
 	switch {
@@ -167,7 +168,7 @@ func (s *service) execute(ctx context.Context, cancel context.CancelCauseFunc, p
 	activity.Of(ctx).SetPlan(planOf(p))
 	switch {
 	case p.Change != nil:
-		err := s.statements.change(p.Statement, stream)
+		err := s.statements.change(p.Statement, p.watchResult, stream)
 		if err == nil && p.Change.Rights != nil {
 			s.checkpoint(ctx)
 		}

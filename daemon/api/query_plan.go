@@ -28,6 +28,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	fixed := *q
 	fixed.Now = cmp.Or(q.Now, time.Now())
 	if wire.IsSystemTable(q.Table) && access.IsClient(ctx) {
+		s.revocations.watchName(ctx, s.engine.Catalog.ViewIn(ctx), q.Table, evict)
 		p, err := s.system.plan(ctx, &fixed, evict)
 		return p, &fixed, err
 	}
@@ -36,6 +37,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 		return nil, nil, err
 	}
 	if v, ok := access.View(ctx, view, q.Table); ok && v.AsOwner {
+		s.revocations.watchName(ctx, view, v.Name, evict)
 		p, err := s.planOwnerView(ctx, v, &fixed, evict)
 		return p, &fixed, err
 	}
@@ -142,6 +144,8 @@ type prepared struct {
 	isJoined    bool       // see planJoins
 	sides       []string   // for EXPLAIN
 	branches    []prepared // for the EXPLAIN of a UNION ALL
+
+	watchResult func() error // authorizes the RETURNING rows of a write, until they are sent; nil: not needed
 }
 
 // prepare parses and plans a request. size is its length in bytes.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -53,7 +54,7 @@ func (s *queries) runAsOwner(ctx context.Context, v *wire.View, withRows bool) (
 		return s.system.keep(ctx, batch)
 	})
 	if err != nil {
-		return nil, nil, viewFailed(v, name, err)
+		return nil, nil, cmp.Or(endReason(ctx), viewFailed(v, name, err))
 	}
 	for i := range fields {
 		fields[i].ID = int32(i + 1)

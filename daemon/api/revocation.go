@@ -40,10 +40,10 @@ func isRevocable(ctx context.Context) bool {
 	return guarded && p.Issued() != auth.Admin
 }
 
-// baselineOf returns the baseline of a query that reads a catalog state.
-func baselineOf(ctx context.Context, view *catalog.State) access.Baseline {
-	if tx := replica.TransactionOf(ctx); tx != nil {
-		return access.Baseline{Names: view, Rules: tx.Newest()}
+// baselineOf returns the baseline of a query that reads a catalog state. newest is the newest committed state at its start.
+func baselineOf(ctx context.Context, view, newest *catalog.State) access.Baseline {
+	if replica.TransactionOf(ctx) != nil {
+		return access.Baseline{Names: view, Rules: newest}
 	}
 	return access.Baseline{Names: view, Rules: view}
 }
@@ -51,18 +51,26 @@ func baselineOf(ctx context.Context, view *catalog.State) access.Baseline {
 // watchScan watches the scan of a table that was authorized in a catalog state.
 func (r *revocations) watchScan(ctx context.Context, view *catalog.State, t *catalog.Snapshot, cancel func(error)) {
 	if isRevocable(ctx) {
-		start := baselineOf(ctx, view)
+		start := baselineOf(ctx, view, r.catalog.View())
 		r.watch(authorized{ctx, func() []wire.Read { return start.TableReads(ctx, t) }, cancel})
 	}
 }
 
-// watchStatement watches a client's query, whose result may outlast its scans, and answers wire.ReadsHeader. A write is not canceled,
-// because it may be committed.
-func (s *queries) watchStatement(ctx context.Context, p prepared, c cached, cancel func(error), stream grpc.ServerStream) (err error) {
+// watchName watches the read of a view or system table, which is materialized during planning. cancel is nil if the plan is not run.
+func (r *revocations) watchName(ctx context.Context, view *catalog.State, name string, cancel func(error)) {
+	if cancel != nil && isRevocable(ctx) {
+		start := baselineOf(ctx, view, r.catalog.View())
+		r.watch(authorized{ctx, func() []wire.Read { return start.Reads(ctx, []string{name}) }, cancel})
+	}
+}
+
+// watchStatement watches a client's query, whose result may outlast its scans, and answers wire.ReadsHeader. For a write it only sets
+// p.watchResult, because a commit must not be canceled. newest is the newest committed state before planning.
+func (s *queries) watchStatement(ctx context.Context, p *prepared, c cached, newest *catalog.State, cancel func(error), stream grpc.ServerStream) (err error) {
 	if !isRevocable(ctx) || auth.IsDelegated(ctx) {
 		return nil
 	}
-	names := sourceNames(p, c)
+	names := sourceNames(*p, c)
 	if len(names) == 0 {
 		return nil
 	}
@@ -74,10 +82,15 @@ func (s *queries) watchStatement(ctx context.Context, p prepared, c cached, canc
 		return err
 	}
 
-	start := baselineOf(ctx, view)
+	start := baselineOf(ctx, view, newest)
 	reads := func() []wire.Read { return start.Reads(ctx, names) }
 	if p.Change == nil {
 		s.revocations.watch(authorized{ctx, reads, cancel})
+	} else {
+		p.watchResult = func() error {
+			s.revocations.watch(authorized{ctx, reads, cancel})
+			return access.CheckReads(ctx, s.engine.Catalog.View(), reads())
+		}
 	}
 	if headerOf(ctx, wire.ReadsHeader) == "" {
 		return nil

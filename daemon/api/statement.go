@@ -42,8 +42,8 @@ type statements struct {
 	checkLogSpace func() error
 }
 
-// change runs a SQL statement that changes tables, and sends its row count or its RETURNING rows.
-func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_DoGetServer) error {
+// change runs a SQL statement that changes tables, and sends its row count or its RETURNING rows. watchResult may be nil.
+func (s *statements) change(parsed *sql.Statement, watchResult func() error, stream flight.FlightService_DoGetServer) error {
 	ctx, sent, err := sentAs(stream.Context(), parsed.Source.ID)
 	if err != nil {
 		return err
@@ -97,6 +97,9 @@ func (s *statements) change(parsed *sql.Statement, stream flight.FlightService_D
 	}
 	end() // the client may leave the result unread
 	found, batches, err := node.Result(ctx, receipt)
+	if err == nil && watchResult != nil {
+		err = watchResult()
+	}
 	if err == nil {
 		err = sendResult(ctx, s.sendTimeout, stream, withCommand(found, parsed), batches...)
 	}
