@@ -10,6 +10,7 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -22,6 +23,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // Lake is a node's access to tables. All fields are required. It is safe for concurrent use.
@@ -131,8 +133,17 @@ func NumberAt(column arrow.Array, row int) int64 {
 }
 
 // Delete deletes the rows of a table that match a condition and, unless it is nil, a function of some columns. It pauses the table's
-// merges, which would otherwise starve it.
+// merges, which would otherwise starve it. Outside a transaction, it starts again if a merge or another delete has committed first.
 func (l *Lake) Delete(ctx context.Context, t *catalog.Snapshot, where *expr.Expr, columns []*expr.Expr, matches func([]arrow.Array, int) bool) error {
+	return deleteRetries.Do(ctx, func() (again bool, _ error) {
+		err := l.deleteOnce(ctx, t, where, columns, matches)
+		return fault.IsCode(err, fault.Conflict) && replica.TransactionOf(ctx) == nil, err
+	})
+}
+
+var deleteRetries = retry.Policy{Attempts: 10, Delay: 10 * time.Millisecond, Jitter: true}
+
+func (l *Lake) deleteOnce(ctx context.Context, t *catalog.Snapshot, where *expr.Expr, columns []*expr.Expr, matches func([]arrow.Array, int) bool) error {
 	load, _, err := l.Engine.Ingester().NewStatement(ctx, t.Name, wire.Sent{}, access.Changing(wire.Delete))
 	if err != nil {
 		return err
