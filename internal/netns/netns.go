@@ -85,6 +85,7 @@ func (n *Network) Plug(i int) {
 	n.ip("netns", "add", at)
 	n.removeLater("netns", at)
 	n.ip("link", "add", at, "type", "veth", "peer", "name", "eth0", "netns", at)
+	n.removeLater("link", at) // the kernel removes a namespace's links asynchronously
 	n.ip("link", "set", at, "master", n.name, "up")
 	n.ip("-n", at, "link", "set", "lo", "up")
 	n.ip("-n", at, "addr", "add", n.Address(i)+"/24", "dev", "eth0")
