@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -94,6 +95,10 @@ func LeafSizesOf(a arrow.Array) []LeafSize {
 		return nil
 	case isText(a.DataType()):
 		return []LeafSize{{Entries: a.Len(), Values: a.Len() - a.NullN(), Bytes: textBytes(a, nil)}}
+	}
+
+	if list, ok := a.(*array.List); ok && list.ListValues().Len() == 0 { // each row is one entry without a value
+		return slices.Repeat([]LeafSize{{Entries: a.Len()}}, schema.CountLeaves(a.DataType()))
 	}
 
 	leaves := schema.Leaves(a, true)

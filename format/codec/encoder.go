@@ -94,7 +94,7 @@ func (e *Encoder) node(enc Encoding, shape Shape, count int, param uint64) {
 }
 
 // buffer adds a copy of b to the current page as a data buffer.
-func (e *Encoder) buffer(b []byte) { copy(e.grow(len(b)), b) }
+func (e *Encoder) buffer(b []byte) { copy(e.reserve(len(b)), b) }
 
 // maxSpare limits the spare capacity added when the encoder's buffer arena grows, in bytes, because most pages have only a few
 // large buffers.
@@ -102,6 +102,13 @@ const maxSpare = 1 << 20
 
 // grow adds a zeroed data buffer of n bytes to the current page and returns it. It is valid until the next buffer is added.
 func (e *Encoder) grow(n int) []byte {
+	b := e.reserve(n)
+	clear(b)
+	return b
+}
+
+// reserve is grow for a buffer with arbitrary contents.
+func (e *Encoder) reserve(n int) []byte {
 	off := (len(e.arena) + 7) &^ 7
 	if need := off + n; need > cap(e.arena) {
 		arena := make([]byte, len(e.arena), max(need, min(2*cap(e.arena), cap(e.arena)+maxSpare), 1<<12))
@@ -109,7 +116,6 @@ func (e *Encoder) grow(n int) []byte {
 		e.arena = arena
 	}
 	e.arena = e.arena[:off+n]
-	clear(e.arena[off:])
 	e.bufs = append(e.bufs, span{off, n})
 	return e.arena[off:]
 }

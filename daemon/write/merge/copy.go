@@ -36,7 +36,7 @@ func (m *Merger) copyPart(ctx context.Context, job *Job, out *output, p Part) (c
 		return true, err
 	}
 	return true, out.finishPart(ctx, made, func(segments int, bytes int64) int {
-		return Policy{Target: m.Target}.levelOf(job.Tier, segments, bytes)
+		return Policy{Target: m.Target}.levelOf(job.Table, job.Tier, segments, bytes)
 	})
 }
 

@@ -173,7 +173,7 @@ func (m *Merger) writePart(ctx context.Context, job *Job, out *output, part Part
 	}
 
 	return out.finishPart(ctx, made, func(segments int, bytes int64) int {
-		return Policy{Target: m.Target}.levelOf(job.Tier, segments, bytes)
+		return Policy{Target: m.Target}.levelOf(job.Table, job.Tier, segments, bytes)
 	})
 }
 

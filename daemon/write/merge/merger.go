@@ -112,7 +112,7 @@ func (m *Merger) watch() {
 func (m *Merger) work(every time.Duration, from, to int) {
 	w := &worker{Merger: m, from: from, to: to, list: newWorklist(m.Target, from, to), sweeps: newTableSweeps(m.View()), known: destinations{}}
 	if to <= FinalLevel {
-		w.windows.Segments = w.list.policy.hasMergeable
+		w.windows.Segments = w.list.policy.hasMergeable(&catalog.Snapshot{}) // with the limit of an ordinary table, which is the highest
 	}
 	m.eachView(every, func(*catalog.State) {
 		for busy := true; busy && m.ctx.Err() == nil; {

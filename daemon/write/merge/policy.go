@@ -98,17 +98,26 @@ const (
 	Misplaced                  // on the wrong tier or in a stripe of another scheme; moves even if it is alone
 )
 
-// full returns the size in bytes from which a segment is no longer merged with other segments: 3/4 of the target size.
-func (p Policy) full() int64 { return p.Target * 3 / 4 }
+// full returns the size in bytes from which a table's segments are no longer merged with other segments: 3/4 of the target size. For a topic it
+// is an eighth, which saves one encoding of each record, and lets retention drop whole segments sooner.
+func (p Policy) full(t *catalog.Snapshot) int64 {
+	if t.Options.IsTopic() {
+		return p.Target / 8
+	}
+	return p.Target * 3 / 4
+}
 
-// hasMergeable reports whether any of the summarized segments is in a size tier below FinalLevel.
-func (p Policy) hasMergeable(sum catalog.Totals) bool { return sum.Smallest < p.full() }
+// hasMergeable returns a test for whether any of a table's summarized segments is in a size tier below FinalLevel.
+func (p Policy) hasMergeable(t *catalog.Snapshot) func(catalog.Totals) bool {
+	full := p.full(t)
+	return func(sum catalog.Totals) bool { return sum.Smallest < full }
+}
 
 // tier returns a segment's size tier for size-tiered merging, not its storage tier. It is never below the segment's
 // level, so each merge moves its rows to a higher size tier.
 func (p Policy) tier(t *catalog.Snapshot, s *catalog.Segment) int {
 	switch {
-	case s.Level >= FinalLevel || s.Bytes >= p.full():
+	case s.Level >= FinalLevel || s.Bytes >= p.full(t):
 		return FinalLevel
 	case s.Level == 0 && t.Options.IsTopic(): // consecutive commits are merged, so that the outputs do not overlap
 		return 0
@@ -121,8 +130,8 @@ func (p Policy) tier(t *catalog.Snapshot, s *catalog.Segment) int {
 }
 
 // levelOf returns the level for the output segments of a merge in a size tier.
-func (p Policy) levelOf(tier, segments int, bytes int64) int {
-	if tier == FinalLevel || segments > 1 || bytes >= p.full() {
+func (p Policy) levelOf(t *catalog.Snapshot, tier, segments int, bytes int64) int {
+	if tier == FinalLevel || segments > 1 || bytes >= p.full(t) {
 		return FinalLevel
 	}
 	return min(tier+1, FinalLevel-1)
@@ -160,17 +169,22 @@ func (p Policy) isDue(t *catalog.Snapshot, segments []*catalog.Segment) bool {
 	if len(segments) < fanIn {
 		return false
 	}
-	if !isEventLog(t) || len(segments) >= topicFanIn {
+	if !isEventLog(t) {
 		return true
 	}
-	weight := int64(0)
+	output := int64(0)
 	for _, s := range segments {
-		weight += s.Bytes
-		if s.Level == 0 && t.Options.IsTopic() { // it wastes space while it waits
-			weight += (topicCompression - 1) * s.Bytes
+		if s.Level == 0 && t.Options.IsTopic() {
+			output += s.Bytes / topicCompression
+		} else {
+			output += s.Bytes
 		}
 	}
-	return weight >= p.Target
+
+	// If one merge can make a full segment, it waits for enough inputs, so that no second merge is needed.
+	enough := p.full(t) * 5 / 4
+	n := int64(len(segments))
+	return output >= enough || n >= topicFanIn && output*maxInputs/n < enough
 }
 
 // Next returns the next merge for size tiers [from, to), or nil. The partition and size tier with the most segments goes first.

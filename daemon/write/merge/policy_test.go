@@ -78,7 +78,7 @@ func (l *ledger) step(t *rapid.T, from, to int) bool {
 		perFile, n := split(p, l.policy.Target)
 		for left := p.bytes(); left > 0; left -= perFile {
 			bytes := min(left, perFile)
-			s := l.add(p.Values[0].Text, l.policy.levelOf(job.Tier, int(n), bytes), bytes)
+			s := l.add(p.Values[0].Text, l.policy.levelOf(l.t, job.Tier, int(n), bytes), bytes)
 			l.striped[s.ID] = l.policy.Width > 1 && coming > 1
 			l.merged += bytes
 			if job.Tier == FinalLevel {
@@ -239,7 +239,7 @@ func TestManyDeletedRows(t *testing.T) {
 }
 
 func TestTopicsAreMergedLessOften(t *testing.T) {
-	for bytes, want := range map[int64]int{100 << 10: topicFanIn, 6 << 20: 11, 20 << 20: fanIn} {
+	for bytes, want := range map[int64]int{100 << 10: topicFanIn, 4 << 20: 40, 10 << 20: 16, 30 << 20: fanIn} {
 		l := newLedger(DefaultTarget, 1)
 		l.t.Options.Topic.Format = wire.TopicRaw
 		for l.policy.Next(l.t, 0, FinalLevel) == nil {

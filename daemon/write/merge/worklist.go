@@ -56,11 +56,12 @@ func (w *worklist) noteAdded(t *catalog.Snapshot) {
 	}
 
 	note := func(values []schema.PartitionValue) { w.pending[t.ID][schema.PartitionKey(values)] = values }
+	hasMergeable := w.policy.hasMergeable(t)
 	if since == 0 {
-		t.PartitionsWith(fanIn, w.policy.hasMergeable, note)
+		t.PartitionsWith(fanIn, hasMergeable, note)
 		return
 	}
-	for seg := range t.Where(func(sum catalog.Totals) bool { return sum.ChangedAfter(since) && w.policy.hasMergeable(sum) }) {
+	for seg := range t.Where(func(sum catalog.Totals) bool { return sum.ChangedAfter(since) && hasMergeable(sum) }) {
 		if tier := w.policy.tier(t, seg); w.from <= tier && tier < w.to {
 			note(seg.Partition)
 		}
@@ -72,7 +73,7 @@ func (w *worklist) pendingSegments(t *catalog.Snapshot) (all []*catalog.Segment)
 	agesTogether := t.Options.StoragePolicy != "" && len(t.PartitionBy) > 0 // the storage tier depends on all segments of the partition
 	left := partitions{}
 	for key, values := range w.pending[t.ID] {
-		segments := t.InPartition(values, w.policy.hasMergeable)
+		segments := t.InPartition(values, w.policy.hasMergeable(t))
 		if !w.fillsTier(t, segments) {
 			continue
 		}
