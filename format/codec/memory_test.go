@@ -115,3 +115,25 @@ func TestMemoryClone(t *testing.T) {
 		}
 	}
 }
+
+// TestEmptyStringsAfterSymbols: for some number of empty strings, the symbol table alone has the remembered cost.
+func TestEmptyStringsAfterSymbols(t *testing.T) {
+	var m Memory
+	e := NewEncoder(Default)
+	e.Remember(&m)
+	words := []string{"alpha", "beta ", "gamma.", "delta-", "7", "omega_"}
+	err := e.PutStrings(generated(2000, func(i int) string { return words[i%6] + words[i/6%6] + words[i/36%6] + words[i/216%6] + words[i/1296] }))
+	if err != nil || !m.choices[0].used.Has(FSST) {
+		t.Fatalf("the encodings are %v, with the error %v", m.choices[0].used, err)
+	}
+	for rows := 1; rows < 1000; rows++ {
+		e := NewEncoder(Default)
+		e.Remember(new(m.Clone()))
+		if err := e.PutStrings(generated(rows, func(int) string { return "" })); err != nil {
+			t.Fatal(err)
+		}
+		if _, used := e.Page(nil); used.Has(FSST) {
+			t.Fatalf("%d empty strings have a symbol table", rows)
+		}
+	}
+}

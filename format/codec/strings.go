@@ -102,7 +102,7 @@ func (e *Encoder) putRemembered(c *choice, s Strings, r limits) bool {
 			return false
 		}
 		write()
-	case c.used.Has(FSST) && !c.used.Has(Dictionary):
+	case c.used.Has(FSST) && !c.used.Has(Dictionary) && s.size() >= minFSST:
 		cost := e.symbolsCost(s, e.textRatio(c, s))
 		if !c.holds(cost, s.rows(), drift) {
 			return false
