@@ -41,24 +41,22 @@ func (e *InputError) Error() string { return fmt.Sprintf("segment %s: %v", e.Seg
 // Unwrap returns the reason.
 func (e *InputError) Unwrap() error { return e.Err }
 
-// block returns the live rows of the input segment's next block as columns, or io.EOF.
+// block returns the live rows of the next block that has any, as columns, or io.EOF.
 func (in *input) block(ctx context.Context) ([]arrow.Array, error) {
-	if in.next == in.reader.Blocks() {
-		return nil, io.EOF
-	}
-	cols, err := in.read(ctx, in.next)
-	if err != nil {
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
+	for in.next < in.reader.Blocks() {
+		cols, err := in.read(ctx, in.next)
+		if err == nil {
+			cols, err = in.live(cols)
 		}
-		return nil, &InputError{in.segment.ID, err}
+		if err != nil {
+			return nil, failed(ctx, &InputError{in.segment.ID, err})
+		}
+		in.next++
+		if cols[0].Len() > 0 {
+			return cols, nil
+		}
 	}
-	cols, err = in.live(cols)
-	if err != nil {
-		return nil, &InputError{in.segment.ID, err}
-	}
-	in.next++
-	return cols, nil
+	return nil, io.EOF
 }
 
 // live removes the deleted rows from the columns of the block that was just read.

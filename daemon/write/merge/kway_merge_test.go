@@ -11,6 +11,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/compute"
@@ -337,6 +338,22 @@ func TestRowsOfManyBlocks(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("%d rows are not the %d in order", len(got), len(want))
+	}
+}
+
+func TestDeletedBlockIsSkipped(t *testing.T) {
+	w := &world{Rand: rand.New(rand.NewPCG(1, 6)), now: &schema.Schema{ID: 1, Fields: []schema.Field{columnOf(t, 0, "BIGINT")}}}
+	w.sortBy = []schema.SortKey{{FieldID: 1}}
+	var inputs []*input
+	for _, rows := range []int{format.BlockRows + 10, 20} {
+		inputs = append(inputs, &input{segment: &catalog.Segment{}, reader: segmentOf(t, w.now, w.inOrder(t, w.now, w.batch(w.now, rows))), table: w.now})
+	}
+	first := roaring.New()
+	first.AddRange(0, format.BlockRows)
+	var err error
+	inputs[0].deleted, err = index.NewRowNumbers(nil, first)
+	if rows := len(w.merged(t, inputs)); rows != 30 || err != nil {
+		t.Errorf("%d rows, %v; want 30", rows, err)
 	}
 }
 

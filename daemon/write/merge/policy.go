@@ -3,7 +3,9 @@ package merge
 import (
 	"cmp"
 	"slices"
+	"strings"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -21,8 +23,9 @@ const (
 	maxInputs = 64 // inputs of one merge; each is an open file with a block in memory
 	maxTotal  = 8  // size limit for the inputs of one merge, in targets
 
-	// A topic commits many times a second, and its segments have disjoint offsets and times. So it has more segments, and is merged less often.
+	// A topic commits many times a second, and is mostly read by offset or time. So it has more segments, and is merged less often.
 	topicFanIn       = 32
+	topicFull        = 32 << 20  // bytes; more than a commit has
 	topicCompression = 4         // of a merged segment, relative to the uncompressed level 0 segments
 	minUncompressed  = 256 << 10 // bytes from which such a segment is compressed even if it stays alone
 
@@ -98,11 +101,11 @@ const (
 	Misplaced                  // on the wrong tier or in a stripe of another scheme; moves even if it is alone
 )
 
-// full returns the size in bytes from which a table's segments are no longer merged with other segments: 3/4 of the target size. For a topic it
-// is an eighth, which saves one encoding of each record, and lets retention drop whole segments sooner.
+// full returns the size in bytes from which a table's segments are no longer merged with other segments: 3/4 of the target size. A topic
+// has smaller segments, which saves one encoding of each record, unless compaction will shrink them.
 func (p Policy) full(t *catalog.Snapshot) int64 {
-	if t.Options.IsTopic() {
-		return p.Target / 8
+	if t.Options.IsTopic() && !strings.Contains(t.Options.Topic.Cleanup, wire.CleanupCompact) {
+		return min(p.Target*3/4, topicFull)
 	}
 	return p.Target * 3 / 4
 }
@@ -119,7 +122,7 @@ func (p Policy) tier(t *catalog.Snapshot, s *catalog.Segment) int {
 	switch {
 	case s.Level >= FinalLevel || s.Bytes >= p.full(t):
 		return FinalLevel
-	case s.Level == 0 && t.Options.IsTopic(): // consecutive commits are merged, so that the outputs do not overlap
+	case s.Level == 0 && t.Options.IsTopic(): // consecutive commits are merged, so that the outputs have disjoint offsets
 		return 0
 	}
 	tier := 5
