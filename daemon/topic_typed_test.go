@@ -159,6 +159,13 @@ func TestPlaceholderAfterRejectedRecord(t *testing.T) {
 	r.wantReplayed(wire.Replayed{Applied: 4})
 	r.want("SELECT * FROM t ORDER BY id", "1|1|new 2|2|new 3|3|old")
 	r.want("SELECT count(*) FROM t$rejects", "0")
+
+	k.produce("t", anonymous, keyed(`{"id": 3}={"op": "u", "after": {"id": 3, "n": "many", "body": "new"}}`))
+	moved := keyed(`{"id": 3}={"op": "d", "before": {"id": 3}}`, update(4, 4, unchanged))
+	moved[1].Headers = []kmsg.Header{{Key: "__debezium.oldkey", Value: []byte(`{"id":3}`)}}
+	k.produce("t", anonymous, moved)
+	r.want("SELECT id FROM t ORDER BY id", "1 2")
+	r.want("SELECT count(*) FROM t$rejects", "2")
 }
 
 func TestTypedTopicRights(t *testing.T) {

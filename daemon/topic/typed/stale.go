@@ -2,70 +2,101 @@ package typed
 
 import (
 	"context"
+	"encoding/hex"
+	"maps"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/schema"
 )
-
-// recordKey is the Kafka key of a record, with its partition.
-type recordKey struct {
-	partition int32
-	key       string
-}
-
-func (c *chunk) keyOf(record int32) recordKey {
-	return recordKey{c.records.Column(partitionColumn).(*array.Int32).Value(int(record)), c.records.Column(keyColumn).(*array.Binary).ValueString(int(record))}
-}
 
 // rejectAfterRejected rejects the rows with placeholders that follow a rejected record of their key. That record may have changed the value,
 // so the value in the table is stale. A replay applies both records in order.
 func (c *chunk) rejectAfterRejected(ctx context.Context) error {
-	hasPlaceholder := map[int32]bool{}
-	for _, row := range slices.Concat(c.Unchanged...) {
-		hasPlaceholder[c.RowRecords[row]] = true
-	}
-	isStale, err := c.rejectedEarlier(ctx, hasPlaceholder)
+	origins := c.origins()
+	first, err := c.firstRejected(ctx, slices.Collect(maps.Values(origins)))
 	if err != nil {
 		return err
 	}
-	for record := range int32(c.records.NumRows()) {
-		key := c.keyOf(record)
-		if hasPlaceholder[record] && isStale[key] && key.key != "" {
+	for record := range c.rejects {
+		first.note(c.keyOf(record), c.offsetOf(record))
+	}
+
+	for _, record := range slices.Sorted(maps.Keys(origins)) {
+		origin := origins[record]
+		if offset, ok := first[c.keyOf(origin)]; ok && offset < c.offsetOf(origin) {
 			c.rejects[record] = "a field is a placeholder for an unchanged value, but an earlier record with this key was rejected; " +
 				"fix the cause of that rejection, and run: tarn topic replay " + c.table.Name
+			first.note(c.keyOf(record), c.offsetOf(record))
 		}
-		isStale[key] = c.isRejected(record)
 	}
 	return nil
 }
 
-// rejectedEarlier reports for the keys of some records whether t$rejects has the key at a lower offset.
-func (c *chunk) rejectedEarlier(ctx context.Context, records map[int32]bool) (map[recordKey]bool, error) {
-	found := map[recordKey]bool{}
+// origins maps each record with placeholders to the record that has its row's previous Kafka key: itself or, after a change of the key, the
+// delete of the old key.
+func (c *chunk) origins() map[int32]int32 {
+	origins := map[int32]int32{}
+	for _, row := range slices.Concat(c.Unchanged...) {
+		origins[c.RowRecords[row]] = c.RowRecords[row]
+	}
+	if c.OldKeys == nil || c.Deletes == nil {
+		return origins
+	}
+	deletes := map[schema.RowHash]int32{}
+	for i, key := range schema.HashRows(c.Deletes.Columns()) {
+		deletes[key] = c.DeleteRecords[i]
+	}
+	for i, key := range schema.HashRows(c.OldKeys.Columns()) {
+		if record, ok := deletes[key]; ok {
+			origins[c.RowRecords[c.OldKeyRows[i]]] = record
+		}
+	}
+	return origins
+}
+
+func (c *chunk) keyOf(record int32) string {
+	return string(c.records.Column(keyColumn).(*array.Binary).Value(int(record)))
+}
+
+func (c *chunk) offsetOf(record int32) int64 {
+	return stream.NumberAt(c.records.Column(offsetColumn), int(record))
+}
+
+// firstOffsets has the lowest offset for each Kafka key. All records of a key are in one partition.
+type firstOffsets map[string]int64
+
+func (f firstOffsets) note(key string, offset int64) {
+	if earlier, ok := f[key]; key != "" && (!ok || offset < earlier) {
+		f[key] = offset
+	}
+}
+
+// firstRejected looks up the keys of some records in t$rejects.
+func (c *chunk) firstRejected(ctx context.Context, records []int32) (firstOffsets, error) {
+	first := firstOffsets{}
 	rejects, err := c.Lake.Engine.Catalog.ViewIn(ctx).Table(c.table.Name + wire.RejectsSuffix)
 	if err != nil || rejects.Commit.TotalRows == 0 {
-		return found, err
+		return first, err
 	}
-	last := map[recordKey]int64{}
-	for record := range records {
-		key := c.keyOf(record)
-		last[key] = max(last[key], stream.NumberAt(c.records.Column(offsetColumn), int(record)))
-	}
-
-	for batch, err := range c.Lake.Rows(ctx, stream.Query(rejects, nil, expr.Col("partition"), expr.Col("offset"), expr.Col("key"))) {
-		if err != nil {
-			return nil, err
+	for some := range slices.Chunk(records, keysPerQuery) {
+		in := []*expr.Expr{expr.Col("key")}
+		for _, record := range some {
+			in = append(in, expr.Lit(expr.Bytes, hex.EncodeToString([]byte(c.keyOf(record)))))
 		}
-		partitions := batch.Column(0).(*array.Int32)
-		keys := batch.Column(2).(*array.Binary)
-		for row, offset := range batch.Column(1).(*array.Int64).Int64Values() {
-			if offset < last[recordKey{partitions.Value(row), keys.ValueString(row)}] {
-				found[recordKey{partitions.Value(row), string(keys.Value(row))}] = true
+		for batch, err := range c.Lake.Rows(ctx, stream.Query(rejects, expr.New(expr.In, in...), expr.Col("key"), expr.Col("offset"))) {
+			if err != nil {
+				return nil, err
+			}
+			for row, offset := range batch.Column(1).(*array.Int64).Int64Values() {
+				first.note(string(batch.Column(0).(*array.Binary).Value(row)), offset)
 			}
 		}
 	}
-	return found, nil
+	return first, nil
 }
+
+const keysPerQuery = 1000

@@ -172,12 +172,11 @@ func chunks(records arrow.RecordBatch, size int) iter.Seq[arrow.RecordBatch] {
 
 // Columns of a batch of records.
 const (
-	partitionColumn = 0
-	offsetColumn    = 1
-	keyColumn       = 3
-	valueColumn     = 4
-	headersColumn   = 5
-	recordColumns   = 6
+	offsetColumn  = 1
+	keyColumn     = 3
+	valueColumn   = 4
+	headersColumn = 5
+	recordColumns = 6
 )
 
 // recordsOf returns the records of a batch. They refer to its memory.
