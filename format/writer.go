@@ -59,7 +59,7 @@ type Choices struct {
 // Choices returns a closed Writer's encoding choices, for other Writers with the same schema.
 func (w *Writer) Choices() Choices { return Choices{w.memory, w.unlisted} }
 
-// Encodings returns the choices without those of indexes, which hold only for segments of a similar size.
+// Encodings returns only the column encodings. It omits the index choices, which depend on the segment size.
 func (c Choices) Encodings() Choices { return Choices{columns: c.columns} }
 
 // listed reports whether a column's distinct-value index is worth building: false if the earlier Writer found it too large.

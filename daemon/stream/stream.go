@@ -133,7 +133,7 @@ func NumberAt(column arrow.Array, row int) int64 {
 }
 
 // Delete deletes the rows of a table that match a condition and, unless it is nil, a function of some columns. It pauses the table's
-// merges, which would otherwise starve it. Outside a transaction, it starts again if a merge or another delete has committed first.
+// merges, which would otherwise starve it. Outside a transaction, it retries after a write conflict.
 func (l *Lake) Delete(ctx context.Context, t *catalog.Snapshot, where *expr.Expr, columns []*expr.Expr, matches func([]arrow.Array, int) bool) error {
 	return deleteRetries.Do(ctx, func() (again bool, _ error) {
 		err := l.deleteOnce(ctx, t, where, columns, matches)

@@ -107,7 +107,7 @@ func (e *Encoder) grow(n int) []byte {
 	return b
 }
 
-// reserve is grow for a buffer with arbitrary contents.
+// reserve is like grow, but does not zero the buffer.
 func (e *Encoder) reserve(n int) []byte {
 	off := (len(e.arena) + 7) &^ 7
 	if need := off + n; need > cap(e.arena) {

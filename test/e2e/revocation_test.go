@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// revocationLake has a user ana, and a table t whose scan has ten batches of 64 KiB. That is more than the flow-control window of
-// visitor.flight, but less than that of the Flight SQL port, and fits in the result cache.
+// revocationLake has a user ana, and a table t whose scan has ten batches of 64 KiB. The result exceeds the test client's
+// flow-control window, but fits in the Flight SQL port's window and in the result cache.
 type revocationLake struct {
 	node  *node
 	admin *pgx.Conn
@@ -28,7 +28,7 @@ func (l revocationLake) run(t *testing.T, script string) {
 	}
 }
 
-// awaitQueries waits until the node runs so many queries of ana.
+// awaitQueries waits until ana's running query count equals count.
 func (l revocationLake) awaitQueries(t *testing.T, count string) {
 	t.Helper()
 	eventually(t, count+" running queries", func() bool {

@@ -9,7 +9,7 @@ import (
 // The segments of a table's small commits resemble each other, and searching for their encodings and training their symbol tables costs more
 // than encoding them. So each small segment first tries the encodings of the previous small segment.
 
-// choiceKey is what encoding choices depend on.
+// choiceKey is the cache key for encoding choices.
 type choiceKey struct {
 	columns *schema.Schema
 	profile string

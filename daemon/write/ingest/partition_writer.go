@@ -41,7 +41,7 @@ const (
 //	task   writes the gathered rows to the partition's segment, in the background
 //	end    closes a segment that is large enough, or the largest one if memory is short
 //
-// Memory is bounded. The segments depend only on the rows and not on timing, because the
+// Memory is bounded. The segments depend on the rows and cached encodings, not on timing, because the
 // results of tasks are used in the order in which the tasks began. Not safe for
 // concurrent use.
 type partitionWriter struct {
@@ -65,7 +65,7 @@ type partitionWriter struct {
 
 	choices    format.Choices // encodings of a finished segment, reused by later segments
 	choiceRows int64          // rows of that segment
-	recent     format.Choices // from before the load
+	recent     format.Choices // cached encodings of the table's previous small commit
 
 	group *errgroup.Group
 	ctx   context.Context // of tasks: ends when one fails

@@ -25,7 +25,7 @@ const (
 
 	// A topic commits many times a second, and is mostly read by offset or time. So it has more segments, and is merged less often.
 	topicFanIn       = 32
-	topicFull        = 32 << 20  // bytes; more than a commit has
+	topicFull        = 32 << 20  // bytes; exceeds the maximum commit size
 	topicCompression = 4         // of a merged segment, relative to the uncompressed level 0 segments
 	minUncompressed  = 256 << 10 // bytes from which such a segment is compressed even if it stays alone
 
@@ -110,7 +110,7 @@ func (p Policy) full(t *catalog.Snapshot) int64 {
 	return p.Target * 3 / 4
 }
 
-// hasMergeable returns a test for whether any of a table's summarized segments is in a size tier below FinalLevel.
+// hasMergeable returns a predicate that reports whether any of a table's summarized segments is in a size tier below FinalLevel.
 func (p Policy) hasMergeable(t *catalog.Snapshot) func(catalog.Totals) bool {
 	full := p.full(t)
 	return func(sum catalog.Totals) bool { return sum.Smallest < full }
