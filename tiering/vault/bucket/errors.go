@@ -34,6 +34,8 @@ func transientResponse(r minio.ErrorResponse) bool {
 	switch r.Code {
 	case "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "RequestTimeout", "SlowDown": // the first three mean corruption in transit
 		return true
+	case "OperationAborted", "ConditionalRequestConflict", "ExistingObjectIsDirectory": // a concurrent request; versitygw's DELETE removes empty directories
+		return true
 	}
 	switch r.StatusCode {
 	case http.StatusRequestTimeout, http.StatusTooManyRequests:

@@ -124,6 +124,17 @@ func TestReadOnlyBucket(t *testing.T) {
 	}
 }
 
+func TestLockIsRetriedAfterAConflict(t *testing.T) {
+	server := s3test.Start(t)
+	s := openStore(t, server, "tarn")
+	server.Fail(atFirst(2, s3test.Raced))
+	unlock, err := s.Lock(false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	unlock()
+}
+
 // TestRace: several processes come at the same moment, and at most one gets the vault.
 func TestRace(t *testing.T) {
 	server := s3test.Start(t)

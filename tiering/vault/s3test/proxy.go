@@ -26,6 +26,7 @@ const (
 	Broken        // 500 InternalError
 	Unknown       // 501 NotImplemented
 	Denied        // 403 AccessDenied
+	Raced         // 409 ExistingObjectIsDirectory, which versitygw returns if a PUT races with a DELETE in the same directory
 	Reset         // the connection is reset before the server sees the request
 	Lost          // the server processes the request, but the connection is reset before the response
 	Cut           // the response is truncated
@@ -92,6 +93,8 @@ func (p *proxy) start(t testing.TB) (endpoint string) {
 			refuse(w, http.StatusNotImplemented, "NotImplemented")
 		case Denied:
 			refuse(w, http.StatusForbidden, "AccessDenied")
+		case Raced:
+			refuse(w, http.StatusConflict, "ExistingObjectIsDirectory")
 		case Reset:
 			reset(w)
 		case Silent:
