@@ -160,6 +160,24 @@ func TestTransactionOnANodeThatIsCutOff(t *testing.T) {
 	}
 }
 
+// TestResultEndsOnANodeThatIsCutOff: the node cannot learn of a revocation, so it must not send the rest of a result.
+func TestResultEndsOnANodeThatIsCutOff(t *testing.T) {
+	c, admin, ana := newShop(t, 3)
+	createAccounts(t, admin, "big", 4e6) // more than the buffers of a stream hold
+	runScript(t, admin, "GRANT SELECT ON big TO ana")
+	result := orPanic(ana.SQL(t.Context(), "SELECT * FROM big"))
+	c.stop(0)
+	c.stop(1)
+	time.Sleep(wire.ReadCheckInterval)
+
+	var err error
+	for _, err = range result.Batches() {
+	}
+	if err == nil || !strings.Contains(err.Error(), "newest state of the catalog") {
+		t.Errorf("the result ended with %v; want a failed read of the catalog", err)
+	}
+}
+
 func TestAuditOfReadsWithoutAQuery(t *testing.T) {
 	c, admin, _ := newShop(t, 1)
 	runScript(t, admin, `CREATE TABLE t (mail VARCHAR, phone VARCHAR) PARTITION BY (mail); INSERT INTO t VALUES ('a', '1'), ('b', '1');

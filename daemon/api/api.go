@@ -92,10 +92,11 @@ func New(c Config) *Server {
 	maxReceive := min(max(c.MemoryLimit/8, 16<<20), 256<<20)
 	memory := receive.New(c.MemoryLimit/4, maxReceive, "--memory-limit of the node")
 
-	sqld := &fallback{relay: c.Relay, meters: c.Meters, sendTimeout: c.SendTimeout}
+	sending := sendLimits{timeout: c.SendTimeout, readCatalog: e.Catalog.Read}
+	sqld := &fallback{relay: c.Relay, meters: c.Meters, sending: sending}
 	q := &queries{
 		engine: e, self: c.Node, peers: c.Peers, archiver: c.Archiver, fallback: sqld, scanMemory: c.ScanMemory, meters: c.Meters, metrics: counters,
-		planning: share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))), sendTimeout: c.SendTimeout, ready: c.Ready, parsed: sql.NewCache(),
+		planning: share.NewPool(share.WithReserve(int64(max(1, cpu.Count()/2)))), sending: sending, ready: c.Ready, parsed: sql.NewCache(),
 	}
 	sqld.limitsOf = q.limitsOf
 	q.revocations.catalog = e.Catalog
@@ -113,7 +114,7 @@ func New(c Config) *Server {
 	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}
 	st := &statements{
 		engine: e, transactions: tx, tables: t, queries: q, archiver: c.Archiver, memory: memory, meters: c.Meters, metrics: counters,
-		sendTimeout: c.SendTimeout, checkLogSpace: c.CheckLogSpace,
+		sending: sending, checkLogSpace: c.CheckLogSpace,
 	}
 	w := &writes{engine: e, statements: st, positions: &positions{e.Catalog, tx}, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
 

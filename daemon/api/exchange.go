@@ -153,7 +153,7 @@ func (s *queries) scanFragment(ctx context.Context, request []byte, meter *progr
 	defer end(nil)
 	opts := s.scanOptions(ctx, end)
 	opts.Meter = meter
-	return sendRows(ctx, end, noTimeout, func(out *sender) error {
+	return betweenNodes.sendRows(ctx, end, func(out *sender) error {
 		return share.Serve(ctx, view, s.engine.Readers, opts, func(frame []byte) error {
 			return out.send(len(frame), func() error { return send(frame) })
 		})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
@@ -20,10 +19,10 @@ import (
 
 // fallback sends statements that the engine does not support to tarn-sqld.
 type fallback struct {
-	relay       *relay.Relay // nil: this node never uses tarn-sqld
-	meters      *Meters
-	limitsOf    func(context.Context) wire.Limits
-	sendTimeout time.Duration
+	relay    *relay.Relay // nil: this node never uses tarn-sqld
+	meters   *Meters
+	limitsOf func(context.Context) wire.Limits
+	sending  sendLimits
 }
 
 // query runs a statement in tarn-sqld (DuckDB) after the built-in engine has rejected it, and streams the result.
@@ -43,7 +42,7 @@ func (s *fallback) query(ctx context.Context, end context.CancelCauseFunc, reque
 	}
 	ctx, forget := s.meters.share(ctx, s.meters.Of(ctx))
 	defer forget()
-	err = sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
+	err = s.sending.sendRows(ctx, end, func(out *sender) error {
 		return s.relay.Query(ctx, node, statement, func(m *flight.FlightData) error {
 			if header, err := wire.VerifyMessage(m.DataHeader); err == nil && !request.Generated {
 				query.AddResult(header.Rows, 0)

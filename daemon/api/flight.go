@@ -187,7 +187,7 @@ func (s *service) execute(ctx context.Context, cancel context.CancelCauseFunc, p
 	case p.Explain != nil:
 		return s.queries.sendExplain(ctx, p, stream)
 	case p.result != nil:
-		return sendResult(ctx, s.queries.sendTimeout, stream, p.result.Schema(), p.result)
+		return s.queries.sending.sendResult(ctx, stream, p.result.Schema(), p.result)
 	}
 	return s.queries.runOrSpill(ctx, cancel, p, func() wire.Forwarded { return sourceOf(p, t) }, stream)
 }

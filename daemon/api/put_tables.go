@@ -34,7 +34,7 @@ func (s *writes) writeTables(stream flight.FlightService_DoPutServer, req *wire.
 		return errWriteMemory
 	}
 
-	deadline := time.AfterFunc(s.statements.sendTimeout, func() { receive.Interrupt(ctx, errWriteStalled) }) // the batches hold memory
+	deadline := time.AfterFunc(s.statements.sending.timeout, func() { receive.Interrupt(ctx, errWriteStalled) }) // the batches hold memory
 	batches, err := s.receiveChanges(stream, req.Changes, kept)
 	if !deadline.Stop() {
 		return errWriteStalled

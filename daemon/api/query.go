@@ -1,12 +1,12 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -43,7 +43,7 @@ type queries struct {
 	filtered    *filtered.Service
 	meters      *Meters
 	metrics     *metrics
-	sendTimeout time.Duration
+	sending     sendLimits
 	ready       func() bool
 
 	parsed         *sql.Cache
@@ -136,12 +136,12 @@ func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query pr
 		version = 0
 		pages = 0
 	}
-	start := sync.OnceValue(func() error {
-		started.Store(true)
-		return sendVersion(stream, version)
-	})
 
-	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
+	return s.sending.sendRows(ctx, end, func(out *sender) error {
+		start := sync.OnceValue(func() error {
+			started.Store(true)
+			return cmp.Or(out.confirmQuorum(), sendVersion(stream, version)) // the first row may have taken long
+		})
 		w := wire.NewBatchWriter(timedStream{out, stream}, p.Schema(), true)
 		for part, err := range p.RunExchange(ctx, s.engine.Readers, pages, s.exchange(ctx, p)) {
 			if err != nil {

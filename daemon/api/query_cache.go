@@ -141,7 +141,7 @@ func (s *queries) sendCached(ctx context.Context, end context.CancelCauseFunc, e
 	query := activity.Of(ctx)
 	query.SetPlan(activity.Plan{Kind: "result cache"})
 	query.AddResult(e.Rows, 0)
-	return sendRows(ctx, end, sendTimeout(ctx, s.sendTimeout), func(out *sender) error {
+	return s.sending.sendRows(ctx, end, func(out *sender) error {
 		for _, m := range e.Messages {
 			query.AddResult(0, int64(len(m)))
 			if err := (timedStream{out, stream}).SendMsg(wire.Encoded{Data: mem.BufferSlice{mem.SliceBuffer(m)}}); err != nil {

@@ -16,7 +16,7 @@ import (
 func runSender(ctx context.Context, run func(context.Context, *sender) error) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	return sendRows(ctx, end, time.Minute, func(s *sender) error { return run(ctx, s) })
+	return sendLimits{timeout: time.Minute}.sendRows(ctx, end, func(s *sender) error { return run(ctx, s) })
 }
 
 func TestStalledSendEnds(t *testing.T) {
@@ -52,7 +52,7 @@ func TestEvictedCallEnds(t *testing.T) {
 		defer close(ended)
 		ctx, evict := context.WithCancelCause(t.Context())
 		time.AfterFunc(time.Second, func() { evict(fault.Errorf(fault.LimitExceeded, "others need the memory")) })
-		err := sendRows(ctx, evict, noTimeout, func(s *sender) error {
+		err := betweenNodes.sendRows(ctx, evict, func(s *sender) error {
 			return s.send(maxSend, func() error { <-ended; return nil })
 		})
 		if !fault.IsCode(err, fault.LimitExceeded) {

@@ -10,6 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/fault"
@@ -22,34 +24,48 @@ const maxSend = 3 << 20
 // suspectSendTimeout is the send timeout for calls that may have crashed a node. It is short, because they run one at a time.
 const suspectSendTimeout = 10 * time.Second
 
-// sendTimeout returns the time limit for each send of a call.
-func sendTimeout(ctx context.Context, configured time.Duration) time.Duration {
-	if isSuspect(ctx) {
-		return min(configured, suspectSendTimeout)
-	}
-	return configured
+// sendLimits are a node's limits for the results of clients.
+type sendLimits struct {
+	timeout     time.Duration                                 // of each send
+	readCatalog func(context.Context) (*catalog.State, error) // a linearizable read; nil: results need no quorum
 }
 
-// noTimeout disables the send timeout between nodes, because the receiving node times out its own client.
-const noTimeout = math.MaxInt64
+// betweenNodes has no limits, because the receiving node applies them to its own client.
+var betweenNodes = sendLimits{timeout: math.MaxInt64}
 
 // sender limits the duration of each send on a stream. A client that starts a scan and
 // stops reading holds memory that other queries need. It is not safe for concurrent use.
 type sender struct {
-	ctx     context.Context
-	end     context.CancelCauseFunc
-	timeout time.Duration
-	sent    int // bytes
+	sendLimits
+	ctx       context.Context
+	end       context.CancelCauseFunc
+	sent      int       // bytes
+	confirmed time.Time // when the local catalog was last known to be current
 }
 
 // sendRows calls run, which sends rows on the stream of a call, and returns its error. end cancels ctx. If the node calls end,
-// because a send exceeds timeout or other queries need the memory, a blocked send is abandoned and sendRows returns the reason.
+// because a send exceeds its timeout or other queries need the memory, a blocked send is abandoned and sendRows returns the reason.
 // The caller must then end the gRPC call at once, which unblocks the send.
-func sendRows(ctx context.Context, end context.CancelCauseFunc, timeout time.Duration, run func(*sender) error) error {
-	err := run(&sender{ctx: ctx, end: end, timeout: timeout})
+func (l sendLimits) sendRows(ctx context.Context, end context.CancelCauseFunc, run func(*sender) error) error {
+	if isSuspect(ctx) {
+		l.timeout = min(l.timeout, suspectSendTimeout)
+	}
+	err := run(&sender{sendLimits: l, ctx: ctx, end: end, confirmed: time.Now()})
 	if reason := endReason(ctx); err != nil && reason != nil {
 		return reason
 	}
+	return err
+}
+
+// confirmQuorum updates the local catalog during a long result, at most once in wire.ReadCheckInterval. A node that is cut off would
+// otherwise miss a revocation. The result pauses during an election, and fails with fault.Unavailable if there is no quorum.
+func (s *sender) confirmQuorum() error {
+	now := time.Now()
+	if s.readCatalog == nil || now.Sub(s.confirmed) < wire.ReadCheckInterval || !isRevocable(s.ctx) {
+		return nil
+	}
+	s.confirmed = now
+	_, err := s.readCatalog(replica.OutsideTransaction(s.ctx))
 	return err
 }
 
@@ -62,6 +78,9 @@ func (s *sender) send(bytes int, write func() error) error {
 	s.sent += bytes
 	if s.sent <= maxBuffered {
 		return write()
+	}
+	if err := s.confirmQuorum(); err != nil {
+		return err
 	}
 
 	timer := time.AfterFunc(s.timeout, func() {

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -121,13 +120,13 @@ func resultOf(columns ...resultColumn) arrow.RecordBatch {
 }
 
 // sendResult sends rows that the node has computed in memory.
-func sendResult(ctx context.Context, timeout time.Duration, stream flight.FlightService_DoGetServer, as *arrow.Schema, batches ...arrow.RecordBatch) error {
+func (l sendLimits) sendResult(ctx context.Context, stream flight.FlightService_DoGetServer, as *arrow.Schema, batches ...arrow.RecordBatch) error {
 	if err := sendVersion(stream, 0); err != nil { // no version, because the result cannot be read again
 		return err
 	}
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	return sendRows(ctx, end, sendTimeout(ctx, timeout), func(out *sender) error {
+	return l.sendRows(ctx, end, func(out *sender) error {
 		w := wire.NewBatchWriter(timedStream{out, stream}, as, true)
 		for _, batch := range batches {
 			activity.Of(ctx).AddResult(batch.NumRows(), 0)

@@ -38,7 +38,7 @@ type statements struct {
 	memory        *receive.Memory
 	meters        *Meters
 	metrics       *metrics
-	sendTimeout   time.Duration
+	sending       sendLimits
 	checkLogSpace func() error
 }
 
@@ -101,7 +101,7 @@ func (s *statements) change(parsed *sql.Statement, watchResult func() error, str
 		err = watchResult()
 	}
 	if err == nil {
-		err = sendResult(ctx, s.sendTimeout, stream, withCommand(found, parsed), batches...)
+		err = s.sending.sendResult(ctx, stream, withCommand(found, parsed), batches...)
 	}
 	if err == nil || node.DryRun || replica.TransactionOf(ctx) != nil {
 		return err

@@ -61,7 +61,7 @@ func (t *Transaction) versionAt(ctx context.Context, name string, at expr.At) (e
 	}
 
 	at.Table = fmt.Sprint(own.ID)
-	view, _, err := t.catalog.ReadAt(context.WithValue(ctx, transactionKey{}, nil), name, at)
+	view, _, err := t.catalog.ReadAt(OutsideTransaction(ctx), name, at)
 	if err != nil {
 		return at, err
 	}

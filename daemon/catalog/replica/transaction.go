@@ -55,6 +55,11 @@ func (t *Transaction) In(ctx context.Context) context.Context {
 	return context.WithValue(ctx, transactionKey{}, t)
 }
 
+// OutsideTransaction returns a context in which the catalog ignores the transaction of ctx.
+func OutsideTransaction(ctx context.Context) context.Context {
+	return context.WithValue(ctx, transactionKey{}, nil)
+}
+
 // TransactionOf returns the transaction to which a call belongs, or nil.
 func TransactionOf(ctx context.Context) *Transaction {
 	t, _ := ctx.Value(transactionKey{}).(*Transaction)
@@ -227,7 +232,7 @@ func (t *Transaction) apply(cmd catalog.Command) (*catalog.State, catalog.Result
 
 // reserve gets an unused table id from the cluster, outside the transaction.
 func (t *Transaction) reserve(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
-	r, err := t.catalog.Propose(context.WithValue(ctx, transactionKey{}, nil), cmd)
+	r, err := t.catalog.Propose(OutsideTransaction(ctx), cmd)
 	if err == nil && r.Err == nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
