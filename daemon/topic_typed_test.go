@@ -166,6 +166,12 @@ func TestPlaceholderAfterRejectedRecord(t *testing.T) {
 	k.produce("t", anonymous, moved)
 	r.want("SELECT id FROM t ORDER BY id", "1 2")
 	r.want("SELECT count(*) FROM t$rejects", "2")
+
+	k.produce("t", anonymous, keyed(`{"id": 2}={"op": "u", "after": {"id": 2, "n": "many", "body": "newest"}}`))
+	early := keyed(update(5, 5, unchanged)) // its delete is in another partition, and is committed later
+	early[0].Headers = []kmsg.Header{{Key: "__debezium.oldkey", Value: []byte(`{"id":2}`)}}
+	k.produce("t", anonymous, early)
+	r.want("SELECT id FROM t ORDER BY id", "1 2")
 }
 
 func TestTypedTopicRights(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
@@ -17,7 +18,11 @@ import (
 // so the value in the table is stale. A replay applies both records in order.
 func (c *chunk) rejectAfterRejected(ctx context.Context) error {
 	origins := c.origins()
-	first, err := c.firstRejected(ctx, slices.Collect(maps.Values(origins)))
+	rejects, err := c.Lake.Engine.Catalog.ViewIn(ctx).Table(c.table.Name + wire.RejectsSuffix)
+	if err != nil {
+		return err
+	}
+	first, err := c.firstRejected(ctx, rejects, slices.DeleteFunc(slices.Collect(maps.Values(origins)), func(r int32) bool { return r == missing }))
 	if err != nil {
 		return err
 	}
@@ -26,34 +31,42 @@ func (c *chunk) rejectAfterRejected(ctx context.Context) error {
 	}
 
 	for _, record := range slices.Sorted(maps.Keys(origins)) {
-		origin := origins[record]
-		if offset, ok := first[c.keyOf(origin)]; ok && offset < c.offsetOf(origin) {
-			c.rejects[record] = "a field is a placeholder for an unchanged value, but an earlier record with this key was rejected; " +
-				"fix the cause of that rejection, and run: tarn topic replay " + c.table.Name
-			first.note(c.keyOf(record), c.offsetOf(record))
+		const fix = "; fix the cause of that rejection, and run: tarn topic replay "
+		switch origin := origins[record]; {
+		case origin == missing && rejects.Commit.TotalRows+int64(len(c.rejects)) > 0:
+			c.rejects[record] = "a field is a placeholder for an unchanged value, but a record that may have the previous key was rejected" + fix + c.table.Name
+		case origin != missing && first.precedes(c.keyOf(origin), c.offsetOf(origin)):
+			c.rejects[record] = "a field is a placeholder for an unchanged value, but an earlier record with this key was rejected" + fix + c.table.Name
+		default:
+			continue
 		}
+		first.note(c.keyOf(record), c.offsetOf(record))
 	}
 	return nil
 }
 
 // origins maps each record with placeholders to the record that has its row's previous Kafka key: itself or, after a change of the key, the
-// delete of the old key.
+// delete of the old key. That delete is missing if it belongs to another commit.
 func (c *chunk) origins() map[int32]int32 {
 	origins := map[int32]int32{}
 	for _, row := range slices.Concat(c.Unchanged...) {
 		origins[c.RowRecords[row]] = c.RowRecords[row]
 	}
-	if c.OldKeys == nil || c.Deletes == nil {
+	if c.OldKeys == nil {
 		return origins
 	}
 	deletes := map[schema.RowHash]int32{}
-	for i, key := range schema.HashRows(c.Deletes.Columns()) {
-		deletes[key] = c.DeleteRecords[i]
+	if c.Deletes != nil {
+		for i, key := range schema.HashRows(c.Deletes.Columns()) {
+			deletes[key] = c.DeleteRecords[i]
+		}
 	}
 	for i, key := range schema.HashRows(c.OldKeys.Columns()) {
-		if record, ok := deletes[key]; ok {
-			origins[c.RowRecords[c.OldKeyRows[i]]] = record
+		record, ok := deletes[key]
+		if !ok {
+			record = missing
 		}
+		origins[c.RowRecords[c.OldKeyRows[i]]] = record
 	}
 	return origins
 }
@@ -75,12 +88,16 @@ func (f firstOffsets) note(key string, offset int64) {
 	}
 }
 
+func (f firstOffsets) precedes(key string, offset int64) bool {
+	first, ok := f[key]
+	return ok && first < offset
+}
+
 // firstRejected looks up the keys of some records in t$rejects.
-func (c *chunk) firstRejected(ctx context.Context, records []int32) (firstOffsets, error) {
+func (c *chunk) firstRejected(ctx context.Context, rejects *catalog.Snapshot, records []int32) (firstOffsets, error) {
 	first := firstOffsets{}
-	rejects, err := c.Lake.Engine.Catalog.ViewIn(ctx).Table(c.table.Name + wire.RejectsSuffix)
-	if err != nil || rejects.Commit.TotalRows == 0 {
-		return first, err
+	if rejects.Commit.TotalRows == 0 {
+		return first, nil
 	}
 	for some := range slices.Chunk(records, keysPerQuery) {
 		in := []*expr.Expr{expr.Col("key")}
