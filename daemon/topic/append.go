@@ -160,8 +160,11 @@ func (w *appender) take() []*Append {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := 0
-	for bytes := 0; n < len(w.queue) && bytes < groupBytes; n++ {
+	for bytes := 0; n < len(w.queue); n++ {
 		bytes += w.queue[n].batch.RecordBytes()
+		if n > 0 && bytes > groupBytes {
+			break
+		}
 	}
 	all := w.queue[:n:n]
 	w.queue = w.queue[n:]

@@ -25,7 +25,8 @@ const (
 
 	// A topic commits many times a second, and is mostly read by offset or time. So it has more segments, and is merged less often.
 	topicFanIn       = 32
-	topicFull        = 32 << 20  // bytes; exceeds the maximum commit size
+	topicMaxInputs   = 256       // so that one merge makes a full segment; rowSources has one byte for an input's number
+	topicFull        = 12 << 20  // bytes; exceeds the maximum commit size
 	topicCompression = 4         // of a merged segment, relative to the uncompressed level 0 segments
 	minUncompressed  = 256 << 10 // bytes from which such a segment is compressed even if it stays alone
 
@@ -167,6 +168,14 @@ func isEventLog(t *catalog.Snapshot) bool {
 	return t.Options.IsTopic() || t.Options.IsTypedTopic() && len(t.Options.PrimaryKey)+len(t.PartitionBy) == 0
 }
 
+// maxInputsOf returns the maximum number of inputs for a merge of a table.
+func maxInputsOf(t *catalog.Snapshot) int {
+	if t.Options.IsTopic() {
+		return topicMaxInputs
+	}
+	return maxInputs
+}
+
 // isDue reports whether the segments of a size tier are enough for a merge.
 func (p Policy) isDue(t *catalog.Snapshot, segments []*catalog.Segment) bool {
 	if len(segments) < fanIn {
@@ -187,7 +196,7 @@ func (p Policy) isDue(t *catalog.Snapshot, segments []*catalog.Segment) bool {
 	// If one merge can make a full segment, it waits for enough inputs, so that no second merge is needed.
 	enough := p.full(t) * 5 / 4
 	n := int64(len(segments))
-	return output >= enough || n >= topicFanIn && output*maxInputs/n < enough
+	return output >= enough || n >= topicFanIn && output*int64(maxInputsOf(t))/n < enough
 }
 
 // Next returns the next merge for size tiers [from, to), or nil. The partition and size tier with the most segments goes first.
@@ -203,7 +212,7 @@ func (p Policy) Next(t *catalog.Snapshot, from, to int) *Job {
 	}
 
 	if most > 0 {
-		inputs := p.cut(all[best])
+		inputs := p.cut(t, all[best])
 		return &Job{Table: t, Tier: best.tier, Parts: []Part{{inputs[0].Partition, inputs}}}
 	}
 
@@ -227,7 +236,7 @@ func (p Policy) moveMisplaced(t *catalog.Snapshot, all map[tierBucket][]*catalog
 			return !isUncompressed && !hasManyDeleted(s) && (!mayMove || p.Placement(s.ID) != Misplaced) || s.Level == 0 && (p.WaitedLongEnough == nil || !p.WaitedLongEnough(s.ID))
 		})
 		if at.tier < FinalLevel && len(misplaced) > 0 {
-			inputs := p.cut(misplaced)
+			inputs := p.cut(t, misplaced)
 			return &Job{Table: t, Tier: at.tier, Parts: []Part{{inputs[0].Partition, inputs}}}
 		}
 	}
@@ -244,10 +253,10 @@ func (s tierBucket) before(o tierBucket) bool {
 }
 
 // cut returns the oldest segments, up to the limits of one merge.
-func (p Policy) cut(segments []*catalog.Segment) []*catalog.Segment {
+func (p Policy) cut(t *catalog.Snapshot, segments []*catalog.Segment) []*catalog.Segment {
 	n := 0
 	total := int64(0)
-	for n < min(len(segments), maxInputs) && (n < 2 || total+segments[n].Bytes <= maxTotal*p.Target) {
+	for n < min(len(segments), maxInputsOf(t)) && (n < 2 || total+segments[n].Bytes <= maxTotal*p.Target) {
 		total += segments[n].Bytes
 		n++
 	}
@@ -292,7 +301,8 @@ func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Seg
 	return job
 }
 
-// Backlog counts a table's level 0 segments in the partitions that have enough segments for a merge.
+// Backlog counts a table's level 0 segments in the partitions that have enough segments for a merge. The additional inputs of a
+// topic's merge do not count, because the merge has waited for them.
 func (p Policy) Backlog(t *catalog.Snapshot) (waiting int) {
 	for _, segments := range p.tierBuckets(t, 0, FinalLevel) {
 		if !p.isDue(t, segments) {
@@ -304,5 +314,5 @@ func (p Policy) Backlog(t *catalog.Snapshot) (waiting int) {
 			}
 		}
 	}
-	return waiting
+	return max(0, waiting-(maxInputsOf(t)-maxInputs))
 }

@@ -239,7 +239,7 @@ func TestManyDeletedRows(t *testing.T) {
 }
 
 func TestTopicsAreMergedLessOften(t *testing.T) {
-	for bytes, want := range map[int64]int{100 << 10: topicFanIn, 4 << 20: 40, 10 << 20: 16, 30 << 20: fanIn} {
+	for bytes, want := range map[int64]int{100 << 10: topicFanIn, 256 << 10: 240, 4 << 20: 15, 10 << 20: fanIn} {
 		l := newLedger(DefaultTarget, 1)
 		l.t.Options.Topic.Format = wire.TopicRaw
 		for l.policy.Next(l.t, 0, FinalLevel) == nil {
@@ -247,6 +247,9 @@ func TestTopicsAreMergedLessOften(t *testing.T) {
 		}
 		if got := l.t.SegmentCount(); got != want {
 			t.Errorf("%d segments of %d bytes are merged, want %d", got, bytes, want)
+		}
+		if inputs := l.policy.Next(l.t, 0, FinalLevel).Parts[0].Inputs; len(inputs) != want || l.policy.Backlog(l.t) > maxInputs {
+			t.Errorf("segments of %d bytes: %d inputs and a backlog of %d", bytes, len(inputs), l.policy.Backlog(l.t))
 		}
 	}
 }
