@@ -170,25 +170,53 @@ func bytesBelow(dir string) (bytes int64) {
 	return bytes
 }
 
-// BenchmarkWriteTables appends 100 rows at a time from 32 clients.
+const clickColumns = `(id BIGINT, "at" TIMESTAMPTZ, "user" VARCHAR, country VARCHAR, page VARCHAR, agent VARCHAR, amount DOUBLE)`
+
+// clicks returns rows with clickColumns: the events of make bench-streams, which have 167 bytes as JSON.
+func clicks(rows int) arrow.RecordBatch {
+	text := arrow.BinaryTypes.String
+	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{
+		{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "at", Type: arrow.FixedWidthTypes.Timestamp_us}, {Name: "user", Type: text},
+		{Name: "country", Type: text}, {Name: "page", Type: text}, {Name: "agent", Type: text}, {Name: "amount", Type: arrow.PrimitiveTypes.Float64},
+	}, nil))
+	for row := range int64(rows) {
+		b.Field(0).(*array.Int64Builder).Append(1e9 + row)
+		b.Field(1).(*array.TimestampBuilder).Append(arrow.Timestamp(18e14 + 1000*row))
+		country := []string{"DE", "FR", "US", "JP"}[rand.N(4)]
+		for i, value := range []string{fmt.Sprint("user-", rand.N(1_000_000)), country, fmt.Sprint("/products/", rand.N(10_000)), "Mozilla/5.0 (X11; Linux x86_64)"} {
+			b.Field(2 + i).(*array.StringBuilder).Append(value)
+		}
+		b.Field(6).(*array.Float64Builder).Append(float64(rand.N(50_000)) / 100)
+	}
+	return b.NewRecordBatch()
+}
+
+// BenchmarkWriteTables appends 100 rows at a time from 32 clients: events, and rows of three integers, for which a file's fixed cost dominates.
 func BenchmarkWriteTables(b *testing.B) {
 	for _, tables := range []int{1, 32} {
-		b.Run(fmt.Sprint("tables=", tables), func(b *testing.B) {
-			cluster := newQuietCluster(b, 1)
-			var clients []*client.Client
-			for i := range 32 {
-				clients = append(clients, cluster.dial(0))
-				execute(b, clients[i], "CREATE TABLE t%d (id BIGINT, n BIGINT, noise BIGINT)", i)
-			}
-			rows := accounts(100, func(row int) int { return row })
-			replica := cluster.nodes[0].engine.Catalog
-			before := replica.View().Index()
-			measureWrites(b, len(clients), func(c, _ int) {
-				if _, err := clients[c].Append(b.Context(), fmt.Sprint("t", c%tables), rows); err != nil {
-					b.Error(err)
-				}
-			})
-			b.ReportMetric(float64(replica.View().Index()-before)/float64(b.N), "entries/op")
+		b.Run(fmt.Sprint("events/tables=", tables), func(b *testing.B) { appendToTables(b, tables, clickColumns, clicks(100_000)) })
+	}
+	for _, tables := range []int{1, 32} {
+		b.Run(fmt.Sprint("integers/tables=", tables), func(b *testing.B) {
+			appendToTables(b, tables, "(id BIGINT, n BIGINT, noise BIGINT)", accounts(100_000, func(row int) int { return row }))
 		})
 	}
+}
+
+func appendToTables(b *testing.B, tables int, columns string, rows arrow.RecordBatch) {
+	cluster := newQuietCluster(b, 1)
+	var clients []*client.Client
+	for i := range 32 {
+		clients = append(clients, cluster.dial(0))
+		execute(b, clients[i], "CREATE TABLE t%d %s", i, columns)
+	}
+	replica := cluster.nodes[0].engine.Catalog
+	before := replica.View().Index()
+	measureWrites(b, len(clients), func(c, call int) {
+		first := int64(100*call) % rows.NumRows()
+		if _, err := clients[c].Append(b.Context(), fmt.Sprint("t", c%tables), rows.NewSlice(first, first+100)); err != nil {
+			b.Error(err)
+		}
+	})
+	b.ReportMetric(float64(replica.View().Index()-before)/float64(b.N), "entries/op")
 }

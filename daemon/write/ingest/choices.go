@@ -1,36 +1,62 @@
 package ingest
 
 import (
+	"fmt"
+	"math/bits"
+
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/schema"
 )
 
-// The segments of a table's small commits resemble each other, and searching for their encodings and training their symbol tables costs more
-// than encoding them. So each small segment first tries the encodings of the previous small segment.
+// For a small segment, searching for encodings and training symbol tables costs more than encoding. So the effort depends on its size:
+//
+//	tiny    the profile fast, because compression would save only a few disk blocks
+//	small   first the encodings of the table's previous segment of a similar size
+//	large   a full search
+const (
+	tinyRows          = 256
+	tinyBytes         = 64 << 10
+	choiceColumnBytes = 4 << 10 // mostly a symbol table
+)
+
+func isSmall(rows int64) bool { return tinyRows <= rows && rows < format.BlockRows }
 
 // choiceKey is the cache key for encoding choices.
 type choiceKey struct {
 	columns *schema.Schema
 	profile string
+	size    int // the base 8 logarithm of the rows; symbol tables pay off only from some size on
 }
 
-const (
-	minChoiceRows     = 256     // fewer rows are a poor sample, and are encoded quickly
-	choiceColumnBytes = 4 << 10 // mostly a symbol table
-)
-
-func isChoiceSample(rows int64) bool { return minChoiceRows <= rows && rows < format.BlockRows }
-
-// recentChoices returns the encodings of a table's last small segment, if they are still cached.
-func (g *Ingester) recentChoices(t *catalog.Snapshot) format.Choices {
-	c, _ := g.choices.Get(choiceKey{t.Schema, t.Options.Profile})
-	return c
+func choiceKeyOf(t *catalog.Snapshot, rows int64) choiceKey {
+	return choiceKey{t.Schema, t.Options.Profile, bits.Len64(uint64(rows)) / 3}
 }
 
-// keepChoices caches the encodings of a finished segment, if it is small.
-func (s *openSegment) keepChoices() {
-	if t := s.table; isChoiceSample(s.rows.Rows()) {
-		s.g.choices.Put(choiceKey{t.Schema, t.Options.Profile}, s.rows.Choices().Encodings(), choiceColumnBytes*int64(len(t.Schema.Fields)))
+// Encoding returns the profile and the encoding choices for a new segment of t. bytes is the size of its input.
+func (g *Ingester) Encoding(t *catalog.Snapshot, rows, bytes int64) format.Options {
+	opts := format.Options{Profile: profileOf(t)}
+	if rows < tinyRows && bytes <= tinyBytes && opts.Profile == codec.Default {
+		opts.Profile = codec.Fast
 	}
+	if isSmall(rows) {
+		opts.Choices, _ = g.choices.Get(choiceKeyOf(t, rows))
+	}
+	return opts
+}
+
+// KeepChoices caches the encodings of a closed segment of t for Encoding.
+func (g *Ingester) KeepChoices(t *catalog.Snapshot, w *format.Writer) {
+	if isSmall(w.Rows()) {
+		g.choices.Put(choiceKeyOf(t, w.Rows()), w.Choices().Encodings(), choiceColumnBytes*int64(len(t.Schema.Fields)))
+	}
+}
+
+func profileOf(t *catalog.Snapshot) format.Profile {
+	profile, ok := codec.ParseProfile(t.Options.Profile)
+	if !ok {
+		panic(fmt.Sprintf("BUG: ingest: the catalog let profile %q pass", t.Options.Profile))
+	}
+	return profile
 }

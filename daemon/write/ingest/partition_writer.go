@@ -65,7 +65,6 @@ type partitionWriter struct {
 
 	choices    format.Choices // encodings of a finished segment, reused by later segments
 	choiceRows int64          // rows of that segment
-	recent     format.Choices // cached encodings of the table's previous small commit
 
 	group *errgroup.Group
 	ctx   context.Context // of tasks: ends when one fails
@@ -103,7 +102,6 @@ type task struct {
 
 func newPartitionWriter(ctx context.Context, g *Ingester, t *catalog.Snapshot, written func(*newSegment) error) partitionWriter {
 	f := partitionWriter{g: g, table: t, written: written, maxOpen: segmentsOpen, parts: map[string]*openPartition{}, passed: map[string]bool{}}
-	f.recent = g.recentChoices(t)
 	f.group, f.ctx = errgroup.WithContext(ctx)
 	return f
 }
@@ -270,7 +268,7 @@ func (f *partitionWriter) startTask(p *openPartition, end bool) (err error) {
 		from := f.table.Origin(p.values, nil)
 		from.Change = f.change
 		from.Key = f.key
-		p.segment, err = f.g.openSegment(f.table, from, f.choicesFor(p))
+		p.segment, err = f.g.openSegment(f.table, from, f.encodingOf(p, end))
 		if err != nil {
 			return err
 		}
@@ -376,15 +374,16 @@ func (f *partitionWriter) learn(s *openSegment) {
 	}
 }
 
-// choicesFor returns the encoding choices for a partition's new segment.
-func (f *partitionWriter) choicesFor(p *openPartition) format.Choices {
-	switch rows := int64(p.rows); {
-	case !f.outgrowsChoices(rows):
-		return f.choices
-	case isChoiceSample(rows):
-		return f.recent
+// encodingOf returns the options for a partition's new segment. isWhole is false if more rows may follow the buffered rows.
+func (f *partitionWriter) encodingOf(p *openPartition, isWhole bool) format.Options {
+	opts := f.g.Encoding(f.table, int64(p.rows), p.bytes)
+	if !isWhole {
+		opts.Profile = profileOf(f.table)
 	}
-	return format.Choices{}
+	if !f.outgrowsChoices(int64(p.rows)) {
+		opts.Choices = f.choices
+	}
+	return opts
 }
 
 // outgrowsChoices reports whether a segment is much larger than the source of the choices, and so may have room for more indexes.

@@ -18,7 +18,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
-	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/schema"
@@ -28,15 +27,12 @@ import (
 // writeSegment writes batches of one partition as one durable segment, sorted by the sort
 // key of the table. No version refers to the segment yet.
 func (g *Ingester) writeSegment(ctx context.Context, t *catalog.Snapshot, from catalog.Origin, batches []arrow.RecordBatch) (*newSegment, error) {
-	var like format.Choices
-	rows := int64(0)
+	var rows, bytes int64
 	for _, b := range batches {
 		rows += b.NumRows()
+		bytes += schema.BatchBytes(b)
 	}
-	if isChoiceSample(rows) {
-		like = g.recentChoices(t)
-	}
-	s, err := g.openSegment(t, from, like)
+	s, err := g.openSegment(t, from, g.Encoding(t, rows, bytes))
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +75,8 @@ type openSegment struct {
 	summary *format.Summary // after finish
 }
 
-// openSegment begins a segment. like has the encoding choices of an earlier segment with similar rows.
-func (g *Ingester) openSegment(t *catalog.Snapshot, from catalog.Origin, like format.Choices) (*openSegment, error) {
+// openSegment begins a segment with the profile and the encoding choices in opts.
+func (g *Ingester) openSegment(t *catalog.Snapshot, from catalog.Origin, opts format.Options) (*openSegment, error) {
 	id, err := g.NewSegmentID()
 	if err != nil {
 		return nil, err
@@ -90,7 +86,8 @@ func (g *Ingester) openSegment(t *catalog.Snapshot, from catalog.Origin, like fo
 		return nil, storeError(err)
 	}
 	s := &openSegment{g: g, table: t, values: from.Partition, id: id, file: file}
-	s.rows, err = newSegmentWriter(file, t, from, id, format.Options{Goroutines: cpu.Count(), Choices: like})
+	opts.Goroutines = cpu.Count()
+	s.rows, err = NewSegmentWriter(file, t, from, id, opts)
 	if err != nil {
 		s.abort()
 		return nil, storeError(err)
@@ -125,22 +122,12 @@ func (g *Ingester) create(id catalog.SegmentID) (*shards.Writer, error) {
 // secondNodeTimeout limits the wait for a placement group to include a newly joined second node.
 const secondNodeTimeout = 10 * time.Second
 
-// NewSegmentWriter returns a writer for a segment of t, with the encodings and indexes
-// that the options of the table ask for. It encodes with this many goroutines. Close it
-// to end the file.
-func NewSegmentWriter(to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, goroutines int) (*format.Writer, error) {
-	return newSegmentWriter(to, t, from, id, format.Options{Goroutines: goroutines})
-}
-
-func newSegmentWriter(to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, opts format.Options) (*format.Writer, error) {
-	profile, ok := codec.ParseProfile(t.Options.Profile)
-	if !ok {
-		panic(fmt.Sprintf("BUG: ingest: the catalog let profile %q pass", t.Options.Profile))
-	}
+// NewSegmentWriter returns a writer for a segment of t, with the indexes that the table options ask for. opts is a result of
+// Ingester.Encoding. Close the writer to end the file.
+func NewSegmentWriter(to io.Writer, t *catalog.Snapshot, from catalog.Origin, id catalog.SegmentID, opts format.Options) (*format.Writer, error) {
 	info := infoOf(t, from, id)
 	opts.Lookup = fieldIDs(t.Schema, lookedUp(t))
 	opts.Text = fieldIDs(t.Schema, t.Options.Text)
-	opts.Profile = profile
 	if t.Options.IsTopic() && len(opts.Lookup)+len(opts.Text) == 0 { // zone maps find offsets and producers
 		opts.IndexRows = math.MaxInt
 	}
@@ -234,7 +221,7 @@ func (s *openSegment) finish() (err error) {
 		return storeError(err)
 	}
 	s.summary = &summary
-	s.keepChoices()
+	s.g.KeepChoices(s.table, s.rows)
 	return nil
 }
 

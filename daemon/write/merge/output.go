@@ -124,7 +124,8 @@ func (o *output) open() error {
 	if err != nil {
 		return err
 	}
-	f.rows, err = ingest.NewSegmentWriter(to, o.table, o.table.Origin(o.part.Values, o.merged), f.id, 1)
+	encoding := o.m.Ingest.Encoding(o.table, o.perFile, o.part.bytes())
+	f.rows, err = ingest.NewSegmentWriter(to, o.table, o.table.Origin(o.part.Values, o.merged), f.id, encoding)
 	return err
 }
 
@@ -179,6 +180,7 @@ func (o *output) end(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	o.m.Ingest.KeepChoices(o.table, o.file.rows)
 	return o.commitSegment(ctx, o.file, summary)
 }
 

@@ -1,0 +1,52 @@
+package ingest
+
+import (
+	"io"
+	"reflect"
+	"testing"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/format"
+)
+
+func TestOnlyTinySegmentsAreUncompressed(t *testing.T) {
+	g := newIngester(t, 64<<20)
+	for _, c := range []struct {
+		profile     string
+		rows, bytes int64
+		want        format.Profile
+	}{
+		{"", tinyRows - 1, tinyBytes, format.ProfileFast},
+		{"", tinyRows, tinyBytes, format.ProfileDefault},
+		{"", 1, tinyBytes + 1, format.ProfileDefault},
+		{"compact", 1, 1, format.ProfileCompact},
+	} {
+		table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
+		table.Options.Profile = c.profile
+		if got := g.Encoding(table, c.rows, c.bytes).Profile; got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestChoicesServeSegmentsOfSimilarSize(t *testing.T) {
+	g := newIngester(t, 64<<20)
+	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
+	w, err := NewSegmentWriter(io.Discard, table, catalog.Origin{}, 1, g.Encoding(table, 1000, 8000))
+	if err == nil {
+		err = w.Write(numbers(table.Schema, 1000))
+	}
+	if err == nil {
+		_, err = w.Close()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	g.KeepChoices(table, w)
+	for rows, want := range map[int64]bool{100: false, 800: true, 10_000: false, format.BlockRows: false} {
+		if got := !reflect.ValueOf(g.Encoding(table, rows, 8*rows).Choices).IsZero(); got != want {
+			t.Errorf("a segment of %d rows reuses the choices: %v; want %v", rows, got, want)
+		}
+	}
+}
