@@ -172,6 +172,11 @@ func TestPlaceholderAfterRejectedRecord(t *testing.T) {
 	early[0].Headers = []kmsg.Header{{Key: "__debezium.oldkey", Value: []byte(`{"id":2}`)}}
 	k.produce("t", anonymous, early)
 	r.want("SELECT id FROM t ORDER BY id", "1 2")
+
+	unrelated := keyed(update(6, 6, unchanged))
+	unrelated[0].Headers = []kmsg.Header{{Key: "__debezium.oldkey", Value: []byte(`{"id":1}`)}}
+	k.produce("t", anonymous, unrelated)
+	r.want("SELECT body FROM t WHERE id = 6", "new")
 }
 
 func TestTypedTopicRights(t *testing.T) {

@@ -144,6 +144,9 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 	if err == nil {
 		err = s.queries.watchStatement(planning, &p, entry, newest, cancel, stream)
 	}
+	if err == nil && isRevocable(ctx) && isDiagnostic(p, entry) {
+		ctx = withoutQuorum(ctx)
+	}
 	var out grpc.ServerStream = &countedStream{contextStream{stream, ctx}, activity.Of(ctx)}
 	switch {
 	case err != nil:

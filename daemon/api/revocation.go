@@ -122,6 +122,24 @@ func needsQuorum(name string) bool {
 	return !wire.IsSystemTable(name) && !strings.HasPrefix(name, "pg_")
 }
 
+// isDiagnostic reports whether a statement reads only sources that need no quorum.
+func isDiagnostic(p prepared, c cached) bool {
+	names := sourceNames(p, c)
+	return len(names) > 0 && !slices.ContainsFunc(names, needsQuorum)
+}
+
+type withoutQuorumKey struct{}
+
+// withoutQuorum returns a context whose result is sent even if the node is cut off.
+func withoutQuorum(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutQuorumKey{}, true)
+}
+
+// mustConfirmQuorum reports whether a long result depends on a current catalog.
+func mustConfirmQuorum(ctx context.Context) bool {
+	return isRevocable(ctx) && ctx.Value(withoutQuorumKey{}) == nil
+}
+
 func (r *revocations) watch(a authorized) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

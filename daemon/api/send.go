@@ -61,7 +61,7 @@ func (l sendLimits) sendRows(ctx context.Context, end context.CancelCauseFunc, r
 // otherwise miss a revocation. The result pauses during an election, and fails with fault.Unavailable if there is no quorum.
 func (s *sender) confirmQuorum() error {
 	now := time.Now()
-	if s.readCatalog == nil || now.Sub(s.confirmed) < wire.ReadCheckInterval || !isRevocable(s.ctx) {
+	if s.readCatalog == nil || now.Sub(s.confirmed) < wire.ReadCheckInterval || !mustConfirmQuorum(s.ctx) {
 		return nil
 	}
 	s.confirmed = now

@@ -40,12 +40,15 @@ func (c *chunk) rejectRows(rows []int32, reason string) {
 }
 
 // identity returns the numbers of all rows.
-func (c *chunk) identity() []int32 {
-	rows := make([]int32, len(c.RowRecords))
-	for i := range rows {
-		rows[i] = int32(i)
+func (c *chunk) identity() []int32 { return firstNumbers(len(c.RowRecords)) }
+
+// firstNumbers returns 0 to n-1.
+func firstNumbers(n int) []int32 {
+	all := make([]int32, n)
+	for i := range all {
+		all[i] = int32(i)
 	}
-	return rows
+	return all
 }
 
 // rebuild replaces a column of Rows. sources has for each row an index into the old column followed by more, which may be nil.

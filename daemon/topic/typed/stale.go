@@ -3,13 +3,16 @@ package typed
 import (
 	"context"
 	"encoding/hex"
+	"iter"
 	"maps"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/stream"
+	"github.com/tarnlake/tarn/daemon/topic/decode"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -17,58 +20,85 @@ import (
 // rejectAfterRejected rejects the rows with placeholders that follow a rejected record of their key. That record may have changed the value,
 // so the value in the table is stale. A replay applies both records in order.
 func (c *chunk) rejectAfterRejected(ctx context.Context) error {
-	origins := c.origins()
 	rejects, err := c.Lake.Engine.Catalog.ViewIn(ctx).Table(c.table.Name + wire.RejectsSuffix)
 	if err != nil {
 		return err
 	}
-	first, err := c.firstRejected(ctx, rejects, slices.DeleteFunc(slices.Collect(maps.Values(origins)), func(r int32) bool { return r == missing }))
+	rows := slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Unchanged...))))
+	first, err := c.firstRejected(ctx, rejects, rows)
 	if err != nil {
 		return err
 	}
-	for record := range c.rejects {
-		first.note(c.keyOf(record), c.offsetOf(record))
+	changes, err := c.keyChanges(ctx, rejects)
+	if err != nil {
+		return err
 	}
 
-	for _, record := range slices.Sorted(maps.Keys(origins)) {
-		const fix = "; fix the cause of that rejection, and run: tarn topic replay "
-		switch origin := origins[record]; {
-		case origin == missing && rejects.Commit.TotalRows+int64(len(c.rejects)) > 0:
-			c.rejects[record] = "a field is a placeholder for an unchanged value, but a record that may have the previous key was rejected" + fix + c.table.Name
-		case origin != missing && first.precedes(c.keyOf(origin), c.offsetOf(origin)):
-			c.rejects[record] = "a field is a placeholder for an unchanged value, but an earlier record with this key was rejected" + fix + c.table.Name
+	for _, row := range rows {
+		switch record := c.RowRecords[row]; {
+		case changes.isStale(row):
+			c.rejects[record] = "a field is a placeholder for an unchanged value, but a record with the previous key was rejected; " +
+				"set REPLICA IDENTITY FULL on the source table"
+		case first.precedes(c.keyOf(record), c.offsetOf(record)):
+			c.rejects[record] = "a field is a placeholder for an unchanged value, but an earlier record with this key was rejected; " +
+				"fix the cause of that rejection, and run: tarn topic replay " + c.table.Name
 		default:
 			continue
 		}
-		first.note(c.keyOf(record), c.offsetOf(record))
+		first.note(c.keyOf(c.RowRecords[row]), c.offsetOf(c.RowRecords[row]))
+		changes.reject(row)
 	}
 	return nil
 }
 
-// origins maps each record with placeholders to the record that has its row's previous Kafka key: itself or, after a change of the key, the
-// delete of the old key. That delete is missing if it belongs to another commit.
-func (c *chunk) origins() map[int32]int32 {
-	origins := map[int32]int32{}
-	for _, row := range slices.Concat(c.Unchanged...) {
-		origins[c.RowRecords[row]] = c.RowRecords[row]
+// keyChanges finds the rows whose previous primary key has a rejected record. It compares decoded keys, because that record may be in
+// another partition, and the delete event with its Kafka key in another commit. The zero value has no key changes.
+type keyChanges struct {
+	previous map[int32]schema.RowHash // by row
+	current  []schema.RowHash
+	rejected map[schema.RowHash]bool
+}
+
+func (k keyChanges) isStale(row int32) bool {
+	key, isChanged := k.previous[row]
+	return isChanged && k.rejected[key]
+}
+
+func (k keyChanges) reject(row int32) {
+	if k.rejected != nil {
+		k.rejected[k.current[row]] = true
 	}
+}
+
+// keyChanges reads all keys of t$rejects, but only if a row with placeholders has a new primary key.
+func (c *chunk) keyChanges(ctx context.Context, rejects *catalog.Snapshot) (k keyChanges, _ error) {
 	if c.OldKeys == nil {
-		return origins
+		return k, nil
 	}
-	deletes := map[schema.RowHash]int32{}
-	if c.Deletes != nil {
-		for i, key := range schema.HashRows(c.Deletes.Columns()) {
-			deletes[key] = c.DeleteRecords[i]
-		}
-	}
+	k = keyChanges{previous: map[int32]schema.RowHash{}, current: schema.HashRows(keyColumns(c.table, c.Rows)), rejected: map[schema.RowHash]bool{}}
 	for i, key := range schema.HashRows(c.OldKeys.Columns()) {
-		record, ok := deletes[key]
-		if !ok {
-			record = missing
-		}
-		origins[c.RowRecords[c.OldKeyRows[i]]] = record
+		k.previous[c.OldKeyRows[i]] = key
 	}
-	return origins
+
+	add := func(keys arrow.Array, rows iter.Seq[int32]) {
+		var tombstones []decode.Record
+		for row := range rows {
+			tombstones = append(tombstones, decode.Record{Key: bytesAt(keys.(*array.Binary), int(row))})
+		}
+		if deletes := c.decoder.Decode(tombstones).Deletes; deletes != nil {
+			for _, key := range schema.HashRows(deletes.Columns()) {
+				k.rejected[key] = true
+			}
+		}
+	}
+	add(c.records.Column(keyColumn), maps.Keys(c.rejects))
+	for batch, err := range c.Lake.Rows(ctx, stream.Query(rejects, nil, expr.Col("key"))) {
+		if err != nil {
+			return k, err
+		}
+		add(batch.Column(0), slices.Values(firstNumbers(int(batch.NumRows()))))
+	}
+	return k, nil
 }
 
 func (c *chunk) keyOf(record int32) string {
@@ -93,16 +123,19 @@ func (f firstOffsets) precedes(key string, offset int64) bool {
 	return ok && first < offset
 }
 
-// firstRejected looks up the keys of some records in t$rejects.
-func (c *chunk) firstRejected(ctx context.Context, rejects *catalog.Snapshot, records []int32) (firstOffsets, error) {
+// firstRejected returns the rejected records of the chunk, and those in t$rejects that have the Kafka keys of some rows.
+func (c *chunk) firstRejected(ctx context.Context, rejects *catalog.Snapshot, rows []int32) (firstOffsets, error) {
 	first := firstOffsets{}
+	for record := range c.rejects {
+		first.note(c.keyOf(record), c.offsetOf(record))
+	}
 	if rejects.Commit.TotalRows == 0 {
 		return first, nil
 	}
-	for some := range slices.Chunk(records, keysPerQuery) {
+	for some := range slices.Chunk(rows, keysPerQuery) {
 		in := []*expr.Expr{expr.Col("key")}
-		for _, record := range some {
-			in = append(in, expr.Lit(expr.Bytes, hex.EncodeToString([]byte(c.keyOf(record)))))
+		for _, row := range some {
+			in = append(in, expr.Lit(expr.Bytes, hex.EncodeToString([]byte(c.keyOf(c.RowRecords[row])))))
 		}
 		for batch, err := range c.Lake.Rows(ctx, stream.Query(rejects, expr.New(expr.In, in...), expr.Col("key"), expr.Col("offset"))) {
 			if err != nil {

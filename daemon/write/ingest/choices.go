@@ -27,7 +27,7 @@ func isSmall(rows int64) bool { return tinyRows <= rows && rows < format.BlockRo
 type choiceKey struct {
 	columns *schema.Schema
 	profile string
-	size    int // the base 8 logarithm of the rows; symbol tables pay off only from some size on
+	size    int // the base 8 logarithm of the rows; symbol tables pay off only above a certain size
 }
 
 func choiceKeyOf(t *catalog.Snapshot, rows int64) choiceKey {
@@ -56,7 +56,7 @@ func (g *Ingester) KeepChoices(t *catalog.Snapshot, w *format.Writer) {
 func profileOf(t *catalog.Snapshot) format.Profile {
 	profile, ok := codec.ParseProfile(t.Options.Profile)
 	if !ok {
-		panic(fmt.Sprintf("BUG: ingest: the catalog let profile %q pass", t.Options.Profile))
+		panic(fmt.Sprintf("BUG: ingest: the catalog accepted the invalid profile %q", t.Options.Profile))
 	}
 	return profile
 }

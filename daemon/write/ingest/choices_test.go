@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"io"
 	"reflect"
 	"testing"
@@ -45,8 +46,25 @@ func TestChoicesServeSegmentsOfSimilarSize(t *testing.T) {
 
 	g.KeepChoices(table, w)
 	for rows, want := range map[int64]bool{100: false, 800: true, 10_000: false, format.BlockRows: false} {
-		if got := !reflect.ValueOf(g.Encoding(table, rows, 8*rows).Choices).IsZero(); got != want {
+		if got := hasChoices(g.Encoding(table, rows, 8*rows)); got != want {
 			t.Errorf("a segment of %d rows reuses the choices: %v; want %v", rows, got, want)
 		}
 	}
 }
+
+// TestTinyPartitionGetsNoChoices: the profile fast cannot apply the symbol tables of a larger partition.
+func TestTinyPartitionGetsNoChoices(t *testing.T) {
+	table := &catalog.Snapshot{Schema: testSchema(t, "x int64 not null")}
+	f := newPartitionWriter(t.Context(), newIngester(t, 64<<20), table, func(*newSegment) error { return nil })
+	if err := cmp.Or(f.add("large", nil, numbers(table.Schema, 10_000)), f.end("large")); err != nil {
+		t.Fatal(err)
+	}
+	f.awaitOldest()
+	for rows, want := range map[int]bool{tinyRows - 1: false, tinyRows: true} {
+		if got := hasChoices(f.encodingOf(&openPartition{rows: rows}, true)); got != want {
+			t.Errorf("a partition of %d rows reuses the choices: %v; want %v", rows, got, want)
+		}
+	}
+}
+
+func hasChoices(o format.Options) bool { return !reflect.ValueOf(o.Choices).IsZero() }

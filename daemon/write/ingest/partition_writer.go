@@ -368,7 +368,7 @@ func (f *partitionWriter) awaitOldest() {
 // learn saves a finished segment's encoding choices, unless the saved choices come from a segment of similar size. With many small partitions,
 // choosing encodings for each would take as long as writing them.
 func (f *partitionWriter) learn(s *openSegment) {
-	if f.outgrowsChoices(s.rows.Rows()) {
+	if s.profile == profileOf(f.table) && f.outgrowsChoices(s.rows.Rows()) {
 		f.choices = s.rows.Choices()
 		f.choiceRows = s.rows.Rows()
 	}
@@ -380,7 +380,7 @@ func (f *partitionWriter) encodingOf(p *openPartition, isWhole bool) format.Opti
 	if !isWhole {
 		opts.Profile = profileOf(f.table)
 	}
-	if !f.outgrowsChoices(int64(p.rows)) {
+	if opts.Profile == profileOf(f.table) && !f.outgrowsChoices(int64(p.rows)) { // choices are valid only for their profile
 		opts.Choices = f.choices
 	}
 	return opts

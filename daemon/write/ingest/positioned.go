@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // AppendAt commits a batch together with moves of the table's positions, for a writer that forms its own group commits. The batch has
@@ -18,7 +19,7 @@ func (g *Ingester) AppendAt(ctx context.Context, t *catalog.Snapshot, batch arro
 	if err := g.checkBacklog(t.ID, t.Name); err != nil {
 		return r, due, err
 	}
-	s, err := g.writeSegmentWithRetry(g.ctx, asFresh(t), t.Origin(nil, nil), []arrow.RecordBatch{batch})
+	s, err := g.writeSegmentWithRetry(g.ctx, asFresh(t, batch), t.Origin(nil, nil), []arrow.RecordBatch{batch})
 	if err != nil {
 		return r, due, err
 	}
@@ -35,10 +36,13 @@ func (g *Ingester) AppendAt(ctx context.Context, t *catalog.Snapshot, batch arro
 	return r, due, err
 }
 
+// FullTopicSegment is the size in bytes from which a topic's segment is not merged again.
+const FullTopicSegment = 12 << 20
+
 // asFresh returns a table with the options for its level 0 segments. Those of a topic are not compressed, because that is half of the cost of
-// a commit, and a merge soon replaces them.
-func asFresh(t *catalog.Snapshot) *catalog.Snapshot {
-	if !t.Options.IsTopic() {
+// a commit, and a merge soon replaces them, unless they are full.
+func asFresh(t *catalog.Snapshot, batch arrow.RecordBatch) *catalog.Snapshot {
+	if !t.Options.IsTopic() || schema.BatchBytes(batch) >= FullTopicSegment {
 		return t
 	}
 	return t.On(t.Options.Tier, format.ProfileFast.String())

@@ -65,12 +65,13 @@ const maxSegmentTries = 3
 // concurrent use. End it with commit or abort. A panic while its rows are encoded fails
 // their commit only.
 type openSegment struct {
-	g      *Ingester
-	table  *catalog.Snapshot
-	values []schema.PartitionValue
-	id     catalog.SegmentID
-	file   *shards.Writer
-	rows   *format.Writer
+	g       *Ingester
+	table   *catalog.Snapshot
+	values  []schema.PartitionValue
+	id      catalog.SegmentID
+	file    *shards.Writer
+	rows    *format.Writer
+	profile format.Profile
 
 	summary *format.Summary // after finish
 }
@@ -85,7 +86,7 @@ func (g *Ingester) openSegment(t *catalog.Snapshot, from catalog.Origin, opts fo
 	if err != nil {
 		return nil, storeError(err)
 	}
-	s := &openSegment{g: g, table: t, values: from.Partition, id: id, file: file}
+	s := &openSegment{g: g, table: t, values: from.Partition, id: id, file: file, profile: opts.Profile}
 	opts.Goroutines = cpu.Count()
 	s.rows, err = NewSegmentWriter(file, t, from, id, opts)
 	if err != nil {

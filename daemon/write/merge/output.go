@@ -125,6 +125,9 @@ func (o *output) open() error {
 		return err
 	}
 	encoding := o.m.Ingest.Encoding(o.table, o.perFile, o.part.bytes())
+	if !o.part.isFresh() {
+		encoding.Choices = format.Choices{}
+	}
 	f.rows, err = ingest.NewSegmentWriter(to, o.table, o.table.Origin(o.part.Values, o.merged), f.id, encoding)
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -26,7 +27,6 @@ const (
 	// A topic commits many times a second, and is mostly read by offset or time. So it has more segments, and is merged less often.
 	topicFanIn       = 32
 	topicMaxInputs   = 256       // so that one merge makes a full segment; rowSources has one byte for an input's number
-	topicFull        = 12 << 20  // bytes; exceeds the maximum commit size
 	topicCompression = 4         // of a merged segment, relative to the uncompressed level 0 segments
 	minUncompressed  = 256 << 10 // bytes from which such a segment is compressed even if it stays alone
 
@@ -68,6 +68,12 @@ func (p Part) bytes() (total int64) {
 	return total
 }
 
+// isFresh reports whether the inputs are level 0 segments without deleted rows. The output of any other merge depends only on its rows, so
+// that no symbol table keeps fragments of deleted values.
+func (p Part) isFresh() bool {
+	return !slices.ContainsFunc(p.Inputs, func(s *catalog.Segment) bool { return s.Level > 0 || s.Deleted != nil })
+}
+
 func (p Part) rows() (total int64) {
 	for _, s := range p.Inputs {
 		total += s.LiveRows()
@@ -106,7 +112,7 @@ const (
 // has smaller segments, which saves one encoding of each record, unless compaction will shrink them.
 func (p Policy) full(t *catalog.Snapshot) int64 {
 	if t.Options.IsTopic() && !strings.Contains(t.Options.Topic.Cleanup, wire.CleanupCompact) {
-		return min(p.Target*3/4, topicFull)
+		return min(p.Target*3/4, ingest.FullTopicSegment)
 	}
 	return p.Target * 3 / 4
 }
@@ -301,8 +307,8 @@ func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Seg
 	return job
 }
 
-// Backlog counts a table's level 0 segments in the partitions that have enough segments for a merge. The additional inputs of a
-// topic's merge do not count, because the merge has waited for them.
+// Backlog counts a table's level 0 segments in the partitions that have enough segments for a merge. A topic has an allowance
+// of 192 segments, because its merges wait for more inputs.
 func (p Policy) Backlog(t *catalog.Snapshot) (waiting int) {
 	for _, segments := range p.tierBuckets(t, 0, FinalLevel) {
 		if !p.isDue(t, segments) {

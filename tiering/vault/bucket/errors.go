@@ -34,7 +34,7 @@ func transientResponse(r minio.ErrorResponse) bool {
 	switch r.Code {
 	case "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "RequestTimeout", "SlowDown": // the first three mean corruption in transit
 		return true
-	case "OperationAborted", "ConditionalRequestConflict", "ExistingObjectIsDirectory": // a concurrent request; versitygw's DELETE removes empty directories
+	case "OperationAborted", "ConditionalRequestConflict", "ExistingObjectIsDirectory": // a race; the last if a DELETE has just removed the key's directory in versitygw
 		return true
 	}
 	switch r.StatusCode {
