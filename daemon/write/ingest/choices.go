@@ -18,7 +18,7 @@ import (
 const (
 	tinyRows          = 256
 	tinyBytes         = 64 << 10
-	choiceColumnBytes = 4 << 10 // mostly a symbol table
+	choiceColumnBytes = 12 << 10 // mostly a symbol table for each size class
 )
 
 func isSmall(rows int64) bool { return tinyRows <= rows && rows < format.BlockRows }
@@ -27,21 +27,31 @@ func isSmall(rows int64) bool { return tinyRows <= rows && rows < format.BlockRo
 type choiceKey struct {
 	columns *schema.Schema
 	profile string
-	size    int // the base 8 logarithm of the rows; symbol tables pay off only above a certain size
 }
 
-func choiceKeyOf(t *catalog.Snapshot, rows int64) choiceKey {
-	return choiceKey{t.Schema, t.Options.Profile, bits.Len64(uint64(rows)) / 3}
+// recentChoices has the encoding choices of a table's last small segments, by sizeClass.
+type recentChoices [6]format.Choices
+
+// sizeClass returns the base 8 logarithm of a small segment's rows. Symbol tables pay off only above a certain size.
+func sizeClass(rows int64) int { return bits.Len64(uint64(rows)) / 3 }
+
+func (g *Ingester) recentChoices(t *catalog.Snapshot) recentChoices {
+	recent, _ := g.choices.Get(choiceKey{t.Schema, t.Options.Profile})
+	return recent
 }
 
 // Encoding returns the profile and the encoding choices for a new segment of t. bytes is the size of its input.
 func (g *Ingester) Encoding(t *catalog.Snapshot, rows, bytes int64) format.Options {
+	return g.recentChoices(t).encoding(t, rows, bytes)
+}
+
+func (r recentChoices) encoding(t *catalog.Snapshot, rows, bytes int64) format.Options {
 	opts := format.Options{Profile: profileOf(t)}
 	if rows < tinyRows && bytes <= tinyBytes && opts.Profile == codec.Default {
 		opts.Profile = codec.Fast
 	}
 	if isSmall(rows) {
-		opts.Choices, _ = g.choices.Get(choiceKeyOf(t, rows))
+		opts.Choices = r[sizeClass(rows)]
 	}
 	return opts
 }
@@ -49,7 +59,9 @@ func (g *Ingester) Encoding(t *catalog.Snapshot, rows, bytes int64) format.Optio
 // KeepChoices caches the encodings of a closed segment of t for Encoding.
 func (g *Ingester) KeepChoices(t *catalog.Snapshot, w *format.Writer) {
 	if isSmall(w.Rows()) {
-		g.choices.Put(choiceKeyOf(t, w.Rows()), w.Choices().Encodings(), choiceColumnBytes*int64(len(t.Schema.Fields)))
+		recent := g.recentChoices(t)
+		recent[sizeClass(w.Rows())] = w.Choices().Encodings()
+		g.choices.Put(choiceKey{t.Schema, t.Options.Profile}, recent, choiceColumnBytes*int64(len(t.Schema.Fields)))
 	}
 }
 

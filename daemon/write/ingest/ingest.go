@@ -77,7 +77,7 @@ type Ingester struct {
 	loads    atomic.Int64 // running
 	running  *share.Pool  // semaphore for running loads
 	cpus     processors   // limits the CPU use of loads
-	choices  *lru.Cache[choiceKey, format.Choices]
+	choices  *lru.Cache[choiceKey, recentChoices]
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -96,7 +96,7 @@ func New(cfg Config) *Ingester {
 	g := &Ingester{
 		Config: cfg, groups: map[catalog.TableID]*group{}, locks: map[catalog.TableID]chan struct{}{},
 		appends: newWorkMemory(cfg.Memory / 4), slices: newWorkMemory(cfg.Memory / 4), running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
-		cpus: newProcessors(), forwards: newWorkMemory(cfg.Memory / 8), choices: lru.New[choiceKey, format.Choices](cfg.Memory / 32),
+		cpus: newProcessors(), forwards: newWorkMemory(cfg.Memory / 8), choices: lru.New[choiceKey, recentChoices](cfg.Memory / 32),
 	}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	return g

@@ -65,6 +65,7 @@ type partitionWriter struct {
 
 	choices    format.Choices // encodings of a finished segment, reused by later segments
 	choiceRows int64          // rows of that segment
+	recent     recentChoices  // from before the load, so that its segments do not depend on the order in which they end
 
 	group *errgroup.Group
 	ctx   context.Context // of tasks: ends when one fails
@@ -102,6 +103,7 @@ type task struct {
 
 func newPartitionWriter(ctx context.Context, g *Ingester, t *catalog.Snapshot, written func(*newSegment) error) partitionWriter {
 	f := partitionWriter{g: g, table: t, written: written, maxOpen: segmentsOpen, parts: map[string]*openPartition{}, passed: map[string]bool{}}
+	f.recent = g.recentChoices(t)
 	f.group, f.ctx = errgroup.WithContext(ctx)
 	return f
 }
@@ -376,7 +378,7 @@ func (f *partitionWriter) learn(s *openSegment) {
 
 // encodingOf returns the options for a partition's new segment. isWhole is false if more rows may follow the buffered rows.
 func (f *partitionWriter) encodingOf(p *openPartition, isWhole bool) format.Options {
-	opts := f.g.Encoding(f.table, int64(p.rows), p.bytes)
+	opts := f.recent.encoding(f.table, int64(p.rows), p.bytes)
 	if !isWhole {
 		opts.Profile = profileOf(f.table)
 	}
