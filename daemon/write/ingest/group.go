@@ -128,9 +128,7 @@ func (g *Ingester) submit(ctx context.Context, t *catalog.Snapshot, own *request
 		}
 		return receipt, nil, r.err
 	case <-ctx.Done():
-		if r.callers.Add(-1) == 0 {
-			gr.refuse(r, errGone)
-		}
+		gr.leave(r)
 		return wire.Receipt{}, r.done, fault.Errorf(fault.OutcomeUnknown, "the append was canceled before its outcome was known: %w", ctx.Err())
 	}
 }
@@ -195,10 +193,11 @@ func (gr *group) join(ctx context.Context, r *request) (*request, error) {
 		first := gr.waiting[r.id]
 		if first == nil {
 			gr.waiting[r.id] = r
+		} else {
+			first.callers.Add(1)
 		}
 		gr.mu.Unlock()
 		if first != nil {
-			first.callers.Add(1)
 			r.release()
 			return first, nil
 		}
@@ -214,6 +213,34 @@ func (gr *group) join(ctx context.Context, r *request) (*request, error) {
 		gr.refuse(r, errGone)
 		return nil, errGone
 	}
+}
+
+// leave ends a caller's wait. A queued append that has no other caller is not written.
+func (gr *group) leave(r *request) {
+	gr.mu.Lock()
+	isGone := r.callers.Add(-1) == 0 && r.begin()
+	if isGone {
+		delete(gr.waiting, r.id)
+	}
+	gr.mu.Unlock()
+	if isGone {
+		r.batch = nil // the request may still be in the queue
+		r.finish(wire.Receipt{}, errGone)
+	}
+}
+
+// dropAbandoned fails the claimed requests that have no caller, and returns the remaining requests.
+func (gr *group) dropAbandoned(all []*request) []*request {
+	gr.mu.Lock()
+	defer gr.mu.Unlock()
+	return slices.DeleteFunc(all, func(r *request) bool {
+		isGone := r.callers.Load() == 0
+		if isGone {
+			delete(gr.waiting, r.id)
+			r.finish(wire.Receipt{}, errGone)
+		}
+		return isGone
+	})
 }
 
 // refuse fails a queued append with err, unless its rows are already being written.
@@ -312,6 +339,9 @@ func (gr *group) flushFirst(all []*request) (rest []*request) {
 	}
 
 	segments, err := gr.writeFiles(t, next)
+	if errors.Is(err, errGone) { // a request that has lost a write conflict to an abandoned request may succeed now
+		return append(gr.dropAbandoned(next.all), rest...)
+	}
 	if err != nil {
 		gr.answerAll(next.all, wire.Receipt{}, err)
 		return rest

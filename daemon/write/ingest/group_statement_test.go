@@ -111,3 +111,21 @@ func TestSequencedUpsertsShareACommit(t *testing.T) {
 		}
 	}
 }
+
+// TestAbandonedStatementCausesNoConflict: the client of the first statement has left, so the second statement may change its row.
+func TestAbandonedStatementCausesNoConflict(t *testing.T) {
+	gr, table := newKeyedTable(t)
+	var all []*request
+	for callers := range int32(2) {
+		r := &request{
+			batch: keyedRows(table, 6, 0), release: func() {}, done: make(chan struct{}),
+			statement: &statement{SchemaID: table.Schema.ID, Operation: "update", deleted: map[catalog.SegmentID]*roaring.Bitmap{table.Segments()[0].ID: roaring.BitmapOf(0)}},
+		}
+		r.callers.Store(callers)
+		all = append(all, r)
+	}
+	gr.flush(slices.Clone(all))
+	if all[0].err != errGone || all[1].err != nil {
+		t.Errorf("the statements ended with %v and %v; want only the first to fail", all[0].err, all[1].err)
+	}
+}
