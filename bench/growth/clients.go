@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,14 +25,18 @@ type clients struct {
 	mount        *exec.Cmd // its CPU time counts as the lake's
 }
 
-// listenFlags chooses free ports, and returns the node's flags for them.
-func (c *clients) listenFlags() []string {
+// listenFlags chooses free ports, and returns the node's flags for them. They have their own loopback address, so that the node cannot
+// get one of them as its main port.
+func (c *clients) listenFlags() ([]string, error) {
 	for _, addr := range []*string{&c.postgres, &c.s3} {
-		free := httptest.NewServer(nil)
+		free, err := net.Listen("tcp", "127.0.0.2:0")
+		if err != nil {
+			return nil, err
+		}
 		defer free.Close()
-		*addr = free.Listener.Addr().String()
+		*addr = free.Addr().String()
 	}
-	return []string{"--postgres", c.postgres, "--s3", c.s3}
+	return []string{"--postgres", c.postgres, "--s3", c.s3}, nil
 }
 
 // connectPostgres does what psql -c does: it connects, runs a query and disconnects.

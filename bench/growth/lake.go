@@ -26,8 +26,11 @@ type lake struct {
 func openLake(ctx context.Context, dir string, d dimension, size int) (l *lake, err error) {
 	l = &lake{size: size}
 	dir = filepath.Join(dir, fmt.Sprint(size, "-", d.unit))
-	flags := []string{"--merge", "on", "--memory-limit", "4GiB"}
-	flags = append(flags, l.listenFlags()...)
+	flags, err := l.listenFlags()
+	if err != nil {
+		return nil, err
+	}
+	flags = append(flags, "--merge", "on", "--memory-limit", "4GiB")
 	if *profiles != "" && size == d.size {
 		flags = append(flags, "--profiles", "on", "--http", *profiles)
 	}
