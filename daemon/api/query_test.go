@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -101,5 +103,13 @@ func TestSendTimeoutKeepsError(t *testing.T) {
 	})
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v; want %v", err, context.Canceled)
+	}
+}
+
+func TestAuditResultsNeedAQuorum(t *testing.T) {
+	for table, want := range map[string]bool{"system.queries": true, "system.audit": false, "System.Audit": false, "orders": false} {
+		if got := isDiagnostic(prepared{Statement: &sql.Statement{Query: &expr.Query{Table: table}}}, cached{}); got != want {
+			t.Errorf("%s is exempt from the quorum check: %v; want %v", table, got, want)
+		}
 	}
 }

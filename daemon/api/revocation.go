@@ -122,10 +122,13 @@ func needsQuorum(name string) bool {
 	return !wire.IsSystemTable(name) && !strings.HasPrefix(name, "pg_")
 }
 
-// isDiagnostic reports whether a statement reads only sources that need no quorum.
+// isDiagnostic reports whether a statement reads only sources that need no quorum. Access to an audit log can be revoked, so it needs one.
 func isDiagnostic(p prepared, c cached) bool {
 	names := sourceNames(p, c)
-	return len(names) > 0 && !slices.ContainsFunc(names, needsQuorum)
+	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
+		folded := strings.ToLower(name)
+		return needsQuorum(name) || folded == wire.AuditTable || wire.IsRestoredAudit(folded)
+	})
 }
 
 type withoutQuorumKey struct{}
