@@ -34,7 +34,7 @@ type group struct {
 
 	// Only run uses these.
 	began    time.Time // start of the last write
-	shared   time.Time // end of the last write that had several requests
+	regroup  Regrouping
 	budgeted time.Time // see fileBudget.charge
 
 	joining int // appends that are about to enter the queue; guarded by Ingester.mu
@@ -268,7 +268,7 @@ func (gr *group) run() {
 			gr.began = time.Now()
 			gr.flush(all)
 			if len(all) > 1 {
-				gr.shared = time.Now()
+				gr.regroup.Begin(gr.began, time.Now())
 			}
 			idle.Reset(groupIdleTimeout)
 		case <-idle.C:
@@ -637,6 +637,7 @@ func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*re
 
 // answerEach replies to the requests of a finished group commit. The failed ones have waited for it, because it may be their cause.
 func (gr *group) answerEach(done *plannedCommit, version catalog.Version, segments int) {
+	gr.regroup.Expected = len(done.requests) + len(gr.in)
 	for i, r := range done.all {
 		if err := done.outcome.errs[i]; err != nil {
 			gr.answer(r, wire.Receipt{}, err)

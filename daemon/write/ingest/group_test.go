@@ -31,20 +31,3 @@ func TestIdleGroupEnds(t *testing.T) {
 		}
 	})
 }
-
-// TestGroupDelay expects one commit in each interval, and a short delay for simultaneous
-// appends.
-func TestGroupDelay(t *testing.T) {
-	const ms = time.Millisecond
-	for _, c := range []struct{ interval, sinceBegan, sinceShared, want time.Duration }{
-		{20 * ms, time.Hour, time.Hour, 0}, // an idle table
-		{20 * ms, 5 * ms, time.Hour, 15 * ms},
-		{20 * ms, 60 * ms, 0, RegroupDelay},       // commits are slow
-		{0, ms, time.Hour, 0},                     // the statements of one client
-		{2 * time.Second, 500 * ms, 0, 1500 * ms}, // slowed by a backlog
-	} {
-		if got := groupDelay(c.interval, c.sinceBegan, c.sinceShared); got != c.want {
-			t.Errorf("%+v: got %v", c, got)
-		}
-	}
-}

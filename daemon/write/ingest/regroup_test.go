@@ -1,0 +1,33 @@
+package ingest
+
+import (
+	"testing"
+	"time"
+)
+
+func TestRegrouping(t *testing.T) {
+	const ms = time.Millisecond
+	began := time.Unix(1e9, 0)
+	if got := new(Regrouping).Delay(began, 1); got != 0 {
+		t.Errorf("an idle table waits for %v", got)
+	}
+
+	for _, c := range []struct {
+		took, since time.Duration
+		arrived     int
+		want        time.Duration
+	}{
+		{5 * ms, ms, 8, 9 * ms},
+		{5 * ms, ms, 24, ms}, // most clients are back
+		{5 * ms, 3 * ms, 24, 0},
+		{5 * ms, 10 * ms, 1, 0}, // the clients have left
+		{time.Second, 0, 1, DefaultFlushInterval},
+		{0, 0, 1, RegroupDelay},
+	} {
+		r := Regrouping{Expected: 32}
+		r.Begin(began, began.Add(c.took))
+		if got := r.Delay(began.Add(c.took+c.since), c.arrived); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
