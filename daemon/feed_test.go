@@ -264,12 +264,53 @@ func TestLateReaderOfFeedGetsAnError(t *testing.T) {
 	wantRefusal(t, r.c, "SELECT * FROM t$changes SINCE VERSION 3", "lacks the changes")
 }
 
+// insertUpTo commits rows to t until it has more than a version.
+func (r *testNode) insertUpTo(version int64) {
+	for id := 100; r.versionOf("t") <= version; id++ {
+		r.query(fmt.Sprintf("INSERT INTO t (id) VALUES (%d)", id))
+	}
+}
+
+func TestVersionOfAnotherTableIsAnError(t *testing.T) {
+	const create = "CREATE TABLE %s (id BIGINT) WITH (changes = '1 day')"
+	for name, c := range map[string]struct{ leave, take, want string }{
+		"recreated":  {"DROP TABLE t", fmt.Sprintf(create, "t"), "lacks the changes"},
+		"later feed": {"ALTER TABLE t RESET (changes); DROP TABLE t", "CREATE TABLE t (id BIGINT); ALTER TABLE t SET (changes = '1 day')", "lacks the changes"},
+		"cloned":     {"ALTER TABLE t RENAME TO old", fmt.Sprintf(create+"; CREATE TABLE t CLONE u", "u"), "lacks the changes"},
+		"renamed":    {"ALTER TABLE t RENAME TO old", fmt.Sprintf(create+"; ALTER TABLE u RENAME TO t", "u"), "ambiguous"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, _ := newStreamNode(t, ordersWithFeed)
+			saved := r.versionOf("t")
+			r.runAll(c.leave)
+			r.checkpoint()
+			r.stop()
+			r.start()
+			r.runAll(c.take)
+			r.insertUpTo(saved + 1)
+			wantRefusal(t, r.c, fmt.Sprint("SELECT * FROM t$changes SINCE VERSION ", saved), c.want)
+			r.wantCode((&follower{position: fmt.Sprint(saved)}).catchUp(t, r.c, "t"), fault.VersionNotFound)
+
+			current := r.versionOf("t")
+			r.query("INSERT INTO t VALUES (7)")
+			r.want(fmt.Sprint("SELECT id FROM t$changes SINCE VERSION ", current), "7")
+		})
+	}
+}
+
+func TestTableKeepsItsOwnVersions(t *testing.T) {
+	r, _ := newStreamNode(t, ordersWithFeed+"; ALTER TABLE t RENAME TO u; ALTER TABLE u RENAME TO t; DROP TABLE t")
+	orPanic(client.Call(t.Context(), r.c, wire.ActionUndropTable, wire.UndropTable{Name: "t"}))
+	r.want("SELECT count(*) FROM t$changes SINCE VERSION 1", "5")
+}
+
 func TestFeedRestartsAfterRestoreAndRecovery(t *testing.T) {
 	r, _ := newStreamNode(t, ordersWithFeed)
 	var reader follower
 	reader.wantEqual(t, r.c, "t", r.query("SELECT * FROM t"))
 	vault := t.TempDir()
 	r.backUpTo(vault)
+	lost := r.versionOf("t") + 1 // a version that neither the backup nor the checkpoint has
 	wantRestart := func(r *testNode) {
 		t.Helper()
 		r.wantCode(reader.catchUp(t, r.c, "t"), fault.VersionNotFound)
@@ -279,6 +320,9 @@ func TestFeedRestartsAfterRestoreAndRecovery(t *testing.T) {
 		r.query("INSERT INTO t VALUES (9, 'PL', NULL)")
 		again.wantEqual(t, r.c, "t", r.query("SELECT * FROM t"))
 		r.want("SELECT count(*) FROM t$changes", "6")
+		r.insertUpTo(lost)
+		wantRefusal(t, r.c, fmt.Sprint("SELECT * FROM t$changes SINCE VERSION ", lost), "lacks the changes")
+		r.want(fmt.Sprint("SELECT count(*) FROM t$changes SINCE VERSION ", r.versionOf("t")), "0")
 	}
 
 	second := &testNode{t: t, dir: t.TempDir(), kafka: "127.0.0.1:0"}
@@ -287,6 +331,11 @@ func TestFeedRestartsAfterRestoreAndRecovery(t *testing.T) {
 	second.want("SELECT count(*) FROM t$changes", "5")
 	second.must(&catalog.Promote{Backup: second.node.engine.Catalog.View().Following().Backup})
 	wantRestart(second)
+
+	other := &testNode{t: t, dir: t.TempDir(), kafka: "127.0.0.1:0"}
+	other.start()
+	orPanic(other.restore(wire.RestoreBackup{Vault: vault}))
+	wantRestart(other)
 
 	r.checkpoint()
 	r.crash()

@@ -73,6 +73,9 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	if t.name != old.name || t.options.Changes == "" {
+		s.TableStore.retireFeed(old)
+	}
 	return s.commitTo(&t, Commit{Operation: "alter", Detail: detail, SchemaID: t.lastSchema()}), nil
 }
 

@@ -91,8 +91,7 @@ func CheckText(what, text string, limit int) error {
 	return nil
 }
 
-// commitTo adds a version to t, an unpublished copy, and stores t in s. c.Version is used only for the table's first commit;
-// the default is 1.
+// commitTo adds a version to t, an unpublished copy, and stores t in s. c.Version is a lower bound for its number.
 func (s *State) commitTo(t *table, c Commit) Result {
 	c.Version = cmp.Or(c.Version, 1)
 	c.Time = s.time
@@ -101,7 +100,7 @@ func (s *State) commitTo(t *table, c Commit) Result {
 	c.By = audit.Names(s.by)
 	if t.commits.Len() > 0 {
 		last := t.lastCommit()
-		c.Version = last.Version + 1
+		c.Version = max(c.Version, last.Version+1)
 		c.TotalRows += last.TotalRows
 		c.TotalDeleted += last.TotalDeleted
 	} else {

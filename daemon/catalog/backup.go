@@ -241,6 +241,9 @@ func (c *CommitSegments) restoreFor(s *State) error {
 		return err
 	}
 
+	if s.follow == nil {
+		t.newest = t.snapshot(Commit{Version: s.lastVersionBefore(t), SchemaID: t.newest.Schema.ID}, nil)
+	}
 	t.replaceLoads(c.Restore.Forget, c.Restore.Remember, t.newest.Version+1)
 	edit(&s.TableStore.dropped).Delete(t.id)
 	edit(&s.Namespace.tables).Set(t.name, t.id)

@@ -90,8 +90,9 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	t.all = t.all.update(nil, tombstones)
 
 	edit(&s.Namespace.tables).Set(t.name, t.id)
+	last := max(before.Version, s.TableStore.lastFormerVersion(t.name, 0))
 	return s.commitTo(t, Commit{
-		Version: before.Version + 1, Operation: operationClone, Detail: fmt.Sprintf("of %s at version %d", c.Name, before.Version),
+		Version: last + 1, Operation: operationClone, Detail: fmt.Sprintf("of %s at version %d", c.Name, before.Version),
 		SchemaID: before.Schema.ID, Segments: len(live), TotalRows: before.Commit.TotalRows,
 	}), nil
 }

@@ -344,7 +344,7 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	}
 	added := s.TableStore.add(&t, c.newSegments(version), version)
 	entry := Commit{
-		Operation: cmp.Or(c.Operation, "append"), Detail: c.Detail, Key: c.Key,
+		Version: version, Operation: cmp.Or(c.Operation, "append"), Detail: c.Detail, Key: c.Key,
 		Segments: len(added), SchemaID: t.newest.Schema.ID, TotalRows: -removed,
 	}
 	if c.Operation != OperationMerge {

@@ -133,7 +133,7 @@ func (s companionSync) beginCompanion(parent table, c *table) *table {
 	case wire.LogSuffix:
 		parent.dropPositions(AppliedPrefix)
 	case wire.FeedSuffix:
-		s.beginFeed(&parent, c, s.before.HasFeed(parent.name))
+		s.beginFeed(&parent, c)
 	}
 	return &parent
 }

@@ -117,13 +117,9 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Resul
 		return Result{}, err
 	}
 
-	first := Commit{Operation: "create", SchemaID: 1}
-	if replaced != nil && replaced.options.Changes != "" { // so that a reader's old version is an error
-		first.Version = replaced.newest.Version + 1
-	}
 	t.id = id
 	edit(&s.Namespace.tables).Set(t.name, t.id)
-	return s.commitTo(t, first), nil
+	return s.commitTo(t, Commit{Version: s.TableStore.lastFormerVersion(t.name, 0) + 1, Operation: "create", SchemaID: 1}), nil
 }
 
 // createFor creates the table for a commit that both creates and loads it. If the table exists, that is a duplicate result (IF NOT

@@ -56,6 +56,7 @@ func (s *State) drop(t *table, replaced, purge bool) error {
 	if err := t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold); err != nil {
 		return err
 	}
+	s.TableStore.retireFeed(t)
 	edit(&s.TableStore.tables).Delete(t.id)
 	s.TableStore.indexTopic(t.id, false)
 	s.TableStore.changes.add(t.id, true)

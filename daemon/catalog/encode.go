@@ -97,6 +97,8 @@ type metaRecord struct {
 	Backups   []NoteBackup         `json:"backups,omitempty"`
 	Schedules []wire.ScheduleState `json:"schedules,omitempty"`
 
+	FormerFeeds []formerFeed `json:"former_feeds,omitempty"`
+
 	Manifests manifest.Listing `json:"manifests"`
 	Unspilled int              `json:"unspilled,omitempty"`
 }
@@ -268,7 +270,10 @@ func (e *encoder) end() {
 }
 
 func (e *encoder) state(s *State) {
-	meta := metaRecord{s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.Vaults.schedules, s.manifests.Listing(), s.TableStore.unspilled}
+	meta := metaRecord{
+		s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.Vaults.schedules, s.TableStore.formerFeeds,
+		s.manifests.Listing(), s.TableStore.unspilled,
+	}
 	if s.recovery.Number > 0 {
 		meta.Recovery = &s.recovery
 	}

@@ -129,6 +129,9 @@ func (f *Feed) CheckSince(v Version) error {
 		return f.Gap("after version " + strconv.FormatInt(int64(v), 10))
 	case v < f.Since:
 		return f.Gap("between versions " + strconv.FormatInt(int64(v), 10) + " and " + strconv.FormatInt(int64(f.Since), 10))
+	case v <= f.state.TableStore.lastFormerVersion(f.Source.Name, f.Source.ID):
+		return fault.Errorf(fault.VersionNotFound, "version %d of table %q is ambiguous, because another table with a change feed has had this name and version", v, f.Source.Name).
+			WithHint("begin with a snapshot, and continue from its position: tarn changes %s", f.Source.Name)
 	}
 	return nil
 }
@@ -150,16 +153,15 @@ func (f *Feed) Gap(which string) *fault.Error {
 		WithHint("discard the saved position, and begin with a snapshot: tarn changes %s", f.Source.Name)
 }
 
-// beginFeed sets the positions of an empty feed and of its source, which are unpublished copies. isSuccessor means that the
-// feed takes the name of another feed.
-func (s *State) beginFeed(source, feed *table, isSuccessor bool) {
+// beginFeed sets the positions of an empty feed and of its source, which are unpublished copies.
+func (s *State) beginFeed(source, feed *table) {
 	version := int64(source.newest.Version)
 	set := func(t *table, name string, value, retain int64) {
 		edit(&t.positions).Set(name, position{wire.Position{Name: name, Value: strconv.FormatInt(value, 10), Moved: s.time, Retain: retain}, s.index})
 	}
 	set(source, feedPosition, version, version)
 	set(feed, feedSince, version, 0)
-	if s.TableStore.lastDropped(feed.name) != nil || isSuccessor { // a Kafka consumer may still have an offset of the earlier feed
+	if s.TableStore.lastFormerVersion(source.name, 0) > 0 { // a Kafka consumer may still have an offset of the earlier feed
 		set(feed, feedStart, s.time.UnixMicro(), 0)
 		set(feed, feedEnd, s.time.UnixMicro(), 0)
 	}

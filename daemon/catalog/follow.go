@@ -50,6 +50,7 @@ func (c *Promote) apply(s *State) (Result, error) {
 	holds := s.follow.Holds
 	s.follow = nil
 	s.Registry = s.Registry.SkipIDs()
+	s.skipReservedVersions()
 	s.Vaults.removeSchedules(func(schedule wire.ScheduleState) bool { return schedule.Follow })
 	s.restoreHolds(holds)
 	return Result{}, nil

@@ -64,6 +64,9 @@ func (s *State) Recovered(node, id string, at time.Time, seen Epoch) *State {
 	next.Epochs.last = last + min(reservedEpochs, math.MaxUint32-last)
 	next.TableStore.lastID += reservedTables
 	next.Registry = s.Registry.SkipIDs()
+	next.TableStore.changes.index = next.index
+	next.by = nil
+	next.skipReservedVersions()
 	next.Epochs.open = collections.NewMap[Epoch, *epoch]()
 	next.recovery = Recovery{
 		Number: s.recovery.Number + 1, ID: id, Node: node, Time: next.time,

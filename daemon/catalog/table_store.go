@@ -20,6 +20,8 @@ type TableStore struct {
 	segments fileMap[segmentRef]              // all referenced segments, including old versions and dropped tables
 	shared   fileMap[[]TableID]               // for segments in several tables: these tables, ordered by id
 
+	formerFeeds []formerFeed // oldest first
+
 	unspilled int // tree nodes that were changed, and files that were discarded, since the last Spill
 
 	changes changeLog

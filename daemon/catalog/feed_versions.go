@@ -1,0 +1,70 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+)
+
+// The reader of a change feed may know only a table's name and a version. So a name must not repeat a version that its feed has had:
+//
+//	DROP TABLE t at version 40; CREATE TABLE t    the new table begins at version 41
+//	another table is renamed to t                 it keeps its versions, and Feed.CheckSince rejects those up to 40
+//	a restore, a promotion or a recovery          the last version is unknown, so the table skips reservedVersions
+
+// formerFeed records that a table with a change feed has had a name up to a version. Its JSON is part of the disk format.
+type formerFeed struct {
+	Name    string  `json:"name"`
+	Table   TableID `json:"table"`
+	Version Version `json:"version"`
+}
+
+const (
+	maxFormerFeeds = 10_000
+
+	// reservedVersions is three weeks of 50 commits a second. It is not larger, because Iceberg's readers parse a version hint as an int32.
+	reservedVersions = 100_000_000
+)
+
+// retireFeed records the last version of a table that loses its name or its change feed.
+func (ts *TableStore) retireFeed(t *table) {
+	if t.options.Changes != "" {
+		kept := ts.formerFeeds[max(0, len(ts.formerFeeds)+1-maxFormerFeeds):]
+		ts.formerFeeds = append(slices.Clip(kept), formerFeed{t.name, t.id, t.newest.Version})
+	}
+}
+
+// lastFormerVersion returns the highest version of the former feeds with a name, except those of one table, or 0.
+func (ts *TableStore) lastFormerVersion(name string, except TableID) (last Version) {
+	for _, f := range ts.formerFeeds {
+		if f.Name == name && f.Table != except {
+			last = max(last, f.Version)
+		}
+	}
+	return last
+}
+
+// lastReservedVersion returns the highest version that the readers of a feed may know, if t is an earlier state or a copy of their table.
+func (t *table) lastReservedVersion() Version {
+	reached, _ := t.positions.Get(feedPosition)
+	return max(t.newest.Version, Version(reached.Retain)) + reservedVersions
+}
+
+// lastVersionBefore returns the version after which a table from a backup begins.
+func (s *State) lastVersionBefore(restored *table) Version {
+	last := s.TableStore.lastFormerVersion(restored.name, 0)
+	if restored.options.Changes != "" {
+		return max(last, restored.lastReservedVersion())
+	}
+	return last
+}
+
+// skipReservedVersions moves each table with a change feed beyond the versions of a lost catalog.
+func (s *State) skipReservedVersions() {
+	for _, feed := range s.TableStore.Topics() {
+		name, suffix := wire.SplitCompanion(feed.Name)
+		if t, ok := s.findTable(name); ok && suffix == wire.FeedSuffix {
+			s.commitTo(new(*t), Commit{Version: t.lastReservedVersion() + 1, Operation: "alter", Detail: "skips versions for its change feed", SchemaID: t.newest.Schema.ID})
+		}
+	}
+}
