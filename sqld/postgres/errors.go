@@ -21,6 +21,7 @@ const (
 	noActiveTransaction  = "25P01"
 	failedTransaction    = "25P02"
 	activeTransaction    = "25001"
+	warning              = "01000"
 	readOnlyTransaction  = "25006"
 	invalidStatementName = "26000"
 	invalidAuthorization = "28000"

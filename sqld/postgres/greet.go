@@ -73,11 +73,15 @@ func (s *Server) secure(n *session, accepted net.Conn) error {
 
 // begin opens a session with the parameters of the client, or sends an error.
 func (s *Server) begin(ctx context.Context, n *session, parameters map[string]string) *session {
+	var warnings []string
 	err := n.open(ctx, parameters)
+	if err == nil {
+		warnings, err = n.dumpWarnings(ctx)
+	}
 	if err == nil {
 		s.register(n)
 		n.announce()
-		n.welcome()
+		n.welcome(warnings)
 		err = n.conn.flush()
 	}
 	if err == nil {
@@ -183,8 +187,11 @@ func (n *session) password() (string, error) {
 }
 
 // welcome sends the startup messages that follow a successful authentication.
-func (n *session) welcome() {
+func (n *session) welcome(warnings []string) {
 	n.conn.send(&pgproto3.AuthenticationOk{})
+	for _, message := range warnings {
+		n.warn(warning, message)
+	}
 	n.report()
 	n.conn.send(keyData(n.id, n.secret))
 	n.conn.send(&pgproto3.ReadyForQuery{TxStatus: idle})

@@ -1,0 +1,33 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tarnlake/tarn/client/wire"
+)
+
+// dumpWarnings returns, for pg_dump, a warning about each topic and change feed, which a dump cannot contain. The login must send them,
+// because pg_dump prints later warnings only with --verbose.
+func (s *session) dumpWarnings(ctx context.Context) (warnings []string, _ error) {
+	if s.settings.get("application_name") != "pg_dump" {
+		return nil, nil
+	}
+	tables, err := s.node.Tables(ctx)
+	for _, t := range tables {
+		if t.Options.IsTypedTopic() {
+			warnings = append(warnings, omitted(t, fmt.Sprintf("its topic (%s%s, %[1]s%[3]s and the offsets of consumers)", t.Name, wire.LogSuffix, wire.RejectsSuffix)))
+		}
+		if t.Options.IsTopic() && !wire.IsCompanion(t.Name) {
+			warnings = append(warnings, omitted(t, "its topic's settings and the offsets of consumers"))
+		}
+		if t.Options.Changes != "" {
+			warnings = append(warnings, omitted(t, fmt.Sprintf("its change feed (%s%s and webhooks)", t.Name, wire.FeedSuffix)))
+		}
+	}
+	return warnings, err
+}
+
+func omitted(t wire.TableInfo, what string) string {
+	return fmt.Sprintf("a dump of table %q has its rows, but not %s; tarn backup create copies everything", t.Name, what)
+}

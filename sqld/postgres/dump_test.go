@@ -1,0 +1,33 @@
+package postgres
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+func TestDumpWarnsAboutTopicsAndFeeds(t *testing.T) {
+	pgDump, err := exec.LookPath("pg_dump")
+	if err != nil {
+		t.Skip("pg_dump is not installed")
+	}
+	l := serveNode(t, startNode(t), nil)
+	_, err = l.dial(t, "").PgConn().Exec(t.Context(), `CREATE TABLE plain (id bigint); CREATE TABLE raw WITH (topic = 'raw');
+		CREATE TABLE typed (id bigint) WITH (topic = 'json', changes = '1 day'); INSERT INTO typed VALUES (4711)`).ReadAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var warnings strings.Builder
+	cmd := exec.CommandContext(t.Context(), pgDump, l.url("sslmode=disable"))
+	cmd.Stderr = &warnings
+	dump, err := cmd.Output()
+	if err != nil || !strings.Contains(string(dump), "\n4711\n") || !strings.Contains(string(dump), "COPY public.raw ") {
+		t.Fatalf("pg_dump: %v\n%s\n%s", err, &warnings, dump)
+	}
+	for _, want := range []string{`"raw"`, "typed$log", "typed$rejects", "typed$changes"} {
+		if !strings.Contains(warnings.String(), want) || strings.Count(warnings.String(), "WARNING") != 3 {
+			t.Errorf("want three warnings, one of them about %s; got\n%s", want, &warnings)
+		}
+	}
+}
