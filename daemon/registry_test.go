@@ -109,7 +109,7 @@ func TestRegistryAPI(t *testing.T) {
 
 	r.restartBroker()
 	wantEqual(t, "system table", fmt.Sprint(r.query("SELECT subject, version, schema_id FROM system.subjects ORDER BY 1")), "[b|1|2 c|1|5 lib/e|1|4]")
-	wantEqual(t, "reference", orPanic(registry.Schemas(r.node.engine.Catalog.View())(5)).References[0].Name, "E")
+	wantEqual(t, "reference", orPanic(registry.Schemas(r.node.engine.Catalog.View(), "t")(5)).References[0].Name, "E")
 }
 
 func TestRegistryRights(t *testing.T) {

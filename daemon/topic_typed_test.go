@@ -126,6 +126,21 @@ func TestRawTopicGetsAFormat(t *testing.T) {
 	r.want("SELECT count(*) FROM t$rejects", "1")
 }
 
+func TestAvroTopicFollowsItsSubject(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t (id INT, country TEXT) WITH (topic = 'avro')")
+	version := func(fields string) string { return avroBody(`{"type":"record","name":"R","fields":[` + fields + `]}`) }
+	first := version(`{"name":"id","type":"int"}`)
+	const renamed = `{"name":"key","type":"int","aliases":["id"]},{"name":"country","type":"string","default":%q}`
+	schemas := registryClient{t: t, node: r.node}
+	schemas.want("POST /subjects/t-value/versions", first, "id 1", "POST /subjects/other-value/versions", first, "id 1",
+		"POST /subjects/other-value/versions", version(fmt.Sprintf(renamed, "XX")), "id 2")
+	k.produce("t", anonymous, values("\x00\x00\x00\x00\x01\x02"))
+
+	schemas.want("POST /subjects/t-value/versions", version(fmt.Sprintf(renamed, "DE")), "id 3")
+	k.produce("t", anonymous, values("\x00\x00\x00\x00\x01\x04", "\x00\x00\x00\x00\x03\x06\x04FR"))
+	r.want("SELECT * FROM t ORDER BY id", "1|(null) 2|DE 3|FR")
+}
+
 func TestDebeziumTopic(t *testing.T) {
 	r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n INT, body TEXT) WITH (topic = 'debezium')")
 	const unchanged = "__debezium_unavailable_value"

@@ -1,6 +1,7 @@
 package decode
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -32,17 +33,35 @@ type avroType struct {
 }
 
 type avroCompiler struct {
-	named    map[string]*avroType
+	history  avroHistory
 	debezium bool
+	resolved *int // see maxResolvedNames
+
+	named    map[string]*avro.SchemaNode
+	open     map[*avro.SchemaNode]*avroType // the types that enclose the current type
+	compiled map[avroUse]*avroType
 }
 
-func compileAvro(s *Schema, debezium bool) (transcoder, error) {
+type avroUse struct {
+	definition *avro.SchemaNode
+	into       *target
+}
+
+// forOtherSchema returns a compiler with the same settings that knows no types.
+func (c avroCompiler) forOtherSchema() *avroCompiler {
+	c.named = map[string]*avro.SchemaNode{}
+	c.open = map[*avro.SchemaNode]*avroType{}
+	c.compiled = map[avroUse]*avroType{}
+	return &c
+}
+
+func compileAvro(s *Schema, history avroHistory, into *target, debezium bool) (transcoder, error) {
 	parsed, err := ParseAvro(s)
 	if err != nil {
 		return nil, err
 	}
-	c := avroCompiler{named: map[string]*avroType{}, debezium: debezium}
-	root, err := c.compile(parsed.Root(), "")
+	c := avroCompiler{history: history, debezium: debezium, resolved: new(int)}
+	root, err := c.forOtherSchema().compile(parsed.Root(), "", into)
 	if err != nil {
 		return nil, err
 	}
@@ -61,27 +80,34 @@ func compileAvro(s *Schema, debezium bool) (transcoder, error) {
 	}, nil
 }
 
-func (c *avroCompiler) compile(n *avro.SchemaNode, namespace string) (*avroType, error) {
-	if t := c.lookup(n, namespace); t != nil {
+func (c *avroCompiler) compile(n *avro.SchemaNode, namespace string, into *target) (*avroType, error) {
+	n = cmp.Or(c.lookup(n, namespace), n)
+	if into != nil && into.members == nil {
+		into = nil
+	}
+	if t := cmp.Or(c.open[n], c.compiled[avroUse{n, into}]); t != nil {
 		return &avroType{t.shape, func(w *writer, in *avroInput) error { return t.write(w, in) }}, nil
 	}
 
 	t := &avroType{shape: documentShape} // the shape of a reference from inside the type
 	if n.Name != "" {
 		namespace = n.Namespace
-		c.named[qualify(namespace, n.Name)] = t
+		c.named[qualify(namespace, n.Name)] = n
+		c.compiled[avroUse{n, into}] = t
+		c.open[n] = t
+		defer delete(c.open, n)
 	}
 	var result avroType
 	var err error
 	switch n.Type {
 	case "record", "error":
-		result, err = c.record(n, namespace)
+		result, err = c.record(n, namespace, into)
 	case "union":
-		result, err = c.union(n, namespace)
+		result, err = c.union(n, namespace, into)
 	case "array":
-		result, err = c.collection(n.Items, namespace, false)
+		result, err = c.collection(n.Items, namespace, into, false)
 	case "map":
-		result, err = c.collection(n.Values, namespace, true)
+		result, err = c.collection(n.Values, namespace, into, true)
 	default:
 		result, err = c.scalar(n)
 	}
@@ -91,15 +117,12 @@ func (c *avroCompiler) compile(n *avro.SchemaNode, namespace string) (*avroType,
 
 var avroKeywords = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string", "array", "map", "union"}
 
-// lookup returns the named type that n refers to, or nil.
-func (c *avroCompiler) lookup(n *avro.SchemaNode, namespace string) *avroType {
+// lookup returns the definition that n refers to, or nil.
+func (c *avroCompiler) lookup(n *avro.SchemaNode, namespace string) *avro.SchemaNode {
 	if n.Name != "" || slices.Contains(avroKeywords, n.Type) {
 		return nil
 	}
-	if t := c.named[qualify(namespace, n.Type)]; t != nil {
-		return t
-	}
-	return c.named[n.Type]
+	return cmp.Or(c.named[qualify(namespace, n.Type)], c.named[n.Type])
 }
 
 func qualify(namespace, name string) string {
@@ -109,7 +132,7 @@ func qualify(namespace, name string) string {
 	return namespace + "." + name
 }
 
-func (c *avroCompiler) record(n *avro.SchemaNode, namespace string) (avroType, error) {
+func (c *avroCompiler) record(n *avro.SchemaNode, namespace string, into *target) (avroType, error) {
 	if isAvroVariableDecimal(n) {
 		return avroType{leaf(arrow.BinaryTypes.String), func(w *writer, in *avroInput) error {
 			scale := in.long()
@@ -117,17 +140,20 @@ func (c *avroCompiler) record(n *avro.SchemaNode, namespace string) (avroType, e
 		}}, nil
 	}
 
+	resolved, err := c.resolve(n, into)
+	if err != nil {
+		return avroType{}, err
+	}
 	var names, keys []string
 	var shapes []shape
 	var fields []*avroType
-	for i := range n.Fields {
-		f := &n.Fields[i]
-		t, err := c.compile(&f.Type, namespace)
+	for _, f := range resolved {
+		t, err := c.field(f, namespace, into.member(f.name))
 		if err != nil {
 			return avroType{}, inField(f.Name, err)
 		}
-		names = append(names, f.Name)
-		keys = append(keys, keyText(f.Name))
+		names = append(names, f.name)
+		keys = append(keys, keyText(f.name))
 		shapes = append(shapes, t.shape)
 		fields = append(fields, t)
 	}
@@ -164,11 +190,11 @@ func (t *avroType) writeNext(w *writer, in *avroInput, key string) error {
 }
 
 // union compiles a union. It has the type of its only branch other than null, or else it is JSON.
-func (c *avroCompiler) union(n *avro.SchemaNode, namespace string) (avroType, error) {
+func (c *avroCompiler) union(n *avro.SchemaNode, namespace string, into *target) (avroType, error) {
 	var branches []*avroType
 	result := leaf(arrow.Null)
 	for i := range n.Branches {
-		t, err := c.compile(&n.Branches[i], namespace)
+		t, err := c.compile(&n.Branches[i], namespace, into)
 		if err != nil {
 			return avroType{}, err
 		}
@@ -192,8 +218,8 @@ func (c *avroCompiler) union(n *avro.SchemaNode, namespace string) (avroType, er
 }
 
 // collection compiles an array or a map. Both are sequences of blocks, whose counts are never used to allocate memory.
-func (c *avroCompiler) collection(elemNode *avro.SchemaNode, namespace string, isMap bool) (avroType, error) {
-	elem, err := c.compile(elemNode, namespace)
+func (c *avroCompiler) collection(elemNode *avro.SchemaNode, namespace string, into *target, isMap bool) (avroType, error) {
+	elem, err := c.compile(elemNode, namespace, into)
 	if err != nil {
 		return avroType{}, err
 	}

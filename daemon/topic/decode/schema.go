@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 )
@@ -20,6 +21,10 @@ type Schema struct {
 	Type       string // AvroSchema, ProtobufSchema or JSONSchema
 	Text       string // for Protobuf, either .proto text or a FileDescriptorProto in base64
 	References []Reference
+
+	// Subject and its Versions, oldest first, provide the aliases and defaults for an Avro schema. They may be empty.
+	Subject  string
+	Versions []*Schema
 }
 
 // Reference is a schema that another schema imports. References must not form a cycle.
@@ -57,21 +62,34 @@ type compiled struct {
 	err        error
 }
 
-func compile(s *Schema, format string) *compiled {
-	c := &compiled{schemaType: s.Type, textBytes: len(s.Text)}
+// textBytes returns the size of a schema with its imports, and with the newest version, whose defaults its records may get.
+func (s *Schema) textBytes() int {
+	total := len(s.Text)
 	for _, r := range s.Imports() {
-		c.textBytes += len(r.Schema.Text)
+		total += len(r.Schema.Text)
 	}
+	if len(s.Versions) > 0 {
+		total += s.Versions[len(s.Versions)-1].textBytes()
+	}
+	return total
+}
+
+func (c *schemaCache) compile(s *Schema) (_ transcoder, err error) {
 	switch s.Type {
 	case AvroSchema:
-		c.transcode, c.err = compileAvro(s, format == Debezium)
+		if c.histories[s.Subject] == nil {
+			c.histories[s.Subject], err = newAvroHistory(s.Versions)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return compileAvro(s, c.histories[s.Subject], c.target(), c.format == Debezium)
 	case ProtobufSchema:
-		c.transcode, c.err = compileProtobuf(s)
+		return compileProtobuf(s)
 	case JSONSchema:
-	default:
-		c.err = fmt.Errorf("unknown schema type %q", s.Type)
+		return nil, nil
 	}
-	return c
+	return nil, fmt.Errorf("unknown schema type %q", s.Type)
 }
 
 // maxCachedBytes limits the total text of a decoder's compiled schemas.
@@ -84,10 +102,16 @@ type schemaCache struct {
 	byID    map[int32]*compiled
 	connect map[string]*connectType // by the schema's text
 	bytes   int
+
+	target    func() *target
+	histories map[string]avroHistory // by subject
 }
 
 func newSchemaCache(config Config) *schemaCache {
-	return &schemaCache{format: config.Format, lookup: config.Schemas, byID: map[int32]*compiled{}, connect: map[string]*connectType{}}
+	return &schemaCache{
+		format: config.Format, lookup: config.Schemas, byID: map[int32]*compiled{}, connect: map[string]*connectType{},
+		target: sync.OnceValue(func() *target { return rootTarget(config) }), histories: map[string]avroHistory{},
+	}
 }
 
 // checkFormat returns an error if the topic's values cannot have the schema's type.
@@ -110,7 +134,8 @@ func (c *schemaCache) get(id int32) (*compiled, error) {
 		return nil, err
 	}
 
-	s := compile(found, c.format)
+	s := &compiled{schemaType: found.Type, textBytes: found.textBytes()}
+	s.transcode, s.err = c.compile(found)
 	c.reserve(s.textBytes)
 	c.byID[id] = s
 	return s, s.err
@@ -122,6 +147,7 @@ func (c *schemaCache) reserve(bytes int) {
 	if c.bytes > maxCachedBytes {
 		clear(c.byID)
 		clear(c.connect)
+		clear(c.histories)
 		c.bytes = bytes
 	}
 }

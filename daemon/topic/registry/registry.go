@@ -13,16 +13,36 @@ import (
 // ErrUnknownID is the error for an id that a catalog state lacks. The schema may exist in a newer state.
 var ErrUnknownID = errors.New("the registry has no schema with this id")
 
-// Schemas returns a decode.Config.Schemas for a catalog state. It finds soft-deleted schemas too, and checks no privileges.
-func Schemas(view *catalog.State) func(id int32) (*decode.Schema, error) {
+// Schemas returns a decode.Config.Schemas for a topic. It finds soft-deleted schemas too, and checks no privileges.
+func Schemas(view *catalog.State, topic string) func(id int32) (*decode.Schema, error) {
 	state := view.Registry
 	return func(id int32) (*decode.Schema, error) {
 		s := state.Schema(id)
 		if s == nil {
 			return nil, ErrUnknownID
 		}
-		return resolve(state, s), nil
+		found := resolve(state, s)
+		found.Subject = subjectOf(state, topic, id)
+		for _, v := range state.Subject(found.Subject).Live() {
+			found.Versions = append(found.Versions, resolve(state, state.Schema(v.ID)))
+		}
+		return found, nil
 	}
+}
+
+// subjectOf returns the subject through which a topic uses a schema, or "": its own, or else one that is named after a record type. It is
+// never the subject of another topic, whose producers could then choose the defaults.
+func subjectOf(state *subjects.State, topic string, id int32) (name string) {
+	for _, s := range state.Subjects {
+		switch owner, isOfTopic := topicOf(s.Name); {
+		case !s.Has(id):
+		case isOfTopic && owner == topic:
+			return s.Name
+		case !isOfTopic && name == "":
+			name = s.Name
+		}
+	}
+	return name
 }
 
 // resolve returns a schema with the schemas that it imports.

@@ -40,7 +40,8 @@ type Writer struct {
 type decoderKey struct {
 	schema             *schema.Schema
 	topic              wire.TopicOptions
-	key                string
+	name, key          string
+	registry           uint64 // its revision, because a new version of a subject has new aliases and defaults
 	hasFeed, isRefused bool
 }
 
@@ -96,7 +97,8 @@ func (w *Writer) addColumns(ctx context.Context, t *catalog.Snapshot, columns []
 }
 
 func (w *Writer) decoderOf(t *catalog.Snapshot) (_ *decode.Decoder, err error) {
-	key := decoderKey{t.Schema, t.Options.Topic, fmt.Sprintf("%q", t.Options.PrimaryKey), t.Options.Changes != "", w.refusal != nil}
+	revision := w.Lake.Engine.Catalog.View().Registry.Revision
+	key := decoderKey{t.Schema, t.Options.Topic, t.Name, fmt.Sprintf("%q", t.Options.PrimaryKey), revision, t.Options.Changes != "", w.refusal != nil}
 	if w.decoder == nil || w.decoderFor != key {
 		c := w.decoderConfig(t)
 		c.AddColumns = c.AddColumns && w.refusal == nil
@@ -111,7 +113,9 @@ func (w *Writer) decoderConfig(t *catalog.Snapshot) decode.Config {
 	c := decode.Config{
 		Format: t.Options.Topic.Format, Table: t.Schema, PrimaryKey: t.Options.PrimaryKey, FormerNames: formerNames(t),
 		AddColumns: newFields == "" || newFields == wire.NewFieldsAdd, IgnoreFields: newFields == wire.NewFieldsIgnore,
-		Schemas: func(id int32) (*decode.Schema, error) { return registry.Schemas(w.Lake.Engine.Catalog.View())(id) },
+		Schemas: func(id int32) (*decode.Schema, error) {
+			return registry.Schemas(w.Lake.Engine.Catalog.View(), t.Name)(id)
+		},
 	}
 	if t.Options.Changes != "" {
 		for _, f := range wire.FeedFields() {
