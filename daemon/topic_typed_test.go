@@ -158,6 +158,25 @@ func TestDebeziumTopic(t *testing.T) {
 	r.want("SELECT id FROM t", "5")
 }
 
+func TestDebeziumDeletesHaveASequenceValue(t *testing.T) {
+	r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n INT NOT NULL, small TINYINT) WITH (topic = 'debezium', sequence_by = 'n')")
+	upsert := func(id, n int) string { return fmt.Sprintf(`%d={"op": "u", "after": {"n": %d}}`, id, n) }
+	remove := func(id int, n, connector string) string {
+		return fmt.Sprintf(`%d={"op": "d", "before": {"n": %s}, "source": {"connector": %q}}`, id, n, connector)
+	}
+	k.produce("t", anonymous, keyed(upsert(1, 5), upsert(2, 5), upsert(3, 5), upsert(4, 5), upsert(5, 5), upsert(6, 5)))
+	k.produce("t", anonymous, keyed(remove(1, "4", "mysql"), "1", remove(2, "0", "mysql"), remove(3, `"x"`, "mysql"),
+		remove(3, "5", "mysql"), "3", remove(4, "null", "mysql"), "4", remove(5, "0", "postgresql"), "5", remove(6, "8", "mysql"), remove(7, "8", "mysql")))
+	k.produce("t", anonymous, keyed(upsert(6, 7), upsert(7, 7), remove(8, "8", "mysql"), upsert(8, 7), remove(9, "8", "mysql"), upsert(9, 9)))
+	r.want("SELECT id, n FROM t ORDER BY id", "1|5 2|5 9|9")
+	r.want(`SELECT "offset", reason LIKE '%not deleted%' FROM t$rejects ORDER BY 1`, "6|true 7|true 8|true 9|false")
+
+	r.query("DELETE FROM t$rejects")
+	k.produce("t", anonymous, keyed(`1={"op": "u", "after": {"n": 9, "small": 1000}}`, remove(1, "5", "mysql")))
+	r.query("ALTER TABLE t ALTER COLUMN small TYPE BIGINT")
+	r.wantReplayed(wire.Replayed{Rejected: 1})
+}
+
 func TestPlaceholderAfterRejectedRecord(t *testing.T) {
 	r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n SMALLINT, body TEXT) WITH (topic = 'debezium')")
 	const unchanged = "__debezium_unavailable_value"

@@ -15,10 +15,11 @@ import (
 
 // event applies a change event in Debezium's envelope: {"op": "u", "before": …, "after": …}.
 func (d *Decoder) event(index int32, r *Record, envelope datum) error {
-	connector := envelope.Get("source").Get("connector")
-	d.rows.isExported = connector.IsString() && string(connector.Text()) == "tarn"
-	if d.deletes != nil {
-		d.deletes.isExported = d.rows.isExported
+	connector := string(envelope.Get("source").Get("connector").Text())
+	for _, b := range []*builder{d.rows, d.deletes, d.sequences} {
+		if b != nil {
+			b.isExported = connector == "tarn"
+		}
 	}
 
 	op := envelope.Get("op")
@@ -32,8 +33,8 @@ func (d *Decoder) event(index int32, r *Record, envelope datum) error {
 		return fmt.Errorf(`field "op": %.60q is not c, r, u, d or t`, name)
 	case d.deletes == nil && (name == "u" || name == "d"):
 		return fmt.Errorf(`field "op" is %q, but updates and deletes need a table with a primary key`, name)
-	case name == "d":
-		return d.delete(index, r, envelope.get("before"))
+	case name == "d": // without REPLICA IDENTITY FULL, PostgreSQL's connector fills the NOT NULL columns of the old row with zeros
+		return d.delete(index, r, envelope.get("before"), connector == "postgresql")
 	}
 
 	after := envelope.get("after")

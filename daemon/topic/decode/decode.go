@@ -41,6 +41,7 @@ type Config struct {
 	Format     string         // one of wire.TypedFormats
 	Table      *schema.Schema // may have no fields
 	PrimaryKey []string
+	SequenceBy string // a column of Table, or ""
 
 	// AddColumns reports fields without a column in Changes.NewColumns. Without it, such a field rejects its record unless it is null.
 	AddColumns bool
@@ -77,6 +78,10 @@ type Changes struct {
 	Deletes       arrow.RecordBatch // the columns of Config.PrimaryKey, in that order; nil if there are none
 	DeleteRecords []int32           // the record of each delete
 
+	// Sequences has the column Config.SequenceBy for each delete: its value in Debezium's old row, or null if that is unknown. It is nil
+	// for other formats.
+	Sequences arrow.RecordBatch
+
 	Truncates []int32 // records that delete all earlier rows
 	Rejects   []Reject
 
@@ -98,6 +103,7 @@ type Decoder struct {
 	rows       *builder
 	deletes    *builder // nil without a primary key
 	oldKeys    *builder
+	sequences  *builder // nil unless deletes have a sequence value
 	keyColumns []int
 	added      newColumns
 	out        Changes
@@ -132,6 +138,11 @@ func (d *Decoder) setPrimaryKey() error {
 		d.deletes = newBuilder(key, d.config)
 		d.oldKeys = newBuilder(key, d.config)
 	}
+	if name := d.config.SequenceBy; d.config.Format == Debezium && name != "" && key.Index(name) < 0 {
+		f := d.config.Table.Fields[d.config.Table.Index(name)]
+		f.Nullable = true
+		d.sequences = newBuilder(&schema.Schema{Fields: []schema.Field{f}}, d.config)
+	}
 	return nil
 }
 
@@ -158,11 +169,14 @@ func (d *Decoder) Decode(records []Record) Changes {
 }
 
 func (d *Decoder) finish() error {
-	var errs [3]error
+	var errs [4]error
 	d.out.Rows, errs[0] = d.rows.Finish()
 	if d.deletes != nil {
 		d.out.Deletes, errs[1] = d.deletes.Finish()
 		d.out.OldKeys, errs[2] = d.oldKeys.Finish()
+	}
+	if d.sequences != nil {
+		d.out.Sequences, errs[3] = d.sequences.Finish()
 	}
 	return errors.Join(errs[:]...)
 }
@@ -182,7 +196,7 @@ func (d *Decoder) record(index int32, r *Record) error {
 		if d.deletes == nil {
 			return errors.New("the value is null, which is a delete, but the table has no primary key")
 		}
-		return d.delete(index, r, datum{})
+		return d.delete(index, r, datum{}, false)
 	}
 
 	value, err := d.value.readValue(r.Value)

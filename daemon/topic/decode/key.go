@@ -1,12 +1,39 @@
 package decode
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 )
 
-// delete adds a delete for the record's key. Key columns that it lacks are taken from the old row, if there is one.
-func (d *Decoder) delete(index int32, r *Record, old datum) error {
+// delete adds a delete with the sequence value of the old row, if there is one. hasZeros says that the old row may have zeros for
+// unknown values.
+func (d *Decoder) delete(index int32, r *Record, old datum, hasZeros bool) error {
+	if d.sequences == nil {
+		return d.deleteKey(index, r, old)
+	}
+	if _, err := d.sequences.match(old); err != nil {
+		return err
+	}
+	if hasZeros && isZero(d.sequences.cells[0].Text()) {
+		clear(d.sequences.cells)
+	}
+
+	err := d.sequences.appendCells()
+	if err == nil {
+		err = d.deleteKey(index, r, old)
+	}
+	d.sequences.EndRow(err == nil)
+	return err
+}
+
+// isZero reports whether a text is the number 0 or the start of 1970.
+func isZero(text []byte) bool {
+	return len(bytes.Trim(bytes.TrimPrefix(text, []byte("1970-01-01")), "0:.+TZ ")) == 0
+}
+
+// deleteKey adds a delete for the record's key. Key columns that it lacks are taken from the old row.
+func (d *Decoder) deleteKey(index int32, r *Record, old datum) error {
 	if err := d.matchKey(d.deletes, r.Key); err != nil {
 		return err
 	}

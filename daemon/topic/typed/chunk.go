@@ -191,19 +191,6 @@ func keyColumns(t *catalog.Snapshot, rows arrow.RecordBatch) (columns []arrow.Ar
 	return columns
 }
 
-// delete applies some of the deletes. A tombstone has no sequence value, so it takes the deleted row's sequence value.
-func (c *chunk) delete(ctx context.Context, deletes []int32) error {
-	if len(deletes) == 0 || c.table.Options.SequenceBy == "" {
-		return c.change(ctx, c.table.Name, wire.ModeDelete, c.Deletes, deletes)
-	}
-	stored, _, err := c.lookUp(ctx, c.Deletes.Columns(), deletes)
-	if err != nil || stored == nil {
-		return err
-	}
-	_, err = c.Lake.Engine.Ingester().Change(ctx, wire.Put{Table: c.table.Name, Mode: wire.ModeDelete}, stored, wire.Sent{})
-	return err
-}
-
 // change writes some rows of a batch in a mode.
 func (c *chunk) change(ctx context.Context, table, mode string, batch arrow.RecordBatch, rows []int32) (err error) {
 	if len(rows) == 0 {

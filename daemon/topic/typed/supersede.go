@@ -85,6 +85,7 @@ func (w *Writer) newKeyReader(t *catalog.Snapshot) (r keyReader, err error) {
 		return r, err
 	}
 
+	c.SequenceBy = ""
 	if r.isKeyed {
 		c.Table = &schema.Schema{}
 	}
@@ -139,6 +140,11 @@ func (k keyReader) effectsOf(records []decode.Record) []Staleness {
 	}
 	for _, row := range slices.Concat(changes.Unchanged...) {
 		effects[changes.RowRecords[row]] = Doubtful
+	}
+	for i, record := range changes.DeleteRecords {
+		if changes.Sequences != nil && (changes.Sequences.Column(0).IsValid(i) || records[record].Value == nil) {
+			effects[record] = Doubtful // the earlier record may have a higher sequence value
+		}
 	}
 	return effects
 }

@@ -97,8 +97,9 @@ func (w *Writer) addColumns(ctx context.Context, t *catalog.Snapshot, columns []
 }
 
 func (w *Writer) decoderOf(t *catalog.Snapshot) (_ *decode.Decoder, err error) {
+	columns := fmt.Sprintf("%q %q", t.Options.PrimaryKey, t.Options.SequenceBy)
 	revision := w.Lake.Engine.Catalog.View().Registry.Revision
-	key := decoderKey{t.Schema, t.Options.Topic, t.Name, fmt.Sprintf("%q", t.Options.PrimaryKey), revision, t.Options.Changes != "", w.refusal != nil}
+	key := decoderKey{t.Schema, t.Options.Topic, t.Name, columns, revision, t.Options.Changes != "", w.refusal != nil}
 	if w.decoder == nil || w.decoderFor != key {
 		c := w.decoderConfig(t)
 		c.AddColumns = c.AddColumns && w.refusal == nil
@@ -111,7 +112,7 @@ func (w *Writer) decoderOf(t *catalog.Snapshot) (_ *decode.Decoder, err error) {
 func (w *Writer) decoderConfig(t *catalog.Snapshot) decode.Config {
 	newFields := t.Options.Topic.NewFields
 	c := decode.Config{
-		Format: t.Options.Topic.Format, Table: t.Schema, PrimaryKey: t.Options.PrimaryKey, FormerNames: formerNames(t),
+		Format: t.Options.Topic.Format, Table: t.Schema, PrimaryKey: t.Options.PrimaryKey, SequenceBy: t.Options.SequenceBy, FormerNames: formerNames(t),
 		AddColumns: newFields == "" || newFields == wire.NewFieldsAdd, IgnoreFields: newFields == wire.NewFieldsIgnore,
 		Schemas: func(id int32) (*decode.Schema, error) {
 			return registry.Schemas(w.Lake.Engine.Catalog.View(), t.Name)(id)
@@ -224,6 +225,7 @@ func (w *Writer) InferColumns(t *catalog.Snapshot, sample iter.Seq2[arrow.Record
 			c := w.decoderConfig(t)
 			c.Table = &schema.Schema{Fields: columns}
 			c.PrimaryKey = nil
+			c.SequenceBy = ""
 			c.AddColumns = true
 			c.IgnoreFields = false
 			decoder, err := decode.New(c)
