@@ -201,13 +201,23 @@ func TestNewColumns(t *testing.T) {
 	c := Config{Format: JSON, Table: tableOf(t, ""), AddColumns: true}
 	out, added := decodeAll(t, c, values(`{"i":1,"n":1,"mixed":1,"never":null}`, `{"N":2.5,"mixed":[1],"at":"2026-01-02T03:04:05Z"}`,
 		`{"":1,"lost":1}`, `{"x":1,"X":2}`, `{"İ":1}`, wideRecord("c", 1000)))
-	expectEqual(t, added, "i BIGINT; n DECIMAL(18,3); mixed VARCHAR; at TIMESTAMP WITH TIME ZONE")
-	expect(t, out, "1|1.000|1|NULL", "NULL|2.500|[1]|2026-01-02 03:04:05Z", "!no name", "!duplicate column", "!only in case", "!may add 300")
+	expectEqual(t, added, "i BIGINT; n DOUBLE; mixed VARCHAR; at TIMESTAMP WITH TIME ZONE")
+	expect(t, out, "1|1|1|NULL", "NULL|2.5|[1]|2026-01-02 03:04:05Z", "!no name", "!duplicate column", "!only in case", "!may add 300")
 
 	out, _ = decodeAll(t, c, values(wideRecord("a", 300), wideRecord("b", 300), wideRecord("c", 300), wideRecord("d", 300), `{"e":1}`))
 	expectEqual(t, out.RowRecords, "[0 4]")
 	out, _ = decodeAll(t, c, values(`{"a":null}`))
 	expect(t, out, "!no columns")
+}
+
+func TestInferredFractionsAcceptAnyScale(t *testing.T) {
+	c := Config{Format: JSON, Table: tableOf(t, ""), AddColumns: true}
+	_, added := decodeAll(t, c, values(`{"a":2.5,"b":2.0,"c":[{"x":0.5}],"exact":0.12345678901234567891}`))
+	expectEqual(t, added, "a DOUBLE; b DOUBLE; c STRUCT(x DOUBLE)[]; exact DECIMAL(38,20)")
+
+	c.Table = tableOf(t, added)
+	out, _ := decodeAll(t, c, values(`{"a":0.12345,"b":0.30000000000000004,"c":[{"x":1e-3}]}`))
+	expect(t, out, `0.12345|0.30000000000000004|[{"x":0.001}]|NULL`)
 }
 
 func TestEmptyElementsAreLimited(t *testing.T) {

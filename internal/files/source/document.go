@@ -117,11 +117,15 @@ func (n Node) Get(key string) Node {
 	return Node{}
 }
 
-// Inference infers a column's type from its values, by the rules for JSON files. The zero value is ready for use.
+// Inference infers a column's type from its values, by the rules for JSON files. But numbers with a fraction are floats, because a few
+// records say nothing about the scale of later numbers. The zero value is ready for use.
 type Inference struct{ shape shape }
 
 // See adds a value to the sample.
-func (f *Inference) See(n Node) { f.shape.see(n.v, n.i, 0, 1) }
+func (f *Inference) See(n Node) {
+	f.shape.prefersFloat = true
+	f.shape.see(n.v, n.i, 0, 1)
+}
 
 // Type returns the narrowest canonical type that holds all values of the sample.
 func (f *Inference) Type() (arrow.DataType, error) {

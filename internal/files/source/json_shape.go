@@ -19,6 +19,8 @@ type shape struct {
 
 	object   int64 // of a field: number of the last object that had it
 	repeated int64 // objects that have a key twice
+
+	prefersFloat bool // for numbers with a fraction, also in elem and fields
 }
 
 const (
@@ -55,7 +57,7 @@ func (s *shape) see(v *value, i int32, line int64, depth int) {
 
 func (s *shape) seeArray(v *value, i int32, line int64, depth int) {
 	if s.elem == nil {
-		s.elem = &shape{}
+		s.elem = &shape{prefersFloat: s.prefersFloat}
 	}
 	if depth >= maxShapedDepth {
 		return
@@ -80,7 +82,7 @@ func (s *shape) seeObject(v *value, i int32, line int64, depth int) {
 			if len(s.keys) > maxColumns {
 				return // too many anyway
 			}
-			f = &shape{}
+			f = &shape{prefersFloat: s.prefersFloat}
 			s.keys = append(s.keys, string(key))
 			s.fields[string(key)] = f
 		}
@@ -114,6 +116,8 @@ func (s *shape) decide(depth int) (arrow.DataType, string) {
 		return arrow.BinaryTypes.String, "nests deep: JSON text"
 	case s.only(nodeBool):
 		return arrow.FixedWidthTypes.Boolean, all
+	case s.only(nodeNumber) && s.prefersFloat && s.numbers.frac > 0 && s.numbers.notFloat == "":
+		return arrow.PrimitiveTypes.Float64, all
 	case s.only(nodeNumber):
 		return s.numbers.decide()
 	case s.only(nodeString):
