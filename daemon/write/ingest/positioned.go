@@ -36,13 +36,19 @@ func (g *Ingester) AppendAt(ctx context.Context, t *catalog.Snapshot, batch arro
 	return r, due, err
 }
 
-// FullTopicSegment is the size in bytes from which a topic's segment is not merged again.
+// FullTopicSegment is the size in bytes from which a commit to a topic compresses its segment.
 const FullTopicSegment = 12 << 20
 
-// asFresh returns a table with the options for its level 0 segments. Those of a topic are not compressed, because that is half of the cost of
-// a commit, and a merge soon replaces them, unless they are full.
+// IsEventLog reports whether a table is a topic whose commits each append one segment. A primary key excludes that, because each upsert
+// searches the unmerged segments.
+func IsEventLog(t *catalog.Snapshot) bool {
+	return t.Options.IsTopic() || t.Options.IsTypedTopic() && len(t.Options.PrimaryKey)+len(t.PartitionBy) == 0
+}
+
+// asFresh returns a table with the options for the level 0 segment of a batch. That of an event log is not compressed, because that is half
+// of the cost of a commit, and a merge soon replaces it, unless it is large.
 func asFresh(t *catalog.Snapshot, batch arrow.RecordBatch) *catalog.Snapshot {
-	if !t.Options.IsTopic() || schema.BatchBytes(batch) >= FullTopicSegment {
+	if !IsEventLog(t) || schema.BatchBytes(batch) >= FullTopicSegment {
 		return t
 	}
 	return t.On(t.Options.Tier, format.ProfileFast.String())

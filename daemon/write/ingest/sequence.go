@@ -60,7 +60,7 @@ func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.Re
 		return wire.Receipt{Version: int64(v), Duplicate: true, Seq: sent.Seq}, nil
 	}
 
-	l, err := g.beginChange(ctx, view, t, put)
+	l, err := g.beginChange(ctx, view, asFresh(t, batch), put)
 	if err != nil {
 		return wire.Receipt{}, err
 	}

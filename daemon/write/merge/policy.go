@@ -24,7 +24,7 @@ const (
 	maxInputs = 64 // inputs of one merge; each is an open file with a block in memory
 	maxTotal  = 8  // size limit for the inputs of one merge, in targets
 
-	// A topic commits many times a second, and is mostly read by offset or time. So it has more segments, and is merged less often.
+	// An event log (ingest.IsEventLog) commits many times a second, and is mostly read by offset or time. So it has more segments, and is merged less often.
 	topicFanIn       = 32
 	topicMaxInputs   = 256       // so that one merge makes a full segment; rowSources has one byte for an input's number
 	topicCompression = 4         // of a merged segment, relative to the uncompressed level 0 segments
@@ -129,7 +129,7 @@ func (p Policy) tier(t *catalog.Snapshot, s *catalog.Segment) int {
 	switch {
 	case s.Level >= FinalLevel || s.Bytes >= p.full(t):
 		return FinalLevel
-	case s.Level == 0 && t.Options.IsTopic(): // consecutive commits are merged, so that the outputs have disjoint offsets
+	case isUncompressed(t, s): // consecutive commits are merged, so that the outputs have disjoint offsets
 		return 0
 	}
 	tier := 5
@@ -169,14 +169,14 @@ func (p Policy) tierBuckets(t *catalog.Snapshot, from, to int) map[tierBucket][]
 	return all
 }
 
-// isEventLog reports whether a table is a topic whose rows are only appended.
-func isEventLog(t *catalog.Snapshot) bool {
-	return t.Options.IsTopic() || t.Options.IsTypedTopic() && len(t.Options.PrimaryKey)+len(t.PartitionBy) == 0
+// isUncompressed reports whether a commit has left the compression of a segment to a merge.
+func isUncompressed(t *catalog.Snapshot, s *catalog.Segment) bool {
+	return s.Level == 0 && s.Bytes < ingest.FullTopicSegment && ingest.IsEventLog(t)
 }
 
 // maxInputsOf returns the maximum number of inputs for a merge of a table.
 func maxInputsOf(t *catalog.Snapshot) int {
-	if t.Options.IsTopic() {
+	if ingest.IsEventLog(t) {
 		return topicMaxInputs
 	}
 	return maxInputs
@@ -187,20 +187,22 @@ func (p Policy) isDue(t *catalog.Snapshot, segments []*catalog.Segment) bool {
 	if len(segments) < fanIn {
 		return false
 	}
-	if !isEventLog(t) {
+	if !ingest.IsEventLog(t) {
 		return true
 	}
+	goal := p.full(t)
 	output := int64(0)
 	for _, s := range segments {
-		if s.Level == 0 && t.Options.IsTopic() {
+		if isUncompressed(t, s) {
+			goal = min(goal, ingest.FullTopicSegment) // so that they do not pile up
 			output += s.Bytes / topicCompression
 		} else {
 			output += s.Bytes
 		}
 	}
 
-	// If one merge can make a full segment, it waits for enough inputs, so that no second merge is needed.
-	enough := p.full(t) * 5 / 4
+	// If one merge can make a segment of that size, it waits for enough inputs, so that no second merge is needed.
+	enough := goal * 5 / 4
 	n := int64(len(segments))
 	return output >= enough || n >= topicFanIn && output*int64(maxInputsOf(t))/n < enough
 }
@@ -238,8 +240,8 @@ func (p Policy) moveMisplaced(t *catalog.Snapshot, all map[tierBucket][]*catalog
 	mayMove := t.Options.Tier != "" || t.Options.Scheme != "" // only such tables have segments in the wrong place
 	for at, segments := range all {
 		misplaced := slices.DeleteFunc(slices.Clone(segments), func(s *catalog.Segment) bool {
-			isUncompressed := t.Options.IsTopic() && s.Level == 0 && s.Bytes >= minUncompressed
-			return !isUncompressed && !hasManyDeleted(s) && (!mayMove || p.Placement(s.ID) != Misplaced) || s.Level == 0 && (p.WaitedLongEnough == nil || !p.WaitedLongEnough(s.ID))
+			wastesSpace := isUncompressed(t, s) && s.Bytes >= minUncompressed
+			return !wastesSpace && !hasManyDeleted(s) && (!mayMove || p.Placement(s.ID) != Misplaced) || s.Level == 0 && (p.WaitedLongEnough == nil || !p.WaitedLongEnough(s.ID))
 		})
 		if at.tier < FinalLevel && len(misplaced) > 0 {
 			inputs := p.cut(t, misplaced)
@@ -307,7 +309,7 @@ func (p Policy) stripeJob(t *catalog.Snapshot, all map[tierBucket][]*catalog.Seg
 	return job
 }
 
-// Backlog counts a table's level 0 segments in the partitions that have enough segments for a merge. A topic has an allowance
+// Backlog counts a table's level 0 segments in the partitions that have enough segments for a merge. An event log has an allowance
 // of 192 segments, because its merges wait for more inputs.
 func (p Policy) Backlog(t *catalog.Snapshot) (waiting int) {
 	for _, segments := range p.tierBuckets(t, 0, FinalLevel) {

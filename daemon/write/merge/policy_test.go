@@ -239,9 +239,15 @@ func TestManyDeletedRows(t *testing.T) {
 }
 
 func TestTopicsAreMergedLessOften(t *testing.T) {
+	for _, format := range []string{wire.TopicRaw, "json"} {
+		t.Run(format, func(t *testing.T) { checkMergedLessOften(t, format) })
+	}
+}
+
+func checkMergedLessOften(t *testing.T, format string) {
 	for bytes, want := range map[int64]int{100 << 10: topicFanIn, 256 << 10: 240, 4 << 20: 15, 10 << 20: fanIn} {
 		l := newLedger(DefaultTarget, 1)
-		l.t.Options.Topic.Format = wire.TopicRaw
+		l.t.Options.Topic.Format = format
 		for l.policy.Next(l.t, 0, FinalLevel) == nil {
 			l.ingest("", bytes)
 		}
