@@ -256,7 +256,7 @@ func opening(st syntax.Statement, i int) int {
 // isText reports whether the tokens [first, end) are a string literal, a parameter or a cast to text.
 func isText(st syntax.Statement, first, end int) bool {
 	last := st.Tokens[end-1]
-	return end == first+1 && ((last.Kind == syntax.Text || last.Kind == syntax.Parameter) || last.Kind == syntax.Parameter) || end > first+1 && is(st, end-2, "::") && (last.Is("text") || last.Is("varchar"))
+	return end == first+1 && (last.Kind == syntax.Text || last.Kind == syntax.Parameter) || end > first+1 && is(st, end-2, "::") && (last.Is("text") || last.Is("varchar"))
 }
 
 // sessionWord reports whether token i is a session keyword, such as current_user.
