@@ -92,6 +92,9 @@ func (c *Column) openAnd(check func(*codec.Text) error) error {
 
 // look parses the column's page into c.opened, or reuses the parsed structure from the cache.
 func (c *Column) look() error {
+	if c.IsFramed() {
+		return nil
+	}
 	if c.kept != nil {
 		if known := c.kept.opened.Load(); known != nil && (c.isLookup || known.text == nil || !known.text.IsPartial()) {
 			c.opened = *known
@@ -150,6 +153,9 @@ func (c *Column) Text() *codec.Text { return c.text }
 // Array decodes the column into an array allocated from mem, or returns the cached array of a hot page. The caller releases the
 // array, and must not change it.
 func (c *Column) Array(mem memory.Allocator) (arrow.Array, error) {
+	if c.IsFramed() {
+		return c.allValues()
+	}
 	if !c.isHot(0) {
 		return c.r.decodeChecked(mem, c.at, c.shared, c.bytes)
 	}
@@ -211,7 +217,7 @@ func (r *Reader) readInto(ctx context.Context, columns []*Column, block int, fie
 	for i, id := range fieldIDs {
 		place, _ := r.columns.find(id)
 		r.setColumn(columns[i], pageAt{place, block, r.metas[place].Load().pages[block]})
-		if columns[i].kept == nil {
+		if columns[i].kept == nil && !columns[i].IsFramed() {
 			missing = append(missing, i)
 		}
 	}

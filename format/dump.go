@@ -149,6 +149,10 @@ func (d *dumper) part(s *Reader, metas []*meta, p part) {
 func (d *dumper) page(s *Reader, p part) {
 	f := s.field(p.place)
 	d.open(int64(p.off), int(p.len), "page of %q (field %d), block %d: %d rows, %d nulls", f.Name, f.ID, p.block, p.page.zone.Rows, p.page.zone.Nulls)
+	if p.page.isFramed() {
+		d.field(int(p.len), "frames and their tables", "framed")
+		return
+	}
 	d.pageBody()
 }
 

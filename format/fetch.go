@@ -33,7 +33,7 @@ func (r *Reader) Expect(block int, fieldIDs []int32) {
 		if !ok {
 			continue
 		}
-		if m := r.metas[place].Load(); m != nil && !r.cache.has(m.pages[block].off) {
+		if m := r.metas[place].Load(); m != nil && !m.pages[block].isFramed() && !r.cache.has(m.pages[block].off) {
 			spans = append(spans, m.pages[block].span)
 			if s, ok := m.dictionarySpan(); ok && m.pages[block].encodings.Has(codec.Shared) && !r.cache.has(s.off) {
 				spans = append(spans, s)

@@ -59,7 +59,7 @@ const (
 type Features uint64
 
 // known is the set of segment format features that this reader supports.
-const known = Features(codec.Known)
+const known = Features(codec.Known | framedSet)
 
 // Info identifies the table of a segment, so that a lost catalog can be rebuilt from the segments alone. This package does not
 // interpret the strings.

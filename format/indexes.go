@@ -35,6 +35,9 @@ func (o Options) check(s *schema.Schema) error {
 			return fmt.Errorf("lookup index on field %d: the column does not exist, or its type has no order", id)
 		}
 	}
+	if i := s.ByID(o.Streamed); o.Streamed != 0 && (i < 0 || s.Fields[i].Type.ID() != arrow.BINARY) {
+		return fmt.Errorf("streamed field %d: the column does not exist or is not binary", o.Streamed)
+	}
 	for _, id := range o.Text {
 		if i := s.ByID(id); i < 0 || s.Fields[i].Type.ID() != arrow.STRING {
 			return fmt.Errorf("text index on field %d: the column does not exist or is not a string", id)

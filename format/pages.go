@@ -68,6 +68,9 @@ func (r *Reader) Pages(ctx context.Context, block int, fieldIDs []int32) ([][]by
 	}
 	out := make([][]byte, len(columns))
 	for i, c := range columns {
+		if c.IsFramed() {
+			return nil, fmt.Errorf("field %d has a framed page, which DecodePages cannot decode", fieldIDs[i])
+		}
 		out[i] = c.bytes
 	}
 	return out, nil

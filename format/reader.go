@@ -381,6 +381,9 @@ func (r *Reader) decode(mem memory.Allocator, p pageAt, b []byte) (arrow.Array, 
 }
 
 func (r *Reader) decodeChecked(mem memory.Allocator, p pageAt, shared *codec.SharedTexts, b []byte) (arrow.Array, error) {
+	if p.isFramed() {
+		return r.decodeFramed(p, b)
+	}
 	typ, nullable := r.typeOf(p.place)
 	a, d, err := decodePage(mem, b, shared, typ, int(p.zone.Rows), r.budget)
 	if err != nil {

@@ -35,6 +35,9 @@ type Options struct {
 	// from word to rows. Its type must be string.
 	Text []int32
 
+	// Streamed is the field id of a binary column that is always framed, and is written as its rows arrive; 0: none.
+	Streamed int32
+
 	// IndexRows is the smallest number of rows for any index; default 4096,
 	// because scanning one page of fewer rows is as fast.
 	IndexRows int
@@ -108,6 +111,7 @@ type Writer struct {
 	unlisted     []bool           // by column, after Close: it has no value directory
 	memory       []codec.Memory   // by column
 	used         codec.Set
+	stream       *framer // the current page of Options.Streamed; nil between blocks
 	err          error
 
 	dictionaries []*codec.SharedBuilder // by column; nil unless it is text
@@ -182,7 +186,7 @@ func (w *Writer) add(batch arrow.RecordBatch) error {
 	for from := 0; from < rows; {
 		to := min(rows, from+BlockRows-w.waiting)
 		for i, col := range batch.Columns() {
-			w.pending[i] = append(w.pending[i], array.NewSlice(col, int64(from), int64(to)))
+			w.addSlice(i, array.NewSlice(col, int64(from), int64(to)))
 		}
 		w.waiting += to - from
 		w.waitingBytes += bytes * int64(to-from) / int64(rows)
@@ -194,7 +198,19 @@ func (w *Writer) add(batch arrow.RecordBatch) error {
 		}
 	}
 
-	return nil
+	return w.out.err
+}
+
+func (w *Writer) addSlice(i int, rows arrow.Array) {
+	if w.schema.Fields[i].ID != w.opts.Streamed {
+		w.pending[i] = append(w.pending[i], rows)
+		return
+	}
+	if w.stream == nil {
+		w.stream = newFramer(&w.out, w.opts.Profile)
+	}
+	w.stream.add(rows.(*array.Binary))
+	rows.Release()
 }
 
 // check rejects a batch whose columns differ from the schema.
@@ -230,7 +246,19 @@ func (w *Writer) goroutines(rows int) int {
 // writeBlock writes the pending rows as one block, with one page for each
 // column.
 func (w *Writer) writeBlock() error {
+	if w.stream != nil {
+		if err := w.endFramed(w.schema.ByID(w.opts.Streamed), w.stream); err != nil {
+			return err
+		}
+		w.stream = nil
+	}
 	err := inOrder(len(w.pending), w.goroutines(w.waiting), w.opts.Profile, func(m *maker, i int) (func() error, error) {
+		if w.schema.Fields[i].ID == w.opts.Streamed {
+			return func() error { return nil }, nil
+		}
+		if w.hasLargeValues(i) {
+			return func() error { return w.putFramed(i) }, nil
+		}
 		if err := w.makePage(m, i); err != nil {
 			return nil, fmt.Errorf("column %q, rows from %d: %w", w.schema.Fields[i].Name, w.rows, err)
 		}
@@ -248,8 +276,8 @@ func (w *Writer) Rows() int64 { return w.rows + int64(w.waiting) }
 // Size returns the number of bytes written to the io.Writer so far.
 func (w *Writer) Size() int64 { return w.out.at }
 
-// Held returns the Writer's approximate memory use in bytes: pending rows, indexes, and the buffers that Close will need. Like
-// all methods, it must not be called concurrently.
+// Held returns the Writer's approximate memory use in bytes: pending rows, indexes, and the buffers that Close will need. The
+// block's streamed values count, too, because a reader of the block needs that memory. Like all methods, it must not be called concurrently.
 func (w *Writer) Held() int64 {
 	const column = 2 << 10
 	const page = 256 // bytes for each page in the meta

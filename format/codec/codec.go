@@ -65,6 +65,9 @@ const (
 	Prefixed Encoding = 18 // front-coded sorted text: shared prefix length and suffix
 )
 
+// Framed is the encoding of a whole page of large binary values, which package format writes and reads itself.
+const Framed Encoding = 19
+
 // MaxEncodings limits encoding numbers, because sets of them are 48-bit masks.
 const MaxEncodings = 48
 
@@ -72,7 +75,7 @@ var encodingNames = [...]string{
 	Raw: "raw", Constant: "constant", Packed: "packed", Dictionary: "dictionary",
 	Runs: "runs", Zstd: "zstd", Narrow: "narrow", Split: "split",
 	Patched: "patched", Delta: "delta", Scaled: "scaled", Sparse: "sparse",
-	ALP: "alp", Decimal: "decimal", FSST: "fsst", Fields: "fields", Shared: "shared", Prefixed: "prefixed",
+	ALP: "alp", Decimal: "decimal", FSST: "fsst", Fields: "fields", Shared: "shared", Prefixed: "prefixed", Framed: "framed",
 }
 
 // String returns the name of the encoding, or its number if unknown.

@@ -45,9 +45,22 @@ func newUnzstd() *zstd.Decoder {
 }
 
 // compress compresses b into one zstd frame.
-func (e *Encoder) compress(b []byte) []byte {
+func (e *Encoder) compress(b []byte) []byte { return compress(b, e.profile) }
+
+// Compress returns b as a new zstd frame, or nil if that saves too little. It is safe for concurrent use.
+func Compress(b []byte, p Profile) []byte {
+	if len(b) < minZstd {
+		return nil
+	}
+	if frame := compress(b, p); saves(len(frame), len(b)) {
+		return frame
+	}
+	return nil
+}
+
+func compress(b []byte, p Profile) []byte {
 	pool := &fastEncoders
-	if e.profile == Compact {
+	if p == Compact {
 		pool = &compactEncoders
 	}
 	w := pool.Get().(*zstd.Encoder)
@@ -77,7 +90,11 @@ func getZstd(d *Decoder, n node, dst []byte) error {
 	if err != nil {
 		return err
 	}
+	return Decompress(dst, frame)
+}
 
+// Decompress decodes a zstd frame, which need not be trusted, into exactly the bytes of dst. It is safe for concurrent use.
+func Decompress(dst, frame []byte) error {
 	r := decoders.Get().(*zstd.Decoder)
 	defer decoders.Put(r)
 	out, err := r.DecodeAll(frame, dst[:0:len(dst)])

@@ -1,0 +1,283 @@
+package format
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/bitutil"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/format/codec"
+	"github.com/zeebo/xxh3"
+)
+
+// A framed page stores large binary values so that one value can be read without its neighbours. The concatenated values are cut into
+// frames, each with its own compression and checksum:
+//
+//	frames | for each frame: stored size u32, xxh3 | xxh3 | for each row: length u32 | xxh3
+//
+// The row count gives the size of the last table, and the sum of the lengths gives the number of frames.
+const (
+	frameBytes = 32 << 10
+	frameEntry = 12
+	nullLength = math.MaxUint32
+
+	framedSet = codec.Set(1 << codec.Framed)
+)
+
+func (p page) isFramed() bool { return p.encodings == framedSet }
+
+// frameIndex has the parsed tables of a framed page. It is immutable.
+type frameIndex struct {
+	offsets []int32 // of each row among the concatenated values, and their total size
+	valid   []byte  // bitmap
+	frames  []span  // in the file
+}
+
+func (x *frameIndex) size() int { return 4*len(x.offsets) + len(x.valid) + 24*len(x.frames) }
+
+func (x *frameIndex) total() int { return int(x.offsets[len(x.offsets)-1]) }
+
+// pageBytes returns n bytes that end at an offset in a page, without their trailing checksum, which it verifies.
+type pageBytes func(end, n int) ([]byte, error)
+
+func hasOwnChecksum(b []byte) bool { return xxh3.Hash(b[:len(b)-8]) == le.Uint64(b[len(b)-8:]) }
+
+func parseFrameIndex(p page, read pageBytes) (*frameIndex, error) {
+	rows := int(p.zone.Rows)
+	lengths, err := read(int(p.len), 4*rows+8)
+	if err != nil {
+		return nil, err
+	}
+	x := &frameIndex{offsets: make([]int32, rows+1), valid: make([]byte, (rows+7)/8)}
+	total := int64(0)
+	for row := range rows {
+		if n := le.Uint32(lengths[4*row:]); n != nullLength {
+			bitutil.SetBit(x.valid, row)
+			total += int64(n)
+		}
+		x.offsets[row+1] = int32(total)
+	}
+	if nulls := rows - codec.CountOnes(x.valid, rows); total > MaxBlockBytes || int64(nulls) != p.zone.Nulls {
+		return nil, fmt.Errorf("the page has %d bytes of values and %d nulls, but the column meta records %d nulls", total, nulls, p.zone.Nulls)
+	}
+	return x, x.parseFrames(p, int(p.len)-len(lengths)-8, read)
+}
+
+func (x *frameIndex) parseFrames(p page, end int, read pageBytes) error {
+	count := (x.total() + frameBytes - 1) / frameBytes
+	table, err := read(end, frameEntry*count+8)
+	if err != nil {
+		return err
+	}
+	at := p.off
+	x.frames = make([]span, count)
+	for i := range x.frames {
+		x.frames[i] = span{at, uint64(le.Uint32(table[frameEntry*i:])), le.Uint64(table[frameEntry*i+4:])}
+		if n := x.frames[i].len; n == 0 || n > uint64(x.plainSize(i)) {
+			return fmt.Errorf("frame %d has the invalid size %d", i, n)
+		}
+		at = x.frames[i].end()
+	}
+	if stored := end - len(table) - 8; at-p.off != uint64(stored) {
+		return fmt.Errorf("the frames have %d bytes, expected %d", at-p.off, stored)
+	}
+	return nil
+}
+
+func (x *frameIndex) plainSize(frame int) int { return min(frameBytes, x.total()-frame*frameBytes) }
+
+// expand returns the values in the frames from first to end-1. stored has these frames, and is the result if none is compressed.
+func (x *frameIndex) expand(stored []byte, first, end int) ([]byte, error) {
+	size := min(end*frameBytes, x.total()) - first*frameBytes
+	if len(stored) == size {
+		return stored, nil
+	}
+	plain := Unzeroed.Allocate(size)
+	for i := first; i < end; i++ {
+		frame := stored[x.frames[i].off-x.frames[first].off:][:x.frames[i].len]
+		to := plain[(i-first)*frameBytes:][:x.plainSize(i)]
+		if len(frame) == len(to) {
+			copy(to, frame)
+		} else if err := codec.Decompress(to, frame); err != nil {
+			return nil, fmt.Errorf("frame %d: %w", i, err)
+		}
+	}
+	return plain, nil
+}
+
+func binaryArray(valid []byte, offsets []int32, values []byte) arrow.Array {
+	rows := len(offsets) - 1
+	nulls := rows - codec.CountOnes(valid, rows)
+	buffers := []*memory.Buffer{nil, memory.NewBufferBytes(arrow.GetBytes(offsets)), memory.NewBufferBytes(values)}
+	if nulls > 0 {
+		buffers[0] = memory.NewBufferBytes(valid)
+	}
+	return array.NewBinaryData(array.NewData(arrow.BinaryTypes.Binary, rows, buffers, nil, nulls, 0))
+}
+
+func errShortPage(n int) error { return fmt.Errorf("the page is too short for a table of %d bytes", n) }
+
+func (r *Reader) checkFramedType(p pageAt) error {
+	if typ, nullable := r.typeOf(p.place); typ.ID() != arrow.BINARY || p.zone.Nulls > 0 && !nullable {
+		return r.corruptPage(p, "a framed page with %d nulls does not fit its column of type %s", p.zone.Nulls, typ)
+	}
+	return nil
+}
+
+// decodeFramed decodes a whole page, whose checksum was verified. The array is in garbage-collected memory, and may share b.
+func (r *Reader) decodeFramed(p pageAt, b []byte) (arrow.Array, error) {
+	if err := r.checkFramedType(p); err != nil {
+		return nil, err
+	}
+	x, err := parseFrameIndex(p.page, func(end, n int) ([]byte, error) {
+		if n > end || !hasOwnChecksum(b[end-n:end]) {
+			return nil, errShortPage(n)
+		}
+		return b[end-n : end-8], nil
+	})
+	if err == nil && int64(x.total()) > r.budget {
+		err = ErrTooLarge
+	}
+	var values []byte
+	if err == nil && len(x.frames) > 0 {
+		values, err = x.expand(b[:x.frames[len(x.frames)-1].end()-p.off], 0, len(x.frames))
+	}
+	if err != nil {
+		return nil, r.corruptPage(p, "%w", err)
+	}
+	return binaryArray(x.valid, x.offsets, values), nil
+}
+
+// frameIndex reads the tables of a framed page, unless they are cached.
+func (r *Reader) frameIndex(p pageAt) (*frameIndex, error) {
+	key := p.off + 1 // no part of a file has an odd offset
+	if known, ok := r.cache.get(key).(*frameIndex); ok {
+		return known, nil
+	}
+	if err := r.checkFramedType(p); err != nil {
+		return nil, err
+	}
+
+	var unread error
+	x, err := parseFrameIndex(p.page, func(end, n int) ([]byte, error) {
+		if n > end {
+			return nil, errShortPage(n)
+		}
+		b := make([]byte, n)
+		at := int64(p.off) + int64(end-n)
+		unread = readFull(r.index, b, at)
+		if wrong := r.corruptPage(p, "checksum does not match"); unread == nil && !hasOwnChecksum(b) && !reread(r.file, b, at, wrong, hasOwnChecksum) {
+			unread = wrong
+		}
+		return b[:n-8], unread
+	})
+	switch {
+	case unread != nil:
+		return nil, unread
+	case err != nil:
+		return nil, r.corruptPage(p, "%w", err)
+	}
+	r.cache.put(key, x, x.size())
+	return x, nil
+}
+
+// readFrames returns the bytes from from to to-1 of a page's concatenated values.
+func (r *Reader) readFrames(p pageAt, x *frameIndex, from, to int) ([]byte, error) {
+	if from == to {
+		return nil, nil
+	}
+	first := from / frameBytes
+	end := (to + frameBytes - 1) / frameBytes
+	start := x.frames[first].off
+	stored := Unzeroed.Allocate(int(x.frames[end-1].end() - start))
+	if err := readFull(r.file, stored, int64(start)); err != nil {
+		return nil, err
+	}
+	for _, frame := range x.frames[first:end] {
+		if err := frame.check(r.file, "frame", stored[frame.off-start:][:frame.len]); err != nil {
+			return nil, err
+		}
+	}
+	plain, err := x.expand(stored, first, end)
+	if err != nil {
+		return nil, r.corruptPage(p, "%w", err)
+	}
+	return plain[from-first*frameBytes : to-first*frameBytes], nil
+}
+
+// IsFramed reports whether the page has large values, which Take and ReadValue read individually. Such a column needs no Open.
+func (c *Column) IsFramed() bool { return c.at.isFramed() }
+
+// ReadValue returns up to n bytes from an offset in a value of a framed page. The caller owns them. It reads only the frames that it needs.
+func (c *Column) ReadValue(row, offset, n int) ([]byte, error) {
+	x, err := c.r.frameIndex(c.at)
+	if err != nil {
+		return nil, err
+	}
+	end := int(x.offsets[row+1])
+	from := min(int(x.offsets[row])+offset, end)
+	return c.r.readFrames(c.at, x, from, min(from+n, end))
+}
+
+// Take returns some rows of a framed page, in the given order, in garbage-collected memory. It reads only the frames that it needs.
+func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
+	x, err := c.r.frameIndex(c.at)
+	if err != nil {
+		return nil, err
+	}
+	offsets := make([]int32, len(rows)+1)
+	valid := make([]byte, (len(rows)+7)/8)
+	total := 0
+	for i, row := range rows {
+		bitutil.SetBitTo(valid, i, bitutil.BitIsSet(x.valid, int(row)))
+		total += int(x.offsets[row+1] - x.offsets[row])
+		offsets[i+1] = int32(total)
+	}
+	if total > MaxBlockBytes {
+		return nil, ErrTooLarge
+	}
+
+	values := bytes.NewBuffer(make([]byte, 0, total))
+	for len(rows) > 0 {
+		n := x.nearby(rows)
+		read, err := c.r.readFrames(c.at, x, int(x.offsets[rows[0]]), int(x.offsets[rows[n-1]+1]))
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range rows[:n] {
+			values.Write(read[x.offsets[row]-x.offsets[rows[0]] : x.offsets[row+1]-x.offsets[rows[0]]])
+		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		rows = rows[n:]
+	}
+	return binaryArray(valid, offsets, values.Bytes()), nil
+}
+
+// nearby returns how many leading rows are read together: they ascend, and no whole frame lies between them.
+func (x *frameIndex) nearby(rows []int32) (n int) {
+	for n = 1; n < len(rows); n++ {
+		if rows[n] < rows[n-1] || x.offsets[rows[n]]-x.offsets[rows[n-1]+1] >= frameBytes || x.offsets[rows[n]+1]-x.offsets[rows[0]] > copyBytes {
+			break
+		}
+	}
+	return n
+}
+
+// allValues returns all rows of a framed page.
+func (c *Column) allValues() (arrow.Array, error) {
+	x, err := c.r.frameIndex(c.at)
+	if err != nil {
+		return nil, err
+	}
+	values, err := c.r.readFrames(c.at, x, 0, x.total())
+	if err != nil {
+		return nil, err
+	}
+	return binaryArray(x.valid, x.offsets, values), nil
+}
