@@ -540,6 +540,7 @@ func (n *Node) shut(reason error) {
 		n.api.Close()
 		n.engine.StopIngest()
 		n.broker.topics.Close()
+		n.api.Buckets.Close()
 		n.drain()
 		n.err = errors.Join(reason, n.release())
 		close(n.end)

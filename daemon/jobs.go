@@ -21,7 +21,7 @@ const (
 func (n *Node) startJobs(ctx context.Context) {
 	n.engine.Jobs.Start(ctx,
 		n.removedDisksJob(), n.disks.checkJob(), n.clockJob(), n.readCountsJob(), n.archiver.Job(),
-		n.leader.EvictionJob(), n.retentionJob(), n.topicCleanupJob(), n.backups.ScheduleJob(),
+		n.leader.EvictionJob(), n.retentionJob(), n.topicCleanupJob(), n.lifecycleJob(), n.backups.ScheduleJob(),
 	)
 	n.engine.Jobs.Start(ctx, n.api.Jobs()...)
 }
@@ -98,6 +98,16 @@ func (n *Node) retentionJob() job.Job {
 			n.deleteOldRows(ctx)
 		}
 		return nil
+	}}
+}
+
+// lifecycleJob applies the lifecycle rules of buckets. Their ages are in days, and a run reads the metadata of all matching objects.
+func (n *Node) lifecycleJob() job.Job {
+	return job.Job{Name: "bucket-lifecycle", Owner: job.Leader, Delay: time.Minute, Every: time.Hour, Run: func(ctx context.Context) error {
+		if n.clock.Wrong() != nil {
+			return nil
+		}
+		return n.api.Buckets.Expire(ctx, n.clock.Now())
 	}}
 }
 

@@ -7,6 +7,11 @@ const (
 	LogSuffix     = "$log"     // the records of a typed topic; see TopicFields
 	RejectsSuffix = "$rejects" // its records that did not become rows; see RejectFields
 	FeedSuffix    = "$changes" // the change feed; see FeedFields
+
+	VersionsSuffix = "$versions" // the noncurrent versions and the delete markers of a bucket; see ObjectFields
+	UploadsSuffix  = "$uploads"  // its multipart uploads
+	PartsSuffix    = "$parts"    // their parts, with keys such as "17/00003" for part 3 of upload 17
+	ChunksSuffix   = "$chunks"   // the content of all of them; see ChunkFields
 )
 
 // SplitCompanion returns the parent table and the suffix of a companion table. For any other table it returns the name and "".
@@ -16,7 +21,7 @@ func SplitCompanion(name string) (parent, suffix string) {
 		return name, ""
 	}
 	switch name[at:] {
-	case LogSuffix, RejectsSuffix, FeedSuffix:
+	case LogSuffix, RejectsSuffix, FeedSuffix, VersionsSuffix, UploadsSuffix, PartsSuffix, ChunksSuffix:
 		return name[:at], name[at:]
 	}
 	return name, ""
@@ -31,5 +36,14 @@ func IsCompanion(name string) bool {
 // IsFeed reports whether name is a change feed name.
 func IsFeed(name string) bool { return strings.HasSuffix(name, FeedSuffix) }
 
-// HasRawRecords reports whether name is a typed topic's log or rejected-records table. Policies and masks cannot filter raw records.
+// HasRawRecords reports whether name is a companion of a typed topic or a bucket. Policies and masks cannot filter its rows.
 func HasRawRecords(name string) bool { return IsCompanion(name) && !IsFeed(name) }
+
+// IsChunks reports whether name is the name of a bucket's chunks.
+func IsChunks(name string) bool { return strings.HasSuffix(name, ChunksSuffix) }
+
+// IsOfBucket reports whether a table is a bucket, or one of its companions other than the change feed.
+func IsOfBucket(name string, o TableOptions) bool {
+	_, suffix := SplitCompanion(name)
+	return o.Bucket != nil || suffix == VersionsSuffix || suffix == UploadsSuffix || suffix == PartsSuffix || suffix == ChunksSuffix
+}

@@ -87,7 +87,8 @@ type TableOptions struct {
 	// regardless of arrival order. The value Auto removes the option.
 	SequenceBy string `json:"sequence_by,omitempty"`
 
-	Topic TopicOptions `json:"topic,omitzero"`
+	Topic  TopicOptions   `json:"topic,omitzero"`
+	Bucket *BucketOptions `json:"bucket,omitempty"` // nil: the table is not a bucket. It is shared, and must not be changed.
 
 	// Changes gives the table a change feed, which keeps each change for this duration, such as "7 days". The value Auto drops the feed.
 	Changes string `json:"changes,omitempty"`

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/api/resultcache"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/auth/openid"
+	"github.com/tarnlake/tarn/daemon/bucket"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
@@ -76,8 +77,9 @@ type Config struct {
 
 // Server is the API of one node. It is safe for concurrent use.
 type Server struct {
-	Logins *Logins
-	Topics *topic.Service // close it after the engine's ingester
+	Logins  *Logins
+	Topics  *topic.Service  // close it after the engine's ingester
+	Buckets *bucket.Service // likewise
 
 	service      *service
 	gate         *gate
@@ -109,6 +111,7 @@ func New(c Config) *Server {
 	}
 	watchResultCache(c.Metrics, q.results)
 	q.streams = newStreams(c, q)
+	q.buckets = newBucketService(c, q)
 	c.Metrics.MustRegister(q.streams.gauges()...)
 	tx := newTransactions(e)
 	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}
@@ -118,10 +121,12 @@ func New(c Config) *Server {
 	}
 	w := &writes{engine: e, statements: st, positions: &positions{e.Catalog, tx}, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
 
+	b := &buckets{Service: q.buckets, tables: t, writes: w, archiver: c.Archiver}
+
 	h := handlers{}
 	handle(h, wire.ActionConsoleLink, c.ConsoleLink)
 	logins := &Logins{tokens: &tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers}, client: openid.New()}
-	for _, part := range append(adminParts(c, q.auditor), logins, t, q, q.streams, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c, q.auditor), logins, t, q, q.streams, b, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
 	q.system = newSystem(c, h, q, live, memory)
@@ -131,7 +136,8 @@ func New(c Config) *Server {
 	return &Server{
 		Logins:       logins,
 		Topics:       q.streams.topics,
-		service:      &service{catalog: e.Catalog, queries: q, activities: live, statements: st, writes: w, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
+		Buckets:      q.buckets,
+		service:      &service{catalog: e.Catalog, queries: q, activities: live, statements: st, writes: w, buckets: b, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
 		gate:         &gate{ready: c.Ready, work: c.Work, scanMemory: c.ScanMemory, metrics: counters, logger: c.Logger},
 		transactions: tx,
 		maxReceive:   maxReceive,

@@ -22,7 +22,7 @@ import (
 // exchange returns the nodes over which a scan can be distributed. A retried call that may have crashed a node (see
 // wire.SuspectHeader) runs only locally, so that it cannot crash more nodes.
 func (s *queries) exchange(ctx context.Context, p *scan.Plan) scan.Exchange {
-	if s.peers == nil || isSuspect(ctx) || !mayAskOthers(ctx) || p.IsInMemory() {
+	if s.peers == nil || isSuspect(ctx) || !mayAskOthers(ctx) || p.IsLocal() {
 		return scan.Exchange{}
 	}
 	view := s.engine.Catalog.View()

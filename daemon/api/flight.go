@@ -28,6 +28,7 @@ type service struct {
 	activities     *activities
 	statements     *statements
 	writes         *writes
+	buckets        *buckets
 	saveCheckpoint func()
 	handlers       handlers
 	work           *sync.RWMutex // see Config.Work

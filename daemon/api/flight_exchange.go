@@ -20,6 +20,9 @@ const maxExchangeBytes = 32 << 10
 // DoExchange runs tickets like DoGet, one after another. Package wire describes the messages.
 func (s *service) DoExchange(stream flight.FlightService_DoExchangeServer) error {
 	ctx := stream.Context()
+	if headerOf(ctx, wire.ObjectHeader) != "" {
+		return s.buckets.exchange(stream)
+	}
 	for _, name := range wire.DoGetHeaders {
 		if headerOf(ctx, name) != "" {
 			return fault.Errorf(fault.InvalidArgument, "DoExchange does not accept the header %s", name).WithHint("call DoGet")

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/api/filtered"
 	"github.com/tarnlake/tarn/daemon/api/resultcache"
+	"github.com/tarnlake/tarn/daemon/bucket"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
@@ -38,6 +39,7 @@ type queries struct {
 	registry    *activity.Registry
 	system      *system
 	streams     *streams
+	buckets     *bucket.Service
 	auditor     *auditor
 	revocations revocations
 	filtered    *filtered.Service

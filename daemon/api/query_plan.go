@@ -51,6 +51,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	fixed.At = expr.At{Version: int64(snap.Version)}
 	opts := s.scanOptions(ctx, evict)
 	opts.SkipArchived = archivedOf(ctx) == wire.ArchivedSkip || evict == nil // it is not run
+	opts.Content = s.buckets.ContentFor(ctx, view, snap)
 	p, err := scan.New(ctx, snap, &fixed, opts)
 	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
 		p, err = s.restored(ctx, &fixed, opts, needed)

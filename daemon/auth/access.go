@@ -120,6 +120,8 @@ type Principal struct {
 	ID   string // the certificate's serial, or the token's id
 	As   Role   // the role of the token or certificate, if that is a user or a gateway has lowered it; otherwise ""
 	For  string // with ViaView: the user who reads the view
+
+	WritesObjects bool // with ViaGateway: see ForBuckets
 }
 
 // Issued returns the role of the principal's token or certificate.

@@ -301,7 +301,11 @@ func (s *guarded) action(m any) (string, error) {
 		return s.method, fault.Errorf(fault.Internal, "the Flight action has no name")
 	}
 	a := wire.ActionNamed(named.GetType())
-	return named.GetType(), allow(s.who, a.Role, a.ByGrants, named.GetType())
+	who := s.who
+	if a.IsOnBuckets() {
+		who = s.guard.forBuckets(who)
+	}
+	return named.GetType(), allow(who, a.Role, a.ByGrants, named.GetType())
 }
 
 // Recheck rejects an authenticated caller whose token or certificate is no longer valid, or whose user may not log in.

@@ -88,7 +88,7 @@ func allow(p Principal, least Role, byGrants bool, operation string) error {
 	if least == "" {
 		return fault.Errorf(fault.PermissionDenied, "there is no permission for %s", credential.Quote(operation))
 	}
-	if p.Role.May(least) || operation == doAction && p.Role == Gateway {
+	if p.Role.May(least) || operation == doAction && p.Role.IsGateway() {
 		return nil
 	}
 	if p.As.IsUser() && byGrants && (least == Reader || least == Writer && p.Via != ViaGateway && p.Via != ViaView) {

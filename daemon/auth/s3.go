@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
@@ -214,8 +215,8 @@ func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Sco
 	return user
 }
 
-// actFor returns the principal for a call that a gateway makes on behalf of an access token's owner. Its role is at most reader, because gateways
-// do not write.
+// actFor returns the principal for a call that a gateway makes on behalf of an access token's owner. Its role is at most reader; see
+// ForBuckets.
 func (s State) actFor(now time.Time, gateway Principal, token string) (Principal, error) {
 	const what = "a call for another user"
 	if err := allow(gateway, Gateway, false, what); err != nil {
@@ -225,5 +226,27 @@ func (s State) actFor(now time.Time, gateway Principal, token string) (Principal
 	if user.Refusal != "" {
 		return gateway, fault.Errorf(fault.Unauthenticated, "%s", user.Refusal)
 	}
-	return Principal{Name: user.Name, Role: Reader, Via: ViaGateway, ID: user.ID, As: s.Tokens[token].Role}, nil
+	return Principal{Name: user.Name, Role: Reader, Via: ViaGateway, ID: user.ID, As: s.Tokens[token].Role, WritesObjects: gateway.Role.May(credential.ObjectGateway)}, nil
+}
+
+// forBuckets returns the principal for an operation on buckets. The user of a gateway that writes objects has its full role there.
+func (g *Guard) forBuckets(p Principal) Principal {
+	if !p.WritesObjects {
+		return p
+	}
+	full, err := g.ranked(Principal{Name: p.Name, Role: p.Issued(), Via: ViaToken, ID: p.ID})
+	if err != nil {
+		return p
+	}
+	return full
+}
+
+// ForBuckets returns the context for an operation that changes only buckets. In it, the user of a gateway with the role
+// credential.ObjectGateway is not limited to reading.
+func ForBuckets(ctx context.Context) context.Context {
+	g, guarded := ctx.Value(guardKey{}).(*Guard)
+	if p, _ := PrincipalOf(ctx); guarded && p.WritesObjects {
+		return context.WithValue(ctx, principalKey{}, g.forBuckets(p))
+	}
+	return ctx
 }

@@ -68,7 +68,7 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	}
 	if err == nil {
 		next := t.preview()
-		err = cmp.Or(old.checkTopicAlter(a, &t), old.newest.checkOrders(next), old.checkValidated(next, Version(a.ValidatedAt)))
+		err = cmp.Or(old.checkTopicAlter(a, &t), old.checkBucketAlter(a, &t), old.newest.checkOrders(next), old.checkValidated(next, Version(a.ValidatedAt)))
 	}
 	if err != nil {
 		return Result{}, err

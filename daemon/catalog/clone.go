@@ -60,7 +60,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := cmp.Or(from.checkComplete(before), before.checkCopyable("a clone")); err != nil {
+	if err := cmp.Or(from.checkComplete(before), before.checkCopyable("a clone"), before.CheckNotBucket("a clone")); err != nil {
 		return Result{}, err
 	}
 

@@ -91,7 +91,7 @@ func (c *CommitSegments) kind() kind {
 }
 
 func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
-	if r.Table == nil || c.Operation == OperationMerge || wire.IsFeed(r.Table.Name) && c.Restore == nil {
+	if r.Table == nil || c.Operation == OperationMerge || (wire.IsFeed(r.Table.Name) || wire.IsChunks(r.Table.Name)) && c.Restore == nil {
 		return audit.Entry{}
 	}
 	commit := r.Table.Commit
@@ -289,7 +289,7 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 	if err := t.checkNoncanonical(c); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(t.checkTopicCommit(c), t.checkWriter(c), t.checkKeysAt(c)); err != nil {
+	if err := cmp.Or(t.checkTopicCommit(c), t.checkBucketCommit(c), t.checkWriter(c), t.checkKeysAt(c)); err != nil {
 		return nil, err
 	}
 	return t, s.Topology.admitStripes(c.Stripes)

@@ -31,6 +31,9 @@ func (t *table) companionSuffixes() (suffixes []string) {
 	if t.options.IsTypedTopic() {
 		suffixes = append(suffixes, wire.LogSuffix, wire.RejectsSuffix)
 	}
+	if t.options.Bucket != nil {
+		suffixes = append(suffixes, bucketSuffixes...)
+	}
 	if t.options.Changes != "" {
 		suffixes = append(suffixes, wire.FeedSuffix)
 	}
@@ -105,6 +108,9 @@ func (s companionSync) attach(id TableID, suffix string) error {
 	parent, _ := s.TableStore.tables.Get(id)
 	if err := checkTopicName(parent.name); err != nil {
 		return err
+	}
+	if err := CheckBucketName(wire.BucketOf(parent.name)); err != nil && parent.options.Bucket != nil {
+		return fault.Errorf(fault.InvalidArgument, "table %q is a bucket, so its name must have the form BUCKET.objects: %w", parent.name, err)
 	}
 	if len(parent.name+suffix) > schema.MaxNameBytes {
 		return fault.Errorf(fault.InvalidArgument, "table name %.80q is too long for the suffix %s", parent.name, suffix)
@@ -240,6 +246,8 @@ func (t *table) companion(suffix string) (*table, error) {
 		c.Fields = wire.RejectFields()
 		c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}
 		c.Options.RetainFor = topicRetainFor
+	default:
+		t.bucketCompanion(&c, suffix)
 	}
 	companion, err := newTable(c)
 	if err == nil {
@@ -282,6 +290,9 @@ func (s *State) checkNotCompanion(name, operation string) error {
 	if _, exists := s.findTable(parent); suffix == "" || !exists {
 		return nil
 	}
+	if slices.Contains(bucketSuffixes, suffix) {
+		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it belongs to a bucket", name, operation).WithHint("change %s instead", parent)
+	}
 	return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is maintained by table %q", name, operation, parent).
 		WithHint("change %s instead; ALTER TABLE %[1]s RESET (topic) or RESET (changes) drops its companion tables", parent)
 }
@@ -289,7 +300,7 @@ func (s *State) checkNotCompanion(name, operation string) error {
 // checkParentHolds rejects a commit that deletes rows of a companion whose parent has a legal hold.
 func (s *State) checkParentHolds(t *table) error {
 	name, suffix := wire.SplitCompanion(t.name)
-	if parent, exists := s.findTable(name); suffix != "" && exists {
+	if parent, exists := s.findTable(name); suffix != "" && suffix != wire.UploadsSuffix && suffix != wire.PartsSuffix && exists {
 		return parent.checkHolds(s.time, t.removal(), anyHold)
 	}
 	return nil

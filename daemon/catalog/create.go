@@ -184,6 +184,9 @@ func FutureTable(c wire.CreateTable, id TableID) (*Snapshot, error) {
 
 func newTable(c wire.CreateTable) (*table, error) {
 	c, err := withTopicLayout(c)
+	if err == nil {
+		c, err = withBucketLayout(c)
+	}
 	if err != nil {
 		return nil, err
 	}

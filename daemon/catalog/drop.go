@@ -23,6 +23,8 @@ type DropTable struct {
 	ID        TableID `json:"id,omitempty"`
 	IfVersion Version `json:"if_version,omitempty"`
 
+	IsEmptyBucket bool `json:"is_empty_bucket,omitempty"` // a bucket with objects is not dropped
+
 	replaced bool // by CREATE OR REPLACE
 	copied   bool // a second site repeats the primary's drop
 }
@@ -44,7 +46,7 @@ func (c *DropTable) apply(s *State) (Result, error) {
 	if c.IfVersion != 0 && (t.id != c.ID || t.newest.Version != c.IfVersion) {
 		return Result{}, fault.Errorf(fault.Conflict, "table %q has changed since version %d", t.name, c.IfVersion)
 	}
-	if err := s.checkNotCompanion(t.name, "dropped"); err != nil && !c.copied {
+	if err := cmp.Or(s.checkNotCompanion(t.name, "dropped"), s.checkBucketDrop(t, c.IsEmptyBucket)); err != nil && !c.copied {
 		return Result{}, err
 	}
 	edit(&s.Namespace.tables).Delete(t.name)

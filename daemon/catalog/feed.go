@@ -180,7 +180,7 @@ func (t *table) feed(c wire.CreateTable) (*table, error) {
 	}
 
 	columns := &schema.Schema{ID: 1, Fields: slices.Clone(own)}
-	for _, f := range t.newest.Schema.Fields {
+	for _, f := range t.newest.StoredFields() {
 		if columns.Index(f.Name) >= 0 || columns.ByID(f.ID) >= 0 || strings.HasPrefix(strings.ToLower(f.Name), "tarn.") {
 			return nil, fault.Errorf(fault.InvalidArgument, "table %q cannot have both a change feed and the column %q, because the feed reserves that name", t.name, f.Name).
 				WithHint("give the column another name")

@@ -22,7 +22,11 @@ func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 	if err != nil {
 		return o, err
 	}
-	o.StoragePolicy, err = resolvePolicy(s, o.StoragePolicy)
+	aging := s
+	if o.Bucket != nil {
+		aging = &schema.Schema{Fields: wire.ChunkFields()}
+	}
+	o.StoragePolicy, err = resolvePolicy(aging, o.StoragePolicy)
 	if err != nil {
 		return o, err
 	}

@@ -45,7 +45,7 @@ func checkOptions(o wire.TableOptions) error {
 	if err != nil {
 		return invalid(err)
 	}
-	return cmp.Or(checkTopicOptions(o), checkFeedOption(o))
+	return cmp.Or(checkTopicOptions(o), checkFeedOption(o), checkBucketOptions(o))
 }
 
 func checkOwnScheme(text string) error {
@@ -83,6 +83,7 @@ func MergeOptions(old, changed wire.TableOptions) wire.TableOptions {
 	old.SequenceBy = override(old.SequenceBy, changed.SequenceBy)
 	old.StoragePolicy = override(old.StoragePolicy, changed.StoragePolicy)
 	old.Topic = mergeTopicOptions(old.Topic, changed.Topic)
+	old.Bucket = mergeBucketOptions(old.Bucket, changed.Bucket)
 	old.Changes = override(old.Changes, changed.Changes)
 	if changed.Lookup != nil {
 		old.Lookup = changed.Lookup

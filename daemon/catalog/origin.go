@@ -45,6 +45,9 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 	if t.declared != nil {
 		options = *t.declared
 	}
+	if options.Bucket != nil { // its rules can be long, and its later rows are not recovered
+		options.Bucket = &wire.BucketOptions{}
+	}
 	o := Origin{
 		Table: t.Name, Version: t.Version, PartitionBy: t.PartitionBy, SortBy: t.SortBy,
 		Options: options, Partition: values, Merged: merged,

@@ -40,7 +40,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
-	if err := cmp.Or(old.newest.CheckNotTopic("a rollback"), old.checkRollbackPositions(before)); err != nil {
+	if err := cmp.Or(old.newest.CheckNotTopic("a rollback"), old.newest.CheckNotBucket("a rollback"), old.checkRollbackPositions(before)); err != nil {
 		return Result{}, err
 	}
 	before = s.TableStore.WithRestored(before)

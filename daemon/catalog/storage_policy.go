@@ -11,12 +11,19 @@ import (
 )
 
 // PolicyOf returns the storage policy in a table's options, or nil. Its time column (By) is always set. An invalid stored policy counts
-// as no policy, so that it cannot crash a node.
+// as no policy, so that it cannot crash a node. The policy of a bucket applies only to its chunks; see ChunkPolicy.
 func PolicyOf(o wire.TableOptions) *policy.Policy {
-	if o.StoragePolicy == "" || o.StoragePolicy == wire.Auto {
+	if o.Bucket != nil {
 		return nil
 	}
-	p, err := policy.Parse(o.StoragePolicy)
+	return parsePolicy(o.StoragePolicy)
+}
+
+func parsePolicy(text string) *policy.Policy {
+	if text == "" || text == wire.Auto {
+		return nil
+	}
+	p, err := policy.Parse(text)
 	if err != nil {
 		return nil
 	}
@@ -86,11 +93,11 @@ func (t *table) policyIn(older *schema.Schema) string {
 
 // checkPolicy rejects a storage policy that archives to too few vaults, or that archives a table with a primary key.
 func (vs *Vaults) checkPolicy(t *table) error {
-	by := PolicyOf(t.options)
+	by := parsePolicy(t.options.StoragePolicy)
 	if by == nil || by.Vaults == nil {
 		return nil
 	}
-	if len(t.options.PrimaryKey) > 0 {
+	if len(t.options.PrimaryKey) > 0 && t.options.Bucket == nil {
 		return fault.Errorf(fault.Unsupported, "table %q has a primary key, so its rows cannot be archived: uniqueness checks need all rows on disk", t.name).
 			WithHint("end the policy with a tier: …, then archive")
 	}

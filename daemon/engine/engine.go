@@ -143,6 +143,8 @@ type Engine struct {
 	moved   movedOf  // asks other nodes for merged row positions; see Network.Moved
 	forward ingest.Forwarder
 
+	receivers sync.Map // Receiver by tag
+
 	placeNow   job.Signal
 	planned    atomic.Pointer[placementInput]
 	rebuildNow job.Signal
@@ -226,8 +228,19 @@ func (e *Engine) Receive(ctx context.Context, change []byte) ([]byte, error) {
 	if g == nil {
 		return nil, fault.Errorf(fault.Unavailable, "the node is starting")
 	}
+	if len(change) > 0 {
+		if receive, ok := e.receivers.Load(change[0]); ok {
+			return receive.(Receiver)(ctx, change)
+		}
+	}
 	return g.Receive(ctx, change)
 }
+
+// Receiver handles a message that another node has forwarded, and returns the answer.
+type Receiver func(ctx context.Context, message []byte) ([]byte, error)
+
+// HandleForwarded makes Receive pass the messages that begin with a tag, other than '{', to a writer above the engine.
+func (e *Engine) HandleForwarded(tag byte, receive Receiver) { e.receivers.Store(tag, receive) }
 
 // Must commits a catalog command. A rejection is an error.
 func (e *Engine) Must(ctx context.Context, cmd catalog.Command) error {

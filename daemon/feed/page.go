@@ -181,7 +181,7 @@ func timeText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.0
 // readable returns the names of the columns on which the caller has SELECT.
 func (s *Service) readable(ctx context.Context, t *catalog.Snapshot) (names []string) {
 	a := access.Of(ctx, s.Engine.Catalog.View(), t)
-	for _, f := range t.Schema.Fields {
+	for _, f := range t.StoredFields() {
 		if a.HasOn(f.ID, wire.Select) {
 			names = append(names, f.Name)
 		}

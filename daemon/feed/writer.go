@@ -77,7 +77,11 @@ func (w *writer) scan(t *catalog.Snapshot) batches {
 		}
 		ctx, evict := context.WithCancelCause(w.ctx)
 		defer evict(nil)
-		p, err := scan.New(ctx, t, &expr.Query{Table: t.Name}, scan.Options{MemoryBytes: w.scans.Limit(), Pool: w.scans, Evict: evict})
+		q := &expr.Query{Table: t.Name}
+		for _, f := range t.StoredFields() {
+			q.Select = append(q.Select, expr.Item{Expr: expr.Col(f.Name)})
+		}
+		p, err := scan.New(ctx, t, q, scan.Options{MemoryBytes: w.scans.Limit(), Pool: w.scans, Evict: evict})
 		if err != nil {
 			yield(nil, err)
 			return

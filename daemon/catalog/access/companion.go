@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/expr"
@@ -24,6 +25,14 @@ func checkCompanion(ctx context.Context, a rights.Access, name string, n Need) e
 			WithHint("read %s or its change feed", parent)
 	}
 	return nil
+}
+
+// checkBucket rejects a write of rows to the tables of a bucket.
+func checkBucket(t *catalog.Snapshot, n Need) error {
+	if n.role != auth.Writer || n.manages {
+		return nil
+	}
+	return t.CheckNotBucket("changing rows")
 }
 
 // applySince restricts a query on a change feed to the changes after expr.At.Since.

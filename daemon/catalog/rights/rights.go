@@ -68,7 +68,7 @@ func (s *State) Subject(name string, role credential.Role) Subject {
 		who.User = string(role)
 		who.Owner = who.User
 		who.attributes = r.Attributes
-	case role.IsUser() || role == credential.Gateway:
+	case role.IsUser() || role.IsGateway():
 		return Subject{User: name}
 	}
 

@@ -138,6 +138,11 @@ func choose(b *Backup, req wire.RestoreBackup) ([]Table, error) {
 		isSelected := req.Table == "" || t.Name == req.Table || parent == req.Table && req.As == ""
 		return !isSelected || slices.Contains(req.Exclude, t.Name) || slices.Contains(req.Exclude, parent)
 	})
+	for _, t := range b.Tables {
+		if wire.IsOfBucket(t.Name, t.Options) && (t.Name == req.Table && req.As != "" || wire.IsCompanion(t.Name) && slices.Contains(req.Exclude, t.Name)) {
+			return nil, fault.Errorf(fault.Unsupported, "table %q belongs to a bucket, which is only restored as a whole and under its own name", t.Name)
+		}
+	}
 	if req.Table != "" && len(tables) == 0 {
 		return nil, fault.Errorf(fault.TableNotFound, "backup %s has no table %q", b.Name, req.Table).WithHint("tarn backup list VAULT --output json")
 	}

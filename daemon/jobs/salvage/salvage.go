@@ -73,6 +73,9 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 	switch {
 	case wire.IsFeed(s.later.Table): // it has restarted, and gets the changes of its table's later rows again
 		done = wire.LoadedRows{Table: s.later.Table}
+	case wire.IsOfBucket(s.later.Table, s.later.Definition.Options):
+		return wire.LoadedRows{}, fault.Errorf(fault.Unsupported, "the later rows of table %q cannot be loaded, because they belong to a bucket", s.later.Table).
+			WithHint("upload the objects that were written after the checkpoint again")
 	case wire.IsCompanion(s.later.Table):
 		return wire.LoadedRows{}, fault.Errorf(fault.Unsupported, "the later records of table %q cannot be loaded, because their offsets may have been assigned again", s.later.Table)
 	case !committed:

@@ -30,6 +30,8 @@ func Operands(n Node) []Node {
 		return n.args
 	case *CastNode:
 		return []Node{n.X}
+	case *FetchNode:
+		return n.Args
 	case *outOfRangeNode:
 		return []Node{n.x}
 	case *inNode:
@@ -58,7 +60,7 @@ func MayFail(n Node) bool {
 	switch n := n.(type) {
 	case nil:
 		return false
-	case *ArithNode, *negNode:
+	case *ArithNode, *negNode, *FetchNode:
 		return true
 	case *funcNode:
 		return n.mayFail || MayFail(n.x)

@@ -371,7 +371,7 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 	}
 
 	for i, c := range columns {
-		if err := p.setColumn(t, s, slots[i], c); err != nil {
+		if err := p.setColumn(ctx, t, s, slots[i], c); err != nil {
 			return err
 		}
 	}
@@ -381,10 +381,19 @@ func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(
 
 // setColumn stores a column in the selection's batch: still encoded if eval supports the encoding, otherwise as an Arrow array
 // of the selected rows.
-func (p *Plan) setColumn(t task, s *selection, slot int, c *format.Column) error {
+func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c *format.Column) error {
 	f := p.inputs[slot].field
 	if c.Rows() != t.rows {
 		return fault.Errorf(fault.Corrupt, "segment %s block %d: column %s has %d rows, expected %d", t.seg.ID, t.block, f.Name, c.Rows(), t.rows)
+	}
+
+	if c.IsFramed() && s.Rows != nil {
+		a, err := c.Take(ctx, s.Rows)
+		if err != nil {
+			return readError(t, err)
+		}
+		s.Cols[slot].Arr = a
+		return nil
 	}
 
 	var arena *eval.Arena

@@ -67,8 +67,13 @@ func hasAggregate(e *expr.Expr) bool {
 // input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query stage s.
 func (c *compiler) input(s step) *eval.Binder {
 	b := &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, ExactDecimals: c.p.q.ExactDecimals, Joins: c.joins, Column: c.columns(s)}
-	if c.p.q.Restriction != nil {
-		b.Mask = func(name string) (eval.Node, error) { return c.mask(s, name) }
+	b.Mask = func(name string) (eval.Node, error) {
+		if c.p.q.Restriction != nil {
+			if masked, err := c.mask(s, name); masked != nil || err != nil {
+				return masked, err
+			}
+		}
+		return c.content(s, name)
 	}
 	return b
 }

@@ -72,6 +72,8 @@ type Options struct {
 
 	SkipArchived bool // skip rows that are in vaults instead of returning an ArchivedError
 
+	Content ContentReader // for the table of a bucket; nil: reading its column content fails
+
 	Validate bool // the errors of a restriction have their cause
 
 	only *format.Reader // see NewInMemory
@@ -133,6 +135,8 @@ type Plan struct {
 	pruned    pruneCount
 	older     map[int]olderTypes // by schema of the segment
 
+	readsContent bool // see content.go
+
 	analyzed *readCount // nil outside Analyze
 }
 
@@ -168,7 +172,7 @@ func (p *Plan) Version() catalog.TableVersion {
 
 // Reads reports whether the query, its row policy or a mask uses a column.
 func (p *Plan) Reads(field int32) bool {
-	return slices.ContainsFunc(p.inputs, func(in input) bool { return in.field.ID == field })
+	return p.readsContent && field == p.snap.ContentField() || slices.ContainsFunc(p.inputs, func(in input) bool { return in.field.ID == field })
 }
 
 // SegmentsBeforePruning returns the number of segments that the query would read without its filter.
@@ -226,6 +230,9 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: reading stored rows requires exactly one segment")
 	}
 	p.opts.SliceRows = cmp.Or(p.opts.SliceRows, sliceRows(p))
+	if p.readsContent {
+		p.opts.SliceRows = min(p.opts.SliceRows, p.contentRows())
+	}
 	p.opts.BatchRows = min(p.opts.BatchRows, p.opts.SliceRows)
 	if err := p.pruneSegments(ctx); err != nil {
 		return p, err

@@ -18,7 +18,7 @@ import (
 
 // restrictionBinder returns the binder for policies and masks, which depends on no setting of the caller.
 func (c *compiler) restrictionBinder(s step) *eval.Binder {
-	return &eval.Binder{Now: c.p.q.Restriction.Now, Column: c.columns(s)}
+	return &eval.Binder{Now: c.p.q.Restriction.Now, Column: c.columns(s), Mask: func(name string) (eval.Node, error) { return c.content(s, name) }}
 }
 
 // applyPolicy puts the row policy in front of the filter.

@@ -75,11 +75,7 @@ func (c *Checks) Violations(cols []arrow.Array, found func(row int, reason strin
 	if len(c.all) == 0 || cols[0].Len() == 0 {
 		return nil
 	}
-	batch := &eval.Batch{N: cols[0].Len(), Cols: make([]eval.Column, len(cols))}
-	for i := range cols {
-		batch.Cols[i].Arr = cols[i]
-	}
-
+	batch := batchOf(cols)
 	for _, check := range c.all {
 		result, err := check.violated.Eval(batch, nil)
 		if err != nil {
@@ -96,6 +92,14 @@ func (c *Checks) Violations(cols []arrow.Array, found func(row int, reason strin
 		}
 	}
 	return nil
+}
+
+func batchOf(cols []arrow.Array) *eval.Batch {
+	batch := &eval.Batch{N: cols[0].Len(), Cols: make([]eval.Column, len(cols))}
+	for i := range cols {
+		batch.Cols[i].Arr = cols[i]
+	}
+	return batch
 }
 
 // reason describes a violation: violates check constraint "orders_price_check" (price > 0): price = -1.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
@@ -22,4 +23,17 @@ func VerifyPolicy(table string, s *schema.Schema, condition *expr.Expr, now time
 		return fault.Errorf(fault.PermissionDenied, "new row violates row-level security policy for table %q", table).WithHint("SHOW POLICIES ON %s", table)
 	}
 	return nil
+}
+
+// Holds returns the rows for which the condition of a row policy is true. cols has one array for each column of s.
+func Holds(s *schema.Schema, condition *expr.Expr, now time.Time, cols []arrow.Array) (eval.Bits, error) {
+	bound, err := bind(s, wire.Check{Condition: expr.New(expr.Not, condition)}, now)
+	if err != nil {
+		return nil, err
+	}
+	result, err := bound.violated.Eval(batchOf(cols), nil)
+	if err != nil {
+		return nil, err
+	}
+	return result.Truth(), nil
 }

@@ -39,10 +39,17 @@ func OwnerOf(up []string, t catalog.TableID, partition string) (best string) {
 // ownerFor returns the node to which a request should be forwarded, or "".
 func (g *Ingester) ownerFor(t *catalog.Snapshot, r *request) string {
 	mayConflict := len(t.Options.PrimaryKey) > 0 || r.statement != nil
-	if g.Forward == nil || r.id.Producer == "" || !mayConflict {
+	if r.id.Producer == "" || !mayConflict {
 		return ""
 	}
+	return g.OwnerElsewhere(t.ID)
+}
 
+// OwnerElsewhere returns the node that owns a table, or "" if that is this node. It skips nodes that have recently failed to answer.
+func (g *Ingester) OwnerElsewhere(table catalog.TableID) string {
+	if g.Forward == nil {
+		return ""
+	}
 	var up []string
 	for _, n := range g.Catalog.View().Topology.Nodes() {
 		since, silent := g.silent.Load(n.ID)
@@ -50,7 +57,7 @@ func (g *Ingester) ownerFor(t *catalog.Snapshot, r *request) string {
 			up = append(up, n.ID)
 		}
 	}
-	if owner := OwnerOf(up, t.ID, ""); owner != g.Node {
+	if owner := OwnerOf(up, table, ""); owner != g.Node {
 		return owner
 	}
 	return ""
@@ -67,9 +74,6 @@ func (g *Ingester) route(ctx context.Context, t *catalog.Snapshot, r *request) (
 	inDoubt := fault.IsCode(err, fault.OutcomeUnknown)
 	if !inDoubt && !fault.IsCode(err, fault.Unavailable) && !fault.IsCode(err, fault.DiskFull) {
 		return receipt, nil, err
-	}
-	if inDoubt && ctx.Err() == nil {
-		g.silent.Store(owner, time.Now())
 	}
 
 	receipt, inUse, err = g.submit(ctx, t, r)
@@ -97,13 +101,38 @@ func (g *Ingester) forward(ctx context.Context, node string, t *catalog.Snapshot
 		return wire.Receipt{}, errNotForwarded
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, forwardTimeout+t.Options.FlushInterval)
-	defer cancel()
-	answer, err := g.Forward(ctx, node, change)
+	answer, err := g.ask(ctx, node, change, forwardTimeout+t.Options.FlushInterval)
 	if err != nil {
-		return wire.Receipt{}, errOutcomeUnknown
+		return wire.Receipt{}, err
 	}
 	return decodeAnswer(answer)
+}
+
+// AskOwner sends a message to the handler that another node has for its first byte; see engine.Engine.HandleForwarded. The error is
+// fault.Unavailable if the message was not sent, and fault.OutcomeUnknown if there was no answer.
+func (g *Ingester) AskOwner(ctx context.Context, node string, message []byte) ([]byte, error) {
+	if len(message) > 2*maxForwardedBytes {
+		return nil, errNotForwarded
+	}
+	release, err := g.forwards.reserve(ctx, int64(len(message)))
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return g.ask(ctx, node, message, forwardTimeout)
+}
+
+func (g *Ingester) ask(ctx context.Context, node string, message []byte, timeout time.Duration) ([]byte, error) {
+	call, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	answer, err := g.Forward(call, node, message)
+	if err == nil {
+		return answer, nil
+	}
+	if ctx.Err() == nil {
+		g.silent.Store(node, time.Now())
+	}
+	return nil, errOutcomeUnknown
 }
 
 // Receive commits a change that another node has authorized and forwarded, and returns the encoded receipt or error.

@@ -132,6 +132,10 @@ func NewSegmentWriter(to io.Writer, t *catalog.Snapshot, from catalog.Origin, id
 	if t.Options.IsTopic() && len(opts.Lookup)+len(opts.Text) == 0 { // zone maps find offsets and producers
 		opts.IndexRows = math.MaxInt
 	}
+	if wire.IsChunks(t.Name) {
+		opts.IndexRows = math.MaxInt
+		opts.Streamed = t.Schema.Fields[len(t.Schema.Fields)-1].ID
+	}
 	return format.NewWriter(to, t.Schema, info, opts)
 }
 
@@ -240,7 +244,7 @@ func (s *openSegment) commit() (_ *newSegment, err error) {
 func NewSegment(t *catalog.Snapshot, values []schema.PartitionValue, m catalog.Shard, s format.Summary) catalog.Segment {
 	return catalog.Segment{
 		ID: m.Segment, SchemaID: t.Schema.ID, Partition: values,
-		Rows: s.Rows, Bytes: m.Bytes, Hash: m.Hash, Zones: zonesOf(s), Sizes: s.Sizes,
+		Rows: s.Rows, Bytes: m.Bytes, Hash: m.Hash, Zones: zonesOf(t, s), Sizes: s.Sizes,
 	}
 }
 
@@ -277,10 +281,11 @@ func segmentProperties(t *catalog.Snapshot, from catalog.Origin) map[string]stri
 	return p
 }
 
-func zonesOf(s format.Summary) index.Zones {
+func zonesOf(t *catalog.Snapshot, s format.Summary) index.Zones {
 	zones := make(map[int32]index.Zone, len(s.Columns))
+	computed := t.ContentField()
 	for _, c := range s.Columns {
-		if c.FieldID != catalog.ArrivalField {
+		if c.FieldID != catalog.ArrivalField && c.FieldID != computed {
 			zones[c.FieldID] = c.Zone
 		}
 	}

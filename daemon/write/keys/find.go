@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
@@ -247,7 +248,7 @@ func (s *Search) search(ctx context.Context, in *searched, from, end int) (rows 
 
 // some reads only the candidate rows that an index found in a block, and appends those with a searched primary key to rows.
 func (s *Search) some(ctx context.Context, in *Segment, b int, candidates []int32, rows []Match) ([]Match, error) {
-	cols, err := in.readRows(ctx, b, candidates)
+	cols, err := eval.ReadRows(ctx, in.r, b, in.ids, candidates)
 	if err != nil {
 		return nil, err
 	}

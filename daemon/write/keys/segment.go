@@ -9,7 +9,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
@@ -112,32 +111,6 @@ func (s *Segment) Read(ctx context.Context, block int) ([]arrow.Array, error) {
 		if err != nil {
 			return nil, err
 		}
-	}
-	return cols, nil
-}
-
-// readRows returns the primary key columns for some rows in a block, without decoding the other rows if possible. The columns
-// must already have their current types.
-func (s *Segment) readRows(ctx context.Context, block int, rows []int32) ([]arrow.Array, error) {
-	columns, err := s.r.ReadColumns(ctx, block, s.ids)
-	if err != nil {
-		return nil, err
-	}
-	cols := make([]arrow.Array, len(columns))
-	for i, c := range columns {
-		if err := c.OpenFor(rows); err != nil {
-			return nil, err
-		}
-		if c.Text() != nil || c.Ints() != nil {
-			b := eval.Batch{N: len(rows), Cols: []eval.Column{{Enc: c, Typ: c.Type()}}, Rows: rows}
-			cols[i] = b.Array(0)
-			continue
-		}
-		all, err := c.Array(format.Unzeroed)
-		if err != nil {
-			return nil, err
-		}
-		cols[i] = eval.TakeArray(all, rows)
 	}
 	return cols, nil
 }

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
@@ -83,10 +84,16 @@ type Result struct {
 	Version         catalog.Version // the new version; 0: the commit was rejected
 }
 
+// maxChunkBlock limits the content in a merged segment of a bucket, because a later merge, perhaps on a smaller node, holds it in memory.
+const maxChunkBlock = 64 << 20
+
 // Run performs one merge and commits it. The Result has no version if an input was changed concurrently. An error that wraps
 // *InputError names the unreadable segment.
 func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
 	out := &output{m: m, table: job.Table, class: m.currentClass(m.View(), job), maxHeld: m.Memory / (2 * workers), began: time.Now()}
+	if wire.IsChunks(job.Table.Name) {
+		out.maxHeld = min(out.maxHeld, maxChunkBlock)
+	}
 	out.sources, err = newRowSources(m.Memory / (2 * workers))
 	if err != nil {
 		return Result{}, err

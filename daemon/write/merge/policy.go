@@ -111,7 +111,7 @@ const (
 // full returns the size in bytes from which a table's segments are no longer merged with other segments: 3/4 of the target size. A topic
 // has smaller segments, which saves one encoding of each record, unless compaction will shrink them.
 func (p Policy) full(t *catalog.Snapshot) int64 {
-	if t.Options.IsTopic() && !strings.Contains(t.Options.Topic.Cleanup, wire.CleanupCompact) {
+	if wire.IsChunks(t.Name) || t.Options.IsTopic() && !strings.Contains(t.Options.Topic.Cleanup, wire.CleanupCompact) {
 		return min(p.Target*3/4, ingest.FullTopicSegment)
 	}
 	return p.Target * 3 / 4

@@ -1,0 +1,183 @@
+package catalog
+
+import (
+	"cmp"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/tiering/policy"
+)
+
+// A bucket is the table photos.objects with four companions; see wire.VersionsSuffix. The catalog cannot see keys, chunks or locks, so it
+// accepts only the commits of package bucket, which keep the five tables consistent. See docs/decisions/0240-buckets.md.
+
+// OperationObjects is the CommitSegments.Operation of writes to a bucket.
+const OperationObjects = "objects"
+
+// SequencePosition is the position of a bucket's table with the last sequence number. Each write moves it, which serializes the writers.
+const SequencePosition = "$sequence"
+
+var bucketSuffixes = []string{wire.VersionsSuffix, wire.UploadsSuffix, wire.PartsSuffix, wire.ChunksSuffix}
+
+var bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+
+// CheckBucketName rejects a name that S3 does not allow, or whose schema is reserved.
+func CheckBucketName(name string) error {
+	if _, err := netip.ParseAddr(name); err == nil || !bucketName.MatchString(name) || strings.Contains(name, "..") {
+		return fault.Errorf(fault.InvalidArgument, "bucket name %.80q: want 3 to 63 lowercase letters, digits, '-' or '.', with a letter or digit at both ends", name)
+	}
+	if in, _ := wire.SplitName(wire.BucketTable(name)); in == "" || name == wire.TablesBucket {
+		return fault.Errorf(fault.InvalidArgument, "bucket name %q is reserved", name).WithHint("use another name")
+	}
+	return nil
+}
+
+// withBucketLayout completes the definition of a new bucket.
+func withBucketLayout(c wire.CreateTable) (wire.CreateTable, error) {
+	if c.Options.Bucket == nil {
+		return c, nil
+	}
+	if len(c.Fields)+len(c.PartitionBy)+len(c.SortBy)+len(c.Options.PrimaryKey)+len(c.Options.Checks) > 0 {
+		return c, fault.Errorf(fault.InvalidArgument, "a bucket has fixed columns and keys").WithHint("tarn bucket create NAME")
+	}
+	c.Fields = wire.ObjectFields()
+	c.SortBy = []string{c.Fields[0].Name}
+	c.Options.PrimaryKey = c.SortBy
+	c.Options.RetainFor = cmp.Or(c.Options.RetainFor, topicRetainFor)
+	c.Options.Bucket = mergeBucketOptions(nil, c.Options.Bucket)
+	return c, nil
+}
+
+// bucketCompanion completes the definition of a companion of the bucket t.
+func (t *table) bucketCompanion(c *wire.CreateTable, suffix string) {
+	c.Fields = wire.ObjectFields()
+	c.SortBy = []string{c.Fields[0].Name}
+	c.Options.RetainFor = t.options.RetainFor
+	c.Options.RetainVersions = t.options.RetainVersions
+	c.Options.Profile = t.options.Profile
+	switch suffix {
+	case wire.VersionsSuffix:
+		c.Fields = append(c.Fields, schema.Field{Name: "is_delete_marker", Type: arrow.FixedWidthTypes.Boolean})
+		c.Options.Lookup = c.SortBy
+	case wire.ChunksSuffix:
+		c.Fields = wire.ChunkFields()
+		c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}
+		c.Options.StoragePolicy = t.options.StoragePolicy
+	default:
+		c.Fields = c.Fields[:len(c.Fields)-1]
+	}
+}
+
+// ContentField returns the id of the column whose values are computed from a bucket's chunks, or 0. Segments store null for it.
+func (t *Snapshot) ContentField() int32 {
+	if t.Options.Bucket == nil && !strings.HasSuffix(t.Name, wire.VersionsSuffix) {
+		return 0
+	}
+	return t.Schema.Fields[t.Schema.Index(wire.ContentColumn)].ID
+}
+
+// StoredFields returns the columns other than ContentField.
+func (t *Snapshot) StoredFields() []schema.Field {
+	content := t.ContentField()
+	return slices.DeleteFunc(slices.Clone(t.Schema.Fields), func(f schema.Field) bool { return f.ID == content })
+}
+
+func mergeBucketOptions(old, changed *wire.BucketOptions) *wire.BucketOptions {
+	if changed == nil {
+		return old
+	}
+	next := *cmp.Or(old, &wire.BucketOptions{})
+	next.Versioning = cmp.Or(changed.Versioning, next.Versioning)
+	next.ObjectLock = cmp.Or(changed.ObjectLock, next.ObjectLock)
+	if changed.Lifecycle != nil {
+		next.Lifecycle = changed.Lifecycle
+	}
+	if changed.Tags != nil {
+		next.Tags = changed.Tags
+	}
+
+	if len(next.Lifecycle) == 0 {
+		next.Lifecycle = nil
+	}
+	if len(next.Tags) == 0 {
+		next.Tags = nil
+	}
+	return &next
+}
+
+func checkBucketOptions(o wire.TableOptions) error {
+	b := o.Bucket
+	switch by := parsePolicy(o.StoragePolicy); {
+	case b == nil:
+		return nil
+	case !slices.Contains([]string{"", wire.VersioningEnabled, wire.VersioningSuspended}, b.Versioning):
+		return fault.Errorf(fault.InvalidArgument, "versioning is %.40q; want Enabled or Suspended", b.Versioning)
+	case b.ObjectLock != nil && b.Versioning != wire.VersioningEnabled:
+		return fault.Errorf(fault.InvalidArgument, "object lock needs versioning to be enabled")
+	case o.Topic != wire.TopicOptions{} || o.SequenceBy != "" || len(o.PrimaryKey) != 1 || o.PrimaryKey[0] != "key":
+		return fault.Errorf(fault.InvalidArgument, "a bucket cannot be a topic, or have a sequence column or another primary key")
+	case by != nil && by.Delete != 0:
+		return fault.Errorf(fault.InvalidArgument, "the storage policy of a bucket cannot delete objects").WithHint("use a lifecycle rule with an expiration")
+	}
+	return nil
+}
+
+// HasTransitions reports whether lifecycle rules define a bucket's storage policy.
+func HasTransitions(rules []wire.LifecycleRule) bool {
+	return slices.ContainsFunc(rules, func(r wire.LifecycleRule) bool { return !r.Disabled && len(r.Transitions) > 0 })
+}
+
+// ChunkPolicy returns the storage policy of a bucket's content, or nil.
+func ChunkPolicy(o wire.TableOptions) *policy.Policy { return parsePolicy(o.StoragePolicy) }
+
+// checkBucketAlter rejects a change of a bucket other than its options and comments. next is the altered copy of t.
+func (t *table) checkBucketAlter(a wire.AlterTable, next *table) error {
+	isComment := a.Comment != nil || a.Column != nil && a.Column.Default == nil && a.Column.Nullable == nil
+	switch old := t.options.Bucket; {
+	case old == nil && next.options.Bucket != nil:
+		return fault.Errorf(fault.Unsupported, "table %q cannot become a bucket", t.name).WithHint("tarn bucket create NAME")
+	case old == nil || isComment:
+		return nil
+	case a.Options == nil:
+		return t.newest.CheckNotBucket("a change of the name, columns or constraints")
+	case a.Options.StoragePolicy != "" && a.Options.Bucket == nil && HasTransitions(old.Lifecycle):
+		return fault.Errorf(fault.InvalidArgument, "the storage policy of bucket %q is set by its lifecycle rules", wire.BucketOf(t.name)).
+			WithHint("change or remove their transitions")
+	}
+	return nil
+}
+
+// CheckNotBucket rejects an operation, such as "a rollback", on the tables of a bucket.
+func (t *Snapshot) CheckNotBucket(operation string) error {
+	if !wire.IsOfBucket(t.Name, t.Options) {
+		return nil
+	}
+	return fault.Errorf(fault.Unsupported, "%s is not supported for table %q, because it belongs to a bucket", operation, t.Name).
+		WithHint("write objects with an S3 client; CREATE TABLE … AS SELECT copies the rows")
+}
+
+func (t *table) checkBucketCommit(c *CommitSegments) error {
+	if c.Operation == OperationObjects || c.Operation == OperationMerge || c.Restore != nil {
+		return nil
+	}
+	return t.newest.CheckNotBucket("changing rows")
+}
+
+// checkBucketDrop rejects the drop of a bucket with objects if it has object lock, or if it must be empty.
+func (s *State) checkBucketDrop(t *table, ifEmpty bool) error {
+	versions, ok := s.findTable(t.name + wire.VersionsSuffix)
+	if t.options.Bucket == nil || t.newest.Commit.TotalRows == 0 && (!ok || versions.newest.Commit.TotalRows == 0) {
+		return nil
+	}
+	if ifEmpty || t.options.Bucket.ObjectLock != nil {
+		return fault.Errorf(fault.InvalidArgument, "bucket %q is not empty", wire.BucketOf(t.name)).WithState(fault.DependentObjects).
+			WithHint("delete its objects, versions and delete markers first")
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package ingest
+
+import (
+	"context"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
+)
+
+// A draft is a table's part of a commit whose files are durable. It is for a writer that forms its own group commits over several tables,
+// and that excludes other writers with a position. So the keys of a draft are not checked, and it needs no lease against merges: after a
+// conflict, the writer plans again.
+
+// Draft writes the files that add rows to a table version and delete rows by their ids (see deletion.RowID). rows has the schema of t, or is
+// nil. The caller must pass the draft to CommitDrafts, or its stripes to Discard.
+func (g *Ingester) Draft(ctx context.Context, t *catalog.Snapshot, rows arrow.RecordBatch, deleted []int64) (*catalog.CommitSegments, error) {
+	draft := g.newDraft(t)
+	if rows != nil {
+		if err := g.checkBacklog(t.ID, t.Name); err != nil {
+			return nil, err
+		}
+		s, err := g.writeSegmentWithRetry(ctx, asFresh(t, rows), t.Origin(nil, nil), []arrow.RecordBatch{rows})
+		if err != nil {
+			return nil, err
+		}
+		draft.Segments = []catalog.Segment{s.Segment}
+		draft.Stripes = []catalog.NewStripe{s.stripe}
+	}
+
+	bySegment := map[int]*roaring.Bitmap{}
+	for _, id := range deleted {
+		segment, row := deletion.PlaceOf(id)
+		addRows(bySegment, segment, roaring.BitmapOf(row))
+	}
+	if err := g.deleteRows(ctx, draft, t, bySegment, nil); err != nil {
+		g.Discard(draft.Stripes)
+		return nil, err
+	}
+	g.completeDraft(draft)
+	return draft, nil
+}
+
+func (g *Ingester) newDraft(t *catalog.Snapshot) *catalog.CommitSegments {
+	return &catalog.CommitSegments{
+		Txn: g.newTxn(), Epoch: g.Epoch, Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationObjects, KeysAt: catalog.KeysKept,
+	}
+}
+
+func (g *Ingester) completeDraft(draft *catalog.CommitSegments) {
+	for i, st := range draft.Stripes {
+		draft.Stripes[i] = g.complete(st)
+	}
+}
+
+// draftTimeout is how long CommitDrafts tries to learn an outcome.
+const draftTimeout = 30 * time.Second
+
+// CommitDrafts commits drafts, also those of other nodes, together with the move of a position. After an error other than
+// fault.OutcomeUnknown nothing was committed, and the caller must discard its drafts. due is the earliest time for the writer's next commit.
+func (g *Ingester) CommitDrafts(drafts []*catalog.CommitSegments, move catalog.MovePosition, by []audit.Caller) (due time.Time, _ error) {
+	all := &catalog.Transaction{Changes: []catalog.Command{{Change: &move}}}
+	files, backlog := 0, 0
+	for _, draft := range drafts {
+		all.Changes = append(all.Changes, catalog.Command{Change: draft})
+		files += len(draft.Stripes)
+		backlog = max(backlog, g.backlog(draft.Table))
+	}
+	due = time.Now().Add(backlogInterval(0, backlog))
+	if budgeted := g.files.charge(time.Now(), files); budgeted.After(due) {
+		due = budgeted
+	}
+
+	ctx, cancel := context.WithTimeout(audit.WithCallers(g.ctx, by), draftTimeout)
+	defer cancel()
+	r, rejected, err := g.offer(ctx, move.To, catalog.Command{Change: all}, g.Catalog.Propose)
+	switch {
+	case err == nil && r.Err == nil:
+		return due, nil
+	case !rejected:
+		return due, errOutcomeUnknown
+	case err == nil:
+		return due, r.Err
+	}
+	return due, err
+}

@@ -1,0 +1,169 @@
+package ingest
+
+import (
+	"context"
+	"io"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+)
+
+// Rows of a staged segment.
+const (
+	stagedRows     = 32 // at most
+	minFinalRows   = 16 // of a segment that is not merged again
+	minStripedRows = 8  // of each data shard
+)
+
+// Stager streams the chunks of a large object into the segments of a draft, with the memory of one chunk. If their number is known and large
+// enough, it writes stripes with parity at once, instead of copies that a merge would have to rewrite. It is not safe for concurrent use.
+type Stager struct {
+	g     *Ingester
+	table *catalog.Snapshot
+	class shards.StorageClass
+	draft *catalog.CommitSegments
+
+	expected, written int64 // rows
+	striped           int64 // planned data shards; 0: segments are stored as copies
+
+	id     catalog.SegmentID
+	rows   *format.Writer       // nil between segments
+	copies *shards.Writer       // of the current segment
+	stripe *shards.StripeWriter // nil between stripes
+}
+
+// Stage begins a draft for a bucket's chunks. expected is their exact number, or 0. Call Finish or Abort.
+func (g *Ingester) Stage(t *catalog.Snapshot, class shards.StorageClass, expected int64) (*Stager, error) {
+	s := &Stager{g: g, table: t, class: class, draft: g.newDraft(t), expected: expected}
+	if width := int64(class.Scheme.Data); expected >= width*minStripedRows && g.Shards.CanStripe(g.Catalog.View(), class) {
+		s.striped = (expected + width*stagedRows - 1) / (width * stagedRows) * width
+	}
+	return s, g.checkBacklog(t.ID, t.Name)
+}
+
+// Write appends one row, in the order of the sort key. It does not retain the row's data. After an error, call Abort.
+func (s *Stager) Write(ctx context.Context, row arrow.RecordBatch) error {
+	if s.written == s.expected && s.expected > 0 {
+		return errStagedSize
+	}
+	if s.rows == nil {
+		if err := s.open(); err != nil {
+			return storeError(err)
+		}
+	}
+	if err := s.rows.Write(row); err != nil {
+		return storeError(err)
+	}
+
+	s.written++
+	isFull := s.rows.Rows() == stagedRows
+	if s.striped > 0 {
+		isFull = s.written == s.expected*int64(len(s.draft.Segments)+1)/s.striped
+	}
+	if !isFull {
+		return nil
+	}
+	return storeError(s.end(ctx))
+}
+
+var errStagedSize = fault.Errorf(fault.BadInput, "the content does not have the announced size; nothing was committed")
+
+func (s *Stager) open() (err error) {
+	s.id, err = s.g.NewSegmentID()
+	if err != nil {
+		return err
+	}
+	file, err := s.create()
+	if err != nil {
+		return err
+	}
+	s.rows, err = NewSegmentWriter(file, s.table, s.table.Origin(nil, nil), s.id, format.Options{Profile: profileOf(s.table)})
+	return err
+}
+
+func (s *Stager) create() (_ io.Writer, err error) {
+	if s.striped == 0 {
+		s.copies, err = s.g.create(s.id)
+		return s.copies, err
+	}
+	if s.stripe == nil {
+		s.stripe, err = s.g.Shards.BeginStripe(s.g.Catalog.View(), s.class, s.id)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return s.stripe, s.stripe.Create(s.id)
+}
+
+// end makes the current segment durable. If that fills its stripe, it writes the parity.
+func (s *Stager) end(ctx context.Context) error {
+	summary, err := s.rows.Close()
+	if err != nil {
+		return err
+	}
+	s.rows = nil
+	shard, err := s.commitFile()
+	if err != nil {
+		return err
+	}
+
+	segment := NewSegment(s.table, nil, shard, summary)
+	if s.striped > 0 || summary.Rows >= minFinalRows {
+		segment.Level = catalog.FinalLevel
+	}
+	s.draft.Segments = append(s.draft.Segments, segment)
+	if s.striped == 0 || len(s.draft.Segments)%s.class.Scheme.Data != 0 {
+		return nil
+	}
+
+	sealed, err := s.stripe.Seal(ctx)
+	s.stripe = nil
+	if err == nil {
+		s.draft.Stripes = append(s.draft.Stripes, sealed)
+	}
+	return err
+}
+
+func (s *Stager) commitFile() (catalog.Shard, error) {
+	if s.striped > 0 {
+		return s.stripe.Commit()
+	}
+	st, err := s.copies.Commit()
+	s.copies = nil
+	if err != nil {
+		return catalog.Shard{}, err
+	}
+	s.draft.Stripes = append(s.draft.Stripes, st)
+	return st.Data[0], nil
+}
+
+// Finish returns the draft, for CommitDrafts on any node. Call Abort after an error, or once it is certain that the draft is never committed.
+func (s *Stager) Finish(ctx context.Context) (*catalog.CommitSegments, error) {
+	if s.written != s.expected && s.expected > 0 {
+		return nil, errStagedSize
+	}
+	if s.rows != nil {
+		if err := s.end(ctx); err != nil {
+			return nil, storeError(err)
+		}
+	}
+	s.g.completeDraft(s.draft)
+	return s.draft, nil
+}
+
+// Abort discards all files.
+func (s *Stager) Abort() {
+	var err error
+	if s.copies != nil {
+		err = s.copies.Abort()
+	} else if s.stripe != nil {
+		err = s.stripe.Abort()
+	}
+	if err != nil {
+		s.g.Logger.Warn("a file of an aborted upload stays until the next start", "segment", s.id, "error", err)
+	}
+	s.g.Discard(s.draft.Stripes)
+}
