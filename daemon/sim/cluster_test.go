@@ -162,6 +162,8 @@ func (c *cluster) run(plan []disturbance) {
 	w.wg.Go(rights.run)
 	topics := &topicWork{work: w}
 	w.wg.Go(topics.begin)
+	objects := &bucketWork{work: w}
+	w.wg.Go(objects.begin)
 	disturbing, calm := context.WithCancel(ctx)
 	watching.Go(func() { c.damageManifests(disturbing) })
 	if c.cfg.vaults {
@@ -179,6 +181,7 @@ func (c *cluster) run(plan []disturbance) {
 		return
 	}
 	topics.close()
+	objects.close()
 	c.lastDamage(plan)
 	c.quiesce()
 	c.check.everything()

@@ -56,4 +56,6 @@
 //	I31  in every state a typed topic's rows and rejected records
 //	     match its log exactly                                      topicWork.auditTyped
 //	I32  the changes in a feed amount to the version it has reached topicWork.auditFeed
+//	I33  the operations on a bucket are linearizable                bucketWork.close
+//	I34  its chunks are exactly the content of its versions         bucketWork.auditChunks
 package sim

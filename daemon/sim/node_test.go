@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/tarnlake/tarn/daemon/bucket"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
@@ -75,6 +76,7 @@ type process struct {
 
 	transactions *transaction.Open // nil until it serves
 	topics       *topic.Service    // likewise
+	buckets      *bucket.Service   // likewise
 
 	last, stale *catalog.State // for a failpoint: that of the last read, and the one before
 }
@@ -197,6 +199,7 @@ func (l *process) end() {
 	}
 	if l.topics != nil {
 		l.topics.Close()
+		l.buckets.Close()
 	}
 	l.c.check.worked(l)
 }
@@ -294,6 +297,7 @@ func (l *process) begin() error {
 	in := e.Ingester()
 	l.transactions = &transaction.Open{Catalog: e.Catalog, Idle: transaction.DefaultIdle, CommitChanges: in.CommitTransaction, Discard: in.DiscardChanges, Keep: e.InUse.Keep}
 	l.topics = l.newTopics()
+	l.buckets = l.newBuckets()
 	l.serving.Store(true)
 	return nil
 }
