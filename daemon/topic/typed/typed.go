@@ -111,11 +111,12 @@ func (w *Writer) decoderOf(t *catalog.Snapshot) (_ *decode.Decoder, err error) {
 
 func (w *Writer) decoderConfig(t *catalog.Snapshot) decode.Config {
 	newFields := t.Options.Topic.NewFields
+	name := t.Name // a cached decoder must not keep t, which pins its manifests
 	c := decode.Config{
 		Format: t.Options.Topic.Format, Table: t.Schema, PrimaryKey: t.Options.PrimaryKey, SequenceBy: t.Options.SequenceBy, FormerNames: formerNames(t),
 		AddColumns: newFields == "" || newFields == wire.NewFieldsAdd, IgnoreFields: newFields == wire.NewFieldsIgnore,
 		Schemas: func(id int32) (*decode.Schema, error) {
-			return registry.Schemas(w.Lake.Engine.Catalog.View(), t.Name)(id)
+			return registry.Schemas(w.Lake.Engine.Catalog.View(), name)(id)
 		},
 	}
 	if t.Options.Changes != "" {
