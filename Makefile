@@ -249,6 +249,21 @@ else
 	} | tee bin/growth.md; mv bin/growth.md $(GROWTH_PAGE)
 endif
 
+OBJECTS_PAGE := docs/internals/benchmarks-objects.md
+.PHONY: bench-objects
+bench-objects: build bin/objects/bin/minio ## buckets beside MinIO, SeaweedFS and Garage, which it installs; a million objects; an object of 5 GiB (10 GB); writes its page, unless WORK=regexp narrows it down
+	cd bench && $(GO) build -o ../bin/tarn-bench-objects ./objects
+ifneq ($(WORK),)
+	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-objects -work '$(WORK)' $(BENCHFLAGS)
+else
+	set -eo pipefail; { sed '/^<!-- results/q' $(OBJECTS_PAGE); TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-objects $(BENCHFLAGS); } | tee bin/objects.md
+	mv bin/objects.md $(OBJECTS_PAGE)
+endif
+
+bin/objects/bin/minio:
+	@command -v micromamba >/dev/null || { echo 'this needs micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html'; exit 1; }
+	micromamba create --quiet --yes --prefix $(CURDIR)/bin/objects --channel conda-forge seaweedfs=4.18 minio-server garage
+
 bench-system: ## the cost of the query log for small queries, of grants and row policies, of the system tables for an idle node, and of the console's pages in a large cluster (15 minutes)
 	$(GO) test -run '^$$' -bench '^BenchmarkSystemQueryLog' -benchtime 10x ./daemon
 	$(GO) test -run '^$$' -bench '^BenchmarkRights' -benchtime 20x ./daemon

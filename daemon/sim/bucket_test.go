@@ -4,18 +4,15 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math"
 	"math/rand/v2"
-	"slices"
-	"sync"
 	"time"
 
-	"github.com/anishathalye/porcupine"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/bucket"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/objecthistory"
 )
 
 const (
@@ -23,47 +20,10 @@ const (
 	bucketClients = 3
 )
 
-var bucketKeys = [...]string{"a", "b", "c"}
-
-// bucketState has the ETag of each key, or "".
-type bucketState [len(bucketKeys)]string
-
-// objectCall is the input of an operation in the history: a change, a GET of key, or a listing if key is -1.
-type objectCall struct {
-	change *wire.ObjectChange
-	key    int
-}
-
-// objectAnswer is its output. A GET has only its key's ETag.
-type objectAnswer struct {
-	isUnknown, isRefused bool
-	seen                 bucketState
-}
-
-var bucketModel = porcupine.Model{
-	Init: func() any { return bucketState{} },
-	Step: func(state, input, output any) (bool, any) {
-		s, in, out := state.(bucketState), input.(objectCall), output.(objectAnswer)
-		switch c := in.change; {
-		case in.key < 0:
-			return out.seen == s, s
-		case c == nil:
-			return out.seen[in.key] == s[in.key], s
-		case c.If.Absent && s[in.key] != "" || c.If.ETag != "" && c.If.ETag != s[in.key]:
-			return out.isRefused || out.isUnknown, s
-		}
-		s[in.key] = in.change.Object.ETag
-		return !out.isRefused, s
-	},
-}
-
 // bucketWork has the clients of a bucket, whose history must be linearizable (I33). An error other than an unknown outcome means no effect.
 type bucketWork struct {
 	*work
-
-	mu      sync.Mutex
-	clock   int64 // logical, because simulated times can be equal
-	history []porcupine.Operation
+	history objecthistory.History
 }
 
 func (l *process) newBuckets() *bucket.Service {
@@ -88,74 +48,38 @@ func (b *bucketWork) begin() {
 }
 
 func (b *bucketWork) run(client int, rng *rand.Rand) {
-	var known bucketState
+	var known objecthistory.State
 	for n := 0; !b.ended() && !b.c.check.failed(); pause(rng, 6*time.Second) {
 		b.until(rng, func(ctx context.Context, l *process) error {
 			n++
-			call := objectCall{key: rng.IntN(len(bucketKeys))}
-			put := &wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: bucketKeys[call.key], ETag: fmt.Sprintf("%d-%d.", client, n)}}
-			switch rng.IntN(8) {
-			case 0:
-				call.key = -1
-			case 1, 2:
-			case 3:
-				call.change = &wire.ObjectChange{Op: wire.DeleteObject, Object: wire.Object{Key: put.Object.Key}}
-			case 4, 5:
-				put.If = wire.Conditions{Absent: known[call.key] == "", ETag: known[call.key]}
-				call.change = put
-			default:
-				call.change = put
-			}
+			call := objecthistory.RandomCall(rng, fmt.Sprintf("%d-%d.", client, n), known)
 			answer, err := b.record(ctx, l, call, rng.IntN(12) == 0)
-			if call.change == nil && err == nil {
-				known = answer.seen
+			if call.Change == nil && err == nil {
+				known = answer.Seen
 			}
 			return err
 		})
 	}
 }
 
-func (b *bucketWork) tick() int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.clock++
-	return b.clock
-}
-
-// record runs an operation, and adds it to the history if it may have had an effect or has an answer.
-func (b *bucketWork) record(ctx context.Context, l *process, call objectCall, isLarge bool) (answer objectAnswer, err error) {
-	op := porcupine.Operation{Input: call, Call: b.tick()}
-	switch {
-	case call.key < 0:
-		answer.seen, err = listBucket(ctx, l)
-	case call.change == nil:
-		answer.seen[call.key], err = b.get(ctx, l, wire.ObjectVersion{Key: bucketKeys[call.key]})
-	default:
-		answer.isRefused, err = changeBucket(ctx, l, *call.change, isLarge)
-	}
-	op.Return = b.tick()
-
-	answer.isUnknown = !l.power.on() || fault.IsCode(err, fault.OutcomeUnknown)
-	if answer.isUnknown {
-		op.Return = math.MaxInt64
-		answer.isRefused = false
-	}
-	if answer.isUnknown && call.change != nil || !answer.isUnknown && err == nil {
-		op.Output = answer
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.history = append(b.history, op)
-		b.c.check.note("object operations")
-	}
-	return answer, err
-}
-
-func listBucket(ctx context.Context, l *process) (seen bucketState, _ error) {
-	page, err := l.buckets.ListObjects(ctx, wire.ListObjects{Bucket: bucketName, Limit: wire.MaxListed})
-	for _, o := range page.Objects {
-		seen[slices.Index(bucketKeys[:], o.Key)] = o.ETag
-	}
-	return seen, err
+func (b *bucketWork) record(ctx context.Context, l *process, call objecthistory.Call, isLarge bool) (objecthistory.Answer, error) {
+	b.c.check.note("object operations")
+	return b.history.Record(call, func() (answer objecthistory.Answer, err error) {
+		switch {
+		case call.Key == "":
+			var page wire.ObjectList
+			page, err = l.buckets.ListObjects(ctx, wire.ListObjects{Bucket: bucketName, Limit: wire.MaxListed})
+			answer.Seen = objecthistory.StateOf(page.Objects...)
+		case call.Change == nil:
+			o := wire.Object{Key: call.Key}
+			o.ETag, err = b.get(ctx, l, wire.ObjectVersion{Key: call.Key})
+			answer.Seen = objecthistory.StateOf(o)
+		default:
+			answer.IsRefused, err = changeBucket(ctx, l, *call.Change, isLarge)
+		}
+		answer.IsUnknown = !l.power.on() || fault.IsCode(err, fault.OutcomeUnknown)
+		return answer, err
+	})
 }
 
 // changeBucket applies a change. The content of a PUT is its ETag; a large object has a chunk of zeroes before it.
@@ -208,7 +132,7 @@ func (b *bucketWork) get(ctx context.Context, l *process, v wire.ObjectVersion) 
 // close checks the history after a last listing, and that the chunks are exactly the content of the versions (I34).
 func (b *bucketWork) close() {
 	if !b.until(rand.New(rand.NewPCG(b.c.seed, 620)), func(ctx context.Context, l *process) error {
-		_, err := b.record(ctx, l, objectCall{key: -1}, false)
+		_, err := b.record(ctx, l, objecthistory.Call{}, false)
 		if err != nil {
 			return err
 		}
@@ -216,11 +140,8 @@ func (b *bucketWork) close() {
 	}) {
 		b.c.check.fail("I34", "the bucket cannot be read: %v", *b.lastErr.Load())
 	}
-	if !porcupine.CheckOperations(bucketModel, b.history) {
-		b.c.check.fail("I33", "the bucket's history of %d operations is not linearizable", len(b.history))
-		for _, op := range b.history {
-			b.c.logger.Debug("object operation", "call", op.Call, "return", op.Return, "key", op.Input.(objectCall).key, "change", op.Input.(objectCall).change, "answer", op.Output)
-		}
+	if err := b.history.Check(); err != nil {
+		b.c.check.fail("I33", "%v", err)
 	}
 }
 

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"log"
+	"math/rand/v2"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/tarnlake/tarn/bench/engine"
+	"golang.org/x/sync/errgroup"
+)
+
+const clients = 32
+
+// keyOf returns the key of object number i. Keys are not written in their order.
+func keyOf(prefix string, i int) string {
+	return fmt.Sprintf("%s/%016x.jpg", prefix, rand.NewPCG(uint64(i), 0).Uint64())
+}
+
+// content returns the random bytes of object number i.
+func content(i int, size int64) io.Reader {
+	var seed [32]byte
+	binary.BigEndian.PutUint64(seed[:], uint64(i))
+	return io.LimitReader(rand.NewChaCha8(seed), size)
+}
+
+// put uploads an object in one request, with an unsigned body.
+func (s *server) put(ctx context.Context, prefix string, i int, size int64) error {
+	_, err := s.s3.PutObject(ctx, bucket, keyOf(prefix, i), content(i, size), size, minio.PutObjectOptions{DisableMultipart: true, DisableContentSha256: true})
+	return err
+}
+
+// get downloads an object, and compares its CRC with that of its content.
+func (s *server) get(ctx context.Context, prefix string, i int, size int64) error {
+	body, _, _, err := minio.Core{Client: s.s3}.GetObject(ctx, bucket, keyOf(prefix, i), minio.GetObjectOptions{})
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	got, want := crc32.NewIEEE(), crc32.NewIEEE()
+	buffer := make([]byte, min(size, 256<<10))
+	_, _ = io.CopyBuffer(want, content(i, size), buffer) // it cannot fail
+	if _, err := io.CopyBuffer(got, body, buffer); err != nil || got.Sum32() != want.Sum32() {
+		return fmt.Errorf("object %s differs (error: %v)", keyOf(prefix, i), err)
+	}
+	return nil
+}
+
+// list requests 1,000 keys after a random key in the first half of a prefix.
+func (s *server) list(prefix string) error {
+	page, err := minio.Core{Client: s.s3}.ListObjectsV2(bucket, prefix+"/", fmt.Sprintf("%s/%016x", prefix, rand.Int64()), "", "", 1000)
+	if err == nil && len(page.Contents) != 1000 {
+		return fmt.Errorf("a listing has %d keys; want 1000", len(page.Contents))
+	}
+	return err
+}
+
+// concurrently makes n requests with the given number of clients.
+func concurrently(n, clients int, request func(i int) error) error {
+	g, ctx := errgroup.WithContext(context.Background())
+	g.SetLimit(clients)
+	for i := 0; i < n && ctx.Err() == nil; i++ {
+		g.Go(func() error { return request(i) })
+	}
+	return g.Wait()
+}
+
+// measure returns the server's CPU time per request, in milliseconds, until it is idle again.
+func (s *server) measure(n int, request func(i int) error) (float64, error) {
+	before := s.cpu()
+	err := concurrently(n, clients, request)
+	return (s.awaitIdle() - before).Seconds() * 1000 / float64(n), err
+}
+
+// awaitIdle waits for two seconds in which the server uses less than 4 % of a core, and returns its CPU time before them.
+func (s *server) awaitIdle() (used time.Duration) {
+	for range 300 {
+		used = s.cpu()
+		time.Sleep(2 * time.Second)
+		if s.cpu()-used < 80*time.Millisecond {
+			break
+		}
+	}
+	return used
+}
+
+func (s *server) cpu() time.Duration {
+	used, err := engine.TreeCPU(s.pid)
+	if err != nil {
+		log.Panic("the server has ended: ", err)
+	}
+	return used
+}

@@ -1,0 +1,173 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"sync"
+	"testing"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/objecthistory"
+)
+
+const photos = "photos"
+
+func (c *cluster) createBucket(o wire.BucketOptions) {
+	c.t.Helper()
+	if err := client.Do(c.t.Context(), c.dial(), wire.ActionCreateBucket, wire.AlterBucket{Name: photos, Options: o}); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func getObject(ctx context.Context, cl *client.Client, key string) (wire.Object, []byte, error) {
+	r, err := cl.OpenObject(ctx, photos, wire.ObjectVersion{Key: key})
+	if err != nil {
+		return wire.Object{}, nil, err
+	}
+	defer r.Close()
+	content := make([]byte, r.Object.Size)
+	_, err = io.ReadFull(io.NewSectionReader(r, 0, r.Object.Size), content)
+	return r.Object, content, err
+}
+
+// callBucket runs a call of a history. The content of an object is its ETag, after padding.
+func callBucket(ctx context.Context, t *testing.T, cl *client.Client, call objecthistory.Call, padding int) (objecthistory.Answer, error) {
+	if call.Key == "" {
+		page, err := client.Call(ctx, cl, wire.ActionListObjects, wire.ListObjects{Bucket: photos, Limit: wire.MaxListed})
+		return objecthistory.Answer{Seen: objecthistory.StateOf(page.Objects...)}, err
+	}
+	if call.Change == nil {
+		o, content, err := getObject(ctx, cl, call.Key)
+		if err == nil && string(bytes.TrimLeft(content, "\x00")) != o.ETag {
+			t.Errorf("object %+v has other content", o)
+		}
+		return objecthistory.Answer{Seen: objecthistory.StateOf(wire.Object{Key: call.Key, ETag: o.ETag})}, err
+	}
+
+	etag := call.Change.Object.ETag
+	var content []byte
+	if call.Change.Op == wire.PutObject {
+		content = append(make([]byte, padding), etag...)
+	}
+	r, err := cl.PutObject(ctx, photos, *call.Change, bytes.NewReader(content), func(o *wire.Object) error {
+		o.ETag = etag
+		return nil
+	})
+	return objecthistory.Answer{IsRefused: r.Refusal != "", IsUnknown: fault.IsCode(err, fault.OutcomeUnknown)}, err
+}
+
+// TestBucketHistories uses a bucket through all nodes, while each node in turn is killed, unplugged and frozen.
+func TestBucketHistories(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.createBucket(wire.BucketOptions{Versioning: wire.VersioningEnabled})
+	var history objecthistory.History
+	var clients sync.WaitGroup
+	ctx, stop := context.WithCancel(t.Context())
+	defer clients.Wait()
+	defer stop()
+	for who := range 6 {
+		cl := c.dial(c.nodes[who%3])
+		clients.Go(func() { useBucket(ctx, t, cl, &history, who) })
+	}
+
+	more := func() {
+		want := history.Len() + 100
+		c.until("more answers", func(context.Context) bool { return history.Len() >= want })
+	}
+	for i, n := range c.nodes {
+		more()
+		n.kill()
+		more()
+		c.restart(n)
+		more()
+		c.net.Isolate(i)
+		more()
+		c.net.Rejoin(i)
+		more()
+		n.freeze()
+		more()
+		n.thaw()
+	}
+	more()
+	stop()
+	clients.Wait()
+	t.Logf("%d calls", history.Len())
+	if err := history.Check(); err != nil {
+		t.Error(err)
+	}
+}
+
+func useBucket(ctx context.Context, t *testing.T, cl *client.Client, history *objecthistory.History, who int) {
+	rng := rand.New(rand.NewPCG(rand.Uint64(), 0))
+	var known objecthistory.State
+	for n := 0; ctx.Err() == nil; n++ {
+		call := objecthistory.RandomCall(rng, fmt.Sprintf("%d-%d", who, n), known)
+		padding := 0
+		if rng.IntN(12) == 0 {
+			padding = wire.ChunkBytes
+		}
+		within, cancel := context.WithTimeout(context.Background(), appendWithin)
+		answer, err := history.Record(call, func() (objecthistory.Answer, error) { return callBucket(within, t, cl, call, padding) })
+		cancel()
+		if call.Change == nil && err == nil {
+			known = answer.Seen
+		}
+	}
+}
+
+// TestObjectsOutliveANodeAndADisk reads objects of all sizes after one disk was lost and repaired, and a node is lost, too.
+func TestObjectsOutliveANodeAndADisk(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := newClusterOf(t, 3, 2)
+	c.createBucket(wire.BucketOptions{})
+	cl := c.dial()
+	sums := map[string][md5.Size]byte{}
+	sizes := []int{0, wire.ChunkBytes, 5<<20 + 1, 40 << 20}
+	for range 100 {
+		sizes = append(sizes, rand.N(100<<10))
+	}
+	for i, size := range sizes {
+		content := make([]byte, size)
+		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(content)
+		put := wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: fmt.Sprint(i), Size: int64(size)}}
+		if _, err := cl.PutObject(t.Context(), photos, put, bytes.NewReader(content), nil); err != nil {
+			t.Fatal(err)
+		}
+		sums[put.Object.Key] = md5.Sum(content)
+	}
+	c.wantParity(wire.BucketTable(photos) + wire.ChunksSuffix)
+	wantObjects := func(after string) {
+		for key, sum := range sums {
+			c.until(fmt.Sprintf("object %s after %s", key, after), func(ctx context.Context) bool {
+				o, content, err := getObject(ctx, cl, key)
+				if err == nil && (md5.Sum(content) != sum || o.ETag != fmt.Sprintf("%x", sum)) {
+					t.Errorf("after %s, object %+v has other content", after, o)
+				}
+				return err == nil
+			})
+		}
+	}
+
+	c.nodes[1].kill()
+	wantObjects("the loss of a node")
+	c.restart(c.nodes[1])
+	for _, file := range c.nodes[2].files(0) {
+		_ = os.Remove(file) // a merge may have removed it
+	}
+	wantObjects("the loss of a disk's files")
+	for _, suffix := range []string{"", wire.ChunksSuffix} {
+		c.verify(c.nodes[0], wire.BucketTable(photos)+suffix)
+	}
+	c.nodes[0].kill()
+	wantObjects("the loss of a disk's files and of a node")
+}
