@@ -47,7 +47,7 @@ func (c *Client) openObject(ctx context.Context, call wire.ObjectCall) (r *Objec
 }
 
 func (o *objectCall) open(call wire.ObjectCall) (*ObjectReader, error) {
-	if err := o.send(call, nil); err != nil {
+	if err := o.send(call); err != nil {
 		return nil, err
 	}
 	answer, content, err := o.results(1)
@@ -72,8 +72,9 @@ type ObjectReader struct {
 // Close ends the call. It may be called repeatedly.
 func (r *ObjectReader) Close() { r.call.cancel() }
 
-// Range yields the bytes of a range within the object, in pieces of at most wire.ChunkBytes that the caller must not change. After an error,
-// or if the loop ends early, all further reads fail. The error is fault.Archived if the content is in a vault.
+// Range yields the bytes of a range within the object, in pieces of at most wire.ChunkBytes. The caller must not change a piece, nor keep it
+// after its iteration. After an error, or if the loop ends early, all further reads fail. The error is fault.Archived if the content
+// is in a vault.
 func (r *ObjectReader) Range(offset, length int64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		r.mu.Lock()
@@ -92,19 +93,21 @@ func (r *ObjectReader) Range(offset, length int64) iter.Seq2[[]byte, error] {
 
 func (r *ObjectReader) request(offset, length int64, yield func([]byte, error) bool) {
 	if r.err == nil {
-		r.err = r.call.send(wire.ByteRange{Offset: offset, Length: length}, nil)
+		r.err = r.call.send(wire.ByteRange{Offset: offset, Length: length})
 	}
+	buffer := wire.Buffers().Get(int(min(length, wire.ChunkBytes)))
+	defer wire.Buffers().Put(buffer)
+	piece := &wire.Piece{Content: *buffer}
 	for length > 0 && r.err == nil {
-		m, err := r.call.receive()
-		if err == nil && int64(len(m.DataBody)) > length {
-			err = fault.Errorf(fault.Internal, "the node sent more bytes than were requested")
+		r.err = r.call.receive(piece)
+		if r.err == nil && int64(len(piece.Content)) > length {
+			r.err = fault.Errorf(fault.Internal, "the node sent more bytes than were requested")
 		}
-		r.err = err
-		if err != nil {
+		if r.err != nil {
 			break
 		}
-		length -= int64(len(m.DataBody))
-		if !yield(m.DataBody, nil) {
+		length -= int64(len(piece.Content))
+		if !yield(piece.Content, nil) {
 			r.abandon(length)
 			return
 		}

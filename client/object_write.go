@@ -32,36 +32,37 @@ func (c *Client) callObjects(ctx context.Context) (*objectCall, error) {
 }
 
 // send sends a message. If the node has ended the call, it returns the node's error.
-func (o *objectCall) send(request any, content mem.Buffer) error {
-	m, err := wire.ObjectMessage(request, content)
+func (o *objectCall) send(request any, content ...mem.Buffer) error {
+	m, err := wire.ObjectMessage(request, content...)
 	if err != nil {
 		return fault.Errorf(fault.InvalidArgument, "%w", err)
 	}
 	if err := o.stream.SendMsg(m); err == nil {
 		return nil
 	}
-	_, err = o.receive()
+	err = o.receive(new(flight.FlightData))
 	if err == nil {
 		err = fault.Errorf(fault.Internal, "the node has answered before the end of the request")
 	}
 	return err
 }
 
-func (o *objectCall) receive() (*flight.FlightData, error) {
-	m, err := o.stream.Recv()
-	if err == io.EOF {
-		return nil, fault.Errorf(fault.Internal, "the node has ended the call without an answer")
+// receive receives a message into a flight.FlightData or a wire.Piece.
+func (o *objectCall) receive(m any) error {
+	switch err := o.stream.RecvMsg(m); err {
+	case nil:
+		return nil
+	case io.EOF:
+		return fault.Errorf(fault.Internal, "the node has ended the call without an answer")
+	default:
+		return ended(o.ctx, fault.FromError(err))
 	}
-	if err != nil {
-		return nil, ended(o.ctx, fault.FromError(err))
-	}
-	return m, nil
 }
 
 // results receives a response with n results.
 func (o *objectCall) results(n int) (r wire.ObjectResults, content []byte, _ error) {
-	m, err := o.receive()
-	if err != nil {
+	var m flight.FlightData
+	if err := o.receive(&m); err != nil {
 		return r, nil, err
 	}
 	if err := json.Unmarshal(m.AppMetadata, &r); err != nil || len(r.Results) != n {

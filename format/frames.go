@@ -185,15 +185,15 @@ func (r *Reader) frameIndex(p pageAt) (*frameIndex, error) {
 	return x, nil
 }
 
-// readFrames returns the bytes from from to to-1 of a page's concatenated values.
-func (r *Reader) readFrames(p pageAt, x *frameIndex, from, to int) ([]byte, error) {
+// readFrames returns the bytes from from to to-1 of a page's concatenated values. It reads into buffer, if that is large enough.
+func (r *Reader) readFrames(buffer []byte, p pageAt, x *frameIndex, from, to int) ([]byte, error) {
 	if from == to {
 		return nil, nil
 	}
 	first := from / frameBytes
 	end := (to + frameBytes - 1) / frameBytes
 	start := x.frames[first].off
-	stored := Unzeroed.Allocate(int(x.frames[end-1].end() - start))
+	stored := Unzeroed.Reallocate(int(x.frames[end-1].end()-start), buffer[:0])
 	if err := readFull(r.file, stored, int64(start)); err != nil {
 		return nil, err
 	}
@@ -212,15 +212,19 @@ func (r *Reader) readFrames(p pageAt, x *frameIndex, from, to int) ([]byte, erro
 // IsFramed reports whether the page has large values, which Take and ReadValue read individually. Such a column needs no Open.
 func (c *Column) IsFramed() bool { return c.at.isFramed() }
 
-// ReadValue returns up to n bytes from an offset in a value of a framed page. The caller owns them. It reads only the frames that it needs.
-func (c *Column) ReadValue(row, offset, n int) ([]byte, error) {
+// ValueSlack is how many bytes ReadValue may read besides those that it returns.
+const ValueSlack = 2 * frameBytes
+
+// ReadValue returns up to n bytes from an offset in a value of a framed page. It reads only the frames that it needs. The result may lie in
+// buffer, which is nil or should have n+ValueSlack bytes. After an error, a stalled read may still write to buffer.
+func (c *Column) ReadValue(buffer []byte, row, offset, n int) ([]byte, error) {
 	x, err := c.r.frameIndex(c.at)
 	if err != nil {
 		return nil, err
 	}
 	end := int(x.offsets[row+1])
 	from := min(int(x.offsets[row])+offset, end)
-	return c.r.readFrames(c.at, x, from, min(from+n, end))
+	return c.r.readFrames(buffer, c.at, x, from, min(from+n, end))
 }
 
 // Take returns some rows of a framed page, in the given order, in garbage-collected memory. It reads only the frames that it needs.
@@ -244,7 +248,7 @@ func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 	values := bytes.NewBuffer(make([]byte, 0, total))
 	for len(rows) > 0 {
 		n := x.nearby(rows)
-		read, err := c.r.readFrames(c.at, x, int(x.offsets[rows[0]]), int(x.offsets[rows[n-1]+1]))
+		read, err := c.r.readFrames(nil, c.at, x, int(x.offsets[rows[0]]), int(x.offsets[rows[n-1]+1]))
 		if err != nil {
 			return nil, err
 		}
@@ -275,7 +279,7 @@ func (c *Column) allValues() (arrow.Array, error) {
 	if err != nil {
 		return nil, err
 	}
-	values, err := c.r.readFrames(c.at, x, 0, x.total())
+	values, err := c.r.readFrames(nil, c.at, x, 0, x.total())
 	if err != nil {
 		return nil, err
 	}

@@ -71,7 +71,7 @@ func TestFramedPages(t *testing.T) {
 			}
 			for row, v := range values {
 				from := len(v) / 3
-				if got, err := c.ReadValue(row, from, frameBytes); err != nil || !bytes.Equal(got, v[from:min(len(v), from+frameBytes)]) {
+				if got, err := c.ReadValue(make([]byte, frameBytes+ValueSlack), row, from, frameBytes); err != nil || !bytes.Equal(got, v[from:min(len(v), from+frameBytes)]) {
 					t.Errorf("%+v: a range of row %d differs: %v", opts, row, err)
 				}
 			}
@@ -115,7 +115,7 @@ func readFramed(t *testing.T, file []byte) (all []byte, _ error) {
 	columns, err := r.ReadColumns(t.Context(), 0, []int32{1})
 	for row := 0; err == nil && row < columns[0].Rows(); row++ {
 		var value []byte
-		value, err = columns[0].ReadValue(row, 0, MaxBlockBytes)
+		value, err = columns[0].ReadValue(nil, row, 0, MaxBlockBytes)
 		all = append(all, value...)
 	}
 	return all, err

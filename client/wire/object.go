@@ -1,7 +1,11 @@
 package wire
 
 import (
+	"encoding/binary"
 	"encoding/json"
+	"errors"
+	"io"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/mem"
@@ -225,8 +229,8 @@ type ByteRange struct {
 	Length int64 `json:"length"`
 }
 
-// ObjectMessage returns a message of a call with ObjectHeader. metadata and content may be nil. The message refers to content until it is sent.
-func ObjectMessage(metadata any, content mem.Buffer) (Encoded, error) {
+// ObjectMessage returns a message of a call with ObjectHeader. metadata may be nil. gRPC frees the content once it is sent.
+func ObjectMessage(metadata any, content ...mem.Buffer) (Encoded, error) {
 	var head []byte
 	if metadata != nil {
 		text, err := json.Marshal(metadata)
@@ -235,8 +239,24 @@ func ObjectMessage(metadata any, content mem.Buffer) (Encoded, error) {
 		}
 		head = appendField(head, fieldMetadata, text)
 	}
-	if content == nil || content.Len() == 0 {
-		return Encoded{Data: mem.BufferSlice{mem.SliceBuffer(head)}}, nil
+	if size := mem.BufferSlice(content).Len(); size > 0 {
+		head = appendLength(head, fieldBody, size)
 	}
-	return Encoded{Data: mem.BufferSlice{mem.SliceBuffer(appendLength(head, fieldBody, content.Len())), content}}, nil
+	return Encoded{Data: append(mem.BufferSlice{mem.SliceBuffer(head)}, content...)}, nil
+}
+
+// Piece receives a message that has only content, with Codec. It reuses the memory of Content.
+type Piece struct{ Content []byte }
+
+func (p *Piece) read(data mem.BufferSlice) error {
+	r := data.Reader()
+	defer r.Close()
+	tag, _ := binary.ReadUvarint(r)
+	size, err := binary.ReadUvarint(r)
+	if err != nil || tag != fieldBody<<3|2 || size != uint64(r.Remaining()) {
+		return errors.New("the message is not a piece of content")
+	}
+	p.Content = slices.Grow(p.Content[:0], int(size))[:size]
+	_, err = io.ReadFull(r, p.Content)
+	return err
 }

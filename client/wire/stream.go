@@ -182,6 +182,9 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 }
 
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
+	if p, ok := v.(*Piece); ok {
+		return p.read(data)
+	}
 	if m, ok := v.(*flight.FlightData); ok && readData(data, m) {
 		return nil
 	}

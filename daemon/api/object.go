@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -51,11 +50,11 @@ func (s *buckets) exchange(stream objectStream) error {
 	if err != nil {
 		return err
 	}
-	return sendObjectMessage(stream, wire.ObjectResults{Results: results, IsComplete: true}, nil)
+	return sendObjectMessage(stream, wire.ObjectResults{Results: results, IsComplete: true})
 }
 
-func sendObjectMessage(stream objectStream, metadata any, content []byte) error {
-	m, err := wire.ObjectMessage(metadata, mem.SliceBuffer(content))
+func sendObjectMessage(stream objectStream, metadata any, content ...mem.Buffer) error {
+	m, err := wire.ObjectMessage(metadata, content...)
 	if err != nil {
 		return err
 	}
@@ -119,19 +118,19 @@ func (s *buckets) read(ctx context.Context, stream objectStream, call *wire.Obje
 	defer o.Close()
 
 	answer := wire.ObjectResults{Results: []wire.ObjectResult{o.ObjectResult}, IsComplete: true}
-	var content [][]byte
+	var content []mem.Buffer
 	switch {
 	case !call.WithContent || o.Refusal != "":
 	case o.Object.Size > maxInlineBytes || o.Object.IsArchived:
 		answer.IsComplete = false
 	default:
-		err = s.eachPiece(ctx, o, wire.ByteRange{Length: o.Object.Size}, func(piece []byte) error {
+		err = s.eachPiece(ctx, o, wire.ByteRange{Length: o.Object.Size}, func(piece mem.Buffer) error {
 			content = append(content, piece)
 			return nil
 		})
 	}
 	if err == nil {
-		err = sendObjectMessage(stream, answer, bytes.Join(content, nil))
+		err = sendObjectMessage(stream, answer, content...)
 	}
 	for err == nil && !answer.IsComplete {
 		err = s.sendRange(ctx, stream, o)
@@ -160,10 +159,10 @@ func (s *buckets) sendRange(ctx context.Context, stream objectStream, o *bucket.
 	if !held.Add(min(r.Length, wire.ChunkBytes)) {
 		return fault.Errorf(fault.LimitExceeded, "the node has no memory for another download").WithHint("read fewer objects at once, or raise --memory-limit of the node")
 	}
-	return s.eachPiece(ctx, o, r, func(piece []byte) error { return sendObjectMessage(stream, nil, piece) })
+	return s.eachPiece(ctx, o, r, func(piece mem.Buffer) error { return sendObjectMessage(stream, nil, piece) })
 }
 
-func (s *buckets) eachPiece(ctx context.Context, o *bucket.Object, r wire.ByteRange, f func([]byte) error) error {
+func (s *buckets) eachPiece(ctx context.Context, o *bucket.Object, r wire.ByteRange, f func(mem.Buffer) error) error {
 	s.writes.work.RLock()
 	defer s.writes.work.RUnlock()
 	for piece, err := range o.Range(ctx, r.Offset, r.Length) {

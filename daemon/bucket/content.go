@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
+	"google.golang.org/grpc/mem"
 )
 
 // The field ids of wire.ChunkFields.
@@ -146,12 +147,15 @@ func (c *contentReader) keysOf(seg *catalog.Segment) ([]chunkKey, error) {
 	})
 }
 
-// read yields the bytes of a range of an object, a chunk at a time.
-func (c *contentReader) read(o *wire.Object, offset, length int64) iter.Seq2[[]byte, error] {
-	return func(yield func([]byte, error) bool) {
+// pieceBytes is the unit in which content is read. It fits a CPU cache while it is verified and copied.
+const pieceBytes = wire.ChunkBytes / 4
+
+// read yields the bytes of a range of an object, in pieces. The caller should free them.
+func (c *contentReader) read(o *wire.Object, offset, length int64) iter.Seq2[mem.Buffer, error] {
+	return func(yield func(mem.Buffer, error) bool) {
 		for _, part := range partsOf(o) {
 			for offset < part.Size && length > 0 {
-				n := min(length, part.Size-offset, wire.ChunkBytes-offset%wire.ChunkBytes)
+				n := min(length, part.Size-offset, pieceBytes-offset%pieceBytes)
 				piece, err := c.readChunk(part.Content, offset, int(n))
 				if !yield(piece, err) || err != nil {
 					return
@@ -165,7 +169,7 @@ func (c *contentReader) read(o *wire.Object, offset, length int64) iter.Seq2[[]b
 }
 
 // readChunk returns n bytes at an offset in a content, which lie in one chunk.
-func (c *contentReader) readChunk(id, offset int64, n int) ([]byte, error) {
+func (c *contentReader) readChunk(id, offset int64, n int) (mem.Buffer, error) {
 	number := offset / wire.ChunkBytes
 	found, archived, err := c.locate(id, number, number)
 	switch {
@@ -187,12 +191,25 @@ func (c *contentReader) readChunk(id, offset int64, n int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	piece, err := data[0].ReadValue(int(at.number%format.BlockRows), int(offset%wire.ChunkBytes), n)
+	buffer := wire.Buffers().Get(n + format.ValueSlack)
+	piece, err := data[0].ReadValue(*buffer, int(at.number%format.BlockRows), int(offset%wire.ChunkBytes), n)
 	if err == nil && len(piece) != n {
 		err = fault.Errorf(fault.Corrupt, "segment %s: chunk %d of content %d is too short", at.segment.ID, number, id)
 	}
-	return piece, err
+	if err != nil {
+		return nil, err
+	}
+	return mem.NewBuffer(&piece, enclosing{wire.Buffers(), buffer}), nil
 }
+
+// enclosing is the pool of a piece that may lie within a pooled buffer.
+type enclosing struct {
+	mem.BufferPool
+	buffer *[]byte
+}
+
+// Put implements mem.BufferPool.
+func (e enclosing) Put(*[]byte) { e.BufferPool.Put(e.buffer) }
 
 // ContentFor returns the reader of the column content for a query of a table version, or nil for a table without that column. It keeps the
 // content from expiring until ctx ends.
@@ -235,7 +252,8 @@ func (s *Service) readAll(ctx context.Context, chunks func() (*catalog.Snapshot,
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, piece...)
+		all = append(all, piece.ReadOnlyData()...)
+		piece.Free()
 	}
 	return all, nil
 }

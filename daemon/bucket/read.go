@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"google.golang.org/grpc/mem"
 )
 
 // Object is an open version of an object, or the refusal to read it. Its content stays readable until Close.
@@ -131,10 +132,10 @@ func where(rows []*row, matches func(*row) bool) *row {
 	return nil
 }
 
-// Range yields the bytes of a range of the content, a chunk at a time. The caller owns them. It fails once the caller has lost its right to
+// Range yields the bytes of a range of the content, in pieces that the caller should free. It fails once the caller has lost its right to
 // read the object.
-func (o *Object) Range(ctx context.Context, offset, length int64) iter.Seq2[[]byte, error] {
-	return func(yield func([]byte, error) bool) {
+func (o *Object) Range(ctx context.Context, offset, length int64) iter.Seq2[mem.Buffer, error] {
+	return func(yield func(mem.Buffer, error) bool) {
 		for piece, err := range o.s.content(ctx, o.bucket.chunks).read(&o.Object, offset, length) {
 			if err == nil {
 				err = o.recheck(ctx)

@@ -121,7 +121,8 @@ func (b *bucketWork) get(ctx context.Context, l *process, v wire.ObjectVersion) 
 		if err != nil {
 			return "", err
 		}
-		content = append(content, piece...)
+		content = append(content, piece.ReadOnlyData()...)
+		piece.Free()
 	}
 	if string(bytes.TrimPrefix(content, zeroChunk)) != o.Object.ETag {
 		b.c.check.fail("I34", "object %+v has %d bytes of other content", o.Object, len(content))
