@@ -76,8 +76,11 @@ func (r reader) tableDirs(ctx context.Context, at place, prefix string) (dirs []
 	return dirs, err
 }
 
+// list returns the schemas, and the tables that have data files.
 func (r reader) list(ctx context.Context) (wire.TableList, error) {
-	return ask(ctx, r.user, func(ctx context.Context, _ struct{}) (wire.TableList, error) { return r.lake.List(ctx) }, struct{}{})
+	list, err := ask(ctx, r.user, func(ctx context.Context, _ struct{}) (wire.TableList, error) { return r.lake.List(ctx) }, struct{}{})
+	list.Tables = slices.DeleteFunc(list.Tables, func(t wire.TableInfo) bool { return wire.IsOfBucket(t.Name, t.Options) })
+	return list, err
 }
 
 // versionToList picks the table version for an S3 listing: the version in the directory name (orders@42/), else the previous

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -48,6 +49,20 @@ type BucketOptions struct {
 	ObjectLock *DefaultRetention `json:"object_lock,omitempty"` // nil: off. It needs versioning, and cannot be turned off.
 	Lifecycle  []LifecycleRule   `json:"lifecycle,omitzero"`
 	Tags       map[string]string `json:"tags,omitzero"`
+}
+
+// LockText describes the object lock: "" if it is off, "on", or a default retention such as "COMPLIANCE for 30 days".
+func (o BucketOptions) LockText() string {
+	switch lock := o.ObjectLock; {
+	case lock == nil:
+		return ""
+	case lock.Mode == "":
+		return "on"
+	case lock.Years != 0:
+		return lock.Mode + " for " + fault.Count(lock.Years, "year")
+	default:
+		return lock.Mode + " for " + fault.Count(lock.Days, "day")
+	}
 }
 
 // Values of BucketOptions.Versioning, Retention.Mode and Object.LegalHold, as S3 spells them.
@@ -112,7 +127,7 @@ type AlterBucket struct {
 	Options BucketOptions `json:"options,omitzero"`
 }
 
-// Bucket describes a bucket. Objects and Bytes are zero for a caller with a row policy.
+// Bucket describes a bucket.
 type Bucket struct {
 	Name    string        `json:"name"`
 	Created time.Time     `json:"created"`
@@ -120,6 +135,8 @@ type Bucket struct {
 	Objects int64         `json:"objects"` // current objects
 	Bytes   int64         `json:"bytes"`   // stored content of all versions and uploads, without redundancy
 	IsOwn   bool          `json:"is_own"`  // the caller may alter and drop it
+
+	Restricted bool `json:"restricted,omitempty"` // the caller may not read all objects; Objects and Bytes are then zero
 }
 
 // BucketList has the buckets on which the caller has a privilege, sorted by name.

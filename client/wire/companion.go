@@ -44,6 +44,14 @@ func IsChunks(name string) bool { return strings.HasSuffix(name, ChunksSuffix) }
 
 // IsOfBucket reports whether a table is a bucket, or one of its companions other than the change feed.
 func IsOfBucket(name string, o TableOptions) bool {
-	_, suffix := SplitCompanion(name)
-	return o.Bucket != nil || suffix == VersionsSuffix || suffix == UploadsSuffix || suffix == PartsSuffix || suffix == ChunksSuffix
+	return o.Bucket != nil || BucketParent(name) != name
+}
+
+// BucketParent returns the table of the bucket whose versions, uploads, parts or chunks a table has. For any other table it returns the name.
+func BucketParent(name string) string {
+	switch parent, suffix := SplitCompanion(name); suffix {
+	case VersionsSuffix, UploadsSuffix, PartsSuffix, ChunksSuffix:
+		return parent
+	}
+	return name
 }

@@ -71,6 +71,7 @@ func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.
 		"system.nodes":            computed(systable.Nodes, listed(h, wire.ActionNodes, func(l wire.NodeList) []wire.Node { return l.Nodes })),
 		"system.disks":            computed(systable.Disks, listed(h, wire.ActionDisks, func(l wire.DiskList) []wire.Disk { return l.Disks })),
 		"system.tables":           computed(systable.Tables, listed(h, wire.ActionListTables, func(l wire.TableList) []wire.TableInfo { return l.Tables })),
+		"system.buckets":          computed(systable.Buckets, q.listBuckets),
 		"system.roles":            computed(systable.Roles, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.RoleInfo { return l.Roles })),
 		"system.grants":           computed(systable.Grants, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.GrantInfo { return l.Grants })),
 		"system.policies":         computed(systable.Policies, listed(h, wire.ActionRights, func(l wire.RightsList) []wire.PolicyInfo { return l.Policies })),
@@ -238,6 +239,12 @@ func (s *system) describe(ctx context.Context, name string) (wire.TableInfo, err
 		info.Rows += batch.NumRows()
 	}
 	return info, nil
+}
+
+// listBuckets returns the rows of system.buckets. Unlike the action, it also works in a transaction.
+func (s *queries) listBuckets(ctx context.Context) ([]wire.Bucket, error) {
+	list, err := s.buckets.List(ctx, wire.None{})
+	return list.Buckets, err
 }
 
 // partitions returns the rows of system.partitions.

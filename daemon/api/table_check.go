@@ -5,6 +5,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/bucket"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
@@ -47,6 +48,9 @@ func checkTable(req wire.CreateTable) error {
 		}
 	}
 
+	if req.Options.Bucket != nil {
+		return bucket.CheckOptions(*req.Options.Bucket)
+	}
 	return nil
 }
 

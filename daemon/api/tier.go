@@ -40,13 +40,14 @@ func (s *tiers) tiers(ctx context.Context, req wire.GetTable) (list wire.TierLis
 	if err != nil {
 		return list, err
 	}
-	t, err := access.Resolve(ctx, view, req.Name, at, access.Read)
+	t, err := access.ResolveTiered(ctx, view, req.Name, at, access.Read)
 	if err != nil {
 		return list, err
 	}
 	by := catalog.PolicyOf(t.Options)
 	if by == nil {
-		return list, fault.Errorf(fault.InvalidArgument, "table %q has no storage policy", t.Name).WithHint("tarn tier set %s '%s'", t.Name, policy.Example)
+		name := wire.BucketParent(t.Name)
+		return list, fault.Errorf(fault.InvalidArgument, "table %q has no storage policy", name).WithHint("tarn tier set %s '%s'", name, policy.Example)
 	}
 
 	if err := s.auditor.recordPartitions(ctx, view, t); err != nil {

@@ -76,7 +76,7 @@ func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.Tabl
 	if err != nil {
 		return wire.TableChanges{}, err
 	}
-	t, err := access.Resolve(ctx, view, req.Name, at, access.Select)
+	t, err := access.Resolve(ctx, view, req.Name, at, access.Files)
 	if err == nil {
 		err = w.auditor.recordPartitions(ctx, view, t)
 	}

@@ -158,7 +158,8 @@ func (s *Service) List(ctx context.Context, _ wire.None) (list wire.BucketList, 
 
 func (b *bucket) describe(a rights.Access) wire.Bucket {
 	info := wire.Bucket{Name: wire.BucketOf(b.objects.Name), Created: b.objects.Created, Options: b.BucketOptions, IsOwn: a.Manages()}
-	if a.ReadsAll() {
+	info.Restricted = !a.ReadsAll()
+	if !info.Restricted {
 		info.Objects = b.objects.Commit.TotalRows
 		info.Bytes = b.chunks.Bytes()
 	}

@@ -45,7 +45,7 @@ func (s *Service) storageClasses(b *bucket) classByAge {
 // policy.
 func (s *Service) TableOptions(ctx context.Context, req wire.AlterBucket) (o wire.TableOptions, _ error) {
 	o.Bucket = &req.Options
-	if err := checkOptions(req.Options); err != nil || req.Options.Lifecycle == nil {
+	if err := CheckOptions(req.Options); err != nil || req.Options.Lifecycle == nil {
 		return o, err
 	}
 	view, err := s.Engine.Catalog.Read(ctx)
@@ -67,7 +67,8 @@ const (
 	maxDays        = 36_500
 )
 
-func checkOptions(o wire.BucketOptions) error {
+// CheckOptions rejects options that exceed a limit, and invalid rules.
+func CheckOptions(o wire.BucketOptions) error {
 	if text, err := json.Marshal(o); err != nil || len(text) > maxOptionBytes || len(o.Lifecycle) > maxRules {
 		return fault.Errorf(fault.InvalidArgument, "the options of a bucket have at most %d lifecycle rules and %d KiB", maxRules, maxOptionBytes>>10)
 	}

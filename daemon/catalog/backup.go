@@ -242,6 +242,7 @@ func (c *CommitSegments) restoreFor(s *State) error {
 	}
 
 	if s.follow == nil {
+		t.skipSequences()
 		t.newest = t.snapshot(Commit{Version: s.lastVersionBefore(t), SchemaID: t.newest.Schema.ID}, nil)
 	}
 	t.replaceLoads(c.Restore.Forget, c.Restore.Remember, t.newest.Version+1)

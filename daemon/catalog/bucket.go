@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -22,6 +23,31 @@ const OperationObjects = "objects"
 
 // SequencePosition is the position of a bucket's table with the last sequence number. Each write moves it, which serializes the writers.
 const SequencePosition = "$sequence"
+
+// reservedSequences is more than a bucket can use between two backups.
+const reservedSequences = 1 << 40
+
+// skipSequences makes t, a copy of a table from a backup, skip the ids of the versions and uploads that were written after the backup,
+// because clients may still have them.
+func (t *table) skipSequences() {
+	if t.options.Bucket != nil {
+		p, _ := t.positions.Get(SequencePosition)
+		p.Name = SequencePosition
+		p.Value = strconv.FormatInt(t.number(SequencePosition)+reservedSequences, 10)
+		edit(&t.positions).Set(p.Name, p)
+	}
+}
+
+// skipBucketSequences calls skipSequences for all buckets.
+func (s *State) skipBucketSequences() {
+	for _, old := range s.TableStore.tables.Values() {
+		if old.options.Bucket != nil {
+			t := *old
+			t.skipSequences()
+			s.TableStore.set(&t)
+		}
+	}
+}
 
 var bucketSuffixes = []string{wire.VersionsSuffix, wire.UploadsSuffix, wire.PartsSuffix, wire.ChunksSuffix}
 

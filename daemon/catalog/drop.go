@@ -120,6 +120,10 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 
+	if parent := wire.BucketParent(d.name); parent != d.name {
+		return Result{}, fault.Errorf(fault.Unsupported, "table %q belongs to a bucket, which is only restored as a whole", d.name).WithHint("tarn table undrop %s", parent)
+	}
+
 	t := *d.table
 	t.rules = s.EvenDropped(d.id).Rules
 	t.name = cmp.Or(c.As, t.name)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 )
 
@@ -115,7 +116,10 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-func (c *ExpireEarly) covers(t *table) bool { return c.Table == "" || c.Table == t.name }
+// covers includes all tables of a bucket, because its rows are useless without their chunks.
+func (c *ExpireEarly) covers(t *table) bool {
+	return c.Table == "" || wire.BucketParent(c.Table) == wire.BucketParent(t.name)
+}
 
 // changesTable reports whether State.expire would change the table at a time.
 func (s *selection) changesTable(now time.Time, inUse []TableVersion) bool {

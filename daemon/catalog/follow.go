@@ -51,6 +51,7 @@ func (c *Promote) apply(s *State) (Result, error) {
 	s.follow = nil
 	s.Registry = s.Registry.SkipIDs()
 	s.skipReservedVersions()
+	s.skipBucketSequences()
 	s.Vaults.removeSchedules(func(schedule wire.ScheduleState) bool { return schedule.Follow })
 	s.restoreHolds(holds)
 	return Result{}, nil

@@ -159,8 +159,8 @@ func (c *RemoveVault) check(s *State) (err error) {
 	}
 	s.TableStore.tables.Scan(func(_ TableID, t *table) bool {
 		if by := PolicyOf(t.newest.Options); by != nil && slices.Contains(by.Vaults, c.Name) {
-			err = fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q", t.name, c.Name).
-				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto", t.name)
+			err = fault.Errorf(fault.Conflict, "the storage policy of table %q names vault %q", wire.BucketParent(t.name), c.Name).
+				WithHint("give it another policy first: tarn tier set %s POLICY; or tarn tier set %[1]s auto", wire.BucketParent(t.name))
 			return false
 		}
 		err = cmp.Or(s.checkVaultIsNotHeld(t, c.Name), s.Vaults.checkRowsIn(t, c.Name))

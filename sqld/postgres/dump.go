@@ -7,7 +7,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// dumpWarnings returns, for pg_dump, a warning about each topic and change feed, which a dump cannot contain. The login must send them,
+// dumpWarnings returns, for pg_dump, a warning about each topic, change feed and bucket, which a dump cannot contain. The login must send them,
 // because pg_dump prints later warnings only with --verbose.
 func (s *session) dumpWarnings(ctx context.Context) (warnings []string, _ error) {
 	if s.settings.get("application_name") != "pg_dump" {
@@ -15,6 +15,10 @@ func (s *session) dumpWarnings(ctx context.Context) (warnings []string, _ error)
 	}
 	tables, err := s.node.Tables(ctx)
 	for _, t := range tables {
+		if t.Options.Bucket != nil {
+			warnings = append(warnings, fmt.Sprintf("a dump omits bucket %q; tarn backup create copies everything", wire.BucketOf(t.Name)))
+			continue
+		}
 		if t.Options.IsTypedTopic() {
 			warnings = append(warnings, omitted(t, fmt.Sprintf("its topic (%s%s, %[1]s%[3]s and the offsets of consumers)", t.Name, wire.LogSuffix, wire.RejectsSuffix)))
 		}

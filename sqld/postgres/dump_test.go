@@ -4,6 +4,9 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
 )
 
 func TestDumpWarnsAboutTopicsAndFeeds(t *testing.T) {
@@ -29,5 +32,32 @@ func TestDumpWarnsAboutTopicsAndFeeds(t *testing.T) {
 		if !strings.Contains(warnings.String(), want) || strings.Count(warnings.String(), "WARNING") != 3 {
 			t.Errorf("want three warnings, one of them about %s; got\n%s", want, &warnings)
 		}
+	}
+}
+
+func TestDumpOmitsBuckets(t *testing.T) {
+	pgDump, err := exec.LookPath("pg_dump")
+	if err != nil {
+		t.Skip("pg_dump is not installed")
+	}
+	n := startNode(t)
+	c, err := client.Dial(t.Context(), n.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if err := client.Do(t.Context(), c, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}); err != nil {
+		t.Fatal(err)
+	}
+
+	l := serveNode(t, n, nil)
+	out, err := exec.CommandContext(t.Context(), pgDump, l.url("sslmode=disable")).CombinedOutput()
+	if err != nil || strings.Contains(string(out), "photos.objects") || !strings.Contains(string(out), `omits bucket "photos"`) {
+		t.Errorf("pg_dump: %v\n%s", err, out)
+	}
+	columns := 0
+	err = l.dial(t, "").QueryRow(t.Context(), "SELECT count(*) FROM information_schema.columns WHERE table_schema = 'photos'").Scan(&columns)
+	if err != nil || columns != len(wire.ObjectFields()) {
+		t.Errorf("information_schema has %d columns of the bucket: %v", columns, err)
 	}
 }

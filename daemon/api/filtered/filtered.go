@@ -61,7 +61,7 @@ type Table struct {
 func Describe(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
 	info := wire.TableInfo{
 		Name: t.Name, ID: fmt.Sprint(t.ID), Schema: wire.SchemaInfo{ID: t.Schema.ID}, Version: int64(t.Version), Created: t.Created, Committed: t.Commit.Time,
-		Restricted: true, Restriction: access.RestrictionID(ctx, view, t),
+		Restricted: true, Restriction: access.RestrictionID(ctx, view, t), Options: wire.TableOptions{Bucket: t.Options.Bucket},
 	}
 	a := access.Of(ctx, view, t)
 	for _, f := range t.Schema.Fields {

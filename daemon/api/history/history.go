@@ -38,7 +38,7 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 	if err != nil {
 		return wire.Ledger{}, err
 	}
-	t, err := access.Resolve(ctx, view, req.Name, expr.At{Table: req.Table}, access.Select)
+	t, err := access.Resolve(ctx, view, req.Name, expr.At{Table: req.Table}, access.Files)
 	if err != nil {
 		return wire.Ledger{}, err
 	}
@@ -125,7 +125,7 @@ func (s Service) Stored(ctx context.Context, req wire.GetStored) (list wire.Stor
 	if len(req.Segments) > wire.MaxStoredZones {
 		return list, errTooMany
 	}
-	t, err := access.Resolve(ctx, view, "", expr.At{Table: req.Table}, access.Select)
+	t, err := access.Resolve(ctx, view, "", expr.At{Table: req.Table}, access.Files)
 	if err == nil {
 		err = access.CheckRestriction(ctx, view, t, req.Restriction)
 	}

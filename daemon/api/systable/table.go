@@ -58,19 +58,25 @@ func integer[T any](name string, value func(T) int64) column[T] {
 	return column[T]{name, arrow.PrimitiveTypes.Int64, func(b array.Builder, row T) { b.(*array.Int64Builder).Append(value(row)) }}
 }
 
+// nullable returns an integer column that is null where a value is not valid.
+func nullable[T any](name string, value func(T) (v int64, valid bool)) column[T] {
+	return column[T]{name, arrow.PrimitiveTypes.Int64, func(b array.Builder, row T) {
+		v, valid := value(row)
+		b.(*array.Int64Builder).AppendValues([]int64{v}, []bool{valid})
+	}}
+}
+
 // optional returns an integer column in which 0 is null.
 func optional[T any](name string, value func(T) int64) column[T] {
-	return column[T]{name, arrow.PrimitiveTypes.Int64, func(b array.Builder, row T) {
+	return nullable(name, func(row T) (int64, bool) {
 		v := value(row)
-		b.(*array.Int64Builder).AppendValues([]int64{v}, []bool{v != 0})
-	}}
+		return v, v != 0
+	})
 }
 
 // statistic returns an integer column that is null for a table of which the caller may not read all.
 func statistic(name string, value func(wire.TableInfo) int64) column[wire.TableInfo] {
-	return column[wire.TableInfo]{name, arrow.PrimitiveTypes.Int64, func(b array.Builder, t wire.TableInfo) {
-		b.(*array.Int64Builder).AppendValues([]int64{value(t)}, []bool{!t.Restricted})
-	}}
+	return nullable(name, func(t wire.TableInfo) (int64, bool) { return value(t), !t.Restricted })
 }
 
 func float[T any](name string, value func(T) float64) column[T] {

@@ -28,6 +28,8 @@ type Need struct {
 	restricted bool            // the operation applies row policies and masks itself, or reads no rows
 	columns    bool            // the operation checks column privileges itself
 	manages    bool
+	files      bool // the operation presents segments as data files
+	keepsRows  bool // the operation needs the privileges of a write, but changes no row
 }
 
 // The needs of operations. Read and Write are safe for any operation, because they refuse a caller with a row policy or mask.
@@ -38,6 +40,12 @@ var (
 	Write    = Changing(wire.PolicyCommands)
 	Alter    = Need{verb: "altering", role: auth.Writer, manages: true}    // create, change and drop
 	Pin      = Need{verb: "pinning", role: auth.Gateway, restricted: true} // keep a version from expiring, without reading it
+
+	// Files is Select for the data files of the mount and the gateway.
+	Files = Need{verb: "reading", role: auth.Reader, privileges: wire.Select, restricted: true, columns: true, files: true}
+
+	// Restore is Write for copying archived rows back to the disks.
+	Restore = Need{verb: "writing", role: auth.Writer, privileges: wire.PolicyCommands, keepsRows: true}
 )
 
 // Changing returns the need of a write with privileges.

@@ -27,12 +27,28 @@ func checkCompanion(ctx context.Context, a rights.Access, name string, n Need) e
 	return nil
 }
 
-// checkBucket rejects a write of rows to the tables of a bucket.
+// checkBucket rejects a write of rows to the tables of a bucket. They also have no data files, because segments lack the column content.
 func checkBucket(t *catalog.Snapshot, n Need) error {
-	if n.role != auth.Writer || n.manages {
+	switch {
+	case n.files && wire.IsOfBucket(t.Name, t.Options):
+		return fault.Errorf(fault.TableNotFound, "table %q belongs to a bucket, and has no data files; read its objects, or query it with SQL", t.Name)
+	case n.role != auth.Writer || n.manages || n.keepsRows:
 		return nil
 	}
 	return t.CheckNotBucket("changing rows")
+}
+
+// ResolveTiered is like Resolve, but returns the table to which the storage policy applies: for a bucket, its chunks. n must exclude
+// restricted callers.
+func ResolveTiered(ctx context.Context, view *catalog.State, name string, at expr.At, n Need) (*catalog.Snapshot, error) {
+	t, err := Resolve(ctx, view, name, at, n)
+	if err != nil || t.Options.Bucket == nil {
+		return t, err
+	}
+	if at != (expr.At{}) {
+		at = expr.At{Time: t.Commit.Time}
+	}
+	return view.Snapshot(t.Name+wire.ChunksSuffix, at)
 }
 
 // applySince restricts a query on a change feed to the changes after expr.At.Since.

@@ -110,7 +110,7 @@ func (a *Archiver) Restore(ctx context.Context, req wire.RestoreRows, meter *pro
 	if err != nil {
 		return done, err
 	}
-	t, err := access.Resolve(ctx, view, req.Table, expr.At{}, access.Write)
+	t, err := access.ResolveTiered(ctx, view, wire.BucketParent(req.Table), expr.At{}, access.Restore)
 	if err != nil {
 		return done, err
 	}

@@ -17,7 +17,7 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	owners := map[catalog.SegmentID]string{}
 	for _, t := range view.Tables() {
 		for seg := range t.All() {
-			owners[seg.ID] = t.Name
+			owners[seg.ID] = wire.BucketParent(t.Name)
 		}
 	}
 

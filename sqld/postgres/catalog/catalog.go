@@ -83,6 +83,9 @@ func (x extension) Extend(ctx context.Context, conn *duck.Conn, text string) err
 	})
 	d.load = sync.OnceValue(func() error {
 		all, err := x.tables.List(ctx)
+		if x.session.Settings["application_name"] == "pg_dump" { // it would fail at a large or archived object; the login warns it
+			all.Tables = slices.DeleteFunc(slices.Clone(all.Tables), func(t wire.TableInfo) bool { return t.Options.Bucket != nil })
+		}
 		d.objects = newObjects(all)
 		d.views = sync.OnceValues(func() (map[string]*arrow.Schema, error) { return x.tables.ViewColumns(ctx, all) })
 		return err

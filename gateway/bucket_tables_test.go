@@ -1,0 +1,34 @@
+package gateway
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func TestTablesOfBucketsHaveNoFiles(t *testing.T) {
+	l := newTestLake(t)
+	l.create("t")
+	must(0, client.Do(t.Context(), l.admin, wire.ActionCreateBucket, wire.AlterBucket{Name: "photos"}))
+	must(l.admin.PutObject(t.Context(), "photos", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: "k"}}, strings.NewReader("x"), nil))
+
+	if keys := l.ana().list("", true); len(keys) != 1 || !strings.HasPrefix(keys[0], "t/") {
+		t.Errorf("the bucket lake has %q", keys)
+	}
+	r := newGateway(l.admin, wire.Hello{}, Config{}).readerFor(wire.User{})
+	if tables := must(r.list(t.Context())).Tables; len(tables) != 1 {
+		t.Errorf("the Iceberg catalog has %d tables", len(tables))
+	}
+	for _, table := range []string{"photos.objects", "photos.objects$versions", "photos.objects$chunks"} {
+		if keys := l.ana().list(table+"/", true); keys != nil {
+			t.Errorf("%s has the files %q", table, keys)
+		}
+		_, err := r.newest(t.Context(), wire.GetLedger{Name: table})
+		if !fault.IsCode(err, fault.TableNotFound) || !strings.Contains(err.Error(), "belongs to a bucket") {
+			t.Errorf("%s as an Iceberg table: %v", table, err)
+		}
+	}
+}
