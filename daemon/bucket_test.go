@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -22,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/fuse"
 )
 
 // testBucket is a client of the bucket photos.
@@ -389,6 +393,18 @@ func TestArchivedObjects(t *testing.T) {
 	archived(2)
 
 	b.wantContent("restored", "[ARCHIVED]")
+	t.Run("mount", func(t *testing.T) {
+		m, err := fuse.Mount(t.Context(), t.TempDir(), r.c, fuse.Options{Buckets: r.c, CacheDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Skip("cannot mount here:", err)
+		}
+		defer m.Unmount()
+		cat := exec.Command("cat", m.Dir()+"/.buckets/photos/restored")
+		cat.Env = []string{"LC_ALL=C"}
+		if out, _ := cat.CombinedOutput(); !strings.Contains(strings.ToLower(string(out)), syscall.ENOMEDIUM.Error()) {
+			t.Errorf("cat of an archived object: %s", out)
+		}
+	})
 	b.want("", objectChange(wire.DeleteObject, "deleted"), "")
 	if err := r.node.api.Buckets.Expire(t.Context(), r.node.clock.Now()); err != nil {
 		t.Fatal(err)
@@ -400,6 +416,11 @@ func TestArchivedObjects(t *testing.T) {
 	if o := orPanic(r.c.HeadObject(t.Context(), photos, restore.ObjectVersion)).Object; o.StorageClass != "GLACIER" || o.RestoredUntil.IsZero() {
 		t.Errorf("the restored object is %+v", o)
 	}
+
+	clock.passed.Add(int64(2 * 24 * time.Hour))
+	archived(1)
+	orPanic(client.Call(t.Context(), r.c, wire.ActionRestoreRows, wire.RestoreRows{Table: "photos.objects", For: time.Hour, Wait: true}))
+	b.wantContent("restored", "a")
 }
 
 func TestBucketAsTable(t *testing.T) {

@@ -100,6 +100,9 @@ func (d *dirNode) tables(ctx context.Context) ([]fuse.DirEntry, error) {
 	if d.IsRoot() && d.m.box != nil {
 		entries = append(entries, d.m.box.Entry())
 	}
+	if d.IsRoot() && d.m.opts.Buckets != nil && l.buckets() != nil {
+		entries = append(entries, fuse.DirEntry{Name: bucketsName, Mode: syscall.S_IFDIR, Ino: stable(syscall.S_IFDIR, bucketsName).Ino})
+	}
 	for _, name := range l.Dirs() {
 		entries = append(entries, fuse.DirEntry{Name: name, Mode: syscall.S_IFDIR, Ino: d.view.stableDir(d.format, "/"+name).Ino})
 	}

@@ -31,6 +31,8 @@ func errnoOf(err error) syscall.Errno {
 		return 0
 	case err == syscall.ENOENT, err == syscall.EINTR: // set by this package
 		return err.(syscall.Errno)
+	case err == errTooManyObjects:
+		return syscall.ENFILE
 	case errors.Is(err, context.DeadlineExceeded):
 		return syscall.ETIMEDOUT
 	}

@@ -160,8 +160,8 @@ func (n *partNode) Getattr(ctx context.Context, _ fs.FileHandle, out *fuse.AttrO
 }
 
 // failed returns the errno for a file's error. It avoids ENOENT, because a reader must not treat a listed file as missing.
-func (n *partNode) failed(op string, err error) syscall.Errno {
-	if no := n.m.fail(op, n.path(), err); no != syscall.ENOENT {
+func (m *lakeFS) failed(op, path string, err error) syscall.Errno {
+	if no := m.fail(op, path, err); no != syscall.ENOENT {
 		return no
 	}
 	return syscall.ESTALE
@@ -175,7 +175,7 @@ func (n *partNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint3
 	n.m.opened.nodes.Store(n, nil)
 	file, err := n.open(ctx)
 	if err != nil {
-		return nil, 0, n.failed("open", err)
+		return nil, 0, n.m.failed("open", n.path(), err)
 	}
 	return &handle{n, file}, fuse.FOPEN_KEEP_CACHE | fuse.FOPEN_NOFLUSH, 0
 }
@@ -201,7 +201,7 @@ func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadRes
 		return fuse.ReadResultData(nil), 0
 	}
 	if err := h.n.m.newest.catalog.latest().check(h.n.part); err != nil {
-		return nil, h.n.failed("read", err)
+		return nil, h.n.m.failed("read", h.n.path(), err)
 	}
 	l, err := patiently(ctx, func(ctx context.Context) (part.Loan, error) {
 		first, err := h.file.Borrow(ctx, off, len(dest))
@@ -214,7 +214,7 @@ func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadRes
 		return part.Loan{Bytes: dest[:n+more]}, err
 	})
 	if err != nil && err != io.EOF {
-		return nil, h.n.failed("read", err)
+		return nil, h.n.m.failed("read", h.n.path(), err)
 	}
 	h.n.m.counters.bytes.Add(int64(len(l.Bytes)))
 	return lentResult{l}, 0

@@ -3,6 +3,7 @@
 //	DIR/TABLE/KEY=VALUE/…/part-SEGMENT-HASH.parquet
 //	DIR/.csv/TABLE/…/part-….csv    the same rows as CSV; likewise .ndjson and .arrow
 //	DIR/.at/42/…                   all of these at an older version, or at a time
+//	DIR/.buckets/BUCKET/KEY        the objects of buckets
 //	DIR/.status                    the state of the mount, as JSON
 //
 // Each format has its own directory tree, with one file (a part) per segment and schema. A part never changes: different rows or a
@@ -19,6 +20,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -67,6 +69,9 @@ type Options struct {
 	// Ingest loads the files written to the drop box DIR/.ingest, which are spooled below CacheDir until then. nil: the mount
 	// has no drop box.
 	Ingest dropbox.Lake
+
+	// Buckets reads the objects below DIR/.buckets. It is the client of the Lake. nil: the mount shows no buckets.
+	Buckets *client.Client
 
 	// Addr is the address of the cluster, as Mounts reports it.
 	Addr string

@@ -1,6 +1,8 @@
 package fuse
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -13,7 +15,7 @@ type listing struct {
 	at        time.Time // when it was known to be current
 	cursor    wire.Cursor
 	committed time.Time                          // of the newest known commit
-	infos     btree.Map[string, *wire.TableInfo] // by directory
+	infos     btree.Map[string, *wire.TableInfo] // by directory; see dirOf
 	dirs      btree.Map[string, string]          // by table id
 
 	revocations int   // how often a table has left the listing, or its restriction has changed
@@ -43,8 +45,11 @@ func (l *listing) apply(changes wire.Changes, at time.Time) (next *listing, chan
 	}
 
 	for _, info := range changes.Tables {
-		next.dirs.Set(info.ID, part.TableDir(info.Name))
-		next.infos.Set(part.TableDir(info.Name), &info)
+		if wire.BucketParent(info.Name) != info.Name {
+			continue
+		}
+		next.dirs.Set(info.ID, dirOf(&info))
+		next.infos.Set(dirOf(&info), &info)
 		next.committed = later(next.committed, info.Committed)
 	}
 	for _, dir := range changed {
@@ -53,6 +58,14 @@ func (l *listing) apply(changes wire.Changes, at time.Time) (next *listing, chan
 		}
 	}
 	return next, changed
+}
+
+// dirOf returns the directory of a table. That of a bucket has a slash, so it is never found by the name of a table.
+func dirOf(info *wire.TableInfo) string {
+	if info.Options.Bucket != nil {
+		return bucketsDir + wire.BucketOf(info.Name)
+	}
+	return part.TableDir(info.Name)
 }
 
 // has reports whether the listing has a table with a restriction.
@@ -68,7 +81,21 @@ func (l *listing) Table(dir string) *wire.TableInfo {
 }
 
 // Dirs returns the sorted directory names of all tables.
-func (l *listing) Dirs() []string { return l.infos.Keys() }
+func (l *listing) Dirs() []string {
+	return slices.DeleteFunc(l.infos.Keys(), func(dir string) bool { return strings.HasPrefix(dir, bucketsDir) })
+}
+
+// buckets returns the sorted names of all buckets.
+func (l *listing) buckets() (names []string) {
+	l.infos.Ascend(bucketsDir, func(dir string, _ *wire.TableInfo) bool {
+		name, isBucket := strings.CutPrefix(dir, bucketsDir)
+		if isBucket {
+			names = append(names, name)
+		}
+		return isBucket
+	})
+	return names
+}
 
 func later(a, b time.Time) time.Time {
 	if b.After(a) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -23,6 +24,7 @@ type lakeFS struct {
 	past     pastViews
 	newest   *view
 	opened   openedFiles
+	objects  atomic.Int64 // that are open
 	cache    *part.Cache
 	box      *dropbox.Box    // nil: the mount has no drop box
 	unsized  chan []partFile // to be measured in the background
@@ -178,6 +180,10 @@ func (d *dirNode) lookupHidden(ctx context.Context, name string, out *fuse.Entry
 	case name == pastName && d.IsRoot():
 		d.m.attr(&out.Attr, 0o555, 0, d.m.started)
 		return d.NewInode(ctx, &pastNode{node{m: d.m}}, stable(syscall.S_IFDIR, name))
+	case name == bucketsName && d.IsRoot() && d.m.opts.Buckets != nil:
+		d.m.attr(&out.Attr, 0o555, 0, d.view.treeTime())
+		out.SetEntryTimeout(partTimeout)
+		return d.NewInode(ctx, &bucketsNode{node{m: d.m}}, stable(syscall.S_IFDIR, name))
 	case name == statusName && d.IsRoot():
 		d.m.attr(&out.Attr, 0o444, statusBytes, d.m.started)
 		return d.NewInode(ctx, &statusNode{node{m: d.m}}, stable(syscall.S_IFREG, name))

@@ -124,7 +124,7 @@ func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error
 
 	var then []wire.TableInfo
 	for _, info := range now.Tables {
-		if info.Version < l.at.Version {
+		if info.Version < l.at.Version || wire.IsOfBucket(info.Name, info.Options) {
 			continue
 		}
 		old, err := l.Table(ctx, info.Name, l.at)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -15,11 +16,14 @@ import (
 // that its user may no longer read. A dropped table looks like a revoked table, because a node does not reveal hidden tables.
 
 // check rejects a part that the mount's user may no longer read.
-func (l *listing) check(p *tablePart) error {
-	if l.refusal == nil && l.has(p.tableID, p.restriction) {
+func (l *listing) check(p *tablePart) error { return l.checkTable(p.table, p.tableID, p.restriction) }
+
+// checkTable rejects the files of a table or bucket that were listed under a restriction that no longer holds.
+func (l *listing) checkTable(name, id, restriction string) error {
+	if l.refusal == nil && l.has(id, restriction) {
 		return nil
 	}
-	return cmp.Or[error](l.refusal, fault.Errorf(fault.VersionNotFound, "table %q was dropped, or its privileges, policies or masks have changed", p.table).WithHint("list the table again"))
+	return cmp.Or[error](l.refusal, fault.Errorf(fault.VersionNotFound, "table %q was dropped, or its privileges, policies or masks have changed", name).WithHint("list the table again"))
 }
 
 // suspendIfStale rejects all parts until the next refresh, if an outage has lasted for maxOutage. The listing keeps its tables,
@@ -52,13 +56,21 @@ func (c *catalog) checkOpen(ctx context.Context, p *tablePart) error {
 // openedFiles is the set of data files of which the kernel may have pages. It is safe for concurrent use.
 type openedFiles struct{ nodes sync.Map }
 
+// revocable is a member of openedFiles.
+type revocable interface {
+	checkIn(*listing) error
+	NotifyContent(off, size int64) syscall.Errno
+}
+
+func (n *partNode) checkIn(l *listing) error { return l.check(n.part) }
+
 // OnForget is called when the kernel has dropped the inode and its pages.
 func (n *partNode) OnForget() { n.m.opened.nodes.Delete(n) }
 
 // invalidate drops the kernel's pages of the files that a listing rejects, also from memory mappings.
 func (o *openedFiles) invalidate(l *listing) {
 	for key := range o.nodes.Range {
-		if n := key.(*partNode); l.check(n.part) != nil {
+		if n := key.(revocable); n.checkIn(l) != nil {
 			n.NotifyContent(0, 0) // it fails only if the kernel no longer has the inode
 		}
 	}

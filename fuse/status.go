@@ -78,7 +78,7 @@ func (m *lakeFS) status(ctx context.Context) status {
 	}
 
 	l := m.newest.catalog.latest()
-	s.Tables = l.infos.Len()
+	s.Tables = l.infos.Len() - len(l.buckets())
 	s.Listed = l.at.UTC()
 	return s
 }

@@ -86,7 +86,7 @@ func (b *Box) findTable(ctx context.Context, name string) *wire.TableInfo {
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	if info, err := b.lake.Table(ctx, name, expr.At{}); err == nil && info.Restricted {
+	if info, err := b.lake.Table(ctx, name, expr.At{}); err == nil && info.Restricted && !wire.IsOfBucket(info.Name, info.Options) {
 		return &info
 	}
 	return nil
