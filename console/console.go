@@ -1,4 +1,4 @@
-// Package console serves Tarn's web console: server-rendered pages for health, nodes, tables, SQL and running work.
+// Package console serves Tarn's web console: server-rendered pages for health, nodes, tables, buckets, SQL and running work.
 //
 // The console is a client of the cluster, and has no rights of its own. A login link yields a connection with the rights of the user who
 // created the link, and every page of that session uses only this connection. GET requests never run a user's statement.
@@ -53,6 +53,8 @@ func New(cfg Config) *Console {
 	for pattern, page := range map[string]func(*visit){
 		"GET /{$}": overview, "GET /plots": plots, "GET /cluster": cluster, "GET /tables": tables, "GET /table": table,
 		"POST /upload": c.upload, "POST /load": c.load, "POST /load-command": showLoadCommand,
+		"GET /buckets": buckets, "POST /buckets": createBucket, "GET /bucket": folder, "GET /object": object,
+		"GET /download": downloadObject, "POST /put": putObject, "POST /delete": deleteObject,
 		"GET /streams": streams, "GET /access": access, "GET /sql": editor, "POST /sql": runSQL, "POST /complete": complete,
 		"GET /activity": activity, "GET /queries": queries, "GET /backups": backups, "POST /kill": kill, "POST /logout": c.logout,
 	} {

@@ -89,17 +89,23 @@ func (v *visit) renderStatus(status int, name, tab string, d data) {
 	_, _ = page.WriteTo(v.w) // the browser may have left
 }
 
-func (v *visit) fail(err error) {
-	status := http.StatusBadRequest
-	title := "Error"
+func statusOf(err error) int {
 	switch fault.FromError(err).Code {
 	case fault.Unauthenticated:
-		status = http.StatusUnauthorized
-		title = "Log in"
+		return http.StatusUnauthorized
 	case fault.PermissionDenied:
-		status = http.StatusForbidden
+		return http.StatusForbidden
 	case fault.Unavailable:
-		status = http.StatusServiceUnavailable
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusBadRequest
+}
+
+func (v *visit) fail(err error) {
+	status := statusOf(err)
+	title := "Error"
+	if status == http.StatusUnauthorized {
+		title = "Log in"
 	}
 	v.renderStatus(status, "failure", title, data{"Err": err, "Provider": v.hasProvider && status == http.StatusUnauthorized})
 }

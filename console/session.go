@@ -176,8 +176,8 @@ func (c *Console) checkCredentials(ctx context.Context, s *session) error {
 // checkToken reads a form up to its CSRF token. In an upload, the token is the first part.
 func (v *visit) checkToken(want string) error {
 	var sent string
-	if v.r.URL.Path == "/upload" {
-		sent = v.openUpload()
+	if limit, isUpload := uploadLimits[v.r.URL.Path]; isUpload {
+		sent = v.openUpload(limit)
 	} else {
 		v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxFormBytes)
 		if err := v.r.ParseForm(); err != nil {

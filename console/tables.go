@@ -46,7 +46,7 @@ func table(v *visit) {
 		return
 	}
 
-	text := "SELECT * FROM " + sqlName(info.Data.Name) + " LIMIT 10"
+	text := "SELECT " + previewColumns(info.Data) + " FROM " + sqlName(info.Data.Name) + " LIMIT 10"
 	d := data{"Table": info.Data, "SQL": text, "Preview": fetch(v, func(ctx context.Context) (*grid, error) {
 		rows, err := v.lake.SQL(ctx, text)
 		if err != nil {
@@ -69,6 +69,17 @@ func table(v *visit) {
 		d["Partitions"] = fetchRecords(v, "partitions", partitions)
 	}
 	v.render("table", "Tables", d)
+}
+
+// previewColumns returns the select list of a preview, which omits the content of objects.
+func previewColumns(t wire.TableInfo) string {
+	switch {
+	case wire.IsChunks(t.Name):
+		return "content_id, number, last_modified"
+	case wire.IsOfBucket(t.Name, t.Options):
+		return "key, size, last_modified, content_type, etag"
+	}
+	return "*"
 }
 
 // sqlName returns a table's name as SQL.

@@ -23,9 +23,12 @@ import (
 
 const maxUploadBytes = 256 << 20
 
+// uploadLimits has the size limit of each form with a file, by its path.
+var uploadLimits = map[string]int64{"/upload": maxUploadBytes, "/put": maxPutFormBytes}
+
 // openUpload starts to read a multipart form, and returns its first part.
-func (v *visit) openUpload() string {
-	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxUploadBytes)
+func (v *visit) openUpload(limit int64) string {
+	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, limit)
 	parts, err := v.r.MultipartReader()
 	if err != nil {
 		return ""

@@ -59,14 +59,19 @@ func accessPairs(a wire.Access) []pair {
 
 // unlessRestricted makes a column of statistics null for the tables of which the caller may not read all.
 func unlessRestricted(tables []wire.TableInfo, c column) column {
-	valid := make([]byte, bitutil.BytesForBits(int64(len(tables))))
-	for i, t := range tables {
-		bitutil.SetBitTo(valid, i, !t.Restricted)
+	return nullWhere(tables, func(t wire.TableInfo) bool { return t.Restricted }, c)
+}
+
+// nullWhere makes a column without nulls null in some of its rows.
+func nullWhere[R any](rows []R, isNull func(R) bool, c column) column {
+	valid := make([]byte, bitutil.BytesForBits(int64(len(rows))))
+	for i, r := range rows {
+		bitutil.SetBitTo(valid, i, !isNull(r))
 	}
 	for _, a := range []*arrow.Array{&c.values, &c.display} {
 		if *a != nil {
 			buffers := append([]*memory.Buffer{memory.NewBufferBytes(valid)}, (*a).Data().Buffers()[1:]...)
-			*a = array.MakeFromData(array.NewData((*a).DataType(), len(tables), buffers, nil, len(tables)-bitutil.CountSetBits(valid, 0, len(tables)), 0))
+			*a = array.MakeFromData(array.NewData((*a).DataType(), len(rows), buffers, nil, len(rows)-bitutil.CountSetBits(valid, 0, len(rows)), 0))
 		}
 	}
 	return c

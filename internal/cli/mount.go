@@ -40,6 +40,7 @@ func mountCommand(conn *connection, out *output) *cobra.Command {
   DIR/.ndjson/TABLE/…/part-….ndjson      the same rows as NDJSON
   DIR/.arrow/TABLE/…/part-….arrow        the same rows as Arrow IPC
   DIR/.at/VERSION/… and DIR/.at/TIME/…   earlier versions (time travel)
+  DIR/.buckets/BUCKET/KEY                the objects of buckets
   DIR/.status                            the status of the mount
 
 With --ingest, each file written to the drop box DIR/.ingest/TABLE/ is loaded into
@@ -88,6 +89,7 @@ func serveMount(ctx context.Context, conn *connection, term *terminal, dir strin
 	opts.Logger = slog.New(slog.NewTextHandler(term.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	err := conn.withClient(ctx, func(n *client.Client) error {
 		opts.Addr = n.Addr()
+		opts.Buckets = n
 		if ingest {
 			opts.Ingest = n
 		}

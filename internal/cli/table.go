@@ -150,6 +150,9 @@ func kindOf(info wire.TableInfo) string {
 	if info.View != nil {
 		return "view"
 	}
+	if wire.IsOfBucket(info.Name, info.Options) {
+		return "bucket"
+	}
 	return "table"
 }
 

@@ -149,13 +149,48 @@ async function runsSQL(page) {
   await page.waitForSelector("#result td:text-is('703')");
 }
 
+async function browsesBucket(page) {
+  const name = "<img src=x onerror=alert(1)>.html", content = "<script>alert(1)</script>" + "x".repeat(3 << 20);
+  const upload = async (folder, name, mimeType, text) => {
+    await page.fill("[name=folder]", folder);
+    await page.setInputFiles("#file", { name, mimeType, buffer: Buffer.from(text) });
+    await page.getByRole("link", { name, exact: true }).waitFor();
+  };
+  await page.click("nav >> text=Buckets");
+  await page.fill("#name", "photos");
+  await page.click("#create button");
+  await upload("2026", "cat.jpg", "image/jpeg", "meow");
+  await upload("drafts", name, "text/html", content);
+  await page.getByRole("link", { name, exact: true }).click();
+  await page.waitForSelector("#object:has-text('text/html')");
+  assert.equal(await page.locator("main script, main img").count(), 0);
+  await page.click("summary");
+  await check(page, "object");
+  const [download] = await Promise.all([page.waitForEvent("download"), page.click("text=Download")]);
+  assert(fs.readFileSync(await download.path(), "utf8") === content);
+
+  const object = page.url();
+  await page.click("h1 >> text=2026/");
+  await page.waitForSelector("#objects >> text=drafts/");
+  await check(page, "bucket");
+  await runCommands(page);
+  await page.goto(object);
+  await page.click("summary");
+  await page.click("#delete button");
+  await page.waitForSelector("text=There are no objects here");
+  await page.click("nav >> text=Buckets");
+  await page.waitForSelector("#buckets td:text-is('1')");
+  await check(page, "buckets");
+  await runCommands(page, "create");
+}
+
 async function worksByKeyboard(page) {
   const focused = () => page.evaluate(() => {
     const e = document.activeElement;
     return getComputedStyle(e).outlineStyle !== "none" && e.getBoundingClientRect().top >= 0 ? e.textContent.trim() : "invisible focus";
   });
   await page.goto(new URL("/tables", page.url()).href);
-  for (const want of ["Skip to content", "Tarn", "Overview", "Cluster", "Tables", "SQL", "Activity", "Streams", "Access", "Log out"]) {
+  for (const want of ["Skip to content", "Tarn", "Overview", "Cluster", "Tables", "Buckets", "SQL", "Activity", "Streams", "Access", "Log out"]) {
     await page.keyboard.press("Tab");
     assert.equal(await focused(), want);
   }
@@ -181,11 +216,12 @@ async function limitsReader(browser) {
   assert.match(await run(reader, "SELECT count(*) FROM orders", "Run"), /1590/);
   const multipart = { csrf: await reader.inputValue("header [name=csrf]"), file: { name: "a.csv", mimeType: "text/csv", buffer: Buffer.from("n\n1") } };
   assert.equal((await reader.request.post(new URL("/upload", reader.url()).href, { multipart })).status(), 403);
-  for (const tab of ["Overview", "Cluster", "Tables", "Activity"]) {
+  assert.equal((await reader.request.post(new URL("/put?bucket=photos", reader.url()).href, { multipart })).status(), 403);
+  for (const tab of ["Overview", "Cluster", "Tables", "Buckets", "Activity"]) {
     await reader.click("nav >> text=" + tab);
     await reader.waitForSelector(`h1:text-is('${tab}')`);
     await reader.waitForSelector("[data-deferred] > a", { state: "detached" });
-    assert.deepEqual(await reader.locator("div.error, #audit, #drop").allInnerTexts(), []);
+    assert.deepEqual(await reader.locator("div.error, #audit, #drop, #create").allInnerTexts(), []);
   }
   return reader;
 }
@@ -310,7 +346,7 @@ async function survivesFailures(browser, page) {
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium" });
   const page = await login(browser);
 
-  for (const step of [loadsFile, showsTables, escapesNames, runsSQL, worksByKeyboard]) await step(page);
+  for (const step of [loadsFile, showsTables, escapesNames, runsSQL, browsesBucket, worksByKeyboard]) await step(page);
   const reader = await limitsReader(browser);
   await cancelsQuery(page, reader);
   await endsRevokedSession(reader);
