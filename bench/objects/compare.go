@@ -29,7 +29,7 @@ func workloads() []workload {
 	return []workload{
 		{"PUT, 4 KiB", *small, func(ctx context.Context, s *server, i int) error { return s.put(ctx, "small", i, 4<<10) }, 0.5, ""},
 		{"GET, 4 KiB", *small, func(ctx context.Context, s *server, i int) error { return s.get(ctx, "small", i*7919%*small, 4<<10) }, 1.5, ""},
-		{"listing of 1,000 keys", 2 * clients, func(_ context.Context, s *server, _ int) error { return s.list("small") }, 1, ""},
+		{"listing of 1,000 keys", 4 * clients, func(_ context.Context, s *server, _ int) error { return s.list("small") }, 1, ""},
 		{"PUT, 64 MiB", *large, func(ctx context.Context, s *server, i int) error { return s.put(ctx, "large", i, 64<<20) }, 1.5, "MinIO"},
 		{"GET, 64 MiB", *large, func(ctx context.Context, s *server, i int) error { return s.get(ctx, "large", i, 64<<20) }, 1.5, "MinIO"},
 	}
@@ -56,7 +56,7 @@ func compare(ctx context.Context, selected *regexp.Regexp) error {
 		for _, c := range all {
 			fmt.Printf(" %.2f |", c.millis[i])
 		}
-		fmt.Printf(" %s |\n", w.judge(all, i))
+		fmt.Printf(" %s |\n", w.evaluate(all, i))
 	}
 	return nil
 }
@@ -74,8 +74,8 @@ func (c *contender) run(ctx context.Context, s *server) error {
 	return nil
 }
 
-// judge returns the cells with the ratio and the target of workload number i. They are empty unless Tarn and the peer have run.
-func (w workload) judge(all []*contender, i int) string {
+// evaluate returns the cells with the ratio and the target of workload number i. They are empty unless Tarn and the peer have run.
+func (w workload) evaluate(all []*contender, i int) string {
 	var best *contender
 	for _, c := range all[1:] {
 		if c.name == w.versus || w.versus == "" && (best == nil || c.millis[i] < best.millis[i]) {

@@ -42,7 +42,8 @@ func (s *server) get(ctx context.Context, prefix string, i int, size int64) erro
 		return err
 	}
 	defer body.Close()
-	got, want := crc32.NewIEEE(), crc32.NewIEEE()
+	got := crc32.NewIEEE()
+	want := crc32.NewIEEE()
 	buffer := make([]byte, min(size, 256<<10))
 	_, _ = io.CopyBuffer(want, content(i, size), buffer) // it cannot fail
 	if _, err := io.CopyBuffer(got, body, buffer); err != nil || got.Sum32() != want.Sum32() {

@@ -62,7 +62,8 @@ func (s *server) fill(ctx context.Context, first, end int) error {
 
 // awaitExpiry waits until the disks have not shrunk for longer than the interval between expiries.
 func (s *server) awaitExpiry() {
-	for least, since := s.diskBytes("*"), time.Now(); time.Since(since) < 70*time.Second; time.Sleep(time.Second) {
+	least := s.diskBytes("*")
+	for since := time.Now(); time.Since(since) < 70*time.Second; time.Sleep(time.Second) {
 		if now := s.diskBytes("*"); now < least-least/100 {
 			least = now
 			since = time.Now()

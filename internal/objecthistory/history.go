@@ -61,7 +61,9 @@ type Answer struct {
 var model = porcupine.Model{
 	Init: func() any { return State{} },
 	Step: func(state, input, output any) (bool, any) {
-		s, call, answer := state.(State), input.(Call), output.(Answer)
+		s := state.(State)
+		call := input.(Call)
+		answer := output.(Answer)
 		i := slices.Index(keys[:], call.Key)
 		switch c := call.Change; {
 		case i < 0:

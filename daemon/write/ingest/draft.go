@@ -63,7 +63,7 @@ const draftTimeout = 30 * time.Second
 // fault.OutcomeUnknown nothing was committed, and the caller must discard its drafts. due is the earliest time for the writer's next commit.
 func (g *Ingester) CommitDrafts(drafts []*catalog.CommitSegments, move catalog.MovePosition, by []audit.Caller) (due time.Time, _ error) {
 	all := &catalog.Transaction{Changes: []catalog.Command{{Change: &move}}}
-	files, backlog := 0, 0
+	var files, backlog int
 	for _, draft := range drafts {
 		all.Changes = append(all.Changes, catalog.Command{Change: draft})
 		files += len(draft.Stripes)
