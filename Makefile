@@ -152,7 +152,12 @@ bench-streams: build java-tools bin/jars/kafka.installed ## producers beside Apa
 
 test-s3: bin/versitygw ## vaults in a bucket of a real S3 server, which it builds, with faults of the network
 	TARN_S3_SERVER=$(CURDIR)/bin/versitygw $(GO) test -count=1 $(SHORT) ./tiering/vault/...
-	TARN_S3_SERVER=$(CURDIR)/bin/versitygw $(GO) test -count=1 -run "^TestBucketVault$$" ./daemon
+	TARN_S3_SERVER=$(CURDIR)/bin/versitygw $(GO) test -count=1 -run "^(TestBucketVault|TestCopyWithRemote)$$" ./daemon
+
+.PHONY: test-copy
+test-copy: deps build bin/objects/bin/minio ## a COPY of 50,000 objects from a bucket and from MinIO, which it installs, with two kills; OBJECTS=n changes the size
+	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_MINIO=$(CURDIR)/bin/objects/bin/minio TARN_COPY_OBJECTS=$(or $(OBJECTS),50000) \
+	  $(GO) test -timeout 60m -count=1 -v -run '^TestCopyLoadsEachObjectOnce$$' ./...
 
 bin/versitygw: test/s3/go.mod
 	cd test/s3 && $(GO) build -o $(CURDIR)/$@ github.com/versity/versitygw/cmd/versitygw

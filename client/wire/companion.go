@@ -7,6 +7,7 @@ const (
 	LogSuffix     = "$log"     // the records of a typed topic; see TopicFields
 	RejectsSuffix = "$rejects" // its records that did not become rows; see RejectFields
 	FeedSuffix    = "$changes" // the change feed; see FeedFields
+	FilesSuffix   = "$files"   // the objects that COPY has loaded; see FileFields
 
 	VersionsSuffix = "$versions" // the noncurrent versions and the delete markers of a bucket; see ObjectFields
 	UploadsSuffix  = "$uploads"  // its multipart uploads
@@ -21,7 +22,7 @@ func SplitCompanion(name string) (parent, suffix string) {
 		return name, ""
 	}
 	switch name[at:] {
-	case LogSuffix, RejectsSuffix, FeedSuffix, VersionsSuffix, UploadsSuffix, PartsSuffix, ChunksSuffix:
+	case LogSuffix, RejectsSuffix, FeedSuffix, FilesSuffix, VersionsSuffix, UploadsSuffix, PartsSuffix, ChunksSuffix:
 		return name[:at], name[at:]
 	}
 	return name, ""
@@ -36,7 +37,7 @@ func IsCompanion(name string) bool {
 // IsFeed reports whether name is a change feed name.
 func IsFeed(name string) bool { return strings.HasSuffix(name, FeedSuffix) }
 
-// HasRawRecords reports whether name is a companion of a typed topic or a bucket. Policies and masks cannot filter its rows.
+// HasRawRecords reports whether name is a load history, or a companion of a typed topic or a bucket. Policies and masks cannot filter its rows.
 func HasRawRecords(name string) bool { return IsCompanion(name) && !IsFeed(name) }
 
 // IsChunks reports whether name is the name of a bucket's chunks.

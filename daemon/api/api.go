@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/jobs/backup"
 	"github.com/tarnlake/tarn/daemon/query/scan"
@@ -115,6 +116,7 @@ func New(c Config) *Server {
 	c.Metrics.MustRegister(q.streams.gauges()...)
 	tx := newTransactions(e)
 	t := &tables{engine: e, queries: q, fallback: sqld, memoryLimit: c.MemoryLimit}
+	q.external = &external.Service{Lake: q.streams.topics.Lake, Buckets: q.buckets, Tables: loadedTables{t}, Limits: q.scanOptions}
 	st := &statements{
 		engine: e, transactions: tx, tables: t, queries: q, archiver: c.Archiver, memory: memory, meters: c.Meters, metrics: counters,
 		sending: sending, checkLogSpace: c.CheckLogSpace,
@@ -126,7 +128,7 @@ func New(c Config) *Server {
 	h := handlers{}
 	handle(h, wire.ActionConsoleLink, c.ConsoleLink)
 	logins := &Logins{tokens: &tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers}, client: openid.New()}
-	for _, part := range append(adminParts(c, q.auditor), logins, t, q, q.streams, b, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c, q.auditor), logins, t, q, q.streams, remotes{q.external}, b, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
 	q.system = newSystem(c, h, q, live, memory)
@@ -213,9 +215,10 @@ func (s *Server) DeleteUnheld(ctx context.Context, table string, where *expr.Exp
 	return err
 }
 
-// Jobs returns the background jobs that write the stored system tables, fill typed topics and change feeds, and call webhooks.
+// Jobs returns the background jobs that write the stored system tables, fill typed topics and change feeds, call webhooks, and load files.
 func (s *Server) Jobs() []job.Job {
-	return slices.Concat(s.service.activities.recorder.jobs(), s.service.queries.auditor.jobs(), s.service.queries.streams.jobs())
+	q := s.service.queries
+	return slices.Concat(s.service.activities.recorder.jobs(), q.auditor.jobs(), q.streams.jobs(), []job.Job{q.external.Job()})
 }
 
 // Refused implements auth.Guard.Refused.

@@ -63,6 +63,9 @@ func (s *service) GetFlightInfo(ctx context.Context, d *flight.FlightDescriptor)
 // ticketFor returns a ticket for a statement. The ticket of a write has a new statement id, so the write takes effect only
 // once, however often the ticket is used.
 func (s *service) ticketFor(p prepared) ([]byte, error) {
+	if p.files != nil {
+		return json.Marshal(wire.Ticket{Query: *p.Query})
+	}
 	if p.Query != nil && p.Refusal == nil && p.Explain == nil {
 		s.queries.engine.InUse.Begin(p.plan.Version())(true)
 		const maxWithSource = 64 << 10
@@ -120,6 +123,8 @@ func (s *service) schemaOf(ctx context.Context, p prepared) ([]byte, error) {
 		return s.queries.fallback.schema(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
 	case p.Explain != nil:
 		return flight.SerializeSchema(explainSchema, memory.DefaultAllocator), nil
+	case p.files != nil:
+		return flight.SerializeSchema(p.files.Schema, memory.DefaultAllocator), nil
 	case p.result != nil:
 		return flight.SerializeSchema(p.result.Schema(), memory.DefaultAllocator), nil
 	}
@@ -190,6 +195,8 @@ func (s *service) execute(ctx context.Context, cancel context.CancelCauseFunc, p
 		return s.queries.fallback.query(ctx, cancel, wire.Forwarded{Statement: p.Source}, p.Refusal, stream)
 	case p.Explain != nil:
 		return s.queries.sendExplain(ctx, p, stream)
+	case p.files != nil:
+		return s.queries.sendFiles(ctx, cancel, p.files, stream)
 	case p.result != nil:
 		return s.queries.sending.sendResult(ctx, stream, p.result.Schema(), p.result)
 	}

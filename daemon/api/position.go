@@ -32,12 +32,17 @@ func (s *positions) movePosition(ctx context.Context, req wire.MovePosition) (wi
 }
 
 func (s *positions) move(ctx context.Context, req wire.MovePosition) error {
-	t, err := resolve(ctx, s.catalog, req.Table, expr.At{}, access.Write)
+	need := access.Write
+	dropsHistory := req.Name == catalog.FilesPosition && req.To == ""
+	if dropsHistory {
+		need = access.Alter
+	}
+	t, err := resolve(ctx, s.catalog, req.Table, expr.At{}, need)
 	if err == nil {
 		err = t.CheckNotTopic("moving a position")
 	}
-	if err == nil && catalog.IsOwnPosition(req.Name) {
-		err = fault.Errorf(fault.InvalidArgument, "position %q: names that begin with $ are reserved for change feeds and topics", req.Name)
+	if err == nil && catalog.IsOwnPosition(req.Name) && !dropsHistory {
+		err = fault.Errorf(fault.InvalidArgument, "position %q: names that begin with $ are reserved for change feeds, topics and COPY", req.Name)
 	}
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
@@ -40,6 +41,7 @@ type queries struct {
 	system      *system
 	streams     *streams
 	buckets     *bucket.Service
+	external    *external.Service
 	auditor     *auditor
 	revocations revocations
 	filtered    *filtered.Service

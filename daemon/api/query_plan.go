@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
@@ -134,11 +135,12 @@ func (s *queries) awaitPlanning(ctx context.Context, size int) (done func(), err
 	return turn.Close, nil
 }
 
-// prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change, result or Refusal is set.
+// prepared is a parsed statement, with its plan if the node's engine runs it. Otherwise Change, result, files or Refusal is set.
 type prepared struct {
 	*sql.Statement
 	plan   *scan.Plan
 	result arrow.RecordBatch // of Show, or of a UNION ALL
+	files  *external.Scan    // instead of plan, for a query of a URL
 	pinned *expr.Query       // Query at the version that plan reads
 
 	isGenerated bool       // its rows go to a write, not to the client
@@ -164,6 +166,10 @@ func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Stat
 			p.Refusal = err
 			return p, nil
 		}
+	}
+	if err == nil && p.Query != nil && !p.Query.SQL && wire.IsURL(p.Query.Table) {
+		p.files, err = s.external.Plan(ctx, p.Query)
+		return p, err
 	}
 	if err == nil && p.Query != nil {
 		if p.Explain != nil && !p.Explain.Analyze {

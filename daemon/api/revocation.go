@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -111,7 +113,7 @@ func sourceNames(p prepared, c cached) (names []string) {
 		return []string{p.Query.Table}
 	case p.Refusal != nil || p.Change != nil && p.Change.Returning != nil:
 		for _, t := range syntax.First(p.Source.SQL).Tables() {
-			names = append(names, wire.JoinName(t.Schema, t.Name))
+			names = append(names, cmp.Or(external.TableOf(t.Name), wire.JoinName(t.Schema, t.Name)))
 		}
 	}
 	return names

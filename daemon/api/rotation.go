@@ -165,6 +165,11 @@ func exposedSecrets(view *catalog.State) (all []wire.ExposedSecret) {
 			})
 		}
 	}
+	for _, r := range view.External.Remotes {
+		if r.KeyID != "" {
+			all = append(all, wire.ExposedSecret{Secret: "the secret key of remote " + r.Name, Replace: "revoke it at the provider, and store a new one: tarn remote set " + r.Name})
+		}
+	}
 	return all
 }
 

@@ -92,7 +92,7 @@ func (s *statements) change(parsed *sql.Statement, watchResult func() error, str
 	if isReplay := isKnown && sent.Waited > 0; isReplay || !node.DryRun && replica.TransactionOf(ctx) == nil {
 		activity.Of(ctx).SetCommitted(isReplay)
 	}
-	if receipt != nil && !receipt.Duplicate {
+	if isExport := c.Copy != nil && c.Copy.Query != ""; receipt != nil && !receipt.Duplicate && !isExport {
 		s.metrics.committed(receipt.Rows)
 	}
 	end() // the client may leave the result unread
@@ -130,7 +130,7 @@ func (s *statements) register(h handlers) {
 // runner returns the executor for a call's SQL statement.
 func (s *statements) runner(ctx context.Context) *statement.Node {
 	return &statement.Node{
-		Ingester: s.engine.Ingester(), Query: s.queries.query, Scan: s.queries.rows,
+		Ingester: s.engine.Ingester(), External: s.queries.external, Query: s.queries.query, Scan: s.queries.rows,
 		Create: s.tables.createTable, CheckCreate: s.tables.checkCreate, Alter: s.tables.alterTable, Drop: s.tables.dropTable,
 		Clone: s.tables.cloneTable, Rollback: s.tables.rollbackTable, Undrop: s.tables.undropTable,
 		CheckView: s.tables.checkView, Atomically: s.atomically,

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"google.golang.org/grpc/metadata"
 )
 
 // atomically runs a statement whose changes take effect together or not at all: under a savepoint of the client's transaction,
@@ -16,9 +15,6 @@ func (s *statements) atomically(ctx context.Context, run func(context.Context) e
 	if err != nil {
 		return err
 	}
-	headers, _ := metadata.FromIncomingContext(ctx)
-	headers = headers.Copy()
-	headers.Delete(wire.StatementHeader)                // the second change would count as a retry of the first
-	headers.Set(wire.ArchivedHeader, wire.ArchivedFail) // a rewrite must not skip rows
-	return s.transactions.open.Run(metadata.NewIncomingContext(ctx, headers), cmp.Or(id, rand.Text()), run)
+	ctx = withArchived(withoutStatementID(ctx), wire.ArchivedFail) // a rewrite must not skip rows
+	return s.transactions.open.Run(ctx, cmp.Or(id, rand.Text()), run)
 }

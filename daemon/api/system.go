@@ -80,6 +80,7 @@ func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.
 		"system.consumer_offsets": computed(systable.ConsumerOffsets, q.streams.offsets),
 		"system.change_feeds":     computed(systable.ChangeFeeds, q.streams.changeFeeds),
 		"system.webhooks":         computed(systable.Webhooks, listed(h, wire.ActionWebhooks, func(l wire.WebhookList) []wire.WebhookInfo { return l.Webhooks })),
+		"system.copy_jobs":        computed(systable.CopyJobs, q.external.Jobs),
 		"system.subjects":         computed(systable.Subjects, func(ctx context.Context) ([]systable.SchemaVersion, error) { return listSubjects(ctx, c) }),
 		"system.partitions":       computed(systable.Partitions, q.partitions),
 		"system.backups":          computed(systable.Backups, func(ctx context.Context) ([]systable.Backup, error) { return listBackups(ctx, c) }),

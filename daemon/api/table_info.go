@@ -15,6 +15,9 @@ import (
 )
 
 func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInfo, error) {
+	if wire.IsURL(req.Name) && req.At == (expr.At{}) {
+		return s.queries.external.Describe(ctx, req.Name)
+	}
 	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Name, req.At)
 	if err != nil {
 		return wire.TableInfo{}, err

@@ -64,6 +64,11 @@ func AsWebhook(ctx context.Context, webhook string, role Role) context.Context {
 	return context.WithValue(ctx, principalKey{}, Principal{Name: "webhook " + webhook, Role: role, ID: "webhook " + string(role) + " " + webhook})
 }
 
+// AsCopyJob returns a context for a run of a copy job, which has the privileges of its creator's credential.
+func AsCopyJob(ctx context.Context, name string, role Role) context.Context {
+	return context.WithValue(ctx, principalKey{}, Principal{Name: name, Role: role, Via: "copy job", ID: "of " + string(role) + " " + name})
+}
+
 // IsDelegated reports whether tarn-sqld makes a call on behalf of a statement. In a cluster, the header alone proves nothing, because any
 // client can send it.
 func IsDelegated(ctx context.Context) bool {

@@ -19,6 +19,7 @@ import (
 //	orders$log       the topic's records
 //	orders$rejects   the records that did not become rows
 //	orders$changes   the change feed
+//	orders$files     the load history, which depends on FilesPosition instead of an option
 //
 // No command alters a companion directly. After each command, syncCompanions derives its name, columns, options and rules from the parent.
 // Otherwise it is an ordinary table, so merges, repair and backups need no special case. See docs/decisions/0231-companion-tables.md.
@@ -37,6 +38,9 @@ func (t *table) companionSuffixes() (suffixes []string) {
 	if t.options.Changes != "" {
 		suffixes = append(suffixes, wire.FeedSuffix)
 	}
+	if t.positions.Contains(FilesPosition) {
+		suffixes = append(suffixes, wire.FilesSuffix)
+	}
 	return suffixes
 }
 
@@ -44,10 +48,12 @@ func (t *table) companionSuffixes() (suffixes []string) {
 type parentChange struct{ old, now *table }
 
 func (c parentChange) affectsCompanions() bool {
-	if c.old.companionSuffixes() == nil && c.now.companionSuffixes() == nil {
+	old := c.old.companionSuffixes()
+	now := c.now.companionSuffixes()
+	if old == nil && now == nil {
 		return false
 	}
-	return c.old == nil || c.now == nil || c.old.name != c.now.name || c.old.rules != c.now.rules ||
+	return !slices.Equal(old, now) || c.old.name != c.now.name || c.old.rules != c.now.rules ||
 		c.old.newest.Schema != c.now.newest.Schema || !reflect.DeepEqual(c.old.options, c.now.options)
 }
 
@@ -220,9 +226,10 @@ func (s *State) endCompanion(change parentChange, c *table) error {
 
 	now, _ := s.TableStore.tables.Get(change.now.id)
 	parent := *now
-	if wire.IsFeed(c.name) {
+	switch _, suffix := wire.SplitCompanion(c.name); suffix {
+	case wire.FeedSuffix:
 		parent.dropPositions(feedPosition)
-	} else {
+	case wire.LogSuffix, wire.RejectsSuffix:
 		parent.dropPositions(AppliedPrefix)
 	}
 	s.TableStore.set(&parent)
@@ -245,6 +252,11 @@ func (t *table) companion(suffix string) (*table, error) {
 	case wire.RejectsSuffix:
 		c.Fields = wire.RejectFields()
 		c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}
+		c.Options.RetainFor = topicRetainFor
+	case wire.FilesSuffix:
+		c.Fields = wire.FileFields()
+		c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}
+		c.Options.PrimaryKey = c.SortBy
 		c.Options.RetainFor = topicRetainFor
 	default:
 		t.bucketCompanion(&c, suffix)
@@ -292,6 +304,10 @@ func (s *State) checkNotCompanion(name, operation string) error {
 	}
 	if slices.Contains(bucketSuffixes, suffix) {
 		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it belongs to a bucket", name, operation).WithHint("change %s instead", parent)
+	}
+	if suffix == wire.FilesSuffix {
+		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is the load history of table %q", name, operation, parent).
+			WithHint("change %s instead; to drop the history: tarn position drop %[1]s '%s'", parent, FilesPosition)
 	}
 	return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is maintained by table %q", name, operation, parent).
 		WithHint("change %s instead; ALTER TABLE %[1]s RESET (topic) or RESET (changes) drops its companion tables", parent)

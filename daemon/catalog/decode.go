@@ -190,6 +190,7 @@ func (d *decoder) takeMeta(m *metaRecord) (err error) {
 	d.s.TableStore.unspilled = m.Unspilled
 	d.s.Vaults.backups = m.Backups
 	d.s.Vaults.schedules = m.Schedules
+	d.s.External = m.External
 	d.s.TableStore.formerFeeds = m.FormerFeeds
 	d.s.manifests, err = d.store.Open(m.Manifests)
 	return errors.Join(err, d.takeRecovery(m.Recovery))

@@ -96,6 +96,7 @@ type metaRecord struct {
 
 	Backups   []NoteBackup         `json:"backups,omitempty"`
 	Schedules []wire.ScheduleState `json:"schedules,omitempty"`
+	External  External             `json:"external,omitzero"`
 
 	FormerFeeds []formerFeed `json:"former_feeds,omitempty"`
 
@@ -271,8 +272,8 @@ func (e *encoder) end() {
 
 func (e *encoder) state(s *State) {
 	meta := metaRecord{
-		s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.Vaults.schedules, s.TableStore.formerFeeds,
-		s.manifests.Listing(), s.TableStore.unspilled,
+		s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.Vaults.schedules, s.External,
+		s.TableStore.formerFeeds, s.manifests.Listing(), s.TableStore.unspilled,
 	}
 	if s.recovery.Number > 0 {
 		meta.Recovery = &s.recovery

@@ -41,7 +41,7 @@ func (t *table) maxPositions() int {
 	return maxPositions
 }
 
-// IsOwnPosition reports whether a position belongs to a change feed or a typed topic, so that no client may move it.
+// IsOwnPosition reports whether a position belongs to a change feed, a typed topic or a load history, so that no client may move it.
 func IsOwnPosition(name string) bool { return strings.HasPrefix(name, "$") }
 
 // dropPositions removes the positions with a prefix from t, a copy of a table.
@@ -70,7 +70,7 @@ func (c *MovePosition) kind() kind {
 
 func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
 	switch {
-	case r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name) || IsOwnPosition(c.Name): // offsets
+	case r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name) || IsOwnPosition(c.Name) && c.Name != FilesPosition: // offsets
 	case c.From == "":
 		return audit.Entry{Change: "position create", Object: r.Table.Name, Detail: c.Name}
 	case c.To == "":
@@ -97,6 +97,9 @@ func (c *MovePosition) applyTo(s *State, t *table) error {
 	current, _ := t.positions.Get(c.Name)
 	if err := cmp.Or(c.check(), c.admit(t, current)); err != nil {
 		return err
+	}
+	if c.To == "" && c.Name == FilesPosition && slices.ContainsFunc(s.External.Jobs, func(j CopyJob) bool { return j.Table == t.id }) {
+		return fault.Errorf(fault.InvalidArgument, "a copy job of table %q needs its load history", t.name).WithState(fault.DependentObjects).WithHint("DROP COPY JOB")
 	}
 	if c.To == "" {
 		edit(&t.positions).Delete(c.Name)
@@ -178,6 +181,9 @@ func (t *table) checkRollbackPositions(to *Snapshot) error {
 	for _, p := range t.positions.Scan {
 		switch {
 		case p.Retain != 0 || p.Index <= to.Commit.Index:
+		case p.Name == FilesPosition:
+			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because COPY has loaded objects since", t.name, to.Version).
+				WithHint("first drop its load history, after which COPY loads all objects again: tarn position drop %s '%s'", t.name, p.Name)
 		case IsOwnPosition(p.Name):
 			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because its topic has received records since", t.name, to.Version).
 				WithHint("clone the version: tarn table clone %s NEW --at %d", t.name, to.Version)

@@ -25,6 +25,7 @@ type State struct {
 	TableStore TableStore
 	Namespace  Namespace
 	Vaults     Vaults
+	External   External
 	Epochs     Epochs
 	Rights     *rights.State   // never nil
 	Registry   *subjects.State // the schema registry; never nil

@@ -107,6 +107,7 @@ func (s *State) Trust() auth.State { return s.trust }
 func (s *State) ForDisks() *State {
 	next := *s
 	next.parts = collections.NewMap[string, parts]() // a recovery cannot complete them
+	next.External = s.External.WithoutSecrets()
 	if s.Vaults.byName.Len() > 0 {
 		next.Vaults.byName = collections.NewMap[string, Vault]()
 		for _, v := range s.Vaults.byName.Values() {

@@ -3,8 +3,8 @@
 //	parsed, err := sql.ParseStatement(wire.Statement{SQL: "INSERT INTO t SELECT …"})
 //	receipt, err := node.Run(ctx, parsed.Change, sent)
 //
-// A statement's query runs like a client query, but its rows go into the table without leaving the node. Each statement is one
-// commit, and is idempotent under its id; see wire.Sent.
+// A statement's query runs like a client query, but its rows go into the table without leaving the node. Each statement but COPY is
+// one commit, and is idempotent under its id; see wire.Sent.
 package statement
 
 import (
@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -30,6 +31,7 @@ import (
 // Node executes one DML or DDL statement. Its fields are callbacks into the server node's catalog, ingester and query engine.
 type Node struct {
 	Ingester *ingest.Ingester
+	External *external.Service
 	Create   func(context.Context, wire.CreateTable) (wire.TableInfo, error)
 	Alter    func(context.Context, wire.AlterTable) (wire.TableInfo, error)
 	Clone    func(context.Context, wire.CloneTable) (wire.TableInfo, error)
@@ -94,7 +96,7 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 		return nil, fault.Errorf(fault.Unsupported, "a dry run is only possible with UPDATE, DELETE, MERGE and TRUNCATE").WithHint("run the query of the statement")
 	}
 
-	if c.Insert != nil || c.Modify != nil || c.Merge != nil || c.Create != nil {
+	if c.Insert != nil || c.Modify != nil || c.Merge != nil || c.Create != nil || c.Copy != nil {
 		if err := n.checkClocks(ctx); err != nil {
 			return nil, err
 		}
@@ -134,6 +136,10 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 		return nil, n.createIndex(ctx, c.Index)
 	case c.Rights != nil:
 		return nil, n.changeRights(ctx, *c.Rights)
+	case c.Copy != nil:
+		return n.copyFiles(ctx, c.Copy)
+	case c.DropCopyJob != nil:
+		return nil, n.dropCopyJob(ctx, c.DropCopyJob)
 	case c.Drop != nil:
 		return nil, n.drop(ctx, c.Drop)
 	}

@@ -17,6 +17,8 @@ type Change struct {
 	Alter       *Alter
 	Index       *Index
 	Drop        *Drop
+	Copy        *Copy
+	DropCopyJob *DropCopyJob
 	Rights      *wire.ChangeRights
 	Transaction string // BEGIN, COMMIT or ROLLBACK
 
@@ -55,6 +57,8 @@ func (p *parser) change() *Change {
 	case !with.IsEmpty():
 		p.syntaxError()
 		return nil
+	case p.accept("COPY"):
+		return ddlParser{p}.copyFiles()
 	case p.accept("TRUNCATE"):
 		return &Change{Modify: p.truncate()}
 	}

@@ -41,6 +41,8 @@ func (p ddlParser) definition() *Change {
 	case p.sees("DROP", "TABLE") || p.sees("DROP", "VIEW"):
 		p.next()
 		c = &Change{Drop: p.dropRelations()}
+	case p.accept("DROP", "COPY", "JOB"):
+		c = &Change{DropCopyJob: p.dropCopyJob()}
 	case p.accept("DROP", "INDEX"):
 		c = p.dropIndex()
 	case p.accept("DROP", "SCHEMA"):

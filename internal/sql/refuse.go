@@ -58,7 +58,7 @@ var instead = map[string]string{
 	"ATTACH":     "a cluster is one database; load files with tarn ingest TABLE FILE",
 	"DETACH":     "a cluster is one database",
 	"CALL":       "stored procedures are not supported: run the query directly",
-	"COPY":       "tarn ingest TABLE FILE loads files, and tarn query --output parquet 'SELECT …' > FILE writes them; psql also has COPY",
+	"COPY":       "COPY takes a URL such as 's3://BUCKET/KEY'. For local files: tarn ingest TABLE FILE, tarn query --output parquet 'SELECT …' > FILE, or \\copy in psql",
 	"DEALLOCATE": "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
 	"EXECUTE":    "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",
 	"PREPARE":    "use query parameters: tarn query --param 7 'SELECT … WHERE id = ?'",

@@ -134,6 +134,10 @@ func (p *parser) from(q *expr.Query) (alias string) {
 		p.fail(Lacks("a subquery in FROM"))
 		return ""
 	}
+	if t := p.at(0); t.kind == str && wire.IsURL(t.text) {
+		p.fail(Lacks("a query of files").WithHint("load them with COPY TABLE FROM 's3://…'"))
+		return ""
+	}
 	in, name := p.qualifiedName()
 	q.Table = wire.JoinName(in, name)
 	p.refuseTableOptions()

@@ -58,6 +58,8 @@ func (r *relations) references(ctx context.Context, s syntax.Statement) (refs []
 		info, found := r.find(name)
 		switch {
 		case t.Database != "":
+		case wire.IsURL(name):
+			refs = append(refs, reference{t, wire.TableInfo{Name: name}, cmp.Or(t.Alias, t.Name)})
 		case found:
 			refs = append(refs, reference{t, info, cmp.Or(t.Alias, t.Name)})
 		case t.TimeTravel != nil:

@@ -50,6 +50,8 @@ func (r *relations) find(name string) (wire.TableInfo, bool) {
 // relationOf returns the name of the relation that a reference reads, and registers the relation if it is new.
 func (r *relations) relationOf(ctx context.Context, ref reference) (string, error) {
 	switch {
+	case wire.IsURL(ref.info.Name):
+		return r.addFiles(ctx, ref)
 	case ref.TimeTravel != nil:
 		return r.addVersion(ctx, ref)
 	case isInformationView(ref.info.Name):

@@ -13,12 +13,15 @@ import (
 // binarySignature starts COPY data in the binary format. 4 bytes of flags and the length of a header extension follow it.
 const binarySignature = "PGCOPY\n\xff\r\n\x00"
 
-// planCopy plans COPY (query) TO STDOUT, COPY table (columns) TO STDOUT and COPY table (columns) FROM STDIN.
+// planCopy plans COPY (query) TO STDOUT, COPY table (columns) TO STDOUT and COPY table (columns) FROM STDIN. The node runs COPY with a URL.
 func (s *session) planCopy(st syntax.Statement, parameters wire.Parameters) (job, error) {
+	if wire.IsURL(st.CopiedFile()) {
+		return s.planChange(st, parameters), nil
+	}
 	subject, rest := cut(st.From(1), "to", "from")
 	isInput := rest.Is(0, "from", "stdin")
 	if len(subject.Tokens) == 0 || !isInput && !rest.Is(0, "to", "stdout") {
-		return job{}, errorf(featureNotSupported, "only COPY … FROM STDIN and COPY … TO STDOUT are supported").
+		return job{}, errorf(featureNotSupported, "COPY supports only STDIN, STDOUT and s3:// URLs").
 			WithHint(`\copy in psql reads and writes files; or load them with "tarn ingest"`)
 	}
 	format, err := parseCopy(rest.From(2), isInput)

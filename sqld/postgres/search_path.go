@@ -25,8 +25,9 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 	if listed >= 0 {
 		path[listed] = temporary
 	}
-	if !wire.IsDefaultSchema(path[0]) {
-		st = catalog.QualifyNew(st, path[0])
+	first := path[0]
+	if !wire.IsDefaultSchema(first) {
+		st = catalog.QualifyNew(st, first)
 	}
 	if listed < 0 {
 		path = slices.Insert(path, 0, temporary)
@@ -53,6 +54,11 @@ func (s *session) resolve(st syntax.Statement) (syntax.Statement, error) {
 		table = strings.ToLower(table)
 		if before, found := places[table]; !found || place < before {
 			places[table] = place
+		}
+	}
+	if st.CopiedFile() != "" && st.Is(2, "from") { // the option CREATE puts a missing table into the first schema
+		if _, found := places[strings.ToLower(st.Tokens[1].Value())]; !found {
+			schemas[strings.ToLower(st.Tokens[1].Value())] = first
 		}
 	}
 	for table, place := range places {

@@ -152,7 +152,7 @@ func changeTag(st syntax.Statement, count string) string {
 	switch name := commandName(st); {
 	case name == "INSERT":
 		return "INSERT 0 " + count
-	case name == "UPDATE" || name == "DELETE" || name == "MERGE":
+	case name == "UPDATE" || name == "DELETE" || name == "MERGE" || name == "COPY":
 		return name + " " + count
 	case name == "CREATE TABLE" && find(st, "as") < find(st, "clone"):
 		return "SELECT " + count
@@ -169,6 +169,9 @@ func commandName(st syntax.Statement) string {
 	case "CREATE", "ALTER", "DROP":
 		if st.Is(1, "default") {
 			return "ALTER DEFAULT PRIVILEGES"
+		}
+		if st.Is(1, "copy") {
+			return verb + " COPY JOB"
 		}
 		kind := 1
 		for slices.Contains([]string{"OR", "REPLACE", "UNIQUE", "UNLOGGED"}, st.Word(kind)) {

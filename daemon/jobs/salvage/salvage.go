@@ -122,7 +122,10 @@ func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool
 		return wire.LoadedRows{}, fault.Errorf(fault.Conflict, "table %q has changed since the recovery, and its later rows could replace newer rows", t.Name).
 			WithHint("load them anyway: tarn recover rows --load --table %s --force", t.Name)
 	}
-	if !force && slices.ContainsFunc(s.view.TableStore.Positions(t.ID), func(p wire.Position) bool { return p.Retain == 0 && !catalog.IsOwnPosition(p.Name) }) {
+	isWriters := func(p wire.Position) bool {
+		return p.Name == catalog.FilesPosition || p.Retain == 0 && !catalog.IsOwnPosition(p.Name)
+	}
+	if !force && slices.ContainsFunc(s.view.TableStore.Positions(t.ID), isWriters) {
 		return wire.LoadedRows{}, fault.Errorf(fault.Conflict, "table %q has a writer's position, and that writer would write the later rows again", t.Name).
 			WithHint("restart the writer; or load them anyway: tarn recover rows --load --table %s --force", t.Name)
 	}

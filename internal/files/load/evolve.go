@@ -13,6 +13,19 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
+// evolveAll evolves an existing table for all files, if Options.Evolve is set.
+func (l *Loader) evolveAll(ctx context.Context) error {
+	if !l.opts.Evolve || l.created != nil {
+		return nil
+	}
+	for _, path := range l.opts.Files {
+		if err := l.evolve(ctx, path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // evolve alters the table so that a file's first rows fit: it adds missing columns and widens column types. After a concurrent
 // schema change it starts over with the new schema.
 func (l *Loader) evolve(ctx context.Context, path string) error {
@@ -110,10 +123,10 @@ func losesSpelling(t arrow.DataType) bool { return !arrow.IsInteger(t.ID()) && t
 func (l *Loader) change(ctx context.Context, path string, changes []wire.AlterTable) error {
 	for _, a := range changes {
 		a.Name = l.opts.Table
-		info, err := l.lake.AlterTable(ctx, a)
+		info, err := l.tables.AlterTable(ctx, a)
 		if fault.IsCode(err, fault.InvalidArgument) && a.Widen != nil && a.Widen.Type != "VARCHAR" { // stored values may not fit a float64
 			a.Widen.Type = "VARCHAR"
-			info, err = l.lake.AlterTable(ctx, a)
+			info, err = l.tables.AlterTable(ctx, a)
 		}
 		if err != nil {
 			return l.changedMeanwhile(ctx, fault.Errorf(fault.FromError(err).Code, "%s: %w", path, err).WithHint("%s", fault.FromError(err).Hint))
@@ -128,7 +141,7 @@ func (l *Loader) change(ctx context.Context, path string, changes []wire.AlterTa
 // changedMeanwhile handles a failed ALTER TABLE: if another client has changed the schema, it reloads the schema and returns
 // nil. Otherwise it returns err.
 func (l *Loader) changedMeanwhile(ctx context.Context, err error) error {
-	info, failed := l.lake.Table(ctx, l.opts.Table, expr.At{})
+	info, failed := l.tables.Table(ctx, l.opts.Table, expr.At{})
 	if failed != nil || info.Schema.ID == l.want.ID {
 		return err
 	}

@@ -86,7 +86,8 @@ type Result struct {
 
 // Loader loads a list of files into a table. It can be run only once.
 type Loader struct {
-	lake    *client.Client
+	lake    *client.Client // nil in Prepared
+	tables  Tables
 	opts    Options
 	result  Result
 	rejects *rejectFile
@@ -103,7 +104,7 @@ func Open(ctx context.Context, lake *client.Client, opts Options) (*Loader, erro
 	opts.Mode = cmp.Or(opts.Mode, wire.ModeAppend)
 	opts.detectEscapes(ctx)
 
-	l := &Loader{lake: lake, opts: opts}
+	l := &Loader{lake: lake, tables: lake, opts: opts}
 	l.rejects = &rejectFile{path: opts.RejectFile, create: func(path string) (*os.File, error) {
 		return pipe.OpenFile(ctx, path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644, func() { opts.waiting(path) })
 	}}
@@ -183,12 +184,8 @@ func (l *Loader) committed(c Commit, files int) {
 
 // loadAll loads the files in order and stops at the first that fails.
 func (l *Loader) loadAll(ctx context.Context) error {
-	if l.opts.Evolve && l.created == nil {
-		for _, path := range l.opts.Files {
-			if err := l.evolve(ctx, path); err != nil {
-				return err
-			}
-		}
+	if err := l.evolveAll(ctx); err != nil {
+		return err
 	}
 	if l.opts.Atomic || l.opts.Mode == wire.ModeReplace && len(l.opts.Files) > 1 {
 		return l.loadTogether(ctx)

@@ -20,6 +20,8 @@ type rejectFile struct {
 	file   *os.File
 	err    error
 
+	instead func(source.Reject) // if not nil, it receives the rows, and there is no file
+
 	of    string          // the file that is being read
 	first []source.Reject // that file's first rejected rows
 }
@@ -34,6 +36,10 @@ func (r *rejectFile) add(path string, x source.Reject) {
 	}
 	if len(r.first) < shownRejects {
 		r.first = append(r.first, x)
+	}
+	if r.instead != nil {
+		r.instead(x)
+		return
 	}
 	if r.err != nil {
 		return

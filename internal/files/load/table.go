@@ -17,7 +17,7 @@ import (
 
 // findOrCreateTable reads the table's schema. With Options.Create it creates a missing table.
 func (l *Loader) findOrCreateTable(ctx context.Context) error {
-	info, err := l.lake.Table(ctx, l.opts.Table, expr.At{})
+	info, err := l.tables.Table(ctx, l.opts.Table, expr.At{})
 	switch {
 	case err == nil && l.opts.Create:
 		err = l.opts.NewTable.agree(info)
@@ -47,12 +47,12 @@ func (l *Loader) createTable(ctx context.Context) (wire.TableInfo, error) {
 		l.notice("the first row was used as the header: %s; use --header=false if it is data", strings.Join(names, ", "))
 	}
 	t := l.opts.NewTable
-	info, err := l.lake.CreateTable(ctx, wire.CreateTable{
+	info, err := l.tables.CreateTable(ctx, wire.CreateTable{
 		Name: l.opts.Table, Fields: fit.schema().Fields, PartitionBy: t.PartitionBy, SortBy: t.SortBy,
 		Options: wire.TableOptions{Profile: t.Profile, Lookup: t.Lookup, Text: t.Text, PrimaryKey: t.PrimaryKey, SequenceBy: l.opts.SequenceBy},
 	})
 	if fault.IsCode(err, fault.TableExists) {
-		info, err = l.lake.Table(ctx, l.opts.Table, expr.At{})
+		info, err = l.tables.Table(ctx, l.opts.Table, expr.At{})
 		if err == nil {
 			err = l.opts.NewTable.agree(info)
 		}
@@ -71,7 +71,7 @@ func (l *Loader) undoCreate(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	return l.lake.DropTableIf(ctx, *l.created)
+	return l.tables.DropTableIf(ctx, *l.created)
 }
 
 // agree checks that the options for a new table (partitioning, sort key, types and so on) match the table that already exists,

@@ -1,7 +1,6 @@
 package source
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -72,7 +71,7 @@ func (s *Source) startCSV(format string, opts Options) error {
 	if err != nil {
 		return s.calledInFile(err)
 	}
-	r.split = newSplitter(newWindow(io.MultiReader(bytes.NewReader(text.sample), s.in.head), maxRowBytes), d)
+	r.split = newSplitter(s.in.windowAfter(text.sample, text.whole), d)
 	r.split.comments = &s.comments
 	r.plain.fields = len(r.columns)
 	s.schema = target

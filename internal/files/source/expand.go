@@ -70,9 +70,9 @@ func walk(dir string) ([]string, error) {
 		switch {
 		case err != nil:
 			return err
-		case path != dir && (hidden(path) || marker(path)) && d.IsDir():
+		case path != dir && IsAuxiliary(path) && d.IsDir():
 			return fs.SkipDir
-		case isFile(path, d) && !hidden(path) && !marker(path):
+		case isFile(path, d) && !IsAuxiliary(path):
 			files = append(files, path)
 		}
 		return nil
@@ -94,6 +94,9 @@ func isFile(path string, d fs.DirEntry) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()
 }
+
+// IsAuxiliary reports whether the load of a directory skips a file or directory, because it is hidden or has no data.
+func IsAuxiliary(path string) bool { return path != "" && (hidden(path) || marker(path)) }
 
 // marker reports whether a file name denotes metadata that a directory load skips, such as _SUCCESS, _delta_log, README or
 // LICENSE.

@@ -32,6 +32,7 @@ type input struct {
 	size    int64          // -1: not known
 	read    atomic.Int64   // bytes taken so far
 	why     string         // reason for the format
+	noSpool bool           // no temporary copy may be written
 	onClose []func() error
 
 	encoding    string // of text that is not UTF-8
@@ -60,6 +61,9 @@ func interruptible(ctx context.Context, r io.Reader) *io.PipeReader {
 }
 
 func openFile(ctx context.Context, path string, opts Options) (*input, error) {
+	if opts.Open != nil {
+		return openGiven(path, opts)
+	}
 	f, err := pipe.Open(ctx, path, opts.waiting)
 	if err != nil && ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -85,6 +89,19 @@ func openFile(ctx context.Context, path string, opts Options) (*input, error) {
 	in.onClose = append(in.onClose, f.Close)
 	in.size = info.Size()
 	in.at = f
+	return in, nil
+}
+
+func openGiven(path string, opts Options) (*input, error) {
+	f, err := opts.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	in := newInput(io.NewSectionReader(f, 0, f.Size()), opts.Name)
+	in.onClose = append(in.onClose, f.Close)
+	in.size = f.Size()
+	in.at = f
+	in.noSpool = true
 	return in, nil
 }
 
@@ -383,6 +400,9 @@ func (in *input) decompressor(packer string) (io.Reader, error) {
 func (in *input) randomAccess() (io.ReaderAt, int64, error) {
 	if in.at != nil {
 		return &countingReaderAt{in.at, &in.read, in.size}, in.size, nil
+	}
+	if in.noSpool {
+		return nil, 0, fault.Errorf(fault.Unsupported, "%s: a compressed Parquet or zip file cannot be read in place", in.name).WithHint("store it uncompressed, or load it with tarn ingest")
 	}
 	f, err := os.CreateTemp("", "tarn-spool-*")
 	if err != nil {

@@ -287,7 +287,7 @@ func (s *Source) startJSON(format string, opts Options) error {
 		r.columns = append(r.columns, newJSONAppender(b, s.spellingOf(target.Fields[i].Name), nil))
 	}
 	r.at = make([]int32, len(r.columns))
-	w := newWindow(io.MultiReader(bytes.NewReader(sample), s.in.head), maxRowBytes)
+	w := s.in.windowAfter(sample, whole)
 	r.scan = &jsonScanner{w: w, lines: lines, arrays: hasArrays(sample), line: 1}
 	s.schema = target
 	s.rows = r

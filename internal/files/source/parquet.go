@@ -59,7 +59,7 @@ func (s *Source) startParquet(opts Options) error {
 	if err != nil {
 		return err
 	}
-	budget := wire.NewBudget(wire.MaxBatchMemory)
+	budget := opts.budget()
 	props := parquet.NewReaderProperties(budget)
 	props.BufferedStreamEnabled = true
 	pf, err := file.NewParquetReader(io.NewSectionReader(at, 0, size), file.WithReadProps(props))

@@ -8,6 +8,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/zeebo/xxh3"
@@ -82,6 +84,23 @@ type Options struct {
 
 	// OnWait, if not nil, is called if the file is a named pipe without a writer.
 	OnWait func(name string)
+
+	// Open, if not nil, opens paths instead of the file system. No temporary copy is then written, so Parquet must not be compressed as a whole.
+	Open func(path string) (File, error)
+
+	// BatchMemory limits the bytes that decoding one batch of a binary file allocates; 0 means wire.MaxBatchMemory.
+	BatchMemory int64
+}
+
+// File is the result of Options.Open.
+type File interface {
+	io.ReaderAt
+	io.Closer
+	Size() int64
+}
+
+func (o Options) budget() *wire.Budget {
+	return wire.NewBudget(cmp.Or(o.BatchMemory, wire.MaxBatchMemory))
 }
 
 func (o Options) waiting() {

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 )
@@ -19,6 +20,15 @@ const windowBytes = 1 << 20
 
 func newWindow(r io.Reader, max int) *window {
 	return &window{r: r, buf: make([]byte, windowBytes), max: max}
+}
+
+// windowAfter returns the window over a sample and the rest of the input. whole means that there is no rest, so a small file needs little memory.
+func (in *input) windowAfter(sample []byte, whole bool) *window {
+	r := io.MultiReader(bytes.NewReader(sample), in.head)
+	if whole && len(sample) < windowBytes {
+		return &window{r: r, buf: make([]byte, len(sample)+1), max: maxRowBytes}
+	}
+	return newWindow(r, maxRowBytes)
 }
 
 // rest returns the buffered bytes that are not consumed yet. They are valid until the next refill.

@@ -28,7 +28,17 @@ func (s Statement) Verb() string {
 }
 
 // IsWrite reports whether the statement changes the lake or controls a transaction.
-func (s Statement) IsWrite() bool { return writes[s.Verb()] }
+func (s Statement) IsWrite() bool { return writes[s.Verb()] || s.CopiedFile() != "" }
+
+// CopiedFile returns the path or URL in COPY … {FROM | TO} '…'. It is "" for STDIN, STDOUT and other statements.
+func (s Statement) CopiedFile() string {
+	for i := 1; s.Is(0, "copy") && i+1 < len(s.Tokens); i = s.Closing(i) + 1 {
+		if (s.Is(i, "from") || s.Is(i, "to")) && s.Tokens[i+1].Kind == Text {
+			return s.Tokens[i+1].Value()
+		}
+	}
+	return ""
+}
 
 // IsQuery reports whether the statement starts like a query, or like the EXPLAIN of one.
 func (s Statement) IsQuery() bool {

@@ -271,7 +271,7 @@ func (f *tableFinder) command(i int) {
 		}
 	case word == "CLONE" && f.isClone(i), word == "RESTORE" && i == 0:
 		c.next = Object
-	case word == "COPY" && i == 0, word == "ON" && c.start == 0 && (f.Is(0, "create", "index") || f.Is(0, "create", "unique", "index")):
+	case word == "COPY" && i == 0, word == "ON" && c.start == 0 && (f.Is(0, "create", "index") || f.Is(0, "create", "unique", "index") || f.Is(0, "drop", "copy")):
 		c.next = Object
 	case word == "TABLE" && (!f.Is(0, "create") || i > 4 || f.Is(i-1, "as")), f.Is(i-2, "show", "create", "view"):
 		c.next = Operand

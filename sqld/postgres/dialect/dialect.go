@@ -33,7 +33,11 @@ type Session struct {
 
 // Translate returns the statement in Tarn's dialect, or an error if it would silently have another meaning there.
 func Translate(st syntax.Statement, s Session) (syntax.Statement, error) {
-	if st.ChangesRights() || st.ShowsRights() { // the node parses them, and DuckDB never sees them
+	if end := st.Closing(1); st.Is(0, "copy") && st.IsSymbol(1, "(") && end > 2 && end < len(st.Tokens) { // its options are not expressions
+		query, err := Translate(syntax.First(st.Until(end).From(2).String()), s)
+		return syntax.First("COPY (" + query.String() + st.From(end).String()), err
+	}
+	if st.ChangesRights() || st.ShowsRights() || st.Is(0, "copy") { // the node parses them, and DuckDB never sees them
 		return rewrite(st, func(e *editor, i int) { qualifiers(e, i, s.Database) })
 	}
 	st, err := Normalize(st, s.Database)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -52,7 +53,7 @@ func open(ctx context.Context, address string, clock clock) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := connect(at, clock)
+	client, err := connect(ctx, at, clock, credentials.New(newKeys()))
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +80,15 @@ func (s *Store) probe() error {
 func (s *Store) Parallel() int { return 16 }
 
 // key returns the name of an object in the bucket.
-func (s *Store) key(name string) string { return path.Join(s.folder, name) }
+func (s *Store) key(name string) string {
+	if s.isRemote() {
+		return name
+	}
+	return path.Join(s.folder, name)
+}
+
+// isRemote reports whether the store belongs to a Remote. A vault always has a folder.
+func (s *Store) isRemote() bool { return s.folder == "" }
 
 // List implements vault.Store.
 func (s *Store) List(folder string) (names []string, err error) {

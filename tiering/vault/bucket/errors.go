@@ -57,6 +57,9 @@ func (s *Store) explain(op, name string, err error) error {
 	if explained(err) {
 		return err
 	}
+	if s.isRemote() {
+		return s.explainRemote(op, name, err)
+	}
 	response := minio.ErrorResponse{}
 	errors.As(err, &response)
 	switch {

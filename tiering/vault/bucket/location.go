@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/url"
@@ -104,16 +105,17 @@ func (at location) server() string {
 	return "http://" + at.endpoint
 }
 
-// connect returns an S3 client with credentials. It sends nothing to the server.
-func connect(at location, clock clock) (*minio.Client, error) {
+// connect returns an S3 client with credentials. It sends nothing to the server. Its idle connections end with ctx.
+func connect(ctx context.Context, at location, clock clock, keys *credentials.Credentials) (*minio.Client, error) {
 	transport, err := minio.DefaultTransport(at.secure)
 	if err != nil {
 		return nil, err
 	}
 	transport.DialContext = clock.dial
 	transport.ResponseHeaderTimeout = 0 // connections have their own idle timeout
+	context.AfterFunc(ctx, transport.CloseIdleConnections)
 	client, err := minio.New(at.endpoint, &minio.Options{
-		Creds:      credentials.New(newKeys()),
+		Creds:      keys,
 		Secure:     at.secure,
 		Region:     at.region,
 		Transport:  transport,

@@ -1,0 +1,173 @@
+package catalog
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/client/credential"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
+)
+
+func init() { register(&NoteFiles{}, &SetCopyJob{}, &DropCopyJob{}, &NoteCopyJob{}) }
+
+// FilesPosition is the position of a table that has a load history, its companion with wire.FilesSuffix. Each commit of COPY moves it, which
+// rules out a rollback past that commit. See docs/decisions/0241-files-in-buckets.md.
+const FilesPosition = "$files"
+
+// NoteFiles creates or moves a table's FilesPosition. It is no compare-and-set, so that concurrent loads of different objects do not conflict.
+type NoteFiles struct {
+	Table TableID `json:"table"`
+	Job   uint64  `json:"job,omitempty"` // the CopyJob that loads the files, which must still exist; 0: none
+}
+
+func (*NoteFiles) kind() kind { return kind{"note_files", transactional} }
+
+func (*NoteFiles) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *NoteFiles) apply(s *State) (Result, error) {
+	if c.Job != 0 && !s.External.HasJob(c.Job) {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "the copy job was dropped or replaced")
+	}
+	move := MovePosition{Table: c.Table, Name: FilesPosition, From: s.TableStore.Position(c.Table, FilesPosition).Value, To: "loaded"}
+	return move.apply(s)
+}
+
+// CopyJob repeats a COPY … FROM. A table has at most one for each URL. The job of a dropped table is idle.
+type CopyJob struct {
+	ID      uint64            `json:"id,omitempty"` // the Raft index of its definition
+	Table   TableID           `json:"table"`
+	URL     string            `json:"url"`
+	Options map[string]string `json:"options,omitempty"`
+	Every   time.Duration     `json:"every"`
+
+	// The name and the role of its creator's credential, whose privileges it has.
+	Name string          `json:"name"`
+	Role credential.Role `json:"role"`
+
+	Failures int       `json:"failures,omitempty"` // in a row
+	Error    string    `json:"error,omitempty"`
+	Updated  time.Time `json:"updated,omitzero"` // of the definition or the state
+}
+
+const maxCopyJobs = 1000
+
+// SetCopyJob adds or replaces a copy job. The proposer has validated its URL and options.
+type SetCopyJob CopyJob
+
+func (*SetCopyJob) kind() kind { return kind{"set_copy_job", routine} }
+
+func (c *SetCopyJob) audit(_ *State, r Result) audit.Entry {
+	return audit.Entry{Change: "copy job create", Object: r.Table.Name, Detail: c.URL + " every " + span.Text(c.Every)}
+}
+
+func (c *SetCopyJob) apply(s *State) (Result, error) {
+	t, err := s.TableByID(c.Table)
+	if err == nil {
+		err = s.checkManages(t.Name)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+
+	s.External.removeJobs(func(j CopyJob) bool {
+		return j.Table == c.Table && j.URL == c.URL || s.TableStore.tableEvenDropped(j.Table) == nil
+	})
+	if len(s.External.Jobs) >= maxCopyJobs {
+		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d copy jobs", maxCopyJobs).WithHint("SELECT * FROM system.copy_jobs")
+	}
+	job := CopyJob(*c)
+	job.ID = s.index
+	job.Updated = s.time
+	s.External.Jobs = append(s.External.Jobs, job)
+	return Result{Table: t}, nil
+}
+
+// DropCopyJob removes a copy job. The load history stays.
+type DropCopyJob struct {
+	Table    string `json:"table"`
+	URL      string `json:"url"`
+	IfExists bool   `json:"if_exists,omitempty"`
+}
+
+func (*DropCopyJob) kind() kind { return kind{"drop_copy_job", routine | onFullDisk} }
+
+func (c *DropCopyJob) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "copy job drop", Object: c.Table, Detail: c.URL}
+}
+
+func (c *DropCopyJob) apply(s *State) (Result, error) {
+	if err := s.checkManages(c.Table); err != nil {
+		return Result{}, err
+	}
+	t, err := s.tableNamed(c.Table)
+	if err != nil {
+		return Result{}, err
+	}
+
+	before := len(s.External.Jobs)
+	s.External.removeJobs(func(j CopyJob) bool { return j.Table == t.id && j.URL == c.URL })
+	if len(s.External.Jobs) == before && !c.IfExists {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "table %q has no copy job for this URL", c.Table).WithState(fault.UndefinedObject).WithHint("SELECT * FROM system.copy_jobs")
+	}
+	return Result{}, nil
+}
+
+// NoteCopyJob records the outcome of a job's run, so that all nodes show it, and the next owner continues the backoff.
+type NoteCopyJob struct {
+	ID    uint64 `json:"id"`
+	Error string `json:"error,omitempty"` // "": success
+}
+
+func (*NoteCopyJob) kind() kind { return kind{"note_copy_job", routine | onFullDisk} }
+
+func (*NoteCopyJob) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *NoteCopyJob) apply(s *State) (Result, error) {
+	i := s.External.job(c.ID)
+	if i < 0 { // dropped during the run
+		return Result{}, nil
+	}
+
+	s.External.Jobs = slices.Clone(s.External.Jobs)
+	job := &s.External.Jobs[i]
+	job.Failures++
+	if c.Error == "" {
+		job.Failures = 0
+	}
+	job.Error = c.Error
+	job.Updated = s.time
+	return Result{}, nil
+}
+
+// HasJob reports whether a copy job exists.
+func (e External) HasJob(id uint64) bool { return e.job(id) >= 0 }
+
+// job returns the index of a copy job, or -1.
+func (e External) job(id uint64) int {
+	return slices.IndexFunc(e.Jobs, func(j CopyJob) bool { return j.ID == id })
+}
+
+func (e *External) removeJobs(match func(CopyJob) bool) {
+	e.Jobs = omit(e.Jobs, match)
+}
+
+// forgetExternalRole removes a role from all remotes. It rejects the removal of a copy job's user, because a later user with that name could
+// have other privileges.
+func (s *State) forgetExternalRole(role string) error {
+	runsAsRole := func(j CopyJob) bool { return string(j.Role) == role }
+	for _, j := range s.External.Jobs {
+		if t, isLive := s.TableStore.tables.Get(j.Table); isLive && runsAsRole(j) {
+			return fault.Errorf(fault.InvalidArgument, "a copy job of table %q runs as role %q", t.name, role).
+				WithState(fault.DependentObjects).WithHint("DROP COPY JOB '%s' ON %s", j.URL, t.name)
+		}
+	}
+	s.External.removeJobs(runsAsRole)
+	s.External.editRemotes(func(r *wire.Remote) {
+		r.Readers = without(r.Readers, role)
+		r.Writers = without(r.Writers, role)
+	})
+	return nil
+}

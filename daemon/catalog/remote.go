@@ -1,0 +1,100 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&SetRemote{}, &RemoveRemote{}) }
+
+// External has the settings for files in buckets. Backups contain none of them. Its JSON is part of the disk format, and its slices are
+// shared, so they are replaced instead of changed.
+type External struct {
+	Remotes []wire.Remote `json:"remotes,omitempty"` // sorted by name
+	Jobs    []CopyJob     `json:"jobs,omitempty"`    // oldest first
+}
+
+const maxRemotes = 100
+
+// SetRemote adds or replaces a remote. The proposer has validated its endpoint.
+type SetRemote wire.Remote
+
+func (*SetRemote) kind() kind { return kind{"set_remote", onFollower | onFullDisk} }
+
+func (c *SetRemote) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "remote set", Object: c.Name, Detail: fmt.Sprintf("%s, readers %v, writers %v", c.Endpoint, c.Readers, c.Writers)}
+}
+
+func (c *SetRemote) apply(s *State) (Result, error) {
+	others := s.External.remotesBut(c.Name)
+	roles := slices.Concat(c.Readers, c.Writers)
+	switch {
+	case checkTableName(c.Name) != nil:
+		return Result{}, fault.Errorf(fault.InvalidArgument, "remote name %.80q: want letters, digits, '_', '-' or '.'", c.Name)
+	case (c.KeyID == "") != (c.Secret == ""):
+		return Result{}, fault.Errorf(fault.InvalidArgument, "remote %q needs both an access key id and a secret key, or neither", c.Name)
+	case len(c.Endpoint+c.Region+c.KeyID+c.Secret+strings.Join(roles, ",")) > 4*maxKeyBytes:
+		return Result{}, fault.Errorf(fault.LimitExceeded, "the definition of remote %q exceeds %d bytes", c.Name, 4*maxKeyBytes)
+	case len(others) >= maxRemotes:
+		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d remotes", maxRemotes).WithHint("tarn remote list")
+	}
+
+	s.External.Remotes = append(others, wire.Remote(*c))
+	slices.SortFunc(s.External.Remotes, func(a, b wire.Remote) int { return cmp.Compare(a.Name, b.Name) })
+	return Result{}, s.Rights.CheckRoles(roles...)
+}
+
+// RemoveRemote removes a remote. Its copy jobs fail until it is added again.
+type RemoveRemote wire.RemoteName
+
+func (*RemoveRemote) kind() kind { return kind{"remove_remote", onFollower | onFullDisk} }
+
+func (c *RemoveRemote) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "remote remove", Object: c.Name}
+}
+
+func (c *RemoveRemote) apply(s *State) (Result, error) {
+	if _, exists := s.External.Remote(c.Name); !exists {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "remote %.80q does not exist", c.Name).WithHint("tarn remote list")
+	}
+	s.External.Remotes = s.External.remotesBut(c.Name)
+	return Result{}, nil
+}
+
+// Remote returns a remote with its secret.
+func (e External) Remote(name string) (_ wire.Remote, exists bool) {
+	for _, r := range e.Remotes {
+		if r.Name == name {
+			return r, true
+		}
+	}
+	return wire.Remote{}, false
+}
+
+func (e External) remotesBut(name string) []wire.Remote {
+	return omit(e.Remotes, func(r wire.Remote) bool { return r.Name == name })
+}
+
+// omit returns a new slice without the matching elements. It is nil instead of empty, as after decoding.
+func omit[T any](all []T, match func(T) bool) []T {
+	return append([]T(nil), slices.DeleteFunc(slices.Clone(all), match)...)
+}
+
+// WithoutSecrets returns a copy of e whose remotes have no secret keys.
+func (e External) WithoutSecrets() External {
+	e.editRemotes(func(r *wire.Remote) { r.Secret = "" })
+	return e
+}
+
+func (e *External) editRemotes(change func(*wire.Remote)) {
+	e.Remotes = slices.Clone(e.Remotes)
+	for i := range e.Remotes {
+		change(&e.Remotes[i])
+	}
+}

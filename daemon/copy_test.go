@@ -1,0 +1,324 @@
+package daemon
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering/vault/s3test"
+)
+
+func gzipText(text string) string {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	orPanic(w.Write([]byte(text)))
+	orPanic(0, w.Close())
+	return b.String()
+}
+
+// firstColumnOfFiles returns the values of the first column of the files at a URL, or the error's code.
+func firstColumnOfFiles(ctx context.Context, c *client.Client, url string) string {
+	var values []string
+	for batch, err := range c.Scan(ctx, &expr.Query{Table: url}) {
+		if err != nil {
+			return fmt.Sprint(fault.FromError(err).Code)
+		}
+		for i := range int(batch.NumRows()) {
+			values = append(values, strings.Clone(batch.Column(0).ValueStr(i)))
+		}
+	}
+	return strings.Join(values, " ")
+}
+
+func TestCopyFrom(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	const from = "COPY t FROM 's3://photos/in/*' "
+	b.put("in/day=1/a.csv", "id,name\n1,a\n2,b\n")
+	b.put("in/day=2/b.ndjson.gz", gzipText(`{"id": 3, "name": "c"}`))
+	b.put("in/day=2/header.csv", "id,name\n")
+	b.put("in/_SUCCESS", "no rows")
+	b.put("inbox/c.csv", "other\n1\n")
+	wantRefusal(t, r.c, from, `table "t" does not exist`)
+	wantSQL(t, r.c, from+"(CREATE)", "3")
+	wantSQL(t, r.c, from+"(CREATE)", "0")
+	wantSQL(t, r.c, "COPY t FROM 's3://photos/in/day=1/a.csv'", "0")
+	wantSQL(t, r.c, "SELECT * FROM t ORDER BY id", "1|a|1;2|b|1;3|c|2")
+
+	b.put("in/day=3/wide.csv", "id,name,x,y\n4,d,1,2\n")
+	wantRefusal(t, r.c, from, "wide.csv")
+	wantSQL(t, r.c, from+"WITH (EVOLVE true)", "1")
+	wantSQL(t, r.c, "SELECT x, y FROM t WHERE id = 4", "1|2")
+
+	r.runAll("ALTER TABLE t ADD PRIMARY KEY (id); ALTER TABLE t ADD CHECK (id < 100)")
+	b.put("in/day=4/bad.csv", "id|name\n5|e\nsix|f\n7|g\n100|h\n8|i\n")
+	wantRefusal(t, r.c, from+"(MAX_REJECTS 1)", "bad.csv: line 5")
+	wantSQL(t, r.c, from+"(MAX_REJECTS 2, DELIMITER '|')", "3")
+	wantSQL(t, r.c, "SELECT url, row_count, reject_count FROM t$files WHERE reject_count > 0", "s3://photos/in/day=4/bad.csv|3|2")
+	if rejects := r.query("SELECT rejects FROM t$files WHERE reject_count > 0")[0]; !strings.Contains(rejects, "six|f") || !strings.Contains(rejects, "100|h") {
+		t.Errorf("the rejects are %s", rejects)
+	}
+
+	b.put("in/day=1/a.csv", "id,name\n1,a\n2,b\n")
+	wantSQL(t, r.c, from, "0")
+	b.put("in/day=1/a.csv", "id,name\n1,new\n")
+	wantRefusal(t, r.c, from, "a.csv was overwritten")
+	wantSQL(t, r.c, from+"(ON_CHANGE skip)", "0")
+	wantRefusal(t, r.c, from+"(ON_CHANGE load)", "key")
+	wantSQL(t, r.c, from+"(ON_CHANGE load, MODE upsert)", "1")
+	wantSQL(t, r.c, from+"(ON_CHANGE load, MODE upsert)", "0")
+	wantSQL(t, r.c, "SELECT name FROM t WHERE id < 3 ORDER BY id", "new;b")
+
+	r.runAll("DELETE FROM t WHERE id = 4; DELETE FROM t$files WHERE url LIKE '%wide.csv'")
+	wantSQL(t, r.c, from, "1")
+}
+
+func TestLoadHistoryFollowsItsTable(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	const from = " FROM 's3://photos/*'"
+	b.put("a.csv", "id\n1\n")
+	r.runAll("CREATE TABLE t (id BIGINT); COPY t" + from + "; ALTER TABLE t RENAME TO u; DROP TABLE u; UNDROP TABLE u")
+	wantSQL(t, r.c, "COPY u"+from, "0")
+	wantRefusal(t, r.c, "INSERT INTO u$files (url) VALUES ('x')", "does not accept this write")
+	wantRefusal(t, r.c, "DROP TABLE u$files", "load history")
+
+	vault := t.TempDir()
+	r.backUpTo(vault)
+	restored := newTestNode(t, 1)
+	orPanic(restored.restore(wire.RestoreBackup{Vault: vault}))
+	wantSQL(t, restored.c, "COPY u"+from, "0")
+	restored.runAll("CREATE OR REPLACE TABLE u (id BIGINT)")
+	wantSQL(t, restored.c, "COPY u"+from, "1")
+
+	const rollback = "RESTORE TABLE u TO VERSION AS OF 1"
+	wantRefusal(t, r.c, rollback, "COPY has loaded objects since")
+	orPanic(0, client.Do(t.Context(), r.c, wire.ActionMovePosition, wire.MovePosition{Table: "u", Name: catalog.FilesPosition, From: "loaded"}))
+	r.runAll(rollback + "; COPY u" + from)
+	wantSQL(t, r.c, "SELECT count(*) FROM u", "1")
+}
+
+func TestCopyRefusals(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	b.put("a.csv", "id,n\n1,2\n3\n4,5,6\n7,8\n")
+	b.put("p.parquet.gz", gzipText("PAR1\x00"))
+	r.runAll("CREATE TABLE t (id BIGINT)")
+	for statement, want := range map[string]string{
+		"COPY t FROM '/etc/passwd'":                                "without an s3:// URL",
+		"COPY t (id) FROM 's3://photos/*'":                         "column list",
+		"COPY t FROM 's3://photos/*' (FREEZE)":                     "does not support the option FREEZE",
+		"COPY t FROM 's3://photos/*' (HEADER, HEADER)":             "repeated",
+		"COPY t FROM 's3://photos/*' (HEADER match)":               "true or false",
+		"COPY t FROM 's3://photos/*' (FORMAT parquet, QUOTE none)": "only for CSV",
+		"COPY t FROM 's3://photos/*' (WATCH '1ms')":                "at least a second",
+		"COPY t FROM 's3://photos/*' WHERE id > 1":                 "syntax error",
+		"COPY t FROM 's3://photos/none/*'":                         "no object matches",
+		"COPY t FROM 's3://photos/p.*'":                            "cannot be read in place",
+		"COPY t FROM 's3://nosuch/*'":                              `bucket "nosuch" does not exist`,
+		"COPY photos.objects FROM 's3://photos/*'":                 "bucket",
+		"COPY u FROM 's3://photos/a.csv' (CREATE, PAD false)":      "a.csv: line",
+		"COPY t TO 's3://photos/*.csv'":                            "without wildcards",
+		"COPY t TO 's3://photos/t'":                                "names no format",
+		"COPY t TO 's3://photos/t.csv' (HEADER false)":             "header",
+		"COPY t TO 's3://photos/t.csv' (PARTITION_BY id)":          "does not support",
+		"COPY (DELETE FROM t) TO 's3://photos/t.csv'":              "expected a query",
+		"SELECT * FROM 's3://photos/*'":                            "needs tarn-sqld",
+		"DROP COPY JOB 's3://photos/*' ON t":                       "no copy job",
+	} {
+		wantRefusal(t, r.c, statement, want)
+	}
+	wantRefusal(t, r.c, "SELECT * FROM u", "u") // the failed load has dropped it
+
+	tx := orPanic(r.c.Begin(t.Context()))
+	if _, err := trySQL(tx.In(t.Context()), r.c, "COPY t FROM 's3://photos/*'"); err == nil || fault.FromError(err).State != "25001" {
+		t.Errorf("in a transaction: %v", err)
+	}
+}
+
+func TestConcurrentCopies(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	r.runAll("CREATE TABLE t (id BIGINT)")
+	var wg sync.WaitGroup
+	for i := range 40 {
+		wg.Go(func() { b.put(fmt.Sprint(i, ".csv"), fmt.Sprint("id\n", i)) })
+	}
+	wg.Wait()
+	for _, pattern := range []string{"*", "*", "1*", "*5.csv"} {
+		wg.Go(func() {
+			if _, err := trySQL(t.Context(), r.c, "COPY t FROM 's3://photos/"+pattern+"'"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	wg.Wait()
+	wantSQL(t, r.c, "SELECT count(*), count(DISTINCT id) FROM t", "40|40")
+}
+
+func TestCopyTo(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	r.runAll("CREATE TABLE t (id BIGINT, name VARCHAR); INSERT INTO t VALUES (1, 'a,\"b'), (2, NULL), (3, '')")
+	for i, name := range []string{"parquet", "csv", "csv.gz", "ndjson.zst", "json", "arrow"} {
+		wantSQL(t, r.c, "COPY t TO 's3://photos/t."+name+"'", "3")
+		wantSQL(t, r.c, fmt.Sprintf("COPY u%d FROM 's3://photos/t.%s' (CREATE)", i, name), "3")
+		wantSQL(t, r.c, fmt.Sprintf("SELECT * FROM u%d ORDER BY id", i), `1|a,"b;2|(null);3|`)
+	}
+	orPanic(r.c.SQL(t.Context(), "COPY (SELECT name, id FROM t WHERE id = ?) TO 's3://photos/t.csv' (NULL 'none', HEADER)", 2))
+	b.wantContent("t.csv", "name,id\nnone,2\n")
+	wantRefusal(t, r.c, "COPY (SELECT CAST(name AS BIGINT) FROM t) TO 's3://photos/t.csv'", "a,")
+	b.wantContent("t.csv", "name,id\nnone,2\n")
+	wantSQL(t, r.c, "COPY (SELECT id FROM t WHERE id > 3) TO 's3://photos/empty' (FORMAT ndjson)", "0")
+	b.wantContent("empty", "")
+}
+
+func TestCopyToInParts(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	content := randomContent(1, 17<<20)
+	b.put("large", content)
+	wantSQL(t, r.c, "COPY (SELECT content AS a, content AS b, content AS c, content AS d FROM photos.objects WHERE key = 'large') TO 's3://photos/out.arrow'", "1")
+	wantSQL(t, r.c, "SELECT count(*) FROM photos.objects WHERE etag LIKE '%-2'", "1")
+	file := orPanic(ipc.NewFileReader(strings.NewReader(b.get("out.arrow", nil))))
+	if orPanic(file.RecordBatch(0)).Column(3).(*array.Binary).ValueString(0) != content {
+		t.Error("the last value differs")
+	}
+}
+
+func (r *testNode) untilAnswer(query, want string) {
+	r.t.Helper()
+	r.until(query+" = "+want, func(*catalog.State) bool { return strings.Join(r.query(query), " ") == want })
+}
+
+func TestCopyJob(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	r.runAll("CREATE TABLE t (id BIGINT); COPY t FROM 's3://photos/in/*' (WATCH '1s'); ALTER TABLE t RENAME TO u")
+	wantSQL(t, r.c, "SELECT table_name, url, options, user_name, state FROM system.copy_jobs", "u|s3://photos/in/*|WATCH '1s'|admin|active")
+	b.put("in/2.csv", "id\n2\n")
+	r.untilAnswer("SELECT count(*) FROM u", "1")
+
+	r.stop()
+	r.start()
+	b.c = r.c
+	b.put("in/1.csv", "id\none\n")
+	r.untilAnswer("SELECT count(*) FROM system.copy_jobs WHERE state = 'retrying' AND error LIKE '%1.csv: line 2%'", "1")
+	b.put("in/1.csv", "id\n1\n")
+	r.untilAnswer("SELECT state FROM system.copy_jobs", "active")
+	wantSQL(t, r.c, "SELECT id FROM u ORDER BY id", "1;2")
+
+	job := r.node.engine.Catalog.View().External.Jobs[0]
+	r.runAll("DROP COPY JOB 's3://photos/in/*' ON u; DROP COPY JOB IF EXISTS 's3://photos/in/*' ON u")
+	wantSQL(t, r.c, "SELECT count(*) FROM system.copy_jobs", "0")
+	if _, err := r.node.engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.NoteFiles{Table: job.Table, Job: job.ID}}); err == nil {
+		t.Error("a run of a dropped job can commit")
+	}
+
+	r.runAll("CREATE USER ana")
+	job.Role = "ana"
+	r.must((*catalog.SetCopyJob)(&job))
+	wantRefusal(t, r.c, "DROP USER ana", "a copy job")
+}
+
+func TestRightsOnFiles(t *testing.T) {
+	c := newTestCluster(t, 1)
+	admin := createBucket(t, c.dial(0), wire.BucketOptions{})
+	admin.put("ana/1.csv", "id\n1\n")
+	admin.put("bob/secret.csv", "id\n2\n")
+	runScript(t, admin.c, `CREATE USER ana; GRANT USAGE ON SCHEMA photos TO ana; CREATE SCHEMA own AUTHORIZATION ana;
+		CREATE TABLE t (id BIGINT); GRANT SELECT ON t TO ana`)
+	ana := c.dialAs(0, "laptop", "ana")
+	wantEqual(t, "without a grant", firstColumnOfFiles(t.Context(), ana, "s3://photos/*"), "TABLE_NOT_FOUND")
+
+	runScript(t, admin.c, "GRANT SELECT, INSERT ON photos.objects TO ana; CREATE POLICY own ON photos.objects USING (key LIKE 'ana/%')")
+	wantEqual(t, "with a policy", firstColumnOfFiles(t.Context(), ana, "s3://photos/*"), "1")
+	wantRefusal(t, ana, "COPY t FROM 's3://photos/*'", "lacks the privilege INSERT")
+	runScript(t, admin.c, "GRANT INSERT ON t TO ana")
+	wantSQL(t, ana, "COPY t FROM 's3://photos/*'", "1")
+	wantRefusal(t, ana, "COPY t FROM 's3://photos/*' (WATCH '1s')", "must be the owner")
+	wantRefusal(t, ana, "COPY t TO 's3://photos/bob/t.csv'", "permission denied")
+	wantSQL(t, ana, "COPY t TO 's3://photos/ana/2.csv'", "1")
+	wantRefusal(t, ana, "COPY t TO 's3://photos/ana/2.csv'", "permission denied")
+	runScript(t, admin.c, "CREATE POLICY few ON t USING (id < 10)")
+	wantRefusal(t, ana, "COPY t FROM 's3://photos/*'", "row policy")
+	wantRefusal(t, ana, "SELECT * FROM t$files", "row policy")
+
+	wantSQL(t, ana, "COPY own.t FROM 's3://photos/*' (CREATE, WATCH '1s')", "2")
+	admin.put("bob/3.csv", "id\n30\n")
+	admin.put("ana/3.csv", "id\n3\n")
+	c.until("the job has loaded the object", func() bool { return orPanic(trySQL(t.Context(), ana, "SELECT count(*) FROM own.t")) != "2" })
+	wantSQL(t, ana, "SELECT id FROM own.t ORDER BY id", "1;1;3")
+	wantSQL(t, ana, "SELECT user_name FROM system.copy_jobs", "ana")
+	wantSQL(t, c.dialAs(0, "viewer", "reader"), "SELECT count(*) FROM system.copy_jobs", "0")
+}
+
+func TestRightsOnRemotes(t *testing.T) {
+	var requests atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer server.Close()
+	c := newTestCluster(t, 1)
+	admin := c.dial(0)
+	runScript(t, admin, "CREATE ROLE etl; CREATE USER ana; CREATE TABLE t (id BIGINT); GRANT SELECT, INSERT ON t TO ana")
+	ana := c.dialAs(0, "laptop", "ana")
+
+	remote := wire.Remote{Name: "old", Endpoint: server.URL, Region: "eu", KeyID: "id", Secret: "the secret", Readers: []string{"etl"}}
+	if err := client.Do(t.Context(), c.dialAs(0, "loader", "writer"), wire.ActionSetRemote, remote); !fault.IsCode(err, fault.PermissionDenied) {
+		t.Errorf("a writer sets a remote: %v", err)
+	}
+	orPanic(0, client.Do(t.Context(), admin, wire.ActionSetRemote, remote))
+	wantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "may not read")
+	wantRefusal(t, admin, "COPY t FROM 's3://data@127.0.0.1/*'", "does not exist")
+	runScript(t, admin, "GRANT etl TO ana")
+	wantRefusal(t, ana, "COPY t TO 's3://data@old/t.csv'", "may not write")
+	wantEqual(t, "requests", requests.Load(), 0)
+	wantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "the remote denies access")
+	runScript(t, admin, "DROP ROLE etl; CREATE ROLE etl; GRANT etl TO ana")
+	wantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "may not read")
+
+	view := c.nodes[0].engine.Catalog.View()
+	listed := orPanic(client.Call(t.Context(), admin, wire.ActionRemotes, wire.None{}))
+	shown := fmt.Sprint(listed, view.ForDisks().External, orPanic(trySQL(t.Context(), admin, "SELECT * FROM system.audit")))
+	if strings.Contains(shown, remote.Secret) || strings.Count(shown, server.URL) != 3 {
+		t.Errorf("the list, the checkpoint and the audit log have %s", shown)
+	}
+}
+
+func TestCopyWithRemote(t *testing.T) {
+	server := s3test.Start(t)
+	r := newTestNode(t, 1)
+	orPanic(0, client.Do(t.Context(), r.c, wire.ActionSetRemote, wire.Remote{Name: "old", Endpoint: server.Endpoint, Region: "us-east-1", KeyID: s3test.AccessKey, Secret: s3test.SecretKey}))
+	r.runAll("CREATE TABLE t (id BIGINT); INSERT INTO t VALUES (1), (2); COPY t TO 's3://tests@old/a b/1+1.parquet'; COPY t TO 's3://tests@old/a b/2.csv.gz'")
+	wantRefusal(t, r.c, "COPY (SELECT id * 9223372036854775807 FROM t) TO 's3://tests@old/a b/3.csv'", "verflow")
+	wantRefusal(t, r.c, "COPY t FROM 's3://nosuch@old/*'", "no bucket")
+	r.stop()
+	r.start()
+
+	var requests atomic.Int64
+	server.Fail(func(*http.Request) s3test.Fault {
+		return map[int64]s3test.Fault{1: s3test.Reset, 3: s3test.Cut, 4: s3test.Busy}[requests.Add(1)]
+	})
+	wantSQL(t, r.c, "COPY u FROM 's3://tests@old/a b/*' (CREATE)", "4")
+	wantSQL(t, r.c, "COPY u FROM 's3://tests@old/a b/*'", "0")
+	wantEqual(t, "in place", firstColumnOfFiles(t.Context(), r.c, "s3://tests@old/**/*.parquet"), "1 2")
+
+	var overwrite sync.Once
+	server.Fail(func(req *http.Request) s3test.Fault {
+		if req.Method == http.MethodGet && strings.HasSuffix(req.URL.Path, ".gz") {
+			overwrite.Do(func() { wantSQL(t, r.c, "COPY u TO 's3://tests@old/a b/2.csv.gz'", "4") })
+		}
+		return s3test.None
+	})
+	wantRefusal(t, r.c, "COPY t FROM 's3://tests@old/a b/*'", "overwritten or deleted while it was read")
+	wantSQL(t, r.c, "COPY t FROM 's3://tests@old/a b/*'", "6")
+}

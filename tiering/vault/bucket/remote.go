@@ -1,0 +1,111 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/tiering/vault"
+)
+
+// Server is an S3 server with explicit credentials. Without KeyID, requests are anonymous.
+type Server struct {
+	Endpoint, Region string
+	KeyID, Secret    string
+}
+
+// Check rejects an invalid endpoint. The error does not quote it, because it may contain a password.
+func (s Server) Check() error {
+	if new(location).setEndpoint(s.Endpoint) != nil {
+		return fault.Errorf(fault.InvalidArgument, "an endpoint must have the form https://HOST:PORT, without credentials or a path")
+	}
+	return nil
+}
+
+// Remote is a bucket with ordinary objects instead of a vault. It never uses the machine's credentials. It is safe for concurrent use.
+type Remote struct{ store *Store }
+
+// Entry is an object in a listing.
+type Entry struct {
+	Key, ETag string
+	Size      int64
+}
+
+// Connect returns a bucket of the server, without sending a request. Its calls and connections end with ctx.
+func (s Server) Connect(ctx context.Context, bucket string) (*Remote, error) {
+	if err := s3utils.CheckValidBucketName(bucket); err != nil {
+		return nil, fault.Errorf(fault.InvalidArgument, "bucket %.80q: %w", bucket, err)
+	}
+	at := location{bucket: bucket, region: s.Region}
+	if err := at.setEndpoint(s.Endpoint); err != nil {
+		return nil, err
+	}
+	client, err := connect(ctx, at, wallClock, credentials.NewStaticV4(s.KeyID, s.Secret, ""))
+	return &Remote{&Store{ctx: ctx, client: minio.Core{Client: client}, location: at, clock: wallClock}}, err
+}
+
+// List returns up to limit objects with a prefix, in the order of their keys, after a key.
+func (r *Remote) List(prefix, after string, limit int) (entries []Entry, _ error) {
+	s := r.store
+	err := s.retry(openPatience, func() error {
+		entries = nil
+		for o := range s.client.ListObjectsIter(s.ctx, s.bucket, minio.ListObjectsOptions{Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: limit}) {
+			entries = append(entries, Entry{o.Key, o.ETag, o.Size})
+			if o.Err != nil || len(entries) == limit {
+				return o.Err
+			}
+		}
+		return s.ctx.Err()
+	})
+	return entries, s.explain("list", prefix, err)
+}
+
+// Open returns the content of a listed object. Reads fail with fault.Conflict if it has been overwritten or deleted.
+func (r *Remote) Open(e Entry) vault.Source {
+	ctx, cancel := context.WithCancel(r.store.ctx)
+	return &source{store: r.store, name: e.Key, etag: e.ETag, size: e.Size, ctx: ctx, close: cancel}
+}
+
+// Put creates or overwrites an object. It ends only with body, so that it can abort the upload after a cancellation.
+func (r *Remote) Put(key, contentType string, body io.Reader) error {
+	s := r.store
+	options := minio.PutObjectOptions{ContentType: contentType, PartSize: partBytes, SendContentMd5: true, DisableContentSha256: true}
+	_, err := s.client.Client.PutObject(context.WithoutCancel(s.ctx), s.bucket, key, &limitedBody{r: body}, -1, options)
+	return s.explain("write", key, reason(err))
+}
+
+// limitedBody fails before the last possible part is full, because the client would complete the upload without the rest.
+type limitedBody struct {
+	r    io.Reader
+	read int64
+}
+
+func (b *limitedBody) Read(p []byte) (int, error) {
+	n, err := b.r.Read(p)
+	b.read += int64(n)
+	if b.read >= maxParts*partBytes {
+		return 0, fault.Errorf(fault.LimitExceeded, "the object would be larger than 160 GB")
+	}
+	return n, err
+}
+
+// explainRemote is explain for a Remote, whose users can change neither the address nor the credentials.
+func (s *Store) explainRemote(op, key string, err error) error {
+	response, _ := errors.AsType[minio.ErrorResponse](err)
+	switch status := response.StatusCode; {
+	case response.Code == minio.NoSuchBucket:
+		return fault.Errorf(fault.TableNotFound, "the remote has no bucket %q", s.bucket)
+	case op == "read" && (status == http.StatusNotFound || status == http.StatusPreconditionFailed):
+		return fault.Errorf(fault.Conflict, "%s was overwritten or deleted while it was read", s.at(key)).WithHint("run the statement again")
+	case status == http.StatusForbidden:
+		return fault.Errorf(fault.PermissionDenied, "%s %s: the remote denies access: %w", op, s.at(key), err).WithHint("an administrator can check its credentials: tarn remote list")
+	case !transient(err):
+		return fault.Errorf(fault.InvalidArgument, "%s %s: the remote rejects the request: %w", op, s.at(key), err)
+	}
+	return fault.Errorf(fault.Unavailable, "%s %s: %w", op, s.at(key), err).WithHint("check that the node reaches the remote, then try again")
+}
