@@ -39,7 +39,7 @@ func newAccessLog(w io.Writer) *slog.Logger {
 	}}))
 }
 
-// logRequest writes a request to the access log. It omits the query string, because in a presigned URL that grants read access.
+// logRequest writes a request to the access log. It omits the query string, because in a presigned URL that grants access.
 func (g *Gateway) logRequest(r *request, start time.Time) {
 	if g.log == nil {
 		return
@@ -47,6 +47,12 @@ func (g *Gateway) logRequest(r *request, start time.Time) {
 	line := []any{
 		"method", r.Method, "path", r.URL.Path, "status", r.w.status, "bytes", r.w.bytes,
 		"user", r.user.Name, "client", r.RemoteAddr, "ms", time.Since(start).Milliseconds(),
+	}
+	if r.operation != "" {
+		line = append(line, "operation", r.operation)
+	}
+	if source := r.Header.Get("X-Amz-Copy-Source"); source != "" {
+		line = append(line, "source", source)
 	}
 	if r.reason != "" {
 		line = append(line, "reason", r.reason)

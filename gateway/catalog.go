@@ -275,7 +275,7 @@ func catalogErrorOf(err error) *catalogError {
 		return e
 	}
 	e := s3.ErrorOf(err)
-	return &catalogError{e.Code.Status, exceptions[e.Code.Status], e.Message}
+	return &catalogError{e.Code.Status, exceptions[e.Code.Status], e.Reason()}
 }
 
 func writeCatalogError(w http.ResponseWriter, err error) {

@@ -1,12 +1,12 @@
-// Package gateway serves a cluster's tables to engines on other machines: as files over S3, and as tables of an Iceberg
-// REST catalog, on one port.
+// Package gateway serves a cluster to other machines, on one port: its buckets over S3, and its tables as files over S3 and as tables
+// of an Iceberg REST catalog.
 //
 //	g, err := gateway.Start(ctx, lake, gateway.Config{Listen: ":9000", CertFile: "cert.pem", KeyFile: "key.pem"})
 //	…
 //	defer g.Close()
 //
-// A gateway is a client of its cluster. It is stateless, so any number of gateways may run behind a load balancer. It is
-// read-only and acts on behalf of a user, whose role the node enforces.
+// A gateway is a client of its cluster. It is stateless, so any number of gateways may run behind a load balancer. It
+// acts on behalf of a user, whose rights the node enforces. Tables are read-only, and so are buckets unless its role is object-gateway.
 //
 //	users.go                          authentication, and the shares of users
 //	bucket.go, parts.go, listing.go   the files of the mount as objects
@@ -37,8 +37,8 @@ import (
 	"github.com/tarnlake/tarn/internal/share"
 )
 
-// Bucket is the name of the only bucket.
-const Bucket = "lake"
+// Bucket is the name of the bucket with the files of tables.
+const Bucket = wire.TablesBucket
 
 // Config has a gateway's options. Only Listen is required.
 type Config struct {
@@ -85,8 +85,8 @@ type Gateway struct {
 	ended    chan error
 }
 
-// Start starts a gateway, which serves until Close. The client lake must have the gateway or admin role, and stay open until
-// then. ctx applies only to startup.
+// Start starts a gateway, which serves until Close. The client lake must have the role gateway, object-gateway or admin, and stay
+// open until then. ctx applies only to startup.
 func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, error) {
 	hello, err := lake.Hello(ctx)
 	if err != nil {
@@ -164,15 +164,16 @@ func (g *Gateway) Close() {
 // request is an HTTP request with its response writer and user.
 type request struct {
 	*http.Request
-	w      *recorder
-	user   wire.User
-	reason string // why it was refused or has failed
-	leave  func() // releases the user's shares
+	w         *recorder
+	user      wire.User
+	operation string // of S3
+	reason    string // why it was refused or has failed
+	leave     func() // releases the user's shares
 }
 
 // ServeHTTP implements http.Handler.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	const readTime, answerTime = time.Minute, 15 * time.Minute // object downloads extend answerTime
+	const readTime, answerTime = time.Minute, 15 * time.Minute // uploads and downloads extend them
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Now().Add(answerTime)) // the server of Start has deadlines
 	if r.ContentLength != 0 {
@@ -185,7 +186,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	err := g.serve(req)
 	if fault.IsCode(err, fault.Unauthenticated) { // a token was just revoked: this user's, or that of a user who shared the load
 		g.users.entries.Clear()
-		err = g.serve(req)
+		if req.isForCatalog() || r.Method == http.MethodGet || r.Method == http.MethodHead { // a write has consumed its body
+			err = g.serve(req)
+		}
 	}
 	if err != nil {
 		g.fail(req, err)
@@ -222,15 +225,25 @@ func (g *Gateway) fail(r *request, err error) {
 	}
 }
 
-func (g *Gateway) serveS3(r *request) (err error) {
-	r.user, err = g.signer(r.Request)
+func (g *Gateway) serveS3(r *request) error {
+	q, err := s3.Parse(r.w, r.Request)
+	if err != nil {
+		return err
+	}
+	r.operation = q.Operation()
+
+	var signature *s3.Signature
+	r.user, signature, err = g.signer(r.Request, "s3")
 	if err == nil {
 		err = g.admit(r)
 	}
 	if err != nil {
 		return err
 	}
-	return s3.Serve(r.w, r.Request, Bucket, &bucket{g.readerFor(r.user)})
+	return q.Serve(s3.Backend{
+		Lake: g.lake, Files: &bucket{g.readerFor(r.user)}, User: r.user, Signature: signature,
+		Endpoint: g.endpoint(r.Request), Now: g.cfg.now(), Patience: whileUnavailable,
+	})
 }
 
 // reader reads the cluster on behalf of a user.
@@ -244,9 +257,11 @@ func (g *Gateway) readerFor(user wire.User) reader { return reader{g, user} }
 // patience is how long a request retries an unavailable cluster, for example during a leader election.
 const patience = 20 * time.Second
 
+var whileUnavailable = retry.Policy{Timeout: patience, Delay: patience / 100}
+
 // patiently repeats a read while the cluster is unavailable, because most engines abort the whole query after a few errors.
 func patiently[T any](ctx context.Context, read func() (T, error)) (result T, err error) {
-	err = retry.Policy{Timeout: patience, Delay: patience / 100}.Do(ctx, func() (bool, error) {
+	err = whileUnavailable.Do(ctx, func() (bool, error) {
 		result, err = read()
 		return fault.IsCode(err, fault.Unavailable), err
 	})

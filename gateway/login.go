@@ -29,11 +29,11 @@ func (g *Gateway) catalogUser(r *http.Request) (user wire.User, err error) {
 	case strings.EqualFold(scheme, "bearer"):
 		user, err = g.identify(r.Context(), wire.Claim{Bearer: cmp.Or(strings.TrimSpace(token), anyone)})
 	default:
-		user, err = g.signer(r)
+		user, _, err = g.signer(r, "")
 	}
 
 	if refusal, is := errors.AsType[*s3.Error](err); is {
-		return user, notAuthorized(refusal.Message)
+		return user, notAuthorized(refusal.Reason())
 	}
 	if user.Table != "" {
 		return user, notAuthorized("temporary credentials for a table's files are not valid for the catalog")
@@ -66,7 +66,7 @@ func (g *Gateway) login(r *request) error {
 
 	session, err := g.sessionFor(r, claim)
 	if refusal, is := errors.AsType[*s3.Error](err); is {
-		return refuse(http.StatusUnauthorized, "invalid_client", refusal.Message)
+		return refuse(http.StatusUnauthorized, "invalid_client", refusal.Reason())
 	}
 	if err != nil {
 		return err

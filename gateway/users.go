@@ -28,28 +28,29 @@ func (g *Gateway) identify(ctx context.Context, claim wire.Claim) (wire.User, er
 	case user.Expired:
 		return wire.User{}, s3.Errorf(s3.ExpiredToken, "%s", user.Refusal)
 	case user.Refusal != "":
-		return wire.User{}, s3.Errorf(s3.InvalidAccessKeyID, "%s", user.Refusal)
+		return wire.User{}, s3.UnknownKey(claim.KeyID, user.Refusal)
 	}
 	return user, nil
 }
 
-// signer returns the user who signed a request. If the cluster has no tokens, it returns the zero User for any request.
-func (g *Gateway) signer(r *http.Request) (wire.User, error) {
+// signer returns the user who signed a request for a service, or for any if service is empty. If the cluster has no tokens, it returns
+// the zero User and no signature for any request.
+func (g *Gateway) signer(r *http.Request, service string) (wire.User, *s3.Signature, error) {
 	if g.cluster.Open {
-		return wire.User{}, nil
+		return wire.User{}, nil, nil
 	}
-	s, err := s3.ParseSignature(r, g.cfg.now())
+	s, err := s3.ParseSignature(r, service, g.cfg.now())
 	if err != nil {
-		return wire.User{}, err
+		return wire.User{}, nil, err
 	}
 	user, err := g.identify(r.Context(), wire.Claim{KeyID: s.KeyID, Session: s.SessionToken, Scope: wire.Scope{Date: s.Date, Region: s.Region, Service: s.Service}})
 	if err == nil {
 		err = s.Verify(r, user.SigningKey)
 	}
 	if err != nil {
-		return wire.User{}, err
+		return wire.User{}, nil, err
 	}
-	return user, nil
+	return user, s, nil
 }
 
 // requestBytes is the memory that a request may hold while its client does not read.

@@ -1,204 +1,225 @@
 package s3
 
 import (
+	"cmp"
 	"encoding/base64"
-	"encoding/xml"
-	"net/http"
-	"net/url"
-	"regexp"
-	"strconv"
+	"slices"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/tarnlake/tarn/client/wire"
 )
 
-const maxKeys = 1000
-
-// Page is one page of a listing. A Bucket offers keys in ascending order until it is Full:
-//
-//	for _, key := range keys {
-//		if page.Offer(key) {
-//			page.Objects = append(page.Objects, infoOf(key))
-//		}
-//	}
-type Page struct {
-	Prefix, Delimiter string
-	After             string // only keys and common prefixes above it are listed
-	Max               int
-
-	// Pin is an opaque value of digits and "@" that the Bucket gets back with the next page, so that it can list the same
-	// snapshot. It is lost if a ListObjects client continues from the last key instead of NextMarker.
-	Pin string
-
-	Objects []Info
-	Full    bool   // there are more keys than fit
-	Last    string // the last key or common prefix
-
-	prefixes []string
-	count    int
+// listing is the response of a listing.
+type listing struct {
+	*document
+	isEscaped bool // encoding-type=url
 }
 
-// Offer proposes a key for the listing page, and reports whether the caller must add its object. It returns false if the page
-// is full, or the key is filtered out or rolled up into a common prefix.
-func (p *Page) Offer(key string) bool {
-	if !strings.HasPrefix(key, p.Prefix) {
-		return false
+// newListing begins a listing, whose element bucketElement names the bucket.
+func (q *Request) newListing(root, bucketElement string) (listing, error) {
+	encoding := q.query.Get("encoding-type")
+	if encoding != "" && encoding != "url" {
+		return listing{}, invalidArgument("encoding-type", encoding, "Invalid Encoding Method specified in Request")
 	}
-	name, common := p.entryOf(key)
-	if name <= p.After || name == p.Last || p.Full {
-		return false
-	}
-	if p.count == p.Max {
-		p.Full = true
-		return false
-	}
-
-	p.count++
-	p.Last = name
-	if common {
-		p.prefixes = append(p.prefixes, name)
-	}
-	return !common
+	l := listing{newDocument(root), encoding != ""}
+	l.text(bucketElement, q.bucket)
+	l.optional("EncodingType", encoding)
+	return l, nil
 }
 
-// Enter reports whether the listing page needs the individual keys below a directory prefix. If the directory is rolled up into
-// a common prefix, Enter lists that prefix itself.
-func (p *Page) Enter(dir string) bool {
-	if p.Full || dir < p.After && !strings.HasPrefix(p.After, dir) {
-		return false
+func (l listing) encoded(key string) string {
+	if l.isEscaped {
+		return escape(key, "/")
 	}
-	if !strings.HasPrefix(dir, p.Prefix) {
-		return strings.HasPrefix(p.Prefix, dir)
-	}
-	if _, common := p.entryOf(dir); common {
-		return p.Offer(dir)
-	}
-	return true
+	return key
 }
 
-// entryOf returns the listing entry for a key: the key itself, or the common prefix that it is rolled up into.
-func (p *Page) entryOf(key string) (name string, common bool) {
-	i := strings.Index(key[len(p.Prefix):], p.Delimiter)
-	if p.Delimiter == "" || i < 0 {
-		return key, false
+// keyListing describes one of the four listings of keys.
+type keyListing struct {
+	root, bucket   string // elements
+	limit, maximum string // the parameter for the size of a page, and its element
+	of, after      string // of wire.ListObjects
+	afterID        *int64
+	isStartAfter   bool // after is a plain key, and no marker of an earlier page
+}
+
+// list reads a page, and returns it with a response that has the elements which all listings share.
+func (q *Request) list(k keyListing) (l listing, page wire.ObjectList, err error) {
+	req := wire.ListObjects{Bucket: q.bucket, Of: k.of, Prefix: q.query.Get("prefix"), Delimiter: q.query.Get("delimiter"), After: k.after, AfterID: k.afterID}
+	req.Limit, err = count(k.limit, q.query.Get(k.limit), wire.MaxListed)
+	if err == nil {
+		l, err = q.newListing(k.root, k.bucket)
 	}
-	return key[:len(p.Prefix)+i+len(p.Delimiter)], true
-}
-
-type listEntry struct {
-	Key, LastModified, ETag string
-	Size                    int64
-	StorageClass            string
-}
-
-type commonPrefix struct{ Prefix string }
-
-type listResult struct {
-	XMLName      xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListBucketResult"`
-	Name, Prefix string
-	Delimiter    string `xml:",omitempty"`
-	EncodingType string `xml:",omitempty"`
-	MaxKeys      int
-	IsTruncated  bool
-
-	Marker     *string // of ListObjects
-	NextMarker string  `xml:",omitempty"`
-
-	KeyCount              *int   // of ListObjectsV2
-	StartAfter            string `xml:",omitempty"`
-	ContinuationToken     string `xml:",omitempty"`
-	NextContinuationToken string `xml:",omitempty"`
-
-	Contents       []listEntry
-	CommonPrefixes []commonPrefix
-}
-
-// serveList answers ListObjects and ListObjectsV2.
-func serveList(w http.ResponseWriter, r *http.Request, name string, b Bucket) error {
-	query := r.URL.Query()
-	p, err := pageOf(query)
-	if err == nil && p.Max > 0 {
-		err = b.List(r.Context(), p)
+	switch {
+	case err != nil:
+	case q.bucket == wire.TablesBucket:
+		page, err = q.listFiles(req, !k.isStartAfter)
+	default:
+		page, err = ask(q, wire.ActionListObjects, req)
 	}
+	if err != nil {
+		return l, page, err
+	}
+
+	const entryBytes = 450 // with a key of usual length
+	l.bytes = slices.Grow(l.bytes, (1+len(page.Objects))*entryBytes)
+	l.text("Prefix", l.encoded(req.Prefix))
+	l.optional("Delimiter", l.encoded(req.Delimiter))
+	l.number(k.maximum, int64(req.Limit))
+	l.flag("IsTruncated", page.IsTruncated)
+	return l, page, nil
+}
+
+// finish adds the common prefixes, and sends the listing.
+func (l listing) finish(q *Request, page wire.ObjectList) error {
+	for _, prefix := range page.Prefixes {
+		l.open("CommonPrefixes")
+		l.text("Prefix", l.encoded(prefix))
+		l.close("CommonPrefixes")
+	}
+	return l.send(q.w)
+}
+
+// object adds the elements that objects and versions share.
+func (l listing) object(o *wire.Object, withOwner bool) {
+	l.text("Key", l.encoded(o.Key))
+	l.time("LastModified", o.Modified)
+	if !o.IsDeleteMarker {
+		l.etag(o.ETag)
+		l.optional("ChecksumAlgorithm", o.Checksum.Algorithm)
+		l.optional("ChecksumType", o.Checksum.Type)
+		l.number("Size", o.Size)
+		l.text("StorageClass", storageClass(o))
+	}
+	if withOwner {
+		l.owner("Owner", account, account)
+	}
+}
+
+func (l listing) contents(page wire.ObjectList, withOwner bool) {
+	for i := range page.Objects {
+		l.open("Contents")
+		l.object(&page.Objects[i], withOwner)
+		l.close("Contents")
+	}
+}
+
+// listObjects answers ListObjects.
+func (q *Request) listObjects() error {
+	marker := q.query.Get("marker")
+	l, page, err := q.list(keyListing{root: "ListBucketResult", bucket: "Name", limit: "max-keys", maximum: "MaxKeys", after: marker})
+	if err != nil {
+		return err
+	}
+	l.text("Marker", l.encoded(marker))
+	if page.IsTruncated {
+		l.text("NextMarker", l.encoded(page.After))
+	}
+	l.contents(page, true)
+	return l.finish(q, page)
+}
+
+// listObjectsV2 answers ListObjectsV2.
+func (q *Request) listObjectsV2() error {
+	if version := q.query.Get("list-type"); version != "2" {
+		return invalidArgument("list-type", version, "Invalid List Type specified in Request")
+	}
+	start, token := q.query.Get("start-after"), q.query.Get("continuation-token")
+	marker, err := base64.RawURLEncoding.DecodeString(token)
+	if err != nil || !utf8.Valid(marker) {
+		return invalidArgument("continuation-token", token, "The continuation token provided is incorrect")
+	}
+	l, page, err := q.list(keyListing{
+		root: "ListBucketResult", bucket: "Name", limit: "max-keys", maximum: "MaxKeys", after: cmp.Or(string(marker), start), isStartAfter: token == "",
+	})
 	if err != nil {
 		return err
 	}
 
-	out := listResult{Name: name, EncodingType: query.Get("encoding-type"), MaxKeys: p.Max, IsTruncated: p.Full}
-	text := func(s string) string {
-		if out.EncodingType == "" {
-			return s
-		}
-		return escape(s, "/")
+	l.number("KeyCount", int64(len(page.Objects)+len(page.Prefixes)))
+	l.optional("StartAfter", l.encoded(start))
+	l.optional("ContinuationToken", token)
+	if page.IsTruncated {
+		l.text("NextContinuationToken", base64.RawURLEncoding.EncodeToString([]byte(page.After)))
 	}
-	out.Prefix = text(p.Prefix)
-	out.Delimiter = text(p.Delimiter)
-	for _, o := range p.Objects {
-		out.Contents = append(out.Contents, listEntry{text(o.Key), stamp(o.Modified), o.quotedETag(), o.Size, o.storageClass()})
-	}
-	for _, prefix := range p.prefixes {
-		out.CommonPrefixes = append(out.CommonPrefixes, commonPrefix{text(prefix)})
-	}
-
-	if !isV2(query) {
-		out.Marker = new(text(query.Get("marker")))
-		if p.Full {
-			out.NextMarker = text(p.marker())
-		}
-		return writeXML(w, out)
-	}
-	out.KeyCount = &p.count
-	out.StartAfter = text(query.Get("start-after"))
-	out.ContinuationToken = query.Get("continuation-token")
-	if p.Full {
-		out.NextContinuationToken = base64.RawURLEncoding.EncodeToString([]byte(p.marker()))
-	}
-	return writeXML(w, out)
+	l.contents(page, strings.EqualFold(q.query.Get("fetch-owner"), "true"))
+	return l.finish(q, page)
 }
 
-// marker returns the pagination marker: the last key plus the listing's snapshot token (Pin). It sorts directly after that key.
-func (p *Page) marker() string {
-	if p.Pin == "" {
-		return p.Last
+// markers adds the markers of a listing of versions or uploads. id is "VersionId" or "UploadId".
+func (l listing) markers(page wire.ObjectList, id, keyMarker, idMarker string) {
+	l.text("KeyMarker", l.encoded(keyMarker))
+	l.text(id+"Marker", idMarker)
+	if page.IsTruncated {
+		l.text("NextKeyMarker", l.encoded(page.After))
 	}
-	return p.Last + "!" + p.Pin
-}
-
-var pinned = regexp.MustCompile(`(?s)^(.*)!([0-9@]{1,40})$`)
-
-// resume sets the page's start key and snapshot token (Pin) from a pagination marker.
-func (p *Page) resume(marker string) {
-	p.After = marker
-	if parts := pinned.FindStringSubmatch(marker); parts != nil {
-		p.After = parts[1]
-		p.Pin = parts[2]
+	if page.IsTruncated && page.AfterID != nil {
+		l.text("Next"+id+"Marker", versionID(*page.AfterID))
 	}
 }
 
-func isV2(query url.Values) bool { return query.Get("list-type") == "2" }
-
-func pageOf(query url.Values) (*Page, error) {
-	p := &Page{Prefix: query.Get("prefix"), Delimiter: query.Get("delimiter"), Max: maxKeys}
-	if encoding := query.Get("encoding-type"); encoding != "" && encoding != "url" {
-		return nil, Errorf(InvalidArgument, "invalid encoding-type %.40q: only url is supported", encoding)
+// listVersions answers ListObjectVersions.
+func (q *Request) listVersions() error {
+	key, id := q.query.Get("key-marker"), q.query.Get("version-id-marker")
+	version, err := parseVersion(id)
+	if err != nil || version != nil && (key == "" || *version == unknownID) {
+		return invalidArgument("version-id-marker", id, "A version-id marker must be a version id, and needs a key marker.")
 	}
-	if text := query.Get("max-keys"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 0 {
-			return nil, Errorf(InvalidArgument, "max-keys %.40q is not a non-negative integer", text)
-		}
-		p.Max = min(n, maxKeys)
-	}
-	if !isV2(query) {
-		p.resume(query.Get("marker"))
-		return p, nil
+	l, page, err := q.list(keyListing{
+		root: "ListVersionsResult", bucket: "Name", limit: "max-keys", maximum: "MaxKeys", of: wire.ListVersions, after: key, afterID: version,
+	})
+	if err != nil {
+		return err
 	}
 
-	p.After = query.Get("start-after")
-	if token := query.Get("continuation-token"); token != "" {
-		text, err := base64.RawURLEncoding.DecodeString(token)
-		p.resume(string(text))
-		if err != nil {
-			return nil, Errorf(InvalidArgument, "the continuation token is not valid")
+	l.markers(page, "VersionId", key, id)
+	for _, o := range page.Objects {
+		element := "Version"
+		if o.IsDeleteMarker {
+			element = "DeleteMarker"
+		}
+		l.open(element)
+		l.object(&o, true)
+		l.text("VersionId", versionID(o.Version))
+		l.flag("IsLatest", o.IsLatest)
+		l.close(element)
+	}
+	return l.finish(q, page)
+}
+
+// listUploads answers ListMultipartUploads.
+func (q *Request) listUploads() error {
+	key, id := q.query.Get("key-marker"), q.query.Get("upload-id-marker")
+	k := keyListing{root: "ListMultipartUploadsResult", bucket: "Bucket", limit: "max-uploads", maximum: "MaxUploads", of: wire.ListUploads, after: key}
+	if key != "" && id != "" {
+		k.afterID = new(parseID(id))
+		if *k.afterID == unknownID {
+			return invalidArgument("upload-id-marker", id, "Invalid uploadId marker")
 		}
 	}
-	return p, nil
+	l, page, err := q.list(k)
+	if err != nil {
+		return err
+	}
+
+	l.markers(page, "UploadId", key, id)
+	for _, o := range page.Objects {
+		l.open("Upload")
+		l.upload(&o)
+		l.time("Initiated", o.Modified)
+		l.close("Upload")
+	}
+	return l.finish(q, page)
+}
+
+// upload adds the elements that describe a multipart upload.
+func (l listing) upload(o *wire.Object) {
+	l.text("Key", l.encoded(o.Key))
+	l.number("UploadId", o.Sequence)
+	l.owner("Initiator", account, account)
+	l.owner("Owner", account, account)
+	l.text("StorageClass", storageClass(o))
+	l.optional("ChecksumAlgorithm", o.Checksum.Algorithm)
+	l.optional("ChecksumType", o.Checksum.Type)
 }

@@ -1,160 +1,232 @@
 package s3
 
 import (
+	"cmp"
 	"fmt"
+	"iter"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
 )
 
-// A client must accept writeBytes within writeTime, because the bytes stay in memory until then.
-const (
-	writeBytes = 1 << 20
-	writeTime  = 5 * time.Minute
-)
+// source is an open object of any bucket.
+type source struct {
+	wire.ObjectResult
+	pieces func(offset, length int64) iter.Seq2[[]byte, error]
+	close  func()
+}
 
-// serveObject answers GetObject and HeadObject.
-func serveObject(w http.ResponseWriter, r *http.Request, b Bucket, key string) error {
-	query := r.URL.Query()
-	if id := query.Get("versionId"); id != "" && id != "null" {
-		return Errorf(InvalidArgument, "objects have no versions; older versions of a table are below TABLE@VERSION/")
+// open opens a version, which may have a refusal. Without content, it need not be closed.
+func (q *Request) open(bucket string, v wire.ObjectVersion, withContent bool) (*source, error) {
+	if bucket == wire.TablesBucket {
+		return q.openFile(v)
 	}
-	o, err := b.Open(r.Context(), key)
+	if !withContent {
+		r, err := patiently(q, func() (wire.ObjectResult, error) { return q.Lake.HeadObject(q.ctx, bucket, v) })
+		return &source{ObjectResult: r, close: func() {}}, inBucket(bucket, err)
+	}
+	r, err := patiently(q, func() (*client.ObjectReader, error) { return q.Lake.OpenObject(q.ctx, bucket, v) })
+	if err != nil {
+		return nil, inBucket(bucket, err)
+	}
+	return &source{r.ObjectResult, r.Range, r.Close}, nil
+}
+
+// openTarget opens the version that the URL names.
+func (q *Request) openTarget(withContent bool) (*source, error) {
+	v, err := q.version()
+	if err != nil {
+		return nil, err
+	}
+	s, err := q.open(q.bucket, v, withContent)
+	if err != nil {
+		return nil, err
+	}
+	if err := q.noteVersion(s.ObjectResult); err != nil {
+		s.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// getObject answers GetObject and HeadObject.
+func (q *Request) getObject() error {
+	part, err := q.partNumber()
 	if err != nil {
 		return err
 	}
+	if part > 0 && q.header.Get("Range") != "" {
+		return Errorf(InvalidRequest, "Cannot specify both Range header and partNumber query parameter")
+	}
+	s, err := q.openTarget(q.http.Method == http.MethodGet)
+	if err != nil {
+		return err
+	}
+	defer s.close()
 
-	switch o.precondition(r.Header) {
-	case http.StatusPreconditionFailed:
-		return Errorf(PreconditionFailed, "at least one of the preconditions does not hold")
-	case http.StatusNotModified:
-		o.describe(w.Header())
-		w.WriteHeader(http.StatusNotModified)
+	if isDone, err := q.answerConditions(&s.Object); isDone {
+		return err
+	}
+	bytes, err := q.selectBytes(&s.Object, part)
+	if err != nil {
+		return err
+	}
+	if q.http.Method == http.MethodHead || bytes.from == bytes.end {
+		q.beginObject(&s.Object, bytes)
 		return nil
 	}
-
-	from, end, partial := o.rangeOf(r.Header)
-	if partial && from >= end {
-		w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", o.Size))
-		return Errorf(InvalidRange, "the range %.80q is not within the %d bytes of the object", r.Header.Get("Range"), o.Size)
-	}
-
-	var first []byte // read before the status is sent, so that most errors get a proper error response
-	if r.Method == http.MethodGet && from < end {
-		first, err = o.BytesAt(r.Context(), from, int(min(end-from, writeBytes)))
-		if err != nil {
-			return err
-		}
-	}
-
-	h := w.Header()
-	o.describe(h)
-	h.Set("Content-Type", o.Type)
-	h.Set("Content-Length", strconv.FormatInt(end-from, 10))
-	if name := query.Get("response-content-disposition"); name != "" {
-		h.Set("Content-Disposition", name)
-	}
-	if partial {
-		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, end-1, o.Size))
-		w.WriteHeader(http.StatusPartialContent)
-	}
-	return o.send(w, r, first, from, end)
+	return q.sendObject(s, bytes)
 }
 
-// send writes the object's bytes [off, end) to the response; next holds the first bytes, which are already read.
-func (o *Object) send(w http.ResponseWriter, r *http.Request, next []byte, off, end int64) (err error) {
-	control := http.NewResponseController(w)
-	for len(next) > 0 {
-		_ = control.SetWriteDeadline(time.Now().Add(writeTime)) // test recorders have no deadlines
-		_, err = w.Write(next)
-		off += int64(len(next))
-		if err != nil || off == end {
-			return nil // a client may disconnect at any time
+// answerConditions ends a read whose conditions do not hold.
+func (q *Request) answerConditions(o *wire.Object) (isDone bool, _ error) {
+	switch precondition(o, q.header, "") {
+	case http.StatusPreconditionFailed:
+		return true, errPrecondition
+	case http.StatusNotModified:
+		setValidators(q.w.Header(), o)
+		q.w.WriteHeader(http.StatusNotModified)
+		return true, nil
+	}
+	return false, nil
+}
+
+// selectBytes returns the bytes of a part, or of the header Range if part is 0.
+func (q *Request) selectBytes(o *wire.Object, part int) (s span, _ error) {
+	if parts := max(1, len(o.Parts)); part > parts {
+		return s, errPartNumber.with("PartNumberRequested", strconv.Itoa(part), "ActualPartCount", strconv.Itoa(parts))
+	}
+	if part > 0 && o.Parts == nil {
+		return span{0, o.Size, o.Size > 0}, nil
+	}
+	if part > 0 {
+		for _, p := range o.Parts[:part] {
+			s = span{s.end, s.end + p.Size, p.Size > 0}
 		}
-		next, err = o.BytesAt(r.Context(), off, int(min(end-off, writeBytes)))
-		if err != nil {
+		q.w.Header().Set("X-Amz-Mp-Parts-Count", strconv.Itoa(len(o.Parts)))
+		return s, nil
+	}
+
+	s = rangeOf(o, q.header)
+	if s.isPartial && s.from >= s.end {
+		q.w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", o.Size))
+		return s, errRange.with("RangeRequested", q.header.Get("Range"), "ActualObjectSize", strconv.FormatInt(o.Size, 10))
+	}
+	return s, nil
+}
+
+// sendObject reads the first piece before it sends the status, so that most errors get a proper error response.
+func (q *Request) sendObject(s *source, bytes span) error {
+	hasBegun := false
+	for piece, err := range s.pieces(bytes.from, bytes.end-bytes.from) {
+		switch {
+		case err != nil && hasBegun:
 			return &Broken{err}
+		case err != nil:
+			return err
+		case hasBegun:
+			_ = http.NewResponseController(q.w).SetWriteDeadline(time.Now().Add(stallTime)) // test recorders have no deadlines
+		default:
+			q.beginObject(&s.Object, bytes)
+			hasBegun = true
+		}
+		if _, err := q.w.Write(piece); err != nil {
+			break // a client may disconnect at any time
 		}
 	}
 	return nil
 }
 
-func (o *Info) describe(h http.Header) {
-	h["ETag"] = []string{o.quotedETag()} // as S3 spells it
-	h.Set("Last-Modified", o.Modified.UTC().Format(http.TimeFormat))
+// beginObject sends the status and the headers of an object.
+func (q *Request) beginObject(o *wire.Object, bytes span) {
+	h := q.w.Header()
+	setValidators(h, o)
+	setAttributes(h, o)
 	h.Set("Accept-Ranges", "bytes")
 	h.Set("X-Content-Type-Options", "nosniff")
-	if o.Archived {
-		h.Set("X-Amz-Storage-Class", o.storageClass())
-	}
-}
-
-// quotedETag returns an ETag in multipart-upload form, because clients take any other ETag for the MD5 of the content.
-func (o *Info) quotedETag() string { return `"` + o.ETag + `-1"` }
-
-func (o *Info) storageClass() string {
-	if o.Archived {
-		return "GLACIER"
-	}
-	return "STANDARD"
-}
-
-// precondition evaluates the conditional headers and returns the resulting status (RFC 9110, section 13.2.2).
-func (o *Info) precondition(h http.Header) int {
-	match := h.Get("If-Match")
-	if newer, valid := o.newerThan(h.Get("If-Unmodified-Since")); match != "" && !o.matches(match) || match == "" && valid && newer {
-		return http.StatusPreconditionFailed
-	}
-	none := h.Get("If-None-Match")
-	if newer, valid := o.newerThan(h.Get("If-Modified-Since")); none != "" && o.matches(none) || none == "" && valid && !newer {
-		return http.StatusNotModified
-	}
-	return http.StatusOK
-}
-
-func (o *Info) matches(tags string) bool {
-	for tag := range strings.SplitSeq(tags, ",") {
-		tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/")
-		if tag == "*" || `"`+strings.Trim(tag, `"`)+`"` == o.quotedETag() {
-			return true
+	h.Set("Content-Length", strconv.FormatInt(bytes.end-bytes.from, 10))
+	for name, values := range q.query {
+		if header, overrides := strings.CutPrefix(name, "response-"); overrides {
+			h.Set(header, values[0])
 		}
 	}
-	return false
+
+	if bytes.end-bytes.from == o.Size && strings.EqualFold(q.header.Get("X-Amz-Checksum-Mode"), "ENABLED") {
+		setChecksum(h, o.Checksum)
+	}
+	if bytes.isPartial {
+		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", bytes.from, bytes.end-1, o.Size))
+		q.w.WriteHeader(http.StatusPartialContent)
+	}
 }
 
-func (o *Info) newerThan(date string) (newer, valid bool) {
-	if date == "" {
-		return false, false
-	}
-	t, err := http.ParseTime(date)
-	return o.Modified.Unix() > t.Unix(), err == nil
+func setValidators(h http.Header, o *wire.Object) {
+	setETag(h, o.ETag)
+	h.Set("Last-Modified", o.Modified.UTC().Format(http.TimeFormat))
 }
 
-// rangeOf returns the requested byte range. Like S3, it ignores malformed and multiple ranges.
-func (o *Info) rangeOf(h http.Header) (from, end int64, partial bool) {
-	spec, isBytes := strings.CutPrefix(h.Get("Range"), "bytes=")
-	first, last, isRange := strings.Cut(spec, "-")
-	same := h.Get("If-Range")
-	if !isBytes || !isRange || same != "" && same != o.quotedETag() && same != o.Modified.UTC().Format(http.TimeFormat) {
-		return 0, o.Size, false
+func setETag(h http.Header, etag string) { h["ETag"] = []string{quoted(etag)} } // as S3 spells it
+
+func storageClass(o *wire.Object) string { return cmp.Or(o.StorageClass, "STANDARD") }
+
+// getAttributes answers GetObjectAttributes.
+func (q *Request) getAttributes() error {
+	const header = "X-Amz-Object-Attributes"
+	names := strings.FieldsFunc(strings.Join(q.header[header], ","), func(r rune) bool { return r == ',' || r == ' ' })
+	if len(names) == 0 {
+		return Errorf(InvalidRequest, "The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty")
+	}
+	for _, name := range names {
+		if !slices.Contains([]string{"ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"}, name) {
+			return invalidArgument(header, name, "Invalid attribute name specified.")
+		}
+	}
+	after, limit, err := partWindow(q.header.Get("X-Amz-Part-Number-Marker"), q.header.Get("X-Amz-Max-Parts"))
+	if err != nil {
+		return err
+	}
+	r, err := q.head()
+	if err != nil {
+		return err
+	}
+	o := &r.Object
+	if isDone, err := q.answerConditions(o); isDone {
+		return err
 	}
 
-	a, hasFirst := offset(first)
-	b, hasLast := offset(last)
+	q.w.Header().Set("Last-Modified", o.Modified.UTC().Format(http.TimeFormat))
+	d := newDocument("GetObjectAttributesResponse")
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		d.attribute(name, o, after, limit)
+	}
+	return d.send(q.w)
+}
+
+// attribute adds an element of GetObjectAttributes. after and limit select parts.
+func (d *document) attribute(name string, o *wire.Object, after, limit int) {
 	switch {
-	case first == "" && hasLast:
-		return max(0, o.Size-b), o.Size, true
-	case hasFirst && last == "":
-		return a, o.Size, true
-	case hasFirst && hasLast && a <= b:
-		return a, min(b, o.Size-1) + 1, true
+	case name == "ETag":
+		d.text(name, o.ETag)
+	case name == "StorageClass":
+		d.text(name, storageClass(o))
+	case name == "ObjectSize":
+		d.number(name, o.Size)
+	case name == "Checksum" && o.Checksum.Value != "":
+		c := o.Checksum
+		c.Value, _, _ = strings.Cut(c.Value, "-") // S3 omits the number of parts here
+		d.open(name)
+		d.checksum(c)
+		d.close(name)
+	case name == "ObjectParts" && o.Parts != nil:
+		rest := slices.DeleteFunc(slices.Clone(o.Parts), func(p wire.ObjectPart) bool { return p.Number <= after })
+		d.open(name)
+		d.number("PartsCount", int64(len(o.Parts)))
+		d.parts(wire.PartList{Parts: rest[:min(len(rest), limit)], IsTruncated: len(rest) > limit}, o.Checksum.Algorithm, after, limit)
+		d.close(name)
 	}
-	return 0, o.Size, false
-}
-
-// offset parses a byte offset in a Range header, and saturates on overflow.
-func offset(text string) (int64, bool) {
-	n, _ := strconv.ParseInt(text, 10, 64)
-	return n, text != "" && strings.Trim(text, "0123456789") == ""
 }

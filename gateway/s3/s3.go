@@ -1,158 +1,214 @@
-// Package s3 implements the read-only part of the Amazon S3 protocol, for one bucket with path-style addressing:
+// Package s3 implements the Amazon S3 protocol with path-style addressing:
 //
-//	GET /                                     ListBuckets
-//	GET /lake?list-type=2&prefix=orders/      ListObjectsV2, and ListObjects without list-type
-//	GET /lake/orders/part-….parquet           GetObject and HeadObject, with ranges and conditions
+//	q, err := s3.Parse(w, r)                       // selects the operation, or refuses it by name
+//	signature, err := s3.ParseSignature(r, "s3", now)
+//	…                                              // the caller finds the user, and verifies the signature
+//	err = q.Serve(s3.Backend{Lake: lake, Files: files, User: user, Signature: signature, Now: now})
 //
-// It knows nothing about tables: a [Bucket] supplies the objects, and [ParseSignature] identifies the caller. Source: the
-// Amazon S3 API Reference.
+// It serves the buckets of a cluster, and the read-only bucket wire.TablesBucket, whose objects a [Bucket] supplies. Source: the Amazon S3
+// API Reference.
+//
+//	operations.go                       the operations, with the parameters and headers that each accepts
+//	signature.go                        Signature Version 4
+//	body.go, chunked.go, checksum.go    request bodies, and their verification
+//	object.go, put.go, copy.go, …       one file for each group of operations
+//	files.go, page.go                   the bucket of table files
 package s3
 
 import (
 	"context"
-	"encoding/xml"
-	"io"
+	"errors"
 	"net/http"
+	"net/url"
+	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
 )
 
 // Region is the region that Tarn reports. Signatures may use any region.
 const Region = "tarn"
 
-// Bucket lists and opens objects. Its errors are *Error or *fault.Error.
-type Bucket interface {
-	// List fills a listing page with the bucket's keys.
-	List(context.Context, *Page) error
+// account is the owner of all buckets and objects, because rights are grants.
+const account = "tarn"
 
-	// Open returns the object with a key.
-	Open(ctx context.Context, key string) (Object, error)
+// Backend is what an authenticated request may use.
+type Backend struct {
+	Lake      *client.Client // may call for User
+	Files     Bucket         // as User sees them
+	User      wire.User
+	Signature *Signature // verified; nil if the cluster has no tokens
+
+	Endpoint string // URL of the gateway
+	Now      time.Time
+	Patience retry.Policy // for reads from an unavailable cluster
 }
 
-// Info describes an object.
-type Info struct {
-	Key      string
-	Size     int64
-	ETag     string // without quotes
-	Modified time.Time
-	Archived bool // it cannot be read now
+// Request is an S3 request with a supported operation.
+type Request struct {
+	Backend
+
+	w           http.ResponseWriter
+	http        *http.Request
+	header      http.Header // with the x-amz- parameters of a presigned URL
+	query       url.Values
+	bucket, key string
+	op          *operation
+	ctx         context.Context // for calls of Lake
 }
 
-// Object is an S3 object's metadata with a function that reads its content.
-type Object struct {
-	Info
-	Type string // content type
-
-	// BytesAt returns between 1 and most bytes at an offset in the object. They are valid until the next call, and must not be modified.
-	BytesAt func(ctx context.Context, off int64, most int) ([]byte, error)
-}
-
-// Serve handles a request for the named bucket. The caller must have authenticated the request. Pass a returned error to
-// WriteError, unless it is a *Broken, which means that the response has already begun.
-func Serve(w http.ResponseWriter, r *http.Request, name string, b Bucket) error {
-	bucket, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
-	query := r.URL.Query()
-	if operation := unsupported(r, key); operation != "" {
-		return Errorf(NotImplemented, "Tarn does not support %s: its S3 endpoint is read-only; load rows with tarn ingest", operation)
+// Parse selects the operation of a request. It needs no authentication, and does not read the body.
+func Parse(w http.ResponseWriter, r *http.Request) (*Request, error) {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil || !utf8.ValidString(r.URL.Path) || !areText(query) {
+		return nil, errInvalidURI.hint("keys and parameters must be UTF-8, with reserved characters escaped")
 	}
 
-	switch {
-	case bucket == "" && key == "":
-		return writeXML(w, bucketList{Owner: theOwner, Buckets: []bucketEntry{{name, stamp(time.Unix(0, 0))}}})
-	case bucket != name:
-		return Errorf(NoSuchBucket, "bucket %.80q does not exist: the only bucket is %q, and clients must use path-style addressing", bucket, name)
-	case key != "":
-		return serveObject(w, r, b, key)
-	case r.Method == http.MethodHead:
-		w.Header().Set("X-Amz-Bucket-Region", Region)
-		return nil
-	case query.Has("location"):
-		return writeXML(w, location{Region: Region})
-	case query.Has("versioning"):
-		return writeXML(w, versioning{})
+	q := &Request{w: w, http: r, header: r.Header, query: query}
+	q.bucket, q.key, _ = strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	q.op, err = q.route()
+	if err == nil {
+		err = checkPayload(r.Header.Get(payloadHeader))
 	}
-	return serveList(w, r, name, b)
+	if err != nil {
+		return nil, err
+	}
+	return q, nil
 }
 
-// subresources are the query parameters that select S3 operations which Tarn does not support.
-var subresources = strings.Fields(`accelerate acl analytics attributes cors delete encryption intelligent-tiering inventory legal-hold lifecycle
-	logging metrics notification object-lock ownershipControls partNumber policy policyStatus publicAccessBlock replication requestPayment
-	restore retention select tagging torrent uploadId uploads versions website`)
-
-// operations names the unsupported S3 operations, for error messages, where the name does not follow from method, target and
-// subresource.
-var operations = map[string]string{
-	"POST Object uploads": "CreateMultipartUpload", "PUT Object partNumber": "UploadPart", "POST Object uploadId": "CompleteMultipartUpload",
-	"DELETE Object uploadId": "AbortMultipartUpload", "GET Object uploadId": "ListParts", "GET Bucket uploads": "ListMultipartUploads",
-	"POST Bucket delete": "DeleteObjects", "PUT Bucket ": "CreateBucket", "GET Bucket versions": "ListObjectVersions",
-	"POST Object restore": "RestoreObject", "POST Object select": "SelectObjectContent",
-}
-
-// unsupported returns the name of a request's operation, or "" if Serve supports it.
-func unsupported(r *http.Request, key string) string {
-	target := "Object"
-	if key == "" {
-		target = "Bucket"
-	}
-	query := r.URL.Query()
-	sub := ""
-	for _, name := range subresources {
-		if sub == "" && query.Has(name) {
-			sub = name
+func areText(values map[string][]string) bool {
+	for name, list := range values {
+		if !utf8.ValidString(name) || !utf8.ValidString(strings.Join(list, "")) {
+			return false
 		}
 	}
+	return true
+}
+
+// Operation returns the name of the request's operation, such as PutObject.
+func (q *Request) Operation() string { return q.op.name }
+
+// Serve answers the request. Pass a returned error to WriteError, unless it is a *Broken, which means that the response has already begun.
+// Only a GET or HEAD may be served again after an error.
+func (q *Request) Serve(b Backend) error {
+	q.Backend = b
+	q.ctx = client.For(q.http.Context(), b.User)
+	err := q.admit()
+	if err != nil {
+		return err
+	}
+
+	err = q.op.serve(q)
+	if err == nil || q.bucket == wire.TablesBucket {
+		return err
+	}
+	if e, is := errors.AsType[*Error](err); is && e.isAboutArguments() && q.key != "" { // as in S3, a missing bucket takes precedence
+		if _, missing := q.describeBucket(); fault.IsCode(missing, fault.TableNotFound) {
+			err = missing
+		}
+	}
+	return inBucket(q.bucket, err)
+}
+
+// admit checks all that does not depend on the operation's arguments.
+func (q *Request) admit() error {
+	if err := q.Signature.checkHeaders(q.http.Header); err != nil {
+		return err
+	}
+	q.hoistHeaders()
 
 	switch {
-	case sub == "" && (r.Method == http.MethodGet || r.Method == http.MethodHead):
-		return ""
-	case sub == "" && r.Header.Get("X-Amz-Copy-Source") != "":
-		return "CopyObject"
+	case q.bucket == wire.TablesBucket && !q.op.isForFiles:
+		return Errorf(NotImplemented, "Tarn does not support %s on the bucket %q: it has the files of tables, and is read-only; load rows with tarn ingest", q.op.name, q.bucket)
+	case q.User.Table != "" && q.bucket != wire.TablesBucket && q.bucket != "":
+		return Errorf(AccessDenied, "this temporary key may read only the files of one table, in the bucket %q", wire.TablesBucket)
 	}
-	if name, known := operations[r.Method+" "+target+" "+sub]; known {
-		return name
+	if err := q.checkHeaders(); err != nil {
+		return err
 	}
-	return capital(strings.ToLower(r.Method)) + target + capital(sub)
+	return checkKey(q.key)
 }
 
-func capital(word string) string {
-	first := min(1, len(word))
-	return strings.ToUpper(word[:first]) + word[first:]
+// hoistHeaders treats the x-amz- parameters of a URL as headers, because SDKs move headers there when they presign a request.
+func (q *Request) hoistHeaders() {
+	q.header = q.http.Header
+	if !hasAmzParameter(q.query) {
+		return
+	}
+	q.header = q.header.Clone()
+	for name, values := range q.query {
+		name = http.CanonicalHeaderKey(name)
+		// The SDK for JavaScript presigns with the checksum of an empty body, whatever is uploaded later.
+		isPlaceholder := name == sdkAlgorithmHeader || name == "X-Amz-Checksum-Crc32" && values[0] == "AAAAAA=="
+		if strings.HasPrefix(name, amzPrefix) && !isPlaceholder {
+			q.header[name] = values
+		}
+	}
 }
 
-type owner struct{ ID, DisplayName string }
-
-var theOwner = owner{"tarn", "tarn"}
-
-type bucketEntry struct{ Name, CreationDate string }
-
-type bucketList struct {
-	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListAllMyBucketsResult"`
-	Owner   owner
-	Buckets []bucketEntry `xml:"Buckets>Bucket"`
+func hasAmzParameter(query url.Values) bool {
+	for name := range query {
+		if strings.HasPrefix(strings.ToLower(name), "x-amz-") {
+			return true
+		}
+	}
+	return false
 }
 
-type location struct {
-	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ LocationConstraint"`
-	Region  string   `xml:",chardata"`
+func checkKey(key string) error {
+	if len(key) > wire.MaxKeyBytes {
+		return errKeyTooLong.with("Size", strconv.Itoa(len(key)), "MaxSizeAllowed", strconv.Itoa(wire.MaxKeyBytes))
+	}
+	return nil
 }
 
-type versioning struct {
-	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`
+// patiently repeats a read while the cluster is unavailable.
+func patiently[T any](q *Request, read func() (T, error)) (result T, err error) {
+	err = q.Patience.Do(q.ctx, func() (bool, error) {
+		result, err = read()
+		return fault.IsCode(err, fault.Unavailable), err
+	})
+	return result, err
 }
 
-// stamp formats a time with whole seconds, to match Last-Modified.
-func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05") + ".000Z" }
-
-func writeXML(w http.ResponseWriter, v any) error {
-	w.Header().Set("Content-Type", "application/xml")
-	return encode(w, v)
+// ask calls an action that may be repeated.
+func ask[Req, Res any](q *Request, action wire.Action[Req, Res], req Req) (Res, error) {
+	return patiently(q, func() (Res, error) { return client.Call(q.ctx, q.Lake, action, req) })
 }
 
-// encode writes XML with quotes escaped as &quot;, as S3 does, because DuckDB and some other clients understand no other form.
-func encode(w io.Writer, v any) error {
-	text, err := xml.Marshal(v)
+// noContent completes a request without a response body, unless it has failed.
+func (q *Request) noContent(err error) error {
 	if err == nil {
-		_, _ = io.WriteString(w, xml.Header+strings.ReplaceAll(string(text), "&#34;", "&quot;")) // the client may have left
+		q.w.WriteHeader(http.StatusNoContent)
 	}
 	return err
+}
+
+// flag returns a boolean header.
+func (q *Request) flag(name string) (bool, error) {
+	text := q.header.Get(name)
+	isSet := strings.EqualFold(text, "true")
+	if text != "" && !isSet && !strings.EqualFold(text, "false") {
+		return false, invalidArgument(name, text, "The value must be true or false.")
+	}
+	return isSet, nil
+}
+
+// count parses a non-negative parameter or header. The result is at most limit, which is also the default.
+func count(name, text string, limit int) (int, error) {
+	n, err := strconv.ParseInt(text, 10, 32)
+	switch {
+	case text == "":
+		return limit, nil
+	case err != nil:
+		return 0, invalidArgument(name, text, "Provided "+name+" not an integer or within integer range")
+	case n < 0:
+		return 0, invalidArgument(name, text, "Argument "+name+" must be an integer between 0 and 2147483647")
+	}
+	return min(int(n), limit), nil
 }

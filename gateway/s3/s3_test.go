@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"pgregory.net/rapid"
 )
@@ -45,6 +46,15 @@ func (k keys) Open(_ context.Context, key string) (Object, error) {
 	}}, nil
 }
 
+// serveFiles serves a request with a temporary key, for which only the bucket of files exists.
+func serveFiles(w http.ResponseWriter, r *http.Request, b Bucket) error {
+	q, err := Parse(w, r)
+	if err != nil {
+		return err
+	}
+	return q.Serve(Backend{Files: b, User: wire.User{Table: "1"}})
+}
+
 func serve(b Bucket, method, target string, headers ...string) (*httptest.ResponseRecorder, error) {
 	r := httptest.NewRequest(method, target, nil)
 	for _, h := range headers {
@@ -52,7 +62,7 @@ func serve(b Bucket, method, target string, headers ...string) (*httptest.Respon
 		r.Header.Set(name, value)
 	}
 	w := httptest.NewRecorder()
-	err := Serve(w, r, "lake", b)
+	err := serveFiles(w, r, b)
 	if _, broken := errors.AsType[*Broken](err); err != nil && !broken {
 		WriteError(w, r, err)
 	}
@@ -87,16 +97,27 @@ func TestRequests(t *testing.T) {
 		{"GET /lake/a", []string{"If-Modified-Since: " + before}, 200, "0123456789"},
 		{"GET /lake/lost", []string{"Range: bytes=4-"}, 503, "<Code>ServiceUnavailable<"},
 		{"GET /lake/b", nil, 404, "<Code>NoSuchKey<"},
-		{"GET /pond/a", nil, 404, "<Code>NoSuchBucket<"},
+		{"GET /pond/a", nil, 403, "<Code>AccessDenied<"},
 		{"GET /", nil, 200, "<Name>lake<"},
 		{"GET /lake?location", nil, 200, ">tarn<"},
 		{"GET /lake?max-keys=-1", nil, 400, "<Code>InvalidArgument<"},
 		{"GET /lake?list-type=2&continuation-token=!", nil, 400, "<Code>InvalidArgument<"},
-		{"PUT /lake/a", nil, 501, "support PutObject:"},
-		{"PUT /lake/a", []string{"X-Amz-Copy-Source: b"}, 501, "support CopyObject:"},
-		{"DELETE /lake/a", nil, 501, "support DeleteObject:"},
-		{"POST /lake/a?uploads", nil, 501, "support CreateMultipartUpload:"},
-		{"GET /lake/a?acl", nil, 501, "support GetObjectAcl:"},
+		{"PUT /lake/a", nil, 501, "support PutObject on the bucket"},
+		{"PUT /lake/a", []string{"X-Amz-Copy-Source: b"}, 501, "support CopyObject on"},
+		{"DELETE /lake/a", nil, 501, "support DeleteObject on"},
+		{"POST /lake/a?uploads", nil, 501, "support CreateMultipartUpload on"},
+		{"GET /lake/a?acl", nil, 501, "support GetObjectAcl; rights are grants"},
+		{"PUT /pond?policy", nil, 501, "support PutBucketPolicy;"},
+		{"PUT /pond?cors", nil, 501, "support PutBucketCors<"},
+		{"POST /pond", nil, 501, "support PostObject"},
+		{"OPTIONS /pond/a", nil, 501, "support CORS"},
+		{"PUT /pond/a?future", nil, 501, "the parameter future in PutObject"},
+		{"GET /lake/a?x-id=GetObject", nil, 200, "0123456789"},
+		{"GET /lake/a", []string{"X-Amz-Server-Side-Encryption-Customer-Key: k"}, 501, "header x-amz-server-side-encryption-customer-key in GetObject"},
+		{"GET /lake/a?x-amz-future=1", nil, 501, "header x-amz-future in GetObject"},
+		{"GET /lake/a", []string{"X-Amz-Expected-Bucket-Owner: 1234"}, 403, "<Code>AccessDenied<"},
+		{"GET /lake/%ff", nil, 400, "<Code>InvalidURI<"},
+		{"GET /lake?prefix=%ff", nil, 400, "<Code>InvalidURI<"},
 	} {
 		method, target, _ := strings.Cut(c.request, " ")
 		w, _ := serve(keys{"a", "lost"}, method, target, c.headers...)
@@ -133,7 +154,9 @@ func TestPages(t *testing.T) {
 
 		query := url.Values{"prefix": {prefix}, "delimiter": {delimiter}, "encoding-type": {"url"}}
 		query.Set("max-keys", rapid.SampledFrom([]string{"1", "3", "1000"}).Draw(t, "max"))
-		query.Set("list-type", rapid.SampledFrom([]string{"", "2"}).Draw(t, "type"))
+		if rapid.Bool().Draw(t, "v2") {
+			query.Set("list-type", "2")
+		}
 		if got := listAll(t, all, query); !slices.Equal(got, want) {
 			t.Fatalf("listed %q; want %q", got, want)
 		}
@@ -147,7 +170,12 @@ func listAll(t *rapid.T, b keys, query url.Values) (names []string) {
 	}
 	for {
 		w, _ := serve(b, "GET", "/lake?"+query.Encode())
-		var page listResult
+		var page struct {
+			Contents                          []struct{ Key string }
+			CommonPrefixes                    []struct{ Prefix string }
+			IsTruncated                       bool
+			NextMarker, NextContinuationToken string
+		}
 		if err := xml.Unmarshal(w.Body.Bytes(), &page); err != nil {
 			t.Fatal(err, w.Body)
 		}
@@ -160,8 +188,11 @@ func listAll(t *rapid.T, b keys, query url.Values) (names []string) {
 		if !page.IsTruncated {
 			return slices.Sorted(slices.Values(names))
 		}
-		query.Set("marker", plain(page.NextMarker))
-		query.Set("continuation-token", page.NextContinuationToken)
+		if query.Has("list-type") {
+			query.Set("continuation-token", page.NextContinuationToken)
+		} else {
+			query.Set("marker", plain(page.NextMarker))
+		}
 	}
 }
 
@@ -183,18 +214,22 @@ func exampleRequest() *http.Request {
 	return r
 }
 
-func verify(r *http.Request, now time.Time) error {
+func exampleKey() []byte {
 	key := []byte("AWS4wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY")
 	for _, step := range strings.Split(exampleCredential, "/")[1:] {
 		h := hmac.New(sha256.New, key)
 		h.Write([]byte(step))
 		key = h.Sum(nil)
 	}
-	s, err := ParseSignature(r, now)
+	return key
+}
+
+func verify(r *http.Request, now time.Time) error {
+	s, err := ParseSignature(r, "s3", now)
 	if err != nil {
 		return err
 	}
-	return s.Verify(r, key)
+	return s.Verify(r, exampleKey())
 }
 
 func TestSignature(t *testing.T) {
@@ -212,19 +247,19 @@ func TestSignature(t *testing.T) {
 		want  Code
 	}{
 		"header":          {exampleRequest(), time.Minute, Code{}},
-		"old header":      {exampleRequest(), time.Hour, RequestTimeTooSkewed},
-		"other range":     {changed(func(r *http.Request) { r.Header.Set("Range", "bytes=0-99") }), 0, SignatureDoesNotMatch},
-		"other method":    {changed(func(r *http.Request) { r.Method = "HEAD" }), 0, SignatureDoesNotMatch},
+		"old header":      {exampleRequest(), time.Hour, errSkewed.Code},
+		"other range":     {changed(func(r *http.Request) { r.Header.Set("Range", "bytes=0-99") }), 0, errSignature.Code},
+		"other method":    {changed(func(r *http.Request) { r.Method = "HEAD" }), 0, errSignature.Code},
 		"unsigned":        {changed(func(r *http.Request) { r.Header.Del("Authorization") }), 0, AccessDenied},
 		"version 2":       {changed(func(r *http.Request) { r.Header.Set("Authorization", "AWS a:b") }), 0, InvalidRequest},
 		"URL":             {presigned("", ""), 23 * time.Hour, Code{}},
 		"expired URL":     {presigned("", ""), 25 * time.Hour, AccessDenied},
 		"early URL":       {presigned("", ""), -time.Hour, AccessDenied},
-		"longer URL":      {presigned("86400", "96400"), 25 * time.Hour, SignatureDoesNotMatch},
+		"longer URL":      {presigned("86400", "96400"), 25 * time.Hour, errSignature.Code},
 		"URL for a month": {presigned("86400", "2592000"), 0, MalformedPresignedURL},
 		"header twice":    {presigned("=host", "=host%3Ba%3BA"), 0, MalformedPresignedURL},
-		"other key":       {presigned("test.txt", "best.txt"), 0, SignatureDoesNotMatch},
-		"escaped twice":   {presigned("test.txt", "test%252Etxt"), 0, SignatureDoesNotMatch},
+		"other key":       {presigned("test.txt", "best.txt"), 0, errSignature.Code},
+		"escaped twice":   {presigned("test.txt", "test%252Etxt"), 0, errSignature.Code},
 	} {
 		var got Code
 		if err := verify(c.r, then.Add(c.later)); err != nil {
@@ -234,6 +269,26 @@ func TestSignature(t *testing.T) {
 			t.Errorf("%s: %q; want %q", name, got.Name, c.want.Name)
 		}
 	}
+}
+
+func TestUnknownOutcomeIsNoRefusal(t *testing.T) {
+	if e := ErrorOf(fault.Errorf(fault.OutcomeUnknown, "may be committed")); e.Code != InternalError || e.Message != "may be committed" {
+		t.Errorf("got %v", e)
+	}
+}
+
+func TestDocumentIsXML(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		want := rapid.StringOf(rapid.RuneFrom([]rune("a<>&\"' \r\n\té]"))).Draw(t, "text")
+		w := httptest.NewRecorder()
+		d := newDocument("Root")
+		d.text("Key", want)
+		_ = d.send(w)
+		var got struct{ Key string }
+		if err := xml.Unmarshal(w.Body.Bytes(), &got); err != nil || got.Key != want {
+			t.Fatalf("%s: %q, %v", w.Body, got.Key, err)
+		}
+	})
 }
 
 func FuzzRequest(f *testing.F) {
@@ -246,6 +301,6 @@ func FuzzRequest(f *testing.F) {
 		if verify(r, then) == nil && path != "/test.txt" {
 			t.Error("the signature is accepted")
 		}
-		_ = Serve(httptest.NewRecorder(), r, "lake", keys{"a", "a/b"})
+		_ = serveFiles(httptest.NewRecorder(), r, keys{"a", "a/b"})
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ import (
 const (
 	algorithm  = "AWS4-HMAC-SHA256"
 	timeLayout = "20060102T150405Z"
+	dayLayout  = "20060102"
 	emptyHash  = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855" // SHA-256 of no bytes
 
 	maxSkew     = 15 * time.Minute
@@ -27,115 +29,221 @@ type Signature struct {
 	KeyID, SessionToken   string
 	Date, Region, Service string // the scope of the signing key
 
-	time, headers, payload, value string
+	time, payload, value string
+	headers              []string // the signed ones
+	query                url.Values
+	key                  []byte // set by Verify
 }
 
-// ParseSignature parses the signature of a request and checks its time against now. Errors are *Error.
-func ParseSignature(r *http.Request, now time.Time) (*Signature, error) {
-	scheme, fields, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	query := r.URL.Query()
+// ParseSignature parses the signature of a request and checks its time against now. An empty service allows any. Errors are *Error.
+func ParseSignature(r *http.Request, service string, now time.Time) (*Signature, error) {
+	header := r.Header.Get("Authorization")
+	scheme, fields, hasFields := strings.Cut(header, " ")
+	s := &Signature{Service: service, query: r.URL.Query()}
 	switch {
 	case scheme == algorithm:
-		return parseHeader(r, fields, now)
-	case scheme == "" && query.Get("X-Amz-Algorithm") == algorithm:
-		return parsePresigned(r, now)
-	case scheme != "" || query.Has("AWSAccessKeyId") || query.Has("X-Amz-Algorithm"):
-		return nil, Errorf(InvalidRequest, "The authorization mechanism you have provided is not supported. Please use %s. Some clients do so with the region %q.", algorithm, Region)
+		return s, s.parseHeader(r, fields, now)
+	case scheme == "AWS" || s.query.Has("AWSAccessKeyId"):
+		return nil, errOldSignature
+	case hasFields:
+		return nil, invalidArgument("Authorization", shorten(scheme), "Unsupported Authorization Type")
+	case header != "":
+		return nil, invalidArgument("Authorization", shorten(header), "Authorization header is invalid -- one and only one ' ' (space) required.")
+	case s.query.Has("X-Amz-Algorithm"):
+		return s, s.parsePresigned(now)
 	}
 	return nil, Errorf(AccessDenied, `the request is not signed; "tarn token key" prints a key`)
 }
 
-func parseHeader(r *http.Request, text string, now time.Time) (*Signature, error) {
-	fields := map[string]string{}
-	for field := range strings.SplitSeq(text, ",") {
-		name, value, _ := strings.Cut(strings.TrimSpace(field), "=")
-		fields[name] = value
-	}
-	s := &Signature{
-		SessionToken: r.Header.Get("X-Amz-Security-Token"), time: r.Header.Get("X-Amz-Date"), headers: fields["SignedHeaders"],
-		payload: cmp.Or(r.Header.Get("X-Amz-Content-Sha256"), emptyHash), value: fields["Signature"],
-	}
-	if date, err := http.ParseTime(r.Header.Get("Date")); s.time == "" && err == nil {
-		s.time = date.UTC().Format(timeLayout)
-	}
-
-	signed, err := s.complete(fields["Credential"], MalformedAuthorization)
-	if err == nil && now.Sub(signed).Abs() > maxSkew {
-		err = Errorf(RequestTimeTooSkewed, "the request was signed at %s, but the server time is %s", s.time, now.UTC().Format(timeLayout))
-	}
-	return s, err
+func malformedHeader(problem string) error {
+	return Errorf(MalformedAuthorization, "The authorization header is malformed; %s", problem)
 }
 
-func parsePresigned(r *http.Request, now time.Time) (*Signature, error) {
-	query := r.URL.Query()
-	s := &Signature{
-		SessionToken: query.Get("X-Amz-Security-Token"), time: query.Get("X-Amz-Date"), headers: query.Get("X-Amz-SignedHeaders"),
-		payload: cmp.Or(query.Get("X-Amz-Content-Sha256"), "UNSIGNED-PAYLOAD"), value: query.Get("X-Amz-Signature"),
+// components returns the values of Credential, SignedHeaders and Signature in the header Authorization.
+func components(text string) (values [3]string, _ error) {
+	names := []string{"Credential", "SignedHeaders", "Signature"}
+	if strings.Count(text, ",") != len(names)-1 {
+		return values, malformedHeader("the authorization header requires three components: Credential, SignedHeaders, and Signature.")
 	}
-	signed, err := s.complete(query.Get("X-Amz-Credential"), MalformedPresignedURL)
+	for field := range strings.SplitSeq(text, ",") {
+		name, value, hasValue := strings.Cut(strings.TrimSpace(field), "=")
+		if !hasValue {
+			return values, malformedHeader(fmt.Sprintf("the authorization component %.80q is malformed.", name))
+		}
+		if i := slices.Index(names, name); i >= 0 {
+			values[i] = value
+		}
+	}
+	if i := slices.Index(values[:], ""); i >= 0 {
+		return values, malformedHeader("missing " + names[i] + ".")
+	}
+	return values, nil
+}
+
+func (s *Signature) parseHeader(r *http.Request, text string, now time.Time) error {
+	values, err := components(text)
 	if err != nil {
-		return nil, err
+		return err
+	}
+	s.SessionToken = r.Header.Get("X-Amz-Security-Token")
+	s.payload = cmp.Or(r.Header.Get(payloadHeader), emptyHash)
+	s.value = values[2]
+	s.time = r.Header.Get("X-Amz-Date")
+	if s.time == "" {
+		if date, err := http.ParseTime(r.Header.Get("Date")); err == nil {
+			s.time = date.UTC().Format(timeLayout)
+		}
+	}
+	if problem := cmp.Or(s.parseCredential(values[0]), s.parseHeaderNames(values[1])); problem != "" {
+		return malformedHeader(problem)
 	}
 
-	seconds, err := strconv.ParseUint(query.Get("X-Amz-Expires"), 10, 32)
+	switch signed, err := time.Parse(timeLayout, s.time); {
+	case err != nil:
+		return Errorf(AccessDenied, "AWS authentication requires a valid Date or x-amz-date header.")
+	case !strings.HasPrefix(s.time, s.Date):
+		return malformedHeader("Invalid credential date. Date is not the same as X-Amz-Date.")
+	case now.Sub(signed).Abs() > maxSkew:
+		return errSkewed.with("RequestTime", s.time, "ServerTime", now.UTC().Format(time.RFC3339), "MaxAllowedSkewMilliseconds", fmt.Sprint(maxSkew.Milliseconds())).
+			hint("the request was signed at %s, but the server time is %s", s.time, now.UTC().Format(timeLayout))
+	}
+	return nil
+}
+
+func (s *Signature) parsePresigned(now time.Time) error {
+	get := s.query.Get
+	s.SessionToken = get("X-Amz-Security-Token")
+	s.payload = cmp.Or(get(payloadHeader), unsignedPayload)
+	s.value = get("X-Amz-Signature")
+	s.time = get("X-Amz-Date")
+	credential, headers, expires := get("X-Amz-Credential"), get("X-Amz-SignedHeaders"), get("X-Amz-Expires")
+	if get("X-Amz-Algorithm") != algorithm {
+		return Errorf(MalformedPresignedURL, "X-Amz-Algorithm only supports %q", algorithm)
+	}
+	if slices.Contains([]string{s.value, s.time, credential, headers, expires}, "") {
+		return Errorf(MalformedPresignedURL, "Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, "+
+			"X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
+	}
+	if problem := s.parseCredential(credential); problem != "" {
+		return Errorf(MalformedPresignedURL, "Error parsing the X-Amz-Credential parameter; %s", problem)
+	}
+	if problem := s.parseHeaderNames(headers); problem != "" {
+		return Errorf(MalformedPresignedURL, "Error parsing the X-Amz-SignedHeaders parameter; %s", problem)
+	}
+	return s.checkLifetime(expires, now)
+}
+
+// checkLifetime checks the times of a presigned URL.
+func (s *Signature) checkLifetime(expires string, now time.Time) error {
+	signed, timeErr := time.Parse(timeLayout, s.time)
+	seconds, err := strconv.ParseInt(expires, 10, 32)
 	lifetime := time.Duration(seconds) * time.Second
 	switch {
-	case err != nil || lifetime > maxLifetime:
-		return nil, Errorf(MalformedPresignedURL, "X-Amz-Expires must be at most %.0f seconds", maxLifetime.Seconds())
+	case timeErr != nil:
+		return Errorf(MalformedPresignedURL, `X-Amz-Date must be in the ISO8601 Long Format "yyyyMMdd'T'HHmmss'Z'"`)
+	case !strings.HasPrefix(s.time, s.Date):
+		return Errorf(MalformedPresignedURL, "Invalid credential date %q. This date is not the same as X-Amz-Date: %q.", s.Date, signed.Format(dayLayout))
+	case err != nil:
+		return Errorf(MalformedPresignedURL, "X-Amz-Expires should be a number")
+	case lifetime < 0:
+		return Errorf(MalformedPresignedURL, "X-Amz-Expires must be non-negative")
+	case lifetime > maxLifetime:
+		return Errorf(MalformedPresignedURL, "X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than 604800 seconds")
 	case signed.After(now.Add(maxSkew)):
-		return nil, Errorf(AccessDenied, "Request is not valid yet")
+		return Errorf(AccessDenied, "Request is not valid yet.")
 	case now.After(signed.Add(lifetime)):
-		return nil, Errorf(AccessDenied, "Request has expired")
+		details := []string{"X-Amz-Expires", expires, "Expires", signed.Add(lifetime).Format(time.RFC3339), "ServerTime", now.UTC().Format(time.RFC3339)}
+		return &Error{Code: AccessDenied, Message: "Request has expired.", details: details}
 	}
-	return s, nil
+	return nil
 }
 
-// complete parses a signature's credential (key id and scope), validates the signature's fields, and returns the signing time.
-func (s *Signature) complete(credential string, malformed Code) (time.Time, error) {
+// parseCredential sets the key id and the scope. It returns what is wrong with them, or "".
+func (s *Signature) parseCredential(credential string) (problem string) {
 	const longest = 256
-	signed, err := time.Parse(timeLayout, s.time)
-	fields := strings.Split(credential, "/")
-	headers := strings.Split(strings.ToLower(s.headers), ";")
+	fields := strings.SplitN(credential, "/", 6)
 	switch {
-	case len(fields) != 5 || fields[4] != "aws4_request" || len(credential) > longest || len(s.SessionToken) > longest:
-		return signed, Errorf(malformed, "the credential must have the form KEY/DATE/REGION/SERVICE/aws4_request, with a Tarn access key")
-	case err != nil || fields[1] != signed.Format("20060102"):
-		return signed, Errorf(malformed, "X-Amz-Date is malformed or does not match the date of the credential")
-	case !slices.Contains(headers, "host"):
-		return signed, Errorf(malformed, "the Host header is not signed")
-	case len(slices.Compact(slices.Sorted(slices.Values(headers)))) < len(headers): // each would be copied
-		return signed, Errorf(malformed, "a header is signed twice")
+	case len(fields) != 5 || len(credential) > longest || len(s.SessionToken) > longest:
+		return `the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".`
+	case fields[4] != "aws4_request":
+		return fmt.Sprintf(`incorrect terminal %q. This endpoint uses "aws4_request".`, fields[4])
+	case s.Service != "" && fields[3] != s.Service:
+		return fmt.Sprintf("incorrect service %q. This endpoint belongs to %q.", fields[3], s.Service)
+	}
+	if _, err := time.Parse(dayLayout, fields[1]); err != nil {
+		return fmt.Sprintf(`incorrect date format %q. This date in the credential must be in the format "yyyyMMdd".`, fields[1])
 	}
 	s.KeyID = fields[0]
 	s.Date = fields[1]
 	s.Region = fields[2]
 	s.Service = fields[3]
-	return signed, nil
+	return ""
 }
 
-// Verify fails with SignatureDoesNotMatch unless the request was signed with the given signing key. It does not check the body,
-// because no operation reads it.
+// parseHeaderNames sets the signed headers. It returns what is wrong with them, or "".
+func (s *Signature) parseHeaderNames(list string) (problem string) {
+	s.headers = strings.Split(list, ";")
+	sorted := strings.Split(strings.ToLower(list), ";")
+	slices.Sort(sorted)
+	switch {
+	case !slices.Contains(s.headers, "host"):
+		return "the Host header is not signed."
+	case len(slices.Compact(sorted)) < len(s.headers): // each would be copied
+		return "a header is signed twice."
+	}
+	return ""
+}
+
+// Verify fails with SignatureDoesNotMatch unless the request was signed with the given signing key. The body is verified when it is read.
 func (s *Signature) Verify(r *http.Request, key []byte) error {
-	given, _ := hex.DecodeString(s.value) // a partly decoded value matches nothing
+	s.key = key
 	rest := s.canonicalRest(r)
 
 	// Clients sign the canonical path or the raw path. For services other than S3, they encode the raw path twice.
 	sent, _, _ := strings.Cut(r.RequestURI, "?")
 	for _, path := range []string{escape(r.URL.Path, "/"), sent, escape(sent, "/")} {
 		request := sha256.Sum256([]byte(r.Method + "\n" + path + "\n" + rest))
-		h := hmac.New(sha256.New, key)
-		fmt.Fprintf(h, "%s\n%s\n%s/%s/%s/aws4_request\n%x", algorithm, s.time, s.Date, s.Region, s.Service, request)
-		if len(key) > 0 && hmac.Equal(h.Sum(nil), given) {
+		if s.signs(s.value, algorithm, "", request[:]) {
 			return nil
 		}
 	}
-	return Errorf(SignatureDoesNotMatch, "the signature does not match the request: check the secret of key %s, and that no proxy changes the Host header", s.KeyID)
+	return errSignature.with("AWSAccessKeyId", s.KeyID).
+		hint("the signature does not match the request: check the secret of key %s, and that no proxy changes the Host header", s.KeyID)
+}
+
+// signs reports whether value is the signature of a string to sign, which ends with some lines and a hash.
+func (s *Signature) signs(value, kind, lines string, hash []byte) bool {
+	given, err := hex.DecodeString(value)
+	h := hmac.New(sha256.New, s.key)
+	h.Write(hex.AppendEncode([]byte(kind+"\n"+s.time+"\n"+s.Date+"/"+s.Region+"/"+s.Service+"/aws4_request\n"+lines), hash))
+	return err == nil && len(s.key) > 0 && hmac.Equal(h.Sum(nil), given)
+}
+
+// checkHeaders rejects x-amz- headers that are not signed, because with them the holder of a presigned URL could copy any object.
+// s may be nil.
+func (s *Signature) checkHeaders(h http.Header) error {
+	if s == nil {
+		return nil
+	}
+	var unsigned []string
+	for name := range h {
+		isCovered := name == payloadHeader || name == "X-Amz-Date" || name == "X-Amz-Security-Token" // by the string to sign, or by the key
+		if strings.HasPrefix(name, amzPrefix) && !isCovered && !slices.ContainsFunc(s.headers, func(signed string) bool { return strings.EqualFold(signed, name) }) {
+			unsigned = append(unsigned, strings.ToLower(name))
+		}
+	}
+	if unsigned == nil {
+		return nil
+	}
+	slices.Sort(unsigned)
+	details := []string{"HeadersNotSigned", strings.Join(unsigned, ", ")}
+	return &Error{Code: AccessDenied, Message: "There were headers present in the request which were not signed", details: details}
 }
 
 // canonicalRest returns the Signature Version 4 canonical request, without the method and path.
 func (s *Signature) canonicalRest(r *http.Request) string {
 	var pairs [][]string
-	for name, values := range r.URL.Query() {
+	for name, values := range s.query {
 		for _, v := range values {
 			if name != "X-Amz-Signature" {
 				pairs = append(pairs, []string{escape(name, ""), escape(v, "")})
@@ -148,15 +256,25 @@ func (s *Signature) canonicalRest(r *http.Request) string {
 		query[i] = strings.Join(pair, "=")
 	}
 
-	lines := []string{strings.Join(query, "&")}
-	for name := range strings.SplitSeq(s.headers, ";") {
-		value := strings.Join(r.Header.Values(name), ",")
-		if name == "host" {
-			value = r.Host
-		}
-		lines = append(lines, name+":"+strings.Join(strings.Fields(value), " "))
+	lines := append(make([]string, 0, len(s.headers)+4), strings.Join(query, "&"))
+	for _, name := range s.headers {
+		lines = append(lines, name+":"+canonicalValue(r, name))
 	}
-	return strings.Join(append(lines, "", s.headers, s.payload), "\n")
+	return strings.Join(append(lines, "", strings.Join(s.headers, ";"), s.payload), "\n")
+}
+
+func canonicalValue(r *http.Request, header string) string {
+	switch header { // net/http removes these from the headers
+	case "host":
+		return r.Host
+	case "transfer-encoding":
+		return strings.Join(r.TransferEncoding, ",")
+	}
+	value := strings.Join(r.Header.Values(header), ",")
+	if strings.ContainsAny(value, " \t") {
+		return strings.Join(strings.Fields(value), " ")
+	}
+	return value
 }
 
 // escape writes all bytes as %XX, except the unreserved ones of RFC 3986 and those in keep.

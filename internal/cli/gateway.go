@@ -25,16 +25,18 @@ func gatewayCommand(conn *connection, term *terminal) *cobra.Command {
 	var memory, users string
 	c := &cobra.Command{
 		Use:   "gateway",
-		Short: "Serve all tables over S3 and as an Iceberg catalog",
-		Long: `Serve all tables read-only on one port, until Ctrl-C or SIGTERM:
+		Short: "Serve buckets and tables over S3, and tables as an Iceberg catalog",
+		Long: `Serve all buckets, and all tables read-only, on one port, until Ctrl-C or SIGTERM:
 
+  s3://BUCKET/KEY              the objects of a bucket
   s3://lake/TABLE/…            the same files as in a mount
   s3://lake/TABLE@VERSION/…    the files of an earlier version
   http://HOST:PORT             an Iceberg REST catalog
 
 Users authenticate with an access token or its S3 key: see "tarn token key". The
-gateway itself needs a token or a certificate with the gateway role. Any number of
-gateways can run. "tarn server --s3 HOST:PORT" runs a gateway inside a node.`,
+gateway itself needs a token or a certificate with the role object-gateway, or
+with the role gateway if it should only read. Any number of gateways can run.
+"tarn server --s3 HOST:PORT" runs a gateway inside a node.`,
 		Example: `  tarn gateway
   tarn gateway --listen :9000 --tls-cert lake.pem --tls-key lake.key \
     --addr rack1:7460,rack2:7460 --token @gateway.token --ca ca.pem`,
