@@ -43,7 +43,7 @@ MIXED := ./daemon ./daemon/catalog ./daemon/query/scan ./client ./format ./tieri
 CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode|IdempotentProducers|KafkaRights|TopicCompaction)$$
 
-.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
+.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
 
 build: ## bin/tarn
 	$(GO) build -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
@@ -167,6 +167,9 @@ ENGINE_TESTS = cd test/engines && TARN_BIN=$(CURDIR)/bin/tarn $(CURDIR)/bin/engi
 
 test-engines: build engine-tools jvm-engines bin/engines/installed ## real engines and S3 clients on the gateway, which it installs; FLAGS='--engines duckdb -k NAME' narrows them down
 	$(ENGINE_TESTS) $(FLAGS)
+
+test-s3-suite: build bin/versitygw bin/engines/installed-short ## the conformance suite of versitygw on the gateway; test/engines/s3_suite_misses.txt lists the cases that fail
+	$(ENGINE_TESTS) -s s3_suite.py
 
 engines-short: build bin/engines/installed-short
 	$(ENGINE_TESTS) -m short --engines duckdb
@@ -428,14 +431,14 @@ bin/engines/installed: test/engines/requirements.txt bin/engines/installed-short
 	touch $@
 
 # Without root, the tests that need a missing program are skipped.
-ENGINE_TOOLS := fuse3 openssl rclone
+ENGINE_TOOLS := fuse3 openssl rclone restic
 .PHONY: engine-tools
 engine-tools:
-	@command -v fusermount3 >/dev/null && command -v openssl >/dev/null && command -v rclone >/dev/null && exit 0; \
+	@command -v fusermount3 >/dev/null && command -v openssl >/dev/null && command -v rclone >/dev/null && command -v restic >/dev/null && exit 0; \
 	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
 	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(ENGINE_TOOLS) >/dev/null; \
 	else \
-	  echo 'to test rclone, TLS and copies of a mount, too: sudo apt-get install $(ENGINE_TOOLS)'; \
+	  echo 'to test rclone, restic, TLS and copies of a mount, too: sudo apt-get install $(ENGINE_TOOLS)'; \
 	fi
 
 # Spark, Trino, and Iceberg's clients in Java and Go. Their versions are in test/engines/jars and test/engines/iceberg-go.

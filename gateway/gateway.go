@@ -178,6 +178,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = control.SetWriteDeadline(time.Now().Add(answerTime)) // the server of Start has deadlines
 	if r.ContentLength != 0 {
 		_ = control.SetReadDeadline(time.Now().Add(readTime))
+	} else if r.Header.Get("Expect") != "" { // net/http omits it without a body, and botocore then misreads the next response
+		w.WriteHeader(http.StatusContinue)
 	}
 	req := &request{Request: r, w: &recorder{ResponseWriter: w, status: http.StatusOK}, leave: func() {}}
 	defer func() { req.leave() }()

@@ -86,10 +86,6 @@ func (g *Gateway) checkLocal(r *http.Request) error {
 		return err
 	}
 
-	if err := new(http.CrossOriginProtection).Check(r); err != nil {
-		return s3.Errorf(s3.AccessDenied, "this gateway has no authentication, so web pages cannot write to it: %v", err)
-	}
-
 	host := (&url.URL{Host: r.Host}).Hostname()
 	public, _ := url.Parse(g.cfg.URL) // listen has checked it
 	if _, err := netip.ParseAddr(host); err == nil || host == "localhost" || host == public.Hostname() {

@@ -110,7 +110,7 @@ func setAttributes(h http.Header, o *wire.Object) {
 		h.Set(untilHeader, o.Retention.Until.UTC().Format(time.RFC3339Nano))
 	}
 
-	optional("X-Amz-Storage-Class", o.StorageClass)
+	h.Set("X-Amz-Storage-Class", storageClass(o))
 	if o.IsRestoring {
 		h.Set("X-Amz-Restore", `ongoing-request="true"`)
 	} else if !o.RestoredUntil.IsZero() {

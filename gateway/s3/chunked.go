@@ -148,9 +148,8 @@ func (c *chunkReader) finish() error {
 		return err
 	}
 
-	fields := strings.FieldsFunc(string(rest), func(r rune) bool { return r == '\n' })
 	var lines []string
-	for _, field := range fields {
+	for field := range strings.SplitSeq(string(rest), "\n") {
 		if line := strings.TrimSuffix(field, "\r"); line != "" {
 			lines = append(lines, line)
 		}
@@ -167,6 +166,9 @@ func (c *chunkReader) readTrailer(lines []string) error {
 		}
 		if !isSignature || len(c.signature) != signatureLength {
 			return errCutOff.hint("the trailer has no signature")
+		}
+		if len(lines) == 0 {
+			return errTrailer
 		}
 	}
 	if len(lines) > 1 || len(lines) > 0 && !c.hasTrailer {

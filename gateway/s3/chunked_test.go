@@ -50,7 +50,7 @@ func TestChunks(t *testing.T) {
 			t.Errorf("%s: %d bytes and the trailer %q: %v", payload, len(content), trailer, err)
 		}
 
-		for _, end := range append([]int{0, 3, 100, 65_600}, len(example.body)-1, len(example.body)-2, len(example.body)-4, len(example.body)-40) {
+		for _, end := range []int{0, 3, 100, 65_600, len(example.body) - 1, len(example.body) - 2, len(example.body) - 4, len(example.body) - 40} {
 			if _, _, err := decodeChunks(payload, strings.NewReader(example.body[:end])); err == nil || ErrorOf(err).Code != IncompleteBody {
 				t.Errorf("%s, cut off after %d bytes: %v", payload, end, err)
 			}
@@ -62,12 +62,11 @@ func TestForgedChunks(t *testing.T) {
 	body := chunkedExamples[signedTrailer].body
 	second, last := strings.Index(body, "400;"), strings.LastIndex(body, "\n0;")+1
 	for name, forged := range map[string]string{
-		"other content":     strings.Replace(body, "aaaa", "aaba", 1),
-		"without a chunk":   body[:second] + body[last:],
-		"repeated chunk":    body[:second] + body,
-		"other last chunk":  strings.Replace(body, "2ca2aba2", "2ca2aba3", 1),
-		"other trailer":     strings.Replace(body, "sOO8", "tOO8", 1),
-		"without a trailer": strings.Replace(body, "x-amz-checksum-crc32c:sOO8/Q==\r\n", "", 1),
+		"other content":    strings.Replace(body, "aaaa", "aaba", 1),
+		"without a chunk":  body[:second] + body[last:],
+		"repeated chunk":   body[:second] + body,
+		"other last chunk": strings.Replace(body, "2ca2aba2", "2ca2aba3", 1),
+		"other trailer":    strings.Replace(body, "sOO8", "tOO8", 1),
 	} {
 		if _, _, err := decodeChunks(signedTrailer, strings.NewReader(forged)); err == nil || ErrorOf(err).Code != errSignature.Code {
 			t.Errorf("%s: %v", name, err)

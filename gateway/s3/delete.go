@@ -21,6 +21,9 @@ func (q *Request) deleteObject() error {
 	if err != nil {
 		return err
 	}
+	if v.Version != nil {
+		q.w.Header().Set("X-Amz-Version-Id", q.query.Get("versionId"))
+	}
 	return q.noContent(q.noteVersion(forgiveMissing(c, r)))
 }
 
@@ -106,8 +109,8 @@ func (d *document) deleted(o objectIdentifier, result *wire.Object) {
 	d.open("Deleted")
 	d.text("Key", o.Key)
 	d.optional("VersionId", o.Version)
+	d.flag("DeleteMarker", result.IsDeleteMarker)
 	if result.IsDeleteMarker {
-		d.flag("DeleteMarker", true)
 		d.text("DeleteMarkerVersionId", versionID(result.Version))
 	}
 	d.close("Deleted")

@@ -91,7 +91,7 @@ var (
 	errPartOrder    = newError("InvalidPartOrder", 400, "The list of parts was not in ascending order. Parts must be ordered by part number.")
 	errPartTooSmall = newError("EntityTooSmall", 400, "Your proposed upload is smaller than the minimum allowed size")
 	errInvalidPart  = newError("InvalidPart", 400,
-		"One or more of the specified parts could not be found. The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.")
+		"One or more of the specified parts could not be found.  The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.")
 )
 
 // Error is an S3 error response. It is immutable.

@@ -160,11 +160,11 @@ class Lake:
         self.processes.append(process)
         return process
 
-    def start_gateway(self, *flags: object) -> Gateway:
+    def start_gateway(self, *flags: object, role: str = "gateway") -> Gateway:
         """Starts a gateway as a process of its own, which knows all nodes."""
         name = unique("gateway")
         access_log = self.directory / f"{name}.access.log"
-        credentials = ["--addr", ",".join(self.addresses), "--token", self.token(name, role="gateway"), "--ca", self.ca]
+        credentials = ["--addr", ",".join(self.addresses), "--token", self.token(name, role=role), "--ca", self.ca]
         process = self.start("gateway", "--listen", "127.0.0.1:0", "--access-log", access_log, *credentials, *flags)
         return Gateway(process.expect(ANNOUNCEMENT + "\n")[1], access_log, process)
 

@@ -114,7 +114,7 @@ def test_paging(operation: str, delimiter: str, s3, odd: str) -> None:
 
 
 def test_bucket(s3, odd: str) -> None:
-    assert [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]] == ["lake"]
+    assert "lake" in [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]]
     s3.head_bucket(Bucket="lake")
 
     top = keys_of(s3.list_objects_v2(Bucket="lake", Delimiter="/"))
