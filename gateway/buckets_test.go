@@ -259,7 +259,7 @@ func TestWritesAreLogged(t *testing.T) {
 			changes = append(changes, e.Change)
 		}
 	}
-	if want := []string{"table create", "objects"}; !slices.Equal(changes, want) {
-		t.Errorf("the audit log has %q; want %q: %+v", changes, want, entries[6:])
+	if want := []string{"table create", "table objects"}; !slices.Equal(changes, want) {
+		t.Errorf("the audit log has %q; want %q", changes, want)
 	}
 }

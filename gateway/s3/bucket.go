@@ -48,7 +48,8 @@ func (q *Request) listBuckets() error {
 	if err != nil {
 		return err
 	}
-	prefix, after := q.query.Get("prefix"), q.query.Get("continuation-token")
+	prefix := q.query.Get("prefix")
+	after := q.query.Get("continuation-token")
 	isHere := q.isRegion(q.query.Get("bucket-region"))
 	buckets = slices.DeleteFunc(buckets, func(b wire.Bucket) bool { return !isHere || b.Name <= after || !strings.HasPrefix(b.Name, prefix) })
 

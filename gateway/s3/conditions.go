@@ -45,7 +45,8 @@ func isNewer(o *wire.Object, date string) (newer, valid bool) {
 
 // writeConditions returns the conditions of a write or a delete, which the node evaluates atomically with it.
 func (q *Request) writeConditions() (c wire.Conditions, err error) {
-	match, none := q.header["If-Match"], q.header["If-None-Match"]
+	match := q.header["If-Match"]
+	none := q.header["If-None-Match"]
 	switch {
 	case none != nil && match != nil:
 		return c, errHeaderValue.with("Header", "If-Match,If-None-Match").hint("a write can have only one of If-Match and If-None-Match")

@@ -97,7 +97,9 @@ func (r *lifecycleRule) parse() (rule wire.LifecycleRule, _ error) {
 	if err != nil {
 		return rule, err
 	}
-	e, noncurrent, abort := orZero(r.Expiration), orZero(r.Noncurrent), orZero(r.Abort)
+	e := orZero(r.Expiration)
+	noncurrent := orZero(r.Noncurrent)
+	abort := orZero(r.Abort)
 	switch {
 	case r.Status != "Enabled" && r.Status != "Disabled":
 		return rule, errMalformedXML.hint("the status of a rule is Enabled or Disabled")

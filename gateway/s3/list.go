@@ -125,7 +125,8 @@ func (q *Request) listObjectsV2() error {
 	if version := q.query.Get("list-type"); version != "2" {
 		return invalidArgument("list-type", version, "Invalid List Type specified in Request")
 	}
-	start, token := q.query.Get("start-after"), q.query.Get("continuation-token")
+	start := q.query.Get("start-after")
+	token := q.query.Get("continuation-token")
 	marker, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || !utf8.Valid(marker) {
 		return invalidArgument("continuation-token", token, "The continuation token provided is incorrect")
@@ -161,7 +162,8 @@ func (l listing) markers(page wire.ObjectList, id, keyMarker, idMarker string) {
 
 // listVersions answers ListObjectVersions.
 func (q *Request) listVersions() error {
-	key, id := q.query.Get("key-marker"), q.query.Get("version-id-marker")
+	key := q.query.Get("key-marker")
+	id := q.query.Get("version-id-marker")
 	version, err := parseVersion(id)
 	if err != nil || version != nil && (key == "" || *version == unknownID) {
 		return invalidArgument("version-id-marker", id, "A version-id marker must be a version id, and needs a key marker.")
@@ -190,7 +192,8 @@ func (q *Request) listVersions() error {
 
 // listUploads answers ListMultipartUploads.
 func (q *Request) listUploads() error {
-	key, id := q.query.Get("key-marker"), q.query.Get("upload-id-marker")
+	key := q.query.Get("key-marker")
+	id := q.query.Get("upload-id-marker")
 	k := keyListing{root: "ListMultipartUploadsResult", bucket: "Bucket", limit: "max-uploads", maximum: "MaxUploads", of: wire.ListUploads, after: key}
 	if key != "" && id != "" {
 		k.afterID = new(parseID(id))

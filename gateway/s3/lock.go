@@ -22,7 +22,8 @@ func isHold(status string) bool { return status == wire.HoldOn || status == wire
 func (q *Request) readLock(o *wire.Object) (err error) {
 	const needsBoth = "x-amz-object-lock-retain-until-date and x-amz-object-lock-mode must both be supplied."
 	o.LegalHold = q.header.Get(holdHeader)
-	mode, until := q.header.Get(modeHeader), q.header.Get(untilHeader)
+	mode := q.header.Get(modeHeader)
+	until := q.header.Get(untilHeader)
 	switch {
 	case o.LegalHold != "" && !isHold(o.LegalHold):
 		return invalidArgument(holdHeader, o.LegalHold, "Legal Hold must be either of 'ON' or 'OFF'")

@@ -135,7 +135,8 @@ func unsupported(what, topic string) error {
 
 // route returns the request's operation. It refuses unknown parameters, because one of them might select an operation of a newer S3.
 func (q *Request) route() (*operation, error) {
-	target, sub := q.target(), q.subresource()
+	target := q.target()
+	sub := q.subresource()
 	route := q.http.Method + " " + target
 	if sub != "" {
 		route += " " + sub

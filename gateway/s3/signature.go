@@ -116,7 +116,9 @@ func (s *Signature) parsePresigned(now time.Time) error {
 	s.payload = cmp.Or(get(payloadHeader), unsignedPayload)
 	s.value = get("X-Amz-Signature")
 	s.time = get("X-Amz-Date")
-	credential, headers, expires := get("X-Amz-Credential"), get("X-Amz-SignedHeaders"), get("X-Amz-Expires")
+	credential := get("X-Amz-Credential")
+	headers := get("X-Amz-SignedHeaders")
+	expires := get("X-Amz-Expires")
 	if get("X-Amz-Algorithm") != algorithm {
 		return Errorf(MalformedPresignedURL, "X-Amz-Algorithm only supports %q", algorithm)
 	}
