@@ -100,6 +100,17 @@ func (q *Request) openBody() (*body, error) {
 	return b, b.expectChecksum(q)
 }
 
+// verifyNoBody verifies the checksum of a request that needs no body, because the SDK for Java sends one even with a GET.
+func (q *Request) verifyNoBody() error {
+	if a, _, err := q.givenChecksum(); a == nil {
+		return err
+	}
+	if err := q.readXML(new(strict)); err != errEmptyBody {
+		return cmp.Or(err, Errorf(InvalidRequest, "%s has no body", q.op.name))
+	}
+	return nil
+}
+
 // openPlainBody is openBody for a request whose x-amz-checksum- headers are not about its body.
 func (q *Request) openPlainBody() (*body, error) {
 	b := &body{size: q.http.ContentLength, payload: q.header.Get(payloadHeader)}

@@ -61,7 +61,7 @@ func TestChunks(t *testing.T) {
 func TestForgedChunks(t *testing.T) {
 	body := chunkedExamples[signedTrailer].body
 	second := strings.Index(body, "400;")
-	last := strings.LastIndex(body, "\n0;")+1
+	last := strings.LastIndex(body, "\n0;") + 1
 	for name, forged := range map[string]string{
 		"other content":    strings.Replace(body, "aaaa", "aaba", 1),
 		"without a chunk":  body[:second] + body[last:],

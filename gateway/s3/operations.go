@@ -17,6 +17,8 @@ func newOperation(name string, serve func(*Request) error, accepts ...string) *o
 	return &operation{name: name, serve: serve, accepts: strings.Fields(strings.Join(accepts, " "))}
 }
 
+func (o *operation) readsBody() bool { return slices.Contains(o.accepts, "X-Amz-Trailer") }
+
 func (o *operation) alsoForFiles() *operation {
 	o.isForFiles = true
 	return o
@@ -31,10 +33,11 @@ const (
 // Parameters and headers that several operations accept.
 var (
 	// The last four mean nothing to Tarn: SDKs name themselves, and offer to pay and to receive an MD5 after the content.
-	ofAnyRequest = strings.Fields(`X-Amz-Algorithm X-Amz-Content-Sha256 X-Amz-Credential X-Amz-Date X-Amz-Expires X-Amz-Security-Token X-Amz-Signature
-		X-Amz-Signedheaders X-Amz-Expected-Bucket-Owner X-Amz-Checksum-Mode X-Amz-Api-Version X-Amz-User-Agent X-Amz-Request-Payer X-Amz-Te`)
+	ofAnyRequest = strings.Fields(checksumHeaders() + ` X-Amz-Sdk-Checksum-Algorithm X-Amz-Algorithm X-Amz-Content-Sha256 X-Amz-Credential X-Amz-Date
+		X-Amz-Expires X-Amz-Security-Token X-Amz-Signature X-Amz-Signedheaders X-Amz-Expected-Bucket-Owner X-Amz-Checksum-Mode
+		X-Amz-Api-Version X-Amz-User-Agent X-Amz-Request-Payer X-Amz-Te`)
 
-	ofBody    = "X-Amz-Decoded-Content-Length X-Amz-Trailer X-Amz-Sdk-Checksum-Algorithm X-Amz-Checksum-Algorithm " + checksumHeaders()
+	ofBody    = "X-Amz-Decoded-Content-Length X-Amz-Trailer X-Amz-Checksum-Algorithm"
 	ofListing = "prefix delimiter encoding-type"
 	ofRead    = "versionId If-Match If-None-Match If-Modified-Since If-Unmodified-Since"
 	ofGet     = ofRead + ` If-Range partNumber response-cache-control response-content-disposition response-content-encoding response-content-language

@@ -16,6 +16,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -128,10 +129,10 @@ func (q *Request) admit() error {
 	case q.User.Table != "" && q.bucket != wire.TablesBucket && q.bucket != "":
 		return Errorf(AccessDenied, "this temporary key may read only the files of one table, in the bucket %q", wire.TablesBucket)
 	}
-	if err := q.checkHeaders(); err != nil {
+	if err := cmp.Or(q.checkHeaders(), checkKey(q.key)); err != nil || q.op.readsBody() {
 		return err
 	}
-	return checkKey(q.key)
+	return q.verifyNoBody()
 }
 
 // hoistHeaders treats the x-amz- parameters of a URL as headers, because SDKs move headers there when they presign a request.

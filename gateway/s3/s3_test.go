@@ -116,6 +116,8 @@ func TestRequests(t *testing.T) {
 		{"GET /lake/a", []string{"X-Amz-Server-Side-Encryption-Customer-Key: k"}, 501, "header x-amz-server-side-encryption-customer-key in GetObject"},
 		{"GET /lake/a?x-amz-future=1", nil, 501, "header x-amz-future in GetObject"},
 		{"GET /lake/a", []string{"X-Amz-Expected-Bucket-Owner: 1234"}, 403, "<Code>AccessDenied<"},
+		{"GET /lake/a", []string{"X-Amz-Checksum-Crc32: AAAAAA==", "X-Amz-Sdk-Checksum-Algorithm: CRC32"}, 200, "0123456789"},
+		{"GET /lake/a", []string{"X-Amz-Checksum-Crc32: AAAAAQ=="}, 400, "<Code>BadDigest<"},
 		{"GET /lake/%ff", nil, 400, "<Code>InvalidURI<"},
 		{"GET /lake?prefix=%ff", nil, 400, "<Code>InvalidURI<"},
 	} {
