@@ -416,6 +416,15 @@ func TestArchivedObjects(t *testing.T) {
 	if o := orPanic(r.c.HeadObject(t.Context(), photos, restore.ObjectVersion)).Object; o.StorageClass != "GLACIER" || o.RestoredUntil.IsZero() {
 		t.Errorf("the restored object is %+v", o)
 	}
+	until := func() time.Time {
+		return orPanic(r.c.HeadObject(t.Context(), photos, restore.ObjectVersion)).Object.RestoredUntil
+	}
+	first := until()
+	restore.Days += 30
+	orPanic(client.Call(t.Context(), r.c, wire.ActionRestoreObject, restore))
+	if !until().After(first.AddDate(0, 0, 29)) {
+		t.Errorf("a longer restore ends at %v; the first ended at %v", until(), first)
+	}
 
 	clock.passed.Add(int64(2 * 24 * time.Hour))
 	archived(1)
@@ -477,6 +486,9 @@ func TestRightsOnBuckets(t *testing.T) {
 	ana.put("ana/2", "y")
 	ana.want(wire.AccessDenied, objectChange(wire.PutObject, "ana/1"), "overwritten")
 	ana.want(wire.AccessDenied, objectChange(wire.PutObject, "new"), randomContent(1, 2<<20))
+	for _, op := range []wire.ObjectOp{wire.PutObject, wire.CreateUpload} {
+		ana.want(wire.AccessDenied, wire.ObjectChange{Op: op, Object: wire.Object{Key: "ana/held", LegalHold: wire.HoldOn}}, "")
+	}
 	runScript(t, admin.c, "GRANT UPDATE, DELETE ON photos.objects TO ana")
 	ana.put("ana/1", "overwritten")
 	for _, op := range []wire.ObjectOp{wire.PutObject, wire.DeleteObject, wire.SetTags, wire.CreateUpload} {

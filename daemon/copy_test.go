@@ -86,6 +86,14 @@ func TestCopyFrom(t *testing.T) {
 	wantSQL(t, r.c, from, "1")
 }
 
+func TestCopyOfHostileFiles(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	b.put("wide.csv.gz", gzipText(strings.Repeat(strings.Repeat(",", 4<<20)+"\n", 2)))
+	b.put("long.ndjson.gz", gzipText(`{"a":[`+strings.Repeat("0,", 2<<20)+"0]}\n"))
+	wantRefusal(t, r.c, "COPY t FROM 's3://photos/wide.csv.gz' (CREATE)", "more than")
+	wantRefusal(t, r.c, "COPY t FROM 's3://photos/long.ndjson.gz' (CREATE)", "more than")
+}
+
 func TestLoadHistoryFollowsItsTable(t *testing.T) {
 	r, b := newBucketNode(t, 1, wire.BucketOptions{})
 	const from = " FROM 's3://photos/*'"
@@ -188,6 +196,10 @@ func TestCopyToInParts(t *testing.T) {
 	b.put("large", content)
 	wantSQL(t, r.c, "COPY (SELECT content AS a, content AS b, content AS c, content AS d FROM photos.objects WHERE key = 'large') TO 's3://photos/out.arrow'", "1")
 	wantSQL(t, r.c, "SELECT count(*) FROM photos.objects WHERE etag LIKE '%-2'", "1")
+	o := orPanic(r.c.HeadObject(t.Context(), photos, wire.ObjectVersion{Key: "out.arrow"})).Object
+	if o.Content > o.Parts[0].Content {
+		t.Errorf("the first part of %+v would count as garbage in a vault", o)
+	}
 	file := orPanic(ipc.NewFileReader(strings.NewReader(b.get("out.arrow", nil))))
 	if orPanic(file.RecordBatch(0)).Column(3).(*array.Binary).ValueString(0) != content {
 		t.Error("the last value differs")

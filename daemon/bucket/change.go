@@ -48,7 +48,7 @@ func (d *draft) newObject(o *wire.Object) *row {
 func (d *draft) putObject(c change) (*row, wire.Refusal) {
 	next := d.newObject(&c.Object)
 	current := first(d.rows(d.objects, next.Key))
-	if refusal := d.admit(c, current, next); refusal != "" {
+	if refusal := cmp.Or(d.checkLock(c, next), d.admit(c, current, next)); refusal != "" {
 		return nil, refusal
 	}
 	next.Sequence = d.nextSequence()
@@ -65,11 +65,17 @@ func (d *draft) admit(c change, current, next *row) wire.Refusal {
 	case current != nil && !c.If.Absent && !c.Permit.allows(d.objects, wire.Update, current, next):
 		return wire.AccessDenied
 	}
-	return cmp.Or(d.checkLockable(next), check(c.If, current))
+	return check(c.If, current)
 }
 
-func (d *draft) checkLockable(r *row) wire.Refusal {
-	if d.ObjectLock == nil && (r.Retention.Mode != "" || r.LegalHold != "") {
+// checkLock checks the retention and the legal hold of a new row. Like a later change of them, they need the privilege UPDATE.
+func (d *draft) checkLock(c change, r *row) wire.Refusal {
+	switch {
+	case r.Retention.Mode == "" && r.LegalHold == "":
+		return ""
+	case !c.Permit.allows(d.objects, wire.Update, r, r):
+		return wire.AccessDenied
+	case d.ObjectLock == nil:
 		return wire.NoObjectLock
 	}
 	return ""

@@ -11,7 +11,7 @@ import (
 // maxAttributeBytes limits the text of an object besides its key: metadata, tags and headers.
 const maxAttributeBytes = 32 << 10
 
-var errTooLarge = fault.Errorf(fault.InvalidArgument, "one PUT has at most %d GiB", wire.MaxPutBytes>>30).WithHint("use a multipart upload")
+var errTooLarge = fault.Errorf(fault.InvalidArgument, "a single PUT is limited to %d GiB", wire.MaxPutBytes>>30).WithHint("use a multipart upload")
 
 var clientOps = []wire.ObjectOp{
 	wire.PutObject, wire.DeleteObject, wire.SetTags, wire.SetRetention, wire.SetLegalHold, wire.CreateUpload, wire.PutPart, wire.CompleteUpload, wire.AbortUpload,
@@ -42,15 +42,15 @@ func problemOf(c *wire.ObjectChange) string {
 	case !slices.Contains(clientOps, c.Op):
 		return "the operation is unknown"
 	case o.Key == "" || len(o.Key) > wire.MaxKeyBytes || strings.ContainsRune(o.Key, 0):
-		return "a key has 1 to 1,024 bytes, without a zero byte"
+		return "a key has 1 to 1,024 bytes, and no NUL byte"
 	case attributeBytes(o) > maxAttributeBytes:
 		return "its metadata, tags and headers exceed 32 KiB"
 	case c.Op == wire.PutPart && (c.Part < 1 || c.Part > wire.MaxParts):
 		return "a part number is from 1 to 10,000"
 	case c.Op == wire.CompleteUpload && len(o.Parts) == 0:
 		return "an upload needs at least one part"
-	case !isMode(o.Retention.Mode) || (o.Retention.Mode == "") != o.Retention.Until.IsZero() || o.Retention.Until.Year() > 9999:
-		return "a retention needs the mode GOVERNANCE or COMPLIANCE, and a date"
+	case !isMode(o.Retention.Mode) || (o.Retention.Mode == "") != o.Retention.Until.IsZero() || o.Retention.Until.UTC().Year() > 9999:
+		return "a retention needs the mode GOVERNANCE or COMPLIANCE, and a date before the year 10000"
 	case o.LegalHold != wire.HoldOn && o.LegalHold != wire.HoldOff && (o.LegalHold != "" || c.Op == wire.SetLegalHold):
 		return "a legal hold is ON or OFF"
 	}

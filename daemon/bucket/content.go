@@ -177,7 +177,7 @@ func (c *contentReader) readChunk(id, offset int64, n int) (mem.Buffer, error) {
 		return nil, err
 	case len(found) == 0 && len(archived) > 0:
 		return nil, fault.Errorf(fault.Archived, "the content of the object is archived in a vault").
-			WithHint("restore it with S3's RestoreObject, or the whole bucket: tarn tier restore %s", wire.BucketParent(c.table.Name))
+			WithHint("--archived does not apply to objects: use S3's RestoreObject, or restore the whole bucket: tarn tier restore %s", wire.BucketParent(c.table.Name))
 	case len(found) == 0:
 		return nil, fault.Errorf(fault.VersionNotFound, "table %q has no chunk %d of content %d: the object was deleted, and its version has expired", c.table.Name, number, id)
 	}

@@ -8,7 +8,7 @@ func (d *draft) createUpload(c change) (*row, wire.Refusal) {
 	if !c.Permit.allows(d.objects, wire.Insert, nil, upload) {
 		return nil, wire.AccessDenied
 	}
-	if refusal := d.checkLockable(upload); refusal != "" {
+	if refusal := d.checkLock(c, upload); refusal != "" {
 		return nil, refusal
 	}
 	upload.Sequence = d.nextSequence()
@@ -65,6 +65,7 @@ func (d *draft) complete(c change, upload *row) (*row, wire.Refusal) {
 		used = append(used, r)
 		next.Parts = append(next.Parts, wire.ObjectPart{Number: part.Number, Size: part.Size, Content: part.Content, Checksum: part.Checksum})
 		next.Size += part.Size
+		next.Content = min(next.Content, part.Content) // for sweepArchived: an export stages its first part before the upload exists
 	}
 	if len(listed) > 0 {
 		return nil, wire.InvalidPart

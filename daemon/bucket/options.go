@@ -95,7 +95,7 @@ func problemOfRule(r wire.LifecycleRule) string {
 	case r.ExpireDays+r.NoncurrentDays+r.AbortUploadDays+len(r.Transitions) == 0 && r.ExpireDate.IsZero() && !r.ExpireDeleteMarkers:
 		return "it has no action"
 	case r.NewerNoncurrent > 0 && r.NoncurrentDays == 0:
-		return "a number of newer noncurrent versions needs noncurrent days"
+		return "NewerNoncurrentVersions requires NoncurrentDays"
 	case byAttributes && (r.ExpireDeleteMarkers || r.AbortUploadDays > 0):
 		return "delete markers and uploads cannot be filtered by tags or size"
 	case len(r.Transitions) > 0 && r.HasFilter():
@@ -135,7 +135,7 @@ func storagePolicy(view *catalog.State, rules []wire.LifecycleRule) (string, err
 			by.Vaults = append(by.Vaults, v.Name)
 		}
 		if by.Vaults == nil {
-			return "", fault.Errorf(fault.InvalidArgument, "the storage class %s needs a vault, and the cluster has none", t.StorageClass).WithHint("tarn vault add NAME PLACE")
+			return "", fault.Errorf(fault.InvalidArgument, "the storage class %s needs a vault, and the cluster has none", t.StorageClass).WithHint("tarn vault add NAME PLACE --durable")
 		}
 	}
 	return by.String(), nil

@@ -48,7 +48,7 @@ func newExport(key string, given map[string]string) (*export, error) {
 	switch {
 	case err != nil:
 	case e.format == "":
-		err = fault.Errorf(fault.InvalidArgument, "the extension of the key names no format").WithHint("add (FORMAT parquet), or csv, ndjson, json or arrow")
+		err = fault.Errorf(fault.InvalidArgument, "cannot infer the format from the file extension").WithHint("add (FORMAT parquet), or csv, ndjson, json or arrow")
 	case e.compression == ".bz2" || e.compression == ".zip" || e.compression != "" && e.format == "parquet":
 		err = fault.Errorf(fault.Unsupported, "COPY TO cannot compress %s as %s", e.format, e.compression).WithHint("use .gz or .zst; Parquet is compressed internally")
 	case !hasHeader:

@@ -38,8 +38,10 @@ func (s *Service) Load(ctx context.Context, c *sql.Copy) (rows int64, _ error) {
 	err = l.run()
 	switch {
 	case err != nil:
-	case l.matched == 0 && (l.opts.watch == 0 || l.table == 0):
+	case l.matched == 0 && l.opts.watch == 0:
 		err = l.errNoMatch()
+	case l.matched == 0 && l.table == 0:
+		err = fault.FromError(l.errNoMatch()).WithHint("CREATE infers the columns from objects; to watch an empty prefix, create the table first")
 	case l.opts.watch > 0:
 		err = l.createJob(c)
 	}

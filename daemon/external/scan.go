@@ -1,9 +1,11 @@
 package external
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"reflect"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -18,7 +20,7 @@ import (
 // sampledObjects is the number of objects from which a query's columns are inferred.
 const sampledObjects = 10
 
-var scanHint = "a query infers its columns from the first " + fault.Count(sampledObjects, "object") + "; narrow the URL, or load the objects with COPY, which has options"
+var scanHint = "a query infers its columns from a sample of " + fault.Count(sampledObjects, "object") + "; narrow the URL, or load the objects with COPY, which has options"
 
 // Describe returns the columns of the files that match a URL. Bytes is the size of the first page of objects.
 func (s *Service) Describe(ctx context.Context, url string) (wire.TableInfo, error) {
@@ -37,7 +39,7 @@ func (n *session) describe() (info wire.TableInfo, _ error) {
 		if err != nil {
 			return info, err
 		}
-		b, _, err := n.nextBatch(page[:min(len(page), sampledObjects)])
+		b, _, err := n.nextBatch(sampleOf(page))
 		if err != nil {
 			return info, err
 		}
@@ -53,6 +55,15 @@ func (n *session) describe() (info wire.TableInfo, _ error) {
 		return info, nil
 	}
 	return info, n.errNoMatch()
+}
+
+// sampleOf returns the first objects of a page, and the largest, because the first may have only headers.
+func sampleOf(page []object) []object {
+	if len(page) <= sampledObjects {
+		return page
+	}
+	largest := slices.MaxFunc(page[sampledObjects-1:], func(a, b object) int { return cmp.Compare(a.size, b.size) })
+	return append(slices.Clone(page[:sampledObjects-1]), largest)
 }
 
 // Scan reads some columns of the files that match a URL.

@@ -110,7 +110,7 @@ var irregular = map[string]string{
 	"GET Bucket session": "CreateSession", "OPTIONS Bucket": "CORS", "OPTIONS Object": "CORS", "OPTIONS Service": "CORS",
 }
 
-const useGrants = "rights are grants: GRANT SELECT ON photos.objects TO ana"
+const useGrants = "use SQL privileges instead: GRANT SELECT ON photos.objects TO ana"
 
 // alternatives has Tarn's way for some unsupported subresources and headers.
 var alternatives = map[string]string{

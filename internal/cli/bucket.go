@@ -125,7 +125,11 @@ func bucketCreate(conn *connection, term *terminal) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return term.printDone("bucket %s is created; its table is %s", name, wire.BucketTable(name))
+			inSQL := name
+			if strings.ContainsAny(name, "-.") || name[0] <= '9' {
+				inSQL = strconv.Quote(name)
+			}
+			return term.printDone("bucket %s is created; its table is %s", name, wire.BucketTable(inSQL))
 		}))
 }
 
@@ -136,7 +140,7 @@ func bucketAlter(conn *connection, term *terminal) *cobra.Command {
 		func(ctx context.Context, n *client.Client, name string) error {
 			o, err := options.parse()
 			if err == nil && o.Versioning == "" && o.Lifecycle == nil && o.Tags == nil {
-				err = fault.Errorf(fault.InvalidArgument, "no option of bucket %s is changed", name).WithHint("tarn bucket alter --help")
+				err = fault.Errorf(fault.InvalidArgument, "no option specified for bucket %s", name).WithHint("tarn bucket alter --help")
 			}
 			if err == nil {
 				err = client.Do(ctx, n, wire.ActionAlterBucket, wire.AlterBucket{Name: name, Options: o})

@@ -118,14 +118,7 @@ func (a *Archiver) Restore(ctx context.Context, req wire.RestoreRows, meter *pro
 	if err != nil {
 		return done, err
 	}
-	var ids []catalog.SegmentID
-	for _, seg := range restored {
-		ids = append(ids, seg.ID)
-	}
-	if err := a.want(ctx, ids, a.Engine.Catalog.Now().Add(req.For)); err != nil {
-		return done, err
-	}
-	done, err = a.RestoreSegments(ctx, needed, req.For, req.Wait, meter)
+	done, err = a.RestoreSegments(ctx, slices.Concat(needed, restored), req.For, req.Wait, meter)
 	for _, seg := range restored {
 		done.Rows += seg.LiveRows()
 		done.Bytes += seg.Bytes
@@ -223,11 +216,16 @@ func (a *Archiver) Obstacle(ctx context.Context, name string) string {
 	return ""
 }
 
-// RestoreSegments restores archived segments for a limited time.
+// RestoreSegments restores archived segments for a limited time, and extends the time of restored segments.
 func (a *Archiver) RestoreSegments(ctx context.Context, segments []*catalog.Segment, span time.Duration, wait bool, meter *progress.Meter) (done wire.RestoredRows, err error) {
 	done.Until = a.Engine.Catalog.Now().Add(span)
 	left := map[catalog.SegmentID]*catalog.Segment{}
 	var ids []catalog.SegmentID
+	for _, seg := range segments {
+		if !seg.IsArchived() {
+			ids = append(ids, seg.ID)
+		}
+	}
 	for _, seg := range nowArchived(a.Engine.Catalog.View(), segments) {
 		done.Rows += seg.LiveRows()
 		done.Bytes += seg.Archived.Bytes

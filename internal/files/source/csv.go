@@ -118,7 +118,7 @@ func (s *Source) csvSchema(names []string, text csvText, opts Options) (*schema.
 		return opts.Want, nil
 	}
 	if len(names) > maxColumns {
-		return nil, fault.Errorf(fault.LimitExceeded, "%s: has %d columns; the limit is %d", s.name, len(names), maxColumns)
+		return nil, fault.Errorf(fault.LimitExceeded, "%s: has more than %d columns", s.name, maxColumns)
 	}
 	types, err := overrides(s.name, opts.Types, names)
 	if err != nil {

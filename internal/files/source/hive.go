@@ -82,13 +82,11 @@ func PathParts(roots []string, file string) []Part {
 		return nil
 	}
 	var parts []Part
-	for root := roots[i]; ; root = filepath.Dir(root) {
-		p, ok := partOf(filepath.Base(root))
-		if !ok {
-			break
+	for dir := range strings.SplitSeq(filepath.ToSlash(roots[i]), "/") {
+		if p, ok := partOf(dir); ok {
+			p.Maybe = true
+			parts = append(parts, p)
 		}
-		p.Maybe = true
-		parts = slices.Insert(parts, 0, p)
 	}
 	for _, dir := range strings.Split(filepath.ToSlash(rel), "/") {
 		if p, ok := partOf(dir); ok {
@@ -117,18 +115,28 @@ func openParts(ctx context.Context, path string, opts Options) (*Source, error) 
 	parts := slices.DeleteFunc(slices.Clone(opts.Parts), func(p Part) bool {
 		return p.Maybe && (opts.Want == nil || opts.Want.Index(p.Name) < 0)
 	})
-	s, err := openWith(ctx, path, opts, parts)
+	s, lacking, err := openWith(ctx, path, opts, parts)
 	if sure := slices.DeleteFunc(slices.Clone(parts), func(p Part) bool { return p.Maybe }); err != nil && len(sure) < len(parts) {
-		if s, err := openWith(ctx, path, opts, sure); err == nil { // a file without a header that has all columns
-			return s, nil
+		var again error
+		s, lacking, again = openWith(ctx, path, opts, sure)
+		if again == nil { // a file without a header that has all columns
+			err = nil
 		}
 	}
-	return s, err
+	if err != nil {
+		return nil, err
+	}
+	if err := s.addParts(lacking, opts); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
 }
 
-func openWith(ctx context.Context, path string, opts Options, parts []Part) (*Source, error) {
+// openWith opens a file, and returns the Hive partition columns that the file lacks.
+func openWith(ctx context.Context, path string, opts Options, parts []Part) (*Source, []Part, error) {
 	if twice := doubled(parts); twice != "" {
-		return nil, fault.Errorf(fault.BadInput, "%s: %s= appears twice in the path", path, twice).WithHint("use --hive=false to ignore columns in paths")
+		return nil, nil, fault.Errorf(fault.BadInput, "%s: %s= appears twice in the path", path, twice).WithHint("use --hive=false to ignore columns in paths")
 	}
 	opts.Parts = nil
 	plain := opts
@@ -136,7 +144,7 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 	plain.Types = withoutTypes(opts.Types, parts)
 	s, err := Open(ctx, path, plain)
 	if err != nil && opts.Want == nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if err == nil {
 		parts = slices.DeleteFunc(slices.Clone(parts), func(p Part) bool {
@@ -151,18 +159,14 @@ func openWith(ctx context.Context, path string, opts Options, parts []Part) (*So
 		inner.Types = withoutTypes(opts.Types, parts)
 		inner.Want, err = withoutParts(path, opts.Want, parts)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		s, err = Open(ctx, path, inner)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	if err := s.addParts(parts, opts); err != nil {
-		s.Close()
-		return nil, err
-	}
-	return s, nil
+	return s, parts, nil
 }
 
 // mountPart matches a Tarn mount's file names, such as part-00000003-00000001-5f0c2a9e71d4.parquet.
@@ -289,6 +293,9 @@ type constant struct {
 func newConstant(p Part, f schema.Field, s *spelling) (*constant, error) {
 	c := &constant{b: array.NewBuilder(mem, f.Type)}
 	text := newTextAppender(c.b, s)
+	if n, err := strconv.ParseUint(p.Text, 10, 64); err == nil && arrow.IsInteger(f.Type.ID()) { // month=01
+		p.Text = strconv.FormatUint(n, 10)
+	}
 	c.add = func() error { return text([]byte(p.Text)) }
 	if p.Null {
 		if !f.Nullable {

@@ -25,13 +25,13 @@ func TestPathParts(t *testing.T) {
 		file  string
 		want  string
 	}{
-		{[]string{"up=0/d"}, one, "[{p 1 false false} {q a/b false false}]"},
-		{[]string{"./up=0/d/"}, two, "[{p 2 false false} {q __HIVE_DEFAULT_PARTITION__ true false}]"},
-		{[]string{"up=0/d/*"}, one, "[{p 1 false false} {q a/b false false}]"},
-		{[]string{"up=0/d/p=*/*/x.csv"}, one, "[{p 1 false false} {q a/b false false}]"},
-		{[]string{"up=0/d/p=1"}, one, "[{p 1 false true} {q a/b false false}]"},
-		{[]string{one, two}, one, "[{p 1 false false} {q a/b false false}]"}, // as a shell expands a glob
-		{[]string{one}, one, "[{p 1 false true} {q a/b false true}]"},        // and there was one file
+		{[]string{"up=0/d"}, one, "[{up 0 false true} {p 1 false false} {q a/b false false}]"},
+		{[]string{"./up=0/d/"}, two, "[{up 0 false true} {p 2 false false} {q __HIVE_DEFAULT_PARTITION__ true false}]"},
+		{[]string{"up=0/d/*"}, one, "[{up 0 false true} {p 1 false false} {q a/b false false}]"},
+		{[]string{"up=0/d/p=*/*/x.csv"}, one, "[{up 0 false true} {p 1 false false} {q a/b false false}]"},
+		{[]string{"up=0/d/p=1"}, one, "[{up 0 false true} {p 1 false true} {q a/b false false}]"},
+		{[]string{one, two}, one, "[{up 0 false true} {p 1 false false} {q a/b false false}]"}, // as a shell expands a glob
+		{[]string{one}, one, "[{up 0 false true} {p 1 false true} {q a/b false true}]"},        // and there was one file
 		{[]string{"-"}, "-", "[]"},
 	} {
 		if got := fmt.Sprint(PathParts(Roots(c.given), c.file)); got != c.want {
@@ -79,6 +79,8 @@ func TestPartColumns(t *testing.T) {
 		"misfit":           {file: "x.csv", text: "a\n1\n", opts: Options{Parts: part("p", "x"), Want: want}, err: `p= in the path: "x" is not of type INTEGER`},
 		"unknown":          {file: "x.csv", text: "a\n1\n", opts: Options{Parts: part("q", "x"), Want: want}, err: "--hive=false"},
 		"maybe, wanted":    {file: "x.csv", text: "a\n1\n", opts: Options{Parts: []Part{{Name: "p", Text: "7", Maybe: true}}, Want: want}, types: "P INTEGER, a BIGINT", rows: []string{"7|1"}},
+		"maybe, misfit":    {file: "x.csv", text: "a\n1\n", opts: Options{Parts: []Part{{Name: "p", Text: "x", Maybe: true}}, Want: want}, err: `"x" is not of type INTEGER`},
+		"leading zero":     {file: "x.csv", text: "a\n1\n", opts: Options{Parts: part("p", "01"), Want: want}, types: "P INTEGER, a BIGINT", rows: []string{"1|1"}},
 		"maybe, unknown":   {file: "x.csv", text: "a\n1\n", opts: Options{Parts: []Part{{Name: "q", Text: "x", Maybe: true}}, Want: want}, types: "P INTEGER, a BIGINT", rows: []string{"∅|1"}},
 		"maybe, no header": {file: "x.csv", text: "5,1\n", opts: Options{Parts: []Part{{Name: "p", Text: "7", Maybe: true}}, Want: want}, types: "P INTEGER, a BIGINT", rows: []string{"5|1"}},
 		"maybe, no table":  {file: "x.csv", text: "a\n1\n", opts: Options{Parts: []Part{{Name: "q", Text: "x", Maybe: true}}}, types: "a BIGINT", rows: []string{"1"}},

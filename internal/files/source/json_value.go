@@ -41,7 +41,7 @@ type node struct {
 // Limits of JSON values.
 const (
 	maxJSONDepth = 512
-	maxJSONNodes = 8 << 20
+	maxJSONNodes = 1 << 20 // of 56 bytes each, also on a node
 )
 
 // errShort is the error about a text that ends inside a value.

@@ -114,11 +114,14 @@ func (s *Splitter) comment(line []byte) error {
 // has reports whether text contains the dialect character c; 0 means unset and never matches.
 func has(text []byte, c byte) bool { return c != 0 && bytes.IndexByte(text, c) >= 0 }
 
-// splitPlain splits a line without quotes or escapes into fields.
+// maxFields limits the memory for a row. It exceeds the number of columns that a table can have.
+const maxFields = 1 << 16
+
+// splitPlain splits a line without quotes or escapes into fields. The last of maxFields has the rest of the line.
 func (s *Splitter) splitPlain(line []byte) {
 	for {
 		i := bytes.IndexByte(line, s.Delimiter)
-		if i < 0 || s.Delimiter == 0 {
+		if i < 0 || s.Delimiter == 0 || len(s.Fields) == maxFields-1 {
 			s.Fields = append(s.Fields, Field{Text: line})
 			return
 		}
@@ -131,6 +134,9 @@ func (s *Splitter) splitPlain(line []byte) {
 func (s *Splitter) splitQuoted(data []byte) (int, error) {
 	p := 0
 	for {
+		if len(s.Fields) == maxFields {
+			return lineEnd(data), Broken{fmt.Sprintf("has more than %d fields", maxFields)}
+		}
 		n, err := s.splitField(data[p:])
 		if _, broken := err.(Broken); broken {
 			return lineEnd(data), err
