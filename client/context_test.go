@@ -3,9 +3,11 @@ package client_test
 import (
 	"context"
 	"errors"
+	"io"
 	"iter"
 	"net"
 	"reflect"
+	"strings"
 	"sync"
 	"testing"
 
@@ -66,6 +68,10 @@ func (s *silent) GetSchema(ctx context.Context, _ *flight.FlightDescriptor) (*fl
 }
 
 func (s *silent) Handshake(stream flight.FlightService_HandshakeServer) error {
+	return s.wait(stream.Context())
+}
+
+func (s *silent) DoExchange(stream flight.FlightService_DoExchangeServer) error {
 	return s.wait(stream.Context())
 }
 
@@ -145,6 +151,7 @@ func calls(c *client.Client) map[string]func(context.Context) error {
 		arguments[reflect.TypeOf(v)] = reflect.ValueOf(v)
 	}
 	arguments[reflect.TypeFor[arrow.RecordBatch]()] = reflect.ValueOf(ids(0, 1))
+	arguments[reflect.TypeFor[io.Reader]()] = reflect.ValueOf(strings.NewReader(""))
 
 	all := map[string]func(context.Context) error{}
 	methods := reflect.ValueOf(c)

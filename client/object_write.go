@@ -81,7 +81,7 @@ func (o *objectCall) commit(call wire.ObjectCall, content []byte) ([]wire.Object
 	}
 	r, _, err := o.results(len(call.Changes))
 	if err != nil && (lost(err) || o.ctx.Err() != nil || fault.IsCode(err, fault.Canceled)) {
-		return nil, fault.Errorf(fault.OutcomeUnknown, "the write to bucket %q has no answer, and may still be committed: %v", call.Bucket, err)
+		return nil, fault.Errorf(fault.OutcomeUnknown, "the write to bucket %q received no response, and may still be committed: %w", call.Bucket, err)
 	}
 	return r.Results, err
 }

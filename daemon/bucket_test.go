@@ -416,6 +416,12 @@ func TestArchivedObjects(t *testing.T) {
 	if o := orPanic(r.c.HeadObject(t.Context(), photos, restore.ObjectVersion)).Object; o.StorageClass != "GLACIER" || o.RestoredUntil.IsZero() {
 		t.Errorf("the restored object is %+v", o)
 	}
+
+	clock.passed.Add(int64(2 * 24 * time.Hour))
+	archived(1)
+	orPanic(client.Call(t.Context(), r.c, wire.ActionRestoreRows, wire.RestoreRows{Table: "photos.objects", For: time.Hour, Wait: true}))
+	b.wantContent("restored", "a")
+
 	until := func() time.Time {
 		return orPanic(r.c.HeadObject(t.Context(), photos, restore.ObjectVersion)).Object.RestoredUntil
 	}
@@ -425,11 +431,6 @@ func TestArchivedObjects(t *testing.T) {
 	if !until().After(first.AddDate(0, 0, 29)) {
 		t.Errorf("a longer restore ends at %v; the first ended at %v", until(), first)
 	}
-
-	clock.passed.Add(int64(2 * 24 * time.Hour))
-	archived(1)
-	orPanic(client.Call(t.Context(), r.c, wire.ActionRestoreRows, wire.RestoreRows{Table: "photos.objects", For: time.Hour, Wait: true}))
-	b.wantContent("restored", "a")
 }
 
 func TestBucketAsTable(t *testing.T) {

@@ -138,7 +138,7 @@ func TestCopyRefusals(t *testing.T) {
 		"COPY photos.objects FROM 's3://photos/*'":                 "bucket",
 		"COPY u FROM 's3://photos/a.csv' (CREATE, PAD false)":      "a.csv: line",
 		"COPY t TO 's3://photos/*.csv'":                            "without wildcards",
-		"COPY t TO 's3://photos/t'":                                "names no format",
+		"COPY t TO 's3://photos/t'":                                "cannot infer the format",
 		"COPY t TO 's3://photos/t.csv' (HEADER false)":             "header",
 		"COPY t TO 's3://photos/t.csv' (PARTITION_BY id)":          "does not support",
 		"COPY (DELETE FROM t) TO 's3://photos/t.csv'":              "expected a query",

@@ -106,7 +106,7 @@ func TestRequests(t *testing.T) {
 		{"PUT /lake/a", []string{"X-Amz-Copy-Source: b"}, 501, "support CopyObject on"},
 		{"DELETE /lake/a", nil, 501, "support DeleteObject on"},
 		{"POST /lake/a?uploads", nil, 501, "support CreateMultipartUpload on"},
-		{"GET /lake/a?acl", nil, 501, "support GetObjectAcl; rights are grants"},
+		{"GET /lake/a?acl", nil, 501, "support GetObjectAcl; use SQL privileges"},
 		{"PUT /pond?policy", nil, 501, "support PutBucketPolicy;"},
 		{"PUT /pond?cors", nil, 501, "support PutBucketCors<"},
 		{"POST /pond", nil, 501, "support PostObject"},
