@@ -2,6 +2,7 @@ package duck
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	duckdb "github.com/duckdb/duckdb-go-bindings"
@@ -15,6 +16,7 @@ import (
 // interrupted. A caller that proceeds early only misses an optimization.
 type planning struct {
 	mu       sync.RWMutex
+	waiting  atomic.Int32 // for mu
 	settings duckdb.Connection
 }
 
@@ -22,30 +24,46 @@ const patience = 100 * time.Millisecond
 
 // prepare waits until no statement has optimizers disabled. The caller must call done.
 func (p *planning) prepare() (done func() (inTime bool)) {
-	p.mu.RLock()
-	return afterPatience(p.mu.RUnlock)
+	p.wait(p.mu.RLock)
+	return p.afterPatience(p.mu.RUnlock)
 }
 
 // without disables the named DuckDB optimizers until the caller calls done. done reports false if a timeout has re-enabled them
 // earlier.
 func (p *planning) without(optimizers string) (done func() (inTime bool)) {
-	p.mu.Lock()
+	p.wait(p.mu.Lock)
 	_ = run(p.settings, "SET GLOBAL disabled_optimizers = '"+optimizers+"'")
-	return afterPatience(func() {
+	return p.afterPatience(func() {
 		_ = run(p.settings, "SET GLOBAL disabled_optimizers = ''")
 		p.mu.Unlock()
 	})
 }
 
-// afterPatience returns a function that releases the lock on DuckDB's optimizer setting. After 100 ms (patience), the lock is
-// released anyway.
-func afterPatience(release func()) (done func() (inTime bool)) {
-	timer := time.AfterFunc(patience, release)
-	return func() bool {
-		inTime := timer.Stop()
+func (p *planning) wait(lock func()) {
+	p.waiting.Add(1)
+	defer p.waiting.Add(-1)
+	lock()
+}
+
+// afterPatience returns a function that releases the lock on DuckDB's optimizer setting. Every 100 ms (patience), the lock is
+// released anyway if another caller waits. So a busy machine alone does not change a plan.
+func (p *planning) afterPatience(release func()) (done func() (inTime bool)) {
+	var isReleased atomic.Bool
+	done = func() bool {
+		inTime := isReleased.CompareAndSwap(false, true)
 		if inTime {
 			release()
 		}
 		return inTime
 	}
+	var check func()
+	check = func() {
+		if p.waiting.Load() > 0 {
+			done()
+		} else if !isReleased.Load() {
+			time.AfterFunc(patience, check)
+		}
+	}
+	time.AfterFunc(patience, check)
+	return done
 }
