@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"testing"
 
@@ -161,13 +160,19 @@ func TestObjectsOutliveANodeAndADisk(t *testing.T) {
 	c.nodes[1].kill()
 	wantObjects("the loss of a node")
 	c.restart(c.nodes[1])
-	for _, file := range c.nodes[2].files(0) {
-		_ = os.Remove(file) // a merge may have removed it
+	c.untilWhole()
+
+	n := c.nodes[2]
+	lost := c.diskAt(n, n.disks[0])
+	n.wipe(0)
+	wantObjects("the loss of a disk")
+	n.kill()
+	n.disks[0] += "-new"
+	c.restart(n)
+	if err := client.Do(t.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict}); err != nil {
+		t.Fatal(err)
 	}
-	wantObjects("the loss of a disk's files")
-	for _, suffix := range []string{"", wire.ChunksSuffix} {
-		c.verify(c.nodes[0], wire.BucketTable(photos)+suffix)
-	}
+	c.untilWhole()
 	c.nodes[0].kill()
-	wantObjects("the loss of a disk's files and of a node")
+	wantObjects("the repair of that disk, and the loss of another node")
 }
