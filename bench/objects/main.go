@@ -40,7 +40,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	if selected.MatchString("many") {
-		if err := withServer(ctx, startTarn("--trash-for", "0s"), measureMany); err != nil {
+		if err := withServer(ctx, startTarn("--trash-for", "1s"), measureMany); err != nil {
 			return fmt.Errorf("many objects: %w", err)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"log"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -44,7 +43,8 @@ func measureMany(ctx context.Context, s *server) error {
 	log.Print("· waiting for expiry")
 	s.awaitExpiry()
 	fmt.Printf("\n| %d objects of 1 KiB on 4+2 | seen | target |\n|---|---:|---|\n", stored)
-	fmt.Printf("| bytes on the disks / bytes of the objects | %s |\n", verdict(float64(s.diskBytes("*"))/float64(stored*tinyBytes), 1.8))
+	fmt.Printf("| bytes on the disks / bytes of the objects | %s |\n", verdict(float64(s.bytesIn("disk*"))/float64(stored*tinyBytes), 1.8))
+	fmt.Printf("| the part of that in the trash | %.2f | |\n", float64(s.bytesIn("disk*/trash"))/float64(stored*tinyBytes))
 	fmt.Printf("| growth of the catalog, MB | %s |\n", verdict(float64(s.catalogBytes()-catalogBefore)/1e6, 1))
 	fmt.Printf("| GET, %.2f ms / %.2f ms with 10,000 objects | %s |\n", get[1], get[0], verdict(get[1]/get[0], 2))
 	fmt.Printf("| listing, %.2f ms / %.2f ms with 10,000 objects | %s |\n", list[1], list[0], verdict(list[1]/list[0], 2))
@@ -62,18 +62,18 @@ func (s *server) fill(ctx context.Context, first, end int) error {
 
 // awaitExpiry waits until the disks have not shrunk for longer than the interval between expiries.
 func (s *server) awaitExpiry() {
-	least := s.diskBytes("*")
+	least := s.bytesIn("disk*")
 	for since := time.Now(); time.Since(since) < 70*time.Second; time.Sleep(time.Second) {
-		if now := s.diskBytes("*"); now < least-least/100 {
+		if now := s.bytesIn("disk*"); now < least-least/100 {
 			least = now
 			since = time.Now()
 		}
 	}
 }
 
-// diskBytes returns the size of all files in the disks' folders that match a pattern.
-func (s *server) diskBytes(folder string) (bytes int64) {
-	folders, _ := filepath.Glob(filepath.Join(s.dir, "disk*", folder)) // the pattern is valid
+// bytesIn returns the size of all files in the server's folders that match a pattern.
+func (s *server) bytesIn(pattern string) (bytes int64) {
+	folders, _ := filepath.Glob(filepath.Join(s.dir, pattern)) // the pattern is valid
 	for _, dir := range folders {
 		_ = filepath.Walk(dir, func(_ string, f fs.FileInfo, err error) error { // files may disappear
 			if err == nil && !f.IsDir() {
@@ -85,17 +85,9 @@ func (s *server) diskBytes(folder string) (bytes int64) {
 	return bytes
 }
 
-// catalogBytes returns the size of the newest checkpoint.
+// catalogBytes returns the size of one disk's copy of the catalog: all its checkpoints and manifests.
 func (s *server) catalogBytes() int64 {
-	files, _ := filepath.Glob(filepath.Join(s.dir, "disk0", "catalog", "*.ckpt")) // the pattern is valid
-	if len(files) == 0 {
-		return 0
-	}
-	info, err := os.Stat(files[len(files)-1])
-	if err != nil {
-		log.Panic(err)
-	}
-	return info.Size()
+	return s.bytesIn("disk0/catalog") + s.bytesIn("disk0/manifests")
 }
 
 // measureHuge uploads and downloads one object.
