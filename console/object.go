@@ -110,7 +110,7 @@ func (v *visit) showFolder(at place, failure error) {
 
 const maxPutFormBytes = wire.MaxPutBytes + maxFormBytes
 
-// putObject streams the file of a form into a bucket. Nothing is stored on the way, and a cut connection leaves no object.
+// putObject streams the file of a form into a bucket. It uses no temporary file, and an interrupted upload leaves no object.
 func putObject(v *visit) {
 	if v.r.ContentLength > maxPutFormBytes {
 		v.fail(fault.Errorf(fault.InvalidArgument, "the console uploads files of up to %s", byteText(wire.MaxPutBytes)).WithHint("use an S3 client, which uploads in parts"))

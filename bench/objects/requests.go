@@ -35,7 +35,7 @@ func (s *server) put(ctx context.Context, prefix string, i int, size int64) erro
 	return err
 }
 
-// get downloads an object, and compares its CRC with that of its content.
+// get downloads an object, and verifies its CRC32 against the uploaded content.
 func (s *server) get(ctx context.Context, prefix string, i int, size int64) error {
 	body, _, _, err := minio.Core{Client: s.s3}.GetObject(ctx, bucket, keyOf(prefix, i), minio.GetObjectOptions{})
 	if err != nil {

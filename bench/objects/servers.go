@@ -18,7 +18,7 @@ import (
 	"github.com/tarnlake/tarn/bench/engine"
 )
 
-// The key has the form that Garage requires.
+// The credentials have the format that Garage requires.
 const (
 	accessKey = "GK000000000000000000000001"
 	secretKey = "0000000000000000000000000000000000000000000000000000000000000001"

@@ -43,7 +43,7 @@ type Object struct {
 	Retention   Retention         `json:"retention,omitzero"`
 	LegalHold   string            `json:"legal_hold,omitempty"` // HoldOn or HoldOff; "": never set
 	Parts       []ObjectPart      `json:"parts,omitempty"`      // of a completed multipart upload
-	Content     int64             `json:"content,omitempty"`    // id of its chunks; with Parts, the id of its upload
+	Content     int64             `json:"content,omitempty"`    // content id of its chunks; with Parts, the minimum of the upload id and the parts' ids
 
 	IsArchived    bool      `json:"is_archived,omitempty"`   // its content is in a vault, and cannot be read now
 	IsRestoring   bool      `json:"is_restoring,omitempty"`  // from its vault

@@ -126,7 +126,7 @@ func (d *draft) destroy(r *row) {
 	}
 }
 
-// write writes the draft's files, for all tables at the same time. It returns the commits without those of staged content.
+// write writes the draft's segments and deletion files, for all tables in parallel. The returned commits exclude staged content.
 func (d *draft) write() ([]*catalog.CommitSegments, error) {
 	g := d.s.Engine.Ingester()
 	tables := []*catalog.Snapshot{d.objects, d.versions, d.uploads, d.parts, d.chunks}

@@ -38,7 +38,7 @@ func (p *pending) finish(err error) {
 }
 
 // writer is the group commit of one bucket on this node. It applies the waiting changes in order to the newest state, and commits the result
-// if no other node has written meanwhile. So each change sees all earlier changes, and a refusal is as linearizable as a write.
+// with a compare-and-set on the bucket's sequence number. So writes and failed preconditions are both linearizable.
 type writer struct {
 	*Service
 	table   catalog.TableID
@@ -198,7 +198,7 @@ func (w *writer) commitAll(all []*pending) {
 	}
 }
 
-// mayBeOneFault reports whether a group commit has certainly failed, and perhaps only because of some of its changes: for example a PUT on a
+// mayBeOneFault reports whether a group commit was definitely rejected, possibly because of a single change: for example a PUT on a
 // full disk, or a DELETE under a legal hold.
 func mayBeOneFault(err error) bool {
 	return !slices.Contains([]fault.Code{fault.OutcomeUnknown, fault.Unavailable, fault.TableNotFound, fault.Canceled}, fault.FromError(err).Code)

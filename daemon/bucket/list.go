@@ -126,7 +126,7 @@ func (l *listing) ordered(rows []*row) []*row {
 	}
 
 	after := *l.AfterID
-	if after == 0 && l.Of == wire.ListVersions { // if the null version was deleted meanwhile, its place is unknown
+	if after == 0 && l.Of == wire.ListVersions { // if the null version was deleted between pages, its sort position is unknown
 		after = math.MaxInt64
 		if null := where(rows, func(r *row) bool { return r.Key == l.After && r.Version == 0 }); null != nil {
 			after = null.Sequence

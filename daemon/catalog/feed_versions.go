@@ -12,7 +12,7 @@ import (
 //	another table is renamed to t                 it keeps its versions, and Feed.CheckSince rejects those up to 40
 //	a restore, a promotion or a recovery          the last version is unknown, so the table skips reservedVersions
 
-// formerFeed records that a table with a change feed has had a name up to a version. Its JSON is part of the disk format.
+// formerFeed is the table name and the last version of a retired change feed. Its JSON is part of the disk format.
 type formerFeed struct {
 	Name    string  `json:"name"`
 	Table   TableID `json:"table"`
@@ -34,7 +34,7 @@ func (ts *TableStore) retireFeed(t *table) {
 	}
 }
 
-// lastFormerVersion returns the highest version of the former feeds with a name, except those of one table, or 0.
+// lastFormerVersion returns the highest version that a retired change feed has used under a table name, or 0. It ignores the table except.
 func (ts *TableStore) lastFormerVersion(name string, except TableID) (last Version) {
 	for _, f := range ts.formerFeeds {
 		if f.Name == name && f.Table != except {

@@ -57,7 +57,7 @@ func (n *session) describe() (info wire.TableInfo, _ error) {
 	return info, n.errNoMatch()
 }
 
-// sampleOf returns the first objects of a page, and the largest, because the first may have only headers.
+// sampleOf returns the first objects of a page and the largest object, because header-only files reveal no types.
 func sampleOf(page []object) []object {
 	if len(page) <= sampledObjects {
 		return page

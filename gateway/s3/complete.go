@@ -178,7 +178,7 @@ func (c *completion) checkList() error {
 	return nil
 }
 
-// object compares the listed parts with the stored ones, and returns the object that they make.
+// object validates the listed parts against the stored parts, and returns the assembled object.
 func (c *completion) object(stored wire.PartList) (o wire.Object, _ error) {
 	upload := stored.Object.Checksum
 	kind := cmp.Or(upload.Type, fullObject)

@@ -116,7 +116,7 @@ func (q *Request) Serve(b Backend) error {
 	return inBucket(q.bucket, err)
 }
 
-// admit checks all that does not depend on the operation's arguments.
+// admit runs the checks that are common to all operations.
 func (q *Request) admit() error {
 	if err := q.Signature.checkHeaders(q.http.Header); err != nil {
 		return err

@@ -20,7 +20,7 @@ import (
 //
 // Both email and mail go to the column email, and a record of version 1 gets the country DE.
 
-// target is a column, or a field of a nested column. The target of a list or a map is that of its elements.
+// target is a column, or a field of a nested column. For a list or a map, it describes the element type.
 type target struct {
 	name       string
 	members    map[string]*target // by lower-case name
