@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 func buckets(v *visit) { v.showBuckets(nil) }
@@ -90,7 +91,7 @@ func folder(v *visit) {
 	table := wire.BucketTable(at.Bucket)
 	text := "SELECT key, size, last_modified FROM " + sqlName(table)
 	if at.Key != "" {
-		text += " WHERE starts_with(key, '" + strings.ReplaceAll(at.Key, "'", "''") + "')"
+		text += " WHERE starts_with(key, " + syntax.QuoteText(at.Key) + ")"
 	}
 	v.render("folder", "Buckets", data{"At": at, "Bucket": info.Data, "Table": table, "List": list, "After": after, "SQL": text + " ORDER BY key"})
 }
