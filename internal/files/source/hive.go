@@ -85,6 +85,7 @@ func PathParts(roots []string, file string) []Part {
 	for dir := range strings.SplitSeq(filepath.ToSlash(roots[i]), "/") {
 		if p, ok := partOf(dir); ok {
 			p.Maybe = true
+			parts = slices.DeleteFunc(parts, func(outer Part) bool { return strings.EqualFold(outer.Name, p.Name) }) // the innermost value wins
 			parts = append(parts, p)
 		}
 	}

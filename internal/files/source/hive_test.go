@@ -32,6 +32,7 @@ func TestPathParts(t *testing.T) {
 		{[]string{"up=0/d/p=1"}, one, "[{up 0 false true} {p 1 false true} {q a/b false false}]"},
 		{[]string{one, two}, one, "[{up 0 false true} {p 1 false false} {q a/b false false}]"}, // as a shell expands a glob
 		{[]string{one}, one, "[{up 0 false true} {p 1 false true} {q a/b false true}]"},        // and there was one file
+		{[]string{"p=0/old/p=1/*"}, "p=0/old/p=1/x.csv", "[{p 1 false true}]"},
 		{[]string{"-"}, "-", "[]"},
 	} {
 		if got := fmt.Sprint(PathParts(Roots(c.given), c.file)); got != c.want {
