@@ -14,7 +14,7 @@ func (r reader) audited(tableID string, o s3.Object) s3.Object {
 	bytesAt := o.BytesAt
 	o.BytesAt = func(ctx context.Context, off int64, most int) ([]byte, error) {
 		_, err := r.seen.get(ctx, "download "+r.seenKey(wire.GetLedger{Table: tableID}), recently, func(ctx context.Context) (string, error) {
-			return patiently(ctx, func() (string, error) {
+			return s3.Patiently(ctx, func() (string, error) {
 				return tableID, client.Do(client.For(ctx, r.user), r.lake, wire.ActionAuditDownload, wire.AuditDownload{Table: tableID})
 			})
 		})

@@ -96,7 +96,7 @@ type lazyFile struct {
 
 func (f *lazyFile) open(ctx context.Context) (err error) {
 	if f.file == nil {
-		f.file, err = patiently(ctx, func() (*part.File, error) { return f.files.Open(ctx, f.lake, f.part, f.cache) })
+		f.file, err = s3.Patiently(ctx, func() (*part.File, error) { return f.files.Open(ctx, f.lake, f.part, f.cache) })
 	}
 	return err
 }
@@ -123,7 +123,7 @@ func (f *lazyFile) bytesAt(ctx context.Context, off int64, most int) ([]byte, er
 	if err := f.open(ctx); err != nil {
 		return nil, err
 	}
-	loan, err := patiently(ctx, func() (part.Loan, error) { return f.file.Borrow(ctx, off, most) })
+	loan, err := s3.Patiently(ctx, func() (part.Loan, error) { return f.file.Borrow(ctx, off, most) })
 	defer loan.Return()
 	f.buffer = append(f.buffer[:0], loan.Bytes...) // so that a client that stops reading does not keep the whole piece in memory
 	return f.buffer, err

@@ -33,7 +33,6 @@ import (
 	"github.com/tarnlake/tarn/gateway/s3"
 	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/internal/private"
-	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -244,7 +243,7 @@ func (g *Gateway) serveS3(r *request) error {
 	}
 	return q.Serve(s3.Backend{
 		Lake: g.lake, Files: &bucket{g.readerFor(r.user)}, User: r.user, Signature: signature,
-		Endpoint: g.endpoint(r.Request), Now: g.cfg.now(), Patience: whileUnavailable,
+		Endpoint: g.endpoint(r.Request), Now: g.cfg.now(),
 	})
 }
 
@@ -256,21 +255,7 @@ type reader struct {
 
 func (g *Gateway) readerFor(user wire.User) reader { return reader{g, user} }
 
-// patience is how long a request retries an unavailable cluster, for example during a leader election.
-const patience = 20 * time.Second
-
-var whileUnavailable = retry.Policy{Timeout: patience, Delay: patience / 100}
-
-// patiently repeats a read while the cluster is unavailable, because most engines abort the whole query after a few errors.
-func patiently[T any](ctx context.Context, read func() (T, error)) (result T, err error) {
-	err = whileUnavailable.Do(ctx, func() (bool, error) {
-		result, err = read()
-		return fault.IsCode(err, fault.Unavailable), err
-	})
-	return result, err
-}
-
 // ask calls a client method on behalf of a user, with retries.
 func ask[Req, Res any](ctx context.Context, user wire.User, method func(context.Context, Req) (Res, error), req Req) (Res, error) {
-	return patiently(ctx, func() (Res, error) { return method(client.For(ctx, user), req) })
+	return s3.Patiently(ctx, func() (Res, error) { return method(client.For(ctx, user), req) })
 }

@@ -73,7 +73,7 @@ func (g *Gateway) admit(r *request) error {
 		slot.Close()
 		done()
 	}
-	return retry.Policy{Timeout: patience, Delay: 10 * time.Millisecond, MaxDelay: patience / 100}.Do(r.Context(), func() (bool, error) {
+	return retry.Policy{Timeout: s3.Patience, Delay: 10 * time.Millisecond, MaxDelay: s3.Patience / 100}.Do(r.Context(), func() (bool, error) {
 		if slot.Set(1) {
 			return false, nil
 		}

@@ -27,10 +27,10 @@ func (q *Request) open(bucket string, v wire.ObjectVersion, withContent bool) (*
 		return q.openFile(v)
 	}
 	if !withContent {
-		r, err := patiently(q, func() (wire.ObjectResult, error) { return q.Lake.HeadObject(q.ctx, bucket, v) })
+		r, err := Patiently(q.ctx, func() (wire.ObjectResult, error) { return q.Lake.HeadObject(q.ctx, bucket, v) })
 		return &source{ObjectResult: r, close: func() {}}, inBucket(bucket, err)
 	}
-	r, err := patiently(q, func() (*client.ObjectReader, error) { return q.Lake.OpenObject(q.ctx, bucket, v) })
+	r, err := Patiently(q.ctx, func() (*client.ObjectReader, error) { return q.Lake.OpenObject(q.ctx, bucket, v) })
 	if err != nil {
 		return nil, inBucket(bucket, err)
 	}

@@ -47,7 +47,6 @@ type Backend struct {
 
 	Endpoint string // URL of the gateway
 	Now      time.Time
-	Patience retry.Policy // for reads from an unavailable cluster
 }
 
 // Request is an S3 request with a supported operation.
@@ -168,9 +167,12 @@ func checkKey(key string) error {
 	return nil
 }
 
-// patiently repeats a read while the cluster is unavailable.
-func patiently[T any](q *Request, read func() (T, error)) (result T, err error) {
-	err = q.Patience.Do(q.ctx, func() (bool, error) {
+// Patience is how long a request retries an unavailable cluster, for example during a leader election.
+const Patience = 20 * time.Second
+
+// Patiently repeats a read while the cluster is unavailable, because most engines abort the whole query after a few errors.
+func Patiently[T any](ctx context.Context, read func() (T, error)) (result T, err error) {
+	err = retry.Policy{Timeout: Patience, Delay: Patience / 100}.Do(ctx, func() (bool, error) {
 		result, err = read()
 		return fault.IsCode(err, fault.Unavailable), err
 	})
@@ -179,7 +181,7 @@ func patiently[T any](q *Request, read func() (T, error)) (result T, err error) 
 
 // ask calls an action that may be repeated.
 func ask[Req, Res any](q *Request, action wire.Action[Req, Res], req Req) (Res, error) {
-	return patiently(q, func() (Res, error) { return client.Call(q.ctx, q.Lake, action, req) })
+	return Patiently(q.ctx, func() (Res, error) { return client.Call(q.ctx, q.Lake, action, req) })
 }
 
 // noContent completes a request without a response body, unless it has failed.
