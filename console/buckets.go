@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -89,7 +90,7 @@ func folder(v *visit) {
 	}
 
 	table := wire.BucketTable(at.Bucket)
-	text := "SELECT key, size, last_modified FROM " + sqlName(table)
+	text := "SELECT key, size, last_modified FROM " + sql.FormatTableName(table)
 	if at.Key != "" {
 		text += " WHERE starts_with(key, " + syntax.QuoteText(at.Key) + ")"
 	}

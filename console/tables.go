@@ -8,7 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 // tableOrders has the orders of the list of tables, by the heading of their column. The default is the name.
@@ -46,7 +46,7 @@ func table(v *visit) {
 		return
 	}
 
-	text := "SELECT " + previewColumns(info.Data) + " FROM " + sqlName(info.Data.Name) + " LIMIT 10"
+	text := "SELECT " + previewColumns(info.Data) + " FROM " + sql.FormatTableName(info.Data.Name) + " LIMIT 10"
 	d := data{"Table": info.Data, "SQL": text, "Preview": fetch(v, func(ctx context.Context) (*grid, error) {
 		rows, err := v.lake.SQL(ctx, text)
 		if err != nil {
@@ -80,13 +80,4 @@ func previewColumns(t wire.TableInfo) string {
 		return "key, size, last_modified, content_type, etag"
 	}
 	return "*"
-}
-
-// sqlName returns a table's name as SQL.
-func sqlName(table string) string {
-	in, name := wire.SplitName(table)
-	if in == "" {
-		return expr.Col(name).String()
-	}
-	return expr.Col(in).String() + "." + expr.Col(name).String()
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
 )
 
 func bucketCommand(conn *connection, out *output) *cobra.Command {
@@ -125,11 +126,7 @@ func bucketCreate(conn *connection, term *terminal) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			inSQL := name
-			if strings.ContainsAny(name, "-.") || name[0] <= '9' {
-				inSQL = strconv.Quote(name)
-			}
-			return term.printDone("bucket %s is created; its table is %s", name, wire.BucketTable(inSQL))
+			return term.printDone("bucket %s is created; its table is %s", name, sql.FormatTableName(wire.BucketTable(name)))
 		}))
 }
 

@@ -57,7 +57,7 @@ func (p ddlParser) copiedTable(c *Copy) string {
 		columns = joinNames(p.names())
 	}
 	if p.accept("TO") {
-		c.Query = "SELECT " + columns + " FROM " + formatTableName(table)
+		c.Query = "SELECT " + columns + " FROM " + FormatTableName(table)
 		return ""
 	}
 

@@ -79,7 +79,7 @@ func (p ddlParser) describe() *Show {
 
 // FormatCreate returns the SQL that creates an empty table or a view with the same definition.
 func FormatCreate(info wire.TableInfo) string {
-	name := formatTableName(info.Name)
+	name := FormatTableName(info.Name)
 	if info.View != nil {
 		return formatView(name, info.View)
 	}
@@ -180,7 +180,8 @@ func formatOptions(o wire.TableOptions) string {
 	return strings.Join(options, ", ")
 }
 
-func formatTableName(name string) string {
+// FormatTableName returns a table's name as SQL.
+func FormatTableName(name string) string {
 	in, table := wire.SplitName(name)
 	if in == "" {
 		return formatName(table)
