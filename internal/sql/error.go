@@ -2,11 +2,13 @@ package sql
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // errorAt returns an SQL error that quotes the offending line, with carets below the bytes [start, end) of text.
@@ -55,7 +57,7 @@ func (p *parser) syntaxError() {
 		return
 	}
 	at := p.pos
-	if name := p.lacking(at); name != "" {
+	if name := p.lacking(at); name != "" && (name != "COPY" || p.misplaced(at) == "") {
 		p.fail(Lacks(name))
 		return
 	}
@@ -67,6 +69,8 @@ func (p *parser) syntaxError() {
 	t := p.in[at]
 	p.fail(p.hinted(at, errorAt(p.text, t.start, t.end, "syntax error at %q", p.text[t.start:t.end])))
 }
+
+var hyphenated = regexp.MustCompile(`^[\pL\pN_$-]+`)
 
 // misplaced returns a hint for a syntax error at token index at, if the preceding tokens show what was meant.
 func (p *parser) misplaced(at int) string {
@@ -81,6 +85,8 @@ func (p *parser) misplaced(at int) string {
 		return "only count takes *"
 	case t.is("-") && (was(1, "LIMIT") || was(1, "OFFSET")):
 		return "LIMIT and OFFSET require a non-negative number of rows"
+	case t.is("-") && at > 0 && p.in[at-1].kind == word && p.in[at-1].end == t.start:
+		return "a name with - needs double quotes: " + syntax.QuoteName(hyphenated.FindString(p.text[p.in[at-1].start:]))
 	case p.outline.Is(at, "with", "no", "data") || p.outline.Is(at, "with", "data"):
 		return "WITH [NO] DATA is not supported: remove it, and end the query with LIMIT 0 for an empty table"
 	case p.outline.Is(at, "with", "ties"):
