@@ -26,6 +26,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/fuse"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 // testBucket is a client of the bucket photos.
@@ -176,21 +177,23 @@ func TestLargeObjects(t *testing.T) {
 	}
 }
 
+// segmentFiles returns the names of the data files on the node's disks.
+func (r *testNode) segmentFiles() map[string]bool {
+	names := map[string]bool{}
+	for _, d := range r.disks {
+		for _, path := range orPanic(filepath.Glob(filepath.Join(d.Path, "data", "*", "*"))) {
+			names[filepath.Base(path)] = true
+		}
+	}
+	return names
+}
+
 func TestFailedUploadsLeaveNothing(t *testing.T) {
 	t.Parallel()
 	r := newTestNode(t, 6)
 	b := createBucket(t, r.c, wire.BucketOptions{})
 	b.put("k", "old")
-	segments := func() map[string]bool {
-		names := map[string]bool{}
-		for _, d := range r.disks {
-			for _, path := range orPanic(filepath.Glob(filepath.Join(d.Path, "data", "*", "*"))) {
-				names[filepath.Base(path)] = true
-			}
-		}
-		return names
-	}
-	before := segments()
+	before := r.segmentFiles()
 
 	content := randomContent(1, 34<<20)
 	cut := errors.New("the connection was cut")
@@ -207,9 +210,75 @@ func TestFailedUploadsLeaveNothing(t *testing.T) {
 	put.If.Absent = true
 	b.want(wire.PreconditionFailed, put, content)
 
-	r.until("the uploads' files to be discarded", func(*catalog.State) bool { return maps.Equal(segments(), before) })
+	r.until("the uploads' files to be discarded", func(*catalog.State) bool { return maps.Equal(r.segmentFiles(), before) })
 	b.wantContent("k", "old")
 	r.wantChunks(1)
+}
+
+// onRead is an empty reader with a side effect.
+type onRead func()
+
+func (f onRead) Read([]byte) (int, error) {
+	f()
+	return 0, io.EOF
+}
+
+// putInterrupted uploads a large object, and calls interrupt when the node has written a part of it.
+func (r *testNode) putInterrupted(interrupt func()) error {
+	half := randomContent(1, 34<<20)
+	body := io.MultiReader(strings.NewReader(half), onRead(func() {
+		r.until("the upload's files", func(*catalog.State) bool { return len(r.segmentFiles()) > 0 })
+		interrupt()
+	}), strings.NewReader(half))
+	_, err := r.c.PutObject(r.t.Context(), photos, objectChange(wire.PutObject, "k"), body, nil)
+	return err
+}
+
+func (r *testNode) wantEmptyBucket() {
+	r.t.Helper()
+	testBucket{r.t, r.c}.wantKeys("", "")
+	r.wantChunks(0)
+	r.until("the upload's files to be discarded", func(*catalog.State) bool { return len(r.segmentFiles()) == 0 })
+}
+
+func TestPutOnFullDisk(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	createBucket(t, r.c, wire.BucketOptions{})
+	err := r.putInterrupted(func() { r.node.engine.Shards.LocalDisks()[0].SetWatermarks(tiering.Watermarks{1e-9, 1e-9, 1e-9, 1e-9}) })
+	if !fault.IsCode(err, fault.DiskFull) {
+		t.Errorf("the disk fills during an upload: %v", err)
+	}
+	for _, size := range []int{1, 3 << 20} {
+		if _, err := r.c.PutObject(t.Context(), photos, objectChange(wire.PutObject, "k"), bytes.NewReader(make([]byte, size)), nil); !fault.IsCode(err, fault.DiskFull) {
+			t.Errorf("%d bytes: %v", size, err)
+		}
+	}
+	r.wantEmptyBucket()
+}
+
+func TestStopDuringUpload(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	createBucket(t, r.c, wire.BucketOptions{})
+	if r.putInterrupted(r.stop) == nil {
+		t.Error("the upload succeeds")
+	}
+	r.start()
+	r.wantEmptyBucket()
+}
+
+func TestRetentionEndsBeforeYear10000(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{Versioning: wire.VersioningEnabled, ObjectLock: &wire.DefaultRetention{}})
+	put := objectChange(wire.PutObject, "k")
+	put.Object.Retention = wire.Retention{Mode: wire.Governance, Until: time.Date(9999, 12, 31, 23, 0, 0, 0, time.FixedZone("", -3600))}
+	if _, err := r.c.PutObject(t.Context(), photos, put, strings.NewReader("x"), nil); err == nil || !strings.Contains(err.Error(), "before the year 10000") {
+		t.Errorf("the year 10000 in UTC: %v", err)
+	}
+	put.Object.Retention.Until = put.Object.Retention.Until.Add(-time.Second)
+	if got := b.want("", put, "x").Retention.Until; !got.Equal(put.Object.Retention.Until) {
+		t.Errorf("the last second of 9999 has become %v", got)
+	}
 }
 
 func TestMultipartUpload(t *testing.T) {
