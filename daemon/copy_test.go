@@ -94,6 +94,50 @@ func TestCopyOfHostileFiles(t *testing.T) {
 	wantRefusal(t, r.c, "COPY t FROM 's3://photos/long.ndjson.gz' (CREATE)", "more than")
 }
 
+func TestTypesComeFromObjectsWithRows(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	var puts sync.WaitGroup
+	for i := range wire.MaxListed {
+		puts.Go(func() { b.put(fmt.Sprintf("day=1/%03d.csv", i), "id,name\n") })
+	}
+	puts.Wait()
+	wantRefusal(t, r.c, "COPY t FROM 's3://photos/day=1/000.csv' (CREATE)", "cannot infer the column types")
+	for i := range 10 {
+		b.put(fmt.Sprintf("day=2/%03d.csv", i), "id,name\n")
+	}
+	b.put("day=2/00z.csv", "id,name\n1,a\n")
+
+	for table, url := range map[string]string{"few": "s3://photos/*/00*", "all": "s3://photos/*"} {
+		wantSQL(t, r.c, fmt.Sprintf(`COPY "%s" FROM '%s' (CREATE)`, table, url), "1")
+		wantEqual(t, "the type in "+table, orPanic(r.c.Table(t.Context(), table, expr.At{})).Schema.Fields[0].Type.Name(), "int64")
+	}
+	wantSQL(t, r.c, `SELECT count(*) FROM "all$files"`, "1011")
+	queried := orPanic(r.c.Table(t.Context(), "s3://photos/*/00*", expr.At{}))
+	wantEqual(t, "the type in a query", queried.Schema.Fields[0].Type.Name(), "int64")
+}
+
+func TestCopyHints(t *testing.T) {
+	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	b.put("numbers.csv", "1,2,3\n4,5,6\n")
+	b.put("words.csv", "ann,oslo\nbob,rome\n")
+	b.put("long.csv.gz", gzipText("name,city\n"+strings.Repeat("x", 33<<20)+",y\n"))
+	r.runAll("CREATE TABLE t (name VARCHAR, city VARCHAR)")
+	for statement, want := range map[string]string{
+		"COPY t FROM 's3://photos/numbers.csv'": "HEADER false",
+		"COPY t FROM 's3://photos/words.csv'":   "HEADER false",
+		"COPY t FROM 's3://photos/long.csv.gz'": "query memory",
+		"COPY nope FROM 's3://photos/*'":        "(CREATE)",
+		"COPY my-t FROM 's3://photos/*'":        `"my-t"`,
+		"SELECT * FROM my-photos-2.objects":     `"my-photos-2"`,
+	} {
+		if _, err := trySQL(t.Context(), r.c, statement); err == nil {
+			t.Errorf("%s succeeds", statement)
+		} else if hint := fault.FromError(err).Hint; !strings.Contains(hint, want) {
+			t.Errorf("%s: %v, with the hint %q; want %q", statement, err, hint, want)
+		}
+	}
+}
+
 func TestLoadHistoryFollowsItsTable(t *testing.T) {
 	r, b := newBucketNode(t, 1, wire.BucketOptions{})
 	const from = " FROM 's3://photos/*'"

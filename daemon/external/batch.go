@@ -2,7 +2,9 @@ package external
 
 import (
 	"bytes"
+	"errors"
 	"io"
+	"slices"
 
 	"github.com/tarnlake/tarn/internal/files/source"
 	"golang.org/x/sync/errgroup"
@@ -60,7 +62,7 @@ func (n *session) fetch(o object, content []byte) error {
 
 // reading returns options that make package source read the objects of the batch.
 func (b *batch) reading(opts source.Options) source.Options {
-	opts.BatchMemory = b.bytes
+	opts.Memory = source.Reservation(b.bytes)
 	opts.Open = func(url string) (source.File, error) {
 		if content := b.fetched[url]; content != nil {
 			return fetchedFile{bytes.NewReader(content)}, nil
@@ -68,6 +70,21 @@ func (b *batch) reading(opts source.Options) source.Options {
 		return b.open(b.objects[url])
 	}
 	return opts
+}
+
+// revealsTypes reports whether an object has rows or declares its types. It is true after an error, which the load reports.
+func (b *batch) revealsTypes(opts source.Options) bool {
+	return slices.ContainsFunc(b.urls, func(url string) bool {
+		src, err := source.Open(b.ctx, url, b.reading(opts))
+		if err != nil {
+			return !errors.Is(err, source.ErrEmpty)
+		}
+		defer src.Close()
+		for range src.Batches() {
+			return true
+		}
+		return !slices.ContainsFunc(src.Explain(), source.IsEmpty)
+	})
 }
 
 type fetchedFile struct{ *bytes.Reader }

@@ -9,6 +9,7 @@ package external
 
 import (
 	"context"
+	"errors"
 	"io"
 	"iter"
 	"slices"
@@ -147,6 +148,9 @@ func (n *session) explain(err error, hint string) error {
 	}
 	if reason, isEvicted := context.Cause(n.ctx).(*fault.Error); isEvicted {
 		return reason
+	}
+	if errors.Is(err, wire.ErrBudget) {
+		return fault.FromError(err).WithHint("the limit follows from the %d MiB of query memory reserved for the URL; raise the memory limit, or load the file with tarn ingest", n.bytes>>20)
 	}
 	if e := fault.FromError(err); hint != "" && strings.Contains(e.Hint, "--") && slices.Contains(inputErrors, e.Code) {
 		return e.WithHint("%s", hint)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -58,6 +59,7 @@ type loader struct {
 
 	matched, loaded int // objects
 	rows            int64
+	hasSkipped      bool // a batch without rows came before the table was created
 
 	rejects     []source.Reject // of the current object
 	rejectBytes int             // of the current commit
@@ -88,6 +90,17 @@ func (l *loader) run() error {
 	if _, err := l.findTable(l.ctx); err != nil {
 		return err
 	}
+	if err := l.loadPages(); err != nil || !l.hasSkipped {
+		return err
+	}
+	if l.table == 0 {
+		return fault.Errorf(fault.BadInput, "no object that matches %s has a row, so CREATE cannot infer the column types", l.urlOf(l.pattern)).
+			WithHint("create the table first, or run the statement again when an object has rows")
+	}
+	return l.loadPages()
+}
+
+func (l *loader) loadPages() error {
 	for page, err := range l.pages() {
 		if err == nil {
 			l.matched += len(page)
@@ -115,6 +128,9 @@ func (l *loader) findTable(ctx context.Context) (*catalog.State, error) {
 	switch {
 	case fault.IsCode(err, fault.TableNotFound) && l.table == 0 && l.opts.Create:
 		return view, nil
+	case fault.IsCode(err, fault.TableNotFound) && l.table == 0 && l.job == 0:
+		e := fault.FromError(err)
+		return nil, e.WithHint("%s", strings.TrimSpace("the option CREATE creates the table from the objects: COPY … FROM 's3://…' (CREATE)\n"+e.Hint))
 	case err != nil:
 		return nil, err
 	case l.table != 0 && t.ID != l.table:
@@ -144,6 +160,10 @@ func (l *loader) loadPage(page []object) error {
 
 // loadBatch adapts the table to the objects, and commits their rows. numbers has the load_number of each.
 func (l *loader) loadBatch(b *batch, numbers map[string]int64) error {
+	if l.table == 0 && !b.revealsTypes(l.opts.Source) {
+		l.hasSkipped = true
+		return nil
+	}
 	opts := l.opts.Options
 	opts.Files = b.urls
 	opts.Source = b.reading(opts.Source)
@@ -251,13 +271,19 @@ func (l *loader) reject(r source.Reject) {
 
 const loadHint = "correct or delete the object, or set options of COPY such as CREATE, EVOLVE, MAX_REJECTS, FORMAT, HEADER and DELIMITER"
 
+const headerHint = "set the option HEADER true if the first row has the column names; with HEADER false, a file needs all columns of the table, in their order"
+
 // withProgress adds to an error that earlier commits remain. An unknown outcome becomes an error after which clients repeat the statement,
 // because they could not resolve it with the statement's id.
 func (l *loader) withProgress(err error) error {
 	if err == nil {
 		return nil
 	}
-	e := *fault.FromError(l.explain(err, loadHint))
+	hint := loadHint
+	if strings.Contains(fault.FromError(err).Hint, "--header") {
+		hint = headerHint
+	}
+	e := *fault.FromError(l.explain(err, hint))
 	switch {
 	case e.Code == fault.OutcomeUnknown:
 		return fault.Errorf(fault.Unavailable, "the outcome of the last batch of objects is unknown").WithHint("run the statement again: it skips the loaded objects")

@@ -22,7 +22,7 @@ const sampledObjects = 10
 
 var scanHint = "a query infers its columns from a sample of " + fault.Count(sampledObjects, "object") + "; narrow the URL, or load the objects with COPY, which has options"
 
-// Describe returns the columns of the files that match a URL. Bytes is the size of the first page of objects.
+// Describe returns the columns of the files that match a URL. Bytes is the size of the objects up to the first page with rows.
 func (s *Service) Describe(ctx context.Context, url string) (wire.TableInfo, error) {
 	n, err := s.begin(ctx, url)
 	if err != nil {
@@ -52,9 +52,14 @@ func (n *session) describe() (info wire.TableInfo, _ error) {
 		for _, o := range page {
 			info.Bytes += o.size
 		}
-		return info, nil
+		if b.revealsTypes(source.Options{}) {
+			break
+		}
 	}
-	return info, n.errNoMatch()
+	if info.Bytes == 0 {
+		return info, n.errNoMatch()
+	}
+	return info, nil
 }
 
 // sampleOf returns the first objects of a page and the largest object, because header-only files reveal no types.

@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bufio"
 	"bytes"
+	"math"
 	"path"
 	"slices"
 	"strings"
@@ -79,7 +80,13 @@ func (in *input) openZip() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	z, err := zip.NewReader(at, size)
+	limit := in.memory.limit(math.MaxInt, perHeaderByte)
+	directory := &limitedReaderAt{at, limit}
+	z, err := zip.NewReader(directory, size)
+	if directory.left < 0 {
+		return "", errExceeds("the zip directory", limit)
+	}
+	directory.left = math.MaxInt
 	if err != nil {
 		return "", fault.Errorf(fault.BadInput, "%s: the zip archive is damaged or incomplete: %w", in.name, err).
 			WithHint("download or copy the file again; unzip -t %s shows the damage", in.name)
@@ -93,7 +100,7 @@ func (in *input) openZip() (string, error) {
 		return "", fault.Errorf(fault.Unsupported, "%s: %s: %w", in.name, member.Name, err).WithHint("unzip it first")
 	}
 	in.onClose = append(in.onClose, r.Close)
-	in.head = bufio.NewReaderSize(unpacked{r, "zip"}, 64<<10)
+	in.head = bufio.NewReaderSize(unpacked{r, "zip", in}, 64<<10)
 	in.at = nil
 	return member.Name, nil
 }

@@ -30,8 +30,8 @@ func (s *Source) startArrow(opts Options) error {
 	if bytes.HasPrefix(head, []byte("FEA1")) {
 		return fault.Errorf(fault.Unsupported, "%s: is Feather version 1; Tarn reads Arrow IPC files and streams (Feather version 2)", s.name)
 	}
-	r := &arrowReader{maxRows: int64(opts.BatchRows), mem: opts.budget()}
-	messages, err := newIPCMessages(s.in.head, r.mem)
+	r := &arrowReader{maxRows: int64(opts.BatchRows), mem: opts.Memory.budget()}
+	messages, err := newIPCMessages(s.in.head, r.mem, opts.Memory)
 	if err != nil {
 		return err
 	}

@@ -30,15 +30,16 @@ const fileMagic = "ARROW1"
 type ipcMessages struct {
 	r      *bufio.Reader
 	mem    memory.Allocator
+	memory Reservation
 	isFile bool
 }
 
-func newIPCMessages(r *bufio.Reader, mem memory.Allocator) (*ipcMessages, error) {
+func newIPCMessages(r *bufio.Reader, mem memory.Allocator, reserved Reservation) (*ipcMessages, error) {
 	head, err := r.Peek(8)
 	if err != nil {
 		return nil, noEOF(err)
 	}
-	m := &ipcMessages{r: r, mem: mem, isFile: bytes.HasPrefix(head, []byte(fileMagic))}
+	m := &ipcMessages{r: r, mem: mem, memory: reserved, isFile: bytes.HasPrefix(head, []byte(fileMagic))}
 	if m.isFile {
 		_, err = r.Discard(8)
 	}
@@ -54,8 +55,8 @@ func (m *ipcMessages) Message() (*ipc.Message, error) {
 	if n == 0 {
 		return nil, m.end()
 	}
-	if n > maxIPCMetadata {
-		return nil, fmt.Errorf("message metadata has %d bytes; the limit is %d", n, maxIPCMetadata)
+	if limit := m.memory.limit(maxIPCMetadata, perHeaderByte); int(n) > limit {
+		return nil, fmt.Errorf("message metadata has %d bytes; the limit is %d", n, limit)
 	}
 	meta := make([]byte, n)
 	if _, err := io.ReadFull(m.r, meta); err != nil {
@@ -89,9 +90,9 @@ func (m *ipcMessages) metadataLength() (uint32, error) {
 	return binary.LittleEndian.Uint32(word[:]), noEOF(err)
 }
 
-// body reads a message body incrementally, so that a corrupt length cannot cause a huge allocation.
+// body reads a message body incrementally, so that a corrupt length cannot cause a huge allocation. Reserved memory is allocated at once.
 func (m *ipcMessages) body(n int64) ([]byte, error) {
-	if n <= 1<<20 {
+	if n <= 1<<20 || m.memory != 0 {
 		buf := m.mem.Allocate(int(n))
 		_, err := io.ReadFull(m.r, buf)
 		return buf, noEOF(err)

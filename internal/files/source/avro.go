@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/twmb/avro"
@@ -18,13 +21,16 @@ import (
 
 // avroReader reads Avro object container files, block by block.
 type avroReader struct {
-	file    *ocf.Reader
-	batch   *batchBuilder
-	columns []avroAppender
-	names   []string // nil: the values are not records, and form a single column
-	conform *conformer
-	done    int64
-	maxRows int
+	file     *ocf.Reader
+	batch    *batchBuilder
+	columns  []avroAppender
+	names    []string // nil: the values are not records, and form a single column
+	conform  *conformer
+	done     int64
+	maxRows  int
+	maxBytes int
+	memory   Reservation
+	decoded  int // bytes of the current row as Go values
 }
 
 // maxAvroBlock is the largest size of a block, stored and decompressed. A whole block is in memory; usual
@@ -32,13 +38,11 @@ type avroReader struct {
 const maxAvroBlock = 64 << 20
 
 func (s *Source) startAvro(opts Options) error {
-	f, err := ocf.NewReader(s.in.head, ocf.WithMaxBlockBytes(maxAvroBlock),
-		ocf.WithMaxDecompressedBlockBytes(maxAvroBlock), ocf.WithSchemaOpts(rawLogicalTypes()...))
-	if err != nil {
-		return cutOff("Avro", err)
+	r := &avroReader{maxBytes: opts.Memory.batchBytes(), memory: opts.Memory}
+	if err := r.open(s.in.head); err != nil {
+		return err
 	}
-	root := f.Schema().Root()
-	r := &avroReader{file: f, maxRows: opts.BatchRows}
+	root := r.file.Schema().Root()
 	s.rows = r
 	from, err := s.avroColumns(root, r)
 	if err != nil {
@@ -56,11 +60,47 @@ func (s *Source) startAvro(opts Options) error {
 	if err != nil {
 		return err
 	}
-	r.batch = newBatchBuilder(canonical)
+	r.batch = newBatchBuilder(canonical, opts.Memory)
+	r.maxRows = r.batch.maxRows(opts)
 	for _, b := range r.batch.builders {
 		r.columns = append(r.columns, newAvroAppender(b))
 	}
 	return nil
+}
+
+func (r *avroReader) blockBytes() int { return r.memory.limit(maxAvroBlock, perRowByte) }
+
+// open reads the header of the file.
+func (r *avroReader) open(in io.Reader) (err error) {
+	types := rawLogicalTypes()
+	if r.memory != 0 {
+		for _, name := range []string{"record", "array", "map"} {
+			types = append(types, avro.CustomType{AvroType: name, Decode: r.account})
+		}
+	}
+	limit := r.memory.limit(math.MaxInt, perHeaderByte)
+	header := &io.LimitedReader{R: in, N: int64(limit)}
+	block := int64(r.blockBytes())
+	r.file, err = ocf.NewReader(header, ocf.WithMaxBlockBytes(block), ocf.WithMaxDecompressedBlockBytes(block), ocf.WithSchemaOpts(types...))
+	if header.N == 0 {
+		return errExceeds("the Avro header", limit)
+	}
+	header.N = math.MaxInt64
+	return cutOff("Avro", err)
+}
+
+// account limits the memory of a row while it is decoded. The size of its block does not, because records and nulls need no bytes there.
+func (r *avroReader) account(v any, _ *avro.SchemaNode) (any, error) {
+	switch v := v.(type) {
+	case []any:
+		r.decoded += 24 + 32*len(v)
+	case map[string]any:
+		r.decoded += 336 + 64*len(v)
+	}
+	if limit := int(r.memory) / 2; r.decoded > limit {
+		return nil, errExceeds("the decoded row", limit)
+	}
+	return v, nil
 }
 
 // avroColumns returns the columns of the file: the fields of its record, or a single column if its values are
@@ -95,11 +135,15 @@ func (r *avroReader) close() error { return r.file.Close() }
 func (r *avroReader) next() (arrow.RecordBatch, error) {
 	first := r.done + 1
 	size := 0
-	for r.batch.rows < r.maxRows && size < batchBytes {
+	for r.batch.rows < r.maxRows && size < r.maxBytes {
+		r.decoded = 0
 		var v any
 		err := r.file.Decode(&v)
 		if errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 			break
+		}
+		if err != nil && strings.Contains(err.Error(), "(raise WithMax") || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // ocf has no error type
+			err = errExceeds("the Avro block", r.blockBytes())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("row %d: %w", r.done+1, cutOff("Avro", err))

@@ -1,15 +1,19 @@
 package source
 
 import (
+	"time"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/schema"
-	"time"
 )
 
 // batchBuilder collects parsed rows into an Arrow batch. A rejected row is added as well, and removed when the batch is
 // finished, because Arrow's builders cannot remove values.
 type batchBuilder struct {
+	mem      memory.Allocator
 	schema   *arrow.Schema
 	fields   []schema.Field
 	now      time.Time // for defaults
@@ -19,16 +23,24 @@ type batchBuilder struct {
 	bad      []int // rows to remove, in ascending order
 }
 
-func newBatchBuilder(s *schema.Schema) *batchBuilder {
-	b := &batchBuilder{schema: s.Arrow(), fields: s.Fields, now: time.Now().UTC(), omitted: make([][]int32, len(s.Fields))}
+func newBatchBuilder(s *schema.Schema, r Reservation) *batchBuilder {
+	b := &batchBuilder{mem: r.builderMemory(), schema: s.Arrow(), fields: s.Fields, now: time.Now().UTC(), omitted: make([][]int32, len(s.Fields))}
 	for _, f := range s.Fields {
-		b.builders = append(b.builders, array.NewBuilder(mem, f.Type))
+		b.builders = append(b.builders, array.NewBuilder(b.mem, f.Type))
 	}
 	return b
 }
 
+// maxRows returns the number of rows in a batch. A row has a cell for each column, however short it is in the file.
+func (b *batchBuilder) maxRows(opts Options) int {
+	return max(1, opts.Memory.limit(opts.BatchRows, perCell*max(1, len(b.fields))))
+}
+
 // finish returns the collected batch without the rejected rows, and begins a new batch. Columns without any value get their default.
 func (b *batchBuilder) finish() (arrow.RecordBatch, error) {
+	if budget, ok := b.mem.(*wire.Budget); ok {
+		budget.Renew()
+	}
 	cols := make([]arrow.Array, len(b.builders))
 	for i, builder := range b.builders {
 		var err error
@@ -68,12 +80,12 @@ func (b *batchBuilder) column(i int) (arrow.Array, error) {
 	b.omitted[i] = nil
 	switch {
 	case values.Len() == 0:
-		return b.fields[i].Defaults(mem, b.rows, b.now)
+		return b.fields[i].Defaults(b.mem, b.rows, b.now)
 	case len(omitted) == 0:
 		return values, nil
 	}
 
-	defaults, err := b.fields[i].Defaults(mem, len(omitted), b.now)
+	defaults, err := b.fields[i].Defaults(b.mem, len(omitted), b.now)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func (s *Source) conformTo(file *arrow.Schema, opts Options) (*conformer, error)
 	if err != nil {
 		return nil, err
 	}
-	c := &conformer{name: s.name, mem: opts.budget(), schema: target.Arrow(), now: time.Now().UTC()}
+	c := &conformer{name: s.name, mem: opts.Memory.budget(), schema: target.Arrow(), now: time.Now().UTC()}
 	for _, f := range target.Fields {
 		c.columns = append(c.columns, conformed{field: f, from: -1})
 	}

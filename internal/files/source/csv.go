@@ -16,11 +16,12 @@ import (
 
 // csvReader reads CSV rows into batches.
 type csvReader struct {
-	split   *splitter
-	columns []csvColumn // by position in the file
-	batch   *batchBuilder
-	maxRows int
-	rejects *rejects
+	split    *splitter
+	columns  []csvColumn // by position in the file
+	batch    *batchBuilder
+	maxRows  int
+	maxBytes int
+	rejects  *rejects
 
 	plain    stretch
 	misfits  []misfitCell // of plain
@@ -47,6 +48,9 @@ func (s *Source) startCSV(format string, opts Options) error {
 		return err
 	}
 	first := text.First
+	if first == nil && !text.whole && opts.Memory != 0 {
+		return errExceeds("the first row", opts.Memory.rowBytes())
+	}
 	if first == nil {
 		return s.startEmpty(opts)
 	}
@@ -66,7 +70,8 @@ func (s *Source) startCSV(format string, opts Options) error {
 	if err != nil {
 		return err
 	}
-	r := &csvReader{batch: newBatchBuilder(target), maxRows: opts.BatchRows, rejects: s.rejects, oneByOne: opts.Check != nil}
+	r := &csvReader{batch: newBatchBuilder(target, opts.Memory), maxBytes: opts.Memory.batchBytes(), rejects: s.rejects, oneByOne: opts.Check != nil}
+	r.maxRows = r.batch.maxRows(opts)
 	r.columns, err = s.csvColumns(names, target, r.batch, opts, d)
 	if err != nil {
 		return s.calledInFile(err)
@@ -228,7 +233,7 @@ func refuseExtra(text []byte) error {
 func matchColumns(file string, names []string, target *schema.Schema, byName bool) ([]int, error) {
 	if !byName && len(names) != len(target.Fields) {
 		return nil, fault.Errorf(fault.SchemaMismatch, "%s: has %d columns and no header; the table has %d", file, len(names), len(target.Fields)).
-			WithHint("use --header if the first row has names")
+			WithHint("columns without a header are matched by position; use --header if the first row has names")
 	}
 	positions := make([]int, len(names))
 	filled := make([]bool, len(target.Fields))
@@ -236,6 +241,10 @@ func matchColumns(file string, names []string, target *schema.Schema, byName boo
 		p := i
 		if byName {
 			p = fieldNamed(target, name)
+		}
+		if p < 0 && !slices.ContainsFunc(names, func(name string) bool { return fieldNamed(target, name) >= 0 }) {
+			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is not in the table%s", file, name, fault.DidYouMean(name, target.Names())).
+				WithHint("use --header=false if the first row is data; otherwise add the column (tarn table alter … add '%s TYPE')", name)
 		}
 		if p < 0 {
 			return nil, fault.Errorf(fault.SchemaMismatch, "%s: column %q is not in the table%s", file, name, fault.DidYouMean(name, target.Names())).
@@ -267,11 +276,11 @@ func (r *csvReader) skipHeader() error {
 func (r *csvReader) close() error { return nil }
 
 func (r *csvReader) next() (arrow.RecordBatch, error) {
-	for taken := 0; r.batch.rows < r.maxRows && taken < batchBytes; {
+	for taken := 0; r.batch.rows < r.maxRows && taken < r.maxBytes; {
 		n := 0
 		var err error
 		if !r.oneByOne {
-			n, err = r.nextPlain(batchBytes - taken)
+			n, err = r.nextPlain(r.maxBytes - taken)
 		}
 		if err != nil {
 			return nil, err

@@ -33,6 +33,7 @@ type input struct {
 	read    atomic.Int64   // bytes taken so far
 	why     string         // reason for the format
 	noSpool bool           // no temporary copy may be written
+	memory  Reservation
 	onClose []func() error
 
 	encoding    string // of text that is not UTF-8
@@ -348,13 +349,15 @@ func compression(head []byte) string {
 
 const maxZstdWindow = 128 << 20 // what zstd --long=27 makes
 
+func (in *input) zstdWindow() int { return in.memory.limit(maxZstdWindow, perWindowByte) }
+
 // unpack switches the input to its decompressed stream, and returns the first decompressed bytes.
 func (in *input) unpack(packer string) ([]byte, error) {
 	r, err := in.decompressor(packer)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", packer, err)
 	}
-	in.head = bufio.NewReaderSize(unpacked{r, packer}, 64<<10)
+	in.head = bufio.NewReaderSize(unpacked{r, packer, in}, 64<<10)
 	in.at = nil
 	return in.peek()
 }
@@ -363,6 +366,7 @@ func (in *input) unpack(packer string) ([]byte, error) {
 type unpacked struct {
 	r      io.Reader
 	packer string
+	in     *input
 }
 
 // packedError is the error for a compressed stream that is cut off.
@@ -375,6 +379,8 @@ func (u unpacked) Read(p []byte) (int, error) {
 	switch {
 	case err == nil || err == io.EOF || errors.Is(err, context.Canceled):
 		return n, err
+	case errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded):
+		return n, errExceeds("the zstd window", u.in.zstdWindow())
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return n, packedError{fmt.Errorf("the %s stream is incomplete: %w", u.packer, err)}
 	}
@@ -388,7 +394,7 @@ func (in *input) decompressor(packer string) (io.Reader, error) {
 	if packer == "bzip2" {
 		return bzip2.NewReader(in.head), nil
 	}
-	r, err := zstd.NewReader(in.head, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxZstdWindow))
+	r, err := zstd.NewReader(in.head, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(uint64(in.zstdWindow())))
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -212,7 +213,7 @@ func isLines(sample []byte, whole bool) bool {
 	if !found && !whole {
 		return false
 	}
-	s := jsonScanner{}
+	s := jsonScanner{v: value{skims: true}}
 	err := s.parseLine(line)
 	for err == nil && len(s.rest) > 0 {
 		err = s.parseLine(s.rest)
@@ -228,7 +229,7 @@ func isDocument(sample []byte, whole bool) bool {
 	if !found {
 		return !whole
 	}
-	v := value{}
+	v := value{skims: true}
 	if _, err := v.parse(line, true); !errors.Is(err, errShort) {
 		return false
 	}
@@ -242,21 +243,22 @@ func hasArrays(sample []byte) bool {
 	if len(text) == 0 || text[0] != '[' {
 		return false
 	}
-	v := value{}
+	v := value{skims: true}
 	n, err := v.parse(text, false)
 	return err == nil && len(bytes.TrimLeft(text[n:], " \t\r\n")) > 0
 }
 
 // jsonReader reads JSON values into batches.
 type jsonReader struct {
-	scan    *jsonScanner
-	batch   *batchBuilder
-	columns []jsonAppender
-	byKey   map[string]int // nil: each value is the single column of a row
-	fields  []schema.Field
-	at      []int32
-	maxRows int
-	rejects *rejects
+	scan     *jsonScanner
+	batch    *batchBuilder
+	columns  []jsonAppender
+	byKey    map[string]int // nil: each value is the single column of a row
+	fields   []schema.Field
+	at       []int32
+	maxRows  int
+	maxBytes int
+	rejects  *rejects
 }
 
 func (s *Source) startJSON(format string, opts Options) error {
@@ -282,21 +284,22 @@ func (s *Source) startJSON(format string, opts Options) error {
 			return err
 		}
 	}
-	r := &jsonReader{batch: newBatchBuilder(target), fields: target.Fields, byKey: byKey, maxRows: opts.BatchRows, rejects: s.rejects}
+	r := &jsonReader{batch: newBatchBuilder(target, opts.Memory), fields: target.Fields, byKey: byKey, maxBytes: opts.Memory.batchBytes(), rejects: s.rejects}
+	r.maxRows = r.batch.maxRows(opts)
 	for i, b := range r.batch.builders {
 		r.columns = append(r.columns, newJSONAppender(b, s.spellingOf(target.Fields[i].Name), nil))
 	}
 	r.at = make([]int32, len(r.columns))
 	w := s.in.windowAfter(sample, whole)
-	r.scan = &jsonScanner{w: w, lines: lines, arrays: hasArrays(sample), line: 1}
+	r.scan = &jsonScanner{w: w, v: value{memory: opts.Memory}, lines: lines, arrays: hasArrays(sample), line: 1}
 	s.schema = target
 	s.rows = r
 	return nil
 }
 
 // sampleShape collects type statistics for the sample's JSON rows. bad is the error for the first line that is not JSON.
-func sampleShape(sample []byte, whole, lines bool) (root *shape, bad, err error) {
-	scan := &jsonScanner{w: &window{buf: sample, end: len(sample), eof: whole}, lines: lines, arrays: hasArrays(sample), line: 1}
+func sampleShape(sample []byte, whole, lines bool, memory Reservation) (root *shape, bad, err error) {
+	scan := &jsonScanner{w: &window{buf: sample, end: len(sample), eof: whole}, v: value{memory: memory}, lines: lines, arrays: hasArrays(sample), line: 1}
 	root = &shape{}
 	for {
 		err := scan.next()
@@ -312,12 +315,15 @@ func sampleShape(sample []byte, whole, lines bool) (root *shape, bad, err error)
 		default:
 			root.see(&scan.v, 0, scan.start, 0)
 		}
+		if scan.v.paths > scan.v.maxPaths() {
+			return root, bad, fmt.Errorf("%w: the JSON values have more than %d different paths", wire.ErrBudget, scan.v.maxPaths())
+		}
 	}
 }
 
 // jsonSchema infers a schema from a JSON file's first rows. It also returns each object key's column index.
 func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*schema.Schema, map[string]int, error) {
-	root, bad, err := sampleShape(sample, whole, lines)
+	root, bad, err := sampleShape(sample, whole, lines, s.in.memory)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -376,7 +382,7 @@ func (s *Source) jsonSchema(sample []byte, whole, lines bool, opts Options) (*sc
 // columns match; keys that first appear after the sample must match exactly. A key that is not a valid column name is renamed
 // as in schema inference.
 func (s *Source) wantedKeys(sample []byte, whole, lines bool, want *schema.Schema) (map[string]int, error) {
-	root, _, err := sampleShape(sample, whole, lines)
+	root, _, err := sampleShape(sample, whole, lines, s.in.memory)
 	if err != nil {
 		return nil, err
 	}
@@ -430,7 +436,7 @@ func (s *shape) line() int64 {
 func (r *jsonReader) close() error { return nil }
 
 func (r *jsonReader) next() (arrow.RecordBatch, error) {
-	for taken := 0; r.batch.rows < r.maxRows && taken < batchBytes; taken += r.scan.used {
+	for taken := 0; r.batch.rows < r.maxRows && taken < r.maxBytes; taken += r.scan.used {
 		err := r.scan.next()
 		if err == io.EOF {
 			break

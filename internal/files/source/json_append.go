@@ -240,6 +240,10 @@ func jsonTextAppender(b array.Builder, s *spelling) appender {
 	add := newJSONAppender(b, s, nil)
 	v := &value{}
 	return func(text []byte) error {
+		v := v
+		if len(text) > 4<<10 { // each column would keep the nodes of its largest cell
+			v = &value{}
+		}
 		n, err := v.parse(text, true)
 		if err == nil && len(bytes.TrimSpace(text[n:])) > 0 {
 			err = errors.New("not JSON: more than one value")

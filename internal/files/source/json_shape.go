@@ -2,6 +2,7 @@ package source
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/schema"
@@ -38,6 +39,9 @@ var nodeNames = [...]string{"null", "bool", "number", "string", "array", "object
 
 // see records the JSON value at node i for type inference.
 func (s *shape) see(v *value, i int32, line int64, depth int) {
+	if v.paths > v.maxPaths() {
+		return
+	}
 	n := v.nodes[i]
 	s.seen[n.kind]++
 	if s.seen[n.kind] == 1 {
@@ -55,9 +59,17 @@ func (s *shape) see(v *value, i int32, line int64, depth int) {
 	}
 }
 
+// child returns the shape for a new path below s.
+func (s *shape) child(v *value) *shape {
+	v.paths++
+	return &shape{prefersFloat: s.prefersFloat}
+}
+
+func (v *value) maxPaths() int { return v.memory.limit(math.MaxInt, perJSONPath) }
+
 func (s *shape) seeArray(v *value, i int32, line int64, depth int) {
 	if s.elem == nil {
-		s.elem = &shape{prefersFloat: s.prefersFloat}
+		s.elem = s.child(v)
 	}
 	if depth >= maxShapedDepth {
 		return
@@ -75,14 +87,14 @@ func (s *shape) seeObject(v *value, i int32, line int64, depth int) {
 		return
 	}
 	twice := false
-	for at := i + 1; at < v.nodes[i].end; at = v.nodes[at+1].end {
+	for at := i + 1; at < v.nodes[i].end && v.paths <= v.maxPaths(); at = v.nodes[at+1].end {
 		key := v.nodes[at].text
 		f := s.fields[string(key)]
 		if f == nil {
 			if len(s.keys) > maxColumns {
 				return // too many anyway
 			}
-			f = &shape{prefersFloat: s.prefersFloat}
+			f = s.child(v)
 			s.keys = append(s.keys, string(key))
 			s.fields[string(key)] = f
 		}

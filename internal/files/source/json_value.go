@@ -16,6 +16,10 @@ type value struct {
 	nodes   []node
 	scratch []byte // strings that had escapes
 
+	memory Reservation
+	skims  bool // parse only checks the syntax, and keeps no members
+	paths  int  // shapes created for all values so far
+
 	isRecord bool  // the value is a Document: unknown keys may be null, and budget applies
 	budget   int64 // bytes that elements of lists and maps may still take in Arrow
 }
@@ -54,7 +58,7 @@ var errShort = errors.New("ends inside a JSON value")
 func (v *value) parse(data []byte, final bool) (n int, err error) {
 	v.nodes = v.nodes[:0]
 	v.scratch = v.scratch[:0]
-	p := jsonParser{in: data, v: v, final: final}
+	p := jsonParser{in: data, v: v, final: final, maxNodes: v.memory.limit(maxJSONNodes, perJSONNode)}
 	err = p.value(0)
 	return p.pos, err
 }
@@ -76,6 +80,9 @@ type jsonParser struct {
 	pos   int
 	v     *value
 	final bool
+
+	maxNodes int
+	skimmed  int // nodes that were not kept
 }
 
 func (p *jsonParser) space() {
@@ -108,8 +115,8 @@ func (p *jsonParser) value(depth int) error {
 	if depth > maxJSONDepth {
 		return fmt.Errorf("is nested deeper than %d levels", maxJSONDepth)
 	}
-	if len(p.v.nodes) >= maxJSONNodes {
-		return fmt.Errorf("a JSON value has more than %d keys and elements", maxJSONNodes)
+	if len(p.v.nodes)+p.skimmed >= p.maxNodes {
+		return fmt.Errorf("a JSON value has more than %d keys and elements", p.maxNodes)
 	}
 	switch {
 	case c == '{':
@@ -172,6 +179,10 @@ func (p *jsonParser) container(k nodeKind, closing byte, depth int) error {
 	for more := c != closing; more; {
 		if err := p.member(k, depth); err != nil {
 			return err
+		}
+		if p.v.skims {
+			p.skimmed += len(p.v.nodes) - (at + 1)
+			p.v.nodes = p.v.nodes[:at+1]
 		}
 		c, err = p.peek()
 		switch {

@@ -1,9 +1,11 @@
 package source
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -47,6 +49,13 @@ func isParquetCutOff(at io.ReaderAt, size int64) bool {
 	return size < 12 || err == nil && string(magic[:]) != "PAR"
 }
 
+// footerBytes returns the length of the footer, or 0 after an error, which recurs.
+func footerBytes(at io.ReaderAt, size int64) int {
+	var length [4]byte
+	_, _ = at.ReadAt(length[:], size-8)
+	return int(binary.LittleEndian.Uint32(length[:]))
+}
+
 func (s *Source) startParquet(opts Options) error {
 	at, size, err := s.in.randomAccess()
 	if err != nil {
@@ -55,13 +64,17 @@ func (s *Source) startParquet(opts Options) error {
 	if isParquetCutOff(at, size) {
 		return cutOffError("Parquet")
 	}
+	if limit := opts.Memory.limit(math.MaxInt, perHeaderByte); footerBytes(at, size) > limit {
+		return errExceeds("the Parquet footer", limit)
+	}
 	at, err = thrift.WithKnownTypes(at, size)
 	if err != nil {
 		return err
 	}
-	budget := opts.budget()
+	budget := opts.Memory.budget()
 	props := parquet.NewReaderProperties(budget)
 	props.BufferedStreamEnabled = true
+	props.MaxUncompressedPageSize = int64(opts.Memory.limit(int(props.MaxUncompressedPageSize), 1))
 	pf, err := file.NewParquetReader(io.NewSectionReader(at, 0, size), file.WithReadProps(props))
 	if err != nil {
 		return err

@@ -25,7 +25,7 @@ const maxDeclaredTypes = 16
 
 // NewRowBuilder returns a builder for rows with the columns of table.
 func NewRowBuilder(table *schema.Schema) *RowBuilder {
-	r := &RowBuilder{table: table, batch: newBatchBuilder(table), byName: map[string]int{}, declared: map[declaredColumn]jsonAppender{}}
+	r := &RowBuilder{table: table, batch: newBatchBuilder(table, 0), byName: map[string]int{}, declared: map[declaredColumn]jsonAppender{}}
 	for i, b := range r.batch.builders {
 		r.byName[table.Fields[i].Name] = i
 		r.plain = append(r.plain, newJSONAppender(b, nil, nil))

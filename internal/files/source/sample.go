@@ -21,7 +21,7 @@ func (in *input) sample(covered func(text []byte) int) (sample []byte, whole boo
 		}
 		_, err := in.head.Peek(1)
 		whole = errors.Is(err, io.EOF)
-		if whole || size > maxRowBytes || covered(text.Bytes()) >= sampleBytes/2 {
+		if whole || size > in.memory.rowBytes() || covered(text.Bytes()) >= sampleBytes/2 {
 			return text.Bytes(), whole, nil
 		}
 	}
@@ -40,7 +40,7 @@ func coveredByLines(text []byte) int {
 // coveredByValues returns the length of the complete JSON values in a text, or of the complete elements of its leading array. It
 // stops counting at half of the usual sample size.
 func coveredByValues(text []byte) int {
-	scan := &jsonScanner{w: &window{buf: text, end: len(text)}}
+	scan := &jsonScanner{w: &window{buf: text, end: len(text)}, v: value{skims: true}}
 	for scan.w.pos < sampleBytes/2 {
 		err := scan.next()
 		if errors.Is(err, io.ErrUnexpectedEOF) {

@@ -8,7 +8,6 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,8 +87,8 @@ type Options struct {
 	// Open, if not nil, opens paths instead of the file system. No temporary copy is then written, so Parquet must not be compressed as a whole.
 	Open func(path string) (File, error)
 
-	// BatchMemory limits the bytes that decoding one batch of a binary file allocates; 0 means wire.MaxBatchMemory.
-	BatchMemory int64
+	// Memory, if not 0, lowers the limits of rows, blocks and batches.
+	Memory Reservation
 }
 
 // File is the result of Options.Open.
@@ -97,10 +96,6 @@ type File interface {
 	io.ReaderAt
 	io.Closer
 	Size() int64
-}
-
-func (o Options) budget() *wire.Budget {
-	return wire.NewBudget(cmp.Or(o.BatchMemory, wire.MaxBatchMemory))
 }
 
 func (o Options) waiting() {
@@ -186,6 +181,7 @@ func OpenReader(ctx context.Context, r io.Reader, name string, opts Options) (*S
 
 func open(ctx context.Context, in *input, path string, opts Options) (*Source, error) {
 	s := &Source{ctx: ctx, name: opts.Name, in: in}
+	in.memory = opts.Memory
 	if opts.Hash {
 		in.raw.sum = xxh3.New()
 	}
@@ -330,6 +326,9 @@ func guard(name string, f func() error) (err error) {
 			panic(p)
 		}
 		err = fault.Errorf(fault.BadInput, "%s: the file is damaged: %v", name, p)
+		if cause, _ := p.(error); errors.Is(cause, wire.ErrBudget) {
+			err = fault.Errorf(fault.BadInput, "%s: %w", name, cause)
+		}
 	}()
 	err = f()
 	var known *fault.Error

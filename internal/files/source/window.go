@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+
+	"github.com/tarnlake/tarn/client/wire"
 )
 
 // window is a buffer over a stream: buf[pos:end] was read but not used yet. It grows up to max if a row does
@@ -26,9 +28,9 @@ func newWindow(r io.Reader, max int) *window {
 func (in *input) windowAfter(sample []byte, whole bool) *window {
 	r := io.MultiReader(bytes.NewReader(sample), in.head)
 	if whole && len(sample) < windowBytes {
-		return &window{r: r, buf: make([]byte, len(sample)+1), max: maxRowBytes}
+		return &window{r: r, buf: make([]byte, len(sample)+1), max: in.memory.rowBytes()}
 	}
-	return newWindow(r, maxRowBytes)
+	return newWindow(r, in.memory.rowBytes())
 }
 
 // rest returns the buffered bytes that are not consumed yet. They are valid until the next refill.
@@ -59,6 +61,8 @@ func (w *window) more() error {
 type errTooLong struct{ bytes int }
 
 func (e errTooLong) Error() string { return fmt.Sprintf("longer than %d MiB", e.bytes>>20) }
+
+func (errTooLong) Unwrap() error { return wire.ErrBudget }
 
 // fill reads until the buffer is full, because a row that grows is parsed again after each read.
 func (w *window) fill() error {

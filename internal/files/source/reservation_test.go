@@ -1,0 +1,120 @@
+package source
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/klauspost/compress/zstd"
+	"github.com/twmb/avro"
+	"github.com/twmb/avro/ocf"
+)
+
+const testReservation = 64 << 20
+
+// largestBatch reads a file, and returns the largest number of rows in a batch.
+func largestBatch(t *testing.T, name, content string, r Reservation) (rows int64, _ error) {
+	src, err := OpenReader(t.Context(), strings.NewReader(content), name, Options{Memory: r})
+	if err != nil {
+		return 0, err
+	}
+	defer src.Close()
+	for batch, err := range src.Batches() {
+		if err != nil {
+			return 0, err
+		}
+		rows = max(rows, batch.NumRows())
+	}
+	return rows, nil
+}
+
+func repeatNumbered(format string, n int) string {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, format, i)
+	}
+	return b.String()
+}
+
+// avroBlock returns a file with one row, given in Avro's binary encoding.
+func avroBlock(t *testing.T, schema string, row []byte) string {
+	var b bytes.Buffer
+	w, err := ocf.NewWriter(&b, avro.MustParse(schema), ocf.WithSyncMarker([16]byte{1}))
+	if err != nil || w.Close() != nil {
+		t.Fatal(err)
+	}
+	return b.String() + string(binary.AppendVarint([]byte{2}, int64(len(row)))) + string(row) + "\x01" + strings.Repeat("\x00", 15)
+}
+
+// avroZeroes returns the encoding of a length, followed by that many zeroes and extra more.
+func avroZeroes(n, extra int) []byte {
+	return append(binary.AppendVarint(nil, int64(n)), make([]byte, n+extra)...)
+}
+
+// TestReservation expects files that are valid without a reservation to be refused with one.
+func TestReservation(t *testing.T) {
+	var packed, archive, stream bytes.Buffer
+	z, _ := zstd.NewWriter(&packed, zstd.WithWindowSize(16<<20))
+	z.Write([]byte(strings.Repeat("1,2\n", 1<<16)))
+	z.Close()
+	files := zip.NewWriter(&archive)
+	for i := range 40 {
+		files.Create(fmt.Sprint(i, strings.Repeat("x", 60000), "/"))
+	}
+	member, _ := files.Create("a.csv")
+	member.Write([]byte("a\n1\n"))
+	files.Close()
+	blobs := array.NewRecordBuilder(mem, arrow.NewSchema([]arrow.Field{{Name: "a", Type: arrow.BinaryTypes.Binary}}, nil))
+	blobs.Field(0).(*array.BinaryBuilder).Append(make([]byte, testReservation))
+	w := ipc.NewWriter(&stream, ipc.WithSchema(blobs.Schema()))
+	w.Write(blobs.NewRecordBatch())
+	w.Close()
+	long := strings.Repeat("x", 3<<20)
+	nested := "{" + repeatNumbered(`"k%d":1,`, 400) + `"z":1}`
+
+	for name, c := range map[string]struct{ content, want string }{
+		"row.csv":      {"a,b\n1," + long + "\n", "longer than 2 MiB"},
+		"quoted.csv":   {"a,b\n1,\"\n" + long + "\"\n", "longer than 2 MiB"},
+		"first.csv":    {"1," + long + long + long + "\n", "2 MiB"},
+		"row.ndjson":   {`{"a":"` + long + `"}`, "longer than 2 MiB"},
+		"nodes.ndjson": {`{"a":[` + strings.Repeat("0,", 300000) + "0]}", "more than 262144 keys and elements"},
+		"paths.ndjson": {repeatNumbered(`{"c%d":`+nested+"}\n", 50), "different paths"},
+		"a.csv.zst":    {packed.String(), "zstd window has more than 8 MiB"},
+		"a.zip":        {archive.String(), "zip directory has more than 2 MiB"},
+		"a.arrows":     {stream.String(), "a batch needs more than 64 MiB"},
+		"block.avro":   {avroBlock(t, `"bytes"`, avroZeroes(3<<20, 0)), "Avro block has more than 2 MiB"},
+		"header.avro":  {avroBlock(t, `{"type":"bytes","note":"`+long+`"}`, []byte{0}), "Avro header has more than 2 MiB"},
+		"row.avro": {avroBlock(t, `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"a","type":"int"}]}}`, avroZeroes(100000, 1)),
+			"decoded row has more than 32 MiB"},
+	} {
+		if _, err := largestBatch(t, name, c.content, 0); err != nil {
+			t.Errorf("%s without a reservation: %.200v", name, err)
+		}
+		if _, err := largestBatch(t, name, c.content, testReservation); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: %.200v; want %q", name, err, c.want)
+		}
+	}
+}
+
+func TestReservationLimitsParquetFooter(t *testing.T) {
+	content := "PAR1" + strings.Repeat("\x00", 3<<20) + "\x00\x00\x30\x00PAR1"
+	if _, err := largestBatch(t, "a.parquet", content, testReservation); err == nil || !strings.Contains(err.Error(), "footer has more than 2 MiB") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestReservationLimitsEmptyCells(t *testing.T) {
+	row := "{" + repeatNumbered(`"k%d":1,`, 399) + `"z":1}`
+	if rows, err := largestBatch(t, "a.ndjson", row+strings.Repeat("\n{}", 10000), testReservation); err != nil || rows != testReservation/perCell/400 {
+		t.Errorf("a batch of 400 columns has %d rows, %v", rows, err)
+	}
+	if _, err := largestBatch(t, "a.ndjson", `{"a":[`+row+strings.Repeat(",null", 100000)+"]}", testReservation); err == nil || !strings.Contains(err.Error(), "a batch needs more") {
+		t.Errorf("a list of null structs: %v", err)
+	}
+}
