@@ -80,7 +80,7 @@ func (c *Client) sendOnce(ctx context.Context, w *write, action string, req, res
 	if err != nil {
 		return ended(ctx, fault.FromError(w.note(err)))
 	}
-	if err := json.Unmarshal(got.Body, res); err != nil {
+	if err := wire.DecodeResponse(got.Body, res); err != nil {
 		return w.note(fault.Errorf(fault.Internal, "%s: the node sent an invalid response: %w", action, err))
 	}
 	_, _ = stream.Recv() // ends the call; the response is complete, even if the connection breaks now

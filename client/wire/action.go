@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/client/credential"
 )
 
-// ActionInfo declares an action: a Flight DoAction call whose body and single result are JSON.
+// ActionInfo declares an action: a Flight DoAction call whose body and single result are JSON; see EncodeResponse.
 type ActionInfo struct {
 	Name        string
 	Role        credential.Role // minimum role of the caller

@@ -245,18 +245,25 @@ func ObjectMessage(metadata any, content ...mem.Buffer) (Encoded, error) {
 	return Encoded{Data: append(mem.BufferSlice{mem.SliceBuffer(head)}, content...)}, nil
 }
 
-// Piece receives a message that has only content, with Codec. It reuses the memory of Content.
-type Piece struct{ Content []byte }
+// Piece receives a message of a call with ObjectHeader, with Codec. It reuses the memory of Content.
+type Piece struct{ Metadata, Content []byte }
 
-func (p *Piece) read(data mem.BufferSlice) error {
+func (p *Piece) read(data mem.BufferSlice) (err error) {
 	r := data.Reader()
 	defer r.Close()
-	tag, _ := binary.ReadUvarint(r)
-	size, err := binary.ReadUvarint(r)
-	if err != nil || tag != fieldBody<<3|2 || size != uint64(r.Remaining()) {
-		return errors.New("the message is not a piece of content")
+	p.Metadata = nil
+	p.Content = p.Content[:0]
+	for r.Remaining() > 0 && err == nil {
+		tag, _ := binary.ReadUvarint(r)
+		switch size, invalid := binary.ReadUvarint(r); {
+		case invalid != nil || size > uint64(r.Remaining()) || tag != fieldMetadata<<3|2 && tag != fieldBody<<3|2:
+			return errors.New("the message is not a piece of content")
+		case tag == fieldMetadata<<3|2:
+			p.Metadata, err = take(r, int(size))
+		default:
+			p.Content = slices.Grow(p.Content[:0], int(size))[:size]
+			_, err = io.ReadFull(r, p.Content)
+		}
 	}
-	p.Content = slices.Grow(p.Content[:0], int(size))[:size]
-	_, err = io.ReadFull(r, p.Content)
 	return err
 }

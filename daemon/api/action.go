@@ -69,7 +69,7 @@ func (s *service) DoAction(req *flight.Action, stream flight.FlightService_DoAct
 		s.checkpoint(stream.Context())
 	}
 
-	body, err := json.Marshal(res)
+	body, err := wire.EncodeResponse(res)
 	if err != nil {
 		return err
 	}

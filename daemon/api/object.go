@@ -82,26 +82,25 @@ func (s *buckets) upload(ctx context.Context, stream objectStream, call *wire.Ob
 
 // receiveChunks writes chunks until the message with the final change, which it returns.
 func receiveChunks(ctx context.Context, stream objectStream, u *bucket.Upload, first []byte) (wire.ObjectChange, error) {
-	m := &flight.FlightData{DataBody: first}
+	m := &wire.Piece{Content: first}
 	for {
-		if err := u.Write(ctx, m.DataBody); err != nil {
+		if err := u.Write(ctx, m.Content); err != nil {
 			return wire.ObjectChange{}, err
 		}
-		if len(m.AppMetadata) > 0 {
+		if len(m.Metadata) > 0 {
 			break
 		}
-		next, err := stream.Recv()
+		err := stream.RecvMsg(m)
 		if errors.Is(err, io.EOF) {
 			err = fault.Errorf(fault.BadInput, "the upload has ended before its last message; nothing was committed")
 		}
 		if err != nil {
 			return wire.ObjectChange{}, err
 		}
-		m = next
 	}
 
 	var last wire.ObjectCall
-	if err := decodeRequest(m.AppMetadata, &last); err != nil || len(last.Changes) != 1 {
+	if err := decodeRequest(m.Metadata, &last); err != nil || len(last.Changes) != 1 {
 		return wire.ObjectChange{}, errOneChange
 	}
 	return last.Changes[0], nil

@@ -93,6 +93,7 @@ func (l *listing) fill(sc *scanner) error {
 		if err != nil || len(rows) == 0 {
 			return err
 		}
+		l.page.Objects = slices.Grow(l.page.Objects, len(rows))
 		last := rows[len(rows)-1].Key
 		for _, r := range passing(l.bucket.objects, l.policy, l.ordered(rows)) {
 			if r.Key >= sc.keys.from && !l.add(r, sc) {
