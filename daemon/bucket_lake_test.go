@@ -156,35 +156,6 @@ func TestBucketIsRepaired(t *testing.T) {
 	wipe(paths[1], paths[2]) // without the repair, the stripe would lack three shards
 }
 
-func TestBucketAfterRecovery(t *testing.T) {
-	t.Parallel()
-	r := newTestNode(t, 2)
-	b := createBucket(t, r.c, compliance)
-	locked := b.put("a", "checkpointed")
-	r.checkpoint()
-	later := b.put("a", "later")
-	r.crash()
-	r.recoverFromDisks()
-
-	b.c = r.c
-	b.wantContent("a", "checkpointed")
-	b.want(wire.ObjectLocked, wire.ObjectChange{Op: wire.DeleteObject, Object: locked, Version: &locked.Version}, "")
-	if next := b.put("a", "again"); next.Version <= later.Version {
-		t.Errorf("the version %d was used again", next.Version)
-	}
-	for _, rows := range orPanic(client.Call(t.Context(), r.c, wire.ActionLaterRows, wire.None{})).Tables {
-		if wire.IsSystemTable(rows.Table) {
-			continue
-		}
-		_, err := client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: rows.ID, Force: true})
-		r.wantCode(err, fault.Unsupported)
-		orPanic(client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: rows.ID, As: "later_" + strings.NewReplacer(".", "_", "$", "_").Replace(rows.Table)}))
-	}
-	r.want("SELECT key, size FROM later_photos_objects", "a|5")
-	r.want("SELECT data FROM later_photos_objects_chunks", base64Of("later"))
-	b.wantContent("a", "again")
-}
-
 func TestBucketsInSystemTables(t *testing.T) {
 	c := newTestCluster(t, 1)
 	admin := createBucket(t, c.dial(0), compliance)

@@ -211,11 +211,11 @@ func TestLaterRowsOfATableWithAPosition(t *testing.T) {
 	r.recoverFromDisks()
 
 	request := wire.LoadLaterRows{ID: r.node.engine.Catalog.View().Recovery().Later[0].ID}
-	if _, err := salvage.Load(t.Context(), r.node.engine, request); !fault.IsCode(err, fault.Conflict) {
+	if _, err := salvage.Load(t.Context(), r.node.engine, nil, request); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("got %v; want CONFLICT", err)
 	}
 	request.Force = true
-	_, err := salvage.Load(t.Context(), r.node.engine, request)
+	_, err := salvage.Load(t.Context(), r.node.engine, nil, request)
 	failOn(t, err)
 	r.checkRows(10)
 }

@@ -30,7 +30,8 @@ type LaterRowsList struct {
 }
 
 // LoadLaterRows loads a table's later rows in one commit, at most once. In a table with a primary key they replace the rows with the
-// same key. Without a key, updated rows are skipped, because their old versions would stay. Deletes are not repeated.
+// same key. Without a key, updated rows are skipped, because their old versions would stay. Deletes are not repeated. Any table of a
+// bucket stands for the whole bucket, whose versions are loaded in several commits.
 type LoadLaterRows struct {
 	ID    string `json:"id"`
 	As    string `json:"as,omitempty"`    // copies all later rows to a new table without constraints instead; this can be repeated
@@ -42,7 +43,8 @@ type LoadedRows struct {
 	Table     string `json:"table"`
 	Rows      int64  `json:"rows"`
 	Replaced  int64  `json:"replaced,omitempty"`  // rows of the table with the same primary keys
-	Skipped   int64  `json:"skipped,omitempty"`   // updated rows of a table without a primary key
+	Skipped   int64  `json:"skipped,omitempty"`   // updated rows of a table without a primary key, or objects without content
+	IsBucket  bool   `json:"is_bucket,omitempty"` // the rows are versions of objects
 	Duplicate bool   `json:"duplicate,omitempty"` // the rows were loaded before
 
 	// Keys has the idempotency keys of the loads whose rows were added. They stay uncommitted, because these loads may be incomplete.

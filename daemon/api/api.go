@@ -128,7 +128,7 @@ func New(c Config) *Server {
 	h := handlers{}
 	handle(h, wire.ActionConsoleLink, c.ConsoleLink)
 	logins := &Logins{tokens: &tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers}, client: openid.New()}
-	for _, part := range append(adminParts(c, q.auditor), logins, t, q, q.streams, remotes{q.external}, b, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c, q.auditor), &laterRows{e, q.buckets}, logins, t, q, q.streams, remotes{q.external}, b, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
 	q.system = newSystem(c, h, q, live, memory)
@@ -158,7 +158,6 @@ func adminParts(c Config, a *auditor) []part {
 		&nodes{engine: e, self: c.Node, peers: c.Peers, states: c.NodeStates, reports: c.Reports, checkRowLoss: c.CheckRowLoss},
 		&disks{engine: e, self: c.Node, peers: c.Peers, attachDisk: c.AttachDisk, reports: c.Reports, checkRowLoss: c.CheckRowLoss},
 		&stripes{engine: e},
-		&laterRows{engine: e},
 		&retention{engine: e, self: c.Node, peers: c.Peers},
 		&tiers{engine: e, auditor: a, archiver: c.Archiver, clock: c.Clock, repairRate: c.RepairRate},
 		&vaults{catalog: e.Catalog, backups: c.Backups, archiver: c.Archiver, meters: c.Meters},

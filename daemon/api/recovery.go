@@ -4,13 +4,17 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/bucket"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/salvage"
 )
 
 // laterRows lists, loads and discards the rows that are newer than a recovered catalog.
-type laterRows struct{ engine *engine.Engine }
+type laterRows struct {
+	engine  *engine.Engine
+	buckets *bucket.Service
+}
 
 func (s *laterRows) register(h handlers) {
 	handle(h, wire.ActionLaterRows, s.list)
@@ -27,7 +31,7 @@ func (s *laterRows) list(ctx context.Context, _ wire.None) (wire.LaterRowsList, 
 }
 
 func (s *laterRows) load(ctx context.Context, req wire.LoadLaterRows) (wire.LoadedRows, error) {
-	return salvage.Load(ctx, s.engine, req)
+	return salvage.Load(ctx, s.engine, s.buckets, req)
 }
 
 // discard releases the files. This node trashes its own at once, and the other nodes at their next scrub or start.

@@ -14,6 +14,7 @@
 //	write.go, group_commit.go      uploads, and the commits of a bucket's owner node
 //	change.go, draft.go            what each change does to the rows
 //	lifecycle.go                   expiration and transitions
+//	recover*.go                    versions that are newer than a recovered catalog
 package bucket
 
 import (

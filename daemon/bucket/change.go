@@ -22,6 +22,8 @@ func (d *draft) apply(c change) (*row, wire.Refusal) {
 	switch c.Op {
 	case reserve:
 		return &row{Object: wire.Object{Content: d.nextSequence()}}, ""
+	case recoverVersion:
+		return nil, d.recoverVersion(c)
 	case wire.PutObject:
 		return d.putObject(c)
 	case wire.DeleteObject:
@@ -101,10 +103,14 @@ func check(want wire.Conditions, r *row) wire.Refusal {
 // addContent gives a new row the content of its request.
 func (d *draft) addContent(c change, r *row) {
 	r.Content = cmp.Or(c.Reserved, r.Sequence)
+	d.addChunks(c, r.Content)
+}
+
+func (d *draft) addChunks(c change, content int64) {
 	if c.Staged != nil {
 		d.staged = append(d.staged, c.Staged)
 	} else if len(c.content) > 0 {
-		d.newChunks = append(d.newChunks, chunk{content: r.Content, data: c.content})
+		d.newChunks = append(d.newChunks, chunk{content: content, data: c.content})
 	}
 	d.hasContent[c.Object.Key] = true
 }

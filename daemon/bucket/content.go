@@ -182,7 +182,19 @@ func (c *contentReader) readChunk(id, offset int64, n int) (mem.Buffer, error) {
 		return nil, fault.Errorf(fault.VersionNotFound, "table %q has no chunk %d of content %d: the object was deleted, and its version has expired", c.table.Name, number, id)
 	}
 
-	at := found[0]
+	buffer := wire.Buffers().Get(n + format.ValueSlack)
+	piece, err := c.readAt(found[0], *buffer, int(offset%wire.ChunkBytes), n)
+	if err == nil && len(piece) != n {
+		err = fault.Errorf(fault.Corrupt, "segment %s: chunk %d of content %d is too short", found[0].segment.ID, number, id)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return mem.NewBuffer(&piece, enclosing{wire.Buffers(), buffer}), nil
+}
+
+// readAt returns up to n bytes at an offset in a chunk; see format.Column.ReadValue.
+func (c *contentReader) readAt(at place, buffer []byte, offset, n int) ([]byte, error) {
 	r, err := c.deleted.Open(c.ctx, at.segment)
 	if err != nil {
 		return nil, err
@@ -191,15 +203,7 @@ func (c *contentReader) readChunk(id, offset int64, n int) (mem.Buffer, error) {
 	if err != nil {
 		return nil, err
 	}
-	buffer := wire.Buffers().Get(n + format.ValueSlack)
-	piece, err := data[0].ReadValue(*buffer, int(at.number%format.BlockRows), int(offset%wire.ChunkBytes), n)
-	if err == nil && len(piece) != n {
-		err = fault.Errorf(fault.Corrupt, "segment %s: chunk %d of content %d is too short", at.segment.ID, number, id)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return mem.NewBuffer(&piece, enclosing{wire.Buffers(), buffer}), nil
+	return data[0].ReadValue(buffer, int(at.number%format.BlockRows), offset, n)
 }
 
 // enclosing is the pool of a piece that may lie within a pooled buffer.

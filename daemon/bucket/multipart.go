@@ -30,12 +30,15 @@ func (d *draft) changeUpload(c change) (*row, wire.Refusal) {
 	case check(c.If, upload) != "":
 		return nil, wire.PreconditionFailed
 	}
+	d.abort(upload)
+	return nil, ""
+}
 
+func (d *draft) abort(upload *row) {
 	d.remove(upload)
-	for _, part := range d.stored(d.parts, partKeys(c.Upload)) {
+	for _, part := range d.stored(d.parts, partKeys(upload.Sequence)) {
 		d.destroy(part)
 	}
-	return nil, ""
 }
 
 func (d *draft) putPart(c change) *row {

@@ -138,10 +138,15 @@ func (u *Upload) Abort() { u.stager.Abort() }
 // or its outcome is unknown.
 func (u *Upload) Commit(ctx context.Context, c wire.ObjectChange) ([]wire.ObjectResult, error) {
 	results, err := u.commit(ctx, []wire.ObjectChange{c})
-	if err == nil && results[0].Refusal != "" || err != nil && !fault.IsCode(err, fault.OutcomeUnknown) {
+	if isRejected(results, err) {
 		u.Abort()
 	}
 	return results, err
+}
+
+// isRejected reports whether a single change is certainly not committed.
+func isRejected(results []wire.ObjectResult, err error) bool {
+	return err == nil && results[0].Refusal != "" || err != nil && !fault.IsCode(err, fault.OutcomeUnknown)
 }
 
 func (u *Upload) commit(ctx context.Context, changes []wire.ObjectChange) ([]wire.ObjectResult, error) {

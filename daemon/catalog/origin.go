@@ -45,7 +45,7 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 	if t.declared != nil {
 		options = *t.declared
 	}
-	if options.Bucket != nil { // its rules can be long, and its later rows are not recovered
+	if options.Bucket != nil { // its rules can be long
 		options.Bucket = &wire.BucketOptions{}
 	}
 	o := Origin{

@@ -148,8 +148,12 @@ func printLoaded(w io.Writer, t wire.LaterRows, done wire.LoadedRows, copied boo
 		fmt.Fprintf(w, "table %s: already loaded\n", t.Table)
 		return
 	}
-	fmt.Fprintf(w, "table %s: %s loaded, %s replaced\n", done.Table, fault.Count(done.Rows, "row"), fault.Count(done.Replaced, "row"))
-	if done.Skipped > 0 {
+	if done.IsBucket {
+		fmt.Fprintf(w, "bucket %s: %s loaded, %d skipped because of incomplete content\n", wire.BucketOf(done.Table), fault.Count(done.Rows, "object version"), done.Skipped)
+	} else {
+		fmt.Fprintf(w, "table %s: %s loaded, %s replaced\n", done.Table, fault.Count(done.Rows, "row"), fault.Count(done.Replaced, "row"))
+	}
+	if done.Skipped > 0 && !done.IsBucket {
 		fmt.Fprintf(w, "  %s skipped, because the table has no primary key; to see them: tarn recover rows --table %s --as NAME\n",
 			fault.Count(done.Skipped, "updated row"), t.Table)
 	}

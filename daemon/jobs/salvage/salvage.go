@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/bucket"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
@@ -16,7 +17,7 @@ import (
 )
 
 // Load loads the later rows of one table; see wire.LoadLaterRows. After an error it can be repeated.
-func Load(ctx context.Context, e *engine.Engine, req wire.LoadLaterRows) (wire.LoadedRows, error) {
+func Load(ctx context.Context, e *engine.Engine, buckets *bucket.Service, req wire.LoadLaterRows) (wire.LoadedRows, error) {
 	view, err := e.Catalog.Read(ctx)
 	if err != nil {
 		return wire.LoadedRows{}, err
@@ -26,7 +27,7 @@ func Load(ctx context.Context, e *engine.Engine, req wire.LoadLaterRows) (wire.L
 		return wire.LoadedRows{}, fault.Errorf(fault.InvalidArgument, "there are no later rows with id %.80q", req.ID).WithHint("tarn recover rows")
 	}
 
-	s := &salvager{e, view, view.Recovery().Later[i]}
+	s := &salvager{e, buckets, view, view.Recovery().Later[i]}
 	if req.As != "" {
 		return s.copyTo(ctx, req.As)
 	}
@@ -35,9 +36,10 @@ func Load(ctx context.Context, e *engine.Engine, req wire.LoadLaterRows) (wire.L
 
 // salvager loads the later rows of one table.
 type salvager struct {
-	engine *engine.Engine
-	view   *catalog.State
-	later  catalog.LaterTable
+	engine  *engine.Engine
+	buckets *bucket.Service
+	view    *catalog.State
+	later   catalog.LaterTable
 }
 
 // copyTo writes all later rows to a new table without constraints.
@@ -69,13 +71,13 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 	if s.later.Loaded {
 		return done, nil
 	}
+	if table, isBucket := s.bucketOf(s.later); isBucket {
+		return s.loadBucket(ctx, table)
+	}
 	_, committed := s.view.TableStore.CommittedKey(s.later.TableID, s.later.ID)
 	switch {
 	case wire.IsFeed(s.later.Table): // it has restarted, and gets the changes of its table's later rows again
 		done = wire.LoadedRows{Table: s.later.Table}
-	case wire.IsOfBucket(s.later.Table, s.later.Definition.Options):
-		return wire.LoadedRows{}, fault.Errorf(fault.Unsupported, "the later rows of table %q cannot be loaded, because they belong to a bucket", s.later.Table).
-			WithHint("upload the objects that were written after the checkpoint again")
 	case wire.IsCompanion(s.later.Table):
 		return wire.LoadedRows{}, fault.Errorf(fault.Unsupported, "the later records of table %q cannot be loaded, because their offsets may have been assigned again", s.later.Table)
 	case !committed:
@@ -96,13 +98,17 @@ func (s *salvager) table(ctx context.Context) (*catalog.Snapshot, error) {
 		return t, nil
 	}
 	if s.later.Version != 0 || s.view.TableStore.IsDropped(s.later.TableID) {
-		return nil, fault.Errorf(fault.TableNotFound, "table %q was dropped", s.later.Table).WithHint("tarn table undrop %s", s.later.Table)
+		return nil, errDropped(s.later.Table)
 	}
 
 	create := s.later.Definition
 	create.Name = s.later.Table
 	r, err := s.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: create, Reserved: s.later.TableID}})
 	return r.Table, err
+}
+
+func errDropped(table string) error {
+	return fault.Errorf(fault.TableNotFound, "table %q was dropped", table).WithHint("tarn table undrop %s", table)
 }
 
 func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool) (wire.LoadedRows, error) {
