@@ -46,9 +46,10 @@ type Readers struct {
 }
 
 type openReader struct {
-	id     catalog.SegmentID
-	copies []catalog.ShardAt // shard locations when the reader was opened; they may be outdated
-	reader *format.Reader
+	id      catalog.SegmentID
+	copies  []catalog.ShardAt // shard locations when the reader was opened; they may be outdated
+	checked uint64            // catalog index at which they were last found to be current
+	reader  *format.Reader
 }
 
 // NewReaders returns a cache of open segment readers for a shard store. report receives damaged shards; cache holds data read from
@@ -60,11 +61,7 @@ func NewReaders(m *shards.Store, view func() *catalog.State, report shards.Repor
 // OpenSegment returns the reader of a segment (see scan.Opener).
 func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format.Reader, error) {
 	view := rs.viewOf(ctx)
-	var copies []catalog.ShardAt
-	if at, ok := view.Topology.Locate(s.ID); ok {
-		copies = at.DataCopies()
-	}
-	if r := rs.lookup(s.ID, copies); r != nil {
+	if r := rs.lookup(view, s.ID); r != nil {
 		return r, nil
 	}
 	r, err := rs.openFile(view, s)
@@ -82,7 +79,7 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 	if err != nil {
 		return nil, err
 	}
-	rs.keep(s.ID, copies, r)
+	rs.keep(&openReader{s.ID, copiesOf(view, s.ID), view.Index(), r})
 	return r, nil
 }
 
@@ -162,29 +159,47 @@ func segmentError(s *catalog.Segment, err error) error {
 	return err
 }
 
+func copiesOf(view *catalog.State, id catalog.SegmentID) []catalog.ShardAt {
+	if at, ok := view.Topology.Locate(id); ok {
+		return at.DataCopies()
+	}
+	return nil
+}
+
 // lookup returns a segment's cached reader, or nil if there is none or the segment has moved to other disks since it was opened.
-func (rs *Readers) lookup(id catalog.SegmentID, copies []catalog.ShardAt) *format.Reader {
+func (rs *Readers) lookup(view *catalog.State, id catalog.SegmentID) *format.Reader {
+	if r := rs.lookupIf(id, func(o *openReader) bool { return o.checked == view.Index() }); r != nil {
+		return r
+	}
+	copies := copiesOf(view, id) // may read a manifest, so not under the lock
+	return rs.lookupIf(id, func(o *openReader) bool {
+		if !slices.Equal(o.copies, copies) {
+			rs.remove(rs.open[id])
+			return false
+		}
+		o.checked = view.Index()
+		return true
+	})
+}
+
+func (rs *Readers) lookupIf(id catalog.SegmentID, isCurrent func(*openReader) bool) *format.Reader {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	e, ok := rs.open[id]
-	if !ok {
-		return nil
-	}
-	if !slices.Equal(e.Value.(*openReader).copies, copies) {
-		rs.remove(e)
+	if !ok || !isCurrent(e.Value.(*openReader)) {
 		return nil
 	}
 	rs.recent.MoveToFront(e)
 	return e.Value.(*openReader).reader
 }
 
-func (rs *Readers) keep(id catalog.SegmentID, copies []catalog.ShardAt, r *format.Reader) {
+func (rs *Readers) keep(o *openReader) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if _, ok := rs.open[id]; ok {
+	if _, ok := rs.open[o.id]; ok {
 		return
 	}
-	rs.open[id] = rs.recent.PushFront(&openReader{id, copies, r})
+	rs.open[o.id] = rs.recent.PushFront(o)
 	if rs.recent.Len() > maxReaders {
 		rs.remove(rs.recent.Back())
 	}

@@ -35,12 +35,13 @@ func TestGoneOrDamaged(t *testing.T) {
 // that is gone, though there are others by then.
 func TestReadersKnowAllCopies(t *testing.T) {
 	rs := NewReaders(shards.NewStore(), catalog.NewState, nil, nil)
-	one := []catalog.ShardAt{{Stripe: 7, Disk: "a"}}
-	rs.keep(7, one, new(format.Reader))
-	if rs.lookup(7, one) == nil {
+	seg := catalog.Segment{ID: catalog.NewSegmentID(1, 7), SchemaID: 1, Rows: 1, Bytes: 1, Hash: "00"}
+	view := shardstest.StateWith(t, "m", seg)
+	rs.keep(&openReader{id: seg.ID, copies: copiesOf(view, seg.ID), reader: new(format.Reader)})
+	if rs.lookup(view, seg.ID) == nil {
 		t.Error("a reader that knows all copies is opened again")
 	}
-	if rs.lookup(7, append(one, catalog.ShardAt{Stripe: 7, Slot: 1, Disk: "b"})) != nil || rs.lookup(7, one) != nil {
-		t.Error("a reader that does not know of a second copy is kept")
+	if rs.lookup(catalog.NewState(), seg.ID) != nil || rs.lookup(view, seg.ID) != nil {
+		t.Error("a reader with outdated copies is kept")
 	}
 }

@@ -2,6 +2,7 @@ package shards
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -80,13 +81,18 @@ func (s *Store) groupFor(view *catalog.State, tier string, id catalog.SegmentID,
 	tierNodes := nodesOf(view, tier)
 	for _, g := range groups {
 		p := s.scoreGroup(view, g, tierNodes, kind, nil)
-		p.weight = xxh3.HashString(fmt.Sprint(id, g.ID))
+		p.weight = weight(id, g)
 		if p.compare(most) > 0 {
 			best = g
 			most = p
 		}
 	}
 	return best, nil
+}
+
+// weight returns the rendezvous weight of a placement group for a segment.
+func weight(id catalog.SegmentID, g catalog.Group) uint64 {
+	return xxh3.HashSeed(binary.LittleEndian.AppendUint64(make([]byte, 0, 8), uint64(id)), uint64(g.ID))
 }
 
 // groupsOf returns a tier's replicated placement groups that may receive a new L0 or merged segment, as kind says. For a merged

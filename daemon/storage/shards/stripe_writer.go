@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -43,12 +42,11 @@ func (s *Store) BeginStripe(view *catalog.State, home StorageClass, id catalog.S
 	if len(groups) == 0 {
 		return nil, fault.Errorf(fault.Unavailable, "no placement group of %s on tier %s has all of its disks", home.Scheme, home.Tier).WithHint("tarn disk list")
 	}
-	weight := func(g catalog.Group) uint64 { return xxh3.HashString(fmt.Sprint(id, g.ID)) }
 	slow := func(g catalog.Group) bool {
 		return slices.ContainsFunc(g.Slots, func(slot catalog.Slot) bool { return s.isSlow(slot.Disk) })
 	}
 	g := slices.MaxFunc(groups, func(a, b catalog.Group) int {
-		return cmp.Or(compareBools(slow(b), slow(a)), cmp.Compare(weight(a), weight(b)))
+		return cmp.Or(compareBools(slow(b), slow(a)), cmp.Compare(weight(id, a), weight(id, b)))
 	})
 	return &StripeWriter{store: s, index: view.Index(), group: g, made: catalog.NewStripe{
 		Stripe: catalog.Stripe{Group: g.ID}, Placed: make([]string, g.Scheme.Width()),
