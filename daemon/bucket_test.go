@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -149,6 +150,22 @@ func base64Of(content string) string { return base64.StdEncoding.EncodeToString(
 func (r *testNode) wantChunks(want int) {
 	r.t.Helper()
 	r.want(`SELECT count(*) FROM photos."objects$chunks"`, fmt.Sprint(want))
+}
+
+func TestSmallObjectsAreMergedIntoStripes(t *testing.T) {
+	r, b := newBucketNode(t, 6, wire.BucketOptions{})
+	for i := range 60 {
+		b.put(fmt.Sprint(i), randomContent(byte(i), wire.ChunkBytes))
+	}
+	r.until("a stripe with parity", func(view *catalog.State) bool {
+		return slices.ContainsFunc(orPanic(view.Table("photos.objects$chunks")).Segments(), func(seg *catalog.Segment) bool {
+			at, _ := view.Topology.Locate(seg.ID)
+			return len(at.Stripe.Data) == 4
+		})
+	})
+	for i := range 60 {
+		b.wantContent(fmt.Sprint(i), randomContent(byte(i), wire.ChunkBytes))
+	}
 }
 
 func TestLargeObjects(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // copyPart copies a partition's only input segment without re-encoding it, if that gives the same result. That holds for most
 // moves into a stripe or to another storage tier, and saves most of the CPU time.
 func (m *Merger) copyPart(ctx context.Context, job *Job, out *output, p Part) (copied bool, err error) {
-	if _, files := split(p, m.Target); len(p.Inputs) != 1 || files != 1 || p.Inputs[0].Deleted != nil {
+	if _, files := split(p, out.target); len(p.Inputs) != 1 || files != 1 || p.Inputs[0].Deleted != nil {
 		return false, nil
 	}
 	in, o, err := m.open(ctx, job.Table, p.Inputs[0])
@@ -27,7 +27,7 @@ func (m *Merger) copyPart(ctx context.Context, job *Job, out *output, p Part) (c
 	in.number = len(out.inputs)
 	made := len(out.segments)
 	out.took([]*input{in})
-	out.begin(p, []catalog.Input{{ID: in.segment.ID, Merged: o.Merged}}, m.Target)
+	out.begin(p, []catalog.Input{{ID: in.segment.ID, Merged: o.Merged}})
 	throttle := func(int64) error { return m.pauseForMemory(ctx) }
 	if m.Throttle != nil && m.movesTo(out.class.Tier, p) {
 		throttle = func(bytes int64) error { return m.Throttle(ctx, 2*bytes) }

@@ -22,6 +22,7 @@ import (
 	"context"
 	"iter"
 	"log/slog"
+	"math"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -87,12 +88,23 @@ type Result struct {
 // maxChunkBlock limits the content in a merged segment of a bucket, because a later merge, perhaps on a smaller node, holds it in memory.
 const maxChunkBlock = 64 << 20
 
+// chunkTarget returns the segment size with which a large merge of a bucket's chunks fills whole stripes. A single output segment would be
+// stored as copies, until a second merge rewrites it together with segments of other sizes.
+func chunkTarget(job *Job, scheme tiering.Scheme) int64 {
+	if job.Tier == FinalLevel || scheme.Copies() || job.Bytes() < 2*ingest.FullTopicSegment {
+		return math.MaxInt64
+	}
+	width := int64(scheme.Data)
+	return ceil(job.Bytes(), width*ceil(job.Bytes(), width*maxChunkBlock/2))
+}
+
 // Run performs one merge and commits it. The Result has no version if an input was changed concurrently. An error that wraps
 // *InputError names the unreadable segment.
 func (m *Merger) Run(ctx context.Context, job *Job) (done Result, err error) {
-	out := &output{m: m, table: job.Table, class: m.currentClass(m.View(), job), maxHeld: m.Memory / (2 * workers), began: time.Now()}
+	out := &output{m: m, table: job.Table, class: m.currentClass(m.View(), job), target: m.Target, maxHeld: m.Memory / (2 * workers), began: time.Now()}
 	if wire.IsChunks(job.Table.Name) {
 		out.maxHeld = min(out.maxHeld, maxChunkBlock)
+		out.target = min(out.target, chunkTarget(job, out.class.Scheme))
 	}
 	out.sources, err = newRowSources(m.Memory / (2 * workers))
 	if err != nil {
@@ -129,7 +141,7 @@ func (m *Merger) currentClass(view *catalog.State, job *Job) shards.StorageClass
 // write writes a merge's output segments, partition by partition.
 func (m *Merger) write(ctx context.Context, job *Job, out *output) error {
 	for _, p := range job.Parts {
-		_, files := split(p, m.Target)
+		_, files := split(p, out.target)
 		out.laterSegments += files
 	}
 
@@ -145,8 +157,8 @@ func (m *Merger) write(ctx context.Context, job *Job, out *output) error {
 		if err != nil {
 			return err
 		}
-		_, planned := split(p, m.Target)
-		_, files := split(part, m.Target)
+		_, planned := split(p, out.target)
+		_, files := split(part, out.target)
 		out.laterSegments += files - planned
 		if err := m.writePart(ctx, job, out, part, from, rows); err != nil {
 			return err
@@ -158,7 +170,7 @@ func (m *Merger) write(ctx context.Context, job *Job, out *output) error {
 
 func (m *Merger) writePart(ctx context.Context, job *Job, out *output, part Part, from []catalog.Input, rows iter.Seq2[arrow.RecordBatch, error]) error {
 	made := len(out.segments)
-	out.begin(part, from, m.Target)
+	out.begin(part, from)
 	moves := m.Throttle != nil && m.movesTo(out.class.Tier, part)
 	for batch, err := range rows {
 		if err == nil {

@@ -26,6 +26,7 @@ type output struct {
 	m       *Merger
 	table   *catalog.Snapshot
 	class   shards.StorageClass // of the segments
+	target  int64               // size of a segment, in bytes
 	maxHeld int64               // memory limit of an unfinished segment, in bytes
 	began   time.Time
 
@@ -83,12 +84,12 @@ func split(p Part, target int64) (perFile, files int64) {
 func ceil(a, b int64) int64 { return (a + b - 1) / b }
 
 // begin starts the output for the next partition.
-func (o *output) begin(p Part, from []catalog.Input, target int64) {
+func (o *output) begin(p Part, from []catalog.Input) {
 	o.part = p
 	o.from = from
 	o.rows = p.rows()
 	o.merged = nil
-	perFile, files := split(p, target)
+	perFile, files := split(p, o.target)
 	o.perFile = perFile
 	o.laterSegments -= files
 }
