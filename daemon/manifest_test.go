@@ -290,3 +290,19 @@ func TestManifestsAreReadFromDrainingDisk(t *testing.T) {
 	_, err := r.node.engine.Catalog.Manifests.Content(name)
 	failOn(t, err)
 }
+
+// TestRecoveryFromRaftLog loses all copies of the manifests. The log still has every commit.
+func TestRecoveryFromRaftLog(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	r := spill(t, c.testNode(0))
+	c.stop(0)
+	r.snapshotManifests()
+	for _, d := range r.manifestDirs() {
+		failOn(t, os.RemoveAll(d.Path))
+	}
+	_, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, yes)
+	failOn(t, err)
+	c.start(0)
+	c.testNode(0).checkSum(spilledRows)
+}

@@ -78,7 +78,7 @@ func (r *recoverer) identify(more []nodedir.DiskConfig) error {
 		return err
 	}
 
-	if r.own != nil && r.own.SoleVoter(r.id.Node) && recovery.AheadOf(r.own.State, r.disks) == nil {
+	if r.own != nil && len(r.own.Problems) == 0 && r.own.SoleVoter(r.id.Node) && recovery.AheadOf(r.own.State, r.disks) == nil {
 		return fault.Errorf(fault.Conflict, "the node in %s needs no recovery: its catalog is intact and it is the only voter", r.dir).
 			WithHint("tarn server --dir %s", r.dir)
 	}
