@@ -24,7 +24,7 @@ from .lake import Lake, connect
 from .result import Result
 from .table import Commit, Table
 from .transaction import Transaction
-from .write_tables import MovePosition, TableWrite
+from .write_tables import MovePosition, Position, TableWrite
 
 __all__ = [
     "Changes",
@@ -39,6 +39,7 @@ __all__ = [
     "MovePosition",
     "NotSupportedError",
     "OperationalError",
+    "Position",
     "ProgrammingError",
     "Receipt",
     "Result",

@@ -20,7 +20,7 @@ from .result import Result
 from .statement import Statement, request
 from .table import Table
 from .types import conform, type_text
-from .write_tables import MovePosition, TableWrite, write_tables
+from .write_tables import MovePosition, Position, TableWrite, write_tables
 
 if TYPE_CHECKING:
     from .transaction import Transaction
@@ -141,9 +141,10 @@ class Lake:
             self._check_defaults(change.table, sparse_keys(change.rows))
         return change._replace(rows=conform(to_arrow(change.rows, None, known), known))
 
-    def positions(self, table: str) -> dict[str, str]:
-        """Returns the values of a table's positions, by name."""
-        return {p["name"]: p["value"] for p in self._act("tarn.table.position.list", {"table": table}).get("positions") or []}
+    def positions(self, table: str) -> dict[str, Position]:
+        """Returns the values of a table's positions, by name. They are strings with the attributes retain and lost."""
+        listed = self._act("tarn.table.position.list", {"table": table}).get("positions") or []
+        return {p["name"]: Position(p["value"], p.get("retain", 0), p.get("lost", False)) for p in listed}
 
     def _check_defaults(self, table: str, sparse: set[str]) -> None:
         """Rejects rows that omit a column with a default while other rows have it, because a batch would send null for them."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import warnings
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from .error import Error, error, unknown_outcome
@@ -56,6 +57,29 @@ class Transaction(Lake):
     def rollback(self) -> None:
         """Discards all changes, and ends the transaction."""
         self._end("rollback")
+
+    @contextmanager
+    def savepoint(self) -> Iterator[None]:
+        """Undoes the changes of a block if it raises an exception. The exception propagates, and the transaction can continue.
+
+            with suppress(tarn.IntegrityError), tx.savepoint():
+                tx.append("orders", frame)
+        """
+        self._step("savepoint", "python")  # the name means the innermost savepoint
+        try:
+            yield
+        except Exception:
+            self._step("rollback", "python")
+            self._step("release", "python")
+            raise
+        self._step("release", "python")
+
+    def _step(self, step: str, savepoint: str) -> None:
+        try:
+            self._outside.act("tarn.transaction.step", {"id": self._id, "do": step, "savepoint": savepoint}, Write())
+        except Error as failure:
+            self._connection.aborted = failure  # the step may or may not have run
+            raise
 
     def close(self) -> None:
         """Rolls back a transaction that is still open."""

@@ -25,6 +25,18 @@ class TableWrite(NamedTuple):
     mode: str = "append"
 
 
+class Position(str):
+    """The value of a position."""
+
+    retain: int  # for a reader: the oldest table version that it keeps; otherwise 0
+    lost: bool  # versions from retain on are missing, so the reader needs a new snapshot
+
+    def __new__(cls, value: str, retain: int = 0, lost: bool = False) -> Position:
+        position = super().__new__(cls, value)
+        position.retain, position.lost = retain, lost
+        return position
+
+
 class MovePosition(NamedTuple):
     """Moves a table's position by compare-and-set. An empty old value creates the position, and an empty new value drops it."""
 

@@ -72,3 +72,21 @@ def test_write(lake: tarn.Lake) -> None:
     assert lake.positions("sold") == {"shop": "1"}
     assert lake.sql("SELECT count(*) FROM sold").fetchall() == [(400_000,)]
     assert lake.sql("SELECT * FROM on_hand").fetchall() == [(1, 5)]
+
+
+def test_savepoint(lake: tarn.Lake) -> None:
+    lake.sql("CREATE TABLE saved (id BIGINT PRIMARY KEY)")
+    with lake.transaction() as tx, tx.savepoint():
+        tx.append("saved", [{"id": 1}])
+        with pytest.raises(tarn.IntegrityError), tx.savepoint():
+            tx.append("saved", [{"id": 2}])
+            tx.append("saved", [{"id": 1}])
+        tx.append("saved", [{"id": 3}])
+    assert lake.sql("SELECT id FROM saved ORDER BY id").fetchall() == [(1,), (3,)]
+
+
+def test_reader_position(lake: tarn.Lake) -> None:
+    lake.sql("CREATE TABLE exported_rows (id BIGINT)")
+    lake.write([], [tarn.MovePosition("exported_rows", "export", "", "1", retain=1)])
+    position = lake.positions("exported_rows")["export"]
+    assert (position, position.retain, position.lost) == ("1", 1, False)
