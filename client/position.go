@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
 )
 
 // MovePosition creates, moves or drops a named position of a table. In a transaction it makes a write exactly-once:
@@ -15,11 +17,24 @@ import (
 // It, or the commit, fails with fault.Conflict if the position is not at From. fault.VersionNotFound means that a version from
 // Retain on has expired.
 func (c *Client) MovePosition(ctx context.Context, move wire.MovePosition) error {
-	err := Do(ctx, c, wire.ActionMovePosition, move)
+	err := checkUTF8(move)
+	if err == nil {
+		err = Do(ctx, c, wire.ActionMovePosition, move)
+	}
 	if id := transactionIn(ctx); err != nil && id != "" { // the call may not have reached the node
 		c.aborted.Store(id, err)
 	}
 	return err
+}
+
+// checkUTF8 rejects bytes that JSON would replace, so that different values would compare as equal.
+func checkUTF8(moves ...wire.MovePosition) error {
+	for _, m := range moves {
+		if !utf8.ValidString(m.Name) || !utf8.ValidString(m.From) || !utf8.ValidString(m.To) {
+			return fault.Errorf(fault.InvalidArgument, "position %q: its name and values must be valid UTF-8", m.Name).WithHint("encode binary values in hexadecimal")
+		}
+	}
+	return nil
 }
 
 // Positions returns the positions of a table, sorted by name.

@@ -63,6 +63,9 @@ func (c *Client) sendWrite(ctx context.Context, w *write, changes []TableWrite, 
 
 // sendChanges sends the messages of a wire.Write.
 func sendChanges(stream flight.FlightService_DoPutClient, changes []TableWrite, positions []wire.MovePosition) error {
+	if err := checkUTF8(positions...); err != nil {
+		return err
+	}
 	request := wire.Write{Positions: positions}
 	for _, change := range changes {
 		if change.Rows == nil {

@@ -3,6 +3,7 @@ package daemon
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
@@ -89,4 +90,36 @@ func TestPriorityExpires(t *testing.T) {
 	priority.Take([]catalog.TableID{id, id})
 	r.wantCode(r.c.Write(t.Context(), []client.TableWrite{changeOf("a", wire.ModeUpsert, 1), changeOf("b", "", 2)}), "")
 	r.wantWritten("[1] [2]")
+}
+
+// TestDuplicateKeyOnBusyTable expects KEY_EXISTS although other rows change all the time, because a client would retry CONFLICT.
+func TestDuplicateKeyOnBusyTable(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE a (id BIGINT PRIMARY KEY, n BIGINT)", "INSERT INTO a VALUES (0, 0), (1, 0), (2, 0), (3, 0), (8, 0), (9, 0)")
+	var writers sync.WaitGroup
+	var stop atomic.Bool
+	for id := range 4 {
+		writers.Go(func() {
+			for !stop.Load() {
+				_, err := trySQL(t.Context(), r.c, fmt.Sprint("UPDATE a SET n = n + 1 WHERE id = ", id/2))
+				r.wantCode(err, "")
+			}
+		})
+	}
+	for _, statement := range []string{"UPDATE a SET id = 9 WHERE id = 8", "INSERT INTO a VALUES (8, 9) ON CONFLICT (id) DO UPDATE SET id = 9"} {
+		_, err := trySQL(t.Context(), r.c, statement)
+		r.wantCode(err, fault.KeyExists)
+	}
+	stop.Store(true)
+	writers.Wait()
+}
+
+func TestPositionsAreUTF8(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE a (id BIGINT)")
+	move := wire.MovePosition{Table: "a", Name: "source", To: "\xff"}
+	r.wantCode(r.c.MovePosition(t.Context(), move), fault.InvalidArgument)
+	r.wantCode(r.c.Write(t.Context(), nil, move), fault.InvalidArgument)
 }

@@ -138,6 +138,11 @@ func (s *writes) commitWrite(ctx context.Context, req *wire.Write, batches []arr
 			priority.Take(changedTables(ctx, s.engine.Catalog.View(), req))
 		}
 		retried = true
+		defer func() {
+			if err != nil { // the holder of a row lock may be waiting for the tables
+				priority.Release()
+			}
+		}()
 		for _, move := range req.Positions { // first, so that a stale writer writes no files
 			if err := s.positions.move(ctx, move); err != nil {
 				return transaction.Final(err) // a retry would find the same conflict

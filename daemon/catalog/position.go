@@ -82,7 +82,7 @@ func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
 func (c *MovePosition) apply(s *State) (Result, error) {
 	old, ok := s.TableStore.tables.Get(c.Table)
 	if !ok {
-		return Result{}, fault.Errorf(fault.TableNotFound, "table id %d does not exist or was dropped", c.Table)
+		return Result{}, fault.Errorf(fault.TableNotFound, "position %q cannot move, because its table was dropped", c.Name)
 	}
 	t := *old
 	if err := c.applyTo(s, &t); err != nil {

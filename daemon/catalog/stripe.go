@@ -51,7 +51,7 @@ func (top *Topology) admitStripes(stripes []NewStripe) error {
 	for _, st := range stripes {
 		g, ok := top.groups.Get(st.Group)
 		if !ok {
-			return fault.Errorf(fault.Conflict, "stripe %s: placement group %d does not exist", st.ID, st.Group)
+			return fault.Errorf(fault.Conflict, "stripe %s: placement group %d does not exist", st.ID, st.Group).WithHint("try again")
 		}
 		parity := g.Scheme.Parity
 		if g.Scheme.Copies() {

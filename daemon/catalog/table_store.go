@@ -171,6 +171,16 @@ func (ts *TableStore) MayHaveForgotten(id TableID, sent time.Time) bool {
 	return ok && !t.forgot.IsZero() && !t.forgot.Before(sent)
 }
 
+// MayHaveForgottenAfter is MayHaveForgotten for a batch that was first sent when the table had the given version.
+func (ts *TableStore) MayHaveForgottenAfter(id TableID, v Version) bool {
+	t, ok := ts.tables.Get(id)
+	if !ok || t.producers.Len() < producerWindow {
+		return false
+	}
+	oldest, _ := t.producers.Oldest()
+	return oldest.version > v
+}
+
 // CommittedKey returns a table's commit with this idempotency key.
 func (ts *TableStore) CommittedKey(id TableID, key string) (Keyed, bool) {
 	t, ok := ts.tables.Get(id)

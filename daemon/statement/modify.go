@@ -31,12 +31,19 @@ import (
 // maxConflicts limits the retries of a statement after write conflicts.
 const maxConflicts = 50
 
+// starvedAfter is the number of write conflicts after which a statement pauses the other writers of its table.
+const starvedAfter = 8
+
 // untilCommitted runs a statement that changes rows, and retries it after write conflicts. collect reads the affected rows and
 // returns their number.
 func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent, need access.Need, collect func(*ingest.Load) (rows int64, err error)) (*wire.Receipt, error) {
+	ctx, priority := n.Ingester.WithPriority(ctx)
 	lostToMerge := false
+	var read *catalog.Snapshot
 	for try := 0; ; try++ {
-		var read *catalog.Snapshot
+		if try >= starvedAfter && read != nil && n.Ingester.OwnerElsewhere(read.ID) == "" {
+			priority.Take([]catalog.TableID{read.ID})
+		}
 		r, err := n.tryOnce(ctx, table, sent, need, func(load *ingest.Load) (int64, error) {
 			read = load.Table()
 			if lostToMerge {
@@ -46,6 +53,7 @@ func (n *Node) untilCommitted(ctx context.Context, table string, sent wire.Sent,
 			}
 			return collect(load)
 		})
+		priority.Release()
 		if !fault.IsCode(err, fault.Conflict) || try == maxConflicts || replica.TransactionOf(ctx) != nil {
 			return r, n.withoutValues(table, err, fault.KeyExists, fault.Conflict)
 		}
@@ -83,7 +91,10 @@ func (n *Node) tryOnce(ctx context.Context, table string, sent wire.Sent, need a
 	if !r.Duplicate {
 		r.Rows = rows
 	}
-	return &r, n.orConflict(ctx, load.Table(), err)
+	if need.Privileges()&wire.Insert != 0 {
+		err = n.orConflict(ctx, load.Table(), err)
+	}
+	return &r, err
 }
 
 // orConflict turns fault.KeyExists into fault.Conflict if t was changed concurrently. The new rows may have the key, so INSERT

@@ -378,6 +378,10 @@ func (gr *group) prepare(view *catalog.State, t *catalog.Snapshot, all []*reques
 			gr.answer(r, wire.Receipt{}, catalog.ErrFenced)
 			continue
 		}
+		if r.mayBeForgotten(view, t.ID) {
+			gr.answer(r, wire.Receipt{}, errOutcomeUnknown)
+			continue
+		}
 		cut, err := gr.cut(t, r)
 		if err != nil || r.batch.NumRows() == 0 && r.statement == nil {
 			gr.answer(r, wire.Receipt{Version: int64(t.Version)}, err)
@@ -423,6 +427,9 @@ func (p *plannedCommit) prepare(ctx context.Context) (catalog.CommitSegments, ca
 	}
 	if err := k.resolveAgain(ctx, p.outcome); err != nil {
 		return p.base, 0, err
+	}
+	if slices.ContainsFunc(p.requests, func(r *request) bool { return r.mayBeForgotten(k.g.Catalog.View(), k.table.ID) }) {
+		return p.base, 0, rowConflict(k.table)
 	}
 	cmd, err := k.complete(ctx, p.outcome, p.base)
 	return cmd, k.table.Version, err

@@ -21,13 +21,7 @@ func TestForgottenProducer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &catalog.CommitSegments{Txn: g.newTxn(), Epoch: g.Epoch, Table: table.ID, SchemaID: table.Schema.ID}
-	for i := range 10_001 { // one more than are remembered
-		c.Producers = append(c.Producers, wire.BatchID{Producer: fmt.Sprint("p", i), Seq: 1})
-	}
-	if r, err := g.Catalog.Propose(t.Context(), catalog.Command{Change: c}); err != nil || r.Err != nil {
-		t.Fatal(err, r.Err)
-	}
+	forgetProducers(t, g, table)
 	b := array.NewInt64Builder(memory.DefaultAllocator)
 	b.Append(7)
 	batch := array.NewRecordBatch(table.Schema.Arrow(), []arrow.Array{b.NewArray()}, 1)
@@ -51,5 +45,16 @@ func TestForgottenProducer(t *testing.T) {
 	}
 	if now, err := g.find(t.Context(), "t"); err != nil || len(now.Segments()) != 1 {
 		t.Errorf("the table has segments %+v, %v; want one", now, err)
+	}
+}
+
+// forgetProducers commits batches of the producers p0 to p10000.
+func forgetProducers(t *testing.T, g *Ingester, table *catalog.Snapshot) {
+	c := &catalog.CommitSegments{Txn: g.newTxn(), Epoch: g.Epoch, Table: table.ID, SchemaID: table.Schema.ID, KeysAt: catalog.KeysKept}
+	for i := range 10_001 { // one more than are remembered
+		c.Producers = append(c.Producers, wire.BatchID{Producer: fmt.Sprint("p", i), Seq: 1})
+	}
+	if r, err := g.Catalog.Propose(t.Context(), catalog.Command{Change: c}); err != nil || r.Err != nil {
+		t.Fatal(err, r.Err)
 	}
 }

@@ -38,7 +38,7 @@ const (
 
 // isSmallStatement reports whether the load changes few rows outside of a transaction, and all new rows are still in memory.
 func (l *Load) isSmallStatement() bool {
-	if l.mode != "" || replica.TransactionOf(l.ctx) != nil || l.writer.failed() != nil {
+	if l.mode != "" || replica.TransactionOf(l.ctx) != nil || hasPriority(l.ctx, l.table.ID) || l.writer.failed() != nil {
 		return false
 	}
 	buffered := 0

@@ -65,6 +65,9 @@ func (g *Ingester) OwnerElsewhere(table catalog.TableID) string {
 
 // route is submit on the table's owner, or on this node if the owner cannot commit the request.
 func (g *Ingester) route(ctx context.Context, t *catalog.Snapshot, r *request) (_ wire.Receipt, inUse <-chan struct{}, err error) {
+	if now, err := g.Catalog.View().TableByID(t.ID); err == nil {
+		r.since = now.Version
+	}
 	owner := g.ownerFor(t, r)
 	if owner == "" {
 		return g.submit(ctx, t, r)

@@ -20,6 +20,7 @@ type forwardedRequest struct {
 	Table     catalog.TableID                        `json:"table"`
 	Mode      string                                 `json:"mode,omitempty"`
 	ID        wire.BatchID                           `json:"id"`
+	Since     catalog.Version                        `json:"since"`
 	By        []audit.Caller                         `json:"by,omitempty"`
 	Rows      []byte                                 `json:"rows"` // an Arrow IPC stream
 	Statement *statement                             `json:"statement,omitempty"`
@@ -66,7 +67,7 @@ func encodeRequest(table catalog.TableID, r *request) (_ []byte, err error) {
 			return nil, err
 		}
 	}
-	return json.Marshal(forwardedRequest{table, r.mode, r.id, r.by, stream.Bytes(), r.statement, deleted})
+	return json.Marshal(forwardedRequest{table, r.mode, r.id, r.since, r.by, stream.Bytes(), r.statement, deleted})
 }
 
 func decodeRequest(change []byte) (catalog.TableID, *request, error) {
@@ -91,7 +92,7 @@ func decodeRequest(change []byte) (catalog.TableID, *request, error) {
 		f.Statement.deleted = deleted
 	}
 	batch, err := stream.Read()
-	return f.Table, &request{mode: f.Mode, batch: batch, id: f.ID, by: f.By, statement: f.Statement}, err
+	return f.Table, &request{mode: f.Mode, batch: batch, id: f.ID, since: f.Since, by: f.By, statement: f.Statement}, err
 }
 
 func encodeAnswer(receipt wire.Receipt, err error) ([]byte, error) {

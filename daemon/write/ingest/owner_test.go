@@ -52,3 +52,27 @@ func TestForward(t *testing.T) {
 		})
 	}
 }
+
+// TestLateForwardedUpsert delivers an upsert after its sender has committed it, and the catalog has forgotten its producer.
+func TestLateForwardedUpsert(t *testing.T) {
+	gr, table := newKeyedTable(t)
+	g := gr.g
+	g.wg.Go(gr.run)
+	var late []byte
+	g.Forward = func(_ context.Context, _ string, change []byte) ([]byte, error) {
+		late = change
+		return nil, io.EOF
+	}
+	if _, err := g.Change(t.Context(), wire.Put{Table: table.Name, Mode: wire.ModeUpsert}, keyedRows(table, 5, 9), wire.Sent{BatchID: wire.BatchID{Producer: "late", Seq: 1}}); err != nil {
+		t.Fatal(err)
+	}
+	forgetProducers(t, g, table)
+
+	answer, err := g.Receive(t.Context(), late)
+	if err == nil {
+		_, err = decodeAnswer(answer)
+	}
+	if !fault.IsCode(err, fault.OutcomeUnknown) {
+		t.Errorf("got %v; want an unknown outcome, and no second commit", err)
+	}
+}

@@ -8,8 +8,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// Priority ends the starvation of a retried transaction, by pausing this node's other commits to its keyed tables. It is not safe for
-// concurrent use.
+// Priority ends the starvation of a retried statement or transaction, by pausing this node's other changes of rows in its tables. It is
+// not safe for concurrent use.
 type Priority struct {
 	g       *Ingester
 	tables  []catalog.TableID
@@ -37,15 +37,20 @@ func hasPriority(ctx context.Context, table catalog.TableID) bool {
 	return ok && slices.Contains(p.tables, table) && p.held.Err() == nil
 }
 
-// Take locks tables until Release, for at most maxPriority. Only the first call has an effect.
+// Take queues for the locks of tables, and holds them until Release or the next Take, for at most maxPriority. After that timeout it has no effect.
 func (p *Priority) Take(tables []catalog.TableID) {
-	if p.release != nil {
+	p.Release()
+	if p.held != nil && p.held.Err() == context.DeadlineExceeded {
 		return
 	}
-	p.held, p.release = context.WithTimeout(p.g.ctx, maxPriority)
 	p.tables = slices.Compact(slices.Sorted(slices.Values(tables)))
+	var unlocks []func()
 	for _, id := range p.tables {
-		context.AfterFunc(p.held, p.g.lockTable(p.g.ctx, id, false))
+		unlocks = append(unlocks, p.g.lockTable(p.g.ctx, id, true))
+	}
+	p.held, p.release = context.WithTimeout(p.g.ctx, maxPriority)
+	for _, unlock := range unlocks {
+		context.AfterFunc(p.held, unlock)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -15,8 +16,9 @@ type request struct {
 	mode      string // wire.ModeUpsert or wire.ModeDelete; "": the rows must be new
 	batch     arrow.RecordBatch
 	id        wire.BatchID
-	bytes     int64  // size after conversion to the table's schema
-	release   func() // releases the rows' memory; nil: submit reserves it
+	since     catalog.Version // of its table, before any node could commit it
+	bytes     int64           // size after conversion to the table's schema
+	release   func()          // releases the rows' memory; nil: submit reserves it
 	by        []audit.Caller
 	statement *statement // nil: a batch
 
@@ -42,6 +44,12 @@ func (r *request) operation() string {
 		return ""
 	}
 	return r.statement.Operation
+}
+
+// mayBeForgotten reports whether another node may have committed the request so long ago that the catalog would not detect a duplicate.
+// That happens if this node was paused.
+func (r *request) mayBeForgotten(view *catalog.State, table catalog.TableID) bool {
+	return r.id.Producer != "" && r.since != 0 && view.TableStore.MayHaveForgottenAfter(table, r.since)
 }
 
 // begin claims a queued append, either to write it or to fail it. It returns false if the append was already claimed.
