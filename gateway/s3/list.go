@@ -3,7 +3,6 @@ package s3
 import (
 	"cmp"
 	"encoding/base64"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -63,7 +62,8 @@ func (q *Request) list(k keyListing) (l listing, page wire.ObjectList, err error
 	}
 
 	const entryBytes = 450 // with a key of usual length
-	l.bytes = slices.Grow(l.bytes, (1+len(page.Objects))*entryBytes)
+	buffer := wire.Buffers().Get((1 + len(page.Objects)) * entryBytes)
+	l.bytes = append((*buffer)[:0], l.bytes...)
 	l.text("Prefix", l.encoded(req.Prefix))
 	l.optional("Delimiter", l.encoded(req.Delimiter))
 	l.number(k.maximum, int64(req.Limit))
@@ -73,6 +73,7 @@ func (q *Request) list(k keyListing) (l listing, page wire.ObjectList, err error
 
 // finish adds the common prefixes, and sends the listing.
 func (l listing) finish(q *Request, page wire.ObjectList) error {
+	defer wire.Buffers().Put(&l.bytes)
 	for _, prefix := range page.Prefixes {
 		l.open("CommonPrefixes")
 		l.text("Prefix", l.encoded(prefix))
