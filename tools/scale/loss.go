@@ -11,7 +11,7 @@ import (
 const trials = 200_000
 
 func lossTable() table {
-	return table{name: "loss", head: []string{"nodes", "at once", "of", "stripes anywhere", "in groups", "simulated", "lost on average", "lost if at all"}}
+	return table{name: "loss", head: []string{"nodes", "at once", "of", "stripes anywhere", "in groups", "simulated", "lost on average", "loss per incident"}}
 }
 
 // losses adds table rows for the data loss from m+1 simultaneous disk failures and node failures.

@@ -106,7 +106,7 @@ func (l lake) stripes(shard float64) float64 { return l.logical / float64(l.sche
 // clusterNines tabulates whole-cluster durability by data volume. Disk failures count per placement group, whose stripes are
 // lost together; bad sectors count per stripe.
 func clusterNines() table {
-	t := table{name: "lakes", head: []string{"rows", "nodes", "scheme", "groups", "stripes", "rebuilt in", "deaths a year", "bad sectors", "both, nines"}}
+	t := table{name: "lakes", head: []string{"rows", "nodes", "scheme", "groups", "stripes", "rebuilt in", "from disk and node failures", "bad sectors", "both, nines"}}
 	for _, l := range lakes() {
 		for _, bandwidth := range bandwidths {
 			c := chain{l.scheme, detection + repairHours(l.scheme, l.used*disksPerNode, slotsPerDisk*disksPerNode, l.nodes, bandwidth)}
