@@ -56,7 +56,7 @@ func (m *ipcMessages) Message() (*ipc.Message, error) {
 		return nil, m.end()
 	}
 	if limit := m.memory.limit(maxIPCMetadata, perHeaderByte); int(n) > limit {
-		return nil, fmt.Errorf("message metadata has %d bytes; the limit is %d", n, limit)
+		return nil, m.memory.explain(fmt.Errorf("message metadata has %d bytes; the limit is %d", n, limit))
 	}
 	meta := make([]byte, n)
 	if _, err := io.ReadFull(m.r, meta); err != nil {

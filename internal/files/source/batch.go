@@ -33,7 +33,21 @@ func newBatchBuilder(s *schema.Schema, r Reservation) *batchBuilder {
 
 // maxRows returns the number of rows in a batch. A row has a cell for each column, however short it is in the file.
 func (b *batchBuilder) maxRows(opts Options) int {
-	return max(1, opts.Memory.limit(opts.BatchRows, perCell*max(1, len(b.fields))))
+	return max(1, opts.Memory.limit(opts.BatchRows, perCell*max(1, cellsOf(arrow.StructOf(b.schema.Fields()...)))))
+}
+
+// cellsOf returns the number of cells that a value takes even if it is null.
+func cellsOf(t arrow.DataType) (cells int) {
+	switch t := t.(type) {
+	case *arrow.StructType:
+		for _, f := range t.Fields() {
+			cells += cellsOf(f.Type)
+		}
+		return cells
+	case *arrow.FixedSizeListType:
+		return int(t.Len()) * cellsOf(t.Elem())
+	}
+	return 1
 }
 
 // finish returns the collected batch without the rejected rows, and begins a new batch. Columns without any value get their default.

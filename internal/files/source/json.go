@@ -97,6 +97,9 @@ func (s *jsonScanner) parseLine(line []byte) error {
 	s.raw = trimEOL(line)
 	s.rest = nil
 	n, err := s.v.parse(line, true)
+	if errors.Is(err, wire.ErrBudget) { // the row may be valid, so it must not be rejected
+		return err
+	}
 	if err != nil {
 		return errLine{err}
 	}

@@ -116,7 +116,7 @@ func (p *jsonParser) value(depth int) error {
 		return fmt.Errorf("is nested deeper than %d levels", maxJSONDepth)
 	}
 	if len(p.v.nodes)+p.skimmed >= p.maxNodes {
-		return fmt.Errorf("a JSON value has more than %d keys and elements", p.maxNodes)
+		return p.v.memory.explain(fmt.Errorf("a JSON value has more than %d keys and elements", p.maxNodes))
 	}
 	switch {
 	case c == '{':

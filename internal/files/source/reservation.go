@@ -47,6 +47,14 @@ func (r Reservation) builderMemory() memory.Allocator {
 	return r.budget()
 }
 
+// explain makes the error for an exceeded limit match wire.ErrBudget, if there is a reservation.
+func (r Reservation) explain(err error) error {
+	if r == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: %w", wire.ErrBudget, err)
+}
+
 func errExceeds(what string, bytes int) error {
 	return fmt.Errorf("%w: %s has more than %d MiB", wire.ErrBudget, what, bytes>>20)
 }

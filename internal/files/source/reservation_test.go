@@ -118,3 +118,10 @@ func TestReservationLimitsEmptyCells(t *testing.T) {
 		t.Errorf("a list of null structs: %v", err)
 	}
 }
+
+func TestSparseStructsFitTheReservation(t *testing.T) {
+	content := repeatNumbered(`{"properties": {"k%d": 1}}`+"\n", 300)
+	if _, err := largestBatch(t, "events.ndjson", strings.Repeat(content, 200), testReservation); err != nil {
+		t.Error(err)
+	}
+}
