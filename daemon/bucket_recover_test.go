@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
 )
 
 // loadLaterObjects loads the later rows of the bucket, and returns the numbers of loaded and skipped versions.
@@ -119,4 +120,24 @@ func TestLaterBucket(t *testing.T) {
 	if _, err := trySQL(t.Context(), r.c, "DROP TABLE photos.objects"); err == nil {
 		t.Error("a bucket with locked versions was dropped")
 	}
+}
+
+func TestLaterBucketWithTakenName(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 2)
+	createBucket(t, r.c, wire.BucketOptions{}).put("a", "of the first bucket")
+	r.checkpoint()
+	r.must(&catalog.DropTable{Name: wire.BucketTable(photos)})
+	b := createBucket(t, r.c, wire.BucketOptions{})
+	b.put("a", "of the second bucket")
+	r.crash()
+	r.recoverFromDisks()
+
+	b.c = r.c
+	later := orPanic(client.Call(t.Context(), r.c, wire.ActionLaterRows, wire.None{})).Tables[0]
+	_, err := client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: later.ID})
+	r.wantCode(err, fault.Conflict)
+	r.query("DROP TABLE photos.objects")
+	wantEqual(t, "the loaded and skipped versions", b.loadLaterObjects(), [2]int64{1, 0})
+	b.wantContent("a", "of the second bucket")
 }

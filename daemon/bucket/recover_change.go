@@ -56,8 +56,8 @@ func (d *draft) extendLock(known, later *row) {
 	if later.LegalHold == wire.HoldOn {
 		next.LegalHold = wire.HoldOn
 	}
-	keepsMode := known.Retention.Mode != wire.Compliance || later.Retention.Mode == wire.Compliance
-	if keepsMode && !later.Retention.Until.Before(known.Retention.Until) {
+	becomesCompliance := later.Retention.Mode == wire.Compliance && known.Retention.Mode != wire.Compliance
+	if becomesCompliance || known.Retention.Mode == "" || extends(later.Retention, known.Retention) {
 		next.Retention = later.Retention
 	}
 	if known.ETag == later.ETag && (next.LegalHold != known.LegalHold || next.Retention != known.Retention) {

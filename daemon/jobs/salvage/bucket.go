@@ -8,33 +8,64 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/bucket"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
 )
 
-// bucketOf returns the table of the bucket to which later rows belong. A bucket that was dropped and created again keeps its name.
-func (s *salvager) bucketOf(later catalog.LaterTable) (table string, isBucket bool) {
+// laterBucket identifies the bucket to which later rows belong.
+type laterBucket struct {
+	table string
+	isNew bool // the recovered state lacks it
+}
+
+func (s *salvager) bucketOf(later catalog.LaterTable) (_ laterBucket, isBucket bool) {
 	name := cmp.Or(later.Definition.Name, later.Table)
+	options := later.Definition.Options
 	if t := s.view.EvenDropped(later.TableID); t != nil {
-		later.Definition.Options = t.Options
+		name = t.Name
+		options = t.Options
 	}
-	return wire.BucketParent(name), wire.IsOfBucket(name, later.Definition.Options)
+	return laterBucket{wire.BucketParent(name), later.Version == 0}, wire.IsOfBucket(name, options)
+}
+
+// tablesOf returns the later tables of a bucket. If it was created several times, these are the tables of the last creation.
+func (s *salvager) tablesOf(b laterBucket) (all []catalog.LaterTable) {
+	for _, t := range s.view.Recovery().Later {
+		if other, isBucket := s.bucketOf(t); !isBucket || other != b {
+			continue
+		}
+		if b.isNew && t.Definition.Options.Bucket != nil { // its companions follow
+			all = nil
+		}
+		all = append(all, t)
+	}
+	return all
+}
+
+// prepare creates a bucket that the recovered state lacks. It refuses another bucket of the same name, which has used the same ids.
+func (s *salvager) prepare(ctx context.Context, b laterBucket, all []catalog.LaterTable) error {
+	t, missing := s.view.Table(b.table)
+	_, dropped := s.view.TableByID(s.later.TableID)
+	isLast := slices.ContainsFunc(all, func(t catalog.LaterTable) bool { return t.ID == s.later.ID })
+	switch {
+	case !b.isNew && dropped != nil || s.view.TableStore.IsDropped(s.later.TableID):
+		return errDropped(b.table)
+	case !isLast || b.isNew && missing == nil && t.Created.Before(s.view.Recovery().Time):
+		return fault.Errorf(fault.Conflict, "the later rows of table %q belong to another bucket with the name %q", s.later.Table, wire.BucketOf(b.table)).
+			WithHint("the bucket was dropped and created again; drop the recovered bucket first, or copy the rows with --as")
+	case missing == nil:
+		return nil
+	}
+	create := wire.CreateTable{Name: b.table, Options: wire.TableOptions{Bucket: &wire.BucketOptions{}}}
+	return s.engine.Must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: create}})
 }
 
 // loadBucket loads the later rows of all tables of a bucket, because an object needs its chunks.
-func (s *salvager) loadBucket(ctx context.Context, table string) (done wire.LoadedRows, err error) {
-	all := slices.DeleteFunc(slices.Clone(s.view.Recovery().Later), func(t catalog.LaterTable) bool {
-		name, isBucket := s.bucketOf(t)
-		return !isBucket || name != table
-	})
-	if _, missing := s.view.Table(table); missing != nil && s.later.Version != 0 {
-		return done, errDropped(table)
-	} else if missing != nil {
-		create := wire.CreateTable{Name: table, Options: wire.TableOptions{Bucket: &wire.BucketOptions{}}}
-		err = s.engine.Must(ctx, catalog.Command{Change: &catalog.CreateTable{CreateTable: create}})
-	}
-
-	done = wire.LoadedRows{Table: table, IsBucket: true}
+func (s *salvager) loadBucket(ctx context.Context, b laterBucket) (done wire.LoadedRows, err error) {
+	all := s.tablesOf(b)
+	err = s.prepare(ctx, b, all)
+	done = wire.LoadedRows{Table: b.table, IsBucket: true}
 	if err == nil {
-		done.Rows, done.Skipped, err = s.buckets.Recover(ctx, wire.BucketOf(table), s.segmentsOf(all))
+		done.Rows, done.Skipped, err = s.buckets.Recover(ctx, wire.BucketOf(b.table), s.segmentsOf(all))
 	}
 	for _, t := range all {
 		if err == nil {

@@ -71,8 +71,8 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 	if s.later.Loaded {
 		return done, nil
 	}
-	if table, isBucket := s.bucketOf(s.later); isBucket {
-		return s.loadBucket(ctx, table)
+	if b, isBucket := s.bucketOf(s.later); isBucket {
+		return s.loadBucket(ctx, b)
 	}
 	_, committed := s.view.TableStore.CommittedKey(s.later.TableID, s.later.ID)
 	switch {
