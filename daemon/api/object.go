@@ -72,7 +72,9 @@ func (s *buckets) upload(ctx context.Context, stream objectStream, call *wire.Ob
 	if err != nil {
 		return nil, err
 	}
-	last, err := receiveChunks(ctx, stream, u, first)
+	held := s.writes.memory.Keep(ctx)
+	defer held.Close()
+	last, err := receiveChunks(ctx, stream, u, first, held.Add(wire.ChunkBytes))
 	if err != nil {
 		u.Abort()
 		return nil, err
@@ -80,8 +82,9 @@ func (s *buckets) upload(ctx context.Context, stream objectStream, call *wire.Ob
 	return u.Commit(ctx, last)
 }
 
-// receiveChunks writes chunks until the message with the final change, which it returns.
-func receiveChunks(ctx context.Context, stream objectStream, u *bucket.Upload, first []byte) (wire.ObjectChange, error) {
+// receiveChunks writes chunks until the message with the final change, which it returns. keepsBuffer allows it to hold a
+// chunk's memory between messages.
+func receiveChunks(ctx context.Context, stream objectStream, u *bucket.Upload, first []byte, keepsBuffer bool) (wire.ObjectChange, error) {
 	m := &wire.Piece{Content: first}
 	for {
 		if err := u.Write(ctx, m.Content); err != nil {
@@ -89,6 +92,9 @@ func receiveChunks(ctx context.Context, stream objectStream, u *bucket.Upload, f
 		}
 		if len(m.Metadata) > 0 {
 			break
+		}
+		if !keepsBuffer {
+			m.Content = nil
 		}
 		err := stream.RecvMsg(m)
 		if errors.Is(err, io.EOF) {

@@ -44,12 +44,11 @@ func (p *Priority) Take(tables []catalog.TableID) {
 		return
 	}
 	p.tables = slices.Compact(slices.Sorted(slices.Values(tables)))
-	var unlocks []func()
-	for _, id := range p.tables {
-		unlocks = append(unlocks, p.g.lockTable(p.g.ctx, id, true))
-	}
-	p.held, p.release = context.WithTimeout(p.g.ctx, maxPriority)
-	for _, unlock := range unlocks {
+	for i, id := range p.tables {
+		unlock := p.g.lockTable(p.g.ctx, id, true)
+		if i == 0 { // the time in the first queue pauses no other writer
+			p.held, p.release = context.WithTimeout(p.g.ctx, maxPriority)
+		}
 		context.AfterFunc(p.held, unlock)
 	}
 }
