@@ -47,6 +47,9 @@ func connect(t *testing.T, uid int, host string, l net.Listener) *net.TCPConn {
 	fd, err := unix.Socket(family, unix.SOCK_STREAM, 0)
 	_ = unix.Setfsuid(0)
 	runtime.UnlockOSThread()
+	if err == nil && ip.Is4() { // a port that connect chooses may be shared with other connections, and could not be bound again
+		err = unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 8, 9, 11}})
+	}
 	if err == nil {
 		err = unix.Connect(fd, to)
 	}
