@@ -44,7 +44,7 @@ type recovery struct {
 	Later
 	name string
 
-	chunks          map[chunkKey][]place // several, if a commit has failed, and the next commit has used its ids again
+	chunks          map[chunkKey][]place // a key has several entries if the ids of a failed commit were reused
 	loaded, skipped atomic.Int64
 }
 
@@ -105,7 +105,7 @@ func (r *recovery) enableOptions(ctx context.Context, rows []*row) error {
 	return r.Engine.Must(ctx, catalog.Command{Change: &catalog.AlterTable{Name: b.objects.Name, Options: &wire.TableOptions{Bucket: &enabled}}})
 }
 
-// load commits one version, with its content unless the bucket has no use for it.
+// load commits one version. It copies the content only if the version is new, and skips a superseded null version.
 func (r *recovery) load(ctx context.Context, o *wire.Object) error {
 	b, _, err := r.newest(ctx, r.name)
 	if err != nil {
@@ -169,7 +169,7 @@ func (r *recovery) addContent(ctx context.Context, b *bucket, req *request) (err
 	return err
 }
 
-// smallContent returns the chunk that matches an object's ETag. The content id alone could also be that of an uncommitted object.
+// smallContent returns the chunk whose MD5 equals the object's ETag. Content ids are not unique here, because the ids of a failed commit are reused.
 func (r *recovery) smallContent(ctx context.Context, o *wire.Object) ([]byte, error) {
 	for _, at := range r.chunks[chunkKey{o.Content, 0}] {
 		data, err := r.files(ctx).readAt(at, nil, 0, wire.ChunkBytes)
@@ -180,7 +180,7 @@ func (r *recovery) smallContent(ctx context.Context, o *wire.Object) ([]byte, er
 	return nil, errIncomplete
 }
 
-// readChunk reads a later chunk, or the chunk of a part that was uploaded before the recovered state.
+// readChunk reads a chunk from the later segments, or from the bucket if its part was uploaded before the checkpoint.
 func (r *recovery) readChunk(ctx context.Context, b *bucket, key chunkKey, size int64) (_ []byte, err error) {
 	from := r.files(ctx)
 	found := r.chunks[key]

@@ -10,13 +10,13 @@ import (
 // recoverVersion is an internal change that adds a version with its original sequence number and content ids; see Service.Recover.
 const recoverVersion wire.ObjectOp = "recover"
 
-// isObsolete reports whether o is a null version that a row of its key has replaced.
+// isObsolete reports whether o is a null version that a newer null version supersedes.
 func isObsolete(o *wire.Object, rows []*row) bool {
 	null := withVersion(rows, 0)
 	return o.Version == 0 && null != nil && null.Sequence > o.Sequence
 }
 
-// byContent returns the contents of an object in the order of their chunks' sort key.
+// byContent returns an object's parts sorted by content id, which is the sort key of chunks.
 func byContent(o *wire.Object) []wire.ObjectPart {
 	return slices.SortedFunc(slices.Values(partsOf(o)), func(a, b wire.ObjectPart) int { return cmp.Compare(a.Content, b.Content) })
 }

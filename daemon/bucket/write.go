@@ -144,7 +144,7 @@ func (u *Upload) Commit(ctx context.Context, c wire.ObjectChange) ([]wire.Object
 	return results, err
 }
 
-// isRejected reports whether a single change is certainly not committed.
+// isRejected reports whether a single change was definitely rejected.
 func isRejected(results []wire.ObjectResult, err error) bool {
 	return err == nil && results[0].Refusal != "" || err != nil && !fault.IsCode(err, fault.OutcomeUnknown)
 }

@@ -48,7 +48,7 @@ type Readers struct {
 type openReader struct {
 	id      catalog.SegmentID
 	copies  []catalog.ShardAt // shard locations when the reader was opened; they may be outdated
-	checked uint64            // catalog index at which they were last found to be current
+	checked uint64            // catalog index at which copies was last validated
 	reader  *format.Reader
 }
 

@@ -27,13 +27,13 @@ func (s *salvager) bucketOf(later catalog.LaterTable) (_ laterBucket, isBucket b
 	return laterBucket{wire.BucketParent(name), later.Version == 0}, wire.IsOfBucket(name, options)
 }
 
-// tablesOf returns the later tables of a bucket. If it was created several times, these are the tables of the last creation.
+// tablesOf returns the later tables of a bucket. If the bucket was recreated, it returns only the newest incarnation.
 func (s *salvager) tablesOf(b laterBucket) (all []catalog.LaterTable) {
 	for _, t := range s.view.Recovery().Later {
 		if other, isBucket := s.bucketOf(t); !isBucket || other != b {
 			continue
 		}
-		if b.isNew && t.Definition.Options.Bucket != nil { // its companions follow
+		if b.isNew && t.Definition.Options.Bucket != nil { // companion tables have higher ids
 			all = nil
 		}
 		all = append(all, t)
@@ -41,7 +41,7 @@ func (s *salvager) tablesOf(b laterBucket) (all []catalog.LaterTable) {
 	return all
 }
 
-// prepare creates a bucket that the recovered state lacks. It refuses another bucket of the same name, which has used the same ids.
+// prepare creates a bucket that the recovered state lacks. It refuses an older bucket with the same name, because their ids would collide.
 func (s *salvager) prepare(ctx context.Context, b laterBucket, all []catalog.LaterTable) error {
 	t, missing := s.view.Table(b.table)
 	_, dropped := s.view.TableByID(s.later.TableID)
@@ -75,7 +75,7 @@ func (s *salvager) loadBucket(ctx context.Context, b laterBucket) (done wire.Loa
 	return done, err
 }
 
-// segmentsOf omits unfinished multipart uploads.
+// segmentsOf returns the segments of objects, versions and chunks that are not loaded yet. It omits unfinished multipart uploads.
 func (s *salvager) segmentsOf(tables []catalog.LaterTable) (later bucket.Later) {
 	var stripes []catalog.LaterStripe
 	for _, t := range tables {

@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
-// Priority ends the starvation of a retried statement or transaction, by pausing this node's other changes of rows in its tables. It is
+// Priority prevents the starvation of a retried statement or transaction, by blocking other writers of its tables on this node. It is
 // not safe for concurrent use.
 type Priority struct {
 	g       *Ingester
@@ -46,7 +46,7 @@ func (p *Priority) Take(tables []catalog.TableID) {
 	p.tables = slices.Compact(slices.Sorted(slices.Values(tables)))
 	for i, id := range p.tables {
 		unlock := p.g.lockTable(p.g.ctx, id, true)
-		if i == 0 { // the time in the first queue pauses no other writer
+		if i == 0 { // the timeout starts when the first lock is acquired
 			p.held, p.release = context.WithTimeout(p.g.ctx, maxPriority)
 		}
 		context.AfterFunc(p.held, unlock)

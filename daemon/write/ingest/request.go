@@ -16,7 +16,7 @@ type request struct {
 	mode      string // wire.ModeUpsert or wire.ModeDelete; "": the rows must be new
 	batch     arrow.RecordBatch
 	id        wire.BatchID
-	since     catalog.Version // of its table, before any node could commit it
+	since     catalog.Version // table version when the request was first submitted
 	bytes     int64           // size after conversion to the table's schema
 	release   func()          // releases the rows' memory; nil: submit reserves it
 	by        []audit.Caller
@@ -46,8 +46,8 @@ func (r *request) operation() string {
 	return r.statement.Operation
 }
 
-// mayBeForgotten reports whether another node may have committed the request so long ago that the catalog would not detect a duplicate.
-// That happens if this node was paused.
+// mayBeForgotten reports whether the request may have been committed by another node, and then evicted from the deduplication window,
+// for example while this node was paused.
 func (r *request) mayBeForgotten(view *catalog.State, table catalog.TableID) bool {
 	return r.id.Producer != "" && r.since != 0 && view.TableStore.MayHaveForgottenAfter(table, r.since)
 }
