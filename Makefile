@@ -54,8 +54,9 @@ sql: deps build ## bin/tarn-sqld, for joins and all other SQL; installs a C comp
 env: ## the build settings, for your own go commands: eval "$(make env)"
 	@echo "export CGO_ENABLED=$$CGO_ENABLED CGO_CFLAGS=\"$$CGO_CFLAGS\" GOEXPERIMENT=$$GOEXPERIMENT GOFLAGS=\"$$GOFLAGS\""
 
+# The seed of the property tests is fixed, so that the result depends only on the commit. make long draws new seeds.
 test: deps ## a short form of every kind of test; prints the time of each stage
-	@SHORT=-short tools/stages.sh sql lint unit kernel-tiers race e2e test-python engines-short cluster-short kafka-short test-s3
+	@SHORT=-short RAPID_SEED=1 tools/stages.sh sql lint unit kernel-tiers race e2e test-python engines-short cluster-short kafka-short test-s3
 
 long: deps ## random tests with all their rounds, the race detector on all packages, the plain build; prints the time of each stage
 	@tools/stages.sh sql unit kernel-tiers plain race-all e2e differential differential-tiers test-s3

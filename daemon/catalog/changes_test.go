@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"encoding/json"
 	"reflect"
 	"slices"
 
@@ -11,7 +12,8 @@ import (
 func checkChanges(t *rapid.T, old, newest *Snapshot) {
 	added, removed, ok := newest.ChangesSince(old.Version)
 	if !ok || !reflect.DeepEqual(added, onlyIn(newest, old)) || !reflect.DeepEqual(removed, onlyIn(old, newest)) {
-		t.Fatalf("from version %d to %d: added %v, removed %v, %v", old.Version, newest.Version, added, removed, ok)
+		t.Fatalf("from version %d to %d: added %s, removed %s, %v; want %s and %s", old.Version, newest.Version,
+			describe(added), describe(removed), ok, describe(onlyIn(newest, old)), describe(onlyIn(old, newest)))
 	}
 	for i, seg := range old.Segments() {
 		inPartition := old.InPartition(seg.Partition, func(Totals) bool { return true })
@@ -20,6 +22,11 @@ func checkChanges(t *rapid.T, old, newest *Snapshot) {
 			t.Fatalf("segment %s is not found at index %d of version %d", seg.ID, i, old.Version)
 		}
 	}
+}
+
+func describe(entries []*Segment) []byte {
+	text, _ := json.Marshal(entries)
+	return text
 }
 
 // onlyIn returns the entries that a has and b lacks.

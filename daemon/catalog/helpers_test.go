@@ -104,10 +104,11 @@ func forget(ids ...SegmentID) Command {
 }
 
 func segmentOf(e Epoch, t *Snapshot, n uint32) Segment {
-	return Segment{
-		ID: NewSegmentID(e, n), SchemaID: t.Schema.ID, Rows: 10, Bytes: 100, Hash: "00",
-		Partition: make([]schema.PartitionValue, len(t.PartitionBy)),
+	seg := Segment{ID: NewSegmentID(e, n), SchemaID: t.Schema.ID, Rows: 10, Bytes: 100, Hash: "00"}
+	if len(t.PartitionBy) > 0 { // otherwise nil, as in a decoded entry
+		seg.Partition = make([]schema.PartitionValue, len(t.PartitionBy))
 	}
+	return seg
 }
 
 // world applies commands to a state with one disk, each at the next index and

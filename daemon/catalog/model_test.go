@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,11 +22,12 @@ import (
 // every version kept as a set of its own.
 
 type modelVersion struct {
-	live    map[SegmentID]modelRows
-	columns []string
-	time    time.Time
-	key     string
-	gone    bool // let go by retention
+	restores Version // by a rollback
+	live     map[SegmentID]modelRows
+	columns  []string
+	time     time.Time
+	key      string
+	gone     bool // let go by retention
 }
 
 // modelRows is the rows that a segment has lost, and the file that says which.
@@ -421,7 +423,15 @@ func (m *machine) Rollback(t *rapid.T) {
 	if r.Err != nil || r.Table.Version != table.version()+1 {
 		t.Fatalf("rollback to version %d: %+v", to, r)
 	}
-	table.versions = append(table.versions, modelVersion{live: maps.Clone(before.live), columns: table.last().columns, time: m.s.Time()})
+	table.versions = append(table.versions, modelVersion{restores: Version(to), live: maps.Clone(before.live), columns: table.last().columns, time: m.s.Time()})
+}
+
+// includes reports whether version at has the commit of version v, which a rollback may have undone.
+func (t *modelTable) includes(at, v Version) bool {
+	for at > v {
+		at = cmp.Or(t.versions[at-1].restores, at-1)
+	}
+	return at == v
 }
 
 // losesBy reports whether a rollback removes held rows. Those of a version before the hold may be others.
@@ -480,7 +490,7 @@ func (m *machine) Clone(t *rapid.T) {
 	next.id = m.lastT
 	next.held = 0
 	next.keys = maps.Clone(table.keys)
-	maps.DeleteFunc(next.keys, func(_ string, v Version) bool { return v > Version(at) })
+	maps.DeleteFunc(next.keys, func(_ string, v Version) bool { return !table.includes(Version(at), v) })
 	next.seqs = map[string]int64{}
 	next.versOf = map[string]Version{}
 	next.versions = slices.Clone(table.versions[:at])
