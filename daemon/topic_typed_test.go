@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/topic"
 	"github.com/tarnlake/tarn/daemon/topic/code"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -262,6 +263,26 @@ func TestReplayNeverUndoesALaterRecord(t *testing.T) {
 	r.wantReplayed(wire.Replayed{Applied: 1, Superseded: 1, Rejected: 3})
 	r.want("SELECT * FROM t ORDER BY id", "3|3 4|4000")
 	r.want(`SELECT "offset" FROM t$rejects ORDER BY 1`, "0 2 6")
+}
+
+func TestReplayRefusesToUndoADirectWrite(t *testing.T) {
+	for _, write := range []string{"UPDATE t SET n = 5", "DELETE FROM t", "INSERT INTO t VALUES (7, 7)"} {
+		t.Run(write, func(t *testing.T) {
+			r, k := newStreamNode(t, "CREATE TABLE t (id BIGINT PRIMARY KEY, n TINYINT) WITH (topic = 'json'); INSERT INTO t VALUES (1, 1)")
+			k.produce("t", anonymous, keyed(`1={"n": 1000}`))
+			k.produce("t", anonymous, keyed(`2={"n": 2}`))
+			r.wantReplayed(wire.Replayed{Rejected: 1})
+
+			r.runAll(write + "; ALTER TABLE t ALTER COLUMN n TYPE BIGINT")
+			k.produce("t", anonymous, keyed(`3={"n": 3}`))
+			if _, err := client.Call(t.Context(), r.c, wire.ActionReplay, wire.Replay{Topic: "t"}); !fault.IsCode(err, fault.Conflict) {
+				t.Fatalf("the replay was not refused: %v", err)
+			}
+			r.want("SELECT count(*) FROM t WHERE n = 1000", "0")
+			orPanic(client.Call(t.Context(), r.c, wire.ActionReplay, wire.Replay{Topic: "t", Overwrite: true}))
+			r.want("SELECT id FROM t WHERE n = 1000", "1")
+		})
+	}
 }
 
 func TestFieldsWithReservedAndFormerNames(t *testing.T) {

@@ -51,9 +51,10 @@ func (o TableOptions) IsTypedTopic() bool { return o.Topic.Format != "" && !o.Is
 // ActionReplay applies a typed topic's rejected records again.
 var ActionReplay = declareByGrants[Replay, Replayed]("tarn.topic.replay", credential.Writer, once, "decode the rejected records of a topic again")
 
-// Replay names a typed topic.
+// Replay names a typed topic. The replay fails with fault.Conflict if it could undo a direct write to the table, such as an UPDATE.
 type Replay struct {
-	Topic string `json:"topic"`
+	Topic     string `json:"topic"`
+	Overwrite bool   `json:"overwrite,omitempty"` // replay despite direct writes
 }
 
 // Replayed counts the outcomes of a Replay.

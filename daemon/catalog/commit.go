@@ -79,6 +79,9 @@ type CommitSegments struct {
 	// Expired marks a commit by the storage policy, which may delete archived rows. Statements may not.
 	Expired bool `json:"expired,omitempty"`
 
+	// FromRecords marks the rows of a typed topic that were decoded from its records. See Commit.DirectWrite.
+	FromRecords bool `json:"from_records,omitempty"`
+
 	// Noncanonical lists the column ids to add to wire.TableOptions.Noncanonical.
 	Noncanonical []int32 `json:"noncanonical,omitempty"`
 }
@@ -363,6 +366,9 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 		if err := s.storeAudit(c.Key, entry.Rows); err != nil {
 			return Result{}, err
 		}
+	}
+	if c.Operation != OperationMerge && !c.FromRecords && !c.Expired && entry.Rows+entry.Deleted > 0 {
+		entry.DirectWrite = t.directWriteAt(s.time)
 	}
 	entry.TotalRows += entry.Rows // commitTo adds the rows of the version before
 	t.noteNoncanonical(c.Noncanonical)

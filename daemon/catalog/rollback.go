@@ -82,6 +82,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	slices.SortFunc(again, compareSegments)
 	t.replace(ended, again, version)
 	t.rollBackKeys(before.Version, version)
+	entry.DirectWrite = t.directWriteAt(s.time)
 	return s.commitTo(&t, entry), nil
 }
 

@@ -174,3 +174,11 @@ func (t *table) checkTopicCommit(c *CommitSegments) error {
 	}
 	return t.newest.CheckNotTopic("adding or updating rows")
 }
+
+// directWriteAt returns the Commit.DirectWrite of a direct write. Only typed topics record it.
+func (t *table) directWriteAt(now time.Time) time.Time {
+	if !t.options.IsTypedTopic() {
+		return time.Time{}
+	}
+	return now
+}

@@ -148,6 +148,9 @@ type Commit struct {
 	// TotalDeleted counts the rows that statements and rollbacks have ever removed. A second site tells them from merges by it.
 	TotalDeleted int64 `json:"total_deleted,omitempty"`
 
+	// DirectWrite is the time when a typed topic's rows last changed other than by its records, as by a statement or a rollback.
+	DirectWrite time.Time `json:"direct_write,omitzero"`
+
 	// Since and Until are the bounds of the period with this version's rows, if the neighbouring versions no longer show them.
 	Since *Bound `json:"since,omitempty"`
 	Until *Bound `json:"until,omitempty"`

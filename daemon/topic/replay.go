@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"time"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 	"github.com/apache/arrow-go/v18/arrow"
@@ -40,7 +41,7 @@ func (s *Service) Replay(ctx context.Context, req wire.Replay) (total wire.Repla
 	ctx = access.Trusted(ctx)
 	rows, err := s.Numbers(ctx, byPartition(t.Rejects(), nil, expr.New(expr.Min, offsetColumn), expr.New(expr.Max, offsetColumn)))
 	for _, row := range rows {
-		r := &replay{Service: s, partition: int32(row[0]), next: row[1], end: row[2] + 1, total: &total}
+		r := &replay{Service: s, partition: int32(row[0]), next: row[1], end: row[2] + 1, overwrite: req.Overwrite, total: &total}
 		for r.next < r.end && err == nil {
 			err = r.step(ctx, table.ID)
 		}
@@ -74,6 +75,7 @@ type replay struct {
 	*Service
 	partition int32
 	next, end int64
+	overwrite bool
 	total     *wire.Replayed
 }
 
@@ -88,6 +90,9 @@ func (r *replay) step(ctx context.Context, table catalog.TableID) error {
 	err := c.Atomically(ctx, func(ctx context.Context, view *catalog.State, table *catalog.Snapshot) error {
 		t, err := of(view, table)
 		if err != nil {
+			return err
+		}
+		if err := r.checkDirectWrites(ctx, t); err != nil {
 			return err
 		}
 		var records arrow.RecordBatch
@@ -106,6 +111,22 @@ func (r *replay) step(ctx context.Context, table catalog.TableID) error {
 		r.total.Rejected += counts.Rejected
 	}
 	return err
+}
+
+// checkDirectWrites refuses a replay that could undo a direct write. The versions that would tell which keys changed may have expired.
+func (r *replay) checkDirectWrites(ctx context.Context, t *Topic) error {
+	written := t.Source.Commit.DirectWrite.UTC()
+	if r.overwrite || written.IsZero() || !typed.DependsOnOrder(t.Source) {
+		return nil
+	}
+	isOlder := expr.New(expr.Le, expr.Col("rejected_at"), expr.Lit(expr.Timestamp, written.Format("2006-01-02 15:04:05.000000Z07:00")))
+	rows, err := r.Numbers(ctx, stream.Query(t.Rejects(), isOlder, expr.New(expr.Count, offsetColumn)))
+	if err != nil || rows[0][0] == 0 {
+		return err
+	}
+	return fault.Errorf(fault.Conflict, "table %q was changed by a statement, load, rollback or restore at %s, after the rejection of %s; "+
+		"the replay would overwrite changes to the same keys", t.Source.Name, written.Format(time.RFC3339), fault.Count(int(rows[0][0]), "record")).
+		WithHint("delete the obsolete records from %s, then run: tarn topic replay %s --overwrite", t.Rejects().Name, t.Source.Name)
 }
 
 // apply replays the records before next, unless that could undo a later record.

@@ -83,18 +83,21 @@ func savePosition(file, position string) error {
 
 func topicCommand(conn *connection, term *terminal) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "topic", Short: "Manage typed topics"})
-	c.AddCommand(&cobra.Command{
+	var overwrite bool
+	replay := &cobra.Command{
 		Use:     "replay TOPIC",
 		Short:   "Reprocess the rejected records of a topic",
 		Example: "  tarn query 'SELECT reason FROM orders$rejects LIMIT 10'\n  tarn topic replay orders",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
-			r, err := client.Call(ctx, n, wire.ActionReplay, wire.Replay{Topic: args[0]})
+			r, err := client.Call(ctx, n, wire.ActionReplay, wire.Replay{Topic: args[0], Overwrite: overwrite})
 			if err == nil {
 				fmt.Fprintf(term.stdout, "applied %s; %d superseded by later records, %d still rejected\n", fault.Count(int(r.Applied), "record"), r.Superseded, r.Rejected)
 			}
 			return err
 		}),
-	})
+	}
+	replay.Flags().BoolVar(&overwrite, "overwrite", false, "replay even if the table was changed directly after the rejections; records overwrite rows with the same key")
+	c.AddCommand(replay)
 	return group(c)
 }

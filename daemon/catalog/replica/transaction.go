@@ -28,6 +28,9 @@ type Transaction struct {
 	// Writes is read-locked by each running write, so that a rollback to a savepoint can wait for them.
 	Writes sync.RWMutex
 
+	// AppliesRecords is set before the first change if a typed topic owns the transaction. See catalog.CommitSegments.FromRecords.
+	AppliesRecords bool
+
 	mu      sync.Mutex
 	state   *catalog.State
 	changes []catalog.Command

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/daemon/topic/decode"
 	"github.com/tarnlake/tarn/daemon/topic/registry"
@@ -60,6 +61,7 @@ func (w *Writer) Atomically(ctx context.Context, run func(context.Context, *cata
 	for {
 		var t *catalog.Snapshot
 		err := w.Lake.Atomically(ctx, func(ctx context.Context, view *catalog.State) (err error) {
+			replica.TransactionOf(ctx).AppliesRecords = true
 			t, err = view.TableByID(w.Table)
 			if err == nil && !t.Options.IsTypedTopic() {
 				err = fault.Errorf(fault.TableNotFound, "table %q is no longer a topic", t.Name)

@@ -399,6 +399,7 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.CommitSegments {
 	return &catalog.CommitSegments{
 		Txn: c.g.newTxn(), Epoch: c.g.Epoch, Table: t.ID, SchemaID: schema, ValidatedIn: t.Schema.ID, Operation: "append", Detail: catalog.DetailTransaction,
+		FromRecords: c.t.AppliesRecords && t.Options.IsTypedTopic(),
 	}
 }
 
