@@ -236,9 +236,10 @@ bench: sql ## side by side with the peers; WORK=name,… ROWS=n BENCHFLAGS=… n
 	$(if $(ROWS)$(WORK),,$(MAKE) bench-system)
 endif
 
-bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/engines/installed ## the mount beside local Parquet files, and the gateway beside plain servers; WORK=name,… ROWS=n narrow it down; BENCHFLAGS=-fresh loads the lake again
+bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/engines/installed ## the mount beside local Parquet files, the gateway beside plain servers, and iceberg-writes; WORK=name,… ROWS=n narrow it down; BENCHFLAGS=-fresh loads the lake again
 	cd bench && CGO_ENABLED=1 $(GO) build -o ../bin/tarn-bench-files ./files
-	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-files $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS)
+	$(if $(filter iceberg-writes,$(WORK)),,TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-files $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS))
+	$(if $(filter-out iceberg-writes,$(WORK)),,TARN_BIN=$(CURDIR)/bin/tarn bin/engines/bin/python test/engines/bench_writes.py $(ROWS))
 
 GROWTH_PAGE := docs/internals/benchmarks-growth.md
 bench-growth: sql ## small operations with 100 times the segments or tables and with 10 million entries (10 GB), then concurrent writes; writes its page, unless WORK=regexp narrows it down
@@ -468,7 +469,7 @@ JAVA25     ?= $(firstword $(wildcard /usr/lib/jvm/*-25-*/bin/java))
 .PHONY: jvm-engines java-tools
 jvm-engines: java-tools bin/iceberg-go
 	@if command -v mvn >/dev/null && command -v javac >/dev/null; then \
-	  $(MAKE) --silent $(patsubst %,bin/jars/%.installed,iceberg spark $(if $(JAVA25),trino trino-iceberg)); \
+	  $(MAKE) --silent $(patsubst %,bin/jars/%.installed,iceberg iceberg-kit flink-iceberg spark $(if $(JAVA25),trino trino-iceberg)); \
 	fi
 	@$(if $(JAVA25),mkdir -p bin/jars && ln -sf $(abspath $(JAVA25)) bin/jars/java25,echo 'to test Trino too: install JDK 25 and set JAVA25=JDK/bin/java')
 

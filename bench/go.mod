@@ -19,6 +19,7 @@ require (
 	github.com/coreos/go-oidc/v3 v3.22.0 // indirect
 	github.com/go-jose/go-jose/v4 v4.1.8 // indirect
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3 // indirect
+	github.com/twmb/murmur3 v1.2.2 // indirect
 	golang.org/x/oauth2 v0.36.0 // indirect
 )
 

@@ -594,7 +594,7 @@ func TestRightsOnBuckets(t *testing.T) {
 		_, err := gateway.ChangeObjects(ctx, photos, objectChange(wire.PutObject, "ana/3"))
 		return err
 	}
-	writing := c.dialAs(0, "s3", "object-gateway")
+	writing := c.dialAs(0, "s3", "write-gateway")
 	for name, err := range map[string]error{
 		"a read-only gateway":  putFor(c.dialAs(0, "iceberg", "gateway"), client.For(t.Context(), user)),
 		"a gateway on its own": putFor(writing, t.Context()),

@@ -32,7 +32,7 @@ func (b *bucket) Open(ctx context.Context, key string) (s3.Object, error) {
 	if err := b.checkScope(key); err != nil {
 		return s3.Object{}, err
 	}
-	if table, is := icebergTable(key); is {
+	if table, _, is := wire.SplitIcebergKey(key); is {
 		return b.openIceberg(ctx, table, key)
 	}
 	return b.openPart(ctx, key)
@@ -43,25 +43,21 @@ func (b *bucket) List(ctx context.Context, page *s3.Page) error {
 	if err := b.checkScope(page.Prefix); err != nil {
 		return err
 	}
-	if table, is := icebergTable(page.Prefix); is {
+	if table, _, is := wire.SplitIcebergKey(page.Prefix); is {
 		return b.listIceberg(ctx, table, page)
 	}
 	return b.listParts(ctx, page)
 }
 
+// IsUpload implements s3.Bucket.
+func (b *bucket) IsUpload(key string) bool { return iceberg.IsUpload(key) && b.checkScope(key) == nil }
+
 // checkScope rejects a key or prefix outside the table for which the user's temporary credentials were issued.
 func (b *bucket) checkScope(key string) error {
 	if prefix := iceberg.Prefix(b.user.Table); b.user.Table != "" && !strings.HasPrefix(key, prefix) {
-		return s3.Errorf(s3.AccessDenied, "this temporary key may read only below %s", prefix)
+		return s3.Errorf(s3.AccessDenied, "this temporary key may use only keys below %s", prefix)
 	}
 	return nil
-}
-
-// icebergTable returns the table id in an S3 key below iceberg.Root.
-func icebergTable(key string) (table string, is bool) {
-	rest, isBelow := strings.CutPrefix(key, iceberg.Root)
-	table, _, hasTable := strings.Cut(rest, "/")
-	return table, isBelow && hasTable && isNumber(table)
 }
 
 // isNumber reports whether text is a positive integer in canonical form.

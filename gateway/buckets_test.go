@@ -23,7 +23,7 @@ const photos = "photos"
 // newBucketLake returns a lake with a gateway that writes, and the owner of the bucket photos.
 func newBucketLake(t *testing.T) (*testLake, testUser) {
 	l := newTestLake(t)
-	l.own = dial(t, l.node, client.WithToken(l.newToken("s3", "object-gateway"), must(l.admin.Authorities(t.Context()))))
+	l.own = dial(t, l.node, client.WithToken(l.newToken("s3", "write-gateway"), must(l.admin.Authorities(t.Context()))))
 	l.Gateway = l.startGateway()
 	l.sql("CREATE USER olga IN ROLE writer")
 	olga := l.login("olga")
@@ -88,8 +88,8 @@ func TestRightsOnBuckets(t *testing.T) {
 	l.Gateway = l.startGateway()
 	for _, user := range []testUser{l.reconnect(olga), l.reconnect(bob)} {
 		must(user.read("bob/a"))
-		wantRefusal(t, user.put("bob/c", ""), "AccessDenied", "--role object-gateway")
-		wantRefusal(t, user.MakeBucket(t.Context(), "other", minio.MakeBucketOptions{}), "AccessDenied", "--role object-gateway")
+		wantRefusal(t, user.put("bob/c", ""), "AccessDenied", "--role write-gateway")
+		wantRefusal(t, user.MakeBucket(t.Context(), "other", minio.MakeBucketOptions{}), "AccessDenied", "--role write-gateway")
 	}
 }
 

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -48,17 +47,18 @@ var routes = []route{
 	{"tableExists", "HEAD", tablePath, call.tableExists},
 	{"loadCredentials", "GET", tablePath + "/credentials", call.loadCredentials},
 
-	{"createNamespace", "POST", "namespaces", nil},
-	{"dropNamespace", "DELETE", namespacePath, nil},
-	{"updateProperties", "POST", namespacePath + "/properties", nil},
-	{"createTable", "POST", namespacePath + "/tables", nil},
+	{"createNamespace", "POST", "namespaces", call.createNamespace},
+	{"dropNamespace", "DELETE", namespacePath, call.dropNamespace},
+	{"updateProperties", "POST", namespacePath + "/properties", call.updateProperties},
+	{"createTable", "POST", namespacePath + "/tables", call.createTable},
+	{"updateTable", "POST", tablePath, call.updateTable},
+	{"dropTable", "DELETE", tablePath, call.dropTable},
+	{"renameTable", "POST", "tables/rename", call.renameTable},
+	{"commitTransaction", "POST", "transactions/commit", call.commitTransaction},
+
 	{"registerTable", "POST", namespacePath + "/register", nil},
-	{"updateTable", "POST", tablePath, nil},
-	{"dropTable", "DELETE", tablePath, nil},
 	{"reportMetrics", "POST", tablePath + "/metrics", nil},
 	{"planTableScan", "POST", tablePath + "/plan", nil},
-	{"renameTable", "POST", "tables/rename", nil},
-	{"commitTransaction", "POST", "transactions/commit", nil},
 	{"listViews", "GET", namespacePath + "/views", nil},
 	{"createView", "POST", namespacePath + "/views", nil},
 }
@@ -80,13 +80,13 @@ func (g *Gateway) serveCatalog(r *request) (err error) {
 	c := call{reader: g.readerFor(r.user), Request: r.Request}
 	found := c.route(path)
 	if found.serve == nil {
-		return &catalogError{http.StatusNotAcceptable, "UnsupportedOperationException", "Tarn does not support " + found.name + ": its Iceberg catalog is read-only"}
+		return fault.Errorf(fault.Unsupported, "Tarn does not support %s in its Iceberg catalog", found.name)
 	}
 	answer, err := found.serve(c)
 	switch {
 	case err != nil:
 		return err
-	case r.Method == http.MethodHead:
+	case r.Method == http.MethodHead || answer == nil:
 		r.w.WriteHeader(http.StatusNoContent)
 	default:
 		writeJSON(r.w, http.StatusOK, answer)
@@ -152,8 +152,7 @@ func (c call) tablesOf(namespace string) ([]string, error) {
 	all, err := c.namespaces()
 	names, exists := all[namespace]
 	if err == nil && !exists {
-		message := fmt.Sprintf("Namespace does not exist: %.300s; tables without a schema are in %s", strings.ReplaceAll(namespace, "\x1f", "."), wire.DefaultSchema)
-		err = &catalogError{http.StatusNotFound, "NoSuchNamespaceException", message}
+		err = noSuchNamespace(namespace)
 	}
 	return names, err
 }
@@ -165,11 +164,6 @@ func (c call) listNamespaces() (object, error) {
 	}
 	all, err := c.namespaces()
 	return c.page("namespaces", slices.Collect(maps.Keys(all)), func(name string) any { return []string{name} }), err
-}
-
-func (c call) loadNamespace() (object, error) {
-	_, err := c.tablesOf(c.namespace)
-	return object{"namespace": []string{c.namespace}, "properties": object{}}, err
 }
 
 func (c call) listTables() (object, error) {
@@ -199,14 +193,20 @@ func (c call) page(field string, names []string, show func(string) any) object {
 
 // theTable returns the requested table, including its latest commit.
 func (c call) theTable() (*iceberg.Table, error) {
-	t, err := c.newest(c.Context(), wire.GetLedger{Name: wire.JoinName(c.namespace, c.table)})
+	t, err := c.newest(c.Context(), wire.GetLedger{Name: c.tableName()})
 	switch {
 	case fault.IsCode(err, fault.TableNotFound):
-		return nil, &catalogError{http.StatusNotFound, "NoSuchTableException", "Table does not exist: " + fault.FromError(err).Message}
+		return nil, c.noSuchTable(err)
 	case fault.IsCode(err, fault.Unsupported):
 		return nil, &catalogError{http.StatusNotFound, "NoSuchTableException", fault.FromError(err).Message + "; the Iceberg catalog does not expose views"}
 	}
 	return t, err
+}
+
+func (c call) tableName() string { return wire.JoinName(c.namespace, c.table) }
+
+func (c call) noSuchTable(cause error) error {
+	return &catalogError{http.StatusNotFound, "NoSuchTableException", fmt.Sprintf("Table does not exist: %.300s.%.300s; %s", c.namespace, c.table, fault.FromError(cause).Message)}
 }
 
 func (c call) tableExists() (object, error) {
@@ -229,11 +229,14 @@ func (c call) loadTable() (object, error) {
 		_, metadata, _ = t.Metadata(t.Newest(), true) // the version is kept
 	}
 
+	answer, err := c.withCredentials(t, metadata)
+	answer["metadata-location"] = t.Location() + "/" + name
+	return answer, err
+}
+
+func (c call) withCredentials(t *iceberg.Table, metadata []byte) (object, error) {
 	keys, err := c.vend(t)
-	return object{
-		"metadata-location": t.Location() + "/" + name, "metadata": json.RawMessage(metadata),
-		"config": keys, "storage-credentials": c.storageCredentials(t, keys),
-	}, err
+	return object{"metadata": json.RawMessage(metadata), "config": keys, "storage-credentials": c.storageCredentials(t, keys)}, err
 }
 
 func (c call) loadCredentials() (object, error) {
@@ -251,36 +254,6 @@ func (c call) storageCredentials(t *iceberg.Table, keys map[string]string) []obj
 	all := c.whereS3()
 	maps.Copy(all, keys)
 	return []object{{"prefix": t.Location() + "/", "config": all}}
-}
-
-// catalogError is an error response of the Iceberg REST catalog.
-type catalogError struct {
-	Code    int    `json:"code"`
-	Type    string `json:"type"`
-	Message string `json:"message"`
-}
-
-// Error implements error.
-func (e *catalogError) Error() string { return e.Type + ": " + e.Message }
-
-// exceptions maps HTTP statuses to Iceberg exception types.
-var exceptions = map[int]string{
-	http.StatusBadRequest: "BadRequestException", http.StatusForbidden: "ForbiddenException", http.StatusNotFound: "NoSuchTableException",
-	http.StatusInternalServerError: "ServiceFailureException", http.StatusNotImplemented: "UnsupportedOperationException",
-	http.StatusServiceUnavailable: "ServiceUnavailableException",
-}
-
-func catalogErrorOf(err error) *catalogError {
-	if e, is := errors.AsType[*catalogError](err); is {
-		return e
-	}
-	e := s3.ErrorOf(err)
-	return &catalogError{e.Code.Status, exceptions[e.Code.Status], e.Reason()}
-}
-
-func writeCatalogError(w http.ResponseWriter, err error) {
-	e := catalogErrorOf(err)
-	writeJSON(w, e.Code, object{"error": e})
 }
 
 func writeJSON(w http.ResponseWriter, status int, answer object) {

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/gateway/iceberg"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/internal/files/icebergfile"
 	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -37,7 +38,7 @@ func (r reader) deletionVector(ctx context.Context, t *iceberg.Table, f iceberg.
 }
 
 // positionFiles renders position delete files. Parquet supports their column types, so there is no error.
-var positionFiles, _ = part.NewFiles(part.Parquet, iceberg.PositionColumns)
+var positionFiles, _ = part.NewFiles(part.Parquet, icebergfile.PositionColumns)
 
 // positionDeletes returns an Iceberg position delete file. It is rendered as Parquet from a virtual segment, so its size
 // follows from the row count, and only the blocks that are read are rendered.
@@ -86,7 +87,7 @@ func (p positions) Scan(ctx context.Context, q *expr.Query) iter.Seq2[arrow.Reco
 			return
 		}
 
-		columns := iceberg.PositionColumns.Arrow()
+		columns := icebergfile.PositionColumns.Arrow()
 		if q.Select != nil {
 			fields, _ := columns.FieldsByName(q.Select[0].Expr.Name)
 			columns = arrow.NewSchema(fields, nil)

@@ -6,11 +6,12 @@
 //	defer g.Close()
 //
 // A gateway is a client of its cluster. It is stateless, so any number of gateways may run behind a load balancer. It
-// acts on behalf of a user, whose rights the node enforces. Tables are read-only, and so are buckets unless its role is object-gateway.
+// acts on behalf of a user, whose rights the node enforces. It is read-only unless its role is write-gateway.
 //
 //	users.go                          authentication, and the shares of users
 //	bucket.go, parts.go, listing.go   the files of the mount as objects
 //	catalog.go, login.go              the REST catalog
+//	namespaces.go, commit.go          its writes
 //	objects.go, files.go, deletes.go  Iceberg's files as objects
 //	ledgers.go, leases.go             table versions, and leases that retain them
 package gateway
@@ -34,6 +35,7 @@ import (
 	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
+	"golang.org/x/sync/semaphore"
 )
 
 // Bucket is the name of the bucket with the files of tables.
@@ -74,7 +76,8 @@ type Gateway struct {
 	summaries *memo[iceberg.Summary]
 	pieces    *part.Cache
 	leases    leases
-	log       *slog.Logger // of requests; nil: none
+	planning  *semaphore.Weighted // of commits whose manifests are being read
+	log       *slog.Logger        // of requests; nil: none
 
 	port     *share.Port
 	requests *share.Pool
@@ -84,7 +87,7 @@ type Gateway struct {
 	ended    chan error
 }
 
-// Start starts a gateway, which serves until Close. The client lake must have the role gateway, object-gateway or admin, and stay
+// Start starts a gateway, which serves until Close. The client lake must have the role gateway, write-gateway or admin, and stay
 // open until then. ctx applies only to startup.
 func Start(ctx context.Context, lake *client.Client, cfg Config) (*Gateway, error) {
 	hello, err := lake.Hello(ctx)
@@ -131,6 +134,7 @@ func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
 		bodies:    newMemo(cfg.now, 4*unit, func(b body) int64 { return int64(len(b.bytes)) }),
 		summaries: newMemo(cfg.now, unit, constant[iceberg.Summary](300)),
 		pieces:    part.NewServerCache(48 * unit),
+		planning:  semaphore.NewWeighted(maxPlanning),
 	}
 	g.server = &http.Server{
 		Handler: g, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 32 << 10,
@@ -187,7 +191,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	err := g.serve(req)
 	if fault.IsCode(err, fault.Unauthenticated) { // a token was just revoked: this user's, or that of a user who shared the load
 		g.users.entries.Clear()
-		if req.isForCatalog() || r.Method == http.MethodGet || r.Method == http.MethodHead { // a write has consumed its body
+		if r.Method == http.MethodGet || r.Method == http.MethodHead { // a write has consumed its body
 			err = g.serve(req)
 		}
 	}

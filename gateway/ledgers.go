@@ -28,7 +28,7 @@ func (r reader) newest(ctx context.Context, which wire.GetLedger) (*iceberg.Tabl
 	start := r.cfg.now()
 	key, found := r.seen.find(r.seenKey(which), forever)
 	if !found {
-		key = iceberg.Root + which.Table
+		key = wire.IcebergRoot + which.Table
 	}
 	t, found := r.ledgers.find(key, forever) // the node ignores its tag and cursor if the user has another restriction
 	if found {

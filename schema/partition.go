@@ -8,7 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
-	"github.com/zeebo/xxh3"
+	"github.com/twmb/murmur3"
 )
 
 // keyed returns two functions that evaluate a partition expression on array a: key appends bytes that identify row i's
@@ -16,11 +16,11 @@ import (
 func (t Transform) keyed(a arrow.Array) (key func([]byte, int) []byte, text func([]byte, int) string) {
 	switch t.Kind {
 	case Bucket:
-		raw := rawValue(a)
+		raw := bucketValue(a)
 		var scratch []byte
 		return func(b []byte, i int) []byte {
 				scratch = raw(scratch[:0], i)
-				return binary.LittleEndian.AppendUint64(b, xxh3.Hash(scratch)%uint64(t.N))
+				return binary.LittleEndian.AppendUint64(b, uint64(murmur3.Sum32(scratch)&math.MaxInt32)%uint64(t.N))
 			}, func(b []byte, _ int) string {
 				return strconv.FormatUint(binary.LittleEndian.Uint64(b), 10)
 			}
@@ -49,9 +49,39 @@ func (t Transform) period(at instant) int64 {
 	return floorDiv(at.sec, 60*60)
 }
 
-// rawValue returns a function that appends a row's value as bytes that do not change when the column's type is widened:
-// integers and times as 8 bytes, decimals as 16, little-endian; strings and bytes unchanged. Bucket partitioning hashes them,
-// so they are part of the storage format.
+// bucketValue returns a function that appends the bytes that Iceberg's bucket transform hashes, for the Iceberg type of the column. They
+// do not change when that type is widened, and are part of the storage format. Source: the Iceberg Table Spec, appendix B.
+func bucketValue(a arrow.Array) func([]byte, int) []byte {
+	switch a := a.(type) {
+	case *array.Uint64: // decimal(20, 0)
+		return func(b []byte, i int) []byte { return appendTwosComplement(b, decimal128.FromU64(a.Value(i))) }
+	case *array.Decimal128:
+		zeros := min(max(0, -a.DataType().(*arrow.Decimal128Type).Scale), 38)
+		return func(b []byte, i int) []byte { return appendTwosComplement(b, a.Value(i).IncreaseScaleBy(zeros)) }
+	case *array.Timestamp:
+		nanos := int64(a.DataType().(*arrow.TimestampType).Unit.Multiplier())
+		return func(b []byte, i int) []byte {
+			micros := floorDiv(int64(a.Value(i)), max(1, 1000/nanos)) * max(1, nanos/1000)
+			return binary.LittleEndian.AppendUint64(b, uint64(micros))
+		}
+	}
+	return rawValue(a)
+}
+
+// appendTwosComplement appends v in the fewest big-endian bytes.
+func appendTwosComplement(b []byte, v decimal128.Num) []byte {
+	var all [16]byte
+	binary.BigEndian.PutUint64(all[:], uint64(v.HighBits()))
+	binary.BigEndian.PutUint64(all[8:], v.LowBits())
+	first := 0
+	for first < 15 && int8(all[first]) == int8(all[first+1])>>7 {
+		first++
+	}
+	return append(b, all[first:]...)
+}
+
+// rawValue returns a function that appends a row's value as bytes: integers and times as 8 bytes, decimals as 16, little-endian; strings
+// and bytes unchanged.
 func rawValue(a arrow.Array) func([]byte, int) []byte {
 	if v := integerValue(a); v != nil {
 		return func(b []byte, i int) []byte { return binary.LittleEndian.AppendUint64(b, uint64(v(i))) }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
-	"github.com/zeebo/xxh3"
+	"github.com/twmb/murmur3"
 	"pgregory.net/rapid"
 
 	"github.com/tarnlake/tarn/schema"
@@ -55,7 +56,7 @@ func naive(t schema.Transform, a arrow.Array, i int) string {
 	case schema.Hour:
 		return timeOf(a, i).Format("2006-01-02-15")
 	case schema.Bucket:
-		return fmt.Sprint(xxh3.Hash(naiveBytes(a, i)) % uint64(t.N))
+		return fmt.Sprint(int64(murmur3.Sum32(naiveBytes(a, i))&math.MaxInt32) % t.N)
 	case schema.Truncate:
 		if s, ok := a.(*array.String); ok {
 			runes := []rune(s.Value(i))
@@ -117,17 +118,25 @@ func naiveBytes(a arrow.Array, i int) []byte {
 	case array.ExtensionArray:
 		return naiveBytes(a.Storage(), i)
 	}
-	size := 8
-	if a.DataType().ID() == arrow.DECIMAL128 {
-		size = 16
-	}
+
 	v := bigOf(a, i)
-	if v.Sign() < 0 {
-		v.Add(v, new(big.Int).Lsh(big.NewInt(1), uint(8*size)))
+	size := 8
+	isDecimal := a.DataType().ID() == arrow.DECIMAL128 || a.DataType().ID() == arrow.UINT64
+	switch t := a.DataType().(type) {
+	case *arrow.TimestampType:
+		v.Div(v.Mul(v, big.NewInt(int64(t.Unit.Multiplier()))), big.NewInt(1000))
+	case *arrow.Decimal128Type:
+		v.Mul(v, new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(-t.Scale)), nil))
 	}
-	b := v.FillBytes(make([]byte, size))
-	for l, r := 0, len(b)-1; l < r; l, r = l+1, r-1 {
-		b[l], b[r] = b[r], b[l]
+	if isDecimal {
+		size = v.BitLen()/8 + 1
+		if v.Sign() < 0 {
+			size = new(big.Int).Not(v).BitLen()/8 + 1
+		}
+	}
+	b := v.Mod(v, new(big.Int).Lsh(big.NewInt(1), uint(8*size))).FillBytes(make([]byte, size))
+	if !isDecimal {
+		slices.Reverse(b)
 	}
 	return b
 }
@@ -323,9 +332,9 @@ func TestPartitionTextSpelling(t *testing.T) {
 		{truncate(9e18), &arrow.Decimal128Type{Precision: 38, Scale: 19}, `["-9999999999999999999.9999999999999999999", "-1"]`,
 			[]string{"-17014118346046923173.1687303715884105728", "-9000000000000000000.0000000000000000000"}}, // the first multiple is below any decimal
 		{truncate(3), arrow.BinaryTypes.String, `["", "ab", "abcd", "日本語文", "e\u0301fgh"]`, []string{"", "ab", "abc", "日本語", "e\u0301f"}},
-		{bucket, i64, `[0, 1, -1, 42]`, []string{"897", "78", "627", "720"}},
-		{bucket, arrow.BinaryTypes.String, `["", "a", "tarn"]`, []string{"138", "719", "224"}},
-		{bucket, &arrow.Decimal128Type{Precision: 9, Scale: 2}, `["0.42", "-0.01"]`, []string{"341", "259"}},
+		{bucket, i64, `[0, 1, -1, 42]`, []string{"676", "556", "712", "806"}},
+		{bucket, arrow.BinaryTypes.String, `["", "a", "tarn"]`, []string{"0", "850", "151"}},
+		{bucket, &arrow.Decimal128Type{Precision: 9, Scale: 2}, `["0.42", "-0.01"]`, []string{"844", "597"}},
 	} {
 		if got := texts(t, c.tr, fromJSON(t, c.typ, c.in)); fmt.Sprint(got) != fmt.Sprint(c.want) {
 			t.Errorf("%s(%d) of %s %s: got %q; want %q", c.tr.Kind, c.tr.N, c.typ, c.in, got, c.want)

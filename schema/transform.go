@@ -29,7 +29,7 @@ const (
 	Month    TransformKind = "month"
 	Day      TransformKind = "day"
 	Hour     TransformKind = "hour"     // timestamps only
-	Bucket   TransformKind = "bucket"   // xxh3 of the value's canonical bytes, modulo N
+	Bucket   TransformKind = "bucket"   // Iceberg's bucket transform: Murmur3, modulo N
 	Truncate TransformKind = "truncate" // integers and decimals: down to a multiple of N (of N units of the last place at a negative scale); strings: the first N characters
 )
 

@@ -21,18 +21,18 @@ const (
 // its users, never in its own name. Admins and nodes may also act as gateways.
 const Gateway Role = "gateway"
 
-// ObjectGateway is like Gateway, and also writes to buckets on behalf of its users, as admins and nodes may.
-const ObjectGateway Role = "object-gateway"
+// WriteGateway is like Gateway, and also writes to buckets and Iceberg tables on behalf of its users, as admins and nodes may.
+const WriteGateway Role = "write-gateway"
 
-// IsGateway reports whether r is Gateway or ObjectGateway.
-func (r Role) IsGateway() bool { return r == Gateway || r == ObjectGateway }
+// IsGateway reports whether r is Gateway or WriteGateway.
+func (r Role) IsGateway() bool { return r == Gateway || r == WriteGateway }
 
 var ranks = map[Role]int{Reader: 1, Writer: 2, Admin: 3, Node: 4}
 
 // May reports whether r includes all permissions of the required role, least. An unknown role has no permissions.
 func (r Role) May(least Role) bool {
 	if least.IsGateway() {
-		return r == least || r == ObjectGateway || r.May(Admin)
+		return r == least || r == WriteGateway || r.May(Admin)
 	}
 	need, known := ranks[least]
 	return known && ranks[r] >= need
@@ -41,10 +41,10 @@ func (r Role) May(least Role) bool {
 // IsUser reports whether r is not built in, but names a user of CREATE USER, whose grants are the credential's permissions.
 func (r Role) IsUser() bool { return ranks[r] == 0 && !r.IsGateway() && r != "public" && r != "" }
 
-// ParseClientRole reads the role of a client: reader, writer, admin, gateway, object-gateway, or the name of a user.
+// ParseClientRole reads the role of a client: reader, writer, admin, gateway, write-gateway, or the name of a user.
 func ParseClientRole(text string) (Role, error) {
 	if r := Role(text); r == Reader || r == Writer || r == Admin || r.IsGateway() || r.IsUser() && IsName(text) {
 		return r, nil
 	}
-	return "", fault.Errorf(fault.InvalidArgument, "%s is not a client role", Quote(text)).WithHint("reader, writer, admin, gateway, object-gateway, or the name of a user")
+	return "", fault.Errorf(fault.InvalidArgument, "%s is not a client role", Quote(text)).WithHint("reader, writer, admin, gateway, write-gateway, or the name of a user")
 }

@@ -22,9 +22,6 @@ var (
 	ActionRestoreObject = declareByGrants[RestoreObject, ObjectResult]("tarn.bucket.restore", credential.Writer, retry, "restore an archived object from its vault")
 )
 
-// IsOnBuckets reports whether a gateway that writes objects may call the action for its users.
-func (a ActionInfo) IsOnBuckets() bool { return strings.HasPrefix(a.Name, "tarn.bucket.") }
-
 // TablesBucket is the name of the read-only bucket in which a gateway serves tables as files.
 const TablesBucket = "lake"
 

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/client/credential"
@@ -14,6 +15,12 @@ var (
 	ActionSession   = declare[NewSession, Session]("tarn.gateway.session", credential.Gateway, retry, "create temporary credentials for a gateway user")
 	ActionKeep      = declare[KeepVersions, None]("tarn.gateway.keep", credential.Gateway, retry, "keep table versions from expiring for a minute")
 )
+
+// IsGatewayWrite reports whether a gateway with the role credential.WriteGateway may call the action with its user's full role.
+func (a ActionInfo) IsGatewayWrite() bool {
+	return strings.HasPrefix(a.Name, "tarn.bucket.") || strings.HasPrefix(a.Name, "tarn.iceberg.") ||
+		a.Name == ActionDropTable.Name || a.Name == ActionRollback.Name || a.Name == ActionResolve.Name
+}
 
 // GetAccessKey requests the S3 key of an access token.
 type GetAccessKey struct {

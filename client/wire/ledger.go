@@ -51,6 +51,12 @@ type Ledger struct {
 	Kept        []Span             `json:"kept,omitempty"`    // in order
 	Commits     []Commit           `json:"commits,omitempty"` // the newest, back to the first time that is not retained; oldest first, at most 1,000
 	Entries     Entries            `json:"entries,omitempty"`
+
+	// Options has only PrimaryKey, Comment and Properties. They are those of the newest version.
+	Options TableOptions `json:"options,omitzero"`
+
+	SnapshotIDs map[int64]int64 `json:"snapshot_ids,omitempty"` // of the retained versions that Iceberg engines have committed, by version
+	Checkpoints []Properties    `json:"checkpoints,omitempty"`  // of streaming jobs; see CheckpointPrefix
 }
 
 // Span is a range of table versions, First to Last, that share a schema.

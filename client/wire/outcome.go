@@ -23,7 +23,7 @@ type Outcome struct {
 // IsResolvable reports whether the action changes a table with one commit, so that ActionResolve can decide its outcome from
 // the id in StatementHeader.
 func (a ActionInfo) IsResolvable() bool {
-	return !a.Retry && a.Role == credential.Writer && strings.HasPrefix(a.Name, "tarn.table.")
+	return !a.Retry && a.Role == credential.Writer && (strings.HasPrefix(a.Name, "tarn.table.") || strings.HasPrefix(a.Name, "tarn.iceberg."))
 }
 
 // NewID returns the id for a write: a version 7 UUID, which sorts by the given time.

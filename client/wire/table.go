@@ -79,9 +79,10 @@ type TableOptions struct {
 	// PrimaryKeyName is the primary key's constraint name, if it was given one; see TableInfo.PrimaryKeyName.
 	PrimaryKeyName string `json:"primary_key_name,omitempty"`
 
-	// Checks and Comment are ignored in AlterTable.Options, because AlterTable has fields for them.
-	Checks  []Check `json:"checks,omitempty"`
-	Comment string  `json:"comment,omitempty"`
+	// Checks, Comment and Properties are ignored in AlterTable.Options, because AlterTable has fields for them.
+	Checks     []Check    `json:"checks,omitempty"`
+	Comment    string     `json:"comment,omitempty"`
+	Properties Properties `json:"properties,omitempty"`
 
 	// SequenceBy names an integer or time column. Among rows with the same primary key, the row with the highest value wins,
 	// regardless of arrival order. The value Auto removes the option.
@@ -259,6 +260,8 @@ type Commit struct {
 	SchemaID  int       `json:"schema_id"`
 	Key       string    `json:"key,omitempty"` // idempotency key
 	By        string    `json:"by,omitempty"`  // clients that made the commit, as in "ana, etl"
+
+	Snapshot *IcebergSnapshot `json:"snapshot,omitempty"` // nil: not committed by an Iceberg engine
 	Validity
 }
 
@@ -287,10 +290,11 @@ type AlterTable struct {
 	Options  *TableOptions `json:"options,omitempty"`
 	RenameTo string        `json:"rename_to,omitempty"` // new name of the table
 
-	Column         *AlterColumn `json:"column,omitempty"`
-	AddCheck       *Check       `json:"add_check,omitempty"`       // existing rows must satisfy it
-	DropConstraint string       `json:"drop_constraint,omitempty"` // name of a check or of the primary key
-	Comment        *string      `json:"comment,omitempty"`         // on the table or view
+	Column         *AlterColumn    `json:"column,omitempty"`
+	AddCheck       *Check          `json:"add_check,omitempty"`       // existing rows must satisfy it
+	DropConstraint string          `json:"drop_constraint,omitempty"` // name of a check or of the primary key
+	Comment        *string         `json:"comment,omitempty"`         // on the table or view
+	Properties     PropertyChanges `json:"properties,omitempty"`
 
 	// ValidatedAt is the table version whose rows the node has validated against a new constraint. Clients leave it out.
 	ValidatedAt int64 `json:"validated_at,omitempty"`

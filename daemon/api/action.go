@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -61,11 +62,16 @@ func (s *service) DoAction(req *flight.Action, stream flight.FlightService_DoAct
 	if !known {
 		return fault.Errorf(fault.Unsupported, "no action %q; known: %s", req.GetType(), strings.Join(slices.Sorted(maps.Keys(s.handlers)), ", "))
 	}
-	res, err := run(stream.Context(), req.GetBody())
+	ctx := stream.Context()
+	a := wire.ActionNamed(req.GetType())
+	if a.IsGatewayWrite() {
+		ctx = auth.ForGatewayWrite(ctx)
+	}
+	res, err := run(ctx, req.GetBody())
 	if err != nil {
 		return err
 	}
-	if a := wire.ActionNamed(req.GetType()); a.Role == credential.Admin && !a.Retry {
+	if a.Role == credential.Admin && !a.Retry {
 		s.checkpoint(stream.Context())
 	}
 

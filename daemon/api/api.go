@@ -123,12 +123,13 @@ func New(c Config) *Server {
 	}
 	w := &writes{engine: e, statements: st, positions: &positions{e.Catalog, tx}, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
 
-	b := &buckets{Service: q.buckets, tables: t, writes: w, archiver: c.Archiver}
+	engines := newIcebergWrites(c.Cluster, st)
+	b := &buckets{Service: q.buckets, tables: t, writes: w, archiver: c.Archiver, uploads: engines.Service}
 
 	h := handlers{}
 	handle(h, wire.ActionConsoleLink, c.ConsoleLink)
 	logins := &Logins{tokens: &tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers}, client: openid.New()}
-	for _, part := range append(adminParts(c, q.auditor), &laterRows{e, q.buckets}, logins, t, q, q.streams, remotes{q.external}, b, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
+	for _, part := range append(adminParts(c, q.auditor), &laterRows{e, q.buckets}, logins, t, q, q.streams, remotes{q.external}, b, engines, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
 	q.system = newSystem(c, h, q, live, memory)

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/bucket"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/iceberg"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -20,6 +21,7 @@ type buckets struct {
 	tables   *tables
 	writes   *writes
 	archiver *archive.Archiver
+	uploads  *iceberg.Service
 }
 
 func newBucketService(c Config, q *queries) *bucket.Service {
@@ -33,29 +35,29 @@ func newBucketService(c Config, q *queries) *bucket.Service {
 }
 
 func (s *buckets) register(h handlers) {
-	handleBuckets(h, wire.ActionCreateBucket, s.create)
-	handleBuckets(h, wire.ActionAlterBucket, s.alter)
-	handleBuckets(h, wire.ActionDropBucket, s.drop)
-	handleBuckets(h, wire.ActionGetBucket, s.Describe)
-	handleBuckets(h, wire.ActionListBuckets, s.List)
-	handleBuckets(h, wire.ActionListObjects, s.ListObjects)
-	handleBuckets(h, wire.ActionListParts, s.ListParts)
-	handleBuckets(h, wire.ActionRestoreObject, s.restore)
+	handleOutsideTransactions(h, wire.ActionCreateBucket, s.create)
+	handleOutsideTransactions(h, wire.ActionAlterBucket, s.alter)
+	handleOutsideTransactions(h, wire.ActionDropBucket, s.drop)
+	handleOutsideTransactions(h, wire.ActionGetBucket, s.Describe)
+	handleOutsideTransactions(h, wire.ActionListBuckets, s.List)
+	handleOutsideTransactions(h, wire.ActionListObjects, s.ListObjects)
+	handleOutsideTransactions(h, wire.ActionListParts, s.listParts)
+	handleOutsideTransactions(h, wire.ActionRestoreObject, s.restore)
 }
 
-// handleBuckets is handle for an action that the user of a gateway calls with its full role; see auth.ForBuckets.
-func handleBuckets[Request, Response any](h handlers, action wire.Action[Request, Response], f func(context.Context, Request) (Response, error)) {
+// handleOutsideTransactions is handle for an action that cannot be part of a transaction.
+func handleOutsideTransactions[Request, Response any](h handlers, action wire.Action[Request, Response], f func(context.Context, Request) (Response, error)) {
 	handle(h, action, func(ctx context.Context, req Request) (res Response, _ error) {
 		if err := checkNoTransaction(ctx); err != nil {
 			return res, err
 		}
-		return f(auth.ForBuckets(ctx), req)
+		return f(ctx, req)
 	})
 }
 
 func checkNoTransaction(ctx context.Context) error {
 	if headerOf(ctx, wire.TransactionHeader) != "" {
-		return fault.Errorf(fault.Unsupported, "operations on buckets and objects cannot be part of a transaction")
+		return fault.Errorf(fault.Unsupported, "operations on buckets and objects, and Iceberg commits, cannot be part of a transaction")
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ type objectStream = flight.FlightService_DoExchangeServer
 
 // exchange serves a call with wire.ObjectHeader.
 func (s *buckets) exchange(stream objectStream) error {
-	ctx := auth.ForBuckets(stream.Context())
+	ctx := auth.ForGatewayWrite(stream.Context())
 	if err := checkNoTransaction(ctx); err != nil {
 		return err
 	}
@@ -30,6 +30,10 @@ func (s *buckets) exchange(stream objectStream) error {
 	}
 	var call wire.ObjectCall
 	if err := decodeRequest(m.AppMetadata, &call); err != nil {
+		return err
+	}
+	ctx, err = s.redirect(ctx, &call)
+	if err != nil {
 		return err
 	}
 	if call.Open != nil {
@@ -78,6 +82,9 @@ func (s *buckets) upload(ctx context.Context, stream objectStream, call *wire.Ob
 	if err != nil {
 		u.Abort()
 		return nil, err
+	}
+	if call.Bucket == wire.UploadsBucket { // the first key was authorized and redirected
+		last.Object.Key = call.Changes[0].Object.Key
 	}
 	return u.Commit(ctx, last)
 }

@@ -69,7 +69,7 @@ func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
 
 // changesColumns reports whether an ALTER TABLE creates a new schema version.
 func changesColumns(req wire.AlterTable) bool {
-	return req.Options == nil && req.RenameTo == "" && req.Comment == nil && req.DropConstraint == ""
+	return req.Options == nil && req.RenameTo == "" && req.Comment == nil && req.Properties == nil && req.DropConstraint == ""
 }
 
 // checkRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the memory

@@ -156,7 +156,7 @@ func historyOf(view *catalog.State, t *catalog.Snapshot) (wire.History, error) {
 		h.Commits[i] = wire.Commit{
 			Version: int64(c.Version), Time: c.Time, Operation: c.Operation, Detail: c.Detail,
 			Rows: c.Rows, Deleted: c.Deleted, Bytes: c.Bytes, Segments: c.Segments, TotalRows: c.TotalRows, SchemaID: c.SchemaID, Key: unscoped(c.Key), By: c.By,
-			Validity: validity[i],
+			Snapshot: c.Snapshot, Validity: validity[i],
 		}
 	}
 

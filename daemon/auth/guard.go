@@ -302,8 +302,8 @@ func (s *guarded) action(m any) (string, error) {
 	}
 	a := wire.ActionNamed(named.GetType())
 	who := s.who
-	if a.IsOnBuckets() {
-		who = s.guard.forBuckets(who)
+	if a.IsGatewayWrite() {
+		who = s.guard.forGatewayWrite(who)
 	}
 	return named.GetType(), allow(who, a.Role, a.ByGrants, named.GetType())
 }

@@ -94,9 +94,9 @@ func allow(p Principal, least Role, byGrants bool, operation string) error {
 	if p.As.IsUser() && byGrants && (least == Reader || least == Writer && p.Via != ViaGateway && p.Via != ViaView) {
 		return nil
 	}
-	if least == Writer && p.Via == ViaGateway && !p.WritesObjects {
+	if least == Writer && p.Via == ViaGateway && !p.GatewayWrites {
 		return fault.Errorf(fault.PermissionDenied, "%s is not possible through this gateway, because its role %s is read-only", operation, Gateway).
-			WithHint("for writes to buckets, give the gateway a token from: tarn token create NAME --role %s", credential.ObjectGateway)
+			WithHint("for writes, give the gateway a token from: tarn token create NAME --role %s", credential.WriteGateway)
 	}
 	if p.As.IsUser() {
 		return fault.Errorf(fault.PermissionDenied, "%s needs the role %s, which user %s does not have", operation, least, p.As).

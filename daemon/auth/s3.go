@@ -216,7 +216,7 @@ func withSigningKey(now time.Time, user wire.User, secret string, scope wire.Sco
 }
 
 // actFor returns the principal for a call that a gateway makes on behalf of an access token's owner. Its role is at most reader; see
-// ForBuckets.
+// ForGatewayWrite.
 func (s State) actFor(now time.Time, gateway Principal, token string) (Principal, error) {
 	const what = "a call for another user"
 	if err := allow(gateway, Gateway, false, what); err != nil {
@@ -226,12 +226,12 @@ func (s State) actFor(now time.Time, gateway Principal, token string) (Principal
 	if user.Refusal != "" {
 		return gateway, fault.Errorf(fault.Unauthenticated, "%s", user.Refusal)
 	}
-	return Principal{Name: user.Name, Role: Reader, Via: ViaGateway, ID: user.ID, As: s.Tokens[token].Role, WritesObjects: gateway.Role.May(credential.ObjectGateway)}, nil
+	return Principal{Name: user.Name, Role: Reader, Via: ViaGateway, ID: user.ID, As: s.Tokens[token].Role, GatewayWrites: gateway.Role.May(credential.WriteGateway)}, nil
 }
 
-// forBuckets returns the principal for an operation on buckets. The user of a gateway that writes objects has its full role there.
-func (g *Guard) forBuckets(p Principal) Principal {
-	if !p.WritesObjects {
+// forGatewayWrite returns the principal for an operation on buckets or an Iceberg commit. The user of a writing gateway has its full role there.
+func (g *Guard) forGatewayWrite(p Principal) Principal {
+	if !p.GatewayWrites {
 		return p
 	}
 	full, err := g.ranked(Principal{Name: p.Name, Role: p.Issued(), Via: ViaToken, ID: p.ID})
@@ -241,12 +241,12 @@ func (g *Guard) forBuckets(p Principal) Principal {
 	return full
 }
 
-// ForBuckets returns the context for an operation that changes only buckets. In it, the user of a gateway with the role
-// credential.ObjectGateway is not limited to reading.
-func ForBuckets(ctx context.Context) context.Context {
+// ForGatewayWrite returns the context for an operation on buckets or an Iceberg commit. In it, the user of a gateway with the role
+// credential.WriteGateway is not limited to reading.
+func ForGatewayWrite(ctx context.Context) context.Context {
 	g, guarded := ctx.Value(guardKey{}).(*Guard)
-	if p, _ := PrincipalOf(ctx); guarded && p.WritesObjects {
-		return context.WithValue(ctx, principalKey{}, g.forBuckets(p))
+	if p, _ := PrincipalOf(ctx); guarded && p.GatewayWrites {
+		return context.WithValue(ctx, principalKey{}, g.forGatewayWrite(p))
 	}
 	return ctx
 }

@@ -108,6 +108,9 @@ func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 	case a.Comment != nil:
 		t.options.Comment = *a.Comment
 		return "comment", nil
+	case a.Properties != nil:
+		t.options.Properties = t.options.Properties.With(a.Properties)
+		return "properties", checkProperties(t.options.Properties)
 	case a.DropConstraint != "":
 		return "drop constraint " + a.DropConstraint, t.dropConstraint(a.DropConstraint)
 	case a.Drop != "":
@@ -164,7 +167,7 @@ func changes(a wire.AlterTable) int {
 	n := 0
 	for _, set := range []bool{
 		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
-		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil,
+		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil,
 	} {
 		if set {
 			n++

@@ -103,6 +103,7 @@ func (s *State) commitTo(t *table, c Commit) Result {
 		c.Version = max(c.Version, last.Version+1)
 		c.TotalRows += last.TotalRows
 		c.TotalDeleted += last.TotalDeleted
+		c.LastSnapshot = max(c.LastSnapshot, last.LastSnapshot)
 		c.DirectWrite = cmp.Or(c.DirectWrite, last.DirectWrite)
 	} else {
 		t.created = s.time

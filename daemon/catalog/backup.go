@@ -41,6 +41,8 @@ type ApplyBackup struct {
 	// A second site drops the views and schemas that are not listed.
 	Views   []*wire.View `json:"views,omitempty"`
 	Schemas []string     `json:"schemas,omitempty"`
+
+	SchemaProperties map[string]wire.Properties `json:"schema_properties,omitempty"`
 }
 
 // TableCopy is the part of a commit that creates or updates a table from a backup.
@@ -174,10 +176,10 @@ func (s *State) applyNested(c Change) error {
 // setViews stores the backup's schemas and views.
 func (c *ApplyBackup) setViews(s *State) error {
 	for _, name := range c.Schemas {
-		if err := checkSchemaName(name); err != nil {
+		if err := cmp.Or(checkSchemaName(name), checkProperties(c.SchemaProperties[name])); err != nil {
 			return err
 		}
-		edit(&s.Namespace.schemas).Set(name, "")
+		edit(&s.Namespace.schemas).Set(name, schemaEntry{properties: c.SchemaProperties[name]})
 	}
 
 	var changed []*wire.View

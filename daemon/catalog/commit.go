@@ -79,6 +79,9 @@ type CommitSegments struct {
 	// Expired marks a commit by the storage policy, which may delete archived rows. Statements may not.
 	Expired bool `json:"expired,omitempty"`
 
+	// Snapshot is set for the commit of an Iceberg engine.
+	Snapshot *NewSnapshot `json:"snapshot,omitempty"`
+
 	// FromRecords marks the rows of a typed topic that were decoded from its records. See Commit.DirectWrite.
 	FromRecords bool `json:"from_records,omitempty"`
 
@@ -292,7 +295,7 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 	if err := t.checkNoncanonical(c); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(t.checkTopicCommit(c), t.checkBucketCommit(c), t.checkWriter(c), t.checkKeysAt(c)); err != nil {
+	if err := cmp.Or(t.checkTopicCommit(c), t.checkBucketCommit(c), t.checkWriter(c), t.checkKeysAt(c), c.Snapshot.Check(t.newest)); err != nil {
 		return nil, err
 	}
 	return t, s.Topology.admitStripes(c.Stripes)
@@ -371,6 +374,7 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 		entry.DirectWrite = t.directWriteAt(s.time)
 	}
 	entry.TotalRows += entry.Rows // commitTo adds the rows of the version before
+	c.Snapshot.addTo(&entry)
 	t.noteNoncanonical(c.Noncanonical)
 	t.remember(c, version, s.time)
 	r := s.commitTo(&t, entry)

@@ -112,11 +112,8 @@ func (s companionSync) detach(parent *table) {
 // attach gives a table a companion: its earlier companion if there is one, or else an empty table.
 func (s companionSync) attach(id TableID, suffix string) error {
 	parent, _ := s.TableStore.tables.Get(id)
-	if err := checkTopicName(parent.name); err != nil {
+	if err := parent.checkParentName(); err != nil {
 		return err
-	}
-	if err := CheckBucketName(wire.BucketOf(parent.name)); err != nil && parent.options.Bucket != nil {
-		return fault.Errorf(fault.InvalidArgument, "table %q is a bucket, so its name must have the form BUCKET.objects: %w", parent.name, err)
 	}
 	if len(parent.name+suffix) > schema.MaxNameBytes {
 		return fault.Errorf(fault.InvalidArgument, "table name %.80q is too long for the suffix %s", parent.name, suffix)
@@ -137,6 +134,20 @@ func (s companionSync) attach(id TableID, suffix string) error {
 	}
 	edit(&s.Namespace.tables).Set(want.name, old.id)
 	return s.mirror(old, want)
+}
+
+// checkParentName rejects the name of a table with companions.
+func (t *table) checkParentName() error {
+	if wire.IsUploads(t.name) {
+		return nil
+	}
+	if err := checkTopicName(t.name); err != nil {
+		return err
+	}
+	if err := CheckBucketName(wire.BucketOf(t.name)); err != nil && t.options.Bucket != nil {
+		return fault.Errorf(fault.InvalidArgument, "table %q is a bucket, so its name must have the form BUCKET.objects: %w", t.name, err)
+	}
+	return nil
 }
 
 // beginCompanion sets the positions of a new companion, and returns its parent with the matching positions.

@@ -159,7 +159,7 @@ const (
 // schemas count in full, because a restart decodes each separately.
 func (s *State) DefinitionBytes() (total int64) {
 	add := func(t *table) {
-		total += tableBytes
+		total += tableBytes + int64(t.options.Properties.Bytes())
 		for _, schema := range t.schemas {
 			total += SchemaBytes(schema.Fields)
 		}

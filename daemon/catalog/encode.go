@@ -163,8 +163,9 @@ type keyRecord struct {
 }
 
 type schemaRecord struct {
-	Name  string `json:"name"`
-	Token string `json:"token,omitempty"`
+	Name       string          `json:"name"`
+	Token      string          `json:"token,omitempty"`
+	Properties wire.Properties `json:"properties,omitempty"`
 }
 
 type statementRecord struct {
@@ -327,8 +328,8 @@ func (e *encoder) state(s *State) {
 
 func (e *encoder) names(s *State) {
 	for _, name := range s.Namespace.schemas.Keys() {
-		token, _ := s.Namespace.schemas.Get(name)
-		e.put(record{Schema: &schemaRecord{name, token}})
+		entry, _ := s.Namespace.schemas.Get(name)
+		e.put(record{Schema: &schemaRecord{name, entry.token, entry.properties}})
 	}
 	e.put(record{Rights: s.Rights})
 	if s.Registry.Revision > 0 {

@@ -18,14 +18,19 @@ import (
 type Namespace struct {
 	tables  collections.Map[string, TableID]
 	views   collections.Map[string, *wire.View]
-	schemas collections.Map[string, string] // created explicitly; a temporary schema has the id of its access token, if any
+	schemas collections.Map[string, schemaEntry] // created explicitly
+}
+
+type schemaEntry struct {
+	token      string // id of a temporary schema's access token, if any
+	properties wire.Properties
 }
 
 func newNamespace() Namespace {
 	return Namespace{
 		tables:  collections.NewMap[string, TableID](),
 		views:   collections.NewMap[string, *wire.View](),
-		schemas: collections.NewMap[string, string](),
+		schemas: collections.NewMap[string, schemaEntry](),
 	}
 }
 

@@ -45,7 +45,7 @@ func checkOptions(o wire.TableOptions) error {
 	if err != nil {
 		return invalid(err)
 	}
-	return cmp.Or(checkTopicOptions(o), checkFeedOption(o), checkBucketOptions(o))
+	return cmp.Or(checkTopicOptions(o), checkFeedOption(o), checkBucketOptions(o), checkProperties(o.Properties))
 }
 
 func checkOwnScheme(text string) error {
@@ -60,6 +60,7 @@ func withDefaults(o wire.TableOptions) wire.TableOptions {
 	all := MergeOptions(wire.DefaultTableOptions(), o)
 	all.Checks = o.Checks
 	all.Comment = o.Comment
+	all.Properties = o.Properties
 	return all
 }
 

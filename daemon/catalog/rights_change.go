@@ -205,7 +205,7 @@ func (s *State) editSchemaRules(who rights.Subject, name string, change func(*ri
 	rules, err := edited(s.Rights.Edit(name, s.Rights.Schema(name), nil), change)
 	s.editRights().SetSchema(name, rules)
 	if _, created := s.Namespace.schemas.Get(name); !created && name != wire.Public {
-		edit(&s.Namespace.schemas).Set(name, "")
+		edit(&s.Namespace.schemas).Set(name, schemaEntry{})
 	}
 	return err
 }

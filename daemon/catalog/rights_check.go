@@ -74,8 +74,8 @@ func (s *State) checkSchemaVisible(who rights.Subject, name string) error {
 	return nil
 }
 
-// checkDropsSchema rejects a caller who may not drop a schema. Each of its tables is authorized separately.
-func (s *State) checkDropsSchema(name string) error {
+// checkOwnsSchema rejects a caller who may not alter or drop a schema. Each of its tables is authorized separately.
+func (s *State) checkOwnsSchema(name string) error {
 	who := s.caller()
 	if who.Rank.May(credential.Writer) || who.Owns(s.Rights.Schema(name)) || wire.IsTemporary(name) { // see access.AuthorizeSchema
 		return nil

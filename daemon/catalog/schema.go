@@ -38,17 +38,17 @@ func (c *CreateSchema) apply(s *State) (Result, error) {
 	if wire.IsTemporary(c.Name) && len(s.by) == 1 {
 		token = s.by[0].Token()
 	}
-	edit(&s.Namespace.schemas).Set(c.Name, token)
+	edit(&s.Namespace.schemas).Set(c.Name, schemaEntry{token: token})
 	return Result{}, nil
 }
 
 // abandonedSchemas returns the temporary schemas whose access token was revoked or has expired, so that their session cannot drop them.
 func (s *State) abandonedSchemas(now time.Time) (names []string) {
-	for name, token := range s.Namespace.schemas.From(wire.TemporaryPrefix) {
+	for name, e := range s.Namespace.schemas.From(wire.TemporaryPrefix) {
 		if !strings.HasPrefix(name, wire.TemporaryPrefix) {
 			break
 		}
-		if token != "" && !s.trust.HasToken(now, token) {
+		if e.token != "" && !s.trust.HasToken(now, e.token) {
 			names = append(names, name)
 		}
 	}
@@ -67,7 +67,7 @@ func (c *DropSchema) audit(*State, Result) audit.Entry {
 }
 
 func (c *DropSchema) apply(s *State) (Result, error) {
-	if err := s.checkDropsSchema(c.Name); err != nil && c.IfExists && fault.IsCode(err, fault.TableNotFound) {
+	if err := s.checkOwnsSchema(c.Name); err != nil && c.IfExists && fault.IsCode(err, fault.TableNotFound) {
 		return Result{Duplicate: true}, nil
 	} else if err != nil {
 		return Result{}, err

@@ -157,11 +157,12 @@ func (s *State) Tables() []*Snapshot {
 
 // UserTables returns the number of tables that are not system tables.
 func (s *State) UserTables() int {
-	n := s.Namespace.tables.Len() - len(s.RestoredAuditLogs())
-	for _, name := range []string{wire.QueryLogTable, wire.MetricsTable, wire.AuditTable} {
-		if _, ok := s.Namespace.tables.Get(name); ok {
-			n--
+	n := s.Namespace.tables.Len()
+	for name := range s.Namespace.tables.From("system.") {
+		if !wire.IsSystemTable(name) {
+			break
 		}
+		n--
 	}
 	return n
 }

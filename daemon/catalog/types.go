@@ -148,6 +148,10 @@ type Commit struct {
 	// TotalDeleted counts the rows that statements and rollbacks have ever removed. A second site tells them from merges by it.
 	TotalDeleted int64 `json:"total_deleted,omitempty"`
 
+	// Snapshot is set if an Iceberg engine has committed the version. LastSnapshot is the newest such version so far, or 0.
+	Snapshot     *wire.IcebergSnapshot `json:"snapshot,omitempty"`
+	LastSnapshot Version               `json:"last_snapshot,omitempty"`
+
 	// DirectWrite is the time when a typed topic's rows last changed other than by its records, as by a statement or a rollback.
 	DirectWrite time.Time `json:"direct_write,omitzero"`
 

@@ -81,13 +81,16 @@ const (
 var memoryWait = retry.Policy{Attempts: 120, Delay: 10 * time.Millisecond, MaxDelay: 250 * time.Millisecond}
 
 // begin returns a session, which the caller must close.
-func (s *Service) begin(ctx context.Context, url string) (_ *session, err error) {
-	n := &session{}
-	n.location, err = parseURL(url)
+func (s *Service) begin(ctx context.Context, url string) (*session, error) {
+	at, err := parseURL(url)
 	if err != nil {
 		return nil, err
 	}
+	return s.reserve(ctx, at)
+}
 
+func (s *Service) reserve(ctx context.Context, at location) (_ *session, err error) {
+	n := &session{location: at}
 	n.ctx, n.end = context.WithCancelCause(ctx)
 	limits := s.Limits(n.ctx, n.end)
 	n.memory = limits.Pool.Open(n.ctx, quota.Config{User: limits.User, Limit: limits.MemoryLimit(), Small: true, Evict: n.end})

@@ -5,35 +5,22 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/internal/files/icebergfile"
 )
 
-// Field ids that Iceberg has reserved.
-const (
-	pathField        = 2147483546
-	positionField    = 2147483545
-	rowPositionField = 2147483645
-)
-
-// PositionColumns is the schema of an Iceberg position delete file: a data file's URL, and a row number in that file. Callers
-// must not modify it.
-var PositionColumns = &schema.Schema{Fields: []schema.Field{
-	{ID: pathField, Name: "file_path", Type: arrow.BinaryTypes.String},
-	{ID: positionField, Name: "pos", Type: arrow.PrimitiveTypes.Int64},
-}}
+// rowPositionField is the field id that Iceberg has reserved for _pos.
+const rowPositionField = 2147483645
 
 const (
 	puffinMagic  = "PFA1"
-	vectorMagic  = "\xd1\xd3\x39\x64"
 	vectorOffset = int64(len(puffinMagic))
 )
 
 // Puffin encodes a deletion vector as a Puffin file, and also returns the vector's size. bitmap has the deleted rows, as a
 // 32-bit roaring bitmap in the portable format. Source: the Puffin Spec, "deletion-vector-v1".
 func (t *Table) Puffin(f File, bitmap []byte) (file []byte, vectorSize int64) {
-	vector := le.AppendUint64([]byte(vectorMagic), 1) // one bitmap,
-	vector = le.AppendUint32(vector, 0)               // for the rows below 2^32
+	vector := le.AppendUint64([]byte(icebergfile.VectorMagic), 1) // one bitmap,
+	vector = le.AppendUint32(vector, 0)                           // for the rows below 2^32
 	vector = append(vector, bitmap...)
 	blob := slices.Concat(be.AppendUint32(nil, uint32(len(vector))), vector, be.AppendUint32(nil, crc32.ChecksumIEEE(vector)))
 

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/files/icebergfile"
 )
 
 // boundedColumns is the number of columns for which manifests have counts and bounds. Iceberg's own default is 100.
@@ -68,7 +69,7 @@ func (t *Table) Manifest(m Manifest, details []Details) ([]byte, Summary, error)
 	}
 
 	file := container(t.entrySchema(s, m.format), map[string]string{
-		"schema": jsonText(s.json()), "schema-id": fmt.Sprint(s.ID), "partition-spec": jsonText(t.specJSON(s)), "partition-spec-id": "0",
+		"schema": jsonText(s.json()), "schema-id": fmt.Sprint(icebergID(s.ID)), "partition-spec": jsonText(t.specJSON(s)), "partition-spec-id": "0",
 		"format-version": fmt.Sprint(m.format), "content": []string{"data", "deletes"}[m.kind.content()],
 	}, entries)
 	sum.length = len(file)
@@ -88,8 +89,13 @@ func (f File) records() int64 {
 // snapshotOf returns the snapshot id for a file's manifest entry: the snapshot that added the file. A data file rendered with a
 // newer schema than its segment's gets the nonexistent id 0, so that ClickHouse takes the schema from the manifest instead of
 // the snapshot.
-func (g group) snapshotOf(f File) int64 {
-	if g.addedBy == 0 && int64(f.Schema.ID) != f.Entry.Schema {
+//
+// An older file has the version number even if an engine has given that version another id, which may have expired.
+func (t *Table) snapshotOf(g group, f File) int64 {
+	switch {
+	case g.addedBy != 0:
+		return t.SnapshotID(g.addedBy)
+	case int64(f.Schema.ID) != f.Entry.Schema:
 		return 0
 	}
 	return f.sequence()
@@ -127,7 +133,7 @@ func (t *Table) entrySchema(s *Schema, format int) object {
 // writeEntry writes a file's manifest entry as an Avro record; see entrySchema.
 func (t *Table) writeEntry(a *avro, g group, f File, d Details, partition avro) {
 	a.long(min(g.addedBy, 1)) // EXISTING or ADDED
-	a.someLong(g.snapshotOf(f))
+	a.someLong(t.snapshotOf(g, f))
 	a.someLong(f.sequence())
 	a.someLong(f.sequence())
 
@@ -162,8 +168,8 @@ type metrics struct{ values, nulls, nans, lower, upper items }
 
 func (t *Table) metricsOf(f File, d Details) (m metrics) {
 	if f.Kind == PositionDeletes { // older engines find the data file by these bounds
-		m.lower.add(pathField).text(t.DataURL(f))
-		m.upper.add(pathField).text(t.DataURL(f))
+		m.lower.add(icebergfile.PathField).text(t.DataURL(f))
+		m.upper.add(icebergfile.PathField).text(t.DataURL(f))
 	}
 	if f.Kind != Data {
 		return m
@@ -200,7 +206,7 @@ func (t *Table) ManifestList(version int64, manifests []ManifestRef, summaries [
 		t.writeListed(&list.avro, s, m, summaries[i])
 	}
 	header := map[string]string{
-		"snapshot-id": fmt.Sprint(version), "parent-snapshot-id": fmt.Sprint(version - 1), "sequence-number": fmt.Sprint(version), "format-version": fmt.Sprint(s.Format),
+		"snapshot-id": fmt.Sprint(t.SnapshotID(version)), "parent-snapshot-id": fmt.Sprint(version - 1), "sequence-number": fmt.Sprint(version), "format-version": fmt.Sprint(s.Format),
 	}
 	if version == 1 {
 		header["parent-snapshot-id"] = "null"
@@ -229,8 +235,13 @@ func listSchema(format int) object {
 func (t *Table) writeListed(a *avro, s *Schema, m ManifestRef, sum Summary) {
 	made := cmp.Or(m.addedBy, m.newest+1) // the first version that may have the manifest
 
+	snapshot := made
+	if m.addedBy != 0 {
+		snapshot = t.SnapshotID(m.addedBy)
+	}
+
 	a.text(t.Location() + "/" + t.ManifestName(m))
-	for _, n := range []int64{int64(sum.length), 0, m.kind.content(), made, m.oldest, made} {
+	for _, n := range []int64{int64(sum.length), 0, m.kind.content(), made, m.oldest, snapshot} {
 		a.long(n)
 	}
 	added := min(m.addedBy, 1)

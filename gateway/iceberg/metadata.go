@@ -3,8 +3,11 @@ package iceberg
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"sort"
+	"strconv"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
@@ -22,29 +25,66 @@ func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []by
 		commits = commits[len(commits)-1:]
 	}
 
+	snapshots, log := t.snapshots(commits)
+	if !onlyNewest {
+		snapshots = t.withCheckpoints(snapshots)
+	}
+	metadata := t.definition(s)
+	maps.Copy(metadata, object{
+		"last-sequence-number": version, "last-updated-ms": commits[len(commits)-1].Time.UnixMilli(), "snapshots": snapshots, "snapshot-log": log,
+		"current-snapshot-id": t.SnapshotID(version), "refs": object{"main": object{"snapshot-id": t.SnapshotID(version), "type": "branch"}},
+	})
+	text = []byte(jsonText(metadata))
+	return fmt.Sprintf("metadata/%05d-%s.metadata.json", version, nameUUID(text)), text, nil
+}
+
+// StagedMetadata returns the metadata JSON of a table that a later commit creates. It has no snapshot.
+func (t *Table) StagedMetadata() []byte {
+	metadata := t.definition(t.current())
+	maps.Copy(metadata, object{"last-sequence-number": 0, "last-updated-ms": t.Commits[0].Time.UnixMilli(), "snapshots": []object{}, "snapshot-log": []object{}, "refs": object{}})
+	return []byte(jsonText(metadata))
+}
+
+// definition returns the metadata that does not describe snapshots, with the current schema s.
+func (t *Table) definition(s *Schema) object {
 	var schemas []object
 	for _, older := range t.schemas {
 		if older.ID <= s.ID {
-			schemas = append(schemas, older.json())
+			schemas = append(schemas, t.schemaJSON(older))
 		}
 	}
-	snapshots, log := t.snapshots(commits)
+	order := t.sortOrder(s)
 	metadata := object{
-		"format-version": s.Format, "table-uuid": nameUUID([]byte(t.Cluster + "/" + t.Table)), "location": t.Location(),
-		"last-sequence-number": version, "last-updated-ms": commits[len(commits)-1].Time.UnixMilli(),
-		"last-column-id": s.lastID, "current-schema-id": s.ID, "schemas": schemas,
-		"default-spec-id": 0, "partition-specs": []object{{"spec-id": 0, "fields": t.specJSON(s)}}, "last-partition-id": firstPartitionID + len(t.spec) - 1,
-		"default-sort-order-id": 0, "sort-orders": []object{{"order-id": 0, "fields": []object{}}},
-		"properties":          object{"gc.enabled": "false"},
-		"current-snapshot-id": version, "refs": object{"main": object{"snapshot-id": version, "type": "branch"}},
-		"snapshots": snapshots, "snapshot-log": log, "metadata-log": []object{},
+		"format-version": s.Format, "table-uuid": t.uuid(), "location": t.Location(),
+		"last-column-id": s.lastID, "current-schema-id": icebergID(s.ID), "schemas": schemas,
+		"default-spec-id": 0, "partition-specs": []object{{"spec-id": 0, "fields": t.specJSON(s)}}, "last-partition-id": t.lastPartitionID(),
+		"default-sort-order-id": order.ID, "sort-orders": []sortOrder{order}, "properties": t.properties(), "metadata-log": []object{},
 	}
 	if s.Format == 3 {
 		metadata["next-row-id"] = 0 // rows have no ids, as in a table that was upgraded to format 3
 	}
+	return metadata
+}
 
-	text = []byte(jsonText(metadata))
-	return fmt.Sprintf("metadata/%05d-%s.metadata.json", version, nameUUID(text)), text, nil
+func (t *Table) uuid() string { return nameUUID([]byte(t.Cluster + "/" + t.Table)) }
+
+func (t *Table) lastPartitionID() int { return firstPartitionID + len(t.spec) - 1 }
+
+// schemaJSON returns a schema. The current schema has the primary key as its identifier fields, if Iceberg allows them.
+func (t *Table) schemaJSON(s *Schema) object {
+	var ids []int32
+	for _, name := range t.Options.PrimaryKey {
+		i := s.Stored.Index(name)
+		if s != t.current() || !s.columns[i].required || arrow.IsFloating(s.columns[i].typ.ID()) {
+			return s.json()
+		}
+		ids = append(ids, s.columns[i].id)
+	}
+	described := s.json()
+	if ids != nil {
+		described["identifier-field-ids"] = ids
+	}
+	return described
 }
 
 func nameUUID(of []byte) string { return uuid.NewSHA1(uuid.NameSpaceURL, of).String() }
@@ -84,13 +124,13 @@ var operations = map[string]string{"create": "append", "append": "append", "alte
 
 // snapshotJSON and its parts are structs, unlike the rest of the metadata, because a table has up to 1,000 of them.
 type snapshotJSON struct {
-	List       string      `json:"manifest-list"`
-	Parent     int64       `json:"parent-snapshot-id,omitempty"` // also if it is not shown, so that an incremental scan fails at a gap
-	Schema     int         `json:"schema-id"`
-	Sequence   int64       `json:"sequence-number"`
-	ID         int64       `json:"snapshot-id"`
-	Summary    summaryJSON `json:"summary"`
-	TimeMillis int64       `json:"timestamp-ms"`
+	List       string `json:"manifest-list"`
+	Parent     int64  `json:"parent-snapshot-id,omitempty"` // also if it is not shown, so that an incremental scan fails at a gap
+	Schema     int    `json:"schema-id"`
+	Sequence   int64  `json:"sequence-number"`
+	ID         int64  `json:"snapshot-id"`
+	Summary    any    `json:"summary"` // a summaryJSON, or wire.Properties
+	TimeMillis int64  `json:"timestamp-ms"`
 }
 
 type summaryJSON struct {
@@ -104,6 +144,26 @@ type summaryJSON struct {
 	Rows            int64  `json:"total-records,string"`
 }
 
+// with adds the summary of an engine's snapshot, which may be nil.
+func (s summaryJSON) with(own *wire.IcebergSnapshot) any {
+	if own == nil {
+		return s
+	}
+	if own.IsCompaction {
+		s.Operation = "replace"
+	}
+	all := wire.Properties{}
+	maps.Copy(all, own.Summary)
+	all["operation"] = s.Operation
+	for name, n := range map[string]int64{
+		"added-data-files": s.AddedFiles, "added-records": s.AddedRows, "total-data-files": s.Files, "total-delete-files": s.DeleteFiles,
+		"total-equality-deletes": s.EqualityDeletes, "total-position-deletes": s.Deleted, "total-records": s.Rows,
+	} {
+		all[name] = strconv.FormatInt(n, 10)
+	}
+	return all
+}
+
 type logEntryJSON struct {
 	ID         int64 `json:"snapshot-id"`
 	TimeMillis int64 `json:"timestamp-ms"`
@@ -115,15 +175,15 @@ func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log 
 		if c.Operation == "delete" && t.Restriction != "" { // it replaces data files
 			c.Operation = ""
 		}
+		summary := summaryJSON{
+			Operation: cmp.Or(operations[c.Operation], "overwrite"), AddedFiles: n.addedFiles, AddedRows: n.addedRows,
+			Files: n.files, Rows: n.rows, DeleteFiles: n.deleteFiles, Deleted: n.deleted,
+		}
 		snapshots = append(snapshots, snapshotJSON{
-			ID: c.Version, Parent: c.Version - 1, Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: c.SchemaID,
-			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)),
-			Summary: summaryJSON{
-				Operation: cmp.Or(operations[c.Operation], "overwrite"), AddedFiles: n.addedFiles, AddedRows: n.addedRows,
-				Files: n.files, Rows: n.rows, DeleteFiles: n.deleteFiles, Deleted: n.deleted,
-			},
+			ID: t.SnapshotID(c.Version), Parent: t.SnapshotID(c.Version - 1), Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: icebergID(c.SchemaID),
+			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)), Summary: summary.with(c.Snapshot),
 		})
-		log = append(log, logEntryJSON{c.Version, c.Time.UnixMilli()})
+		log = append(log, logEntryJSON{t.SnapshotID(c.Version), c.Time.UnixMilli()})
 	}
 	return snapshots, log
 }

@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -23,15 +24,21 @@ import (
 // The files of a restricted user are below .iceberg/7/RESTRICTION/. There are no delete files, so each deletion of visible rows gives a
 // segment a new data file, data/part-SEGMENT-3-STATE-SEAL.parquet; see wire.Entry.State.
 
-// Root is the S3 key prefix for the Iceberg files of all tables.
-const Root = ".iceberg/"
-
 // revision versions the encoding of the generated Iceberg files, and is hashed into their names because engines cache by name.
 // Increment it whenever any file's content changes; TestFilesKeepTheirBytes detects that.
-const revision = 1
+const revision = 2
 
 // Prefix returns the S3 key prefix for a table's Iceberg files, given the table id.
-func Prefix(table string) string { return Root + table + "/" }
+func Prefix(table string) string { return wire.IcebergRoot + table + "/" }
+
+var generated = regexp.MustCompile(`(^|/)(data/(part|deletes)-[0-9a-f]{8}-[0-9a-f]{8}-\d+-[^/]*|` +
+	`metadata/(snap-\d+-[0-9a-f]{12}(-v\d)?\.avro|manifest-\d-[^/]*|[^/]*\.metadata\.json(\.gz)?|version-hint\.text))$`)
+
+// IsUpload reports whether a key is in the location of a table, and cannot be one of the files above. Engines write such keys.
+func IsUpload(key string) bool {
+	_, name, ok := wire.SplitIcebergKey(key)
+	return ok && !generated.MatchString(name)
+}
 
 // Dir returns the S3 key prefix of the table's location, without a final slash.
 func (t *Table) Dir() string { return strings.TrimSuffix(Prefix(t.Table)+t.Restriction, "/") }
@@ -46,6 +53,9 @@ func (t *Table) seal(s *Schema) string {
 
 // ListName returns the file name of a table version's manifest list, given that version's schema.
 func (t *Table) ListName(version int64, s *Schema) string {
+	if s.Format > 2 { // an upgrade changes the lists of all versions
+		return fmt.Sprintf("metadata/snap-%d-%s-v%d.avro", version, s.seal(), s.Format)
+	}
 	return fmt.Sprintf("metadata/snap-%d-%s.avro", version, s.seal())
 }
 
@@ -88,6 +98,15 @@ func (t *Table) FileName(f File) string {
 
 func (t *Table) deletesName(f File) string {
 	return fmt.Sprintf("data/deletes-%s-%d-%d-%s", wire.SegmentID(f.Entry.Segment), f.Schema.ID, f.Entry.Since, f.Schema.seal())
+}
+
+// segmentURLs returns the text before the segment id in the URL of a data file, and the possible texts after it.
+func (t *Table) segmentURLs() (prefix string, suffixes []string) {
+	prefix = t.Location() + "/data/part-"
+	for _, s := range t.schemas {
+		suffixes = append(suffixes, strings.TrimPrefix(t.DataURL(File{Schema: s}), prefix+wire.SegmentID(0)))
+	}
+	return prefix, suffixes
 }
 
 // DataURL returns a data file's URL. For a delete file, it returns the URL of the data file that the deletes apply to.

@@ -28,8 +28,8 @@ type partitionField struct {
 // periods are the time partition transforms, from coarse to fine.
 var periods = []schema.TransformKind{schema.Year, schema.Month, schema.Day, schema.Hour}
 
-// newSpec returns the Iceberg partition spec. It omits expressions for which engines would compute different values and so skip
-// needed files: buckets use a different hash function. It also omits expressions implied by another, which Iceberg forbids.
+// newSpec returns the Iceberg partition spec. It omits expressions that Iceberg cannot represent, and expressions implied by
+// another, which Iceberg forbids.
 func newSpec(s *schema.Schema, by []schema.Transform) (spec []partitionField) {
 	for i, t := range by {
 		period := slices.Index(periods, t.Kind)
@@ -47,7 +47,7 @@ func newSpec(s *schema.Schema, by []schema.Transform) (spec []partitionField) {
 // transformName returns Iceberg's name for a partition transform, or "" if Iceberg has no equivalent.
 func transformName(s *schema.Schema, t schema.Transform) string {
 	if t.Kind == schema.Bucket {
-		return ""
+		return fmt.Sprintf("bucket[%d]", t.N)
 	}
 	if t.Kind != schema.Truncate {
 		return string(t.Kind)
@@ -93,7 +93,7 @@ func (p partitionField) source(s *Schema) column { return s.columns[s.Stored.ByI
 // resultType returns the Iceberg type (see FileType) of a partition field's values.
 func (p partitionField) resultType(s *Schema) arrow.DataType {
 	switch p.Kind {
-	case schema.Year, schema.Month, schema.Hour:
+	case schema.Year, schema.Month, schema.Hour, schema.Bucket:
 		return arrow.PrimitiveTypes.Int32
 	case schema.Day:
 		return arrow.FixedWidthTypes.Date32

@@ -25,7 +25,7 @@ type Schema struct {
 	ID     int
 	Stored *schema.Schema // as Tarn has it
 	File   *schema.Schema // as data files have it
-	Format int            // Iceberg format version: 3 if the table ever had nanosecond timestamps, otherwise 2
+	Format int            // Iceberg format version: 3 if an engine has asked for it or the table ever had nanosecond timestamps, otherwise 2
 
 	columns []column // in the order of Stored
 	lastID  int32
@@ -48,8 +48,8 @@ type field struct {
 	children []field
 }
 
-func numberSchemas(all []wire.SchemaInfo) (numbered []*Schema) {
-	before := &Schema{Stored: &schema.Schema{}, Format: 2}
+func numberSchemas(all []wire.SchemaInfo, format int) (numbered []*Schema) {
+	before := &Schema{Stored: &schema.Schema{}, Format: format}
 	for _, info := range all {
 		before = before.next(info.Schema())
 		numbered = append(numbered, before)
@@ -182,6 +182,9 @@ func (s *Schema) FieldIDs() (ids []int32) {
 	return ids
 }
 
+// icebergID returns the id by which engines know a schema. DuckDB assumes that the first is 0.
+func icebergID(schema int) int { return schema - 1 }
+
 // object is a JSON object. Its keys are written in sorted order, so the output is deterministic.
 type object = map[string]any
 
@@ -193,7 +196,7 @@ func (s *Schema) json() object {
 			fields[i]["doc"] = doc
 		}
 	}
-	return object{"type": "struct", "schema-id": s.ID, "fields": fields}
+	return object{"type": "struct", "schema-id": icebergID(s.ID), "fields": fields}
 }
 
 func (f field) json(required bool) object {

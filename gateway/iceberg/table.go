@@ -10,6 +10,8 @@
 // A version is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored: each file can
 // be regenerated from its name (see name.go).
 //
+// In the other direction, Table.Change translates the commit of an engine into a change of the Tarn table (see commit.go).
+//
 // Source: the Iceberg Table Spec, versions 2 and 3. docs/decisions/0154-iceberg-from-the-ledger.md has the reasons.
 package iceberg
 
@@ -45,6 +47,23 @@ func (t *Table) EntryBytes() int { return 64 * (int(t.counts.entries) + t.counts
 
 // Newest returns the table's newest version number.
 func (t *Table) Newest() int64 { return t.Kept[len(t.Kept)-1].Last }
+
+// SnapshotID returns the snapshot id of a version: the id that an engine has committed, or else the version number.
+func (t *Table) SnapshotID(version int64) int64 { return cmp.Or(t.SnapshotIDs[version], version) }
+
+// versionOf is the inverse of SnapshotID. ok is false unless the version is retained.
+func (t *Table) versionOf(snapshot int64) (_ int64, ok bool) {
+	for version, id := range t.SnapshotIDs {
+		if id == snapshot {
+			return version, true
+		}
+	}
+	_, err := t.SchemaAt(snapshot)
+	return snapshot, err == nil && t.SnapshotID(snapshot) == snapshot
+}
+
+// current returns the schema of the newest version.
+func (t *Table) current() *Schema { return t.Schema(t.Kept[len(t.Kept)-1].Schema) }
 
 // Schema returns the schema with an id, or nil.
 func (t *Table) Schema(id int) *Schema {

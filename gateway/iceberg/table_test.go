@@ -298,7 +298,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 		puffin, _ := table.Puffin(expanded(table, version)[1].Files[0], []byte("bitmap"))
 		hash.Write(slices.Concat(list, puffin))
 	}
-	if got := fmt.Sprintf("%x", hash.Sum64()); got != "9355cafc4be06178" {
+	if got := fmt.Sprintf("%x", hash.Sum64()); got != "4764218643c88e9f" {
 		t.Errorf("the hash of all files is %s", got)
 	}
 }

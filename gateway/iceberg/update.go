@@ -21,7 +21,7 @@ func (t *Table) Update(ledger wire.Ledger) (*Table, error) {
 		t = &Table{bucket: t.bucket}
 	}
 
-	next := &Table{Ledger: ledger, bucket: t.bucket, schemas: numberSchemas(ledger.Schemas)}
+	next := &Table{Ledger: ledger, bucket: t.bucket, schemas: numberSchemas(ledger.Schemas, formatOf(ledger.Options.Properties))}
 	next.spec = newSpec(next.schemas[0].Stored, ledger.PartitionBy)
 	next.Entries = nil
 	for _, s := range next.schemas {

@@ -112,9 +112,9 @@ func TestPartitionValues(t *testing.T) {
 		{"uint64", "a", `"18446744073709551615"`, "identity 18446744073709551615"},
 		{"string", "truncate(2, a)", `"äöü"`, "truncate[2] äö"},
 		{"int64", "truncate(3000000000, a)", "1", ""},
-		{"int64", "bucket(4, a)", "1", ""},
+		{"int64", "bucket(16, a)", "34", "bucket[16] 3"},
 	} {
-		s := numberSchemas([]wire.SchemaInfo{schemaOf(1, "1 a "+c.typ)})[0]
+		s := numberSchemas([]wire.SchemaInfo{schemaOf(1, "1 a "+c.typ)}, 2)[0]
 		by := must(schema.ParseTransform(s.Stored, c.by))
 		numbering := schema.NewNumbering(by)
 		must(numbering.Codes(arrayFrom(c.typ, c.value)))

@@ -78,6 +78,9 @@ func (q *Request) deleteObjects() error {
 	var changes []wire.ObjectChange
 	for _, o := range req.Objects {
 		c, err := o.change(bypass)
+		if q.bucket == wire.TablesBucket && !q.isUpload(o.Key) {
+			err = q.errReadOnly()
+		}
 		if err != nil {
 			d.notDeleted(o, err)
 			continue

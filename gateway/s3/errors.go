@@ -178,6 +178,9 @@ func ErrorOf(err error) *Error {
 
 // inBucket converts the error for a missing bucket.
 func inBucket(bucket string, err error) error {
+	if fault.IsCode(err, fault.TableNotFound) && bucket == wire.TablesBucket { // nothing was ever uploaded
+		return errNoSuchKey
+	}
 	if fault.IsCode(err, fault.TableNotFound) {
 		return errNoSuchBucket.with("BucketName", bucket).hint("bucket %.80q does not exist, or you have no privilege on it; clients must use path-style addressing", bucket)
 	}

@@ -9,13 +9,17 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Bucket lists and opens the objects of the read-only bucket wire.TablesBucket. Its errors are *Error or *fault.Error.
+// Bucket lists and opens the objects of the bucket wire.TablesBucket. Its errors are *Error or *fault.Error.
 type Bucket interface {
 	// List fills a listing page with the bucket's keys.
 	List(context.Context, *Page) error
 
 	// Open returns the object with a key.
 	Open(ctx context.Context, key string) (Object, error)
+
+	// IsUpload reports whether the user may use a key for a file of an Iceberg commit. The cluster stores such an object, and checks the
+	// user's privileges. All other keys are read-only.
+	IsUpload(key string) bool
 }
 
 // Info describes an object.
@@ -43,6 +47,18 @@ func (i *Info) object() wire.Object {
 		o.StorageClass = "GLACIER"
 	}
 	return o
+}
+
+// isUpload reports whether a key of wire.TablesBucket is an upload; see Bucket.IsUpload.
+func (q *Request) isUpload(key string) bool {
+	return q.bucket == wire.TablesBucket && q.Files.IsUpload(key)
+}
+
+func (q *Request) errReadOnly() error {
+	if q.User.Table != "" {
+		return Errorf(AccessDenied, "%s is denied: this temporary key may write only new files below %s%s/", q.op.name, wire.IcebergRoot, q.User.Table)
+	}
+	return Errorf(NotImplemented, "Tarn does not support %s on the bucket %q: it has the files of tables, and is read-only; load rows with tarn ingest", q.op.name, q.bucket)
 }
 
 // openFile opens an object of wire.TablesBucket.

@@ -23,7 +23,7 @@ type source struct {
 
 // open opens a version, which may have a refusal. Without content, it need not be closed.
 func (q *Request) open(bucket string, v wire.ObjectVersion, withContent bool) (*source, error) {
-	if bucket == wire.TablesBucket {
+	if bucket == wire.TablesBucket && !q.Files.IsUpload(v.Key) {
 		return q.openFile(v)
 	}
 	if !withContent {

@@ -7,14 +7,20 @@ import (
 
 // operation is a supported S3 operation.
 type operation struct {
-	name       string
-	serve      func(*Request) error
-	accepts    []string // parameters, and headers in canonical form; the headers of metadata are one entry, metadataPrefix
-	isForFiles bool     // it works on wire.TablesBucket
+	name         string
+	serve        func(*Request) error
+	accepts      []string // parameters, and headers in canonical form; the headers of metadata are one entry, metadataPrefix
+	isForFiles   bool     // it works on wire.TablesBucket
+	isForUploads bool     // it works on the keys of that bucket for which Bucket.IsUpload is true
 }
 
 func newOperation(name string, serve func(*Request) error, accepts ...string) *operation {
 	return &operation{name: name, serve: serve, accepts: strings.Fields(strings.Join(accepts, " "))}
+}
+
+func (o *operation) alsoForUploads() *operation {
+	o.isForUploads = true
+	return o
 }
 
 func (o *operation) readsBody() bool { return slices.Contains(o.accepts, "X-Amz-Trailer") }
@@ -38,7 +44,7 @@ var (
 		X-Amz-Api-Version X-Amz-User-Agent X-Amz-Request-Payer X-Amz-Te`)
 
 	ofBody    = "X-Amz-Decoded-Content-Length X-Amz-Trailer X-Amz-Checksum-Algorithm"
-	ofListing = "prefix delimiter encoding-type"
+	ofListing = "prefix delimiter encoding-type X-Amz-Optional-Object-Attributes"
 	ofRead    = "versionId If-Match If-None-Match If-Modified-Since If-Unmodified-Since"
 	ofGet     = ofRead + ` If-Range partNumber response-cache-control response-content-disposition response-content-encoding response-content-language
 		response-content-type response-expires`
@@ -78,10 +84,10 @@ var operations = map[string]*operation{
 	"GET Object":            newOperation("GetObject", (*Request).getObject, ofGet).alsoForFiles(),
 	"HEAD Object":           newOperation("HeadObject", (*Request).getObject, ofGet).alsoForFiles(),
 	"GET Object attributes": newOperation("GetObjectAttributes", (*Request).getAttributes, ofRead, "X-Amz-Object-Attributes X-Amz-Max-Parts X-Amz-Part-Number-Marker").alsoForFiles(),
-	"PUT Object":            newOperation("PutObject", (*Request).putObject, ofBody, ofObject, ofWrite),
+	"PUT Object":            newOperation("PutObject", (*Request).putObject, ofBody, ofObject, ofWrite).alsoForUploads(),
 	"PUT Object copy":       newOperation("CopyObject", (*Request).copyObject, ofCopy, ofObject, ofWrite, "X-Amz-Checksum-Algorithm X-Amz-Metadata-Directive X-Amz-Tagging-Directive"),
-	"DELETE Object":         newOperation("DeleteObject", (*Request).deleteObject, bypassHeader, "versionId If-Match X-Amz-If-Match-Size X-Amz-If-Match-Last-Modified-Time"),
-	"POST Bucket delete":    newOperation("DeleteObjects", (*Request).deleteObjects, ofBody, bypassHeader),
+	"DELETE Object":         newOperation("DeleteObject", (*Request).deleteObject, bypassHeader, "versionId If-Match X-Amz-If-Match-Size X-Amz-If-Match-Last-Modified-Time").alsoForUploads(),
+	"POST Bucket delete":    newOperation("DeleteObjects", (*Request).deleteObjects, ofBody, bypassHeader).alsoForUploads(),
 
 	"GET Object tagging":    newOperation("GetObjectTagging", (*Request).getObjectTags, "versionId").alsoForFiles(),
 	"PUT Object tagging":    newOperation("PutObjectTagging", (*Request).putObjectTags, ofBody, "versionId"),
@@ -91,12 +97,12 @@ var operations = map[string]*operation{
 	"GET Object legal-hold": newOperation("GetObjectLegalHold", (*Request).getLegalHold, "versionId"),
 	"PUT Object legal-hold": newOperation("PutObjectLegalHold", (*Request).putLegalHold, ofBody, "versionId"),
 
-	"POST Object uploads":      newOperation("CreateMultipartUpload", (*Request).createUpload, ofObject, "X-Amz-Checksum-Algorithm X-Amz-Checksum-Type"),
-	"PUT Object uploadId":      newOperation("UploadPart", (*Request).uploadPart, ofBody, "partNumber X-Amz-Checksum-Type"),
+	"POST Object uploads":      newOperation("CreateMultipartUpload", (*Request).createUpload, ofObject, "X-Amz-Checksum-Algorithm X-Amz-Checksum-Type").alsoForUploads(),
+	"PUT Object uploadId":      newOperation("UploadPart", (*Request).uploadPart, ofBody, "partNumber X-Amz-Checksum-Type").alsoForUploads(),
 	"PUT Object uploadId copy": newOperation("UploadPartCopy", (*Request).copyPart, ofCopy, "partNumber X-Amz-Copy-Source-Range"),
-	"GET Object uploadId":      newOperation("ListParts", (*Request).listParts, "max-parts part-number-marker encoding-type"),
-	"DELETE Object uploadId":   newOperation("AbortMultipartUpload", (*Request).abortUpload, "X-Amz-If-Match-Initiated-Time"),
-	"POST Object uploadId":     newOperation("CompleteMultipartUpload", (*Request).completeUpload, ofBody, ofWrite, "X-Amz-Checksum-Type X-Amz-Mp-Object-Size"),
+	"GET Object uploadId":      newOperation("ListParts", (*Request).listParts, "max-parts part-number-marker encoding-type").alsoForUploads(),
+	"DELETE Object uploadId":   newOperation("AbortMultipartUpload", (*Request).abortUpload, "X-Amz-If-Match-Initiated-Time").alsoForUploads(),
+	"POST Object uploadId":     newOperation("CompleteMultipartUpload", (*Request).completeUpload, ofBody, ofWrite, "X-Amz-Checksum-Type X-Amz-Mp-Object-Size").alsoForUploads(),
 }
 
 // subresources are the parameters that select an operation, supported or not.

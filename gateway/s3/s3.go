@@ -123,10 +123,10 @@ func (q *Request) admit() error {
 	q.hoistHeaders()
 
 	switch {
-	case q.bucket == wire.TablesBucket && !q.op.isForFiles:
-		return Errorf(NotImplemented, "Tarn does not support %s on the bucket %q: it has the files of tables, and is read-only; load rows with tarn ingest", q.op.name, q.bucket)
+	case q.bucket == wire.TablesBucket && !q.op.isForFiles && !(q.op.isForUploads && (q.key == "" || q.isUpload(q.key))):
+		return q.errReadOnly()
 	case q.User.Table != "" && q.bucket != wire.TablesBucket && q.bucket != "":
-		return Errorf(AccessDenied, "this temporary key may read only the files of one table, in the bucket %q", wire.TablesBucket)
+		return Errorf(AccessDenied, "this temporary key may use only the files of one table, in the bucket %q", wire.TablesBucket)
 	}
 	if err := cmp.Or(q.checkHeaders(), checkKey(q.key)); err != nil || q.op.readsBody() {
 		return err

@@ -34,6 +34,8 @@ func (k keys) List(_ context.Context, p *Page) error {
 	return nil
 }
 
+func (keys) IsUpload(string) bool { return false }
+
 func (k keys) Open(_ context.Context, key string) (Object, error) {
 	if !slices.Contains(k, key) {
 		return Object{}, fault.Errorf(fault.TableNotFound, "no table")
@@ -102,10 +104,10 @@ func TestRequests(t *testing.T) {
 		{"GET /lake?location", nil, 200, ">tarn<"},
 		{"GET /lake?max-keys=-1", nil, 400, "<Code>InvalidArgument<"},
 		{"GET /lake?list-type=2&continuation-token=!", nil, 400, "<Code>InvalidArgument<"},
-		{"PUT /lake/a", nil, 501, "support PutObject on the bucket"},
-		{"PUT /lake/a", []string{"X-Amz-Copy-Source: b"}, 501, "support CopyObject on"},
-		{"DELETE /lake/a", nil, 501, "support DeleteObject on"},
-		{"POST /lake/a?uploads", nil, 501, "support CreateMultipartUpload on"},
+		{"PUT /lake/a", nil, 403, "PutObject is denied"},
+		{"PUT /lake/a", []string{"X-Amz-Copy-Source: b"}, 403, "CopyObject is denied"},
+		{"DELETE /lake/a", nil, 403, "DeleteObject is denied"},
+		{"POST /lake/a?uploads", nil, 403, "CreateMultipartUpload is denied"},
 		{"GET /lake/a?acl", nil, 501, "support GetObjectAcl; use SQL privileges"},
 		{"PUT /pond?policy", nil, 501, "support PutBucketPolicy;"},
 		{"PUT /pond?cors", nil, 501, "support PutBucketCors<"},

@@ -46,7 +46,7 @@ func TestIssue(t *testing.T) {
 
 	// What is not issued leaves no file.
 	c.run("cluster", "cert", "issue", "../x", "--out", "@x.pem").fails(2, "is not a valid client name")
-	c.run("cluster", "cert", "issue", "x", "--role", "node", "--out", "@x.pem").fails(2, "--role", "reader, writer, admin, gateway, object-gateway, or the name of a user")
+	c.run("cluster", "cert", "issue", "x", "--role", "node", "--out", "@x.pem").fails(2, "--role", "reader, writer, admin, gateway, write-gateway, or the name of a user")
 	c.run("cluster", "cert", "issue", "x", "--cert", "@etl.pem", "--out", "@x.pem").fails(15, "etl has the role writer")
 	if _, err := os.Stat(filepath.Join(c.dir, "x.pem")); !os.IsNotExist(err) {
 		t.Errorf("a file without a certificate is left: %v", err)

@@ -76,8 +76,8 @@ func archivedFlag(c *cobra.Command) *cobra.Command {
 
 // withRole adds the flag --role to a command.
 func withRole(c *cobra.Command, role *string) *cobra.Command {
-	c.Flags().StringVar(role, "role", string(credential.Reader), "`ROLE` reader, writer, admin, gateway, object-gateway, or a user of CREATE USER")
-	roles := []cobra.Completion{string(credential.Reader), string(credential.Writer), string(credential.Admin), string(credential.Gateway), string(credential.ObjectGateway)}
+	c.Flags().StringVar(role, "role", string(credential.Reader), "`ROLE` reader, writer, admin, gateway, write-gateway, or a user of CREATE USER")
+	roles := []cobra.Completion{string(credential.Reader), string(credential.Writer), string(credential.Admin), string(credential.Gateway), string(credential.WriteGateway)}
 	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp)) // fails only for an unknown flag
 	return c
 }

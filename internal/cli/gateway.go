@@ -26,7 +26,7 @@ func gatewayCommand(conn *connection, term *terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "gateway",
 		Short: "Serve buckets and tables over S3, and tables as an Iceberg catalog",
-		Long: `Serve all buckets, and all tables read-only, on one port, until Ctrl-C or SIGTERM:
+		Long: `Serve all buckets and tables on one port, until Ctrl-C or SIGTERM:
 
   s3://BUCKET/KEY              the objects of a bucket
   s3://lake/TABLE/…            the same files as in a mount
@@ -34,7 +34,7 @@ func gatewayCommand(conn *connection, term *terminal) *cobra.Command {
   http://HOST:PORT             an Iceberg REST catalog
 
 Users authenticate with an access token or its S3 key: see "tarn token key". The
-gateway itself needs a token or a certificate with the role object-gateway, or
+gateway itself needs a token or a certificate with the role write-gateway, or
 with the role gateway if it should only read. Any number of gateways can run.
 "tarn server --s3 HOST:PORT" runs a gateway inside a node.`,
 		Example: `  tarn gateway

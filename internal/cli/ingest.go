@@ -30,6 +30,7 @@ type ingestFlags struct {
 	types         []string
 	explain, hive bool
 	csv           csvFlags
+	iceberg       icebergFlags
 }
 
 func ingestCommand(conn *connection, out *output) *cobra.Command {
@@ -64,13 +65,17 @@ contain those columns.
 
 A row that does not match the table's schema stops the load. With --max-rejects, bad
 rows go to a reject file instead, but a file with more bad rows than good rows still
-fails. With --evolve, columns are first added or widened to fit the files.`,
+fails. With --evolve, columns are first added or widened to fit the files.
+
+With --iceberg-catalog, the current snapshot of a table in another Iceberg catalog is
+loaded in one commit, without the rows that its delete files remove.`,
 		Example: `  tarn ingest orders 'data/*.csv' --create --partition-by 'month(at)' --sort-by at
   tarn ingest orders new.parquet --key 2024-05-06
   tarn ingest orders export.csv --max-rejects 100 --types 'zip=VARCHAR,price=DECIMAL(10,2)' --create
   tarn ingest customers changes.csv --mode upsert
   tarn ingest orders may.csv --mode replace --replace-where "at >= '2024-05-01' AND at < '2024-06-01'"
   zcat log.json.gz | tarn ingest clicks - --format ndjson
+  tarn ingest orders shop.orders --create --iceberg-catalog http://polaris:8181/api/catalog --iceberg-property token=env:TOKEN
   tarn ingest orders data/ --explain`,
 		Args:              args(cobra.MinimumNArgs(2)),
 		ValidArgsFunction: conn.completeTables(true),
@@ -91,6 +96,7 @@ fails. With --evolve, columns are first added or widened to fit the files.`,
 	flags.StringArrayVar(&f.types, "types", nil, "`COL=TYPE,…` override the inferred column types of a new table")
 	flags.StringVar(&f.Source.Format, "format", "", "`FORMAT` file format: csv, tsv, ndjson, json, parquet, avro or arrow (default: detected)")
 	f.csv.register(flags)
+	f.iceberg.register(flags)
 	flags.StringVar(&f.Key, "key", "", "`KEY` idempotency key, so that each file is loaded only once; a table remembers at least its last 10,000 files")
 	flags.Int64Var(&f.MaxRejects, "max-rejects", 0, "skip up to `N` bad rows in total, and write them to the reject file")
 	flags.BoolVar(&f.AllowMostlyRejected, "allow-mostly-rejected", false, "load a file even if most of its rows are rejected")
@@ -108,7 +114,7 @@ fails. With --evolve, columns are first added or widened to fit the files.`,
 		if err := f.check(c); err != nil {
 			return err
 		}
-		if err := f.complete(c.Flags(), args[0], args[1:]); err != nil {
+		if err := f.complete(c.Context(), c.Flags(), args[0], args[1:]); err != nil {
 			return err
 		}
 		f.Source.OnWait = out.reportWait
@@ -159,7 +165,7 @@ func (f *ingestFlags) checkMode() error {
 }
 
 // complete fills in the load options that flag parsing does not set directly: table, CSV dialect, column lists and input files.
-func (f *ingestFlags) complete(flags *pflag.FlagSet, table string, paths []string) (err error) {
+func (f *ingestFlags) complete(ctx context.Context, flags *pflag.FlagSet, table string, paths []string) (err error) {
 	f.Table = table
 	f.RejectFile = cmp.Or(f.RejectFile, table+".rejects.csv")
 	f.Source.Encoding = f.csv.encoding
@@ -181,6 +187,11 @@ func (f *ingestFlags) complete(flags *pflag.FlagSet, table string, paths []strin
 		t.Types[strings.TrimSpace(column)] = strings.TrimSpace(typ)
 	}
 
+	if f.iceberg.catalog != "" || f.iceberg.properties != nil {
+		f.Files = paths
+		f.Source.Table, err = f.iceberg.table(ctx, flags, paths)
+		return err
+	}
 	if f.hive {
 		f.Roots = source.Roots(paths)
 	}

@@ -57,6 +57,14 @@ class Engine:
         """Tries to append a row to a table whose only column is "id int64"."""
         raise NotImplementedError
 
+    def execute(self, statement: str) -> None:
+        """Runs SQL, if the engine has it."""
+        raise NotImplementedError
+
+    def name_of(self, name: str) -> str:
+        """Returns the name of a namespace, or of NAMESPACE.TABLE, in the engine's SQL."""
+        return f"lake.{name}"
+
     def reduce(self, cell: object) -> object:
         """Removes from a cell what the engine cannot represent in any column."""
         return cell

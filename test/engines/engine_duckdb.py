@@ -63,3 +63,6 @@ class DuckDB(Engine):
 
     def insert(self, table):
         self.database.execute(f"INSERT INTO lake.{table} VALUES (1)")
+
+    def execute(self, statement):
+        self.database.execute(statement)

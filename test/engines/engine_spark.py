@@ -25,6 +25,7 @@ def settings(directory: Path) -> dict[str, str]:
         "spark.driver.bindAddress": "127.0.0.1",
         "spark.local.dir": str(directory),
         "spark.log.level": "ERROR",
+        "spark.sql.extensions": "org.apache.iceberg.spark.extensions.IcebergSparkSessionExtensions",
         "spark.sql.session.timeZone": "UTC",
         "spark.sql.shuffle.partitions": "2",
         "spark.sql.warehouse.dir": str(directory / "warehouse"),
@@ -69,11 +70,13 @@ class Spark(Engine):
         self.session = SparkSession.builder.master("local[2]").config(map=settings(directory)).getOrCreate()
 
     def close(self):
-        java = self.session.sparkContext._gateway
+        context = type(self.session.sparkContext)
+        java = context._gateway
         self.session.stop()
         java.shutdown()
         java.proc.stdin.close()  # the JVM ends with its input
         java.proc.wait()
+        context._gateway = context._jvm = None  # so that another session can start
 
     def connect(self, url, token):
         # Spark reads the settings of a catalog only once.
@@ -92,6 +95,12 @@ class Spark(Engine):
 
     def insert(self, table):
         self.session.sql(f"INSERT INTO {self.catalog}.{table} VALUES (1)")
+
+    def execute(self, statement):
+        self.session.sql(statement).collect()
+
+    def name_of(self, name):
+        return f"{self.catalog}.{name}"
 
     def reduce(self, cell):
         """Spark has no type for a uuid, and returns its text."""

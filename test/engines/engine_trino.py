@@ -171,6 +171,9 @@ class Trino(Engine):
     def totals(self, table, column):
         return tuple(self.sql(f"SELECT count(*), coalesce(sum({column}), 0) FROM lake.{table}")[0].values())
 
+    def execute(self, statement):
+        self.sql(statement)
+
     def insert(self, table):
         self.sql(f"INSERT INTO lake.{table} VALUES (1)")
 

@@ -108,10 +108,10 @@ class Gateway:
 class Lake:
     """A cluster with tokens on loopback. Its first node has a gateway. Commands run as its admin."""
 
-    def __init__(self, directory: Path, nodes: int = 1, merge: bool = False) -> None:
+    def __init__(self, directory: Path, nodes: int = 1, merge: bool = False, memory: str = "512MiB") -> None:
         self.directory = directory
         self.size = nodes
-        self.flags = ["--http", "none", "--memory-limit", "512MiB", "--sqld", "none", "--watermarks", "none", "--merge", "on" if merge else "off"]
+        self.flags = ["--http", "none", "--memory-limit", memory, "--sqld", "none", "--watermarks", "none", "--merge", "on" if merge else "off"]
         self.nodes: list[Process] = []
         self.addresses: list[str] = []
         self.processes: list[Process] = []
@@ -153,6 +153,12 @@ class Lake:
         self.nodes.append(node)
         self.addresses.append(node.expect(r"ready at (\S+),")[1])
         return node
+
+    def restart(self, node: int) -> None:
+        """Starts a killed node again, on its former address."""
+        name = f"n{node}"
+        self.nodes[node] = self.start("server", "--dir", self.directory / name, "--name", name, "--listen", self.addresses[node], "--gossip", "127.0.0.1:0", *self.flags)
+        self.nodes[node].expect("ready at")
 
     def start(self, *args: object) -> Process:
         """Runs a command of tarn in the background, until the lake ends. It has no credentials but those in args."""

@@ -84,7 +84,7 @@ def test_boto3(s3, bucket: str, lake: Lake) -> None:
 def test_trailers_through_a_separate_gateway(lake: Lake, key: tuple[str, str], bucket: str, tmp_path: Path) -> None:
     """Over HTTPS, boto3 sends aws-chunked with a checksum in the trailer."""
     ca = new_certificate(tmp_path)
-    gateway = lake.start_gateway("--tls-cert", tmp_path / "cert.pem", "--tls-key", tmp_path / "key.pem", role="object-gateway")
+    gateway = lake.start_gateway("--tls-cert", tmp_path / "cert.pem", "--tls-key", tmp_path / "key.pem", role="write-gateway")
     s3 = Login(gateway.url, *key, ca=ca).boto3()
     content = random.Random(2).randbytes(9 * MIB)
     s3.put_object(Bucket=bucket, Key="whole", Body=content, ContentEncoding="gzip")

@@ -12,6 +12,7 @@ import urllib.request
 from collections.abc import Iterator
 
 import boto3
+import mmh3
 import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -104,7 +105,8 @@ def test_java_calls_every_endpoint(java: Client, lake: Lake, login: str) -> None
     endpoints = json.load(urllib.request.urlopen(config))["endpoints"]
     assert "GET /v1/{prefix}/namespaces/{namespace}/tables/{table}" in endpoints
 
-    for endpoint in endpoints + ["GET /v1/config"] + ([] if login == "static_token" else ["POST /v1/oauth/tokens"]):
+    reads = [endpoint for endpoint in endpoints if endpoint.startswith(("GET", "HEAD"))]  # test_catalog_kit.py has the writes
+    for endpoint in reads + ["GET /v1/config"] + ([] if login == "static_token" else ["POST /v1/oauth/tokens"]):
         pattern = re.sub(r"\{\w+\}", "[^/]+", endpoint.replace("/{prefix}", ""))
         until(lambda: any(re.fullmatch(pattern, request) for request in called()), f"a call of {endpoint}")
 
@@ -115,30 +117,22 @@ def test_java_without_valid_login(java: Client, lake: Lake, login: dict[str, str
         java.at(lake.gateway, **login)("metadata", samples.table(lake, "empty"))
 
 
-# The client itself refuses a call that is not advertised. S3 has no such list.
-WRITES = {
-    "create namespace": "does not support endpoint: POST /v1/{prefix}/namespaces",
-    "alter namespace": "does not support endpoint: POST /v1/{prefix}/namespaces/{namespace}/properties",
-    "drop namespace": "does not support endpoint: DELETE /v1/{prefix}/namespaces/{namespace}",
-    "create table": "does not support endpoint: POST /v1/{prefix}/namespaces/{namespace}/tables",
-    "register table": "does not support endpoint: POST /v1/{prefix}/namespaces/{namespace}/register",
-    "rename table": "does not support endpoint: POST /v1/{prefix}/tables/rename",
-    "drop table": "does not support endpoint: DELETE /v1/{prefix}/namespaces/{namespace}/tables/{table}",
-    "add column": "does not support endpoint: POST /v1/{prefix}/namespaces/{namespace}/tables/{table}",
-    "put file": "PutObject",
-    "delete file": "DeleteObject",
-}
+WRITES = ["create namespace", "alter namespace", "drop namespace", "create table", "rename table", "drop table", "add column", "put file", "delete file"]
 
 
 @pytest.mark.parametrize("operation", WRITES)
-def test_java_write_is_refused_by_name(java: Client, lake: Lake, operation: str) -> None:
+def test_java_reader_cannot_write(java: Client, lake: Lake, operation: str) -> None:
     table = samples.table(lake, "shop.items")
     before = lake.history(table)
-    writer = java.at(lake.gateway, token=lake.token(unique("java"), role="writer"))
 
-    with pytest.raises(RuntimeError, match=re.escape(WRITES[operation])):
-        writer("write", table, operation=operation)
+    with pytest.raises(RuntimeError, match="needs the role writer|is denied"):
+        java("write", table, operation=operation)
     assert lake.history(table) == before
+
+
+def test_java_register_is_not_advertised(java: Client, lake: Lake) -> None:
+    with pytest.raises(RuntimeError, match="does not support endpoint: POST .*/register"):
+        java("write", samples.table(lake, "shop.items"), operation="register table")
 
 
 # Schemas and snapshots
@@ -245,6 +239,8 @@ def leaves(field: pa.Field, values: list) -> Iterator[tuple[int, list]]:
 
 
 def transformed(transform: str, cell: object, kind: str) -> object:
+    if transform.startswith("bucket") and cell is not None:
+        return (mmh3.hash(cell.to_bytes(8, "little", signed=True)) & 0x7FFFFFFF) % int(transform.strip("bucket[]"))
     """Applies a partition transform as Iceberg's specification defines it."""
     if cell is None or transform == "identity":
         return cell
@@ -293,7 +289,7 @@ def test_java_bounds_and_partitions_fit_the_rows(java: Client, lake: Lake, name:
         key = schema["fields"][0]["id"]
         assert (file["lower"][str(key)], file["upper"][str(key)]) == (min(columns[key]), max(columns[key]))
 
-        assert len(file["partition"]) == sum(not transform.startswith("bucket") for transform in transforms)
+        assert len(file["partition"]) == len(transforms)
         for part in file["partition"]:
             assert {transformed(part["transform"], cell, types[part["source"]]) for cell in columns[part["source"]]} == {part["value"]}, part
 

@@ -1,10 +1,12 @@
-"""Spark with three workers reads from a cluster of three nodes, and one of the nodes is killed."""
+"""Spark with three workers reads from and writes to a cluster of three nodes, and one of the nodes is killed."""
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -20,6 +22,8 @@ from harness import Lake, Process, until
 WORKERS = 3
 FILES = 96
 ROWS = 96_000
+WIDE_ROWS = 1_080_000
+NOTE_BYTES = 256
 SUMS = "SELECT kind, count(*), sum(id), sum(amount) FROM {} GROUP BY kind ORDER BY kind"
 
 
@@ -80,20 +84,24 @@ def load_sales(lake: Lake) -> None:
     lake.tarn("query", "DELETE FROM sales WHERE id % 11 = 0")
 
 
+def start_job(master: str, environment: dict[str, str], directory: Path, url: str, token: str, statement: str) -> Process:
+    settings = engine_spark.settings(directory) | engine_spark.catalog_settings("tarn", url, token) | {
+        "spark.master": master,
+        "spark.cores.max": str(WORKERS),
+        "spark.sql.shuffle.partitions": str(4 * WORKERS),
+        "spark.scheduler.minRegisteredResourcesRatio": "1",
+        "spark.scheduler.maxRegisteredResourcesWaitingTime": "10min",
+    }
+    return Process([sys.executable, jvm.HERE / "spark_job.py", json.dumps(settings), statement], directory / "job.log", environment)
+
+
 def test_spark_workers_outlive_a_node(master: str, spark_environment: dict[str, str], tmp_path: Path) -> None:
     with Lake(tmp_path, nodes=3) as lake, ExitStack() as stack:
         load_sales(lake)
         want = [list(row) for row in zip(*(column.to_pylist() for column in lake.query(SUMS.format("sales")).columns))]
         gateway = lake.start_gateway()
 
-        settings = engine_spark.settings(tmp_path) | engine_spark.catalog_settings("tarn", gateway.url, lake.reader) | {
-            "spark.master": master,
-            "spark.cores.max": str(WORKERS),
-            "spark.scheduler.minRegisteredResourcesRatio": "1",
-            "spark.scheduler.maxRegisteredResourcesWaitingTime": "10min",
-        }
-        command = [sys.executable, jvm.HERE / "spark_job.py", json.dumps(settings), SUMS.format("tarn.public.sales")]
-        job = Process(command, tmp_path / "job.log", spark_environment)
+        job = start_job(master, spark_environment, tmp_path, gateway.url, lake.reader, SUMS.format("tarn.public.sales"))
         stack.callback(job.stop)
 
         until(lambda: gateway.requests() or job.process.poll() is not None, "the start of the query")
@@ -107,3 +115,38 @@ def test_spark_workers_outlive_a_node(master: str, spark_environment: dict[str, 
         for worker in range(WORKERS):
             assert any("Finished task" in log.read_text() for log in tmp_path.glob(f"worker{worker}/*/*/stderr")), f"worker {worker} has run no task"
         job.process.wait()
+
+
+def load_wide(lake: Lake, table: str, seed: int) -> np.ndarray:
+    """Loads rows with random text, so that the table is larger than a node's memory on the disks too. Returns their amounts by id."""
+    rng = np.random.default_rng(seed)
+    amounts = rng.integers(10**9, size=WIDE_ROWS)
+    lake.create(table, "id int64, amount int64, note binary")
+    for ids in np.array_split(rng.permutation(WIDE_ROWS), 18):
+        notes = pa.FixedSizeBinaryArray.from_buffers(pa.binary(NOTE_BYTES), len(ids), [None, pa.py_buffer(rng.bytes(NOTE_BYTES * len(ids)))])
+        lake.load(table, pa.table({"id": ids, "amount": amounts[ids], "note": notes.cast(pa.binary())}))
+    return amounts
+
+
+def test_spark_writes_a_join_while_a_node_is_killed(master: str, spark_environment: dict[str, str], tmp_path: Path) -> None:
+    """The statement is that of docs/guides/engine-writes.md."""
+    with Lake(tmp_path, nodes=3, merge=True, memory="256MiB") as lake, ExitStack() as stack:
+        ordered, paid = load_wide(lake, "orders", 1), load_wide(lake, "payments", 2)
+        assert all(row["bytes"] > 256 << 20 for row in json.loads(lake.tarn("table", "list", "--output", "json")))
+        gateway = lake.start_gateway(role="write-gateway")
+
+        guide = (jvm.HERE.parents[1] / "docs" / "guides" / "engine-writes.md").read_text()
+        statement = re.search(r"CREATE TABLE tarn\.public\.balances[^;]*", guide)[0]
+        job = start_job(master, spark_environment, tmp_path, gateway.url, lake.token("spark", role="writer"), statement)
+        stack.callback(job.stop)
+
+        ended = lambda: job.process.poll() is not None
+        while not (any(r["method"] == "PUT" and r["status"] == 200 for r in gateway.requests()) or ended()):
+            time.sleep(0.2)
+        assert not ended(), job.log.read_text()
+        assert int(lake.addresses[0].partition(":")[2]) in remote_ports(gateway.process), "the gateway does not use the first node"
+        lake.nodes[0].kill()
+
+        assert job.process.wait() == 0, job.log.read_text()
+        result = lake.query("SELECT id, balance FROM balances ORDER BY id")
+        assert np.array_equal(result["id"], np.arange(WIDE_ROWS)) and np.array_equal(result["balance"], ordered - paid)

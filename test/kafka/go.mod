@@ -15,4 +15,5 @@ require (
 require (
 	github.com/klauspost/compress v1.20.5 // indirect
 	github.com/pierrec/lz4/v4 v4.1.34 // indirect
+	github.com/twmb/murmur3 v1.2.2 // indirect
 )

@@ -111,8 +111,8 @@ func (s Service) filteredLedger(ctx context.Context, view *catalog.State, t *cat
 	out.Restriction = f.Info.Restriction
 	out.Schemas = []wire.SchemaInfo{f.Info.Schema}
 	out.PartitionBy = f.Info.PartitionBy
-	out.Kept = spans(h.commits)
-	out.Commits = shown(h.commits, view.TableStore.Validity(t.ID)[len(commits)-len(h.commits):])
+	out.Options.Properties = t.Options.Properties
+	setHistory(&out, view, t, h.commits)
 	return out, nil
 }
 

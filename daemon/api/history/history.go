@@ -4,6 +4,7 @@ package history
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -62,12 +63,8 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 
 	out.Cluster = s.Cluster
 	out.Lineage = view.Recovery().ID
-	out.PartitionBy = t.PartitionBy
-	out.Kept = spans(commits)
-	out.Commits = shown(commits, view.TableStore.Validity(t.ID))
-	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
-		out.Schemas = append(out.Schemas, wire.SchemaInfo{ID: id, Fields: t.Schemas[id].Fields})
-	}
+	describe(&out, t)
+	setHistory(&out, view, t, commits)
 
 	out.Cursor = s.TableCursor(view, t)
 	changed := entries.All()
@@ -82,6 +79,41 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 		})
 	}
 	return out, nil
+}
+
+// Staged returns the ledger of a table from catalog.FutureTable.
+func (s Service) Staged(view *catalog.State, t *catalog.Snapshot) wire.Ledger {
+	out := wire.Ledger{Table: fmt.Sprint(t.ID), Name: t.Name, Cluster: s.Cluster, Kept: spans([]catalog.Commit{t.Commit})}
+	out.Commits = []wire.Commit{{Version: int64(t.Version), Time: view.Time(), SchemaID: t.Schema.ID}}
+	describe(&out, t)
+	return out
+}
+
+func describe(out *wire.Ledger, t *catalog.Snapshot) {
+	out.PartitionBy = t.PartitionBy
+	out.Options = wire.TableOptions{PrimaryKey: t.Options.PrimaryKey, Comment: t.Options.Comment, Properties: t.Options.Properties}
+	for _, id := range slices.Sorted(maps.Keys(t.Schemas)) {
+		out.Schemas = append(out.Schemas, wire.SchemaInfo{ID: id, Fields: t.Schemas[id].Fields})
+	}
+}
+
+// setHistory describes the newest commits of a table.
+func setHistory(out *wire.Ledger, view *catalog.State, t *catalog.Snapshot, commits []catalog.Commit) {
+	validity := view.TableStore.Validity(t.ID)
+	out.Kept = spans(commits)
+	out.Commits = shown(commits, validity[len(validity)-len(commits):])
+	out.SnapshotIDs = map[int64]int64{}
+	for i := range commits {
+		if c := &commits[i]; c.Snapshot != nil {
+			out.SnapshotIDs[int64(c.Version)] = c.Snapshot.ID
+		}
+	}
+	for _, p := range view.TableStore.PositionsWith(t.ID, wire.CheckpointPrefix) {
+		var summary wire.Properties
+		if json.Unmarshal([]byte(p.Value), &summary) == nil { // any writer may create a position with this prefix
+			out.Checkpoints = append(out.Checkpoints, summary)
+		}
+	}
 }
 
 func spans(commits []catalog.Commit) (all []wire.Span) {
@@ -103,7 +135,7 @@ func shown(commits []catalog.Commit, validity []wire.Validity) (some []wire.Comm
 	const most = 1000
 	for i := len(commits) - 1; i >= 0 && len(some) < most; i-- {
 		c := commits[i]
-		some = append(some, wire.Commit{Version: int64(c.Version), Time: c.Time, Operation: c.Operation, SchemaID: c.SchemaID})
+		some = append(some, wire.Commit{Version: int64(c.Version), Time: c.Time, Operation: c.Operation, SchemaID: c.SchemaID, Snapshot: c.Snapshot})
 		if i > 0 && validity[i-1].From.Equal(validity[i].From) {
 			continue
 		}

@@ -204,7 +204,7 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 	if !cmd.IsTransactional() {
 		return catalog.Result{}, fault.Errorf(fault.Unsupported, "this change is not possible in a transaction").WithHint("COMMIT, then run it")
 	}
-	if create, ok := cmd.Change.(*catalog.CreateTable); ok { // its id must be the same after the commit
+	if create, ok := cmd.Change.(*catalog.CreateTable); ok && create.Reserved == 0 { // its id must be the same after the commit
 		reserved, err := t.reserve(ctx, catalog.Command{Change: &catalog.ReserveTable{}})
 		if err != nil || reserved.Err != nil {
 			return reserved, err

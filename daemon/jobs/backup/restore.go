@@ -85,6 +85,7 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 	}
 	if req.Table == "" {
 		p.command.Schemas = b.Schemas
+		p.command.SchemaProperties = b.SchemaProperties
 		err = p.addViews(req.Exclude)
 	}
 	return p, cmp.Or(err, p.addVaults())

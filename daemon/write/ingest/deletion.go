@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -41,6 +42,27 @@ func (l *Load) Delete(ids []int64) error {
 		}
 	}
 	return nil
+}
+
+// DeleteOlder is Delete for rows of the segment entries of older versions, which it follows through merges. A nil bitmap means all
+// rows. It ignores the rows that an entry has already lost. The error is fault.Conflict if any other row was deleted since.
+func (l *Load) DeleteOlder(deleted map[*catalog.Segment]*roaring.Bitmap) (some bool, _ error) {
+	now := l.g.newPlaces(l.ctx, l.table)
+	for seg, rows := range deleted {
+		if rows == nil {
+			rows = roaring.Flip(roaring.New(), 0, uint64(seg.Rows))
+		}
+		if seg.IsArchived() {
+			return false, fault.Errorf(fault.Archived, "table %q: segment %s is archived", l.table.Name, seg.ID).WithHint("tarn tier restore %s --for 7d", l.table.Name)
+		}
+		free, err := now.add(seg, rows)
+		if err != nil || !free {
+			return false, cmp.Or(err, rowConflict(l.table))
+		}
+	}
+	maps.DeleteFunc(now.found, func(_ int, rows *roaring.Bitmap) bool { return rows.IsEmpty() })
+	l.deleted.by = now.found
+	return len(now.found) > 0, nil
 }
 
 // enter makes a segment's deletion bitmap the current one for adding rows, and compresses the previous bitmap. The error is

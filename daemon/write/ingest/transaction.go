@@ -403,7 +403,7 @@ func (c *transactionCommit) newCommit(t *catalog.Snapshot, schema int) *catalog.
 	}
 }
 
-// withLoadKeys adds the idempotency keys and the positions of the transaction's loads to a table's commits. Each commit carries at most
+// withLoadKeys adds the idempotency keys, Iceberg snapshots and positions of the transaction's loads to a table's commits. Each commit carries at most
 // one key.
 func (c *transactionCommit) withLoadKeys(t *catalog.Snapshot, commits []*catalog.CommitSegments) []*catalog.CommitSegments {
 	next := 0
@@ -421,6 +421,7 @@ func (c *transactionCommit) withLoadKeys(t *catalog.Snapshot, commits []*catalog
 		}
 		commits[next].Key = load.Key
 		commits[next].Content = load.Content
+		commits[next].Snapshot = load.Snapshot
 		next++
 	}
 	return commits

@@ -30,7 +30,7 @@ type Options struct {
 	Files []string // paths; "-" is standard input
 	Roots []string // directories below which names such as country=IT become columns
 
-	// Source has the Format, Encoding, CSV dialect and OnWait callback for all files. Its other fields must be zero.
+	// Source has the Format, Encoding, CSV dialect and OnWait callback for all files, or a Table. Its other fields must be zero.
 	Source source.Options
 
 	Create   bool     // create the table if it does not exist

@@ -28,7 +28,8 @@ type parquetReader struct {
 	flat      []*flatColumn    // of each column; nil: its ColumnReader reads it
 	flatTypes []arrow.DataType // of each column that is or was in flat
 	remedy    []remedy         // of each column
-	schema    *arrow.Schema    // of the columns, remedied
+	wanted    []int            // the columns that are not skipped
+	schema    *arrow.Schema    // of the wanted columns, remedied
 	total     int64            // rows, as the row groups say
 	conform   *conformer
 	done      int64 // rows handed out
@@ -84,7 +85,10 @@ func (s *Source) startParquet(opts Options) error {
 	if err := touchChunks(pf, size); err != nil {
 		return err
 	}
-	r.remedy, err = remedyTypes(pf)
+	r.wanted, err = nameByIDs(pf, opts.FieldNames)
+	if err == nil {
+		r.remedy, err = remedyTypes(pf)
+	}
 	if err != nil {
 		return err
 	}
@@ -98,7 +102,7 @@ func (s *Source) startParquet(opts Options) error {
 	}
 	s.chooseUnits(fr, r.remedy, r.batch, opts)
 	remedyNested(fileSchema, r.remedy)
-	r.conform, err = s.conformTo(remedied(fileSchema, r.remedy), opts)
+	r.conform, err = s.conformTo(project(remedied(fileSchema, r.remedy), r.wanted), opts)
 	if err != nil {
 		return err
 	}
@@ -107,7 +111,7 @@ func (s *Source) startParquet(opts Options) error {
 	if err != nil {
 		return err
 	}
-	r.schema = remedied(r.openFlat(fr.Manifest, fileSchema), r.remedy)
+	r.schema = project(remedied(r.openFlat(fr.Manifest, fileSchema), r.remedy), r.wanted)
 	for g := range pf.NumRowGroups() {
 		r.total += pf.MetaData().RowGroup(g).NumRows()
 	}
@@ -210,12 +214,12 @@ func (r *parquetReader) next() (arrow.RecordBatch, error) {
 		return nil, err
 	}
 	r.mem.Renew()
-	cols := make([]arrow.Array, len(r.columns))
-	for i := range r.columns {
+	cols := make([]arrow.Array, len(r.wanted))
+	for i, column := range r.wanted {
 		var err error
-		cols[i], err = r.column(i)
-		if err == nil && r.remedy[i].cast != nil {
-			cols[i], err = r.remedy[i].cast(cols[i])
+		cols[i], err = r.column(column)
+		if cast := r.remedy[column].cast; err == nil && cast != nil {
+			cols[i], err = cast(cols[i])
 		}
 		if err != nil {
 			return nil, fmt.Errorf("column %q, from row %d: %w", r.schema.Field(i).Name, r.done+1, err)

@@ -87,6 +87,13 @@ type Options struct {
 	// Open, if not nil, opens paths instead of the file system. No temporary copy is then written, so Parquet must not be compressed as a whole.
 	Open func(path string) (File, error)
 
+	// FieldNames, if not nil, names the columns and nested fields of a Parquet file by their field ids, as Iceberg does. A column with the
+	// name "" is skipped, and so is a column with an id that Iceberg has reserved, unless it has a name. Other unknown ids are an error.
+	FieldNames map[int32]string
+
+	// Table, if not nil, is read instead of a file. Only Want, Types, Check and the options for rejects then apply.
+	Table *Table
+
 	// Memory, if not 0, lowers the limits of rows, blocks and batches.
 	Memory Reservation
 }
@@ -153,6 +160,9 @@ type reader interface {
 
 // Open opens a file, or standard input for "-". The caller must close the source.
 func Open(ctx context.Context, path string, opts Options) (*Source, error) {
+	if opts.Table != nil {
+		return OpenReader(ctx, strings.NewReader(""), path, opts)
+	}
 	if path == "-" {
 		return openStdin(ctx, opts)
 	}
@@ -201,6 +211,9 @@ func (s *Source) start(path string, opts Options) error {
 	if opts.Want != nil && len(opts.Types) > 0 {
 		return fault.Errorf(fault.InvalidArgument, "column types cannot be specified for an existing table").
 			WithHint("tarn table alter TABLE widen COLUMN TYPE")
+	}
+	if opts.Table != nil {
+		return s.startTable(opts)
 	}
 	format, err := s.in.detect(path, opts.Format, opts.Encoding)
 	if err != nil {

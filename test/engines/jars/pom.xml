@@ -15,7 +15,9 @@
 
   <modules>
     <module>flink</module>
+    <module>flink-iceberg</module>
     <module>iceberg</module>
+    <module>iceberg-kit</module>
     <module>kafka</module>
     <module>spark</module>
     <module>spark-kafka</module>

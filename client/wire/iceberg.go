@@ -1,0 +1,152 @@
+package wire
+
+import (
+	"strings"
+
+	"github.com/tarnlake/tarn/client/credential"
+)
+
+// Actions with which a gateway writes for Iceberg clients. See docs/decisions/0250-iceberg-writes.md.
+var (
+	ActionIcebergCommit    = declareByGrants[IcebergCommit, None]("tarn.iceberg.commit", credential.Writer, once, "apply an Iceberg commit to one or more tables")
+	ActionIcebergStage     = declareByGrants[CreateTable, Ledger]("tarn.iceberg.stage", credential.Writer, retry, "reserve the id of a table that a later commit creates")
+	ActionIcebergNamespace = declareByGrants[ChangeSchema, None]("tarn.iceberg.namespace", credential.Writer, once, "create or drop a schema, or change its properties")
+
+	ActionSchemaProperties = declareByGrants[SchemaName, Properties]("tarn.schema.properties", credential.Reader, retry, "get the properties of a schema")
+)
+
+// IcebergRoot is the prefix of the Iceberg files of all tables in TablesBucket. The table id follows it.
+const IcebergRoot = ".iceberg/"
+
+// UploadsBucket is the hidden bucket with the files that engines have written below IcebergRoot, until their commit.
+const UploadsBucket = "system.uploads"
+
+// IsUploads reports whether a table belongs to UploadsBucket.
+func IsUploads(table string) bool { return BucketParent(table) == BucketTable(UploadsBucket) }
+
+// SplitIcebergKey returns the table id in a key below IcebergRoot, and the rest of the key.
+func SplitIcebergKey(key string) (table, rest string, ok bool) {
+	const maxDigits = 18
+	below, isBelow := strings.CutPrefix(key, IcebergRoot)
+	table, rest, ok = strings.Cut(below, "/")
+	return table, rest, ok && isBelow && table != "" && table[0] != '0' && len(table) <= maxDigits && strings.Trim(table, "0123456789") == ""
+}
+
+// Properties are the Iceberg properties of a table or schema. Tarn stores them for engines. They are shared, and must not be changed.
+type Properties map[string]string
+
+// PropertyChanges sets properties, or removes those with the value nil.
+type PropertyChanges map[string]*string
+
+// With returns the changed properties, or nil if none remains.
+func (p Properties) With(changes PropertyChanges) Properties {
+	next := Properties{}
+	for name, value := range p {
+		if _, isChanged := changes[name]; !isChanged {
+			next[name] = value
+		}
+	}
+	for name, value := range changes {
+		if value != nil {
+			next[name] = *value
+		}
+	}
+	if len(next) == 0 {
+		return nil
+	}
+	return next
+}
+
+// Bytes returns the length of all names and values.
+func (p Properties) Bytes() (n int) {
+	for name, value := range p {
+		n += len(name) + len(value)
+	}
+	return n
+}
+
+// SchemaName names a schema.
+type SchemaName struct {
+	Name string `json:"name"`
+}
+
+// ChangeSchema drops an empty schema, or changes the properties of a schema that it may create first.
+type ChangeSchema struct {
+	Name       string          `json:"name"`
+	Create     bool            `json:"create,omitempty"`
+	Drop       bool            `json:"drop,omitempty"`
+	Properties PropertyChanges `json:"properties,omitempty"`
+}
+
+// IcebergCommit changes tables atomically. After fault.Conflict nothing has changed, and the engine may load the tables and try again.
+type IcebergCommit struct {
+	Tables []IcebergChange `json:"tables"`
+}
+
+// IcebergChange is the part of a commit for one table. Its fields apply in order.
+type IcebergChange struct {
+	Name   string `json:"name"`
+	Table  string `json:"table,omitempty"`  // id that the table must have; with Create, from ActionIcebergStage; "": any
+	Schema int    `json:"schema,omitempty"` // id of the schema that must be current; 0: any
+
+	Create *CreateTable  `json:"create,omitempty"`
+	Alter  []AlterTable  `json:"alter,omitempty"`
+	Write  *IcebergWrite `json:"write,omitempty"`
+}
+
+// IcebergWrite is the difference between a table version and an engine's new snapshot.
+type IcebergWrite struct {
+	Snapshot IcebergSnapshot `json:"snapshot"`
+	Parent   int64           `json:"parent,omitempty"` // the table version
+
+	// IsOrdered makes the write a conflict if another engine has committed a snapshot after Parent.
+	IsOrdered bool `json:"is_ordered,omitempty"`
+
+	// Checkpoint is the position that records the progress of a streaming job; see CheckpointPrefix. Only Name and To are set.
+	Checkpoint *MovePosition `json:"checkpoint,omitempty"`
+
+	Files   []IcebergFile `json:"files,omitempty"`   // uploads
+	Removed []string      `json:"removed,omitempty"` // URLs of data files of Parent
+
+	// Columns has the current names by Iceberg field id, also of nested fields. A dropped column has "".
+	Columns map[int32]string `json:"columns,omitempty"`
+
+	// The URL of a segment's data file is SegmentPrefix, the segment id, and one of SegmentSuffixes.
+	SegmentPrefix   string   `json:"segment_prefix,omitempty"`
+	SegmentSuffixes []string `json:"segment_suffixes,omitempty"`
+}
+
+// CheckpointPrefix begins the names of the positions of streaming jobs. The value is the JSON of the summary properties by which a job
+// finds its last snapshot.
+const CheckpointPrefix = "iceberg/"
+
+// IcebergSnapshot is an engine's name and description for a table version. Its JSON is part of the disk format.
+type IcebergSnapshot struct {
+	ID           int64      `json:"id"`
+	Summary      Properties `json:"summary,omitempty"`       // without counts
+	IsCompaction bool       `json:"is_compaction,omitempty"` // its files are discarded
+}
+
+// The values of IcebergFile.Content, as in the Iceberg Table Spec.
+const (
+	IcebergData = iota
+	IcebergPositionDeletes
+	IcebergEqualityDeletes
+)
+
+// IcebergFile is a live entry of an Iceberg manifest.
+type IcebergFile struct {
+	URL      string `json:"url"`
+	Content  int    `json:"content,omitempty"`
+	Format   string `json:"format"` // in upper case
+	Sequence int64  `json:"sequence,omitempty"`
+	Rows     int64  `json:"rows"`
+	Bytes    int64  `json:"bytes"`
+
+	EqualityIDs []int32 `json:"equality_ids,omitempty"`
+	DataFile    string  `json:"data_file,omitempty"` // URL of the only file to which position deletes apply; "": unknown
+	Offset      int64   `json:"offset,omitempty"`    // of a deletion vector in its Puffin file
+	Length      int64   `json:"length,omitempty"`
+
+	Partition string `json:"-"` // identifies the partition spec and values; "": unpartitioned
+}

@@ -1,0 +1,35 @@
+package catalog
+
+import (
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// maxSummaryBytes limits the summary of an Iceberg snapshot, because each load of the table returns up to 1,000 of them.
+const maxSummaryBytes = 8 << 10
+
+// NewSnapshot makes a commit the snapshot of an Iceberg engine.
+type NewSnapshot struct {
+	wire.IcebergSnapshot
+	After Version `json:"after,omitempty"` // no engine may have committed after this version; 0: no condition
+}
+
+// Check returns fault.Conflict if the snapshot cannot follow a table version.
+func (n *NewSnapshot) Check(t *Snapshot) error {
+	switch {
+	case n == nil:
+	case n.ID == 0 || n.Summary.Bytes() > maxSummaryBytes:
+		return fault.Errorf(fault.InvalidArgument, "snapshot %d has a summary of %d bytes; want a nonzero id and at most %d bytes", n.ID, n.Summary.Bytes(), maxSummaryBytes)
+	case n.After != 0 && t.Commit.LastSnapshot > n.After:
+		return fault.Errorf(fault.Conflict, "write conflict in table %q: branch main has changed, because another engine has committed a snapshot", t.Name)
+	}
+	return nil
+}
+
+// addTo records the snapshot, which may be nil, in its commit.
+func (n *NewSnapshot) addTo(c *Commit) {
+	if n != nil {
+		c.Snapshot = &n.IcebergSnapshot
+		c.LastSnapshot = c.Version
+	}
+}

@@ -1,0 +1,65 @@
+package catalog
+
+import (
+	"cmp"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&AlterSchema{}) }
+
+// maxPropertyBytes limits the properties of a table or schema, because every node keeps them in memory.
+const maxPropertyBytes = 64 << 10
+
+func checkProperties(p wire.Properties) error {
+	const overhead = 32
+	if n := p.Bytes() + overhead*len(p); n > maxPropertyBytes {
+		return fault.Errorf(fault.LimitExceeded, "the properties take %d bytes; the limit is %d", n, maxPropertyBytes)
+	}
+	return nil
+}
+
+// AlterSchema changes the properties of a schema, which then exists even without tables or views.
+type AlterSchema struct {
+	Name       string               `json:"name"`
+	Properties wire.PropertyChanges `json:"properties"`
+}
+
+func (*AlterSchema) kind() kind { return kind{"alter_schema", transactional} }
+
+func (c *AlterSchema) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "schema alter", Object: c.Name, Detail: "properties"}
+}
+
+func (c *AlterSchema) apply(s *State) (Result, error) {
+	e, _ := s.Namespace.schemas.Get(c.Name)
+	e.properties = e.properties.With(c.Properties)
+	if err := cmp.Or(s.checkSchemaVisible(s.caller(), c.Name), s.checkOwnsSchema(c.Name), checkSchemaName(c.Name), checkProperties(e.properties)); err != nil {
+		return Result{}, err
+	}
+	edit(&s.Namespace.schemas).Set(c.Name, e)
+	return Result{}, nil
+}
+
+// SchemaProperties returns the properties of all schemas that have any, by name.
+func (ns *Namespace) SchemaProperties() (all map[string]wire.Properties) {
+	for name, e := range ns.schemas.Scan {
+		if e.properties == nil {
+			continue
+		}
+		if all == nil {
+			all = map[string]wire.Properties{}
+		}
+		all[name] = e.properties
+	}
+	return all
+}
+
+// PropertiesOf returns the properties of a schema, unless it is missing or hidden from a subject.
+func (s *State) PropertiesOf(who rights.Subject, schema string) (wire.Properties, error) {
+	e, _ := s.Namespace.schemas.Get(schema)
+	return e.properties, s.checkSchemaVisible(who, schema)
+}

@@ -1,0 +1,75 @@
+package iceberg
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// Properties with a meaning in Tarn. Engines do not see the first two.
+const (
+	formatProperty  = "format-version"
+	orderProperty   = "tarn.write-order" // the fields of the sort order in JSON, with Tarn's field ids
+	commentProperty = "comment"          // wire.TableOptions.Comment
+)
+
+// defaultProperties keep engines from deleting files, and choose position deletes, which the node can follow through merges.
+var defaultProperties = wire.Properties{
+	"gc.enabled": "false", "write.delete.mode": "merge-on-read", "write.update.mode": "merge-on-read", "write.merge.mode": "merge-on-read",
+}
+
+func (t *Table) properties() wire.Properties {
+	all := maps.Clone(defaultProperties)
+	maps.Copy(all, t.Options.Properties)
+	delete(all, formatProperty)
+	delete(all, orderProperty)
+	if t.Options.Comment != "" {
+		all[commentProperty] = t.Options.Comment
+	}
+	return all
+}
+
+func formatOf(p wire.Properties) int {
+	if p[formatProperty] == "3" {
+		return 3
+	}
+	return 2
+}
+
+// checkProperty rejects a property whose value would make every later commit fail.
+func checkProperty(name, value string) error {
+	switch name {
+	case formatProperty:
+		if value != "2" && value != "3" {
+			return unsupported("format version %.20s; use 2 or 3", value)
+		}
+	case "write.format.default", "write.delete.format.default":
+		if !strings.EqualFold(value, "parquet") {
+			return unsupported("%s = %.20s; use parquet", name, value)
+		}
+	case "write.data.path", "write.metadata.path", "write.folder-storage.path", "write.object-storage.path":
+		return unsupported("%s: files must be in the table's location", name)
+	}
+	return nil
+}
+
+// RootURL returns the URL below which all tables have their locations. It ends with a slash.
+func RootURL(bucket string) string { return "s3://" + bucket + "/" + wire.IcebergRoot }
+
+// CheckLocation rejects the location of a new table or namespace unless an engine has derived it from the catalog's own.
+func CheckLocation(bucket, location string) error {
+	if location != "" && !strings.HasPrefix(location, RootURL(bucket)) {
+		return unsupported("the location %.300s, because it stores all tables on its own disks; omit the location", location)
+	}
+	return nil
+}
+
+func unsupported(format string, args ...any) error {
+	return fault.Errorf(fault.Unsupported, "Tarn does not support "+format, args...)
+}
+
+func invalid(format string, args ...any) error {
+	return fault.Errorf(fault.InvalidArgument, format, args...)
+}

@@ -1,0 +1,101 @@
+package icebergfile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"hash/crc32"
+	"slices"
+	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/twmb/avro"
+	"github.com/twmb/avro/ocf"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// vectorOf frames a 64-bit roaring bitmap as a deletion vector.
+func vectorOf(bitmaps []byte) []byte {
+	vector := append([]byte(VectorMagic), bitmaps...)
+	return slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(len(vector))), vector, binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(vector)))
+}
+
+func bitmapsOf(high byte, rows ...uint32) []byte {
+	return append([]byte{1, 0, 0, 0, 0, 0, 0, 0, high, 0, 0, 0}, must(roaring.BitmapOf(rows...).ToBytes())...)
+}
+
+func TestDeletionVectors(t *testing.T) {
+	blob := vectorOf(bitmapsOf(0, 1, 70_000))
+	if got := must(decodeVector(blob)).ToArray(); !slices.Equal(got, []uint32{1, 70_000}) {
+		t.Errorf("got %v", got)
+	}
+	for i := range blob {
+		flipped := slices.Clone(blob)
+		flipped[i] ^= 1
+		if _, err := decodeVector(flipped); err == nil {
+			t.Errorf("a flipped bit in byte %d is accepted", i)
+		}
+	}
+	if _, err := decodeVector(vectorOf(bitmapsOf(1, 5))); err == nil {
+		t.Error("position 2^32+5 is accepted")
+	}
+}
+
+func FuzzDeletionVector(f *testing.F) {
+	f.Add(bitmapsOf(0, 1, 2, 3, 70_000))
+	f.Fuzz(func(_ *testing.T, bitmaps []byte) {
+		if rows, err := decodeVector(vectorOf(bitmaps)); err == nil {
+			roaring.Or(rows, roaring.BitmapOf(2)).GetCardinality()
+		}
+	})
+}
+
+// manifestOf returns a manifest with an added, an existing and a deleted file.
+func manifestOf() []byte {
+	entry := must(avro.Parse(`{"type": "record", "name": "e", "fields": [{"name": "status", "type": "int"}, {"name": "sequence_number", "type": ["null", "long"]},
+		{"name": "data_file", "type": {"type": "record", "name": "f", "fields": [{"name": "file_path", "type": "string"}]}}]}`))
+	var file bytes.Buffer
+	w := must(ocf.NewWriter(&file, entry))
+	for status, sequence := range []any{int64(3), nil, int64(2)} {
+		must(0, w.Encode(map[string]any{"status": int32(status), "sequence_number": sequence, "data_file": map[string]any{"file_path": "abc"[status:]}}))
+	}
+	must(0, w.Close())
+	return file.Bytes()
+}
+
+func TestManifestHasLiveFilesWithInheritedSequences(t *testing.T) {
+	file := manifestOf()
+	m := Manifest{Bytes: int64(len(file)), sequence: 7}
+	if live := must(ReadManifest(file, m)); len(live) != 2 || live[0].Sequence != 3 || live[1].Sequence != 7 || live[1].URL != "bc" {
+		t.Errorf("got %+v", live)
+	}
+	for n := range file {
+		if _, err := ReadManifest(file[:n], m); err == nil {
+			t.Errorf("the first %d bytes are accepted", n)
+		}
+	}
+}
+
+func FuzzManifest(f *testing.F) {
+	f.Add(manifestOf())
+	f.Fuzz(func(_ *testing.T, file []byte) {
+		_, _ = ReadList(file)
+		_, _ = ReadManifest(file, Manifest{Bytes: int64(len(file))})
+	})
+}
+
+func FuzzType(f *testing.F) {
+	f.Add(`{"type": "map", "key": "decimal(9, 2)", "value": {"type": "struct", "fields": [{"name": "a", "type": {"type": "list", "element": "fixed[3]"}}]}}`)
+	f.Fuzz(func(_ *testing.T, text string) {
+		var field Field
+		if json.Unmarshal([]byte(text), &field.Type) == nil {
+			_, _ = field.Column()
+		}
+	})
+}

@@ -1,0 +1,251 @@
+"""Commits under conflicts, faults, rights and bad files. The client is PyIceberg, with its files or requests changed where a test needs it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import boto3
+import pyarrow as pa
+import pyarrow.parquet as pq
+import pytest
+import requests
+from pyiceberg.catalog.rest import RestCatalog
+from pyiceberg.table import Table
+from pyiceberg.types import LongType, NestedField, StringType, StructType
+
+from harness import Lake, unique, until
+from test_refusals import rejected
+
+pytestmark = pytest.mark.short
+
+
+def ids(*values: int) -> pa.Table:
+    return pa.table({"id": pa.array(values, pa.int64())})
+
+
+def stored(lake: Lake, table: str) -> list[int]:
+    return lake.query(f"SELECT id FROM {table} ORDER BY id")["id"].to_pylist()
+
+
+def load(lake: Lake, name: str, token: str = "", url: str = "") -> Table:
+    token = token or lake.token(unique("writer"), role="writer")
+    return RestCatalog("lake", uri=url or lake.gateway.url, token=token).load_table(f"public.{name}")
+
+
+def new_table(lake: Lake, columns: str = "id BIGINT", *loads: str) -> str:
+    name = unique("committed")
+    for statement in (f"CREATE TABLE {name} ({columns})", *(f"INSERT INTO {name} VALUES {rows}" for rows in loads)):
+        lake.tarn("query", statement)
+    return name
+
+
+def s3_of(lake: Lake, table: Table):
+    keys = [table.io.properties[f"s3.{name}"] for name in ("access-key-id", "secret-access-key", "session-token")]
+    return boto3.Session(*keys, "tarn").client("s3", endpoint_url=lake.gateway.url)
+
+
+def key_of(url: str) -> str:
+    return url.removeprefix("s3://lake/")
+
+
+def request_of(table: Table, write: Callable) -> dict:
+    """Uploads the files of write(transaction), and returns the commit instead of sending it."""
+    transaction = table.transaction()
+    write(transaction)
+    parts = {"updates": transaction._updates, "requirements": transaction._requirements}
+    request = {name: [part.model_dump(mode="json") for part in found] for name, found in parts.items()}
+    return request | {"identifier": {"namespace": ["public"], "name": table.name()[-1]}}
+
+
+def send(table: Table, *changes: dict, url: str = "") -> requests.Response:
+    headers = {"Authorization": f"Bearer {table.catalog.properties['token']}"}
+    return requests.post(f"{url or table.catalog.uri}/v1/transactions/commit", json={"table-changes": changes}, headers=headers)
+
+
+def last_upload(lake: Lake) -> str:
+    return [r["path"] for r in lake.gateway.requests() if r["method"] in ("PUT", "POST") and r["path"].endswith(".parquet")][-1].removeprefix("/lake/")
+
+
+def test_append_ignores_other_commits(lake: Lake) -> None:
+    name = new_table(lake)
+    table = load(lake, name)
+    request = request_of(table, lambda t: t.append(ids(1)))
+    lake.tarn("query", f"INSERT INTO {name} VALUES (2)")
+    load(lake, name).append(ids(3))
+
+    assert send(table, request).status_code == 204
+    assert stored(lake, name) == [1, 2, 3]
+
+
+@pytest.mark.parametrize("other, status, rows", [
+    ("INSERT INTO {} VALUES (5)", 204, [2, 3, 4, 5]), ("DELETE FROM {} WHERE id = 3", 204, [2, 4]),
+    ("DELETE FROM {} WHERE id = 2", 409, [1, 3, 4]), ("UPDATE {} SET id = 7 WHERE id = 2", 409, [1, 3, 4, 7]), ("engine", 409, [1, 2, 3, 4, 9]),
+])
+def test_conflicts_are_by_row(lake: Lake, other: str, status: int, rows: list[int]) -> None:
+    """The engine rewrites the file with the rows 1 and 2."""
+    name = new_table(lake, "id BIGINT", "(1), (2)", "(3), (4)")
+    table = load(lake, name)
+    request = request_of(table, lambda t: t.delete("id = 1"))
+    if other == "engine":
+        load(lake, name).append(ids(9))
+    else:
+        lake.tarn("query", other.format(name))
+
+    assert (send(table, request).status_code, stored(lake, name)) == (status, rows)
+
+
+def test_delete_follows_a_merge(tmp_path: Path) -> None:
+    with Lake(tmp_path, merge=True) as lake:
+        name = new_table(lake, "id BIGINT", "(1), (2)")
+        table = load(lake, name)
+        request = request_of(table, lambda t: t.delete("id = 1"))
+        segment = lake.tarn("segment", "list", name, "--output", "csv").splitlines()[1].partition(",")[0]
+
+        added = []
+        while segment in lake.tarn("segment", "list", name, "--output", "csv"):
+            added.append(10 + len(added))
+            lake.load(name, ids(added[-1]))
+        assert (send(table, request).status_code, stored(lake, name)) == (204, [2, *added])
+
+
+def test_tables_change_together_and_once(lake: Lake) -> None:
+    names = [new_table(lake), new_table(lake, "id BIGINT CHECK (id > 0)")]
+    token = lake.token(unique("writer"), role="writer")
+    first, second = (load(lake, name, token) for name in names)
+    good = [request_of(table, lambda t: t.append(ids(1))) for table in (first, second)]
+
+    refusal = send(first, good[0], request_of(second, lambda t: t.append(ids(-1))))
+    assert refusal.status_code == 400 and "check" in refusal.text
+    assert [stored(lake, name) for name in names] == [[], []]
+
+    for url in (lake.gateway.url, lake.start_gateway(role="write-gateway").url):  # as after a lost answer
+        assert send(first, *good, url=url).status_code == 204
+    assert [stored(lake, name) for name in names] == [[1], [1]]
+    assert load(lake, names[0]).current_snapshot().snapshot_id == good[0]["updates"][0]["snapshot"]["snapshot-id"]
+
+
+def test_commit_deletes_its_uploads(lake: Lake) -> None:
+    table = load(lake, new_table(lake))
+    table.append(ids(1))
+    with rejected("NoSuchKey"):
+        s3_of(lake, table).get_object(Bucket="lake", Key=last_upload(lake))
+
+
+def flipped(file: bytes) -> bytes:
+    return file[:-12] + bytes(byte ^ 0xFF for byte in file[-12:-8]) + file[-8:]
+
+
+def other_field_id(file: bytes) -> bytes:
+    rows = pq.read_table(pa.BufferReader(file))
+    sink = pa.BufferOutputStream()
+    pq.write_table(rows.cast(pa.schema([pa.field("id", pa.int64(), metadata={"PARQUET:field_id": "9"})])), sink, store_schema=False, write_statistics=False, compression="none")
+    other = sink.getvalue().to_pybytes()
+    footer = len(other) - 8 - int.from_bytes(other[-8:-4], "little")
+    return other[:footer] + bytes(len(file) - len(other)) + other[footer:]  # with the size in the manifest
+
+
+@pytest.mark.parametrize("damage, reason", [(lambda file: file[:-1], "bytes, but"), (flipped, "parquet"), (other_field_id, "field id 9"), (None, "does not exist")])
+def test_bad_file_fails_the_commit(lake: Lake, damage: Callable[[bytes], bytes] | None, reason: str) -> None:
+    name = new_table(lake)
+    table = load(lake, name)
+    request = request_of(table, lambda t: t.append(ids(1, 2, 3)))
+    s3, file = s3_of(lake, table), {"Bucket": "lake", "Key": last_upload(lake)}
+    if damage:
+        s3.put_object(**file, Body=damage(s3.get_object(**file)["Body"].read()))
+    else:
+        s3.delete_object(**file)
+
+    answer = send(table, request)
+    assert answer.status_code == 400 and file["Key"] in answer.text and reason in answer.text, answer.text
+    assert stored(lake, name) == []
+
+
+def test_constraints_holds_and_feeds_apply(lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT PRIMARY KEY, n TINYINT", "(1, 1)")
+    lake.tarn("query", f"ALTER TABLE {name} SET (changes = '1 day')")
+    table = load(lake, name)
+    rows = lambda key, n: pa.Table.from_pylist([{"id": key, "n": n}], table.schema().as_arrow())
+
+    with rejected("duplicate primary key"):
+        table.append(rows(1, 2))
+    with rejected("1000"):
+        table.append(rows(2, 1000))
+    table.append(rows(2, 2))
+    until(lambda: lake.query(f'SELECT id FROM "{name}$changes"')["id"].to_pylist() == [2], "the change")
+
+    lake.tarn("hold", "set", unique("case"), "--table", name)
+    with rejected("hold"):
+        table.delete("id = 1")
+    assert stored(lake, name) == [1, 2]
+
+
+def test_vended_credentials_write_only_uploads(lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT", "(1)")
+    table, other = load(lake, name), load(lake, new_table(lake))
+    s3, own = s3_of(lake, table), key_of(table.location()) + "/data/mine.parquet"
+    s3.put_object(Bucket="lake", Key=own, Body=b"secret")
+
+    for key in (key_of(other.location()) + "/data/x.parquet", key_of(next(iter(table.scan().plan_files())).file.file_path), key_of(table.metadata_location), "t/x"):
+        with rejected("AccessDenied"):
+            s3.put_object(Bucket="lake", Key=key, Body=b"")
+        with rejected("AccessDenied"):
+            s3.delete_object(Bucket="lake", Key=key)
+    with rejected("NoSuchKey"):
+        s3_of(lake, load(lake, name)).get_object(Bucket="lake", Key=own)  # another user
+    with rejected("needs the role writer"):
+        s3_of(lake, load(lake, name, lake.reader)).put_object(Bucket="lake", Key=own, Body=b"")
+    with rejected("read-only"):
+        load(lake, name, url=lake.start_gateway().url).append(ids(2))
+
+
+def test_restricted_user_can_only_append(lake: Lake) -> None:
+    name, user = new_table(lake, "id BIGINT", "(1), (2), (100)"), unique("ana")
+    for statement in (f"CREATE USER {user}", f"GRANT SELECT, INSERT, UPDATE, DELETE ON {name} TO {user}",
+                      f"CREATE POLICY small ON {name} TO {user} USING (id < 10) WITH CHECK (id < 10)"):
+        lake.tarn("query", statement)
+    table = load(lake, name, lake.token(user, role=user))
+
+    table.append(ids(3))
+    with rejected("policy"):
+        table.append(ids(50))
+    for change in (lambda: table.delete("id = 1"), lambda: table.overwrite(ids(4))):
+        with rejected("policy or mask"):
+            change()
+    with rejected("owner"):
+        table.catalog.drop_table(table.name())
+    assert stored(lake, name) == [1, 2, 3, 100]
+
+
+def test_columns_properties_and_rollback(lake: Lake) -> None:
+    name = new_table(lake, "id INT, old TEXT, s STRUCT(a SMALLINT)")
+    lake.load(name, pa.Table.from_pylist([{"id": 1, "old": "x", "s": {"a": 2}}], lake.schema(name)))
+    table = load(lake, name)
+    with table.transaction() as transaction:
+        with transaction.update_schema() as update:
+            update.update_column("id", LongType(), doc="the key").rename_column("old", "new name").add_column(("s", "b"), StringType())
+            update.add_column("deep", StructType(NestedField(1, "in", StructType(NestedField(2, "x", LongType()))), NestedField(3, "y", LongType())))
+        transaction.set_properties({"owner": "ana", "comment": "hello"})
+        row = {"id": 2**40, "new name": "y", "s": {"a": 3, "b": "z"}, "deep": {"in": {"x": 4}, "y": 5}}
+        transaction.append(pa.Table.from_pylist([row], transaction.table_metadata.schema().as_arrow()))
+
+    want = [{"id": 1, "new name": "x", "s": {"a": 2, "b": None}, "deep": None}, row]
+    assert lake.query(f"SELECT * FROM {name} ORDER BY id").to_pylist() == want == table.scan().to_arrow().sort_by("id").to_pylist()
+    assert lake.schema(name).field("s").type.field("a").type == pa.int16()
+    assert {"owner": "ana", "comment": "hello"}.items() <= load(lake, name).properties.items()
+
+    before = table.current_snapshot().snapshot_id
+    table.delete("id = 1")
+    table.manage_snapshots().rollback_to_snapshot(before).commit()
+    assert stored(lake, name) == [1, 2**40]
+
+
+def test_ingest_reads_another_catalog(lake: Lake) -> None:
+    for columns in ("", ", t TIMESTAMP_NS"):  # position deletes, and deletion vectors
+        source, copy = new_table(lake, "id BIGINT, a TEXT, b TEXT" + columns), unique("copy")
+        for statement in ("INSERT INTO {} (id, a, b) VALUES (1, 'a', 'b'), (2, 'c', 'd'), (3, 'e', 'f')", "DELETE FROM {} WHERE id = 2", "ALTER TABLE {} DROP COLUMN a",
+                          "ALTER TABLE {} RENAME COLUMN b TO a", "ALTER TABLE {} ADD COLUMN b INT", "INSERT INTO {} (id, a, b) VALUES (4, 'g', 5)"):
+            lake.tarn("query", statement.format(source))
+
+        lake.tarn("ingest", copy, f"public.{source}", "--create", "--iceberg-catalog", lake.gateway.url, "--iceberg-property", f"credential=x:{lake.reader}")
+        assert lake.query(f"SELECT * FROM {copy} ORDER BY id").to_pylist() == lake.query(f"SELECT * FROM {source} ORDER BY id").to_pylist()
