@@ -206,7 +206,7 @@ func (c call) theTable() (*iceberg.Table, error) {
 func (c call) tableName() string { return wire.JoinName(c.namespace, c.table) }
 
 func (c call) noSuchTable(cause error) error {
-	return &catalogError{http.StatusNotFound, "NoSuchTableException", fmt.Sprintf("Table does not exist: %.300s.%.300s; %s", c.namespace, c.table, fault.FromError(cause).Message)}
+	return &catalogError{http.StatusNotFound, "NoSuchTableException", fmt.Sprintf("Table does not exist: %.300s.%.300s (%s)", c.namespace, c.table, fault.FromError(cause).Message)}
 }
 
 func (c call) tableExists() (object, error) {

@@ -1,12 +1,14 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
@@ -15,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/iceberg"
 	"github.com/tarnlake/tarn/gateway/s3"
 	"github.com/tarnlake/tarn/internal/files/icebergfile"
+	"github.com/tarnlake/tarn/internal/seeded"
 )
 
 // Limits on the memory of writes.
@@ -143,7 +146,7 @@ func (c call) updateTable() (object, error) {
 	switch {
 	case err != nil:
 	case change.RollbackTo != 0:
-		_, err = write(c, wire.ActionRollback, wire.RollbackTable{Name: change.Name, To: expr.At{Table: change.Table, Version: change.RollbackTo}})
+		_, err = write(c, wire.ActionRollback, wire.RollbackTable{Name: change.Name, To: expr.At{Table: change.Table, Version: change.RollbackTo}, IfVersion: change.Newest})
 	case change.Create != nil:
 		_, err = write(c, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: []wire.IcebergChange{change.IcebergChange}})
 		if fault.IsCode(err, fault.TableExists) {
@@ -169,15 +172,20 @@ func (c call) commitTransaction() (object, error) {
 		return nil, err
 	}
 	var changes []wire.IcebergChange
+	var refusal error
 	for _, one := range req.Changes {
 		change, err := c.on(one.Identifier).plan(one.CommitRequest)
+		if change.IsRepeated { // then the requirements of other tables no longer hold
+			return nil, nil
+		}
 		if change.RollbackTo != 0 {
 			err = fault.Errorf(fault.Unsupported, "a rollback to an older snapshot cannot be part of a transaction")
 		}
-		if err != nil {
-			return nil, writeError(err)
-		}
+		refusal = cmp.Or(refusal, err)
 		changes = append(changes, change.IcebergChange)
+	}
+	if refusal != nil {
+		return nil, writeError(refusal)
 	}
 	_, err := write(c, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: changes})
 	return nil, writeError(err)
@@ -185,22 +193,30 @@ func (c call) commitTransaction() (object, error) {
 
 // plan translates the commit of one table.
 func (c call) plan(req iceberg.CommitRequest) (iceberg.Change, error) {
-	if err := c.planning.Acquire(c.Context(), 1); err != nil {
-		return iceberg.Change{}, err
-	}
-	defer c.planning.Release(1)
+	slot := &c.planning[seeded.String(c.user.Name)%maxPlanning]
+	slot.Lock()
+	defer slot.Unlock()
 
+	files := &commitFiles{call: c}
+	change, err := c.translate(req, files.read)
+	if change.Write != nil {
+		change.Write.Began = files.oldest
+	}
+	return change, err
+}
+
+func (c call) translate(req iceberg.CommitRequest, read iceberg.ReadFile) (iceberg.Change, error) {
 	if req.Creates() {
 		if err := c.checkNewName(); err != nil {
 			return iceberg.Change{}, err
 		}
-		return req.Create(Bucket, c.tableName(), c.readFile)
+		return req.Create(Bucket, c.tableName(), read)
 	}
 	t, err := c.theTable()
 	if err != nil {
 		return iceberg.Change{}, err
 	}
-	return t.Change(req, c.readFile)
+	return t.Change(req, read)
 }
 
 func (c call) commit(change wire.IcebergChange) error {
@@ -218,8 +234,14 @@ func (c call) tableError(err error) error {
 	return writeError(err)
 }
 
-// readFile returns a manifest or manifest list: a file of Tarn, or an upload of the user.
-func (c call) readFile(url string) ([]byte, error) {
+// commitFiles reads the manifests of one commit.
+type commitFiles struct {
+	call
+	oldest time.Time // of the uploads
+}
+
+// read returns a manifest or manifest list: a file of Tarn, or an upload of the user.
+func (c *commitFiles) read(url string) ([]byte, error) {
 	key, isInLake := strings.CutPrefix(url, "s3://"+Bucket+"/")
 	table, _, isInTable := wire.SplitIcebergKey(key)
 	switch {
@@ -241,7 +263,7 @@ func (c call) readFile(url string) ([]byte, error) {
 	return o.BytesAt(c.Context(), 0, int(o.Size))
 }
 
-func (c call) readUpload(url, key string) ([]byte, error) {
+func (c *commitFiles) readUpload(url, key string) ([]byte, error) {
 	r, err := c.lake.OpenObject(client.For(c.Context(), c.user), Bucket, wire.ObjectVersion{Key: key})
 	if err == nil {
 		defer r.Close()
@@ -253,6 +275,9 @@ func (c call) readUpload(url, key string) ([]byte, error) {
 		return nil, err
 	case r.Object.Size > icebergfile.MaxManifestBytes:
 		return nil, fault.Errorf(fault.BadInput, "%.500s: a manifest may have at most %d MiB", url, icebergfile.MaxManifestBytes>>20)
+	}
+	if c.oldest.IsZero() || r.Object.Modified.Before(c.oldest) {
+		c.oldest = r.Object.Modified
 	}
 	file := make([]byte, r.Object.Size)
 	_, err = io.ReadFull(io.NewSectionReader(r, 0, r.Object.Size), file)

@@ -35,7 +35,6 @@ import (
 	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
-	"golang.org/x/sync/semaphore"
 )
 
 // Bucket is the name of the bucket with the files of tables.
@@ -76,8 +75,8 @@ type Gateway struct {
 	summaries *memo[iceberg.Summary]
 	pieces    *part.Cache
 	leases    leases
-	planning  *semaphore.Weighted // of commits whose manifests are being read
-	log       *slog.Logger        // of requests; nil: none
+	planning  [maxPlanning]sync.Mutex // held while the manifests of a commit are read; chosen by user
+	log       *slog.Logger            // of requests; nil: none
 
 	port     *share.Port
 	requests *share.Pool
@@ -134,7 +133,6 @@ func newGateway(lake *client.Client, cluster wire.Hello, cfg Config) *Gateway {
 		bodies:    newMemo(cfg.now, 4*unit, func(b body) int64 { return int64(len(b.bytes)) }),
 		summaries: newMemo(cfg.now, unit, constant[iceberg.Summary](300)),
 		pieces:    part.NewServerCache(48 * unit),
-		planning:  semaphore.NewWeighted(maxPlanning),
 	}
 	g.server = &http.Server{
 		Handler: g, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 32 << 10,

@@ -43,9 +43,12 @@ func (c call) createNamespace() (object, error) {
 		return nil, err
 	}
 	if len(req.Namespace) != 1 {
-		return nil, fault.Errorf(fault.Unsupported, "namespace %.300q has %d levels, but a schema of Tarn has one", strings.Join(req.Namespace, "."), len(req.Namespace))
+		return nil, fault.Errorf(fault.Unsupported, "namespace %.300q: Tarn supports only single-level namespaces", strings.Join(req.Namespace, "."))
 	}
 	c.namespace = req.Namespace[0]
+	if wire.IsSystemSchema(c.namespace) {
+		return nil, fault.Errorf(fault.InvalidArgument, "the namespace name %.80q is reserved", c.namespace)
+	}
 	if err := c.changeSchema(wire.ChangeSchema{Create: true, Properties: req.Properties}); err != nil {
 		return nil, err
 	}
@@ -102,7 +105,7 @@ func (c call) changeSchema(req wire.ChangeSchema) error {
 	case fault.IsCode(err, fault.TableNotFound):
 		return noSuchNamespace(c.namespace)
 	case fault.IsCode(err, fault.Conflict) && req.Drop:
-		return &catalogError{http.StatusConflict, "NamespaceNotEmptyException", "Namespace " + c.namespace + " is not empty: " + fault.FromError(err).Message}
+		return &catalogError{http.StatusConflict, "NamespaceNotEmptyException", "Namespace " + c.namespace + " is not empty"}
 	default:
 		return writeError(err)
 	}

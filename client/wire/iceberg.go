@@ -1,7 +1,9 @@
 package wire
 
 import (
+	"fmt"
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/client/credential"
 )
@@ -99,8 +101,10 @@ type IcebergWrite struct {
 	Snapshot IcebergSnapshot `json:"snapshot"`
 	Parent   int64           `json:"parent,omitempty"` // the table version
 
-	// IsOrdered makes the write a conflict if another engine has committed a snapshot after Parent.
-	IsOrdered bool `json:"is_ordered,omitempty"`
+	// IsOrdered makes the write a conflict if another engine has committed a snapshot after Parent. Without a Checkpoint, so do rows
+	// that were added after Parent and before its first upload, because the engine should have seen them.
+	IsOrdered bool      `json:"is_ordered,omitempty"`
+	Began     time.Time `json:"began,omitzero"` // time of the oldest uploaded manifest
 
 	// Checkpoint is the position that records the progress of a streaming job; see CheckpointPrefix. Only Name and To are set.
 	Checkpoint *MovePosition `json:"checkpoint,omitempty"`
@@ -117,14 +121,33 @@ type IcebergWrite struct {
 }
 
 // CheckpointPrefix begins the names of the positions of streaming jobs. The value is the JSON of the summary properties by which a job
-// finds its last snapshot.
+// finds its last snapshot, and CheckpointUser.
 const CheckpointPrefix = "iceberg/"
+
+// CheckpointUser is the property of a checkpoint with the user of its job.
+const CheckpointUser = "tarn.user"
 
 // IcebergSnapshot is an engine's name and description for a table version. Its JSON is part of the disk format.
 type IcebergSnapshot struct {
 	ID           int64      `json:"id"`
 	Summary      Properties `json:"summary,omitempty"`       // without counts
 	IsCompaction bool       `json:"is_compaction,omitempty"` // its files are discarded
+}
+
+// WithoutSummary returns a copy of the snapshot without its summary, or nil for nil.
+func (s *IcebergSnapshot) WithoutSummary() *IcebergSnapshot {
+	if s == nil {
+		return nil
+	}
+	return &IcebergSnapshot{ID: s.ID, IsCompaction: s.IsCompaction}
+}
+
+// String describes the snapshot in a table's history.
+func (s *IcebergSnapshot) String() string {
+	if s.IsCompaction {
+		return fmt.Sprintf("Iceberg snapshot %d, a discarded compaction", s.ID)
+	}
+	return fmt.Sprint("Iceberg snapshot ", s.ID)
 }
 
 // The values of IcebergFile.Content, as in the Iceberg Table Spec.

@@ -231,7 +231,7 @@ func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wir
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	return s.commit(ctx, &catalog.RollbackTable{Name: req.Name, To: before.Version})
+	return s.commit(ctx, &catalog.RollbackTable{Name: req.Name, To: before.Version, IfVersion: catalog.Version(req.IfVersion)})
 }
 
 // cloneTable creates a zero-copy clone of a table.

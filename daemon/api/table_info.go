@@ -158,6 +158,9 @@ func historyOf(view *catalog.State, t *catalog.Snapshot) (wire.History, error) {
 			Rows: c.Rows, Deleted: c.Deleted, Bytes: c.Bytes, Segments: c.Segments, TotalRows: c.TotalRows, SchemaID: c.SchemaID, Key: unscoped(c.Key), By: c.By,
 			Snapshot: c.Snapshot, Validity: validity[i],
 		}
+		if c.Snapshot != nil {
+			h.Commits[i].Detail = c.Snapshot.String()
+		}
 	}
 
 	return h, nil

@@ -117,8 +117,8 @@ func TestHeldRowsStay(t *testing.T) {
 		"a merge that loses a segment":     {h.commit(OperationMerge, []uint32{5, 7}, 23), []string{table, partition}},
 		"a merge into another partition":   {h.commit(OperationMerge, []uint32{5}, 22), []string{partition}},
 		"a transaction with a drop":        {Command{Change: &Transaction{Changes: []Command{h.commit("append", nil, 23), dropTable("s.t")}}}, []string{table, partition, version}},
-		"rollback to fewer held rows":      {Command{Change: &RollbackTable{"s.t", 2}}, []string{table, partition}},
-		"rollback to before the hold":      {Command{Change: &RollbackTable{"s.t", 3}}, []string{table, partition}},
+		"rollback to fewer held rows":      {Command{Change: &RollbackTable{Name: "s.t", To: 2}}, []string{table, partition}},
+		"rollback to before the hold":      {Command{Change: &RollbackTable{Name: "s.t", To: 3}}, []string{table, partition}},
 		"archive":                          {h.archive(5, 23), []string{table, partition}},
 		"append":                           {h.commit("append", nil, 23), nil},
 		"merge":                            {h.commit(OperationMerge, []uint32{5, 7}, 23, 25), nil},
@@ -161,12 +161,12 @@ func TestRollbackOfOtherRows(t *testing.T) {
 	h.must(h.commit("append", nil, 12)) // version 5, which comes back
 	h.must(h.commit("append", nil, 14))
 	h.must(h.commit(OperationMerge, []uint32{5, 7}, 23, 25))
-	back := h.must(Command{Change: &RollbackTable{"s.t", 5}}).Table
+	back := h.must(Command{Change: &RollbackTable{Name: "s.t", To: 5}}).Table
 	if back.Commit.TotalRows != 50 {
 		t.Errorf("the table has %d rows; want 50", back.Commit.TotalRows)
 	}
 	h.must(h.commit("append", nil, 27))
-	h.refuse(Command{Change: &RollbackTable{"s.t", 5}}, fault.Held)
+	h.refuse(Command{Change: &RollbackTable{Name: "s.t", To: 5}}, fault.Held)
 }
 
 // TestHeldVersion: a held version outlives retention, with its segments and deleted rows. After the release all of it goes,

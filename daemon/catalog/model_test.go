@@ -407,7 +407,7 @@ func (m *machine) Rollback(t *rapid.T) {
 	name, table := m.anyTable(t)
 	to := rapid.IntRange(1, len(table.versions)).Draw(t, "to")
 	before := table.versions[to-1]
-	r := m.apply(Command{Change: &RollbackTable{name, Version(to)}})
+	r := m.apply(Command{Change: &RollbackTable{Name: name, To: Version(to)}})
 	if before.gone {
 		if outcomeOf(r) != "rejected" {
 			t.Fatalf("rollback to version %d, which is gone: %+v", to, r)

@@ -7,14 +7,16 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 )
 
 func init() { register(&RollbackTable{}) }
 
 // RollbackTable rolls a table's rows back to an earlier version, by adding a new version. Columns and options are unchanged.
 type RollbackTable struct {
-	Name string  `json:"name"`
-	To   Version `json:"to"`
+	Name      string  `json:"name"`
+	To        Version `json:"to"`
+	IfVersion Version `json:"if_version,omitempty"` // see wire.RollbackTable
 }
 
 func (*RollbackTable) kind() kind { return kind{"rollback_table", 0} }
@@ -38,6 +40,9 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	old, err := s.tableNamed(c.Name)
 	if err != nil {
 		return Result{}, err
+	}
+	if c.IfVersion != 0 && c.IfVersion != old.newest.Version {
+		return Result{}, fault.Errorf(fault.Conflict, "table %q was changed concurrently, so it was not rolled back", c.Name)
 	}
 
 	if err := cmp.Or(old.newest.CheckNotTopic("a rollback"), old.newest.CheckNotBucket("a rollback"), old.checkRollbackPositions(before)); err != nil {

@@ -69,7 +69,7 @@ func (s *Service) isCommitted(ctx context.Context, req wire.IcebergCommit) (bool
 	}
 	c := req.Tables[i]
 	t, err := access.Resolve(ctx, view, c.Name, expr.At{Table: c.Table}, access.Describe)
-	if err != nil {
+	if err != nil || c.Create != nil && t.Name != c.Name {
 		return false, nil // the commit creates the table, or reports the error
 	}
 

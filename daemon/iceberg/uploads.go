@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -94,7 +95,7 @@ func (s *Service) createBucket(ctx context.Context) error {
 	if _, err := view.Table(name); err == nil {
 		return nil
 	}
-	options := wire.TableOptions{Bucket: &wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{ExpireDays: uploadDays}}}}
+	options := wire.TableOptions{RetainFor: time.Minute, Bucket: &wire.BucketOptions{Lifecycle: []wire.LifecycleRule{{ExpireDays: uploadDays}}}}
 	create := &catalog.CreateTable{CreateTable: wire.CreateTable{Name: name, IfNotExists: true, Options: options}}
 	_, err := s.Engine.Catalog.Change(audit.WithCallers(inUploads(ctx), nil), catalog.Command{Change: create})
 	return err
@@ -115,7 +116,8 @@ func (s *Service) checkStaged(ctx context.Context, table string) error {
 		defer o.Close()
 	}
 	if fault.IsCode(err, fault.TableNotFound) || err == nil && o.Refusal != "" {
-		return fault.Errorf(fault.PermissionDenied, "the table with the id %s does not exist, or you have neither a privilege on it nor staged it in the last %d days", table, uploadDays)
+		return fault.Errorf(fault.PermissionDenied, "table id %s does not exist, or you have no privilege on it", table).
+			WithHint("a staged table must be committed within %d days", uploadDays)
 	}
 	return err
 }

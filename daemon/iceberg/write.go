@@ -5,12 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/write/ingest"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/icebergfile"
 	"github.com/tarnlake/tarn/internal/files/source"
 	"github.com/zeebo/xxh3"
@@ -53,6 +50,11 @@ func (s *Service) write(ctx context.Context, c wire.IcebergChange) error {
 	}
 
 	w := &write{Service: s, IcebergWrite: c.Write, ctx: ctx, table: t}
+	if w.IsOrdered && w.Checkpoint == nil && w.Parent != 0 {
+		if err := w.checkUnseenRows(); err != nil {
+			return err
+		}
+	}
 	if !w.Snapshot.IsCompaction && len(w.Files)+len(w.Removed) > 0 {
 		if err := w.changeRows(); err != nil {
 			return err
@@ -93,7 +95,11 @@ func (w *write) changeRows() error {
 		for n < len(files) && files[n].Content == files[0].Content {
 			n++
 		}
-		err = w.load(files[:n])
+		if files[0].Content == wire.IcebergData {
+			err = w.load(files[:n])
+		} else {
+			err = w.deleteKeys(files[:n])
+		}
 		files = files[n:]
 	}
 	return uploads.Explain(err)
@@ -111,71 +117,27 @@ func (w *write) readPositions() (others []wire.IcebergFile, _ error) {
 	return others, nil
 }
 
-// load applies data files, or equality deletes.
+func (w *write) columns() icebergfile.Columns {
+	return icebergfile.Columns{Want: w.table.Schema, Names: w.Columns}
+}
+
+// load adds the rows of data files, without their deleted positions.
 func (w *write) load(files []wire.IcebergFile) error {
-	put := wire.Put{Table: w.table.Name, Mode: wire.ModeLoad}
-	if files[0].Content == wire.IcebergEqualityDeletes {
-		put.Mode = wire.ModeDelete
-	}
-	if put.Mode == wire.ModeDelete && len(w.table.Options.PrimaryKey) == 0 {
-		return w.errNotKey(files[0])
-	}
-	load, _, err := w.Engine.Ingester().NewChange(w.ctx, put)
+	load, _, err := w.Engine.Ingester().NewLoad(w.ctx, w.table.Name, "")
 	if err != nil {
 		return err
 	}
 	for _, f := range files {
-		if err := w.loadFile(load, f); err != nil {
-			load.Abort()
-			return err
+		for batch, err := range w.reader.Rows(w.ctx, f, w.columns(), w.positions.ByFile[f.URL]) {
+			if err == nil {
+				err = load.Write(w.ctx, batch, 0)
+			}
+			if err != nil {
+				load.Abort()
+				return err
+			}
 		}
 	}
 	_, err = load.Commit()
 	return err
-}
-
-func (w *write) loadFile(load *ingest.Load, f wire.IcebergFile) error {
-	columns := icebergfile.Columns{Want: w.table.Schema, Names: w.Columns}
-	if f.Content == wire.IcebergEqualityDeletes {
-		keys, ok := columns.Only(f.EqualityIDs)
-		if !ok || !slices.Equal(slices.Sorted(slices.Values(keys.Want.Names())), slices.Sorted(slices.Values(w.table.Options.PrimaryKey))) {
-			return w.errNotKey(f)
-		}
-		columns = keys
-	}
-	for batch, err := range w.reader.Rows(w.ctx, f, columns, w.positions.ByFile[f.URL]) {
-		if err == nil {
-			err = load.Write(w.ctx, batch, 0)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (w *write) errNotKey(f wire.IcebergFile) error {
-	return fault.Errorf(fault.Unsupported, "%s: equality deletes must compare exactly the primary key of table %q", f.URL, w.table.Name).
-		WithHint("ALTER TABLE %s ADD PRIMARY KEY (…), and use its columns as the equality fields", w.table.Name)
-}
-
-// maxCheckpoints limits the streaming jobs that a table remembers. A Flink job gets a new id with each start from a savepoint.
-const maxCheckpoints = 100
-
-// checkpointMoves records the progress of a streaming job, and forgets the job that has been idle longest if there are too many.
-func (w *write) checkpointMoves() (moves []catalog.MovePosition, _ error) {
-	c := w.Checkpoint
-	if c == nil {
-		return nil, nil
-	}
-	if !strings.HasPrefix(c.Name, wire.CheckpointPrefix) || c.To == "" {
-		return nil, fault.Errorf(fault.InvalidArgument, "position %.80q is not a checkpoint of a streaming job", c.Name)
-	}
-	tables := &w.Engine.Catalog.ViewIn(w.ctx).TableStore
-	from := tables.Position(w.table.ID, c.Name).Value
-	if all := tables.PositionsWith(w.table.ID, wire.CheckpointPrefix); from == "" && len(all) >= maxCheckpoints {
-		oldest := slices.MinFunc(all, func(a, b wire.Position) int { return a.Moved.Compare(b.Moved) })
-		moves = append(moves, catalog.MovePosition{Name: oldest.Name, From: oldest.Value})
-	}
-	return append(moves, catalog.MovePosition{Name: c.Name, From: from, To: c.To}), nil
 }

@@ -43,6 +43,8 @@ type ReadFile func(url string) ([]byte, error)
 type Change struct {
 	wire.IcebergChange
 	RollbackTo int64 // a version; if it is set, the commit has no other change
+	IsRepeated bool  // the table already has the commit's snapshot
+	Newest     int64 // the table version that the requirements were checked against
 }
 
 // IsEmpty reports whether the commit changes nothing.
@@ -203,7 +205,9 @@ func (r CommitRequest) Create(bucket, name string, read ReadFile) (c Change, _ e
 func (t *Table) Change(r CommitRequest, read ReadFile) (c Change, _ error) {
 	c.IcebergChange = wire.IcebergChange{Name: t.Name, Table: t.Table}
 	o, err := r.outcome(t)
-	if err != nil || o.isCommitted() {
+	c.Newest = t.Newest()
+	c.IsRepeated = err == nil && o.isCommitted()
+	if err != nil || c.IsRepeated {
 		return c, err
 	}
 	if err := r.check(t, o.main != 0 && o.snapshots == nil); err != nil {

@@ -87,7 +87,7 @@ func (r CreateRequest) Definition(bucket, name string) (c wire.CreateTable, err 
 
 func newColumn(f icebergfile.Field) (schema.Field, error) {
 	if f.InitialDefault != nil || f.WriteDefault != nil {
-		return schema.Field{}, unsupported("the Iceberg default value of column %q; use Tarn's ALTER TABLE … SET DEFAULT", f.Name)
+		return schema.Field{}, unsupported("default values through Iceberg, as for column %q", f.Name)
 	}
 	return f.Column()
 }

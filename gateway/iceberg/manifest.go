@@ -143,7 +143,7 @@ func (t *Table) writeEntry(a *avro, g group, f File, d Details, partition avro) 
 	*a = append(*a, partition...)
 	a.long(f.records())
 	a.long(d.Size)
-	a.nulls(1)
+	a.someArray(items{}) // column sizes; PyIceberg cannot inspect null
 	m := t.metricsOf(f, d)
 	for _, byField := range []items{m.values, m.nulls, m.nans, m.lower, m.upper} {
 		a.someArray(byField)
@@ -202,8 +202,13 @@ func (t *Table) ManifestList(version int64, manifests []ManifestRef, summaries [
 		return nil, err
 	}
 	list := items{n: int64(len(manifests))}
+	rowID := int64(0)
 	for i, m := range manifests {
 		t.writeListed(&list.avro, s, m, summaries[i])
+		if s.Format == 3 && list.present(m.kind == Data) { // without row ids, DuckDB's MERGE matches no row
+			list.long(rowID)
+			rowID += m.rows
+		}
 	}
 	header := map[string]string{
 		"snapshot-id": fmt.Sprint(t.SnapshotID(version)), "parent-snapshot-id": fmt.Sprint(version - 1), "sequence-number": fmt.Sprint(version), "format-version": fmt.Sprint(s.Format),
@@ -231,7 +236,7 @@ func listSchema(format int) object {
 	return record("manifest_file", fields...)
 }
 
-// writeListed writes a manifest's entry in the manifest list as an Avro record; see listSchema.
+// writeListed writes a manifest's entry in the manifest list as an Avro record, without first_row_id; see listSchema.
 func (t *Table) writeListed(a *avro, s *Schema, m ManifestRef, sum Summary) {
 	made := cmp.Or(m.addedBy, m.newest+1) // the first version that may have the manifest
 
@@ -262,5 +267,5 @@ func (t *Table) writeListed(a *avro, s *Schema, m ManifestRef, sum Summary) {
 		}
 	}
 	a.someArray(ranges)
-	a.nulls(s.Format - 1)
+	a.nulls(1)
 }

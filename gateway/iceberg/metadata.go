@@ -61,10 +61,13 @@ func (t *Table) definition(s *Schema) object {
 		"default-sort-order-id": order.ID, "sort-orders": []sortOrder{order}, "properties": t.properties(), "metadata-log": []object{},
 	}
 	if s.Format == 3 {
-		metadata["next-row-id"] = 0 // rows have no ids, as in a table that was upgraded to format 3
+		metadata["next-row-id"] = maxRowID // rows are numbered anew in each snapshot
 	}
 	return metadata
 }
+
+// maxRowID is above the row ids of any snapshot.
+const maxRowID int64 = 1 << 52
 
 func (t *Table) uuid() string { return nameUUID([]byte(t.Cluster + "/" + t.Table)) }
 

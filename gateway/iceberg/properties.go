@@ -15,9 +15,10 @@ const (
 	commentProperty = "comment"          // wire.TableOptions.Comment
 )
 
-// defaultProperties keep engines from deleting files, and choose position deletes, which the node can follow through merges.
+// defaultProperties choose position deletes, which the node can follow through merges. With the granularity "file", Spark would replace
+// older delete files, and fail if a merge has removed them.
 var defaultProperties = wire.Properties{
-	"gc.enabled": "false", "write.delete.mode": "merge-on-read", "write.update.mode": "merge-on-read", "write.merge.mode": "merge-on-read",
+	"write.delete.mode": "merge-on-read", "write.update.mode": "merge-on-read", "write.merge.mode": "merge-on-read", "write.delete.granularity": "partition",
 }
 
 func (t *Table) properties() wire.Properties {

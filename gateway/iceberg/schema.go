@@ -11,7 +11,7 @@ import (
 )
 
 // Iceberg finds everything by field id, also within nested columns. The catalog of Tarn keeps all schemas that a table ever
-// had, so the ids follow from going through them in order:
+// had, so the ids follow from going through them in order. As in Iceberg's own library, new siblings get their ids before their children:
 //
 //	schema 1  a int32, s struct<x int32>             a 1, s 2, x 3
 //	schema 2  a int64, s struct<x int32, y string>   y 4; Iceberg reads an int as a long
@@ -66,45 +66,51 @@ func (s *Schema) next(stored *schema.Schema) *Schema {
 		older[f.ID] = i
 	}
 
-	for _, f := range stored.Fields {
+	olds := make([]*field, len(stored.Fields))
+	var files []arrow.Field
+	for at, f := range stored.Fields {
 		c := column{since: next.ID, required: !f.Nullable && s.ID == 0}
-		var old *field
 		if i, was := older[f.ID]; was {
 			c.required = s.columns[i].required && !f.Nullable // a column that gets a primary key may have nulls in deleted rows
 			if evolves(s.Stored.Fields[i].Type, f.Type) {
-				old = &s.columns[i].field
+				olds[at] = &s.columns[i].field
 				c.since = s.columns[i].since
 			}
 		}
 		f.Type = FileType(f.Type)
 		f.Nullable = !c.required
-		c.field = next.number(f.Name, f.Type, old)
+		files = append(files, arrow.Field{Name: f.Name, Type: f.Type})
 		next.columns = append(next.columns, c)
 		next.File.Fields = append(next.File.Fields, f)
+	}
+	for i, f := range next.number(files, olds) {
+		next.columns[i].field = f
 	}
 	return next
 }
 
-// number assigns Iceberg field ids to a field and its nested fields. It reuses the ids of old, the field's previous version, if
-// not nil.
-func (s *Schema) number(name string, t arrow.DataType, old *field) field {
-	if old == nil {
-		s.lastID++
-		old = &field{id: s.lastID}
-	}
-	if stamp, is := t.(*arrow.TimestampType); is && stamp.Unit == arrow.Nanosecond {
-		s.Format = 3
-	}
-
-	f := field{id: old.id, name: name, typ: t}
-	for _, child := range childrenOf(t) {
-		var same *field
-		if i := slices.IndexFunc(old.children, func(c field) bool { return c.name == child.Name }); i >= 0 {
-			same = &old.children[i]
+// number assigns Iceberg field ids to siblings and their nested fields. olds has the previous version of each, whose ids it reuses, or nil.
+func (s *Schema) number(siblings []arrow.Field, olds []*field) (numbered []field) {
+	for i, f := range siblings {
+		if olds[i] == nil {
+			s.lastID++
+			olds[i] = &field{id: s.lastID}
 		}
-		f.children = append(f.children, s.number(child.Name, child.Type, same))
+		if stamp, is := f.Type.(*arrow.TimestampType); is && stamp.Unit == arrow.Nanosecond {
+			s.Format = 3
+		}
 	}
-	return f
+	for i, f := range siblings {
+		children := childrenOf(f.Type)
+		same := make([]*field, len(children))
+		for j, child := range children {
+			if at := slices.IndexFunc(olds[i].children, func(c field) bool { return c.name == child.Name }); at >= 0 {
+				same[j] = &olds[i].children[at]
+			}
+		}
+		numbered = append(numbered, field{olds[i].id, f.Name, f.Type, s.number(children, same)})
+	}
+	return numbered
 }
 
 func childrenOf(t arrow.DataType) []arrow.Field {

@@ -241,7 +241,7 @@ func TestFieldIDs(t *testing.T) {
 	h.alter("1 a string", "2 r struct<y: string, l: list<int64>, x: int64>", "3 m map<int64, date>", "4 d duration[ms]")
 	h.alter("1 a string", "5 m timestamp[ns]")
 	table := h.table(t, none)
-	for id, want := range map[int]string{1: "[1 2 3 4 5 6 7 8 9] 2 1", 2: "[1 2 10 4 5 3 6 7 8 9] 2 1", 3: "[11 2 10 4 5 3 12 13 14 15] 2 3", 4: "[11 16] 3 3"} {
+	for id, want := range map[int]string{1: "[1 2 5 6 7 3 8 9 4] 2 1", 2: "[1 2 10 6 7 5 3 8 9 4] 2 1", 3: "[11 2 10 6 7 5 12 14 15 13] 2 3", 4: "[11 16] 3 3"} {
 		s := table.Schema(id)
 		if got := fmt.Sprint(s.FieldIDs(), s.Format, s.fileSchema(table.Schema(1))); got != want {
 			t.Errorf("schema %d has the ids, the format and the schema of the first files %s; want %s", id, got, want)
@@ -298,7 +298,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 		puffin, _ := table.Puffin(expanded(table, version)[1].Files[0], []byte("bitmap"))
 		hash.Write(slices.Concat(list, puffin))
 	}
-	if got := fmt.Sprintf("%x", hash.Sum64()); got != "4764218643c88e9f" {
+	if got := fmt.Sprintf("%x", hash.Sum64()); got != "19aed3523df621da" {
 		t.Errorf("the hash of all files is %s", got)
 	}
 }

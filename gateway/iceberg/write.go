@@ -86,6 +86,7 @@ const minSnapshotID int64 = 1 << 32
 type difference struct {
 	read          ReadFile
 	before, after map[fileID]wire.IcebergFile
+	bytes         int // of both
 }
 
 // fileID identifies a manifest entry. A Puffin file has a deletion vector for each of several data files.
@@ -94,8 +95,8 @@ type fileID struct {
 	offset int64
 }
 
-// maxFiles limits the entries in the changed manifests of a snapshot.
-const maxFiles = 200_000
+// maxManifests limits the changed manifests of a snapshot.
+const maxManifests = 20_000
 
 func (d *difference) compare(oldList, newList string) (err error) {
 	var old, next []icebergfile.Manifest
@@ -115,24 +116,27 @@ func (d *difference) compare(oldList, newList string) (err error) {
 }
 
 func (d *difference) filesOnlyIn(manifests, other []icebergfile.Manifest) (map[fileID]wire.IcebergFile, error) {
-	shared := map[string]bool{}
+	skipped := map[string]bool{}
 	for _, m := range other {
-		shared[m.URL] = true
+		skipped[m.URL] = true
 	}
 	all := map[fileID]wire.IcebergFile{}
 	for _, m := range manifests {
-		if shared[m.URL] {
+		if skipped[m.URL] {
 			continue
 		}
+		skipped[m.URL] = true
 		files, err := icebergfile.Decode(d.read, m.URL, func(file []byte) ([]wire.IcebergFile, error) { return icebergfile.ReadManifest(file, m) })
 		if err != nil {
 			return nil, err
 		}
-		if len(all)+len(files) > maxFiles {
-			return nil, invalid("the changed manifests of the commit have more than %d files; change fewer partitions at a time", maxFiles)
-		}
+		d.bytes += icebergfile.MaxEntryBytes / maxManifests
 		for _, f := range files {
 			all[fileID{f.URL, f.Offset}] = f
+			d.bytes += icebergfile.EntryBytes(f)
+		}
+		if d.bytes > icebergfile.MaxEntryBytes {
+			return nil, invalid("the commit changes too many manifests or files; change fewer partitions at a time")
 		}
 	}
 	return all, nil

@@ -19,7 +19,7 @@ type icebergFlags struct {
 }
 
 func (f *icebergFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&f.catalog, "iceberg-catalog", "", "`URL` of an Iceberg REST catalog; FILE is then one of its tables, as NAMESPACE.TABLE")
+	flags.StringVar(&f.catalog, "iceberg-catalog", "", "`URL` Iceberg REST catalog to read from; FILE is then one of its tables, as NAMESPACE.TABLE")
 	flags.StringArrayVar(&f.properties, "iceberg-property", nil, "`NAME=VALUE` property of that catalog, such as warehouse, token, credential or s3.endpoint; "+
 		"a VALUE of env:VARIABLE is read from the environment; may be repeated")
 }
@@ -41,10 +41,13 @@ func (f *icebergFlags) table(ctx context.Context, flags *pflag.FlagSet, names []
 	for _, text := range f.properties {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || !slices.Contains(icebergfile.CatalogProperties, name) {
-			return nil, fault.Errorf(fault.InvalidArgument, "--iceberg-property %.30q: want NAME=VALUE with one of the names %s", name, strings.Join(icebergfile.CatalogProperties, ", "))
+			return nil, fault.Errorf(fault.InvalidArgument, "--iceberg-property: want NAME=VALUE with one of the names %s", strings.Join(icebergfile.CatalogProperties, ", "))
 		}
 		if variable, is := strings.CutPrefix(value, "env:"); is {
-			value = os.Getenv(variable)
+			value, ok = os.LookupEnv(variable)
+			if !ok {
+				return nil, fault.Errorf(fault.InvalidArgument, "--iceberg-property %s: the environment variable %s is not set", name, variable)
+			}
 		}
 		properties[name] = value
 	}

@@ -95,6 +95,13 @@ def test_conflicts_are_by_row(lake: Lake, other: str, status: int, rows: list[in
     assert (send(table, request).status_code, stored(lake, name)) == (status, rows)
 
 
+def test_overwrite_sees_earlier_rows(lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT", "(1)")
+    table = load(lake, name)
+    lake.tarn("query", f"INSERT INTO {name} VALUES (2)")
+    assert (send(table, request_of(table, lambda t: t.overwrite(ids(3)))).status_code, stored(lake, name)) == (409, [1, 2])
+
+
 def test_delete_follows_a_merge(tmp_path: Path) -> None:
     with Lake(tmp_path, merge=True) as lake:
         name = new_table(lake, "id BIGINT", "(1), (2)")
@@ -119,10 +126,11 @@ def test_tables_change_together_and_once(lake: Lake) -> None:
     assert refusal.status_code == 400 and "check" in refusal.text
     assert [stored(lake, name) for name in names] == [[], []]
 
+    good.insert(0, request_of(load(lake, new_table(lake), token), lambda t: t.update_schema().add_column("n", LongType()).commit()))
     for url in (lake.gateway.url, lake.start_gateway(role="write-gateway").url):  # as after a lost answer
         assert send(first, *good, url=url).status_code == 204
     assert [stored(lake, name) for name in names] == [[1], [1]]
-    assert load(lake, names[0]).current_snapshot().snapshot_id == good[0]["updates"][0]["snapshot"]["snapshot-id"]
+    assert load(lake, names[0]).current_snapshot().snapshot_id == good[1]["updates"][0]["snapshot"]["snapshot-id"]
 
 
 def test_commit_deletes_its_uploads(lake: Lake) -> None:
@@ -212,6 +220,11 @@ def test_restricted_user_can_only_append(lake: Lake) -> None:
     for change in (lambda: table.delete("id = 1"), lambda: table.overwrite(ids(4))):
         with rejected("policy or mask"):
             change()
+    checkpoint = {"flink.job-id": "job", "flink.operator-id": "sink", "flink.max-committed-checkpoint-id": "5"}
+    load(lake, name).append(ids(), checkpoint | {"note": "secret"})
+    assert "secret" not in table.refresh().metadata.model_dump_json()
+    with rejected("another user"):
+        table.append(ids(4), checkpoint | {"flink.max-committed-checkpoint-id": "99"})
     with rejected("owner"):
         table.catalog.drop_table(table.name())
     assert stored(lake, name) == [1, 2, 3, 100]
@@ -238,6 +251,19 @@ def test_columns_properties_and_rollback(lake: Lake) -> None:
     table.delete("id = 1")
     table.manage_snapshots().rollback_to_snapshot(before).commit()
     assert stored(lake, name) == [1, 2**40]
+
+
+def test_tarn_derives_the_field_ids_of_the_engine(lake: Lake) -> None:
+    """Spark writes with the ids that it has assigned, not with those of the response."""
+    table = load(lake, new_table(lake, "a BIGINT, b TEXT, s STRUCT(x INT)"))
+    place = StructType(NestedField(1, "home", StructType(NestedField(2, "lat", LongType()), NestedField(3, "lon", LongType()))), NestedField(4, "lon", LongType()))
+    with table.transaction() as transaction:
+        with transaction.update_schema() as update:
+            update.add_column(("s", "first"), place).add_column("top", place).add_column(("s", "second"), LongType()).rename_column("b", "c")
+        with transaction.update_schema() as update:
+            update.rename_column("a", "b")
+        assigned = transaction.table_metadata.schema()
+    assert table.schema().as_struct() == assigned.as_struct()
 
 
 def test_ingest_reads_another_catalog(lake: Lake) -> None:

@@ -45,6 +45,8 @@ def last_values(rows: int, keys: int) -> list[dict]:
 def test_flink_restarts_after_other_versions(flink: Callable[..., Process], lake: Lake, tmp_path: Path, keys: int) -> None:
     table = unique("flink")
     settings = {"uri": lake.gateway.url, "token": lake.token(unique("flink"), role="writer"), "table": table, "rows": ROWS, "keys": keys}
+    if keys < ROWS:
+        lake.create(table, "id int64, n int64", "--primary-key", "id", "--sequence-by", "n")
     job = flink(**settings)
     until(lambda: job.process.poll() is not None or table in lake.tarn("table", "list") and lake.version(table) > 3, "three checkpoints")
     assert job.process.poll() is None, job.log.read_text()

@@ -115,6 +115,32 @@ def test_modes_of_row_changes(engine: Engine, lake: Lake, mode: str, version: in
     assert kinds == (set() if mode == "copy-on-write" else {"parquet" if version == 2 else "puffin"})
 
 
+@pytest.mark.only("duckdb")
+def test_merge_needs_row_ids(engine: Engine, lake: Lake) -> None:
+    table = f"public.{unique('vectors')}"
+    to = writers.writer(engine, table)
+    to.run("CREATE TABLE {t} (id bigint, p varchar, n bigint) WITH ('format-version' = '3')")
+    model: Rows = {}
+    for operation, *args in STEPS:
+        apply(model, to, operation, *args)
+        assert stored(lake, table) == model, operation
+
+
+@pytest.mark.only("spark")
+def test_maintenance_jobs_change_nothing(engine: Engine, lake: Lake) -> None:
+    name = unique("maintained")
+    to = writers.writer(engine, qualified(name))
+    to.run("CREATE TABLE {t} (id bigint, p string, n bigint) TBLPROPERTIES ('write.spark.accept-any-schema' = 'true')")
+    frame = engine.session.sql("SELECT 1L AS id, 'a' AS p, 0L AS n, named_struct('home', named_struct('lat', 1, 'lon', 2), 'lon', 3, 'lat', 4) AS s")
+    frame.writeTo(engine.name_of(qualified(name))).option("mergeSchema", "true").append()
+
+    for call in ("expire_snapshots(table => '{}', older_than => TIMESTAMP '2100-01-01')", "rewrite_manifests('{}')"):
+        engine.execute(f"CALL {engine.name_of('system')}.{call.format(qualified(name))}")
+    assert lake.query(f"SELECT s FROM {name}").to_pylist() == [{"s": {"home": {"lat": 1, "lon": 2}, "lon": 3, "lat": 4}}]
+    to.run("DROP TABLE {t} PURGE")
+    assert name not in lake.tarn("table", "list", "--output", "json")
+
+
 @pytest.mark.only("trino", "duckdb")
 @pytest.mark.parametrize("name", ["numbers", "decimals", "texts", "fixed", "instants", "times", "durations", "lists", "structs", "maps", "uuids"])
 def test_types_return_unchanged(engine: Engine, lake: Lake, name: str) -> None:

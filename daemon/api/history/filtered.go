@@ -113,6 +113,9 @@ func (s Service) filteredLedger(ctx context.Context, view *catalog.State, t *cat
 	out.PartitionBy = f.Info.PartitionBy
 	out.Options.Properties = t.Options.Properties
 	setHistory(&out, view, t, h.commits)
+	for i := range out.Commits {
+		out.Commits[i].Snapshot = out.Commits[i].Snapshot.WithoutSummary() // it may describe hidden rows
+	}
 	return out, nil
 }
 

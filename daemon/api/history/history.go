@@ -111,6 +111,7 @@ func setHistory(out *wire.Ledger, view *catalog.State, t *catalog.Snapshot, comm
 	for _, p := range view.TableStore.PositionsWith(t.ID, wire.CheckpointPrefix) {
 		var summary wire.Properties
 		if json.Unmarshal([]byte(p.Value), &summary) == nil { // any writer may create a position with this prefix
+			delete(summary, wire.CheckpointUser)
 			out.Checkpoints = append(out.Checkpoints, summary)
 		}
 	}

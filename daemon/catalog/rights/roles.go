@@ -40,7 +40,7 @@ func (s *State) CheckRoles(names ...string) error {
 // CheckLogin rejects a role that a token or certificate cannot have.
 func (s *State) CheckLogin(role credential.Role) error {
 	if role.IsUser() && !s.Roles[string(role)].Login {
-		return invalid("%q is neither a built-in role nor a user", role).WithHint("use reader, writer, admin or gateway; or create a user: CREATE USER name [IN ROLE role]")
+		return invalid("%q is neither a built-in role nor a user", role).WithHint("use reader, writer, admin, gateway or write-gateway; or create a user: CREATE USER name [IN ROLE role]")
 	}
 	return nil
 }

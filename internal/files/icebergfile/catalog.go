@@ -49,6 +49,9 @@ func LoadTable(ctx context.Context, uri string, properties map[string]string, na
 	if dot < 0 {
 		return nil, fault.Errorf(fault.InvalidArgument, "the Iceberg table name %q has no namespace", name).WithHint("write NAMESPACE.%s", name)
 	}
+	if !strings.HasPrefix(uri, "http://") && !strings.HasPrefix(uri, "https://") {
+		return nil, fault.Errorf(fault.InvalidArgument, "the URL of an Iceberg catalog must begin with http:// or https://")
+	}
 	c := &restCatalog{ctx: ctx, uri: strings.TrimSuffix(strings.TrimRight(uri, "/"), "/v1") + "/v1/", properties: map[string]string{}}
 	maps.Copy(c.properties, properties)
 	if err := c.login(); err != nil {
@@ -138,7 +141,9 @@ func (c *restCatalog) call(method, address, form string, answer any) error {
 	defer res.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxBytes))
 	if err != nil || res.StatusCode != http.StatusOK || json.Unmarshal(body, answer) != nil {
-		return fault.Errorf(fault.BadInput, "the Iceberg catalog answered %s %s with %s: %.500s", method, address, res.Status, body).
+		var failure struct{ Error struct{ Message string } }
+		_ = json.Unmarshal(body, &failure) // other bodies are shown as they are
+		return fault.Errorf(fault.BadInput, "%s %s: %s: %.500s", method, address, res.Status, cmp.Or(failure.Error.Message, string(body))).
 			WithHint("check the table name, and the catalog properties warehouse, and token or credential")
 	}
 	return nil

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"hash/crc32"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -98,4 +100,25 @@ func FuzzType(f *testing.F) {
 			_, _ = field.Column()
 		}
 	})
+}
+
+func TestSmallListsCannotExhaustMemory(t *testing.T) {
+	for field, value := range map[string]any{
+		`{"name": "x", "type": {"type": "array", "items": {"type": "array", "items": "null"}}}`: slices.Repeat([]any{make([]any, 4000)}, 1000),
+		`{"name": "x", "type": "int"}`: int32(0),
+	} {
+		var file bytes.Buffer
+		entry := must(avro.Parse(`{"type": "record", "name": "e", "fields": [{"name": "manifest_path", "type": "string"}, ` + field + `]}`))
+		w := must(ocf.NewWriter(&file, entry, ocf.WithCodec(ocf.DeflateCodec(1))))
+		for range 23 {
+			must(0, w.Encode(map[string]any{"manifest_path": strings.Repeat("a", 3<<20), "x": value}))
+			if _, isArray := value.([]any); isArray {
+				break
+			}
+		}
+		must(0, w.Close())
+		if _, err := ReadList(file.Bytes()); !errors.Is(err, errTooLarge) {
+			t.Errorf("%s: %v", field, err)
+		}
+	}
 }

@@ -12,12 +12,21 @@ import (
 	"github.com/twmb/avro/ocf"
 )
 
-// Limits of a manifest or manifest list. Engines aim at manifests of 8 MiB, with blocks of 64 KiB.
+// Limits of a manifest or manifest list, in bytes. Engines aim at manifests of 8 MiB, with blocks of 64 KiB.
 const (
 	MaxManifestBytes = 32 << 20
-	maxBlockBytes    = 32 << 20
-	maxRecords       = 500_000
+	MaxEntryBytes    = 64 << 20 // of the result; see EntryBytes
+
+	maxBlockBytes   = 4 << 20
+	maxRecordBytes  = 32 << 20 // decoded
+	maxDecodedBytes = 1 << 30  // of all records
 )
+
+// EntryBytes estimates the memory of a manifest entry.
+func EntryBytes(f wire.IcebergFile) int {
+	const overhead = 300
+	return overhead + len(f.URL) + len(f.Format) + len(f.DataFile) + len(f.Partition) + 4*len(f.EqualityIDs)
+}
 
 // record is a decoded Avro record or JSON object. A missing or mistyped field reads as zero.
 type record map[string]any
@@ -45,28 +54,62 @@ func numberOf(v any) int64 {
 	return n
 }
 
-// eachRecord decodes an Avro object container file.
-func eachRecord(file []byte, visit func(record, *avro.SchemaNode) error) error {
-	r, err := ocf.NewReader(bytes.NewReader(file), ocf.WithMaxBlockBytes(maxBlockBytes), ocf.WithMaxDecompressedBlockBytes(maxBlockBytes))
+var errTooLarge = errors.New("its entries need too much memory")
+
+// budget limits decoding. The size of a block does not, because it is compressed, and records and nulls need no bytes in it.
+type budget struct{ record, all int }
+
+func (b *budget) account(v any, _ *avro.SchemaNode) (any, error) {
+	bytes := 0
+	switch v := v.(type) {
+	case []any:
+		bytes = 24 + 32*len(v)
+	case map[string]any:
+		bytes = 336 + 64*len(v)
+	case string:
+		bytes = len(v)
+	case []byte:
+		bytes = len(v)
+	}
+	b.record += bytes
+	b.all += bytes
+	if b.record > maxRecordBytes || b.all > maxDecodedBytes {
+		return nil, errTooLarge
+	}
+	return v, nil
+}
+
+// eachRecord decodes an Avro object container file. visit returns the bytes that it keeps.
+func eachRecord(file []byte, visit func(record, *avro.SchemaNode) (int, error)) error {
+	var b budget
+	var accounted []avro.SchemaOpt
+	for _, name := range []string{"record", "array", "map", "string", "bytes"} {
+		accounted = append(accounted, avro.CustomType{AvroType: name, Decode: b.account})
+	}
+	r, err := ocf.NewReader(bytes.NewReader(file), ocf.WithMaxBlockBytes(maxBlockBytes), ocf.WithMaxDecompressedBlockBytes(maxBlockBytes), ocf.WithSchemaOpts(accounted...))
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	root := r.Schema().Root()
-	for range maxRecords {
+	for kept := 0; kept <= MaxEntryBytes; {
+		b.record = 0
 		var v any
 		err := r.Decode(&v)
 		if errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil
 		}
-		if err == nil {
-			err = visit(recordOf(v), root)
-		}
 		if err != nil {
 			return err
 		}
+		n, err := visit(recordOf(v), root)
+		if err != nil {
+			return err
+		}
+		kept += n
 	}
-	return fmt.Errorf("it has more than %d entries", maxRecords)
+	return errTooLarge
 }
 
 // Manifest is an entry of a manifest list.
@@ -79,13 +122,13 @@ type Manifest struct {
 
 // ReadList decodes a manifest list.
 func ReadList(file []byte) (all []Manifest, err error) {
-	err = eachRecord(file, func(r record, _ *avro.SchemaNode) error {
+	err = eachRecord(file, func(r record, _ *avro.SchemaNode) (int, error) {
 		m := Manifest{r.text("manifest_path"), r.number("manifest_length"), r.number("partition_spec_id"), r.number("sequence_number")}
 		if m.URL == "" {
-			return errors.New("an entry has no manifest_path")
+			return 0, errors.New("an entry has no manifest_path")
 		}
 		all = append(all, m)
-		return nil
+		return EntryBytes(wire.IcebergFile{URL: m.URL}), nil
 	})
 	return all, err
 }
@@ -98,7 +141,7 @@ func ReadManifest(file []byte, m Manifest) (live []wire.IcebergFile, err error) 
 	if int64(len(file)) != m.Bytes { // a file that ends after a block would look complete
 		return nil, fmt.Errorf("it has %d bytes, but %d in its manifest list", len(file), m.Bytes)
 	}
-	err = eachRecord(file, func(entry record, root *avro.SchemaNode) error {
+	err = eachRecord(file, func(entry record, root *avro.SchemaNode) (int, error) {
 		r := recordOf(entry["data_file"])
 		f := fileOf(r)
 		f.Partition = partitionOf(m.spec, recordOf(r["partition"]), child(child(root, "data_file"), "partition"))
@@ -107,12 +150,12 @@ func ReadManifest(file []byte, m Manifest) (live []wire.IcebergFile, err error) 
 			f.Sequence = numberOf(own)
 		}
 		if f.URL == "" || f.Content < wire.IcebergData || f.Content > wire.IcebergEqualityDeletes {
-			return errors.New("an entry has no file_path, or an unknown content")
+			return 0, errors.New("an entry has no file_path, or an unknown content")
 		}
 		if entry.number("status") != statusDeleted {
 			live = append(live, f)
 		}
-		return nil
+		return EntryBytes(f), nil
 	})
 	return live, err
 }

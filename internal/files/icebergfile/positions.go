@@ -141,12 +141,12 @@ func (r Reader) readVector(f wire.IcebergFile) (*roaring.Bitmap, error) {
 func decodeVector(blob []byte) (*roaring.Bitmap, error) {
 	const minBytes = 4 + len(VectorMagic) + 8 + 4
 	if len(blob) < minBytes || int(binary.BigEndian.Uint32(blob)) != len(blob)-8 {
-		return nil, errors.New("its length is wrong")
+		return nil, errors.New("invalid length")
 	}
 	vector := blob[4 : len(blob)-4]
 	bitmaps, hasMagic := bytes.CutPrefix(vector, []byte(VectorMagic))
 	if !hasMagic || crc32.ChecksumIEEE(vector) != binary.BigEndian.Uint32(blob[len(blob)-4:]) {
-		return nil, errors.New("its magic or checksum is wrong")
+		return nil, errors.New("invalid magic number or checksum")
 	}
 
 	rows := roaring.New()

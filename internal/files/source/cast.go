@@ -46,6 +46,8 @@ func newCaster(from, to arrow.DataType) caster {
 		return textCaster(to)
 	case from.ID() == arrow.BINARY && to.ID() == arrow.STRING:
 		return bytesToString
+	case from.ID() == arrow.BINARY && to.ID() == arrow.FIXED_SIZE_BINARY:
+		return bytesToFixed(to.(*arrow.FixedSizeBinaryType))
 	case from.ID() == arrow.DECIMAL128 && to.ID() == arrow.DECIMAL128:
 		return rescale(from.(*arrow.Decimal128Type), to.(*arrow.Decimal128Type))
 	case arrow.IsInteger(from.ID()) && (arrow.IsInteger(to.ID()) || to.ID() == arrow.DECIMAL128):
@@ -60,6 +62,8 @@ func newCaster(from, to arrow.DataType) caster {
 		return byText(to)
 	case from.ID() == arrow.INT64 && to.ID() == arrow.DURATION:
 		return func(a arrow.Array) (arrow.Array, error) { return relabel(a, to), nil }
+	case from.ID() == arrow.INT64 && arrow.TypeEqual(to, arrow.FixedWidthTypes.Time64ns): // Iceberg's type for it
+		return nanosOfDay
 	case nested(from) && from.ID() == to.ID():
 		return nestedCaster(from, to)
 	}
@@ -73,6 +77,16 @@ func newCaster(from, to arrow.DataType) caster {
 		return func(a arrow.Array) (arrow.Array, error) { return schema.Convert(mem, a, to) }
 	}
 	return nil
+}
+
+func nanosOfDay(a arrow.Array) (arrow.Array, error) {
+	to := arrow.FixedWidthTypes.Time64ns
+	for i, v := range a.(*array.Int64).Int64Values() {
+		if a.IsValid(i) && (v < 0 || v > secondsPerDay*1e9) {
+			return nil, misfit(view(a.ValueStr(i)), to)
+		}
+	}
+	return relabel(a, to), nil
 }
 
 func relabel(a arrow.Array, t arrow.DataType) arrow.Array {
@@ -117,6 +131,19 @@ func bytesToString(a arrow.Array) (arrow.Array, error) {
 		}
 	}
 	return relabel(a, arrow.BinaryTypes.String), nil
+}
+
+func bytesToFixed(to *arrow.FixedSizeBinaryType) caster {
+	return func(a arrow.Array) (arrow.Array, error) {
+		return convert(a, to, func(b array.Builder, i int) error {
+			v := a.(*array.Binary).Value(i)
+			if len(v) != to.ByteWidth {
+				return misfit(v, to)
+			}
+			b.(*array.FixedSizeBinaryBuilder).Append(v)
+			return nil
+		})
+	}
 }
 
 func rescale(from, to *arrow.Decimal128Type) caster {
