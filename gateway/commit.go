@@ -114,10 +114,12 @@ func (c call) stageTable(create wire.CreateTable) (object, error) {
 }
 
 func (c call) dropTable() (object, error) {
-	if _, err := c.theTable(); err != nil { // it hides views and buckets
+	t, err := c.theTable() // it hides views and buckets
+	if err != nil {
 		return nil, err
 	}
-	_, err := write(c, wire.ActionDropTable, wire.DropTable{Name: c.tableName()})
+	_, err = write(c, wire.ActionDropTable, wire.DropTable{Name: c.tableName()})
+	c.ledgers.entries.Remove(t.Dir()) // Spark's PURGE reads all manifests if it still finds the metadata file
 	return nil, c.tableError(err)
 }
 
