@@ -180,6 +180,10 @@ def random_step(rng: random.Random, fresh: int) -> tuple:
     return rng.choices([step for _, step in choices], [weight for weight, _ in choices])[0]
 
 
+# The errors of Java engines that find, before they commit, that a merge has replaced whole files that they remove.
+AFTER_MERGE = {"compact": "Missing required files|Cannot commit|Found conflicting", "delete": "Cannot delete file where some, but not all, rows match"}
+
+
 def test_model(request: pytest.FixtureRequest, tmp_path: Path) -> None:
     """All engines and Tarn change one table, which is merged meanwhile. TARN_STEPS and TARN_SEED change the run."""
     chosen = request.config.getoption("engines").split(",")
@@ -205,8 +209,8 @@ def test_model(request: pytest.FixtureRequest, tmp_path: Path) -> None:
             try:
                 if apply(model, to, operation, *args):
                     counts[f"{type(to).__name__} {operation}"] += 1
-            except Exception as error:  # the engine finds that a merge has replaced the files that it rewrites
-                assert operation == "compact" and re.search("Missing required files|Cannot commit|Found conflicting", str(error)), error
+            except Exception as error:
+                assert re.search(AFTER_MERGE.get(operation, "^$"), str(error)), f"step {step}: {error}"
             assert stored(lake, "model") == model, f"step {step}: {type(to).__name__} {operation} {args}"
 
         merges = sum(commit["operation"] == "merge" for commit in lake.history("model"))
