@@ -41,10 +41,14 @@ func (c call) decode(req any) error {
 	return nil
 }
 
-// write calls an action for the user. It goes on if the engine disconnects, because a long commit may outlast the engine's timeout. It
-// is repeated only after errors that promise that nothing has changed.
+// act calls an action on behalf of the user. It retries only after errors that guarantee that nothing has changed.
+func act[Req, Res any](ctx context.Context, r reader, action wire.Action[Req, Res], req Req) (Res, error) {
+	return ask(ctx, r.user, func(ctx context.Context, req Req) (Res, error) { return client.Call(ctx, r.lake, action, req) }, req)
+}
+
+// write is like act, but is not canceled if the engine disconnects, because a long commit may exceed the engine's timeout.
 func write[Req, Res any](c call, action wire.Action[Req, Res], req Req) (Res, error) {
-	return ask(context.WithoutCancel(c.Context()), c.user, func(ctx context.Context, req Req) (Res, error) { return client.Call(ctx, c.lake, action, req) }, req)
+	return act(context.WithoutCancel(c.Context()), c.reader, action, req)
 }
 
 // afterWrite keeps the error of a response from looking like the failure of the write.

@@ -1,13 +1,11 @@
 package gateway
 
 import (
-	"context"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
 
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway/iceberg"
@@ -17,9 +15,7 @@ import (
 
 // schemaProperties returns the stored properties of a namespace, or the error for a missing namespace.
 func (c call) schemaProperties(name string) (wire.Properties, error) {
-	properties, err := ask(c.Context(), c.user, func(ctx context.Context, req wire.SchemaName) (wire.Properties, error) {
-		return client.Call(ctx, c.lake, wire.ActionSchemaProperties, req)
-	}, wire.SchemaName{Name: name})
+	properties, err := act(c.Context(), c.reader, wire.ActionSchemaProperties, wire.SchemaName{Name: name})
 	if fault.IsCode(err, fault.TableNotFound) {
 		err = noSuchNamespace(name)
 	}
