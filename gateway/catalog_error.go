@@ -12,7 +12,7 @@ import (
 	"github.com/tarnlake/tarn/gateway/s3"
 )
 
-// catalogError is an error response of the Iceberg REST catalog. After a write, only a status 4xx promises that nothing has changed.
+// catalogError is an error response of the Iceberg REST catalog. After a write, only a 4xx status guarantees that nothing has changed.
 type catalogError struct {
 	Code    int    `json:"code"`
 	Type    string `json:"type"`
@@ -29,7 +29,7 @@ var exceptions = map[int]string{
 	http.StatusInternalServerError: "ServiceFailureException", http.StatusServiceUnavailable: "ServiceUnavailableException",
 }
 
-// statuses has the errors whose status differs from that of S3.
+// statuses overrides the S3 mapping from error codes to HTTP statuses.
 var statuses = map[fault.Code]int{
 	fault.Unsupported: http.StatusNotAcceptable, fault.Conflict: http.StatusConflict, fault.TableExists: http.StatusConflict,
 	fault.BadInput: http.StatusBadRequest, fault.SchemaMismatch: http.StatusBadRequest, fault.ColumnNotFound: http.StatusBadRequest,
@@ -56,7 +56,7 @@ func writeError(err error) error {
 		return unknownOutcome(err)
 	case fault.TableExists:
 		e.Type = "AlreadyExistsException"
-	case fault.LimitExceeded, fault.DiskFull: // engines would take a status 5xx for an unknown outcome
+	case fault.LimitExceeded, fault.DiskFull: // engines treat a 5xx status as an unknown commit state
 		return &catalogError{http.StatusBadRequest, exceptions[http.StatusBadRequest], e.Message}
 	}
 	return e

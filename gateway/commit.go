@@ -51,7 +51,7 @@ func write[Req, Res any](c call, action wire.Action[Req, Res], req Req) (Res, er
 	return act(context.WithoutCancel(c.Context()), c.reader, action, req)
 }
 
-// afterWrite keeps the error of a response from looking like the failure of the write.
+// afterWrite reports an error after a successful commit as an unknown commit state, so that the engine does not retry.
 func (call) afterWrite(answer object, err error) (object, error) {
 	if err != nil {
 		return nil, unknownOutcome(fmt.Errorf("the change was committed, but its response failed: %v", err))
@@ -72,7 +72,7 @@ func (c call) on(id identifier) call {
 	return c
 }
 
-// checkNewName rejects a name in a missing namespace, or one that Tarn would read as a name in another namespace.
+// checkNewName rejects a table name if its namespace does not exist, or if Tarn would parse it as a qualified name.
 func (c call) checkNewName() error {
 	if _, err := c.schemaProperties(c.namespace); err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// The hashes are those of the Iceberg Table Spec, appendix B.
+// The test vectors are from the Iceberg Table Spec, appendix B.
 func TestBucketsAreIcebergs(t *testing.T) {
 	const buckets = 65521
 	for _, c := range []struct {

@@ -37,7 +37,7 @@ func SplitIcebergKey(key string) (table, rest string, ok bool) {
 // Properties are the Iceberg properties of a table or schema. Tarn stores them for engines. They are shared, and must not be changed.
 type Properties map[string]string
 
-// PropertyChanges sets properties, or removes those with the value nil.
+// PropertyChanges maps property names to new values. A nil value removes the property.
 type PropertyChanges map[string]*string
 
 // With returns the changed properties, or nil if none remains.
@@ -101,8 +101,8 @@ type IcebergWrite struct {
 	Snapshot IcebergSnapshot `json:"snapshot"`
 	Parent   int64           `json:"parent,omitempty"` // the table version
 
-	// IsOrdered makes the write a conflict if another engine has committed a snapshot after Parent. Without a Checkpoint, so do rows
-	// that were added after Parent and before its first upload, because the engine should have seen them.
+	// IsOrdered makes the write conflict with any snapshot that another engine has committed after Parent. Without a Checkpoint, it also
+	// conflicts with rows added between Parent and its first upload, because the engine has read a stale snapshot.
 	IsOrdered bool      `json:"is_ordered,omitempty"`
 	Began     time.Time `json:"began,omitzero"` // time of the oldest uploaded manifest
 

@@ -52,7 +52,7 @@ type Ledger struct {
 	Commits     []Commit           `json:"commits,omitempty"` // the newest, back to the first time that is not retained; oldest first, at most 1,000
 	Entries     Entries            `json:"entries,omitempty"`
 
-	// Options has only PrimaryKey, Comment and Properties. They are those of the newest version.
+	// Options has the PrimaryKey, Comment and Properties of the newest version. Its other fields are not set.
 	Options TableOptions `json:"options,omitzero"`
 
 	SnapshotIDs map[int64]int64 `json:"snapshot_ids,omitempty"` // of the retained versions that Iceberg engines have committed, by version

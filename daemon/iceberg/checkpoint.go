@@ -50,6 +50,6 @@ func (w *write) checkpointMoves() (moves []catalog.MovePosition, _ error) {
 
 func userOf(p wire.Position) string {
 	var summary wire.Properties
-	_ = json.Unmarshal([]byte(p.Value), &summary) // another value has no user
+	_ = json.Unmarshal([]byte(p.Value), &summary) // a value that is not a checkpoint has no owner
 	return summary[wire.CheckpointUser]
 }

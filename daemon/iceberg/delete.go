@@ -21,7 +21,7 @@ import (
 // deleting refuses a caller with a row policy or mask, whose files have other positions and lack the hidden rows.
 var deleting = access.Changing(wire.Select | wire.Delete)
 
-// deleteRows deletes the rows of the removed data files, and the deleted positions of all data files but the new ones.
+// deleteRows deletes the rows of the removed data files, and applies position deletes to existing data files.
 func (w *write) deleteRows(added []wire.IcebergFile) error {
 	byURL := map[string]*roaring.Bitmap{}
 	maps.Copy(byURL, w.positions.ByFile)

@@ -18,7 +18,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Each user has uploads of its own, so that no user can read or replace the uncommitted rows of another. In wire.UploadsBucket:
+// Uploads are isolated per user, so that no user can read or replace another user's uncommitted rows. In wire.UploadsBucket:
 //
 //	7/ana/data/00000.parquet   ana's upload to s3://lake/.iceberg/7/data/00000.parquet
 //	7/ana                      ana has staged the table with the id 7
@@ -133,7 +133,7 @@ func uploadKey(ctx context.Context, table, address string) (string, error) {
 	return folder(ctx, table) + "/" + rest, nil
 }
 
-// deleteUploads removes the data files, delete files and staging marks of a successful commit. Whatever remains expires.
+// deleteUploads removes the data files, delete files and staging marks of a successful commit. All other uploads expire.
 func (s *Service) deleteUploads(ctx context.Context, req wire.IcebergCommit) {
 	var changes []wire.ObjectChange
 	remove := func(key string) {

@@ -13,7 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// keyOf returns the idempotency key of a write. It follows from the files, because a restarted job commits them with another snapshot id.
+// keyOf returns the idempotency key of a write. It is a hash of the file list, because a restarted job commits them with another snapshot id.
 func keyOf(w *wire.IcebergWrite) string {
 	var files []string
 	for _, f := range w.Files {

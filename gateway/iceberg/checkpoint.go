@@ -13,7 +13,7 @@ import (
 // only the newest versions, so the job would commit its last checkpoint again. Therefore a position keeps that commit's summary, and the
 // metadata shows it as the oldest ancestor.
 
-// streamingJobs has the summary properties of engines: first those that identify a job, and last its progress.
+// streamingJobs lists, for each engine, the summary properties that identify a job, followed by its checkpoint property.
 var streamingJobs = [][]string{
 	{"flink.job-id", "flink.operator-id", "flink.max-committed-checkpoint-id"},
 	{"spark.sql.streaming.queryId", "spark.sql.streaming.epochId"},

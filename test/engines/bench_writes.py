@@ -21,7 +21,7 @@ ROUNDS = 5
 
 
 def cpu_seconds(lake: Lake, run: Callable[[], object]) -> tuple[float, float]:
-    """Returns the CPU time of the node and of finished commands, and that of this process."""
+    """Returns two CPU times in seconds: the node plus finished child processes, and this process."""
 
     def now() -> tuple[float, float]:
         node = sum(int(task.read_text().split()[0]) for task in Path(f"/proc/{lake.nodes[0].process.pid}/task").glob("*/schedstat")) / 1e9

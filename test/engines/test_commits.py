@@ -254,7 +254,7 @@ def test_columns_properties_and_rollback(lake: Lake) -> None:
 
 
 def test_tarn_derives_the_field_ids_of_the_engine(lake: Lake) -> None:
-    """Spark writes with the ids that it has assigned, not with those of the response."""
+    """Spark writes with its own field ids, and ignores the field ids in the response."""
     table = load(lake, new_table(lake, "a BIGINT, b TEXT, s STRUCT(x INT)"))
     place = StructType(NestedField(1, "home", StructType(NestedField(2, "lat", LongType()), NestedField(3, "lon", LongType()))), NestedField(4, "lon", LongType()))
     with table.transaction() as transaction:

@@ -71,7 +71,7 @@ func (c *restCatalog) download(path string) (*os.File, error) {
 	return file, err
 }
 
-// s3 returns a client with the vended credentials, or else with those of the environment.
+// s3 returns an S3 client. It uses vended credentials, and falls back to the AWS environment variables and credentials file.
 func (c *restCatalog) s3() (*minio.Client, error) {
 	if time.Since(c.vended) > credentialAge {
 		if err := c.login(); err != nil {

@@ -19,13 +19,13 @@ type Reader struct {
 	Memory source.Reservation
 }
 
-// Columns says how a file's columns become columns of a table.
+// Columns maps the columns of a file to the columns of a table.
 type Columns struct {
 	Want  *schema.Schema
 	Names map[int32]string // see source.Options.FieldNames
 }
 
-// Only returns the columns with some field ids, in their order. ok is false unless all of them are top-level columns.
+// Only returns the projection on the given field ids, in their order. ok is false unless all of them are top-level columns.
 func (c Columns) Only(ids []int32) (some Columns, ok bool) {
 	some = Columns{&schema.Schema{}, map[int32]string{}}
 	for id := range c.Names {

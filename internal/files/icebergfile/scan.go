@@ -31,7 +31,7 @@ type scan struct {
 	columns   Columns
 	data      []wire.IcebergFile
 	positions Positions
-	equality  map[string][]*equalityDeletes // by partition; those of "" apply to all files
+	equality  map[string][]*equalityDeletes // by partition; the key "" has the global deletes
 }
 
 // equalityDeletes has the deleted values of some columns, each with the highest sequence number of its delete files.
