@@ -13,11 +13,19 @@ import (
 // Convert converts a to the target type without loss. It fails if the target cannot represent a value exactly, or if the types
 // are not convertible (see Converts). a is not modified. Strings that become JSON are not parsed: see CheckValues.
 func Convert(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Array, error) {
+	if from := a.DataType(); Converts(from, to) == NoValues {
+		return nil, fmt.Errorf("cannot convert %s to %s", TypeText(from), TypeText(to))
+	}
+	return convertStep(mem, a, to)
+}
+
+// convertStep is like Convert, but struct fields may also be dropped or renamed; see SourceField.
+func convertStep(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Array, error) {
 	from := a.DataType()
 	switch {
 	case arrow.TypeEqual(from, to), Widens(from, to):
 		return WidenArray(mem, a, to)
-	case Converts(from, to) == NoValues:
+	case Converts(from, to) == NoValues && !IsReshaped(from, to):
 		return nil, fmt.Errorf("cannot convert %s to %s", TypeText(from), TypeText(to))
 	case IsJSON(from), IsJSON(to):
 		return withType(a, to), nil
@@ -34,23 +42,24 @@ func Convert(mem memory.Allocator, a arrow.Array, to arrow.DataType) (arrow.Arra
 		})
 	case *array.List:
 		return rebuildList(mem, a, to, func(elems arrow.Array) (arrow.Array, error) {
-			return Convert(mem, elems, to.(*arrow.ListType).Elem())
+			return convertStep(mem, elems, to.(*arrow.ListType).Elem())
 		})
 	}
 	return convertScalars(mem, a, to)
 }
 
-// convertStruct converts a struct array to another struct type, matching fields by name. Fields missing from a are null.
+// convertStruct converts a struct array to another struct type. New fields are null.
 func convertStruct(mem memory.Allocator, a *array.Struct, to *arrow.StructType) (arrow.Array, error) {
-	from := a.DataType().(*arrow.StructType)
+	from := a.DataType().(*arrow.StructType).Fields()
+	fields := to.Fields()
 	children := make([]arrow.ArrayData, to.NumFields())
-	for i, f := range to.Fields() {
-		at, ok := from.FieldIdx(f.Name)
-		if !ok {
+	for i, f := range fields {
+		at := SourceField(from, fields, i)
+		if at < 0 {
 			children[i] = array.MakeArrayOfNull(mem, f.Type, a.Len()).Data()
 			continue
 		}
-		child, err := Convert(mem, a.Field(at), f.Type) // already sliced to the rows of a
+		child, err := convertStep(mem, a.Field(at), f.Type) // already sliced to the rows of a
 		if err != nil {
 			return nil, fmt.Errorf("field %q: %w", f.Name, err)
 		}
@@ -214,15 +223,15 @@ func putTime(a arrow.Array, b array.Builder, to arrow.DataType) func(i int) bool
 }
 
 // ConvertThrough converts an array to each of types in turn, replaying a column's type changes. The intermediate types affect
-// strings: the int32 5 becomes the decimal(12,2) 5.00, and then "5.00".
+// strings: the int32 5 becomes the decimal(12,2) 5.00, and then "5.00". A struct field that is dropped and added again is null.
 func ConvertThrough(mem memory.Allocator, a arrow.Array, types []arrow.DataType) (arrow.Array, error) {
 	last := types[len(types)-1]
-	if arrow.TypeEqual(a.DataType(), last) || Widens(a.DataType(), last) {
+	if arrow.TypeEqual(a.DataType(), last) && !arrow.IsNested(last.ID()) || Widens(a.DataType(), last) {
 		return WidenArray(mem, a, last)
 	}
 	for _, t := range types {
 		var err error
-		a, err = Convert(mem, a, t)
+		a, err = convertStep(mem, a, t)
 		if err != nil {
 			return nil, err
 		}

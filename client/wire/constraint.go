@@ -22,6 +22,12 @@ type AlterColumn struct {
 	Default  *schema.Default `json:"default,omitempty"`  // the zero value drops the default
 	Nullable *bool           `json:"nullable,omitempty"` // for false, existing rows must have values
 	Comment  *string         `json:"comment,omitempty"`
+	After    *string         `json:"after,omitempty"` // moves the column behind this column; "": to the front
+}
+
+// IsComment reports whether the change, which may be nil, only sets the comment.
+func (c *AlterColumn) IsComment() bool {
+	return c != nil && c.Default == nil && c.Nullable == nil && c.After == nil
 }
 
 // PrimaryKeyName returns the name of the table's primary key constraint, which defaults to orders_pkey.

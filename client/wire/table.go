@@ -292,6 +292,7 @@ type AlterTable struct {
 	Options  *TableOptions `json:"options,omitempty"`
 	RenameTo string        `json:"rename_to,omitempty"` // new name of the table
 
+	Field          *AlterField     `json:"field,omitempty"`
 	Column         *AlterColumn    `json:"column,omitempty"`
 	AddCheck       *Check          `json:"add_check,omitempty"`       // existing rows must satisfy it
 	DropConstraint string          `json:"drop_constraint,omitempty"` // name of a check or of the primary key
@@ -306,6 +307,13 @@ type AlterTable struct {
 type Rename struct {
 	From string `json:"from"`
 	To   string `json:"to"`
+}
+
+// AlterField renames or drops a struct field; see schema.AlterField.
+type AlterField struct {
+	Column   string   `json:"column"`
+	Path     []string `json:"path"`
+	RenameTo string   `json:"rename_to,omitempty"` // "": drop the field
 }
 
 // Widen changes a column to a wider type that holds all its values; see schema.Widens.

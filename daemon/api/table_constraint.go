@@ -129,7 +129,7 @@ func columnsOf(s *schema.Schema, c catalog.Constraints) *schema.Schema {
 func verify(table string, s *schema.Schema, checks *constraint.Checks, batch arrow.RecordBatch) (err error) {
 	cols := make([]arrow.Array, len(s.Fields))
 	for i, f := range s.Fields {
-		cols[i], err = schema.Convert(memory.DefaultAllocator, batch.Column(i), f.Type)
+		cols[i], err = schema.ConvertThrough(memory.DefaultAllocator, batch.Column(i), []arrow.DataType{f.Type})
 		if err != nil {
 			return fault.Errorf(fault.InvalidArgument, "table %q: column %q: %w", table, f.Name, err)
 		}

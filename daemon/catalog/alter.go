@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -121,6 +122,10 @@ func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 		if err := t.checkUnprotected(a.Widen.Column, "changed to another type"); err != nil {
 			return "", err
 		}
+	case a.Field != nil:
+		if err := cmp.Or(t.checkHeldColumn(s.time, a.Field.Column, "altered"), t.checkUnprotected(a.Field.Column, "changed to another type")); err != nil {
+			return "", err
+		}
 	case a.Rename != nil:
 		if err := t.checkHeldColumn(s.time, a.Rename.From, "renamed"); err != nil {
 			return "", err
@@ -167,7 +172,7 @@ func changes(a wire.AlterTable) int {
 	n := 0
 	for _, set := range []bool{
 		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
-		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil,
+		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil, a.Field != nil,
 	} {
 		if set {
 			n++
@@ -214,11 +219,13 @@ func (t *table) evolve(next *schema.Schema, a wire.AlterTable) (string, error) {
 		return t.addCheck(next, *a.AddCheck)
 	case a.Widen != nil:
 		return t.widenColumn(next, *a.Widen)
+	case a.Field != nil:
+		return t.alterField(next, *a.Field)
 	}
 	return "", fault.Errorf(fault.InvalidArgument, "ALTER of table %q has no change", t.name)
 }
 
-// alterColumn changes a column's default, nullability or comment.
+// alterColumn changes a column's default, nullability, comment or position.
 func (t *table) alterColumn(next *schema.Schema, c wire.AlterColumn) (string, error) {
 	i, err := t.column(next, c.Name)
 	if err != nil {
@@ -238,7 +245,50 @@ func (t *table) alterColumn(next *schema.Schema, c wire.AlterColumn) (string, er
 	if f.Nullable && slices.Contains(t.options.PrimaryKey, f.Name) {
 		return "", fault.Errorf(fault.InvalidArgument, "table %q: column %q must stay NOT NULL: it is in the primary key", t.name, f.Name)
 	}
-	return "alter " + f.Name, nil
+	detail := "alter " + f.Name
+	if c.After != nil {
+		err = t.moveColumn(next, i, *c.After)
+	}
+	return detail, err
+}
+
+// moveColumn moves the column at position from behind another column, or to the front if after is "".
+func (t *table) moveColumn(next *schema.Schema, from int, after string) error {
+	f := next.Fields[from]
+	to := 0
+	if after != "" {
+		i, err := t.column(next, after)
+		switch {
+		case err != nil:
+			return err
+		case i == from:
+			return fault.Errorf(fault.InvalidArgument, "table %q: column %q cannot be moved after itself", t.name, f.Name)
+		case i < from:
+			i++
+		}
+		to = i
+	}
+	next.Fields = slices.Insert(slices.Delete(next.Fields, from, from+1), to, f)
+	return nil
+}
+
+// alterField renames or drops a struct field.
+func (t *table) alterField(next *schema.Schema, a wire.AlterField) (string, error) {
+	i, err := t.column(next, a.Column)
+	if err != nil {
+		return "", err
+	}
+	f := &next.Fields[i]
+	path := f.Name + "." + strings.Join(a.Path, ".")
+	f.Type, err = schema.AlterField(f.Type, a.Path, a.RenameTo)
+	if err != nil {
+		return "", fault.Errorf(fault.InvalidArgument, "table %q: field %.300s cannot be altered: %w", t.name, path, err)
+	}
+	t.revalidateChecks(f.Name, next.ID)
+	if a.RenameTo == "" {
+		return "drop " + path, nil
+	}
+	return fmt.Sprintf("rename %s to %s", path, a.RenameTo), nil
 }
 
 // addColumn appends a column. filled is whether the node has made sure that all existing rows get a value.

@@ -164,7 +164,7 @@ func ChunkPolicy(o wire.TableOptions) *policy.Policy { return parsePolicy(o.Stor
 
 // checkBucketAlter rejects a change of a bucket other than its options and comments. next is the altered copy of t.
 func (t *table) checkBucketAlter(a wire.AlterTable, next *table) error {
-	isComment := a.Comment != nil || a.Column != nil && a.Column.Default == nil && a.Column.Nullable == nil
+	isComment := a.Comment != nil || a.Column.IsComment()
 	switch old := t.options.Bucket; {
 	case old == nil && next.options.Bucket != nil:
 		return fault.Errorf(fault.Unsupported, "table %q cannot become a bucket", t.name).WithHint("tarn bucket create NAME")

@@ -133,7 +133,35 @@ func (s companionSync) attach(id TableID, suffix string) error {
 		return nil
 	}
 	edit(&s.Namespace.tables).Set(want.name, old.id)
+	if suffix == wire.FeedSuffix {
+		old, err = s.replaySchemas(parent, old)
+	}
+	if err != nil {
+		return err
+	}
 	return s.mirror(old, want)
+}
+
+// replaySchemas gives a feed the intermediate schemas of a transaction on its parent, because old values are converted step by step.
+func (s companionSync) replaySchemas(parent, feed *table) (*table, error) {
+	oldParent, _ := s.before.TableStore.tables.Get(parent.id)
+	oldFeed, _ := s.before.TableStore.tables.Get(feed.id)
+	if oldParent == nil || oldFeed == nil || oldFeed.newest.Schema != feed.newest.Schema { // undropped or restored
+		return feed, nil
+	}
+	for id := oldParent.newest.Schema.ID + 1; id < parent.newest.Schema.ID; id++ {
+		step := *parent
+		step.newest = parent.snapshot(Commit{SchemaID: id}, nil)
+		want, err := step.companion(wire.FeedSuffix)
+		if err == nil {
+			err = s.mirror(feed, want)
+		}
+		if err != nil {
+			return nil, err
+		}
+		feed, _ = s.TableStore.tables.Get(feed.id)
+	}
+	return feed, nil
 }
 
 // checkParentName rejects the name of a table with companions.

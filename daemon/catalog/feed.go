@@ -204,7 +204,7 @@ func (t *table) checkFollows(fields []schema.Field) error {
 	next := &schema.Schema{Fields: fields}
 	for _, f := range t.newest.Schema.Fields {
 		var err error
-		if i := next.ByID(f.ID); i < 0 {
+		if i := next.ByID(f.ID); i < 0 || schema.IsReshaped(f.Type, fields[i].Type) {
 			err = t.checkNoWebhookReads(f)
 		} else if !arrow.TypeEqual(f.Type, fields[i].Type) {
 			err = cmp.Or(t.checkNoWebhookReads(f), t.checkWiden(t.newest.Schema, f, fields[i].Type))

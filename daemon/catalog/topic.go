@@ -143,7 +143,6 @@ func checkTopicName(name string) error {
 func (t *table) checkTopicAlter(a wire.AlterTable, next *table) error {
 	old := t.options.Topic
 	now := next.options.Topic
-	isComment := a.Column != nil && a.Column.Default == nil && a.Column.Nullable == nil
 	switch {
 	case t.options.IsTopic() != next.options.IsTopic():
 		return fault.Errorf(fault.Unsupported, "table %q cannot become a raw topic, and a raw topic cannot become an ordinary table", t.name).
@@ -152,7 +151,7 @@ func (t *table) checkTopicAlter(a wire.AlterTable, next *table) error {
 		return errFewerPartitions(t)
 	case !t.options.IsTopic():
 		return nil
-	case next.lastSchema() != t.lastSchema() && !isComment:
+	case next.lastSchema() != t.lastSchema() && !a.Column.IsComment():
 		return fault.Errorf(fault.Unsupported, "the columns of topic %q cannot be altered", t.name).WithHint("create a view over it, or a clone: tarn table clone %s NAME", t.name)
 	}
 	return checkTopicName(next.name)

@@ -170,7 +170,7 @@ func (t *table) checkOlder(seg *Segment, newest int) error {
 // safe.
 func doubtful(types []arrow.DataType) []arrow.DataType {
 	for i := len(types) - 1; i > 0; i-- {
-		if schema.Converts(types[i-1], types[i]) != schema.AllValues {
+		if schema.Converts(types[i-1], types[i]) == schema.SomeValues {
 			return types[:i+1]
 		}
 	}

@@ -2,8 +2,10 @@ package statement
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -50,6 +52,12 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 // fills reports whether a change adds a column whose default the existing rows must receive.
 func fills(change wire.AlterTable) bool { return change.Add != nil && change.Add.HasDefault() }
 
+// RunAlter applies a change as ALTER TABLE does, so existing rows receive the default of a new column. ctx must have a transaction.
+func (n *Node) RunAlter(ctx context.Context, change wire.AlterTable) error {
+	n.now = time.Now().Truncate(time.Microsecond).UTC()
+	return n.runAction(ctx, change.Name, sql.Action{Changes: []wire.AlterTable{change}})
+}
+
 func (n *Node) runAction(ctx context.Context, name string, a sql.Action) error {
 	view, err := n.Ingester.Catalog.Read(ctx)
 	if err != nil {
@@ -81,6 +89,13 @@ func isDone(t *catalog.Snapshot, change wire.AlterTable) bool {
 		return t.Schema.Index(change.Add.Name) >= 0
 	case change.Drop != "":
 		return t.Schema.Index(change.Drop) < 0
+	case change.Field != nil:
+		i := t.Schema.Index(change.Field.Column)
+		if i < 0 {
+			return true
+		}
+		_, err := schema.AlterField(t.Schema.Fields[i].Type, change.Field.Path, "")
+		return errors.Is(err, schema.ErrNoField)
 	}
 	return !slices.Contains(catalog.ConstraintNames(t.Name, t.Options), change.DropConstraint)
 }

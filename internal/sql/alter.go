@@ -77,10 +77,7 @@ func (p ddlParser) action() Action {
 		p.fail(unsupported("RENAME CONSTRAINT").WithHint("drop it and add it again: ALTER TABLE t DROP CONSTRAINT a, ADD CONSTRAINT b …"))
 	case p.accept("RENAME"):
 		p.accept("COLUMN")
-		r := &wire.Rename{From: p.name()}
-		p.expect("TO")
-		r.To = p.name()
-		return actionOf(wire.AlterTable{Rename: r})
+		return actionOf(p.renameColumn())
 	case p.sees("SET", "(") || p.sees("RESET", "("):
 		return actionOf(wire.AlterTable{Options: p.alterOptions()})
 	case p.sees("SET") || p.sees("RESET"):
@@ -92,6 +89,36 @@ func (p ddlParser) action() Action {
 	return Action{}
 }
 
+// renameColumn parses column[.field…] TO name.
+func (p ddlParser) renameColumn() wire.AlterTable {
+	column := p.name()
+	path := p.fieldPath()
+	p.expect("TO")
+	if path != nil {
+		return wire.AlterTable{Field: &wire.AlterField{Column: column, Path: path, RenameTo: p.name()}}
+	}
+	return wire.AlterTable{Rename: &wire.Rename{From: column, To: p.name()}}
+}
+
+// fieldPath parses the names of nested fields that may follow a column's name.
+func (p ddlParser) fieldPath() (path []string) {
+	for p.accept(".") {
+		path = append(path, p.name())
+	}
+	return path
+}
+
+// position parses [FIRST | AFTER column] as wire.AlterColumn.After.
+func (p ddlParser) position() *string {
+	switch {
+	case p.accept("FIRST"):
+		return new("")
+	case p.accept("AFTER"):
+		return new(p.name())
+	}
+	return nil
+}
+
 // refuseAction rejects an unknown keyword as unsupported, and any other token as a syntax error.
 func (p ddlParser) refuseAction(hint string) {
 	if p.at(0).kind == word {
@@ -100,7 +127,7 @@ func (p ddlParser) refuseAction(hint string) {
 	p.syntaxError()
 }
 
-// add parses a table constraint or [COLUMN] [IF NOT EXISTS] column, after ADD.
+// add parses a table constraint or [COLUMN] [IF NOT EXISTS] column [FIRST | AFTER column], after ADD.
 func (p ddlParser) add() (a Action) {
 	var o wire.TableOptions
 	if p.seesTableConstraint() {
@@ -109,6 +136,9 @@ func (p ddlParser) add() (a Action) {
 		p.accept("COLUMN")
 		a.Optional = p.accept("IF", "NOT", "EXISTS")
 		a.Changes = append(a.Changes, wire.AlterTable{Add: new(p.columnDefinition(&o))})
+		if after := p.position(); after != nil {
+			a.Changes = append(a.Changes, wire.AlterTable{Column: &wire.AlterColumn{Name: a.Changes[0].Add.Name, After: after}})
+		}
 	}
 
 	for _, c := range o.Checks {
@@ -132,6 +162,9 @@ func (p ddlParser) drop() Action {
 	}
 	optional := p.accept("IF", "EXISTS")
 	*name = p.name()
+	if change.Drop != "" && p.sees(".") {
+		change = wire.AlterTable{Field: &wire.AlterField{Column: change.Drop, Path: p.fieldPath()}}
+	}
 	if !p.accept("CASCADE") { // as in PostgreSQL, a column's checks are dropped with it either way
 		p.accept("RESTRICT")
 	}
@@ -152,9 +185,11 @@ func (p ddlParser) alterColumn(name string) wire.AlterTable {
 		c.Nullable = new(false)
 	case p.accept("DROP", "NOT", "NULL"):
 		c.Nullable = new(true)
+	case p.sees("FIRST") || p.sees("AFTER"):
+		c.After = p.position()
 	default:
 		_ = p.accept("SET") || p.accept("DROP") || p.accept("ADD")
-		p.refuseAction("ALTER COLUMN supports TYPE, SET DEFAULT, DROP DEFAULT, SET NOT NULL and DROP NOT NULL")
+		p.refuseAction("ALTER COLUMN supports TYPE, SET DEFAULT, DROP DEFAULT, SET NOT NULL, DROP NOT NULL, FIRST and AFTER")
 	}
 	return wire.AlterTable{Column: c}
 }

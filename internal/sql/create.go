@@ -301,6 +301,9 @@ func (p ddlParser) check(name string) wire.Check {
 		if e.Op == expr.Call && e.Name == "now" || e.Op == expr.Column && expr.Clock(e.Name) != nil {
 			p.fail(Lacks(strings.ToLower(e.Name) + "()"))
 		}
+		if path := p.paths[e]; len(path) > 1 && !p.namesTable(path[len(path)-2]) {
+			p.fail(unsupported(strings.Join(path, ".")+" in a check").WithHint("for a struct field: struct_extract(%s, '%s')", path[len(path)-2], e.Name))
+		}
 		return true
 	})
 
@@ -310,6 +313,11 @@ func (p ddlParser) check(name string) wire.Check {
 				strings.Join(slices.DeleteFunc(expr.FunctionNames(), func(name string) bool { return name == "now" || expr.Op(name).IsAggregate() }), ", "))
 	}
 	return wire.Check{Name: name, Condition: condition}
+}
+
+// namesTable reports whether the statement refers to a table with this name.
+func (p ddlParser) namesTable(name string) bool {
+	return slices.ContainsFunc(p.outline.Tables(), func(t syntax.Table) bool { return strings.EqualFold(t.Name, name) })
 }
 
 // refuse fails if the next token is a keyword in hints, which has the alternative for each.

@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/fault"
@@ -47,7 +49,7 @@ func (p ddlParser) words() (all []string) {
 
 // columnDefault consumes the expression after DEFAULT. The node evaluates it; see ParseDefault.
 func (p ddlParser) columnDefault() schema.Default {
-	tokens := p.tokensUntil(constraints)
+	tokens := p.tokensUntil(afterDefault)
 	if len(tokens) == 0 {
 		return schema.Default{}
 	}
@@ -76,6 +78,9 @@ func (p ddlParser) checkConstant() error {
 }
 
 var (
+	// afterDefault has the keywords that end a default.
+	afterDefault = syntax.WordSet("FIRST AFTER " + strings.Join(slices.Collect(maps.Keys(constraints)), " "))
+
 	// constantSyntax has the keywords and type names that may precede a bracket in a constant.
 	constantSyntax = syntax.WordSet("CAST ROW STRUCT MAP DECIMAL NUMERIC FLOAT VARCHAR CHAR CHARACTER VARYING TIME TIMESTAMP TIMESTAMPTZ")
 
