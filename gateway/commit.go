@@ -92,14 +92,14 @@ func (c call) createTable() (object, error) {
 	if err := c.checkNewName(); err != nil {
 		return nil, err
 	}
-	create, err := req.Definition(Bucket, c.tableName())
+	change, err := req.Definition(Bucket, c.tableName())
 	switch {
 	case err != nil:
 		return nil, err
 	case req.IsStaged:
-		return c.stageTable(create)
+		return c.stageTable(*change.Create)
 	}
-	if err := c.commit(wire.IcebergChange{Name: create.Name, Create: &create}); err != nil {
+	if err := c.commit(change); err != nil {
 		return nil, err
 	}
 	return c.afterWrite(c.loadTable())
@@ -248,10 +248,10 @@ type commitFiles struct {
 
 // read returns a manifest or manifest list: a file of Tarn, or an upload of the user.
 func (c *commitFiles) read(url string) ([]byte, error) {
-	key, isInLake := strings.CutPrefix(url, "s3://"+Bucket+"/")
-	table, _, isInTable := wire.SplitIcebergKey(key)
+	table, rest, isInTable := wire.SplitIcebergURL(url)
+	key := wire.IcebergRoot + table + "/" + rest
 	switch {
-	case !isInLake || !isInTable:
+	case !isInTable:
 		return nil, fault.Errorf(fault.BadInput, "%.500s: the file is outside the table's location", url)
 	case iceberg.IsUpload(key):
 		return s3.Patiently(c.Context(), func() ([]byte, error) { return c.readUpload(url, key) })

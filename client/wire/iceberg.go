@@ -34,6 +34,13 @@ func SplitIcebergKey(key string) (table, rest string, ok bool) {
 	return table, rest, ok && isBelow && table != "" && table[0] != '0' && len(table) <= maxDigits && strings.Trim(table, "0123456789") == ""
 }
 
+// SplitIcebergURL is SplitIcebergKey for the URL of a file in TablesBucket.
+func SplitIcebergURL(url string) (table, rest string, ok bool) {
+	key, isInLake := strings.CutPrefix(url, "s3://"+TablesBucket+"/")
+	table, rest, ok = SplitIcebergKey(key)
+	return table, rest, ok && isInLake
+}
+
 // Properties are the Iceberg properties of a table or schema. Tarn stores them for engines. They are shared, and must not be changed.
 type Properties map[string]string
 

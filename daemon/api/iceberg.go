@@ -17,10 +17,11 @@ type icebergWrites struct {
 }
 
 func newIcebergWrites(cluster string, s *statements) icebergWrites {
-	checkCreate := func(ctx context.Context, req wire.CreateTable) error {
-		return cmp.Or(s.tables.checkCreate(ctx, req), s.tables.checkRoom(catalog.SchemaBytes(req.Fields)))
+	prepare := func(ctx context.Context, req wire.CreateTable) error {
+		return cmp.Or(s.runner(ctx).BindDefaults(ctx, req.Fields), s.tables.checkCreate(ctx, req), s.tables.checkRoom(catalog.SchemaBytes(req.Fields)))
 	}
-	return icebergWrites{&iceberg.Service{Service: s.queries.external, Transaction: s.atomically, CheckCreate: checkCreate}, history.Service{Cluster: cluster}}
+	alter := func(ctx context.Context, req wire.AlterTable) error { return s.runner(ctx).RunAlter(ctx, req) }
+	return icebergWrites{&iceberg.Service{Service: s.queries.external, Transaction: s.atomically, PrepareCreate: prepare, Alter: alter}, history.Service{Cluster: cluster}}
 }
 
 func (s icebergWrites) register(h handlers) {

@@ -27,8 +27,11 @@ type Service struct {
 	// Transaction runs changes atomically, at most once for the caller's statement id; see transaction.Open.Run.
 	Transaction func(context.Context, func(context.Context) error) error
 
-	// CheckCreate authorizes and validates a new table.
-	CheckCreate func(context.Context, wire.CreateTable) error
+	// PrepareCreate authorizes and validates a new table, and evaluates the defaults of its fields in place.
+	PrepareCreate func(context.Context, wire.CreateTable) error
+
+	// Alter applies a change as ALTER TABLE does.
+	Alter func(context.Context, wire.AlterTable) error
 }
 
 // maxTables limits the tables of a commit.
@@ -93,7 +96,7 @@ func (s *Service) change(ctx context.Context, c wire.IcebergChange) error {
 	for _, a := range c.Alter {
 		a.Name = c.Name
 		a.ValidatedAt = 0
-		if _, err := s.Tables.AlterTable(ctx, a); err != nil {
+		if err := s.Alter(ctx, a); err != nil {
 			return err
 		}
 	}
@@ -138,7 +141,7 @@ func (s *Service) checkNew(ctx context.Context, c wire.CreateTable) error {
 	if c.Replace || c.IfNotExists || wire.IsTemporary(c.Name) {
 		return fault.Errorf(fault.Unsupported, "an Iceberg commit creates only new, permanent tables")
 	}
-	if err := s.CheckCreate(ctx, c); err != nil {
+	if err := s.PrepareCreate(ctx, c); err != nil {
 		return err
 	}
 	view, err := s.Engine.Catalog.Read(ctx)

@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -124,9 +123,8 @@ func (s *Service) checkStaged(ctx context.Context, table string) error {
 
 // uploadKey returns the key in wire.UploadsBucket of a file in a table's location.
 func uploadKey(ctx context.Context, table, address string) (string, error) {
-	key, isInLake := strings.CutPrefix(address, "s3://"+wire.TablesBucket+"/")
-	id, rest, ok := wire.SplitIcebergKey(key)
-	if !isInLake || !ok || id != table {
+	id, rest, ok := wire.SplitIcebergURL(address)
+	if !ok || id != table {
 		return "", fault.Errorf(fault.BadInput, "%.500s: the file is outside the table's location, s3://%s/%s%s", address, wire.TablesBucket, wire.IcebergRoot, table).
 			WithHint("to load existing files: COPY t FROM 's3://…', or tarn ingest")
 	}

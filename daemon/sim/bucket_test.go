@@ -10,7 +10,6 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/bucket"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/objecthistory"
 )
@@ -28,7 +27,7 @@ type bucketWork struct {
 
 func (l *process) newBuckets() *bucket.Service {
 	return bucket.New(bucket.Config{
-		Lake:       &stream.Lake{Engine: l.eng.Load(), Node: l.node.id, Rows: l.rows, CheckSpace: func() error { return nil }},
+		Lake:       l.lake(),
 		Now:        func() (time.Time, error) { return time.Now(), nil },
 		RecordRead: func(context.Context, *catalog.State, *catalog.Snapshot) error { return nil },
 	})

@@ -45,8 +45,12 @@ type topicWork struct {
 	sent [topicPartitions]int64
 }
 
+func (l *process) lake() *stream.Lake {
+	return &stream.Lake{Engine: l.eng.Load(), Node: l.node.id, Rows: l.rows, CheckSpace: func() error { return nil }}
+}
+
 func (l *process) newTopics() *topic.Service {
-	lake := &stream.Lake{Engine: l.eng.Load(), Node: l.node.id, Rows: l.rows, CheckSpace: func() error { return nil }}
+	lake := l.lake()
 	return topic.New(topic.Config{Lake: lake, Feeds: feed.New(lake, scan.NewPool(1<<40, 1), 16<<20), Memory: 64 << 20})
 }
 

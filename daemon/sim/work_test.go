@@ -134,6 +134,7 @@ func (w *work) begin() {
 	w.wg.Go(func() { w.load(rand.New(rand.NewPCG(w.c.seed, 200))) })
 	w.wg.Go(func() { w.erase(rand.New(rand.NewPCG(w.c.seed, 250))) })
 	w.wg.Go(func() { w.violate(rand.New(rand.NewPCG(w.c.seed, 260))) })
+	w.wg.Go(func() { w.runEngine(rand.New(rand.NewPCG(w.c.seed, 265))) })
 	w.wg.Go(func() { w.branch(rand.New(rand.NewPCG(w.c.seed, 270))) })
 	if w.c.cfg.vaults {
 		w.wg.Go(func() { w.backUp(rand.New(rand.NewPCG(w.c.seed, 280))) })
@@ -317,13 +318,17 @@ func eraseOnce(ctx context.Context, l *process, table string, b batchID) error {
 	return err
 }
 
-// deleteBatch deletes the rows of a batch with a load.
-func deleteBatch(ctx context.Context, l *process, load *ingest.Load, b batchID) error {
-	q := &expr.Query{
-		Table: load.Table().Name, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}},
+// rowIDs returns the query for the row ids of the batch in a table version.
+func (b batchID) rowIDs(t *catalog.Snapshot) *expr.Query {
+	return &expr.Query{
+		Table: t.Name, At: expr.At{Version: int64(t.Version)}, Select: []expr.Item{{Expr: expr.Col(wire.RowID)}},
 		Where: expr.New(expr.And, expr.New(expr.Eq, expr.Col("producer"), expr.Str(b.producer)), expr.New(expr.Eq, expr.Col("seq"), expr.Num(fmt.Sprint(b.seq)))),
 	}
-	p, err := scan.New(ctx, load.Table(), q, scan.Options{Pool: scan.NewPool(1<<40, 1)})
+}
+
+// deleteBatch deletes the rows of a batch with a load.
+func deleteBatch(ctx context.Context, l *process, load *ingest.Load, b batchID) error {
+	p, err := scan.New(ctx, load.Table(), b.rowIDs(load.Table()), scan.Options{Pool: scan.NewPool(1<<40, 1)})
 	if err != nil {
 		return l.restore(ctx, err)
 	}

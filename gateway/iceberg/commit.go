@@ -187,14 +187,12 @@ func (r CommitRequest) Create(bucket, name string, read ReadFile) (c Change, _ e
 	o.definition.Schema = *o.schema
 	o.definition.Properties = wire.Properties{}.With(o.properties)
 	maps.DeleteFunc(o.definition.Properties, func(name, value string) bool { return value != "" && defaultProperties[name] == value })
-	create, err := o.definition.Definition(bucket, name)
+	c.IcebergChange, err = o.definition.Definition(bucket, name)
 	if err != nil {
 		return c, err
 	}
 
-	c.Name = name
-	c.Create = &create
-	if id, _, isStaged := wire.SplitIcebergKey(strings.TrimPrefix(o.definition.Location, "s3://"+bucket+"/") + "/"); isStaged {
+	if id, _, isStaged := wire.SplitIcebergURL(o.definition.Location + "/"); isStaged {
 		c.Table = id
 	}
 	c.Write, err = o.write(read)
@@ -215,7 +213,7 @@ func (t *Table) Change(r CommitRequest, read ReadFile) (c Change, _ error) {
 	}
 
 	if o.schema != nil {
-		c.Alter, err = t.alterations(o.schema)
+		c.Alter, err = t.alterations(o.schema, max(t.current().Format, formatOf(wire.Properties{}.With(o.properties))))
 	}
 	c.Alter = append(c.Alter, o.propertyChanges()...)
 	switch {

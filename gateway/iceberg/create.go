@@ -58,16 +58,25 @@ func (t *Table) sortOrder(s *Schema) sortOrder {
 	return order
 }
 
-// Definition returns the Tarn table. The identifier fields become its primary key, and the leading columns of the sort order its sort key.
-func (r CreateRequest) Definition(bucket, name string) (c wire.CreateTable, err error) {
-	c.Name = name
+// Definition returns the change that creates the Tarn table.
+func (r CreateRequest) Definition(bucket, name string) (wire.IcebergChange, error) {
+	c, err := r.table(name)
+	change := wire.IcebergChange{Name: name, Create: &c}
 	for _, f := range r.Schema.Fields {
-		column, err := newColumn(f)
-		if err != nil {
-			return c, err
+		if r.IsStaged || f.InitialDefault == nil { // a staged table has only its first schema, and no rows that need an initial default
+			f.InitialDefault = f.WriteDefault
 		}
+		column, later, invalid := newColumn(f, formatOf(r.Properties))
 		c.Fields = append(c.Fields, column)
+		change.Alter = append(change.Alter, later...)
+		err = cmp.Or(err, invalid)
 	}
+	return change, cmp.Or(err, CheckLocation(bucket, r.Location))
+}
+
+// table returns the table without its columns. The identifier fields become its primary key, and the leading columns of the sort order its sort key.
+func (r CreateRequest) table(name string) (c wire.CreateTable, err error) {
+	c.Name = name
 	c.Options.PrimaryKey, err = primaryKey(&r.Schema)
 	if err == nil {
 		c.PartitionBy, err = r.partitionBy()
@@ -82,14 +91,7 @@ func (r CreateRequest) Definition(bucket, name string) (c wire.CreateTable, err 
 	for name, value := range r.Properties {
 		err = cmp.Or(err, checkProperty(name, value))
 	}
-	return c, cmp.Or(err, CheckLocation(bucket, r.Location))
-}
-
-func newColumn(f icebergfile.Field) (schema.Field, error) {
-	if f.InitialDefault != nil || f.WriteDefault != nil {
-		return schema.Field{}, unsupported("default values through Iceberg, as for column %q", f.Name)
-	}
-	return f.Column()
+	return c, err
 }
 
 func primaryKey(s *icebergfile.Schema) (names []string, _ error) {

@@ -16,16 +16,17 @@ import (
 type evolution struct {
 	current   *Schema
 	old, next *icebergfile.Schema
+	format    int // after the commit
 	changes   []wire.AlterTable
 }
 
 func (e *evolution) alter(a wire.AlterTable) { e.changes = append(e.changes, a) }
 
 // alterations returns the changes from the current schema to next.
-func (t *Table) alterations(next *icebergfile.Schema) ([]wire.AlterTable, error) {
-	e := &evolution{current: t.current(), old: t.described(t.current()), next: next}
+func (t *Table) alterations(next *icebergfile.Schema, format int) ([]wire.AlterTable, error) {
+	e := &evolution{current: t.current(), old: t.described(t.current()), next: next, format: format}
 	key, err := primaryKey(next)
-	if err := cmp.Or(err, e.checkOrder()); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	changesKey := !slices.Equal(slices.Sorted(slices.Values(e.old.Identifiers)), slices.Sorted(slices.Values(next.Identifiers)))
@@ -33,7 +34,7 @@ func (t *Table) alterations(next *icebergfile.Schema) ([]wire.AlterTable, error)
 		e.alter(wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: []string{}}})
 	}
 
-	e.freeNames()
+	e.rename(nil, e.old.Fields, next.Fields)
 	for i := range e.old.Fields {
 		if err := e.changeColumn(i); err != nil {
 			return nil, err
@@ -42,11 +43,8 @@ func (t *Table) alterations(next *icebergfile.Schema) ([]wire.AlterTable, error)
 	if err := e.addFields(); err != nil {
 		return nil, err
 	}
-	for _, f := range e.old.Fields {
-		if next.Column(f.ID) == nil {
-			e.alter(wire.AlterTable{Drop: f.Name})
-		}
-	}
+	e.drop(nil, e.old.Fields, next.Fields)
+	e.moveColumns()
 
 	if changesKey && key != nil {
 		e.alter(wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: key}})
@@ -54,65 +52,122 @@ func (t *Table) alterations(next *icebergfile.Schema) ([]wire.AlterTable, error)
 	return e.changes, nil
 }
 
-// checkOrder rejects a schema unless the remaining columns keep their order, and new columns follow in the order of their ids.
-func (e *evolution) checkOrder() error {
-	remaining := slices.DeleteFunc(slices.Clone(e.old.Fields), func(f icebergfile.Field) bool { return e.next.Column(f.ID) == nil })
-	for i, f := range e.next.Fields {
-		if i < len(remaining) && f.ID != remaining[i].ID || i > len(remaining) && f.ID < e.next.Fields[i-1].ID {
-			return unsupported("changing the position of column %q; new columns come last", f.Name)
+// rename gives the remaining fields among siblings their new names, at any depth. A field whose name passes to another field gets a
+// temporary name first. path leads to the siblings.
+func (e *evolution) rename(path []string, old, next []icebergfile.Field) {
+	to := func(f *icebergfile.Field, name string) {
+		if path == nil {
+			e.alter(wire.AlterTable{Rename: &wire.Rename{From: f.Name, To: name}})
+		} else {
+			e.alter(wire.AlterTable{Field: fieldAt(path, f.Name, name)})
+		}
+		f.Name = name
+	}
+	for i, f := range old {
+		if slices.ContainsFunc(next, func(other icebergfile.Field) bool { return other.ID != f.ID && strings.EqualFold(other.Name, f.Name) }) {
+			to(&old[i], fmt.Sprint("former_field_", f.ID))
 		}
 	}
-	return nil
-}
-
-// freeNames gives a temporary name to each column whose name passes to another column.
-func (e *evolution) freeNames() {
-	for i, old := range e.old.Fields {
-		if slices.ContainsFunc(e.next.Fields, func(f icebergfile.Field) bool { return f.ID != old.ID && strings.EqualFold(f.Name, old.Name) }) {
-			e.old.Fields[i].Name = fmt.Sprint("former_field_", old.ID)
-			e.alter(wire.AlterTable{Rename: &wire.Rename{From: old.Name, To: e.old.Fields[i].Name}})
+	for i, f := range old {
+		if same := icebergfile.Find(next, f.ID); same != nil {
+			if same.Name != f.Name {
+				to(&old[i], same.Name)
+			}
+			e.rename(append(slices.Clip(path), same.Name), f.Type.Children, same.Type.Children)
 		}
 	}
 }
 
-// changeColumn applies all changes of a remaining column, except its new nested fields.
+// drop removes the siblings that next lacks, at any depth.
+func (e *evolution) drop(path []string, old, next []icebergfile.Field) {
+	for _, f := range old {
+		switch same := icebergfile.Find(next, f.ID); {
+		case same != nil:
+			e.drop(append(slices.Clip(path), f.Name), f.Type.Children, same.Type.Children)
+		case path == nil:
+			e.alter(wire.AlterTable{Drop: f.Name})
+		default:
+			e.alter(wire.AlterTable{Field: fieldAt(path, f.Name, "")})
+		}
+	}
+}
+
+func fieldAt(parent []string, name, renameTo string) *wire.AlterField {
+	return &wire.AlterField{Column: parent[0], Path: append(slices.Clone(parent[1:]), name), RenameTo: renameTo}
+}
+
+// moveColumns brings the columns into their new order. Until then, new columns follow the remaining columns in the order of their ids.
+func (e *evolution) moveColumns() {
+	var unplaced []int32
+	for _, f := range e.old.Fields {
+		if e.next.Column(f.ID) != nil {
+			unplaced = append(unplaced, f.ID)
+		}
+	}
+	remaining := len(unplaced)
+	for _, f := range e.next.Fields {
+		if e.old.Column(f.ID) == nil {
+			unplaced = append(unplaced, f.ID)
+		}
+	}
+	slices.Sort(unplaced[remaining:])
+
+	after := ""
+	for _, f := range e.next.Fields {
+		switch i := slices.Index(unplaced, f.ID); i {
+		case 0, 1: // a skipped column is moved when its turn comes
+			unplaced = unplaced[i+1:]
+		default:
+			e.alter(wire.AlterTable{Column: &wire.AlterColumn{Name: f.Name, After: new(after)}})
+			unplaced = slices.DeleteFunc(unplaced, func(id int32) bool { return id == f.ID })
+		}
+		after = f.Name
+	}
+}
+
+// changeColumn applies the changes of a remaining column's constraints, comment, default and existing types.
 func (e *evolution) changeColumn(i int) error {
 	old := e.old.Fields[i]
 	f := e.next.Column(old.ID)
 	if f == nil {
 		return nil
 	}
-	if _, err := newColumn(*f); err != nil {
+	if err := e.widen(i, e.current.lastID); err != nil {
 		return err
 	}
-	if f.Required && !old.Required {
-		return unsupported("making the optional column %q required, because its data files may have nulls in deleted rows", f.Name)
-	}
 
-	if old.Name != f.Name {
-		e.alter(wire.AlterTable{Rename: &wire.Rename{From: old.Name, To: f.Name}})
-	}
+	c := wire.AlterColumn{Name: f.Name}
 	if old.Required != f.Required {
-		e.alter(wire.AlterTable{Column: &wire.AlterColumn{Name: f.Name, Nullable: new(true)}})
+		c.Nullable = new(!f.Required)
 	}
 	if old.Doc != f.Doc {
-		e.alter(wire.AlterTable{Column: &wire.AlterColumn{Name: f.Name, Comment: &f.Doc}})
+		c.Comment = &f.Doc
 	}
-	return e.widen(i, e.current.lastID)
+	was, _ := parseDefault(old, old.WriteDefault, e.format) // Tarn has written it
+	now, err := parseDefault(*f, f.WriteDefault, e.format)
+	if now != was {
+		c.Default = &now
+	}
+	if c != (wire.AlterColumn{Name: f.Name}) {
+		e.alter(wire.AlterTable{Column: &c})
+	}
+	return err
 }
 
 // widen gives a remaining column its new type, with the nested fields up to an id.
 func (e *evolution) widen(i int, lastID int32) error {
-	f := e.next.Column(e.old.Fields[i].ID)
+	old := e.old.Fields[i]
+	f := e.next.Column(old.ID)
 	stored := e.current.Stored.Fields[i].Type
-	to, err := evolved(stored, e.old.Fields[i].Type, f.Type, lastID)
-	if err == nil && !evolves(stored, to) {
-		err = fmt.Errorf("%s is not a wider form of %s", schema.TypeText(to), schema.TypeText(stored))
+	from, _ := evolved(stored, old.Type, old.Type, lastID) // it only has new names
+	to, err := evolved(stored, old.Type, f.Type, lastID)
+	if err == nil && !evolves(from, to) {
+		err = fmt.Errorf("%s is not a wider form of %s", schema.TypeText(to), schema.TypeText(from))
 	}
 	if err != nil {
 		return unsupported("this change of column %q through Iceberg: %v", f.Name, err)
 	}
-	if schema.TypeText(to) != schema.TypeText(stored) {
+	if schema.TypeText(to) != schema.TypeText(from) {
 		e.alter(wire.AlterTable{Widen: &wire.Widen{Column: f.Name, Type: schema.TypeText(to)}})
 	}
 	return nil
@@ -134,16 +189,19 @@ func (e *evolution) addFields() error {
 
 	lastID := e.current.lastID
 	for _, f := range added {
-		column, err := newColumn(f)
+		column, later, err := newColumn(f, e.format)
 		i, isNested := columns[f.ID]
 		switch {
 		case err != nil:
+		case isNested && (column.HasDefault() || later != nil):
+			err = unsupported("a default value for the nested field %q", f.Name)
 		case !hasNextIDs([]icebergfile.Field{f}, &lastID):
 			err = unsupported("the field ids of %q: new fields must have the next unused ids, siblings before their children", f.Name)
 		case isNested:
 			err = e.widen(i, f.ID)
 		default:
 			e.alter(wire.AlterTable{Add: &column})
+			e.changes = append(e.changes, later...)
 		}
 		if err != nil {
 			return err
@@ -175,8 +233,8 @@ func hasNextIDs(siblings []icebergfile.Field, lastID *int32) bool {
 	return !slices.ContainsFunc(siblings, func(f icebergfile.Field) bool { return !hasNextIDs(f.Type.Children, lastID) })
 }
 
-// evolved returns a stored type after a change of its Iceberg type, without the new fields above lastID. Unchanged parts keep their stored
-// types, which may be narrower.
+// evolved returns a stored type after a change of its Iceberg type, still with the dropped fields, and without the new fields above
+// lastID. Unchanged parts keep their stored types, which may be narrower.
 func evolved(stored arrow.DataType, old, next icebergfile.Type, lastID int32) (arrow.DataType, error) {
 	switch {
 	case old.Name != next.Name:
@@ -185,12 +243,12 @@ func evolved(stored arrow.DataType, old, next icebergfile.Type, lastID int32) (a
 		return stored, nil
 	}
 
-	for _, f := range old.Children {
-		if same := icebergfile.Find(next.Children, f.ID); same == nil || same.Name != f.Name {
-			return nil, fmt.Errorf("the nested field %q is dropped or renamed", f.Name)
+	next.Children = slices.DeleteFunc(slices.Clone(next.Children), func(f icebergfile.Field) bool { return f.ID > lastID })
+	for i, f := range old.Children {
+		if icebergfile.Find(next.Children, f.ID) == nil {
+			next.Children = slices.Insert(next.Children, min(i, len(next.Children)), f)
 		}
 	}
-	next.Children = slices.DeleteFunc(slices.Clone(next.Children), func(f icebergfile.Field) bool { return f.ID > lastID })
 	children := make([]arrow.DataType, len(next.Children))
 	for i, f := range next.Children {
 		var err error
@@ -233,7 +291,7 @@ func (o *outcome) columnNames() map[int32]string {
 	}
 	for _, s := range o.table.schemas {
 		for i, c := range s.columns {
-			c.addNames(names)
+			c.addNames(names, final.Column(c.id) == nil)
 			names[c.id] = byTarnID[s.Stored.Fields[i].ID]
 		}
 	}
@@ -241,9 +299,13 @@ func (o *outcome) columnNames() map[int32]string {
 	return names
 }
 
-func (f field) addNames(to map[int32]string) {
-	to[f.id] = f.name
+// addNames adds a field and its nested fields. Unless they are retyped, they count as dropped until the final schema names them.
+func (f field) addNames(to map[int32]string, isRetyped bool) {
+	to[f.id] = ""
+	if isRetyped {
+		to[f.id] = f.name
+	}
 	for _, child := range f.children {
-		child.addNames(to)
+		child.addNames(to, isRetyped)
 	}
 }

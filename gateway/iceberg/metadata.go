@@ -78,7 +78,7 @@ func (t *Table) schemaJSON(s *Schema) object {
 	var ids []int32
 	for _, name := range t.Options.PrimaryKey {
 		i := s.Stored.Index(name)
-		if s != t.current() || !s.columns[i].required || arrow.IsFloating(s.columns[i].typ.ID()) {
+		if s != t.current() || s.Stored.Fields[i].Nullable || arrow.IsFloating(s.columns[i].typ.ID()) {
 			return s.json()
 		}
 		ids = append(ids, s.columns[i].id)

@@ -1,7 +1,6 @@
 package iceberg
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -36,8 +35,8 @@ type Schema struct {
 // column is a top-level field of a schema.
 type column struct {
 	field
-	since    int // the schema in which it got its id
-	required bool
+	since   int            // the schema in which it got its id
+	initial schema.Default // with which it was added
 }
 
 // field is a column, a struct field, a list element, or a map key or value.
@@ -69,16 +68,17 @@ func (s *Schema) next(stored *schema.Schema) *Schema {
 	olds := make([]*field, len(stored.Fields))
 	var files []arrow.Field
 	for at, f := range stored.Fields {
-		c := column{since: next.ID, required: !f.Nullable && s.ID == 0}
+		c := column{since: next.ID, initial: f.Default}
+		f.Nullable = f.Nullable || s.ID != 0
 		if i, was := older[f.ID]; was {
-			c.required = s.columns[i].required && !f.Nullable // a column that gets a primary key may have nulls in deleted rows
+			c.initial = s.columns[i].initial
+			f.Nullable = stored.Fields[at].Nullable || s.File.Fields[i].Nullable // deleted rows may still have nulls
 			if evolves(s.Stored.Fields[i].Type, f.Type) {
 				olds[at] = &s.columns[i].field
 				c.since = s.columns[i].since
 			}
 		}
 		f.Type = FileType(f.Type)
-		f.Nullable = !c.required
 		files = append(files, arrow.Field{Name: f.Name, Type: f.Type})
 		next.columns = append(next.columns, c)
 		next.File.Fields = append(next.File.Fields, f)
@@ -102,9 +102,10 @@ func (s *Schema) number(siblings []arrow.Field, olds []*field) (numbered []field
 	}
 	for i, f := range siblings {
 		children := childrenOf(f.Type)
+		before := childrenOf(olds[i].typ)
 		same := make([]*field, len(children))
-		for j, child := range children {
-			if at := slices.IndexFunc(olds[i].children, func(c field) bool { return c.name == child.Name }); at >= 0 {
+		for j := range children {
+			if at := schema.SourceField(before, children, j); at >= 0 {
 				same[j] = &olds[i].children[at]
 			}
 		}
@@ -142,10 +143,10 @@ func childrenEvolve(from, to arrow.DataType) bool {
 	if m, is := from.(*arrow.MapType); is && !arrow.TypeEqual(FileType(m.KeyType()), FileType(to.(*arrow.MapType).KeyType())) {
 		return false
 	}
+	before := childrenOf(from)
 	children := childrenOf(to)
-	for _, old := range childrenOf(from) {
-		i := slices.IndexFunc(children, func(c arrow.Field) bool { return c.Name == old.Name })
-		if i < 0 || !evolves(old.Type, children[i].Type) {
+	for i, child := range children {
+		if at := schema.SourceField(before, children, i); at >= 0 && !evolves(before[at].Type, child.Type) {
 			return false
 		}
 	}
@@ -197,9 +198,15 @@ type object = map[string]any
 func (s *Schema) json() object {
 	fields := make([]object, len(s.columns))
 	for i, c := range s.columns {
-		fields[i] = c.json(c.required)
-		if doc := s.Stored.Fields[i].Doc; doc != "" {
-			fields[i]["doc"] = doc
+		f := s.Stored.Fields[i]
+		fields[i] = c.json(!f.Nullable)
+		if f.Doc != "" {
+			fields[i]["doc"] = f.Doc
+		}
+		for name, d := range map[string]schema.Default{"initial-default": c.initial, "write-default": f.Default} {
+			if value := defaultJSON(d, f.Type); value != nil && s.Format >= 3 {
+				fields[i][name] = value
+			}
 		}
 	}
 	return object{"type": "struct", "schema-id": icebergID(s.ID), "fields": fields}

@@ -47,7 +47,7 @@ def cell_of(value: object) -> object:
 
 class PyIceberg(Engine):
     name = "pyiceberg"
-    limits = [Limit("a list of structs is empty instead of null", columns="lists.ls structs.deep more_fields.ls")]
+    limits = [Limit("a list of structs is empty instead of null", columns="lists.ls structs.deep more_fields.ls reshaped.ls reshaped.m")]
 
     @classmethod
     def missing(cls):

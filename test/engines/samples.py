@@ -86,6 +86,14 @@ CHANGES = {
     "converted_deleted": Sample("i int32", ["load", "DELETE FROM {} WHERE id % 3 = 0", "widen|i|string", "load", "DELETE FROM {} WHERE id % 4 = 0"]),
     "more_fields": Sample("s struct<a: int32, s: string>, ls list<struct<a: date>>", [
         "load", "widen|s|struct<n: list<string>, s: string, a: int64>", "load", "widen|ls|list<struct<z: string, a: date>>", "load"]),
+    "reshaped": Sample("i int32, s struct<a: int32, b: int32, c: string>, ls list<struct<a: date, b: string>>, m map<int32, struct<a: string, b: int64>>", [
+        "load", "ALTER TABLE {} DROP COLUMN s.a, RENAME COLUMN s.b TO a, RENAME COLUMN ls.element.a TO z, DROP COLUMN m.value.b, ALTER COLUMN m FIRST", "load",
+        "widen|s|struct<a: int32, b: int32, c: string>", "ALTER TABLE {} ALTER COLUMN id AFTER s", "load"]),
+    "required": Sample("i int32, s string", [
+        "load", "DELETE FROM {} WHERE i IS NULL OR s IS NULL", "ALTER TABLE {} ALTER COLUMN i SET NOT NULL, ALTER COLUMN s SET NOT NULL"]),
+    "defaults_v3": Sample("i int32", [
+        "load", "ALTER TABLE {} ADD COLUMN n BIGINT NOT NULL DEFAULT 7, ADD COLUMN d DECIMAL(9,2) DEFAULT 1.5, ADD COLUMN at TIMESTAMPTZ DEFAULT '2024-05-01 12:00:00.5+02'",
+        "ALTER TABLE {} ADD COLUMN day DATE DEFAULT '2024-05-01', ADD COLUMN s TEXT DEFAULT 'new', ADD COLUMN b BOOLEAN DEFAULT true, ALTER COLUMN i SET DEFAULT -1"]),
     "wider_nested": Sample("l list<int16>, t list<int32>, s struct<a: int32, s: string>, m map<int32, float32>", [
         "load", "widen|l|list<int64>", "widen|t|list<string>", "widen|s|struct<a: decimal(12,2), s: string>", "load", "widen|m|map<string, float64>", "load"]),
     "deleted": Sample("i int32, s string", DELETES),

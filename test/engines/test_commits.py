@@ -12,7 +12,7 @@ import pytest
 import requests
 from pyiceberg.catalog.rest import RestCatalog
 from pyiceberg.table import Table
-from pyiceberg.types import LongType, NestedField, StringType, StructType
+from pyiceberg.types import IntegerType, LongType, NestedField, StringType, StructType
 
 from harness import Lake, unique, until
 from test_refusals import rejected
@@ -264,6 +264,64 @@ def test_tarn_derives_the_field_ids_of_the_engine(lake: Lake) -> None:
             update.rename_column("a", "b")
         assigned = transaction.table_metadata.schema()
     assert table.schema().as_struct() == assigned.as_struct()
+
+
+def test_columns_move_and_become_required(lake: Lake) -> None:
+    name = new_table(lake, "a INT, b INT, c INT, d INT", "(1, 2, 3, 4), (NULL, 0, 0, 0)")
+    table = load(lake, name)
+    with rejected("contains nulls"), table.update_schema(allow_incompatible_changes=True) as update:
+        update.update_column("a", required=True)
+
+    lake.tarn("query", f"DELETE FROM {name} WHERE a IS NULL")
+    with table.refresh().update_schema(allow_incompatible_changes=True) as update:
+        update.update_column("a", required=True).add_column("e", LongType()).set_identifier_fields("a")
+        update.move_after("a", "c").move_first("d").move_before("e", "c")
+    assert table.schema().identifier_field_names() == {"a"}
+    for rows in (lake.query(f"SELECT * FROM {name}"), table.scan().to_arrow()):
+        assert [list(row.items()) for row in rows.to_pylist()] == [[("d", 4), ("b", 2), ("e", None), ("c", 3), ("a", 1)]]
+
+
+def test_nested_fields_are_renamed_and_dropped(lake: Lake) -> None:
+    name = new_table(lake, "s STRUCT(a INT, b INT, c INT), l STRUCT(x INT)[]")
+    table = load(lake, name)
+    table.append(pa.Table.from_pylist([{"s": {"a": 1, "b": 2, "c": 3}, "l": [{"x": 4}]}], table.schema().as_arrow()))
+    with table.transaction() as transaction:
+        with transaction.update_schema() as update:
+            update.rename_column("s.a", "former").delete_column("s.c").delete_column("l.element.x").add_column(("l", "element", "y"), LongType())
+        with transaction.update_schema() as update:
+            update.rename_column("s.b", "a").add_column(("s", "c"), IntegerType())
+        with transaction.update_schema() as update:
+            update.rename_column("s.former", "b")
+        assigned = transaction.table_metadata.schema()
+
+    assert table.schema().as_struct() == assigned.as_struct()
+    assert lake.query(f"SELECT * FROM {name}").to_pylist() == [{"s": {"b": 1, "a": 2, "c": None}, "l": [{"y": None}]}] == table.scan().to_arrow().to_pylist()
+
+
+DEFAULTS = [
+    ("long", 2**62 + 1), ("double", -1.5), ("boolean", True), ("string", "it's"), ("decimal(9, 2)", "14.20"), ("date", "2017-11-16"), ("time", "22:31:08.123456"),
+    ("timestamp", "2017-11-16T22:31:08.123456"), ("timestamptz", "2017-11-16T22:31:08.123456+00:00"), ("uuid", "f79c3e09-677c-4bbd-a479-3f349cb785e7"),
+    ("binary", "0027FF"), ("fixed[2]", "5C01"),
+]
+
+
+def test_default_values(lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT", "(1)")
+    table = load(lake, name)
+    fields = [{"id": 1, "name": "id", "type": "long", "required": False}, {"id": 2, "name": "n", "type": "int", "required": True, "initial-default": 5, "write-default": 6}]
+    fields += [{"id": 3 + i, "name": f"c{i}", "type": kind, "required": False, "initial-default": value, "write-default": value} for i, (kind, value) in enumerate(DEFAULTS)]
+    updates = [{"action": "add-schema", "schema": {"type": "struct", "fields": fields}}, {"action": "set-current-schema", "schema-id": -1}]
+    change = {"identifier": {"namespace": ["public"], "name": name}, "updates": updates}
+    assert "format version 3" in send(table, change).text
+
+    updates.append({"action": "upgrade-format-version", "format-version": 3})
+    answer = send(table, change)
+    assert answer.ok, answer.text
+    lake.tarn("query", f"INSERT INTO {name} (id) VALUES (2)")
+    old, new = lake.query(f"SELECT * FROM {name} ORDER BY id").to_pylist()
+    assert old | {"id": 2, "n": 6} == new and old["n"] == 5 and None not in old.values()
+    answer = requests.get(f"{table.catalog.uri}/v1/namespaces/public/tables/{name}", headers={"Authorization": f"Bearer {lake.reader}"})
+    assert answer.json()["metadata"]["schemas"][-1]["fields"] == fields
 
 
 def test_ingest_reads_another_catalog(lake: Lake) -> None:

@@ -69,11 +69,11 @@ func (m Metadata) columns() (Columns, error) {
 
 	for _, f := range current {
 		column, err := f.Column()
+		if err == nil {
+			column.Default, err = f.Default(f.InitialDefault) // for files without the column
+		}
 		if err != nil {
 			return c, err
-		}
-		if f.InitialDefault != nil {
-			return c, fault.Errorf(fault.Unsupported, "column %q has an initial default, which tarn ingest does not apply", f.Name).WithHint("copy the table with an engine")
 		}
 		column.ID = f.ID
 		c.Want.Fields = append(c.Want.Fields, column)

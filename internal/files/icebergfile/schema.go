@@ -34,8 +34,8 @@ type Field struct {
 	Doc      string `json:"doc"`
 	Type     Type   `json:"type"`
 
-	InitialDefault any `json:"initial-default"`
-	WriteDefault   any `json:"write-default"`
+	InitialDefault json.RawMessage `json:"initial-default"`
+	WriteDefault   json.RawMessage `json:"write-default"`
 }
 
 // Type is an Iceberg type.
@@ -67,12 +67,20 @@ func typeOf(tree any) Type {
 	if fields, _ := r["fields"].([]any); t.Name == "struct" {
 		for _, f := range fields {
 			f := recordOf(f)
-			t.Children = append(t.Children, Field{
-				ID: int32(f.number("id")), Name: f.text("name"), Type: typeOf(f["type"]), InitialDefault: f["initial-default"], WriteDefault: f["write-default"],
-			})
+			child := Field{ID: int32(f.number("id")), Name: f.text("name"), Type: typeOf(f["type"])}
+			child.InitialDefault = rawJSON(f["initial-default"])
+			child.WriteDefault = rawJSON(f["write-default"])
+			t.Children = append(t.Children, child)
 		}
 	}
 	return t
+}
+
+func rawJSON(tree any) (text json.RawMessage) {
+	if tree != nil {
+		text, _ = json.Marshal(tree) // it was decoded from JSON
+	}
+	return text
 }
 
 var primitives = map[string]arrow.DataType{
