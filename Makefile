@@ -125,6 +125,10 @@ test-sql: sql clients ## TPC-H, SSB, TPC-DS and queries of page views at scale f
 test-drivers: sql clients bin/drivers/installed ## every type by parameters in psycopg 2 and 3, asyncpg, pgx, node pg, pgJDBC, ADBC and SQLAlchemy; Django and pg_dump; installs them
 	cd test/e2e && CGO_ENABLED=1 TARN_PYTHON=$(CURDIR)/bin/python/bin/python TARN_PGJDBC=$$(ls $(PGJDBC)) TARN_NODE_MODULES=$(CURDIR)/bin/drivers/node_modules TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run '^TestDriver' $(E2EFLAGS) ./...
 
+.PHONY: test-dbt
+test-dbt: sql bin/tools/installed ## dbt's models and snapshots, built twice; installs dbt
+	cd test/e2e && CGO_ENABLED=1 TARN_TOOLS=$(CURDIR)/bin/tools/bin TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run '^TestDBT$$' .
+
 test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them (1.2 GiB). PICTURE=docs/guides/superset.png writes the picture of docs/guides/bi-tools.md
 	cd test/e2e && CGO_ENABLED=1 TARN_TOOLS=$(CURDIR)/bin/tools/bin TARN_SUPERSET=$(CURDIR)/bin/superset/bin TARN_PICTURE=$(abspath $(PICTURE)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run 'TestDBT|TestODBC|TestSuperset' ./...
 
@@ -416,17 +420,20 @@ bin/deploy/ansible/installed: | bin/python/bin/pip
 	touch $@
 
 # The tools of test-tools. The files with versions say which ones work together.
-TOOLS := chromium odbc-postgresql python3-venv unixodbc
+TOOLS := chromium odbc-postgresql unixodbc
 .PHONY: tools
-tools:
+tools: bin/tools/installed
 	@dpkg -s $(TOOLS) >/dev/null 2>&1 && exit 0; \
 	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
 	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq $(TOOLS) >/dev/null; \
 	else \
 	  echo 'to test ODBC and charts, too: sudo apt-get install $(TOOLS)'; \
 	fi
-	python3 -m venv bin/tools && bin/tools/bin/pip install -q -r test/e2e/testdata/tools.txt
 	python3 -m venv bin/superset && bin/superset/bin/pip install -q -r test/e2e/testdata/superset/requirements.txt
+
+bin/tools/installed: test/e2e/testdata/tools.txt | bin/python/bin/pip
+	python3 -m venv $(@D) && $(@D)/bin/pip install -q --disable-pip-version-check -r $<
+	touch $@
 
 # The readers of test-files. The files with versions say which ones the list of their limits is for.
 READERS := default-jre-headless nodejs npm python3-venv

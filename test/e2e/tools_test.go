@@ -19,7 +19,7 @@ func toolProgram(t *testing.T, name string) string {
 	return filepath.Join(installed(t, "TARN_TOOLS"), name)
 }
 
-// TestDBT builds the models in testdata/dbt twice, with new orders in between.
+// TestDBT builds the models and snapshots in testdata/dbt twice, with new orders and changed customers in between.
 func TestDBT(t *testing.T) {
 	dbt := toolProgram(t, "dbt")
 	n := startSQLNode(t)
@@ -38,6 +38,8 @@ func TestDBT(t *testing.T) {
 	n.tarn("query", "CREATE SCHEMA shop")
 	n.tarn("query", "CREATE TABLE shop.orders (id BIGINT NOT NULL, country VARCHAR, placed TIMESTAMP, total DECIMAL(10,2))")
 	n.tarn("query", "INSERT INTO shop.orders VALUES (1, 'IT', '2024-05-01', 20), (2, 'IT', '2024-05-02', 150), (3, 'FR', '2024-05-03', 100)")
+	n.tarn("query", "CREATE TABLE shop.customers (id BIGINT NOT NULL, city VARCHAR, updated TIMESTAMP)")
+	n.tarn("query", "INSERT INTO shop.customers SELECT *, '2024-05-01' FROM (VALUES (1, 'Rome'), (2, 'Lyon'), (3, 'Graz'), (4, 'Bern'), (5, 'Oslo'))")
 	run("build")
 	const revenue = "SELECT name, orders, revenue FROM marts.revenue ORDER BY name"
 	n.wantQuery(revenue, "France,1,100.00\nItaly,2,170.00")
@@ -46,11 +48,17 @@ func TestDBT(t *testing.T) {
 	n.wantQuery("SELECT country, id FROM marts.last_orders ORDER BY id", "IT,2\nFR,3")
 
 	n.tarn("query", "INSERT INTO shop.orders VALUES (4, 'FR', '2024-05-04', 300), (5, 'IT', '2024-05-05', 1)")
+	n.tarn("query", "UPDATE shop.customers SET city = 'Nice' WHERE id = 2")          // only the strategy check detects this change
+	n.tarn("query", "UPDATE shop.customers SET updated = '2024-05-02' WHERE id = 3") // only the strategy timestamp detects this change
+	n.tarn("query", "DELETE FROM shop.customers WHERE id = 4")
+	n.tarn("query", "UPDATE shop.customers SET city = NULL, updated = '2024-05-03' WHERE id = 5")
+	n.tarn("query", "INSERT INTO shop.customers VALUES (6, 'Riga', '2024-05-04')")
 	run("build")
 	n.wantQuery(revenue, "France,2,400.00\nItaly,3,171.00")
 	n.wantQuery("SELECT id FROM marts.large_orders ORDER BY id", "2\n3\n4")
 	n.wantQuery("SELECT id FROM marts.italian_orders ORDER BY id", "1\n2\n5")
 	n.wantQuery("SELECT country, id FROM marts.last_orders ORDER BY id", "FR,4\nIT,5")
+	wantSnapshots(n)
 	if tables := n.tarn("table", "list"); strings.Contains(tables, "dbt_tmp") {
 		t.Errorf("dbt has left tables:\n%s", tables)
 	}
@@ -60,6 +68,32 @@ func TestDBT(t *testing.T) {
 	if err != nil || !strings.Contains(string(catalog), `"numeric(10,2)"`) {
 		t.Errorf("%v: the catalog of dbt has no types: %.2000s", err, catalog)
 	}
+}
+
+// wantSnapshots checks the snapshots of TestDBT after the second run. Times from dbt's clock appear as "run 1" and "run 2".
+func wantSnapshots(n *node) {
+	n.t.Helper()
+	n.wantQuery(`SELECT id, city, dbt_valid_from::DATE, CASE WHEN dbt_valid_to > '2025-01-01' THEN 'run 2' ELSE dbt_valid_to::DATE::VARCHAR END
+		FROM marts.customers_by_timestamp ORDER BY id, dbt_valid_from`, `1,Rome,2024-05-01,
+2,Lyon,2024-05-01,
+3,Graz,2024-05-01,2024-05-02
+3,Graz,2024-05-02,
+4,Bern,2024-05-01,run 2
+5,Oslo,2024-05-01,2024-05-03
+5,,2024-05-03,
+6,Riga,2024-05-04,`)
+
+	n.wantQuery(`WITH runs AS (SELECT dbt_valid_from AS began, 'run ' || rank() OVER (ORDER BY dbt_valid_from) AS run FROM marts.customers_by_check GROUP BY 1)
+		SELECT id, city, f.run, t.run, dbt_is_deleted
+		FROM marts.customers_by_check JOIN runs f ON f.began = dbt_valid_from LEFT JOIN runs t ON t.began = dbt_valid_to ORDER BY id, f.run`, `1,Rome,run 1,,False
+2,Lyon,run 1,run 2,False
+2,Nice,run 2,,False
+3,Graz,run 1,,False
+4,Bern,run 1,run 2,False
+4,Bern,run 2,,True
+5,Oslo,run 1,run 2,False
+5,,run 2,,False
+6,Riga,run 2,,False`)
 }
 
 // TestODBC runs testdata/odbc_client.py, and a query in isql, with the driver of PostgreSQL for ODBC.

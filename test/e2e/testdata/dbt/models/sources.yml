@@ -2,3 +2,4 @@ sources:
   - name: shop
     tables:
       - name: orders
+      - name: customers
