@@ -339,6 +339,17 @@ bin/python/installed: client/python/pyproject.toml $(wildcard client/python/*.md
 	bin/python/bin/pip install -q --disable-pip-version-check './client/python[pandas,polars]' pytest mypy nbclient ipykernel matplotlib
 	touch $@
 
+.PHONY: test-airflow
+test-airflow: sql bin/airflow/installed ## the example DAG in a real Airflow, which it installs, with a task that is killed twice
+	cd client/python && TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(CURDIR)/bin/airflow/bin/pytest -q -p no:cacheprovider tests/test_airflow.py
+
+bin/airflow/installed: client/python/tests/requirements-airflow.txt client/python/pyproject.toml $(wildcard client/python/tarn/*.*) | bin/python/bin/uv
+	python3 -m venv --without-pip $(@D) && bin/python/bin/uv pip install -q --python $(@D) --reinstall-package tarn -r $< ./client/python
+	touch $@
+
+bin/python/bin/uv: | bin/python/bin/pip
+	bin/python/bin/pip install -q --disable-pip-version-check uv==0.13.15
+
 bin/python/bin/pip:
 	@python3 -c 'import ensurepip' 2>/dev/null && exit 0; \
 	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
@@ -450,8 +461,7 @@ bin/readers/installed: test/e2e/testdata/files/requirements.txt test/e2e/testdat
 
 # The engines of test-engines. The files with versions are complete. uv installs them in half the time of pip.
 ENGINE_PIP := bin/python/bin/uv pip install -q --python bin/engines --no-deps
-bin/engines/installed-short: test/engines/requirements-short.txt | bin/python/bin/pip
-	bin/python/bin/pip install -q --disable-pip-version-check uv==0.13.15
+bin/engines/installed-short: test/engines/requirements-short.txt | bin/python/bin/uv
 	python3 -m venv --without-pip bin/engines && $(ENGINE_PIP) -r $<
 	touch $@
 

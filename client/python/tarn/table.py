@@ -21,7 +21,10 @@ if TYPE_CHECKING:
 
 
 class Commit(NamedTuple):
-    """One version of a table. rows is the number of rows that it added, and total_rows the table's row count."""
+    """One version of a table. rows is the number of rows that it added, and total_rows the table's row count.
+
+    The operation "merge" is a background merge of segments. It changes no rows, and rows is the number of rows that it rewrote.
+    """
 
     version: int
     time: dt.datetime

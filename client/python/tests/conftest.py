@@ -8,7 +8,7 @@ import re
 import socket
 import subprocess
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
@@ -65,11 +65,15 @@ def joins() -> None:
 
 
 class Proxy:
-    """Passes connections on to a node, and breaks one instead of delivering an answer with the text lose."""
+    """Passes connections on to a node, and breaks one instead of delivering an answer with the text lose.
+
+    It also breaks a connection if cut returns True. cut receives the number of bytes so far in one direction, before each delivery.
+    """
 
     def __init__(self, target: str) -> None:
         self.lose = b""
         self.lost = 0
+        self.cut: Callable[[int], bool] = lambda size: False
         self._target = target
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.address = "127.0.0.1:%d" % self._listener.getsockname()[1]
@@ -87,8 +91,12 @@ class Proxy:
             threading.Thread(target=self._copy, args=[server, client, True], daemon=True).start()
 
     def _copy(self, source: socket.socket, target: socket.socket, answers: bool) -> None:
+        size = 0
         try:
             while data := source.recv(1 << 16):
+                size += len(data)
+                if self.cut(size):
+                    break
                 if answers and self.lose and self.lose in data:
                     self.lose = b""
                     self.lost += 1
