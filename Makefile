@@ -264,6 +264,19 @@ else
 endif
 
 OBJECTS_PAGE := docs/internals/benchmarks-objects.md
+VIEWS_PAGE := docs/internals/benchmarks-views.md
+.PHONY: bench-views test-views
+bench-views: sql ## dashboard queries with and without materialized views on 100 million rows, and the upkeep of a view; writes its page, unless ROWS=n changes the size
+	cd bench && $(GO) build -o ../bin/tarn-bench-views ./views
+ifneq ($(ROWS),)
+	TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-views -rows $(ROWS) $(BENCHFLAGS)
+else
+	set -eo pipefail; { sed '/^<!-- results/q' $(VIEWS_PAGE); TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-views $(BENCHFLAGS); } | tee bin/views.md; mv bin/views.md $(VIEWS_PAGE)
+endif
+
+test-views: ## 10,000 random changes beside materialized views on three nodes, and 200 runs of a task with failing leaders; SEED=n chooses other changes
+	TARN_VIEW_CHANGES=10000 TARN_VIEW_SEED=$(or $(SEED),1) $(GO) test -count=1 -timeout 60m -run 'TestViewsEqualTheirQueries|TestTaskRunsOnce' ./daemon
+
 .PHONY: bench-objects
 bench-objects: build bin/objects/bin/minio ## buckets beside MinIO, SeaweedFS and Garage, which it installs; a million objects; an object of 5 GiB (10 GB); writes its page, unless WORK=regexp narrows it down
 	cd bench && $(GO) build -o ../bin/tarn-bench-objects ./objects

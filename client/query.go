@@ -152,6 +152,12 @@ func (r *Result) Command() (verb string, isCount bool) {
 	return verb, isCount
 }
 
+// Notice returns a statement's message for the user, such as the mode of a new materialized view, or "".
+func (r *Result) Notice() string {
+	notice, _ := r.schema.Metadata().GetValue(wire.NoticeKey)
+	return notice
+}
+
 // TimeZone returns the session's new time zone after SET or RESET TimeZone, and otherwise ""; see wire.Statement.Session.
 func (r *Result) TimeZone() string {
 	zone, _ := r.schema.Metadata().GetValue(wire.TimeZoneKey)

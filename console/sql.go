@@ -110,7 +110,7 @@ func (r *result) execute(ctx context.Context, s *sqlsession.Session, statements 
 	switch {
 	case rows == nil || shell.IsRowCount(rows):
 		count, done, err := shell.RowCount(rows)
-		r.Text = strings.TrimSpace(count + " " + done)
+		r.Text = shell.Outcome(rows, count, done)
 		return err
 	case shell.ReturnsText(r.SQL):
 		var lines strings.Builder

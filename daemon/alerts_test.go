@@ -145,6 +145,8 @@ func TestAlerts(t *testing.T) {
 		"TarnElections":         healthy.with(t, "tarn_raft_term", "job=tarn", 1000),
 		"TarnScrubOverdue":      healthy.with(t, "tarn_scrub_age_seconds", disk, month.Seconds()),
 		"TarnBackupFailing":     healthy.with(t, "tarn_backup_schedule_failing", "vault=shelf", 1),
+		"TarnViewFailing":       healthy.with(t, "tarn_views_failing", "job=tarn", 1),
+		"TarnTaskFailing":       healthy.with(t, "tarn_tasks_failing", "job=tarn", 1),
 		"TarnBackupOverdue":     healthy.with(t, "tarn_backup_schedule_age_seconds", "vault=shelf", month.Seconds()),
 		"TarnStandbyBehind":     healthy.with(t, "tarn_standby_age_seconds", "job=tarn", month.Seconds()),
 		"TarnClockWrong":        healthy.with(t, "tarn_clock_ahead_seconds", "job=tarn", -3600),

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/cluster/clock"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
@@ -42,6 +43,7 @@ type testCluster struct {
 	vaults    []string // allowed roots; nil: the default
 
 	systemRetention time.Duration
+	clock           clock.Config // zero: the machine's clock
 }
 
 // newTestCluster starts a cluster of n nodes and waits until all have their votes.
@@ -109,7 +111,7 @@ func (c *testCluster) config(i int) Config {
 	for d := range c.disks {
 		disks = append(disks, nodedir.DiskConfig{Path: filepath.Join(c.dirs[i], fmt.Sprintf("disk%d", d)), Tier: tiering.Tiers[0]})
 	}
-	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults, Kafka: KafkaConfig{Listen: c.kafka}}
+	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults, Kafka: KafkaConfig{Listen: c.kafka}, Clock: c.clock}
 }
 
 func (c *testCluster) start(i int) { c.startWith(i, c.config(i)) }

@@ -94,6 +94,9 @@ type At struct {
 	// Since, if set, restricts a change feed to the changes after this version of its table. It is an error if any of them has expired.
 	Since int64 `json:"since,omitempty"`
 
+	// Source, if set, reads an additive materialized view as of this version of the table that it is computed from, whatever Version is.
+	Source int64 `json:"source,omitempty"`
+
 	// Table, if set, pins the table by id, in case its name is reused by another table. If empty, the table is found by name.
 	Table string `json:"table,omitempty"`
 }

@@ -13,6 +13,7 @@ const (
 	DependentObjects  State = "2BP01"
 	UndefinedObject   State = "42704"
 	DuplicateObject   State = "42710"
+	WrongObjectType   State = "42809"
 	UndefinedFunction State = "42883"
 	InvalidDefinition State = "42P16"
 	OutOfMemory       State = "53200" // the memory that all running statements share is exhausted

@@ -198,3 +198,21 @@ func ConcatenateColumns(groups [][]arrow.Array) (columns []arrow.Array, err erro
 	}
 	return columns, nil
 }
+
+// Filter returns the rows of a batch for which keep is true.
+func Filter(batch arrow.RecordBatch, keep func(row int) bool) (arrow.RecordBatch, error) {
+	var rows []int32
+	for row := range int(batch.NumRows()) {
+		if keep(row) {
+			rows = append(rows, int32(row))
+		}
+	}
+	if len(rows) == int(batch.NumRows()) {
+		return batch, nil
+	}
+	columns, err := TakeColumns(batch.Columns(), rows)
+	if err != nil {
+		return nil, err
+	}
+	return array.NewRecordBatch(batch.Schema(), columns, int64(len(rows))), nil
+}

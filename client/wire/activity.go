@@ -66,7 +66,9 @@ type Job struct {
 	LastRun    time.Time `json:"last_run,omitzero"` // start of the last finished run
 	NextRun    time.Time `json:"next_run,omitzero"` // zero: the job waits for an event
 	Failures   int       `json:"failures,omitempty"`
-	Error      string    `json:"error,omitempty"` // of the last run; only for administrators
+	Error      string    `json:"error,omitempty"` // of the last run; only for administrators, and the owners of views and tasks
+
+	Lag time.Duration `json:"lag,omitempty"` // of a materialized view; see MaterializedViewInfo
 }
 
 // JobList lists background jobs, by node and name.

@@ -8,6 +8,7 @@ const (
 	RejectsSuffix = "$rejects" // its records that did not become rows; see RejectFields
 	FeedSuffix    = "$changes" // the change feed; see FeedFields
 	FilesSuffix   = "$files"   // the objects that COPY has loaded; see FileFields
+	StateSuffix   = "$state"   // the partial aggregates of a materialized view; see Materialized.State
 
 	VersionsSuffix = "$versions" // the noncurrent versions and the delete markers of a bucket; see ObjectFields
 	UploadsSuffix  = "$uploads"  // its multipart uploads
@@ -22,7 +23,7 @@ func SplitCompanion(name string) (parent, suffix string) {
 		return name, ""
 	}
 	switch name[at:] {
-	case LogSuffix, RejectsSuffix, FeedSuffix, FilesSuffix, VersionsSuffix, UploadsSuffix, PartsSuffix, ChunksSuffix:
+	case LogSuffix, RejectsSuffix, FeedSuffix, FilesSuffix, StateSuffix, VersionsSuffix, UploadsSuffix, PartsSuffix, ChunksSuffix:
 		return name[:at], name[at:]
 	}
 	return name, ""

@@ -79,6 +79,7 @@ const TimeZoneHeader = "tarn-time-zone"
 
 // Keys in the schema metadata of a statement's result.
 const (
+	NoticeKey      = "tarn.notice"       // a message for the user, such as the mode of a new materialized view
 	CommandKey     = "tarn.command"      // a write's verb, such as DELETE
 	RowCountKey    = "tarn.row_count"    // present if the result is the affected row count, not the rows of RETURNING
 	TimeZoneKey    = "tarn.time_zone"    // the session's new zone, after SET or RESET

@@ -91,6 +91,9 @@ type TableOptions struct {
 	Topic  TopicOptions   `json:"topic,omitzero"`
 	Bucket *BucketOptions `json:"bucket,omitempty"` // nil: the table is not a bucket. It is shared, and must not be changed.
 
+	// View makes the table a materialized view. Only SQL sets it. It is shared, and must not be changed.
+	View *Materialized `json:"view,omitempty"`
+
 	// Changes gives the table a change feed, which keeps each change for this duration, such as "7 days". The value Auto drops the feed.
 	Changes string `json:"changes,omitempty"`
 
@@ -179,6 +182,9 @@ type TableInfo struct {
 	// Since repeats expr.At.Since of the request.
 	Since int64 `json:"since,omitempty"`
 
+	// Source is expr.At.Source for the current rows of an additive view. Rows then counts only the stored rows.
+	Source int64 `json:"source,omitempty"`
+
 	// Restricted is set if the caller may not read all rows and values. Rows, Bytes, Segments and Partitions are then zero.
 	Restricted bool `json:"restricted,omitempty"`
 
@@ -189,7 +195,7 @@ type TableInfo struct {
 
 // At returns the selection of the described rows for a query.
 func (info TableInfo) At() expr.At {
-	return expr.At{Version: info.Version, Table: info.ID, Since: info.Since}
+	return expr.At{Version: info.Version, Table: info.ID, Since: info.Since, Source: info.Source}
 }
 
 // PartitionText returns the partition expressions, such as "country, day(at)".
@@ -298,6 +304,8 @@ type AlterTable struct {
 	DropConstraint string          `json:"drop_constraint,omitempty"` // name of a check or of the primary key
 	Comment        *string         `json:"comment,omitempty"`         // on the table or view
 	Properties     PropertyChanges `json:"properties,omitempty"`
+
+	RefreshEvery *time.Duration `json:"refresh_every,omitempty"` // see Materialized.Every
 
 	// ValidatedAt is the table version whose rows the node has validated against a new constraint. Clients leave it out.
 	ValidatedAt int64 `json:"validated_at,omitempty"`

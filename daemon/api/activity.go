@@ -214,6 +214,8 @@ func (s *activities) sessions(ctx context.Context, _ wire.None) (wire.SessionLis
 func (s *activities) jobs(ctx context.Context, _ wire.None) (wire.JobList, error) {
 	r := s.broadcast(ctx, activityRequest{Jobs: true})
 	slices.SortFunc(r.Jobs, func(a, b wire.Job) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name)) })
+	state := s.engine.Catalog.View()
+	r.Jobs = slices.Concat(r.Jobs, viewJobs(ctx, state, s.engine.Catalog.Now()), taskJobs(ctx, state))
 	return wire.JobList{Jobs: r.Jobs, Unreachable: r.unreachable}, nil
 }
 

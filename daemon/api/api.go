@@ -30,6 +30,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/statement"
 	"github.com/tarnlake/tarn/daemon/statement/relay"
+	"github.com/tarnlake/tarn/daemon/task"
 	"github.com/tarnlake/tarn/daemon/topic"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/cpu"
@@ -81,6 +82,7 @@ type Server struct {
 	Logins  *Logins
 	Topics  *topic.Service  // close it after the engine's ingester
 	Buckets *bucket.Service // likewise
+	Tasks   *task.Scheduler
 
 	service      *service
 	gate         *gate
@@ -121,6 +123,9 @@ func New(c Config) *Server {
 		engine: e, transactions: tx, tables: t, queries: q, archiver: c.Archiver, memory: memory, meters: c.Meters, metrics: counters,
 		sending: sending, checkLogSpace: c.CheckLogSpace,
 	}
+	q.views = newViews(st)
+	st.scheduler = newScheduler(st, c.Clock)
+	c.Metrics.MustRegister(scheduleGauges(e.Catalog)...)
 	w := &writes{engine: e, statements: st, positions: &positions{e.Catalog, tx}, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}
 
 	engines := newIcebergWrites(c.Cluster, st)
@@ -140,6 +145,7 @@ func New(c Config) *Server {
 		Logins:       logins,
 		Topics:       q.streams.topics,
 		Buckets:      q.buckets,
+		Tasks:        st.scheduler,
 		service:      &service{catalog: e.Catalog, queries: q, activities: live, statements: st, writes: w, buckets: b, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
 		gate:         &gate{ready: c.Ready, work: c.Work, scanMemory: c.ScanMemory, metrics: counters, logger: c.Logger},
 		transactions: tx,
@@ -215,10 +221,11 @@ func (s *Server) DeleteUnheld(ctx context.Context, table string, where *expr.Exp
 	return err
 }
 
-// Jobs returns the background jobs that write the stored system tables, fill typed topics and change feeds, call webhooks, and load files.
+// Jobs returns the background jobs that write the stored system tables, fill typed topics and change feeds, call webhooks, load files,
+// refresh materialized views and run tasks.
 func (s *Server) Jobs() []job.Job {
 	q := s.service.queries
-	return slices.Concat(s.service.activities.recorder.jobs(), q.auditor.jobs(), q.streams.jobs(), []job.Job{q.external.Job()})
+	return slices.Concat(s.service.activities.recorder.jobs(), q.auditor.jobs(), q.streams.jobs(), []job.Job{q.external.Job(), q.views.Job(), s.Tasks.Job()})
 }
 
 // Refused implements auth.Guard.Refused.

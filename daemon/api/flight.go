@@ -174,6 +174,7 @@ func (s *service) DoGet(t *flight.Ticket, stream flight.FlightService_DoGetServe
 // execute runs the prepared statement of a ticket, and sends its result. cancel ends ctx.
 func (s *service) execute(ctx context.Context, cancel context.CancelCauseFunc, p prepared, t *flight.Ticket, stream flight.FlightService_DoGetServer) error {
 	defer s.queries.planJoins(ctx, &p, cancel, false)()
+	s.queries.useView(ctx, &p, cancel)
 	activity.Of(ctx).SetPlan(planOf(p))
 	switch {
 	case p.Change != nil:

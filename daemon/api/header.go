@@ -37,9 +37,14 @@ func archivedOf(ctx context.Context) string { return headerOf(ctx, wire.Archived
 
 // withArchived overrides the client's mode for archived rows, also in tarn-sqld.
 func withArchived(ctx context.Context, what string) context.Context {
+	return withHeader(ctx, wire.ArchivedHeader, what)
+}
+
+// withHeader sets a header as if the client had sent it.
+func withHeader(ctx context.Context, name, value string) context.Context {
 	headers, _ := metadata.FromIncomingContext(ctx)
 	headers = metadata.Join(headers)
-	headers.Set(wire.ArchivedHeader, what)
+	headers.Set(name, value)
 	return metadata.NewIncomingContext(ctx, headers)
 }
 

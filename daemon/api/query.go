@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
+	"github.com/tarnlake/tarn/daemon/matview"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -42,6 +43,7 @@ type queries struct {
 	streams     *streams
 	buckets     *bucket.Service
 	external    *external.Service
+	views       *matview.Service
 	auditor     *auditor
 	revocations revocations
 	filtered    *filtered.Service
@@ -92,15 +94,21 @@ func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGe
 		}
 		return parsed, err
 	}, end)
+	if err == nil && request.Target == nil && request.Now.IsZero() && request.Rows == nil { // it needs nothing of its statement
+		defer s.planJoins(ctx, &p, end, false)()
+	}
 	switch {
 	case err != nil:
 		return err
+	case p.isJoined && p.result != nil:
+		return s.sending.sendResult(ctx, stream, p.result.Schema(), p.result)
 	case p.Query == nil && p.Refusal == nil:
 		return fault.Errorf(fault.InvalidArgument, "expected a query, but found %s", p.Verb)
 	case p.Refusal != nil:
 		return s.fallback.query(ctx, end, request, p.Refusal, stream)
 	}
 	p.isGenerated = true
+	s.useView(ctx, &p, end)
 	return s.runOrSpill(ctx, end, p, func() wire.Forwarded { return request }, stream)
 }
 
@@ -136,7 +144,7 @@ func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query pr
 	s.metrics.scans.Inc()
 	version := query.pinned.At.Version
 	pages := acceptedPages(ctx)
-	if query.isJoined { // a client cannot repeat it at the same versions, as it does for a block that is too large
+	if query.isJoined || query.isRewritten || query.pinned.At.Source != 0 { // a client cannot repeat it at the same versions, as it does for a block that is too large
 		version = 0
 		pages = 0
 	}

@@ -59,6 +59,9 @@ func planOf(p prepared) activity.Plan {
 	if p.isJoined {
 		plan.Kind = "join and scan"
 	}
+	if p.isRewritten {
+		plan.Kind = "materialized view"
+	}
 	return plan
 }
 

@@ -24,11 +24,14 @@ var explainSchema = arrow.NewSchema([]arrow.Field{
 
 // explain handles wire.ActionExplain.
 func (s *queries) explain(ctx context.Context, q expr.Query) (_ wire.Explanation, err error) {
-	var p prepared
+	p := prepared{Statement: &sql.Statement{}}
 	p.plan, p.pinned, err = s.plan(ctx, &q, nil)
 	if err != nil {
 		return wire.Explanation{}, err
 	}
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	s.useView(ctx, &p, end)
 	return s.explanation(ctx, p, false)
 }
 

@@ -96,7 +96,7 @@ func lookUpSource(ctx context.Context, state *catalog.State) func(name string) (
 		if err != nil || wire.IsSystemTable(name) { // tarn-sqld joins system tables
 			return wire.TableInfo{}, false
 		}
-		info := infoFor(ctx, state, table)
+		info := currentInfo(ctx, state, table)
 		if info.Restricted { // its size must not decide the plan, which EXPLAIN shows
 			info.Rows = assumedRows
 		}

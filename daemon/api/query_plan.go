@@ -42,6 +42,10 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 		p, err := s.planOwnerView(ctx, v, &fixed, evict)
 		return p, &fixed, err
 	}
+	isCurrent := readsCurrent(&fixed)
+	if isCurrent {
+		fixed.At.Version = 0
+	}
 	snap, err := access.Query(ctx, view, &fixed)
 	if err == nil {
 		err = s.filtered.CheckSegments(ctx, view, snap, &fixed)
@@ -53,7 +57,13 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	opts := s.scanOptions(ctx, evict)
 	opts.SkipArchived = archivedOf(ctx) == wire.ArchivedSkip || evict == nil // it is not run
 	opts.Content = s.buckets.ContentFor(ctx, view, snap)
-	p, err := scan.New(ctx, snap, &fixed, opts)
+	var p *scan.Plan
+	if isCurrent && snap.Options.View.IsAdditive() {
+		fixed.At.Source = q.At.Source
+		p, err = s.planCurrent(ctx, view, snap, &fixed, opts)
+	} else {
+		p, err = scan.New(ctx, snap, &fixed, opts)
+	}
 	if needed, is := errors.AsType[*scan.ArchivedError](err); is {
 		p, err = s.restored(ctx, &fixed, opts, needed)
 	}
@@ -145,6 +155,7 @@ type prepared struct {
 
 	isGenerated bool       // its rows go to a write, not to the client
 	isJoined    bool       // see planJoins
+	isRewritten bool       // see useView
 	sides       []string   // for EXPLAIN
 	branches    []prepared // for the EXPLAIN of a UNION ALL
 

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/statement"
+	"github.com/tarnlake/tarn/daemon/task"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/receive"
@@ -40,6 +41,7 @@ type statements struct {
 	metrics       *metrics
 	sending       sendLimits
 	checkLogSpace func() error
+	scheduler     *task.Scheduler
 }
 
 // change runs a SQL statement that changes tables, and sends its row count or its RETURNING rows. watchResult may be nil.
@@ -86,6 +88,9 @@ func (s *statements) change(parsed *sql.Statement, watchResult func() error, str
 		return s.fenceKilled(ctx, sent.BatchID, s.orHeld(ctx, c.Modified(), err))
 	}
 
+	if c.AlterTask != nil {
+		s.scheduler.Wake.Send()
+	}
 	if receipt != nil {
 		isKnown = receipt.Duplicate
 	}
@@ -101,7 +106,7 @@ func (s *statements) change(parsed *sql.Statement, watchResult func() error, str
 		err = watchResult()
 	}
 	if err == nil {
-		err = s.sending.sendResult(ctx, stream, withCommand(found, parsed), batches...)
+		err = s.sending.sendResult(ctx, stream, withCommand(found, parsed, node.Notice), batches...)
 	}
 	if err == nil || node.DryRun || replica.TransactionOf(ctx) != nil {
 		return err
@@ -133,7 +138,7 @@ func (s *statements) runner(ctx context.Context) *statement.Node {
 		Ingester: s.engine.Ingester(), External: s.queries.external, Query: s.queries.query, Scan: s.queries.rows,
 		Create: s.tables.createTable, CheckCreate: s.tables.checkCreate, Alter: s.tables.alterTable, Drop: s.tables.dropTable,
 		Clone: s.tables.cloneTable, Rollback: s.tables.rollbackTable, Undrop: s.tables.undropTable,
-		CheckView: s.tables.checkView, Atomically: s.atomically,
+		CheckView: s.tables.checkView, Atomically: s.atomically, CreateMaterialized: s.queries.views.Create, Refresh: s.queries.views.Refresh,
 		Propose: func(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 			return propose(ctx, s.engine.Catalog, cmd)
 		},
@@ -182,12 +187,15 @@ func (s *statements) schema(ctx context.Context, parsed *sql.Statement) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	return flight.SerializeSchema(withCommand(found, parsed), memory.DefaultAllocator), nil
+	return flight.SerializeSchema(withCommand(found, parsed, ""), memory.DefaultAllocator), nil
 }
 
 // withCommand labels a write's result schema, so that clients need not read SQL.
-func withCommand(result *arrow.Schema, parsed *sql.Statement) *arrow.Schema {
+func withCommand(result *arrow.Schema, parsed *sql.Statement, notice string) *arrow.Schema {
 	labels := map[string]string{wire.CommandKey: parsed.Verb}
+	if notice != "" {
+		labels[wire.NoticeKey] = notice
+	}
 	if parsed.Change.Returning == nil {
 		labels[wire.RowCountKey] = "true"
 	}

@@ -108,6 +108,7 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 	}
 
 	if req.Options != nil {
+		req.Options.View = nil // clients send back the options that they have read
 		if err := checkTable(wire.CreateTable{Options: *req.Options}); err != nil {
 			return wire.TableInfo{}, err
 		}

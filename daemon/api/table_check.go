@@ -48,6 +48,9 @@ func checkTable(req wire.CreateTable) error {
 		}
 	}
 
+	if req.Options.View != nil {
+		return fault.Errorf(fault.InvalidArgument, "the option view cannot be set").WithHint("CREATE MATERIALIZED VIEW")
+	}
 	if req.Options.Bucket != nil {
 		return bucket.CheckOptions(*req.Options.Bucket)
 	}
@@ -69,7 +72,7 @@ func checkChange(t *catalog.Snapshot, req wire.AlterTable) error {
 
 // changesColumns reports whether an ALTER TABLE creates a new schema version.
 func changesColumns(req wire.AlterTable) bool {
-	return req.Options == nil && req.RenameTo == "" && req.Comment == nil && req.Properties == nil && req.DropConstraint == ""
+	return req.Options == nil && req.RenameTo == "" && req.Comment == nil && req.Properties == nil && req.RefreshEvery == nil && req.DropConstraint == ""
 }
 
 // checkRoom rejects a new schema or view of the given size if all definitions together would exceed a quarter of the memory

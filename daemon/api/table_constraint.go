@@ -18,7 +18,9 @@ import (
 
 // checkRules rejects a table whose defaults or check constraints cannot be evaluated.
 func checkRules(t *catalog.Snapshot) error {
-	if err := checkTable(wire.CreateTable{Fields: t.Schema.Fields, Options: t.Options}); err != nil {
+	options := t.Options
+	options.View = nil
+	if err := checkTable(wire.CreateTable{Fields: t.Schema.Fields, Options: options}); err != nil {
 		return err
 	}
 	for _, f := range t.Schema.Fields {

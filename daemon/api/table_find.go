@@ -36,7 +36,7 @@ func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire
 		if err != nil {
 			return list, err
 		}
-		list.Tables = append(list.Tables, infoFor(ctx, view, t))
+		list.Tables = append(list.Tables, currentInfo(ctx, view, t))
 	}
 	return list, nil
 }

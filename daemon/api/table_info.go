@@ -31,6 +31,9 @@ func (s *tables) getTable(ctx context.Context, req wire.GetTable) (wire.TableInf
 		return wire.TableInfo{}, err
 	}
 	info := infoFor(ctx, view, t)
+	if req.At == (expr.At{}) {
+		info = currentInfo(ctx, view, t)
+	}
 	info.Since = at.Since
 	return info, nil
 }
@@ -70,7 +73,7 @@ func (s *tables) listTables(ctx context.Context, _ wire.None) (wire.TableList, e
 	}
 	var list wire.TableList
 	for _, t := range access.Tables(ctx, view, access.Describe) {
-		list.Tables = append(list.Tables, infoFor(ctx, view, t))
+		list.Tables = append(list.Tables, currentInfo(ctx, view, t))
 	}
 	for _, v := range access.Views(ctx, view) {
 		list.Views = append(list.Views, viewInfo(v))

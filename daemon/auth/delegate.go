@@ -64,9 +64,9 @@ func AsWebhook(ctx context.Context, webhook string, role Role) context.Context {
 	return context.WithValue(ctx, principalKey{}, Principal{Name: "webhook " + webhook, Role: role, ID: "webhook " + string(role) + " " + webhook})
 }
 
-// AsCopyJob returns a context for a run of a copy job, which has the privileges of its creator's credential.
-func AsCopyJob(ctx context.Context, name string, role Role) context.Context {
-	return context.WithValue(ctx, principalKey{}, Principal{Name: name, Role: role, Via: "copy job", ID: "of " + string(role) + " " + name})
+// AsJob returns a context for a run of a job, such as a "copy job" or a "task", which has the privileges of its owner's credential.
+func AsJob(ctx context.Context, kind, name string, role Role) context.Context {
+	return context.WithValue(ctx, principalKey{}, Principal{Name: name, Role: role, Via: kind, ID: "of " + string(role) + " " + name})
 }
 
 // IsDelegated reports whether tarn-sqld makes a call on behalf of a statement. In a cluster, the header alone proves nothing, because any

@@ -69,7 +69,7 @@ func (c *AlterTable) apply(s *State) (Result, error) {
 	}
 	if err == nil {
 		next := t.preview()
-		err = cmp.Or(old.checkTopicAlter(a, &t), old.checkBucketAlter(a, &t), old.newest.checkOrders(next), old.checkValidated(next, Version(a.ValidatedAt)))
+		err = cmp.Or(old.checkTopicAlter(a, &t), old.checkBucketAlter(a, &t), old.checkViewAlter(a, &t), old.newest.checkOrders(next), old.checkValidated(next, Version(a.ValidatedAt)))
 	}
 	if err != nil {
 		return Result{}, err
@@ -109,6 +109,8 @@ func (s *State) alterDefinition(t *table, a wire.AlterTable) (string, error) {
 	case a.Comment != nil:
 		t.options.Comment = *a.Comment
 		return "comment", nil
+	case a.RefreshEvery != nil:
+		return "refresh interval", t.setRefreshInterval(a)
 	case a.Properties != nil:
 		t.options.Properties = t.options.Properties.With(a.Properties)
 		return "properties", checkProperties(t.options.Properties)
@@ -172,7 +174,7 @@ func changes(a wire.AlterTable) int {
 	n := 0
 	for _, set := range []bool{
 		a.Add != nil, a.Drop != "", a.Rename != nil, a.Widen != nil, a.Options != nil, a.RenameTo != "",
-		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil, a.Field != nil,
+		a.Column != nil, a.AddCheck != nil, a.DropConstraint != "", a.Comment != nil, a.Properties != nil, a.Field != nil, a.RefreshEvery != nil,
 	} {
 		if set {
 			n++

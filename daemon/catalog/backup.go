@@ -41,6 +41,7 @@ type ApplyBackup struct {
 	// A second site drops the views and schemas that are not listed.
 	Views   []*wire.View `json:"views,omitempty"`
 	Schemas []string     `json:"schemas,omitempty"`
+	Tasks   Tasks        `json:"tasks,omitempty"`
 
 	SchemaProperties map[string]wire.Properties `json:"schema_properties,omitempty"`
 }
@@ -108,6 +109,7 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 	if err := c.setViews(s); err != nil {
 		return Result{}, err
 	}
+	s.restoreTasks(c.Tasks, c.Follow != nil)
 	s.restoreHolds(c.Holds)
 	return Result{}, nil
 }
@@ -115,7 +117,7 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 // admit rejects a command that was planned before a concurrent step or promotion.
 func (c *ApplyBackup) admit(s *State) error {
 	switch {
-	case slices.ContainsFunc(c.Tables, func(t *CommitSegments) bool { return t == nil || t.Restore == nil }), slices.Contains(c.Views, nil):
+	case slices.ContainsFunc(c.Tables, func(t *CommitSegments) bool { return t == nil || t.Restore == nil }), slices.Contains(c.Views, nil), slices.Contains(c.Tasks, nil):
 		return fault.Errorf(fault.InvalidArgument, "a table or view of backup %s has no definition", c.Backup)
 	case c.Follow == nil && s.follow != nil:
 		return s.follow.readOnly()

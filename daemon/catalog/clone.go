@@ -105,6 +105,7 @@ func (t *table) branch(at *Snapshot) *table {
 	maps.DeleteFunc(next.schemas, func(id int, _ *schema.Schema) bool { return id > at.Schema.ID })
 	next.options = t.optionsFor(at.Schema)
 	next.options.Topic = wire.TopicOptions{}
+	next.options.View = nil
 	next.webhooks = nil
 	next.holds = nil
 	next.legal = nil

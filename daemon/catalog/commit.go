@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -97,7 +98,7 @@ func (c *CommitSegments) kind() kind {
 }
 
 func (c *CommitSegments) audit(_ *State, r Result) audit.Entry {
-	if r.Table == nil || c.Operation == OperationMerge || (wire.IsFeed(r.Table.Name) || wire.IsChunks(r.Table.Name)) && c.Restore == nil {
+	if r.Table == nil || c.Operation == OperationMerge || (wire.IsFeed(r.Table.Name) || wire.IsChunks(r.Table.Name) || strings.HasSuffix(r.Table.Name, wire.StateSuffix)) && c.Restore == nil {
 		return audit.Entry{}
 	}
 	commit := r.Table.Commit

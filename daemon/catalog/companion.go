@@ -20,6 +20,7 @@ import (
 //	orders$rejects   the records that did not become rows
 //	orders$changes   the change feed
 //	orders$files     the load history, which depends on FilesPosition instead of an option
+//	totals$state     the partial aggregates of a materialized view
 //
 // No command alters a companion directly. After each command, syncCompanions derives its name, columns, options and rules from the parent.
 // Otherwise it is an ordinary table, so merges, repair and backups need no special case. See docs/decisions/0231-companion-tables.md.
@@ -37,6 +38,9 @@ func (t *table) companionSuffixes() (suffixes []string) {
 	}
 	if t.options.Changes != "" {
 		suffixes = append(suffixes, wire.FeedSuffix)
+	}
+	if t.options.View != nil && t.options.View.State != nil {
+		suffixes = append(suffixes, wire.StateSuffix)
 	}
 	if t.positions.Contains(FilesPosition) {
 		suffixes = append(suffixes, wire.FilesSuffix)
@@ -292,6 +296,11 @@ func (t *table) companion(suffix string) (*table, error) {
 		c.Fields = wire.RejectFields()
 		c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}
 		c.Options.RetainFor = topicRetainFor
+	case wire.StateSuffix:
+		c.Fields = o.View.State
+		c.SortBy = o.View.StateSortBy
+		c.Options.RetainFor = topicRetainFor
+		rules = rights.OwnerOnly(t.rules, nil) // it has groups that the view omits
 	case wire.FilesSuffix:
 		c.Fields = wire.FileFields()
 		c.SortBy = []string{c.Fields[0].Name, c.Fields[1].Name}

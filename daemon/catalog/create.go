@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
@@ -85,6 +86,9 @@ func (s *State) Reserve(id TableID) *State {
 
 // createAs creates a table with an unused id. It drops the table replaced, unless that is nil, and keeps its access rules.
 func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Result, error) {
+	if err := replaced.checkReplaces(c); err != nil {
+		return Result{}, err
+	}
 	if replaced != nil {
 		if r, err := (&DropTable{Name: c.Name, replaced: true}).apply(s); err != nil {
 			return r, err
@@ -115,6 +119,10 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Resul
 	}
 	if err != nil {
 		return Result{}, err
+	}
+
+	if replaced != nil && c.Options.View != nil { // its query runs as its owner
+		t.rules = rights.Redefined(s.caller(), t.rules)
 	}
 
 	t.id = id

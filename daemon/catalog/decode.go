@@ -191,6 +191,7 @@ func (d *decoder) takeMeta(m *metaRecord) (err error) {
 	d.s.Vaults.backups = m.Backups
 	d.s.Vaults.schedules = m.Schedules
 	d.s.External = m.External
+	d.s.Tasks = m.Tasks
 	d.s.TableStore.formerFeeds = m.FormerFeeds
 	d.s.manifests, err = d.store.Open(m.Manifests)
 	return errors.Join(err, d.takeRecovery(m.Recovery))

@@ -97,6 +97,7 @@ type metaRecord struct {
 	Backups   []NoteBackup         `json:"backups,omitempty"`
 	Schedules []wire.ScheduleState `json:"schedules,omitempty"`
 	External  External             `json:"external,omitzero"`
+	Tasks     Tasks                `json:"tasks,omitempty"`
 
 	FormerFeeds []formerFeed `json:"former_feeds,omitempty"`
 
@@ -273,7 +274,7 @@ func (e *encoder) end() {
 
 func (e *encoder) state(s *State) {
 	meta := metaRecord{
-		s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.Vaults.schedules, s.External,
+		s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.Vaults.schedules, s.External, s.Tasks,
 		s.TableStore.formerFeeds, s.manifests.Listing(), s.TableStore.unspilled,
 	}
 	if s.recovery.Number > 0 {

@@ -45,7 +45,7 @@ func checkOptions(o wire.TableOptions) error {
 	if err != nil {
 		return invalid(err)
 	}
-	return cmp.Or(checkTopicOptions(o), checkFeedOption(o), checkBucketOptions(o), checkProperties(o.Properties))
+	return cmp.Or(checkTopicOptions(o), checkFeedOption(o), checkBucketOptions(o), checkViewOptions(o), checkProperties(o.Properties))
 }
 
 func checkOwnScheme(text string) error {
@@ -61,6 +61,7 @@ func withDefaults(o wire.TableOptions) wire.TableOptions {
 	all.Checks = o.Checks
 	all.Comment = o.Comment
 	all.Properties = o.Properties
+	all.View = o.View
 	return all
 }
 

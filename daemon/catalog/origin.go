@@ -45,6 +45,7 @@ func (t *Snapshot) Origin(values []schema.PartitionValue, merged *Merged) Origin
 	if t.declared != nil {
 		options = *t.declared
 	}
+	options.View = nil         // its query can be long
 	if options.Bucket != nil { // its rules can be long
 		options.Bucket = &wire.BucketOptions{}
 	}

@@ -161,7 +161,7 @@ func (s *selection) keepGuaranteed(now time.Time) (guaranteed []period) {
 		p := s.periods[n]
 		guaranteed = append(guaranteed, p)
 		s.keep(p.last)
-		if s.versions[p.last+1].Operation == operationRollback { // it tells that the versions before it were undone
+		if s.versions[p.last+1].Operation == OperationRollback { // it tells that the versions before it were undone
 			s.keep(p.last + 1)
 		}
 	}

@@ -216,7 +216,7 @@ func (s *State) dropRoles(c wire.DropNames) error {
 		if missing != nil && c.IfExists {
 			continue
 		}
-		if err := cmp.Or(missing, s.Rights.DropRole(name), s.trust.CheckUnused(s.time, credential.Role(name)), s.forgetRole(name), s.forgetExternalRole(name)); err != nil {
+		if err := cmp.Or(missing, s.Rights.DropRole(name), s.trust.CheckUnused(s.time, credential.Role(name)), s.forgetRole(name), s.forgetExternalRole(name), s.checkOwnsNoTask(name)); err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		return Result{}, fault.Errorf(fault.Conflict, "table %q was changed concurrently, so it was not rolled back", c.Name)
 	}
 
-	if err := cmp.Or(old.newest.CheckNotTopic("a rollback"), old.newest.CheckNotBucket("a rollback"), old.checkRollbackPositions(before)); err != nil {
+	if err := cmp.Or(old.newest.CheckNotTopic("a rollback"), old.newest.CheckNotBucket("a rollback"), old.newest.CheckNotMaterialized("a rollback"), old.checkRollbackPositions(before)); err != nil {
 		return Result{}, err
 	}
 	before = s.TableStore.WithRestored(before)
@@ -55,7 +55,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 
 	t := *old
 	version := t.newest.Version + 1
-	entry := Commit{Operation: operationRollback, Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID}
+	entry := Commit{Operation: OperationRollback, Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID}
 	wanted := map[SegmentID]*Segment{}
 	for _, seg := range before.entriesNotIn(old.newest) {
 		wanted[seg.ID] = seg
@@ -91,7 +91,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	return s.commitTo(&t, entry), nil
 }
 
-const operationRollback = "rollback"
+const OperationRollback = "rollback"
 
 // rollbackDetail is the format of a rollback's text in the table history (Commit.Detail). wire.Commit.RolledBackTo parses it.
 const rollbackDetail = "to version %d"

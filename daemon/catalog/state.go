@@ -26,6 +26,7 @@ type State struct {
 	Namespace  Namespace
 	Vaults     Vaults
 	External   External
+	Tasks      Tasks
 	Epochs     Epochs
 	Rights     *rights.State   // never nil
 	Registry   *subjects.State // the schema registry; never nil

@@ -143,7 +143,7 @@ func (ts *TableStore) Current(table TableID, id SegmentID) (seg *Segment, moved 
 
 	commits := t.commits.View()
 	i, kept := findVersion(commits, last.Removed)
-	return nil, !kept || slices.Contains([]string{OperationMerge, operationRollback}, commits[i].Operation)
+	return nil, !kept || slices.Contains([]string{OperationMerge, OperationRollback}, commits[i].Operation)
 }
 
 // CommittedBatch reports whether a batch was committed to a table. It returns the version of the producer's newest batch, which

@@ -86,7 +86,7 @@ func (t *table) removesAfter(i int) bool {
 		if !c.isAtomicWith(commits[i+1]) {
 			break
 		}
-		if c.Deleted > 0 || c.Operation == operationRollback || t.dropsColumn(commits[i].SchemaID, c.SchemaID) {
+		if c.Deleted > 0 || c.Operation == OperationRollback || t.dropsColumn(commits[i].SchemaID, c.SchemaID) {
 			return true
 		}
 	}

@@ -99,7 +99,7 @@ func (s *Service) isDue(j catalog.CopyJob, now inputs) bool {
 // runJob loads the new objects, and records a failure or the first success after it.
 func (s *Service) runJob(ctx context.Context, j catalog.CopyJob, table string, now inputs) error {
 	note := &catalog.NoteCopyJob{ID: j.ID}
-	if err := s.loadAs(auth.AsCopyJob(ctx, j.Name, j.Role), j, table); err != nil {
+	if err := s.loadAs(auth.AsJob(ctx, "copy job", j.Name, j.Role), j, table); err != nil {
 		note.Error = fmt.Sprintf("%.500s", err)
 		now = inputs{}
 	}

@@ -58,4 +58,6 @@
 //	I32  the changes in a feed amount to the version it has reached topicWork.auditFeed
 //	I33  the operations on a bucket are linearizable                bucketWork.close
 //	I34  its chunks are exactly the content of its versions         bucketWork.auditChunks
+//	I35  a materialized view equals its query, when stored, read
+//	     with the newest commits, or used for another query         auditView
 package sim

@@ -15,22 +15,13 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/daemon/iceberg"
-	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/icebergfile"
 )
 
 func (l *process) icebergWrites() *iceberg.Service {
-	limits := func(context.Context, func(error)) scan.Options {
-		return scan.Options{Pool: scan.NewPool(1<<40, 1), MemoryBytes: 1 << 30}
-	}
-	return &iceberg.Service{
-		Service: &external.Service{Lake: l.lake(), Buckets: l.buckets, Limits: limits},
-		Transaction: func(ctx context.Context, run func(context.Context) error) error {
-			return l.transactions.Run(ctx, "", run)
-		},
-	}
+	return &iceberg.Service{Service: &external.Service{Lake: l.lake(), Buckets: l.buckets, Limits: scanOptions}, Transaction: l.inTransaction}
 }
 
 // runEngine acts as an Iceberg engine. It appends batches, and deletes half of them by position. Merges and faults come between the

@@ -298,6 +298,7 @@ func (l *process) begin() error {
 	l.transactions = &transaction.Open{Catalog: e.Catalog, Idle: transaction.DefaultIdle, CommitChanges: in.CommitTransaction, Discard: in.DiscardChanges, Keep: e.InUse.Keep}
 	l.topics = l.newTopics()
 	l.buckets = l.newBuckets()
+	e.Jobs.Start(l.ctx, l.scheduler().Job())
 	l.serving.Store(true)
 	return nil
 }

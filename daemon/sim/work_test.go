@@ -135,6 +135,8 @@ func (w *work) begin() {
 	w.wg.Go(func() { w.erase(rand.New(rand.NewPCG(w.c.seed, 250))) })
 	w.wg.Go(func() { w.violate(rand.New(rand.NewPCG(w.c.seed, 260))) })
 	w.wg.Go(func() { w.runEngine(rand.New(rand.NewPCG(w.c.seed, 265))) })
+	w.wg.Go(func() { w.viewWork(rand.New(rand.NewPCG(w.c.seed, 266))) })
+	w.wg.Go(func() { w.taskWork(rand.New(rand.NewPCG(w.c.seed, 267))) })
 	w.wg.Go(func() { w.branch(rand.New(rand.NewPCG(w.c.seed, 270))) })
 	if w.c.cfg.vaults {
 		w.wg.Go(func() { w.backUp(rand.New(rand.NewPCG(w.c.seed, 280))) })

@@ -26,12 +26,14 @@ func (n *Node) alter(ctx context.Context, a *sql.Alter) error {
 		return err
 	}
 	_, isView := access.View(ctx, view, a.Name)
-	_, missing := access.Resolve(ctx, view, a.Name, expr.At{}, access.Describe)
+	t, missing := access.Resolve(ctx, view, a.Name, expr.At{}, access.Describe)
 	first := a.Actions[0].Changes[0]
 	switch {
 	case a.IfExists && !isView && missing != nil:
 		return nil
-	case a.View && missing == nil:
+	case a.Materialized && (isView || missing == nil && t.Options.View == nil):
+		return catalog.NotMaterializedError(a.Name)
+	case a.View && missing == nil && t.Options.View == nil:
 		return fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", a.Name).WithHint("write TABLE instead of VIEW")
 	case isView && first.Column != nil:
 		return fault.Errorf(fault.Unsupported, "the columns of view %q cannot have comments, defaults or constraints", a.Name)

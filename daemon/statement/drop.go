@@ -30,7 +30,13 @@ func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
 		if err := n.dropAll(ctx, d); err != nil {
 			return err
 		}
-		return n.dropAll(ctx, &sql.Drop{Names: dependents, View: true, IfExists: true})
+		for _, name := range dependents {
+			_, isView := n.Ingester.Catalog.ViewIn(ctx).Namespace.View(name)
+			if err := n.dropAll(ctx, &sql.Drop{Names: []string{name}, View: isView, IfExists: true}); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 
@@ -51,6 +57,11 @@ func (n *Node) dependents(ctx context.Context, d *sql.Drop) (views []string, err
 	})
 	named := len(gone)
 	all := access.Views(ctx, state)
+	for _, t := range access.Tables(ctx, state, access.Describe) {
+		if v := t.Options.View; v != nil {
+			all = append(all, &wire.View{Name: t.Name, Dependencies: v.Dependencies})
+		}
+	}
 	for i := 0; i < len(gone); i++ {
 		for _, v := range all {
 			reads := slices.ContainsFunc(v.Dependencies, func(name string) bool { return strings.EqualFold(name, gone[i]) })
@@ -67,6 +78,8 @@ func (n *Node) dropAll(ctx context.Context, d *sql.Drop) error {
 		err := access.Authorize(ctx, name, access.Alter)
 		switch {
 		case err != nil:
+		case d.Materialized && n.isOtherKind(ctx, name):
+			err = catalog.NotMaterializedError(name)
 		case d.View:
 			_, err = n.Propose(ctx, catalog.Command{Change: &catalog.DropView{Name: name, IfExists: d.IfExists}})
 		default:
@@ -77,4 +90,14 @@ func (n *Node) dropAll(ctx context.Context, d *sql.Drop) error {
 		}
 	}
 	return nil
+}
+
+// isOtherKind reports whether the caller sees a table or view with this name that is not a materialized view.
+func (n *Node) isOtherKind(ctx context.Context, name string) bool {
+	view, err := n.Ingester.Catalog.Read(ctx)
+	if err != nil {
+		return false // the drop reports it
+	}
+	t, err := access.Resolve(ctx, view, name, expr.At{}, access.Describe)
+	return err == nil && t.Options.View == nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/task"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -24,13 +25,25 @@ func (n *Node) checkSchema(ctx context.Context, name string) error {
 		WithHint("CREATE SCHEMA %s", expr.Col(name))
 }
 
-// changeNames creates a view, or creates or drops a schema.
+// changeNames creates a view, or changes a task or a schema.
 func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 	var change catalog.Change
 	var err error
 	switch {
 	case c.CreateView != nil:
 		return n.createView(ctx, c.CreateView)
+	case c.CreateMaterialized != nil:
+		v := c.CreateMaterialized.Options.View
+		v.TimeZone = n.Source.TimeZone
+		v.ExactDecimals = n.Source.ExactDecimals
+		n.Notice, err = n.CreateMaterialized(ctx, *c.CreateMaterialized)
+		return err
+	case c.CreateTask != nil:
+		c.CreateTask.ExactDecimals = n.Source.ExactDecimals
+		change = (*catalog.CreateTask)(c.CreateTask)
+		n.Notice, err = task.Check(c.CreateTask.Task, n.Ingester.Catalog.Now())
+	case c.AlterTask != nil:
+		change = (*catalog.AlterTask)(c.AlterTask)
 	case c.CreateSchema != nil:
 		change = (*catalog.CreateSchema)(c.CreateSchema)
 		err = access.Authorize(ctx, c.CreateSchema.Name, access.Alter)

@@ -58,6 +58,13 @@ type Node struct {
 	Propose   func(context.Context, catalog.Command) (catalog.Result, error)
 	CheckView func(context.Context, wire.CreateView) error
 
+	// CreateMaterialized creates a materialized view, and returns a notice. Refresh refreshes it.
+	CreateMaterialized func(context.Context, wire.CreateTable) (string, error)
+	Refresh            func(ctx context.Context, view string) error
+
+	// Notice is a message for the user. Run sets it.
+	Notice string
+
 	// Source is the client's statement. Its parameters and time zone apply to all queries that the statement runs.
 	Source wire.Statement
 
@@ -142,6 +149,8 @@ func (n *Node) Run(ctx context.Context, c *sql.Change, sent wire.Sent) (*wire.Re
 		return nil, n.dropCopyJob(ctx, c.DropCopyJob)
 	case c.Drop != nil:
 		return nil, n.drop(ctx, c.Drop)
+	case c.Refresh != "":
+		return nil, n.Refresh(ctx, c.Refresh)
 	}
 	return nil, n.changeNames(ctx, c)
 }

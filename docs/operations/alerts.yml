@@ -69,6 +69,16 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "The clock of {{ $labels.instance }} is wrong."}
+      - alert: TarnViewFailing
+        expr: max by (job) (tarn_views_failing) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "A materialized view cannot be refreshed: SELECT * FROM system.materialized_views"}
+      - alert: TarnTaskFailing
+        expr: max by (job) (tarn_tasks_failing) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "The last run of a task has failed: SELECT * FROM system.task_history"}
       - alert: TarnBackupFailing
         expr: max by (job, vault) (tarn_backup_schedule_failing) > 0
         for: 10m

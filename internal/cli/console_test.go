@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -26,6 +27,7 @@ type browser struct {
 	*http.Client
 	t            *testing.T
 	origin, csrf string
+	node         *daemon.Node
 }
 
 // newBrowser starts a node, and logs in with the link of tarn console. The browser trusts cfg.HTTPCert.
@@ -42,7 +44,7 @@ func newBrowser(t *testing.T, cfg daemon.Config) *browser {
 	t.Cleanup(func() { n.Close() })
 
 	jar, _ := cookiejar.New(nil)
-	b := &browser{Client: &http.Client{Jar: jar}, t: t, origin: "http://" + n.HTTPAddr()}
+	b := &browser{Client: &http.Client{Jar: jar}, t: t, node: n, origin: "http://" + n.HTTPAddr()}
 	if cfg.HTTPCert != nil {
 		roots := x509.NewCertPool()
 		roots.AddCert(cfg.HTTPCert.Leaf)
@@ -103,6 +105,30 @@ func TestConsoleRunsScripts(t *testing.T) {
 	b.run("chart", "SELECT n FROM t; DELETE FROM t", "nothing was run")
 	b.run("table", strings.Repeat("DELETE FROM t;", 101), "1 to 100 statements")
 	b.run("table", "SELECT sum(n) FROM t", ">103</td>")
+}
+
+// TestLiveChartGuide follows the section "From a topic to a live chart" of the guide to materialized views.
+func TestLiveChartGuide(t *testing.T) {
+	t.Parallel()
+	guide := checked(os.ReadFile("../../docs/guides/materialized-views.md"))
+	blocks := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllSubmatch(guide, -1)
+	setup := string(blocks[0][1])
+	query := string(blocks[1][1])
+	event := regexp.MustCompile(`echo '(.*)' \| kcat`).FindSubmatch(guide)[1]
+
+	b := newBrowser(t, daemon.Config{Kafka: daemon.KafkaConfig{Listen: "127.0.0.1:0"}})
+	b.run("table", setup, "additive")
+	for _, visits := range []string{"123", "246"} {
+		produce := exec.Command("go", "run", "../../tools/produce", b.node.KafkaAddr(), "visits")
+		produce.Stdin = strings.NewReader(strings.Repeat(string(event)+"\n", 123))
+		if out, err := produce.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		b.run("chart", query, ">"+visits+"<")
+	}
+	b.run("chart", query, "Refresh every 5 s")
+	b.run("plan", query, "materialized view visits_by_minute")
+	b.visit("/activity", nil, 200, "materialized view visits_by_minute")
 }
 
 func TestConsoleOverTLS(t *testing.T) {

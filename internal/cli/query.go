@@ -177,8 +177,8 @@ func printChange(term *terminal, result *client.Result, prefix string, started t
 	if err != nil {
 		return err
 	}
-	if count != "" {
-		fmt.Fprintln(term.stdout, count, prefix+participle)
+	if count != "" || result.Notice() != "" {
+		fmt.Fprintln(term.stdout, shell.Outcome(result, count, prefix+participle))
 	}
 
 	term.note("done in %s", time.Since(started).Round(time.Millisecond))

@@ -85,7 +85,7 @@ func (s *Shell) printWritten(out io.Writer, rows *client.Result) error {
 	if err != nil || s.Printer.Format != "table" {
 		return err
 	}
-	_, err = fmt.Fprintln(out, strings.TrimSpace(count+" "+done))
+	_, err = fmt.Fprintln(out, Outcome(rows, count, done))
 	return err
 }
 
@@ -104,6 +104,14 @@ func RowCount(result *client.Result) (count, participle string, err error) {
 		}
 	}
 	return "", "done", nil
+}
+
+// Outcome returns the text for a result of RowCount, or the statement's notice if it has one.
+func Outcome(result *client.Result, count, participle string) string {
+	if result != nil && result.Notice() != "" {
+		return result.Notice()
+	}
+	return strings.TrimSpace(count + " " + participle)
 }
 
 // ReturnsText reports whether a statement's result is a text of several lines, which a table would truncate.

@@ -8,10 +8,11 @@ import (
 
 // Alter is ALTER TABLE, ALTER VIEW or COMMENT ON. Its actions take effect together or not at all.
 type Alter struct {
-	Name     string
-	View     bool // the statement names a view
-	IfExists bool
-	Actions  []Action
+	Name         string
+	View         bool // the statement names a view
+	Materialized bool // the statement names a materialized view
+	IfExists     bool
+	Actions      []Action
 }
 
 // Action is one item of ALTER TABLE, such as ADD COLUMN price INT CHECK (price > 0).
@@ -78,6 +79,8 @@ func (p ddlParser) action() Action {
 	case p.accept("RENAME"):
 		p.accept("COLUMN")
 		return actionOf(p.renameColumn())
+	case p.accept("REFRESH"):
+		return actionOf(wire.AlterTable{RefreshEvery: new(p.refreshInterval())})
 	case p.sees("SET", "(") || p.sees("RESET", "("):
 		return actionOf(wire.AlterTable{Options: p.alterOptions()})
 	case p.sees("SET") || p.sees("RESET"):
@@ -215,6 +218,7 @@ func (p ddlParser) newType(column string) *wire.Widen {
 func (p ddlParser) comment() *Alter {
 	p.expect("ON")
 	a := &Alter{View: p.sees("VIEW")}
+	a.Materialized = p.accept("MATERIALIZED")
 	text := new(string)
 	change := wire.AlterTable{Comment: text}
 	switch {

@@ -26,6 +26,11 @@ type Change struct {
 	CreateSchema *wire.CreateSchema
 	DropSchema   *wire.DropSchema
 
+	CreateMaterialized *wire.CreateTable // without fields
+	Refresh            string            // a materialized view
+	CreateTask         *wire.CreateTask
+	AlterTask          *wire.AlterTask
+
 	Clone    *Clone
 	Rollback *wire.RollbackTable
 	Undrop   *wire.UndropTable

@@ -32,13 +32,23 @@ func (p ddlParser) definition() *Change {
 		c = &Change{Alter: p.alterTable()}
 	case p.accept("ALTER", "VIEW"):
 		c = &Change{Alter: p.alterView()}
+	case p.accept("ALTER", "MATERIALIZED", "VIEW"):
+		c = &Change{Alter: p.alterTable()}
+		c.Alter.Materialized = true
+	case p.accept("REFRESH"):
+		c = p.refresh()
+	case p.accept("ALTER", "TASK"):
+		c = p.alterTask("")
+	case p.sees("DROP", "TASK") || p.sees("EXECUTE", "TASK"):
+		p.pos += 2
+		c = p.alterTask(strings.ToLower(p.in[p.pos-2].text))
 	case p.accept("COMMENT"):
 		c = &Change{Alter: p.comment()}
 	case p.accept("RESTORE"):
 		c = &Change{Rollback: p.restore()}
 	case p.accept("UNDROP"):
 		c = &Change{Undrop: p.undrop()}
-	case p.sees("DROP", "TABLE") || p.sees("DROP", "VIEW"):
+	case p.sees("DROP", "TABLE") || p.sees("DROP", "VIEW") || p.sees("DROP", "MATERIALIZED", "VIEW"):
 		p.next()
 		c = &Change{Drop: p.dropRelations()}
 	case p.accept("DROP", "COPY", "JOB"):
@@ -51,7 +61,7 @@ func (p ddlParser) definition() *Change {
 		return nil
 	}
 
-	if p.outline.Parameters() > 0 && c.CreateView == nil && (c.Create == nil || c.Create.Query == "") {
+	if p.outline.Parameters() > 0 && c.CreateView == nil && c.CreateMaterialized == nil && (c.Create == nil || c.Create.Query == "") {
 		p.err = fault.Errorf(fault.Unsupported, "%s cannot have parameters", p.outline.Verb()).
 			WithHint("write the values as literals; only queries, DML and CREATE TABLE … AS take parameters")
 	}
@@ -65,6 +75,10 @@ func (p ddlParser) create() *Change {
 		return p.createView()
 	case p.sees("TABLE") || p.sees("OR", "REPLACE", "TABLE"):
 		return p.createTable()
+	case p.sees("MATERIALIZED") || p.sees("OR", "REPLACE", "MATERIALIZED"):
+		return p.createMaterialized()
+	case p.sees("TASK") || p.sees("OR", "REPLACE", "TASK"):
+		return p.createTask()
 	case p.accept("SCHEMA"):
 		return p.createSchema()
 	case p.accept("INDEX"):
@@ -107,9 +121,11 @@ func (p ddlParser) createTable() *Change {
 }
 
 // onExisting parses [OR REPLACE] kind [IF NOT EXISTS].
-func (p *parser) onExisting(kind string) (replace, ifNotExists bool) {
+func (p *parser) onExisting(kind ...string) (replace, ifNotExists bool) {
 	replace = p.accept("OR", "REPLACE")
-	p.expect(kind)
+	for _, word := range kind {
+		p.expect(word)
+	}
 	ifNotExists = p.accept("IF", "NOT", "EXISTS")
 	if replace && ifNotExists {
 		p.fail(fault.Errorf(fault.InvalidArgument, "OR REPLACE and IF NOT EXISTS exclude each other"))

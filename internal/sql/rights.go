@@ -234,7 +234,7 @@ func (p rightsParser) rulesChange() *wire.AlterRules {
 	case p.accept("ALTER", "SCHEMA"):
 		r.IsSchema = true
 		r.Name = p.name()
-	case p.accept("ALTER", "TABLE") || p.accept("ALTER", "VIEW"):
+	case p.accept("ALTER", "TABLE") || p.accept("ALTER", "VIEW") || p.accept("ALTER", "MATERIALIZED", "VIEW"):
 		r.IfExists = p.accept("IF", "EXISTS")
 		p.accept("ONLY")
 		r.Name = p.tableName()

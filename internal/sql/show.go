@@ -35,7 +35,7 @@ func (p ddlParser) show() *Show {
 	describes := p.sees("DESCRIBE") || p.sees("DESC")
 	switch {
 	case p.accept("SHOW", "CREATE"):
-		if !p.accept("TABLE") && !p.accept("VIEW") {
+		if !p.accept("TABLE") && !p.accept("VIEW") && !p.accept("MATERIALIZED", "VIEW") {
 			p.fail(unsupported("SHOW CREATE " + upper(p.at(0).text)).WithHint("SHOW CREATE TABLE t, or SHOW CREATE VIEW v"))
 		}
 		s.Name = p.tableName()
@@ -84,8 +84,15 @@ func FormatCreate(info wire.TableInfo) string {
 		return formatView(name, info.View)
 	}
 
+	if v := info.Options.View; v != nil {
+		return formatMaterialized(name, formatClauses(info), v)
+	}
+	return fmt.Sprintf("CREATE TABLE %s (\n  %s\n)%s;", name, strings.Join(formatElements(info), ",\n  "), formatClauses(info))
+}
+
+// formatClauses returns the clauses that follow a table's columns, each on a new line.
+func formatClauses(info wire.TableInfo) (text string) {
 	s := info.Schema.Schema()
-	text := fmt.Sprintf("CREATE TABLE %s (\n  %s\n)", name, strings.Join(formatElements(info), ",\n  "))
 	if len(info.PartitionBy) > 0 {
 		text += "\nPARTITION BY (" + join(info.PartitionBy, func(t schema.Transform) string { return formatTransform(s, t) }) + ")"
 	}
@@ -98,7 +105,7 @@ func FormatCreate(info wire.TableInfo) string {
 	if options := formatOptions(info.Options); options != "" {
 		text += "\nWITH (" + options + ")"
 	}
-	return text + ";"
+	return text
 }
 
 func formatView(name string, v *wire.View) string {

@@ -35,6 +35,9 @@ func versionName(info wire.TableInfo) string {
 	if info.Since != 0 {
 		return fmt.Sprintf("%s since %d", info.Name, info.Since)
 	}
+	if info.Source != 0 {
+		return fmt.Sprintf("%s @source %d", info.Name, info.Source)
+	}
 	return fmt.Sprintf("%s @%d", info.Name, info.Version)
 }
 

@@ -34,7 +34,13 @@ func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, er
 	case "PREPARE":
 		return s.prepareCommand(st)
 	case "EXECUTE":
-		return s.executeCommand(st)
+		if !st.ExecutesTask() {
+			return s.executeCommand(st)
+		}
+	case "CREATE":
+		if st.TaskBody() > 0 {
+			return s.planChange(st, parameters), nil
+		}
 	case "DEALLOCATE":
 		return s.deallocate(st)
 	case "UNLISTEN": // no session listens
@@ -73,7 +79,7 @@ func (s *session) plan(st syntax.Statement, parameters wire.Parameters) (job, er
 // unsupportedCommands maps PostgreSQL's commands that Tarn lacks to hints.
 var unsupportedCommands = map[string]string{
 	"VACUUM": "nodes merge segments and free space automatically", "CLUSTER": "sort_by orders the rows of a table", "REINDEX": "nodes maintain indexes automatically",
-	"LISTEN": "", "NOTIFY": "", "DO": "", "CHECKPOINT": "", "REFRESH": "",
+	"LISTEN": "", "NOTIFY": "", "DO": "", "CHECKPOINT": "",
 }
 
 // command returns the plan for a session-local statement without result rows, such as SET. tag is its command tag.

@@ -273,6 +273,13 @@ func (s *session) fail(err error) {
 	}
 }
 
+// notice sends a message, unless the client wants only warnings or errors.
+func (s *session) notice(message string) {
+	if level := s.settings.get("client_min_messages"); level != "error" && level != "warning" {
+		s.conn.send((*pgproto3.NoticeResponse)(response(errorf("00000", "%s", message), "NOTICE")))
+	}
+}
+
 // warn sends a warning, unless the client wants only errors.
 func (s *session) warn(code, message string) {
 	if s.settings.get("client_min_messages") != "error" {

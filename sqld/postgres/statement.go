@@ -71,8 +71,23 @@ func (s *session) planNode(st syntax.Statement, parameters wire.Parameters) job 
 
 // forNode returns the request for a statement whose table names are resolved.
 func (s *session) forNode(ctx context.Context, st syntax.Statement, parameters wire.Parameters) (wire.Statement, error) {
+	if body := st.TaskBody(); body > 0 && body < len(st.Tokens) {
+		return s.forTask(ctx, st.Until(body), st.From(body))
+	}
 	p, err := s.translatePlan(ctx, st, parameters)
 	return s.request(p, parameters), err
+}
+
+// forTask returns the request for CREATE TASK. Its statement is resolved and translated as if it ran now.
+func (s *session) forTask(ctx context.Context, head, body syntax.Statement) (wire.Statement, error) {
+	body, err := s.resolve(syntax.First(body.String()))
+	if err != nil {
+		return wire.Statement{}, err
+	}
+	p, err := s.translatePlan(ctx, body, nil)
+	request := s.request(p, nil)
+	request.SQL = head.String() + " " + request.SQL
+	return request, err
 }
 
 // translate returns a statement, whose table names are resolved, in Tarn's dialect.
@@ -134,6 +149,9 @@ func (s *session) planChange(st syntax.Statement, parameters wire.Parameters) jo
 			return "", err
 		}
 
+		if notice := result.Notice(); notice != "" {
+			s.notice(notice)
+		}
 		count := "0"
 		for rows, err := range result.Batches() {
 			if err != nil {
@@ -177,7 +195,14 @@ func commandName(st syntax.Statement) string {
 		for slices.Contains([]string{"OR", "REPLACE", "UNIQUE", "UNLOGGED"}, st.Word(kind)) {
 			kind++
 		}
+		if st.Is(kind, "materialized") {
+			return verb + " MATERIALIZED VIEW"
+		}
 		return strings.TrimSpace(verb + " " + st.Word(kind))
+	case "REFRESH":
+		return "REFRESH MATERIALIZED VIEW"
+	case "EXECUTE":
+		return "EXECUTE TASK"
 	default:
 		return verb
 	}

@@ -46,6 +46,8 @@ func TestDBT(t *testing.T) {
 	n.wantQuery("SELECT id FROM marts.large_orders ORDER BY id", "2\n3")
 	n.wantQuery("SELECT id FROM marts.italian_orders ORDER BY id", "1\n2")
 	n.wantQuery("SELECT country, id FROM marts.last_orders ORDER BY id", "IT,2\nFR,3")
+	const totals = "SELECT * FROM marts.country_totals JOIN marts.revenue_ranks ON total = revenue ORDER BY place"
+	n.wantQuery(totals, "IT,170.00,1,170.00\nFR,100.00,2,100.00")
 
 	n.tarn("query", "INSERT INTO shop.orders VALUES (4, 'FR', '2024-05-04', 300), (5, 'IT', '2024-05-05', 1)")
 	n.tarn("query", "UPDATE shop.customers SET city = 'Nice' WHERE id = 2")          // only the strategy check detects this change
@@ -58,11 +60,15 @@ func TestDBT(t *testing.T) {
 	n.wantQuery("SELECT id FROM marts.large_orders ORDER BY id", "2\n3\n4")
 	n.wantQuery("SELECT id FROM marts.italian_orders ORDER BY id", "1\n2\n5")
 	n.wantQuery("SELECT country, id FROM marts.last_orders ORDER BY id", "FR,4\nIT,5")
+	n.wantQuery(totals, "FR,400.00,1,400.00\nIT,171.00,2,171.00")
+	n.wantQuery("SELECT name, mode FROM system.materialized_views ORDER BY 1", "marts.country_totals,additive\nmarts.revenue_ranks,full")
 	wantSnapshots(n)
 	if tables := n.tarn("table", "list"); strings.Contains(tables, "dbt_tmp") {
 		t.Errorf("dbt has left tables:\n%s", tables)
 	}
 
+	run("run", "--full-refresh", "--select", "country_totals")
+	n.wantQuery(totals, "FR,400.00,1,400.00\nIT,171.00,2,171.00")
 	run("docs", "generate")
 	catalog, err := os.ReadFile(filepath.Join(out, "catalog.json"))
 	if err != nil || !strings.Contains(string(catalog), `"numeric(10,2)"`) {

@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/matview"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
@@ -53,7 +54,9 @@ func (r *resolver) add(name string) bool {
 	}
 	t, err := access.Resolve(r.ctx, r.state, name, expr.At{}, access.Read)
 	if err == nil {
-		r.sources = append(r.sources, source{table: weak.Make(t)})
+		for _, t := range append(matview.Sources(r.state, t), t) {
+			r.sources = append(r.sources, source{table: weak.Make(t)})
+		}
 	}
 	return err == nil && len(access.Tags(r.ctx, t)) == 0
 }

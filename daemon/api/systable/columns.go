@@ -98,6 +98,7 @@ var Jobs = tableOf(
 	instant("last_run", func(r wire.Job) time.Time { return r.LastRun }),
 	instant("next_run", func(r wire.Job) time.Time { return r.NextRun }),
 	integer("failures", func(r wire.Job) int64 { return int64(r.Failures) }),
+	millis("lag_ms", func(r wire.Job) time.Duration { return r.Lag }),
 	text("error", func(r wire.Job) string { return r.Error }),
 )
 

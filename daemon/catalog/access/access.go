@@ -133,7 +133,7 @@ func resolve(ctx context.Context, view *catalog.State, name string, at expr.At, 
 	if n != Pin && who.Rank == "" && !a.IsVisible() {
 		return nil, a, a.Lacks(name, n.privileges, "")
 	}
-	if err := cmp.Or(Authorize(ctx, t.Name, n), checkBucket(t, n), checkCompanion(ctx, a, t.Name, n), check(a, t.Name, n), checkUnchanged(ctx, t, n)); err != nil {
+	if err := cmp.Or(Authorize(ctx, t.Name, n), checkBucket(t, n), checkMaterialized(ctx, t, n), checkCompanion(ctx, a, t.Name, n), check(a, t.Name, n), checkUnchanged(ctx, t, n)); err != nil {
 		return nil, a, err
 	}
 	t, err = view.Snapshot(name, at) // its errors describe the table's history

@@ -18,13 +18,21 @@ func checkCompanion(ctx context.Context, a rights.Access, name string, n Need) e
 	parent, suffix := wire.SplitCompanion(name)
 	switch {
 	case suffix == "" || IsTrusted(ctx):
-	case n.privileges&(wire.Insert|wire.Update) != 0 || n.privileges&(wire.Delete|wire.Truncate) != 0 && suffix == wire.FeedSuffix:
+	case n.privileges&(wire.Insert|wire.Update) != 0 || n.privileges&(wire.Delete|wire.Truncate) != 0 && (suffix == wire.FeedSuffix || suffix == wire.StateSuffix):
 		return fault.Errorf(fault.Unsupported, "table %q is maintained by table %q, and does not accept this write", name, parent).WithHint("write to %s", parent)
 	case suffix != wire.FeedSuffix && n.privileges != 0 && a.IsRestricted():
 		return rights.Denied("permission denied for table %q: raw records cannot be filtered, but a row policy or mask of table %q applies to %s", name, parent, a.Who.User).
 			WithHint("read %s or its change feed", parent)
 	}
 	return nil
+}
+
+// checkMaterialized rejects a client's write of rows to a materialized view.
+func checkMaterialized(ctx context.Context, t *catalog.Snapshot, n Need) error {
+	if n.role != auth.Writer || n.manages || n.keepsRows || IsTrusted(ctx) {
+		return nil
+	}
+	return t.CheckNotMaterialized("changing rows")
 }
 
 // checkBucket rejects a write of rows to the tables of a bucket. They also have no data files, because segments lack the column content.

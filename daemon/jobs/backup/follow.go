@@ -74,6 +74,7 @@ func planStep(view *catalog.State, b *Backup, vault string, now time.Time) (*pla
 	next := &catalog.Follow{Vault: vault, Cluster: b.Cluster, Backup: b.Name, Time: b.Time, Holds: activeHolds(b.Holds, now)}
 	p := &plan{view: view, backup: b, holds: holdsBeyond(last.Holds, next.Holds)}
 	p.command = catalog.ApplyBackup{Backup: b.Name, Follow: next, After: last.Backup, Views: b.Views, Schemas: b.Schemas, SchemaProperties: b.SchemaProperties, Rights: b.Rights}
+	p.command.Tasks = b.Tasks
 	if !reflect.DeepEqual(b.Registry, view.Registry) {
 		p.command.Registry = b.Registry
 	}

@@ -84,6 +84,7 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 		p.addAudit(req.Exclude)
 	}
 	if req.Table == "" {
+		p.command.Tasks = b.Tasks
 		p.command.Schemas = b.Schemas
 		p.command.SchemaProperties = b.SchemaProperties
 		err = p.addViews(req.Exclude)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/bucket"
@@ -78,6 +79,8 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 	switch {
 	case wire.IsFeed(s.later.Table): // it has restarted, and gets the changes of its table's later rows again
 		done = wire.LoadedRows{Table: s.later.Table}
+	case s.isMaterialized(): // it is refreshed from its sources
+		done = wire.LoadedRows{Table: s.later.Table}
 	case wire.IsCompanion(s.later.Table):
 		return wire.LoadedRows{}, fault.Errorf(fault.Unsupported, "the later records of table %q cannot be loaded, because their offsets may have been assigned again", s.later.Table)
 	case !committed:
@@ -90,6 +93,12 @@ func (s *salvager) load(ctx context.Context, force bool) (wire.LoadedRows, error
 		}
 	}
 	return done, s.engine.Must(ctx, catalog.Command{Change: &catalog.MarkLaterRowsLoaded{ID: s.later.ID}})
+}
+
+// isMaterialized reports whether the later rows belong to a materialized view that the recovered state has, or to the state of any view.
+func (s *salvager) isMaterialized() bool {
+	t, err := s.view.TableByID(s.later.TableID)
+	return err == nil && t.Options.View != nil || strings.HasSuffix(s.later.Table, wire.StateSuffix)
 }
 
 // table returns the table of the later rows. It creates a table that the recovered state lacks, with its old id.

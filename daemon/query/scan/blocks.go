@@ -153,7 +153,7 @@ func (p *Plan) segmentTasks(ctx context.Context, o Opener, deleted *deletion.Fil
 		return yield(task{seg: seg, r: r, rows: int(seg.Rows), groups: groups}, nil)
 	}
 
-	gone, err := deleted.Rows(ctx, seg)
+	gone, err := p.deletedRows(ctx, deleted, seg)
 	if err != nil {
 		yield(task{}, err)
 		return false

@@ -29,6 +29,11 @@ type compiler struct {
 	stored   []bool // by output column: whether it keeps its stored type
 	groupBy  []*expr.Expr
 	keyTexts map[string]bool
+
+	// For Plan.Resolved.
+	condition, groupCondition *expr.Expr
+	order                     []*expr.Expr
+	known                     map[string]*eval.ColNode
 }
 
 func (c *compiler) compile(q *expr.Query) error {
@@ -52,6 +57,8 @@ func (c *compiler) compile(q *expr.Query) error {
 		return err
 	}
 
+	c.groupCondition = having
+	c.order = order
 	all := append(append(slices.Clone(c.items), order...), having)
 	if len(c.groupBy) > 0 || having != nil || slices.ContainsFunc(all, hasAggregate) {
 		return c.groupedQuery(all, order, having)
@@ -97,6 +104,7 @@ func (c *compiler) columns(s step) func(name string) (*eval.ColNode, error) {
 
 func (c *compiler) where(e *expr.Expr) error {
 	e, err := c.names.Resolve(e)
+	c.condition = e
 	if e != nil && err == nil {
 		c.p.filter, err = c.input(forFilter).Condition(e)
 	}
@@ -269,6 +277,7 @@ func (c *compiler) groupedQuery(all, order []*expr.Expr, having *expr.Expr) erro
 	if err != nil {
 		return err
 	}
+	c.known = outer.Known
 	if having != nil {
 		c.p.having, err = outer.Condition(having)
 		if err != nil {

@@ -80,7 +80,7 @@ func (p *Plan) count(ctx context.Context, o Opener, e *wire.Explanation) (done u
 			done.opened += r.Blocks()
 			continue
 		}
-		gone, err := deleted.Rows(ctx, seg)
+		gone, err := p.deletedRows(ctx, deleted, seg)
 		if err != nil {
 			return done, err
 		}

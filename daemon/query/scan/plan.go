@@ -76,7 +76,7 @@ type Options struct {
 
 	Validate bool // the errors of a restriction have their cause
 
-	only *format.Reader // see NewInMemory
+	overlay *overlay // see NewWithOverlay
 }
 
 const (
@@ -107,6 +107,8 @@ type Plan struct {
 	snap *catalog.Snapshot
 	q    *expr.Query
 	opts Options
+
+	compiled *compiler // see Resolved
 
 	inputs    []input                // columns of the table that are read, by slot
 	fields    [forOutput + 1][]int32 // ids of the columns that are needed up to each step
@@ -220,6 +222,7 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	}
 
 	c := &compiler{p: p, zone: zone, joins: joins, names: eval.Resolver{Table: snap.Name, Schema: snap.Schema}, slots: map[string]int{}}
+	p.compiled = c
 	if err := c.compile(q); err != nil {
 		return nil, err
 	}

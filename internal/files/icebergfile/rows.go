@@ -6,7 +6,6 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/source"
@@ -88,7 +87,7 @@ func (r Reader) read(ctx context.Context, f wire.IcebergFile, c Columns, deleted
 		first := done
 		done += batch.NumRows()
 		if deleted != nil && deleted.IntersectsWithInterval(uint64(first), uint64(done)) {
-			batch, err = Filter(batch, func(row int) bool {
+			batch, err = schema.Filter(batch, func(row int) bool {
 				return first+int64(row) > maxPosition || !deleted.Contains(uint32(first+int64(row)))
 			})
 		}
@@ -100,22 +99,4 @@ func (r Reader) read(ctx context.Context, f wire.IcebergFile, c Columns, deleted
 		return damaged(f, "the file has %d rows, but %d in its manifest", done, f.Rows)
 	}
 	return nil
-}
-
-// Filter returns the rows of a batch for which keep is true.
-func Filter(batch arrow.RecordBatch, keep func(row int) bool) (arrow.RecordBatch, error) {
-	var rows []int32
-	for row := range int(batch.NumRows()) {
-		if keep(row) {
-			rows = append(rows, int32(row))
-		}
-	}
-	if len(rows) == int(batch.NumRows()) {
-		return batch, nil
-	}
-	columns, err := schema.TakeColumns(batch.Columns(), rows)
-	if err != nil {
-		return nil, err
-	}
-	return array.NewRecordBatch(batch.Schema(), columns, int64(len(rows))), nil
 }

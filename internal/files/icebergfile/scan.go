@@ -196,7 +196,7 @@ func (s *scan) withoutEqual(batch arrow.RecordBatch, f wire.IcebergFile) (_ arro
 			columns[i] = batch.Column(position)
 		}
 		keys := schema.HashRows(columns)
-		batch, err = Filter(batch, func(row int) bool { return d.sequences[keys[row]] <= f.Sequence })
+		batch, err = schema.Filter(batch, func(row int) bool { return d.sequences[keys[row]] <= f.Sequence })
 		if err != nil {
 			return nil, err
 		}

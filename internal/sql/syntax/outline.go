@@ -5,7 +5,7 @@ import "slices"
 // writes has the verbs of statements that change the lake or control a transaction.
 var writes = map[string]bool{
 	"ALTER": true, "CREATE": true, "DELETE": true, "DROP": true, "INSERT": true, "MERGE": true, "TRUNCATE": true, "UPDATE": true,
-	"COMMENT": true, "RESTORE": true, "UNDROP": true, "GRANT": true, "REVOKE": true,
+	"COMMENT": true, "RESTORE": true, "UNDROP": true, "GRANT": true, "REVOKE": true, "REFRESH": true,
 	"ABORT": true, "BEGIN": true, "COMMIT": true, "END": true, "ROLLBACK": true, "START": true,
 }
 
@@ -28,7 +28,20 @@ func (s Statement) Verb() string {
 }
 
 // IsWrite reports whether the statement changes the lake or controls a transaction.
-func (s Statement) IsWrite() bool { return writes[s.Verb()] || s.CopiedFile() != "" }
+func (s Statement) IsWrite() bool {
+	return writes[s.Verb()] || s.CopiedFile() != "" || s.ExecutesTask()
+}
+
+// ExecutesTask reports whether the statement is EXECUTE TASK name, and not the execution of a prepared statement.
+func (s Statement) ExecutesTask() bool { return s.Is(0, "execute", "task") && s.isName(2) }
+
+// TaskBody returns the index of the first token of the statement in CREATE TASK … AS statement, or 0.
+func (s Statement) TaskBody() int {
+	if !s.Is(0, "create", "task") && !s.Is(0, "create", "or", "replace", "task") {
+		return 0
+	}
+	return slices.IndexFunc(s.Tokens, func(t Token) bool { return t.Is("as") }) + 1
+}
 
 // CopiedFile returns the path or URL in COPY … {FROM | TO} '…'. It is "" for STDIN, STDOUT and other statements.
 func (s Statement) CopiedFile() string {

@@ -264,7 +264,9 @@ func (f *tableFinder) command(i int) {
 		c.afterComma = 0
 	case word == "UPDATE" && f.isUpdate(i):
 		c.next = Target
-	case isDefinition && (word == "TABLE" || word == "VIEW" && i <= 2 || word == "TRUNCATE" && i == 0 || f.Is(i-1, "on", "column")):
+	case f.Is(0, "refresh") && (i == 2 && !f.Is(3, "concurrently") || i == 3 && word == "CONCURRENTLY"):
+		c.next = Object
+	case isDefinition && (word == "TABLE" || word == "VIEW" && (i <= 2 || i == 3 && f.Is(2, "materialized")) || word == "TRUNCATE" && i == 0 || f.Is(i-1, "on", "column")):
 		c.next = Object
 		if f.Is(0, "drop") || f.Is(0, "truncate") {
 			c.afterComma = Object
@@ -273,7 +275,7 @@ func (f *tableFinder) command(i int) {
 		c.next = Object
 	case word == "COPY" && i == 0, word == "ON" && c.start == 0 && (f.Is(0, "create", "index") || f.Is(0, "create", "unique", "index") || f.Is(0, "drop", "copy")):
 		c.next = Object
-	case word == "TABLE" && (!f.Is(0, "create") || i > 4 || f.Is(i-1, "as")), f.Is(i-2, "show", "create", "view"):
+	case word == "TABLE" && (!f.Is(0, "create") || i > 4 || f.Is(i-1, "as")), f.Is(i-2, "show", "create", "view"), f.Is(i-3, "show", "create", "materialized", "view"):
 		c.next = Operand
 	}
 }

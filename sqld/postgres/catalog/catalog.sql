@@ -118,6 +118,9 @@ CREATE VIEW pg_tables AS SELECT schema AS schemaname, name AS tablename, pg_get_
 
 CREATE VIEW pg_views AS SELECT schema AS schemaname, name AS viewname, pg_get_userbyid(owner) AS viewowner, query AS definition FROM tarn_tables WHERE kind = 'v';
 
+CREATE VIEW pg_matviews AS SELECT schema AS schemaname, name AS matviewname, pg_get_userbyid(owner) AS matviewowner, NULL::VARCHAR AS tablespace, false AS hasindexes,
+	true AS ispopulated, query AS definition FROM tarn_tables WHERE kind = 'm';
+
 CREATE VIEW pg_stat_user_tables AS SELECT oid AS relid, schema AS schemaname, name AS relname, 0::BIGINT AS seq_scan, 0::BIGINT AS idx_scan, rows AS n_live_tup, 0::BIGINT AS n_dead_tup FROM tarn_tables
 	WHERE kind = 'r';
 

@@ -11,7 +11,7 @@ import (
 // object is a table, view or schema with its OID.
 type object struct {
 	oid    int64
-	kind   string // as in pg_class: r for a table and v for a view; n for a schema
+	kind   string // as in pg_class: r for a table, v for a view and m for a materialized view; n for a schema
 	schema string
 	name   string // without the schema
 	info   wire.TableInfo
@@ -34,6 +34,9 @@ func newObjects(all wire.TableList) []object {
 		}
 		if info.View != nil {
 			o.kind = "v"
+		}
+		if info.Options.View != nil {
+			o.kind = "m"
 		}
 		found = append(found, o)
 	}

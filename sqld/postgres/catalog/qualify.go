@@ -69,6 +69,9 @@ func NewName(st syntax.Statement) int {
 	if is(st, name, "or", "replace") {
 		name += 2
 	}
+	if is(st, name, "materialized") {
+		name++
+	}
 	if !st.Is(0, "create") || !is(st, name, "table") && !is(st, name, "view") {
 		return 0
 	}

@@ -10,10 +10,18 @@ import (
 	"github.com/tarnlake/tarn/sqld/duck"
 )
 
+// view returns the definition of a view or materialized view, or nil.
+func (o object) view() *wire.View {
+	if v := o.info.Options.View; v != nil {
+		return &wire.View{Columns: v.Columns, Query: v.Query, Dependencies: v.Dependencies}
+	}
+	return o.info.View
+}
+
 // viewDefinition returns a view's query as pg_get_viewdef does, or "" for other objects. Tables get the schema public if the
 // search path lacks it, as in pg_dump.
 func (d *definer) viewDefinition(o object) string {
-	view := o.info.View
+	view := o.view()
 	if view == nil {
 		return ""
 	}
@@ -35,10 +43,10 @@ func (d *definer) viewDefinition(o object) string {
 func (d *definer) dependencyTable() duck.Table {
 	var rows [][]any
 	for _, o := range d.objects {
-		if o.info.View == nil {
+		if o.view() == nil {
 			continue
 		}
-		for _, name := range o.info.View.Dependencies {
+		for _, name := range o.view().Dependencies {
 			if i := slices.IndexFunc(d.objects, func(o object) bool { return strings.EqualFold(o.info.Name, wire.JoinName(wire.SplitName(name))) }); i >= 0 {
 				rows = append(rows, []any{o.oid, d.objects[i].oid})
 			}

@@ -1,0 +1,63 @@
+package catalog
+
+import (
+	"cmp"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// A materialized view is a table with wire.TableOptions.View. Package matview writes its rows and its positions.
+
+// CheckNotMaterialized rejects an operation, such as "a rollback", on a materialized view.
+func (t *Snapshot) CheckNotMaterialized(operation string) error {
+	if t.Options.View == nil {
+		return nil
+	}
+	return fault.Errorf(fault.Unsupported, "%s is not supported for %q, because it is a materialized view", operation, t.Name).WithState(fault.WrongObjectType).
+		WithHint("change its sources, or run CREATE OR REPLACE MATERIALIZED VIEW; a clone is an ordinary table: tarn table clone %s NAME", t.Name)
+}
+
+// checkViewOptions rejects the options of a materialized view that would change or reject its rows.
+func checkViewOptions(o wire.TableOptions) error {
+	policy := PolicyOf(o)
+	switch {
+	case o.View == nil:
+		return nil
+	case len(o.PrimaryKey)+len(o.Checks) > 0 || o.SequenceBy != "" || o.Topic != (wire.TopicOptions{}) || o.Bucket != nil:
+		return fault.Errorf(fault.Unsupported, "a materialized view cannot have constraints or a sequence column, and cannot be a topic or a bucket")
+	case policy != nil && (policy.Delete != 0 || len(policy.Vaults) > 0):
+		return fault.Errorf(fault.Unsupported, "the storage policy of a materialized view cannot archive or delete rows")
+	}
+	return CheckText("view query", o.View.Query, maxViewBytes)
+}
+
+func (t *table) checkViewAlter(a wire.AlterTable, next *table) error {
+	if next.lastSchema() == t.lastSchema() || a.Column.IsComment() {
+		return nil
+	}
+	return t.newest.CheckNotMaterialized("a change of the columns or constraints")
+}
+
+// setRefreshInterval changes t, an unpublished copy.
+func (t *table) setRefreshInterval(a wire.AlterTable) error {
+	if t.options.View == nil || *a.RefreshEvery < 0 {
+		return fault.Errorf(fault.InvalidArgument, "REFRESH EVERY needs a materialized view and a positive interval").WithState(fault.WrongObjectType)
+	}
+	t.options.View = new(*t.options.View)
+	t.options.View.Every = *a.RefreshEvery
+	return nil
+}
+
+// checkReplaces rejects the replacement of a table by a materialized view, and the reverse. t may be nil.
+func (t *table) checkReplaces(c wire.CreateTable) error {
+	if t == nil || (t.options.View == nil) == (c.Options.View == nil) {
+		return nil
+	}
+	return cmp.Or(t.newest.CheckNotMaterialized("CREATE OR REPLACE TABLE"), NotMaterializedError(t.name))
+}
+
+// NotMaterializedError returns the error for a table or view in the place of a materialized view.
+func NotMaterializedError(name string) error {
+	return fault.Errorf(fault.InvalidArgument, "%q is not a materialized view", name).WithState(fault.WrongObjectType).WithHint("SELECT * FROM system.materialized_views")
+}

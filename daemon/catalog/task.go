@@ -1,0 +1,268 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&CreateTask{}, &AlterTask{}, &StartTask{}, &FinishTask{}) }
+
+// Task is a scheduled statement with its newest runs. It is immutable, and its JSON is part of the disk and vault formats.
+type Task struct {
+	wire.Task
+	ID          uint64    `json:"id"`              // the Raft index of its definition
+	Owner       string    `json:"owner,omitempty"` // as in wire.Rules
+	IsSuspended bool      `json:"is_suspended,omitempty"`
+	IsRequested bool      `json:"is_requested,omitempty"` // EXECUTE TASK waits for the next run
+	Since       time.Time `json:"since"`                  // scheduled times up to here need no run
+	Ready       []string  `json:"ready,omitempty"`        // the tasks in After that have succeeded since the last run began
+	Runs        []TaskRun `json:"runs,omitempty"`         // oldest first
+}
+
+// TaskRun is one run of a task. Only the newest run can be unfinished.
+type TaskRun struct {
+	Number    int64     `json:"number"`
+	Statement string    `json:"statement"`          // id under which each attempt runs, so that at most one commits
+	Scheduled time.Time `json:"scheduled,omitzero"` // the earliest time that it serves; zero for AFTER and EXECUTE TASK
+	Started   time.Time `json:"started"`
+	Finished  time.Time `json:"finished,omitzero"`
+	Rows      int64     `json:"rows,omitempty"`
+	Error     string    `json:"error,omitempty"`
+}
+
+// Limits for tasks.
+const (
+	maxTasks     = 1000
+	maxTaskRuns  = 100
+	maxTaskBytes = 64 << 10 // of the statement
+)
+
+// LastRun returns the newest run, or the zero value.
+func (t *Task) LastRun() (r TaskRun) {
+	if len(t.Runs) > 0 {
+		r = t.Runs[len(t.Runs)-1]
+	}
+	return r
+}
+
+// IsRunning reports whether the newest run is unfinished.
+func (t *Task) IsRunning() bool { return len(t.Runs) > 0 && t.LastRun().Finished.IsZero() }
+
+// Rules returns rules with the task's owner.
+func (t *Task) Rules() *wire.Rules { return &wire.Rules{Owner: t.Owner} }
+
+// Tasks are the tasks of a cluster, sorted by name. The slice is shared, so it is replaced instead of changed.
+type Tasks []*Task
+
+func (all Tasks) find(name string) (int, bool) {
+	return slices.BinarySearchFunc(all, name, func(t *Task, name string) int { return strings.Compare(t.Name, name) })
+}
+
+func (all *Tasks) set(t Task) {
+	i, exists := all.find(t.Name)
+	*all = slices.Clone(*all)
+	if exists {
+		(*all)[i] = &t
+	} else {
+		*all = slices.Insert(*all, i, &t)
+	}
+}
+
+// ownTask returns a task that the caller owns. Other tasks count as missing.
+func (s *State) ownTask(name string) (Task, error) {
+	if i, exists := s.Tasks.find(name); exists && s.caller().Owns(s.Tasks[i].Rules()) {
+		return *s.Tasks[i], nil
+	}
+	return Task{}, fault.Errorf(fault.InvalidArgument, "task %q does not exist, or belongs to another user", name).
+		WithState(fault.UndefinedObject).WithHint("SELECT name FROM system.tasks")
+}
+
+// CreateTask adds or replaces a task. The proposer has validated its statement and its schedule.
+type CreateTask wire.CreateTask
+
+func (*CreateTask) kind() kind { return kind{"create_task", transactional} }
+
+func (c *CreateTask) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "task create", Object: c.Name}
+}
+
+func (c *CreateTask) apply(s *State) (Result, error) {
+	if err := cmp.Or(checkTableName(c.Name), CheckText("task statement", c.Statement, maxTaskBytes), s.CheckCreates(s.caller(), c.Name), c.checkAfter(s)); err != nil {
+		return Result{}, err
+	}
+	_, exists := s.Tasks.find(c.Name)
+	t, foreign := s.ownTask(c.Name)
+	switch {
+	case exists && c.IfNotExists:
+		return Result{Duplicate: true}, nil
+	case exists && (!c.Replace || foreign != nil):
+		return Result{}, fault.Errorf(fault.TableExists, "task %q already exists", c.Name).WithHint("CREATE OR REPLACE TASK")
+	case t.IsRunning():
+		return Result{}, errRunning(t.Name)
+	case !exists && len(s.Tasks) >= maxTasks:
+		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d tasks", maxTasks).WithHint("SELECT name FROM system.tasks")
+	}
+	s.Tasks.set(Task{Task: c.Task, ID: s.index, Owner: s.caller().Owner, Since: s.time, Runs: t.Runs})
+	return Result{}, nil
+}
+
+func errRunning(task string) error {
+	return fault.Errorf(fault.Conflict, "task %q is running", task).WithHint("ALTER TASK %s SUSPEND, and wait for the run or end it with KILL QUERY", task)
+}
+
+// checkAfter rejects predecessors that the caller does not own, or that would form a cycle.
+func (c *CreateTask) checkAfter(s *State) error {
+	names := slices.Clone(c.After)
+	for i := 0; i < len(names); i++ {
+		if names[i] == c.Name {
+			return fault.Errorf(fault.InvalidArgument, "task %q would run after itself", c.Name)
+		}
+		t, err := s.ownTask(names[i])
+		if err != nil && i < len(c.After) {
+			return err
+		}
+		if at, exists := s.Tasks.find(names[i]); exists {
+			t = *s.Tasks[at]
+		}
+		for _, name := range t.After {
+			if !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return nil
+}
+
+// AlterTask suspends, resumes, requests or drops a task.
+type AlterTask wire.AlterTask
+
+func (*AlterTask) kind() kind { return kind{"alter_task", transactional | onFullDisk} }
+
+func (c *AlterTask) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "task " + c.Do, Object: c.Name}
+}
+
+func (c *AlterTask) apply(s *State) (Result, error) {
+	t, err := s.ownTask(c.Name)
+	switch {
+	case err != nil && c.IfExists:
+		return Result{Duplicate: true}, nil
+	case err != nil:
+		return Result{}, err
+	case c.Do == wire.DropTask:
+		return Result{}, s.dropTask(t)
+	case c.Do == wire.ExecuteTask:
+		t.IsRequested = true
+	case c.Do == wire.ResumeTask && t.IsSuspended:
+		t.IsSuspended = false
+		t.Since = s.time
+		t.Ready = nil
+	case c.Do == wire.SuspendTask:
+		t.IsSuspended = true
+	}
+	s.Tasks.set(t)
+	return Result{}, nil
+}
+
+func (s *State) dropTask(t Task) error {
+	if t.IsRunning() {
+		return errRunning(t.Name)
+	}
+	if i := slices.IndexFunc(s.Tasks, func(other *Task) bool { return slices.Contains(other.After, t.Name) }); i >= 0 {
+		return fault.Errorf(fault.InvalidArgument, "task %q cannot be dropped, because task %q runs after it", t.Name, s.Tasks[i].Name).
+			WithState(fault.DependentObjects).WithHint("DROP TASK %s", s.Tasks[i].Name)
+	}
+	s.Tasks = omit(s.Tasks, func(other *Task) bool { return other.Name == t.Name })
+	return nil
+}
+
+// StartTask records the start of a run, unless the task has changed or another node has started the run.
+type StartTask struct {
+	Name string  `json:"name"`
+	ID   uint64  `json:"id"`
+	Run  TaskRun `json:"run"`
+}
+
+func (*StartTask) kind() kind { return kind{"start_task", routine | onFullDisk} }
+
+func (*StartTask) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *StartTask) apply(s *State) (Result, error) {
+	t, err := s.ownTask(c.Name)
+	if err != nil || t.ID != c.ID || t.IsRunning() || t.LastRun().Number+1 != c.Run.Number || t.IsSuspended && !t.IsRequested {
+		return Result{}, fault.Errorf(fault.Conflict, "task %q was changed or started concurrently", c.Name)
+	}
+	t.Runs = slices.Concat(t.Runs[max(0, len(t.Runs)+1-maxTaskRuns):], []TaskRun{c.Run})
+	t.Since = c.Run.Started
+	t.Ready = nil
+	t.IsRequested = false
+	s.Tasks.set(t)
+	return Result{}, nil
+}
+
+// FinishTask records the outcome of a run. The statement must be committed or fenced.
+type FinishTask struct {
+	Name string  `json:"name"`
+	Run  TaskRun `json:"run"`
+}
+
+func (*FinishTask) kind() kind { return kind{"finish_task", routine | onFullDisk} }
+
+func (*FinishTask) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *FinishTask) apply(s *State) (Result, error) {
+	t, err := s.ownTask(c.Name)
+	if err != nil || !t.IsRunning() || t.LastRun().Statement != c.Run.Statement {
+		return Result{Duplicate: true}, nil
+	}
+	s.Tasks.set(t.finished(c.Run))
+	for _, next := range s.Tasks {
+		if c.Run.Error == "" && slices.Contains(next.After, t.Name) && !slices.Contains(next.Ready, t.Name) {
+			ready := *next
+			ready.Ready = append(slices.Clip(next.Ready), t.Name)
+			s.Tasks.set(ready)
+		}
+	}
+	return Result{}, nil
+}
+
+func (t Task) finished(r TaskRun) Task {
+	t.Runs = slices.Concat(t.Runs[:len(t.Runs)-1], []TaskRun{r})
+	return t
+}
+
+// restoreTasks replaces the tasks of a second site with a backup's tasks. A restore adds the missing tasks, suspended, so that a copy of
+// a lake starts no work by itself. An unfinished run is not repeated, because a backup does not show whether it has committed.
+func (s *State) restoreTasks(all Tasks, isSecondSite bool) {
+	if isSecondSite {
+		s.Tasks = nil
+	}
+	for _, from := range all {
+		if _, exists := s.Tasks.find(from.Name); exists {
+			continue
+		}
+		t := *from
+		if r := t.LastRun(); t.IsRunning() {
+			r.Finished = r.Started
+			r.Error = "the outcome is unknown, because the backup was made during the run"
+			t = t.finished(r)
+		}
+		t.IsSuspended = t.IsSuspended || !isSecondSite
+		t.IsRequested = t.IsRequested && isSecondSite
+		s.Tasks.set(t)
+	}
+}
+
+// checkOwnsNoTask rejects the removal of a role that owns a task.
+func (s *State) checkOwnsNoTask(role string) error {
+	if i := slices.IndexFunc(s.Tasks, func(t *Task) bool { return t.Owner == role }); i >= 0 {
+		return fault.Errorf(fault.InvalidArgument, "role %q owns task %q", role, s.Tasks[i].Name).WithState(fault.DependentObjects).WithHint("DROP TASK %s", s.Tasks[i].Name)
+	}
+	return nil
+}

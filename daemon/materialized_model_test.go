@@ -1,0 +1,248 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/matview"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// modelViews are views of each kind over the tables {t} and {d}.
+var modelViews = []struct{ name, mode, query string }{
+	{"hourly", wire.Additive, "SELECT date_trunc('hour', at) AS h, k, count(*) AS n, sum(x) AS s, avg(p) AS a, count_if(x > 5) AS big FROM {t} GROUP BY 1, 2"},
+	{"extremes", wire.Additive, "SELECT k, min(x) AS lo, max(at) AS hi, sum(f) AS s, bool_and(x > 0) AS positive FROM {t} WHERE id % 7 <> 0 GROUP BY k"},
+	{"total", wire.Additive, "SELECT count(*) AS n, sum(p) AS s FROM {t}"},
+	{"hidden_keys", wire.Additive, "SELECT count(*) AS n FROM {t} GROUP BY x % 3, upper(k) HAVING sum(x) > 0"},
+	{"kinds", wire.Additive, "SELECT DISTINCT k, x > 5 AS big FROM {t}"},
+	{"filtered", wire.Additive, "SELECT k, x + 1 AS y, f FROM {t} WHERE x < 4"},
+	{"on_view", wire.Additive, "SELECT k, sum(n) AS n FROM {hourly} GROUP BY k"},
+	{"visitors", wire.ByGroup, "SELECT CAST(at AS DATE) AS day, k, count(DISTINCT x) AS n, median(x) AS m FROM {t} GROUP BY 1, 2 HAVING count(*) > 1"},
+	{"joined", wire.ByGroup, "SELECT d.region, sum(t.x) AS s FROM {t} t JOIN {d} d ON t.k = d.k GROUP BY 1"},
+	{"top", wire.Full, "SELECT id, x FROM {t} ORDER BY x DESC, id LIMIT 3"},
+}
+
+// modelQueries can be answered from the views. Each ? becomes a random time.
+var modelQueries = []string{
+	"SELECT date_trunc('day', at), count(*), sum(x) FROM t GROUP BY 1",
+	"SELECT k, avg(p), count_if(x > 5) FROM t WHERE at >= ? GROUP BY 1 ORDER BY 1",
+	"SELECT month(at), count(*) FROM t WHERE at BETWEEN ? AND ? AND k <> 'b' GROUP BY 1",
+	"SELECT sum(x) // 2, count(x) FROM t WHERE ? > at AND hour(at) < 20",
+	"SELECT * FROM (SELECT upper(k) AS u, count(*) AS n FROM t WHERE at > ? GROUP BY u) WHERE n > 2",
+	"SELECT min(x), max(at), avg(f) FROM t WHERE id % 7 <> 0 AND k IS NOT NULL",
+}
+
+// viewModel changes the sources of views at random. Its oracle is the same query without views.
+type viewModel struct {
+	*testCluster
+	rng      *rand.Rand
+	lake     *client.Client
+	nextID   int
+	extra    bool // the table has the column extra
+	rewrites int
+}
+
+// TestViewsEqualTheirQueries makes TARN_VIEW_CHANGES random changes, by the seed TARN_VIEW_SEED.
+func TestViewsEqualTheirQueries(t *testing.T) {
+	t.Parallel()
+	changes := orPanic(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_CHANGES"), "150")))
+	seed := orPanic(strconv.ParseUint(cmp.Or(os.Getenv("TARN_VIEW_SEED"), "1"), 10, 64))
+	m := &viewModel{testCluster: newTestCluster(t, 3), rng: rand.New(rand.NewPCG(seed, 0))}
+	m.lake = m.dial(0)
+	m.run("CREATE TABLE t (id INT PRIMARY KEY, at TIMESTAMP, k TEXT, x SMALLINT, p DECIMAL(9,2), f DOUBLE) WITH (retain_versions = 100000)")
+	m.run("CREATE TABLE d (k TEXT, region TEXT) WITH (retain_versions = 100000)")
+	m.run("INSERT INTO d VALUES ('a', 'north'), ('b', 'north'), ('c', NULL)")
+	m.run(m.insert(50))
+	for _, v := range modelViews {
+		result := orPanic(m.lake.SQL(t.Context(), "CREATE MATERIALIZED VIEW "+v.name+" AS "+withSources(v.query, "")))
+		if !strings.Contains(result.Notice(), strconv.Quote(v.mode)) {
+			t.Fatalf("%s; want the mode %s", result.Notice(), v.mode)
+		}
+	}
+
+	for step := 0; step < changes && !t.Failed(); step++ {
+		m.change(step)
+		v := modelViews[m.rng.IntN(len(modelViews))]
+		if m.rng.IntN(2) == 0 {
+			m.run("REFRESH MATERIALIZED VIEW " + v.name)
+		}
+		m.checkStored(v.name, v.query)
+		v = modelViews[m.rng.IntN(len(modelViews))]
+		if v.mode == wire.Additive {
+			m.compare("SELECT * FROM "+v.name, withSources(v.query, ""))
+		}
+		m.checkRewrite()
+	}
+	if m.rewrites < changes/2 {
+		t.Errorf("only %d of %d queries have used a view", m.rewrites, changes)
+	}
+}
+
+var sourceName = regexp.MustCompile(`\{\w+\}`)
+
+// withSources names the sources of a query, at the versions in a text such as "t@7, d@2".
+func withSources(query, versions string) string {
+	return sourceName.ReplaceAllStringFunc(query, func(name string) string {
+		name = strings.Trim(name, "{}")
+		for source := range strings.SplitSeq(versions, ", ") {
+			if version, found := strings.CutPrefix(source, name+"@"); found {
+				return name + " AS OF VERSION " + version
+			}
+		}
+		return name
+	})
+}
+
+func (m *viewModel) time() string {
+	at := time.Date(2026, 1, 30, 0, 0, 0, 0, time.UTC).Add(time.Duration(m.rng.IntN(200)) * 20 * time.Minute)
+	return "TIMESTAMP '" + at.Format(time.DateTime) + "'"
+}
+
+func (m *viewModel) insert(rows int) string {
+	orNull := func(value any) any {
+		if m.rng.IntN(8) == 0 {
+			return "NULL"
+		}
+		return value
+	}
+	var values []string
+	for range rows {
+		m.nextID++
+		values = append(values, fmt.Sprintf("(%d, %v, %v, %v, %v, %v)", m.nextID, orNull(m.time()), orNull("'"+string(rune('a'+m.rng.IntN(4)))+"'"),
+			orNull(m.rng.IntN(12)-2), orNull(float64(m.rng.IntN(999))/100), orNull(float64(m.rng.IntN(1000))/7)))
+	}
+	return "INSERT INTO t (id, at, k, x, p, f) VALUES " + strings.Join(values, ", ")
+}
+
+func (m *viewModel) change(step int) {
+	some := fmt.Sprintf("id %% 11 = %d", m.rng.IntN(11))
+	switch n := m.rng.IntN(100); {
+	case step%100 == 60: // often the leader, or the owner of a view
+		i := m.rng.IntN(len(m.nodes))
+		cfg := m.sameAddresses(i)
+		m.lake.Close()
+		m.stop(i)
+		m.lake = m.dial((i + 1) % len(m.nodes))
+		m.run(m.insert(3))
+		m.startWith(i, cfg)
+	case n < 45:
+		m.run(m.insert(1 + m.rng.IntN(20)))
+	case n < 60:
+		m.run("DELETE FROM t WHERE " + some)
+	case n < 80:
+		m.run(fmt.Sprintf("UPDATE t SET x = %d, k = 'd' WHERE %s AND x < 3", m.rng.IntN(9), some))
+	case n < 85:
+		m.run(fmt.Sprintf("UPDATE d SET region = 'r%d' WHERE k = 'b'", m.rng.IntN(3)))
+	case n < 92:
+		version := orPanic(m.lake.Table(m.t.Context(), "t", expr.At{})).Version
+		_, err := trySQL(m.t.Context(), m.lake, fmt.Sprint("RESTORE TABLE t TO VERSION AS OF ", max(2, version-1-m.rng.Int64N(5))))
+		if err != nil && !strings.Contains(err.Error(), "part of a transaction") {
+			m.t.Fatal(err)
+		}
+	case n < 93:
+		m.run("DELETE FROM t WHERE id > 0")
+		m.run(m.insert(10))
+	default:
+		m.alter()
+	}
+}
+
+// alter changes columns that the views do not read, swaps two columns that they read, or changes the types of their results.
+func (m *viewModel) alter() {
+	switch m.rng.IntN(3) {
+	case 0:
+		m.run(map[bool]string{false: "ALTER TABLE t ADD extra INT FIRST", true: "ALTER TABLE t DROP extra"}[m.extra])
+		m.extra = !m.extra
+	case 1:
+		m.run("ALTER TABLE t RENAME f TO former, ADD f DOUBLE, DROP former")
+	default:
+		m.run([]string{"ALTER TABLE t ALTER x TYPE INT", "ALTER TABLE t DROP x, ADD x SMALLINT"}[m.rng.IntN(2)])
+		for _, v := range modelViews {
+			m.run("REFRESH MATERIALIZED VIEW " + v.name)
+		}
+	}
+}
+
+func (m *viewModel) run(statement string) {
+	m.t.Helper()
+	m.rows(m.t.Context(), statement)
+}
+
+// rows returns the sorted rows of a statement, with rounded floats.
+func (m *viewModel) rows(ctx context.Context, statement string) (rows []string) {
+	m.t.Helper()
+	result, err := m.lake.Execute(ctx, wire.Statement{SQL: statement, NoResultCache: m.rng.IntN(2) == 0})
+	if err != nil {
+		m.t.Fatalf("%s: %v", statement, err)
+	}
+	for batch, err := range result.Batches() {
+		if err != nil {
+			m.t.Fatalf("%s: %v", statement, err)
+		}
+		for i := range int(batch.NumRows()) {
+			row := ""
+			for _, column := range batch.Columns() {
+				if floats, is := column.(*array.Float64); is && column.IsValid(i) {
+					row += fmt.Sprintf("%.7g ", floats.Value(i)*1.000000137) // off the ties of rounding
+				} else {
+					row += column.ValueStr(i) + " "
+				}
+			}
+			rows = append(rows, row)
+		}
+	}
+	slices.Sort(rows)
+	return rows
+}
+
+// compare runs a query, and another query without rewriting.
+func (m *viewModel) compare(query, plain string) {
+	m.t.Helper()
+	withoutViews := orPanic(client.WithArchived(m.t.Context(), wire.ArchivedSkip))
+	got := m.rows(m.t.Context(), query)
+	if want := m.rows(withoutViews, plain); !slices.Equal(got, want) {
+		m.t.Errorf("%s\nreturns %q, but\n%s\nreturns %q", query, got, plain, want)
+	}
+}
+
+// checkStored compares the stored rows of a view with its query at the versions that it names.
+func (m *viewModel) checkStored(name, query string) {
+	state := orPanic(m.running().engine.Catalog.Read(m.t.Context()))
+	for _, v := range matview.List(m.t.Context(), state, time.Now()) {
+		if v.Name != name || v.Sources == "" {
+			continue
+		}
+		stored := fmt.Sprintf("SELECT * FROM %s AS OF VERSION %d", name, orPanic(state.Table(name)).Version)
+		if name == "joined" { // the node's engine joins only current versions
+			m.run("CREATE TABLE t0 CLONE " + withSources("{t}", v.Sources))
+			m.run("CREATE TABLE d0 CLONE " + withSources("{d}", v.Sources))
+			m.compare(stored, strings.NewReplacer("{t}", "t0", "{d}", "d0").Replace(query))
+			m.run("DROP TABLE t0, d0")
+			return
+		}
+		m.compare(stored, withSources(query, v.Sources))
+	}
+}
+
+func (m *viewModel) checkRewrite() {
+	query := modelQueries[m.rng.IntN(len(modelQueries))]
+	for strings.Contains(query, "?") {
+		query = strings.Replace(query, "?", m.time(), 1)
+	}
+	m.compare(query, query)
+	if strings.Contains(fmt.Sprint(m.rows(m.t.Context(), "EXPLAIN "+query)), "materialized view") {
+		m.rewrites++
+	}
+}

@@ -1,0 +1,163 @@
+package daemon
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+)
+
+const salesScript = `CREATE TABLE sales (at TIMESTAMPTZ, shop TEXT, amount INT, email TEXT);
+	INSERT INTO sales VALUES ('2026-03-28 10:10Z', 'a', 1, 'secret1'), ('2026-03-28 23:30Z', 'b', 2, 'secret2'), ('2026-03-29 10:50Z', 'a', 4, 'secret3');
+	CREATE MATERIALIZED VIEW daily AS SELECT CAST(at AS DATE) AS day, shop, sum(amount) AS total FROM sales GROUP BY 1, 2`
+
+func newSales(t *testing.T) (*testCluster, *client.Client) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	admin := c.dial(0)
+	runScript(t, admin, salesScript)
+	return c, admin
+}
+
+func wantPlan(t *testing.T, c *client.Client, zone, query, view string) {
+	t.Helper()
+	plan := ""
+	for batch, err := range orPanic(c.Execute(t.Context(), wire.Statement{SQL: "EXPLAIN " + query, TimeZone: zone})).Batches() {
+		plan += orPanic(batch, err).Column(1).ValueStr(1)
+	}
+	if _, used, _ := strings.Cut(plan, "materialized view "); strings.Split(used, ",")[0] != view {
+		t.Errorf("%s in the zone %q should use the view %q:\n%s", query, zone, view, plan)
+	}
+}
+
+func (c *testCluster) untilSQL(lake *client.Client, query, want string) {
+	c.t.Helper()
+	c.until(query+" = "+want, func() bool { got, _ := trySQL(c.t.Context(), lake, query); return got == want })
+}
+
+func TestViewModes(t *testing.T) {
+	_, admin := newSales(t)
+	for query, reason := range map[string]string{
+		"SELECT count(DISTINCT shop) FROM sales":                             "selects no GROUP BY key",
+		"SELECT shop FROM sales WHERE at > now() - INTERVAL 1 DAY":           "depends on the time",
+		"SELECT * FROM sales ORDER BY at LIMIT 1":                            "LIMIT",
+		"SELECT * FROM sales AS OF VERSION 2":                                "older version",
+		"SELECT * FROM sales WHERE amount > (SELECT avg(amount) FROM sales)": "more than once",
+	} {
+		wantRefusal(t, admin, "CREATE MATERIALIZED VIEW v INCREMENTAL AS "+query, reason)
+	}
+	for statement, text := range map[string]string{
+		"INSERT INTO daily VALUES (NULL, 'a', 1)":                          "materialized view",
+		"DELETE FROM daily$state":                                          "maintained by",
+		"ALTER TABLE daily DROP shop":                                      "materialized view",
+		"ALTER TABLE daily ADD PRIMARY KEY (day, shop)":                    "constraints",
+		"RESTORE TABLE daily TO VERSION AS OF 2":                           "materialized view",
+		"CREATE OR REPLACE TABLE daily (a INT)":                            "materialized view",
+		"CREATE OR REPLACE MATERIALIZED VIEW sales AS SELECT * FROM daily": "depends on itself",
+		"DROP MATERIALIZED VIEW sales":                                     "not a materialized view",
+		"REFRESH MATERIALIZED VIEW sales":                                  "not a materialized view",
+		"DROP TABLE sales RESTRICT":                                        "daily",
+		"CREATE MATERIALIZED VIEW v AS SELECT * FROM sales WITH NO DATA":   "NO DATA",
+		"CREATE MATERIALIZED VIEW v REFRESH EVERY 0 SECONDS AS FROM sales": "at least one second",
+	} {
+		wantRefusal(t, admin, statement, text)
+	}
+
+	const definition = "CREATE MATERIALIZED VIEW top (name)\nSORTED BY (name)\nREFRESH EVERY '1h'\nAS SELECT shop FROM sales ORDER BY amount DESC LIMIT 1;"
+	runScript(t, admin, strings.TrimSuffix(definition, ";"))
+	wantSQL(t, admin, "SHOW CREATE MATERIALIZED VIEW top", definition)
+	const version = "SELECT version FROM system.tables WHERE name = 'top'"
+	before := orPanic(trySQL(t.Context(), admin, version))
+	runScript(t, admin, "REFRESH MATERIALIZED VIEW top; INSERT INTO sales VALUES (NULL, 'c', 9, NULL)")
+	wantSQL(t, admin, version, before)
+	wantSQL(t, admin, "SELECT * FROM top", "a")
+	runScript(t, admin, "REFRESH MATERIALIZED VIEW CONCURRENTLY top; CREATE TABLE copy CLONE top; INSERT INTO copy VALUES ('d')")
+	wantSQL(t, admin, "SELECT * FROM copy", "c;d")
+	runScript(t, admin, "DROP TABLE sales CASCADE")
+	wantSQL(t, admin, "SELECT count(*) FROM system.materialized_views", "0")
+}
+
+func TestViewIsRefreshedInTheBackground(t *testing.T) {
+	c, admin := newSales(t)
+	runScript(t, admin, `ALTER MATERIALIZED VIEW daily SET (changes = '1 day');
+		CREATE MATERIALIZED VIEW top REFRESH EVERY 1 SECOND AS SELECT shop FROM daily ORDER BY total DESC LIMIT 1;
+		INSERT INTO sales VALUES ('2026-03-28 11:00Z', 'b', 8, NULL)`)
+	c.untilSQL(admin, "SELECT _change_type, total FROM daily$changes ORDER BY total", "delete|2;insert|10")
+	c.untilSQL(admin, "SELECT * FROM top", "b")
+
+	runScript(t, admin, "ALTER TABLE sales RENAME amount TO price; INSERT INTO sales VALUES ('2026-03-28 11:00Z', 'b', 16, NULL)")
+	c.untilSQL(admin, "SELECT failures, lag_ms > 0, error LIKE '%amount%' FROM system.jobs WHERE name = 'materialized view daily'", "1|true|true")
+	wantRefusal(t, admin, "SELECT * FROM daily", "cannot be brought up to date")
+	runScript(t, admin, "ALTER TABLE sales RENAME price TO amount")
+	wantSQL(t, admin, "SELECT sum(total) FROM daily", "31")
+	c.untilSQL(admin, "SELECT failures, lag_ms FROM system.jobs WHERE name = 'materialized view daily'", "0|0")
+
+	runScript(t, admin, "CREATE OR REPLACE TABLE sales AS SELECT at, shop, CAST(amount AS DOUBLE) / 2 AS amount FROM sales")
+	c.untilSQL(admin, "SELECT sum(total) FROM daily", "15.5")
+	runScript(t, admin, "DROP MATERIALIZED VIEW top, daily")
+	c.until("the source has no position", func() bool {
+		state := c.running().engine.Catalog.View()
+		return state.TableStore.PositionCount(orPanic(state.Table("sales")).ID) == 0
+	})
+}
+
+func TestViewInTransactions(t *testing.T) {
+	_, admin := newSales(t)
+	tx := orPanic(admin.Begin(t.Context()))
+	runScript(t, admin, "INSERT INTO sales VALUES (NULL, 'a', 100, NULL); REFRESH MATERIALIZED VIEW daily")
+	for _, step := range [][2]string{
+		{"DELETE FROM sales WHERE shop = 'b'", "1"},
+		{"CREATE MATERIALIZED VIEW shops AS SELECT shop, count(*) AS n FROM sales GROUP BY 1", ""},
+		{"INSERT INTO sales VALUES (NULL, 'c', 8, NULL)", "1"},
+		{"SELECT sum(total) FROM daily", "13"},
+		{"SELECT shop, sum(amount) FROM sales GROUP BY 1 ORDER BY 1", "a|5;c|8"},
+		{"SELECT * FROM shops ORDER BY 1", "a|2;c|1"},
+	} {
+		wantEqual(t, step[0], orPanic(trySQL(tx.In(t.Context()), admin, step[0])), step[1])
+	}
+	orPanic(0, tx.Commit(t.Context()))
+	wantSQL(t, admin, "SELECT * FROM shops ORDER BY 1", "a|3;c|1")
+}
+
+func TestViewServesItsTimeZone(t *testing.T) {
+	_, admin := newSales(t)
+	const byDay = "SELECT CAST(at AS DATE), sum(amount) FROM sales WHERE at >= TIMESTAMPTZ '2026-03-28 12:00Z' GROUP BY 1 ORDER BY 1"
+	wantPlan(t, admin, "Etc/UTC", byDay, "daily")
+	wantPlan(t, admin, "Europe/Rome", byDay, "")
+
+	create := "CREATE MATERIALIZED VIEW rome AS SELECT date_trunc('day', at) AS day, sum(amount) FROM sales GROUP BY 1"
+	orPanic(admin.Execute(t.Context(), wire.Statement{SQL: create, TimeZone: "Europe/Rome"}))
+	wantPlan(t, admin, "Europe/Rome", byDay, "rome")
+	for batch, err := range orPanic(admin.Execute(t.Context(), wire.Statement{SQL: byDay, TimeZone: "Europe/Rome"})).Batches() {
+		wantEqual(t, "rows", orPanic(batch, err).NumRows(), 1)
+		wantEqual(t, "day and sum", batch.Column(0).ValueStr(0)+" "+batch.Column(1).ValueStr(0), "2026-03-29 6")
+	}
+	wantSQL(t, admin, "SELECT count(*) FROM rome", "2")
+}
+
+func TestViewRights(t *testing.T) {
+	c, admin := newSales(t)
+	runScript(t, admin, `CREATE USER ana; CREATE USER bob; CREATE USER eve; GRANT SELECT ON sales TO ana, bob; GRANT CREATE ON SCHEMA public TO ana;
+		CREATE POLICY own ON sales TO ana USING (shop = 'a'); CREATE POLICY everything ON sales TO bob USING (true); GRANT SELECT ON daily TO eve`)
+	ana := c.dialAs(0, "ana", "ana")
+	eve := c.dialAs(0, "eve", "eve")
+	const total = "SELECT sum(amount) FROM sales"
+	wantPlan(t, ana, "", total, "")
+	wantSQL(t, ana, total, "5")
+	wantRefusal(t, ana, "SELECT * FROM daily", "daily")
+
+	runScript(t, ana, "CREATE MATERIALIZED VIEW mine AS SELECT email, sum(amount) AS total FROM sales GROUP BY 1; GRANT SELECT ON mine TO eve")
+	runScript(t, admin, "INSERT INTO sales VALUES (NULL, 'a', 8, NULL), (NULL, 'b', 16, NULL)")
+	wantSQL(t, eve, "SELECT sum(total) FROM mine", "13")
+	wantSQL(t, eve, "SELECT sum(total) FROM daily", "31")
+	wantPlan(t, admin, "", "SELECT email, sum(amount) FROM sales GROUP BY 1", "")
+	wantRefusal(t, eve, "SELECT * FROM daily$state", "daily$state")
+	wantRefusal(t, eve, "REFRESH MATERIALIZED VIEW daily", "owner")
+	wantRefusal(t, eve, "CREATE MATERIALIZED VIEW stolen AS SELECT * FROM sales", "sales")
+
+	runScript(t, admin, "DROP POLICY own ON sales; CREATE POLICY own ON sales TO ana USING (shop = 'b')")
+	wantSQL(t, eve, "SELECT sum(total) FROM mine", "18")
+	runScript(t, admin, "REVOKE SELECT ON sales FROM ana")
+	wantRefusal(t, eve, "SELECT * FROM mine", "cannot be brought up to date")
+}

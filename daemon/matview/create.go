@@ -1,0 +1,151 @@
+package matview
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Create creates a view with its rows, as the caller. c has no fields, and no mode in its View. The notice says how the view is maintained.
+func (s *Service) Create(outer context.Context, c wire.CreateTable) (notice string, _ error) {
+	if err := cmp.Or(s.CheckSpace(), access.Authorize(outer, c.Name, access.Alter)); err != nil {
+		return "", err
+	}
+	if wire.IsTemporary(c.Name) {
+		return "", fault.Errorf(fault.Unsupported, "a materialized view cannot be temporary")
+	}
+	v := c.Options.View
+	v.TimeZone = zoneName(v.TimeZone)
+	err := s.Transaction(outer, func(ctx context.Context) error {
+		ctx, evict := context.WithCancelCause(ctx)
+		defer evict(nil)
+		w := s.begin(ctx, s.Engine.Catalog.ViewIn(ctx), evict)
+		if _, err := access.Resolve(ctx, w.catalog, c.Name, expr.At{}, access.Describe); err == nil && c.IfNotExists {
+			notice = fmt.Sprintf("%q already exists", c.Name)
+			return nil
+		}
+		if err := w.chooseMode(c.Name, v); err != nil {
+			return err
+		}
+		notice = describeMode(c.Name, v)
+		return w.withResult(outer, c.Name, v, func(columns *schema.Schema, rows batches, p progress) error { return w.create(c, columns, rows, p) })
+	})
+	if err == nil && v.State != nil {
+		s.fillState(outer, c.Name)
+	}
+	return notice, err
+}
+
+// chooseMode completes the definition of a new view.
+func (w *work) chooseMode(name string, v *wire.Materialized) error {
+	in := &inputs{reader: w.ctx, catalog: w.catalog}
+	if err := in.add(v.Query, []string{name}); err != nil {
+		return err
+	}
+	d, err := w.analyze(v, in)
+	reason, isFull := errors.AsType[notIncremental](err)
+	switch {
+	case isFull && v.Incremental:
+		return fault.Errorf(fault.Unsupported, "materialized view %q cannot be INCREMENTAL, because %s", name, reason).WithHint("replace INCREMENTAL with REFRESH EVERY 5 MINUTES")
+	case isFull:
+		v.Mode = wire.Full
+		v.Reason = fmt.Sprintf("%.500s", reason)
+	case err != nil:
+		return err
+	default:
+		d.describe(v)
+	}
+	return nil
+}
+
+// describe records the definition's mode and state in v.
+func (d *definition) describe(v *wire.Materialized) {
+	v.Mode = d.mode
+	v.Reason = fmt.Sprintf("%.500s", d.reason)
+	v.State = d.state.fields()
+	v.StateSortBy = nil
+	if d.state != nil {
+		v.StateSortBy = d.state.sortBy()
+	}
+}
+
+func describeMode(name string, v *wire.Materialized) string {
+	text := fmt.Sprintf("materialized view %q has the mode %q, because %s", name, v.Mode, v.Reason)
+	switch {
+	case v.Every != 0:
+		return text + "; it is refreshed every " + span.Text(v.Every)
+	case v.Mode == wire.Full:
+		return text + "; only REFRESH MATERIALIZED VIEW refreshes it"
+	}
+	return text
+}
+
+// withResult runs a view's query in one catalog state, with the principal and the transaction of ctx.
+func (w *work) withResult(ctx context.Context, name string, v *wire.Materialized, consume func(*schema.Schema, batches, progress) error) error {
+	return w.InSnapshot(ctx, func(ctx context.Context) error {
+		in := &inputs{reader: ctx, catalog: w.Engine.Catalog.ViewIn(ctx), isExact: v.Mode == wire.Full}
+		if err := in.add(v.Query, []string{name}); err != nil {
+			return err
+		}
+		p := in.progress(in.soleSource(v), w.Engine.Catalog.Now())
+		readsAhead := slices.ContainsFunc(in.tables, func(t *catalog.Snapshot) bool { return t.Options.View.IsAdditive() && !in.isExact })
+		if readsAhead || hasUncommitted(ctx, in) {
+			p = progress{Time: p.Time}
+		}
+
+		request := wire.Forwarded{Statement: wire.Statement{SQL: v.Query, TimeZone: v.TimeZone, ExactDecimals: v.ExactDecimals}}
+		return w.Query.Stream(ctx, request, func(fields []schema.Field, rows batches) error {
+			columns, err := named(fields, v.Columns)
+			if err != nil {
+				return err
+			}
+			return consume(columns, rows, p)
+		})
+	})
+}
+
+// soleSource returns the table from whose changes a view can continue after its query has run, or nil.
+func (in *inputs) soleSource(v *wire.Materialized) *catalog.Snapshot {
+	if v.Mode == wire.Full || v.State != nil || len(in.tables) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(in.tables, func(a, b *catalog.Snapshot) int { return cmp.Compare(a.Commit.TotalRows, b.Commit.TotalRows) })
+}
+
+// create commits a new view with its rows and its progress.
+func (w *work) create(c wire.CreateTable, columns *schema.Schema, rows batches, p progress) error {
+	c.Fields = columns.Fields
+	plain := c
+	plain.Options.View = nil
+	if err := w.CheckCreate(w.ctx, plain); err != nil {
+		return err
+	}
+	load, _, err := w.Engine.Ingester().NewTable(w.ctx, c, wire.Sent{})
+	if err == nil {
+		err = w.commit(load, change{added: rows})
+	}
+	if err != nil {
+		return err
+	}
+
+	state := w.Engine.Catalog.ViewIn(w.ctx)
+	view, err := state.Table(c.Name)
+	if err != nil {
+		return err
+	}
+	if source, err := state.TableByID(p.Source); err != nil || source.Version < p.Version { // the query has read a newer state than the transaction
+		p.Source = 0
+		p.Version = 0
+	}
+	return w.record(view, p)
+}

@@ -1,0 +1,201 @@
+package matview
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/statement"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/pushdown"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// definition is a view's query as the node's engine runs it: over one source, whose changes it can follow.
+type definition struct {
+	inputs  *inputs
+	source  relation
+	plan    *scan.Plan     // over no rows
+	query   expr.Query     // resolved, without ORDER BY
+	columns *schema.Schema // of the result
+	state   *state         // nil: the view has no groups, or is not additive
+
+	mode, reason string
+}
+
+// notIncremental is the error for a query that needs the mode wire.Full. Its text is the reason.
+type notIncremental string
+
+func (n notIncremental) Error() string { return string(n) }
+
+// analyze returns the definition of a view with these inputs. It reads the small sides of joins.
+func (w *work) analyze(v *wire.Materialized, in *inputs) (*definition, error) {
+	if in.volatile != "" {
+		return nil, notIncremental(in.volatile)
+	}
+	d := &definition{inputs: in}
+	parsed, err := sql.ParseStatement(wire.Statement{SQL: v.Query, TimeZone: v.TimeZone, ExactDecimals: v.ExactDecimals})
+	if err != nil {
+		return nil, err
+	}
+
+	q := parsed.Query
+	isSingle := q != nil && len(in.tables) == 1 && in.match(q.Table) == in.tables[0].Name
+	if !isSingle {
+		q, err = w.planJoins(v, in)
+	}
+	if err == nil {
+		err = d.bind(w, q, v.Columns)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d, d.chooseMode(isSingle)
+}
+
+// planJoins turns a query with joins, subqueries or views into a query over its largest table.
+func (w *work) planJoins(v *wire.Materialized, in *inputs) (*expr.Query, error) {
+	sides := map[string]bool{}
+	planner := &pushdown.Planner{TimeZone: v.TimeZone, ExactDecimals: v.ExactDecimals, Now: time.Now(), Alone: true}
+	planner.Scan = func(ctx context.Context, q *expr.Query) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error) {
+		t, err := access.Resolve(in.reader, in.catalog, q.Table, expr.At{}, access.Select)
+		if err != nil {
+			return nil, nil, err
+		}
+		p, err := w.plan(in.relation(t), *q)
+		if err != nil {
+			return nil, nil, err
+		}
+		return p.Schema(), func(yield func(arrow.RecordBatch, error) bool) {
+			sides[t.Name] = sides[t.Name] || q.Limit == nil || *q.Limit > 0
+			rows, err := w.collect(p.Run(ctx, w.Engine.Readers))
+			if err != nil {
+				yield(nil, err)
+			}
+			each(rows)(yield)
+		}, nil
+	}
+
+	queries, err := planner.Whole(w.ctx, pushdown.Resolve(v.Query, func(name string) (wire.TableInfo, bool) { return w.lookUp(in, name) }), 0)
+	switch {
+	case err != nil && (w.ctx.Err() != nil || fault.IsCode(err, fault.Unavailable)):
+		return nil, err
+	case err != nil || len(queries) != 1:
+		return nil, notIncremental("the query needs tarn-sqld, as for a window, a union, a join of large tables or a function that the node's engine lacks")
+	case sides[queries[0].Table]:
+		return nil, notIncremental(fmt.Sprintf("the query reads table %q more than once", queries[0].Table))
+	}
+	return queries[0], nil
+}
+
+func (w *work) lookUp(in *inputs, name string) (wire.TableInfo, bool) {
+	name = in.match(name)
+	if v, isView := access.View(in.reader, in.catalog, name); isView {
+		return wire.TableInfo{Name: name, View: v}, true
+	}
+	t, err := access.Resolve(in.reader, in.catalog, name, expr.At{}, access.Select)
+	if err != nil {
+		return wire.TableInfo{}, false
+	}
+	info := w.Describe(t)
+	info.Version = 0 // tells it from a version that the query names
+	return info, true
+}
+
+// bind resolves the query, and derives the view's columns.
+func (d *definition) bind(w *work, q *expr.Query, names []string) error {
+	i := slices.IndexFunc(d.inputs.tables, func(t *catalog.Snapshot) bool { return t.Name == d.inputs.match(q.Table) })
+	switch {
+	case i < 0 || q.At.Version != 0 || !q.At.Time.IsZero() || q.At.Since != 0:
+		return notIncremental("the query reads an older version")
+	case q.Limit != nil || q.Offset != 0:
+		return notIncremental("the query has LIMIT or OFFSET")
+	case d.inputs.tables[i].Options.Bucket != nil:
+		return notIncremental("the query reads a bucket")
+	}
+	d.source = d.inputs.relation(d.inputs.tables[i])
+
+	var err error
+	d.plan, err = w.plan(relation{Snapshot: d.source.WithSegments(nil), restriction: d.source.restriction}, *q)
+	if err != nil {
+		return notIncremental("the node's engine cannot run the query: " + fault.FromError(err).Message)
+	}
+	d.query = *d.plan.Resolved()
+	d.query.OrderBy = nil
+	fields, err := statement.FieldsOf(d.plan.Schema())
+	if err == nil {
+		d.columns, err = named(fields, names)
+	}
+	return err
+}
+
+// named returns the columns of a view whose first columns have other names.
+func named(fields []schema.Field, names []string) (*schema.Schema, error) {
+	if len(names) > len(fields) {
+		return nil, fault.Errorf(fault.InvalidArgument, "the view names %d columns, but its query has %d", len(names), len(fields))
+	}
+	for i := range fields {
+		fields[i].ID = int32(i + 1)
+		if i < len(names) {
+			fields[i].Name = names[i]
+		}
+	}
+	return &schema.Schema{ID: 1, Fields: fields}, nil
+}
+
+func (d *definition) chooseMode(isSingle bool) error {
+	why := ""
+	if !isSingle {
+		why = "the query has a join, a subquery or a view"
+	} else if d.plan.IsGrouped() {
+		d.state, why = newState(d.plan)
+	}
+
+	switch {
+	case why == "" && d.state == nil:
+		d.mode = wire.Additive
+		d.reason = "each row depends on one row of " + d.source.Name
+	case why == "":
+		d.mode = wire.Additive
+		d.reason = "its aggregates follow from the changed rows of " + d.source.Name
+	case len(d.keyColumns()) == 0:
+		return notIncremental(why + ", and it selects no GROUP BY key that identifies the changed groups")
+	default:
+		d.mode = wire.ByGroup
+		d.reason = why
+	}
+	return nil
+}
+
+// keyColumns returns the positions of the view's columns that are the same for all versions of a row, and can be compared exactly.
+func (d *definition) keyColumns() (positions []int) {
+	for i, item := range d.query.Select {
+		isKey := slices.ContainsFunc(d.query.GroupBy, func(key *expr.Expr) bool { return key.String() == item.Expr.String() })
+		if isKey && isComparable(d.columns.Fields[i].Type) {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+// isComparable reports whether equal values of a type have equal bytes.
+func isComparable(t arrow.DataType) bool { return schema.HasOrder(t) && !arrow.IsFloating(t.ID()) }
+
+// fits reports whether a view was created with this definition's mode and columns.
+func (d *definition) fits(view *catalog.Snapshot) bool {
+	v := view.Options.View
+	return v.Mode == d.mode && sameColumns(view.Schema.Fields, d.columns.Fields) && sameColumns(v.State, d.state.fields())
+}
+
+func sameColumns(a, b []schema.Field) bool {
+	return slices.EqualFunc(a, b, func(a, b schema.Field) bool { return a.Name == b.Name && arrow.TypeEqual(a.Type, b.Type) })
+}

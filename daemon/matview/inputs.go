@@ -1,0 +1,185 @@
+package matview
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/zeebo/xxh3"
+)
+
+// Positions of materialized views.
+const (
+	progressPosition = "$view"  // on the view: a progress
+	failurePosition  = "$error" // on the view: the error of the last refresh
+	readerPrefix     = "$view/" // on a source, followed by the id of a view: retains the versions that the view still needs
+)
+
+// progress records what a view's rows were computed from. Its JSON is part of the disk format.
+type progress struct {
+	Digest   uint64    `json:"digest,omitempty"`   // see inputs.digest; 0: unknown
+	Versions string    `json:"versions,omitempty"` // see wire.MaterializedViewInfo.Sources
+	Time     time.Time `json:"time"`
+
+	// The changes of this table after this version lead to the view's next rows. 0: the next refresh is complete.
+	Source  catalog.TableID `json:"source,omitempty"`
+	Version catalog.Version `json:"version,omitempty"`
+}
+
+func progressOf(state *catalog.State, view *catalog.Snapshot) (p progress) {
+	_ = json.Unmarshal([]byte(state.TableStore.Position(view.ID, progressPosition).Value), &p) // without it, the inputs are unknown
+	return p
+}
+
+// inputs are the tables and views that a query reads in one catalog state, directly or through views.
+type inputs struct {
+	reader  context.Context // has the principal who reads them
+	catalog *catalog.State
+	isExact bool // the query adds the newest commits to additive views, and so also reads their sources
+
+	tables      []*catalog.Snapshot
+	definitions []string // of the views, and of the reader's policies and masks
+	volatile    string   // why the result may change without a change of the inputs; "": it cannot
+}
+
+// ownerOf returns a context for access checks with the rights of a view's owner.
+func ownerOf(view *catalog.Snapshot) context.Context {
+	name, role := rights.OwnerOf(view.Rules)
+	return auth.AsJob(context.Background(), viaRefresh, name, role)
+}
+
+// viaRefresh is the auth.Principal.Via of a refresh.
+const viaRefresh = "materialized view"
+
+// inputsOf returns the inputs of a view, as its owner reads them.
+func inputsOf(state *catalog.State, view *catalog.Snapshot) (*inputs, error) {
+	in := &inputs{reader: ownerOf(view), catalog: state, isExact: view.Options.View.Mode == wire.Full}
+	return in, in.add(view.Options.View.Query, []string{view.Name})
+}
+
+// maxNesting limits the depth of views on views.
+const maxNesting = 32
+
+// add adds the inputs of a query. within has the views that contain it, outermost first.
+func (in *inputs) add(query string, within []string) error {
+	statement := syntax.First(query)
+	if !sql.IsDeterministic(statement) {
+		in.volatile = "the query depends on the time, the user or chance"
+	}
+	for _, ref := range statement.Tables() {
+		name := in.match(wire.JoinName(ref.Schema, ref.Name))
+		switch {
+		case slices.Contains(within, name) || len(within) > maxNesting:
+			return fault.Errorf(fault.InvalidArgument, "view %q depends on itself, or on more than %d nested views", within[0], maxNesting).WithState(fault.InvalidDefinition)
+		case wire.IsTemporary(name):
+			return fault.Errorf(fault.InvalidArgument, "a materialized view cannot read the temporary table %q", ref.Name).WithState(fault.InvalidDefinition)
+		case ref.Database != "" || wire.IsSystemSchema(ref.Schema) || wire.IsURL(ref.Name) || strings.HasPrefix(name, "pg_") && !in.catalog.HasName(name):
+			in.volatile = "the query reads " + ref.Name + ", which has no versions"
+		default:
+			if err := in.addNamed(name, append(slices.Clip(within), name)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// match returns the name of the only table or view that differs from name at most in case, or else name.
+func (in *inputs) match(name string) string {
+	if names := access.Matching(in.reader, in.catalog, name); len(names) == 1 {
+		return names[0]
+	}
+	return name
+}
+
+func (in *inputs) addNamed(name string, within []string) error {
+	if v, isView := access.View(in.reader, in.catalog, name); isView {
+		in.definitions = append(in.definitions, fmt.Sprint(v.Query, v.Columns))
+		if v.AsOwner {
+			in.volatile = fmt.Sprintf("view %q runs as its owner", name)
+			return nil
+		}
+		return in.add(v.Query, within)
+	}
+
+	t, err := access.Resolve(in.reader, in.catalog, name, expr.At{}, access.Select)
+	if err != nil || slices.Contains(in.tables, t) {
+		return err
+	}
+	in.tables = append(in.tables, t)
+	restriction := access.Of(in.reader, in.catalog, t).RestrictionID(t.Name)
+	in.definitions = append(in.definitions, restriction)
+	if restriction != "" && in.isExact {
+		in.volatile = fmt.Sprintf("a policy or mask of table %q may depend on the time", name)
+	}
+	if t.Options.View == nil {
+		return nil
+	}
+
+	nested := &inputs{reader: ownerOf(t), catalog: in.catalog, isExact: true}
+	err = nested.add(t.Options.View.Query, within)
+	if in.isExact && t.Options.View.IsAdditive() {
+		in.tables = append(in.tables, nested.tables...)
+		in.definitions = append(in.definitions, nested.definitions...)
+	}
+	if err != nil && fault.FromError(err).State == fault.InvalidDefinition { // other errors belong to the nested view
+		return err
+	}
+	return nil
+}
+
+// relation returns the part of an input that the reader may read.
+func (in *inputs) relation(t *catalog.Snapshot) relation {
+	return relation{Snapshot: t, restriction: access.Of(in.reader, in.catalog, t).Restriction(t.Schema, time.Time{})}
+}
+
+// table returns an input, or nil.
+func (in *inputs) table(id catalog.TableID) *catalog.Snapshot {
+	if i := slices.IndexFunc(in.tables, func(t *catalog.Snapshot) bool { return t.ID == id }); i >= 0 {
+		return in.tables[i]
+	}
+	return nil
+}
+
+// digest identifies the rows and columns of the inputs. Merges do not change it. older, if not nil, replaces the newest version of its table.
+func (in *inputs) digest(older *catalog.Snapshot) uint64 {
+	h := xxh3.New()
+	for _, t := range in.tables {
+		if older != nil && older.ID == t.ID {
+			t = older
+		}
+		fmt.Fprintln(h, t.ID, t.Commit.TotalRows, t.Commit.TotalDeleted, t.Schema.ID)
+	}
+	fmt.Fprintf(h, "%q", in.definitions)
+	return cmp.Or(h.Sum64(), 1)
+}
+
+// areAsIn reports whether a refresh would compute the same rows as the refresh that p records.
+func (in *inputs) areAsIn(p progress) bool { return in.volatile == "" && in.digest(nil) == p.Digest }
+
+// progress returns the record of a refresh from these inputs. source, which may be nil, is the table whose changes the next refresh can use.
+func (in *inputs) progress(source *catalog.Snapshot, now time.Time) progress {
+	var versions []string
+	for _, t := range in.tables {
+		versions = append(versions, fmt.Sprintf("%s@%d", t.Name, t.Version))
+	}
+	p := progress{Digest: in.digest(nil), Versions: fmt.Sprintf("%.2000s", strings.Join(versions, ", ")), Time: now}
+	if source != nil {
+		p.Source = source.ID
+		p.Version = source.Version
+	}
+	return p
+}

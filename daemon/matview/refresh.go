@@ -1,0 +1,266 @@
+package matview
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Refresh brings a view's stored rows up to date, in one commit. The caller must be allowed to alter the view. Its query runs as its owner.
+func (s *Service) Refresh(ctx context.Context, name string) error {
+	if err := s.CheckSpace(); err != nil {
+		return err
+	}
+	isReplaced, err := s.refreshOnce(ctx, s.Transaction, name, false)
+	if err != nil && ctx.Err() == nil && errors.Is(err, errIncremental) {
+		isReplaced, err = s.refreshOnce(ctx, s.Transaction, name, true)
+	}
+	if err == nil && isReplaced {
+		s.fillState(ctx, name)
+	}
+	return err
+}
+
+// fillState computes the state of a new view, which exists only after the view's commit. After a failure or in a transaction, the job does that.
+func (s *Service) fillState(ctx context.Context, name string) {
+	separately := func(ctx context.Context, run func(context.Context) error) error {
+		return s.Atomically(ctx, func(ctx context.Context, _ *catalog.State) error { return run(ctx) })
+	}
+	if replica.TransactionOf(ctx) == nil && s.Engine.Catalog.View().HasName(name+wire.StateSuffix) {
+		_, _ = s.refreshOnce(ctx, separately, name, false)
+	}
+}
+
+// errIncremental marks the error of an incremental refresh. It may come from a row that no longer exists.
+var errIncremental = errors.New("incremental refresh")
+
+// refresh is one attempt to refresh a view, within a transaction.
+type refresh struct {
+	*work
+	outer context.Context // of the statement
+	view  *catalog.Snapshot
+
+	isReplaced bool
+}
+
+func (s *Service) refreshOnce(outer context.Context, atomically transactor, name string, isComplete bool) (isReplaced bool, _ error) {
+	err := atomically(outer, func(ctx context.Context) error {
+		ctx, evict := context.WithCancelCause(ctx)
+		defer evict(nil)
+		r := &refresh{work: s.begin(ctx, s.Engine.Catalog.ViewIn(ctx), evict), outer: outer}
+		var err error
+		r.view, err = access.Resolve(ctx, r.catalog, name, expr.At{}, access.Alter)
+		if err == nil && r.view.Options.View == nil {
+			err = catalog.NotMaterializedError(name)
+		}
+		if err == nil {
+			err = r.run(isComplete)
+		}
+		isReplaced = r.isReplaced
+		return err
+	})
+	return isReplaced, err
+}
+
+func (r *refresh) run(isComplete bool) error {
+	v := r.view.Options.View
+	in, err := inputsOf(r.catalog, r.view)
+	if err != nil {
+		return err
+	}
+	p := progressOf(r.catalog, r.view)
+	if in.areAsIn(p) && (v.State == nil || p.Source != 0) {
+		return r.skip(in, p)
+	}
+	if v.Mode == wire.Full || hasUncommitted(r.outer, in) {
+		return r.runQuery()
+	}
+
+	d, err := r.analyze(v, in)
+	reason, isFull := errors.AsType[notIncremental](err)
+	switch {
+	case isFull && v.Mode == wire.ByGroup && !v.Incremental: // as if a joined table has grown large
+		return r.runQuery()
+	case isFull:
+		return fault.Errorf(fault.InvalidArgument, "materialized view %q can no longer be maintained incrementally, because %s", r.view.Name, reason).
+			WithHint("restore its source, or run CREATE OR REPLACE MATERIALIZED VIEW")
+	case err != nil:
+		return err
+	case !d.fits(r.view):
+		return r.replaceView(d)
+	}
+
+	changes, err := r.deltaSince(d, p, d.source.Snapshot)
+	if isComplete || err != nil {
+		err = r.rebuild(d)
+	} else if err := r.applyDelta(d, changes); fault.IsCode(err, fault.Conflict) {
+		return err
+	} else if err != nil {
+		return errors.Join(errIncremental, err)
+	}
+	if err != nil {
+		return err
+	}
+	return r.record(r.view, in.progress(d.source.Snapshot, r.Engine.Catalog.Now()))
+}
+
+// skip records a refresh without changes, which releases the source's versions before its last merges.
+func (r *refresh) skip(in *inputs, p progress) error {
+	source := in.table(p.Source)
+	hasFailed := r.catalog.TableStore.Position(r.view.ID, failurePosition).Value != ""
+	if hasUncommitted(r.outer, in) || !hasFailed && (source == nil || source.Version == p.Version) {
+		return nil
+	}
+	return r.record(r.view, in.progress(source, r.Engine.Catalog.Now()))
+}
+
+// hasUncommitted reports whether the transaction of ctx has changed an input. The versions of the input may then differ after the commit.
+func hasUncommitted(ctx context.Context, in *inputs) bool {
+	tx := replica.TransactionOf(ctx)
+	return tx != nil && slices.ContainsFunc(in.tables, func(t *catalog.Snapshot) bool {
+		before, err := tx.Base().TableByID(t.ID)
+		return err != nil || before.Version != t.Version
+	})
+}
+
+func (r *refresh) applyDelta(d *definition, changes delta) (err error) {
+	var rows, state change
+	if d.mode == wire.ByGroup {
+		rows, err = r.byGroup(d, r.view, changes)
+	} else {
+		rows, state, err = r.additive(d, r.view, changes, d.source)
+	}
+	if err == nil && state.added != nil {
+		err = r.write(r.view.Name+wire.StateSuffix, state, false)
+	}
+	if err != nil {
+		return err
+	}
+	return r.write(r.view.Name, rows, false)
+}
+
+// rebuild computes a view from all rows of its source.
+func (r *refresh) rebuild(d *definition) error {
+	if d.state == nil {
+		return r.write(r.view.Name, change{added: r.scan(d.source, d.query, r.view.Schema)}, true)
+	}
+	name := r.view.Name + wire.StateSuffix
+	if err := r.write(name, change{added: r.scan(d.source, d.state.query(d.query.Where), d.state.columns)}, true); err != nil {
+		return err
+	}
+	t, err := r.Engine.Catalog.ViewIn(r.ctx).Table(name)
+	if err != nil {
+		return err
+	}
+	return r.write(r.view.Name, change{added: r.scan(relation{Snapshot: t}, newRollup(d).query(d.query), r.view.Schema)}, true)
+}
+
+// write changes a table. With overwrite, the added rows replace all rows.
+func (w *work) write(table string, c change, overwrite bool) error {
+	load, _, err := w.Engine.Ingester().NewStatement(access.Trusted(w.ctx), table, wire.Sent{}, access.Write)
+	if err != nil {
+		return err
+	}
+	if overwrite {
+		load.Overwrite(false)
+	}
+	return w.commit(load, c)
+}
+
+func (w *work) commit(load *ingest.Load, c change) error {
+	load.MarkUpdate()
+	err := load.Delete(c.deleted)
+	if c.added != nil && err == nil {
+		err = w.writeRows(load, c.added)
+	}
+	if err != nil {
+		load.Abort()
+		return err
+	}
+	_, err = load.Commit()
+	return err
+}
+
+func (w *work) writeRows(load *ingest.Load, rows batches) error {
+	columns := load.Table().Schema.Arrow()
+	for batch, err := range rows {
+		if err == nil {
+			err = load.Write(w.ctx, array.NewRecordBatch(columns, batch.Columns(), batch.NumRows()), 0)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// record moves the positions of a view and of its source. The move of the view's position rejects a concurrent refresh.
+func (w *work) record(view *catalog.Snapshot, p progress) error {
+	text, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	tables := &w.Engine.Catalog.ViewIn(w.ctx).TableStore
+	moves := []catalog.MovePosition{{Table: view.ID, Name: progressPosition, From: tables.Position(view.ID, progressPosition).Value, To: string(text)}}
+	if failure := tables.Position(view.ID, failurePosition); failure.Value != "" {
+		moves = append(moves, catalog.MovePosition{Table: view.ID, Name: failurePosition, From: failure.Value})
+	}
+	if p.Source == 0 {
+		return w.Move(w.ctx, moves...)
+	}
+
+	reader := catalog.MovePosition{Table: p.Source, Name: fmt.Sprint(readerPrefix, view.ID), To: fmt.Sprint(p.Version), Retain: p.Version}
+	if old := tables.Position(p.Source, reader.Name); old.Lost { // it cannot move
+		moves = append(moves, catalog.MovePosition{Table: p.Source, Name: reader.Name, From: old.Value})
+	} else {
+		reader.From = old.Value
+	}
+	return w.Move(w.ctx, append(moves, reader)...)
+}
+
+// runQuery replaces a view's rows with the result of its query, which may run in tarn-sqld. Other columns replace the view.
+func (r *refresh) runQuery() error {
+	v := r.view.Options.View
+	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.view.Name, v, func(columns *schema.Schema, rows batches, p progress) error {
+		if !sameColumns(columns.Fields, r.view.Schema.Fields) {
+			r.isReplaced = true
+			return r.create(r.successor(*v), columns, rows, p)
+		}
+		if err := r.write(r.view.Name, change{added: rows}, true); err != nil {
+			return err
+		}
+		return r.record(r.view, p)
+	})
+}
+
+// replaceView gives a view the columns and the mode that its query has now.
+func (r *refresh) replaceView(d *definition) error {
+	v := *r.view.Options.View
+	d.describe(&v)
+	r.isReplaced = true
+	return r.create(r.successor(v), d.columns, r.scan(d.source, d.query, d.columns), d.inputs.progress(nil, r.Engine.Catalog.Now()))
+}
+
+// successor returns the request that replaces the view, with the same partition key, sort key and options.
+func (r *refresh) successor(v wire.Materialized) wire.CreateTable {
+	t := r.view
+	c := wire.CreateTable{Name: t.Name, Replace: true, SortBy: wire.SortKeys(t.Schema, t.SortBy), Options: t.Options}
+	for _, p := range t.PartitionBy {
+		c.PartitionBy = append(c.PartitionBy, p.Text(t.Schema))
+	}
+	c.Options.View = &v
+	return c
+}

@@ -1,0 +1,36 @@
+package scan
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/expr"
+)
+
+// Snapshot returns the table version that the plan reads.
+func (p *Plan) Snapshot() *catalog.Snapshot { return p.snap }
+
+// IsGrouped reports whether the query has GROUP BY or aggregates.
+func (p *Plan) IsGrouped() bool { return p.grouped }
+
+// Resolved returns the query with exact column names, without aliases and positions, and with a Name for each output column. Equal
+// expressions then have the same text. The caller may change the query, but not its expressions.
+func (p *Plan) Resolved() *expr.Query {
+	c := p.compiled
+	q := *p.q
+	q.Select = make([]expr.Item, len(c.items))
+	for i, e := range c.items {
+		q.Select[i] = expr.Item{Expr: e, Name: c.as[i]}
+	}
+	q.OrderBy = make([]expr.Order, len(c.order))
+	for i, e := range c.order {
+		q.OrderBy[i] = p.q.OrderBy[i]
+		q.OrderBy[i].Expr = e
+	}
+	q.Where = c.condition
+	q.GroupBy = c.groupBy
+	q.Having = c.groupCondition
+	return &q
+}
+
+// TypeOf returns the type of a GROUP BY key or an aggregate of Resolved.
+func (p *Plan) TypeOf(e *expr.Expr) arrow.DataType { return p.compiled.known[e.String()].T }

@@ -1,0 +1,88 @@
+package task
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/robfig/cron/v3"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// schedule is a cron expression in a time zone.
+type schedule struct {
+	spec cron.SpecSchedule
+	zone *time.Location
+}
+
+func parseSchedule(t wire.Task) (schedule, error) {
+	zone, err := schema.LoadZone(t.TimeZone)
+	if err != nil {
+		return schedule{}, fault.Errorf(fault.InvalidArgument, "task %q: %w", t.Name, err)
+	}
+	var parsed cron.Schedule
+	if !strings.Contains(t.Schedule, "=") { // the library would take a time zone from it
+		parsed, err = cron.ParseStandard(t.Schedule)
+	}
+	spec, isCron := parsed.(*cron.SpecSchedule)
+	if err != nil || !isCron {
+		return schedule{}, fault.Errorf(fault.InvalidArgument, "task %q: the schedule %.80q is not a cron expression", t.Name, t.Schedule).
+			WithHint("give minute, hour, day of month, month and day of week: SCHEDULE '30 2 * * MON-FRI' TIME ZONE 'Europe/Rome'")
+	}
+	return schedule{*spec, zone}, nil
+}
+
+// next returns the first scheduled time after t, or zero if there is none within five years. It follows Vixie cron when the offset of the
+// time zone changes. A schedule for all hours follows the real time. Any other schedule runs once for each local time: at the first
+// occurrence of a repeated time, and at the end of the gap for a skipped time.
+func (s schedule) next(t time.Time) time.Time {
+	const allHours = 1<<24 - 1
+	if s.spec.Hour&allHours == allHours {
+		s.spec.Location = s.zone
+		return s.spec.Next(t)
+	}
+
+	s.spec.Location = time.UTC
+	for wall := s.spec.Next(wallOf(t.In(s.zone))); !wall.IsZero(); wall = s.spec.Next(wall) {
+		if at := s.firstAt(wall); at.After(t) {
+			return at
+		}
+	}
+	return time.Time{}
+}
+
+// wallOf returns the time in UTC whose clock shows the local time of t.
+func wallOf(t time.Time) time.Time {
+	_, offset := t.Zone()
+	return t.UTC().Add(time.Duration(offset) * time.Second)
+}
+
+// firstAt returns the first instant at which the local clock shows at least wall.
+func (s schedule) firstAt(wall time.Time) time.Time {
+	for t := wall.Add(-24 * time.Hour).In(s.zone); ; {
+		at := t.Add(max(0, wall.Sub(wallOf(t))))
+		_, end := t.ZoneBounds()
+		if end.IsZero() || at.Before(end) {
+			return at
+		}
+		t = end
+	}
+}
+
+// Check validates the schedule of a new task, and returns a notice with its first run.
+func Check(t wire.Task, now time.Time) (notice string, _ error) {
+	if t.After != nil {
+		return "", nil
+	}
+	s, err := parseSchedule(t)
+	if err != nil {
+		return "", err
+	}
+	first := s.next(now)
+	if first.IsZero() {
+		return "", fault.Errorf(fault.InvalidArgument, "task %q would never run, because no date matches the schedule %q", t.Name, t.Schedule)
+	}
+	return fmt.Sprintf("task %q first runs at %s", t.Name, first.In(s.zone).Format("2006-01-02 15:04 MST")), nil
+}

@@ -1,0 +1,89 @@
+package daemon
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/cluster/clock"
+)
+
+// skippingClock is the machine's clock, which a test can advance without a jump.
+func skippingClock(f *fakeClock) clock.Config {
+	began := time.Now()
+	elapsed := func() time.Duration { return time.Since(began) + time.Duration(f.passed.Load()) }
+	return clock.Config{Wall: func() time.Time { return began.Add(elapsed()) }, Elapsed: elapsed}
+}
+
+func TestTasks(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	admin := c.dial(0)
+	runScript(t, admin, `CREATE TABLE log (step TEXT); CREATE USER ana; GRANT CREATE ON SCHEMA public TO ana;
+		CREATE TASK a SCHEDULE '0 0 29 2 *' AS INSERT INTO log VALUES ('a');
+		CREATE TASK b AFTER a AS INSERT INTO log VALUES ('b');
+		CREATE TASK c AFTER a, b AS INSERT INTO log SELECT 'c' FROM log;
+		CREATE TASK broken AFTER a AS DELETE FROM missing;
+		CREATE TASK never AFTER broken, a AS DELETE FROM log;
+		EXECUTE TASK a`)
+	c.untilSQL(admin, "SELECT task, run, state, \"rows\" FROM system.task_history ORDER BY 1", "a|1|succeeded|1;b|1|succeeded|1;broken|1|failed|0;c|1|succeeded|2")
+	wantSQL(t, admin, "SELECT failures, error LIKE '%missing%' FROM system.jobs WHERE name = 'task broken'", "1|true")
+
+	for statement, text := range map[string]string{
+		"CREATE TASK a AFTER b AS DELETE FROM log":                                    "after itself",
+		"CREATE TASK b AFTER a AS DELETE FROM log":                                    "already exists",
+		"CREATE TASK x AFTER y AS DELETE FROM log":                                    "does not exist",
+		"CREATE TASK x SCHEDULE '* * *' AS DELETE FROM log":                           "not a cron expression",
+		"CREATE TASK x SCHEDULE '@every 1s' AS DELETE FROM log":                       "not a cron expression",
+		"CREATE TASK x SCHEDULE '0 0 30 2 *' AS DELETE FROM log":                      "never run",
+		"CREATE TASK x SCHEDULE '@daily' TIME ZONE 'Mars' AS DELETE FROM log":         "Mars",
+		"CREATE TASK x SCHEDULE '@daily' AS SELECT 1":                                 "returns no rows",
+		"CREATE TASK x SCHEDULE '@daily' AS DELETE FROM log WHERE step = ?":           "parameter",
+		"CREATE TASK x SCHEDULE '@daily' AS CREATE TASK y AFTER a AS DELETE FROM log": "in a task",
+		"DROP TASK a": "runs after it",
+	} {
+		wantRefusal(t, admin, statement, text)
+	}
+
+	ana := c.dialAs(0, "ana", "ana")
+	runScript(t, ana, "CREATE TASK wipe SCHEDULE '@yearly' AS DELETE FROM log; ALTER TASK wipe SUSPEND; EXECUTE TASK wipe")
+	c.untilSQL(ana, "SELECT task, state FROM system.task_history", "wipe|failed")
+	wantRefusal(t, ana, "EXECUTE TASK a", "another user")
+	wantRefusal(t, ana, "CREATE OR REPLACE TASK a SCHEDULE '@daily' AS DELETE FROM log", "already exists")
+	wantRefusal(t, admin, "DROP USER ana", "")
+	wantSQL(t, admin, "SELECT count(*) FROM log", "4")
+}
+
+// TestTaskRunsOnceWithFailingLeaders advances the clock of all nodes to the next run, and sometimes stops the leader during that run.
+func TestTaskRunsOnceWithFailingLeaders(t *testing.T) {
+	t.Parallel()
+	runs := 200
+	if testing.Short() {
+		runs = 20
+	}
+	f := &fakeClock{}
+	c := &testCluster{t: t, clock: skippingClock(f)}
+	c.form(3)
+	runScript(t, c.dial(0), "CREATE TABLE log (n BIGINT); CREATE TASK tick SCHEDULE '0 * * * *' AS INSERT INTO log SELECT count(*) FROM log")
+
+	task := func() *catalog.Task { return c.running().engine.Catalog.View().Tasks[0] }
+	for run := int64(1); run <= int64(runs); run++ {
+		leader := c.leader()
+		missed := time.Duration(run%3) * time.Hour // they collapse into this run
+		f.passed.Add(int64(c.nodes[leader].clock.Now().Truncate(time.Hour).Add(time.Hour + time.Minute + missed).Sub(c.nodes[leader].clock.Now())))
+		for c.nodes[leader].engine.Catalog.View().Tasks[0].LastRun().Number < run && c.nodes[leader].engine.Catalog.Leads() {
+			c.nodes[leader].api.Tasks.Wake.Send()
+			time.Sleep(200 * time.Microsecond)
+		}
+		if run%10 == 5 {
+			time.Sleep(time.Duration(run) * 50 * time.Microsecond)
+			cfg := c.sameAddresses(leader)
+			c.stop(leader)
+			c.startWith(leader, cfg)
+		}
+		c.until(fmt.Sprint("run ", run), func() bool { return task().LastRun().Number == run && !task().IsRunning() })
+		wantEqual(t, "error", task().LastRun().Error, "")
+	}
+	wantSQL(t, c.dial(0), "SELECT count(*), count(DISTINCT n), max(n) + 1 FROM log", fmt.Sprintf("%d|%[1]d|%[1]d", runs))
+}

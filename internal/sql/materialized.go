@@ -1,0 +1,109 @@
+package sql
+
+import (
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/span"
+)
+
+// createMaterialized parses
+//
+//	[OR REPLACE] MATERIALIZED VIEW [IF NOT EXISTS] name [(columns)] [clauses] [INCREMENTAL] [REFRESH EVERY interval] AS query [WITH DATA]
+//
+// The clauses are the clauses of CREATE TABLE, and all of them may come in any order.
+func (p ddlParser) createMaterialized() *Change {
+	t := &wire.CreateTable{}
+	v := &wire.Materialized{}
+	t.Replace, t.IfNotExists = p.onExisting("MATERIALIZED", "VIEW")
+	in, name := p.qualifiedName()
+	t.Name = wire.JoinName(in, name)
+	if p.sees("(") {
+		v.Columns = p.names()
+	}
+	for before := -1; before != p.pos; {
+		before = p.pos
+		p.tableClauses(t)
+		v.Incremental = p.accept("INCREMENTAL") || v.Incremental
+		if p.accept("REFRESH") {
+			v.Every = p.refreshInterval()
+		}
+	}
+	p.expect("AS")
+
+	p.dropWithData()
+	var query wire.CreateView
+	p.viewQuery(&query)
+	v.Query = query.Query
+	v.Dependencies = query.Dependencies
+	t.Options.View = v
+	return &Change{CreateMaterialized: t, Schema: in}
+}
+
+// dropWithData removes WITH DATA from the end of the statement.
+func (p ddlParser) dropWithData() {
+	end := len(p.in)
+	for end > p.pos && p.in[end-1].is(";") {
+		end--
+	}
+	switch {
+	case p.outline.Is(end-2, "with", "data"):
+		p.in = p.in[:end-2]
+	case p.outline.Is(end-3, "with", "no", "data"):
+		p.fail(unsupported("WITH NO DATA").WithHint("a materialized view always has its rows"))
+	}
+}
+
+// refreshInterval parses {EVERY {'5 minutes' | 5 MINUTES} | DEFAULT}, after REFRESH. DEFAULT gives 0.
+func (p ddlParser) refreshInterval() time.Duration {
+	if p.accept("DEFAULT") {
+		return 0
+	}
+	p.expect("EVERY")
+	p.accept("INTERVAL")
+	text := p.next().text
+	if isDigits(text) {
+		text += " " + p.next().text
+	}
+	every, err := span.Parse(strings.ToLower(text))
+	if err != nil || every < time.Second {
+		p.fail(fault.Errorf(fault.InvalidArgument, "REFRESH EVERY %.40q: want an interval of at least one second", text).WithHint("REFRESH EVERY 5 MINUTES"))
+	}
+	return every
+}
+
+// refresh parses MATERIALIZED VIEW [CONCURRENTLY] name [WITH DATA], after REFRESH. No refresh blocks readers.
+func (p ddlParser) refresh() *Change {
+	p.expect("MATERIALIZED")
+	p.expect("VIEW")
+	p.dropWithData()
+	if p.at(1).isName() {
+		p.accept("CONCURRENTLY")
+	}
+	c := &Change{Refresh: p.tableName()}
+	p.finish()
+	return c
+}
+
+// formatMaterialized returns the definition of a materialized view. clauses has its clauses of CREATE TABLE.
+func formatMaterialized(name, clauses string, v *wire.Materialized) string {
+	text := "CREATE MATERIALIZED VIEW " + name
+	if v.Columns != nil {
+		text += " (" + joinNames(v.Columns) + ")"
+	}
+	text += clauses
+	if v.Incremental {
+		text += "\nINCREMENTAL"
+	}
+	if v.Every != 0 {
+		text += "\nREFRESH EVERY " + expr.Str(span.Text(v.Every)).String()
+	}
+	text += "\nAS " + v.Query + ";"
+	if v.TimeZone != "" {
+		text = "SET TimeZone = " + expr.Str(v.TimeZone).String() + ";\n" + text
+	}
+	return text
+}

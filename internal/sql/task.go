@@ -1,0 +1,74 @@
+package sql
+
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// createTask parses
+//
+//	[OR REPLACE] TASK [IF NOT EXISTS] name {SCHEDULE 'cron' | AFTER task, …} [TIME ZONE 'zone'] AS statement
+func (p ddlParser) createTask() *Change {
+	t := &wire.CreateTask{}
+	t.Replace, t.IfNotExists = p.onExisting("TASK")
+	t.Name = p.tableName()
+	if p.accept("AFTER") {
+		for more := true; more; more = p.accept(",") {
+			t.After = append(t.After, p.tableName())
+		}
+		slices.Sort(t.After)
+		t.After = slices.Compact(t.After)
+	} else {
+		p.expect("SCHEDULE")
+		p.accept("=")
+		t.Schedule = p.stringLiteral()
+	}
+
+	t.TimeZone = p.zone
+	if p.accept("TIME", "ZONE") {
+		zone, err := zoneName(p.stringLiteral())
+		if err != nil {
+			p.fail(err)
+		}
+		t.TimeZone = zone
+	}
+	p.expect("AS")
+	t.Statement = p.rest()
+	if p.err == nil {
+		p.checkTaskStatement(t.Statement)
+	}
+	return &Change{CreateTask: t}
+}
+
+func (p ddlParser) checkTaskStatement(text string) {
+	if p.outline.From(p.outline.TaskBody()).TaskBody() > 0 {
+		p.fail(unsupported("CREATE TASK in a task"))
+		return
+	}
+	switch s, err := ParseStatement(wire.Statement{SQL: text}); {
+	case err != nil:
+		p.fail(err)
+	case s.Change == nil || s.Change.Transaction != "" || s.Change.Returning != nil:
+		p.fail(fault.Errorf(fault.InvalidArgument, "a task runs one statement that changes the lake and returns no rows, not this %s", s.Verb).
+			WithHint("keep the result of a query: INSERT INTO t SELECT …; for several statements, chain tasks with AFTER"))
+	}
+}
+
+// alterTask parses [IF EXISTS] name, and then SUSPEND or RESUME if do is "".
+func (p ddlParser) alterTask(do string) *Change {
+	a := &wire.AlterTask{Do: do, IfExists: p.accept("IF", "EXISTS")}
+	a.Name = p.tableName()
+	switch {
+	case do != "":
+	case p.accept("SUSPEND"):
+		a.Do = wire.SuspendTask
+	case p.accept("RESUME"):
+		a.Do = wire.ResumeTask
+	default:
+		p.refuseAction("ALTER TASK supports SUSPEND and RESUME; for other changes: CREATE OR REPLACE TASK")
+	}
+	p.finish()
+	return &Change{AlterTask: a}
+}
