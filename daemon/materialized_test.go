@@ -39,8 +39,8 @@ func (c *testCluster) untilSQL(lake *client.Client, query, want string) {
 func TestViewModes(t *testing.T) {
 	_, admin := newSales(t)
 	for query, reason := range map[string]string{
-		"SELECT count(DISTINCT shop) FROM sales":                             "selects no GROUP BY key",
-		"SELECT shop FROM sales WHERE at > now() - INTERVAL 1 DAY":           "depends on the time",
+		"SELECT count(DISTINCT shop) FROM sales":                             "contains no GROUP BY key",
+		"SELECT shop FROM sales WHERE at > now() - INTERVAL 1 DAY":           "not deterministic",
 		"SELECT * FROM sales ORDER BY at LIMIT 1":                            "LIMIT",
 		"SELECT * FROM sales AS OF VERSION 2":                                "older version",
 		"SELECT * FROM sales WHERE amount > (SELECT avg(amount) FROM sales)": "more than once",
@@ -58,8 +58,9 @@ func TestViewModes(t *testing.T) {
 		"DROP MATERIALIZED VIEW sales":                                     "not a materialized view",
 		"REFRESH MATERIALIZED VIEW sales":                                  "not a materialized view",
 		"DROP TABLE sales RESTRICT":                                        "daily",
-		"CREATE MATERIALIZED VIEW v AS SELECT * FROM sales WITH NO DATA":   "NO DATA",
-		"CREATE MATERIALIZED VIEW v REFRESH EVERY 0 SECONDS AS FROM sales": "at least one second",
+		"REFRESH MATERIALIZED VIEW daily WITH NO DATA":                     "NO DATA",
+		"DROP VIEW daily":                                                  "DROP MATERIALIZED VIEW",
+		"CREATE MATERIALIZED VIEW v REFRESH EVERY 0 SECONDS AS FROM sales": "at least 1 second",
 	} {
 		wantRefusal(t, admin, statement, text)
 	}
@@ -88,7 +89,7 @@ func TestViewIsRefreshedInTheBackground(t *testing.T) {
 
 	runScript(t, admin, "ALTER TABLE sales RENAME amount TO price; INSERT INTO sales VALUES ('2026-03-28 11:00Z', 'b', 16, NULL)")
 	c.untilSQL(admin, "SELECT failures, lag_ms > 0, error LIKE '%amount%' FROM system.jobs WHERE name = 'materialized view daily'", "1|true|true")
-	wantRefusal(t, admin, "SELECT * FROM daily", "cannot be brought up to date")
+	wantRefusal(t, admin, "SELECT * FROM daily", "amount")
 	runScript(t, admin, "ALTER TABLE sales RENAME price TO amount")
 	wantSQL(t, admin, "SELECT sum(total) FROM daily", "31")
 	c.untilSQL(admin, "SELECT failures, lag_ms FROM system.jobs WHERE name = 'materialized view daily'", "0|0")
@@ -118,6 +119,12 @@ func TestViewInTransactions(t *testing.T) {
 	}
 	orPanic(0, tx.Commit(t.Context()))
 	wantSQL(t, admin, "SELECT * FROM shops ORDER BY 1", "a|3;c|1")
+
+	runScript(t, admin, "ALTER MATERIALIZED VIEW daily REFRESH EVERY 1 HOUR; DELETE FROM sales WHERE shop = 'c'")
+	tx = orPanic(admin.Begin(t.Context()))
+	orPanic(trySQL(tx.In(t.Context()), admin, "REFRESH MATERIALIZED VIEW daily"))
+	runScript(t, admin, "REFRESH MATERIALIZED VIEW daily")
+	orPanic(0, tx.Commit(t.Context()))
 }
 
 func TestViewServesItsTimeZone(t *testing.T) {
@@ -159,5 +166,79 @@ func TestViewRights(t *testing.T) {
 	runScript(t, admin, "DROP POLICY own ON sales; CREATE POLICY own ON sales TO ana USING (shop = 'b')")
 	wantSQL(t, eve, "SELECT sum(total) FROM mine", "18")
 	runScript(t, admin, "REVOKE SELECT ON sales FROM ana")
-	wantRefusal(t, eve, "SELECT * FROM mine", "cannot be brought up to date")
+	wantRefusal(t, eve, "SELECT * FROM mine", "only its owner can see the cause")
+}
+
+func TestViewKeepsItsTags(t *testing.T) {
+	_, admin := newSales(t)
+	runScript(t, admin, "CREATE MATERIALIZED VIEW v AS SELECT * FROM sales; ALTER TABLE v ALTER email SET TAG pii; ALTER TABLE sales RENAME email TO mail")
+	wantRefusal(t, admin, "REFRESH MATERIALIZED VIEW v", "tagged column")
+}
+
+func TestViewsWithUnusualQueries(t *testing.T) {
+	_, admin := newSales(t)
+	runScript(t, admin, `CREATE TABLE t (at TIMESTAMP, k TEXT, x INT);
+		INSERT INTO t VALUES ('-infinity', '1', 30), ('2020-01-01', '2', 20), ('infinity', '3', 10), ('2020-01-01', 'x', 5);
+		CREATE MATERIALIZED VIEW v INCREMENTAL REFRESH EVERY 1 HOUR AS (SELECT date_trunc('hour', at), k, 2026 AS y, sum(x) AS total, max(x) FROM t GROUP BY 1, 2, 3) WITH NO DATA;
+		DELETE FROM t WHERE k = 'x'`)
+	for query, want := range map[string]string{
+		"SELECT 2 AS c, k, sum(x) AS s FROM t GROUP BY 1, k ORDER BY c, s LIMIT 1":     "2|3|10",
+		"SELECT sum(x) FROM t WHERE at <= 'infinity'":                                  "60",
+		"SELECT sum(x), max(x) FROM t WHERE CAST(k AS INT) > 1":                        "30|20",
+		"SELECT count(1), count(DISTINCT k), min(k), count(*) FILTER (k > '1') FROM t": "3|3|1|2",
+		"SELECT count(1), min(1) FROM t WHERE k = '2x'":                                "0|(null)",
+	} {
+		wantPlan(t, admin, "", query, "v")
+		wantSQL(t, admin, query, want)
+	}
+	wantSQL(t, admin, "SELECT k AS x, -sum(x) AS key_2 FROM t GROUP BY k ORDER BY k DESC LIMIT 1", "3|-10")
+	runScript(t, admin, "INSERT INTO t VALUES ('infinity', '3', 1); REFRESH MATERIALIZED VIEW v")
+	wantSQL(t, admin, "SELECT y, total FROM v WHERE k = '3'", "2026|11")
+}
+
+func TestViewsSkipIrregularHours(t *testing.T) {
+	_, admin := newSales(t)
+	const byHour = "SELECT hour(at), count(*) FROM sales GROUP BY 1"
+	for view, zone := range map[string]string{"lord_howe": "Australia/Lord_Howe", "kolkata": "Asia/Kolkata"} {
+		create := "CREATE MATERIALIZED VIEW " + view + " AS SELECT date_trunc('hour', at), count(*) FROM sales GROUP BY 1"
+		orPanic(admin.Execute(t.Context(), wire.Statement{SQL: create, TimeZone: zone}))
+	}
+	wantPlan(t, admin, "Australia/Lord_Howe", byHour, "")
+	wantPlan(t, admin, "Asia/Kolkata", byHour, "kolkata")
+	runScript(t, admin, "INSERT INTO sales (at) VALUES ('1905-12-31 18:40Z')")
+	wantPlan(t, admin, "Asia/Kolkata", byHour, "")
+}
+
+func TestViewsOnALaggingView(t *testing.T) {
+	c, admin := newSales(t)
+	runScript(t, admin, `ALTER MATERIALIZED VIEW daily REFRESH EVERY 1 HOUR; INSERT INTO sales VALUES (NULL, 'b', 8, NULL);
+		CREATE MATERIALIZED VIEW totals INCREMENTAL AS SELECT shop, sum(total) AS total, count(DISTINCT day) FROM daily GROUP BY 1;
+		INSERT INTO sales VALUES (NULL, 'b', 16, NULL); REFRESH MATERIALIZED VIEW totals`)
+	const total = "SELECT total FROM totals WHERE shop = 'b'"
+	wantSQL(t, admin, total, "26")
+	runScript(t, admin, "DELETE FROM sales WHERE at IS NULL; REFRESH MATERIALIZED VIEW daily") // its stored rows do not change
+	c.untilSQL(admin, total, "2")
+}
+
+// A restore assigns new table ids, so the new source gets the id of the replaced source.
+func TestViewAfterARestore(t *testing.T) {
+	t.Parallel()
+	vault := t.TempDir()
+	source := newTestNode(t, 1)
+	for _, statement := range []string{
+		"CREATE TABLE a (x INT)", "INSERT INTO a VALUES (1)", "CREATE MATERIALIZED VIEW v REFRESH EVERY 1 HOUR AS SELECT sum(x) FROM a",
+		"CREATE OR REPLACE TABLE a (x INT)", "INSERT INTO a VALUES (500)", "CREATE TASK t SCHEDULE '@daily' AS DELETE FROM a",
+	} {
+		source.query(statement)
+	}
+	source.backUpTo(vault)
+
+	c := &testCluster{t: t, vaults: []string{vault}}
+	c.form(1)
+	admin := c.dial(0)
+	orPanic(client.Call(t.Context(), admin, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}))
+	wantSQL(t, admin, "SELECT * FROM v", "500")
+	runScript(t, admin, "REFRESH MATERIALIZED VIEW v")
+	wantSQL(t, admin, "SELECT sum(x) FROM a", "500")
+	wantSQL(t, admin, "SELECT state FROM system.tasks", "suspended")
 }

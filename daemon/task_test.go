@@ -31,7 +31,7 @@ func TestTasks(t *testing.T) {
 	wantSQL(t, admin, "SELECT failures, error LIKE '%missing%' FROM system.jobs WHERE name = 'task broken'", "1|true")
 
 	for statement, text := range map[string]string{
-		"CREATE TASK a AFTER b AS DELETE FROM log":                                    "after itself",
+		"CREATE TASK a AFTER b AS DELETE FROM log":                                    "dependency cycle",
 		"CREATE TASK b AFTER a AS DELETE FROM log":                                    "already exists",
 		"CREATE TASK x AFTER y AS DELETE FROM log":                                    "does not exist",
 		"CREATE TASK x SCHEDULE '* * *' AS DELETE FROM log":                           "not a cron expression",
@@ -41,10 +41,14 @@ func TestTasks(t *testing.T) {
 		"CREATE TASK x SCHEDULE '@daily' AS SELECT 1":                                 "returns no rows",
 		"CREATE TASK x SCHEDULE '@daily' AS DELETE FROM log WHERE step = ?":           "parameter",
 		"CREATE TASK x SCHEDULE '@daily' AS CREATE TASK y AFTER a AS DELETE FROM log": "in a task",
-		"DROP TASK a": "runs after it",
+		"CREATE TASK x AFTER a AS EXECUTE TASK a":                                     "in a task",
+		"DROP TASK a": "depends on it",
 	} {
 		wantRefusal(t, admin, statement, text)
 	}
+
+	runScript(t, admin, "CREATE SCHEMA etl; CREATE TASK etl.load AFTER never AS DELETE FROM log")
+	wantRefusal(t, admin, "DROP SCHEMA etl CASCADE", "contains a task")
 
 	ana := c.dialAs(0, "ana", "ana")
 	runScript(t, ana, "CREATE TASK wipe SCHEDULE '@yearly' AS DELETE FROM log; ALTER TASK wipe SUSPEND; EXECUTE TASK wipe")

@@ -45,3 +45,12 @@ func CheckZones(t arrow.DataType) error {
 	}
 	return nil
 }
+
+// OffsetEnd returns a time after t until which the offset of t's time zone does not change, or zero if it never changes.
+func OffsetEnd(t time.Time) time.Time {
+	_, end := t.ZoneBounds()
+	if !end.IsZero() && !end.After(t) { // on the last day of a leap year, ZoneBounds returns the start of that day
+		return end.Add(24 * time.Hour)
+	}
+	return end
+}

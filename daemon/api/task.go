@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -36,7 +37,8 @@ func (s *statements) asOwnerOf(ctx context.Context, t *catalog.Task) context.Con
 // executeTask runs a task's statement like a client's, so it is in system.queries and the query log, and can be killed.
 func (s *statements) executeTask(ctx context.Context, t *catalog.Task, sent wire.Sent) (rows int64, err error) {
 	parsed, err := sql.ParseStatement(wire.Statement{SQL: t.Statement, TimeZone: t.TimeZone, ExactDecimals: t.ExactDecimals, ID: sent.Producer})
-	if err != nil {
+	owner, role := rights.OwnerOf(t.Rules())
+	if err := cmp.Or(err, s.engine.Catalog.View().Trust().CheckOwner(s.engine.Catalog.Now(), owner, role)); err != nil {
 		return 0, err
 	}
 	ctx, cancel := context.WithCancelCause(withHeader(s.asOwnerOf(ctx, t), wire.WaitedHeader, sent.Waited.String()))

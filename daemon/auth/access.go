@@ -121,6 +121,7 @@ type Principal struct {
 	As   Role   // the role of the token or certificate, if that is a user or a gateway has lowered it; otherwise ""
 	For  string // with ViaView: the user who reads the view
 
+	IsJob         bool // see AsJob
 	GatewayWrites bool // with ViaGateway: see ForGatewayWrite
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"sync"
+	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
@@ -66,7 +67,22 @@ func AsWebhook(ctx context.Context, webhook string, role Role) context.Context {
 
 // AsJob returns a context for a run of a job, such as a "copy job" or a "task", which has the privileges of its owner's credential.
 func AsJob(ctx context.Context, kind, name string, role Role) context.Context {
-	return context.WithValue(ctx, principalKey{}, Principal{Name: name, Role: role, Via: kind, ID: "of " + string(role) + " " + name})
+	return context.WithValue(ctx, principalKey{}, Principal{Name: name, Role: role, Via: kind, IsJob: true, ID: "of " + string(role) + " " + name})
+}
+
+// CheckOwner rejects the owner of a job if it is a credential with the role writer, and no valid token or certificate has its name.
+func (s State) CheckOwner(now time.Time, name string, role Role) error {
+	isValid := role != Writer
+	for _, t := range s.Tokens {
+		isValid = isValid || t.Name == name && t.Role == role && !expired(t.Expires, now)
+	}
+	for _, c := range s.Certificates {
+		isValid = isValid || c.Name == name && c.Role == role && !c.Revoked && !expired(c.Expires, now)
+	}
+	if isValid {
+		return nil
+	}
+	return fault.Errorf(fault.Unauthenticated, "the owner's credential %s was revoked or has expired", name).WithHint("tarn token create %s --role writer", name)
 }
 
 // IsDelegated reports whether tarn-sqld makes a call on behalf of a statement. In a cluster, the header alone proves nothing, because any

@@ -158,7 +158,7 @@ func (g *Guard) ranked(p Principal) (Principal, error) {
 		return p, nil
 	}
 	rank, mayLogin := g.Rank(user)
-	if !mayLogin {
+	if !mayLogin && !p.IsJob {
 		return g.known(p, fault.Errorf(fault.Unauthenticated, "user %s is not permitted to log in", user).WithHint("an administrator can run: ALTER USER %s LOGIN", user))
 	}
 	if p.Via == ViaGateway && rank != "" {
@@ -330,6 +330,8 @@ func (s State) recheck(now time.Time, p Principal) error {
 		return nil // Splitter.Recheck closes the connections of removed nodes
 	case p.Via == ViaView:
 		return nil // the call of the view's reader is checked
+	case p.IsJob:
+		return s.CheckOwner(now, p.Name, p.Issued())
 	case p.Via == ViaToken || p.Via == ViaGateway:
 		if !s.HasToken(now, p.ID) {
 			return fault.Errorf(fault.Unauthenticated, "access token %s was revoked or has expired", p.ID)

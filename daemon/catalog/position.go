@@ -209,8 +209,8 @@ func (t *table) restorePositions(all []wire.Position, index uint64) error {
 // setPositions validates positions from a backup or a Raft snapshot, and gives them to t, a copy of a table.
 func (t *table) setPositions(all []position) (err error) {
 	t.positions = newPositions()
-	for i, p := range all {
-		if i >= t.maxPositions() || i > 0 && p.Name <= all[i-1].Name || !encodable(p.Moved) {
+	for i, p := range all { // a former topic, or a table with a change feed, may have more than maxPositions
+		if i > 0 && p.Name <= all[i-1].Name || !encodable(p.Moved) {
 			return fault.Errorf(fault.InvalidArgument, "position %.100q of table %q is invalid or out of order", p.Name, t.name)
 		}
 		err = cmp.Or(err, (&MovePosition{Name: p.Name, To: p.Value}).check())

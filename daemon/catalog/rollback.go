@@ -91,6 +91,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	return s.commitTo(&t, entry), nil
 }
 
+// OperationRollback is the Commit.Operation of a rollback.
 const OperationRollback = "rollback"
 
 // rollbackDetail is the format of a rollback's text in the table history (Commit.Detail). wire.Commit.RolledBackTo parses it.

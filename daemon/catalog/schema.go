@@ -91,6 +91,9 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 			WithHint("DROP SCHEMA %s CASCADE drops its tables and views, too", expr.Col(c.Name))
 	}
 
+	if err := s.checkHasNoTask(c.Name); err != nil {
+		return Result{}, err
+	}
 	for _, name := range slices.DeleteFunc(inside, wire.IsCompanion) {
 		var drop Change = &DropTable{Name: name}
 		if s.Namespace.kindOf(name) == "view" {

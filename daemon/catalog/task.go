@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -121,7 +122,7 @@ func (c *CreateTask) checkAfter(s *State) error {
 	names := slices.Clone(c.After)
 	for i := 0; i < len(names); i++ {
 		if names[i] == c.Name {
-			return fault.Errorf(fault.InvalidArgument, "task %q would run after itself", c.Name)
+			return fault.Errorf(fault.InvalidArgument, "task %q would create a dependency cycle", c.Name)
 		}
 		t, err := s.ownTask(names[i])
 		if err != nil && i < len(c.After) {
@@ -175,7 +176,7 @@ func (s *State) dropTask(t Task) error {
 		return errRunning(t.Name)
 	}
 	if i := slices.IndexFunc(s.Tasks, func(other *Task) bool { return slices.Contains(other.After, t.Name) }); i >= 0 {
-		return fault.Errorf(fault.InvalidArgument, "task %q cannot be dropped, because task %q runs after it", t.Name, s.Tasks[i].Name).
+		return fault.Errorf(fault.InvalidArgument, "task %q cannot be dropped, because task %q depends on it", t.Name, s.Tasks[i].Name).
 			WithState(fault.DependentObjects).WithHint("DROP TASK %s", s.Tasks[i].Name)
 	}
 	s.Tasks = omit(s.Tasks, func(other *Task) bool { return other.Name == t.Name })
@@ -257,6 +258,14 @@ func (s *State) restoreTasks(all Tasks, isSecondSite bool) {
 		t.IsRequested = t.IsRequested && isSecondSite
 		s.Tasks.set(t)
 	}
+}
+
+// checkHasNoTask rejects the removal of a schema that contains a task.
+func (s *State) checkHasNoTask(schema string) error {
+	if slices.ContainsFunc(s.Tasks, func(t *Task) bool { return rights.SchemaOf(t.Name) == schema }) {
+		return fault.Errorf(fault.InvalidArgument, "schema %q contains a task", schema).WithState(fault.DependentObjects).WithHint("DROP TASK; system.tasks lists the tasks")
+	}
+	return nil
 }
 
 // checkOwnsNoTask rejects the removal of a role that owns a task.

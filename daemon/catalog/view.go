@@ -85,7 +85,9 @@ func (c *DropView) apply(s *State) (Result, error) {
 	if err := s.checkManages(c.Name); err != nil {
 		return Result{}, err
 	}
-	switch {
+	switch t, err := s.Table(c.Name); {
+	case err == nil && t.Options.View != nil:
+		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a materialized view", c.Name).WithHint("DROP MATERIALIZED VIEW %s", c.Name)
 	case s.Namespace.kindOf(c.Name) == "table":
 		return Result{}, fault.Errorf(fault.InvalidArgument, "%q is a table, not a view", c.Name).WithHint("DROP TABLE %s", c.Name)
 	case s.Namespace.kindOf(c.Name) == "view":

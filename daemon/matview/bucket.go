@@ -1,6 +1,7 @@
 package matview
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -130,5 +131,26 @@ func (b *bucket) covering(first, last *expr.Expr) *expr.Expr {
 		return expr.New(op, cast(t, b.column.Type), cast(expr.Str(fmt.Sprint(seconds, " seconds")), arrow.FixedWidthTypes.MonthDayNanoInterval))
 	}
 	column := expr.Col(b.column.Name)
-	return allOf(expr.New(expr.Ge, column, shifted(expr.Sub, first, slack)), expr.New(expr.Lt, column, shifted(expr.Add, last, b.period.seconds+31*day*b.period.months+slack)))
+	return allOf(expr.New(expr.Ge, column, shifted(expr.Sub, first, slack)), expr.New(expr.Le, column, shifted(expr.Add, last, b.period.seconds+31*day*b.period.months+slack)))
+}
+
+// irregularUntil returns the time of the last change of a zone's offset that falls inside a bucket or inside an hour, or zero. Such
+// a bucket has rows of several local hours or days. Most zones had their last such change before 1950.
+func (b *bucket) irregularUntil(zone *time.Location) (last time.Time) {
+	if b == nil || !b.isLocal || !isZoned(b.column.Type) {
+		return last
+	}
+	step := min(cmp.Or(b.period.seconds, hour), hour)
+	const lastYear = 2100
+	for t := (time.Time{}).In(zone); t.Year() < lastYear; {
+		_, before := t.Zone()
+		t = schema.OffsetEnd(t)
+		if t.IsZero() {
+			break
+		}
+		if _, after := t.Zone(); after != before && ((t.Unix()+int64(before))%step != 0 || (t.Unix()+int64(after))%step != 0) {
+			last = t
+		}
+	}
+	return last
 }

@@ -64,8 +64,21 @@ func (w *work) chooseMode(name string, v *wire.Materialized) error {
 		return err
 	default:
 		d.describe(v)
+		return w.checkViewCount(name, d.source.Snapshot)
 	}
 	return nil
+}
+
+// maxViews limits the additive and by-group views of a table. Each view needs one of the table's positions.
+const maxViews = 100
+
+func (w *work) checkViewCount(name string, source *catalog.Snapshot) error {
+	views, _ := viewsOn(w.catalog, source.ID)
+	if len(views) < maxViews || w.catalog.HasName(name) {
+		return nil
+	}
+	return fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d incremental materialized views", source.Name, maxViews).
+		WithHint("SELECT name, source_versions FROM system.materialized_views")
 }
 
 // describe records the definition's mode and state in v.
@@ -80,7 +93,7 @@ func (d *definition) describe(v *wire.Materialized) {
 }
 
 func describeMode(name string, v *wire.Materialized) string {
-	text := fmt.Sprintf("materialized view %q has the mode %q, because %s", name, v.Mode, v.Reason)
+	text := fmt.Sprintf("materialized view %q uses the refresh mode %q, because %s", name, v.Mode, v.Reason)
 	switch {
 	case v.Every != 0:
 		return text + "; it is refreshed every " + span.Text(v.Every)
@@ -98,9 +111,12 @@ func (w *work) withResult(ctx context.Context, name string, v *wire.Materialized
 			return err
 		}
 		p := in.progress(in.soleSource(v), w.Engine.Catalog.Now())
-		readsAhead := slices.ContainsFunc(in.tables, func(t *catalog.Snapshot) bool { return t.Options.View.IsAdditive() && !in.isExact })
-		if readsAhead || hasUncommitted(ctx, in) {
+		switch readsAhead := in.lagsBehind(endOfTime); {
+		case hasUncommitted(ctx, in) || readsAhead && v.Mode == wire.Additive:
 			p = progress{Time: p.Time}
+		case readsAhead:
+			p = in.progress(nil, p.Time)
+			p.IsAhead = true
 		}
 
 		request := wire.Forwarded{Statement: wire.Statement{SQL: v.Query, TimeZone: v.TimeZone, ExactDecimals: v.ExactDecimals}}

@@ -25,7 +25,7 @@ type definition struct {
 	inputs  *inputs
 	source  relation
 	plan    *scan.Plan     // over no rows
-	query   expr.Query     // resolved, without ORDER BY
+	query   expr.Query     // resolved, without aliases and ORDER BY
 	columns *schema.Schema // of the result
 	state   *state         // nil: the view has no groups, or is not additive
 
@@ -51,7 +51,7 @@ func (w *work) analyze(v *wire.Materialized, in *inputs) (*definition, error) {
 	q := parsed.Query
 	isSingle := q != nil && len(in.tables) == 1 && in.match(q.Table) == in.tables[0].Name
 	if !isSingle {
-		q, err = w.planJoins(v, in)
+		q, err = w.planJoins(v, in, parsed.Refusal)
 	}
 	if err == nil {
 		err = d.bind(w, q, v.Columns)
@@ -62,8 +62,8 @@ func (w *work) analyze(v *wire.Materialized, in *inputs) (*definition, error) {
 	return d, d.chooseMode(isSingle)
 }
 
-// planJoins turns a query with joins, subqueries or views into a query over its largest table.
-func (w *work) planJoins(v *wire.Materialized, in *inputs) (*expr.Query, error) {
+// planJoins turns a query with joins, subqueries or views into a query over its largest table. refusal, if not nil, is the error of the plain parser.
+func (w *work) planJoins(v *wire.Materialized, in *inputs, refusal error) (*expr.Query, error) {
 	sides := map[string]bool{}
 	planner := &pushdown.Planner{TimeZone: v.TimeZone, ExactDecimals: v.ExactDecimals, Now: time.Now(), Alone: true}
 	planner.Scan = func(ctx context.Context, q *expr.Query) (*arrow.Schema, iter.Seq2[arrow.RecordBatch, error], error) {
@@ -90,7 +90,11 @@ func (w *work) planJoins(v *wire.Materialized, in *inputs) (*expr.Query, error) 
 	case err != nil && (w.ctx.Err() != nil || fault.IsCode(err, fault.Unavailable)):
 		return nil, err
 	case err != nil || len(queries) != 1:
-		return nil, notIncremental("the query needs tarn-sqld, as for a window, a union, a join of large tables or a function that the node's engine lacks")
+		reason := "the query needs tarn-sqld, as for windows, unions and joins of large tables"
+		if refusal != nil && len(in.tables) == 1 {
+			reason = "the query needs tarn-sqld: " + fault.FromError(refusal).Message
+		}
+		return nil, notIncremental(reason)
 	case sides[queries[0].Table]:
 		return nil, notIncremental(fmt.Sprintf("the query reads table %q more than once", queries[0].Table))
 	}
@@ -131,6 +135,9 @@ func (d *definition) bind(w *work, q *expr.Query, names []string) error {
 	}
 	d.query = *d.plan.Resolved()
 	d.query.OrderBy = nil
+	for i := range d.query.Select {
+		d.query.Select[i].Name = "" // it could hide a column
+	}
 	fields, err := statement.FieldsOf(d.plan.Schema())
 	if err == nil {
 		d.columns, err = named(fields, names)
@@ -166,9 +173,9 @@ func (d *definition) chooseMode(isSingle bool) error {
 		d.reason = "each row depends on one row of " + d.source.Name
 	case why == "":
 		d.mode = wire.Additive
-		d.reason = "its aggregates follow from the changed rows of " + d.source.Name
+		d.reason = "its aggregates can be updated from the changed rows of " + d.source.Name
 	case len(d.keyColumns()) == 0:
-		return notIncremental(why + ", and it selects no GROUP BY key that identifies the changed groups")
+		return notIncremental(why + ", and the select list contains no GROUP BY key")
 	default:
 		d.mode = wire.ByGroup
 		d.reason = why

@@ -33,6 +33,7 @@ type progress struct {
 	Digest   uint64    `json:"digest,omitempty"`   // see inputs.digest; 0: unknown
 	Versions string    `json:"versions,omitempty"` // see wire.MaterializedViewInfo.Sources
 	Time     time.Time `json:"time"`
+	IsAhead  bool      `json:"is_ahead,omitempty"` // the rows of a by-group view include changes that an additive input had not stored
 
 	// The changes of this table after this version lead to the view's next rows. 0: the next refresh is complete.
 	Source  catalog.TableID `json:"source,omitempty"`
@@ -77,7 +78,7 @@ const maxNesting = 32
 func (in *inputs) add(query string, within []string) error {
 	statement := syntax.First(query)
 	if !sql.IsDeterministic(statement) {
-		in.volatile = "the query depends on the time, the user or chance"
+		in.volatile = "the query is not deterministic, as with now(), random() or current_user"
 	}
 	for _, ref := range statement.Tables() {
 		name := in.match(wire.JoinName(ref.Schema, ref.Name))
@@ -87,7 +88,7 @@ func (in *inputs) add(query string, within []string) error {
 		case wire.IsTemporary(name):
 			return fault.Errorf(fault.InvalidArgument, "a materialized view cannot read the temporary table %q", ref.Name).WithState(fault.InvalidDefinition)
 		case ref.Database != "" || wire.IsSystemSchema(ref.Schema) || wire.IsURL(ref.Name) || strings.HasPrefix(name, "pg_") && !in.catalog.HasName(name):
-			in.volatile = "the query reads " + ref.Name + ", which has no versions"
+			in.volatile = "the query reads " + ref.Name + ", which is not versioned"
 		default:
 			if err := in.addNamed(name, append(slices.Clip(within), name)); err != nil {
 				return err
@@ -111,6 +112,10 @@ func (in *inputs) addNamed(name string, within []string) error {
 		if v.AsOwner {
 			in.volatile = fmt.Sprintf("view %q runs as its owner", name)
 			return nil
+		}
+		if owner, role := rights.OwnerOf(v.Rules); role != auth.Admin && v.Rules.Owner != access.Caller(in.reader, in.catalog).Owner {
+			return rights.Denied("a materialized view cannot read view %q, because its owner %s could replace it with any query", name, owner).
+				WithHint("give both views the same owner, or create view %s WITH (security_invoker = false)", name)
 		}
 		return in.add(v.Query, within)
 	}
@@ -154,21 +159,39 @@ func (in *inputs) table(id catalog.TableID) *catalog.Snapshot {
 	return nil
 }
 
-// digest identifies the rows and columns of the inputs. Merges do not change it. older, if not nil, replaces the newest version of its table.
+// digest identifies the rows and columns of the inputs. Merges do not change it, but a restore does. older, if not nil, replaces the newest version of its table.
 func (in *inputs) digest(older *catalog.Snapshot) uint64 {
 	h := xxh3.New()
 	for _, t := range in.tables {
 		if older != nil && older.ID == t.ID {
 			t = older
 		}
-		fmt.Fprintln(h, t.ID, t.Commit.TotalRows, t.Commit.TotalDeleted, t.Schema.ID)
+		fmt.Fprintln(h, t.ID, t.Created.UnixNano(), t.Commit.TotalRows, t.Commit.TotalDeleted, t.Schema.ID)
 	}
 	fmt.Fprintf(h, "%q", in.definitions)
 	return cmp.Or(h.Sum64(), 1)
 }
 
 // areAsIn reports whether a refresh would compute the same rows as the refresh that p records.
-func (in *inputs) areAsIn(p progress) bool { return in.volatile == "" && in.digest(nil) == p.Digest }
+func (in *inputs) areAsIn(p progress) bool {
+	isNewer := func(t *catalog.Snapshot) bool { return progressOf(in.catalog, t).Time.After(p.Time) }
+	return in.volatile == "" && in.digest(nil) == p.Digest && !(p.IsAhead && slices.ContainsFunc(in.tables, isNewer))
+}
+
+// lagsBehind reports whether an additive input has pending changes, and was last refreshed before a time.
+func (in *inputs) lagsBehind(at time.Time) bool {
+	return !in.isExact && slices.ContainsFunc(in.tables, func(t *catalog.Snapshot) bool {
+		if !t.Options.View.IsAdditive() {
+			return false
+		}
+		own, err := inputsOf(in.catalog, t)
+		p := progressOf(in.catalog, t)
+		return err == nil && (!own.areAsIn(p) && !p.Time.After(at) || own.lagsBehind(at))
+	})
+}
+
+// endOfTime is later than each refresh.
+var endOfTime = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // progress returns the record of a refresh from these inputs. source, which may be nil, is the table whose changes the next refresh can use.
 func (in *inputs) progress(source *catalog.Snapshot, now time.Time) progress {

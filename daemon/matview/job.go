@@ -67,7 +67,7 @@ func pauseAfter(took time.Duration) time.Duration {
 func (s *Service) runDue(ctx context.Context, view *catalog.Snapshot) error {
 	began := time.Now()
 	name, role := rights.OwnerOf(view.Rules)
-	err := s.Refresh(s.AsJob(ctx, viaRefresh, name, role), view.Name)
+	err := s.refresh(refresh{outer: s.AsJob(ctx, viaRefresh, name, role), atomically: s.Transaction}, view.Name)
 	pause := pauseAfter(time.Since(began))
 	defer func() {
 		s.nextRefresh.Store(view.ID, time.Now().Add(pause))
@@ -104,6 +104,9 @@ func List(ctx context.Context, state *catalog.State, now time.Time) (all []wire.
 		info := wire.MaterializedViewInfo{Name: view.Name, Definition: view.Options.View, Owner: owner, Refreshed: p.Time, Lag: lagOf(state, view, p, now)}
 		a := access.Of(ctx, state, view)
 		info.Error = state.TableStore.Position(view.ID, failurePosition).Value
+		if _, err := inputsOf(state, view); err != nil { // also without an automatic refresh
+			info.Error = fault.FromError(err).Message
+		}
 		if info.Error != "" && !a.Manages() {
 			info.Error = "the last refresh has failed"
 		}

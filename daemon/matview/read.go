@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -43,9 +44,13 @@ func (s *Service) Pending(ctx context.Context, state *catalog.State, view *catal
 	case ctx.Err() != nil || code.Code == fault.Unavailable || code.Code == fault.LimitExceeded || code.Code == fault.VersionNotFound:
 		return o, err
 	}
-	// The cause may quote values that only the owner may see. The code keeps tarn-sqld from trying again.
-	return o, fault.Errorf(fault.SchemaMismatch, "materialized view %q cannot be brought up to date", view.Name).
-		WithHint("its owner sees the cause with REFRESH MATERIALIZED VIEW %[1]s; the stored rows: SELECT * FROM %[1]s AS OF VERSION %[2]d", view.Name, view.Version)
+	cause := "only its owner can see the cause" // it may quote values
+	if access.Caller(ctx, state).Owns(view.Rules) {
+		cause = fault.FromError(err).Message
+	}
+	// The code keeps tarn-sqld from trying again.
+	return o, fault.Errorf(fault.SchemaMismatch, "materialized view %q cannot be refreshed: %s", view.Name, cause).
+		WithHint("to read the stored rows, run SELECT * FROM %s AS OF VERSION %d", view.Name, view.Version)
 }
 
 func (w *work) pending(view *catalog.Snapshot, version catalog.Version) (o scan.Overlay, _ error) {
@@ -89,7 +94,7 @@ func (w *work) pending(view *catalog.Snapshot, version catalog.Version) (o scan.
 // awaitReplacement returns the error for a view whose query now has other columns.
 func (w *work) awaitReplacement(view *catalog.Snapshot) error {
 	return fault.Errorf(fault.VersionNotFound, "materialized view %q is being rebuilt, because the columns of its source have changed", view.Name).
-		WithHint("try again, or run REFRESH MATERIALIZED VIEW %s", view.Name)
+		WithHint("wait for the rebuild, or run REFRESH MATERIALIZED VIEW %s", view.Name)
 }
 
 func (w *work) overlayOf(c change) (o scan.Overlay, err error) {

@@ -1,6 +1,7 @@
 package matview
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -20,27 +22,46 @@ import (
 )
 
 // Refresh brings a view's stored rows up to date, in one commit. The caller must be allowed to alter the view. Its query runs as its owner.
+//
+// A read of an additive view does not depend on its stored rows. So its refresh leaves the caller's transaction, which would otherwise conflict
+// with the automatic refresh.
 func (s *Service) Refresh(ctx context.Context, name string) error {
+	r := refresh{outer: ctx, atomically: s.Transaction, isRequested: true}
+	if replica.TransactionOf(ctx) != nil {
+		seen, err := s.Engine.Catalog.ViewIn(ctx).Table(name)
+		committed, missing := s.Engine.Catalog.View().Table(name)
+		if err == nil && missing == nil && seen.ID == committed.ID && seen.Options.View.IsAdditive() {
+			r.outer = replica.WithoutTransaction(ctx)
+			r.atomically = s.separately
+		}
+	}
+	return s.refresh(r, name)
+}
+
+func (s *Service) refresh(r refresh, name string) error {
 	if err := s.CheckSpace(); err != nil {
 		return err
 	}
-	isReplaced, err := s.refreshOnce(ctx, s.Transaction, name, false)
-	if err != nil && ctx.Err() == nil && errors.Is(err, errIncremental) {
-		isReplaced, err = s.refreshOnce(ctx, s.Transaction, name, true)
+	isReplaced, err := s.refreshOnce(r, name)
+	if err != nil && r.outer.Err() == nil && errors.Is(err, errIncremental) {
+		r.isComplete = true
+		isReplaced, err = s.refreshOnce(r, name)
 	}
 	if err == nil && isReplaced {
-		s.fillState(ctx, name)
+		s.fillState(r.outer, name)
 	}
 	return err
 }
 
+// separately is a transactor whose commit does not count as the commit of the caller's statement.
+func (s *Service) separately(ctx context.Context, run func(context.Context) error) error {
+	return s.Atomically(ctx, func(ctx context.Context, _ *catalog.State) error { return run(ctx) })
+}
+
 // fillState computes the state of a new view, which exists only after the view's commit. After a failure or in a transaction, the job does that.
 func (s *Service) fillState(ctx context.Context, name string) {
-	separately := func(ctx context.Context, run func(context.Context) error) error {
-		return s.Atomically(ctx, func(ctx context.Context, _ *catalog.State) error { return run(ctx) })
-	}
 	if replica.TransactionOf(ctx) == nil && s.Engine.Catalog.View().HasName(name+wire.StateSuffix) {
-		_, _ = s.refreshOnce(ctx, separately, name, false)
+		_, _ = s.refreshOnce(refresh{outer: ctx, atomically: s.separately}, name)
 	}
 }
 
@@ -49,25 +70,29 @@ var errIncremental = errors.New("incremental refresh")
 
 // refresh is one attempt to refresh a view, within a transaction.
 type refresh struct {
-	*work
-	outer context.Context // of the statement
-	view  *catalog.Snapshot
+	outer       context.Context // of the statement
+	atomically  transactor
+	isRequested bool // by a statement
+	isComplete  bool // it must not use the changed rows
 
+	*work
+	view       *catalog.Snapshot
 	isReplaced bool
 }
 
-func (s *Service) refreshOnce(outer context.Context, atomically transactor, name string, isComplete bool) (isReplaced bool, _ error) {
-	err := atomically(outer, func(ctx context.Context) error {
+func (s *Service) refreshOnce(request refresh, name string) (isReplaced bool, _ error) {
+	err := request.atomically(request.outer, func(ctx context.Context) error {
 		ctx, evict := context.WithCancelCause(ctx)
 		defer evict(nil)
-		r := &refresh{work: s.begin(ctx, s.Engine.Catalog.ViewIn(ctx), evict), outer: outer}
+		r := request
+		r.work = s.begin(ctx, s.Engine.Catalog.ViewIn(ctx), evict)
 		var err error
 		r.view, err = access.Resolve(ctx, r.catalog, name, expr.At{}, access.Alter)
 		if err == nil && r.view.Options.View == nil {
 			err = catalog.NotMaterializedError(name)
 		}
 		if err == nil {
-			err = r.run(isComplete)
+			err = r.run()
 		}
 		isReplaced = r.isReplaced
 		return err
@@ -75,17 +100,19 @@ func (s *Service) refreshOnce(outer context.Context, atomically transactor, name
 	return isReplaced, err
 }
 
-func (r *refresh) run(isComplete bool) error {
+func (r *refresh) run() error {
 	v := r.view.Options.View
 	in, err := inputsOf(r.catalog, r.view)
 	if err != nil {
 		return err
 	}
 	p := progressOf(r.catalog, r.view)
-	if in.areAsIn(p) && (v.State == nil || p.Source != 0) {
+	switch {
+	case v.Mode == wire.ByGroup && r.isRequested && in.lagsBehind(endOfTime):
+		return r.runQuery()
+	case in.areAsIn(p) && (v.State == nil || p.Source != 0):
 		return r.skip(in, p)
-	}
-	if v.Mode == wire.Full || hasUncommitted(r.outer, in) {
+	case v.Mode == wire.Full || hasUncommitted(r.outer, in) || p.IsAhead && in.lagsBehind(p.Time): // stored rows would be older than the view
 		return r.runQuery()
 	}
 
@@ -104,7 +131,7 @@ func (r *refresh) run(isComplete bool) error {
 	}
 
 	changes, err := r.deltaSince(d, p, d.source.Snapshot)
-	if isComplete || err != nil {
+	if r.isComplete || err != nil {
 		err = r.rebuild(d)
 	} else if err := r.applyDelta(d, changes); fault.IsCode(err, fault.Conflict) {
 		return err
@@ -121,7 +148,7 @@ func (r *refresh) run(isComplete bool) error {
 func (r *refresh) skip(in *inputs, p progress) error {
 	source := in.table(p.Source)
 	hasFailed := r.catalog.TableStore.Position(r.view.ID, failurePosition).Value != ""
-	if hasUncommitted(r.outer, in) || !hasFailed && (source == nil || source.Version == p.Version) {
+	if hasUncommitted(r.outer, in) || p.IsAhead || !hasFailed && (source == nil || source.Version == p.Version) {
 		return nil
 	}
 	return r.record(r.view, in.progress(source, r.Engine.Catalog.Now()))
@@ -236,8 +263,7 @@ func (r *refresh) runQuery() error {
 	v := r.view.Options.View
 	return r.withResult(r.AsOwner(r.outer, r.view.Rules), r.view.Name, v, func(columns *schema.Schema, rows batches, p progress) error {
 		if !sameColumns(columns.Fields, r.view.Schema.Fields) {
-			r.isReplaced = true
-			return r.create(r.successor(*v), columns, rows, p)
+			return r.replaceWith(*v, columns, rows, p)
 		}
 		if err := r.write(r.view.Name, change{added: rows}, true); err != nil {
 			return err
@@ -250,17 +276,27 @@ func (r *refresh) runQuery() error {
 func (r *refresh) replaceView(d *definition) error {
 	v := *r.view.Options.View
 	d.describe(&v)
-	r.isReplaced = true
-	return r.create(r.successor(v), d.columns, r.scan(d.source, d.query, d.columns), d.inputs.progress(nil, r.Engine.Catalog.Now()))
+	return r.replaceWith(v, d.columns, r.scan(d.source, d.query, d.columns), d.inputs.progress(nil, r.Engine.Catalog.Now()))
 }
 
-// successor returns the request that replaces the view, with the same partition key, sort key and options.
-func (r *refresh) successor(v wire.Materialized) wire.CreateTable {
+// replaceWith replaces the view, and keeps its owner, column tags, partition key, sort key and options.
+func (r *refresh) replaceWith(v wire.Materialized, columns *schema.Schema, rows batches, p progress) error {
 	t := r.view
+	if !access.Caller(r.ctx, r.catalog).Owns(t.Rules) {
+		return rights.Denied("only the owner can rebuild materialized view %q, whose columns have changed", t.Name)
+	}
+	for _, tag := range cmp.Or(t.Rules, &wire.Rules{}).Tags {
+		if i := t.Schema.ByID(tag.Field); i >= 0 && columns.Index(t.Schema.Fields[i].Name) < 0 {
+			return fault.Errorf(fault.SchemaMismatch, "the query of materialized view %q no longer has the tagged column %q", t.Name, t.Schema.Fields[i].Name).
+				WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and tag its columns again")
+		}
+	}
+
+	r.isReplaced = true
 	c := wire.CreateTable{Name: t.Name, Replace: true, SortBy: wire.SortKeys(t.Schema, t.SortBy), Options: t.Options}
-	for _, p := range t.PartitionBy {
-		c.PartitionBy = append(c.PartitionBy, p.Text(t.Schema))
+	for _, key := range t.PartitionBy {
+		c.PartitionBy = append(c.PartitionBy, key.Text(t.Schema))
 	}
 	c.Options.View = &v
-	return c
+	return r.create(c, columns, rows, p)
 }

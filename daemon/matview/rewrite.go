@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -93,20 +94,15 @@ func (c candidate) plan(plain *scan.Plan, q expr.Query) (*scan.Plan, error) {
 	r := newRollup(d)
 	out := r.query(q)
 	f := r.filter(q, d.query.Where)
-	if r.failed {
+	hidesColumn := func(item expr.Item) bool { return d.state.columns.Index(strings.ToLower(item.Name)) >= 0 }
+	if r.failed || slices.ContainsFunc(q.Select, hidesColumn) {
 		return nil, errNeedsAllRows
 	}
 
-	changes, err := c.deltaSince(d, progressOf(c.catalog, c.view), plain.Snapshot())
-	if err != nil {
-		return nil, err
-	}
-	added, removed, err := c.partials(d, changes)
-	if err != nil || removed != nil && !d.state.isInvertible {
+	all, err := c.currentState(d, plain.Snapshot())
+	if err != nil || c.hasIrregularBuckets(r, all) {
 		return nil, errNeedsAllRows
 	}
-
-	all := relation{Snapshot: c.table, overlay: scan.Overlay{Added: slices.Concat(added, removed)}}
 	out.Where = allOf(f.onKeys, f.whole)
 	if f.cut != nil {
 		all, err = c.withCutBuckets(all, d.state, plain.Snapshot(), q, f.cut)
@@ -116,6 +112,39 @@ func (c candidate) plan(plain *scan.Plan, q expr.Query) (*scan.Plan, error) {
 		return nil, err
 	}
 	return c.work.plan(all, out)
+}
+
+// currentState returns the state at a version of the source. It has no rows for deleted groups, on which an expression could fail.
+func (c candidate) currentState(d *definition, source *catalog.Snapshot) (all relation, err error) {
+	all.Snapshot = c.table
+	changes, err := c.deltaSince(d, progressOf(c.catalog, c.view), source)
+	switch {
+	case err != nil:
+	case changes.removed == nil:
+		all.overlay.Added, _, err = c.partials(d, changes)
+	default:
+		_, all.overlay.Added, all.overlay.Deleted, err = c.changedGroups(d, c.table, changes, relation{Snapshot: source})
+	}
+	return all, err
+}
+
+// hasIrregularBuckets reports whether the state may have a bucket that cannot be rolled up; see bucket.irregularUntil.
+func (c candidate) hasIrregularBuckets(r *rollup, all relation) bool {
+	zone := binderFor(&r.session).Zone
+	for i, b := range r.buckets {
+		until := b.irregularUntil(zone)
+		if until.IsZero() {
+			continue
+		}
+		q := r.session
+		q.Select = selecting(r.column(i))
+		q.Where = expr.New(expr.Le, r.column(i), cast(expr.Str(until.AddDate(0, 0, 2).Format(time.DateOnly)), r.types[i]))
+		q.Limit = new(int64(1))
+		if found, err := c.collect(c.scan(all, q, &schema.Schema{Fields: r.columns.Fields[i : i+1]})); err != nil || found != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // cutColumn is not null in the state rows that were computed for one query, and have passed its filter already.
@@ -139,7 +168,7 @@ func (c candidate) withCutBuckets(all relation, s *state, source *catalog.Snapsh
 	partial.Now = q.Now
 	partial.Joins = q.Joins
 	rows, err := c.collect(c.scan(relation{Snapshot: source}, partial, marked))
-	return relation{Snapshot: &t, overlay: scan.Overlay{Added: append(all.overlay.Added, rows...)}}, err
+	return relation{Snapshot: &t, overlay: scan.Overlay{Added: append(all.overlay.Added, rows...), Deleted: all.overlay.Deleted}}, err
 }
 
 // filter is a query's WHERE in terms of a state. All fields may be nil.

@@ -1,6 +1,8 @@
 package matview
 
 import (
+	"cmp"
+
 	"github.com/tarnlake/tarn/expr"
 )
 
@@ -57,8 +59,10 @@ func (r *rollup) translate(e *expr.Expr) *expr.Expr {
 			return coarser
 		}
 	}
-	if e.Op.IsAggregate() && r.aggregate(e) != nil {
-		return r.aggregate(e)
+	if e.Op.IsAggregate() {
+		if out := cmp.Or(r.aggregate(e), r.aggregateOfKeys(e)); out != nil {
+			return out
+		}
 	}
 	r.failed = r.failed || e.Op == expr.Column || e.Op.IsAggregate()
 
@@ -77,4 +81,24 @@ func (r rollup) tryTranslate(e *expr.Expr) *expr.Expr {
 		return out
 	}
 	return nil
+}
+
+// aggregateOfKeys translates a count, a minimum or a maximum of an expression of the keys, such as count(1). Otherwise it returns nil.
+func (r *rollup) aggregateOfKeys(e *expr.Expr) *expr.Expr {
+	if e.Op != expr.Count && e.Op != expr.Min && e.Op != expr.Max || e.Args[0].Op == expr.Star {
+		return nil
+	}
+	x := r.tryTranslate(e.Args[0])
+	rows := r.column(len(r.keys))
+	null := expr.Lit(expr.Null, "")
+	switch {
+	case x == nil:
+		return nil
+	case e.Op == expr.Count && !e.Distinct:
+		total := expr.New(expr.Sum, expr.New(expr.Case, expr.New(expr.IsNull, x), null, rows))
+		return call("coalesce", cast(total, r.types[len(r.keys)]), expr.Num("0"))
+	}
+	out := *e
+	out.Args = []*expr.Expr{expr.New(expr.Case, expr.New(expr.Gt, rows, expr.Num("0")), x, null)}
+	return &out
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // state describes the partial aggregates of a grouped additive view. Its columns are the GROUP BY keys, count(*) and the other partial
-// aggregates. A group may have several rows, also with negative counts and sums for removed rows; a rollup combines them:
+// aggregates. A group may have several rows, which a rollup combines:
 //
 //	avg(x)   is computed as   count(x), sum(x)   and read as   sum(sums) / sum(counts)
 type state struct {
@@ -67,7 +67,7 @@ func newState(p *scan.Plan) (_ *state, reason string) {
 	q := p.Resolved()
 	s := &state{partials: []*expr.Expr{countAll}, session: sessionOf(q), isInvertible: true}
 	for _, key := range q.GroupBy {
-		if !isComparable(p.TypeOf(key)) {
+		if isConstant := !expr.Contains(key, func(e *expr.Expr) bool { return e.Op == expr.Column }); !isConstant && !isComparable(p.TypeOf(key)) {
 			return nil, fmt.Sprintf("the GROUP BY key %s has the type %s", key, eval.TypeText(p.TypeOf(key)))
 		}
 		s.keys = appendNew(s.keys, key)

@@ -31,7 +31,7 @@ func (n *Node) drop(ctx context.Context, d *sql.Drop) error {
 			return err
 		}
 		for _, name := range dependents {
-			_, isView := n.Ingester.Catalog.ViewIn(ctx).Namespace.View(name)
+			_, isView := access.View(access.Trusted(ctx), n.Ingester.Catalog.ViewIn(ctx), name)
 			if err := n.dropAll(ctx, &sql.Drop{Names: []string{name}, View: isView, IfExists: true}); err != nil {
 				return err
 			}

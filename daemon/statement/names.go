@@ -37,6 +37,9 @@ func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 		v.TimeZone = n.Source.TimeZone
 		v.ExactDecimals = n.Source.ExactDecimals
 		n.Notice, err = n.CreateMaterialized(ctx, *c.CreateMaterialized)
+		if c.WithNoData { // pg_dump writes it, and refreshes the view after it has loaded the tables
+			n.Notice += "; the view is populated despite WITH NO DATA"
+		}
 		return err
 	case c.CreateTask != nil:
 		c.CreateTask.ExactDecimals = n.Source.ExactDecimals

@@ -1,6 +1,8 @@
 package task
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -24,14 +26,34 @@ func parseSchedule(t wire.Task) (schedule, error) {
 	}
 	var parsed cron.Schedule
 	if !strings.Contains(t.Schedule, "=") { // the library would take a time zone from it
-		parsed, err = cron.ParseStandard(t.Schedule)
+		parsed, err = cron.ParseStandard(withSundayAsZero(t.Schedule))
 	}
 	spec, isCron := parsed.(*cron.SpecSchedule)
 	if err != nil || !isCron {
-		return schedule{}, fault.Errorf(fault.InvalidArgument, "task %q: the schedule %.80q is not a cron expression", t.Name, t.Schedule).
+		err = cmp.Or(err, errors.New("expected five fields"))
+		return schedule{}, fault.Errorf(fault.InvalidArgument, "task %q: the schedule %.80q is not a cron expression: %.200s", t.Name, t.Schedule, err).
 			WithHint("give minute, hour, day of month, month and day of week: SCHEDULE '30 2 * * MON-FRI' TIME ZONE 'Europe/Rome'")
 	}
 	return schedule{*spec, zone}, nil
+}
+
+// withSundayAsZero rewrites the day of week 7, and ranges that end on Sunday, which the library rejects.
+func withSundayAsZero(text string) string {
+	fields := strings.Fields(strings.ToUpper(text))
+	if len(fields) != 5 {
+		return text
+	}
+	days := strings.Split(fields[4], ",")
+	for i, day := range days {
+		switch first, last, _ := strings.Cut(day, "-"); {
+		case day == "7":
+			days[i] = "0"
+		case last == "7" || last == "SUN" && first != "SUN":
+			days[i] = first + "-6,0"
+		}
+	}
+	fields[4] = strings.Join(days, ",")
+	return strings.Join(fields, " ")
 }
 
 // next returns the first scheduled time after t, or zero if there is none within five years. It follows Vixie cron when the offset of the
@@ -40,8 +62,7 @@ func parseSchedule(t wire.Task) (schedule, error) {
 func (s schedule) next(t time.Time) time.Time {
 	const allHours = 1<<24 - 1
 	if s.spec.Hour&allHours == allHours {
-		s.spec.Location = s.zone
-		return s.spec.Next(t)
+		return s.nextElapsed(t)
 	}
 
 	s.spec.Location = time.UTC
@@ -51,6 +72,20 @@ func (s schedule) next(t time.Time) time.Time {
 		}
 	}
 	return time.Time{}
+}
+
+// nextElapsed searches each period with a fixed offset separately. The library would skip a day that does not begin at midnight.
+func (s schedule) nextElapsed(t time.Time) time.Time {
+	for from := t.In(s.zone); ; {
+		s.spec.Location = time.FixedZone(from.Zone())
+		next := s.spec.Next(t)
+		end := schema.OffsetEnd(from)
+		if next.IsZero() || end.IsZero() || next.Before(end) {
+			return next
+		}
+		from = end
+		t = end.Add(-time.Second)
+	}
 }
 
 // wallOf returns the time in UTC whose clock shows the local time of t.
@@ -63,7 +98,7 @@ func wallOf(t time.Time) time.Time {
 func (s schedule) firstAt(wall time.Time) time.Time {
 	for t := wall.Add(-24 * time.Hour).In(s.zone); ; {
 		at := t.Add(max(0, wall.Sub(wallOf(t))))
-		_, end := t.ZoneBounds()
+		end := schema.OffsetEnd(t)
 		if end.IsZero() || at.Before(end) {
 			return at
 		}

@@ -150,6 +150,9 @@ func kindOf(info wire.TableInfo) string {
 	if info.View != nil {
 		return "view"
 	}
+	if info.Options.View != nil {
+		return "materialized view"
+	}
 	if wire.IsOfBucket(info.Name, info.Options) {
 		return "bucket"
 	}
@@ -222,8 +225,11 @@ func settings(info wire.TableInfo) []pair {
 		rows = "hidden, because you may not read all of the table"
 		stored = ""
 	}
-	return []pair{
-		{"table", info.Name},
+	first := []pair{{"table", info.Name}}
+	if v := info.Options.View; v != nil {
+		first = []pair{{"materialized view", info.Name}, {"query", v.Query}, {"refresh mode", v.Mode}}
+	}
+	return append(first, []pair{
 		{"comment", info.Options.Comment},
 		{"version", fmt.Sprintf("%d, committed %s", info.Version, info.Committed.UTC().Format(time.RFC3339))},
 		{"rows", rows},
@@ -244,7 +250,7 @@ func settings(info wire.TableInfo) []pair {
 		{"flush interval", span.Text(info.Options.FlushInterval)},
 		{"retained", fmt.Sprintf("for %s: hourly snapshots, and the state before the last %s that removed or changed rows",
 			span.Text(info.Options.RetainFor), fault.Count(info.Options.RetainVersions, "statement"))},
-	}
+	}...)
 }
 
 func tableHistory(conn *connection, out *output) *cobra.Command {

@@ -56,9 +56,12 @@ func (s *Shell) listWhere(ctx context.Context, wanted func(wire.TableInfo) bool)
 			continue
 		}
 		in, name := schemaOf(t.Name)
-		if t.View != nil {
+		switch {
+		case t.View != nil:
 			l.add(in, name, "view", nil, nil)
-		} else {
+		case t.Options.View != nil:
+			l.add(in, name, "materialized view", t.Rows, t.Bytes)
+		default:
 			l.add(in, name, "table", t.Rows, t.Bytes)
 		}
 	}

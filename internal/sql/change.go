@@ -27,6 +27,7 @@ type Change struct {
 	DropSchema   *wire.DropSchema
 
 	CreateMaterialized *wire.CreateTable // without fields
+	WithNoData         bool              // of CreateMaterialized
 	Refresh            string            // a materialized view
 	CreateTask         *wire.CreateTask
 	AlterTask          *wire.AlterTask

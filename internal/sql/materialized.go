@@ -12,7 +12,7 @@ import (
 
 // createMaterialized parses
 //
-//	[OR REPLACE] MATERIALIZED VIEW [IF NOT EXISTS] name [(columns)] [clauses] [INCREMENTAL] [REFRESH EVERY interval] AS query [WITH DATA]
+//	[OR REPLACE] MATERIALIZED VIEW [IF NOT EXISTS] name [(columns)] [clauses] [INCREMENTAL] [REFRESH EVERY interval] AS query [WITH [NO] DATA]
 //
 // The clauses are the clauses of CREATE TABLE, and all of them may come in any order.
 func (p ddlParser) createMaterialized() *Change {
@@ -34,27 +34,39 @@ func (p ddlParser) createMaterialized() *Change {
 	}
 	p.expect("AS")
 
-	p.dropWithData()
+	c := &Change{CreateMaterialized: t, Schema: in, WithNoData: p.dropWithData()}
+	p.dropParentheses()
 	var query wire.CreateView
 	p.viewQuery(&query)
 	v.Query = query.Query
 	v.Dependencies = query.Dependencies
 	t.Options.View = v
-	return &Change{CreateMaterialized: t, Schema: in}
+	return c
 }
 
-// dropWithData removes WITH DATA from the end of the statement.
-func (p ddlParser) dropWithData() {
+// dropParentheses removes the parentheses around the rest of the statement.
+func (p ddlParser) dropParentheses() {
+	for p.sees("(") && p.outline.Closing(p.pos) == len(p.in)-1 {
+		p.pos++
+		p.in = p.in[:len(p.in)-1]
+	}
+}
+
+// dropWithData removes WITH [NO] DATA and semicolons from the end of the statement, and reports whether it had NO.
+func (p ddlParser) dropWithData() (hasNo bool) {
 	end := len(p.in)
 	for end > p.pos && p.in[end-1].is(";") {
 		end--
 	}
 	switch {
 	case p.outline.Is(end-2, "with", "data"):
-		p.in = p.in[:end-2]
+		end -= 2
 	case p.outline.Is(end-3, "with", "no", "data"):
-		p.fail(unsupported("WITH NO DATA").WithHint("a materialized view always has its rows"))
+		end -= 3
+		hasNo = true
 	}
+	p.in = p.in[:max(end, p.pos)]
+	return hasNo
 }
 
 // refreshInterval parses {EVERY {'5 minutes' | 5 MINUTES} | DEFAULT}, after REFRESH. DEFAULT gives 0.
@@ -70,7 +82,7 @@ func (p ddlParser) refreshInterval() time.Duration {
 	}
 	every, err := span.Parse(strings.ToLower(text))
 	if err != nil || every < time.Second {
-		p.fail(fault.Errorf(fault.InvalidArgument, "REFRESH EVERY %.40q: want an interval of at least one second", text).WithHint("REFRESH EVERY 5 MINUTES"))
+		p.fail(fault.Errorf(fault.InvalidArgument, "REFRESH EVERY %.40q: the interval must be at least 1 second; months are not supported", text).WithHint("REFRESH EVERY 5 MINUTES"))
 	}
 	return every
 }
@@ -79,7 +91,9 @@ func (p ddlParser) refreshInterval() time.Duration {
 func (p ddlParser) refresh() *Change {
 	p.expect("MATERIALIZED")
 	p.expect("VIEW")
-	p.dropWithData()
+	if p.dropWithData() {
+		p.fail(unsupported("REFRESH … WITH NO DATA").WithHint("to free the space, run DROP MATERIALIZED VIEW"))
+	}
 	if p.at(1).isName() {
 		p.accept("CONCURRENTLY")
 	}

@@ -21,7 +21,9 @@ func (p ddlParser) createTask() *Change {
 		slices.Sort(t.After)
 		t.After = slices.Compact(t.After)
 	} else {
-		p.expect("SCHEDULE")
+		if !p.accept("SCHEDULE") {
+			p.fail(fault.Errorf(fault.InvalidArgument, "a task needs SCHEDULE or AFTER, directly after its name").WithHint("CREATE TASK name SCHEDULE '@daily' AS statement"))
+		}
 		p.accept("=")
 		t.Schedule = p.stringLiteral()
 	}
@@ -50,9 +52,11 @@ func (p ddlParser) checkTaskStatement(text string) {
 	switch s, err := ParseStatement(wire.Statement{SQL: text}); {
 	case err != nil:
 		p.fail(err)
+	case s.Change != nil && s.Change.AlterTask != nil && s.Change.AlterTask.Do == wire.ExecuteTask:
+		p.fail(unsupported("EXECUTE TASK in a task").WithHint("chain tasks with AFTER"))
 	case s.Change == nil || s.Change.Transaction != "" || s.Change.Returning != nil:
-		p.fail(fault.Errorf(fault.InvalidArgument, "a task runs one statement that changes the lake and returns no rows, not this %s", s.Verb).
-			WithHint("keep the result of a query: INSERT INTO t SELECT …; for several statements, chain tasks with AFTER"))
+		p.fail(fault.Errorf(fault.InvalidArgument, "a task cannot run this %s: it needs a DML or DDL statement that returns no rows", s.Verb).
+			WithHint("to store a query result, use INSERT INTO t SELECT …; for several statements, chain tasks with AFTER"))
 	}
 }
 

@@ -25,6 +25,9 @@ func (s *session) dumpWarnings(ctx context.Context) (warnings []string, _ error)
 		if t.Options.IsTopic() && !wire.IsCompanion(t.Name) {
 			warnings = append(warnings, omitted(t, "its topic's settings and the offsets of consumers"))
 		}
+		if v := t.Options.View; v != nil && (v.Every != 0 || v.Incremental || v.TimeZone != "") {
+			warnings = append(warnings, fmt.Sprintf("a dump of materialized view %q omits its time zone, INCREMENTAL and REFRESH EVERY; see SHOW CREATE MATERIALIZED VIEW", t.Name))
+		}
 		if t.Options.Changes != "" {
 			warnings = append(warnings, omitted(t, fmt.Sprintf("its change feed (%s%s and webhooks)", t.Name, wire.FeedSuffix)))
 		}

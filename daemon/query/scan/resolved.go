@@ -3,6 +3,7 @@ package scan
 import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/expr"
 )
 
@@ -21,13 +22,21 @@ func (p *Plan) Resolved() *expr.Query {
 	for i, e := range c.items {
 		q.Select[i] = expr.Item{Expr: e, Name: c.as[i]}
 	}
-	q.OrderBy = make([]expr.Order, len(c.order))
+	q.OrderBy = nil
 	for i, e := range c.order {
-		q.OrderBy[i] = p.q.OrderBy[i]
-		q.OrderBy[i].Expr = e
+		if key := p.q.OrderBy[i]; e.Op != expr.Literal {
+			key.Expr = e
+			q.OrderBy = append(q.OrderBy, key)
+		}
+	}
+	q.GroupBy = nil
+	for _, e := range c.groupBy {
+		if e.IsInteger() { // it would be read as a position
+			e = &expr.Expr{Op: expr.Cast, Name: eval.TypeText(p.TypeOf(e)), Args: []*expr.Expr{e}}
+		}
+		q.GroupBy = append(q.GroupBy, e)
 	}
 	q.Where = c.condition
-	q.GroupBy = c.groupBy
 	q.Having = c.groupCondition
 	return &q
 }

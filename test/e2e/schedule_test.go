@@ -1,0 +1,42 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+func awaitAnswer(t *testing.T, c *pgx.Conn, query, want string) {
+	t.Helper()
+	for patience := time.Now().Add(time.Minute); !strings.Contains(textAnswer(t, c, query), want); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(patience) {
+			t.Fatalf("%s = %q, want %q", query, textAnswer(t, c, query), want)
+		}
+	}
+}
+
+// Windows need tarn-sqld, which calls the node back as the owner.
+func TestTasksAndViewsRunAsTheirOwners(t *testing.T) {
+	t.Parallel()
+	lake := startSecuredLake(t)
+	admin := lake.connectAs(t, "admin", `CREATE TABLE pay (x INTEGER); INSERT INTO pay VALUES (1), (2); CREATE TABLE log (step TEXT, place BIGINT);
+		CREATE USER ana; GRANT SELECT, INSERT ON pay, log TO ana; GRANT CREATE ON SCHEMA public TO ana`)
+	etl := lake.connectAs(t, "writer")
+	for name, c := range map[string]*pgx.Conn{"a": admin, "b": lake.connectAs(t, "ana"), "c": etl} {
+		script := `CREATE TASK task_# SCHEDULE '@yearly' AS INSERT INTO log SELECT '#', rank() OVER (ORDER BY x) FROM pay; EXECUTE TASK task_#;
+			CREATE MATERIALIZED VIEW view_# REFRESH EVERY 1 SECOND AS SELECT *, rank() OVER (ORDER BY place) FROM log;
+			CREATE MATERIALIZED VIEW manual_# AS SELECT *, rank() OVER (ORDER BY x) FROM pay; SELECT 'done'`
+		awaitAnswer(t, c, strings.ReplaceAll(script, "#", name), "done")
+	}
+	awaitAnswer(t, admin, "SELECT count(*) FROM view_a, view_b, view_c", "216")
+
+	awaitAnswer(t, etl, "CREATE VIEW plain AS SELECT x FROM pay; SELECT 'done'", "done")
+	awaitAnswer(t, admin, "CREATE MATERIALIZED VIEW leak AS SELECT * FROM plain", "could replace it")
+	awaitAnswer(t, admin, "ALTER TABLE pay ADD y INTEGER; SELECT 'done'", "done")
+	awaitAnswer(t, etl, "REFRESH MATERIALIZED VIEW manual_a", "only the owner")
+	lake.tarn("token", "revoke", "token-writer", "--cert", lake.admin)
+	awaitAnswer(t, admin, "EXECUTE TASK task_c; SELECT 'done'", "done")
+	awaitAnswer(t, admin, "SELECT error FROM system.task_history WHERE task = 'task_c'", "revoked")
+}
