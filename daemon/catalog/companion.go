@@ -353,6 +353,10 @@ func (s *State) checkNotCompanion(name, operation string) error {
 	if slices.Contains(bucketSuffixes, suffix) {
 		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it belongs to a bucket", name, operation).WithHint("change %s instead", parent)
 	}
+	if suffix == wire.StateSuffix {
+		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is maintained by materialized view %q", name, operation, parent).
+			WithHint("change or drop %s instead", parent)
+	}
 	if suffix == wire.FilesSuffix {
 		return fault.Errorf(fault.Unsupported, "table %q cannot be %s, because it is the load history of table %q", name, operation, parent).
 			WithHint("change %s instead; to drop the history: tarn position drop %[1]s '%s'", parent, FilesPosition)

@@ -14,7 +14,7 @@ func (t *Snapshot) CheckNotMaterialized(operation string) error {
 	if t.Options.View == nil {
 		return nil
 	}
-	return fault.Errorf(fault.Unsupported, "%s is not supported for %q, because it is a materialized view", operation, t.Name).WithState(fault.WrongObjectType).
+	return fault.Errorf(fault.Unsupported, "materialized view %q does not support %s", t.Name, operation).WithState(fault.WrongObjectType).
 		WithHint("change its sources, or run CREATE OR REPLACE MATERIALIZED VIEW; a clone is an ordinary table: tarn table clone %s NAME", t.Name)
 }
 

@@ -154,14 +154,15 @@ def test_types_return_unchanged(engine: Engine, lake: Lake, name: str) -> None:
 
 @pytest.mark.only("spark")
 def test_column_changes(engine: Engine, lake: Lake) -> None:
-    table = f"public.{unique('altered')}"
+    name = unique("altered")
+    table = qualified(name)
     for statement in ("CREATE TABLE {} (id bigint, s struct<a: int, b: int>)", "INSERT INTO {} VALUES (1, struct(2, 3))", "ALTER TABLE {} ADD COLUMN n int FIRST",
                       "ALTER TABLE {} DROP COLUMN s.a", "ALTER TABLE {} RENAME COLUMN s.b TO c", "ALTER TABLE {} ADD COLUMN s.a int FIRST",
                       "ALTER TABLE {} ALTER COLUMN id AFTER s", "INSERT INTO {} VALUES (4, struct(5, 6), 7)"):
         engine.execute(statement.format(engine.name_of(table)))
     want = [{"n": None, "s": {"a": None, "c": 3}, "id": 1}, {"n": 4, "s": {"a": 5, "c": 6}, "id": 7}]
     assert lake.query(f"SELECT * FROM {table} ORDER BY id").to_pylist() == want
-    cells.assert_same(engine.rows(table), cells.rows_of(lake.select(table)), engine.reduce)
+    cells.assert_same(engine.rows(table), cells.rows_of(lake.select(name)), engine.reduce)
 
 
 @pytest.mark.only("spark")
