@@ -30,7 +30,7 @@ func (f Field) Default(value json.RawMessage) (schema.Default, error) {
 	if schema.IsUUID(plain) {
 		plain = schema.UUID.Storage
 	}
-	constant, _, err := array.FromJSON(memory.DefaultAllocator, plain, strings.NewReader("["+arrowJSON+"]"), array.WithUseNumber())
+	constant, _, err := array.FromJSON(memory.DefaultAllocator, plain, strings.NewReader("["+arrowJSON+"]"))
 	if err != nil {
 		return schema.Default{}, fault.Errorf(fault.InvalidArgument, "column %q: the default value %.80s is not a valid %s", f.Name, value, f.Type.Name)
 	}
