@@ -27,10 +27,12 @@ func activity(v *visit) {
 	v.render("activity", "Activity", v.withQueries(d))
 }
 
-// urgency ranks failing jobs above running jobs, and those above idle jobs.
+// urgency ranks failing jobs first, then materialized views and tasks, then running jobs, then idle jobs.
 func urgency(j wire.Job) int {
 	switch {
 	case j.Failures > 0:
+		return 3
+	case j.Node == "":
 		return 2
 	case j.Running:
 		return 1

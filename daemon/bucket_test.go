@@ -153,10 +153,16 @@ func (r *testNode) wantChunks(want int) {
 }
 
 func TestSmallObjectsAreMergedIntoStripes(t *testing.T) {
-	r, b := newBucketNode(t, 6, wire.BucketOptions{})
+	t.Parallel()
+	r := newMergingNode(t, 6, 0) // merges between slow uploads would leave segments that are too small for a stripe
+	b := createBucket(t, r.c, wire.BucketOptions{})
 	for i := range 60 {
 		b.put(fmt.Sprint(i), randomContent(byte(i), wire.ChunkBytes))
 	}
+	r.stop()
+	r.merge = 256 << 20
+	r.start()
+	b.c = r.c
 	r.until("a stripe with parity", func(view *catalog.State) bool {
 		return slices.ContainsFunc(orPanic(view.Table("photos.objects$chunks")).Segments(), func(seg *catalog.Segment) bool {
 			at, _ := view.Topology.Locate(seg.ID)

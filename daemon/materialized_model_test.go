@@ -54,11 +54,20 @@ type viewModel struct {
 	rewrites int
 }
 
-// TestViewsEqualTheirQueries makes TARN_VIEW_CHANGES random changes, by the seed TARN_VIEW_SEED.
+// TestViewsEqualTheirQueries makes TARN_VIEW_CHANGES random changes, with seeds from TARN_VIEW_SEED. Each seed has its own cluster, because
+// the model retains all versions, and slows down as they accumulate.
 func TestViewsEqualTheirQueries(t *testing.T) {
 	t.Parallel()
-	changes := orPanic(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_CHANGES"), "150")))
-	seed := orPanic(strconv.ParseUint(cmp.Or(os.Getenv("TARN_VIEW_SEED"), "1"), 10, 64))
+	const perSeed = 100
+	changes := orPanic(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_CHANGES"), "100")))
+	seed := orPanic(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_SEED"), "1")))
+	for i := range changes / perSeed {
+		t.Run(fmt.Sprint("seed ", seed+i), func(t *testing.T) { checkViewModel(t, uint64(seed+i), perSeed) })
+	}
+}
+
+func checkViewModel(t *testing.T, seed uint64, changes int) {
+	t.Parallel()
 	m := &viewModel{testCluster: newTestCluster(t, 3), rng: rand.New(rand.NewPCG(seed, 0))}
 	m.lake = m.dial(0)
 	m.run("CREATE TABLE t (id INT PRIMARY KEY, at TIMESTAMP, k TEXT, x SMALLINT, p DECIMAL(9,2), f DOUBLE) WITH (retain_versions = 100000)")
