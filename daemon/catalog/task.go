@@ -238,8 +238,8 @@ func (t Task) finished(r TaskRun) Task {
 	return t
 }
 
-// restoreTasks replaces the tasks of a second site with a backup's tasks. A restore adds the missing tasks, suspended, so that a copy of
-// a lake starts no work by itself. An unfinished run is not repeated, because a backup does not show whether it has committed.
+// restoreTasks replaces the tasks of a second site with a backup's tasks. A restore adds the missing tasks as suspended, so that they
+// do not run automatically in the restored cluster. An unfinished run is marked as failed, because its commit status is unknown.
 func (s *State) restoreTasks(all Tasks, isSecondSite bool) {
 	if isSecondSite {
 		s.Tasks = nil

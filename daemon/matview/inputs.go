@@ -28,7 +28,7 @@ const (
 	readerPrefix     = "$view/" // on a source, followed by the id of a view: retains the versions that the view still needs
 )
 
-// progress records what a view's rows were computed from. Its JSON is part of the disk format.
+// progress records the source versions of a view's stored rows. Its JSON is part of the disk format.
 type progress struct {
 	Digest   uint64    `json:"digest,omitempty"`   // see inputs.digest; 0: unknown
 	Versions string    `json:"versions,omitempty"` // see wire.MaterializedViewInfo.Sources

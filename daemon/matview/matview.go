@@ -7,7 +7,7 @@
 //	v$state   day, count(*), count(x), sum(x)
 //
 //	definition.go   chooses the mode; state.go derives the partial aggregates
-//	inputs.go       what a view reads, and whether that has changed; history.go has the changed rows
+//	inputs.go       a view's sources, and staleness detection; history.go has the changed rows
 //	additive.go     the change of an additive view; groups.go has the changed groups
 //	refresh.go      commits changes; create.go replaces the whole view; job.go decides when
 //	read.go         adds the newest commits to a read; rewrite.go answers other queries from a state; bucket.go handles time

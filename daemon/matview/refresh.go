@@ -65,7 +65,7 @@ func (s *Service) fillState(ctx context.Context, name string) {
 	}
 }
 
-// errIncremental marks the error of an incremental refresh. It may come from a row that no longer exists.
+// errIncremental marks the error of an incremental refresh. A deleted row may have caused it, so a full refresh follows.
 var errIncremental = errors.New("incremental refresh")
 
 // refresh is one attempt to refresh a view, within a transaction.
@@ -119,7 +119,7 @@ func (r *refresh) run() error {
 	d, err := r.analyze(v, in)
 	reason, isFull := errors.AsType[notIncremental](err)
 	switch {
-	case isFull && v.Mode == wire.ByGroup && !v.Incremental: // as if a joined table has grown large
+	case isFull && v.Mode == wire.ByGroup && !v.Incremental: // for example, a joined table has grown too large
 		return r.runQuery()
 	case isFull:
 		return fault.Errorf(fault.InvalidArgument, "materialized view %q can no longer be maintained incrementally, because %s", r.view.Name, reason).
