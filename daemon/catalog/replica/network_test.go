@@ -288,8 +288,9 @@ func TestSnapshotForAFollowerFarBehind(t *testing.T) {
 		}
 		c.net.mend()
 		c.same()
+		synctest.Wait() // Raft records the snapshot's index only after the restored state can be read
 		if got := behind.raft.Stats()["last_snapshot_index"]; got == "0" {
-			t.Error("it has not got a snapshot")
+			t.Error("the follower has installed no snapshot")
 		}
 		if name, ok := l.propose(t, t.Context(), behind.Catalog); !ok {
 			t.Errorf("%s: not done", name)
