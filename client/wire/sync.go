@@ -38,6 +38,12 @@ func IsSyncInternal(name string) bool {
 	return strings.HasPrefix(table, syncTable)
 }
 
+// IsSyncState reports whether a name is from SyncStateName.
+func IsSyncState(name string) bool {
+	_, table := SplitName(name)
+	return table == syncTable
+}
+
 // SyncHeartbeat is the longest interval between two moves of SyncLog while tarn-sync runs.
 const SyncHeartbeat = 2 * time.Second
 

@@ -54,9 +54,10 @@ func (w watcher) watch(ctx context.Context, after wire.Cursor) (out wire.Changes
 	maybeLost, _ := view.TablesWithChangedAccess(after.Index) // other ids would show when hidden tables are written
 	for _, id := range ids {
 		t, err := access.Resolve(ctx, view, "", expr.At{Table: fmt.Sprint(id)}, access.Select)
-		if _, isLost := slices.BinarySearch(maybeLost, id); err != nil && isLost {
+		isListed := err == nil && !wire.IsSyncInternal(t.Name)
+		if _, isLost := slices.BinarySearch(maybeLost, id); !isListed && isLost {
 			out.Removed = append(out.Removed, fmt.Sprint(id))
-		} else if err == nil && !wire.IsSystemTable(t.Name) {
+		} else if isListed && !wire.IsSystemTable(t.Name) {
 			out.Tables = append(out.Tables, watchedInfo(ctx, view, t))
 		}
 	}

@@ -20,7 +20,7 @@ func (s *State) Apply(cmd Command, index uint64) (*State, Result) {
 }
 
 // Private returns a copy of s for the uncommitted changes of a transaction. Companion tables follow these changes only at the commit,
-// because their ids are not reserved.
+// because their ids are not reserved. Replicas are checked at the commit too, because a transaction may move their locks last.
 func (s *State) Private() *State {
 	next := *s
 	next.isPrivate = true
@@ -45,7 +45,7 @@ func (s *State) execute(cmd Command) (*State, Result) {
 	next := *s
 	r, err := cmd.Change.apply(&next)
 	if err == nil && !s.isPrivate {
-		err = next.syncCompanions(s)
+		err = next.finish(s)
 	}
 	r.Index = cmp.Or(r.Index, s.index) // a retry has the index of its first entry
 	if err != nil {
@@ -56,6 +56,15 @@ func (s *State) execute(cmd Command) (*State, Result) {
 	next.rememberStatement(cmd.Statement, r)
 	next.record(cmd.Change, s, r)
 	return &next, r
+}
+
+// finish applies the rules that concern all commands to the tables that have changed since the state before a command.
+func (s *State) finish(before *State) error {
+	changed := s.TableStore.changes.since(before.TableStore.changes)
+	if err := s.checkReplicas(before, changed); err != nil {
+		return err
+	}
+	return s.syncCompanions(before, changed)
 }
 
 // tick returns a copy of s advanced to a command's Raft index and time.

@@ -74,12 +74,12 @@ type companionSync struct {
 }
 
 // syncCompanions updates the companions of the tables that have changed since an earlier state. A second site copies them instead.
-func (s *State) syncCompanions(before *State) error {
+func (s *State) syncCompanions(before *State, changed []TableID) error {
 	if s.follow != nil {
 		return nil
 	}
 	var changes []parentChange
-	for _, id := range s.TableStore.changes.since(before.TableStore.changes) {
+	for _, id := range changed {
 		old, _ := before.TableStore.tables.Get(id)
 		now, _ := s.TableStore.tables.Get(id)
 		if c := (parentChange{old, now}); c.affectsCompanions() {

@@ -323,7 +323,7 @@ func (d *decoder) finishTable() error {
 	}
 
 	d.s.TableStore.tables.Set(t.id, t)
-	d.s.TableStore.indexTopic(t.id, t.isTopicOrFeed())
+	d.s.TableStore.index(t, true)
 	d.s.Namespace.tables.Set(t.name, t.id)
 	return nil
 }

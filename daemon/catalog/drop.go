@@ -60,7 +60,7 @@ func (s *State) drop(t *table, replaced, purge bool) error {
 	}
 	s.TableStore.retireFeed(t)
 	edit(&s.TableStore.tables).Delete(t.id)
-	s.TableStore.indexTopic(t.id, false)
+	s.TableStore.index(t, false)
 	s.TableStore.changes.add(t.id, true)
 	if purge {
 		s.purgeEntries(t)
@@ -128,6 +128,7 @@ func (c *UndropTable) apply(s *State) (Result, error) {
 	t.rules = s.EvenDropped(d.id).Rules
 	t.name = cmp.Or(c.As, t.name)
 	t.webhooks = nil
+	edit(&t.positions).Delete(wire.SyncLock) // it has missed changes of its source
 	if parent, suffix := wire.SplitCompanion(t.name); suffix != "" {
 		return Result{}, fault.Errorf(fault.InvalidArgument, "table %q is restored together with table %q, or under another name", t.name, parent).
 			WithHint("tarn table undrop '%s' --as NAME", c.Name)

@@ -20,13 +20,12 @@ func (t *Snapshot) CheckNotMaterialized(operation string) error {
 
 // checkViewOptions rejects the options of a materialized view that would change or reject its rows.
 func checkViewOptions(o wire.TableOptions) error {
-	policy := PolicyOf(o)
 	switch {
 	case o.View == nil:
 		return nil
 	case len(o.PrimaryKey)+len(o.Checks) > 0 || o.SequenceBy != "" || o.Topic != (wire.TopicOptions{}) || o.Bucket != nil:
 		return fault.Errorf(fault.Unsupported, "a materialized view cannot have constraints or a sequence column, and cannot be a topic or a bucket")
-	case policy != nil && (policy.Delete != 0 || len(policy.Vaults) > 0):
+	case removesRows(o):
 		return fault.Errorf(fault.Unsupported, "the storage policy of a materialized view cannot archive or delete rows")
 	}
 	return CheckText("view query", o.View.Query, maxViewBytes)

@@ -134,10 +134,10 @@ func permanent[V any](all collections.Map[string, V]) collections.Map[string, V]
 	return kept
 }
 
-// suggest is fault.DidYouMean without the temporary objects of other sessions. It modifies names.
+// suggest is fault.DidYouMean without hidden tables and the temporary objects of other sessions. It modifies names.
 func suggest(name string, names []string) string {
 	own := wire.TemporarySchema(name)
-	return fault.DidYouMean(name, slices.DeleteFunc(names, func(other string) bool { return wire.TemporarySchema(other) != own }))
+	return fault.DidYouMean(name, slices.DeleteFunc(names, func(other string) bool { return wire.TemporarySchema(other) != own || wire.IsSyncInternal(other) }))
 }
 
 // checkFree rejects a name that a table or view already uses.

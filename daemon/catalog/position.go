@@ -31,11 +31,12 @@ const (
 	maxPositionLag   = 100_000 // versions that a position retains
 )
 
-// MaxTopicPositions limits the positions of a topic, which has several for each partition and consumer group.
+// MaxTopicPositions limits the positions of a topic, which has several for each partition and consumer group, and of the state
+// table of a replication, which has a position for each table.
 const MaxTopicPositions = 25_000
 
 func (t *table) maxPositions() int {
-	if t.options.Topic.Format != "" || wire.IsFeed(t.name) {
+	if t.options.Topic.Format != "" || wire.IsFeed(t.name) || wire.IsSyncState(t.name) {
 		return MaxTopicPositions
 	}
 	return maxPositions
@@ -71,6 +72,7 @@ func (c *MovePosition) kind() kind {
 func (c *MovePosition) audit(_ *State, r Result) audit.Entry {
 	switch {
 	case r.Table.Options.IsTopic() || wire.IsFeed(r.Table.Name) || IsOwnPosition(c.Name) && c.Name != FilesPosition: // offsets
+	case wire.IsSyncInternal(r.Table.Name):
 	case c.From == "":
 		return audit.Entry{Change: "position create", Object: r.Table.Name, Detail: c.Name}
 	case c.To == "":
@@ -181,6 +183,7 @@ func (t *table) checkRollbackPositions(to *Snapshot) error {
 	for _, p := range t.positions.Scan {
 		switch {
 		case p.Retain != 0 || p.Index <= to.Commit.Index:
+		case p.Name == wire.SyncLock: // checkReplicas rejects every rollback
 		case p.Name == FilesPosition:
 			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because COPY has loaded objects since", t.name, to.Version).
 				WithHint("first drop its load history, after which COPY loads all objects again: tarn position drop %s '%s'", t.name, p.Name)

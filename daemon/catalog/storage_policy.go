@@ -19,6 +19,12 @@ func PolicyOf(o wire.TableOptions) *policy.Policy {
 	return parsePolicy(o.StoragePolicy)
 }
 
+// removesRows reports whether the storage policy in a table's options deletes or archives rows.
+func removesRows(o wire.TableOptions) bool {
+	p := PolicyOf(o)
+	return p != nil && (p.Delete != 0 || len(p.Vaults) > 0)
+}
+
 func parsePolicy(text string) *policy.Policy {
 	if text == "" || text == wire.Auto {
 		return nil

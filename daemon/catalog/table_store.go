@@ -14,11 +14,13 @@ import (
 type TableStore struct {
 	lastID   TableID // also counts views
 	tables   collections.Map[TableID, *table]
-	topics   collections.Map[TableID, bool] // see Topics
 	dropped  collections.Map[TableID, *droppedTable]
 	purging  collections.Map[TableID, *table] // see purgeStep
 	segments fileMap[segmentRef]              // all referenced segments, including old versions and dropped tables
 	shared   fileMap[[]TableID]               // for segments in several tables: these tables, ordered by id
+
+	topics     tableSet // see Topics
+	syncStates tableSet // see SyncStates
 
 	formerFeeds []formerFeed // oldest first
 
@@ -30,12 +32,13 @@ type TableStore struct {
 
 func newTableStore() TableStore {
 	return TableStore{
-		tables:   collections.NewMap[TableID, *table](),
-		topics:   collections.NewMap[TableID, bool](),
-		dropped:  collections.NewMap[TableID, *droppedTable](),
-		purging:  collections.NewMap[TableID, *table](),
-		segments: newFileMap((*segmentRef).code),
-		shared:   newFileMap(codeTableIDs),
+		tables:     collections.NewMap[TableID, *table](),
+		topics:     collections.NewMap[TableID, bool](),
+		syncStates: collections.NewMap[TableID, bool](),
+		dropped:    collections.NewMap[TableID, *droppedTable](),
+		purging:    collections.NewMap[TableID, *table](),
+		segments:   newFileMap((*segmentRef).code),
+		shared:     newFileMap(codeTableIDs),
 	}
 }
 
@@ -47,24 +50,33 @@ func (ts *TableStore) set(t *table) {
 	if ok && (old.newest.Schema != t.newest.Schema || old.rules != t.rules) {
 		ts.altered = new(bool)
 	}
-	ts.indexTopic(t.id, t.isTopicOrFeed())
+	ts.index(t, true)
 }
 
-func (t *table) isTopicOrFeed() bool { return t.options.IsTopic() || wire.IsFeed(t.name) }
+// tableSet has the ids of the tables of one kind.
+type tableSet = collections.Map[TableID, bool]
 
-func (ts *TableStore) indexTopic(id TableID, isTopic bool) {
+// index updates the sets of tables after a table was stored or dropped.
+func (ts *TableStore) index(t *table, exists bool) {
+	setMember(&ts.topics, t.id, exists && (t.options.IsTopic() || wire.IsFeed(t.name)))
+	setMember(&ts.syncStates, t.id, exists && wire.IsSyncState(t.name))
+}
+
+func setMember(set *tableSet, id TableID, isMember bool) {
 	switch {
-	case isTopic == ts.topics.Contains(id):
-	case isTopic:
-		edit(&ts.topics).Set(id, true)
+	case isMember == set.Contains(id):
+	case isMember:
+		edit(set).Set(id, true)
 	default:
-		edit(&ts.topics).Delete(id)
+		edit(set).Delete(id)
 	}
 }
 
 // Topics returns the raw topics, the logs of typed topics and the change feeds, sorted by name.
-func (ts *TableStore) Topics() (all []*Snapshot) {
-	for _, id := range ts.topics.Keys() {
+func (ts *TableStore) Topics() []*Snapshot { return ts.snapshotsOf(ts.topics) }
+
+func (ts *TableStore) snapshotsOf(set tableSet) (all []*Snapshot) {
+	for _, id := range set.Keys() {
 		t, _ := ts.tables.Get(id)
 		all = append(all, t.newest)
 	}

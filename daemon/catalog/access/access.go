@@ -130,7 +130,7 @@ func resolve(ctx context.Context, view *catalog.State, name string, at expr.At, 
 	}
 
 	a = view.Rights.Access(who, t.Name, t.Rules) // not name, because at.Table overrides it
-	if n != Pin && who.Rank == "" && !a.IsVisible() {
+	if n != Pin && (who.Rank == "" || wire.IsSyncInternal(t.Name)) && !a.IsVisible() {
 		return nil, a, a.Lacks(name, n.privileges, "")
 	}
 	if err := cmp.Or(Authorize(ctx, t.Name, n), checkBucket(t, n), checkMaterialized(ctx, t, n), checkCompanion(ctx, a, t.Name, n), check(a, t.Name, n), checkUnchanged(ctx, t, n)); err != nil {

@@ -10,19 +10,28 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 )
 
-// Allowed reports whether listings include a table or view: the caller meets a need on it, and it is not a system table.
+// Allowed reports whether listings include a table or view: the caller meets a need on it, and it is neither a system table nor
+// an internal table of a replication.
 func Allowed(ctx context.Context, view *catalog.State, name string, n Need) bool {
 	return isListed(ctx, view.AccessTo(Caller(ctx, view), name), name, n)
 }
 
 func isListed(ctx context.Context, a rights.Access, name string, n Need) bool {
+	return !wire.IsSyncInternal(name) && isUsable(ctx, a, name, n)
+}
+
+func isNameUsable(ctx context.Context, view *catalog.State, name string, n Need) bool {
+	return isUsable(ctx, view.AccessTo(Caller(ctx, view), name), name, n)
+}
+
+func isUsable(ctx context.Context, a rights.Access, name string, n Need) bool {
 	return !wire.IsSystemTable(name) && checkSession(ctx, name) == nil && check(a, name, n) == nil && checkCompanion(ctx, a, name, n) == nil
 }
 
 // Segment returns a segment and its table, if the caller may read all of that table.
 func Segment(ctx context.Context, view *catalog.State, id catalog.SegmentID) (*catalog.Segment, *catalog.Snapshot, bool) {
 	seg, t, ok := view.TableStore.SegmentOf(id)
-	if !ok || !isListed(ctx, Of(ctx, view, t), t.Name, Read) {
+	if !ok || !isUsable(ctx, Of(ctx, view, t), t.Name, Read) {
 		return nil, nil, false
 	}
 	return seg, t, true
@@ -45,7 +54,7 @@ func isReadable(ctx context.Context, view *catalog.State, v *wire.View) bool {
 			return false
 		}
 	}
-	return Allowed(ctx, view, v.Name, Select) && !isRevoked(ctx, v.Name, Select)
+	return isNameUsable(ctx, view, v.Name, Select) && !isRevoked(ctx, v.Name, Select)
 }
 
 // Tables returns the newest versions of the tables on which the caller meets a need, sorted by name.
@@ -81,6 +90,6 @@ func Matching(ctx context.Context, view *catalog.State, name string) []string {
 		if v, isView := view.Namespace.View(name); isView {
 			return !isReadable(ctx, view, v)
 		}
-		return !Allowed(ctx, view, name, Describe)
+		return !isNameUsable(ctx, view, name, Describe)
 	})
 }

@@ -26,7 +26,8 @@ type Access struct {
 	masks    map[int32]wire.Mask       // by field id
 }
 
-// Access returns the access of a subject to the table or view with a name and rules, which may be nil.
+// Access returns the access of a subject to the table or view with a name and rules, which may be nil. The internal tables of a
+// replication exist only for the subjects that manage them.
 func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
 	a := Access{Who: who, IsOwner: who.Owns(rules), table: granted(who, rules, 0)}
 	a.noUsage = who.Rank == "" && s.OnSchema(who, SchemaOf(name))&wire.Usage == 0
@@ -44,6 +45,9 @@ func (s *State) Access(who Subject, name string, rules *wire.Rules) Access {
 	if len(a.masks) > 0 && wire.HasRawRecords(name) {
 		a.masks = nil
 		a.filtered = true
+	}
+	if wire.IsSyncInternal(name) && !a.Manages() {
+		return Access{Who: who}
 	}
 	return a
 }

@@ -1,0 +1,59 @@
+package catalog
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// A replica is a table with the position wire.SyncLock. See docs/decisions/0270-sync.md.
+
+// checkReplicas rejects a command that has changed a replica without moving or dropping its lock. A second site copies replicas instead.
+func (s *State) checkReplicas(before *State, changed []TableID) error {
+	if s.follow != nil || before.follow != nil {
+		return nil
+	}
+	for _, id := range changed {
+		old, existed := before.TableStore.tables.Get(id)
+		now := s.TableStore.tableEvenDropped(id)
+		if !existed || now == nil { // only temporary tables and tables without rows are purged at once
+			continue
+		}
+		oldLock, isReplica := old.positions.Get(wire.SyncLock)
+		lock, _ := now.positions.Get(wire.SyncLock)
+		if !isReplica || lock != oldLock {
+			continue
+		}
+		if !s.TableStore.tables.Contains(id) || now.changedRowsAfter(old.newest.Version) || !now.isDefinedLike(old) {
+			return fault.Errorf(fault.Unsupported, "table %q is a replica, and only tarn sync changes it", old.name).WithHint("tarn sync detach %s", old.name)
+		}
+	}
+	return nil
+}
+
+func (t *table) changedRowsAfter(v Version) bool {
+	commits := t.commits.View()
+	first, _ := findVersion(commits, v+1)
+	return slices.ContainsFunc(commits[first:], Commit.ChangesRows)
+}
+
+// isDefinedLike reports whether a replica has kept the part of its definition that follows the source, and has gained no storage policy
+// that removes rows.
+func (t *table) isDefinedLike(old *table) bool {
+	a := old.options
+	b := t.options
+	return t.name == old.name && slices.EqualFunc(t.newest.Schema.Fields, old.newest.Schema.Fields, isSameExceptComment) &&
+		slices.Equal(a.PrimaryKey, b.PrimaryKey) && reflect.DeepEqual(a.Checks, b.Checks) && a.SequenceBy == b.SequenceBy && a.Topic == b.Topic &&
+		(a.StoragePolicy == b.StoragePolicy || !removesRows(b))
+}
+
+func isSameExceptComment(a, b schema.Field) bool {
+	return a.ID == b.ID && a.Name == b.Name && a.Nullable == b.Nullable && a.Default == b.Default && arrow.TypeEqual(a.Type, b.Type)
+}
+
+// SyncStates returns the tables with the state of a replication, sorted by name.
+func (ts *TableStore) SyncStates() []*Snapshot { return ts.snapshotsOf(ts.syncStates) }
