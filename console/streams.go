@@ -21,12 +21,17 @@ var streamLists = []streamList{
 		SQL: "SELECT table_name, retention, since_version, end_offset - start_offset, table_version - reached_version FROM system.change_feeds ORDER BY 1",
 	},
 	{
+		Name: "replication", Title: "Replicated tables", Columns: []any{"Table", "Source", "State", "Stale since", "Error", "#Lag in seconds", "#Held log in bytes"},
+		SQL: "SELECT coalesce(table_name, schema_name), source, state, coalesce(CAST(stale_since AS VARCHAR), ''), coalesce(error, ''), lag_seconds, held_bytes " +
+			"FROM system.replication ORDER BY 5 DESC, 1",
+	},
+	{
 		Name: "webhooks", Title: "Webhooks", Columns: []any{"Table", "Webhook", "Target", "State", "Error", "#Lag"},
 		SQL: "SELECT table_name, name, target, state, coalesce(error, ''), lag FROM system.webhooks ORDER BY 1, 2",
 	},
 }
 
-// streams shows topics, consumer groups, change feeds and, to an administrator, webhooks.
+// streams shows topics, consumer groups, change feeds, replicated tables and, to an administrator, webhooks.
 func streams(v *visit) {
 	var lists []streamList
 	for _, list := range streamLists {

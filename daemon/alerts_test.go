@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 )
 
@@ -115,6 +116,8 @@ func TestAlerts(t *testing.T) {
 	r.append(0, 100)
 	r.until("all copies", complete)
 	r.must(&catalog.SetSchedule{Vault: "shelf", Every: time.Hour})
+	createReplica(t, r.c)
+	recordSync(t, r.c, wire.SyncLog, wire.SyncStatus{})
 	healthy := scrape(t, m)
 	for name, expr := range rules {
 		_, asked := evaluate(expr, healthy, fresh)
@@ -147,6 +150,10 @@ func TestAlerts(t *testing.T) {
 		"TarnBackupFailing":     healthy.with(t, "tarn_backup_schedule_failing", "vault=shelf", 1),
 		"TarnViewFailing":       healthy.with(t, "tarn_views_failing", "job=tarn", 1),
 		"TarnTaskFailing":       healthy.with(t, "tarn_tasks_failing", "job=tarn", 1),
+		"TarnSyncBehind":        healthy.with(t, "tarn_sync_lag_seconds", "schema=shop", 301),
+		"TarnSyncFailing":       healthy.with(t, "tarn_sync_failing", "schema=shop", 1),
+		"TarnSyncTableStale":    healthy.with(t, "tarn_sync_stale_tables", "schema=shop", 1),
+		"TarnSyncHeldLog":       healthy.with(t, "tarn_sync_held_bytes", "schema=shop", 11<<30),
 		"TarnBackupOverdue":     healthy.with(t, "tarn_backup_schedule_age_seconds", "vault=shelf", month.Seconds()),
 		"TarnStandbyBehind":     healthy.with(t, "tarn_standby_age_seconds", "job=tarn", month.Seconds()),
 		"TarnClockWrong":        healthy.with(t, "tarn_clock_ahead_seconds", "job=tarn", -3600),

@@ -72,7 +72,7 @@ func (m *healthMetrics) Describe(out chan<- *prometheus.Desc) {
 		m.survives, m.stripes, m.stripeRows, m.stripeBytes, m.missing, m.missingBytes, m.quarantined, m.repaired,
 		m.nodes, m.disks, m.voters, m.leads, m.term, m.committed, m.applied, m.lag, m.catalog,
 		m.size, m.free, m.suspect, m.synced, m.scrubbing, m.scrubRead, m.scrubLeft, m.scrubBad, m.scrubUnrecoverable, m.scrubEnded, m.scrubAge, m.refused,
-		backupAge, standbyAge, scheduleAge, scheduleInterval, scheduleFailing,
+		backupAge, standbyAge, scheduleAge, scheduleInterval, scheduleFailing, syncLag, syncHeld, syncStale, syncFailing,
 	} {
 		out <- d
 	}
@@ -97,6 +97,7 @@ func (m *healthMetrics) Collect(out chan<- prometheus.Metric) {
 	m.shards(to, view)
 	m.agreement(to)
 	m.backups(to, view)
+	m.replications(to, view)
 	for _, disk := range m.n.engine.Shards.LocalDisks() {
 		m.disk(to, disk)
 	}

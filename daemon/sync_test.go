@@ -8,6 +8,8 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -160,4 +162,52 @@ func TestSyncTablesAreHidden(t *testing.T) {
 	}
 	wantRefusal(t, ana, "CREATE TABLE shop.mine CLONE shop._tarn_sync_orders", "does not exist")
 	wantRefusal(t, ana, "DELETE FROM shop._tarn_sync_orders", "does not exist")
+}
+
+// TestReplicaIsMaintained covers appends and loads, which need no primary key, and the jobs that must go on.
+func TestReplicaIsMaintained(t *testing.T) {
+	t.Parallel()
+	s := newSites(t)
+	r := s.primary
+	ctx := t.Context()
+	makeTable(t, r.c)
+	r.append(0, 200)
+	r.queries("CREATE TABLE _tarn_sync (x BIGINT)", "INSERT INTO _tarn_sync VALUES (1)")
+	r.wantCode(r.c.MovePosition(ctx, wire.MovePosition{Table: "_tarn_sync", Name: wire.SyncLog, To: `{"error":"x"}`}), "")
+	lock := wire.MovePosition{Table: "t", Name: wire.SyncLock, To: "public"}
+	r.wantCode(r.c.MovePosition(ctx, lock), "")
+
+	table := orPanic(r.node.engine.Catalog.View().Table("t"))
+	job := &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}
+	if done, err := r.merger().Run(ctx, job); err != nil || done.Version != table.Version+1 {
+		t.Fatalf("the merge: %+v, %v", done, err)
+	}
+	_, err := r.c.Append(ctx, "t", tenFrom(200))
+	r.wantCode(err, fault.Unsupported)
+	r.until("the refused files are freed", func(view *catalog.State) bool {
+		for name := range r.segmentFiles() {
+			if _, known := view.Topology.Locate(orPanic(catalog.ParseShardFile(name)).ID); !known {
+				return false
+			}
+		}
+		return true
+	})
+	r.checkRows(200)
+
+	s.step("CREATE MATERIALIZED VIEW total AS SELECT max(x) AS x FROM t", "DROP MATERIALIZED VIEW total")
+	lock.From = lock.To
+	tx := orPanic(r.c.Begin(ctx))
+	orPanic(trySQL(tx.In(ctx), r.c, "DELETE FROM t WHERE x >= 100"))
+	r.wantCode(r.c.MovePosition(tx.In(ctx), lock), "")
+	r.wantCode(tx.Commit(ctx), "")
+	s.step()
+	wantSyncProblems(t, orPanic(r.c.Status(ctx)).Health.Problems, "sync_failed")
+	wantSyncProblems(t, orPanic(s.second.c.Status(ctx)).Health.Problems, "")
+
+	restored := newTestNode(t, 1)
+	_, err = restored.restore(wire.RestoreBackup{Vault: s.vault})
+	r.wantCode(err, "")
+	restored.checkRows(100)
+	restored.wantPositions("_tarn_sync", `1 log={"error":"x"}`)
+	wantRefusal(t, restored.c, "DELETE FROM t", "is a replica")
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/replication"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/receive"
@@ -85,6 +86,7 @@ func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.
 		"system.materialized_views": computed(systable.MaterializedViews, q.materializedViews),
 		"system.tasks":              computed(systable.Tasks, q.tasks),
 		"system.task_history":       computed(systable.TaskHistory, q.taskHistory),
+		"system.replication":        computed(systable.Replication, q.replications),
 		"system.subjects":           computed(systable.Subjects, func(ctx context.Context) ([]systable.SchemaVersion, error) { return listSubjects(ctx, c) }),
 		"system.partitions":         computed(systable.Partitions, q.partitions),
 		"system.backups":            computed(systable.Backups, func(ctx context.Context) ([]systable.Backup, error) { return listBackups(ctx, c) }),
@@ -249,6 +251,15 @@ func (s *system) describe(ctx context.Context, name string) (wire.TableInfo, err
 func (s *queries) listBuckets(ctx context.Context) ([]wire.Bucket, error) {
 	list, err := s.buckets.List(ctx, wire.None{})
 	return list.Buckets, err
+}
+
+// replications returns the rows of system.replication.
+func (s *queries) replications(ctx context.Context) ([]replication.Row, error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return replication.Rows(view, access.Caller(ctx, view), s.engine.Catalog.Now()), nil
 }
 
 // partitions returns the rows of system.partitions.

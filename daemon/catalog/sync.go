@@ -55,5 +55,11 @@ func isSameExceptComment(a, b schema.Field) bool {
 	return a.ID == b.ID && a.Name == b.Name && a.Nullable == b.Nullable && a.Default == b.Default && arrow.TypeEqual(a.Type, b.Type)
 }
 
+// IsReplica reports whether a name belongs to a replica.
+func (s *State) IsReplica(name string) bool {
+	t, ok := s.findTable(name)
+	return ok && t.positions.Contains(wire.SyncLock)
+}
+
 // SyncStates returns the tables with the state of a replication, sorted by name.
 func (ts *TableStore) SyncStates() []*Snapshot { return ts.snapshotsOf(ts.syncStates) }

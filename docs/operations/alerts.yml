@@ -79,6 +79,26 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "The last run of a task has failed: SELECT * FROM system.task_history"}
+      - alert: TarnSyncBehind
+        expr: max by (job, schema) (tarn_sync_lag_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "Schema {{ $labels.schema }} is more than five minutes behind its source, or tarn sync is not running: tarn sync status {{ $labels.schema }}"}
+      - alert: TarnSyncFailing
+        expr: max by (job, schema) (tarn_sync_failing) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The replication into schema {{ $labels.schema }} has failed: tarn sync status {{ $labels.schema }}"}
+      - alert: TarnSyncTableStale
+        expr: max by (job, schema) (tarn_sync_stale_tables) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Schema {{ $labels.schema }} has stopped or stale tables: tarn sync status {{ $labels.schema }}"}
+      - alert: TarnSyncHeldLog
+        expr: max by (job, schema) (tarn_sync_held_bytes) > 10737418240
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The source of schema {{ $labels.schema }} retains more than 10 GiB of log: tarn sync status {{ $labels.schema }}"}
       - alert: TarnBackupFailing
         expr: max by (job, vault) (tarn_backup_schedule_failing) > 0
         for: 10m

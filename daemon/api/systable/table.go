@@ -83,6 +83,14 @@ func float[T any](name string, value func(T) float64) column[T] {
 	return column[T]{name, arrow.PrimitiveTypes.Float64, func(b array.Builder, row T) { b.(*array.Float64Builder).Append(value(row)) }}
 }
 
+// nullableFloat is nullable for a floating-point column.
+func nullableFloat[T any](name string, value func(T) (v float64, valid bool)) column[T] {
+	return column[T]{name, arrow.PrimitiveTypes.Float64, func(b array.Builder, row T) {
+		v, valid := value(row)
+		b.(*array.Float64Builder).AppendValues([]float64{v}, []bool{valid})
+	}}
+}
+
 // millis returns a column of milliseconds with three decimal places.
 func millis[T any](name string, value func(T) time.Duration) column[T] {
 	return float(name, func(row T) float64 { return float64(value(row).Microseconds()) / 1000 })

@@ -42,13 +42,18 @@ const (
 	OldAuthority      = "old_authority"
 	BackupFailed      = "backup_failed"
 	BackupOverdue     = "backup_overdue"
+	SyncFailed        = "sync_failed"
+	SyncDown          = "sync_down"
+	SyncBehind        = "sync_behind"
+	SyncStale         = "sync_stale"
+	SyncHeldLog       = "sync_held_log"
 )
 
 // Codes lists the codes of all problems.
 var Codes = []string{
 	RowsOutOfReach, RowsAtRisk, NoLeader, VotesShort, NodeDown, NodeLost, NodeHeld, NodeSilent, NodeUnready, NodeCopied,
 	DiskSuspect, DiskDown, DiskLost, DiskDrained, DiskNoPlace, DiskFilling, DiskBad, DiskTier, ShardsQuarantined, MergeBacklog, ManifestLost, CatalogClock, OldAuthority,
-	BackupFailed, BackupOverdue,
+	BackupFailed, BackupOverdue, SyncFailed, SyncDown, SyncBehind, SyncStale, SyncHeldLog,
 }
 
 const (
@@ -60,7 +65,7 @@ const (
 
 // problems returns all health problems of the cluster, the worst first.
 func (f Facts) problems() []wire.Problem {
-	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.manifests(), f.clock(), f.authority(), f.schedules())
+	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.manifests(), f.clock(), f.authority(), f.schedules(), f.replications())
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
 	return all
 }

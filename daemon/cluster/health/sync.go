@@ -1,0 +1,48 @@
+package health
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/replication"
+	"github.com/tarnlake/tarn/fault"
+)
+
+// The alerts TarnSyncBehind and TarnSyncHeldLog have the same limits.
+const (
+	maxSyncLag  = 5 * time.Minute
+	maxSyncHeld = 10 << 30
+)
+
+func (f Facts) replications() (all []wire.Problem) {
+	for _, r := range f.Replications {
+		all = append(all, replicationProblems(r)...)
+	}
+	return all
+}
+
+// replicationProblems omits the text of errors, because readers see the problems.
+func replicationProblems(r *replication.Replication) (all []wire.Problem) {
+	status := "tarn sync status " + r.Schema
+	warn := func(code, next, format string, args ...any) {
+		all = append(all, wire.Problem{Code: code, Level: wire.LevelWarning, Text: fmt.Sprintf(format, args...), Next: next})
+	}
+	isBehind := r.HasLag() && r.Lag > maxSyncLag
+	lag := r.Lag.Round(time.Second)
+	switch {
+	case r.Error != "":
+		warn(SyncFailed, status, "the replication into schema %s has failed", r.Schema)
+	case isBehind && r.IsDown:
+		warn(SyncDown, "start tarn sync again; to end the replication: tarn sync drop", "tarn sync is not running for schema %s, which is %v behind its source", r.Schema, lag)
+	case isBehind:
+		warn(SyncBehind, status, "schema %s is %v behind its source", r.Schema, lag)
+	}
+	if n := r.StaleTables(); n > 0 {
+		warn(SyncStale, status, "schema %s has %s", r.Schema, fault.Count(n, "stopped or stale table"))
+	}
+	if r.HeldBytes > maxSyncHeld {
+		warn(SyncHeldLog, status+"; to release the log and end the replication: tarn sync drop", "the source of schema %s retains %s of log", r.Schema, Bytes(r.HeldBytes))
+	}
+	return all
+}

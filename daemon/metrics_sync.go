@@ -1,0 +1,27 @@
+package daemon
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/replication"
+)
+
+// The metrics of replicated schemas.
+var (
+	syncLag = prometheus.NewDesc("tarn_sync_lag_seconds",
+		"Lag of a replicated schema behind its source. It grows while tarn sync is not running.", []string{"schema"}, nil)
+	syncHeld    = prometheus.NewDesc("tarn_sync_held_bytes", "Bytes of log that the source retains for a replicated schema.", []string{"schema"}, nil)
+	syncStale   = prometheus.NewDesc("tarn_sync_stale_tables", "Replicated tables that are stopped or stale.", []string{"schema"}, nil)
+	syncFailing = prometheus.NewDesc("tarn_sync_failing", "1 if an error has stopped the replication of a schema.", []string{"schema"}, nil)
+)
+
+func (m *healthMetrics) replications(to emit, view *catalog.State) {
+	for _, r := range replication.Monitored(view, m.n.engine.Catalog.Now()) {
+		if r.HasLag() {
+			to.gauge(syncLag, r.Lag.Seconds(), r.Schema)
+		}
+		to.gauge(syncHeld, float64(r.HeldBytes), r.Schema)
+		to.gauge(syncStale, float64(r.StaleTables()), r.Schema)
+		to.gauge(syncFailing, float64(flag(r.Error != "")), r.Schema)
+	}
+}

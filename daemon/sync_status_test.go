@@ -1,0 +1,116 @@
+package daemon
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/daemon/replication"
+)
+
+// recordSync sets a position of the state table of schema shop.
+func recordSync(t *testing.T, c *client.Client, name string, value any) {
+	t.Helper()
+	move := wire.MovePosition{Table: wire.SyncStateName("shop"), Name: name, To: string(orPanic(json.Marshal(value)))}
+	for _, p := range orPanic(c.Positions(t.Context(), move.Table)) {
+		if p.Name == name {
+			move.From = p.Value
+		}
+	}
+	if err := c.MovePosition(t.Context(), move); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantSyncProblems(t *testing.T, problems []wire.Problem, want string) {
+	t.Helper()
+	var codes []string
+	for _, p := range problems {
+		if strings.HasPrefix(p.Code, "sync_") && strings.Contains(p.Next, "tarn sync") && !strings.Contains(p.Text, "secret") {
+			codes = append(codes, p.Code)
+		}
+	}
+	if got := strings.Join(codes, " "); got != want {
+		t.Errorf("problems %+v; want %q", problems, want)
+	}
+}
+
+func TestSystemReplication(t *testing.T) {
+	t.Parallel()
+	c := &testCluster{t: t}
+	c.form(1)
+	admin := c.dial(0)
+	wantProblems := func(want string) {
+		t.Helper()
+		wantSyncProblems(t, orPanic(admin.Status(t.Context())).Health.Problems, want)
+	}
+	const states = "SELECT table_name, state, error FROM system.replication ORDER BY source_table"
+	createReplica(t, admin)
+	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{Error: "no slot"})
+	wantSQL(t, admin, states, "(null)|(null)|no slot")
+	wantProblems("sync_failed")
+
+	log := wire.SyncStatus{Source: "postgres://db/shop", Position: "0/1", Lag: time.Second, HeldBytes: 7}
+	orders := wire.SyncTable{Name: "shop.orders", Source: "public.orders", State: wire.SyncFollowing}
+	recordSync(t, admin, wire.SyncLog, log)
+	recordSync(t, admin, wire.SyncTablePrefix+"1", orders)
+	wantSQL(t, admin, "SELECT schema_name, source, table_name, source_table, state, stale_since, log_position, held_bytes FROM system.replication WHERE lag_seconds >= 1 AND heartbeat_at IS NOT NULL",
+		"shop|postgres://db/shop|shop.orders|public.orders|following|(null)|0/1|7")
+	wantProblems("")
+
+	view := c.nodes[0].engine.Catalog.View()
+	heartbeat := replication.Monitored(view, time.Time{})[0].Heartbeat
+	for silence, want := range map[time.Duration]time.Duration{wire.SyncHeartbeat: time.Second, time.Hour: time.Hour + time.Second} {
+		if got := replication.Monitored(view, heartbeat.Add(silence))[0].Lag; got != want {
+			t.Errorf("the lag after a silence of %v is %v; want %v", silence, got, want)
+		}
+	}
+	wantSyncProblems(t, health.Of(health.Facts{Replications: replication.Monitored(view, heartbeat.Add(time.Hour))}).Problems, "sync_down")
+
+	orders.State = wire.SyncStopped
+	orders.Error = "secret value"
+	orders.StaleSince = heartbeat
+	recordSync(t, admin, wire.SyncTablePrefix+"1", orders)
+	recordSync(t, admin, wire.SyncTablePrefix+"2", wire.SyncTable{Name: "shop.salaries", Source: "public.salaries", State: wire.SyncCopying})
+	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{Error: "secret slot", HeldBytes: 11 << 30})
+	wantSQL(t, admin, states, "shop.orders|stopped|secret value;shop.salaries|copying|secret slot")
+	wantProblems("sync_failed sync_stale sync_held_log")
+	c.nodes[0].metrics.watch(c.nodes[0])
+	scraped := scrape(t, c.nodes[0].metrics)
+	for metric, want := range map[string]float64{"tarn_sync_failing": 1, "tarn_sync_stale_tables": 1, "tarn_sync_held_bytes": 11 << 30} {
+		if !slices.ContainsFunc(scraped, func(s sample) bool {
+			return s.labels["__name__"] == metric && s.labels["schema"] == "shop" && s.value == want
+		}) {
+			t.Errorf("%s is not %v", metric, want)
+		}
+	}
+
+	runScript(t, admin, "CREATE USER ana; GRANT USAGE ON SCHEMA shop TO ana")
+	ana := c.dialAs(0, "laptop", "ana")
+	wantSQL(t, ana, states, "")
+	runScript(t, admin, "GRANT SELECT ON shop.orders TO ana")
+	wantSQL(t, ana, states, "shop.orders|stopped|failed; the owner of the replication sees the error")
+
+	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{IsOnce: true, Lag: time.Hour})
+	wantSQL(t, admin, "SELECT count(*), count(lag_seconds) FROM system.replication", "2|0")
+	if err := admin.MovePosition(t.Context(), wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"}); err != nil {
+		t.Fatal(err)
+	}
+	wantSQL(t, ana, states, "shop.orders|detached|(null)")
+	wantProblems("")
+
+	recordSync(t, admin, wire.SyncLog, []int{1})
+	recordSync(t, admin, wire.SyncTablePrefix+"2", "x")
+	wantSQL(t, admin, "SELECT state FROM system.replication WHERE error LIKE '%invalid value%'", "stopped")
+	wantProblems("sync_failed sync_stale")
+	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{Lag: time.Hour})
+	running := replication.Monitored(c.nodes[0].engine.Catalog.View(), heartbeat)
+	wantSyncProblems(t, health.Of(health.Facts{Replications: running}).Problems, "sync_behind sync_stale")
+	runScript(t, admin, "DROP TABLE shop._tarn_sync")
+	wantSQL(t, admin, states, "")
+}
