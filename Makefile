@@ -43,7 +43,7 @@ MIXED := ./daemon ./daemon/catalog ./daemon/query/scan ./client ./format ./tieri
 CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode|IdempotentProducers|KafkaRights|TopicCompaction)$$
 
-.PHONY: build sql env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
+.PHONY: build sql sync env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
 
 build: ## bin/tarn
 	$(GO) build -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
@@ -51,12 +51,15 @@ build: ## bin/tarn
 sql: deps build ## bin/tarn-sqld, for joins and all other SQL; installs a C compiler if there is none
 	cd sqld && CGO_ENABLED=1 $(GO) build -ldflags '$(if $(DEBUG),,-s -w)' -o ../bin/tarn-sqld .
 
+sync: build ## bin/tarn-sync, which "tarn sync" starts
+	cd sync && $(GO) build -ldflags '$(if $(DEBUG),,-s -w)' -o ../bin/tarn-sync .
+
 env: ## the build settings, for your own go commands: eval "$(make env)"
 	@echo "export CGO_ENABLED=$$CGO_ENABLED CGO_CFLAGS=\"$$CGO_CFLAGS\" GOEXPERIMENT=$$GOEXPERIMENT GOFLAGS=\"$$GOFLAGS\""
 
 # The seed of the property tests is fixed, so that the result depends only on the commit. make long draws new seeds.
 test: deps ## a short form of every kind of test; prints the time of each stage
-	@SHORT=-short RAPID_SEED=1 tools/stages.sh sql lint unit kernel-tiers race e2e test-python engines-short cluster-short kafka-short test-s3
+	@SHORT=-short RAPID_SEED=1 tools/stages.sh sql lint unit kernel-tiers race e2e test-python engines-short cluster-short kafka-short sync-short test-s3
 
 long: deps ## random tests with all their rounds, the race detector on all packages, the plain build; prints the time of each stage
 	@tools/stages.sh sql unit kernel-tiers plain race-all e2e differential differential-tiers test-s3
@@ -131,6 +134,24 @@ test-dbt: sql bin/tools/installed ## dbt's models and snapshots, built twice; in
 
 test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them (1.2 GiB). PICTURE=docs/guides/superset.png writes the picture of docs/guides/bi-tools.md
 	cd test/e2e && CGO_ENABLED=1 TARN_TOOLS=$(CURDIR)/bin/tools/bin TARN_SUPERSET=$(CURDIR)/bin/superset/bin TARN_PICTURE=$(abspath $(PICTURE)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run 'TestDBT|TestODBC|TestSuperset' ./...
+
+.PHONY: test-sync sync-short
+SYNC_TESTS = cd sync && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 120m -count=1 -parallel 2
+SYNC_SERVERS = TARN_POSTGRES=$(SERVERS)/postgres/bin TARN_MYSQL=$(SERVERS)/mysql/bin
+# PostgreSQL does not run as root, so the servers are in a directory that every user can reach.
+SERVERS ?= /var/tmp/tarn-servers
+test-sync: sync $(SERVERS)/installed ## tarn sync with PostgreSQL 18 and MySQL 9, which it installs: traps, random tables, 50 kills; FLAGS='-run NAME' narrows it down
+	$(call SYNC_TESTS,$(SYNC_SERVERS)) $(FLAGS) ./...
+
+sync-short: sync
+	cd sync && $(GO) vet ./...
+	$(call SYNC_TESTS,) -short ./...
+
+$(SERVERS)/installed:
+	@command -v micromamba >/dev/null || { echo 'this needs micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html'; exit 1; }
+	micromamba create --quiet --yes --prefix $(SERVERS)/postgres --channel conda-forge postgresql=18.6
+	micromamba create --quiet --yes --prefix $(SERVERS)/mysql --channel conda-forge mysql-server=9.6.0 mysql-client=9.6.0
+	touch $@
 
 .PHONY: test-kafka kafka-short bench-streams
 KAFKA_TESTS = cd test/kafka && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 60m -count=1

@@ -98,6 +98,10 @@ const (
 	// ModeDelete deletes the rows of a table that have the primary keys in the batches. Other columns do not matter.
 	ModeDelete = "delete"
 
+	// ModeDeleteRows deletes the rows whose ids are in the only column, RowID. Unlike a condition, it can delete one of several equal
+	// rows. It needs a transaction, in which a query has read the ids since the last change of the table.
+	ModeDeleteRows = "delete-rows"
+
 	// ModeReplace is ModeLoad that also deletes all existing rows in the partitions that the new rows belong to.
 	ModeReplace = "replace"
 )

@@ -113,14 +113,14 @@ func putOf(d *flight.FlightDescriptor) (*wire.Descriptor, error) {
 
 // putModes reports for each stream mode whether it can commit each batch separately.
 var putModes = map[string]bool{
-	"": false, wire.ModeLoad: false, wire.ModeReplace: false, wire.ModeAppend: true, wire.ModeUpsert: true, wire.ModeDelete: true,
+	"": false, wire.ModeLoad: false, wire.ModeReplace: false, wire.ModeDeleteRows: false, wire.ModeAppend: true, wire.ModeUpsert: true, wire.ModeDelete: true,
 }
 
 func checkPut(put wire.Put) error {
 	hasEach, known := putModes[put.Mode]
 	switch {
 	case !known:
-		return fault.Errorf(fault.InvalidArgument, "unknown mode %q; known: load, append, upsert, delete, replace", put.Mode)
+		return fault.Errorf(fault.InvalidArgument, "unknown mode %q; known: load, append, upsert, delete, delete-rows, replace", put.Mode)
 	case put.Each && !hasEach:
 		return fault.Errorf(fault.InvalidArgument, "mode %q cannot commit each batch separately", put.Mode)
 	case put.SequenceBy != "" && put.Mode != wire.ModeUpsert && put.Mode != wire.ModeDelete:
@@ -209,6 +209,7 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 	}
 
 	var end *wire.LoadEnd
+	received := int64(0)
 	for rows.Next() {
 		batch := rows.RecordBatch()
 		if meta := rows.Metadata(); len(meta) > 0 && batch.NumRows() == 0 {
@@ -219,7 +220,13 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 			continue
 		}
 		batch.Retain()
-		if err := l.Write(ctx, batch, stream.Last()); err != nil {
+		received += batch.NumRows()
+		if put.Mode == wire.ModeDeleteRows {
+			err = l.DeleteBatch(batch)
+		} else {
+			err = l.Write(ctx, batch, stream.Last())
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -228,8 +235,8 @@ func (s *writes) load(ctx context.Context, stream *receive.Put, rows *receive.Ro
 		return err
 	}
 
-	if end != nil && end.Rows != l.Rows() {
-		return fault.Errorf(fault.BadInput, "the client sent %d rows and %d arrived: nothing was committed", end.Rows, l.Rows())
+	if end != nil && end.Rows != received {
+		return fault.Errorf(fault.BadInput, "the client sent %d rows and %d arrived: nothing was committed", end.Rows, received)
 	}
 	if end != nil {
 		l.Content = end.Content

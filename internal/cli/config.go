@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,41 +99,49 @@ func sizeText(v any) string {
 
 // readConfig reads a configuration file. Unknown keys are reported with their line number.
 func readConfig(ctx context.Context, term *terminal, path string) (*serverFile, error) {
-	f, err := term.openInput(ctx, path)
-	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "configuration: %w", err)
-	}
-	defer f.Close()
 	var file serverFile
-	err = toml.NewDecoder(f).DisallowUnknownFields().Decode(&file)
-	if err != nil {
-		return nil, configError(path, err)
-	}
-	return &file, nil
+	return &file, readTOML(ctx, term, path, &file, serverKeys)
 }
 
-func configError(path string, err error) error {
+// readTOML decodes a configuration file with the given valid keys into a struct.
+func readTOML(ctx context.Context, term *terminal, path string, into any, keys []string) error {
+	f, err := term.openInput(ctx, path)
+	if err != nil {
+		return fault.Errorf(fault.InvalidArgument, "configuration: %w", err)
+	}
+	defer f.Close()
+	if err := toml.NewDecoder(f).DisallowUnknownFields().Decode(into); err != nil {
+		return configError(path, err, keys)
+	}
+	return nil
+}
+
+func configError(path string, err error, keys []string) error {
 	var unknown *toml.StrictMissingError
 	if errors.As(err, &unknown) && len(unknown.Errors) > 0 {
 		first := unknown.Errors[0]
 		line, _ := first.Position()
 		key := strings.Join(first.Key(), ".")
-		return fault.Errorf(fault.InvalidArgument, "%s:%d: unknown key %q%s", path, line, key, fault.DidYouMean(key, serverKeys)).
-			WithHint("valid keys: %s", strings.Join(serverKeys, ", "))
+		return fault.Errorf(fault.InvalidArgument, "%s:%d: unknown key %q%s", path, line, key, fault.DidYouMean(key, keys)).
+			WithHint("valid keys: %s", strings.Join(keys, ", "))
 	}
 	var syntax *toml.DecodeError
 	if errors.As(err, &syntax) {
 		line, column := syntax.Position()
 		reason := strings.TrimPrefix(syntax.Error(), "toml: ")
 		shown := syntax.String()
-		if strings.Contains(reason, "struct field") { // all keys have text values
-			shown = strings.ReplaceAll(shown, reason, "expected a quoted string")
-			reason = fmt.Sprintf("the value of %s must be a quoted string", strings.Join(syntax.Key(), "."))
+		if strings.Contains(reason, "struct field") {
+			expected := cmp.Or(tomlTypes[reason[strings.LastIndexByte(reason, ' ')+1:]], "a quoted string")
+			shown = strings.ReplaceAll(shown, reason, "expected "+expected)
+			reason = fmt.Sprintf("the value of %s must be %s", strings.Join(syntax.Key(), "."), expected)
 		}
 		return fault.Errorf(fault.InvalidArgument, "%s:%d:%d: %s\n%s", path, line, column, reason, shown)
 	}
 	return fault.Errorf(fault.InvalidArgument, "%s: %w", path, err)
 }
+
+// tomlTypes describes the Go types of configuration keys, other than strings.
+var tomlTypes = map[string]string{"[]string": "a list of quoted strings", "int": "a whole number", "bool": "true or false"}
 
 // minMemoryLimit is the least memory in which a node can load and scan, in bytes.
 const minMemoryLimit = 64 << 20
@@ -391,11 +400,16 @@ func sqldPath(given string) string {
 	if given != "" {
 		return given
 	}
+	return besideSelf("tarn-sqld")
+}
+
+// besideSelf returns the path of a program in the directory of this program, or "" if that is unknown.
+func besideSelf(program string) string {
 	self, err := os.Executable()
 	if err != nil {
 		return ""
 	}
-	return filepath.Join(filepath.Dir(self), "tarn-sqld")
+	return filepath.Join(filepath.Dir(self), program)
 }
 
 // repairRate parses a rate in bytes per second. It returns 0 for auto.

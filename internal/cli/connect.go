@@ -51,21 +51,25 @@ func (conn *connection) withClient(ctx context.Context, f func(*client.Client) e
 }
 
 func (conn *connection) dial(ctx context.Context, options ...client.Option) (*client.Client, error) {
-	for addr := range strings.SplitSeq(conn.addr, ",") {
-		if err := checkAddr("--addr", strings.TrimSpace(addr)); err != nil {
-			return nil, err
-		}
+	credentials, err := conn.credentials(ctx)
+	if err != nil {
+		return nil, err
 	}
-	secrets, err := conn.credentials(ctx)
+	secrets, err := credentials.Options(ctx, conn.warnOfRenewal)
 	if err != nil {
 		return nil, err
 	}
 	return client.Dial(ctx, conn.addr, append(options, secrets...)...)
 }
 
-// credentials reads the certificate or the token, or else the saved login. If either flag is given, the
+// credentials validates the address, and reads the certificate or the token, or else finds the saved login. If either flag is given, the
 // environment is ignored.
-func (conn *connection) credentials(ctx context.Context) ([]client.Option, error) {
+func (conn *connection) credentials(ctx context.Context) (c login.Credentials, err error) {
+	for addr := range strings.SplitSeq(conn.addr, ",") {
+		if err := checkAddr("--addr", strings.TrimSpace(addr)); err != nil {
+			return c, err
+		}
+	}
 	cert, token, ca := conn.cert, conn.token, cmp.Or(conn.ca, conn.term.getenv("TARN_CA"))
 	if cert == "" && token == "" {
 		cert = conn.term.getenv("TARN_CERT")
@@ -73,45 +77,39 @@ func (conn *connection) credentials(ctx context.Context) ([]client.Option, error
 	}
 	switch _, isLoggedIn := login.Find(conn.term.getenv, conn.addr); {
 	case cert != "" && token != "":
-		return nil, fault.Errorf(fault.InvalidArgument, "both a certificate and a token are set; only one can be used").WithHint("use either --cert, or --token and --ca")
+		err = fault.Errorf(fault.InvalidArgument, "both a certificate and a token are set; only one can be used").WithHint("use either --cert, or --token and --ca")
 	case cert != "":
-		return conn.certificateOptions(ctx, cert, ca)
+		c.Certificate, err = conn.readCertificate(ctx, cert, ca)
 	case token != "":
-		return conn.tokenOptions(ctx, token, ca)
+		c.Token, c.CA, err = conn.readToken(ctx, token, ca)
 	case isLoggedIn:
-		return conn.loginOptions(ctx)
+		c.Saved = new(login.Cluster)
+		*c.Saved, err = conn.savedLogin(ctx)
 	case conn.ca != "":
-		return nil, fault.Errorf(fault.InvalidArgument, "--ca verifies the cluster, but does not authenticate the client").WithHint("add --token, or use --cert, or run tarn login")
+		err = fault.Errorf(fault.InvalidArgument, "--ca verifies the cluster, but does not authenticate the client").WithHint("add --token, or use --cert, or run tarn login")
 	}
-	return nil, nil
+	return c, err
 }
 
-func (conn *connection) certificateOptions(ctx context.Context, cert, ca string) ([]client.Option, error) {
+func (conn *connection) readCertificate(ctx context.Context, cert, ca string) ([]byte, error) {
 	pem, err := conn.term.readSecret(ctx, "--cert", cert)
-	if err != nil {
-		return nil, err
+	if err != nil || ca == "" {
+		return pem, err
 	}
-	if ca != "" {
-		more, err := conn.term.readSecret(ctx, "--ca", ca)
-		if err != nil {
-			return nil, err
-		}
-		pem = append(append(pem, '\n'), more...)
-	}
-	return []client.Option{client.WithCertificate(pem)}, nil
+	more, err := conn.term.readSecret(ctx, "--ca", ca)
+	return append(append(pem, '\n'), more...), err
 }
 
-func (conn *connection) tokenOptions(ctx context.Context, token, ca string) ([]client.Option, error) {
+func (conn *connection) readToken(ctx context.Context, token, ca string) (text string, pem []byte, err error) {
 	if ca == "" {
-		return nil, fault.Errorf(fault.InvalidArgument, "a token needs --ca, so that it is never sent to an unverified server").
+		return "", nil, fault.Errorf(fault.InvalidArgument, "a token needs --ca, so that it is never sent to an unverified server").
 			WithHint("--ca FILE, or TARN_CA: the output of \"tarn cluster ca\"")
 	}
-	pem, err := conn.term.readSecret(ctx, "--ca", ca)
-	if err != nil {
-		return nil, err
+	pem, err = conn.term.readSecret(ctx, "--ca", ca)
+	if err == nil {
+		text, err = conn.term.tokenText(ctx, token)
 	}
-	text, err := conn.term.tokenText(ctx, token)
-	return []client.Option{client.WithToken(text, pem)}, err
+	return text, pem, err
 }
 
 // tokenText returns a token that is given as text or as @FILE.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/login"
 )
@@ -69,7 +68,7 @@ password for SQL clients. "tarn token key" prints its S3 key.`,
 			if err != nil {
 				return err
 			}
-			l, err := conn.currentLogin(c.Context(), cluster)
+			l, err := cluster.Valid(c.Context(), conn.warnOfRenewal)
 			if err != nil {
 				return err
 			}
@@ -118,29 +117,6 @@ func (conn *connection) savedLogin(ctx context.Context) (login.Cluster, error) {
 	return c, err
 }
 
-// currentLogin returns a valid login. A failed renewal is only a warning until the token expires.
-func (conn *connection) currentLogin(ctx context.Context, c login.Cluster) (login.Login, error) {
-	l, err := c.Current(ctx)
-	if err != nil && l.IsValid() {
-		conn.warnOfRenewal(err)
-		return l, nil
-	}
-	return l, err
-}
-
 func (conn *connection) warnOfRenewal(err error) {
 	fmt.Fprintf(conn.term.stderr, "tarn: the login was not renewed: %s\n", fault.FromError(err).Message)
-}
-
-// loginOptions returns the credentials of the saved login, which is renewed until ctx ends.
-func (conn *connection) loginOptions(ctx context.Context) ([]client.Option, error) {
-	c, err := conn.savedLogin(ctx)
-	if err != nil {
-		return nil, err
-	}
-	l, err := conn.currentLogin(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	return []client.Option{client.WithTokenSource(c.Keep(ctx, l, conn.warnOfRenewal), c.Authorities(l))}, nil
 }

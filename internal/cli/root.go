@@ -79,9 +79,9 @@ run "tarn login", or add --cert, or --token and --ca.`,
 	root.SetUsageFunc(term.usage)
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(
-		ingestCommand(conn, out), queryCommand(conn, out), sqlCommand(conn, out), scanCommand(conn, out), generateCommand(term),
+		ingestCommand(conn, out), syncCommand(conn, out), queryCommand(conn, out), sqlCommand(conn, out), scanCommand(conn, out), generateCommand(term),
 		tableCommand(conn, out), bucketCommand(conn, out), segmentCommand(conn, out), tierCommand(conn, out), vaultCommand(conn, out), backupCommand(conn, out), holdCommand(conn, out),
-		syncCommand(conn, out), positionCommand(conn, out), changesCommand(conn, out.terminal), topicCommand(conn, out.terminal), webhookCommand(conn, out), remoteCommand(conn, out),
+		positionCommand(conn, out), changesCommand(conn, out.terminal), topicCommand(conn, out.terminal), webhookCommand(conn, out), remoteCommand(conn, out),
 		queriesCommand(conn, out), accessCommand(conn, out), auditCommand(conn, out), loginCommand(conn, out), logoutCommand(conn),
 		serverCommand(term), consoleCommand(conn), gatewayCommand(conn, term), mountCommand(conn, out), mountHelperCommand(conn, out), umountCommand(),
 		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out), stripeCommand(conn, out), tokenCommand(conn, out),

@@ -1,9 +1,145 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/replication"
+)
 
 func syncCommand(conn *connection, out *output) *cobra.Command {
-	c := conn.addFlags(&cobra.Command{Use: "sync", Short: "Replicate a PostgreSQL or MySQL database"})
-	c.AddCommand(syncStatus(conn, out), syncDetach(conn, out.terminal))
-	return group(c)
+	c := conn.addFlags(syncProgram(conn, "run", &cobra.Command{
+		Use:   "sync [URL] --into SCHEMA",
+		Short: "Replicate tables of PostgreSQL or MySQL",
+		Long: `Copy tables of a PostgreSQL or MySQL database into a schema, and then follow the database's
+log until Ctrl-C. The same command continues after an interruption. Each commit has whole source
+transactions, so the tables always fit together.
+
+The password is in the URL, or in PGPASSWORD, ~/.pgpass or MYSQL_PWD. The cluster never stores it.
+Patterns are SCHEMA.TABLE or SCHEMA.TABLE.COLUMN, with the wildcards * and ?; the schema is optional.`,
+		Example: `  tarn sync postgres://ana@db1/shop --tables 'public.*' --into shop
+  tarn sync mysql://ana@db2/crm --into crm --exclude-columns customers.card_number
+  tarn sync --config /etc/tarn/sync/shop.toml`,
+	}))
+	c.AddCommand(
+		syncProgram(conn, "check", &cobra.Command{
+			Use:     "check [URL]",
+			Short:   "Check the settings, privileges and tables of a source, without changing anything",
+			Example: "  tarn sync check postgres://ana@db1/shop --tables 'public.*'",
+		}),
+		syncProgram(conn, "verify", &cobra.Command{
+			Use:     "verify [URL] --into SCHEMA",
+			Short:   "Compare checksums of the source and the lake, by key range",
+			Example: "  tarn sync verify postgres://ana@db1/shop --into shop",
+		}),
+		syncProgram(conn, "drop", &cobra.Command{
+			Use:     "drop [URL] --into SCHEMA",
+			Short:   "End a replication: remove its slot and publication, and detach its tables",
+			Example: "  tarn sync drop postgres://ana@db1/shop --into shop",
+		}),
+		syncStatus(conn, out), syncDetach(conn, out.terminal),
+	)
+	return c
+}
+
+var syncKeys = []string{"source", "into", "tables", "exclude_tables", "exclude_columns", "text_columns", "jobs", "once"}
+
+// syncProgram completes a command that the program tarn-sync runs.
+func syncProgram(conn *connection, command string, c *cobra.Command) *cobra.Command {
+	var s syncSettings
+	s.addFlags(c.Flags(), command)
+	c.Args = args(cobra.MaximumNArgs(1))
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		req := replication.Request{Command: command, Addr: conn.addr}
+		req.Config, err = s.resolve(c.Context(), conn.term, c.Flags(), args)
+		if err != nil {
+			return err
+		}
+		if req.Config.Into == "" && command != "check" {
+			return fault.Errorf(fault.InvalidArgument, "--into is missing").WithHint("--into SCHEMA, the schema of the replicated tables")
+		}
+		req.Credentials, err = conn.credentials(c.Context())
+		if err != nil {
+			return err
+		}
+		return execSync(req)
+	}
+	return c
+}
+
+// syncSettings are the flags of the sync commands.
+type syncSettings struct {
+	replication.Config
+	file, chunkSize string
+}
+
+func (s *syncSettings) addFlags(f *pflag.FlagSet, command string) {
+	s.Jobs = 4
+	s.chunkSize = "64MiB"
+	f.StringVar(&s.file, "config", "", "`FILE` TOML file with the URL as source, and the flags as keys, such as exclude_tables")
+	f.StringVar(&s.Into, "into", "", "`SCHEMA` schema of the replicated tables")
+	if command == "drop" {
+		return
+	}
+	f.StringSliceVar(&s.Tables, "tables", nil, "`PATTERN,…` source tables (default: all)")
+	f.StringSliceVar(&s.ExcludeTables, "exclude-tables", nil, "`PATTERN,…` source tables to omit")
+	f.IntVar(&s.Jobs, "jobs", s.Jobs, "`N` connections that read the source in parallel")
+	if command == "verify" {
+		return
+	}
+	f.StringSliceVar(&s.ExcludeColumns, "exclude-columns", nil, "`PATTERN,…` columns to omit")
+	f.StringSliceVar(&s.TextColumns, "text-columns", nil, "`PATTERN,…` columns to store as VARCHAR, for values that their usual type cannot hold")
+	f.BoolVar(&s.Once, "once", false, "copy the tables and exit, without using the source's log")
+	if command == "run" {
+		f.StringSliceVar(&s.Recopy, "recopy", nil, "`PATTERN,…` source tables to copy again")
+		f.StringVar(&s.chunkSize, "chunk-size", s.chunkSize, "`SIZE` part of a source table that is copied in one commit")
+	}
+}
+
+// resolve combines the configuration file with the flags and the URL, which take precedence.
+func (s *syncSettings) resolve(ctx context.Context, term *terminal, f *pflag.FlagSet, args []string) (c replication.Config, err error) {
+	c.Jobs = s.Jobs
+	if s.file != "" {
+		if err := readTOML(ctx, term, s.file, &c, syncKeys); err != nil {
+			return c, err
+		}
+	}
+	override(f, "into", &c.Into, s.Into)
+	override(f, "tables", &c.Tables, s.Tables)
+	override(f, "exclude-tables", &c.ExcludeTables, s.ExcludeTables)
+	override(f, "exclude-columns", &c.ExcludeColumns, s.ExcludeColumns)
+	override(f, "text-columns", &c.TextColumns, s.TextColumns)
+	override(f, "jobs", &c.Jobs, s.Jobs)
+	override(f, "once", &c.Once, s.Once)
+	c.Recopy = s.Recopy
+	if len(args) > 0 {
+		c.Source = args[0]
+	}
+	c.ChunkBytes, err = parseBytes(s.chunkSize)
+	if err != nil {
+		return c, err
+	}
+	return c, c.Validate()
+}
+
+func override[T any](f *pflag.FlagSet, flag string, setting *T, value T) {
+	if f.Changed(flag) {
+		*setting = value
+	}
+}
+
+// execSync replaces this process by tarn-sync. The source's password is then no longer among the arguments.
+func execSync(req replication.Request) error {
+	request, err := json.Marshal(req)
+	if err != nil {
+		return err
+	}
+	program := besideSelf("tarn-sync")
+	err = syscall.Exec(program, []string{program, req.Command, req.Config.Into}, append([]string{replication.RequestVariable + "=" + string(request)}, os.Environ()...))
+	return fault.Errorf(fault.InvalidArgument, "tarn sync needs the program %s: %w", program, err).WithHint("make sync")
 }

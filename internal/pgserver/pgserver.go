@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/user"
@@ -17,8 +18,11 @@ import (
 // ErrNotInstalled is the error on a machine without a PostgreSQL server.
 var ErrNotInstalled = errors.New("PostgreSQL is not installed: apt-get install postgresql")
 
-// Program returns the path of a PostgreSQL program such as pg_dump, or ErrNotInstalled.
+// Program returns the path of a PostgreSQL program such as pg_dump, or ErrNotInstalled. TARN_POSTGRES may name the programs' directory.
 func Program(name string) (string, error) {
+	if dir := os.Getenv("TARN_POSTGRES"); dir != "" {
+		return filepath.Join(dir, name), nil
+	}
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if path, err := exec.LookPath("postgres"); err == nil {
 		found = append(found, path)
@@ -31,8 +35,9 @@ func Program(name string) (string, error) {
 
 // Server is a PostgreSQL server on a Unix socket, without fsync. It sorts text by code point, as Tarn does.
 type Server struct {
-	dir string
-	cmd *exec.Cmd // nil: not started
+	dir     string
+	options []string
+	cmd     *exec.Cmd // nil: not started
 }
 
 // Start returns a server with an empty database, or ErrNotInstalled. The caller must call Stop. options are
@@ -42,15 +47,15 @@ func Start(options ...string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: dir}
-	if err := s.start(options); err != nil {
+	s := &Server{dir: dir, options: options}
+	if err := s.create(); err != nil {
 		s.Stop()
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *Server) start(options []string) error {
+func (s *Server) create() error {
 	initdb, err := s.command("initdb", "--no-sync", "-A", "trust", "-U", "ana", "-E", "UTF8", "--locale", "C.UTF-8")
 	if err != nil {
 		return err
@@ -58,8 +63,13 @@ func (s *Server) start(options []string) error {
 	if out, err := initdb.CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb: %w\n%s", err, out)
 	}
+	return s.Restart()
+}
 
-	cmd, err := s.command("postgres", append([]string{"-k", s.dir, "-h", "", "-F", "-c", "timezone=UTC", "-c", "jit=off", "-c", "log_min_messages=log"}, options...)...)
+// Restart ends the server as in a crash, if it is running, and starts it again.
+func (s *Server) Restart() error {
+	s.crash()
+	cmd, err := s.command("postgres", append([]string{"-k", s.dir, "-h", "", "-F", "-c", "timezone=UTC", "-c", "jit=off", "-c", "log_min_messages=log"}, s.options...)...)
 	if err != nil {
 		return err
 	}
@@ -74,6 +84,7 @@ func (s *Server) start(options []string) error {
 
 	for lines := bufio.NewScanner(log); lines.Scan(); {
 		if strings.Contains(lines.Text(), "ready to accept connections") {
+			go io.Copy(io.Discard, log) // a full pipe would block the server
 			return nil
 		}
 	}
@@ -110,14 +121,23 @@ func unprivilegedOwner(dir string) (*syscall.Credential, error) {
 // ConnString returns the connection string of the superuser.
 func (s *Server) ConnString() string { return "host=" + s.dir + " user=ana dbname=postgres" }
 
+// URL returns the URL of a database for a user.
+func (s *Server) URL(user, database string) string {
+	return "postgres://" + user + "@/" + database + "?host=" + s.dir
+}
+
 // PID returns the process id of the postmaster.
 func (s *Server) PID() int { return s.cmd.Process.Pid }
 
 // Stop shuts the server down immediately, and removes its data.
 func (s *Server) Stop() {
+	s.crash()
+	os.RemoveAll(s.dir)
+}
+
+func (s *Server) crash() {
 	if s.cmd != nil {
 		_ = s.cmd.Process.Signal(syscall.SIGQUIT)
 		_ = s.cmd.Wait() // reports the signal
 	}
-	os.RemoveAll(s.dir)
 }

@@ -6,6 +6,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
+
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
@@ -42,6 +47,20 @@ func (l *Load) Delete(ids []int64) error {
 		}
 	}
 	return nil
+}
+
+// DeleteBatch is Delete for a client's batch of wire.ModeDeleteRows.
+func (l *Load) DeleteBatch(batch arrow.RecordBatch) error {
+	if replica.TransactionOf(l.ctx) == nil {
+		return fault.Errorf(fault.InvalidArgument, "mode %q needs a transaction, because a merge changes the row ids", wire.ModeDeleteRows)
+	}
+	if err := check(batch); err != nil {
+		return err
+	}
+	if batch.NumCols() != 1 || batch.ColumnName(0) != wire.RowID || batch.Column(0).DataType().ID() != arrow.INT64 || batch.Column(0).NullN() > 0 {
+		return fault.Errorf(fault.SchemaMismatch, "mode %q needs exactly one column %q, of type BIGINT and without nulls", wire.ModeDeleteRows, wire.RowID)
+	}
+	return l.Delete(batch.Column(0).(*array.Int64).Int64Values())
 }
 
 // DeleteOlder is Delete for rows of the segment entries of older versions, which it follows through merges. A nil bitmap means all

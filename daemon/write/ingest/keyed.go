@@ -55,7 +55,7 @@ func checkSameSchema(before int, now *catalog.Snapshot) error {
 
 // modeOf returns the write mode, such as upsert, or "" for a plain insert.
 func modeOf(put wire.Put) string {
-	if put.Mode == wire.ModeLoad || put.Mode == wire.ModeAppend {
+	if put.Mode == wire.ModeLoad || put.Mode == wire.ModeAppend || put.Mode == wire.ModeDeleteRows {
 		return ""
 	}
 	return put.Mode

@@ -17,7 +17,7 @@ func needOf(put wire.Put) access.Need {
 	switch put.Mode {
 	case wire.ModeUpsert:
 		return access.Changing(wire.Select | wire.Insert | wire.Update)
-	case wire.ModeDelete:
+	case wire.ModeDelete, wire.ModeDeleteRows:
 		return access.Changing(wire.Select | wire.Delete)
 	case wire.ModeReplace:
 		return access.Changing(wire.Select | wire.Insert | wire.Delete)

@@ -18,6 +18,10 @@ import (
 // after an error. The error does not name the line or column.
 type appender func(text []byte) error
 
+// TextAppender returns a function that parses text like a cell of a CSV file, and appends the value to b. Text that the builder's type
+// cannot represent exactly is an error.
+func TextAppender(b array.Builder) func(text []byte) error { return newTextAppender(b, nil) }
+
 // newTextAppender returns a function that parses text as the builder's type and appends the value. Nested types are parsed as
 // JSON. Non-canonical integers, such as 17850.0, are recorded in s.
 func newTextAppender(b array.Builder, s *spelling) appender {

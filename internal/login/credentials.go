@@ -1,0 +1,42 @@
+package login
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/client"
+)
+
+// Credentials authenticate a client by a certificate, a token or a saved login. The zero value is for a node without logins.
+type Credentials struct {
+	Certificate []byte // PEM, as for client.WithCertificate
+	Token       string
+	CA          []byte // PEM, for Token
+	Saved       *Cluster
+}
+
+// Options returns the options for client.Dial. A saved login is renewed until ctx ends; warn gets the errors of renewals.
+func (c Credentials) Options(ctx context.Context, warn func(error)) ([]client.Option, error) {
+	switch {
+	case c.Certificate != nil:
+		return []client.Option{client.WithCertificate(c.Certificate)}, nil
+	case c.CA != nil:
+		return []client.Option{client.WithToken(c.Token, c.CA)}, nil
+	case c.Saved == nil:
+		return nil, nil
+	}
+	l, err := c.Saved.Valid(ctx, warn)
+	if err != nil {
+		return nil, err
+	}
+	return []client.Option{client.WithTokenSource(c.Saved.Keep(ctx, l, warn), c.Saved.Authorities(l))}, nil
+}
+
+// Valid is like Current, but a failed renewal is only a warning until the token expires.
+func (c Cluster) Valid(ctx context.Context, warn func(error)) (Login, error) {
+	l, err := c.Current(ctx)
+	if err != nil && l.IsValid() {
+		warn(err)
+		return l, nil
+	}
+	return l, err
+}

@@ -1,0 +1,49 @@
+-- Describes the tables named in $1, as JSON of the Go type relation. $2 is the publication. It takes no locks on the tables.
+SELECT json_build_object(
+  'oid', c.oid::int8, 'schema', n.nspname, 'name', c.relname, 'partitioned', c.relkind = 'p', 'file', c.relfilenode::int8,
+  'attributes', c.relnatts, 'identity', c.relreplident::text,
+  'published', (SELECT r.oid || '/' || p.xmin FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE r.prrelid = c.oid AND p.pubname = $2),
+  'key', (
+    SELECT (i.indkey::int2[])[0:i.indnkeyatts - 1] FROM pg_index i
+    WHERE i.indrelid = c.oid AND i.indisvalid AND i.indimmediate AND CASE c.relreplident WHEN 'i' THEN i.indisreplident ELSE i.indisprimary END
+    LIMIT 1),
+  'columns', (
+    SELECT json_agg(json_build_object(
+      'number', a.attnum, 'name', a.attname, 'version', a.xmin::text, 'generated', a.attgenerated::text,
+      'type', a.atttypid::int8, 'modifier', a.atttypmod, 'type_name', format_type(a.atttypid, a.atttypmod),
+      'base', b.oid::int8, 'base_modifier', b.modifier, 'dimensions', CASE WHEN b.arrays = 1 THEN greatest(1, a.attndims) ELSE b.arrays END,
+      'delimiter', t.typdelim::text, 'missing', a.attmissingval::text,
+      'labels', (SELECT json_agg(e.oid || ' ' || e.enumlabel ORDER BY e.oid) FROM pg_enum e WHERE e.enumtypid = b.oid),
+      'composite', t.typrelid::int8,
+      'fields', (SELECT string_agg(f.attnum || ' ' || f.atttypid, ',' ORDER BY f.attnum) FROM pg_attribute f WHERE f.attrelid = t.typrelid AND f.attnum > 0)
+    ) ORDER BY a.attnum)
+    FROM pg_attribute a
+    CROSS JOIN LATERAL ( -- the type below all domains and arrays
+      WITH RECURSIVE below(oid, modifier, arrays, depth) AS (
+        SELECT a.atttypid, a.atttypmod, 0, 0
+        UNION ALL
+        SELECT CASE t.typtype WHEN 'd' THEN t.typbasetype ELSE t.typelem END, CASE t.typtype WHEN 'd' THEN t.typtypmod ELSE below.modifier END,
+          below.arrays + (t.typtype <> 'd')::int, below.depth + 1
+        FROM below JOIN pg_type t ON t.oid = below.oid WHERE t.typtype = 'd' OR t.typinput = 'array_in'::regproc)
+      SELECT * FROM below ORDER BY depth DESC LIMIT 1) b
+    JOIN pg_type t ON t.oid = b.oid
+    WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped),
+  'partitions', (
+    WITH RECURSIVE below(oid, attached) AS (
+      SELECT inhrelid, xmin::text FROM pg_inherits WHERE inhparent = c.oid AND c.relkind = 'p'
+      UNION ALL
+      SELECT i.inhrelid, i.xmin::text FROM below JOIN pg_inherits i ON i.inhparent = below.oid)
+    SELECT json_agg(json_build_object(
+      'oid', p.oid::int8, 'name', p.oid::regclass::text, 'file', p.relfilenode::int8, 'identity', p.relreplident::text,
+      'logged', p.relpersistence = 'p' AND p.relkind <> 'f', 'attached', below.attached, 'created', t.xmin::text
+    ) ORDER BY p.oid)
+    FROM below JOIN pg_class p ON p.oid = below.oid JOIN pg_type t ON t.oid = p.reltype)
+), json_build_object(
+  'logged', c.relpersistence = 'p', 'owned', pg_has_role(c.relowner, 'USAGE'),
+  'readable', has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'), 'filtered', row_security_active(c.oid),
+  'deferrable', EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND NOT i.indimmediate),
+  'rows', greatest(c.reltuples, 0)::int8, 'user', quote_ident(current_user), 'server', current_setting('server_version_num')::int
+)
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname || '.' || c.relname = ANY ($1)
+ORDER BY n.nspname, c.relname

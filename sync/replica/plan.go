@@ -1,0 +1,228 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/sync/cdc"
+)
+
+// prepare brings the states of the tables, and the source's log, in line with the source's catalog.
+func (s *session) prepare(ctx context.Context) (err error) {
+	position := s.status.Position
+	if position == "" && !s.Config.Once {
+		position, err = s.source.Reset(ctx, true)
+		if err != nil {
+			return err
+		}
+	}
+	found, err := s.survey(ctx)
+	if err != nil {
+		return err
+	}
+	err = s.update(ctx, func(c *commit) error {
+		c.status.Position = position
+		c.status.CopyPosition = cmp.Or(c.status.CopyPosition, position)
+		for _, step := range s.plan(found) {
+			step(c)
+		}
+		for _, t := range c.in(wire.SyncPending, wire.SyncStopped, wire.SyncDetached) {
+			if err := c.dropCopy(t); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil || s.Config.Once {
+		return err
+	}
+	return s.source.Publish(ctx, sourceNames(s.in(wire.SyncPending, wire.SyncCopying, wire.SyncCatchingUp, wire.SyncFollowing)))
+}
+
+// survey is the input of a plan.
+type survey struct {
+	names       []string             // of the selected tables
+	definitions map[string]cdc.Table // of the selected tables that the log does not observe
+	unlocked    []*table             // published tables without wire.SyncLock
+}
+
+func (s *session) survey(ctx context.Context) (found survey, _ error) {
+	all, err := s.source.Names(ctx)
+	if err != nil {
+		return found, err
+	}
+	found.names = s.selected(all)
+
+	s.mu.Lock()
+	published := slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !t.IsPublished })
+	unobserved := slices.DeleteFunc(slices.Clone(found.names), func(name string) bool {
+		t := s.table(name)
+		return t != nil && (t.State == wire.SyncFollowing || t.State == wire.SyncDetached)
+	})
+	s.mu.Unlock()
+
+	tables, err := s.source.Describe(ctx, unobserved)
+	if err != nil {
+		return found, err
+	}
+	found.definitions = map[string]cdc.Table{}
+	for _, t := range tables {
+		found.definitions[t.Name] = t
+	}
+	for _, t := range published {
+		isLocked, err := s.isLocked(ctx, t.Name)
+		if err != nil {
+			return found, err
+		}
+		if !isLocked {
+			found.unlocked = append(found.unlocked, t)
+		}
+	}
+	return found, nil
+}
+
+// step is a change of a table's state.
+type step func(*commit)
+
+// plan returns the changes of state that a survey calls for. The caller holds s.mu.
+func (s *session) plan(found survey) []step {
+	steps := s.planKnown(found)
+	for _, name := range found.names {
+		if definition, exists := found.definitions[name]; exists && s.table(name) == nil {
+			steps = append(steps, func(c *commit) { s.admit(c, definition) })
+		}
+	}
+	return steps
+}
+
+func (s *session) planKnown(found survey) (steps []step) {
+	for _, t := range s.tables {
+		if step := s.planTable(t, found); step != nil {
+			steps = append(steps, step)
+		}
+	}
+	return steps
+}
+
+// planTable returns nil if a table keeps its state.
+func (s *session) planTable(t *table, found survey) step {
+	definition, isDescribed := found.definitions[t.Source]
+	isSelected := slices.Contains(found.names, t.Source)
+	var problem error
+	switch {
+	case slices.Contains(found.unlocked, t):
+		return func(c *commit) { s.detach(c, t) }
+	case !isSelected && !t.IsPublished && t.Copy == nil:
+		return func(c *commit) { c.forget(t) }
+	case !s.Config.Selects(t.Source):
+		problem = fault.Errorf(fault.InvalidArgument, "the table is no longer selected").WithHint("add it to --tables, or: tarn sync detach %s", t.Name)
+	case !isSelected:
+		problem = fault.Errorf(fault.InvalidArgument, "the table was dropped or renamed in the source").WithHint("tarn sync detach %s", t.Name)
+	case !isDescribed:
+		return nil
+	default:
+		definition, problem = s.choose(definition)
+		problem = cmp.Or(problem, s.checkName(t))
+	}
+
+	switch {
+	case problem != nil && (t.isActive() || t.State == wire.SyncStopped && t.Error != errorText(problem)):
+		return func(c *commit) { s.stop(c, t, problem, true) }
+	case problem == nil && t.State == wire.SyncStopped && (t.HasProblem || !hasSameColumns(definition, t.Definition)):
+		return func(c *commit) { c.leave(t, wire.SyncPending, "") }
+	case problem == nil && t.State == wire.SyncPending && !hasSameColumns(definition, t.Definition):
+		return func(c *commit) {
+			t.Definition = definition
+			c.save(t)
+		}
+	}
+	return nil
+}
+
+// checkName rejects a table whose name in the lake belongs to another source table.
+func (s *session) checkName(t *table) error {
+	if t.IsPublished || t.Copy != nil {
+		return nil
+	}
+	for _, other := range s.tables {
+		if other != t && strings.EqualFold(other.Name, t.Name) && (other.IsPublished || other.isActive()) {
+			return nameTaken(t.Source, other.Source)
+		}
+	}
+	return nil
+}
+
+// admit adds a new source table to the state.
+func (s *session) admit(c *commit, definition cdc.Table) {
+	t := &table{SyncTable: wire.SyncTable{Name: s.lakeName(definition.Name), Source: definition.Name, State: wire.SyncPending}}
+	var problem error
+	t.Definition, problem = s.choose(definition)
+	c.add(t)
+	c.save(t)
+	if problem = cmp.Or(problem, s.checkName(t)); problem != nil {
+		s.stop(c, t, problem, true)
+	}
+}
+
+// leave ends the current phase of a table. Its published rows are stale from then on.
+func (c *commit) leave(t *table, to wire.SyncState, reason string) {
+	if t.IsPublished && t.StaleSince.IsZero() {
+		t.StaleSince = time.Now().Add(-c.status.Lag).UTC().Truncate(time.Second)
+	}
+	t.State = to
+	t.Error = reason
+	t.HasProblem = false
+	c.save(t)
+}
+
+func (r *Replication) stop(c *commit, t *table, reason error, hasProblem bool) {
+	c.leave(t, wire.SyncStopped, errorText(reason))
+	t.HasProblem = hasProblem
+	r.printf("%s has stopped: %s", t.Name, t.Error)
+}
+
+func (r *Replication) detach(c *commit, t *table) {
+	c.leave(t, wire.SyncDetached, "")
+	t.IsPublished = false
+	t.StaleSince = time.Time{}
+	r.printf("%s is detached", t.Name)
+}
+
+// fail records the error that has ended a session.
+func (r *Replication) fail(c *commit, failed *cdc.TableError) {
+	switch t := c.table(failed.Table); {
+	case t == nil:
+	case failed.IsRecopy:
+		c.leave(t, wire.SyncPending, errorText(failed.Err))
+		r.printf("%s needs a new copy: %s", t.Name, t.Error)
+	default:
+		r.stop(c, t, failed.Err, false)
+	}
+}
+
+// surveyInterval is the longest time until a new source table is noticed.
+const surveyInterval = 3 * time.Second
+
+// watchTables returns errReplan when the plan changes. New tables wait for the end of a running copy, which a new session would interrupt.
+func (s *session) watchTables(ctx context.Context) error {
+	for {
+		began := time.Now()
+		found, err := s.survey(ctx)
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		hasChanged := len(s.planKnown(found)) > 0 || len(s.plan(found)) > 0 && s.status.CopyPosition == ""
+		s.mu.Unlock()
+		if hasChanged {
+			return errReplan
+		}
+		retry.Sleep(ctx, max(surveyInterval, 20*time.Since(began)))
+	}
+}

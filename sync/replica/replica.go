@@ -1,0 +1,185 @@
+// Package replica keeps the tables of a schema equal to the tables of a cdc.Source:
+//
+//	pending ──▶ copying ──▶ catching up ──▶ following ──▶ stopped, or pending again
+//	            (into a hidden table)       (one commit has all tables and the source's position)
+//
+// All state is in the lake. A session loads it, and ends with the first error or change of plan; the next session loads it again. So
+// recovery from a failure is the same code as a start. See docs/decisions/0270-sync.md.
+package replica
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/replication"
+	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/sync/cdc"
+	"golang.org/x/sync/errgroup"
+)
+
+// Replication is the replication of one source into one schema. Set its fields, and call one method.
+type Replication struct {
+	Config   replication.Config
+	Connect  func(context.Context, cdc.Options) (cdc.Source, error)
+	Lake     *client.Client // not needed by Check
+	Out      io.Writer      // for messages
+	Terminal io.Writer      // for the progress bar, or nil
+
+	owner     string // identifies this run in the state
+	isClaimed bool
+	progress  progress
+}
+
+// errReplan ends a session whose tables have changed their states.
+var errReplan = errors.New("the tables have changed")
+
+var retries = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: wire.SyncHeartbeat, Jitter: true}
+
+// Run copies the tables, and then follows the log until ctx ends, which is no error. It retries while the source or the lake is
+// unavailable. A later Run for the same schema ends this run with fault.Conflict.
+func (r *Replication) Run(ctx context.Context) error {
+	r.owner = rand.Text()
+	reported := ""
+	for failures := 0; ; failures++ {
+		began := time.Now()
+		err := r.runSession(ctx)
+		if time.Since(began) > time.Minute {
+			failures = 0
+			reported = ""
+		}
+
+		failed, isTable := errors.AsType[*cdc.TableError](err)
+		switch {
+		case ctx.Err() != nil && r.Config.Once:
+			return fault.Errorf(fault.Canceled, "interrupted; the tables are unchanged")
+		case err == nil || ctx.Err() != nil:
+			return nil
+		case errors.Is(err, errReplan):
+			failures = -1
+			continue
+		case isTable:
+			err = r.amend(ctx, func(c *commit) { r.fail(c, failed) })
+		case errors.Is(err, errReplaced), !r.isClaimed:
+			return err
+		default:
+			_ = r.amend(ctx, func(c *commit) { c.status.Error = errorText(err) }) // the lake may be the reason
+		}
+
+		if isFatal(err) {
+			return err
+		}
+		if err != nil && errorText(err) != reported {
+			reported = errorText(err)
+			r.printf("retrying: %s", reported)
+		}
+		retry.Sleep(ctx, retries.Backoff(failures+1))
+	}
+}
+
+// isFatal reports whether an error needs the user.
+func isFatal(err error) bool {
+	codes := []fault.Code{fault.InvalidArgument, fault.Unsupported, fault.PermissionDenied, fault.Unauthenticated, fault.VersionNotFound}
+	return err != nil && slices.Contains(codes, fault.FromError(err).Code)
+}
+
+// errorText returns an error with its hint, in a size that fits a position.
+func errorText(err error) string {
+	e := fault.FromError(err)
+	if e.Hint == "" {
+		return fmt.Sprintf("%.300s", e.Message)
+	}
+	return fmt.Sprintf("%.300s; try: %.200s", e.Message, e.Hint)
+}
+
+func (r *Replication) printf(format string, args ...any) {
+	fmt.Fprintf(r.progress.above(r.Out), format+"\n", args...)
+}
+
+// session is a replication with its loaded state and a connection to the source.
+type session struct {
+	*Replication
+	*state
+	source cdc.Source
+}
+
+// open loads the state, which may be new, and connects to the source.
+func (r *Replication) open(ctx context.Context, isOnce func(*state) bool) (*session, error) {
+	st, err := loadState(ctx, r.Lake, r.Config.Into)
+	if err != nil {
+		return nil, err
+	}
+	source, err := r.Connect(ctx, cdc.Options{URL: r.Config.Source, Name: st.status.Name, IsOnce: isOnce(st)})
+	return &session{r, st, source}, err
+}
+
+// runSession returns nil after a copy with Config.Once.
+func (r *Replication) runSession(ctx context.Context) error {
+	s, err := r.open(ctx, func(*state) bool { return r.Config.Once })
+	if err != nil {
+		return err
+	}
+	defer s.source.Close()
+	if err := s.claim(ctx); err != nil {
+		return err
+	}
+	if err := s.prepare(ctx); err != nil {
+		return err
+	}
+	if r.Config.Once {
+		return s.copyOnce(ctx)
+	}
+
+	f, err := s.newFollower(ctx)
+	if err != nil {
+		return err
+	}
+	defer f.close()
+	g, ctx := errgroup.WithContext(ctx)
+	if batch := s.toCopy(); len(batch) > 0 {
+		g.Go(func() error { return orReplan(s.copy(ctx, batch)) })
+	}
+	g.Go(func() error { return f.run(ctx) })
+	g.Go(func() error { return s.watchTables(ctx) })
+	return g.Wait()
+}
+
+func orReplan(err error) error {
+	if err == nil {
+		return errReplan
+	}
+	return err
+}
+
+// amend changes the state after a session has ended.
+func (r *Replication) amend(ctx context.Context, change func(*commit)) error {
+	st, err := loadState(ctx, r.Lake, r.Config.Into)
+	if err != nil || st.status.Owner != r.owner {
+		return err
+	}
+	return st.update(ctx, func(c *commit) error {
+		change(c)
+		return nil
+	})
+}
+
+// withoutPassword returns a source's URL without its password and parameters.
+func withoutPassword(source string) string {
+	u, err := url.Parse(source)
+	if err != nil {
+		return ""
+	}
+	if u.User != nil {
+		u.User = url.User(u.User.Username())
+	}
+	u.RawQuery = ""
+	return fmt.Sprintf("%.200s", u)
+}
