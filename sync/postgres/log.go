@@ -21,6 +21,7 @@ type log struct {
 	queue    []cdc.Event
 	position pglogrepl.LSN // after the last whole transaction
 	commit   pglogrepl.LSN // start of the open transaction's commit record; 0: none is open
+	xid      uint32        // of the open transaction
 
 	fingerprint string // of the catalog at the last Check
 	hasNext     bool   // a table may have a next definition
@@ -105,6 +106,7 @@ func (l *log) decode(ctx context.Context, data []byte) error {
 	switch m := message.(type) {
 	case *pglogrepl.BeginMessage:
 		l.commit = m.FinalLSN
+		l.xid = m.Xid
 	case *pglogrepl.CommitMessage:
 		l.commit = 0
 		l.reach(m.TransactionEndLSN, cdc.Event{Time: m.CommitTime})

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/jackc/pglogrepl"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/sync/cdc"
 )
 
@@ -127,6 +129,9 @@ func (l *log) match(ctx context.Context, t *followed) error {
 		return cdc.Recopy(name, "the log has a row without a description")
 	}
 	if !t.have.isDescribedBy(t.message) {
+		if err := l.awaitVisible(ctx); err != nil {
+			return err
+		}
 		if err := l.refresh(ctx, t); err != nil {
 			return err
 		}
@@ -141,6 +146,16 @@ func (l *log) match(ctx context.Context, t *followed) error {
 	}
 	t.isMatched = true
 	return nil
+}
+
+// awaitVisible waits until queries see the open transaction, because the server sends a transaction as soon as its commit is durable.
+func (l *log) awaitVisible(ctx context.Context) error {
+	const query = "SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'transactionid' AND transactionid::text = $1)"
+	for isRunning := true; ; retry.Sleep(ctx, 10*time.Millisecond) {
+		if err := l.pool.QueryRow(ctx, query, fmt.Sprint(l.xid)).Scan(&isRunning); err != nil || !isRunning {
+			return err
+		}
+	}
 }
 
 // adoptUpTo follows the catalog's definitions that the log has passed.
