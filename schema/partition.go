@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"math"
 	"strconv"
 
@@ -108,7 +109,7 @@ func rawValue(a arrow.Array) func([]byte, int) []byte {
 	panic("BUG: no partition value for type " + a.DataType().String())
 }
 
-// integerValue reads integers, dates and timestamps as int64; nil for other types.
+// integerValue reads integers, dates, times and timestamps as int64; nil for other types.
 func integerValue(a arrow.Array) func(int) int64 {
 	switch a := a.(type) {
 	case *array.Int8:
@@ -129,6 +130,8 @@ func integerValue(a arrow.Array) func(int) int64 {
 		return func(i int) int64 { return int64(a.Value(i)) }
 	case *array.Date32:
 		return func(i int) int64 { return int64(a.Value(i)) }
+	case *array.Time64:
+		return func(i int) int64 { return int64(a.Value(i)) }
 	case *array.Timestamp:
 		return func(i int) int64 { return int64(a.Value(i)) }
 	}
@@ -141,6 +144,8 @@ func (t Transform) truncated(a arrow.Array) (func([]byte, int) []byte, func([]by
 	switch a := a.(type) {
 	case *array.String:
 		return func(b []byte, i int) []byte { return append(b, firstRunes(a.Value(i), t.N)...) }, asText
+	case *array.Binary:
+		return func(b []byte, i int) []byte { return hex.AppendEncode(b, a.Value(i)[:min(int64(a.ValueLen(i)), t.N)]) }, asText
 	case *array.Decimal128:
 		scale := a.DataType().(*arrow.Decimal128Type).Scale
 		step := decimalStep(t.N, scale)
@@ -181,7 +186,7 @@ func valueText(a arrow.Array, i int) string {
 	case *array.Decimal128:
 		return DecimalText(a.Value(i), a.DataType().(*arrow.Decimal128Type).Scale)
 	}
-	return a.ValueStr(i)
+	return string(TextOf(a)(nil, i))
 }
 
 // truncateInt rounds v down to a multiple of n. If that multiple is below the

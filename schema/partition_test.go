@@ -20,11 +20,13 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// bigOf reads the number behind an integer, decimal, date or timestamp.
+// bigOf reads the number behind an integer, decimal, date, time or timestamp.
 func bigOf(a arrow.Array, i int) *big.Int {
 	switch a := a.(type) {
 	case *array.Decimal128:
 		return a.Value(i).BigInt()
+	case *array.Time64:
+		return big.NewInt(int64(a.Value(i)))
 	case *array.Date32:
 		return big.NewInt(int64(a.Value(i)))
 	case *array.Timestamp:
@@ -62,11 +64,21 @@ func naive(t schema.Transform, a arrow.Array, i int) string {
 			runes := []rune(s.Value(i))
 			return string(runes[:min(int64(len(runes)), t.N)])
 		}
+		if b, ok := a.(*array.Binary); ok {
+			return fmt.Sprintf("%x", b.Value(i)[:min(int64(b.ValueLen(i)), t.N)])
+		}
 		return naiveTruncate(t.N, a, i)
 	}
 	switch a := a.(type) {
 	case *array.String:
 		return a.Value(i)
+	case *array.Binary:
+		return fmt.Sprintf("%x", a.Value(i))
+	case array.ExtensionArray:
+		b := naiveBytes(a, i)
+		return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+	case *array.Time64:
+		return strings.TrimSuffix(time.UnixMicro(int64(a.Value(i))).UTC().Format("15:04:05.000000"), ".000000")
 	case *array.Boolean:
 		return fmt.Sprint(a.Value(i))
 	case *array.Date32:
@@ -162,6 +174,18 @@ func tooEarly(a arrow.Array, i int) bool {
 	return ok && ts.Unit == arrow.Second && a.(*array.Timestamp).Value(i) < math.MinInt64+100_000_000_000
 }
 
+// drawValues is like drawArray, but its times are within a day.
+func drawValues(t *rapid.T, typ arrow.DataType, n int) arrow.Array {
+	if typ.ID() != arrow.TIME64 {
+		return drawArray(t, typ, n)
+	}
+	b := array.NewBuilder(mem, typ).(*array.Time64Builder)
+	for range n {
+		b.Append(arrow.Time64(rapid.Int64Range(0, 86400e6-1).Draw(t, "time")))
+	}
+	return b.NewArray()
+}
+
 func TestApplyAgainstNaive(t *testing.T) {
 	pairs := 0
 	for _, kind := range kinds {
@@ -175,7 +199,7 @@ func TestApplyAgainstNaive(t *testing.T) {
 			})
 		}
 	}
-	if want := 90; pairs != want {
+	if want := 95; pairs != want {
 		t.Errorf("%d pairs of transform and type work; want %d", pairs, want)
 	}
 }
@@ -193,7 +217,7 @@ func checkApply(t *rapid.T, kind schema.TransformKind, typ arrow.DataType) {
 	}
 	n := rapid.IntRange(0, 10).Draw(t, "rows")
 	cut := rapid.IntRange(0, n).Draw(t, "cut")
-	a := array.NewSlice(drawArray(t, typ, n), int64(cut), int64(n))
+	a := array.NewSlice(drawValues(t, typ, n), int64(cut), int64(n))
 	got, err := valuesOf(tr, a)
 	if err != nil {
 		t.Fatalf("%v", err)
@@ -222,7 +246,7 @@ func TestTextsAreInjective(t *testing.T) {
 		}
 		t.Run(schema.TypeText(typ), func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
-				a := drawArray(t, typ, 12)
+				a := drawValues(t, typ, 12)
 				values, err := valuesOf(schema.Transform{Kind: schema.Identity}, a)
 				if err != nil {
 					t.Fatalf("%v", err)

@@ -24,13 +24,13 @@ type TransformKind string
 
 // The partition expressions. A null maps to null under each of them.
 const (
-	Identity TransformKind = "identity" // the value itself; not for floats, binary and nested types
+	Identity TransformKind = "identity" // the value itself; not for floats, fixed-size binary and nested types
 	Year     TransformKind = "year"     // of a date or timestamp; in UTC if the column has a time zone
 	Month    TransformKind = "month"
 	Day      TransformKind = "day"
 	Hour     TransformKind = "hour"     // timestamps only
 	Bucket   TransformKind = "bucket"   // Iceberg's bucket transform: Murmur3, modulo N
-	Truncate TransformKind = "truncate" // integers and decimals: down to a multiple of N (of N units of the last place at a negative scale); strings: the first N characters
+	Truncate TransformKind = "truncate" // integers and decimals: down to a multiple of N (of N units of the last place at a negative scale); strings: the first N characters; binary: the first N bytes
 )
 
 // ParseTransform reads one partition expression over the fields of s, such as
@@ -87,9 +87,9 @@ func (t Transform) check(dt arrow.DataType) error {
 	ok := false
 	switch t.Kind {
 	case Identity:
-		ok = isInteger(dt) || dt.ID() == arrow.STRING || dt.ID() == arrow.BOOL || dt.ID() == arrow.DECIMAL128 || isDateOrTimestamp(dt)
+		ok = isHashable(dt) && dt.ID() != arrow.FIXED_SIZE_BINARY || dt.ID() == arrow.BOOL
 	case Bucket:
-		ok = isInteger(dt) || dt.ID() == arrow.STRING || dt.ID() == arrow.BINARY || dt.ID() == arrow.FIXED_SIZE_BINARY || IsUUID(dt) || dt.ID() == arrow.DECIMAL128 || isDateOrTimestamp(dt)
+		ok = isHashable(dt)
 		if t.N > 1<<16 {
 			return fmt.Errorf("the bucket count exceeds the limit of %d", 1<<16)
 		}
@@ -98,7 +98,7 @@ func (t Transform) check(dt arrow.DataType) error {
 	case Hour:
 		ok = dt.ID() == arrow.TIMESTAMP
 	case Truncate:
-		ok = isInteger(dt) || dt.ID() == arrow.STRING || dt.ID() == arrow.DECIMAL128
+		ok = isInteger(dt) || dt.ID() == arrow.STRING || dt.ID() == arrow.BINARY || dt.ID() == arrow.DECIMAL128
 		if d, isDecimal := dt.(*arrow.Decimal128Type); isDecimal && int32(len(strconv.FormatInt(t.N, 10)))+max(d.Scale, 0) > 38 {
 			return fmt.Errorf("truncate(%d) needs more than 38 digits at scale %d", t.N, d.Scale)
 		}
@@ -110,6 +110,15 @@ func (t Transform) check(dt arrow.DataType) error {
 	}
 
 	return nil
+}
+
+// isHashable reports whether Iceberg defines the bucket transform for a type.
+func isHashable(dt arrow.DataType) bool {
+	switch dt.ID() {
+	case arrow.STRING, arrow.BINARY, arrow.FIXED_SIZE_BINARY, arrow.DECIMAL128:
+		return true
+	}
+	return isInteger(dt) || IsUUID(dt) || isDateOrTimestamp(dt) || arrow.TypeEqual(dt, arrow.FixedWidthTypes.Time64us)
 }
 
 func isInteger(dt arrow.DataType) bool { return arrow.IsInteger(dt.ID()) }

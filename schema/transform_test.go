@@ -64,9 +64,8 @@ func TestParseTransformRefuses(t *testing.T) {
 		"bucket(id)": "expected bucket(N, column)", "bucket(0, id)": "expected bucket(N, column)", "bucket(-1, id)": "expected bucket", "bucket(x, id)": "expected bucket",
 		"bucket(16)": "expected bucket", "bucket(16,)": "no column", "bucket(65537, id)": "limit of 65536", "bucket(99999999999999999999, id)": "expected bucket",
 		"truncate(0, id)": "expected truncate(N, column)", "truncate(1.5, id)": "expected truncate",
-		"ratio": "identity does not support type DOUBLE", "tags": "does not support type VARCHAR[]", "raw": "identity does not support type BLOB",
-		"key": "does not support type BINARY(4)", "at": "does not support type TIME_S",
-		"bucket(4, ratio)": "does not support", "bucket(4, ok)": "does not support", "truncate(4, raw)": "does not support", "truncate(4, day)": "does not support",
+		"ratio": "identity does not support type DOUBLE", "tags": "does not support type VARCHAR[]", "key": "does not support type BINARY(4)", "at": "does not support type TIME_S",
+		"bucket(4, ratio)": "does not support", "bucket(4, ok)": "does not support", "truncate(4, key)": "does not support", "truncate(4, day)": "does not support",
 		"day(id)": "does not support", "year(country)": "does not support", "hour(day)": "does not support",
 	} {
 		got, err := schema.ParseTransform(events, text)

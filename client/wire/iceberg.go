@@ -44,6 +44,9 @@ func SplitIcebergURL(url string) (table, rest string, ok bool) {
 // Properties are the Iceberg properties of a table or schema. Tarn stores them for engines. They are shared, and must not be changed.
 type Properties map[string]string
 
+// FormatProperty is the table property with the Iceberg format version that an engine has requested.
+const FormatProperty = "format-version"
+
 // PropertyChanges maps property names to new values. A nil value removes the property.
 type PropertyChanges map[string]*string
 

@@ -340,6 +340,7 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	s.Topology.addStripes(c.Stripes)
 	if c.Delete != nil {
 		s.TableStore.segments.Set(c.Delete.File.Segment, segmentRef{t.id, version})
+		t.allowDeleteFiles()
 	}
 	if c.Hold != "" {
 		t.holds = t.holdsBeside(c.Hold, s.time)

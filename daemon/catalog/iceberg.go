@@ -33,3 +33,10 @@ func (n *NewSnapshot) addTo(c *Commit) {
 		c.LastSnapshot = c.Version
 	}
 }
+
+// allowDeleteFiles upgrades a table from Iceberg's format version 1, which cannot represent deleted rows. t must be a copy.
+func (t *table) allowDeleteFiles() {
+	if t.options.Properties[wire.FormatProperty] == "1" {
+		t.options.Properties = t.options.Properties.With(wire.PropertyChanges{wire.FormatProperty: new("2")})
+	}
+}

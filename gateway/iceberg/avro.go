@@ -68,9 +68,9 @@ func (a *avro) someArray(m items) {
 // value writes a partition value, given as a zone map key, in Avro encoding. t is its Iceberg type (see FileType).
 func (a *avro) value(t arrow.DataType, key []byte) {
 	switch t := t.(type) {
-	case *arrow.BooleanType:
+	case *arrow.BooleanType, arrow.ExtensionType: // a UUID is the only extension type
 		*a = append(*a, key...)
-	case *arrow.StringType:
+	case *arrow.StringType, *arrow.BinaryType:
 		a.text(string(key))
 	case *arrow.Decimal128Type:
 		*a = append(*a, twosComplement(key)[16-part.DecimalWidth(t.Precision):]...)
@@ -134,6 +134,12 @@ func byField(keyID int, typ string) object {
 // avroType returns the Avro type for partition values of Iceberg type t (see FileType). id makes the type name unique.
 func avroType(t arrow.DataType, id int) any {
 	switch t := t.(type) {
+	case *arrow.BinaryType:
+		return "bytes"
+	case arrow.ExtensionType:
+		return object{"type": "fixed", "name": fmt.Sprintf("uuid_%d", id), "size": 16, "logicalType": "uuid"}
+	case *arrow.Time64Type:
+		return object{"type": "long", "logicalType": "time-micros"}
 	case *arrow.Date32Type:
 		return object{"type": "int", "logicalType": "date"}
 	case *arrow.TimestampType:

@@ -121,6 +121,8 @@ func (o *outcome) define(u update) error {
 	case u.Action == "assign-uuid" && (t == nil || u.UUID == t.uuid()):
 	case u.Action == "set-location" && (t == nil || u.Location == t.Location()):
 		o.definition.Location = u.Location
+	case u.Action == "set-location":
+		return unsupported("changing the location of a table, because it stores all tables on its own disks")
 	case (u.Action == "add-spec" || u.Action == "set-default-spec") && t != nil:
 		return unsupported("changing the partition spec of a table; copy it with CREATE TABLE … AS SELECT")
 	case (u.Action == "add-sort-order" || u.Action == "set-default-sort-order") && t != nil:
@@ -255,7 +257,7 @@ func (o *outcome) propertyChanges() (all []wire.AlterTable) {
 	}
 	delete(changes, commentProperty)
 	delete(changes, orderProperty)
-	if format := changes[formatProperty]; format != nil && *format <= fmt.Sprint(o.table.current().Format) {
+	if format := changes[formatProperty]; format != nil && *format <= fmt.Sprint(o.table.format(o.table.current())) {
 		delete(changes, formatProperty)
 	}
 	if len(changes) > 0 {

@@ -2,9 +2,9 @@ package iceberg
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
@@ -30,32 +30,6 @@ type partitionSpec struct {
 type specField struct {
 	Source    int32  `json:"source-id"`
 	Transform string `json:"transform"`
-}
-
-type sortOrder struct {
-	ID     int         `json:"order-id"`
-	Fields []sortField `json:"fields"`
-}
-
-type sortField struct {
-	specField
-	Direction string `json:"direction"`
-	Nulls     string `json:"null-order"`
-}
-
-// sortOrder returns the order with which an engine has created the table. It is a hint for writers. Tarn's own sort key is not shown,
-// because engines would sort rows that Tarn sorts again, and DuckDB would refuse to write.
-func (t *Table) sortOrder(s *Schema) sortOrder {
-	var stored []sortField
-	_ = json.Unmarshal([]byte(t.Options.Properties[orderProperty]), &stored) // most tables have none
-	order := sortOrder{Fields: []sortField{}}
-	for _, f := range stored {
-		if i := s.Stored.ByID(f.Source); i >= 0 {
-			f.Source = s.columns[i].id
-			order = sortOrder{1, append(order.Fields, f)}
-		}
-	}
-	return order
 }
 
 // Definition returns the change that creates the Tarn table.
@@ -98,7 +72,7 @@ func primaryKey(s *icebergfile.Schema) (names []string, _ error) {
 	for _, id := range s.Identifiers {
 		f := s.Column(id)
 		if f == nil {
-			return nil, unsupported("the identifier field %d, because it is not a top-level column", id)
+			return nil, unsupported("the nested identifier field %q; use a top-level column", strings.Join(pathTo(s.Fields, id), "."))
 		}
 		names = append(names, f.Name)
 	}
@@ -107,9 +81,12 @@ func primaryKey(s *icebergfile.Schema) (names []string, _ error) {
 
 func (r CreateRequest) partitionBy() (texts []string, _ error) {
 	for _, p := range r.Spec.Fields {
+		if p.Transform == "void" { // all rows have the same value
+			continue
+		}
 		f := r.Schema.Column(p.Source)
 		if f == nil {
-			return nil, unsupported("partitioning by the field %d, because it is not a top-level column", p.Source)
+			return nil, unsupported("partitioning by the nested field %q; use a top-level column", strings.Join(pathTo(r.Schema.Fields, p.Source), "."))
 		}
 		column, err := f.Column()
 		if err != nil {
@@ -148,21 +125,4 @@ func parseTransform(name string, column schema.Field) (t schema.Transform, _ err
 		}
 	}
 	return t, nil
-}
-
-// sortBy returns the sort key, and the value of orderProperty or nil.
-func (r CreateRequest) sortBy() (texts []string, order *string, _ error) {
-	fields := slices.Clone(r.Order.Fields)
-	for i, key := range fields {
-		at := slices.IndexFunc(r.Schema.Fields, func(f icebergfile.Field) bool { return f.ID == key.Source })
-		if at < 0 {
-			return nil, nil, unsupported("sorting by the field %d, because it is not a top-level column", key.Source)
-		}
-		if key.Transform == "identity" && len(texts) == i {
-			texts = append(texts, `"`+r.Schema.Fields[at].Name+`" `+key.Direction)
-		}
-		fields[i].Source = int32(at + 1)
-		order = new(jsonText(fields))
-	}
-	return texts, order, nil
 }

@@ -20,6 +20,7 @@ import (
 // newColumn returns a field as a column with its initial default, and the change that sets its write default if that differs.
 func newColumn(f icebergfile.Field, format int) (column schema.Field, later []wire.AlterTable, err error) {
 	column, err = f.Column()
+	err = cmp.Or(checkNoDefaults(f.Type.Children), err)
 	if err == nil {
 		column.Default, err = parseDefault(f, f.InitialDefault, format)
 	}
@@ -28,6 +29,17 @@ func newColumn(f icebergfile.Field, format int) (column schema.Field, later []wi
 		later = append(later, wire.AlterTable{Column: &wire.AlterColumn{Name: f.Name, Default: &write}})
 	}
 	return column, later, cmp.Or(err, invalid)
+}
+
+// checkNoDefaults rejects default values of nested fields, at any depth.
+func checkNoDefaults(nested []icebergfile.Field) (err error) {
+	for _, f := range nested {
+		if f.InitialDefault != nil || f.WriteDefault != nil {
+			return unsupported("a default value for the nested field %q", f.Name)
+		}
+		err = cmp.Or(err, checkNoDefaults(f.Type.Children))
+	}
+	return err
 }
 
 func parseDefault(f icebergfile.Field, value json.RawMessage, format int) (schema.Default, error) {

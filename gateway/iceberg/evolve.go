@@ -132,6 +132,9 @@ func (e *evolution) changeColumn(i int) error {
 	if f == nil {
 		return nil
 	}
+	if err := checkNoDefaults(f.Type.Children); err != nil {
+		return err
+	}
 	if err := e.widen(i, e.current.lastID); err != nil {
 		return err
 	}
@@ -193,8 +196,6 @@ func (e *evolution) addFields() error {
 		i, isNested := columns[f.ID]
 		switch {
 		case err != nil:
-		case isNested && (column.HasDefault() || later != nil):
-			err = unsupported("a default value for the nested field %q", f.Name)
 		case !hasNextIDs([]icebergfile.Field{f}, &lastID):
 			err = unsupported("the field ids of %q: new fields must have the next unused ids, siblings before their children", f.Name)
 		case isNested:

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/icebergfile"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // boundedColumns is the number of columns for which manifests have counts and bounds. Iceberg's own default is 100.
@@ -256,6 +257,10 @@ func (t *Table) writeListed(a *avro, s *Schema, m ManifestRef, sum Summary) {
 		a.long(0)
 	}
 
+	if slices.ContainsFunc(t.spec, func(p partitionField) bool { return schema.IsUUID(p.resultType(s)) }) {
+		a.nulls(2) // no bounds are valid for all engines, because Java compares UUIDs as signed numbers
+		return
+	}
 	ranges := items{n: int64(len(t.spec))}
 	for i, r := range sum.partitions {
 		ranges.avro = append(ranges.avro, map[bool]byte{true: 1}[r.null])

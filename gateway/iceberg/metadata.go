@@ -21,6 +21,8 @@ func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []by
 		return "", nil, err
 	}
 	commits := t.commitsUpTo(version, s)
+	metadata := t.definition(s)
+	metadata["metadata-log"] = t.metadataLog(commits[:len(commits)-1])
 	if onlyNewest {
 		commits = commits[len(commits)-1:]
 	}
@@ -29,13 +31,40 @@ func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []by
 	if !onlyNewest {
 		snapshots = t.withCheckpoints(snapshots)
 	}
-	metadata := t.definition(s)
+	if t.format(s) > 1 {
+		metadata["last-sequence-number"] = version
+	} else {
+		for i := range snapshots {
+			snapshots[i].Sequence = 0
+		}
+	}
 	maps.Copy(metadata, object{
-		"last-sequence-number": version, "last-updated-ms": commits[len(commits)-1].Time.UnixMilli(), "snapshots": snapshots, "snapshot-log": log,
+		"last-updated-ms": commits[len(commits)-1].Time.UnixMilli(), "snapshots": snapshots, "snapshot-log": log,
 		"current-snapshot-id": t.SnapshotID(version), "refs": object{"main": object{"snapshot-id": t.SnapshotID(version), "type": "branch"}},
 	})
 	text = []byte(jsonText(metadata))
 	return fmt.Sprintf("metadata/%05d-%s.metadata.json", version, nameUUID(text)), text, nil
+}
+
+// defaultPreviousVersions is Iceberg's default for the length of the metadata log.
+const defaultPreviousVersions = 100
+
+type metadataEntryJSON struct {
+	File       string `json:"metadata-file"`
+	TimeMillis int64  `json:"timestamp-ms"`
+}
+
+// metadataLog lists the metadata files of the newest earlier commits. Files that leave the log need no deletion, because they are not stored.
+func (t *Table) metadataLog(earlier []wire.Commit) []metadataEntryJSON {
+	limit, err := strconv.Atoi(t.Options.Properties["write.metadata.previous-versions-max"])
+	if err != nil {
+		limit = defaultPreviousVersions
+	}
+	log := []metadataEntryJSON{}
+	for _, c := range earlier[max(0, len(earlier)-max(1, limit)):] {
+		log = append(log, metadataEntryJSON{t.Location() + "/" + HintedName(c.Version), c.Time.UnixMilli()})
+	}
+	return log
 }
 
 // StagedMetadata returns the metadata JSON of a table that a later commit creates. It has no snapshot.
@@ -55,12 +84,16 @@ func (t *Table) definition(s *Schema) object {
 	}
 	order := t.sortOrder(s)
 	metadata := object{
-		"format-version": s.Format, "table-uuid": t.uuid(), "location": t.Location(),
+		"format-version": t.format(s), "table-uuid": t.uuid(), "location": t.Location(),
 		"last-column-id": s.lastID, "current-schema-id": icebergID(s.ID), "schemas": schemas,
 		"default-spec-id": 0, "partition-specs": []object{{"spec-id": 0, "fields": t.specJSON(s)}}, "last-partition-id": t.lastPartitionID(),
 		"default-sort-order-id": order.ID, "sort-orders": []sortOrder{order}, "properties": t.properties(), "metadata-log": []object{},
 	}
-	if s.Format == 3 {
+	switch t.format(s) {
+	case 1:
+		metadata["schema"] = t.schemaJSON(s)
+		metadata["partition-spec"] = t.specJSON(s)
+	case 3:
 		metadata["next-row-id"] = maxRowID // rows are numbered anew in each snapshot
 	}
 	return metadata
@@ -130,7 +163,7 @@ type snapshotJSON struct {
 	List       string `json:"manifest-list"`
 	Parent     int64  `json:"parent-snapshot-id,omitempty"` // also if it is not shown, so that an incremental scan fails at a gap
 	Schema     int    `json:"schema-id"`
-	Sequence   int64  `json:"sequence-number"`
+	Sequence   int64  `json:"sequence-number,omitempty"` // format version 1 has none
 	ID         int64  `json:"snapshot-id"`
 	Summary    any    `json:"summary"` // a summaryJSON, or wire.Properties
 	TimeMillis int64  `json:"timestamp-ms"`

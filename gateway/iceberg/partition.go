@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"encoding/hex"
 	"fmt"
 	"math"
 	"math/big"
@@ -111,6 +112,10 @@ func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) 
 	switch {
 	case t.ID() == arrow.STRING:
 		return append([]byte{}, v.Text...), nil
+	case t.ID() == arrow.BINARY, schema.IsUUID(t):
+		return hex.AppendDecode([]byte{}, []byte(strings.ReplaceAll(v.Text, "-", "")))
+	case t.ID() == arrow.TIME64:
+		return timeKey(v.Text)
 	case t.ID() == arrow.BOOL && v.Text == "true":
 		return []byte{1}, nil
 	case t.ID() == arrow.BOOL:
@@ -128,6 +133,12 @@ func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) 
 		return decimalKey(decimal128.FromBigInt(n)), nil
 	}
 	return index.IntKey(nil, nearest(n, schema.BitWidth(t))), nil
+}
+
+// timeKey converts a time of day, which may be 24:00:00, to a zone map key in microseconds.
+func timeKey(text string) ([]byte, error) {
+	since, err := time.ParseDuration(strings.Replace(strings.Replace(text, ":", "h", 1), ":", "m", 1) + "s")
+	return index.IntKey(nil, since.Microseconds()), err
 }
 
 // nearest clamps a partition value to a signed integer of the given bit width, so that the hour of an "infinite" timestamp

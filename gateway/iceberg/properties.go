@@ -10,7 +10,7 @@ import (
 
 // Properties with a meaning in Tarn. Engines do not see the first two.
 const (
-	formatProperty  = "format-version"
+	formatProperty  = wire.FormatProperty
 	orderProperty   = "tarn.write-order" // the fields of the sort order in JSON, with Tarn's field ids
 	commentProperty = "comment"          // wire.TableOptions.Comment
 )
@@ -22,7 +22,10 @@ var defaultProperties = wire.Properties{
 }
 
 func (t *Table) properties() wire.Properties {
-	all := maps.Clone(defaultProperties)
+	all := wire.Properties{}
+	if t.format(t.current()) > 1 {
+		maps.Copy(all, defaultProperties)
+	}
 	maps.Copy(all, t.Options.Properties)
 	delete(all, formatProperty)
 	delete(all, orderProperty)
@@ -32,6 +35,16 @@ func (t *Table) properties() wire.Properties {
 	return all
 }
 
+// format returns the format version of the metadata with the schema s. A table of version 1 has manifests of version 2, which have all the
+// fields that readers use, so that its files keep their names when the node upgrades the table for its first delete file.
+func (t *Table) format(s *Schema) int {
+	if s.Format == 2 && t.Options.Properties[formatProperty] == "1" {
+		return 1
+	}
+	return s.Format
+}
+
+// formatOf returns the lowest Schema.Format of a table.
 func formatOf(p wire.Properties) int {
 	if p[formatProperty] == "3" {
 		return 3
@@ -43,12 +56,12 @@ func formatOf(p wire.Properties) int {
 func checkProperty(name, value string) error {
 	switch name {
 	case formatProperty:
-		if value != "2" && value != "3" {
-			return unsupported("format version %.20s; use 2 or 3", value)
+		if value != "1" && value != "2" && value != "3" {
+			return unsupported("format version %.20s; use 1, 2 or 3", value)
 		}
 	case "write.format.default", "write.delete.format.default":
-		if !strings.EqualFold(value, "parquet") {
-			return unsupported("%s = %.20s; use parquet", name, value)
+		if !strings.EqualFold(value, "parquet") && !strings.EqualFold(value, "avro") {
+			return unsupported("%s = %.20s; use parquet or avro", name, value)
 		}
 	case "write.data.path", "write.metadata.path", "write.folder-storage.path", "write.object-storage.path":
 		return unsupported("%s: files must be in the table's location", name)

@@ -24,7 +24,7 @@ type Schema struct {
 	ID     int
 	Stored *schema.Schema // as Tarn has it
 	File   *schema.Schema // as data files have it
-	Format int            // Iceberg format version: 3 if an engine has asked for it or the table ever had nanosecond timestamps, otherwise 2
+	Format int            // Iceberg format version of the files: 3 if an engine has asked for it or the table ever had nanosecond timestamps, otherwise 2
 
 	columns []column // in the order of Stored
 	lastID  int32

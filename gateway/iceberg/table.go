@@ -12,7 +12,7 @@
 //
 // In the other direction, Table.Change translates the commit of an engine into a change of the Tarn table (see commit.go).
 //
-// Source: the Iceberg Table Spec, versions 2 and 3. docs/decisions/0154-iceberg-from-the-ledger.md has the reasons.
+// Source: the Iceberg Table Spec, versions 1 to 3. docs/decisions/0154-iceberg-from-the-ledger.md has the reasons.
 package iceberg
 
 import (

@@ -55,7 +55,7 @@ class Spark(Engine):
     name = "spark"
     limits = [
         Limit("Spark has no timestamps in nanoseconds", tests="test_rows:*nanos"),
-        Limit("Spark has no time of day", tests="test_rows:times"),
+        Limit("Spark has no time of day", tests="test_rows:times test_rows:by_time"),
     ]
 
     @classmethod

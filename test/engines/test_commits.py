@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from pyiceberg.catalog.rest import RestCatalog
 from pyiceberg.table import Table
 from pyiceberg.types import IntegerType, LongType, NestedField, StringType, StructType
 
+from adapter import Engine
 from harness import Lake, unique, until
 from test_refusals import rejected
 
@@ -296,6 +298,84 @@ def test_nested_fields_are_renamed_and_dropped(lake: Lake) -> None:
 
     assert table.schema().as_struct() == assigned.as_struct()
     assert lake.query(f"SELECT * FROM {name}").to_pylist() == [{"s": {"b": 1, "a": 2, "c": None}, "l": [{"y": None}]}] == table.scan().to_arrow().to_pylist()
+
+
+def create(lake: Lake, fields: list[dict], **definition: object) -> requests.Response:
+    request = {"name": unique("created"), "schema": {"type": "struct", "fields": fields}, **definition}
+    headers = {"Authorization": f"Bearer {lake.token(unique('writer'), role='writer')}"}
+    return requests.post(f"{lake.gateway.url}/v1/namespaces/public/tables", json=request, headers=headers)
+
+
+def field(number: int, name: str, kind: object = "long") -> dict:
+    return {"id": number, "name": name, "type": {"type": "struct", "fields": kind} if isinstance(kind, list) else kind, "required": False}
+
+
+@pytest.mark.parametrize("upgrade", ["DELETE FROM {} WHERE id = 3", None])
+def test_format_version_1_lasts_until_a_delete_file(lake: Lake, upgrade: str | None) -> None:
+    name = unique("first")
+    create(lake, [field(1, "id")], name=name, properties={"format-version": "1"}).raise_for_status()
+    table = load(lake, name)
+    table.append(ids(1, 2, 3))
+    table.delete("id = 1")
+    assert (table.format_version, table.properties, table.scan().to_arrow()) == (1, {}, ids(2, 3))
+
+    pending = request_of(table, lambda t: t.append(ids(4)))
+    if upgrade:
+        lake.tarn("query", upgrade.format(name))
+    else:
+        table.transaction().upgrade_table_version(2).commit_transaction()
+    assert send(table, pending).ok
+    assert table.refresh().format_version == 2
+    assert sorted(table.scan().to_arrow()["id"].to_pylist()) == stored(lake, name) == ([2, 4] if upgrade else [2, 3, 4])
+
+
+@pytest.mark.only("duckdb", "clickhouse", "polars", "trino")
+def test_other_engines_read_format_version_1(engine: Engine, lake: Lake) -> None:
+    name = unique("first")
+    spec = {"fields": [{"source-id": 1, "transform": "bucket[2]"}]}
+    create(lake, [field(1, "id")], name=name, properties={"format-version": "1"}, **{"partition-spec": spec}).raise_for_status()
+    for statement in ("INSERT INTO {} VALUES (1), (2), (3), (4), (5)", "DELETE FROM {} WHERE id = 2"):
+        lake.tarn("query", statement.format(name))
+        assert sorted(row["id"] for row in engine.rows(f"public.{name}")) == stored(lake, name)
+
+
+def test_metadata_log_lists_readable_files(lake: Lake) -> None:
+    table = load(lake, new_table(lake, "id BIGINT", "(1)", "(2)"))
+
+    def logged() -> list[int]:
+        return [json.load(table.io.new_input(entry.metadata_file).open())["current-snapshot-id"] for entry in table.metadata.metadata_log]
+
+    assert logged() == [1, 2]
+    table.transaction().set_properties({"write.metadata.previous-versions-max": "2", "write.metadata.delete-after-commit.enabled": "true"}).commit_transaction()
+    assert logged() == [2, 3]
+
+
+def test_nested_sort_order_and_void_partitions(lake: Lake) -> None:
+    name = unique("ordered")
+    order = [{"source-id": source, "transform": "identity", "direction": "desc", "null-order": "nulls-last"} for source in (9, 6)]
+    spec = [{"source-id": 6, "name": "none", "transform": "void"}, {"source-id": 9, "name": "id_bucket", "transform": "bucket[2]"}]
+    definition = {"write-order": {"order-id": 1, "fields": order}, "partition-spec": {"fields": spec}}
+    create(lake, [field(8, "s", [field(7, "a"), field(6, "b")]), field(9, "id")], name=name, **definition).raise_for_status()
+
+    def sorted_by() -> list[str]:
+        table = load(lake, name)
+        return [table.schema().find_column_name(f.source_id) for f in table.sort_order().fields]
+
+    assert [str(f.transform) for f in load(lake, name).spec().fields] == ["bucket[2]"]
+    assert sorted_by() == ["id", "s.b"]
+    lake.tarn("query", f"ALTER TABLE {name} RENAME COLUMN s.b TO c")
+    assert sorted_by() == ["id", "s.c"]
+    lake.tarn("query", f"ALTER TABLE {name} DROP COLUMN s.c")
+    assert sorted_by() == ["id"]
+
+
+@pytest.mark.parametrize("nested, definition, reason", [
+    ({}, {"partition-spec": {"fields": [{"source-id": 2, "transform": "identity"}]}}, 'partitioning by the nested field "s.a"'),
+    ({}, {"properties": {"write.format.default": "orc"}}, "write.format.default = orc"),
+    ({"write-default": 1}, {"properties": {"format-version": "3"}}, 'a default value for the nested field "a"'),
+])
+def test_definition_is_refused_by_name(lake: Lake, nested: dict, definition: dict, reason: str) -> None:
+    assert f"Tarn does not support {reason}" in create(lake, [field(1, "s", [field(2, "a") | nested])], **definition).json()["error"]["message"]
 
 
 DEFAULTS = [

@@ -203,8 +203,9 @@ def test_java_metadata(java: Client, lake: Lake, name: str) -> None:
         assert len(set(ids)) == len(ids) and max(ids) <= metadata["last-column-id"]
 
     assert metadata["current-snapshot-id"] == history[-1]["version"]
-    assert [(s["snapshot-id"], s["sequence-number"], s.get("parent-snapshot-id", 0), s["timestamp-ms"]) for s in snapshots] == [
-        (h["version"], h["version"], h["version"] - 1, millis(h["time"])) for h in history]
+    assert [(s["snapshot-id"], s["sequence-number"], s.get("parent-snapshot-id", 0)) for s in snapshots] == [
+        (h["version"], h["version"], h["version"] - 1) for h in history]
+    assert {millis(h["time"]) - s["timestamp-ms"] for h, s in zip(history, snapshots)} <= {0, 1}  # the history rounds up
 
     for snapshot in snapshots:
         schema = lake.schema(table, snapshot["snapshot-id"])
@@ -249,7 +250,7 @@ def transformed(transform: str, cell: object, kind: str) -> object:
         if isinstance(cell, decimal.Decimal):
             exponent = cell.as_tuple().exponent
             return decimal.Decimal(int(cell.scaleb(-exponent)) // width * width).scaleb(exponent)
-        return cell[:width] if isinstance(cell, str) else cell // width * width
+        return cell[:width] if isinstance(cell, str | bytes) else cell // width * width
 
     time = np.datetime64(cell, "D") if kind == "date" else np.datetime64(cell // 1000, "us")
     unit = {"year": "Y", "month": "M", "day": "D", "hour": "h"}[transform]

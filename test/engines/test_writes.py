@@ -115,6 +115,49 @@ def test_modes_of_row_changes(engine: Engine, lake: Lake, mode: str, version: in
     assert kinds == (set() if mode == "copy-on-write" else {"parquet" if version == 2 else "puffin"})
 
 
+@pytest.mark.only("spark")
+@pytest.mark.parametrize("name, value", [("format-version", "1"), ("write.format.default", "avro")])
+def test_other_formats(engine: Engine, lake: Lake, name: str, value: str) -> None:
+    table = f"public.{unique('formats')}"
+    to = writers.writer(engine, table)
+    to.run(f"CREATE TABLE {{t}} (id bigint, p string, n bigint) PARTITIONED BY (p) TBLPROPERTIES ('{name}' = '{value}')")
+    model: Rows = {}
+    for operation, *args in STEPS:
+        apply(model, to, operation, *args)
+        assert stored(lake, table) == model, operation
+    assert any(row["value"] == value for row in engine.session.sql(f"SHOW TBLPROPERTIES {engine.name_of(table)} ('{name}')").collect())
+
+
+@pytest.mark.only("trino")
+@pytest.mark.parametrize("name", ["numbers", "decimals", "texts", "instants", "times", "lists", "structs", "maps", "uuids"])
+def test_types_in_avro_files(engine: Engine, lake: Lake, name: str) -> None:
+    table = unique("avro")
+    samples.create(lake, table, samples.ALL[name])
+    before = cells.rows_of(lake.select(table))
+
+    engine.execute(f"ALTER TABLE {engine.name_of(qualified(table))} SET PROPERTIES format = 'AVRO'")
+    engine.execute("INSERT INTO {0} SELECT * FROM {0}".format(engine.name_of(qualified(table))))
+    assert any("/data/" in r["path"] and r["path"].endswith(".avro") for r in lake.gateway.requests())
+    assert sorted(cells.rows_of(lake.select(table)), key=lambda row: row["id"]) == sorted(before * 2, key=lambda row: row["id"])
+
+
+@pytest.mark.only("trino")
+@pytest.mark.parametrize("kind, transforms, literals", [
+    ("uuid", ["c"], [f"UUID '{digit}0000000-0000-0000-0000-000000000001'" for digit in "07f"]),
+    ("time(6)", ["c", "bucket(c, 4)"], ["TIME '00:00:00'", "TIME '22:31:08.12'"]),
+    ("varbinary", ["c", "truncate(c, 2)"], ["X''", "X'00'", "X'FFFE01'"]),
+])
+def test_filters_find_each_partition(engine: Engine, lake: Lake, kind: str, transforms: list[str], literals: list[str]) -> None:
+    for transform in transforms:
+        table = f"public.{unique('parted')}"
+        to = writers.writer(engine, table)
+        to.run(f"CREATE TABLE {{t}} (id bigint, c {kind}) WITH (partitioning = ARRAY['{transform}'])")
+        to.run("INSERT INTO {t} VALUES " + ", ".join(f"({i}, {value})" for i, value in enumerate(literals)))
+        for i, value in enumerate(literals):
+            to.run(f"DELETE FROM {{t}} WHERE c = {value}")
+            assert lake.query(f"SELECT id FROM {table} ORDER BY id")["id"].to_pylist() == list(range(i + 1, len(literals))), (transform, value)
+
+
 @pytest.mark.only("duckdb")
 def test_merge_needs_row_ids(engine: Engine, lake: Lake) -> None:
     table = f"public.{unique('vectors')}"

@@ -3,6 +3,7 @@ package icebergfile
 import (
 	"context"
 	"iter"
+	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
@@ -55,7 +56,7 @@ func (r Reader) open(f wire.IcebergFile) (source.File, error) {
 	return file, err
 }
 
-// Rows yields the rows of a Parquet file, except the deleted positions, which may be nil. The caller owns the batches.
+// Rows yields the rows of a Parquet or Avro file, except the deleted positions, which may be nil. The caller owns the batches.
 func (r Reader) Rows(ctx context.Context, f wire.IcebergFile, c Columns, deleted *roaring.Bitmap) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
 		if err := r.read(ctx, f, c, deleted, func(b arrow.RecordBatch) bool { return yield(b, nil) }); err != nil {
@@ -65,15 +66,15 @@ func (r Reader) Rows(ctx context.Context, f wire.IcebergFile, c Columns, deleted
 }
 
 func (r Reader) read(ctx context.Context, f wire.IcebergFile, c Columns, deleted *roaring.Bitmap, yield func(arrow.RecordBatch) bool) error {
-	if f.Format != "PARQUET" {
-		return fault.Errorf(fault.Unsupported, "%s: the file format is %.20s, but Tarn reads only Parquet files of Iceberg", f.URL, f.Format).
+	if f.Format != "PARQUET" && f.Format != "AVRO" {
+		return fault.Errorf(fault.Unsupported, "%s: the file format is %.20s, but Tarn reads only Parquet and Avro files of Iceberg", f.URL, f.Format).
 			WithHint("set the table property write.format.default to parquet")
 	}
 	if err := CheckPositions(f, deleted); err != nil {
 		return err
 	}
 	open := func(string) (source.File, error) { return r.open(f) }
-	src, err := source.Open(ctx, f.URL, source.Options{Format: "parquet", Want: c.Want, FieldNames: c.Names, Open: open, Memory: r.Memory})
+	src, err := source.Open(ctx, f.URL, source.Options{Format: strings.ToLower(f.Format), Want: c.Want, FieldNames: c.Names, Open: open, Memory: r.Memory})
 	if err != nil {
 		return err
 	}

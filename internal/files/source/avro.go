@@ -24,7 +24,8 @@ type avroReader struct {
 	file     *ocf.Reader
 	batch    *batchBuilder
 	columns  []avroAppender
-	names    []string // nil: the values are not records, and form a single column
+	names    []string      // nil: the values are not records, and form a single column
+	iceberg  *arrow.Schema // nil: the file is not read by field ids
 	conform  *conformer
 	done     int64
 	maxRows  int
@@ -42,21 +43,8 @@ func (s *Source) startAvro(opts Options) error {
 	if err := r.open(s.in.head); err != nil {
 		return err
 	}
-	root := r.file.Schema().Root()
 	s.rows = r
-	from, err := s.avroColumns(root, r)
-	if err != nil {
-		return err
-	}
-	canonical := &schema.Schema{}
-	for _, field := range from.Fields() {
-		t, err := schema.Canonical(field.Type)
-		if err != nil {
-			return fault.Errorf(fault.Unsupported, "%s: column %q: %w", s.name, field.Name, err)
-		}
-		canonical.Fields = append(canonical.Fields, schema.Field{Name: field.Name, Type: t, Nullable: true})
-	}
-	r.conform, err = s.conformTo(canonical.Arrow(), opts)
+	canonical, err := s.planAvro(r, opts)
 	if err != nil {
 		return err
 	}
@@ -66,6 +54,37 @@ func (s *Source) startAvro(opts Options) error {
 		r.columns = append(r.columns, newAvroAppender(b))
 	}
 	return nil
+}
+
+// planAvro prepares the conversion of the file's columns, and returns the schema in which they are decoded.
+func (s *Source) planAvro(r *avroReader, opts Options) (decoded *schema.Schema, err error) {
+	root := r.file.Schema().Root()
+	types := newAvroTypes(root)
+	if opts.FieldNames != nil {
+		root, err = withoutSkipped(*root, opts.FieldNames)
+		if err != nil {
+			return nil, err
+		}
+	}
+	decoded, err = s.avroColumns(root, *types)
+	if err != nil {
+		return nil, err
+	}
+	if root.Type == "record" {
+		r.names = decoded.Names()
+	}
+
+	from := decoded
+	types.names = opts.FieldNames
+	if types.names != nil {
+		from, err = s.avroColumns(root, *types)
+		if err != nil {
+			return nil, err
+		}
+		r.iceberg = from.Arrow()
+	}
+	r.conform, err = s.conformTo(from.Arrow(), opts)
+	return decoded, err
 }
 
 func (r *avroReader) blockBytes() int { return r.memory.limit(maxAvroBlock, perRowByte) }
@@ -105,29 +124,25 @@ func (r *avroReader) account(v any, _ *avro.SchemaNode) (any, error) {
 
 // avroColumns returns the columns of the file: the fields of its record, or a single column if its values are
 // not records.
-func (s *Source) avroColumns(root *avro.SchemaNode, r *avroReader) (*arrow.Schema, error) {
-	types := newAvroTypes(root)
-	if root.Type != "record" {
-		t, err := types.arrowType(root)
-		if err != nil {
-			return nil, fault.Errorf(fault.Unsupported, "%s: column %q: %w", s.name, valueColumn, err)
-		}
-		return arrow.NewSchema([]arrow.Field{{Name: valueColumn, Type: t, Nullable: true}}, nil), nil
+func (s *Source) avroColumns(root *avro.SchemaNode, types avroTypes) (*schema.Schema, error) {
+	fields := []avro.SchemaField{{Name: valueColumn, Type: *root}}
+	if root.Type == "record" {
+		fields = root.Fields
+		types.open = []string{fullName(root)}
 	}
-	types.open = append(types.open, fullName(root))
-	fields := make([]arrow.Field, len(root.Fields))
-	r.names = make([]string, len(fields))
-	for i := range root.Fields {
-		f := &root.Fields[i]
+	columns := &schema.Schema{}
+	for _, f := range fields {
 		t, err := types.arrowType(&f.Type)
+		if err == nil {
+			t, err = schema.Canonical(t)
+		}
 		if err != nil {
 			return nil, fault.Errorf(fault.Unsupported, "%s: column %q: %w", s.name, f.Name, err).
 				WithHint("omit the column, or write it as another type")
 		}
-		fields[i] = arrow.Field{Name: f.Name, Type: t, Nullable: true}
-		r.names[i] = f.Name
+		columns.Fields = append(columns.Fields, schema.Field{Name: types.names.of(f.Name, avroFieldID(&f)), Type: t, Nullable: true})
 	}
-	return arrow.NewSchema(fields, nil), nil
+	return columns, nil
 }
 
 func (r *avroReader) close() error { return r.file.Close() }
@@ -162,6 +177,9 @@ func (r *avroReader) next() (arrow.RecordBatch, error) {
 	batch, err := r.batch.finish()
 	if err != nil {
 		return nil, err
+	}
+	if r.iceberg != nil {
+		batch = relabelBatch(batch, r.iceberg)
 	}
 	return r.conform.conform(batch, first)
 }

@@ -46,7 +46,8 @@ var avroPlain = map[string]arrow.DataType{
 // avroTypes turns Avro schemas into Arrow types.
 type avroTypes struct {
 	named map[string]*avro.SchemaNode
-	open  []string // enclosing named types, to detect recursive types
+	open  []string   // enclosing named types, to detect recursive types
+	names fieldNames // not nil: Iceberg's annotations apply
 }
 
 func newAvroTypes(root *avro.SchemaNode) *avroTypes {
@@ -97,7 +98,7 @@ func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
 		if err != nil {
 			return nil, err
 		}
-		return arrow.ListOf(elem), nil
+		return t.annotated(n, arrow.ListOf(elem)), nil
 	case "map":
 		item, err := t.arrowType(n.Values)
 		if err != nil {
@@ -109,7 +110,15 @@ func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
 	case "union":
 		return t.union(n)
 	}
-	return AvroScalarType(n)
+	scalar, err := AvroScalarType(n)
+	return t.annotated(n, scalar), err
+}
+
+func (t *avroTypes) annotated(n *avro.SchemaNode, plain arrow.DataType) arrow.DataType {
+	if t.names == nil {
+		return plain
+	}
+	return icebergType(n, plain)
 }
 
 // AvroScalarType returns the column type for an Avro primitive, enum or fixed, with its logical type.
@@ -140,7 +149,7 @@ func (t *avroTypes) structType(n *avro.SchemaNode) (arrow.DataType, error) {
 		if err != nil {
 			return nil, fmt.Errorf("field %q: %w", f.Name, err)
 		}
-		fields[i] = arrow.Field{Name: f.Name, Type: ft, Nullable: true}
+		fields[i] = arrow.Field{Name: t.names.of(f.Name, avroFieldID(f)), Type: ft, Nullable: true}
 	}
 	return arrow.StructOf(fields...), nil
 }

@@ -1,0 +1,32 @@
+package source
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// fieldNames is Options.FieldNames. A field without an id has a negative id.
+type fieldNames map[int32]string
+
+// firstReservedID is the lowest field id of Iceberg's metadata columns, such as _row_id.
+const firstReservedID = 2147483447
+
+// checkColumn rejects a column that can be neither named nor skipped.
+func (names fieldNames) checkColumn(name string, id int32) error {
+	switch _, isKnown := names[id]; {
+	case id < 0:
+		return fmt.Errorf("column %q has no Iceberg field id", name)
+	case !isKnown && id < firstReservedID:
+		return fmt.Errorf("column %q has the field id %d, which the table does not have", name, id)
+	}
+	return nil
+}
+
+// of returns the name of a field. A field with an unknown id gets a name that matches no field of the table, because its own name may have
+// been reused.
+func (names fieldNames) of(name string, id int32) string {
+	if names == nil || id < 0 {
+		return name
+	}
+	return cmp.Or(names[id], fmt.Sprintf("%s (field id %d)", name, id))
+}
