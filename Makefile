@@ -135,17 +135,20 @@ test-dbt: sql bin/tools/installed ## dbt's models and snapshots, built twice; in
 test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them (1.2 GiB). PICTURE=docs/guides/superset.png writes the picture of docs/guides/bi-tools.md
 	cd test/e2e && CGO_ENABLED=1 TARN_TOOLS=$(CURDIR)/bin/tools/bin TARN_SUPERSET=$(CURDIR)/bin/superset/bin TARN_PICTURE=$(abspath $(PICTURE)) TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 30m -count=1 -v -run 'TestDBT|TestODBC|TestSuperset' ./...
 
-.PHONY: test-sync sync-short
+.PHONY: test-sync sync-short bench-sync
 SYNC_TESTS = cd sync && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 120m -count=1 -parallel 2
 SYNC_SERVERS = TARN_POSTGRES=$(SERVERS)/postgres/bin TARN_MYSQL=$(SERVERS)/mysql/bin
 # PostgreSQL does not run as root, so the servers are in a directory that every user can reach.
 SERVERS ?= /var/tmp/tarn-servers
-test-sync: sync $(SERVERS)/installed ## tarn sync with PostgreSQL 18 and MySQL 9, which it installs: traps, random tables, 50 kills; FLAGS='-run NAME' narrows it down
+test-sync: sync sql $(SERVERS)/installed ## tarn sync with PostgreSQL 18 and MySQL 9, which it installs: traps, random tables, 50 kills; FLAGS='-run NAME' narrows it down
 	$(call SYNC_TESTS,$(SYNC_SERVERS)) $(FLAGS) ./...
 
-sync-short: sync
+sync-short: sync sql
 	cd sync && $(GO) vet ./...
 	$(call SYNC_TESTS,) -short ./...
+
+bench-sync: sync java-tools bin/jars/kafka.installed $(SERVERS)/installed ## the lag of tarn sync, catching up beside Debezium, the first copy, and a large transaction (6 minutes); WORK=regexp narrows it down
+	$(call SYNC_TESTS,$(SYNC_SERVERS) $(KAFKA_JARS)) -run '^$$' -bench '$(or $(WORK),.)' -benchtime 1x ./e2e
 
 $(SERVERS)/installed:
 	@command -v micromamba >/dev/null || { echo 'this needs micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html'; exit 1; }
@@ -435,7 +438,7 @@ PACKAGE_VERSION = $(shell { git describe --tags --match 'v[0-9]*' --dirty 2>/dev
 PACKAGES ?= bin/packages
 .PHONY: packages
 packages: VERSION = $(PACKAGE_VERSION)
-packages: sql bin/nfpm ## a tarball, a .deb and an .rpm in bin/packages; VERSION=0.2.0 sets their version
+packages: sql sync bin/nfpm ## a tarball, a .deb and an .rpm in bin/packages; VERSION=0.2.0 sets their version
 	deploy/package/build.sh '$(VERSION)' '$(PACKAGES)'
 
 bin/nfpm:

@@ -27,8 +27,11 @@ type Transaction struct {
 }
 
 // Begin begins a transaction.
-func (c *Client) Begin(ctx context.Context) (*Transaction, error) {
-	t, err := Call(ctx, c, wire.ActionBegin, wire.None{})
+func (c *Client) Begin(ctx context.Context) (*Transaction, error) { return c.BeginAs(ctx, "") }
+
+// BeginAs begins a transaction that replaces the previous transaction of a named writer; see wire.Begin.
+func (c *Client) BeginAs(ctx context.Context, writer string) (*Transaction, error) {
+	t, err := Call(ctx, c, wire.ActionBegin, wire.Begin{Writer: writer})
 	return &Transaction{c: c, id: t.ID}, err
 }
 

@@ -104,7 +104,7 @@ func TestIDsOfWritesBelongToTheirUser(t *testing.T) {
 
 func TestUserRepeatsACommit(t *testing.T) {
 	_, _, ana := newShop(t, 1)
-	tx := mustCall(t, ana, wire.ActionBegin, wire.None{})
+	tx := mustCall(t, ana, wire.ActionBegin, wire.Begin{})
 	orPanic(trySQL(metadata.AppendToOutgoingContext(t.Context(), wire.TransactionHeader, tx.ID), ana, "DELETE FROM shop.orders"))
 	for range 2 {
 		mustCall(t, ana, wire.ActionTransaction, wire.TransactionStep{ID: tx.ID, Do: wire.StepCommit})

@@ -34,8 +34,11 @@ func (s *transactions) register(h handlers) {
 }
 
 // beginTransaction opens a transaction.
-func (s *transactions) beginTransaction(ctx context.Context, _ wire.None) (t wire.Transaction, err error) {
+func (s *transactions) beginTransaction(ctx context.Context, req wire.Begin) (t wire.Transaction, err error) {
 	t.ID, err = s.open.Begin(ctx, userOf(ctx))
+	if err == nil && req.Writer != "" {
+		s.open.Supersede(ctx, userOf(ctx), t.ID, req.Writer)
+	}
 	return t, err
 }
 

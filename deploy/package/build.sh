@@ -1,5 +1,5 @@
 #!/bin/bash
-# Packs bin/tarn and bin/tarn-sqld as a tarball, a .deb and an .rpm. "make packages" runs it in the root of the repository.
+# Packs bin/tarn, bin/tarn-sqld and bin/tarn-sync as a tarball, a .deb and an .rpm. "make packages" runs it in the root of the repository.
 #
 #     build.sh VERSION DIR
 set -euo pipefail
@@ -24,15 +24,15 @@ put() { install -D -m "$1" -t "$usr/$2" "${@:3}"; }
 # write FILE stores standard input below usr.
 write() { install -D -m 644 /dev/stdin "$usr/$1"; }
 
-put 755 bin bin/tarn bin/tarn-sqld
+put 755 bin bin/tarn bin/tarn-sqld bin/tarn-sync
 put 644 lib/systemd/system $here/systemd/*.service
 write lib/sysusers.d/tarn.conf <$here/systemd/sysusers.conf
 write lib/tmpfiles.d/tarn.conf <$here/systemd/tmpfiles.conf
-put 644 share/tarn/etc $here/etc/{tarn.toml,mount.env}
+put 644 share/tarn/etc $here/etc/{tarn.toml,sync.toml,mount.env}
 put 600 share/tarn/etc $here/etc/tarn.env
 put 644 share/tarn docs/operations/{alerts.yml,dashboard.json}
 put 644 share/doc/tarn LICENSE CHANGELOG.md
-go run ./tools/dist notices cmd/tarn sqld | write share/doc/tarn/THIRD-PARTY-NOTICES
+go run ./tools/dist notices cmd/tarn sqld sync | write share/doc/tarn/THIRD-PARTY-NOTICES
 bin/tarn completion bash | write share/bash-completion/completions/tarn
 bin/tarn completion zsh | write share/zsh/site-functions/_tarn
 bin/tarn completion fish | write share/fish/vendor_completions.d/tarn.fish

@@ -28,7 +28,7 @@ type commit struct {
 // begin opens a commit, after the open commit has ended. The caller must call end.
 func (s *state) begin(ctx context.Context) (*commit, error) {
 	s.mu.Lock()
-	tx, err := s.lake.Begin(ctx)
+	tx, err := s.lake.BeginAs(ctx, s.name())
 	if err != nil {
 		s.mu.Unlock()
 		return nil, err

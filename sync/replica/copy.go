@@ -170,7 +170,7 @@ func (s *session) missingChunks(ctx context.Context, t *table, definition cdc.Ta
 
 func (s *session) copyChunk(ctx context.Context, reader cdc.Reader, c chunk) error {
 	t := c.table
-	tx, err := s.Lake.Begin(ctx)
+	tx, err := s.Lake.BeginAs(ctx, fmt.Sprint(t.target(), " ", c.number))
 	if err != nil {
 		return err
 	}

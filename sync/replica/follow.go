@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/sync/cdc"
 )
 
@@ -50,7 +49,7 @@ func (s *session) newFollower(ctx context.Context) (f *follower, err error) {
 	}
 	f.log, err = s.source.Follow(ctx, from, followed)
 	if err == nil && s.status.CopyPosition == "" {
-		s.printf("following %s into %s", fault.Count(len(s.in(wire.SyncFollowing)), "table"), s.schema)
+		s.announceFollowing()
 	}
 	return f, err
 }

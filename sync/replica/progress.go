@@ -1,19 +1,22 @@
 package replica
 
 import (
+	"fmt"
 	"io"
 	"sync"
 
+	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 )
 
-// progress shows the rows of a copy on a terminal. It is safe for concurrent use.
+// progress prints messages, and shows the rows of a copy on a terminal. It is safe for concurrent use.
 type progress struct {
 	mu    sync.Mutex
 	bars  *mpb.Progress // nil: no bar is shown
 	bar   *mpb.Bar
 	total int64
+	line  string // the last line printed
 }
 
 // start shows a bar for an estimated number of rows, unless terminal is nil.
@@ -45,12 +48,15 @@ func (p *progress) add(rows int64) {
 	}
 }
 
-// above returns the writer for lines that must not overwrite the bar.
-func (p *progress) above(out io.Writer) io.Writer {
+// print writes a line above the bar, unless it repeats the previous line.
+func (p *progress) print(out io.Writer, line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bars == nil {
-		return out
+	if p.bars != nil {
+		out = sink.NewPrintableWriter(p.bars)
 	}
-	return p.bars
+	if line != p.line {
+		fmt.Fprintln(out, line)
+	}
+	p.line = line
 }

@@ -35,9 +35,13 @@ func (s *session) publish(ctx context.Context, tables []*table) error {
 	if err == nil && s.Config.Once {
 		s.printf("copied %s into %s", fault.Count(len(tables), "table"), s.schema)
 	} else if err == nil {
-		s.printf("following %s into %s", fault.Count(len(s.in(wire.SyncFollowing)), "table"), s.schema)
+		s.announceFollowing()
 	}
 	return err
+}
+
+func (s *session) announceFollowing() {
+	s.printf("following %s into %s", fault.Count(len(s.in(wire.SyncFollowing)), "table"), s.schema)
 }
 
 // rename publishes the first copy of a table.

@@ -48,13 +48,11 @@ var retries = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: wire.SyncHea
 // unavailable. A later Run for the same schema ends this run with fault.Conflict.
 func (r *Replication) Run(ctx context.Context) error {
 	r.owner = rand.Text()
-	reported := ""
 	for failures := 0; ; failures++ {
 		began := time.Now()
 		err := r.runSession(ctx)
 		if time.Since(began) > time.Minute {
 			failures = 0
-			reported = ""
 		}
 
 		failed, isTable := errors.AsType[*cdc.TableError](err)
@@ -77,9 +75,8 @@ func (r *Replication) Run(ctx context.Context) error {
 		if isFatal(err) {
 			return err
 		}
-		if err != nil && errorText(err) != reported {
-			reported = errorText(err)
-			r.printf("retrying: %s", reported)
+		if err != nil {
+			r.printf("retrying: %s", errorText(err))
 		}
 		retry.Sleep(ctx, retries.Backoff(failures+1))
 	}
@@ -101,7 +98,7 @@ func errorText(err error) string {
 }
 
 func (r *Replication) printf(format string, args ...any) {
-	fmt.Fprintf(r.progress.above(r.Out), format+"\n", args...)
+	r.progress.print(r.Out, fmt.Sprintf(format, args...))
 }
 
 // session is a replication with its loaded state and a connection to the source.

@@ -80,7 +80,7 @@ test_second_run_changes_nothing() {
 }
 
 test_installed_files() {
-	equal 'systemd-analyze verify' "$(on n1 'systemd-analyze verify tarn.service tarn-mount.service 2>&1')" ''
+	equal 'systemd-analyze verify' "$(on n1 'systemd-analyze verify tarn.service tarn-mount.service tarn-sync@shop.service 2>&1')" ''
 	on n1 'systemd-analyze security --threshold=20 tarn.service | tail -1'
 	equal user "$(on n1 "stat -c %U /proc/$(pid n1)")" tarn
 	equal conffiles "$(on n1 'sort /var/lib/dpkg/info/tarn.conffiles | xargs stat -c %n:%a | xargs')" '/etc/tarn/mount.env:644 /etc/tarn/tarn.env:600 /etc/tarn/tarn.toml:644'

@@ -58,6 +58,7 @@ type Open struct {
 type entry struct {
 	*replica.Transaction
 	id, user   string
+	writer     [sha256.Size]byte // hash of wire.Begin.Writer; zero: none
 	savepoints []savepoint
 	failure    error // the error that has aborted the transaction, or nil
 	release    func()
@@ -105,6 +106,24 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	}
 	o.byID[e.id] = e
 	return e.id, nil
+}
+
+// Supersede makes a transaction the only open transaction of a user's named writer, and rolls back the previous transaction.
+func (o *Open) Supersede(ctx context.Context, user, id, writer string) {
+	hash := sha256.Sum256([]byte(writer))
+	var previous []string
+	o.mu.Lock()
+	for _, e := range o.byID {
+		if e.id == id {
+			e.writer = hash
+		} else if e.user == user && e.writer == hash {
+			previous = append(previous, e.id)
+		}
+	}
+	o.mu.Unlock()
+	for _, id := range previous {
+		_ = o.RollBack(ctx, user, id) // it may have ended meanwhile
+	}
 }
 
 // OwnerMark occurs in the ids of transactions, and in no other id. A hash of the user's name follows it, so that every node can tell

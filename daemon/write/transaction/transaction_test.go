@@ -54,6 +54,19 @@ func TestLifecycle(t *testing.T) {
 	}
 
 	<-released
+	var ids []string
+	for _, user := range []string{"ada", "bob", "ada"} {
+		id, _ = o.Begin(ctx, user)
+		o.Supersede(ctx, user, id, "loader")
+		ids = append(ids, id)
+	}
+	<-released
+	if o.RollBack(ctx, "ada", ids[0]) == nil || o.RollBack(ctx, "bob", ids[1]) != nil || o.RollBack(ctx, "ada", ids[2]) != nil {
+		t.Error("a named writer must replace only its own user's previous transaction")
+	}
+	<-released
+	<-released
+
 	o.Idle = time.Millisecond
 	id, _ = o.Begin(ctx, "ada")
 	<-released

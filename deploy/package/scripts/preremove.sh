@@ -5,6 +5,6 @@ set -e
 case "$1" in remove | 0) ;; *) exit 0 ;; esac
 
 if [ -d /run/systemd/system ]; then
-	systemctl stop tarn-mount.service tarn.service
+	systemctl stop 'tarn-sync@*.service' tarn-mount.service tarn.service
 fi
 systemctl --quiet disable tarn-mount.service tarn.service
