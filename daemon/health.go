@@ -10,9 +10,9 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
-	"github.com/tarnlake/tarn/daemon/replication"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 )
 
@@ -59,7 +59,7 @@ func (mo *monitor) health(ctx context.Context) wire.Health {
 		Now: time.Now(), Ahead: view.Time().Sub(mo.n.clock.Wall()), Nodes: view.Topology.Nodes(), Disks: view.Topology.Disks(),
 		Votes: mo.votes(), Held: mo.heldNodes(), Reports: mo.reports(ctx, view),
 		Recovered: view.Recovery().Time, Rotating: view.Trust().Rotation != auth.RotateNot, Schedules: view.Vaults.Schedules(),
-		Replications: replication.Monitored(view, mo.n.engine.Catalog.Now()),
+		Replications: syncstate.Monitored(view, mo.n.engine.Catalog.Now()),
 	}
 	f.Shards = mo.healthCache.of(view, f.Silent())
 	return health.Of(f)

@@ -3,7 +3,7 @@ package daemon
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/replication"
+	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 )
 
 // The metrics of replicated schemas.
@@ -16,7 +16,7 @@ var (
 )
 
 func (m *healthMetrics) replications(to emit, view *catalog.State) {
-	for _, r := range replication.Monitored(view, m.n.engine.Catalog.Now()) {
+	for _, r := range syncstate.Monitored(view, m.n.engine.Catalog.Now()) {
 		if r.HasLag() {
 			to.gauge(syncLag, r.Lag.Seconds(), r.Schema)
 		}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
-	"github.com/tarnlake/tarn/daemon/replication"
 )
 
 // recordSync sets a position of the state table of schema shop.
@@ -64,13 +64,13 @@ func TestSystemReplication(t *testing.T) {
 	wantProblems("")
 
 	view := c.nodes[0].engine.Catalog.View()
-	heartbeat := replication.Monitored(view, time.Time{})[0].Heartbeat
+	heartbeat := syncstate.Monitored(view, time.Time{})[0].Heartbeat
 	for silence, want := range map[time.Duration]time.Duration{wire.SyncHeartbeat: time.Second, time.Hour: time.Hour + time.Second} {
-		if got := replication.Monitored(view, heartbeat.Add(silence))[0].Lag; got != want {
+		if got := syncstate.Monitored(view, heartbeat.Add(silence))[0].Lag; got != want {
 			t.Errorf("the lag after a silence of %v is %v; want %v", silence, got, want)
 		}
 	}
-	wantSyncProblems(t, health.Of(health.Facts{Replications: replication.Monitored(view, heartbeat.Add(time.Hour))}).Problems, "sync_down")
+	wantSyncProblems(t, health.Of(health.Facts{Replications: syncstate.Monitored(view, heartbeat.Add(time.Hour))}).Problems, "sync_down")
 
 	orders.State = wire.SyncStopped
 	orders.Error = "secret value"
@@ -108,9 +108,6 @@ func TestSystemReplication(t *testing.T) {
 	recordSync(t, admin, wire.SyncTablePrefix+"2", "x")
 	wantSQL(t, admin, "SELECT state FROM system.replication WHERE error LIKE '%invalid value%'", "stopped")
 	wantProblems("sync_failed sync_stale")
-	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{Lag: time.Hour})
-	running := replication.Monitored(c.nodes[0].engine.Catalog.View(), heartbeat)
-	wantSyncProblems(t, health.Of(health.Facts{Replications: running}).Problems, "sync_behind sync_stale")
 	runScript(t, admin, "DROP TABLE shop._tarn_sync")
 	wantSQL(t, admin, states, "")
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -184,6 +185,9 @@ func TestReplicaIsMaintained(t *testing.T) {
 	}
 	_, err := r.c.Append(ctx, "t", tenFrom(200))
 	r.wantCode(err, fault.Unsupported)
+	_, err = r.c.Load(ctx, "t", "key", func(yield func(arrow.RecordBatch, error) bool) { yield(tenFrom(200), nil) })
+	r.wantCode(err, fault.Unsupported)
+	r.wantCode(r.c.Write(ctx, []client.TableWrite{{Table: "t", Rows: tenFrom(200)}}), fault.Unsupported)
 	r.until("the refused files are freed", func(view *catalog.State) bool {
 		for name := range r.segmentFiles() {
 			if _, known := view.Topology.Locate(orPanic(catalog.ParseShardFile(name)).ID); !known {

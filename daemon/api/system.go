@@ -14,8 +14,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/query/scan"
-	"github.com/tarnlake/tarn/daemon/replication"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/receive"
@@ -254,12 +254,12 @@ func (s *queries) listBuckets(ctx context.Context) ([]wire.Bucket, error) {
 }
 
 // replications returns the rows of system.replication.
-func (s *queries) replications(ctx context.Context) ([]replication.Row, error) {
+func (s *queries) replications(ctx context.Context) ([]syncstate.Row, error) {
 	view, err := s.engine.Catalog.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return replication.Rows(view, access.Caller(ctx, view), s.engine.Catalog.Now()), nil
+	return syncstate.Rows(view, access.Caller(ctx, view), s.engine.Catalog.Now()), nil
 }
 
 // partitions returns the rows of system.partitions.

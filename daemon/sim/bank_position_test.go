@@ -8,7 +8,7 @@ import (
 	"github.com/tarnlake/tarn/internal/bank"
 )
 
-// countTransfer increments the journal's position that counts the transfers of the payer, in the transaction of ctx.
+// countTransfer increments the journal's position that counts the transfers of the payer, and moves its lock, in the transaction of ctx.
 func countTransfer(ctx context.Context, l *process, t *bank.Transfer) error {
 	view, err := l.catalog().Read(ctx)
 	if err != nil {
@@ -27,7 +27,10 @@ func countTransfer(ctx context.Context, l *process, t *bank.Transfer) error {
 	}
 	count, _ := strconv.Atoi(move.From) // 0 for a new position
 	move.To = strconv.Itoa(count + 1)
-	_, err = l.catalog().Change(ctx, catalog.Command{Change: move})
+	if _, err := l.catalog().Change(ctx, catalog.Command{Change: move}); err != nil {
+		return err
+	}
+	_, err = l.catalog().Change(ctx, moveLock(journal.ID, "bank"))
 	return err
 }
 

@@ -71,6 +71,9 @@ func (w *work) openBank() (*bankWork, error) {
 			return nil, err
 		}
 	}
+	if err := w.c.lockJournal(l); err != nil {
+		return nil, err
+	}
 	return &bankWork{work: w, history: bank.NewHistory(accounts), opened: time.Now()}, w.c.checkpoint()
 }
 
@@ -140,6 +143,7 @@ func (b *bankWork) begin() {
 	if b.c.cfg.bank.recovery {
 		start(b.recoverImages)
 	}
+	start(b.intrude)
 }
 
 // tell makes transfers until the work ends.

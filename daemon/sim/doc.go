@@ -60,4 +60,5 @@
 //	I34  its chunks are exactly the content of its versions         bucketWork.auditChunks
 //	I35  a materialized view equals its query, when stored, read
 //	     with the newest commits, or used for another query         auditView
+//	I36  a replica refuses each write that does not move its lock   bankWork.intrude
 package sim

@@ -176,6 +176,10 @@ func TestConsole(t *testing.T) {
 	visit("/tables", nil, 200, "/table?name=t")
 	visit("/cluster", nil, 200, "data-node")
 	visit("/activity", nil, 200, "table create")
+	run("table", "CREATE TABLE _tarn_sync (n BIGINT)", "done")
+	c := &cli{t: t, dir: t.TempDir(), env: map[string]string{"TARN_ADDR": b.node.Addr()}}
+	c.run("position", "move", "_tarn_sync", "log", "--to", `{"error":"<script>"}`).matches()
+	visit("/streams", nil, 200, ">&lt;script&gt;</td>")
 	b.upload("id,city\n1,Oslo\n2,Bergen\n", "BIGINT")
 	loading := url.Values{"csrf": {b.csrf}, "file": {"cities.csv"}, "table": {"cities"}, "type:city": {"BIGINT"}}
 	visit("/load-command", loading, 200, "tarn ingest cities cities.csv --create --types city=BIGINT<")

@@ -57,7 +57,7 @@ func queryColumns(ctx context.Context, n *client.Client, query string, values ..
 		batches = append(batches, batch)
 	}
 
-	for i, field := range result.Schema.Fields() {
+	for i, field := range result.Schema().Fields() {
 		parts := []arrow.Array{array.MakeArrayOfNull(memory.DefaultAllocator, field.Type, 0)}
 		for _, batch := range batches {
 			parts = append(parts, batch.Column(i))

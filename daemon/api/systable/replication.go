@@ -4,22 +4,22 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/replication"
+	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 )
 
 // Replication is the table system.replication.
 var Replication = tableOf(
-	text("schema_name", func(r replication.Row) string { return r.Schema }),
-	text("source", func(r replication.Row) string { return r.Source }),
-	text("table_name", func(r replication.Row) string { return r.Table.Name }),
-	text("source_table", func(r replication.Row) string { return r.Table.Source }),
-	text("state", func(r replication.Row) string { return string(r.Table.State) }),
-	instant("stale_since", func(r replication.Row) time.Time { return r.Table.StaleSince }),
-	text("log_position", func(r replication.Row) string { return r.Position }),
-	nullableFloat("lag_seconds", func(r replication.Row) (float64, bool) {
+	text("schema_name", func(r syncstate.Row) string { return r.Schema }),
+	text("source", func(r syncstate.Row) string { return r.Source }),
+	text("table_name", func(r syncstate.Row) string { return r.Table.Name }),
+	text("source_table", func(r syncstate.Row) string { return r.Table.Source }),
+	text("state", func(r syncstate.Row) string { return string(r.Table.State) }),
+	instant("stale_since", func(r syncstate.Row) time.Time { return r.Table.StaleSince }),
+	text("log_position", func(r syncstate.Row) string { return r.Position }),
+	nullableFloat("lag_seconds", func(r syncstate.Row) (float64, bool) {
 		return r.Lag.Round(time.Millisecond).Seconds(), r.HasLag() && r.Table.State != wire.SyncDetached
 	}),
-	integer("held_bytes", func(r replication.Row) int64 { return r.HeldBytes }),
-	instant("heartbeat_at", func(r replication.Row) time.Time { return r.Heartbeat }),
-	text("error", func(r replication.Row) string { return r.Error }),
+	integer("held_bytes", func(r syncstate.Row) int64 { return r.HeldBytes }),
+	instant("heartbeat_at", func(r syncstate.Row) time.Time { return r.Heartbeat }),
+	text("error", func(r syncstate.Row) string { return r.Error }),
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/replication"
+	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/tiering"
@@ -33,7 +33,7 @@ type Facts struct {
 	Rotating  bool              // a certificate authority rotation is in progress
 
 	Schedules    []wire.ScheduleState // of backups and following
-	Replications []*replication.Replication
+	Replications []*syncstate.Replication
 }
 
 // Report is a node's own health data, such as disk usage, rebuild rate and clock errors. Nodes exchange it as JSON.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -268,6 +269,30 @@ backup_failed warning: the scheduled backup to vault a has failed; no run has su
 backup_overdue warning: following vault b is overdue; no run has finished for 3h0m0s
   tarn backup schedule list
 next tarn backup schedule list
+`},
+	{"replications fail or are behind", func(f *Facts) {
+		f.Replications = []*syncstate.Replication{
+			{Schema: "a", SyncStatus: wire.SyncStatus{Error: "no slot"}, Tables: []wire.SyncTable{{State: wire.SyncStopped}, {StaleSince: now}, {}}},
+			{Schema: "b", SyncStatus: wire.SyncStatus{Lag: time.Hour, HeldBytes: 11 << 30}, Heartbeat: now, IsDown: true},
+			{Schema: "c", SyncStatus: wire.SyncStatus{Lag: time.Hour}, Heartbeat: now},
+			{Schema: "d", SyncStatus: wire.SyncStatus{Lag: time.Minute}, Heartbeat: now, IsDown: true},
+		}
+	}, `
+warning: any 2 disks or 2 nodes may be lost
+if one more disk fails, nothing is lost
+writing goes on if any 1 node fails
+votes 3/3 n1
+sync_failed warning: the replication into schema a has failed
+  tarn sync status a
+sync_stale warning: schema a has 2 stopped or stale tables
+  tarn sync status a
+sync_down warning: tarn sync is not running for schema b, which is 1h0m0s behind its source
+  start tarn sync again; to end the replication: tarn sync drop
+sync_held_log warning: the source of schema b retains 11.0 GiB of log
+  tarn sync status b; to release the log and end the replication: tarn sync drop
+sync_behind warning: schema c is 1h0m0s behind its source
+  tarn sync status c
+next tarn sync status a
 `},
 	{"a node is not ready", func(f *Facts) {
 		r := f.Reports["N2"]

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/replication"
+	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -23,7 +23,7 @@ func (f Facts) replications() (all []wire.Problem) {
 }
 
 // replicationProblems omits the text of errors, because readers see the problems.
-func replicationProblems(r *replication.Replication) (all []wire.Problem) {
+func replicationProblems(r *syncstate.Replication) (all []wire.Problem) {
 	status := "tarn sync status " + r.Schema
 	warn := func(code, next, format string, args ...any) {
 		all = append(all, wire.Problem{Code: code, Level: wire.LevelWarning, Text: fmt.Sprintf(format, args...), Next: next})

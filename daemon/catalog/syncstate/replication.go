@@ -1,6 +1,6 @@
-// Package replication reads the state that tarn-sync records in positions, for system.replication, metrics and health warnings. A client
+// Package syncstate reads the state that tarn-sync records in positions, for system.replication, metrics and health warnings. A client
 // writes these positions, so any value may be invalid. See docs/decisions/0270-sync.md.
-package replication
+package syncstate
 
 import (
 	"encoding/json"
