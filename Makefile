@@ -137,7 +137,7 @@ test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them 
 
 .PHONY: test-sync sync-short bench-sync
 SYNC_TESTS = cd sync && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 120m -count=1 -parallel 2
-SYNC_SERVERS = TARN_POSTGRES=$(SERVERS)/postgres/bin TARN_MYSQL=$(SERVERS)/mysql/bin
+SYNC_SERVERS = TARN_PG_BIN=$(SERVERS)/postgres/bin TARN_MYSQL=$(SERVERS)/mysql/bin
 # PostgreSQL does not run as root, so the servers are in a directory that every user can reach.
 SERVERS ?= /var/tmp/tarn-servers
 test-sync: sync sql $(SERVERS)/installed ## tarn sync with PostgreSQL 18 and MySQL 9, which it installs: traps, random tables, 50 kills; FLAGS='-run NAME' narrows it down

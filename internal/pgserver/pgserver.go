@@ -18,9 +18,9 @@ import (
 // ErrNotInstalled is the error on a machine without a PostgreSQL server.
 var ErrNotInstalled = errors.New("PostgreSQL is not installed: apt-get install postgresql")
 
-// Program returns the path of a PostgreSQL program such as pg_dump, or ErrNotInstalled. TARN_POSTGRES may name the programs' directory.
+// Program returns the path of a PostgreSQL program such as pg_dump, or ErrNotInstalled. TARN_PG_BIN may name the programs' directory.
 func Program(name string) (string, error) {
-	if dir := os.Getenv("TARN_POSTGRES"); dir != "" {
+	if dir := os.Getenv("TARN_PG_BIN"); dir != "" {
 		return filepath.Join(dir, name), nil
 	}
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")

@@ -1,7 +1,7 @@
 // Package e2e tests the programs tarn and tarn-sync with real database servers. "make test-sync" sets these variables:
 //
 //	TARN_BIN        the program tarn, with tarn-sync beside it
-//	TARN_POSTGRES   the directory of PostgreSQL's programs; default: the installed server
+//	TARN_PG_BIN   the directory of PostgreSQL's programs; default: the installed server
 //	TARN_MYSQL      the directory of mysqld; without it, the tests of MySQL are skipped
 //	TARN_SYNC_SEED  the first seed of the random tests
 //	TARN_SYNC_PATIENCE  how long a test waits for a condition; default 3m
