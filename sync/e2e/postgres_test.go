@@ -104,6 +104,14 @@ func TestPostgresGeneratedColumns(t *testing.T) {
 	p.awaitState("v", wire.SyncStopped, "in its replica identity")
 }
 
+func TestPostgresKeysAsText(t *testing.T) {
+	long(t)
+	p, _ := postgresPair(t, "CREATE TABLE t (a interval, b int[], c float8, PRIMARY KEY (a, b, c)); INSERT INTO t VALUES ('1 mon', '{1}', 0), ('1 day', '{}', 'NaN')")
+	p.follow()
+	p.exec("UPDATE t SET a = '30 days', c = '-0' WHERE c = 0")
+	p.await("SELECT * FROM shop.t ORDER BY a", "1 day,{},NaN 30 days,{1},-0")
+}
+
 func TestPostgresValuesThatDoNotFit(t *testing.T) {
 	long(t)
 	p, _ := postgresPair(t, `CREATE TABLE a (id int PRIMARY KEY, v numeric(5,2)); CREATE TABLE b (id int PRIMARY KEY, v int[]); CREATE TABLE c (id int PRIMARY KEY, v int[]);
