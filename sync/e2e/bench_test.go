@@ -175,7 +175,7 @@ func BenchmarkFirstCopy(b *testing.B) {
 		if out, err := pipe.CombinedOutput(); err != nil {
 			b.Fatalf("%v: %s", err, out)
 		}
-		defer p.run("table", "drop", table)
+		defer p.run("table", "drop", table, "--yes")
 		return time.Since(began)
 	}
 	keyed, plain := timeOfCopy("keyed", "PRIMARY KEY"), timeOfCopy("plain", "")
