@@ -274,8 +274,9 @@ else
 	set -eo pipefail; { sed '/^<!-- results/q' $(VIEWS_PAGE); TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-views $(BENCHFLAGS); } | tee bin/views.md; mv bin/views.md $(VIEWS_PAGE)
 endif
 
-test-views: ## 10,000 random changes beside materialized views on three nodes, and 200 runs of a task with failing leaders; SEED=n is the first of 100 seeds
-	TARN_VIEW_CHANGES=10000 TARN_VIEW_SEED=$(or $(SEED),1) $(GO) test -count=1 -timeout 60m -parallel $(JOBS) -run 'TestViewsEqualTheirQueries|TestTaskRunsOnce' ./daemon
+test-views: build ## 10,000 random changes beside materialized views on three nodes that are killed, and 200 runs of a task with failing leaders; SEED=n is the first of 10 seeds; needs root
+	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn TARN_VIEW_CHANGES=10000 TARN_VIEW_SEED=$(or $(SEED),1) $(GO) test -count=1 -timeout 60m -parallel $(JOBS) -v -run TestViewsEqualTheirQueries .
+	$(GO) test -count=1 -run TestTaskRunsOnce ./daemon
 
 .PHONY: bench-objects
 bench-objects: build bin/objects/bin/minio ## buckets beside MinIO, SeaweedFS and Garage, which it installs; a million objects; an object of 5 GiB (10 GB); writes its page, unless WORK=regexp narrows it down

@@ -1,11 +1,14 @@
 package daemon
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
 )
 
 const salesScript = `CREATE TABLE sales (at TIMESTAMPTZ, shop TEXT, amount INT, email TEXT);
@@ -42,6 +45,8 @@ func TestViewModes(t *testing.T) {
 		"SELECT count(DISTINCT shop) FROM sales":                             "contains no GROUP BY key",
 		"SELECT shop FROM sales WHERE at > now() - INTERVAL 1 DAY":           "not deterministic",
 		"SELECT * FROM sales ORDER BY at LIMIT 1":                            "LIMIT",
+		"SELECT CAST(1 AS DOUBLE), count(*) FROM sales GROUP BY 1":           "has the type DOUBLE",
+		"SELECT name FROM system.tables":                                     "reads system.tables, whose changes are not recorded",
 		"SELECT * FROM sales AS OF VERSION 2":                                "older version",
 		"SELECT * FROM sales WHERE amount > (SELECT avg(amount) FROM sales)": "more than once",
 	} {
@@ -95,7 +100,7 @@ func TestViewIsRefreshedInTheBackground(t *testing.T) {
 	c.untilSQL(admin, "SELECT failures, lag_ms FROM system.jobs WHERE name = 'materialized view daily'", "0|0")
 
 	runScript(t, admin, "CREATE OR REPLACE TABLE sales AS SELECT at, shop, CAST(amount AS DOUBLE) / 2 AS amount FROM sales")
-	c.untilSQL(admin, "SELECT sum(total) FROM daily", "15.5")
+	wantSQL(t, admin, "SELECT sum(total) FROM daily", "15.5")
 	runScript(t, admin, "DROP MATERIALIZED VIEW top, daily")
 	c.until("the source has no position", func() bool {
 		state := c.running().engine.Catalog.View()
@@ -119,12 +124,175 @@ func TestViewInTransactions(t *testing.T) {
 	}
 	orPanic(0, tx.Commit(t.Context()))
 	wantSQL(t, admin, "SELECT * FROM shops ORDER BY 1", "a|3;c|1")
+}
 
-	runScript(t, admin, "ALTER MATERIALIZED VIEW daily REFRESH EVERY 1 HOUR; DELETE FROM sales WHERE shop = 'c'")
-	tx = orPanic(admin.Begin(t.Context()))
-	orPanic(trySQL(tx.In(t.Context()), admin, "REFRESH MATERIALIZED VIEW daily"))
-	runScript(t, admin, "REFRESH MATERIALIZED VIEW daily")
+// inTransaction runs statements in an open transaction, and returns the rows of the last statement.
+func inTransaction(t *testing.T, c *client.Client, tx *client.Transaction, script string) (rows string) {
+	t.Helper()
+	for statement := range strings.SplitSeq(script, ";") {
+		var err error
+		rows, err = trySQL(tx.In(t.Context()), c, statement)
+		if err != nil {
+			t.Fatalf("%s: %v", statement, err)
+		}
+	}
+	return rows
+}
+
+func wantStored(t *testing.T, c *client.Client, view, total string) {
+	t.Helper()
+	version := orPanic(c.Table(t.Context(), view, expr.At{})).Version
+	wantSQL(t, c, fmt.Sprintf("SELECT sum(total) FROM %s AS OF VERSION %d", view, version), total)
+}
+
+// A concurrent REFRESH stands for the automatic refresh.
+func TestRefreshInTransactions(t *testing.T) {
+	for mode, query := range map[string]string{
+		"additive": "SELECT shop, sum(amount) AS total FROM sales GROUP BY 1",
+		"by group": "SELECT shop, sum(amount) AS total FROM sales GROUP BY 1 HAVING count(DISTINCT amount) > 0",
+		"full":     "SELECT shop, amount AS total FROM sales LIMIT 100",
+	} {
+		t.Run(mode, func(t *testing.T) {
+			_, admin := newSales(t)
+			const refresh = "REFRESH MATERIALIZED VIEW v"
+			const total = "SELECT sum(total) FROM v"
+			runScript(t, admin, "CREATE MATERIALIZED VIEW v REFRESH EVERY 1 HOUR AS "+query+"; INSERT INTO sales VALUES (NULL, 'a', 8, NULL)")
+			wantSQL(t, admin, "SELECT mode FROM system.materialized_views WHERE name = 'v'", mode)
+
+			tx := orPanic(admin.Begin(t.Context()))
+			wantEqual(t, "total", inTransaction(t, admin, tx, refresh+";"+total), "15")
+			orPanic(0, tx.Rollback(t.Context()))
+			wantStored(t, admin, "v", "7")
+
+			tx = orPanic(admin.Begin(t.Context()))
+			orPanic(0, tx.Save(t.Context(), "s"))
+			inTransaction(t, admin, tx, refresh)
+			orPanic(0, tx.RollbackTo(t.Context(), "s"))
+			orPanic(0, tx.Commit(t.Context()))
+			wantStored(t, admin, "v", "7")
+
+			tx = orPanic(admin.Begin(t.Context()))
+			runScript(t, admin, refresh)
+			wantEqual(t, "total", inTransaction(t, admin, tx, refresh+"; INSERT INTO sales VALUES (NULL, 'b', 16, NULL);"+refresh+";"+total), "31")
+			runScript(t, admin, "INSERT INTO sales VALUES (NULL, 'c', 32, NULL);"+refresh+"; DELETE FROM sales WHERE shop = 'c'")
+			wantStored(t, admin, "v", "47")
+			orPanic(0, tx.Commit(t.Context()))
+			wantStored(t, admin, "v", "31")
+
+			tx = orPanic(admin.Begin(t.Context()))
+			inTransaction(t, admin, tx, "DELETE FROM sales;"+refresh)
+			runScript(t, admin, "INSERT INTO sales VALUES (NULL, 'c', 64, NULL);"+refresh)
+			orPanic(0, tx.Commit(t.Context()))
+			runScript(t, admin, refresh)
+			wantStored(t, admin, "v", "64")
+		})
+	}
+}
+
+func TestViewWithNoData(t *testing.T) {
+	_, admin := newSales(t)
+	runScript(t, admin, `CREATE MATERIALIZED VIEW a AS SELECT shop, sum(amount) AS total FROM sales GROUP BY 1 WITH NO DATA;
+		CREATE MATERIALIZED VIEW b AS SELECT shop, sum(total) AS total, count(DISTINCT total) FROM a GROUP BY 1 WITH NO DATA;
+		CREATE MATERIALIZED VIEW c (total) AS SELECT total FROM b LIMIT 9 WITH NO DATA;
+		CREATE MATERIALIZED VIEW failing AS SELECT CAST(shop AS INT) FROM sales WITH NO DATA`)
+	for _, statement := range []string{
+		"SELECT * FROM a", "SELECT count(*) FROM b", "SELECT * FROM c", "REFRESH MATERIALIZED VIEW b", "CREATE TABLE t CLONE a",
+		"CREATE TABLE t AS SELECT * FROM a", "CREATE MATERIALIZED VIEW d AS SELECT * FROM a",
+	} {
+		wantRefusal(t, admin, statement, "has not been populated")
+	}
+	wantPlan(t, admin, "", "SELECT shop, sum(amount) FROM sales GROUP BY 1", "daily")
+	const populated = "SELECT name FROM system.materialized_views WHERE is_populated ORDER BY 1"
+	wantSQL(t, admin, populated, "daily")
+
+	const refresh = "REFRESH MATERIALIZED VIEW a; REFRESH MATERIALIZED VIEW b; REFRESH MATERIALIZED VIEW c"
+	tx := orPanic(admin.Begin(t.Context()))
+	wantEqual(t, "total", inTransaction(t, admin, tx, refresh+"; SELECT sum(total) FROM c"), "7")
+	orPanic(0, tx.Rollback(t.Context()))
+	wantSQL(t, admin, populated, "daily")
+	runScript(t, admin, refresh)
+	wantSQL(t, admin, "SELECT sum(total) FROM c", "7")
+	wantPlan(t, admin, "", "SELECT shop, sum(amount) FROM sales GROUP BY 1", "a")
+
+	runScript(t, admin, "CREATE OR REPLACE MATERIALIZED VIEW a AS SELECT * FROM sales WITH NO DATA; ALTER TABLE sales ADD x INT")
+	wantRefusal(t, admin, "SELECT * FROM a", "has not been populated")
+}
+
+func TestReadsAfterTheSourceHasOtherColumns(t *testing.T) {
+	_, admin := newSales(t)
+	runScript(t, admin, `CREATE MATERIALIZED VIEW a REFRESH EVERY 1 HOUR AS SELECT * FROM sales;
+		CREATE MATERIALIZED VIEW b REFRESH EVERY 1 HOUR AS SELECT * FROM a; ALTER TABLE sales ADD x INT DEFAULT 1`)
+	wantSQL(t, admin, "SELECT sum(x) FROM b", "3")
+	runScript(t, admin, "ALTER TABLE sales ADD y INT DEFAULT 2")
+	wantSQL(t, admin, "SELECT sum(y) FROM (SELECT y FROM b)", "6")
+	runScript(t, admin, "ALTER TABLE sales DROP at; CREATE MATERIALIZED VIEW top AS SELECT * FROM b ORDER BY amount LIMIT 1; ALTER TABLE sales DROP email; REFRESH MATERIALIZED VIEW top")
+	wantSQL(t, admin, "SELECT * FROM top", "a|1|1|2")
+
+	tx := orPanic(admin.Begin(t.Context()))
+	wantEqual(t, "old columns", inTransaction(t, admin, tx, "ALTER TABLE sales ADD z INT FIRST; DELETE FROM sales WHERE shop = 'a'; SELECT * FROM b"), "b|2|1|2")
+	wantEqual(t, "new columns", inTransaction(t, admin, tx, "ALTER TABLE sales DROP y; REFRESH MATERIALIZED VIEW a; SELECT * FROM a"), "(null)|b|2|1")
 	orPanic(0, tx.Commit(t.Context()))
+	wantSQL(t, admin, "SELECT * FROM b", "(null)|b|2|1")
+}
+
+// The read flushes the query log, so its newest segment is not in the snapshot of the refresh.
+func TestViewOfASystemTable(t *testing.T) {
+	t.Parallel()
+	admin := newRecordingNode(t, 48*time.Hour).c
+	runScript(t, admin, "CREATE TABLE t (x INT); CREATE MATERIALIZED VIEW v AS SELECT * FROM system.query_log; REFRESH MATERIALIZED VIEW v")
+	wantSQL(t, admin, "SELECT count(*) > 0 FROM v", "true")
+}
+
+func TestViewAfterRecoveryFromDisks(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	const query = "SELECT id, sum(x) FROM t GROUP BY id"
+	r.runAll("CREATE TABLE t (id INT, x INT); INSERT INTO t VALUES (1, 1); CREATE MATERIALIZED VIEW v AS " + query)
+	r.checkpoint()
+	r.runAll("INSERT INTO t VALUES (1, 2), (2, 4); REFRESH MATERIALIZED VIEW v")
+	r.crash()
+	r.recoverFromDisks()
+	loadLaterRows(t, r.c)
+	for range 2 {
+		wantSQL(t, r.c, "SELECT * FROM v ORDER BY id", "1|3;2|4")
+		wantSQL(t, r.c, query+" ORDER BY id", "1|3;2|4")
+		r.query("REFRESH MATERIALIZED VIEW v")
+	}
+	wantPlan(t, r.c, "", query, "v")
+}
+
+func TestClientsCannotDefineViewsByOptions(t *testing.T) {
+	_, admin := newSales(t)
+	info := orPanic(admin.Table(t.Context(), "daily", expr.At{}))
+	_, err := client.Call(t.Context(), admin, wire.ActionCreateTable, wire.CreateTable{Name: "forged", Fields: info.Schema.Fields, Options: info.Options})
+	wantEqual(t, "refused", err != nil && strings.Contains(err.Error(), "option view"), true)
+	orPanic(client.Call(t.Context(), admin, wire.ActionAlterTable, wire.AlterTable{Name: "sales", Options: &info.Options}))
+	wantSQL(t, admin, "SELECT name FROM system.materialized_views", "daily")
+}
+
+func TestViewOfAnotherUserIsNotNamed(t *testing.T) {
+	c, admin := newSales(t)
+	runScript(t, admin, "CREATE USER ana; GRANT CREATE ON SCHEMA public TO ana")
+	ana := c.dialAs(0, "ana", "ana")
+	runScript(t, ana, "CREATE TABLE t (x INT); INSERT INTO t VALUES (1)")
+	runScript(t, admin, "CREATE MATERIALIZED VIEW secret AS SELECT x, count(*) FROM t GROUP BY x")
+	plan := orPanic(trySQL(t.Context(), ana, "EXPLAIN SELECT x, count(*) FROM t GROUP BY x"))
+	if !strings.Contains(plan, "of another user") || strings.Contains(plan, "secret") {
+		t.Error(plan)
+	}
+	wantRefusal(t, ana, "DROP TABLE t RESTRICT", "a view of another user")
+}
+
+func TestViewClearsItsErrorWhileAhead(t *testing.T) {
+	c, admin := newSales(t)
+	runScript(t, admin, `ALTER MATERIALIZED VIEW daily REFRESH EVERY 1 HOUR; INSERT INTO sales VALUES (NULL, 'b', 8, NULL);
+		CREATE MATERIALIZED VIEW totals INCREMENTAL AS SELECT shop, count(DISTINCT day) FROM daily GROUP BY 1; ALTER MATERIALIZED VIEW daily RENAME TO other`)
+	view := orPanic(c.running().engine.Catalog.View().Table("totals"))
+	c.until("the error is recorded", func() bool {
+		return c.running().engine.Catalog.View().TableStore.Position(view.ID, "$error").Value != ""
+	})
+	runScript(t, admin, "ALTER MATERIALIZED VIEW other RENAME TO daily")
+	c.untilSQL(admin, "SELECT failures FROM system.jobs WHERE name = 'materialized view totals'", "0")
 }
 
 func TestViewServesItsTimeZone(t *testing.T) {
@@ -179,7 +347,7 @@ func TestViewsWithUnusualQueries(t *testing.T) {
 	_, admin := newSales(t)
 	runScript(t, admin, `CREATE TABLE t (at TIMESTAMP, k TEXT, x INT);
 		INSERT INTO t VALUES ('-infinity', '1', 30), ('2020-01-01', '2', 20), ('infinity', '3', 10), ('2020-01-01', 'x', 5);
-		CREATE MATERIALIZED VIEW v INCREMENTAL REFRESH EVERY 1 HOUR AS (SELECT date_trunc('hour', at), k, 2026 AS y, sum(x) AS total, max(x) FROM t GROUP BY 1, 2, 3) WITH NO DATA;
+		CREATE MATERIALIZED VIEW v INCREMENTAL REFRESH EVERY 1 HOUR AS (SELECT date_trunc('hour', at), k, 2026 AS y, sum(x) AS total, max(x) FROM t GROUP BY 1, 2, 3) WITH DATA;
 		DELETE FROM t WHERE k = 'x'`)
 	for query, want := range map[string]string{
 		"SELECT 2 AS c, k, sum(x) AS s FROM t GROUP BY 1, k ORDER BY c, s LIMIT 1":     "2|3|10",

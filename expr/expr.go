@@ -241,3 +241,8 @@ func Walk(e *Expr, f func(*Expr) bool) {
 		Walk(a, f)
 	}
 }
+
+var mirrored = map[Op]Op{Eq: Eq, Ne: Ne, Lt: Gt, Le: Ge, Gt: Lt, Ge: Le}
+
+// Mirrored returns the comparison with the same result for swapped operands, or "" if op is not one of =, <>, <, <=, > and >=.
+func (op Op) Mirrored() Op { return mirrored[op] }

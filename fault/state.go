@@ -5,19 +5,20 @@ type State string
 
 // The SQLSTATEs that no Code implies.
 const (
-	OutOfRange        State = "22003" // a number or a time does not fit its type
-	DivisionByZero    State = "22012"
-	InvalidValue      State = "22023" // a function or operator is not defined for a value
-	InvalidText       State = "22P02" // a string is not a value of the type that it is cast to
-	ReadOnly          State = "25006" // a write on a second site, which no retry can commit
-	DependentObjects  State = "2BP01"
-	UndefinedObject   State = "42704"
-	DuplicateObject   State = "42710"
-	WrongObjectType   State = "42809"
-	UndefinedFunction State = "42883"
-	InvalidDefinition State = "42P16"
-	OutOfMemory       State = "53200" // the memory that all running statements share is exhausted
-	QueryMemory       State = "53400" // a query exceeds its own memory limit, so a retry fails too
+	OutOfRange             State = "22003" // a number or a time does not fit its type
+	DivisionByZero         State = "22012"
+	InvalidValue           State = "22023" // a function or operator is not defined for a value
+	InvalidText            State = "22P02" // a string is not a value of the type that it is cast to
+	ReadOnly               State = "25006" // a write on a second site, which no retry can commit
+	DependentObjects       State = "2BP01"
+	UndefinedObject        State = "42704"
+	DuplicateObject        State = "42710"
+	WrongObjectType        State = "42809"
+	UndefinedFunction      State = "42883"
+	InvalidDefinition      State = "42P16"
+	OutOfMemory            State = "53200" // the memory that all running statements share is exhausted
+	QueryMemory            State = "53400" // a query exceeds its own memory limit, so a retry fails too
+	NotInPrerequisiteState State = "55000"
 )
 
 // WithState returns a copy of e with a SQLSTATE. Errors that wrap it with Errorf inherit the state.

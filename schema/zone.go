@@ -54,3 +54,9 @@ func OffsetEnd(t time.Time) time.Time {
 	}
 	return end
 }
+
+// IsZoned reports whether a type is a timestamp with time zone.
+func IsZoned(t arrow.DataType) bool {
+	stamp, ok := t.(*arrow.TimestampType)
+	return ok && stamp.TimeZone != ""
+}

@@ -36,11 +36,12 @@ func (m *Materialized) IsAdditive() bool { return m != nil && m.Mode == Additive
 
 // MaterializedViewInfo describes the state of a materialized view.
 type MaterializedViewInfo struct {
-	Name       string
-	Definition *Materialized
-	Owner      string
-	Sources    string        // the table versions from which the stored rows were computed, such as "orders@12, products@3"; "": unknown
-	Refreshed  time.Time     // when these versions were current
-	Lag        time.Duration // age of the oldest change that the stored rows lack
-	Error      string        // of the last automatic refresh; "": none
+	Name        string
+	Definition  *Materialized
+	Owner       string
+	IsPopulated bool          // false from CREATE … WITH NO DATA until the first REFRESH
+	Sources     string        // the table versions from which the stored rows were computed, such as "orders@12, products@3"; "": unknown
+	Refreshed   time.Time     // when these versions were current
+	Lag         time.Duration // age of the oldest change that the stored rows lack
+	Error       string        // of the last automatic refresh; "": none
 }

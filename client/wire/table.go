@@ -185,6 +185,9 @@ type TableInfo struct {
 	// Source is expr.At.Source for the current rows of an additive view. Rows then counts only the stored rows.
 	Source int64 `json:"source,omitempty"`
 
+	// Unpopulated marks a materialized view that was created WITH NO DATA, and cannot be queried before its first refresh.
+	Unpopulated bool `json:"unpopulated,omitempty"`
+
 	// Restricted is set if the caller may not read all rows and values. Rows, Bytes, Segments and Partitions are then zero.
 	Restricted bool `json:"restricted,omitempty"`
 

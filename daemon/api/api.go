@@ -123,7 +123,7 @@ func New(c Config) *Server {
 		engine: e, transactions: tx, tables: t, queries: q, archiver: c.Archiver, memory: memory, meters: c.Meters, metrics: counters,
 		sending: sending, checkLogSpace: c.CheckLogSpace,
 	}
-	q.views = newViews(st)
+	q.views = newViews(st, c.Logger)
 	st.scheduler = newScheduler(st, c.Clock)
 	c.Metrics.MustRegister(scheduleGauges(e.Catalog)...)
 	w := &writes{engine: e, statements: st, positions: &positions{e.Catalog, tx}, memory: memory, metrics: counters, work: c.Work, checkLogSpace: c.CheckLogSpace}

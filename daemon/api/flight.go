@@ -119,8 +119,15 @@ func (s *service) schemaOf(ctx context.Context, p prepared) ([]byte, error) {
 		return flight.SerializeSchema(settingResult(p.Setting).Schema(), memory.DefaultAllocator), nil
 	case p.Ping != nil:
 		return flight.SerializeSchema(pingResult(p.Ping).Schema(), memory.DefaultAllocator), nil
+	}
+	return s.queries.resultSchema(ctx, p)
+}
+
+// resultSchema is schemaOf for a query whose joins are planned.
+func (s *queries) resultSchema(ctx context.Context, p prepared) ([]byte, error) {
+	switch {
 	case p.Refusal != nil:
-		return s.queries.fallback.schema(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
+		return s.fallback.schema(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
 	case p.Explain != nil:
 		return flight.SerializeSchema(explainSchema, memory.DefaultAllocator), nil
 	case p.files != nil:

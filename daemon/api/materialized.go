@@ -3,8 +3,11 @@ package api
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow/flight"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -14,17 +17,20 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/matview"
 	"github.com/tarnlake/tarn/daemon/query/scan"
+	"github.com/tarnlake/tarn/daemon/statement"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/schema"
 )
 
-func newViews(s *statements) *matview.Service {
+func newViews(s *statements, logger *slog.Logger) *matview.Service {
 	q := s.queries
 	asOwner := func(ctx context.Context, rules *wire.Rules) context.Context {
 		name, role := rights.OwnerOf(rules)
 		return auth.AsOwner(ctx, name, role)
 	}
 	return &matview.Service{
-		Lake: q.streams.topics.Lake, Limits: q.scanOptions, Describe: tableInfo, Query: q.query, InSnapshot: s.inSnapshot,
+		Lake: q.streams.topics.Lake, Logger: logger, Limits: q.scanOptions, Describe: tableInfo, Query: q.query, InSnapshot: s.inSnapshot, Columns: q.columnsOf,
 		Transaction: s.atomically, CheckCreate: s.tables.checkCreate, AsOwner: asOwner, AsJob: q.asJob,
 	}
 }
@@ -58,10 +64,43 @@ func (s *statements) inSnapshot(ctx context.Context, run func(context.Context) e
 	return run(ctx)
 }
 
+// columnsOf returns the result columns of a query without running it.
+func (s *queries) columnsOf(ctx context.Context, query wire.Statement) ([]schema.Field, error) {
+	p, err := s.prepare(ctx, len(query.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(query) }, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer s.planJoins(ctx, &p, nil, true)()
+	found, err := s.resultSchema(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	columns, err := flight.DeserializeSchema(found, memory.DefaultAllocator)
+	if err != nil {
+		return nil, err
+	}
+	return statement.FieldsOf(columns)
+}
+
+// withNewestState returns a context for planning a query again, after the query has replaced a view; see matview.Service.ReplaceOutdated.
+func (s *queries) withNewestState(ctx context.Context) context.Context {
+	return withState(ctx, s.engine.Catalog.View())
+}
+
+// replaceOutdated is matview.Service.ReplaceOutdated for a name that the caller may query.
+func (s *queries) replaceOutdated(ctx context.Context, state *catalog.State, name string) bool {
+	if t, err := state.Table(name); err != nil || !t.Options.View.IsAdditive() {
+		return false
+	}
+	t, err := access.Resolve(ctx, state, name, expr.At{}, access.Select)
+	return err == nil && s.views.ReplaceOutdated(ctx, t)
+}
+
 // currentInfo is infoFor for a query of a table's current rows.
 func currentInfo(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
 	info := infoFor(ctx, view, t)
 	info.Source = matview.SourceVersion(view, t)
+	info.Unpopulated = !matview.IsPopulated(view, t)
 	return info
 }
 
@@ -96,9 +135,10 @@ func (s *queries) useView(ctx context.Context, p *prepared, evict func(error)) {
 	if plan == nil {
 		return
 	}
-	name := "of another user"
-	if access.Of(ctx, state, view).IsVisible() {
-		name = view.Name
+	name := view.Name
+	if !access.Of(ctx, state, view).IsVisible() {
+		name = "of another user"
+		p.hidesView = true
 	}
 	p.plan = plan
 	p.isRewritten = true
@@ -120,7 +160,7 @@ func viewJobs(ctx context.Context, state *catalog.State, now time.Time) (all []w
 		if v.Error != "" {
 			j.Failures = 1
 		}
-		if v.Definition.Every != 0 {
+		if v.Definition.Every != 0 && v.IsPopulated {
 			j.NextRun = v.Refreshed.Add(v.Definition.Every)
 		}
 		all = append(all, j)

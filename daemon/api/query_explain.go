@@ -43,6 +43,11 @@ func (s *queries) explanation(ctx context.Context, p prepared, analyze bool) (wi
 	defer s.engine.InUse.Begin(p.plan.Version())(false)
 	e, err := p.plan.Explain(ctx, s.engine.Readers, s.exchange(ctx, p.plan))
 	e.Query = sql.Format(p.pinned)
+	if p.hidesView {
+		for i, step := range e.Plan {
+			e.Plan[i] = strings.ReplaceAll(step, p.plan.Snapshot().Name, "a materialized view")
+		}
+	}
 	e.Plan = append(e.Plan, p.sides...)
 	if err == nil && analyze {
 		e.Actual, err = p.plan.Analyze(ctx, s.engine.Readers, s.exchange(ctx, p.plan))

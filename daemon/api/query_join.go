@@ -37,7 +37,16 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	_, _, unavailable := s.fallback.beyondEngine(ctx, wire.Forwarded{Statement: p.Source}, p.Refusal)
 	planner := &pushdown.Planner{Scan: sides.scan, TimeZone: p.Source.TimeZone, Now: time.Now(), SchemaOnly: schemaOnly, Alone: unavailable != nil}
 	planner.ExactDecimals = p.Source.ExactDecimals
-	text := pushdown.Resolve(p.Source.SQL, lookUpSource(ctx, state))
+	lookUp := lookUpSource(ctx, state)
+	hasReplaced := false
+	text := pushdown.Resolve(p.Source.SQL, func(name string) (wire.TableInfo, bool) {
+		hasReplaced = s.replaceOutdated(ctx, state, name) || hasReplaced
+		return lookUp(name)
+	})
+	if hasReplaced {
+		sides.budget.Close()
+		return s.planJoins(s.withNewestState(ctx), p, evict, schemaOnly)
+	}
 	text.Parameters = p.Source.Parameters
 	joined := prepared{Statement: new(*p.Statement), isJoined: true}
 	isUnion, err := s.planWhole(ctx, &joined, planner, text, evict)

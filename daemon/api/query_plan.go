@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
+	"github.com/tarnlake/tarn/daemon/matview"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -43,12 +44,18 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 		return p, &fixed, err
 	}
 	isCurrent := readsCurrent(&fixed)
+	if isCurrent && fixed.At == (expr.At{}) && s.replaceOutdated(ctx, view, q.Table) {
+		return s.plan(s.withNewestState(ctx), q, evict)
+	}
 	if isCurrent {
 		fixed.At.Version = 0
 	}
 	snap, err := access.Query(ctx, view, &fixed)
 	if err == nil {
 		err = s.filtered.CheckSegments(ctx, view, snap, &fixed)
+	}
+	if err == nil && evict != nil && q.Stored == 0 {
+		err = matview.CheckPopulated(view, snap)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -156,6 +163,7 @@ type prepared struct {
 	isGenerated bool       // its rows go to a write, not to the client
 	isJoined    bool       // see planJoins
 	isRewritten bool       // see useView
+	hidesView   bool       // the caller must not see the name of the view in plan
 	sides       []string   // for EXPLAIN
 	branches    []prepared // for the EXPLAIN of a UNION ALL
 

@@ -114,11 +114,19 @@ func (s *statements) change(parsed *sql.Statement, watchResult func() error, str
 	return fault.ResultLost(err)
 }
 
+// bindCreate evaluates the defaults in a client's table definition. Only CREATE MATERIALIZED VIEW may define a view.
+func (s *statements) bindCreate(ctx context.Context, req wire.CreateTable) error {
+	if req.Options.View != nil {
+		return fault.Errorf(fault.InvalidArgument, "the option view cannot be set").WithHint("CREATE MATERIALIZED VIEW")
+	}
+	return s.runner(ctx).BindDefaults(ctx, req.Fields)
+}
+
 // register also handles the actions that may have defaults, whose SQL the node must evaluate first.
 func (s *statements) register(h handlers) {
 	handle(h, wire.ActionResolve, s.resolveWrite)
 	handle(h, wire.ActionCreateTable, func(ctx context.Context, req wire.CreateTable) (wire.TableInfo, error) {
-		if err := s.runner(ctx).BindDefaults(ctx, req.Fields); err != nil {
+		if err := s.bindCreate(ctx, req); err != nil {
 			return wire.TableInfo{}, err
 		}
 		return s.tables.createTable(ctx, req)

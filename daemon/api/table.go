@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/matview"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
@@ -108,7 +109,6 @@ func (s *tables) alterTable(ctx context.Context, req wire.AlterTable) (wire.Tabl
 	}
 
 	if req.Options != nil {
-		req.Options.View = nil // clients send back the options that they have read
 		if err := checkTable(wire.CreateTable{Options: *req.Options}); err != nil {
 			return wire.TableInfo{}, err
 		}
@@ -241,6 +241,9 @@ func (s *tables) cloneTable(ctx context.Context, req wire.CloneTable) (wire.Tabl
 		return wire.TableInfo{}, err
 	}
 	from, err := s.resolveNamed(ctx, req.Name, req.At, access.Read)
+	if err == nil {
+		err = matview.CheckPopulated(s.engine.Catalog.ViewIn(ctx), from)
+	}
 	if err != nil {
 		return wire.TableInfo{}, err
 	}

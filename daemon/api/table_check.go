@@ -48,9 +48,6 @@ func checkTable(req wire.CreateTable) error {
 		}
 	}
 
-	if req.Options.View != nil {
-		return fault.Errorf(fault.InvalidArgument, "the option view cannot be set").WithHint("CREATE MATERIALIZED VIEW")
-	}
 	if req.Options.Bucket != nil {
 		return bucket.CheckOptions(*req.Options.Bucket)
 	}

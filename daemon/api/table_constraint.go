@@ -18,9 +18,7 @@ import (
 
 // checkRules rejects a table whose defaults or check constraints cannot be evaluated.
 func checkRules(t *catalog.Snapshot) error {
-	options := t.Options
-	options.View = nil
-	if err := checkTable(wire.CreateTable{Fields: t.Schema.Fields, Options: options}); err != nil {
+	if err := checkTable(wire.CreateTable{Fields: t.Schema.Fields, Options: t.Options}); err != nil {
 		return err
 	}
 	for _, f := range t.Schema.Fields {

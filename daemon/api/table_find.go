@@ -19,7 +19,13 @@ func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire
 		return list, err
 	}
 
-	for _, name := range s.withDependencies(ctx, view, req.Names) {
+	names := s.withDependencies(ctx, view, req.Names)
+	for _, name := range names {
+		if s.queries.replaceOutdated(ctx, view, name) {
+			view = s.engine.Catalog.View()
+		}
+	}
+	for _, name := range names {
 		if wire.IsSystemTable(name) {
 			info, err := s.queries.system.describe(ctx, name)
 			if err != nil {

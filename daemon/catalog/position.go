@@ -22,6 +22,10 @@ type MovePosition struct {
 	From   string  `json:"from,omitempty"`
 	To     string  `json:"to,omitempty"`
 	Retain Version `json:"retain,omitempty"`
+
+	// Supersedes makes an open transaction that has overwritten the table override concurrent changes of its rows and of this position,
+	// instead of conflicting with them. The commit resolves it, so it is never in the log.
+	Supersedes bool `json:"-"`
 }
 
 // Limits for positions.

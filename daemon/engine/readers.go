@@ -60,7 +60,7 @@ func NewReaders(m *shards.Store, view func() *catalog.State, report shards.Repor
 
 // OpenSegment returns the reader of a segment (see scan.Opener).
 func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format.Reader, error) {
-	view := rs.viewOf(ctx)
+	view := rs.viewOf(ctx, s.ID)
 	if r := rs.lookup(view, s.ID); r != nil {
 		return r, nil
 	}
@@ -83,10 +83,14 @@ func (rs *Readers) OpenSegment(ctx context.Context, s *catalog.Segment) (*format
 	return r, nil
 }
 
-// viewOf returns the catalog state that a call sees, including its transaction's changes.
-func (rs *Readers) viewOf(ctx context.Context) *catalog.State {
+// viewOf returns the catalog state in which a call finds a file, including its transaction's changes. A transaction also reads the newest
+// rows of system tables, whose files its snapshot lacks.
+func (rs *Readers) viewOf(ctx context.Context, file catalog.SegmentID) *catalog.State {
 	if t := replica.TransactionOf(ctx); t != nil {
-		return t.State()
+		state := t.State()
+		if _, found := state.Topology.Locate(file); found {
+			return state
+		}
 	}
 	return rs.view()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -86,11 +87,6 @@ type bucket struct {
 
 func isTime(t arrow.DataType) bool { return t.ID() == arrow.TIMESTAMP || t.ID() == arrow.DATE32 }
 
-func isZoned(t arrow.DataType) bool {
-	stamp, is := t.(*arrow.TimestampType)
-	return is && stamp.TimeZone != ""
-}
-
 // zoneName returns the name of a session's time zone, and "" for UTC under any name.
 func zoneName(name string) string {
 	if slices.Contains([]string{"UTC", "Etc/UTC", "GMT", "Etc/GMT"}, name) {
@@ -136,11 +132,25 @@ func (b *bucket) covering(first, last *expr.Expr) *expr.Expr {
 
 // irregularUntil returns the time of the last change of a zone's offset that falls inside a bucket or inside an hour, or zero. Such
 // a bucket has rows of several local hours or days. Most zones had their last such change before 1950.
-func (b *bucket) irregularUntil(zone *time.Location) (last time.Time) {
-	if b == nil || !b.isLocal || !isZoned(b.column.Type) {
-		return last
+func (b *bucket) irregularUntil(zone *time.Location) time.Time {
+	if b == nil || !b.isLocal || !schema.IsZoned(b.column.Type) {
+		return time.Time{}
 	}
 	step := min(cmp.Or(b.period.seconds, hour), hour)
+	key := fmt.Sprint(zone, " ", step)
+	last, isKnown := irregularChanges.Load(key)
+	if !isKnown {
+		last = lastIrregularChange(zone, step)
+		irregularChanges.Store(key, last)
+	}
+	return last.(time.Time)
+}
+
+// irregularChanges caches lastIrregularChange for the zones and buckets of views.
+var irregularChanges sync.Map
+
+// lastIrregularChange returns the time of the last change of a zone's offset that is not at a multiple of step seconds, or zero.
+func lastIrregularChange(zone *time.Location, step int64) (last time.Time) {
 	const lastYear = 2100
 	for t := (time.Time{}).In(zone); t.Year() < lastYear; {
 		_, before := t.Zone()

@@ -16,8 +16,8 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// Create creates a view with its rows, as the caller. c has no fields, and no mode in its View. The notice says how the view is maintained.
-func (s *Service) Create(outer context.Context, c wire.CreateTable) (notice string, _ error) {
+// Create creates a view as the caller. c has no fields, and no mode in its View. The notice says how the view is maintained.
+func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData bool) (notice string, _ error) {
 	if err := cmp.Or(s.CheckSpace(), access.Authorize(outer, c.Name, access.Alter)); err != nil {
 		return "", err
 	}
@@ -26,6 +26,7 @@ func (s *Service) Create(outer context.Context, c wire.CreateTable) (notice stri
 	}
 	v := c.Options.View
 	v.TimeZone = zoneName(v.TimeZone)
+	s.replaceOutdatedInputs(outer, outer, v.Query)
 	err := s.Transaction(outer, func(ctx context.Context) error {
 		ctx, evict := context.WithCancelCause(ctx)
 		defer evict(nil)
@@ -38,6 +39,9 @@ func (s *Service) Create(outer context.Context, c wire.CreateTable) (notice stri
 			return err
 		}
 		notice = describeMode(c.Name, v)
+		if withNoData {
+			return w.createUnpopulated(outer, c)
+		}
 		return w.withResult(outer, c.Name, v, func(columns *schema.Schema, rows batches, p progress) error { return w.create(c, columns, rows, p) })
 	})
 	if err == nil && v.State != nil {
@@ -119,8 +123,7 @@ func (w *work) withResult(ctx context.Context, name string, v *wire.Materialized
 			p.IsAhead = true
 		}
 
-		request := wire.Forwarded{Statement: wire.Statement{SQL: v.Query, TimeZone: v.TimeZone, ExactDecimals: v.ExactDecimals}}
-		return w.Query.Stream(ctx, request, func(fields []schema.Field, rows batches) error {
+		return w.Query.Stream(ctx, wire.Forwarded{Statement: statementOf(v)}, func(fields []schema.Field, rows batches) error {
 			columns, err := named(fields, v.Columns)
 			if err != nil {
 				return err
@@ -138,12 +141,23 @@ func (in *inputs) soleSource(v *wire.Materialized) *catalog.Snapshot {
 	return slices.MaxFunc(in.tables, func(a, b *catalog.Snapshot) int { return cmp.Compare(a.Commit.TotalRows, b.Commit.TotalRows) })
 }
 
+// createUnpopulated commits a new view without running its query. ctx belongs to the statement.
+func (w *work) createUnpopulated(ctx context.Context, c wire.CreateTable) error {
+	fields, err := w.Columns(ctx, statementOf(c.Options.View))
+	if err != nil {
+		return err
+	}
+	columns, err := named(fields, c.Options.View.Columns)
+	if err != nil {
+		return err
+	}
+	return w.create(c, columns, nil, progress{Time: w.Engine.Catalog.Now(), IsUnpopulated: true})
+}
+
 // create commits a new view with its rows and its progress.
 func (w *work) create(c wire.CreateTable, columns *schema.Schema, rows batches, p progress) error {
 	c.Fields = columns.Fields
-	plain := c
-	plain.Options.View = nil
-	if err := w.CheckCreate(w.ctx, plain); err != nil {
+	if err := w.CheckCreate(w.ctx, c); err != nil {
 		return err
 	}
 	load, _, err := w.Engine.Ingester().NewTable(w.ctx, c, wire.Sent{})

@@ -37,13 +37,17 @@ type notIncremental string
 
 func (n notIncremental) Error() string { return string(n) }
 
+func statementOf(v *wire.Materialized) wire.Statement {
+	return wire.Statement{SQL: v.Query, TimeZone: v.TimeZone, ExactDecimals: v.ExactDecimals}
+}
+
 // analyze returns the definition of a view with these inputs. It reads the small sides of joins.
 func (w *work) analyze(v *wire.Materialized, in *inputs) (*definition, error) {
 	if in.volatile != "" {
 		return nil, notIncremental(in.volatile)
 	}
 	d := &definition{inputs: in}
-	parsed, err := sql.ParseStatement(wire.Statement{SQL: v.Query, TimeZone: v.TimeZone, ExactDecimals: v.ExactDecimals})
+	parsed, err := sql.ParseStatement(statementOf(v))
 	if err != nil {
 		return nil, err
 	}

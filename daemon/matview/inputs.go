@@ -35,6 +35,8 @@ type progress struct {
 	Time     time.Time `json:"time"`
 	IsAhead  bool      `json:"is_ahead,omitempty"` // the rows of a by-group view include changes that an additive input had not stored
 
+	IsUnpopulated bool `json:"is_unpopulated,omitempty"` // the view was created WITH NO DATA, and has not been refreshed
+
 	// The changes of this table after this version lead to the view's next rows. 0: the next refresh is complete.
 	Source  catalog.TableID `json:"source,omitempty"`
 	Version catalog.Version `json:"version,omitempty"`
@@ -43,6 +45,20 @@ type progress struct {
 func progressOf(state *catalog.State, view *catalog.Snapshot) (p progress) {
 	_ = json.Unmarshal([]byte(state.TableStore.Position(view.ID, progressPosition).Value), &p) // without it, the inputs are unknown
 	return p
+}
+
+// IsPopulated is false for a view that was created WITH NO DATA, until its first refresh. It is true for other tables.
+func IsPopulated(state *catalog.State, t *catalog.Snapshot) bool {
+	return t.Options.View == nil || !progressOf(state, t).IsUnpopulated
+}
+
+// CheckPopulated rejects a read of a view that is not populated.
+func CheckPopulated(state *catalog.State, t *catalog.Snapshot) error {
+	if IsPopulated(state, t) {
+		return nil
+	}
+	return fault.Errorf(fault.SchemaMismatch, "materialized view %q has not been populated", t.Name).WithState(fault.NotInPrerequisiteState).
+		WithHint("REFRESH MATERIALIZED VIEW %s", t.Name)
 }
 
 // inputs are the tables and views that a query reads in one catalog state, directly or through views.
@@ -68,7 +84,11 @@ const viaRefresh = "materialized view"
 // inputsOf returns the inputs of a view, as its owner reads them.
 func inputsOf(state *catalog.State, view *catalog.Snapshot) (*inputs, error) {
 	in := &inputs{reader: ownerOf(view), catalog: state, isExact: view.Options.View.Mode == wire.Full}
-	return in, in.add(view.Options.View.Query, []string{view.Name})
+	err := in.add(view.Options.View.Query, []string{view.Name})
+	for _, t := range in.tables {
+		err = cmp.Or(err, CheckPopulated(state, t))
+	}
+	return in, err
 }
 
 // maxNesting limits the depth of views on views.
@@ -88,7 +108,7 @@ func (in *inputs) add(query string, within []string) error {
 		case wire.IsTemporary(name):
 			return fault.Errorf(fault.InvalidArgument, "a materialized view cannot read the temporary table %q", ref.Name).WithState(fault.InvalidDefinition)
 		case ref.Database != "" || wire.IsSystemSchema(ref.Schema) || wire.IsURL(ref.Name) || strings.HasPrefix(name, "pg_") && !in.catalog.HasName(name):
-			in.volatile = "the query reads " + ref.Name + ", which is not versioned"
+			in.volatile = unversioned(ref, within)
 		default:
 			if err := in.addNamed(name, append(slices.Clip(within), name)); err != nil {
 				return err
@@ -96,6 +116,15 @@ func (in *inputs) add(query string, within []string) error {
 		}
 	}
 	return nil
+}
+
+// unversioned explains why the changes of a system table or an external table cannot be followed.
+func unversioned(ref syntax.Table, within []string) string {
+	name := strings.TrimLeft(ref.Database+"."+ref.Schema+"."+ref.Name, ".")
+	if len(within) > 1 {
+		return fmt.Sprintf("view %q reads %s, whose changes are not recorded", within[len(within)-1], name)
+	}
+	return fmt.Sprintf("the query reads %s, whose changes are not recorded", name)
 }
 
 // match returns the name of the only table or view that differs from name at most in case, or else name.

@@ -45,7 +45,7 @@ func (s *Service) isDue(state *catalog.State, view *catalog.Snapshot) bool {
 	}
 	p := progressOf(state, view)
 	lacksState := v.State != nil && p.Source == 0
-	if s.Engine.Catalog.Now().Sub(p.Time).Abs() < v.Every && !lacksState {
+	if p.IsUnpopulated || s.Engine.Catalog.Now().Sub(p.Time).Abs() < v.Every && !lacksState {
 		return false
 	}
 
@@ -63,27 +63,32 @@ func pauseAfter(took time.Duration) time.Duration {
 	return max(time.Second, min(50*took, 5*time.Second), 4*took)
 }
 
-// runDue refreshes a view, and records a new error, so that all nodes show it.
+// runDue refreshes a view, and sets the time of its next refresh.
 func (s *Service) runDue(ctx context.Context, view *catalog.Snapshot) error {
 	began := time.Now()
-	name, role := rights.OwnerOf(view.Rules)
-	err := s.refresh(refresh{outer: s.AsJob(ctx, viaRefresh, name, role), atomically: s.Transaction}, view.Name)
+	err := s.refreshAsOwner(ctx, view)
 	pause := pauseAfter(time.Since(began))
 	defer func() {
 		s.nextRefresh.Store(view.ID, time.Now().Add(pause))
 		time.AfterFunc(pause, func() { s.forget(view.ID) })
 	}()
 
+	failingFor, err := s.recordFailure(ctx, view, err)
+	pause = max(pause, min(failingFor, time.Minute))
+	return err
+}
+
+// recordFailure records the error of a refresh, if any, so that all nodes show it. It returns how long the view has had that error.
+func (s *Service) recordFailure(ctx context.Context, view *catalog.Snapshot, failure error) (time.Duration, error) {
 	state := s.Engine.Catalog.View()
-	if _, dropped := state.TableByID(view.ID); err == nil || ctx.Err() != nil || dropped != nil || fault.IsCode(err, fault.Conflict) {
-		return nil
+	if _, dropped := state.TableByID(view.ID); failure == nil || ctx.Err() != nil || dropped != nil || fault.IsCode(failure, fault.Conflict) {
+		return 0, nil
 	}
 	old := state.TableStore.Position(view.ID, failurePosition)
-	if text := fmt.Sprintf("%.1000s", fault.FromError(err).Message); text != old.Value {
-		return s.Move(ctx, catalog.MovePosition{Table: view.ID, Name: failurePosition, From: old.Value, To: text})
+	if text := fmt.Sprintf("%.1000s", fault.FromError(failure).Message); text != old.Value {
+		return 0, s.Move(ctx, catalog.MovePosition{Table: view.ID, Name: failurePosition, From: old.Value, To: text})
 	}
-	pause = max(pause, min(s.Engine.Catalog.Now().Sub(old.Moved), time.Minute))
-	return nil
+	return s.Engine.Catalog.Now().Sub(old.Moved), nil
 }
 
 func (s *Service) forget(view catalog.TableID) {
@@ -101,7 +106,13 @@ func List(ctx context.Context, state *catalog.State, now time.Time) (all []wire.
 		}
 		p := progressOf(state, view)
 		owner, _ := rights.OwnerOf(view.Rules)
-		info := wire.MaterializedViewInfo{Name: view.Name, Definition: view.Options.View, Owner: owner, Refreshed: p.Time, Lag: lagOf(state, view, p, now)}
+		info := wire.MaterializedViewInfo{Name: view.Name, Definition: view.Options.View, Owner: owner, IsPopulated: !p.IsUnpopulated}
+		if p.IsUnpopulated {
+			all = append(all, info)
+			continue
+		}
+		info.Refreshed = p.Time
+		info.Lag = lagOf(state, view, p, now)
 		a := access.Of(ctx, state, view)
 		info.Error = state.TableStore.Position(view.ID, failurePosition).Value
 		if _, err := inputsOf(state, view); err != nil { // also without an automatic refresh

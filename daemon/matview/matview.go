@@ -10,7 +10,8 @@
 //	inputs.go       a view's sources, and staleness detection; history.go has the changed rows
 //	additive.go     the change of an additive view; groups.go has the changed groups
 //	refresh.go      commits changes; create.go replaces the whole view; job.go decides when
-//	read.go         adds the newest commits to a read; rewrite.go answers other queries from a state; bucket.go handles time
+//	read.go         adds the newest commits to a read; outdated.go first replaces a view whose columns have changed
+//	rewrite.go      answers other queries from a state; bucket.go handles time
 //
 // See docs/decisions/0260-materialized-views.md.
 package matview
@@ -18,6 +19,7 @@ package matview
 import (
 	"context"
 	"iter"
+	"log/slog"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -37,6 +39,7 @@ import (
 // Service maintains the views that this node owns, and reads any view. All fields are required. It is safe for concurrent use.
 type Service struct {
 	*stream.Lake
+	Logger *slog.Logger
 
 	// Limits returns the caller's limits for query memory.
 	Limits func(ctx context.Context, evict func(error)) scan.Options
@@ -47,6 +50,9 @@ type Service struct {
 	// Query runs any query as the caller, and InSnapshot gives the queries of a function one catalog state.
 	Query      statement.Runner
 	InSnapshot func(context.Context, func(context.Context) error) error
+
+	// Columns returns the result columns of a query without running it.
+	Columns func(context.Context, wire.Statement) ([]schema.Field, error)
 
 	// Transaction runs a statement's changes atomically; see transaction.Open.Run.
 	Transaction transactor
@@ -61,6 +67,7 @@ type Service struct {
 	AsJob func(ctx context.Context, kind, name string, role auth.Role) context.Context
 
 	nextRefresh sync.Map // the earliest time.Time for an automatic refresh on this node, by table id
+	replacing   sync.Map // a channel with one slot for each view that a read is replacing, by table id
 }
 
 type transactor = func(context.Context, func(context.Context) error) error
@@ -74,6 +81,8 @@ type work struct {
 	catalog *catalog.State
 	options scan.Options
 	memory  *quota.Query
+
+	supersedes bool // see catalog.MovePosition.Supersedes
 }
 
 // begin returns work on a catalog state. evict cancels ctx.

@@ -72,8 +72,8 @@ func (w *work) pending(view *catalog.Snapshot, version catalog.Version) (o scan.
 	if err != nil {
 		return o, err
 	}
-	if !sameColumns(view.Schema.Fields, d.columns.Fields) {
-		return o, w.awaitReplacement(view)
+	if err := d.keepColumns(view); err != nil {
+		return o, err
 	}
 	if changes, err := w.deltaSince(d, p, source.Snapshot); err == nil && isStored && d.fits(view) {
 		if c, _, err := w.additive(d, view, changes, source); err == nil {
@@ -89,12 +89,6 @@ func (w *work) pending(view *catalog.Snapshot, version catalog.Version) (o scan.
 		return o, err
 	}
 	return w.overlayOf(c)
-}
-
-// awaitReplacement returns the error for a view whose query now has other columns.
-func (w *work) awaitReplacement(view *catalog.Snapshot) error {
-	return fault.Errorf(fault.VersionNotFound, "materialized view %q is being rebuilt, because the columns of its source have changed", view.Name).
-		WithHint("wait for the rebuild, or run REFRESH MATERIALIZED VIEW %s", view.Name)
 }
 
 func (w *work) overlayOf(c change) (o scan.Overlay, err error) {

@@ -22,25 +22,16 @@ import (
 )
 
 // Refresh brings a view's stored rows up to date, in one commit. The caller must be allowed to alter the view. Its query runs as its owner.
-//
-// A read of an additive view does not depend on its stored rows. So its refresh leaves the caller's transaction, which would otherwise conflict
-// with the automatic refresh.
 func (s *Service) Refresh(ctx context.Context, name string) error {
-	r := refresh{outer: ctx, atomically: s.Transaction, isRequested: true}
-	if replica.TransactionOf(ctx) != nil {
-		seen, err := s.Engine.Catalog.ViewIn(ctx).Table(name)
-		committed, missing := s.Engine.Catalog.View().Table(name)
-		if err == nil && missing == nil && seen.ID == committed.ID && seen.Options.View.IsAdditive() {
-			r.outer = replica.WithoutTransaction(ctx)
-			r.atomically = s.separately
-		}
-	}
-	return s.refresh(r, name)
+	return s.refresh(refresh{outer: ctx, atomically: s.Transaction, isRequested: true}, name)
 }
 
 func (s *Service) refresh(r refresh, name string) error {
 	if err := s.CheckSpace(); err != nil {
 		return err
+	}
+	if view, err := access.Resolve(r.outer, s.Engine.Catalog.View(), name, expr.At{}, access.Alter); err == nil && view.Options.View != nil {
+		s.replaceOutdatedInputs(r.outer, ownerOf(view), view.Options.View.Query)
 	}
 	isReplaced, err := s.refreshOnce(r, name)
 	if err != nil && r.outer.Err() == nil && errors.Is(err, errIncremental) {
@@ -53,16 +44,36 @@ func (s *Service) refresh(r refresh, name string) error {
 	return err
 }
 
-// separately is a transactor whose commit does not count as the commit of the caller's statement.
-func (s *Service) separately(ctx context.Context, run func(context.Context) error) error {
-	return s.Atomically(ctx, func(ctx context.Context, _ *catalog.State) error { return run(ctx) })
+// fillState computes the state of a new view, which exists only after the view's commit.
+func (s *Service) fillState(ctx context.Context, name string) {
+	view, err := s.Engine.Catalog.ViewIn(ctx).Table(name)
+	if err == nil && view.Options.View != nil && view.Options.View.State != nil { // otherwise it was dropped or replaced concurrently
+		s.refreshAfterCommit(ctx, view.ID)
+	}
 }
 
-// fillState computes the state of a new view, which exists only after the view's commit. After a failure or in a transaction, the job does that.
-func (s *Service) fillState(ctx context.Context, name string) {
-	if replica.TransactionOf(ctx) == nil && s.Engine.Catalog.View().HasName(name+wire.StateSuffix) {
-		_, _ = s.refreshOnce(refresh{outer: ctx, atomically: s.separately}, name)
+// refreshAfterCommit refreshes a populated view when the transaction of ctx has committed, or at once without a transaction. The statement
+// can then no longer fail, so an error is recorded as for an automatic refresh, which also tries again.
+func (s *Service) refreshAfterCommit(ctx context.Context, id catalog.TableID) {
+	if tx := replica.TransactionOf(ctx); tx != nil {
+		tx.AfterCommit(func(ctx context.Context) { s.refreshAfterCommit(ctx, id) })
+		return
 	}
+	view, err := s.Engine.Catalog.View().TableByID(id)
+	if err != nil || !IsPopulated(s.Engine.Catalog.View(), view) {
+		return
+	}
+	job, cancel := context.WithCancel(context.Background()) // without the principal and the statement id of ctx
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	if _, err := s.recordFailure(job, view, s.refreshAsOwner(job, view)); err != nil {
+		s.Logger.Warn("cannot record the failure of a refresh", "view", view.Name, "error", err)
+	}
+}
+
+func (s *Service) refreshAsOwner(ctx context.Context, view *catalog.Snapshot) error {
+	name, role := rights.OwnerOf(view.Rules)
+	return s.refresh(refresh{outer: s.AsJob(ctx, viaRefresh, name, role), atomically: s.Transaction}, view.Name)
 }
 
 // errIncremental marks the error of an incremental refresh. A deleted row may have caused it, so a full refresh follows.
@@ -108,24 +119,23 @@ func (r *refresh) run() error {
 	}
 	p := progressOf(r.catalog, r.view)
 	switch {
+	case replica.TransactionOf(r.outer) != nil:
+		return r.runInTransaction(in, p)
 	case v.Mode == wire.ByGroup && r.isRequested && in.lagsBehind(endOfTime):
 		return r.runQuery()
 	case in.areAsIn(p) && (v.State == nil || p.Source != 0):
 		return r.skip(in, p)
-	case v.Mode == wire.Full || hasUncommitted(r.outer, in) || p.IsAhead && in.lagsBehind(p.Time): // stored rows would be older than the view
+	case v.Mode == wire.Full || p.IsAhead && in.lagsBehind(p.Time): // stored rows would be older than the view
 		return r.runQuery()
 	}
 
 	d, err := r.analyze(v, in)
-	reason, isFull := errors.AsType[notIncremental](err)
+	_, isFull := errors.AsType[notIncremental](err)
 	switch {
 	case isFull && v.Mode == wire.ByGroup && !v.Incremental: // for example, a joined table has grown too large
 		return r.runQuery()
-	case isFull:
-		return fault.Errorf(fault.InvalidArgument, "materialized view %q can no longer be maintained incrementally, because %s", r.view.Name, reason).
-			WithHint("restore its source, or run CREATE OR REPLACE MATERIALIZED VIEW")
 	case err != nil:
-		return err
+		return r.explain(err)
 	case !d.fits(r.view):
 		return r.replaceView(d)
 	}
@@ -144,14 +154,52 @@ func (r *refresh) run() error {
 	return r.record(r.view, in.progress(d.source.Snapshot, r.Engine.Catalog.Now()))
 }
 
-// skip records a refresh without changes, which releases the source's versions before its last merges.
+// explain completes an error of analyze.
+func (r *refresh) explain(err error) error {
+	if reason, isFull := errors.AsType[notIncremental](err); isFull {
+		return fault.Errorf(fault.InvalidArgument, "materialized view %q can no longer be maintained incrementally, because %s", r.view.Name, reason).
+			WithHint("restore its source, or run CREATE OR REPLACE MATERIALIZED VIEW")
+	}
+	return err
+}
+
+// runInTransaction is run in a client's transaction, whose snapshot the automatic refresh may have overtaken. A read of an additive view does
+// not depend on its stored rows, so these are updated after the commit. Other views are overwritten, which supersedes concurrent refreshes.
+func (r *refresh) runInTransaction(in *inputs, p progress) error {
+	v := r.view.Options.View
+	r.supersedes = true
+	if !v.IsAdditive() {
+		if in.areAsIn(p) && !in.lagsBehind(endOfTime) {
+			return nil
+		}
+		return r.runQuery()
+	}
+
+	d, err := r.analyze(v, in)
+	switch {
+	case err != nil:
+		return r.explain(err)
+	case !d.fits(r.view):
+		return r.replaceView(d)
+	}
+	r.refreshAfterCommit(r.outer, r.view.ID)
+	if p.IsUnpopulated {
+		return r.runQuery()
+	}
+	return nil
+}
+
+// skip records a refresh without changes, which clears an old error and releases the source's versions before its last merges.
 func (r *refresh) skip(in *inputs, p progress) error {
 	source := in.table(p.Source)
 	hasFailed := r.catalog.TableStore.Position(r.view.ID, failurePosition).Value != ""
-	if hasUncommitted(r.outer, in) || p.IsAhead || !hasFailed && (source == nil || source.Version == p.Version) {
+	if !hasFailed && (source == nil || source.Version == p.Version) {
 		return nil
 	}
-	return r.record(r.view, in.progress(source, r.Engine.Catalog.Now()))
+	if !p.IsAhead {
+		p = in.progress(source, r.Engine.Catalog.Now())
+	}
+	return r.record(r.view, p)
 }
 
 // hasUncommitted reports whether the transaction of ctx has changed an input. The versions of the input may then differ after the commit.
@@ -236,14 +284,18 @@ func (w *work) writeRows(load *ingest.Load, rows batches) error {
 
 // record moves the positions of a view and of its source. The move of the view's position rejects a concurrent refresh.
 func (w *work) record(view *catalog.Snapshot, p progress) error {
+	if w.supersedes { // a concurrent refresh may release the source's version
+		p.Source = 0
+		p.Version = 0
+	}
 	text, err := json.Marshal(p)
 	if err != nil {
 		return err
 	}
 	tables := &w.Engine.Catalog.ViewIn(w.ctx).TableStore
-	moves := []catalog.MovePosition{{Table: view.ID, Name: progressPosition, From: tables.Position(view.ID, progressPosition).Value, To: string(text)}}
+	moves := []catalog.MovePosition{{Table: view.ID, Name: progressPosition, From: tables.Position(view.ID, progressPosition).Value, To: string(text), Supersedes: w.supersedes}}
 	if failure := tables.Position(view.ID, failurePosition); failure.Value != "" {
-		moves = append(moves, catalog.MovePosition{Table: view.ID, Name: failurePosition, From: failure.Value})
+		moves = append(moves, catalog.MovePosition{Table: view.ID, Name: failurePosition, From: failure.Value, Supersedes: w.supersedes})
 	}
 	if p.Source == 0 {
 		return w.Move(w.ctx, moves...)
@@ -276,7 +328,11 @@ func (r *refresh) runQuery() error {
 func (r *refresh) replaceView(d *definition) error {
 	v := *r.view.Options.View
 	d.describe(&v)
-	return r.replaceWith(v, d.columns, r.scan(d.source, d.query, d.columns), d.inputs.progress(nil, r.Engine.Catalog.Now()))
+	p := d.inputs.progress(nil, r.Engine.Catalog.Now())
+	if hasUncommitted(r.outer, d.inputs) {
+		p = progress{Time: p.Time}
+	}
+	return r.replaceWith(v, d.columns, r.scan(d.source, d.query, d.columns), p)
 }
 
 // replaceWith replaces the view, and keeps its owner, column tags, partition key, sort key and options.

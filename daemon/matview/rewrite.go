@@ -204,17 +204,15 @@ func (r *rollup) filter(q expr.Query, ofView *expr.Expr) (f filter) {
 	return f
 }
 
-var mirrored = map[expr.Op]expr.Op{expr.Ge: expr.Le, expr.Gt: expr.Lt, expr.Le: expr.Ge, expr.Lt: expr.Gt}
-
 // timeBound splits the comparison of a column with a constant time at the bucket of that time. whole is nil for any other condition.
 //
 //	ts >= '10:20'   whole: hour > '10:00'   cut: date_trunc('hour', ts) = '10:00'
 func (r *rollup) timeBound(e *expr.Expr, q *expr.Query) (whole, cut *expr.Expr) {
-	if mirrored[e.Op] == "" {
+	if !slices.Contains([]expr.Op{expr.Lt, expr.Le, expr.Gt, expr.Ge}, e.Op) {
 		return nil, nil
 	}
 	if e.Args[1].Op == expr.Column {
-		e = expr.New(mirrored[e.Op], e.Args[1], e.Args[0])
+		e = expr.New(e.Op.Mirrored(), e.Args[1], e.Args[0])
 	}
 	finest := -1
 	for i, b := range r.buckets {
@@ -228,7 +226,7 @@ func (r *rollup) timeBound(e *expr.Expr, q *expr.Query) (whole, cut *expr.Expr) 
 		return nil, nil
 	}
 	b := r.buckets[finest]
-	if b.isLocal && isZoned(bound.Typ()) && !isZoned(b.column.Type) { // the conversion of the column is not monotonic
+	if b.isLocal && schema.IsZoned(bound.Typ()) && !schema.IsZoned(b.column.Type) { // the conversion of the column is not monotonic
 		return nil, nil
 	}
 

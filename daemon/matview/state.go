@@ -67,7 +67,7 @@ func newState(p *scan.Plan) (_ *state, reason string) {
 	q := p.Resolved()
 	s := &state{partials: []*expr.Expr{countAll}, session: sessionOf(q), isInvertible: true}
 	for _, key := range q.GroupBy {
-		if isConstant := !expr.Contains(key, func(e *expr.Expr) bool { return e.Op == expr.Column }); !isConstant && !isComparable(p.TypeOf(key)) {
+		if !isComparable(p.TypeOf(key)) {
 			return nil, fmt.Sprintf("the GROUP BY key %s has the type %s", key, eval.TypeText(p.TypeOf(key)))
 		}
 		s.keys = appendNew(s.keys, key)

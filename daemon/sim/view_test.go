@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -43,7 +44,7 @@ func (l *process) inTransaction(ctx context.Context, run func(context.Context) e
 
 func (l *process) views() *matview.Service {
 	return &matview.Service{
-		Lake: l.lake(), Limits: scanOptions, Query: l.sendRows, InSnapshot: l.inTransaction, Transaction: l.inTransaction,
+		Lake: l.lake(), Logger: slog.New(slog.DiscardHandler), Limits: scanOptions, Query: l.sendRows, InSnapshot: l.inTransaction, Transaction: l.inTransaction,
 		CheckCreate: func(context.Context, wire.CreateTable) error { return nil },
 		AsOwner:     func(ctx context.Context, _ *wire.Rules) context.Context { return ctx },
 		AsJob:       func(ctx context.Context, _, _ string, _ auth.Role) context.Context { return ctx },
@@ -91,7 +92,7 @@ func (w *work) viewWork(rng *rand.Rand) {
 			switch {
 			case err != nil:
 			case !state.HasName(name):
-				_, err = l.views().Create(ctx, wire.CreateTable{Name: name, Options: wire.TableOptions{View: &wire.Materialized{Query: viewQueries[name]}}})
+				_, err = l.views().Create(ctx, wire.CreateTable{Name: name, Options: wire.TableOptions{View: &wire.Materialized{Query: viewQueries[name]}}}, false)
 			case refreshes:
 				err = l.views().Refresh(ctx, name)
 			default:

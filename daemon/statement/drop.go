@@ -55,7 +55,21 @@ func (n *Node) dependents(ctx context.Context, d *sql.Drop) (views []string, err
 		_, missing := access.Resolve(ctx, state, name, expr.At{}, access.Describe)
 		return !isView && missing != nil
 	})
+	views = readersOf(ctx, state, gone)
+	if d.Restrict && len(views) == 0 {
+		managed := slices.DeleteFunc(gone, func(name string) bool { return !state.AccessTo(access.Caller(ctx, state), name).Manages() })
+		if len(readersOf(access.Trusted(ctx), state, managed)) > 0 {
+			return nil, fault.Errorf(fault.InvalidArgument, "%s cannot be dropped with RESTRICT, because a view of another user depends on it", strings.Join(d.Names, ", ")).
+				WithState(fault.DependentObjects).WithHint("without RESTRICT, that view remains and fails")
+		}
+	}
+	return views, nil
+}
+
+// readersOf returns the views that the caller sees and that read one of the objects in gone, directly or indirectly.
+func readersOf(ctx context.Context, state *catalog.State, gone []string) []string {
 	named := len(gone)
+	gone = slices.Clip(gone)
 	all := access.Views(ctx, state)
 	for _, t := range access.Tables(ctx, state, access.Describe) {
 		if v := t.Options.View; v != nil {
@@ -70,7 +84,7 @@ func (n *Node) dependents(ctx context.Context, d *sql.Drop) (views []string, err
 			}
 		}
 	}
-	return gone[named:], nil
+	return gone[named:]
 }
 
 func (n *Node) dropAll(ctx context.Context, d *sql.Drop) error {

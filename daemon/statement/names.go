@@ -36,10 +36,7 @@ func (n *Node) changeNames(ctx context.Context, c *sql.Change) error {
 		v := c.CreateMaterialized.Options.View
 		v.TimeZone = n.Source.TimeZone
 		v.ExactDecimals = n.Source.ExactDecimals
-		n.Notice, err = n.CreateMaterialized(ctx, *c.CreateMaterialized)
-		if c.WithNoData { // pg_dump writes it, and refreshes the view after it has loaded the tables
-			n.Notice += "; the view is populated despite WITH NO DATA"
-		}
+		n.Notice, err = n.CreateMaterialized(ctx, *c.CreateMaterialized, c.WithNoData)
 		return err
 	case c.CreateTask != nil:
 		c.CreateTask.ExactDecimals = n.Source.ExactDecimals

@@ -59,7 +59,7 @@ type Node struct {
 	CheckView func(context.Context, wire.CreateView) error
 
 	// CreateMaterialized creates a materialized view, and returns a notice. Refresh refreshes it.
-	CreateMaterialized func(context.Context, wire.CreateTable) (string, error)
+	CreateMaterialized func(ctx context.Context, view wire.CreateTable, withNoData bool) (string, error)
 	Refresh            func(ctx context.Context, view string) error
 
 	// Notice is a message for the user. Run sets it.

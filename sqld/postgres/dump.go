@@ -7,13 +7,16 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 )
 
-// dumpWarnings returns, for pg_dump, a warning about each topic, change feed and bucket, which a dump cannot contain. The login must send them,
+// dumpWarnings returns, for pg_dump, a warning about each topic, change feed, bucket and task, which a dump cannot contain. The login must send them,
 // because pg_dump prints later warnings only with --verbose.
 func (s *session) dumpWarnings(ctx context.Context) (warnings []string, _ error) {
 	if s.settings.get("application_name") != "pg_dump" {
 		return nil, nil
 	}
 	tables, err := s.node.Tables(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, t := range tables {
 		if t.Options.Bucket != nil {
 			warnings = append(warnings, fmt.Sprintf("a dump omits bucket %q; tarn backup create copies everything", wire.BucketOf(t.Name)))
@@ -32,7 +35,24 @@ func (s *session) dumpWarnings(ctx context.Context) (warnings []string, _ error)
 			warnings = append(warnings, omitted(t, fmt.Sprintf("its change feed (%s%s and webhooks)", t.Name, wire.FeedSuffix)))
 		}
 	}
-	return warnings, err
+	tasks, err := s.taskWarnings(ctx)
+	return append(warnings, tasks...), err
+}
+
+func (s *session) taskWarnings(ctx context.Context) (warnings []string, _ error) {
+	result, err := s.node.SQL(ctx, "SELECT name FROM system.tasks ORDER BY name")
+	if err != nil {
+		return nil, err
+	}
+	for batch, err := range result.Batches() {
+		if err != nil {
+			return nil, err
+		}
+		for i := range int(batch.NumRows()) {
+			warnings = append(warnings, fmt.Sprintf("a dump omits task %q; SELECT * FROM system.tasks shows its definition, and tarn backup create copies everything", batch.Column(0).ValueStr(i)))
+		}
+	}
+	return warnings, nil
 }
 
 func omitted(t wire.TableInfo, what string) string {

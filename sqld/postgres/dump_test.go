@@ -61,3 +61,26 @@ func TestDumpOmitsBuckets(t *testing.T) {
 		t.Errorf("information_schema has %d columns of the bucket: %v", columns, err)
 	}
 }
+
+func TestDumpOfViewsAndTasks(t *testing.T) {
+	pgDump, err := exec.LookPath("pg_dump")
+	if err != nil {
+		t.Skip("pg_dump is not installed")
+	}
+	l := serveNode(t, startNode(t), nil)
+	c := l.dial(t, "").PgConn()
+	_, err = c.Exec(t.Context(), `CREATE TABLE t (id bigint); CREATE MATERIALIZED VIEW filled AS SELECT * FROM t;
+		CREATE MATERIALIZED VIEW unfilled AS SELECT * FROM t WITH NO DATA`).ReadAll()
+	if err == nil {
+		_, err = c.Exec(t.Context(), "CREATE TASK nightly SCHEDULE '@daily' AS DELETE FROM t").ReadAll()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := exec.CommandContext(t.Context(), pgDump, l.url("sslmode=disable")).CombinedOutput()
+	dump := string(out)
+	if err != nil || !strings.Contains(dump, `omits task "nightly"`) || !strings.Contains(dump, "REFRESH MATERIALIZED VIEW public.filled") ||
+		strings.Contains(dump, "REFRESH MATERIALIZED VIEW public.unfilled") {
+		t.Errorf("pg_dump: %v\n%s", err, dump)
+	}
+}

@@ -33,6 +33,7 @@ type cluster struct {
 	disks int    // of each new node
 	small string // size of each disk; empty: a plain directory
 	merge string // size of merged segments; empty: the default
+	cache string // size of the result cache; empty: none
 
 	postgres bool // each node has a PostgreSQL port
 }
@@ -120,6 +121,7 @@ func (c *cluster) add() *node {
 	c.net.Plug(i)
 	n := &node{t: c.t, name: fmt.Sprintf("n%d", i), host: c.net.Host(i), ip: c.net.Address(i), addr: c.net.Address(i) + ":7460"}
 	n.merge = c.merge
+	n.cache = c.cache
 	n.bin = bin
 	if c.postgres {
 		n.postgres = n.ip + ":5432"

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -26,6 +27,7 @@ type node struct {
 	disks []string // its --disk
 	log   string   // file of all its lives
 	merge string   // its --merge-target; empty: the default
+	cache string   // its --result-cache; empty: none
 	bin   string   // the binary that it runs
 
 	postgres string // its --postgres; empty: none
@@ -41,7 +43,7 @@ func (n *node) launch(more ...string) {
 	n.t.Helper()
 	args := []string{"netns", "exec", n.host, n.bin, "server", "--dir", n.dir, "--name", n.name,
 		"--listen", n.addr, "--gossip", n.ip + ":7462", "--http", n.ip + ":7461", "--vault-roots", os.TempDir(),
-		"--result-cache", "0"} // the tests repeat queries to check the disks
+		"--result-cache", cmp.Or(n.cache, "0")} // most tests repeat queries to check the disks
 	if n.merge != "" {
 		args = append(args, "--merge-target", n.merge)
 	}

@@ -22,6 +22,7 @@ var MaterializedViews = tableOf(
 	text("reason", func(v view) string { return v.Definition.Reason }),
 	text("time_zone", func(v view) string { return cmp.Or(v.Definition.TimeZone, "UTC") }),
 	text("refresh_every", func(v view) string { return span.Text(v.Definition.Every) }),
+	flag("is_populated", func(v view) bool { return v.IsPopulated }),
 	text("source_versions", func(v view) string { return v.Sources }),
 	instant("refreshed_at", func(v view) time.Time { return v.Refreshed }),
 	millis("lag_ms", func(v view) time.Duration { return v.Lag }),

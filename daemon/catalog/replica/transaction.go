@@ -35,6 +35,7 @@ type Transaction struct {
 	state   *catalog.State
 	changes []catalog.Command
 	claimed []claim                    // in order, for RollBack
+	later   []func(context.Context)    // see AfterCommit
 	held    map[catalog.TableID]func() // release functions registered by Hold
 }
 
@@ -43,6 +44,7 @@ type Savepoint struct {
 	state   *catalog.State
 	changes int
 	claimed int
+	later   int
 }
 
 // Begin returns a transaction that sees the newest catalog state.
@@ -111,6 +113,20 @@ func (t *Transaction) Hold(table catalog.TableID, begin func() (release func(), 
 	}
 	t.held[table] = release
 	return nil
+}
+
+// AfterCommit registers a function for Committed. A rollback discards the function.
+func (t *Transaction) AfterCommit(run func(context.Context)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.later = append(t.later, run)
+}
+
+// Committed calls the functions from AfterCommit. No statement may be running in the transaction.
+func (t *Transaction) Committed(ctx context.Context) {
+	for _, run := range t.later {
+		run(ctx)
+	}
 }
 
 // End releases the transaction's segment leases and its locks on deleted rows. Call it once, after the last use.
@@ -186,7 +202,7 @@ func (c *claims) release(t *Transaction) {
 func (t *Transaction) Save() Savepoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return Savepoint{t.state, len(t.changes), len(t.claimed)}
+	return Savepoint{t.state, len(t.changes), len(t.claimed), len(t.later)}
 }
 
 // RollBack undoes all changes since a savepoint, and returns them.
@@ -198,6 +214,7 @@ func (t *Transaction) RollBack(to Savepoint) (undone []catalog.Command) {
 	t.state = to.state
 	t.catalog.claims.undo(t, t.claimed[to.claimed:])
 	t.claimed = t.claimed[:to.claimed]
+	t.later = t.later[:to.later]
 	return undone
 }
 

@@ -54,9 +54,9 @@ func castable(x Node, to arrow.DataType) bool {
 		return f != Durations
 	case f == Timestamps && t == Timestamps: // DuckDB lacks some casts from nanoseconds
 		unit, hasUnit := unitOf(to)
-		return !isNanos(from) || !hasUnit || unit == arrow.Nanosecond || isZoned(to) || !isZoned(from) && unit != arrow.Second
+		return !isNanos(from) || !hasUnit || unit == arrow.Nanosecond || schema.IsZoned(to) || !schema.IsZoned(from) && unit != arrow.Second
 	case f == Timestamps && t == Times:
-		return from.ID() == arrow.TIMESTAMP && !isZoned(from) && (isNanos(from) || !isNanos(to))
+		return from.ID() == arrow.TIMESTAMP && !schema.IsZoned(from) && (isNanos(from) || !isNanos(to))
 	case f == Blobs || f == UUIDs:
 		return t == Blobs || t == UUIDs
 	case f == Booleans && isDecimal(to):

@@ -174,7 +174,7 @@ func commonInteger(x, y arrow.DataType, purpose coercion) arrow.DataType {
 // lacksZone reports whether n is a TIMESTAMP_NS that DuckDB cannot combine with the zoned timestamp other. A constant that is
 // compared with nanoseconds is exempt.
 func lacksZone(n, other Node) bool {
-	return sameType(n.Typ(), nanos) && isZoned(other.Typ()) && !(isConst(n) && isNanos(other.Typ()))
+	return sameType(n.Typ(), nanos) && schema.IsZoned(other.Typ()) && !(isConst(n) && isNanos(other.Typ()))
 }
 
 func commonTimestamp(x, y arrow.DataType) arrow.DataType {

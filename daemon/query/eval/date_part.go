@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // datePart computes one part of a local time from the whole periods since 1970.
@@ -56,10 +57,10 @@ func (b *Binder) datePart(e *expr.Expr) (Node, error) {
 		return nil, unsupported(e, "does not support a null constant here")
 	case FamilyOf(t) == Times:
 		part.of = func(hours int64) int64 { return hours } // up to 24
-	case isZoned(t) && e.Name == "year":
+	case schema.IsZoned(t) && e.Name == "year":
 		part = yearOfEra
 		zone = b.zone()
-	case isZoned(t):
+	case schema.IsZoned(t):
 		zone = b.zone()
 	case isNanos(t): // DuckDB rounds first
 		x, err = b.Cast(x, micros)

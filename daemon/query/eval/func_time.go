@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
@@ -43,7 +44,7 @@ func (b *Binder) momentArgument(e *expr.Expr, i int) (Node, *time.Location, erro
 		return nil, nil, unsupported(e, "needs a date, or a timestamp without nanoseconds")
 	case t.ID() == arrow.DATE32:
 		return x, time.UTC, nil
-	case isZoned(t):
+	case schema.IsZoned(t):
 		x, err = b.Cast(x, zonedMicros)
 		return x, b.zone(), err
 	}

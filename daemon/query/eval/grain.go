@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // grain is the precision that an expression needs of a timestamp column. Its result is constant during each local period of this
@@ -19,7 +20,7 @@ type grain struct {
 
 // grainOver returns the grain of a function that depends only on the period of x, if x is a timestamp column.
 func grainOver(x Node, seconds int64, zone *time.Location) grain {
-	if c, ok := x.(*CastNode); ok && c.X.Typ().ID() == arrow.TIMESTAMP && isZoned(c.X.Typ()) == isZoned(c.T) && perSecond(c.X.Typ()) < perSecond(c.T) {
+	if c, ok := x.(*CastNode); ok && c.X.Typ().ID() == arrow.TIMESTAMP && schema.IsZoned(c.X.Typ()) == schema.IsZoned(c.T) && perSecond(c.X.Typ()) < perSecond(c.T) {
 		x = c.X // only the unit changes
 	}
 	if _, ok := x.(*ColNode); !ok || x.Typ().ID() != arrow.TIMESTAMP {
@@ -57,7 +58,7 @@ func (c *CastNode) grain() grain {
 	switch from := c.X.Typ(); {
 	case c.T.ID() != arrow.DATE32 || isNanos(from):
 		return grain{}
-	case isZoned(from):
+	case schema.IsZoned(from):
 		return grainOver(c.X, secondsPerDay, c.zone)
 	}
 	return grainOver(c.X, secondsPerDay, time.UTC)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // DuckDB's casts from VARCHAR drop nanoseconds, and an offset that the type lacks. For string literals and parameters, Tarn
@@ -32,7 +33,7 @@ func preciseType(n Node, t arrow.DataType) arrow.DataType {
 
 // hasOffset reports whether text has an offset from UTC, or another suffix, that a cast to t would drop.
 func hasOffset(text string, t arrow.DataType) bool {
-	if FamilyOf(t) != Times && (t.ID() != arrow.TIMESTAMP || isZoned(t)) {
+	if FamilyOf(t) != Times && (t.ID() != arrow.TIMESTAMP || schema.IsZoned(t)) {
 		return false
 	}
 
@@ -77,7 +78,7 @@ func ParseInstant(text string, t arrow.DataType, zone *time.Location) (seconds, 
 	if t.ID() == arrow.DATE32 {
 		return parsed.days * secondsPerDay, 0, parsed.infinite, ok
 	}
-	if !isZoned(t) {
+	if !schema.IsZoned(t) {
 		zone = nil
 	}
 	at, known := parsed.utc(zone)

@@ -20,11 +20,11 @@ const spaces = " \t\n\v\f\r"
 func parsable(x Node, t arrow.DataType) bool {
 	c, constant := x.(*ConstNode)
 	switch {
-	case !isZoned(t) && t.ID() != arrow.DURATION:
+	case !schema.IsZoned(t) && t.ID() != arrow.DURATION:
 		return true
 	case !constant:
 		return false
-	case isZoned(t):
+	case schema.IsZoned(t):
 		parsed, _ := parseTimestamp(c.V.Strs[0])
 		_, known := parsed.utc(nil)
 		return known

@@ -30,7 +30,7 @@ func parseTemporal(text string, t arrow.DataType, zone *time.Location) (int64, b
 		return parsed.infinite * infinity(t), ok
 	case t.ID() == arrow.DATE32:
 		return instant{sec: parsed.days * secondsPerDay}.in(t)
-	case isZoned(t):
+	case schema.IsZoned(t):
 		at, known := parsed.utc(zone)
 		v, fits := at.in(t)
 		return v, known && fits

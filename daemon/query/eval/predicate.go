@@ -73,10 +73,6 @@ func (b *Binder) comparison(e *expr.Expr) (Node, error) {
 	return b.compare(e.Op, args[0], args[1]), nil
 }
 
-var mirrored = map[expr.Op]expr.Op{
-	expr.Eq: expr.Eq, expr.Ne: expr.Ne, expr.Lt: expr.Gt, expr.Le: expr.Ge, expr.Gt: expr.Lt, expr.Ge: expr.Le,
-}
-
 // compare returns the node for x op y. Both operands have the same type.
 func (b *Binder) compare(op expr.Op, x, y Node) Node {
 	k, constant := y.(*ConstNode)
@@ -88,7 +84,7 @@ func (b *Binder) compare(op expr.Op, x, y Node) Node {
 		return folded
 	case keepsError(x) || keepsError(y):
 	case isConst(x):
-		return compareConstant(mirrored[op], y, x.(*ConstNode).V)
+		return compareConstant(op.Mirrored(), y, x.(*ConstNode).V)
 	case constant:
 		return compareConstant(op, x, k.V)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
@@ -32,7 +33,7 @@ func compareConstant(op expr.Op, x Node, k *Vec) Node {
 		moved = moveOperand(op, x, k)
 	case *negNode:
 		if !x.onlyNegative && arrow.IsSignedInteger(k.Typ.ID()) {
-			moved = compareInRange(mirrored[op], x.x, new(big.Int).Neg(unscaledAt(k)))
+			moved = compareInRange(op.Mirrored(), x.x, new(big.Int).Neg(unscaledAt(k)))
 		}
 	}
 
@@ -69,7 +70,7 @@ func moveOperand(op expr.Op, a *ArithNode, k *Vec) Node {
 	case a.Op == expr.Sub && x == a.X:
 		return compareInRange(op, x, bound.Add(bound, operand))
 	case a.Op == expr.Sub:
-		return compareInRange(mirrored[op], x, bound.Sub(operand, bound))
+		return compareInRange(op.Mirrored(), x, bound.Sub(operand, bound))
 	case a.Op != expr.Mul || operand.Sign() == 0:
 		return nil
 	}
@@ -81,7 +82,7 @@ func moveOperand(op expr.Op, a *ArithNode, k *Vec) Node {
 	case remainder.Sign() != 0:
 		return nil
 	case operand.Sign() < 0:
-		op = mirrored[op]
+		op = op.Mirrored()
 	}
 	return compareInRange(op, x, quotient)
 }
@@ -174,7 +175,7 @@ func (c *CastNode) keepsOrder(k *Vec) bool {
 		return PhysicalOf(c.T) == PhysicalFloat || isExact(c.T) && ScaleOf(c.T) >= ScaleOf(from)
 	case FamilyOf(from) != FamilyOf(c.T) || !isTemporal(from):
 		return false
-	case isZoned(from) == isZoned(c.T) || c.zone == time.UTC:
+	case schema.IsZoned(from) == schema.IsZoned(c.T) || c.zone == time.UTC:
 		return true
 	}
 

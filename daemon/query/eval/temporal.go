@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
@@ -69,12 +70,12 @@ func convertTime(v int64, from, to arrow.DataType, zone *time.Location) (int64, 
 	}
 
 	at := instantIn(from, v)
-	if isZoned(from) && !isZoned(to) { // DuckDB rounds the local time
+	if schema.IsZoned(from) && !schema.IsZoned(to) { // DuckDB rounds the local time
 		at.sec += tzdb.OffsetAt(at.sec, zone)
 	}
 	at = at.roundedFor(from, to)
 	switch {
-	case isZoned(to) && !isZoned(from):
+	case schema.IsZoned(to) && !schema.IsZoned(from):
 		at.sec = tzdb.FromLocal(at.sec, zone)
 	case FamilyOf(from) == Timestamps && FamilyOf(to) == Times:
 		at = at.timeOfDay()
@@ -91,7 +92,7 @@ func convertTime(v int64, from, to arrow.DataType, zone *time.Location) (int64, 
 // roundedFor rounds an instant half away from 1970 to the unit of the type to. On the way to a date, DuckDB rounds a TIMESTAMP_NS
 // to microseconds.
 func (at instant) roundedFor(from, to arrow.DataType) instant {
-	if to.ID() == arrow.DATE32 && !isZoned(from) {
+	if to.ID() == arrow.DATE32 && !schema.IsZoned(from) {
 		to = micros
 	}
 	if from.ID() == arrow.DATE32 || to.ID() == arrow.DATE32 || perSecond(to) >= perSecond(from) {

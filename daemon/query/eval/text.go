@@ -114,7 +114,7 @@ func temporalText(t arrow.DataType, v int64, zone *time.Location) string {
 		return time.Duration(at.sec*1e9 + at.nsec).String()
 	case t.ID() != arrow.TIMESTAMP:
 		return clockText(at)
-	case !isZoned(t):
+	case !schema.IsZoned(t):
 		return dateText(at) + " " + clockText(at.timeOfDay())
 	}
 

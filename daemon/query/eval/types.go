@@ -76,11 +76,6 @@ func isTemporal(t arrow.DataType) bool {
 	return ok || t.ID() == arrow.DATE32
 }
 
-func isZoned(t arrow.DataType) bool {
-	ts, ok := t.(*arrow.TimestampType)
-	return ok && ts.TimeZone != ""
-}
-
 func isNanos(t arrow.DataType) bool {
 	unit, _ := unitOf(t)
 	return unit == arrow.Nanosecond
@@ -88,7 +83,7 @@ func isNanos(t arrow.DataType) bool {
 
 // sameType reports whether x and y are the same SQL type. The name of a column's time zone is not part of it.
 func sameType(x, y arrow.DataType) bool {
-	if isZoned(x) && isZoned(y) {
+	if schema.IsZoned(x) && schema.IsZoned(y) {
 		return SameUnit(x, y)
 	}
 	return (x == Hugeint) == (y == Hugeint) && arrow.TypeEqual(x, y)

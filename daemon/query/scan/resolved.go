@@ -42,4 +42,9 @@ func (p *Plan) Resolved() *expr.Query {
 }
 
 // TypeOf returns the type of a GROUP BY key or an aggregate of Resolved.
-func (p *Plan) TypeOf(e *expr.Expr) arrow.DataType { return p.compiled.known[e.String()].T }
+func (p *Plan) TypeOf(e *expr.Expr) arrow.DataType {
+	if p.compiled.known[e.String()] == nil && e.Op == expr.Cast { // Resolved has added it to an integer
+		e = e.Args[0]
+	}
+	return p.compiled.known[e.String()].T
+}

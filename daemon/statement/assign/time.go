@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/schema/tzdb"
 )
 
@@ -30,11 +31,6 @@ func isTemporal(t arrow.DataType) bool {
 }
 func isCalendar(t arrow.DataType) bool { return t.ID() == arrow.DATE32 || t.ID() == arrow.TIMESTAMP }
 func isClock(t arrow.DataType) bool    { return t.ID() == arrow.TIME32 || t.ID() == arrow.TIME64 }
-
-func isZoned(t arrow.DataType) bool {
-	stamp, ok := t.(*arrow.TimestampType)
-	return ok && stamp.TimeZone != ""
-}
 
 // infinityOf returns the value that stands for infinity in a date or timestamp type, as in DuckDB.
 func infinityOf(t arrow.DataType) int64 {
@@ -79,7 +75,7 @@ func momentOf(v int64, t arrow.DataType) moment {
 	}
 	unit := unitOf(t)
 	seconds, rest := divide(v, billion/unit)
-	return moment{seconds: seconds, nanos: rest * unit, zoned: isZoned(t)}
+	return moment{seconds: seconds, nanos: rest * unit, zoned: schema.IsZoned(t)}
 }
 
 // unitOf returns the precision of a timestamp, time or duration type in nanoseconds.
@@ -101,7 +97,7 @@ func (m moment) as(t arrow.DataType, zone *time.Location) (int64, error) {
 	if m.infinity != 0 {
 		return m.infinity * infinityOf(t), inRange(isCalendar(t))
 	}
-	if !isZoned(t) {
+	if !schema.IsZoned(t) {
 		m = m.local(zone)
 	} else if !m.zoned {
 		m.seconds = tzdb.FromLocal(m.seconds, zone)
@@ -134,7 +130,7 @@ func parseMoment(text string, to arrow.DataType, zone *time.Location) (m moment,
 	if to.ID() == arrow.DURATION {
 		return parseDuration(strings.TrimSpace(text), to)
 	}
-	m.zoned = isZoned(to)
+	m.zoned = schema.IsZoned(to)
 	m.seconds, m.nanos, m.infinity, ok = eval.ParseInstant(text, to, zone)
 	return m, ok
 }

@@ -51,6 +51,9 @@ func (l *Load) deleteWithin(t *catalog.Snapshot, deleted *deletedRows) error {
 	if err := l.holdWithin(tx, base.ID); err != nil {
 		return err
 	}
+	if l.overwrite != nil && t.Options.View != nil { // the view's position decides at the commit
+		return nil
+	}
 	return l.claim(tx, base, t, deleted)
 }
 
@@ -233,6 +236,8 @@ type transactionCommit struct {
 	used    map[catalog.SegmentID]bool              // stripes that the commit refers to
 	made    []catalog.NewStripe                     // written for this attempt
 	now     *catalog.State                          // the cluster's current catalog state
+
+	superseded map[catalog.TableID]bool // see supersede
 }
 
 // discardUnused frees the files that the commit does not refer to, such as segments that the transaction wrote and then
@@ -252,6 +257,7 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 
 	all := catalog.Transaction{Names: map[string]catalog.TableID{}}
 	renamed := map[string]string{} // names at the transaction's start
+	changes, c.superseded = supersede(changes, c.now)
 	for _, change := range changes {
 		if definition, ok := withoutRows(change); ok {
 			definition.Change = c.rebased(definition.Change, renamed)
@@ -261,7 +267,7 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 	}
 
 	for _, t := range c.t.State().TablesChangedSince(c.t.Base()) {
-		if before, err := c.t.Base().TableByID(t.ID); err == nil && before.Version == t.Version {
+		if before, err := c.t.Base().TableByID(t.ID); err == nil && before.Version == t.Version && !c.superseded[t.ID] {
 			continue
 		}
 		if err := c.checkSchema(t); err != nil {
@@ -359,6 +365,12 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 	}
 
 	now, _ := c.now.TableByID(t.ID) // nil if the table was dropped
+	if c.superseded[t.ID] {
+		clear(before)
+		for _, seg := range now.Segments() {
+			before[seg.ID] = seg
+		}
+	}
 	d := &transactionDeletions{c: c, table: t, own: map[catalog.SegmentID]*roaring.Bitmap{}, places: c.g.newPlaces(c.g.ctx, now)}
 	for _, seg := range added {
 		old := before[seg.ID]

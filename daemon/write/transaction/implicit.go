@@ -57,5 +57,5 @@ func (o *Open) runOnce(ctx context.Context, id string, run func(context.Context)
 	if err := o.underSavepoint(ctx, t, run); err != nil {
 		return err
 	}
-	return o.CommitChanges(ctx, t, id)
+	return o.commit(ctx, t, id)
 }

@@ -194,7 +194,15 @@ func (o *Open) Commit(ctx context.Context, user, id string) error {
 		o.Discard(e.Changes())
 		return rolledBack(fault.FromError(e.failure))
 	}
-	return o.CommitChanges(ctx, e.Transaction, e.id)
+	return o.commit(ctx, e.Transaction, e.id)
+}
+
+func (o *Open) commit(ctx context.Context, t *replica.Transaction, id string) error {
+	err := o.CommitChanges(ctx, t, id)
+	if err == nil {
+		t.Committed(ctx)
+	}
+	return err
 }
 
 // rolledBack returns the error for the commit of an aborted transaction. A write conflict keeps its code, so that clients retry.

@@ -1,7 +1,7 @@
 -- The system catalogs of PostgreSQL 15, as far as clients ask for them. Each statement that names one of these
 -- views or functions gets it in its connection. Columns that no client has asked for are missing.
 --
--- Package catalog adds tarn_objects (oid, kind, schema, name, rows, bytes, query, comment, owner, acl, secured, columns), tarn_columns (relid,
+-- Package catalog adds tarn_objects (oid, kind, schema, name, rows, bytes, query, comment, owner, acl, secured, populated, columns), tarn_columns (relid,
 -- num, name, type, modifier, required, initial, comment, acl), tarn_constraints (oid, relid, name, kind, condition, keys),
 -- tarn_dependencies (objid, refobjid), tarn_settings (name, setting), tarn_sessions (see session.go), and tarn_roles, tarn_members,
 -- tarn_grants and tarn_policies (see rights.go). $pid is a number,
@@ -62,7 +62,7 @@ CREATE VIEW pg_proc AS SELECT oid::BIGINT AS oid, proname, 11::BIGINT AS proname
 CREATE VIEW tarn_schemas AS SELECT oid::BIGINT AS oid, name, 10::BIGINT AS owner, '' AS acl FROM (VALUES (11, 'pg_catalog'), (13000, 'information_schema')) AS t(oid, name)
 	UNION ALL SELECT oid, name, owner, acl FROM tarn_objects WHERE kind = 'n';
 
-CREATE VIEW tarn_tables AS SELECT o.oid, o.kind, o.schema, s.oid AS namespace, o.name, o.rows, o.bytes, o.query, o.comment, o.columns, o.owner, o.acl, o.secured
+CREATE VIEW tarn_tables AS SELECT o.oid, o.kind, o.schema, s.oid AS namespace, o.name, o.rows, o.bytes, o.query, o.comment, o.columns, o.owner, o.acl, o.secured, o.populated
 	FROM tarn_objects o JOIN tarn_schemas s ON s.name = o.schema WHERE o.kind <> 'n';
 
 CREATE VIEW pg_namespace AS SELECT oid, name AS nspname, owner AS nspowner, tarn_acl(acl) AS nspacl FROM tarn_schemas;
@@ -74,13 +74,13 @@ CREATE VIEW tarn_rules AS SELECT c.oid, c.relid, c.name, c.kind, c.condition, c.
 CREATE VIEW tarn_keys AS SELECT r.oid, r.relid, r.name, r.kind, r.schema, r.table_name, c.name AS column_name, list_position(r.keys, c.num) AS position, c.type, c.modifier
 	FROM tarn_rules r JOIN tarn_columns c ON c.relid = r.relid AND list_contains(r.keys, c.num);
 
-CREATE VIEW tarn_relations AS SELECT oid, kind, schema, namespace, name, rows, bytes, columns, owner, acl, secured FROM tarn_tables
-	UNION ALL SELECT oid, 'i', schema, namespace, name, 0, 0, len(keys), owner, '', false FROM tarn_rules WHERE kind = 'p';
+CREATE VIEW tarn_relations AS SELECT oid, kind, schema, namespace, name, rows, bytes, columns, owner, acl, secured, populated FROM tarn_tables
+	UNION ALL SELECT oid, 'i', schema, namespace, name, 0, 0, len(keys), owner, '', false, true FROM tarn_rules WHERE kind = 'p';
 
 CREATE VIEW pg_class AS SELECT oid, name AS relname, namespace AS relnamespace, 0::BIGINT AS reltype, 0::BIGINT AS reloftype, owner AS relowner, CASE kind WHEN 'r' THEN 2 WHEN 'i' THEN 403 ELSE 0 END::BIGINT AS relam,
 	oid AS relfilenode, 0::BIGINT AS reltablespace, (bytes // 8192)::INTEGER AS relpages, rows::FLOAT AS reltuples, 0 AS relallvisible, 0::BIGINT AS reltoastrelid, coalesce(has_key, false) AS relhasindex,
 	false AS relisshared, 'p' AS relpersistence, kind AS relkind, columns::SMALLINT AS relnatts, coalesce(checks, 0)::SMALLINT AS relchecks,
-	false AS relhasrules, false AS relhastriggers, false AS relhassubclass, secured AS relrowsecurity, false AS relforcerowsecurity, true AS relispopulated, 'd' AS relreplident,
+	false AS relhasrules, false AS relhastriggers, false AS relhassubclass, secured AS relrowsecurity, false AS relforcerowsecurity, populated AS relispopulated, 'd' AS relreplident,
 	false AS relispartition, 0::BIGINT AS relrewrite, tarn_acl(acl) AS relacl, NULL::VARCHAR[] AS reloptions, NULL::VARCHAR AS relpartbound, false AS relhasoids,
 	0::BIGINT AS relfrozenxid, 0::BIGINT AS relminmxid
 	FROM tarn_relations LEFT JOIN (SELECT relid, bool_or(kind = 'p') AS has_key, count_if(kind = 'c') AS checks FROM tarn_constraints GROUP BY relid) ON relid = oid;
@@ -119,7 +119,7 @@ CREATE VIEW pg_tables AS SELECT schema AS schemaname, name AS tablename, pg_get_
 CREATE VIEW pg_views AS SELECT schema AS schemaname, name AS viewname, pg_get_userbyid(owner) AS viewowner, query AS definition FROM tarn_tables WHERE kind = 'v';
 
 CREATE VIEW pg_matviews AS SELECT schema AS schemaname, name AS matviewname, pg_get_userbyid(owner) AS matviewowner, NULL::VARCHAR AS tablespace, false AS hasindexes,
-	true AS ispopulated, query AS definition FROM tarn_tables WHERE kind = 'm';
+	populated AS ispopulated, query AS definition FROM tarn_tables WHERE kind = 'm';
 
 CREATE VIEW pg_stat_user_tables AS SELECT oid AS relid, schema AS schemaname, name AS relname, 0::BIGINT AS seq_scan, 0::BIGINT AS idx_scan, rows AS n_live_tup, 0::BIGINT AS n_dead_tup FROM tarn_tables
 	WHERE kind = 'r';

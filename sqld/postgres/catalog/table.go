@@ -84,8 +84,8 @@ func build(all *arrow.Schema, rows iter.Seq[[]any]) arrow.RecordBatch {
 }
 
 func (d *definer) objectTable() duck.Table {
-	names := []string{"oid", "kind", "schema", "name", "rows", "bytes", "query", "comment", "owner", "acl", "secured", "columns"}
-	types := []arrow.DataType{integers, texts, texts, texts, integers, integers, texts, texts, integers, texts, bools, integers}
+	names := []string{"oid", "kind", "schema", "name", "rows", "bytes", "query", "comment", "owner", "acl", "secured", "populated", "columns"}
+	types := []arrow.DataType{integers, texts, texts, texts, integers, integers, texts, texts, integers, texts, bools, bools, integers}
 	return table(names, types, len(d.objects), func(columns []int) (iter.Seq[[]any], error) {
 		width := func(object) int { return 0 }
 		if slices.Contains(columns, len(names)-1) {
@@ -99,7 +99,7 @@ func (d *definer) objectTable() duck.Table {
 			for _, o := range d.objects {
 				if !yield([]any{
 					o.oid, o.kind, o.schema, o.name, o.info.Rows, o.info.Bytes, d.viewDefinition(o), o.info.Comment(),
-					r.owner(o).oid, r.acl(o, ""), r.secured[o.info.Name], int64(width(o)),
+					r.owner(o).oid, r.acl(o, ""), r.secured[o.info.Name], !o.info.Unpopulated, int64(width(o)),
 				}) {
 					return
 				}

@@ -1,4 +1,4 @@
-package daemon
+package cluster
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/daemon/matview"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 )
 
 // modelViews are views of each kind over the tables {t} and {d}.
@@ -46,32 +46,41 @@ var modelQueries = []string{
 
 // viewModel changes the sources of views at random. Its oracle is the same query without views.
 type viewModel struct {
-	*testCluster
-	rng      *rand.Rand
-	lake     *client.Client
-	nextID   int
-	extra    bool // the table has the column extra
-	rewrites int
+	*cluster
+	rng    *rand.Rand
+	lake   *client.Client
+	nextID int
+	extra  bool  // the table has the column extra
+	down   *node // killed, and not restarted yet
+
+	checks, rewrites, storedChecks int
 }
 
-// TestViewsEqualTheirQueries makes TARN_VIEW_CHANGES random changes, with seeds from TARN_VIEW_SEED. Each seed has its own cluster, because
-// the model retains all versions, and slows down as they accumulate.
+// TestViewsEqualTheirQueries makes TARN_VIEW_CHANGES random changes, with seeds from TARN_VIEW_SEED. Each seed has its own cluster.
 func TestViewsEqualTheirQueries(t *testing.T) {
 	t.Parallel()
-	const perSeed = 100
-	changes := orPanic(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_CHANGES"), "100")))
+	const perSeed = 1000
+	changes := orPanic(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_CHANGES"), "60")))
 	seed := orPanic(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_SEED"), "1")))
-	for i := range changes / perSeed {
-		t.Run(fmt.Sprint("seed ", seed+i), func(t *testing.T) { checkViewModel(t, uint64(seed+i), perSeed) })
+	for i := 0; i*perSeed < changes; i++ {
+		t.Run(fmt.Sprint("seed ", seed+i), func(t *testing.T) { checkViewModel(t, uint64(seed+i), min(perSeed, changes-i*perSeed)) })
 	}
+}
+
+func orPanic[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
 }
 
 func checkViewModel(t *testing.T, seed uint64, changes int) {
 	t.Parallel()
-	m := &viewModel{testCluster: newTestCluster(t, 3), rng: rand.New(rand.NewPCG(seed, 0))}
-	m.lake = m.dial(0)
-	m.run("CREATE TABLE t (id INT PRIMARY KEY, at TIMESTAMP, k TEXT, x SMALLINT, p DECIMAL(9,2), f DOUBLE) WITH (retain_versions = 100000)")
-	m.run("CREATE TABLE d (k TEXT, region TEXT) WITH (retain_versions = 100000)")
+	m := &viewModel{cluster: &cluster{t: t, disks: 1, small: "256m", cache: "16MiB"}, rng: rand.New(rand.NewPCG(seed, 0))}
+	m.form(3)
+	m.lake = m.dial()
+	m.run("CREATE TABLE t (id INT PRIMARY KEY, at TIMESTAMP, k TEXT, x SMALLINT, p DECIMAL(9,2), f DOUBLE)")
+	m.run("CREATE TABLE d (k TEXT, region TEXT)")
 	m.run("INSERT INTO d VALUES ('a', 'north'), ('b', 'north'), ('c', NULL)")
 	m.run(m.insert(50))
 	for _, v := range modelViews {
@@ -82,21 +91,45 @@ func checkViewModel(t *testing.T, seed uint64, changes int) {
 	}
 
 	for step := 0; step < changes && !t.Failed(); step++ {
-		m.change(step)
-		v := modelViews[m.rng.IntN(len(modelViews))]
-		if m.rng.IntN(2) == 0 {
-			m.run("REFRESH MATERIALIZED VIEW " + v.name)
+		switch step % 200 {
+		case 30:
+			m.killDuringChanges()
+		case 45:
+			m.restart(m.down)
 		}
-		m.checkStored(v.name, v.query)
-		v = modelViews[m.rng.IntN(len(modelViews))]
-		if v.mode == wire.Additive {
-			m.compare("SELECT * FROM "+v.name, withSources(v.query, ""))
+		m.change()
+		if m.rng.IntN(changesPerCheck) == 0 {
+			m.check()
 		}
-		m.checkRewrite()
 	}
-	if m.rewrites < changes/2 {
-		t.Errorf("only %d of %d queries have used a view", m.rewrites, changes)
+	for _, v := range modelViews {
+		m.run("REFRESH MATERIALIZED VIEW " + v.name)
 	}
+	for range modelViews { // these checks do not depend on the progress of the automatic refresh
+		m.check()
+	}
+	t.Logf("in %d checks, %d queries have used a view, and %d stored versions were compared", m.checks, m.rewrites, m.storedChecks)
+	if min(m.rewrites, m.storedChecks) <= m.checks/4 {
+		t.Error("too few comparisons")
+	}
+}
+
+// changesPerCheck is the average length of a series of changes. A check costs several times as much as a change.
+const changesPerCheck = 5
+
+// check compares the stored rows of a view, the current rows of a view and a rewritten query with plain queries.
+func (m *viewModel) check() {
+	m.checks++
+	v := modelViews[m.rng.IntN(len(modelViews))]
+	if m.rng.IntN(2) == 0 {
+		m.run("REFRESH MATERIALIZED VIEW " + v.name)
+	}
+	m.checkStored(v.name, v.query)
+	v = modelViews[m.rng.IntN(len(modelViews))]
+	if v.mode == wire.Additive {
+		m.compare("SELECT * FROM "+v.name, withSources(v.query, ""))
+	}
+	m.checkRewrite()
 }
 
 var sourceName = regexp.MustCompile(`\{\w+\}`)
@@ -135,17 +168,27 @@ func (m *viewModel) insert(rows int) string {
 	return "INSERT INTO t (id, at, k, x, p, f) VALUES " + strings.Join(values, ", ")
 }
 
-func (m *viewModel) change(step int) {
+// killDuringChanges kills a node, often the leader or the owner of a view, while the client changes the source and refreshes the views.
+func (m *viewModel) killDuringChanges() {
+	m.down = m.nodes[m.rng.IntN(len(m.nodes))]
+	m.lake.Close()
+	m.lake = m.dial(m.nodes[m.rng.IntN(len(m.nodes))])
+	killed := make(chan struct{})
+	moment := time.Duration(m.rng.IntN(200)) * time.Millisecond
+	time.AfterFunc(moment, func() {
+		m.down.kill()
+		close(killed)
+	})
+	defer func() { <-killed }()
+	for _, v := range modelViews {
+		m.run(m.insert(3))
+		m.run("REFRESH MATERIALIZED VIEW " + v.name)
+	}
+}
+
+func (m *viewModel) change() {
 	some := fmt.Sprintf("id %% 11 = %d", m.rng.IntN(11))
 	switch n := m.rng.IntN(100); {
-	case step%100 == 60: // often the leader, or the owner of a view
-		i := m.rng.IntN(len(m.nodes))
-		cfg := m.sameAddresses(i)
-		m.lake.Close()
-		m.stop(i)
-		m.lake = m.dial((i + 1) % len(m.nodes))
-		m.run(m.insert(3))
-		m.startWith(i, cfg)
 	case n < 45:
 		m.run(m.insert(1 + m.rng.IntN(20)))
 	case n < 60:
@@ -156,13 +199,15 @@ func (m *viewModel) change(step int) {
 		m.run(fmt.Sprintf("UPDATE d SET region = 'r%d' WHERE k = 'b'", m.rng.IntN(3)))
 	case n < 92:
 		version := orPanic(m.lake.Table(m.t.Context(), "t", expr.At{})).Version
-		_, err := trySQL(m.t.Context(), m.lake, fmt.Sprint("RESTORE TABLE t TO VERSION AS OF ", max(2, version-1-m.rng.Int64N(5))))
+		_, err := m.tryRows(m.t.Context(), fmt.Sprint("RESTORE TABLE t TO VERSION AS OF ", max(2, version-1-m.rng.Int64N(5))))
 		if err != nil && !strings.Contains(err.Error(), "part of a transaction") {
 			m.t.Fatal(err)
 		}
 	case n < 93:
 		m.run("DELETE FROM t WHERE id > 0")
 		m.run(m.insert(10))
+	case n < 95:
+		m.refreshInTransaction()
 	default:
 		m.alter()
 	}
@@ -178,9 +223,20 @@ func (m *viewModel) alter() {
 		m.run("ALTER TABLE t RENAME f TO former, ADD f DOUBLE, DROP former")
 	default:
 		m.run([]string{"ALTER TABLE t ALTER x TYPE INT", "ALTER TABLE t DROP x, ADD x SMALLINT"}[m.rng.IntN(2)])
-		for _, v := range modelViews {
-			m.run("REFRESH MATERIALIZED VIEW " + v.name)
-		}
+	}
+}
+
+// refreshInTransaction changes the source and refreshes a view in a transaction, while another session refreshes that view too.
+func (m *viewModel) refreshInTransaction() {
+	refresh := "REFRESH MATERIALIZED VIEW " + modelViews[m.rng.IntN(len(modelViews))].name
+	m.run(refresh) // a concurrent replacement of the view would be a conflict
+	tx := orPanic(m.lake.Begin(m.t.Context()))
+	m.run(m.insert(3))
+	m.run(refresh)
+	m.rows(tx.In(m.t.Context()), m.insert(3))
+	m.rows(tx.In(m.t.Context()), refresh)
+	if err := tx.Commit(m.t.Context()); err != nil {
+		m.t.Fatalf("COMMIT after %s: %v", refresh, err)
 	}
 }
 
@@ -189,16 +245,24 @@ func (m *viewModel) run(statement string) {
 	m.rows(m.t.Context(), statement)
 }
 
-// rows returns the sorted rows of a statement, with rounded floats.
-func (m *viewModel) rows(ctx context.Context, statement string) (rows []string) {
+func (m *viewModel) rows(ctx context.Context, statement string) []string {
 	m.t.Helper()
-	result, err := m.lake.Execute(ctx, wire.Statement{SQL: statement, NoResultCache: m.rng.IntN(2) == 0})
+	rows, err := m.tryRows(ctx, statement)
 	if err != nil {
 		m.t.Fatalf("%s: %v", statement, err)
 	}
+	return rows
+}
+
+// tryRows returns the sorted rows of a statement, with rounded floats.
+func (m *viewModel) tryRows(ctx context.Context, statement string) (rows []string, _ error) {
+	result, err := m.lake.Execute(ctx, wire.Statement{SQL: statement, NoResultCache: m.rng.IntN(2) == 0})
+	if err != nil {
+		return nil, err
+	}
 	for batch, err := range result.Batches() {
 		if err != nil {
-			m.t.Fatalf("%s: %v", statement, err)
+			return nil, err
 		}
 		for i := range int(batch.NumRows()) {
 			row := ""
@@ -213,37 +277,53 @@ func (m *viewModel) rows(ctx context.Context, statement string) (rows []string) 
 		}
 	}
 	slices.Sort(rows)
-	return rows
+	return rows, nil
+}
+
+// withoutViews returns a context whose queries are not rewritten.
+func (m *viewModel) withoutViews() context.Context {
+	return orPanic(client.WithArchived(m.t.Context(), wire.ArchivedSkip))
 }
 
 // compare runs a query, and another query without rewriting.
 func (m *viewModel) compare(query, plain string) {
 	m.t.Helper()
-	withoutViews := orPanic(client.WithArchived(m.t.Context(), wire.ArchivedSkip))
 	got := m.rows(m.t.Context(), query)
-	if want := m.rows(withoutViews, plain); !slices.Equal(got, want) {
+	if want := m.rows(m.withoutViews(), plain); !slices.Equal(got, want) {
 		m.t.Errorf("%s\nreturns %q, but\n%s\nreturns %q", query, got, plain, want)
 	}
 }
 
-// checkStored compares the stored rows of a view with its query at the versions that it names.
+// checkStored compares the stored rows of a view with its query at the versions that it names. It does nothing if the view is refreshed
+// meanwhile, or if one of the versions is gone with a replaced view.
 func (m *viewModel) checkStored(name, query string) {
-	state := orPanic(m.running().engine.Catalog.Read(m.t.Context()))
-	for _, v := range matview.List(m.t.Context(), state, time.Now()) {
-		if v.Name != name || v.Sources == "" {
-			continue
-		}
-		stored := fmt.Sprintf("SELECT * FROM %s AS OF VERSION %d", name, orPanic(state.Table(name)).Version)
-		if name == "joined" { // the node's engine joins only current versions
-			m.run("CREATE TABLE t0 CLONE " + withSources("{t}", v.Sources))
-			m.run("CREATE TABLE d0 CLONE " + withSources("{d}", v.Sources))
-			m.compare(stored, strings.NewReplacer("{t}", "t0", "{d}", "d0").Replace(query))
-			m.run("DROP TABLE t0, d0")
-			return
-		}
-		m.compare(stored, withSources(query, v.Sources))
+	progress := "SELECT coalesce(source_versions, ''), refreshed_at FROM system.materialized_views WHERE name = '" + name + "'"
+	before := m.rows(m.t.Context(), progress)
+	version := orPanic(m.lake.Table(m.t.Context(), name, expr.At{})).Version
+	sources := sourceVersions.FindString(before[0])
+	if sources == "" || !slices.Equal(before, m.rows(m.t.Context(), progress)) {
+		return
+	}
+
+	plain := withSources(query, sources)
+	if name == "joined" { // the node's engine joins only current versions
+		m.run("CREATE TABLE t0 CLONE " + withSources("{t}", sources))
+		m.run("CREATE TABLE d0 CLONE " + withSources("{d}", sources))
+		defer m.run("DROP TABLE t0, d0")
+		plain = strings.NewReplacer("{t}", "t0", "{d}", "d0").Replace(query)
+	}
+	got, err := m.tryRows(m.t.Context(), fmt.Sprintf("SELECT * FROM %s AS OF VERSION %d", name, version))
+	want, plainErr := m.tryRows(m.withoutViews(), plain)
+	switch err := cmp.Or(err, plainErr); {
+	case fault.IsCode(err, fault.VersionNotFound):
+	case err != nil || !slices.Equal(got, want):
+		m.t.Errorf("version %d of %s has %q, but\n%s\nreturns %q; error: %v", version, name, got, plain, want, err)
+	default:
+		m.storedChecks++
 	}
 }
+
+var sourceVersions = regexp.MustCompile(`^\w+@\d+(, \w+@\d+)*`)
 
 func (m *viewModel) checkRewrite() {
 	query := modelQueries[m.rng.IntN(len(modelQueries))]
