@@ -88,12 +88,12 @@ func (s *queries) withNewestState(ctx context.Context) context.Context {
 }
 
 // replaceOutdated is matview.Service.ReplaceOutdated for a name that the caller may query.
-func (s *queries) replaceOutdated(ctx context.Context, state *catalog.State, name string) bool {
-	if t, err := state.Table(name); err != nil || !t.Options.View.IsAdditive() {
-		return false
+func (s *queries) replaceOutdated(ctx context.Context, state *catalog.State, name string) (bool, error) {
+	t, err := state.Table(name)
+	if err != nil || !t.Options.View.IsAdditive() || !access.Allowed(ctx, state, name, access.Select) {
+		return false, nil // the query reports any error
 	}
-	t, err := access.Resolve(ctx, state, name, expr.At{}, access.Select)
-	return err == nil && s.views.ReplaceOutdated(ctx, t)
+	return s.views.ReplaceOutdated(ctx, t)
 }
 
 // currentInfo is infoFor for a query of a table's current rows.

@@ -40,7 +40,11 @@ func (s *queries) planJoins(ctx context.Context, p *prepared, evict func(error),
 	lookUp := lookUpSource(ctx, state)
 	hasReplaced := false
 	text := pushdown.Resolve(p.Source.SQL, func(name string) (wire.TableInfo, bool) {
-		hasReplaced = s.replaceOutdated(ctx, state, name) || hasReplaced
+		isReplaced, err := s.replaceOutdated(ctx, state, name)
+		if err != nil { // tarn-sqld reports it
+			return wire.TableInfo{}, false
+		}
+		hasReplaced = hasReplaced || isReplaced
 		return lookUp(name)
 	})
 	if hasReplaced {

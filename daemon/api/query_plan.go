@@ -44,8 +44,13 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 		return p, &fixed, err
 	}
 	isCurrent := readsCurrent(&fixed)
-	if isCurrent && fixed.At == (expr.At{}) && s.replaceOutdated(ctx, view, q.Table) {
-		return s.plan(s.withNewestState(ctx), q, evict)
+	if isCurrent && fixed.At == (expr.At{}) {
+		switch isReplaced, err := s.replaceOutdated(ctx, view, q.Table); {
+		case err != nil:
+			return nil, nil, err
+		case isReplaced:
+			return s.plan(s.withNewestState(ctx), q, evict)
+		}
 	}
 	if isCurrent {
 		fixed.At.Version = 0

@@ -21,7 +21,11 @@ func (s *tables) findTables(ctx context.Context, req wire.FindTables) (list wire
 
 	names := s.withDependencies(ctx, view, req.Names)
 	for _, name := range names {
-		if s.queries.replaceOutdated(ctx, view, name) {
+		isReplaced, err := s.queries.replaceOutdated(ctx, view, name)
+		if err != nil {
+			return list, err
+		}
+		if isReplaced {
 			view = s.engine.Catalog.View()
 		}
 	}

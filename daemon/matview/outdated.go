@@ -12,19 +12,22 @@ import (
 // ReplaceOutdated replaces an additive view, and the additive views that it reads, if their queries now have other columns. A read calls it
 // first, because the job may be late. It reports whether the view is gone from the newest catalog state, so that the read must start again.
 //
-// A transaction's snapshot cannot change, and neither can a second site. There, and after a failure, Pending decides.
-func (s *Service) ReplaceOutdated(ctx context.Context, view *catalog.Snapshot) bool {
+// A transaction's snapshot cannot change, and neither can a second site. There Pending decides, as it does after a permanent failure.
+func (s *Service) ReplaceOutdated(ctx context.Context, view *catalog.Snapshot) (bool, error) {
 	state := s.Engine.Catalog.View()
 	if replica.TransactionOf(ctx) != nil || state.Following() != nil {
-		return false
+		return false, nil
 	}
 	for _, t := range slices.Backward(append([]*catalog.Snapshot{view}, Sources(state, view)...)) {
-		if s.isOutdated(ctx, t.ID) {
-			s.replaceOnce(ctx, t)
+		if !s.isOutdated(ctx, t.ID) {
+			continue
+		}
+		if err := s.replaceOnce(ctx, t); fault.IsCode(err, fault.Unavailable) {
+			return false, fault.Errorf(fault.Unavailable, "materialized view %q cannot be rebuilt for its new columns now: %w", view.Name, err)
 		}
 	}
 	_, err := s.Engine.Catalog.View().TableByID(view.ID)
-	return err != nil
+	return err != nil, nil
 }
 
 // replaceOutdatedInputs is ReplaceOutdated for the inputs of a query, which then runs in a transaction. The query reports any error.
@@ -32,7 +35,7 @@ func (s *Service) replaceOutdatedInputs(ctx, reader context.Context, query strin
 	in := &inputs{reader: reader, catalog: s.Engine.Catalog.View()}
 	if in.add(query, []string{""}) == nil {
 		for _, t := range in.tables {
-			s.ReplaceOutdated(ctx, t)
+			_, _ = s.ReplaceOutdated(ctx, t)
 		}
 	}
 }
@@ -56,21 +59,22 @@ func (s *Service) isOutdated(ctx context.Context, id catalog.TableID) bool {
 }
 
 // replaceOnce replaces an outdated view. The concurrent reads of this node wait for one replacement.
-func (s *Service) replaceOnce(ctx context.Context, view *catalog.Snapshot) {
+func (s *Service) replaceOnce(ctx context.Context, view *catalog.Snapshot) error {
 	entry, _ := s.replacing.LoadOrStore(view.ID, make(chan struct{}, 1))
 	slot := entry.(chan struct{})
 	select {
 	case slot <- struct{}{}:
 	case <-ctx.Done():
-		return
+		return ctx.Err()
 	}
 	defer func() {
 		s.replacing.CompareAndDelete(view.ID, slot)
 		<-slot
 	}()
-	if s.isOutdated(ctx, view.ID) {
-		s.refreshAfterCommit(ctx, view.ID)
+	if !s.isOutdated(ctx, view.ID) {
+		return nil
 	}
+	return s.refreshLikeJob(ctx, view)
 }
 
 // keepColumns narrows a definition to the columns that an outdated view has, if its query has only gained columns.

@@ -63,12 +63,19 @@ func (s *Service) refreshAfterCommit(ctx context.Context, id catalog.TableID) {
 	if err != nil || !IsPopulated(s.Engine.Catalog.View(), view) {
 		return
 	}
-	job, cancel := context.WithCancel(context.Background()) // without the principal and the statement id of ctx
+	_ = s.refreshLikeJob(ctx, view) // it records the error
+}
+
+// refreshLikeJob refreshes a view, and records and returns the error. Of ctx it uses only the cancellation.
+func (s *Service) refreshLikeJob(ctx context.Context, view *catalog.Snapshot) error {
+	job, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	if _, err := s.recordFailure(job, view, s.refreshAsOwner(job, view)); err != nil {
-		s.Logger.Warn("cannot record the failure of a refresh", "view", view.Name, "error", err)
+	failure := s.refreshAsOwner(job, view)
+	if _, err := s.recordFailure(job, view, failure); err != nil {
+		s.Logger.Warn("cannot record the failure of a refresh", "view", view.Name, "failure", failure, "error", err)
 	}
+	return failure
 }
 
 func (s *Service) refreshAsOwner(ctx context.Context, view *catalog.Snapshot) error {

@@ -230,14 +230,33 @@ func (m *viewModel) alter() {
 func (m *viewModel) refreshInTransaction() {
 	refresh := "REFRESH MATERIALIZED VIEW " + modelViews[m.rng.IntN(len(modelViews))].name
 	m.run(refresh) // a concurrent replacement of the view would be a conflict
-	tx := orPanic(m.lake.Begin(m.t.Context()))
-	m.run(m.insert(3))
-	m.run(refresh)
-	m.rows(tx.In(m.t.Context()), m.insert(3))
-	m.rows(tx.In(m.t.Context()), refresh)
-	if err := tx.Commit(m.t.Context()); err != nil {
-		m.t.Fatalf("COMMIT after %s: %v", refresh, err)
-	}
+	own := m.insert(3)
+	m.retry("a transaction with "+refresh, func() error {
+		tx, err := m.lake.Begin(m.t.Context())
+		if err != nil {
+			return err
+		}
+		m.run(m.insert(3))
+		m.run(refresh)
+		for _, statement := range []string{own, refresh} {
+			if _, err := m.tryRows(tx.In(m.t.Context()), statement); err != nil {
+				return cmp.Or(tx.Rollback(m.t.Context()), err)
+			}
+		}
+		return tx.Commit(m.t.Context())
+	})
+}
+
+// retry repeats work while the cluster is unavailable. A write can fail if a node is killed while writers still avoid a restarted node.
+func (m *viewModel) retry(what string, work func() error) {
+	m.t.Helper()
+	m.until(what, func(context.Context) bool {
+		err := work()
+		if err != nil && !fault.IsCode(err, fault.Unavailable) {
+			m.t.Fatalf("%s: %v", what, err)
+		}
+		return err == nil
+	})
 }
 
 func (m *viewModel) run(statement string) {
@@ -245,12 +264,12 @@ func (m *viewModel) run(statement string) {
 	m.rows(m.t.Context(), statement)
 }
 
-func (m *viewModel) rows(ctx context.Context, statement string) []string {
+func (m *viewModel) rows(ctx context.Context, statement string) (rows []string) {
 	m.t.Helper()
-	rows, err := m.tryRows(ctx, statement)
-	if err != nil {
-		m.t.Fatalf("%s: %v", statement, err)
-	}
+	m.retry(statement, func() (err error) {
+		rows, err = m.tryRows(ctx, statement)
+		return err
+	})
 	return rows
 }
 
