@@ -163,6 +163,10 @@ func TestSyncTablesAreHidden(t *testing.T) {
 	}
 	wantRefusal(t, ana, "CREATE TABLE shop.mine CLONE shop._tarn_sync_orders", "does not exist")
 	wantRefusal(t, ana, "DELETE FROM shop._tarn_sync_orders", "does not exist")
+
+	runScript(t, admin, `DROP TABLE shop._tarn_sync_orders; CREATE POLICY none ON shop.orders USING (false);
+		CREATE TABLE shop._tarn_sync_orders (id BIGINT)`)
+	wantRefusal(t, c.dialAs(0, "other", "writer"), "SELECT * FROM shop._tarn_sync_orders", "does not exist")
 }
 
 // TestReplicaIsMaintained covers appends and loads, which need no primary key, and the jobs that must go on.

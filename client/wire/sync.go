@@ -32,6 +32,13 @@ func SyncCopyName(name string) string {
 	return JoinName(schema, syncTable+"_"+table)
 }
 
+// SyncCopyOf is the inverse of SyncCopyName. ok is false for any other name.
+func SyncCopyOf(name string) (replica string, ok bool) {
+	schema, table := SplitName(name)
+	table, ok = strings.CutPrefix(table, syncTable+"_")
+	return JoinName(schema, table), ok
+}
+
 // IsSyncInternal reports whether a name is from SyncStateName or SyncCopyName. Listings omit such tables.
 func IsSyncInternal(name string) bool {
 	_, table := SplitName(name)

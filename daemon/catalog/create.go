@@ -110,6 +110,9 @@ func (s *State) createAs(c wire.CreateTable, id TableID, replaced *table) (Resul
 	}
 
 	t.rules = s.Rights.ForNew(s.caller(), t.name, nil)
+	if name, isCopy := wire.SyncCopyOf(t.name); isCopy {
+		t.rules = s.rulesOfCopy(name, t.rules)
+	}
 	if replaced != nil {
 		t.predecessors = replaced.lineageAfter()
 		t.rules, err = s.Rights.Carry(t.name, replaced.rules, replaced.newest.Schema, t.schemas[1])

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -63,3 +64,12 @@ func (s *State) IsReplica(name string) bool {
 
 // SyncStates returns the tables with the state of a replication, sorted by name.
 func (ts *TableStore) SyncStates() []*Snapshot { return ts.snapshotsOf(ts.syncStates) }
+
+// rulesOfCopy returns the rules for the new copy of a replica, to which the replica's masks and policies do not apply. Only its creator
+// and administrators may read the copy. A creator with the role writer owns nothing, but then no writer is restricted on the replica.
+func (s *State) rulesOfCopy(replica string, own *wire.Rules) *wire.Rules {
+	if _, exists := s.findTable(replica); !exists || s.caller().Owner == "" && !s.caller().IsAdmin() {
+		return own
+	}
+	return rights.OwnerOnly(own, nil)
+}

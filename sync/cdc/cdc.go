@@ -97,7 +97,7 @@ type Reader interface {
 	Chunks(ctx context.Context, t Table, size int64) ([]string, error)
 
 	// Read calls visit for each row of a chunk. The row is only valid during the call. Omitted columns are null. After an error, the
-	// rows must be discarded.
+	// rows must be discarded. After an error from Recopy, the reader can read other tables.
 	Read(ctx context.Context, t Table, chunk string, visit func(Row) error) error
 
 	Close()

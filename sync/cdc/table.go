@@ -10,7 +10,8 @@ import (
 
 // Table is the definition of a source table. Its JSON is stored in the lake.
 type Table struct {
-	Name    string   `json:"name"` // SCHEMA.TABLE
+	Name    string   `json:"name"`         // SCHEMA.TABLE
+	ID      string   `json:"id,omitempty"` // if set, it survives a rename, and the column ids are the same in all definitions with this id
 	Columns []Column `json:"columns"`
 	Key     []int    `json:"key,omitempty"` // column ids; without a key, the table is a multiset
 
@@ -32,8 +33,9 @@ type Column struct {
 	Fill []byte `json:"-"`
 
 	// The user's choices. Sources do not set them.
-	IsOmitted bool `json:"omitted,omitempty"`
-	IsText    bool `json:"text,omitempty"` // the lake stores the cell as VARCHAR
+	IsOmitted  bool `json:"omitted,omitempty"`
+	WasOmitted bool `json:"was_omitted,omitempty"` // under an earlier name; the column stays omitted
+	IsText     bool `json:"text,omitempty"`        // the lake stores the cell as VARCHAR
 }
 
 // IsKey reports whether a column is part of the table's key.

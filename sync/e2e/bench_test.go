@@ -94,10 +94,12 @@ func BenchmarkCatchUp(b *testing.B) {
 	p.exec("SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')")
 	must(db.pgbench("-n", "-c", "4", "-M", "prepared", "-t", strconv.Itoa(transactions/4)).CombinedOutput())
 
-	began, before := time.Now(), cpu(p.nodes[0].process)
+	began := time.Now()
+	before := cpu(p.nodes[0].process)
 	p.start()
 	p.awaitRows("pgbench_history", transactions)
-	took, used := time.Since(began), cpu(p.nodes[0].process, p.program)-before
+	took := time.Since(began)
+	used := cpu(p.nodes[0].process, p.program) - before
 	p.program.kill()
 	p.nodes[0].kill()
 
@@ -132,13 +134,15 @@ func catchUpWithDebezium(b *testing.B, ip string, transactions int64) (took, use
 		database.hostname=IP database.user=ana database.dbname=postgres slot.name=debezium publication.name=debezium snapshot.mode=no_data
 		max.batch.size=8192 max.queue.size=32768 poll.interval.ms=10`)
 	must(java(b, "kafka.tools.StorageTool", "format", "--standalone", "-t", "q1Sh-9_ISia_zwGINzRvyQ", "-c", server).CombinedOutput())
-	kafka, connect := newProcess(b), newProcess(b)
+	kafka := newProcess(b)
+	connect := newProcess(b)
 	kafka.start(java(b, "kafka.Kafka", server))
 	kafka.await("Kafka Server started")
 	connect.start(java(b, "org.apache.kafka.connect.cli.ConnectStandalone", worker, connector))
 	connect.await("Starting streaming")
 
-	began, before := time.Now(), cpu(kafka, connect)
+	began := time.Now()
+	before := cpu(kafka, connect)
 	for recordsIn(filepath.Join(dir, "data", "shop.public.pgbench_history-0", "00000000000000000000.log")) < transactions && connect.isRunning() {
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -169,7 +173,8 @@ func BenchmarkFirstCopy(b *testing.B) {
 	timeOfCopy := func(table, key string) time.Duration {
 		p.run("query", "CREATE TABLE "+table+" (aid INTEGER "+key+", bid INTEGER, abalance INTEGER, filler VARCHAR)")
 		pipe := p.command()
-		pipe.Path, pipe.Args = "/bin/sh", []string{"sh", "-c", `"$0" "$1" -c 'COPY pgbench_accounts TO STDOUT (FORMAT csv, HEADER)' | "$2" ingest "$3" - --format csv`,
+		pipe.Path = "/bin/sh"
+		pipe.Args = []string{"sh", "-c", `"$0" "$1" -c 'COPY pgbench_accounts TO STDOUT (FORMAT csv, HEADER)' | "$2" ingest "$3" - --format csv`,
 			must(pgserver.Program("psql")), db.ConnString(), os.Getenv("TARN_BIN"), table}
 		began := time.Now()
 		if out, err := pipe.CombinedOutput(); err != nil {
@@ -178,7 +183,8 @@ func BenchmarkFirstCopy(b *testing.B) {
 		defer p.run("table", "drop", table, "--yes")
 		return time.Since(began)
 	}
-	keyed, plain := timeOfCopy("keyed", "PRIMARY KEY"), timeOfCopy("plain", "")
+	keyed := timeOfCopy("keyed", "PRIMARY KEY")
+	plain := timeOfCopy("plain", "")
 	began := time.Now()
 	p.follow()
 	took := time.Since(began)

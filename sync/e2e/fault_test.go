@@ -41,9 +41,11 @@ var balances = map[string]string{"pgbench_accounts": "abalance", "pgbench_teller
 // The program, the nodes and the source are killed while pgbench runs. Every version of the lake must be a state of the source.
 func TestPostgresKills(t *testing.T) {
 	t.Parallel()
-	kills, nodes := 50, 3
+	kills := 50
+	nodes := 3
 	if testing.Short() {
-		kills, nodes = 6, 1
+		kills = 6
+		nodes = 1
 	}
 	db := startPostgres(t)
 	db.initPgbench(1)
@@ -97,7 +99,8 @@ func (p *pair) awaitProgress() {
 	before := ""
 	until(p.t, func() error {
 		rows, err := p.query("SELECT count(*) FROM shop.pgbench_history")
-		if before = cmp.Or(before, rows); err == nil && rows == before {
+		before = cmp.Or(before, rows)
+		if err == nil && rows == before {
 			return fmt.Errorf("the lake stays at %s transactions", rows)
 		}
 		return err

@@ -19,7 +19,8 @@ func TestGuide(t *testing.T) {
 	db := startPostgres(t)
 	must(0, db.try(`CREATE TABLE customers (id int PRIMARY KEY, name text); CREATE TABLE orders (id int PRIMARY KEY, customer int REFERENCES customers, total numeric(9,2));
 		INSERT INTO customers VALUES (1, 'Ana'); INSERT INTO orders VALUES (1, 1, 2.50)`))
-	addr, dir := loopback()+":7460", t.TempDir()
+	addr := loopback() + ":7460"
+	dir := t.TempDir()
 	shell := func(line string) *exec.Cmd {
 		line = strings.NewReplacer("postgres://ana@db1/shop", "'"+db.url()+"'", "--dir", "--listen "+addr+" --http none --dir", " &", "").Replace(line)
 		cmd := exec.Command("bash", "-c", "exec "+line)

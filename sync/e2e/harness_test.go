@@ -83,7 +83,8 @@ func (p *process) start(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(0, cmd.Start())
 	ended := make(chan struct{})
-	p.cmd, p.ended = cmd, ended
+	p.cmd = cmd
+	p.ended = ended
 	go func() {
 		_ = cmd.Wait() // the log has the reason
 		close(ended)

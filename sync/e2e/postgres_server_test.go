@@ -13,8 +13,9 @@ import (
 // postgres is a server with one database.
 type postgres struct {
 	*pgserver.Server
-	t    testing.TB
-	user string // of tarn sync
+	t        testing.TB
+	user     string // of tarn sync
+	database string
 }
 
 func startPostgres(t testing.TB, options ...string) *postgres {
@@ -23,7 +24,7 @@ func startPostgres(t testing.TB, options ...string) *postgres {
 		t.Skip(err)
 	}
 	t.Cleanup(must(server, err).Stop)
-	return &postgres{server, t, "ana"}
+	return &postgres{server, t, "ana", "postgres"}
 }
 
 // postgresPair returns a pair whose tarn sync is not running yet.
@@ -33,10 +34,10 @@ func postgresPair(t *testing.T, statements string, options ...string) (*pair, *p
 	return newPair(t, db, 1, statements), db
 }
 
-func (p *postgres) url() string { return p.URL(p.user, "postgres") }
+func (p *postgres) url() string { return p.URL(p.user, p.database) }
 
 func (p *postgres) connect() (*pgconn.PgConn, error) {
-	return pgconn.Connect(p.t.Context(), p.ConnString()+" timezone=UTC datestyle=ISO")
+	return pgconn.Connect(p.t.Context(), p.ConnString()+" timezone=UTC datestyle=ISO dbname="+p.database)
 }
 
 // rows returns the result of the last statement.

@@ -81,11 +81,107 @@ func TestPostgresPartitionsAndDroppedTables(t *testing.T) {
 	p.awaitRecopied("CREATE TABLE t3 (n int, id int NOT NULL); INSERT INTO t3 VALUES (1, 3000); ALTER TABLE t ATTACH PARTITION t3 FOR VALUES FROM (3000) TO (4000)", "t", "was attached")
 	p.awaitFollowed("UPDATE t SET n = 2 WHERE id = 3000", "t")
 
+	p.awaitFollowed("ALTER TABLE t ADD x int NOT NULL DEFAULT 7", "t")
+	p.awaitRecopied(`BEGIN; CREATE TABLE t4 (LIKE t); SAVEPOINT s; INSERT INTO t4 VALUES (4000, 1, 1); RELEASE s;
+		ALTER TABLE t ATTACH PARTITION t4 FOR VALUES FROM (4000) TO (5000); COMMIT`, "t", "t4 was attached")
+	const brief = "CREATE TABLE t5 PARTITION OF t FOR VALUES FROM (5000) TO (6000); INSERT INTO t VALUES (5000); "
+	p.awaitRecopied(brief+"DROP TABLE t5", "t", "that no longer exists")
+	p.awaitRecopied(brief+"TRUNCATE t5", "t", "t5 got rows in the transaction")
+	p.program.kill()
+	p.exec("CREATE TABLE t6 PARTITION OF t FOR VALUES FROM (6000) TO (7000); COMMIT; INSERT INTO t VALUES (6000); COMMIT; TRUNCATE t6")
+	p.start()
+	p.program.await("t6 was truncated")
+	p.awaitEqual("t")
+
 	p.exec("DROP TABLE t; INSERT INTO other VALUES (1)")
 	p.awaitState("t", wire.SyncStopped, "dropped or renamed")
 	p.awaitEqual("other")
-	p.await("SELECT count(*) FROM shop.t", "996")
+	p.await("SELECT count(*) FROM shop.t", "997")
 	p.exec("CREATE TABLE t (name text PRIMARY KEY); INSERT INTO t VALUES ('new')")
+	p.awaitEqual("t")
+}
+
+func TestPostgresChangedTypes(t *testing.T) {
+	long(t)
+	p, _ := postgresPair(t, `CREATE TYPE mood AS ENUM ('a'); CREATE TYPE point2 AS (x int, m mood); CREATE TYPE shape AS (p point2[]);
+		CREATE TABLE t (id int PRIMARY KEY, s shape); INSERT INTO t VALUES (1, ROW(ARRAY[ROW(1, 'a')::point2])); CREATE TABLE u (m mood); ALTER TABLE u REPLICA IDENTITY FULL`)
+	p.follow()
+	p.awaitFollowed("ALTER TYPE mood ADD VALUE 'b'; COMMIT; INSERT INTO u VALUES ('b')", "u")
+	p.awaitRecopied("ALTER TYPE point2 ADD ATTRIBUTE y int", "t", `the type of column "s"`)
+	p.program.kill()
+	p.exec("ALTER TYPE mood ADD VALUE 'c'; COMMIT; INSERT INTO u VALUES ('c'); COMMIT; ALTER TYPE mood RENAME VALUE 'c' TO 'd'")
+	p.follow()
+	p.awaitEqual("u")
+	p.awaitRecopied("ALTER TYPE mood RENAME VALUE 'a' TO 'z'", "t", `the type of column "s"`)
+}
+
+func TestPostgresAlteredPublicationAndLocks(t *testing.T) {
+	long(t)
+	p, db := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE locked (id int PRIMARY KEY); CREATE ROLE sync LOGIN SUPERUSER;
+		ALTER ROLE sync SET default_transaction_read_only = on; ALTER ROLE sync SET statement_timeout = 1`)
+	if db.version() >= "17" {
+		p.exec("ALTER ROLE sync SET transaction_timeout = 1")
+	}
+	db.user = "sync"
+	p.follow("--tables", "t")
+	publication := db.value("SELECT pubname FROM pg_publication")
+	if db.version() >= "15" {
+		p.awaitRecopied("ALTER PUBLICATION "+publication+" SET TABLE t WHERE (id > 100); INSERT INTO t VALUES (1)", "t", "publication")
+	}
+
+	holder := must(db.connect())
+	must(holder.Exec(t.Context(), "BEGIN; LOCK locked IN SHARE UPDATE EXCLUSIVE MODE").ReadAll())
+	p.start()
+	p.program.await(`ADD TABLE ONLY "public"."locked"`)
+	p.exec("INSERT INTO t VALUES (2)")
+	p.awaitEqual("t")
+	must(0, holder.Close(t.Context()))
+	p.awaitEqual("locked")
+}
+
+func TestPostgresInvalidEncoding(t *testing.T) {
+	long(t)
+	p, db := postgresPair(t, "CREATE DATABASE old ENCODING SQL_ASCII TEMPLATE template0 LOCALE 'C'")
+	db.database = "old"
+	p.exec("CREATE TABLE t (id int PRIMARY KEY, v text); CREATE TABLE other (id int PRIMARY KEY)")
+	p.follow()
+	p.exec(`INSERT INTO t VALUES (1, E'\xe9'); INSERT INTO other VALUES (1)`)
+	p.awaitState("t", wire.SyncStopped, "not valid UTF-8")
+	p.awaitEqual("other")
+}
+
+func TestPostgresProtectedColumns(t *testing.T) {
+	long(t)
+	p, _ := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY, n int, mail text, card text); INSERT INTO t VALUES (1, 1, 'a@b', '4111');
+		CREATE TABLE u (id int PRIMARY KEY, card text); INSERT INTO u VALUES (1, '4111')`)
+	flags := []string{"--exclude-columns", "t.card,u.card"}
+	p.follow(flags...)
+	p.run("query", "ALTER TABLE shop.t ALTER COLUMN mail SET TAG pii")
+	p.exec("ALTER TABLE t RENAME card TO old_card; ALTER TABLE t ADD card text; UPDATE t SET n = 2; ALTER TABLE u RENAME TO v")
+	p.await("SELECT * FROM shop.t", "1,2,a@b")
+	p.await("SELECT * FROM shop.v", "1")
+
+	p.program.kill()
+	p.exec("ALTER TABLE t RENAME mail TO address; ALTER TABLE t ADD mail text; ALTER TABLE t ALTER n TYPE bigint")
+	p.start(flags...)
+	p.await("SELECT * FROM shop.t", "1,2,a@b,NULL")
+	p.await("SELECT column_name FROM system.tags", "address")
+	p.exec("ALTER TABLE t ALTER address TYPE bytea USING address::bytea")
+	p.awaitState("t", wire.SyncStopped, `tagged column "address"`)
+}
+
+func TestPostgresRestoredReplica(t *testing.T) {
+	long(t)
+	p, _ := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	p.follow()
+	p.run("vault", "add", "shelf", t.TempDir())
+	p.run("backup", "create", "shelf")
+	p.awaitFollowed("INSERT INTO t VALUES (2)", "t")
+	p.program.kill()
+	p.run("sync", "detach", "shop.t")
+	p.run("table", "drop", "shop.t", "--yes")
+	p.run("backup", "restore", "shelf", "--table", "shop.t")
+	p.follow()
 	p.awaitEqual("t")
 }
 

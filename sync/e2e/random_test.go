@@ -50,9 +50,11 @@ type workload struct {
 
 // testRandom replicates random tables, with kills and restarts.
 func testRandom(t *testing.T, open func(*testing.T) database, d dialect) {
-	seeds, steps := 6, 300
+	seeds := 6
+	steps := 300
 	if testing.Short() {
-		seeds, steps = 1, 100
+		seeds = 1
+		steps = 100
 	}
 	first := must(strconv.Atoi(cmp.Or(os.Getenv("TARN_SYNC_SEED"), "1")))
 	for seed := first; seed < first+seeds; seed++ {
@@ -66,7 +68,7 @@ func testRandom(t *testing.T, open func(*testing.T) database, d dialect) {
 			for step := 1; step <= steps; step++ {
 				w.step()
 				if step%50 == 0 {
-					w.settle()
+					w.awaitAllEqual()
 				}
 			}
 			w.run(w.args("verify")...)
@@ -74,7 +76,7 @@ func testRandom(t *testing.T, open func(*testing.T) database, d dialect) {
 	}
 }
 
-func (w *workload) settle() {
+func (w *workload) awaitAllEqual() {
 	w.t.Helper()
 	if !w.program.isRunning() {
 		w.start()
@@ -103,7 +105,8 @@ func (w *workload) someTypes() (types []columnType) {
 
 func (w *workload) create(types []columnType, key int) {
 	t := &randomTable{name: w.next("t"), key: key}
-	parts, keyNames := []string{"n integer NOT NULL"}, []string{"n"}
+	parts := []string{"n integer NOT NULL"}
+	keyNames := []string{"n"}
 	for i, typ := range types {
 		t.columns = append(t.columns, randomColumn{w.next("c"), typ})
 		parts = append(parts, t.columns[i].name+" "+typ.name)
@@ -199,7 +202,8 @@ func (w *workload) alter(t *randomTable) string {
 		c.name = w.next("c")
 		return fmt.Sprintf("ALTER TABLE %s RENAME COLUMN %s TO %s", t.name, old, c.name)
 	case kind <= 6 && c.widens != "":
-		c.columnType.name, c.widens = c.widens, ""
+		c.columnType.name = c.widens
+		c.widens = ""
 		return fmt.Sprintf(w.alterType, t.name, c.name, c.columnType.name)
 	}
 	added := randomColumn{w.next("c"), pick(w.Rand, w.types)}

@@ -4,6 +4,7 @@ import (
 	"context"
 	_ "embed"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -26,6 +27,7 @@ type relation struct {
 
 	facts     facts
 	generated []attribute // omitted from Columns
+	version   int         // of the server
 }
 
 // Values of relation.Identity.
@@ -44,13 +46,16 @@ type attribute struct {
 	TypeName  string `json:"type_name"`
 
 	// The type below all domains and arrays.
-	Base         uint32   `json:"base"`
-	BaseModifier int32    `json:"base_modifier"`
-	Dimensions   int      `json:"dimensions,omitempty"` // as declared
-	Delimiter    string   `json:"delimiter"`
-	Labels       []string `json:"labels,omitempty"`    // of an enum, each with its OID
-	Composite    uint32   `json:"composite,omitempty"` // the relation of a composite type
-	Fields       string   `json:"fields,omitempty"`    // of a composite type
+	Base         uint32 `json:"base"`
+	BaseModifier int32  `json:"base_modifier"`
+	Dimensions   int    `json:"dimensions,omitempty"` // as declared
+	Delimiter    string `json:"delimiter"`
+	IsEnum       bool   `json:"enum,omitempty"`
+
+	// The enums and composite types inside the type, at any depth.
+	Labels     map[string]string `json:"labels,omitempty"`     // by OID
+	Composites []uint32          `json:"composites,omitempty"` // their relations
+	Fields     string            `json:"fields,omitempty"`
 
 	Missing string `json:"missing,omitempty"` // an array with the value of the rows that are older than the column
 }
@@ -62,8 +67,7 @@ type partition struct {
 	File     uint32 `json:"file"` // 0: it is partitioned itself
 	Identity string `json:"identity"`
 	IsLogged bool   `json:"logged"`
-	Created  string `json:"created"`  // transaction id
-	Attached string `json:"attached"` // transaction id
+	Attached uint32 `json:"attached"` // transaction id
 }
 
 // facts decide whether a relation can be replicated. They are not stored.
@@ -73,18 +77,20 @@ type facts struct {
 	Deferrable              bool // the primary key
 	Rows                    int64
 	User                    string // quoted
-	Server                  int    // server_version_num
 }
 
-// publishesGenerated is the first server version whose log has stored generated columns.
-const publishesGenerated = 180000
+// The first major versions with a feature.
+const (
+	hasTransactionTimeout = 17
+	publishesGenerated    = 18 // stored generated columns
+)
 
 func (r *relation) fullName() string { return r.Schema + "." + r.Name }
 
 func (r *relation) quoted() string { return pgx.Identifier{r.Schema, r.Name}.Sanitize() }
 
 func (r *relation) table(isOnce bool) cdc.Table {
-	t := cdc.Table{Name: r.fullName(), Key: r.Key, Rows: r.facts.Rows, Findings: r.findings(isOnce)}
+	t := cdc.Table{Name: r.fullName(), ID: fmt.Sprint(r.OID), Key: r.Key, Rows: r.facts.Rows, Findings: r.findings(isOnce)}
 	t.Detail, _ = json.Marshal(r) // it has no invalid values
 	for _, a := range r.Columns {
 		c := cdc.Column{ID: a.Number, Name: a.Name, SourceType: a.TypeName, Type: a.lakeType()}
@@ -117,10 +123,10 @@ func (s *source) relations(ctx context.Context, conn querier, names ...string) (
 	}
 	rows, _ := conn.Query(ctx, relationQuery, names, s.Name) // CollectRows returns the error
 	all, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (*relation, error) {
-		var r relation
+		r := relation{version: s.version}
 		err := row.Scan(&r, &r.facts)
 		r.Columns = slices.DeleteFunc(r.Columns, func(a attribute) bool {
-			isOmitted := !s.IsOnce && a.Generated != "" && (a.Generated != "s" || r.facts.Server < publishesGenerated)
+			isOmitted := !s.IsOnce && a.Generated != "" && (a.Generated != "s" || s.version < publishesGenerated)
 			if isOmitted {
 				r.generated = append(r.generated, a)
 			}

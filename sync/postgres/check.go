@@ -67,7 +67,8 @@ func (r *relation) findings(isOnce bool) (all []cdc.Finding) {
 			all = append(all, cdc.Finding{IsError: true, Message: r.fullName() + " " + message, Hint: hint + "; or --exclude-tables " + r.fullName()})
 		}
 	}
-	f, name := r.facts, r.quoted()
+	f := r.facts
+	name := r.quoted()
 	reject(!f.Readable, "cannot be read by "+f.User, fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s; GRANT SELECT ON %s TO %[2]s", pgx.Identifier{r.Schema}.Sanitize(), f.User, name))
 	reject(f.Filtered, "has row-level security, which would hide rows from the copy", "ALTER ROLE "+f.User+" BYPASSRLS")
 	if isOnce {
@@ -88,8 +89,14 @@ func (r *relation) findings(isOnce bool) (all []cdc.Finding) {
 		reject(!p.IsLogged, "has the unlogged or foreign partition "+p.Name, "ALTER TABLE "+p.Name+" SET LOGGED")
 		isFull = isFull || p.Identity == identityFull
 	}
+	if r.IsPartitioned && r.Key == nil {
+		all = append(all, cdc.Finding{
+			Message: r.fullName() + " has no key, and a new partition does not inherit REPLICA IDENTITY FULL, so its UPDATE and DELETE statements would fail",
+			Hint:    "add a primary key, or set REPLICA IDENTITY FULL in the transaction that creates a partition",
+		})
+	}
 	for _, a := range r.generated {
-		isIdentity := slices.Contains(r.Key, a.Number) || isFull && f.Server >= publishesGenerated
+		isIdentity := slices.Contains(r.Key, a.Number) || isFull && r.version >= publishesGenerated
 		reject(isIdentity, fmt.Sprintf("has the generated column %q in its replica identity, but the log omits that column", a.Name), "use a key without generated columns")
 		all = append(all, cdc.Finding{
 			Message: fmt.Sprintf("the generated column %q of %s is omitted, because the log has only stored generated columns, from PostgreSQL 18 on", a.Name, r.fullName()),

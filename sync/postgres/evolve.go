@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,7 +38,7 @@ func checkFollowable(old, now *relation) error {
 	kept := 0
 	isAltered := now.Attributes != old.Attributes
 	for _, a := range now.Columns {
-		i := slices.IndexFunc(old.Columns, func(b attribute) bool { return b.Number == a.Number })
+		i := old.index(a.Number)
 		if i < 0 {
 			continue
 		}
@@ -57,15 +58,50 @@ func checkFollowable(old, now *relation) error {
 	return nil
 }
 
+// index returns the position in Columns of an attribute number, or -1.
+func (r *relation) index(number int) int {
+	return slices.IndexFunc(r.Columns, func(a attribute) bool { return a.Number == number })
+}
+
+// partition returns the partition with an OID, or nil.
+func (r *relation) partition(oid uint32) *partition {
+	if i, found := slices.BinarySearchFunc(r.Partitions, oid, func(p partition, oid uint32) int { return cmp.Compare(p.OID, oid) }); found {
+		return &r.Partitions[i]
+	}
+	return nil
+}
+
+// hasPartition reports whether a partition still has the same rows, apart from the changes in the log.
 func (r *relation) hasPartition(p partition) bool {
-	return slices.ContainsFunc(r.Partitions, func(q partition) bool { return q.OID == p.OID && q.File == p.File && q.Attached == p.Attached })
+	now := r.partition(p.OID)
+	return now != nil && now.File == p.File && now.Attached == p.Attached
 }
 
 // keepsValuesAs reports whether the stored values have the same text after a change of the column without a rewrite.
 func (a attribute) keepsValuesAs(b attribute) bool {
 	isText := func(oid uint32) bool { return oid == pgtype.TextOID || oid == pgtype.VarcharOID }
-	return (a.Base == b.Base || isText(a.Base) && isText(b.Base)) && a.Dimensions == b.Dimensions && a.Fields == b.Fields &&
-		!slices.ContainsFunc(a.Labels, func(label string) bool { return !slices.Contains(b.Labels, label) })
+	for oid, label := range a.Labels {
+		if b.Labels[oid] != label {
+			return false
+		}
+	}
+	return (a.Base == b.Base || isText(a.Base) && isText(b.Base)) && a.Dimensions == b.Dimensions && a.Fields == b.Fields
+}
+
+// hasLabel reports whether an enum column has the labels in a cell.
+func (a attribute) hasLabel(cell []byte) bool {
+	values := [][]byte{cell}
+	if a.Dimensions > 0 {
+		values, _ = splitArray(cell, ',') // the conversion rejects an array that is not a list
+	}
+	return !slices.ContainsFunc(values, func(value []byte) bool {
+		for _, label := range a.Labels {
+			if label == string(value) {
+				return false
+			}
+		}
+		return value != nil
+	})
 }
 
 // isDescribedBy reports whether the log's description has the same columns.

@@ -18,10 +18,11 @@ type log struct {
 	tables []*followed
 	byOID  map[uint32]*followed
 
-	queue    []cdc.Event
-	position pglogrepl.LSN // after the last whole transaction
-	commit   pglogrepl.LSN // start of the open transaction's commit record; 0: none is open
-	xid      uint32        // of the open transaction
+	queue     []cdc.Event
+	position  pglogrepl.LSN // after the last whole transaction
+	commit    pglogrepl.LSN // start of the open transaction's commit record; 0: none is open
+	xid       uint32        // of the open transaction
+	partition uint32        // described before the next row, which names only its partitioned table; 0: none
 
 	fingerprint string // of the catalog at the last Check
 	hasNext     bool   // a table may have a next definition
@@ -72,6 +73,8 @@ func (l *log) Next(ctx context.Context) (cdc.Event, error) {
 	for len(l.queue) == 0 {
 		data, end, err := l.receive(ctx)
 		switch {
+		case slices.Contains([]string{undefinedObject, untranslatableCharacter, invalidByteSequence}, stateOf(err)): // each retry would fail here
+			err = cdc.LogLost("PostgreSQL cannot decode its log after %s: %v", l.position, err)
 		case err != nil:
 		case data != nil:
 			err = l.decode(ctx, data)
@@ -114,6 +117,9 @@ func (l *log) decode(ctx context.Context, data []byte) error {
 		if t := l.byOID[m.RelationID]; t != nil {
 			t.message = m
 			t.isMatched = false
+			l.partition = 0
+		} else {
+			l.partition = m.RelationID
 		}
 	case *pglogrepl.InsertMessage:
 		return l.change(ctx, m.RelationID, nil, m.Tuple)
@@ -122,6 +128,7 @@ func (l *log) decode(ctx context.Context, data []byte) error {
 	case *pglogrepl.DeleteMessage:
 		return l.change(ctx, m.RelationID, m.OldTuple, nil)
 	case *pglogrepl.TruncateMessage:
+		l.partition = 0
 		for _, oid := range m.RelationIDs {
 			if t := l.receiver(oid); t != nil {
 				l.queue = append(l.queue, cdc.Event{Kind: cdc.Truncate, Table: t.index})
@@ -144,6 +151,8 @@ func (l *log) receiver(oid uint32) *followed {
 
 func (l *log) change(ctx context.Context, oid uint32, old, next *pglogrepl.TupleData) error {
 	t := l.receiver(oid)
+	partition := l.partition
+	l.partition = 0
 	if t == nil {
 		return nil
 	}
@@ -152,8 +161,9 @@ func (l *log) change(ctx context.Context, oid uint32, old, next *pglogrepl.Tuple
 			return err
 		}
 	}
-	l.queue = append(l.queue, cdc.Event{Kind: cdc.Change, Table: t.index, Old: rowOf(old), New: rowOf(next)})
-	return nil
+	row := rowOf(next)
+	l.queue = append(l.queue, cdc.Event{Kind: cdc.Change, Table: t.index, Old: rowOf(old), New: row})
+	return l.checkRow(ctx, t, partition, row)
 }
 
 func rowOf(tuple *pglogrepl.TupleData) cdc.Row {

@@ -5,6 +5,7 @@ package postgres
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"strings"
 	"time"
@@ -22,13 +23,16 @@ var settings = map[string]string{
 	"client_encoding": "UTF8", "DateStyle": "ISO", "IntervalStyle": "postgres", "TimeZone": "UTC", "extra_float_digits": "3", "bytea_output": "hex",
 	"lc_monetary": "C", "search_path": "pg_catalog", "standard_conforming_strings": "on", "jit": "off",
 	"row_security":      "off", // an error instead of missing rows
-	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0", "idle_session_timeout": "0",
+	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0", "idle_session_timeout": "0", "default_transaction_read_only": "off",
 }
 
 type source struct {
 	cdc.Options
 	config *pgx.ConnConfig
 	pool   *pgxpool.Pool
+
+	version  int // major
+	encoding string
 }
 
 // Connect returns the source at a URL such as postgres://ana@db1/shop?sslmode=verify-full. It honors libpq's environment variables and
@@ -47,15 +51,19 @@ func Connect(ctx context.Context, o cdc.Options) (cdc.Source, error) {
 	if c.ConnectTimeout == 0 {
 		c.ConnectTimeout = 10 * time.Second
 	}
-	pool, err := pgxpool.NewWithConfig(ctx, config)
+
+	first, err := pgconn.ConnectConfig(ctx, &c.Config)
 	if err != nil {
 		return nil, classify(err)
 	}
-	if err := pool.Ping(ctx); err != nil {
-		pool.Close()
-		return nil, classify(err)
+	defer disconnect(first)
+	s := &source{Options: o, config: c, encoding: first.ParameterStatus("server_encoding")}
+	_, _ = fmt.Sscanf(first.ParameterStatus("server_version"), "%d", &s.version) // Check rejects old servers
+	if s.version >= hasTransactionTimeout {
+		c.RuntimeParams["transaction_timeout"] = "0"
 	}
-	return &source{o, c, pool}, nil
+	s.pool, err = pgxpool.NewWithConfig(ctx, config)
+	return s, classify(err)
 }
 
 func (s *source) Close() { s.pool.Close() }
@@ -63,6 +71,9 @@ func (s *source) Close() { s.pool.Close() }
 func (s *source) connectForReplication(ctx context.Context) (*pgconn.PgConn, error) {
 	config := s.config.Config.Copy()
 	config.RuntimeParams["replication"] = "database"
+	if s.encoding == "SQL_ASCII" { // otherwise the server ends the stream at invalid UTF-8, for all tables
+		config.RuntimeParams["client_encoding"] = s.encoding
+	}
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	return conn, classify(err)
 }
@@ -89,13 +100,14 @@ func parseLSN(position string) pglogrepl.LSN {
 
 // SQLSTATE codes.
 const (
-	invalidCatalogName    = "3D000"
-	insufficientPrivilege = "42501"
-	undefinedTable        = "42P01"
-	undefinedColumn       = "42703"
-	undefinedObject       = "42704"
-	objectInUse           = "55006"
-	invalidByteSequence   = "22021"
+	invalidCatalogName      = "3D000"
+	insufficientPrivilege   = "42501"
+	undefinedTable          = "42P01"
+	undefinedColumn         = "42703"
+	undefinedObject         = "42704"
+	objectInUse             = "55006"
+	invalidByteSequence     = "22021"
+	untranslatableCharacter = "22P05"
 )
 
 func stateOf(err error) string {

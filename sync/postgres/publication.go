@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -25,12 +26,8 @@ func (s *source) Reset(ctx context.Context, keep bool) (position string, _ error
 		return "", classify(err)
 	}
 
-	version := 0
-	if err := s.pool.QueryRow(ctx, "SELECT current_setting('server_version_num')::int").Scan(&version); err != nil {
-		return "", classify(err)
-	}
 	options := "publish_via_partition_root = true"
-	if version >= publishesGenerated {
+	if s.version >= publishesGenerated {
 		options += ", publish_generated_columns = stored"
 	}
 	err = s.define(ctx, "CREATE PUBLICATION "+s.Name+" WITH ("+options+")") // before the slot, which reads the catalog as of each change
@@ -43,10 +40,13 @@ func (s *source) Reset(ctx context.Context, keep bool) (position string, _ error
 // define runs DDL. It gives up on a lock soon, because other statements would queue behind it.
 func (s *source) define(ctx context.Context, statement string) error {
 	_, err := s.pool.Exec(ctx, "SET LOCAL lock_timeout = '3s'; "+statement, pgx.QueryExecModeSimpleProtocol)
-	return err
+	if err != nil {
+		return fmt.Errorf("%s: %w", statement, err)
+	}
+	return nil
 }
 
-// Publish never publishes a table that it would harm.
+// Publish never publishes a table that it would harm. It removes row filters and column lists.
 func (s *source) Publish(ctx context.Context, names []string) error {
 	settings, err := s.texts(ctx, "SELECT (pubinsert AND pubupdate AND pubdelete AND pubtruncate AND pubviaroot)::text FROM pg_publication WHERE pubname = $1", s.Name)
 	if err != nil {
@@ -58,7 +58,8 @@ func (s *source) Publish(ctx context.Context, names []string) error {
 
 	const members = `FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid JOIN pg_class c ON c.oid = r.prrelid
 		JOIN pg_namespace n ON n.oid = c.relnamespace WHERE p.pubname = $1`
-	surplus, err := s.texts(ctx, "SELECT c.oid::regclass::text "+members+" AND n.nspname || '.' || c.relname <> ALL ($2)", s.Name, append([]string{}, names...))
+	const isSurplus = `n.nspname || '.' || c.relname <> ALL ($2) OR coalesce(to_json(r) ->> 'prqual', to_json(r) ->> 'prattrs') IS NOT NULL`
+	surplus, err := s.texts(ctx, "SELECT c.oid::regclass::text "+members+" AND ("+isSurplus+")", s.Name, append([]string{}, names...))
 	for i := 0; err == nil && i < len(surplus); i++ {
 		err = s.define(ctx, "ALTER PUBLICATION "+s.Name+" DROP TABLE ONLY "+surplus[i])
 	}

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -121,17 +122,15 @@ func (r *reader) Read(ctx context.Context, t cdc.Table, chunk string, visit func
 	_, err := result.Close()
 	switch stateOf(err) {
 	case undefinedTable, undefinedColumn:
-		return cdc.Recopy(t.Name, "it was altered during the copy")
-	case invalidByteSequence, insufficientPrivilege:
+		return cmp.Or(r.unlock(ctx), cdc.Recopy(t.Name, "it was altered during the copy"))
+	case invalidByteSequence, untranslatableCharacter, insufficientPrivilege:
 		return &cdc.TableError{Table: t.Name, Err: fault.Errorf(fault.BadInput, "PostgreSQL: %w", err)}
-	}
-	if err == nil {
-		err = r.checkUnchanged(ctx, rel)
 	}
 	if err != nil {
 		return classify(err)
 	}
-	return r.unlock(ctx)
+	changed := r.checkUnchanged(ctx, rel)
+	return cmp.Or(r.unlock(ctx), changed)
 }
 
 // selectChunk returns the query for the pages from first to before end, or with 0 to the last page.

@@ -29,7 +29,8 @@ func (a attribute) lakeType() string {
 		element = text
 	}
 	if modifier := a.BaseModifier - 4; a.Base == pgtype.NumericOID && modifier >= 0 {
-		precision, scale := modifier>>16, modifier&0x7ff // a negative scale is above 1000
+		precision := modifier >> 16
+		scale := modifier & 0x7ff // a negative scale is above 1000
 		if precision <= 38 && scale <= precision {
 			element = fmt.Sprintf("DECIMAL(%d,%d)", precision, scale)
 		}
@@ -128,8 +129,11 @@ func splitArray(cell []byte, delimiter byte) (elements [][]byte, _ error) {
 		if rest[0] == '"' {
 			element, rest = unquote(rest[1:])
 			rest = bytes.TrimPrefix(rest, []byte{delimiter})
-		} else if element, rest, _ = bytes.Cut(rest, []byte{delimiter}); string(element) == "NULL" {
-			element = nil
+		} else {
+			element, rest, _ = bytes.Cut(rest, []byte{delimiter})
+			if string(element) == "NULL" {
+				element = nil
+			}
 		}
 		elements = append(elements, element)
 	}

@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -47,9 +46,7 @@ func (l *log) Check(ctx context.Context) (heldBytes int64, _ error) {
 	for _, t := range l.tables {
 		oids = append(oids, t.newest().tree()...)
 		for _, a := range t.newest().Columns {
-			if a.Composite != 0 {
-				oids = append(oids, a.Composite)
-			}
+			oids = append(oids, a.Composites...)
 		}
 	}
 	fingerprint := ""
@@ -100,24 +97,65 @@ func (l *log) refresh(ctx context.Context, tables ...*followed) error {
 	return nil
 }
 
-// checkNewPartitions rejects a new partition that may have had rows when it was attached, because the log does not have them.
+// attachedQuery returns whether the partition $1 was attached in a later transaction than it was created, and whether it was created by
+// PARTITION OF: unlike that, ATTACH rewrites the catalog rows of all columns.
+const attachedQuery = `SELECT t.xmin::text::int8 <> $2,
+	EXISTS (SELECT FROM pg_attribute a WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND a.xmin = t.xmin AND a.cmin = t.cmin)
+	FROM pg_type t WHERE typrelid = $1`
+
+// checkNewPartitions rejects a new partition that may have gained or lost rows outside the log.
 func (l *log) checkNewPartitions(ctx context.Context, old, now *relation) error {
 	for _, p := range now.Partitions {
-		if slices.Contains(old.tree(), p.OID) {
+		if old.partition(p.OID) != nil {
 			continue
 		}
-		hadRows := p.Created != p.Attached
-		if !hadRows {
-			query := fmt.Sprintf("SELECT EXISTS (SELECT FROM %s WHERE tableoid = %d AND xmin::text = $1)", p.Name, p.OID)
-			if err := l.pool.QueryRow(ctx, query, p.Attached).Scan(&hadRows); stateOf(err) != "" {
-				hadRows = true
-			} else if err != nil {
-				return classify(err)
-			}
+		if p.File != 0 && p.File != p.OID {
+			return cdc.Recopy(now.fullName(), "the new partition %s was truncated or rewritten", p.Name)
+		}
+		hadRows := false
+		wasEmpty := false
+		err := l.pool.QueryRow(ctx, attachedQuery, p.OID, p.Attached).Scan(&hadRows, &wasEmpty)
+		if err == nil && !hadRows && !wasEmpty {
+			err = l.pool.QueryRow(ctx, "SELECT pg_relation_size($1::oid) > 0", p.OID).Scan(&hadRows)
+		}
+		if err != nil {
+			return classify(err)
 		}
 		if hadRows {
 			return cdc.Recopy(now.fullName(), "the partition %s was attached, and may have had rows", p.Name)
 		}
+	}
+	return nil
+}
+
+// maxSubtransactions bounds the distance from a transaction id to the ids of its subtransactions.
+const maxSubtransactions = 1 << 20
+
+// checkRow rejects a row of a partition, or with an enum label, that has come and gone since the catalog was last read. partition is the
+// row's partition if the log has just described it, or 0.
+func (l *log) checkRow(ctx context.Context, t *followed, partition uint32, row cdc.Row) error {
+	isKnown := func() bool {
+		now := t.newest()
+		for i, a := range t.have.Columns {
+			if !a.IsEnum || row == nil || row[i] == nil || cdc.IsUnchanged(row[i]) {
+				continue
+			}
+			if at := now.index(a.Number); at >= 0 && !now.Columns[at].hasLabel(row[i]) {
+				return false
+			}
+		}
+		return partition == 0 || now.partition(partition) != nil
+	}
+	if !isKnown() {
+		if err := l.refreshFor(ctx, t); err != nil {
+			return err
+		}
+		if !isKnown() {
+			return cdc.Recopy(t.have.fullName(), "the log has a row of a partition, or with an enum label, that no longer exists")
+		}
+	}
+	if p := t.newest().partition(partition); p != nil && p.Attached-l.xid < maxSubtransactions { // a TRUNCATE in this transaction would leave no trace
+		return cdc.Recopy(t.have.fullName(), "the partition %s got rows in the transaction that created it", p.Name)
 	}
 	return nil
 }
@@ -129,10 +167,7 @@ func (l *log) match(ctx context.Context, t *followed) error {
 		return cdc.Recopy(name, "the log has a row without a description")
 	}
 	if !t.have.isDescribedBy(t.message) {
-		if err := l.awaitVisible(ctx); err != nil {
-			return err
-		}
-		if err := l.refresh(ctx, t); err != nil {
+		if err := l.refreshFor(ctx, t); err != nil {
 			return err
 		}
 		fitting := between(t.have, t.newest(), len(t.message.Columns))
@@ -148,12 +183,15 @@ func (l *log) match(ctx context.Context, t *followed) error {
 	return nil
 }
 
-// awaitVisible waits until queries see the open transaction, because the server sends a transaction as soon as its commit is durable.
-func (l *log) awaitVisible(ctx context.Context) error {
+// refreshFor is refresh with the DDL of the open transaction. The server sends a transaction before queries see it.
+func (l *log) refreshFor(ctx context.Context, t *followed) error {
 	const query = "SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'transactionid' AND transactionid::text = $1)"
 	for isRunning := true; ; retry.Sleep(ctx, 10*time.Millisecond) {
-		if err := l.pool.QueryRow(ctx, query, fmt.Sprint(l.xid)).Scan(&isRunning); err != nil || !isRunning {
+		if err := l.pool.QueryRow(ctx, query, fmt.Sprint(l.xid)).Scan(&isRunning); err != nil {
 			return err
+		}
+		if !isRunning {
+			return l.refresh(ctx, t)
 		}
 	}
 }

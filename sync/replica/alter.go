@@ -13,7 +13,12 @@ import (
 
 // alterTable follows a cdc.Alter event.
 func (s *session) alterTable(c *commit, t *table, definition cdc.Table) error {
-	definition, err := s.choose(definition)
+	id := definition.ID
+	earlier := t.Definition
+	earlier.ID = "event" // an Alter event keeps the column ids in any case
+	definition.ID = earlier.ID
+	definition, err := s.choose(definition, earlier)
+	definition.ID = id
 	if err != nil {
 		return cdc.Recopy(t.Source, "%w", err) // the next plan stops the table
 	}
@@ -25,8 +30,7 @@ func (s *session) alterTable(c *commit, t *table, definition cdc.Table) error {
 	from := make([]int, len(next.fields))
 	for i, column := range next.columns {
 		from[i] = old.index(column.ID)
-		wasOmitted := from[i] < 0 && slices.ContainsFunc(t.Definition.Columns, func(other cdc.Column) bool { return other.ID == column.ID })
-		if wasOmitted || from[i] >= 0 && !canBecome(old.fields[from[i]].Type, next.fields[i].Type) {
+		if from[i] >= 0 && !canBecome(old.fields[from[i]].Type, next.fields[i].Type) {
 			return cdc.Recopy(t.Source, "column %q has changed", column.Name)
 		}
 	}
@@ -107,14 +111,9 @@ func moves(have, want []string) (changes []wire.AlterTable) {
 func (c *commit) alterAll(name string, changes []wire.AlterTable) error {
 	for _, change := range changes {
 		change.Name = name
-		if err := c.alter(change); err != nil {
+		if _, err := c.lake.AlterTable(c.ctx, change); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func (c *commit) alter(change wire.AlterTable) error {
-	_, err := c.lake.AlterTable(c.ctx, change)
-	return err
 }

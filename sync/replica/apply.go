@@ -167,7 +167,8 @@ func (w *writer) fetch(c *commit, rows []cdc.Row, names []string) (columns []arr
 	}
 
 	var groups [][]arrow.Array
-	total, bytes := int32(0), int64(0)
+	total := int32(0)
+	bytes := int64(0)
 	err = w.find(c, keys, names, func(hashes []schema.RowHash, found []arrow.Array) error {
 		var matches []int32
 		for i, hash := range hashes {
@@ -239,7 +240,8 @@ func superset(wanted arrow.RecordBatch) *expr.Expr {
 		}
 		bytes += size
 		in := expr.New(expr.In, expr.Col(wanted.ColumnName(i)))
-		text, typ := schema.TextOf(column), schema.TypeText(t)
+		text := schema.TextOf(column)
+		typ := schema.TypeText(t)
 		for row := range column.Len() {
 			in.Args = append(in.Args, &expr.Expr{Op: expr.Literal, Lit: &expr.Value{Kind: expr.Typed, Type: typ, Text: string(text(nil, row))}})
 		}

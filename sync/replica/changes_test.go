@@ -22,10 +22,13 @@ func TestChangesEqualTheirEvents(t *testing.T) {
 		c := newChanges(layout{fields: make([]schema.Field, 2), columns: make([]cdc.Column, 2), cells: []int{0, 1}, key: []int{0}})
 
 		for range r.IntN(12) {
-			from, to, value := text(), text(), text()
+			from := text()
+			to := text()
+			value := text()
 			_, hasFrom := model[from]
 			_, hasTo := model[to]
-			old, row := cdc.Row{[]byte(from), nil}, cdc.Row{[]byte(to), []byte(value)}
+			old := cdc.Row{[]byte(from), nil}
+			row := cdc.Row{[]byte(to), []byte(value)}
 			switch {
 			case r.IntN(20) == 0:
 				c.truncate()
@@ -38,7 +41,8 @@ func TestChangesEqualTheirEvents(t *testing.T) {
 			case hasTo && to != from:
 				row = nil
 			case r.IntN(2) == 0:
-				row[1], value = cdc.Unchanged, model[from]
+				row[1] = cdc.Unchanged
+				value = model[from]
 			}
 			delete(model, from)
 			if row != nil {
@@ -85,7 +89,8 @@ func TestColumnChanges(t *testing.T) {
 			}
 			return all
 		}
-		table, want := &schema.Schema{Fields: fields()}, fields()
+		table := &schema.Schema{Fields: fields()}
+		want := fields()
 		from := r.Perm(6)[:len(want)]
 		for i := range from {
 			if from[i] >= len(table.Fields) {

@@ -23,8 +23,9 @@ func (r *Replication) lakeName(source string) string {
 	return wire.JoinName(r.Config.Into, plainName(name))
 }
 
-// choose returns a definition with the user's choices of columns, or the reason why the table cannot be replicated.
-func (r *Replication) choose(t cdc.Table) (cdc.Table, error) {
+// choose returns a definition with the user's choices of columns, or the reason why the table cannot be replicated. earlier is the
+// previous result, or zero.
+func (r *Replication) choose(t, earlier cdc.Table) (cdc.Table, error) {
 	omitted, mustOmit := replication.ColumnPatterns(r.Config.ExcludeColumns, t.Name)
 	texts, _ := replication.ColumnPatterns(r.Config.TextColumns, t.Name)
 	t.Columns = slices.Clone(t.Columns)
@@ -36,7 +37,9 @@ func (r *Replication) choose(t cdc.Table) (cdc.Table, error) {
 		if invalid != nil {
 			return t, fault.Errorf(fault.Unsupported, "column %q of %s: %w", c.Name, t.Name, invalid)
 		}
-		c.IsOmitted = slices.ContainsFunc(omitted, matches)
+		isExcluded := slices.ContainsFunc(omitted, matches)
+		c.WasOmitted = !isExcluded && wasOmitted(*c, t, earlier)
+		c.IsOmitted = isExcluded || c.WasOmitted
 		c.IsText = typ.ID() != arrow.STRING && (slices.ContainsFunc(texts, matches) || t.IsKey(*c) && (!schema.HasOrder(typ) || arrow.IsFloating(typ.ID())))
 		if c.IsOmitted && t.IsKey(*c) {
 			err = cmp.Or(err, excludeError("column %q of %s cannot be excluded, because it is part of the key", c.Name, t.Name))
@@ -48,11 +51,37 @@ func (r *Replication) choose(t cdc.Table) (cdc.Table, error) {
 			err = cmp.Or(err, excludeError("%s has no column %q to exclude; it may have been renamed", t.Name, name))
 		}
 	}
-	if len(layoutOf(t).fields) == 0 {
-		err = cmp.Or(err, excludeError("%s has no columns to replicate", t.Name))
+	stored := schema.Schema{Fields: layoutOf(t).fields}
+	for i := range stored.Fields {
+		stored.Fields[i].ID = int32(i + 1)
+	}
+	if invalid := stored.Validate(); invalid != nil {
+		err = cmp.Or(err, excludeError("%s: %v", t.Name, invalid))
 	}
 	return t, err
 }
+
+// wasOmitted reports whether a column of t was omitted under another name, or in a table with another name.
+func wasOmitted(c cdc.Column, t, earlier cdc.Table) bool {
+	i := predecessor(c, t, earlier)
+	if i < 0 {
+		return false
+	}
+	old := earlier.Columns[i]
+	return old.WasOmitted || old.IsOmitted && (old.Name != c.Name || earlier.Name != t.Name)
+}
+
+// predecessor returns the index of a column of t in an earlier definition, or -1. It compares ids if that is possible, and otherwise names.
+func predecessor(c cdc.Column, t, earlier cdc.Table) int {
+	return slices.IndexFunc(earlier.Columns, func(old cdc.Column) bool {
+		if hasSameIDs(t, earlier) {
+			return old.ID == c.ID
+		}
+		return old.Name == c.Name
+	})
+}
+
+func hasSameIDs(a, b cdc.Table) bool { return a.ID != "" && a.ID == b.ID }
 
 func excludeError(format string, args ...any) error {
 	return fault.Errorf(fault.InvalidArgument, format, args...).WithHint("change --exclude-columns or --exclude-tables")

@@ -74,14 +74,17 @@ func (s *session) takeOver(c *commit, identity string, restarts bool) error {
 	}
 
 	for _, t := range c.tables {
-		chosen, err := s.choose(t.Definition)
 		isAsked := replication.MatchesTable(s.Config.Recopy, t.Source)
+		chosen, err := s.choose(t.Definition, t.Definition)
 		switch {
 		case t.State == wire.SyncDetached && (restarts || !isAsked):
 		case isAsked || restarts || t.State == wire.SyncStopped:
 			c.leave(t, wire.SyncPending, "")
 		case err != nil || !hasSameColumns(chosen, t.Definition):
 			c.leave(t, wire.SyncPending, "the choice of columns has changed")
+		}
+		if isAsked && !restarts {
+			t.Definition.Columns = nil // releases the columns that are omitted under their earlier names
 		}
 	}
 	return nil

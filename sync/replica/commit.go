@@ -28,11 +28,17 @@ type commit struct {
 // begin opens a commit, after the open commit has ended. The caller must call end.
 func (s *state) begin(ctx context.Context) (*commit, error) {
 	s.mu.Lock()
+	if s.isInvalid {
+		s.mu.Unlock()
+		<-ctx.Done() // the failure ends the session
+		return nil, ctx.Err()
+	}
 	tx, err := s.lake.BeginAs(ctx, s.name())
 	if err != nil {
 		s.mu.Unlock()
 		return nil, err
 	}
+	s.isInvalid = true // until the commit has succeeded
 	return &commit{state: s, ctx: tx.In(ctx), tx: tx, unlocked: map[*table]bool{}}, nil
 }
 
@@ -87,16 +93,20 @@ func (c *commit) finish() error {
 	if err := c.writeTables(); err != nil {
 		return err
 	}
-	return c.tx.Commit(c.ctx)
+	err := c.tx.Commit(c.ctx)
+	c.isInvalid = err != nil
+	return err
 }
 
 func (c *commit) writeTables() error {
 	kept := newBuilder(stateFields, nil)
 	removed := newBuilder(stateFields, nil)
 	for _, t := range c.changed {
-		rows, summary := kept, jsonText(t.SyncTable)
+		rows := kept
+		summary := jsonText(t.SyncTable)
 		if c.table(t.Source) != t {
-			rows, summary = removed, ""
+			rows = removed
+			summary = ""
 		}
 		if err := rows.append(cdc.Row{[]byte(t.Source), []byte(jsonText(t))}); err != nil {
 			return err
@@ -178,7 +188,7 @@ func jsonText(v any) string {
 func blame(t *table, err error) error {
 	codes := []fault.Code{
 		fault.InvalidArgument, fault.Unsupported, fault.BadInput, fault.SchemaMismatch, fault.TableExists, fault.ColumnNotFound,
-		fault.KeyExists, fault.NotNullViolation, fault.Held, fault.Archived,
+		fault.KeyExists, fault.NotNullViolation, fault.Held, fault.Archived, fault.PermissionDenied,
 	}
 	if _, isBlamed := err.(*cdc.TableError); isBlamed || err == nil || !slices.Contains(codes, fault.FromError(err).Code) {
 		return err

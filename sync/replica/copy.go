@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client"
@@ -55,18 +56,34 @@ func (s *session) copy(ctx context.Context, tables []*table) error {
 		if err != nil {
 			return blame(t, err)
 		}
-		if chunks = append(chunks, some...); len(some) > 0 {
+		chunks = append(chunks, some...)
+		if len(some) > 0 {
 			rows += some[0].definition.Rows * int64(len(some)) / int64(len(t.Copy.Chunks))
 		}
 	}
 	defer s.progress.start(s.Terminal, rows)()
-	if err := inParallel(ctx, snapshot.Readers, chunks, s.copyChunk); err != nil {
+	var failures sync.Map // by table; the other tables go on, unless they must all be published together
+	err = inParallel(ctx, snapshot.Readers, chunks, func(ctx context.Context, reader cdc.Reader, c chunk) error {
+		if _, hasFailed := failures.Load(c.table); hasFailed {
+			return nil
+		}
+		err := s.copyChunk(ctx, reader, c)
+		if failed, is := errors.AsType[*cdc.TableError](err); is && failed.IsRecopy && !s.Config.Once {
+			failures.Store(c.table, failed)
+			return nil
+		}
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	return s.update(ctx, func(c *commit) error {
 		for _, t := range tables {
 			t.State = wire.SyncCatchingUp
 			c.save(t)
+			if failed, is := failures.Load(t); is {
+				s.fail(c, failed.(*cdc.TableError))
+			}
 		}
 		return nil
 	})
@@ -99,7 +116,7 @@ func (s *session) beginCopy(ctx context.Context, t *table, snapshot *cdc.Snapsho
 	if i < 0 {
 		return nil, errReplan
 	}
-	definition, err := s.choose(snapshot.Tables[i])
+	definition, err := s.choose(snapshot.Tables[i], t.Definition)
 	if err != nil {
 		return nil, errReplan
 	}

@@ -71,8 +71,8 @@ func (s *session) dropState(ctx context.Context) error {
 	}
 	defer c.end()
 	for _, t := range s.tables {
-		isLocked, err := s.isLocked(c.ctx, t.Name)
-		if err == nil && isLocked && t.IsPublished {
+		id, err := s.replicaID(c.ctx, t.Name)
+		if err == nil && id != "" && t.IsPublished {
 			err = s.Lake.MovePosition(c.ctx, wire.MovePosition{Table: t.Name, Name: wire.SyncLock, From: s.schema})
 		}
 		if err == nil {

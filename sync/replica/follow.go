@@ -146,7 +146,8 @@ func (f *follower) hasCaughtUp() bool {
 // flush writes collected changes into the open commit, which it begins if necessary.
 func (f *follower) flush(ctx context.Context, writers ...*writer) (err error) {
 	if f.open == nil {
-		if f.open, err = f.begin(ctx); err != nil {
+		f.open, err = f.begin(ctx)
+		if err != nil {
 			return err
 		}
 	}

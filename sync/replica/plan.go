@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/sync/cdc"
 )
 
-// prepare brings the states of the tables, and the source's log, in line with the source's catalog.
+// prepare brings the states of the tables in line with the source's catalog.
 func (s *session) prepare(ctx context.Context) (err error) {
 	position := s.status.Position
 	if position == "" && !s.Config.Once {
@@ -26,7 +26,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	err = s.update(ctx, func(c *commit) error {
+	return s.update(ctx, func(c *commit) error {
 		c.status.Position = position
 		c.status.CopyPosition = cmp.Or(c.status.CopyPosition, position)
 		for _, step := range s.plan(found) {
@@ -39,17 +39,25 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		}
 		return nil
 	})
-	if err != nil || s.Config.Once {
-		return err
-	}
-	return s.source.Publish(ctx, sourceNames(s.in(wire.SyncPending, wire.SyncCopying, wire.SyncCatchingUp, wire.SyncFollowing)))
+}
+
+// subscribe makes the source's log contain the changes of some tables. It waits for the source's locks while the other tables follow.
+func (s *session) subscribe(ctx context.Context, tables []*table) error {
+	return retries.Do(ctx, func() (bool, error) {
+		err := s.source.Publish(ctx, sourceNames(tables))
+		again := err != nil && !isFatal(err) && ctx.Err() == nil
+		if again {
+			s.printf("retrying: %s", errorText(err))
+		}
+		return again, err
+	})
 }
 
 // survey is the input of a plan.
 type survey struct {
 	names       []string             // of the selected tables
 	definitions map[string]cdc.Table // of the selected tables that the log does not observe
-	unlocked    []*table             // published tables without wire.SyncLock
+	lakeIDs     map[*table]string    // of the published tables; "" without wire.SyncLock
 }
 
 func (s *session) survey(ctx context.Context) (found survey, _ error) {
@@ -75,13 +83,11 @@ func (s *session) survey(ctx context.Context) (found survey, _ error) {
 	for _, t := range tables {
 		found.definitions[t.Name] = t
 	}
+	found.lakeIDs = map[*table]string{}
 	for _, t := range published {
-		isLocked, err := s.isLocked(ctx, t.Name)
+		found.lakeIDs[t], err = s.replicaID(ctx, t.Name)
 		if err != nil {
 			return found, err
-		}
-		if !isLocked {
-			found.unlocked = append(found.unlocked, t)
 		}
 	}
 	return found, nil
@@ -91,17 +97,12 @@ func (s *session) survey(ctx context.Context) (found survey, _ error) {
 type step func(*commit)
 
 // plan returns the changes of state that a survey calls for. The caller holds s.mu.
-func (s *session) plan(found survey) []step {
-	steps := s.planKnown(found)
-	for _, name := range found.names {
+func (s *session) plan(found survey) (steps []step) {
+	for _, name := range found.names { // first, because a renamed table inherits from its old entry
 		if definition, exists := found.definitions[name]; exists && s.table(name) == nil {
 			steps = append(steps, func(c *commit) { s.admit(c, definition) })
 		}
 	}
-	return steps
-}
-
-func (s *session) planKnown(found survey) (steps []step) {
 	for _, t := range s.tables {
 		if step := s.planTable(t, found); step != nil {
 			steps = append(steps, step)
@@ -114,10 +115,17 @@ func (s *session) planKnown(found survey) (steps []step) {
 func (s *session) planTable(t *table, found survey) step {
 	definition, isDescribed := found.definitions[t.Source]
 	isSelected := slices.Contains(found.names, t.Source)
+	id, isPublished := found.lakeIDs[t]
 	var problem error
 	switch {
-	case slices.Contains(found.unlocked, t):
+	case isPublished && id == "":
 		return func(c *commit) { s.detach(c, t) }
+	case isPublished && id != t.LakeID:
+		return func(c *commit) {
+			c.leave(t, wire.SyncPending, "the table was restored from a backup")
+			t.LakeID = id
+			t.Published = cdc.Table{}
+		}
 	case !isSelected && !t.IsPublished && t.Copy == nil:
 		return func(c *commit) { c.forget(t) }
 	case !s.Config.Selects(t.Source):
@@ -127,7 +135,7 @@ func (s *session) planTable(t *table, found survey) step {
 	case !isDescribed:
 		return nil
 	default:
-		definition, problem = s.choose(definition)
+		definition, problem = s.choose(definition, t.Definition)
 		problem = cmp.Or(problem, s.checkName(t))
 	}
 
@@ -151,7 +159,7 @@ func (s *session) checkName(t *table) error {
 		return nil
 	}
 	for _, other := range s.tables {
-		if other != t && strings.EqualFold(other.Name, t.Name) && (other.IsPublished || other.isActive()) {
+		if other != t && strings.EqualFold(other.Name, t.Name) && (other.IsPublished || other.Copy != nil || other.Source < t.Source) {
 			return nameTaken(t.Source, other.Source)
 		}
 	}
@@ -161,11 +169,15 @@ func (s *session) checkName(t *table) error {
 // admit adds a new source table to the state.
 func (s *session) admit(c *commit, definition cdc.Table) {
 	t := &table{SyncTable: wire.SyncTable{Name: s.lakeName(definition.Name), Source: definition.Name, State: wire.SyncPending}}
+	var earlier cdc.Table
+	if i := slices.IndexFunc(s.tables, func(old *table) bool { return hasSameIDs(old.Definition, definition) }); i >= 0 { // it was renamed
+		earlier = s.tables[i].Definition
+	}
 	var problem error
-	t.Definition, problem = s.choose(definition)
+	t.Definition, problem = s.choose(definition, earlier)
 	c.add(t)
 	c.save(t)
-	if problem = cmp.Or(problem, s.checkName(t)); problem != nil {
+	if problem := cmp.Or(problem, s.checkName(t)); problem != nil {
 		s.stop(c, t, problem, true)
 	}
 }
@@ -173,6 +185,7 @@ func (s *session) admit(c *commit, definition cdc.Table) {
 // leave ends the current phase of a table. Its published rows are stale from then on.
 func (c *commit) leave(t *table, to wire.SyncState, reason string) {
 	if t.IsPublished && t.StaleSince.IsZero() {
+		t.Published = t.Definition
 		t.StaleSince = time.Now().Add(-c.status.Lag).UTC().Truncate(time.Second)
 	}
 	t.State = to
@@ -209,7 +222,7 @@ func (r *Replication) fail(c *commit, failed *cdc.TableError) {
 // surveyInterval is the longest time until a new source table is noticed.
 const surveyInterval = 3 * time.Second
 
-// watchTables returns errReplan when the plan changes. New tables wait for the end of a running copy, which a new session would interrupt.
+// watchTables returns errReplan when the plan changes. Tables that wait for a copy do not end a session with a running copy.
 func (s *session) watchTables(ctx context.Context) error {
 	for {
 		began := time.Now()
@@ -218,7 +231,11 @@ func (s *session) watchTables(ctx context.Context) error {
 			return err
 		}
 		s.mu.Lock()
-		hasChanged := len(s.planKnown(found)) > 0 || len(s.plan(found)) > 0 && s.status.CopyPosition == ""
+		isCopying := s.status.CopyPosition != ""
+		hasChanged := !isCopying && len(s.plan(found)) > 0 ||
+			slices.ContainsFunc(s.tables, func(t *table) bool {
+				return t.isActive() && t.State != wire.SyncPending && s.planTable(t, found) != nil
+			})
 		s.mu.Unlock()
 		if hasChanged {
 			return errReplan

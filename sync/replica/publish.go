@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/sync/cdc"
 )
 
 var noVersion expr.At
@@ -27,6 +28,7 @@ func (s *session) publish(ctx context.Context, tables []*table) error {
 			}
 			t.SyncTable = wire.SyncTable{Name: t.Name, Source: t.Source, State: wire.SyncFollowing}
 			t.IsPublished = true
+			t.Published = cdc.Table{}
 			t.Copy = nil
 			c.save(t)
 		}
@@ -46,9 +48,11 @@ func (s *session) announceFollowing() {
 
 // rename publishes the first copy of a table.
 func (c *commit) rename(t *table) error {
-	if err := c.alter(wire.AlterTable{Name: t.target(), RenameTo: t.Name}); err != nil {
+	info, err := c.lake.AlterTable(c.ctx, wire.AlterTable{Name: t.target(), RenameTo: t.Name})
+	if err != nil {
 		return err
 	}
+	t.LakeID = info.ID
 	return c.lake.MovePosition(c.ctx, wire.MovePosition{Table: t.Name, Name: wire.SyncLock, To: c.schema})
 }
 
@@ -61,10 +65,14 @@ func (c *commit) refill(t *table) error {
 	if err != nil {
 		return err
 	}
+	from := keptColumns(old.Schema.Schema(), t)
+	if err := c.checkTags(old, t, from); err != nil {
+		return err
+	}
 	if err := c.exec("TRUNCATE " + quoteTable(t.Name)); err != nil {
 		return err
 	}
-	if err := c.redefine(old, layoutOf(t.Definition)); err != nil {
+	if err := c.redefine(old, layoutOf(t.Definition), from); err != nil {
 		return err
 	}
 	if err := c.exec(fmt.Sprintf("INSERT INTO %s SELECT * FROM %s", quoteTable(t.Name), quoteTable(t.target()))); err != nil {
@@ -73,14 +81,50 @@ func (c *commit) refill(t *table) error {
 	return c.dropCopy(t)
 }
 
-// redefine gives an empty table the columns and the key of a layout. Columns with the same name and a compatible type stay.
-func (c *commit) redefine(old wire.TableInfo, l layout) error {
-	have := old.Schema.Fields
-	from := make([]int, len(l.fields))
-	for i, want := range l.fields {
-		from[i] = slices.IndexFunc(have, func(f schema.Field) bool { return f.Name == want.Name && canBecome(f.Type, want.Type) })
+// keptColumns returns for each new column its index in the published table, or -1 if it is new or has an incompatible type.
+func keptColumns(have *schema.Schema, t *table) (from []int) {
+	l := layoutOf(t.Definition)
+	for i, column := range l.columns {
+		at := have.Index(column.Name)
+		if hasSameIDs(t.Definition, t.Published) {
+			at = layoutOf(t.Published).index(column.ID)
+		}
+		if at >= 0 && !canBecome(have.Fields[at].Type, l.fields[i].Type) {
+			at = -1
+		}
+		from = append(from, at)
 	}
-	keepsKey := slices.Equal(old.Options.PrimaryKey, l.keyNames()) && !slices.ContainsFunc(l.key, func(i int) bool { return from[i] < 0 })
+	return from
+}
+
+// checkTags rejects new columns that may have the values of a tagged column, because masks would no longer apply to them.
+func (c *commit) checkTags(old wire.TableInfo, t *table, from []int) error {
+	if !slices.Contains(from, -1) {
+		return nil
+	}
+	result, err := c.lake.SQL(c.ctx, "SHOW TAGS ON "+quoteTable(t.Name))
+	if err != nil {
+		return err
+	}
+	for batch, err := range result.Batches() {
+		if err != nil {
+			return err
+		}
+		for i := range int(batch.NumRows()) {
+			name := batch.Column(batch.Schema().FieldIndices("column_name")[0]).ValueStr(i)
+			if !hasSameIDs(t.Definition, t.Published) || !slices.Contains(from, old.Schema.Schema().Index(name)) {
+				return fault.Errorf(fault.InvalidArgument, "the new copy has new columns, which may hold the values of the tagged column %q without its masks", name).
+					WithHint("revoke access to %s, remove the tag, restart tarn sync, and tag the new columns", t.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// redefine gives an empty table the columns and the key of a layout. from is from keptColumns.
+func (c *commit) redefine(old wire.TableInfo, l layout, from []int) error {
+	have := old.Schema.Fields
+	keepsKey := slices.EqualFunc(old.Options.PrimaryKey, l.key, func(name string, i int) bool { return from[i] >= 0 && have[from[i]].Name == name })
 
 	var changes []wire.AlterTable
 	if !keepsKey && len(old.Options.PrimaryKey) > 0 {

@@ -8,6 +8,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -62,8 +63,8 @@ func (r *Replication) Run(ctx context.Context) error {
 		case err == nil || ctx.Err() != nil:
 			return nil
 		case errors.Is(err, errReplan):
-			failures = -1
-			continue
+			failures = 0
+			err = nil
 		case isTable:
 			err = r.amend(ctx, func(c *commit) { r.fail(c, failed) })
 		case errors.Is(err, errReplaced), !r.isClaimed:
@@ -141,19 +142,17 @@ func (r *Replication) runSession(ctx context.Context) error {
 	}
 	defer f.close()
 	g, ctx := errgroup.WithContext(ctx)
-	if batch := s.toCopy(); len(batch) > 0 {
-		g.Go(func() error { return orReplan(s.copy(ctx, batch)) })
-	}
+	active := s.in(wire.SyncPending, wire.SyncCopying, wire.SyncCatchingUp, wire.SyncFollowing)
+	batch := s.toCopy()
+	g.Go(func() error {
+		if err := s.subscribe(ctx, active); err != nil || len(batch) == 0 {
+			return err
+		}
+		return cmp.Or(s.copy(ctx, batch), errReplan)
+	})
 	g.Go(func() error { return f.run(ctx) })
 	g.Go(func() error { return s.watchTables(ctx) })
 	return g.Wait()
-}
-
-func orReplan(err error) error {
-	if err == nil {
-		return errReplan
-	}
-	return err
 }
 
 // amend changes the state after a session has ended.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client"
@@ -34,10 +35,12 @@ type status struct {
 // table is a row of the state table.
 type table struct {
 	wire.SyncTable
-	Definition  cdc.Table  `json:"definition"`            // with the user's choices
-	IsPublished bool       `json:"published,omitempty"`   // the lake has a table with this name and with wire.SyncLock
-	HasProblem  bool       `json:"has_problem,omitempty"` // it has stopped until the source's definition is replicable again
-	Copy        *tableCopy `json:"copy,omitempty"`        // set while the hidden table exists
+	Definition  cdc.Table  `json:"definition"`                // with the user's choices
+	IsPublished bool       `json:"published,omitempty"`       // the lake has a table with this name and with wire.SyncLock
+	LakeID      string     `json:"lake_id,omitempty"`         // of the published table
+	Published   cdc.Table  `json:"stale_definition,omitzero"` // of the published table, while it is stale
+	HasProblem  bool       `json:"has_problem,omitempty"`     // it has stopped until the source's definition is replicable again
+	Copy        *tableCopy `json:"copy,omitempty"`            // set while the hidden table exists
 }
 
 // tableCopy describes the rows of a hidden table.
@@ -64,12 +67,13 @@ func (t *table) target() string {
 
 var stateFields = []schema.Field{{Name: "source", Type: arrow.BinaryTypes.String}, {Name: "state", Type: arrow.BinaryTypes.String, Nullable: true}}
 
-// state is a replication's state in the lake. After a failed commit it is invalid.
+// state is a replication's state in the lake.
 type state struct {
 	lake   *client.Client
 	schema string
 
 	mu        sync.Mutex // held by the open commit
+	isInvalid bool       // a commit has changed the fields below, and then failed
 	status    status
 	tables    []*table          // sorted by source name
 	positions map[string]string // of the state table; empty if it does not exist
@@ -155,21 +159,31 @@ func sourceNames(tables []*table) (names []string) {
 	return names
 }
 
-// isLocked reports whether the lake has a table that is still a replica.
-func (s *state) isLocked(ctx context.Context, name string) (bool, error) {
+// replicaID returns the id of a table of the lake, or "" if the table is missing or detached.
+func (s *state) replicaID(ctx context.Context, name string) (string, error) {
 	positions, err := s.lake.Positions(ctx, name)
 	if fault.IsCode(err, fault.TableNotFound) {
-		return false, nil
+		return "", nil
 	}
-	return slices.ContainsFunc(positions, func(p wire.Position) bool { return p.Name == wire.SyncLock }), err
+	if !slices.ContainsFunc(positions, func(p wire.Position) bool { return p.Name == wire.SyncLock }) {
+		return "", err
+	}
+	info, err := s.lake.Table(ctx, name, noVersion)
+	return info.ID, err
 }
 
-// plainName replaces all characters other than ASCII letters and digits by underscores.
+// plainName replaces other letters and digits than ASCII's by their code points, as in u00f6, and all other characters by underscores.
 func plainName(name string) string {
-	return strings.Map(func(r rune) rune {
-		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' {
-			return r
+	var plain strings.Builder
+	for _, r := range name {
+		switch {
+		case !unicode.IsLetter(r) && !unicode.IsDigit(r):
+			plain.WriteByte('_')
+		case r <= unicode.MaxASCII:
+			plain.WriteRune(r)
+		default:
+			fmt.Fprintf(&plain, "u%04x", r)
 		}
-		return '_'
-	}, name)
+	}
+	return plain.String()
 }

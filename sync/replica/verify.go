@@ -27,16 +27,14 @@ func (r *Replication) Verify(ctx context.Context) error {
 		return err
 	}
 	defer s.source.Close()
-	verified, different := 0, 0
+	var verified, different int
 	for _, t := range s.tables {
 		if t.State == wire.SyncDetached || !r.Config.Selects(t.Source) {
 			continue
 		}
 		verified++
-		isEqual := false
-		if t.State != wire.SyncFollowing {
-			r.printf("%s: not compared, because it is %s", t.Name, t.State)
-		} else if isEqual, err = s.verify(ctx, t); err != nil {
+		isEqual, err := s.verify(ctx, t)
+		if err != nil {
 			return err
 		}
 		if !isEqual {
@@ -55,6 +53,10 @@ func (r *Replication) Verify(ctx context.Context) error {
 
 // verify prints the result for a table.
 func (s *session) verify(ctx context.Context, t *table) (isEqual bool, _ error) {
+	if t.State != wire.SyncFollowing {
+		s.printf("%s: not compared, because it is %s", t.Name, t.State)
+		return false, nil
+	}
 	ranges, err := s.sampleRanges(ctx, t)
 	if err != nil {
 		return false, err
@@ -161,13 +163,15 @@ func withChoices(snapshot *cdc.Snapshot, t *table) (cdc.Table, error) {
 // changedUntil waits until the lake includes a position, and returns the identities of the rows that have changed since a version. It does
 // not wait for a replication that is not running.
 func (s *session) changedUntil(ctx context.Context, position string, before wire.TableInfo, ranges *keyRanges) (map[schema.RowHash]bool, error) {
-	for commits, heard := int64(0), time.Now(); !s.status.IsOnce; retry.Sleep(ctx, commitInterval) {
+	commits := int64(0)
+	for heard := time.Now(); !s.status.IsOnce; retry.Sleep(ctx, commitInterval) {
 		now, err := loadState(ctx, s.Lake, s.schema)
 		if err != nil {
 			return nil, err
 		}
 		if now.status.Commits != commits && now.status.Error == "" {
-			commits, heard = now.status.Commits, time.Now()
+			commits = now.status.Commits
+			heard = time.Now()
 		}
 		if now.status.Position != "" && s.source.Includes(now.status.Position, position) {
 			break
