@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/internal/replication"
 	"github.com/tarnlake/tarn/sync/cdc"
+	"github.com/tarnlake/tarn/sync/mysql"
 	"github.com/tarnlake/tarn/sync/postgres"
 	"github.com/tarnlake/tarn/sync/replica"
 	"golang.org/x/term"
@@ -80,6 +81,8 @@ func connector(url string) (func(context.Context, cdc.Options) (cdc.Source, erro
 		return nil, fault.Errorf(fault.InvalidArgument, "the source is not a URL, and not a command of tarn sync").WithHint("tarn sync --help")
 	case scheme == "postgres" || scheme == "postgresql":
 		return postgres.Connect, nil
+	case scheme == "mysql":
+		return mysql.Connect, nil
 	default:
 		return nil, fault.Errorf(fault.Unsupported, "%.20s:// is not a supported source", scheme).WithHint("postgres://USER@HOST/DATABASE, or mysql://USER@HOST/DATABASE")
 	}

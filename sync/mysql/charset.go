@@ -1,0 +1,63 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"unicode/utf8"
+)
+
+// charsets converts the log's strings to UTF-8. It asks the server, so that the result is the same as in a copy.
+type charsets struct {
+	querier
+	byCollation map[uint64]string
+	singleByte  map[string][]rune // nil until the first use
+}
+
+func loadCharsets(ctx context.Context, q querier) (*charsets, error) {
+	rows, err := q.query(ctx, "SELECT ID, CHARACTER_SET_NAME, MAXLEN FROM information_schema.COLLATIONS JOIN information_schema.CHARACTER_SETS USING (CHARACTER_SET_NAME)")
+	c := &charsets{q, map[uint64]string{}, map[string][]rune{}}
+	for _, row := range rows {
+		c.byCollation[uint64(number(row[0]))] = canonicalCharset(row[1])
+		if row[2] == "1" {
+			c.singleByte[row[1]] = nil
+		}
+	}
+	return c, err
+}
+
+func (c *charsets) appendUTF8(ctx context.Context, to, text []byte, charset string) ([]byte, error) {
+	if charset == "utf8mb4" || charset == "utf8mb3" || charset == binaryCharset || len(text) == 0 {
+		return append(to, text...), nil
+	}
+	runes, isSingleByte := c.singleByte[charset]
+	if !isSingleByte {
+		converted, err := c.convert(ctx, text, charset)
+		return append(to, converted...), err
+	}
+	if runes == nil {
+		all := make([]byte, 256)
+		for i := range all {
+			all[i] = byte(i)
+		}
+		converted, err := c.convert(ctx, all, charset)
+		if runes = []rune(converted); err != nil {
+			return nil, err
+		}
+		if len(runes) != len(all) {
+			return nil, fmt.Errorf("the server cannot convert the character set %s", charset)
+		}
+		c.singleByte[charset] = runes
+	}
+	for _, b := range text {
+		to = utf8.AppendRune(to, runes[b])
+	}
+	return to, nil
+}
+
+func (c *charsets) convert(ctx context.Context, text []byte, charset string) (string, error) {
+	rows, err := c.query(ctx, fmt.Sprintf("SELECT CONVERT(_%s x'%x' USING utf8mb4)", charset, text))
+	if err != nil {
+		return "", err
+	}
+	return rows[0][0], nil
+}
