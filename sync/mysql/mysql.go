@@ -20,7 +20,7 @@ type source struct {
 	*address
 
 	mu      sync.Mutex
-	control *conn // for short queries
+	control *conn // for short queries; nil after a query was canceled
 }
 
 // Connect returns the source at a URL such as mysql://ana@db1/shop?ssl-mode=VERIFY_IDENTITY. It honors MYSQL_PWD.
@@ -36,12 +36,27 @@ func Connect(ctx context.Context, o cdc.Options) (cdc.Source, error) {
 	return &source{Options: o, address: a, control: control}, nil
 }
 
-func (s *source) Close() { s.control.close() }
-
-func (s *source) query(ctx context.Context, statement string) ([][]string, error) {
+func (s *source) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.control.query(ctx, statement)
+	if s.control != nil {
+		s.control.close()
+	}
+}
+
+func (s *source) query(ctx context.Context, statement string) (rows [][]string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.control == nil {
+		if s.control, err = s.connect(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if rows, err = s.control.query(ctx, statement); ctx.Err() != nil {
+		s.control.close()
+		s.control = nil
+	}
+	return rows, err
 }
 
 // Identity omits the server, because a replica with the same transactions can take its place. Follow rejects all other servers.

@@ -106,11 +106,18 @@ func (t dataType) isBinary() bool {
 
 // String returns a text for messages.
 func (t dataType) String() string {
-	text := fmt.Sprintf("%s(%d,%d) %s", t.Kind, t.Size, t.Scale, t.Charset)
-	if t.IsUnsigned {
-		text += "unsigned"
+	text := string(t.Kind)
+	switch {
+	case t.IsUnsigned:
+		return fmt.Sprintf("uint%d", 8*t.Size)
+	case t.Kind == kindInteger:
+		return fmt.Sprintf("int%d", 8*t.Size)
+	case t.Size > 0 && t.Scale > 0:
+		text += fmt.Sprintf("(%d,%d)", t.Size, t.Scale)
+	case t.Size > 0 || t.Scale > 0:
+		text += fmt.Sprintf("(%d)", t.Size+int64(t.Scale))
 	}
-	return strings.TrimSpace(strings.Replace(text, "(0,0)", "", 1))
+	return strings.TrimSpace(text + " " + t.Charset)
 }
 
 var (
