@@ -81,6 +81,10 @@ type Snapshot struct {
 	Position string  // exactly the transactions that the rows include; "" with Options.IsOnce
 	Tables   []Table // as of Position, without missing tables
 	Readers  []Reader
+
+	// Start is set by a source whose snapshots have no exact position. The rows include Start; the rows of tables with a key may also
+	// include any transactions up to Position. Applying these transactions again gives the state at Position.
+	Start string
 }
 
 // Close closes the readers.

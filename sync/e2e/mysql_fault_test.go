@@ -127,7 +127,8 @@ func (m *mysql) startProxy(text string, n int32) (url string, awaitHeld, release
 		go io.Copy(client, server)
 		for buffer := make([]byte, 1<<16); err == nil; {
 			size := 0
-			if size, err = client.Read(buffer); bytes.Contains(buffer[:size], []byte(text)) && seen.Add(1) > n {
+			size, err = client.Read(buffer)
+			if bytes.Contains(buffer[:size], []byte(text)) && seen.Add(1) > n {
 				<-released.Done()
 			}
 			_, _ = server.Write(buffer[:size]) // the client notices a failure

@@ -112,7 +112,7 @@ func TestMySQLSessionSettings(t *testing.T) {
 
 func TestMySQLPreparedTransactions(t *testing.T) {
 	long(t)
-	p, _ := mysqlPair(t, "CREATE TABLE t (n int)")
+	p, _ := mysqlPair(t, "CREATE TABLE t (n int); CREATE TABLE keyed (n int PRIMARY KEY)")
 	p.follow()
 	p.exec("XA START 'a'; INSERT INTO t VALUES (1); XA END 'a'; XA PREPARE 'a'")
 	p.exec("XA START 'b'; INSERT INTO t VALUES (2); XA END 'b'; XA PREPARE 'b'")
@@ -120,11 +120,37 @@ func TestMySQLPreparedTransactions(t *testing.T) {
 	p.follow()
 	p.awaitFollowed("XA COMMIT 'a'; XA ROLLBACK 'b'; INSERT INTO t VALUES (4)", "t")
 
-	p.exec("XA START 'd'; INSERT INTO t VALUES (5); XA END 'd'; XA PREPARE 'd'")
-	p.start("--recopy", "*") // the new log begins after the rows, so the copy must wait
-	p.program.await("a long transaction is writing")
-	p.exec("INSERT INTO t VALUES (6); XA COMMIT 'd'")
-	p.awaitEqual("t")
+	p.exec("XA START 'd'; INSERT INTO keyed VALUES (1); XA END 'd'; XA PREPARE 'd'")
+	p.start("--recopy", "keyed") // the snapshot has the first GTID, but not the row
+	p.awaitState("keyed", wire.SyncCatchingUp, "")
+	p.exec("XA COMMIT 'd'")
+	p.awaitEqual("keyed")
+
+	p.exec("XA START 'e'; INSERT INTO keyed VALUES (2); XA END 'e'; XA PREPARE 'e'")
+	p.follow("--recopy", "*") // the new log begins after the row
+	p.awaitRecopied("XA COMMIT 'e'", "keyed", "prepared before the replication began")
+}
+
+// The application's transactions never fail because a copy begins, in whichever order they write the tables.
+func TestMySQLSnapshotBesideWriters(t *testing.T) {
+	long(t)
+	p, db := mysqlPair(t, "CREATE TABLE a (n int); CREATE TABLE b (n int); CREATE TABLE keyed (n int PRIMARY KEY)")
+	conn := must(db.connect())
+	defer conn.Close()
+	must(0, execAll(conn, "BEGIN; INSERT INTO keyed VALUES (1); INSERT INTO b VALUES (1)"))
+	p.follow("--tables", "keyed")
+
+	p.start()
+	until(t, func() error {
+		if db.value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE 'LOCK TABLES%`b`%' AND STATE LIKE 'Waiting%'") == "0" {
+			return fmt.Errorf("the copy is not waiting for its lock")
+		}
+		return nil
+	})
+	if err := execAll(conn, "INSERT INTO a VALUES (1); COMMIT"); err != nil {
+		t.Fatal(err)
+	}
+	p.awaitEqual("a", "b", "keyed")
 }
 
 func TestMySQLForeignKeys(t *testing.T) {
@@ -196,7 +222,7 @@ func TestMySQLCheck(t *testing.T) {
 	}
 
 	db.restart("--tls-version=")
-	p.exec("GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO reader; GRANT LOCK TABLES ON shop.* TO reader")
+	p.exec("GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO reader")
 	p.follow("--tables", "t")
 	p.awaitFollowed("UPDATE t SET card = 'y'", "t")
 }

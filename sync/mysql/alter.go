@@ -106,7 +106,8 @@ func (a *alteration) add(spec *ast.AlterTableSpec) error {
 			return err
 		}
 		var isKnown bool
-		if column.fill, isKnown = column.fillFor(value); !isKnown {
+		column.fill, isKnown = column.fillFor(value)
+		if !isKnown {
 			return fmt.Errorf("the log lacks the values of the new column %q", column.Name)
 		}
 		a.LastID++
@@ -168,7 +169,8 @@ func (a *alteration) place(p placement) error {
 	if p.position != nil && p.position.Tp == ast.ColumnPositionFirst {
 		at = 0
 	} else if p.position != nil && p.position.Tp == ast.ColumnPositionAfter {
-		if at = 1 + a.index(p.position.RelativeColumn.Name.O); at == 0 {
+		at = 1 + a.index(p.position.RelativeColumn.Name.O)
+		if at == 0 {
 			return fmt.Errorf("column %q was placed after an unknown column", p.Name)
 		}
 	}

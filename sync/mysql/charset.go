@@ -40,7 +40,8 @@ func (c *charsets) appendUTF8(ctx context.Context, to, text []byte, charset stri
 			all[i] = byte(i)
 		}
 		converted, err := c.convert(ctx, all, charset)
-		if runes = []rune(converted); err != nil {
+		runes = []rune(converted)
+		if err != nil {
 			return nil, err
 		}
 		if len(runes) != len(all) {

@@ -157,10 +157,13 @@ func (s *source) checkTable(ctx context.Context, r *relation, account string) (f
 		return f
 	}
 	f.reject(r.Engine != innoDB, message, hint)
+	if len(r.Key) > 0 {
+		return f
+	}
 
 	// The server checks the privilege before it misses the table, so nothing is locked.
 	_, err = s.query(ctx, "LOCK TABLES "+quoteName(r.Schema)+".`tarn sync: no such table` READ")
-	f.reject(codeOf(err) == protocol.ER_DBACCESS_DENIED_ERROR, name+" cannot be locked by "+account+" to begin its copy",
+	f.reject(codeOf(err) == protocol.ER_DBACCESS_DENIED_ERROR, name+" has no primary key, and cannot be locked by "+account+" to begin its copy",
 		"GRANT LOCK TABLES ON "+quoteName(r.Schema)+".* TO "+account+exclude)
 	return f
 }

@@ -43,7 +43,8 @@ func (a *address) connect(ctx context.Context) (*conn, error) {
 	if err != nil {
 		return nil, classify(err)
 	}
-	if err = checkVersion(c.GetServerVersion()); err == nil {
+	err = checkVersion(c.GetServerVersion())
+	if err == nil {
 		err = c.exec(ctx, settings)
 	}
 	if err != nil {

@@ -70,7 +70,8 @@ func (p *jsonPrinter) value(typ byte, data []byte) {
 		p.text = strconv.AppendUint(p.text, c.little(2<<((typ-jsonUint16)/2)), 10)
 	case jsonDouble:
 		start := len(p.text)
-		if p.text = appendFloat(p.text, math.Float64frombits(c.little(8)), 64); !bytes.ContainsAny(p.text[start:], ".e") {
+		p.text = appendFloat(p.text, math.Float64frombits(c.little(8)), 64)
+		if !bytes.ContainsAny(p.text[start:], ".e") {
 			p.text = append(p.text, ".0"...)
 		}
 	case jsonString:
@@ -152,7 +153,8 @@ func (p *jsonPrinter) opaque(typ byte, c *cursor) {
 		text = appendTime(nil, c.signed(8), 3, 6)
 	case protocol.MYSQL_TYPE_DATE, protocol.MYSQL_TYPE_DATETIME, protocol.MYSQL_TYPE_TIMESTAMP:
 		v := c.little(8)
-		if text = appendDatetime(nil, v>>24, v&(1<<24-1), 6); typ == protocol.MYSQL_TYPE_DATE {
+		text = appendDatetime(nil, v>>24, v&(1<<24-1), 6)
+		if typ == protocol.MYSQL_TYPE_DATE {
 			text = text[:len("2006-01-02")]
 		}
 	default:

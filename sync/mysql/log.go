@@ -25,6 +25,7 @@ type log struct {
 	position gtidSet                 // without prepared XA transactions, so that the server sends them again after a restart
 	open     *transaction            // or nil
 	prepared map[string]*transaction // by XA id
+	replayed []event                 // of a committed XA transaction; they precede the stream
 }
 
 // followed is a table of a log.
@@ -63,7 +64,8 @@ func (s *source) Follow(ctx context.Context, from string, tables []cdc.Followed)
 	for _, t := range tables {
 		l.add(t)
 	}
-	if l.stream, err = s.openStream(ctx, l.position); err != nil {
+	l.stream, err = s.openStream(ctx, l.position)
+	if err != nil {
 		return nil, err
 	}
 	l.idle = time.NewTicker(cdc.IdleInterval)
@@ -117,23 +119,33 @@ func (*log) Confirm(string) {}
 
 func (l *log) Next(ctx context.Context) (cdc.Event, error) {
 	for len(l.queue) == 0 {
-		select {
-		case e, ok := <-l.stream.events:
-			if !ok {
-				return cdc.Event{}, classify(l.stream.err)
-			}
-			if err := l.decode(ctx, e); err != nil {
-				return cdc.Event{}, classify(err)
-			}
-		case <-l.idle.C:
-			return cdc.Event{Kind: cdc.Idle}, nil
-		case <-ctx.Done():
-			return cdc.Event{}, classify(ctx.Err())
+		if err := l.advance(ctx); err != nil {
+			return cdc.Event{}, classify(err)
 		}
 	}
 	e := l.queue[0]
 	l.queue = l.queue[1:]
 	return e, nil
+}
+
+func (l *log) advance(ctx context.Context) error {
+	if len(l.replayed) > 0 {
+		e := l.replayed[0]
+		l.replayed = l.replayed[1:]
+		return l.decode(ctx, e)
+	}
+	select {
+	case e, ok := <-l.stream.events:
+		if !ok {
+			return l.stream.err
+		}
+		return l.decode(ctx, e)
+	case <-l.idle.C:
+		l.emit(cdc.Event{Kind: cdc.Idle})
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // reach queues a Commit event.
@@ -163,6 +175,9 @@ func (l *log) decode(ctx context.Context, e event) error {
 		return nil
 	case l.open == nil:
 		return unknownEvent(e)
+	case l.open.xid != "" && e.EventType != replication.XA_PREPARE_LOG_EVENT:
+		l.open.held = append(l.open.held, e)
+		return nil
 	}
 	return l.decodeInTransaction(ctx, e)
 }

@@ -48,11 +48,13 @@ func (s *source) query(ctx context.Context, statement string) (rows [][]string, 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.control == nil {
-		if s.control, err = s.connect(ctx); err != nil {
+		s.control, err = s.connect(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if rows, err = s.control.query(ctx, statement); ctx.Err() != nil {
+	rows, err = s.control.query(ctx, statement)
+	if ctx.Err() != nil {
 		s.control.close()
 		s.control = nil
 	}
@@ -71,7 +73,7 @@ func (s *source) Reset(ctx context.Context, keep bool) (string, error) {
 	if !keep {
 		return "", nil
 	}
-	return executed(ctx, s)
+	return s.executed(ctx)
 }
 
 // Publish does nothing, because the binary log has all tables.

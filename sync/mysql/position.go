@@ -3,6 +3,7 @@ package mysql
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"time"
 
 	protocol "github.com/go-mysql-org/go-mysql/mysql"
@@ -27,18 +28,36 @@ func positionOf(set gtidSet) string { return cmp.Or(set.String(), "empty") }
 func (*source) Includes(a, b string) bool { return parsePosition(a).Contain(parsePosition(b)) }
 
 // executed returns the position of all committed transactions.
-func executed(ctx context.Context, q querier) (string, error) {
-	rows, err := q.query(ctx, "SELECT @@global.gtid_executed")
+func (s *source) executed(ctx context.Context) (string, error) {
+	rows, err := s.query(ctx, "SELECT @@global.gtid_executed")
 	if err != nil {
 		return "", err
 	}
 	return positionOf(parsePosition(rows[0][0])), nil
 }
 
+// owner matches the thread after each GTID of gtid_owned.
+var owner = regexp.MustCompile(`#\d+`)
+
+// visible returns a position with at least the transactions that a snapshot can see. Rows become visible while their GTID is still owned.
+func (s *source) visible(ctx context.Context) (string, error) {
+	rows, err := s.query(ctx, "SELECT @@global.gtid_owned")
+	if err != nil {
+		return "", err
+	}
+	position, err := s.executed(ctx)
+	if err != nil {
+		return "", err
+	}
+	set := parsePosition(position)
+	err = set.Update(owner.ReplaceAllString(rows[0][0], ""))
+	return positionOf(set), classify(err)
+}
+
 // commitRetries wait for transactions that the server has sent from its log, but is still committing.
 var commitRetries = retry.Policy{Attempts: 10, Delay: 50 * time.Millisecond, MaxDelay: 500 * time.Millisecond}
 
-// checkPosition rejects a server that cannot give exactly the transactions after a position.
+// checkPosition rejects a server that cannot give exactly the transactions after a position. Later snapshots include that position.
 func (s *source) checkPosition(ctx context.Context, from gtidSet) error {
 	return commitRetries.Do(ctx, func() (again bool, _ error) {
 		set := quoteText(from.String())

@@ -133,7 +133,8 @@ func (r *reader) Read(ctx context.Context, t cdc.Table, chunk string, visit func
 	return r.finish(ctx, t, r.conn.each(ctx, query, func(row cdc.Row) (err error) {
 		for i, convert := range converts {
 			if convert != nil && row[i] != nil {
-				if buffers[i], err = convert(buffers[i][:0], row[i]); err != nil {
+				buffers[i], err = convert(buffers[i][:0], row[i])
+				if err != nil {
 					return classify(err)
 				}
 				row[i] = buffers[i]

@@ -111,7 +111,8 @@ func (d *rowDecoder) row(ctx context.Context) (_ cdc.Row, err error) {
 			continue
 		}
 		start := len(d.cells)
-		if d.cells, err = d.appendCell(ctx, d.cells, &d.fields[i]); err != nil {
+		d.cells, err = d.appendCell(ctx, d.cells, &d.fields[i])
+		if err != nil {
 			return nil, err
 		}
 		row[i] = d.cells[start:len(d.cells):len(d.cells)]

@@ -2,11 +2,10 @@ package mysql
 
 import (
 	"context"
+	"reflect"
 	"slices"
-	"strings"
 	"time"
 
-	protocol "github.com/go-mysql-org/go-mysql/mysql"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/sync/cdc"
@@ -15,11 +14,12 @@ import (
 // lockRetries leave the source's writers time between the attempts to lock.
 var lockRetries = retry.Policy{Attempts: 4, Delay: 2 * time.Second, MaxDelay: 8 * time.Second}
 
-// lockTimeout limits the wait for all tables together. lock_wait_timeout applies to each table.
-const lockTimeout = 3 * time.Second
-
-// Snapshot blocks the writers of the tables for a moment, because MySQL can neither share a snapshot nor tell its position.
+// Snapshot gives bounds for its position, because MySQL can neither share a snapshot nor tell its position. Only tables without a key need
+// an exact position, so only their writers are blocked for a moment. Without the log, only a single reader is consistent.
 func (s *source) Snapshot(ctx context.Context, names []string, jobs int) (*cdc.Snapshot, error) {
+	if s.IsOnce {
+		jobs = 1
+	}
 	snapshot := &cdc.Snapshot{}
 	if err := s.openSnapshot(ctx, snapshot, names, jobs); err != nil {
 		snapshot.Close()
@@ -40,11 +40,6 @@ func (s *source) openSnapshot(ctx context.Context, snapshot *cdc.Snapshot, names
 		err = s.beginLocked(ctx, snapshot, names)
 		return err == errLocked, err
 	})
-	if s.IsOnce && (isDenied(err) || err == errLocked) { // a single reader needs no lock
-		(&cdc.Snapshot{Readers: snapshot.Readers[1:]}).Close()
-		snapshot.Readers = snapshot.Readers[:1]
-		err = begin(ctx, snapshot, s, names)
-	}
 	if err != nil {
 		return err
 	}
@@ -58,66 +53,49 @@ func (s *source) openSnapshot(ctx context.Context, snapshot *cdc.Snapshot, names
 	return err
 }
 
-var errLocked error = fault.Errorf(fault.Unavailable, "the copy cannot begin, because a long transaction is writing to its tables").
-	WithHint("find the transaction: SELECT * FROM information_schema.INNODB_TRX; XA RECOVER")
+var errLocked error = fault.Errorf(fault.Unavailable, "the copy cannot begin, because of DDL, or because a long transaction is writing to a table without a primary key").
+	WithHint("add a primary key; or find the transaction: SELECT * FROM information_schema.INNODB_TRX; XA RECOVER")
 
 func (s *source) beginLocked(ctx context.Context, snapshot *cdc.Snapshot, names []string) error {
+	held := &locks{address: s.address}
+	defer held.close()
 	all, err := relations(ctx, s, names)
+	if err == nil {
+		err = held.blockDDL(ctx, all)
+	}
 	if err != nil {
 		return err
 	}
-	c, err := s.connect(ctx)
+	now, err := relations(ctx, s, names)
+	switch {
+	case err != nil:
+	case !reflect.DeepEqual(all, now):
+		err = errLocked
+	case !s.IsOnce:
+		err = held.blockWriters(ctx, slices.DeleteFunc(now, func(r *relation) bool { return len(r.Key) > 0 }))
+	}
+	if err == nil {
+		err = s.begin(ctx, snapshot)
+	}
 	if err != nil {
 		return err
-	}
-	defer c.close()
-	if names, err = lock(ctx, c, all); err != nil {
-		return err
-	}
-	if err := begin(ctx, snapshot, c, names); err != nil {
-		return err
-	}
-	if !s.IsOnce {
-		if snapshot.Position, err = executed(ctx, c); err != nil {
-			return err
-		}
-	}
-	return c.exec(ctx, "UNLOCK TABLES") // proves that the locks were held until now
-}
-
-// lock returns the names of the tables. The server releases the locks if this process hangs.
-func lock(ctx context.Context, c *conn, all []*relation) (names []string, _ error) {
-	var locks []string
-	for _, r := range all {
-		names = append(names, r.fullName())
-		locks = append(locks, r.quoted()+" READ")
-	}
-	if len(all) == 0 {
-		return nil, nil
-	}
-	limited, cancel := context.WithTimeout(ctx, lockTimeout)
-	defer cancel()
-	err := c.exec(limited, "SET wait_timeout = 10", "LOCK TABLES "+strings.Join(locks, ", "))
-	if slices.Contains([]uint16{protocol.ER_LOCK_WAIT_TIMEOUT, protocol.ER_LOCK_DEADLOCK}, codeOf(err)) || limited.Err() != nil && ctx.Err() == nil {
-		return nil, errLocked
-	}
-	return names, err
-}
-
-// begin starts the readers' transactions, and reads the definitions.
-func begin(ctx context.Context, snapshot *cdc.Snapshot, q querier, names []string) error {
-	all, err := relations(ctx, q, names)
-	if err != nil {
-		return err
-	}
-	for _, r := range snapshot.Readers {
-		err := r.(*reader).conn.exec(ctx, "SET lock_wait_timeout = 3600", "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY", "SAVEPOINT unlocked")
-		if err != nil {
-			return err
-		}
 	}
 	for _, r := range all {
 		snapshot.Tables = append(snapshot.Tables, r.table())
 	}
-	return nil
+	return held.release(ctx)
+}
+
+// begin starts the readers' transactions between two positions.
+func (s *source) begin(ctx context.Context, snapshot *cdc.Snapshot) (err error) {
+	if !s.IsOnce {
+		snapshot.Start, err = s.executed(ctx)
+	}
+	for i := 0; i < len(snapshot.Readers) && err == nil; i++ {
+		err = snapshot.Readers[i].(*reader).conn.exec(ctx, "SET lock_wait_timeout = 3600", "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY", "SAVEPOINT unlocked")
+	}
+	if !s.IsOnce && err == nil {
+		snapshot.Position, err = s.visible(ctx)
+	}
+	return err
 }

@@ -84,7 +84,8 @@ func (l *log) query(ctx context.Context, body []byte) error {
 	switch {
 	case changesTable.MatchString(s.text):
 		var text []byte
-		if text, err = l.charsets.appendUTF8(ctx, nil, []byte(s.text), cmp.Or(l.charsets.byCollation[s.collation], binaryCharset)); err == nil {
+		text, err = l.charsets.appendUTF8(ctx, nil, []byte(s.text), cmp.Or(l.charsets.byCollation[s.collation], binaryCharset))
+		if err == nil {
 			s.text = string(text)
 			err = l.define(s)
 		}

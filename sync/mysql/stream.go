@@ -159,7 +159,8 @@ func (s *stream) unpack(ctx context.Context, c *cursor) (err error) {
 	}
 	for err == nil {
 		var e event
-		if e, err = readEvent(payload); err == io.EOF {
+		e, err = readEvent(payload)
+		if err == io.EOF {
 			return nil
 		} else if err == nil {
 			err = s.send(ctx, e)

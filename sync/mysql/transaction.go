@@ -19,8 +19,8 @@ type transaction struct {
 	hasBegun bool // otherwise its only statement ends it
 	changed  []*followed
 
-	xid  string      // of an XA transaction
-	held []cdc.Event // until the XA transaction commits
+	xid  string  // of an XA transaction, while its events are held
+	held []event // until the XA transaction commits, which decides which tables need them
 }
 
 func (l *log) begin(e event) (err error) {
@@ -39,13 +39,7 @@ func (l *log) begin(e event) (err error) {
 	return nil
 }
 
-func (l *log) emit(e cdc.Event) {
-	if l.open.xid != "" {
-		l.open.held = append(l.open.held, e)
-	} else {
-		l.queue = append(l.queue, e)
-	}
-}
+func (l *log) emit(e cdc.Event) { l.queue = append(l.queue, e) }
 
 // include adds a transaction to the position.
 func (l *log) include(t *transaction) {
@@ -57,7 +51,6 @@ func (l *log) include(t *transaction) {
 }
 
 func (l *log) commit() {
-	l.queue = append(l.queue, l.open.held...)
 	l.include(l.open)
 	l.reach(l.open.time)
 	l.open = nil
@@ -65,28 +58,43 @@ func (l *log) commit() {
 
 // prepare ends the first part of an XA transaction, or commits it in one phase.
 func (l *log) prepare(c *cursor) error {
-	switch isOnePhase := c.little(1) != 0; {
-	case c.isInvalid || l.open.xid == "":
+	isOnePhase := c.little(1) != 0
+	if c.isInvalid || l.open.xid == "" {
 		return errMalformed
-	case isOnePhase:
-		l.commit()
-	default:
+	}
+	if isOnePhase {
+		l.replay(l.open.held)
+	} else {
 		l.prepared[l.open.xid] = l.open
 		l.open = nil
 	}
 	return nil
 }
 
-// resolve ends a prepared XA transaction. If that was prepared before the log's start, a snapshot has waited for its locks and includes it.
-func (l *log) resolve(xid string, commits bool) {
+// resolve ends a prepared XA transaction.
+func (l *log) resolve(xid string, commits bool) error {
+	var held []event
 	if t := l.prepared[xid]; t != nil {
 		delete(l.prepared, xid)
 		l.include(t)
-		if commits {
-			l.open.held = t.held
+		held = t.held
+	} else if commits {
+		if err := l.recopyAny(func(*followed) bool { return true }, "an XA transaction was prepared before the replication began"); err != nil {
+			return err
 		}
 	}
-	l.commit()
+	if !commits {
+		held = nil
+	}
+	l.replay(held)
+	return nil
+}
+
+// replay makes events the rest of the open transaction.
+func (l *log) replay(events []event) {
+	l.open.xid = ""
+	l.open.hasBegun = true
+	l.replayed = append(events, event{EventHeader: replication.EventHeader{EventType: replication.XID_EVENT}})
 }
 
 // control handles the statements that the server writes for transactions, and reports whether the text is such a statement.
@@ -99,7 +107,7 @@ func (l *log) control(text string) (bool, error) {
 	case text == "COMMIT":
 		l.commit()
 	case isXA && (command == "COMMIT" || command == "ROLLBACK"):
-		l.resolve(xid, command == "COMMIT")
+		return true, l.resolve(xid, command == "COMMIT")
 	case command == "ROLLBACK": // only logged if the server cannot remove the rows from the log
 		err := l.recopyAny(func(t *followed) bool { return slices.Contains(l.open.changed, t) },
 			"the log has rows that were rolled back, in a transaction that also changed a temporary or nontransactional table")

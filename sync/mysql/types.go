@@ -92,7 +92,8 @@ func orDefault(size, otherwise int64) int64 {
 }
 
 func canonicalCharset(name string) string {
-	if name = strings.ToLower(name); name == "utf8" {
+	name = strings.ToLower(name)
+	if name == "utf8" {
 		return "utf8mb3"
 	}
 	return name

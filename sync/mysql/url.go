@@ -60,7 +60,8 @@ func (a *address) configureTLS(host string, values url.Values) (err error) {
 		if !strings.HasPrefix(mode, "VERIFY_") {
 			return errors.New("ssl-ca needs the ssl-mode VERIFY_CA or VERIFY_IDENTITY")
 		}
-		if config.RootCAs, err = readAuthorities(values.Get("ssl-ca")); err != nil {
+		config.RootCAs, err = readAuthorities(values.Get("ssl-ca"))
+		if err != nil {
 			return err
 		}
 	}

@@ -124,7 +124,8 @@ func appendDecimal(to []byte, c *cursor, precision, scale int) []byte {
 		to = append(to, '-')
 	}
 	integer := bytes.TrimLeft(digits[:whole], "0")
-	if to = append(to, integer...); len(integer) == 0 {
+	to = append(to, integer...)
+	if len(integer) == 0 {
 		to = append(to, '0')
 	}
 	if scale > 0 {

@@ -119,7 +119,7 @@ func (s *session) beginCopy(ctx context.Context, t *table, snapshot *cdc.Snapsho
 		}
 	}
 
-	copy := &tableCopy{ID: rand.Text(), First: snapshot.Position, Last: snapshot.Position}
+	copy := &tableCopy{ID: rand.Text(), First: cmp.Or(snapshot.Start, snapshot.Position), Last: snapshot.Position}
 	copy.Chunks, err = snapshot.Readers[0].Chunks(ctx, definition, s.Config.ChunkBytes)
 	if err == nil {
 		err = s.update(ctx, func(c *commit) error { return c.createCopy(t, definition, copy) })
