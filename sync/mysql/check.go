@@ -25,7 +25,7 @@ var requirements = []struct{ name, value, hint string }{
 
 const (
 	minRetentionSeconds = 24 * 60 * 60
-	otherConnections    = 3 // beside the readers: for short queries, the lock and the log
+	otherConnections    = 3 // beside the readers: for short queries, locks and the log
 )
 
 type findings []cdc.Finding

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"regexp"
+	"strings"
 	"time"
 
 	protocol "github.com/go-mysql-org/go-mysql/mysql"
@@ -36,8 +37,15 @@ func (s *source) executed(ctx context.Context) (string, error) {
 	return positionOf(parsePosition(rows[0][0])), nil
 }
 
-// owner matches the thread after each GTID of gtid_owned.
-var owner = regexp.MustCompile(`#\d+`)
+var (
+	serverUUID = regexp.MustCompile(`,?\s*([0-9a-f]{8}-[0-9a-f-]{27})`)
+	owner      = regexp.MustCompile(`#\d+`)
+)
+
+// withoutOwners turns gtid_owned into a set. That has a thread after each GTID, and may lack commas between the servers.
+func withoutOwners(owned string) string {
+	return strings.TrimPrefix(owner.ReplaceAllString(serverUUID.ReplaceAllString(owned, ",$1"), ""), ",")
+}
 
 // visible returns a position with at least the transactions that a snapshot can see. Rows become visible while their GTID is still owned.
 func (s *source) visible(ctx context.Context) (string, error) {
@@ -50,7 +58,7 @@ func (s *source) visible(ctx context.Context) (string, error) {
 		return "", err
 	}
 	set := parsePosition(position)
-	err = set.Update(owner.ReplaceAllString(rows[0][0], ""))
+	err = set.Update(withoutOwners(rows[0][0]))
 	return positionOf(set), classify(err)
 }
 
