@@ -180,7 +180,7 @@ var mysqlDialect = dialect{
 		{"char(100)", []string{"REPEAT('🏔', 100)", "'%d'"}, true, "varchar(100)"},
 		{"char(4) charset utf16", []string{"'🏔 '", "'%d'"}, true, ""},
 		{"varchar(20)", []string{"''", "'NULL'", "'größe 🏔 '", `'a\\b\t"c\n'`, "'unchanged'", "'%d'"}, true, "varchar(100)"},
-		{"varchar(300) charset latin1", []string{"'€ größe'", "x'818d8f909d'", "'%d'"}, true, "varchar(300) charset utf8mb4"},
+		{"varchar(300) charset latin1", []string{"'€ größe'", "_latin1 x'818d8f909d'", "'%d'"}, true, "varchar(300) charset utf8mb4"},
 		{"varchar(9) charset koi8r", []string{"'гора'", "'%d'"}, true, ""},
 		{"varchar(9) charset sjis", []string{"'山と川'", "'%d'"}, true, ""},
 		{"vector(2)", []string{"STRING_TO_VECTOR('[1.5, %d]')"}, false, ""},
