@@ -30,9 +30,10 @@ type MovePosition struct {
 
 // Limits for positions.
 const (
-	maxPositions     = 1000    // per table
-	maxPositionBytes = 4096    // of a value; a GTID set can be long
-	maxPositionLag   = 100_000 // versions that a position retains
+	maxPositions     = 1000     // per table
+	maxPositionBytes = 4096     // of a value
+	maxSyncLogBytes  = 64 << 10 // of wire.SyncLog, because a GTID set can be long
+	maxPositionLag   = 100_000  // versions that a position retains
 )
 
 // MaxTopicPositions limits the positions of a topic, which has several for each partition and consumer group, and of the state
@@ -119,7 +120,11 @@ func (c *MovePosition) check() error {
 	if c.To == "" && c.Retain != 0 {
 		return fault.Errorf(fault.InvalidArgument, "a dropped position cannot retain a version")
 	}
-	return cmp.Or(CheckText("position name", c.Name, MaxIDBytes), CheckText("position value", cmp.Or(c.To, c.From), maxPositionBytes))
+	limit := maxPositionBytes
+	if c.Name == wire.SyncLog {
+		limit = maxSyncLogBytes
+	}
+	return cmp.Or(CheckText("position name", c.Name, MaxIDBytes), CheckText("position value", cmp.Or(c.To, c.From), limit))
 }
 
 // admit compares the move with the current position, which is zero if it does not exist.

@@ -79,7 +79,7 @@ type Finding struct {
 // Snapshot is a consistent state of some tables.
 type Snapshot struct {
 	Position string  // exactly the transactions that the rows include; "" with Options.IsOnce
-	Tables   []Table // as of Position, without missing tables
+	Tables   []Table // as of Position, without missing tables, and without tables that must wait for the next snapshot
 	Readers  []Reader
 
 	// Start is set by a source whose snapshots have no exact position. The rows include Start; the rows of tables with a key may also

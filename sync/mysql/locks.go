@@ -4,7 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	protocol "github.com/go-mysql-org/go-mysql/mysql"
@@ -14,7 +13,8 @@ const (
 	// lockTimeout limits the wait for all tables together. lock_wait_timeout applies to each table.
 	lockTimeout = 2 * time.Second
 
-	maxLockConnections = 16
+	// maxLocked limits the tables without a key in a snapshot, because each needs a connection.
+	maxLocked = 16
 )
 
 // locks are connections that hold locks. The server releases the locks if this process hangs.
@@ -35,14 +35,10 @@ func (l *locks) blockDDL(ctx context.Context, all []*relation) error {
 // blockWriters uses a connection for each table. If one connection held a lock and waited for the next, the server could find a deadlock,
 // and would roll back the application's transaction. The order is random, so that a later attempt has the application's order.
 func (l *locks) blockWriters(ctx context.Context, all []*relation) error {
-	groups := make([][]string, min(len(all), maxLockConnections))
-	for i, at := range rand.Perm(len(all)) {
-		groups[i%len(groups)] = append(groups[i%len(groups)], all[at].quoted()+" READ")
-	}
 	limited, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
-	for _, group := range groups {
-		err := l.take(limited, "LOCK TABLES "+strings.Join(group, ", "))
+	for _, i := range rand.Perm(len(all)) {
+		err := l.take(limited, "LOCK TABLES "+all[i].quoted()+" READ")
 		if limited.Err() != nil && ctx.Err() == nil {
 			return errLocked
 		} else if err != nil {

@@ -24,23 +24,23 @@ func (r *reader) Close() { r.conn.close() }
 // finish releases the metadata lock after statements on a table. It rejects a table that was altered after the snapshot, because a
 // snapshot does not hide that.
 func (r *reader) finish(ctx context.Context, t cdc.Table, err error) error {
-	altered := cdc.Recopy(t.Name, "it was altered or truncated during the copy")
+	isAltered := false
 	switch code := codeOf(err); {
 	case code == protocol.ER_TABLE_DEF_CHANGED, code == protocol.ER_NO_SUCH_TABLE, code == protocol.ER_BAD_FIELD_ERROR, code == protocol.ER_BAD_DB_ERROR:
-		return altered
+		isAltered = true
 	case isDenied(err):
 		return &cdc.TableError{Table: t.Name, Err: err}
 	case err != nil:
 		return err
 	}
 	now, err := relations(ctx, r.source, []string{t.Name})
-	if err != nil {
-		return err
+	if err == nil {
+		err = r.conn.exec(ctx, "ROLLBACK TO unlocked")
 	}
-	if len(now) == 0 || !bytes.Equal(now[0].table().Detail, t.Detail) {
-		return altered
+	if err == nil && (isAltered || len(now) == 0 || !bytes.Equal(now[0].table().Detail, t.Detail)) {
+		return cdc.Recopy(t.Name, "it was altered or truncated during the copy")
 	}
-	return r.conn.exec(ctx, "ROLLBACK TO unlocked")
+	return err
 }
 
 // Chunks returns ranges of the key's first column as two literals, such as 100..200. The first and the last range lack a bound.

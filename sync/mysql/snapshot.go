@@ -72,7 +72,12 @@ func (s *source) beginLocked(ctx context.Context, snapshot *cdc.Snapshot, names 
 	case !reflect.DeepEqual(all, now):
 		err = errLocked
 	case !s.IsOnce:
-		err = held.blockWriters(ctx, slices.DeleteFunc(now, func(r *relation) bool { return len(r.Key) > 0 }))
+		keyless := slices.DeleteFunc(now, func(r *relation) bool { return len(r.Key) > 0 })
+		locked := keyless[:min(len(keyless), maxLocked)]
+		all = slices.DeleteFunc(all, func(r *relation) bool {
+			return slices.ContainsFunc(keyless[len(locked):], func(later *relation) bool { return later.quoted() == r.quoted() })
+		})
+		err = held.blockWriters(ctx, locked)
 	}
 	if err == nil {
 		err = s.begin(ctx, snapshot)

@@ -40,7 +40,16 @@ func (s *session) toCopy() []*table {
 	return s.in(wire.SyncPending, wire.SyncCopying)
 }
 
-// copy fills the hidden tables from one snapshot, and leaves the tables catching up.
+// copier fills hidden tables from one snapshot.
+type copier struct {
+	*session
+	snapshot *cdc.Snapshot
+	chunks   []chunk
+	rows     int64    // an estimate for chunks
+	failures sync.Map // the *cdc.TableError of each *table that needs another snapshot
+}
+
+// copy leaves the tables catching up, or pending if they need another snapshot.
 func (s *session) copy(ctx context.Context, tables []*table) error {
 	s.printf("copying %s", fault.Count(len(tables), "table"))
 	snapshot, err := s.source.Snapshot(ctx, sourceNames(tables), s.Config.Jobs)
@@ -49,44 +58,58 @@ func (s *session) copy(ctx context.Context, tables []*table) error {
 	}
 	defer snapshot.Close()
 
-	var chunks []chunk
-	rows := int64(0)
+	c := &copier{session: s, snapshot: snapshot}
 	for _, t := range tables {
-		some, err := s.beginCopy(ctx, t, snapshot)
-		if err != nil {
-			return blame(t, err)
-		}
-		chunks = append(chunks, some...)
-		if len(some) > 0 {
-			rows += some[0].definition.Rows * int64(len(some)) / int64(len(t.Copy.Chunks))
+		if err := c.tolerate(t, blame(t, c.addChunks(ctx, t))); err != nil {
+			return err
 		}
 	}
-	defer s.progress.start(s.Terminal, rows)()
-	var failures sync.Map // by table; the other tables go on, unless they must all be published together
-	err = inParallel(ctx, snapshot.Readers, chunks, func(ctx context.Context, reader cdc.Reader, c chunk) error {
-		if _, hasFailed := failures.Load(c.table); hasFailed {
+	defer s.progress.start(s.Terminal, c.rows)()
+	err = inParallel(ctx, snapshot.Readers, c.chunks, func(ctx context.Context, reader cdc.Reader, next chunk) error {
+		if _, hasFailed := c.failures.Load(next.table); hasFailed {
 			return nil
 		}
-		err := s.copyChunk(ctx, reader, c)
-		if failed, is := errors.AsType[*cdc.TableError](err); is && failed.IsRecopy && !s.Config.Once {
-			failures.Store(c.table, failed)
-			return nil
-		}
-		return err
+		return c.tolerate(next.table, s.copyChunk(ctx, reader, next))
 	})
 	if err != nil {
 		return err
 	}
-	return s.update(ctx, func(c *commit) error {
+	return s.update(ctx, func(commit *commit) error {
 		for _, t := range tables {
 			t.State = wire.SyncCatchingUp
-			c.save(t)
-			if failed, is := failures.Load(t); is {
-				s.fail(c, failed.(*cdc.TableError))
+			commit.save(t)
+			if failed, is := c.failures.Load(t); is {
+				s.fail(commit, failed.(*cdc.TableError))
 			}
 		}
 		return nil
 	})
+}
+
+// tolerate lets the other tables go on if a table needs another snapshot, unless all tables must be published together.
+func (c *copier) tolerate(t *table, err error) error {
+	if failed, is := errors.AsType[*cdc.TableError](err); is && failed.IsRecopy && !c.Config.Once {
+		c.failures.Store(t, failed)
+		return nil
+	}
+	return err
+}
+
+func (c *copier) addChunks(ctx context.Context, t *table) error {
+	i := slices.IndexFunc(c.snapshot.Tables, func(d cdc.Table) bool { return d.Name == t.Source })
+	if i < 0 {
+		return cdc.Recopy(t.Source, "it was not part of the snapshot")
+	}
+	definition, err := c.choose(c.snapshot.Tables[i], t.Definition)
+	if err != nil {
+		return cdc.Recopy(t.Source, "%w", err) // the next plan stops the table
+	}
+	missing, err := c.beginCopy(ctx, t, definition, c.snapshot)
+	if len(missing) > 0 {
+		c.chunks = append(c.chunks, missing...)
+		c.rows += definition.Rows * int64(len(missing)) / int64(len(t.Copy.Chunks))
+	}
+	return err
 }
 
 // inParallel calls do for each task, with one task at a time for each reader.
@@ -111,16 +134,7 @@ func inParallel[T any](ctx context.Context, readers []cdc.Reader, tasks []T, do 
 }
 
 // beginCopy creates a table's hidden table, or continues an interrupted copy, and returns the missing chunks.
-func (s *session) beginCopy(ctx context.Context, t *table, snapshot *cdc.Snapshot) ([]chunk, error) {
-	i := slices.IndexFunc(snapshot.Tables, func(d cdc.Table) bool { return d.Name == t.Source })
-	if i < 0 {
-		return nil, errReplan
-	}
-	definition, err := s.choose(snapshot.Tables[i], t.Definition)
-	if err != nil {
-		return nil, errReplan
-	}
-
+func (s *session) beginCopy(ctx context.Context, t *table, definition cdc.Table, snapshot *cdc.Snapshot) (_ []chunk, err error) {
 	if t.Copy != nil && !s.Config.Once {
 		missing, err := s.missingChunks(ctx, t, definition, wire.ModeUpsert)
 		switch {
