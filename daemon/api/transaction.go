@@ -37,7 +37,7 @@ func (s *transactions) register(h handlers) {
 func (s *transactions) beginTransaction(ctx context.Context, req wire.Begin) (t wire.Transaction, err error) {
 	t.ID, err = s.open.Begin(ctx, userOf(ctx))
 	if err == nil && req.Writer != "" {
-		s.open.Supersede(ctx, userOf(ctx), t.ID, req.Writer)
+		s.open.SetWriter(ctx, userOf(ctx), t.ID, req.Writer)
 	}
 	return t, err
 }

@@ -56,7 +56,8 @@ func TestOwnedGTIDs(t *testing.T) {
 	const a = "3e11fa47-71ca-11e1-9e33-c80aa9429562"
 	const b = "41111111-71ca-11e1-9e33-c80aa9429562"
 	for _, separator := range []string{"", ",\n"} {
-		if got, want := withoutOwners(a+":5#12:6#13"+separator+b+":tag:1#9"), a+":5:6,"+b+":tag:1"; got != want {
+		want := a + ":5:6," + b + ":tag:1"
+		if got := withoutOwners(a + ":5#12:6#13" + separator + b + ":tag:1#9"); got != want {
 			t.Errorf("got %s; want %s", got, want)
 		}
 	}

@@ -108,8 +108,8 @@ func (o *Open) Begin(ctx context.Context, user string) (id string, err error) {
 	return e.id, nil
 }
 
-// Supersede makes a transaction the only open transaction of a user's named writer, and rolls back the previous transaction.
-func (o *Open) Supersede(ctx context.Context, user, id, writer string) {
+// SetWriter makes a transaction the only open transaction of a user's named writer, and rolls back the previous transaction.
+func (o *Open) SetWriter(ctx context.Context, user, id, writer string) {
 	hash := sha256.Sum256([]byte(writer))
 	var previous []string
 	o.mu.Lock()

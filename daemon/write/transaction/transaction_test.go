@@ -57,7 +57,7 @@ func TestLifecycle(t *testing.T) {
 	var ids []string
 	for _, user := range []string{"ada", "bob", "ada"} {
 		id, _ = o.Begin(ctx, user)
-		o.Supersede(ctx, user, id, "loader")
+		o.SetWriter(ctx, user, id, "loader")
 		ids = append(ids, id)
 	}
 	<-released
