@@ -27,6 +27,9 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second Ctrl-C ends the process at once
 	if err := run(ctx); err != nil {
+		if ctx.Err() != nil {
+			err = fault.Errorf(fault.Canceled, "interrupted")
+		}
 		printError(err)
 		os.Exit(fault.ExitCode(err))
 	}
@@ -76,14 +79,15 @@ func run(ctx context.Context) (err error) {
 }
 
 func connector(url string) (func(context.Context, cdc.Options) (cdc.Source, error), error) {
+	const examples = "postgres://USER@HOST/DATABASE, or mysql://USER@HOST/DATABASE"
 	switch scheme, _, isURL := strings.Cut(url, "://"); {
 	case !isURL:
-		return nil, fault.Errorf(fault.InvalidArgument, "the source is not a URL, and not a command of tarn sync").WithHint("tarn sync --help")
+		return nil, fault.Errorf(fault.InvalidArgument, "the source is not a URL").WithHint("%s", examples)
 	case scheme == "postgres" || scheme == "postgresql":
 		return postgres.Connect, nil
 	case scheme == "mysql":
 		return mysql.Connect, nil
 	default:
-		return nil, fault.Errorf(fault.Unsupported, "%.20s:// is not a supported source", scheme).WithHint("postgres://USER@HOST/DATABASE, or mysql://USER@HOST/DATABASE")
+		return nil, fault.Errorf(fault.Unsupported, "%.20s:// is not a supported source", scheme).WithHint("%s", examples)
 	}
 }

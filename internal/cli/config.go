@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -134,6 +135,9 @@ func configError(path string, err error, keys []string) error {
 			expected := cmp.Or(tomlTypes[reason[strings.LastIndexByte(reason, ' ')+1:]], "a quoted string")
 			shown = strings.ReplaceAll(shown, reason, "expected "+expected)
 			reason = fmt.Sprintf("the value of %s must be %s", strings.Join(syntax.Key(), "."), expected)
+		}
+		if slices.Contains(keys, "source") { // the excerpt could show the source's password
+			return fault.Errorf(fault.InvalidArgument, "%s:%d:%d: %s", path, line, column, reason)
 		}
 		return fault.Errorf(fault.InvalidArgument, "%s:%d:%d: %s\n%s", path, line, column, reason, shown)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"os"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -17,10 +18,10 @@ func syncCommand(conn *connection, out *output) *cobra.Command {
 		Use:   "sync [URL] --into SCHEMA",
 		Short: "Replicate tables of PostgreSQL or MySQL",
 		Long: `Copy tables of a PostgreSQL or MySQL database into a schema, and then follow the database's
-log until Ctrl-C. The same command continues after an interruption. Each commit has whole source
-transactions, so the tables always fit together.
+log until Ctrl-C. The same command continues after an interruption. Each commit contains complete
+source transactions, so the tables are consistent with each other.
 
-The password is in the URL, or in PGPASSWORD, ~/.pgpass or MYSQL_PWD. The cluster never stores it.
+Give the password in the URL, or in PGPASSWORD, ~/.pgpass or MYSQL_PWD. The cluster never stores it.
 Patterns are SCHEMA.TABLE or SCHEMA.TABLE.COLUMN, with the wildcards * and ?; the schema is optional.`,
 		Example: `  tarn sync postgres://ana@db1/shop --tables 'public.*' --into shop
   tarn sync mysql://ana@db2/crm --into crm --exclude-columns customers.card_number
@@ -53,15 +54,23 @@ var syncKeys = []string{"source", "into", "tables", "exclude_tables", "exclude_c
 func syncProgram(conn *connection, command string, c *cobra.Command) *cobra.Command {
 	var s syncSettings
 	s.addFlags(c.Flags(), command)
-	c.Args = args(cobra.MaximumNArgs(1))
+	c.Args = func(c *cobra.Command, given []string) error {
+		if c.HasSubCommands() && len(given) > 0 && !strings.ContainsAny(given[0], ":=@") {
+			return fault.Errorf(fault.InvalidArgument, "tarn sync has no command %q%s", given[0], fault.DidYouMean(given[0], commandNames(c))).WithHint("tarn sync --help")
+		}
+		return args(cobra.MaximumNArgs(1))(c, given)
+	}
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		req := replication.Request{Command: command, Addr: conn.addr}
 		req.Config, err = s.resolve(c.Context(), conn.term, c.Flags(), args)
 		if err != nil {
 			return err
 		}
+		if req.Config.Source == "" {
+			return fault.Errorf(fault.InvalidArgument, "the source's URL is missing").WithHint("%s postgres://USER@HOST/DATABASE --into SCHEMA", c.CommandPath())
+		}
 		if req.Config.Into == "" && command != "check" {
-			return fault.Errorf(fault.InvalidArgument, "--into is missing").WithHint("--into SCHEMA, the schema of the replicated tables")
+			return fault.Errorf(fault.InvalidArgument, "--into is missing").WithHint("add --into SCHEMA")
 		}
 		req.Credentials, err = conn.credentials(c.Context())
 		if err != nil {
@@ -81,7 +90,7 @@ type syncSettings struct {
 func (s *syncSettings) addFlags(f *pflag.FlagSet, command string) {
 	s.Jobs = 4
 	s.chunkSize = "64MiB"
-	f.StringVar(&s.file, "config", "", "`FILE` TOML file with the URL as source, and the flags as keys, such as exclude_tables")
+	f.StringVar(&s.file, "config", "", "`FILE` TOML file with the keys "+strings.Join(syncKeys, ", "))
 	f.StringVar(&s.Into, "into", "", "`SCHEMA` schema of the replicated tables")
 	if command == "drop" {
 		return
@@ -94,10 +103,12 @@ func (s *syncSettings) addFlags(f *pflag.FlagSet, command string) {
 	}
 	f.StringSliceVar(&s.ExcludeColumns, "exclude-columns", nil, "`PATTERN,…` columns to omit")
 	f.StringSliceVar(&s.TextColumns, "text-columns", nil, "`PATTERN,…` columns to store as VARCHAR, for values that their usual type cannot hold")
-	f.BoolVar(&s.Once, "once", false, "copy the tables and exit, without using the source's log")
-	if command == "run" {
-		f.StringSliceVar(&s.Recopy, "recopy", nil, "`PATTERN,…` source tables to copy again")
-		f.StringVar(&s.chunkSize, "chunk-size", s.chunkSize, "`SIZE` part of a source table that is copied in one commit")
+	if command == "check" {
+		f.BoolVar(&s.Once, "once", false, "check only what --once requires")
+	} else {
+		f.BoolVar(&s.Once, "once", false, "copy the tables and exit, without using the source's log")
+		f.StringSliceVar(&s.Recopy, "recopy", nil, "`PATTERN,…` tables to copy again; this also lifts earlier exclusions of their columns")
+		f.StringVar(&s.chunkSize, "chunk-size", s.chunkSize, "`SIZE` amount of source data to copy per commit")
 	}
 }
 

@@ -76,7 +76,7 @@ func syncDetach(conn *connection, term *terminal) *cobra.Command {
 		Use:   "detach TABLE...",
 		Short: "Turn replicated tables into ordinary tables",
 		Long: `Turn replicated tables into ordinary tables. They keep their rows, stop following
-their source, and accept all writes. Either all tables are detached, or none.`,
+their source, and accept all writes. The tables are detached atomically.`,
 		Example: "  tarn sync detach shop.orders",
 		Args:    args(cobra.MinimumNArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {

@@ -40,11 +40,9 @@ type Config struct {
 	Recopy     []string `toml:"-"` // tables to copy again
 }
 
-// Validate returns fault.InvalidArgument for a missing or malformed setting.
+// Validate returns fault.InvalidArgument for a malformed setting.
 func (c Config) Validate() error {
 	switch {
-	case c.Source == "":
-		return fault.Errorf(fault.InvalidArgument, "the source is missing").WithHint("tarn sync postgres://USER@HOST/DATABASE --into SCHEMA")
 	case c.Jobs < 1 || c.Jobs > 64:
 		return fault.Errorf(fault.InvalidArgument, "--jobs must be between 1 and 64")
 	case c.ChunkBytes < 1:

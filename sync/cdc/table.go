@@ -33,9 +33,8 @@ type Column struct {
 	Fill []byte `json:"-"`
 
 	// The user's choices. Sources do not set them.
-	IsOmitted  bool `json:"omitted,omitempty"`
-	WasOmitted bool `json:"was_omitted,omitempty"` // under an earlier name; the column stays omitted
-	IsText     bool `json:"text,omitempty"`        // the lake stores the cell as VARCHAR
+	IsOmitted bool `json:"omitted,omitempty"`
+	IsText    bool `json:"text,omitempty"` // the lake stores the cell as VARCHAR
 }
 
 // IsKey reports whether a column is part of the table's key.
@@ -79,5 +78,5 @@ func Recopy(table, format string, args ...any) error {
 
 // LogLost returns the error for a position that the source's log no longer has.
 func LogLost(format string, args ...any) error {
-	return fault.Errorf(fault.VersionNotFound, format, args...).WithHint("copy all tables again: add --recopy '*' to the command")
+	return fault.Errorf(fault.VersionNotFound, format, args...).WithHint("restart with --recopy '*', which copies all tables again")
 }

@@ -79,7 +79,7 @@ func TestPostgresKills(t *testing.T) {
 		}
 	}
 	p.awaitProgress()
-	if out := p.run(p.args("verify")...); strings.Count(out, "equal in") != len(balances) {
+	if out := p.run(p.args("verify")...); strings.Count(out, "matches, with") != len(balances) {
 		t.Errorf("verify beside pgbench: %s", out)
 	}
 	clients.kill()
@@ -151,7 +151,7 @@ func TestPostgresInterruptedCopy(t *testing.T) {
 	}
 
 	p.start()
-	p.program.await("shop.big: continuing with")
+	p.program.await("shop.big: resuming")
 	p.awaitEqual("big")
 	p.awaitFollowed("UPDATE big SET n = 2 WHERE id < 100", "big")
 }

@@ -68,7 +68,7 @@ func TestMySQLKills(t *testing.T) {
 		}
 	}
 	p.awaitProgress()
-	if out := p.run(p.args("verify")...); strings.Count(out, "equal in") != len(balances) {
+	if out := p.run(p.args("verify")...); strings.Count(out, "matches, with") != len(balances) {
 		t.Errorf("verify beside transfers: %s", out)
 	}
 	stop()
@@ -93,7 +93,7 @@ func TestMySQLInterruptedCopy(t *testing.T) {
 		awaitHeld()
 		p.exec(fmt.Sprintf("UPDATE %s SET n = -n WHERE n %% 3 = 0; DELETE FROM %[1]s WHERE n %% 7 = 0", name))
 		p.start()
-		p.program.await("shop." + name + ": continuing with")
+		p.program.await("shop." + name + ": resuming")
 		p.awaitEqual(name)
 	}
 }

@@ -83,6 +83,9 @@ func TestMySQLDefinitions(t *testing.T) {
 	p.awaitRecopied("UPDATE t SET b = 1.25; ALTER TABLE t MODIFY b decimal(5,1)", "t", `change of column "b"`)
 	p.awaitRecopied("ALTER TABLE t DROP PRIMARY KEY, ADD PRIMARY KEY (d, id)", "t", "key has changed")
 	p.awaitRecopied("ALTER TABLE t ADD p point", "t", "cannot be followed")
+	p.awaitRecopied("SET sql_mode = ''; UPDATE t SET b = -1; ALTER TABLE t MODIFY b decimal(5,1) UNSIGNED", "t", `change of column "b"`)
+	p.awaitRecopied("SET character_set_connection = latin1; ALTER TABLE t ADD j varchar(3) CHARSET utf8mb4 DEFAULT '日本'", "t", "cannot be followed")
+	p.awaitRecopied("SET binlog_format = STATEMENT; CREATE TEMPORARY TABLE t (id int); TRUNCATE t", "t", "cannot be followed")
 	p.awaitRecopied("ALTER TABLE parts TRUNCATE PARTITION p0", "parts", "a partition")
 	p.awaitRecopied("SET sql_log_bin = 0; ALTER TABLE t RENAME COLUMN e TO x; SET sql_log_bin = 1; UPDATE t SET x = 1", "t", `the log has the column "x"`)
 	p.awaitRecopied("DROP TRIGGER r; CREATE TABLE other.ghost LIKE t; INSERT INTO other.ghost (id) VALUES (5); RENAME TABLE t TO other.old, other.ghost TO t", "t", "renamed or replaced")
@@ -195,7 +198,7 @@ func TestMySQLLostLog(t *testing.T) {
 	p.program.kill()
 	p.exec("RESET BINARY LOGS AND GTIDS; CREATE DATABASE other")
 	p.refuse(p.args(""), "the server lacks the transactions", "--recopy '*'")
-	p.refuse([]string{"sync", strings.Replace(db.url(), "/shop", "/other", 1), "--into", "shop"}, "leads to another database")
+	p.refuse([]string{"sync", strings.Replace(db.url(), "/shop", "/other", 1), "--into", "shop"}, "points to a different database")
 }
 
 func TestMySQLCheck(t *testing.T) {
@@ -207,7 +210,7 @@ func TestMySQLCheck(t *testing.T) {
 	p.refuse(p.args("check"), "Access denied")
 	p.env = append(p.env, "MYSQL_PWD=hunter2")
 	p.refuse(p.args("check"), "gtid_mode is 'OFF'", "SET PERSIST binlog_row_metadata = 'FULL'", "binlog_row_image", "binlog_format", "warning: binlog_expire_logs_seconds",
-		"GRANT REPLICATION SLAVE ON *.* TO 'reader'@'%'", "GRANT REPLICATION CLIENT", "GRANT SELECT ON `shop`.`t`", "GRANT LOCK TABLES ON `shop`.*", "shop.cache has the engine MyISAM")
+		"GRANT REPLICATION SLAVE ON *.* TO 'reader'@'%'", "GRANT REPLICATION CLIENT", "GRANT SELECT ON `shop`.`t`", "GRANT LOCK TABLES ON `shop`.*", "shop.cache uses MyISAM")
 
 	p.exec("GRANT SELECT ON t TO reader")
 	p.run(p.args("", "--once")...)

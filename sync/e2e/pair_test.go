@@ -119,6 +119,8 @@ func (p *pair) awaitRecopied(statements, table, reason string) {
 	p.program.begin = len(p.program.log())
 	p.exec(statements)
 	p.program.await(reason)
+	p.program.begin += strings.Index(p.program.log()[p.program.begin:], reason)
+	p.program.await("following ")
 	p.awaitEqual(table)
 }
 

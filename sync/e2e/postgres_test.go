@@ -247,7 +247,7 @@ func TestPostgresQuietSourceAndLostSlot(t *testing.T) {
 
 	other := startPostgres(t)
 	must(0, other.try("CREATE TABLE t (id int PRIMARY KEY)"))
-	p.refuse([]string{"sync", other.url(), "--into", "shop"}, "leads to another database")
+	p.refuse([]string{"sync", other.url(), "--into", "shop"}, "points to a different database")
 }
 
 func TestPostgresCheck(t *testing.T) {
@@ -262,7 +262,7 @@ func TestPostgresCheck(t *testing.T) {
 	p.run(p.args("", "--once")...)
 	p.awaitEqual("t", "cache")
 	p.exec("UPDATE t SET card = 'y'")
-	p.refuse(p.args("verify"), "shop.t: different", "shop.cache: equal")
+	p.refuse(p.args("verify"), "shop.t: differs", "shop.cache: matches")
 	p.run(p.args("", "--once")...)
 	p.awaitEqual("t")
 }
@@ -283,11 +283,14 @@ func TestPostgresLifecycle(t *testing.T) {
 		t.Errorf("the lake has the password, or lacks the source: %s", out)
 	}
 
-	p.start("--exclude-columns", "t.card")
+	p.refuse(p.args("", "--recopy", "tt"), "matches no replicated table")
+	p.refuse(p.args("check", "--exclude-columns", "*.cart"), "no column of the selected tables")
+	p.start() // the column stays excluded
 	first.await("another tarn sync has taken over")
 	p.exec(`INSERT INTO sales."Odd name" VALUES (1); INSERT INTO t VALUES (2, 'secret')`)
 	p.await("SELECT * FROM shop.sales_Odd_name", "1")
 	p.await("SELECT * FROM shop.t ORDER BY id", "1 2")
+	p.start("--exclude-columns", "t.card")
 	p.exec("ALTER TABLE t RENAME card TO number")
 	p.awaitState("t", wire.SyncStopped, `no column "card" to exclude`)
 
@@ -301,4 +304,9 @@ func TestPostgresLifecycle(t *testing.T) {
 	db.await("NOT EXISTS (SELECT FROM pg_publication) AND NOT EXISTS (SELECT FROM pg_replication_slots)")
 	p.run("query", "DELETE FROM shop.t")
 	p.refuse(p.args("drop"), "has no replication")
+	p.refuse(p.args(""), "already has a table")
+	must(0, os.WriteFile(config, []byte("source = '"+db.url()+"'\ninto = shop"), 0o600))
+	if out, _ := p.try("sync", "--config", config); strings.Contains(out, "hunter2") || !strings.Contains(out, "shop.toml:2") {
+		t.Errorf("the error has the password, or lacks the line: %s", out)
+	}
 }

@@ -93,8 +93,13 @@ func (a *alteration) apply(spec *ast.AlterTableSpec) error {
 	case ast.AlterTableOption, ast.AlterTableAddConstraint, ast.AlterTableDropIndex:
 		return nil
 	}
-	if !slices.Contains(harmless, spec.Tp) {
-		return errors.New("a partition or tablespace was dropped, truncated or replaced")
+	hasList := func(p *ast.PartitionDefinition) bool {
+		_, is := p.Clause.(*ast.PartitionDefinitionClauseIn)
+		return is
+	}
+	dropsUnlisted := spec.Tp == ast.AlterTableReorganizePartition && slices.ContainsFunc(spec.PartDefinitions, hasList)
+	if dropsUnlisted || !slices.Contains(harmless, spec.Tp) {
+		return errors.New("a partition or tablespace was dropped, truncated, redefined or replaced")
 	}
 	return nil
 }
@@ -152,9 +157,11 @@ func (a *alteration) change(name string, spec *ast.AlterTableSpec) error {
 }
 
 func (a *alteration) keepsValues(old, next attribute) bool {
-	replacesNulls := next.IsNotNull && !old.IsNotNull && (!a.mode.HasStrictMode() || next.Kind == kindTimestamp)
+	replacesNulls := next.IsNotNull && !old.IsNotNull && next.Kind == kindTimestamp
 	hasGenerated := slices.ContainsFunc(a.old.Columns, func(c attribute) bool { return c.IsGenerated })
 	switch {
+	case !a.mode.HasStrictMode(): // the server replaces values that do not fit
+		return false
 	case replacesNulls, old.IsGenerated, next.IsGenerated, next.IsAutoIncrement && !old.IsAutoIncrement:
 		return false
 	case hasGenerated: // their expressions may depend on the type

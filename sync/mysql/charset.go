@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"unicode/utf8"
 )
@@ -11,13 +12,15 @@ type charsets struct {
 	querier
 	byCollation map[uint64]string
 	singleByte  map[string][]rune // nil until the first use
+	maxPacket   int64             // bytes of a query
 }
 
 func loadCharsets(ctx context.Context, q querier) (*charsets, error) {
-	rows, err := q.query(ctx, "SELECT ID, CHARACTER_SET_NAME, MAXLEN FROM information_schema.COLLATIONS JOIN information_schema.CHARACTER_SETS USING (CHARACTER_SET_NAME)")
-	c := &charsets{q, map[uint64]string{}, map[string][]rune{}}
+	rows, err := q.query(ctx, "SELECT ID, CHARACTER_SET_NAME, MAXLEN, @@max_allowed_packet FROM information_schema.COLLATIONS JOIN information_schema.CHARACTER_SETS USING (CHARACTER_SET_NAME)")
+	c := &charsets{querier: q, byCollation: map[uint64]string{}, singleByte: map[string][]rune{}}
 	for _, row := range rows {
 		c.byCollation[uint64(number(row[0]))] = canonicalCharset(row[1])
+		c.maxPacket = number(row[3])
 		if row[2] == "1" {
 			c.singleByte[row[1]] = nil
 		}
@@ -55,7 +58,12 @@ func (c *charsets) appendUTF8(ctx context.Context, to, text []byte, charset stri
 	return to, nil
 }
 
+var errTooLarge = errors.New("a value is too large for the server to convert it to UTF-8")
+
 func (c *charsets) convert(ctx context.Context, text []byte, charset string) (string, error) {
+	if 2*int64(len(text))+100 > c.maxPacket {
+		return "", errTooLarge
+	}
 	rows, err := c.query(ctx, fmt.Sprintf("SELECT CONVERT(_%s x'%x' USING utf8mb4)", charset, text))
 	if err != nil {
 		return "", err

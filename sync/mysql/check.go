@@ -146,11 +146,14 @@ func (s *source) checkTable(ctx context.Context, r *relation, account string) (f
 	exclude := "; or --exclude-tables " + name
 	for _, a := range r.Columns {
 		f.reject(a.lakeType() == "", fmt.Sprintf("column %q of %s has the unknown type %s", a.Name, name, a.Kind), "change the type"+exclude)
+		f.reject(slices.Contains(r.Key, a.ID) && slices.Contains([]string{"cp932", "eucjpms", "sjis", "ujis"}, a.Charset),
+			fmt.Sprintf("the key column %q of %s has the character set %s, in which different keys can have the same UTF-8 text", a.Name, name, a.Charset),
+			"convert the column to utf8mb4"+exclude)
 	}
 	_, err := s.query(ctx, "SELECT * FROM "+r.quoted()+" LIMIT 0")
 	f.reject(isDenied(err), name+" cannot be read by "+account, "GRANT SELECT ON "+r.quoted()+" TO "+account+exclude)
 
-	message := name + " has the engine " + r.Engine + ", which has no consistent snapshots"
+	message := name + " uses " + r.Engine + ", which does not support consistent snapshots"
 	hint := "ALTER TABLE " + r.quoted() + " ENGINE = InnoDB" + exclude
 	if s.IsOnce {
 		f.warn(r.Engine != innoDB, message, hint)

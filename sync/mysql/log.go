@@ -185,7 +185,7 @@ func (l *log) decode(ctx context.Context, e event) error {
 func (l *log) decodeInTransaction(ctx context.Context, e event) error {
 	switch e.EventType {
 	case replication.QUERY_EVENT:
-		return l.query(ctx, e.body)
+		return l.query(ctx, e)
 	case replication.TABLE_MAP_EVENT:
 		return l.mapTable(ctx, &cursor{data: e.body})
 	case replication.WRITE_ROWS_EVENTv2, replication.UPDATE_ROWS_EVENTv2, replication.DELETE_ROWS_EVENTv2, replication.PARTIAL_UPDATE_ROWS_EVENT:

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode"
 
+	"github.com/go-mysql-org/go-mysql/replication"
 	"github.com/pingcap/tidb/pkg/parser"
 	"github.com/pingcap/tidb/pkg/parser/ast"
 	dialect "github.com/pingcap/tidb/pkg/parser/mysql"
@@ -20,6 +22,9 @@ type statement struct {
 	schema    string // the session's default
 	mode      dialect.SQLMode
 	collation uint64 // of the text
+
+	literals    uint64 // the collation to which the server converts literals
+	isAmbiguous bool   // the parser could read it differently than the server did
 }
 
 // The codes of a QUERY event's first status variables.
@@ -50,6 +55,7 @@ func readStatement(body []byte) (s statement, _ error) {
 			status.take(status.little(1))
 		case statusCharset:
 			s.collation = status.little(2)
+			s.literals = status.little(2)
 			status.data = nil
 		default:
 			status.data = nil
@@ -62,7 +68,7 @@ func readStatement(body []byte) (s statement, _ error) {
 }
 
 // blank matches spaces and comments, and the marks around the code in a versioned comment.
-const blank = `(?:\s|/\*!\d*|\*/|/\*(?:[^!*][^*]*)?\*+(?:[^/*][^*]*\*+)*/|(?:--\s|#)[^\n]*\n)*`
+const blank = `(?:[\s\v]|/\*!\d*|\*/|/\*(?:[^!*][^*]*)?\*+(?:[^/*][^*]*\*+)*/|--(?:[\x00-\x09\x0b-\x20\x7f][^\n]*)?\n|#[^\n]*\n)*`
 
 var (
 	// changesTable matches the DDL that can change an existing table. The parser does not know all other statements.
@@ -73,8 +79,18 @@ var (
 	isHarmless = regexp.MustCompile(`(?i)^` + blank + `(?:CREATE\b|DROP\b|(?:INSERT INTO|REPLACE INTO|DELETE FROM) mysql\.)`)
 )
 
-func (l *log) query(ctx context.Context, body []byte) error {
-	s, err := readStatement(body)
+// introducer matches a literal with its own character set.
+var introducer = regexp.MustCompile(`(?i)\b(?:_\w+\s*|N)['"]`)
+
+// hasConvertedLiterals reports whether the server may have stored other characters than a statement's text has.
+func (l *log) hasConvertedLiterals(s statement) bool {
+	charset := l.charsets.byCollation[s.collation]
+	return strings.ContainsFunc(s.text, func(r rune) bool { return r > unicode.MaxASCII }) &&
+		(charset != l.charsets.byCollation[s.literals] || introducer.MatchString(s.text))
+}
+
+func (l *log) query(ctx context.Context, e event) error {
+	s, err := readStatement(e.body)
 	if err != nil {
 		return err
 	}
@@ -83,6 +99,8 @@ func (l *log) query(ctx context.Context, body []byte) error {
 	}
 	switch {
 	case changesTable.MatchString(s.text):
+		mayBeTemporary := e.Flags&replication.LOG_EVENT_THREAD_SPECIFIC_F != 0
+		s.isAmbiguous = mayBeTemporary || l.hasConvertedLiterals(s)
 		var text []byte
 		text, err = l.charsets.appendUTF8(ctx, nil, []byte(s.text), cmp.Or(l.charsets.byCollation[s.collation], binaryCharset))
 		if err == nil {
@@ -123,7 +141,8 @@ func (s statement) mentions(name string) bool {
 // define follows DDL.
 func (l *log) define(s statement) error {
 	node, err := s.parse()
-	if err != nil {
+	_, isDrop := node.(*ast.DropTableStmt)
+	if err != nil || s.isAmbiguous && !isDrop || strings.Contains(s.text, "/*T!") { // only the parser runs such a comment
 		return l.recopyAny(func(t *followed) bool {
 			return (strings.EqualFold(t.Schema, s.schema) || s.mentions(t.Schema)) && s.mentions(t.Name)
 		}, "this statement cannot be followed: %.100s", s.text)

@@ -21,7 +21,7 @@ func effect(text string) string {
 	switch {
 	case !changesTable.MatchString(text):
 		return ""
-	case l.define(statement{text: text, schema: "shop", mode: dialect.ModeNone}) != nil:
+	case l.define(statement{text: text, schema: "shop", mode: dialect.ModeStrictTransTables}) != nil:
 		return "recopy"
 	case len(l.queue) == 0:
 		return ""
@@ -40,12 +40,15 @@ func effect(text string) string {
 }
 
 var effects = map[string]string{
-	"/* a */ -- b\n/**/ /*!50000 TRUNCATE `t` */": "truncate",
-	"TRUNCATE other.t":                            "",
-	"TRUNCATE T":                                  "",
-	"GRANT SELECT ON t TO ana":                    "",
-	"ALTER TABLE u ADD p point":                   "",
-	"ALTER TABLE t ADD INDEX (a), ENGINE InnoDB":  "",
+	"/* a */ -- b\n/**/ /*!50000 TRUNCATE `t` */":                           "truncate",
+	"--\n-- why\n--\n\vTRUNCATE t":                                          "truncate",
+	"ALTER TABLE t COMMENT 'x' /*T! , DROP a */":                            "recopy",
+	"ALTER TABLE t REORGANIZE PARTITION p INTO (PARTITION a VALUES IN (1))": "recopy",
+	"TRUNCATE other.t":                           "",
+	"TRUNCATE T":                                 "",
+	"GRANT SELECT ON t TO ana":                   "",
+	"ALTER TABLE u ADD p point":                  "",
+	"ALTER TABLE t ADD INDEX (a), ENGINE InnoDB": "",
 
 	"ALTER TABLE t DROP a, ADD a int FIRST":                                            "4:a 1:id 3:e",
 	"ALTER TABLE t RENAME COLUMN a TO e, RENAME COLUMN e TO a, ADD c int AFTER e":      "1:id 2:e 4:c 3:a",
@@ -62,7 +65,7 @@ var effects = map[string]string{
 	"ALTER TABLE t ADD c char(2) DEFAULT _latin1 'ö'":                  "recopy",
 	"ALTER TABLE t ADD c timestamp NULL DEFAULT '2024-01-01 00:00:00'": "recopy",
 	"ALTER TABLE t MODIFY a varchar(4)":                                "recopy",
-	"ALTER TABLE t MODIFY a varchar(5) NOT NULL":                       "recopy",
+	"ALTER TABLE t MODIFY a timestamp NOT NULL":                        "recopy",
 	"ALTER TABLE t MODIFY a varbinary(5)":                              "recopy",
 	"ALTER TABLE t MODIFY id int unsigned":                             "recopy",
 	"ALTER TABLE t MODIFY id int AUTO_INCREMENT":                       "recopy",

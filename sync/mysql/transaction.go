@@ -189,7 +189,7 @@ func (l *log) changeRows(ctx context.Context, typ replication.EventType, c *curs
 		}
 		l.emit(e)
 	}
-	if err == errMalformed {
+	if err == errMalformed || err == errTooLarge {
 		return cdc.Recopy(t.fullName(), "%w", err)
 	}
 	return err

@@ -40,7 +40,7 @@ func parseURL(text string) (*address, error) {
 	values, err := url.ParseQuery(u.RawQuery)
 	for name := range values {
 		if !slices.Contains(parameters, name) {
-			err = fmt.Errorf("the parameter %q is unknown; known are %s", name, strings.Join(parameters, ", "))
+			err = fmt.Errorf("unknown parameter %q; valid parameters: %s", name, strings.Join(parameters, ", "))
 		}
 	}
 	if err == nil {

@@ -76,7 +76,7 @@ type facts struct {
 	Filtered                bool // by row-level security
 	Deferrable              bool // the primary key
 	Rows                    int64
-	User                    string // quoted
+	User, Owner             string // quoted
 }
 
 // The first major versions with a feature.

@@ -35,7 +35,7 @@ var serverChecks = []struct {
 	{true, false, `SELECT 'synchronous_standby_names matches any standby, so commits could wait for this replication',
 		'name the standbys: ALTER SYSTEM SET synchronous_standby_names = …' WHERE current_setting('synchronous_standby_names') ~ '\*'`},
 	{false, false, `SELECT 'max_slot_wal_keep_size is unlimited, so a stopped replication keeps WAL until the disk of the source is full',
-		'ALTER SYSTEM SET max_slot_wal_keep_size = ''50GB''; SELECT pg_reload_conf()' WHERE current_setting('max_slot_wal_keep_size') = '-1'`},
+		'ALTER SYSTEM SET max_slot_wal_keep_size = ''50GB''; then reload PostgreSQL' WHERE current_setting('max_slot_wal_keep_size') = '-1'`},
 	{false, false, `SELECT format('the inactive replication slot %s keeps %s of WAL', slot_name, pg_size_pretty(coalesce(pg_current_wal_lsn() - restart_lsn, 0))),
 		format('start or drop its replication; if its lake is gone: SELECT pg_drop_replication_slot(%L); DROP PUBLICATION %I', slot_name, slot_name)
 		FROM pg_replication_slots WHERE slot_name ~ '^tarn_' AND NOT active AND slot_name <> @name AND NOT pg_is_in_recovery()`},
@@ -78,7 +78,7 @@ func (r *relation) findings(isOnce bool) (all []cdc.Finding) {
 	const harm = ", so its UPDATE and DELETE statements would fail while it is published"
 	full := "ALTER TABLE " + name + " REPLICA IDENTITY FULL"
 	isFull := r.Identity == identityFull
-	reject(!f.Owned, "can only be published by its owner", "GRANT the role that owns the table TO "+f.User)
+	reject(!f.Owned, "can only be published by its owner", "GRANT "+f.Owner+" TO "+f.User)
 	reject(!f.Logged, "is unlogged", "ALTER TABLE "+name+" SET LOGGED")
 	reject(r.Identity == identityNothing, "has REPLICA IDENTITY NOTHING"+harm, "ALTER TABLE "+name+" REPLICA IDENTITY DEFAULT")
 	reject(!isFull && r.Key == nil && f.Deferrable, "has a deferrable primary key"+harm, full)

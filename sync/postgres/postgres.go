@@ -40,7 +40,7 @@ type source struct {
 func Connect(ctx context.Context, o cdc.Options) (cdc.Source, error) {
 	config, err := pgxpool.ParseConfig(o.URL)
 	if err != nil {
-		return nil, fault.Errorf(fault.InvalidArgument, "%w", err)
+		return nil, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("percent-encode special characters in the password")
 	}
 	config.MaxConns = 3
 	c := config.ConnConfig
@@ -132,5 +132,9 @@ func classify(err error) error {
 	case state == invalidCatalogName:
 		code = fault.InvalidArgument
 	}
-	return fault.Errorf(code, "PostgreSQL: %s", strings.Join(strings.Fields(err.Error()), " "))
+	if _, isConnect := errors.AsType[*pgconn.ConnectError](err); isConnect { // it has a line for each attempt, with and without TLS
+		text := err.Error()
+		return fault.Errorf(code, "cannot connect to PostgreSQL: %s", strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])).WithHint("check the URL and the server")
+	}
+	return fault.Errorf(code, "PostgreSQL: %w", err)
 }

@@ -50,7 +50,7 @@ SELECT json_build_object(
   'logged', c.relpersistence = 'p', 'owned', pg_has_role(c.relowner, 'USAGE'),
   'readable', has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'), 'filtered', row_security_active(c.oid),
   'deferrable', EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND NOT i.indimmediate),
-  'rows', greatest(c.reltuples, 0)::int8, 'user', quote_ident(current_user)
+  'rows', greatest(c.reltuples, 0)::int8, 'user', quote_ident(current_user), 'owner', c.relowner::regrole::text
 )
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 CROSS JOIN LATERAL ( -- the partitions at all levels

@@ -20,27 +20,28 @@ func (r *Replication) Check(ctx context.Context) error {
 	defer source.Close()
 	tables, err := r.check(ctx, source)
 	if err == nil {
-		r.printf("%s can be replicated", fault.Count(tables, "table"))
+		r.printf("%s can be replicated", fault.Count(len(tables), "table"))
 	}
 	return err
 }
 
-// check returns the number of selected tables.
-func (r *Replication) check(ctx context.Context, source cdc.Source) (int, error) {
+// check returns the selected tables.
+func (r *Replication) check(ctx context.Context, source cdc.Source) ([]cdc.Table, error) {
 	findings, err := source.Check(ctx, r.Config.Jobs)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	names, err := source.Names(ctx)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	findings = append(findings, r.checkPatterns(names)...)
 	tables, err := source.Describe(ctx, r.selected(names))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	findings = append(findings, r.checkTables(tables)...)
+	findings = append(findings, r.checkColumnPatterns(tables)...)
 
 	failures := 0
 	for _, f := range findings {
@@ -55,9 +56,9 @@ func (r *Replication) check(ctx context.Context, source cdc.Source) (int, error)
 		}
 	}
 	if failures > 0 {
-		return 0, fault.Errorf(fault.InvalidArgument, "the check of the source has found %s; nothing was changed", fault.Count(failures, "error"))
+		return nil, fault.Errorf(fault.InvalidArgument, "the source check found %s; nothing was changed", fault.Count(failures, "error"))
 	}
-	return len(tables), nil
+	return tables, nil
 }
 
 func (r *Replication) selected(names []string) []string {
@@ -95,6 +96,21 @@ func (r *Replication) checkTables(tables []cdc.Table) (findings []cdc.Finding) {
 		taken[name] = t.Name
 		if e := fault.FromError(err); err != nil {
 			findings = append(findings, cdc.Finding{IsError: true, Message: e.Message, Hint: e.Hint})
+		}
+	}
+	return findings
+}
+
+// checkColumnPatterns finds misspelled column names, which would let a column into the lake.
+func (r *Replication) checkColumnPatterns(tables []cdc.Table) (findings []cdc.Finding) {
+	for _, pattern := range slices.Concat(r.Config.ExcludeColumns, r.Config.TextColumns) {
+		hasMatch := func(t cdc.Table) bool {
+			columns, _ := replication.ColumnPatterns([]string{pattern}, t.Name)
+			return columns != nil && slices.ContainsFunc(t.Columns, func(c cdc.Column) bool { return replication.Matches(columns[0], c.Name) })
+		}
+		if !slices.ContainsFunc(tables, hasMatch) {
+			hasWildcard := strings.ContainsAny(pattern[strings.LastIndexByte(pattern, '.'):], "*?[")
+			findings = append(findings, cdc.Finding{IsError: !hasWildcard, Message: "no column of the selected tables matches " + pattern})
 		}
 	}
 	return findings

@@ -49,7 +49,7 @@ func (k *keyRanges) rangeOf(key []byte) int {
 // text describes a range, as in "id >= 100 and id < 200".
 func (k *keyRanges) text(i int) string {
 	if len(k.bounds) == 0 {
-		return "all rows"
+		return "the whole table"
 	}
 	name := k.layout.keyNames()[0]
 	switch i {

@@ -37,9 +37,7 @@ func (r *Replication) choose(t, earlier cdc.Table) (cdc.Table, error) {
 		if invalid != nil {
 			return t, fault.Errorf(fault.Unsupported, "column %q of %s: %w", c.Name, t.Name, invalid)
 		}
-		isExcluded := slices.ContainsFunc(omitted, matches)
-		c.WasOmitted = !isExcluded && wasOmitted(*c, t, earlier)
-		c.IsOmitted = isExcluded || c.WasOmitted
+		c.IsOmitted = slices.ContainsFunc(omitted, matches) || wasOmitted(*c, t, earlier)
 		c.IsText = typ.ID() != arrow.STRING && (slices.ContainsFunc(texts, matches) || t.IsKey(*c) && (!schema.HasOrder(typ) || arrow.IsFloating(typ.ID())))
 		if c.IsOmitted && t.IsKey(*c) {
 			err = cmp.Or(err, excludeError("column %q of %s cannot be excluded, because it is part of the key", c.Name, t.Name))
@@ -61,23 +59,13 @@ func (r *Replication) choose(t, earlier cdc.Table) (cdc.Table, error) {
 	return t, err
 }
 
-// wasOmitted reports whether a column of t was omitted under another name, or in a table with another name.
+// wasOmitted reports whether an earlier definition omits a column of t. Neither a rename nor a forgotten flag may publish the column.
 func wasOmitted(c cdc.Column, t, earlier cdc.Table) bool {
-	i := predecessor(c, t, earlier)
-	if i < 0 {
-		return false
-	}
-	old := earlier.Columns[i]
-	return old.WasOmitted || old.IsOmitted && (old.Name != c.Name || earlier.Name != t.Name)
-}
-
-// predecessor returns the index of a column of t in an earlier definition, or -1. It compares ids if that is possible, and otherwise names.
-func predecessor(c cdc.Column, t, earlier cdc.Table) int {
-	return slices.IndexFunc(earlier.Columns, func(old cdc.Column) bool {
+	return slices.ContainsFunc(earlier.Columns, func(old cdc.Column) bool {
 		if hasSameIDs(t, earlier) {
-			return old.ID == c.ID
+			return old.IsOmitted && old.ID == c.ID
 		}
-		return old.Name == c.Name
+		return old.IsOmitted && old.Name == c.Name
 	})
 }
 

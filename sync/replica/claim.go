@@ -30,14 +30,8 @@ func (s *session) claim(ctx context.Context) error {
 		return nil
 	}
 
-	if s.exists() && s.Config.Once && !s.status.IsOnce {
-		return fault.Errorf(fault.InvalidArgument, "schema %q follows the source's log, so --once cannot copy into it", s.schema).
-			WithHint("omit --once, or use another schema")
-	}
-	if !s.exists() || s.status.IsOnce || restarts {
-		if _, err := s.check(ctx, s.source); err != nil {
-			return err
-		}
+	if err := s.checkStart(ctx, restarts); err != nil {
+		return err
 	}
 	err = s.update(ctx, func(c *commit) error { return s.takeOver(c, identity, restarts || s.status.IsOnce) })
 	if fault.IsCode(err, fault.Conflict) { // the previous owner has committed meanwhile
@@ -47,12 +41,46 @@ func (s *session) claim(ctx context.Context) error {
 	return err
 }
 
+// checkStart rejects the settings of a run before it changes anything.
+func (s *session) checkStart(ctx context.Context, restarts bool) error {
+	if s.exists() && s.Config.Once && !s.status.IsOnce {
+		return fault.Errorf(fault.InvalidArgument, "schema %q follows the source's log, so --once cannot copy into it", s.schema).
+			WithHint("omit --once, or use another schema")
+	}
+	for _, pattern := range s.Config.Recopy {
+		if pattern != "*" && !slices.ContainsFunc(s.tables, func(t *table) bool { return isNamed([]string{pattern}, t) }) {
+			return fault.Errorf(fault.InvalidArgument, "--recopy %s matches no replicated table", pattern).WithHint("tarn sync status")
+		}
+	}
+	if s.exists() && !s.status.IsOnce && !restarts {
+		return nil
+	}
+	tables, err := s.check(ctx, s.source)
+	for i := 0; err == nil && !s.exists() && i < len(tables); i++ {
+		err = s.checkFree(ctx, s.lakeName(tables[i].Name))
+	}
+	return err
+}
+
+// isNamed reports whether a pattern matches a table's name in the source or in the lake.
+func isNamed(patterns []string, t *table) bool {
+	return replication.MatchesTable(patterns, t.Source) || replication.MatchesTable(patterns, t.Name)
+}
+
+// checkFree rejects the name of an existing table, which a replication must never overwrite.
+func (s *state) checkFree(ctx context.Context, name string) error {
+	if _, err := s.lake.Table(ctx, name, noVersion); err != nil {
+		return nil
+	}
+	return fault.Errorf(fault.TableExists, "the lake already has a table or view %q", name).WithHint("drop or rename it, and restart tarn sync")
+}
+
 // checkSource rejects a source that is not the database of the replication.
 func (s *session) checkSource(identity string) error {
 	if !s.exists() || s.status.Identity == identity {
 		return nil
 	}
-	return fault.Errorf(fault.InvalidArgument, "schema %q is a replica of %s, but the URL now leads to another database, or to a restored copy", s.schema, s.status.Source).
+	return fault.Errorf(fault.InvalidArgument, "schema %q is a replica of %s, but the URL points to a different database, or to a restored copy", s.schema, s.status.Source).
 		WithHint("check the URL; to replace all tables, add --recopy '*'")
 }
 
@@ -74,7 +102,7 @@ func (s *session) takeOver(c *commit, identity string, restarts bool) error {
 	}
 
 	for _, t := range c.tables {
-		isAsked := replication.MatchesTable(s.Config.Recopy, t.Source)
+		isAsked := isNamed(s.Config.Recopy, t)
 		chosen, err := s.choose(t.Definition, t.Definition)
 		switch {
 		case t.State == wire.SyncDetached && (restarts || !isAsked):
@@ -84,7 +112,7 @@ func (s *session) takeOver(c *commit, identity string, restarts bool) error {
 			c.leave(t, wire.SyncPending, "the choice of columns has changed")
 		}
 		if isAsked && !restarts {
-			t.Definition.Columns = nil // releases the columns that are omitted under their earlier names
+			t.Definition.Columns = nil // lifts the earlier exclusions
 		}
 	}
 	return nil

@@ -87,13 +87,16 @@ func (c *commit) finish() error {
 		c.status.CopyPosition = ""
 	}
 	c.status.Commits++
-	if err := c.move(wire.SyncLog, jsonText(c.status)); err != nil {
-		return err
+	err := c.move(wire.SyncLog, jsonText(c.status))
+	if fault.IsCode(err, fault.Conflict) { // another program has committed
+		return errReplan
 	}
-	if err := c.writeTables(); err != nil {
-		return err
+	if err == nil {
+		err = c.writeTables()
 	}
-	err := c.tx.Commit(c.ctx)
+	if err == nil {
+		err = c.tx.Commit(c.ctx)
+	}
 	c.isInvalid = err != nil
 	return err
 }

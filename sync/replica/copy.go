@@ -141,7 +141,7 @@ func (s *session) beginCopy(ctx context.Context, t *table, definition cdc.Table,
 		case err != nil || len(missing) == 0:
 			return nil, err
 		case len(definition.Key) > 0 && bytes.Equal(definition.Detail, t.Definition.Detail) && hasSameColumns(definition, t.Definition):
-			s.printf("%s: continuing with %d of %s", t.Name, len(missing), fault.Count(len(t.Copy.Chunks), "chunk"))
+			s.printf("%s: resuming; %d of %s remain", t.Name, len(missing), fault.Count(len(t.Copy.Chunks), "chunk"))
 			return missing, s.update(ctx, func(c *commit) error {
 				t.Copy.Last = snapshot.Position
 				c.save(t)
@@ -162,8 +162,8 @@ func (s *session) beginCopy(ctx context.Context, t *table, definition cdc.Table,
 }
 
 func (c *commit) createCopy(t *table, definition cdc.Table, copy *tableCopy) error {
-	if _, err := c.lake.Table(c.ctx, t.Name, noVersion); err == nil && !t.IsPublished {
-		return fault.Errorf(fault.TableExists, "the lake already has a table or view %q", t.Name).WithHint("drop or rename it, and restart tarn sync")
+	if err := c.checkFree(c.ctx, t.Name); err != nil && !t.IsPublished {
+		return err
 	}
 	if err := c.dropCopy(t); err != nil {
 		return err

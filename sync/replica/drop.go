@@ -20,7 +20,7 @@ func (r *Replication) openExisting(ctx context.Context) (*session, error) {
 	case !s.exists():
 		err = fault.Errorf(fault.InvalidArgument, "schema %q has no replication", s.schema).WithHint("tarn sync status")
 	case s.status.Identity != identity:
-		err = fault.Errorf(fault.InvalidArgument, "schema %q is a replica of %s, but the URL leads to another database", s.schema, s.status.Source).
+		err = fault.Errorf(fault.InvalidArgument, "schema %q is a replica of %s, but the URL points to a different database", s.schema, s.status.Source).
 			WithHint("check the URL; if that database is gone: tarn sync detach TABLE…, and tarn table drop %s", s.name())
 	}
 	if err != nil {
@@ -59,7 +59,7 @@ func (r *Replication) drop(ctx context.Context) error {
 		err = s.dropState(ctx)
 	}
 	if err == nil {
-		r.printf("dropped the replication into %s; its tables are ordinary tables now", s.schema)
+		r.printf("dropped the replication into %s; its tables are now writable", s.schema)
 	}
 	return err
 }

@@ -210,6 +210,7 @@ func (f *follower) advance(heldBytes int64) {
 	if !f.oldest.IsZero() {
 		f.status.Lag = max(0, time.Since(f.oldest))
 	}
+	f.status.CurrentAt = time.Now().Add(-f.status.Lag)
 }
 
 func (f *follower) endCommit() {

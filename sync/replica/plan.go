@@ -186,7 +186,7 @@ func (s *session) admit(c *commit, definition cdc.Table) {
 func (c *commit) leave(t *table, to wire.SyncState, reason string) {
 	if t.IsPublished && t.StaleSince.IsZero() {
 		t.Published = t.Definition
-		t.StaleSince = time.Now().Add(-c.status.Lag).UTC().Truncate(time.Second)
+		t.StaleSince = cmp.Or(c.status.CurrentAt, time.Now()).UTC().Truncate(time.Second)
 	}
 	t.State = to
 	t.Error = reason
@@ -213,6 +213,7 @@ func (r *Replication) fail(c *commit, failed *cdc.TableError) {
 	case t == nil:
 	case failed.IsRecopy:
 		c.leave(t, wire.SyncPending, errorText(failed.Err))
+		r.recopies.add(t)
 		r.printf("%s needs a new copy: %s", t.Name, t.Error)
 	default:
 		r.stop(c, t, failed.Err, false)

@@ -35,13 +35,15 @@ type Replication struct {
 	Out      io.Writer      // for messages
 	Terminal io.Writer      // for the progress bar, or nil
 
-	owner     string // identifies this run in the state
-	isClaimed bool
-	progress  progress
+	owner      string // identifies this run in the state
+	isClaimed  bool
+	isResuming bool // the lake has the state of a replication that follows a log
+	progress   progress
+	recopies   recopies
 }
 
-// errReplan ends a session whose tables have changed their states.
-var errReplan = errors.New("the tables have changed")
+// errReplan ends a session whose state is out of date.
+var errReplan = errors.New("the state of the replication has changed")
 
 var retries = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: wire.SyncHeartbeat, Jitter: true}
 
@@ -58,19 +60,19 @@ func (r *Replication) Run(ctx context.Context) error {
 
 		failed, isTable := errors.AsType[*cdc.TableError](err)
 		switch {
-		case ctx.Err() != nil && r.Config.Once:
-			return fault.Errorf(fault.Canceled, "interrupted; the tables are unchanged")
-		case err == nil || ctx.Err() != nil:
+		case err == nil, ctx.Err() != nil && r.Config.Once:
+			return err
+		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, errReplan):
 			failures = 0
 			err = nil
 		case isTable:
 			err = r.amend(ctx, func(c *commit) { r.fail(c, failed) })
-		case errors.Is(err, errReplaced), !r.isClaimed:
+		case errors.Is(err, errReplaced), !r.isClaimed && !(r.isResuming && fault.IsCode(err, fault.Unavailable)):
 			return err
 		default:
-			_ = r.amend(ctx, func(c *commit) { c.status.Error = errorText(err) }) // the lake may be the reason
+			_ = r.amend(ctx, func(c *commit) { c.status.setError(err) }) // the lake may be the reason
 		}
 
 		if isFatal(err) {
@@ -107,6 +109,7 @@ type session struct {
 	*Replication
 	*state
 	source cdc.Source
+	isDown bool // Verify has waited in vain for the replication
 }
 
 // open loads the state, which may be new, and connects to the source.
@@ -115,8 +118,9 @@ func (r *Replication) open(ctx context.Context, isOnce func(*state) bool) (*sess
 	if err != nil {
 		return nil, err
 	}
+	r.isResuming = st.exists() && !r.Config.Once
 	source, err := r.Connect(ctx, cdc.Options{URL: r.Config.Source, Name: st.status.Name, IsOnce: isOnce(st)})
-	return &session{r, st, source}, err
+	return &session{Replication: r, state: st, source: source}, err
 }
 
 // runSession returns nil after a copy with Config.Once.
@@ -148,6 +152,7 @@ func (r *Replication) runSession(ctx context.Context) error {
 		if err := s.subscribe(ctx, active); err != nil || len(batch) == 0 {
 			return err
 		}
+		retry.Sleep(ctx, r.recopies.delay(batch))
 		return cmp.Or(s.copy(ctx, batch), errReplan)
 	})
 	g.Go(func() error { return f.run(ctx) })

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 	"unicode"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -28,8 +29,18 @@ type status struct {
 	Name     string `json:"name"`     // see cdc.Options
 	Identity string `json:"identity"` // see cdc.Catalog
 
+	// CurrentAt is the time up to which the following tables have all changes of the source.
+	CurrentAt time.Time `json:"current_at,omitzero"`
+
 	// CopyPosition is Position for the tables that are copying or catching up, or "". The source keeps its log from there.
 	CopyPosition string `json:"copy_position,omitempty"`
+}
+
+func (s *status) setError(err error) {
+	s.Error = errorText(err)
+	if !s.CurrentAt.IsZero() {
+		s.Lag = time.Since(s.CurrentAt)
+	}
 }
 
 // table is a row of the state table.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -27,12 +28,17 @@ func (r *Replication) Verify(ctx context.Context) error {
 		return err
 	}
 	defer s.source.Close()
-	var verified, different int
-	for _, t := range s.tables {
-		if t.State == wire.SyncDetached || !r.Config.Selects(t.Source) {
+	tables := slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return t.State == wire.SyncDetached || !r.Config.Selects(t.Source) })
+	if len(tables) == 0 {
+		return fault.Errorf(fault.InvalidArgument, "no replicated table is selected").WithHint("tarn sync status")
+	}
+	var different, skipped int
+	for _, t := range tables {
+		if t.State != wire.SyncFollowing {
+			s.printf("%s: not compared, because it is %s", t.Name, t.State)
+			skipped++
 			continue
 		}
-		verified++
 		isEqual, err := s.verify(ctx, t)
 		if err != nil {
 			return err
@@ -41,11 +47,8 @@ func (r *Replication) Verify(ctx context.Context) error {
 			different++
 		}
 	}
-	switch {
-	case verified == 0:
-		return fault.Errorf(fault.InvalidArgument, "no replicated table is selected").WithHint("tarn sync status")
-	case different > 0:
-		return fault.Errorf(fault.BadInput, "%d of %s differ from the source, or were not compared", different, fault.Count(verified, "table")).
+	if different+skipped > 0 {
+		return fault.Errorf(fault.BadInput, "of %s, %d differed and %d could not be compared", fault.Count(len(tables), "table"), different, skipped).
 			WithHint("tarn sync status; to copy a table again, restart tarn sync with --recopy TABLE")
 	}
 	return nil
@@ -53,10 +56,6 @@ func (r *Replication) Verify(ctx context.Context) error {
 
 // verify prints the result for a table.
 func (s *session) verify(ctx context.Context, t *table) (isEqual bool, _ error) {
-	if t.State != wire.SyncFollowing {
-		s.printf("%s: not compared, because it is %s", t.Name, t.State)
-		return false, nil
-	}
 	ranges, err := s.sampleRanges(ctx, t)
 	if err != nil {
 		return false, err
@@ -75,14 +74,18 @@ func (s *session) verify(ctx context.Context, t *table) (isEqual bool, _ error) 
 	}
 
 	for _, i := range differing {
-		s.printf("%s: different for %s: %s in the source, %d in the lake", t.Name, ranges.text(i), fault.Count(source.sums[i].rows, "row"), lake.sums[i].rows)
+		s.printf("%s: differs in %s: %s in the source, %d in the lake", t.Name, ranges.text(i), fault.Count(source.sums[i].rows, "row"), lake.sums[i].rows)
 	}
 	if len(differing) == 0 {
 		rows := int64(0)
 		for _, sum := range lake.sums {
 			rows += sum.rows
 		}
-		s.printf("%s: equal in %s; %d skipped because they were changing", t.Name, fault.Count(rows, "row"), len(lake.skipped))
+		skipped := ""
+		if len(lake.skipped) > 0 {
+			skipped = fmt.Sprintf("; %d skipped because they were changing", len(lake.skipped))
+		}
+		s.printf("%s: matches, with %s%s", t.Name, fault.Count(rows, "row"), skipped)
 	}
 	return len(differing) == 0, nil
 }
@@ -160,28 +163,31 @@ func withChoices(snapshot *cdc.Snapshot, t *table) (cdc.Table, error) {
 	return definition, nil
 }
 
-// changedUntil waits until the lake includes a position, and returns the identities of the rows that have changed since a version. It does
-// not wait for a replication that is not running.
-func (s *session) changedUntil(ctx context.Context, position string, before wire.TableInfo, ranges *keyRanges) (map[schema.RowHash]bool, error) {
+// awaitPosition waits until the lake includes a position. It gives up for good if the replication is not running.
+func (s *session) awaitPosition(ctx context.Context, position string) error {
 	commits := int64(0)
-	for heard := time.Now(); !s.status.IsOnce; retry.Sleep(ctx, commitInterval) {
+	for heard := time.Now(); !s.status.IsOnce && !s.isDown; retry.Sleep(ctx, commitInterval) {
 		now, err := loadState(ctx, s.Lake, s.schema)
-		if err != nil {
-			return nil, err
+		if err != nil || now.status.Position != "" && s.source.Includes(now.status.Position, position) {
+			return err
 		}
 		if now.status.Commits != commits && now.status.Error == "" {
 			commits = now.status.Commits
 			heard = time.Now()
 		}
-		if now.status.Position != "" && s.source.Includes(now.status.Position, position) {
-			break
-		}
 		if time.Since(heard) > 5*wire.SyncHeartbeat {
-			s.printf("%s: the replication is not running, so later changes of the source count as differences", before.Name)
-			break
+			s.printf("the replication is not running, so later changes of the source count as differences")
+			s.isDown = true
 		}
 	}
+	return nil
+}
 
+// changedUntil returns the identities of the rows that have changed between a version and a position.
+func (s *session) changedUntil(ctx context.Context, position string, before wire.TableInfo, ranges *keyRanges) (map[schema.RowHash]bool, error) {
+	if err := s.awaitPosition(ctx, position); err != nil {
+		return nil, err
+	}
 	diff, err := s.Lake.Diff(ctx, before.Name, before.At(), noVersion)
 	if err != nil {
 		return nil, err
