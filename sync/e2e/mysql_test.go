@@ -220,7 +220,7 @@ func TestMySQLCheck(t *testing.T) {
 	for _, parameters := range []string{"ssl-mode=DISABLED", "ssl-mode=REQUIRED", authority} {
 		p.run("sync", "check", db.url()+"?"+parameters, "--into", "shop", "--once")
 	}
-	for parameters, want := range map[string]string{"ssl-mode=VERIFY_CA": "x509", "ssl-mode=VERIFY_IDENTITY&" + authority: "x509", "sslmode=require": `"sslmode" is unknown`} {
+	for parameters, want := range map[string]string{"ssl-mode=VERIFY_CA": "x509", "ssl-mode=VERIFY_IDENTITY&" + authority: "x509", "sslmode=require": `unknown parameter "sslmode"`} {
 		p.refuse([]string{"sync", "check", db.url() + "?" + parameters, "--into", "shop", "--once"}, want)
 	}
 

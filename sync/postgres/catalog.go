@@ -123,8 +123,9 @@ func (s *source) relations(ctx context.Context, conn querier, names ...string) (
 	}
 	rows, _ := conn.Query(ctx, relationQuery, names, s.Name) // CollectRows returns the error
 	all, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (*relation, error) {
-		r := relation{version: s.version}
+		var r relation
 		err := row.Scan(&r, &r.facts)
+		r.version = s.version
 		r.Columns = slices.DeleteFunc(r.Columns, func(a attribute) bool {
 			isOmitted := !s.IsOnce && a.Generated != "" && (a.Generated != "s" || s.version < publishesGenerated)
 			if isOmitted {
