@@ -75,7 +75,7 @@ func TestMySQLKills(t *testing.T) {
 	for table := range balances {
 		p.awaitEqual(table)
 	}
-	if log := p.program.log(); strings.Count(log, "copying") > 1 {
+	if log := p.program.log(); strings.Contains(log, "new copy") {
 		t.Errorf("a kill has caused a new copy: %s", log)
 	}
 	t.Logf("%d kills; the sums agree in %d snapshots", kills, p.checkSnapshots(since))
