@@ -1,12 +1,16 @@
 package e2e
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 )
 
 func long(t *testing.T) {
@@ -309,4 +313,24 @@ func TestPostgresLifecycle(t *testing.T) {
 	if out, _ := p.try("sync", "--config", config); strings.Contains(out, "hunter2") || !strings.Contains(out, "shop.toml:2") {
 		t.Errorf("the error has the password, or lacks the line: %s", out)
 	}
+}
+
+// The write mode for tables without a key deletes by row id, which is only stable within a transaction.
+func TestDeleteRowsNeedsTransaction(t *testing.T) {
+	t.Parallel()
+	l := startLake(t, 1)
+	l.run("query", "CREATE TABLE t (n BIGINT)")
+	l.run("query", "INSERT INTO t VALUES (1)")
+	deleteRows := func(ctx context.Context, column string) error {
+		rows := l.Scan(ctx, &expr.Query{Table: "t", Select: []expr.Item{{Expr: expr.Col(column)}}})
+		_, err := l.LoadChanges(ctx, "t", client.Changes{Mode: wire.ModeDeleteRows}, rows)
+		return err
+	}
+	if err := deleteRows(t.Context(), wire.RowID); !fault.IsCode(err, fault.InvalidArgument) {
+		t.Errorf("without a transaction: got %v", err)
+	}
+	if err := deleteRows(must(l.Begin(t.Context())).In(t.Context()), "n"); !fault.IsCode(err, fault.SchemaMismatch) {
+		t.Errorf("with another column: got %v", err)
+	}
+	l.await("SELECT n FROM t", "1")
 }

@@ -58,7 +58,6 @@ func (r *Replication) Run(ctx context.Context) error {
 			failures = 0
 		}
 
-		failed, isTable := errors.AsType[*cdc.TableError](err)
 		switch {
 		case err == nil, ctx.Err() != nil && r.Config.Once:
 			return err
@@ -66,23 +65,37 @@ func (r *Replication) Run(ctx context.Context) error {
 			return nil
 		case errors.Is(err, errReplan):
 			failures = 0
-			err = nil
-		case isTable:
-			err = r.amend(ctx, func(c *commit) { r.fail(c, failed) })
-		case errors.Is(err, errReplaced), !r.isClaimed && !(r.isResuming && fault.IsCode(err, fault.Unavailable)):
-			return err
 		default:
-			_ = r.amend(ctx, func(c *commit) { c.status.setError(err) }) // the lake may be the reason
-		}
-
-		if isFatal(err) {
-			return err
-		}
-		if err != nil {
-			r.printf("retrying: %s", errorText(err))
+			if err := r.report(ctx, err); err != nil {
+				return err
+			}
 		}
 		retry.Sleep(ctx, retries.Backoff(failures+1))
 	}
+}
+
+// report records the error of a session in the state. It returns nil if another session may follow.
+func (r *Replication) report(ctx context.Context, failure error) error {
+	failed, isTable := errors.AsType[*cdc.TableError](failure)
+	var err error
+	switch {
+	case errors.Is(failure, errReplaced), !r.isClaimed && !(r.isResuming && fault.IsCode(failure, fault.Unavailable)):
+		return failure
+	case isTable:
+		err = r.amend(ctx, func(c *commit) { r.fail(c, failed) })
+		failure = err
+	case r.isClaimed:
+		err = r.amend(ctx, func(c *commit) { c.status.setError(failure) }) // fails if the lake is the reason
+	}
+	switch {
+	case errors.Is(err, errReplaced): // that explains any failure
+		return err
+	case isFatal(failure):
+		return failure
+	case failure != nil:
+		r.printf("retrying: %s", errorText(failure))
+	}
+	return nil
 }
 
 // isFatal reports whether an error needs the user.
@@ -163,8 +176,11 @@ func (r *Replication) runSession(ctx context.Context) error {
 // amend changes the state after a session has ended.
 func (r *Replication) amend(ctx context.Context, change func(*commit)) error {
 	st, err := loadState(ctx, r.Lake, r.Config.Into)
-	if err != nil || st.status.Owner != r.owner {
+	if err != nil {
 		return err
+	}
+	if st.status.Owner != r.owner {
+		return errReplaced
 	}
 	return st.update(ctx, func(c *commit) error {
 		change(c)
