@@ -89,8 +89,11 @@ func (s *queries) withNewestState(ctx context.Context) context.Context {
 
 // replaceOutdated is matview.Service.ReplaceOutdated for a name that the caller may query.
 func (s *queries) replaceOutdated(ctx context.Context, state *catalog.State, name string) (bool, error) {
-	t, err := state.Table(name)
-	if err != nil || !t.Options.View.IsAdditive() || !access.Allowed(ctx, state, name, access.Select) {
+	if !state.IsAdditiveView(name) { // cheaper than Resolve, for every table of every query
+		return false, nil
+	}
+	t, err := access.Resolve(ctx, state, name, expr.At{}, access.Select)
+	if err != nil {
 		return false, nil // the query reports any error
 	}
 	return s.views.ReplaceOutdated(ctx, t)

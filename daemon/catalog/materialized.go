@@ -18,6 +18,12 @@ func (t *Snapshot) CheckNotMaterialized(operation string) error {
 		WithHint("change its sources, or run CREATE OR REPLACE MATERIALIZED VIEW; a clone is an ordinary table: tarn table clone %s NAME", t.Name)
 }
 
+// IsAdditiveView reports whether a name belongs to an additive materialized view.
+func (s *State) IsAdditiveView(name string) bool {
+	t, exists := s.findTable(name)
+	return exists && t.options.View.IsAdditive()
+}
+
 // checkViewOptions rejects the options of a materialized view that would change or reject its rows.
 func checkViewOptions(o wire.TableOptions) error {
 	switch {
