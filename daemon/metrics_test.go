@@ -129,6 +129,21 @@ func TestProbes(t *testing.T) {
 	}
 	want("/healthz", 200, "ok")
 	want("/readyz", 200, "ready")
+	r.node.serving.Store(false)
+	want("/readyz", 503, "not ready", "serving: ")
+	r.node.serving.Store(true)
+	want("/readyz", 200, "ready")
+	r.node.serving.Store(false)
+	if err := r.node.engine.Must(t.Context(), catalog.Command{Change: &catalog.OpenEpoch{Node: r.node.id.Node}}); err != nil {
+		t.Fatal(err)
+	}
+	want("/readyz", 503, "not ready", "serving: ", "epoch: ")
+	ofMachine := func(p wire.Problem) bool { return p.Code == health.DiskFilling }
+	if p := slices.DeleteFunc(r.node.monitor.health(t.Context()).Problems, ofMachine); len(p) != 1 || p[0].Code != health.NodeUnready {
+		t.Errorf("a node that is not ready has the problems %+v; want that", p)
+	}
+
+	// Last, because a background check may mark the disks as suspect.
 	for i, d := range r.disks {
 		if err := os.Rename(filepath.Join(d.Path, "disk.json"), filepath.Join(d.Path, "gone")); err != nil {
 			t.Fatal(err)
@@ -142,19 +157,6 @@ func TestProbes(t *testing.T) {
 		if err := os.Rename(filepath.Join(d.Path, "gone"), filepath.Join(d.Path, "disk.json")); err != nil {
 			t.Fatal(err)
 		}
-	}
-	r.node.serving.Store(false)
-	want("/readyz", 503, "not ready", "serving: ")
-	r.node.serving.Store(true)
-	want("/readyz", 200, "ready")
-	r.node.serving.Store(false)
-	if err := r.node.engine.Must(t.Context(), catalog.Command{Change: &catalog.OpenEpoch{Node: r.node.id.Node}}); err != nil {
-		t.Fatal(err)
-	}
-	want("/readyz", 503, "not ready", "serving: ", "epoch: ")
-	ofMachine := func(p wire.Problem) bool { return p.Code == health.DiskFilling }
-	if p := slices.DeleteFunc(r.node.monitor.health(t.Context()).Problems, ofMachine); len(p) != 1 || p[0].Code != health.NodeUnready {
-		t.Errorf("a node that is not ready has the problems %+v; want that", p)
 	}
 }
 
