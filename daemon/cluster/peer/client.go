@@ -44,7 +44,7 @@ type ClientConfig struct {
 
 	// Stall is the timeout for short calls; default 10 seconds. Reads get one more second for each 4 MiB.
 	Stall time.Duration
-	// RetryDelay is how long calls to a disk fail at once after it was unreachable or too
+	// RetryDelay is how long calls to a disk, except writes, fail at once after it was unreachable or too
 	// slow; default 3 seconds.
 	RetryDelay time.Duration
 }

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// disk is a handle for a remote disk. If it was unreachable or too slow, further calls fail at once until retryAt.
+// disk is a handle for a remote disk. If it was unreachable or too slow, further calls except Create fail at once until retryAt.
 type disk struct {
 	client  *Client
 	id      string
@@ -32,6 +32,11 @@ func (d *disk) node() (string, error) {
 	if left := time.Duration(d.retryAt.Load() - d.client.cfg.Now().UnixNano()); left > 0 {
 		return "", fault.Errorf(fault.Unavailable, "disk %s did not answer; next attempt in %v", d.id, left.Round(time.Millisecond))
 	}
+	return d.liveNode()
+}
+
+// liveNode returns the disk's node, or an error while the node is down.
+func (d *disk) liveNode() (string, error) {
 	node, err := d.client.nodeOf(d.id)
 	if isDown := d.client.cfg.IsDown; err == nil && isDown != nil && isDown(node) {
 		return "", fault.Errorf(fault.Unavailable, "disk %s is on node %s, which is down", d.id, node)
@@ -187,9 +192,9 @@ func (c *Client) stream(ctx context.Context, node string, desc *grpc.StreamDesc,
 }
 
 // Create starts writing a shard to a remote disk. Each send has the timeout ClientConfig.Stall; Commit, which waits for fsync, has three
-// times as long.
+// times as long. Create is never backed off: a commit may need this disk, and writers avoid failed disks where they have a choice.
 func (d *disk) Create(ctx context.Context, file catalog.ShardFile) (shards.NewShard, error) {
-	node, err := d.node()
+	node, err := d.liveNode()
 	if err != nil {
 		return nil, decodeError(err)
 	}

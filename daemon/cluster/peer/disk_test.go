@@ -303,8 +303,8 @@ func TestWriterGoesAway(t *testing.T) {
 	}
 }
 
-// TestDiskRests: one that could not be reached is not asked again before it has
-// rested.
+// TestDiskRests: one that could not be reached is not read again before it has
+// rested, but accepts writes.
 func TestDiskRests(t *testing.T) {
 	c := newCluster(t, 2)
 	file := catalog.SegmentFile(c.NewID("n1"))
@@ -317,6 +317,13 @@ func TestDiskRests(t *testing.T) {
 	}
 	n2.set(answerAll)
 	wantAtRest(t, n2, disk)
+	w, err := disk.Create(t.Context(), catalog.SegmentFile(c.NewID("n1")))
+	if err == nil {
+		_, err = w.Commit()
+	}
+	if err != nil {
+		t.Errorf("a write during its rest: %v", err)
+	}
 	c.pass(time.Minute)
 	if _, err := disk.Open(t.Context(), file); err != nil {
 		t.Errorf("after its rest: %v", err)
@@ -345,16 +352,13 @@ func TestDownNodeIsNotCalled(t *testing.T) {
 	}
 }
 
-// wantAtRest fails unless calls to a disk of a node fail without asking it.
+// wantAtRest fails unless reads of a disk of a node fail without asking it.
 func wantAtRest(t *testing.T, n *testNode, disk shards.Disk) {
 	t.Helper()
 	file := catalog.SegmentFile(n.NewID("n1"))
 	before := n.countCalls()
 	if _, err := disk.Open(t.Context(), file); !errors.Is(err, shards.ErrUnreachable) {
 		t.Errorf("open at rest: got %v; want %v", err, shards.ErrUnreachable)
-	}
-	if _, err := disk.Create(t.Context(), file); !errors.Is(err, shards.ErrUnreachable) {
-		t.Errorf("create at rest: got %v; want %v", err, shards.ErrUnreachable)
 	}
 	if after := n.countCalls(); after != before {
 		t.Errorf("%d calls to a disk at rest", after-before)

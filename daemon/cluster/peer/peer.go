@@ -14,7 +14,7 @@
 // an epoch that the catalog has closed. So a node that was evicted cannot write, even if
 // it does not know that yet.
 //
-// The package retries nothing, except that a disk which did not answer is avoided for a
+// The package retries nothing, except that a disk which did not answer is not read for a
 // few seconds.
 package peer
 

@@ -23,6 +23,10 @@ const (
 	chunkBytes      = 256 << 10
 	maxQueuedChunks = 4
 
+	// maxStandbyChunks is the queue length of a standby copy, which is given up when its queue is full. The queue of a
+	// failing copy must be full earlier.
+	maxStandbyChunks = 4 * maxQueuedChunks
+
 	// heartbeatInterval is how often an idle writer sends a heartbeat, because a load may
 	// keep a segment open for any length of time.
 	heartbeatInterval = 20 * time.Second
@@ -30,9 +34,9 @@ const (
 
 // startAsync starts a goroutine that writes one segment replica to a disk. It calls ended once, at the end; ended must not
 // block.
-func startAsync(disk Disk, file catalog.ShardFile, ended func()) *asyncWriter {
+func startAsync(disk Disk, file catalog.ShardFile, queue int, ended func()) *asyncWriter {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	l := &asyncWriter{chunks: make(chan []byte, maxQueuedChunks), cancel: cancel}
+	l := &asyncWriter{chunks: make(chan []byte, queue), cancel: cancel}
 	go func() {
 		l.receipt, l.err = l.run(ctx, disk, file)
 		cancel(nil)

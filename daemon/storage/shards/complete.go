@@ -34,7 +34,7 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 		case to.From != "" && slices.Contains(st.Placed, to.From):
 			placed[slot] = to.From // and moves on with the others of the slot
 		default:
-			w.tryBegin(slot)
+			w.tryBegin(slot, false)
 			continue
 		}
 		kept++

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -38,7 +39,8 @@ var (
 // Writer is not safe for concurrent use. It ends with Commit or Abort.
 //
 // Write writes to the disks of this node directly. Each disk of another node has an
-// asyncWriter with a queue, and delays Write only when its queue is full.
+// asyncWriter with a queue, and delays Write only when its queue is full. An avoided disk
+// of another node gets a standby copy, because the disk may have recovered.
 type Writer struct {
 	store      *Store
 	id         catalog.SegmentID
@@ -61,6 +63,7 @@ type replicaWriter struct {
 	node    string
 	local   NewShard
 	async   *asyncWriter
+	standby bool // on an avoided disk: the segment waits for this copy only after another copy has failed
 	durable bool
 	receipt tiering.Receipt // valid when the copy is durable
 }
@@ -111,14 +114,15 @@ func (s *Store) createIn(view *catalog.State, g catalog.Group, id catalog.Segmen
 		if s.avoids(g.Slots[slot].Disk) || s.isSlow(g.Slots[slot].Disk) {
 			avoided = append(avoided, slot)
 		} else {
-			w.tryBegin(slot)
+			w.tryBegin(slot, false)
 		}
 	}
-	for _, slot := range avoided { // as long as there are others
-		if w.count(begun).reaches(w.need) {
+	for _, slot := range avoided {
+		standby := w.count(begun).reaches(w.need)
+		if _, here := s.LocalDisk(g.Slots[slot].Disk); here && standby { // a local write would block
 			w.leaveOut(slot, errAvoided)
 		} else {
-			w.tryBegin(slot)
+			w.tryBegin(slot, standby)
 		}
 	}
 	if err := w.enough(begun); err != nil {
@@ -129,8 +133,8 @@ func (s *Store) createIn(view *catalog.State, g catalog.Group, id catalog.Segmen
 
 // tryBegin starts writing the segment's replica on the placement group's disk at position slot. After an error it skips that
 // replica.
-func (w *Writer) tryBegin(slot int) {
-	c, err := w.begin(w.view, slot)
+func (w *Writer) tryBegin(slot int, standby bool) {
+	c, err := w.begin(w.view, slot, standby)
 	if err != nil {
 		w.drop(slot, err)
 		return
@@ -139,10 +143,10 @@ func (w *Writer) tryBegin(slot int) {
 }
 
 // begin starts writing the segment's replica on the placement group's disk at position slot.
-func (w *Writer) begin(view *catalog.State, slot int) (*replicaWriter, error) {
+func (w *Writer) begin(view *catalog.State, slot int, standby bool) (*replicaWriter, error) {
 	id := w.group.Slots[slot].Disk
 	file := catalog.SegmentFile(w.id)
-	c := &replicaWriter{}
+	c := &replicaWriter{standby: standby}
 	if d, ok := view.Topology.Disk(id); ok {
 		c.node = d.Node
 		if d.State == catalog.DiskLost { // failing later would cost the copy on another disk
@@ -176,7 +180,11 @@ func (w *Writer) begin(view *catalog.State, slot int) (*replicaWriter, error) {
 		w.ended = make(chan int, len(w.copies))
 		w.hash = xxh3.New()
 	}
-	c.async = startAsync(disk, file, func() { w.ended <- slot })
+	queue := maxQueuedChunks
+	if standby {
+		queue = maxStandbyChunks
+	}
+	c.async = startAsync(disk, file, queue, func() { w.ended <- slot })
 	return c, nil
 }
 
@@ -280,6 +288,10 @@ func (w *Writer) push(slot int, chunk []byte) {
 		return
 	default:
 	}
+	if w.copies[slot].standby && w.sufficeWithout(slot) {
+		w.dropStandby(slot)
+		return
+	}
 	late := time.NewTimer(w.stallTimeoutWith(slot))
 	defer late.Stop()
 	for w.copies[slot] != nil {
@@ -297,11 +309,15 @@ func (w *Writer) push(slot int, chunk []byte) {
 // stallTimeoutWith returns how long one stalled replica may delay the segment write: only briefly if the quorum does not need
 // it.
 func (w *Writer) stallTimeoutWith(slot int) time.Duration {
-	c := w.copies[slot]
-	if w.count(func(other *replicaWriter) bool { return other != c }).reaches(w.need) {
+	if w.sufficeWithout(slot) {
 		return spareStallTimeout
 	}
 	return w.stallTimeout([]int{slot})
+}
+
+// sufficeWithout reports whether the other copies reach the write quorum. Standby copies do not count.
+func (w *Writer) sufficeWithout(slot int) bool {
+	return w.count(func(c *replicaWriter) bool { return c != w.copies[slot] && !c.standby }).reaches(w.need)
 }
 
 // stallTimeout returns how long stalled copies that the commit needs may delay the segment write.
@@ -320,6 +336,12 @@ func (w *Writer) stallTimeout(slots []int) time.Duration {
 func (w *Writer) dropLate(slot int) {
 	w.copies[slot].async.cancel(errLate)
 	w.drop(slot, errLate)
+}
+
+// dropStandby gives up a standby copy that is behind the other copies. That is no failure of its disk.
+func (w *Writer) dropStandby(slot int) {
+	w.copies[slot].async.cancel(context.Canceled)
+	w.leaveOut(slot, errAvoided)
 }
 
 // dropEnded abandons the segment replicas whose background writer has failed.
@@ -429,6 +451,10 @@ func (w *Writer) awaitAsync() {
 	defer late.Stop()
 	hurry := false
 	for pending := w.pending(); len(pending) > 0; pending = w.pending() {
+		if i := slices.IndexFunc(pending, func(slot int) bool { return w.copies[slot].standby }); i >= 0 && w.enough(durable) == nil {
+			w.dropStandby(pending[i])
+			continue
+		}
 		if !hurry && w.enough(durable) == nil {
 			hurry = true
 			late.Reset(spareStallTimeout)

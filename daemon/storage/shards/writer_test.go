@@ -486,6 +486,54 @@ func TestSilentNodesAreAvoided(t *testing.T) {
 	})
 }
 
+// TestAvoidedDiskStandsBy checks that a disk which has failed and recovered takes the place of the next disk that fails.
+func TestAvoidedDiskStandsBy(t *testing.T) {
+	for _, step := range shardstest.Writing {
+		for _, isSilent := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				r := shardstest.New(t, 3, 1)
+				r.Group(copies(3), three...)
+				wantPlaced := func(want string) {
+					t.Helper()
+					if st, err := write(r, "n1", r.NewID("n1"), content(1, 2<<20)); err != nil || strings.Join(st.Placed, " ") != want {
+						t.Errorf("%s fails, silently: %v: placed on %q, %v; want %q", step, isSilent, st.Placed, err, want)
+					}
+					synctest.Wait()
+				}
+				r.Down("n3d1")
+				wantPlaced("n1d1 n2d1 ")
+				r.Fault(func(ctx context.Context, disk string, at shardstest.Step) error {
+					if disk == "n2d1" && at == step && !isSilent {
+						return shards.ErrUnreachable
+					}
+					return hang("n2d1", step)(ctx, disk, at)
+				})
+				wantPlaced("n1d1  n3d1")
+				wantPlaced("n1d1  n3d1") // both remote disks may be avoided now
+			})
+		}
+	}
+}
+
+// TestStandbyCopyDelaysNothing writes a segment that fits the queue of a silent standby copy, and a larger segment.
+func TestStandbyCopyDelaysNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := shardstest.New(t, 3, 1)
+		r.Group(copies(3), three...)
+		r.Fault(hang("n3d1", shardstest.Write))
+		for i, size := range []int{1000, 1000, 8 << 20} {
+			began := time.Now()
+			if st, err := write(r, "n1", r.NewID("n1"), content(1, size)); err != nil || strings.Join(st.Placed, " ") != "n1d1 n2d1 " {
+				t.Errorf("placed on %q, %v; want the disks that answer", st.Placed, err)
+			}
+			if took := time.Since(began); i > 0 && took > 0 {
+				t.Errorf("a segment of %d bytes was held up for %v", size, took)
+			}
+		}
+		synctest.Wait()
+	})
+}
+
 // TestTwoNodesTwoCopies: as soon as two nodes have disks, one copy is not
 // enough: a group that is on one node yet takes nothing.
 func TestTwoNodesTwoCopies(t *testing.T) {
