@@ -184,10 +184,12 @@ func aheadText(d time.Duration) string {
 // Offset is how far another node's clock is ahead of the local clock, with the error bound of the measurement.
 type Offset struct{ Ahead, Error time.Duration }
 
-// Measure computes the offset of another node's clock. sent is when we sent the request, trip how
-// long the round trip took, and theirs the time in the response.
-func Measure(sent time.Time, trip time.Duration, theirs time.Time) Offset {
-	return Offset{theirs.Round(0).Sub(sent.Round(0).Add(trip / 2)), trip / 2}
+// Measure computes the offset of another node's clock. sent and received are the local wall times of
+// the request and the response, trip is the monotonic time between them, and theirs the time in the
+// response. It returns false if the local clock has jumped meanwhile.
+func Measure(sent, received time.Time, trip time.Duration, theirs time.Time) (Offset, bool) {
+	sent = sent.Round(0)
+	return Offset{theirs.Sub(sent.Add(trip / 2)), trip / 2}, (received.Sub(sent) - trip).Abs() <= MaxSkew
 }
 
 // Compare returns how far each clock is ahead of the median. The key "" is our own clock.

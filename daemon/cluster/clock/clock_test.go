@@ -148,7 +148,11 @@ func TestCompare(t *testing.T) {
 		}
 	}
 	sent := year2026
-	if got, want := Measure(sent, 100*ms, sent.Add(time.Second)), (Offset{950 * ms, 50 * ms}); got != want {
-		t.Errorf("got %v; want %v", got, want)
+	want := Offset{950 * ms, 50 * ms}
+	if got, ok := Measure(sent, sent.Add(100*ms), 100*ms, sent.Add(time.Second)); got != want || !ok {
+		t.Errorf("got %v, %v; want %v", got, ok, want)
+	}
+	if got, ok := Measure(sent, sent.Add(time.Hour), 100*ms, sent.Add(time.Hour)); ok {
+		t.Errorf("got %v across a jump of the local clock; want no result", got)
 	}
 }

@@ -108,13 +108,15 @@ func (l *term) ping(ctx context.Context, view *catalog.State) map[string]bool {
 			sent := l.Wall()
 			began := time.Now()
 			pong, err := l.Peers.Ping(ctx, node.ID, ahead, known)
-			trip := time.Since(began)
+			offset, isMeasured := clock.Measure(sent, l.Wall(), time.Since(began), time.Unix(0, pong.Clock))
 			if err != nil || pong.Protocols.Check(node.Name, view.Protocol()) != nil { // an incompatible node counts as unreachable
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			clocks[node.ID] = clock.Measure(sent, trip, time.Unix(0, pong.Clock))
+			if isMeasured {
+				clocks[node.ID] = offset
+			}
 			answered[node.ID] = true
 			indexes[node.ID] = pong.Index
 			reading[node.ID] = inUse{pong.InUse, time.Now()}
