@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -293,13 +292,7 @@ func TestLoadOfABrokenSource(t *testing.T) {
 
 func TestDialSaysWhatToDo(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	free := l.Addr().String()
-	l.Close()
-	_, err = client.Dial(t.Context(), free)
+	_, err := client.Dial(t.Context(), "127.0.0.1:1") // another test could take a port that was free
 	if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "tarn server") {
 		t.Errorf("dialling nobody: %v; want UNAVAILABLE and how to start a node", err)
 	}

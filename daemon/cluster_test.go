@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
+	random "math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -111,7 +112,9 @@ func (c *testCluster) config(i int) Config {
 	for d := range c.disks {
 		disks = append(disks, nodedir.DiskConfig{Path: filepath.Join(c.dirs[i], fmt.Sprintf("disk%d", d)), Tier: tiering.Tiers[0]})
 	}
-	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults, Kafka: KafkaConfig{Listen: c.kafka}, Clock: c.clock}
+	// On a shared address, another test could take the ports while the node is stopped.
+	address := fmt.Sprintf("127.%d.%d.%d:0", 1+random.N(250), random.N(256), 1+random.N(250))
+	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: address, Gossip: address, Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults, Kafka: KafkaConfig{Listen: c.kafka}, Clock: c.clock}
 }
 
 func (c *testCluster) start(i int) { c.startWith(i, c.config(i)) }
@@ -169,6 +172,17 @@ func (c *testCluster) running() *Node {
 	return nil
 }
 
+// view returns the catalog of a node with all acknowledged commands, which Catalog.View may lack on a follower.
+func (c *testCluster) view(i int) (view *catalog.State) {
+	c.t.Helper()
+	c.until("a read of the catalog", func() bool {
+		var err error
+		view, err = c.nodes[i].engine.Catalog.Read(c.t.Context())
+		return err == nil
+	})
+	return view
+}
+
 func (c *testCluster) voters() (n int) {
 	for _, s := range c.running().engine.Catalog.Servers() {
 		if s.Voter {
@@ -178,7 +192,7 @@ func (c *testCluster) voters() (n int) {
 	return n
 }
 
-// leader returns which node leads.
+// leader returns which node leads. On a busy machine, another node may be elected at any time.
 func (c *testCluster) leader() int {
 	c.t.Helper()
 	at := -1

@@ -359,8 +359,7 @@ func TestTopicLeaderFailsOver(t *testing.T) {
 			for i, n := range c.nodes {
 				found = i
 				if n != nil {
-					view := orPanic(n.engine.Catalog.Read(t.Context()))
-					if topic.All(t.Context(), view, topic.Produce)[0].Leader().ID == n.id.Node {
+					if topic.All(t.Context(), c.view(i), topic.Produce)[0].Leader().ID == n.id.Node {
 						return true
 					}
 				}

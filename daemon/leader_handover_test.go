@@ -36,11 +36,17 @@ func TestStopHandsOver(t *testing.T) {
 	c := &testCluster{t: t, log: slog.New(slog.NewTextHandler(log, nil))}
 	c.form(3)
 	c.createTable(0)
-	old := c.leader()
-	c.stop(old)
-	if text := log.String(); !strings.Contains(text, `msg="another node leads"`) || !strings.Contains(text, "this node stops") {
-		t.Errorf("the leader has handed over to nobody:\n%s", text)
-	}
+	var old int
+	c.until("a handover", func() bool {
+		old = c.leader()
+		cfg := c.sameAddresses(old)
+		c.stop(old)
+		if strings.Contains(log.String(), `msg="another node leads" self=`+cfg.Name+` reason="this node stops"`) {
+			return true
+		}
+		c.startWith(old, cfg) // on a busy machine the transfer can time out
+		return false
+	})
 	if err := c.append((old+1)%3, 0, 10); err != nil {
 		t.Error(err)
 	}

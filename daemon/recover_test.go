@@ -139,11 +139,10 @@ func TestRecoveredNodeLeavesOldCluster(t *testing.T) {
 	}
 }
 
-// createdElsewhere creates a table on a running node.
+// createdElsewhere creates a table through node 1.
 func (c *testCluster) createdElsewhere() {
 	c.t.Helper()
-	n := c.running()
-	_, err := n.engine.Catalog.Change(c.t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "elsewhere", Fields: n.engine.Catalog.View().Tables()[0].Schema.Fields}}})
+	_, err := c.nodes[1].engine.Catalog.Change(c.t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "elsewhere", Fields: c.view(1).Tables()[0].Schema.Fields}}})
 	if err != nil {
 		c.t.Fatal(err)
 	}

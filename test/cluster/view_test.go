@@ -198,8 +198,7 @@ func (m *viewModel) change() {
 	case n < 85:
 		m.run(fmt.Sprintf("UPDATE d SET region = 'r%d' WHERE k = 'b'", m.rng.IntN(3)))
 	case n < 92:
-		version := orPanic(m.lake.Table(m.t.Context(), "t", expr.At{})).Version
-		_, err := m.tryRows(m.t.Context(), fmt.Sprint("RESTORE TABLE t TO VERSION AS OF ", max(2, version-1-m.rng.Int64N(5))))
+		_, err := m.rowsOrRefusal(m.t.Context(), fmt.Sprint("RESTORE TABLE t TO VERSION AS OF ", max(2, m.version("t")-1-m.rng.Int64N(5))))
 		if err != nil && !strings.Contains(err.Error(), "part of a transaction") {
 			m.t.Fatal(err)
 		}
@@ -247,7 +246,7 @@ func (m *viewModel) refreshInTransaction() {
 	})
 }
 
-// retry repeats work while the cluster is unavailable. A write can fail if a node is killed while writers still avoid a restarted node.
+// retry repeats work while the cluster is unavailable. A statement can fail because its node is killed, or during an election.
 func (m *viewModel) retry(what string, work func() error) {
 	m.t.Helper()
 	m.until(what, func(context.Context) bool {
@@ -264,13 +263,33 @@ func (m *viewModel) run(statement string) {
 	m.rows(m.t.Context(), statement)
 }
 
-func (m *viewModel) rows(ctx context.Context, statement string) (rows []string) {
+func (m *viewModel) rows(ctx context.Context, statement string) []string {
 	m.t.Helper()
-	m.retry(statement, func() (err error) {
+	rows, err := m.rowsOrRefusal(ctx, statement)
+	if err != nil {
+		m.t.Fatalf("%s: %v", statement, err)
+	}
+	return rows
+}
+
+// rowsOrRefusal is rows for a statement that may fail for another reason than an unavailable cluster.
+func (m *viewModel) rowsOrRefusal(ctx context.Context, statement string) (rows []string, err error) {
+	m.t.Helper()
+	m.until(statement, func(context.Context) bool {
 		rows, err = m.tryRows(ctx, statement)
+		return !fault.IsCode(err, fault.Unavailable)
+	})
+	return rows, err
+}
+
+func (m *viewModel) version(table string) (version int64) {
+	m.t.Helper()
+	m.retry("the version of "+table, func() error {
+		info, err := m.lake.Table(m.t.Context(), table, expr.At{})
+		version = info.Version
 		return err
 	})
-	return rows
+	return version
 }
 
 // tryRows returns the sorted rows of a statement, with rounded floats.
@@ -318,7 +337,7 @@ func (m *viewModel) compare(query, plain string) {
 func (m *viewModel) checkStored(name, query string) {
 	progress := "SELECT coalesce(source_versions, ''), refreshed_at FROM system.materialized_views WHERE name = '" + name + "'"
 	before := m.rows(m.t.Context(), progress)
-	version := orPanic(m.lake.Table(m.t.Context(), name, expr.At{})).Version
+	version := m.version(name)
 	sources := sourceVersions.FindString(before[0])
 	if sources == "" || !slices.Equal(before, m.rows(m.t.Context(), progress)) {
 		return
@@ -331,8 +350,8 @@ func (m *viewModel) checkStored(name, query string) {
 		defer m.run("DROP TABLE t0, d0")
 		plain = strings.NewReplacer("{t}", "t0", "{d}", "d0").Replace(query)
 	}
-	got, err := m.tryRows(m.t.Context(), fmt.Sprintf("SELECT * FROM %s AS OF VERSION %d", name, version))
-	want, plainErr := m.tryRows(m.withoutViews(), plain)
+	got, err := m.rowsOrRefusal(m.t.Context(), fmt.Sprintf("SELECT * FROM %s AS OF VERSION %d", name, version))
+	want, plainErr := m.rowsOrRefusal(m.withoutViews(), plain)
 	switch err := cmp.Or(err, plainErr); {
 	case fault.IsCode(err, fault.VersionNotFound):
 	case err != nil || !slices.Equal(got, want):
