@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -70,6 +71,7 @@ func TestDumpOfViewsAndTasks(t *testing.T) {
 	l := serveNode(t, startNode(t), nil)
 	c := l.dial(t, "").PgConn()
 	_, err = c.Exec(t.Context(), `CREATE TABLE t (id bigint); CREATE MATERIALIZED VIEW filled AS SELECT * FROM t;
+		CREATE VIEW plain AS SELECT * FROM filled; CREATE MATERIALIZED VIEW dependent AS SELECT * FROM plain;
 		CREATE MATERIALIZED VIEW unfilled AS SELECT * FROM t WITH NO DATA`).ReadAll()
 	if err == nil {
 		_, err = c.Exec(t.Context(), "CREATE TASK nightly SCHEDULE '@daily' AS DELETE FROM t").ReadAll()
@@ -79,8 +81,12 @@ func TestDumpOfViewsAndTasks(t *testing.T) {
 	}
 	out, err := exec.CommandContext(t.Context(), pgDump, l.url("sslmode=disable")).CombinedOutput()
 	dump := string(out)
-	if err != nil || !strings.Contains(dump, `omits task "nightly"`) || !strings.Contains(dump, "REFRESH MATERIALIZED VIEW public.filled") ||
-		strings.Contains(dump, "REFRESH MATERIALIZED VIEW public.unfilled") {
+	refreshes := strings.Join(regexp.MustCompile(`REFRESH MATERIALIZED VIEW .*`).FindAllString(dump, -1), "")
+	if err != nil || !strings.Contains(dump, `omits task "nightly"`) || refreshes != "REFRESH MATERIALIZED VIEW public.filled;REFRESH MATERIALIZED VIEW public.dependent;" {
 		t.Errorf("pg_dump: %v\n%s", err, dump)
+	}
+	rules := 0
+	if err := l.dial(t, "").QueryRow(t.Context(), "SELECT count(*) FROM pg_rewrite").Scan(&rules); err != nil || rules != 0 {
+		t.Errorf("other clients see %d rules: %v", rules, err)
 	}
 }

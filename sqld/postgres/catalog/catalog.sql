@@ -111,7 +111,13 @@ CREATE VIEW pg_description AS SELECT oid AS objoid, 1259::BIGINT AS classoid, 0 
 	UNION ALL SELECT relid, 1259, num::INTEGER, comment FROM tarn_columns WHERE comment <> ''
 	UNION ALL SELECT 2200, 2615, 0, 'standard public schema';
 
-CREATE VIEW pg_depend AS SELECT 1259::BIGINT AS classid, objid, 0 AS objsubid, 1259::BIGINT AS refclassid, refobjid, 0 AS refobjsubid, 'n' AS deptype FROM tarn_dependencies;
+-- pg_dump orders the refreshes of materialized views by the dependencies of their rules. Other clients see no rules, because dbt would
+-- conclude that a view follows a renamed table, and is dropped with that table.
+CREATE VIEW pg_rewrite AS SELECT oid, '_RETURN' AS rulename, oid AS ev_class, '1' AS ev_type, 'O' AS ev_enabled, true AS is_instead FROM tarn_tables
+	WHERE kind IN ('v', 'm') AND tarn_setting('application_name') = 'pg_dump';
+
+CREATE VIEW pg_depend AS SELECT classid::BIGINT AS classid, objid, 0 AS objsubid, 1259::BIGINT AS refclassid, refobjid, 0 AS refobjsubid, 'n' AS deptype
+	FROM (SELECT 1259 AS classid, * FROM tarn_dependencies UNION ALL SELECT 2618, * FROM tarn_dependencies WHERE objid IN (SELECT oid FROM pg_rewrite));
 
 CREATE VIEW pg_tables AS SELECT schema AS schemaname, name AS tablename, pg_get_userbyid(owner) AS tableowner, NULL::VARCHAR AS tablespace, oid IN (SELECT indrelid FROM pg_index) AS hasindexes, false AS hasrules, false AS hastriggers, secured AS rowsecurity
 	FROM tarn_tables WHERE kind = 'r';
