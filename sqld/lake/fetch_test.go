@@ -1,6 +1,7 @@
 package lake
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"strings"
@@ -9,21 +10,72 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/sqld/duck"
 )
 
-func TestFetchTables(t *testing.T) {
-	t.Parallel()
+// startNode starts a node, and returns a client for it.
+func startNode(t *testing.T) *client.Client {
+	t.Helper()
 	node, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer node.Close()
+	t.Cleanup(func() { node.Close() })
 	c, err := client.Dial(t.Context(), node.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
+	t.Cleanup(func() { c.Close() })
+	return c
+}
 
+// afterFetch runs a statement on the node once, between the fetch of a query's tables and their scans.
+type afterFetch struct {
+	node      *client.Client
+	statement string
+}
+
+func (a *afterFetch) Extend(ctx context.Context, _ *duck.Conn, _ string) (err error) {
+	if a.statement != "" {
+		_, err = a.node.SQL(ctx, a.statement)
+		a.statement = ""
+	}
+	return err
+}
+
+func TestQueryStartsAgainAfterAReplacement(t *testing.T) {
+	t.Parallel()
+	c := startNode(t)
+	db, err := duck.Open(duck.Options{MemoryBytes: 64 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	for _, statement := range []string{"CREATE TABLE t (x BIGINT)", "INSERT INTO t VALUES (1)", "CREATE MATERIALIZED VIEW v AS SELECT x FROM t"} {
+		if _, err := c.SQL(t.Context(), statement); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	query := wire.Forwarded{Statement: wire.Statement{SQL: "SELECT sum(x) OVER () FROM v"}}
+	answer, err := New(db, c).With(&afterFetch{c, "CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT x + 1 AS x FROM t"}).Query(t.Context(), query)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Close()
+	rows, err := answer.Next()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rows.Release()
+	if got := rows.Column(0).ValueStr(0); got != "2" {
+		t.Errorf("got %s; want 2", got)
+	}
+}
+
+func TestFetchTables(t *testing.T) {
+	t.Parallel()
+	c := startNode(t)
 	const all = "AB a aB abc shop.a"
 	for name := range strings.FieldsSeq(all) {
 		if _, err := c.SQL(t.Context(), `CREATE TABLE "`+name+`" (id BIGINT)`); err != nil {

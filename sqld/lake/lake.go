@@ -63,6 +63,7 @@ type Answer struct {
 	generated bool // the user has not written this text, so errors do not quote it
 	prefix    syntax.Explain
 	plan      string // for EXPLAIN: the description of the nodes' scans
+	fetched   []wire.TableInfo
 	relations *relations
 	planner   *pushdown.Planner // nil without pushdown
 	columns   []duck.Column     // of the statement as written, if it has fragments
@@ -70,24 +71,40 @@ type Answer struct {
 	cancel    context.CancelFunc
 }
 
-// Query starts a statement, reading each table at its latest version. Scans use ctx, whose metadata identifies the caller. The
-// caller must close the answer.
-func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (_ *Answer, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	a := &Answer{cancel: cancel}
-	defer func() {
-		if err != nil {
-			err = a.explain(s, err) // before Close, which makes the remaining scans fail
-			a.Close()
+// maxStarts limits how often a statement starts while its tables are repeatedly replaced.
+const maxStarts = 10
+
+// Query starts a statement, reading each table at its latest version. It starts again if a table is replaced before the first row.
+// Scans use ctx, whose metadata identifies the caller. The caller must close the answer.
+func (e *Engine) Query(ctx context.Context, s wire.Forwarded) (*Answer, error) {
+	for starts := 1; ; starts++ {
+		a := &Answer{}
+		err := e.runOnce(ctx, a, s)
+		if err == nil {
+			return a, nil
 		}
-	}()
-
-	if err := e.prepare(ctx, a, s, !s.NoPushdown); err != nil {
-		return nil, err
+		err = a.explain(s, err) // before Close, which makes the remaining scans fail
+		a.Close()
+		isGone := fault.IsCode(err, fault.TableNotFound) || fault.IsCode(err, fault.VersionNotFound)
+		if !isGone || starts == maxStarts || !e.hasNewerTables(ctx, a, s) {
+			return nil, err
+		}
 	}
+}
 
+func (e *Engine) runOnce(ctx context.Context, a *Answer, s wire.Forwarded) (err error) {
+	ctx, a.cancel = context.WithCancel(ctx)
+	if err := e.prepare(ctx, a, s, !s.NoPushdown); err != nil {
+		return err
+	}
 	a.rows, err = a.statement.Run()
-	return a, err
+	return err
+}
+
+// hasNewerTables reports whether a statement would now read other table versions than its failed answer.
+func (e *Engine) hasNewerTables(ctx context.Context, a *Answer, s wire.Forwarded) bool {
+	now, err := e.fetchTables(ctx, s)
+	return err == nil && !slices.EqualFunc(a.fetched, now.Tables, func(a, b wire.TableInfo) bool { return a.At() == b.At() })
 }
 
 // Schema returns the result schema of a statement without running it.
@@ -132,6 +149,7 @@ func (e *Engine) connect(ctx context.Context, a *Answer, s wire.Forwarded, separ
 	if err != nil {
 		return err
 	}
+	a.fetched = list.Tables
 	if err := a.parse(s, list); err != nil {
 		return err
 	}
