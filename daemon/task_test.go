@@ -59,6 +59,30 @@ func TestTasks(t *testing.T) {
 	wantSQL(t, admin, "SELECT count(*) FROM log", "4")
 }
 
+func TestShowCreateTasks(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1)
+	admin := c.dial(0)
+	runScript(t, admin, "CREATE USER ana; CREATE USER bob; GRANT CREATE ON SCHEMA public TO ana; CREATE SCHEMA etl")
+	ana := c.dialAs(0, "ana", "ana")
+	runScript(t, ana, "CREATE TASK z SCHEDULE '0 0 29 2 *' TIME ZONE 'Europe/Rome' AS DELETE FROM t -- all rows")
+	runScript(t, admin, `CREATE TASK etl."order" AFTER z AS DELETE FROM u; ALTER TASK etl."order" SUSPEND`)
+
+	const own = "CREATE TASK z SCHEDULE '0 0 29 2 *' TIME ZONE 'Europe/Rome' OWNER \"ana\"\nAS DELETE FROM t;"
+	const dependent = "CREATE TASK etl.\"order\" AFTER z TIME ZONE 'UTC'\nAS DELETE FROM u;\nALTER TASK etl.\"order\" SUSPEND"
+	wantSQL(t, admin, "SHOW CREATE ALL TASKS", own+";"+dependent+";")
+	runScript(t, admin, `DROP TASK etl."order"; DROP TASK z;`+own+dependent)
+	wantSQL(t, admin, "SELECT name, owner, state FROM system.tasks", "etl.order|admin|suspended;z|ana|waiting")
+
+	wantSQL(t, admin, "SHOW CREATE TASK z", own)
+	wantSQL(t, ana, "SHOW CREATE ALL TASKS", own)
+	wantRefusal(t, ana, `SHOW CREATE TASK etl."order"`, "does not exist")
+	runScript(t, ana, "CREATE TASK mine AFTER z OWNER ana AS DELETE FROM t")
+	wantRefusal(t, ana, "CREATE TASK x AFTER z OWNER admin AS DELETE FROM t", "needs the role admin")
+	wantRefusal(t, ana, "CREATE TASK x AFTER z OWNER bob AS DELETE FROM t", "needs the role admin")
+	wantRefusal(t, admin, "CREATE TASK x AFTER z OWNER eve AS DELETE FROM t", `role "eve" does not exist`)
+}
+
 // TestTaskRunsOnceWithFailingLeaders advances the clock of all nodes to the next run, and sometimes stops the leader during that run.
 func TestTaskRunsOnceWithFailingLeaders(t *testing.T) {
 	t.Parallel()

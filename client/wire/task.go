@@ -13,8 +13,9 @@ type Task struct {
 // CreateTask requests a new task.
 type CreateTask struct {
 	Task
-	Replace     bool `json:"replace,omitempty"`
-	IfNotExists bool `json:"if_not_exists,omitempty"`
+	Owner       string `json:"owner,omitempty"` // a role; "": the caller
+	Replace     bool   `json:"replace,omitempty"`
+	IfNotExists bool   `json:"if_not_exists,omitempty"`
 }
 
 // The values of AlterTask.Do.

@@ -25,6 +25,9 @@ func (s *queries) show(ctx context.Context, show *sql.Show) (arrow.RecordBatch, 
 	if err != nil {
 		return nil, err
 	}
+	if show.Kind == sql.ShowTasks {
+		return showTasks(ctx, view, show.Name)
+	}
 	if v, ok := access.View(ctx, view, show.Name); ok && show.Kind == sql.ShowCreate {
 		return showCreate(viewInfo(v)), nil
 	}

@@ -74,6 +74,16 @@ func (s *queries) tasks(ctx context.Context) ([]*catalog.Task, error) {
 	return ownTasks(ctx, state), nil
 }
 
+// showTasks answers SHOW CREATE TASK, or SHOW CREATE ALL TASKS if name is "".
+func showTasks(ctx context.Context, state *catalog.State, name string) (arrow.RecordBatch, error) {
+	tasks := slices.DeleteFunc(ownTasks(ctx, state), func(t *catalog.Task) bool { return name != "" && t.Name != name })
+	if name != "" && len(tasks) == 0 {
+		return nil, catalog.NoTaskError(name)
+	}
+	definition := func(t *catalog.Task) string { return sql.FormatTask(t.Task, t.Owner, t.IsSuspended) }
+	return resultOf(textColumn("sql", catalog.Tasks(tasks).InDependencyOrder(), definition)), nil
+}
+
 func (s *queries) taskHistory(ctx context.Context) (all []systable.TaskRun, _ error) {
 	tasks, err := s.tasks(ctx)
 	for _, t := range tasks {

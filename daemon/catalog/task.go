@@ -75,12 +75,34 @@ func (all *Tasks) set(t Task) {
 	}
 }
 
+// InDependencyOrder returns the tasks in an order in which each task follows its predecessors.
+func (all Tasks) InDependencyOrder() (ordered []*Task) {
+	var add func(name string)
+	add = func(name string) {
+		if i, exists := all.find(name); exists && !slices.Contains(ordered, all[i]) {
+			for _, predecessor := range all[i].After {
+				add(predecessor)
+			}
+			ordered = append(ordered, all[i])
+		}
+	}
+	for _, t := range all {
+		add(t.Name)
+	}
+	return ordered
+}
+
 // ownTask returns a task that the caller owns. Other tasks count as missing.
 func (s *State) ownTask(name string) (Task, error) {
 	if i, exists := s.Tasks.find(name); exists && s.caller().Owns(s.Tasks[i].Rules()) {
 		return *s.Tasks[i], nil
 	}
-	return Task{}, fault.Errorf(fault.InvalidArgument, "task %q does not exist, or belongs to another user", name).
+	return Task{}, NoTaskError(name)
+}
+
+// NoTaskError returns the error for a task that the caller does not see.
+func NoTaskError(name string) error {
+	return fault.Errorf(fault.InvalidArgument, "task %q does not exist, or belongs to another user", name).
 		WithState(fault.UndefinedObject).WithHint("SELECT name FROM system.tasks")
 }
 
@@ -94,7 +116,8 @@ func (c *CreateTask) audit(*State, Result) audit.Entry {
 }
 
 func (c *CreateTask) apply(s *State) (Result, error) {
-	if err := cmp.Or(checkTableName(c.Name), CheckText("task statement", c.Statement, maxTaskBytes), s.CheckCreates(s.caller(), c.Name), c.checkAfter(s)); err != nil {
+	owner, err := c.owner(s)
+	if err := cmp.Or(err, checkTableName(c.Name), CheckText("task statement", c.Statement, maxTaskBytes), s.CheckCreates(s.caller(), c.Name), c.checkAfter(s)); err != nil {
 		return Result{}, err
 	}
 	_, exists := s.Tasks.find(c.Name)
@@ -109,8 +132,22 @@ func (c *CreateTask) apply(s *State) (Result, error) {
 	case !exists && len(s.Tasks) >= maxTasks:
 		return Result{}, fault.Errorf(fault.LimitExceeded, "the cluster has reached the limit of %d tasks", maxTasks).WithHint("SELECT name FROM system.tasks")
 	}
-	s.Tasks.set(Task{Task: c.Task, ID: s.index, Owner: s.caller().Owner, Since: s.time, Runs: t.Runs})
+	s.Tasks.set(Task{Task: c.Task, ID: s.index, Owner: owner, Since: s.time, Runs: t.Runs})
 	return Result{}, nil
+}
+
+// owner returns Task.Owner. Only administrators may name another role, because the task would outlast the caller's membership in that role.
+func (c *CreateTask) owner(s *State) (string, error) {
+	who := s.caller()
+	switch {
+	case c.Owner == "" || c.Owner == who.Owner:
+		return who.Owner, nil
+	case !who.IsAdmin():
+		return "", rights.Denied("permission denied: %s needs the role admin to create a task for another owner", who.User).WithHint("remove the OWNER clause")
+	}
+	rules := s.Rights.Edit(c.Name, nil, nil)
+	err := rules.Alter(who, wire.AlterRules{Owner: c.Owner})
+	return rules.Owner, err
 }
 
 func errRunning(task string) error {

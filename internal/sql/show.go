@@ -27,6 +27,7 @@ const (
 	ShowCreate  ShowKind = iota // SHOW CREATE {TABLE | VIEW} name
 	ShowHistory                 // {DESCRIBE | SHOW} HISTORY name [LIMIT n]
 	ShowColumns                 // DESCRIBE name; DuckDB describes everything other than tables
+	ShowTasks                   // SHOW CREATE {TASK name | ALL TASKS}
 )
 
 // show parses a Show. For other statements it returns nil and consumes nothing.
@@ -34,9 +35,14 @@ func (p ddlParser) show() *Show {
 	s := &Show{Limit: math.MaxInt64}
 	describes := p.sees("DESCRIBE") || p.sees("DESC")
 	switch {
+	case p.accept("SHOW", "CREATE", "ALL", "TASKS"):
+		s.Kind = ShowTasks
+	case p.accept("SHOW", "CREATE", "TASK"):
+		s.Kind = ShowTasks
+		s.Name = p.tableName()
 	case p.accept("SHOW", "CREATE"):
 		if !p.accept("TABLE") && !p.accept("VIEW") && !p.accept("MATERIALIZED", "VIEW") {
-			p.fail(unsupported("SHOW CREATE " + upper(p.at(0).text)).WithHint("SHOW CREATE TABLE t, or SHOW CREATE VIEW v"))
+			p.fail(unsupported("SHOW CREATE " + upper(p.at(0).text)).WithHint("SHOW CREATE supports TABLE, VIEW, MATERIALIZED VIEW, TASK and ALL TASKS"))
 		}
 		s.Name = p.tableName()
 	case (describes || p.sees("SHOW")) && p.at(1).is("HISTORY") && p.at(2).isName():

@@ -1,15 +1,18 @@
 package sql
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
 // createTask parses
 //
-//	[OR REPLACE] TASK [IF NOT EXISTS] name {SCHEDULE 'cron' | AFTER task, …} [TIME ZONE 'zone'] AS statement
+//	[OR REPLACE] TASK [IF NOT EXISTS] name {SCHEDULE 'cron' | AFTER task, …} [TIME ZONE 'zone'] [OWNER role] AS statement
 func (p ddlParser) createTask() *Change {
 	t := &wire.CreateTask{}
 	t.Replace, t.IfNotExists = p.onExisting("TASK")
@@ -35,6 +38,9 @@ func (p ddlParser) createTask() *Change {
 			p.fail(err)
 		}
 		t.TimeZone = zone
+	}
+	if p.accept("OWNER") {
+		t.Owner = rightsParser{p}.foldedName()
 	}
 	p.expect("AS")
 	t.Statement = p.rest()
@@ -75,4 +81,24 @@ func (p ddlParser) alterTask(do string) *Change {
 	}
 	p.finish()
 	return &Change{AlterTask: a}
+}
+
+// FormatTask returns the SQL that creates a task with the same definition. owner is as in wire.Rules.
+func FormatTask(t wire.Task, owner string, isSuspended bool) string {
+	name := FormatTableName(t.Name)
+	text := "CREATE TASK " + name
+	if t.After != nil {
+		text += " AFTER " + join(t.After, FormatTableName)
+	} else {
+		text += " SCHEDULE " + expr.Str(t.Schedule).String()
+	}
+	text += " TIME ZONE " + expr.Str(cmp.Or(t.TimeZone, "UTC")).String()
+	if owner != "" {
+		text += " OWNER " + syntax.QuoteName(owner)
+	}
+	text += "\nAS " + syntax.First(t.Statement).String() + ";" // without a trailing comment
+	if isSuspended {
+		text += "\nALTER TASK " + name + " SUSPEND;"
+	}
+	return text
 }

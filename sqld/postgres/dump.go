@@ -49,7 +49,7 @@ func (s *session) taskWarnings(ctx context.Context) (warnings []string, _ error)
 			return nil, err
 		}
 		for i := range int(batch.NumRows()) {
-			warnings = append(warnings, fmt.Sprintf("a dump omits task %q; SELECT * FROM system.tasks shows its definition, and tarn backup create copies everything", batch.Column(0).ValueStr(i)))
+			warnings = append(warnings, fmt.Sprintf("a dump omits task %q; SHOW CREATE ALL TASKS prints the statements that create the tasks", batch.Column(0).ValueStr(i)))
 		}
 	}
 	return warnings, nil
