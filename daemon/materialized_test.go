@@ -235,6 +235,71 @@ func TestReadsAfterTheSourceHasOtherColumns(t *testing.T) {
 	wantSQL(t, admin, "SELECT * FROM b", "(null)|b|2|1")
 }
 
+func TestRefreshInATransactionReportsErrors(t *testing.T) {
+	_, admin := newSales(t)
+	runScript(t, admin, `CREATE TABLE t (s TEXT); CREATE MATERIALIZED VIEW v REFRESH EVERY 1 HOUR AS SELECT CAST(s AS INT) AS total FROM t;
+		INSERT INTO t VALUES ('1'), ('x')`)
+	tx := orPanic(admin.Begin(t.Context()))
+	_, err := trySQL(tx.In(t.Context()), admin, "REFRESH MATERIALIZED VIEW v")
+	wantEqual(t, "the cast fails", err != nil && strings.Contains(err.Error(), "cannot be cast"), true)
+	orPanic(0, tx.Rollback(t.Context()))
+
+	tx = orPanic(admin.Begin(t.Context()))
+	inTransaction(t, admin, tx, "DELETE FROM t WHERE s = 'x'; REFRESH MATERIALIZED VIEW v")
+	orPanic(0, tx.Commit(t.Context()))
+	wantStored(t, admin, "v", "1")
+}
+
+func TestCloneOfALaggingView(t *testing.T) {
+	_, admin := newSales(t)
+	runScript(t, admin, `ALTER MATERIALIZED VIEW daily REFRESH EVERY 1 HOUR; CREATE MATERIALIZED VIEW v REFRESH EVERY 1 HOUR AS SELECT total FROM daily;
+		INSERT INTO sales VALUES (NULL, 'b', 8, NULL); CREATE TABLE copy CLONE v`)
+	wantSQL(t, admin, "SELECT sum(total) FROM copy", "15")
+}
+
+func TestViewWithAColumnListRejectsMovedColumns(t *testing.T) {
+	_, admin := newSales(t)
+	runScript(t, admin, `CREATE TABLE t (a TEXT, b TEXT); INSERT INTO t VALUES ('a', 'b'); CREATE MATERIALIZED VIEW v (x) AS SELECT * FROM t;
+		CREATE MATERIALIZED VIEW top (x) AS SELECT * FROM t LIMIT 1; ALTER TABLE t ADD c TEXT DEFAULT 'c'`)
+	wantSQL(t, admin, "SELECT x, c FROM v", "a|c")
+	runScript(t, admin, "ALTER TABLE t ALTER b FIRST")
+	wantRefusal(t, admin, "SELECT x FROM v", `"b" has moved from position 2 to 1`)
+	wantRefusal(t, admin, "REFRESH MATERIALIZED VIEW top", "has moved")
+}
+
+func TestRebuildKeepsCommentsAndWebhooks(t *testing.T) {
+	_, admin := newSales(t)
+	runScript(t, admin, `CREATE MATERIALIZED VIEW v WITH (changes = '1 day') AS SELECT * FROM sales; COMMENT ON COLUMN v.shop IS 'the city';
+		ALTER TABLE sales ADD x INT; REFRESH MATERIALIZED VIEW v`)
+	wantEqual(t, "comment", orPanic(admin.Table(t.Context(), "v", expr.At{})).Schema.Fields[1].Doc, "the city")
+
+	newReceiver(t, admin, wire.CreateWebhook{WebhookName: wire.WebhookName{Table: "v", Name: "hook"}})
+	runScript(t, admin, "ALTER TABLE sales ADD y INT")
+	wantRefusal(t, admin, "REFRESH MATERIALIZED VIEW v", "would drop its webhooks")
+	wantSQL(t, admin, "SELECT sum(amount) FROM v", "7")
+}
+
+func TestViewLimitCountsViewsWithNoData(t *testing.T) {
+	_, admin := newSales(t)
+	runScript(t, admin, "CREATE TABLE t (x INT); CREATE MATERIALIZED VIEW late AS SELECT x FROM t WITH NO DATA")
+	for i := range 100 {
+		runScript(t, admin, fmt.Sprintf("CREATE MATERIALIZED VIEW v%d AS SELECT x FROM t", i))
+	}
+	wantRefusal(t, admin, "REFRESH MATERIALIZED VIEW late", "limit of 100")
+	runScript(t, admin, "CREATE OR REPLACE MATERIALIZED VIEW v0 AS SELECT x + 1 AS y FROM t")
+}
+
+func TestViewHidesTheErrorOfItsSourceView(t *testing.T) {
+	c, admin := newSales(t)
+	runScript(t, admin, `CREATE USER ana; GRANT CREATE ON SCHEMA public TO ana; CREATE TABLE t (s TEXT);
+		CREATE MATERIALIZED VIEW numbers AS SELECT CAST(s AS INT) AS n FROM t; GRANT SELECT ON numbers TO ana`)
+	ana := c.dialAs(0, "ana", "ana")
+	runScript(t, ana, "CREATE MATERIALIZED VIEW mine AS SELECT n FROM numbers")
+	runScript(t, admin, "INSERT INTO t VALUES ('secret')")
+	wantRefusal(t, ana, "SELECT * FROM mine", "only its owner can see the cause")
+	wantRefusal(t, ana, "CREATE TABLE copy CLONE mine", "only its owner can see the cause")
+}
+
 // The read flushes the query log, so its newest segment is not in the snapshot of the refresh.
 func TestViewOfASystemTable(t *testing.T) {
 	t.Parallel()

@@ -23,6 +23,9 @@ type Materialized struct {
 	Incremental   bool          `json:"incremental,omitempty"` // the mode must not be Full
 	Every         time.Duration `json:"every,omitempty"`       // minimum interval between automatic refreshes; 0 with Full: no automatic refresh
 
+	// QueryColumns are the column names of the query when the view was created. They are nil without Columns.
+	QueryColumns []string `json:"query_columns,omitempty"`
+
 	Mode   string `json:"mode"`
 	Reason string `json:"reason"` // for the mode
 

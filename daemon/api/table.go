@@ -235,15 +235,27 @@ func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wir
 	return s.commit(ctx, &catalog.RollbackTable{Name: req.Name, To: before.Version, IfVersion: catalog.Version(req.IfVersion)})
 }
 
+// cloneSource returns the table version that a clone copies.
+func (s *tables) cloneSource(ctx context.Context, req wire.CloneTable) (*catalog.Snapshot, error) {
+	from, err := s.resolveNamed(ctx, req.Name, req.At, access.Read)
+	if err == nil {
+		err = matview.CheckPopulated(s.engine.Catalog.ViewIn(ctx), from)
+	}
+	if err != nil || req.At != (expr.At{}) || !from.Options.View.IsAdditive() {
+		return from, err
+	}
+	if err := s.queries.views.StorePending(ctx, from); err != nil {
+		return nil, err
+	}
+	return s.resolveNamed(ctx, req.Name, req.At, access.Read)
+}
+
 // cloneTable creates a zero-copy clone of a table.
 func (s *tables) cloneTable(ctx context.Context, req wire.CloneTable) (wire.TableInfo, error) {
 	if err := access.Authorize(ctx, req.As, access.Alter); err != nil {
 		return wire.TableInfo{}, err
 	}
-	from, err := s.resolveNamed(ctx, req.Name, req.At, access.Read)
-	if err == nil {
-		err = matview.CheckPopulated(s.engine.Catalog.ViewIn(ctx), from)
-	}
+	from, err := s.cloneSource(ctx, req)
 	if err != nil {
 		return wire.TableInfo{}, err
 	}

@@ -38,6 +38,9 @@ func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData b
 		if err := w.chooseMode(c.Name, v); err != nil {
 			return err
 		}
+		if err := s.noteQueryColumns(outer, v); err != nil {
+			return err
+		}
 		notice = describeMode(c.Name, v)
 		if withNoData {
 			return w.createUnpopulated(outer, c)
@@ -48,6 +51,16 @@ func (s *Service) Create(outer context.Context, c wire.CreateTable, withNoData b
 		s.fillState(outer, c.Name)
 	}
 	return notice, err
+}
+
+// noteQueryColumns sets the QueryColumns of a new view.
+func (s *Service) noteQueryColumns(ctx context.Context, v *wire.Materialized) error {
+	if v.Columns == nil {
+		return nil
+	}
+	fields, err := s.Columns(ctx, statementOf(v))
+	v.QueryColumns = (&schema.Schema{Fields: fields}).Names()
+	return err
 }
 
 // chooseMode completes the definition of a new view.
@@ -68,7 +81,7 @@ func (w *work) chooseMode(name string, v *wire.Materialized) error {
 		return err
 	default:
 		d.describe(v)
-		return w.checkViewCount(name, d.source.Snapshot)
+		return w.checkViewCount(name, d.source.ID)
 	}
 	return nil
 }
@@ -76,12 +89,12 @@ func (w *work) chooseMode(name string, v *wire.Materialized) error {
 // maxViews limits the additive and by-group views of a table. Each view needs one of the table's positions.
 const maxViews = 100
 
-func (w *work) checkViewCount(name string, source *catalog.Snapshot) error {
-	views, _ := viewsOn(w.catalog, source.ID)
-	if len(views) < maxViews || w.catalog.HasName(name) {
+func (w *work) checkViewCount(name string, source catalog.TableID) error {
+	views, _ := viewsOn(w.catalog, source)
+	if len(views) < maxViews || slices.ContainsFunc(views, func(view *catalog.Snapshot) bool { return view.Name == name }) {
 		return nil
 	}
-	return fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d incremental materialized views", source.Name, maxViews).
+	return fault.Errorf(fault.LimitExceeded, "the source of materialized view %q has reached the limit of %d incremental materialized views", name, maxViews).
 		WithHint("SELECT name, source_versions FROM system.materialized_views")
 }
 
@@ -124,7 +137,7 @@ func (w *work) withResult(ctx context.Context, name string, v *wire.Materialized
 		}
 
 		return w.Query.Stream(ctx, wire.Forwarded{Statement: statementOf(v)}, func(fields []schema.Field, rows batches) error {
-			columns, err := named(fields, v.Columns)
+			columns, err := named(fields, v)
 			if err != nil {
 				return err
 			}
@@ -147,7 +160,7 @@ func (w *work) createUnpopulated(ctx context.Context, c wire.CreateTable) error 
 	if err != nil {
 		return err
 	}
-	columns, err := named(fields, c.Options.View.Columns)
+	columns, err := named(fields, c.Options.View)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (w *work) analyze(v *wire.Materialized, in *inputs) (*definition, error) {
 		q, err = w.planJoins(v, in, parsed.Refusal)
 	}
 	if err == nil {
-		err = d.bind(w, q, v.Columns)
+		err = d.bind(w, q, v)
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (w *work) lookUp(in *inputs, name string) (wire.TableInfo, bool) {
 }
 
 // bind resolves the query, and derives the view's columns.
-func (d *definition) bind(w *work, q *expr.Query, names []string) error {
+func (d *definition) bind(w *work, q *expr.Query, v *wire.Materialized) error {
 	i := slices.IndexFunc(d.inputs.tables, func(t *catalog.Snapshot) bool { return t.Name == d.inputs.match(q.Table) })
 	switch {
 	case i < 0 || q.At.Version != 0 || !q.At.Time.IsZero() || q.At.Since != 0:
@@ -144,15 +144,19 @@ func (d *definition) bind(w *work, q *expr.Query, names []string) error {
 	}
 	fields, err := statement.FieldsOf(d.plan.Schema())
 	if err == nil {
-		d.columns, err = named(fields, names)
+		d.columns, err = named(fields, v)
 	}
 	return err
 }
 
-// named returns the columns of a view whose first columns have other names.
-func named(fields []schema.Field, names []string) (*schema.Schema, error) {
+// named returns the columns of a view, given the columns of its query.
+func named(fields []schema.Field, v *wire.Materialized) (*schema.Schema, error) {
+	names := v.Columns
 	if len(names) > len(fields) {
 		return nil, fault.Errorf(fault.InvalidArgument, "the view names %d columns, but its query has %d", len(names), len(fields))
+	}
+	if err := checkPositions(fields, v); err != nil {
+		return nil, err
 	}
 	for i := range fields {
 		fields[i].ID = int32(i + 1)
@@ -161,6 +165,19 @@ func named(fields []schema.Field, names []string) (*schema.Schema, error) {
 		}
 	}
 	return &schema.Schema{ID: 1, Fields: fields}, nil
+}
+
+// checkPositions rejects a query whose * has moved a column under another name of the view's column list, and so under other privileges and masks.
+func checkPositions(fields []schema.Field, v *wire.Materialized) error {
+	for i, f := range fields {
+		old := slices.Index(v.QueryColumns, f.Name)
+		hasMoved := old >= 0 && (i >= len(v.QueryColumns) || v.QueryColumns[i] != f.Name)
+		if hasMoved && min(i, old) < len(v.Columns) {
+			return fault.Errorf(fault.SchemaMismatch, "the column list of the view no longer matches its query, whose column %q has moved from position %d to %d", f.Name, old+1, i+1).
+				WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and name the columns in its query instead of *")
+		}
+	}
+	return nil
 }
 
 func (d *definition) chooseMode(isSingle bool) error {

@@ -2,7 +2,6 @@ package matview
 
 import (
 	"context"
-	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -18,7 +17,7 @@ func (s *Service) ReplaceOutdated(ctx context.Context, view *catalog.Snapshot) (
 	if replica.TransactionOf(ctx) != nil || state.Following() != nil {
 		return false, nil
 	}
-	for _, t := range slices.Backward(append([]*catalog.Snapshot{view}, Sources(state, view)...)) {
+	for _, t := range withSources(state, view) {
 		if !s.isOutdated(ctx, t.ID) {
 			continue
 		}

@@ -25,6 +25,13 @@ func Sources(state *catalog.State, view *catalog.Snapshot) (all []*catalog.Snaps
 	return all
 }
 
+// withSources returns a view and its Sources, each after its own source.
+func withSources(state *catalog.State, view *catalog.Snapshot) []*catalog.Snapshot {
+	all := Sources(state, view)
+	slices.Reverse(all)
+	return append(all, view)
+}
+
 // SourceVersion returns the expr.At.Source for the current rows of a table, or 0 if these are its stored rows.
 func SourceVersion(state *catalog.State, t *catalog.Snapshot) int64 {
 	if !t.Options.View.IsAdditive() {
@@ -38,18 +45,23 @@ func SourceVersion(state *catalog.State, t *catalog.Snapshot) int64 {
 // is reserved until ctx ends. evict cancels ctx.
 func (s *Service) Pending(ctx context.Context, state *catalog.State, view *catalog.Snapshot, version int64, evict func(error)) (scan.Overlay, error) {
 	o, err := s.begin(ctx, state, evict).pending(view, catalog.Version(version))
-	switch code := fault.FromError(err); {
-	case err == nil:
-		return o, nil
-	case ctx.Err() != nil || code.Code == fault.Unavailable || code.Code == fault.LimitExceeded || code.Code == fault.VersionNotFound:
-		return o, err
+	if err != nil {
+		return o, readError(ctx, state, view, err)
+	}
+	return o, nil
+}
+
+// readError returns the error for a reader of an additive view whose current rows cannot be computed.
+func readError(ctx context.Context, state *catalog.State, view *catalog.Snapshot, err error) error {
+	if code := fault.FromError(err).Code; ctx.Err() != nil || code == fault.Unavailable || code == fault.LimitExceeded || code == fault.VersionNotFound {
+		return err
 	}
 	cause := "only its owner can see the cause" // it may quote values
 	if access.Caller(ctx, state).Owns(view.Rules) {
 		cause = fault.FromError(err).Message
 	}
 	// The code keeps tarn-sqld from trying again.
-	return o, fault.Errorf(fault.SchemaMismatch, "materialized view %q cannot be refreshed: %s", view.Name, cause).
+	return fault.Errorf(fault.SchemaMismatch, "materialized view %q cannot be refreshed: %s", view.Name, cause).
 		WithHint("to read the stored rows, run SELECT * FROM %s AS OF VERSION %d", view.Name, view.Version)
 }
 
@@ -108,6 +120,9 @@ func (w *work) sourceAt(view *catalog.Snapshot, in *inputs, version catalog.Vers
 	switch {
 	case source.Options.View.IsAdditive():
 		source.overlay, err = w.pending(source.Snapshot, version)
+		if err != nil { // the source may have another owner
+			err = readError(w.ctx, w.catalog, source.Snapshot, err)
+		}
 	case version != source.Version:
 		source.Snapshot, err = w.olderSource(view, source.Snapshot, version)
 	}

@@ -44,6 +44,24 @@ func (s *Service) refresh(r refresh, name string) error {
 	return err
 }
 
+// StorePending refreshes an additive view after the additive views that it reads, so that a clone has the rows that a read returns.
+func (s *Service) StorePending(ctx context.Context, view *catalog.Snapshot) (err error) {
+	state := s.Engine.Catalog.View()
+	for _, t := range withSources(state, view) {
+		if !t.Options.View.IsAdditive() {
+			continue
+		}
+		err = cmp.Or(err, CheckPopulated(state, t))
+		if err == nil {
+			err = s.refreshLikeJob(ctx, t)
+		}
+		if err != nil { // each view may have another owner
+			err = readError(ctx, state, t, err)
+		}
+	}
+	return err
+}
+
 // fillState computes the state of a new view, which exists only after the view's commit.
 func (s *Service) fillState(ctx context.Context, name string) {
 	view, err := s.Engine.Catalog.ViewIn(ctx).Table(name)
@@ -193,6 +211,28 @@ func (r *refresh) runInTransaction(in *inputs, p progress) error {
 	if p.IsUnpopulated {
 		return r.runQuery()
 	}
+	return r.checkQuery(d, p)
+}
+
+// checkQuery returns the error with which the refresh of an additive view would fail. It stores no rows.
+func (r *refresh) checkQuery(d *definition, p progress) error {
+	if d.inputs.areAsIn(p) {
+		return nil
+	}
+	if changes, err := r.deltaSince(d, p, d.source.Snapshot); err == nil {
+		if rows, _, err := r.additive(d, r.view, changes, d.source); err == nil && (rows.added == nil || firstError(rows.added) == nil) {
+			return nil
+		}
+	}
+	return firstError(r.scan(d.source, d.query, d.columns))
+}
+
+func firstError(rows batches) error {
+	for _, err := range rows {
+		if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -309,7 +349,13 @@ func (w *work) record(view *catalog.Snapshot, p progress) error {
 	}
 
 	reader := catalog.MovePosition{Table: p.Source, Name: fmt.Sprint(readerPrefix, view.ID), To: fmt.Sprint(p.Version), Retain: p.Version}
-	if old := tables.Position(p.Source, reader.Name); old.Lost { // it cannot move
+	old := tables.Position(p.Source, reader.Name)
+	if old.Value == "" { // WITH NO DATA and transactions create views without this position
+		if err := w.checkViewCount(view.Name, p.Source); err != nil {
+			return err
+		}
+	}
+	if old.Lost { // it cannot move
 		moves = append(moves, catalog.MovePosition{Table: p.Source, Name: reader.Name, From: old.Value})
 	} else {
 		reader.From = old.Value
@@ -342,16 +388,15 @@ func (r *refresh) replaceView(d *definition) error {
 	return r.replaceWith(v, d.columns, r.scan(d.source, d.query, d.columns), p)
 }
 
-// replaceWith replaces the view, and keeps its owner, column tags, partition key, sort key and options.
+// replaceWith replaces the view, and keeps its owner, column tags, comments, partition key, sort key and options.
 func (r *refresh) replaceWith(v wire.Materialized, columns *schema.Schema, rows batches, p progress) error {
-	t := r.view
-	if !access.Caller(r.ctx, r.catalog).Owns(t.Rules) {
-		return rights.Denied("only the owner can rebuild materialized view %q, whose columns have changed", t.Name)
+	if err := r.checkReplaceable(columns); err != nil {
+		return err
 	}
-	for _, tag := range cmp.Or(t.Rules, &wire.Rules{}).Tags {
-		if i := t.Schema.ByID(tag.Field); i >= 0 && columns.Index(t.Schema.Fields[i].Name) < 0 {
-			return fault.Errorf(fault.SchemaMismatch, "the query of materialized view %q no longer has the tagged column %q", t.Name, t.Schema.Fields[i].Name).
-				WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and tag its columns again")
+	t := r.view
+	for _, f := range t.Schema.Fields {
+		if i := columns.Index(f.Name); i >= 0 {
+			columns.Fields[i].Doc = f.Doc
 		}
 	}
 
@@ -362,4 +407,23 @@ func (r *refresh) replaceWith(v wire.Materialized, columns *schema.Schema, rows 
 	}
 	c.Options.View = &v
 	return r.create(c, columns, rows, p)
+}
+
+// checkReplaceable rejects a replacement that the caller may not make, or that would drop a tag or a webhook.
+func (r *refresh) checkReplaceable(columns *schema.Schema) error {
+	t := r.view
+	if !access.Caller(r.ctx, r.catalog).Owns(t.Rules) {
+		return rights.Denied("only the owner can rebuild materialized view %q, whose columns have changed", t.Name)
+	}
+	for _, tag := range cmp.Or(t.Rules, &wire.Rules{}).Tags {
+		if i := t.Schema.ByID(tag.Field); i >= 0 && columns.Index(t.Schema.Fields[i].Name) < 0 {
+			return fault.Errorf(fault.SchemaMismatch, "the query of materialized view %q no longer has the tagged column %q", t.Name, t.Schema.Fields[i].Name).
+				WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and tag its columns again")
+		}
+	}
+	if feed, err := r.catalog.Table(t.Name + wire.FeedSuffix); err == nil && len(r.catalog.TableStore.Webhooks(feed.ID)) > 0 {
+		return fault.Errorf(fault.SchemaMismatch, "the columns of materialized view %q have changed, and a rebuild would drop its webhooks", t.Name).
+			WithState(fault.DependentObjects).WithHint("run CREATE OR REPLACE MATERIALIZED VIEW, and create its webhooks again")
+	}
+	return nil
 }
