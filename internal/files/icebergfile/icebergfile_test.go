@@ -122,3 +122,11 @@ func TestSmallListsCannotExhaustMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestHeaderIsLimited(t *testing.T) {
+	var file bytes.Buffer
+	must(0, must(ocf.NewWriter(&file, must(avro.Parse(`{"type": "int", "note": "`+strings.Repeat("x", maxHeaderBytes)+`"}`)))).Close())
+	if _, err := ReadList(file.Bytes()); err == nil || !strings.Contains(err.Error(), "header has more than") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -17,6 +17,7 @@ const (
 	MaxManifestBytes = 32 << 20
 	MaxEntryBytes    = 64 << 20 // of the result; see EntryBytes
 
+	maxHeaderBytes  = 2 << 20 // it has the schema of the table
 	maxBlockBytes   = 4 << 20
 	maxRecordBytes  = 32 << 20 // decoded
 	maxDecodedBytes = 1 << 30  // of all records
@@ -86,11 +87,16 @@ func eachRecord(file []byte, visit func(record, *avro.SchemaNode) (int, error)) 
 	for _, name := range []string{"record", "array", "map", "string", "bytes"} {
 		accounted = append(accounted, avro.CustomType{AvroType: name, Decode: b.account})
 	}
-	r, err := ocf.NewReader(bytes.NewReader(file), ocf.WithMaxBlockBytes(maxBlockBytes), ocf.WithMaxDecompressedBlockBytes(maxBlockBytes), ocf.WithSchemaOpts(accounted...))
+	header := &io.LimitedReader{R: bytes.NewReader(file), N: maxHeaderBytes}
+	r, err := ocf.NewReader(header, ocf.WithMaxBlockBytes(maxBlockBytes), ocf.WithMaxDecompressedBlockBytes(maxBlockBytes), ocf.WithSchemaOpts(accounted...))
+	if err != nil && header.N == 0 {
+		return fmt.Errorf("its header has more than %d MiB", maxHeaderBytes>>20)
+	}
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+	header.N = int64(len(file))
 
 	root := r.Schema().Root()
 	for kept := 0; kept <= MaxEntryBytes; {

@@ -58,12 +58,13 @@ func (m Metadata) columns() (Columns, error) {
 	c := Columns{&schema.Schema{}, map[int32]string{}}
 	var current []Field
 	for _, s := range m.Schemas {
-		for _, f := range s.Fields {
-			c.Names[f.ID] = ""
-		}
+		AddNames(c.Names, s.Fields...)
 		if s.ID == m.CurrentSchema {
 			current = s.Fields
 		}
+	}
+	for id := range c.Names {
+		c.Names[id] = ""
 	}
 	AddNames(c.Names, current...)
 

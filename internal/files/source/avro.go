@@ -59,7 +59,7 @@ func (s *Source) startAvro(opts Options) error {
 // planAvro prepares the conversion of the file's columns, and returns the schema in which they are decoded.
 func (s *Source) planAvro(r *avroReader, opts Options) (decoded *schema.Schema, err error) {
 	root := r.file.Schema().Root()
-	types := newAvroTypes(root)
+	types := newAvroTypes(root, opts.Memory)
 	if opts.FieldNames != nil {
 		root, err = withoutSkipped(*root, opts.FieldNames)
 		if err != nil {

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -38,7 +39,7 @@ func withoutSkipped(root avro.SchemaNode, names fieldNames) (*avro.SchemaNode, e
 func icebergType(n *avro.SchemaNode, plain arrow.DataType) arrow.DataType {
 	switch plain := plain.(type) {
 	case *arrow.TimestampType:
-		if n.Props["adjust-to-utc"] == false {
+		if fmt.Sprint(n.Props["adjust-to-utc"]) != "true" { // it is false by default, and Java also reads a string
 			return &arrow.TimestampType{Unit: plain.Unit}
 		}
 	case *arrow.FixedSizeBinaryType:

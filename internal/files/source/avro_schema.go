@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/twmb/avro"
 )
 
@@ -48,10 +49,16 @@ type avroTypes struct {
 	named map[string]*avro.SchemaNode
 	open  []string   // enclosing named types, to detect recursive types
 	names fieldNames // not nil: Iceberg's annotations apply
+
+	// A named type is expanded at each reference, so the size of the schema limits neither the number of nodes nor their depth.
+	nodes, maxNodes int
 }
 
-func newAvroTypes(root *avro.SchemaNode) *avroTypes {
-	t := &avroTypes{named: map[string]*avro.SchemaNode{}}
+// maxAvroNodes limits the nodes of an expanded schema.
+const maxAvroNodes = 1 << 18
+
+func newAvroTypes(root *avro.SchemaNode, memory Reservation) *avroTypes {
+	t := &avroTypes{named: map[string]*avro.SchemaNode{}, maxNodes: memory.limit(maxAvroNodes, perAvroNode)}
 	t.collect(root)
 	return t
 }
@@ -82,6 +89,10 @@ func fullName(n *avro.SchemaNode) string {
 
 // arrowType returns the Arrow type for an Avro schema node.
 func (t *avroTypes) arrowType(n *avro.SchemaNode) (arrow.DataType, error) {
+	t.nodes++
+	if t.nodes > t.maxNodes || len(t.open) > schema.MaxDepth+1 {
+		return nil, fmt.Errorf("the expanded Avro schema has more than %d types or %d levels", t.maxNodes, schema.MaxDepth)
+	}
 	if def, ok := t.named[n.Type]; ok && n.Name == "" {
 		n = def
 	}

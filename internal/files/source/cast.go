@@ -3,6 +3,7 @@ package source
 import (
 	"fmt"
 	"math/bits"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -300,7 +301,7 @@ func elemOf(t arrow.DataType) arrow.DataType {
 
 func structCasters(from, to *arrow.StructType) []conformed {
 	for _, f := range from.Fields() {
-		if _, ok := to.FieldIdx(f.Name); !ok {
+		if _, ok := to.FieldIdx(f.Name); !ok && !strings.HasPrefix(f.Name, droppedPrefix) {
 			return nil // a field that would be lost
 		}
 	}

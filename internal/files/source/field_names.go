@@ -22,11 +22,17 @@ func (names fieldNames) checkColumn(name string, id int32) error {
 	return nil
 }
 
+// droppedPrefix begins the name of a struct field that is skipped, because the table has dropped it.
+const droppedPrefix = "(dropped field id "
+
 // of returns the name of a field. A field with an unknown id gets a name that matches no field of the table, because its own name may have
 // been reused.
 func (names fieldNames) of(name string, id int32) string {
 	if names == nil || id < 0 {
 		return name
+	}
+	if current, isKnown := names[id]; isKnown && current == "" {
+		return fmt.Sprint(droppedPrefix, id, ")")
 	}
 	return cmp.Or(names[id], fmt.Sprintf("%s (field id %d)", name, id))
 }

@@ -1,6 +1,8 @@
 package source
 
 import (
+	"strings"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/parquet/file"
 	pqschema "github.com/apache/arrow-go/v18/parquet/schema"
@@ -33,6 +35,8 @@ func renamedNode(n pqschema.Node, names fieldNames) (pqschema.Node, error) {
 	name := names.of(n.Name(), n.FieldID())
 	leaf, isLeaf := n.(*pqschema.PrimitiveNode)
 	switch {
+	case !isLeaf && strings.HasPrefix(name, droppedPrefix): // the key and the value of a map must keep their names
+		return renamedGroup(n.(*pqschema.GroupNode), name, nil)
 	case !isLeaf:
 		return renamedGroup(n.(*pqschema.GroupNode), name, names)
 	case name == n.Name():

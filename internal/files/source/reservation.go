@@ -20,6 +20,7 @@ const (
 	perHeaderByte = 32   // of a Parquet footer, a zip directory, an Avro header, or Arrow metadata
 	perCell       = 64   // of a batch of text or Avro
 	perJSONNode   = 256  // of one value
+	perAvroNode   = 1024 // of an expanded Avro schema
 	perJSONPath   = 4096 // of the sample
 )
 

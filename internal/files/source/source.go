@@ -87,7 +87,7 @@ type Options struct {
 	// Open, if not nil, opens paths instead of the file system. No temporary copy is then written, so Parquet must not be compressed as a whole.
 	Open func(path string) (File, error)
 
-	// FieldNames, if not nil, names the columns and nested fields of a Parquet or Avro file by their field ids, as Iceberg does. A column with
+	// FieldNames, if not nil, names the columns and nested fields of a Parquet or Avro file by their field ids, as Iceberg does. A field with
 	// the name "" is skipped, and so is a column with an id that Iceberg has reserved, unless it has a name. Other unknown ids are an error.
 	FieldNames map[int32]string
 
