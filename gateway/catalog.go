@@ -106,6 +106,7 @@ func (c *call) route(path string) route {
 			steps[i] = strings.Split(tablePath, "/")[i]
 		}
 	}
+	c.namespace = schemaOf(c.namespace)
 	for _, r := range routes {
 		if r.method == c.Method && r.path == strings.Join(steps, "/") {
 			return r
@@ -144,31 +145,23 @@ func (c call) namespaces() (map[string][]string, error) {
 		}
 		all[in] = append(all[in], name)
 	}
+	for _, name := range slices.Collect(maps.Keys(all)) {
+		for parent := parentOf(name); parent != ""; parent = parentOf(parent) {
+			if _, exists := all[parent]; !exists {
+				all[parent] = nil
+			}
+		}
+	}
 	return all, err
 }
 
-// tablesOf returns the names of the tables in a namespace.
-func (c call) tablesOf(namespace string) ([]string, error) {
-	all, err := c.namespaces()
-	names, exists := all[namespace]
-	if err == nil && !exists {
-		err = noSuchNamespace(namespace)
-	}
-	return names, err
-}
-
-func (c call) listNamespaces() (object, error) {
-	if parent := c.URL.Query().Get("parent"); parent != "" {
-		_, err := c.tablesOf(parent)
-		return object{"namespaces": []any{}}, err
-	}
-	all, err := c.namespaces()
-	return c.page("namespaces", slices.Collect(maps.Keys(all)), func(name string) any { return []string{name} }), err
-}
-
 func (c call) listTables() (object, error) {
-	names, err := c.tablesOf(c.namespace)
-	return c.page("identifiers", names, func(name string) any { return object{"namespace": []string{c.namespace}, "name": name} }), err
+	all, err := c.namespaces()
+	names, exists := all[c.namespace]
+	if err == nil && !exists {
+		err = noSuchNamespace(c.namespace)
+	}
+	return c.page("identifiers", names, func(name string) any { return object{"namespace": levelsOf(c.namespace), "name": name} }), err
 }
 
 // page returns one page of a namespace or table listing in the Iceberg REST format. The page token is the previous page's last
@@ -206,7 +199,7 @@ func (c call) theTable() (*iceberg.Table, error) {
 func (c call) tableName() string { return wire.JoinName(c.namespace, c.table) }
 
 func (c call) noSuchTable(cause error) error {
-	return &catalogError{http.StatusNotFound, "NoSuchTableException", fmt.Sprintf("Table does not exist: %.300s.%.300s (%s)", c.namespace, c.table, fault.FromError(cause).Message)}
+	return &catalogError{http.StatusNotFound, "NoSuchTableException", fmt.Sprintf("Table does not exist: %.300s.%.300s (%s)", dotted(c.namespace), c.table, fault.FromError(cause).Message)}
 }
 
 func (c call) tableExists() (object, error) {

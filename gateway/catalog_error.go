@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
@@ -67,7 +66,7 @@ func unknownOutcome(cause error) error {
 }
 
 func noSuchNamespace(name string) error {
-	message := fmt.Sprintf("Namespace does not exist: %.300s", strings.ReplaceAll(name, "\x1f", "."))
+	message := fmt.Sprintf("Namespace does not exist: %.300s", dotted(name))
 	if name == "default" {
 		message += "; tables without a schema are in " + wire.DefaultSchema
 	}

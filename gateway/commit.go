@@ -67,14 +67,14 @@ type identifier struct {
 
 // on returns the call for another table.
 func (c call) on(id identifier) call {
-	c.namespace = strings.Join(id.Namespace, "\x1f")
+	c.namespace = strings.Join(id.Namespace, wire.LevelSeparator)
 	c.table = id.Name
 	return c
 }
 
 // checkNewName rejects a table name if its namespace does not exist, or if Tarn would parse it as a qualified name.
 func (c call) checkNewName() error {
-	if _, err := c.schemaProperties(c.namespace); err != nil {
+	if _, _, err := c.lookUpNamespace(); err != nil {
 		return err
 	}
 	if _, table := wire.SplitName(c.tableName()); table != c.table {
@@ -156,7 +156,7 @@ func (c call) updateTable() (object, error) {
 	case change.Create != nil:
 		_, err = write(c, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: []wire.IcebergChange{change.IcebergChange}})
 		if fault.IsCode(err, fault.TableExists) {
-			err = alreadyExists("Requirement failed: table", c.namespace+"."+c.table)
+			err = alreadyExists("Requirement failed: table", dotted(c.namespace)+"."+c.table)
 		}
 	case !change.IsEmpty():
 		err = c.commit(change.IcebergChange)
@@ -233,7 +233,7 @@ func (c call) commit(change wire.IcebergChange) error {
 func (c call) tableError(err error) error {
 	switch {
 	case fault.IsCode(err, fault.TableExists):
-		return alreadyExists("Table", c.namespace+"."+c.table)
+		return alreadyExists("Table", dotted(c.namespace)+"."+c.table)
 	case fault.IsCode(err, fault.TableNotFound):
 		return c.noSuchTable(err)
 	}

@@ -195,7 +195,7 @@ func TestRefusals(t *testing.T) {
 
 func TestCatalog(t *testing.T) {
 	l := newTestLake(t)
-	for _, table := range []string{"a", "b", "shop.orders"} {
+	for _, table := range []string{"a", "b", "shop.orders", "world~eu~se.orders"} {
 		l.create(table)
 	}
 	_, answer := rest(l.Gateway, "", "POST oauth/tokens", "grant_type=client_credentials&client_id="+l.key.ID+"&client_secret="+l.key.Secret)
@@ -210,7 +210,14 @@ func TestCatalog(t *testing.T) {
 		has           string
 	}{
 		{"GET config", "", 200, `"HEAD /v1/{prefix}/namespaces/{namespace}/tables/{table}"`},
-		{"GET namespaces", "", 200, `[["public"],["shop"]]`},
+		{"GET namespaces", "", 200, `[["public"],["shop"],["world"]]`},
+		{"GET namespaces?parent=world%1Feu", "", 200, `[["world","eu","se"]]`},
+		{"GET namespaces?parent=world%1Fus", "", 404, "does not exist: world.us"},
+		{"GET namespaces/world%1Feu", "", 200, `"namespace":["world","eu"]`},
+		{"GET namespaces/world%1Feu%1Fse/tables", "", 200, `[{"name":"orders","namespace":["world","eu","se"]}]`},
+		{"HEAD namespaces/world%1Feu%1Fse/tables/orders", "", 204, ""},
+		{"DELETE namespaces/world", "", 409, "NamespaceNotEmptyException"},
+		{"POST namespaces", `{"namespace": ["world~us"]}`, 400, "levels without '~'"},
 		{"GET namespaces?parent=shop", "", 200, `[]`},
 		{"GET namespaces/pond", "", 404, "NoSuchNamespaceException"},
 		{"HEAD namespaces/shop", "", 204, ""},

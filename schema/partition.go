@@ -82,7 +82,7 @@ func appendTwosComplement(b []byte, v decimal128.Num) []byte {
 }
 
 // rawValue returns a function that appends a row's value as bytes: integers and times as 8 bytes, decimals as 16, little-endian; strings
-// and bytes unchanged.
+// and bytes unchanged; booleans and floats as text.
 func rawValue(a arrow.Array) func([]byte, int) []byte {
 	if v := integerValue(a); v != nil {
 		return func(b []byte, i int) []byte { return binary.LittleEndian.AppendUint64(b, uint64(v(i))) }
@@ -91,6 +91,8 @@ func rawValue(a arrow.Array) func([]byte, int) []byte {
 	switch a := a.(type) {
 	case *array.Boolean:
 		return func(b []byte, i int) []byte { return strconv.AppendBool(b, a.Value(i)) }
+	case *array.Float32, *array.Float64: // as in Iceberg, all NaNs are one partition, and 0 and -0 are two
+		return func(b []byte, i int) []byte { return append(b, valueText(a, i)...) }
 	case *array.Decimal128:
 		return func(b []byte, i int) []byte {
 			b = binary.LittleEndian.AppendUint64(b, a.Value(i).LowBits())
@@ -148,7 +150,7 @@ func (t Transform) truncated(a arrow.Array) (func([]byte, int) []byte, func([]by
 		return func(b []byte, i int) []byte { return hex.AppendEncode(b, a.Value(i)[:min(int64(a.ValueLen(i)), t.N)]) }, asText
 	case *array.Decimal128:
 		scale := a.DataType().(*arrow.Decimal128Type).Scale
-		step := decimalStep(t.N, scale)
+		step := decimalStep(t.N, scale-int32(t.Scale))
 		return func(b []byte, i int) []byte {
 			return appendDecimal(b, truncateDecimal(a.Value(i), step), scale)
 		}, asText
@@ -171,9 +173,12 @@ func firstRunes(s string, n int64) string {
 	return s
 }
 
-// valueText formats row i as the partition value for a table that is partitioned directly by this column.
+// valueText formats row i as the partition value for a table that is partitioned directly by this column. The text does not change when
+// the column is widened.
 func valueText(a arrow.Array, i int) string {
 	switch a := a.(type) {
+	case *array.Float32:
+		return string(appendFloat(nil, float64(a.Value(i)), 64))
 	case *array.String:
 		return a.Value(i)
 	case *array.Date32:

@@ -67,13 +67,17 @@ func naive(t schema.Transform, a arrow.Array, i int) string {
 		if b, ok := a.(*array.Binary); ok {
 			return fmt.Sprintf("%x", b.Value(i)[:min(int64(b.ValueLen(i)), t.N)])
 		}
-		return naiveTruncate(t.N, a, i)
+		return naiveTruncate(t, a, i)
 	}
 	switch a := a.(type) {
 	case *array.String:
 		return a.Value(i)
 	case *array.Binary:
 		return fmt.Sprintf("%x", a.Value(i))
+	case *array.Float32:
+		return naiveFloat(float64(a.Value(i)))
+	case *array.Float64:
+		return naiveFloat(a.Value(i))
 	case array.ExtensionArray:
 		b := naiveBytes(a, i)
 		return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
@@ -94,6 +98,12 @@ func naive(t schema.Transform, a arrow.Array, i int) string {
 	return bigOf(a, i).String()
 }
 
+func naiveFloat(v float64) string {
+	b := array.NewFloat64Builder(mem)
+	b.Append(v)
+	return string(schema.TextOf(b.NewArray())(nil, 0))
+}
+
 // rat writes v·10^-scale with scale digits after the point.
 func rat(v *big.Int, scale int32) string {
 	ten := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(scale, -scale))), nil)
@@ -103,13 +113,13 @@ func rat(v *big.Int, scale int32) string {
 	return new(big.Rat).SetFrac(v, ten).FloatString(int(scale))
 }
 
-func naiveTruncate(n int64, a arrow.Array, i int) string {
-	step := big.NewInt(n)
+func naiveTruncate(t schema.Transform, a arrow.Array, i int) string {
+	step := big.NewInt(t.N)
 	bottom := new(big.Int).Lsh(big.NewInt(-1), 63)
 	scale := int32(0)
 	if d, ok := a.DataType().(*arrow.Decimal128Type); ok {
 		scale, bottom = d.Scale, new(big.Int).Lsh(big.NewInt(-1), 127)
-		step.Mul(step, new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(scale, 0))), nil))
+		step.Mul(step, new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(scale, 0))-int64(t.Scale)), nil))
 	}
 	v := bigOf(a, i)
 	down := new(big.Int).Sub(v, new(big.Int).Mod(v, step)) // Mod is never negative
@@ -199,7 +209,7 @@ func TestApplyAgainstNaive(t *testing.T) {
 			})
 		}
 	}
-	if want := 95; pairs != want {
+	if want := 97; pairs != want {
 		t.Errorf("%d pairs of transform and type work; want %d", pairs, want)
 	}
 }
@@ -211,6 +221,9 @@ func checkApply(t *rapid.T, kind schema.TransformKind, typ arrow.DataType) {
 		tr.N = rapid.Int64Range(1, 1<<16).Draw(t, "buckets")
 	case schema.Truncate:
 		tr.N = rapid.OneOf(rapid.Int64Range(1, 20), rapid.Int64Min(1)).Draw(t, "width")
+		if d, is := typ.(*arrow.Decimal128Type); is {
+			tr.Scale = rapid.Uint8Max(uint8(max(0, d.Scale))).Draw(t, "scale")
+		}
 	}
 	if !takes(tr, typ) { // a step of too many digits
 		tr.N = 3
@@ -254,6 +267,9 @@ func TestTextsAreInjective(t *testing.T) {
 				for i := range values {
 					for j := range i {
 						same := array.Equal(array.NewSlice(a, int64(i), int64(i+1)), array.NewSlice(a, int64(j), int64(j+1)))
+						if arrow.IsFloating(typ.ID()) { // NaN equals NaN, and -0 differs from 0
+							same = a.ValueStr(i) == a.ValueStr(j)
+						}
 						if (values[i] == values[j]) != same {
 							t.Fatalf("%+v and %+v of %s and %s", values[i], values[j], a.ValueStr(i), a.ValueStr(j))
 						}

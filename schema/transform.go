@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 )
 
 // Transform is one partition expression. It computes a partition value from one
@@ -15,7 +16,8 @@ import (
 type Transform struct {
 	Kind    TransformKind `json:"kind"`
 	FieldID int32         `json:"field"`
-	N       int64         `json:"n,omitempty"` // bucket count, or width of truncate
+	N       int64         `json:"n,omitempty"`     // bucket count, or width of truncate
+	Scale   uint8         `json:"scale,omitempty"` // of N, for a decimal column: the width 0.25 has N 25 and Scale 2
 }
 
 // TransformKind is the function of a partition expression. Its values are
@@ -24,7 +26,7 @@ type TransformKind string
 
 // The partition expressions. A null maps to null under each of them.
 const (
-	Identity TransformKind = "identity" // the value itself; not for floats, fixed-size binary and nested types
+	Identity TransformKind = "identity" // the value itself; not for fixed-size binary, nested types, and some types that Iceberg lacks
 	Year     TransformKind = "year"     // of a date or timestamp; in UTC if the column has a time zone
 	Month    TransformKind = "month"
 	Day      TransformKind = "day"
@@ -47,10 +49,8 @@ func ParseTransform(s *Schema, text string) (Transform, error) {
 		column = strings.TrimSpace(strings.TrimSuffix(args, ")"))
 		if t.Kind == Bucket || t.Kind == Truncate {
 			n, col, ok := strings.Cut(column, ",")
-			var err error
-			t.N, err = strconv.ParseInt(strings.TrimSpace(n), 10, 64)
-			if err != nil || !ok || t.N < 1 {
-				return t, fmt.Errorf("partition expression %q: expected %s(N, column) with N at least 1", text, t.Kind)
+			if !ok || !t.setArgument(strings.TrimSpace(n)) {
+				return t, fmt.Errorf("partition expression %q: expected %s(N, column) with a positive N", text, t.Kind)
 			}
 			column = strings.TrimSpace(col)
 		}
@@ -66,6 +66,19 @@ func ParseTransform(s *Schema, text string) (Transform, error) {
 	}
 	return t, nil
 }
+
+// setArgument is the inverse of Argument. It reports whether the text is a positive number.
+func (t *Transform) setArgument(text string) bool {
+	whole, fraction, _ := strings.Cut(text, ".")
+	fraction = strings.TrimRight(fraction, "0")
+	n, err := strconv.ParseUint(whole+fraction, 10, 63)
+	t.N = int64(n)
+	t.Scale = uint8(len(fraction))
+	return err == nil && n > 0 && int(t.Scale) == len(fraction)
+}
+
+// Argument returns the bucket count, or the width of truncate.
+func (t Transform) Argument() string { return DecimalText(decimal128.FromI64(t.N), int32(t.Scale)) }
 
 // unquoteName reads a name in double quotes, with Go escapes or, as in SQL,
 // with doubled quotes.
@@ -83,11 +96,15 @@ func (t Transform) check(dt arrow.DataType) error {
 	if (t.Kind == Bucket || t.Kind == Truncate) && t.N < 1 {
 		return fmt.Errorf("%s(%d): the bucket count or width must be at least 1", t.Kind, t.N)
 	}
+	d, isDecimal := dt.(*arrow.Decimal128Type)
+	if t.Scale > 0 && (t.Kind != Truncate || !isDecimal || int32(t.Scale) > d.Scale) {
+		return fmt.Errorf("%s(%s) has too many decimal places for type %s", t.Kind, t.Argument(), TypeText(dt))
+	}
 
 	ok := false
 	switch t.Kind {
 	case Identity:
-		ok = isHashable(dt) && dt.ID() != arrow.FIXED_SIZE_BINARY || dt.ID() == arrow.BOOL
+		ok = isHashable(dt) && dt.ID() != arrow.FIXED_SIZE_BINARY || dt.ID() == arrow.BOOL || dt.ID() == arrow.FLOAT32 || dt.ID() == arrow.FLOAT64
 	case Bucket:
 		ok = isHashable(dt)
 		if t.N > 1<<16 {
@@ -98,9 +115,9 @@ func (t Transform) check(dt arrow.DataType) error {
 	case Hour:
 		ok = dt.ID() == arrow.TIMESTAMP
 	case Truncate:
-		ok = isInteger(dt) || dt.ID() == arrow.STRING || dt.ID() == arrow.BINARY || dt.ID() == arrow.DECIMAL128
-		if d, isDecimal := dt.(*arrow.Decimal128Type); isDecimal && int32(len(strconv.FormatInt(t.N, 10)))+max(d.Scale, 0) > 38 {
-			return fmt.Errorf("truncate(%d) needs more than 38 digits at scale %d", t.N, d.Scale)
+		ok = isInteger(dt) || dt.ID() == arrow.STRING || dt.ID() == arrow.BINARY || isDecimal
+		if isDecimal && int32(len(strconv.FormatInt(t.N, 10)))+max(d.Scale-int32(t.Scale), 0) > 38 {
+			return fmt.Errorf("truncate(%s) needs more than 38 digits at scale %d", t.Argument(), d.Scale)
 		}
 	default:
 		return fmt.Errorf("unknown function %q; known: year, month, day, hour, bucket(n, col), truncate(n, col), or a column alone", t.Kind)
@@ -135,7 +152,7 @@ func (t Transform) Text(s *Schema) string {
 	case Identity:
 		return name
 	case Bucket, Truncate:
-		return fmt.Sprintf("%s(%d, %s)", t.Kind, t.N, name)
+		return fmt.Sprintf("%s(%s, %s)", t.Kind, t.Argument(), name)
 	}
 	return fmt.Sprintf("%s(%s)", t.Kind, name)
 }

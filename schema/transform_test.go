@@ -36,6 +36,7 @@ func TestParseTransform(t *testing.T) {
 		"truncate( 3 , country)":           {schema.Transform{Kind: schema.Truncate, FieldID: 2, N: 3}, "truncate(3, country)", "country_truncate"},
 		`truncate(3, "a (b), \"c\"")`:      {schema.Transform{Kind: schema.Truncate, FieldID: 9, N: 3}, `truncate(3, "a (b), \"c\"")`, `a (b), "c"_truncate`},
 		`"a (b), \"c\""`:                   {schema.Transform{Kind: schema.Identity, FieldID: 9}, `"a (b), \"c\""`, `a (b), "c"`},
+		"truncate(0.050, price)":           {schema.Transform{Kind: schema.Truncate, FieldID: 5, N: 5, Scale: 2}, "truncate(0.05, price)", "price_truncate"},
 		"truncate(9999999999999999,price)": {schema.Transform{Kind: schema.Truncate, FieldID: 5, N: 9999999999999999}, "truncate(9999999999999999, price)", "price_truncate"},
 	} {
 		got, err := schema.ParseTransform(events, text)
@@ -63,8 +64,9 @@ func TestParseTransformRefuses(t *testing.T) {
 		"week(ts)": `unknown function "week"`, "(ts)": `unknown function ""`,
 		"bucket(id)": "expected bucket(N, column)", "bucket(0, id)": "expected bucket(N, column)", "bucket(-1, id)": "expected bucket", "bucket(x, id)": "expected bucket",
 		"bucket(16)": "expected bucket", "bucket(16,)": "no column", "bucket(65537, id)": "limit of 65536", "bucket(99999999999999999999, id)": "expected bucket",
-		"truncate(0, id)": "expected truncate(N, column)", "truncate(1.5, id)": "expected truncate",
-		"ratio": "identity does not support type DOUBLE", "tags": "does not support type VARCHAR[]", "key": "does not support type BINARY(4)", "at": "does not support type TIME_S",
+		"truncate(0, id)": "expected truncate(N, column)", "truncate(1.5, id)": "too many decimal places", "bucket(1.5, price)": "too many decimal places",
+		"truncate(0.00000000001, price)": "too many decimal places", "truncate(0." + strings.Repeat("0", 255) + "1, price)": "expected truncate",
+		"tags": "does not support type VARCHAR[]", "key": "does not support type BINARY(4)", "at": "does not support type TIME_S",
 		"bucket(4, ratio)": "does not support", "bucket(4, ok)": "does not support", "truncate(4, key)": "does not support", "truncate(4, day)": "does not support",
 		"day(id)": "does not support", "year(country)": "does not support", "hour(day)": "does not support",
 	} {

@@ -58,6 +58,9 @@ type DropSchema struct {
 // DefaultSchema is the schema of tables whose names have no dot.
 const DefaultSchema = "public"
 
+// LevelSeparator joins the levels of an Iceberg namespace to a schema name, as in sales~eu. Only the Iceberg catalog interprets it.
+const LevelSeparator = "~"
+
 // IsDefaultSchema reports whether name is DefaultSchema, or main, which is DuckDB's name for it.
 func IsDefaultSchema(name string) bool {
 	return strings.EqualFold(name, "main") || strings.EqualFold(name, DefaultSchema)

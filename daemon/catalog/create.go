@@ -245,7 +245,8 @@ func newTable(c wire.CreateTable) (*table, error) {
 // checkTableName accepts names that work as a directory of the mount, as an SQL identifier and on
 // the command line.
 func checkTableName(name string) error {
-	bad := strings.IndexFunc(name, func(r rune) bool {
+	in, table := wire.SplitName(name)
+	bad := strings.IndexFunc(withoutLevels(in)+table, func(r rune) bool {
 		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || r == '_' || r == '-' || r == '.')
 	})
 	if name == "" || len(name) > schema.MaxNameBytes || bad >= 0 || name[0] == '.' {

@@ -111,8 +111,17 @@ func (c *DropSchema) apply(s *State) (Result, error) {
 }
 
 func checkSchemaName(name string) error {
-	if err := checkTableName(name); err != nil || strings.Contains(name, ".") || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) {
-		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: want letters, digits, '_' or '-', and not a reserved schema name", name)
+	if err := checkTableName(withoutLevels(name)); err != nil || strings.Contains(name, ".") || wire.IsDefaultSchema(name) || wire.IsSystemSchema(name) {
+		return fault.Errorf(fault.InvalidArgument, "schema name %.80q: want letters, digits, '_' or '-', with '~' between levels, and not a reserved schema name", name)
 	}
 	return nil
+}
+
+// withoutLevels replaces the separators of a schema name by valid characters, unless a level is empty or the first level is reserved.
+func withoutLevels(name string) string {
+	levels := strings.Split(name, wire.LevelSeparator)
+	if slices.Contains(levels, "") || wire.IsSystemSchema(levels[0]) {
+		return name
+	}
+	return strings.Join(levels, "-")
 }

@@ -65,10 +65,10 @@ func (a *avro) someArray(m items) {
 	a.long(0)
 }
 
-// value writes a partition value, given as a zone map key, in Avro encoding. t is its Iceberg type (see FileType).
+// value writes a partition value, given as by partitionField.key, in Avro encoding. t is its Iceberg type (see FileType).
 func (a *avro) value(t arrow.DataType, key []byte) {
 	switch t := t.(type) {
-	case *arrow.BooleanType, arrow.ExtensionType: // a UUID is the only extension type
+	case *arrow.BooleanType, *arrow.Float32Type, *arrow.Float64Type, arrow.ExtensionType: // a UUID is the only extension type
 		*a = append(*a, key...)
 	case *arrow.StringType, *arrow.BinaryType:
 		a.text(string(key))

@@ -110,10 +110,15 @@ func floatBounds(t arrow.DataType, low, high float64) (lower, upper []byte) {
 	if low == 0 {
 		low = math.Copysign(0, -1)
 	}
+	return floatBytes(t, low), floatBytes(t, high)
+}
+
+// floatBytes encodes a float or double for a bound, or for Avro.
+func floatBytes(t arrow.DataType, v float64) []byte {
 	if t.ID() == arrow.FLOAT32 {
-		return le.AppendUint32(nil, math.Float32bits(float32(low))), le.AppendUint32(nil, math.Float32bits(float32(high)))
+		return le.AppendUint32(nil, math.Float32bits(float32(v)))
 	}
-	return le.AppendUint64(nil, math.Float64bits(low)), le.AppendUint64(nil, math.Float64bits(high))
+	return le.AppendUint64(nil, math.Float64bits(v))
 }
 
 // validPrefix returns the longest prefix of b that is valid UTF-8. Zone maps truncate strings at any byte, and Iceberg's Java

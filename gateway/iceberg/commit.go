@@ -85,7 +85,22 @@ func (r CommitRequest) outcome(t *Table) (*outcome, error) {
 			}
 		}
 	}
-	return o, nil
+	return o, o.checkUpgrade()
+}
+
+// checkUpgrade rejects a lower format version, and omits the current version from the changes.
+func (o *outcome) checkUpgrade() error {
+	format := o.properties[formatProperty]
+	if format == nil || o.table == nil {
+		return nil
+	}
+	switch current := fmt.Sprint(o.table.format(o.table.current())); {
+	case *format < current:
+		return invalid("table %q cannot be downgraded from format version %s to %s", o.table.Name, current, *format)
+	case *format == current:
+		delete(o.properties, formatProperty)
+	}
+	return nil
 }
 
 func (o *outcome) apply(u update) error {
@@ -257,9 +272,6 @@ func (o *outcome) propertyChanges() (all []wire.AlterTable) {
 	}
 	delete(changes, commentProperty)
 	delete(changes, orderProperty)
-	if format := changes[formatProperty]; format != nil && *format <= fmt.Sprint(o.table.format(o.table.current())) {
-		delete(changes, formatProperty)
-	}
 	if len(changes) > 0 {
 		all = append(all, wire.AlterTable{Properties: changes})
 	}

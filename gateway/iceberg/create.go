@@ -2,8 +2,8 @@ package iceberg
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -92,37 +92,26 @@ func (r CreateRequest) partitionBy() (texts []string, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		t, err := parseTransform(p.Transform, column)
-		if err != nil {
-			return nil, err
+		only := &schema.Schema{Fields: []schema.Field{column}}
+		t := parseTransform(p.Transform, column.Type)
+		if transformName(only, t) != p.Transform { // engines would get a spec without the field
+			return nil, unsupported("the partition transform %.40s of the column %q with the type %s", p.Transform, f.Name, f.Type.Name)
 		}
-		texts = append(texts, t.Text(&schema.Schema{Fields: []schema.Field{column}}))
+		texts = append(texts, t.Text(only))
 	}
 	return texts, nil
 }
 
-// parseTransform is the inverse of transformName.
-func parseTransform(name string, column schema.Field) (t schema.Transform, _ error) {
-	t.Kind = schema.TransformKind(name)
-	if t.Kind == schema.Identity || slices.Contains(periods, t.Kind) {
-		return t, nil
+// parseTransform is the inverse of transformName, for the names that it returns.
+func parseTransform(name string, source arrow.DataType) (t schema.Transform) {
+	kind, argument, _ := strings.Cut(strings.TrimSuffix(name, "]"), "[")
+	t.Kind = schema.TransformKind(kind)
+	if t.Kind != schema.Bucket && t.Kind != schema.Truncate && !slices.Contains(periods, t.Kind) {
+		t.Kind = schema.Identity
 	}
-	t.Kind = schema.Bucket
-	if _, err := fmt.Sscanf(name, "bucket[%d]", &t.N); err == nil {
-		return t, nil
+	t.N, _ = strconv.ParseInt(argument, 10, 64)
+	if d, is := source.(*arrow.Decimal128Type); is && t.Kind == schema.Truncate { // Iceberg counts units of the last place
+		t.Scale = uint8(max(0, d.Scale))
 	}
-	t.Kind = schema.Truncate
-	if _, err := fmt.Sscanf(name, "truncate[%d]", &t.N); err != nil {
-		return t, unsupported("the partition transform %.40s", name)
-	}
-
-	if d, is := column.Type.(*arrow.Decimal128Type); is { // Iceberg counts units of the last place
-		for range d.Scale {
-			if t.N%10 != 0 {
-				return t, unsupported("%s of the decimal column %q, because the width is not a whole number", name, column.Name)
-			}
-			t.N /= 10
-		}
-	}
-	return t, nil
+	return t
 }

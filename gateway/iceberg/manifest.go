@@ -10,7 +10,6 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/icebergfile"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // boundedColumns is the number of columns for which manifests have counts and bounds. Iceberg's own default is 100.
@@ -257,14 +256,14 @@ func (t *Table) writeListed(a *avro, s *Schema, m ManifestRef, sum Summary) {
 		a.long(0)
 	}
 
-	if slices.ContainsFunc(t.spec, func(p partitionField) bool { return schema.IsUUID(p.resultType(s)) }) {
-		a.nulls(2) // no bounds are valid for all engines, because Java compares UUIDs as signed numbers
+	if slices.ContainsFunc(t.spec, func(p partitionField) bool { return p.hasNoBounds(s) }) {
+		a.nulls(2)
 		return
 	}
 	ranges := items{n: int64(len(t.spec))}
 	for i, r := range sum.partitions {
 		ranges.avro = append(ranges.avro, map[bool]byte{true: 1}[r.null])
-		ranges.someLong(0) // false, because floats are never partition values
+		ranges.someLong(0) // no NaN
 		for _, key := range [][]byte{r.low, r.high} {
 			if ranges.present(key != nil) {
 				ranges.text(string(single(t.spec[i].resultType(s), key)))

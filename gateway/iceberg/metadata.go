@@ -56,7 +56,7 @@ type metadataEntryJSON struct {
 
 // metadataLog lists the metadata files of the newest earlier commits. Files that leave the log need no deletion, because they are not stored.
 func (t *Table) metadataLog(earlier []wire.Commit) []metadataEntryJSON {
-	limit, err := strconv.Atoi(t.Options.Properties["write.metadata.previous-versions-max"])
+	limit, err := strconv.Atoi(t.Options.Properties[logProperty])
 	if err != nil {
 		limit = defaultPreviousVersions
 	}

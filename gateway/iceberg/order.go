@@ -31,12 +31,8 @@ func (t *Table) sortOrder(s *Schema) sortOrder {
 	_ = json.Unmarshal([]byte(t.Options.Properties[orderProperty]), &stored) // most tables have none
 	order := sortOrder{Fields: []sortField{}}
 	for _, f := range stored {
-		named := s
-		if f.Path != nil {
-			named = t.schemas[0]
-		}
-		f.Source = named.idAt(f.Source, f.Path)
-		if slices.Contains(s.FieldIDs(), f.Source) {
+		f.Source = t.schemas[0].idAt(f.Source, f.Path)
+		if slices.Contains(s.FieldIDs(), f.Source) { // not after a drop, or after a change to a type that the transform may not accept
 			order = sortOrder{1, append(order.Fields, f.sortField)}
 		}
 	}

@@ -58,7 +58,7 @@ func transformName(s *schema.Schema, t schema.Transform) string {
 	most := float64(math.MaxInt32)
 	stored := s.Fields[s.ByID(t.FieldID)].Type
 	if d, is := stored.(*arrow.Decimal128Type); is { // Iceberg counts units of the last place
-		width *= math.Pow10(int(max(d.Scale, -d.Scale)))
+		width *= math.Pow10(int(max(d.Scale, -d.Scale)) - int(t.Scale))
 		most = min(most, math.Pow10(int(FileType(d).(*arrow.Decimal128Type).Precision))/4) // so that every value fits the bytes of its type
 	}
 	if width > most {
@@ -102,7 +102,8 @@ func (p partitionField) resultType(s *Schema) arrow.DataType {
 	return p.source(s).typ
 }
 
-// key converts a partition value to a zone map key of the field's result type, or nil for null.
+// key converts a partition value to a zone map key of the field's result type, or nil for null. A float becomes its Avro encoding
+// instead, because a zone map key loses the sign of -0.
 func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) {
 	if v.Null {
 		return nil, nil
@@ -116,6 +117,9 @@ func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) 
 		return hex.AppendDecode([]byte{}, []byte(strings.ReplaceAll(v.Text, "-", "")))
 	case t.ID() == arrow.TIME64:
 		return timeKey(v.Text)
+	case arrow.IsFloating(t.ID()):
+		f, err := strconv.ParseFloat(v.Text, 64)
+		return floatBytes(t, f), err
 	case t.ID() == arrow.BOOL && v.Text == "true":
 		return []byte{1}, nil
 	case t.ID() == arrow.BOOL:
@@ -135,10 +139,22 @@ func (p partitionField) key(s *Schema, v schema.PartitionValue) ([]byte, error) 
 	return index.IntKey(nil, nearest(n, schema.BitWidth(t))), nil
 }
 
-// timeKey converts a time of day, which may be 24:00:00, to a zone map key in microseconds.
+// timeKey converts a time of day to a zone map key in microseconds. The time may be any number of hours before or after midnight.
 func timeKey(text string) ([]byte, error) {
-	since, err := time.ParseDuration(strings.Replace(strings.Replace(text, ":", "h", 1), ":", "m", 1) + "s")
-	return index.IntKey(nil, since.Microseconds()), err
+	var hours, minutes int64
+	var seconds float64
+	_, err := fmt.Sscanf(strings.TrimPrefix(text, "-"), "%d:%d:%f", &hours, &minutes, &seconds)
+	micros := (hours*60+minutes)*60e6 + int64(math.Round(seconds*1e6))
+	if strings.HasPrefix(text, "-") {
+		micros = -micros
+	}
+	return index.IntKey(nil, micros), err
+}
+
+// hasNoBounds reports whether manifest lists omit the bounds of a partition field, because none are valid for all engines: Java compares
+// UUIDs as signed numbers, and -0 as less than 0.
+func (p partitionField) hasNoBounds(s *Schema) bool {
+	return schema.IsUUID(p.resultType(s)) || arrow.IsFloating(p.resultType(s).ID())
 }
 
 // nearest clamps a partition value to a signed integer of the given bit width, so that the hour of an "infinite" timestamp

@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"maps"
+	"strconv"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -13,6 +14,7 @@ const (
 	formatProperty  = wire.FormatProperty
 	orderProperty   = "tarn.write-order" // the fields of the sort order in JSON, with Tarn's field ids
 	commentProperty = "comment"          // wire.TableOptions.Comment
+	logProperty     = "write.metadata.previous-versions-max"
 )
 
 // defaultProperties choose position deletes, which the node can follow through merges. With the granularity "file", Spark would replace
@@ -58,6 +60,10 @@ func checkProperty(name, value string) error {
 	case formatProperty:
 		if value != "1" && value != "2" && value != "3" {
 			return unsupported("format version %.20s; use 1, 2 or 3", value)
+		}
+	case logProperty:
+		if _, err := strconv.ParseInt(value, 10, 32); err != nil {
+			return invalid("%s = %.20s; use an integer", name, value)
 		}
 	case "write.format.default", "write.delete.format.default":
 		if !strings.EqualFold(value, "parquet") && !strings.EqualFold(value, "avro") {

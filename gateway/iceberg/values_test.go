@@ -109,6 +109,12 @@ func TestPartitionValues(t *testing.T) {
 		{"tinyint", "truncate(10, a)", "-128", "truncate[10] -130"},
 		{"int32", "truncate(10, a)", "-2147483648", "truncate[10] -2147483648"},
 		{"decimal(9,2)", "truncate(5, a)", `"-0.01"`, "truncate[500] -500"},
+		{"decimal(9,2)", "truncate(0.5, a)", `"10.65"`, "truncate[50] 1050"},
+		{"time[us]", "a", "-3600000001", "identity -3600000001"},
+		{"time[us]", "a", "9223372036854775807", "identity 9223372036854775807"},
+		{"float32", "a", "0.1", "identity cdcccc3d"},
+		{"float64", "a", "-0.0", "identity 0000000000000080"},
+		{"float64", "a", `"-Inf"`, "identity 000000000000f0ff"},
 		{"uint64", "a", `"18446744073709551615"`, "identity 18446744073709551615"},
 		{"string", "truncate(2, a)", `"äöü"`, "truncate[2] äö"},
 		{"int64", "truncate(3000000000, a)", "1", ""},
@@ -125,6 +131,8 @@ func TestPartitionValues(t *testing.T) {
 			switch p.resultType(s).ID() {
 			case arrow.STRING:
 				got += fmt.Sprint(p.transform, " ", string(key))
+			case arrow.FLOAT32, arrow.FLOAT64:
+				got += fmt.Sprintf("%s %x", p.transform, key)
 			case arrow.DECIMAL128:
 				got += fmt.Sprint(p.transform, " ", decimalOf(key).BigInt())
 			default:

@@ -3,7 +3,6 @@ package sql
 import (
 	"fmt"
 	"math"
-	"strconv"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -163,7 +162,7 @@ func formatTransform(s *schema.Schema, t schema.Transform) string {
 	case t.Kind == schema.Identity:
 		return column
 	case t.N > 0:
-		column = strconv.FormatInt(t.N, 10) + ", " + column
+		column = t.Argument() + ", " + column
 	}
 	return string(t.Kind) + "(" + column + ")"
 }

@@ -56,6 +56,7 @@ class Spark(Engine):
     limits = [
         Limit("Spark has no timestamps in nanoseconds", tests="test_rows:*nanos"),
         Limit("Spark has no time of day", tests="test_rows:times test_rows:by_time"),
+        Limit("it skips the partition -0 for the filter = 0", tests="test_float_partitions:*float32*"),
     ]
 
     @classmethod

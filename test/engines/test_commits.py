@@ -300,6 +300,22 @@ def test_nested_fields_are_renamed_and_dropped(lake: Lake) -> None:
     assert lake.query(f"SELECT * FROM {name}").to_pylist() == [{"s": {"b": 1, "a": 2, "c": None}, "l": [{"y": None}]}] == table.scan().to_arrow().to_pylist()
 
 
+def test_older_file_has_dropped_nested_fields(lake: Lake) -> None:
+    name = new_table(lake, "s STRUCT(a BIGINT, b MAP(VARCHAR, BIGINT[]), c BIGINT)")
+    table = load(lake, name)
+    rows = pa.Table.from_pylist([{"s": {"a": 1, "b": [("k", [2])], "c": 3}}], table.schema().as_arrow())
+    table.append(rows)
+    pending = request_of(table, lambda t: t.append(rows))
+    table.update_schema().delete_column("s.b").delete_column("s.c").commit()
+    table.update_schema().add_column(("s", "c"), LongType()).commit()
+
+    assert send(table, pending).ok
+    assert lake.query(f"SELECT * FROM {name}").to_pylist() == [{"s": {"a": 1, "c": None}}] * 2
+    credential = f"token={table.catalog.properties['token']}"
+    lake.tarn("ingest", f"{name}_copy", f"public.{name}", "--create", "--iceberg-catalog", lake.gateway.url, "--iceberg-property", credential)
+    assert lake.query(f"SELECT * FROM {name}_copy") == lake.query(f"SELECT * FROM {name}")
+
+
 def create(lake: Lake, fields: list[dict], **definition: object) -> requests.Response:
     request = {"name": unique("created"), "schema": {"type": "struct", "fields": fields}, **definition}
     headers = {"Authorization": f"Bearer {lake.token(unique('writer'), role='writer')}"}
@@ -326,6 +342,7 @@ def test_format_version_1_lasts_until_a_delete_file(lake: Lake, upgrade: str | N
         table.transaction().upgrade_table_version(2).commit_transaction()
     assert send(table, pending).ok
     assert table.refresh().format_version == 2
+    assert "cannot be downgraded" in send(table, request_of(table, lambda t: t.set_properties({"format-version": "1"}))).text
     assert sorted(table.scan().to_arrow()["id"].to_pylist()) == stored(lake, name) == ([2, 4] if upgrade else [2, 3, 4])
 
 
@@ -348,6 +365,7 @@ def test_metadata_log_lists_readable_files(lake: Lake) -> None:
     assert logged() == [1, 2]
     table.transaction().set_properties({"write.metadata.previous-versions-max": "2", "write.metadata.delete-after-commit.enabled": "true"}).commit_transaction()
     assert logged() == [2, 3]
+    assert "use an integer" in send(table, request_of(table, lambda t: t.set_properties({"write.metadata.previous-versions-max": "many"}))).text
 
 
 def test_nested_sort_order_and_void_partitions(lake: Lake) -> None:
@@ -369,13 +387,42 @@ def test_nested_sort_order_and_void_partitions(lake: Lake) -> None:
     assert sorted_by() == ["id"]
 
 
+def test_sort_order_omits_a_column_of_another_type(lake: Lake) -> None:
+    """Java cannot load a table that is sorted by the day of a string."""
+    name = unique("ordered")
+    order = [{"source-id": 1, "transform": "day", "direction": "asc", "null-order": "nulls-first"}]
+    create(lake, [field(1, "at", "timestamp")], name=name, **{"write-order": {"order-id": 1, "fields": order}}).raise_for_status()
+    assert len(load(lake, name).sort_order().fields) == 1
+    lake.tarn("table", "alter", name, "widen", "at", "string")
+    assert load(lake, name).sort_order().fields == []
+
+
+def test_namespace_with_levels(lake: Lake) -> None:
+    catalog = RestCatalog("lake", uri=lake.gateway.url, token=lake.token(unique("writer"), role="writer"))
+    top = unique("sales")
+    catalog.create_namespace((top, "eu"))
+    catalog.update_namespace_properties(top, updates={"team": "a"})
+    assert (catalog.list_namespaces(top), catalog.load_namespace_properties(top)["team"]) == ([(top, "eu")], "a")
+
+    catalog.create_table((top, "first"), ids().schema).append(ids(1))
+    catalog.rename_table((top, "first"), (top, "eu", "t")).append(ids(2))
+    assert stored(lake, f'"{top}~eu".t') == [1, 2]
+    assert f'"{top}~eu".t' in lake.query(f'SHOW CREATE TABLE "{top}~eu".t').columns[-1][0].as_py()
+
+    catalog.drop_table((top, "eu", "t"))
+    catalog.drop_namespace((top, "eu"))
+    catalog.drop_namespace(top)
+    assert (top,) not in catalog.list_namespaces()
+
+
 @pytest.mark.parametrize("nested, definition, reason", [
+    ({}, {"partition-spec": {"fields": [{"source-id": 3, "transform": "truncate[500]"}]}}, "the partition transform truncate[500]"),
     ({}, {"partition-spec": {"fields": [{"source-id": 2, "transform": "identity"}]}}, 'partitioning by the nested field "s.a"'),
     ({}, {"properties": {"write.format.default": "orc"}}, "write.format.default = orc"),
     ({"write-default": 1}, {"properties": {"format-version": "3"}}, 'a default value for the nested field "a"'),
 ])
 def test_definition_is_refused_by_name(lake: Lake, nested: dict, definition: dict, reason: str) -> None:
-    assert f"Tarn does not support {reason}" in create(lake, [field(1, "s", [field(2, "a") | nested])], **definition).json()["error"]["message"]
+    assert f"Tarn does not support {reason}" in create(lake, [field(1, "s", [field(2, "a") | nested]), field(3, "d", "decimal(3,2)")], **definition).json()["error"]["message"]
 
 
 DEFAULTS = [

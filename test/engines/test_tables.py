@@ -26,6 +26,19 @@ def test_rows(engine: Engine, lake: Lake, table: str) -> None:
     compare(engine, lake, samples.table(lake, table))
 
 
+@pytest.mark.only("duckdb", "clickhouse", "polars", "pyiceberg", "spark")
+@pytest.mark.parametrize("column, steps, where", [
+    ("c float64", ["load 16"], [("c", "<", -1.5)]),
+    ("c float32", ["load 16", "widen|c|float64", "load 8"], [("c", "=", 0.0)]),
+], ids=["double", "float"])
+def test_float_partitions(engine: Engine, lake: Lake, column: str, steps: list[str], where: cells.Where) -> None:
+    """The floats include NaN, -0 and the infinities. Engines may take the values of the column from the manifests."""
+    table = unique("identity")
+    samples.create(lake, table, samples.Sample(column, steps, "c"))
+    compare(engine, lake, table)
+    compare(engine, lake, table, where=where)
+
+
 def test_columns_left_out(engine: Engine, lake: Lake) -> None:
     """A column that the engine reads correctly must not be in its limits."""
     for table in samples.ALL:

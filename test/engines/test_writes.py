@@ -158,6 +158,27 @@ def test_filters_find_each_partition(engine: Engine, lake: Lake, kind: str, tran
             assert lake.query(f"SELECT id FROM {table} ORDER BY id")["id"].to_pylist() == list(range(i + 1, len(literals))), (transform, value)
 
 
+@pytest.mark.only("spark")
+@pytest.mark.parametrize("kind, transform, shown, literals", [
+    ("float", "c", "c", [f"float('{text}')" for text in ("0.1", "-0.0", "NaN", "-Infinity")]),
+    ("decimal(9,2)", "truncate(50, c)", "truncate(0.5, c)", ["10.49", "10.65", "-0.01"]),
+])
+def test_spark_finds_each_partition(engine: Engine, lake: Lake, kind: str, transform: str, shown: str, literals: list[str]) -> None:
+    """The table is in a namespace with two levels, and its partition column is widened."""
+    top = unique("parted")
+    to = writers.writer(engine, f"{top}.eu.t")
+    engine.execute(f"CREATE NAMESPACE {engine.catalog}.{top}.eu")
+    to.run(f"CREATE TABLE {{t}} (id bigint, c {kind}) PARTITIONED BY ({transform})")
+    to.run("INSERT INTO {t} VALUES " + ", ".join(f"({i}, {value})" for i, value in enumerate(literals)))
+    to.run(f"ALTER TABLE {{t}} ALTER COLUMN c TYPE {'double' if kind == 'float' else 'decimal(12,2)'}")
+    assert f"PARTITION BY ({shown})" in lake.tarn("query", f'SHOW CREATE TABLE "{top}~eu".t')
+
+    for i, value in enumerate(literals):
+        engine.session.sql(f"SELECT {i + 10}L AS id, {value} AS c").writeTo(engine.name_of(to.table)).overwritePartitions()
+        found = lake.query(f'SELECT id FROM "{top}~eu".t ORDER BY id')["id"].to_pylist()
+        assert found == [*range(i + 1, len(literals)), *range(10, 11 + i)], value
+
+
 @pytest.mark.only("duckdb")
 def test_merge_needs_row_ids(engine: Engine, lake: Lake) -> None:
     table = f"public.{unique('vectors')}"

@@ -111,6 +111,8 @@ func coarser(t wire.TableInfo) string {
 		return strings.Replace(text, string(by.Kind), "month", 1)
 	case column.Type.ID() == arrow.DATE32, column.Type.ID() == arrow.TIMESTAMP:
 		return "month(" + text + ")"
+	case arrow.IsFloating(column.Type.ID()):
+		return "a rounded column"
 	}
 	return schema.Transform{Kind: schema.Bucket, FieldID: by.FieldID, N: 16}.Text(s)
 }
