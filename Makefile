@@ -261,7 +261,7 @@ bench: sql ## side by side with the peers; WORK=name,… ROWS=n BENCHFLAGS=… n
 	cd bench && CGO_ENABLED=1 $(GO) build -o ../bin/tarn-bench . && \
 	  TARN_BIN=$(CURDIR)/bin/tarn ../bin/tarn-bench $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS)
 	$(if $(ROWS),,cd bench && CGO_ENABLED=0 $(GO) run ./report)
-	$(if $(ROWS)$(WORK),,$(MAKE) bench-system)
+	$(if $(ROWS)$(WORK),,$(MAKE) bench-system bench-encryption)
 endif
 
 bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/engines/installed ## the mount beside local Parquet files, the gateway beside plain servers, and iceberg-writes; WORK=name,… ROWS=n narrow it down; BENCHFLAGS=-fresh loads the lake again
@@ -286,6 +286,18 @@ else
 	  echo '```'; \
 	} | tee bin/growth.md; mv bin/growth.md $(GROWTH_PAGE)
 endif
+
+ENCRYPTION_PAGE := docs/internals/benchmarks-encryption.md
+.PHONY: bench-encryption test-transit
+bench-encryption: ## loads, warm scans and cold scans with and without encryption at rest; writes its page
+	set -eo pipefail; mkdir -p bin; { sed '/^<!-- results/q' $(ENCRYPTION_PAGE); echo '```'; \
+	  for run in load:15 'warm|cold:201'; do $(GO) test -run '^$$' -bench "^BenchmarkEncryption/($${run%:*})" -benchtime "$${run#*:}x" ./daemon | \
+	    tee bin/encryption.log | grep 'ratio' | tr -s ' \t' ' ' || { cat bin/encryption.log >&2; exit 1; }; done; \
+	  echo '```'; } | tee bin/encryption.md; mv bin/encryption.md $(ENCRYPTION_PAGE)
+
+test-transit: ## a master key in a real HashiCorp Vault, which it installs with micromamba
+	test -x $(SERVERS)/vault/bin/vault || micromamba create --quiet --yes --prefix $(SERVERS)/vault --channel conda-forge vault=2.0.1
+	TARN_VAULT_BIN=$(SERVERS)/vault/bin/vault $(GO) test -count=1 -run TestTransitMasterKey ./daemon
 
 OBJECTS_PAGE := docs/internals/benchmarks-objects.md
 VIEWS_PAGE := docs/internals/benchmarks-views.md

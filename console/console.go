@@ -18,6 +18,7 @@ import (
 type Config struct {
 	Redeem    func(code string) (Login, error) // uses up the code of a login link
 	UploadDir string                           // holds dropped files until they are loaded; the console owns it
+	NoUploads bool                             // UploadDir must not get rows, because the lake is encrypted and the directory is not
 	Provider  Provider
 }
 

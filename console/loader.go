@@ -50,7 +50,7 @@ func (s *session) runLoader(ctx context.Context, req loadRequest) (result loadRe
 	s.serve(ours)
 
 	child := exec.CommandContext(ctx, "/proc/self/exe")
-	child.Env = []string{loaderVariable + "=1"}
+	child.Env = []string{loaderVariable + "=1", "TMPDIR=" + s.uploads} // temporary copies have rows too
 	child.ExtraFiles = []*os.File{theirs}
 	child.Stdin = bytes.NewReader(request)
 	out, err := child.Output()

@@ -123,6 +123,11 @@ var notInTableName = regexp.MustCompile(`[^\w-]+`)
 
 // upload receives a file, and shows its inferred types. It loads nothing.
 func (c *Console) upload(v *visit) {
+	if c.cfg.NoUploads {
+		v.fail(fault.Errorf(fault.Unsupported, "the lake is encrypted, and the node has no encrypted directory for uploaded files").
+			WithHint("load the file with tarn ingest, or start the node with --encrypted-temp-dir DIR"))
+		return
+	}
 	name, err := v.store()
 	if err != nil {
 		v.fail(err)

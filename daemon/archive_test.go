@@ -298,6 +298,13 @@ func newArchivingNode(t *testing.T, f *fakeClock, policy string, deleted ...int)
 	r := &testNode{t: t, dir: t.TempDir(), clock: f.config()}
 	r.addDisks(2)
 	r.start()
+	r.archiveRows(f, policy, deleted...)
+	return r
+}
+
+// archiveRows creates the table t with the ids 1 to 3, and waits until its rows are in the new vault "tape".
+func (r *testNode) archiveRows(f *fakeClock, policy string, deleted ...int) {
+	r.t.Helper()
 	r.addVault("tape")
 	r.query("CREATE TABLE t (id BIGINT, at DATE)")
 	today := r.node.clock.Now().UTC().Format(time.DateOnly)
@@ -308,7 +315,6 @@ func newArchivingNode(t *testing.T, f *fakeClock, policy string, deleted ...int)
 	r.alter(wire.TableOptions{StoragePolicy: policy})
 	f.passed.Store(int64(10 * 365 * 24 * time.Hour))
 	r.untilArchived(int64(3 - len(deleted)))
-	return r
 }
 
 // addVault adds a durable vault in a new directory, and returns that.

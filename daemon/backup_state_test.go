@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/backup"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -210,7 +211,7 @@ func TestPromoteDuringStep(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := backup.Find(v, "")
+	b, err := backup.Vault{Vault: v, Keys: keystore.Plain(nil)}.Find(t.Context(), "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ func (n *Node) rejectOldCatalog(disks []*tiering.Disk) error {
 	if last == 0 || newest <= last {
 		return nil
 	}
-	r, err := replica.Inspect(nodedir.RaftDir(n.cfg.Dir), disks...)
+	r, err := replica.Inspect(n.keys.Keys, nodedir.RaftDir(n.cfg.Dir), disks...)
 	if err != nil || r.State == nil || !r.SoleVoter(n.id.Node) {
 		return nil // opening the catalog returns the error
 	}

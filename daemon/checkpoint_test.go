@@ -28,29 +28,29 @@ func TestRecoverFromCheckpoint(t *testing.T) {
 	}
 	dir := c.dirs[0]
 	file := filepath.Join(t.TempDir(), "lake.checkpoint")
-	if _, err := offline.ExportCheckpoint(dir, file); err != nil {
+	if _, err := offline.ExportCheckpoint(t.Context(), nil, dir, file); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.append(0, 100, 50); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := offline.ExportCheckpoint(dir, file); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.ExportCheckpoint(t.Context(), nil, dir, file); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("over a file that is there: %v; want a refusal", err)
 	}
-	if _, err := offline.RecoverFromCheckpoint(t.Context(), dir, file, yes); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.RecoverFromCheckpoint(t.Context(), nil, dir, file, yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("of a node that runs: %v; want a conflict", err)
 	}
 	c.stop(0)
 	if err := os.RemoveAll(nodedir.RaftDir(dir)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := offline.RecoverFromCheckpoint(t.Context(), stoppedNode(t), file, yes); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.RecoverFromCheckpoint(t.Context(), nil, stoppedNode(t), file, yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("with the checkpoint of another cluster: %v; want a conflict", err)
 	}
-	if _, err := offline.RecoverFromCheckpoint(t.Context(), dir, file, func(offline.RecoveryPlan) (string, error) { return "x", nil }); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.RecoverFromCheckpoint(t.Context(), nil, dir, file, func(offline.RecoveryPlan) (string, error) { return "x", nil }); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with the wrong id: %v; want a refusal", err)
 	}
-	if done, err := offline.RecoverFromCheckpoint(t.Context(), dir, file, yes); err != nil || done.Number != 1 || done.OldCatalog != "" || !done.LaterRows {
+	if done, err := offline.RecoverFromCheckpoint(t.Context(), nil, dir, file, yes); err != nil || done.Number != 1 || done.OldCatalog != "" || !done.LaterRows {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	found := fsck(t, dir)
@@ -87,7 +87,7 @@ func TestDamagedCheckpointIsPassedOver(t *testing.T) {
 	if err != nil || len(all) == 0 {
 		t.Fatalf("%v, %v; want the checkpoint of the start", all, err)
 	}
-	whole, err := offline.NewestCheckpoint(dir, id)
+	whole, err := offline.NewestCheckpoint(nil, dir, id)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestDamagedCheckpointIsPassedOver(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(filepath.Dir(all[0]), "ffffffffffffffff.ckpt"), b[:len(b)/2], 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := offline.NewestCheckpoint(dir, id); err != nil || s.Index() != whole.Index() {
+	if s, err := offline.NewestCheckpoint(nil, dir, id); err != nil || s.Index() != whole.Index() {
 		t.Errorf("with a newer one that is cut off: %v; want the one before it", err)
 	}
 }
@@ -123,14 +123,14 @@ func TestCheckpointsHaveNoKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := recovery.NewestOf([]*tiering.Disk{m})
+	found, err := recovery.NewestOf(nil, []*tiering.Disk{m})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := found.Trust(); got.Cluster == "" || len(got.CAs[0].Key) > 0 || len(got.GossipKeys) > 0 {
 		t.Errorf("the checkpoint on the disk has %d bytes of the authority's key and %d gossip keys; want none", len(got.CAs[0].Key), len(got.GossipKeys))
 	}
-	if s, err := offline.NewestCheckpoint(c.dirs[0], id); err != nil || !reflect.DeepEqual(s.Trust().CAs, before.CAs) {
+	if s, err := offline.NewestCheckpoint(nil, c.dirs[0], id); err != nil || !reflect.DeepEqual(s.Trust().CAs, before.CAs) {
 		t.Errorf("with the node's directory: %v; want the authority as before", err)
 	}
 
@@ -145,14 +145,14 @@ func TestCheckpointsHaveNoKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		done, err := offline.RecoverFromDisks(t.Context(), dir, []nodedir.DiskConfig{{Path: disk}}, yes)
+		done, err := offline.RecoverFromDisks(t.Context(), nil, dir, []nodedir.DiskConfig{{Path: disk}}, yes)
 		if err != nil || done.NoTrust == keys {
 			t.Errorf("in a new directory, keys copied: %v: got %+v, %v", keys, done, err)
 		}
-		if _, err := offline.InitCluster(t.Context(), dir, slog.New(slog.DiscardHandler)); err != nil {
+		if _, err := offline.InitCluster(t.Context(), nil, dir, slog.New(slog.DiscardHandler)); err != nil {
 			t.Fatal(err)
 		}
-		if same := reflect.DeepEqual(nodedir.KeysIn(dir, id.Cluster).CAs, before.CAs); same != keys {
+		if same := reflect.DeepEqual(nodedir.KeysIn(nil, dir, id.Cluster).CAs, before.CAs); same != keys {
 			t.Errorf("keys copied: %v: the authority is the same: %v", keys, same)
 		}
 	}
@@ -170,11 +170,11 @@ func TestCheckpointsAreOnAllDisks(t *testing.T) {
 	if recovered.Index() >= view.Index() {
 		t.Fatalf("index %d; want one below %d", recovered.Index(), view.Index())
 	}
-	if err := recovery.NewCheckpointer(recovery.CheckpointConfig{View: func() *catalog.State { return recovered }, Disks: disks, Manifests: manifest.Offline(), Logger: slog.Default()}).Save(); err != nil {
+	if err := recovery.NewCheckpointer(recovery.CheckpointConfig{View: func() *catalog.State { return recovered }, Disks: disks, Manifests: manifest.Offline(nil), Logger: slog.Default()}).Save(); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range disks() {
-		if s, err := recovery.NewestOf([]*tiering.Disk{m}); s == nil || s.Lineage() != recovered.Lineage() {
+		if s, err := recovery.NewestOf(nil, []*tiering.Disk{m}); s == nil || s.Lineage() != recovered.Lineage() {
 			t.Errorf("the newest on %s is %v, %v; want that of the recovery", m.Dir(), s, err)
 		}
 	}

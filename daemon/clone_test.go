@@ -44,7 +44,7 @@ func TestCloneTable(t *testing.T) {
 	if err := os.RemoveAll(nodedir.RaftDir(r.dir)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, func(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil }); err != nil {
+	if _, err := offline.RecoverFromDisks(t.Context(), nil, r.dir, nil, func(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil }); err != nil {
 		t.Fatal(err)
 	}
 	r.start()

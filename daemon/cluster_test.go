@@ -22,9 +22,11 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -43,6 +45,7 @@ type testCluster struct {
 	admin     []byte
 	vaults    []string // allowed roots; nil: the default
 
+	master          crypt.Master // nil: no encryption
 	systemRetention time.Duration
 	clock           clock.Config // zero: the machine's clock
 }
@@ -69,7 +72,7 @@ func newLoadedCluster(t *testing.T, n int) *testCluster {
 // form starts the cluster.
 func (c *testCluster) form(n int) {
 	c.t.Helper()
-	f, err := offline.InitCluster(c.t.Context(), c.config(0).Dir, c.config(0).Logger)
+	f, err := offline.InitCluster(c.t.Context(), c.master, c.config(0).Dir, c.config(0).Logger)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -114,7 +117,7 @@ func (c *testCluster) config(i int) Config {
 	}
 	// On a shared address, another test could take the ports while the node is stopped.
 	address := fmt.Sprintf("127.%d.%d.%d:0", 1+random.N(250), random.N(256), 1+random.N(250))
-	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: address, Gossip: address, Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults, Kafka: KafkaConfig{Listen: c.kafka}, Clock: c.clock}
+	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: address, Gossip: address, Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults, Kafka: KafkaConfig{Listen: c.kafka}, Clock: c.clock, Keys: keystore.Config{Master: c.master}}
 }
 
 func (c *testCluster) start(i int) { c.startWith(i, c.config(i)) }
@@ -337,7 +340,7 @@ func TestExpiredCertificates(t *testing.T) {
 		}
 		cert, err := auth.NewCertificate(key, chain)
 		if err == nil {
-			err = nodedir.WriteCertificate(c.dirs[i], cert)
+			err = nodedir.WriteCertificate(nil, c.dirs[i], cert)
 		}
 		if err != nil || time.Now().Before(cert.Leaf.NotAfter) {
 			t.Fatalf("node %d has a certificate until %v, %v; want one that is over", i, cert.Leaf.NotAfter, err)
@@ -357,8 +360,15 @@ func (c *testCluster) sameAddresses(i int) Config {
 // restart stops all nodes of a loaded cluster and starts them again; off is called for
 // each one in between.
 func (c *testCluster) restart(off func(i int)) {
-	t := c.t
-	t.Helper()
+	c.t.Helper()
+	c.restartAll(off)
+	if rows, sum := c.sums(1); rows != 100 || sum != 99*100/2 {
+		c.t.Errorf("%d rows of sum %d; want 100 of %d", rows, sum, 99*100/2)
+	}
+}
+
+// restartAll is restart for a cluster with any rows.
+func (c *testCluster) restartAll(off func(i int)) {
 	addrs := make([]Config, len(c.nodes))
 	for i := range c.nodes {
 		addrs[i] = c.sameAddresses(i)
@@ -374,9 +384,6 @@ func (c *testCluster) restart(off func(i int)) {
 	}
 	for range addrs {
 		<-done
-	}
-	if rows, sum := c.sums(1); rows != 100 || sum != 99*100/2 {
-		t.Errorf("%d rows of sum %d; want 100 of %d", rows, sum, 99*100/2)
 	}
 }
 

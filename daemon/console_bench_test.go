@@ -118,7 +118,7 @@ func startConsoleNode(b *testing.B) (*Node, *client.Client) {
 		b.Cleanup(pages.Close)
 		return pages
 	}
-	c.admin = orPanic(os.ReadFile(orPanic(offline.InitCluster(b.Context(), cfg.Dir, cfg.Logger)).Admin))
+	c.admin = orPanic(os.ReadFile(orPanic(offline.InitCluster(b.Context(), nil, cfg.Dir, cfg.Logger)).Admin))
 	c.startWith(0, cfg)
 	return c.nodes[0], c.dial(0)
 }

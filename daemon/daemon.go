@@ -42,6 +42,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/statement/sidecar"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
@@ -87,6 +88,8 @@ type Config struct {
 	AuditRetention  time.Duration         // of system.audit; 0: forever
 	ResultCache     int64                 // size of the result cache, in bytes; part of MemoryLimit; 0: none
 	VaultRoots      vaultcopy.Roots       // allowed locations of vaults; default vaultcopy.DefaultRoots
+	Keys            keystore.Config       // master keys; zero: the lake is not encrypted
+	TempDir         string                // for tarn-sqld's spill files and the console's uploads, on storage that the operator declares encrypted; default: Dir, see TempPath
 	Clock           clock.Config          // default: the machine's clock
 	Version         string                // build version, for status
 	Logger          *slog.Logger          // default: slog.Default()
@@ -177,6 +180,15 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// TempPath returns the directory for one kind of temporary files, which the node does not encrypt. allowsRows is false if the lake is
+// encrypted and TempDir is not set.
+func (c Config) TempPath(kind string) (path string, allowsRows bool) {
+	if c.TempDir != "" {
+		return filepath.Join(c.TempDir, c.withDefaults().Name+"-"+kind), true
+	}
+	return filepath.Join(c.Dir, kind), c.Keys.Master == nil
+}
+
 // Default memory limit and spill file limit of the tarn-sqld process, in bytes.
 const (
 	DefaultSQLDMemory = 1 << 30
@@ -190,6 +202,7 @@ const DefaultGossip = "7462"
 type Node struct {
 	cfg     Config
 	id      *nodedir.Dir
+	keys    *keystore.Store
 	engine  *engine.Engine // disks, catalog, ingest, merge, repair
 	network *network       // nil: the node is alone
 	serving atomic.Bool    // the start is complete
@@ -320,6 +333,10 @@ func (n *Node) identify(ctx context.Context) error {
 		return err
 	}
 
+	if err := nodedir.CheckMasterKey(ctx, n.cfg.Keys.Master, n.cfg.Dir, n.cfg.Disks); err != nil {
+		return err
+	}
+
 	err = n.id.Load(cluster)
 	if err != nil {
 		return err
@@ -340,7 +357,12 @@ func (n *Node) identify(ctx context.Context) error {
 		return n.join(ctx, advertised(n.cfg, n.listener))
 	}
 
-	return n.checkExposed()
+	if err := n.checkExposed(); err != nil {
+		return err
+	}
+
+	n.keys, err = n.id.OpenKeys(ctx, n.cfg.Keys, n.cfg.Dir)
+	return err
 }
 
 // checkExposed returns an error if a node without TLS would listen on a network.

@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
@@ -37,6 +38,7 @@ type testNode struct {
 	fs    func(disk string) tiering.FS
 	kafka string    // its Kafka port; "": none
 	log   io.Writer // nil: none
+	keys  keystore.Config
 	node  *Node
 	c     *client.Client
 }
@@ -62,7 +64,7 @@ func (r *testNode) start() {
 	}
 	node, err := Start(r.t.Context(), Config{
 		Dir: r.dir, Disks: r.disks, Listen: "127.0.0.1:0", NoMerge: r.merge == 0, MergeTarget: r.merge, Clock: r.clock, RepairRate: r.rate, ReadCache: 8 << 20, fs: r.fs,
-		CheckpointEvery: time.Hour, Kafka: KafkaConfig{Listen: r.kafka},
+		Keys: r.keys, CheckpointEvery: time.Hour, Kafka: KafkaConfig{Listen: r.kafka},
 		Logger: slog.New(log), Fatal: func(err error) { r.t.Errorf("fatal: %v", err) },
 	})
 	if err != nil {

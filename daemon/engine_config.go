@@ -17,7 +17,7 @@ import (
 // engineConfig returns the configuration of this node's storage engine.
 func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 	cfg := engine.Config{
-		Disks: disks, Logger: n.cfg.Logger, Registration: n.disks.registration, Memory: n.cfg.MemoryLimit, Parts: n.parts,
+		Disks: disks, Keys: n.keys, Logger: n.cfg.Logger, Registration: n.disks.registration, Memory: n.cfg.MemoryLimit, Parts: n.parts,
 		Blocks: sync.OnceValue(n.openBlocks),
 		Replica: replica.Config{
 			Dir: nodedir.RaftDir(n.cfg.Dir), Node: n.id.Node, Cluster: n.id.Cluster,
@@ -59,7 +59,7 @@ func (n *Node) openBlocks() *blockcache.Cache {
 
 // connect opens the network of a node in a cluster.
 func (n *Node) connect(e *engine.Engine) (engine.Network, error) {
-	w, err := openNetwork(n.cfg, n.id, n.listener, n.clock.Now, e.Epoch, n.serving.Load)
+	w, err := openNetwork(n.cfg, n.id, n.keys.Keys, n.listener, n.clock.Now, e.Epoch, n.serving.Load)
 	if err != nil {
 		return engine.Network{}, err
 	}

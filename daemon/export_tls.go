@@ -14,9 +14,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/private"
 )
 
-// TLSFiles are the paths of PEM files in the node directory, for a protocol server in another process.
+// TLSFiles are the paths of PEM files for a protocol server in another process.
 type TLSFiles struct {
 	Authorities string // the cluster's CA certificates
 	Server      string // a certificate for this machine's names and addresses, and its private key
@@ -30,12 +31,23 @@ func (n *Node) ExportTLS() (files TLSFiles, secured bool, err error) {
 	}
 
 	e := &tlsExport{node: n, files: TLSFiles{filepath.Join(n.cfg.Dir, "sql-ca.pem"), filepath.Join(n.cfg.Dir, "sql.pem")}}
+	renewal := job.Job{Name: "sql-certificate", Delay: time.Second, Every: time.Second, Run: e.refresh}
+	if n.keys.Keys != nil { // the other process cannot decrypt the private key, so it stays in memory
+		dir, err := private.Dir(memoryFS, "tarn-"+n.id.Node)
+		if err != nil {
+			return files, true, err
+		}
+		e.files.Server = filepath.Join(dir, "sql.pem")
+		renewal.Release = func() { _ = os.RemoveAll(dir) } // the next start replaces the file
+	}
 	if err := e.refresh(n.background); err != nil {
 		return files, true, err
 	}
-	n.engine.Jobs.Start(n.background, job.Job{Name: "sql-certificate", Delay: time.Second, Every: time.Second, Run: e.refresh})
+	n.engine.Jobs.Start(n.background, renewal)
 	return e.files, true, nil
 }
+
+const memoryFS = "/dev/shm"
 
 // tlsExport remembers the state from which the TLS files were written.
 type tlsExport struct {

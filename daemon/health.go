@@ -59,7 +59,7 @@ func (mo *monitor) health(ctx context.Context) wire.Health {
 		Now: time.Now(), Ahead: view.Time().Sub(mo.n.clock.Wall()), Nodes: view.Topology.Nodes(), Disks: view.Topology.Disks(),
 		Votes: mo.votes(), Held: mo.heldNodes(), Reports: mo.reports(ctx, view),
 		Recovered: view.Recovery().Time, Rotating: view.Trust().Rotation != auth.RotateNot, Schedules: view.Vaults.Schedules(),
-		Replications: syncstate.Monitored(view, mo.n.engine.Catalog.Now()),
+		Keys: view.Keys, Replications: syncstate.Monitored(view, mo.n.engine.Catalog.Now()),
 	}
 	f.Shards = mo.healthCache.of(view, f.Silent())
 	return health.Of(f)

@@ -115,14 +115,14 @@ func (n *Node) lifecycleJob() job.Job {
 func (n *Node) readCountsJob() job.Job {
 	reads := &n.engine.Places.Reads
 	file := filepath.Join(n.cfg.Dir, "reads.json")
-	if err := reads.Load(file); err != nil {
+	if err := reads.Load(n.keys.Keys, file); err != nil {
 		n.cfg.Logger.Warn("cannot load partition read counts; counting from 0", "error", err)
 	}
 	return job.Job{
 		Name: "read-counts", Delay: retentionInterval, Every: retentionInterval,
-		Run: func(context.Context) error { return reads.Save(file) },
+		Run: func(context.Context) error { return reads.Save(n.keys.Keys, file) },
 		Release: func() {
-			if err := reads.Save(file); err != nil {
+			if err := reads.Save(n.keys.Keys, file); err != nil {
 				n.cfg.Logger.Warn("cannot save partition read counts", "error", err)
 			}
 		},

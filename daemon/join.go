@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/x509"
@@ -16,8 +17,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 )
 
 // Join has the parameters to join a cluster.
@@ -61,6 +64,12 @@ func (n *Node) join(ctx context.Context, address string) error {
 	}
 
 	facts := auth.NodeFacts{Node: n.id.Node, Name: n.cfg.Name, Addr: address, Zone: n.cfg.Zone, Version: n.cfg.Version, Protocols: n.cfg.protocols.String()}
+	if n.cfg.Keys.Master != nil {
+		facts.MasterKey, err = crypt.CurrentMaster(ctx, n.cfg.Keys.Master)
+		if err != nil {
+			return err
+		}
+	}
 	joiner, err := auth.NewJoiner(n.clock.Now(), n.cfg.Join.Token, facts, key)
 	if err != nil {
 		return err
@@ -77,12 +86,20 @@ func (n *Node) join(ctx context.Context, address string) error {
 		return err
 	}
 
-	return n.keepJoined(joined)
+	return n.keepJoined(ctx, joined)
 }
 
 // keepJoined durably saves the cluster's response to a join request.
-func (n *Node) keepJoined(j auth.Joined) error {
-	f, err := nodedir.LoadKnownPeers(n.cfg.Dir)
+func (n *Node) keepJoined(ctx context.Context, j auth.Joined) (err error) {
+	n.keys = keystore.Plain(n.cfg.Keys.Backup)
+	if n.cfg.Keys.Master != nil {
+		n.keys, err = n.id.AdoptKeys(ctx, n.cfg.Keys, n.cfg.Dir, j.KeyRing)
+		if err != nil {
+			return err
+		}
+	}
+
+	f, err := nodedir.LoadKnownPeers(n.keys.Keys, n.cfg.Dir)
 	if err != nil {
 		return err
 	}
@@ -91,7 +108,7 @@ func (n *Node) keepJoined(j auth.Joined) error {
 		return err
 	}
 
-	if err := nodedir.WriteCertificate(n.cfg.Dir, j.Certificate); err != nil {
+	if err := nodedir.WriteCertificate(n.keys.Keys, n.cfg.Dir, j.Certificate); err != nil {
 		return err
 	}
 
@@ -164,9 +181,13 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 	}
 
 	a, err := view.Trust().Admit(n.clock.Now(), r)
+	if err == nil {
+		err = checkMasterKey(view.Keys.Ring, r.Facts.MasterKey)
+	}
 	if err != nil {
 		return auth.JoinAnswer{}, err
 	}
+	a.Answer.KeyRing = view.Keys.Ring
 
 	if _, err := n.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.AdmitNode{Join: a.Join, Use: a.Use, Node: catalog.RegisterNode{
 		Node: a.Facts.Node, Name: a.Facts.Name, Address: a.Facts.Addr, Gossip: a.Facts.Gossip, Zone: a.Facts.Zone, Version: a.Facts.Version,
@@ -177,6 +198,18 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 
 	n.cfg.Logger.Info("a node has joined", "node", a.Facts.Node, "name", a.Facts.Name, "address", a.Facts.Addr, "token", a.Join)
 	return a.Answer, nil
+}
+
+// checkMasterKey rejects a joining node that could not decrypt the key ring, or that expects encryption in a lake without it.
+func checkMasterKey(ring crypt.Ring, given string) error {
+	switch {
+	case given == ring.Master:
+		return nil
+	case ring.IsZero():
+		return fault.Errorf(fault.InvalidArgument, "the joining node has a master key, but the cluster was created without encryption").WithHint("omit --master-key")
+	}
+	return fault.Errorf(fault.InvalidArgument, "the cluster is encrypted with master key %s; the current master key of the joining node is %s", ring.Master, cmp.Or(given, "missing")).
+		WithHint("give the joining node the same --master-key as the other nodes")
 }
 
 // refuseForeign handles a peer with a different catalog recovery history or an incompatible protocol. If the cluster was

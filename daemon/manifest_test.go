@@ -63,7 +63,7 @@ func (r *testNode) manifestDirs() []manifest.Dir { return r.node.engine.Catalog.
 // snapshotManifests returns the manifests of a stopped node's newest Raft snapshot.
 func (r *testNode) snapshotManifests() []string {
 	r.t.Helper()
-	found, err := replica.Inspect(nodedir.RaftDir(r.dir))
+	found, err := replica.Inspect(nil, nodedir.RaftDir(r.dir))
 	failOn(r.t, err)
 	if found.State == nil || found.State.Manifests().Len() == 0 {
 		r.t.Fatalf("no Raft snapshot refers to manifests; problems: %v", found.Problems)
@@ -73,7 +73,7 @@ func (r *testNode) snapshotManifests() []string {
 
 func (r *testNode) hasAllManifests(view *catalog.State) bool {
 	return !slices.ContainsFunc(r.manifestDirs(), func(d manifest.Dir) bool {
-		return slices.ContainsFunc(view.Manifests().Names(), func(name string) bool { return d.Verify(name) != nil })
+		return slices.ContainsFunc(view.Manifests().Names(), func(name string) bool { return d.Verify(nil, name) != nil })
 	})
 }
 
@@ -144,7 +144,7 @@ func TestRecoveryFromIncrementalCheckpoint(t *testing.T) {
 			r.append(spilledRows, spilledRows+200)
 			r.checkpoint()
 			file := filepath.Join(t.TempDir(), "lake.checkpoint")
-			_, err := offline.ExportCheckpoint(r.dir, file)
+			_, err := offline.ExportCheckpoint(t.Context(), nil, r.dir, file)
 			failOn(t, err)
 			c.stop(0)
 			disk := r.manifestDirs()[1]
@@ -152,10 +152,10 @@ func TestRecoveryFromIncrementalCheckpoint(t *testing.T) {
 
 			failOn(t, os.RemoveAll(nodedir.RaftDir(r.dir)))
 			if source == "disks" {
-				_, err = offline.RecoverFromDisks(t.Context(), r.dir, nil, yes)
+				_, err = offline.RecoverFromDisks(t.Context(), nil, r.dir, nil, yes)
 			} else {
 				failOn(t, os.RemoveAll(disk.Path))
-				_, err = offline.RecoverFromCheckpoint(t.Context(), r.dir, file, yes)
+				_, err = offline.RecoverFromCheckpoint(t.Context(), nil, r.dir, file, yes)
 			}
 			failOn(t, err)
 			c.start(0)
@@ -189,7 +189,7 @@ func newestIncrement(t *testing.T, disk *tiering.Disk) (names []string, commands
 // decompressedPages returns all pages of a manifest, and decompresses the checkpoint base that it may contain.
 func decompressedPages(t *testing.T, d manifest.Dir, name string) (all []byte) {
 	t.Helper()
-	store := manifest.Offline(d)
+	store := manifest.Offline(nil, d)
 	for i := 0; ; i++ {
 		page, err := store.Page(name, i)
 		if err != nil {
@@ -252,7 +252,7 @@ func TestCheckpointOnNewDiskAtPathOfRemovedDisk(t *testing.T) {
 	r.stop()
 	disk, err := tiering.Mount(tiering.OSFS{}, old.Path, r.node.id.Cluster)
 	failOn(t, err)
-	if s, err := recovery.NewestOf([]*tiering.Disk{disk}); s == nil {
+	if s, err := recovery.NewestOf(nil, []*tiering.Disk{disk}); s == nil {
 		t.Errorf("the new disk has no intact checkpoint: %v", err)
 	}
 }
@@ -262,7 +262,7 @@ func TestExportReadsManifestsBesideRaftLog(t *testing.T) {
 	r := spill(t, newTestNode(t, 1))
 	r.stop()
 	failOn(t, os.RemoveAll(r.manifestDirs()[1].Path))
-	_, err := offline.ExportCheckpoint(r.dir, filepath.Join(t.TempDir(), "lake.checkpoint"))
+	_, err := offline.ExportCheckpoint(t.Context(), nil, r.dir, filepath.Join(t.TempDir(), "lake.checkpoint"))
 	failOn(t, err)
 }
 
@@ -301,7 +301,7 @@ func TestRecoveryFromRaftLog(t *testing.T) {
 	for _, d := range r.manifestDirs() {
 		failOn(t, os.RemoveAll(d.Path))
 	}
-	_, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, yes)
+	_, err := offline.RecoverFromDisks(t.Context(), nil, r.dir, nil, yes)
 	failOn(t, err)
 	c.start(0)
 	c.testNode(0).checkSum(spilledRows)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -25,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/jobs/leader"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/retry"
 )
@@ -47,7 +47,8 @@ type network struct {
 	refusals      *auth.Refusals
 	guard         *auth.Guard
 	splitter      *auth.Splitter
-	closeSplitter func() error // closes splitter, once
+	closeSplitter func() error   // closes splitter, once
+	keyring       *crypt.Keyring // encrypts node.pem and peers.json
 	transport     replica.Transport
 	peers         *peer.Client
 	gossip        *gossip.Gossip
@@ -59,9 +60,9 @@ const connectionBytes = 512 << 10
 
 // openNetwork starts TLS and gossip on an open port. gRPC calls are answered when the
 // caller serves w.listener.
-func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, now func() time.Time, epoch func() catalog.Epoch, ready func() bool) (_ *network, err error) {
-	w := &network{cfg: cfg, cluster: id.Cluster, node: id.Node, address: advertised(cfg, l), now: now, ready: ready, refusals: auth.NewRefusals(cfg.Logger, time.Now)}
-	w.known, err = nodedir.LoadKnownPeers(cfg.Dir)
+func openNetwork(cfg Config, id *nodedir.Dir, keyring *crypt.Keyring, l net.Listener, now func() time.Time, epoch func() catalog.Epoch, ready func() bool) (_ *network, err error) {
+	w := &network{cfg: cfg, keyring: keyring, cluster: id.Cluster, node: id.Node, address: advertised(cfg, l), now: now, ready: ready, refusals: auth.NewRefusals(cfg.Logger, time.Now)}
+	w.known, err = nodedir.LoadKnownPeers(keyring, cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +74,7 @@ func openNetwork(cfg Config, id *nodedir.Dir, l net.Listener, now func() time.Ti
 
 	w.renewer = auth.NewRenewer(cert, auth.RenewerConfig{
 		Now: now, Logger: cfg.Logger, Roots: w.roots, Issue: w.issue, Outdated: w.isOutdated,
-		Keep: func(next *tls.Certificate) error { return nodedir.WriteCertificate(cfg.Dir, next) },
+		Keep: func(next *tls.Certificate) error { return nodedir.WriteCertificate(keyring, cfg.Dir, next) },
 	})
 	w.side = auth.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: now, Check: w.check}
 	w.guard = &auth.Guard{State: func() auth.State { return w.view().Trust() }, Ready: ready, Now: now, Refusals: w.refusals, Check: w.check}
@@ -348,15 +349,15 @@ func (w *network) rejoinGossip(ctx context.Context) {
 
 func (w *network) readCertificate() (*tls.Certificate, error) {
 	at := filepath.Join(w.cfg.Dir, nodedir.CertificateName)
-	b, err := os.ReadFile(at)
+	b, err := nodedir.ReadFile(w.keyring, at)
 	if t, known := w.known.Trust(w.cluster); errors.Is(err, fs.ErrNotExist) && known { // restored from a backup without keys
-		if err := nodedir.CertifyNode(w.cfg.Dir, t, w.node); err != nil {
+		if err := nodedir.CertifyNode(w.keyring, w.cfg.Dir, t, w.node); err != nil {
 			return nil, err
 		}
-		b, err = os.ReadFile(at)
+		b, err = nodedir.ReadFile(w.keyring, at)
 	}
 	if err != nil {
-		return nil, fault.Errorf(fault.Corrupt, "the node's certificate is missing: %w", err).
+		return nil, fault.Errorf(fault.Corrupt, "the node's certificate cannot be read: %w", err).
 			WithHint("restore it from a backup, or restore %s from a backup or another node; otherwise join again with an empty --dir, and add the disks there", nodedir.KnownPeersName)
 	}
 

@@ -30,7 +30,7 @@ func stoppedNode(t *testing.T) string {
 
 func fsck(t *testing.T, dir string) offline.FsckReport {
 	t.Helper()
-	c, err := offline.Fsck(t.Context(), dir, nil)
+	c, err := offline.Fsck(t.Context(), nil, dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +183,7 @@ func TestFsckOfTheWrongPlace(t *testing.T) {
 	t.Parallel()
 	dir := stoppedNode(t)
 	empty := t.TempDir()
-	if _, err := offline.Fsck(t.Context(), empty, nil); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.Fsck(t.Context(), nil, empty, nil); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("of an empty directory: %v; want that it is no node's", err)
 	}
 	if got := content(t, empty); len(got) > 0 {
@@ -194,7 +194,7 @@ func TestFsckOfTheWrongPlace(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	if _, err := offline.Fsck(t.Context(), dir, nil); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.Fsck(t.Context(), nil, dir, nil); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("of a node that runs: %v; want a conflict", err)
 	}
 }
@@ -208,7 +208,7 @@ func TestFsckOfALostDisk(t *testing.T) {
 	if got := kinds(fsck(t, dir)); !slices.Equal(got, []recovery.Kind{recovery.Unreadable}) {
 		t.Errorf("kinds are %v; want that a disk is unreadable", got)
 	}
-	c, err := offline.Fsck(t.Context(), dir, []nodedir.DiskConfig{{Path: filepath.Join(dir, "disks", "away")}})
+	c, err := offline.Fsck(t.Context(), nil, dir, []nodedir.DiskConfig{{Path: filepath.Join(dir, "disks", "away")}})
 	if err != nil || len(c.Disks) != 1 || c.Disks[0].Shards != 3 {
 		t.Errorf("with the disk given it finds %+v, %v; want its 3 shards", c.Disks, err)
 	}

@@ -96,13 +96,13 @@ func TestRebuildFromClusterDisks(t *testing.T) {
 		}
 	}
 	var seen offline.RecoveryPlan
-	if _, err := offline.RecoverFromDisks(t.Context(), c.dirs[0], disks, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil }); err != nil {
+	if _, err := offline.RecoverFromDisks(t.Context(), nil, c.dirs[0], disks, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil }); err != nil {
 		t.Fatal(err)
 	}
 	if !seen.NoTrust || laterText(seen) != "t+300~0-0" || len(seen.Problems) > 0 {
 		t.Errorf("the plan is %+v; want 300 later rows, no authority, and nothing wrong", seen)
 	}
-	f, err := offline.InitCluster(t.Context(), c.config(0).Dir, c.config(0).Logger)
+	f, err := offline.InitCluster(t.Context(), nil, c.config(0).Dir, c.config(0).Logger)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,11 +133,11 @@ func TestRecoveryAfterCleanStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := c.dirs[0]
-	if _, err := offline.RecoverFromDisks(t.Context(), dir, nil, yes); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.RecoverFromDisks(t.Context(), nil, dir, nil, yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("of a node that runs: %v; want a conflict", err)
 	}
 	c.stop(0)
-	if _, err := offline.RecoverFromDisks(t.Context(), dir, nil, yes); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.RecoverFromDisks(t.Context(), nil, dir, nil, yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("with a whole catalog: %v; want a conflict", err)
 	}
 	if err := os.RemoveAll(nodedir.RaftDir(dir)); err != nil {
@@ -145,14 +145,14 @@ func TestRecoveryAfterCleanStop(t *testing.T) {
 	}
 	before := content(t, dir)
 	wrong := func(offline.RecoveryPlan) (string, error) { return "yes", nil }
-	if _, err := offline.RecoverFromDisks(t.Context(), dir, nil, wrong); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.RecoverFromDisks(t.Context(), nil, dir, nil, wrong); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with the wrong id: %v; want a refusal", err)
 	}
 	if !maps.Equal(content(t, dir), before) {
 		t.Error("a recovery that was not confirmed has changed files")
 	}
 	var seen offline.RecoveryPlan
-	if _, err := offline.RecoverFromDisks(t.Context(), dir, nil, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil }); err != nil {
+	if _, err := offline.RecoverFromDisks(t.Context(), nil, dir, nil, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil }); err != nil {
 		t.Fatal(err)
 	}
 	if !seen.Checkpoint || seen.NoTrust || seen.Catalog.Rows != 150 || len(seen.Later) > 0 {
@@ -184,7 +184,7 @@ func TestLostMajorityWithADisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	var seen offline.RecoveryPlan
-	done, err := offline.RecoverFromDisks(t.Context(), c.dirs[0], []nodedir.DiskConfig{{Path: disk}}, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
+	done, err := offline.RecoverFromDisks(t.Context(), nil, c.dirs[0], []nodedir.DiskConfig{{Path: disk}}, func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
 	if err != nil || done.OldCatalog == "" || done.NoTrust {
 		t.Fatalf("%+v, %v; want that the catalog from before is kept", done, err)
 	}
@@ -212,13 +212,13 @@ func TestRebuildInEmptyDirectory(t *testing.T) {
 	r.append(0, 50)
 	r.stop()
 	r.dir = t.TempDir()
-	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, nil, yes); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.RecoverFromDisks(t.Context(), nil, r.dir, nil, yes); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("without a disk: %v; want a refusal", err)
 	}
-	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, []nodedir.DiskConfig{{Path: t.TempDir()}}, yes); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.RecoverFromDisks(t.Context(), nil, r.dir, []nodedir.DiskConfig{{Path: t.TempDir()}}, yes); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with a directory that is no disk: %v; want a refusal", err)
 	}
-	if _, err := offline.RecoverFromDisks(t.Context(), r.dir, r.disks, yes); err != nil {
+	if _, err := offline.RecoverFromDisks(t.Context(), nil, r.dir, r.disks, yes); err != nil {
 		t.Fatal(err)
 	}
 	r.start()

@@ -50,7 +50,7 @@ func (r *testNode) crash() {
 // recoverFromDisks recovers the stopped node, starts it, and returns the plan that was confirmed.
 func (r *testNode) recoverFromDisks() (plan offline.RecoveryPlan) {
 	r.t.Helper()
-	_, err := offline.RecoverFromDisks(r.t.Context(), r.dir, r.disks, func(p offline.RecoveryPlan) (string, error) {
+	_, err := offline.RecoverFromDisks(r.t.Context(), nil, r.dir, r.disks, func(p offline.RecoveryPlan) (string, error) {
 		plan = p
 		return p.Cluster, nil
 	})

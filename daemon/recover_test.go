@@ -35,18 +35,18 @@ func TestRecoverLostMajority(t *testing.T) {
 	for i := range old {
 		old[i] = c.sameAddresses(i)
 	}
-	if _, err := offline.Recover(t.Context(), c.dirs[0], yes); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.Recover(t.Context(), nil, c.dirs[0], yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("of a node that runs: %v; want a conflict", err)
 	}
 	for i := range c.nodes {
 		c.stop(i)
 	}
 	wrong := func(offline.RecoveryPlan) (string, error) { return "yes", nil }
-	if _, err := offline.Recover(t.Context(), c.dirs[0], wrong); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.Recover(t.Context(), nil, c.dirs[0], wrong); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with the wrong id: %v; want a refusal", err)
 	}
 	var seen offline.RecoveryPlan
-	done, err := offline.Recover(t.Context(), c.dirs[0], func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
+	done, err := offline.Recover(t.Context(), nil, c.dirs[0], func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
 	if err != nil || done.Number != 1 || done.OldCatalog == "" {
 		t.Fatalf("recovery: %+v, %v", done, err)
 	}
@@ -70,13 +70,13 @@ func TestRecoverLostMajority(t *testing.T) {
 	if n, err := Start(ctx, old[1]); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("the node that was left behind starts: %v, %v; want that the cluster was recovered without it", n, err)
 	}
-	if _, err := offline.Rejoin(c.dirs[0], false, yes); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.Rejoin(t.Context(), nil, c.dirs[0], false, yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("the survivor rejoins: %v; want a refusal", err)
 	}
-	if _, err := offline.Rejoin(c.dirs[1], false, wrong); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.Rejoin(t.Context(), nil, c.dirs[1], false, wrong); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("with the wrong id: %v; want a refusal", err)
 	}
-	if _, err := offline.Rejoin(c.dirs[1], false, yes); err != nil {
+	if _, err := offline.Rejoin(t.Context(), nil, c.dirs[1], false, yes); err != nil {
 		t.Fatal(err)
 	}
 	c.startWith(1, old[1])
@@ -104,7 +104,7 @@ func TestRecoveredNodeLeavesOldCluster(t *testing.T) {
 	c.stop(0)
 	c.leader() // of the other two
 	c.createdElsewhere()
-	if _, err := offline.Recover(t.Context(), c.dirs[0], yes); err != nil {
+	if _, err := offline.Recover(t.Context(), nil, c.dirs[0], yes); err != nil {
 		t.Fatal(err)
 	}
 	c.startWith(0, cfg)
@@ -123,10 +123,10 @@ func TestRecoveredNodeLeavesOldCluster(t *testing.T) {
 	}
 
 	c.stop(0)
-	if _, err := offline.Rejoin(c.dirs[0], false, yes); !fault.IsCode(err, fault.Conflict) {
+	if _, err := offline.Rejoin(t.Context(), nil, c.dirs[0], false, yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("the only voter that it knows of rejoins: %v; want a refusal", err)
 	}
-	if _, err := offline.Rejoin(c.dirs[0], true, yes); err != nil {
+	if _, err := offline.Rejoin(t.Context(), nil, c.dirs[0], true, yes); err != nil {
 		t.Fatal(err)
 	}
 	var starts sync.WaitGroup
@@ -150,12 +150,12 @@ func (c *testCluster) createdElsewhere() {
 
 func TestRecoverRefuses(t *testing.T) {
 	t.Parallel()
-	if _, err := offline.Recover(t.Context(), t.TempDir(), yes); !fault.IsCode(err, fault.InvalidArgument) {
+	if _, err := offline.Recover(t.Context(), nil, t.TempDir(), yes); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("an empty directory: %v; want a refusal", err)
 	}
 	dir := stoppedNode(t)
 	stop := errors.New("no")
-	if _, err := offline.Recover(t.Context(), dir, func(offline.RecoveryPlan) (string, error) { return "", stop }); !errors.Is(err, stop) {
+	if _, err := offline.Recover(t.Context(), nil, dir, func(offline.RecoveryPlan) (string, error) { return "", stop }); !errors.Is(err, stop) {
 		t.Errorf("not confirmed: %v; want %v", err, stop)
 	}
 }
@@ -193,7 +193,7 @@ func TestOldCatalogIsRejected(t *testing.T) {
 	if n, err := Start(t.Context(), c.config(0)); !fault.IsCode(err, fault.Conflict) {
 		t.Fatalf("with the older catalog: %v, %v; want a refusal", n, err)
 	}
-	done, err := offline.RecoverFromDisks(t.Context(), c.dirs[0], nil, yes)
+	done, err := offline.RecoverFromDisks(t.Context(), nil, c.dirs[0], nil, yes)
 	if err != nil || done.Number != 1 {
 		t.Fatalf("%+v, %v; want recovery 1", done, err)
 	}

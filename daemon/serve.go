@@ -4,7 +4,6 @@ import (
 	"context"
 	"iter"
 	"net"
-	"path/filepath"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/api"
@@ -67,8 +66,9 @@ func (n *Node) newGRPC() *grpc.Server {
 
 // newSidecar returns the pool of tarn-sqld processes.
 func (n *Node) newSidecar() *sidecar.Sidecar {
+	spillDir, allowsRows := n.cfg.TempPath("sqld")
 	cfg := sidecar.Config{
-		Path: n.cfg.SQLD, SpillDir: filepath.Join(n.cfg.Dir, "sqld"), SpillBytes: n.cfg.SQLDSpill, MemoryBytes: n.cfg.SQLDMemory,
+		Path: n.cfg.SQLD, SpillDir: spillDir, EncryptSpill: !allowsRows, SpillBytes: n.cfg.SQLDSpill, MemoryBytes: n.cfg.SQLDMemory,
 		Serve: n.serveSidecar, Logger: n.cfg.Logger,
 	}
 	if n.network != nil {

@@ -40,7 +40,7 @@ type bucketLake struct {
 func startLake(t *testing.T) bucketLake {
 	needMount(t)
 	dir := t.TempDir()
-	admin := orPanic(os.ReadFile(orPanic(offline.InitCluster(t.Context(), dir, quiet)).Admin))
+	admin := orPanic(os.ReadFile(orPanic(offline.InitCluster(t.Context(), nil, dir, quiet)).Admin))
 	node := orPanic(daemon.Start(t.Context(), daemon.Config{Dir: dir, Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", Logger: quiet}))
 	t.Cleanup(func() { node.Close() })
 	return bucketLake{T: t, node: node}.dial(client.WithCertificate(admin))

@@ -29,7 +29,7 @@ func must[T any](v T, err error) T {
 func mountAsUser(t *testing.T) (dir string, run func(script string)) {
 	t.Parallel()
 	home := t.TempDir()
-	pem := must(os.ReadFile(must(offline.InitCluster(t.Context(), home, quiet)).Admin))
+	pem := must(os.ReadFile(must(offline.InitCluster(t.Context(), nil, home, quiet)).Admin))
 	node := must(daemon.Start(t.Context(), daemon.Config{Dir: home, Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", NoMerge: true, Logger: quiet}))
 	t.Cleanup(func() { node.Close() })
 	dial := func(login client.Option) *client.Client {

@@ -54,7 +54,7 @@ type testLake struct {
 func newTestLake(t *testing.T) *testLake {
 	t.Parallel()
 	dir := t.TempDir()
-	pem := must(os.ReadFile(must(offline.InitCluster(t.Context(), dir, quiet)).Admin))
+	pem := must(os.ReadFile(must(offline.InitCluster(t.Context(), nil, dir, quiet)).Admin))
 	l := &testLake{T: t, node: startNode(t, dir)}
 	l.admin = dial(t, l.node, client.WithCertificate(pem))
 	l.token = l.newToken("ana", "reader")

@@ -22,10 +22,11 @@ func main() {
 	}
 
 	spillDir := flag.String("spill-dir", "", "`DIR` for spilling data that does not fit in memory")
+	encryptSpill := flag.Bool("encrypt-spill", false, "fail a statement rather than spill data in plain text")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "To serve PostgreSQL clients, see: tarn-sqld serve --help\nA node starts tarn-sqld itself, with these flags:")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
-	worker.Main(duck.Options{SpillDir: *spillDir, Unchecked: failpoint.On(failpoint.SkipStatementCheck)})
+	worker.Main(duck.Options{SpillDir: *spillDir, EncryptSpill: *encryptSpill, Unchecked: failpoint.On(failpoint.SkipStatementCheck)})
 }

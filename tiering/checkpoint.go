@@ -41,7 +41,7 @@ func (m *Disk) PutCheckpoint(name string, content []byte) error {
 }
 
 // ReadCheckpoint calls read with the content of a catalog checkpoint, given a path from Checkpoints.
-func (m *Disk) ReadCheckpoint(path string, read func(io.Reader) error) error {
+func (m *Disk) ReadCheckpoint(path string, read func(*io.SectionReader) error) error {
 	f, err := m.fs.Open(path)
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ func planPointQuery(ctx context.Context, l *lake) error {
 // report missing files on its own disks.
 func fillEntries(dir string, size int) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(1000))
-	own, err := replica.Inspect(nodedir.RaftDir(dir))
+	own, err := replica.Inspect(nil, nodedir.RaftDir(dir))
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func fillEntries(dir string, size int) error {
 		return err
 	}
 
-	store := manifest.Offline(manifest.In(nodedir.Absolute(dir, id.Disks[0].Path)))
+	store := manifest.Offline(nil, manifest.In(nodedir.Absolute(dir, id.Disks[0].Path)))
 	for made.CreateTable(10); made.Segments < size && made.Err == nil; {
 		made.Commit(100, groups)
 		made.State = made.State.Spill(store, catalog.SpillAfter)

@@ -27,7 +27,7 @@ type Layout struct {
 	Columns []ColumnLayout    `json:"columns,omitempty"` // in the order of the schema
 	Text    []schema.TextSize `json:"text,omitempty"`    // of all values of each block
 
-	// Measured is set if the node had to read rows, so the response is worth caching.
+	// Measured is set if the node had to read rows, so the response is worth caching in a file. It is never set in an encrypted lake.
 	Measured bool `json:"measured,omitempty"`
 }
 

@@ -172,6 +172,7 @@ func adminParts(c Config, a *auditor) []part {
 		grants{e.Catalog},
 		&tokens{catalog: e.Catalog, self: c.Node, peers: c.Peers},
 		&rotation{catalog: e.Catalog, self: c.Node, peers: c.Peers},
+		&encryption{e},
 	}
 }
 

@@ -95,7 +95,14 @@ func committed(history []catalog.Commit, v catalog.Version) time.Time {
 }
 
 // layout returns a segment's per-block row counts and sizes, for clients that present it as a Parquet, Arrow or text file.
+// layout forbids the caching of layouts in an encrypted lake, because they have values of rows and clients cache them in files.
 func (s *segments) layout(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
+	layout, err := s.measure(ctx, req)
+	layout.Measured = layout.Measured && s.engine.Shards.Keys == nil
+	return layout, err
+}
+
+func (s *segments) measure(ctx context.Context, req wire.GetLayout) (wire.Layout, error) {
 	view, at, err := s.engine.Catalog.ReadAt(ctx, req.Table, req.At)
 	if err != nil {
 		return wire.Layout{}, err

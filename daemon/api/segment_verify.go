@@ -13,7 +13,6 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/tarnlake/tarn/format"
 	"github.com/zeebo/xxh3"
 )
 
@@ -104,7 +103,7 @@ func (s *segments) verifyCopy(ctx context.Context, seg *catalog.Segment, disk st
 		return fmt.Errorf("the file's hash is %s, the catalog says %s", got, seg.Hash)
 	}
 
-	r, err := format.Open(f, f.Size())
+	r, err := shards.OpenReader(s.engine.Shards.Keys, seg.ID, f, f.Size())
 	if err != nil {
 		return err
 	}

@@ -290,7 +290,8 @@ type NoteBackup struct {
 	Vault  string `json:"vault"`  // Vault.ID
 	Digest string `json:"digest"` // of the manifest, which includes its name
 
-	Backup wire.LastBackup `json:"backup,omitzero"`
+	Backup  wire.LastBackup `json:"backup,omitzero"`
+	KeyRing int64           `json:"key_ring,omitempty"` // the revision that the vault has
 }
 
 // maxBackupNotes limits the vaults whose last backup is recorded.
@@ -315,6 +316,9 @@ func (c *NoteBackup) apply(s *State) (Result, error) {
 func (vs *Vaults) IsLastBackup(digest string) bool {
 	return slices.ContainsFunc(vs.backups, func(n NoteBackup) bool { return n.Digest == digest })
 }
+
+// LastBackups returns the last backup in each vault, oldest first. Do not change the slice, because it is shared.
+func (vs *Vaults) LastBackups() []NoteBackup { return vs.backups }
 
 // LastBackup returns the last backup that this cluster has written to any vault, or nil.
 func (vs *Vaults) LastBackup() *wire.LastBackup {

@@ -18,7 +18,7 @@ import (
 // DecodeState reads the output of State.Encode, and keeps its manifests in memory. Damaged or inconsistent data is an error. Memory use
 // is limited by the size of the records.
 func DecodeState(r io.Reader) (*State, error) {
-	s, err := DecodeRoot(r, manifest.Offline())
+	s, err := DecodeRoot(r, manifest.Offline(nil))
 	if err != nil || s.manifests.Len() == 0 {
 		return s, err
 	}
@@ -192,6 +192,7 @@ func (d *decoder) takeMeta(m *metaRecord) (err error) {
 	d.s.Vaults.schedules = m.Schedules
 	d.s.External = m.External
 	d.s.Tasks = m.Tasks
+	d.s.Keys = m.Keys
 	d.s.TableStore.formerFeeds = m.FormerFeeds
 	d.s.manifests, err = d.store.Open(m.Manifests)
 	return errors.Join(err, d.takeRecovery(m.Recovery))

@@ -98,6 +98,7 @@ type metaRecord struct {
 	Schedules []wire.ScheduleState `json:"schedules,omitempty"`
 	External  External             `json:"external,omitzero"`
 	Tasks     Tasks                `json:"tasks,omitempty"`
+	Keys      Keys                 `json:"keys,omitzero"`
 
 	FormerFeeds []formerFeed `json:"former_feeds,omitempty"`
 
@@ -274,7 +275,7 @@ func (e *encoder) end() {
 
 func (e *encoder) state(s *State) {
 	meta := metaRecord{
-		s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.Vaults.schedules, s.External, s.Tasks,
+		s.index, s.time, s.Epochs.last, s.TableStore.lastID, nil, s.protocol, s.follow, s.Vaults.backups, s.Vaults.schedules, s.External, s.Tasks, s.Keys,
 		s.TableStore.formerFeeds, s.manifests.Listing(), s.TableStore.unspilled,
 	}
 	if s.recovery.Number > 0 {

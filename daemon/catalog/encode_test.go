@@ -132,7 +132,7 @@ func decodeLines(t testing.TB, lines ...string) (*State, error) {
 	if e.err != nil {
 		t.Fatal(e.err)
 	}
-	return decodeRecords(&b, manifest.Offline())
+	return decodeRecords(&b, manifest.Offline(nil))
 }
 
 func TestRestoredStateIsTheSame(t *testing.T) {

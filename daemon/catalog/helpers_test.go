@@ -30,7 +30,7 @@ func spilled(s *State) *State {
 	if s.index > 1000 {
 		return s
 	}
-	return s.Spill(manifest.Offline(), 8)
+	return s.Spill(manifest.Offline(nil), 8)
 }
 
 // fields are the columns of every test table: id int64, price int32, day date.

@@ -28,6 +28,7 @@ type State struct {
 	External   External
 	Tasks      Tasks
 	Epochs     Epochs
+	Keys       Keys
 	Rights     *rights.State   // never nil
 	Registry   *subjects.State // the schema registry; never nil
 

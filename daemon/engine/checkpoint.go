@@ -7,17 +7,20 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 func (e *Engine) newCheckpointer() *recovery.Checkpointer {
 	return recovery.NewCheckpointer(recovery.CheckpointConfig{
 		View: e.Catalog.View, Log: e.Catalog.Entries, Manifests: e.Catalog.Manifests.Store, Disks: e.Shards.LocalDisks,
-		IncrementalFrom: e.cfg.IncrementalFrom, Logger: e.cfg.Logger,
+		Keys: e.Keys.Keys, IncrementalFrom: e.cfg.IncrementalFrom, Logger: e.cfg.Logger,
 	})
 }
 
 // SweepManifests deletes the manifests that no reader, Raft snapshot or checkpoint of this node needs.
-func (e *Engine) SweepManifests() error { return e.Catalog.Manifests.Collect(recovery.ManifestsOn) }
+func (e *Engine) SweepManifests() error {
+	return e.Catalog.Manifests.Collect(func(m *tiering.Disk) ([]string, error) { return recovery.ManifestsOn(e.Keys.Keys, m) })
+}
 
 // checkpointJob writes a catalog checkpoint to this node's disks whenever the catalog has changed, and when the node stops.
 func (e *Engine) checkpointJob() job.Job {

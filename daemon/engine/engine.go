@@ -22,6 +22,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
@@ -32,6 +33,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/blockcache"
 )
@@ -40,6 +42,7 @@ import (
 type Config struct {
 	Disks   []*tiering.Disk // this node's mounted disks
 	Replica replica.Config  // catalog replica; Connect fills in the network
+	Keys    *keystore.Store // default: no encryption
 	Logger  *slog.Logger
 
 	// Connect, if not nil, returns the connections to other nodes. It is called once, before the catalog is opened and before
@@ -106,6 +109,9 @@ type Network struct {
 type movedOf = func(ctx context.Context, node string, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 
 func (c Config) withDefaults() Config {
+	if c.Keys == nil {
+		c.Keys = keystore.Plain(nil)
+	}
 	if c.MaintainEvery <= 0 {
 		c.MaintainEvery = 10 * time.Second
 	}
@@ -125,6 +131,7 @@ func (c Config) withDefaults() Config {
 type Engine struct {
 	Shards  *shards.Store
 	Catalog *replica.Catalog
+	Keys    *keystore.Store
 	Jobs    *job.Runner // runs all background jobs of the node
 	Readers *Readers
 	Sweeper *repair.Sweeper
@@ -167,9 +174,10 @@ type Engine struct {
 func Open(cfg Config) (*Engine, error) {
 	cfg = cfg.withDefaults()
 	e := &Engine{
-		cfg: cfg, Shards: shards.NewStore(cfg.Disks...), Rebuilt: repair.NewMeter(time.Now),
+		cfg: cfg, Keys: cfg.Keys, Shards: shards.NewStore(cfg.Disks...), Rebuilt: repair.NewMeter(time.Now),
 		placeNow: job.NewSignal(), rebuildNow: job.NewSignal(), damaged: make(chan catalog.ShardAt, 64),
 	}
+	e.Shards.Keys = cfg.Keys.Keys
 	if cfg.Fill != nil {
 		e.Shards.SetRemoteFills(cfg.Fill)
 	}
@@ -188,6 +196,7 @@ func Open(cfg Config) (*Engine, error) {
 		e.forward = network.Forward
 	}
 
+	cfg.Replica.Keys = cfg.Keys.Keys
 	cfg.Replica.Disks = e.Shards.LocalDisks
 	cfg.Replica.CacheBytes = cmp.Or(cfg.Replica.CacheBytes, cfg.Memory/16)
 	var err error
@@ -195,6 +204,7 @@ func Open(cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the catalog: %w", err)
 	}
+	e.Keys.Attach(keystore.Node{ID: cfg.Replica.Node, Catalog: e.Catalog, Disks: e.Shards.LocalDisks})
 	e.Jobs = &job.Runner{Leads: e.Catalog.Leads, Logger: cfg.Logger}
 	e.Readers = NewReaders(e.Shards, e.Catalog.View, e.ReportDamage, cfg.Parts)
 	e.Readers.blocks = cfg.Blocks
@@ -306,6 +316,9 @@ func (e *Engine) register(ctx context.Context) (catalog.Epoch, error) {
 // Begin creates placement groups, reconciles the disks with the catalog, and starts ingest and merging. It may be called again
 // after an error.
 func (e *Engine) Begin(ctx context.Context) error {
+	if err := e.Keys.Begin(ctx); err != nil {
+		return err
+	}
 	if err := e.Place(ctx); err != nil {
 		return err
 	}
@@ -334,6 +347,9 @@ func (e *Engine) reconcile(ctx context.Context) {
 // Run starts placement, rebuilds, scrubs, checkpoints and version expiry in the background. They end with ctx, and Close waits for them.
 func (e *Engine) Run(ctx context.Context) {
 	e.Jobs.Start(ctx, e.placementJob(), e.rebuildJob(), e.maintenanceJob(), e.checkpointJob())
+	if e.Keys.Keys != nil {
+		e.Jobs.Start(ctx, job.Job{Name: "key-ring", Every: time.Second, Retry: retry.Policy{Delay: time.Second, MaxDelay: 10 * time.Second}, Run: e.Keys.Sync})
+	}
 	e.wg.Go(func() { e.checkDamaged(ctx) })
 	if !e.reconciled {
 		e.wg.Go(func() { e.reconcile(ctx) })

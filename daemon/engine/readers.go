@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/blockcache"
 	"golang.org/x/sys/unix"
@@ -112,7 +113,11 @@ func (rs *Readers) openFile(view *catalog.State, s *catalog.Segment) (*format.Re
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "segment %s: %w", s.ID, err).WithHint("tarn segment verify TABLE")
 	}
-	r, err := rs.cache.Open(uint64(s.ID), rs.blocksOf(view, s.ID, f), f.Size())
+	content, size, err := shards.Decrypt(rs.shards.Keys, s.ID, rs.blocksOf(view, s.ID, f), f.Size())
+	if err != nil {
+		return nil, segmentError(s, err)
+	}
+	r, err := rs.cache.Open(uint64(s.ID), content, size)
 	if err != nil {
 		return nil, segmentError(s, err)
 	}
@@ -157,7 +162,7 @@ func (c cachedSegment) Damaged(n int, err error) {
 }
 
 func segmentError(s *catalog.Segment, err error) error {
-	if errors.Is(err, format.ErrCorrupt) {
+	if errors.Is(err, format.ErrCorrupt) || errors.Is(err, crypt.ErrNoKey) && !fault.IsCode(err, fault.Unavailable) {
 		return fault.Errorf(fault.Corrupt, "segment %s: %w", s.ID, err)
 	}
 	return err

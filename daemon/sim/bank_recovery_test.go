@@ -44,12 +44,16 @@ func (c *cluster) recoverImage(rng *rand.Rand) (state bank.State, err error) {
 	if err != nil {
 		return state, err
 	}
-	base, damage := recovery.NewestOf(disks)
+	keys, err := c.keysOn(disks)
+	if err != nil {
+		return state, err
+	}
+	base, damage := recovery.NewestOf(keys, disks)
 	if base == nil {
 		return state, fmt.Errorf("no disk has an intact checkpoint: %v", damage)
 	}
 
-	g := &recovery.Gatherer{Report: func(recovery.Problem) {}} // reads will fail if it matters
+	g := &recovery.Gatherer{Keys: keys, Report: func(recovery.Problem) {}} // reads will fail if it matters
 	for _, m := range disks {
 		if err := g.Add(m); err != nil {
 			return state, err
@@ -61,7 +65,9 @@ func (c *cluster) recoverImage(rng *rand.Rand) (state bank.State, err error) {
 	}
 
 	view := base.Recovered(c.nodes[0].id, "recovery", time.Now(), g.LastEpoch()).WithLaterRows(later)
-	readers := engine.NewReaders(shards.NewStore(disks...), func() *catalog.State { return view }, func(catalog.ShardAt, error) {}, format.NewCache(64<<20))
+	store := shards.NewStore(disks...)
+	store.Keys = keys
+	readers := engine.NewReaders(store, func() *catalog.State { return view }, func(catalog.ShardAt, error) {}, format.NewCache(64<<20))
 	return c.stateOf(c.ctx, readers, view, "")
 }
 

@@ -18,9 +18,10 @@ const bankPlace = "/bank"
 
 // startSite starts another cluster, of one node, that reaches the same vaults. It returns nil after a violation.
 func (c *cluster) startSite(id string) *cluster {
-	cfg := config{nodes: 1, disks: 1, silence: c.cfg.silence, lostAfter: time.Hour, scrub: time.Hour, target: c.cfg.target}
+	cfg := config{nodes: 1, disks: 1, silence: c.cfg.silence, lostAfter: time.Hour, scrub: time.Hour, target: c.cfg.target, encrypted: hasEncryptedSite(c.seed)}
 	site := newCluster(id, c.seed, cfg, c.logger.With("site", id))
 	site.ctx = c.ctx
+	site.keys.Backup = c.keys.Master
 	site.vaults = c.vaults
 	if !site.start() {
 		c.stopSite(site)

@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/crypt"
 )
 
 // config is what a seed chooses once.
@@ -32,13 +34,14 @@ type config struct {
 	kinds        []kind        // of faults
 	tiers        bool          // each node has a cold disk, to which old rows move
 	vaults       bool          // old rows move to vaults
+	encrypted    bool
 	bank         bankConfig
 	manifests    manifestConfig
 }
 
 func (c config) String() string {
-	return fmt.Sprintf("%d nodes of %d disks, %d producers, faults of kinds %v for %v, nodes are lost after %v, reconcile %v, scrub in %v, merge to %d, retain %v, scheme %q, tiers %v, vaults %v, bank %+v, manifests %+v",
-		c.nodes, c.disks, c.producers, c.kinds, c.faults, c.lostAfter, c.reconcile, c.scrub, c.target, c.retain, c.scheme, c.tiers, c.vaults, c.bank, c.manifests)
+	return fmt.Sprintf("%d nodes of %d disks, %d producers, faults of kinds %v for %v, nodes are lost after %v, reconcile %v, scrub in %v, merge to %d, retain %v, scheme %q, tiers %v, vaults %v, encrypted %v, bank %+v, manifests %+v",
+		c.nodes, c.disks, c.producers, c.kinds, c.faults, c.lostAfter, c.reconcile, c.scrub, c.target, c.retain, c.scheme, c.tiers, c.vaults, c.encrypted, c.bank, c.manifests)
 }
 
 // newConfig chooses a cluster and its kinds of faults. Each seed has only some kinds, so
@@ -78,6 +81,7 @@ func choose(seed uint64) (config, []disturbance) {
 	cfg.bank = newBankConfig(rng)
 	cfg.manifests = newManifestConfig(rng, cfg.nodes)
 	cfg.vaults = hasVaults(seed)
+	cfg.encrypted = isEncrypted(seed)
 	return cfg, plan
 }
 
@@ -95,6 +99,8 @@ type cluster struct {
 
 	vaults    map[string]*vaultStore // by place
 	manifests manifestArchive
+	keys      keystore.Config
+	firstRing crypt.Ring
 
 	started atomic.Pointer[time.Time] // the last start of a node
 }
@@ -102,6 +108,9 @@ type cluster struct {
 func newCluster(id string, seed uint64, cfg config, logger *slog.Logger) *cluster {
 	c := &cluster{id: id, seed: seed, cfg: cfg, dice: newDice(seed, 1), net: newNetwork(newDice(seed, 2)), vaults: newVaultStores(id), logger: logger}
 	c.check = newChecker(c)
+	if cfg.encrypted {
+		c.encrypt()
+	}
 	return c
 }
 
@@ -166,6 +175,7 @@ func (c *cluster) run(plan []disturbance) {
 	w.wg.Go(objects.begin)
 	disturbing, calm := context.WithCancel(ctx)
 	watching.Go(func() { c.damageManifests(disturbing) })
+	watching.Go(func() { c.rotateKeys(disturbing) })
 	if c.cfg.vaults {
 		watching.Go(func() { c.disturbVaults(disturbing) })
 	}
@@ -188,6 +198,7 @@ func (c *cluster) run(plan []disturbance) {
 	rights.checkAudit()
 	bank.close()
 	c.check.manifests()
+	c.check.encryption()
 }
 
 // start starts the nodes and forms the cluster.
@@ -208,7 +219,7 @@ func (c *cluster) start() bool {
 		return false
 	}
 	c.check.must("adding nodes", c.grow())
-	return c.check.must("starting", c.awaitAll(2*time.Minute))
+	return c.check.must("starting", c.awaitAll(2*time.Minute)) && c.check.must("confirming the master key", c.confirmKey())
 }
 
 // grow gives all nodes replicas, and votes to as many as docs/decisions/0100 says.

@@ -82,7 +82,7 @@ func (m *processDisk) Create(name string, mode fs.FileMode) (tiering.Handle, err
 func (m *processDisk) Open(name string) (tiering.Handle, error) {
 	if path.Dir(name) == manifestDir {
 		if !m.process.power.on() {
-			return m.process.c.manifests.open(path.Base(name))
+			return m.process.c.manifests.open(m.process.keys, path.Base(name))
 		}
 		return m.fs.Open(name)
 	}
@@ -101,7 +101,7 @@ func (m *processDisk) Rename(from, to string) error {
 		m.process.c.check.trashed(m.drive.id, path.Base(from))
 	}
 	if path.Dir(to) == manifestDir {
-		m.process.c.manifests.add(m.fs, from, path.Base(to))
+		m.process.c.manifests.add(m.process.keys, m.fs, from, path.Base(to))
 	}
 	return m.fs.Rename(from, to)
 }

@@ -61,4 +61,6 @@
 //	I35  a materialized view equals its query, when stored, read
 //	     with the newest commits, or used for another query         auditView
 //	I36  a replica refuses each write that does not move its lock   bankWork.intrude
+//	I37  an encrypted lake stores no segment in plain text, and
+//	     each key rotation completes                                checker.encryption
 package sim

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -40,19 +41,21 @@ type manifestArchive struct {
 	destroyed sync.Map // names of which the victim has lost copies
 }
 
-func (a *manifestArchive) add(from tiering.FS, at, name string) {
+func (a *manifestArchive) add(keys *crypt.Keyring, from tiering.FS, at, name string) {
 	if f, err := from.Open(at); err == nil {
-		content, _ := io.ReadAll(io.NewSectionReader(f, 0, 1<<30))
-		a.content.LoadOrStore(name, content)
+		stored, _ := io.ReadAll(io.NewSectionReader(f, 0, 1<<30))
+		if content, err := keys.Decrypt(stored, 0); err == nil {
+			a.content.LoadOrStore(name, content)
+		}
 	}
 }
 
-func (a *manifestArchive) open(name string) (tiering.Handle, error) {
+func (a *manifestArchive) open(keys *crypt.Keyring, name string) (tiering.Handle, error) {
 	content, ok := a.content.Load(name)
 	if !ok {
 		return nil, fs.ErrNotExist
 	}
-	f, err := fstest.MapFS{name: {Data: content.([]byte)}}.Open(name)
+	f, err := fstest.MapFS{name: {Data: keys.Encrypt(content.([]byte), 0)}}.Open(name)
 	return readOnly{File: f, ReaderAt: f.(io.ReaderAt)}, err
 }
 
@@ -148,14 +151,14 @@ func (l *process) checkManifests(newest *catalog.State) error {
 	}
 	errs := errors.Join(view.Check(), e.Checkpoints.Save(), e.SweepManifests())
 
-	needed := append(l.node.volume.manifests(), view.Manifests().Names()...)
+	needed := append(l.node.volume.manifests(l.keys), view.Manifests().Names()...)
 	for _, m := range e.Shards.LocalDisks() {
-		names, _ := recovery.ManifestsOn(m)
+		names, _ := recovery.ManifestsOn(l.keys, m)
 		needed = append(needed, names...)
 	}
 	for _, d := range e.Catalog.Manifests.Dirs() {
 		for _, name := range view.Manifests().Names() {
-			errs = errors.Join(errs, d.Verify(name))
+			errs = errors.Join(errs, d.Verify(l.keys, name))
 		}
 		names, _ := d.Names()
 		if garbage := slices.DeleteFunc(names, func(name string) bool { return slices.Contains(needed, name) }); len(garbage) > 0 {
@@ -166,11 +169,12 @@ func (l *process) checkManifests(newest *catalog.State) error {
 }
 
 // manifests returns the manifests to which the Raft snapshots refer.
-func (v *volume) manifests() (all []string) {
+func (v *volume) manifests(keys *crypt.Keyring) (all []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, s := range v.snapshots {
-		names, _ := catalog.ManifestsOf(bytes.NewReader(s.data))
+		content, _ := keys.Decrypt(s.data, 0)
+		names, _ := catalog.ManifestsOf(bytes.NewReader(content))
 		all = append(all, names...)
 	}
 	return all

@@ -24,6 +24,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -63,6 +64,7 @@ type process struct {
 	node      *node
 	power     *power
 	transport *transport
+	keys      *crypt.Keyring // nil: no encryption
 
 	ctx    context.Context // ends with the power
 	cancel context.CancelFunc
@@ -220,8 +222,13 @@ func (l *process) open(join bool) error {
 		d.disk.Store(m)
 		disks = append(disks, m)
 	}
+	keys, err := l.openKeys()
+	if err != nil {
+		return err
+	}
+	l.keys = keys.Keys
 	e, err := engine.Open(engine.Config{
-		Disks: disks, Logger: l.c.logger, Memory: 512 << 20, Parts: format.NewCache(64 << 20), MergeTarget: l.c.cfg.target,
+		Keys: keys, Disks: disks, Logger: l.c.logger, Memory: 512 << 20, Parts: format.NewCache(64 << 20), MergeTarget: l.c.cfg.target,
 		Replica: replica.Config{
 			Node: l.node.id, Cluster: l.c.id, Bootstrap: !join, Join: join,
 			Volume: l.node.volume.mount(l), SnapshotEvery: 64, Logger: l.c.logger,

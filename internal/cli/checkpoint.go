@@ -24,7 +24,11 @@ The file contains the cluster's private keys: keep it secret.`,
 		Example: "  tarn checkpoint export --dir ./lake lake.checkpoint",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
-			index, err := offline.ExportCheckpoint(dir, args[0])
+			master, err := term.masterKey(c)
+			if err != nil {
+				return err
+			}
+			index, err := offline.ExportCheckpoint(c.Context(), master, dir, args[0])
 			if err != nil {
 				return err
 			}
@@ -33,5 +37,5 @@ The file contains the cluster's private keys: keep it secret.`,
 	}
 	c.Flags().StringVar(&dir, "dir", "", "`DIR` data directory of the node")
 	_ = c.MarkFlagDirname("dir")
-	return c
+	return masterKeyFlag(c)
 }

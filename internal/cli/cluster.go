@@ -230,13 +230,20 @@ TARN_CERT.`,
 		if err != nil {
 			return err
 		}
+		master, err := term.masterKey(c)
+		if err != nil {
+			return err
+		}
 		privateFiles()
-		f, err := offline.InitCluster(c.Context(), *dir, log)
+		f, err := offline.InitCluster(c.Context(), master, *dir, log)
 		if err != nil {
 			return err
 		}
 		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\nadmin certificate %s\nnext: tarn server --dir %s --listen HOST:PORT\n", f.Cluster, f.Node, f.Admin, *dir)
+		if master != nil {
+			fmt.Fprintf(term.stdout, "the lake is encrypted, but %s is not: move it off this machine\n", f.Admin)
+		}
 		return nil
 	}
-	return c
+	return masterKeyFlag(c)
 }

@@ -70,12 +70,16 @@ type serverFile struct {
 	S3Memory       any      `toml:"s3_memory"` // text, or a number of bytes
 	S3AccessLog    string   `toml:"s3_access_log"`
 
+	MasterKey        string `toml:"master_key"`
+	BackupKey        string `toml:"backup_key"`
+	EncryptedTempDir string `toml:"encrypted_temp_dir"`
+
 	SystemRetention string `toml:"system_retention"`
 	AuditRetention  string `toml:"audit_retention"`
 }
 
 // serverKeys lists the valid keys in a node's configuration file.
-var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "audit_retention", "vault_roots", "gossip", "advertise", "zone", "join", "kafka", "kafka_advertise", "kafka_cert", "kafka_key", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
+var serverKeys = []string{"dir", "name", "disk", "listen", "allow_users", "http", "http_hosts", "http_cert", "http_key", "profiles", "memory_limit", "trash_for", "send_timeout", "repair_rate", "merge", "merge_target", "log_level", "watermarks", "stall_after", "sqld", "sqld_memory", "sqld_spill", "read_cache", "result_cache", "system_retention", "audit_retention", "vault_roots", "master_key", "backup_key", "encrypted_temp_dir", "gossip", "advertise", "zone", "join", "kafka", "kafka_advertise", "kafka_cert", "kafka_key", "postgres", "flight_sql", "sql_cert", "sql_key", "s3", "s3_cert", "s3_key", "s3_plain_http", "s3_url", "s3_memory", "s3_access_log"}
 
 // value returns a configuration key's value as text.
 func (f *serverFile) value(key string) string {
@@ -84,6 +88,7 @@ func (f *serverFile) value(key string) string {
 		"memory_limit": sizeText(f.MemoryLimit), "trash_for": f.TrashFor, "send_timeout": f.SendTimeout, "repair_rate": sizeText(f.RepairRate), "merge": f.Merge, "merge_target": sizeText(f.MergeTarget), "log_level": f.LogLevel, "watermarks": f.Watermarks, "stall_after": f.StallAfter,
 		"sqld": f.SQLD, "sqld_memory": sizeText(f.SQLDMemory), "sqld_spill": sizeText(f.SQLDSpill), "read_cache": sizeText(f.ReadCache), "result_cache": sizeText(f.ResultCache),
 		"system_retention": f.SystemRetention, "audit_retention": f.AuditRetention, "vault_roots": f.VaultRoots, "gossip": f.Gossip, "advertise": f.Advertise, "zone": f.Zone, "join": f.Join,
+		"master_key": f.MasterKey, "backup_key": f.BackupKey, "encrypted_temp_dir": f.EncryptedTempDir,
 		"http_cert": f.HTTPCert, "http_key": f.HTTPKey,
 		"kafka": f.Kafka, "kafka_advertise": f.KafkaAdvertise, "kafka_cert": f.KafkaCert, "kafka_key": f.KafkaKey,
 		"postgres": f.Postgres, "flight_sql": f.FlightSQL, "sql_cert": f.SQLCert, "sql_key": f.SQLKey,
@@ -341,6 +346,14 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	cfg.VaultRoots = sql.SplitList(get("vault_roots"))
 	if err := cfg.VaultRoots.Check(); err != nil {
 		return cfg, about("vault_roots", err)
+	}
+	cfg.TempDir = get("encrypted_temp_dir")
+	if info, err := os.Stat(cfg.TempDir); cfg.TempDir != "" && (err != nil || !info.IsDir()) {
+		return cfg, fault.Errorf(fault.InvalidArgument, "encrypted_temp_dir: %s is not a directory", cfg.TempDir).WithHint("is the encrypted volume mounted?")
+	}
+	cfg.Keys, err = keySettings(get, term.getenv)
+	if err != nil {
+		return cfg, err
 	}
 	cfg.Kafka, err = kafkaSettings(get)
 	if err != nil {

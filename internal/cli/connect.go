@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/login"
 	"github.com/tarnlake/tarn/internal/shell"
 )
@@ -93,6 +95,9 @@ func (conn *connection) credentials(ctx context.Context) (c login.Credentials, e
 
 func (conn *connection) readCertificate(ctx context.Context, cert, ca string) ([]byte, error) {
 	pem, err := conn.term.readSecret(ctx, "--cert", cert)
+	if err == nil && crypt.IsEncrypted(bytes.NewReader(pem)) {
+		pem, err = conn.term.decryptCertificate(ctx, cert, pem)
+	}
 	if err != nil || ca == "" {
 		return pem, err
 	}

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
@@ -72,8 +71,9 @@ func portCertificate(flag, addr, cert, key string) (*tls.Certificate, error) {
 // addConsole makes a node serve the console. Call the result after the node has stopped.
 func addConsole(cfg *daemon.Config) (closeConsole func()) {
 	var node *daemon.Node
+	uploads, allowsRows := cfg.TempPath("uploads")
 	c := console.New(console.Config{
-		UploadDir: filepath.Join(cfg.Dir, "uploads"),
+		UploadDir: uploads, NoUploads: !allowsRows,
 		Redeem: func(code string) (console.Login, error) {
 			login, err := node.Redeem(code)
 			return console.Login(login), err

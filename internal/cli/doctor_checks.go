@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -21,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/health"
 	"github.com/tarnlake/tarn/daemon/storage/diskcheck"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/fault"
 	"golang.org/x/sys/unix"
 )
 
@@ -58,7 +60,7 @@ func checkMachine(cfg nodeConfig) (all []finding) {
 	for _, d := range cfg.Disks {
 		check(d.Path, false)
 	}
-	return slices.Concat(all, []finding{checkClock(), checkOpenFiles()}, checkPorts(cfg, id), checkCertificates(cfg, id))
+	return slices.Concat(all, []finding{checkClock(), checkOpenFiles()}, checkPorts(cfg, id), checkCertificates(cfg, id), checkKeys(cfg, id))
 }
 
 // checkDirectory checks the space and the fsync of a directory. For a directory that the node will create, it checks the nearest parent.
@@ -204,9 +206,9 @@ func isLocked(dir string) bool {
 }
 
 func checkCertificates(cfg nodeConfig, id nodedir.Identity) (all []finding) {
-	if id.Secured {
+	if id.Secured && !id.Encrypted { // checkKeys reads an encrypted certificate
 		path := filepath.Join(cfg.Dir, nodedir.CertificateName)
-		all = append(all, checkCertificate(path, path, "a running node renews its certificate; check its clock and its peers: tarn status"))
+		all = append(all, checkCertificate(path, path, renewHint))
 	}
 	if cfg.sql.cert != "" {
 		all = append(all, checkCertificate(cfg.sql.cert, cfg.sql.key, "replace the file: openssl x509 -noout -dates -in "+cfg.sql.cert))
@@ -221,10 +223,47 @@ func checkCertificates(cfg nodeConfig, id nodedir.Identity) (all []finding) {
 		all = append(all, finding{"certificate", findingError, "the node has no certificate, so it cannot listen on " + cfg.Listen,
 			"join a cluster with --join and --token; only for a new cluster: tarn cluster init --dir " + cfg.Dir})
 	}
-	if len(all) == 0 {
+	if len(all) == 0 && !id.Secured {
 		return []finding{{"certificate", findingOK, "the node has no certificate, and needs none until it is part of a cluster", ""}}
 	}
 	return all
+}
+
+const renewHint = "a running node renews its certificate; check its clock and its peers: tarn status"
+
+// checkKeys checks that the node could decrypt its keys and its certificate now.
+func checkKeys(cfg nodeConfig, id nodedir.Identity) []finding {
+	if cfg.Keys.Master == nil && !id.Encrypted {
+		return nil
+	}
+	failed := func(err error) []finding {
+		return []finding{{"master key", findingError, fault.FromError(err).Message, fault.FromError(err).Hint}}
+	}
+	if err := nodedir.CheckMasterKey(context.Background(), cfg.Keys.Master, cfg.Dir, cfg.Disks); err != nil {
+		return failed(err)
+	}
+	all := []finding{{"master key", findingOK, "the master key is usable", ""}}
+	if !id.Initialized && !id.Encrypted {
+		return all
+	}
+	store, err := id.Unlock(context.Background(), cfg.Keys, cfg.Dir)
+	if err != nil {
+		return failed(err)
+	}
+	if !id.Secured {
+		return all
+	}
+
+	path := filepath.Join(cfg.Dir, nodedir.CertificateName)
+	pem, err := nodedir.ReadFile(store.Keys, path)
+	if err != nil {
+		return failed(err)
+	}
+	pair, err := tls.X509KeyPair(pem, pem)
+	if err != nil {
+		return failed(err)
+	}
+	return append(all, checkValidity(path, pair.Leaf, renewHint))
 }
 
 func checkCertificate(path, keyPath, renew string) finding {

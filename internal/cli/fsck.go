@@ -32,7 +32,11 @@ The exit status is 0 if no problem is found, and 1 otherwise.`,
 		for _, d := range disks {
 			more = append(more, nodedir.DiskConfig{Path: d})
 		}
-		found, err := offline.Fsck(c.Context(), dir, more)
+		master, err := out.masterKey(c)
+		if err != nil {
+			return err
+		}
+		found, err := offline.Fsck(c.Context(), master, dir, more)
 		if err != nil {
 			return err
 		}
@@ -41,7 +45,7 @@ The exit status is 0 if no problem is found, and 1 otherwise.`,
 		}
 		return fault.Errorf(fault.Internal, "%s", fault.Count(len(found.Problems), "problem")).WithHint("each problem is listed with its fix")
 	}
-	return out.reportFlag(c)
+	return out.reportFlag(masterKeyFlag(c))
 }
 
 func printCheckup(w io.Writer, c offline.FsckReport) error {

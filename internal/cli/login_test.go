@@ -41,7 +41,7 @@ func newLoginLake(t *testing.T) *loginLake {
 	skipped := new(atomic.Int64)
 	cfg.Clock.Elapsed = func() time.Duration { return time.Since(began) + time.Duration(skipped.Load()) }
 	cfg.Clock.Wall = func() time.Time { return began.Add(cfg.Clock.Elapsed()) }
-	files, err := offline.InitCluster(t.Context(), cfg.Dir, cfg.Logger)
+	files, err := offline.InitCluster(t.Context(), nil, cfg.Dir, cfg.Logger)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 )
 
 func recoverCommand(conn *connection, out *output) *cobra.Command {
@@ -57,16 +58,20 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 		if force && !rejoin {
 			return fault.Errorf(fault.InvalidArgument, "--force requires --rejoin")
 		}
+		master, err := term.masterKey(c)
+		if err != nil {
+			return err
+		}
 		privateFiles()
 		confirm := confirmCluster(term, sure)
 		if rejoin {
-			before, err := offline.Rejoin(dir, force, confirm)
+			before, err := offline.Rejoin(c.Context(), master, dir, force, confirm)
 			if err != nil {
 				return err
 			}
 			return term.printLine("this node joins the recovered cluster at its next start; its old catalog is in %s\nnext: tarn server --dir %s", before, dir)
 		}
-		done, err := recovered(c.Context(), dir, checkpoint, fromDisks, disks, confirm)
+		done, err := recovered(c.Context(), master, dir, checkpoint, fromDisks, disks, confirm)
 		if err != nil {
 			return err
 		}
@@ -88,27 +93,27 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 		}
 		return term.printLine("next: tarn server --dir %s, then on each node that comes back: tarn recover --rejoin --dir DIR", dir)
 	}
-	return c
+	return masterKeyFlag(c)
 }
 
 // recovered recovers a node's catalog from the source that the flags select: its disks, a checkpoint file, or its own replica.
-func recovered(ctx context.Context, dir, checkpoint string, fromDisks bool, disks []string, confirm func(offline.RecoveryPlan) (string, error)) (offline.RecoveryResult, error) {
+func recovered(ctx context.Context, master crypt.Master, dir, checkpoint string, fromDisks bool, disks []string, confirm func(offline.RecoveryPlan) (string, error)) (offline.RecoveryResult, error) {
 	switch {
 	case fromDisks:
 		more, err := parseDisks(disks)
 		if err != nil {
 			return offline.RecoveryResult{}, err
 		}
-		return offline.RecoverFromDisks(ctx, dir, more, confirm)
+		return offline.RecoverFromDisks(ctx, master, dir, more, confirm)
 	case len(disks) > 0:
 		return offline.RecoveryResult{}, fault.Errorf(fault.InvalidArgument, "--disk requires --from-disks")
 	case checkpoint != "":
 		if info, err := os.Stat(checkpoint); err == nil && !info.Mode().IsRegular() { // a named pipe would wait for ever
 			return offline.RecoveryResult{}, fault.Errorf(fault.BadInput, "%s is not a regular file: its mode is %s", checkpoint, info.Mode())
 		}
-		return offline.RecoverFromCheckpoint(ctx, dir, checkpoint, confirm)
+		return offline.RecoverFromCheckpoint(ctx, master, dir, checkpoint, confirm)
 	}
-	return offline.Recover(ctx, dir, confirm)
+	return offline.Recover(ctx, master, dir, confirm)
 }
 
 // printRecovered describes the state to which a recovery returns.

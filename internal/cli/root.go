@@ -84,7 +84,7 @@ run "tarn login", or add --cert, or --token and --ca.`,
 		positionCommand(conn, out), changesCommand(conn, out.terminal), topicCommand(conn, out.terminal), webhookCommand(conn, out), remoteCommand(conn, out),
 		queriesCommand(conn, out), accessCommand(conn, out), auditCommand(conn, out), loginCommand(conn, out), logoutCommand(conn),
 		serverCommand(term), consoleCommand(conn), gatewayCommand(conn, term), mountCommand(conn, out), mountHelperCommand(conn, out), umountCommand(),
-		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out), stripeCommand(conn, out), tokenCommand(conn, out),
+		statusCommand(conn, out), clusterCommand(conn, out), nodeCommand(conn, out), diskCommand(conn, out), stripeCommand(conn, out), tokenCommand(conn, out), keyCommand(conn, out),
 		doctorCommand(out), debugCommand(conn, term), fsckCommand(out), recoverCommand(conn, out), checkpointCommand(term), versionCommand(term),
 	)
 	group(root)

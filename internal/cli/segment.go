@@ -25,6 +25,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -36,7 +37,8 @@ func segmentCommand(conn *connection, out *output) *cobra.Command {
 		}
 		return nil
 	}
-	c.AddCommand(segmentList(conn, out), segmentDump(conn, out.terminal), segmentStats(conn, out), segmentVerify(conn, out.terminal), segmentExport(conn, out))
+	c.AddCommand(segmentList(conn, out), masterKeyFlag(segmentDump(conn, out.terminal)), masterKeyFlag(segmentStats(conn, out)),
+		masterKeyFlag(segmentVerify(conn, out.terminal)), masterKeyFlag(segmentExport(conn, out)))
 	return group(c)
 }
 
@@ -115,7 +117,7 @@ without a node, and is not compared with the catalog.`,
 		ValidArgsFunction: conn.completeTables(false),
 		RunE: func(c *cobra.Command, args []string) error {
 			if isFileName(args[0]) {
-				return verifyFiles(c.Context(), term, args)
+				return verifyFiles(c, term, args)
 			}
 			return conn.withClient(c.Context(), func(n *client.Client) error {
 				report, err := n.VerifySegments(c.Context(), wire.VerifySegments{Table: args[0], IDs: args[1:]})
@@ -134,12 +136,12 @@ func isFileName(name string) bool {
 }
 
 // verifyFiles verifies local segment files. It continues after a damaged file.
-func verifyFiles(ctx context.Context, term *terminal, names []string) error {
+func verifyFiles(c *cobra.Command, term *terminal, names []string) error {
 	damaged := 0
 	for _, name := range names {
-		size, err := verifyFile(ctx, name)
+		size, err := verifyFile(c, term, name)
 		switch {
-		case errors.Is(err, format.ErrCorrupt):
+		case isDamage(err):
 			damaged++
 			err = term.printLine("%s: %v", name, err)
 		case err == nil:
@@ -155,7 +157,7 @@ func verifyFiles(ctx context.Context, term *terminal, names []string) error {
 	return nil
 }
 
-func verifyFile(ctx context.Context, name string) (size int64, err error) {
+func verifyFile(c *cobra.Command, term *terminal, name string) (size int64, err error) {
 	file, size, err := openRegular(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, fault.Errorf(fault.InvalidArgument, "file %s does not exist", name).WithHint("tarn segment verify TABLE")
@@ -164,11 +166,13 @@ func verifyFile(ctx context.Context, name string) (size int64, err error) {
 		return 0, err
 	}
 	defer file.Close()
-	r, err := format.Open(file, size)
-	if err != nil {
-		return 0, err
-	}
-	return size, r.Verify(ctx)
+	return size, withContent(c, term, file, size, func(content io.ReaderAt, size int64) error {
+		r, err := format.Open(content, size)
+		if err != nil {
+			return err
+		}
+		return r.Verify(c.Context())
+	})
 }
 
 func printVerdict(term *terminal, table string, r wire.SegmentReport) error {
@@ -192,7 +196,7 @@ is the id of a segment on a node that runs on this machine.`,
 		Example: "  tarn segment stats 0000000a-0000002f\n  tarn segment stats ./lake/…/0000000a-0000002f.seg",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
-			return withSegment(c.Context(), conn, args[0], func(file io.ReaderAt, size int64) error { return printStats(out, file, size) })
+			return withSegment(c, conn, args[0], func(file io.ReaderAt, size int64) error { return printStats(out, file, size) })
 		},
 	}
 	return out.formatFlag(c)
@@ -269,7 +273,7 @@ ID is the id of a segment on a node that runs on this machine.`,
 			if err := out.checkFormat(); err != nil {
 				return err
 			}
-			return withSegment(c.Context(), conn, args[0], func(file io.ReaderAt, size int64) error {
+			return withSegment(c, conn, args[0], func(file io.ReaderAt, size int64) error {
 				r, err := format.Open(file, size)
 				if err != nil {
 					return err
@@ -311,26 +315,43 @@ file. ID is the id of a segment on a node that runs on this machine.`,
 		Example: "  tarn segment dump 0000000a-0000002f",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
-			return withSegment(c.Context(), conn, args[0], func(r io.ReaderAt, size int64) error { return format.Dump(term.stdout, r, size) })
+			return withSegment(c, conn, args[0], func(r io.ReaderAt, size int64) error { return format.Dump(term.stdout, r, size) })
 		},
 	}
 }
 
 // withSegment calls f with the open segment file. name is a local path or a segment id.
-func withSegment(ctx context.Context, conn *connection, name string, f func(file io.ReaderAt, size int64) error) error {
+func withSegment(c *cobra.Command, conn *connection, name string, f func(file io.ReaderAt, size int64) error) error {
 	file, size, err := openRegular(name)
 	if errors.Is(err, os.ErrNotExist) {
-		file, size, err = openSegmentOf(ctx, conn, name)
+		file, size, err = openSegmentOf(c.Context(), conn, name)
 	}
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	err = f(file, size)
-	if errors.Is(err, format.ErrCorrupt) {
+	err = withContent(c, conn.term, file, size, f)
+	if isDamage(err) {
 		return fault.Errorf(fault.Corrupt, "%s: %w", file.Name(), err)
 	}
 	return err
+}
+
+// withContent calls f with the decrypted content of a segment file.
+func withContent(c *cobra.Command, term *terminal, file *os.File, size int64, f func(file io.ReaderAt, size int64) error) error {
+	master, err := term.masterKey(c)
+	if err != nil {
+		return err
+	}
+	content, err := decryptFile(c.Context(), master, file.Name(), file, size)
+	if err != nil {
+		return err
+	}
+	return f(content, content.Size())
+}
+
+func isDamage(err error) bool {
+	return errors.Is(err, format.ErrCorrupt) || errors.Is(err, crypt.ErrDamaged)
 }
 
 // openRegular opens a regular file. It checks the file type first, because opening a named pipe blocks and cannot be interrupted.

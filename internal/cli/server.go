@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/internal/cpu"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/private"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
@@ -65,6 +66,9 @@ the file.`,
 	flags.String("system-retention", "7d", "`TIME` how long system.query_log and system.metrics keep their rows, or none: write neither")
 	flags.String("audit-retention", "365d", "`TIME` how long system.audit keeps its entries, or forever")
 	flags.String("vault-roots", "", "`DIR,…` directories and s3:// addresses below which vaults are allowed (default: anywhere on a single node; in a cluster /mnt, /media, /run/media, /srv, the parent of DIR and any bucket)")
+	flags.String("master-key", "", "`SOURCE,…` encrypt a new lake at rest, or unlock an encrypted lake; SOURCE is "+crypt.SourceSyntax+". Further sources only decrypt")
+	flags.String("backup-key", "", "`SOURCE,…` master keys of other encrypted lakes, to restore or follow their backups")
+	flags.String("encrypted-temp-dir", "", "`DIR` directory on encrypted storage for the spill files of tarn-sqld and the uploads of the console")
 	flags.String("log-level", "info", "`LEVEL` log level: debug, info, warn or error")
 	flags.String("config", term.getenv("TARN_CONFIG"), "`FILE` TOML configuration file (TARN_CONFIG)")
 	addKafkaFlags(c)

@@ -27,10 +27,11 @@ import (
 
 // Options are the resource limits of a DuckDB instance.
 type Options struct {
-	MemoryBytes int64  // for all statements together
-	SpillDir    string // for data that does not fit in memory; created on demand; "": no spilling
-	SpillBytes  int64  // size limit of SpillDir
-	Threads     int    // at most; 0: one for each processor
+	MemoryBytes  int64  // for all statements together
+	SpillDir     string // for data that does not fit in memory; created on demand; "": no spilling
+	SpillBytes   int64  // size limit of SpillDir
+	EncryptSpill bool   // a statement fails if it must spill and DuckDB cannot encrypt
+	Threads      int    // at most; 0: one for each processor
 
 	// Unchecked runs any statement, with access to files and settings. It is for tests of the other defenses.
 	Unchecked bool
@@ -112,6 +113,7 @@ func (d *DB) set(settings ...string) error {
 func (o Options) settings() []string {
 	settings := []string{
 		"TimeZone = 'UTC'",
+		fmt.Sprint("temp_file_encryption = ", o.EncryptSpill),
 		"temp_directory = " + quoteText(o.SpillDir),
 		"autoinstall_known_extensions = false",
 		"autoload_known_extensions = false",

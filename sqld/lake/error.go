@@ -42,6 +42,10 @@ func faultOf(err error) error {
 	if other := otherFunction(e.Message); other != nil {
 		return other
 	}
+	if strings.Contains(e.Message, "read-only crypto module") { // it encrypts only with OpenSSL, which is in the extension httpfs
+		return fault.Errorf(fault.LimitExceeded, "the query exceeds the memory of tarn-sqld and cannot spill, because the lake is encrypted and DuckDB cannot encrypt spill files").
+			WithHint("start the node with --encrypted-temp-dir DIR on encrypted storage, or raise --sqld-memory")
+	}
 	if strings.Contains(e.Message, "locking clause") {
 		return sql.RefuseLocks()
 	}

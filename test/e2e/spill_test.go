@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -83,6 +85,27 @@ func TestSpill(t *testing.T) {
 				t.Run(k.name+" during the "+q.name+" on "+port.name, func(t *testing.T) { s.interrupt(t, port, q, k.kill) })
 			}
 		}
+	}
+}
+
+// TestSpillOfEncryptedLake expects that rows are spilled only to a directory that the operator declares encrypted.
+func TestSpillOfEncryptedLake(t *testing.T) {
+	t.Parallel()
+	key := filepath.Join(t.TempDir(), "master.key")
+	if out, err := exec.Command(bin, "key", "generate", key).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	path, err := sqldPath()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const query = "SELECT count(DISTINCT s) FROM (SELECT repeat(md5(i::VARCHAR), 7) AS s FROM range(400000) r(i))"
+	flags := []string{"--sqld", path, "--sqld-memory", "64MiB", "--master-key", key}
+	if r := startNode(t, t.TempDir(), flags...).try("query", query); !strings.Contains(r.err, "--encrypted-temp-dir") {
+		t.Errorf("without an encrypted directory: %+v", r)
+	}
+	if out := startNode(t, t.TempDir(), append(flags, "--encrypted-temp-dir", t.TempDir())...).tarn("query", query); !strings.Contains(out, "400000") {
+		t.Errorf("with an encrypted directory: %s", out)
 	}
 }
 

@@ -66,7 +66,7 @@ func withGroups(n int) *synthetic.Lake {
 func withSegments(columns int) func(n int) *synthetic.Lake {
 	return func(n int) *synthetic.Lake {
 		l := withGroups(100)
-		store := manifest.Offline()
+		store := manifest.Offline(nil)
 		for l.CreateTable(columns); l.Segments < n && l.Err == nil; {
 			l.Commit(10, l.State.Topology.Groups())
 			l.State = l.State.Spill(store, catalog.SpillAfter)

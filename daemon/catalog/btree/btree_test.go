@@ -38,7 +38,7 @@ func (r *replica) spill() {
 	for _, page := range r.root.AppendPages(nil) {
 		live += page.Bytes()
 	}
-	w := r.set.NewWriter(manifest.Offline(), live)
+	w := r.set.NewWriter(manifest.Offline(nil), live)
 	r.root = r.root.Spill(w)
 	r.set = w.Finish(r.root.AppendPages(nil)...)
 }

@@ -1,11 +1,11 @@
 package manifest
 
 import (
-	"io"
 	"io/fs"
 	"path/filepath"
 	"syscall"
 
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -48,13 +48,13 @@ func (d Dir) Names() (names []string, _ error) {
 	return names, err
 }
 
-// Verify reads a manifest and compares it with its checksums.
-func (d Dir) Verify(name string) error {
-	_, err := d.read(name, source.content)
+// Verify reads a manifest and compares it with its checksums. keys is nil in a lake without encryption.
+func (d Dir) Verify(keys *crypt.Keyring, name string) error {
+	_, err := d.read(keys, name, source.content)
 	return err
 }
 
-func (d Dir) read(name string, part func(source) ([]byte, error)) ([]byte, error) {
+func (d Dir) read(keys *crypt.Keyring, name string, part func(source) ([]byte, error)) ([]byte, error) {
 	f, err := d.FS.Open(filepath.Join(d.Path, name))
 	if err != nil {
 		return nil, err
@@ -64,12 +64,17 @@ func (d Dir) read(name string, part func(source) ([]byte, error)) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	return part(source{io.NewSectionReader(f, 0, info.Size()), name})
+	content, err := keys.NewReader(f, info.Size(), 0)
+	if err != nil {
+		return nil, err
+	}
+	return part(source{content, name})
 }
 
 // Write stores a manifest durably, and replaces an existing copy. Like a checkpoint, it ignores the watermarks of a disk. Only one
 // goroutine at a time may write to a directory.
-func (d Dir) Write(name string, content []byte) error {
+func (d Dir) Write(keys *crypt.Keyring, name string, content []byte) error {
+	content = keys.Encrypt(content, 0)
 	if err := d.checkSpace(len(content)); err != nil {
 		return err
 	}

@@ -82,7 +82,7 @@ func FuzzManifest(f *testing.F) {
 
 func TestCopiesAreRepaired(t *testing.T) {
 	dirs := []Dir{newDir(), newDir()}
-	store := Offline(dirs...)
+	store := Offline(nil, dirs...)
 	set, refs := write(Set{}, store, "a", "b")
 	name := set.Names()[0]
 	content, _ := store.Content(name)
@@ -103,12 +103,12 @@ func TestCopiesAreRepaired(t *testing.T) {
 			return errors.Join(dirs[0].remove(name), flip(dirs[1]))
 		},
 	} {
-		store.cfg.Fetch = Offline().cfg.Fetch
+		store.cfg.Fetch = Offline(nil).cfg.Fetch
 		if err := damage(); err != nil || read(refs[1]) != "b" {
 			t.Fatal(what, err)
 		}
 		mustSave(t, store, Set{})
-		if err := errors.Join(dirs[0].Verify(name), dirs[1].Verify(name)); err != nil || len(store.held) > 0 {
+		if err := errors.Join(dirs[0].Verify(nil, name), dirs[1].Verify(nil, name)); err != nil || len(store.held) > 0 {
 			t.Errorf("%s: %v, with %d manifests in memory", what, err, len(store.held))
 		}
 	}
@@ -116,7 +116,7 @@ func TestCopiesAreRepaired(t *testing.T) {
 
 func TestLosingAllCopiesIsFatal(t *testing.T) {
 	dir := newDir()
-	store := Offline(dir)
+	store := Offline(nil, dir)
 	set, refs := write(Set{}, store, "a")
 	mustSave(t, store, set)
 	if err := dir.remove(set.Names()[0]); err != nil || set.Verify() == nil || store.Save(set.Names())[dir] == nil || store.Lost(set) != 1 {
@@ -136,7 +136,7 @@ func TestPowerCutDuringSave(t *testing.T) {
 	for cut, saved := 0, false; !saved; cut++ {
 		dir := newDir()
 		dir.crashFS().CutAt(cut)
-		store := Offline(dir)
+		store := Offline(nil, dir)
 		set, refs := write(Set{}, store, "a")
 		saved = store.Save(set.Names())[dir] == nil
 		if !saved && read(refs[0]) != "a" {
@@ -144,7 +144,7 @@ func TestPowerCutDuringSave(t *testing.T) {
 		}
 		for seed := range uint64(20) {
 			after := Dir{FS: dir.crashFS().Image(rand.New(rand.NewPCG(seed, 0))), Path: dir.Path}
-			if names, _ := after.Names(); (saved || len(names) > 0) && after.Verify(set.Names()[0]) != nil {
+			if names, _ := after.Names(); (saved || len(names) > 0) && after.Verify(nil, set.Names()[0]) != nil {
 				t.Fatalf("cut at %d, saved %v: the manifest is incomplete", cut, saved)
 			}
 		}
@@ -153,7 +153,7 @@ func TestPowerCutDuringSave(t *testing.T) {
 
 func TestSweepKeepsWhatIsNeeded(t *testing.T) {
 	dir := newDir()
-	store := Offline(dir)
+	store := Offline(nil, dir)
 	set, reader := write(Set{}, store, "in use")
 	set, _ = write(set, store, "checkpointed")
 	checkpointed := set.Names()
@@ -179,10 +179,10 @@ func TestSweepKeepsWhatIsNeeded(t *testing.T) {
 
 func TestLostManifestDoesNotBlockOthers(t *testing.T) {
 	dir := newDir()
-	store := Offline(dir)
+	store := Offline(nil, dir)
 	lost, _ := sample()
 	set, _ := write(Set{}, store, "a")
-	if store.Save([]string{lost, set.Names()[0]})[dir] == nil || dir.Verify(set.Names()[0]) != nil {
+	if store.Save([]string{lost, set.Names()[0]})[dir] == nil || dir.Verify(nil, set.Names()[0]) != nil {
 		t.Error("the loss is not reported, or the next manifest is not saved")
 	}
 }
@@ -190,7 +190,7 @@ func TestLostManifestDoesNotBlockOthers(t *testing.T) {
 func TestFullDirectory(t *testing.T) {
 	dir := newDir()
 	dir.Reserve = 1 << 40
-	store := Offline(dir)
+	store := Offline(nil, dir)
 	set, _ := write(Set{}, store, "garbage")
 	set, refs := write(set, store, "a")
 	err := store.Save(set.Names())[dir]

@@ -110,7 +110,7 @@ func (s *Store) copyTo(dirs []Dir, name string, failed map[Dir]error) error {
 	var writers sync.WaitGroup
 	for _, d := range s.lacking(dirs, name, failed) {
 		writers.Go(func() {
-			err := d.Write(name, content)
+			err := d.Write(s.cfg.Keys, name, content)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.intact[d][name] = err == nil
@@ -131,7 +131,7 @@ func (s *Store) Scrub(ctx context.Context, d Dir) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err := d.Verify(name); err != nil {
+		if err := d.Verify(s.cfg.Keys, name); err != nil {
 			s.markDamaged(d, name, err)
 		}
 	}

@@ -13,14 +13,16 @@ import (
 	"weak"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/lru"
 )
 
 // Config has the dependencies of a Store. Its functions may be called concurrently.
 type Config struct {
-	Dirs    func() []Dir // each gets a copy of every manifest
-	Sources func() []Dir // are read in order; they include Dirs
+	Dirs    func() []Dir   // each gets a copy of every manifest
+	Sources func() []Dir   // are read in order; they include Dirs
+	Keys    *crypt.Keyring // encrypts the files in the directories; nil: no encryption
 
 	// Fetch yields the copies of other nodes, unverified. Save stops fetching when Running ends.
 	Fetch   func(ctx context.Context, name string) iter.Seq[[]byte]
@@ -58,10 +60,10 @@ func NewStore(cfg Config) *Store {
 }
 
 // Offline returns a Store for the directories of a stopped node. An unreadable page panics, so call Set.Verify first.
-func Offline(dirs ...Dir) *Store {
+func Offline(keys *crypt.Keyring, dirs ...Dir) *Store {
 	all := func() []Dir { return dirs }
 	return NewStore(Config{
-		Dirs: all, Sources: all, Running: context.Background(),
+		Dirs: all, Sources: all, Keys: keys, Running: context.Background(),
 		Fetch:  func(context.Context, string) iter.Seq[[]byte] { return func(func([]byte) bool) {} },
 		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { panic(unreadable{err}) },
 	})
@@ -152,7 +154,7 @@ func (s *Store) read(name string, part func(source) ([]byte, error)) ([]byte, er
 
 	var failures []string
 	for _, d := range s.cfg.Sources() {
-		b, err := d.read(name, part)
+		b, err := d.read(s.cfg.Keys, name, part)
 		if err == nil {
 			return b, nil
 		}

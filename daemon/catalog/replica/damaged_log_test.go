@@ -61,7 +61,7 @@ func logOf(t *testing.T, cfg Config) (log []byte, state *catalog.State) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	x, err := Inspect(cfg.Dir)
+	x, err := Inspect(nil, cfg.Dir)
 	if err != nil || len(x.Problems) > 0 || x.State == nil {
 		t.Fatalf("%+v, %v; want a whole catalog", x, err)
 	}
@@ -80,7 +80,7 @@ func TestDamagedLog(t *testing.T) {
 			if err := os.WriteFile(path, damage(rand.New(rand.NewPCG(seed, 7)), bytes.Clone(log)), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			x, err := Inspect(cfg.Dir)
+			x, err := Inspect(nil, cfg.Dir)
 			if err != nil {
 				t.Fatalf("%s, seed %d: %v; want a problem of the replica", what, seed, err)
 			}

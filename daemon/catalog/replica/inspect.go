@@ -20,6 +20,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -48,14 +49,14 @@ type Contents struct {
 
 // Inspect reads the catalog in a directory and changes nothing. Damage is reported in
 // Contents.Problems. The error is for a directory that cannot be read at all, or that a process
-// uses (fault.Conflict). The data disks have further copies of the manifests.
-func Inspect(dir string, disks ...*tiering.Disk) (*Contents, error) {
+// uses (fault.Conflict). The data disks have further copies of the manifests. keys is as in Config.
+func Inspect(keys *crypt.Keyring, dir string, disks ...*tiering.Disk) (*Contents, error) {
 	at := filepath.Join(storeDir(dir), "log.db")
 	if _, err := os.Stat(at); err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the catalog is missing: %w", err).WithHint(missingHint)
 	}
 
-	x := &inspection{dir: dir, r: &Contents{}, manifests: manifest.Offline(append(manifest.On(disks...), ManifestDir(dir))...)}
+	x := &inspection{dir: dir, keys: keys, r: &Contents{}, manifests: manifest.Offline(keys, append(manifest.On(disks...), ManifestDir(dir))...)}
 	if err := x.snapshots(); err != nil {
 		return nil, err
 	}
@@ -130,6 +131,7 @@ func catchDamage(at string, f func() error) (err error) {
 // inspection is the working state while Inspect reads a stopped node's Raft snapshots and log.
 type inspection struct {
 	dir       string
+	keys      *crypt.Keyring
 	r         *Contents
 	manifests *manifest.Store
 	state     *catalog.State // newest intact snapshot, plus the entries applied so far
@@ -162,7 +164,7 @@ func (x *inspection) snapshots() error {
 		if !e.IsDir() || strings.HasSuffix(e.Name(), ".tmp") {
 			continue
 		}
-		meta, s, err := readSnapshot(filepath.Join(at, e.Name()), x.manifests)
+		meta, s, err := x.readSnapshot(filepath.Join(at, e.Name()))
 		switch {
 		case err != nil:
 			x.problem(fault.Errorf(fault.Corrupt, "the catalog's snapshot %s is damaged: %w", filepath.Join(at, e.Name()), err))
@@ -182,7 +184,7 @@ func (x *inspection) snapshots() error {
 const maxMetaBytes = 1 << 20
 
 // readSnapshot reads a snapshot in Raft's layout: state.bin, and meta.json with its CRC-64.
-func readSnapshot(dir string, manifests *manifest.Store) (meta raft.SnapshotMeta, s *catalog.State, err error) {
+func (x *inspection) readSnapshot(dir string) (meta raft.SnapshotMeta, s *catalog.State, err error) {
 	b, err := readBounded(filepath.Join(dir, "meta.json"), maxMetaBytes)
 	if err != nil {
 		return meta, nil, err
@@ -203,17 +205,19 @@ func readSnapshot(dir string, manifests *manifest.Store) (meta raft.SnapshotMeta
 
 	defer f.Close()
 	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
-	if _, err := io.Copy(sum, bufio.NewReaderSize(f, 1<<20)); err != nil {
+	size, err := io.Copy(sum, bufio.NewReaderSize(f, 1<<20))
+	if err != nil {
 		return meta, nil, err
 	}
 	if !bytes.Equal(sum.Sum(nil), file.CRC) {
 		return meta, nil, errors.New("the checksum of state.bin in meta.json does not match")
 	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
+	content, err := x.keys.NewReader(f, size, file.Index)
+	if err != nil {
 		return meta, nil, err
 	}
 
-	s, err = catalog.DecodeRoot(bufio.NewReaderSize(f, 1<<20), manifests)
+	s, err = catalog.DecodeRoot(bufio.NewReaderSize(content, 1<<20), x.manifests)
 	if err == nil {
 		err = s.Manifests().Verify()
 	}
@@ -251,7 +255,7 @@ func (x *inspection) log(at string) error {
 	}
 
 	defer bolt.Close()
-	log := checksummedLog{bolt}
+	log := checksummedLog{encryptLog(bolt, x.keys)}
 	node, err1 := log.Get(keyNode)
 	cluster, err2 := log.Get(keyCluster)
 	if err := errors.Join(err1, err2); err != nil {

@@ -30,7 +30,7 @@ func newManifests(c *Catalog, disk *storage) *Manifests {
 	m := &Manifests{catalog: c, storage: disk, started: make(chan struct{}), stopped: make(chan struct{})}
 	m.Store = manifest.NewStore(manifest.Config{
 		Dirs: m.Dirs, Sources: func() []manifest.Dir { return m.dirsOn(c.cfg.Disks()) }, Fetch: m.fromPeers, Running: c.open,
-		CacheBytes: c.cfg.CacheBytes, Logger: c.cfg.Logger, Fatal: c.failStop.kill, Patience: patience,
+		Keys: c.cfg.Keys, CacheBytes: c.cfg.CacheBytes, Logger: c.cfg.Logger, Fatal: c.failStop.kill, Patience: patience,
 	})
 	listed, _ := disk.snapshots.List() // Raft reports the error
 	m.snapshots = len(listed)

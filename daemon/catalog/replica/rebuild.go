@@ -60,7 +60,8 @@ func putSnapshot(cfg Config, d *storage, s *catalog.State, term uint64) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.Manifests().Each(d.manifests.Write), s.EncodeRoot(sink)); err != nil {
+	write := func(name string, content []byte) error { return d.manifests.Write(cfg.Keys, name, content) }
+	if err := errors.Join(s.Manifests().Each(write), s.EncodeRoot(sink)); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	return sink.Close()

@@ -32,6 +32,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -43,6 +44,7 @@ type Config struct {
 	Bootstrap bool   // create a new single-voter cluster if Dir is empty
 	Join      bool   // if Dir is empty, create an empty replica, which catches up after AddNode
 
+	Keys   *crypt.Keyring   // encrypts log, snapshots and manifests; nil: no encryption
 	Logger *slog.Logger     // default: slog.Default()
 	Now    func() time.Time // the clock of proposals; default: time.Now
 

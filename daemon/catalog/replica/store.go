@@ -13,6 +13,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 )
@@ -142,13 +143,14 @@ type Volume struct {
 	Manifests manifest.Dir
 }
 
-func (v *Volume) storage() *storage {
-	return &storage{bolt: checksummedLog{v.Log}, snapshots: v.Snapshots, manifests: v.Manifests, close: func() error { return nil }}
+// storage returns the volume's stores, encrypted unless keys is nil.
+func (v *Volume) storage(keys *crypt.Keyring, close func() error) *storage {
+	return &storage{checksummedLog{encryptLog(v.Log, keys)}, encryptSnapshots(v.Snapshots, keys), v.Manifests, close}
 }
 
 // prepareVolume initializes an empty Volume, the alternative to Raft's files, if the node is to bootstrap or join a cluster.
 func prepareVolume(cfg Config) error {
-	d := cfg.Volume.storage()
+	d := cfg.Volume.storage(cfg.Keys, nil)
 	_, err := d.bolt.Get(keyNode)
 	if !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return err
@@ -164,7 +166,7 @@ const lockWait = time.Second
 
 func openStorage(cfg Config, dir string) (*storage, error) {
 	if cfg.Volume != nil {
-		return cfg.Volume.storage(), nil
+		return cfg.Volume.storage(cfg.Keys, func() error { return nil }), nil
 	}
 
 	at := filepath.Join(dir, "log.db")
@@ -191,7 +193,7 @@ func openStorage(cfg Config, dir string) (*storage, error) {
 		return nil, errors.Join(err, bolt.Close())
 	}
 
-	return &storage{checksummedLog{bolt}, snapshots, manifest.In(dir), bolt.Close}, nil
+	return (&Volume{bolt, snapshots, manifest.In(dir)}).storage(cfg.Keys, bolt.Close), nil
 }
 
 func (d *storage) Close() error { return d.close() }

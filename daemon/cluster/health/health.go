@@ -31,6 +31,7 @@ type Facts struct {
 	Reports   map[string]Report // by node; a node that is up and has none did not answer
 	Recovered time.Time         // the last recovery of the cluster; zero: never
 	Rotating  bool              // a certificate authority rotation is in progress
+	Keys      catalog.Keys
 
 	Schedules    []wire.ScheduleState // of backups and following
 	Replications []*syncstate.Replication

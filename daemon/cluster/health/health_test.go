@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -252,6 +253,26 @@ votes 3/3 n1
 old_authority warning: the cluster has a new certificate authority, and still trusts the old authority
   give clients new certificates, then: tarn cluster rotate-authority --finish
 next give clients new certificates, then: tarn cluster rotate-authority --finish
+`},
+	{"the master key is not saved", func(f *Facts) { f.Keys.Ring = crypt.Ring{Revision: 1, Wrapped: crypt.Wrapped{Master: "3bf9"}} }, `
+warning: any 2 disks or 2 nodes may be lost
+if one more disk fails, nothing is lost
+writing goes on if any 1 node fails
+votes 3/3 n1
+key_not_saved warning: master key 3bf9 is not confirmed as saved; without it, neither disks nor backups can be read
+  save a copy of the key outside the cluster, then run: tarn key confirm COPY
+next save a copy of the key outside the cluster, then run: tarn key confirm COPY
+`},
+	{"a node lacks the master key", func(f *Facts) {
+		f.Keys.Nodes = map[string]catalog.NodeKeys{f.Nodes[0].ID: {Refused: 2, Problem: "no key"}}
+	}, `
+warning: any 2 disks or 2 nodes may be lost
+if one more disk fails, nothing is lost
+writing goes on if any 1 node fails
+votes 3/3 n1
+key_ring_refused warning: node n1 cannot store revision 2 of the key ring: no key
+  give the node access to the current master key; then: tarn key status
+next give the node access to the current master key; then: tarn key status
 `},
 	{"schedules fail or are overdue", func(f *Facts) {
 		f.Schedules = []wire.ScheduleState{

@@ -40,6 +40,8 @@ const (
 	ManifestLost      = "manifest_lost"
 	CatalogClock      = "catalog_clock"
 	OldAuthority      = "old_authority"
+	KeyNotSaved       = "key_not_saved"
+	KeyRingRefused    = "key_ring_refused"
 	BackupFailed      = "backup_failed"
 	BackupOverdue     = "backup_overdue"
 	SyncFailed        = "sync_failed"
@@ -53,6 +55,7 @@ const (
 var Codes = []string{
 	RowsOutOfReach, RowsAtRisk, NoLeader, VotesShort, NodeDown, NodeLost, NodeHeld, NodeSilent, NodeUnready, NodeCopied,
 	DiskSuspect, DiskDown, DiskLost, DiskDrained, DiskNoPlace, DiskFilling, DiskBad, DiskTier, ShardsQuarantined, MergeBacklog, ManifestLost, CatalogClock, OldAuthority,
+	KeyNotSaved, KeyRingRefused,
 	BackupFailed, BackupOverdue, SyncFailed, SyncDown, SyncBehind, SyncStale, SyncHeldLog,
 }
 
@@ -65,7 +68,7 @@ const (
 
 // problems returns all health problems of the cluster, the worst first.
 func (f Facts) problems() []wire.Problem {
-	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.manifests(), f.clock(), f.authority(), f.schedules(), f.replications())
+	all := slices.Concat(f.rows(), f.agreement(), f.nodes(), f.copied(), f.disks(), f.quarantined(), f.merges(), f.manifests(), f.clock(), f.authority(), f.keys(), f.schedules(), f.replications())
 	slices.SortStableFunc(all, func(a, b wire.Problem) int { return cmp.Compare(rank(a.Level), rank(b.Level)) })
 	return all
 }
@@ -90,6 +93,21 @@ func (f Facts) authority() []wire.Problem {
 	return []wire.Problem{{Code: OldAuthority, Level: wire.LevelWarning,
 		Text: "the cluster has a new certificate authority, and still trusts the old authority",
 		Next: "give clients new certificates, then: tarn cluster rotate-authority --finish"}}
+}
+
+// keys returns the problems of encryption at rest.
+func (f Facts) keys() (all []wire.Problem) {
+	if err := f.Keys.CheckSaved(f.Keys.Ring); err != nil {
+		all = append(all, wire.Problem{Code: KeyNotSaved, Level: wire.LevelWarning, Text: fault.FromError(err).Message, Next: fault.FromError(err).Hint})
+	}
+	for _, n := range f.Nodes {
+		if note := f.Keys.Nodes[n.ID]; note.Problem != "" && n.State == catalog.NodeUp {
+			all = append(all, wire.Problem{Code: KeyRingRefused, Level: wire.LevelWarning, Node: n.Name,
+				Text: fmt.Sprintf("node %s cannot store revision %d of the key ring: %s", n.Name, note.Refused, note.Problem),
+				Next: "give the node access to the current master key; then: tarn key status"})
+		}
+	}
+	return all
 }
 
 func rank(level string) int {

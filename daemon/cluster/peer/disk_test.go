@@ -443,7 +443,7 @@ func TestStoresOverGRPC(t *testing.T) {
 	c := newCluster(t, 7)
 	c.Group(tiering.Scheme{Data: 1, Parity: 2}, "n1d1", "n2d1", "n3d1")
 	b := content(1, 5<<20)
-	w, err := c.Store("n1").Create(c.State(), c.NewID("n1"))
+	w, err := c.Store("n1").Create(c.State(), 1, c.NewID("n1"))
 	if err == nil {
 		_, err = w.Write(b)
 	}

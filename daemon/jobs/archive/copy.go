@@ -90,7 +90,7 @@ func (a *Archiver) copyAll(ctx context.Context, c *vaultcopy.Copier, all []inTab
 				if !ok {
 					continue
 				}
-				err := c.Copy(ctx, id, vaultcopy.FolderOf(in.table, seg))
+				err := c.Copy(ctx, id, vaultcopy.FolderOf(c.View, in.table, seg))
 				_, bad := errors.AsType[*vaultcopy.SourceError](err)
 				_, expired := errors.AsType[*vaultcopy.ExpiredError](err)
 				switch {

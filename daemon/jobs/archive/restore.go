@@ -71,7 +71,7 @@ func (a *Archiver) restore(ctx context.Context, v *vault.Vault, name string, in 
 func (a *Archiver) restoreSome(ctx context.Context, v *vault.Vault, name string, t *catalog.Snapshot, segments []*catalog.Segment) error {
 	wanted := a.Engine.Catalog.View().Vaults.Wanted()
 	cmd := catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Operation: catalog.OperationMerge, Detail: "restored from vault " + name}
-	f := vaultcopy.NewFetcher(a.Engine.Ingester(), v, t)
+	f := vaultcopy.NewFetcher(a.Engine, v, t)
 	var damaged []error
 	for _, seg := range segments {
 		until, still := wanted[seg.ID]

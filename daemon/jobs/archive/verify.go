@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -110,7 +111,7 @@ func archivedFiles(view *catalog.State, name string) map[vault.Ref]*archivedFile
 			if !slices.Contains(seg.Archived.Vaults, name) {
 				continue
 			}
-			f := &archivedFile{vaultcopy.FolderOf(t, seg), seg.Archived.Vaults}
+			f := &archivedFile{vaultcopy.FolderOf(view, t, seg), seg.Archived.Vaults}
 			all[vaultcopy.RefOf(seg.Archived.File, seg.Archived.Hash)] = f
 			for _, d := range seg.Archived.DeletionFiles() {
 				all[vaultcopy.RefOf(d.File, d.Hash)] = f
@@ -125,7 +126,11 @@ func (a *Archiver) copyAgain(ctx context.Context, view *catalog.State, v *vault.
 	if len(missing) == 0 {
 		return nil, nil
 	}
-	volume, err := v.Begin(true)
+	var volume *vault.Volume
+	err = keystore.SaveToVault(v, view.Keys)
+	if err == nil {
+		volume, err = v.Begin(true)
+	}
 	if vault.IsReadOnly(err) {
 		return []string{fmt.Sprintf("%d files with archived rows are damaged or missing, and the vault is write-protected", len(missing))}, nil
 	}
@@ -154,7 +159,7 @@ func (a *Archiver) copyArchived(ctx context.Context, view *catalog.State, open *
 			segments = append(segments, seg)
 			for _, ref := range refsOf(seg) {
 				if needed[ref] == nil && !open.HasArchived(ref) {
-					needed[ref] = &archivedFile{vaultcopy.FolderOf(in.table, seg), seg.Archived.Vaults}
+					needed[ref] = &archivedFile{vaultcopy.FolderOf(view, in.table, seg), seg.Archived.Vaults}
 					missing = append(missing, ref)
 				}
 			}

@@ -1,7 +1,7 @@
 // Package backup backs up the tables of a cluster to a vault, and restores them:
 //
 //	done, err := backup.Create(ctx, engine, v, backup.Options{Cluster: id, Now: now})
-//	b, err := backup.Find(v, "2026-12-23")
+//	b, err := backup.Vault{Vault: v, Keys: engine.Keys}.Find(ctx, "2026-12-23")
 //	restored, err := backup.Restore(ctx, engine, v, b, wire.RestoreBackup{Table: "orders", As: "orders_before"}, nil)
 //
 // A backup is one catalog state, so it is consistent across all tables. Backups are incremental: segments are immutable, and a
@@ -10,6 +10,7 @@
 package backup
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +20,9 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/tarnlake/tarn/tiering/vault/encrypted"
 )
@@ -46,7 +49,8 @@ type Backup struct {
 
 	Registry *subjects.State `json:"registry,omitempty"` // nil: it was never used
 
-	digest string // SHA-256 of the stored JSON; see catalog.NoteBackup
+	digest string      // SHA-256 of the stored JSON; see catalog.NoteBackup
+	key    crypt.KeyID // encrypts the stored manifest; 0: none
 }
 
 // Table is a backed-up table with its segments.
@@ -184,15 +188,21 @@ func Names(v *vault.Vault) ([]string, error) {
 	return names, nil
 }
 
+// Vault is an open vault, and the keys for the backups of encrypted lakes.
+type Vault struct {
+	*vault.Vault
+	Keys *keystore.Store
+}
+
 // Find reads the newest backup whose name begins with prefix.
-func Find(v *vault.Vault, prefix string) (*Backup, error) {
-	names, err := Names(v)
+func (v Vault) Find(ctx context.Context, prefix string) (*Backup, error) {
+	names, err := Names(v.Vault)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
 		if strings.HasPrefix(name, prefix) {
-			return read(v, name)
+			return v.read(ctx, name)
 		}
 	}
 	if len(names) == 0 {

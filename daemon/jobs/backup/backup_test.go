@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -21,7 +22,7 @@ func TestFind(t *testing.T) {
 	const first, second, damaged, newest = "2024-01-01T00-00-00.000Z", "2024-01-02T00-00-00.000Z", "2023-01-01T00-00-00.000Z", "2024-02-01T00-00-00.000Z"
 	for _, name := range []string{second, newest, first, "not-a-backup"} {
 		at, _ := time.Parse(nameLayout, name)
-		if err := (&Backup{Name: name, Time: at}).write(v); err != nil {
+		if err := (&Backup{Name: name, Time: at}).write(v, nil, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -31,12 +32,12 @@ func TestFind(t *testing.T) {
 	}
 
 	for prefix, want := range map[string]string{"": newest, "2024-01": second, first: first} {
-		if b, err := Find(v, prefix); err != nil || b.Name != want {
+		if b, err := plain(v).Find(t.Context(), prefix); err != nil || b.Name != want {
 			t.Errorf("%q: got %+v, %v; want %s", prefix, b, err, want)
 		}
 	}
 	for prefix, want := range map[string]fault.Code{"2023": fault.Corrupt, "2025": fault.InvalidArgument, "not": fault.InvalidArgument} {
-		if _, err := Find(v, prefix); !fault.IsCode(err, want) {
+		if _, err := plain(v).Find(t.Context(), prefix); !fault.IsCode(err, want) {
 			t.Errorf("%q: got %v; want %s", prefix, err, want)
 		}
 	}
@@ -59,3 +60,5 @@ func TestNeeds(t *testing.T) {
 		t.Errorf("got %v; want %v", got, want)
 	}
 }
+
+func plain(v *vault.Vault) Vault { return Vault{v, keystore.Plain(nil)} }

@@ -9,6 +9,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -43,6 +44,9 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 
 	for try := 1; ; try++ {
 		view, err := e.Catalog.Read(ctx)
+		if err == nil {
+			err = keystore.SaveToVault(v, view.Keys)
+		}
 		if err != nil {
 			return done, err
 		}
@@ -59,12 +63,12 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 			continue
 		}
 		if err == nil {
-			err = done.Backup.write(v)
+			err = done.Backup.write(v, e.Keys.Keys, view.Keys.Active)
 		}
 		if err != nil {
 			return done, err
 		}
-		note := &catalog.NoteBackup{Vault: id, Digest: done.Backup.digest, Backup: wire.LastBackup{Name: done.Backup.Name, Time: done.Backup.Time}}
+		note := &catalog.NoteBackup{Vault: id, Digest: done.Backup.digest, KeyRing: view.Keys.Ring.Revision, Backup: wire.LastBackup{Name: done.Backup.Name, Time: done.Backup.Time}}
 		return done, e.Must(ctx, catalog.Command{Change: note})
 	}
 }
@@ -106,7 +110,7 @@ func copyFiles(ctx context.Context, c *vaultcopy.Copier, tables []Table, meter *
 			if of.IsArchived() { // already in its archive vaults
 				return nil
 			}
-			return c.Copy(ctx, file.File, vaultcopy.FolderOf(in, of))
+			return c.Copy(ctx, file.File, vaultcopy.FolderOf(c.View, in, of))
 		})
 		if err != nil {
 			return err

@@ -11,19 +11,20 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-// List describes the backups in a vault, the newest first.
-func List(v *vault.Vault) (list []wire.Backup, err error) {
-	names, err := Names(v)
+// Backups describes the backups in a vault, the newest first.
+func (v Vault) Backups(ctx context.Context) (list []wire.Backup, err error) {
+	names, err := Names(v.Vault)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
-		b, err := read(v, name)
+		b, err := v.read(ctx, name)
 		if errors.Is(err, fs.ErrNotExist) { // it was pruned just now
 			continue
 		}
@@ -66,9 +67,9 @@ func archivedIn(tables []Table) (a wire.ArchivedElsewhere) {
 	return a
 }
 
-// Verify reads back the files of one backup, or of all backups if name is "", and reports missing and damaged files.
-func Verify(ctx context.Context, v *vault.Vault, name string, meter *progress.Meter) (report wire.VaultReport, err error) {
-	names, err := Names(v)
+// VerifyBackups reads back the files of one backup, or of all backups if name is "", and reports missing and damaged files.
+func (v Vault) VerifyBackups(ctx context.Context, name string, meter *progress.Meter) (report wire.VaultReport, err error) {
+	names, err := Names(v.Vault)
 	if err != nil {
 		return report, err
 	}
@@ -78,7 +79,10 @@ func Verify(ctx context.Context, v *vault.Vault, name string, meter *progress.Me
 		if name != "" && n != name {
 			continue
 		}
-		b, err := read(v, n)
+		b, err := v.read(ctx, n)
+		if err == nil && b.key != 0 { // another lake needs the vault's key ring to restore it
+			_, err = keystore.RingsWith(v.Vault, b.key)
+		}
 		if err != nil {
 			report.Problems = append(report.Problems, err.Error())
 			continue
@@ -145,11 +149,11 @@ func (b *Backup) needs() map[vault.Ref]need {
 	return all
 }
 
-// Prune removes backups older than before, except the last backup that this cluster has written, and any newer. It then removes the
+// PruneBackups removes backups older than before, except the last backup that this cluster has written, and any newer. It then removes the
 // volumes that no backup and no archived segment needs. Volumes with archived rows are removed only if archives is set, because
 // backups in other vaults may refer to them. It removes nothing if a manifest is invalid, because its files are not known.
-func Prune(v *vault.Vault, view *catalog.State, before time.Time, archives bool) (pruned wire.PrunedBackups, err error) {
-	names, err := Names(v)
+func (v Vault) PruneBackups(ctx context.Context, view *catalog.State, before time.Time, archives bool) (pruned wire.PrunedBackups, err error) {
+	names, err := Names(v.Vault)
 	if err != nil {
 		return pruned, err
 	}
@@ -159,7 +163,7 @@ func Prune(v *vault.Vault, view *catalog.State, before time.Time, archives bool)
 	var old []string
 	superseded := false // a newer backup is known to be genuine
 	for _, name := range names {
-		b, err := read(v, name)
+		b, err := v.read(ctx, name)
 		if err != nil {
 			return pruned, err
 		}

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"bytes"
+	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/json"
@@ -13,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
 	"github.com/zeebo/xxh3"
@@ -29,7 +32,12 @@ func fileOf(name string) string { return path.Join(folder, name+suffix) }
 
 func digestOf(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) }
 
-func (b *Backup) write(v *vault.Vault) error {
+// write stores the manifest. key must be in the vault's key ring, which a key from a concurrent rotation is not.
+func (b *Backup) write(v *vault.Vault, keys *crypt.Keyring, key crypt.KeyID) error {
+	keys, err := keys.WithActive(key)
+	if err != nil {
+		return err
+	}
 	text, err := json.Marshal(b)
 	if err != nil {
 		return err
@@ -40,21 +48,25 @@ func (b *Backup) write(v *vault.Vault) error {
 	if err != nil {
 		return err
 	}
-	return v.Write(fileOf(b.Name), text)
+	return v.Write(fileOf(b.Name), keys.Encrypt(text, 0))
 }
 
 // read returns a backup's manifest. The error is fault.Corrupt if the manifest is damaged, forged, renamed or from another vault.
-func read(v *vault.Vault, name string) (*Backup, error) {
-	text, err := v.Read(fileOf(name))
+func (v Vault) read(ctx context.Context, name string) (*Backup, error) {
+	stored, err := v.Read(fileOf(name))
 	if err != nil {
 		return nil, err
 	}
-	cluster, id, err := vaultcopy.IDs(v)
+	keys, err := v.Keys.KeysFor(ctx, v.Vault, bytes.NewReader(stored))
+	if err != nil {
+		return nil, fmt.Errorf("backup %s: %w", name, err)
+	}
+	cluster, id, err := vaultcopy.IDs(v.Vault)
 	if err != nil {
 		return nil, err
 	}
 
-	b, err := unseal(v, text)
+	b, err := unseal(v.Vault, keys, stored)
 	if err == nil {
 		err = b.check(name, cluster, id)
 	}
@@ -65,7 +77,11 @@ func read(v *vault.Vault, name string) (*Backup, error) {
 	return b, nil
 }
 
-func unseal(v *vault.Vault, text []byte) (*Backup, error) {
+func unseal(v *vault.Vault, keys *crypt.Keyring, stored []byte) (*Backup, error) {
+	text, err := keys.Decrypt(stored, 0)
+	if err != nil {
+		return nil, err
+	}
 	var s sealed
 	if err := json.Unmarshal(text, &s); err != nil {
 		return nil, err
@@ -78,6 +94,7 @@ func unseal(v *vault.Vault, text []byte) (*Backup, error) {
 	}
 
 	b := &Backup{digest: digestOf(s.Backup)}
+	b.key, _ = crypt.KeyOf(bytes.NewReader(stored))
 	return b, json.Unmarshal(s.Backup, b)
 }
 

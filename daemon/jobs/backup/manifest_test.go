@@ -37,10 +37,10 @@ func TestAuthenticatedManifest(t *testing.T) {
 	otherCluster.Cluster = "theirs"
 	otherVault := backupOf(2022)
 	otherVault.Vault = "that"
-	if err := errors.Join(v.Write("cluster.txt", []byte("ours")), v.Write("id.txt", []byte("this")), genuine.write(v), otherCluster.write(v), otherVault.write(v)); err != nil {
+	if err := errors.Join(v.Write("cluster.txt", []byte("ours")), v.Write("id.txt", []byte("this")), genuine.write(v, nil, 0), otherCluster.write(v, nil, 0), otherVault.write(v, nil, 0)); err != nil {
 		t.Fatal(err)
 	}
-	must(read(v, genuine.Name))
+	must(plain(v).read(t.Context(), genuine.Name))
 
 	edited := backupOf(2023)
 	unsigned := backupOf(2024)
@@ -51,7 +51,7 @@ func TestAuthenticatedManifest(t *testing.T) {
 		}
 	}
 	for _, b := range []*Backup{otherCluster, otherVault, edited, unsigned} {
-		if _, err := read(v, b.Name); !fault.IsCode(err, fault.Corrupt) {
+		if _, err := plain(v).read(t.Context(), b.Name); !fault.IsCode(err, fault.Corrupt) {
 			t.Errorf("%s: %v; want CORRUPT", b.Name, err)
 		}
 	}
@@ -64,7 +64,7 @@ func TestPruneIgnoresForgedBackups(t *testing.T) {
 	old := backupOf(2020)
 	last := backupOf(2021)
 	forged := backupOf(2022)
-	if err := errors.Join(old.write(v), last.write(v), forged.write(v)); err != nil {
+	if err := errors.Join(old.write(v, nil, 0), last.write(v, nil, 0), forged.write(v, nil, 0)); err != nil {
 		t.Fatal(err)
 	}
 	noted := func(digest string) *catalog.State {
@@ -72,10 +72,10 @@ func TestPruneIgnoresForgedBackups(t *testing.T) {
 		return view
 	}
 
-	if pruned, err := Prune(v, noted("of a manifest that was edited"), time.Now(), false); !fault.IsCode(err, fault.Conflict) || len(must(Names(v))) != 3 {
+	if pruned, err := plain(v).PruneBackups(t.Context(), noted("of a manifest that was edited"), time.Now(), false); !fault.IsCode(err, fault.Conflict) || len(must(Names(v))) != 3 {
 		t.Errorf("without the last backup: %+v, %v; want CONFLICT", pruned, err)
 	}
-	if pruned := must(Prune(v, noted(last.digest), time.Now(), false)); !slices.Equal(pruned.Backups, []string{old.Name}) {
+	if pruned := must(plain(v).PruneBackups(t.Context(), noted(last.digest), time.Now(), false)); !slices.Equal(pruned.Backups, []string{old.Name}) {
 		t.Errorf("removed %v; want only %s", pruned.Backups, old.Name)
 	}
 }

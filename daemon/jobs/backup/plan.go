@@ -159,6 +159,9 @@ func (p *plan) addVault(v catalog.Vault) error {
 
 // run copies the plan's files from the vault and commits them. After an error other than an unknown outcome, nothing has changed.
 func (p *plan) run(ctx context.Context, e *engine.Engine, v *vault.Vault, meter *progress.Meter) error {
+	if err := p.importKeys(ctx, e, v); err != nil {
+		return err
+	}
 	for _, t := range p.tables {
 		for _, seg := range t.missing {
 			meter.Expect(seg.LiveRows())
@@ -184,6 +187,15 @@ func (p *plan) run(ctx context.Context, e *engine.Engine, v *vault.Vault, meter 
 		p.command = catalog.ApplyBackup{Backup: first.Backup, Follow: first.Follow, After: first.Backup, Tables: p.command.Tables[1:]}
 	}
 	return e.Ingester().CommitBackup(ctx, p.command)
+}
+
+// importKeys adds the keys of another lake's archived rows, which stay encrypted in their vaults.
+func (p *plan) importKeys(ctx context.Context, e *engine.Engine, v *vault.Vault) error {
+	isArchived := func(t *tablePlan) bool { return slices.ContainsFunc(t.missing, (*catalog.Segment).IsArchived) }
+	if p.backup.key == 0 || p.backup.Cluster == e.Ingester().Cluster || !slices.ContainsFunc(p.tables, isArchived) {
+		return nil
+	}
+	return e.Keys.Import(ctx, v, p.backup.key)
 }
 
 // failed returns the error for a table whose files cannot be copied.
@@ -213,7 +225,7 @@ func (p *plan) fetch(ctx context.Context, e *engine.Engine, v *vault.Vault, t *t
 	}
 	t.commit.SchemaID = to.Schema.ID
 
-	f := vaultcopy.NewFetcher(e.Ingester(), v, to)
+	f := vaultcopy.NewFetcher(e, v, to)
 	if err := t.fetchFiles(ctx, f, meter); err != nil {
 		f.Discard()
 		return err

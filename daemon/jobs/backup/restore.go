@@ -107,11 +107,11 @@ func (p *plan) addRegistry(chosen []Table, isWhole, isOwn bool) error {
 }
 
 // checkContains rejects the restore of a table that b lacks but another backup has, and names the newest such backup.
-func checkContains(v *vault.Vault, b *Backup, req wire.RestoreBackup) error {
+func checkContains(ctx context.Context, v Vault, b *Backup, req wire.RestoreBackup) error {
 	if req.Table == "" || b.contains(req.Table) {
 		return nil
 	}
-	all, _ := List(v) // without a list, choose reports the missing table
+	all, _ := v.Backups(ctx) // without a list, choose reports the missing table
 	i := slices.IndexFunc(all, func(other wire.Backup) bool { return slices.Contains(other.Tables, req.Table) })
 	if i < 0 {
 		return nil

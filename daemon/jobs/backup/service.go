@@ -37,6 +37,8 @@ func (s *Service) open(ctx context.Context, name string, shared bool) (v *vault.
 	return s.Places.Open(ctx, s.Engine.Catalog.View(), name, shared)
 }
 
+func (s *Service) withKeys(v *vault.Vault) Vault { return Vault{v, s.Engine.Keys} }
+
 // Create writes a backup to a vault.
 func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wire.CreatedBackup, err error) {
 	if req.New {
@@ -79,7 +81,7 @@ func (s *Service) List(ctx context.Context, req wire.VaultName) (list wire.Backu
 	if err != nil {
 		return list, err
 	}
-	list.Backups, err = List(v)
+	list.Backups, err = s.withKeys(v).Backups(ctx)
 	return list, err
 }
 
@@ -92,7 +94,7 @@ func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wir
 	defer leave()
 	name := ""
 	if req.Backup != "" {
-		b, err := Find(v, req.Backup)
+		b, err := s.withKeys(v).Find(ctx, req.Backup)
 		if err != nil {
 			return report, err
 		}
@@ -100,7 +102,7 @@ func (s *Service) Verify(ctx context.Context, req wire.VerifyBackup) (report wir
 	}
 	meter, end := s.Meter(ctx)
 	defer end()
-	return Verify(ctx, v, name, meter)
+	return s.withKeys(v).VerifyBackups(ctx, name, meter)
 }
 
 // Prune removes old backups and their unused volumes.
@@ -123,7 +125,7 @@ func (s *Service) Prune(ctx context.Context, req wire.PruneBackups) (pruned wire
 	if err := s.Engine.Checkpoints.Save(); err != nil { // an older checkpoint may need archived rows that view has dropped
 		return pruned, err
 	}
-	pruned, err = Prune(v, view, s.Now().Add(-req.Keep), req.Archives)
+	pruned, err = s.withKeys(v).PruneBackups(ctx, view, s.Now().Add(-req.Keep), req.Archives)
 	if n := len(pruned.Backups); n > 0 {
 		s.Logger.Info("old backups were pruned", "vault", req.Vault, "backups", n, "oldest", pruned.Backups[n-1], "newest", pruned.Backups[0])
 		err = cmp.Or(err, s.recordPruned(ctx, req.Vault, pruned.Backups))
@@ -147,9 +149,9 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 		return done, err
 	}
 	defer leave()
-	b, err := Find(v, req.Backup)
+	b, err := s.withKeys(v).Find(ctx, req.Backup)
 	if err == nil {
-		err = checkContains(v, b, req)
+		err = checkContains(ctx, s.withKeys(v), b, req)
 	}
 	if err != nil {
 		return done, err
@@ -192,7 +194,7 @@ func (s *Service) find(ctx context.Context, name, prefix string) (*vault.Vault, 
 	if err != nil {
 		return nil, nil, err
 	}
-	b, err := Find(v, prefix)
+	b, err := s.withKeys(v).Find(ctx, prefix)
 	return v, b, err
 }
 
@@ -232,7 +234,7 @@ func (s *Service) Review(ctx context.Context, req wire.ReviewBackup) (r wire.Bac
 	}
 	v, b, err := s.find(ctx, req.Vault, req.Backup)
 	if err == nil {
-		err = checkContains(v, b, req.RestoreBackup)
+		err = checkContains(ctx, s.withKeys(v), b, req.RestoreBackup)
 	}
 	if err != nil {
 		return r, err

@@ -43,7 +43,7 @@ func (r *reader) open(_ context.Context, seg *catalog.Segment) (*format.Reader, 
 	if err != nil {
 		return nil, fault.Errorf(fault.Unavailable, "segment %s: %w", seg.ID, err).WithHint("attach the disks that the recovery had: tarn disk list")
 	}
-	return format.Open(f, f.Size())
+	return shards.OpenReader(r.shards.Keys, seg.ID, f, f.Size())
 }
 
 // copy writes the live rows of a segment to a load.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -69,6 +70,9 @@ func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) 
 		return nil
 	}
 	if c.volume == nil {
+		if err := keystore.SaveToVault(c.Vault, c.View.Keys); err != nil {
+			return err
+		}
 		c.volume, err = c.Vault.Begin(c.Archive)
 		if err != nil {
 			return err
@@ -96,8 +100,12 @@ func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) 
 	return nil
 }
 
-// FolderOf returns a segment's folder within a vault's tar archive, such as "orders/country=DE".
-func FolderOf(t *catalog.Snapshot, seg *catalog.Segment) string {
+// FolderOf returns a segment's folder within a vault's tar archive, such as "orders/country=DE". In an encrypted lake it has only the
+// table id, because partition names are values of rows.
+func FolderOf(view *catalog.State, t *catalog.Snapshot, seg *catalog.Segment) string {
+	if view.Keys.IsEncrypted() {
+		return fmt.Sprintf("table-%d", t.ID)
+	}
 	folders := []string{t.Name}
 	for i, v := range seg.Partition {
 		name := url.PathEscape(t.PartitionBy[i].Name(t.Schema) + "=" + v.Text)

@@ -9,7 +9,10 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
@@ -19,7 +22,7 @@ import (
 
 // Fetcher restores segments from a vault to the cluster's disks, for one commit:
 //
-//	f := vaultcopy.NewFetcher(ingester, v, t)
+//	f := vaultcopy.NewFetcher(e, v, t)
 //	next, err := f.Fetch(ctx, seg)      // for each segment
 //	res, err := f.Commit(ctx, cmd)      // with the other fields of cmd
 //
@@ -28,6 +31,7 @@ type Fetcher struct {
 	Bytes int64 // read from the vault
 
 	ingest *ingest.Ingester
+	keys   *keystore.Store
 	vault  *vault.Vault
 	table  *catalog.Snapshot
 
@@ -39,8 +43,8 @@ type Fetcher struct {
 }
 
 // NewFetcher returns a Fetcher that restores segments from vault v into table t, in one commit.
-func NewFetcher(g *ingest.Ingester, v *vault.Vault, t *catalog.Snapshot) *Fetcher {
-	f := &Fetcher{ingest: g, vault: v, table: t, gone: map[catalog.SegmentID]*roaring.Bitmap{}, hashes: map[catalog.SegmentID]string{}}
+func NewFetcher(e *engine.Engine, v *vault.Vault, t *catalog.Snapshot) *Fetcher {
+	f := &Fetcher{ingest: e.Ingester(), keys: e.Keys, vault: v, table: t, gone: map[catalog.SegmentID]*roaring.Bitmap{}, hashes: map[catalog.SegmentID]string{}}
 	f.files.Open = f.openDeleted
 	return f
 }
@@ -67,7 +71,7 @@ func (f *Fetcher) Fetch(ctx context.Context, s Source) (*catalog.Segment, error)
 		return nil, err
 	}
 	defer src.Close()
-	from, err := format.Open(src, src.Size())
+	from, err := f.reader(ctx, s.File.File, src, src.Size())
 	if err != nil {
 		return nil, damagedFile(s.File.File, err)
 	}
@@ -136,7 +140,7 @@ func (f *Fetcher) deletedRows(ctx context.Context, s Source) (*roaring.Bitmap, e
 }
 
 // openDeleted opens a file with deleted rows. It is small, so it is read into memory.
-func (f *Fetcher) openDeleted(_ context.Context, seg *catalog.Segment) (*format.Reader, error) {
+func (f *Fetcher) openDeleted(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
 	hash, listed := f.hashes[seg.ID]
 	if !listed {
 		return nil, fault.Errorf(fault.Corrupt, "the hash of deletion file %s is unknown", seg.ID).WithHint("%s", TryAnother)
@@ -153,7 +157,16 @@ func (f *Fetcher) openDeleted(_ context.Context, seg *catalog.Segment) (*format.
 	if err != nil {
 		return nil, err
 	}
-	return format.Open(bytes.NewReader(text), int64(len(text)))
+	return f.reader(ctx, seg.ID, bytes.NewReader(text), int64(len(text)))
+}
+
+// reader opens a segment of the vault, which may be encrypted with the keys of any lake.
+func (f *Fetcher) reader(ctx context.Context, id catalog.SegmentID, stored io.ReaderAt, size int64) (*format.Reader, error) {
+	keys, err := f.keys.KeysFor(ctx, f.vault, stored)
+	if err != nil {
+		return nil, err
+	}
+	return shards.OpenReader(keys, id, stored, size)
 }
 
 func (f *Fetcher) open(file catalog.FileHash) (*hashedSource, error) {

@@ -5,7 +5,7 @@
 //	c := &vaultcopy.Copier{Engine: e, Vault: v, View: view}
 //	err = c.Copy(ctx, seg.ID, "orders/country=DE")
 //	err = c.End()
-//	f := vaultcopy.NewFetcher(ingester, v, table)
+//	f := vaultcopy.NewFetcher(e, v, table)
 //	next, err := f.Fetch(ctx, vaultcopy.SourceOf(seg))
 package vaultcopy
 

@@ -122,6 +122,9 @@ func (p *process) exec(spillDir string, files ...*os.File) error {
 	}
 
 	p.cmd = exec.Command(p.cfg.Path, "--spill-dir", spillDir)
+	if p.cfg.EncryptSpill {
+		p.cmd.Args = append(p.cmd.Args, "--encrypt-spill")
+	}
 	p.cmd.Stderr = &p.output
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	p.cmd.ExtraFiles = files

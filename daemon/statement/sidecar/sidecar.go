@@ -27,12 +27,13 @@ import (
 
 // Config configures the tarn-sqld processes.
 type Config struct {
-	Path        string             // tarn-sqld executable
-	SpillDir    string             // has a directory for each process, for data that does not fit in memory; removed by New and Close
-	SpillBytes  int64              // for all processes together
-	MemoryBytes int64              // for all processes together
-	Serve       func(net.Listener) // answers the calls of a process, until the listener is closed
-	Logger      *slog.Logger
+	Path         string             // tarn-sqld executable
+	SpillDir     string             // has a directory for each process, for data that does not fit in memory; removed by New and Close
+	SpillBytes   int64              // for all processes together
+	EncryptSpill bool               // a statement fails rather than spill rows in plain text
+	MemoryBytes  int64              // for all processes together
+	Serve        func(net.Listener) // answers the calls of a process, until the listener is closed
+	Logger       *slog.Logger
 
 	// Recheck rejects a user whose token or certificate is no longer valid. It is nil on a node without logins, which has one user.
 	Recheck func(auth.Principal) error

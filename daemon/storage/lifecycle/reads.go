@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering/policy"
 )
@@ -125,21 +127,21 @@ func (r *Reads) SetOthers(nodes [][]PartitionReads) {
 	r.others = others
 }
 
-// Save writes this node's read counts to a file.
-func (r *Reads) Save(file string) error {
+// Save writes this node's read counts to a file, encrypted unless keys is nil, because partition names are values of rows.
+func (r *Reads) Save(keys *crypt.Keyring, file string) error {
 	text, err := json.Marshal(r.Own())
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(file+".new", text, 0o600); err != nil {
+	if err := os.WriteFile(file+".new", keys.Encrypt(text, 0), 0o600); err != nil {
 		return err
 	}
 	return os.Rename(file+".new", file)
 }
 
 // Load reads the counts that Save wrote. A missing or damaged file gives no counts.
-func (r *Reads) Load(file string) error {
-	text, err := os.ReadFile(file)
+func (r *Reads) Load(keys *crypt.Keyring, file string) error {
+	text, err := nodedir.ReadFile(keys, file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -38,11 +38,11 @@ func TestReads(t *testing.T) {
 	check("now", recent, 1)
 
 	file := filepath.Join(t.TempDir(), "reads.json")
-	if err := r.Save(file); err != nil {
+	if err := r.Save(nil, file); err != nil {
 		t.Fatal(err)
 	}
 	r = &Reads{Now: r.Now}
-	if err := r.Load(file); err != nil {
+	if err := r.Load(nil, file); err != nil {
 		t.Fatal(err)
 	}
 	r.SetOthers([][]PartitionReads{{{table.ID, groupKey(old), 2}}, {{table.ID, groupKey(old), 1}}})
@@ -54,7 +54,7 @@ func TestReads(t *testing.T) {
 	if own := r.Own(); len(own) != 1 || own[0].Partition != groupKey(old) {
 		t.Errorf("after three weeks the node still knows %v", own)
 	}
-	if err := r.Load(filepath.Join(t.TempDir(), "missing")); err != nil {
+	if err := r.Load(nil, filepath.Join(t.TempDir(), "missing")); err != nil {
 		t.Errorf("without a file: %v", err)
 	}
 	r.Count(&catalog.Snapshot{ID: 8}, slices.Values([]*catalog.Segment{old}))

@@ -56,7 +56,7 @@ func lakeOf(t *testing.T, segments int) *catalog.State {
 		}
 		apply(c)
 	}
-	return s.Spill(manifest.Offline(), 1)
+	return s.Spill(manifest.Offline(nil), 1)
 }
 
 func TestSweepPausesOnlyWithoutWork(t *testing.T) {

@@ -7,22 +7,23 @@ import (
 
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/internal/crypt"
 )
 
 // CertificateName is the file with the node's certificate and key.
 const CertificateName = "node.pem"
 
 // WriteCertificate replaces the certificate and key in a node directory. A crash leaves the old or the new file.
-func WriteCertificate(dir string, cert *tls.Certificate) error {
+func WriteCertificate(keys *crypt.Keyring, dir string, cert *tls.Certificate) error {
 	b, err := credential.MarshalPEM(cert)
 	if err != nil {
 		return err
 	}
-	return ReplaceFile(filepath.Join(dir, CertificateName), b, 0o600)
+	return ReplaceFile(filepath.Join(dir, CertificateName), keys.Encrypt(b, 0), 0o600)
 }
 
 // CertifyNode issues a certificate for a node with the authority in t, and writes it with a new key to the node directory.
-func CertifyNode(dir string, t auth.State, node string) error {
+func CertifyNode(keys *crypt.Keyring, dir string, t auth.State, node string) error {
 	key, csr, err := credential.NewRequest()
 	if err != nil {
 		return err
@@ -35,5 +36,5 @@ func CertifyNode(dir string, t auth.State, node string) error {
 	if err != nil {
 		return err
 	}
-	return WriteCertificate(dir, cert)
+	return WriteCertificate(keys, dir, cert)
 }

@@ -2,6 +2,7 @@
 //
 //	node.json     identity: UUID of the node and of its cluster, and its disks
 //	LOCK          held while the node runs
+//	keys/         the key ring, in an encrypted lake; node.pem and peers.json are then encrypted too
 //	raft/         log and snapshots of the catalog
 //	disks/0/      a disk, unless --disk names others
 //	node.pem      certificate and key, in a cluster
@@ -22,6 +23,7 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/fault"
 	"golang.org/x/sys/unix"
 )
@@ -42,6 +44,9 @@ type Identity struct {
 	// Secured is set when the node has a certificate. From then on it uses only TLS, and
 	// other nodes can join its cluster.
 	Secured bool `json:"secured,omitempty"`
+
+	// Encrypted is set if the lake is encrypted at rest.
+	Encrypted bool `json:"encrypted,omitempty"`
 
 	// Joining is set until the cluster has admitted the node.
 	Joining bool `json:"joining,omitempty"`
@@ -110,7 +115,7 @@ func CheckForeign(dir string) error {
 
 // ownNames are files that may exist before node.json: after a crash in the first start, or because
 // an operator has copied the keys of the cluster for a recovery.
-var ownNames = map[string]bool{LockName: true, identityTmp: true, KnownPeersName: true, "lost+found": true}
+var ownNames = map[string]bool{LockName: true, identityTmp: true, KnownPeersName: true, keystore.Folder: true, "lost+found": true}
 
 // DirError wraps the error of a directory that cannot be created, read or written.
 func DirError(dir string, err error) error {

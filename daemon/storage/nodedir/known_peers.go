@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 )
 
 // knownPeer is the last known address of another node.
@@ -29,6 +29,7 @@ type knownPeer struct {
 // use.
 type KnownPeers struct {
 	path string
+	keys *crypt.Keyring
 
 	mu    sync.Mutex
 	known KnownPeersFile
@@ -54,9 +55,9 @@ type KnownPeersFile struct {
 const KnownPeersName = "peers.json"
 
 // LoadKnownPeers reads peers.json in a node directory. A missing file counts as empty.
-func LoadKnownPeers(dir string) (*KnownPeers, error) {
-	f := &KnownPeers{path: filepath.Join(dir, KnownPeersName)}
-	b, err := os.ReadFile(f.path)
+func LoadKnownPeers(keys *crypt.Keyring, dir string) (*KnownPeers, error) {
+	f := &KnownPeers{path: filepath.Join(dir, KnownPeersName), keys: keys}
+	b, err := ReadFile(keys, f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return f, nil
 	}
@@ -82,7 +83,7 @@ func (f *KnownPeers) Save(known KnownPeersFile) error {
 	if err != nil {
 		return err
 	}
-	if err := ReplaceFile(f.path, append(b, '\n'), 0o600); err != nil {
+	if err := ReplaceFile(f.path, f.keys.Encrypt(append(b, '\n'), 0), 0o600); err != nil {
 		return err
 	}
 	f.known = known
@@ -138,8 +139,8 @@ func (f *KnownPeers) Trust(cluster string) (t auth.State, known bool) {
 }
 
 // KeysIn returns the cluster keys saved in a stopped node's directory. They are empty if the file is missing or damaged.
-func KeysIn(dir, cluster string) auth.State {
-	f, err := LoadKnownPeers(dir)
+func KeysIn(keys *crypt.Keyring, dir, cluster string) auth.State {
+	f, err := LoadKnownPeers(keys, dir)
 	if err != nil {
 		return auth.State{}
 	}

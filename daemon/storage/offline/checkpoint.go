@@ -14,24 +14,25 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/sys/unix"
 )
 
 // ExportCheckpoint copies the newest intact catalog checkpoint on a node's disks to a new file, and returns its log index. The
-// node may be running. The file contains the secrets of the cluster.
-func ExportCheckpoint(dir, file string) (index uint64, err error) {
+// node may be running. The file contains the secrets of the cluster, and is encrypted if the lake is.
+func ExportCheckpoint(ctx context.Context, master crypt.Master, dir, file string) (index uint64, err error) {
 	if _, err := os.Stat(filepath.Join(dir, "node.json")); err != nil {
 		return 0, fault.Errorf(fault.InvalidArgument, "%s is not a node's directory: %w", dir, err).WithHint("--dir DIR")
 	}
 
-	id, err := nodedir.LoadIdentity(dir, "")
+	n, err := openNode(ctx, master, dir)
 	if err != nil {
 		return 0, err
 	}
 
 	for range 3 { // a running node may delete the manifests of a checkpoint while it is read
-		index, err = export(dir, id, file)
+		index, err = n.export(file)
 		if !fault.IsCode(err, fault.Corrupt) {
 			break
 		}
@@ -39,8 +40,8 @@ func ExportCheckpoint(dir, file string) (index uint64, err error) {
 	return index, err
 }
 
-func export(dir string, id nodedir.Identity, file string) (index uint64, _ error) {
-	s, err := NewestCheckpoint(dir, id)
+func (n node) export(file string) (index uint64, _ error) {
+	s, err := NewestCheckpoint(n.keys, n.dir, n.id)
 	if err != nil {
 		return 0, err
 	}
@@ -50,7 +51,8 @@ func export(dir string, id nodedir.Identity, file string) (index uint64, _ error
 		return 0, fault.Errorf(fault.InvalidArgument, "%w", err).WithHint("name a new file")
 	}
 
-	if err := errors.Join(s.Encode(out), out.Sync(), out.Close()); err != nil {
+	content := n.keys.NewWriter(out, crypt.Label{})
+	if err := errors.Join(s.Encode(content), content.Close(), out.Sync(), out.Close()); err != nil {
 		return 0, errors.Join(err, os.Remove(file))
 	}
 
@@ -59,7 +61,7 @@ func export(dir string, id nodedir.Identity, file string) (index uint64, _ error
 
 // NewestCheckpoint returns the newest intact catalog checkpoint on a node's disks, with the cluster's secret keys from the node
 // directory.
-func NewestCheckpoint(dir string, id nodedir.Identity) (*catalog.State, error) {
+func NewestCheckpoint(keys *crypt.Keyring, dir string, id nodedir.Identity) (*catalog.State, error) {
 	var disks []*tiering.Disk
 	var errs []error
 	for _, d := range id.Disks {
@@ -70,41 +72,42 @@ func NewestCheckpoint(dir string, id nodedir.Identity) (*catalog.State, error) {
 		}
 		disks = append(disks, m)
 	}
-	s, err := recovery.NewestOf(disks, manifestDir(dir))
+	s, err := recovery.NewestOf(keys, disks, manifestDir(dir))
 	if s == nil {
 		why := cmp.Or(errors.Join(append(errs, err)...), fs.ErrNotExist)
 		return nil, fault.Errorf(fault.Corrupt, "there is no intact checkpoint of the catalog in %s: %w", dir, why)
 	}
-	return s.KeysFrom(nodedir.KeysIn(dir, id.Cluster)), nil
+	return s.KeysFrom(nodedir.KeysIn(keys, dir, id.Cluster)), nil
 }
 
 // RecoverFromCheckpoint replaces the catalog of a stopped node by a checkpoint, with the
 // node as the only voter. Later commits are lost, and their rows are listed. confirm is as
 // in Recover.
-func RecoverFromCheckpoint(ctx context.Context, dir, file string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
-	lock, id, err := openStopped(dir, unix.LOCK_EX)
+func RecoverFromCheckpoint(ctx context.Context, master crypt.Master, dir, file string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+	lock, n, err := openStopped(ctx, master, dir, unix.LOCK_EX)
 	if err != nil {
 		return done, err
 	}
 
 	defer lock.Close()
-	s, err := recovery.ReadCheckpoint(file)
+	s, err := recovery.ReadCheckpoint(n.keys, file)
 	if err != nil {
 		return done, fault.Errorf(fault.Corrupt, "the checkpoint cannot be used: %w", err)
 	}
 
+	id := n.id
 	if t := s.Trust().Cluster; t != "" && t != id.Cluster || len(s.Topology.Nodes()) > 0 && !hasNode(s, id) {
 		return done, fault.Errorf(fault.Conflict, "the checkpoint belongs to another cluster: it does not contain this node, %s of cluster %s", id.Node, id.Cluster)
 	}
 
 	hadTrust := s.Trust().Cluster != ""
-	s = s.KeysFrom(nodedir.KeysIn(dir, id.Cluster))
+	s = s.KeysFrom(n.savedTrust())
 	if hadTrust && s.Trust().Cluster == "" {
 		return done, noKeys(dir)
 	}
 
-	r := &recoverer{dir: dir, id: id, base: s, disks: availableDisks(dir, id)}
-	if newest, _ := recovery.NewestOf(r.disks, manifestDir(dir)); newest != nil && recovery.CheckpointName(newest) > recovery.CheckpointName(s) {
+	r := &recoverer{node: n, base: s, disks: availableDisks(dir, id)}
+	if newest, _ := n.newestOn(r.disks); newest != nil && recovery.CheckpointName(newest) > recovery.CheckpointName(s) {
 		r.problem(recovery.Problem{Kind: recovery.Unknown, Where: dir, What: "the disks have a newer checkpoint, which --from-disks would use"})
 	}
 	return r.run(ctx, confirm)

@@ -7,7 +7,7 @@
 //
 // Each command takes the lock of the directory first, so that the node cannot start
 // meanwhile; ExportCheckpoint and Undelete also work while it runs. Commands that change a
-// catalog ask for a confirmation first, and keep the old catalog under another name.
+// catalog ask for a confirmation first, and keep the old catalog under another name. Their parameter master is nil for a lake without encryption.
 package offline
 
 import (
@@ -20,12 +20,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/sys/unix"
 )
@@ -58,18 +61,58 @@ func lockStopped(dir string, how int) (*os.File, error) {
 	return f, nil
 }
 
-// openStopped locks a stopped node's directory and reads the node's identity.
-func openStopped(dir string, how int) (*os.File, nodedir.Identity, error) {
+// node is the directory of a node, with its identity and its keys.
+type node struct {
+	dir  string
+	id   nodedir.Identity
+	keys *crypt.Keyring // nil: no encryption
+	ring crypt.Ring
+}
+
+// unlock decrypts the node's keys. master is nil for a lake without encryption.
+func (n *node) unlock(ctx context.Context, master crypt.Master, more ...nodedir.DiskConfig) error {
+	store, err := n.id.Unlock(ctx, keystore.Config{Master: master}, n.dir, more...)
+	if err == nil && store.Keys != nil {
+		n.keys = store.Keys
+		n.ring = store.Ring()
+	}
+	return err
+}
+
+func openNode(ctx context.Context, master crypt.Master, dir string) (n node, err error) {
+	n.dir = dir
+	n.id, err = nodedir.LoadIdentity(dir, "")
+	if err == nil {
+		err = n.unlock(ctx, master)
+	}
+	return n, err
+}
+
+// openStopped locks a stopped node's directory, and reads the node's identity and keys.
+func openStopped(ctx context.Context, master crypt.Master, dir string, how int) (*os.File, node, error) {
 	lock, err := lockStopped(dir, how)
 	if err != nil {
-		return nil, nodedir.Identity{}, err
+		return nil, node{}, err
 	}
-	id, err := nodedir.LoadIdentity(dir, "")
+	n, err := openNode(ctx, master, dir)
 	if err != nil {
 		lock.Close()
 	}
-	return lock, id, err
+	return lock, n, err
 }
+
+// inspect reads the node's catalog replica.
+func (n node) inspect(disks []*tiering.Disk) (*replica.Contents, error) {
+	return replica.Inspect(n.keys, nodedir.RaftDir(n.dir), disks...)
+}
+
+// newestOn returns the newest intact checkpoint on some disks; see recovery.NewestOf.
+func (n node) newestOn(disks []*tiering.Disk) (*catalog.State, error) {
+	return recovery.NewestOf(n.keys, disks, manifestDir(n.dir))
+}
+
+// savedTrust returns the cluster's secrets from the file with the known peers.
+func (n node) savedTrust() auth.State { return nodedir.KeysIn(n.keys, n.dir, n.id.Cluster) }
 
 // CatalogReport describes the catalog replica of a stopped node.
 type CatalogReport struct {
@@ -124,28 +167,30 @@ func (c *FsckReport) problem(p recovery.Problem) { c.Problems = append(c.Problem
 
 // Fsck verifies a stopped node: its identity, its catalog, and every file on its disks and on the additional disks. It changes
 // nothing. Damage is in the report; the error is only for something that cannot be checked at all.
-func Fsck(ctx context.Context, dir string, disks []nodedir.DiskConfig) (c FsckReport, err error) {
-	lock, id, err := openStopped(dir, unix.LOCK_SH)
+func Fsck(ctx context.Context, master crypt.Master, dir string, disks []nodedir.DiskConfig) (c FsckReport, err error) {
+	lock, n, err := openStopped(ctx, master, dir, unix.LOCK_SH)
 	if err != nil {
 		return c, err
 	}
 	defer lock.Close()
-	c.Node = id.Node
-	c.Cluster = id.Cluster
-	state, err := c.catalog(dir, id)
+	c.Node = n.id.Node
+	c.Cluster = n.id.Cluster
+	state, err := c.catalog(n)
 	if err != nil {
 		return c, err
 	}
-	return c, c.disks(ctx, dir, id, state, disks)
+	return c, c.disks(ctx, n, state, disks)
 }
 
 const nextCatalog = "in a cluster: tarn recover --rejoin --dir DIR, if other voters have the catalog; else: tarn recover --from-disks --dir DIR"
 
 // catalog checks a stopped node's catalog replica and records its problems. It returns the catalog state, or nil if it is
 // unreadable.
-func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, error) {
+func (c *FsckReport) catalog(n node) (*catalog.State, error) {
+	dir := n.dir
+	id := n.id
 	disks := availableDisks(dir, id)
-	r, err := replica.Inspect(nodedir.RaftDir(dir), disks...)
+	r, err := n.inspect(disks)
 	if fault.IsCode(err, fault.Conflict) {
 		return nil, err
 	}
@@ -165,28 +210,28 @@ func (c *FsckReport) catalog(dir string, id nodedir.Identity) (*catalog.State, e
 	}
 
 	c.Catalog = reportCatalog(r)
-	store := manifest.Offline(append(manifest.On(disks...), manifestDir(dir))...)
+	store := manifest.Offline(n.keys, append(manifest.On(disks...), manifestDir(dir))...)
 	for _, d := range manifest.On(disks...) {
-		names, err := recovery.ManifestsOn(d.Disk())
+		names, err := recovery.ManifestsOn(n.keys, d.Disk())
 		if err != nil {
 			c.problem(recovery.Problem{Kind: recovery.Damaged, Where: d.Disk().Dir(), What: err.Error(), Next: "start the node: new checkpoints replace the file"})
 		}
-		c.manifests(d, names, store)
+		c.manifests(n.keys, d, names, store)
 	}
 	if r.State == nil {
 		return nil, nil
 	}
-	c.manifests(manifestDir(dir), r.State.Manifests().Names(), store)
+	c.manifests(n.keys, manifestDir(dir), r.State.Manifests().Names(), store)
 	if err := r.State.Check(); err != nil {
 		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: nodedir.RaftDir(dir), What: err.Error(), Next: nextCatalog})
 	}
 	return r.State, nil
 }
 
-func (c *FsckReport) manifests(d manifest.Dir, names []string, store *manifest.Store) {
+func (c *FsckReport) manifests(keys *crypt.Keyring, d manifest.Dir, names []string, store *manifest.Store) {
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		err := d.Verify(name)
+		err := d.Verify(keys, name)
 		if err == nil {
 			continue
 		}
@@ -202,8 +247,8 @@ func (c *FsckReport) manifests(d manifest.Dir, names []string, store *manifest.S
 }
 
 // disks checks the node's disks, and the additional disks in more.
-func (c *FsckReport) disks(ctx context.Context, dir string, id nodedir.Identity, state *catalog.State, more []nodedir.DiskConfig) error {
-	places := id.Disks
+func (c *FsckReport) disks(ctx context.Context, n node, state *catalog.State, more []nodedir.DiskConfig) error {
+	places := n.id.Disks
 	for _, d := range more {
 		if err := nodedir.CheckFormat(d.Path); err != nil {
 			return err
@@ -211,14 +256,14 @@ func (c *FsckReport) disks(ctx context.Context, dir string, id nodedir.Identity,
 		places = append(places, nodedir.DiskEntry{Path: d.Path})
 	}
 
-	check := &recovery.Checker{State: state, Report: c.problem}
+	check := &recovery.Checker{State: state, Keys: n.keys, Report: c.problem}
 	seen := map[string]bool{}
 	for _, p := range places {
-		at := nodedir.Absolute(dir, p.Path)
+		at := nodedir.Absolute(n.dir, p.Path)
 		if p.ID == "" { // an additional disk: relative to the working directory
 			at = p.Path
 		}
-		m, err := tiering.Mount(tiering.OSFS{}, at, id.Cluster)
+		m, err := tiering.Mount(tiering.OSFS{}, at, n.id.Cluster)
 		if err == nil && p.ID != "" && m.ID() != p.ID {
 			err = fmt.Errorf("the disk there is %s; this node's is %s", m.ID(), p.ID)
 		}

@@ -11,8 +11,10 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 )
 
 // InitResult describes the cluster that InitCluster has created.
@@ -31,13 +33,16 @@ const (
 // can join: it creates a certificate authority and a certificate for the node. The node
 // keeps all its data; an empty directory becomes a new node. After an interruption, call
 // it again.
-func InitCluster(ctx context.Context, dir string, logger *slog.Logger) (f InitResult, err error) {
+func InitCluster(ctx context.Context, master crypt.Master, dir string, logger *slog.Logger) (f InitResult, err error) {
 	lock, err := nodedir.LockDir(dir)
 	if err != nil {
 		return f, err
 	}
 
 	defer lock.Close()
+	if err := nodedir.CheckMasterKey(ctx, master, dir, nil); err != nil {
+		return f, err
+	}
 	id, err := nodedir.LoadIdentity(dir, "")
 	if err != nil {
 		return f, err
@@ -48,8 +53,13 @@ func InitCluster(ctx context.Context, dir string, logger *slog.Logger) (f InitRe
 			WithHint("tarn server --dir %s", dir)
 	}
 
+	store, err := id.OpenKeys(ctx, keystore.Config{Master: master}, dir)
+	if err != nil {
+		return f, err
+	}
+
 	c, err := replica.Open(replica.Config{
-		Dir: nodedir.RaftDir(dir), Node: id.Node, Cluster: id.Cluster, Bootstrap: id.Fresh, Logger: logger, Now: time.Now, Fatal: replica.Exit(logger),
+		Keys: store.Keys, Dir: nodedir.RaftDir(dir), Node: id.Node, Cluster: id.Cluster, Bootstrap: id.Fresh, Logger: logger, Now: time.Now, Fatal: replica.Exit(logger),
 	})
 	if err != nil {
 		return f, err
@@ -57,7 +67,7 @@ func InitCluster(ctx context.Context, dir string, logger *slog.Logger) (f InitRe
 
 	defer c.Close()
 	f = InitResult{Cluster: id.Cluster, Node: id.Node, Admin: filepath.Join(dir, adminName)}
-	if err := createAuthority(ctx, dir, c, id, f.Admin); err != nil {
+	if err := createAuthority(ctx, node{dir: dir, id: id, keys: store.Keys}, c, f.Admin); err != nil {
 		return f, err
 	}
 
@@ -67,9 +77,9 @@ func InitCluster(ctx context.Context, dir string, logger *slog.Logger) (f InitRe
 
 // createAuthority creates the certificate authority in the catalog, and issues the first
 // certificates.
-func createAuthority(ctx context.Context, dir string, c *replica.Catalog, id nodedir.Identity, admin string) error {
+func createAuthority(ctx context.Context, n node, c *replica.Catalog, admin string) error {
 	if c.View().Trust().Cluster == "" {
-		t, err := auth.NewState(id.Cluster, time.Now(), rand.Reader)
+		t, err := auth.NewState(n.id.Cluster, time.Now(), rand.Reader)
 		if err != nil {
 			return err
 		}
@@ -79,11 +89,11 @@ func createAuthority(ctx context.Context, dir string, c *replica.Catalog, id nod
 	}
 
 	t := c.View().Trust()
-	if err := nodedir.CertifyNode(dir, t, id.Node); err != nil {
+	if err := nodedir.CertifyNode(n.keys, n.dir, t, n.id.Node); err != nil {
 		return err
 	}
 
-	f, err := nodedir.LoadKnownPeers(dir)
+	f, err := nodedir.LoadKnownPeers(n.keys, n.dir)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"golang.org/x/sys/unix"
 )
@@ -45,24 +46,24 @@ type RecoveryResult struct {
 // Recover makes a stopped node the only voter of its cluster, with everything in its log,
 // including entries that were never committed by a majority. confirm receives the plan
 // and must return the id of the cluster; otherwise nothing is changed.
-func Recover(ctx context.Context, dir string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
-	lock, id, err := openStopped(dir, unix.LOCK_EX)
+func Recover(ctx context.Context, master crypt.Master, dir string, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+	lock, n, err := openStopped(ctx, master, dir, unix.LOCK_EX)
 	if err != nil {
 		return done, err
 	}
 
 	defer lock.Close()
-	disks := availableDisks(dir, id)
-	own, err := replica.Inspect(nodedir.RaftDir(dir), disks...)
+	disks := availableDisks(dir, n.id)
+	own, err := n.inspect(disks)
 	if err != nil {
 		return done, err
 	}
 
-	if err := checkReplica(own, id); err != nil {
+	if err := checkReplica(own, n.id); err != nil {
 		return done, err
 	}
 
-	r := &recoverer{dir: dir, id: id, own: own, disks: disks}
+	r := &recoverer{node: n, own: own, disks: disks}
 	r.chooseNewest()
 	return r.run(ctx, confirm)
 }
@@ -117,19 +118,20 @@ func otherNodes(s *catalog.State, node string) (names []string) {
 // without this node, and returns the new path. At its next start the node gets the
 // catalog of the cluster and compares its disks with it. The only voter may have the only
 // catalog, so it is rejected unless anyway is set. confirm is as in Recover.
-func Rejoin(dir string, anyway bool, confirm func(RecoveryPlan) (string, error)) (before string, err error) {
-	lock, id, err := openStopped(dir, unix.LOCK_EX)
+func Rejoin(ctx context.Context, master crypt.Master, dir string, anyway bool, confirm func(RecoveryPlan) (string, error)) (before string, err error) {
+	lock, n, err := openStopped(ctx, master, dir, unix.LOCK_EX)
 	if err != nil {
 		return "", err
 	}
 
 	defer lock.Close()
+	id := n.id
 	if !id.Secured {
 		return "", fault.Errorf(fault.InvalidArgument, "the node in %s is a single node: its catalog is the only one", dir)
 	}
 
 	s := RecoveryPlan{Node: id.Node, Cluster: id.Cluster}
-	if r, err := replica.Inspect(nodedir.RaftDir(dir), availableDisks(dir, id)...); err == nil {
+	if r, err := n.inspect(availableDisks(dir, id)); err == nil {
 		s.Catalog = reportCatalog(r)
 		s.SoleVoter = r.SoleVoter(id.Node)
 	}

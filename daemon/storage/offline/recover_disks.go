@@ -11,17 +11,17 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
-	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // RecoverFromDisks restores the catalog of a stopped node from its disks and from the additional disks in more, which then belong to
 // the node. It takes the newest of the node's own catalog and all checkpoints, or else an empty catalog, and lists the later rows. A
 // node that can start normally is rejected. An empty dir becomes a node of the cluster that the disks belong to. confirm is as in Recover.
-func RecoverFromDisks(ctx context.Context, dir string, more []nodedir.DiskConfig, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
+func RecoverFromDisks(ctx context.Context, master crypt.Master, dir string, more []nodedir.DiskConfig, confirm func(RecoveryPlan) (string, error)) (done RecoveryResult, err error) {
 	for _, d := range more {
 		if err := nodedir.CheckFormat(d.Path); err != nil {
 			return done, err
@@ -34,8 +34,8 @@ func RecoverFromDisks(ctx context.Context, dir string, more []nodedir.DiskConfig
 	}
 
 	defer lock.Close()
-	r := &recoverer{dir: dir}
-	if err := r.identify(more); err != nil {
+	r := &recoverer{node: node{dir: dir}}
+	if err := r.identify(ctx, master, more); err != nil {
 		return done, err
 	}
 
@@ -53,8 +53,8 @@ func (r *recoverer) succeedSingleNode() {
 	}
 }
 
-// identify reads or creates the node's identity, and mounts the disks.
-func (r *recoverer) identify(more []nodedir.DiskConfig) error {
+// identify reads or creates the node's identity, decrypts its keys, and mounts the disks.
+func (r *recoverer) identify(ctx context.Context, master crypt.Master, more []nodedir.DiskConfig) error {
 	_, err := os.Stat(filepath.Join(r.dir, "node.json"))
 	switch {
 	case err == nil:
@@ -66,6 +66,9 @@ func (r *recoverer) identify(more []nodedir.DiskConfig) error {
 		err = fault.Errorf(fault.InvalidArgument, "%s is not a node's directory, and no disk was given", r.dir).WithHint("--disk PATH")
 	}
 
+	if err == nil {
+		err = r.unlock(ctx, master, more...)
+	}
 	if err != nil {
 		return err
 	}
@@ -88,7 +91,7 @@ func (r *recoverer) identify(more []nodedir.DiskConfig) error {
 
 // examine reads the node's own catalog replica, if it is readable.
 func (r *recoverer) examine() error {
-	x, err := replica.Inspect(nodedir.RaftDir(r.dir), availableDisks(r.dir, r.id)...)
+	x, err := r.inspect(availableDisks(r.dir, r.id))
 	if err != nil || x.State == nil || x.Last == 0 {
 		return nil // missing or damaged: the checkpoints remain
 	}

@@ -20,8 +20,7 @@ import (
 // recoverer makes a stopped node the only voter of an earlier catalog state. All forms of recovery share it, and differ only in how they
 // choose that state. The tables of the state are never changed, so the result is a state that existed.
 type recoverer struct {
-	dir         string
-	id          nodedir.Identity
+	node
 	hasIdentity bool              // dir had an identity before RecoverFromDisks
 	own         *replica.Contents // nil: none, or damaged
 	disks       []*tiering.Disk
@@ -39,23 +38,23 @@ func (r *recoverer) chooseNewest() {
 		r.base = r.own.State
 	}
 
-	s, damage := recovery.NewestOf(r.disks, manifestDir(r.dir))
+	s, damage := r.newestOn(r.disks)
 	if damage != nil {
 		r.problem(recovery.Problem{Kind: recovery.Damaged, Where: "checkpoint", What: damage.Error(), Next: "nothing: the newest intact state is used"})
 	}
 	if s != nil && recovery.CheckpointName(s) > recovery.CheckpointName(r.base) {
-		r.base = s.KeysFrom(r.keys())
+		r.base = s.KeysFrom(r.trust())
 		r.keyless = s.Trust().Cluster != "" && r.base.Trust().Cluster == ""
 	}
 }
 
-// keys returns the keys of the cluster, which checkpoints on disks do not have: from the node's own
+// trust returns the keys of the cluster, which checkpoints on disks do not have: from the node's own
 // catalog, or from the file with the known peers.
-func (r *recoverer) keys() auth.State {
+func (r *recoverer) trust() auth.State {
 	if r.own != nil && r.own.State.Trust().HasKeys() {
 		return r.own.State.Trust()
 	}
-	return nodedir.KeysIn(r.dir, r.id.Cluster)
+	return r.savedTrust()
 }
 
 // run compares the disks with the chosen state, asks for the confirmation, and installs the state.
@@ -64,7 +63,7 @@ func (r *recoverer) run(ctx context.Context, confirm func(RecoveryPlan) (string,
 		return done, fault.Errorf(fault.Corrupt, "the checkpoint belongs to cluster %s; the disks belong to %s", t, r.id.Cluster)
 	}
 
-	g := &recovery.Gatherer{Report: r.problem}
+	g := &recovery.Gatherer{Keys: r.keys, Report: r.problem}
 	for _, m := range r.disks {
 		if err := g.Add(m); err != nil {
 			r.problem(recovery.Problem{Kind: recovery.Unreadable, Where: m.Dir(), What: err.Error(), Next: "check the filesystem"})
@@ -93,7 +92,7 @@ func (r *recoverer) run(ctx context.Context, confirm func(RecoveryPlan) (string,
 // lastRecovery returns the number of the latest catalog recovery that the node's replica or checkpoints record. The next
 // recovery needs a higher number, or it would count as older.
 func (r *recoverer) lastRecovery() (last uint64) {
-	if own, err := replica.Inspect(nodedir.RaftDir(r.dir), r.disks...); err == nil && own.State != nil {
+	if own, err := r.inspect(r.disks); err == nil && own.State != nil {
 		last = own.State.Recovery().Number
 	}
 	for _, m := range r.disks {
@@ -110,7 +109,7 @@ func checkRecovered(s *catalog.State) error {
 	if err := s.EncodeRoot(&b); err != nil {
 		return err
 	}
-	_, err := catalog.DecodeRoot(&b, manifest.Offline())
+	_, err := catalog.DecodeRoot(&b, manifest.Offline(nil))
 	return cmp.Or(err, s.Check())
 }
 
@@ -136,7 +135,12 @@ func (r *recoverer) install(s *catalog.State, noTrust bool) (before string, err 
 	}
 	r.id.Initialized = true
 	r.id.Joining = false
-	if err := r.id.Write(r.dir); err != nil {
+	if r.keys != nil {
+		err = r.id.WriteKeyRing(r.dir, r.ring)
+	} else {
+		err = r.id.Write(r.dir)
+	}
+	if err != nil {
 		return "", err
 	}
 
@@ -144,5 +148,5 @@ func (r *recoverer) install(s *catalog.State, noTrust bool) (before string, err 
 	if r.own != nil {
 		term += max(r.own.Term, r.own.LastTerm)
 	}
-	return replica.Rebuild(replica.Config{Dir: nodedir.RaftDir(r.dir), Node: r.id.Node, Cluster: r.id.Cluster}, s, term)
+	return replica.Rebuild(replica.Config{Dir: nodedir.RaftDir(r.dir), Node: r.id.Node, Cluster: r.id.Cluster, Keys: r.keys}, s, term)
 }

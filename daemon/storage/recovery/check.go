@@ -14,7 +14,8 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
 )
@@ -52,6 +53,7 @@ type DiskReport struct {
 // Checker verifies the files on a node's disks against a catalog state. It is not safe for concurrent use.
 type Checker struct {
 	State   *catalog.State       // nil: check only the files' own checksums
+	Keys    *crypt.Keyring       // nil: no encryption
 	Report  func(Problem)        // called for each problem
 	stripes map[string]Reference // expected files of the current disk, by name
 }
@@ -137,7 +139,7 @@ func (c *Checker) file(ctx context.Context, m *tiering.Disk, f tiering.Entry, r 
 	want, expected := c.stripes[f.Name]
 	switch {
 	case c.State == nil || expected:
-		if err := verifyFile(ctx, m, name, want.Shard); err != nil {
+		if err := verifyFile(ctx, c.Keys, m, name, want.Shard); err != nil {
 			c.problem(Damaged, m.Path(f.Name), "tarn server --dir DIR: scans and scrub replace it from other copies if there are any", "%v", err)
 			return
 		}
@@ -154,7 +156,7 @@ func (c *Checker) file(ctx context.Context, m *tiering.Disk, f tiering.Entry, r 
 
 // verifyFile verifies a file: first against size and hash in the catalog, if want has them, then
 // with its own checksums.
-func verifyFile(ctx context.Context, m *tiering.Disk, name catalog.ShardFile, want catalog.Shard) error {
+func verifyFile(ctx context.Context, keys *crypt.Keyring, m *tiering.Disk, name catalog.ShardFile, want catalog.Shard) error {
 	f, err := m.Open(name.String())
 	if err != nil {
 		return err
@@ -171,7 +173,7 @@ func verifyFile(ctx context.Context, m *tiering.Disk, name catalog.ShardFile, wa
 		return verifyParity(ctx, f)
 	}
 
-	r, err := format.Open(f, f.Size())
+	r, err := shards.OpenReader(keys, name.ID, f, f.Size())
 	if err != nil {
 		return err
 	}

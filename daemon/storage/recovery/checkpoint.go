@@ -12,6 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -54,7 +55,7 @@ func AheadOf(s *catalog.State, disks []*tiering.Disk) error {
 
 // NewestOf reads the newest intact catalog checkpoint on several disks, and returns the errors of newer, damaged ones. Without an
 // intact checkpoint the state is nil. more has further copies of the manifests.
-func NewestOf(disks []*tiering.Disk, more ...manifest.Dir) (s *catalog.State, damage error) {
+func NewestOf(keys *crypt.Keyring, disks []*tiering.Disk, more ...manifest.Dir) (s *catalog.State, damage error) {
 	on := map[string]*tiering.Disk{} // by path
 	for _, m := range disks {
 		paths, err := m.Checkpoints()
@@ -68,8 +69,8 @@ func NewestOf(disks []*tiering.Disk, more ...manifest.Dir) (s *catalog.State, da
 		return cmp.Or(cmp.Compare(filepath.Base(b), filepath.Base(a)), cmp.Compare(a, b))
 	}
 	for _, path := range slices.SortedFunc(maps.Keys(on), newestFirst) {
-		err := on[path].ReadCheckpoint(path, func(r io.Reader) (err error) {
-			s, err = decodeCheckpoint(r, manifest.Offline(append(manifest.On(disks...), more...)...))
+		err := readCheckpoint(keys, on[path], path, func(r io.Reader) (err error) {
+			s, err = decodeCheckpoint(r, manifest.Offline(keys, append(manifest.On(disks...), more...)...))
 			return err
 		})
 		if err == nil {
@@ -80,14 +81,33 @@ func NewestOf(disks []*tiering.Disk, more ...manifest.Dir) (s *catalog.State, da
 	return nil, damage
 }
 
+// readCheckpoint calls read with the decrypted content of a checkpoint on a disk.
+func readCheckpoint(keys *crypt.Keyring, m *tiering.Disk, path string, read func(io.Reader) error) error {
+	return m.ReadCheckpoint(path, func(stored *io.SectionReader) error {
+		content, err := keys.NewReader(stored, stored.Size(), 0)
+		if err != nil {
+			return err
+		}
+		return read(content)
+	})
+}
+
 // ReadCheckpoint reads the catalog state in an exported checkpoint, or in a checkpoint on its disk, and verifies its checksums.
-func ReadCheckpoint(path string) (*catalog.State, error) {
+func ReadCheckpoint(keys *crypt.Keyring, path string) (*catalog.State, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	s, err := decodeCheckpoint(f, manifest.Offline(manifest.In(filepath.Join(path, "..", ".."))))
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return nil, err
+	}
+	content, err := keys.NewReader(f, size, 0)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	s, err := decodeCheckpoint(content, manifest.Offline(keys, manifest.In(filepath.Join(path, "..", ".."))))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -34,6 +35,7 @@ type CheckpointConfig struct {
 	View      func() *catalog.State // the newest committed state that the node has applied
 	Disks     func() []*tiering.Disk
 	Manifests *manifest.Store
+	Keys      *crypt.Keyring // nil: no encryption
 	Logger    *slog.Logger
 
 	// Log returns the commands after one index up to another index, or an error if they were compacted.
@@ -62,7 +64,7 @@ func (c *Checkpointer) Save() error {
 
 	encoded, manifests, err := c.encode(view)
 	if err == nil {
-		err = c.write(view, encoded, manifests)
+		err = c.write(view, c.cfg.Keys.Encrypt(encoded, 0), manifests)
 	}
 	if err != nil {
 		c.base = nil // it may be the manifest that cannot be read

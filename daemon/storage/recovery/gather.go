@@ -12,7 +12,9 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/tiering"
 )
@@ -21,6 +23,7 @@ import (
 // shards completely. Of an erasure-coded data shard it reads only the metadata, because the parity shards have its hash and
 // every reader verifies the rest. A Gatherer is not safe for concurrent use.
 type Gatherer struct {
+	Keys   *crypt.Keyring // nil: no encryption
 	Report func(Problem)
 
 	files   map[catalog.ShardFile][]diskFile
@@ -151,7 +154,7 @@ func (g *Gatherer) lineage(id catalog.SegmentID) *catalog.Merged {
 		if err != nil {
 			continue
 		}
-		s, err := describe(f, catalog.Shard{Segment: id})
+		s, err := g.describe(f, catalog.Shard{Segment: id})
 		f.Close() // read-only: nothing left to lose
 		if err == nil {
 			return s.Origin.Merged
@@ -164,7 +167,7 @@ func (g *Gatherer) lineage(id catalog.SegmentID) *catalog.Merged {
 func (g *Gatherer) copies(ctx context.Context, id catalog.SegmentID) error {
 	whole := map[string][]diskFile{} // by hash
 	for _, p := range g.files[catalog.SegmentFile(id)] {
-		hash, err := p.verified(ctx)
+		hash, err := p.verified(ctx, g.Keys)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -214,8 +217,8 @@ func most(by map[string][]diskFile) (hash string, places []diskFile) {
 const maxCopies = 3
 
 // verified verifies a copy of a segment and returns its hash.
-func (p diskFile) verified(ctx context.Context) (string, error) {
-	if err := verifyFile(ctx, p.disk, p.file, catalog.Shard{}); err != nil {
+func (p diskFile) verified(ctx context.Context, keys *crypt.Keyring) (string, error) {
+	if err := verifyFile(ctx, keys, p.disk, p.file, catalog.Shard{}); err != nil {
 		return "", err
 	}
 	f, err := p.open()
@@ -231,7 +234,7 @@ func (g *Gatherer) take(src tiering.Source, m catalog.Shard, where string) {
 	if g.takeDeletion(src, m, where) {
 		return
 	}
-	s, err := describe(src, m)
+	s, err := g.describe(src, m)
 	if err != nil {
 		g.problem(Unknown, where, "the metadata of segment %s is invalid: %v", m.Segment, err)
 		return
@@ -241,7 +244,7 @@ func (g *Gatherer) take(src tiering.Source, m catalog.Shard, where string) {
 
 // takeDeletion records a deletion file's row counts. It reports false for all other files.
 func (g *Gatherer) takeDeletion(src tiering.Source, m catalog.Shard, where string) bool {
-	r, err := format.Open(src, src.Size())
+	r, err := shards.OpenReader(g.Keys, m.Segment, src, src.Size())
 	if err != nil {
 		return false
 	}
@@ -259,8 +262,8 @@ func (g *Gatherer) takeDeletion(src tiering.Source, m catalog.Shard, where strin
 }
 
 // describe reads a segment's table metadata from its file.
-func describe(src tiering.Source, m catalog.Shard) (f Segment, err error) {
-	r, err := format.Open(src, src.Size())
+func (g *Gatherer) describe(src tiering.Source, m catalog.Shard) (f Segment, err error) {
+	r, err := shards.OpenReader(g.Keys, m.Segment, src, src.Size())
 	if err != nil {
 		return f, err
 	}
@@ -331,7 +334,7 @@ func (g *Gatherer) stripe(ctx context.Context, id catalog.SegmentID) error {
 func (o *openStripe) take(ctx context.Context, slot int, st *catalog.LaterStripe) {
 	m := st.Data[slot]
 	if src := o.sources[slot]; src != nil {
-		s, err := describe(src, m)
+		s, err := o.g.describe(src, m)
 		if err == nil {
 			o.g.found.Segments = append(o.g.found.Segments, s)
 			return

@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/zeebo/xxh3"
 )
@@ -172,17 +173,17 @@ func applyBatch(s *catalog.State, block []byte) (_ *catalog.State, err error) {
 }
 
 // ManifestsOn returns the manifests that the checkpoints on a disk need.
-func ManifestsOn(m *tiering.Disk) (all []string, err error) {
+func ManifestsOn(keys *crypt.Keyring, m *tiering.Disk) (all []string, err error) {
 	paths, err := m.Checkpoints()
 	for _, path := range paths {
-		err = errors.Join(err, m.ReadCheckpoint(path, func(from io.Reader) error {
+		failed := readCheckpoint(keys, m, path, func(from io.Reader) error {
 			names, err := manifestsOf(bufio.NewReader(from))
-			if err != nil {
-				return fmt.Errorf("%s: %w", path, err)
-			}
 			all = append(all, names...)
-			return nil
-		}))
+			return err
+		})
+		if failed != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", path, failed))
+		}
 	}
 	return all, err
 }

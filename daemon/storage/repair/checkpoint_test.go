@@ -19,7 +19,7 @@ func checkpointed(t *testing.T) (*shardstest.TestCluster, *Sweeper, catalog.Shar
 	r := shardstest.New(t, 3, 1)
 	at := r.Stripe(r.Group(tiering.Scheme{Data: 1, Parity: 1}, "n1d1", "n2d1"), content(1, 1000))
 	s := reconciler(r, "n1")
-	s.Checkpoints = recovery.NewCheckpointer(recovery.CheckpointConfig{View: r.State, Disks: r.Store("n1").LocalDisks, Manifests: manifest.Offline(), Logger: s.Logger})
+	s.Checkpoints = recovery.NewCheckpointer(recovery.CheckpointConfig{View: r.State, Disks: r.Store("n1").LocalDisks, Manifests: manifest.Offline(nil), Logger: s.Logger})
 	if err := s.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func TestCheckpointPrecedesCollection(t *testing.T) {
 		if _, err := r.Content("n1d1", file); !tiering.IsNotExist(err) {
 			t.Errorf("%s: %v; want the file gone", name, err)
 		}
-		newest, err := recovery.NewestOf(r.Store("n1").LocalDisks())
+		newest, err := recovery.NewestOf(nil, r.Store("n1").LocalDisks())
 		if err != nil || newest.Verdict("n1d1", file) == catalog.Keep {
 			t.Errorf("%s: the newest checkpoint needs a file that was collected (%v)", name, err)
 		}

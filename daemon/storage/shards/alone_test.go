@@ -25,7 +25,7 @@ func TestAloneIsNotSlower(t *testing.T) {
 	if got := testing.AllocsPerRun(100, read); got != 0 {
 		t.Errorf("a read makes %v allocations; want 0", got)
 	}
-	w, err := r.Store("n1").Create(r.State(), r.NewID("n1"))
+	w, err := r.Store("n1").Create(r.State(), 1, r.NewID("n1"))
 	if err != nil {
 		t.Fatal(err)
 	}

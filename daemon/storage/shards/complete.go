@@ -25,6 +25,7 @@ func (s *Store) Complete(ctx context.Context, view *catalog.State, st catalog.Ne
 	}
 	defer from.Close()
 	w := &Writer{store: s, id: st.ID, group: g, kind: fresh, view: view, fixedGroup: true, copies: make([]*replicaWriter, len(g.Slots))}
+	w.content = encrypt(nil, w.writeStored, 0, st.ID) // the source is encrypted already
 	placed := make([]string, len(g.Slots))
 	kept := 0
 	for slot, to := range g.Slots {

@@ -24,12 +24,15 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // Store gives access to the disks of this node and to the disks of other nodes. It is
 // safe for concurrent use.
 type Store struct {
+	Keys *crypt.Keyring // encrypts new segments; nil: no encryption. Set it before the first use
+
 	mu     sync.RWMutex
 	disks  map[string]*tiering.Disk       // local disks by id
 	remote func(disk string) Disk         // nil: this node is alone

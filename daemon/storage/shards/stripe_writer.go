@@ -24,14 +24,15 @@ import (
 // that were sent, and every shard is read back twice before Seal succeeds: by the node that has it and by this node. A
 // StripeWriter is not safe for concurrent use. It ends with Seal or Abort.
 type StripeWriter struct {
-	store *Store
-	index uint64 // catalog index at which the group was chosen
-	group catalog.Group
-	file  NewShard // the current data shard; nil between shards
-	id    catalog.SegmentID
-	sent  *xxh3.Hasher // hash of what was written to file
-	size  int64        // bytes written to file
-	made  catalog.NewStripe
+	store   *Store
+	index   uint64 // catalog index at which the group was chosen
+	group   catalog.Group
+	file    NewShard       // the current data shard; nil between shards
+	content io.WriteCloser // encrypts, and calls writeStored
+	id      catalog.SegmentID
+	sent    *xxh3.Hasher // hash of what was written to file
+	size    int64        // bytes written to file
+	made    catalog.NewStripe
 }
 
 // BeginStripe begins a stripe in a placement group of the storage class in which all
@@ -71,11 +72,12 @@ func (s *Store) CanStripe(view *catalog.State, home StorageClass) bool {
 }
 
 // Create begins the next data shard, after the previous shard's Commit. It panics if the stripe is full.
-func (s *StripeWriter) Create(id catalog.SegmentID) (err error) {
+func (s *StripeWriter) Create(table catalog.TableID, id catalog.SegmentID) (err error) {
 	if s.file != nil || len(s.made.Data) == s.group.Scheme.Data {
 		panic("BUG: shards: too many data shards for the stripe")
 	}
 	s.id = id
+	s.content = encrypt(s.store.Keys, s.writeStored, table, id)
 	s.sent = xxh3.New()
 	s.size = 0
 	s.file, err = s.create(len(s.made.Data), catalog.SegmentFile(id))
@@ -92,7 +94,9 @@ func (s *StripeWriter) create(slot int, file catalog.ShardFile) (NewShard, error
 }
 
 // Write appends to the current data shard.
-func (s *StripeWriter) Write(p []byte) (int, error) {
+func (s *StripeWriter) Write(p []byte) (int, error) { return s.content.Write(p) }
+
+func (s *StripeWriter) writeStored(p []byte) (int, error) {
 	s.sent.Write(p)
 	s.size += int64(len(p))
 	return s.file.Write(p)
@@ -101,6 +105,9 @@ func (s *StripeWriter) Write(p []byte) (int, error) {
 // Commit makes the current data shard durable. It fails if the disk received anything
 // other than what was written.
 func (s *StripeWriter) Commit() (catalog.Shard, error) {
+	if err := s.content.Close(); err != nil {
+		return catalog.Shard{}, err
+	}
 	r, err := s.file.Commit()
 	s.file = nil
 	if err != nil {

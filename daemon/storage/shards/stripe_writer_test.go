@@ -16,7 +16,7 @@ func sealTwo(r *shardstest.TestCluster) (*shards.StripeWriter, error) {
 		return nil, err
 	}
 	for n := range uint64(2) {
-		if err := s.Create(r.NewID("n1")); err != nil {
+		if err := s.Create(1, r.NewID("n1")); err != nil {
 			return s, err
 		}
 		if _, err := s.Write(content(n, 100_000)); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"time"
@@ -43,6 +44,7 @@ var (
 // of another node gets a standby copy, because the disk may have recovered.
 type Writer struct {
 	store      *Store
+	content    io.WriteCloser // encrypts, and calls writeStored
 	id         catalog.SegmentID
 	group      catalog.Group
 	need       quorum
@@ -73,10 +75,10 @@ const groupsTried = 3
 
 // Create starts writing a replicated L0 segment in the best placement group. If too few of its disks accept the segment it
 // tries other groups. It does not wait for other nodes. The error is fault.Unavailable if other nodes are the reason.
-func (s *Store) Create(view *catalog.State, id catalog.SegmentID) (*Writer, error) {
+func (s *Store) Create(view *catalog.State, table catalog.TableID, id catalog.SegmentID) (*Writer, error) {
 	var first error // error of the preferred tier
 	for _, tier := range IngestTiers(view) {
-		w, err := s.create(view, tier, id, fresh)
+		w, err := s.create(view, tier, table, id, fresh)
 		if err == nil {
 			return w, nil
 		}
@@ -89,11 +91,11 @@ func (s *Store) Create(view *catalog.State, id catalog.SegmentID) (*Writer, erro
 
 // CreateMerged begins a merged segment on a tier, in a replicated placement group in which all disks have space for merged
 // segments. If there is none the error wraps tiering.ErrDiskFull.
-func (s *Store) CreateMerged(view *catalog.State, tier string, id catalog.SegmentID) (*Writer, error) {
-	return s.create(view, tier, id, merged)
+func (s *Store) CreateMerged(view *catalog.State, tier string, table catalog.TableID, id catalog.SegmentID) (*Writer, error) {
+	return s.create(view, tier, table, id, merged)
 }
 
-func (s *Store) create(view *catalog.State, tier string, id catalog.SegmentID, kind tiering.Fill) (w *Writer, err error) {
+func (s *Store) create(view *catalog.State, tier string, table catalog.TableID, id catalog.SegmentID, kind tiering.Fill) (w *Writer, err error) {
 	for range groupsTried {
 		g, none := s.groupFor(view, tier, id, kind)
 		if none != nil {
@@ -101,6 +103,7 @@ func (s *Store) create(view *catalog.State, tier string, id catalog.SegmentID, k
 		}
 		w, err = s.createIn(view, g, id, kind)
 		if err == nil {
+			w.content = encrypt(s.Keys, w.writeStored, table, id)
 			return w, nil
 		}
 	}
@@ -219,7 +222,10 @@ func (w *Writer) enough(which func(*replicaWriter) bool) error {
 }
 
 // Write appends to the segment. After an error only Abort may be called.
-func (w *Writer) Write(p []byte) (int, error) {
+func (w *Writer) Write(p []byte) (int, error) { return w.content.Write(p) }
+
+// writeStored appends bytes to all copies as they are.
+func (w *Writer) writeStored(p []byte) (int, error) {
 	out := len(w.errs)
 	for slot, c := range w.copies {
 		if c == nil || c.local == nil {
@@ -380,6 +386,9 @@ func (w *Writer) collect(slot int) {
 // suffice: the stripe then has no copy there. After an error no copy is left, except on
 // disks that failed or cannot be reached; those are garbage.
 func (w *Writer) Commit() (catalog.NewStripe, error) {
+	if err := w.content.Close(); err != nil {
+		return catalog.NewStripe{}, errors.Join(err, w.Abort())
+	}
 	w.flush()
 	for _, c := range w.copies {
 		if c != nil && c.async != nil {

@@ -31,7 +31,7 @@ func content(seed uint64, n int) []byte {
 
 // write writes a segment from a node, in pieces of odd sizes.
 func write(r *shardstest.TestCluster, node string, id catalog.SegmentID, b []byte) (catalog.NewStripe, error) {
-	w, err := r.Store(node).Create(r.State(), id)
+	w, err := r.Store(node).Create(r.State(), 1, id)
 	if err != nil {
 		return catalog.NewStripe{}, err
 	}
@@ -303,7 +303,7 @@ func TestAbort(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := shardstest.New(t, 3, 1)
 			r.Group(copies(3), three...)
-			w, err := r.Store("n1").Create(r.State(), r.NewID("n1"))
+			w, err := r.Store("n1").Create(r.State(), 1, r.NewID("n1"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -339,7 +339,7 @@ func TestIdleWriterBeats(t *testing.T) {
 			}
 			return nil
 		})
-		w, err := r.Store("n1").Create(r.State(), r.NewID("n1"))
+		w, err := r.Store("n1").Create(r.State(), 1, r.NewID("n1"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -589,12 +589,12 @@ func TestFullDisks(t *testing.T) {
 		t.Errorf("placed on %v, %v; want the two with room", st.Placed, err)
 	}
 	fills["n3d1"] = tiering.FillNoMerges
-	if _, err := s.CreateMerged(r.State(), "hot", r.NewID("n1")); !errors.Is(err, tiering.ErrDiskFull) {
+	if _, err := s.CreateMerged(r.State(), "hot", 1, r.NewID("n1")); !errors.Is(err, tiering.ErrDiskFull) {
 		t.Errorf("a merged segment: %v; want that the disk is full", err)
 	}
 	fills["n2d1"] = tiering.FillNoWrites
 	fills["n3d1"] = tiering.FillNoWrites
-	if _, err := s.Create(r.State(), r.NewID("n1")); !errors.Is(err, tiering.ErrDiskFull) {
+	if _, err := s.Create(r.State(), 1, r.NewID("n1")); !errors.Is(err, tiering.ErrDiskFull) {
 		t.Errorf("with one disk left: %v; want that the others are full", err)
 	}
 }

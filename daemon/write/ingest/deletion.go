@@ -195,7 +195,7 @@ func (g *Ingester) writeDeleted(table catalog.TableID, rows map[catalog.SegmentI
 	if err != nil {
 		return st, err
 	}
-	file, err := g.create(id)
+	file, err := g.create(table, id)
 	if err != nil {
 		return st, storeError(err)
 	}

@@ -94,7 +94,7 @@ func (k *loadKeys) open(s newSegment) keys.Opener {
 			f, err := k.l.g.Shards.OpenOn(ctx, disk, catalog.SegmentFile(s.ID), s.Bytes)
 			if err == nil {
 				k.files = append(k.files, f)
-				return format.Open(f, f.Size())
+				return shards.OpenReader(k.l.g.Shards.Keys, s.ID, f, f.Size())
 			}
 			errs = append(errs, err)
 		}

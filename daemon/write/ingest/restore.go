@@ -23,7 +23,7 @@ func (g *Ingester) Restore(ctx context.Context, t *catalog.Snapshot, seg *catalo
 			return next, st, err
 		}
 	}
-	file, err := g.create(id)
+	file, err := g.create(t.ID, id)
 	if err != nil {
 		return next, st, storeError(err)
 	}

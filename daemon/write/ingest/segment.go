@@ -82,7 +82,7 @@ func (g *Ingester) openSegment(t *catalog.Snapshot, from catalog.Origin, opts fo
 	if err != nil {
 		return nil, err
 	}
-	file, err := g.create(id)
+	file, err := g.create(t.ID, id)
 	if err != nil {
 		return nil, storeError(err)
 	}
@@ -98,8 +98,8 @@ func (g *Ingester) openSegment(t *catalog.Snapshot, from catalog.Origin, opts fo
 
 // create creates a new segment's file, with copies on a placement group's disks. If the cluster has just got its second node,
 // create waits until the placement group includes a disk there.
-func (g *Ingester) create(id catalog.SegmentID) (*shards.Writer, error) {
-	file, err := g.Shards.Create(g.Catalog.View(), id)
+func (g *Ingester) create(table catalog.TableID, id catalog.SegmentID) (*shards.Writer, error) {
+	file, err := g.Shards.Create(g.Catalog.View(), table, id)
 	if !errors.Is(err, shards.ErrNoSecondNode) {
 		return file, err
 	}
@@ -108,7 +108,7 @@ func (g *Ingester) create(id catalog.SegmentID) (*shards.Writer, error) {
 	defer cancel()
 	for {
 		changed := g.Catalog.Changed()
-		file, err = g.Shards.Create(g.Catalog.View(), id)
+		file, err = g.Shards.Create(g.Catalog.View(), table, id)
 		if !errors.Is(err, shards.ErrNoSecondNode) {
 			return file, err
 		}

@@ -86,7 +86,7 @@ func (s *Stager) open() (err error) {
 
 func (s *Stager) create() (_ io.Writer, err error) {
 	if s.striped == 0 {
-		s.copies, err = s.g.create(s.id)
+		s.copies, err = s.g.create(s.table.ID, s.id)
 		return s.copies, err
 	}
 	if s.stripe == nil {
@@ -95,7 +95,7 @@ func (s *Stager) create() (_ io.Writer, err error) {
 			return nil, err
 		}
 	}
-	return s.stripe, s.stripe.Create(s.id)
+	return s.stripe, s.stripe.Create(s.table.ID, s.id)
 }
 
 // end makes the current segment durable. If that fills its stripe, it writes the parity.

@@ -159,10 +159,10 @@ func (o *output) createFile(f *outputSegment) (io.Writer, error) {
 		}
 	}
 	if o.stripe != nil {
-		return o.stripe, o.stripe.Create(f.id)
+		return o.stripe, o.stripe.Create(o.table.ID, f.id)
 	}
 	var err error
-	f.copy, err = o.m.Shards.CreateMerged(o.m.View(), o.class.Tier, f.id)
+	f.copy, err = o.m.Shards.CreateMerged(o.m.View(), o.class.Tier, o.table.ID, f.id)
 	return f.copy, err
 }
 

@@ -4,7 +4,7 @@
 //	c := shardstest.New(t, 3, 1)                            // 3 nodes with 1 disk each
 //	c.Group(tiering.Scheme{Data: 1, Parity: 1}, "n1d1", "n2d1")
 //	c.Down("n2d1")                                          // n1 and n3 cannot reach it
-//	w, err := c.Store("n1").Create(c.State(), c.NewID("n1"))
+//	w, err := c.Store("n1").Create(c.State(), table, c.NewID("n1"))
 //
 // Disks forget what was not synced when their node reboots. There is no Raft: commands
 // are applied directly to the state.

@@ -1,0 +1,125 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
+)
+
+func init() { register(&SetKeyRing{}, &NoteKeyRing{}, &ConfirmMasterKey{}) }
+
+// Keys is the state of encryption at rest; the zero value means that the lake is not encrypted. It has no secret in plain text.
+//
+// A rotation has two phases. SetKeyRing distributes a new lake key. It becomes active when every node that is up has decrypted and stored the
+// ring, so no node meets a segment whose key it lacks.
+type Keys struct {
+	Ring    crypt.Ring          `json:"ring"`
+	Active  crypt.KeyID         `json:"active"`          // encrypts new files
+	Changed time.Time           `json:"changed"`         // of the ring
+	Saved   []string            `json:"saved,omitempty"` // fingerprints of the master keys that the operator has confirmed
+	Nodes   map[string]NodeKeys `json:"nodes,omitempty"` // by node id
+}
+
+// NodeKeys is the revision of the key ring that a node has stored, and a revision that it cannot store, with the reason.
+type NodeKeys struct {
+	Revision int64  `json:"revision"`
+	Refused  int64  `json:"refused,omitempty"`
+	Problem  string `json:"problem,omitempty"`
+}
+
+// IsEncrypted reports whether the lake is encrypted at rest.
+func (k Keys) IsEncrypted() bool { return !k.Ring.IsZero() }
+
+// CheckSaved returns an error unless the operator has confirmed a copy of a ring's master key, or a key service keeps it.
+func (k Keys) CheckSaved(r crypt.Ring) error {
+	if r.IsZero() || r.IsManaged() || slices.Contains(k.Saved, r.Master) {
+		return nil
+	}
+	return fault.Errorf(fault.Conflict, "master key %s is not confirmed as saved; without it, neither disks nor backups can be read", r.Master).
+		WithHint("save a copy of the key outside the cluster, then run: tarn key confirm COPY")
+}
+
+// NodesWithoutKeyRing returns the nodes that are up and have not stored the current key ring.
+func (s *State) NodesWithoutKeyRing() []*Node {
+	return slices.DeleteFunc(s.Topology.Nodes(), func(n *Node) bool { return n.State != NodeUp || s.Keys.Nodes[n.ID].Revision == s.Keys.Ring.Revision })
+}
+
+// KeyActivationIsDue reports whether the next NoteKeyRing would complete a rotation.
+func (s *State) KeyActivationIsDue() bool {
+	return s.Keys.Active != s.Keys.Ring.Newest && len(s.NodesWithoutKeyRing()) == 0
+}
+
+// SetKeyRing replaces the key ring by a later revision that has all its keys.
+type SetKeyRing crypt.Ring
+
+func (*SetKeyRing) kind() kind { return kind{"set_key_ring", routine | onFollower | onFullDisk} }
+
+func (c *SetKeyRing) audit(before *State, _ Result) audit.Entry {
+	if !before.Keys.IsEncrypted() || before.Keys.Ring.Newest == c.Newest {
+		return audit.Entry{}
+	}
+	return audit.Entry{Change: "key rotate", Object: c.Newest.String(), Detail: "master key " + c.MasterText()}
+}
+
+func (c *SetKeyRing) apply(s *State) (Result, error) {
+	ring := crypt.Ring(*c)
+	if !ring.Has(ring.Newest) {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "the key ring lacks its newest key")
+	}
+	if ring.Revision <= s.Keys.Ring.Revision || !ring.Covers(s.Keys.Ring) {
+		return Result{}, fault.Errorf(fault.Conflict, "the key ring was changed concurrently").WithHint("tarn key status")
+	}
+	if !s.Keys.IsEncrypted() {
+		s.Keys.Active = ring.Newest
+	}
+	s.Keys.Ring = ring
+	s.Keys.Changed = s.time
+	return Result{}, nil
+}
+
+// NoteKeyRing records a node's key ring, and completes a rotation if that is due.
+type NoteKeyRing struct {
+	Node string `json:"node"`
+	NodeKeys
+}
+
+func (*NoteKeyRing) kind() kind { return kind{"note_key_ring", routine | onFollower | onFullDisk} }
+
+func (*NoteKeyRing) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *NoteKeyRing) apply(s *State) (Result, error) {
+	nodes := map[string]NodeKeys{}
+	maps.Copy(nodes, s.Keys.Nodes)
+	nodes[c.Node] = c.NodeKeys
+	maps.DeleteFunc(nodes, func(id string, _ NodeKeys) bool { return !s.Topology.nodes.Contains(id) })
+	s.Keys.Nodes = nodes
+	if s.KeyActivationIsDue() {
+		s.Keys.Active = s.Keys.Ring.Newest
+	}
+	return Result{}, nil
+}
+
+// ConfirmMasterKey records that the operator has a copy of a master key.
+type ConfirmMasterKey struct {
+	Fingerprint string `json:"fingerprint"`
+}
+
+func (*ConfirmMasterKey) kind() kind {
+	return kind{"confirm_master_key", routine | onFollower | onFullDisk}
+}
+
+func (c *ConfirmMasterKey) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "key confirm", Object: c.Fingerprint}
+}
+
+func (c *ConfirmMasterKey) apply(s *State) (Result, error) {
+	if err := CheckText("fingerprint of the master key", c.Fingerprint, MaxIDBytes); err != nil {
+		return Result{}, err
+	}
+	s.Keys.Saved = append(without(s.Keys.Saved, c.Fingerprint), c.Fingerprint)
+	return Result{}, nil
+}

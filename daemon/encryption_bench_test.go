@@ -1,0 +1,133 @@
+package daemon
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"fmt"
+	"log/slog"
+	"os"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/generate"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// encryptionBench has a lake without encryption and an encrypted lake, in this order, with the same rows.
+type encryptionBench struct {
+	lakes   [2]*testNode
+	batches []arrow.RecordBatch
+}
+
+// BenchmarkEncryption reports CPU times with encryption, relative to the times without. The lakes alternate, and each figure is the median of
+// the iterations. A cold scan finds nothing in the node's caches.
+func BenchmarkEncryption(b *testing.B) {
+	lines := generate.Wholesale(1, 2_000_000)
+	e := &encryptionBench{batches: slices.Collect(lines.Batches())}
+	for i, master := range []crypt.Master{nil, crypt.NewMasterKey()} {
+		node := orPanic(Start(b.Context(), Config{Dir: b.TempDir(), Listen: "127.0.0.1:0", MemoryLimit: 4 << 30, NoMerge: true, Keys: keystore.Config{Master: master}, Logger: slog.New(slog.DiscardHandler)}))
+		defer node.Close()
+		e.lakes[i] = &testNode{t: b, node: node, c: orPanic(client.Dial(b.Context(), node.Addr()))}
+		defer e.lakes[i].c.Close()
+		e.load(e.lakes[i], "t")
+	}
+
+	b.Run("load", func(b *testing.B) {
+		plain, added := e.compare(b, func(r *testNode) { r.query("DROP TABLE IF EXISTS loaded") }, func(r *testNode) { e.load(r, "loaded") })
+		b.ReportMetric(1+added/plain, "ratio")
+	})
+	for _, q := range [][2]string{
+		{"sum", "SELECT sum(quantity), sum(extended_price) FROM t WHERE discount > 0.03"},
+		{"group", "SELECT mode, count(*), sum(extended_price), max(shipped) FROM t GROUP BY mode"},
+		{"text", "SELECT count(*) FROM t WHERE comment LIKE '%ly s%'"},
+	} {
+		scan := func(r *testNode) { r.query(q[1]) }
+		b.Run("warm/"+q[0], func(b *testing.B) {
+			plain, added := e.compare(b, scan, scan)
+			b.ReportMetric(1+added/plain, "ratio")
+		})
+		b.Run("cold/"+q[0], func(b *testing.B) {
+			plain, added := e.compare(b, (*testNode).dropCaches, scan)
+			b.ReportMetric(1+added/plain, "ratio")
+			e.lakes[0].dropCaches()
+			before := bytesRead()
+			scan(e.lakes[0])
+			b.ReportMetric(added/decryptionTime(bytesRead()-before), "added/decryption")
+		})
+	}
+}
+
+func (e *encryptionBench) load(r *testNode, table string) {
+	var fields []schema.Field
+	for _, f := range e.batches[0].Schema().Fields() {
+		fields = append(fields, schema.Field{Name: f.Name, Type: f.Type, Nullable: true})
+	}
+	orPanic(r.c.CreateTable(r.t.Context(), wire.CreateTable{Name: table, Fields: fields}))
+	orPanic(r.c.Load(r.t.Context(), table, "", func(yield func(arrow.RecordBatch, error) bool) {
+		for _, batch := range e.batches {
+			batch.Retain()
+			if !yield(batch, nil) {
+				return
+			}
+		}
+	}))
+}
+
+// compare returns the median CPU time of work without encryption, and the median time that encryption adds, in milliseconds.
+func (e *encryptionBench) compare(b *testing.B, prepare, work func(*testNode)) (plain, added float64) {
+	var plains, differences []float64
+	for round := 0; b.Loop(); round++ {
+		var times [2]float64
+		for turn := range 2 {
+			i := (round + turn) % 2
+			prepare(e.lakes[i])
+			runtime.GC()
+			start := processCPU()
+			work(e.lakes[i])
+			times[i] = milliseconds(processCPU() - start)
+		}
+		plains = append(plains, times[0])
+		differences = append(differences, times[1]-times[0])
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(medianOf(plains), "plain-cpu-ms")
+	return medianOf(plains), medianOf(differences)
+}
+
+func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
+
+func medianOf(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
+func (r *testNode) dropCaches() {
+	for seg := range r.table().All() {
+		r.node.engine.Readers.Forget(seg.ID)
+	}
+}
+
+// bytesRead returns the bytes that the process has read with system calls.
+func bytesRead() (n int64) {
+	orPanic(fmt.Sscanf(string(orPanic(os.ReadFile("/proc/self/io"))), "rchar: %d", &n))
+	return n
+}
+
+// decryptionTime returns the CPU time, in milliseconds, in which AES-256-GCM decrypts some bytes in blocks of 64 KiB that are in the CPU's cache.
+func decryptionTime(n int64) float64 {
+	const block, rounds = 64 << 10, 4096
+	gcm := orPanic(cipher.NewGCM(orPanic(aes.NewCipher(bytes.Repeat([]byte{1}, 32)))))
+	nonce := make([]byte, gcm.NonceSize())
+	content := make([]byte, block)
+	sealed := gcm.Seal(nil, nonce, content, nil)
+	start := processCPU()
+	for range rounds {
+		orPanic(gcm.Open(content[:0], nonce, sealed, nil))
+	}
+	return milliseconds(processCPU()-start) * float64(n) / (block * rounds)
+}

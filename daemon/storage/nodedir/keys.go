@@ -1,0 +1,123 @@
+package nodedir
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
+)
+
+// Unlock decrypts the newest key ring in a node's directory, on its disks and on the additional disks. It writes nothing. A master key is required for
+// an encrypted lake, and rejected for a lake without encryption.
+func (id Identity) Unlock(ctx context.Context, cfg keystore.Config, dir string, more ...DiskConfig) (*keystore.Store, error) {
+	dirs := []keystore.Dir{keystore.In(dir)}
+	for _, d := range id.Disks {
+		dirs = append(dirs, keystore.In(Absolute(dir, d.Path)))
+	}
+	for _, d := range more {
+		dirs = append(dirs, keystore.In(d.Path))
+	}
+	ring, damage := keystore.NewestRing(id.Cluster, dirs...)
+
+	switch {
+	case ring.IsZero() && id.Encrypted:
+		return nil, fault.Errorf(fault.Corrupt, "the lake in %s is encrypted, but its key ring is lost: %w", dir, errors.Join(fs.ErrNotExist, damage)).
+			WithHint("copy the key ring from another node, a disk or a vault's folder %s to %s", keystore.Folder, dirs[0].File())
+	case ring.IsZero() && cfg.Master == nil:
+		return keystore.Plain(cfg.Backup), nil
+	case ring.IsZero():
+		return nil, fault.Errorf(fault.InvalidArgument, "a master key was given, but the lake in %s was created without encryption; nothing was changed", dir).
+			WithHint("omit --master-key; to encrypt the lake, take a backup and restore it in a new lake that has --master-key")
+	case cfg.Master == nil:
+		return nil, fault.Errorf(fault.InvalidArgument, "the lake in %s is encrypted with master key %s, but no master key was given; nothing was changed", dir, ring.MasterText()).
+			WithHint("--master-key SOURCE, which is %s", crypt.SourceSyntax)
+	}
+	return keystore.Open(ctx, cfg, dirs[0], ring)
+}
+
+// OpenKeys is Unlock for a node that starts. It creates the keys of a new lake if there is a master key. It reads the disks, which may hang,
+// only if the directory has no key ring.
+func (id *Identity) OpenKeys(ctx context.Context, cfg keystore.Config, dir string) (*keystore.Store, error) {
+	ring, _ := keystore.NewestRing(id.Cluster, keystore.In(dir)) // Unlock reports damage
+	if _, err := os.Stat(RaftDir(dir)); ring.IsZero() && cfg.Master != nil && id.Fresh && !id.Secured && errors.Is(err, fs.ErrNotExist) {
+		ring, err = crypt.Ring{Cluster: id.Cluster}.Rotate(ctx, cfg.Master, nil)
+		if err != nil {
+			return nil, err
+		}
+		return id.AdoptKeys(ctx, cfg, dir, ring)
+	}
+
+	searched := *id
+	if !ring.IsZero() || !id.Encrypted {
+		searched.Disks = nil
+	}
+	store, err := searched.Unlock(ctx, cfg, dir)
+	if err != nil || store.Keys == nil || !ring.IsZero() && id.Encrypted {
+		return store, err
+	}
+	return store, id.WriteKeyRing(dir, store.Ring())
+}
+
+// AdoptKeys decrypts a cluster's key ring, and stores it in the directory of a new node.
+func (id *Identity) AdoptKeys(ctx context.Context, cfg keystore.Config, dir string, ring crypt.Ring) (*keystore.Store, error) {
+	store, err := keystore.Open(ctx, cfg, keystore.In(dir), ring)
+	if err != nil {
+		return nil, err
+	}
+	return store, id.WriteKeyRing(dir, ring)
+}
+
+// WriteKeyRing stores a key ring in a node's directory, and marks the node as encrypted.
+func (id *Identity) WriteKeyRing(dir string, ring crypt.Ring) error {
+	if err := keystore.In(dir).Write(ring); err != nil {
+		return DirError(dir, err)
+	}
+	id.Encrypted = true
+	return id.Write(dir)
+}
+
+// ReadFile returns the content of a file in a node directory, which is encrypted unless keys is nil.
+func ReadFile(keys *crypt.Keyring, path string) ([]byte, error) {
+	stored, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return keys.Decrypt(stored, 0)
+}
+
+// CheckMasterKey rejects a key file in a node's directory or on one of its disks, because a thief would get it together with the data. For a
+// new node it also checks that the master key is usable, before anything is written.
+func CheckMasterKey(ctx context.Context, master crypt.Master, dir string, disks []DiskConfig) error {
+	for _, file := range crypt.Files(master) {
+		for _, d := range append([]DiskConfig{{Path: dir}}, disks...) {
+			if isBelow(file, d.Path) {
+				return fault.Errorf(fault.InvalidArgument, "the master key file %s is in %s, beside the data that it protects", file, d.Path).
+					WithHint("move it to another device, or use a systemd credential or Vault's transit engine")
+			}
+		}
+	}
+	if _, err := os.Stat(filepath.Join(dir, IdentityName)); master == nil || err == nil {
+		return nil
+	}
+	_, err := crypt.CurrentMaster(ctx, master)
+	return err
+}
+
+// isBelow reports whether an existing file is below a directory, after resolving symbolic links.
+func isBelow(file, dir string) bool {
+	root, err1 := os.Stat(dir)
+	path, err2 := filepath.EvalSymlinks(file)
+	path, err3 := filepath.Abs(path)
+	for errors.Join(err1, err2, err3) == nil && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+		if parent, err := os.Stat(path); err == nil && os.SameFile(parent, root) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,172 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
+)
+
+func keyCommand(conn *connection, out *output) *cobra.Command {
+	c := &cobra.Command{Use: "key", Short: "Manage the keys for encryption at rest"}
+	c.AddCommand(keyGenerate(out.terminal), keyConfirm(conn, out.terminal), keyStatus(conn, out), keyRotate(conn, out))
+	return group(c)
+}
+
+func keyGenerate(term *terminal) *cobra.Command {
+	return &cobra.Command{
+		Use:   "generate FILE",
+		Short: "Write a new master key to a new file",
+		Long: `Write a random master key to a new file that only you can read. A lake is encrypted at
+rest if its first start has --master-key. Keep the file on another device than the
+lake, and save a copy: without the key, neither disks nor backups can be read.`,
+		Example: "  tarn key generate /etc/tarn/master.key\n  tarn server --dir ./lake --master-key /etc/tarn/master.key",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: func(_ *cobra.Command, args []string) error {
+			key := crypt.NewMasterKey()
+			f, err := os.OpenFile(args[0], os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+			if errors.Is(err, fs.ErrExist) {
+				return fault.Errorf(fault.InvalidArgument, "%s exists, and may be the key of a lake; it was left unchanged", args[0]).WithHint("name a new file")
+			}
+			if err != nil {
+				return fault.Errorf(fault.InvalidArgument, "%w", err)
+			}
+			_, err = io.WriteString(f, key.Line())
+			if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+				return errors.Join(err, os.Remove(args[0]))
+			}
+			return term.printLine("master key %s is in %s\nnext: save a copy outside the cluster; when a node runs with the key: tarn key confirm COPY", crypt.Fingerprint(key.Proof()), args[0])
+		},
+	}
+}
+
+func keyConfirm(conn *connection, term *terminal) *cobra.Command {
+	return &cobra.Command{
+		Use:   "confirm COPY",
+		Short: "Confirm that you have saved the master key",
+		Long: `Confirm that you have a copy of the master key outside the cluster. COPY is that file,
+or - to paste the key from a password manager. The key is not sent to the node.
+
+Until then, "tarn status" warns, and backups, archiving and a rotation to this key are
+refused.`,
+		Example: "  tarn key confirm /media/safe/master.key\n  pass show tarn/master | tarn key confirm -",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
+			key, err := readKeyCopy(ctx, term, n, args[0])
+			if err == nil {
+				err = client.Do(ctx, n, wire.ActionKeyConfirm, wire.ConfirmKey{Proof: key.Proof()})
+			}
+			if err != nil {
+				return err
+			}
+			return term.printLine("master key %s is confirmed as saved", crypt.Fingerprint(key.Proof()))
+		}),
+	}
+}
+
+// readKeyCopy returns the first key in a saved copy, which must not be the node's own key file.
+func readKeyCopy(ctx context.Context, term *terminal, n *client.Client, path string) (key crypt.MasterKey, err error) {
+	if err := checkIsCopy(ctx, n, path); err != nil {
+		return key, err
+	}
+	var text []byte
+	if path == "-" {
+		text, err = io.ReadAll(io.LimitReader(term.stdin, maxSecret))
+	} else {
+		text, err = term.readSecret(ctx, "COPY", path)
+	}
+	if err != nil {
+		return key, err
+	}
+	keys, err := crypt.ParseMasterKeys(string(text))
+	if err != nil {
+		return key, fault.Errorf(fault.InvalidArgument, "the copy of the master key is invalid: %w", err).WithHint("save the node's key file again")
+	}
+	return keys[0], nil
+}
+
+func checkIsCopy(ctx context.Context, n *client.Client, path string) error {
+	status, err := client.Call(ctx, n, wire.ActionKeyStatus, wire.None{})
+	given, _ := os.Stat(path) // reading the file reports the error
+	for _, file := range status.KeyFiles {
+		if own, err := os.Stat(file); err == nil && os.SameFile(own, given) {
+			return fault.Errorf(fault.InvalidArgument, "%s is the node's own key file, not a copy", path).WithHint("save a copy outside the cluster, and give that copy")
+		}
+	}
+	return err
+}
+
+func keyStatus(conn *connection, out *output) *cobra.Command {
+	return out.reportFlag(&cobra.Command{
+		Use:   "status",
+		Short: "Show the state of encryption at rest",
+		Long: `Show the master key and the lake keys, without secrets. After a rotation, the lines
+"outdated" name the nodes and vaults that still need the previous master key.`,
+		Example: "  tarn key status",
+		Args:    args(cobra.NoArgs),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			status, err := client.Call(ctx, n, wire.ActionKeyStatus, wire.None{})
+			if err != nil {
+				return err
+			}
+			return printKeys(out, status)
+		}),
+	})
+}
+
+func keyRotate(conn *connection, out *output) *cobra.Command {
+	return out.reportFlag(&cobra.Command{
+		Use:   "rotate",
+		Short: "Rotate the encryption keys",
+		Long: `Create a new lake key, which gives all tables new keys for new files, and encrypt all
+lake keys with the current master key. Reads and writes continue. Existing files keep
+their keys until a merge rewrites them.
+
+To replace the master key too, first insert a new key as the first line of the key file
+on every node, and confirm its copy; or rotate the transit key in Vault. Remove the
+previous master key when "tarn key status" lists nothing as outdated.`,
+		Example: "  tarn key rotate",
+		Args:    args(cobra.NoArgs),
+		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
+			status, err := client.Call(ctx, n, wire.ActionKeyRotate, wire.None{})
+			if err != nil {
+				return err
+			}
+			return printKeys(out, status)
+		}),
+	})
+}
+
+func printKeys(out *output, s wire.KeyStatus) error {
+	return out.printMessage(s, func() error {
+		if !s.Encrypted {
+			return out.printPairs([]pair{{"encryption", "off"}})
+		}
+		saved := "yes"
+		if !s.Saved {
+			saved = "no; save a copy outside the cluster, then run: tarn key confirm COPY"
+		}
+		pairs := []pair{
+			{"encryption", "AES-256-GCM"}, {"master key", s.MasterKey}, {"saved", saved},
+			{"key ring", fmt.Sprintf("revision %d of %s UTC", s.Revision, s.Changed.UTC().Format(time.DateTime))},
+			{"lake keys", strconv.Itoa(s.LakeKeys)}, {"active key", s.ActiveKey},
+		}
+		if s.NextKey != "" {
+			pairs = append(pairs, pair{"next key", s.NextKey + ", when all nodes that are up have stored it"})
+		}
+		for _, old := range s.Outdated {
+			pairs = append(pairs, pair{"outdated", old.Place + ": " + old.Reason})
+		}
+		return out.printPairs(pairs)
+	})
+}

@@ -1,0 +1,95 @@
+package crypt
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/fault"
+)
+
+// Ring is the stored form of all keys of a lake, encrypted with the master key. It is immutable and has no secret in plain text. The zero
+// value stands for a lake without encryption.
+type Ring struct {
+	Cluster  string  `json:"cluster"`
+	Revision int64   `json:"revision"` // from 1; each change of the ring increases it
+	Keys     []KeyID `json:"keys"`     // ascending
+	Newest   KeyID   `json:"newest"`   // created by the latest rotation
+	Wrapped
+}
+
+// IsZero reports whether r is the zero value.
+func (r Ring) IsZero() bool { return r.Revision == 0 }
+
+// Has reports whether the ring has a lake key.
+func (r Ring) Has(id KeyID) bool { return slices.Contains(r.Keys, id) }
+
+// Covers reports whether r has all keys of another ring.
+func (r Ring) Covers(other Ring) bool {
+	return !slices.ContainsFunc(other.Keys, func(id KeyID) bool { return !r.Has(id) })
+}
+
+// Equal reports whether two rings are the same revision with the same content.
+func (r Ring) Equal(other Ring) bool {
+	return r.Revision == other.Revision && r.Wrapped == other.Wrapped
+}
+
+// Rotate returns the next revision with the given lake keys and a new key, encrypted with the current master key.
+func (r Ring) Rotate(ctx context.Context, master Master, keys Secrets) (Ring, error) {
+	r.Newest = KeyID(binary.BigEndian.Uint64(randomBytes(8)))
+	all := Secrets{r.Newest: randomBytes(keySize)}
+	maps.Copy(all, keys)
+	return r.With(ctx, master, all)
+}
+
+// With returns the next revision with the given lake keys, encrypted with the current master key.
+func (r Ring) With(ctx context.Context, master Master, keys Secrets) (_ Ring, err error) {
+	r.Revision++
+	r.Keys = slices.Sorted(maps.Keys(keys))
+	r.Wrapped, err = master.Wrap(ctx, must(json.Marshal(keys)))
+	return r, err
+}
+
+// Unwrap decrypts the lake keys. For errors, see Master.
+func (r Ring) Unwrap(ctx context.Context, master Master) (keys Secrets, _ error) {
+	text, err := master.Unwrap(ctx, r.Wrapped)
+	if err != nil {
+		return nil, err
+	}
+	isInvalid := func(id KeyID) bool { return len(keys[id]) != keySize }
+	if json.Unmarshal(text, &keys) != nil || !r.Has(r.Newest) || slices.ContainsFunc(r.Keys, isInvalid) {
+		return nil, fault.Errorf(fault.Corrupt, "the key ring does not contain the keys that it lists")
+	}
+	return keys, nil
+}
+
+// ringFile has a checksum, so that damage is detected without the master key.
+type ringFile struct {
+	Ring     Ring   `json:"key_ring"`
+	Checksum uint32 `json:"crc32"`
+}
+
+func (r Ring) checksum() uint32 { return crc32.ChecksumIEEE(must(json.Marshal(r))) }
+
+// Encode returns the content of a key ring file.
+func (r Ring) Encode() []byte {
+	return append(must(json.MarshalIndent(ringFile{r, r.checksum()}, "", "  ")), '\n')
+}
+
+// DecodeRing is the inverse of Ring.Encode.
+func DecodeRing(text []byte) (Ring, error) {
+	var f ringFile
+	err := json.Unmarshal(text, &f)
+	if err == nil && (f.Ring.IsZero() || f.Checksum != f.Ring.checksum()) {
+		err = errors.New("checksum mismatch")
+	}
+	if err != nil {
+		return Ring{}, fmt.Errorf("the key ring is damaged: %w", err)
+	}
+	return f.Ring, nil
+}
