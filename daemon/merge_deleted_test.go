@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
+	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
@@ -130,6 +131,37 @@ func TestMergeCarriesDeletionsOver(t *testing.T) {
 		if got := r.count("SELECT count(*) FROM t AS OF VERSION " + fmt.Sprint(table.Version)); got != "[200]" {
 			t.Errorf("%v: the old version has %s rows; want 200", sorted, got)
 		}
+	}
+}
+
+// A statement holds a table while a merge holds its inputs, so each blocks the other's commit. The merge gives way at once.
+func TestMergeGivesWayToStatement(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	makeTable(t, r.c)
+	r.count("INSERT INTO t VALUES (1), (2)")
+	r.count("INSERT INTO t VALUES (3), (4)")
+	table := r.table()
+	engine := r.node.engine
+	cfg := engine.MergeConfig(engine.Ingester())
+	open := cfg.Open
+	deleteRow := sync.OnceFunc(func() { r.count("DELETE FROM t WHERE x = 1") })
+	var statement *ingest.Hold
+	cfg.Open = func(ctx context.Context, s *catalog.Segment) (*format.Reader, error) {
+		deleteRow()
+		if isDeletionFile := table.Segment(s.ID) == nil; isDeletionFile && statement == nil { // it is read under the merge's hold
+			statement = orPanic(engine.Ingester().HoldMerges(ctx, table.ID, r.table().Version))
+		}
+		return open(ctx, s)
+	}
+	done, err := merge.New(cfg).Run(t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}})
+	if err != nil || done.Version != 0 || statement == nil {
+		t.Fatalf("the merge ended with %+v, %v; want no version", done, err)
+	}
+	statement.Release(false)
+	next := &catalog.HoldSegments{Table: table.ID, ID: "next", For: time.Second, Segments: []catalog.SegmentID{table.SegmentAt(0).ID}}
+	if _, err := engine.Catalog.Change(t.Context(), catalog.Command{Change: next}); err != nil {
+		t.Errorf("the merge has kept its hold: %v", err)
 	}
 }
 

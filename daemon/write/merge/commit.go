@@ -48,6 +48,10 @@ func (m *Merger) commit(ctx context.Context, out *output) (merged Result, _ erro
 		}
 
 		m.Ingest.Discard(cmd.Stripes[len(out.stripes):]) // the file with deleted rows
+		// A statement that began after the merge's hold blocks this commit, and would itself wait until that hold expires.
+		if cmd.Hold != "" {
+			m.release(ctx, out)
+		}
 		if err != nil || r.Err.Code != fault.Conflict || try == maxCarries {
 			return Result{}, unlessOutdated(r, err)
 		}
@@ -113,7 +117,7 @@ func (m *Merger) carryOver(ctx context.Context, out *output) (cmd catalog.Commit
 	}
 	defer func() {
 		if !again {
-			_, _ = m.hold(ctx, out, 0) // otherwise it expires
+			m.release(ctx, out)
 		}
 	}()
 
@@ -157,6 +161,10 @@ func (m *Merger) hold(ctx context.Context, out *output, d time.Duration) (catalo
 		hold.Segments = append(hold.Segments, in.ID)
 	}
 	return m.Ingest.Catalog.Propose(ctx, catalog.Command{Change: &hold})
+}
+
+func (m *Merger) release(ctx context.Context, out *output) {
+	_, _ = m.hold(ctx, out, 0) // otherwise it expires
 }
 
 func (o *output) holdID() string { return "merge " + o.segments[0].ID.String() }
