@@ -92,10 +92,22 @@ func canonical(t arrow.DataType, inResult bool, depth int) (arrow.DataType, erro
 // MaxFixedWidth is the largest width of BINARY(n), in bytes.
 const MaxFixedWidth = 1 << 20
 
+// DecimalOrText returns the column type for a decimal of another system: a decimal, or a string if no decimal has enough digits.
+func DecimalOrText(precision, scale int64) arrow.DataType {
+	if !isValidDecimal(precision, scale) {
+		return arrow.BinaryTypes.String
+	}
+	return &arrow.Decimal128Type{Precision: int32(precision), Scale: int32(scale)}
+}
+
+func isValidDecimal(precision, scale int64) bool {
+	return precision >= 1 && precision <= 38 && scale >= -38 && scale <= precision
+}
+
 func checkParameters(t arrow.DataType) error {
 	switch t := t.(type) {
 	case *arrow.Decimal128Type:
-		if t.Precision < 1 || t.Precision > 38 || t.Scale < -38 || t.Scale > t.Precision {
+		if !isValidDecimal(int64(t.Precision), int64(t.Scale)) {
 			return fmt.Errorf("DECIMAL(%d,%d): precision must be 1 to 38, and scale -38 to precision", t.Precision, t.Scale)
 		}
 	case *arrow.Decimal256Type:

@@ -33,6 +33,19 @@ func Take(mem memory.Allocator, a arrow.Array, rows []int32) (arrow.Array, error
 	return array.MakeFromData(data), nil
 }
 
+// TakeEither is Take from the rows of a, followed by the rows of more. more may be nil.
+func TakeEither(mem memory.Allocator, a, more arrow.Array, rows []int32) (arrow.Array, error) {
+	if more == nil {
+		return Take(mem, a, rows)
+	}
+	both, err := array.Concatenate([]arrow.Array{a, more}, mem)
+	if err != nil {
+		return nil, err
+	}
+	defer both.Release()
+	return Take(mem, both, rows)
+}
+
 // taker builds the Arrow buffers for an array that is gathered from another array by row index (see Take).
 type taker struct {
 	mem      memory.Allocator

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tarnlake/tarn/schema"
 )
 
 // kind is a group of MySQL's types whose values have the same text.
@@ -126,7 +128,7 @@ var (
 	lakeTypes    = map[kind]string{
 		kindFloat: "FLOAT", kindDouble: "DOUBLE", kindBit: "UBIGINT", kindYear: "SMALLINT", kindJSON: "JSON",
 		kindDate: "DATE", kindTime: "INTERVAL", kindDatetime: "TIMESTAMP", kindTimestamp: "TIMESTAMPTZ",
-		kindDecimal: "VARCHAR", kindChar: "VARCHAR", kindVarchar: "VARCHAR", kindText: "VARCHAR", kindEnum: "VARCHAR", kindSet: "VARCHAR",
+		kindChar: "VARCHAR", kindVarchar: "VARCHAR", kindText: "VARCHAR", kindEnum: "VARCHAR", kindSet: "VARCHAR",
 	}
 )
 
@@ -139,8 +141,8 @@ func (t dataType) lakeType() string {
 		return "U" + integerTypes[t.Size]
 	case t.Kind == kindInteger:
 		return integerTypes[t.Size]
-	case t.Kind == kindDecimal && t.Size <= 38:
-		return fmt.Sprintf("DECIMAL(%d,%d)", t.Size, t.Scale)
+	case t.Kind == kindDecimal:
+		return schema.TypeText(schema.DecimalOrText(t.Size, int64(t.Scale)))
 	}
 	return lakeTypes[t.Kind]
 }

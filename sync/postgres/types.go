@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"strconv"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/jackc/pgx/v5/pgtype"
 	files "github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/schema"
 	"github.com/tarnlake/tarn/sync/cdc"
 )
 
@@ -28,12 +27,9 @@ func (a attribute) lakeType() string {
 	if !known {
 		element = text
 	}
-	if modifier := a.BaseModifier - 4; a.Base == pgtype.NumericOID && modifier >= 0 {
-		precision := modifier >> 16
-		scale := modifier & 0x7ff // a negative scale is above 1000
-		if precision <= 38 && scale <= precision {
-			element = fmt.Sprintf("DECIMAL(%d,%d)", precision, scale)
-		}
+	if modifier := int32(a.BaseModifier) - 4; a.Base == pgtype.NumericOID && modifier >= 0 {
+		scale := modifier << 21 >> 21 // 11 bits with a sign
+		element = schema.TypeText(schema.DecimalOrText(int64(modifier>>16), int64(scale)))
 	}
 	switch {
 	case a.Dimensions == 0:
@@ -58,10 +54,8 @@ func appender(b array.Builder) func([]byte) error {
 			b.Append(string(cell) == "t")
 			return nil
 		}
-	case *array.Date32Builder:
-		return timeAppender(b.Append, arrow.Date32(math.MaxInt32), parse)
-	case *array.TimestampBuilder:
-		return timeAppender(b.Append, arrow.Timestamp(math.MaxInt64), parse)
+	case *array.Date32Builder, *array.TimestampBuilder:
+		return withEra(parse)
 	case *array.Time64Builder:
 		return func(cell []byte) error {
 			if string(cell) != "24:00:00" {
@@ -74,25 +68,19 @@ func appender(b array.Builder) func([]byte) error {
 	return parse
 }
 
-// timeAppender handles infinite values, and years before Christ: 1 BC is the year 0.
-func timeAppender[T arrow.Date32 | arrow.Timestamp](add func(T), infinity T, parse func([]byte) error) func([]byte) error {
+// withEra handles years before Christ: 1 BC is the year 0.
+func withEra(parse func([]byte) error) func([]byte) error {
 	return func(cell []byte) error {
-		switch {
-		case string(cell) == "infinity":
-			add(infinity)
-		case string(cell) == "-infinity":
-			add(-infinity)
-		case bytes.HasSuffix(cell, []byte(" BC")):
-			digits, rest, _ := bytes.Cut(cell[:len(cell)-len(" BC")], []byte("-"))
-			year, err := strconv.Atoi(string(digits))
-			if err != nil {
-				return err
-			}
-			return parse(fmt.Appendf(nil, "%.4d-%s", 1-year, rest))
-		default:
+		cell, isBC := bytes.CutSuffix(cell, []byte(" BC"))
+		if !isBC {
 			return parse(cell)
 		}
-		return nil
+		digits, rest, _ := bytes.Cut(cell, []byte("-"))
+		year, err := strconv.Atoi(string(digits))
+		if err != nil {
+			return err
+		}
+		return parse(fmt.Appendf(nil, "%.4d-%s", 1-year, rest))
 	}
 }
 

@@ -143,10 +143,7 @@ func (w *writer) withUnchanged(c *commit, batch arrow.RecordBatch, rows, origins
 				next++
 			}
 		}
-		both, err := schema.ConcatenateColumns([][]arrow.Array{{columns[field]}, {stored[at]}})
-		if err == nil {
-			columns[field], err = schema.Take(memory.DefaultAllocator, both[0], sources)
-		}
+		columns[field], err = schema.TakeEither(memory.DefaultAllocator, columns[field], stored[at], sources)
 		if err != nil {
 			return nil, err
 		}

@@ -260,7 +260,7 @@ func avroEntry(value *avroType) *avroType {
 func (c *avroCompiler) scalar(n *avro.SchemaNode) (avroType, error) {
 	isDecimal := n.LogicalType == "decimal" && (n.Type == "bytes" || n.Type == "fixed")
 	if isDecimal {
-		return avroType{leaf(decimalType(int64(n.Precision), int64(n.Scale))), func(w *writer, in *avroInput) error {
+		return avroType{leaf(schema.DecimalOrText(int64(n.Precision), int64(n.Scale))), func(w *writer, in *avroInput) error {
 			return w.decimal(in.bytesOf(n), int64(n.Scale))
 		}}, nil
 	}

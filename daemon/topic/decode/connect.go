@@ -9,6 +9,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // connectType rewrites the payloads of Kafka Connect's JsonConverter, for one schema.
@@ -128,7 +129,7 @@ func connectDecimalType(parameters source.Node) (*connectType, error) {
 		precision = 38
 	}
 
-	return &connectType{leaf(decimalType(precision, scale)), func(w *writer, n source.Node) error {
+	return &connectType{leaf(schema.DecimalOrText(precision, scale)), func(w *writer, n source.Node) error {
 		if n.IsNumber() {
 			return writeVerbatim(w, n)
 		}

@@ -51,11 +51,3 @@ func structShape(names []string, children []shape) shape {
 	}
 	return nest(arrow.StructOf(fields...), children...)
 }
-
-// decimalType returns the declared type of a decimal. It is a string if no column type has enough digits.
-func decimalType(precision, scale int64) arrow.DataType {
-	if precision < 1 || precision > 38 || scale < -38 || scale > precision {
-		return arrow.BinaryTypes.String
-	}
-	return &arrow.Decimal128Type{Precision: int32(precision), Scale: int32(scale)}
-}

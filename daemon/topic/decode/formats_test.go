@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
@@ -165,7 +167,7 @@ const connectAfter = `{"id":1,"total":"BNI=","n":{"scale":3,"value":"/w=="},"day
 func TestDebeziumWithSchemas(t *testing.T) {
 	records := values(connectEvent("c", "null", connectAfter), connectEvent("d", `{"id":1,"at":9223372036825200000}`, "null"), connectEvent("t", "null", "null"),
 		connectEvent("c", "null", `{"id":2,"doc":"__debezium_unavailable_value","raw":"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==","ids":["b68a35a7-17ad-35b3-af2a-ae46edb4545a"]}`),
-		connectEvent("u", "null", `{"id":1,"at":9223372036825200000}`), connectEvent("m", "null", "null"), `{"id":1}`)
+		connectEvent("u", "null", `{"id":1,"day":2147483647}`), connectEvent("m", "null", "null"), `{"id":1}`)
 	records[3].Headers = func(yield func(name, value []byte) bool) { yield([]byte(oldKeyHeader), []byte(`{"id":1}`)) }
 	records = append(records, Record{Key: []byte(`{"schema":{"type":"struct","fields":[{"type":"int32","field":"id"}]},"payload":{"id":9}}`)})
 
@@ -173,7 +175,7 @@ func TestDebeziumWithSchemas(t *testing.T) {
 	out, added := decodeAll(t, c, records)
 	expectEqual(t, added, "total DECIMAL(9,2); n VARCHAR; day DATE; at TIMESTAMP; tz TIMESTAMP WITH TIME ZONE; doc JSON; raw BLOB; ids UUID[]; span INTERVAL")
 	expect(t, out, "1|12.34|-0.001|1970-01-02|1970-01-01 00:00:01.000001|2026-01-02 03:04:05.500000Z|null|6869|[null]|1 year 2 months 3 days 04:05:06.5",
-		"delete 1", "truncate", "2"+strings.Repeat("|NULL", 9), `!field "at": "infinite"`, `!"m" is not`, "!not a Debezium event", "delete 9")
+		"delete 1", "truncate", "2"+strings.Repeat("|NULL", 9), `!field "day": "infinite"`, `!"m" is not`, "!not a Debezium event", "delete 9")
 	expectEqual(t, out.Unchanged, "[[] [] [] [] [] [] [1] [1] [1] []]")
 	expectEqual(t, fmt.Sprint(rowTexts(out.OldKeys), out.OldKeyRows), "[1] [1]")
 
@@ -203,4 +205,14 @@ func TestDebeziumWithAvro(t *testing.T) {
 	out, _ := decodeAll(t, c, []Record{encodeAvro(t, 1, s, object{"after": row, "op": "u"}), encodeAvro(t, 1, s, object{"before": row, "op": "d"})})
 	expect(t, out, "1|NULL|1970-01-01 00:00:00.000001|50", "delete 1")
 	expectEqual(t, out.Unchanged, "[[] [0] [] []]")
+}
+
+// An infinite timestamp has the same value as in a table of tarn sync.
+func TestDebeziumInfinity(t *testing.T) {
+	c := Config{Format: Debezium, Table: tableOf(t, "id BIGINT NOT NULL"), PrimaryKey: []string{"id"}, AddColumns: true}
+	out, _ := decodeAll(t, c, values(connectEvent("c", "null", `{"id":1,"at":9223372036825200000,"tz":"-infinity"}`),
+		connectEvent("c", "null", `{"id":2,"at":-9223372036832400000,"tz":"infinity"}`)))
+	for name, want := range map[string][]arrow.Timestamp{"at": {math.MaxInt64, -math.MaxInt64}, "tz": {-math.MaxInt64, math.MaxInt64}} {
+		expectEqual(t, out.Rows.Column(out.Rows.Schema().FieldIndices(name)[0]).(*array.Timestamp).Values(), fmt.Sprint(want))
+	}
 }

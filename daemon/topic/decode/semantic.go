@@ -70,15 +70,18 @@ const (
 )
 
 func (s semantic) writeInteger(w *writer, v int64) {
-	limit := int64(maxFiniteTimestamp)
-	if s.declared.ID() == arrow.DATE32 {
-		limit = maxFiniteDays
+	switch {
+	case !s.hasInfinity:
+		w.integer(s.declared, v)
+	case s.declared.ID() == arrow.DATE32 && (v > maxFiniteDays || v < -maxFiniteDays):
+		w.raw(`"infinite"`) // no column accepts this text; the number may have overflowed, so its sign is in doubt
+	case v > maxFiniteTimestamp:
+		w.raw(`"infinity"`)
+	case v < -maxFiniteTimestamp:
+		w.raw(`"-infinity"`)
+	default:
+		w.integer(s.declared, v)
 	}
-	if s.hasInfinity && (v > limit || v < -limit) {
-		w.raw(`"infinite"`)
-		return
-	}
-	w.integer(s.declared, v)
 }
 
 func (s semantic) writeString(w *writer, text []byte) error {

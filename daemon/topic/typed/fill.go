@@ -54,12 +54,7 @@ func firstNumbers(n int) []int32 {
 // rebuild replaces a column of Rows. sources has for each row an index into the old column followed by more, which may be nil.
 func (c *chunk) rebuild(column int, more arrow.Array, sources []int32) (err error) {
 	columns := slices.Clone(c.Rows.Columns())
-	if more != nil {
-		columns[column], err = array.Concatenate([]arrow.Array{columns[column], more}, mem)
-	}
-	if err == nil {
-		columns[column], err = schema.Take(mem, columns[column], sources)
-	}
+	columns[column], err = schema.TakeEither(mem, columns[column], more, sources)
 	if err == nil {
 		c.Rows = array.NewRecordBatch(c.Rows.Schema(), columns, c.Rows.NumRows())
 	}
@@ -155,12 +150,12 @@ func (c *chunk) previousKeys() ([]arrow.Array, error) {
 	}
 	for i := range keys {
 		var err error
-		keys[i], err = array.Concatenate([]arrow.Array{keys[i], c.OldKeys.Column(i)}, mem)
+		keys[i], err = schema.TakeEither(mem, keys[i], c.OldKeys.Column(i), sources)
 		if err != nil {
 			return nil, err
 		}
 	}
-	return schema.TakeColumns(keys, sources)
+	return keys, nil
 }
 
 // lookUp reads the table's rows for some rows of key columns. stored is nil if no key exists, and indexes maps the rows whose key exists to

@@ -103,10 +103,6 @@ func (b *batchBuilder) column(i int) (arrow.Array, error) {
 	if err != nil {
 		return nil, err
 	}
-	both, err := array.Concatenate([]arrow.Array{values, defaults}, mem)
-	if err != nil {
-		return nil, err
-	}
 	from := make([]int32, b.rows)
 	for row := range from {
 		from[row] = int32(row)
@@ -114,7 +110,7 @@ func (b *batchBuilder) column(i int) (arrow.Array, error) {
 	for n, row := range omitted {
 		from[row] = int32(b.rows + n)
 	}
-	return schema.Take(mem, both, from)
+	return schema.TakeEither(mem, values, defaults, from)
 }
 
 // reserve allocates memory for the next batch, which is probably as large as the last one.

@@ -40,8 +40,12 @@ func valueAppender(b array.Builder, s *spelling, declared arrow.DataType) jsonAp
 		return structAppender(b, s, declared)
 	case *array.StringBuilder:
 		return textValueAppender(b)
+	case *array.Date32Builder, *array.TimestampBuilder:
+		if declared != nil && declared.ID() == b.Type().ID() {
+			return scalarAppender(b, TextAppender(b))
+		}
 	}
-	return scalarAppender(b, s)
+	return scalarAppender(b, newTextAppender(b, s))
 }
 
 // misfitNode returns the error for a JSON value that does not match its column's type.
@@ -49,10 +53,9 @@ func misfitNode(n node, t arrow.DataType) error {
 	return fmt.Errorf("%s %s is not of type %s", nodeNames[n.kind], quoted(n.raw), schema.TypeText(t))
 }
 
-// scalarAppender returns a function that appends JSON numbers, booleans and strings to a scalar column, parsing their text as
-// the column's type. A JSON column takes any value verbatim.
-func scalarAppender(b array.Builder, s *spelling) jsonAppender {
-	add := newTextAppender(b, s)
+// scalarAppender returns a function that appends JSON numbers, booleans and strings to a scalar column, parsing their text with
+// add. A JSON column takes any value verbatim.
+func scalarAppender(b array.Builder, add appender) jsonAppender {
 	if schema.IsJSON(b.Type()) {
 		return func(v *value, i int32) error { return add(v.nodes[i].raw) }
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"unicode/utf8"
 	"unsafe"
 
@@ -18,9 +19,32 @@ import (
 // after an error. The error does not name the line or column.
 type appender func(text []byte) error
 
-// TextAppender returns a function that parses text like a cell of a CSV file, and appends the value to b. Text that the builder's type
-// cannot represent exactly is an error.
-func TextAppender(b array.Builder) func(text []byte) error { return newTextAppender(b, nil) }
+// TextAppender returns a function that parses a database's text like a cell of a CSV file, and appends the value to b. Text that the
+// builder's type cannot represent exactly is an error. Unlike in a file, a date or a timestamp may be infinite.
+func TextAppender(b array.Builder) func(text []byte) error {
+	parse := newTextAppender(b, nil)
+	switch b := b.(type) {
+	case *array.Date32Builder:
+		return withInfinity(b.Append, math.MaxInt32, parse)
+	case *array.TimestampBuilder:
+		return withInfinity(b.Append, math.MaxInt64, parse)
+	}
+	return parse
+}
+
+func withInfinity[T arrow.Date32 | arrow.Timestamp](add func(T), infinity T, parse appender) appender {
+	return func(text []byte) error {
+		switch string(text) {
+		case "infinity":
+			add(infinity)
+		case "-infinity":
+			add(-infinity)
+		default:
+			return parse(text)
+		}
+		return nil
+	}
+}
 
 // newTextAppender returns a function that parses text as the builder's type and appends the value. Nested types are parsed as
 // JSON. Non-canonical integers, such as 17850.0, are recorded in s.
