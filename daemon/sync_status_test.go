@@ -79,6 +79,7 @@ func TestSystemReplication(t *testing.T) {
 	recordSync(t, admin, wire.SyncTablePrefix+"2", wire.SyncTable{Name: "shop.salaries", Source: "public.salaries", State: wire.SyncCopying})
 	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{Error: "secret slot", HeldBytes: 11 << 30})
 	wantSQL(t, admin, states, "shop.orders|stopped|secret value;shop.salaries|copying|secret slot")
+	wantSQL(t, admin, "SELECT count(held_bytes) FROM system.replication", "0")
 	wantProblems("sync_failed sync_stale sync_held_log")
 	c.nodes[0].metrics.watch(c.nodes[0])
 	scraped := scrape(t, c.nodes[0].metrics)

@@ -19,7 +19,7 @@ var Replication = tableOf(
 	nullableFloat("lag_seconds", func(r syncstate.Row) (float64, bool) {
 		return r.Lag.Round(time.Millisecond).Seconds(), r.HasLag() && r.Table.State != wire.SyncDetached
 	}),
-	integer("held_bytes", func(r syncstate.Row) int64 { return r.HeldBytes }),
+	nullable("held_bytes", func(r syncstate.Row) (int64, bool) { return r.HeldBytes, !r.HasOldHeldBytes() }),
 	instant("heartbeat_at", func(r syncstate.Row) time.Time { return r.Heartbeat }),
 	text("error", func(r syncstate.Row) string { return r.Error }),
 )

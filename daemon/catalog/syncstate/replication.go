@@ -31,6 +31,9 @@ type Replication struct {
 // HasLag reports whether the replication follows a log, so that Lag has a meaning.
 func (r *Replication) HasLag() bool { return !r.IsOnce && !r.Heartbeat.IsZero() }
 
+// HasOldHeldBytes reports whether tarn-sync has stopped measuring HeldBytes. The source then usually retains more.
+func (r *Replication) HasOldHeldBytes() bool { return r.IsDown || r.Error != "" }
+
 // StaleTables returns the number of tables that are stopped or stale.
 func (r *Replication) StaleTables() (n int) {
 	for _, t := range r.Tables {

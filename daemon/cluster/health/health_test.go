@@ -288,7 +288,7 @@ sync_stale warning: schema a has 2 stopped or stale tables
   tarn sync status a
 sync_down warning: tarn sync is not running for schema b, which is 1h0m0s behind its source
   start tarn sync again; to end the replication: tarn sync drop
-sync_held_log warning: the source of schema b retains 11.0 GiB of log
+sync_held_log warning: the source of schema b retained 11.0 GiB of log when tarn sync stopped, and may retain more now
   tarn sync status b; to release the log and end the replication: tarn sync drop
 sync_behind warning: schema c is 1h0m0s behind its source
   tarn sync status c

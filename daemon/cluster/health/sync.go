@@ -42,7 +42,11 @@ func replicationProblems(r *syncstate.Replication) (all []wire.Problem) {
 		warn(SyncStale, status, "schema %s has %s", r.Schema, fault.Count(n, "stopped or stale table"))
 	}
 	if r.HeldBytes > maxSyncHeld {
-		warn(SyncHeldLog, status+"; to release the log and end the replication: tarn sync drop", "the source of schema %s retains %s of log", r.Schema, Bytes(r.HeldBytes))
+		format := "the source of schema %s retains %s of log"
+		if r.HasOldHeldBytes() {
+			format = "the source of schema %s retained %s of log when tarn sync stopped, and may retain more now"
+		}
+		warn(SyncHeldLog, status+"; to release the log and end the replication: tarn sync drop", format, r.Schema, Bytes(r.HeldBytes))
 	}
 	return all
 }
