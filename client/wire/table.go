@@ -188,6 +188,9 @@ type TableInfo struct {
 	// Unpopulated marks a materialized view that was created WITH NO DATA, and cannot be queried before its first refresh.
 	Unpopulated bool `json:"unpopulated,omitempty"`
 
+	// Replica marks the current version of a table that tarn sync writes; see SyncLock.
+	Replica bool `json:"replica,omitempty"`
+
 	// Restricted is set if the caller may not read all rows and values. Rows, Bytes, Segments and Partitions are then zero.
 	Restricted bool `json:"restricted,omitempty"`
 

@@ -112,7 +112,9 @@ func (a *alteration) add(spec *ast.AlterTableSpec) error {
 		}
 		var isKnown bool
 		column.fill, isKnown = column.fillFor(value)
-		if !isKnown {
+		// Outside strict mode the server ignores the default of a text, and accepts equal labels.
+		mayDiffer := !a.mode.HasStrictMode() && column.is(kindText, kindEnum, kindSet) && value != nil && column.fill != nil
+		if !isKnown || mayDiffer {
 			return fmt.Errorf("the log lacks the values of the new column %q", column.Name)
 		}
 		a.LastID++

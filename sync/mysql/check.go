@@ -146,7 +146,7 @@ func (s *source) checkTable(ctx context.Context, r *relation, account string) (f
 	exclude := "; or --exclude-tables " + name
 	for _, a := range r.Columns {
 		f.reject(a.lakeType() == "", fmt.Sprintf("column %q of %s has the unknown type %s", a.Name, name, a.Kind), "change the type"+exclude)
-		f.reject(slices.Contains(r.Key, a.ID) && slices.Contains([]string{"cp932", "eucjpms", "sjis", "ujis"}, a.Charset),
+		f.reject(slices.Contains(r.Key, a.ID) && a.Charset != "" && !slices.Contains(keyCharsets, a.Charset),
 			fmt.Sprintf("the key column %q of %s has the character set %s, in which different keys can have the same UTF-8 text", a.Name, name, a.Charset),
 			"convert the column to utf8mb4"+exclude)
 	}
@@ -170,5 +170,9 @@ func (s *source) checkTable(ctx context.Context, r *relation, account string) (f
 		"GRANT LOCK TABLES ON "+quoteName(r.Schema)+".* TO "+account+exclude)
 	return f
 }
+
+// keyCharsets has the character sets in which different strings have different texts in UTF-8. Other character sets have two codes for a
+// character, or unassigned codes that become question marks.
+var keyCharsets = strings.Fields("ascii binary cp850 cp852 cp866 keybcs2 koi8r koi8u latin1 latin2 latin5 latin7 macce macroman ucs2 utf16 utf16le utf32 utf8mb3 utf8mb4")
 
 const innoDB = "InnoDB"

@@ -79,6 +79,9 @@ var (
 	isHarmless = regexp.MustCompile(`(?i)^` + blank + `(?:CREATE\b|DROP\b|(?:INSERT INTO|REPLACE INTO|DELETE FROM) mysql\.)`)
 )
 
+// defaultExpression matches a default that the server clips to its column's range outside strict mode. The parser drops its parentheses.
+var defaultExpression = regexp.MustCompile(`(?i)\bDEFAULT` + blank + `\(`)
+
 // introducer matches a literal with its own character set.
 var introducer = regexp.MustCompile(`(?i)\b(?:_\w+\s*|N)['"]`)
 
@@ -100,7 +103,7 @@ func (l *log) query(ctx context.Context, e event) error {
 	switch {
 	case changesTable.MatchString(s.text):
 		mayBeTemporary := e.Flags&replication.LOG_EVENT_THREAD_SPECIFIC_F != 0
-		s.isAmbiguous = mayBeTemporary || l.hasConvertedLiterals(s)
+		s.isAmbiguous = mayBeTemporary || l.hasConvertedLiterals(s) || !s.mode.HasStrictMode() && defaultExpression.MatchString(s.text)
 		var text []byte
 		text, err = l.charsets.appendUTF8(ctx, nil, []byte(s.text), cmp.Or(l.charsets.byCollation[s.collation], binaryCharset))
 		if err == nil {

@@ -13,12 +13,7 @@ import (
 
 // alterTable follows a cdc.Alter event.
 func (s *session) alterTable(c *commit, t *table, definition cdc.Table) error {
-	id := definition.ID
-	earlier := t.Definition
-	earlier.ID = "event" // an Alter event keeps the column ids in any case
-	definition.ID = earlier.ID
-	definition, err := s.choose(definition, earlier)
-	definition.ID = id
+	definition, err := s.choose(definition, excludedByID(t.Definition)) // the event keeps the column ids
 	if err != nil {
 		return cdc.Recopy(t.Source, "%w", err) // the next plan stops the table
 	}

@@ -88,7 +88,7 @@ func (r *Replication) checkTables(tables []cdc.Table) (findings []cdc.Finding) {
 	for _, t := range tables {
 		findings = append(findings, t.Findings...)
 		t.Findings = nil
-		_, err := r.choose(t, cdc.Table{})
+		_, err := r.choose(t)
 		name := strings.ToLower(r.lakeName(t.Name))
 		if other := taken[name]; other != "" {
 			err = nameTaken(t.Name, other)

@@ -23,9 +23,9 @@ func (r *Replication) lakeName(source string) string {
 	return wire.JoinName(r.Config.Into, plainName(name))
 }
 
-// choose returns a definition with the user's choices of columns, or the reason why the table cannot be replicated. earlier is the
-// previous result, or zero.
-func (r *Replication) choose(t, earlier cdc.Table) (cdc.Table, error) {
+// choose returns a definition with the user's choices of columns, or the reason why the table cannot be replicated. It also omits the
+// columns that the table inherits as excluded.
+func (r *Replication) choose(t cdc.Table, inherited ...exclusion) (cdc.Table, error) {
 	omitted, mustOmit := replication.ColumnPatterns(r.Config.ExcludeColumns, t.Name)
 	texts, _ := replication.ColumnPatterns(r.Config.TextColumns, t.Name)
 	t.Columns = slices.Clone(t.Columns)
@@ -37,7 +37,7 @@ func (r *Replication) choose(t, earlier cdc.Table) (cdc.Table, error) {
 		if invalid != nil {
 			return t, fault.Errorf(fault.Unsupported, "column %q of %s: %w", c.Name, t.Name, invalid)
 		}
-		c.IsOmitted = slices.ContainsFunc(omitted, matches) || wasOmitted(*c, t, earlier)
+		c.IsOmitted = slices.ContainsFunc(omitted, matches) || slices.ContainsFunc(inherited, func(excludes exclusion) bool { return excludes(t, i) })
 		c.IsText = typ.ID() != arrow.STRING && (slices.ContainsFunc(texts, matches) || t.IsKey(*c) && (!schema.HasOrder(typ) || arrow.IsFloating(typ.ID())))
 		if c.IsOmitted && t.IsKey(*c) {
 			err = cmp.Or(err, excludeError("column %q of %s cannot be excluded, because it is part of the key", c.Name, t.Name))
@@ -59,20 +59,10 @@ func (r *Replication) choose(t, earlier cdc.Table) (cdc.Table, error) {
 	return t, err
 }
 
-// wasOmitted reports whether an earlier definition omits a column of t. Neither a rename nor a forgotten flag may publish the column.
-func wasOmitted(c cdc.Column, t, earlier cdc.Table) bool {
-	return slices.ContainsFunc(earlier.Columns, func(old cdc.Column) bool {
-		if hasSameIDs(t, earlier) {
-			return old.IsOmitted && old.ID == c.ID
-		}
-		return old.IsOmitted && old.Name == c.Name
-	})
-}
-
 func hasSameIDs(a, b cdc.Table) bool { return a.ID != "" && a.ID == b.ID }
 
 func excludeError(format string, args ...any) error {
-	return fault.Errorf(fault.InvalidArgument, format, args...).WithHint("change --exclude-columns or --exclude-tables")
+	return fault.Errorf(fault.InvalidArgument, format, args...).WithHint("change --exclude-columns or --exclude-tables; --recopy TABLE lifts earlier exclusions")
 }
 
 func hasSameColumns(a, b cdc.Table) bool {

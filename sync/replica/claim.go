@@ -34,9 +34,6 @@ func (s *session) claim(ctx context.Context) error {
 		return err
 	}
 	err = s.update(ctx, func(c *commit) error { return s.takeOver(c, identity, restarts || s.status.IsOnce) })
-	if fault.IsCode(err, fault.Conflict) { // the previous owner has committed meanwhile
-		return errReplan
-	}
 	s.isClaimed = err == nil
 	return err
 }
@@ -69,8 +66,9 @@ func isNamed(patterns []string, t *table) bool {
 
 // checkFree rejects the name of an existing table, which a replication must never overwrite.
 func (s *state) checkFree(ctx context.Context, name string) error {
-	if _, err := s.lake.Table(ctx, name, noVersion); err != nil {
-		return nil
+	found, err := s.lake.Find(ctx, name)
+	if err != nil || len(found.Tables)+len(found.Views) == 0 {
+		return err
 	}
 	return fault.Errorf(fault.TableExists, "the lake already has a table or view %q", name).WithHint("drop or rename it, and restart tarn sync")
 }
@@ -103,7 +101,7 @@ func (s *session) takeOver(c *commit, identity string, restarts bool) error {
 
 	for _, t := range c.tables {
 		isAsked := isNamed(s.Config.Recopy, t)
-		chosen, err := s.choose(t.Definition, t.Definition)
+		chosen, err := s.choose(t.Definition, excludedByID(t.Definition))
 		switch {
 		case t.State == wire.SyncDetached && (restarts || !isAsked):
 		case isAsked || restarts || t.State == wire.SyncStopped:

@@ -81,16 +81,13 @@ func (c *commit) forget(t *table) {
 	c.save(t)
 }
 
-// finish saves the state, and commits.
+// finish saves the state, and commits. It returns errReplan if another program has committed, or if the transaction was lost.
 func (c *commit) finish() error {
 	if len(c.in(wire.SyncCopying, wire.SyncCatchingUp, wire.SyncPending)) == 0 {
 		c.status.CopyPosition = ""
 	}
 	c.status.Commits++
 	err := c.move(wire.SyncLog, jsonText(c.status))
-	if fault.IsCode(err, fault.Conflict) { // another program has committed
-		return errReplan
-	}
 	if err == nil {
 		err = c.writeTables()
 	}
@@ -98,6 +95,9 @@ func (c *commit) finish() error {
 		err = c.tx.Commit(c.ctx)
 	}
 	c.isInvalid = err != nil
+	if fault.IsCode(err, fault.Conflict) {
+		return errReplan
+	}
 	return err
 }
 

@@ -100,10 +100,11 @@ func (c *copier) addChunks(ctx context.Context, t *table) error {
 	if i < 0 {
 		return cdc.Recopy(t.Source, "it was not part of the snapshot")
 	}
-	definition, err := c.choose(c.snapshot.Tables[i], t.Definition)
+	definition, err := c.choose(c.snapshot.Tables[i], excludedIn(t.Definition))
 	if err != nil {
 		return cdc.Recopy(t.Source, "%w", err) // the next plan stops the table
 	}
+	c.announceInherited(t.Name, definition)
 	missing, err := c.beginCopy(ctx, t, definition, c.snapshot)
 	if len(missing) > 0 {
 		c.chunks = append(c.chunks, missing...)
@@ -162,8 +163,10 @@ func (s *session) beginCopy(ctx context.Context, t *table, definition cdc.Table,
 }
 
 func (c *commit) createCopy(t *table, definition cdc.Table, copy *tableCopy) error {
-	if err := c.checkFree(c.ctx, t.Name); err != nil && !t.IsPublished {
-		return err
+	if !t.IsPublished {
+		if err := c.checkFree(c.ctx, t.Name); err != nil {
+			return err
+		}
 	}
 	if err := c.dropCopy(t); err != nil {
 		return err

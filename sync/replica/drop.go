@@ -49,9 +49,6 @@ func (r *Replication) drop(ctx context.Context) error {
 		c.status.Error = "the replication is being dropped; try: tarn sync drop"
 		return nil
 	})
-	if fault.IsCode(err, fault.Conflict) { // the running program has committed meanwhile
-		return errReplan
-	}
 	if err == nil && !s.status.IsOnce {
 		_, err = s.source.Reset(ctx, false)
 	}
@@ -70,9 +67,12 @@ func (s *session) dropState(ctx context.Context) error {
 		return err
 	}
 	defer c.end()
+	ids, err := s.replicaIDs(c.ctx, s.tables)
+	if err != nil {
+		return err
+	}
 	for _, t := range s.tables {
-		id, err := s.replicaID(c.ctx, t.Name)
-		if err == nil && id != "" && t.IsPublished {
+		if ids[t] != "" && t.IsPublished {
 			err = s.Lake.MovePosition(c.ctx, wire.MovePosition{Table: t.Name, Name: wire.SyncLock, From: s.schema})
 		}
 		if err == nil {

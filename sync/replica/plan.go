@@ -55,6 +55,7 @@ func (s *session) subscribe(ctx context.Context, tables []*table) error {
 
 // survey is the input of a plan.
 type survey struct {
+	existing    []string             // the names of all source tables
 	names       []string             // of the selected tables
 	definitions map[string]cdc.Table // of the selected tables that the log does not observe
 	lakeIDs     map[*table]string    // of the published tables; "" without wire.SyncLock
@@ -65,6 +66,7 @@ func (s *session) survey(ctx context.Context) (found survey, _ error) {
 	if err != nil {
 		return found, err
 	}
+	found.existing = all
 	found.names = s.selected(all)
 
 	s.mu.Lock()
@@ -83,14 +85,8 @@ func (s *session) survey(ctx context.Context) (found survey, _ error) {
 	for _, t := range tables {
 		found.definitions[t.Name] = t
 	}
-	found.lakeIDs = map[*table]string{}
-	for _, t := range published {
-		found.lakeIDs[t], err = s.replicaID(ctx, t.Name)
-		if err != nil {
-			return found, err
-		}
-	}
-	return found, nil
+	found.lakeIDs, err = s.replicaIDs(ctx, published)
+	return found, err
 }
 
 // step is a change of a table's state.
@@ -98,9 +94,10 @@ type step func(*commit)
 
 // plan returns the changes of state that a survey calls for. The caller holds s.mu.
 func (s *session) plan(found survey) (steps []step) {
-	for _, name := range found.names { // first, because a renamed table inherits from its old entry
+	for _, name := range found.names {
 		if definition, exists := found.definitions[name]; exists && s.table(name) == nil {
-			steps = append(steps, func(c *commit) { s.admit(c, definition) })
+			inherited := s.inheritedBy(definition, found.existing)
+			steps = append(steps, func(c *commit) { s.admit(c, definition, inherited) })
 		}
 	}
 	for _, t := range s.tables {
@@ -135,7 +132,7 @@ func (s *session) planTable(t *table, found survey) step {
 	case !isDescribed:
 		return nil
 	default:
-		definition, problem = s.choose(definition, t.Definition)
+		definition, problem = s.choose(definition, excludedIn(t.Definition))
 		problem = cmp.Or(problem, s.checkName(t))
 	}
 
@@ -167,14 +164,10 @@ func (s *session) checkName(t *table) error {
 }
 
 // admit adds a new source table to the state.
-func (s *session) admit(c *commit, definition cdc.Table) {
+func (s *session) admit(c *commit, definition cdc.Table, inherited []exclusion) {
 	t := &table{SyncTable: wire.SyncTable{Name: s.lakeName(definition.Name), Source: definition.Name, State: wire.SyncPending}}
-	var earlier cdc.Table
-	if i := slices.IndexFunc(s.tables, func(old *table) bool { return hasSameIDs(old.Definition, definition) }); i >= 0 { // it was renamed
-		earlier = s.tables[i].Definition
-	}
 	var problem error
-	t.Definition, problem = s.choose(definition, earlier)
+	t.Definition, problem = s.choose(definition, inherited...)
 	c.add(t)
 	c.save(t)
 	if problem := cmp.Or(problem, s.checkName(t)); problem != nil {

@@ -170,17 +170,24 @@ func sourceNames(tables []*table) (names []string) {
 	return names
 }
 
-// replicaID returns the id of a table of the lake, or "" if the table is missing or detached.
-func (s *state) replicaID(ctx context.Context, name string) (string, error) {
-	positions, err := s.lake.Positions(ctx, name)
-	if fault.IsCode(err, fault.TableNotFound) {
-		return "", nil
+// replicaIDs returns the ids of the lake's tables with one call. A missing or detached table has the id "".
+func (s *state) replicaIDs(ctx context.Context, tables []*table) (map[*table]string, error) {
+	var names []string
+	for _, t := range tables {
+		names = append(names, t.Name)
 	}
-	if !slices.ContainsFunc(positions, func(p wire.Position) bool { return p.Name == wire.SyncLock }) {
-		return "", err
+	found, err := s.lake.Find(ctx, names...)
+	byName := map[string]string{}
+	for _, info := range found.Tables {
+		if info.Replica {
+			byName[info.Name] = info.ID
+		}
 	}
-	info, err := s.lake.Table(ctx, name, noVersion)
-	return info.ID, err
+	ids := map[*table]string{}
+	for _, t := range tables {
+		ids[t] = byName[t.Name]
+	}
+	return ids, err
 }
 
 // plainName replaces other letters and digits than ASCII's by their code points, as in u00f6, and all other characters by underscores.
