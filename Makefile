@@ -5,6 +5,7 @@ SHELL       := /bin/bash
 GO          ?= go
 VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+CHECKS      := -checks all,-ST1000,-ST1003,-ST1005,-ST1016,-ST1020,-ST1021,-ST1022
 NFPM        := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3
 FUZZTIME    ?= 30s
 
@@ -144,11 +145,13 @@ test-sync: sync sql $(SERVERS)/installed ## tarn sync with PostgreSQL 18 and MyS
 	$(call SYNC_TESTS,$(SYNC_SERVERS)) $(FLAGS) ./...
 
 sync-short: sync sql
-	cd sync && $(GO) vet ./...
 	$(call SYNC_TESTS,) -short ./...
 
-bench-sync: sync java-tools bin/jars/kafka.installed $(SERVERS)/installed ## the lag of tarn sync, catching up beside Debezium, the first copy, and a large transaction (6 minutes); WORK=regexp narrows it down
-	$(call SYNC_TESTS,$(SYNC_SERVERS) $(KAFKA_JARS)) -run '^$$' -bench '$(or $(WORK),.)' -benchtime 1x ./e2e
+SYNC_PAGE := docs/internals/benchmarks-sync.md
+bench-sync: sync java-tools bin/jars/kafka.installed $(SERVERS)/installed ## the lag of tarn sync, catching up beside Debezium, the first copy, and a large transaction (6 minutes); writes its page, unless WORK=regexp narrows it down
+	sed '/^<!-- results/q' $(SYNC_PAGE) > bin/sync.md
+	$(call SYNC_TESTS,$(SYNC_SERVERS) $(KAFKA_JARS) TARN_BENCH_PAGE=$(CURDIR)/bin/sync.md) -run '^$$' -bench '$(or $(WORK),.)' -benchtime 1x ./e2e
+	$(if $(WORK),,mv bin/sync.md $(SYNC_PAGE))
 
 $(SERVERS)/installed:
 	@command -v micromamba >/dev/null || { echo 'this needs micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html'; exit 1; }
@@ -226,7 +229,9 @@ scale: ## the tables of docs/internals/scale.md: placement, repair, nines, metad
 lint: ## gofmt, vet, staticcheck, import order, documented exports, vocabulary
 	@! gofmt -l . | grep . || { echo 'run: gofmt -w .'; exit 1; }
 	$(GO) vet ./...
-	GOGC=200 $(GO) run $(STATICCHECK) -checks all,-ST1000,-ST1003,-ST1005,-ST1016,-ST1020,-ST1021,-ST1022 ./...
+	cd sync && $(GO) vet ./...
+	GOGC=200 $(GO) run $(STATICCHECK) $(CHECKS) ./...
+	cd sync && GOGC=200 $(GO) run $(STATICCHECK) $(CHECKS) ./...
 	$(GO) test -run 'TestImportOrder|TestExportedDocs' .
 	$(GO) run ./tools/lint check
 

@@ -4,52 +4,46 @@ import (
 	"encoding/binary"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/tarnlake/tarn/internal/pgserver"
+	"github.com/tarnlake/tarn/internal/testproc"
 )
 
-// cpu returns the CPU time of processes, without the compiler threads of a JVM.
-func cpu(processes ...*process) (total time.Duration) {
-	timeOf := func(stat string) (name string, _ time.Duration) {
-		text, err := os.ReadFile(stat)
-		if err != nil { // the thread has ended
-			return "", 0
-		}
-		name, rest, _ := strings.Cut(string(text), ") ")
-		fields := strings.Fields(rest)
-		return name, time.Duration(must(strconv.Atoi(fields[11]))+must(strconv.Atoi(fields[12]))) * 10 * time.Millisecond
+var hasHeader bool
+
+// record appends a row to the table of results in the file TARN_BENCH_PAGE, and logs the row.
+func record(b *testing.B, name, target, format string, args ...any) {
+	row := fmt.Sprintf("| %s | %s | %s |\n", name, fmt.Sprintf(format, args...), target)
+	b.Log(strings.TrimSpace(row))
+	if os.Getenv("TARN_BENCH_PAGE") == "" {
+		return
 	}
-	for _, p := range processes {
-		_, all := timeOf(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
-		total += all
-		for _, stat := range must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.cmd.Process.Pid))) {
-			if name, d := timeOf(stat); strings.Contains(name, "Compiler") {
-				total -= d
-			}
-		}
+	if !hasHeader {
+		row = "\n| case | result | target |\n|---|---|---|\n" + row
+		hasHeader = true
 	}
-	return total
+	page := must(os.OpenFile(os.Getenv("TARN_BENCH_PAGE"), os.O_APPEND|os.O_WRONLY, 0))
+	must(page.WriteString(row))
+	must(0, page.Close())
 }
 
-// rows returns the number of rows of a replica, or -1.
+// rows returns the number of rows of a replica, while tarn sync is running.
 func (p *pair) rows(table string) int64 {
-	info, err := p.Table(p.t.Context(), "shop."+table, noVersion)
-	if err != nil {
-		return -1
+	if !p.program.IsRunning() {
+		p.t.Fatal("tarn sync has ended")
 	}
-	return info.Rows
+	return must(p.Table(p.t.Context(), "shop."+table, noVersion)).Rows
 }
 
 func (p *pair) awaitRows(table string, want int64) {
-	for p.rows(table) < want && p.program.isRunning() {
+	for p.rows(table) < want {
 		time.Sleep(20 * time.Millisecond)
 	}
 }
@@ -60,13 +54,14 @@ func BenchmarkLag(b *testing.B) {
 	db.initPgbench(10)
 	p := newPair(b, db, 1, "SELECT 1")
 	p.follow()
-	clients := newProcess(b)
-	clients.start(db.pgbench("-n", "-c", "4", "-M", "prepared", "-R", "500", "-T", "60"))
+	syscall.Sync() // this PostgreSQL never flushes, so the node's next flushes would wait for the pages of pgbench -i
+	clients := testproc.New(b)
+	clients.Start(db.pgbench("-n", "-c", "4", "-M", "prepared", "-R", "500", "-T", "60"))
 	var seen []time.Time // for each transaction
 	for total := -1; total < 0 || len(seen) < total; time.Sleep(10 * time.Millisecond) {
 		rows := int(p.rows("pgbench_history"))
 		seen = append(seen, slices.Repeat([]time.Time{time.Now()}, rows-len(seen))...)
-		if total < 0 && !clients.isRunning() {
+		if total < 0 && !clients.IsRunning() {
 			total = must(strconv.Atoi(db.value("SELECT count(*) FROM pgbench_history")))
 		}
 	}
@@ -76,77 +71,63 @@ func BenchmarkLag(b *testing.B) {
 		lags = append(lags, seen[i].Sub(time.UnixMicro(must(strconv.ParseInt(row[0], 10, 64)))))
 	}
 	slices.Sort(lags)
-	b.ReportMetric(float64(len(lags))/60, "tx/s")
-	b.ReportMetric(lags[len(lags)/2].Seconds(), "p50-s")
-	b.ReportMetric(lags[len(lags)*99/100].Seconds(), "p99-s")
+	record(b, fmt.Sprintf("lag at %d transactions a second", len(lags)/60), "p99 under 1 s at 500 a second", "p99 **%.2f s**; median %.2f s, maximum %.2f s",
+		lags[len(lags)*99/100].Seconds(), lags[len(lags)/2].Seconds(), lags[len(lags)-1].Seconds())
 }
 
 // BenchmarkCatchUp lets tarn sync and Debezium read the same backlog of pgbench, one after the other. Debezium's time starts when its
 // task does, and its CPU time includes Kafka's, as Tarn's includes the node's.
 func BenchmarkCatchUp(b *testing.B) {
 	const transactions = 200_000
-	ip := loopback()
+	ip := testproc.Loopback()
 	db := startPostgres(b, "-h", ip)
 	db.initPgbench(10)
 	p := newPair(b, db, 1, "CREATE PUBLICATION debezium FOR ALL TABLES")
 	p.follow()
-	p.program.kill()
+	p.program.Kill()
 	p.exec("SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')")
 	must(db.pgbench("-n", "-c", "4", "-M", "prepared", "-t", strconv.Itoa(transactions/4)).CombinedOutput())
 
 	began := time.Now()
-	before := cpu(p.nodes[0].process)
+	before := p.nodes[0].CPU()
 	p.start()
 	p.awaitRows("pgbench_history", transactions)
 	took := time.Since(began)
-	used := cpu(p.nodes[0].process, p.program) - before
-	p.program.kill()
-	p.nodes[0].kill()
+	used := p.nodes[0].CPU() + p.program.CPU() - before
+	p.program.Kill()
+	p.nodes[0].Kill()
 
 	peerTook, peerUsed := catchUpWithDebezium(b, ip, transactions)
-	b.ReportMetric(transactions/took.Seconds(), "tx/s")
-	b.ReportMetric(transactions/peerTook.Seconds(), "debezium-tx/s")
-	b.ReportMetric(took.Seconds()/peerTook.Seconds(), "time/debezium")
-	b.ReportMetric(used.Seconds()/peerUsed.Seconds(), "cpu/debezium")
-}
-
-func java(b *testing.B, class string, args ...string) *exec.Cmd {
-	if os.Getenv("TARN_KAFKA_JARS") == "" {
-		b.Skip("TARN_KAFKA_JARS is not set; run make bench-sync")
-	}
-	return exec.Command("java", append([]string{"-Xmx2g", "-XX:+UseSerialGC", "-cp", os.Getenv("TARN_KAFKA_JARS") + "/*", class}, args...)...)
+	const format = "**%.2f** of Debezium with Kafka: %.1f s and %.1f s"
+	record(b, fmt.Sprintf("time to catch up on %d transactions", transactions), "at most 1", format, took.Seconds()/peerTook.Seconds(), took.Seconds(), peerTook.Seconds())
+	record(b, "CPU time to catch up", "at most 1", format, used.Seconds()/peerUsed.Seconds(), used.Seconds(), peerUsed.Seconds())
 }
 
 // catchUpWithDebezium uses large batches and JSON without schemas, which are Debezium's fastest settings without a registry.
 func catchUpWithDebezium(b *testing.B, ip string, transactions int64) (took, used time.Duration) {
-	dir := b.TempDir()
+	kafka := testproc.StartKafka(b)
+	connect := testproc.New(b)
 	properties := func(name, settings string) string {
-		text := strings.NewReplacer(" ", "\n", "\t", "", "IP", ip, "DIR", dir).Replace(settings)
-		must(0, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
-		return filepath.Join(dir, name)
+		return connect.WriteFile(name, strings.NewReplacer(" ", "\n", "\t", "", "IP", ip, "DIR", connect.Dir, "BROKER", kafka.Broker()).Replace(settings))
 	}
-	server := properties("server.properties", `process.roles=broker,controller node.id=1 listeners=PLAINTEXT://IP:9092,CONTROLLER://IP:9093 log.dirs=DIR/data
-		controller.listener.names=CONTROLLER controller.quorum.bootstrap.servers=IP:9093 offsets.topic.replication.factor=1`)
-	worker := properties("worker.properties", `bootstrap.servers=IP:9092 listeners=http://IP:8083 plugin.discovery=service_load offset.storage.file.filename=DIR/offsets
+	worker := properties("worker.properties", `bootstrap.servers=BROKER listeners=http://IP:8083 plugin.discovery=service_load offset.storage.file.filename=DIR/offsets
 		key.converter=org.apache.kafka.connect.json.JsonConverter value.converter=org.apache.kafka.connect.json.JsonConverter key.converter.schemas.enable=false
 		value.converter.schemas.enable=false producer.batch.size=1000000 producer.linger.ms=50`)
 	connector := properties("connector.properties", `name=shop connector.class=io.debezium.connector.postgresql.PostgresConnector plugin.name=pgoutput topic.prefix=shop
 		database.hostname=IP database.user=ana database.dbname=postgres slot.name=debezium publication.name=debezium snapshot.mode=no_data
 		max.batch.size=8192 max.queue.size=32768 poll.interval.ms=10`)
-	must(java(b, "kafka.tools.StorageTool", "format", "--standalone", "-t", "q1Sh-9_ISia_zwGINzRvyQ", "-c", server).CombinedOutput())
-	kafka := newProcess(b)
-	connect := newProcess(b)
-	kafka.start(java(b, "kafka.Kafka", server))
-	kafka.await("Kafka Server started")
-	connect.start(java(b, "org.apache.kafka.connect.cli.ConnectStandalone", worker, connector))
-	connect.await("Starting streaming")
+	connect.Start(testproc.Java(b, "org.apache.kafka.connect.cli.ConnectStandalone", worker, connector))
+	connect.Await("Starting streaming")
 
 	began := time.Now()
-	before := cpu(kafka, connect)
-	for recordsIn(filepath.Join(dir, "data", "shop.public.pgbench_history-0", "00000000000000000000.log")) < transactions && connect.isRunning() {
+	before := kafka.CPU() + connect.CPU()
+	for recordsIn(filepath.Join(kafka.Dir, "data", "shop.public.pgbench_history-0", "00000000000000000000.log")) < transactions {
+		if !connect.IsRunning() {
+			b.Fatal("Debezium has ended")
+		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	return time.Since(began), cpu(kafka, connect) - before
+	return time.Since(began), kafka.CPU() + connect.CPU() - before
 }
 
 // recordsIn counts the records of a Kafka log segment by its batch headers.
@@ -188,9 +169,8 @@ func BenchmarkFirstCopy(b *testing.B) {
 	began := time.Now()
 	p.follow()
 	took := time.Since(began)
-	b.ReportMetric(float64(p.rows("pgbench_accounts"))/took.Seconds(), "rows/s")
-	b.ReportMetric(took.Seconds()/keyed.Seconds(), "time/copy")
-	b.ReportMetric(took.Seconds()/plain.Seconds(), "time/copy-without-key")
+	record(b, fmt.Sprintf("first copy of %d rows", p.rows("pgbench_accounts")), "at most 2", "**%.2f** of `COPY`: %.1f s and %.1f s; without a key, `COPY` takes %.1f s",
+		took.Seconds()/keyed.Seconds(), took.Seconds(), keyed.Seconds(), plain.Seconds())
 }
 
 // BenchmarkLargeTransaction reports the peak resident memory of tarn-sync and of the node.
@@ -201,9 +181,6 @@ func BenchmarkLargeTransaction(b *testing.B) {
 	p.exec(fmt.Sprintf("INSERT INTO t SELECT i, i %% 1000, md5(i::text) FROM generate_series(1, %d) i", rows))
 	began := time.Now()
 	p.awaitRows("t", rows)
-	b.ReportMetric(rows/time.Since(began).Seconds(), "rows/s")
-	for name, process := range map[string]*process{"sync-MiB": p.program, "node-MiB": p.nodes[0].process} {
-		status := must(os.ReadFile(fmt.Sprintf("/proc/%d/status", process.cmd.Process.Pid)))
-		b.ReportMetric(must(strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64))/1024, name)
-	}
+	record(b, fmt.Sprintf("memory for a transaction of %d rows", rows), "under 512 MiB", "**%.0f MiB** in `tarn-sync`; %.0f MiB in the node; it takes %.1f s",
+		p.program.PeakMiB(), p.nodes[0].PeakMiB(), time.Since(began).Seconds())
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/pgserver"
+	"github.com/tarnlake/tarn/internal/testproc"
 )
 
 func (p *postgres) pgbench(args ...string) *exec.Cmd {
@@ -50,8 +51,8 @@ func TestPostgresKills(t *testing.T) {
 	db := startPostgres(t)
 	db.initPgbench(1)
 	p := newPair(t, db, nodes, "SELECT 1")
-	clients := newProcess(t)
-	load := func() { clients.start(db.pgbench("-n", "-c", "2", "-R", "200", "-T", "3600")) }
+	clients := testproc.New(t)
+	load := func() { clients.Start(db.pgbench("-n", "-c", "2", "-R", "200", "-T", "3600")) }
 	load()
 	p.follow("--chunk-size", "1MiB")
 	for table := range balances {
@@ -82,12 +83,12 @@ func TestPostgresKills(t *testing.T) {
 	if out := p.run(p.args("verify")...); strings.Count(out, "matches, with") != len(balances) {
 		t.Errorf("verify beside pgbench: %s", out)
 	}
-	clients.kill()
+	clients.Kill()
 	db.await("NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name = 'pgbench')")
 	for table := range balances {
 		p.awaitEqual(table)
 	}
-	if log := p.program.log(); strings.Contains(log, "new copy") {
+	if log := p.program.Log(); strings.Contains(log, "new copy") {
 		t.Errorf("a kill has caused a new copy: %s", log)
 	}
 	t.Logf("%d kills; the sums agree in %d snapshots", kills, p.checkSnapshots(since))
@@ -97,7 +98,7 @@ func TestPostgresKills(t *testing.T) {
 func (p *pair) awaitProgress() {
 	p.t.Helper()
 	before := ""
-	until(p.t, func() error {
+	testproc.Until(p.t, func() error {
 		rows, err := p.query("SELECT count(*) FROM shop.pgbench_history")
 		before = cmp.Or(before, rows)
 		if err == nil && rows == before {
@@ -142,7 +143,7 @@ func TestPostgresInterruptedCopy(t *testing.T) {
 
 	// The proxy stops passing the copy's queries after some chunks.
 	proxy := db.startProxy("WHERE ctid >=", 5)
-	p.program.start(p.command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "8KiB"))
+	p.program.Start(p.command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "8KiB"))
 	p.await("SELECT count(*) > 1000 FROM "+wire.SyncCopyName("shop.big"), "true")
 	p.exec("INSERT INTO small VALUES (1); UPDATE big SET n = 1 WHERE id % 3 = 0; DELETE FROM big WHERE id % 7 = 0; UPDATE big SET id = -id WHERE id % 5 = 0")
 	p.awaitEqual("small")
@@ -151,7 +152,7 @@ func TestPostgresInterruptedCopy(t *testing.T) {
 	}
 
 	p.start()
-	p.program.await("shop.big: resuming")
+	p.program.Await("shop.big: resuming")
 	p.awaitEqual("big")
 	p.awaitFollowed("UPDATE big SET n = 2 WHERE id < 100", "big")
 }

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/internal/testproc"
 )
 
 // TestGuide runs the commands of the guide's first example. As a reader would, it waits for the output of the commands in the background.
@@ -19,7 +21,7 @@ func TestGuide(t *testing.T) {
 	db := startPostgres(t)
 	must(0, db.try(`CREATE TABLE customers (id int PRIMARY KEY, name text); CREATE TABLE orders (id int PRIMARY KEY, customer int REFERENCES customers, total numeric(9,2));
 		INSERT INTO customers VALUES (1, 'Ana'); INSERT INTO orders VALUES (1, 1, 2.50)`))
-	addr := loopback() + ":7460"
+	addr := testproc.Loopback() + ":7460"
 	dir := t.TempDir()
 	shell := func(line string) *exec.Cmd {
 		line = strings.NewReplacer("postgres://ana@db1/shop", "'"+db.url()+"'", "--dir", "--listen "+addr+" --http none --dir", " &", "").Replace(line)
@@ -36,12 +38,12 @@ func TestGuide(t *testing.T) {
 		t.Fatalf("the example has %d commands; want %d", len(lines), len(outputs))
 	}
 	for i, line := range lines {
-		p := newProcess(t)
-		p.start(shell(line))
-		p.await(outputs[i])
+		p := testproc.New(t)
+		p.Start(shell(line))
+		p.Await(outputs[i])
 	}
 	must(0, db.try("INSERT INTO customers VALUES (2, 'Ben'); INSERT INTO orders VALUES (2, 2, 4)"))
-	until(t, func() error {
+	testproc.Until(t, func() error {
 		if out, err := shell(lines[len(lines)-1]).CombinedOutput(); !strings.Contains(string(out), "Ben,4.00") {
 			return fmt.Errorf("got %s, %v", out, err)
 		}

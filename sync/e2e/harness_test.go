@@ -4,23 +4,19 @@
 //	TARN_PG_BIN   the directory of PostgreSQL's programs; default: the installed server
 //	TARN_MYSQL      the directory of mysqld; without it, the tests of MySQL are skipped
 //	TARN_SYNC_SEED  the first seed of the random tests
-//	TARN_SYNC_PATIENCE  how long a test waits for a condition; default 3m
 package e2e
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/testproc"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -31,102 +27,8 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// patience only ends a test that has failed.
-var patience = must(time.ParseDuration(cmp.Or(os.Getenv("TARN_SYNC_PATIENCE"), "3m")))
-
-// until waits until check returns nil.
-func until(t testing.TB, check func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("timeout: %.3000v", err)
-		}
-	}
-}
-
-// process is a program that can be killed and started again. Its output is appended to one file.
-type process struct {
-	t     testing.TB
-	dir   string
-	cmd   *exec.Cmd
-	ended chan struct{}
-	begin int // of the current run's output
-}
-
-func newProcess(t testing.TB) *process {
-	p := &process{t: t, dir: t.TempDir()}
-	t.Cleanup(func() {
-		p.kill()
-		if log := p.log(); t.Failed() && p.cmd != nil {
-			t.Logf("the output of %s ends with:\n%s", p.cmd.Args[:2], log[max(0, len(log)-1500):])
-		}
-	})
-	return p
-}
-
-func (p *process) log() string {
-	text, _ := os.ReadFile(filepath.Join(p.dir, "log")) // empty before the first start
-	return string(text)
-}
-
-func (p *process) start(cmd *exec.Cmd) {
-	p.kill()
-	p.begin = len(p.log())
-	log := must(os.OpenFile(filepath.Join(p.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600))
-	defer log.Close()
-	cmd.Stdout = log
-	cmd.Stderr = log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(0, cmd.Start())
-	ended := make(chan struct{})
-	p.cmd = cmd
-	p.ended = ended
-	go func() {
-		_ = cmd.Wait() // the log has the reason
-		close(ended)
-	}()
-}
-
-func (p *process) isRunning() bool {
-	select {
-	case <-p.ended:
-		return false
-	default:
-		return p.cmd != nil
-	}
-}
-
-// await waits until the current run has printed a text.
-func (p *process) await(text string) {
-	p.t.Helper()
-	until(p.t, func() error {
-		isRunning := p.isRunning()
-		if strings.Contains(p.log()[p.begin:], text) {
-			return nil
-		}
-		if !isRunning {
-			p.t.Fatalf("%s has ended without printing %q", p.cmd.Args[:2], text)
-		}
-		return fmt.Errorf("%s has not printed %q", p.cmd.Args[:2], text)
-	})
-}
-
-func (p *process) kill() {
-	if p.cmd != nil {
-		_ = p.cmd.Process.Kill() // it may have ended
-		<-p.ended
-	}
-}
-
-// loopback returns an address whose ports are free, and survive a restart.
-func loopback() string { return fmt.Sprintf("127.%d.%d.%d", 1+rand.N(250), rand.N(256), 1+rand.N(250)) }
-
 type node struct {
-	*process
+	*testproc.Process
 	addr string
 }
 
@@ -146,12 +48,13 @@ func startLake(t testing.TB, nodes int) *lake {
 	var addrs []string
 	var options []client.Option
 	for i := range nodes {
-		n := &node{newProcess(t), loopback() + ":7460"}
+		n := &node{Process: testproc.New(t)}
+		n.addr = n.IP + ":7460"
 		var join []string
 		if i == 0 && nodes > 1 {
-			l.run("cluster", "init", "--dir", filepath.Join(n.dir, "lake"))
-			l.env = append(l.env, "TARN_CERT="+filepath.Join(n.dir, "lake", "admin.pem"))
-			options = append(options, client.WithCertificate(must(os.ReadFile(filepath.Join(n.dir, "lake", "admin.pem")))))
+			l.run("cluster", "init", "--dir", filepath.Join(n.Dir, "lake"))
+			l.env = append(l.env, "TARN_CERT="+filepath.Join(n.Dir, "lake", "admin.pem"))
+			options = append(options, client.WithCertificate(must(os.ReadFile(filepath.Join(n.Dir, "lake", "admin.pem")))))
 		} else if i > 0 {
 			join = []string{"--join", addrs[0], "--token", l.run("cluster", "token")}
 		}
@@ -160,7 +63,7 @@ func startLake(t testing.TB, nodes int) *lake {
 		addrs = append(addrs, n.addr)
 		l.env = append(l.env, "TARN_ADDR="+strings.Join(addrs, ","))
 	}
-	until(t, func() error {
+	testproc.Until(t, func() error {
 		if status, _ := l.try("status"); nodes > 1 && !strings.Contains(status, "1 node") {
 			return fmt.Errorf("no node may fail yet: %s", status)
 		}
@@ -174,8 +77,8 @@ func startLake(t testing.TB, nodes int) *lake {
 // serve starts a node, or kills and starts it.
 func (l *lake) serve(n *node, flags ...string) {
 	name := "node-" + strings.NewReplacer(".", "-", ":", "-").Replace(n.addr)
-	n.start(l.command(append([]string{"server", "--dir", filepath.Join(n.dir, "lake"), "--name", name, "--listen", n.addr, "--http", "none", "--sqld", "none"}, flags...)...))
-	n.await("tarn: ready")
+	n.Start(l.command(append([]string{"server", "--dir", filepath.Join(n.Dir, "lake"), "--name", name, "--listen", n.addr, "--http", "none", "--sqld", "none"}, flags...)...))
+	n.Await("tarn: ready")
 }
 
 func (l *lake) command(args ...string) *exec.Cmd {
@@ -243,7 +146,7 @@ func (l *lake) query(statement string) (string, error) {
 // await waits until a query has a result.
 func (l *lake) await(statement, want string) {
 	l.t.Helper()
-	until(l.t, func() error {
+	testproc.Until(l.t, func() error {
 		if got, err := l.query(statement); err != nil || got != want {
 			return fmt.Errorf("%s: got %q, %v; want %q", statement, got, err, want)
 		}

@@ -14,11 +14,12 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/testproc"
 )
 
 // transfer runs pgbench's transaction until the returned function is called. It survives restarts of the server.
 func (m *mysql) transfer() (stop func()) {
-	ctx, cancel := context.WithCancel(m.t.Context())
+	ctx, cancel := context.WithCancel(m.T.Context())
 	var clients sync.WaitGroup
 	for range 2 {
 		clients.Go(func() {
@@ -32,7 +33,7 @@ func (m *mysql) transfer() (stop func()) {
 		cancel()
 		clients.Wait()
 	}
-	m.t.Cleanup(stop)
+	m.T.Cleanup(stop)
 	return stop
 }
 
@@ -75,7 +76,7 @@ func TestMySQLKills(t *testing.T) {
 	for table := range balances {
 		p.awaitEqual(table)
 	}
-	if log := p.program.log(); strings.Contains(log, "new copy") {
+	if log := p.program.Log(); strings.Contains(log, "new copy") {
 		t.Errorf("a kill has caused a new copy: %s", log)
 	}
 	t.Logf("%d kills; the sums agree in %d snapshots", kills, p.checkSnapshots(since))
@@ -89,11 +90,11 @@ func TestMySQLInterruptedCopy(t *testing.T) {
 		name := "t_" + typ[:3]
 		p.exec(fmt.Sprintf("CREATE TABLE %s (id %s PRIMARY KEY, n int); INSERT INTO %[1]s SELECT %[3]s, i FROM %s; ANALYZE TABLE %[1]s", name, typ, key, series(5000)))
 		proxy, awaitHeld, _ := db.startProxy("WHERE TRUE", 3)
-		p.program.start(p.command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "16KiB"))
+		p.program.Start(p.command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "16KiB"))
 		awaitHeld()
 		p.exec(fmt.Sprintf("UPDATE %s SET n = -n WHERE n %% 3 = 0; DELETE FROM %[1]s WHERE n %% 7 = 0", name))
 		p.start()
-		p.program.await("shop." + name + ": resuming")
+		p.program.Await("shop." + name + ": resuming")
 		p.awaitEqual(name)
 	}
 }
@@ -103,23 +104,23 @@ func TestMySQLAlteredDuringCopy(t *testing.T) {
 	long(t)
 	p, db := mysqlPair(t, "CREATE TABLE t (id int PRIMARY KEY, a int, b int); INSERT INTO t SELECT i, 1, 2 FROM "+series(5000)+"; ANALYZE TABLE t")
 	proxy, awaitHeld, release := db.startProxy("WHERE TRUE", 1)
-	p.program.start(p.command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "16KiB"))
+	p.program.Start(p.command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "16KiB"))
 	awaitHeld()
 	p.exec("SET lock_wait_timeout = 60; ALTER TABLE t RENAME COLUMN a TO b, RENAME COLUMN b TO a")
 	release()
-	p.program.await("altered or truncated during the copy")
+	p.program.Await("altered or truncated during the copy")
 	p.awaitEqual("t")
 }
 
 // startProxy returns the URL of a proxy that holds back the messages with a text after the first n, until release.
 func (m *mysql) startProxy(text string, n int32) (url string, awaitHeld, release func()) {
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
-	m.t.Cleanup(func() { listener.Close() })
-	released, release := context.WithCancel(m.t.Context())
+	m.T.Cleanup(func() { listener.Close() })
+	released, release := context.WithCancel(m.T.Context())
 	var seen atomic.Int32
 	serve := func(client net.Conn) {
 		defer client.Close()
-		server, err := net.Dial("tcp", m.host+":13306")
+		server, err := net.Dial("tcp", m.IP+":13306")
 		if err != nil {
 			return
 		}
@@ -140,7 +141,7 @@ func (m *mysql) startProxy(text string, n int32) (url string, awaitHeld, release
 		}
 	}()
 	awaitHeld = func() {
-		until(m.t, func() error {
+		testproc.Until(m.T, func() error {
 			if seen.Load() <= n {
 				return fmt.Errorf("the proxy has seen only %d messages with %q", seen.Load(), text)
 			}

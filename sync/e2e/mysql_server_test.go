@@ -14,12 +14,12 @@ import (
 
 	"github.com/go-mysql-org/go-mysql/client"
 	protocol "github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/tarnlake/tarn/internal/testproc"
 )
 
 // mysql is a server with the database shop.
 type mysql struct {
-	*process
-	host string
+	*testproc.Process
 	user string // of tarn sync
 }
 
@@ -27,11 +27,11 @@ func startMySQL(t testing.TB, options ...string) *mysql {
 	if os.Getenv("TARN_MYSQL") == "" {
 		t.Skip("TARN_MYSQL is not set; run make test-sync")
 	}
-	m := &mysql{newProcess(t), loopback(), "root"}
+	m := &mysql{testproc.New(t), "root"}
 	if out, err := m.command("--initialize-insecure").CombinedOutput(); err != nil {
 		t.Fatalf("mysqld: %v: %s", err, out)
 	}
-	must(0, os.WriteFile(filepath.Join(m.dir, "init.sql"), []byte("SET sql_log_bin = 0;\nCREATE DATABASE IF NOT EXISTS shop;\n"), 0o600))
+	m.WriteFile("init.sql", "SET sql_log_bin = 0;\nCREATE DATABASE IF NOT EXISTS shop;\n")
 	m.restart(options...)
 	return m
 }
@@ -47,24 +47,24 @@ func mysqlPair(t *testing.T, statements string, options ...string) (*pair, *mysq
 
 func (m *mysql) command(options ...string) *exec.Cmd {
 	return exec.Command(filepath.Join(os.Getenv("TARN_MYSQL"), "mysqld"), append([]string{
-		"--no-defaults", "--user=" + must(user.Current()).Username, "--datadir=" + filepath.Join(m.dir, "data"), "--innodb-buffer-pool-size=32M",
+		"--no-defaults", "--user=" + must(user.Current()).Username, "--datadir=" + filepath.Join(m.Dir, "data"), "--innodb-buffer-pool-size=32M",
 		"--innodb-redo-log-capacity=16M", "--innodb-doublewrite=OFF", "--innodb-use-native-aio=OFF", "--performance-schema=OFF",
 	}, options...)...)
 }
 
 // restart starts the server, or kills and starts it.
 func (m *mysql) restart(options ...string) {
-	m.start(m.command(append([]string{
-		"--bind-address=" + m.host, "--port=13306", "--socket=mysql.sock", "--mysqlx=OFF", "--init-file=" + filepath.Join(m.dir, "init.sql"),
+	m.Start(m.command(append([]string{
+		"--bind-address=" + m.IP, "--port=13306", "--socket=mysql.sock", "--mysqlx=OFF", "--init-file=" + filepath.Join(m.Dir, "init.sql"),
 		"--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--binlog-row-metadata=FULL", "--default-time-zone=+05:30",
 	}, options...)...))
-	m.await("ready for connections")
+	m.Await("ready for connections")
 }
 
-func (m *mysql) url() string { return "mysql://" + m.user + "@" + m.host + ":13306/shop" }
+func (m *mysql) url() string { return "mysql://" + m.user + "@" + m.IP + ":13306/shop" }
 
 func (m *mysql) connect() (*client.Conn, error) {
-	return client.Connect(m.host+":13306", "root", "", "shop", func(c *client.Conn) error {
+	return client.Connect(m.IP+":13306", "root", "", "shop", func(c *client.Conn) error {
 		return errors.Join(c.SetCapability(protocol.CLIENT_MULTI_STATEMENTS), c.SetCapability(protocol.CLIENT_MULTI_RESULTS))
 	})
 }

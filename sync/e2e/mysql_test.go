@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/testproc"
 )
 
 // series is a table with the numbers 1 to n in the column i.
@@ -80,6 +82,10 @@ func TestMySQLDefinitions(t *testing.T) {
 	p.run(p.args("verify")...)
 
 	p.awaitRecopied("ALTER TABLE t ADD at timestamp NULL DEFAULT CURRENT_TIMESTAMP", "t", `lacks the values of the new column "at"`)
+	p.awaitRecopied("SET sql_mode = ''; ALTER TABLE t ADD twice enum('A', 'a') DEFAULT 'a'", "t", `new column "twice"`)
+	p.awaitRecopied("SET sql_mode = ''; ALTER TABLE t ADD ignored text DEFAULT ''", "t", `new column "ignored"`)
+	p.awaitRecopied("SET sql_mode = ''; ALTER TABLE t ADD clipped mediumint DEFAULT (9000000)", "t", "cannot be followed")
+	p.awaitFollowed("SET sql_mode = ''; ALTER TABLE t DROP twice, DROP ignored, DROP clipped", "t")
 	p.awaitRecopied("UPDATE t SET b = 1.25; ALTER TABLE t MODIFY b decimal(5,1)", "t", `change of column "b"`)
 	p.awaitRecopied("ALTER TABLE t DROP PRIMARY KEY, ADD PRIMARY KEY (d, id)", "t", "key has changed")
 	p.awaitRecopied("ALTER TABLE t ADD p point", "t", "cannot be followed")
@@ -91,6 +97,49 @@ func TestMySQLDefinitions(t *testing.T) {
 	p.awaitRecopied("DROP TRIGGER r; CREATE TABLE other.ghost LIKE t; INSERT INTO other.ghost (id) VALUES (5); RENAME TABLE t TO other.old, other.ghost TO t", "t", "renamed or replaced")
 	p.exec("DROP TABLE t")
 	p.awaitState("t", wire.SyncStopped, "dropped")
+}
+
+func TestMySQLExcludedColumns(t *testing.T) {
+	p, _ := mysqlPair(t, `CREATE TABLE t (id int PRIMARY KEY, card text, n int); INSERT INTO t VALUES (1, '4111', 2);
+		CREATE TABLE games (id int PRIMARY KEY, card text); INSERT INTO games VALUES (1, 'ace')`)
+	p.follow("--exclude-columns", "t.card*")
+	p.await("SELECT * FROM shop.games", "1,ace")
+	p.exec("CREATE TABLE ghost LIKE t; INSERT INTO ghost VALUES (2, '4222', 3); RENAME TABLE t TO old, ghost TO t")
+	p.await("SELECT * FROM shop.old", "1,2")
+	p.program.Await(`shop.old: column "card" is omitted`)
+	p.await("SELECT * FROM shop.t", "2,3")
+
+	p.exec("ALTER TABLE t RENAME COLUMN card TO number, DROP PRIMARY KEY, ADD PRIMARY KEY (n); UPDATE t SET id = 4") // a new copy
+	p.await("SELECT * FROM shop.t", "4,3")
+	p.exec("ALTER TABLE old RENAME TO moved, CHANGE card pan text FIRST")
+	p.await("SELECT * FROM shop.moved", "1,2")
+	p.start("--recopy", "moved")
+	p.await("SELECT * FROM shop.moved", "4111,1,2")
+}
+
+// The check accepts a single-byte character set for a key exactly if the server converts its bytes to different characters.
+func TestMySQLKeyCharsets(t *testing.T) {
+	long(t)
+	p, db := mysqlPair(t, "SELECT 1")
+	bytes := make([]byte, 256)
+	for i := range bytes {
+		bytes[i] = byte(i)
+	}
+	isLossy := map[string]bool{"big5": true, "sjis": true, "utf16": false}
+	for _, row := range db.rows("SELECT CHARACTER_SET_NAME FROM information_schema.CHARACTER_SETS WHERE MAXLEN = 1 AND CHARACTER_SET_NAME NOT IN ('ascii', 'binary')") {
+		characters := []rune(db.value(fmt.Sprintf("SELECT CONVERT(_%s x'%x' USING utf8mb4)", row[0], bytes)))
+		slices.Sort(characters)
+		isLossy[row[0]] = len(slices.Compact(characters)) < len(bytes)
+	}
+	for charset := range isLossy {
+		p.exec(fmt.Sprintf("CREATE TABLE in_%s (k varchar(5) CHARSET %[1]s PRIMARY KEY)", charset))
+	}
+	out, _ := p.try(p.args("check")...) // it must fail
+	for charset, want := range isLossy {
+		if got := strings.Contains(out, "has the character set "+charset+","); got != want {
+			t.Errorf("a key in %s is refused: %t; want %t", charset, got, want)
+		}
+	}
 }
 
 // Any session can change how its transactions are logged.
@@ -110,7 +159,7 @@ func TestMySQLSessionSettings(t *testing.T) {
 	p.awaitEqual("t")
 
 	p.exec("SET GLOBAL binlog_row_metadata = MINIMAL; UPDATE t SET n = 7")
-	p.program.await("SET PERSIST binlog_row_metadata = 'FULL'")
+	p.program.Await("SET PERSIST binlog_row_metadata = 'FULL'")
 }
 
 func TestMySQLPreparedTransactions(t *testing.T) {
@@ -144,7 +193,7 @@ func TestMySQLSnapshotBesideWriters(t *testing.T) {
 	p.follow("--tables", "keyed")
 
 	p.start()
-	until(t, func() error {
+	testproc.Until(t, func() error {
 		if db.value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE 'LOCK TABLES%`b`%' AND STATE LIKE 'Waiting%'") == "0" {
 			return fmt.Errorf("the copy is not waiting for its lock")
 		}
@@ -176,9 +225,9 @@ func TestMySQLLostLog(t *testing.T) {
 	p, db := mysqlPair(t, "SET sql_log_bin = 0; CREATE TABLE t (id int PRIMARY KEY)") // the first position is the empty set
 	p.follow()
 	p.awaitFollowed("INSERT INTO t VALUES (1)", "t")
-	p.program.kill()
+	p.program.Kill()
 	p.exec("INSERT INTO t VALUES (2); FLUSH BINARY LOGS")
-	until(t, func() error { // the old connection may still have the file open
+	testproc.Until(t, func() error { // the old connection may still have the file open
 		p.exec("PURGE BINARY LOGS TO '" + db.value("SHOW BINARY LOG STATUS") + "'")
 		if len(db.rows("SHOW BINARY LOGS")) > 1 {
 			return fmt.Errorf("the log is not purged")
@@ -190,12 +239,12 @@ func TestMySQLLostLog(t *testing.T) {
 	p.awaitEqual("t")
 
 	// A server with another identity and the same transactions, as after a failover.
-	db.kill()
-	must(0, os.Remove(filepath.Join(db.dir, "data", "auto.cnf")))
+	db.Kill()
+	must(0, os.Remove(filepath.Join(db.Dir, "data", "auto.cnf")))
 	db.restart()
 	p.awaitFollowed("INSERT INTO t VALUES (3)", "t")
 
-	p.program.kill()
+	p.program.Kill()
 	p.exec("RESET BINARY LOGS AND GTIDS; CREATE DATABASE other")
 	p.refuse(p.args(""), "the server lacks the transactions", "--recopy '*'")
 	p.refuse([]string{"sync", strings.Replace(db.url(), "/shop", "/other", 1), "--into", "shop"}, "points to a different database")
@@ -216,7 +265,7 @@ func TestMySQLCheck(t *testing.T) {
 	p.run(p.args("", "--once")...)
 	p.awaitEqual("t", "cache")
 
-	authority := "ssl-ca=" + filepath.Join(db.dir, "data", "ca.pem")
+	authority := "ssl-ca=" + filepath.Join(db.Dir, "data", "ca.pem")
 	for _, parameters := range []string{"ssl-mode=DISABLED", "ssl-mode=REQUIRED", authority} {
 		p.run("sync", "check", db.url()+"?"+parameters, "--into", "shop", "--once")
 	}

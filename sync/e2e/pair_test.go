@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/internal/testproc"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -32,11 +33,11 @@ type database interface {
 type pair struct {
 	*lake
 	db      database
-	program *process
+	program *testproc.Process
 }
 
 func newPair(t testing.TB, db database, nodes int, statements string) *pair {
-	p := &pair{startLake(t, nodes), db, newProcess(t)}
+	p := &pair{startLake(t, nodes), db, testproc.New(t)}
 	p.exec(statements)
 	return p
 }
@@ -54,13 +55,13 @@ func (p *pair) args(command string, flags ...string) []string {
 }
 
 // start starts tarn sync, or kills and starts it.
-func (p *pair) start(flags ...string) { p.program.start(p.command(p.args("", flags...)...)) }
+func (p *pair) start(flags ...string) { p.program.Start(p.command(p.args("", flags...)...)) }
 
 // follow starts tarn sync, and waits until it has published its tables.
 func (p *pair) follow(flags ...string) {
 	p.t.Helper()
 	p.start(flags...)
-	p.program.await("following ")
+	p.program.Await("following ")
 }
 
 // state returns the state of a table.
@@ -78,7 +79,7 @@ func (p *pair) state(table string) (found wire.SyncTable) {
 // awaitState waits until a table has a state, and an error with a text.
 func (p *pair) awaitState(table string, want wire.SyncState, text string) wire.SyncTable {
 	p.t.Helper()
-	until(p.t, func() error {
+	testproc.Until(p.t, func() error {
 		if got := p.state(table); got.State != want || !strings.Contains(got.Error, text) {
 			return fmt.Errorf("table %s is %+v; want %s with %q", table, got, want, text)
 		}
@@ -93,7 +94,7 @@ func (p *pair) awaitEqual(tables ...string) {
 	for _, table := range tables {
 		columns, rows := p.db.dump(table)
 		slices.Sort(rows)
-		until(p.t, func() error {
+		testproc.Until(p.t, func() error {
 			if state := p.state(table); state.State != wire.SyncFollowing {
 				return fmt.Errorf("table %s is %+v", table, state)
 			}
@@ -105,10 +106,10 @@ func (p *pair) awaitEqual(tables ...string) {
 // awaitFollowed runs statements, and wants the lake to follow them without a new copy.
 func (p *pair) awaitFollowed(statements string, tables ...string) {
 	p.t.Helper()
-	before := len(p.program.log())
+	before := len(p.program.Log())
 	p.exec(statements)
 	p.awaitEqual(tables...)
-	if log := p.program.log()[before:]; strings.Contains(log, "copy") {
+	if log := p.program.Log()[before:]; strings.Contains(log, "copy") {
 		p.t.Errorf("%s: got a new copy: %s", statements, log)
 	}
 }
@@ -116,11 +117,11 @@ func (p *pair) awaitFollowed(statements string, tables ...string) {
 // awaitRecopied runs statements, and wants a new copy for a reason.
 func (p *pair) awaitRecopied(statements, table, reason string) {
 	p.t.Helper()
-	p.program.begin = len(p.program.log())
+	p.program.Begin = len(p.program.Log())
 	p.exec(statements)
-	p.program.await(reason)
-	p.program.begin += strings.Index(p.program.log()[p.program.begin:], reason)
-	p.program.await("following ")
+	p.program.Await(reason)
+	p.program.Begin += strings.Index(p.program.Log()[p.program.Begin:], reason)
+	p.program.Await("following ")
 	p.awaitEqual(table)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/tarnlake/tarn/internal/pgserver"
+	"github.com/tarnlake/tarn/internal/testproc"
 )
 
 // postgres is a server with one database.
@@ -71,7 +72,7 @@ func (p *postgres) try(statements string) error {
 // await waits until a condition is true.
 func (p *postgres) await(condition string) {
 	p.t.Helper()
-	until(p.t, func() error {
+	testproc.Until(p.t, func() error {
 		if p.value("SELECT "+condition) != "t" {
 			return errors.New("false: " + condition)
 		}
@@ -142,6 +143,7 @@ var postgresDialect = dialect{
 		{"double precision", []string{"'NaN'", "'Infinity'", "'-0'", "5e-324", "1e23", "1.7976931348623157e308", "%d / 7.0"}, false, ""},
 		{"numeric(12,3)", []string{"-999999999.999", "0", "%d.5"}, true, "numeric(20,3)"},
 		{"numeric(38,38)", []string{"0.99999999999999999999999999999999999999", "-0.%d"}, true, ""},
+		{"numeric(5,-2)", []string{"-9999900", "%d00"}, true, ""},
 		{"numeric(46,6)", []string{"9999999999999999999999999999999999999999.123456", "'NaN'"}, true, ""},
 		{"numeric", []string{"'NaN'", "'Infinity'", "1e60", "%d.10"}, true, ""},
 		{"price", []string{"%d.25"}, true, ""},

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/testproc"
 )
 
 func long(t *testing.T) {
@@ -91,10 +92,10 @@ func TestPostgresPartitionsAndDroppedTables(t *testing.T) {
 	const brief = "CREATE TABLE t5 PARTITION OF t FOR VALUES FROM (5000) TO (6000); INSERT INTO t VALUES (5000); "
 	p.awaitRecopied(brief+"DROP TABLE t5", "t", "that no longer exists")
 	p.awaitRecopied(brief+"TRUNCATE t5", "t", "t5 got rows in the transaction")
-	p.program.kill()
+	p.program.Kill()
 	p.exec("CREATE TABLE t6 PARTITION OF t FOR VALUES FROM (6000) TO (7000); COMMIT; INSERT INTO t VALUES (6000); COMMIT; TRUNCATE t6")
 	p.start()
-	p.program.await("t6 was truncated")
+	p.program.Await("t6 was truncated")
 	p.awaitEqual("t")
 
 	p.exec("DROP TABLE t; INSERT INTO other VALUES (1)")
@@ -112,7 +113,7 @@ func TestPostgresChangedTypes(t *testing.T) {
 	p.follow()
 	p.awaitFollowed("ALTER TYPE mood ADD VALUE 'b'; COMMIT; INSERT INTO u VALUES ('b')", "u")
 	p.awaitRecopied("ALTER TYPE point2 ADD ATTRIBUTE y int", "t", `the type of column "s"`)
-	p.program.kill()
+	p.program.Kill()
 	p.exec("ALTER TYPE mood ADD VALUE 'c'; COMMIT; INSERT INTO u VALUES ('c'); COMMIT; ALTER TYPE mood RENAME VALUE 'c' TO 'd'")
 	p.follow()
 	p.awaitEqual("u")
@@ -136,7 +137,7 @@ func TestPostgresAlteredPublicationAndLocks(t *testing.T) {
 	holder := must(db.connect())
 	must(holder.Exec(t.Context(), "BEGIN; LOCK locked IN SHARE UPDATE EXCLUSIVE MODE").ReadAll())
 	p.start()
-	p.program.await(`ADD TABLE ONLY "public"."locked"`)
+	p.program.Await(`ADD TABLE ONLY "public"."locked"`)
 	p.exec("INSERT INTO t VALUES (2)")
 	p.awaitEqual("t")
 	must(0, holder.Close(t.Context()))
@@ -165,7 +166,7 @@ func TestPostgresProtectedColumns(t *testing.T) {
 	p.await("SELECT * FROM shop.t", "1,2,a@b")
 	p.await("SELECT * FROM shop.v", "1")
 
-	p.program.kill()
+	p.program.Kill()
 	p.exec("ALTER TABLE t RENAME mail TO address; ALTER TABLE t ADD mail text; ALTER TABLE t ALTER n TYPE bigint")
 	p.start(flags...)
 	p.await("SELECT * FROM shop.t", "1,2,a@b,NULL")
@@ -181,7 +182,7 @@ func TestPostgresRestoredReplica(t *testing.T) {
 	p.run("vault", "add", "shelf", t.TempDir())
 	p.run("backup", "create", "shelf")
 	p.awaitFollowed("INSERT INTO t VALUES (2)", "t")
-	p.program.kill()
+	p.program.Kill()
 	p.run("sync", "detach", "shop.t")
 	p.run("table", "drop", "shop.t", "--yes")
 	p.run("backup", "restore", "shelf", "--table", "shop.t")
@@ -195,7 +196,7 @@ func TestPostgresGeneratedColumns(t *testing.T) {
 	p.follow()
 	p.exec("INSERT INTO t VALUES (2)")
 	if db.version() < "18" {
-		p.program.await(`the generated column "twice" of public.t is omitted`)
+		p.program.Await(`the generated column "twice" of public.t is omitted`)
 		p.await("SELECT * FROM shop.t ORDER BY id", "1 2")
 		return
 	}
@@ -240,7 +241,7 @@ func TestPostgresQuietSourceAndLostSlot(t *testing.T) {
 		"SELECT pg_replication_slot_advance(slot_name, pg_current_wal_lsn()) FROM pg_replication_slots": "ahead of the lake",
 		"SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots":                          "no longer exists",
 	} {
-		p.program.kill()
+		p.program.Kill()
 		db.await("NOT bool_or(active) FROM pg_replication_slots")
 		p.exec("INSERT INTO t SELECT count(*) FROM t")
 		p.exec(damage)
@@ -278,9 +279,9 @@ func TestPostgresLifecycle(t *testing.T) {
 	db.user = "owner:hunter2"
 	config := filepath.Join(t.TempDir(), "shop.toml")
 	must(0, os.WriteFile(config, []byte("source = '"+db.url()+"'\ninto = 'shop'\ntables = ['t']\nexclude_columns = ['t.card']\n"), 0o600))
-	first := newProcess(t)
-	first.start(p.command("sync", "--config", config))
-	first.await("following 1 table")
+	first := testproc.New(t)
+	first.Start(p.command("sync", "--config", config))
+	first.Await("following 1 table")
 	p.await("SELECT * FROM shop.t", "1")
 	p.refuse([]string{"query", "DELETE FROM shop.t"}, "tarn sync detach shop.t")
 	if out := p.run("position", "list", wire.SyncStateName("shop"), "--output", "csv"); strings.Contains(out, "hunter2") || !strings.Contains(out, "owner@") {
@@ -290,7 +291,7 @@ func TestPostgresLifecycle(t *testing.T) {
 	p.refuse(p.args("", "--recopy", "tt"), "matches no replicated table")
 	p.refuse(p.args("check", "--exclude-columns", "*.cart"), "no column of the selected tables")
 	p.start() // the column stays excluded
-	first.await("another tarn sync has taken over")
+	first.Await("another tarn sync has taken over")
 	p.exec(`INSERT INTO sales."Odd name" VALUES (1); INSERT INTO t VALUES (2, 'secret')`)
 	p.await("SELECT * FROM shop.sales_Odd_name", "1")
 	p.await("SELECT * FROM shop.t ORDER BY id", "1 2")
@@ -304,7 +305,7 @@ func TestPostgresLifecycle(t *testing.T) {
 	p.await("SELECT count(*) FROM shop.u", "0")
 
 	p.run(p.args("drop")...)
-	p.program.await("has dropped it")
+	p.program.Await("has dropped it")
 	db.await("NOT EXISTS (SELECT FROM pg_publication) AND NOT EXISTS (SELECT FROM pg_replication_slots)")
 	p.run("query", "DELETE FROM shop.t")
 	p.refuse(p.args("drop"), "has no replication")

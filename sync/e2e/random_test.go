@@ -78,7 +78,7 @@ func testRandom(t *testing.T, open func(*testing.T) database, d dialect) {
 
 func (w *workload) awaitAllEqual() {
 	w.t.Helper()
-	if !w.program.isRunning() {
+	if !w.program.IsRunning() {
 		w.start()
 	}
 	for _, t := range w.tables {
@@ -174,7 +174,7 @@ func (w *workload) step() {
 	case n < 3:
 		w.start()
 	case n < 5:
-		w.program.kill() // so that the log has several changes of a definition
+		w.program.Kill() // so that the log has several changes of a definition
 	case n < 6 && len(w.tables) < 6:
 		w.create(w.someTypes(), w.IntN(4)-1)
 	case n < 20:

@@ -314,7 +314,7 @@ func (m *viewModel) compare(query, plain string) {
 }
 
 // checkStored compares the stored rows of a view with its query at the versions that it names. It does nothing if the view is refreshed
-// meanwhile, or if one of the versions is gone with a replaced view.
+// concurrently, or if one of the versions is gone with a replaced view.
 func (m *viewModel) checkStored(name, query string) {
 	progress := "SELECT coalesce(source_versions, ''), refreshed_at FROM system.materialized_views WHERE name = '" + name + "'"
 	before := m.rows(m.t.Context(), progress)

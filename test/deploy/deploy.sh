@@ -92,7 +92,7 @@ test_installed_files() {
 	equal 'warnings of man' "$(on n1 'zcat /usr/share/man/man1/tarn*.gz | preconv -e utf8 | groff -man -ww -z -Tutf8 2>&1')" ''
 
 	local root=$WORK/n1/root/usr module
-	for module in $(go version -m "$root"/bin/tarn{,-sqld} | awk '$1 == "dep" && $3 != "(devel)" {print $2 "@" $3}'); do
+	for module in $(go version -m "$root"/bin/tarn{,-sqld,-sync} | awk '$1 == "dep" && $3 != "(devel)" {print $2 "@" $3}'); do
 		grep -qxF "$module" "$root/share/doc/tarn/THIRD-PARTY-NOTICES" || fail "the notices lack $module"
 	done
 	grep -q 'DuckDB Foundation' "$root/share/doc/tarn/THIRD-PARTY-NOTICES" || fail "the notices lack the license of DuckDB"

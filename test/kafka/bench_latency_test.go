@@ -3,13 +3,13 @@ package kafka
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/internal/testproc"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -67,13 +67,13 @@ func BenchmarkLatency(b *testing.B) {
 func measureLatency(b *testing.B, nodes []*node, token string, rate int) time.Duration {
 	ctx := patient(b)
 	topic := fmt.Sprint("t", rate)
-	producer := connect(b, nodes[0].broker(), withToken(token), kgo.ProducerLinger(javaLinger), kgo.MaxBufferedRecords(rate))
+	producer := connect(b, nodes[0].Broker(), withToken(token), kgo.ProducerLinger(javaLinger), kgo.MaxBufferedRecords(rate))
 	createTopic(b, producer, topic, 4, nil)
-	consumer := connect(b, nodes[1].broker(), withToken(token), kgo.ConsumeTopics(topic))
+	consumer := connect(b, nodes[1].Broker(), withToken(token), kgo.ConsumeTopics(topic))
 	must(producer.ProduceSync(ctx, &kgo.Record{Topic: topic}).First())
 	poll(b, consumer, 1)
 	other := nodes[(slices.Index(nodes, leaderOf(nodes[0], nodes, topic))+1)%len(nodes)]
-	reader := must(client.Dial(ctx, other.ip+":7460", client.WithCertificate(must(os.ReadFile(other.admin)))))
+	reader := must(client.Dial(ctx, other.IP+":7460", client.WithCertificate(must(os.ReadFile(other.admin)))))
 	defer reader.Close()
 
 	var consumed, queried delays
@@ -112,19 +112,19 @@ func measureLatency(b *testing.B, nodes []*node, token string, rate int) time.Du
 func BenchmarkManyTopics(b *testing.B) {
 	const topics = 200
 	const limitMiB = 512
-	n := &node{process: newProcess(b), flags: []string{"--memory-limit", fmt.Sprint(limitMiB, "MiB")}}
+	n := &node{Process: testproc.New(b), flags: []string{"--memory-limit", fmt.Sprint(limitMiB, "MiB")}}
 	n.serve(profiled(n)...)
 	ctx := patient(b)
-	producer := connect(b, n.broker())
+	producer := connect(b, n.Broker())
 	var names []string
 	for i := range topics {
 		names = append(names, fmt.Sprint("t", i))
 		createTopic(b, producer, names[i], 1, nil)
 	}
-	consumer := connect(b, n.broker(), kgo.ConsumeTopics(names...))
+	consumer := connect(b, n.Broker(), kgo.ConsumeTopics(names...))
 
-	defer n.profile(b)()
-	before := n.cpu()
+	defer profile(b, n.Process)()
+	before := n.CPU()
 	values := events(1 << 16)
 	records := 10 * topics * int(runTime().Seconds())
 	go atRate(10*topics, records, func(i int, due time.Time) {
@@ -135,10 +135,9 @@ func BenchmarkManyTopics(b *testing.B) {
 		consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { consumed.addSince(r.Timestamp) })
 	}
 	consumed.report(b, "consumer")
-	b.ReportMetric(float64((n.cpu()-before).Microseconds())/float64(records), "cpu-µs/record")
+	b.ReportMetric(float64((n.CPU()-before).Microseconds())/float64(records), "cpu-µs/record")
 
-	status := must(os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid)))
-	peakMiB := number(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindStringSubmatch(string(status))[1]) / 1024
+	peakMiB := n.PeakMiB()
 	b.ReportMetric(peakMiB, "peak-MiB")
 	if peakMiB > limitMiB {
 		b.Errorf("the node had %.0f MiB, with a limit of %d MiB", peakMiB, limitMiB)

@@ -15,28 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/internal/testproc"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// cpu returns the CPU time of a process, without the compiler threads of a JVM.
-func (p *process) cpu() time.Duration {
-	timeOf := func(stat string) (name string, _ time.Duration) {
-		text, err := os.ReadFile(stat)
-		if err != nil { // the thread has ended
-			return "", 0
-		}
-		name, rest, _ := strings.Cut(string(text), ") ")
-		fields := strings.Fields(rest)
-		return name, time.Duration(must(strconv.Atoi(fields[11]))+must(strconv.Atoi(fields[12]))) * 10 * time.Millisecond
-	}
-	_, total := timeOf(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
-	for _, stat := range must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.cmd.Process.Pid))) {
-		if name, d := timeOf(stat); strings.Contains(name, "Compiler") {
-			total -= d
-		}
-	}
-	return total
-}
 
 // events returns JSON objects of about 170 bytes.
 func events(n int) (all [][]byte) {
@@ -55,28 +36,28 @@ func runTime() time.Duration {
 	return must(time.ParseDuration(cmp.Or(os.Getenv("TARN_BENCH_FOR"), "1m")))
 }
 
-// profiled makes a node serve the profiles for process.profile.
-func profiled(n *node) []string { return []string{"--http", n.ip + ":7461", "--profiles", "on"} }
+// profiled makes a node serve the profiles for profile.
+func profiled(n *node) []string { return []string{"--http", n.IP + ":7461", "--profiles", "on"} }
 
 // profile writes a node's CPU profile of the next runTime into the directory TARN_BENCH_PROFILES, if that is set.
-func (p *process) profile(b *testing.B) (wait func()) {
+func profile(b *testing.B, p *testproc.Process) (wait func()) {
 	var wg sync.WaitGroup
 	if dir := os.Getenv("TARN_BENCH_PROFILES"); dir != "" {
 		wg.Go(func() {
-			res := must(http.Get(fmt.Sprintf("http://%s:7461/debug/pprof/profile?seconds=%.0f", p.ip, runTime().Seconds())))
+			res := must(http.Get(fmt.Sprintf("http://%s:7461/debug/pprof/profile?seconds=%.0f", p.IP, runTime().Seconds())))
 			defer res.Body.Close()
-			writeFile(dir, strings.ReplaceAll(b.Name(), "/", "-")+".pprof", string(must(io.ReadAll(res.Body))))
+			must(0, os.WriteFile(filepath.Join(dir, strings.ReplaceAll(b.Name(), "/", "-")+".pprof"), must(io.ReadAll(res.Body)), 0o600))
 		})
 	}
 	return wg.Wait
 }
 
 // finalCPU returns the CPU time of a process once it has finished its merges, and so uses less than 3 % of a core.
-func (p *process) finalCPU() time.Duration {
+func finalCPU(p *testproc.Process) time.Duration {
 	for {
-		before := p.cpu()
+		before := p.CPU()
 		time.Sleep(3 * time.Second)
-		if now := p.cpu(); now-before < 90*time.Millisecond {
+		if now := p.CPU(); now-before < 90*time.Millisecond {
 			return now
 		}
 	}
@@ -88,30 +69,30 @@ const typedEvents = `(id BIGINT, "at" TIMESTAMPTZ, "user" VARCHAR, country VARCH
 // rates for the Java producer.
 func BenchmarkProduce(b *testing.B) {
 	n := startNode(b)
-	n.kill()
+	n.Kill()
 	n.serve(profiled(n)...)
-	brokers := map[string]*process{"kafka": startKafka(b), "tarn": n.process}
+	brokers := map[string]*testproc.Process{"kafka": testproc.StartKafka(b), "tarn": n.Process}
 	values := events(1 << 20)
 	for _, shape := range [][2]int{{32, 100}, {4, 10_000}} {
 		kafka := 0.0
 		for _, name := range []string{"kafka", "tarn", "json"} {
 			b.Run(fmt.Sprintf("%dx%d/%s", shape[0], shape[1], name), func(b *testing.B) {
-				p := cmp.Or(brokers[name], n.process)
+				p := cmp.Or(brokers[name], n.Process)
 				topic := fmt.Sprint(name, shape[1])
 				if name == "json" {
 					n.sql("CREATE TABLE " + topic + " " + typedEvents)
 				} else {
-					createTopic(b, connect(b, p.broker()), topic, 1, durable)
+					createTopic(b, connect(b, p.Broker()), topic, 1, durable)
 				}
 				if name == "kafka" { // until its code is compiled
-					produceFor(b, 20*time.Second, p.broker(), topic, shape[0], shape[1], values)
+					produceFor(b, 20*time.Second, p.Broker(), topic, shape[0], shape[1], values)
 				} else {
-					defer p.profile(b)()
+					defer profile(b, p)()
 				}
 
-				before := p.cpu()
-				records, bytes := produceFor(b, runTime(), p.broker(), topic, shape[0], shape[1], values)
-				micros := float64((p.finalCPU() - before).Microseconds()) / records
+				before := p.CPU()
+				records, bytes := produceFor(b, runTime(), p.Broker(), topic, shape[0], shape[1], values)
+				micros := float64((finalCPU(p) - before).Microseconds()) / records
 				b.ReportMetric(micros, "cpu-µs/record")
 				b.ReportMetric(records/runTime().Seconds(), "records/s")
 				compare(b, name, &kafka, micros)
@@ -126,10 +107,10 @@ func BenchmarkProduce(b *testing.B) {
 	kafka := 0.0
 	for _, name := range []string{"kafka", "tarn"} {
 		b.Run("java/"+name, func(b *testing.B) {
-			createTopic(b, connect(b, brokers[name].broker()), "java", 1, durable)
+			createTopic(b, connect(b, brokers[name].Broker()), "java", 1, durable)
 			records := fmt.Sprint(10_000 * int(runTime().Seconds()))
-			args := "--num-records " + records + " --throughput -1 --record-size 167 --topic java --bootstrap-server " + brokers[name].broker()
-			out := run(b, java(b, "org.apache.kafka.tools.ProducerPerformance", strings.Fields(args)...), "")
+			args := "--num-records " + records + " --throughput -1 --record-size 167 --topic java --bootstrap-server " + brokers[name].Broker()
+			out := run(b, testproc.Java(b, "org.apache.kafka.tools.ProducerPerformance", strings.Fields(args)...), "")
 			rate := number(regexp.MustCompile(records + ` records sent, ([\d.]+)`).FindStringSubmatch(out)[1])
 			b.ReportMetric(rate, "records/s")
 			compare(b, name, &kafka, rate)

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/tarnlake/tarn/internal/testproc"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -173,11 +174,11 @@ func (s *session) fetchOffset() string {
 }
 
 func TestAgreesWithKafka(t *testing.T) {
-	brokers := []*process{startKafka(t), startNode(t).process}
+	brokers := []*testproc.Process{testproc.StartKafka(t), startNode(t).Process}
 	for seed := range uint64(20) {
 		var sessions []*session
 		for _, b := range brokers {
-			s := &session{t: t, c: connect(t, b.broker(), kgo.MaxVersions(kversion.V2_8_0())), rng: rand.New(rand.NewPCG(seed, 0)), name: fmt.Sprint("t", seed), sent: map[[2]int][]batch{}, generation: -1}
+			s := &session{t: t, c: connect(t, b.Broker(), kgo.MaxVersions(kversion.V2_8_0())), rng: rand.New(rand.NewPCG(seed, 0)), name: fmt.Sprint("t", seed), sent: map[[2]int][]batch{}, generation: -1}
 			createTopic(t, s.c, s.name, 2, nil)
 			until(t, "the coordinator", func() bool {
 				req := &kmsg.OffsetFetchRequest{Group: s.name}

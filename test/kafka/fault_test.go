@@ -86,13 +86,13 @@ func newFaultTest(t *testing.T) *faultTest {
 }
 
 func (f *faultTest) kill(n *node) func() {
-	n.kill()
+	n.Kill()
 	return func() { n.serve() }
 }
 
 func (f *faultTest) freeze(n *node) func() {
-	must(0, n.cmd.Process.Signal(syscall.SIGSTOP))
-	return func() { must(0, n.cmd.Process.Signal(syscall.SIGCONT)) }
+	n.Signal(syscall.SIGSTOP)
+	return func() { n.Signal(syscall.SIGCONT) }
 }
 
 // cutOffFromNodes leaves the node reachable for clients.
@@ -109,7 +109,7 @@ func (f *faultTest) cutOffFromAll(n *node) func() {
 }
 
 func (f *faultTest) connect(options ...kgo.Opt) *kgo.Client {
-	return connect(f, f.nodes[0].broker(), append(options, f.options...)...)
+	return connect(f, f.nodes[0].Broker(), append(options, f.options...)...)
 }
 
 func (f *faultTest) run(topic faultTopic) {
@@ -159,7 +159,7 @@ func (f *faultTest) survive(inflict func(*node) func(), end int) {
 // leaderOf asks a node for the leader of a topic.
 func leaderOf(asked *node, nodes []*node, topic string) *node {
 	name := asked.sql("SELECT max(leader) FROM system.topics WHERE topic = '" + topic + "'")
-	return nodes[slices.IndexFunc(nodes, func(n *node) bool { return name == "node-"+strings.ReplaceAll(n.ip, ".", "-") })]
+	return nodes[slices.IndexFunc(nodes, func(n *node) bool { return name == "node-"+strings.ReplaceAll(n.IP, ".", "-") })]
 }
 
 // produce spreads records over a time, and returns when they are acknowledged.

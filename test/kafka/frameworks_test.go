@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/tarnlake/tarn/internal/testproc"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -17,13 +18,13 @@ func TestConfluentKafka(t *testing.T) {
 	}
 	t.Parallel()
 	n := startNode(t)
-	run(t, exec.CommandContext(patient(t), python, "testdata/confluent_client.py", n.broker()), "")
+	run(t, exec.CommandContext(patient(t), python, "testdata/confluent_client.py", n.Broker()), "")
 	want(t, "lag", n.sql("SELECT sum(lag) FROM system.consumer_offsets WHERE group_id = 'g'"), "0")
 }
 
 // job returns the command for a Java file in testdata, with a directory of jars beside Kafka's.
 func job(t *testing.T, jars, file string, args ...string) *exec.Cmd {
-	java(t, "")
+	testproc.Java(t, "")
 	path := filepath.Join(filepath.Dir(os.Getenv("TARN_KAFKA_JARS")), jars, "*")
 	classes := t.TempDir()
 	run(t, exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", path, "-d", classes, "testdata/"+file+".java"), "")
@@ -36,9 +37,9 @@ func job(t *testing.T, jars, file string, args ...string) *exec.Cmd {
 
 // startCopy returns a node with the empty topic target, and the topic source, which has the values 0 to records-1.
 func startCopy(t *testing.T, records int) *node {
-	java(t, "")
+	testproc.Java(t, "")
 	n := startNode(t)
-	c := connect(t, n.broker())
+	c := connect(t, n.Broker())
 	createTopic(t, c, "source", 3, nil)
 	createTopic(t, c, "target", 2, nil)
 	var all []*kgo.Record
@@ -52,7 +53,7 @@ func startCopy(t *testing.T, records int) *node {
 // TestFlink copies a topic at least once. The job fails after a checkpoint, and resumes from it.
 func TestFlink(t *testing.T) {
 	n := startCopy(t, 3000)
-	wantIn(t, run(t, job(t, "flink", "FlinkCopy", n.broker()), ""), "failing after a checkpoint")
+	wantIn(t, run(t, job(t, "flink", "FlinkCopy", n.Broker()), ""), "failing after a checkpoint")
 	want(t, "values", n.sql("SELECT count(DISTINCT value) FROM target"), "3000")
 	want(t, "committed offsets", n.sql("SELECT sum(lag) < 3000 FROM system.consumer_offsets WHERE group_id = 'flink'"), "true")
 }
@@ -60,6 +61,6 @@ func TestFlink(t *testing.T) {
 // TestSpark copies a topic in micro-batches. A second query resumes from the checkpoint, and copies only a new record.
 func TestSpark(t *testing.T) {
 	n := startCopy(t, 3000)
-	run(t, job(t, "spark-kafka", "SparkCopy", n.broker(), t.TempDir()), "")
+	run(t, job(t, "spark-kafka", "SparkCopy", n.Broker(), t.TempDir()), "")
 	want(t, "values", n.sql("SELECT count(*), count(DISTINCT value) FROM target"), "3001,3001")
 }

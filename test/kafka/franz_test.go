@@ -38,14 +38,14 @@ func TestFranzGo(t *testing.T) {
 	ctx := patient(t)
 	value := strings.Repeat("compressible ", 100)
 	for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
-		producer := connect(t, n.broker(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec))
+		producer := connect(t, n.Broker(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec))
 		r := &kgo.Record{Topic: "shop.web.clicks", Key: fmt.Append(nil, i), Value: []byte(value), Timestamp: time.UnixMilli(int64(1000 * i))}
 		want(t, "offset", must(producer.ProduceSync(ctx, r).First()).Offset, int64(i))
 	}
 	want(t, "SQL", n.sql(`SELECT count(*) FROM shop."web.clicks"`), "5")
 
 	consume := func(records int) (keys string) {
-		c := connect(t, n.broker(), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("shop.web.clicks"), kgo.DisableAutoCommit())
+		c := connect(t, n.Broker(), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("shop.web.clicks"), kgo.DisableAutoCommit())
 		defer c.Close()
 		all := poll(t, c, records)
 		for _, r := range all {
@@ -57,17 +57,17 @@ func TestFranzGo(t *testing.T) {
 	}
 	want(t, "first member", consume(2), "01")
 	want(t, "lag", n.sql("SELECT group_id, lag FROM system.consumer_offsets"), "g,3")
-	n.kill()
+	n.Kill()
 	n.serve()
 	want(t, "second member", consume(3), "234")
 
-	admin := kadm.NewClient(connect(t, n.broker()))
+	admin := kadm.NewClient(connect(t, n.Broker()))
 	want(t, "by time", must(admin.ListOffsetsAfterMilli(ctx, 1500, "shop.web.clicks"))["shop.web.clicks"][0].Offset, 2)
 	want(t, "groups", fmt.Sprint(must(admin.ListGroups(ctx)).Groups()), "[g]")
 	want(t, "deleting the group", must(admin.DeleteGroup(ctx, "g")).Err, nil)
 	want(t, "offsets", n.sql("SELECT count(*) FROM system.consumer_offsets"), "0")
 
-	transactional := connect(t, n.broker(), kgo.TransactionalID("tx"))
+	transactional := connect(t, n.Broker(), kgo.TransactionalID("tx"))
 	if _, _, err := transactional.ProducerID(ctx); !errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
 		t.Errorf("a transactional producer gets %v", err)
 	}
@@ -77,7 +77,7 @@ func TestAdministration(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	ctx := patient(t)
-	c := connect(t, n.broker(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	c := connect(t, n.Broker(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	admin := kadm.NewClient(c)
 	createTopic(t, c, "t", 2, map[string]*string{"retention.ms": new("604800000")})
 	for config, refusal := range map[string]error{"flush.messages=1": nil, "retention.ms=soon": kerr.InvalidConfig, "unknown=1": kerr.InvalidConfig, "min.insync.replicas=3": kerr.InvalidConfig, "message.timestamp.type=LogAppendTime": kerr.InvalidConfig} {
@@ -106,7 +106,7 @@ func TestAdministration(t *testing.T) {
 
 func TestConfigsReadBack(t *testing.T) {
 	t.Parallel()
-	c := connect(t, startNode(t).broker())
+	c := connect(t, startNode(t).Broker())
 	admin := kadm.NewClient(c)
 	changed := func() (text string) {
 		for _, c := range must(admin.DescribeTopicConfigs(patient(t), "t"))[0].Configs {
@@ -142,9 +142,9 @@ func TestTokensOverTLS(t *testing.T) {
 	t.Parallel()
 	flags, secure := withTLS(t)
 	nodes, token := startCluster(t, 1, flags...)
-	c := connect(t, nodes[0].broker(), secure, withToken(token), kgo.AllowAutoTopicCreation())
+	c := connect(t, nodes[0].Broker(), secure, withToken(token), kgo.AllowAutoTopicCreation())
 	must(c.ProduceSync(patient(t), &kgo.Record{Topic: "t"}).First())
-	if err := connect(t, nodes[0].broker(), secure, withToken("wrong")).Ping(patient(t)); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+	if err := connect(t, nodes[0].Broker(), secure, withToken("wrong")).Ping(patient(t)); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("a wrong token gets %v", err)
 	}
 }

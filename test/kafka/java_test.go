@@ -4,48 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/internal/pgserver"
+	"github.com/tarnlake/tarn/internal/testproc"
 )
-
-// java returns the command for a main class of Kafka.
-func java(t testing.TB, class string, args ...string) *exec.Cmd {
-	jars := os.Getenv("TARN_KAFKA_JARS")
-	if jars == "" {
-		t.Skip("TARN_KAFKA_JARS is not set; run make test-kafka")
-	}
-	return exec.CommandContext(patient(t), "java", append([]string{"-Xmx1g", "-XX:+UseSerialGC", "-cp", jars + "/*", class}, args...)...)
-}
-
-func writeFile(dir, name, text string) string {
-	path := filepath.Join(dir, name)
-	must(0, os.WriteFile(path, []byte(text), 0o600))
-	return path
-}
-
-// startKafka starts Apache Kafka with one broker.
-func startKafka(t testing.TB) *process {
-	p := newProcess(t)
-	config := writeFile(p.dir, "server.properties", fmt.Sprintf(`process.roles=broker,controller
-node.id=1
-listeners=PLAINTEXT://%[1]s:9092,CONTROLLER://%[1]s:9093
-controller.listener.names=CONTROLLER
-controller.quorum.bootstrap.servers=%[1]s:9093
-log.dirs=%[2]s/data
-offsets.topic.replication.factor=1
-offsets.topic.num.partitions=1
-group.initial.rebalance.delay.ms=0
-log.retention.ms=-1
-`, p.ip, p.dir))
-	run(t, java(t, "kafka.tools.StorageTool", "format", "--standalone", "-t", "q1Sh-9_ISia_zwGINzRvyQ", "-c", config), "")
-	p.start(java(t, "kafka.Kafka", config), "Kafka Server started")
-	return p
-}
 
 func wantIn(t *testing.T, text string, parts ...string) {
 	t.Helper()
@@ -57,11 +22,11 @@ func wantIn(t *testing.T, text string, parts ...string) {
 }
 
 func TestJavaTools(t *testing.T) {
-	java(t, "")
+	testproc.Java(t, "")
 	n := startNode(t)
 	tool := func(input, class, args string) string {
 		t.Helper()
-		return run(t, java(t, "org.apache.kafka.tools."+class, append(strings.Fields(args), "--bootstrap-server", n.broker())...), input)
+		return run(t, testproc.Java(t, "org.apache.kafka.tools."+class, append(strings.Fields(args), "--bootstrap-server", n.Broker())...), input)
 	}
 	tool("", "TopicCommand", "--create --topic t --partitions 1 --config retention.ms=3600000")
 	wantIn(t, tool("", "TopicCommand", "--describe --topic t"), "PartitionCount: 1", "retention.ms=3600000")
@@ -69,7 +34,7 @@ func TestJavaTools(t *testing.T) {
 	wantIn(t, tool("", "ProducerPerformance", "--topic t --num-records 50000 --throughput -1 --record-size 100 --command-property compression.type=snappy"), "50000 records sent")
 	wantIn(t, tool("", "GetOffsetShell", "--topic t"), "t:0:50002")
 
-	n.kill()
+	n.Kill()
 	n.serve()
 	n.sql(`DELETE FROM t WHERE "offset" BETWEEN 2 AND 49000 OR "offset" > 49010`)
 	got := tool("", "consumer.ConsoleConsumer", "--topic t --group g --from-beginning --max-messages 12 --formatter-property print.key=true --formatter-property print.headers=true --formatter-property print.offset=true")
@@ -77,17 +42,17 @@ func TestJavaTools(t *testing.T) {
 	tool("", "consumer.group.ConsumerGroupCommand", "--group g --reset-offsets --to-offset 2 --topic t --execute")
 	wantIn(t, tool("", "consumer.group.ConsumerGroupCommand", "--group g --describe"), "g t 0 2 50002 50000")
 
-	args := "--topic t --timeout-ms 60000 --command-property group.protocol=consumer --bootstrap-server " + n.broker()
-	out, _ := java(t, "org.apache.kafka.tools.consumer.ConsoleConsumer", strings.Fields(args)...).CombinedOutput() // it must fail
+	args := "--topic t --timeout-ms 60000 --command-property group.protocol=consumer --bootstrap-server " + n.Broker()
+	out, _ := testproc.Java(t, "org.apache.kafka.tools.consumer.ConsoleConsumer", strings.Fields(args)...).CombinedOutput() // it must fail
 	wantIn(t, string(out), "does not support the new CONSUMER group protocol")
 }
 
 // TestKafkaConnect runs Debezium in a distributed worker, which keeps its state in compacted topics and has its own group protocol.
 func TestKafkaConnect(t *testing.T) {
-	java(t, "")
+	testproc.Java(t, "")
 	n := startNode(t)
-	worker := newProcess(t)
-	pg, err := pgserver.Start("-h", worker.ip, "-c", "wal_level=logical")
+	worker := testproc.New(t)
+	pg, err := pgserver.Start("-h", worker.IP, "-c", "wal_level=logical")
 	if errors.Is(err, pgserver.ErrNotInstalled) {
 		t.Skip(err)
 	}
@@ -96,18 +61,19 @@ func TestKafkaConnect(t *testing.T) {
 		run(t, exec.Command(must(pgserver.Program("psql")), pg.ConnString(), "-c", script), "")
 	}
 
-	config := fmt.Sprintf("bootstrap.servers=%s\ngroup.id=connect\nlisteners=http://%s:8083\nplugin.discovery=service_load\n", n.broker(), worker.ip)
+	config := fmt.Sprintf("bootstrap.servers=%s\ngroup.id=connect\nlisteners=http://%s:8083\nplugin.discovery=service_load\n", n.Broker(), worker.IP)
 	for _, name := range []string{"config", "offset", "status"} {
 		config += fmt.Sprintf("%s.storage.topic=_connect-%[1]s\n%[1]s.storage.replication.factor=-1\n", name)
 	}
 	config += "key.converter=org.apache.kafka.connect.json.JsonConverter\nvalue.converter=org.apache.kafka.connect.json.JsonConverter\n"
-	worker.start(java(t, "org.apache.kafka.connect.cli.ConnectDistributed", writeFile(worker.dir, "connect.properties", config)), "Finished starting connectors and tasks")
+	worker.Start(testproc.Java(t, "org.apache.kafka.connect.cli.ConnectDistributed", worker.WriteFile("connect.properties", config)))
+	worker.Await("Finished starting connectors and tasks")
 
 	psql("CREATE TABLE orders (id INTEGER PRIMARY KEY, total INTEGER); INSERT INTO orders VALUES (1, 10), (2, 20)")
 	body := fmt.Sprintf(`{"name": "shop", "config": {"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput",
-		"database.hostname": %q, "database.user": "ana", "database.dbname": "postgres", "topic.prefix": "shop"}}`, worker.ip)
+		"database.hostname": %q, "database.user": "ana", "database.dbname": "postgres", "topic.prefix": "shop"}}`, worker.IP)
 	until(t, "the connector", func() bool {
-		res, err := http.Post("http://"+worker.ip+":8083/connectors", "application/json", strings.NewReader(body))
+		res, err := http.Post("http://"+worker.IP+":8083/connectors", "application/json", strings.NewReader(body))
 		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusCreated
 	})
 	records := func(want string) func() bool {
@@ -134,7 +100,7 @@ func TestLibrdkafka(t *testing.T) {
 	nodes, token := startCluster(t, 1)
 	kcat := func(args string) *exec.Cmd {
 		login := " -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.username=tarn -X sasl.password=" + token
-		return exec.CommandContext(patient(t), "kcat", strings.Fields("-b "+nodes[0].broker()+login+" "+args)...)
+		return exec.CommandContext(patient(t), "kcat", strings.Fields("-b "+nodes[0].Broker()+login+" "+args)...)
 	}
 	value := strings.Repeat("x", 500)
 	for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {

@@ -8,17 +8,15 @@ package kafka
 import (
 	"bytes"
 	"context"
-	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/tarnlake/tarn/internal/netns"
+	"github.com/tarnlake/tarn/internal/testproc"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -49,66 +47,6 @@ func until(t testing.TB, what string, done func() bool) {
 	}
 }
 
-// process is a server with its own loopback address, so that its ports are free and survive a restart.
-type process struct {
-	t       testing.TB
-	ip, dir string
-	cmd     *exec.Cmd
-	ended   chan struct{}
-}
-
-func newProcess(t testing.TB) *process {
-	p := &process{t: t, ip: fmt.Sprintf("127.%d.%d.%d", 1+rand.N(250), rand.N(256), 1+rand.N(250)), dir: t.TempDir()}
-	t.Cleanup(func() {
-		p.kill()
-		if log := p.log(); t.Failed() {
-			t.Logf("the log of %s ends with:\n%s", p.ip, log[max(0, len(log)-3000):])
-		}
-	})
-	return p
-}
-
-func (p *process) broker() string { return p.ip + ":9092" }
-
-func (p *process) log() string {
-	text, _ := os.ReadFile(filepath.Join(p.dir, "log")) // empty before the first start
-	return string(text)
-}
-
-// start runs a command until its output has a text.
-func (p *process) start(cmd *exec.Cmd, ready string) {
-	p.t.Helper()
-	log := must(os.OpenFile(filepath.Join(p.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600))
-	defer log.Close()
-	before := len(p.log())
-	cmd.Stdout = log
-	cmd.Stderr = log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(0, cmd.Start())
-	ended := make(chan struct{})
-	p.cmd = cmd
-	p.ended = ended
-	go func() {
-		_ = cmd.Wait() // the log has the reason
-		close(ended)
-	}()
-	until(p.t, ready, func() bool {
-		select {
-		case <-ended:
-			p.t.Fatalf("%s has ended at its start", cmd.Path)
-		default:
-		}
-		return strings.Contains(p.log()[before:], ready)
-	})
-}
-
-func (p *process) kill() {
-	if p.cmd != nil {
-		_ = p.cmd.Process.Kill() // it may have ended
-		<-p.ended
-	}
-}
-
 // run returns the output of a command that must succeed.
 func run(t testing.TB, cmd *exec.Cmd, input string) string {
 	t.Helper()
@@ -124,7 +62,7 @@ func run(t testing.TB, cmd *exec.Cmd, input string) string {
 
 // node is a node of Tarn with a Kafka port.
 type node struct {
-	*process
+	*testproc.Process
 	admin string // certificate file; "": the node has no logins
 	flags []string
 	host  string // its network namespace; "": none
@@ -138,7 +76,7 @@ func tarn(t testing.TB, args ...string) *exec.Cmd {
 }
 
 func startNode(t testing.TB) *node {
-	n := &node{process: newProcess(t)}
+	n := &node{Process: testproc.New(t)}
 	n.serve()
 	return n
 }
@@ -151,19 +89,19 @@ func startCluster(t testing.TB, size int, flags ...string) (nodes []*node, token
 // startClusterIn is startCluster in a network with namespaces, or on loopback if that is nil.
 func startClusterIn(t testing.TB, network *netns.Network, size int, flags ...string) (nodes []*node, token string) {
 	for i := range size {
-		n := &node{process: newProcess(t), flags: flags}
+		n := &node{Process: testproc.New(t), flags: flags}
 		if network != nil {
 			network.Plug(i)
-			n.ip = network.Address(i)
+			n.IP = network.Address(i)
 			n.host = network.Host(i)
 		}
 		nodes = append(nodes, n)
-		n.admin = filepath.Join(nodes[0].dir, "lake", "admin.pem")
+		n.admin = filepath.Join(nodes[0].Dir, "lake", "admin.pem")
 		if i == 0 {
 			run(t, tarn(t, "cluster", "init", "--dir", filepath.Dir(n.admin)), "")
 			n.serve()
 		} else {
-			n.serve("--join", nodes[0].ip+":7460", "--token", nodes[0].tarn("cluster", "token"))
+			n.serve("--join", nodes[0].IP+":7460", "--token", nodes[0].tarn("cluster", "token"))
 		}
 	}
 	until(t, "the voters", func() bool { return size < 3 || strings.Contains(nodes[0].tarn("status"), "1 node") })
@@ -171,27 +109,28 @@ func startClusterIn(t testing.TB, network *netns.Network, size int, flags ...str
 }
 
 func (n *node) serve(more ...string) {
-	n.t.Helper()
-	args := []string{"server", "--dir", filepath.Join(n.dir, "lake"), "--name", "node-" + strings.ReplaceAll(n.ip, ".", "-"), "--listen", n.ip + ":7460", "--http", "none", "--sqld", "none", "--kafka", n.broker()}
-	cmd := tarn(n.t, append(append(args, n.flags...), more...)...)
+	n.T.Helper()
+	args := []string{"server", "--dir", filepath.Join(n.Dir, "lake"), "--name", "node-" + strings.ReplaceAll(n.IP, ".", "-"), "--listen", n.IP + ":7460", "--http", "none", "--sqld", "none", "--kafka", n.Broker()}
+	cmd := tarn(n.T, append(append(args, n.flags...), more...)...)
 	if n.host != "" {
 		cmd = exec.Command(netns.Command(), append([]string{"netns", "exec", n.host}, cmd.Args...)...)
 	}
-	n.start(cmd, "tarn: Kafka at")
+	n.Start(cmd)
+	n.Await("tarn: Kafka at")
 }
 
 func (n *node) tarn(args ...string) string {
-	n.t.Helper()
-	args = append(args, "--addr", n.ip+":7460")
+	n.T.Helper()
+	args = append(args, "--addr", n.IP+":7460")
 	if n.admin != "" {
 		args = append(args, "--cert", n.admin)
 	}
-	return run(n.t, tarn(n.t, args...), "")
+	return run(n.T, tarn(n.T, args...), "")
 }
 
 // sql returns a result as CSV, without its header.
 func (n *node) sql(query string) string {
-	n.t.Helper()
+	n.T.Helper()
 	_, rows, _ := strings.Cut(n.tarn("query", query, "--output", "csv"), "\n")
 	return rows
 }

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/tarnlake/tarn/internal/testproc"
 )
 
 // startRegistry starts a node with an HTTP port, which serves the schema registry.
@@ -13,17 +15,17 @@ func startRegistry(t *testing.T) *node {
 	if os.Getenv("TARN_PYTHON") == "" {
 		t.Skip("TARN_PYTHON is not set; run make test-kafka")
 	}
-	n := &node{process: newProcess(t)}
-	n.flags = []string{"--http", n.ip + ":7461"}
+	n := &node{Process: testproc.New(t)}
+	n.flags = []string{"--http", n.IP + ":7461"}
 	n.serve()
 	return n
 }
 
 // python runs a function of testdata/registry.py with Confluent's client, and returns its output.
 func (n *node) python(args ...string) string {
-	n.t.Helper()
-	args = append([]string{"testdata/registry.py", n.broker(), "http://" + n.ip + ":7461/registry"}, args...)
-	return run(n.t, exec.CommandContext(patient(n.t), os.Getenv("TARN_PYTHON"), args...), "")
+	n.T.Helper()
+	args = append([]string{"testdata/registry.py", n.Broker(), "http://" + n.IP + ":7461/registry"}, args...)
+	return run(n.T, exec.CommandContext(patient(n.T), os.Getenv("TARN_PYTHON"), args...), "")
 }
 
 // TestRegistrySerializers sends order 1 with a first schema, and order 2 with a second schema that adds the field note.

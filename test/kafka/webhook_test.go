@@ -26,7 +26,7 @@ func TestWebhookSurvivesKill(t *testing.T) {
 	n.sql("INSERT INTO t VALUES (101)")
 	first := <-requests
 	n.sql("INSERT INTO t VALUES (102)")
-	n.kill()
+	n.Kill()
 	statuses <- http.StatusNoContent
 
 	n.serve()

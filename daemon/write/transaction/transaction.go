@@ -122,7 +122,7 @@ func (o *Open) SetWriter(ctx context.Context, user, id, writer string) {
 	}
 	o.mu.Unlock()
 	for _, id := range previous {
-		_ = o.RollBack(ctx, user, id) // it may have ended meanwhile
+		_ = o.RollBack(ctx, user, id) // it may have ended already
 	}
 }
 
