@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"io"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -11,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 )
 
 // Append adds the rows of batch to a table. When it returns, they are durable and visible
@@ -210,6 +213,9 @@ func newPutWriter(stream flight.FlightService_DoPutClient, s *arrow.Schema, put 
 // putError returns the reason for a failed write. gRPC reports only that the stream has
 // ended; the reason has to be received.
 func putError(err error, stream flight.FlightService_DoPutClient) error {
+	if _, isStatus := status.FromError(err); !isStatus && !errors.Is(err, io.EOF) { // the batch cannot be encoded, and the node still waits
+		return err
+	}
 	for {
 		if _, rerr := stream.Recv(); rerr != nil {
 			if e := fault.FromError(rerr); e.Code != fault.Internal {
