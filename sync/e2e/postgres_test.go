@@ -295,7 +295,7 @@ func TestPostgresLifecycle(t *testing.T) {
 	p.exec(`INSERT INTO sales."Odd name" VALUES (1); INSERT INTO t VALUES (2, 'secret')`)
 	p.await("SELECT * FROM shop.sales_Odd_name", "1")
 	p.await("SELECT * FROM shop.t ORDER BY id", "1 2")
-	p.program.kill()
+	p.program.Kill()
 	p.exec("ALTER TABLE t RENAME card TO number")
 	p.start("--exclude-columns", "t.card")
 	p.awaitState("t", wire.SyncStopped, `no column "card" to exclude`)
