@@ -300,7 +300,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.cfg.Logger = slog.New(nodeNames{n.cfg.Logger.Handler(), &n.logCatalog}).With("self", n.cfg.Name)
 	n.id.Logger = n.cfg.Logger
 
-	n.cfg.Logger.Info("the node is starting", "id", n.id.Node, "version", n.cfg.Version, "dir", n.cfg.Dir, "address", n.listener.Addr())
+	n.cfg.Logger.Info("the node is starting", "id", n.id.Node, "version", n.cfg.Version, "dir", n.cfg.Dir, "encrypted", n.id.Encrypted, "address", n.listener.Addr())
 	err = n.openStorage(background)
 	if err != nil {
 		return nil, err

@@ -30,8 +30,11 @@ type encryptionBench struct {
 // BenchmarkEncryption reports CPU times with encryption, relative to the times without. The lakes alternate, and each figure is the median of
 // the iterations. A cold scan finds nothing in the node's caches.
 func BenchmarkEncryption(b *testing.B) {
-	lines := generate.Wholesale(1, 2_000_000)
-	e := &encryptionBench{batches: slices.Collect(lines.Batches())}
+	e := &encryptionBench{}
+	for batch := range generate.Wholesale(1, 2_000_000).Batches() {
+		batch.Retain()
+		e.batches = append(e.batches, batch)
+	}
 	for i, master := range []crypt.Master{nil, crypt.NewMasterKey()} {
 		node := orPanic(Start(b.Context(), Config{Dir: b.TempDir(), Listen: "127.0.0.1:0", MemoryLimit: 4 << 30, NoMerge: true, Keys: keystore.Config{Master: master}, Logger: slog.New(slog.DiscardHandler)}))
 		defer node.Close()
@@ -73,7 +76,6 @@ func (e *encryptionBench) load(r *testNode, table string) {
 	orPanic(r.c.CreateTable(r.t.Context(), wire.CreateTable{Name: table, Fields: fields}))
 	orPanic(r.c.Load(r.t.Context(), table, "", func(yield func(arrow.RecordBatch, error) bool) {
 		for _, batch := range e.batches {
-			batch.Retain()
 			if !yield(batch, nil) {
 				return
 			}

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -173,7 +175,7 @@ func TestWrongMasterKeyChangesNothing(t *testing.T) {
 		master crypt.Master
 		want   string
 	}{
-		{encrypted, nil, "no master key was given"},
+		{encrypted, nil, "no master key was specified"},
 		{encrypted, newKeyFile(t, crypt.NewMasterKey()), crypt.Fingerprint(key.Proof())},
 		{encrypted, crypt.KeyFile("/nonexistent"), "no such file"},
 		{encrypted, inside, "beside the data"},
@@ -279,6 +281,9 @@ func TestKeyRotation(t *testing.T) {
 			t.Fatalf("joining with the master key %v: %v", wrong, err)
 		}
 	}
+	if saved := orPanic(os.ReadFile(filepath.Join(cfg.Dir, keyName))); bytes.Contains(saved, []byte("plain")) {
+		t.Errorf("the key of the join request is not encrypted: %s", saved)
+	}
 	cfg.Keys.Master = own
 	c.startWith(2, cfg)
 	c.until("votes", func() bool { return c.voters() == 3 && c.spread(3) })
@@ -286,6 +291,7 @@ func TestKeyRotation(t *testing.T) {
 	r.writeMarkers()
 	c.createTable(0)
 
+	confirmKey(t, r.c, old)
 	var first wire.KeyStatus
 	c.underLoad([]int{0, 1, 2}, func() {
 		first = mustCall(t, r.c, wire.ActionKeyRotate, wire.None{})
@@ -316,6 +322,9 @@ func TestKeyRotation(t *testing.T) {
 		id, _ := crypt.KeyOf(orPanic(r.node.engine.Shards.Open(view, orPanic(view.Table("fresh")).Segments()[0].ID, nil)))
 		return id.String() == status.ActiveKey
 	})
+	writeKeys(t, file, old, next)
+	_, err := client.Call(t.Context(), r.c, wire.ActionKeyRotate, wire.None{})
+	r.wantCode(err, fault.Conflict) // the retired master key is first
 	writeKeys(t, file, next)
 	c.restartAll(func(int) {})
 	c.testNode(2).checkMarkers()
@@ -423,7 +432,15 @@ func TestArchivedRowsKeepTheirKeys(t *testing.T) {
 	confirmKey(t, r.c, key)
 	r.archiveRows(f, "hot for 1 year, then vault tape")
 	backups := t.TempDir()
+	mustCall(t, r.c, wire.ActionKeyRotate, wire.None{})
 	r.backUpTo(backups)
+	if outdated := mustCall(t, r.c, wire.ActionKeyStatus, wire.None{}).Outdated; len(outdated) != 1 || outdated[0].Place != "vault tape" {
+		t.Errorf("outdated after a rotation: %v; want the archive", outdated)
+	}
+	orPanic(r.node.archiver.Verify(t.Context(), "tape"))
+	if outdated := mustCall(t, r.c, wire.ActionKeyStatus, wire.None{}).Outdated; outdated != nil {
+		t.Errorf("outdated after the archive was verified: %v", outdated)
+	}
 
 	_, err := newNodeWithKeys(t, 1, keystore.Config{Backup: key}).restore(wire.RestoreBackup{Vault: backups})
 	r.wantCode(err, fault.Unsupported)
@@ -437,4 +454,88 @@ func TestArchivedRowsKeepTheirKeys(t *testing.T) {
 	if got := other.answerWith(wire.ArchivedRestore, "SELECT sum(id) FROM t"); got != "[6]" {
 		t.Errorf("the archived rows give %s; want [6]", got)
 	}
+}
+
+// TestKeysSurviveARollback returns a node to a copy from before a rotation, so that only a disk or a vault has the newer lake key.
+func TestKeysSurviveARollback(t *testing.T) {
+	t.Parallel()
+	key := crypt.NewMasterKey()
+	for _, place := range []string{"disk", "vault"} {
+		r := newNodeWithKeys(t, 0, keystore.Config{Master: key})
+		confirmKey(t, r.c, key)
+		r.stop()
+		before := filepath.Join(t.TempDir(), "lake")
+		orPanic(exec.Command("cp", "-a", r.dir, before).Output())
+		r.start()
+		mustCall(t, r.c, wire.ActionKeyRotate, wire.None{})
+		backups := t.TempDir()
+		r.backUpTo(backups)
+		newer := r.node.keys.Ring()
+		r.stop()
+
+		r.dir = before
+		disk := keystore.In(filepath.Join(before, "disks", "0"))
+		if place == "disk" {
+			orPanic(0, disk.Write(newer))
+		}
+		r.start()
+		if place == "vault" {
+			r.backUpTo(backups)
+		}
+		r.until("the key from the "+place, func(s *catalog.State) bool { return s.Keys.Ring.Covers(newer) && orPanic(disk.Read()).Covers(newer) })
+	}
+}
+
+func TestRecoveryWithoutKeyRing(t *testing.T) {
+	t.Parallel()
+	key := crypt.NewMasterKey()
+	r := newNodeWithKeys(t, 1, keystore.Config{Master: key})
+	r.stop()
+	ring := keystore.In(r.disks[0].Path).File()
+	orPanic(0, os.WriteFile(ring, []byte("damaged"), 0o600))
+	if report := orPanic(offline.Fsck(t.Context(), key, r.dir, nil)); len(report.Problems) != 1 {
+		t.Errorf("fsck finds %v; want the key ring", report.Problems)
+	}
+	for range 2 { // damaged, then missing
+		for _, master := range []crypt.Master{nil, key} {
+			_, err := offline.RecoverFromDisks(t.Context(), master, t.TempDir(), r.disks, yes)
+			r.wantCode(err, fault.Corrupt)
+		}
+		orPanic(0, os.RemoveAll(ring))
+	}
+	r.start()
+	if orPanic(keystore.In(r.disks[0].Path).Read()).IsZero() {
+		t.Error("the start has not replaced the disk's key ring")
+	}
+}
+
+// TestStandbyOfEncryptedLake expects that neither a forged backup nor a missing master key changes the standby.
+func TestStandbyOfEncryptedLake(t *testing.T) {
+	t.Parallel()
+	old := crypt.NewMasterKey()
+	next := crypt.NewMasterKey()
+	file := newKeyFile(t, old)
+	r := newNodeWithKeys(t, 1, keystore.Config{Master: file})
+	standby := newNodeWithKeys(t, 1, keystore.Config{Backup: old})
+	confirmKey(t, r.c, old)
+	backups := t.TempDir()
+	r.backUpTo(backups)
+	orPanic(standby.follow(backups))
+
+	writeKeys(t, file, next, old)
+	confirmKey(t, r.c, next)
+	mustCall(t, r.c, wire.ActionKeyRotate, wire.None{})
+	r.backUpTo(backups)
+	_, err := client.Call(t.Context(), standby.c, wire.ActionPromote, wire.Promote{})
+	r.wantCode(err, fault.InvalidArgument)
+
+	forger := &testNode{t: t, dir: t.TempDir()}
+	orPanic(0, nodedir.Identity{FormatVersion: nodedir.IdentityVersion, Node: uuid.NewString(), Cluster: r.node.id.Cluster}.Write(forger.dir))
+	forger.start()
+	makeTable(t, forger.c)
+	forger.backUpTo(backups)
+	_, err = r.restore(wire.RestoreBackup{Vault: backups})
+	r.wantCode(err, fault.Corrupt)
+	_, err = standby.follow(backups)
+	r.wantCode(err, fault.Corrupt)
 }

@@ -1,12 +1,12 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/x509"
-	"encoding/pem"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"os"
@@ -58,7 +58,7 @@ func (n *Node) join(ctx context.Context, address string) error {
 			WithHint("start it with --join HOST:PORT --token TOKEN")
 	}
 
-	key, err := joinKey(n.cfg.Dir)
+	key, err := joinKey(ctx, n.cfg.Keys.Master, n.cfg.Dir)
 	if err != nil {
 		return err
 	}
@@ -122,41 +122,53 @@ func (n *Node) keepJoined(ctx context.Context, j auth.Joined) (err error) {
 }
 
 // joinKey loads or creates the private key for this node's join request. It is saved before its first use, so that a retry uses
-// the same key.
-func joinKey(dir string) (*ecdsa.PrivateKey, error) {
+// the same key. With a master key it is saved encrypted. It is replaced if the master key has changed, as after a refused request.
+func joinKey(ctx context.Context, master crypt.Master, dir string) (*ecdsa.PrivateKey, error) {
 	at := filepath.Join(dir, keyName)
 	b, err := os.ReadFile(at)
-	if errors.Is(err, fs.ErrNotExist) {
-		return newJoinKey(at)
+	var saved savedJoinKey
+	if err == nil {
+		err = json.Unmarshal(b, &saved)
+	}
+	if err == nil && master != nil {
+		saved.Plain, err = master.Unwrap(ctx, saved.Wrapped)
 	}
 
-	if err != nil {
-		return nil, err
+	switch {
+	case errors.Is(err, fs.ErrNotExist), fault.IsCode(err, fault.InvalidArgument), err == nil && saved.Plain == nil:
+		return newJoinKey(ctx, master, at)
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", at, err)
 	}
-
-	block, _ := pem.Decode(b)
-	if block == nil {
-		return nil, fault.Errorf(fault.Corrupt, "%s contains no private key", at)
-	}
-
-	key, err := x509.ParseECPrivateKey(block.Bytes)
+	key, err := x509.ParseECPrivateKey(saved.Plain)
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "%s: %w", at, err)
 	}
-
 	return key, nil
 }
 
-func newJoinKey(at string) (*ecdsa.PrivateKey, error) {
+// savedJoinKey has a private key in DER, in one of its fields.
+type savedJoinKey struct {
+	Plain   []byte        `json:"plain,omitempty"`
+	Wrapped crypt.Wrapped `json:"wrapped,omitzero"`
+}
+
+func newJoinKey(ctx context.Context, master crypt.Master, at string) (*ecdsa.PrivateKey, error) {
 	key, err := auth.NewKey()
 	if err != nil {
 		return nil, err
 	}
-	der, err := x509.MarshalECPrivateKey(key)
+	var saved savedJoinKey
+	saved.Plain, err = x509.MarshalECPrivateKey(key)
+	if err == nil && master != nil {
+		saved.Wrapped, err = master.Wrap(ctx, saved.Plain)
+		saved.Plain = nil
+	}
 	if err != nil {
 		return nil, err
 	}
-	return key, nodedir.ReplaceFile(at, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), 0o600)
+	b, _ := json.Marshal(saved) // these types always encode
+	return key, nodedir.ReplaceFile(at, b, 0o600)
 }
 
 // admit adds a node with a valid join token to the cluster; see auth.ServeJoins.
@@ -207,8 +219,10 @@ func checkMasterKey(ring crypt.Ring, given string) error {
 		return nil
 	case ring.IsZero():
 		return fault.Errorf(fault.InvalidArgument, "the joining node has a master key, but the cluster was created without encryption").WithHint("omit --master-key")
+	case given == "":
+		return fault.Errorf(fault.InvalidArgument, "the cluster is encrypted, but the joining node was started without --master-key").WithHint("specify master key %s", ring.Master)
 	}
-	return fault.Errorf(fault.InvalidArgument, "the cluster is encrypted with master key %s; the current master key of the joining node is %s", ring.Master, cmp.Or(given, "missing")).
+	return fault.Errorf(fault.InvalidArgument, "the cluster is encrypted with master key %s, but the joining node has master key %s", ring.Master, given).
 		WithHint("give the joining node the same --master-key as the other nodes")
 }
 

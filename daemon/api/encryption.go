@@ -56,9 +56,14 @@ func outdatedNodes(view *catalog.State) (all []wire.OldRing) {
 	return all
 }
 
-// outdatedVaults returns the vaults whose last backup began before the key ring changed.
+// outdatedVaults returns the vaults with backups or archived rows that have an earlier revision of the key ring.
 func outdatedVaults(view *catalog.State) (all []wire.OldRing) {
 	named := view.Vaults.All()
+	for _, v := range named {
+		if revision, isArchive := view.Keys.Archives[v.Name]; isArchive && revision != view.Keys.Ring.Revision {
+			all = append(all, wire.OldRing{Place: "vault " + v.Name, Reason: "to store the key ring, run: tarn vault verify " + v.Name})
+		}
+	}
 	for _, last := range view.Vaults.LastBackups() {
 		if last.KeyRing == view.Keys.Ring.Revision {
 			continue
@@ -67,7 +72,7 @@ func outdatedVaults(view *catalog.State) (all []wire.OldRing) {
 		if i := slices.IndexFunc(named, func(v catalog.Vault) bool { return v.ID == last.Vault }); i >= 0 {
 			place = "vault " + named[i].Name
 		}
-		all = append(all, wire.OldRing{Place: place, Reason: "the next backup stores the key ring"})
+		all = append(all, wire.OldRing{Place: place, Reason: "the next backup stores the key ring, if the node has the master keys of all rings in the vault"})
 	}
 	return all
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/zeebo/xxh3"
 )
 
@@ -76,7 +77,7 @@ func (s *segments) verifySegment(ctx context.Context, seg *catalog.Segment) erro
 	for _, c := range copies {
 		if err := s.verifyCopy(ctx, seg, c.Disk); err != nil {
 			errs = append(errs, fmt.Errorf("disk %s: %w", c.Disk, err))
-			if ctx.Err() == nil && !errors.Is(err, shards.ErrUnreachable) {
+			if ctx.Err() == nil && !errors.Is(err, shards.ErrUnreachable) && !errors.Is(err, crypt.ErrNoKey) {
 				s.engine.ReportDamage(c, err)
 			}
 		}

@@ -14,10 +14,11 @@ func init() { register(&Promote{}) }
 // Follow is the replication state of a second site, whose tables are copied from the backups of a primary cluster by
 // ApplyBackup. The tables are read-only until the site is promoted. Its JSON is part of the disk format.
 type Follow struct {
-	Vault   string    `json:"vault"`   // name or location of the vault with the backups
-	Cluster string    `json:"cluster"` // id of the primary cluster
-	Backup  string    `json:"backup"`  // the backup whose state the tables have
-	Time    time.Time `json:"time"`    // when Backup was taken
+	Encrypted bool      `json:"encrypted,omitempty"` // the primary cluster is encrypted at rest
+	Vault     string    `json:"vault"`               // name or location of the vault with the backups
+	Cluster   string    `json:"cluster"`             // id of the primary cluster
+	Backup    string    `json:"backup"`              // the backup whose state the tables have
+	Time      time.Time `json:"time"`                // when Backup was taken
 
 	Tables map[TableID]TableID `json:"tables,omitempty"` // local ids by the primary's ids, also of dropped tables
 	Holds  []wire.Hold         `json:"holds,omitempty"`  // legal holds of the primary, which take effect here at promotion

@@ -10,7 +10,7 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
-func init() { register(&SetKeyRing{}, &NoteKeyRing{}, &ConfirmMasterKey{}) }
+func init() { register(&SetKeyRing{}, &NoteKeyRing{}, &NoteArchiveKeyRing{}, &ConfirmMasterKey{}) }
 
 // Keys is the state of encryption at rest; the zero value means that the lake is not encrypted. It has no secret in plain text.
 //
@@ -22,9 +22,11 @@ type Keys struct {
 	Changed time.Time           `json:"changed"`         // of the ring
 	Saved   []string            `json:"saved,omitempty"` // fingerprints of the master keys that the operator has confirmed
 	Nodes   map[string]NodeKeys `json:"nodes,omitempty"` // by node id
+
+	Archives map[string]int64 `json:"archives,omitempty"` // the revision of the ring in each vault with archived rows, by name
 }
 
-// NodeKeys is the revision of the key ring that a node has stored, and a revision that it cannot store, with the reason.
+// NodeKeys is the revision of the key ring that a node has stored, a revision that it cannot store, and its last error.
 type NodeKeys struct {
 	Revision int64  `json:"revision"`
 	Refused  int64  `json:"refused,omitempty"`
@@ -43,9 +45,13 @@ func (k Keys) CheckSaved(r crypt.Ring) error {
 		WithHint("save a copy of the key outside the cluster, then run: tarn key confirm COPY")
 }
 
-// NodesWithoutKeyRing returns the nodes that are up and have not stored the current key ring.
+// NodesWithoutKeyRing returns the nodes for which a rotation waits: they have not stored the current key ring, and are up or have refused it.
 func (s *State) NodesWithoutKeyRing() []*Node {
-	return slices.DeleteFunc(s.Topology.Nodes(), func(n *Node) bool { return n.State != NodeUp || s.Keys.Nodes[n.ID].Revision == s.Keys.Ring.Revision })
+	return slices.DeleteFunc(s.Topology.Nodes(), func(n *Node) bool {
+		note := s.Keys.Nodes[n.ID]
+		hasRefused := note.Refused == s.Keys.Ring.Revision && n.State != NodeLost
+		return note.Revision == s.Keys.Ring.Revision || n.State != NodeUp && !hasRefused
+	})
 }
 
 // KeyActivationIsDue reports whether the next NoteKeyRing would complete a rotation.
@@ -76,6 +82,9 @@ func (c *SetKeyRing) apply(s *State) (Result, error) {
 	if !s.Keys.IsEncrypted() {
 		s.Keys.Active = ring.Newest
 	}
+	if ring.Master != s.Keys.Ring.Master { // a return to the retired master key needs a new confirmation
+		s.Keys.Saved = without(s.Keys.Saved, s.Keys.Ring.Master)
+	}
 	s.Keys.Ring = ring
 	s.Keys.Changed = s.time
 	return Result{}, nil
@@ -100,6 +109,24 @@ func (c *NoteKeyRing) apply(s *State) (Result, error) {
 	if s.KeyActivationIsDue() {
 		s.Keys.Active = s.Keys.Ring.Newest
 	}
+	return Result{}, nil
+}
+
+// NoteArchiveKeyRing records the revision of the key ring in a vault with archived rows.
+type NoteArchiveKeyRing struct {
+	Vault    string `json:"vault"`
+	Revision int64  `json:"revision"`
+}
+
+func (*NoteArchiveKeyRing) kind() kind { return kind{"note_archive_key_ring", routine | onFollower} }
+
+func (*NoteArchiveKeyRing) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *NoteArchiveKeyRing) apply(s *State) (Result, error) {
+	archives := map[string]int64{}
+	maps.Copy(archives, s.Keys.Archives)
+	archives[c.Vault] = c.Revision
+	s.Keys.Archives = archives
 	return Result{}, nil
 }
 

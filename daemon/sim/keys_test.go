@@ -3,7 +3,7 @@ package sim
 import (
 	"bytes"
 	"context"
-	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"time"
@@ -50,10 +50,13 @@ func (c *cluster) keysOn(disks []*tiering.Disk) (*crypt.Keyring, error) {
 	for _, m := range disks {
 		dirs = append(dirs, keystore.Dir{FS: m.FS(), Path: m.Dir()})
 	}
-	ring, damage := keystore.NewestRing(c.id, dirs...)
-	store, err := keystore.Open(c.ctx, c.keys, keystore.Dir{}, ring)
+	rings, damage := keystore.RingsIn(c.id, dirs...)
+	if rings == nil {
+		return nil, fmt.Errorf("no disk has a key ring: %v", damage)
+	}
+	store, err := keystore.Open(c.ctx, c.keys, keystore.Dir{}, rings[0])
 	if err != nil {
-		return nil, errors.Join(err, damage)
+		return nil, err
 	}
 	return store.Keys, nil
 }

@@ -239,7 +239,7 @@ TARN_CERT.`,
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\nadmin certificate %s\nnext: tarn server --dir %s --listen HOST:PORT\n", f.Cluster, f.Node, f.Admin, *dir)
+		fmt.Fprintf(term.stdout, "cluster %s\nfirst node %s\nadmin certificate %s\nnext: %s --listen HOST:PORT\n", f.Cluster, f.Node, f.Admin, serverLine(*dir, master))
 		if master != nil {
 			fmt.Fprintf(term.stdout, "the lake is encrypted, but %s is not: move it off this machine\n", f.Admin)
 		}

@@ -349,9 +349,9 @@ func serverConfig(c *cobra.Command, term *terminal) (cfg nodeConfig, err error) 
 	}
 	cfg.TempDir = get("encrypted_temp_dir")
 	if info, err := os.Stat(cfg.TempDir); cfg.TempDir != "" && (err != nil || !info.IsDir()) {
-		return cfg, fault.Errorf(fault.InvalidArgument, "encrypted_temp_dir: %s is not a directory", cfg.TempDir).WithHint("is the encrypted volume mounted?")
+		return cfg, fault.Errorf(fault.InvalidArgument, "encrypted_temp_dir: %s is not a directory", cfg.TempDir).WithHint("mount the encrypted volume, or create the directory")
 	}
-	cfg.Keys, err = keySettings(get, term.getenv)
+	cfg.Keys, err = keySettings(c, get, term.getenv)
 	if err != nil {
 		return cfg, err
 	}

@@ -36,7 +36,7 @@ It writes one temporary file to each disk. It fails if a check finds an error.`,
 		Args:    args(cobra.NoArgs),
 	}
 	server := serverCommand(out.terminal)
-	for _, name := range []string{"config", "dir", "disk", "listen", "gossip", "http", "http-cert", "http-key"} {
+	for _, name := range []string{"config", "dir", "disk", "listen", "gossip", "http", "http-cert", "http-key", "master-key"} {
 		c.Flags().AddFlag(server.Flags().Lookup(name))
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {

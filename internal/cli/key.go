@@ -7,19 +7,21 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
 func keyCommand(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{Use: "key", Short: "Manage the keys for encryption at rest"}
-	c.AddCommand(keyGenerate(out.terminal), keyConfirm(conn, out.terminal), keyStatus(conn, out), keyRotate(conn, out))
+	c.AddCommand(keyGenerate(out.terminal), conn.addFlags(keyConfirm(conn, out.terminal)), conn.addFlags(keyStatus(conn, out)), conn.addFlags(keyRotate(conn, out)))
 	return group(c)
 }
 
@@ -28,8 +30,9 @@ func keyGenerate(term *terminal) *cobra.Command {
 		Use:   "generate FILE",
 		Short: "Write a new master key to a new file",
 		Long: `Write a random master key to a new file that only you can read. A lake is encrypted at
-rest if its first start has --master-key. Keep the file on another device than the
-lake, and save a copy: without the key, neither disks nor backups can be read.`,
+rest if --master-key is specified when the lake is created. Keep the file on a
+different device from the lake, readable for the user of the node. Save a copy: without
+the key, neither disks nor backups can be read.`,
 		Example: "  tarn key generate /etc/tarn/master.key\n  tarn server --dir ./lake --master-key /etc/tarn/master.key",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -57,8 +60,8 @@ func keyConfirm(conn *connection, term *terminal) *cobra.Command {
 		Long: `Confirm that you have a copy of the master key outside the cluster. COPY is that file,
 or - to paste the key from a password manager. The key is not sent to the node.
 
-Until then, "tarn status" warns, and backups, archiving and a rotation to this key are
-refused.`,
+Until then, "tarn status" warns, and backups, archiving and a change of the master key
+are refused.`,
 		Example: "  tarn key confirm /media/safe/master.key\n  pass show tarn/master | tarn key confirm -",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, args []string) error {
@@ -76,15 +79,7 @@ refused.`,
 
 // readKeyCopy returns the first key in a saved copy, which must not be the node's own key file.
 func readKeyCopy(ctx context.Context, term *terminal, n *client.Client, path string) (key crypt.MasterKey, err error) {
-	if err := checkIsCopy(ctx, n, path); err != nil {
-		return key, err
-	}
-	var text []byte
-	if path == "-" {
-		text, err = io.ReadAll(io.LimitReader(term.stdin, maxSecret))
-	} else {
-		text, err = term.readSecret(ctx, "COPY", path)
-	}
+	text, err := readCopy(ctx, term, n, path)
 	if err != nil {
 		return key, err
 	}
@@ -95,7 +90,32 @@ func readKeyCopy(ctx context.Context, term *terminal, n *client.Client, path str
 	return keys[0], nil
 }
 
+func readCopy(ctx context.Context, term *terminal, n *client.Client, path string) ([]byte, error) {
+	if path == "-" {
+		return io.ReadAll(io.LimitReader(term.stdin, maxSecret))
+	}
+	if err := checkIsCopy(ctx, n, path); err != nil {
+		return nil, err
+	}
+	return term.readSecret(ctx, "COPY", path)
+}
+
+// lakeAbove returns the directory of an encrypted node, disk or vault that contains a file, or "".
+func lakeAbove(file string) string {
+	dir, _ := filepath.Abs(file) // reading the file reports the error
+	for dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+		if rings, _ := filepath.Glob(filepath.Join(dir, keystore.Folder, "ring*.json")); rings != nil {
+			return dir
+		}
+	}
+	return ""
+}
+
 func checkIsCopy(ctx context.Context, n *client.Client, path string) error {
+	if dir := lakeAbove(path); dir != "" {
+		return fault.Errorf(fault.InvalidArgument, "%s is in %s, beside the data that the key protects", path, dir).WithHint("move the copy out of the cluster")
+	}
 	status, err := client.Call(ctx, n, wire.ActionKeyStatus, wire.None{})
 	given, _ := os.Stat(path) // reading the file reports the error
 	for _, file := range status.KeyFiles {
@@ -110,8 +130,8 @@ func keyStatus(conn *connection, out *output) *cobra.Command {
 	return out.reportFlag(&cobra.Command{
 		Use:   "status",
 		Short: "Show the state of encryption at rest",
-		Long: `Show the master key and the lake keys, without secrets. After a rotation, the lines
-"outdated" name the nodes and vaults that still need the previous master key.`,
+		Long: `Show the master key and the lake keys, without secrets. After a rotation, lines marked
+"outdated" list the nodes and backup vaults that still need the previous master key.`,
 		Example: "  tarn key status",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {
@@ -133,8 +153,10 @@ lake keys with the current master key. Reads and writes continue. Existing files
 their keys until a merge rewrites them.
 
 To replace the master key too, first insert a new key as the first line of the key file
-on every node, and confirm its copy; or rotate the transit key in Vault. Remove the
-previous master key when "tarn key status" lists nothing as outdated.`,
+on every node, and confirm its copy; or rotate the transit key in HashiCorp Vault.
+Standby clusters need the new key first. Remove the previous master key from the nodes
+when "tarn key status" lists nothing as outdated, but keep its copy for older copies of
+backup vaults.`,
 		Example: "  tarn key rotate",
 		Args:    args(cobra.NoArgs),
 		RunE: conn.run(func(ctx context.Context, n *client.Client, _ []string) error {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -22,16 +23,40 @@ func masterKeyFlag(c *cobra.Command) *cobra.Command {
 // masterKey returns the source in a command's --master-key, or in the environment; nil: none.
 func (t *terminal) masterKey(c *cobra.Command) (crypt.Master, error) {
 	given, _ := c.Flags().GetString("master-key")
+	if err := checkNotEmpty(c); err != nil {
+		return nil, err
+	}
 	return crypt.ParseMaster(cmp.Or(given, t.getenv("TARN_MASTER_KEY")), t.getenv)
 }
 
-// keySettings returns a node's key sources.
-func keySettings(get, getenv func(string) string) (cfg keystore.Config, err error) {
+// checkNotEmpty rejects an empty --master-key, as from an unset shell variable, which would create a lake without encryption.
+func checkNotEmpty(c *cobra.Command) error {
+	if flag := c.Flags().Lookup("master-key"); flag != nil && flag.Changed && flag.Value.String() == "" {
+		return fault.Errorf(fault.InvalidArgument, "--master-key is empty").WithHint("specify %s", crypt.SourceSyntax)
+	}
+	return nil
+}
+
+// keySettings returns a node's key sources. It looks for the backup key files, so that a wrong path is noticed before a restore needs it.
+func keySettings(c *cobra.Command, get, getenv func(string) string) (cfg keystore.Config, err error) {
 	cfg.Master, err = crypt.ParseMaster(get("master_key"), getenv)
 	if err == nil {
 		cfg.Backup, err = crypt.ParseMaster(get("backup_key"), getenv)
 	}
-	return cfg, err
+	for _, file := range crypt.Files(cfg.Backup) {
+		if _, missing := os.Stat(file); missing != nil {
+			return cfg, fault.Errorf(fault.InvalidArgument, "backup_key: %w", missing)
+		}
+	}
+	return cfg, cmp.Or(err, checkNotEmpty(c))
+}
+
+// serverLine returns the command that starts the node in a directory.
+func serverLine(dir string, master crypt.Master) string {
+	if master == nil {
+		return "tarn server --dir " + dir
+	}
+	return "tarn server --dir " + dir + " --master-key SOURCE"
 }
 
 // decryptFile returns the content of a file of a lake, which may be encrypted. It looks for the key ring in the directories above the file.
@@ -49,8 +74,8 @@ func decryptFile(ctx context.Context, master crypt.Master, path string, file io.
 	}
 	ring := keystore.RingAbove(path, id)
 	if ring.IsZero() {
-		return nil, fault.Errorf(fault.InvalidArgument, "no directory above %s has a key ring with lake key %s", path, id).
-			WithHint("copy the folder %s from a node directory, a disk or a vault into the file's directory", keystore.Folder)
+		return nil, fault.Errorf(fault.InvalidArgument, "could not find a key ring with lake key %s in the parent directories of %s", id, path).
+			WithHint("copy the directory %q from a node directory, a disk or a vault into the file's directory", keystore.Folder)
 	}
 	secrets, err := ring.Unwrap(ctx, master)
 	if err != nil {

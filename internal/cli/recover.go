@@ -69,7 +69,7 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 			if err != nil {
 				return err
 			}
-			return term.printLine("this node joins the recovered cluster at its next start; its old catalog is in %s\nnext: tarn server --dir %s", before, dir)
+			return term.printLine("this node joins the recovered cluster at its next start; its old catalog is in %s\nnext: %s", before, serverLine(dir, master))
 		}
 		done, err := recovered(c.Context(), master, dir, checkpoint, fromDisks, disks, confirm)
 		if err != nil {
@@ -91,7 +91,7 @@ found on the disks, by table. "tarn recover rows" loads their rows afterwards.`,
 		if done.NoTrust {
 			return term.printLine("next: tarn cluster init --dir %s, because the cluster's CA key is lost; other nodes must join again with empty directories", dir)
 		}
-		return term.printLine("next: tarn server --dir %s, then on each node that comes back: tarn recover --rejoin --dir DIR", dir)
+		return term.printLine("next: %s, then on each node that comes back: tarn recover --rejoin --dir DIR", serverLine(dir, master))
 	}
 	return masterKeyFlag(c)
 }

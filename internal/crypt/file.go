@@ -47,8 +47,8 @@ type Label struct {
 	Number uint64
 }
 
-// ErrDamaged is wrapped by the errors for encrypted bytes that fail authentication.
-var ErrDamaged = errors.New("the encrypted file is damaged")
+// ErrDamaged is wrapped by the errors for encrypted files that fail authentication, and for damaged key rings.
+var ErrDamaged = errors.New("damaged file")
 
 // IsEncrypted reports whether a file begins like an encrypted file.
 func IsEncrypted(stored io.ReaderAt) bool {

@@ -9,6 +9,7 @@ import (
 	"encoding/base32"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -77,7 +78,7 @@ func ParseMasterKeys(text string) (keys []MasterKey, _ error) {
 		encoded, hasPrefix := strings.CutPrefix(line, keyPrefix)
 		key, err := keyEncoding.DecodeString(encoded)
 		if !hasPrefix || err != nil || len(key) != keySize {
-			return nil, fmt.Errorf("line %d is not a master key, which is %s and 52 letters and digits", i+1, keyPrefix)
+			return nil, fmt.Errorf("invalid master key on line %d: expected %s and 52 letters and digits", i+1, keyPrefix)
 		}
 		keys = append(keys, MasterKey(key))
 	}
@@ -97,20 +98,22 @@ func (f KeyFile) Keys() ([]MasterKey, error) {
 	fail := func(err error, hint string) ([]MasterKey, error) {
 		return nil, fault.Errorf(fault.InvalidArgument, "master key file %s: %w", f, err).WithHint("%s", hint)
 	}
-	const createHint = "give the key file of the lake; for a new lake: tarn key generate FILE"
+	const createHint = "specify the key file of the lake; for a new lake: tarn key generate FILE"
 	info, err := os.Stat(string(f))
 	switch {
 	case err != nil:
-		return fail(err, createHint)
-	case !info.Mode().IsRegular() || info.Size() > maxKeyFileBytes:
-		return fail(fmt.Errorf("it is not a regular file of at most %d bytes", maxKeyFileBytes), createHint)
+		return fail(errors.Unwrap(err), createHint)
+	case !info.Mode().IsRegular():
+		return fail(errors.New("not a regular file"), createHint)
+	case info.Size() > maxKeyFileBytes:
+		return fail(errors.New("the file is too large"), createHint)
 	case info.Mode().Perm()&0o007 != 0:
-		return fail(fmt.Errorf("all users have access to it: its mode is %04o", info.Mode().Perm()), "chmod o= "+string(f))
+		return fail(fmt.Errorf("the file has world access (mode %04o)", info.Mode().Perm()), "chmod o= "+string(f))
 	}
 
 	text, err := os.ReadFile(string(f))
 	if err != nil {
-		return fail(err, "make the file readable for the user of the node")
+		return fail(errors.Unwrap(err), "make the file readable for the user of the node")
 	}
 	keys, err := ParseMasterKeys(string(text))
 	if err != nil {
@@ -139,5 +142,5 @@ func (f KeyFile) Unwrap(ctx context.Context, w Wrapped) ([]byte, error) {
 			return k.Unwrap(ctx, w)
 		}
 	}
-	return nil, otherKeyError(string(f), w)
+	return nil, otherKeyError("key file "+string(f), w)
 }

@@ -1,6 +1,9 @@
 package crypt
 
 import (
+	"crypto/hkdf"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,8 +13,12 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// KeyID identifies a lake key. It is random, so the keys of several lakes can share a ring.
+// KeyID identifies a lake key. It is a hash of the key, so the keys of several lakes can share a ring, and none can replace another.
 type KeyID uint64
+
+func idOf(key []byte) KeyID {
+	return KeyID(binary.BigEndian.Uint64(must(hkdf.Expand(sha256.New, key, "tarn key id", 8))))
+}
 
 // String returns 16 hexadecimal digits.
 func (id KeyID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
@@ -56,6 +63,13 @@ func (k *Keyring) Secrets() Secrets {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return maps.Clone(k.keys)
+}
+
+// Len returns the number of lake keys.
+func (k *Keyring) Len() int {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return len(k.keys)
 }
 
 // Has reports whether the keyring has a lake key.

@@ -12,7 +12,7 @@ import (
 
 // Master is a source of master keys. It is consulted at each call, so a changed key needs no restart. It is safe for concurrent use.
 //
-// Errors are fault.InvalidArgument for a missing or wrong key, and fault.Unavailable for a key service that does not answer.
+// Errors are fault.InvalidArgument for a missing or wrong key, and fault.Unavailable for a key service that does not answer or rejects the token.
 type Master interface {
 	// Wrap encrypts a secret with the current master key.
 	Wrap(ctx context.Context, secret []byte) (Wrapped, error)
@@ -93,7 +93,7 @@ func (all Masters) Wrap(ctx context.Context, secret []byte) (Wrapped, error) {
 
 // Unwrap implements Master. It prefers the error of a source that might have had the key.
 func (all Masters) Unwrap(ctx context.Context, w Wrapped) ([]byte, error) {
-	var failure error = fault.Errorf(fault.InvalidArgument, "%w: master key %s is required, but no master key was given", errOtherKey, w.MasterText())
+	var failure error = fault.Errorf(fault.InvalidArgument, "master key %s %w", w.MasterText(), errOtherKey)
 	for _, m := range all {
 		if m == nil {
 			continue
@@ -109,18 +109,22 @@ func (all Masters) Unwrap(ctx context.Context, w Wrapped) ([]byte, error) {
 	return nil, failure
 }
 
-var errOtherKey = errors.New("master key not found")
+var errOtherKey = errors.New("is not available")
 
 func otherKeyError(source string, w Wrapped) error {
-	return fault.Errorf(fault.InvalidArgument, "%w: the key ring is encrypted with master key %s, which %s does not have", errOtherKey, w.MasterText(), source).
-		WithHint("give the source that has this master key; a key file may have several keys, one on each line")
+	return fault.Errorf(fault.InvalidArgument, "master key %s %w in %s", w.MasterText(), errOtherKey, source).
+		WithHint("specify a source that contains this key; a key file may contain several keys, one on each line")
 }
 
-// Files returns the paths of the key files among the sources.
+// Files returns the paths of the files that unlock the sources: key files, and files with a token for Vault.
 func Files(master Master) (paths []string) {
 	switch m := master.(type) {
 	case KeyFile:
 		paths = append(paths, string(m))
+	case *transit:
+		if m.tokenFile() != "" {
+			paths = append(paths, m.tokenFile())
+		}
 	case Masters:
 		for _, source := range m {
 			paths = append(paths, Files(source)...)

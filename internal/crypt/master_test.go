@@ -28,6 +28,12 @@ func TestRing(t *testing.T) {
 		t.Errorf("with the previous master key: %v", err)
 	}
 
+	forged := second
+	forged.Newest = first.Newest
+	if _, err := forged.Unwrap(t.Context(), next); !fault.IsCode(err, fault.Corrupt) {
+		t.Errorf("with the previous lake key as the newest: %v", err)
+	}
+
 	text := second.Encode()
 	for i := range text {
 		text[i] ^= 2
@@ -62,7 +68,7 @@ func TestMasterSources(t *testing.T) {
 		{file("good", "# lake\n\n"+key.Line()+NewMasterKey().Line(), 0o640), nil, ""},
 		{"credential:good", env{"CREDENTIALS_DIRECTORY": dir}, ""},
 		{"credential:good", nil, "CREDENTIALS_DIRECTORY"},
-		{file("public", key.Line(), 0o644), nil, "all users"},
+		{file("public", key.Line(), 0o644), nil, "world access"},
 		{file("short", key.Line()[:60], 0o600), nil, "line 1"},
 		{file("empty", "", 0o600), nil, "no line"},
 		{dir, nil, "regular file"},

@@ -2,7 +2,6 @@ package crypt
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -41,8 +40,9 @@ func (r Ring) Equal(other Ring) bool {
 
 // Rotate returns the next revision with the given lake keys and a new key, encrypted with the current master key.
 func (r Ring) Rotate(ctx context.Context, master Master, keys Secrets) (Ring, error) {
-	r.Newest = KeyID(binary.BigEndian.Uint64(randomBytes(8)))
-	all := Secrets{r.Newest: randomBytes(keySize)}
+	key := randomBytes(keySize)
+	r.Newest = idOf(key)
+	all := Secrets{r.Newest: key}
 	maps.Copy(all, keys)
 	return r.With(ctx, master, all)
 }
@@ -51,21 +51,32 @@ func (r Ring) Rotate(ctx context.Context, master Master, keys Secrets) (Ring, er
 func (r Ring) With(ctx context.Context, master Master, keys Secrets) (_ Ring, err error) {
 	r.Revision++
 	r.Keys = slices.Sorted(maps.Keys(keys))
-	r.Wrapped, err = master.Wrap(ctx, must(json.Marshal(keys)))
+	r.Wrapped, err = master.Wrap(ctx, must(json.Marshal(payload{r.describe(), keys})))
 	return r, err
 }
 
-// Unwrap decrypts the lake keys. For errors, see Master.
-func (r Ring) Unwrap(ctx context.Context, master Master) (keys Secrets, _ error) {
+// payload is the plain text of Ring.Wrapped.
+type payload struct {
+	Ring string  `json:"ring"` // authenticates the other fields of the ring
+	Keys Secrets `json:"keys"`
+}
+
+func (r Ring) describe() string {
+	return fmt.Sprint(r.Cluster, " ", r.Revision, " ", r.Newest, " ", r.Keys)
+}
+
+// Unwrap decrypts the lake keys. A forged ring is fault.Corrupt; for other errors, see Master.
+func (r Ring) Unwrap(ctx context.Context, master Master) (Secrets, error) {
 	text, err := master.Unwrap(ctx, r.Wrapped)
 	if err != nil {
 		return nil, err
 	}
-	isInvalid := func(id KeyID) bool { return len(keys[id]) != keySize }
-	if json.Unmarshal(text, &keys) != nil || !r.Has(r.Newest) || slices.ContainsFunc(r.Keys, isInvalid) {
-		return nil, fault.Errorf(fault.Corrupt, "the key ring does not contain the keys that it lists")
+	var p payload
+	isInvalid := func(id KeyID) bool { return len(p.Keys[id]) != keySize || idOf(p.Keys[id]) != id }
+	if json.Unmarshal(text, &p) != nil || p.Ring != r.describe() || len(p.Keys) != len(r.Keys) || slices.ContainsFunc(r.Keys, isInvalid) {
+		return nil, fault.Errorf(fault.Corrupt, "the key ring does not match its encrypted content")
 	}
-	return keys, nil
+	return p.Keys, nil
 }
 
 // ringFile has a checksum, so that damage is detected without the master key.
@@ -81,7 +92,7 @@ func (r Ring) Encode() []byte {
 	return append(must(json.MarshalIndent(ringFile{r, r.checksum()}, "", "  ")), '\n')
 }
 
-// DecodeRing is the inverse of Ring.Encode.
+// DecodeRing is the inverse of Ring.Encode. Its errors wrap ErrDamaged.
 func DecodeRing(text []byte) (Ring, error) {
 	var f ringFile
 	err := json.Unmarshal(text, &f)
@@ -89,7 +100,7 @@ func DecodeRing(text []byte) (Ring, error) {
 		err = errors.New("checksum mismatch")
 	}
 	if err != nil {
-		return Ring{}, fmt.Errorf("the key ring is damaged: %w", err)
+		return Ring{}, fmt.Errorf("%w: invalid key ring: %v", ErrDamaged, err)
 	}
 	return f.Ring, nil
 }

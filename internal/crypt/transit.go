@@ -2,18 +2,17 @@ package crypt
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"os"
 	"path"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -107,7 +106,7 @@ func (t *transit) Wrap(ctx context.Context, secret []byte) (Wrapped, error) {
 
 // Unwrap implements Master.
 func (t *transit) Unwrap(ctx context.Context, w Wrapped) ([]byte, error) {
-	if w.Master != t.name() {
+	if !w.IsManaged() { // the name may differ, because a mount can be moved
 		return nil, otherKeyError(t.name(), w)
 	}
 	data, err := t.call(ctx, "decrypt", transitData{Ciphertext: w.Ciphertext})
@@ -120,7 +119,11 @@ func (t *transit) call(ctx context.Context, operation string, data transitData) 
 	if err != nil {
 		return transitData{}, err
 	}
-	for header, value := range map[string]string{"X-Vault-Token": t.token(), "X-Vault-Namespace": t.getenv("VAULT_NAMESPACE")} {
+	token, err := t.token()
+	if err != nil {
+		return transitData{}, err
+	}
+	for header, value := range map[string]string{"X-Vault-Token": token, "X-Vault-Namespace": t.getenv("VAULT_NAMESPACE")} {
 		if value != "" {
 			request.Header.Set(header, value)
 		}
@@ -133,11 +136,19 @@ func (t *transit) call(ctx context.Context, operation string, data transitData) 
 	return t.decode(response, operation)
 }
 
-// token returns VAULT_TOKEN, or the current content of ~/.vault-token, which Vault Agent renews. A Vault proxy needs no token.
-func (t *transit) token() string {
-	file, _ := os.ReadFile(filepath.Join(cmp.Or(t.getenv("HOME"), "/"), ".vault-token"))
-	return strings.TrimSpace(cmp.Or(t.getenv("VAULT_TOKEN"), string(file)))
+// token returns VAULT_TOKEN, or the current content of VAULT_TOKEN_FILE, which Vault Agent renews. A Vault proxy needs no token.
+func (t *transit) token() (string, error) {
+	if t.tokenFile() == "" {
+		return t.getenv("VAULT_TOKEN"), nil
+	}
+	text, err := os.ReadFile(t.tokenFile())
+	if err != nil {
+		return "", fault.Errorf(fault.Unavailable, "VAULT_TOKEN_FILE: %w", err).WithHint("start Vault Agent, or set VAULT_TOKEN instead")
+	}
+	return strings.TrimSpace(string(text)), nil
 }
+
+func (t *transit) tokenFile() string { return t.getenv("VAULT_TOKEN_FILE") }
 
 func (t *transit) decode(response *http.Response, operation string) (transitData, error) {
 	var body struct {
@@ -153,6 +164,11 @@ func (t *transit) decode(response *http.Response, operation string) (transitData
 	if response.StatusCode/100 != 4 || response.StatusCode == http.StatusTooManyRequests {
 		return transitData{}, fault.Errorf(fault.Unavailable, "master key %s: Vault cannot %s: %.300s", t.name(), operation, reason).WithHint("vault status")
 	}
-	return transitData{}, fault.Errorf(fault.InvalidArgument, "master key %s: Vault refuses to %s: %.300s", t.name(), operation, reason).
-		WithHint("check the key, its min_decryption_version, and that VAULT_TOKEN may update %s/encrypt/%s and %[1]s/decrypt/%[2]s", t.mount, t.key)
+	code := fault.InvalidArgument
+	hint := "check that the transit key exists, and that its min_decryption_version permits the key ring"
+	if response.StatusCode == http.StatusForbidden {
+		code = fault.Unavailable // a new token may arrive, so a supervisor should restart the node
+		hint = fmt.Sprintf("set VAULT_TOKEN or VAULT_TOKEN_FILE to a valid token with the capability update on %s/encrypt/%s and %[1]s/decrypt/%[2]s", t.mount, t.key)
+	}
+	return transitData{}, fault.Errorf(code, "master key %s: Vault denied the request to %s: %.300s", t.name(), operation, reason).WithHint("%s", hint)
 }

@@ -175,8 +175,10 @@ func (s checksummedLog) verify() error {
 	return nil
 }
 
+const checksumBytes = 8
+
 func checksumMatches(l *raft.Log) bool {
-	return len(l.Extensions) == 8 && binary.LittleEndian.Uint64(l.Extensions) == entrySum(l)
+	return len(l.Extensions) == checksumBytes && binary.LittleEndian.Uint64(l.Extensions) == entrySum(l)
 }
 
 func entrySum(l *raft.Log) uint64 {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft"
 	"github.com/tarnlake/tarn/fault"
@@ -13,7 +14,7 @@ import (
 
 // Each node encrypts its own Raft log and snapshots, below Raft. Between nodes, TLS protects them.
 
-// encryptedLog encrypts the data of Raft log entries. It writes nothing else that has values of rows, or secrets.
+// encryptedLog encrypts the data of Raft log entries together with their checksum, which authenticates their term and type.
 type encryptedLog struct {
 	backend
 	keys *crypt.Keyring
@@ -35,20 +36,23 @@ func (s encryptedLog) StoreLogs(logs []*raft.Log) error {
 	encrypted := make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		encrypted[i] = new(*l)
-		encrypted[i].Data = s.keys.Encrypt(l.Data, l.Index)
+		encrypted[i].Data = s.keys.Encrypt(slices.Concat(l.Extensions, l.Data), l.Index)
+		encrypted[i].Extensions = nil
 	}
 	return s.backend.StoreLogs(encrypted)
 }
 
 // GetLog implements raft.LogStore.
-func (s encryptedLog) GetLog(index uint64, l *raft.Log) (err error) {
+func (s encryptedLog) GetLog(index uint64, l *raft.Log) error {
 	if err := s.backend.GetLog(index, l); err != nil {
 		return err
 	}
-	l.Data, err = s.keys.Decrypt(l.Data, index)
+	content, err := s.keys.Decrypt(l.Data, index)
 	if err != nil {
 		return fault.Errorf(fault.Corrupt, "entry %d of the catalog's log cannot be decrypted: %w", index, err).WithHint("never truncate the log: %s", rejoinHint)
 	}
+	l.Extensions = content[:min(len(content), checksumBytes)]
+	l.Data = content[len(l.Extensions):]
 	return nil
 }
 

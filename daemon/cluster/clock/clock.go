@@ -186,7 +186,7 @@ type Offset struct{ Ahead, Error time.Duration }
 
 // Measure computes the offset of another node's clock. sent and received are the local wall times of
 // the request and the response, trip is the monotonic time between them, and theirs the time in the
-// response. It returns false if the local clock has jumped meanwhile.
+// response. It returns false if the local clock has jumped during the request.
 func Measure(sent, received time.Time, trip time.Duration, theirs time.Time) (Offset, bool) {
 	sent = sent.Round(0)
 	return Offset{theirs.Sub(sent.Add(trip / 2)), trip / 2}, (received.Sub(sent) - trip).Abs() <= MaxSkew

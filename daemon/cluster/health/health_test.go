@@ -270,9 +270,9 @@ warning: any 2 disks or 2 nodes may be lost
 if one more disk fails, nothing is lost
 writing goes on if any 1 node fails
 votes 3/3 n1
-key_ring_refused warning: node n1 cannot store revision 2 of the key ring: no key
-  give the node access to the current master key; then: tarn key status
-next give the node access to the current master key; then: tarn key status
+key_ring_error warning: node n1 has a problem with the key ring: no key
+  give the node access to that master key; then: tarn key status
+next give the node access to that master key; then: tarn key status
 `},
 	{"schedules fail or are overdue", func(f *Facts) {
 		f.Schedules = []wire.ScheduleState{

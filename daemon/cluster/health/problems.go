@@ -41,7 +41,7 @@ const (
 	CatalogClock      = "catalog_clock"
 	OldAuthority      = "old_authority"
 	KeyNotSaved       = "key_not_saved"
-	KeyRingRefused    = "key_ring_refused"
+	KeyRingError      = "key_ring_error"
 	BackupFailed      = "backup_failed"
 	BackupOverdue     = "backup_overdue"
 	SyncFailed        = "sync_failed"
@@ -55,7 +55,7 @@ const (
 var Codes = []string{
 	RowsOutOfReach, RowsAtRisk, NoLeader, VotesShort, NodeDown, NodeLost, NodeHeld, NodeSilent, NodeUnready, NodeCopied,
 	DiskSuspect, DiskDown, DiskLost, DiskDrained, DiskNoPlace, DiskFilling, DiskBad, DiskTier, ShardsQuarantined, MergeBacklog, ManifestLost, CatalogClock, OldAuthority,
-	KeyNotSaved, KeyRingRefused,
+	KeyNotSaved, KeyRingError,
 	BackupFailed, BackupOverdue, SyncFailed, SyncDown, SyncBehind, SyncStale, SyncHeldLog,
 }
 
@@ -102,9 +102,9 @@ func (f Facts) keys() (all []wire.Problem) {
 	}
 	for _, n := range f.Nodes {
 		if note := f.Keys.Nodes[n.ID]; note.Problem != "" && n.State == catalog.NodeUp {
-			all = append(all, wire.Problem{Code: KeyRingRefused, Level: wire.LevelWarning, Node: n.Name,
-				Text: fmt.Sprintf("node %s cannot store revision %d of the key ring: %s", n.Name, note.Refused, note.Problem),
-				Next: "give the node access to the current master key; then: tarn key status"})
+			all = append(all, wire.Problem{Code: KeyRingError, Level: wire.LevelWarning, Node: n.Name,
+				Text: fmt.Sprintf("node %s has a problem with the key ring: %s", n.Name, note.Problem),
+				Next: "give the node access to that master key; then: tarn key status"})
 		}
 	}
 	return all

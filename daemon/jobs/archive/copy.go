@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -71,12 +72,26 @@ func (a *Archiver) copy(ctx context.Context, view *catalog.State, open *vault.Va
 	if len(all) == 0 {
 		return nil
 	}
+	if err := a.saveKeys(ctx, view, open, v.Name); err != nil {
+		return err
+	}
 	defer a.Engine.InUse.Keep(view)()
 	c := &vaultcopy.Copier{Engine: a.Engine, Vault: open, View: view, Archive: true}
 	defer c.Abort()
 	ids := map[vault.Ref]catalog.SegmentID{}
 	err := a.copyAll(ctx, c, all, ids)
 	return errors.Join(err, a.note(ctx, open, v, ids))
+}
+
+// saveKeys writes the key ring of an encrypted lake to a vault. It skips the vault of another lake, whose archived rows a restore has adopted.
+func (a *Archiver) saveKeys(ctx context.Context, view *catalog.State, open *vault.Vault, name string) error {
+	if !view.Keys.IsEncrypted() || errors.Is(vaultcopy.CheckOwner(open, a.Cluster), vaultcopy.ErrForeign) {
+		return nil
+	}
+	if _, err := keystore.SaveToVault(open, view.Keys); err != nil || view.Keys.Archives[name] == view.Keys.Ring.Revision {
+		return err
+	}
+	return a.Engine.Must(ctx, catalog.Command{Change: &catalog.NoteArchiveKeyRing{Vault: name, Revision: view.Keys.Ring.Revision}})
 }
 
 // copyAll copies segments to a vault, and adds the copied files to ids. Unreadable segments are skipped and reported in the

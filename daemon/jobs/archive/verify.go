@@ -11,7 +11,6 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
-	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -36,6 +35,9 @@ func (a *Archiver) Verify(ctx context.Context, name string) (report wire.VaultRe
 		return report, err
 	}
 	defer leave()
+	if err := a.saveKeys(ctx, view, v, name); err != nil && !vault.IsReadOnly(err) {
+		return report, err
+	}
 	if _, err := v.Verify(func(r vault.Ref) bool { return needed[r] != nil || onDisks[r] != 0 }, func(f vault.File) error {
 		report.Files++
 		report.Bytes += f.Size
@@ -127,7 +129,7 @@ func (a *Archiver) copyAgain(ctx context.Context, view *catalog.State, v *vault.
 		return nil, nil
 	}
 	var volume *vault.Volume
-	err = keystore.SaveToVault(v, view.Keys)
+	err = a.saveKeys(ctx, view, v, name)
 	if err == nil {
 		volume, err = v.Begin(true)
 	}

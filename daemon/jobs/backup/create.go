@@ -43,10 +43,7 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 	}
 
 	for try := 1; ; try++ {
-		view, err := e.Catalog.Read(ctx)
-		if err == nil {
-			err = keystore.SaveToVault(v, view.Keys)
-		}
+		view, keyRing, err := saveKeys(ctx, e, v)
 		if err != nil {
 			return done, err
 		}
@@ -68,9 +65,26 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 		if err != nil {
 			return done, err
 		}
-		note := &catalog.NoteBackup{Vault: id, Digest: done.Backup.digest, KeyRing: view.Keys.Ring.Revision, Backup: wire.LastBackup{Name: done.Backup.Name, Time: done.Backup.Time}}
+		note := &catalog.NoteBackup{Vault: id, Digest: done.Backup.digest, KeyRing: keyRing, Backup: wire.LastBackup{Name: done.Backup.Name, Time: done.Backup.Time}}
 		return done, e.Must(ctx, catalog.Command{Change: note})
 	}
+}
+
+// saveKeys returns the newest catalog state, after writing its key ring to the vault. The vault may have keys that a recovery has removed from
+// the catalog. If they cannot be imported, the revision is 0, because some backups still need an earlier master key.
+func saveKeys(ctx context.Context, e *engine.Engine, v *vault.Vault) (view *catalog.State, revision int64, err error) {
+	if e.Keys.Keys != nil {
+		_ = e.Keys.Import(ctx, v) // "tarn key status" reports the consequence
+	}
+	view, err = e.Catalog.Read(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	isOnlyRing, err := keystore.SaveToVault(v, view.Keys)
+	if isOnlyRing {
+		revision = view.Keys.Ring.Revision
+	}
+	return view, revision, err
 }
 
 // describeLater implements failpoint.BackupByTable. It returns the last state that it has read.

@@ -71,7 +71,11 @@ func planStep(view *catalog.State, b *Backup, vault string, now time.Time) (*pla
 			WithHint("name the vault with newer backups of the same cluster")
 	}
 
-	next := &catalog.Follow{Vault: vault, Cluster: b.Cluster, Backup: b.Name, Time: b.Time, Holds: activeHolds(b.Holds, now)}
+	if last.Encrypted && b.key == 0 {
+		return nil, fault.Errorf(fault.Corrupt, "backup %s is not encrypted, although cluster %s is: the backup is forged", b.Name, b.Cluster).WithHint("remove %s from the vault", fileOf(b.Name))
+	}
+
+	next := &catalog.Follow{Encrypted: b.key != 0, Vault: vault, Cluster: b.Cluster, Backup: b.Name, Time: b.Time, Holds: activeHolds(b.Holds, now)}
 	p := &plan{view: view, backup: b, holds: holdsBeyond(last.Holds, next.Holds)}
 	p.command = catalog.ApplyBackup{Backup: b.Name, Follow: next, After: last.Backup, Views: b.Views, Schemas: b.Schemas, SchemaProperties: b.SchemaProperties, Rights: b.Rights}
 	p.command.Tasks = b.Tasks

@@ -81,7 +81,10 @@ func (v Vault) VerifyBackups(ctx context.Context, name string, meter *progress.M
 		}
 		b, err := v.read(ctx, n)
 		if err == nil && b.key != 0 { // another lake needs the vault's key ring to restore it
-			_, err = keystore.RingsWith(v.Vault, b.key)
+			err = keystore.CheckVault(v.Vault, b.key)
+		}
+		if errors.Is(err, keystore.ErrLocked) {
+			return report, err
 		}
 		if err != nil {
 			report.Problems = append(report.Problems, err.Error())

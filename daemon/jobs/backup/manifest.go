@@ -59,7 +59,7 @@ func (v Vault) read(ctx context.Context, name string) (*Backup, error) {
 	}
 	keys, err := v.Keys.KeysFor(ctx, v.Vault, bytes.NewReader(stored))
 	if err != nil {
-		return nil, fmt.Errorf("backup %s: %w", name, err)
+		return nil, err
 	}
 	cluster, id, err := vaultcopy.IDs(v.Vault)
 	if err != nil {
@@ -69,6 +69,9 @@ func (v Vault) read(ctx context.Context, name string) (*Backup, error) {
 	b, err := unseal(v.Vault, keys, stored)
 	if err == nil {
 		err = b.check(name, cluster, id)
+	}
+	if err == nil && keys == nil && v.Keys.Keys != nil && b.Cluster == v.Keys.Ring().Cluster {
+		err = errors.New("it claims to be from this encrypted lake, but is not encrypted")
 	}
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the manifest of backup %s is damaged or forged: %w", name, err).

@@ -189,13 +189,17 @@ func (p *plan) run(ctx context.Context, e *engine.Engine, v *vault.Vault, meter 
 	return e.Ingester().CommitBackup(ctx, p.command)
 }
 
-// importKeys adds the keys of another lake's archived rows, which stay encrypted in their vaults.
+// importKeys adds the keys of the backup's archived rows, which stay encrypted in their vaults.
 func (p *plan) importKeys(ctx context.Context, e *engine.Engine, v *vault.Vault) error {
 	isArchived := func(t *tablePlan) bool { return slices.ContainsFunc(t.missing, (*catalog.Segment).IsArchived) }
-	if p.backup.key == 0 || p.backup.Cluster == e.Ingester().Cluster || !slices.ContainsFunc(p.tables, isArchived) {
+	switch {
+	case p.backup.key == 0 || !slices.ContainsFunc(p.tables, isArchived):
 		return nil
+	case e.Keys.Keys == nil:
+		return fault.Errorf(fault.Unsupported, "the backup refers to encrypted archived rows, whose keys a lake without encryption cannot keep").
+			WithHint("restore it in a lake that was created with --master-key, or omit the tables with archived rows: --exclude TABLE")
 	}
-	return e.Keys.Import(ctx, v, p.backup.key)
+	return e.Keys.Import(ctx, v)
 }
 
 // failed returns the error for a table whose files cannot be copied.

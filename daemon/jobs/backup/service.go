@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
+	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/progress"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -209,7 +210,7 @@ func (s *Service) Promote(ctx context.Context, req wire.Promote) (done wire.Prom
 	if !req.AsIs {
 		_, problem = s.Follow(ctx, wire.FollowBackups{Vault: at.Vault, Continue: true, Confirm: req.Confirm})
 	}
-	if _, is := errors.AsType[*unconfirmedError](problem); is { // going on would lose the backup's commits for good
+	if _, is := errors.AsType[*unconfirmedError](problem); is || errors.Is(problem, keystore.ErrLocked) { // going on would lose the backup's commits for good
 		return done, problem
 	}
 

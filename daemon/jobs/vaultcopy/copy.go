@@ -10,7 +10,6 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/engine"
-	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/tiering/vault"
@@ -70,9 +69,6 @@ func (c *Copier) Copy(ctx context.Context, id catalog.SegmentID, folder string) 
 		return nil
 	}
 	if c.volume == nil {
-		if err := keystore.SaveToVault(c.Vault, c.View.Keys); err != nil {
-			return err
-		}
 		c.volume, err = c.Vault.Begin(c.Archive)
 		if err != nil {
 			return err

@@ -1,11 +1,13 @@
 package keystore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -56,17 +58,20 @@ func readRing(on tiering.FS, path string) (crypt.Ring, error) {
 // Write replaces the directory's key ring durably.
 func (d Dir) Write(ring crypt.Ring) error { return tiering.ReplaceFile(d.FS, d.File(), ring.Encode()) }
 
-// NewestRing returns the latest revision of a cluster's key ring in some directories, or the zero value, and the errors of unreadable rings.
-func NewestRing(cluster string, dirs ...Dir) (newest crypt.Ring, damage error) {
+// RingsIn returns a cluster's key rings in some directories, newest first, and the errors of unreadable rings.
+func RingsIn(cluster string, dirs ...Dir) (rings []crypt.Ring, damage error) {
 	for _, d := range dirs {
 		ring, err := d.Read()
 		damage = errors.Join(damage, err)
-		if ring.Cluster == cluster && ring.Revision > newest.Revision {
-			newest = ring
+		if ring.Cluster == cluster {
+			rings = append(rings, ring)
 		}
 	}
-	return newest, damage
+	slices.SortStableFunc(rings, newestFirst)
+	return rings, damage
 }
+
+func newestFirst(a, b crypt.Ring) int { return cmp.Compare(b.Revision, a.Revision) }
 
 // RingAbove returns the newest key ring with a lake key in the directories above a file, which has an absolute path; or the zero value. It
 // finds the rings of node directories, disks and vaults.

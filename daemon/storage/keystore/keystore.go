@@ -12,7 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +41,7 @@ type Store struct {
 
 	storing chan struct{}                // a lock; the simulation's clock would stand still while goroutines wait for a mutex
 	onDisks map[*tiering.Disk]crypt.Ring // guarded by storing
+	checked time.Time                    // of the last successful check; guarded by storing
 }
 
 // Node is the running node of a Store.
@@ -55,8 +56,9 @@ func Plain(backup crypt.Master) *Store {
 	return &Store{cfg: Config{Backup: backup}, foreign: crypt.NewKeyring(nil)}
 }
 
-// Open decrypts a key ring. It writes nothing. home is the node directory.
-func Open(ctx context.Context, cfg Config, home Dir, ring crypt.Ring) (*Store, error) {
+// Open decrypts a key ring. It writes nothing. home is the node directory. Older rings may have further keys, if a recovery has made the
+// rings diverge; an older ring that cannot be decrypted is skipped, because only files with its keys depend on it.
+func Open(ctx context.Context, cfg Config, home Dir, ring crypt.Ring, older ...crypt.Ring) (*Store, error) {
 	secrets, err := ring.Unwrap(ctx, cfg.Master)
 	if err != nil {
 		return nil, err
@@ -66,7 +68,20 @@ func Open(ctx context.Context, cfg Config, home Dir, ring crypt.Ring) (*Store, e
 	s.Keys.Add(secrets)
 	s.Keys.Activate(ring.Newest) // for the node's own files; Sync selects the key for segments
 	s.ring.Store(&ring)
+	for _, other := range older {
+		_ = addKeys(ctx, s.Keys, other, cfg.Master)
+	}
 	return s, nil
+}
+
+// addKeys adds the keys of a ring to a keyring. It needs the master key only if any of them is new.
+func addKeys(ctx context.Context, to *crypt.Keyring, ring crypt.Ring, master crypt.Master) error {
+	if !slices.ContainsFunc(ring.Keys, func(id crypt.KeyID) bool { return !to.Has(id) }) {
+		return nil
+	}
+	secrets, err := ring.Unwrap(ctx, master)
+	to.Add(secrets)
+	return err
 }
 
 // Attach connects the store to its node, before Sync is called.
@@ -98,7 +113,6 @@ func (s *Store) adopt(ctx context.Context) (revision int64, _ error) {
 	defer s.lock()()
 	keys := s.node.Load().Catalog.View().Keys
 	err := s.store(ctx, keys.Ring)
-	s.copyToDisks()
 	if s.Ring().Has(keys.Active) {
 		s.Keys.Activate(keys.Active)
 	}
@@ -126,16 +140,59 @@ func (s *Store) store(ctx context.Context, ring crypt.Ring) error {
 	return nil
 }
 
-// copyToDisks writes the key ring to the disks that lack it. A disk that fails is tried again at the next call; the disk check reports it.
-func (s *Store) copyToDisks() {
+// checkInterval is the interval between checks of the master key and of the stored key rings.
+const checkInterval = 10 * time.Minute
+
+// check makes sure that the next start can unlock the node, and makes replicate read the disks again.
+func (s *Store) check(ctx context.Context) error {
+	s.onDisks = nil
+	if stored, _ := s.home.Read(); !stored.Equal(s.Ring()) {
+		if err := s.home.Write(s.Ring()); err != nil {
+			return err
+		}
+	}
+	if _, err := s.Ring().Unwrap(ctx, s.cfg.Master); err != nil {
+		return fault.Errorf(fault.FromError(err).Code, "the node could not start again: %s", fault.FromError(err).Message)
+	}
+	s.checked = time.Now()
+	return nil
+}
+
+// replicate writes the key ring to the disks that lack it, and replaces damaged copies. It never overwrites a key: the additional keys of a
+// disk, as of a disk from a node that a recovery has left behind, are added to the keyring, and the next revision covers them.
+func (s *Store) replicate(ctx context.Context) (err error) {
+	defer s.lock()()
+	if time.Since(s.checked) > checkInterval {
+		err = s.check(ctx)
+	}
+
 	ring := s.Ring()
 	current := map[*tiering.Disk]crypt.Ring{}
 	for _, m := range s.node.Load().Disks() {
-		if s.onDisks[m].Equal(ring) || m.Change(func() error { return Dir{m.FS(), m.Dir()}.Write(ring) }) == nil {
-			current[m] = ring
+		current[m] = s.onDisks[m]
+		if !current[m].Equal(ring) {
+			current[m] = copyTo(m, ring)
+		}
+		if failed := addKeys(ctx, s.Keys, current[m], s.cfg.Master); failed != nil {
+			err = fault.Errorf(fault.FromError(failed).Code, "disk %s has additional lake keys: %s", m.Dir(), fault.FromError(failed).Message)
 		}
 	}
 	s.onDisks = current
+	return err
+}
+
+// copyTo writes a key ring to a disk, unless the disk's ring has additional keys. It returns the disk's ring, or the zero value after an
+// error, which the disk check reports.
+func copyTo(m *tiering.Disk, ring crypt.Ring) crypt.Ring {
+	dir := Dir{m.FS(), m.Dir()}
+	stored, err := dir.Read()
+	switch {
+	case stored.Equal(ring) || !ring.Covers(stored):
+		return stored
+	case err != nil && !errors.Is(err, crypt.ErrDamaged), m.Change(func() error { return dir.Write(ring) }) != nil:
+		return crypt.Ring{}
+	}
+	return ring
 }
 
 // Sync stores the catalog's key ring, and records the result in the catalog. If the catalog lacks keys of this node, as at the first start
@@ -148,11 +205,17 @@ func (s *Store) Sync(ctx context.Context) error {
 	var note catalog.NodeKeys
 	revision, err := s.adopt(ctx)
 	if err != nil {
-		note = catalog.NodeKeys{Refused: revision, Problem: fmt.Sprintf("%.500s", fault.FromError(err).Message)}
-	} else if !n.Catalog.View().Keys.Ring.Equal(s.Ring()) {
-		err = s.publish(ctx, nil)
+		note.Refused = revision
+	}
+	replicated := s.replicate(ctx)
+	if err == nil && (!n.Catalog.View().Keys.Ring.Equal(s.Ring()) || s.Keys.Len() > len(s.Ring().Keys)) {
+		err = s.publish(ctx)
 	}
 
+	err = cmp.Or(err, replicated)
+	if err != nil {
+		note.Problem = fmt.Sprintf("%.500s", fault.FromError(err).Message)
+	}
 	note.Revision = s.Ring().Revision
 	if view := n.Catalog.View(); view.Keys.Nodes[n.ID] == note && !view.KeyActivationIsDue() {
 		return err
@@ -161,26 +224,32 @@ func (s *Store) Sync(ctx context.Context) error {
 	return errors.Join(err, noted)
 }
 
-// publish makes sure that the catalog's key ring has the keys of this node, and the additional keys in more.
-func (s *Store) publish(ctx context.Context, more crypt.Secrets) error {
+// publish makes sure that the catalog's key ring has all keys of this node.
+func (s *Store) publish(ctx context.Context) error {
 	view, err := s.current(ctx)
 	if err != nil {
 		return err
 	}
-	secrets := s.Keys.Secrets()
-	maps.Copy(secrets, more)
-
-	next := s.Ring()
-	switch shared := view.Keys.Ring; {
-	case len(secrets) == len(shared.Keys) && next.Equal(shared):
+	own := s.Ring()
+	shared := view.Keys.Ring
+	switch isComplete := s.Keys.Len() == len(own.Keys); {
+	case isComplete && own.Equal(shared):
 		return nil
-	case len(secrets) > len(next.Keys) || next.Revision <= shared.Revision:
-		next.Revision = max(next.Revision, shared.Revision)
-		next.Newest = cmp.Or(shared.Newest, next.Newest)
-		next, err = next.With(ctx, s.cfg.Master, secrets)
-		if err != nil {
-			return err
-		}
+	case isComplete && own.Revision > shared.Revision:
+		return s.propose(ctx, own)
+	}
+
+	next := own
+	next.Revision = max(own.Revision, shared.Revision)
+	if shared.Revision >= own.Revision {
+		next.Newest = shared.Newest
+	}
+	next, err = next.With(ctx, s.cfg.Master, s.Keys.Secrets())
+	if err == nil && next.Master != own.Master {
+		err = view.Keys.CheckSaved(next)
+	}
+	if err != nil {
+		return err
 	}
 	return s.propose(ctx, next)
 }

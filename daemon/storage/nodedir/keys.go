@@ -1,15 +1,19 @@
 package nodedir
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/tiering"
 )
 
 // Unlock decrypts the newest key ring in a node's directory, on its disks and on the additional disks. It writes nothing. A master key is required for
@@ -22,30 +26,50 @@ func (id Identity) Unlock(ctx context.Context, cfg keystore.Config, dir string, 
 	for _, d := range more {
 		dirs = append(dirs, keystore.In(d.Path))
 	}
-	ring, damage := keystore.NewestRing(id.Cluster, dirs...)
+	rings, damage := keystore.RingsIn(id.Cluster, dirs...)
 
 	switch {
-	case ring.IsZero() && id.Encrypted:
-		return nil, fault.Errorf(fault.Corrupt, "the lake in %s is encrypted, but its key ring is lost: %w", dir, errors.Join(fs.ErrNotExist, damage)).
-			WithHint("copy the key ring from another node, a disk or a vault's folder %s to %s", keystore.Folder, dirs[0].File())
-	case ring.IsZero() && cfg.Master == nil:
+	case rings == nil && (id.Encrypted || errors.Is(damage, crypt.ErrDamaged) || slices.ContainsFunc(dirs[1:], id.hasEncryptedCheckpoint)):
+		return nil, fault.Errorf(fault.Corrupt, "the lake is encrypted, but no intact key ring was found; nothing was changed: %w", cmp.Or(damage, fs.ErrNotExist)).
+			WithHint("copy a key ring from the directory %s of another node, a disk or a backup vault to %s", keystore.Folder, dirs[0].File())
+	case rings == nil && cfg.Master == nil:
 		return keystore.Plain(cfg.Backup), nil
-	case ring.IsZero():
-		return nil, fault.Errorf(fault.InvalidArgument, "a master key was given, but the lake in %s was created without encryption; nothing was changed", dir).
+	case rings == nil:
+		return nil, fault.Errorf(fault.InvalidArgument, "a master key was specified, but the lake in %s was created without encryption; nothing was changed", dir).
 			WithHint("omit --master-key; to encrypt the lake, take a backup and restore it in a new lake that has --master-key")
 	case cfg.Master == nil:
-		return nil, fault.Errorf(fault.InvalidArgument, "the lake in %s is encrypted with master key %s, but no master key was given; nothing was changed", dir, ring.MasterText()).
+		return nil, fault.Errorf(fault.InvalidArgument, "the lake in %s is encrypted with master key %s, but no master key was specified; nothing was changed", dir, rings[0].MasterText()).
 			WithHint("--master-key SOURCE, which is %s", crypt.SourceSyntax)
 	}
-	return keystore.Open(ctx, cfg, dirs[0], ring)
+
+	store, err := keystore.Open(ctx, cfg, dirs[0], rings[0], rings[1:]...)
+	if e := fault.FromError(err); err != nil && e.Code == fault.InvalidArgument && id.Secured {
+		err = e.WithHint("%s; if this node has missed a rotation, copy the key ring of another node to %s", e.Hint, dirs[0].File())
+	}
+	return store, err
+}
+
+func (id Identity) hasEncryptedCheckpoint(disk keystore.Dir) (found bool) {
+	m, err := tiering.Mount(disk.FS, disk.Path, id.Cluster)
+	if err != nil {
+		return false
+	}
+	paths, _ := m.Checkpoints() // the caller reports an unreadable disk
+	for _, path := range paths {
+		_ = m.ReadCheckpoint(path, func(r *io.SectionReader) error {
+			found = found || crypt.IsEncrypted(r)
+			return nil
+		})
+	}
+	return found
 }
 
 // OpenKeys is Unlock for a node that starts. It creates the keys of a new lake if there is a master key. It reads the disks, which may hang,
-// only if the directory has no key ring.
+// only if the directory of an encrypted node has no key ring.
 func (id *Identity) OpenKeys(ctx context.Context, cfg keystore.Config, dir string) (*keystore.Store, error) {
-	ring, _ := keystore.NewestRing(id.Cluster, keystore.In(dir)) // Unlock reports damage
-	if _, err := os.Stat(RaftDir(dir)); ring.IsZero() && cfg.Master != nil && id.Fresh && !id.Secured && errors.Is(err, fs.ErrNotExist) {
-		ring, err = crypt.Ring{Cluster: id.Cluster}.Rotate(ctx, cfg.Master, nil)
+	own, _ := keystore.RingsIn(id.Cluster, keystore.In(dir)) // Unlock reports damage
+	if _, err := os.Stat(RaftDir(dir)); own == nil && cfg.Master != nil && id.Fresh && !id.Secured && errors.Is(err, fs.ErrNotExist) {
+		ring, err := crypt.Ring{Cluster: id.Cluster}.Rotate(ctx, cfg.Master, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -53,11 +77,11 @@ func (id *Identity) OpenKeys(ctx context.Context, cfg keystore.Config, dir strin
 	}
 
 	searched := *id
-	if !ring.IsZero() || !id.Encrypted {
+	if own != nil || !id.Encrypted {
 		searched.Disks = nil
 	}
 	store, err := searched.Unlock(ctx, cfg, dir)
-	if err != nil || store.Keys == nil || !ring.IsZero() && id.Encrypted {
+	if err != nil || store.Keys == nil || own != nil && id.Encrypted {
 		return store, err
 	}
 	return store, id.WriteKeyRing(dir, store.Ring())
@@ -96,8 +120,8 @@ func CheckMasterKey(ctx context.Context, master crypt.Master, dir string, disks 
 	for _, file := range crypt.Files(master) {
 		for _, d := range append([]DiskConfig{{Path: dir}}, disks...) {
 			if isBelow(file, d.Path) {
-				return fault.Errorf(fault.InvalidArgument, "the master key file %s is in %s, beside the data that it protects", file, d.Path).
-					WithHint("move it to another device, or use a systemd credential or Vault's transit engine")
+				return fault.Errorf(fault.InvalidArgument, "%s, which unlocks the master key, is in %s, beside the data that it protects", file, d.Path).
+					WithHint("move the file to a different device, or use a systemd credential")
 			}
 		}
 	}

@@ -175,11 +175,18 @@ func Fsck(ctx context.Context, master crypt.Master, dir string, disks []nodedir.
 	defer lock.Close()
 	c.Node = n.id.Node
 	c.Cluster = n.id.Cluster
+	c.keyRing(dir)
 	state, err := c.catalog(n)
 	if err != nil {
 		return c, err
 	}
 	return c, c.disks(ctx, n, state, disks)
+}
+
+func (c *FsckReport) keyRing(dir string) {
+	if _, err := keystore.In(dir).Read(); err != nil {
+		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: dir, What: err.Error(), Next: "start the node, which replaces the key ring"})
+	}
 }
 
 const nextCatalog = "in a cluster: tarn recover --rejoin --dir DIR, if other voters have the catalog; else: tarn recover --from-disks --dir DIR"
@@ -275,6 +282,7 @@ func (c *FsckReport) disks(ctx context.Context, n node, state *catalog.State, mo
 			continue
 		}
 		seen[m.ID()] = true
+		c.keyRing(at)
 		r, err := check.Disk(ctx, m)
 		if err != nil {
 			return err
