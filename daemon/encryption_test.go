@@ -203,14 +203,14 @@ func TestWrongMasterKeyChangesNothing(t *testing.T) {
 
 func TestTamperedSegmentIsRepaired(t *testing.T) {
 	t.Parallel()
-	const header, frame = 64, 4112
+	const header, frame = 64, 16400
 	r := newNodeWithKeys(t, 3, keystore.Config{Master: crypt.NewMasterKey()})
 	makeTable(t, r.c)
 	r.append(0, 10)
 	small := r.table().Segments()[0]
 	r.query("CREATE TABLE big (s VARCHAR)")
 	var values []string
-	for range 400 {
+	for range 2000 {
 		values = append(values, "('"+crypt.NewMasterKey().Line()[16:68]+"')")
 	}
 	r.query("INSERT INTO big VALUES " + strings.Join(values, ", "))

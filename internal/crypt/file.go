@@ -27,7 +27,7 @@ import (
 // An encrypted file is a header and at least one frame. It is the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015).
 //
 //	header   magic (8 bytes), id of the lake key (8), Label (16), salt (16), header tag (16); numbers are big-endian
-//	frame    4 KiB of content in AES-256-GCM, and its tag (16); only the last frame may be shorter
+//	frame    16 KiB of content in AES-256-GCM, and its tag (16); only the last frame may be shorter
 //
 // HKDF-SHA256 derives the file key and the header tag from the table key and the rest of the header. A frame's nonce is its number and a
 // flag for the last frame. So changed, swapped and truncated frames are detected, and so are frames of other files.
@@ -36,7 +36,7 @@ const (
 	headerSize = 64
 	tagSize    = 16
 	keySize    = 32
-	frameSize  = 4 << 10
+	frameSize  = 16 << 10
 	storedSize = frameSize + tagSize
 )
 
