@@ -296,7 +296,7 @@ ENCRYPTION_PAGE := docs/internals/benchmarks-encryption.md
 .PHONY: bench-encryption test-transit
 bench-encryption: ## loads, warm scans and cold scans with and without encryption at rest; writes its page
 	set -eo pipefail; mkdir -p bin; { sed '/^<!-- results/q' $(ENCRYPTION_PAGE); echo '```'; \
-	  for run in load:15 'warm|cold:201'; do $(GO) test -run '^$$' -bench "^BenchmarkEncryption/($${run%:*})" -benchtime "$${run#*:}x" ./daemon | \
+	  for run in load:9 'warm|cold:101'; do $(GO) test -run '^$$' -bench "^BenchmarkEncryption/($${run%:*})" -benchtime "$${run#*:}x" ./daemon | \
 	    tee bin/encryption.log | grep 'ratio' | tr -s ' \t' ' ' || { cat bin/encryption.log >&2; exit 1; }; done; \
 	  echo '```'; } | tee bin/encryption.md; mv bin/encryption.md $(ENCRYPTION_PAGE)
 

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -16,6 +16,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
+	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/generate"
 	"github.com/tarnlake/tarn/schema"
@@ -58,12 +59,18 @@ func BenchmarkEncryption(b *testing.B) {
 			b.ReportMetric(1+added/plain, "ratio")
 		})
 		b.Run("cold/"+q[0], func(b *testing.B) {
-			plain, added := e.compare(b, (*testNode).dropCaches, scan)
-			b.ReportMetric(1+added/plain, "ratio")
 			e.lakes[0].dropCaches()
 			before := bytesRead()
 			scan(e.lakes[0])
-			b.ReportMetric(added/decryptionTime(bytesRead()-before), "added/decryption")
+			read := bytesRead() - before
+
+			var decryptions []float64
+			plain, added := e.compare(b, func(r *testNode) {
+				r.dropCaches()
+				decryptions = append(decryptions, decryptionTime(read))
+			}, scan)
+			b.ReportMetric(1+added/plain, "ratio")
+			b.ReportMetric(added/medianOf(decryptions), "added/decryption")
 		})
 	}
 }
@@ -121,15 +128,22 @@ func bytesRead() (n int64) {
 }
 
 // decryptionTime returns the CPU time, in milliseconds, in which AES-256-GCM decrypts some bytes in blocks of 64 KiB that are in the CPU's cache.
+// Like a scan, it uses all cores.
 func decryptionTime(n int64) float64 {
-	const block, rounds = 64 << 10, 4096
-	gcm := orPanic(cipher.NewGCM(orPanic(aes.NewCipher(bytes.Repeat([]byte{1}, 32)))))
+	const block = 64 << 10
+	gcm := orPanic(cipher.NewGCM(orPanic(aes.NewCipher(make([]byte, 32)))))
 	nonce := make([]byte, gcm.NonceSize())
-	content := make([]byte, block)
-	sealed := gcm.Seal(nil, nonce, content, nil)
+	sealed := gcm.Seal(nil, nonce, make([]byte, block), nil)
+	var workers sync.WaitGroup
 	start := processCPU()
-	for range rounds {
-		orPanic(gcm.Open(content[:0], nonce, sealed, nil))
+	for range cpu.Count() {
+		workers.Go(func() {
+			var content []byte
+			for range n / block / int64(cpu.Count()) {
+				content = orPanic(gcm.Open(content[:0], nonce, sealed, nil))
+			}
+		})
 	}
-	return milliseconds(processCPU()-start) * float64(n) / (block * rounds)
+	workers.Wait()
+	return milliseconds(processCPU() - start)
 }

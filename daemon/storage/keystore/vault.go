@@ -31,8 +31,8 @@ func SaveToVault(v *vault.Vault, keys catalog.Keys) (isOnlyRing bool, _ error) {
 		return false, err
 	}
 
-	for _, copy := range []string{"a", "b"} {
-		name := fmt.Sprintf("%s/ring-%06d-%s-%s.json", Folder, keys.Ring.Revision, keys.Ring.Newest, copy)
+	for _, suffix := range []string{"a", "b"} {
+		name := fmt.Sprintf("%s/ring-%06d-%s-%s.json", Folder, keys.Ring.Revision, keys.Ring.Newest, suffix)
 		if _, isIntact := rings[name]; !isIntact {
 			if err := replace(v, name, keys.Ring.Encode()); err != nil {
 				return false, err
