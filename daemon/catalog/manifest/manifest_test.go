@@ -213,7 +213,8 @@ func TestFailedSyncMakesTheDiskSuspect(t *testing.T) {
 	}
 
 	files.FailSync(func(string) error { return syscall.ENOSPC })
-	if err := On(disk)[0].Write(sample()); !errors.Is(err, tiering.ErrSuspect) || disk.Suspect() == nil {
+	name, content := sample()
+	if err := On(disk)[0].Write(nil, name, content); !errors.Is(err, tiering.ErrSuspect) || disk.Suspect() == nil {
 		t.Errorf("got %v; want a suspect disk", err)
 	}
 }
