@@ -144,13 +144,13 @@ type Volume struct {
 }
 
 // storage returns the volume's stores, encrypted unless keys is nil.
-func (v *Volume) storage(keys *crypt.Keyring, close func() error) *storage {
-	return &storage{checksummedLog{encryptLog(v.Log, keys)}, encryptSnapshots(v.Snapshots, keys), v.Manifests, close}
+func (v *Volume) storage(keys *crypt.Keyring) *storage {
+	return &storage{checksummedLog{encryptLog(v.Log, keys)}, encryptSnapshots(v.Snapshots, keys), v.Manifests, func() error { return nil }}
 }
 
 // prepareVolume initializes an empty Volume, the alternative to Raft's files, if the node is to bootstrap or join a cluster.
 func prepareVolume(cfg Config) error {
-	d := cfg.Volume.storage(cfg.Keys, nil)
+	d := cfg.Volume.storage(cfg.Keys)
 	_, err := d.bolt.Get(keyNode)
 	if !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return err
@@ -166,7 +166,7 @@ const lockWait = time.Second
 
 func openStorage(cfg Config, dir string) (*storage, error) {
 	if cfg.Volume != nil {
-		return cfg.Volume.storage(cfg.Keys, func() error { return nil }), nil
+		return cfg.Volume.storage(cfg.Keys), nil
 	}
 
 	at := filepath.Join(dir, "log.db")
@@ -193,7 +193,9 @@ func openStorage(cfg Config, dir string) (*storage, error) {
 		return nil, errors.Join(err, bolt.Close())
 	}
 
-	return (&Volume{bolt, snapshots, manifest.In(dir)}).storage(cfg.Keys, bolt.Close), nil
+	d := (&Volume{bolt, snapshots, manifest.In(dir)}).storage(cfg.Keys)
+	d.close = bolt.Close
+	return d, nil
 }
 
 func (d *storage) Close() error { return d.close() }

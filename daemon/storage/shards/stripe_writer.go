@@ -30,7 +30,7 @@ type StripeWriter struct {
 	file    NewShard       // the current data shard; nil between shards
 	content io.WriteCloser // encrypts, and calls writeStored
 	id      catalog.SegmentID
-	sent    *xxh3.Hasher // hash of what was written to file
+	sent    *xxh3.Hasher // checksum of the bytes written to file
 	size    int64        // bytes written to file
 	made    catalog.NewStripe
 }
@@ -103,7 +103,7 @@ func (s *StripeWriter) writeStored(p []byte) (int, error) {
 }
 
 // Commit makes the current data shard durable. It fails if the disk received anything
-// other than what was written.
+// other than the bytes that were sent.
 func (s *StripeWriter) Commit() (catalog.Shard, error) {
 	if err := s.content.Close(); err != nil {
 		return catalog.Shard{}, err
