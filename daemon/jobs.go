@@ -113,18 +113,22 @@ func (n *Node) lifecycleJob() job.Job {
 
 // readCountsJob loads the partition read counts from their file, and saves them periodically and when the node stops.
 func (n *Node) readCountsJob() job.Job {
-	reads := &n.engine.Places.Reads
-	file := filepath.Join(n.cfg.Dir, "reads.json")
-	if err := reads.Load(n.keys.Keys, file); err != nil {
+	if err := n.engine.Places.Reads.Load(n.keys.Keys, filepath.Join(n.cfg.Dir, readsFile)); err != nil {
 		n.cfg.Logger.Warn("cannot load partition read counts; counting from 0", "error", err)
 	}
 	return job.Job{
 		Name: "read-counts", Delay: retentionInterval, Every: retentionInterval,
-		Run: func(context.Context) error { return reads.Save(n.keys.Keys, file) },
+		Run: func(context.Context) error { return n.saveReads() },
 		Release: func() {
-			if err := reads.Save(n.keys.Keys, file); err != nil {
+			if err := n.saveReads(); err != nil {
 				n.cfg.Logger.Warn("cannot save partition read counts", "error", err)
 			}
 		},
 	}
+}
+
+const readsFile = "reads.json"
+
+func (n *Node) saveReads() error {
+	return n.engine.Places.Reads.Save(n.keys.Keys, filepath.Join(n.cfg.Dir, readsFile))
 }

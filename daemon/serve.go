@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
+	"github.com/tarnlake/tarn/daemon/purge"
 	"github.com/tarnlake/tarn/daemon/statement/relay"
 	"github.com/tarnlake/tarn/daemon/statement/sidecar"
 	"github.com/tarnlake/tarn/internal/inherit"
@@ -27,6 +28,7 @@ func (n *Node) newAPI() *api.Server {
 		AttachDisk: n.disks.attachDisk, CheckLogSpace: n.disks.checkLogSpace, RepairRate: n.disks.repairRate,
 		CheckRowLoss: n.leader.CheckRowLoss, SystemRetention: n.cfg.SystemRetention,
 	}
+	cfg.Purges = purge.Config{Engine: n.engine, Cluster: n.id.Cluster, Node: n.id.Node, Places: n.backups.Places, TempDir: n.cfg.Dir, SaveReads: n.saveReads}
 	cfg.ConsoleLink = n.consoleLink
 	if n.network != nil {
 		cfg.Peers = n.network.peers

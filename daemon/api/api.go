@@ -27,6 +27,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/jobs/backup"
+	"github.com/tarnlake/tarn/daemon/purge"
 	"github.com/tarnlake/tarn/daemon/query/scan"
 	"github.com/tarnlake/tarn/daemon/statement"
 	"github.com/tarnlake/tarn/daemon/statement/relay"
@@ -63,6 +64,7 @@ type Config struct {
 	Backups    *backup.Service
 	Archiver   *archive.Archiver
 	Clock      *clock.Guard
+	Purges     purge.Config // without Rebuild
 	ScanMemory *scan.Pool
 	Meters     *Meters
 	Work       *sync.RWMutex // read-locked while a call works, so that a stopping node can wait for calls
@@ -84,6 +86,7 @@ type Server struct {
 	Buckets *bucket.Service // likewise
 	Tasks   *task.Scheduler
 
+	purges       *purge.Service
 	service      *service
 	gate         *gate
 	transactions *transactions
@@ -137,6 +140,11 @@ func New(c Config) *Server {
 	for _, part := range append(adminParts(c, q.auditor), &laterRows{e, q.buckets}, logins, t, q, q.streams, remotes{q.external}, b, engines, st, tx, live, w.positions, &segments{engine: e, queries: q, cluster: c.Cluster}) {
 		part.register(h)
 	}
+	c.Purges.Rebuild = q.views.Rebuild
+	purges := purge.New(c.Purges)
+	handle(h, wire.ActionPurge, purges.Begin)
+	handle(h, wire.ActionCountPurge, purges.Count)
+	handle(h, wire.ActionReceipts, purges.Receipts)
 	q.system = newSystem(c, h, q, live, memory)
 	handle(h, wire.ActionAudit, q.system.auditPage)
 	handle(h, wire.ActionAuditDownload, q.auditor.recordDownload)
@@ -146,6 +154,7 @@ func New(c Config) *Server {
 		Topics:       q.streams.topics,
 		Buckets:      q.buckets,
 		Tasks:        st.scheduler,
+		purges:       purges,
 		service:      &service{catalog: e.Catalog, queries: q, activities: live, statements: st, writes: w, buckets: b, handlers: h, work: c.Work, saveCheckpoint: e.SaveCheckpoint},
 		gate:         &gate{ready: c.Ready, work: c.Work, scanMemory: c.ScanMemory, metrics: counters, logger: c.Logger},
 		transactions: tx,
@@ -226,7 +235,7 @@ func (s *Server) DeleteUnheld(ctx context.Context, table string, where *expr.Exp
 // refresh materialized views and run tasks.
 func (s *Server) Jobs() []job.Job {
 	q := s.service.queries
-	return slices.Concat(s.service.activities.recorder.jobs(), q.auditor.jobs(), q.streams.jobs(), []job.Job{q.external.Job(), q.views.Job(), s.Tasks.Job()})
+	return slices.Concat(s.service.activities.recorder.jobs(), q.auditor.jobs(), q.streams.jobs(), s.purges.Jobs(), []job.Job{q.external.Job(), q.views.Job(), s.Tasks.Job()})
 }
 
 // Refused implements auth.Guard.Refused.

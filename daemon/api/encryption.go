@@ -40,9 +40,11 @@ func (s *encryption) status(ctx context.Context, _ wire.None) (wire.KeyStatus, e
 		status.NextKey = keys.Ring.Newest.String()
 	}
 	for _, file := range crypt.Files(s.engine.Keys.Master()) {
-		if path, err := filepath.Abs(file); err == nil {
-			status.KeyFiles = append(status.KeyFiles, path)
+		path, err := filepath.Abs(file)
+		if err != nil {
+			return status, err
 		}
+		status.KeyFiles = append(status.KeyFiles, path)
 	}
 	return status, nil
 }

@@ -113,6 +113,7 @@ func (s *State) commitTo(t *table, c Commit) Result {
 		c.TotalRows += last.TotalRows
 		c.TotalDeleted += last.TotalDeleted
 		c.LastSnapshot = max(c.LastSnapshot, last.LastSnapshot)
+		c.LastPurge = last.LastPurge
 		c.DirectWrite = cmp.Or(c.DirectWrite, last.DirectWrite)
 	} else {
 		t.created = s.time

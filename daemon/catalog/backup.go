@@ -27,6 +27,7 @@ type ApplyBackup struct {
 	Drop   []string          `json:"drop,omitempty"`   // tables
 	Tables []*CommitSegments `json:"tables,omitempty"` // new and changed tables; each has Restore set
 	Holds  []wire.Hold       `json:"holds,omitempty"`  // to set
+	Purges []BeginPurge      `json:"purges,omitempty"` // to repeat, because the backup is older
 
 	// Replaced has the tables of a second site that were replaced on the primary cluster, by the name of their successor.
 	Replaced map[string][]TableID `json:"replaced,omitempty"`
@@ -111,7 +112,7 @@ func (c *ApplyBackup) apply(s *State) (Result, error) {
 	}
 	s.restoreTasks(c.Tasks, c.Follow != nil)
 	s.restoreHolds(c.Holds)
-	return Result{}, nil
+	return Result{}, s.beginPurges(c.Purges)
 }
 
 // admit rejects a command that was planned before a concurrent step or promotion.
@@ -287,8 +288,11 @@ func (t *Snapshot) keyFields() (ids []int32) {
 // NoteBackup records the last backup that this cluster has written to a vault. Pruning relies on it, because anyone who can write
 // to an unencrypted vault can forge a newer manifest.
 type NoteBackup struct {
-	Vault  string `json:"vault"`  // Vault.ID
-	Digest string `json:"digest"` // of the manifest, which includes its name
+	Vault  string `json:"vault"`           // Vault.ID
+	Place  string `json:"place,omitempty"` // of the vault
+	Digest string `json:"digest"`          // of the manifest, which includes its name
+
+	Replaces string `json:"replaces,omitempty"` // the digest before a purge has rewritten the manifest
 
 	Backup  wire.LastBackup `json:"backup,omitzero"`
 	KeyRing int64           `json:"key_ring,omitempty"` // the revision that the vault has
@@ -300,12 +304,22 @@ const maxBackupNotes = 1000
 func (*NoteBackup) kind() kind { return kind{"note_backup", onFollower | onFullDisk} }
 
 func (c *NoteBackup) audit(*State, Result) audit.Entry {
+	if c.Replaces != "" {
+		return audit.Entry{}
+	}
 	return audit.Entry{Change: "backup create", Object: c.Backup.Name, Detail: "vault id " + c.Vault}
 }
 
 func (c *NoteBackup) apply(s *State) (Result, error) {
 	if err := cmp.Or(CheckText("vault id", c.Vault, MaxIDBytes), CheckText("manifest digest", c.Digest, MaxIDBytes)); err != nil {
 		return Result{}, err
+	}
+	if c.Replaces != "" {
+		s.Vaults.backups = slices.Clone(s.Vaults.backups)
+		if i := slices.IndexFunc(s.Vaults.backups, func(n NoteBackup) bool { return n.Digest == c.Replaces }); i >= 0 {
+			s.Vaults.backups[i].Digest = c.Digest
+		}
+		return Result{}, nil
 	}
 	others := slices.DeleteFunc(slices.Clone(s.Vaults.backups), func(n NoteBackup) bool { return n.Vault == c.Vault })
 	s.Vaults.backups = append(others[max(0, len(others)+1-maxBackupNotes):], *c)

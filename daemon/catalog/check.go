@@ -95,12 +95,13 @@ func (t *table) checkTrees() error {
 // checkStripes checks all stripes, and the maps and counts that are derived from them.
 func (s *State) checkStripes() error {
 	top := &s.Topology
+	retired := s.retiredFiles()
 	var stripes, incomplete, shards int
 	for _, g := range top.groups.Values() {
 		load := groupLoad{Missing: make([]int, len(g.Slots))}
 		for id := range top.members.of(g.ID, 0) {
 			st, ok := top.stripes.Get(id)
-			if !ok || st.ID != id || st.Group != g.ID || !s.isValid(&st.Stripe, st.live) || !top.hasValidShards(g, st) {
+			if !ok || st.ID != id || st.Group != g.ID || !s.isValid(&st.Stripe, st.live, retired) || !top.hasValidShards(g, st) {
 				return fmt.Errorf("stripe %s of group %d is invalid", id, g.ID)
 			}
 			load.count(st, 1)
@@ -115,7 +116,7 @@ func (s *State) checkStripes() error {
 	}
 
 	for _, d := range top.garbage.Values() {
-		if g, _ := top.groups.Get(d.Group); !s.isValid(&d.Stripe, 0) || d.slots == 0 || d.slots&^d.used(g.Scheme) != 0 {
+		if g, _ := top.groups.Get(d.Group); !s.isValid(&d.Stripe, 0, retired) || d.slots == 0 || d.slots&^d.used(g.Scheme) != 0 {
 			return fmt.Errorf("garbage stripe %s is invalid", d.ID)
 		}
 		shards += len(d.Data)
@@ -126,8 +127,8 @@ func (s *State) checkStripes() error {
 	return nil
 }
 
-// isValid reports whether a stripe matches its placement group, and has the given number of referenced segments.
-func (s *State) isValid(st *Stripe, live int) bool {
+// isValid reports whether a stripe matches its placement group, and has the given number of referenced or retired segments.
+func (s *State) isValid(st *Stripe, live int, retired map[SegmentID]bool) bool {
 	g, ok := s.Topology.groups.Get(st.Group)
 	if !ok || len(st.Data) == 0 || st.Data[0].Segment != st.ID || len(st.Data) > g.Scheme.Data {
 		return false
@@ -136,7 +137,7 @@ func (s *State) isValid(st *Stripe, live int) bool {
 		if at, _ := s.Topology.shards.Get(m.Segment); at != st.ID {
 			return false
 		}
-		live -= btoi(s.TableStore.IsReferenced(m.Segment))
+		live -= btoi(s.TableStore.IsReferenced(m.Segment) || retired[m.Segment])
 	}
 	return live == 0 && (len(st.Parity) == g.Scheme.Parity || g.Scheme.Copies() && len(st.Parity) == 0)
 }

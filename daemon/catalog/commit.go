@@ -290,7 +290,7 @@ func (c *CommitSegments) admit(s *State) (*table, error) {
 		}
 	}
 
-	if err := c.checkArchived(s); err != nil {
+	if err := cmp.Or(c.checkArchived(s), c.checkPurges(s)); err != nil {
 		return nil, err
 	}
 	if err := t.checkNoncanonical(c); err != nil {

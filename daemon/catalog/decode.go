@@ -161,6 +161,8 @@ func (d *decoder) take(r record) error {
 		return nil
 	case r.Audit != nil:
 		return d.s.audit.Restore(*r.Audit)
+	case r.Purge != nil:
+		return d.takePurge(r.Purge)
 	case r.Table != nil:
 		return d.takeTable(*r.Table)
 	case r.End != nil:
@@ -355,6 +357,14 @@ func (d *decoder) takeEnd(r endRecord) error {
 		return err
 	}
 	return d.s.Check()
+}
+
+func (d *decoder) takePurge(p *Purge) error {
+	d.s.purges = append(d.s.purges, p)
+	if p.ID != int64(len(d.s.purges)) || len(p.Names) == 0 {
+		return fmt.Errorf("purge %d is invalid or out of order", p.ID)
+	}
+	return nil
 }
 
 func (d *decoder) takeVault(r record) error {

@@ -29,7 +29,7 @@ import (
 //	{table {commit} trees {producer} {key}}, and the same again for dropped tables
 //	{schema} rights registry {view} {statement} outcomes
 //	files {incomplete} {garbage}
-//	{vault} {wanted} {part}
+//	{purge} {vault} {wanted} {part}
 //	{manifest}, in an export
 //	end
 //
@@ -75,6 +75,7 @@ type record struct {
 	Rights   *rights.State   `json:"rights,omitempty"`
 	Registry *subjects.State `json:"registry,omitempty"`
 
+	Purge  *Purge        `json:"purge,omitempty"`
 	Vault  *Vault        `json:"vault,omitempty"`
 	Wanted *wantedRecord `json:"wanted,omitempty"`
 	Part   *partRecord   `json:"part,omitempty"`
@@ -325,6 +326,9 @@ func (e *encoder) state(s *State) {
 		e.put(record{Garbage: &garbageRecord{d.Stripe, d.slots, d.replaced}})
 		return e.err == nil
 	})
+	for _, p := range s.purges {
+		e.put(record{Purge: p})
+	}
 	e.vaults(s)
 }
 

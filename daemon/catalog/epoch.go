@@ -79,3 +79,6 @@ func (es *Epochs) Last() Epoch { return es.last }
 // Misses reports whether the node incarnation (epoch) e began after this catalog state, which is then an outdated copy. Much higher
 // epochs belong to an abandoned recovery and do not count.
 func (es *Epochs) Misses(e Epoch) bool { return e > es.last && e-es.last < reservedEpochs/2 }
+
+// IsOpen reports whether files of an epoch can still be committed.
+func (es *Epochs) IsOpen(e Epoch) bool { return es.open.Contains(e) }

@@ -21,6 +21,7 @@ type Follow struct {
 	Time      time.Time `json:"time"`                // when Backup was taken
 
 	Tables map[TableID]TableID `json:"tables,omitempty"` // local ids by the primary's ids, also of dropped tables
+	Purged map[string]bool     `json:"purged,omitempty"` // see State.Purged; of the backup
 	Holds  []wire.Hold         `json:"holds,omitempty"`  // legal holds of the primary, which take effect here at promotion
 }
 
@@ -35,7 +36,8 @@ func (s *State) Following() *Follow { return s.follow }
 
 // Promote makes a second site writable and atomically sets the primary cluster's legal holds.
 type Promote struct {
-	Backup string `json:"backup"` // the expected Follow.Backup
+	Backup string       `json:"backup"`           // the expected Follow.Backup
+	Purges []BeginPurge `json:"purges,omitempty"` // of the primary cluster, which that backup predates
 }
 
 func (*Promote) kind() kind { return kind{"promote", onFollower} }
@@ -55,7 +57,7 @@ func (c *Promote) apply(s *State) (Result, error) {
 	s.skipBucketSequences()
 	s.Vaults.removeSchedules(func(schedule wire.ScheduleState) bool { return schedule.Follow })
 	s.restoreHolds(holds)
-	return Result{}, nil
+	return Result{}, s.beginPurges(c.Purges)
 }
 
 // CheckFollows returns fault.Conflict unless the cluster is a second site at the named backup.

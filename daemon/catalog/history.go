@@ -21,14 +21,8 @@ func (s *State) Entries(name, id string) (*Snapshot, []Commit, *Tree, error) {
 // fault.VersionNotFound if there are none.
 func (ts *TableStore) EntriesOf(table *Snapshot, segment string) (found []*Segment, _ error) {
 	id, _ := ParseSegmentID(segment) // no segment has id 0
-	ref, _ := ts.segments.Get(id)
 	if t, ok := ts.tables.Get(table.ID); ok {
-		for seg := range t.all.from(&Segment{ID: id, Added: ref.added}) {
-			if seg.ID != id {
-				break
-			}
-			found = append(found, seg)
-		}
+		found = slices.Collect(ts.entriesOf(t, id))
 	}
 	if found == nil {
 		return nil, fault.Errorf(fault.VersionNotFound, "no retained version of table %q has segment %.40q", table.Name, segment).

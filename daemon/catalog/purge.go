@@ -1,64 +1,275 @@
 package catalog
 
-// purgeStep is the number of segment entries that one command purges of a table. A larger table waits in TableStore.purging, where
-// users cannot see it, and ExpireVersions continues. That bounds the memory of a command, and the garbage list.
-var purgeStep = 4 * WindowSize
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
 
-// purge deletes a dropped table: its segments become garbage.
-func (s *State) purge(d *droppedTable) {
-	edit(&s.TableStore.dropped).Delete(d.id)
-	s.purgeEntries(d.table)
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&BeginPurge{}, &AdvancePurge{}) }
+
+// Stage is the progress of a purge on the cluster's disks. Each RewriteSegments returns the purge to Rewriting.
+type Stage int
+
+// The stages of a purge, in order. See docs/decisions/0281-purge.md.
+const (
+	Rewriting  Stage = iota // the leader rewrites segments, and rebuilds materialized views
+	Draining                // each node waits for the queries, transactions and merges that read the replaced segments
+	Verifying               // the leader searches the segments that these have written
+	Compacting              // the manifests are rewritten, because their unused pages have old zone maps
+	Cleaning                // nodes delete old files, and rewrite vaults
+	Refused                 // final: a legal hold or an object lock has prevented the first rewrite
+)
+
+// Erasure identifies the rows that a purge erases, without their values. Its JSON is part of the disk format and of the vault format.
+type Erasure struct {
+	UID     string   `json:"uid"`     // random
+	Cluster string   `json:"cluster"` // to which the table ids belong
+	Table   string   `json:"table"`
+	Column  string   `json:"column"`
+	Field   int32    `json:"field"`
+	Names   []string `json:"names"` // that the column has had, oldest first
+	Type    string   `json:"type"`  // of the column, as schema.ArrowText
+	Key     []byte   `json:"key"`
+	Hashes  []byte   `json:"hashes"` // for each value, HashBytes of the HMAC-SHA256 of its text
+
+	Targets []Target `json:"targets"`           // see Erasure.TargetsIn
+	Repeats string   `json:"repeats,omitempty"` // see wire.PurgeReceipt; such a purge concerns only the restored tables
 }
 
-// purgeEntries removes the references of a deleted table's first entries.
-func (s *State) purgeEntries(t *table) {
-	var gone []*Segment
-	for seg := range t.all.All() {
-		if len(gone) == purgeStep {
-			break
+// HashBytes is the size of a value's hash in Erasure.Hashes.
+const HashBytes = 16
+
+// Purge is the state of the job that erases rows from all versions and files. It is immutable. Its JSON is part of the disk format.
+type Purge struct {
+	Erasure
+	ID        int64     `json:"id"` // from 1
+	By        string    `json:"by,omitempty"`
+	Requested time.Time `json:"requested"`
+	Stripes   int       `json:"stripes,omitempty"`
+	Steps     []Step    `json:"steps"`
+
+	Stage Stage  `json:"stage"`
+	Index uint64 `json:"index"` // of the last rewrite or change of the stage
+
+	// Searched is set once no segment on the disks has the rows. Later rows with the same values stay.
+	Searched bool `json:"searched,omitempty"`
+
+	Archived  []SegmentID         `json:"archived,omitempty"`  // sorted: the archived segments that have yet to be searched
+	Retired   []SegmentID         `json:"retired,omitempty"`   // replaced files, which stay on the disks until the end of Draining
+	Abandoned []SegmentID         `json:"abandoned,omitempty"` // uncommitted files with the rows, which can no longer be committed
+	Rebuilt   map[TableID]Version `json:"rebuilt,omitempty"`   // the first version of each view that lacks the rows
+	Manifests int                 `json:"manifests,omitempty"` // the number of the first manifest that lacks the rows
+}
+
+// Purges returns all purges, oldest first. Do not change the results, because they are shared.
+func (s *State) Purges() []*Purge { return s.purges }
+
+// IsComplete reports whether the catalog has no segment with the rows, not even an archived segment.
+func (p *Purge) IsComplete() bool { return p.Searched && len(p.Archived) == 0 }
+
+// editPurge replaces a purge with a copy that may be changed until readers can see the new catalog state.
+func (s *State) editPurge(id int64) (*Purge, error) {
+	if id < 1 || id > int64(len(s.purges)) || s.purges[id-1].Stage == Refused {
+		return nil, fault.Errorf(fault.Conflict, "purge %d does not exist, or was refused", id)
+	}
+	p := *s.purges[id-1]
+	p.Steps = slices.Clone(p.Steps)
+	p.Retired = slices.Clip(p.Retired)
+	s.purges = slices.Clone(s.purges)
+	s.purges[id-1] = &p
+	return &p, nil
+}
+
+// BeginPurge starts a purge, unless a purge with its UID exists.
+type BeginPurge struct {
+	Erasure
+	Searched bool `json:"searched,omitempty"` // only archived segments may have the rows
+}
+
+func (*BeginPurge) kind() kind { return kind{"begin_purge", 0} }
+
+func (c *BeginPurge) audit(*State, Result) audit.Entry {
+	return audit.Entry{Change: "table purge", Object: c.Table, Detail: fault.Count(len(c.Hashes)/HashBytes, "value") + " of column " + c.Column}
+}
+
+func (c *BeginPurge) apply(s *State) (Result, error) {
+	if len(c.Hashes) == 0 || len(c.Hashes)%HashBytes != 0 || len(c.Names) == 0 || len(c.Targets) == 0 {
+		return Result{}, fault.Errorf(fault.InvalidArgument, "the purge of table %q has no values, column or tables", c.Table)
+	}
+	if slices.ContainsFunc(s.purges, func(p *Purge) bool { return p.UID == c.UID }) {
+		return Result{Duplicate: true}, nil
+	}
+
+	p := &Purge{Erasure: c.Erasure, ID: int64(len(s.purges) + 1), By: audit.Names(s.by), Requested: s.time, Index: s.index}
+	s.addTargets(p)
+	p.Searched = c.Searched
+	s.addManualSteps(p)
+	s.addSteps(p)
+	s.purges = append(slices.Clip(s.purges), p)
+	return Result{}, nil
+}
+
+func (s *State) beginPurges(all []BeginPurge) error {
+	for _, begin := range all {
+		if err := s.applyNested(&begin); err != nil {
+			return err
 		}
-		gone = append(gone, seg)
 	}
-
-	rest := *t
-	rest.setSegments(nil)
-	rest.all = t.all.update(gone, nil)
-	s.discard(t.id, unreferenced(gone, rest.sharingFiles(gone)), false)
-	if rest.hasRows() {
-		edit(&s.TableStore.purging).Set(t.id, rest.publish())
-	} else {
-		edit(&s.TableStore.purging).Delete(t.id)
-	}
+	return nil
 }
 
-// purgeIsDue reports whether a purge is unfinished, and the nodes have collected most of its garbage.
-func (s *State) purgeIsDue() bool {
-	return s.TableStore.purging.Len() > 0 && s.Topology.garbage.Len() <= purgeStep
-}
-
-// continuePurge takes one step of an unfinished purge, and reports whether there was any.
-func (s *State) continuePurge() bool {
-	t, unfinished := s.TableStore.purging.Get(s.TableStore.purging.Min())
-	if unfinished {
-		s.purgeEntries(t)
-	}
-	return unfinished
-}
-
-// referrer returns a table that tablesOf lists.
-func (ts *TableStore) referrer(id TableID) *table {
-	if t, ok := ts.purging.Get(id); ok {
-		return t
-	}
-	return ts.tableEvenDropped(id)
-}
-
-// referrers yields all tables that may have segment entries.
-func (ts *TableStore) referrers(yield func(*table) bool) {
-	for _, t := range ts.purging.Scan {
-		if !yield(t) {
-			return
+// Purged returns Purge.IsComplete for each purge that has searched the segments on the disks, by UID.
+func (s *State) Purged() map[string]bool {
+	all := map[string]bool{}
+	for _, p := range s.purges {
+		if p.Searched {
+			all[p.UID] = p.IsComplete()
 		}
 	}
-	ts.eachTable(yield)
+	return all
+}
+
+// addTargets adds the tables that were cloned or created since the last command of a purge, and their archived segments.
+func (s *State) addTargets(p *Purge) {
+	if p.Searched {
+		return
+	}
+	p.Targets = s.PurgeTargets(p)
+	for _, target := range p.Targets {
+		t := s.TableStore.tableEvenDropped(target.Table)
+		if t == nil || !p.addStep(TableStep, fmt.Sprint(t.id), s.TableStore.PlaceOf(t.id)) {
+			continue
+		}
+		for seg := range t.all.inVaults() {
+			if seg.IsArchived() && s.maySearch(seg) {
+				p.Archived = append(slices.Clip(p.Archived), seg.ID)
+			}
+		}
+	}
+	p.Archived = slices.Compact(slices.Sorted(slices.Values(p.Archived)))
+}
+
+// maySearch is false for the live segments of a second site, which come from a backup that was purged already.
+func (s *State) maySearch(seg *Segment) bool {
+	return s.follow == nil || !s.TableStore.isLiveIn(seg.ID, 0)
+}
+
+// AdvancePurge ends the current stage of a purge. It fails with fault.Conflict if the purge has changed since the proposer read it.
+type AdvancePurge struct {
+	ID      int64               `json:"id"`
+	Index   uint64              `json:"index"`             // the expected Purge.Index
+	Rebuilt map[TableID]Version `json:"rebuilt,omitempty"` // for the end of Rewriting
+}
+
+func (*AdvancePurge) kind() kind { return kind{"advance_purge", onFollower | onFullDisk} }
+
+func (*AdvancePurge) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *AdvancePurge) apply(s *State) (Result, error) {
+	p, err := s.editPurge(c.ID)
+	if err != nil {
+		return Result{}, err
+	}
+	if p.Index != c.Index || p.Stage == Cleaning {
+		return Result{}, fault.Errorf(fault.Conflict, "purge %d was changed concurrently", c.ID)
+	}
+
+	s.addTargets(p)
+	s.addSteps(p)
+	next := p.Stage + 1
+	switch p.Stage {
+	case Rewriting:
+		p.Rebuilt = c.Rebuilt
+	case Draining:
+		s.releaseRetired(p)
+	case Verifying:
+		p.Searched = true
+		p.Manifests = s.manifests.End()
+		p.finishTables(s.time)
+	case Compacting:
+		if s.manifests.Listing().First < p.Manifests {
+			s.cleansManifests = true
+			next = Compacting
+		}
+	}
+	p.enter(next, s.index)
+	return Result{}, nil
+}
+
+// enter starts a stage, and reopens the steps that each stage repeats.
+func (p *Purge) enter(stage Stage, index uint64) {
+	p.Stage = stage
+	p.Index = index
+	for i, step := range p.Steps {
+		if step.Kind != TableStep && step.Kind != ManualStep {
+			p.Steps[i].Done = time.Time{}
+			p.Steps[i].Problem = ""
+		}
+	}
+}
+
+// releaseRetired turns the replaced files and the old versions of views into garbage.
+func (s *State) releaseRetired(p *Purge) {
+	for _, id := range p.Retired {
+		s.Topology.release(id, true)
+	}
+	p.Retired = nil
+
+	for _, id := range slices.Sorted(maps.Keys(p.Rebuilt)) {
+		if t, isLive := s.TableStore.tables.Get(id); isLive {
+			kept := newSelection(t, nil)
+			first, _ := findVersion(kept.versions, p.Rebuilt[id])
+			kept.keepFrom(first)
+			s.expire(kept, nil)
+		} else if d, isDropped := s.TableStore.dropped.Get(id); isDropped {
+			s.purge(d)
+		}
+	}
+}
+
+// checkPurges rejects a commit that would move rows to or from a vault before a purge has searched them.
+func (c *CommitSegments) checkPurges(s *State) error {
+	if err := s.checkNotAbandoned(c.Stripes); err != nil {
+		return err
+	}
+	archives := c.Restore == nil && slices.ContainsFunc(c.Segments, func(seg Segment) bool { return seg.IsArchived() })
+	for _, p := range s.purges {
+		if p.IsComplete() || p.Stage == Refused || c.Operation != OperationMerge {
+			continue
+		}
+		isPending := func(id SegmentID) bool { _, is := slices.BinarySearch(p.Archived, id); return is }
+		if slices.ContainsFunc(c.Remove, isPending) || archives && !p.Searched {
+			return fault.Errorf(fault.Conflict, "rows cannot be archived or restored until purge %d has searched them", p.ID).WithHint("tarn table receipts %d", p.ID)
+		}
+	}
+	return nil
+}
+
+func (s *State) isAbandoned(id SegmentID) bool {
+	return slices.ContainsFunc(s.purges, func(p *Purge) bool { return slices.Contains(p.Abandoned, id) })
+}
+
+func (s *State) checkNotAbandoned(stripes []NewStripe) error {
+	for _, st := range stripes {
+		if slices.ContainsFunc(st.Data, func(m Shard) bool { return s.isAbandoned(m.Segment) }) {
+			return fault.Errorf(fault.InvalidArgument, "a concurrent purge has deleted the uncommitted segment %s", st.ID).WithHint("write the rows again, without the purged rows")
+		}
+	}
+	return nil
+}
+
+// retiredFiles returns the files that no table references, but whose stripes are not garbage yet.
+func (s *State) retiredFiles() map[SegmentID]bool {
+	all := map[SegmentID]bool{}
+	for _, p := range s.purges {
+		for _, id := range p.Retired {
+			all[id] = true
+		}
+	}
+	return all
 }

@@ -57,6 +57,13 @@ func (ts *TableStore) cameFrom(id SegmentID, table TableID) bool {
 // discard removes a table's references to segment and deletion files. Files without other references become garbage. replaced says
 // whether their rows are in newer segments.
 func (s *State) discard(table TableID, ids []SegmentID, replaced bool) {
+	for _, id := range s.unrefer(table, ids) {
+		s.Topology.release(id, replaced)
+	}
+}
+
+// unrefer removes a table's references to files, and returns the files that have no other references.
+func (s *State) unrefer(table TableID, ids []SegmentID) (unused []SegmentID) {
 	s.TableStore.unspilled += len(ids)
 	refs := &s.TableStore.segments
 	shared := &s.TableStore.shared
@@ -70,12 +77,13 @@ func (s *State) discard(table TableID, ids []SegmentID, replaced bool) {
 		if len(left) == 0 {
 			refs.Delete(id)
 			s.Vaults.forget(id)
-			s.Topology.release(id, replaced)
+			unused = append(unused, id)
 			continue
 		}
 		ref, _ := refs.Get(id)
 		refs.Set(id, segmentRef{left[0], ref.added})
 	}
+	return unused
 }
 
 // IsReferenced reports whether a version of a table refers to the segment.

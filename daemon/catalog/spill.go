@@ -23,7 +23,7 @@ func (s *State) Spill(store *manifest.Store, limit int) *State {
 	for _, root := range s.fileMaps() {
 		changed += (*root).Unspilled()
 	}
-	if changed < limit {
+	if changed < limit && !s.cleansManifests {
 		return s
 	}
 
@@ -32,7 +32,11 @@ func (s *State) Spill(store *manifest.Store, limit int) *State {
 		live += page.Bytes()
 	}
 	w := s.manifests.NewWriter(store, live)
+	if s.cleansManifests {
+		w.Clean()
+	}
 	next := *s
+	next.cleansManifests = false
 	for _, root := range next.fileMaps() {
 		*root = (*root).Spill(w)
 	}

@@ -32,15 +32,17 @@ type State struct {
 	Rights     *rights.State   // never nil
 	Registry   *subjects.State // the schema registry; never nil
 
+	purges   []*Purge
 	trust    auth.State // zero before InitTrust
 	audit    audit.Log
 	follow   *Follow  // nil: the cluster is not a second site
 	recovery Recovery // the latest recovery
 	protocol Protocol // 0: the first
 
-	manifests manifest.Set
-	barrier   uint64 // see ReplayableFrom; not stored
-	isPrivate bool   // see Private
+	manifests       manifest.Set
+	cleansManifests bool   // the next Spill rewrites the oldest manifests; not stored
+	barrier         uint64 // see ReplayableFrom; not stored
+	isPrivate       bool   // see Private
 
 	index uint64
 	time  time.Time      // time of the newest command; only SetClock moves it backwards

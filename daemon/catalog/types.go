@@ -152,6 +152,9 @@ type Commit struct {
 	Snapshot     *wire.IcebergSnapshot `json:"snapshot,omitempty"`
 	LastSnapshot Version               `json:"last_snapshot,omitempty"`
 
+	// LastPurge is the first version after the last purge, or 0. Earlier versions have other segments than readers may have cached.
+	LastPurge Version `json:"last_purge,omitempty"`
+
 	// DirectWrite is the time when a typed topic's rows last changed other than by its records, as by a statement or a rollback.
 	DirectWrite time.Time `json:"direct_write,omitzero"`
 

@@ -19,7 +19,7 @@ func (e *Engine) newCheckpointer() *recovery.Checkpointer {
 
 // SweepManifests deletes the manifests that no reader, Raft snapshot or checkpoint of this node needs.
 func (e *Engine) SweepManifests() error {
-	return e.Catalog.Manifests.Collect(func(m *tiering.Disk) ([]string, error) { return recovery.ManifestsOn(e.Keys.Keys, m) })
+	return e.Catalog.Manifests.Collect(e.checkpointed)
 }
 
 // checkpointJob writes a catalog checkpoint to this node's disks whenever the catalog has changed, and when the node stops.
@@ -48,4 +48,13 @@ func (e *Engine) sweep(ctx context.Context) {
 	}
 	e.swept.Store(time.Now().UnixNano())
 	e.Sweeper.Sweep(ctx, view)
+}
+
+// EraseManifests is SweepManifests for a purge; see replica.Manifests.Erase.
+func (e *Engine) EraseManifests(disk *tiering.Disk) (kept []string, _ error) {
+	return e.Catalog.Manifests.Erase(disk, e.checkpointed)
+}
+
+func (e *Engine) checkpointed(m *tiering.Disk) ([]string, error) {
+	return recovery.ManifestsOn(e.Keys.Keys, m)
 }

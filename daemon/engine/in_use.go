@@ -101,6 +101,18 @@ func (u *VersionsInUse) Running() (list []catalog.TableVersion) {
 	return list
 }
 
+// ReadSince reports whether a query that may have begun before a time still reads a table for which is returns true. Table 0 is all tables.
+func (u *VersionsInUse) ReadSince(before time.Time, is func(catalog.TableID) bool) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for v, use := range u.all {
+		if use.queries > 0 && use.since.Before(before) && (v.Table == 0 || is(v.Table)) {
+			return true
+		}
+	}
+	return false
+}
+
 // readers counts the running readers of each version that has been read for at least minAge, or is in its grace period.
 func (u *VersionsInUse) readers(minAge time.Duration) map[catalog.TableVersion]int {
 	u.mu.Lock()

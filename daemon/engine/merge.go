@@ -89,3 +89,9 @@ func (e *Engine) Merges() merge.Totals {
 	}
 	return m.Totals()
 }
+
+// MergesBefore reports whether a merge that was planned before a catalog index is still running.
+func (e *Engine) MergesBefore(index uint64) bool {
+	m := e.merger.Load()
+	return m != nil && m.RunsBefore(index)
+}

@@ -234,3 +234,11 @@ func (rs *Readers) remove(e *list.Element) {
 
 // Cache returns the read cache for segments.
 func (rs *Readers) Cache() *format.Cache { return rs.cache }
+
+// ClearBlocks empties the cache for segments on slow tiers, if there is any.
+func (rs *Readers) ClearBlocks() error {
+	if rs.blocks == nil || rs.blocks() == nil {
+		return nil
+	}
+	return rs.blocks().Clear()
+}

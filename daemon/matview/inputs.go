@@ -52,6 +52,16 @@ func IsPopulated(state *catalog.State, t *catalog.Snapshot) bool {
 	return t.Options.View == nil || !progressOf(state, t).IsUnpopulated
 }
 
+// WithoutRows returns the positions for a view whose rows were removed from a backup. A read of an additive view then computes its rows.
+// Other views are unpopulated. v may be nil.
+func WithoutRows(v *wire.Materialized, positions []wire.Position) []wire.Position {
+	positions = slices.DeleteFunc(slices.Clone(positions), func(p wire.Position) bool { return p.Name == progressPosition })
+	if v == nil || v.IsAdditive() {
+		return positions
+	}
+	return append(positions, wire.Position{Name: progressPosition, Value: `{"is_unpopulated":true}`})
+}
+
 // CheckPopulated rejects a read of a view that is not populated.
 func CheckPopulated(state *catalog.State, t *catalog.Snapshot) error {
 	if IsPopulated(state, t) {

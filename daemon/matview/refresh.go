@@ -101,6 +101,15 @@ func (s *Service) refreshAsOwner(ctx context.Context, view *catalog.Snapshot) er
 	return s.refresh(refresh{outer: s.AsJob(ctx, viaRefresh, name, role), atomically: s.Transaction}, view.Name)
 }
 
+// Rebuild replaces all rows of a populated view and of its state, even if its sources seem unchanged. It runs as the view's owner.
+func (s *Service) Rebuild(ctx context.Context, view *catalog.Snapshot) error {
+	if !IsPopulated(s.Engine.Catalog.View(), view) {
+		return nil
+	}
+	name, role := rights.OwnerOf(view.Rules)
+	return s.refresh(refresh{outer: s.AsJob(ctx, viaRefresh, name, role), atomically: s.Transaction, isComplete: true, isForced: true}, view.Name)
+}
+
 // errIncremental marks the error of an incremental refresh. A deleted row may have caused it, so a full refresh follows.
 var errIncremental = errors.New("incremental refresh")
 
@@ -110,6 +119,7 @@ type refresh struct {
 	atomically  transactor
 	isRequested bool // by a statement
 	isComplete  bool // it must not use the changed rows
+	isForced    bool // it must not be skipped
 
 	*work
 	view       *catalog.Snapshot
@@ -148,7 +158,7 @@ func (r *refresh) run() error {
 		return r.runInTransaction(in, p)
 	case v.Mode == wire.ByGroup && r.isRequested && in.lagsBehind(endOfTime):
 		return r.runQuery()
-	case in.areAsIn(p) && (v.State == nil || p.Source != 0):
+	case in.areAsIn(p) && (v.State == nil || p.Source != 0) && !r.isForced:
 		return r.skip(in, p)
 	case v.Mode == wire.Full || p.IsAhead && in.lagsBehind(p.Time): // stored rows would be older than the view
 		return r.runQuery()

@@ -128,12 +128,16 @@ type outcome struct {
 
 // simulate runs a seed to its end.
 func simulate(t *testing.T, seed uint64, logs slog.Handler) outcome {
+	return simulateWith(t, seed, logs, (*cluster).run)
+}
+
+func simulateWith(t *testing.T, seed uint64, logs slog.Handler, run func(*cluster, []disturbance)) outcome {
 	var out outcome
 	t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			out.cfg, out.plan = choose(seed)
 			c := newCluster("c", seed, out.cfg, newLogger(logs))
-			c.run(out.plan)
+			run(c, out.plan)
 			c.off()
 			out.violations = c.check.found()
 			out.stats = c.check.String()

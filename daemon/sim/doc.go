@@ -63,4 +63,6 @@
 //	I36  a replica refuses each write that does not move its lock   bankWork.intrude
 //	I37  an encrypted lake stores no segment in plain text, and
 //	     each key rotation completes                                checker.encryption
+//	I38  after a purge no file has the person, and all versions
+//	     and backups have the other rows                            runPurge
 package sim

@@ -18,6 +18,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
+	"github.com/tarnlake/tarn/daemon/purge"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/topic"
@@ -79,6 +80,7 @@ type process struct {
 	transactions *transaction.Open // nil until it serves
 	topics       *topic.Service    // likewise
 	buckets      *bucket.Service   // likewise
+	purges       *purge.Service    // likewise
 
 	last, stale *catalog.State // for a failpoint: that of the last read, and the one before
 }
@@ -305,7 +307,8 @@ func (l *process) begin() error {
 	l.transactions = &transaction.Open{Catalog: e.Catalog, Idle: transaction.DefaultIdle, CommitChanges: in.CommitTransaction, Discard: in.DiscardChanges, Keep: e.InUse.Keep}
 	l.topics = l.newTopics()
 	l.buckets = l.newBuckets()
-	e.Jobs.Start(l.ctx, l.scheduler().Job())
+	l.purges = l.newPurges()
+	e.Jobs.Start(l.ctx, append(l.purges.Jobs(), l.scheduler().Job())...)
 	l.serving.Store(true)
 	return nil
 }

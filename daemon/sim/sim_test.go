@@ -94,7 +94,7 @@ func report(t *testing.T, seed uint64, out outcome) {
 	if len(out.violations) == 0 {
 		return
 	}
-	t.Errorf("seed %d: %v\n%s\nreplay: make sim SEED=%d", seed, out.cfg, out.stats, seed)
+	t.Errorf("seed %d: %v\n%s\nreplay: make sim SEED=%d, with PURGE=1 for TestPurgeSeeds", seed, out.cfg, out.stats, seed)
 	for _, v := range out.violations {
 		t.Errorf("  %s", v)
 	}

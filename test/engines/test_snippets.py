@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 
@@ -36,3 +37,20 @@ def test_python_snippet(started_engine, lake: Lake) -> None:
 
 def run_python(code: str, *args: str) -> str:
     return subprocess.run([sys.executable, "-c", code, *args], stdout=subprocess.PIPE, text=True, check=True, timeout=PATIENCE_SECONDS).stdout
+
+
+@pytest.mark.only("duckdb")
+def test_totals_of_two_regions(started_engine, tmp_path_factory) -> None:
+    """The query of docs/compliance.md, by a user who may read only the totals."""
+    [query] = re.findall(r"^```sql\n(.*?)^```$", (snippets.DOCUMENT.parents[1] / "compliance.md").read_text(), re.DOTALL | re.MULTILINE)
+    with Lake(tmp_path_factory.mktemp("eu")) as eu, Lake(tmp_path_factory.mktemp("us")) as us, new_database() as database:
+        for name, region, total in ("eu", eu, 19), ("us", us, 80):
+            region.tarn("sql", "-c", f"""
+                CREATE TABLE orders (email VARCHAR, country VARCHAR, total BIGINT); INSERT INTO orders VALUES ('ana', '{name}', {total});
+                CREATE MATERIALIZED VIEW totals AS SELECT country, sum(total) AS total FROM orders GROUP BY country;
+                CREATE USER controller; GRANT SELECT ON totals TO controller""")
+            token = region.tarn("token", "create", "laptop", "--role", "controller").strip()
+            query = query.replace(f"http://{name}1:9000", region.gateway.url).replace(f"token of {name}", token)
+        assert database.execute(query).fetchall() == [(99,)]
+        with pytest.raises(Exception, match="orders"):
+            database.execute("FROM eu.public.orders")

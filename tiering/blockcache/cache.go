@@ -134,3 +134,6 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 	}
 	return err
 }
+
+// Clear evicts all blocks, and removes their bytes from the cache file.
+func (c *Cache) Clear() error { return c.slots.clear() }

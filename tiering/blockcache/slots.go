@@ -357,3 +357,17 @@ func (s *slots) close() error {
 	defer s.mu.Unlock()
 	return s.end()
 }
+
+// clear truncates the file by its path, which also works after an error has disabled the cache.
+func (s *slots) clear() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range s.blocks {
+		s.forget(i)
+	}
+	f, err := os.OpenFile(s.file.Name(), os.O_WRONLY|os.O_TRUNC, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}

@@ -71,6 +71,9 @@ func (l Listing) Names() (names []string) {
 // Names returns the file names, oldest first.
 func (s Set) Names() []string { return s.Listing().Names() }
 
+// End returns the number that the next manifest gets.
+func (s Set) End() int { return s.Listing().First + s.Len() }
+
 // Len returns the number of manifests.
 func (s Set) Len() int { return len(s.Listing().Files) }
 

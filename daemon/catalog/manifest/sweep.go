@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"weak"
+
+	"github.com/tarnlake/tarn/tiering"
 )
 
 // pin registers a span, so that Sweep keeps its manifests until the Go runtime has freed it.
@@ -99,4 +101,26 @@ func (s *Store) remove(d Dir, names, except []string) error {
 		s.mu.Unlock()
 	}
 	return nil
+}
+
+// Unused durably completes earlier deletions in a directory, and returns its manifests that stored does not list.
+func (s *Store) Unused(d Dir, stored func() ([]string, error)) (unused []string, _ error) {
+	defer s.lock()()
+	entries, err := d.FS.ReadDir(d.Path)
+	if tiering.IsNotExist(err) {
+		return nil, nil
+	}
+	needed, failed := stored()
+	if failed != nil {
+		return nil, failed
+	}
+	slices.Sort(needed)
+	for _, e := range entries {
+		if !IsName(e.Name()) { // an interrupted write
+			err = errors.Join(err, d.remove(e.Name()))
+		} else if _, is := slices.BinarySearch(needed, e.Name()); !is {
+			unused = append(unused, e.Name())
+		}
+	}
+	return unused, errors.Join(err, d.sync())
 }

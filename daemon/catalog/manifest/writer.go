@@ -48,6 +48,16 @@ func (s Set) NewWriter(store *Store, live int64) *Writer {
 	return w
 }
 
+// cleanBytes limits the manifests that Clean rewrites, because commands wait for it.
+const cleanBytes = 2 * fileBytes
+
+// Clean makes the oldest manifests leave the set, however much of them is in use. Call it before Keeps.
+func (w *Writer) Clean() {
+	for left := int64(cleanBytes); left > 0 && w.horizon < w.all.end(); w.horizon++ {
+		left -= w.all.files[w.horizon-w.all.first].Bytes
+	}
+}
+
 // Keeps reports whether a subtree can stay in its manifests.
 func (w *Writer) Keeps(r *Ref) bool { return !r.IsZero() && r.oldest >= w.horizon }
 

@@ -59,7 +59,7 @@ func checkLog(path string) error {
 		return damagedLog(path, err)
 	}
 
-	err = walkPages(f, info.Size(), size)
+	_, err = walkPages(f, info.Size(), size)
 	if err != nil && errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK) {
 		return inUse(path) // it changed during the check
 	}
@@ -75,19 +75,20 @@ func inUse(path string) error {
 		WithHint("stop the other server, or use another directory")
 }
 
-func walkPages(f io.ReaderAt, bytes, size int64) error {
+// walkPages validates the pages that the newest meta page reaches, and returns their numbers.
+func walkPages(f io.ReaderAt, bytes, size int64) (map[uint64]bool, error) {
 	meta, err := newestMeta(f, size)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	w := &boltPages{f: f, pageSize: uint64(size), pages: le.Uint64(meta[40:]), reached: map[uint64]bool{0: true, 1: true}}
 	if size < 512 || w.pages > uint64(bytes)/w.pageSize {
-		return fmt.Errorf("%d bbolt pages of %d bytes do not fit into the file size of %d bytes", w.pages, size, bytes)
+		return nil, fmt.Errorf("%d bbolt pages of %d bytes do not fit into the file size of %d bytes", w.pages, size, bytes)
 	}
 	if le.Uint64(meta[32:]) != boltNoFreelist {
-		return errors.New("the bbolt file has a freelist, which Tarn never writes")
+		return nil, errors.New("the bbolt file has a freelist, which Tarn never writes")
 	}
-	return w.root(le.Uint64(meta[16:]))
+	return w.reached, w.root(le.Uint64(meta[16:]))
 }
 
 // newestMeta returns the content of the meta page that bbolt uses.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -121,14 +122,33 @@ func (m *Manifests) ScrubDisk(ctx context.Context, disk *tiering.Disk) {
 
 // Collect deletes the manifests that no reader and no Raft snapshot needs. checkpointed lists the manifests of a disk's checkpoints.
 func (m *Manifests) Collect(checkpointed func(*tiering.Disk) ([]string, error)) error {
-	return m.Sweep(m.catalog.View().Manifests(), func(d manifest.Dir) ([]string, error) {
-		names, err := m.inSnapshots()
-		if err != nil || d.Disk() == nil {
-			return names, err
-		}
-		more, err := checkpointed(d.Disk())
-		return append(names, more...), err
+	return m.Sweep(m.catalog.View().Manifests(), func(d manifest.Dir) ([]string, error) { return m.stored(d, checkpointed) })
+}
+
+// Erase is Collect for a purge. It returns the manifests of older catalog states that readers have kept on a disk, or beside the log for nil.
+func (m *Manifests) Erase(disk *tiering.Disk, checkpointed func(*tiering.Disk) ([]string, error)) (kept []string, _ error) {
+	dir := m.Dirs()[0]
+	if disk != nil {
+		dir = manifest.On(disk)[0]
+	}
+	runtime.GC() // ends the pins of unreachable states
+	if err := m.Collect(checkpointed); err != nil {
+		return nil, err
+	}
+	return m.Unused(dir, func() ([]string, error) {
+		names, err := m.stored(dir, checkpointed)
+		return append(names, m.catalog.View().Manifests().Names()...), err
 	})
+}
+
+// stored returns the manifests that a directory must keep for snapshots and checkpoints.
+func (m *Manifests) stored(d manifest.Dir, checkpointed func(*tiering.Disk) ([]string, error)) ([]string, error) {
+	names, err := m.inSnapshots()
+	if err != nil || d.Disk() == nil {
+		return names, err
+	}
+	more, err := checkpointed(d.Disk())
+	return append(names, more...), err
 }
 
 func (m *Manifests) inSnapshots() (all []string, _ error) {

@@ -29,6 +29,8 @@ const missingHint = "check that the right disk is mounted; if the catalog is los
 //	ballast           reserved space, see KeepBallast
 func storeDir(dir string) string { return filepath.Join(dir, "store") }
 
+const logFile = "log.db"
+
 // dirMode denies access to other users, because the Raft log and snapshots hold the cluster's keys.
 const dirMode fs.FileMode = 0o700
 
@@ -169,7 +171,7 @@ func openStorage(cfg Config, dir string) (*storage, error) {
 		return cfg.Volume.storage(cfg.Keys), nil
 	}
 
-	at := filepath.Join(dir, "log.db")
+	at := filepath.Join(dir, logFile)
 	if err := checkLog(at); err != nil {
 		return nil, err
 	}
@@ -189,6 +191,9 @@ func openStorage(cfg Config, dir string) (*storage, error) {
 	}
 
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, newRaftLogger(cfg.Logger))
+	if err == nil {
+		err = removeUnfinishedSnapshots(dir)
+	}
 	if err != nil {
 		return nil, errors.Join(err, bolt.Close())
 	}
@@ -267,10 +272,15 @@ type store struct {
 	watch    *watchdog // nil: there is no other voter
 	quiet    *quiet    // nil: there is no other node
 	close    func() error
+	pages    sync.RWMutex // read-locked by each transaction, so that a purge can overwrite free pages
 }
 
 // write runs a Raft log or vote write under the watchdog for hanging disks, and stops the node if it fails.
-func (s *store) write(op string, do func() error) error { return s.check(op, s.watch.during(op, do)) }
+func (s *store) write(op string, do func() error) error {
+	s.pages.RLock()
+	defer s.pages.RUnlock()
+	return s.check(op, s.watch.during(op, do))
+}
 
 // check stops the node for all Raft storage errors except missing entries, missing keys and rejected appends.
 func (s *store) check(op string, err error) error {
@@ -283,18 +293,24 @@ func (s *store) check(op string, err error) error {
 
 // FirstIndex returns the index of the oldest Raft log entry.
 func (s *store) FirstIndex() (uint64, error) {
+	s.pages.RLock()
+	defer s.pages.RUnlock()
 	i, err := s.backend.FirstIndex()
 	return i, s.check("read", err)
 }
 
 // LastIndex returns the index of the newest Raft log entry.
 func (s *store) LastIndex() (uint64, error) {
+	s.pages.RLock()
+	defer s.pages.RUnlock()
 	i, err := s.backend.LastIndex()
 	return i, s.check("read", err)
 }
 
 // GetLog reads a Raft log entry.
 func (s *store) GetLog(index uint64, l *raft.Log) error {
+	s.pages.RLock()
+	defer s.pages.RUnlock()
 	return s.check("read", s.checksummedLog.GetLog(index, l))
 }
 
@@ -324,6 +340,8 @@ func (s *store) Set(key, value []byte) error {
 
 // Get reads a value from Raft's stable store.
 func (s *store) Get(key []byte) ([]byte, error) {
+	s.pages.RLock()
+	defer s.pages.RUnlock()
 	v, err := s.checksummedLog.Get(key)
 	return v, s.check("read", err)
 }
@@ -335,6 +353,8 @@ func (s *store) SetUint64(key []byte, v uint64) error {
 
 // GetUint64 reads a number from Raft's stable store.
 func (s *store) GetUint64(key []byte) (uint64, error) {
+	s.pages.RLock()
+	defer s.pages.RUnlock()
 	v, err := s.checksummedLog.GetUint64(key)
 	return v, s.check("read", err)
 }

@@ -49,8 +49,12 @@ type Backup struct {
 
 	Registry *subjects.State `json:"registry,omitempty"` // nil: it was never used
 
-	digest string      // SHA-256 of the stored JSON; see catalog.NoteBackup
-	key    crypt.KeyID // encrypts the stored manifest; 0: none
+	Purged map[string]bool `json:"purged,omitempty"` // the purges whose rows the backup lacks; see catalog.State.Purged
+
+	erasures map[string]catalog.Erasure // the known purges of its cluster, by UID; see Service.knownErasures
+	file     string                     // of the manifest
+	digest   string                     // SHA-256 of the stored JSON; see catalog.NoteBackup
+	key      crypt.KeyID                // encrypts the stored manifest; 0: none
 }
 
 // Table is a backed-up table with its segments.
@@ -65,12 +69,14 @@ type Table struct {
 
 	Positions    []wire.Position   `json:"positions,omitempty"`
 	Replaces     []catalog.TableID `json:"replaces,omitempty"`      // see catalog.TableStore.Predecessors
+	Sources      []catalog.TableID `json:"sources,omitempty"`       // see catalog.TableStore.Sources
 	TotalDeleted int64             `json:"total_deleted,omitempty"` // see catalog.Commit
 }
 
 const (
 	folder     = "backups"
 	suffix     = ".json"
+	rewritten  = ".rewritten" // precedes the suffix in the second name of a manifest; see Vault.Replace
 	nameLayout = "2006-01-02T15-04-05.000Z"
 )
 
@@ -79,6 +85,7 @@ func describe(whole *catalog.State, cluster string, now time.Time) *Backup {
 	view := whole.WithoutTemporary()
 	b := &Backup{Name: now.UTC().Format(nameLayout), Cluster: cluster, Time: now.UTC(), Index: view.Index(), Views: view.Namespace.Views(), Schemas: view.Namespace.CreatedSchemas(), Holds: view.LegalHolds()}
 	b.SchemaProperties = view.Namespace.SchemaProperties()
+	b.Purged = view.Purged()
 	b.Tasks = view.Tasks
 	b.Rights = view.Rights
 	if view.Registry.Revision > 0 {
@@ -116,7 +123,7 @@ func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
 	out := Table{
 		TableDefinition: view.TableStore.Definition(t.ID), ID: t.ID, Version: t.Version, Rows: t.Commit.TotalRows, Positions: view.TableStore.Positions(t.ID),
 		Segments: t.Segments(), Deleted: map[string]string{}, Loads: view.TableStore.Loads(t.ID), TotalDeleted: t.Commit.TotalDeleted,
-		Replaces: view.TableStore.Predecessors(t.ID),
+		Replaces: view.TableStore.Predecessors(t.ID), Sources: view.TableStore.Sources(t.ID),
 	}
 	for _, seg := range view.TableStore.Tombstones(t) {
 		out.Segments = append(out.Segments, seg.AllDeleted())
@@ -124,21 +131,21 @@ func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
 	for _, seg := range out.Segments {
 		for d := range seg.Deleted.Chain() {
 			if at, ok := view.Topology.Locate(d.File); ok {
-				out.Deleted[baseOf(d.File)] = at.Data[at.DataIndex()].Hash
+				out.Deleted[BaseOf(d.File)] = at.Data[at.DataIndex()].Hash
 			}
 		}
 	}
 	return out
 }
 
-// sourceOf returns the vault files of a segment.
-func (t Table) sourceOf(seg *catalog.Segment) vaultcopy.Source {
+// SourceOf returns the vault files of a segment.
+func (t Table) SourceOf(seg *catalog.Segment) vaultcopy.Source {
 	if seg.IsArchived() {
 		return vaultcopy.SourceOf(seg)
 	}
 	s := vaultcopy.Source{Segment: seg, File: catalog.FileHash{File: seg.ID, Hash: seg.Hash}}
 	for d := range seg.Deleted.Chain() {
-		s.Deleted = append(s.Deleted, catalog.FileHash{File: d.File, Hash: t.Deleted[baseOf(d.File)]})
+		s.Deleted = append(s.Deleted, catalog.FileHash{File: d.File, Hash: t.Deleted[BaseOf(d.File)]})
 	}
 	return s
 }
@@ -147,7 +154,7 @@ func (t Table) sourceOf(seg *catalog.Segment) vaultcopy.Source {
 func (t Table) files(f func(file catalog.FileHash, of *catalog.Segment, rows int64) error) error {
 	seen := map[catalog.FileHash]bool{}
 	for _, seg := range t.Segments {
-		s := t.sourceOf(seg)
+		s := t.SourceOf(seg)
 		if err := f(s.File, seg, seg.LiveRows()); err != nil {
 			return err
 		}
@@ -164,8 +171,8 @@ func (t Table) files(f func(file catalog.FileHash, of *catalog.Segment, rows int
 	return nil
 }
 
-// baseOf returns a segment's file name in a vault, without folders.
-func baseOf(id catalog.SegmentID) string { return catalog.SegmentFile(id).String() }
+// BaseOf returns a segment's file name in a vault, without folders.
+func BaseOf(id catalog.SegmentID) string { return catalog.SegmentFile(id).String() }
 
 // Names returns the names of the backups in a vault, the newest first.
 func Names(v *vault.Vault) ([]string, error) {
@@ -179,19 +186,33 @@ func Names(v *vault.Vault) ([]string, error) {
 			return nil, fault.Errorf(fault.InvalidArgument, "the vault is encrypted").WithHint("tarn vault add NAME PLACE --key-file FILE; then use its name")
 		}
 		name, ok := strings.CutSuffix(name, suffix)
+		name = strings.TrimSuffix(name, rewritten)
 		if _, err := time.Parse(nameLayout, name); ok && err == nil { // ignores foreign files
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
 	slices.Reverse(names)
-	return names, nil
+	return slices.Compact(names), nil
 }
 
 // Vault is an open vault, and the keys for the backups of encrypted lakes.
 type Vault struct {
 	*vault.Vault
 	Keys *keystore.Store
+}
+
+// All reads all backups, the newest first.
+func (v Vault) All(ctx context.Context) (all []*Backup, _ error) {
+	names, err := Names(v.Vault)
+	for _, name := range names {
+		b, err := v.read(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, b)
+	}
+	return all, err
 }
 
 // Find reads the newest backup whose name begins with prefix.

@@ -46,7 +46,7 @@ func TestFind(t *testing.T) {
 // TestNeeds checks the files that pruning must keep.
 func TestNeeds(t *testing.T) {
 	b := Backup{Tables: []Table{{
-		Deleted: map[string]string{baseOf(3): "c"},
+		Deleted: map[string]string{BaseOf(3): "c"},
 		Segments: []*catalog.Segment{
 			{ID: 1, Hash: "a", Rows: 10},
 			{ID: 2, Hash: "b", Rows: 10, Deleted: &catalog.Deleted{File: 3, Rows: 4}},

@@ -18,6 +18,7 @@ import (
 // Options configures the creation of a backup.
 type Options struct {
 	Cluster string          // id of the cluster
+	Place   string          // of the vault
 	Now     time.Time       // determines the backup's name
 	Meter   *progress.Meter // may be nil
 }
@@ -65,7 +66,7 @@ func Create(ctx context.Context, e *engine.Engine, v *vault.Vault, o Options) (d
 		if err != nil {
 			return done, err
 		}
-		note := &catalog.NoteBackup{Vault: id, Digest: done.Backup.digest, KeyRing: keyRing, Backup: wire.LastBackup{Name: done.Backup.Name, Time: done.Backup.Time}}
+		note := &catalog.NoteBackup{Vault: id, Place: o.Place, Digest: done.Backup.digest, KeyRing: keyRing, Backup: wire.LastBackup{Name: done.Backup.Name, Time: done.Backup.Time}}
 		return done, e.Must(ctx, catalog.Command{Change: note})
 	}
 }

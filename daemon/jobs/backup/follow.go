@@ -54,7 +54,7 @@ func Follow(ctx context.Context, e *engine.Engine, v *vault.Vault, b *Backup, re
 // isFollowed reports whether the cluster is a second site at this backup.
 func (b *Backup) isFollowed(view *catalog.State) bool {
 	at := view.Following()
-	return at != nil && at.Cluster == b.Cluster && at.Backup == b.Name
+	return at != nil && at.Cluster == b.Cluster && at.Backup == b.Name && maps.Equal(at.Purged, b.Purged)
 }
 
 // planStep plans to advance a second site, or an empty cluster, to a backup in the named vault.
@@ -72,10 +72,10 @@ func planStep(view *catalog.State, b *Backup, vault string, now time.Time) (*pla
 	}
 
 	if last.Encrypted && b.key == 0 {
-		return nil, fault.Errorf(fault.Corrupt, "backup %s is not encrypted, although cluster %s is: the backup is forged", b.Name, b.Cluster).WithHint("remove %s from the vault", fileOf(b.Name))
+		return nil, fault.Errorf(fault.Corrupt, "backup %s is not encrypted, although cluster %s is: the backup is forged", b.Name, b.Cluster).WithHint("remove %s from the vault", b.file)
 	}
 
-	next := &catalog.Follow{Encrypted: b.key != 0, Vault: vault, Cluster: b.Cluster, Backup: b.Name, Time: b.Time, Holds: activeHolds(b.Holds, now)}
+	next := &catalog.Follow{Encrypted: b.key != 0, Vault: vault, Cluster: b.Cluster, Backup: b.Name, Time: b.Time, Purged: b.Purged, Holds: activeHolds(b.Holds, now)}
 	p := &plan{view: view, backup: b, holds: holdsBeyond(last.Holds, next.Holds)}
 	p.command = catalog.ApplyBackup{Backup: b.Name, Follow: next, After: last.Backup, Views: b.Views, Schemas: b.Schemas, SchemaProperties: b.SchemaProperties, Rights: b.Rights}
 	p.command.Tasks = b.Tasks
@@ -134,15 +134,16 @@ func (p *plan) compareReplaced(t Table, local *catalog.Snapshot, ids map[catalog
 }
 
 // Promote turns a standby cluster into a primary cluster, with the state of the last backup that it has applied. A step that is
-// still running then fails.
-func Promote(ctx context.Context, e *engine.Engine, now time.Time) (wire.Promoted, error) {
+// still running then fails. It repeats the purges that the newest backup knows of, and that the applied backup predates.
+func Promote(ctx context.Context, e *engine.Engine, newest *Backup, now time.Time) (wire.Promoted, error) {
 	for {
 		at, err := following(ctx, e)
 		if err != nil {
 			return wire.Promoted{}, err
 		}
 
-		err = e.Must(ctx, catalog.Command{Change: &catalog.Promote{Backup: at.Backup}})
+		purges := newest.repeatPurges(e.Ingester().Cluster, at.Purged, at.Tables)
+		err = e.Must(ctx, catalog.Command{Change: &catalog.Promote{Backup: at.Backup, Purges: purges}})
 		if err == nil {
 			return wire.Promoted{Backup: at.Backup, Time: at.Time, Missing: now.Sub(at.Time)}, checkHoldsSet(ctx, e, at.Holds)
 		}

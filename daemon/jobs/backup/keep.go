@@ -1,10 +1,13 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -141,6 +144,9 @@ type need struct {
 	elsewhere bool  // it was archived, perhaps in other vaults
 }
 
+// Files yields the vault files that the backup refers to, which may be in its archive vaults.
+func (b *Backup) Files() iter.Seq[vault.Ref] { return maps.Keys(b.needs()) }
+
 func (b *Backup) needs() map[vault.Ref]need {
 	all := map[vault.Ref]need{}
 	for _, t := range b.allTables() {
@@ -156,22 +162,18 @@ func (b *Backup) needs() map[vault.Ref]need {
 // volumes that no backup and no archived segment needs. Volumes with archived rows are removed only if archives is set, because
 // backups in other vaults may refer to them. It removes nothing if a manifest is invalid, because its files are not known.
 func (v Vault) PruneBackups(ctx context.Context, view *catalog.State, before time.Time, archives bool) (pruned wire.PrunedBackups, err error) {
-	names, err := Names(v.Vault)
+	backups, err := v.All(ctx)
 	if err != nil {
 		return pruned, err
 	}
 	needed := map[vault.Ref]bool{}
 	view.EachInVaults(func(f catalog.FileHash) { needed[vaultcopy.RefOf(f.File, f.Hash)] = true })
 
-	var old []string
+	var old []*Backup
 	superseded := false // a newer backup is known to be genuine
-	for _, name := range names {
-		b, err := v.read(ctx, name)
-		if err != nil {
-			return pruned, err
-		}
+	for _, b := range backups {
 		if superseded && b.Time.Before(before) {
-			old = append(old, name)
+			old = append(old, b)
 			continue
 		}
 		superseded = superseded || view.Vaults.IsLastBackup(b.digest)
@@ -179,16 +181,16 @@ func (v Vault) PruneBackups(ctx context.Context, view *catalog.State, before tim
 			needed[file] = true
 		}
 	}
-	if !superseded && len(names) > 0 {
+	if !superseded && len(backups) > 0 {
 		return pruned, fault.Errorf(fault.Conflict, "nothing was removed, because this cluster's last backup in the vault is missing, changed or not recorded").
 			WithHint("tarn backup create VAULT; then repeat this command")
 	}
 
-	for _, name := range old {
-		if err := v.Remove(fileOf(name)); err != nil {
+	for _, b := range old {
+		if err := cmp.Or(v.RemoveSuperseded(b), v.Remove(b.file)); err != nil {
 			return pruned, err
 		}
-		pruned.Backups = append(pruned.Backups, name)
+		pruned.Backups = append(pruned.Backups, b.Name)
 	}
 	pruned.Volumes, err = v.Prune(func(f vault.Ref) bool { return needed[f] }, archives)
 	return pruned, err

@@ -2,12 +2,14 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 
@@ -34,26 +36,33 @@ func digestOf(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)
 
 // write stores the manifest. key must be in the vault's key ring, which a key from a concurrent rotation is not.
 func (b *Backup) write(v *vault.Vault, keys *crypt.Keyring, key crypt.KeyID) error {
-	keys, err := keys.WithActive(key)
-	if err != nil {
-		return err
-	}
 	text, err := json.Marshal(b)
 	if err != nil {
 		return err
 	}
 	b.digest = digestOf(text)
+	return writeSealed(v, cmp.Or(b.file, fileOf(b.Name)), text, keys, key)
+}
 
-	text, err = json.Marshal(sealed{tiering.HashText(xxh3.Hash128(text)), v.MAC(text), text})
+func writeSealed(v *vault.Vault, file string, text []byte, keys *crypt.Keyring, key crypt.KeyID) error {
+	keys, err := keys.WithActive(key)
+	if err == nil {
+		text, err = json.Marshal(sealed{tiering.HashText(xxh3.Hash128(text)), v.MAC(text), text})
+	}
 	if err != nil {
 		return err
 	}
-	return v.Write(fileOf(b.Name), keys.Encrypt(text, 0))
+	return v.Write(file, keys.Encrypt(text, 0))
 }
 
 // read returns a backup's manifest. The error is fault.Corrupt if the manifest is damaged, forged, renamed or from another vault.
 func (v Vault) read(ctx context.Context, name string) (*Backup, error) {
-	stored, err := v.Read(fileOf(name))
+	file := fileOf(name)
+	stored, err := v.Read(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		file = fileOf(name + rewritten)
+		stored, err = v.Read(file)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +75,12 @@ func (v Vault) read(ctx context.Context, name string) (*Backup, error) {
 		return nil, err
 	}
 
-	b, err := unseal(v.Vault, keys, stored)
+	text, err := unseal(v.Vault, keys, stored)
+	b := &Backup{file: file, digest: digestOf(text)}
+	b.key, _ = crypt.KeyOf(bytes.NewReader(stored))
+	if err == nil {
+		err = json.Unmarshal(text, b)
+	}
 	if err == nil {
 		err = b.check(name, cluster, id)
 	}
@@ -75,12 +89,12 @@ func (v Vault) read(ctx context.Context, name string) (*Backup, error) {
 	}
 	if err != nil {
 		return nil, fault.Errorf(fault.Corrupt, "the manifest of backup %s is damaged or forged: %w", name, err).
-			WithHint("restore another backup by name: tarn backup list VAULT; to discard this backup, remove %s from the vault", fileOf(name))
+			WithHint("restore another backup by name: tarn backup list VAULT; to discard this backup, remove %s from the vault", file)
 	}
 	return b, nil
 }
 
-func unseal(v *vault.Vault, keys *crypt.Keyring, stored []byte) (*Backup, error) {
+func unseal(v *vault.Vault, keys *crypt.Keyring, stored []byte) ([]byte, error) {
 	text, err := keys.Decrypt(stored, 0)
 	if err != nil {
 		return nil, err
@@ -95,10 +109,7 @@ func unseal(v *vault.Vault, keys *crypt.Keyring, stored []byte) (*Backup, error)
 	if want := v.MAC(s.Backup); want != nil && !hmac.Equal(s.MAC, want) {
 		return nil, errors.New("it was not written with the vault's key")
 	}
-
-	b := &Backup{digest: digestOf(s.Backup)}
-	b.key, _ = crypt.KeyOf(bytes.NewReader(stored))
-	return b, json.Unmarshal(s.Backup, b)
+	return s.Backup, nil
 }
 
 // check compares a manifest with the place where it was found. cluster and id are "" if the vault has lost them.

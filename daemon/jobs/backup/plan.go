@@ -101,7 +101,7 @@ func (t Table) originOf(seg *catalog.Segment) catalog.Source {
 	if seg.IsAllDeleted() {
 		source.Deleted = source.File
 	} else if id := seg.DeletedFile(); id != 0 {
-		source.Deleted = catalog.FileHash{File: id, Hash: t.Deleted[baseOf(id)]}
+		source.Deleted = catalog.FileHash{File: id, Hash: t.Deleted[BaseOf(id)]}
 	}
 	return source
 }
@@ -178,6 +178,8 @@ func (p *plan) run(ctx context.Context, e *engine.Engine, v *vault.Vault, meter 
 		p.command.Tables = append(p.command.Tables, t.commit)
 	}
 
+	p.command.Purges = p.purges(e.Ingester().Cluster)
+
 	for failpoint.On(failpoint.FollowByTable) && p.command.Follow != nil && len(p.command.Tables) > 1 {
 		first := p.command
 		first.Tables = first.Tables[:1]
@@ -187,6 +189,22 @@ func (p *plan) run(ctx context.Context, e *engine.Engine, v *vault.Vault, meter 
 		p.command = catalog.ApplyBackup{Backup: first.Backup, Follow: first.Follow, After: first.Backup, Tables: p.command.Tables[1:]}
 	}
 	return e.Ingester().CommitBackup(ctx, p.command)
+}
+
+// purges returns the purges whose rows the restored tables have, or the old versions of a second site.
+func (p *plan) purges(cluster string) []catalog.BeginPurge {
+	if last := p.view.Following(); last != nil {
+		all := p.backup.repeatPurges(cluster, last.Purged, last.Tables)
+		for i := range all {
+			all[i].Searched = false // its old versions were never searched
+		}
+		return all
+	}
+	local := map[catalog.TableID]catalog.TableID{}
+	for _, t := range p.tables {
+		local[t.ID] = t.commit.Table
+	}
+	return p.backup.repeatPurges(cluster, p.backup.Purged, local)
 }
 
 // importKeys adds the keys of the backup's archived rows, which stay encrypted in their vaults.
@@ -240,7 +258,7 @@ func (p *plan) fetch(ctx context.Context, e *engine.Engine, v *vault.Vault, t *t
 
 func (d *tablePlan) fetchFiles(ctx context.Context, f *vaultcopy.Fetcher, meter *progress.Meter) error {
 	for _, seg := range d.missing {
-		next, err := f.Add(ctx, d.sourceOf(seg))
+		next, err := f.Add(ctx, d.SourceOf(seg))
 		if err != nil {
 			return err
 		}
@@ -249,7 +267,7 @@ func (d *tablePlan) fetchFiles(ctx context.Context, f *vaultcopy.Fetcher, meter 
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(d.deletions)) {
-		if err := f.FetchDeleted(ctx, d.sourceOf(d.deletions[id]), id); err != nil {
+		if err := f.FetchDeleted(ctx, d.SourceOf(d.deletions[id]), id); err != nil {
 			return err
 		}
 	}

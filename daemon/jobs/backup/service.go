@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -55,7 +56,7 @@ func (s *Service) Create(ctx context.Context, req wire.CreateBackup) (created wi
 	meter, end := s.Meter(ctx)
 	defer end()
 	s.storeAudit(ctx)
-	done, err := Create(ctx, s.Engine, v, Options{Cluster: s.Cluster, Now: s.Now(), Meter: meter})
+	done, err := Create(ctx, s.Engine, v, Options{Cluster: s.Cluster, Place: vaultcopy.PlaceOf(s.Engine.Catalog.View(), req.Vault), Now: s.Now(), Meter: meter})
 	if err != nil {
 		return created, err
 	}
@@ -154,6 +155,9 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 	if err == nil {
 		err = checkContains(ctx, s.withKeys(v), b, req)
 	}
+	if err == nil {
+		b.erasures, err = s.knownErasures(ctx, s.withKeys(v), b.Cluster)
+	}
 	if err != nil {
 		return done, err
 	}
@@ -163,7 +167,10 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 	if len(done.Tables) > 0 {
 		s.Logger.Info("a backup was restored", "backup", b.Name, "vault", req.Vault, "tables", len(done.Tables))
 	}
-	return done, err
+	if err != nil {
+		return done, err
+	}
+	return done, s.awaitPurges(ctx, b.Name)
 }
 
 // Follow advances a standby cluster to the newest backup in a vault. It does not lock the vault, so that the primary cluster can
@@ -173,6 +180,10 @@ func (s *Service) Follow(ctx context.Context, req wire.FollowBackups) (done wire
 	isNew := err == nil && !b.isFollowed(s.Engine.Catalog.View())
 	if isNew { // the backup's volumes may be newer than v
 		v, err = s.Places.Read(ctx, s.Engine.Catalog.View(), req.Vault)
+	}
+	if err == nil && isNew && len(b.Purged) > 0 {
+		b.erasures, err = s.knownErasures(ctx, s.withKeys(v), b.Cluster)
+		maps.DeleteFunc(b.erasures, func(uid string, _ catalog.Erasure) bool { return !b.Purged[uid] }) // the live segments still have their rows
 	}
 	if err != nil {
 		return done, err
@@ -214,7 +225,15 @@ func (s *Service) Promote(ctx context.Context, req wire.Promote) (done wire.Prom
 		return done, problem
 	}
 
-	done, err = Promote(ctx, s.Engine, s.Now())
+	v, b, err := s.find(ctx, at.Vault, "")
+	if err == nil {
+		b.erasures, err = s.knownErasures(ctx, s.withKeys(v), b.Cluster)
+	}
+	if err != nil { // a lost vault must not prevent a failover
+		b = &Backup{}
+		s.Logger.Warn("the promotion cannot check for purges after the last backup", "error", err)
+	}
+	done, err = Promote(ctx, s.Engine, b, s.Now())
 	if done.Backup != "" {
 		s.Logger.Warn("this cluster was promoted and accepts writes", "backup", done.Backup, "missing", done.Missing.Round(time.Second))
 	}

@@ -133,6 +133,12 @@ func find(view *catalog.State, name string) (catalog.Vault, error) {
 	return view.Vaults.Named(name)
 }
 
+// PlaceOf returns the location of a vault, given its name or location.
+func PlaceOf(view *catalog.State, name string) string {
+	at, _ := find(view, name) // "" for an unknown name
+	return at.Place
+}
+
 func explained(name string, err error) error {
 	if _, is := errors.AsType[*fault.Error](err); err == nil || is {
 		return err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"iter"
+	"maps"
 	"math"
 	"os"
 	"slices"
@@ -125,6 +126,13 @@ func (r *Reads) SetOthers(nodes [][]PartitionReads) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.others = others
+}
+
+// Forget drops this node's read counts of a table.
+func (r *Reads) Forget(table catalog.TableID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.own, func(at readKey, _ readCount) bool { return at.table == table })
 }
 
 // Save writes this node's read counts to a file, encrypted unless keys is nil, because partition names are values of rows.

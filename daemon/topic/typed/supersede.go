@@ -107,7 +107,7 @@ type keyedRecord struct {
 // each visits the records whose key can be decoded, in any order.
 func (k keyReader) each(batch arrow.RecordBatch, visit func(keyedRecord)) {
 	offsets := batch.Column(offsetColumn).(*array.Int64)
-	records := recordsOf(batch)
+	records := RecordsOf(batch)
 	effects := k.effectsOf(records)
 	visitAll := func(indexes []int32, rows arrow.RecordBatch, r keyedRecord) {
 		var keys []schema.RowHash

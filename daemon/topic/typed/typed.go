@@ -156,7 +156,7 @@ func (w *Writer) Apply(ctx context.Context, t *catalog.Snapshot, records arrow.R
 		return 0, err
 	}
 	for part := range chunks(records, chunkCells/len(t.Schema.Fields)) {
-		c := &chunk{Writer: w, table: t, records: part, Changes: decoder.Decode(recordsOf(part)), rejects: map[int32]string{}}
+		c := &chunk{Writer: w, table: t, records: part, Changes: decoder.Decode(RecordsOf(part)), rejects: map[int32]string{}}
 		if len(c.NewColumns) > 0 {
 			return 0, missingColumns(c.NewColumns)
 		}
@@ -187,8 +187,8 @@ const (
 	recordColumns = 6
 )
 
-// recordsOf returns the records of a batch. They refer to its memory.
-func recordsOf(batch arrow.RecordBatch) []decode.Record {
+// RecordsOf returns the records of a batch. They refer to its memory.
+func RecordsOf(batch arrow.RecordBatch) []decode.Record {
 	keys := batch.Column(keyColumn).(*array.Binary)
 	values := batch.Column(valueColumn).(*array.Binary)
 	headers := batch.Column(headersColumn).(*array.List)
@@ -235,7 +235,7 @@ func (w *Writer) InferColumns(t *catalog.Snapshot, sample iter.Seq2[arrow.Record
 			if err != nil {
 				return nil, fault.Errorf(fault.InvalidArgument, "topic %q: %w", t.Name, err)
 			}
-			added := decoder.Decode(recordsOf(records)).NewColumns
+			added := decoder.Decode(RecordsOf(records)).NewColumns
 			columns = slices.Concat(columns, added)
 			more = len(added) > 0
 		}

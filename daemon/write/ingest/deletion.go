@@ -174,7 +174,7 @@ func (g *Ingester) deleteRows(ctx context.Context, cmd *catalog.CommitSegments, 
 		return nil
 	}
 
-	stripe, err := g.writeDeleted(t.ID, all)
+	stripe, err := g.WriteDeleted(t.ID, all)
 	if err != nil {
 		return err
 	}
@@ -189,8 +189,8 @@ func (g *Ingester) DeleteNew(ctx context.Context, cmd *catalog.CommitSegments, t
 	return g.deleteRows(ctx, cmd, t, nil, rows)
 }
 
-// writeDeleted writes a durable deletion file that is not yet committed.
-func (g *Ingester) writeDeleted(table catalog.TableID, rows map[catalog.SegmentID]deletion.Delta) (st catalog.NewStripe, err error) {
+// WriteDeleted writes a durable deletion file that is not yet committed.
+func (g *Ingester) WriteDeleted(table catalog.TableID, rows map[catalog.SegmentID]deletion.Delta) (st catalog.NewStripe, err error) {
 	id, err := g.NewSegmentID()
 	if err != nil {
 		return st, err

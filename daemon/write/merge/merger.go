@@ -44,6 +44,7 @@ type Merger struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	moves  moves
+	steps  sync.Map // the catalog index at which each busy worker began its step
 
 	mu      sync.Mutex
 	skipped map[catalog.SegmentID]time.Time // skipped segments, until when
@@ -116,9 +117,22 @@ func (m *Merger) work(every time.Duration, from, to int) {
 	}
 	m.eachView(every, func(*catalog.State) {
 		for busy := true; busy && m.ctx.Err() == nil; {
-			busy = w.step(m.View())
+			view := m.View()
+			m.steps.Store(w, view.Index())
+			busy = w.step(view)
+			m.steps.Delete(w)
 		}
 	})
+}
+
+// RunsBefore reports whether a merge that was planned before a catalog index may still be running.
+func (m *Merger) RunsBefore(index uint64) bool {
+	for _, began := range m.steps.Range {
+		if began.(uint64) < index {
+			return true
+		}
+	}
+	return false
 }
 
 // worker finds the jobs of the size tiers [from, to).

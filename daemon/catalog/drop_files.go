@@ -1,0 +1,64 @@
+package catalog
+
+// purgeStep is the number of segment entries that one command purges of a table. A larger table waits in TableStore.purging, where
+// users cannot see it, and ExpireVersions continues. That bounds the memory of a command, and the garbage list.
+var purgeStep = 4 * WindowSize
+
+// purge deletes a dropped table: its segments become garbage.
+func (s *State) purge(d *droppedTable) {
+	edit(&s.TableStore.dropped).Delete(d.id)
+	s.purgeEntries(d.table)
+}
+
+// purgeEntries removes the references of a deleted table's first entries.
+func (s *State) purgeEntries(t *table) {
+	var gone []*Segment
+	for seg := range t.all.All() {
+		if len(gone) == purgeStep {
+			break
+		}
+		gone = append(gone, seg)
+	}
+
+	rest := *t
+	rest.setSegments(nil)
+	rest.all = t.all.update(gone, nil)
+	s.discard(t.id, unreferenced(gone, rest.sharingFiles(gone)), false)
+	if rest.hasRows() {
+		edit(&s.TableStore.purging).Set(t.id, rest.publish())
+	} else {
+		edit(&s.TableStore.purging).Delete(t.id)
+	}
+}
+
+// purgeIsDue reports whether a purge is unfinished, and the nodes have collected most of its garbage.
+func (s *State) purgeIsDue() bool {
+	return s.TableStore.purging.Len() > 0 && s.Topology.garbage.Len() <= purgeStep
+}
+
+// continuePurge takes one step of an unfinished purge, and reports whether there was any.
+func (s *State) continuePurge() bool {
+	t, unfinished := s.TableStore.purging.Get(s.TableStore.purging.Min())
+	if unfinished {
+		s.purgeEntries(t)
+	}
+	return unfinished
+}
+
+// referrer returns a table that tablesOf lists.
+func (ts *TableStore) referrer(id TableID) *table {
+	if t, ok := ts.purging.Get(id); ok {
+		return t
+	}
+	return ts.tableEvenDropped(id)
+}
+
+// referrers yields all tables that may have segment entries.
+func (ts *TableStore) referrers(yield func(*table) bool) {
+	for _, t := range ts.purging.Scan {
+		if !yield(t) {
+			return
+		}
+	}
+	ts.eachTable(yield)
+}

@@ -1,0 +1,259 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/daemon/catalog/collections"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&RewriteSegments{}) }
+
+// OperationPurge is the Commit.Operation of a version that follows a RewriteSegments. It has the same rows as the previous version.
+const OperationPurge = "purge"
+
+// RewriteSegments replaces segments in all versions of all tables that have them. For example, S2 is S without a purged row:
+//
+//	before   S   added 3  removed 7      S   added 3  from 7, without the rows in file F
+//	after    S2  added 3  removed 7      S2  added 3  from 7, without the rows in file F2
+//
+// It fails with fault.Conflict if a segment has expired or lost more rows concurrently. Propose it with a Command.Statement.
+type RewriteSegments struct {
+	Purge    int64       `json:"purge"`
+	Epoch    Epoch       `json:"epoch"`
+	Segments []Rewritten `json:"segments"`
+	Replaces int         `json:"replaces"`          // the number of stripes and archived segments
+	Stripes  []NewStripe `json:"stripes,omitempty"` // of the new segments and deletion files
+	Hold     string      `json:"hold,omitempty"`    // a segment lease to release
+}
+
+// Rewritten is a segment and its successor.
+type Rewritten struct {
+	Old SegmentID `json:"old"`
+	New *Segment  `json:"new,omitempty"` // only the fields that describe the file; nil: no row is left
+
+	// Deletions has the deleted rows of the successor for each Segment.DeletedFile of the old entries. It has no bases.
+	Deletions map[SegmentID]Deleted `json:"deletions,omitempty"`
+}
+
+// Of returns the successor of an entry, or nil if no row is left. ok is false if r lacks the entry's deleted rows.
+func (r Rewritten) Of(old *Segment) (_ *Segment, ok bool) {
+	if r.New == nil {
+		return nil, true
+	}
+	next := *r.New
+	next.SchemaID = old.SchemaID
+	next.Partition = old.Partition
+	next.Level = old.Level
+	next.Added = old.Added
+	next.From = old.From
+	next.Removed = old.Removed
+	if next.Rows == old.Rows && !old.IsArchived() {
+		next.Archived = old.Archived
+		next.Source = old.Source
+	}
+	if old.Deleted == nil {
+		return &next, true
+	}
+
+	d, ok := r.Deletions[old.DeletedFile()]
+	if d.Rows > 0 {
+		next.Deleted = &Deleted{Version: old.Deleted.Version, File: d.File, Rows: d.Rows}
+	}
+	return &next, ok
+}
+
+func (*RewriteSegments) kind() kind { return kind{"rewrite_segments", onFollower} }
+
+func (*RewriteSegments) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *RewriteSegments) apply(s *State) (Result, error) {
+	p, err := s.editPurge(c.Purge)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := c.admit(s); err != nil {
+		return Result{}, err
+	}
+	s.addTargets(p)
+	s.Topology.addStripes(c.Stripes)
+
+	byTable := map[TableID][]Rewritten{}
+	for _, r := range c.Segments {
+		for _, id := range s.TableStore.tablesOf(r.Old) {
+			byTable[id] = append(byTable[id], r)
+		}
+		p.noteSearched([]SegmentID{r.Old})
+	}
+	for _, id := range slices.Sorted(maps.Keys(byTable)) {
+		if err := c.rewriteTable(s, p, *s.TableStore.referrer(id), byTable[id]); err != nil {
+			return Result{}, err
+		}
+	}
+
+	for _, st := range c.Stripes {
+		if !s.TableStore.IsReferenced(st.ID) { // a deletion file whose versions have expired
+			s.Topology.release(st.ID, true)
+		}
+	}
+	p.Stripes += c.Replaces
+	p.enter(Rewriting, s.index)
+	return Result{}, nil
+}
+
+func (c *RewriteSegments) admit(s *State) error {
+	if !s.Epochs.open.Contains(c.Epoch) {
+		return fault.Errorf(fault.Conflict, "epoch %d is closed: the node has restarted since then", c.Epoch)
+	}
+	for _, r := range c.Segments {
+		tables := s.TableStore.tablesOf(r.Old)
+		if tables == nil || slices.ContainsFunc(tables, s.TableStore.purging.Contains) {
+			return fault.Errorf(fault.Conflict, "segment %s was removed concurrently", r.Old)
+		}
+	}
+	for _, st := range c.Stripes {
+		if _, known := s.Topology.shards.Get(st.ID); known || len(st.Data) == 0 || st.ID.Epoch() != c.Epoch {
+			return fault.Errorf(fault.InvalidArgument, "stripe %s is not a new stripe of epoch %d", st.ID, c.Epoch)
+		}
+	}
+	return cmp.Or(s.checkNotAbandoned(c.Stripes), s.Topology.admitStripes(c.Stripes))
+}
+
+// rewriteTable replaces segments in t, a copy of a table, and stores it.
+func (c *RewriteSegments) rewriteTable(s *State, p *Purge, t table, all []Rewritten) error {
+	var old, next []*Segment
+	commits := slices.Clone(t.commits.View())
+	for _, r := range all {
+		var purged int64
+		for seg := range s.TableStore.entriesOf(&t, r.Old) {
+			successor, ok := r.Of(seg)
+			if !ok {
+				return fault.Errorf(fault.Conflict, "write conflict: rows in segment %s of table %q were deleted concurrently", seg.ID, t.name)
+			}
+			left := cmp.Or(successor, &Segment{})
+			purged = seg.Rows - left.Rows
+			if err := s.checkPurgeHolds(&t, seg); err != nil && purged > 0 {
+				return err
+			}
+			subtractRows(commits, seg, seg.LiveRows()-left.LiveRows())
+			old = append(old, seg)
+			if successor != nil {
+				next = append(next, successor)
+			}
+		}
+		if step := p.step(TableStep, fmt.Sprint(t.id)); step != nil {
+			step.Rows += purged
+			step.Problem = ""
+		}
+	}
+
+	s.replaceEntries(p, &t, old, next)
+	t.holds = t.holdsBeside(c.Hold, s.time)
+	s.storePurged(p, &t, commits)
+	return nil
+}
+
+// subtractRows corrects the row counts of the versions that contain an entry.
+func subtractRows(commits []Commit, seg *Segment, rows int64) {
+	first, _ := findVersion(commits, seg.Since())
+	for i := first; rows != 0 && i < len(commits) && seg.isIn(commits[i].Version); i++ {
+		commits[i].TotalRows -= rows
+	}
+}
+
+// replaceEntries replaces segment entries of t, a copy of a table. The purge keeps the files that lose their last reference.
+func (s *State) replaceEntries(p *Purge, t *table, old, next []*Segment) {
+	isOld := func(seg *Segment) bool { return seg.Removed != 0 }
+	t.all = t.all.update(old, next)
+	t.live = t.live.update(omit(old, isOld), omit(next, isOld))
+	for _, seg := range next {
+		s.TableStore.refer(seg.ID, t.id, seg.Added)
+		if seg.Deleted != nil {
+			s.TableStore.refer(seg.Deleted.File, t.id, seg.Deleted.Version)
+		}
+	}
+	p.Retired = append(p.Retired, s.unrefer(t.id, unreferenced(old, t.sharingFiles(old)))...)
+}
+
+// storePurged stores a table with corrected commits. Commit.TotalDeleted grows in all versions, because caches and views compare it.
+func (s *State) storePurged(p *Purge, t *table, commits []Commit) {
+	t.commits = collections.List[Commit]{}
+	commits[len(commits)-1].LastPurge = t.newest.Version + 1
+	for _, c := range commits {
+		c.TotalDeleted += int64(btoi(s.follow == nil))
+		t.commits = t.commits.Append(c)
+	}
+
+	if d, isDropped := s.TableStore.dropped.Get(t.id); isDropped {
+		next := *d
+		next.table = t.publish()
+		edit(&s.TableStore.dropped).Set(t.id, &next)
+		return
+	}
+	s.commitTo(t, Commit{Operation: OperationPurge, Detail: fmt.Sprint("purge ", p.ID), SchemaID: t.newest.Schema.ID})
+}
+
+// entriesOf yields a segment's entries in a table, oldest first.
+func (ts *TableStore) entriesOf(t *table, id SegmentID) iter.Seq[*Segment] {
+	return func(yield func(*Segment) bool) {
+		ref, _ := ts.segments.Get(id)
+		for seg := range t.all.from(&Segment{ID: id, Added: ref.added}) {
+			if seg.ID != id || !yield(seg) {
+				return
+			}
+		}
+	}
+}
+
+// AllEntries yields a segment's entries in all tables, including dropped tables, with the newest snapshots of these tables.
+func (ts *TableStore) AllEntries(id SegmentID) iter.Seq2[*Snapshot, *Segment] {
+	return func(yield func(*Snapshot, *Segment) bool) {
+		for _, table := range ts.tablesOf(id) {
+			t := ts.referrer(table)
+			for seg := range ts.entriesOf(t, id) {
+				if !yield(t.newest, seg) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// SegmentsToSearch yields the newest entry of each segment in any version of a table, which may be dropped or gone.
+func (s *State) SegmentsToSearch(id TableID) iter.Seq[*Segment] {
+	return func(yield func(*Segment) bool) {
+		if t := s.TableStore.tableEvenDropped(id); t != nil {
+			t.lastEntries()(func(seg *Segment) bool { return !s.maySearch(seg) || yield(seg) })
+		}
+	}
+}
+
+// IsDeletingTables reports whether large tables still have segments after their deletion.
+func (ts *TableStore) IsDeletingTables() bool { return ts.purging.Len() > 0 }
+
+// CheckPurgeHolds returns fault.Held if a legal hold covers any entry of a segment.
+func (s *State) CheckPurgeHolds(id SegmentID) error {
+	for t, seg := range s.TableStore.AllEntries(id) {
+		if err := s.checkPurgeHolds(s.TableStore.referrer(t.ID), seg); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *State) checkPurgeHolds(t *table, seg *Segment) error {
+	if wire.IsCompanion(t.name) && s.TableStore.tables.Contains(t.id) {
+		if err := s.checkParentHolds(t); err != nil {
+			return err
+		}
+	}
+	return t.checkHolds(s.time, fmt.Sprintf("rows of table %q cannot be purged", t.name), func(h legalHold) bool {
+		return h.Covers(seg.Partition) || h.Version != 0 && seg.isIn(Version(h.Version))
+	})
+}

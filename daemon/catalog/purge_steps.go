@@ -1,0 +1,276 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&NotePurge{}) }
+
+// StepKind is the kind of place that a step of a purge concerns.
+type StepKind string
+
+// The kinds of steps. Step.ID is the id of a table, node, disk or vault.
+const (
+	TableStep   StepKind = "table"
+	NodeStep    StepKind = "node"    // while Draining: its readers have ended; while Cleaning: its Raft log, snapshots and caches
+	DiskStep    StepKind = "disk"    // trash, uncommitted files, checkpoints and manifests
+	BackupsStep StepKind = "backups" // the vault has the Erasure, and its backups were rewritten
+	VolumesStep StepKind = "volumes" // the files that these backups no longer need were removed
+	ManualStep  StepKind = "manual"  // Tarn cannot do it
+)
+
+// Step is a line of a purge's receipt.
+type Step struct {
+	wire.PurgeStep
+	Kind StepKind `json:"kind"`
+	ID   string   `json:"id"`
+}
+
+// step returns a step of the purge, or nil.
+func (p *Purge) step(kind StepKind, id string) *Step {
+	if i := slices.IndexFunc(p.Steps, func(s Step) bool { return s.Kind == kind && s.ID == id }); i >= 0 {
+		return &p.Steps[i]
+	}
+	return nil
+}
+
+// IsOpen reports whether the purge has this step, and has not done it.
+func (p *Purge) IsOpen(kind StepKind, id string) bool {
+	s := p.step(kind, id)
+	return s != nil && s.Done.IsZero()
+}
+
+// Problem returns the reason why a step is open, or "".
+func (p *Purge) Problem(kind StepKind, id string) string {
+	return cmp.Or(p.step(kind, id), &Step{}).Problem
+}
+
+// HasOpen reports whether any step of these kinds is open.
+func (p *Purge) HasOpen(kinds ...StepKind) bool {
+	return slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Done.IsZero() && slices.Contains(kinds, s.Kind) })
+}
+
+// addStep reports whether the step is new.
+func (p *Purge) addStep(kind StepKind, id, place string) bool {
+	isNew := p.step(kind, id) == nil
+	if isNew {
+		p.Steps = append(p.Steps, Step{wire.PurgeStep{Place: place}, kind, id})
+	}
+	return isNew
+}
+
+// addSteps adds the nodes, disks and vaults that the cluster has gained since the last command of a purge.
+func (s *State) addSteps(p *Purge) {
+	for _, n := range s.Topology.Nodes() {
+		p.addStep(NodeStep, n.ID, "Raft log and caches of node "+n.Name)
+	}
+	for _, d := range s.Topology.Disks() {
+		p.addStep(DiskStep, d.ID, fmt.Sprintf("disk %s of node %s", d.ID, s.Topology.nodeName(d.Node)))
+	}
+	for _, v := range s.PurgedVaults() {
+		p.addStep(BackupsStep, v.ID, "backups in vault "+cmp.Or(v.Name, v.Place))
+		p.addStep(VolumesStep, v.ID, "volumes in vault "+cmp.Or(v.Name, v.Place))
+	}
+}
+
+// PurgedVaults returns the registered vaults, and the other locations to which the cluster has written backups. A second site has none,
+// because its vaults belong to the primary cluster.
+func (s *State) PurgedVaults() (all []Vault) {
+	if s.follow != nil {
+		return nil
+	}
+	all = s.Vaults.All()
+	for _, last := range s.Vaults.backups {
+		if !slices.ContainsFunc(all, func(v Vault) bool { return v.ID == last.Vault }) {
+			all = append(all, Vault{Place: last.Place, ID: last.Vault})
+		}
+	}
+	return all
+}
+
+// addManualSteps lists the copies that Tarn knows of, but cannot search.
+func (s *State) addManualSteps(p *Purge) {
+	add := func(place, problem string, args ...any) {
+		p.Steps = append(p.Steps, Step{wire.PurgeStep{Place: place, Problem: fmt.Sprintf(problem, args...)}, ManualStep, place})
+	}
+	for _, target := range p.Targets {
+		t := s.TableStore.EvenDropped(target.Table)
+		switch {
+		case t == nil:
+		case target.IsDerived:
+			add("derived values in table "+t.Name, "the table has rows of a materialized view, and only its column %s was searched", p.Column)
+		case s.IsReplica(t.Name):
+			add("source of replica "+t.Name, "delete the rows in the source database, or the next copy of the table brings them back")
+		}
+	}
+	for _, t := range s.TableStore.Topics() {
+		isTarget := slices.ContainsFunc(p.Targets, func(target Target) bool { return target.Table == t.ID })
+		if !isTarget && !wire.IsCompanion(t.Name) && t.Commit.TotalRows > 0 && p.Repeats == "" {
+			add("topic "+t.Name, "the topic has no format, so it was not searched; to purge records by key: tarn table purge %s --column key", t.Name)
+		}
+	}
+}
+
+// PlaceOf returns the text for a table in a receipt.
+func (ts *TableStore) PlaceOf(id TableID) string {
+	t := ts.tableEvenDropped(id)
+	if ts.dropped.Contains(t.id) {
+		return fmt.Sprintf("dropped table %s (id %d)", t.name, t.id)
+	}
+	return "table " + t.name
+}
+
+// finishTables ends the steps of all tables, except for the views that were not rebuilt.
+func (p *Purge) finishTables(now time.Time) {
+	for _, target := range p.Targets {
+		step := p.step(TableStep, fmt.Sprint(target.Table))
+		if step != nil && step.Done.IsZero() && (target.Match != MatchView || p.Rebuilt[target.Table] != 0 || step.Problem == "") {
+			step.Done = now
+			step.Problem = ""
+		}
+	}
+}
+
+// NotePurge records the outcome of a purge's step. It fails with fault.Conflict if the purge has changed since the proposer read it.
+type NotePurge struct {
+	ID       int64       `json:"id"`
+	Index    uint64      `json:"index"` // the expected Purge.Index
+	Kind     StepKind    `json:"kind,omitempty"`
+	Step     string      `json:"step,omitempty"`
+	Problem  string      `json:"problem,omitempty"`  // "": the step is done
+	IsHeld   bool        `json:"is_held,omitempty"`  // the problem is a legal hold or an object lock
+	Archived []SegmentID `json:"archived,omitempty"` // sorted: archived segments that lack the rows
+	Abandon  []SegmentID `json:"abandon,omitempty"`  // see Purge.Abandoned; committed files are skipped
+}
+
+func (*NotePurge) kind() kind { return kind{"note_purge", onFollower | onFullDisk} }
+
+func (*NotePurge) audit(*State, Result) audit.Entry { return audit.Entry{} }
+
+func (c *NotePurge) apply(s *State) (Result, error) {
+	p, err := s.editPurge(c.ID)
+	if err != nil {
+		return Result{}, err
+	}
+	if p.Index != c.Index && c.Kind != "" {
+		return Result{}, fault.Errorf(fault.Conflict, "purge %d was changed concurrently", c.ID)
+	}
+
+	s.addTargets(p)
+	s.addSteps(p)
+	p.noteSearched(c.Archived)
+	if slices.ContainsFunc(c.Archived, func(id SegmentID) bool { return !s.TableStore.IsReferenced(id) }) { // manifests have its zone maps
+		p.enter(Rewriting, s.index)
+	}
+	p.Abandoned = omit(slices.Concat(p.Abandoned, c.Abandon), func(id SegmentID) bool {
+		_, isCommitted := s.Topology.shards.Get(id)
+		return isCommitted || !s.Epochs.open.Contains(id.Epoch()) // after a recovery, such a file may have acknowledged rows
+	})
+	step := p.step(c.Kind, c.Step)
+	switch {
+	case step == nil:
+	case c.IsHeld && p.Stripes == 0 && p.Rebuilt == nil && !p.Searched && p.Repeats == "":
+		step.Problem = c.Problem
+		*p = Purge{Erasure: p.Erasure, ID: p.ID, By: p.By, Requested: p.Requested, Steps: []Step{*step}, Stage: Refused}
+		p.Hashes = make([]byte, len(p.Hashes))
+	case c.Problem != "":
+		step.Problem = c.Problem
+	default:
+		step.Done = s.time
+		step.Problem = ""
+	}
+	return Result{}, nil
+}
+
+func (p *Purge) noteSearched(archived []SegmentID) {
+	p.Archived = omit(p.Archived, func(id SegmentID) bool { _, is := slices.BinarySearch(archived, id); return is })
+}
+
+// Receipt describes a purge.
+func (s *State) Receipt(p *Purge) wire.PurgeReceipt {
+	r := wire.PurgeReceipt{
+		ID: p.ID, Table: p.Table, Column: p.Column, Values: len(p.Hashes) / HashBytes, By: p.By, Requested: p.Requested,
+		State: wire.PurgeDone, Repeats: p.Repeats, Stripes: p.Stripes,
+	}
+	for _, step := range p.Steps {
+		if step.Kind == NodeStep && p.Stage != Cleaning {
+			step.Done = time.Time{}
+		}
+		if step.Done.IsZero() {
+			step.Problem = cmp.Or(s.obstacle(p, step), step.Problem)
+		}
+		r.Steps = append(r.Steps, step.PurgeStep)
+	}
+	if len(p.Archived) > 0 {
+		r.Steps = append(r.Steps, s.archiveStep(p))
+	}
+
+	isBlocked := func(step wire.PurgeStep) bool { return step.Problem != "" }
+	isRunning := func(step wire.PurgeStep) bool { return step.Done.IsZero() && step.Problem == "" }
+	switch {
+	case p.Stage == Refused:
+		r.State = wire.PurgeRefused
+	case p.Stage == Cleaning && slices.ContainsFunc(r.Steps, isRunning), p.Stage != Cleaning && !p.IsStuck():
+		r.State = wire.PurgeRunning
+	case slices.ContainsFunc(r.Steps, isBlocked):
+		r.State = wire.PurgeOpen
+	}
+	return r
+}
+
+// IsStuck reports whether the search of a table has failed.
+func (p *Purge) IsStuck() bool {
+	return slices.ContainsFunc(p.Targets, func(t Target) bool { return t.Match != MatchView && p.Problem(TableStep, fmt.Sprint(t.Table)) != "" })
+}
+
+// obstacle returns why an open step cannot run, if the catalog shows the reason.
+func (s *State) obstacle(p *Purge, step Step) string {
+	node := step.ID
+	switch step.Kind {
+	case DiskStep:
+		d, ok := s.Topology.Disk(step.ID)
+		if !ok || d.State == DiskLost {
+			return "the disk has left the cluster: wipe or destroy it"
+		}
+		node = d.Node
+	case VolumesStep:
+		if p.IsOpen(BackupsStep, step.ID) {
+			return p.Problem(BackupsStep, step.ID)
+		}
+		return ""
+	case TableStep, BackupsStep, ManualStep:
+		return ""
+	}
+
+	switch n, ok := s.Topology.Node(node); {
+	case !ok || n.LockedOut():
+		return "the node has left the cluster: wipe or destroy its disks"
+	case n.State != NodeUp:
+		return "the node is " + string(n.State)
+	}
+	return ""
+}
+
+// archiveStep describes the archived segments that have yet to be searched.
+func (s *State) archiveStep(p *Purge) wire.PurgeStep {
+	var vaults []string
+	for _, id := range p.Archived {
+		if seg, _, ok := s.TableStore.SegmentOf(id); ok {
+			vaults = append(vaults, seg.Archived.Vaults...)
+		}
+	}
+	slices.Sort(vaults)
+	step := wire.PurgeStep{Place: fault.Count(len(p.Archived), "archived segment")}
+	if !slices.ContainsFunc(s.PurgedVaults(), func(v Vault) bool { return slices.Contains(vaults, v.Name) && p.Problem(BackupsStep, v.ID) == "" }) {
+		step.Problem = "waits for vault " + strings.Join(slices.Compact(vaults), " or ")
+	}
+	return step
+}

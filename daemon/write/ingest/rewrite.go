@@ -1,0 +1,92 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// Rewrite writes a segment again under a new id, without some of its rows. The other rows keep their columns, types and order. At least one row
+// must be left. It returns the fields of a catalog entry that describe the content.
+func Rewrite(ctx context.Context, to io.Writer, id catalog.SegmentID, r *format.Reader, without *roaring.Bitmap) (*catalog.Segment, error) {
+	t, origin, err := writtenFor(r, id, r.Rows()-int64(without.GetCardinality()))
+	if err != nil {
+		return nil, err
+	}
+	var summary format.Summary
+	if without.IsEmpty() {
+		summary, err = CopySegment(ctx, to, t, origin, id, r)
+	} else {
+		summary, err = writeWithout(ctx, to, t, origin, id, r, without)
+	}
+	return &catalog.Segment{ID: id, Rows: summary.Rows, Zones: zonesOf(t, summary), Sizes: summary.Sizes}, err
+}
+
+// writtenFor returns the table as a segment's file describes it, and the origin of the segment's successor.
+func writtenFor(r *format.Reader, successor catalog.SegmentID, rows int64) (*catalog.Snapshot, catalog.Origin, error) {
+	o, err1 := catalog.ParseOrigin(r.Info().Properties[catalog.OriginProperty])
+	table, err2 := strconv.ParseInt(r.Info().Table, 10, 64)
+	id, err3 := catalog.ParseSegmentID(r.Info().Segment)
+	err := errors.Join(err1, err2, err3)
+	if err == nil { // a recovery must not find its rows twice
+		o.Merged, err = catalog.NewMerged(successor, rows, []catalog.Input{{ID: id, Merged: o.Merged}})
+	}
+
+	t := &catalog.Snapshot{ID: catalog.TableID(table), Name: o.Table, Schema: r.Schema(), PartitionBy: o.PartitionBy, SortBy: o.SortBy, Options: o.Options}
+	isRenamed := func(name string) bool { return t.Schema.Index(name) < 0 } // a restored segment has newer options than columns
+	t.Options.PrimaryKey = slices.DeleteFunc(slices.Clone(o.Options.PrimaryKey), isRenamed)
+	return t, o, err
+}
+
+func writeWithout(ctx context.Context, to io.Writer, t *catalog.Snapshot, origin catalog.Origin, id catalog.SegmentID, r *format.Reader, without *roaring.Bitmap) (format.Summary, error) {
+	w, err := NewSegmentWriter(to, t, origin, id, format.Options{Profile: profileOf(t)}) // cached encodings may have parts of the values
+	if err != nil {
+		return format.Summary{}, err
+	}
+	var fields []int32
+	for _, f := range t.Schema.Fields {
+		fields = append(fields, f.ID)
+	}
+
+	for block := range r.Blocks() {
+		var kept []int32
+		for row := range r.BlockRows(block) {
+			if !without.ContainsInt(block*format.BlockRows + row) {
+				kept = append(kept, int32(row))
+			}
+		}
+		columns, err := r.ReadBlock(ctx, memAllocator, block, fields)
+		if err == nil && len(kept) < r.BlockRows(block) {
+			columns, err = schema.TakeColumns(columns, kept)
+		}
+		if err == nil && kept != nil {
+			err = w.Write(array.NewRecordBatch(t.Schema.Arrow(), columns, int64(len(kept))))
+		}
+		if err != nil {
+			return format.Summary{}, err
+		}
+	}
+	return w.Close()
+}
+
+// OfferRewrite proposes c until its outcome is known. After a rejection, its files stay until the caller passes them to Discard.
+func (g *Ingester) OfferRewrite(ctx context.Context, c catalog.RewriteSegments) (rejected bool, err error) {
+	c.Epoch = g.Epoch
+	for i, st := range c.Stripes {
+		c.Stripes[i] = g.complete(st)
+	}
+	id := "rewrite " + g.newTxn()
+	r, rejected, err := g.offer(ctx, id, catalog.Command{Statement: id, Change: &c}, g.Catalog.Propose)
+	if err == nil && r.Err != nil {
+		err = r.Err
+	}
+	return rejected && err != nil, err
+}
