@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -139,6 +140,45 @@ func TestMySQLKeyCharsets(t *testing.T) {
 		if got := strings.Contains(out, "has the character set "+charset+","); got != want {
 			t.Errorf("a key in %s is refused: %t; want %t", charset, got, want)
 		}
+	}
+}
+
+// A code without a character stops its table in the copy and in the log. Question marks and the second code of a character do not.
+func TestMySQLUnassignedCodes(t *testing.T) {
+	long(t)
+	p, _ := mysqlPair(t, `CREATE TABLE fine (a char(3) CHARSET cp1251, b text CHARSET cp932, c text CHARSET gb18030, e enum('?', x'98') CHARSET cp1251, omitted text CHARSET cp1251);
+		CREATE TABLE filled (id int PRIMARY KEY); INSERT INTO filled VALUES (1); CREATE TABLE unlogged (v text CHARSET cp1251); INSERT INTO unlogged VALUES ('?')`)
+	const fine = "INSERT INTO fine VALUES ('я? ', x'87903f81e0', '\ufffd?', '?', x'98'), (NULL, '', NULL, NULL, NULL)"
+	p.exec(fine)
+	values := map[string]string{
+		"char(3) CHARSET cp1251": "x'3f98'", "text CHARSET ascii": "x'c3a9'", "varchar(3) CHARSET sjis": "x'81ad'", "text CHARSET gbk": "x'a140'",
+		"text CHARSET ujis": "x'8ea0'", "text CHARSET gb18030": "x'8431a530'", "text CHARSET big5": "x'a15a'", "text CHARSET tis620": "x'a0'",
+		"enum(x'98') CHARSET cp1251": "1", "set(x'98', 'a') CHARSET cp1251": "3", "text CHARSET ucs2": "x'd800'",
+	}
+	var inserts string
+	types := slices.Sorted(maps.Keys(values))
+	for i, typ := range types {
+		p.exec(fmt.Sprintf("CREATE TABLE copied%d (v %s); CREATE TABLE logged%[1]d LIKE copied%[1]d; CREATE TEMPORARY TABLE raw SELECT %[3]s v; INSERT INTO copied%[1]d TABLE raw", i, typ, values[typ]))
+		inserts += fmt.Sprintf("INSERT INTO logged%d TABLE copied%[1]d;", i)
+	}
+	p.follow("--exclude-columns", "fine.omitted")
+	p.exec(inserts + fine)
+	for i, typ := range types {
+		want := "does not assign to a Unicode character; try: correct the value in the source"
+		p.awaitState(fmt.Sprint("logged", i), wire.SyncStopped, want)
+		if strings.HasSuffix(typ, "ucs2") { // the copy receives the surrogate
+			want = "UTF-8"
+		}
+		p.awaitState(fmt.Sprint("copied", i), wire.SyncStopped, want)
+	}
+	p.await("SELECT a, b, c, e, count(*) FROM shop.fine WHERE a IS NOT NULL GROUP BY ALL", "я?,≒?≒,\ufffd?,?,2")
+
+	p.exec("SET NAMES cp1251; ALTER TABLE filled ADD v char(1) CHARSET cp1251 DEFAULT '\x98'")
+	p.awaitState("filled", wire.SyncStopped, `column "v"`)
+
+	p.exec("SET sql_log_bin = 0; UPDATE unlogged SET v = x'98'")
+	if out, err := p.try(p.args("verify", "--tables", "unlogged")...); err == nil || !strings.Contains(out, "does not assign") {
+		t.Errorf("verify: %v: %s; want an error for the unassigned code", err, out)
 	}
 }
 

@@ -1,10 +1,16 @@
 package mysql
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"unicode/utf8"
+
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/sync/cdc"
 )
 
 // charsets converts the log's strings to UTF-8. It asks the server, so that the result is the same as in a copy.
@@ -26,6 +32,42 @@ func loadCharsets(ctx context.Context, q querier) (*charsets, error) {
 		}
 	}
 	return c, err
+}
+
+// lossMark follows a text that has lost a code in its conversion. It is not valid UTF-8, so the table stops unless the column is excluded.
+const lossMark = "\xff"
+
+// hasUnassignedCodes reports whether a column can store codes that have no character.
+func hasUnassignedCodes(charset string) bool {
+	return charset == "ascii" || charset != "" && !slices.Contains(keyCharsets, charset)
+}
+
+// isLossy reports whether the server has replaced an unassigned code with ? or U+FFFD, given the number of question marks before the
+// conversion. A round trip would also reject the second code of a character. Only gb18030 has a code for U+FFFD.
+func isLossy(charset string, questionMarks int, converted []byte) bool {
+	return countQuestionMarks(converted) != questionMarks || charset != "gb18030" && bytes.ContainsRune(converted, utf8.RuneError)
+}
+
+// countQuestionMarks takes UTF-8, or a character set with unassigned codes. In these the byte is never part of another character.
+func countQuestionMarks(text []byte) int { return bytes.Count(text, []byte("?")) }
+
+// explainLoss replaces the error for a cell with a lossMark.
+func explainLoss(c cdc.Column, cell []byte, err error) error {
+	if err == nil || !bytes.Contains(cell, []byte(lossMark)) {
+		return err
+	}
+	return fault.Errorf(fault.BadInput, "the %s value %.60q has bytes that its character set does not assign to a Unicode character", c.SourceType, bytes.ReplaceAll(cell, []byte(lossMark), nil)).
+		WithHint("correct the value in the source and restart tarn sync")
+}
+
+// appendValue is appendUTF8 with a lossMark if needed.
+func (c *charsets) appendValue(ctx context.Context, to, text []byte, charset string) ([]byte, error) {
+	start := len(to)
+	to, err := c.appendUTF8(ctx, to, text, charset)
+	if err == nil && hasUnassignedCodes(charset) && isLossy(charset, countQuestionMarks(text), to[start:]) {
+		to = append(to, lossMark...)
+	}
+	return to, err
 }
 
 func (c *charsets) appendUTF8(ctx context.Context, to, text []byte, charset string) ([]byte, error) {
@@ -68,5 +110,5 @@ func (c *charsets) convert(ctx context.Context, text []byte, charset string) (st
 	if err != nil {
 		return "", err
 	}
-	return rows[0][0], nil
+	return cmp.Or(rows[0][0], lossMark), nil // a surrogate in ucs2 makes the result null
 }

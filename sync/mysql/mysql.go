@@ -64,8 +64,9 @@ func (s *source) query(ctx context.Context, statement string) (rows [][]string, 
 // Identity omits the server, because a replica with the same transactions can take its place. Follow rejects all other servers.
 func (s *source) Identity(context.Context) (string, error) { return "mysql " + s.database, nil }
 
-func (*source) Appender(_ cdc.Column, b array.Builder) func([]byte) error {
-	return files.TextAppender(b)
+func (*source) Appender(c cdc.Column, b array.Builder) func([]byte) error {
+	appendText := files.TextAppender(b)
+	return func(cell []byte) error { return explainLoss(c, cell, appendText(cell)) }
 }
 
 // Reset cannot retain the log: MySQL purges it by age alone.

@@ -117,9 +117,15 @@ func (r *reader) Read(ctx context.Context, t cdc.Table, chunk string, visit func
 	}
 	columns := slices.Repeat([]string{"NULL"}, len(rel.Columns))
 	converts := make([]func(to, text []byte) ([]byte, error), len(columns))
+	var checked []int // the columns whose numbers of question marks follow all columns
 	for i, a := range rel.Columns {
-		if !t.Columns[i].IsOmitted {
-			columns[i], converts[i] = a.selected(quoteName(a.Name))
+		if t.Columns[i].IsOmitted {
+			continue
+		}
+		columns[i], converts[i] = a.selected(quoteName(a.Name))
+		if hasUnassignedCodes(a.Charset) {
+			checked = append(checked, i)
+			columns = append(columns, fmt.Sprintf("CHAR_LENGTH(%s) - CHAR_LENGTH(REPLACE(%[1]s, '?', ''))", quoteName(a.Name)))
 		}
 	}
 	query := "SELECT " + strings.Join(columns, ", ") + " FROM " + rel.quoted() + " WHERE TRUE"
@@ -140,6 +146,16 @@ func (r *reader) Read(ctx context.Context, t cdc.Table, chunk string, visit func
 				row[i] = buffers[i]
 			}
 		}
-		return visit(row)
+		return visit(rel.markLosses(row, checked))
 	}))
+}
+
+// markLosses returns a row without the numbers of question marks that follow its columns.
+func (r *relation) markLosses(row cdc.Row, checked []int) cdc.Row {
+	for n, i := range checked {
+		if row[i] != nil && isLossy(r.Columns[i].Charset, int(number(string(row[len(r.Columns)+n]))), row[i]) {
+			row[i] = append(slices.Clip(row[i]), lossMark...)
+		}
+	}
+	return row[:len(r.Columns)]
 }

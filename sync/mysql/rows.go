@@ -186,7 +186,7 @@ func (d *rowDecoder) appendString(ctx context.Context, to []byte, f *field, valu
 		return appendHex(to, value, 0), nil
 	}
 	start := len(to)
-	to, err := d.charsets.appendUTF8(ctx, to, value, f.Charset)
+	to, err := d.charsets.appendValue(ctx, to, value, f.Charset)
 	if err == nil && f.Kind == kindChar {
 		to = to[:start+len(bytes.TrimRight(to[start:], " "))]
 	}

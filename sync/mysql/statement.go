@@ -105,8 +105,10 @@ func (l *log) query(ctx context.Context, e event) error {
 		mayBeTemporary := e.Flags&replication.LOG_EVENT_THREAD_SPECIFIC_F != 0
 		s.isAmbiguous = mayBeTemporary || l.hasConvertedLiterals(s) || !s.mode.HasStrictMode() && defaultExpression.MatchString(s.text)
 		var text []byte
-		text, err = l.charsets.appendUTF8(ctx, nil, []byte(s.text), cmp.Or(l.charsets.byCollation[s.collation], binaryCharset))
+		charset := cmp.Or(l.charsets.byCollation[s.collation], binaryCharset)
+		text, err = l.charsets.appendUTF8(ctx, nil, []byte(s.text), charset)
 		if err == nil {
+			s.isAmbiguous = s.isAmbiguous || hasUnassignedCodes(charset) && isLossy(charset, countQuestionMarks([]byte(s.text)), text)
 			s.text = string(text)
 			err = l.define(s)
 		}

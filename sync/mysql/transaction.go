@@ -148,7 +148,7 @@ func (l *log) mapTable(ctx context.Context, c *cursor) error {
 	}
 	for _, f := range fields {
 		for i, label := range f.Labels {
-			text, err := l.charsets.appendUTF8(ctx, nil, []byte(label), f.Charset)
+			text, err := l.charsets.appendValue(ctx, nil, []byte(label), f.Charset)
 			if err != nil {
 				return err
 			}

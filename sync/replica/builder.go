@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"cmp"
+	"fmt"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -62,7 +65,9 @@ func (b *builder) append(row cdc.Row) error {
 			c.AppendNull()
 		} else if err := c.append(cell); err != nil {
 			name := b.arrow.Schema().Field(i).Name
-			return fault.Errorf(fault.BadInput, "column %q: %w", name, err).WithHint("--text-columns %s.%s, or --exclude-columns %[1]s.%s", b.table, name)
+			cause := fault.FromError(err)
+			remedy := cmp.Or(cause.Hint, fmt.Sprintf("--text-columns %s.%s", b.table, name))
+			return fault.Errorf(fault.BadInput, "column %q: %s", name, cause.Message).WithHint("%s, or --exclude-columns %s.%s", remedy, b.table, name)
 		}
 	}
 	return nil
