@@ -2,12 +2,14 @@ package daemon
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 )
 
@@ -306,6 +308,20 @@ func TestViewOfASystemTable(t *testing.T) {
 	admin := newRecordingNode(t, 48*time.Hour).c
 	runScript(t, admin, "CREATE TABLE t (x INT); CREATE MATERIALIZED VIEW v AS SELECT * FROM system.query_log; REFRESH MATERIALIZED VIEW v")
 	wantSQL(t, admin, "SELECT count(*) > 0 FROM v", "true")
+}
+
+func TestQuerySkipsAnUnreadableView(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	const query = "SELECT id, sum(x) FROM t GROUP BY id"
+	r.runAll("CREATE TABLE t (id INT, x INT); INSERT INTO t VALUES (1, 1), (1, 2), (2, 4); CREATE MATERIALIZED VIEW v AS " + query)
+	state := orPanic(r.node.engine.Catalog.View().Table("v" + wire.StateSuffix))
+	for seg := range state.All() {
+		failOn(t, os.Truncate(r.node.engine.Shards.LocalDisks()[0].Path(catalog.SegmentFile(seg.ID).String()), 0))
+	}
+	r.stop() // its caches have the segments
+	r.start()
+	wantSQL(t, r.c, query+" ORDER BY id", "1|3;2|4")
 }
 
 func TestViewAfterRecoveryFromDisks(t *testing.T) {

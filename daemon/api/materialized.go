@@ -144,8 +144,8 @@ func (s *queries) useView(ctx context.Context, p *prepared, evict func(error)) {
 		name = "of another user"
 		p.hidesView = true
 	}
+	p.plain = p.plan
 	p.plan = plan
-	p.isRewritten = true
 	p.sides = append(p.sides, fmt.Sprintf("%-10smaterialized view %s, with the newer commits of %s", "view", name, p.pinned.Table))
 }
 

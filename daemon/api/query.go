@@ -116,7 +116,7 @@ func (s *queries) query(request wire.Forwarded, stream flight.FlightService_DoGe
 // DuckDB spills sorts and groups to disk. It also runs a join that has failed on a value, because DuckDB's plan may skip that row.
 func (s *queries) runOrSpill(ctx context.Context, end context.CancelCauseFunc, query prepared, source func() wire.Forwarded, stream flight.FlightService_DoGetServer) error {
 	var started atomic.Bool
-	err := s.run(ctx, end, query, &started, stream)
+	err := s.runOrSkipView(ctx, end, query, &started, stream)
 	if err == nil || started.Load() || ctx.Err() != nil {
 		return err
 	}
@@ -137,6 +137,25 @@ func (s *queries) runOrSpill(ctx context.Context, end context.CancelCauseFunc, q
 // dataException is the SQLSTATE class of overflows and invalid casts.
 const dataException = "22"
 
+// runOrSkipView is like run. If a query that uses a materialized view fails before the first row, its plain plan runs instead, because the
+// view may have been replaced or damaged.
+func (s *queries) runOrSkipView(ctx context.Context, end context.CancelCauseFunc, query prepared, started *atomic.Bool, stream flight.FlightService_DoGetServer) error {
+	if query.plain != nil {
+		defer s.engine.InUse.Begin(query.plain.Version())(false)
+		err := s.run(ctx, end, query, started, stream)
+		if err == nil || started.Load() || ctx.Err() != nil {
+			return err
+		}
+		s.views.Logger.Info("a query runs again without its materialized view", "state", query.plan.Snapshot().Name, "code", fault.FromError(err).Code) // the message may quote values
+		query.plan = query.plain
+		query.plain = nil
+		if !query.isGenerated {
+			activity.Of(ctx).SetPlan(planOf(query))
+		}
+	}
+	return s.run(ctx, end, query, started, stream)
+}
+
 // run streams the rows of a query that the node's engine has planned, and sets started before the first message. end cancels ctx.
 func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query prepared, started *atomic.Bool, stream flight.FlightService_DoGetServer) error {
 	p := query.plan
@@ -144,7 +163,7 @@ func (s *queries) run(ctx context.Context, end context.CancelCauseFunc, query pr
 	s.metrics.scans.Inc()
 	version := query.pinned.At.Version
 	pages := acceptedPages(ctx)
-	if query.isJoined || query.isRewritten || query.pinned.At.Source != 0 { // a client cannot repeat it at the same versions, as it does for a block that is too large
+	if query.isJoined || query.plain != nil || query.pinned.At.Source != 0 { // a client cannot repeat it at the same versions, as it does for a block that is too large
 		version = 0
 		pages = 0
 	}

@@ -59,7 +59,7 @@ func planOf(p prepared) activity.Plan {
 	if p.isJoined {
 		plan.Kind = "join and scan"
 	}
-	if p.isRewritten {
+	if p.plain != nil {
 		plan.Kind = "materialized view"
 	}
 	return plan

@@ -162,12 +162,12 @@ type prepared struct {
 	*sql.Statement
 	plan   *scan.Plan
 	result arrow.RecordBatch // of Show, or of a UNION ALL
+	plain  *scan.Plan        // the plan that useView has replaced; nil: none
 	files  *external.Scan    // instead of plan, for a query of a URL
 	pinned *expr.Query       // Query at the version that plan reads
 
 	isGenerated bool       // its rows go to a write, not to the client
 	isJoined    bool       // see planJoins
-	isRewritten bool       // see useView
 	hidesView   bool       // the caller must not see the name of the view in plan
 	sides       []string   // for EXPLAIN
 	branches    []prepared // for the EXPLAIN of a UNION ALL
