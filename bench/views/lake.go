@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -19,7 +20,10 @@ import (
 )
 
 // lake is a running node with merges on.
-type lake struct{ *engine.Node }
+type lake struct {
+	*engine.Node
+	dir string
+}
 
 // tables repeat the rows of tarn generate, with the times moved so that the newest row is now.
 var tables = []struct{ name, time, generatedTime, columns string }{
@@ -32,14 +36,9 @@ var tables = []struct{ name, time, generatedTime, columns string }{
 const generatedRows = 4_470_000
 
 func openLake(ctx context.Context, dir string) (*lake, error) {
-	flags := []string{"--merge", "on", "--memory-limit", "8GiB"}
-	if *profiles != "" {
-		flags = append(flags, "--profiles", "on", "--http", *profiles)
-	}
-	_, missing := os.Stat(filepath.Join(dir, "lake"))
-	n, err := engine.StartNode(ctx, os.Getenv("TARN_BIN"), filepath.Join(dir, "lake"), runtime.NumCPU(), flags...)
-	l := &lake{n}
-	if err != nil {
+	l := &lake{dir: filepath.Join(dir, "lake")}
+	_, missing := os.Stat(l.dir)
+	if err := l.start(ctx, *profiles); err != nil {
 		return nil, err
 	}
 	if missing != nil {
@@ -48,9 +47,38 @@ func openLake(ctx context.Context, dir string) (*lake, error) {
 			return nil, errors.Join(err, l.Close())
 		}
 	}
-	for l.cpuPerSecond(time.Second) > 100*time.Millisecond { // merges
-	}
+	l.awaitMerges()
 	return l, nil
+}
+
+// start starts the node. It serves profiles at an address, unless that is empty.
+func (l *lake) start(ctx context.Context, profiles string) (err error) {
+	flags := []string{"--merge", "on", "--memory-limit", "8GiB"}
+	if profiles != "" {
+		flags = append(flags, "--profiles", "on", "--http", profiles)
+	}
+	l.Node, err = engine.StartNode(ctx, os.Getenv("TARN_BIN"), l.dir, runtime.NumCPU(), flags...)
+	return err
+}
+
+func (l *lake) awaitMerges() {
+	for l.cpuPerSecond(time.Second) > 100*time.Millisecond {
+	}
+}
+
+// duplicate restarts the node, and starts a second node on a copy of its files in dir.
+func (l *lake) duplicate(ctx context.Context, dir string) (*lake, error) {
+	if err := l.Close(); err != nil {
+		return nil, err
+	}
+	if out, err := exec.CommandContext(ctx, "cp", "-a", l.dir, dir).CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("cp: %w: %s", err, out)
+	}
+	if err := l.start(ctx, *profiles); err != nil {
+		return nil, err
+	}
+	twin := &lake{dir: dir}
+	return twin, twin.start(ctx, "")
 }
 
 func (l *lake) fill(ctx context.Context, dir string) error {

@@ -11,15 +11,17 @@ import (
 	"log"
 	"math"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
 var (
 	rows     = flag.Int64("rows", 100_000_000, "rows of both tables")
-	duration = flag.Duration("for", 30*time.Second, "duration of each measurement of the ingest")
+	duration = flag.Duration("for", 2*time.Minute, "duration of the upkeep's measurement; the measurements of the queries are proportional")
 	cases    = flag.String("queries", "../shared/cases/dashboard.sql", "file with the queries")
 	keep     = flag.String("keep", "", "directory in which the lake is kept for the next run; default: a temporary directory")
 	profiles = flag.String("profiles", "", "address at which the node serves pprof profiles")
@@ -59,9 +61,9 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer l.Close()
+	defer func() { l.Close() }() // l.Node changes
 
-	if err := l.reportUpkeep(ctx); err != nil {
+	if err := l.reportUpkeep(ctx, filepath.Join(scratch, "twin")); err != nil {
 		return err
 	}
 	defer l.ingest(ctx, "clicks", "orders")()
@@ -94,26 +96,40 @@ func readQueries() (queries []string, _ error) {
 	return queries, nil
 }
 
-// reportUpkeep compares the ingest into clicks with and without a view, in turns.
-func (l *lake) reportUpkeep(ctx context.Context) error {
-	defer l.ingest(ctx, "clicks")()
-	var used [2]time.Duration
-	for turn := range 4 {
-		statement := "DROP MATERIALIZED VIEW IF EXISTS upkeep"
-		if turn == 1 {
-			statement = "CREATE MATERIALIZED VIEW upkeep INCREMENTAL AS " + views[len(views)-1].definition
-		}
-		if turn != 2 {
-			if err := l.Drain(ctx, statement); err != nil {
-				return err
-			}
-		}
-		used[min(1, turn%3)] += l.cpuPerSecond(*duration) / 2
+// reportUpkeep compares the same ingest into clicks on a node with a view and on a node without it. They start from the same files and run at the
+// same time, because the source's merges and the machine's speed vary between two phases by more than the upkeep.
+func (l *lake) reportUpkeep(ctx context.Context, dir string) error {
+	const drop = "DROP MATERIALIZED VIEW upkeep"
+	if err := l.Drain(ctx, "CREATE OR REPLACE MATERIALIZED VIEW upkeep INCREMENTAL AS "+views[len(views)-1].definition); err != nil {
+		return err
 	}
-	share := float64(used[1]-used[0]) / float64(used[0])
+	twin, err := l.duplicate(ctx, dir)
+	if err != nil {
+		return err
+	}
+	defer twin.Close()
+	if err := twin.Drain(ctx, drop); err != nil {
+		return err
+	}
+
+	without, with := compareIngest(ctx, twin, l)
+	share := float64(with-without) / float64(without)
 	fmt.Printf("\nThe ingest takes %.0f ms of CPU time a second, and %.0f ms with one view. The upkeep is **%.2f** of the ingest (at most 0.25)%s.\n",
-		millis(used[0]), millis(used[1]), share, verdict(share <= 0.25))
-	return nil
+		millis(without), millis(with), share, verdict(share <= 0.25))
+	return l.Drain(ctx, drop)
+}
+
+// compareIngest returns the CPU time a second of two nodes that receive the same rows.
+func compareIngest(ctx context.Context, a, b *lake) (ofA, ofB time.Duration) {
+	a.awaitMerges()
+	b.awaitMerges()
+	defer a.ingest(ctx, "clicks")()
+	defer b.ingest(ctx, "clicks")()
+	var wg sync.WaitGroup
+	wg.Go(func() { ofA = a.cpuPerSecond(*duration) })
+	ofB = b.cpuPerSecond(*duration)
+	wg.Wait()
+	return ofA, ofB
 }
 
 // figure is the cost of a query.
@@ -121,7 +137,7 @@ type figure struct{ cpu, p99 time.Duration }
 
 // measureAll runs each query a number of times. It subtracts the CPU time of the ingest and the upkeep, which go on.
 func (l *lake) measureAll(ctx context.Context, queries []string, runs int) (all []figure, _ error) {
-	background := l.cpuPerSecond(*duration / 3)
+	background := l.cpuPerSecond(*duration / 12)
 	for _, query := range queries {
 		if err := l.Drain(ctx, query); err != nil {
 			return nil, err
@@ -129,7 +145,7 @@ func (l *lake) measureAll(ctx context.Context, queries []string, runs int) (all 
 		var took []time.Duration
 		before := l.cpu()
 		began := time.Now()
-		for len(took) < runs || time.Since(began) < *duration/6 {
+		for len(took) < runs || time.Since(began) < *duration/24 {
 			start := time.Now()
 			if err := l.Drain(ctx, query); err != nil {
 				return nil, err
