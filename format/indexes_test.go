@@ -98,7 +98,7 @@ func TestIndexesOfASegment(t *testing.T) {
 		{"no country", &index.Pred{Op: index.Eq, Field: 2, Keys: [][]byte{[]byte("FI")}}, func(i int) bool { return false }, index.NoRow},
 		{"rare country", &index.Pred{Op: index.Eq, Field: 2, Keys: [][]byte{[]byte("rare3")}}, func(i int) bool { return text(batch, 1, i) == "rare3" }, index.Exact},
 		{"token", &index.Pred{Op: index.HasToken, Field: 4, Keys: [][]byte{[]byte("777")}}, func(i int) bool { return index.TokenIn(text(batch, 3, i), "777") }, index.Exact},
-		{"common token", &index.Pred{Op: index.HasToken, Field: 4, Keys: [][]byte{[]byte("care")}}, func(i int) bool { return index.TokenIn(text(batch, 3, i), "care") }, index.Unknown},
+		{"common token", &index.Pred{Op: index.HasToken, Field: 4, Keys: [][]byte{[]byte("care")}}, func(i int) bool { return index.TokenIn(text(batch, 3, i), "care") }, index.Exact},
 	} {
 		rows, err := r.FindRows(t.Context(), c.p)
 		if err != nil {

@@ -20,6 +20,9 @@ func (m *Mask) Count() int {
 	return n
 }
 
+// Add adds row i to the set.
+func (m *Mask) Add(i int) { m.set(i) }
+
 func (m *Mask) set(i int) { m[i>>6] |= 1 << (i & 63) }
 
 // setRange adds the rows [lo, hi) to the block's row bitmap.

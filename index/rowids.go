@@ -155,18 +155,25 @@ func (k container) addRuns(m *Mask) (n int) {
 
 // addRows adds one block's rows from a roaring bitmap to m and returns their count.
 func addRows(b []byte, block int, m *Mask) (int, error) {
+	_, n, err := addRowsAt(b, block, m)
+	return n, err
+}
+
+// addRowsAt is like addRows, and also returns the number of rows in earlier blocks.
+func addRowsAt(b []byte, block int, m *Mask) (before, n int, err error) {
 	w, err := walkContainers(b)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	for {
 		k, ok, err := w.next()
 		switch {
 		case err != nil || !ok || k.block > block:
-			return 0, err
+			return before, 0, err
 		case k.block == block:
-			return k.card, k.addTo(m)
+			return before, k.card, k.addTo(m)
 		}
+		before += k.card
 	}
 }
 

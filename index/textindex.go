@@ -7,14 +7,17 @@ import (
 	"unicode"
 )
 
-// TextIndex is an inverted index: it maps a token to the rows of a string column that contain it. It is safe for concurrent
-// use.
+// TextIndex is an inverted index: it maps a token to the rows of a string column that contain it, with its frequency in each row. It
+// also has the number of tokens of each row. It is safe for concurrent use.
 //
-// Header fields: tokenizer u16 (1 is EachToken), its version u16, zero u32, rows u64, terms u64, width of row ids u8, length of
-// the Unicode version u8, that version; then the first term of each page, as terms.
+// Header fields: tokenizer u16 (1 is EachToken), version u16, zero u32, rows u64, terms u64, width of row ids u8, length of
+// the Unicode version u8, that version; then the first term of each term page, as terms.
 //
-// A page: terms; a byte for the width of counts and one for that of ends; 2 bits for each term with the storage form of its
-// rows (termPlace); the number of rows of each term, packed; the ends of their data, packed; data.
+// A term page: terms; a byte for the width of counts and one for the width of ends; a bit for each term, set if its rows are a bitmap;
+// 5 bits for each term with the width of its frequencies; the number of rows of each term, packed; the ends of their data, packed;
+// data. The data of a term: its frequencies minus 1, packed; then its rows, as packed row ids or as a roaring bitmap.
+//
+// One page for each block follows the term pages: see Lengths.
 type TextIndex struct {
 	pages  *pages
 	firsts terms
@@ -24,24 +27,16 @@ type TextIndex struct {
 }
 
 const (
-	tokenizerID      = 1
-	tokenizerVersion = 1
-	textPageBytes    = 16 << 10 // target page size
+	tokenizerID   = 1
+	textVersion   = 2
+	textPageBytes = 16 << 10 // target page size
+	widthBits     = 5        // of the width of a term's frequencies
 	// MaxTokenBytes is the length of the longest token that is indexed.
 	MaxTokenBytes = 128
 )
 
-// termPlace is the storage form of a term's posting list. The numbers are stored in files and never change.
-type termPlace uint8
-
-const (
-	tooMany  termPlace = 0 // not stored, because the term is in many rows
-	inList   termPlace = 1 // row ids, packed
-	inBitmap termPlace = 2 // a roaring bitmap of row ids
-)
-
 // OpenTextIndex opens a serialized inverted index of size bytes, for a segment with the given row count. It returns nil if the
-// index was built with another tokenizer or another version of Unicode.
+// index was built with another tokenizer, layout or version of Unicode.
 func OpenTextIndex(read ReadFunc, size uint64, rows int64) (*TextIndex, error) {
 	p, c, err := openPages(read, size)
 	if p == nil || err != nil {
@@ -53,7 +48,7 @@ func OpenTextIndex(read ReadFunc, size uint64, rows int64) (*TextIndex, error) {
 	c.zero(4)
 	x := &TextIndex{pages: p, rows: int64(c.u64()), terms: c.u64(), width: c.width()}
 	letters := string(c.bytes(uint64(c.u8())))
-	if c.err == nil && (tokenizer != tokenizerID || version != tokenizerVersion || letters != unicode.Version) {
+	if c.err == nil && (tokenizer != tokenizerID || version != textVersion || letters != unicode.Version) {
 		return nil, nil
 	}
 
@@ -61,14 +56,20 @@ func OpenTextIndex(read ReadFunc, size uint64, rows int64) (*TextIndex, error) {
 	if err := c.done(); err != nil {
 		return nil, err
 	}
-	if x.rows != rows || x.firsts.n != p.n {
-		return nil, fmt.Errorf("the text index has %d rows and %d page keys, expected %d and %d", x.rows, x.firsts.n, rows, p.n)
+	if x.rows != rows || x.firsts.n != p.n-x.blocks() {
+		return nil, fmt.Errorf("the text index has %d rows and %d page keys, expected %d and %d", x.rows, x.firsts.n, rows, p.n-x.blocks())
 	}
 	if x.width != widthOf(uint64(rows-1)) { // with a width of 0, a list could claim any number of rows
 		return nil, fmt.Errorf("invalid row id width of %d bits for %d rows", x.width, rows)
 	}
 
 	return x, x.firsts.check()
+}
+
+func (x *TextIndex) blocks() int { return int((x.rows + BlockRows - 1) / BlockRows) }
+
+func (x *TextIndex) blockRows(block int) int {
+	return int(min(x.rows-int64(block)*BlockRows, BlockRows))
 }
 
 // Held returns the index's memory use in bytes, excluding cached pages.
@@ -84,10 +85,10 @@ func (x *TextIndex) Terms() int64 { return int64(x.terms) }
 
 // textPage is a decoded page of an inverted index: its terms and their posting lists.
 type textPage struct {
-	terms        terms
-	places       packedUints
-	counts, ends packedUints
-	data         []byte
+	terms            terms
+	isBitmap, widths packedUints
+	counts, ends     packedUints
+	data             []byte
 }
 
 func (x *TextIndex) page(i int) (p textPage, err error) {
@@ -99,45 +100,49 @@ func (x *TextIndex) page(i int) (p textPage, err error) {
 	p.terms = c.terms()
 	counts := c.width()
 	ends := c.width()
-	p.places = c.packed(p.terms.n, 2)
+	p.isBitmap = c.packed(p.terms.n, 1)
+	p.widths = c.packed(p.terms.n, widthBits)
 	p.counts = c.packed(p.terms.n, counts)
 	p.ends = c.packed(p.terms.n, ends)
 	p.data = c.b
 	return p, c.err
 }
 
-// posting is a term's posting list: the rows that contain the term.
-type posting struct {
-	place termPlace
-	count uint64
-	data  []byte
+// PostingList is a term's rows and frequencies in a segment, still encoded.
+type PostingList struct {
+	count    uint64
+	repeats  packedUints // frequencies minus 1
+	isBitmap bool
+	data     []byte // the rows
 }
 
-func (x *TextIndex) posting(p textPage, i int) (t posting, err error) {
+func (x *TextIndex) posting(p textPage, i int) (t PostingList, err error) {
 	from := uint64(0)
 	to := p.ends.at(i)
 	if i > 0 {
 		from = p.ends.at(i - 1)
 	}
 
-	t = posting{place: termPlace(p.places.at(i)), count: p.counts.at(i)}
+	t = PostingList{isBitmap: p.isBitmap.at(i) == 1, count: p.counts.at(i)}
 	switch {
 	case to < from || to > uint64(len(p.data)):
 		return t, fmt.Errorf("invalid posting list: bytes %d to %d of %d", from, to, len(p.data))
-	case t.count == 0 || t.count > uint64(x.rows) || t.place > inBitmap:
-		return t, fmt.Errorf("invalid posting list: %d of %d rows in storage form %d", t.count, x.rows, t.place)
+	case t.count == 0 || t.count > uint64(x.rows):
+		return t, fmt.Errorf("invalid posting list: %d of %d rows", t.count, x.rows)
 	}
 
-	t.data = p.data[from:to]
-	if t.place == inList && len(t.data) != packedBytes(int(t.count), x.width) || t.place == tooMany && len(t.data) > 0 {
-		return t, fmt.Errorf("invalid posting list: %d bytes for %d rows", len(t.data), t.count)
+	c := cursor{b: p.data[from:to]}
+	t.repeats = c.packed(int(t.count), uint(p.widths.at(i)))
+	t.data = c.b
+	if c.err != nil || !t.isBitmap && len(t.data) != packedBytes(int(t.count), x.width) {
+		return t, fmt.Errorf("invalid posting list: %d bytes for %d rows", to-from, t.count)
 	}
 
 	return t, nil
 }
 
 // list decodes a posting list and verifies that its rows ascend.
-func (x *TextIndex) list(t posting) (someRows, error) {
+func (x *TextIndex) list(t PostingList) (someRows, error) {
 	out := make(someRows, t.count)
 	ids := packedUints{t.data, x.width}
 	for i := range out {
@@ -164,37 +169,87 @@ func (x *TextIndex) Probe(leaf *Pred) (Probe, error) {
 	switch {
 	case t.count == 0:
 		return exactRows(nil), nil
-	case t.place == inList:
-		rows, err := x.list(t)
-		return exactRows(rows), err
-	case t.place == inBitmap:
+	case t.isBitmap:
 		return bitmapRows(t.data), nil
 	}
 
-	return nil, nil
+	rows, err := x.list(t)
+	return exactRows(rows), err
 }
 
-// find returns a token's posting list. The count is 0 if no row has it.
-func (x *TextIndex) find(token []byte) (posting, error) {
+// pageOf returns the term page that would contain a token, or -1 if the token precedes all terms.
+func (x *TextIndex) pageOf(token []byte) (int, error) {
 	page, found, err := x.firsts.search(token)
 	if !found {
 		page--
 	}
+	return page, err
+}
+
+// find returns a token's posting list. The count is 0 if no row has it.
+func (x *TextIndex) find(token []byte) (PostingList, error) {
+	page, err := x.pageOf(token)
 	if err != nil || page < 0 {
-		return posting{}, err
+		return PostingList{}, err
 	}
 
 	p, err := x.page(page)
 	if err != nil {
-		return posting{}, err
+		return PostingList{}, err
 	}
 
 	i, found, err := p.terms.search(token)
 	if err != nil || !found {
-		return posting{}, err
+		return PostingList{}, err
 	}
 
 	return x.posting(p, i)
+}
+
+// Find returns the posting lists of the terms that start with prefix and that accept selects. If accept is nil, the term must equal
+// prefix.
+func (x *TextIndex) Find(prefix []byte, accept func(term []byte) bool) (lists []PostingList, _ error) {
+	if accept == nil {
+		list, err := x.find(prefix)
+		if list.count == 0 || err != nil {
+			return nil, err
+		}
+		return []PostingList{list}, nil
+	}
+
+	first, err := x.pageOf(prefix)
+	more := true
+	for page := max(first, 0); page < x.firsts.n && more && err == nil; page++ {
+		lists, more, err = x.findInPage(lists, page, prefix, accept)
+	}
+	return lists, err
+}
+
+// findInPage appends the results of Find in one page to lists. more reports whether the next page may have the prefix too.
+func (x *TextIndex) findInPage(lists []PostingList, page int, prefix []byte, accept func([]byte) bool) (_ []PostingList, more bool, _ error) {
+	p, err := x.page(page)
+	if err != nil {
+		return nil, false, err
+	}
+	first, _, err := p.terms.search(prefix)
+	if err != nil || first == p.terms.n {
+		return lists, true, err
+	}
+
+	w, err := p.terms.walk(first / termRun)
+	for i := first / termRun * termRun; i < p.terms.n && err == nil; i++ {
+		err = w.next(i%termRun == 0)
+		switch {
+		case err != nil || i < first:
+		case !bytes.HasPrefix(w.term, prefix):
+			return lists, false, nil
+		case accept(w.term):
+			var list PostingList
+			list, err = x.posting(p, i)
+			lists = append(lists, list)
+		}
+	}
+	return lists, true, err
 }
 
 // exactRows is an ascending list of exactly the rows that match a comparison.
@@ -220,11 +275,11 @@ func (r bitmapRows) Block(block int, m *Mask) (Match, error) {
 	return Exact, err
 }
 
-// Check reads every page of the inverted index, and verifies the term order and each posting list's rows and count.
+// Check reads every page of the inverted index, and verifies the term order, each posting list's rows and count, and the lengths.
 func (x *TextIndex) Check() error {
 	var last []byte
 	n := uint64(0)
-	for i := range x.pages.n {
+	for i := range x.firsts.n {
 		p, err := x.page(i)
 		if err == nil {
 			err = p.terms.check()
@@ -254,7 +309,7 @@ func (x *TextIndex) Check() error {
 		return fmt.Errorf("the text index has %d terms, expected %d", n, x.terms)
 	}
 
-	return nil
+	return x.checkLengths()
 }
 
 func (x *TextIndex) checkPosting(p textPage, i int) error {
@@ -262,15 +317,13 @@ func (x *TextIndex) checkPosting(p textPage, i int) error {
 	if err != nil {
 		return err
 	}
-	switch t.place {
-	case inList:
+	if !t.isBitmap {
 		_, err = x.list(t)
-	case inBitmap:
-		n := int64(0)
-		n, err = checkRows(t.data, x.rows)
-		if err == nil && uint64(n) != t.count {
-			err = fmt.Errorf("a posting list has %d rows, expected %d", n, t.count)
-		}
+		return err
+	}
+	n, err := checkRows(t.data, x.rows)
+	if err == nil && uint64(n) != t.count {
+		err = fmt.Errorf("a posting list has %d rows, expected %d", n, t.count)
 	}
 	return err
 }

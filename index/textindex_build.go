@@ -10,28 +10,25 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// TextIndexBuilder builds a column's inverted index (TextIndex) from its blocks, which are added in order. A token's posting list
-// is dropped if, after any block, the token occurs in more than a quarter of the rows, because a scan is then as fast. The output
-// is deterministic. It is not safe for concurrent use.
+// TextIndexBuilder builds a column's inverted index (TextIndex) from its blocks, which are added in order. The output is
+// deterministic. It is not safe for concurrent use.
 type TextIndexBuilder struct {
-	coder *coder
-	terms []gathered // by code
-	rows  int64
-	bytes int // approximate memory use
+	coder   *coder
+	terms   []gathered // by code
+	lengths [][]byte   // a page for each block
+	rows    int64
+	bytes   int // approximate memory use
 }
 
 // gathered is a term's posting list under construction.
 type gathered struct {
-	count  int64
 	last   uint32 // the last row added
-	common bool
-	deltas []byte // uvarints
+	deltas []byte // a uvarint for each occurrence: its row minus the previous row
 }
 
 const (
-	commonShare = 4         // a term in more than 1/commonShare of the rows is common
-	termBytes   = 100       // memory of a term without its rows, in bytes
-	maxHeld     = 512 << 20 // bytes; a segment that needs more has no index
+	termBytes = 100       // memory of a term without its rows, in bytes
+	maxHeld   = 512 << 20 // bytes; a segment that needs more has no index
 )
 
 // NewTextIndexBuilder returns a builder for a string column's inverted index.
@@ -41,11 +38,13 @@ func NewTextIndexBuilder() *TextIndexBuilder { return &TextIndexBuilder{coder: n
 // because it would take too much memory; then further calls are useless.
 func (x *TextIndexBuilder) Add(arr *array.String) bool {
 	var scratch [64]byte
+	lengths := make([]uint64, arr.Len())
 	for i := range arr.Len() {
 		if arr.IsValid(i) {
 			row := uint32(x.rows) + uint32(i)
 			EachToken(arr.Value(i), scratch[:0], func(token []byte) bool {
 				x.add(token, row)
+				lengths[i]++
 				return true
 			})
 		}
@@ -55,14 +54,9 @@ func (x *TextIndexBuilder) Add(arr *array.String) bool {
 	}
 
 	x.rows += int64(arr.Len())
-	for i := range x.terms {
-		if t := &x.terms[i]; !t.common && t.count*commonShare > x.rows {
-			x.bytes -= cap(t.deltas)
-			t.deltas = nil
-			t.common = true
-		}
-	}
-
+	page := NewLengths(lengths).page()
+	x.lengths = append(x.lengths, page)
+	x.bytes += cap(page)
 	return true
 }
 
@@ -78,33 +72,30 @@ func (x *TextIndexBuilder) add(token []byte, row uint32) {
 	}
 
 	t := &x.terms[code]
-	if t.count > 0 && t.last == row {
-		return
-	}
-	if !t.common {
-		before := cap(t.deltas)
-		t.deltas = binary.AppendUvarint(t.deltas, uint64(row-t.last))
-		x.bytes += cap(t.deltas) - before
-	}
-
-	t.count++
+	before := cap(t.deltas)
+	t.deltas = binary.AppendUvarint(t.deltas, uint64(row-t.last))
+	x.bytes += cap(t.deltas) - before
 	t.last = row
 }
 
 // Held returns the builder's approximate memory use between blocks, in bytes.
 func (x *TextIndexBuilder) Held() int64 { return int64(x.bytes) }
 
-// rowsOf decodes a term's delta-encoded posting list into row numbers.
-func (t *gathered) rowsOf() []uint32 {
-	out := make([]uint32, 0, t.count)
+// decode returns a term's rows, and its frequency in each row minus 1.
+func (t *gathered) decode() (rows []uint32, repeats []uint64) {
 	row := uint32(0)
 	for rest := t.deltas; len(rest) > 0; {
 		d, n := binary.Uvarint(rest)
-		row += uint32(d)
-		out = append(out, row)
 		rest = rest[n:]
+		if d == 0 && rows != nil {
+			repeats[len(repeats)-1]++
+			continue
+		}
+		row += uint32(d)
+		rows = append(rows, row)
+		repeats = append(repeats, 0)
 	}
-	return out
+	return rows, repeats
 }
 
 // Finish returns the serialized inverted index.
@@ -128,13 +119,13 @@ func (x *TextIndexBuilder) Finish() ([]byte, error) {
 
 	w.closePage()
 	fields := le.AppendUint16(nil, tokenizerID)
-	fields = le.AppendUint16(fields, tokenizerVersion)
+	fields = le.AppendUint16(fields, textVersion)
 	fields = le.AppendUint32(fields, 0)
 	fields = le.AppendUint64(fields, uint64(x.rows))
 	fields = le.AppendUint64(fields, uint64(len(order)))
 	fields = append(fields, byte(w.width), byte(len(unicode.Version)))
 	fields = append(fields, unicode.Version...)
-	return pagesOf(appendTerms(fields, w.firsts), w.pages), nil
+	return pagesOf(appendTerms(fields, w.firsts), append(w.pages, x.lengths...)), nil
 }
 
 // textWriter writes text index pages.
@@ -144,26 +135,29 @@ type textWriter struct {
 	pages  [][]byte
 
 	// State of the current page.
-	keys                 [][]byte
-	size                 int // bytes of keys
-	places, counts, ends []uint64
-	data                 []byte
+	keys                           [][]byte
+	size                           int // bytes of keys
+	isBitmap, widths, counts, ends []uint64
+	data                           []byte
 }
 
 func (w *textWriter) add(key []byte, t *gathered) error {
-	place := tooMany
-	if !t.common {
-		var err error
-		place, err = w.addRows(t.rowsOf())
-		if err != nil {
-			return err
-		}
+	rows, repeats := t.decode()
+	width := widthOf(slices.Max(repeats))
+	data, isBitmap, err := w.appendRows(appendPacked(nil, repeats, width), rows)
+	if err != nil {
+		return err
+	}
+	if len(data) >= textPageBytes { // a search for a rare term must not read the list of a common term
+		w.closePage()
 	}
 
 	w.keys = append(w.keys, key)
 	w.size += len(key)
-	w.places = append(w.places, uint64(place))
-	w.counts = append(w.counts, uint64(t.count))
+	w.data = append(w.data, data...)
+	w.isBitmap = append(w.isBitmap, isBitmap)
+	w.widths = append(w.widths, uint64(width))
+	w.counts = append(w.counts, uint64(len(rows)))
 	w.ends = append(w.ends, uint64(len(w.data)))
 	if w.size+len(w.data) >= textPageBytes {
 		w.closePage()
@@ -172,21 +166,19 @@ func (w *textWriter) add(key []byte, t *gathered) error {
 	return nil
 }
 
-// addRows stores a posting list as packed row ids or as a roaring bitmap, whichever is smaller.
-func (w *textWriter) addRows(rows []uint32) (termPlace, error) {
+// appendRows appends rows as packed row ids or as a roaring bitmap, whichever is smaller. isBitmap is 0 or 1.
+func (w *textWriter) appendRows(data []byte, rows []uint32) (_ []byte, isBitmap uint64, _ error) {
 	bitmap := roaring.BitmapOf(rows...)
 	bitmap.RunOptimize()
 	if int(bitmap.GetSerializedSizeInBytes()) < packedBytes(len(rows), w.width) {
 		b, err := bitmap.ToBytes()
-		w.data = append(w.data, b...)
-		return inBitmap, err
+		return append(data, b...), 1, err
 	}
 	ids := make([]uint64, len(rows))
 	for i, r := range rows {
 		ids[i] = uint64(r)
 	}
-	w.data = appendPacked(w.data, ids, w.width)
-	return inList, nil
+	return appendPacked(data, ids, w.width), 0, nil
 }
 
 func (w *textWriter) closePage() {
@@ -197,7 +189,8 @@ func (w *textWriter) closePage() {
 	ends := widthOf(uint64(len(w.data)))
 	b := appendTerms(nil, w.keys)
 	b = append(b, byte(counts), byte(ends))
-	b = appendPacked(b, w.places, 2)
+	b = appendPacked(b, w.isBitmap, 1)
+	b = appendPacked(b, w.widths, widthBits)
 	b = appendPacked(b, w.counts, counts)
 	b = appendPacked(b, w.ends, ends)
 	w.firsts = append(w.firsts, w.keys[0])

@@ -124,10 +124,7 @@ func checkToken(t *testing.T, s *segment, x *TextIndex, token string, want []int
 		t.Fatal(err)
 	}
 	if p == nil {
-		if len(want)*commonShare <= s.rows/2 {
-			t.Errorf("%q is in %d of %d rows and not indexed", token, len(want), s.rows)
-		}
-		return
+		t.Fatalf("%q is not indexed", token)
 	}
 	var got []int
 	for b := range s.blocks() {
@@ -173,6 +170,9 @@ func FuzzTextIndex(f *testing.F) {
 			return
 		}
 		sound := x.Check() == nil
+		if err := readAll(x, token); err != nil && sound {
+			t.Fatal(err)
+		}
 		p, err := x.Probe(&Pred{Op: HasToken, Keys: [][]byte{token}})
 		if err != nil && sound {
 			t.Fatal(err)
