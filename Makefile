@@ -319,6 +319,17 @@ test-views: build ## 10,000 random changes beside materialized views on three no
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn TARN_VIEW_CHANGES=10000 TARN_VIEW_SEED=$(or $(SEED),1) $(GO) test -count=1 -timeout 60m -parallel $(JOBS) -v -run TestViewsEqualTheirQueries .
 	$(GO) test -count=1 -run TestTaskRunsOnce ./daemon
 
+SEARCH_PAGE := docs/internals/benchmarks-search.md
+.PHONY: bench-search test-search
+bench-search: build | bin/python/bin/pip ## the top 10 by bm25 beside tantivy, which it installs; needs the package wordnet-base; writes its page
+	bin/python/bin/pip install -q --disable-pip-version-check tantivy==0.27.0
+	cd bench && $(GO) build -o ../bin/tarn-bench-search ./search
+	set -eo pipefail; { sed '/^<!-- results/q' $(SEARCH_PAGE); TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-search -python bin/python/bin/python $(BENCHFLAGS); } | tee bin/search.md
+	mv bin/search.md $(SEARCH_PAGE)
+
+test-search: sql ## bm25 on every port, on three nodes before and after merges, and its quality on the Cranfield collection
+	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -count=1 -v -run '^TestSearch' .
+
 .PHONY: bench-objects
 bench-objects: build bin/objects/bin/minio ## buckets beside MinIO, SeaweedFS and Garage, which it installs; a million objects; an object of 5 GiB (10 GB); writes its page, unless WORK=regexp narrows it down
 	cd bench && $(GO) build -o ../bin/tarn-bench-objects ./objects

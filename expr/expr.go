@@ -143,6 +143,7 @@ var Functions = map[string]Arity{
 	"contains": {2, 2}, "starts_with": {2, 2}, "ends_with": {2, 2}, "regexp_matches": {2, 2}, "regexp_extract": {2, 3},
 	"concat": {1, MaxBranches}, "regexp_replace": {3, 3}, "replace": {3, 3}, "trim": {1, 2}, "ltrim": {1, 2}, "rtrim": {1, 2},
 	"has_token": {2, 2}, // whether a text contains a word, given as a string literal
+	BM25:        {2, 3},
 
 	"abs": {1, 1}, "round": {1, 2}, "floor": {1, 1}, "ceil": {1, 1},
 	"coalesce": {1, MaxNodes}, "nullif": {2, 2}, "if": {3, 3}, "greatest": {1, MaxBranches}, "least": {1, MaxBranches},
@@ -152,6 +153,13 @@ var Functions = map[string]Arity{
 	// The PostgreSQL port translates to these macros of tarn-sqld where PostgreSQL's results differ from DuckDB's.
 	"pg_round": {1, 1}, "pg_date_trunc": {2, 2}, "pg_json_get": {2, 2}, "pg_json_get_text": {2, 2},
 }
+
+// BM25 is the function bm25(column, 'words' [, 'language']): the relevance of a text for the words.
+const BM25 = "bm25"
+
+// IsRanking reports whether e calls a ranking function. Its value depends on all rows of the table, so only the node's engine can compute
+// it, in a top-N over that table.
+func IsRanking(e *Expr) bool { return e.Op == Call && e.Name == BM25 }
 
 // FunctionNames returns the sorted names of the scalar functions and aggregates, without the macros of the PostgreSQL port.
 func FunctionNames() []string {

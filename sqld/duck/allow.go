@@ -42,7 +42,7 @@ var allowedText string
 
 // allowed returns the objects that statements may use on any connection: those in allowed.txt, and Tarn's own functions.
 var allowed = sync.OnceValue(func() map[object]bool {
-	all := map[object]bool{{function, "has_token"}: true}
+	all := map[object]bool{{function, "has_token"}: true, definedBy(rankingMacro): true}
 	for name := range jsonbFunctions {
 		all[objectNamed(function, name)] = true
 	}

@@ -23,6 +23,7 @@ import (
 	"strings"
 
 	duckdb "github.com/duckdb/duckdb-go-bindings"
+	"github.com/tarnlake/tarn/client/wire"
 )
 
 // Options are the resource limits of a DuckDB instance.
@@ -83,6 +84,10 @@ func Open(o Options) (*DB, error) {
 const schemaMacros = `CREATE MACRO current_schema() AS 'public';
 	CREATE MACRO current_schemas(implicit) AS if(implicit, ['pg_catalog', 'public'], ['public'])`
 
+// rankingMacro lets DuckDB bind calls of bm25. The nodes compute them; see package pushdown.
+const rankingMacro = `CREATE MACRO bm25(body, words, language := '') AS
+	CASE WHEN concat(body::VARCHAR, words::VARCHAR, language::VARCHAR) IS NULL THEN 0::DOUBLE ELSE error('` + wire.RankingRule + `') END`
+
 //go:embed postgres.sql
 var postgresMacros string
 
@@ -98,7 +103,8 @@ func (d *DB) begin(o Options) error {
 		return err
 	}
 
-	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros), d.registerScan(), d.registerHasToken())
+	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros), run(d.convert, rankingMacro),
+		d.registerScan(), d.registerHasToken())
 }
 
 func (d *DB) set(settings ...string) error {

@@ -40,8 +40,8 @@ func (e *Engine) pushDown(ctx context.Context, a *Answer, plan func() []planNode
 	a.planner.Describe = sync.OnceFunc(func() { r.describeTables(plan()) })
 	a.planner.MinRows = int64(len(r.tables)-freeTables) * rowsPerTable
 	a.planner.Run(ctx, a.rewrite.text, views)
-	if len(a.planner.Fragments) == 0 {
-		return false, nil
+	if len(a.planner.Fragments) == 0 || a.planner.Refusal != nil {
+		return false, a.planner.Refusal
 	}
 
 	var err error

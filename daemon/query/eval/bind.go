@@ -19,6 +19,9 @@ type Binder struct {
 	// Mask returns the node that replaces a column, or nil if the column has no mask. It may be nil.
 	Mask func(name string) (Node, error)
 
+	// Rank binds a call of a ranking function; nil: such calls are refused.
+	Rank func(call *expr.Expr) (Node, error)
+
 	// Known maps the text of already computed expressions, namely GROUP BY keys and aggregates, to their batch columns.
 	Known map[string]*ColNode
 

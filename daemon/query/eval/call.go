@@ -74,6 +74,10 @@ func (b *Binder) call(e *expr.Expr) (Node, error) {
 			WithHint("one of %s", strings.Join(expr.FunctionNames(), ", "))
 	case !arity.Allows(len(e.Args)):
 		return nil, fault.Errorf(fault.InvalidArgument, "%s cannot take %s", e.Name, fault.Count(len(e.Args), "argument"))
+	case expr.IsRanking(e) && b.Rank == nil:
+		return nil, wire.RefuseRanking()
+	case expr.IsRanking(e):
+		return b.Rank(e)
 	}
 	return functionOf(e.Name)(b, e)
 }

@@ -120,6 +120,9 @@ func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *k
 	if p.grouped {
 		return p.workGrouped(ctx, t, kept, limit)
 	}
+	if p.opts.counts {
+		return p.countBlock(ctx, t)
+	}
 
 	if t.all {
 		if out, err := p.storedResult(ctx, t, accept, nil); out != nil || err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/expr"
@@ -36,6 +37,8 @@ type task struct {
 	mask  *index.Mask
 
 	groups *partial // set if the indexes of the segment answer the query
+
+	terms []*bm25.Segment // see Plan.findTerms
 }
 
 // count returns how many rows a scan task covers, for progress reports.
@@ -182,12 +185,17 @@ func (p *Plan) blockTasks(ctx context.Context, seg *catalog.Segment, r *format.R
 	if p.q.Blocks != nil {
 		blocks = expr.Blocks{First: max(0, p.q.Blocks.First), End: min(p.q.Blocks.End, r.Blocks())}
 	}
+	terms, err := p.findTerms(ctx, seg, r)
+	if err != nil {
+		yield(task{}, fmt.Errorf("segment %s: %w", seg.ID, err))
+		return false
+	}
 	for b := blocks.First; b < blocks.End; b++ {
 		if err := ctx.Err(); err != nil {
 			yield(task{}, err)
 			return false
 		}
-		t := task{seg: seg, r: r, block: b, rows: r.BlockRows(b), all: p.filter == nil}
+		t := task{seg: seg, r: r, block: b, rows: r.BlockRows(b), all: p.filter == nil, terms: terms}
 		if p.filter != nil && !p.opts.NoPrune {
 			zones.block = b
 			verdict := index.Prune(pred, zoneOf)
@@ -341,6 +349,10 @@ func (p *Plan) read(ctx context.Context, t task, s *selection, upTo step) error 
 // readSlots reads the block's wanted columns into the selection's batch, unless they were read before. A slot is a batch column
 // index.
 func (p *Plan) readSlots(ctx context.Context, t task, s *selection, wanted func(slot int) bool) error {
+	if err := p.readScores(ctx, t, s, wanted); err != nil {
+		return err
+	}
+
 	m := s.scratch
 	slots := m.slots[:0]
 	ids := m.ids[:0]

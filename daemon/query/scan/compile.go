@@ -74,6 +74,7 @@ func hasAggregate(e *expr.Expr) bool {
 // input returns a binder for table columns. It adds newly referenced columns to the plan's inputs, to be read at query stage s.
 func (c *compiler) input(s step) *eval.Binder {
 	b := &eval.Binder{Zone: c.zone, Now: c.p.q.Now, Lazy: c.p.q.SQL, ExactDecimals: c.p.q.ExactDecimals, Joins: c.joins, Column: c.columns(s)}
+	b.Rank = func(e *expr.Expr) (eval.Node, error) { return c.score(s, e) }
 	b.Mask = func(name string) (eval.Node, error) {
 		if c.p.q.Restriction != nil {
 			if masked, err := c.mask(s, name); masked != nil || err != nil {
@@ -98,6 +99,7 @@ func (c *compiler) columns(s step) func(name string) (*eval.ColNode, error) {
 			c.slots[name] = slot
 			c.p.inputs = append(c.p.inputs, input{field: f, step: s})
 		}
+		c.p.inputs[slot].step = min(c.p.inputs[slot].step, s)
 		return &eval.ColNode{T: f.Type, Slot: slot, Field: f.ID}, nil
 	}
 }

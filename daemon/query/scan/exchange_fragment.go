@@ -23,6 +23,10 @@ type Fragment struct {
 	Pages  format.Features `json:"pages,omitempty"`  // accepted features of stored pages, as in RunStored
 	Memory int64           `json:"memory,omitempty"` // Options.RoleMemory
 
+	// The two rounds of a query with bm25; see rank_statistics.go.
+	Counts     bool    `json:"counts,omitempty"`
+	Statistics []int64 `json:"statistics,omitempty"`
+
 	request []byte // the bytes of the request
 }
 
@@ -64,7 +68,8 @@ func newFragment(p *Plan, index uint64, accept format.Features) *Fragment {
 	for i, seg := range p.segments {
 		q.Segments[i] = seg.ID.String()
 	}
-	return &Fragment{Format: fragmentFormat, Table: p.snap.ID, Index: index, Query: q, Yield: yieldOf(p), Pages: accept, Memory: p.opts.RoleMemory}
+	return &Fragment{Format: fragmentFormat, Table: p.snap.ID, Index: index, Query: q, Yield: yieldOf(p), Pages: accept, Memory: p.opts.RoleMemory,
+		Counts: p.opts.counts, Statistics: p.opts.statistics}
 }
 
 // withSegments returns a copy of p that scans the given segments.
@@ -141,6 +146,8 @@ func (s *Fragment) plan(ctx context.Context, view *catalog.State, opts Options) 
 
 func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Options) (*Plan, error) {
 	opts.RoleMemory = s.Memory
+	opts.counts = s.Counts
+	opts.statistics = s.Statistics
 	p, err := New(ctx, snap, &s.Query, opts)
 	if err != nil {
 		return nil, err

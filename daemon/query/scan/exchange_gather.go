@@ -92,6 +92,9 @@ func isLocal(all []assignment) bool { return len(all) == 0 || len(all) == 1 && a
 // returns the same rows in the same order as RunStored. If a node fails, another node takes over, until all nodes have been
 // tried. The result is complete, or the last item is an error.
 func (p *Plan) RunExchange(ctx context.Context, o Opener, accept format.Features, s Exchange) iter.Seq2[Part, error] {
+	if p.counting != nil {
+		return p.runRanked(ctx, o, s)
+	}
 	if s.Nodes == nil || p.limit == 0 {
 		return p.RunStored(ctx, o, accept)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -20,8 +21,10 @@ func (p *Plan) Explain(ctx context.Context, o Opener, s Exchange) (wire.Explanat
 		PrunedPartition: p.pruned.partition, PrunedZone: p.pruned.zone, Columns: []string{},
 	}
 
-	for _, in := range p.inputs {
-		e.Columns = append(e.Columns, in.field.Name)
+	for slot, in := range p.inputs {
+		if !slices.ContainsFunc(p.searches, func(s *search) bool { return s.slot == slot }) {
+			e.Columns = append(e.Columns, in.field.Name)
+		}
 	}
 
 	var done unread
@@ -168,6 +171,10 @@ func (p *Plan) steps(e wire.Explanation, done unread, exchange string) []string 
 
 	if e.PrunedPartition+e.PrunedZone > 0 {
 		add("pruned %d of %s by partition, %d by zone map", e.PrunedPartition, fault.Count(e.Segments, "segment"), e.PrunedZone)
+	}
+
+	if p.counting != nil {
+		add("count the words of bm25 in %s", fault.Count(len(p.counting.segments), "segment"))
 	}
 
 	return out

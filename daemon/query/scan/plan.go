@@ -13,6 +13,7 @@
 //	group.go, agg.go      groups and aggregates; agg_vector.go is the fast path
 //	run.go                merges the block results in table order
 //	sort.go, topn.go      ORDER BY, without and with a small LIMIT
+//	rank.go               scores of bm25, as computed columns of a top-N
 //	slices.go, quota      memory and time limits, per block and across queries
 //	exchange_gather.go    divides the segments among nodes, and merges their results
 //
@@ -34,6 +35,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/expr"
@@ -77,6 +79,10 @@ type Options struct {
 	Validate bool // the errors of a restriction have their cause
 
 	overlay *overlay // see NewWithOverlay
+
+	// See rank_statistics.go.
+	counts     bool    // the plan returns the statistics of its searches instead of rows
+	statistics []int64 // their sums over the table; nil: not known yet
 }
 
 const (
@@ -139,6 +145,10 @@ type Plan struct {
 
 	readsContent bool // see content.go
 
+	searches []*search      // see rank.go
+	counting *Plan          // computes their statistics; nil: none are needed, or they are known
+	scorers  []*bm25.Scorer // by search, once the statistics are known
+
 	analyzed *readCount // nil outside Analyze
 }
 
@@ -159,6 +169,7 @@ const (
 	forTop         // the first key of ORDER BY, which removes most rows if there is a LIMIT
 	forOrder
 	forOutput
+	onDemand // the text of a search, which is only read in a segment without an index
 )
 
 // orderKey is one key of ORDER BY.
@@ -231,6 +242,11 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	}
 	if q.Stored != 0 && len(q.Segments) != 1 {
 		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: reading stored rows requires exactly one segment")
+	}
+	if len(p.searches) > 0 {
+		if err := p.planRanking(ctx); err != nil {
+			return nil, err
+		}
 	}
 	p.opts.SliceRows = cmp.Or(p.opts.SliceRows, sliceRows(p))
 	if p.readsContent {

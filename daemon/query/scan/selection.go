@@ -6,10 +6,12 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -99,6 +101,10 @@ type scratch struct {
 	// Used by filterRows.
 	order []priced
 	done  []bool
+
+	// Used for searches.
+	terms    bm25.Block
+	selected index.Mask
 
 	// Used by readSlots.
 	slots   []int

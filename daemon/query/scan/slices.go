@@ -154,8 +154,12 @@ func inSlices(ctx context.Context, p *Plan, t task, accept format.Features, yiel
 	return true
 }
 
-// needsNoRows reports whether a block needs no decoding, because its zone maps answer the query or it is sent still encoded.
+// needsNoRows reports whether a block needs no decoding, because its zone maps answer the query or it is sent still encoded. A counting
+// plan has one result for each whole block, on any node.
 func needsNoRows(ctx context.Context, p *Plan, t task, accept format.Features) bool {
+	if p.opts.counts {
+		return true
+	}
 	if p.grouped {
 		part, ok := p.fromZones(t)
 		if ok {

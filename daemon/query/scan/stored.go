@@ -46,6 +46,9 @@ const (
 // if the query selects all its rows and only plain columns; with format.Masks, most of its rows suffice. The rows and their
 // order are the same as for Run.
 func (p *Plan) RunStored(ctx context.Context, o Opener, accept format.Features) iter.Seq2[Part, error] {
+	if p.counting != nil {
+		return p.runRanked(ctx, o, Exchange{})
+	}
 	if !p.passesThrough() {
 		accept = 0
 	}

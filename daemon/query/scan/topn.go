@@ -206,6 +206,11 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 // cutToTop drops a block's rows that cannot be in the top-N result, because enough other rows sort before them. It returns the
 // sort keys of the remaining rows.
 func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBound) ([][]byte, error) {
+	if len(p.searches) > 0 {
+		if err := p.keepBest(ctx, t, s, bound); s.N == 0 || err != nil {
+			return nil, err
+		}
+	}
 	if p.topKey != nil {
 		if err := p.read(ctx, t, s, forTop); err != nil {
 			return nil, err

@@ -24,7 +24,7 @@ import (
 //
 // If the fragment has the block's groups, as here, DuckDB does not group again.
 
-// call is an aggregate in the block's text.
+// call is an aggregate or a ranking function in the block's text.
 type call struct {
 	span
 	value   *expr.Expr // over the inputs

@@ -146,7 +146,7 @@ func (p *Planner) isScalar(t *Text, in span) bool {
 // functionAt describes the function that token i calls, if it does; see duck.Conn.Function.
 func (p *Planner) functionAt(t *Text, i int) (aggregate, volatile bool) {
 	name := t.Original.Tokens[i].Name()
-	if name == "" || !t.Original.IsSymbol(i+1, "(") {
+	if name == "" || !t.Original.IsSymbol(i+1, "(") || t.ranksAt(i) {
 		return false, false
 	}
 	aggregate, volatile = p.Database.Function(name)

@@ -19,6 +19,7 @@
 //	scalar.go      computes scalar subqueries; correlated.go turns correlated subqueries into joins
 //	split.go       divides a SELECT into a fragment and the edits for DuckDB; aggregate.go and merge.go handle
 //	               groups, and computed.go the columns of subqueries that the engine cannot compute
+//	rank.go        moves calls of bm25, which DuckDB cannot compute, into the fragment of their top-N
 //	lower.go       turns a relation into a query over its largest table, with small sides (side.go, reduce.go)
 //	fragment.go    runs queries; union.go runs the branches of a UNION ALL
 package pushdown
@@ -97,6 +98,10 @@ type Planner struct {
 	Notes     []string    // for EXPLAIN: why DuckDB does a join
 	Sides     []string    // for EXPLAIN: the small sides of the last query
 
+	// Refusal is set by Run if a call of a ranking function is in no fragment, so that DuckDB must not run the statement.
+	Refusal      error
+	rankingError error // of the last fragment with such a call
+
 	texts  []*Text  // see Run
 	whole  *block   // see Whole
 	nested []nested // its subqueries
@@ -143,12 +148,16 @@ func (p *Planner) pushBlocks(ctx context.Context, t *Text) {
 	var named []span // items whose text is the name of a column
 	for _, b := range blocks {
 		erased := !t.Edited.Is(b.start, "select")
-		if b.consumed || erased || p.streams || ctx.Err() != nil || slices.ContainsFunc(named, b.within) {
+		ranks := len(t.rankingsIn(b.span)) > 0
+		if b.consumed || erased || p.streams && !ranks || ctx.Err() != nil || slices.ContainsFunc(named, b.within) && !ranks {
 			continue
 		}
 		p.terms = 0
 		p.inputs = 0
 		p.push(ctx, b)
+		if ranks && !b.consumed && p.Refusal == nil {
+			p.Refusal = p.refuseRanking()
+		}
 		for _, item := range b.items {
 			if item.alias == "" && !b.outermost {
 				named = append(named, item.span)

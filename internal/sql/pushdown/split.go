@@ -54,19 +54,26 @@ func (p *Planner) push(ctx context.Context, b *block) {
 		return
 	}
 	x.pushed, x.rest = p.filter(x.r, x.scope, b)
-	if !x.plan() || !x.isComplete() || x.r.rows() < p.MinRows {
+	if !x.plan() || !x.isComplete() {
+		return
+	}
+	isOptional := !x.ranks()
+	if isOptional && x.r.rows() < p.MinRows {
 		return
 	}
 	if x.needsImplied() {
 		p.Describe()
 	}
-	if !x.r.isWorthwhile() {
+	if isOptional && !x.r.isWorthwhile() {
 		return
 	}
 
 	f, err := p.run(ctx, x)
 	if err != nil {
 		p.note(x.r, err)
+		if !isOptional {
+			p.rankingError = err
+		}
 		return
 	}
 	if x.mayHaveMerged(f) {
@@ -108,7 +115,7 @@ func (x *split) plan() bool {
 
 // planRows plans a top-N. The fragment has all columns that the block mentions.
 func (x *split) planRows() bool {
-	if len(x.rest) > 0 || !x.scope.addTail(x.r, x.block) || !x.r.widenLimit() {
+	if len(x.rest) > 0 || !x.scope.addTail(x.r, x.block) || !x.r.widenLimit() || !x.findRankings() {
 		return false
 	}
 	if slices.ContainsFunc(x.items, func(it item) bool { return it.star }) {
@@ -123,6 +130,7 @@ func (x *split) planRows() bool {
 	for _, m := range x.mentions(x.remaining()...) {
 		x.keep(m.column, m.column.value)
 	}
+	x.addCalls(false)
 	return true
 }
 
@@ -278,6 +286,9 @@ func (x *split) edit(f *Fragment) {
 	for _, it := range x.items {
 		if path, end := x.text.pathAt(it.start); it.star && path != nil {
 			replace(span{it.start, end}, x.name)
+		}
+		if it.star {
+			x.excludeScores(it)
 		}
 		if x.renames(it) && it.value != nil {
 			edited.Tokens[it.end-1].Text += " AS " + syntax.QuoteName(it.name) + " "

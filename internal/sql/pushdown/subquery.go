@@ -283,7 +283,7 @@ func (s *scope) orderKey(b *block, e *expr.Expr) *expr.Expr {
 	switch {
 	case i >= 0:
 		return s.resolve(b.items[i].value, b.items[:i])
-	case isAlias || e.Op == expr.Literal || slices.ContainsFunc(b.items, func(it item) bool { return it.star && s.star(it) == nil }):
+	case isAlias || e.Op == expr.Literal || slices.ContainsFunc(b.items, func(it item) bool { return it.star && s.star(it) == nil && !b.keepsNames(it) }):
 		return nil
 	}
 	if named := s.outputsNamed(b, e); len(named) > 0 {

@@ -1,0 +1,207 @@
+// Command search measures ranked text search beside tantivy, on the glosses of WordNet: make bench-search.
+//
+// Both return the id, the text and the score of the ten best glosses. One node without a result cache receives one query at a time.
+package main
+
+import (
+	"bytes"
+	"context"
+	_ "embed" // for peerScript
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tarnlake/tarn/bench/engine"
+	"github.com/tarnlake/tarn/index"
+)
+
+var (
+	wordnet  = flag.String("wordnet", "/usr/share/wordnet", "directory of the package wordnet-base")
+	python   = flag.String("python", "python3", "interpreter with the package tantivy")
+	rounds   = flag.Int("rounds", 5, "repetitions of each query")
+	profiles = flag.String("profiles", "", "address at which the node serves pprof profiles")
+)
+
+//go:embed peer.py
+var peerScript string
+
+// workload is a kind of query. Its JSON form is the input of peerScript.
+type workload struct {
+	name    string
+	Stems   bool
+	Queries []string
+}
+
+const queriesPerWorkload = 400
+
+func main() {
+	flag.Parse()
+	log.SetFlags(0)
+	if err := run(context.Background()); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context) (err error) {
+	glosses, err := readGlosses()
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "tarn-search")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
+	var flags []string
+	if *profiles != "" {
+		flags = []string{"--profiles", "on", "--http", *profiles}
+	}
+	n, err := engine.StartNode(ctx, os.Getenv("TARN_BIN"), filepath.Join(dir, "lake"), runtime.NumCPU(), flags...)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, n.Close()) }()
+
+	if err := load(ctx, n, filepath.Join(dir, "glosses.csv"), glosses); err != nil {
+		return err
+	}
+	return report(ctx, n, glosses)
+}
+
+// readGlosses returns the distinct glosses.
+func readGlosses() (glosses []string, _ error) {
+	seen := map[string]bool{}
+	for _, part := range []string{"adj", "adv", "noun", "verb"} {
+		data, err := os.ReadFile(filepath.Join(*wordnet, "data."+part))
+		if err != nil {
+			return nil, fmt.Errorf("%w (install the package wordnet-base)", err)
+		}
+		for line := range strings.Lines(string(data)) {
+			_, gloss, found := strings.Cut(line, " | ")
+			gloss = strings.TrimSpace(gloss)
+			if found && !seen[gloss] {
+				seen[gloss] = true
+				glosses = append(glosses, gloss)
+			}
+		}
+	}
+	return glosses, nil
+}
+
+func load(ctx context.Context, n *engine.Node, path string, glosses []string) error {
+	records := [][]string{{"id", "gloss"}}
+	for id, gloss := range glosses {
+		records = append(records, []string{strconv.Itoa(id), gloss})
+	}
+	var file bytes.Buffer
+	if err := csv.NewWriter(&file).WriteAll(records); err != nil {
+		return err
+	}
+	if err := os.WriteFile(path, file.Bytes(), 0o600); err != nil {
+		return err
+	}
+	_, err := n.Run(ctx, "ingest", "glosses", path, "--create", "--lookup", "id", "--text", "gloss")
+	return err
+}
+
+// phrases returns queries of adjacent words from random glosses, so that words are as frequent in queries as in the texts.
+func phrases(glosses []string, words int) (queries []string) {
+	r := rand.New(rand.NewPCG(25, uint64(words)))
+	for len(queries) < queriesPerWorkload {
+		if tokens := index.Tokens(glosses[r.IntN(len(glosses))]); len(tokens) >= words {
+			queries = append(queries, strings.Join(tokens[r.IntN(len(tokens)-words+1):][:words], " "))
+		}
+	}
+	return queries
+}
+
+func report(ctx context.Context, n *engine.Node, glosses []string) error {
+	workloads := []workload{
+		{"1 word", false, phrases(glosses, 1)}, {"3 words", false, phrases(glosses, 3)}, {"8 words", false, phrases(glosses, 8)},
+		{"3 words, stems", true, phrases(glosses, 3)},
+	}
+	peer, err := measurePeer(ctx, glosses, workloads)
+	if err != nil {
+		return err
+	}
+
+	fmt.Printf("\n| %d glosses, CPU in µs | Tarn | tantivy | lookup by key | limit: 2 × tantivy + lookup | Tarn / limit |\n|---|---:|---:|---:|---:|---:|\n", len(glosses))
+	for i, w := range workloads {
+		search, lookup, err := w.measure(ctx, n, len(glosses))
+		if err != nil {
+			return err
+		}
+		limit := 2*peer[i] + lookup
+		verdict := ""
+		if search > limit {
+			verdict = ", **missed**"
+		}
+		fmt.Printf("| %s | %.0f | %.0f | %.0f | %.0f | %.2f%s |\n", w.name, search, peer[i], lookup, limit, search/limit, verdict)
+	}
+	return nil
+}
+
+// measure returns the node's CPU time for a search and for a lookup, in microseconds.
+func (w workload) measure(ctx context.Context, n *engine.Node, rows int) (search, lookup float64, err error) {
+	language := ""
+	if w.Stems {
+		language = ", 'english'"
+	}
+	var searches, lookups []string
+	for _, words := range w.Queries {
+		searches = append(searches, fmt.Sprintf("SELECT id, gloss, bm25(gloss, '%s'%s) AS score FROM glosses ORDER BY score DESC LIMIT 10", words, language))
+		lookups = append(lookups, fmt.Sprint("SELECT id, gloss FROM glosses WHERE id = ", rand.IntN(rows)))
+	}
+	search, err = cpuOf(ctx, n, searches)
+	if err == nil {
+		lookup, err = cpuOf(ctx, n, lookups)
+	}
+	return search, lookup, err
+}
+
+// cpuOf returns the mean CPU time of queries in microseconds, after a round that fills the caches.
+func cpuOf(ctx context.Context, n *engine.Node, queries []string) (float64, error) {
+	var before time.Duration
+	for round := range *rounds + 1 {
+		var err error
+		if round == 1 {
+			before, err = n.CPU()
+		}
+		for i := 0; i < len(queries) && err == nil; i++ {
+			err = n.Drain(ctx, queries[i])
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	after, err := n.CPU()
+	return float64((after - before).Microseconds()) / float64(*rounds*len(queries)), err
+}
+
+// measurePeer returns tantivy's CPU time for a query of each workload, in microseconds.
+func measurePeer(ctx context.Context, glosses []string, workloads []workload) (micros []float64, _ error) {
+	input, err := json.Marshal(map[string]any{"glosses": glosses, "workloads": workloads, "rounds": *rounds})
+	if err != nil {
+		return nil, err
+	}
+	cmd := exec.CommandContext(ctx, *python, "-c", peerScript)
+	cmd.Stdin = bytes.NewReader(input)
+	cmd.Stderr = os.Stderr
+	output, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("tantivy: %w", err)
+	}
+	return micros, json.Unmarshal(output, &micros)
+}
