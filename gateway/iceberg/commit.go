@@ -272,6 +272,7 @@ func (o *outcome) propertyChanges() (all []wire.AlterTable) {
 	}
 	delete(changes, commentProperty)
 	delete(changes, orderProperty)
+	delete(changes, idsProperty)
 	if len(changes) > 0 {
 		all = append(all, wire.AlterTable{Properties: changes})
 	}

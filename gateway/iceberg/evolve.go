@@ -1,8 +1,8 @@
 package iceberg
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -18,6 +18,7 @@ type evolution struct {
 	old, next *icebergfile.Schema
 	format    int // after the commit
 	changes   []wire.AlterTable
+	added     []int32 // field ids, in the order of the changes
 }
 
 func (e *evolution) alter(a wire.AlterTable) { e.changes = append(e.changes, a) }
@@ -40,7 +41,7 @@ func (t *Table) alterations(next *icebergfile.Schema, format int) ([]wire.AlterT
 			return nil, err
 		}
 	}
-	if err := e.addFields(); err != nil {
+	if err := e.addColumns(); err != nil {
 		return nil, err
 	}
 	e.drop(nil, e.old.Fields, next.Fields)
@@ -49,7 +50,17 @@ func (t *Table) alterations(next *icebergfile.Schema, format int) ([]wire.AlterT
 	if changesKey && key != nil {
 		e.alter(wire.AlterTable{Options: &wire.TableOptions{PrimaryKey: key}})
 	}
-	return e.changes, nil
+	err = e.keepIDs()
+	return e.changes, err
+}
+
+// keepIDs gives the new fields the ids that they have in next.
+func (e *evolution) keepIDs() error {
+	chosen, err := e.current.choices(e.added)
+	if err == nil && !maps.Equal(chosen, e.current.chosen) {
+		e.alter(wire.AlterTable{Properties: wire.PropertyChanges{idsProperty: new(jsonText(chosen))}})
+	}
+	return err
 }
 
 // rename gives the remaining fields among siblings their new names, at any depth. A field whose name passes to another field gets a
@@ -96,7 +107,7 @@ func fieldAt(parent []string, name, renameTo string) *wire.AlterField {
 	return &wire.AlterField{Column: parent[0], Path: append(slices.Clone(parent[1:]), name), RenameTo: renameTo}
 }
 
-// moveColumns brings the columns into their new order. Until then, new columns follow the remaining columns in the order of their ids.
+// moveColumns brings the columns into their new order. Until then, new columns follow the remaining columns.
 func (e *evolution) moveColumns() {
 	var unplaced []int32
 	for _, f := range e.old.Fields {
@@ -104,13 +115,11 @@ func (e *evolution) moveColumns() {
 			unplaced = append(unplaced, f.ID)
 		}
 	}
-	remaining := len(unplaced)
 	for _, f := range e.next.Fields {
 		if e.old.Column(f.ID) == nil {
 			unplaced = append(unplaced, f.ID)
 		}
 	}
-	slices.Sort(unplaced[remaining:])
 
 	after := ""
 	for _, f := range e.next.Fields {
@@ -125,7 +134,7 @@ func (e *evolution) moveColumns() {
 	}
 }
 
-// changeColumn applies the changes of a remaining column's constraints, comment, default and existing types.
+// changeColumn applies the changes of a remaining column's constraints, comment, default and type.
 func (e *evolution) changeColumn(i int) error {
 	old := e.old.Fields[i]
 	f := e.next.Column(old.ID)
@@ -135,7 +144,7 @@ func (e *evolution) changeColumn(i int) error {
 	if err := checkNoDefaults(f.Type.Children); err != nil {
 		return err
 	}
-	if err := e.widen(i, e.current.lastID); err != nil {
+	if err := e.widen(i); err != nil {
 		return err
 	}
 
@@ -157,13 +166,13 @@ func (e *evolution) changeColumn(i int) error {
 	return err
 }
 
-// widen gives a remaining column its new type, with the nested fields up to an id.
-func (e *evolution) widen(i int, lastID int32) error {
+// widen gives a remaining column its new type, with its new nested fields.
+func (e *evolution) widen(i int) error {
 	old := e.old.Fields[i]
 	f := e.next.Column(old.ID)
 	stored := e.current.Stored.Fields[i].Type
-	from, _ := evolved(stored, old.Type, old.Type, lastID) // it only has new names
-	to, err := evolved(stored, old.Type, f.Type, lastID)
+	from, _ := evolved(stored, old.Type, old.Type) // it only has new names
+	to, err := evolved(stored, old.Type, f.Type)
 	if err == nil && !evolves(from, to) {
 		err = fmt.Errorf("%s is not a wider form of %s", schema.TypeText(to), schema.TypeText(from))
 	}
@@ -173,70 +182,29 @@ func (e *evolution) widen(i int, lastID int32) error {
 	if schema.TypeText(to) != schema.TypeText(from) {
 		e.alter(wire.AlterTable{Widen: &wire.Widen{Column: f.Name, Type: schema.TypeText(to)}})
 	}
+	e.added = append(e.added, newIDs(old.Type.Children, f.Type.Children)...)
 	return nil
 }
 
-// addFields adds the new columns and nested fields in the order of their ids, so that Tarn derives the same ids as the engine. Spark goes
-// on to write files with its own ids.
-func (e *evolution) addFields() error {
-	columns := map[int32]int{} // the position in e.old of each new nested field's column
-	added := newFields(e.old.Fields, e.next.Fields)
-	for i, old := range e.old.Fields {
-		if f := e.next.Column(old.ID); f != nil {
-			for _, nested := range newFields(old.Type.Children, f.Type.Children) {
-				columns[nested.ID] = i
-			}
+func (e *evolution) addColumns() error {
+	for _, f := range e.next.Fields {
+		if e.old.Column(f.ID) != nil {
+			continue
 		}
-	}
-	slices.SortFunc(added, func(a, b icebergfile.Field) int { return cmp.Compare(a.ID, b.ID) })
-
-	lastID := e.current.lastID
-	for _, f := range added {
 		column, later, err := newColumn(f, e.format)
-		i, isNested := columns[f.ID]
-		switch {
-		case err != nil:
-		case !hasNextIDs([]icebergfile.Field{f}, &lastID):
-			err = unsupported("the field ids of %q: new fields must have the next unused ids, siblings before their children", f.Name)
-		case isNested:
-			err = e.widen(i, f.ID)
-		default:
-			e.alter(wire.AlterTable{Add: &column})
-			e.changes = append(e.changes, later...)
-		}
 		if err != nil {
 			return err
 		}
+		e.alter(wire.AlterTable{Add: &column})
+		e.changes = append(e.changes, later...)
+		e.added = append(e.added, newIDs(nil, []icebergfile.Field{f})...)
 	}
 	return nil
 }
 
-// newFields returns the fields of next, at any depth, that old lacks and whose parents it has.
-func newFields(old, next []icebergfile.Field) (added []icebergfile.Field) {
-	for _, f := range next {
-		if same := icebergfile.Find(old, f.ID); same != nil {
-			added = append(added, newFields(same.Type.Children, f.Type.Children)...)
-		} else {
-			added = append(added, f)
-		}
-	}
-	return added
-}
-
-// hasNextIDs reports whether siblings and their children have the ids that Schema.number gives them after lastID, which it advances.
-func hasNextIDs(siblings []icebergfile.Field, lastID *int32) bool {
-	for _, f := range siblings {
-		*lastID++
-		if f.ID != *lastID {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(siblings, func(f icebergfile.Field) bool { return !hasNextIDs(f.Type.Children, lastID) })
-}
-
-// evolved returns a stored type after a change of its Iceberg type, still with the dropped fields, and without the new fields above
-// lastID. Unchanged parts keep their stored types, which may be narrower.
-func evolved(stored arrow.DataType, old, next icebergfile.Type, lastID int32) (arrow.DataType, error) {
+// evolved returns a stored type after a change of its Iceberg type, still with the dropped fields. Unchanged parts keep their stored types,
+// which may be narrower.
+func evolved(stored arrow.DataType, old, next icebergfile.Type) (arrow.DataType, error) {
 	switch {
 	case old.Name != next.Name:
 		return next.Arrow()
@@ -244,17 +212,20 @@ func evolved(stored arrow.DataType, old, next icebergfile.Type, lastID int32) (a
 		return stored, nil
 	}
 
-	next.Children = slices.DeleteFunc(slices.Clone(next.Children), func(f icebergfile.Field) bool { return f.ID > lastID })
+	next.Children = slices.Clone(next.Children)
 	for i, f := range old.Children {
 		if icebergfile.Find(next.Children, f.ID) == nil {
 			next.Children = slices.Insert(next.Children, min(i, len(next.Children)), f)
 		}
 	}
+	if next.Name != "struct" && len(next.Children) != len(old.Children) {
+		return nil, fmt.Errorf("the fields of a %s must keep their ids", next.Name)
+	}
 	children := make([]arrow.DataType, len(next.Children))
 	for i, f := range next.Children {
 		var err error
 		if at := slices.IndexFunc(old.Children, func(c icebergfile.Field) bool { return c.ID == f.ID }); at >= 0 {
-			children[i], err = evolved(childrenOf(stored)[at].Type, old.Children[at].Type, f.Type, lastID)
+			children[i], err = evolved(childrenOf(stored)[at].Type, old.Children[at].Type, f.Type)
 		} else {
 			children[i], err = f.Type.Arrow()
 		}

@@ -9,10 +9,11 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-// Properties with a meaning in Tarn. Engines do not see the first two.
+// Properties with a meaning in Tarn. Engines do not see the first three.
 const (
 	formatProperty  = wire.FormatProperty
 	orderProperty   = "tarn.write-order" // the fields of the sort order in JSON, with Tarn's field ids
+	idsProperty     = "tarn.field-ids"   // see numbering
 	commentProperty = "comment"          // wire.TableOptions.Comment
 	logProperty     = "write.metadata.previous-versions-max"
 )
@@ -31,6 +32,7 @@ func (t *Table) properties() wire.Properties {
 	maps.Copy(all, t.Options.Properties)
 	delete(all, formatProperty)
 	delete(all, orderProperty)
+	delete(all, idsProperty)
 	if t.Options.Comment != "" {
 		all[commentProperty] = t.Options.Comment
 	}
@@ -61,6 +63,8 @@ func checkProperty(name, value string) error {
 		if value != "1" && value != "2" && value != "3" {
 			return unsupported("format version %.20s; use 1, 2 or 3", value)
 		}
+	case idsProperty:
+		return invalid("the property %s is reserved", name)
 	case logProperty:
 		if _, err := strconv.ParseInt(value, 10, 32); err != nil {
 			return invalid("%s = %.20s; use an integer", name, value)

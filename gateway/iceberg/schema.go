@@ -27,9 +27,9 @@ type Schema struct {
 	Format int            // Iceberg format version of the files: 3 if an engine has asked for it or the table ever had nanosecond timestamps, otherwise 2
 
 	columns []column // in the order of Stored
-	lastID  int32
-	hash    func() uint64 // of the columns
-	seal    func() string // caches Table.seal
+	numbering
+	hash func() uint64 // of the columns
+	seal func() string // caches Table.seal
 }
 
 // column is a top-level field of a schema.
@@ -47,8 +47,8 @@ type field struct {
 	children []field
 }
 
-func numberSchemas(all []wire.SchemaInfo, format int) (numbered []*Schema) {
-	before := &Schema{Stored: &schema.Schema{}, Format: format}
+func numberSchemas(all []wire.SchemaInfo, format int, ids numbering) (numbered []*Schema) {
+	before := &Schema{Stored: &schema.Schema{}, Format: format, numbering: ids}
 	for _, info := range all {
 		before = before.next(info.Schema())
 		numbered = append(numbered, before)
@@ -58,7 +58,7 @@ func numberSchemas(all []wire.SchemaInfo, format int) (numbered []*Schema) {
 
 // next converts the table's next stored schema to an Iceberg schema, reusing the field ids in s where possible.
 func (s *Schema) next(stored *schema.Schema) *Schema {
-	next := &Schema{ID: stored.ID, Stored: stored, File: &schema.Schema{ID: stored.ID}, Format: s.Format, lastID: s.lastID}
+	next := &Schema{ID: stored.ID, Stored: stored, File: &schema.Schema{ID: stored.ID}, Format: s.Format, numbering: s.numbering}
 	next.hash = sync.OnceValue(func() uint64 { return xxh3.HashString(jsonText(next.json())) })
 	older := make(map[int32]int, len(s.columns))
 	for i, f := range s.Stored.Fields {
@@ -93,8 +93,7 @@ func (s *Schema) next(stored *schema.Schema) *Schema {
 func (s *Schema) number(siblings []arrow.Field, olds []*field) (numbered []field) {
 	for i, f := range siblings {
 		if olds[i] == nil {
-			s.lastID++
-			olds[i] = &field{id: s.lastID}
+			olds[i] = &field{id: s.newID()}
 		}
 		if stamp, is := f.Type.(*arrow.TimestampType); is && stamp.Unit == arrow.Nanosecond {
 			s.Format = 3

@@ -17,11 +17,15 @@ func (t *Table) Update(ledger wire.Ledger) (*Table, error) {
 	if len(ledger.Schemas) == 0 || len(ledger.Kept) == 0 || len(ledger.Commits) == 0 {
 		return nil, fault.Errorf(fault.Internal, "the ledger of table %q has no version", ledger.Name)
 	}
+	ids, err := numberingOf(ledger.Options.Properties)
+	if err != nil {
+		return nil, err
+	}
 	if !ledger.Partial {
 		t = &Table{bucket: t.bucket}
 	}
 
-	next := &Table{Ledger: ledger, bucket: t.bucket, schemas: numberSchemas(ledger.Schemas, formatOf(ledger.Options.Properties))}
+	next := &Table{Ledger: ledger, bucket: t.bucket, schemas: numberSchemas(ledger.Schemas, formatOf(ledger.Options.Properties), ids)}
 	next.spec = newSpec(next.schemas[0].Stored, ledger.PartitionBy)
 	next.Entries = nil
 	for _, s := range next.schemas {

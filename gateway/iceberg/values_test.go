@@ -120,7 +120,7 @@ func TestPartitionValues(t *testing.T) {
 		{"int64", "truncate(3000000000, a)", "1", ""},
 		{"int64", "bucket(16, a)", "34", "bucket[16] 3"},
 	} {
-		s := numberSchemas([]wire.SchemaInfo{schemaOf(1, "1 a "+c.typ)}, 2)[0]
+		s := numberSchemas([]wire.SchemaInfo{schemaOf(1, "1 a "+c.typ)}, 2, numbering{})[0]
 		by := must(schema.ParseTransform(s.Stored, c.by))
 		numbering := schema.NewNumbering(by)
 		must(numbering.Codes(arrayFrom(c.typ, c.value)))

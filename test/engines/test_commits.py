@@ -268,6 +268,32 @@ def test_tarn_derives_the_field_ids_of_the_engine(lake: Lake) -> None:
     assert table.schema().as_struct() == assigned.as_struct()
 
 
+def test_field_ids_in_any_order(lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT", "(1)")
+    table = load(lake, name)
+    with table.transaction() as transaction:
+        with transaction.update_schema() as update:
+            update.add_column("gone", LongType()).add_column("s", StructType(*(NestedField(i + 1, name, LongType()) for i, name in enumerate("abc")))).add_column("n", LongType())
+        with transaction.update_schema() as update:
+            update.delete_column("gone").delete_column("s.b").add_column(("s", "d"), LongType()).move_first("n").move_first("s.c")
+        assigned = transaction.table_metadata.schema()
+        row = {"n": 2, "id": 3, "s": {"c": 4, "a": 5, "d": 6}}
+        transaction.append(pa.Table.from_pylist([row], assigned.as_arrow()))
+    assert table.schema().as_struct() == assigned.as_struct() and "tarn.field-ids" not in table.properties
+
+    lake.tarn("query", f"ALTER TABLE {name} ADD COLUMN later INT")
+    assert table.refresh().schema().find_field("later").field_id == assigned.highest_field_id + 1
+    want = [{"n": None, "id": 1, "s": None, "later": None}, row | {"later": None}]
+    assert lake.query(f"SELECT * FROM {name} ORDER BY id").to_pylist() == want == table.scan().to_arrow().sort_by("id").to_pylist()
+
+
+def test_dropped_column_is_not_restored(lake: Lake) -> None:
+    name = new_table(lake, "id BIGINT, n INT", "(1, 2)")
+    lake.tarn("query", f"ALTER TABLE {name} DROP COLUMN n")
+    change = {"identifier": {"namespace": ["public"], "name": name}, "updates": [{"action": "set-current-schema", "schema-id": 0}]}
+    assert "Tarn does not support restoring a dropped field" in send(load(lake, name), change).text
+
+
 def test_columns_move_and_become_required(lake: Lake) -> None:
     name = new_table(lake, "a INT, b INT, c INT, d INT", "(1, 2, 3, 4), (NULL, 0, 0, 0)")
     table = load(lake, name)
