@@ -12,7 +12,6 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway/iceberg"
 	"github.com/tarnlake/tarn/gateway/s3"
@@ -151,8 +150,6 @@ func (c call) updateTable() (object, error) {
 	change, err := c.plan(req)
 	switch {
 	case err != nil:
-	case change.RollbackTo != 0:
-		_, err = write(c, wire.ActionRollback, wire.RollbackTable{Name: change.Name, To: expr.At{Table: change.Table, Version: change.RollbackTo}, IfVersion: change.Newest})
 	case change.Create != nil:
 		_, err = write(c, wire.ActionIcebergCommit, wire.IcebergCommit{Tables: []wire.IcebergChange{change.IcebergChange}})
 		if fault.IsCode(err, fault.TableExists) {
@@ -183,9 +180,6 @@ func (c call) commitTransaction() (object, error) {
 		change, err := c.on(one.Identifier).plan(one.CommitRequest)
 		if change.IsRepeated { // then the requirements of other tables no longer hold
 			return nil, nil
-		}
-		if change.RollbackTo != 0 {
-			err = fault.Errorf(fault.Unsupported, "a rollback to an older snapshot cannot be part of a transaction")
 		}
 		refusal = cmp.Or(refusal, err)
 		changes = append(changes, change.IcebergChange)

@@ -19,7 +19,7 @@ var (
 // IsGatewayWrite reports whether a gateway with the role credential.WriteGateway may call the action with its user's full role.
 func (a ActionInfo) IsGatewayWrite() bool {
 	return strings.HasPrefix(a.Name, "tarn.bucket.") || strings.HasPrefix(a.Name, "tarn.iceberg.") ||
-		a.Name == ActionDropTable.Name || a.Name == ActionRollback.Name || a.Name == ActionResolve.Name
+		a.Name == ActionDropTable.Name || a.Name == ActionResolve.Name
 }
 
 // GetAccessKey requests the S3 key of an access token.

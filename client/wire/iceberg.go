@@ -101,9 +101,16 @@ type IcebergChange struct {
 	Table  string `json:"table,omitempty"`  // id that the table must have; with Create, from ActionIcebergStage; "": any
 	Schema int    `json:"schema,omitempty"` // id of the schema that must be current; 0: any
 
-	Create *CreateTable  `json:"create,omitempty"`
-	Alter  []AlterTable  `json:"alter,omitempty"`
-	Write  *IcebergWrite `json:"write,omitempty"`
+	Rollback *IcebergRollback `json:"rollback,omitempty"`
+	Create   *CreateTable     `json:"create,omitempty"`
+	Alter    []AlterTable     `json:"alter,omitempty"`
+	Write    *IcebergWrite    `json:"write,omitempty"`
+}
+
+// IcebergRollback rolls a table back from its newest version to an earlier version.
+type IcebergRollback struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
 }
 
 // IcebergWrite is the difference between a table version and an engine's new snapshot.

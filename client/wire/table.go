@@ -137,8 +137,6 @@ type UndropTable struct {
 type RollbackTable struct {
 	Name string  `json:"name"`
 	To   expr.At `json:"to"`
-
-	IfVersion int64 `json:"if_version,omitempty"` // the rollback fails with fault.Conflict if the table has a newer version; 0: no condition
 }
 
 // CloneTable creates a zero-copy clone of a table, with its rows, columns and options.

@@ -232,7 +232,7 @@ func (s *tables) rollbackTable(ctx context.Context, req wire.RollbackTable) (wir
 	if err != nil {
 		return wire.TableInfo{}, err
 	}
-	return s.commit(ctx, &catalog.RollbackTable{Name: req.Name, To: before.Version, IfVersion: catalog.Version(req.IfVersion)})
+	return s.commit(ctx, &catalog.RollbackTable{Name: req.Name, To: before.Version})
 }
 
 // cloneSource returns the table version that a clone copies.

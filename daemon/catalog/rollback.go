@@ -16,7 +16,7 @@ func init() { register(&RollbackTable{}) }
 type RollbackTable struct {
 	Name      string  `json:"name"`
 	To        Version `json:"to"`
-	IfVersion Version `json:"if_version,omitempty"` // see wire.RollbackTable
+	IfVersion Version `json:"if_version,omitempty"` // the rollback fails with fault.Conflict if the table has a newer version; 0: no condition
 }
 
 func (*RollbackTable) kind() kind { return kind{"rollback_table", 0} }

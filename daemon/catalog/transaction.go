@@ -33,7 +33,7 @@ func (c *Transaction) apply(s *State) (Result, error) {
 	}
 
 	for _, cmd := range c.Changes {
-		if !cmd.IsTransactional() {
+		if _, isRollback := cmd.Change.(*RollbackTable); !isRollback && !cmd.IsTransactional() {
 			return Result{}, fault.Errorf(fault.InvalidArgument, "a transaction cannot contain the command %T", cmd.Change)
 		}
 		before := *s

@@ -7,6 +7,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/expr"
@@ -44,8 +46,10 @@ func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire
 	}
 	err := s.Transaction(ctx, func(ctx context.Context) error {
 		isDone, err := s.isCommitted(ctx, req)
-		for i := 0; i < len(req.Tables) && err == nil && !isDone; i++ {
-			err = s.change(ctx, req.Tables[i])
+		for _, step := range []func(context.Context, wire.IcebergChange) error{s.rollBack, s.change} {
+			for i := 0; i < len(req.Tables) && err == nil && !isDone; i++ {
+				err = step(ctx, req.Tables[i])
+			}
 		}
 		if err != nil {
 			return transaction.Final(err) // the engine must see the new state before it tries again
@@ -83,6 +87,17 @@ func (s *Service) isCommitted(ctx context.Context, req wire.IcebergCommit) (bool
 			WithHint("write new files")
 	}
 	return found, nil
+}
+
+func (s *Service) rollBack(ctx context.Context, c wire.IcebergChange) error {
+	if c.Rollback == nil {
+		return nil
+	}
+	to, err := access.Resolve(ctx, s.Engine.Catalog.ViewIn(ctx), c.Name, expr.At{Version: c.Rollback.To}, access.Alter)
+	if err := cmp.Or(s.checkTable(ctx, c), err); err != nil {
+		return err
+	}
+	return replica.TransactionOf(ctx).RollBackTable(ctx, &catalog.RollbackTable{Name: c.Name, To: to.Version, IfVersion: catalog.Version(c.Rollback.From)})
 }
 
 func (s *Service) change(ctx context.Context, c wire.IcebergChange) error {

@@ -42,14 +42,12 @@ type ReadFile func(url string) ([]byte, error)
 // Change is a commit in Tarn's terms.
 type Change struct {
 	wire.IcebergChange
-	RollbackTo int64 // a version; if it is set, the commit has no other change
-	IsRepeated bool  // the table already has the commit's snapshot
-	Newest     int64 // the table version that the requirements were checked against
+	IsRepeated bool // the table already has the commit's snapshot
 }
 
 // IsEmpty reports whether the commit changes nothing.
 func (c Change) IsEmpty() bool {
-	return c.Create == nil && c.Alter == nil && c.Write == nil && c.RollbackTo == 0
+	return c.Create == nil && c.Alter == nil && c.Write == nil && c.Rollback == nil
 }
 
 // outcome is the net effect of a commit's updates.
@@ -61,6 +59,7 @@ type outcome struct {
 	properties wire.PropertyChanges
 	snapshots  []snapshot // that the commit adds
 	main       int64      // the new snapshot of the branch main; 0: no change
+	isReset    bool       // the branch main is set before the first new snapshot
 }
 
 // upkeep has the updates without an effect, because Tarn computes statistics itself, and its retention decides which versions remain.
@@ -157,6 +156,7 @@ func (o *outcome) setRef(u update) error {
 		return unsupported("branches and tags, such as %.80q; a clone is the closest feature: tarn table clone", u.Ref)
 	}
 	o.main = u.RefTo
+	o.isReset = o.isReset || o.snapshots == nil
 	return nil
 }
 
@@ -220,12 +220,16 @@ func (r CommitRequest) Create(bucket, name string, read ReadFile) (c Change, _ e
 func (t *Table) Change(r CommitRequest, read ReadFile) (c Change, _ error) {
 	c.IcebergChange = wire.IcebergChange{Name: t.Name, Table: t.Table}
 	o, err := r.outcome(t)
-	c.Newest = t.Newest()
 	c.IsRepeated = err == nil && o.isCommitted()
 	if err != nil || c.IsRepeated {
 		return c, err
 	}
-	if err := r.check(t, o.main != 0 && o.snapshots == nil); err != nil {
+	start := o.rollbackTarget(r.Requirements)
+	if err := r.check(t, start != 0); err != nil {
+		return c, err
+	}
+	c.Rollback, err = t.rollback(start)
+	if err != nil {
 		return c, err
 	}
 
@@ -233,12 +237,11 @@ func (t *Table) Change(r CommitRequest, read ReadFile) (c Change, _ error) {
 		c.Alter, err = t.alterations(o.schema, max(t.current().Format, formatOf(wire.Properties{}.With(o.properties))))
 	}
 	c.Alter = append(c.Alter, o.propertyChanges()...)
-	switch {
-	case err != nil:
-	case o.snapshots == nil && o.main != 0:
-		c.RollbackTo, err = o.rollback(c)
-	default:
+	if err == nil {
 		c.Write, err = o.write(read)
+	}
+	if c.Write != nil && c.Rollback != nil {
+		c.Write.Parent = c.Rollback.From + 1
 	}
 	if o.schema != nil || c.Write != nil {
 		c.Schema = t.current().ID
@@ -252,17 +255,29 @@ func (o *outcome) isCommitted() bool {
 	return o.snapshots != nil && found && o.table.SnapshotIDs[version] == o.main
 }
 
-func (o *outcome) rollback(c Change) (int64, error) {
-	version, found := o.table.versionOf(o.main)
-	switch {
-	case !found:
-		return 0, invalid("table %q does not retain the snapshot %d", c.Name, o.main)
-	case version == o.table.Newest():
-		return 0, nil
-	case c.Alter != nil:
-		return 0, unsupported("a rollback together with other changes")
+// rollbackTarget returns the snapshot to which the commit resets the branch main before it adds snapshots, or 0.
+func (o *outcome) rollbackTarget(requirements []requirement) int64 {
+	if o.snapshots == nil {
+		return o.main
 	}
-	return version, nil
+	parent := o.snapshots[0].Parent
+	isOther := func(q requirement) bool { return q.Ref == "main" && q.Snapshot != nil && *q.Snapshot != parent }
+	if o.isReset || slices.ContainsFunc(requirements, isOther) {
+		return parent
+	}
+	return 0
+}
+
+// rollback returns nil for the snapshot 0 and for the current snapshot.
+func (t *Table) rollback(snapshot int64) (*wire.IcebergRollback, error) {
+	if snapshot == 0 || snapshot == t.SnapshotID(t.Newest()) {
+		return nil, nil
+	}
+	version, found := t.versionOf(snapshot)
+	if !found {
+		return nil, invalid("table %q does not retain the snapshot %d", t.Name, snapshot)
+	}
+	return &wire.IcebergRollback{From: t.Newest(), To: version}, nil
 }
 
 func (o *outcome) propertyChanges() (all []wire.AlterTable) {

@@ -13,6 +13,7 @@ import pytest
 import requests
 from pyiceberg.catalog.rest import RestCatalog
 from pyiceberg.table import Table
+from pyiceberg.table.update.snapshot import ManageSnapshots
 from pyiceberg.types import IntegerType, LongType, NestedField, StringType, StructType
 
 from adapter import Engine
@@ -228,6 +229,8 @@ def test_restricted_user_can_only_append(lake: Lake) -> None:
     with rejected("another user"):
         table.append(ids(4), checkpoint | {"flink.max-committed-checkpoint-id": "99"})
     with rejected("owner"):
+        table.refresh().manage_snapshots().rollback_to_snapshot(2).commit()
+    with rejected("owner"):
         table.catalog.drop_table(table.name())
     assert stored(lake, name) == [1, 2, 3, 100]
 
@@ -253,6 +256,34 @@ def test_columns_properties_and_rollback(lake: Lake) -> None:
     table.delete("id = 1")
     table.manage_snapshots().rollback_to_snapshot(before).commit()
     assert stored(lake, name) == [1, 2**40]
+
+
+@pytest.mark.parametrize("key", ["", "PRIMARY KEY"])
+@pytest.mark.parametrize("then, rows", [
+    (lambda t: t.set_properties(reason="mistake"), [1, 2]), (lambda t: t.update_schema().add_column("n", LongType()).commit(), [1, 2]),
+    (lambda t: t.append(pa.Table.from_pylist([{"id": 3}], t.table_metadata.schema().as_arrow())), [1, 2, 3]), (lambda t: t.delete("id = 2"), [1]),
+], ids=["properties", "schema", "append", "delete"])
+def test_rollback_with_other_changes(lake: Lake, key: str, then: Callable, rows: list[int]) -> None:
+    name = new_table(lake, f"id BIGINT {key}", "(1), (2)")
+    load(lake, name).delete("id = 2")
+    lake.tarn("query", f"INSERT INTO {name} VALUES (3)")
+    with load(lake, name).transaction() as transaction:
+        ManageSnapshots(transaction).rollback_to_snapshot(2).commit()
+        then(transaction)
+    assert stored(lake, name) == rows == sorted(load(lake, name).scan().to_arrow()["id"].to_pylist())
+
+
+def test_rollbacks_of_several_tables_are_atomic(lake: Lake) -> None:
+    names = [new_table(lake, "id BIGINT CHECK (id > 0)", "(1)", "(2)") for _ in range(3)]
+    token = lake.token(unique("writer"), role="writer")
+    tables = [load(lake, name, token) for name in names]
+    rollbacks = [request_of(table, lambda t: ManageSnapshots(t).rollback_to_snapshot(2).commit()) for table in tables[:2]]
+
+    assert send(tables[0], request_of(tables[2], lambda t: t.append(ids(-1))), *rollbacks).status_code == 400
+    assert [stored(lake, name) for name in names] == [[1, 2]] * 3
+    assert send(tables[0], request_of(tables[2], lambda t: t.append(ids(3))), *rollbacks).ok
+    assert [stored(lake, name) for name in names] == [[1], [1], [1, 2, 3]]
+    assert send(tables[0], *rollbacks).status_code == 409
 
 
 def test_tarn_derives_the_field_ids_of_the_engine(lake: Lake) -> None:

@@ -22,8 +22,9 @@ import (
 //
 // This costs nothing but memory, because states are immutable. It is safe for concurrent use.
 type Transaction struct {
-	catalog *Catalog
-	base    *catalog.State
+	catalog   *Catalog
+	base      *catalog.State
+	rollbacks []catalog.Command // see RollBackTable
 
 	// Writes is read-locked by each running write, so that a rollback to a savepoint can wait for them.
 	Writes sync.RWMutex
@@ -78,6 +79,36 @@ func TransactionOf(ctx context.Context) *Transaction {
 
 // Base returns the catalog state at the transaction's start.
 func (t *Transaction) Base() *catalog.State { return t.base }
+
+// RollBackTable rolls a table back, and moves the transaction's start behind that change, because the commit adds the difference from the
+// start as new rows. It must precede all other uses of the transaction. The commit conflicts with any version after c.IfVersion.
+func (t *Transaction) RollBackTable(ctx context.Context, c *catalog.RollbackTable) error {
+	if len(t.changes) > len(t.rollbacks) || c.IfVersion == 0 {
+		return fault.Errorf(fault.InvalidArgument, "a rollback must begin its transaction, and name the table's newest version")
+	}
+	cmd := catalog.Command{Change: c, Time: t.catalog.cfg.Now(), By: audit.CallersOf(ctx)}
+	next, r := t.apply(t.state, cmd)
+	if r.Err != nil {
+		return r.Err
+	}
+	t.base = next
+	t.state = next
+	t.rollbacks = append(t.rollbacks, cmd)
+	t.changes = append(t.changes, catalog.Command{Change: c})
+	return nil
+}
+
+// WithRollbacks returns a state of the cluster after the transaction's table rollbacks, so that it can be compared with Base.
+func (t *Transaction) WithRollbacks(s *catalog.State) (*catalog.State, error) {
+	for _, cmd := range t.rollbacks {
+		next, r := t.apply(s, cmd)
+		if r.Err != nil {
+			return nil, r.Err
+		}
+		s = next
+	}
+	return s, nil
+}
 
 // Newest returns this node's newest catalog state, outside the transaction.
 func (t *Transaction) Newest() *catalog.State { return t.catalog.View() }
@@ -239,7 +270,7 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 	defer t.mu.Unlock()
 	local := cmd
 	local.By = audit.CallersOf(ctx)
-	next, r := t.apply(local)
+	next, r := t.apply(t.state, local)
 	if r.Err == nil && next != t.state {
 		t.state = next
 		t.changes = append(t.changes, cmd)
@@ -247,12 +278,12 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 	return r, nil
 }
 
-// apply applies a command to the transaction's private catalog state. It takes the Raft state machine's lock, because that state shares
+// apply applies a command to a private copy of a catalog state. It takes the Raft state machine's lock, because that state shares
 // memory with the cluster's; see State.Apply.
-func (t *Transaction) apply(cmd catalog.Command) (*catalog.State, catalog.Result) {
+func (t *Transaction) apply(s *catalog.State, cmd catalog.Command) (*catalog.State, catalog.Result) {
 	t.catalog.fsm.applying.Lock()
 	defer t.catalog.fsm.applying.Unlock()
-	return t.state.Private().Apply(cmd, t.state.Index()+1)
+	return s.Private().Apply(cmd, s.Index()+1)
 }
 
 // reserve gets an unused table id from the cluster, outside the transaction.

@@ -83,7 +83,11 @@ func (l *Load) holdWithin(tx *replica.Transaction, table catalog.TableID) error 
 // claim locks the rows that a transaction deletes. It reports a write conflict if a concurrent commit, or another open
 // transaction on this node, has deleted any of them.
 func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted *deletedRows) error {
-	current, err := l.g.Catalog.View().TableByID(t.ID)
+	view, err := tx.WithRollbacks(l.g.Catalog.View())
+	if err != nil {
+		return err
+	}
+	current, err := view.TableByID(t.ID)
 	if err != nil {
 		return conflict(t, "it was dropped or replaced concurrently")
 	}
@@ -249,8 +253,10 @@ func (c *transactionCommit) discardUnused() {
 
 // command builds the catalog command that commits a transaction's changes.
 func (c *transactionCommit) command(ctx context.Context, changes []catalog.Command) (catalog.Command, error) {
-	var err error
-	c.now, err = c.g.Catalog.Read(ctx)
+	now, err := c.g.Catalog.Read(ctx)
+	if err == nil {
+		c.now, err = c.t.WithRollbacks(now)
+	}
 	if err != nil {
 		return catalog.Command{}, err
 	}
