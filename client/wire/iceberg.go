@@ -129,6 +129,9 @@ type IcebergWrite struct {
 	Files   []IcebergFile `json:"files,omitempty"`   // uploads
 	Removed []string      `json:"removed,omitempty"` // URLs of data files of Parent
 
+	// Undeleted has the URLs of the remaining data files whose delete files are removed. Only the deletes in Files then apply to them.
+	Undeleted []string `json:"undeleted,omitempty"`
+
 	// Columns has the current names by Iceberg field id, also of nested fields. A dropped column has "".
 	Columns map[int32]string `json:"columns,omitempty"`
 

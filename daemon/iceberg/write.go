@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/storage/deletion"
 	"github.com/tarnlake/tarn/internal/files/icebergfile"
 	"github.com/tarnlake/tarn/internal/files/source"
 	"github.com/zeebo/xxh3"
@@ -55,7 +58,7 @@ func (s *Service) write(ctx context.Context, c wire.IcebergChange) error {
 			return err
 		}
 	}
-	if !w.Snapshot.IsCompaction && len(w.Files)+len(w.Removed) > 0 {
+	if !w.Snapshot.IsCompaction && len(w.Files)+len(w.Removed)+len(w.Undeleted) > 0 {
 		if err := w.changeRows(); err != nil {
 			return err
 		}
@@ -87,6 +90,10 @@ func (w *write) changeRows() error {
 	if err == nil {
 		err = w.deleteRows(files)
 	}
+	deletions := &deletion.Files{Open: w.Engine.Ingester().Open}
+	for i := 0; i < len(w.Undeleted) && err == nil; i++ {
+		err = w.restoreRows(w.Undeleted[i], deletions)
+	}
 	slices.SortStableFunc(files, func(a, b wire.IcebergFile) int {
 		return cmp.Or(cmp.Compare(a.Sequence, b.Sequence), cmp.Compare(b.Content, a.Content))
 	})
@@ -96,7 +103,7 @@ func (w *write) changeRows() error {
 			n++
 		}
 		if files[0].Content == wire.IcebergData {
-			err = w.load(files[:n])
+			err = w.load(w.rowsOf(files[:n]))
 		} else {
 			err = w.deleteKeys(files[:n])
 		}
@@ -121,21 +128,31 @@ func (w *write) columns() icebergfile.Columns {
 	return icebergfile.Columns{Want: w.table.Schema, Names: w.Columns}
 }
 
-// load adds the rows of data files, without their deleted positions.
-func (w *write) load(files []wire.IcebergFile) error {
+// rowsOf yields the rows of data files, without their deleted positions.
+func (w *write) rowsOf(files []wire.IcebergFile) iter.Seq2[arrow.RecordBatch, error] {
+	return func(yield func(arrow.RecordBatch, error) bool) {
+		for _, f := range files {
+			for batch, err := range w.reader.Rows(w.ctx, f, w.columns(), w.positions.ByFile[f.URL]) {
+				if !yield(batch, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (w *write) load(rows iter.Seq2[arrow.RecordBatch, error]) error {
 	load, _, err := w.Engine.Ingester().NewLoad(w.ctx, w.table.Name, "")
 	if err != nil {
 		return err
 	}
-	for _, f := range files {
-		for batch, err := range w.reader.Rows(w.ctx, f, w.columns(), w.positions.ByFile[f.URL]) {
-			if err == nil {
-				err = load.Write(w.ctx, batch, 0)
-			}
-			if err != nil {
-				load.Abort()
-				return err
-			}
+	for batch, err := range rows {
+		if err == nil {
+			err = load.Write(w.ctx, batch, 0)
+		}
+		if err != nil {
+			load.Abort()
+			return err
 		}
 	}
 	_, err = load.Commit()

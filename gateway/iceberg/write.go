@@ -47,7 +47,8 @@ func (o *outcome) write(read ReadFile) (*wire.IcebergWrite, error) {
 	if err := d.compare(parentList, last.List); err != nil {
 		return nil, err
 	}
-	return w, d.addTo(w)
+	d.addTo(w)
+	return w, nil
 }
 
 // isCount reports whether a summary property describes the engine's files, which Tarn does not keep.
@@ -142,14 +143,11 @@ func (d *difference) filesOnlyIn(manifests, other []icebergfile.Manifest) (map[f
 	return all, nil
 }
 
-// addTo sets the added and removed files. A removed delete file changes no row, because a newer delete file, or the removal of its data
-// file, takes its place.
-func (d *difference) addTo(w *wire.IcebergWrite) error {
-	deletesAgain := false
+// addTo sets the added and removed files.
+func (d *difference) addTo(w *wire.IcebergWrite) {
 	for id, f := range d.after {
 		if _, existed := d.before[id]; !existed {
 			w.Files = append(w.Files, f)
-			deletesAgain = deletesAgain || f.Content != wire.IcebergData
 		}
 	}
 	for id, f := range d.before {
@@ -158,15 +156,16 @@ func (d *difference) addTo(w *wire.IcebergWrite) error {
 		case remains || w.Snapshot.IsCompaction:
 		case f.Content == wire.IcebergData:
 			w.Removed = append(w.Removed, f.URL)
-		case !deletesAgain && !d.isRemoved(f.DataFile):
-			return unsupported("restoring deleted rows by removing the delete file %s; roll the table back instead", f.URL)
+		case !d.isRemoved(f.DataFile):
+			w.Undeleted = append(w.Undeleted, f.DataFile)
+			w.IsOrdered = true
 		}
 	}
 	slices.Sort(w.Removed)
+	slices.Sort(w.Undeleted)
 	slices.SortFunc(w.Files, func(a, b wire.IcebergFile) int {
 		return cmp.Or(strings.Compare(a.URL, b.URL), cmp.Compare(a.Offset, b.Offset))
 	})
-	return nil
 }
 
 func (d *difference) isRemoved(url string) bool {

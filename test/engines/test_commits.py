@@ -12,7 +12,8 @@ import pyarrow.parquet as pq
 import pytest
 import requests
 from pyiceberg.catalog.rest import RestCatalog
-from pyiceberg.table import Table
+from pyiceberg.manifest import ManifestContent
+from pyiceberg.table import Table, Transaction
 from pyiceberg.table.update.snapshot import ManageSnapshots
 from pyiceberg.types import IntegerType, LongType, NestedField, StringType, StructType
 
@@ -284,6 +285,34 @@ def test_rollbacks_of_several_tables_are_atomic(lake: Lake) -> None:
     assert send(tables[0], request_of(tables[2], lambda t: t.append(ids(3))), *rollbacks).ok
     assert [stored(lake, name) for name in names] == [[1], [1], [1, 2, 3]]
     assert send(tables[0], *rollbacks).status_code == 409
+
+
+def remove_delete_files(transaction: Transaction) -> None:
+    with transaction.update_snapshot().overwrite() as overwrite:
+        manifests = transaction.table_metadata.current_snapshot().manifests(overwrite._io)
+        overwrite._existing_manifests = lambda: [m for m in manifests if m.content == ManifestContent.DATA]
+
+
+@pytest.mark.parametrize("other, status, rows", [
+    ("INSERT INTO {} VALUES (5)", 204, [1, 2, 3, 4, 5]), ("INSERT INTO {} VALUES (2)", 400, [1, 2, 4]), ("DELETE FROM {} WHERE id = 4", 409, [1]),
+])
+def test_removed_delete_file_restores_its_rows(lake: Lake, other: str, status: int, rows: list[int]) -> None:
+    name = new_table(lake, "id BIGINT PRIMARY KEY", "(1), (2), (3), (4)")
+    lake.tarn("query", f"DELETE FROM {name} WHERE id IN (2, 3)")
+    table = load(lake, name)
+    request = request_of(table, remove_delete_files)
+    lake.tarn("query", other.format(name))
+    answer = send(table, request)
+    assert (answer.status_code, stored(lake, name)) == (status, rows), answer.text
+
+
+def test_restored_rows_span_blocks(lake: Lake) -> None:
+    name = new_table(lake)
+    lake.load(name, ids(*range(200_000)))
+    lake.tarn("query", f"DELETE FROM {name} WHERE id % 70000 = 7")
+    with load(lake, name).transaction() as transaction:
+        remove_delete_files(transaction)
+    assert stored(lake, name) == list(range(200_000))
 
 
 def test_tarn_derives_the_field_ids_of_the_engine(lake: Lake) -> None:
