@@ -46,9 +46,14 @@ func (n *Numbering) Values() []PartitionValue { return n.values }
 // Codes returns each row's partition number. a must have the type of the transform's column, or a narrower type. A string that
 // is not valid UTF-8 is an error.
 func (n *Numbering) Codes(a arrow.Array) ([]uint32, error) {
-	if err := n.by.check(a.DataType()); err != nil {
+	source := n.by.Path.TypeIn(a.DataType())
+	if source == nil {
+		return nil, fmt.Errorf("type %s has no field %q", TypeText(a.DataType()), n.by.Path.Names())
+	}
+	if err := n.by.check(source); err != nil {
 		return nil, err
 	}
+	a = n.by.Path.valuesIn(a)
 	codes := make([]uint32, a.Len())
 	switch n.by.Kind {
 	case Year, Month, Day, Hour:

@@ -11,11 +11,12 @@ import (
 )
 
 // Transform is one partition expression. It computes a partition value from one
-// column. The rows of a partition have equal values for all transforms of the
+// column or struct field. The rows of a partition have equal values for all transforms of the
 // table.
 type Transform struct {
 	Kind    TransformKind `json:"kind"`
 	FieldID int32         `json:"field"`
+	Path    Path          `json:"path,omitempty"`  // within a struct column
 	N       int64         `json:"n,omitempty"`     // bucket count, or width of truncate
 	Scale   uint8         `json:"scale,omitempty"` // of N, for a decimal column: the width 0.25 has N 25 and Scale 2
 }
@@ -36,12 +37,12 @@ const (
 )
 
 // ParseTransform reads one partition expression over the fields of s, such as
-// `country`, `day(ts)`, `bucket(16, id)` or `truncate(100, price)`.
+// `country`, `day(event.ts)`, `bucket(16, id)` or `truncate(100, price)`.
 func ParseTransform(s *Schema, text string) (Transform, error) {
 	t := Transform{Kind: Identity}
 	column := strings.TrimSpace(text)
 	call, args, isCall := strings.Cut(column, "(")
-	if isCall && !strings.HasPrefix(column, `"`) {
+	if isCall && !strings.Contains(call, `"`) {
 		if !strings.HasSuffix(args, ")") {
 			return t, fmt.Errorf("partition expression %q: missing closing parenthesis", text)
 		}
@@ -55,14 +56,11 @@ func ParseTransform(s *Schema, text string) (Transform, error) {
 			column = strings.TrimSpace(col)
 		}
 	}
-	column = unquoteName(column)
-	i := s.Index(column)
-	if i < 0 {
-		return t, fmt.Errorf("partition expression %q: no column %q; columns are %s", text, column, strings.Join(s.Names(), ", "))
+	if !t.setSource(s, column) {
+		return t, fmt.Errorf("partition expression %q: no column %q; columns are %s", text, unquoteName(column), strings.Join(s.Names(), ", "))
 	}
-	t.FieldID = s.Fields[i].ID
-	if err := t.check(s.Fields[i].Type); err != nil {
-		return t, fmt.Errorf("partition expression %q: column %q: %w", text, s.Fields[i].Name, err)
+	if err := t.check(t.SourceType(s)); err != nil {
+		return t, fmt.Errorf("partition expression %q: column %q: %w", text, t.column(s), err)
 	}
 	return t, nil
 }
@@ -147,7 +145,7 @@ func isDateOrTimestamp(dt arrow.DataType) bool {
 // Text returns the expression in the form that ParseTransform reads. A column
 // name that is not a plain identifier is in double quotes, with Go escapes.
 func (t Transform) Text(s *Schema) string {
-	name := quoteName(t.column(s))
+	name := t.Source(s, quoteName)
 	switch t.Kind {
 	case Identity:
 		return name
@@ -166,10 +164,7 @@ func (t Transform) Name(s *Schema) string {
 }
 
 func (t Transform) column(s *Schema) string {
-	if i := s.ByID(t.FieldID); i >= 0 {
-		return s.Fields[i].Name
-	}
-	return fmt.Sprintf("#%d", t.FieldID)
+	return t.Source(s, func(name string) string { return name })
 }
 
 // PartitionValue is the value of one partition expression, such as 2026-03-01 for day(ts): a text, or null. Values are equal

@@ -1,10 +1,13 @@
 package schema_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"pgregory.net/rapid"
 
 	"github.com/tarnlake/tarn/schema"
@@ -97,4 +100,29 @@ func TestTransformTextRoundTrip(t *testing.T) {
 			t.Fatalf("%s: got %v, %v; want %v", want.Text(s), got, err, want)
 		}
 	})
+}
+
+func TestTransformOfStructField(t *testing.T) {
+	column, err := schema.ParseType("struct<a: struct<n: int64>>")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: column}, {ID: 2, Name: "s.a.n", Type: arrow.PrimitiveTypes.Int64}}}
+	for text, want := range map[string]string{`S."A".n`: "s.a.n", `"s.a.n"`: `"s.a.n"`, "bucket(2, s.a.n)": "bucket(2, s.a.n)", "s.a": "", "s.b": "", "s.a.n.x": ""} {
+		if by, err := schema.ParseTransform(s, text); (err != nil) != (want == "") || err == nil && by.Text(s) != want {
+			t.Errorf("%s: got %s and %v, want %q", text, by.Text(s), err, want)
+		}
+	}
+
+	rows, _, err := array.FromJSON(memory.DefaultAllocator, column, strings.NewReader(`[{"a": {"n": 1}}, {"a": {"n": 2}}, {"a": {"n": 3}}, {"a": null}, {"a": {"n": 2}}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	thirdIsNull := []*memory.Buffer{memory.NewBufferBytes([]byte{0b11011})}
+	rows = array.MakeFromData(array.NewData(column, 5, thirdIsNull, rows.Data().Children(), 1, 0))
+	n := schema.NewNumbering(schema.Transform{Kind: schema.Identity, Path: schema.NewPath("a", "n")})
+	codes, err := n.Codes(array.NewSlice(rows, 1, 5))
+	if got := fmt.Sprint(codes, n.Values(), err); got != "[0 1 1 0] [{2 false} { true}] <nil>" {
+		t.Errorf("got %s", got)
+	}
 }

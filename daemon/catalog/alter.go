@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -282,10 +283,14 @@ func (t *table) alterField(next *schema.Schema, a wire.AlterField) (string, erro
 	}
 	f := &next.Fields[i]
 	path := f.Name + "." + strings.Join(a.Path, ".")
-	f.Type, err = schema.AlterField(f.Type, a.Path, a.RenameTo)
+	to, err := schema.AlterField(f.Type, a.Path, a.RenameTo)
+	if err == nil && t.changesPartitions(*f, to) {
+		err = errors.New("the table is partitioned by it")
+	}
 	if err != nil {
 		return "", fault.Errorf(fault.InvalidArgument, "table %q: field %.300s cannot be altered: %w", t.name, path, err)
 	}
+	f.Type = to
 	t.revalidateChecks(f.Name, next.ID)
 	if a.RenameTo == "" {
 		return "drop " + path, nil

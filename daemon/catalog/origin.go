@@ -112,7 +112,7 @@ func (o Origin) check() error {
 
 // CheckColumns returns an error if the partition expressions or sort keys refer to a column that a segment's schema lacks.
 func (o Origin) CheckColumns(s *schema.Schema) error {
-	unknownInPartition := slices.ContainsFunc(o.PartitionBy, func(p schema.Transform) bool { return s.ByID(p.FieldID) < 0 })
+	unknownInPartition := slices.ContainsFunc(o.PartitionBy, func(p schema.Transform) bool { return p.SourceType(s) == nil })
 	if unknownInPartition || slices.ContainsFunc(o.SortBy, func(k schema.SortKey) bool { return s.ByID(k.FieldID) < 0 }) {
 		return errors.New("the table is partitioned or sorted by a column that the segment lacks")
 	}

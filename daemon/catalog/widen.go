@@ -52,7 +52,6 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 		return nil
 	}
 
-	partitioned := slices.ContainsFunc(t.partition, func(p schema.Transform) bool { return p.FieldID == f.ID })
 	sorted := slices.ContainsFunc(t.sort, func(k schema.SortKey) bool { return k.FieldID == f.ID })
 	switch {
 	case arrow.TypeEqual(f.Type, to):
@@ -60,7 +59,7 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 	case schema.Converts(f.Type, to) == schema.NoValues:
 		return reject(fault.InvalidArgument, "some values would change").
 			WithHint("numbers can get more digits, times a finer unit, structs more fields, and every scalar can become VARCHAR")
-	case partitioned:
+	case t.changesPartitions(f, to):
 		return reject(fault.InvalidArgument, t.useOf(s, f.ID)).WithHint("integers can get more bits, and decimals more digits at the same scale")
 	case sorted && !schema.KeepsOrder(f.Type, to):
 		return reject(fault.InvalidArgument, t.useOf(s, f.ID)+", and the order would change")
@@ -74,6 +73,15 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 		return reject(fault.InvalidArgument, err.Error()).WithHint("tarn table alter %s widen %s %q", t.name, f.Name, schema.TypeText(roomyType(f.Type, to)))
 	}
 	return nil
+}
+
+// changesPartitions reports whether a column's new type lacks the source of a partition expression, or would give it other values.
+func (t *table) changesPartitions(f schema.Field, to arrow.DataType) bool {
+	return slices.ContainsFunc(t.partition, func(p schema.Transform) bool {
+		from := p.Path.TypeIn(f.Type)
+		next := p.Path.TypeIn(to)
+		return p.FieldID == f.ID && (from == nil || next == nil || !arrow.TypeEqual(from, next) && !schema.Widens(from, next))
+	})
 }
 
 // proveFit uses zone maps to check that all values of a column fit into a new type.

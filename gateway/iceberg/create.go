@@ -84,33 +84,37 @@ func (r CreateRequest) partitionBy() (texts []string, _ error) {
 		if p.Transform == "void" { // all rows have the same value
 			continue
 		}
-		f := r.Schema.Column(p.Source)
-		if f == nil {
-			return nil, unsupported("partitioning by the nested field %q; use a top-level column", strings.Join(pathTo(r.Schema.Fields, p.Source), "."))
+		path := pathTo(r.Schema.Fields, p.Source)
+		if path == nil {
+			return nil, invalid("the partition spec has the field %d, which is not a column or a struct field", p.Source)
 		}
-		column, err := f.Column()
+		column, err := r.Schema.Fields[r.columnIndex(path[0])].Column()
 		if err != nil {
 			return nil, err
 		}
 		only := &schema.Schema{Fields: []schema.Field{column}}
-		t := parseTransform(p.Transform, column.Type)
+		t := parseTransform(p.Transform, schema.NewPath(path[1:]...), column.Type)
 		if transformName(only, t) != p.Transform { // engines would get a spec without the field
-			return nil, unsupported("the partition transform %.40s of the column %q with the type %s", p.Transform, f.Name, f.Type.Name)
+			return nil, unsupported("the partition transform %.40s of %q", p.Transform, strings.Join(path, "."))
 		}
 		texts = append(texts, t.Text(only))
 	}
 	return texts, nil
 }
 
+func (r CreateRequest) columnIndex(name string) int {
+	return slices.IndexFunc(r.Schema.Fields, func(f icebergfile.Field) bool { return f.Name == name })
+}
+
 // parseTransform is the inverse of transformName, for the names that it returns.
-func parseTransform(name string, source arrow.DataType) (t schema.Transform) {
+func parseTransform(name string, path schema.Path, column arrow.DataType) schema.Transform {
 	kind, argument, _ := strings.Cut(strings.TrimSuffix(name, "]"), "[")
-	t.Kind = schema.TransformKind(kind)
+	t := schema.Transform{Kind: schema.TransformKind(kind), Path: path}
 	if t.Kind != schema.Bucket && t.Kind != schema.Truncate && !slices.Contains(periods, t.Kind) {
 		t.Kind = schema.Identity
 	}
 	t.N, _ = strconv.ParseInt(argument, 10, 64)
-	if d, is := source.(*arrow.Decimal128Type); is && t.Kind == schema.Truncate { // Iceberg counts units of the last place
+	if d, is := path.TypeIn(column).(*arrow.Decimal128Type); is && t.Kind == schema.Truncate { // Iceberg counts units of the last place
 		t.Scale = uint8(max(0, d.Scale))
 	}
 	return t

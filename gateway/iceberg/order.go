@@ -31,7 +31,7 @@ func (t *Table) sortOrder(s *Schema) sortOrder {
 	_ = json.Unmarshal([]byte(t.Options.Properties[orderProperty]), &stored) // most tables have none
 	order := sortOrder{Fields: []sortField{}}
 	for _, f := range stored {
-		f.Source = t.schemas[0].idAt(f.Source, f.Path)
+		f.Source = t.schemas[0].fieldAt(f.Source, f.Path).id
 		if slices.Contains(s.FieldIDs(), f.Source) { // not after a drop, or after a change to a type that the transform may not accept
 			order = sortOrder{1, append(order.Fields, f.sortField)}
 		}
@@ -39,21 +39,21 @@ func (t *Table) sortOrder(s *Schema) sortOrder {
 	return order
 }
 
-// idAt returns the Iceberg id of a column, given its id in Tarn, or of the nested field at a path within the column. 0: there is no such field.
-func (s *Schema) idAt(column int32, path []string) int32 {
+// fieldAt returns a column, given its id in Tarn, or the nested field at a path within the column. A missing field has the id 0.
+func (s *Schema) fieldAt(column int32, path []string) field {
 	i := s.Stored.ByID(column)
 	if i < 0 {
-		return 0
+		return field{}
 	}
 	f := s.columns[i].field
 	for _, name := range path {
 		i = slices.IndexFunc(f.children, func(child field) bool { return child.name == name })
 		if i < 0 {
-			return 0
+			return field{}
 		}
 		f = f.children[i]
 	}
-	return f.id
+	return f
 }
 
 // sortBy returns the sort key, and the value of orderProperty or nil.
@@ -67,7 +67,7 @@ func (r CreateRequest) sortBy() (texts []string, order *string, _ error) {
 		if key.Transform == "identity" && len(path) == 1 && len(texts) == i {
 			texts = append(texts, `"`+path[0]+`" `+key.Direction)
 		}
-		key.Source = int32(1 + slices.IndexFunc(r.Schema.Fields, func(f icebergfile.Field) bool { return f.Name == path[0] }))
+		key.Source = int32(1 + r.columnIndex(path[0]))
 		stored = append(stored, storedSortField{key, path[1:]})
 		order = new(jsonText(stored))
 	}

@@ -35,7 +35,7 @@ func newSpec(s *schema.Schema, by []schema.Transform) (spec []partitionField) {
 	for i, t := range by {
 		period := slices.Index(periods, t.Kind)
 		finer := func(other schema.Transform) bool {
-			return other.FieldID == t.FieldID && period >= 0 && slices.Index(periods, other.Kind) > period
+			return other.FieldID == t.FieldID && other.Path == t.Path && period >= 0 && slices.Index(periods, other.Kind) > period
 		}
 		name := transformName(s, t)
 		if name != "" && !slices.Contains(by[:i], t) && !slices.ContainsFunc(by, finer) {
@@ -56,7 +56,7 @@ func transformName(s *schema.Schema, t schema.Transform) string {
 
 	width := float64(t.N)
 	most := float64(math.MaxInt32)
-	stored := s.Fields[s.ByID(t.FieldID)].Type
+	stored := t.SourceType(s)
 	if d, is := stored.(*arrow.Decimal128Type); is { // Iceberg counts units of the last place
 		width *= math.Pow10(int(max(d.Scale, -d.Scale)) - int(t.Scale))
 		most = min(most, math.Pow10(int(FileType(d).(*arrow.Decimal128Type).Precision))/4) // so that every value fits the bytes of its type
@@ -89,7 +89,7 @@ func (t *Table) partitionNames(s *Schema) (names []string) {
 	return names
 }
 
-func (p partitionField) source(s *Schema) column { return s.columns[s.Stored.ByID(p.FieldID)] }
+func (p partitionField) source(s *Schema) field { return s.fieldAt(p.FieldID, p.Path.Names()) }
 
 // resultType returns the Iceberg type (see FileType) of a partition field's values.
 func (p partitionField) resultType(s *Schema) arrow.DataType {

@@ -163,7 +163,7 @@ func formatColumn(f schema.Field) string {
 }
 
 func formatTransform(s *schema.Schema, t schema.Transform) string {
-	column := formatName(s.Fields[s.ByID(t.FieldID)].Name)
+	column := t.Source(s, formatName)
 	switch {
 	case t.Kind == schema.Identity:
 		return column

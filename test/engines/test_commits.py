@@ -473,6 +473,24 @@ def test_nested_sort_order_and_void_partitions(lake: Lake) -> None:
     assert sorted_by() == ["id"]
 
 
+def test_struct_field_as_partition_source(lake: Lake) -> None:
+    name = unique("parted")
+    spec = {"fields": [{"source-id": 5, "transform": "truncate[10]"}]}
+    create(lake, [field(1, "id"), field(2, "s", [field(3, "other"), field(4, "a.b", [field(5, "n", "int")])])], name=name, **{"partition-spec": spec}).raise_for_status()
+    table = load(lake, name)
+    lake.load(name, pa.Table.from_pylist([{"id": 1, "s": {"a.b": {"n": 12}}}, {"id": 2, "s": {"a.b": {"n": 34}}}, {"id": 3}], lake.schema(name)))
+    lake.tarn("query", f'ALTER TABLE {name} ALTER COLUMN s TYPE STRUCT(first INT, other BIGINT, "a.b" STRUCT(n BIGINT))')
+    lake.tarn("query", f"ALTER TABLE {name} DROP COLUMN s.other")
+    assert {task.file.partition[0] for task in table.refresh().scan().plan_files()} == {10, 30, None}
+
+    for change in ('RENAME COLUMN s."a.b" TO c', 'DROP COLUMN s."a.b"', 'ALTER COLUMN s TYPE STRUCT(first INT, "a.b" STRUCT(n TEXT))'):
+        with rejected("partitioned by"):
+            lake.tarn("query", f"ALTER TABLE {name} {change}")
+    definition = lake.query(f"SHOW CREATE TABLE {name}").columns[-1][0].as_py()
+    assert 'PARTITION BY (truncate(10, s."a.b".n))' in definition
+    lake.tarn("query", definition.replace(name, f"{name}_copy"))
+
+
 def test_sort_order_omits_a_column_of_another_type(lake: Lake) -> None:
     """Java cannot load a table that is sorted by the day of a string."""
     name = unique("ordered")
@@ -503,7 +521,6 @@ def test_namespace_with_levels(lake: Lake) -> None:
 
 @pytest.mark.parametrize("nested, definition, reason", [
     ({}, {"partition-spec": {"fields": [{"source-id": 3, "transform": "truncate[500]"}]}}, "the partition transform truncate[500]"),
-    ({}, {"partition-spec": {"fields": [{"source-id": 2, "transform": "identity"}]}}, 'partitioning by the nested field "s.a"'),
     ({}, {"properties": {"write.format.default": "orc"}}, "write.format.default = orc"),
     ({"write-default": 1}, {"properties": {"format-version": "3"}}, 'a default value for the nested field "a"'),
 ])

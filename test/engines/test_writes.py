@@ -9,6 +9,7 @@ import re
 from contextlib import ExitStack, closing
 from pathlib import Path
 
+import pyarrow as pa
 import pytest
 
 import cells
@@ -177,6 +178,24 @@ def test_spark_finds_each_partition(engine: Engine, lake: Lake, kind: str, trans
         engine.session.sql(f"SELECT {i + 10}L AS id, {value} AS c").writeTo(engine.name_of(to.table)).overwritePartitions()
         found = lake.query(f'SELECT id FROM "{top}~eu".t ORDER BY id')["id"].to_pylist()
         assert found == [*range(i + 1, len(literals)), *range(10, 11 + i)], value
+
+
+@pytest.mark.only("spark", "trino")
+def test_partitions_by_struct_fields(engine: Engine, lake: Lake) -> None:
+    name = unique("parted")
+    to = writers.writer(engine, qualified(name))
+    if engine.name == "spark":
+        to.run("CREATE TABLE {t} (id bigint, s struct<city: string, n: int>) PARTITIONED BY (s.city, bucket(4, s.n))")
+    else:
+        to.run("""CREATE TABLE {t} (id bigint, s ROW(city varchar, n int)) WITH (partitioning = ARRAY['"s.city"', 'bucket("s.n", 4)'])""")
+    row = "struct" if engine.name == "spark" else "ROW"
+    to.run(f"INSERT INTO {{t}} VALUES (1, {row}('a', 1)), (2, {row}('b', 2)), (3, NULL), (4, {row}('b', 3))")
+    lake.load(name, pa.Table.from_pylist([{"id": 5, "s": {"city": "a", "n": 34}}], lake.schema(name)))
+    assert "PARTITION BY (s.city, bucket(4, s.n))" in lake.tarn("query", f"SHOW CREATE TABLE {name}")
+
+    for condition, left in (("s.n = 2", [1, 3, 4, 5]), ("s.city = 'a'", [3, 4]), ("s.city IS NULL", [4])):
+        to.run(f"DELETE FROM {{t}} WHERE {condition}")
+        assert lake.query(f"SELECT id FROM {name} ORDER BY id")["id"].to_pylist() == left, condition
 
 
 @pytest.mark.only("duckdb")

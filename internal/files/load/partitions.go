@@ -102,17 +102,17 @@ func estimateDistinct[T comparable](first []T, rows int64) int64 {
 func coarser(t wire.TableInfo) string {
 	s := t.Schema.Schema()
 	by := t.PartitionBy[0]
-	column := s.Fields[s.ByID(by.FieldID)]
+	source := by.SourceType(s)
 	text := by.Text(s)
 	switch {
 	case by.Kind == schema.Month:
 		return strings.Replace(text, "month", "year", 1)
 	case by.Kind == schema.Day, by.Kind == schema.Hour:
 		return strings.Replace(text, string(by.Kind), "month", 1)
-	case column.Type.ID() == arrow.DATE32, column.Type.ID() == arrow.TIMESTAMP:
+	case source.ID() == arrow.DATE32, source.ID() == arrow.TIMESTAMP:
 		return "month(" + text + ")"
-	case arrow.IsFloating(column.Type.ID()):
+	case arrow.IsFloating(source.ID()):
 		return "a rounded column"
 	}
-	return schema.Transform{Kind: schema.Bucket, FieldID: by.FieldID, N: 16}.Text(s)
+	return schema.Transform{Kind: schema.Bucket, FieldID: by.FieldID, Path: by.Path, N: 16}.Text(s)
 }

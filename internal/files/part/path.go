@@ -119,9 +119,9 @@ func partitionKeys(s *schema.Schema, by []schema.Transform) []partitionKey {
 	keys := make([]partitionKey, len(by))
 	taken := map[string]bool{}
 	for i, t := range by {
-		dt := columnType(s, t.FieldID)
+		dt := t.SourceType(s)
 		k := partitionKey{name: t.Name(s), text: dt != nil && dt.ID() == arrow.STRING && (t.Kind == schema.Identity || t.Kind == schema.Truncate)}
-		standsForColumn := t.Kind == schema.Identity && survivesGuess(dt) && !taken[strings.ToLower(k.name)]
+		standsForColumn := t.Kind == schema.Identity && t.Path == "" && survivesGuess(dt) && !taken[strings.ToLower(k.name)]
 		if standsForColumn {
 			k.other = k.name + "-text"
 		} else if t.Kind == schema.Identity && !survivesGuess(dt) {
@@ -149,13 +149,6 @@ func unused(name string, s *schema.Schema, taken map[string]bool) string {
 		name += "_"
 	}
 	return name
-}
-
-func columnType(s *schema.Schema, id int32) arrow.DataType {
-	if i := s.ByID(id); i >= 0 {
-		return s.Fields[i].Type
-	}
-	return nil // dropped
 }
 
 func survivesGuess(dt arrow.DataType) bool {
