@@ -440,7 +440,7 @@ func TestApplyRefuses(t *testing.T) {
 	a := fromJSON(t, arrow.PrimitiveTypes.Int64, `[1]`)
 	for _, tr := range []schema.Transform{
 		{}, {Kind: "week"}, {Kind: schema.Bucket}, {Kind: schema.Bucket, N: -1}, {Kind: schema.Truncate}, {Kind: schema.Truncate, N: math.MinInt64},
-		{Kind: schema.Bucket, N: 1<<16 + 1}, {Kind: schema.Day},
+		{Kind: schema.Bucket, N: 1 << 31}, {Kind: schema.Day},
 	} {
 		if got, err := valuesOf(tr, a); err == nil {
 			t.Errorf("%v: got %v; want an error", tr, got)

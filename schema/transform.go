@@ -3,6 +3,7 @@ package schema
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -105,8 +106,8 @@ func (t Transform) check(dt arrow.DataType) error {
 		ok = isHashable(dt) && dt.ID() != arrow.FIXED_SIZE_BINARY || dt.ID() == arrow.BOOL || dt.ID() == arrow.FLOAT32 || dt.ID() == arrow.FLOAT64
 	case Bucket:
 		ok = isHashable(dt)
-		if t.N > 1<<16 {
-			return fmt.Errorf("the bucket count exceeds the limit of %d", 1<<16)
+		if t.N > math.MaxInt32 {
+			return fmt.Errorf("the bucket count exceeds the limit of %d", math.MaxInt32)
 		}
 	case Year, Month, Day:
 		ok = isDateOrTimestamp(dt)

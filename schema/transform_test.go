@@ -66,7 +66,7 @@ func TestParseTransformRefuses(t *testing.T) {
 		"day(ts": "closing parenthesis", "day(ts) x": "closing parenthesis", "day()": "no column", "day(ts, id)": "no column",
 		"week(ts)": `unknown function "week"`, "(ts)": `unknown function ""`,
 		"bucket(id)": "expected bucket(N, column)", "bucket(0, id)": "expected bucket(N, column)", "bucket(-1, id)": "expected bucket", "bucket(x, id)": "expected bucket",
-		"bucket(16)": "expected bucket", "bucket(16,)": "no column", "bucket(65537, id)": "limit of 65536", "bucket(99999999999999999999, id)": "expected bucket",
+		"bucket(16)": "expected bucket", "bucket(16,)": "no column", "bucket(2147483648, id)": "limit of 2147483647", "bucket(99999999999999999999, id)": "expected bucket",
 		"truncate(0, id)": "expected truncate(N, column)", "truncate(1.5, id)": "too many decimal places", "bucket(1.5, price)": "too many decimal places",
 		"truncate(0.00000000001, price)": "too many decimal places", "truncate(0." + strings.Repeat("0", 255) + "1, price)": "expected truncate",
 		"tags": "does not support type VARCHAR[]", "key": "does not support type BINARY(4)", "at": "does not support type TIME_S",

@@ -135,6 +135,7 @@ PARTITIONS = {
     "by_hour": partitioned("hour(t)", "t timestamp[us]"),
     "by_truncate": partitioned("truncate(10, small_i), truncate(2, s), truncate(5, d)", "small_i int32, s string, d decimal(9,2)"),
     "by_struct": partitioned("st.s, month(st.at.d)", "st struct<s: string, at: struct<d: date>>"),
+    "by_many_buckets": partitioned("bucket(2147483647, id)", "s string"),
     "by_bucket": Sample("s string", ["load"], "bucket(4, id)"),
     "by_bucket_and_text": Sample("country string", ["load", "DELETE FROM {} WHERE id % 5 = 0"], "bucket(2, id), country"),
 }
