@@ -50,7 +50,8 @@ func (r *testNode) untilPurge(id int64, state string) (receipt wire.PurgeReceipt
 
 // filesWithPerson searches the node's files and some vaults.
 func (r *testNode) filesWithPerson(vaults ...string) []string {
-	return purgetest.Find(filesBelow(append(r.dirs(), vaults...)...), r.node.keys.Keys, r.node.engine.Catalog.View(), marker)
+	files := filesBelow(append(r.dirs(), vaults...)...)
+	return append(purgetest.Find(files, r.node.keys.Keys, marker), purgetest.OldParity(files, r.node.engine.Catalog.View())...)
 }
 
 func (r *testNode) wantErased(vaults ...string) {
@@ -139,7 +140,10 @@ func (r *testNode) checkPurge() {
 	rows := r.answersByVersion("SELECT id, n FROM %s"+others+" ORDER BY id", "t", "trial")
 	counts := r.answersByVersion(counted+others, "t", "trial")
 
-	dry := mustCall(t, r.c, wire.ActionCountPurge, wire.Purge{Table: "t", Column: "mail", Values: []string{person}})
+	dry := mustCall(t, r.c, wire.ActionCountPurge, wire.Purge{Table: "t", Column: "mail", Values: []string{person, "C"}})
+	if last := dry.Steps[len(dry.Steps)-1]; !strings.Contains(last.Problem, "matches 1 of the values") {
+		t.Errorf("the dry run ends with %+v", last)
+	}
 	wantEqual(t, "rows of the dry run", dry.Steps[0].Rows, 5)
 	r.want("SELECT count(*) FROM t WHERE mail = '"+person+"'", "3")
 	receipt := r.purge(wire.PurgeDone, "t", "mail", person, "nobody")
@@ -249,6 +253,45 @@ func TestPurgeOfPartitionAndChangedColumn(t *testing.T) {
 	}
 }
 
+// TestPurgeFollowsIDs has unrelated tables that have taken the names of copies, and copies that have lost their names.
+func TestPurgeFollowsIDs(t *testing.T) {
+	r, k := newStreamNode(t, strings.ReplaceAll(`CREATE TABLE c (id BIGINT, mail VARCHAR); INSERT INTO c VALUES (7, '@'), (8, 'b');
+		CREATE TABLE scratch CLONE c; CREATE OR REPLACE TABLE scratch (id BIGINT); INSERT INTO scratch VALUES (7);
+		CREATE TABLE tmp CLONE c; DROP TABLE tmp; CREATE TABLE tmp (id BIGINT PRIMARY KEY) WITH (changes = '7 days'); INSERT INTO tmp VALUES (7);
+		CREATE MATERIALIZED VIEW m AS SELECT mail, count(*) AS n FROM c GROUP BY mail; DROP MATERIALIZED VIEW m;
+		CREATE TABLE events (id BIGINT, mail VARCHAR) WITH (topic = 'json'); ALTER TABLE events RENAME mail TO billing; ALTER TABLE events ADD mail VARCHAR;
+		CREATE TABLE moved (mail VARCHAR); INSERT INTO moved VALUES ('@'); ALTER TABLE moved RENAME mail TO old; ALTER TABLE moved ADD mail VARCHAR;
+		ALTER TABLE moved DROP old`, "@", person))
+	k.produce("events", anonymous, keyed(`a={"id":1,"billing":"`+person+`","mail":"x"}`, `b={"id":2,"mail":"x"}`))
+	r.want("SELECT id FROM tmp$changes", "7")
+	vault := t.TempDir()
+	r.backUpTo(vault)
+	other := newTestNode(t, 1)
+	orPanic(other.restore(wire.RestoreBackup{Vault: vault, Table: "c"}))
+	orPanic(r.restore(wire.RestoreBackup{Vault: vault, Table: "c", As: "copy"}))
+
+	if open := openSteps(other.purge(wire.PurgeOpen, "c", "id", "7")); !strings.Contains(open, vault) {
+		t.Errorf("the receipt omits the vault from which the table was restored: %s", open)
+	}
+	orPanic(other.restore(wire.RestoreBackup{Vault: vault, Table: "c", As: "again"}))
+	other.want("SELECT id FROM again", "8")
+
+	r.runAll("ALTER TABLE c RENAME TO customers; ALTER TABLE events RESET (topic); ALTER TABLE events RENAME TO former")
+	r.purge(wire.PurgeDone, "customers", "id", "7")
+	r.purge(wire.PurgeDone, "former", "billing", person, "x")
+	r.purge(wire.PurgeDone, "moved", "mail", person)
+	r.wantErased(vault)
+	r.want("SELECT id FROM scratch", "7")
+	r.want("SELECT id FROM tmp$changes", "7")
+
+	failOn(t, os.RemoveAll(vault))
+	r.purge(wire.PurgeOpen, "customers", "id", "9")
+	mustCall(t, r.c, wire.ActionRemoveVault, wire.VaultName{Vault: vault})
+	r.purge(wire.PurgeDone, "customers", "id", "9")
+	mustCall(t, r.c, wire.ActionUndropTable, wire.UndropTable{Name: "events$log", As: "log"})
+	r.want(`SELECT "offset" FROM log`, "1")
+}
+
 func TestLegalHoldStopsPurge(t *testing.T) {
 	t.Parallel()
 	r := newTestNode(t, 1)
@@ -263,7 +306,7 @@ func TestLegalHoldStopsPurge(t *testing.T) {
 
 func TestPurgeOfTopic(t *testing.T) {
 	r, k := newStreamNode(t, `CREATE TABLE t (mail VARCHAR PRIMARY KEY, n BIGINT) WITH (topic = 'json'); CREATE TABLE raw WITH (topic = 'raw')`)
-	records := strings.ReplaceAll(`a={"mail":"a","n":1} x={"mail":"@","n":2} x={"mail":"@","n":"two"} x={"mail":"@", "@" b={"mail":"b","n":3}`, "@", person)
+	records := strings.ReplaceAll(`a={"mail":"a","n":1} x={"mail":"@","n":2} x={"mail":"y","Mail":"@"} x={"mail":"@", "@" b={"mail":"b","n":3}`, "@", person)
 	k.produce("t", anonymous, keyed(strings.Fields(records)...))
 	k.produce("raw", anonymous, keyed(person+"=1", "b=2"))
 	k.log("t", 0)

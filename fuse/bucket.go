@@ -8,7 +8,9 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/internal/files/part"
 )
 
 // bucketsName is the directory with a subdirectory for each bucket. The directory of a table never begins with a dot.
@@ -129,7 +131,7 @@ func (n *folderNode) child(ctx context.Context, table *wire.TableInfo, e keyEntr
 // stableChild gives each version of an object its own inode, so that the size and the bytes of an inode never change.
 func (n *folderNode) stableChild(table *wire.TableInfo, e keyEntry) fs.StableAttr {
 	if o := e.object; o != nil {
-		return stable(syscall.S_IFREG, fmt.Sprintln(bucketsName, table.ID, table.Restriction, o.Sequence, o.Modified.UnixMilli(), o.Key))
+		return stable(syscall.S_IFREG, fmt.Sprintln(bucketsName, table.ID, part.Generation(table), o.Sequence, o.Modified.UnixMilli(), o.Key))
 	}
 	return keyFolder{n.bucket, e.prefix}.stable()
 }

@@ -8,10 +8,12 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sync/singleflight"
+
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
-	"golang.org/x/sync/singleflight"
+	"github.com/tarnlake/tarn/internal/files/part"
 )
 
 // maxOpenObjects leaves some of a connection's 1,024 calls to other requests, because an open object may hold one.
@@ -71,7 +73,7 @@ func (*objectNode) Listxattr(_ context.Context, dest []byte) (uint32, syscall.Er
 func (n *objectNode) OnForget() { n.m.opened.nodes.Delete(n) }
 
 func (n *objectNode) checkIn(l *listing) error {
-	return l.checkTable(n.table.Name, n.table.ID, n.table.Restriction)
+	return l.checkTable(n.table.Name, n.table.ID, part.Generation(n.table))
 }
 
 var (

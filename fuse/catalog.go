@@ -8,10 +8,12 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
-	"golang.org/x/sync/singleflight"
+	"github.com/tarnlake/tarn/internal/files/part"
 )
 
 // catalog caches the cluster's table list and each table's directory tree for at most maxAge. It also keeps data files that
@@ -109,7 +111,7 @@ func (c *catalog) refresh() (*listing, error) {
 	defer c.mu.Unlock()
 	c.listing = l
 	for _, dir := range changed {
-		if t := c.tables[dir]; t != nil && (l.Table(dir) == nil || l.Table(dir).Restriction != t.info.Restriction) {
+		if t := c.tables[dir]; t != nil && (l.Table(dir) == nil || part.Generation(l.Table(dir)) != part.Generation(&t.info)) {
 			c.retire(dir, t, t.missingIn(&table{}))
 			delete(c.tables, dir)
 		}
@@ -130,7 +132,7 @@ func (c *catalog) table(ctx context.Context, dir string) (*table, error) {
 		return nil, syscall.ENOENT
 	}
 	isCurrent := func(t *table) bool {
-		return t.cursor.Lineage == l.cursor.Lineage && t.info.ID == info.ID && t.info.Restriction == info.Restriction && t.info.Version >= info.Version
+		return t.cursor.Lineage == l.cursor.Lineage && t.info.ID == info.ID && part.Generation(&t.info) == part.Generation(info) && t.info.Version >= info.Version
 	}
 	if t := c.cached(dir); isCurrent(t) {
 		return t, nil

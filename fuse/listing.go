@@ -5,9 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidwall/btree"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/files/part"
-	"github.com/tidwall/btree"
 )
 
 // listing is the cluster's tables at a cursor. It is immutable, and shares unchanged entries with its predecessor.
@@ -18,7 +19,7 @@ type listing struct {
 	infos     btree.Map[string, *wire.TableInfo] // by directory; see dirOf
 	dirs      btree.Map[string, string]          // by table id
 
-	revocations int   // how often a table has left the listing, or its restriction has changed
+	revocations int   // how often a table has left the listing, or its part.Generation has changed
 	refusal     error // why no part may be read: a long outage, or rejected credentials, which also empty the listing
 }
 
@@ -53,7 +54,7 @@ func (l *listing) apply(changes wire.Changes, at time.Time) (next *listing, chan
 		next.committed = later(next.committed, info.Committed)
 	}
 	for _, dir := range changed {
-		if old := l.Table(dir); !next.has(old.ID, old.Restriction) {
+		if old := l.Table(dir); !next.has(old.ID, part.Generation(old)) {
 			next.revocations++
 		}
 	}
@@ -68,10 +69,10 @@ func dirOf(info *wire.TableInfo) string {
 	return part.TableDir(info.Name)
 }
 
-// has reports whether the listing has a table with a restriction.
-func (l *listing) has(id, restriction string) bool {
+// has reports whether the listing has a table with a part.Generation.
+func (l *listing) has(id, generation string) bool {
 	dir, found := l.dirs.Get(id)
-	return found && l.Table(dir).Restriction == restriction
+	return found && part.Generation(l.Table(dir)) == generation
 }
 
 // Table returns the table in a directory, or nil.

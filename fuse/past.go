@@ -10,6 +10,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -132,9 +133,10 @@ func (l pastLake) Watch(ctx context.Context, _ wire.Cursor) (wire.Changes, error
 		case err == nil:
 			old.Name = info.Name
 			old.Restriction = info.Restriction
+			old.LastPurge = info.LastPurge
 			then = append(then, old)
 		case fault.IsCode(err, fault.VersionNotFound) && l.at.Version == 0 && !l.at.Time.Before(info.Created):
-			then = append(then, wire.TableInfo{Name: info.Name, ID: info.ID, Restriction: info.Restriction})
+			then = append(then, wire.TableInfo{Name: info.Name, ID: info.ID, Restriction: info.Restriction, LastPurge: info.LastPurge})
 		case !fault.IsCode(err, fault.VersionNotFound) && !fault.IsCode(err, fault.TableNotFound):
 			return wire.Changes{}, err
 		}

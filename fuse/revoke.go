@@ -16,14 +16,14 @@ import (
 // that its user may no longer read. A dropped table looks like a revoked table, because a node does not reveal hidden tables.
 
 // check rejects a part that the mount's user may no longer read.
-func (l *listing) check(p *tablePart) error { return l.checkTable(p.table, p.tableID, p.restriction) }
+func (l *listing) check(p *tablePart) error { return l.checkTable(p.table, p.tableID, p.generation) }
 
-// checkTable rejects the files of a table or bucket that were listed under a restriction that no longer holds.
-func (l *listing) checkTable(name, id, restriction string) error {
-	if l.refusal == nil && l.has(id, restriction) {
+// checkTable rejects the files of a table or bucket that were listed before a purge, or under a restriction that no longer holds.
+func (l *listing) checkTable(name, id, generation string) error {
+	if l.refusal == nil && l.has(id, generation) {
 		return nil
 	}
-	return cmp.Or[error](l.refusal, fault.Errorf(fault.VersionNotFound, "table %q was dropped, or its privileges, policies or masks have changed", name).WithHint("list the table again"))
+	return cmp.Or[error](l.refusal, fault.Errorf(fault.VersionNotFound, "table %q was dropped or purged, or its privileges, policies or masks have changed", name).WithHint("list the table again"))
 }
 
 // suspendIfStale rejects all parts until the next refresh, if an outage has lasted for maxOutage. The listing keeps its tables,

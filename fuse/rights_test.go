@@ -26,7 +26,7 @@ func must[T any](v T, err error) T {
 }
 
 // mountAsUser mounts a real node as the user bob, who may read table t. run runs statements as the administrator.
-func mountAsUser(t *testing.T) (dir string, run func(script string)) {
+func mountAsUser(t *testing.T) (dir string, admin *client.Client, run func(script string)) {
 	t.Parallel()
 	home := t.TempDir()
 	pem := must(os.ReadFile(must(offline.InitCluster(t.Context(), nil, home, quiet)).Admin))
@@ -38,7 +38,7 @@ func mountAsUser(t *testing.T) (dir string, run func(script string)) {
 		return c
 	}
 
-	admin := dial(client.WithCertificate(pem))
+	admin = dial(client.WithCertificate(pem))
 	run = func(script string) {
 		for text := range strings.SplitSeq(script, ";") {
 			for _, err := range must(admin.SQL(t.Context(), text)).Batches() {
@@ -49,7 +49,7 @@ func mountAsUser(t *testing.T) (dir string, run func(script string)) {
 	run(`CREATE TABLE t (id BIGINT, country VARCHAR, email VARCHAR) PARTITION BY (country); ALTER TABLE t ALTER email SET TAG pii;
 		INSERT INTO t VALUES (1, 'DE', 'secret1'), (2, 'secret', 'secret2'), (3, 'DE', 'secret3'); CREATE USER bob; GRANT SELECT ON t TO bob`)
 	token := must(client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "bob"}))
-	return mountLake(t, dial(client.WithToken(token.Text, must(admin.Authorities(t.Context())))), Options{Logger: quiet}), run
+	return mountLake(t, dial(client.WithToken(token.Text, must(admin.Authorities(t.Context())))), Options{Logger: quiet}), admin, run
 }
 
 // eventually waits for a condition. The limit only ends a test that hangs.
@@ -64,7 +64,7 @@ func eventually(t *testing.T, what string, holds func() bool) {
 
 // TestRevocationDropsCachedPages reads only open files after each revocation, so no request of a program tells the mount about it.
 func TestRevocationDropsCachedPages(t *testing.T) {
-	dir, run := mountAsUser(t)
+	dir, _, run := mountAsUser(t)
 	run("INSERT INTO t VALUES (4, 'DE', 'secret4')")
 	for _, change := range []struct {
 		revoke, grant string
@@ -103,6 +103,35 @@ func TestRevocationDropsCachedPages(t *testing.T) {
 	}
 }
 
+func TestPurgeRevokesFiles(t *testing.T) {
+	dir, admin, run := mountAsUser(t)
+	run("DELETE FROM t WHERE id = 3")
+	trees := []string{dir + "/.csv/t/country=DE/*", dir + "/.at/2/.csv/t/country=DE/*"}
+	var open []*os.File
+	for _, tree := range trees {
+		f := must(os.Open(must(filepath.Glob(tree))[0]))
+		defer f.Close()
+		must(f.ReadAt(make([]byte, 1), 0))
+		open = append(open, f)
+	}
+
+	must(client.Call(t.Context(), admin, wire.ActionPurge, wire.Purge{Table: "t", Column: "email", Values: []string{"secret1"}}))
+	for _, f := range open {
+		eventually(t, "the revocation of "+f.Name(), func() bool {
+			_, err := f.ReadAt(make([]byte, 1), 0)
+			return err != nil
+		})
+	}
+	eventually(t, "version 2 without the purged row", func() bool {
+		paths := must(filepath.Glob(trees[1]))
+		if len(paths) != 1 {
+			return false
+		}
+		data, err := os.ReadFile(paths[0])
+		return err == nil && string(data) == "id,country,email\n3,DE,secret3\n"
+	})
+}
+
 // contents returns the sorted directories and contents of the files below root. It fails if a name or a file has the word secret.
 func contents(t *testing.T, root string) (all []string) {
 	t.Helper()
@@ -122,7 +151,7 @@ func contents(t *testing.T, root string) (all []string) {
 }
 
 func TestFilteredFiles(t *testing.T) {
-	dir, run := mountAsUser(t)
+	dir, _, run := mountAsUser(t)
 	for _, step := range []struct{ script, tree, want string }{
 		{"CREATE POLICY own ON t USING (country = 'DE'); CREATE MASK m ON TAG pii USING '***'", "/.csv", "[/country=DE id,country,email\n1,DE,***\n3,DE,***\n]"},
 		{"DELETE FROM t WHERE id = 1", "/.csv", "[/country=DE id,country,email\n3,DE,***\n]"},

@@ -24,6 +24,7 @@ type tablePart struct {
 	cause   error // why the part cannot be read: see newOutage, and newPart for archived rows
 
 	restriction string // see wire.TableInfo.Restriction
+	generation  string // see part.Generation
 
 	// identity distinguishes parts that have the same bytes but are read in different ways.
 	identity string
@@ -112,7 +113,7 @@ func (t *table) newPart(seg wire.Segment) *tablePart {
 	name, key := t.namer.Name(seg)
 	p := &tablePart{
 		table: info.Name, tableID: info.ID, dir: part.TableDir(info.Name), dirs: t.keys.Dirs(seg.Partition), name: name, key: key, segment: seg, files: t.files,
-		restriction: info.Restriction, identity: key + info.Name + "\x00" + strings.Join(seg.Archived, "\x00"),
+		restriction: info.Restriction, generation: part.Generation(info), identity: key + info.Name + "\x00" + strings.Join(seg.Archived, "\x00"),
 	}
 	p.version.Store(info.Version)
 	if len(seg.Archived) > 0 {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
@@ -66,4 +67,27 @@ func (l *testLake) describe(r reader) []string {
 	v := must(r.version(l.Context(), t, t.Newest()))
 	live := slices.DeleteFunc(t.EntriesOf(0, math.MaxUint64), func(e wire.Entry) bool { return e.Until != 0 })
 	return append(v.parts.Keys(), fmt.Sprint(live, must(t.Manifests(t.Newest()))))
+}
+
+// TestGatewayForgetsPurgedRows compares an old version in a running gateway with a new gateway.
+func TestGatewayForgetsPurgedRows(t *testing.T) {
+	l := newTestLake(t)
+	l.create("t")
+	l.append("t", 0, 6, "a", "b")
+	newReader := func() reader { return newGateway(l.admin, wire.Hello{}, Config{}).readerFor(wire.User{}) }
+	old := func(r reader) string {
+		table := must(r.newest(t.Context(), wire.GetLedger{Name: "t"}))
+		return fmt.Sprint(table.Lineage, must(r.version(t.Context(), table, 2)).parts.Keys(), must(table.Manifests(2)))
+	}
+	running := newReader()
+	before := old(running)
+
+	must(client.Call(t.Context(), l.admin, wire.ActionPurge, wire.Purge{Table: "t", Column: "id", Values: []string{"1"}}))
+	for must(client.Call(t.Context(), l.admin, wire.ActionReceipts, wire.None{})).Receipts[0].State == wire.PurgeRunning {
+		time.Sleep(50 * time.Millisecond)
+	}
+	want := old(newReader())
+	if got := old(running); got != want || got == before {
+		t.Errorf("after the purge: %s; want %s", got, want)
+	}
 }

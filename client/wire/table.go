@@ -195,6 +195,9 @@ type TableInfo struct {
 	// Restriction identifies the rows, columns and values in a restricted caller's files; "": all. Only ActionWatch and ActionWatchTable set
 	// it. Schema and PartitionBy then describe the filtered files, and ActionWatchTable counts the visible Segments.
 	Restriction string `json:"restriction,omitempty"`
+
+	// LastPurge is the first version after the table's last purge, or 0. Files that were listed before it may have purged rows.
+	LastPurge int64 `json:"last_purge,omitempty"`
 }
 
 // At returns the selection of the described rows for a query.

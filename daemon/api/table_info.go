@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -129,7 +130,7 @@ func tableInfo(t *catalog.Snapshot) wire.TableInfo {
 		Name: t.Name, ID: fmt.Sprint(t.ID),
 		Schema:      wire.SchemaInfo{ID: t.Schema.ID, Fields: t.Schema.Fields},
 		PartitionBy: t.PartitionBy, SortBy: t.SortBy, Options: t.Options,
-		Version: int64(t.Version), Created: t.Created, Committed: t.Commit.Time,
+		Version: int64(t.Version), LastPurge: int64(t.LastPurge), Created: t.Created, Committed: t.Commit.Time,
 		Rows: t.Commit.TotalRows, Bytes: t.Bytes(), Segments: t.SegmentCount(), Partitions: t.Partitions(),
 	}
 }

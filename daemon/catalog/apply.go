@@ -118,6 +118,9 @@ func (s *State) commitTo(t *table, c Commit) Result {
 	} else {
 		t.created = s.time
 	}
+	if t.options.View != nil {
+		s.noteInputs(t, t.options.View.Dependencies, 0)
+	}
 	t.commits = t.commits.Append(c)
 	s.TableStore.set(t.publish())
 	return Result{Table: t.newest, Version: c.Version}

@@ -270,6 +270,7 @@ func (t table) redefined(as *table) *table {
 	t.sort = as.sort
 	t.rules = as.rules
 	t.webhooks = as.webhooks
+	t.originals = as.originals
 
 	pending := t.lastCommit()
 	pending.SchemaID = as.newest.Schema.ID

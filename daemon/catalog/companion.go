@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/fault"
@@ -250,6 +251,8 @@ func (s companionSync) dropDetached(changes []parentChange) error {
 				continue
 			}
 			c = c.withRules(rights.OwnerOnly(c.rules, c.rules)) // later rules of the parent will not reach it
+			c = new(*c)
+			c.inputs = []TableID{change.old.id}
 			if err := cmp.Or(s.endCompanion(change, c), s.drop(c, false, false)); err != nil {
 				return err
 			}

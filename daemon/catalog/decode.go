@@ -8,11 +8,12 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/zeebo/xxh3"
+
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/zeebo/xxh3"
 )
 
 // DecodeState reads the output of State.Encode, and keeps its manifests in memory. Damaged or inconsistent data is an error. Memory use
@@ -267,6 +268,7 @@ func (d *decoder) takeTable(r tableRecord) error {
 	t.created = r.Created
 	t.forgot = r.Forgot
 	t.sources = r.Sources
+	t.inputs = r.Inputs
 	t.predecessors = r.Replaces
 	t.keyedSince = r.KeyedSince
 	t.holds = r.Holds
@@ -361,7 +363,7 @@ func (d *decoder) takeEnd(r endRecord) error {
 
 func (d *decoder) takePurge(p *Purge) error {
 	d.s.purges = append(d.s.purges, p)
-	if p.ID != int64(len(d.s.purges)) || len(p.Names) == 0 {
+	if p.ID != int64(len(d.s.purges)) || len(p.Names) == 0 || len(p.Targets) == 0 {
 		return fmt.Errorf("purge %d is invalid or out of order", p.ID)
 	}
 	return nil

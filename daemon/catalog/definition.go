@@ -23,10 +23,11 @@ type TableDefinition struct {
 	SortBy      []schema.SortKey   `json:"sort_by,omitempty"`
 	Rules       *wire.Rules        `json:"rules,omitempty"`
 	Webhooks    []wire.Webhook     `json:"webhooks,omitempty"`
+	Originals   []Original         `json:"originals,omitempty"` // of a restored table, oldest first
 }
 
 func (t *table) definition() TableDefinition {
-	d := TableDefinition{Name: t.name, Options: t.options, LastField: t.lastField, PartitionBy: t.partition, SortBy: t.sort, Rules: t.rules, Webhooks: t.webhooks}
+	d := TableDefinition{Name: t.name, Options: t.options, LastField: t.lastField, PartitionBy: t.partition, SortBy: t.sort, Rules: t.rules, Webhooks: t.webhooks, Originals: t.originals}
 	for _, id := range slices.Sorted(maps.Keys(t.schemas)) {
 		d.Schemas = append(d.Schemas, wire.SchemaInfo{ID: id, Fields: t.schemas[id].Fields})
 	}
@@ -91,7 +92,7 @@ func (ts *TableStore) Continues(id TableID, d TableDefinition) bool {
 func (d TableDefinition) table() (*table, error) {
 	t := &table{
 		name: d.Name, options: d.Options, lastField: d.LastField, schemas: map[int]*schema.Schema{}, partition: d.PartitionBy, sort: d.SortBy, rules: d.Rules,
-		webhooks: d.Webhooks, producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](), positions: newPositions(),
+		webhooks: d.Webhooks, originals: d.Originals, producers: collections.NewWindow[producer](), keys: collections.NewWindow[Keyed](), positions: newPositions(),
 	}
 	for _, info := range d.Schemas {
 		s := info.Schema()

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/zeebo/xxh3"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
-	"github.com/zeebo/xxh3"
 )
 
 // A state on disk (a Raft snapshot) is the eight bytes stateMagic and one zstd stream of JSON records, one per line, in this order:
@@ -134,11 +135,10 @@ type txnRecord struct {
 type tableRecord struct {
 	ID TableID `json:"id"`
 	TableDefinition
-	Created    time.Time   `json:"created,omitzero"`
-	Forgot     time.Time   `json:"producers_evicted_at,omitzero"`
-	Dropped    *dropRecord `json:"dropped,omitempty"`
-	Sources    []TableID   `json:"sources,omitempty"`
-	Replaces   []TableID   `json:"replaces,omitempty"`
+	Created time.Time   `json:"created,omitzero"`
+	Forgot  time.Time   `json:"producers_evicted_at,omitzero"`
+	Dropped *dropRecord `json:"dropped,omitempty"`
+	Provenance
 	KeyedSince int         `json:"keyed_since,omitempty"`
 	Holds      []hold      `json:"holds,omitempty"`
 	Legal      []legalHold `json:"legal_holds,omitempty"`
@@ -365,7 +365,7 @@ func (e *encoder) storage(s *State) {
 func (e *encoder) table(t *table, dropped *dropRecord) {
 	r := tableRecord{
 		ID: t.id, TableDefinition: t.definition(), Created: t.created, Forgot: t.forgot,
-		Dropped: dropped, Sources: t.sources, Replaces: t.predecessors, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal, Positions: t.positions.Values(),
+		Dropped: dropped, Provenance: Provenance{t.sources, t.predecessors, t.inputs}, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal, Positions: t.positions.Values(),
 	}
 	e.put(record{Table: &r})
 	for _, c := range t.commits.View() {

@@ -37,8 +37,9 @@ type Erasure struct {
 	Key     []byte   `json:"key"`
 	Hashes  []byte   `json:"hashes"` // for each value, HashBytes of the HMAC-SHA256 of its text
 
-	Targets []Target `json:"targets"`           // see Erasure.TargetsIn
-	Repeats string   `json:"repeats,omitempty"` // see wire.PurgeReceipt; such a purge concerns only the restored tables
+	Targets   []Target   `json:"targets"`             // see Erasure.TargetsIn
+	Originals []Original `json:"originals,omitempty"` // of the targets
+	Repeats   string     `json:"repeats,omitempty"`   // see wire.PurgeReceipt; such a purge concerns only the restored tables
 }
 
 // HashBytes is the size of a value's hash in Erasure.Hashes.
@@ -71,6 +72,11 @@ func (s *State) Purges() []*Purge { return s.purges }
 
 // IsComplete reports whether the catalog has no segment with the rows, not even an archived segment.
 func (p *Purge) IsComplete() bool { return p.Searched && len(p.Archived) == 0 }
+
+// HasTarget reports whether a table is among the targets.
+func (e *Erasure) HasTarget(id TableID) bool {
+	return slices.ContainsFunc(e.Targets, func(t Target) bool { return t.Table == id })
+}
 
 // editPurge replaces a purge with a copy that may be changed until readers can see the new catalog state.
 func (s *State) editPurge(id int64) (*Purge, error) {
@@ -145,8 +151,11 @@ func (s *State) addTargets(p *Purge) {
 		if t == nil || !p.addStep(TableStep, fmt.Sprint(t.id), s.TableStore.PlaceOf(t.id)) {
 			continue
 		}
+		if p.Repeats == "" {
+			p.Originals = slices.Concat(p.Originals, t.originals)
+		}
 		for seg := range t.all.inVaults() {
-			if seg.IsArchived() && s.maySearch(seg) {
+			if seg.IsArchived() && s.MaySearch(seg) {
 				p.Archived = append(slices.Clip(p.Archived), seg.ID)
 			}
 		}
@@ -154,8 +163,8 @@ func (s *State) addTargets(p *Purge) {
 	p.Archived = slices.Compact(slices.Sorted(slices.Values(p.Archived)))
 }
 
-// maySearch is false for the live segments of a second site, which come from a backup that was purged already.
-func (s *State) maySearch(seg *Segment) bool {
+// MaySearch is false for the live segments of a second site, which come from a backup that was purged already.
+func (s *State) MaySearch(seg *Segment) bool {
 	return s.follow == nil || !s.TableStore.isLiveIn(seg.ID, 0)
 }
 
@@ -243,7 +252,7 @@ func (c *CommitSegments) checkPurges(s *State) error {
 			continue
 		}
 		isPending := func(id SegmentID) bool { _, is := slices.BinarySearch(p.Archived, id); return is }
-		if slices.ContainsFunc(c.Remove, isPending) || archives && !p.Searched {
+		if slices.ContainsFunc(c.Remove, isPending) || archives && !p.Searched && p.HasTarget(c.Table) {
 			return fault.Errorf(fault.Conflict, "rows cannot be archived or restored until purge %d has searched them", p.ID).WithHint("tarn table receipts %d", p.ID)
 		}
 	}

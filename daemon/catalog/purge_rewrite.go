@@ -225,11 +225,11 @@ func (ts *TableStore) AllEntries(id SegmentID) iter.Seq2[*Snapshot, *Segment] {
 	}
 }
 
-// SegmentsToSearch yields the newest entry of each segment in any version of a table, which may be dropped or gone.
-func (s *State) SegmentsToSearch(id TableID) iter.Seq[*Segment] {
+// AllSegments yields the newest entry of each segment in any version of a table, which may be dropped or gone.
+func (s *State) AllSegments(id TableID) iter.Seq[*Segment] {
 	return func(yield func(*Segment) bool) {
 		if t := s.TableStore.tableEvenDropped(id); t != nil {
-			t.lastEntries()(func(seg *Segment) bool { return !s.maySearch(seg) || yield(seg) })
+			t.lastEntries()(yield)
 		}
 	}
 }

@@ -106,14 +106,21 @@ func (s *State) addManualSteps(p *Purge) {
 		switch {
 		case t == nil:
 		case target.IsDerived:
-			add("derived values in table "+t.Name, "the table has rows of a materialized view, and only its column %s was searched", p.Column)
+			add("derived values in table "+t.Name, "the table has rows of a materialized view or a companion table, and only its column %s was searched", p.Column)
+		case target.Match == MatchColumn && !wire.IsCompanion(t.Name) && t.formerlyNamed(p.Column, target.Fields) != "":
+			other := t.formerlyNamed(p.Column, target.Fields)
+			add("column "+other+" of table "+t.Name, "it was named %s before, and was not searched; purge it too if it has such values", p.Column)
 		case s.IsReplica(t.Name):
 			add("source of replica "+t.Name, "delete the rows in the source database, or the next copy of the table brings them back")
 		}
 	}
+	for _, o := range p.Originals {
+		if place := "vault " + o.Vault + " of cluster " + o.Cluster; o.Cluster != p.Cluster && p.step(ManualStep, place) == nil {
+			add(place, "the table was restored from it; this cluster repeats the purge after a restore, but cannot rewrite that vault")
+		}
+	}
 	for _, t := range s.TableStore.Topics() {
-		isTarget := slices.ContainsFunc(p.Targets, func(target Target) bool { return target.Table == t.ID })
-		if !isTarget && !wire.IsCompanion(t.Name) && t.Commit.TotalRows > 0 && p.Repeats == "" {
+		if !p.HasTarget(t.ID) && !wire.IsCompanion(t.Name) && t.Commit.TotalRows > 0 && p.Repeats == "" {
 			add("topic "+t.Name, "the topic has no format, so it was not searched; to purge records by key: tarn table purge %s --column key", t.Name)
 		}
 	}
@@ -241,12 +248,12 @@ func (s *State) obstacle(p *Purge, step Step) string {
 			return "the disk has left the cluster: wipe or destroy it"
 		}
 		node = d.Node
-	case VolumesStep:
-		if p.IsOpen(BackupsStep, step.ID) {
-			return p.Problem(BackupsStep, step.ID)
+	case BackupsStep, VolumesStep:
+		if !slices.ContainsFunc(s.PurgedVaults(), func(v Vault) bool { return v.ID == step.ID }) {
+			return "the vault was removed: wipe or destroy it"
 		}
-		return ""
-	case TableStep, BackupsStep, ManualStep:
+		return p.Problem(BackupsStep, step.ID)
+	case TableStep, ManualStep:
 		return ""
 	}
 

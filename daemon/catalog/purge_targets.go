@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/schema"
@@ -24,64 +23,82 @@ const (
 // Target is a table that may have the rows of a purge.
 type Target struct {
 	Table  TableID `json:"table"`
-	Name   string  `json:"name"`
 	Match  Match   `json:"match,omitempty"` // "": the table is gone, but vaults may have its files
 	Fields []int32 `json:"fields,omitempty"`
 
-	Format    string `json:"format,omitempty"`     // of the records
-	IsKey     bool   `json:"is_key,omitempty"`     // the column is the records' whole key
-	IsDerived bool   `json:"is_derived,omitempty"` // a clone or the change feed of a materialized view
+	IsDerived bool `json:"is_derived,omitempty"` // it has rows of a materialized view or a companion, but is neither
+
+	// For records:
+	Format string   `json:"format,omitempty"`
+	Names  []string `json:"names,omitempty"`  // of the column, except for former names that other columns have taken
+	IsKey  bool     `json:"is_key,omitempty"` // the column is the whole key
 }
 
-// Relative is a table of a catalog or a backup, with its lineage.
+// Relative is a table of a catalog or a backup.
 type Relative struct {
 	TableDefinition
-	ID      TableID
-	Related []TableID // the tables from which it was cloned, and the tables that it has replaced
+	Provenance
+	ID     TableID
+	Parent TableID // see State.ParentOf
 }
-
-// Sources returns the tables from which a table was cloned, directly or not. Do not change the slice, because it is shared.
-func (ts *TableStore) Sources(id TableID) []TableID { return ts.tableEvenDropped(id).sources }
 
 // PurgeTargets returns a purge's targets in the catalog, which include dropped tables.
 func (s *State) PurgeTargets(p *Purge) []Target {
 	var tables []Relative
 	for t := range s.TableStore.eachTable {
-		tables = append(tables, Relative{t.definition(), t.id, slices.Concat(t.sources, t.predecessors)})
+		if t.options.View != nil && s.TableStore.tables.Contains(t.id) { // a restored view has not noted its inputs
+			t = new(*t)
+			s.noteInputs(t, t.options.View.Dependencies, 0)
+		}
+		tables = append(tables, Relative{t.definition(), Provenance{t.sources, t.predecessors, t.inputs}, t.id, s.ParentOf(t.id)})
 	}
-	return p.TargetsIn(tables, s.Namespace.Views())
+	return p.TargetsIn(tables)
 }
 
-// TargetsIn returns e.Targets, and the tables that may have copies of their rows: tables with the same name, clones and their sources,
-// replaced tables, companions, and materialized views. A view comes after the views that it reads.
-func (e *Erasure) TargetsIn(tables []Relative, views []*wire.View) []Target {
-	f := family{Erasure: e, tables: tables, views: views, all: slices.Clone(e.Targets)}
-	for _, t := range tables {
-		if known := f.find(t.ID); known != nil {
-			known.Name = t.Name
+// Of returns the purge as it applies to the backups of a cluster. ok is false if no target was copied from that cluster.
+func (e Erasure) Of(cluster string) (_ Erasure, ok bool) {
+	if cluster == e.Cluster {
+		return e, true
+	}
+	e.Cluster = cluster
+	e.Targets = nil
+	for _, o := range e.Originals {
+		if o.Cluster == cluster {
+			e.Targets = append(e.Targets, Target{Table: o.Table})
 		}
 	}
-	for size := -1; size != len(f.all); {
-		size = len(f.all)
+	return e, e.Targets != nil
+}
+
+// TargetsIn returns e.Targets, and the tables that may have copies of their rows: earlier tables with the same name, clones, restored copies,
+// the sources of both, companions, and materialized views. A view comes after the views that it reads.
+func (e *Erasure) TargetsIn(tables []Relative) []Target {
+	f := family{e, map[TableID]Relative{}, slices.Clone(e.Targets)}
+	for _, t := range tables {
+		f.tables[t.ID] = t
+	}
+	for _, id := range f.tables[e.Targets[0].Table].Replaces {
+		f.add(id)
+	}
+	for before := []Target(nil); !slices.EqualFunc(before, f.all, func(a, b Target) bool { return a.Match == b.Match }); {
+		before = slices.Clone(f.all)
 		for _, t := range tables {
 			f.consider(t)
 		}
 	}
+
 	depths := map[TableID]int{}
-	for _, t := range tables {
-		if t.Options.View != nil && f.find(t.ID) != nil {
-			depths[t.ID] = f.depth(t.Name, 0)
-		}
+	for _, t := range f.all {
+		f.depth(t.Table, depths)
 	}
-	slices.SortStableFunc(f.all, func(a, b Target) int { return depths[a.Table] - depths[b.Table] })
+	slices.SortStableFunc(f.all[1:], func(a, b Target) int { return depths[a.Table] - depths[b.Table] })
 	return f.all
 }
 
 // family collects the targets of a purge.
 type family struct {
 	*Erasure
-	tables []Relative
-	views  []*wire.View
+	tables map[TableID]Relative
 	all    []Target
 }
 
@@ -92,121 +109,129 @@ func (f *family) find(id TableID) *Target {
 	return nil
 }
 
+func (f *family) has(id TableID) bool { return f.find(id) != nil }
+
+func (f *family) add(id TableID) {
+	if !f.has(id) {
+		f.all = append(f.all, Target{Table: id})
+	}
+}
+
+// sourcesOf returns the tables of the purge's cluster whose segments a table has copied.
+func (f *family) sourcesOf(t Relative) []TableID {
+	ids := slices.Clone(t.Sources)
+	for _, o := range t.Originals {
+		if o.Cluster == f.Cluster && f.Repeats == "" { // the original may have newer rows of the person
+			ids = append(ids, o.Table)
+		}
+	}
+	return ids
+}
+
 // consider adds a table if it is related to a target.
 func (f *family) consider(t Relative) {
-	known := f.find(t.ID)
-	next, ok := f.targetOf(t, known != nil)
-	switch {
-	case known != nil && known.Match == "":
-		*known = next
-	case known == nil && ok:
-		f.all = append(f.all, next)
-	case known == nil:
+	isCopy := slices.ContainsFunc(f.sourcesOf(t), f.has)
+	isDerived := slices.ContainsFunc(t.Inputs, f.has)
+	isNamesake := t.Name == f.Table && t.Options.View == nil && f.Repeats == ""
+	if isCopy || isDerived || isNamesake || f.has(t.Parent) && !isLoadHistory(t.Name) {
+		f.add(t.ID)
+	}
+	target := f.find(t.ID)
+	if target == nil || target.Match != "" {
 		return
 	}
 
-	for _, id := range t.Related {
-		if f.find(id) == nil && next.Match == MatchColumn && !next.IsDerived {
-			f.all = append(f.all, Target{Table: id})
+	*target = Target{Table: t.ID, Match: MatchColumn, Fields: f.fieldsOf(t)}
+	switch parent := f.tables[t.Parent]; {
+	case t.Options.View != nil:
+		target.Match = MatchView
+	case wire.IsCompanion(t.Name):
+		f.describeCompanion(target, t.Name, parent)
+	case isDerived:
+		target.IsDerived = true
+	default:
+		for _, id := range f.sourcesOf(t) {
+			f.add(id)
 		}
 	}
 }
 
-func (f *family) targetOf(t Relative, isKnown bool) (_ Target, ok bool) {
-	target := Target{Table: t.ID, Name: t.Name, Match: MatchColumn, Fields: f.fieldsOf(t)}
-	if name, suffix := wire.SplitCompanion(t.Name); suffix != "" {
-		return f.companionOf(target, name, suffix)
-	}
-	for _, id := range t.Related {
-		if related := f.find(id); related != nil {
-			ok = true
-			target.IsDerived = target.IsDerived || related.Match == MatchView || related.IsDerived
-		}
-	}
-	if t.Options.View != nil {
-		return Target{Table: t.ID, Name: t.Name, Match: MatchView}, ok || f.reads(t.Options.View.Dependencies, 0)
-	}
-	return target, ok || isKnown || t.Name == f.Table && f.Repeats == ""
+func isLoadHistory(name string) bool {
+	_, suffix := wire.SplitCompanion(name)
+	return suffix == wire.FilesSuffix
 }
 
-func (f *family) companionOf(target Target, parent, suffix string) (_ Target, ok bool) {
-	for _, t := range f.tables {
-		of := f.find(t.ID)
-		if t.Name != parent || of == nil || of.Match == "" {
-			continue
-		}
-		ok = suffix != wire.FilesSuffix
-		target.IsDerived = of.IsDerived || of.Match == MatchView && suffix == wire.FeedSuffix
-		if t.Options.IsTypedTopic() && target.Format == "" {
-			target.Format = t.Options.Topic.Format
-			target.IsKey = len(t.Options.PrimaryKey) == 1 && slices.Contains(f.Names, t.Options.PrimaryKey[0])
-		}
-	}
-
-	switch suffix {
-	case wire.LogSuffix, wire.RejectsSuffix:
-		target.Match = MatchRecords
+func (f *family) describeCompanion(target *Target, name string, parent Relative) {
+	switch _, suffix := wire.SplitCompanion(name); suffix {
+	case wire.FeedSuffix:
+		target.IsDerived = parent.Options.View != nil
 	case wire.PartsSuffix:
 		target.Match = MatchParts
 	case wire.ChunksSuffix:
 		target.Match = MatchChunks
 	case wire.StateSuffix:
 		target.Match = MatchView
+	case wire.LogSuffix, wire.RejectsSuffix:
+		target.Match = MatchRecords
+		target.Format = parent.Options.Topic.Format
+		target.Names = f.recordNames(parent)
+		target.IsKey = len(parent.Options.PrimaryKey) == 1 && slices.Contains(target.Names, parent.Options.PrimaryKey[0])
 	}
-	return target, ok
 }
 
-// maxViewDepth ends a cycle of views, as between a dropped view and its successor.
-const maxViewDepth = 32
-
-// dependencies returns the names that the views with a name read.
-func (f *family) dependencies(name string) (names []string) {
-	for _, v := range f.views {
-		if strings.EqualFold(v.Name, name) {
-			names = append(names, v.Dependencies...)
+// recordNames returns Target.Names for the records of a topic.
+func (e *Erasure) recordNames(topic Relative) []string {
+	fields := e.fieldsOf(topic)
+	names := slices.Clone(e.Names)
+	for _, s := range topic.Schemas {
+		for _, f := range s.Fields {
+			if slices.Contains(fields, f.ID) && !slices.Contains(names, f.Name) {
+				names = append(names, f.Name)
+			}
 		}
 	}
-	for _, t := range f.tables {
-		if t.Options.View != nil && strings.EqualFold(t.Name, name) {
-			names = append(names, t.Options.View.Dependencies...)
-		}
-	}
-	return slices.Compact(slices.Sorted(slices.Values(names)))
-}
-
-// reads reports whether any of the names is a target, or a view that reads a target.
-func (f *family) reads(names []string, depth int) bool {
-	return depth < maxViewDepth && slices.ContainsFunc(names, func(name string) bool {
-		isTarget := slices.ContainsFunc(f.all, func(t Target) bool { return strings.EqualFold(t.Name, name) })
-		return isTarget || f.reads(f.dependencies(name), depth+1)
+	return slices.DeleteFunc(names, func(name string) bool {
+		i := topic.current().Index(name)
+		return i >= 0 && !slices.Contains(fields, topic.current().Fields[i].ID)
 	})
 }
 
-// depth returns the length of the longest chain of views below a name.
-func (f *family) depth(name string, above int) (most int) {
-	for _, source := range f.dependencies(name) {
-		if above < maxViewDepth {
-			most = max(most, 1+f.depth(source, above+1))
+func (t Relative) current() *schema.Schema {
+	if len(t.Schemas) == 0 {
+		return &schema.Schema{}
+	}
+	return t.Schemas[len(t.Schemas)-1].Schema()
+}
+
+// depth returns the length of the longest chain of views that ends with a table.
+func (f *family) depth(id TableID, known map[TableID]int) int {
+	if _, isKnown := known[id]; !isKnown {
+		known[id] = 0 // ends a cycle
+		for _, input := range f.tables[id].Inputs {
+			known[id] = max(known[id], 1+f.depth(input, known))
 		}
 	}
-	return most
+	return known[id]
 }
 
 // fieldsOf returns the ids that the purged column has in a table. A clone shares the id and the first name, whereas a replaced table has
-// only the name in common. A dropped column with that name counts too, because older segments still have its values.
+// only the name in common. A dropped column that ever had the name counts too, because older segments still have its values.
 func (e *Erasure) fieldsOf(t Relative) (ids []int32) {
-	first := map[int32]string{}
-	last := map[int32]string{}
-	var current schema.Schema
+	current := t.current()
+	firstName := ""
+	var dropped []int32
 	for _, s := range t.Schemas {
-		current.Fields = s.Fields
 		for _, f := range s.Fields {
-			first[f.ID] = cmp.Or(first[f.ID], f.Name)
-			last[f.ID] = f.Name
+			if f.ID == e.Field {
+				firstName = cmp.Or(firstName, f.Name)
+			}
+			if f.Name == e.Column && current.ByID(f.ID) < 0 {
+				dropped = append(dropped, f.ID)
+			}
 		}
 	}
 
-	if first[e.Field] == e.Names[0] {
+	if firstName == e.Names[0] {
 		ids = append(ids, e.Field)
 	}
 	for _, name := range slices.Backward(e.Names) {
@@ -214,10 +239,17 @@ func (e *Erasure) fieldsOf(t Relative) (ids []int32) {
 			ids = append(ids, current.Fields[i].ID)
 		}
 	}
-	for id, name := range last {
-		if name == e.Column && current.ByID(id) < 0 {
-			ids = append(ids, id)
+	return slices.Compact(slices.Sorted(slices.Values(append(ids, dropped...))))
+}
+
+// formerlyNamed returns a column that is not among fields and has had a name, or "".
+func (t *Snapshot) formerlyNamed(name string, fields []int32) string {
+	for _, f := range t.Schema.Fields {
+		for _, s := range t.Schemas {
+			if i := s.ByID(f.ID); i >= 0 && s.Fields[i].Name == name && !slices.Contains(fields, f.ID) {
+				return f.Name
+			}
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(ids)))
+	return ""
 }

@@ -29,6 +29,8 @@ type table struct {
 	positions collections.Map[string, position] // by name
 	webhooks  []wire.Webhook                    // of a change feed, sorted by name
 	sources   []TableID                         // clone ancestry: the source table, its source, and so on
+	inputs    []TableID                         // see Provenance
+	originals []Original                        // of a restored table, oldest first
 
 	predecessors []TableID // the tables that it has replaced, directly or not, oldest first; nil once it is replaced itself
 
@@ -69,8 +71,12 @@ func (t *table) publish() *table {
 }
 
 func (t *table) snapshot(c Commit, segments *segmentSet) *Snapshot {
+	var lastPurge Version
+	if t.commits.Len() > 0 {
+		lastPurge = t.lastCommit().LastPurge
+	}
 	return &Snapshot{
-		ID: t.id, Name: t.name, Created: t.created, Version: c.Version, Commit: c,
+		LastPurge: lastPurge, ID: t.id, Name: t.name, Created: t.created, Version: c.Version, Commit: c,
 		Schema: t.schemas[c.SchemaID], Schemas: t.schemas,
 		PartitionBy: t.partition, SortBy: t.sort, Options: withDefaults(t.options), Rules: t.rules,
 		segments: segments,

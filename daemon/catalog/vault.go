@@ -92,7 +92,7 @@ func (c *AddVault) apply(s *State) (Result, error) {
 	return Result{}, nil
 }
 
-// RemoveVault removes a vault that no archived segment needs.
+// RemoveVault removes a vault that no archived segment needs. Given a location, it forgets the backups there, so that purges do not wait for it.
 type RemoveVault struct {
 	Name string `json:"name"`
 }
@@ -105,6 +105,11 @@ func (c *RemoveVault) audit(*State, Result) audit.Entry {
 
 func (c *RemoveVault) apply(s *State) (Result, error) {
 	v, err := s.Vaults.Named(c.Name)
+	others := omit(s.Vaults.backups, func(last NoteBackup) bool { return last.Place == c.Name })
+	if len(others) < len(s.Vaults.backups) && s.Vaults.scheduleOf(c.Name) < 0 {
+		s.Vaults.backups = others
+		return Result{}, nil
+	}
 	if err != nil {
 		return Result{}, err
 	}

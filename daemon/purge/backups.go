@@ -11,7 +11,8 @@ import (
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	"github.com/tarnlake/tarn/client/wire"
+	"github.com/zeebo/xxh3"
+
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/backup"
 	"github.com/tarnlake/tarn/daemon/jobs/vaultcopy"
@@ -24,7 +25,6 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/vault"
-	"github.com/zeebo/xxh3"
 )
 
 // backupRewrite replaces the segments with purged rows in the backups of a vault. Backups that share a segment share its successor.
@@ -99,8 +99,7 @@ func (r *backupRewrite) tablesOf(b *backup.Backup) (all []backedUp, _ error) {
 			src, file, err := r.source(ctx, old.ID, old.SourceOf(seg))
 			return src.reader, file, err
 		}
-		parent := max(0, slices.IndexFunc(b.Tables, func(t backup.Table) bool { return t.Name == wire.BucketParent(old.Name) }))
-		all = append(all, backedUp{table{target, t, slices.Values(old.Segments), open, b.Tables[parent].ID}, &b.Tables[i]})
+		all = append(all, backedUp{table{target, t, slices.Values(old.Segments), open, b.ParentOf(old)}, &b.Tables[i]})
 		r.finder.tables = append(r.finder.tables, all[len(all)-1].table)
 	}
 	return all, nil
@@ -117,7 +116,7 @@ func (r *backupRewrite) rewrite(ctx context.Context, b *backup.Backup, tables []
 		case err != nil:
 		case t.Match != catalog.MatchView:
 			err = r.rewriteTable(ctx, t, isSearched)
-		case !isSearched:
+		default:
 			t.stored.Segments = nil
 			t.stored.Deleted = nil
 			t.stored.Rows = 0

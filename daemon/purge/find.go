@@ -17,12 +17,14 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/statement/assign"
 	"github.com/tarnlake/tarn/daemon/topic/decode"
 	"github.com/tarnlake/tarn/daemon/topic/registry"
 	"github.com/tarnlake/tarn/daemon/topic/typed"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -33,7 +35,7 @@ type table struct {
 	*catalog.Snapshot
 	segments iter.Seq[*catalog.Segment]
 	open     opener
-	bucket   any // equal for the tables of a bucket
+	parent   catalog.TableID // see catalog.State.ParentOf
 }
 
 // opener opens a segment. The caller must close the file.
@@ -138,7 +140,7 @@ func (f *finder) findRecords(ctx context.Context, t table, r *format.Reader, row
 			f.values.each(values, func(i int) { rows.AddInt(first + int(of[i])) })
 		}
 		for _, i := range undecoded {
-			if f.hasWord(records[i].Key) || f.hasWord(records[i].Value) {
+			if f.hasWord(records[i].Key, t.Names) || f.hasWord(records[i].Value, t.Names) {
 				rows.AddInt(first + int(i))
 			}
 		}
@@ -147,15 +149,13 @@ func (f *finder) findRecords(ctx context.Context, t table, r *format.Reader, row
 }
 
 func (f *finder) decoderConfig(t table) decode.Config {
-	topic, _ := wire.SplitCompanion(t.Target.Name)
+	topic, _ := wire.SplitCompanion(t.Name)
 	c := decode.Config{
 		Format: cmp.Or(t.Format, decode.JSON), Table: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: f.Column, Type: f.typ, Nullable: true}}},
 		IgnoreFields: true, FormerNames: map[string]string{}, Schemas: registry.Schemas(f.view, topic),
 	}
-	for _, name := range f.Names {
-		if name != f.Column {
-			c.FormerNames[strings.ToLower(name)] = f.Column
-		}
+	for _, name := range t.Names {
+		c.FormerNames[strings.ToLower(name)] = f.Column
 	}
 	if t.IsKey {
 		c.PrimaryKey = []string{f.Column}
@@ -163,21 +163,30 @@ func (f *finder) decoderConfig(t table) decode.Config {
 	return c
 }
 
-// hasWord reports whether a text value of the purge stands between quotes, separators or spaces. Numbers would match unrelated fields.
-func (f *finder) hasWord(text []byte) bool {
-	if assign.IsNumber(f.typ) {
-		return false
-	}
+// hasWord reports whether a value of the purge stands between quotes, separators or spaces. A number must follow a name of the column.
+func (f *finder) hasWord(text []byte, names []string) bool {
 	isQuote := func(r rune) bool { return r == '"' || r == '\'' }
 	isSeparator := func(r rune) bool {
 		return isQuote(r) || unicode.IsSpace(r) || unicode.IsControl(r) || strings.ContainsRune(`,;:=|{}[]()<>\`, r)
 	}
-	return slices.ContainsFunc(append(bytes.FieldsFunc(text, isQuote), bytes.FieldsFunc(text, isSeparator)...), f.values.has)
+	words := bytes.FieldsFunc(text, isSeparator)
+	if !assign.IsNumber(f.typ) {
+		return slices.ContainsFunc(append(bytes.FieldsFunc(text, isQuote), words...), f.values.has)
+	}
+	for i := 1; i < len(words); i++ {
+		if slices.Contains(names, string(words[i-1])) && f.values.has(words[i]) {
+			return true
+		}
+	}
+	return false
 }
 
 // findOrphans finds the parts or chunks of a bucket to which no remaining row refers. They do not have the key of their object, and the
 // row of a deleted object may be gone long before its chunks.
 func (f *finder) findOrphans(ctx context.Context, t table, r *format.Reader, rows *roaring.Bitmap) error {
+	if t.parent == 0 {
+		return fault.Errorf(fault.Internal, "the bucket of table %q is unknown", t.Name)
+	}
 	used, err := f.usedBy(ctx, t)
 	if err != nil {
 		return err
@@ -198,20 +207,20 @@ func (f *finder) findOrphans(ctx context.Context, t table, r *format.Reader, row
 }
 
 type usedKey struct {
-	bucket any
+	bucket catalog.TableID
 	match  catalog.Match
 }
 
 // usedBy returns the ids of the uploads, for a table of parts, or else the content ids, that the remaining rows of the bucket have.
 func (f *finder) usedBy(ctx context.Context, of table) (*roaring64.Bitmap, error) {
-	key := usedKey{of.bucket, of.Match}
+	key := usedKey{of.parent, of.Match}
 	if used := f.used[key]; used != nil {
 		return used, nil
 	}
 	used := roaring64.New()
 	for _, t := range f.tables {
-		isOwner := strings.HasSuffix(t.Snapshot.Name, wire.UploadsSuffix) || of.Match == catalog.MatchChunks && t.Match != catalog.MatchChunks
-		if t.bucket != of.bucket || !isOwner || !wire.IsOfBucket(t.Snapshot.Name, t.Options) {
+		isOwner := strings.HasSuffix(t.Name, wire.UploadsSuffix) || of.Match == catalog.MatchChunks && t.Match != catalog.MatchChunks
+		if t.parent != of.parent || !isOwner || !wire.IsOfBucket(t.Name, t.Options) {
 			continue
 		}
 		for seg := range t.segments {

@@ -24,10 +24,7 @@ const maxDrain = time.Minute
 
 // drain reports when this node's readers of the replaced segments have ended.
 func (s *Service) drain(ctx context.Context, p *catalog.Purge, r *run) error {
-	isTarget := func(id catalog.TableID) bool {
-		return slices.ContainsFunc(p.Targets, func(t catalog.Target) bool { return t.Table == id })
-	}
-	isRead := time.Since(r.since) < maxDrain && s.Engine.InUse.ReadSince(r.since, isTarget)
+	isRead := time.Since(r.since) < maxDrain && s.Engine.InUse.ReadSince(r.since, p.HasTarget)
 	if !p.IsOpen(catalog.NodeStep, s.Node) || isRead || s.Engine.MergesBefore(p.Index) {
 		return nil
 	}
@@ -99,23 +96,22 @@ func (s *Service) cleanDisk(ctx context.Context, p *catalog.Purge, r *run, id st
 	if err != nil {
 		return err
 	}
-	waiting := cmp.Or(r.awaitRemoval(id, files, errUncommitted), r.awaitRemoval(id+" manifests", manifests, errManifestsInUse))
-	return cmp.Or(s.abandon(ctx, p, r.leftovers[id], time.Since(r.since)), waiting)
+	waiting := cmp.Or(r.awaitRemoval(id, slices.Collect(maps.Keys(files)), errUncommitted), r.awaitRemoval(id+" manifests", manifests, errManifestsInUse))
+	return cmp.Or(s.abandon(ctx, p, files, r.leftovers[id], time.Since(r.since)), waiting)
 }
 
-// How long uncommitted files may stay. Parity does not tell its table, so it may belong to an unrelated upload or merge.
+// How long uncommitted files may stay. Parity and chunks do not tell whose rows they have, so they may belong to an unrelated upload or merge.
 const (
-	maxUncommitted       = 5 * time.Second
-	maxUncommittedParity = time.Hour
+	maxUncommitted = 5 * time.Second
+	maxUncertain   = time.Hour
 )
 
 // abandon turns uncommitted files into garbage, which makes their commit fail.
-func (s *Service) abandon(ctx context.Context, p *catalog.Purge, files map[string]bool, waited time.Duration) error {
+func (s *Service) abandon(ctx context.Context, p *catalog.Purge, limits map[string]time.Duration, files map[string]bool, waited time.Duration) error {
 	c := &catalog.NotePurge{ID: p.ID}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		file, _ := catalog.ParseShardFile(name) // it was parsed before
-		isDue := waited >= maxUncommittedParity || waited >= maxUncommitted && file.Parity < 0
-		if isDue && s.Engine.Catalog.View().Epochs.IsOpen(file.ID.Epoch()) && !slices.Contains(p.Abandoned, file.ID) {
+		if waited >= limits[name] && s.Engine.Catalog.View().Epochs.IsOpen(file.ID.Epoch()) && !slices.Contains(p.Abandoned, file.ID) {
 			c.Abandon = append(c.Abandon, file.ID)
 		}
 	}
@@ -144,8 +140,8 @@ func (r *run) awaitRemoval(place string, files []string, reason error) error {
 	return nil
 }
 
-// uncommittedFiles lists the files on a disk that belong to no stripe, unless they are known to lack the rows of a purge.
-func (s *Service) uncommittedFiles(ctx context.Context, p *catalog.Purge, disk *tiering.Disk) (names []string, _ error) {
+// uncommittedFiles returns how long each file on a disk may stay that belongs to no stripe, and may have the rows of a purge.
+func (s *Service) uncommittedFiles(ctx context.Context, p *catalog.Purge, disk *tiering.Disk) (map[string]time.Duration, error) {
 	entries, err := disk.Inventory()
 	if err != nil {
 		return nil, err
@@ -155,28 +151,37 @@ func (s *Service) uncommittedFiles(ctx context.Context, p *catalog.Purge, disk *
 	if err != nil {
 		return nil, err
 	}
+	limits := map[string]time.Duration{}
 	for _, e := range entries {
 		file, unknown := catalog.ParseShardFile(e.Name)
-		if _, isCommitted := view.Topology.Locate(file.ID); unknown == nil && !isCommitted && !s.lacksRows(ctx, f, disk, file, e.Size) {
-			names = append(names, e.Name)
+		if _, isCommitted := view.Topology.Locate(file.ID); unknown != nil || isCommitted {
+			continue
+		}
+		if limit := s.limitOf(ctx, f, disk, file, e.Size); limit > 0 {
+			limits[e.Name] = limit
 		}
 	}
-	return names, nil
+	return limits, nil
 }
 
-// lacksRows is false for parity and for an unreadable file.
-func (s *Service) lacksRows(ctx context.Context, f *finder, disk *tiering.Disk, file catalog.ShardFile, size int64) bool {
+// limitOf returns how long an uncommitted file may stay, or 0 if it lacks the rows.
+func (s *Service) limitOf(ctx context.Context, f *finder, disk *tiering.Disk, file catalog.ShardFile, size int64) time.Duration {
 	stored, err := disk.Open(file.String())
 	if err != nil {
-		return false
+		return maxUncertain
 	}
 	defer stored.Close()
 	r, err := shards.OpenReader(s.Engine.Shards.Keys, file.ID, stored, size)
 	if err != nil || file.Parity >= 0 {
-		return false
+		return maxUncertain
 	}
-	has, err := f.mayHaveRows(ctx, r)
-	return err == nil && !has
+	switch has, err := f.mayHaveRows(ctx, r); {
+	case err != nil || has && wire.IsChunks(r.Info().Properties["table_name"]):
+		return maxUncertain
+	case has:
+		return maxUncommitted
+	}
+	return 0
 }
 
 // mayHaveRows reports whether a file that no version refers to may have the rows of the purge.

@@ -11,6 +11,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
@@ -88,7 +89,7 @@ func (s *Service) tablesIn(view *catalog.State, p *catalog.Purge) (all []table) 
 	}
 	for _, target := range view.PurgeTargets(p) {
 		if t := view.TableStore.EvenDropped(target.Table); t != nil {
-			all = append(all, table{target, t, view.SegmentsToSearch(t.ID), open, fmt.Sprint(wire.BucketParent(t.Name), t.Created.UnixNano())})
+			all = append(all, table{target, t, view.AllSegments(t.ID), open, view.ParentOf(t.ID)})
 		}
 	}
 	return all
@@ -106,6 +107,9 @@ func (s *Service) search(ctx context.Context, view *catalog.State, p *catalog.Pu
 			d.table = t.ID
 		}
 	}
+	if missed := len(f.values.hashes) - len(f.values.matched); missed > 0 {
+		d.steps = append(d.steps, wire.PurgeStep{Place: "values", Problem: fmt.Sprintf("no stored row matches %d of the values; check their spaces and case", missed)})
+	}
 	d.table = cmp.Or(d.table, p.Targets[0].Table)
 	return d, err
 }
@@ -116,6 +120,7 @@ func (s *Service) searchTable(ctx context.Context, f *finder, t table, known fou
 	archived := 0
 	for seg := range t.segments {
 		switch {
+		case !f.view.MaySearch(seg):
 		case t.Match == catalog.MatchView:
 			held = cmp.Or(held, f.view.CheckPurgeHolds(seg.ID))
 		case seg.IsArchived():
@@ -137,7 +142,7 @@ func (s *Service) searchTable(ctx context.Context, f *finder, t table, known fou
 	case held != nil:
 		step.Problem = problemOf(held)
 	case t.Match == catalog.MatchView:
-		step.Problem = "it will be rebuilt, and lose its old versions"
+		step.Problem = "it will be rebuilt, which needs the archived rows of its sources, and will lose its old versions"
 	case archived > 0:
 		step.Problem = "the count omits " + fault.Count(archived, "archived segment")
 	}
@@ -201,7 +206,7 @@ func (s *Service) checkLocks(ctx context.Context, view *catalog.State, t table, 
 		for i := range columns[0].Len() {
 			isRetained := columns[0].IsValid(i) && time.UnixMicro(int64(columns[0].(*array.Timestamp).Value(i))).After(s.Engine.Catalog.Now())
 			if live.ContainsInt(first+i) && (isRetained || columns[1].ValueStr(i) == "ON") {
-				return fault.Errorf(fault.Held, "an object of bucket %q cannot be purged because of its object lock", wire.BucketOf(wire.BucketParent(t.Snapshot.Name))).
+				return fault.Errorf(fault.Held, "an object of bucket %q cannot be purged because of its object lock", wire.BucketOf(wire.BucketParent(t.Name))).
 					WithHint("release its legal hold, or wait until its retention has ended")
 			}
 		}
@@ -217,13 +222,13 @@ func (s *Service) rebuildViews(ctx context.Context, view *catalog.State, p *cata
 	views := slices.DeleteFunc(s.tablesIn(view, p), func(t table) bool { return t.Match != catalog.MatchView })
 	for _, t := range views {
 		if _, dropped := view.TableByID(t.ID); dropped == nil && t.Options.View != nil && view.Following() == nil {
-			failures[t.Snapshot.Name] = s.Rebuild(ctx, t.Snapshot)
+			failures[t.Name] = s.Rebuild(ctx, t.Snapshot)
 		}
 	}
 
 	for _, t := range views {
 		now, dropped := s.Engine.Catalog.View().TableByID(t.ID)
-		name, _ := wire.SplitCompanion(t.Snapshot.Name)
+		name, _ := wire.SplitCompanion(t.Name)
 		switch err := failures[name]; {
 		case dropped != nil:
 			rebuilt[t.ID] = t.Version
@@ -232,7 +237,7 @@ func (s *Service) rebuildViews(ctx context.Context, view *catalog.State, p *cata
 		case ctx.Err() != nil || isTransient(err):
 			return nil, err
 		default: // its message may quote a value
-			problem := fmt.Sprintf("the view cannot be computed; make REFRESH MATERIALIZED VIEW %s work, or drop the view, and purge again", name)
+			problem := fmt.Sprintf("the view cannot be computed; fix the error of REFRESH MATERIALIZED VIEW %s, or drop the view; then purge again", name)
 			c := &catalog.NotePurge{ID: p.ID, Index: p.Index, Kind: catalog.TableStep, Step: fmt.Sprint(t.ID), Problem: problem}
 			if err := s.Engine.Must(ctx, catalog.Command{Change: c}); err != nil {
 				return nil, err

@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -28,13 +29,14 @@ type valueHash = [catalog.HashBytes]byte
 
 // valueSet tests values against the keyed hashes of a purge. It is not safe for concurrent use.
 type valueSet struct {
-	mac    hash.Hash
-	hashes map[valueHash]bool
-	sum    []byte
+	mac     hash.Hash
+	hashes  map[valueHash]bool
+	sum     []byte
+	matched map[valueHash]bool
 }
 
 func newValueSet(e *catalog.Erasure) *valueSet {
-	set := &valueSet{mac: hmac.New(sha256.New, e.Key), hashes: map[valueHash]bool{}}
+	set := &valueSet{mac: hmac.New(sha256.New, e.Key), hashes: map[valueHash]bool{}, matched: map[valueHash]bool{}}
 	for h := range slices.Chunk(e.Hashes[:len(e.Hashes)/catalog.HashBytes*catalog.HashBytes], catalog.HashBytes) {
 		set.hashes[valueHash(h)] = true
 	}
@@ -48,7 +50,13 @@ func (v *valueSet) hash(text []byte) valueHash {
 	return valueHash(v.sum)
 }
 
-func (v *valueSet) has(text []byte) bool { return v.hashes[v.hash(text)] }
+func (v *valueSet) has(text []byte) bool {
+	h := v.hash(text)
+	if v.hashes[h] {
+		v.matched[h] = true
+	}
+	return v.hashes[h]
+}
 
 // each calls match with the index of each value of a that is in the set.
 func (v *valueSet) each(a arrow.Array, match func(i int)) {
@@ -64,7 +72,7 @@ func (v *valueSet) each(a arrow.Array, match func(i int)) {
 		if !isKnown || !bytes.Equal(text, previous) { // sorted columns have runs
 			isMatch = v.has(text)
 			isKnown = true
-			text, previous = previous, text
+			previous = append(previous[:0], text...)
 		}
 		if isMatch {
 			match(i)

@@ -18,6 +18,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/purge"
@@ -83,7 +84,7 @@ func (c *cluster) runPurge(plan []disturbance) {
 		return
 	}
 	stale := maps.Clone(c.vaults[backupPlace].objects)
-	if c.filesWithPerson(c.nodes[0].running()) == nil {
+	if c.filesWithPerson() == nil {
 		c.check.fail("I38", "the search does not find the person before the purge")
 	}
 
@@ -91,6 +92,8 @@ func (c *cluster) runPurge(plan []disturbance) {
 	defer watching.Wait()
 	defer cancel()
 	watching.Go(func() { c.supervise(ctx) })
+	replaced := make(chan []string, 1)
+	watching.Go(func() { replaced <- c.replacedParity(ctx) })
 	disturbing, calm := context.WithCancel(ctx)
 	var cutting sync.WaitGroup
 	cutting.Go(func() { c.cutAfterPurgeSteps(disturbing) })
@@ -106,6 +109,7 @@ func (c *cluster) runPurge(plan []disturbance) {
 	if c.awaitPurges() {
 		w.checkVersions()
 		c.checkErased(c.vaults[backupPlace].objects)
+		c.checkParity(<-replaced)
 		w.checkRestore(stale)
 	}
 }
@@ -283,12 +287,26 @@ func (w *purgeWork) checkVersions() {
 	}
 }
 
-// filesWithPerson searches what all nodes would have after a crash.
-func (c *cluster) filesWithPerson(l *process, vaults ...map[string][]byte) []string {
-	files := map[string][]byte{}
+func (c *cluster) filesWithPerson(vaults ...map[string][]byte) []string {
+	files := c.filesAfterCrash()
 	for _, objects := range vaults {
 		maps.Copy(files, objects)
 	}
+	return purgetest.Find(files, c.leader().keys, person[:17])
+}
+
+// replacedParity waits until the rewrites have ended, and returns the parity files that must then disappear. Later merges may leave other parity.
+func (c *cluster) replacedParity(ctx context.Context) []string {
+	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+		if l := c.leader(); l != nil && len(l.catalog().View().Purged()) > 0 {
+			return purgetest.OldParity(c.filesAfterCrash(), l.catalog().View())
+		}
+	}
+	return nil
+}
+
+func (c *cluster) filesAfterCrash() map[string][]byte {
+	files := map[string][]byte{}
 	for _, n := range c.nodes {
 		for i, d := range append([]*drive{n.raftDrive}, n.drives...) {
 			addFiles(files, d.fs.Load().Image(rand.New(rand.NewPCG(c.seed, 55))), fmt.Sprint(n.id, "/", i), "/")
@@ -302,7 +320,7 @@ func (c *cluster) filesWithPerson(l *process, vaults ...map[string][]byte) []str
 		}
 		n.volume.mu.Unlock()
 	}
-	return purgetest.Find(files, l.keys, l.catalog().View(), person[:17])
+	return files
 }
 
 func addFiles(files map[string][]byte, disk *crashfs.FS, prefix, dir string) {
@@ -318,8 +336,16 @@ func addFiles(files map[string][]byte, disk *crashfs.FS, prefix, dir string) {
 }
 
 func (c *cluster) checkErased(vaults ...map[string][]byte) {
-	if found := c.filesWithPerson(c.leader(), vaults...); found != nil {
+	if found := c.filesWithPerson(vaults...); found != nil {
 		c.check.fail("I38", "the person is in %v", found)
+	}
+}
+
+func (c *cluster) checkParity(replaced []string) {
+	for _, name := range purgetest.OldParity(c.filesAfterCrash(), c.leader().catalog().View()) {
+		if slices.Contains(replaced, name) {
+			c.check.fail("I38", "parity %s of a replaced stripe is left", name)
+		}
 	}
 }
 

@@ -15,13 +15,14 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/login"
-	"google.golang.org/grpc/metadata"
 )
 
 // loginLake is a cluster with an identity provider, and a table of which analysts see the rows of their country.
@@ -36,6 +37,10 @@ type loginLake struct {
 
 func newLoginLake(t *testing.T) *loginLake {
 	t.Parallel()
+	return newLakeWithProvider(t, newIdentityProvider(t))
+}
+
+func newLakeWithProvider(t *testing.T, provider *identityProvider) *loginLake {
 	cfg := daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", HTTP: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
 	began := time.Now()
 	skipped := new(atomic.Int64)
@@ -52,7 +57,7 @@ func newLoginLake(t *testing.T) *loginLake {
 	}
 	t.Cleanup(func() { n.Close() })
 
-	l := &loginLake{t: t, node: n, provider: newIdentityProvider(t), admin: atRest(t), user: atRest(t), skipped: skipped}
+	l := &loginLake{t: t, node: n, provider: provider, admin: atRest(t), user: atRest(t), skipped: skipped}
 	l.admin.env["TARN_ADDR"] = n.Addr()
 	l.admin.env["TARN_CERT"] = files.Admin
 	l.user.env["TARN_ADDR"] = n.Addr()
@@ -129,6 +134,18 @@ func TestLogoutRevokesRefreshToken(t *testing.T) {
 	l.provider.isDown.Store(true)
 	l.user.run("logout").fails(0, "the refresh token was not revoked", "503")
 	l.user.run("login", "token").fails(13, "not logged in")
+}
+
+// TestOneLoginForTwoRegions is the setup of docs/compliance.md.
+func TestOneLoginForTwoRegions(t *testing.T) {
+	eu := newLoginLake(t)
+	us := newLakeWithProvider(t, eu.provider)
+	us.user.env["HOME"] = eu.user.env["HOME"]
+	us.script("INSERT INTO t VALUES ('DE')")
+	eu.logIn()
+	us.logIn()
+	eu.query().ok("country\nDE")
+	us.query().ok("country\nDE\nDE")
 }
 
 func TestLoginByDeviceCode(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
@@ -27,9 +28,9 @@ func tablePurge(conn *connection, out *output) *cobra.Command {
 		Use:   "purge TABLE --column NAME --values FILE",
 		Short: "Erase rows from all versions, files and vaults",
 		Long: `Erase the rows in which a column has any of the given values, as for a request under
-the GDPR. They leave all versions of the table, its clones, dropped tables, change feed,
-topic and materialized views, and the files of all nodes and vaults. Time travel keeps
-working without them. For objects, purge BUCKET.objects with --column key.
+the GDPR. They are removed from all versions of the table, its clones, dropped tables,
+change feed, topic and materialized views, and the files of all nodes and vaults.
+Time travel keeps working. For objects, purge BUCKET.objects with --column key.
 
 This cannot be undone, and needs the admin role. A legal hold or an object lock stops it.
 The purge continues if the command is interrupted. Its receipt lists the open steps, such
@@ -39,8 +40,8 @@ hashes of the values.`,
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
-	c.Flags().StringVar(&req.Column, "column", "", "`NAME` of the column to compare")
-	c.Flags().StringVar(&file, "values", "", "`FILE` with one value on each line; - is standard input")
+	c.Flags().StringVar(&req.Column, "column", "", "`NAME` column to compare with the values")
+	c.Flags().StringVar(&file, "values", "", "`FILE` file with one value per line; - reads standard input")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "count the stored rows, and erase nothing")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&noWait, "no-wait", false, "return when the purge has started")
@@ -54,7 +55,7 @@ hashes of the values.`,
 		if dryRun {
 			action = wire.ActionCountPurge
 		} else if err == nil && !yes {
-			err = confirmDeletion(out.terminal, "the rows with "+fault.Count(len(req.Values), "value")+" from all versions and backups of "+req.Table)
+			err = confirmDeletion(out.terminal, "the rows that match "+fault.Count(len(req.Values), "value")+" from all versions and backups of "+req.Table)
 		}
 		if err != nil {
 			return err
@@ -116,17 +117,21 @@ func printReceipt(out *output, r wire.PurgeReceipt) error {
 	}
 	return out.printMessage(r, func() error {
 		type row = wire.PurgeStep
+		var erased int64
+		for _, s := range r.Steps {
+			erased += s.Rows
+		}
 		columns := []column{
 			texts("place", r.Steps, func(s row) string { return s.Place }),
-			numbers("rows", r.Steps, func(s row) int64 { return s.Rows }),
+			numbers("table_rows", r.Steps, func(s row) int64 { return s.Rows }),
 			times("done", r.Steps, func(s row) time.Time { return s.Done }),
-			texts("note", r.Steps, func(s row) string { return s.Problem }),
+			texts("problem", r.Steps, func(s row) string { return s.Problem }),
 		}
-		subject := fmt.Sprintf("%s of %s.%s", fault.Count(r.Values, "value"), r.Table, r.Column)
+		subject := fmt.Sprintf("%s.%s, %s, %s in %s", r.Table, r.Column, fault.Count(r.Values, "value"), fault.Count(int(erased), "stored row"), fault.Count(r.Stripes, "stripe"))
 		if r.State == wire.PurgeDryRun {
-			return cmp.Or(out.printList(slices.Delete(columns, 2, 3)...), out.printDone("dry run: a purge of %s would rewrite %s", subject, fault.Count(r.Stripes, "stripe")))
+			return cmp.Or(out.printList(slices.Delete(columns, 2, 3)...), out.printDone("dry run: %s", subject))
 		}
-		return cmp.Or(out.printList(columns...), out.printDone("purge %d of %s is %s; it has rewritten %s", r.ID, subject, r.State, fault.Count(r.Stripes, "stripe")))
+		return cmp.Or(out.printList(columns...), out.printDone("purge %d is %s: %s", r.ID, r.State, subject))
 	})
 }
 

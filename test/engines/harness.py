@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import time
@@ -18,6 +19,7 @@ from pathlib import Path
 from typing import TypeVar
 
 import pyarrow as pa
+import pytest
 
 import cells
 
@@ -173,6 +175,17 @@ class Lake:
         credentials = ["--addr", ",".join(self.addresses), "--token", self.token(name, role=role), "--ca", self.ca]
         process = self.start("gateway", "--listen", "127.0.0.1:0", "--access-log", access_log, *credentials, *flags)
         return Gateway(process.expect(ANNOUNCEMENT + "\n")[1], access_log, process)
+
+    def mount(self, root: Path, table: str, credentials: list) -> Process:
+        """Mounts the lake, and waits until a table is visible."""
+        if not os.access("/dev/fuse", os.R_OK | os.W_OK) or not (os.geteuid() == 0 or shutil.which("fusermount3")):
+            pytest.skip("this machine has no FUSE")
+
+        root.mkdir(parents=True)
+        process = self.start("mount", root, "--cache-dir", self.directory / "mount-cache", *credentials)
+        until(lambda: (root / table).exists() or process.process.poll() is not None, "the mount")
+        assert (root / table).exists(), process.log.read_text()
+        return process
 
     def admin(self) -> list:
         """Returns the flags that connect a command as the admin."""

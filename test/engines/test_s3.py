@@ -40,14 +40,8 @@ def odd(lake: Lake) -> str:
 
 @pytest.fixture(scope="session")
 def mount(lake: Lake, odd: str) -> Iterator[Path]:
-    if not os.access("/dev/fuse", os.R_OK | os.W_OK) or not (os.geteuid() == 0 or shutil.which("fusermount3")):
-        pytest.skip("this machine has no FUSE")
-
     root = lake.directory / "mnt"
-    root.mkdir()
-    process = lake.start("mount", root, "--cache-dir", lake.directory / "mount-cache", *lake.admin())
-    until(lambda: (root / odd).exists() or process.process.poll() is not None, "the mount")
-    assert (root / odd).exists(), process.log.read_text()
+    process = lake.mount(root, odd, lake.admin())
     yield root
     process.stop()
 

@@ -39,10 +39,12 @@ def run_python(code: str, *args: str) -> str:
     return subprocess.run([sys.executable, "-c", code, *args], stdout=subprocess.PIPE, text=True, check=True, timeout=PATIENCE_SECONDS).stdout
 
 
+@pytest.mark.short
 @pytest.mark.only("duckdb")
 def test_totals_of_two_regions(started_engine, tmp_path_factory) -> None:
     """The query of docs/compliance.md, by a user who may read only the totals."""
     [query] = re.findall(r"^```sql\n(.*?)^```$", (snippets.DOCUMENT.parents[1] / "compliance.md").read_text(), re.DOTALL | re.MULTILINE)
+    root = tmp_path_factory.mktemp("mnt")
     with Lake(tmp_path_factory.mktemp("eu")) as eu, Lake(tmp_path_factory.mktemp("us")) as us, new_database() as database:
         for name, region, total in ("eu", eu, 19), ("us", us, 80):
             region.tarn("sql", "-c", f"""
@@ -50,7 +52,6 @@ def test_totals_of_two_regions(started_engine, tmp_path_factory) -> None:
                 CREATE MATERIALIZED VIEW totals AS SELECT country, sum(total) AS total FROM orders GROUP BY country;
                 CREATE USER controller; GRANT SELECT ON totals TO controller""")
             token = region.tarn("token", "create", "laptop", "--role", "controller").strip()
-            query = query.replace(f"http://{name}1:9000", region.gateway.url).replace(f"token of {name}", token)
-        assert database.execute(query).fetchall() == [(99,)]
-        with pytest.raises(Exception, match="orders"):
-            database.execute("FROM eu.public.orders")
+            region.mount(root / name, "totals", ["--addr", region.addresses[0], "--token", token, "--ca", region.ca])
+            assert not (root / name / "orders").exists()
+        assert database.execute(query.replace("'mnt/", f"'{root}/")).fetchall() == [(99,)]

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -61,7 +62,7 @@ type Table struct {
 func Describe(ctx context.Context, view *catalog.State, t *catalog.Snapshot) wire.TableInfo {
 	info := wire.TableInfo{
 		Name: t.Name, ID: fmt.Sprint(t.ID), Schema: wire.SchemaInfo{ID: t.Schema.ID}, Version: int64(t.Version), Created: t.Created, Committed: t.Commit.Time,
-		Restricted: true, Restriction: access.RestrictionID(ctx, view, t), Options: wire.TableOptions{Bucket: t.Options.Bucket},
+		LastPurge: int64(t.LastPurge), Restricted: true, Restriction: access.RestrictionID(ctx, view, t), Options: wire.TableOptions{Bucket: t.Options.Bucket},
 	}
 	a := access.Of(ctx, view, t)
 	for _, f := range t.Schema.Fields {

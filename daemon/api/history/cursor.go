@@ -24,7 +24,7 @@ func (s Service) TableCursor(view *catalog.State, t *catalog.Snapshot) wire.Tabl
 func (s Service) Base(view *catalog.State, t *catalog.Snapshot, after wire.TableCursor) *catalog.Snapshot {
 	commits, _ := view.History(t.Name)
 	_, retained := slices.BinarySearchFunc(commits, after.Version, func(c catalog.Commit, v int64) int { return cmp.Compare(int64(c.Version), v) })
-	if !retained || after.Version < int64(commits[len(commits)-1].LastPurge) { // a legal hold may keep only some of its segments
+	if !retained || after.Version < int64(t.LastPurge) { // a legal hold may keep only some of its segments
 		return nil
 	}
 
@@ -33,4 +33,12 @@ func (s Service) Base(view *catalog.State, t *catalog.Snapshot, after wire.Table
 		return nil
 	}
 	return base
+}
+
+// lineageOf returns wire.Ledger.Lineage, on which the names of Iceberg's files depend. A purge changes the files of old versions.
+func lineageOf(view *catalog.State, t *catalog.Snapshot) string {
+	if t.LastPurge == 0 {
+		return view.Recovery().ID
+	}
+	return fmt.Sprint(view.Recovery().ID, " purge ", t.LastPurge)
 }

@@ -107,7 +107,7 @@ func (s Service) filteredLedger(ctx context.Context, view *catalog.State, t *cat
 	out.Entries = joined(out.Entries)
 
 	out.Cluster = s.Cluster
-	out.Lineage = view.Recovery().ID
+	out.Lineage = lineageOf(view, t)
 	out.Restriction = f.Info.Restriction
 	out.Schemas = []wire.SchemaInfo{f.Info.Schema}
 	out.PartitionBy = f.Info.PartitionBy

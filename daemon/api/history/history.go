@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/filesizes"
 	"github.com/tarnlake/tarn/daemon/api/filtered"
@@ -62,7 +63,7 @@ func (s Service) Ledger(ctx context.Context, req wire.GetLedger) (wire.Ledger, e
 	}
 
 	out.Cluster = s.Cluster
-	out.Lineage = view.Recovery().ID
+	out.Lineage = lineageOf(view, t)
 	describe(&out, t)
 	setHistory(&out, view, t, commits)
 

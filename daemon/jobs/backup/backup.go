@@ -60,6 +60,7 @@ type Backup struct {
 // Table is a backed-up table with its segments.
 type Table struct {
 	catalog.TableDefinition
+	catalog.Provenance
 	ID       catalog.TableID    `json:"id"`
 	Version  catalog.Version    `json:"version"`
 	Rows     int64              `json:"rows"`
@@ -67,10 +68,8 @@ type Table struct {
 	Deleted  map[string]string  `json:"deleted,omitempty"` // hashes of the files with deleted rows, by name
 	Loads    catalog.Loads      `json:"loads,omitzero"`
 
-	Positions    []wire.Position   `json:"positions,omitempty"`
-	Replaces     []catalog.TableID `json:"replaces,omitempty"`      // see catalog.TableStore.Predecessors
-	Sources      []catalog.TableID `json:"sources,omitempty"`       // see catalog.TableStore.Sources
-	TotalDeleted int64             `json:"total_deleted,omitempty"` // see catalog.Commit
+	Positions    []wire.Position `json:"positions,omitempty"`
+	TotalDeleted int64           `json:"total_deleted,omitempty"` // see catalog.Commit
 }
 
 const (
@@ -123,7 +122,7 @@ func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
 	out := Table{
 		TableDefinition: view.TableStore.Definition(t.ID), ID: t.ID, Version: t.Version, Rows: t.Commit.TotalRows, Positions: view.TableStore.Positions(t.ID),
 		Segments: t.Segments(), Deleted: map[string]string{}, Loads: view.TableStore.Loads(t.ID), TotalDeleted: t.Commit.TotalDeleted,
-		Replaces: view.TableStore.Predecessors(t.ID), Sources: view.TableStore.Sources(t.ID),
+		Provenance: view.TableStore.Provenance(t.ID),
 	}
 	for _, seg := range view.TableStore.Tombstones(t) {
 		out.Segments = append(out.Segments, seg.AllDeleted())

@@ -97,6 +97,7 @@ func (p *plan) compareTables(ids map[catalog.TableID]catalog.TableID) {
 
 	matched := map[catalog.TableID]bool{}
 	for _, t := range p.backup.allTables() {
+		t = p.backup.copied(t, p.command.Follow.Vault)
 		var local *catalog.Snapshot
 		if id := ids[t.ID]; !matched[id] && store.Continues(id, t.TableDefinition) {
 			matched[id] = true

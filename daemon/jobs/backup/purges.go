@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
@@ -67,7 +68,7 @@ func (v Vault) readErasure(ctx context.Context, name string) (e catalog.Erasure,
 	if err == nil {
 		err = json.Unmarshal(text, &e)
 	}
-	if err != nil || len(e.Names) == 0 {
+	if err != nil || len(e.Names) == 0 || len(e.Targets) == 0 {
 		return e, fault.Errorf(fault.Corrupt, "it is damaged or forged").WithHint("copy it from another vault; or remove it, restore, and run the purge again")
 	}
 	return e, nil
@@ -94,7 +95,7 @@ func (s *Service) knownErasures(ctx context.Context, v Vault, cluster string) (m
 
 	known := map[string]catalog.Erasure{}
 	for _, e := range all {
-		if e.Cluster == cluster {
+		if e, applies := e.Of(cluster); applies {
 			known[e.UID] = e
 		}
 	}
@@ -105,9 +106,27 @@ func (s *Service) knownErasures(ctx context.Context, v Vault, cluster string) (m
 func (b *Backup) Targets(e *catalog.Erasure) []catalog.Target {
 	var tables []catalog.Relative
 	for _, t := range b.Tables {
-		tables = append(tables, catalog.Relative{TableDefinition: t.TableDefinition, ID: t.ID, Related: slices.Concat(t.Sources, t.Replaces)})
+		tables = append(tables, catalog.Relative{TableDefinition: t.TableDefinition, Provenance: t.Provenance, ID: t.ID, Parent: b.ParentOf(t)})
 	}
-	return e.TargetsIn(tables, b.Views)
+	return e.TargetsIn(tables)
+}
+
+// ParentOf is catalog.State.ParentOf for a table of the backup.
+func (b *Backup) ParentOf(t Table) catalog.TableID {
+	name, suffix := wire.SplitCompanion(t.Name)
+	if suffix == "" {
+		return t.ID
+	}
+	if i := slices.IndexFunc(b.Tables, func(other Table) bool { return other.Name == name }); i >= 0 {
+		return b.Tables[i].ID
+	}
+	return 0
+}
+
+// copied returns a table of the backup as the original of its copy.
+func (b *Backup) copied(t Table, vault string) Table {
+	t.Originals = append(slices.Clip(t.Originals), catalog.Original{Cluster: b.Cluster, Table: t.ID, Vault: vault})
+	return t
 }
 
 // repeatPurges returns the commands that repeat purges on the local copies of a backup's tables. local maps the backup's table ids to the
@@ -127,6 +146,7 @@ func (b *Backup) repeatPurges(cluster string, purged map[string]bool, local map[
 			e.UID = rand.Text()
 			e.Cluster = cluster
 			e.Targets = targets
+			e.Originals = nil
 			e.Repeats = b.Name
 			all = append(all, catalog.BeginPurge{Erasure: e, Searched: isSearched})
 		}

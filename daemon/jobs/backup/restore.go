@@ -65,7 +65,7 @@ func planRestore(e *engine.Engine, view *catalog.State, b *Backup, req wire.Rest
 		if isOwn {
 			t.TableDefinition = view.WithCurrentRules(t.ID, t.TableDefinition)
 		}
-		if err := p.addTable(t, cmp.Or(req.As, t.Name), holds); err != nil {
+		if err := p.addTable(b.copied(t, req.Vault), cmp.Or(req.As, t.Name), holds); err != nil {
 			return nil, err
 		}
 	}

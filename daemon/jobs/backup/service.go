@@ -170,7 +170,13 @@ func (s *Service) Restore(ctx context.Context, req wire.RestoreBackup) (done wir
 	if err != nil {
 		return done, err
 	}
-	return done, s.awaitPurges(ctx, b.Name)
+	err = s.awaitPurges(ctx, b.Name)
+	for i, restored := range done.Tables {
+		if history, _ := s.Engine.Catalog.View().History(restored.Name); len(history) > 0 { // a purge may have erased rows
+			done.Tables[i].Rows = history[0].TotalRows
+		}
+	}
+	return done, err
 }
 
 // Follow advances a standby cluster to the newest backup in a vault. It does not lock the vault, so that the primary cluster can

@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
+
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/format"
@@ -22,16 +23,14 @@ import (
 )
 
 // Find returns the sorted names of the files that have a marker: in their name, or in their content after decryption, decompression and
-// decoding. It includes parity files of stripes that view lacks, because they can give back a deleted segment. keys may be nil.
-func Find(files map[string][]byte, keys *crypt.Keyring, view *catalog.State, marker string) (found []string) {
+// decoding. keys may be nil.
+func Find(files map[string][]byte, keys *crypt.Keyring, marker string) (found []string) {
 	s := search{keys, [][]byte{[]byte(marker), []byte(hex.EncodeToString([]byte(marker)))}}
 	for skip := range 3 {
 		s.forms = append(s.forms, base64.StdEncoding.AppendEncode(nil, []byte(marker[skip:][:(len(marker)-skip)/3*3])))
 	}
 	for name, content := range files {
-		file, err := catalog.ParseShardFile(path.Base(name))
-		_, isKnown := view.Topology.Locate(file.ID)
-		if s.has([]byte(name)) || s.has(content) || err == nil && file.Parity >= 0 && !isKnown && file.ID.Epoch() != 0 && isOlder(view, file.ID) {
+		if s.has([]byte(name)) || s.has(content) {
 			found = append(found, name)
 		}
 	}
@@ -39,16 +38,16 @@ func Find(files map[string][]byte, keys *crypt.Keyring, view *catalog.State, mar
 	return found
 }
 
-// isOlder reports whether a file is not being written: a merge may be running while the files are read.
-func isOlder(view *catalog.State, id catalog.SegmentID) bool {
-	for _, t := range view.Tables() {
-		for seg := range t.All() {
-			if seg.ID.Epoch() == id.Epoch() && seg.ID > id && seg.Level > 0 {
-				return true
-			}
+// OldParity returns the base names of the parity files whose stripe a catalog state lacks. They could give back a deleted segment, whereas
+// other parity only gives back segments that Find has searched.
+func OldParity(files map[string][]byte, view *catalog.State) (found []string) {
+	for name := range files {
+		file, err := catalog.ParseShardFile(path.Base(name))
+		if _, isKnown := view.Topology.Locate(file.ID); err == nil && file.Parity >= 0 && !isKnown {
+			found = append(found, file.String())
 		}
 	}
-	return view.HasEnded(id.Epoch())
+	return found
 }
 
 type search struct {
@@ -97,7 +96,8 @@ func decompress(content []byte) []byte {
 func pages(content []byte) (all [][]byte) {
 	offset := func(i int) uint64 { return binary.LittleEndian.Uint64(content[8+8*i:]) }
 	for i := 0; 24+8*i <= len(content) && uint64(16+8*i) < offset(0); i++ {
-		if from, to := offset(i), offset(i+1); from < to && from+8 < to && to <= uint64(len(content)) {
+		from := offset(i)
+		if to := offset(i + 1); from < to && from+8 < to && to <= uint64(len(content)) {
 			page, _ := s2.Decode(nil, content[from+8:to]) // nil if damaged
 			all = append(all, page)
 		}

@@ -1,29 +1,36 @@
 package decode
 
 import (
-	"bytes"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// Mentions returns each value that records have for the only column of Config.Table: in the key, in the value, or in the old and the new
+// Mentions returns each value that records have for the only column of Config.Table, under any of Config.FormerNames: in the key, in the value, or in the old and the new
 // row of a change event. of has the record of each value. A key that is not an object counts only if the column is the primary key.
 // undecoded lists the records whose value is not an object of the format.
 func (d *Decoder) Mentions(records []Record) (values arrow.Array, of, undecoded []int32, _ error) {
-	add := func(record int, matched error) {
-		if matched != nil || !d.rows.cells[0].Exists() {
-			return
-		}
+	add := func(record int, value datum) {
+		d.rows.cells[0] = cell{datum: value}
 		isValid := d.rows.appendCells() == nil
 		d.rows.EndRow(isValid)
 		if isValid {
 			of = append(of, int32(record))
 		}
 	}
+	addMembers := func(record int, object datum) { // a field may appear twice
+		for name, member := range object.Members {
+			if _, is := d.config.FormerNames[strings.ToLower(string(name))]; is {
+				add(record, object.child(string(name), member))
+			}
+		}
+	}
 
 	for i, r := range records {
-		if r.Key != nil && (d.deletes != nil || bytes.HasPrefix(r.Key, []byte("{"))) {
-			add(i, d.matchKey(d.rows, r.Key))
+		if key, err := d.key.readKey(r.Key, d.rows.fields); err == nil && key.IsObject() {
+			addMembers(i, key)
+		} else if err == nil && key.Exists() && d.deletes != nil {
+			add(i, key)
 		}
 		if r.Value == nil {
 			continue
@@ -34,8 +41,7 @@ func (d *Decoder) Mentions(records []Record) (values arrow.Array, of, undecoded 
 			continue
 		}
 		for _, row := range d.rowsIn(value) {
-			_, err := d.rows.match(row)
-			add(i, err)
+			addMembers(i, row)
 		}
 	}
 

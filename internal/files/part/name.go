@@ -4,9 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
-	"github.com/zeebo/xxh3"
 )
 
 // Revision is hashed into every file name. Increment it whenever the rendered bytes of any format change;
@@ -27,7 +28,15 @@ func NewNamer(info wire.TableInfo) (Namer, error) {
 	if err != nil {
 		return Namer{}, fault.Errorf(fault.Internal, "table %q: schema: %w", info.Name, err)
 	}
-	return Namer{fmt.Sprintf("%d %s %x%s", Revision, info.ID, xxh3.Hash128(columns).Bytes(), info.Restriction)}, nil
+	return Namer{fmt.Sprintf("%d %s %x%s", Revision, info.ID, xxh3.Hash128(columns).Bytes(), Generation(&info))}, nil
+}
+
+// Generation identifies the rows that a caller may see in a table's files. It changes with the caller's restriction, and with each purge.
+func Generation(info *wire.TableInfo) string {
+	if info.LastPurge == 0 {
+		return info.Restriction
+	}
+	return fmt.Sprint(info.Restriction, " purge ", info.LastPurge)
 }
 
 // Name returns the base name of a segment's files, and the full hash as key. The key identifies the content, even across

@@ -1,0 +1,79 @@
+package catalog
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tarnlake/tarn/client/wire"
+)
+
+// A purge must find the copies of a table's rows, and must not touch an unrelated table that has taken a name. So the catalog records
+// ids: clone sources, the originals of restored tables, the parents of dropped companions, and the inputs of materialized views.
+
+// Original identifies a table in a backup from which another table was copied. Its JSON is part of the disk format.
+type Original struct {
+	Cluster string  `json:"cluster"`
+	Table   TableID `json:"table"`
+	Vault   string  `json:"vault,omitempty"` // name or location
+}
+
+// Provenance lists the tables of the same cluster from which a table has rows. Its JSON is part of the disk format and of the vault format.
+type Provenance struct {
+	Sources  []TableID `json:"sources,omitempty"`  // clone ancestry
+	Replaces []TableID `json:"replaces,omitempty"` // see TableStore.Predecessors
+	Inputs   []TableID `json:"inputs,omitempty"`   // sorted: the tables that a materialized view has ever read; the parent of a dropped companion
+}
+
+// Provenance returns the provenance of a table, which may be dropped. Do not change the slices, because they are shared.
+func (ts *TableStore) Provenance(id TableID) Provenance {
+	t := ts.tableEvenDropped(id)
+	return Provenance{t.sources, t.predecessors, t.inputs}
+}
+
+// ParentOf returns the parent of a companion, which may be dropped, or 0 if it is unknown. For any other table it returns id.
+func (s *State) ParentOf(id TableID) TableID {
+	t := s.TableStore.tableEvenDropped(id)
+	name, suffix := wire.SplitCompanion(t.name)
+	d, isDropped := s.TableStore.dropped.Get(id)
+	switch {
+	case suffix == "":
+		return id
+	case !isDropped:
+		parent, _ := s.Namespace.tables.Get(name)
+		return parent
+	case len(t.inputs) > 0:
+		return t.inputs[0]
+	}
+	for _, parent := range s.TableStore.dropped.Scan { // a second site drops each table separately
+		if parent.name == name && parent.at.Equal(d.at) {
+			return parent.id
+		}
+	}
+	return 0
+}
+
+// maxViewDepth limits the nesting of views that noteInputs follows.
+const maxViewDepth = 32
+
+// noteInputs adds the tables with some names to the inputs of t, a copy of a materialized view. It follows ordinary views.
+func (s *State) noteInputs(t *table, names []string, depth int) {
+	for _, name := range names {
+		for _, name := range s.Namespace.spellings(name) {
+			if v, isView := s.Namespace.views.Get(name); isView && depth < maxViewDepth {
+				s.noteInputs(t, v.Dependencies, depth+1)
+			}
+			id, isTable := s.Namespace.tables.Get(name)
+			if at, known := slices.BinarySearch(t.inputs, id); isTable && !known {
+				t.inputs = slices.Insert(slices.Clone(t.inputs), at, id)
+			}
+		}
+	}
+}
+
+// spellings returns a name if it exists, and otherwise the names that differ from it only in case.
+func (ns *Namespace) spellings(name string) []string {
+	if ns.kindOf(name) != "" {
+		return []string{name}
+	}
+	return slices.DeleteFunc(slices.Concat(ns.tables.Keys(), ns.views.Keys()), func(other string) bool { return !strings.EqualFold(name, other) })
+}
