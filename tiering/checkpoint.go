@@ -31,8 +31,7 @@ func (m *Disk) PutCheckpoint(name string, content []byte) error {
 		return err
 	}
 
-	m.points.Lock()
-	defer m.points.Unlock()
+	defer m.lockCheckpoints()()
 	path := filepath.Join(m.dir, checkpointDir, name+checkpointEnd)
 	if err := m.Change(func() error { return ReplaceFile(m.fs, path, content) }); err != nil {
 		return err
@@ -56,9 +55,13 @@ func (m *Disk) ReadCheckpoint(path string, read func(*io.SectionReader) error) e
 
 // DropCheckpoints removes all catalog checkpoints from a disk that leaves the cluster.
 func (m *Disk) DropCheckpoints() error {
-	m.points.Lock()
-	defer m.points.Unlock()
+	defer m.lockCheckpoints()()
 	return m.keepCheckpoints(0)
+}
+
+func (m *Disk) lockCheckpoints() (unlock func()) {
+	m.points <- struct{}{}
+	return func() { <-m.points }
 }
 
 func (m *Disk) keepCheckpoints(newest int) error {

@@ -12,8 +12,7 @@ func (m *Disk) Erase(checkpoint string) error {
 		return err
 	}
 
-	m.points.Lock()
-	defer m.points.Unlock()
+	defer m.lockCheckpoints()()
 	dir := filepath.Join(m.dir, checkpointDir)
 	entries, err := m.fs.ReadDir(dir)
 	if IsNotExist(err) {

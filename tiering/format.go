@@ -177,7 +177,7 @@ func Mount(fsys FS, dir, cluster string) (*Disk, error) {
 	if err := checkDirs(fsys, dir); err != nil {
 		return nil, err
 	}
-	m := &Disk{fs: fsys, dir: dir, header: h}
+	m := &Disk{fs: fsys, dir: dir, header: h, points: make(chan struct{}, 1)}
 	m.SetReserve(-1)
 	m.fitReads(m.Speed())
 	return m, nil

@@ -56,8 +56,8 @@ type Disk struct {
 	suspect atomic.Pointer[error]
 	slow    atomic.Pointer[error] // see SetSlow
 	faults  atomic.Int32
-	trash   sync.Mutex // held while trash directories change
-	points  sync.Mutex // held while checkpoints change
+	trash   sync.Mutex    // held while trash directories change
+	points  chan struct{} // a lock for changes of checkpoints; the simulation's clock would stand still while goroutines wait for a mutex
 }
 
 // ID returns the UUID of the disk.
