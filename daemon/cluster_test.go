@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
@@ -289,6 +290,37 @@ func TestClusterForms(t *testing.T) {
 		if rows, sum := c.sums(i); rows != 300 || sum != 299*300/2 {
 			t.Errorf("node %d sees %d rows of sum %d; want 300 of %d", i, rows, sum, 299*300/2)
 		}
+	}
+}
+
+func TestTransactionWhileTheClusterGrows(t *testing.T) {
+	t.Parallel()
+	c := newLoadedCluster(t, 1)
+	lake := c.dial(0)
+	tx, err := lake.Begin(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.join(1)
+	c.join(2)
+	c.until("places", func() bool { return c.spread(3) })
+
+	for range 2 { // the second statement reads the rows of the first
+		result, err := lake.SQL(tx.In(t.Context()), "INSERT INTO t SELECT * FROM t")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, err := range result.Batches() {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if err := tx.Commit(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if rows, _ := c.sums(1); rows != 400 {
+		t.Errorf("%d rows; want 400", rows)
 	}
 }
 

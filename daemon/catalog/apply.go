@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
@@ -25,6 +26,33 @@ func (s *State) Private() *State {
 	next := *s
 	next.isPrivate = true
 	return &next
+}
+
+// WithPlacement returns a private state that has the nodes and disks of a newer state, and its placement groups for some new stripes.
+// A transaction writes its files to the cluster's current disks, which may have changed since its snapshot.
+func (s *State) WithPlacement(newer *State, stripes []NewStripe) *State {
+	next := s.Private()
+	top := &next.Topology
+	top.nodes = newer.Topology.nodes
+	top.disks = newer.Topology.disks
+	for _, st := range stripes {
+		now, exists := newer.Topology.groups.Get(st.Group)
+		old, isKnown := top.groups.Get(st.Group)
+		if !exists || isKnown && slices.Equal(old.Slots, now.Slots) {
+			continue
+		}
+		g := &group{Group: now.Group}
+		if isKnown {
+			g.load = old.load
+		}
+		oldSlots := len(g.load.Missing)
+		g.load.Missing = append(slices.Clone(g.load.Missing), make([]int, max(0, len(g.Slots)-oldSlots))...)
+		edit(&top.groups).Set(g.ID, g)
+		for i := oldSlots; i < len(g.Slots); i++ {
+			top.markSlotMissing(g, i)
+		}
+	}
+	return next
 }
 
 // execute returns the state after a catalog command, without advancing Raft index or time. It returns s for a rejection or a retry.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/fault"
@@ -281,8 +282,12 @@ func (t *Transaction) propose(ctx context.Context, cmd catalog.Command) (catalog
 // apply applies a command to a private copy of a catalog state. It takes the Raft state machine's lock, because that state shares
 // memory with the cluster's; see State.Apply.
 func (t *Transaction) apply(s *catalog.State, cmd catalog.Command) (*catalog.State, catalog.Result) {
+	newest := t.Newest()
 	t.catalog.fsm.applying.Lock()
 	defer t.catalog.fsm.applying.Unlock()
+	if commit, isCommit := cmd.Change.(*catalog.CommitSegments); isCommit {
+		s = s.WithPlacement(newest, commit.Stripes)
+	}
 	return s.Private().Apply(cmd, s.Index()+1)
 }
 
