@@ -321,14 +321,26 @@ test-views: build ## 10,000 random changes beside materialized views on three no
 
 SEARCH_PAGE := docs/internals/benchmarks-search.md
 .PHONY: bench-search test-search
-bench-search: build | bin/python/bin/pip ## the top 10 by bm25 beside tantivy, which it installs; needs the package wordnet-base; writes its page
-	bin/python/bin/pip install -q --disable-pip-version-check tantivy==0.27.0
+SEARCH_ENV = TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld TARN_DATA=$(abspath ../shared/data) PYTHONPATH=test/engines
+bench-search: build bin/python/search.installed ## bm25 beside tantivy, and vector search beside Faiss and LanceDB, which it installs; writes its page
 	cd bench && $(GO) build -o ../bin/tarn-bench-search ./search
-	set -eo pipefail; { sed '/^<!-- results/q' $(SEARCH_PAGE); TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-search -python bin/python/bin/python $(BENCHFLAGS); } | tee bin/search.md
+	set -eo pipefail; export $(SEARCH_ENV); { sed '/^<!-- results/q' $(SEARCH_PAGE); bin/tarn-bench-search -python bin/python/bin/python $(BENCHFLAGS); \
+	  bin/python/bin/python test/search/bench_vectors.py; } | tee bin/search.md
 	mv bin/search.md $(SEARCH_PAGE)
 
-test-search: sql ## bm25 on every port, on three nodes before and after merges, and its quality on the Cranfield collection
-	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -count=1 -v -run '^TestSearch' .
+test-search: sql bin/python/search.installed ## text and vector search on every port and on three nodes; recall on real embeddings, and quality on the Cranfield collection; downloads a model
+	cd test/e2e && CGO_ENABLED=1 $(SEARCH_ENV) $(GO) test -count=1 -v -run '^TestSearch' .
+	$(SEARCH_ENV) bin/python/bin/pytest -q -s -p no:cacheprovider test/search $(FLAGS)
+
+bin/python/search.installed: test/search/requirements.txt bin/python/installed
+	@test -d /usr/share/wordnet && exit 0; \
+	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends wordnet-base >/dev/null; \
+	else \
+	  echo 'this needs WordNet: sudo apt-get install wordnet-base'; exit 1; \
+	fi
+	bin/python/bin/pip install -q --disable-pip-version-check -r $<
+	touch $@
 
 .PHONY: bench-objects
 bench-objects: build bin/objects/bin/minio ## buckets beside MinIO, SeaweedFS and Garage, which it installs; a million objects; an object of 5 GiB (10 GB); writes its page, unless WORK=regexp narrows it down

@@ -145,6 +145,10 @@ var Functions = map[string]Arity{
 	"has_token": {2, 2}, // whether a text contains a word, given as a string literal
 	BM25:        {2, 3},
 
+	"array_distance": {2, 2}, "array_cosine_distance": {2, 2}, "array_negative_inner_product": {2, 2},
+	"array_cosine_similarity": {2, 2}, "array_inner_product": {2, 2},
+	"approx_distance": {2, 2}, "approx_cosine_distance": {2, 2}, "approx_negative_inner_product": {2, 2},
+
 	"abs": {1, 1}, "round": {1, 2}, "floor": {1, 1}, "ceil": {1, 1},
 	"coalesce": {1, MaxNodes}, "nullif": {2, 2}, "if": {3, 3}, "greatest": {1, MaxBranches}, "least": {1, MaxBranches},
 
@@ -157,9 +161,17 @@ var Functions = map[string]Arity{
 // BM25 is the function bm25(column, 'words' [, 'language']): the relevance of a text for the words.
 const BM25 = "bm25"
 
-// IsRanking reports whether e calls a ranking function. Its value depends on all rows of the table, so only the node's engine can compute
-// it, in a top-N over that table.
-func IsRanking(e *Expr) bool { return e.Op == Call && e.Name == BM25 }
+// Rankings are the ranking functions. They depend on all rows of a table or on its indexes, so only the node's engine can compute them,
+// in a top-N over that table.
+var Rankings = []string{BM25, "approx_distance", "approx_cosine_distance", "approx_negative_inner_product"}
+
+// IsRanking reports whether e calls one of Rankings.
+func IsRanking(e *Expr) bool { return e.Op == Call && slices.Contains(Rankings, e.Name) }
+
+// IsDistance reports whether one of Functions compares two vectors.
+func IsDistance(name string) bool {
+	return strings.HasPrefix(name, "array_") || strings.HasPrefix(name, "approx_")
+}
 
 // FunctionNames returns the sorted names of the scalar functions and aggregates, without the macros of the PostgreSQL port.
 func FunctionNames() []string {

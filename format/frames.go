@@ -10,11 +10,13 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/tarnlake/tarn/format/codec"
 	"github.com/zeebo/xxh3"
+
+	"github.com/tarnlake/tarn/format/codec"
+	"github.com/tarnlake/tarn/schema"
 )
 
-// A framed page stores large binary values so that one value can be read without its neighbours. The concatenated values are cut into
+// A framed page stores vectors or large binary values so that one value can be read without its neighbours. The concatenated values are cut into
 // frames, each with its own compression and checksum:
 //
 //	frames | for each frame: stored size u32, xxh3 | xxh3 | for each row: length u32 | xxh3
@@ -35,6 +37,8 @@ type frameIndex struct {
 	offsets []int32 // of each row among the concatenated values, and their total size
 	valid   []byte  // bitmap
 	frames  []span  // in the file
+
+	frameSize int // plain bytes of each frame but the last
 }
 
 func (x *frameIndex) size() int { return 4*len(x.offsets) + len(x.valid) + 24*len(x.frames) }
@@ -46,16 +50,20 @@ type pageBytes func(end, n int) ([]byte, error)
 
 func hasOwnChecksum(b []byte) bool { return xxh3.Hash(b[:len(b)-8]) == le.Uint64(b[len(b)-8:]) }
 
-func parseFrameIndex(p page, read pageBytes) (*frameIndex, error) {
+func parseFrameIndex(p page, t arrow.DataType, read pageBytes) (*frameIndex, error) {
 	rows := int(p.zone.Rows)
 	lengths, err := read(int(p.len), 4*rows+8)
 	if err != nil {
 		return nil, err
 	}
-	x := &frameIndex{offsets: make([]int32, rows+1), valid: make([]byte, (rows+7)/8)}
+	x := &frameIndex{offsets: make([]int32, rows+1), valid: make([]byte, (rows+7)/8), frameSize: frameSizeOf(t)}
+	vectorSize := uint32(4 * schema.Dimensions(t))
 	total := int64(0)
 	for row := range rows {
 		if n := le.Uint32(lengths[4*row:]); n != nullLength {
+			if vectorSize > 0 && n != vectorSize {
+				return nil, fmt.Errorf("the vector in row %d has %d bytes, expected %d", row, n, vectorSize)
+			}
 			bitutil.SetBit(x.valid, row)
 			total += int64(n)
 		}
@@ -68,7 +76,7 @@ func parseFrameIndex(p page, read pageBytes) (*frameIndex, error) {
 }
 
 func (x *frameIndex) parseFrames(p page, end int, read pageBytes) error {
-	count := (x.total() + frameBytes - 1) / frameBytes
+	count := (x.total() + x.frameSize - 1) / x.frameSize
 	table, err := read(end, frameEntry*count+8)
 	if err != nil {
 		return err
@@ -88,18 +96,18 @@ func (x *frameIndex) parseFrames(p page, end int, read pageBytes) error {
 	return nil
 }
 
-func (x *frameIndex) plainSize(frame int) int { return min(frameBytes, x.total()-frame*frameBytes) }
+func (x *frameIndex) plainSize(frame int) int { return min(x.frameSize, x.total()-frame*x.frameSize) }
 
 // expand returns the values in the frames from first to end-1. stored has these frames, and is the result if none is compressed.
 func (x *frameIndex) expand(stored []byte, first, end int) ([]byte, error) {
-	size := min(end*frameBytes, x.total()) - first*frameBytes
+	size := min(end*x.frameSize, x.total()) - first*x.frameSize
 	if len(stored) == size {
 		return stored, nil
 	}
 	plain := Unzeroed.Allocate(size)
 	for i := first; i < end; i++ {
 		frame := stored[x.frames[i].off-x.frames[first].off:][:x.frames[i].len]
-		to := plain[(i-first)*frameBytes:][:x.plainSize(i)]
+		to := plain[(i-first)*x.frameSize:][:x.plainSize(i)]
 		if len(frame) == len(to) {
 			copy(to, frame)
 		} else if err := codec.Decompress(to, frame); err != nil {
@@ -109,31 +117,38 @@ func (x *frameIndex) expand(stored []byte, first, end int) ([]byte, error) {
 	return plain, nil
 }
 
-func binaryArray(valid []byte, offsets []int32, values []byte) arrow.Array {
+// framedArray returns values of a framed page as a binary or vector array.
+func framedArray(t arrow.DataType, valid []byte, offsets []int32, values []byte) arrow.Array {
 	rows := len(offsets) - 1
 	nulls := rows - codec.CountOnes(valid, rows)
 	buffers := []*memory.Buffer{nil, memory.NewBufferBytes(arrow.GetBytes(offsets)), memory.NewBufferBytes(values)}
 	if nulls > 0 {
 		buffers[0] = memory.NewBufferBytes(valid)
 	}
+	if t.ID() == arrow.LIST {
+		return vectorData(t, buffers[0], nulls, offsets, values)
+	}
 	return array.NewBinaryData(array.NewData(arrow.BinaryTypes.Binary, rows, buffers, nil, nulls, 0))
 }
 
 func errShortPage(n int) error { return fmt.Errorf("the page is too short for a table of %d bytes", n) }
 
-func (r *Reader) checkFramedType(p pageAt) error {
-	if typ, nullable := r.typeOf(p.place); typ.ID() != arrow.BINARY || p.zone.Nulls > 0 && !nullable {
-		return r.corruptPage(p, "a framed page with %d nulls does not fit its column of type %s", p.zone.Nulls, typ)
+// framedType returns the type of a framed page's column.
+func (r *Reader) framedType(p pageAt) (arrow.DataType, error) {
+	typ, nullable := r.typeOf(p.place)
+	if typ.ID() != arrow.BINARY && schema.Dimensions(typ) == 0 || p.zone.Nulls > 0 && !nullable {
+		return nil, r.corruptPage(p, "a framed page with %d nulls does not fit its column of type %s", p.zone.Nulls, typ)
 	}
-	return nil
+	return typ, nil
 }
 
 // decodeFramed decodes a whole page, whose checksum was verified. The array is in garbage-collected memory, and may share b.
 func (r *Reader) decodeFramed(p pageAt, b []byte) (arrow.Array, error) {
-	if err := r.checkFramedType(p); err != nil {
+	typ, err := r.framedType(p)
+	if err != nil {
 		return nil, err
 	}
-	x, err := parseFrameIndex(p.page, func(end, n int) ([]byte, error) {
+	x, err := parseFrameIndex(p.page, typ, func(end, n int) ([]byte, error) {
 		if n > end || !hasOwnChecksum(b[end-n:end]) {
 			return nil, errShortPage(n)
 		}
@@ -149,7 +164,7 @@ func (r *Reader) decodeFramed(p pageAt, b []byte) (arrow.Array, error) {
 	if err != nil {
 		return nil, r.corruptPage(p, "%w", err)
 	}
-	return binaryArray(x.valid, x.offsets, values), nil
+	return framedArray(typ, x.valid, x.offsets, values), nil
 }
 
 // frameIndex reads the tables of a framed page, unless they are cached.
@@ -158,12 +173,13 @@ func (r *Reader) frameIndex(p pageAt) (*frameIndex, error) {
 	if known, ok := r.cache.get(key).(*frameIndex); ok {
 		return known, nil
 	}
-	if err := r.checkFramedType(p); err != nil {
+	typ, err := r.framedType(p)
+	if err != nil {
 		return nil, err
 	}
 
 	var unread error
-	x, err := parseFrameIndex(p.page, func(end, n int) ([]byte, error) {
+	x, err := parseFrameIndex(p.page, typ, func(end, n int) ([]byte, error) {
 		if n > end {
 			return nil, errShortPage(n)
 		}
@@ -190,8 +206,8 @@ func (r *Reader) readFrames(buffer []byte, p pageAt, x *frameIndex, from, to int
 	if from == to {
 		return nil, nil
 	}
-	first := from / frameBytes
-	end := (to + frameBytes - 1) / frameBytes
+	first := from / x.frameSize
+	end := (to + x.frameSize - 1) / x.frameSize
 	start := x.frames[first].off
 	stored := Unzeroed.Reallocate(int(x.frames[end-1].end()-start), buffer[:0])
 	if err := readFull(r.file, stored, int64(start)); err != nil {
@@ -206,7 +222,7 @@ func (r *Reader) readFrames(buffer []byte, p pageAt, x *frameIndex, from, to int
 	if err != nil {
 		return nil, r.corruptPage(p, "%w", err)
 	}
-	return plain[from-first*frameBytes : to-first*frameBytes], nil
+	return plain[from-first*x.frameSize : to-first*x.frameSize], nil
 }
 
 // IsFramed reports whether the page has large values, which Take and ReadValue read individually. Such a column needs no Open.
@@ -260,13 +276,13 @@ func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 		}
 		rows = rows[n:]
 	}
-	return binaryArray(valid, offsets, values.Bytes()), nil
+	return framedArray(c.typ, valid, offsets, values.Bytes()), nil
 }
 
 // nearby returns how many leading rows are read together: they ascend, and no whole frame lies between them.
 func (x *frameIndex) nearby(rows []int32) (n int) {
 	for n = 1; n < len(rows); n++ {
-		if rows[n] < rows[n-1] || x.offsets[rows[n]]-x.offsets[rows[n-1]+1] >= frameBytes || x.offsets[rows[n]+1]-x.offsets[rows[0]] > copyBytes {
+		if rows[n] < rows[n-1] || x.offsets[rows[n]]-x.offsets[rows[n-1]+1] >= int32(x.frameSize) || x.offsets[rows[n]+1]-x.offsets[rows[0]] > copyBytes {
 			break
 		}
 	}
@@ -283,5 +299,5 @@ func (c *Column) allValues() (arrow.Array, error) {
 	if err != nil {
 		return nil, err
 	}
-	return binaryArray(x.valid, x.offsets, values), nil
+	return framedArray(c.typ, x.valid, x.offsets, values), nil
 }

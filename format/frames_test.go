@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -147,7 +148,7 @@ func FuzzFramedPage(f *testing.F) {
 	f.Add(file[p.off:p.end()])
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		p := page{span: span{len: uint64(len(b))}, zone: p.zone}
-		x, err := parseFrameIndex(p, func(end, n int) ([]byte, error) {
+		x, err := parseFrameIndex(p, arrow.BinaryTypes.Binary, func(end, n int) ([]byte, error) {
 			if n > end {
 				return nil, errShortPage(n)
 			}

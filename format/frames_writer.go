@@ -8,10 +8,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/zeebo/xxh3"
+
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/zeebo/xxh3"
 )
 
 // A page of a binary column is framed if its values have at least these sizes, in bytes.
@@ -39,7 +40,7 @@ func (w *Writer) hasLargeValues(i int) bool {
 
 // putFramed writes the pending rows of column i as a framed page.
 func (w *Writer) putFramed(i int) error {
-	f := newFramer(&w.out, w.opts.Profile)
+	f := newFramer(&w.out, w.opts.Profile, frameBytes)
 	for _, part := range w.pending[i] {
 		f.add(part.(*array.Binary))
 	}
@@ -68,6 +69,7 @@ func (w *Writer) endFramed(i int, f *framer) error {
 type framer struct {
 	out     *output
 	profile Profile
+	size    int // of a frame
 	start   int64
 	sum     *xxh3.Hasher
 
@@ -80,9 +82,9 @@ type framer struct {
 	text            schema.TextSize
 }
 
-func newFramer(out *output, p Profile) *framer {
+func newFramer(out *output, p Profile, frameSize int) *framer {
 	out.align(pageAlign)
-	return &framer{out: out, profile: p, start: out.at, sum: xxh3.New()}
+	return &framer{out: out, profile: p, size: frameSize, start: out.at, sum: xxh3.New()}
 }
 
 func (f *framer) write(b []byte) {
@@ -126,15 +128,15 @@ func (f *framer) bound(prefix []byte) {
 
 func (f *framer) addBytes(b []byte) {
 	if len(f.partial) > 0 {
-		n := min(len(b), frameBytes-len(f.partial))
+		n := min(len(b), f.size-len(f.partial))
 		f.partial = append(f.partial, b[:n]...)
 		b = b[n:]
-		if len(f.partial) < frameBytes {
+		if len(f.partial) < f.size {
 			return
 		}
 		f.putFrames(f.partial)
 	}
-	whole := len(b) / frameBytes * frameBytes
+	whole := len(b) / f.size * f.size
 	f.putFrames(b[:whole])
 	f.partial = append(f.partial[:0], b[whole:]...)
 }
@@ -142,8 +144,8 @@ func (f *framer) addBytes(b []byte) {
 // putFrames writes b as frames. Adjacent uncompressed frames are one write.
 func (f *framer) putFrames(b []byte) {
 	written := 0
-	for at := 0; at < len(b); at += frameBytes {
-		plain := b[at:min(at+frameBytes, len(b))]
+	for at := 0; at < len(b); at += f.size {
+		plain := b[at:min(at+f.size, len(b))]
 		stored := f.compress(plain)
 		f.frames = le.AppendUint64(le.AppendUint32(f.frames, uint32(len(stored))), xxh3.Hash(stored))
 		if len(stored) < len(plain) {

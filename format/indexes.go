@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -52,17 +54,18 @@ type columnIndexes struct {
 	held   int64 // size of the value directory, as counted in Writer.valuesHeld
 	lookup *index.LookupBuilder
 	text   *index.TextIndexBuilder
+
+	hasVectors bool
+	vectors    []byte // the ivf.Block of each written block
 }
+
+func (o Options) indexRows() int { return cmp.Or(o.IndexRows, minIndexRows) }
 
 // newIndexes returns builders for the indexes that column i gets.
 func (w *Writer) newIndexes(i int) *columnIndexes {
 	f := w.schema.Fields[i]
 	c := &columnIndexes{}
-	least := w.opts.IndexRows
-	if least == 0 {
-		least = minIndexRows
-	}
-	if w.waiting < least || !index.Bounded(f.Type) {
+	if w.waiting < w.opts.indexRows() || !index.Bounded(f.Type) {
 		return c
 	}
 
@@ -107,7 +110,7 @@ func (c *columnIndexes) bytesHeld() (n int64) {
 	if c == nil {
 		return 0
 	}
-	n = c.held
+	n = c.held + int64(len(c.vectors))
 	if c.lookup != nil {
 		n += c.lookup.Held()
 	}
@@ -199,7 +202,7 @@ func (c *columnIndexes) finish(pages int64) (made []sectionBytes, err error) {
 		}
 	}
 
-	return []sectionBytes{{sectionValues, values}, {sectionBloom, bloom}, {sectionLocate, locator}, {sectionTokens, tokens}}, nil
+	return []sectionBytes{{sectionValues, values}, {sectionBloom, bloom}, {sectionLocate, locator}, {sectionTokens, tokens}, {sectionVectors, c.vectors}}, nil
 }
 
 // putSections writes column i's non-empty index sections.

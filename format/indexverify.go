@@ -3,10 +3,13 @@ package format
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/tarnlake/tarn/format/ivf"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -16,9 +19,10 @@ type indexCheck struct {
 	values  *index.ValuesCheck
 	lookup  *index.LookupBuilder
 	text    *index.TextIndexBuilder
-	columns []section // sections of the column
-	next    int       // next block
-	sizes   []Sizes   // nil if the segment has no such section
+	vectors []*ivf.Block // as stored
+	columns []section    // sections of the column
+	next    int          // next block
+	sizes   []Sizes      // nil if the segment has no such section
 	scratch index.Scratch
 }
 
@@ -39,6 +43,10 @@ func (r *Reader) newIndexCheck(ctx context.Context, place int, m *meta) (*indexC
 
 	var err error
 	c.sizes, err = r.sizes(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	c.vectors, err = r.vectorIndex(ctx, place)
 	if err != nil {
 		return nil, err
 	}
@@ -90,6 +98,9 @@ func (c *indexCheck) add(block int, a arrow.Array) error {
 		if err := checkSizes(a, c.sizes[block]); err != nil {
 			return err
 		}
+	}
+	if c.vectors != nil && !c.vectors[block].Matches(vectorsOf(a)) {
+		return errors.New("the vector index does not match the rows")
 	}
 	if block != c.next {
 		c.values = nil

@@ -175,6 +175,7 @@ const (
 	sectionTokens     sectionID = 19 // index.TextIndex
 	sectionDictionary sectionID = 20 // codec.SharedTexts
 	sectionSizes      sectionID = 21 // Sizes
+	sectionVectors    sectionID = 22 // an ivf.Block for each block
 )
 
 func (id sectionID) String() string {
@@ -187,6 +188,8 @@ func (id sectionID) String() string {
 		return "locate"
 	case sectionTokens:
 		return "tokens"
+	case sectionVectors:
+		return "vectors"
 	case sectionDictionary:
 		return "dictionary"
 	case sectionSizes:

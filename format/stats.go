@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/format/codec"
 )
 
@@ -96,6 +97,13 @@ func (r *Reader) holds(place int, id sectionID) (string, error) {
 			return "", err
 		}
 		return fmt.Sprintf("%d tokens", x.Terms()), nil
+	case sectionVectors:
+		blocks, err := r.vectorIndex(ctx, place)
+		lists := 0
+		for _, b := range blocks {
+			lists += b.Lists()
+		}
+		return fmt.Sprintf("%d lists", lists), err
 	case sectionDictionary:
 		d, err := r.dictionaryAt(place, r.metas[place].Load())
 		if d == nil || err != nil {

@@ -8,10 +8,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/zeebo/xxh3"
+
 	"github.com/tarnlake/tarn/format/codec"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
-	"github.com/zeebo/xxh3"
 )
 
 // Profile sets the trade-off between write speed and file size.
@@ -207,7 +208,7 @@ func (w *Writer) addSlice(i int, rows arrow.Array) {
 		return
 	}
 	if w.stream == nil {
-		w.stream = newFramer(&w.out, w.opts.Profile)
+		w.stream = newFramer(&w.out, w.opts.Profile, frameBytes)
 	}
 	w.stream.add(rows.(*array.Binary))
 	rows.Release()
@@ -255,6 +256,9 @@ func (w *Writer) writeBlock() error {
 	err := inOrder(len(w.pending), w.goroutines(w.waiting), w.opts.Profile, func(m *maker, i int) (func() error, error) {
 		if w.schema.Fields[i].ID == w.opts.Streamed {
 			return func() error { return nil }, nil
+		}
+		if schema.Dimensions(w.schema.Fields[i].Type) > 0 {
+			return w.makeVectors(i)
 		}
 		if w.hasLargeValues(i) {
 			return func() error { return w.putFramed(i) }, nil

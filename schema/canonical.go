@@ -13,6 +13,7 @@ const MaxDepth = 32
 // Canonical returns the type in which Tarn stores values of t, so that each
 // kind of value has one physical form:
 //
+//	fixed-size list of float32           a vector; see VectorOf
 //	large, view and fixed-size variants  the plain variant
 //	dictionary, run-end encoded          the type of the values
 //	date64                               date32
@@ -79,6 +80,9 @@ func canonical(t arrow.DataType, inResult bool, depth int) (arrow.DataType, erro
 	case *arrow.StructType:
 		return canonicalStruct(t, inResult, depth)
 	case arrow.ListLikeType: // list, large list, list view, fixed-size list
+		if n := Dimensions(t); n > 0 && depth == 0 {
+			return VectorOf(n), nil
+		}
 		elem, err := canonical(t.Elem(), inResult, depth+1)
 		if err != nil {
 			return nil, fmt.Errorf("list element: %w", err)

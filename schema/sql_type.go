@@ -40,7 +40,9 @@ func SQLType(t arrow.DataType, zone string) arrow.DataType {
 	case *arrow.MapType:
 		return arrow.MapOf(SQLType(t.KeyType(), zone), SQLType(t.ItemType(), zone))
 	case *arrow.ListType:
-		return arrow.ListOf(SQLType(t.Elem(), zone))
+		if Dimensions(t) == 0 {
+			return arrow.ListOf(SQLType(t.Elem(), zone))
+		}
 	case *arrow.StructType:
 		fields := t.Fields()
 		for i, f := range fields {

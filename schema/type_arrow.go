@@ -24,7 +24,7 @@ var arrowNames = map[string]arrow.DataType{
 // Spellings may be added, never changed:
 //
 //	type = name | "decimal(" p "," s ")" | "fixed[" n "]" | "time[" unit "]" | "duration[" unit "]" | "timestamp[" unit ["," zone] "]"
-//	     | "list<" type ">" | "map<" type "," type ">" | "struct<" field ":" type {"," field ":" type} ">"
+//	     | "float32[" n "]" | "list<" type ">" | "map<" type "," type ">" | "struct<" field ":" type {"," field ":" type} ">"
 //
 // A field name that is not a plain identifier is in double quotes, with Go escapes.
 func ArrowText(t arrow.DataType) string {
@@ -47,6 +47,9 @@ func ArrowText(t arrow.DataType) string {
 	case *arrow.MapType:
 		return fmt.Sprintf("map<%s, %s>", ArrowText(t.KeyType()), ArrowText(t.ItemType()))
 	case *arrow.ListType:
+		if n := Dimensions(t); n > 0 {
+			return fmt.Sprintf("float32[%d]", n)
+		}
 		return fmt.Sprintf("list<%s>", ArrowText(t.Elem()))
 	case *arrow.StructType:
 		parts := make([]string, t.NumFields())

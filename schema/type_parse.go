@@ -76,9 +76,21 @@ func (p *typeParser) parse(depth int) arrow.DataType {
 		t = arrow.ListOf(t)
 	}
 	if p.take("[") {
-		return p.refuse("arrays of a fixed length are not supported: use a list, as in INTEGER[]")
+		return p.vector(t, depth)
 	}
 	return t
+}
+
+// vector reads the length in FLOAT[n].
+func (p *typeParser) vector(element arrow.DataType, depth int) arrow.DataType {
+	n := p.lastNumber("]")
+	switch {
+	case element.ID() != arrow.FLOAT32 || depth > 0 || p.sees("["):
+		return p.refuse("the only array type with a fixed length is FLOAT[n], outside other types: use a list, as in INTEGER[]")
+	case n < 1 || n > MaxDimensions:
+		return p.refuse("a vector must have 1 to %d dimensions", MaxDimensions)
+	}
+	return VectorOf(int(n))
 }
 
 func (p *typeParser) tooDeep() arrow.DataType {

@@ -90,6 +90,9 @@ func TypeText(t arrow.DataType) string {
 	case *arrow.MapType:
 		return fmt.Sprintf("MAP(%s, %s)", TypeText(t.KeyType()), TypeText(t.ItemType()))
 	case *arrow.ListType:
+		if n := Dimensions(t); n > 0 {
+			return fmt.Sprintf("FLOAT[%d]", n)
+		}
 		return TypeText(t.Elem()) + "[]"
 	case *arrow.StructType:
 		parts := make([]string, t.NumFields())

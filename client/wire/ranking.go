@@ -3,7 +3,8 @@ package wire
 import "github.com/tarnlake/tarn/fault"
 
 // RankingRule says where a ranking function may be called; see expr.IsRanking.
-const RankingRule = "bm25 works only in a query over one table with ORDER BY and a LIMIT of at most 10000, without joins or groups"
+const RankingRule = "bm25 and approximate distances such as approx_cosine_distance work only in a query over one table " +
+	"with ORDER BY and a LIMIT of at most 10000, without joins or groups"
 
 // RefuseRanking returns the error for a call that breaks RankingRule.
 func RefuseRanking() *fault.Error {

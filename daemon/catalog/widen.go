@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
@@ -50,6 +51,9 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 	}
 	if schema.Widens(f.Type, to) {
 		return nil
+	}
+	if schema.Dimensions(f.Type) != schema.Dimensions(to) {
+		return reject(fault.InvalidArgument, "vectors have their own storage format").WithHint("add a column of that type, and fill it with UPDATE")
 	}
 
 	sorted := slices.ContainsFunc(t.sort, func(k schema.SortKey) bool { return k.FieldID == f.ID })

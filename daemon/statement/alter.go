@@ -9,6 +9,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
@@ -109,7 +110,7 @@ func hasType(t *catalog.Snapshot, change *wire.Widen) bool {
 	}
 	i := t.Schema.Index(change.Column)
 	to, err := schema.ParseType(change.Type)
-	return i >= 0 && err == nil && arrow.TypeEqual(t.Schema.Fields[i].Type, to)
+	return i >= 0 && err == nil && schema.TypeText(t.Schema.Fields[i].Type) == schema.TypeText(to)
 }
 
 // runChange applies one change to table t, which is nil for a view.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/tarnlake/tarn/daemon/statement/assign"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql"
@@ -52,8 +53,10 @@ func (n *Node) constantOf(e sql.Expression) *constant {
 // isAssignmentCast reports whether a CAST gives the same values as an assignment. Drivers add such casts to every parameter.
 func isAssignmentCast(from, to arrow.DataType) bool {
 	switch {
-	case from.ID() == arrow.NULL || arrow.TypeEqual(schema.SQLType(from, ""), to):
+	case from.ID() == arrow.NULL:
 		return true
+	case arrow.TypeEqual(schema.SQLType(from, ""), to):
+		return schema.Dimensions(from) == schema.Dimensions(to)
 	case from.ID() == arrow.STRING:
 		return assign.IsNumber(to) || to.ID() == arrow.EXTENSION || to.ID() == arrow.DATE32 || to.ID() == arrow.TIMESTAMP || to.ID() == arrow.TIME64
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/statement/assign"
@@ -102,7 +103,11 @@ func (n *Node) defaultValue(ctx context.Context, e sql.Expression, f schema.Fiel
 	if err != nil {
 		return nil, err
 	}
-	return assign.To(value, f.Type, n.now.Location())
+	value, err = assign.To(value, f.Type, n.now.Location())
+	if err != nil {
+		return nil, err
+	}
+	return value, schema.CheckVectors(value, f.Type)
 }
 
 // computeDefault evaluates a constant expression in tarn-sqld.

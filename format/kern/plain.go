@@ -65,3 +65,9 @@ func sizeFast([]byte, *[256]uint8) (size, done int) { return 0, 0 }
 func pairFast(*[pairChunks]uint64, unsafe.Pointer, unsafe.Pointer, int, byte, byte) {
 	panic("BUG: kern: a build without SIMD has only the scalar tier")
 }
+
+func dotFast(*[8]float32, []float32, []float32) bool { return false }
+
+func squaredDistanceFast(*[8]float32, []float32, []float32) bool { return false }
+
+func bitDotsFast([][8]uint64, []CodeGroup, []BitPlanes) bool { return false }

@@ -29,6 +29,8 @@ func (p *parser) call() node {
 		n = p.filtered(p.percentile(name))
 	case expr.Op(cmp.Or(sameFunction[name], name)).IsAggregate():
 		n = p.filtered(p.aggregate(name))
+	case expr.IsDistance(name) && expr.Functions[name] != (expr.Arity{}):
+		n = p.function(name, p.distanceArguments(name))
 	default:
 		n = p.function(name, p.arguments(name))
 	}

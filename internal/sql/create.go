@@ -326,7 +326,9 @@ func (p ddlParser) check(name string) wire.Check {
 	if feature, ok := errors.AsType[Feature](p.err); ok {
 		p.err = fault.Errorf(fault.Unsupported, "%s is not allowed in a check", string(feature)).
 			WithHint("a check can use comparisons, IN, BETWEEN, LIKE, arithmetic, CASE, casts, and the functions %s",
-				strings.Join(slices.DeleteFunc(expr.FunctionNames(), func(name string) bool { return name == "now" || name == expr.BM25 || expr.Op(name).IsAggregate() }), ", "))
+				strings.Join(slices.DeleteFunc(expr.FunctionNames(), func(name string) bool {
+					return name == "now" || slices.Contains(expr.Rankings, name) || expr.Op(name).IsAggregate()
+				}), ", "))
 	}
 	return wire.Check{Name: name, Condition: condition}
 }

@@ -1,9 +1,11 @@
 package sql
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"github.com/tarnlake/tarn/schema"
@@ -143,6 +145,10 @@ func typeSpelling(tokens []token, t arrow.DataType) string {
 	}
 	if standard, ok := standardTypes[upper(name)]; ok {
 		name = standard
+	}
+
+	if n := schema.Dimensions(t); n > 0 {
+		return fmt.Sprintf("%s[%d]", name, n)
 	}
 
 	var parameters []string

@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
 )
@@ -13,6 +14,9 @@ import (
 func (p *parser) parameter() node {
 	name, a := p.parameterValue()
 	value := parameterLiteral(a)
+	if value == nil && p.inDistance {
+		value = vectorValue(a)
+	}
 	switch {
 	case p.generic:
 		value = placeholder

@@ -19,6 +19,8 @@ type parser struct {
 	err        error
 	fragment   bool   // a list without SELECT before it
 	inWhere    bool   // a WHERE clause is being parsed
+	inDistance bool   // lists of numbers are accepted; see vector.go
+	inParts    bool   // the parser belongs to Parts
 	subqueries bool   // scalar subqueries are accepted; see Subquery
 	rule       string // "policy" or "mask" while its expression is parsed
 	depth      int    // current recursion depth

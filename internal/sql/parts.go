@@ -4,9 +4,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // Parts parses token ranges of a statement that the engine cannot run as a whole. Each method takes a range [start, end), and
@@ -20,6 +22,7 @@ type Parts struct {
 func NewParts(s syntax.Statement, values wire.Parameters) *Parts {
 	p := parserOf(s.Source(), s.Tokens)
 	p.values = values
+	p.inParts = true
 	return &Parts{p, p.in}
 }
 
@@ -45,15 +48,19 @@ func (x *Parts) Expr(start, end int) (e *expr.Expr) {
 const Subquery expr.Op = "subquery"
 
 // Literal returns the first value of an array as a literal of the array's type, which is null for an empty array. It is nil for
-// a nested type.
+// a nested type other than a vector.
 func Literal(a arrow.Array) *expr.Expr {
 	if a.Len() == 0 {
 		a = array.MakeArrayOfNull(memory.DefaultAllocator, a.DataType(), 1)
 	}
-	if value := valueOf(a, 0); value != nil {
-		return &expr.Expr{Op: expr.Literal, Lit: value}
+	value := valueOf(a, 0)
+	if schema.Dimensions(a.DataType()) > 0 {
+		value = vectorValue(a)
 	}
-	return nil
+	if value == nil {
+		return nil
+	}
+	return &expr.Expr{Op: expr.Literal, Lit: value}
 }
 
 // WithSubqueries is like Expr, and also accepts scalar subqueries.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
 
@@ -42,7 +43,10 @@ var allowedText string
 
 // allowed returns the objects that statements may use on any connection: those in allowed.txt, and Tarn's own functions.
 var allowed = sync.OnceValue(func() map[object]bool {
-	all := map[object]bool{{function, "has_token"}: true, definedBy(rankingMacro): true}
+	all := map[object]bool{{function, "has_token"}: true}
+	for _, name := range expr.Rankings {
+		all[objectNamed(function, name)] = true
+	}
 	for name := range jsonbFunctions {
 		all[objectNamed(function, name)] = true
 	}

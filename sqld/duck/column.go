@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	duckdb "github.com/duckdb/duckdb-go-bindings"
+
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -94,7 +95,12 @@ func anyFormOf(options duckdb.ArrowOptions, t duckdb.LogicalType) (form, error) 
 		return listForm(options, duckdb.ListTypeChildType(t), "[]")
 	case duckdb.TypeArray:
 		defer duckdb.DestroyLogicalType(&t)
-		return listForm(options, duckdb.ArrayTypeChildType(t), fmt.Sprintf("[%d]", duckdb.ArrayTypeArraySize(t)))
+		size := duckdb.ArrayTypeArraySize(t)
+		f, err := listForm(options, duckdb.ArrayTypeChildType(t), fmt.Sprintf("[%d]", size))
+		if err == nil { // FLOAT[n] becomes a vector, and other arrays become lists
+			f.result = arrow.FixedSizeListOf(int32(size), f.result.(*arrow.ListType).Elem())
+		}
+		return f, err
 	case duckdb.TypeMap:
 		defer duckdb.DestroyLogicalType(&t)
 		return mapForm(options, t)

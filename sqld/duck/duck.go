@@ -23,7 +23,9 @@ import (
 	"strings"
 
 	duckdb "github.com/duckdb/duckdb-go-bindings"
+
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/expr"
 )
 
 // Options are the resource limits of a DuckDB instance.
@@ -84,9 +86,18 @@ func Open(o Options) (*DB, error) {
 const schemaMacros = `CREATE MACRO current_schema() AS 'public';
 	CREATE MACRO current_schemas(implicit) AS if(implicit, ['pg_catalog', 'public'], ['public'])`
 
-// rankingMacro lets DuckDB bind calls of bm25. The nodes compute them; see package pushdown.
-const rankingMacro = `CREATE MACRO bm25(body, words, language := '') AS
-	CASE WHEN concat(body::VARCHAR, words::VARCHAR, language::VARCHAR) IS NULL THEN 0::DOUBLE ELSE error('` + wire.RankingRule + `') END`
+// rankingMacros lets DuckDB bind the calls of ranking functions. The nodes compute them; see package pushdown.
+func rankingMacros() string {
+	const refusal = `error('` + wire.RankingRule + `')`
+	text := `CREATE MACRO bm25(body, words, language := '') AS
+		CASE WHEN concat(body::VARCHAR, words::VARCHAR, language::VARCHAR) IS NULL THEN 0::DOUBLE ELSE ` + refusal + ` END`
+	for _, name := range expr.Rankings {
+		if expr.IsDistance(name) {
+			text += `; CREATE MACRO ` + name + `(a, b) AS CASE WHEN concat(a::VARCHAR, b::VARCHAR) IS NULL THEN 0::FLOAT ELSE ` + refusal + ` END`
+		}
+	}
+	return text
+}
 
 //go:embed postgres.sql
 var postgresMacros string
@@ -103,7 +114,7 @@ func (d *DB) begin(o Options) error {
 		return err
 	}
 
-	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros), run(d.convert, rankingMacro),
+	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros), run(d.convert, rankingMacros()),
 		d.registerScan(), d.registerHasToken())
 }
 

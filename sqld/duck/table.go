@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	duckdb "github.com/duckdb/duckdb-go-bindings"
+
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -105,6 +106,8 @@ func (d *DB) newColumn(f arrow.Field) (c column, err error) {
 	f.Nullable = true
 	if isForeign(f.Type) {
 		f.Type = schema.SQLType(f.Type, "")
+	} else if n := schema.Dimensions(f.Type); n > 0 {
+		f.Type = arrow.FixedSizeListOf(int32(n), arrow.PrimitiveTypes.Float32)
 	}
 	c.schema = arrow.NewSchema([]arrow.Field{f}, nil)
 	converted, problem := duckdb.SchemaFromArrow(d.convert, c.schema)
@@ -142,6 +145,14 @@ func (d *DB) toChunk(c column, values arrow.Array) (duckdb.DataChunk, error) {
 		values = known
 	}
 
+	if list, isList := values.(*array.List); isList && c.schema.Field(0).Type.ID() == arrow.FIXED_SIZE_LIST {
+		fixed, err := fixedSize(list, c.schema.Field(0).Type)
+		if err != nil {
+			return duckdb.DataChunk{}, err
+		}
+		values = fixed
+	}
+
 	values, err := aligned(values)
 	if err != nil {
 		return duckdb.DataChunk{}, err
@@ -152,6 +163,37 @@ func (d *DB) toChunk(c column, values arrow.Array) (duckdb.DataChunk, error) {
 	defer rows.Release()
 	chunk, problem := duckdb.DataChunkFromArrow(d.convert, rows, c.converted)
 	return chunk, takeError(problem)
+}
+
+// fixedSize converts vectors to a fixed-size list of type t, which DuckDB imports as an ARRAY. A null row also has elements there.
+func fixedSize(vectors *array.List, t arrow.DataType) (arrow.Array, error) {
+	n := schema.Dimensions(t)
+	b := array.NewFixedSizeListBuilder(memory.DefaultAllocator, int32(n), arrow.PrimitiveTypes.Float32)
+	defer b.Release()
+	elements := b.ValueBuilder().(*array.Float32Builder)
+	elements.Reserve(n * vectors.Len())
+	for row := range vectors.Len() {
+		if vectors.IsNull(row) {
+			b.AppendNull()
+			continue
+		}
+		v := schema.VectorAt(vectors, row)
+		if len(v) != n {
+			return nil, schema.CheckVector(v, n)
+		}
+		from, _ := vectors.ValueOffsets(row)
+		b.Append(true)
+		elements.AppendValues(v, validElements(vectors.ListValues(), int(from), n))
+	}
+	return b.NewArray(), nil
+}
+
+// validElements returns the validity of n elements, or nil if the array has no nulls. Only a parameter can have null elements.
+func validElements(a arrow.Array, from, n int) (valid []bool) {
+	for i := 0; i < n && a.NullN() > 0; i++ {
+		valid = append(valid, a.IsValid(from+i))
+	}
+	return valid
 }
 
 // isForeign reports whether DuckDB cannot import t. It converts the other types to schema.SQLType itself.

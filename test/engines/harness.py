@@ -110,10 +110,10 @@ class Gateway:
 class Lake:
     """A cluster with tokens on loopback. Its first node has a gateway. Commands run as its admin."""
 
-    def __init__(self, directory: Path, nodes: int = 1, merge: bool = False, memory: str = "512MiB") -> None:
+    def __init__(self, directory: Path, nodes: int = 1, merge: bool = False, memory: str = "512MiB", sqld: str = "none") -> None:
         self.directory = directory
         self.size = nodes
-        self.flags = ["--http", "none", "--memory-limit", memory, "--sqld", "none", "--watermarks", "none", "--merge", "on" if merge else "off"]
+        self.flags = ["--http", "none", "--memory-limit", memory, "--sqld", sqld, "--watermarks", "none", "--merge", "on" if merge else "off"]
         self.nodes: list[Process] = []
         self.addresses: list[str] = []
         self.processes: list[Process] = []

@@ -19,7 +19,7 @@ from .program import find_program, flags, run_program
 from .result import Result
 from .statement import Statement, request
 from .table import Table
-from .types import conform, type_text
+from .types import column_type_text, conform
 from .write_tables import MovePosition, Position, TableWrite, write_tables
 
 if TYPE_CHECKING:
@@ -167,7 +167,7 @@ class Lake:
     def _target(self, table: str, rows: pa.Table, create: bool) -> pa.Schema:
         """Returns the schema of a table, after creating the table if create is set."""
         if create:
-            fields = [{"id": i + 1, "name": f.name, "type": type_text(f.type), "nullable": True} for i, f in enumerate(rows.schema)]
+            fields = [{"id": i + 1, "name": f.name, "type": column_type_text(f.type), "nullable": True} for i, f in enumerate(rows.schema)]
             self._connection.change("tarn.table.create", {"name": table, "fields": fields, "if_not_exists": True})
         try:
             return self._schema_of(flight.FlightDescriptor.for_path(table))

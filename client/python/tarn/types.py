@@ -13,6 +13,7 @@ _names = {
     "string": "VARCHAR", "large_string": "VARCHAR", "string_view": "VARCHAR", "null": "VARCHAR", "binary": "BLOB", "large_binary": "BLOB", "binary_view": "BLOB",
     "date32[day]": "DATE", "date64[ms]": "DATE", "month_day_nano_interval": "INTERVAL",
 }  # fmt: skip
+_MAX_DIMENSIONS = 4096
 _extensions = {"arrow.uuid": "UUID", "arrow.json": "JSON"}
 _units = {"s": "_S", "ms": "_MS", "us": "", "ns": "_NS"}
 
@@ -45,6 +46,12 @@ def type_text(kind: pa.DataType) -> str:
     if t.is_nested(kind) and hasattr(kind, "value_type"):
         return type_text(kind.value_type) + "[]"
     return _names.get(str(kind), str(kind))
+
+
+def column_type_text(kind: pa.DataType) -> str:
+    """Is like type_text for a whole column, which can be a vector."""
+    is_vector = pa.types.is_fixed_size_list(kind) and kind.value_type == pa.float32() and 1 <= kind.list_size <= _MAX_DIMENSIONS
+    return f"FLOAT[{kind.list_size}]" if is_vector else type_text(kind)
 
 
 def _quoted(name: str) -> str:

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -57,6 +58,9 @@ func functionOf(name string) function {
 		return (*Binder).postgresJSONField
 	}
 
+	if expr.IsDistance(name) {
+		return (*Binder).distance
+	}
 	if _, ok := dateParts[name]; ok {
 		return (*Binder).datePart
 	}

@@ -5,6 +5,7 @@ import (
 	"math/big"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -86,7 +87,7 @@ func sameType(x, y arrow.DataType) bool {
 	if schema.IsZoned(x) && schema.IsZoned(y) {
 		return SameUnit(x, y)
 	}
-	return (x == Hugeint) == (y == Hugeint) && arrow.TypeEqual(x, y)
+	return (x == Hugeint) == (y == Hugeint) && arrow.TypeEqual(x, y) && schema.Dimensions(x) == schema.Dimensions(y)
 }
 
 // operandType returns the type in which DuckDB computes with stored values of type t. It holds all of them.

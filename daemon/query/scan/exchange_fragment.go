@@ -146,6 +146,7 @@ func (s *Fragment) plan(ctx context.Context, view *catalog.State, opts Options) 
 
 func (s *Fragment) planOn(ctx context.Context, snap *catalog.Snapshot, opts Options) (*Plan, error) {
 	opts.RoleMemory = s.Memory
+	opts.isFragment = true
 	opts.counts = s.Counts
 	opts.statistics = s.Statistics
 	p, err := New(ctx, snap, &s.Query, opts)

@@ -173,6 +173,9 @@ func (p *Plan) steps(e wire.Explanation, done unread, exchange string) []string 
 		add("pruned %d of %s by partition, %d by zone map", e.PrunedPartition, fault.Count(e.Segments, "segment"), e.PrunedZone)
 	}
 
+	if p.nearest != nil {
+		add("search the vector index of %s in each block for the %d nearest rows", p.inputs[p.nearest.column.Slot].field.Name, p.nearest.query.K)
+	}
 	if p.counting != nil {
 		add("count the words of bm25 in %s", fault.Count(len(p.counting.segments), "segment"))
 	}

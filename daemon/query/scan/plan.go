@@ -14,6 +14,7 @@
 //	run.go                merges the block results in table order
 //	sort.go, topn.go      ORDER BY, without and with a small LIMIT
 //	rank.go               scores of bm25, as computed columns of a top-N
+//	nearest.go            approximate vector search, as a filter of a top-N
 //	slices.go, quota      memory and time limits, per block and across queries
 //	exchange_gather.go    divides the segments among nodes, and merges their results
 //
@@ -34,6 +35,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -78,7 +80,8 @@ type Options struct {
 
 	Validate bool // the errors of a restriction have their cause
 
-	overlay *overlay // see NewWithOverlay
+	overlay    *overlay // see NewWithOverlay
+	isFragment bool     // the segments are one node's share of a query
 
 	// See rank_statistics.go.
 	counts     bool    // the plan returns the statistics of its searches instead of rows
@@ -148,6 +151,9 @@ type Plan struct {
 	searches []*search      // see rank.go
 	counting *Plan          // computes their statistics; nil: none are needed, or they are known
 	scorers  []*bm25.Scorer // by search, once the statistics are known
+
+	distances []eval.Distance // the approximate distances; see nearest.go
+	nearest   *nearest        // nil: no vector index is used
 
 	analyzed *readCount // nil outside Analyze
 }
@@ -245,6 +251,11 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	}
 	if len(p.searches) > 0 {
 		if err := p.planRanking(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if len(p.distances) > 0 {
+		if err := p.planNearest(); err != nil {
 			return nil, err
 		}
 	}

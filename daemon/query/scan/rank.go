@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
@@ -20,7 +21,7 @@ import (
 	"github.com/tarnlake/tarn/schema"
 )
 
-// A call of a ranking function is an input column that the scan computes instead of reading it. For
+// A call of bm25 is an input column that the scan computes instead of reading it. For
 //
 //	SELECT id, bm25(body, 'wing flutter') AS score FROM t WHERE year > 1960 ORDER BY score DESC LIMIT 10
 //
@@ -38,8 +39,11 @@ type search struct {
 	slot  int       // of the score
 }
 
-// score binds a call of bm25, whose value is needed at query stage s.
+// score binds a call of a ranking function, whose value is needed at query stage s.
 func (c *compiler) score(s step, e *expr.Expr) (eval.Node, error) {
+	if e.Name != expr.BM25 {
+		return c.approximate(s, e)
+	}
 	p := c.p
 	name := e.String()
 	i := slices.IndexFunc(p.searches, func(known *search) bool { return p.inputs[known.slot].field.Name == name })
@@ -256,7 +260,7 @@ func (s *selection) keepBlockRows(rows []int32) {
 // it only asks for the schema.
 func (p *Plan) checkRanking() error {
 	q := p.q
-	isFragment := p.opts.statistics != nil
+	isFragment := p.opts.isFragment
 	isPartial := len(q.Segments) > 0 && !isFragment || q.Blocks != nil || q.Stored != 0 || q.Except != (expr.At{})
 	if p.grouped || len(q.Joins) > 0 || isPartial || !p.isTop() && p.limit > 0 {
 		return wire.RefuseRanking()

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/blevesearch/snowballstem"
 	"github.com/blevesearch/snowballstem/english"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -319,7 +320,7 @@ func TestRankingErrors(t *testing.T) {
 	if _, err := l.query(q, Options{}); err == nil || !strings.Contains(err.Error(), wire.RankingRule) {
 		t.Errorf("some segments: got %v", err)
 	}
-	if _, err := l.query(q, Options{statistics: []int64{1}}); err == nil || !strings.Contains(err.Error(), "1 statistics") {
+	if _, err := l.query(q, Options{isFragment: true, statistics: []int64{1}}); err == nil || !strings.Contains(err.Error(), "1 statistics") {
 		t.Errorf("a fragment with too few statistics: got %v", err)
 	}
 }

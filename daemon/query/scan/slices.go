@@ -4,10 +4,12 @@ import (
 	"context"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // A worker processes a whole block at once, unless its rows are wide. For
@@ -57,6 +59,9 @@ func workOf(p *Plan) (bytes, steps int64) {
 	}
 	for _, in := range p.inputs {
 		bytes += valueBytes(in.field.Type)
+		if p.nearest == nil || in.step == forFilter { // otherwise the index selects a few rows first
+			bytes += 2 * 4 * int64(schema.Dimensions(in.field.Type)) // the frames and the array
+		}
 	}
 	for _, o := range p.order {
 		add(o.n, 2) // the value and its part of the sort key

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/daemon/query/ordered"
 	"github.com/tarnlake/tarn/daemon/query/quota"
@@ -206,6 +207,11 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 // cutToTop drops a block's rows that cannot be in the top-N result, because enough other rows sort before them. It returns the
 // sort keys of the remaining rows.
 func cutToTop(ctx context.Context, p *Plan, t task, s *selection, bound *topBound) ([][]byte, error) {
+	if p.nearest != nil {
+		if err := p.keepNearest(ctx, t, s); err != nil {
+			return nil, err
+		}
+	}
 	if len(p.searches) > 0 {
 		if err := p.keepBest(ctx, t, s, bound); s.N == 0 || err != nil {
 			return nil, err

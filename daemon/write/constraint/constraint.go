@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/query/eval"
 	"github.com/tarnlake/tarn/expr"
@@ -65,13 +66,24 @@ func bind(s *schema.Schema, c wire.Check, now time.Time) (bound check, err error
 
 // Verify returns fault.CheckViolation if any row violates a constraint. cols has one array for each column of the schema.
 func (c *Checks) Verify(cols []arrow.Array) error {
-	return c.Violations(cols, func(_ int, reason string) error {
+	return c.checkViolations(cols, func(_ int, reason string) error {
 		return fault.Errorf(fault.CheckViolation, "a row of table %q %s", c.table, reason)
 	})
 }
 
-// Violations calls found for each row and constraint that it violates, and stops at the first error.
+// Violations calls found for each invalid vector, and for each row and constraint that it violates. It stops at the first error.
 func (c *Checks) Violations(cols []arrow.Array, found func(row int, reason string) error) error {
+	for i, f := range c.schema.Fields {
+		for row, problem := range schema.InvalidVectors(cols[i], f.Type) {
+			if err := found(row, fmt.Sprintf("has an invalid vector in column %q: %v", f.Name, problem)); err != nil {
+				return err
+			}
+		}
+	}
+	return c.checkViolations(cols, found)
+}
+
+func (c *Checks) checkViolations(cols []arrow.Array, found func(row int, reason string) error) error {
 	if len(c.all) == 0 || cols[0].Len() == 0 {
 		return nil
 	}

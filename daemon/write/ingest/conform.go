@@ -1,11 +1,13 @@
 package ingest
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/constraint"
 	"github.com/tarnlake/tarn/fault"
@@ -98,7 +100,11 @@ func conformColumn(mem memory.Allocator, table string, f schema.Field, col arrow
 	if plain.NullN() == plain.Len() {
 		return array.MakeArrayOfNull(mem, f.Type, plain.Len()), nil
 	}
-	wide, err := schema.Convert(mem, plain, f.Type)
+	convert := schema.Convert
+	if schema.RoundsToVector(plain.DataType(), f.Type) {
+		convert = schema.RoundToVector
+	}
+	wide, err := convert(mem, plain, f.Type)
 	if err != nil && schema.Converts(plain.DataType(), f.Type) != schema.NoValues {
 		return nil, fault.Errorf(fault.SchemaMismatch, "table %q: column %q is %s: %w", table, f.Name, schema.TypeText(f.Type), err).
 			WithHint("omit the row, or widen the column with: tarn table alter %s widen %s TYPE", table, f.Name)
@@ -108,7 +114,7 @@ func conformColumn(mem memory.Allocator, table string, f schema.Field, col arrow
 			table, f.Name, schema.TypeText(f.Type), schema.TypeText(plain.DataType())).
 			WithHint("send %s, or widen the column with: tarn table alter %s widen %s TYPE", schema.TypeText(f.Type), table, f.Name)
 	}
-	if err := schema.CheckValues(wide); err != nil {
+	if err := cmp.Or(schema.CheckValues(wide), schema.CheckVectors(wide, f.Type)); err != nil {
 		return nil, fault.Errorf(fault.BadInput, "table %q: column %q: %w", table, f.Name, err)
 	}
 	return wide, nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -99,7 +100,7 @@ func (f *schemaUnion) changes(table *schema.Schema, found misfits) (list []wire.
 // no change is needed.
 func widerType(column, file arrow.DataType) arrow.DataType {
 	t := schema.Union(column, file)
-	if t == nil {
+	if t == nil || schema.Dimensions(column) > 0 {
 		return nil
 	}
 	t = storable(t)

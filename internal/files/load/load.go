@@ -234,7 +234,8 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 	}
 	opts.Parts = source.PathParts(l.opts.Roots, path)
 	l.limitRejects(&opts, path)
-	if l.opts.Constraints != nil && l.opts.MaxRejects > 0 && l.opts.Mode != wire.ModeDelete && len(l.table.Options.Checks) > 0 {
+	hasChecks := len(l.table.Options.Checks) > 0 || slices.ContainsFunc(l.want.Fields, func(f schema.Field) bool { return schema.Dimensions(f.Type) > 0 })
+	if l.opts.Constraints != nil && l.opts.MaxRejects > 0 && l.opts.Mode != wire.ModeDelete && hasChecks {
 		table := l.table
 		table.Schema.Fields = l.want.Fields
 		var err error

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -37,6 +38,8 @@ func newCaster(from, to arrow.DataType) caster {
 	switch {
 	case arrow.TypeEqual(from, to):
 		return func(a arrow.Array) (arrow.Array, error) { return a, nil }
+	case schema.RoundsToVector(from, to):
+		return func(a arrow.Array) (arrow.Array, error) { return schema.RoundToVector(mem, a, to) }
 	case isVariant(from) && to.ID() == arrow.STRING:
 		return variantText
 	case schema.Widens(from, to):

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -82,6 +84,9 @@ func textValueAppender(b *array.StringBuilder) jsonAppender {
 
 func listAppender(b *array.ListBuilder, s *spelling, declared arrow.DataType) jsonAppender {
 	elem := newJSONAppender(b.ValueBuilder(), s, declaredChild(declared, "item"))
+	if schema.Dimensions(b.Type()) > 0 {
+		elem = roundingAppender(b.ValueBuilder().(*array.Float32Builder), elem)
+	}
 	elemBytes := schema.NullBytes(b.ValueBuilder().Type(), 1)
 	return func(v *value, i int32) error {
 		n := v.nodes[i]
@@ -100,6 +105,18 @@ func listAppender(b *array.ListBuilder, s *spelling, declared arrow.DataType) js
 			}
 		}
 		return first
+	}
+}
+
+// roundingAppender appends the numbers of a vector, whatever their precision; see schema.RoundsToVector. It passes other values to strict.
+func roundingAppender(b *array.Float32Builder, strict jsonAppender) jsonAppender {
+	return func(v *value, i int32) error {
+		x, err := strconv.ParseFloat(string(v.nodes[i].raw), 32)
+		if err != nil {
+			return strict(v, i)
+		}
+		b.Append(float32(x))
+		return nil
 	}
 }
 

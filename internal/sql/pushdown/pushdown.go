@@ -19,7 +19,7 @@
 //	scalar.go      computes scalar subqueries; correlated.go turns correlated subqueries into joins
 //	split.go       divides a SELECT into a fragment and the edits for DuckDB; aggregate.go and merge.go handle
 //	               groups, and computed.go the columns of subqueries that the engine cannot compute
-//	rank.go        moves calls of bm25, which DuckDB cannot compute, into the fragment of their top-N
+//	rank.go        moves ranking functions, which DuckDB cannot compute, into the fragment of their top-N
 //	lower.go       turns a relation into a query over its largest table, with small sides (side.go, reduce.go)
 //	fragment.go    runs queries; union.go runs the branches of a UNION ALL
 package pushdown
@@ -32,6 +32,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/sql"

@@ -18,7 +18,7 @@ import (
 
 // ranksAt reports whether token i starts a call of a ranking function.
 func (t *Text) ranksAt(i int) bool {
-	return t.Original.IsSymbol(i+1, "(") && strings.EqualFold(t.Original.Tokens[i].Name(), expr.BM25) && !t.isDeclaredAt(i)
+	return t.Original.IsSymbol(i+1, "(") && slices.Contains(expr.Rankings, strings.ToLower(t.Original.Tokens[i].Name())) && !t.isDeclaredAt(i)
 }
 
 // isDeclaredAt reports whether token i is the name of a WITH query or a table alias, which a list of column names may follow.

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 )
@@ -78,6 +79,7 @@ func typeNames(e *editor, i int) {
 	}
 	n, hasModifier := e.modifier(i)
 	switch name := e.spelling(i); {
+	case name == "float" && e.IsSymbol(i+1, "[") && !e.IsSymbol(i+2, "]"): // a vector
 	case name == "float" && !hasModifier:
 		e.set(i, "double precision")
 	case name == "float" && n <= 24:

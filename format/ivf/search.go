@@ -1,0 +1,208 @@
+package ivf
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/tarnlake/tarn/format/kern"
+	"github.com/tarnlake/tarn/index"
+)
+
+// Settings of a search. make test-search measures their recall.
+const (
+	probedRows    = 16384 // lists are probed until this many rows have passed the filter,
+	probedPerRank = 32    // and this many for each requested row
+	confidence    = 2     // standard deviations between an estimate and its bounds
+	rerankRows    = 8     // exact distances that are computed together
+)
+
+// Query is a search for the K nearest vectors. It is immutable and safe for concurrent use.
+type Query struct {
+	K int
+
+	metric    Metric
+	distance  func([]float32) float32
+	direction []float32
+	norm      float64
+}
+
+// NewQuery prepares a search for a vector with finite elements.
+func NewQuery(vector []float32, metric Metric, k int) *Query {
+	q := &Query{K: k, metric: metric, distance: metric.Distance(vector), direction: make([]float32, widthOf(len(vector)))}
+	q.norm = newRotation(len(q.direction)).direction(q.direction, vector)
+	return q
+}
+
+// Reader calls visit with the vector of each given row. Search does not retain the vectors.
+type Reader func(rows []int32, visit func(row int32, vector []float32)) error
+
+// ranked is a row or a list, with a Metric.rank.
+type ranked struct {
+	rank float64
+	id   int32
+}
+
+func sortByRank(all []ranked) {
+	slices.SortFunc(all, func(a, b ranked) int {
+		if a.rank < b.rank {
+			return -1
+		} else if a.rank > b.rank {
+			return 1
+		}
+		return cmp.Compare(a.id, b.id)
+	})
+}
+
+// Search returns the approximate q.K nearest of the allowed rows, in ascending order of row number, including ties. It returns fewer rows
+// only if fewer allowed rows have a vector. Its errors are those of read.
+func (b *Block) Search(q *Query, allowed *index.Mask, read Reader) ([]int32, error) {
+	s := &search{Block: b, q: q, allowed: allowed, limit: math.Inf(1), planes: make([]kern.BitPlanes, b.width/64), levels: make([]byte, b.width)}
+	for _, l := range s.rankLists() {
+		if s.passed >= probedRows+probedPerRank*q.K {
+			break
+		}
+		s.probe(int(l.id))
+	}
+	s.tighten()
+	sortByRank(s.candidates)
+	return s.rerank(read)
+}
+
+type search struct {
+	*Block
+	q       *Query
+	allowed *index.Mask
+	passed  int // allowed rows in the probed lists
+
+	candidates []ranked  // rows, with lower bounds
+	upper      []float64 // the smallest upper bounds
+	limit      float64   // K rows have an upper bound of at most this rank
+
+	chords []float32 // by list: squared distance of the query's direction from the centroid
+	levels []byte
+	planes []kern.BitPlanes
+	dots   [][8]uint64
+}
+
+func (s *search) rankLists() []ranked {
+	order := make([]ranked, len(s.lists))
+	s.chords = make([]float32, len(s.lists))
+	for i, l := range s.lists {
+		s.chords[i] = kern.SquaredDistance(s.q.direction, s.centroid(i))
+		order[i] = ranked{s.q.metric.bestRank(s.q.norm, l, float64(s.chords[i])), int32(i)}
+	}
+	sortByRank(order)
+	return order
+}
+
+// probe adds the allowed rows of a list that may be among the nearest. With q, x and c for query, vector and centroid:
+//
+//	|q−x|² = |q−c|² + |x−c|² − 2 (q−c)·(x−c)        (q−c)·(x−c) ≈ scale × (q−c)·signs(x−c)
+func (s *search) probe(i int) {
+	l := s.lists[i]
+	rows := s.rows[l.start:l.end]
+	if !slices.ContainsFunc(rows, func(row uint16) bool { return s.allowed.Has(int(row)) }) {
+		return
+	}
+	low, step, sum := s.quantize(s.centroid(i))
+	s.dots = slices.Grow(s.dots[:0], (len(rows)+7)/8)[:(len(rows)+7)/8]
+	kern.BitDots(s.dots, s.codes[int(l.start)/8*len(s.planes):], s.planes)
+
+	// The estimate of the product has the standard deviation 0.75 |q−c| |x−c| / √width.
+	spread := float32(2 * confidence * 0.75 * math.Sqrt(float64(s.chords[i])/float64(s.width)))
+	for k, f := range s.factors[l.start:l.end] {
+		if !s.allowed.Has(int(rows[k])) {
+			continue
+		}
+		s.passed++
+		dot := s.dots[k>>3][k&7]
+		product := 2*(low*float32(int32(dot>>32))+step*float32(int32(dot))) - sum
+		chord := s.chords[i] + f.residual*f.residual - 2*f.scale*product
+		if lower := s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord-spread*f.residual)); !(lower > s.limit) {
+			s.add(ranked{lower, int32(rows[k])}, s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord+spread*f.residual)))
+		}
+	}
+}
+
+// quantize sets planes to the query's residual, as low + step × level with 16 levels. sum is the total of the quantized residual.
+func (s *search) quantize(centroid []float32) (low, step, sum float32) {
+	var high float32
+	for i, x := range s.q.direction {
+		if r := x - centroid[i]; r < low {
+			low = r
+		} else if r > high {
+			high = r
+		}
+	}
+	step = max(high-low, 1e-30) / 15
+	inverse := 1 / step
+	total := 0
+	for i, x := range s.q.direction {
+		level := int32((x-centroid[i]-low)*inverse + 0.5)
+		s.levels[i] = byte(level)
+		total += int(level)
+	}
+
+	clear(s.planes)
+	for at := 0; at < len(s.levels); at += 8 {
+		eight := binary.LittleEndian.Uint64(s.levels[at:])
+		for bit := range 4 { // the product collects the lowest bit of each byte
+			s.planes[at/64][bit] |= (eight >> bit & 0x0101010101010101) * 0x0102040810204080 >> 56 << (at % 64)
+		}
+	}
+	return low, step, low*float32(s.width) + step*float32(total)
+}
+
+func (s *search) add(row ranked, upper float64) {
+	s.candidates = append(s.candidates, row)
+	if upper < s.limit {
+		s.upper = append(s.upper, upper)
+	}
+	if len(s.upper) >= 2*s.q.K {
+		s.tighten()
+	}
+}
+
+// tighten lowers the limit to the K-th upper bound, and drops the candidates beyond it.
+func (s *search) tighten() {
+	if len(s.upper) < s.q.K {
+		return
+	}
+	slices.Sort(s.upper)
+	s.upper = s.upper[:s.q.K]
+	s.limit = s.upper[s.q.K-1]
+	s.candidates = slices.DeleteFunc(s.candidates, func(c ranked) bool { return c.rank > s.limit })
+}
+
+// rerank computes the exact distances of the sorted candidates, until the next lower bound exceeds the K-th distance.
+func (s *search) rerank(read Reader) (rows []int32, _ error) {
+	var best []ranked
+	kth := math.Inf(1)
+	for chunk := range slices.Chunk(s.candidates, max(rerankRows, s.q.K/2)) {
+		if chunk[0].rank > kth {
+			break
+		}
+		rows = appendIDs(rows[:0], chunk)
+		err := read(rows, func(row int32, v []float32) { best = append(best, ranked{s.q.metric.rankOf(s.q.distance(v)), row}) })
+		if err != nil {
+			return nil, err
+		}
+		if len(best) >= s.q.K && best[len(best)-1].rank != kth { // sorting many ties again would take quadratic time
+			sortByRank(best)
+			kth = best[s.q.K-1].rank
+			best = slices.DeleteFunc(best, func(r ranked) bool { return r.rank > kth })
+		}
+	}
+	return appendIDs(rows[:0], best), nil
+}
+
+// appendIDs appends the rows of some candidates, and sorts the result.
+func appendIDs(rows []int32, candidates []ranked) []int32 {
+	for _, c := range candidates {
+		rows = append(rows, c.id)
+	}
+	slices.Sort(rows)
+	return rows
+}
