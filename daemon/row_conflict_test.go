@@ -114,24 +114,27 @@ func TestOwnerCommitsChanges(t *testing.T) {
 	const uuid = "01890a5d-ac96-774b-bcce-b302099a8057"
 	execute(t, cluster.dial(0), "INSERT INTO t (id, n, u, s) VALUES (0, 0, NULL, 'a'), (1, 0, '%s', 'bc'), (2, 0, NULL, NULL)", uuid)
 	writers := map[catalog.Epoch]bool{}
-	for i, n := range cluster.nodes {
-		execute(t, cluster.dial(i), "UPDATE t SET n = n + 1 WHERE id = 1")
-		view, err := n.engine.Catalog.Read(t.Context())
-		if err != nil {
-			t.Fatal(err)
+	updates := 1                                                      // the update after the owner has stopped
+	cluster.until("a round of updates with one writer", func() bool { // a node commits a change itself if the owner lags or is slow
+		clear(writers)
+		for i, n := range cluster.nodes {
+			execute(t, cluster.dial(i), "UPDATE t SET n = n + 1 WHERE id = 1")
+			updates++
+			view, err := n.engine.Catalog.Read(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			table, _ := view.Table("t")
+			writers[table.SegmentAt(table.SegmentCount()-1).ID.Epoch()] = true
 		}
-		table, _ := view.Table("t")
-		writers[table.SegmentAt(table.SegmentCount()-1).ID.Epoch()] = true
-	}
-	if len(writers) != 1 {
-		t.Fatalf("the epochs %v have written segments; want one", writers)
-	}
+		return len(writers) == 1
+	})
 
 	owner := slices.IndexFunc(cluster.nodes, func(n *Node) bool { return writers[n.engine.Epoch()] })
 	cluster.stop(owner)
 	c := cluster.dial((owner + 1) % 3)
 	execute(t, c, "UPDATE t SET n = n + 1 WHERE id = 1")
-	if got := execute(t, c, "SELECT sum(n) FROM t WHERE u = '%s' AND s = 'bc'", uuid); got != "4" {
-		t.Errorf("the row was updated %s times; want 4", got)
+	if got := execute(t, c, "SELECT sum(n) FROM t WHERE u = '%s' AND s = 'bc'", uuid); got != fmt.Sprint(updates) {
+		t.Errorf("the row was updated %s times; want %d", got, updates)
 	}
 }
