@@ -2,9 +2,11 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/auth"
@@ -25,7 +27,8 @@ func (s *queries) track(ctx context.Context, cancel context.CancelCauseFunc) (_ 
 	stop, overLimit := s.enforceLimits(ctx, q, cancel)
 	forget := s.meters.byID.Keep(headerOf(ctx, wire.ProgressHeader), &q.Meter)
 	return ctx, func(err error) error {
-		if err != nil && fault.FromError(err).Code == fault.Canceled && endReason(ctx) != nil {
+		// An interrupted wait reports Unavailable, which would make the client repeat a killed statement.
+		if err != nil && endReason(ctx) != nil && slices.Contains([]fault.Code{fault.Canceled, fault.Unavailable}, fault.FromError(err).Code) {
 			err = endReason(ctx)
 		}
 		stop()
