@@ -37,7 +37,7 @@ func (s *Service) clean(ctx context.Context, p *catalog.Purge, r *run) error {
 	disks := slices.DeleteFunc(view.Topology.Disks(), func(d *catalog.Disk) bool {
 		return d.Node != s.Node || !p.IsOpen(catalog.DiskStep, d.ID) || d.State == catalog.DiskLost && !s.hasDisk(d.ID)
 	})
-	if len(disks) == 0 && !p.IsOpen(catalog.NodeStep, s.Node) {
+	if len(disks) == 0 && !p.IsOpen(catalog.NodeStep, s.Node) || s.Engine.Rebuild.RunsBefore(p.Index) { // a rebuild may write a replaced shard
 		return nil
 	}
 

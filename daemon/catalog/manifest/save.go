@@ -24,10 +24,27 @@ func (s *Store) Save(names []string, more ...Dir) map[Dir]error {
 	}
 	maps.Copy(incomplete, failed)
 
-	for _, name := range s.unsaved() {
-		_ = s.copyTo(dirs, name, failed) // the caller does not need it
-	}
+	s.saveRest(dirs, failed)
 	return incomplete
+}
+
+// saveRest writes the new manifests and repairs damaged copies, as far as possible. A manifest that no state uses gets no further
+// copies, because a purge may have erased them.
+func (s *Store) saveRest(dirs []Dir, failed map[Dir]error) {
+	unsaved := s.unsaved()
+	if len(unsaved) == 0 {
+		return
+	}
+	pinned := s.pinned(Set{})
+	for _, name := range unsaved {
+		s.mu.Lock()
+		targets := slices.DeleteFunc(slices.Clone(dirs), func(d Dir) bool {
+			_, hasCopy := s.intact[d][name]
+			return !hasCopy && !pinned[name]
+		})
+		s.mu.Unlock()
+		_ = s.copyTo(targets, name, failed) // the caller does not need it
+	}
 }
 
 func (s *Store) lock() (unlock func()) {

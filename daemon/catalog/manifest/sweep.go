@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"weak"
 
@@ -103,9 +104,11 @@ func (s *Store) remove(d Dir, names, except []string) error {
 	return nil
 }
 
-// Unused durably completes earlier deletions in a directory, and returns its manifests that stored does not list.
-func (s *Store) Unused(d Dir, stored func() ([]string, error)) (unused []string, _ error) {
+// Unused durably completes earlier deletions in a directory, and returns its manifests that stored does not list. That includes
+// the manifests of older states that are still in use, because Save may yet write them.
+func (s *Store) Unused(d Dir, newest Set, stored func() ([]string, error)) ([]string, error) {
 	defer s.lock()()
+	names := s.pinned(newest)
 	entries, err := d.FS.ReadDir(d.Path)
 	if tiering.IsNotExist(err) {
 		return nil, nil
@@ -114,13 +117,15 @@ func (s *Store) Unused(d Dir, stored func() ([]string, error)) (unused []string,
 	if failed != nil {
 		return nil, failed
 	}
-	slices.Sort(needed)
 	for _, e := range entries {
-		if !IsName(e.Name()) { // an interrupted write
+		if IsName(e.Name()) {
+			names[e.Name()] = true
+		} else { // an interrupted write
 			err = errors.Join(err, d.remove(e.Name()))
-		} else if _, is := slices.BinarySearch(needed, e.Name()); !is {
-			unused = append(unused, e.Name())
 		}
 	}
-	return unused, errors.Join(err, d.sync())
+	for _, name := range slices.Concat(needed, newest.Names()) {
+		delete(names, name)
+	}
+	return slices.Sorted(maps.Keys(names)), errors.Join(err, d.sync())
 }

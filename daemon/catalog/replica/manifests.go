@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/tiering"
@@ -92,6 +93,7 @@ func (m *Manifests) stop() { <-m.stopped }
 func (m *Manifests) save(s *catalog.State) error {
 	dirs := m.Dirs()
 	failed := m.Save(s.Manifests().Names(), dirs...)
+	runtime.KeepAlive(s) // its pins make a purge wait for Save
 	for dir, err := range failed {
 		m.catalog.cfg.Logger.Warn("cannot save a manifest", "dir", dir.Path, "error", err)
 	}
@@ -135,10 +137,7 @@ func (m *Manifests) Erase(disk *tiering.Disk, checkpointed func(*tiering.Disk) (
 	if err := m.Collect(checkpointed); err != nil {
 		return nil, err
 	}
-	return m.Unused(dir, func() ([]string, error) {
-		names, err := m.stored(dir, checkpointed)
-		return append(names, m.catalog.View().Manifests().Names()...), err
-	})
+	return m.Unused(dir, m.catalog.View().Manifests(), func() ([]string, error) { return m.stored(dir, checkpointed) })
 }
 
 // stored returns the manifests that a directory must keep for snapshots and checkpoints.

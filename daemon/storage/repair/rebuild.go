@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -44,6 +45,8 @@ type Rebuilder struct {
 	Throttle func(ctx context.Context, lost bool, bytes int64) error
 
 	damaged map[catalog.ShardAt]bool // cannot be rebuilt yet; used by ReportDamaged and RetryDamaged only
+
+	running sync.Map // the index of the catalog state of each running rebuild, by catalog.ShardAt
 
 	waiting       map[catalog.ShardAt]waitingShard // in the current pass
 	unlogged      int                              // placed shards; see logPlaced
@@ -168,11 +171,27 @@ func (i item) want() catalog.Shard {
 	return m
 }
 
+// RunsBefore reports whether a running rebuild uses a catalog state before an index. It is safe for concurrent use.
+func (r *Rebuilder) RunsBefore(index uint64) bool {
+	for _, since := range r.running.Range {
+		if since.(uint64) < index {
+			return true
+		}
+	}
+	return false
+}
+
 // rebuild restores one missing or damaged shard on its assigned disk, unless it is there intact, and verifies it by reading it
 // back.
 func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) error {
 	if failpoint.On(failpoint.PlaceUnwritten) {
 		return nil
+	}
+
+	r.running.Store(i.shard(), view.Index())
+	defer r.running.Delete(i.shard())
+	if r.View != nil && r.View().Verdict(i.disk(), i.file()) == catalog.Trash { // after Store, so that a purge misses no rebuild
+		return fmt.Errorf("the disk no longer needs the shard: %w", context.Canceled)
 	}
 
 	found := r.readBack(ctx, i)
