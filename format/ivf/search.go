@@ -56,7 +56,7 @@ func sortByRank(all []ranked) {
 }
 
 // Search returns the approximate q.K nearest of the allowed rows, in ascending order of row number, including ties. It returns fewer rows
-// only if fewer allowed rows have a vector. Its errors are those of read.
+// only if fewer allowed rows have a vector. It fails only if read fails.
 func (b *Block) Search(q *Query, allowed *index.Mask, read Reader) ([]int32, error) {
 	s := &search{Block: b, q: q, allowed: allowed, limit: math.Inf(1), planes: make([]kern.BitPlanes, b.width/64), levels: make([]byte, b.width)}
 	for _, l := range s.rankLists() {

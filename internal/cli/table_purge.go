@@ -139,7 +139,7 @@ func tableReceipts(conn *connection, out *output) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "receipts [ID]",
 		Short: "List purges, or show the receipt of a purge",
-		Long: `List all purges, or show what a purge has done and what is still open. The state "open"
+		Long: `List all purges, or show the completed and open steps of a purge. The state "open"
 means that the remaining steps wait for a node, a vault or an operator. The table
 system.purges has the steps of all purges.`,
 		Example: "  tarn table receipts\n  tarn table receipts 3 --output json > receipt.json",

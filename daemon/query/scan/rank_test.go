@@ -275,7 +275,7 @@ func TestRankingUnderRestriction(t *testing.T) {
 	}
 }
 
-// TestRankingTwoColumns adds scores, of which one has no column in the first segment.
+// TestRankingTwoColumns adds the scores of two columns. The first segment lacks one of the columns.
 func TestRankingTwoColumns(t *testing.T) {
 	l := newLake(t, "id int64", "body string", "title string")
 	fields := l.snap.Schema.Fields
