@@ -27,7 +27,7 @@ import (
 // An encrypted file is a header and at least one frame. It is the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015).
 //
 //	header   magic (8 bytes), id of the lake key (8), Label (16), salt (16), header tag (16); numbers are big-endian
-//	frame    16 KiB of content in AES-256-GCM, and its tag (16); only the last frame may be shorter
+//	frame    4 KiB of content in AES-256-GCM, and its tag (16); only the last frame may be shorter
 //
 // HKDF-SHA256 derives the file key and the header tag from the table key and the rest of the header. A frame's nonce is its number and a
 // flag for the last frame. So changed, swapped and truncated frames are detected, and so are frames of other files.
@@ -36,7 +36,7 @@ const (
 	headerSize = 64
 	tagSize    = 16
 	keySize    = 32
-	frameSize  = 16 << 10
+	frameSize  = 4 << 10
 	storedSize = frameSize + tagSize
 )
 
@@ -216,9 +216,6 @@ func (f *File) StoredRange(offset, n int64) (storedOffset, storedBytes int64) {
 	return start, f.offsetOf((offset+n+frameSize-1)/frameSize) - start
 }
 
-// readSize limits the content of one read, and so the memory of its buffer.
-const readSize = 1 << 20
-
 type scratch struct {
 	stored []byte
 	nonce  nonce
@@ -230,13 +227,12 @@ var scratches = sync.Pool{New: func() any { return new(scratch) }}
 func (f *File) ReadAt(stored io.ReaderAt, p []byte, offset int64) (n int, err error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
-	for end := min(offset+int64(len(p)), f.Size()); offset < end; {
-		chunk := min(end-offset, readSize-offset%frameSize)
-		if err := f.read(s, stored, p[n:][:chunk], offset); err != nil {
+	for end := int(min(int64(len(p)), f.Size()-offset)); n < end; {
+		read, err := f.read(s, stored, p[n:end], offset+int64(n))
+		if err != nil {
 			return n, err
 		}
-		n += int(chunk)
-		offset += chunk
+		n += read
 	}
 	if n < len(p) {
 		return n, io.EOF
@@ -244,30 +240,40 @@ func (f *File) ReadAt(stored io.ReaderAt, p []byte, offset int64) (n int, err er
 	return n, nil
 }
 
-// read decrypts whole frames directly into p, and the partly needed frames at both ends in the buffer.
-func (f *File) read(s *scratch, stored io.ReaderAt, p []byte, offset int64) error {
+// minInPlace is the size from which a read decrypts within the caller's buffer, at the cost of a second read for the last frames.
+const minInPlace = 64 << 10
+
+// read decrypts the start of p and returns its length. A large p receives the encrypted frames, shifted by one frame, so that each frame is
+// decrypted into memory that the CPU has just read.
+func (f *File) read(s *scratch, stored io.ReaderAt, p []byte, offset int64) (n int, _ error) {
 	start, size := f.StoredRange(offset, int64(len(p)))
-	s.stored = slices.Grow(s.stored[:0], int(size))[:size]
-	if err := readFull(stored, s.stored, start); err != nil {
-		return err
+	var frames []byte
+	if len(p) < minInPlace {
+		s.stored = slices.Grow(s.stored[:0], int(size))
+		frames = s.stored[:size]
+	} else {
+		frames = p[frameSize:][:(len(p)-frameSize)/storedSize*storedSize]
+	}
+	if err := readFull(stored, frames, start); err != nil {
+		return 0, err
 	}
 
 	number := offset / frameSize
 	skip := offset % frameSize
-	for frame := range slices.Chunk(s.stored, storedSize) {
-		to := p[:0]
-		if skip > 0 || len(p) < len(frame)-tagSize {
+	for frame := range slices.Chunk(frames, storedSize) {
+		to := p[n:n]
+		if skip > 0 || len(p)-n < len(frame)-tagSize {
 			to = frame[:0]
 		}
 		content, err := f.aead.Open(to, s.nonce.of(number, number == f.frames-1), frame, nil)
 		if err != nil {
-			return fmt.Errorf("%w: frame %d at byte %d fails authentication", ErrDamaged, number, f.offsetOf(number))
+			return 0, fmt.Errorf("%w: frame %d at byte %d fails authentication", ErrDamaged, number, f.offsetOf(number))
 		}
-		p = p[copy(p, content[skip:]):] // copying a slice onto itself costs nothing
+		n += copy(p[n:], content[skip:]) // copying a slice onto itself costs nothing
 		number++
 		skip = 0
 	}
-	return nil
+	return n, nil
 }
 
 func readFull(from io.ReaderAt, p []byte, offset int64) error {

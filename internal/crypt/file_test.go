@@ -20,7 +20,7 @@ func testKeyring() *Keyring {
 func TestRanges(t *testing.T) {
 	k := testKeyring()
 	rng := rand.New(rand.NewPCG(1, 2))
-	for _, size := range []int{0, 1, frameSize - 1, frameSize, frameSize + 1, 3 * frameSize, writeSize + 5, 2*readSize + 100} {
+	for _, size := range []int{0, 1, frameSize - 1, frameSize, frameSize + 1, 3 * frameSize, writeSize + 5, minInPlace - 1, minInPlace, 9*minInPlace + 100} {
 		content := randomBytes(size)
 		var stored bytes.Buffer
 		w := k.NewWriter(&stored, Label{Table: 3, Number: 9})
