@@ -157,7 +157,7 @@ func crashAt(t *testing.T, disk *crashfs.FS, cut int, seed uint64) (finished boo
 	if err := m.RemoveLeftovers(); err != nil {
 		t.Fatalf("%s: remove leftovers: %v", where, err)
 	}
-	if left, err := m.Leftovers(); err != nil || len(left) > 0 {
+	if left, err := m.Temporary(); err != nil || len(left) > 0 {
 		t.Errorf("%s: leftovers after removal: %v, %v", where, left, err)
 	}
 	checkFates(t, where+", without leftovers", m, s.fates)

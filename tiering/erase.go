@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// Erase durably deletes the whole trash, and the catalog checkpoints whose names sort before a name. It is for purges.
+// Erase durably deletes the whole trash, the temporary files without a Writer, and the catalog checkpoints whose names sort before a name.
+// It is for purges.
 func (m *Disk) Erase(checkpoint string) error {
-	if err := m.EmptyTrash(func(uint64) bool { return true }); err != nil {
+	if err := errors.Join(m.RemoveLeftovers(), m.syncDir(filepath.Join(m.dir, tmpDir)), m.EmptyTrash(func(uint64) bool { return true })); err != nil {
 		return err
 	}
 

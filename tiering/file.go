@@ -46,7 +46,6 @@ func (m *Disk) Create(name string) (*Writer, error) {
 		return nil, err
 	}
 
-	m.created.Store(true)
 	w := &Writer{m: m, name: name, hash: xxh3.New()}
 	if _, taken := m.writing.LoadOrStore(name, w); taken {
 		return nil, &fs.PathError{Op: "create shard", Path: m.tmp(name), Err: fs.ErrExist}
@@ -324,25 +323,22 @@ func (m *Disk) Inventory() ([]Entry, error) {
 	return all, nil
 }
 
-// Leftovers lists the uncommitted temporary files from the disk's previous mount.
-func (m *Disk) Leftovers() ([]Entry, error) { return m.list(filepath.Join(m.dir, tmpDir)) }
+// Temporary lists the files that are being written, and the leftovers of interrupted writes.
+func (m *Disk) Temporary() ([]Entry, error) { return m.list(filepath.Join(m.dir, tmpDir)) }
 
-// RemoveLeftovers removes uncommitted temporary files from the disk's previous mount. It must be called before the first
-// Create.
+// RemoveLeftovers removes the temporary files that no Writer has open, which a crash or a stall leaves.
 func (m *Disk) RemoveLeftovers() error {
-	if m.created.Load() {
-		return fmt.Errorf("disk %s: RemoveLeftovers must be called before the first Create", m.dir)
-	}
-	left, err := m.Leftovers()
-	if err != nil {
-		return err
-	}
-	for _, e := range left {
-		if err := m.fs.Remove(m.tmp(e.Name)); err != nil && !IsNotExist(err) {
-			return err
+	files, err := m.Temporary()
+	for _, e := range files {
+		if _, isOpen := m.writing.LoadOrStore(e.Name, nil); isOpen {
+			continue
 		}
+		if failed := m.fs.Remove(m.tmp(e.Name)); !IsNotExist(failed) {
+			err = errors.Join(err, failed)
+		}
+		m.writing.Delete(e.Name)
 	}
-	return nil
+	return err
 }
 
 // list returns the files in a directory, skipping files that are removed concurrently.

@@ -16,7 +16,7 @@ func TestSyncTime(t *testing.T) {
 	if took, err := m.SyncTime(); took <= 0 || err != nil {
 		t.Errorf("got %v, %v; want some time", took, err)
 	}
-	left, err := m.Leftovers()
+	left, err := m.Temporary()
 	files, err2 := m.Inventory()
 	if len(left)+len(files) > 0 || err != nil || err2 != nil {
 		t.Errorf("it left %v and %v, %v, %v", left, files, err, err2)
@@ -35,7 +35,7 @@ func TestSyncTime(t *testing.T) {
 	if _, err := m.SyncTime(); !errors.Is(err, ErrSuspect) || m.Suspect() == nil {
 		t.Errorf("an fsync that fails: %v, suspect %v; want a suspect disk", err, m.Suspect())
 	}
-	if left, err := m.Leftovers(); len(left) > 0 || err != nil {
+	if left, err := m.Temporary(); len(left) > 0 || err != nil {
 		t.Errorf("it left %v, %v", left, err)
 	}
 }

@@ -51,7 +51,6 @@ type Disk struct {
 	reserve atomic.Int64 // bytes; negative: the default
 	marks   atomic.Pointer[Watermarks]
 	fill    atomic.Int32 // a Fill
-	created atomic.Bool  // Create has been called since Mount
 	writing sync.Map     // name to *Writer, for files that are being written
 	suspect atomic.Pointer[error]
 	slow    atomic.Pointer[error] // see SetSlow

@@ -13,9 +13,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zeebo/xxh3"
+
 	. "github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/crashfs"
-	"github.com/zeebo/xxh3"
 )
 
 func format(t *testing.T, fsys FS) *Disk {
@@ -162,6 +163,25 @@ func TestTrashWaitsUntilRipe(t *testing.T) {
 	})
 }
 
+func TestEraseRemovesLeftovers(t *testing.T) {
+	disk := crashfs.New()
+	m := format(t, disk)
+	leftover, err := disk.Create("/m/tmp/left", 0o600)
+	if err != nil || leftover.Close() != nil || disk.SyncDir("/m/tmp") != nil {
+		t.Fatal("cannot create a leftover", err)
+	}
+	w, err := m.Create("open")
+	if err != nil || m.Erase("") != nil {
+		t.Fatal("cannot erase", err)
+	}
+	if _, err := w.Commit(); err != nil {
+		t.Errorf("the file of a running writer: %v", err)
+	}
+	if _, err := disk.Reboot(nil).Open("/m/tmp/left"); !IsNotExist(err) {
+		t.Errorf("after a power cut, opening the leftover returns %v", err)
+	}
+}
+
 func TestWriterEndsOnce(t *testing.T) {
 	eachFS(t, func(t *testing.T, m *Disk) {
 		w, err := m.Create("a")
@@ -170,9 +190,6 @@ func TestWriterEndsOnce(t *testing.T) {
 		}
 		if _, err := m.Create("a"); !errors.Is(err, fs.ErrExist) {
 			t.Errorf("a second writer of the name: got %v; want fs.ErrExist", err)
-		}
-		if err := m.RemoveLeftovers(); err == nil {
-			t.Error("leftovers were removed under a writer")
 		}
 		if _, err := w.Commit(); err != nil {
 			t.Fatal(err)
@@ -508,7 +525,7 @@ func TestMeasureSpeed(t *testing.T) {
 	if kept := m.Speed(); kept == nil || *kept != s {
 		t.Errorf("the disk has %+v; want %+v", kept, s)
 	}
-	if left, err := m.Leftovers(); err != nil || len(left) > 0 {
+	if left, err := m.Temporary(); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
@@ -526,7 +543,7 @@ func TestSmallWrites(t *testing.T) {
 			for n := range lines {
 				fmt.Fprintf(io.MultiWriter(w, &want), "%4d\n", n)
 			}
-			if open, err := m.Leftovers(); err != nil || open[0].Size != onDisk {
+			if open, err := m.Temporary(); err != nil || open[0].Size != onDisk {
 				t.Errorf("before the commit: %v, %v; want %d bytes", open, err, onDisk)
 			}
 			if _, err := w.Commit(); err != nil {

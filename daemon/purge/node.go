@@ -142,9 +142,10 @@ func (r *run) awaitRemoval(place string, files []string, reason error) error {
 
 // uncommittedFiles returns how long each file on a disk may stay that belongs to no stripe, and may have the rows of a purge.
 func (s *Service) uncommittedFiles(ctx context.Context, p *catalog.Purge, disk *tiering.Disk) (map[string]time.Duration, error) {
+	temporary, failed := disk.Temporary() // first, because these files move into the inventory
 	entries, err := disk.Inventory()
-	if err != nil {
-		return nil, err
+	if failed != nil || err != nil {
+		return nil, errors.Join(failed, err)
 	}
 	view := s.Engine.Catalog.View()
 	f, err := newFinder(view, &p.Erasure, s.tablesIn(view, p))
@@ -152,7 +153,7 @@ func (s *Service) uncommittedFiles(ctx context.Context, p *catalog.Purge, disk *
 		return nil, err
 	}
 	limits := map[string]time.Duration{}
-	for _, e := range entries {
+	for _, e := range append(temporary, entries...) {
 		file, unknown := catalog.ParseShardFile(e.Name)
 		if _, isCommitted := view.Topology.Locate(file.ID); unknown != nil || isCommitted {
 			continue

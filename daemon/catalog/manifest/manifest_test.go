@@ -177,6 +177,36 @@ func TestSweepKeepsWhatIsNeeded(t *testing.T) {
 	sweep(nil, nil, 1)
 }
 
+func TestErasedManifestStaysErased(t *testing.T) {
+	damaged, staying, leaving := newDir(), newDir(), newDir()
+	store := Offline(nil, damaged, staying)
+	set, reader := write(Set{}, store, "purged")
+	old := set.Names()[0]
+	store.Save(set.Names(), leaving)
+	set, _ = write(set, store, "newest")
+	mustSave(t, store, set)
+
+	erase := func(d Dir, want int) {
+		t.Helper()
+		runtime.GC()
+		kept, err := store.Erase(d, set, func() ([]string, error) { return nil, nil })
+		if names, _ := d.Names(); err != nil || len(kept) != want || slices.Contains(names, old) != (want > 0) {
+			t.Fatalf("kept %v of %v, %v; want %d", kept, names, err, want)
+		}
+	}
+	erase(leaving, 1)
+	read(reader[0])
+	reader[0] = nil
+	erase(leaving, 0)
+	erase(staying, 0)
+
+	store.markDamaged(damaged, old, errDamaged)
+	mustSave(t, store, set)
+	if names, _ := staying.Names(); slices.Contains(names, old) {
+		t.Error("a repair has restored the erased manifest")
+	}
+}
+
 func TestLostManifestDoesNotBlockOthers(t *testing.T) {
 	dir := newDir()
 	store := Offline(nil, dir)

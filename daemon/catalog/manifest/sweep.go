@@ -104,11 +104,11 @@ func (s *Store) remove(d Dir, names, except []string) error {
 	return nil
 }
 
-// Unused durably completes earlier deletions in a directory, and returns its manifests that stored does not list. That includes
-// the manifests of older states that are still in use, because Save may yet write them.
-func (s *Store) Unused(d Dir, newest Set, stored func() ([]string, error)) ([]string, error) {
+// Erase is a durable Sweep of one directory, which Config.Dirs need not return. It returns the manifests that only readers of older states
+// need, including manifests that the directory lacks, because Save may yet write them.
+func (s *Store) Erase(d Dir, newest Set, stored func() ([]string, error)) ([]string, error) {
 	defer s.lock()()
-	names := s.pinned(newest)
+	pinned := s.pinned(newest)
 	entries, err := d.FS.ReadDir(d.Path)
 	if tiering.IsNotExist(err) {
 		return nil, nil
@@ -117,15 +117,14 @@ func (s *Store) Unused(d Dir, newest Set, stored func() ([]string, error)) ([]st
 	if failed != nil {
 		return nil, failed
 	}
+	var unused []string // also the files of interrupted writes
 	for _, e := range entries {
-		if IsName(e.Name()) {
-			names[e.Name()] = true
-		} else { // an interrupted write
-			err = errors.Join(err, d.remove(e.Name()))
+		if !pinned[e.Name()] {
+			unused = append(unused, e.Name())
 		}
 	}
 	for _, name := range slices.Concat(needed, newest.Names()) {
-		delete(names, name)
+		delete(pinned, name)
 	}
-	return slices.Sorted(maps.Keys(names)), errors.Join(err, d.sync())
+	return slices.Sorted(maps.Keys(pinned)), errors.Join(err, s.remove(d, unused, needed), d.sync())
 }

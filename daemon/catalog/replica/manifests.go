@@ -137,7 +137,7 @@ func (m *Manifests) Erase(disk *tiering.Disk, checkpointed func(*tiering.Disk) (
 	if err := m.Collect(checkpointed); err != nil {
 		return nil, err
 	}
-	return m.Unused(dir, m.catalog.View().Manifests(), func() ([]string, error) { return m.stored(dir, checkpointed) })
+	return m.Store.Erase(dir, m.catalog.View().Manifests(), func() ([]string, error) { return m.stored(dir, checkpointed) })
 }
 
 // stored returns the manifests that a directory must keep for snapshots and checkpoints.

@@ -9,12 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/fault"
-	"google.golang.org/grpc"
 )
 
 // cluster is a rack whose nodes have gRPC between them.
@@ -223,7 +224,7 @@ func (n *testNode) empty() {
 	n.t.Helper()
 	n.server.GracefulStop()
 	m, _ := n.Store(n.name).LocalDisk(n.name + "d1")
-	left, err := m.Leftovers()
+	left, err := m.Temporary()
 	all, err2 := m.Inventory()
 	if len(left)+len(all) > 0 || err != nil || err2 != nil {
 		n.t.Errorf("node %s has %v, and begun %v, %v, %v; want nothing", n.name, all, left, err, err2)

@@ -171,6 +171,8 @@ func (i item) want() catalog.Shard {
 	return m
 }
 
+var errObsolete = errors.New("the disk no longer needs the shard")
+
 // RunsBefore reports whether a running rebuild uses a catalog state before an index. It is safe for concurrent use.
 func (r *Rebuilder) RunsBefore(index uint64) bool {
 	for _, since := range r.running.Range {
@@ -191,7 +193,7 @@ func (r *Rebuilder) rebuild(ctx context.Context, view *catalog.State, i item) er
 	r.running.Store(i.shard(), view.Index())
 	defer r.running.Delete(i.shard())
 	if r.View != nil && r.View().Verdict(i.disk(), i.file()) == catalog.Trash { // after Store, so that a purge misses no rebuild
-		return fmt.Errorf("the disk no longer needs the shard: %w", context.Canceled)
+		return errObsolete
 	}
 
 	found := r.readBack(ctx, i)
@@ -533,7 +535,7 @@ func (r *Rebuilder) logWaiting() {
 // isTemporary reports whether a failed shard rebuild may succeed later: the target disk is full or failing, source disks are
 // unreachable, or the shard is being written right now.
 func isTemporary(err error) bool {
-	for _, may := range []error{tiering.ErrDiskFull, tiering.ErrSuspect, shards.ErrUnreachable, fs.ErrExist, context.Canceled, context.DeadlineExceeded} {
+	for _, may := range []error{tiering.ErrDiskFull, tiering.ErrSuspect, shards.ErrUnreachable, fs.ErrExist, errObsolete, context.Canceled, context.DeadlineExceeded} {
 		if errors.Is(err, may) {
 			return true
 		}

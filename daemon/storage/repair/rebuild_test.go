@@ -100,6 +100,23 @@ func TestRebuild(t *testing.T) {
 	}
 }
 
+func TestRunningRebuildIsReported(t *testing.T) {
+	r := shardstest.New(t, 3, 1)
+	at := r.Stripe(r.Group(copies3, three...), content(1, 1000))
+	r.Wipe("n1d1")
+	miss(r, at, "n1d1")
+	view := r.State()
+	b := bench(r, "n1")
+	var isReported bool
+	b.Throttle = func(context.Context, bool, int64) error {
+		isReported = b.RunsBefore(view.Index()+1) && !b.RunsBefore(view.Index())
+		return nil
+	}
+	if _, err := b.Pass(t.Context(), view); err != nil || !isReported || b.RunsBefore(view.Index()+1) {
+		t.Errorf("reported during the rebuild: %v, %v; want true, and false afterwards", isReported, err)
+	}
+}
+
 // TestRebuildOnlyHere expects that a node rebuilds only shards of its own disks.
 func TestRebuildOnlyHere(t *testing.T) {
 	r := shardstest.New(t, 3, 1)

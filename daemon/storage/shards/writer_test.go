@@ -316,7 +316,7 @@ func TestAbort(t *testing.T) {
 			synctest.Wait()
 			for _, d := range three {
 				m, _ := r.Store(d[:2]).LocalDisk(d)
-				left, err := m.Leftovers()
+				left, err := m.Temporary()
 				if all, err2 := m.Inventory(); len(left)+len(all) > 0 || err != nil || err2 != nil {
 					t.Errorf("disk %s has %v and %v, %v, %v; want nothing", d, left, all, err, err2)
 				}
