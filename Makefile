@@ -332,6 +332,27 @@ test-search: sql bin/python/search.installed ## text and vector search on every 
 	cd test/e2e && CGO_ENABLED=1 $(SEARCH_ENV) $(GO) test -count=1 -v -run '^TestSearch' .
 	$(SEARCH_ENV) bin/python/bin/pytest -q -s -p no:cacheprovider test/search $(FLAGS)
 
+.PHONY: test-torch test-feast bench-reader
+TRAINING_ENV = TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld PYTHONPATH=test/engines:$(CURDIR)/client/python
+test-torch: build bin/torch/installed ## training readers with a real DataLoader, and on three nodes; installs PyTorch's CPU build with micromamba
+	$(TRAINING_ENV) LD_LIBRARY_PATH=$(CURDIR)/bin/torch/lib bin/torch/bin/pytest -q -p no:cacheprovider test/training/test_torch.py test/training/test_cluster.py $(FLAGS)
+
+test-feast: sql bin/feast/installed ## Feast over the PostgreSQL port; installs it
+	$(TRAINING_ENV) bin/feast/bin/pytest -q -p no:cacheprovider test/training/test_feast.py $(FLAGS)
+
+bench-reader: build bin/python/installed ## training readers beside plain scans
+	$(TRAINING_ENV) bin/python/bin/python test/training/bench_reader.py
+
+bin/torch/installed:
+	@command -v micromamba >/dev/null || { echo 'this needs micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html'; exit 1; }
+	micromamba create --quiet --yes --prefix $(CURDIR)/$(@D) --channel conda-forge pytorch-cpu=2.14.1 numpy pytest pip
+	$(@D)/bin/pip install -q --disable-pip-version-check pyarrow
+	touch $@
+
+bin/feast/installed: | bin/python/bin/uv
+	python3 -m venv --without-pip $(@D) && bin/python/bin/uv pip install -q --python $(@D) 'feast[postgres]==0.68.0' pytest
+	touch $@
+
 bin/python/search.installed: test/search/requirements.txt bin/python/installed
 	@test -d /usr/share/wordnet && exit 0; \
 	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
@@ -414,7 +435,7 @@ test-python: sql bin/python/installed ## the Python package and its notebook, on
 	  $(CURDIR)/bin/python/bin/pytest -q -p no:cacheprovider $(FLAGS)
 
 bin/python/installed: client/python/pyproject.toml $(wildcard client/python/*.md client/python/tarn/*.*) | bin/python/bin/pip
-	bin/python/bin/pip install -q --disable-pip-version-check './client/python[pandas,polars]' pytest mypy nbclient ipykernel matplotlib
+	bin/python/bin/pip install -q --disable-pip-version-check './client/python[pandas,polars]' pytest mypy h3==4.5.1 nbclient ipykernel matplotlib
 	touch $@
 
 .PHONY: test-airflow

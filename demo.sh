@@ -57,19 +57,19 @@ shop_tour() {
   say 'A query whose correct result the generator has printed:'
   run "tarn query --output csv 'SELECT count(*), sum(total), count(return_of), count(*) - count(customer_id) FROM orders'"
   [ "$(tail -n 1 "$lake/output")" = "$right" ] || die "the result must be $right"
-  say "The result is correct: $right."
-
-  say 'More queries:'
+  say "The result is correct: $right. More queries:"
   run "tarn query 'SELECT country, count(*) AS orders, sum(total) AS revenue FROM orders GROUP BY country ORDER BY revenue DESC LIMIT 5'"
-  run "tarn query 'SELECT year(ordered_at), month(ordered_at), count(*), sum(quantity * unit_price) AS revenue FROM order_lines GROUP BY 1, 2 ORDER BY 1, 2 LIMIT 12'"
-  run "tarn scan order_lines --where 'quantity < 0' --group-by country --select 'country, count(*) AS returned, sum(quantity * unit_price) AS value' --order-by 'returned DESC' --limit 3"
-  run "tarn scan orders --where 'customer_id IS NULL' --select 'count(*) AS guests, avg(total)'"
   run "tarn scan clicks --where \"page LIKE '/p/%' AND referrer IS NOT NULL\" --select 'at, page, device, shown' --limit 3"
 
   if [ -x "$bin-sqld" ]; then
     say 'A join, for which the node starts tarn-sqld:'
     run "tarn query 'SELECT p.category, count(*) AS sold, sum(l.quantity * l.unit_price) AS revenue FROM order_lines l JOIN products p USING (product_id) GROUP BY ALL ORDER BY revenue DESC LIMIT 5'"
   fi
+
+  say 'Search by words and by vectors:'
+  run "tarn query \"SELECT name FROM products ORDER BY bm25(name, 'wool throw') DESC LIMIT 3\""
+  run "tarn query 'CREATE TABLE v AS SELECT name, [price, weight_kg]::FLOAT[2] AS v FROM products WHERE weight_kg > 0'"
+  run "tarn query 'SELECT name FROM v ORDER BY approx_distance(v, [40, 1]) LIMIT 3'"
 
   say 'What a query reads, and what it skips:'
   run "tarn query --explain \"SELECT count(*), sum(total) FROM orders WHERE ordered_at >= TIMESTAMP '2025-12-01 00:00:00'\""
@@ -81,7 +81,6 @@ show_events() {
   say 'A table can be a Kafka topic. Any Kafka client can send its events; bin/produce is like kcat -P.'
   run "tarn query \"CREATE TABLE payments (id BIGINT PRIMARY KEY, total DECIMAL(9,2)) WITH (topic = 'json', changes = '7 days')\""
   run "printf '%s\\n' '{\"id\": 1, \"total\": 19.90}' '{\"id\": 2, \"total\": 5}' | bin/produce $broker payments"
-  run "tarn query 'SELECT * FROM payments ORDER BY id'"
   say 'An event is an upsert. A new field adds a column, and an event that does not fit is kept with its reason.'
   run "printf '%s\\n' '{\"id\": 2, \"total\": 7.50, \"method\": \"card\"}' '{\"id\": 3, \"total\": \"free\"}' | bin/produce $broker payments"
   run "tarn query 'SELECT * FROM payments ORDER BY id'"

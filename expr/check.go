@@ -1,6 +1,9 @@
 package expr
 
-import "fmt"
+import (
+	"fmt"
+	"math"
+)
 
 // Limits on queries received from clients.
 const (
@@ -40,6 +43,16 @@ func Check(q *Query) error {
 	}
 	if q.Limit != nil && *q.Limit < 0 || q.Offset < 0 {
 		return fmt.Errorf("LIMIT and OFFSET must not be negative")
+	}
+	if q.Take != nil && len(q.Segments) == 0 {
+		return fmt.Errorf("take requires segments")
+	}
+	for _, blocks := range q.Take {
+		for _, ranks := range blocks {
+			if ranks.First < 0 || ranks.First > math.MaxUint16 {
+				return fmt.Errorf("rank %d is outside a block", ranks.First)
+			}
+		}
 	}
 	c.count("SELECT has %d columns", len(q.Select), MaxColumns)
 	c.count("GROUP BY has %d keys", len(q.GroupBy), MaxKeys)

@@ -149,6 +149,8 @@ var Functions = map[string]Arity{
 	"array_cosine_similarity": {2, 2}, "array_inner_product": {2, 2},
 	"approx_distance": {2, 2}, "approx_cosine_distance": {2, 2}, "approx_negative_inner_product": {2, 2},
 
+	"h3_cell_to_parent": {2, 2}, "h3_get_resolution": {1, 1}, "h3_h3_to_string": {1, 1}, "h3_string_to_h3": {1, 1},
+
 	"abs": {1, 1}, "round": {1, 2}, "floor": {1, 1}, "ceil": {1, 1},
 	"coalesce": {1, MaxNodes}, "nullif": {2, 2}, "if": {3, 3}, "greatest": {1, MaxBranches}, "least": {1, MaxBranches},
 

@@ -1,6 +1,10 @@
 package expr
 
-import "time"
+import (
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
 
 // Query is a query over one table. `tarn query` parses it, a Flight ticket contains it, and the scan executes
 // it.
@@ -45,6 +49,9 @@ type Query struct {
 	// Blocks, if set, restricts the scan to a block range of the only segment in Segments. The query must have no aggregates.
 	Blocks *Blocks `json:"blocks,omitempty"`
 
+	// Take, if set, restricts the result to some rows, by segment id and block number. Segments must list these segments. See wire.BlockCounts.
+	Take map[string]map[int]Ranks `json:"take,omitempty"`
+
 	// Stored, if set, is a schema id. The query then reads all rows of the only segment in Segments, including deleted rows,
 	// with the columns of that schema. The segment may belong to any retained version. Iceberg data files are read this way,
 	// because they must never change.
@@ -71,6 +78,21 @@ type Blocks struct {
 	End   int `json:"end"`
 }
 
+// Ranks selects among the result rows of a block, which are numbered from 0. Bit i of Bits, least significant first, stands for rank First+i.
+type Ranks struct {
+	First int    `json:"first"`
+	Bits  []byte `json:"bits"`
+}
+
+// End returns an upper bound, exclusive, of the selected ranks.
+func (r Ranks) End() int { return r.First + 8*len(r.Bits) }
+
+// Has reports whether a rank is selected.
+func (r Ranks) Has(rank int) bool {
+	i := uint(rank - r.First)
+	return i/8 < uint(len(r.Bits)) && r.Bits[i/8]>>(i%8)&1 == 1
+}
+
 // Item is one output column. If As and Name are empty, the output is named after the source column or the text of the expression.
 type Item struct {
 	Expr *Expr  `json:"expr"`
@@ -86,10 +108,11 @@ type Order struct {
 	NullsFirst bool  `json:"nulls_first,omitempty"`
 }
 
-// At selects a snapshot by version or by time. The zero value selects the newest version.
+// At selects a snapshot by version number, time or version name. The zero value selects the newest version.
 type At struct {
 	Version int64     `json:"version,omitempty"`
 	Time    time.Time `json:"time,omitzero"`
+	Name    string    `json:"name,omitempty"` // see wire.NameVersion
 
 	// Since, if set, restricts a change feed to the changes after this version of its table. It is an error if any of them has expired.
 	Since int64 `json:"since,omitempty"`
@@ -99,4 +122,13 @@ type At struct {
 
 	// Table, if set, pins the table by id, in case its name is reused by another table. If empty, the table is found by name.
 	Table string `json:"table,omitempty"`
+}
+
+// IsPinned reports whether a version is given, by number, time or name.
+func (a At) IsPinned() bool { return a.Version != 0 || !a.Time.IsZero() || a.Name != "" }
+
+// IsVersionName reports whether a text can only mean a named version, because it begins with a letter.
+func IsVersionName(text string) bool {
+	first, _ := utf8.DecodeRuneInString(text)
+	return unicode.IsLetter(first)
 }

@@ -261,10 +261,12 @@ func (c *Column) Take(ctx context.Context, rows []int32) (arrow.Array, error) {
 		return nil, ErrTooLarge
 	}
 
-	values := bytes.NewBuffer(make([]byte, 0, total))
+	values := bytes.NewBuffer(Unzeroed.Allocate(total)[:0])
+	buffer := Recycled.Allocate(min(total, copyBytes) + 2*x.frameSize)
+	defer Recycled.Free(buffer)
 	for len(rows) > 0 {
 		n := x.nearby(rows)
-		read, err := c.r.readFrames(nil, c.at, x, int(x.offsets[rows[0]]), int(x.offsets[rows[n-1]+1]))
+		read, err := c.r.readFrames(buffer, c.at, x, int(x.offsets[rows[0]]), int(x.offsets[rows[n-1]+1]))
 		if err != nil {
 			return nil, err
 		}

@@ -27,7 +27,7 @@ var queries = []query{
 	{"one of 40 partitions", "SELECT mode, count(*), sum(quantity), sum(extended_price) FROM LINES WHERE region = 'r07' GROUP BY ALL", 1.5},
 }
 
-// mountQueries adds the monthly revenue of demo.sh, which is many users' first query.
+// mountQueries adds the monthly revenue, which is many users' first query.
 var mountQueries = append(slices.Clip(queries), query{
 	"order lines by month", "SELECT year(ordered_at), month(ordered_at), count(*), sum(quantity * unit_price) FROM ORDER_LINES GROUP BY ALL", 2.5,
 })

@@ -29,6 +29,9 @@ type Statement struct {
 	// ExactDecimals refuses a statement in which an implicit cast to a decimal may round. The PostgreSQL port sets it.
 	ExactDecimals bool `json:"exact_decimals,omitempty"`
 
+	// ShortRows lets an INSERT without a column list omit the last columns, which get their defaults. The PostgreSQL port sets it.
+	ShortRows bool `json:"short_rows,omitempty"`
+
 	// SchemaVersion, if set, makes the statement fail with StalePlan unless ActionSchemaVersion would still return this version.
 	SchemaVersion string `json:"schema_version,omitempty"`
 
@@ -67,7 +70,7 @@ const (
 
 // Ticket returns the statement as a Flight ticket, for a call that has the ID in StatementHeader: plain SQL if that says it all.
 func (s Statement) Ticket() ([]byte, error) {
-	hasSettings := s.TimeZone != "" || s.NoResultCache || s.NoPushdown || s.ExactDecimals || s.SchemaVersion != "" || s.Session || s.Postgres != nil
+	hasSettings := s.TimeZone != "" || s.NoResultCache || s.NoPushdown || s.ExactDecimals || s.ShortRows || s.SchemaVersion != "" || s.Session || s.Postgres != nil
 	if len(s.Parameters) == 0 && !hasSettings && s.Repeat == 0 && !strings.HasPrefix(strings.TrimSpace(s.SQL), "{") {
 		return []byte(s.SQL), nil
 	}

@@ -89,7 +89,7 @@ func (s *system) readAudit(call context.Context, r systemRows, at expr.At) (syst
 	if err := access.CheckReadsAudit(call, s.newest(call)); err != nil {
 		return r, err
 	}
-	if at.Version != 0 || !at.Time.IsZero() || r.Name != wire.AuditTable {
+	if at.IsPinned() || r.Name != wire.AuditTable {
 		at.Table = ""
 		t, err := access.Resolve(context.Background(), s.newest(call), r.Name, at, access.Read)
 		return systemRows{Snapshot: t}, err

@@ -110,8 +110,7 @@ func currentInfo(ctx context.Context, view *catalog.State, t *catalog.Snapshot) 
 
 // readsCurrent reports whether a query on an additive view adds the newest commits of its source. Versions and files have the stored rows.
 func readsCurrent(q *expr.Query) bool {
-	isPinned := q.At.Version != 0 || !q.At.Time.IsZero()
-	return (q.At.Source != 0 || !isPinned) && q.Except == expr.At{} && q.Stored == 0 && q.Segments == nil
+	return (q.At.Source != 0 || !q.At.IsPinned()) && q.Except == expr.At{} && q.Stored == 0 && q.Segments == nil
 }
 
 // planCurrent is scan.New for the newest version of an additive view. It pins q to a version of the view's source, unless it is pinned.

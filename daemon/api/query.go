@@ -62,6 +62,9 @@ func (s *queries) register(h handlers) {
 	handle(h, wire.ActionCancel, s.cancelQuery)
 	handle(h, wire.ActionSchemaVersion, s.schemaVersion)
 	handle(h, wire.ActionExplain, s.explain)
+	handle(h, wire.ActionCountBlocks, s.countBlocks)
+	handle(h, wire.ActionNameVersion, s.nameVersion)
+	handle(h, wire.ActionNamedVersions, s.namedVersions)
 
 	explain := h[wire.ActionExplain.Name]
 	h[wire.ActionExplain.Name] = func(ctx context.Context, body []byte) (any, error) { // waits for its turn as the query would

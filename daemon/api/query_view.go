@@ -23,7 +23,7 @@ import (
 
 // planOwnerView is plan for such a view.
 func (s *queries) planOwnerView(ctx context.Context, v *wire.View, q *expr.Query, evict func(error)) (*scan.Plan, error) {
-	if q.At.Version != 0 || !q.At.Time.IsZero() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0 {
+	if q.At.IsPinned() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0 {
 		return nil, fault.Errorf(fault.Unsupported, "view %q has no old versions and no segments", v.Name).WithHint("query its current rows")
 	}
 	columns, batches, err := s.runAsOwner(ctx, v, evict != nil)

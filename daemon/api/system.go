@@ -216,7 +216,7 @@ func (s *system) plan(ctx context.Context, q *expr.Query, evict func(error)) (*s
 	if err == nil && evict != nil { // otherwise the plan is not run
 		r, err = s.read(ctx, q.Table, q.At)
 	}
-	switch hasVersion := q.At.Version != 0 || !q.At.Time.IsZero(); {
+	switch hasVersion := q.At.IsPinned(); {
 	case err != nil:
 		return nil, err
 	case hasVersion && evict != nil && !r.isStored() || q.Except != (expr.At{}) || q.Stored != 0 || len(q.Segments) > 0:

@@ -109,6 +109,7 @@ func (t *table) branch(at *Snapshot) *table {
 	next.webhooks = nil
 	next.holds = nil
 	next.legal = nil
+	next.named = nil
 	next.positions = newPositions()
 	next.predecessors = nil
 	next.sources = append([]TableID{t.id}, t.sources...)

@@ -8,12 +8,11 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/zeebo/xxh3"
-
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/zeebo/xxh3"
 )
 
 // DecodeState reads the output of State.Encode, and keeps its manifests in memory. Damaged or inconsistent data is an error. Memory use
@@ -273,6 +272,7 @@ func (d *decoder) takeTable(r tableRecord) error {
 	t.keyedSince = r.KeyedSince
 	t.holds = r.Holds
 	t.legal = r.Legal
+	t.named = r.Named
 	if err := errors.Join(t.checkHeldVersions(), t.setPositions(r.Positions)); err != nil {
 		return err
 	}

@@ -55,7 +55,7 @@ func (c *DropTable) apply(s *State) (Result, error) {
 
 // drop drops or purges a table whose name was removed.
 func (s *State) drop(t *table, replaced, purge bool) error {
-	if err := t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold); err != nil {
+	if err := cmp.Or(t.checkHolds(s.time, fmt.Sprintf("table %q cannot be dropped", t.name), anyHold), t.checkNoNames(s.time)); err != nil {
 		return err
 	}
 	s.TableStore.retireFeed(t)

@@ -9,14 +9,13 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/zeebo/xxh3"
-
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
 	"github.com/tarnlake/tarn/daemon/catalog/subjects"
+	"github.com/zeebo/xxh3"
 )
 
 // A state on disk (a Raft snapshot) is the eight bytes stateMagic and one zstd stream of JSON records, one per line, in this order:
@@ -139,10 +138,11 @@ type tableRecord struct {
 	Forgot  time.Time   `json:"producers_evicted_at,omitzero"`
 	Dropped *dropRecord `json:"dropped,omitempty"`
 	Provenance
-	KeyedSince int         `json:"keyed_since,omitempty"`
-	Holds      []hold      `json:"holds,omitempty"`
-	Legal      []legalHold `json:"legal_holds,omitempty"`
-	Positions  []position  `json:"positions,omitempty"`
+	KeyedSince int                 `json:"keyed_since,omitempty"`
+	Holds      []hold              `json:"holds,omitempty"`
+	Legal      []legalHold         `json:"legal_holds,omitempty"`
+	Named      []wire.NamedVersion `json:"named_versions,omitempty"`
+	Positions  []position          `json:"positions,omitempty"`
 }
 
 type dropRecord struct {
@@ -365,7 +365,7 @@ func (e *encoder) storage(s *State) {
 func (e *encoder) table(t *table, dropped *dropRecord) {
 	r := tableRecord{
 		ID: t.id, TableDefinition: t.definition(), Created: t.created, Forgot: t.forgot,
-		Dropped: dropped, Provenance: Provenance{t.sources, t.predecessors, t.inputs}, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal, Positions: t.positions.Values(),
+		Dropped: dropped, Provenance: Provenance{t.sources, t.predecessors, t.inputs}, KeyedSince: t.keyedSince, Holds: t.holds, Legal: t.legal, Named: t.named, Positions: t.positions.Values(),
 	}
 	e.put(record{Table: &r})
 	for _, c := range t.commits.View() {

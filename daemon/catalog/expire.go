@@ -62,7 +62,7 @@ func (s *State) Expirable(now time.Time, inUse ...TableVersion) bool {
 // mayExpire is false for a table of which retention certainly keeps everything: its versions are few, and take no extra space.
 func (t *table) mayExpire() bool {
 	span := int64(t.newest.Version - t.commits.View()[0].Version)
-	return len(t.legal) > 0 || t.hasOldEntries() || span >= t.newest.Options.RetainVersions
+	return len(t.legal)+len(t.named) > 0 || t.hasOldEntries() || span >= t.newest.Options.RetainVersions
 }
 
 // hasOldEntries reports whether old versions have segment entries that the newest version lacks, and so take extra space.
@@ -80,8 +80,8 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) *selecti
 	return kept
 }
 
-// ExpireEarly drops old table versions and purges dropped tables before their retention ends, to free disk space. Versions under a
-// legal hold stay.
+// ExpireEarly drops old table versions and purges dropped tables before their retention ends, to free disk space. Named versions,
+// and versions under a legal hold, stay.
 type ExpireEarly struct {
 	Table  string         `json:"table,omitempty"`  // name; "": all tables
 	Before time.Time      `json:"before"`           // versions that were replaced later stay, and tables that were dropped later
@@ -109,6 +109,7 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 		if c.covers(t) {
 			kept := newSelection(t, c.InUse)
 			kept.keepFrom(kept.currentAt(c.Before))
+			kept.keepNamed(s.time)
 			kept.expireInherited(c.Before)
 			s.expire(kept, c.InUse)
 		}
@@ -123,7 +124,8 @@ func (c *ExpireEarly) covers(t *table) bool {
 
 // changesTable reports whether State.expire would change the table at a time.
 func (s *selection) changesTable(now time.Time, inUse []TableVersion) bool {
-	return s.dropsInherited || slices.Contains(s.kept, false) || len(s.table.lastingHolds(now, inUse)) < len(s.table.legal)
+	t := s.table
+	return s.dropsInherited || slices.Contains(s.kept, false) || len(t.lastingHolds(now, inUse)) < len(t.legal) || len(t.lastingNames(now)) < len(t.named)
 }
 
 // expire drops a table's versions that are not selected, and its legal holds that have ended.
@@ -134,6 +136,7 @@ func (s *State) expire(kept *selection, inUse []TableVersion) {
 	t := *kept.table
 	t.commits = kept.commits()
 	t.legal = t.lastingHolds(s.time, inUse)
+	t.named = t.lastingNames(s.time)
 	t.markLostPositions()
 	s.dropUnreferenced(&t, kept.dropsInherited)
 	t.keys = t.keys.Edit()

@@ -32,6 +32,7 @@ type lake struct {
 	files   uint32
 	rows    map[SegmentID][]uint32
 	past    map[string][]pastState
+	named   map[string]namedState
 }
 
 var lakeTables = []string{"t", "u"}
@@ -116,6 +117,7 @@ func (l *lake) statement(t *rapid.T) {
 	case "columns":
 		l.run(Command{Change: l.alter(table)}, table.Schema.Index("extra") >= 0, name)
 	case "undrop":
+		l.dropName(name)
 		l.run(dropTable(name), false, name)
 		l.now = l.now.Add(time.Second)
 		l.run(Command{Change: &UndropTable{Name: name}}, false, name)
@@ -174,6 +176,7 @@ func (l *lake) expire(t *rapid.T) {
 	for _, name := range lakeTables {
 		l.checkGuarantee(t, name)
 		l.checkTimes(t, name)
+		l.checkNamed(t, name)
 	}
 }
 
@@ -248,13 +251,16 @@ func (l *lake) checkEnd(t *rapid.T) {
 
 func TestRetentionAgainstModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		l := &lake{world: newWorld(t), now: testStart, rows: map[SegmentID][]uint32{}, past: map[string][]pastState{}}
+		l := &lake{world: newWorld(t), now: testStart, rows: map[SegmentID][]uint32{}, past: map[string][]pastState{}, named: map[string]namedState{}}
 		l.options = wire.TableOptions{RetainVersions: rapid.SampledFrom([]int64{0, 2}).Draw(rt, "versions"), RetainFor: 24 * time.Hour}
 		l.epoch = l.must(Command{Change: &OpenEpoch{Node: "n"}, Time: l.now}).Epoch
 		for _, name := range lakeTables {
 			l.run(Command{Change: &CreateTable{CreateTable: wire.CreateTable{Name: name, Fields: fields(), Options: l.options}}}, false, name)
 		}
-		rt.Repeat(map[string]func(*rapid.T){"a": l.statement, "b": l.statement, "c": l.statement, "wait": l.wait, "pause": l.wait, "expire": l.expire})
+		rt.Repeat(map[string]func(*rapid.T){"a": l.statement, "b": l.statement, "c": l.statement, "wait": l.wait, "pause": l.wait, "expire": l.expire, "name": l.name})
+		for _, name := range lakeTables {
+			l.dropName(name)
+		}
 		l.checkEnd(rt)
 	})
 }

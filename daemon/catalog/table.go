@@ -26,6 +26,7 @@ type table struct {
 	rules     *wire.Rules // nil: none
 	holds     []hold
 	legal     []legalHold
+	named     []wire.NamedVersion
 	positions collections.Map[string, position] // by name
 	webhooks  []wire.Webhook                    // of a change feed, sorted by name
 	sources   []TableID                         // clone ancestry: the source table, its source, and so on

@@ -123,7 +123,7 @@ func (w *work) lookUp(in *inputs, name string) (wire.TableInfo, bool) {
 func (d *definition) bind(w *work, q *expr.Query, v *wire.Materialized) error {
 	i := slices.IndexFunc(d.inputs.tables, func(t *catalog.Snapshot) bool { return t.Name == d.inputs.match(q.Table) })
 	switch {
-	case i < 0 || q.At.Version != 0 || !q.At.Time.IsZero() || q.At.Since != 0:
+	case i < 0 || q.At.IsPinned() || q.At.Since != 0:
 		return notIncremental("the query reads an older version")
 	case q.Limit != nil || q.Offset != 0:
 		return notIncremental("the query has LIMIT or OFFSET")

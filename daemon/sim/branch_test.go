@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
@@ -58,11 +59,14 @@ func (w *work) clone(rng *rand.Rand, source, name string) (cloned bool) {
 
 // change deletes a batch from a clone and rolls it back, and compares its rows after each step.
 func (w *work) change(rng *rand.Rand, name string) {
-	first := w.rows(rng, name, 0)
+	first := w.rows(rng, name, expr.At{})
 	if len(first) == 0 {
 		return
 	}
 	b := slices.SortedFunc(maps.Keys(first), byName)[rng.IntN(len(first))]
+	if rng.IntN(2) == 0 && w.nameVersion(rng, name) {
+		defer func() { w.compare(name, "in its named version", w.rows(rng, name, expr.At{Name: "first"}), first) }()
+	}
 	time.Sleep(time.Duration(rng.IntN(3000)) * time.Millisecond)
 	if !w.until(rng, func(ctx context.Context, l *process) error { return eraseOnce(ctx, l, name, b) }) {
 		return
@@ -70,7 +74,7 @@ func (w *work) change(rng *rand.Rand, name string) {
 	less := maps.Clone(first)
 	delete(less, b)
 	time.Sleep(time.Duration(rng.IntN(3000)) * time.Millisecond)
-	w.compare(name, "without a batch", w.rows(rng, name, 0), less)
+	w.compare(name, "without a batch", w.rows(rng, name, expr.At{}), less)
 
 	if rng.IntN(2) == 0 {
 		return
@@ -91,16 +95,27 @@ func (w *work) change(rng *rand.Rand, name string) {
 		}
 		return l.must(ctx, catalog.Command{Change: &catalog.RollbackTable{Name: name, To: history[0].Version}})
 	}) && !expired {
-		w.compare(name, "rolled back", w.rows(rng, name, 0), first)
+		w.compare(name, "rolled back", w.rows(rng, name, expr.At{}), first)
 	}
 }
 
-// rows reads a version of a table on any node; 0: the newest. It returns nil if no node answers.
-func (w *work) rows(rng *rand.Rand, table string, version int64) (got map[batchID][]int64) {
+// nameVersion gives the newest version of a table the name "first".
+func (w *work) nameVersion(rng *rand.Rand, table string) (named bool) {
+	return w.until(rng, func(ctx context.Context, l *process) error {
+		err := l.must(ctx, catalog.Command{Change: &catalog.NameVersion{NameVersion: wire.NameVersion{Table: table, Name: "first"}}})
+		if fault.IsCode(err, fault.Conflict) {
+			return nil // an earlier try
+		}
+		return err
+	})
+}
+
+// rows reads a version of a table on any node. It returns nil if no node answers.
+func (w *work) rows(rng *rand.Rand, table string, at expr.At) (got map[batchID][]int64) {
 	w.until(rng, func(ctx context.Context, l *process) error {
 		view, err := l.catalog().Read(ctx)
 		if err == nil {
-			got, _, err = rowsOf(ctx, l, view, table, expr.At{Version: version})
+			got, _, err = rowsOf(ctx, l, view, table, at)
 		}
 		return err
 	})

@@ -31,7 +31,8 @@
 //	     help, and ends                                            startNow, awaitAll, end
 //	I14  one scrub of all disks finds every flipped bit            scrubbed
 //	I15  a clone has the rows of its version and its own changes,
-//	     whatever happens to its source                             branch
+//	     whatever happens to its source; a named version keeps
+//	     its rows                                                  branch
 //	I16  a transaction changes all its tables or none, once, and
 //	     loses no update: the bank's present fits its history      auditPresent
 //	I17  archived rows come back unchanged; two vaults have them

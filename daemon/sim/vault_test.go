@@ -357,7 +357,7 @@ func (w *work) backUp(rng *rand.Rand) {
 		name := fmt.Sprint(table, cloneMark, "restored-", i)
 		if versions[table] != nil && w.until(rng, func(ctx context.Context, l *process) error { return restoreOnce(ctx, l, b, table, name) }) {
 			w.c.check.note("backups compared")
-			got := w.rows(rng, name, 0)
+			got := w.rows(rng, name, expr.At{})
 			if got != nil && !maps.EqualFunc(got, versions[table], slices.Equal) {
 				w.c.check.fail("I18", "backup %s of table %s has %d batches; want %d", b.Name, table, len(got), len(versions[table]))
 			}

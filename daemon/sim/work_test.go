@@ -389,6 +389,10 @@ func (w *work) administer(rng *rand.Rand) {
 func (w *work) drop(rng *rand.Rand, table string) {
 	w.until(rng, func(ctx context.Context, l *process) error {
 		err := l.must(ctx, catalog.Command{Change: &catalog.DropTable{Name: table}})
+		if err != nil && fault.FromError(err).State == fault.DependentObjects {
+			unname := &catalog.NameVersion{NameVersion: wire.NameVersion{Table: table, Name: "first", Drop: true}}
+			return errors.Join(err, l.must(ctx, catalog.Command{Change: unname}))
+		}
 		if fault.IsCode(err, fault.TableNotFound) {
 			return nil // an earlier try
 		}

@@ -148,7 +148,7 @@ func (n *Node) eachProposed(ctx context.Context, t *catalog.Snapshot, i *sql.Ins
 	if i.ByName {
 		names = namesOf(result.Schema())
 	}
-	fields, err := targetColumns(t, names, result.Schema().NumFields())
+	fields, err := n.insertedColumns(t, names, result.Schema().NumFields())
 	if err == nil {
 		err = n.checkInserted(t, (&schema.Schema{Fields: fields}).Names())
 	}

@@ -35,6 +35,14 @@ func targetColumns(t *catalog.Snapshot, names []string, given int) (fields []sch
 	return fields, nil
 }
 
+// insertedColumns is targetColumns for an INSERT; see wire.Statement.ShortRows.
+func (n *Node) insertedColumns(t *catalog.Snapshot, names []string, given int) ([]schema.Field, error) {
+	if names == nil && n.Source.ShortRows && given < len(t.Schema.Fields) {
+		return t.Schema.Fields[:given:given], nil
+	}
+	return targetColumns(t, names, given)
+}
+
 // position returns the index of a column in a list, or -1.
 func position(fields []schema.Field, f schema.Field) int {
 	return slices.IndexFunc(fields, func(other schema.Field) bool { return other.ID == f.ID })

@@ -33,7 +33,7 @@ const valuesPerQuery = 2000
 
 // values evaluates the rows of INSERT … VALUES, and assigns them to the target columns.
 func (n *Node) values(ctx context.Context, t *catalog.Snapshot, i *sql.Insert) (arrow.RecordBatch, error) {
-	fields, err := targetColumns(t, i.Columns, len(i.Rows[0]))
+	fields, err := n.insertedColumns(t, i.Columns, len(i.Rows[0]))
 	if err != nil {
 		return nil, err
 	}

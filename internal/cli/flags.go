@@ -28,10 +28,10 @@ func splitLists(texts []string) []string {
 }
 
 func atFlag(c *cobra.Command, at *string) {
-	c.Flags().StringVar(at, "at", "", "`SNAPSHOT` table version to read: a version number (42), a UTC time ('2024-05-06 07:08:09') or a duration ago (2h)")
+	c.Flags().StringVar(at, "at", "", "`SNAPSHOT` table version to read: a version number (42) or name, a UTC time ('2024-05-06 07:08:09') or a duration ago (2h)")
 }
 
-// parseAt parses the value of a flag such as --at: a version (42), a time (2024-05-06) or a duration before now
+// parseAt parses the value of a flag such as --at: a version number (42) or name, a time (2024-05-06) or a duration before now
 // (2h). An empty text means the newest snapshot.
 func parseAt(flag, text string, now time.Time) (expr.At, error) {
 	if text == "" {
@@ -42,6 +42,9 @@ func parseAt(flag, text string, now time.Time) (expr.At, error) {
 			return expr.At{}, fault.Errorf(fault.InvalidArgument, "%s %s: the first version is 1", flag, text)
 		}
 		return expr.At{Version: version}, nil
+	}
+	if expr.IsVersionName(text) {
+		return expr.At{Name: text}, nil
 	}
 	if ago, err := time.ParseDuration(text); err == nil {
 		if ago < 0 {

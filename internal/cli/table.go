@@ -21,7 +21,7 @@ import (
 
 func tableCommand(conn *connection, out *output) *cobra.Command {
 	c := conn.addFlags(&cobra.Command{Use: "table", Short: "Manage tables: create, alter, clone, roll back and drop"})
-	c.AddCommand(tableCreate(conn, out.terminal), tableList(conn, out), tableDescribe(conn, out), tableHistory(conn, out), tableAlter(conn, out.terminal), tableRename(conn, out.terminal), tableDrop(conn, out.terminal), tableUndrop(conn, out.terminal), tableRollback(conn, out.terminal), tableClone(conn, out.terminal), tableDiff(conn, out), tableExpire(conn, out), tablePurge(conn, out), tableReceipts(conn, out))
+	c.AddCommand(tableCreate(conn, out.terminal), tableList(conn, out), tableDescribe(conn, out), tableHistory(conn, out), tableVersion(conn, out), tableAlter(conn, out.terminal), tableRename(conn, out.terminal), tableDrop(conn, out.terminal), tableUndrop(conn, out.terminal), tableRollback(conn, out.terminal), tableClone(conn, out.terminal), tableDiff(conn, out), tableExpire(conn, out), tablePurge(conn, out), tableReceipts(conn, out))
 	return group(c)
 }
 

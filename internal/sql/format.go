@@ -16,6 +16,8 @@ func Format(q *expr.Query) string {
 	switch {
 	case q.At.Version != 0:
 		fmt.Fprintf(&b, " AS OF VERSION %d", q.At.Version)
+	case q.At.Name != "":
+		fmt.Fprintf(&b, " AS OF VERSION '%s'", strings.ReplaceAll(q.At.Name, "'", "''"))
 	case !q.At.Time.IsZero():
 		fmt.Fprintf(&b, " AS OF TIMESTAMP '%s'", q.At.Time.UTC().Format(time.RFC3339Nano))
 	}

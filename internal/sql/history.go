@@ -62,6 +62,8 @@ func (p ddlParser) pointInTime(link ...string) (at expr.At) {
 	switch value := p.next(); {
 	case unit.is("VERSION") && value.kind == number:
 		at.Version, err = positive(value.text, "VERSION")
+	case unit.is("VERSION") && value.kind == str && expr.IsVersionName(value.text):
+		at.Name = value.text
 	case unit.is("TIMESTAMP") && value.kind == str:
 		at.Time, err = ParseTimeIn(value.text, p.zone)
 	default:

@@ -203,6 +203,7 @@ func (p *parser) seesAsOf() bool {
 // asOf reads AS OF TIMESTAMP 'time' and AS OF VERSION n, or SINCE VERSION n.
 func (p *parser) asOf(q *expr.Query) {
 	isSince := p.accept("SINCE", "VERSION")
+	isVersion := p.sees("AS", "OF", "VERSION")
 	if !isSince {
 		p.pos += 3 // AS OF VERSION
 	}
@@ -219,6 +220,8 @@ func (p *parser) asOf(q *expr.Query) {
 		err = fault.Errorf(fault.InvalidArgument, "SINCE VERSION requires a number; got %s", e)
 	case isNumber:
 		q.At.Version, err = positive(e.Lit.Text, "AS OF VERSION")
+	case isVersion && e.Op == expr.Literal && expr.IsVersionName(e.Lit.Text):
+		q.At.Name = e.Lit.Text
 	case e.Op == expr.Literal && (e.Lit.Kind == expr.String || e.Lit.Kind == expr.Timestamp || e.Lit.Kind == expr.Date || e.Lit.Kind == expr.Typed):
 		q.At.Time, err = ParseTimeIn(e.Lit.Text, p.zone)
 	default:

@@ -50,7 +50,7 @@ var allowed = sync.OnceValue(func() map[object]bool {
 	for name := range jsonbFunctions {
 		all[objectNamed(function, name)] = true
 	}
-	for _, macro := range syntax.Split(postgresMacros) {
+	for _, macro := range syntax.Split(postgresMacros + h3Macros) {
 		all[definedBy(macro.String())] = true
 	}
 

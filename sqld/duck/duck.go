@@ -102,6 +102,9 @@ func rankingMacros() string {
 //go:embed postgres.sql
 var postgresMacros string
 
+//go:embed h3.sql
+var h3Macros string
+
 // begin sets up the state shared by all connections.
 func (d *DB) begin(o Options) error {
 	for _, c := range d.connections() {
@@ -115,7 +118,7 @@ func (d *DB) begin(o Options) error {
 	}
 
 	return errors.Join(d.registerJSONB(), run(d.convert, schemaMacros), run(d.convert, postgresMacros), run(d.convert, rankingMacros()),
-		d.registerScan(), d.registerHasToken())
+		run(d.convert, h3Macros), d.registerScan(), d.registerHasToken())
 }
 
 func (d *DB) set(settings ...string) error {

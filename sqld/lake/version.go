@@ -55,10 +55,12 @@ func versionOf(clause *syntax.TimeTravel, parameters wire.Parameters, zone strin
 	}
 
 	text := constantText(value.Tokens[0], parameters)
-	switch clause.Unit {
-	case "VERSION":
+	switch {
+	case clause.Unit == "VERSION" && expr.IsVersionName(text):
+		at.Name = text
+	case clause.Unit == "VERSION":
 		at.Version, err = strconv.ParseInt(text, 10, 64)
-	case "SINCE":
+	case clause.Unit == "SINCE":
 		at.Since, err = strconv.ParseInt(text, 10, 64)
 	default:
 		at.Time, err = sql.ParseTimeIn(text, zone)

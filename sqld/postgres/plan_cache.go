@@ -135,7 +135,7 @@ func (s *session) translatePlan(ctx context.Context, st syntax.Statement, parame
 func (s *session) request(p queryPlan, parameters wire.Parameters) wire.Statement {
 	r := wire.Statement{
 		SQL: p.sql, Parameters: parameters[:min(len(parameters), p.parameters)], SchemaVersion: p.schemaVersion,
-		TimeZone: s.settings.zone().String(), NoResultCache: s.settings.get("result_cache") == "off", ExactDecimals: true,
+		TimeZone: s.settings.zone().String(), NoResultCache: s.settings.get("result_cache") == "off", ExactDecimals: true, ShortRows: true,
 	}
 	if slices.ContainsFunc(r.Parameters, func(v arrow.Array) bool { return v.DataType().ID() == arrow.LIST }) {
 		var st syntax.Statement

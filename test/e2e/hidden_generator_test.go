@@ -103,7 +103,7 @@ func (p prober) rawQuery(u twinUser) *expr.Query {
 	q.At = p.at()
 	table := u.tables[q.Table]
 	for range p.IntN(3) {
-		switch p.IntN(7) {
+		switch p.IntN(8) {
 		case 0:
 			q.At.Table = u.tables[p.table()].id
 		case 1:
@@ -120,6 +120,9 @@ func (p prober) rawQuery(u twinUser) *expr.Query {
 			q.Restriction = &expr.Restriction{}
 		case 6:
 			q.RestrictionID = new(p.restriction(table))
+		case 7:
+			q.Segments = []string{p.segment(table)}
+			q.Take = map[string]map[int]expr.Ranks{q.Segments[0]: {0: {First: p.IntN(3), Bits: []byte{byte(p.IntN(256))}}}}
 		}
 	}
 	return q

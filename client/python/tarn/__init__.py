@@ -22,7 +22,7 @@ from .error import (
 )
 from .lake import Lake, connect
 from .result import Result
-from .table import Commit, Table
+from .table import Commit, NamedVersion, Table
 from .transaction import Transaction
 from .write_tables import MovePosition, Position, TableWrite
 
@@ -37,6 +37,7 @@ __all__ = [
     "InternalError",
     "Lake",
     "MovePosition",
+    "NamedVersion",
     "NotSupportedError",
     "OperationalError",
     "Position",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import json
+import os
 import re
 import threading
 import time
@@ -50,19 +51,31 @@ class Connection:
         self.credentials = credentials
         self.session = Session()
         self.aborted: Error | None = None  # of a write that may or may not be part of the transaction
+        self._process = os.getpid()
         self._in_transaction = False
         self._headers = credentials.headers()
         self._options = credentials.options()
         self._lock = threading.Lock()
         self._client: flight.FlightClient | None = None
         self._at = 0  # index of the address of _client
-        self._closed = False
+        self.is_closed = False
         for address in self.addresses:
             if not re.fullmatch(r".*:\d+", address):
                 raise error("INVALID_ARGUMENT", f'"{address}" is not an address of the form HOST:PORT', f"write it like {DEFAULT_ADDRESS}; separate several addresses by commas")
             if not credentials.secure:
                 check_loopback(address)
         self.client()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy in another process, such as a DataLoader worker, opens its own connection."""
+        if self._in_transaction:
+            raise error("INVALID_ARGUMENT", "a transaction cannot be passed to another process")
+        return Connection, (",".join(self.addresses), self.credentials), {"session": self.session}
+
+    @property
+    def is_inherited(self) -> bool:
+        """Whether a parent process opened the connection before a fork."""
+        return self._process != os.getpid()
 
     def within(self, transaction: str) -> Connection:
         """Returns a connection whose calls belong to a transaction."""
@@ -73,8 +86,10 @@ class Connection:
 
     def client(self) -> flight.FlightClient:
         """Returns the client of the current node. Without one, it connects to the first node that answers."""
+        if self.is_inherited:
+            raise error("INVALID_ARGUMENT", "a connection cannot be used after a fork", 'start the process with the method "spawn" or "forkserver"')
         with self._lock:
-            if self._closed:
+            if self.is_closed:
                 raise error("UNAVAILABLE", "the lake is closed")
             if self._client is None:
                 self._client = interruptible(self._connect, lambda: None)
@@ -90,7 +105,7 @@ class Connection:
     def close(self) -> None:
         """Closes the connection."""
         with self._lock:
-            self._closed = True
+            self.is_closed = True
             self._client = None
         if self.credentials.login and not self._in_transaction:
             self.credentials.login.close()

@@ -30,6 +30,9 @@ class Login:
         self._closed = threading.Event()
         threading.Thread(target=_keep, args=(weakref.ref(self), self._closed), name="tarn-login", daemon=True).start()
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Login, (self._file, self._environment["TARN_ADDR"], self._environment["TARN_CA"], self._program)
+
     @classmethod
     def find(cls, addresses: str, ca: str, program: str, env: Mapping[str, str] = os.environ) -> Login | None:
         """Returns the login of the first address that has one."""

@@ -10,14 +10,19 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import pyarrow as pa
 
 from .changes import Changes, read_changes
+from .error import Error, error
 from .parameters import quote
 from .show import NO_FORMULAS
+from .statement import request
 
 if TYPE_CHECKING:
     import pandas
+    from numpy.typing import ArrayLike
 
     from .lake import Lake
+    from .reader import Reader
     from .result import Result
+    from .rows import Rows
 
 
 class Commit(NamedTuple):
@@ -34,6 +39,14 @@ class Commit(NamedTuple):
     detail: str
     key: str
     by: str
+
+
+class NamedVersion(NamedTuple):
+    """A table version that is kept under a name. until is None if the name does not expire."""
+
+    name: str
+    version: int
+    until: dt.datetime | None
 
 
 class Table:
@@ -65,15 +78,89 @@ class Table:
 
             orders.scan(columns=["order_id", "total"], where="country = ?", parameters=["IT"], at="2024-05-06")
 
-        where is an SQL condition. at is a version number, or a time as a datetime or string.
+        where is an SQL condition. at is a version number, a version name, or a time as a datetime or string.
         """
+        return self._lake.sql(self._select(columns, where, at) + ("" if limit is None else f" LIMIT {int(limit)}"), parameters)
+
+    def reader(
+        self,
+        columns: Sequence[str] | None = None,
+        where: str = "",
+        seed: int | None = 0,
+        batch_size: int = 1024,
+        *,
+        parameters: Sequence[Any] = (),
+        at: int | dt.date | str | None = None,
+        rank: int = 0,
+        world_size: int = 1,
+        last: str = "keep",
+    ) -> Reader:
+        """Returns a shuffling reader for training. It requires NumPy.
+
+            reader = samples.reader(["features", "label"], "split = 'train'", seed=7, batch_size=256)
+            for batch in reader:  # an epoch of pyarrow.RecordBatch
+                train(batch)
+
+        columns, where, parameters and at are as in scan. seed=None reads in table order. batch_size is the global batch size: each of
+        world_size ranks gets an equal part. last is "keep", "drop" or "pad", for the incomplete last batch.
+        """
+        from .reader import Reader, check_arguments
+
+        check_arguments(seed, batch_size, rank, world_size, last)
+        if world_size > 1 and at is None:
+            raise error("INVALID_ARGUMENT", "a reader with several ranks requires at, so that all ranks read the same version", 'name_version("run-1", exist_ok=True), then at="run-1"')
+        rows = self._rows(columns, where, parameters, at)
+        if rows.is_volatile:
+            raise error("INVALID_ARGUMENT", "the filter reads the clock, so ranks and restarts would read different rows", "pass the time as a parameter")
+        if not _is_name(at):
+            rows.keep_version()
+        return Reader(rows, seed, batch_size, rank, world_size, last)
+
+    def take(self, rows: ArrayLike, columns: Sequence[str] | None = None, *, at: int | dt.date | str | None = None) -> pa.Table:
+        """Returns the rows with these numbers, in the given order. It requires NumPy.
+
+            images.take([17, 4, 90210], ["jpeg"], at="run-1")
+
+        The rows of a version are numbered from 0 in table order. Reader.take is faster for repeated calls, and can filter.
+        """
+        return self._rows(columns, "", (), at).take(rows)
+
+    def _rows(self, columns: Sequence[str] | None, where: str, parameters: Sequence[Any], at: int | dt.date | str | None) -> Rows:
+        from .rows import Rows
+
+        connection = self._lake._connection
+        return Rows(connection, request(connection, self._select(columns, where, at), [parameters]))
+
+    def _select(self, columns: Sequence[str] | None, where: str, at: int | dt.date | str | None) -> str:
         selected = ", ".join(map(quote, columns)) if columns is not None else "*"
         text = f"SELECT {selected} FROM {quote(self.name)}{_as_of(at)}"
-        if where:
-            text += f" WHERE ({where}\n)"  # the line ends a comment
-        if limit is not None:
-            text += f" LIMIT {int(limit)}"
-        return self._lake.sql(text, parameters)
+        return f"{text} WHERE ({where}\n)" if where else text  # the line ends a comment
+
+    def name_version(self, name: str, at: int | dt.date | str | None = None, *, keep: dt.timedelta | None = None, exist_ok: bool = False) -> NamedVersion:
+        """Names a version, by default the newest, and keeps it from expiring.
+
+            samples.name_version("run-1", keep=datetime.timedelta(days=90))
+
+        A name begins with a letter. Without keep, it lasts until drop_version_name. Naming the same version again changes the expiry.
+        If another version has the name, exist_ok returns that version instead of raising an Error with the code CONFLICT.
+        """
+        lifetime = 0 if keep is None else keep // dt.timedelta(microseconds=1) * 1000
+        if keep is not None and not 0 < lifetime < 2**63:
+            raise error("INVALID_ARGUMENT", f"keep must be positive and less than 292 years; got {keep}")
+        try:
+            return _named(self._lake._connection.change("tarn.table.version.name", {"table": self.name, "name": name, "at": _at(at), "for": lifetime}))
+        except Error as failure:
+            if not exist_ok or failure.code != "CONFLICT":
+                raise
+            return self.named_versions()[name]
+
+    def named_versions(self) -> dict[str, NamedVersion]:
+        """Returns the named versions, by name."""
+        return {v["name"]: _named(v) for v in self._lake._act("tarn.table.version.list", {"name": self.name})["versions"] or []}
+
+    def drop_version_name(self, name: str) -> None:
+        """Drops the name of a version, so that the version can expire."""
+        self._lake._connection.change("tarn.table.version.name", {"table": self.name, "name": name, "drop": True})
 
     def df(self, exact: bool = False) -> pandas.DataFrame:
         """Returns all rows as a pandas.DataFrame; see Result.df."""
@@ -130,7 +217,11 @@ def _as_of(at: int | dt.date | str | None) -> str:
     if isinstance(at, int):
         return f" AS OF VERSION {at}"
     moment = at if isinstance(at, str) else _at(at)["time"]
-    return " AS OF TIMESTAMP '" + moment.replace("'", "''") + "'"
+    return f" AS OF {'VERSION' if _is_name(at) else 'TIMESTAMP'} '" + moment.replace("'", "''") + "'"
+
+
+def _is_name(at: int | dt.date | str | None) -> bool:
+    return isinstance(at, str) and at[:1].isalpha()
 
 
 def _at(at: int | dt.date | str | None) -> dict[str, Any]:
@@ -139,8 +230,14 @@ def _at(at: int | dt.date | str | None) -> dict[str, Any]:
         return {}
     if isinstance(at, int):
         return {"version": at}
+    if _is_name(at):
+        return {"name": at}
     moment = dt.datetime.fromisoformat(at if isinstance(at, str) else at.isoformat())
     return {"time": (moment if moment.tzinfo else moment.replace(tzinfo=dt.timezone.utc)).isoformat()}
+
+
+def _named(fields: dict[str, Any]) -> NamedVersion:
+    return NamedVersion(fields["name"], fields["version"], _time(fields["until"]) if "until" in fields else None)
 
 
 def _time(text: str) -> dt.datetime:

@@ -12,7 +12,7 @@ from conftest import Node
 ROOT = Path(__file__).parents[3]
 
 
-@pytest.mark.parametrize("name", ["README.md", "docs/guides/python.md"])
+@pytest.mark.parametrize("name", ["README.md", *(f"docs/guides/{name}.md" for name in ("python", "training", "features", "places"))])
 def test_examples(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     subprocess.run([os.environ["TARN_BIN"], "generate", "./shop", "--rows", "10000"], check=True, capture_output=True)

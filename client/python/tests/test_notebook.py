@@ -1,6 +1,6 @@
-"""The notebook of the documentation gives the results that it shows.
+"""The notebooks of the documentation give the results that they show.
 
-TARN_UPDATE=1 stores the results of this run in it.
+TARN_UPDATE=1 stores the results of this run in them.
 """
 
 import os
@@ -12,18 +12,22 @@ import pytest
 from conftest import Node
 from nbclient import NotebookClient
 
-FILE = Path(__file__).parents[3] / "docs" / "guides" / "notebook.ipynb"
+ROOT = Path(__file__).parents[3]
+RETAIL = ROOT.parent / "shared/data/retail/by-day"
 
 
-def test_notebook(joins: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("name", ["notebook", pytest.param("recommender", marks=pytest.mark.skipif(not RETAIL.exists(), reason=f"{RETAIL} is missing"))])
+def test_notebook(name: str, joins: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    file = ROOT / f"docs/guides/{name}.ipynb"
+    (tmp_path / "retail").symlink_to(RETAIL)
     node = Node(tmp_path / "lake")  # an empty one, so that versions are always the same
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin" / "tarn").symlink_to(Path(os.environ["TARN_BIN"]).resolve())
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.environ['PATH']}")
-    monkeypatch.setenv("PYTHONPATH", str(FILE.parents[1] / "client" / "python"))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "client" / "python"))
     monkeypatch.setenv("TARN_ADDR", node.address)
 
-    notebook = nbformat.read(FILE, as_version=4)
+    notebook = nbformat.read(file, as_version=4)
     stored = texts(notebook)
     try:
         NotebookClient(notebook, timeout=60, resources={"metadata": {"path": str(tmp_path)}}).execute()
@@ -32,10 +36,10 @@ def test_notebook(joins: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     if os.environ.get("TARN_UPDATE"):
         for cell in notebook.cells:
             cell.metadata.pop("execution", None)  # times
-        nbformat.write(notebook, FILE)
+        nbformat.write(notebook, file)
     else:
         assert texts(notebook) == stored
-    assert FILE.stat().st_size < 100_000
+    assert file.stat().st_size < 100_000
 
 
 def texts(notebook: Any) -> list[Any]:

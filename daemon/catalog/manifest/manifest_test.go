@@ -178,7 +178,9 @@ func TestSweepKeepsWhatIsNeeded(t *testing.T) {
 }
 
 func TestErasedManifestStaysErased(t *testing.T) {
-	damaged, staying, leaving := newDir(), newDir(), newDir()
+	damaged := newDir()
+	staying := newDir()
+	leaving := newDir()
 	store := Offline(nil, damaged, staying)
 	set, reader := write(Set{}, store, "purged")
 	old := set.Names()[0]

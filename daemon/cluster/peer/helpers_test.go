@@ -9,13 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
 	"github.com/tarnlake/tarn/daemon/storage/shards/shardstest"
 	"github.com/tarnlake/tarn/fault"
+	"google.golang.org/grpc"
 )
 
 // cluster is a rack whose nodes have gRPC between them.

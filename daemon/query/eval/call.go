@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/index"
 )
 
 // function binds a call of a scalar function. The number of arguments agrees with expr.Functions.
@@ -50,6 +51,10 @@ func functionOf(name string) function {
 		return (*Binder).concat
 	case "greatest", "least":
 		return (*Binder).greatestOrLeast
+	case "h3_cell_to_parent", "h3_get_resolution", "h3_h3_to_string":
+		return (*Binder).h3Function
+	case "h3_string_to_h3":
+		return (*Binder).h3StringToH3
 	case "struct_extract":
 		return (*Binder).structField
 	case "json_extract_string":
@@ -94,7 +99,8 @@ type funcNode struct {
 	// apply sets the values of out, which already has the length and the nulls of x. Errors count only for live rows.
 	apply   func(x, out *Vec, live Bits) error
 	mayFail bool
-	drift   *drift // nil: the function cannot prune
+	drift   *drift                            // nil: the function cannot prune by distance
+	inPred  func(results []int64) *index.Pred // returns the index predicate of f(x) IN (results); may be nil
 	grain   grain
 	bytes   int64 // see textBytes; 0: a result is no longer than x
 }

@@ -19,6 +19,9 @@ const (
 
 // comparePred returns the index predicate of f(x) op k. It is opaque for values of x near k, and for values for which f may fail.
 func (f *funcNode) comparePred(op expr.Op, k *Vec) *index.Pred {
+	if f.inPred != nil && op == expr.Eq && !k.Null(0) {
+		return f.inPred(k.Ints)
+	}
 	if f.drift == nil || k.Null(0) || !within(k.Ints, -maxPrunedTime, maxPrunedTime) {
 		return unknown
 	}

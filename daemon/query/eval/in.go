@@ -1,6 +1,9 @@
 package eval
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/tarnlake/tarn/format/kern"
@@ -49,8 +52,14 @@ func (in *inNode) pred() *index.Pred {
 	if col, ok := in.x.(*ColNode); ok {
 		return col.leaf(index.In, in.keys...)
 	}
+	if f, ok := in.x.(*funcNode); ok && f.inPred != nil && len(in.ints) <= maxPrunedResults {
+		return f.inPred(slices.Sorted(maps.Keys(in.ints)))
+	}
 	return unknown
 }
+
+// maxPrunedResults limits the list of f(x) IN (…) that prunes, because each value costs several comparisons per block.
+const maxPrunedResults = 128
 
 func (in *inNode) Eval(b *Batch, live Bits) (*Vec, error) {
 	x, err := in.x.Eval(b, live)

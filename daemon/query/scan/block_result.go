@@ -123,6 +123,11 @@ func (p *Plan) work(ctx context.Context, t task, accept format.Features, kept *k
 	if p.opts.counts {
 		return p.countBlock(ctx, t)
 	}
+	if t.taken != nil {
+		if err := t.loadTaken(); err != nil {
+			return nil, err
+		}
+	}
 
 	if t.all {
 		if out, err := p.storedResult(ctx, t, accept, nil); out != nil || err != nil {

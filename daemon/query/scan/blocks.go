@@ -36,6 +36,8 @@ type task struct {
 	found index.Match
 	mask  *index.Mask
 
+	taken func() (*index.Mask, error) // see Plan.taking
+
 	groups *partial // set if the indexes of the segment answer the query
 
 	terms []*bm25.Segment // see Plan.findTerms
@@ -190,10 +192,18 @@ func (p *Plan) blockTasks(ctx context.Context, seg *catalog.Segment, r *format.R
 		yield(task{}, fmt.Errorf("segment %s: %w", seg.ID, err))
 		return false
 	}
+	var take map[int]expr.Ranks
+	if p.q.Take != nil {
+		take = p.q.Take[seg.ID.String()]
+	}
 	for b := blocks.First; b < blocks.End; b++ {
 		if err := ctx.Err(); err != nil {
 			yield(task{}, err)
 			return false
+		}
+		ranks, isTaken := take[b]
+		if p.q.Take != nil && !isTaken {
+			continue
 		}
 		t := task{seg: seg, r: r, block: b, rows: r.BlockRows(b), all: p.filter == nil, terms: terms}
 		if p.filter != nil && !p.opts.NoPrune {
@@ -225,6 +235,9 @@ func (p *Plan) blockTasks(ctx context.Context, seg *catalog.Segment, r *format.R
 		} else if !some {
 			p.opts.Meter.Done(int64(t.rows))
 			continue
+		}
+		if isTaken {
+			t = p.taking(ctx, t, ranks)
 		}
 		if !yield(t, nil) {
 			return false
@@ -429,8 +442,8 @@ func (p *Plan) setColumn(ctx context.Context, t task, s *selection, slot int, c 
 	}
 
 	mem := format.Unzeroed
-	if arena != nil {
-		mem = arena
+	if arena != nil || len(s.Rows) > 0 && eval.PhysicalOf(f.Type) == eval.PhysicalFloat { // convertColumn copies the selected rows
+		mem = &s.scratch.arena
 	}
 
 	a, err := c.Array(mem)

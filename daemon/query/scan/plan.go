@@ -15,6 +15,7 @@
 //	sort.go, topn.go      ORDER BY, without and with a small LIMIT
 //	rank.go               scores of bm25, as computed columns of a top-N
 //	nearest.go            approximate vector search, as a filter of a top-N
+//	take.go               rows by number, for training readers
 //	slices.go, quota      memory and time limits, per block and across queries
 //	exchange_gather.go    divides the segments among nodes, and merges their results
 //
@@ -35,7 +36,6 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/query/bm25"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -248,6 +248,11 @@ func New(ctx context.Context, snap *catalog.Snapshot, q *expr.Query, opts Option
 	}
 	if q.Stored != 0 && len(q.Segments) != 1 {
 		return nil, fault.Errorf(fault.InvalidArgument, "malformed query: reading stored rows requires exactly one segment")
+	}
+	if q.Take != nil {
+		if err := p.CheckTake(); err != nil {
+			return nil, err
+		}
 	}
 	if len(p.searches) > 0 {
 		if err := p.planRanking(ctx); err != nil {

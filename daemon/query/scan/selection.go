@@ -75,6 +75,14 @@ func (s *selection) mask(rows int) schema.Mask {
 	return mask
 }
 
+// rowOf returns the number in the block of row i of a materialized selection.
+func (s *selection) rowOf(i int) int {
+	if s.Rows == nil {
+		return i
+	}
+	return int(s.Rows[i])
+}
+
 func firstRows(n int) []int32 {
 	out := make([]int32, n)
 	for i := range out {
@@ -191,11 +199,7 @@ func rowIDs(p *Plan, t task, s *selection) arrow.Array {
 	defer b.Release()
 	b.Reserve(s.N)
 	for i := range s.N {
-		row := int64(i)
-		if s.Rows != nil {
-			row = int64(s.Rows[i])
-		}
-		b.UnsafeAppend(encrypt(first + row))
+		b.UnsafeAppend(encrypt(first + int64(s.rowOf(i))))
 	}
 	return b.NewArray()
 }

@@ -1,0 +1,177 @@
+"""Training readers, rows by number, and named versions."""
+
+from __future__ import annotations
+
+import datetime as dt
+import itertools
+import json
+import pickle
+import random
+from collections.abc import Iterable
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+import pytest
+import tarn
+from conftest import Proxy
+from tarn import shuffle
+
+ROWS = 200_003
+LIVE = [i for i in range(ROWS) if i % 7 != 3]
+
+
+@pytest.fixture(autouse=True)
+def small_windows(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shuffle, "_WINDOW_BYTES", 1 << 20)
+
+
+@pytest.fixture(scope="module")
+def samples(lake: tarn.Lake) -> tarn.Table:
+    """A table that is sorted by its label, with deleted rows and the named version "run"."""
+    for ids in np.array_split(np.arange(ROWS), [70_000, 70_010]):
+        lake.append("samples", {"id": ids, "label": ids * 10 // ROWS, "text": [f"row {i}" for i in ids]}, create=True)
+    lake.sql("DELETE FROM samples WHERE id % 7 = 3")
+    table = lake.table("samples")
+    table.name_version("run")
+    lake.sql("DELETE FROM samples WHERE label < 5")
+    return table
+
+
+def ids(batches: Iterable[pa.RecordBatch]) -> list[list[int]]:
+    return [batch["id"].to_pylist() for batch in batches]
+
+
+def global_batches(table: tarn.Table, ranks: int, state: dict[str, Any] | None = None, **options: Any) -> list[list[int]]:
+    readers = [table.reader(at="run", rank=rank, world_size=ranks, **options) for rank in range(ranks)]
+    for reader in readers if state else []:
+        reader.load_state_dict(state)
+    return [sum(parts, []) for parts in zip(*map(ids, readers), strict=True)]
+
+
+@pytest.mark.parametrize("last", ["keep", "drop", "pad"])
+def test_global_batches_do_not_depend_on_ranks(samples: tarn.Table, last: str) -> None:
+    batches = global_batches(samples, 1, batch_size=1000, seed=5, last=last)
+    for ranks in (2, 4, 8):
+        assert global_batches(samples, ranks, batch_size=1000, seed=5, last=last) == batches
+
+    rows = list(itertools.chain(*batches))
+    assert {len(batch) for batch in batches} == ({1000, len(LIVE) % 1000} if last == "keep" else {1000})
+    assert len(set(rows)) == (len(LIVE) // 1000 * 1000 if last == "drop" else len(LIVE))
+    assert len(rows) == len(set(rows)) or last == "pad"
+    assert set(rows) <= set(LIVE)
+
+
+def test_orders_are_permutations() -> None:
+    draw = random.Random(1)
+    for _ in range(300):
+        rows = draw.choice([0, 1, 5, draw.randrange(3000)])
+        size = draw.choice([1, 3, 16, 17, 100, 5000])
+        order = shuffle.Order(rows, shuffle.Layout(draw.choice([1, 7, 64, 4000]), 1 << draw.randrange(14)), size, draw.choice([None, 0, 2**63]), draw.randrange(3))
+        windows = [order.window(w, range(size)) for w in range(-(-order.full_steps // order.window_steps))]
+        assert all((np.diff(numbers) > 0).all() for numbers, _ in windows)
+        full = [numbers[positions].ravel() for numbers, positions in windows]
+        assert sorted(np.concatenate([*full, order.remainder(pad=False)])) == list(range(rows))
+        if rows % size:
+            assert len(order.remainder(pad=True)) == size
+            assert set(order.remainder(pad=False)) <= set(order.remainder(pad=True))
+
+
+def test_a_sorted_table_is_mixed(samples: tarn.Table) -> None:
+    reader = samples.reader(batch_size=256, at="run")
+    first = list(reader)
+    for batch in first:
+        assert np.bincount(batch["label"]).max() < len(batch) / 2
+        assert batch["text"].to_pylist() == [f"row {i}" for i in batch["id"].to_pylist()]
+    assert (reader.epoch, reader.step) == (1, 0)
+    assert ids(reader)[0] != ids(first)[0]
+    assert ids(samples.reader(batch_size=256, at="run", seed=1))[0] != ids(first)[0]
+
+
+def test_resume_on_other_ranks(samples: tarn.Table) -> None:
+    reader = samples.reader(batch_size=512, at="run", last="pad")
+    reader.set_epoch(3)
+    batches = iter(reader)
+    done = ids(itertools.islice(batches, 100))
+    state = json.loads(json.dumps(reader.state_dict()))
+    assert (state["epoch"], state["step"]) == (3, len(done))
+    assert global_batches(samples, 4, state, batch_size=512, last="pad") == ids(batches)
+
+    for change in [{"seed": 1}, {"batch_size": 256}, {"where": "label > 0"}, {"at": None}]:
+        with pytest.raises(tarn.Error, match="the checkpoint has"):
+            samples.reader(**{"batch_size": 512, "at": "run", **change}).load_state_dict(state)
+
+
+def test_filters_and_table_order(samples: tarn.Table) -> None:
+    reader = samples.reader(["id"], "text LIKE ? AND id > 100", None, 999, parameters=["%1%"], at="run")
+    wanted = [i for i in LIVE if "1" in str(i) and i > 100]
+    assert sum(ids(reader), []) == wanted
+    assert reader.take([5, 0])["id"].to_pylist() == [wanted[5], wanted[0]]
+    assert list(samples.reader(where="id < 0")) == []
+
+
+def test_take(samples: tarn.Table) -> None:
+    numbers = [len(LIVE) - 1, 0, 0, *random.Random(2).sample(range(len(LIVE)), 500)]
+    assert samples.take(numbers, ["id"], at="run")["id"].to_pylist() == [LIVE[i] for i in numbers]
+    assert samples.take([]).schema.names == ["id", "label", "text"]
+    for bad in ([-1], [len(LIVE)], [1.5], [[1]]):
+        with pytest.raises(tarn.ProgrammingError):
+            samples.take(bad, at="run")
+
+
+def test_images(lake: tarn.Lake) -> None:
+    images = [random.Random(i).randbytes(100_000 + i) for i in range(200)]
+    lake.append("images", {"id": range(200), "jpeg": images}, create=True)
+    assert lake.table("images").take([199, 3], ["jpeg"])["jpeg"].to_pylist() == [images[199], images[3]]
+    read = pa.Table.from_batches(lake.table("images").reader(batch_size=16)).sort_by("id")
+    assert read["jpeg"].to_pylist() == images
+
+
+def test_a_broken_connection_and_a_copy(samples: tarn.Table, proxy: Proxy) -> None:
+    wanted = ids(samples.reader(at="run"))
+    with tarn.connect(proxy.address) as lake:
+        reader = lake.table("samples").reader(at="run")
+        assert ids(pickle.loads(pickle.dumps(reader))) == wanted
+        cuts = itertools.count()
+        proxy.cut = lambda size: size > 1 << 20 and next(cuts) < 3
+        assert ids(reader) == wanted
+        assert next(cuts) > 0
+
+
+@pytest.mark.parametrize("options, message", [
+    ({"batch_size": 0}, "batch_size must be"),
+    ({"seed": -1}, "seed must be"),
+    ({"world_size": 3, "at": "run"}, "not a multiple"),
+    ({"world_size": 2, "rank": 2, "at": "run"}, "rank 2 is out of range"),
+    ({"world_size": 2}, "requires at"),
+    ({"world_size": 8, "at": "run", "where": "id < 2"}, "too few for 8 ranks"),
+    ({"last": "fill"}, "last must be"),
+    ({"at": "nun"}, 'no version named "nun"'),
+    ({"where": "now() > DATE '2020-01-01'"}, "reads the clock"),
+    ({"where": "random() < 0.5"}, "only if the node's engine runs"),
+    ({"where": "true) ORDER BY (id"}, "ORDER BY"),
+    ({"columns": ["lable"]}, "lable"),
+])
+def test_refusals(samples: tarn.Table, options: dict[str, Any], message: str) -> None:
+    with pytest.raises(tarn.Error, match=message):
+        samples.reader(**options)
+
+
+def test_named_versions(lake: tarn.Lake, joins: None) -> None:
+    lake.append("runs", {"id": [1]}, create=True)
+    table = lake.table("runs")
+    named = table.name_version("first", keep=dt.timedelta(days=2))
+    assert named.until is not None and table.named_versions() == {"first": named}
+    lake.append("runs", {"id": [2]})
+    assert table.name_version("first", exist_ok=True) == named
+    with pytest.raises(tarn.Error, match="already has the name"):
+        table.name_version("first")
+    with pytest.raises(tarn.Error, match='named version "first"'):
+        lake.sql("DROP TABLE runs")
+
+    assert table.scan(at="first").fetchall() == [(1,)]
+    assert lake.sql("SELECT id, row_number() OVER () FROM runs AS OF VERSION 'first'").fetchall() == [(1, 1)]
+    assert table.clone("first_run", at="first").rows == 1
+    assert table.rollback("first").rows == 1
+    table.drop_version_name("first")
+    lake.sql("DROP TABLE runs")

@@ -1,0 +1,133 @@
+package catalog
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+)
+
+func init() { register(&NameVersion{}) }
+
+// NameVersion names a table version, or drops a name; see wire.NameVersion. It adds no table version.
+type NameVersion struct{ wire.NameVersion }
+
+const maxNamedVersions = 1000 // per table
+
+// A name begins with a letter, so that it differs from a number, a time and a duration.
+var versionName = regexp.MustCompile(`^\pL[\pL\pN_.-]{0,127}$`)
+
+func (c *NameVersion) kind() kind {
+	if c.Drop {
+		return kind{"name_version", onFullDisk}
+	}
+	return kind{"name_version", 0}
+}
+
+func (c *NameVersion) audit(*State, Result) audit.Entry {
+	if c.Drop {
+		return audit.Entry{Change: "table version drop", Object: c.Table, Detail: c.Name}
+	}
+	return audit.Entry{Change: "table version name", Object: c.Table, Detail: c.Name}
+}
+
+func (c *NameVersion) apply(s *State) (Result, error) {
+	old, err := s.tableOf(c.Table, c.At.Table)
+	if err != nil {
+		return Result{}, err
+	}
+	t := *old
+	t.named = slices.DeleteFunc(slices.Clone(t.named), func(n wire.NamedVersion) bool { return n.Name == c.Name })
+	named, missing := old.versionNamed(c.Name)
+	if c.Drop {
+		err = missing
+	} else {
+		named, err = c.resolve(s, old)
+		t.named = append(t.named, named)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	s.TableStore.set(&t)
+	return Result{Table: t.newest, Version: Version(named.Version)}, nil
+}
+
+// resolve returns the new named version. Naming the same version again changes only the expiry.
+func (c *NameVersion) resolve(s *State, t *table) (named wire.NamedVersion, _ error) {
+	at, err := s.Snapshot(c.Table, c.At)
+	if err != nil {
+		return named, err
+	}
+	named = wire.NamedVersion{Name: c.Name, Version: int64(at.Version)}
+	if c.For > 0 {
+		named.Until = s.time.Add(c.For)
+	}
+
+	old, missing := t.versionNamed(c.Name)
+	_, isRetained := findVersion(t.commits.View(), at.Version)
+	switch {
+	case !versionName.MatchString(c.Name):
+		err = fault.Errorf(fault.InvalidArgument, "invalid version name %.200q", c.Name).WithHint("use up to 128 letters, digits, '_', '.' and '-', beginning with a letter")
+	case c.For < 0:
+		err = fault.Errorf(fault.InvalidArgument, "the lifetime of version %q is negative", c.Name)
+	case wire.IsTemporary(t.name) || wire.IsOfBucket(t.name, t.options) || t.options.View != nil:
+		err = fault.Errorf(fault.Unsupported, "temporary tables, buckets and materialized views have no named versions").WithHint("copy the rows: CREATE TABLE NEW AS FROM %s", expr.Col(t.name))
+	case !isRetained: // only a running statement holds it
+		err = fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired", at.Version, t.name).WithHint("tarn table history %s", t.name)
+	case missing == nil && old.Version != named.Version:
+		err = fault.Errorf(fault.Conflict, "version %d of table %q already has the name %q", old.Version, t.name, c.Name).WithHint("tarn table version drop %s %s", t.name, c.Name)
+	case missing != nil && len(t.named) >= maxNamedVersions:
+		err = fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d named versions", t.name, maxNamedVersions).WithHint("tarn table version list %s", t.name)
+	}
+	return named, cmp.Or(err, s.checkNotCompanion(t.name, "given named versions"), t.checkComplete(at))
+}
+
+func (t *table) versionNamed(name string) (wire.NamedVersion, error) {
+	for _, n := range t.named {
+		if n.Name == name {
+			return n, nil
+		}
+	}
+	return wire.NamedVersion{}, fault.Errorf(fault.VersionNotFound, "table %q has no version named %.200q", t.name, name).WithHint("tarn table version list %s", t.name)
+}
+
+// lastingNames returns the named versions that have not expired at a time.
+func (t *table) lastingNames(now time.Time) (lasting []wire.NamedVersion) {
+	for _, n := range t.named {
+		if n.Until.IsZero() || now.Before(n.Until) {
+			lasting = append(lasting, n)
+		}
+	}
+	return lasting
+}
+
+// keepNamed selects the named versions that have not expired at a time.
+func (s *selection) keepNamed(now time.Time) {
+	for _, n := range s.table.lastingNames(now) {
+		if i, found := findVersion(s.versions, Version(n.Version)); found {
+			s.keep(i)
+		}
+	}
+}
+
+// checkNoNames rejects dropping a table with named versions, which would be deleted with it.
+func (t *table) checkNoNames(now time.Time) error {
+	for _, n := range t.lastingNames(now) {
+		return fault.Errorf(fault.InvalidArgument, "table %q cannot be dropped or replaced, because it has the named version %q", t.name, n.Name).
+			WithState(fault.DependentObjects).WithHint("tarn table version drop %s %s", t.name, n.Name)
+	}
+	return nil
+}
+
+// NamedVersions returns the named versions of a table, in the order of naming. The caller must not change them.
+func (ts *TableStore) NamedVersions(id TableID) []wire.NamedVersion {
+	if t := ts.tableEvenDropped(id); t != nil {
+		return t.named
+	}
+	return nil
+}
