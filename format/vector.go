@@ -14,7 +14,7 @@ import (
 
 // A vector column always has framed pages, with the bytes of each vector as a value. A search reads scattered rows, so a frame has a whole
 // number of vectors, is small, and is not compressed.
-const vectorFrameBytes = 4 << 10
+const vectorFrameBytes = 2 << 10
 
 // frameSizeOf returns the plain size of the frames of a column, in bytes.
 func frameSizeOf(t arrow.DataType) int {

@@ -126,6 +126,9 @@ func computedSize(a arrow.Array) (size TextSize, known bool) {
 		if a.ListValues().Len() == 0 {
 			return sumLengths(a, 0, func(int) int { return len("[]") }), true
 		}
+		if Dimensions(a.DataType()) > 0 {
+			return vectorsSize(a)
+		}
 	}
 	if IsUUID(a.DataType()) {
 		return sumLengths(a, 2, func(int) int { return 36 }), true
@@ -187,6 +190,9 @@ func floatsSize[T float32 | float64](a arrow.Array, values []T, bits int) TextSi
 		if whole, _, places, short := shortFloat(v); short && bits == 64 {
 			return oneIf(math.Signbit(v)) + countDigits(whole) + oneIf(places > 0) + places
 		}
+		if n, known := float32Length(float32(v)); known && bits == 32 {
+			return n
+		}
 		if math.IsNaN(v) || math.IsInf(v, 0) {
 			quotes += 2
 		}
@@ -194,6 +200,52 @@ func floatsSize[T float32 | float64](a arrow.Array, values []T, bits int) TextSi
 		return len(text)
 	})
 	return size.Plus(TextSize{JSON: quotes})
+}
+
+// vectorsSize returns the text size of lists of float32; known is false if an element is null or not finite.
+func vectorsSize(a *array.List) (size TextSize, known bool) {
+	known = a.ListValues().NullN() == 0
+	quotes := 0
+	var text []byte
+	size = sumLengths(a, 0, func(row int) int {
+		vector := VectorAt(a, row)
+		quotes += 2 * oneIf(len(vector) > 1)
+		total := len("[]") + max(len(vector)-1, 0)
+		for _, x := range vector {
+			n, isCommon := float32Length(x)
+			if !isCommon {
+				known = known && x-x == 0
+				text = appendFloat(text[:0], float64(x), 32)
+				n = len(text)
+			}
+			total += n
+		}
+		return total
+	})
+	return size.Plus(TextSize{CSV: int64(quotes)}), known
+}
+
+// float32Length returns the length of the shortest decimal that reads back as x. known is false unless |x| is between 2^-16 and 2^23, and
+// not a power of two.
+func float32Length(x float32) (n int, known bool) {
+	word := math.Float32bits(x)
+	shift := 150 - int(word>>23&0xff) // floats around x are 2^-shift apart
+	if uint(shift-1) >= 39 || word<<9 == 0 {
+		return 0, false
+	}
+
+	// With these decimal places, 1 to 10 decimals read back as x. They lie strictly between its midpoints with its neighbours.
+	places := shift*1233>>12 + 1
+	mantissa := uint64(word&(1<<23-1) | 1<<23)
+	scale := powersOfTen[places] >> places // a power of 5
+	below := (2*mantissa - 1) * scale >> (shift + 1 - places)
+	last := (2*mantissa + 1) * scale >> (shift + 1 - places)
+	places -= oneIf(last/10 > below/10)
+	for ; last/100 > below/100 && places > 0; places-- {
+		last /= 10
+		below /= 10
+	}
+	return int(word>>31) + countDigits(mantissa>>shift) + oneIf(places > 0) + places, true
 }
 
 func decimalsSize(a *array.Decimal128) TextSize {

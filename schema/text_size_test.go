@@ -142,6 +142,8 @@ func TestPrintableTextSize(t *testing.T) {
 func TestNestedTextSize(t *testing.T) {
 	name := strings.Repeat("a", 250)
 	for typeText, rows := range map[string]string{
+		"float32[3]":                  `[[0.25, -0.1234567, 1e-9], null, [0, 100, 3e30]]`,
+		"float32[1]":                  `[[0.3], [-7]]`,
 		"int32[]":                     `[[], [1], null, [1, null]]`,
 		"map(string, string[])":       `[[], [{"key": "\"", "value": ["a,b"]}], [{"key": "k", "value": []}, {"key": "k", "value": null}]]`,
 		"struct(" + name + " bool)[]": `[[], [` + strings.Repeat(`{},`, 20_000) + `null], [null]]`,
@@ -195,4 +197,25 @@ func anyValues(random *rand.Rand, t arrow.DataType, n int) arrow.Array {
 		}
 	}
 	return b.NewArray()
+}
+
+// TestFloat32Length compares a sample of all floats, and the neighbours of short decimals, with their text.
+func TestFloat32Length(t *testing.T) {
+	check := func(word uint32) {
+		x := math.Float32frombits(word)
+		if n, known := float32Length(x); known && n != len(appendFloat(nil, float64(x), 32)) {
+			t.Fatalf("%v has the length %d", x, n)
+		}
+	}
+	for word := uint64(0); word < 1<<32; word += 40_009 {
+		check(uint32(word))
+	}
+	for digits := range 2000 {
+		for exponent := -9; exponent < 7; exponent++ {
+			word := math.Float32bits(float32(float64(digits) * math.Pow10(exponent)))
+			check(word - 1)
+			check(word)
+			check(word + 1)
+		}
+	}
 }

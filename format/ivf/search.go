@@ -2,7 +2,6 @@ package ivf
 
 import (
 	"cmp"
-	"encoding/binary"
 	"math"
 	"slices"
 
@@ -58,7 +57,7 @@ func sortByRank(all []ranked) {
 // Search returns the approximate q.K nearest of the allowed rows, in ascending order of row number, including ties. It returns fewer rows
 // only if fewer allowed rows have a vector. It fails only if read fails.
 func (b *Block) Search(q *Query, allowed *index.Mask, read Reader) ([]int32, error) {
-	s := &search{Block: b, q: q, allowed: allowed, limit: math.Inf(1), planes: make([]kern.BitPlanes, b.width/64), levels: make([]byte, b.width)}
+	s := &search{Block: b, q: q, allowed: allowed, limit: math.Inf(1), planes: make([]kern.BitPlanes, b.width/64)}
 	for _, l := range s.rankLists() {
 		if s.passed >= probedRows+probedPerRank*q.K {
 			break
@@ -81,7 +80,6 @@ type search struct {
 	limit      float64   // K rows have an upper bound of at most this rank
 
 	chords []float32 // by list: squared distance of the query's direction from the centroid
-	levels []byte
 	planes []kern.BitPlanes
 	dots   [][8]uint64
 }
@@ -106,7 +104,8 @@ func (s *search) probe(i int) {
 	if !slices.ContainsFunc(rows, func(row uint16) bool { return s.allowed.Has(int(row)) }) {
 		return
 	}
-	low, step, sum := s.quantize(s.centroid(i))
+	low, step, total := kern.Quantize(s.planes, s.q.direction, s.centroid(i))
+	sum := low*float32(s.width) + step*float32(total)
 	s.dots = slices.Grow(s.dots[:0], (len(rows)+7)/8)[:(len(rows)+7)/8]
 	kern.BitDots(s.dots, s.codes[int(l.start)/8*len(s.planes):], s.planes)
 
@@ -124,35 +123,6 @@ func (s *search) probe(i int) {
 			s.add(ranked{lower, int32(rows[k])}, s.q.metric.rank(s.q.norm, float64(f.norm), float64(chord+spread*f.residual)))
 		}
 	}
-}
-
-// quantize sets planes to the query's residual, as low + step × level with 16 levels. sum is the total of the quantized residual.
-func (s *search) quantize(centroid []float32) (low, step, sum float32) {
-	var high float32
-	for i, x := range s.q.direction {
-		if r := x - centroid[i]; r < low {
-			low = r
-		} else if r > high {
-			high = r
-		}
-	}
-	step = max(high-low, 1e-30) / 15
-	inverse := 1 / step
-	total := 0
-	for i, x := range s.q.direction {
-		level := int32((x-centroid[i]-low)*inverse + 0.5)
-		s.levels[i] = byte(level)
-		total += int(level)
-	}
-
-	clear(s.planes)
-	for at := 0; at < len(s.levels); at += 8 {
-		eight := binary.LittleEndian.Uint64(s.levels[at:])
-		for bit := range 4 { // the product collects the lowest bit of each byte
-			s.planes[at/64][bit] |= (eight >> bit & 0x0101010101010101) * 0x0102040810204080 >> 56 << (at % 64)
-		}
-	}
-	return low, step, low*float32(s.width) + step*float32(total)
 }
 
 func (s *search) add(row ranked, upper float64) {

@@ -58,6 +58,33 @@ type CodeGroup = [8]uint64
 // BitPlanes holds 64 numbers of 4 bits: element b has bit b of each number.
 type BitPlanes = [4]uint64
 
+// Quantize approximates a−b as low + step × level with levels from 0 to 15, and stores the levels in planes. Both vectors have
+// 64 × len(planes) finite elements. total is the sum of the levels.
+func Quantize(planes []BitPlanes, a, b []float32) (low, step float32, total int) {
+	low, high, isFast := differenceRangeFast(a, b)
+	for i := 0; i < len(a) && !isFast; i++ {
+		low = min(low, a[i]-b[i])
+		high = max(high, a[i]-b[i])
+	}
+	step = max(high-low, 1e-30) / 15
+	inverse := 1 / step
+	if !levelsFast(planes, a, b, low, inverse) {
+		clear(planes)
+		for i, x := range a {
+			level := uint64(int32(float32((x-b[i]-low)*inverse) + 0.5))
+			for bit := range 4 {
+				planes[i/64][bit] |= level >> bit & 1 << (i % 64)
+			}
+		}
+	}
+	for _, p := range planes {
+		for bit, word := range p {
+			total += bits.OnesCount64(word) << bit
+		}
+	}
+	return low, step, total
+}
+
 // BitDots computes the inner products of binary codes with a vector of 4-bit numbers. Each len(planes) groups in codes hold eight codes,
 // whose products are one element of dots. A product is in the low 32 bits, and the number of ones in the code is in the high 32 bits.
 func BitDots(dots [][8]uint64, codes []CodeGroup, planes []BitPlanes) {

@@ -2,7 +2,10 @@
 
 package kern
 
-import "simd/archsimd"
+import (
+	"simd/archsimd"
+	"slices"
+)
 
 // Both SIMD tiers compute distances with AVX2, because memory limits their speed.
 
@@ -44,6 +47,51 @@ func squaredDistanceFast(sums *[8]float32, a, b []float32) bool {
 		s3 = s3.Add(square(eight(x, 24).Sub(eight(y, 24))))
 	}
 	s0.Add(s1).Add(s2.Add(s3)).Store(sums)
+	archsimd.ClearAVXUpperBits()
+	return true
+}
+
+func differenceAt(a, b []float32, i int) archsimd.Float32x8 {
+	return archsimd.LoadFloat32x8((*[8]float32)(a[i:])).Sub(archsimd.LoadFloat32x8((*[8]float32)(b[i:])))
+}
+
+// differenceRangeFast returns the bounds of a−b and 0.
+func differenceRangeFast(a, b []float32) (low, high float32, ok bool) {
+	if now == scalar {
+		return 0, 0, false
+	}
+	var least, most archsimd.Float32x8
+	for i := 0; i < len(a); i += 8 {
+		d := differenceAt(a, b, i)
+		least = least.Min(d)
+		most = most.Max(d)
+	}
+	var lows, highs [8]float32
+	least.Store(&lows)
+	most.Store(&highs)
+	archsimd.ClearAVXUpperBits()
+	return slices.Min(lows[:]), slices.Max(highs[:]), true
+}
+
+func levelsFast(planes []BitPlanes, a, b []float32, low, inverse float32) bool {
+	if now == scalar {
+		return false
+	}
+	lows := archsimd.BroadcastFloat32x8(low)
+	inverses := archsimd.BroadcastFloat32x8(inverse)
+	half := archsimd.BroadcastFloat32x8(0.5)
+	var zero archsimd.Int32x8
+	for w := range planes {
+		var p0, p1, p2, p3 uint64
+		for at := 0; at < 64; at += 8 {
+			levels := differenceAt(a, b, 64*w+at).Sub(lows).Mul(inverses).Add(half).ConvertToInt32()
+			p0 |= uint64(zero.Greater(levels.ShiftAllLeft(31)).ToBits()) << at
+			p1 |= uint64(zero.Greater(levels.ShiftAllLeft(30)).ToBits()) << at
+			p2 |= uint64(zero.Greater(levels.ShiftAllLeft(29)).ToBits()) << at
+			p3 |= uint64(zero.Greater(levels.ShiftAllLeft(28)).ToBits()) << at
+		}
+		planes[w] = BitPlanes{p0, p1, p2, p3}
+	}
 	archsimd.ClearAVXUpperBits()
 	return true
 }

@@ -62,3 +62,31 @@ func TestBitDots(t *testing.T) {
 		}
 	})
 }
+
+func TestQuantize(t *testing.T) {
+	a := make([]float32, 192)
+	b := make([]float32, len(a))
+	for i := range a {
+		a[i] = float32(rand.NormFloat64())
+		b[i] = float32(rand.NormFloat64())
+	}
+	results := map[[3]BitPlanes]bool{}
+	onEachTier(t, func() {
+		planes := [3]BitPlanes{{1, 2, 3, 4}}
+		low, step, total := Quantize(planes[:], a, b)
+		results[planes] = true
+		for i := range a {
+			level := 0
+			for bit, word := range planes[i/64] {
+				level += int(word>>(i%64)&1) << bit
+			}
+			total -= level
+			if got := low + step*float32(level); math.Abs(float64(got-(a[i]-b[i]))) > 0.501*float64(step) {
+				t.Fatalf("%s: element %d is %v; want %v with the step %v", Tier(), i, got, a[i]-b[i], step)
+			}
+		}
+		if total != 0 || len(results) > 1 {
+			t.Errorf("%s: the total is off by %d, with %d different results", Tier(), total, len(results))
+		}
+	})
+}

@@ -71,3 +71,7 @@ func dotFast(*[8]float32, []float32, []float32) bool { return false }
 func squaredDistanceFast(*[8]float32, []float32, []float32) bool { return false }
 
 func bitDotsFast([][8]uint64, []CodeGroup, []BitPlanes) bool { return false }
+
+func differenceRangeFast(_, _ []float32) (low, high float32, ok bool) { return 0, 0, false }
+
+func levelsFast(_ []BitPlanes, _, _ []float32, _, _ float32) bool { return false }
