@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client/wire"
@@ -34,7 +35,7 @@ func (s *queries) nameVersion(ctx context.Context, req wire.NameVersion) (named 
 		return named, err
 	}
 	named = wire.NamedVersion{Name: req.Name, Version: int64(r.Version)}
-	for _, n := range s.engine.Catalog.View().TableStore.NamedVersions(t.ID) {
+	for _, n := range s.engine.Catalog.View().TableStore.NamedVersions(t.ID, time.Time{}) {
 		if n.Name == named.Name && n.Version == named.Version {
 			named.Until = n.Until
 		}
@@ -50,7 +51,7 @@ func (s *queries) namedVersions(ctx context.Context, req wire.GetTable) (list wi
 	}
 	t, err := access.Resolve(ctx, view, req.Name, expr.At{}, access.Select)
 	if err == nil {
-		list.Versions = view.TableStore.NamedVersions(t.ID)
+		list.Versions = view.TableStore.NamedVersions(t.ID, time.Now())
 	}
 	return list, err
 }
@@ -71,7 +72,9 @@ func (s *queries) countBlocks(ctx context.Context, req wire.Statement) (counts w
 
 	t := p.plan.Snapshot()
 	counts.Query = *p.pinned
-	counts.IsVolatile = expr.Contains(p.pinned.Where, func(e *expr.Expr) bool { return e.Op == expr.Call && e.Name == "now" })
+	counts.IsVolatile = expr.Contains(p.pinned.Where, func(e *expr.Expr) bool {
+		return e.Op == expr.Call && e.Name == "now" || e.Op == expr.Column && expr.Clock(e.Name) != nil && t.Schema.Index(e.Name) < 0
+	})
 	counts.Query.At.Table = fmt.Sprint(t.ID)
 	counts.Query.Restriction = nil
 	counts.Query.RestrictionID = new(access.RestrictionID(ctx, view, view.TableStore.EvenDropped(t.ID)))
@@ -90,9 +93,9 @@ func checkNumbered(view *catalog.State, p prepared) error {
 	case p.Refusal != nil && !fault.IsCode(p.Refusal, fault.Unsupported):
 		return p.Refusal
 	case p.Refusal != nil:
-		return fault.Errorf(fault.Unsupported, "rows can be read by number only if the node's engine runs the query: %s", fault.FromError(p.Refusal).Message).WithHint(hint)
+		return fault.Errorf(fault.Unsupported, "a reader or take requires a table, and a filter that the node's engine supports: %s", fault.FromError(p.Refusal).Message).WithHint(hint)
 	case t == nil || t.Options.View.IsAdditive() || p.Explain != nil:
-		return fault.Errorf(fault.Unsupported, "rows can be read by number only from a table").WithHint(hint)
+		return fault.Errorf(fault.Unsupported, "a reader or take requires a table, not a view or system table").WithHint(hint)
 	}
 	return p.plan.CheckTake()
 }

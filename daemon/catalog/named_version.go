@@ -42,8 +42,8 @@ func (c *NameVersion) apply(s *State) (Result, error) {
 		return Result{}, err
 	}
 	t := *old
-	t.named = slices.DeleteFunc(slices.Clone(t.named), func(n wire.NamedVersion) bool { return n.Name == c.Name })
-	named, missing := old.versionNamed(c.Name)
+	t.named = slices.DeleteFunc(t.lastingNames(s.time), func(n wire.NamedVersion) bool { return n.Name == c.Name })
+	named, missing := old.versionNamed(c.Name, s.time)
 	if c.Drop {
 		err = missing
 	} else {
@@ -68,7 +68,7 @@ func (c *NameVersion) resolve(s *State, t *table) (named wire.NamedVersion, _ er
 		named.Until = s.time.Add(c.For)
 	}
 
-	old, missing := t.versionNamed(c.Name)
+	old, missing := t.versionNamed(c.Name, s.time)
 	_, isRetained := findVersion(t.commits.View(), at.Version)
 	switch {
 	case !versionName.MatchString(c.Name):
@@ -81,14 +81,14 @@ func (c *NameVersion) resolve(s *State, t *table) (named wire.NamedVersion, _ er
 		err = fault.Errorf(fault.VersionNotFound, "version %d of table %q has expired", at.Version, t.name).WithHint("tarn table history %s", t.name)
 	case missing == nil && old.Version != named.Version:
 		err = fault.Errorf(fault.Conflict, "version %d of table %q already has the name %q", old.Version, t.name, c.Name).WithHint("tarn table version drop %s %s", t.name, c.Name)
-	case missing != nil && len(t.named) >= maxNamedVersions:
+	case missing != nil && len(t.lastingNames(s.time)) >= maxNamedVersions:
 		err = fault.Errorf(fault.LimitExceeded, "table %q has reached the limit of %d named versions", t.name, maxNamedVersions).WithHint("tarn table version list %s", t.name)
 	}
 	return named, cmp.Or(err, s.checkNotCompanion(t.name, "given named versions"), t.checkComplete(at))
 }
 
-func (t *table) versionNamed(name string) (wire.NamedVersion, error) {
-	for _, n := range t.named {
+func (t *table) versionNamed(name string, now time.Time) (wire.NamedVersion, error) {
+	for _, n := range t.lastingNames(now) {
 		if n.Name == name {
 			return n, nil
 		}
@@ -124,10 +124,10 @@ func (t *table) checkNoNames(now time.Time) error {
 	return nil
 }
 
-// NamedVersions returns the named versions of a table, in the order of naming. The caller must not change them.
-func (ts *TableStore) NamedVersions(id TableID) []wire.NamedVersion {
+// NamedVersions returns the named versions of a table that have not expired at a time, in the order of naming.
+func (ts *TableStore) NamedVersions(id TableID, now time.Time) []wire.NamedVersion {
 	if t := ts.tableEvenDropped(id); t != nil {
-		return t.named
+		return t.lastingNames(now)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (l *lake) name(t *rapid.T) {
 }
 
 func (l *lake) dropName(table string) {
-	if len(l.s.TableStore.NamedVersions(l.table(table).ID)) > 0 {
+	if len(l.s.TableStore.NamedVersions(l.table(table).ID, l.now)) > 0 {
 		l.run(nameVersion(wire.NameVersion{Table: table, Drop: true}), false)
 	}
 	delete(l.named, table)
@@ -65,5 +65,9 @@ func TestNamedVersionsAreProtected(t *testing.T) {
 
 	w.must(nameVersion(wire.NameVersion{Table: "t", Drop: true}))
 	w.refuse(nameVersion(wire.NameVersion{Table: "t", Drop: true}), fault.VersionNotFound)
-	w.must(dropTable("t"))
+	w.must(nameVersion(wire.NameVersion{Table: "t", At: expr.At{Version: 1}, For: time.Second}))
+	moved := nameVersion(wire.NameVersion{Table: "t", For: time.Second})
+	moved.Time = w.s.time.Add(time.Second)
+	w.must(moved) // the name has expired
+	w.must(Command{Change: &DropTable{Name: "t"}, Time: moved.Time.Add(time.Second)})
 }

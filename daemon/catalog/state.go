@@ -197,7 +197,7 @@ func (s *State) Snapshot(name string, at expr.At) (*Snapshot, error) {
 	c := t.lastCommit()
 	switch {
 	case at.Name != "" && at.Version == 0 && at.Time.IsZero():
-		named, missing := t.versionNamed(at.Name)
+		named, missing := t.versionNamed(at.Name, s.time)
 		c, err = t.commitOf(Version(named.Version))
 		err = cmp.Or(missing, err)
 	case at.Name != "" || at.Version != 0 && !at.Time.IsZero():

@@ -53,7 +53,7 @@ func (t *table) checkWiden(s *schema.Schema, f schema.Field, to arrow.DataType) 
 		return nil
 	}
 	if schema.Dimensions(f.Type) != schema.Dimensions(to) {
-		return reject(fault.InvalidArgument, "vectors have their own storage format").WithHint("add a column of that type, and fill it with UPDATE")
+		return reject(fault.InvalidArgument, "converting to or from FLOAT[n] is not supported").WithHint("add a column of that type, and fill it with UPDATE")
 	}
 
 	sorted := slices.ContainsFunc(t.sort, func(k schema.SortKey) bool { return k.FieldID == f.ID })

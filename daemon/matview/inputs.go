@@ -123,6 +123,11 @@ func (in *inputs) add(query string, within []string) error {
 			if err := in.addNamed(name, append(slices.Clip(within), name)); err != nil {
 				return err
 			}
+			if t, err := in.catalog.Table(name); err == nil && ref.TimeTravel != nil { // a name can move to another version
+				for _, n := range in.catalog.TableStore.NamedVersions(t.ID, in.catalog.Time()) {
+					in.definitions = append(in.definitions, fmt.Sprintln(n.Name, n.Version))
+				}
+			}
 		}
 	}
 	return nil

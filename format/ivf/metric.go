@@ -32,8 +32,23 @@ func (m Metric) Distance(query []float32) func(v []float32) float32 {
 func CosineSimilarity(query []float32) func(v []float32) float32 {
 	squared := kern.Dot(query, query)
 	return func(v []float32) float32 {
-		return max(-1, min(1, kern.Dot(query, v)/sqrt(squared*kern.Dot(v, v))))
+		norms := squared * kern.Dot(v, v)
+		if !(1e-30 < norms && norms <= math.MaxFloat32) {
+			return wideCosine(query, v)
+		}
+		return max(-1, min(1, kern.Dot(query, v)/sqrt(norms)))
 	}
+}
+
+// wideCosine computes the cosine of vectors whose squares overflow or underflow a float32.
+func wideCosine(a, b []float32) float32 {
+	var dot, aa, bb float64
+	for i, x := range a {
+		dot += float64(x) * float64(b[i]) // the products are exact
+		aa += float64(x) * float64(x)
+		bb += float64(b[i]) * float64(b[i])
+	}
+	return float32(dot / math.Sqrt(aa*bb))
 }
 
 func sqrt(x float32) float32 { return float32(math.Sqrt(float64(x))) }

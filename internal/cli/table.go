@@ -383,7 +383,7 @@ options do not change.`,
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
-	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: version to roll back to: a version number (42), a UTC time or a duration ago (2h)")
+	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: version to roll back to: a version number (42) or name, a UTC time or a duration ago (2h)")
 	c.MarkFlagRequired("to")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		at, err := parseAt("--to", to, time.Now())
@@ -463,7 +463,7 @@ data that differs between the versions is read.`,
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
-	c.Flags().StringVar(&from, "from", "", "`VERSION|TIME`: earlier version: a version number (42), a UTC time or a duration ago (2h)")
+	c.Flags().StringVar(&from, "from", "", "`VERSION|TIME`: earlier version: a version number (42) or name, a UTC time or a duration ago (2h)")
 	c.Flags().StringVar(&to, "to", "", "`VERSION|TIME`: later version (default: the newest version)")
 	c.Flags().BoolVar(&count, "count", false, "print only the numbers of removed and added rows")
 	c.MarkFlagRequired("from")

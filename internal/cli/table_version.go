@@ -10,7 +10,7 @@ import (
 )
 
 func tableVersion(conn *connection, out *output) *cobra.Command {
-	c := &cobra.Command{Use: "version", Short: "Keep table versions under a name"}
+	c := &cobra.Command{Use: "version", Short: "Manage named versions"}
 	c.AddCommand(versionName(conn, out.terminal), versionList(conn, out), versionDrop(conn, out.terminal))
 	return group(c)
 }
@@ -29,7 +29,7 @@ func versionName(conn *connection, term *terminal) *cobra.Command {
 			req := wire.NameVersion{Table: args[0], Name: args[1]}
 			req.At, err = parseAt("--at", at, time.Now())
 			if err == nil {
-				req.For, err = optionalSpan("--for", lifetime)
+				req.For, err = optionalSpan("for", lifetime)
 			}
 			if err != nil {
 				return err
@@ -41,7 +41,7 @@ func versionName(conn *connection, term *terminal) *cobra.Command {
 			return term.printDone("version %d of table %s is named %s", named.Version, req.Table, req.Name)
 		}),
 	}
-	atFlag(c, &at)
+	c.Flags().StringVar(&at, "at", "", "`SNAPSHOT` version to name, as for tarn scan --at (default: the newest)")
 	c.Flags().StringVar(&lifetime, "for", "", "`DURATION` lifetime of the name, such as 90d (default: until it is dropped)")
 	return c
 }

@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"errors"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -96,6 +98,22 @@ func (x *Parts) Tail(start, end int) (q expr.Query, ok bool) {
 		p.limit(&q)
 	})
 	return q, ok
+}
+
+// Unsupported returns why the engine lacks an expression, or with isTail the clauses of Tail. It is nil for a syntax error, which
+// may be valid SQL.
+func (x *Parts) Unsupported(start, end int, isTail bool) error {
+	x.p.subqueries = true
+	defer func() { x.p.subqueries = false }()
+	if isTail {
+		x.Tail(start, end)
+	} else {
+		x.Expr(start, end)
+	}
+	if _, isFeature := errors.AsType[Feature](x.p.err); isFeature {
+		return x.p.err
+	}
+	return nil
 }
 
 // Path returns the qualified name of a column that x has parsed, such as [orders id].

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -480,6 +481,7 @@ func (p *parser) count(clause string) *int64 {
 	}
 
 	n, err := strconv.ParseInt(lit.Text, 10, 64)
+	_ = p.accept("::", "BIGINT") || n <= math.MaxInt32 && p.accept("::", "INTEGER") // as SQLAlchemy sends it
 	if err != nil || n < 0 || lit.Kind == expr.Bytes || lit.Type == "BLOB" {
 		p.fail(fault.Errorf(fault.InvalidArgument, "%s requires an integer that is not negative; got %s", clause, lit))
 	}

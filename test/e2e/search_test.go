@@ -78,7 +78,8 @@ func TestSearch(t *testing.T) {
 		"SELECT count(*) FROM (SELECT bm25(body, 'wing') AS s FROM papers) q WHERE s > 0":             wire.RankingRule,
 		"DELETE FROM papers WHERE bm25(body, 'wing') > 0":                                             wire.RankingRule,
 		"ALTER TABLE papers ADD CHECK (bm25(body, 'wing') > 0)":                                       wire.RankingRule,
-		"SELECT id FROM papers ORDER BY bm25(body, 'wing', 'latin') LIMIT 1":                          "no stems for the language",
+		"SELECT id, bm25(body, 'wing') * ln(id) AS s FROM papers ORDER BY s LIMIT 1":                  "the function ln() is not supported in the ranking",
+		"SELECT id FROM papers ORDER BY bm25(body, 'wing', 'latin') LIMIT 1":                          "stemming is not supported",
 		"SELECT reverse(team) FROM papers ORDER BY bm25(id, 'wing') LIMIT 1":                          "must be a VARCHAR column",
 	} {
 		if got := n.try("query", query).err; !strings.Contains(got, want) {

@@ -50,6 +50,19 @@ def test_the_same_batches_after_a_merge_and_a_killed_node(tmp_path: Path, monkey
             assert list(global_batches(table, ranks)) == wanted
 
 
+def test_a_purge_ends_a_reader(tmp_path: Path) -> None:
+    with Lake(tmp_path) as cluster, tarn.connect(cluster.addresses[0], cert=str(tmp_path / "n0/admin.pem")) as lake:
+        lake.append("people", {"email": ["ana", "bob"]}, create=True)
+        people = lake.table("people")
+        people.name_version("run")
+        reader = people.reader(at="run")
+        (tmp_path / "values").write_text("ana\n")
+        cluster.tarn("table", "purge", "people", "--column", "email", "--values", tmp_path / "values", "--yes")
+        with pytest.raises(tarn.Error, match="rows were purged"):
+            list(reader)
+        assert people.take([0], at="run")["email"].to_pylist() == ["bob"]
+
+
 def test_policies_and_masks_apply(tmp_path: Path) -> None:
     with Lake(tmp_path) as cluster, tarn.connect(cluster.addresses[0], cert=str(tmp_path / "n0/admin.pem")) as admin:
         admin.append("people", {"id": range(100_000), "odd": [False, True] * 50_000, "email": ["secret"] * 100_000}, create=True)

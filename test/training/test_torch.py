@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import itertools
 import re
 import subprocess
@@ -42,26 +43,38 @@ def samples(cluster: Lake) -> tarn.Table:
 @pytest.mark.parametrize("workers, context, persistent", [(0, None, False), (3, None, False), (2, "fork", True), (2, "spawn", True), (2, "forkserver", False)])
 def test_workers_keep_the_order(samples: tarn.Table, workers: int, context: str | None, persistent: bool) -> None:
     plain = samples.reader(batch_size=768)
-    dataset = tarn.torch.Dataset(samples.reader(batch_size=768))
-    loader = DataLoader(dataset, batch_size=None, num_workers=workers, multiprocessing_context=context, persistent_workers=persistent, timeout=60 if workers else 0)
+    loader = tarn.torch.DataLoader(samples.reader(batch_size=768), num_workers=workers, multiprocessing_context=context, persistent_workers=persistent, timeout=60 if workers else 0)
     for _ in range(2):
-        batches = list(dataset.epoch(loader))
+        batches = list(loader)
         assert [batch["id"].tolist() for batch in batches] == [batch["id"].to_pylist() for batch in plain]
         assert len(batches) == len(loader)
         assert (batches[0]["features"].shape, batches[0]["features"].dtype) == ((768, 8), torch.float32)
 
 
 def test_resume_on_other_workers(samples: tarn.Table) -> None:
-    reader = samples.reader(batch_size=512)
-    dataset = tarn.torch.Dataset(reader)
-    first = list(itertools.islice(dataset.epoch(DataLoader(dataset, batch_size=None, num_workers=2)), 51))
+    loader = tarn.torch.DataLoader(samples.reader(batch_size=512), num_workers=2)
+    first = list(itertools.islice(loader, 51))
 
-    resumed = samples.reader(batch_size=512)
-    dataset = tarn.torch.Dataset(resumed)
-    resumed.load_state_dict(reader.state_dict())
-    rest = list(dataset.epoch(DataLoader(dataset, batch_size=None, num_workers=3)))
-    assert [batch["id"].tolist() for batch in first + rest] == [batch["id"].to_pylist() for batch in samples.reader(batch_size=512)]
-    assert resumed.epoch == 1
+    resumed = tarn.torch.DataLoader(samples.reader(batch_size=512), num_workers=3, persistent_workers=True)
+    resumed.load_state_dict(loader.state_dict())
+    plain = samples.reader(batch_size=512)
+    assert [batch["id"].tolist() for batch in [*first, *resumed, *resumed]] == [batch["id"].to_pylist() for batch in [*plain, *plain]]
+    assert resumed.state_dict() == plain.state_dict()
+
+
+def test_a_dataset_in_a_plain_loader(samples: tarn.Table) -> None:
+    plain = samples.reader(batch_size=4096)
+    dataset = copy.deepcopy(tarn.torch.Dataset(plain))
+    loader = DataLoader(dataset, batch_size=None, num_workers=2, persistent_workers=True)
+    for epoch in range(2):
+        dataset.set_epoch(epoch)
+        assert [batch["id"].tolist() for batch in loader] == [batch["id"].to_pylist() for batch in plain]
+
+    dataset = tarn.torch.Dataset(plain)
+    plain.set_epoch(5, step=7)
+    dataset.set_epoch(5)
+    with pytest.raises(tarn.Error, match="cannot resume at step 7"):
+        list(DataLoader(dataset, batch_size=None))
 
 
 def test_nulls_are_refused() -> None:

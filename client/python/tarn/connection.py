@@ -9,6 +9,7 @@ import re
 import threading
 import time
 import warnings
+import weakref
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, TypeVar
@@ -33,6 +34,8 @@ _RESOLVE_SECONDS = 5.0
 
 # Marks the retry of a call during which a node died, because the call may have crashed it.
 _suspect = (b"tarn-suspect", b"1")
+
+_connections: weakref.WeakSet[Connection] = weakref.WeakSet()
 
 
 @dataclass
@@ -65,6 +68,7 @@ class Connection:
             if not credentials.secure:
                 check_loopback(address)
         self.client()
+        _connections.add(self)
 
     def __reduce__(self) -> tuple[Any, ...]:
         """A copy in another process, such as a DataLoader worker, opens its own connection."""
@@ -86,8 +90,9 @@ class Connection:
 
     def client(self) -> flight.FlightClient:
         """Returns the client of the current node. Without one, it connects to the first node that answers."""
-        if self.is_inherited:
-            raise error("INVALID_ARGUMENT", "a connection cannot be used after a fork", 'start the process with the method "spawn" or "forkserver"')
+        if self.is_inherited or self._client is None and any(c.is_inherited and c._client for c in list(_connections)):  # gRPC would hang
+            message = "a forked process cannot use Tarn if its parent had an open connection"
+            raise error("INVALID_ARGUMENT", message, 'use the start method "spawn" or "forkserver": DataLoader(…, multiprocessing_context="spawn")')
         with self._lock:
             if self.is_closed:
                 raise error("UNAVAILABLE", "the lake is closed")

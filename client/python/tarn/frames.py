@@ -99,6 +99,8 @@ def _column(values: Any, target: pa.DataType) -> pa.Array | pa.ChunkedArray:
     """Returns a list, or an array or Series of any library, as an Arrow column."""
     if isinstance(values, (pa.Array, pa.ChunkedArray)):
         return values
+    if (vectors := _vectors(values)) is not None:
+        return vectors
     library = type(values).__module__.partition(".")[0]
     has_objects = str(getattr(values, "dtype", "object")).lower() == "object"
     if library == "pandas" and has_objects:  # NaN is a missing value there
@@ -106,6 +108,21 @@ def _column(values: Any, target: pa.DataType) -> pa.Array | pa.ChunkedArray:
     if has_objects:
         return array_for(target, list(values))
     return pa.chunked_array(values) if library == "polars" else pa.array(values)
+
+
+def _vectors(values: Any) -> pa.Array | None:
+    """Returns a matrix, or a sequence of NumPy arrays of float32 with the same length, as a fixed-size list. Otherwise it returns None."""
+    numpy = imported("numpy")
+    if numpy is None or not hasattr(values, "__len__") or len(values) == 0:
+        return None
+    if getattr(values, "ndim", 1) == 1:
+        first = next(iter(values))
+        if not all(type(v) is numpy.ndarray and v.ndim == 1 and v.dtype == numpy.float32 and len(v) == len(first) for v in values):
+            return None
+        values = list(values)
+    matrix = numpy.asarray(values)
+    is_matrix = matrix.ndim == 2 and matrix.size > 0 and not numpy.ma.is_masked(values)
+    return pa.FixedSizeListArray.from_arrays(matrix.ravel(), matrix.shape[1]) if is_matrix else None
 
 
 def _message(cause: BaseException) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import zlib
+import operator
 from collections import deque
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -25,22 +25,29 @@ _PREFETCH = 2  # windows
 
 
 class Reader:
-    """The batches of a table version for a rank; see Table.reader. Each iteration is an epoch. It is not safe for concurrent use.
+    """Iterates over a rank's batches; see Table.reader. Each iteration is an epoch. It is not safe for concurrent use.
 
     version is the table version, and rows the number of matching rows. len(reader) is the number of batches in an epoch.
     epoch is the current epoch, and step the number of batches that were returned in it.
     """
 
     def __init__(self, rows: Rows, seed: int | None, batch_size: int, rank: int, world_size: int, last: str) -> None:
+        self._seed = None if seed is None else _integer("seed", seed, 0, 2**64 - 1)
+        self._batch_size = _integer("batch_size", batch_size, 1, 2**31 - 1)
+        self._world_size = _integer("world_size", world_size, 1, 2**31 - 1)
+        self._rank = _integer("rank", rank, 0, self._world_size - 1)
+        if batch_size % world_size:
+            raise error("INVALID_ARGUMENT", f"the global batch size {batch_size} is not a multiple of world_size {world_size}", f"batch_size={batch_size * world_size} gives each rank {batch_size} rows")
+        if last not in ("keep", "drop", "pad"):
+            raise error("INVALID_ARGUMENT", f'last must be "keep", "drop" or "pad"; got {last!r}')
+        if rows.is_volatile:
+            raise error("INVALID_ARGUMENT", "the filter depends on the current time, so ranks and restarts would read different rows", "pass the time as a parameter")
+
         self.version = rows.version
         self.rows = len(rows)
         self.epoch = 0
         self.step = 0
         self._rows = rows
-        self._seed = seed
-        self._batch_size = batch_size
-        self._rank = rank
-        self._world_size = world_size
         self._last = last
         self._start = 0  # first step of the next iteration
         if last == "keep" and 0 < self.rows % batch_size < world_size:
@@ -57,7 +64,8 @@ class Reader:
 
     def __iter__(self) -> Iterator[pa.RecordBatch]:
         """Yields this rank's part of each global batch. A complete iteration advances epoch."""
-        return self._track(self._batches(self.epoch, range(self._start, len(self))))
+        epoch, step = self._begin()
+        return self._track(self._batches(epoch, range(step, len(self))))
 
     def take(self, rows: ArrayLike) -> pa.Table:
         """Returns the matching rows with these numbers, in the given order. The rows are numbered from 0 in table order."""
@@ -65,20 +73,21 @@ class Reader:
 
     def set_epoch(self, epoch: int, step: int = 0) -> None:
         """Sets the position at which the next iteration begins."""
-        if not 0 <= epoch < 2**32 or not 0 <= step <= len(self):
-            raise error("INVALID_ARGUMENT", f"epoch {epoch}, step {step} is out of range: an epoch has {len(self)} steps")
+        epoch = _integer("epoch", epoch, 0, 2**32 - 1)
+        self.step = self._start = _integer("step", step, 0, len(self))
         self.epoch = epoch
-        self.step = self._start = step
 
     def state_dict(self) -> dict[str, Any]:
         """Returns the position, for a checkpoint. It is the same on all ranks, and can be stored as JSON."""
         return {"epoch": self.epoch, "step": self.step, "layout": list(self._layout), **self._settings()}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
-        """Resumes at a position from state_dict. The number of ranks may differ; the version, filter, seed and batch size must not."""
+        """Resumes at a position from state_dict. The number of ranks may differ; the table, version, filter, seed and batch size must not."""
         for name, value in self._settings().items():
-            if state.get(name) != value:
-                message = f"the checkpoint has {name}={state.get(name)!r}, but the reader has {name}={value!r}"
+            if name not in state:
+                raise error("INVALID_ARGUMENT", f'not a reader state: "{name}" is missing', "pass the result of state_dict")
+            if state[name] != value:
+                message = f"the checkpoint has {name}={state[name]!r}, but the reader has {name}={value!r}"
                 raise error("INVALID_ARGUMENT", message, "create the reader with the same table, at, where, seed and batch_size")
         self.set_epoch(state["epoch"], state["step"])
         self._layout = Layout(*state["layout"])
@@ -87,13 +96,19 @@ class Reader:
         return f"<reader: {self.rows:,} rows of version {self.version}, epoch {self.epoch}, step {self.step} of {len(self)}>"
 
     def _settings(self) -> dict[str, Any]:
-        checksum = zlib.crc32(self._rows.bounds.astype("<i8").tobytes())
-        return {"version": self.version, "seed": self._seed, "batch_size": self._batch_size, "rows": self.rows, "filter_checksum": checksum}
+        rows = self._rows
+        return {"table": rows.table, "version": self.version, "seed": self._seed, "batch_size": self._batch_size, "filter": rows.filter_checksum, "rows": self.rows}
+
+    def _begin(self) -> tuple[int, int]:
+        """Begins an iteration, and returns its epoch and first step."""
+        if self._start < self.step == len(self):  # the last iteration was closed after its last batch
+            self.epoch += 1
+        self.step = self._start
+        self._start = 0
+        return self.epoch, self.step
 
     def _track(self, batches: Iterable[T]) -> Iterator[T]:
         """Advances the position with the remaining batches of the epoch."""
-        self.step = self._start
-        self._start = 0
         for batch in batches:
             self.step += 1
             yield batch
@@ -141,14 +156,8 @@ class Reader:
         return (rows.slice(start, size) for start in range(0, len(rows), size))
 
 
-def check_arguments(seed: int | None, batch_size: int, rank: int, world_size: int, last: str) -> None:
-    """Rejects invalid arguments of Table.reader."""
-    for name, value, least in [("seed", seed or 0, 0), ("batch_size", batch_size, 1), ("world_size", world_size, 1), ("rank", rank, 0)]:
-        if not isinstance(value, int) or not least <= value < 2**64:
-            raise error("INVALID_ARGUMENT", f"{name} must be an int of at least {least}; got {value!r}")
-    if rank >= world_size:
-        raise error("INVALID_ARGUMENT", f"rank {rank} is out of range for world_size {world_size}", "number the ranks from 0")
-    if batch_size % world_size:
-        raise error("INVALID_ARGUMENT", f"batch_size {batch_size} is not a multiple of world_size {world_size}", "batch_size counts the rows of all ranks in a step")
-    if last not in ("keep", "drop", "pad"):
-        raise error("INVALID_ARGUMENT", f'last must be "keep", "drop" or "pad"; got {last!r}')
+def _integer(name: str, value: Any, least: int, most: int) -> int:
+    """Returns an argument, which may be an integer of NumPy or PyTorch, as an int."""
+    if not hasattr(value, "__index__") or not least <= operator.index(value) <= most:
+        raise error("INVALID_ARGUMENT", f"{name} must be an integer from {least} to {most}; got {value!r}")
+    return operator.index(value)

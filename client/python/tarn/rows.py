@@ -7,6 +7,7 @@ import json
 import threading
 import time
 import weakref
+import zlib
 from contextlib import suppress
 from typing import Any
 
@@ -19,6 +20,7 @@ from pyarrow import flight
 from .connection import Connection, Headers
 from .error import Error, error
 from .interrupt import interruptible
+from .types import dimensions
 
 Numbers = NDArray[np.int64]
 
@@ -38,6 +40,8 @@ class Rows:
         self._blocks: list[tuple[str, int]] = [(b["segment"], b["block"]) for b in blocks]
         self.bounds: Numbers = np.cumsum([0, *(b["rows"] for b in blocks)], dtype=np.int64)  # first row of each block, then the row count
         self.is_volatile: bool = counts.get("is_volatile", False)
+        self.filter_checksum = zlib.crc32(json.dumps([self._query.get("where"), self.bounds.tolist()], sort_keys=True).encode())
+        self.table: str = self._query["at"]["table"]  # id
         self.version: int = self._query["at"]["version"]
 
     def __len__(self) -> int:
@@ -79,7 +83,7 @@ class Rows:
 
         rows = pa.concat_tables(parts)
         if rows.num_rows != len(numbers):
-            raise error("VERSION_NOT_FOUND", f"rows were purged from version {self.version} while it was being read", "create the reader again")
+            raise error("INTERNAL", f"the node returned {rows.num_rows} instead of {len(numbers)} rows of version {self.version}")
         return rows
 
     def keep_version(self) -> None:
@@ -92,7 +96,7 @@ class Rows:
 
         def call(client: flight.FlightClient, headers: Headers) -> pa.Table:
             rows = client.do_get(ticket, self.connection.call_options(headers)).read_all()
-            return rows.cast(pa.schema(map(_field, rows.schema)))
+            return pa.Table.from_arrays([_with_vectors(column) for column in rows.columns], rows.column_names)
 
         deadline = time.monotonic() + _RETRY_SECONDS
         while True:
@@ -104,10 +108,13 @@ class Rows:
             time.sleep(0.5)
 
 
-def _field(sent: pa.Field) -> pa.Field:
-    """Returns a result column's field. A vector becomes a fixed-size list."""
-    dimensions = pa.types.is_list(sent.type) and (sent.type.value_field.metadata or {}).get(b"tarn.dimensions")
-    return pa.field(sent.name, pa.list_(pa.float32(), int(dimensions)) if dimensions else sent.type, sent.nullable)
+def _with_vectors(column: pa.ChunkedArray) -> pa.ChunkedArray:
+    """Returns a vector column as a fixed-size list, and any other column unchanged."""
+    if not (size := dimensions(column.type)):
+        return column
+    kind = pa.list_(pa.float32(), size)
+    chunks = [chunk.cast(kind) if chunk.null_count < len(chunk) else pa.nulls(len(chunk), kind) for chunk in column.chunks]  # pyarrow crashes on a cast without elements
+    return pa.chunked_array(chunks, kind)
 
 
 def _gather(column: pa.ChunkedArray, positions: NDArray[np.unsignedinteger[Any]]) -> pa.Array:

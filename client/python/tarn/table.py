@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime as dt
 from collections.abc import Iterator, Sequence
 from html import escape
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, SupportsIndex
 
 import pyarrow as pa
 
@@ -104,16 +104,12 @@ class Table:
         columns, where, parameters and at are as in scan. seed=None reads in table order. batch_size is the global batch size: each of
         world_size ranks gets an equal part. last is "keep", "drop" or "pad", for the incomplete last batch.
         """
-        from .reader import Reader, check_arguments
+        from .reader import Reader
 
-        check_arguments(seed, batch_size, rank, world_size, last)
-        if world_size > 1 and at is None:
-            raise error("INVALID_ARGUMENT", "a reader with several ranks requires at, so that all ranks read the same version", 'name_version("run-1", exist_ok=True), then at="run-1"')
+        if world_size != 1 and at is None:
+            raise error("INVALID_ARGUMENT", "at= is required when world_size > 1, so that all ranks read the same version", 'name_version("run-1", exist_ok=True), then at="run-1"')
         rows = self._rows(columns, where, parameters, at)
-        if rows.is_volatile:
-            raise error("INVALID_ARGUMENT", "the filter reads the clock, so ranks and restarts would read different rows", "pass the time as a parameter")
-        if not _is_name(at):
-            rows.keep_version()
+        rows.keep_version()
         return Reader(rows, seed, batch_size, rank, world_size, last)
 
     def take(self, rows: ArrayLike, columns: Sequence[str] | None = None, *, at: int | dt.date | str | None = None) -> pa.Table:
@@ -129,9 +125,11 @@ class Table:
         from .rows import Rows
 
         connection = self._lake._connection
-        return Rows(connection, request(connection, self._select(columns, where, at), [parameters]))
+        return Rows(connection, request(connection, self._select(columns, where, at), [parameters or ()]))
 
     def _select(self, columns: Sequence[str] | None, where: str, at: int | dt.date | str | None) -> str:
+        if isinstance(columns, str) or columns is not None and len(columns) == 0:
+            raise error("INVALID_ARGUMENT", f"columns must be a list of names; got {columns!r}", 'columns=["id"]')
         selected = ", ".join(map(quote, columns)) if columns is not None else "*"
         text = f"SELECT {selected} FROM {quote(self.name)}{_as_of(at)}"
         return f"{text} WHERE ({where}\n)" if where else text  # the line ends a comment
@@ -142,17 +140,20 @@ class Table:
             samples.name_version("run-1", keep=datetime.timedelta(days=90))
 
         A name begins with a letter. Without keep, it lasts until drop_version_name. Naming the same version again changes the expiry.
-        If another version has the name, exist_ok returns that version instead of raising an Error with the code CONFLICT.
+        If another version has the name, the Error has the code CONFLICT. With exist_ok and without at, an existing name is returned unchanged.
         """
+        if keep is not None and not (isinstance(keep, dt.timedelta) and dt.timedelta(0) < keep < dt.timedelta(days=100_000)):
+            raise error("INVALID_ARGUMENT", f"keep must be a positive timedelta of less than 100000 days; got {keep!r}", "keep=datetime.timedelta(days=90)")
+        reuses = exist_ok and at is None
+        if reuses and (known := self.named_versions().get(name)):
+            return known
         lifetime = 0 if keep is None else keep // dt.timedelta(microseconds=1) * 1000
-        if keep is not None and not 0 < lifetime < 2**63:
-            raise error("INVALID_ARGUMENT", f"keep must be positive and less than 292 years; got {keep}")
         try:
             return _named(self._lake._connection.change("tarn.table.version.name", {"table": self.name, "name": name, "at": _at(at), "for": lifetime}))
         except Error as failure:
-            if not exist_ok or failure.code != "CONFLICT":
+            if not reuses or failure.code != "CONFLICT":
                 raise
-            return self.named_versions()[name]
+            return self.named_versions()[name]  # another process was faster
 
     def named_versions(self) -> dict[str, NamedVersion]:
         """Returns the named versions, by name."""
@@ -214,8 +215,8 @@ class Table:
 def _as_of(at: int | dt.date | str | None) -> str:
     if at is None:
         return ""
-    if isinstance(at, int):
-        return f" AS OF VERSION {at}"
+    if isinstance(at, SupportsIndex):
+        return f" AS OF VERSION {int(at)}"
     moment = at if isinstance(at, str) else _at(at)["time"]
     return f" AS OF {'VERSION' if _is_name(at) else 'TIMESTAMP'} '" + moment.replace("'", "''") + "'"
 
@@ -228,8 +229,8 @@ def _at(at: int | dt.date | str | None) -> dict[str, Any]:
     """Returns a version or a time as actions take it. Times without a zone are in UTC."""
     if at is None:
         return {}
-    if isinstance(at, int):
-        return {"version": at}
+    if isinstance(at, SupportsIndex):
+        return {"version": int(at)}
     if _is_name(at):
         return {"name": at}
     moment = dt.datetime.fromisoformat(at if isinstance(at, str) else at.isoformat())

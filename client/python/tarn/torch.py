@@ -1,9 +1,9 @@
-"""A PyTorch dataset for a Reader. No other module imports PyTorch."""
+"""PyTorch's DataLoader and IterableDataset for a Reader. No other module imports PyTorch."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any, TypeVar
+from collections.abc import Callable, Iterator
+from typing import Any
 
 import pyarrow as pa
 import torch
@@ -11,45 +11,74 @@ import torch
 from .error import error
 from .reader import Reader
 
-T = TypeVar("T")
+Transform = Callable[[pa.RecordBatch], Any]
+
+_UNSET = -1
+
+
+class DataLoader(torch.utils.data.DataLoader):  # type: ignore[misc]
+    """Iterates over a Reader with worker processes, and advances its position. The order is the same for any number of workers.
+
+        loader = tarn.torch.DataLoader(reader, num_workers=4)
+        while reader.epoch < 10:
+            for batch in loader:
+                train(batch["features"], batch["label"])
+
+    transform converts each pyarrow.RecordBatch in the worker, by default to a dict of tensors. options are PyTorch's, except for batching and order.
+    """
+
+    def __init__(self, reader: Reader, transform: Transform | None = None, **options: Any) -> None:
+        if options.pop("batch_size", None) is not None or not options.get("in_order", True):
+            raise error("INVALID_ARGUMENT", "the reader determines the batch size and the order", "omit batch_size and in_order")
+        super().__init__(Dataset(reader, transform), batch_size=None, **options)
+        self._reader = reader
+
+    def __iter__(self) -> Iterator[Any]:
+        epoch, step = self._reader._begin()
+        self.dataset._position.copy_(torch.tensor([epoch, step]))
+        return self._reader._track(super().__iter__())
+
+    def state_dict(self) -> dict[str, Any]:
+        """Returns Reader.state_dict, for frameworks that checkpoint their loaders."""
+        return self._reader.state_dict()
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        """Calls Reader.load_state_dict."""
+        self._reader.load_state_dict(state)
 
 
 class Dataset(torch.utils.data.IterableDataset):  # type: ignore[misc]
-    """The batches of a Reader, in the same order for any number of workers.
+    """The batches of a Reader, for any loader with batch_size=None. It reads whole epochs; tarn.torch.DataLoader also resumes within an epoch."""
 
-        dataset = tarn.torch.Dataset(reader)
-        loader = torch.utils.data.DataLoader(dataset, batch_size=None, num_workers=4)
-        for epoch in range(reader.epoch, 10):
-            for batch in dataset.epoch(loader):
-                train(batch["features"], batch["label"])
-
-    transform converts each pyarrow.RecordBatch, in the worker. The default is tensors.
-    """
-
-    def __init__(self, reader: Reader, transform: Callable[[pa.RecordBatch], Any] | None = None) -> None:
+    def __init__(self, reader: Reader, transform: Transform | None = None) -> None:
+        if not isinstance(reader, Reader):
+            raise error("INVALID_ARGUMENT", f"a dataset requires a reader, not a {type(reader).__name__}", "table.reader(…)")
         self._reader = reader
         self._transform = transform or tensors
-        self._position = torch.zeros(2, dtype=torch.int64).share_memory_()  # epoch and first step; persistent workers see changes
-        self.set_epoch(reader.epoch, reader._start)
+        self._position = torch.tensor([_UNSET, _UNSET]).share_memory_()  # epoch and first step; persistent workers see changes
 
-    def epoch(self, loader: Iterable[T]) -> Iterator[T]:
-        """Iterates over a DataLoader of this dataset from the reader's position, and advances the position for Reader.state_dict."""
-        self.set_epoch(self._reader.epoch, self._reader._start)
-        return self._reader._track(loader)
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        self.__dict__.update(state)
+        self._position.share_memory_()
 
-    def set_epoch(self, epoch: int, step: int = 0) -> None:
-        """Sets the position for a framework that iterates over the DataLoader directly, as with DistributedSampler.set_epoch."""
-        self._reader.set_epoch(epoch, step)
-        self._position.copy_(torch.tensor([epoch, step]))
+    def set_epoch(self, epoch: int) -> None:
+        """Sets the epoch of the next iteration, as DistributedSampler.set_epoch does. The default is the reader's epoch."""
+        if epoch != self._reader.epoch:
+            self._reader.set_epoch(epoch)
+        self._position.copy_(torch.tensor([epoch, _UNSET]))
 
     def __len__(self) -> int:
         return len(self._reader)
 
     def __iter__(self) -> Iterator[Any]:
-        epoch, start = self._position.tolist()
-        steps = range(start, len(self))
+        epoch, step = self._position.tolist()
+        if epoch == _UNSET:
+            epoch = self._reader.epoch
+        if step == _UNSET and epoch == self._reader.epoch and self._reader._start:
+            raise error("INVALID_ARGUMENT", f"a dataset cannot resume at step {self._reader._start} of an epoch", "tarn.torch.DataLoader(reader)")
+        steps = range(max(step, 0), len(self))
         if worker := torch.utils.data.get_worker_info():
-            steps = steps[worker.id :: worker.num_workers]  # DataLoader asks its workers in turn
+            steps = steps[worker.id :: worker.num_workers]  # a loader asks its workers in turn
         return map(self._transform, self._reader._batches(epoch, steps))
 
 

@@ -50,8 +50,16 @@ def type_text(kind: pa.DataType) -> str:
 
 def column_type_text(kind: pa.DataType) -> str:
     """Is like type_text for a whole column, which can be a vector."""
-    is_vector = pa.types.is_fixed_size_list(kind) and kind.value_type == pa.float32() and 1 <= kind.list_size <= _MAX_DIMENSIONS
-    return f"FLOAT[{kind.list_size}]" if is_vector else type_text(kind)
+    return f"FLOAT[{size}]" if (size := dimensions(kind)) else type_text(kind)
+
+
+def dimensions(kind: pa.DataType) -> int:
+    """Returns the length of a vector type, which is a fixed-size list of float32 or a list from a query result, or else 0."""
+    if isinstance(kind, pa.FixedShapeTensorType) and len(kind.shape) == 1:
+        kind = kind.storage_type
+    if pa.types.is_fixed_size_list(kind) and kind.value_type == pa.float32() and kind.list_size <= _MAX_DIMENSIONS:
+        return int(kind.list_size)
+    return int((kind.value_field.metadata or {}).get(b"tarn.dimensions", 0)) if pa.types.is_list(kind) else 0
 
 
 def _quoted(name: str) -> str:

@@ -101,6 +101,8 @@ def plain(value: Any) -> Any:
         return None
     if type(value).__module__.partition(".")[0] == "numpy":
         return _from_numpy(value)
+    if type(value).__module__.partition(".")[0] == "torch":
+        return value.tolist()
     if isinstance(value, Mapping):
         return {key: plain(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)) and not isinstance(value, pa.MonthDayNano):

@@ -5,16 +5,20 @@ from __future__ import annotations
 import datetime as dt
 import itertools
 import json
+import multiprocessing
 import pickle
 import random
 from collections.abc import Iterable
+from pathlib import Path
 from typing import Any
 
 import numpy as np
+import pandas as pd
 import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 import tarn
-from conftest import Proxy
+from conftest import Node, Proxy
 from tarn import shuffle
 
 ROWS = 200_003
@@ -102,6 +106,66 @@ def test_resume_on_other_ranks(samples: tarn.Table) -> None:
             samples.reader(**{"batch_size": 512, "at": "run", **change}).load_state_dict(state)
 
 
+def test_checkpoints_identify_the_rows(lake: tarn.Lake) -> None:
+    states = []
+    for name, fold in [("folds", 0), ("folds", 1), ("other_folds", 0)]:
+        lake.append(name, {"id": range(100)}, create=True, key="once")
+        reader = lake.table(name).reader(where="id % 2 = ?", parameters=[fold], seed=np.int64(1), at=np.int64(2))
+        for state in states:
+            with pytest.raises(tarn.Error, match="the checkpoint has"):
+                reader.load_state_dict(state)
+        states.append(json.loads(json.dumps(reader.state_dict())))
+
+
+def test_the_last_batch_ends_an_epoch(samples: tarn.Table) -> None:
+    reader = samples.reader(where="id < 1000", batch_size=100, at="run")
+    assert ids(itertools.islice(reader, len(reader))) != ids(itertools.islice(reader, len(reader)))
+
+
+def test_a_forked_process_gets_an_error(samples: tarn.Table, node: Node) -> None:
+    def connect() -> None:
+        with pytest.raises(tarn.Error, match="forked process"):
+            tarn.connect(node.address)
+
+    child = multiprocessing.get_context("fork").Process(target=connect)
+    child.start()
+    child.join()
+    assert child.exitcode == 0
+
+
+def test_vector_columns_from_python_and_files(lake: tarn.Lake, tmp_path: Path) -> None:
+    matrix = np.arange(12, dtype=np.float32).reshape(3, 4)
+    lake.append("from_matrix", {"v": matrix}, create=True)
+    lake.append("from_pandas", pd.DataFrame({"v": list(matrix)}), create=True)
+    lake.append("from_query", lake.sql("FROM from_matrix").arrow(), create=True)
+    pq.write_table(lake.table("from_matrix").take([0, 1, 2]), tmp_path / "v.parquet")
+    lake.load("from_file", tmp_path / "v.parquet", create=True)
+    for name in ("from_matrix", "from_pandas", "from_query", "from_file"):
+        query = f"SELECT v FROM {name} ORDER BY approx_distance(v, ?) LIMIT ?::INTEGER"
+        assert lake.sql(query, [matrix[1], 1]).fetchall() == [([4, 5, 6, 7],)], name
+
+
+def test_null_vectors(lake: tarn.Lake) -> None:
+    lake.append("late", {"id": [0, 1, 2]}, create=True)
+    lake.sql("ALTER TABLE late ADD v FLOAT[2]")
+    lake.append("late", {"id": [3, 4], "v": [[1.0, 2.0], None]})
+    table = lake.table("late")
+    assert table.take([0])["v"].to_pylist() == [None]
+    assert table.take([4, 3, 1])["v"].to_pylist() == [None, [1, 2], None]
+
+
+def test_a_materialized_view_follows_a_name(lake: tarn.Lake, joins: None) -> None:
+    lake.append("releases", {"id": [1]}, create=True)
+    table = lake.table("releases")
+    table.name_version("prod")
+    lake.append("releases", {"id": [2]})
+    lake.sql("CREATE MATERIALIZED VIEW released AS SELECT count(*) AS n FROM releases AS OF VERSION 'prod'")
+    table.drop_version_name("prod")
+    table.name_version("prod")
+    lake.sql("REFRESH MATERIALIZED VIEW released")
+    assert lake.sql("FROM released").fetchall() == [(2,)]
+
+
 def test_filters_and_table_order(samples: tarn.Table) -> None:
     reader = samples.reader(["id"], "text LIKE ? AND id > 100", None, 999, parameters=["%1%"], at="run")
     wanted = [i for i in LIVE if "1" in str(i) and i > 100]
@@ -142,13 +206,15 @@ def test_a_broken_connection_and_a_copy(samples: tarn.Table, proxy: Proxy) -> No
     ({"batch_size": 0}, "batch_size must be"),
     ({"seed": -1}, "seed must be"),
     ({"world_size": 3, "at": "run"}, "not a multiple"),
-    ({"world_size": 2, "rank": 2, "at": "run"}, "rank 2 is out of range"),
-    ({"world_size": 2}, "requires at"),
+    ({"world_size": 2, "rank": 2, "at": "run"}, "rank must be an integer from 0 to 1"),
+    ({"world_size": 2}, "at= is required"),
     ({"world_size": 8, "at": "run", "where": "id < 2"}, "too few for 8 ranks"),
     ({"last": "fill"}, "last must be"),
     ({"at": "nun"}, 'no version named "nun"'),
-    ({"where": "now() > DATE '2020-01-01'"}, "reads the clock"),
-    ({"where": "random() < 0.5"}, "only if the node's engine runs"),
+    ({"where": "now() > DATE '2020-01-01'"}, "current time"),
+    ({"where": "current_date > DATE '2020-01-01'"}, "current time"),
+    ({"columns": "id"}, "list of names"),
+    ({"where": "random() < 0.5"}, "function random"),
     ({"where": "true) ORDER BY (id"}, "ORDER BY"),
     ({"columns": ["lable"]}, "lable"),
 ])
@@ -162,8 +228,8 @@ def test_named_versions(lake: tarn.Lake, joins: None) -> None:
     table = lake.table("runs")
     named = table.name_version("first", keep=dt.timedelta(days=2))
     assert named.until is not None and table.named_versions() == {"first": named}
-    lake.append("runs", {"id": [2]})
     assert table.name_version("first", exist_ok=True) == named
+    lake.append("runs", {"id": [2]})
     with pytest.raises(tarn.Error, match="already has the name"):
         table.name_version("first")
     with pytest.raises(tarn.Error, match='named version "first"'):

@@ -106,7 +106,7 @@ func (t *Table) checkImmutable(ctx context.Context, r *expr.Restriction) error {
 	if err := bind(time.Time{}); err == nil || bind(time.Now()) != nil { // only a failure needs the second call, to find its cause
 		return err
 	}
-	return rights.Denied("table %q cannot be read as files, because a row policy or mask depends on the current time", t.Info.Name).
+	return rights.Denied("table %q cannot be read as files or by row number, because a row policy or mask depends on the current time", t.Info.Name).
 		WithHint("query the table with SQL, or ask its owner to replace now() by a constant")
 }
 

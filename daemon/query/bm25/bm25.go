@@ -40,7 +40,7 @@ type term struct {
 // Parse returns the query for some words. With the language English it compares stems, and with "" whole words.
 func Parse(words, language string) (*Query, error) {
 	if language != "" && language != English {
-		return nil, fault.Errorf(fault.InvalidArgument, "there are no stems for the language %q", language).
+		return nil, fault.Errorf(fault.InvalidArgument, "stemming is not supported for the language %q", language).
 			WithHint("use '%s', or omit the language to compare whole words", English)
 	}
 

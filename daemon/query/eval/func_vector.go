@@ -41,7 +41,7 @@ func (b *Binder) Distance(e *expr.Expr) (d Distance, err error) {
 	}
 	dimensions := schema.Dimensions(d.Vector.Typ())
 	if dimensions == 0 || isConst(d.Vector) || withoutCast(constant).Op != expr.Literal {
-		return d, refuseDistance(e, "needs a column of type FLOAT[n] and a constant vector")
+		return d, refuseDistance(e, "needs a column of type FLOAT[n] and a constant vector; "+vector.String()+" is "+TypeText(d.Vector.Typ()))
 	}
 	d.Query, err = constantVector(e, constant, dimensions)
 	if err != nil {
@@ -122,7 +122,7 @@ func constantVector(call, e *expr.Expr, dimensions int) ([]float32, error) {
 		return nil, refuseDistance(call, "needs a list of numbers, such as [0.1, 0.2]")
 	}
 	if err := schema.CheckVector(vector, dimensions); err != nil {
-		return nil, refuseDistance(call, "has an invalid constant: "+err.Error())
+		return nil, refuseDistance(call, "has an invalid query vector: "+err.Error())
 	}
 	return vector, nil
 }

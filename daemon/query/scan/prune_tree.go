@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
 )
 
@@ -21,6 +22,9 @@ func (p *Plan) pruneSegments(ctx context.Context) error {
 	from := p.snap
 	if len(p.q.Segments) > 0 {
 		named, err := p.snap.Named(p.q.Segments)
+		if err != nil && p.q.Take != nil {
+			err = fault.Errorf(fault.VersionNotFound, "rows were purged from version %d of table %q after they were numbered", p.snap.Version, p.snap.Name).WithHint("create the reader again")
+		}
 		if err != nil {
 			return err
 		}

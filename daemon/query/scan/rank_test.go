@@ -307,7 +307,7 @@ func TestRankingErrors(t *testing.T) {
 		"SELECT id FROM t ORDER BY bm25(lower(body), 'a') LIMIT 1":              "must be a VARCHAR column",
 		"SELECT id FROM t ORDER BY bm25(body, body) LIMIT 1":                    "not a constant string",
 		"SELECT id FROM t ORDER BY bm25(body, 5) LIMIT 1":                       "not a constant string",
-		"SELECT id FROM t ORDER BY bm25(body, 'a', 'latin') LIMIT 1":            `no stems for the language "latin"`,
+		"SELECT id FROM t ORDER BY bm25(body, 'a', 'latin') LIMIT 1":            `stemming is not supported for the language "latin"`,
 		"SELECT id FROM t ORDER BY bm25(body, '" + many.String() + "') LIMIT 1": "512 words",
 	} {
 		if _, err := l.query(parse(t, query), Options{}); err == nil || !strings.Contains(err.Error(), want) {

@@ -164,7 +164,7 @@ func sampledType(file, stored arrow.DataType) arrow.DataType {
 	}
 	switch stored := stored.(type) {
 	case *arrow.ListType:
-		if list, ok := file.(arrow.ListLikeType); ok {
+		if list, ok := file.(arrow.ListLikeType); ok && schema.Dimensions(stored) == 0 {
 			elem := sampledType(list.Elem(), stored.Elem())
 			return arrow.ListOfField(arrow.Field{Name: "item", Type: elem, Nullable: true})
 		}

@@ -157,7 +157,7 @@ func (p *Planner) pushBlocks(ctx context.Context, t *Text) {
 		p.inputs = 0
 		p.push(ctx, b)
 		if ranks && !b.consumed && p.Refusal == nil {
-			p.Refusal = p.refuseRanking()
+			p.Refusal = p.refuseRanking(b)
 		}
 		for _, item := range b.items {
 			if item.alias == "" && !b.outermost {

@@ -112,9 +112,25 @@ func (x *split) isScore(output int) bool {
 }
 
 // refuseRanking returns the reason why a block with a ranking function has no fragment.
-func (p *Planner) refuseRanking() error {
+func (p *Planner) refuseRanking(b *block) error {
 	if _, isFromNode := errors.AsType[*fault.Error](p.rankingError); isFromNode {
 		return p.rankingError
+	}
+	clauses := []span{b.where, b.tail}
+	for _, item := range b.items {
+		if len(b.text.rankingsIn(item.span)) > 0 {
+			clauses = append(clauses, item.span)
+		}
+	}
+	for _, clause := range clauses {
+		if clause.start >= clause.end {
+			continue
+		}
+		if err := b.text.parts.Unsupported(clause.start, clause.end, clause == b.tail); err != nil {
+			refusal := wire.RefuseRanking()
+			refusal.Message = fault.FromError(err).Message + " in the ranking or filter of a search: " + refusal.Message
+			return refusal
+		}
 	}
 	return wire.RefuseRanking()
 }
