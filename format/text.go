@@ -1,9 +1,11 @@
 package format
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/tarnlake/tarn/index"
+	"github.com/zeebo/xxh3"
 )
 
 // TextIndex is a column's index.TextIndex, for ranking. Its errors wrap ErrCorrupt, and name the column.
@@ -26,9 +28,45 @@ func (r *Reader) TextIndex(ctx context.Context, fieldID int32) (*TextIndex, erro
 	return &TextIndex{x, r, places[0]}, nil
 }
 
-// Find calls index.TextIndex.Find.
-func (t *TextIndex) Find(prefix []byte, accept func(term []byte) bool) ([]index.PostingList, error) {
-	lists, err := t.x.Find(prefix, accept)
+// Find returns the posting list of a term, or none.
+func (t *TextIndex) Find(term []byte) ([]index.PostingList, error) {
+	lists, err := t.x.Find(term, nil)
+	return lists, t.wrap(err)
+}
+
+// variants are the terms of a column's index with one stem.
+type variants struct {
+	place int
+	stem  string
+	terms [][]byte
+}
+
+// FindStem returns the posting lists of the terms that have a prefix and that hasStem accepts. The terms are cached under stem, because a short
+// prefix matches thousands of terms.
+func (t *TextIndex) FindStem(stem string, prefix []byte, hasStem func(term []byte) bool) (lists []index.PostingList, _ error) {
+	key := xxh3.HashStringSeed(stem, uint64(t.place)) | 1<<63 // no part of a file has such an offset
+	if known, ok := t.r.cache.get(key).(*variants); ok && known.place == t.place && known.stem == stem {
+		for _, term := range known.terms {
+			found, err := t.Find(term)
+			if err != nil {
+				return nil, err
+			}
+			lists = append(lists, found...)
+		}
+		return lists, nil
+	}
+
+	found := &variants{place: t.place, stem: stem}
+	lists, err := t.x.Find(prefix, func(term []byte) bool {
+		isVariant := hasStem(term)
+		if isVariant {
+			found.terms = append(found.terms, bytes.Clone(term))
+		}
+		return isVariant
+	})
+	if err == nil {
+		t.r.cache.put(key, found, (1+len(found.terms))*index.MaxTokenBytes)
+	}
 	return lists, t.wrap(err)
 }
 

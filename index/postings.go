@@ -74,6 +74,19 @@ func (p *Postings) Frequency(row int) uint64 {
 	return 1 + p.repeats.at(p.first+rank)
 }
 
+// Repeated returns a subset of word w of Rows that includes all rows in which the term occurs more than once.
+func (p *Postings) Repeated(w int) (rows uint64) {
+	if len(p.parts) > 0 {
+		return p.Rows[w]
+	}
+	at := p.first + int(p.ranks[w])
+	for word := p.Rows[w]; word != 0 && p.repeats.width > 0; word &= word - 1 {
+		rows |= word & -word & uint64(int64(-p.repeats.at(at))>>63)
+		at++
+	}
+	return rows
+}
+
 // merge adds the occurrences of another term.
 func (p *Postings) merge(other *Postings) {
 	union := p.Rows

@@ -43,7 +43,10 @@ type workload struct {
 	Queries []string
 }
 
-const queriesPerWorkload = 400
+const (
+	queriesPerWorkload = 400
+	queriesPerTurn     = 100 // searches and lookups alternate, so that noise affects both equally
+)
 
 func main() {
 	flag.Parse()
@@ -164,30 +167,32 @@ func (w workload) measure(ctx context.Context, n *engine.Node, rows int) (search
 		searches = append(searches, fmt.Sprintf("SELECT id, gloss, bm25(gloss, '%s'%s) AS score FROM glosses ORDER BY score DESC LIMIT 10", words, language))
 		lookups = append(lookups, fmt.Sprint("SELECT id, gloss FROM glosses WHERE id = ", rand.IntN(rows)))
 	}
-	search, err = cpuOf(ctx, n, searches)
-	if err == nil {
-		lookup, err = cpuOf(ctx, n, lookups)
+	var micros [2]float64
+	for round := range *rounds + 1 { // round 0 fills the caches
+		for from := 0; from < len(searches); from += queriesPerTurn {
+			for kind, queries := range [][]string{searches, lookups} {
+				took, err := cpuOf(ctx, n, queries[from:][:queriesPerTurn])
+				if err != nil {
+					return 0, 0, err
+				}
+				micros[kind] += float64(min(round, 1)) * float64(took.Microseconds()) / float64(*rounds*len(queries))
+			}
+		}
 	}
-	return search, lookup, err
+	return micros[0], micros[1], nil
 }
 
-// cpuOf returns the mean CPU time of queries in microseconds, after a round that fills the caches.
-func cpuOf(ctx context.Context, n *engine.Node, queries []string) (float64, error) {
-	var before time.Duration
-	for round := range *rounds + 1 {
-		var err error
-		if round == 1 {
-			before, err = n.CPU()
-		}
-		for i := 0; i < len(queries) && err == nil; i++ {
-			err = n.Drain(ctx, queries[i])
-		}
-		if err != nil {
-			return 0, err
-		}
+// cpuOf returns the node's CPU time for some queries.
+func cpuOf(ctx context.Context, n *engine.Node, queries []string) (time.Duration, error) {
+	before, err := n.CPU()
+	for i := 0; i < len(queries) && err == nil; i++ {
+		err = n.Drain(ctx, queries[i])
+	}
+	if err != nil {
+		return 0, err
 	}
 	after, err := n.CPU()
-	return float64((after - before).Microseconds()) / float64(*rounds*len(queries)), err
+	return after - before, err
 }
 
 // measurePeer returns tantivy's CPU time for a query of each workload, in microseconds.

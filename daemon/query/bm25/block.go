@@ -27,11 +27,11 @@ type Segment struct {
 func (q *Query) Find(x *format.TextIndex) (_ *Segment, err error) {
 	s := &Segment{index: x, lists: make([][]index.PostingList, len(q.terms))}
 	for i, t := range q.terms {
-		var accept func([]byte) bool
 		if q.stems {
-			accept = func(token []byte) bool { return len(token) <= index.MaxTokenBytes && cachedStem(token) == t.text }
+			s.lists[i], err = x.FindStem(t.text, []byte(t.prefix), func(token []byte) bool { return len(token) <= index.MaxTokenBytes && cachedStem(token) == t.text })
+		} else {
+			s.lists[i], err = x.Find([]byte(t.text))
 		}
-		s.lists[i], err = x.Find([]byte(t.prefix), accept)
 		if err != nil {
 			return nil, err
 		}

@@ -102,6 +102,9 @@ func (s *Scorer) Top(b *Block, candidates *index.Mask, k int, floor float64) []H
 			}
 			candidates[w] &^= word
 			share := (best.floor-(t.rest-t.weight))/t.weight - roundingMargin // of its weight that the term must add
+			if share*(1+s.norm(1)) > 1 {                                      // one occurrence is too little even in the shortest text
+				word &= p.Repeated(w)
+			}
 			for ; word != 0; word &= word - 1 {
 				row := w<<6 + bits.TrailingZeros64(word)
 				if frequency := float64(int64(p.Frequency(row))); frequency < share*(frequency+s.norm(b.lengths.Of(row))) {

@@ -38,7 +38,9 @@ type Workers[T any, R Sized] struct {
 	TaskBytes int64        // memory of a task while it runs
 	Budget    *quota.Query // also counts the memory of finished results
 	Work      func(ctx context.Context, task T) (R, error)
+	Brief     bool // tasks usually take less time than waking a thread, so the consumer first works alone
 
+	began   time.Time
 	pulling sync.Mutex  // locked while a task is taken; locked before mu
 	isIdle  func() bool // p.idle, bound once because a method value allocates
 	next    func() (T, error, bool)
@@ -67,6 +69,7 @@ func (p *Workers[T, R]) Run(ctx context.Context, tasks iter.Seq2[T, error]) iter
 		ctx, cancel := context.WithCancel(ctx)
 		p.changed.L = &p.mu
 		p.isIdle = p.idle
+		p.began = time.Now()
 		wake := context.AfterFunc(ctx, p.wakeAll)
 		var stop func()
 		p.next, stop = iter.Pull2(tasks)
@@ -163,6 +166,9 @@ func (p *Workers[T, R]) idle() bool {
 // a result, another worker is started.
 const wakeTime = 50 * time.Microsecond
 
+// aloneTime is how long the consumer processes Brief tasks without other workers.
+const aloneTime = 10 * wakeTime
+
 // release frees a result that the consumer has processed. long means that processing took more than wakeTime.
 func (p *Workers[T, R]) release(ctx context.Context, j *job[T, R], bytes int64, long bool) {
 	p.Budget.Hold(-bytes)
@@ -248,7 +254,7 @@ func (p *Workers[T, R]) pull(ctx context.Context, consumer bool) *job[T, R] {
 	}
 
 	p.append(j)
-	if consumer && p.helpers == 0 && p.Budget.Workers() > 1 && j != nil && !j.done {
+	if consumer && p.helpers == 0 && p.Budget.Workers() > 1 && j != nil && !j.done && (!p.Brief || time.Since(p.began) > aloneTime) {
 		p.peeked = new(p.take())
 		if p.peeked.err != nil || p.peeked.more {
 			p.startHelpers(ctx, p.Budget.Workers()-1)

@@ -147,7 +147,7 @@ func (p *Plan) run(ctx context.Context, o Opener, accept format.Features, w *wri
 // blockResults scans the plan's blocks in parallel and yields their results in table order. limit may be nil.
 func (p *Plan) blockResults(ctx context.Context, o Opener, accept format.Features, limit *groupLimit, b *quota.Query) iter.Seq2[*blockResult, error] {
 	kept := newKeptPartials(p, b)
-	workers := &ordered.Workers[task, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: func(ctx context.Context, t task) (*blockResult, error) {
+	workers := &ordered.Workers[task, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Brief: p.opts.counts, Work: func(ctx context.Context, t task) (*blockResult, error) {
 		defer p.opts.Meter.AddBusy(time.Now())
 		out, err := p.work(ctx, t, accept, kept, limit)
 		if err != nil {

@@ -126,7 +126,7 @@ func findTopRows(ctx context.Context, p *Plan, o Opener, b *quota.Query) ([]topR
 		}
 		return findTopInBlock(ctx, p, t, bound)
 	}
-	workers := &ordered.Workers[rankedTask, *topResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: find}
+	workers := &ordered.Workers[rankedTask, *topResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: find, Brief: p.leadingSearch() >= 0}
 	expect := func(t rankedTask) {
 		if !bound.excludes(t) {
 			t.prefetch(p)
@@ -306,7 +306,7 @@ func readTopRows(ctx context.Context, p *Plan, rows []topRow, b *quota.Query, ou
 		return readPlaces(ctx, p, places, output)
 	}
 
-	workers := &ordered.Workers[[]rowPlace, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: read}
+	workers := &ordered.Workers[[]rowPlace, *blockResult]{HeldBytes: heldBytes(p), TaskBytes: taskBytes(p), Budget: b, Work: read, Brief: true}
 	var parts []*blockResult
 	for part, err := range workers.Run(ctx, withoutErrors(blocks)) {
 		if err == nil {
