@@ -65,7 +65,7 @@ func (s *queries) countBlocks(ctx context.Context, req wire.Statement) (counts w
 		return counts, err
 	}
 	p, err := s.prepare(ctx, len(req.SQL), func() (*sql.Statement, error) { return sql.ParseStatement(req) }, end)
-	if err := cmp.Or(err, checkNumbered(view, p)); err != nil {
+	if err := cmp.Or(err, checkNumbered(ctx, view, p)); err != nil {
 		return counts, err
 	}
 	defer s.engine.InUse.Begin(p.plan.Version())(true)
@@ -83,18 +83,19 @@ func (s *queries) countBlocks(ctx context.Context, req wire.Statement) (counts w
 }
 
 // checkNumbered fails unless the rows of a statement can be read by number.
-func checkNumbered(view *catalog.State, p prepared) error {
+func checkNumbered(ctx context.Context, view *catalog.State, p prepared) error {
 	const hint = "store the rows in a table first: CREATE TABLE NEW AS SELECT …"
-	var t *catalog.Snapshot
-	if p.Statement != nil && p.Query != nil && !wire.IsSystemTable(p.Query.Table) {
-		t, _ = view.Table(p.Query.Table)
+	isTable := p.plan != nil && !wire.IsSystemTable(p.Query.Table)
+	if isTable {
+		_, isView := access.View(ctx, view, p.Query.Table)
+		isTable = !isView && !p.plan.Snapshot().Options.View.IsAdditive()
 	}
 	switch {
 	case p.Refusal != nil && !fault.IsCode(p.Refusal, fault.Unsupported):
 		return p.Refusal
 	case p.Refusal != nil:
 		return fault.Errorf(fault.Unsupported, "a reader or take requires a table, and a filter that the node's engine supports: %s", fault.FromError(p.Refusal).Message).WithHint(hint)
-	case t == nil || t.Options.View.IsAdditive() || p.Explain != nil:
+	case !isTable || p.Explain != nil:
 		return fault.Errorf(fault.Unsupported, "a reader or take requires a table, not a view or system table").WithHint(hint)
 	}
 	return p.plan.CheckTake()

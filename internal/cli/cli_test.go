@@ -153,7 +153,7 @@ func TestUsageErrors(t *testing.T) {
 	c.run("fsck", "--dir", c.dir, "--output", "parquet").fails(2, `tarn fsck cannot print "parquet"`)
 	c.run("query", "SELECT a FROM t JOIN u").fails(12, "no Tarn node answers") // which would know JOIN
 	c.run("query", "SELECT a FROM").fails(2, "syntax error")
-	c.run("query", "SELECT a FROM t", "--at", "noon").fails(2, `"noon" is not a version, time or duration`)
+	c.run("query", "SELECT a FROM t", "--at", "12pm").fails(2, `"12pm" is not a version, time or duration`)
 	c.run("query", "SELECT a FROM t AS OF VERSION 3", "--at", "4").fails(2, "given twice")
 	c.run("query", "SELECT mode(a) FROM t", "--at", "4").fails(3, "after the table name")
 	c.run("table", "create", "t").fails(2, "needs columns")

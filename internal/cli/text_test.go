@@ -26,7 +26,7 @@ func TestParseAt(t *testing.T) {
 			t.Errorf("parseAt(%q) = %v, %v; want %v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"0", "-3", "-2h", "noon", "2024-13-01"} {
+	for _, text := range []string{"0", "-3", "-2h", "12pm", "2024-13-01"} {
 		if got, err := parseAt("--to", text, now); err == nil || !strings.HasPrefix(err.Error(), "--to ") {
 			t.Errorf("parseAt(%q) = %v, %v; want an error about --to", text, got, err)
 		}

@@ -223,6 +223,15 @@ def test_refusals(samples: tarn.Table, options: dict[str, Any], message: str) ->
         samples.reader(**options)
 
 
+def test_views_are_refused(lake: tarn.Lake, samples: tarn.Table, joins: None) -> None:
+    lake.sql("CREATE VIEW as_caller AS FROM samples")
+    lake.sql("CREATE VIEW as_owner WITH (security_invoker = false) AS FROM samples")
+    lake.sql("CREATE MATERIALIZED VIEW additive AS SELECT label, count(*) AS n FROM samples GROUP BY label")
+    for name in ("as_caller", "as_owner", "additive"):
+        with pytest.raises(tarn.NotSupportedError, match="requires a table"):
+            lake.table(name).reader()
+
+
 def test_named_versions(lake: tarn.Lake, joins: None) -> None:
     lake.append("runs", {"id": [1]}, create=True)
     table = lake.table("runs")
