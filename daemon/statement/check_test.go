@@ -40,4 +40,9 @@ func TestColumnLists(t *testing.T) {
 	if _, err := targetColumns(orders, nil, 1); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("one value for two columns: %v", err)
 	}
+	var postgres Node
+	postgres.Source.ShortRows = true
+	if fields, err := postgres.insertedColumns(orders, nil, 1); err != nil || len(fields) != 1 {
+		t.Errorf("one value for two columns with ShortRows: %v, %v", fields, err)
+	}
 }

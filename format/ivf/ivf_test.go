@@ -106,6 +106,14 @@ func TestDegenerateVectors(t *testing.T) {
 	}
 }
 
+func TestCosineOfExtremeMagnitudes(t *testing.T) {
+	for _, x := range []float32{1e-30, 1e20} {
+		if got := CosineSimilarity([]float32{1, 1})([]float32{x, x}); got != 1 {
+			t.Errorf("the cosine for elements of %v is %v; want 1", x, got)
+		}
+	}
+}
+
 // TestBytesNeverChange fails if old files would no longer pass verification, or if a tier builds another index.
 func TestBytesNeverChange(t *testing.T) {
 	defer kern.SetTier(kern.Tier())

@@ -421,7 +421,8 @@ func TestOldVersions(t *testing.T) {
 		"SELECT mode(id) FROM shop.prices AS OF VERSION 99":    "99",
 		"SELECT mode(id) FROM shop.price AS OF VERSION 2":      `did you mean "shop.prices"?`,
 		"SELECT mode(id) FROM first AS OF VERSION 2":           "is a view",
-		"SELECT mode(id) FROM shop.prices AS OF VERSION 'two'": "not a valid table version",
+		"SELECT mode(id) FROM shop.prices AS OF VERSION 'two'": `no version named "two"`,
+		"SELECT mode(id) FROM shop.prices AS OF VERSION '2nd'": "not a valid table version",
 	} {
 		if r := n.try("query", statement); r.status == 0 || !strings.Contains(r.err, want) {
 			t.Errorf("%s: status %d, %s; want an error with %q", statement, r.status, r.err, want)
