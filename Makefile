@@ -140,6 +140,7 @@ test-tools: sql tools ## dbt, ODBC and Apache Superset on a lake; installs them 
 SYNC_TESTS = cd sync && TARN_BIN=$(CURDIR)/bin/tarn $(1) $(GO) test -timeout 120m -count=1 -parallel 2
 SYNC_SERVERS = TARN_PG_BIN=$(SERVERS)/postgres/bin TARN_MYSQL=$(SERVERS)/mysql/bin
 # PostgreSQL does not run as root, so the servers are in a directory that every user can reach.
+NEED_MICROMAMBA = @command -v micromamba >/dev/null || { echo 'this needs micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html'; exit 1; }
 SERVERS ?= /var/tmp/tarn-servers
 test-sync: sync sql $(SERVERS)/installed ## tarn sync with PostgreSQL 18 and MySQL 9, which it installs: traps, random tables, 50 kills; FLAGS='-run NAME' narrows it down
 	$(call SYNC_TESTS,$(SYNC_SERVERS)) $(FLAGS) ./...
@@ -154,7 +155,7 @@ bench-sync: sync java-tools bin/jars/kafka.installed $(SERVERS)/installed ## the
 	$(if $(WORK),,mv bin/sync.md $(SYNC_PAGE))
 
 $(SERVERS)/installed:
-	@command -v micromamba >/dev/null || { echo 'this needs micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html'; exit 1; }
+	$(NEED_MICROMAMBA)
 	micromamba create --quiet --yes --prefix $(SERVERS)/postgres --channel conda-forge postgresql=18.6
 	micromamba create --quiet --yes --prefix $(SERVERS)/mysql --channel conda-forge mysql-server=9.6.0 mysql-client=9.6.0
 	touch $@
@@ -344,7 +345,7 @@ bench-reader: build bin/python/installed ## training readers beside plain scans
 	$(TRAINING_ENV) bin/python/bin/python test/training/bench_reader.py
 
 bin/torch/installed:
-	@command -v micromamba >/dev/null || { echo 'this needs micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html'; exit 1; }
+	$(NEED_MICROMAMBA)
 	micromamba create --quiet --yes --prefix $(CURDIR)/$(@D) --channel conda-forge pytorch-cpu=2.14.1 numpy pytest pip
 	$(@D)/bin/pip install -q --disable-pip-version-check pyarrow
 	touch $@
@@ -374,7 +375,7 @@ else
 endif
 
 bin/objects/bin/minio:
-	@command -v micromamba >/dev/null || { echo 'this needs micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html'; exit 1; }
+	$(NEED_MICROMAMBA)
 	micromamba create --quiet --yes --prefix $(CURDIR)/bin/objects --channel conda-forge seaweedfs=4.18 minio-server garage
 
 bench-system: ## the cost of the query log for small queries, of grants and row policies, of the system tables for an idle node, and of the console's pages in a large cluster (15 minutes)

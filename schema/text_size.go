@@ -190,8 +190,10 @@ func floatsSize[T float32 | float64](a arrow.Array, values []T, bits int) TextSi
 		if whole, _, places, short := shortFloat(v); short && bits == 64 {
 			return oneIf(math.Signbit(v)) + countDigits(whole) + oneIf(places > 0) + places
 		}
-		if n, known := float32Length(float32(v)); known && bits == 32 {
-			return n
+		if bits == 32 {
+			if n, known := float32Length(float32(v)); known {
+				return n
+			}
 		}
 		if math.IsNaN(v) || math.IsInf(v, 0) {
 			quotes += 2

@@ -175,7 +175,9 @@ func (w workload) measure(ctx context.Context, n *engine.Node, rows int) (search
 				if err != nil {
 					return 0, 0, err
 				}
-				micros[kind] += float64(min(round, 1)) * float64(took.Microseconds()) / float64(*rounds*len(queries))
+				if round > 0 {
+					micros[kind] += float64(took.Microseconds()) / float64(*rounds*len(queries))
+				}
 			}
 		}
 	}

@@ -50,23 +50,21 @@ func (b *Binder) h3Function(e *expr.Expr) (Node, error) {
 			out.Ints = Convert(x.Ints, func(cell int64) int64 { return int64(h3Resolution(cell)) })
 		}))
 	case "h3_h3_to_string":
-		return b.fold(h3Node(x, varchar, 0, func(x, out *Vec) {
+		f := h3Node(x, varchar, 0, func(x, out *Vec) {
 			out.Strs = Convert(x.Ints, func(cell int64) string { return strconv.FormatInt(cell, 16) })
-		}))
+		})
+		f.bytes = h3TextBytes
+		return b.fold(f)
 	}
 	return b.h3CellToParent(e, x)
 }
 
 // h3Node returns a function that is null unless x is a cell with at least the given resolution.
 func h3Node(x Node, t arrow.DataType, resolution int, apply func(x, out *Vec)) *funcNode {
-	f := &funcNode{x: x, t: t, apply: neverFailing(func(x, out *Vec) {
+	return &funcNode{x: x, t: t, apply: neverFailing(func(x, out *Vec) {
 		out.Valid = Intersect(x.Valid, Fill(len(x.Ints), func(i int) bool { return isH3Cell(x.Ints[i]) && h3Resolution(x.Ints[i]) >= resolution }))
 		apply(x, out)
 	})}
-	if t == varchar {
-		f.bytes = h3TextBytes
-	}
-	return f
 }
 
 // h3CellToParent binds h3_cell_to_parent(cell, resolution).

@@ -170,8 +170,8 @@ func (p *Plan) readScores(ctx context.Context, t task, s *selection, wanted func
 		scores := make([]float64, s.N)
 		for k := range scores {
 			row := k
-			if t.terms[i] != nil && s.Rows != nil {
-				row = int(s.Rows[k])
+			if t.terms[i] != nil {
+				row = s.rowOf(k)
 			}
 			scores[k] = p.scorers[i].Score(block, row)
 		}

@@ -194,11 +194,7 @@ func findTopInBlock(ctx context.Context, p *Plan, t rankedTask, bound *topBound)
 	out := &topResult{rows: make([]topRow, s.N)}
 	cached := cacheColumns(p, s)
 	for i, key := range keys {
-		row := int32(i)
-		if s.Rows != nil {
-			row = s.Rows[i]
-		}
-		out.rows[i] = topRow{bytes.Clone(key), rowPlace{t.position, row, t.task, cached, int32(i)}} // the clone lets the block's keys be freed
+		out.rows[i] = topRow{bytes.Clone(key), rowPlace{t.position, int32(s.rowOf(i)), t.task, cached, int32(i)}} // the clone lets the block's keys be freed
 	}
 
 	return out, nil
