@@ -44,18 +44,25 @@ func (s *Service) isDue(state *catalog.State, view *catalog.Snapshot) bool {
 		return false
 	}
 	p := progressOf(state, view)
-	lacksState := v.State != nil && p.Source == 0
-	if p.IsUnpopulated || s.Engine.Catalog.Now().Sub(p.Time).Abs() < v.Every && !lacksState {
+	if p.IsUnpopulated || s.isWithinInterval(v, p) {
 		return false
 	}
 
 	in, err := inputsOf(state, view)
-	if err != nil || !in.areAsIn(p) || lacksState || state.TableStore.Position(view.ID, failurePosition).Value != "" {
+	if err != nil || !in.areAsIn(p) || p.lacksState(v) || state.TableStore.Position(view.ID, failurePosition).Value != "" {
 		return true
 	}
 	source := in.table(p.Source)
 	return source != nil && source.Version != p.Version
 }
+
+// isWithinInterval reports whether the last refresh of a view is recent enough for its REFRESH EVERY.
+func (s *Service) isWithinInterval(v *wire.Materialized, p progress) bool {
+	return s.Engine.Catalog.Now().Sub(p.Time).Abs() < v.Every && !p.lacksState(v)
+}
+
+// lacksState reports whether a view needs a state that no refresh has computed yet.
+func (p progress) lacksState(v *wire.Materialized) bool { return v.State != nil && p.Source == 0 }
 
 // pauseAfter returns the time between two refreshes. It limits the share of a core that a busy view takes: to 2 % for a refresh
 // of up to 100 ms, and to 20 % for a slow refresh.
@@ -66,7 +73,7 @@ func pauseAfter(took time.Duration) time.Duration {
 // runDue refreshes a view, and sets the time of its next refresh.
 func (s *Service) runDue(ctx context.Context, view *catalog.Snapshot) error {
 	began := time.Now()
-	err := s.refreshAsOwner(ctx, view)
+	err := s.refreshAsOwner(ctx, view, refresh{isScheduled: true})
 	pause := pauseAfter(time.Since(began))
 	defer func() {
 		s.nextRefresh.Store(view.ID, time.Now().Add(pause))

@@ -89,16 +89,18 @@ func (s *Service) refreshLikeJob(ctx context.Context, view *catalog.Snapshot) er
 	job, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	failure := s.refreshAsOwner(job, view)
+	failure := s.refreshAsOwner(job, view, refresh{})
 	if _, err := s.recordFailure(job, view, failure); err != nil {
 		s.Logger.Warn("cannot record the failure of a refresh", "view", view.Name, "failure", failure, "error", err)
 	}
 	return failure
 }
 
-func (s *Service) refreshAsOwner(ctx context.Context, view *catalog.Snapshot) error {
+func (s *Service) refreshAsOwner(ctx context.Context, view *catalog.Snapshot, r refresh) error {
 	name, role := rights.OwnerOf(view.Rules)
-	return s.refresh(refresh{outer: s.AsJob(ctx, viaRefresh, name, role), atomically: s.Transaction}, view.Name)
+	r.outer = s.AsJob(ctx, viaRefresh, name, role)
+	r.atomically = s.Transaction
+	return s.refresh(r, view.Name)
 }
 
 // Rebuild replaces all rows of a populated view and of its state, even if its sources seem unchanged. It runs as the view's owner.
@@ -106,8 +108,7 @@ func (s *Service) Rebuild(ctx context.Context, view *catalog.Snapshot) error {
 	if !IsPopulated(s.Engine.Catalog.View(), view) {
 		return nil
 	}
-	name, role := rights.OwnerOf(view.Rules)
-	return s.refresh(refresh{outer: s.AsJob(ctx, viaRefresh, name, role), atomically: s.Transaction, isComplete: true, isForced: true}, view.Name)
+	return s.refreshAsOwner(ctx, view, refresh{isComplete: true, isForced: true})
 }
 
 // errIncremental marks the error of an incremental refresh. A deleted row may have caused it, so a full refresh follows.
@@ -118,6 +119,7 @@ type refresh struct {
 	outer       context.Context // of the statement
 	atomically  transactor
 	isRequested bool // by a statement
+	isScheduled bool // by the job; another refresh may have run since it became due
 	isComplete  bool // it must not use the changed rows
 	isForced    bool // it must not be skipped
 
@@ -137,7 +139,7 @@ func (s *Service) refreshOnce(request refresh, name string) (isReplaced bool, _ 
 		if err == nil && r.view.Options.View == nil {
 			err = catalog.NotMaterializedError(name)
 		}
-		if err == nil {
+		if err == nil && !(r.isScheduled && s.isWithinInterval(r.view.Options.View, progressOf(r.catalog, r.view))) {
 			err = r.run()
 		}
 		isReplaced = r.isReplaced
@@ -158,7 +160,7 @@ func (r *refresh) run() error {
 		return r.runInTransaction(in, p)
 	case v.Mode == wire.ByGroup && r.isRequested && in.lagsBehind(endOfTime):
 		return r.runQuery()
-	case in.areAsIn(p) && (v.State == nil || p.Source != 0) && !r.isForced:
+	case in.areAsIn(p) && !p.lacksState(v) && !r.isForced:
 		return r.skip(in, p)
 	case v.Mode == wire.Full || p.IsAhead && in.lagsBehind(p.Time): // stored rows would be older than the view
 		return r.runQuery()
