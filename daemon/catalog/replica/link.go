@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io"
 	"sync"
@@ -25,7 +26,8 @@ type link struct {
 	stalled func() bool // whether the log's disk hangs
 	catchUp *catchUp
 	inbox   *inbox
-	quiet   *quiet
+	fsm     *fsm
+	open    context.Context // ends with the catalog
 
 	heartbeats heartbeats
 }
@@ -50,15 +52,17 @@ func (l *link) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.
 	if l.stalled() {
 		return errStalled
 	}
-	l.quiet.delay(id, req)
 	probe := l.acks.probe()
 	err := l.Transport.AppendEntries(id, at, req, resp)
-	ok := err == nil && resp.Success && resp.Term == req.Term
-	l.quiet.answered(id, req, ok)
-	if ok {
-		l.acks.record(string(id), ack{req.Term, probe})
+	if err != nil || !resp.Success || resp.Term != req.Term {
+		return err
 	}
-	return err
+
+	l.acks.record(string(id), ack{req.Term, probe})
+	if notice := commitNotice(req); notice != nil {
+		go l.sendWhenCommitted(id, at, notice)
+	}
+	return nil
 }
 
 // AppendEntriesPipeline disables pipelining, because Raft's pipeline can deadlock: it may continue

@@ -211,13 +211,11 @@ func open(cfg Config) (*Catalog, error) {
 
 	c.link = &link{
 		Transport: cfg.Transport, node: cfg.Node, stalled: func() bool { return false }, catchUp: &c.catchUp,
-		inbox: newInbox(cfg.Transport.Consumer(), &c.catchUp, c.open.Done()),
+		inbox: newInbox(cfg.Transport.Consumer(), &c.catchUp, c.open.Done()), fsm: c.fsm, open: c.open,
 	}
 	if !cfg.solo {
 		c.store.watch = &watchdog{slow: slowDisk, dead: cfg.deadDisk, failStop: c.failStop}
 		c.link.stalled = c.store.watch.stalled
-		c.link.quiet = &quiet{fsm: c.fsm, end: c.open.Done()}
-		c.store.quiet = c.link.quiet
 	}
 
 	c.raft, err = raft.NewRaft(raftConfig(cfg), c.fsm, c.store, c.store, receivedSnapshots{disk.snapshots, c.fsm.check}, c.link)
@@ -247,9 +245,8 @@ const (
 	heartbeatTimeout = time.Second
 	leaseTimeout     = heartbeatTimeout / 2
 
-	// commitTimeout is how soon followers learn of a commit when no other commit follows. A
-	// proposal on a follower waits for it.
-	commitTimeout = 5 * time.Millisecond
+	// commitTimeout is the interval at which an idle leader repeats its commit index, in case a commitNotice was lost. Raft adds up to 100 % of jitter.
+	commitTimeout = 150 * time.Millisecond
 )
 
 func raftConfig(cfg Config) *raft.Config {

@@ -270,7 +270,6 @@ type store struct {
 	failStop *failStop
 	decode   decoder
 	watch    *watchdog // nil: there is no other voter
-	quiet    *quiet    // nil: there is no other node
 	close    func() error
 	pages    sync.RWMutex // read-locked by each transaction, so that a purge can overwrite free pages
 }
@@ -321,9 +320,6 @@ func (s *store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l})
 func (s *store) StoreLogs(logs []*raft.Log) error {
 	if err := addChecksums(logs, s.decode); err != nil {
 		return s.check("append", err)
-	}
-	if len(logs) > 0 {
-		s.quiet.writes(logs[len(logs)-1].Index)
 	}
 	return s.write("append", func() error { return s.backend.StoreLogs(logs) })
 }
