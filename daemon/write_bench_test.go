@@ -99,7 +99,7 @@ func measureWrites(b *testing.B, clients int, write func(client, call int)) {
 
 // BenchmarkWriteUpdates updates different rows in a table of a million. The clients are spread over the first "through" nodes.
 func BenchmarkWriteUpdates(b *testing.B) {
-	for _, with := range []struct{ nodes, through, clients int }{{1, 1, 1}, {1, 1, 32}, {3, 1, 32}, {3, 3, 32}} {
+	for _, with := range []struct{ nodes, through, clients int }{{1, 1, 1}, {1, 1, 32}, {3, 1, 32}, {3, 3, 32}, {3, 3, 1}} {
 		b.Run(fmt.Sprintf("nodes=%d/through=%d/clients=%d", with.nodes, with.through, with.clients), func(b *testing.B) {
 			cluster := newQuietCluster(b, with.nodes)
 			var clients []*client.Client

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/zeebo/xxh3"
@@ -128,7 +129,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 	w.hash.Write(p)
 	w.size += int64(len(p))
 	if w.size <= smallFileBytes {
-		w.head = append(w.head, p...)
+		w.head = append(slices.Grow(w.head, smallFileBytes-len(w.head)), p...)
 		return len(p), nil
 	}
 	if err := w.flush(p); err != nil {

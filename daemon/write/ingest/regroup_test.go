@@ -17,10 +17,12 @@ func TestRegrouping(t *testing.T) {
 		arrived     int
 		want        time.Duration
 	}{
-		{5 * ms, ms, 8, 9 * ms},
-		{5 * ms, ms, 24, ms}, // most clients are back
-		{5 * ms, 3 * ms, 24, 0},
-		{5 * ms, 10 * ms, 1, 0}, // the clients have left
+		{5 * ms, ms, 8, 5 * ms},
+		{5 * ms, 12 * ms, 24, 5 * ms}, // requests keep arriving
+		{3 * ms, 11 * ms, 24, ms},
+		{5 * ms, ms, 32, ms}, // all clients are back
+		{5 * ms, 3 * ms, 32, 0},
+		{5 * ms, 20 * ms, 1, 0}, // the clients have left
 		{time.Second, 0, 1, DefaultFlushInterval},
 		{0, 0, 1, RegroupDelay},
 	} {
