@@ -35,6 +35,7 @@ var segmentOperations = []operation{
 	{"count(*)", readPause, statement("SELECT count(*) FROM big")},
 	{"upsert", writePause, upsert},
 	{"UPDATE", writePause, withRandomKey("UPDATE big SET qty = qty + 1 WHERE id = %[1]d")},
+	{"MERGE of one row", writePause, withRandomKey("MERGE INTO big USING (VALUES (%[1]d)) AS s(id) USING (id) WHEN MATCHED THEN UPDATE SET qty = 1")},
 	appendRow,
 	{"upsert, then Iceberg metadata", writePause, sequence(upsert, loadIceberg)},
 	{"upsert, then ls of a partition", mountPause, sequence(upsert, list("big/part=1"))},

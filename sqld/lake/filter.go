@@ -2,6 +2,7 @@ package lake
 
 import (
 	"encoding/json"
+	"fmt"
 	"math/big"
 	"reflect"
 	"strings"
@@ -103,7 +104,7 @@ func (c *condition) translate(e *planExpr) *expr.Expr {
 // search translates has_token, LIKE, contains, prefix and suffix. DuckDB rewrites LIKE '%green%' as contains(name, 'green').
 func (c *condition) search(e *planExpr) *expr.Expr {
 	column := c.column(&e.Children[0])
-	value := c.literal(&e.Children[1], planType{ID: "VARCHAR"})
+	value := literalOf(&e.Children[1], planType{ID: "VARCHAR"})
 	if column == nil || value == nil || e.Children[0].Returns.ID != "VARCHAR" {
 		return nil
 	}
@@ -144,7 +145,7 @@ func (c *condition) any(parts []planExpr) *expr.Expr {
 func (c *condition) in(column planExpr, values []planExpr) *expr.Expr {
 	args := []*expr.Expr{c.column(&column)}
 	for i := range values {
-		args = append(args, c.literal(&values[i], column.Returns))
+		args = append(args, literalOf(&values[i], column.Returns))
 	}
 	for _, a := range args {
 		if a == nil {
@@ -181,7 +182,7 @@ func (c *condition) compare(op expr.Op, column, value *planExpr) *expr.Expr {
 	}
 
 	left := c.column(column)
-	right := c.literal(value, column.Returns)
+	right := literalOf(value, column.Returns)
 	if left == nil || right == nil {
 		return nil
 	}
@@ -254,8 +255,8 @@ func (c *condition) column(e *planExpr) *expr.Expr {
 	return expr.Col(c.columns[e.Index])
 }
 
-// literal translates a constant that has the type of the column it is compared with, or returns nil.
-func (c *condition) literal(e *planExpr, beside planType) *expr.Expr {
+// literalOf translates a constant that has the type of the column it is compared with, or returns nil.
+func literalOf(e *planExpr, beside planType) *expr.Expr {
 	v := e.Value
 	if e.Class != "BOUND_CONSTANT" || v.Null || v.Type.ID != beside.ID {
 		return nil
@@ -267,6 +268,10 @@ func (c *condition) literal(e *planExpr, beside planType) *expr.Expr {
 			return nil
 		}
 		return expr.Str(text)
+	}
+
+	if v.Type.ID == "UUID" {
+		return uuidLiteral(v.Value)
 	}
 
 	n, ok := new(big.Int).SetString(string(v.Value), 10)
@@ -298,6 +303,19 @@ func (c *condition) literal(e *planExpr, beside planType) *expr.Expr {
 	}
 
 	return nil
+}
+
+// uuidLiteral translates a UUID, which DuckDB stores as a 128-bit integer with the top bit flipped.
+func uuidLiteral(value json.RawMessage) *expr.Expr {
+	var n struct {
+		Upper int64  `json:"upper"`
+		Lower uint64 `json:"lower"`
+	}
+	if json.Unmarshal(value, &n) != nil {
+		return nil
+	}
+	hex := fmt.Sprintf("%016x%016x", uint64(n.Upper)^1<<63, n.Lower)
+	return expr.Str(strings.Join([]string{hex[:8], hex[8:12], hex[12:16], hex[16:20], hex[20:]}, "-"))
 }
 
 // instant returns a date or timestamp literal for pushdown, or nil if the year is outside 1 to 9999.

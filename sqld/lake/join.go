@@ -1,6 +1,10 @@
 package lake
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tarnlake/tarn/expr"
+)
 
 // Join key pushdown. DuckDB reads the small side of a join first, so its keys are known before the large side is scanned, and
 // the nodes send only rows with a matching key:
@@ -16,10 +20,11 @@ type place struct {
 }
 
 // matched is a semi-join constraint: a table's row is needed only if its value in column rows also occurs in column keys of
-// another table.
+// another table, or among constants.
 type matched struct {
 	rows, keys place
 	nulls      bool // a null matches a null
+	constants  []*expr.Expr
 }
 
 // output is an output column of a plan operator.
@@ -28,7 +33,8 @@ type output struct {
 	nulls  bool  // the operator may have added nulls
 	rows   place // the table column whose rows can be filtered if only some values are needed
 
-	implies []matched // of a mark join's result: the constraints on rows for which it is true
+	constants []*expr.Expr // all its values except null; nil: unknown
+	implies   []matched    // of a mark join's result: the constraints on rows for which it is true
 }
 
 // matches returns the semi-join constraints in a DuckDB plan: which columns can be filtered by another table's join keys.
@@ -60,6 +66,8 @@ func (f *matcher) outputs(n *planNode) []output {
 	switch n.Type {
 	case "LOGICAL_GET":
 		return f.scan(n)
+	case "LOGICAL_DUMMY_SCAN":
+		return make([]output, 1)
 	case "LOGICAL_COMPARISON_JOIN", "LOGICAL_DELIM_JOIN":
 		if len(n.Children) == 2 {
 			return f.join(n)
@@ -88,8 +96,22 @@ func (f *matcher) outputs(n *planNode) []output {
 	if len(n.Children) != 1 {
 		return nil
 	}
+	return f.unary(n, below)
+}
 
+// unary is outputs for an operator with one input, which has the columns below.
+func (f *matcher) unary(n *planNode, below []output) []output {
 	switch n.Type {
+	case "LOGICAL_EXPRESSION_GET":
+		return valuesOutputs(n.Expressions)
+	case "LOGICAL_WINDOW":
+		return beside(onlyValues(below, false), make([]output, len(n.Expressions)))
+	case "LOGICAL_UNNEST":
+		var lists []output
+		for _, e := range n.Expressions {
+			lists = append(lists, unnested(e.Child.Value))
+		}
+		return beside(onlyValues(below, false), lists)
 	case "LOGICAL_FILTER":
 		for _, condition := range references(n.Expressions, below) {
 			f.found = append(f.found, condition.implies...)
@@ -117,20 +139,35 @@ func (f *matcher) scan(n *planNode) []output {
 			at := place{number, int(c.Index)}
 			columns[i] = output{values: at, rows: at}
 		}
+		if n.Function.name() == "unnest" && len(n.Parameters) == 1 && len(n.Children) == 0 && c.Index == 0 {
+			columns[i] = unnested(n.Parameters[0])
+		}
 	}
 	return pick(columns, n.Projection)
 }
 
-// references maps a plan operator's expressions to the input columns that they refer to. A computed expression gets the zero
-// output.
+// references traces each of a plan operator's expressions.
 func references(list []planExpr, below []output) []output {
 	columns := make([]output, len(list))
 	for i, e := range list {
-		if e.Class == "BOUND_REF" {
-			columns[i] = at(below, e.Index)
-		}
+		columns[i] = trace(e, below)
 	}
 	return columns
+}
+
+// trace returns the input column or constant whose values an expression has. Any other expression gets the zero output.
+func trace(e planExpr, below []output) output {
+	switch {
+	case e.Class == "BOUND_REF":
+		return at(below, e.Index)
+	case e.Class == "BOUND_CONSTANT":
+		return constantOutput([]planExpr{e})
+	case e.Type == "OPERATOR_CAST" && e.Returns.isInteger() && len(e.Children) == 1 && e.Children[0].Returns.isInteger():
+		column := trace(e.Children[0], below)
+		column.nulls = true // by TRY_CAST
+		return column
+	}
+	return output{}
 }
 
 // onlyValues marks columns as unusable for join key pushdown, but keeps their source columns. nulls says whether the operator
@@ -141,7 +178,7 @@ func onlyValues(columns []output, nulls bool) []output {
 	}
 	out := make([]output, len(columns))
 	for i, c := range columns {
-		out[i] = output{values: c.values, nulls: c.nulls || nulls}
+		out[i] = output{values: c.values, constants: c.constants, nulls: c.nulls || nulls}
 	}
 	return out
 }
@@ -153,8 +190,8 @@ func (f *matcher) join(n *planNode) []output {
 	}
 	var found []matched
 	for _, c := range n.Conditions {
-		if isOne(c.Comparison, "COMPARE_EQUAL", "COMPARE_NOT_DISTINCT_FROM") && c.Left.Class == "BOUND_REF" && c.Right.Class == "BOUND_REF" {
-			found = append(found, constraints(n.Join, at(left, c.Left.Index), at(right, c.Right.Index), c.Comparison != "COMPARE_EQUAL")...)
+		if isOne(c.Comparison, "COMPARE_EQUAL", "COMPARE_NOT_DISTINCT_FROM") {
+			found = append(found, constraints(n.Join, trace(c.Left, left), trace(c.Right, right), c.Comparison != "COMPARE_EQUAL")...)
 		}
 	}
 	if n.Join != "MARK" {
@@ -210,8 +247,8 @@ func (f *matcher) sides(n *planNode) (left, right []output) {
 // constraints returns which sides of a join need only matching rows. nulls is whether null matches null.
 func constraints(join string, left, right output, nulls bool) (found []matched) {
 	add := func(rows place, keys output) {
-		if rows.table != 0 && keys.values.table != 0 && rows.table != keys.values.table && !(nulls && keys.nulls) {
-			found = append(found, matched{rows, keys.values, nulls})
+		if rows.table != 0 && (keys.values.table != 0 || keys.constants != nil) && rows.table != keys.values.table && !(nulls && keys.nulls) {
+			found = append(found, matched{rows, keys.values, nulls, keys.constants})
 		}
 	}
 	if isOne(join, "INNER", "SEMI", "RIGHT_SEMI", "MARK", "RIGHT", "RIGHT_ANTI") {

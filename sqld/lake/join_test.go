@@ -40,7 +40,7 @@ func TestMatches(t *testing.T) {
 		{"SELECT a.b FROM a, b, c WHERE a.id = b.a AND b.b = c.id", "a.id<b.a b.a<a.id b.b<c.id c.id<b.b"},
 		{"SELECT * FROM (SELECT a, count(*) FROM a GROUP BY a) x JOIN b ON x.a = b.id", "a.a<b.id b.id<a.a"},
 		{"SELECT * FROM (SELECT count(*) AS n, b FROM a GROUP BY b) x JOIN b ON x.n = b.id", ""},
-		{"SELECT * FROM (SELECT a, sum(b) OVER (ORDER BY id) FROM a) x JOIN b ON x.a = b.id", ""},
+		{"SELECT * FROM (SELECT a, sum(b) OVER (ORDER BY id) FROM a) x JOIN b ON x.a = b.id", "b.id<a.a"},
 		{"SELECT * FROM (SELECT a FROM a ORDER BY id LIMIT 5) x JOIN b ON x.a = b.id", "b.id<a.a"},
 		{"SELECT * FROM (SELECT a FROM a UNION ALL SELECT b FROM c) x JOIN b ON x.a = b.id", ""},
 		{"SELECT * FROM a JOIN b ON a.id = b.a JOIN b c2 ON a.id = c2.id", ""},

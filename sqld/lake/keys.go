@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/schema"
 )
 
 // Limits for the join keys collected from one column.
@@ -15,15 +15,17 @@ const (
 	maxKeys     = 4 << 20 // values collected during a scan
 	maxKeyBytes = 4 << 20 // of the set that is sent to the nodes
 	mostMatched = 50      // keys that match more than this percentage of a table's rows are not sent
+
+	maxListedKeys  = 1000 // that are sent as an IN list, which prunes by each key
+	maxListedBytes = 256 << 10
 )
 
-// keys holds the join keys seen while scanning an integer column, to filter another table's scan. They are available once the
-// scan ends.
+// keys holds the join keys seen while scanning a column, to filter another table's scan. They are available once the scan ends.
 type keys struct {
-	of     *table
-	column int // of the table
-	set    atomic.Pointer[expr.Keys]
-	nulls  bool // there is a null; for readers of set
+	column  int   // of the table
+	lookups int64 // up to this many keys are worth sending even if they are all keys of the table; see table.lookups
+	filter  atomic.Pointer[keyFilter]
+	nulls   bool // there is a null; for readers of filter
 }
 
 // partner is a table's join column, with the other table's join keys that can filter it.
@@ -37,14 +39,53 @@ type partner struct {
 func match(found []matched, tables map[int64]*table) {
 	for _, m := range found {
 		rows := tables[m.rows.table]
-		of := tables[m.keys.table]
-		if rows != nil && of != nil && rows.isKey(m.rows.column) && of.isKey(m.keys.column) {
-			rows.partners = append(rows.partners, partner{rows.info.Schema.Fields[m.rows.column].Name, of.keysOf(m.keys.column), m.nulls})
+		if rows == nil || at(rows.filterable(), m.rows.column) == "" {
+			continue
+		}
+		if k := rows.keysFor(m, tables[m.keys.table]); k != nil {
+			rows.partners = append(rows.partners, partner{rows.info.Schema.Fields[m.rows.column].Name, k, m.nulls})
 		}
 	}
 }
 
-// isKey reports whether a column can be used for join key pushdown, which requires signed integers.
+// keysFor returns the keys of a constraint on t, or nil if they cannot be sent. of is their table, if any.
+func (t *table) keysFor(m matched, of *table) *keys {
+	if m.constants != nil {
+		k := new(keys)
+		k.filter.Store(new(inList(m.constants)))
+		return k
+	}
+	if of == nil || at(of.filterable(), m.keys.column) == "" {
+		return nil
+	}
+
+	column := t.info.Schema.Fields[m.rows.column]
+	lookups := t.lookups(column.Name)
+	isInteger := t.isKey(m.rows.column) && of.isKey(m.keys.column)
+	isListed := lookups > 0 && isListable(column.Type) && arrow.TypeEqual(column.Type, of.info.Schema.Fields[m.keys.column].Type)
+	if !isInteger && !isListed {
+		return nil
+	}
+	k := of.keysOf(m.keys.column)
+	k.lookups = max(k.lookups, lookups)
+	return k
+}
+
+// lookups returns how many join keys select a small part of the table, if each key is expected to match one row: in the primary key,
+// or in the target of a DML statement. It is 0 for other columns, such as foreign keys.
+func (t *table) lookups(column string) int64 {
+	if !t.changed && !slices.Equal(t.info.Options.PrimaryKey, []string{column}) {
+		return 0
+	}
+	return max(maxListedKeys, t.info.Rows*mostMatched/100)
+}
+
+// isListable reports whether the nodes and DuckDB agree on the equality of a type's values.
+func isListable(t arrow.DataType) bool {
+	return arrow.IsInteger(t.ID()) || schema.IsUUID(t) || slices.Contains([]arrow.Type{arrow.STRING, arrow.DATE32, arrow.TIMESTAMP, arrow.DECIMAL128}, t.ID())
+}
+
+// isKey reports whether a column can be filtered by a bitmap of join keys, which requires signed integers.
 func (t *table) isKey(column int) bool {
 	fields := t.info.Schema.Fields
 	return column >= 0 && column < len(fields) && arrow.IsSignedInteger(fields[column].Type.ID())
@@ -56,7 +97,7 @@ func (t *table) keysOf(column int) *keys {
 			return k
 		}
 	}
-	k := &keys{of: t, column: column}
+	k := &keys{column: column}
 	t.keys = append(t.keys, k)
 	return k
 }
@@ -75,19 +116,23 @@ func (t *table) partnerColumns() []string {
 func (t *table) matching() []*expr.Expr {
 	var conditions []*expr.Expr
 	for _, p := range t.partners {
-		if set := p.keys.set.Load(); set != nil && !(p.nulls && p.keys.nulls) {
-			conditions = append(conditions, &expr.Expr{Op: expr.Among, Args: []*expr.Expr{expr.Col(p.column)}, Keys: set})
+		if filter := p.keys.filter.Load(); filter != nil && !(p.nulls && p.keys.nulls) {
+			conditions = append(conditions, (*filter)(expr.Col(p.column)))
 		}
 	}
 	return conditions
 }
 
 // collect passes through the batches of a scan and collects their join keys. columns lists the table columns in the batches.
-func (t *table) collect(columns []int, batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
+func (t *table) collect(columns []int, isFiltered bool, batches iter.Seq2[arrow.RecordBatch, error]) iter.Seq2[arrow.RecordBatch, error] {
 	var lists []*keyList
 	for _, k := range t.keys {
+		limit := k.lookups
+		if isFiltered { // all keys of a dimension table would exclude no rows of its fact table
+			limit = max(limit, t.info.Rows*mostMatched/100)
+		}
 		if at := slices.Index(columns, k.column); at >= 0 {
-			lists = append(lists, &keyList{keys: k, at: at})
+			lists = append(lists, &keyList{keys: k, at: at, limit: min(limit, maxKeys), isInteger: t.isKey(k.column)})
 		}
 	}
 	if len(lists) == 0 {
@@ -95,73 +140,23 @@ func (t *table) collect(columns []int, batches iter.Seq2[arrow.RecordBatch, erro
 	}
 
 	return func(yield func(arrow.RecordBatch, error) bool) {
-		left := min(t.info.Rows*mostMatched/100, maxKeys)
 		for batch, err := range batches {
-			if err == nil {
-				left -= batch.NumRows()
+			if err != nil {
+				yield(nil, err)
+				return
 			}
-			if left >= 0 && err == nil {
-				for _, l := range lists {
-					l.add(batch.Column(l.at))
-				}
+			for _, l := range lists {
+				l.add(batch.Column(l.at))
 			}
-			if !yield(batch, err) || err != nil {
+			if !yield(batch, nil) {
 				return
 			}
 		}
-		if left < 0 {
-			return
-		}
 		for _, l := range lists {
-			l.keys.nulls = l.nulls
-			l.keys.set.Store(l.set())
+			if filter := l.filter(); filter != nil {
+				l.keys.nulls = l.nulls
+				l.keys.filter.Store(&filter)
+			}
 		}
 	}
-}
-
-// keyList accumulates one column's join keys during a scan.
-type keyList struct {
-	keys   *keys
-	at     int // column in the batches
-	values []int64
-	nulls  bool
-}
-
-func (l *keyList) add(column arrow.Array) {
-	l.nulls = l.nulls || column.NullN() > 0
-	switch c := column.(type) {
-	case *array.Int64:
-		appendKeys(l, c, c.Int64Values())
-	case *array.Int32:
-		appendKeys(l, c, c.Int32Values())
-	case *array.Int16:
-		appendKeys(l, c, c.Int16Values())
-	case *array.Int8:
-		appendKeys(l, c, c.Int8Values())
-	}
-}
-
-func appendKeys[T int8 | int16 | int32 | int64](l *keyList, column arrow.Array, values []T) {
-	for i, v := range values {
-		if column.IsValid(i) {
-			l.values = append(l.values, int64(v))
-		}
-	}
-}
-
-// set returns the collected join keys as a bitmap, or nil if their range is too wide. Without keys, the bitmap matches no row.
-func (l *keyList) set() *expr.Keys {
-	if len(l.values) == 0 {
-		return expr.NewKeys(0, 0)
-	}
-	first := slices.Min(l.values)
-	last := slices.Max(l.values)
-	if uint64(last-first)/8 >= maxKeyBytes {
-		return nil
-	}
-	set := expr.NewKeys(first, last)
-	for _, v := range l.values {
-		set.Add(v)
-	}
-	return set
 }

@@ -1,6 +1,7 @@
 package lake
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 
@@ -16,14 +17,12 @@ import (
 
 // planNode is an operator in DuckDB's JSON query plan.
 type planNode struct {
-	Type        string     `json:"type"`
-	Function    planName   `json:"qname"` // of a LOGICAL_GET
-	Children    []planNode `json:"children"`
-	Expressions []planExpr `json:"expressions"`
-	Parameters  []struct {
-		Value json.RawMessage `json:"value"`
-	} `json:"parameters"`
-	Columns []struct {
+	Type        string      `json:"type"`
+	Function    planName    `json:"qname"` // of a LOGICAL_GET
+	Children    []planNode  `json:"children"`
+	Expressions planExprs   `json:"expressions"`
+	Parameters  []planValue `json:"parameters"`
+	Columns     []struct {
 		Index    uint64            `json:"index"`
 		Children []json.RawMessage `json:"child_indexes"` // not empty: a field of the column
 	} `json:"column_indexes"`
@@ -60,8 +59,27 @@ type planExpr struct {
 	Returns  planType   `json:"return_type"`
 	Children []planExpr `json:"children"`
 	Value    planValue  `json:"value"` // BOUND_CONSTANT
+	Child    struct {
+		Value planValue `json:"value"`
+	} `json:"child"` // BOUND_UNNEST of a constant
 
 	Data json.RawMessage `json:"function_data"` // its form depends on the function
+}
+
+// planExprs are an operator's expressions. For VALUES, each is a row, with the values as Children.
+type planExprs []planExpr
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (e *planExprs) UnmarshalJSON(text []byte) error {
+	if !bytes.HasPrefix(text, []byte("[[")) {
+		return json.Unmarshal(text, (*[]planExpr)(e))
+	}
+	var rows [][]planExpr
+	err := json.Unmarshal(text, &rows)
+	for _, row := range rows {
+		*e = append(*e, planExpr{Children: row})
+	}
+	return err
 }
 
 // planName is a qualified function name, such as system.main.contains.
@@ -74,7 +92,8 @@ func (n planName) name() string { return at(n.Path, len(n.Path)-1) }
 type planType struct {
 	ID   string `json:"id"`
 	Info *struct {
-		Scale int `json:"scale"`
+		Scale   int      `json:"scale"`
+		Element planType `json:"child_type"` // of a LIST
 	} `json:"type_info"`
 }
 

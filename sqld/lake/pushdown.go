@@ -91,7 +91,7 @@ func (r *relations) addFragments(fragments []*pushdown.Fragment) error {
 		}
 
 		scan := func(columns []int) iter.Seq2[arrow.RecordBatch, error] {
-			return t.collect(columns, r.scans.watch(project(f.Scan, columns)))
+			return t.collect(columns, true, r.scans.watch(project(f.Scan, columns)))
 		}
 		number, err := r.conn.AddTable(f.Name, duck.Table{Schema: f.Schema, Rows: t.estimate, Scan: scan})
 		if err != nil {

@@ -80,10 +80,7 @@ func (e *Engine) duckTable(ctx context.Context, t *table, errs *scanErrors) duck
 		if slices.ContainsFunc(numbers, func(n int) bool { return n > stored }) {
 			batches = keptAsText(batches)
 		}
-		if q.Where == nil { // the keys of an unfiltered table would exclude no rows elsewhere
-			return batches
-		}
-		return t.collect(numbers, batches)
+		return t.collect(numbers, q.Where != nil, batches)
 	}
 
 	return duck.Table{Schema: arrow.NewSchema(columns, nil), Rows: t.estimate, Scan: scan}
