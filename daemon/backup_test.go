@@ -232,8 +232,8 @@ func TestFollow(t *testing.T) {
 		t.Errorf("the same backup again: %+v; want nothing", again)
 	}
 	for _, change := range []string{"INSERT INTO orders VALUES (1, 'a', 'b')", "DELETE FROM orders", "DROP TABLE orders", "CREATE TABLE mine (a INTEGER)", "ALTER TABLE orders ADD COLUMN x INTEGER"} {
-		if _, err := site.c.SQL(t.Context(), change); !fault.IsCode(err, fault.Conflict) || fault.FromError(err).State != fault.ReadOnly {
-			t.Errorf("%s on the site: %v; want CONFLICT with SQLSTATE 25006", change, err)
+		if _, err := site.c.SQL(t.Context(), change); !fault.IsCode(err, fault.ReadOnly) {
+			t.Errorf("%s on the site: %v; want READ_ONLY", change, err)
 		}
 	}
 

@@ -65,7 +65,7 @@ func TestBucketOnSecondSite(t *testing.T) {
 	second.wantKeys(wire.ListVersions, "a a b b")
 	s.second.want("SELECT key, content FROM photos.objects", "a|"+base64Of("new"))
 	for _, content := range []string{"small", large} {
-		if _, err := s.second.c.PutObject(t.Context(), photos, objectChange(wire.PutObject, "c"), strings.NewReader(content), nil); err == nil || fault.FromError(err).State != fault.ReadOnly {
+		if _, err := s.second.c.PutObject(t.Context(), photos, objectChange(wire.PutObject, "c"), strings.NewReader(content), nil); !fault.IsCode(err, fault.ReadOnly) {
 			t.Errorf("a PUT of %d bytes on the second site: %v", len(content), err)
 		}
 	}

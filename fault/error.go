@@ -43,6 +43,7 @@ const (
 	ShardNotFound    Code = "SHARD_NOT_FOUND"    // between nodes: the shard file is not on the disk
 	Conflict         Code = "CONFLICT"           // a concurrent change committed first
 	Held             Code = "HELD"               // the rows are under a legal hold
+	ReadOnly         Code = "READ_ONLY"          // the cluster is a second site, so no retry can commit
 	LimitExceeded    Code = "LIMIT_EXCEEDED"     // memory or size limit; the message names the option
 	DiskFull         Code = "DISK_FULL"
 	Corrupt          Code = "CORRUPT"           // checksum mismatch or invalid structure on disk
@@ -76,6 +77,7 @@ var kinds = map[Code]struct {
 	ShardNotFound:    {codes.NotFound, 4, false},
 	Conflict:         {codes.Aborted, 8, true},
 	Held:             {codes.FailedPrecondition, 16, false},
+	ReadOnly:         {codes.FailedPrecondition, 19, false},
 	LimitExceeded:    {codes.ResourceExhausted, 9, false},
 	DiskFull:         {codes.ResourceExhausted, 10, false},
 	Corrupt:          {codes.DataLoss, 11, false},

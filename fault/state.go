@@ -9,7 +9,6 @@ const (
 	DivisionByZero         State = "22012"
 	InvalidValue           State = "22023" // a function or operator is not defined for a value
 	InvalidText            State = "22P02" // a string is not a value of the type that it is cast to
-	ReadOnly               State = "25006" // a write on a second site, which no retry can commit
 	DependentObjects       State = "2BP01"
 	UndefinedObject        State = "42704"
 	DuplicateObject        State = "42710"

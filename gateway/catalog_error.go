@@ -31,6 +31,7 @@ var exceptions = map[int]string{
 // statuses overrides the S3 mapping from error codes to HTTP statuses.
 var statuses = map[fault.Code]int{
 	fault.Unsupported: http.StatusNotAcceptable, fault.Conflict: http.StatusConflict, fault.TableExists: http.StatusConflict,
+	fault.ReadOnly: http.StatusForbidden,
 	fault.BadInput: http.StatusBadRequest, fault.SchemaMismatch: http.StatusBadRequest, fault.ColumnNotFound: http.StatusBadRequest,
 	fault.NotNullViolation: http.StatusBadRequest, fault.CheckViolation: http.StatusBadRequest, fault.KeyExists: http.StatusBadRequest,
 }

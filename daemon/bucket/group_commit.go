@@ -170,7 +170,7 @@ func (w *writer) commit(all []*pending) (rest []*pending) {
 	})
 
 	taken, rest, err := w.attempt(all)
-	for conflicts := 1; isWriteConflict(err) && conflicts < maxConflicts; conflicts++ {
+	for conflicts := 1; fault.IsCode(err, fault.Conflict) && conflicts < maxConflicts; conflicts++ {
 		_ = retry.Sleep(w.ctx, rand.N(time.Duration(conflicts*conflicts)*time.Millisecond)) // after Close, the attempt fails
 		taken, rest, err = w.attempt(all)
 	}
@@ -185,11 +185,6 @@ func (w *writer) commit(all []*pending) (rest []*pending) {
 		p.finish(err)
 	}
 	return rest
-}
-
-// isWriteConflict reports whether another attempt may succeed. A read-only second site answers with fault.Conflict, too.
-func isWriteConflict(err error) bool {
-	return fault.IsCode(err, fault.Conflict) && fault.FromError(err).State != fault.ReadOnly
 }
 
 func (w *writer) commitAll(all []*pending) {

@@ -107,6 +107,6 @@ func mergesSources(change Change) bool {
 }
 
 func (f *Follow) readOnly() error {
-	return fault.Errorf(fault.Conflict, "the cluster is a read-only second site: it follows the backups in vault %s", f.Vault).
-		WithHint("write to the primary cluster, or promote this cluster: tarn backup promote").WithState(fault.ReadOnly)
+	return fault.Errorf(fault.ReadOnly, "the cluster is a read-only second site: it follows the backups in vault %s", f.Vault).
+		WithHint("write to the primary cluster, or promote this cluster: tarn backup promote")
 }

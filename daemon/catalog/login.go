@@ -72,8 +72,8 @@ func (s *State) updateUser(user string, claims wire.Claims) error {
 	case err != nil || next == s.Rights:
 		return err
 	case s.follow != nil:
-		return fault.Errorf(fault.Conflict, "user %s is new or has other groups or attributes, and a read-only second site cannot change users", user).
-			WithHint("log in at the primary cluster, and wait for its next backup").WithState(fault.ReadOnly)
+		return fault.Errorf(fault.ReadOnly, "user %s is new or has other groups or attributes, and a read-only second site cannot change users", user).
+			WithHint("log in at the primary cluster, and wait for its next backup")
 	}
 	*s.editRights() = *next
 	return s.checkUserName(user)

@@ -159,7 +159,7 @@ var codes = map[fault.Code]Code{
 	fault.TableNotFound: NoSuchKey, fault.VersionNotFound: NoSuchKey, fault.PermissionDenied: AccessDenied, fault.Held: AccessDenied,
 	fault.Archived: InvalidObjectState, fault.InvalidArgument: InvalidArgument, fault.Unsupported: NotImplemented,
 	fault.Unavailable: ServiceUnavailable, fault.Unauthenticated: ServiceUnavailable, fault.DeadlineExceeded: ServiceUnavailable,
-	fault.Canceled: ServiceUnavailable, fault.Conflict: ServiceUnavailable,
+	fault.Canceled: ServiceUnavailable, fault.Conflict: ServiceUnavailable, fault.ReadOnly: AccessDenied,
 	fault.LimitExceeded: {"SlowDown", http.StatusServiceUnavailable}, fault.DiskFull: {"InsufficientStorage", http.StatusInsufficientStorage},
 }
 

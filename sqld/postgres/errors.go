@@ -57,6 +57,7 @@ var codes = map[fault.Code]string{
 	fault.VersionNotFound:  unknownSetting,
 	fault.ShardNotFound:    "58P01",
 	fault.Conflict:         "40001",
+	fault.ReadOnly:         readOnlyTransaction,
 	fault.Held:             "23001",
 	fault.LimitExceeded:    "53200",
 	fault.DiskFull:         "53100",

@@ -89,6 +89,7 @@ _classes: dict[str, type[Error]] = {
     "KEY_EXISTS": IntegrityError,
     "NOT_NULL_VIOLATION": IntegrityError,
     "CHECK_VIOLATION": IntegrityError,
+    "READ_ONLY": OperationalError,
     "HELD": IntegrityError,
     "BAD_INPUT": DataError,
     "CORRUPT": InternalError,

@@ -78,7 +78,7 @@ var nameErrors = []fault.Code{
 
 // executionErrors are the errors of valid statements.
 var executionErrors = []fault.Code{
-	fault.Canceled, fault.DeadlineExceeded, fault.LimitExceeded, fault.Conflict, fault.OutcomeUnknown,
+	fault.Canceled, fault.DeadlineExceeded, fault.LimitExceeded, fault.Conflict, fault.ReadOnly, fault.OutcomeUnknown,
 	fault.SchemaMismatch, fault.KeyExists, fault.NotNullViolation, fault.CheckViolation,
 }
 

@@ -84,7 +84,7 @@ func Of(err error) Code {
 		return e.Code
 	}
 	e := fault.FromError(err)
-	if e.State == fault.ReadOnly {
+	if e.Code == fault.ReadOnly {
 		return PolicyViolation
 	}
 	if c, ok := byFault[e.Code]; ok {

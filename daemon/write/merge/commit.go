@@ -65,7 +65,7 @@ func (m *Merger) commit(ctx context.Context, out *output) (merged Result, _ erro
 
 // unlessOutdated returns the error of a commit, or nil if a concurrent change has made the merge obsolete.
 func unlessOutdated(r catalog.Result, err error) error {
-	if err != nil || r.Err.Code == fault.Conflict || r.Err.Code == fault.TableNotFound {
+	if err != nil || r.Err.Code == fault.Conflict || r.Err.Code == fault.ReadOnly || r.Err.Code == fault.TableNotFound {
 		return err
 	}
 	return r.Err
