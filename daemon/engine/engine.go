@@ -324,7 +324,7 @@ func (e *Engine) Begin(ctx context.Context) error {
 	}
 	g := ingest.New(ingest.Config{
 		Catalog: e.Catalog, Shards: e.Shards, Epoch: e.Epoch(), Cluster: e.cfg.Replica.Cluster, Node: e.cfg.Replica.Node, Forward: e.forward,
-		Logger: e.cfg.Logger, Memory: e.cfg.Memory / 4, Backlog: e.Backlog, Open: e.Readers.OpenSegment, Moved: e.movedAnywhere,
+		Logger: e.cfg.Logger, Memory: e.cfg.Memory / 4, Backlog: e.Backlog, Open: e.Readers.OpenSegment, Moved: e.movedOn,
 	})
 	e.reconciled = e.Catalog.View().Topology.StripeCount() <= reconcileAtStart
 	if e.reconciled {

@@ -47,21 +47,12 @@ func (e *Engine) Moved(id catalog.SegmentID, rows index.RowNumbers) (map[catalog
 	return m.Moved(id, rows)
 }
 
-// movedAnywhere asks all nodes for the new positions of a segment's rows after a merge. It skips nodes that do not answer.
-func (e *Engine) movedAnywhere(ctx context.Context, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
-	to, err := e.Moved(id, rows)
-	if to != nil || err != nil || e.moved == nil {
-		return to, err
+// movedOn calls Moved on a node.
+func (e *Engine) movedOn(ctx context.Context, node string, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
+	if node == e.cfg.Replica.Node || e.moved == nil {
+		return e.Moved(id, rows)
 	}
-	for _, n := range e.Catalog.View().Topology.Nodes() {
-		if n.ID == e.cfg.Replica.Node || n.State != catalog.NodeUp {
-			continue
-		}
-		if to, err := e.moved(ctx, n.ID, id, rows); err == nil && to != nil {
-			return to, nil
-		}
-	}
-	return nil, nil
+	return e.moved(ctx, node, id, rows)
 }
 
 // Backlog returns how many level 0 segments of a table wait for a merge.

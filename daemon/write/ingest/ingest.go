@@ -57,9 +57,9 @@ type Config struct {
 	// if there are no merges.
 	Backlog func(catalog.TableID) int
 
-	// Moved returns the new positions of a merged segment's rows, or nil if they are unknown. If Moved is nil, statements
+	// Moved returns the new positions of a segment's rows after a merge on a node, or nil if they are unknown. If Moved is nil, statements
 	// and transactions conflict with such merges.
-	Moved func(ctx context.Context, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
+	Moved func(ctx context.Context, node string, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 }
 
 const defaultMemory = 128 << 20

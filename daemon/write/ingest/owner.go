@@ -50,17 +50,21 @@ func (g *Ingester) OwnerElsewhere(table catalog.TableID) string {
 	if g.Forward == nil {
 		return ""
 	}
-	var up []string
+	if owner := OwnerOf(g.responsiveNodes(), table, ""); owner != g.Node {
+		return owner
+	}
+	return ""
+}
+
+// responsiveNodes returns the nodes that are up, and have not recently failed to answer.
+func (g *Ingester) responsiveNodes() (up []string) {
 	for _, n := range g.Catalog.View().Topology.Nodes() {
 		since, silent := g.silent.Load(n.ID)
 		if n.State == catalog.NodeUp && (!silent || time.Since(since.(time.Time)) > avoidSilentOwner) {
 			up = append(up, n.ID)
 		}
 	}
-	if owner := OwnerOf(up, table, ""); owner != g.Node {
-		return owner
-	}
-	return ""
+	return up
 }
 
 // route is submit on the table's owner, or on this node if the owner cannot commit the request.

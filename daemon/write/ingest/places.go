@@ -18,6 +18,8 @@ type places struct {
 	table *catalog.Snapshot       // the newest version; nil: the table was dropped
 	found map[int]*roaring.Bitmap // rows by the position of their segment in table
 	files deletion.Files
+
+	untraced bool // a segment is gone, and no node has the new positions of its rows
 }
 
 func (g *Ingester) newPlaces(ctx context.Context, t *catalog.Snapshot) *places {
@@ -41,6 +43,15 @@ func (p *places) rebase(deleted map[catalog.SegmentID]*roaring.Bitmap) (map[int]
 
 func rowConflict(t *catalog.Snapshot) error {
 	return fault.Errorf(fault.Conflict, "write conflict in table %q: the same rows were changed concurrently", t.Name).WithHint("try again")
+}
+
+// conflictReason explains why a transaction cannot delete its rows.
+func (p *places) conflictReason() string {
+	const changed = "a concurrent transaction has changed the same rows"
+	if p.untraced {
+		return changed + ", or they cannot be located after a merge"
+	}
+	return changed
 }
 
 // add finds rows of the older snapshot's segment old in the newest table version, and records them for deletion. It returns
@@ -74,8 +85,9 @@ func (p *places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, 
 	if err != nil {
 		return false, err
 	}
-	moved, err := p.g.Moved(p.ctx, id, numbers)
+	moved, err := p.g.movedAnywhere(p.ctx, id, numbers)
 	if err != nil || moved == nil {
+		p.untraced = true
 		return false, err
 	}
 	for next, numbers := range moved {

@@ -107,7 +107,7 @@ func (l *Load) claim(tx *replica.Transaction, base, t *catalog.Snapshot, deleted
 			return err
 		}
 		if !free || !tx.Claim(seg.ID, rows) {
-			return fault.Errorf(fault.Conflict, "write conflict in table %q: a concurrent transaction has changed the same rows", t.Name).
+			return fault.Errorf(fault.Conflict, "write conflict in table %q: %s", t.Name, now.conflictReason()).
 				WithHint("run it again; in a transaction, ROLLBACK first")
 		}
 	}

@@ -75,7 +75,9 @@ func (k *moves) remove(m *move) {
 	k.all = slices.Delete(k.all, at, at+1)
 	k.bytes -= m.bytes
 	for _, in := range m.inputs {
-		delete(k.of, in.ID)
+		if k.of[in.ID] == m { // after a rollback, a segment can be merged again
+			delete(k.of, in.ID)
+		}
 	}
 }
 
