@@ -113,3 +113,27 @@ func TestRollbackIntoTransactionOfPosition(t *testing.T) {
 	_, err := r.c.RollbackTable(t.Context(), "p", expr.At{Version: 1})
 	r.wantCode(err, fault.InvalidArgument)
 }
+
+func TestRollbackToTheRowsOfAPosition(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE p (x BIGINT)", "INSERT INTO p VALUES (1)")
+	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "source", To: "1"}), "")
+	r.queries("DELETE FROM p")
+	_, err := r.c.RollbackTable(t.Context(), "p", expr.At{Version: 1})
+	r.wantCode(err, fault.InvalidArgument)
+	orPanic(r.c.RollbackTable(t.Context(), "p", expr.At{Version: 2}))
+	r.wantPositions("p", "1 source=1")
+}
+
+func TestExpiryReportsLostPositions(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE p (x BIGINT)", "INSERT INTO p VALUES (1)", "INSERT INTO p VALUES (2)")
+	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "behind", To: "2", Retain: 2}), "")
+	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "current", To: "3", Retain: 3}), "")
+	done := orPanic(client.Call(t.Context(), r.c, wire.ActionExpire, wire.Expire{Table: "p"}))
+	if got := fmt.Sprint(done.LostPositions); got != "[p/behind]" {
+		t.Errorf("lost positions: %s; want only p/behind", got)
+	}
+}

@@ -54,4 +54,6 @@ type Expired struct {
 	Bytes     int64    `json:"bytes"`               // freed on all disks
 	Kept      int      `json:"kept_versions"`       // old versions that remain
 	Unreached []string `json:"unreached,omitempty"` // names of the nodes whose files could not be removed
+
+	LostPositions []string `json:"lost_positions,omitempty"` // readers' positions whose versions were deleted, as TABLE/NAME
 }

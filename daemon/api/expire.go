@@ -96,6 +96,11 @@ func countExpired(ctx context.Context, before, after *catalog.State, name string
 		kept := sort.Search(len(has), func(i int) bool { return has[i].Version >= t.Version })
 		done.Kept += kept
 		done.Versions += len(had) - 1 - kept
+		for _, p := range after.TableStore.Positions(t.ID) {
+			if p.Lost && !before.TableStore.Position(t.ID, p.Name).Lost {
+				done.LostPositions = append(done.LostPositions, t.Name+"/"+p.Name)
+			}
+		}
 	}
 	done.Dropped = max(0, len(access.Dropped(ctx, before))-len(access.Dropped(ctx, after)))
 	return done

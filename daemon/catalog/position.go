@@ -142,10 +142,12 @@ func (c *MovePosition) admit(t *table, current position) error {
 	case current.Lost && c.To != "":
 		return fault.Errorf(fault.VersionNotFound, "position %q of table %q is lost: its versions have expired, or the table was restored from a backup", c.Name, t.name).
 			WithHint("tarn position drop %s %s; then read a new snapshot", t.name, c.Name)
-	case current.Value != "" && c.To != "" && (current.Retain == 0) != (c.Retain == 0):
-		err = fault.Errorf(fault.InvalidArgument, "position %q of table %q must retain a version in all its moves, or in none", c.Name, t.name)
+	case current.Retain != 0 && c.To != "" && c.Retain == 0:
+		err = fault.Errorf(fault.InvalidArgument, "position %q of table %q belongs to a reader, so each move must retain a version", c.Name, t.name)
+	case current.Value != "" && current.Retain == 0 && c.Retain != 0:
+		err = fault.Errorf(fault.InvalidArgument, "position %q of table %q belongs to a writer, so it cannot retain a version", c.Name, t.name)
 	case c.Retain != 0 && !t.keepsAllFrom(c.Retain):
-		return fault.Errorf(fault.VersionNotFound, "position %q cannot retain version %d of table %q, because it does not exist, or it or a later version is not kept", c.Name, c.Retain, t.name).
+		return fault.Errorf(fault.VersionNotFound, "position %q cannot retain version %d of table %q: the history from that version to the newest version, %d, is not available", c.Name, c.Retain, t.name, t.newest.Version).
 			WithHint("tarn table history %s", t.name)
 	default:
 		return nil
@@ -199,12 +201,19 @@ func (t *table) checkRollbackPositions(to *Snapshot) error {
 		case IsOwnPosition(p.Name):
 			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because its topic has received records since", t.name, to.Version).
 				WithHint("clone the version: tarn table clone %s NEW --at %d", t.name, to.Version)
+		case t.wasNewestAt(to.Version, p.Index):
 		default:
 			return fault.Errorf(fault.InvalidArgument, "table %q cannot be rolled back to version %d, because position %q has moved since", t.name, to.Version, p.Name).
-				WithHint("stop its writer, then: tarn position drop %s %s", t.name, p.Name)
+				WithHint("stop the writer, run tarn position drop %s %s, roll back, and create the position again with the value for that version", t.name, p.Name)
 		}
 	}
 	return nil
+}
+
+// wasNewestAt reports whether the successor of a version is known to have been committed after a Raft index.
+func (t *table) wasNewestAt(v Version, index uint64) bool {
+	i, found := findVersion(t.commits.View(), v+1)
+	return found && t.commits.View()[i].Index > index
 }
 
 // restorePositions replaces the positions of t, a copy of a table, with a backup's positions. Readers' positions are lost, because a

@@ -61,6 +61,12 @@ func positionMove(conn *connection, term *terminal) *cobra.Command {
 			return err
 		}),
 	}
+	c.PreRunE = func(c *cobra.Command, args []string) error {
+		if c.Flags().Changed("retain") && req.Retain < 1 {
+			return fault.Errorf(fault.InvalidArgument, "--retain needs a table version, which is at least 1").WithHint("tarn table history %s", args[0])
+		}
+		return nil
+	}
 	c.Flags().StringVar(&req.From, "from", "", "`VALUE` expected value (default: the position must not exist)")
 	c.Flags().StringVar(&req.To, "to", "", "`VALUE` new value")
 	c.Flags().Int64Var(&req.Retain, "retain", 0, "`N` keep this table version and all later versions")

@@ -26,7 +26,7 @@ with the same name. Their files are removed immediately, so this cannot be undon
 needs the admin role. "tarn table list --old-versions" shows the size of old versions.
 
 Versions are kept if they are under a legal hold, or in use by a query, transaction or
-backup.`,
+backup. A reader's position does not keep its versions: it is reported as lost.`,
 		Example:           "  tarn table expire orders --older-than 1d\n  tarn table expire --all --yes",
 		Args:              args(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
@@ -69,9 +69,13 @@ func confirmDeletion(term *terminal, data string) error {
 }
 
 func printExpired(out *output, done wire.Expired) error {
+	lost := ""
+	if len(done.LostPositions) > 0 {
+		lost = "; lost positions: " + strings.Join(done.LostPositions, ", ")
+	}
 	err := out.printMessage(done, func() error {
-		return out.printDone("deleted %s and %s, freed %s; %s kept",
-			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"), health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"))
+		return out.printDone("deleted %s and %s, freed %s; %s kept%s",
+			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"), health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"), lost)
 	})
 	if err == nil && len(done.Unreached) > 0 {
 		return fault.Errorf(fault.Unavailable, "the versions have expired, but their files may still be on these nodes: %s", strings.Join(done.Unreached, ", ")).

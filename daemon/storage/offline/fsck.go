@@ -247,7 +247,7 @@ func (c *FsckReport) manifests(keys *crypt.Keyring, d manifest.Dir, names []stri
 			p.Kind = recovery.Missing
 		}
 		if _, err := store.Content(name); err != nil {
-			p.Next = "in a cluster: start the node, which fetches a copy; else: tarn recover --from-checkpoint FILE, or restore a backup"
+			p.Next = "start the node, which fetches a copy in a cluster, and replaces damaged checkpoints; if the problem remains: tarn recover --from-checkpoint FILE, or restore a backup"
 		}
 		c.problem(p)
 	}
