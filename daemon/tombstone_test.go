@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,9 +10,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/fault"
 )
 
 func sequenced(rows string) arrow.RecordBatch {
@@ -71,4 +74,81 @@ func TestCopiesKeepTombstones(t *testing.T) {
 
 	r.must(&catalog.ExpireEarly{Table: "expired", Before: time.Now()})
 	r.wantKeysAfterLateUpserts("expired", "[1 2 3 4]")
+}
+
+func TestUndoneSequenceValuesStayUndoneAfterExpiry(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.query("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')")
+	upsert(t, r.c, "t", sequenced(`[{"id": 1, "value": 1}]`))
+	upsert(t, r.c, "t", sequenced(`[{"id": 1, "value": 100}]`))
+	undone := r.table()
+	r.must(&catalog.RollbackTable{Name: "t", To: undone.Version - 1})
+	upsert(t, r.c, "t", sequenced(`[{"id": 1, "value": 2}]`))
+
+	r.must(&catalog.ExpireEarly{Table: "t", Before: time.Now(), InUse: []catalog.TableVersion{{Table: undone.ID, Version: undone.Version}}})
+	upsert(t, r.c, "t", sequenced(`[{"id": 1, "value": 3}]`))
+	if got := execute(t, r.c, "SELECT value FROM t"); got != "3" {
+		t.Errorf("the sequence value is %s; want 3", got)
+	}
+}
+
+// TestTombstoneInTransaction deletes a key beside an upsert that raises no sequence value of that key.
+func TestTombstoneInTransaction(t *testing.T) {
+	t.Parallel()
+	c := newTestNode(t, 1).c
+	for table, test := range map[string]struct {
+		deleted, upserted string
+		conflicts         bool
+	}{
+		"redelivered": {`[{"id": 1, "value": 20}]`, `[{"id": 1, "value": 10}]`, true},
+		"late_delete": {`[{"id": 2, "value": 5}]`, `[{"id": 3, "value": 20}]`, false},
+		"other_key":   {`[{"id": 2, "value": 20}]`, `[{"id": 3, "value": 20}]`, false},
+	} {
+		execute(t, c, "CREATE TABLE %s (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", table)
+		execute(t, c, "INSERT INTO %s VALUES (1, 10), (2, 10), (3, 10)", table)
+		execute(t, c, "DELETE FROM %s WHERE id = 1", table)
+		tx := orPanic(c.Begin(t.Context()))
+		orPanic(c.Delete(tx.In(t.Context()), table, sequenced(test.deleted)))
+		upsert(t, c, table, sequenced(test.upserted))
+		if err := tx.Commit(t.Context()); (err != nil) != test.conflicts || err != nil && !fault.IsCode(err, fault.Conflict) {
+			t.Errorf("%s: %v; want a conflict: %v", table, err, test.conflicts)
+		}
+	}
+}
+
+func TestDeleteOfAnEmptyBatch(t *testing.T) {
+	t.Parallel()
+	c := newTestNode(t, 1).c
+	createAccounts(t, c, "t", 1)
+	empty := array.NewRecordBatch(arrow.NewSchema(nil, nil), nil, 0)
+	_, err := c.Delete(t.Context(), "t", empty)
+	if err := errors.Join(err, c.Write(t.Context(), []client.TableWrite{{Table: "t", Mode: wire.ModeDelete, Rows: empty}})); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestTableSizeIncludesDeletionFiles(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	createAccounts(t, r.c, "t", 1000)
+	upsert(t, r.c, "t", accounts(1000, func(row int) int { return 1000 + row }))
+	r.query("DELETE FROM t WHERE id % 10 = 0")
+	r.query("DELETE FROM t WHERE id = 1")
+	r.stop()
+	r.start()
+
+	files := map[catalog.SegmentID]bool{}
+	want := int64(0)
+	for seg := range r.table().All() {
+		for _, id := range seg.Files() {
+			if at, _ := r.node.engine.Catalog.View().Topology.Locate(id); !files[id] {
+				want += at.Stripe.Data[0].Bytes
+			}
+			files[id] = true
+		}
+	}
+	if got := r.table().Bytes(); got != want || len(files) != 4 {
+		t.Errorf("the table has %d bytes; want the %d bytes of its %d files", got, want, len(files))
+	}
 }

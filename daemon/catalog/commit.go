@@ -398,7 +398,7 @@ func (c *CommitSegments) newSegments(version Version) []Segment {
 	all := slices.Clone(c.Segments)
 	for i := range all {
 		if rows, some := deleted[all[i].ID]; some {
-			all[i].Deleted = &Deleted{Version: version, File: c.Delete.File.Segment, Rows: rows}
+			all[i].Deleted = c.Delete.entry(all[i].ID, rows, version)
 		} else if all[i].Deleted != nil { // of an archived segment
 			all[i].Deleted = &Deleted{Version: version, Rows: all[i].Deleted.Rows}
 		}

@@ -44,6 +44,16 @@ type DeleteRows struct {
 	From []DeletedFrom `json:"from"`
 }
 
+// entry returns the record of a segment's deleted rows. The segments share the file size equally.
+func (d *DeleteRows) entry(segment SegmentID, rows int64, version Version) *Deleted {
+	shares := int64(len(d.From))
+	bytes := d.File.Bytes / shares
+	if segment == d.From[0].Segment {
+		bytes += d.File.Bytes % shares
+	}
+	return &Deleted{Version: version, File: d.File.Segment, Rows: rows, Bytes: bytes}
+}
+
 // DeletedFrom is the total number of deleted rows in a segment, including earlier deletions.
 type DeletedFrom struct {
 	Segment SegmentID `json:"segment"`
@@ -82,7 +92,7 @@ func (c *CommitSegments) changes(version Version) (map[SegmentID]segmentChange, 
 				continue
 			}
 			rows++
-			all[from.Segment] = segmentChange{seen: from.Seen, base: from.Base, deleted: &Deleted{Version: version, File: c.Delete.File.Segment, Rows: from.Rows}}
+			all[from.Segment] = segmentChange{seen: from.Seen, base: from.Base, deleted: c.Delete.entry(from.Segment, from.Rows, version)}
 		}
 	}
 	if len(all) < len(c.Remove)+rows {

@@ -110,6 +110,7 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 			kept := newSelection(t, c.InUse)
 			kept.keepFrom(kept.currentAt(c.Before))
 			kept.keepNamed(s.time)
+			kept.keepRollbacks()
 			kept.expireInherited(c.Before)
 			s.expire(kept, c.InUse)
 		}

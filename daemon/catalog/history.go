@@ -82,13 +82,19 @@ func (ts *TableStore) KeptSegments(id TableID) Walker {
 func (t *table) undoneAt(v Version) func(*Segment) bool {
 	var rollbacks [][2]Version // each has undone the versions between these
 	for _, c := range slices.Backward(t.commits.View()) {
-		to, ok := wire.Commit{Operation: c.Operation, Detail: c.Detail}.RolledBackTo()
+		to, ok := c.rolledBackTo()
 		if ok && c.Version <= v { // a later rollback does not count, and neither does a rollback that was undone itself
-			rollbacks = append(rollbacks, [2]Version{Version(to), c.Version})
-			v = Version(to)
+			rollbacks = append(rollbacks, [2]Version{to, c.Version})
+			v = to
 		}
 	}
 	return func(seg *Segment) bool {
 		return seg.Removed != 0 && t.operationOf(seg.Removed) == OperationRestore || slices.ContainsFunc(rollbacks, func(r [2]Version) bool { return r[0] < seg.Added && seg.Added < r[1] })
 	}
+}
+
+// rolledBackTo returns the target version of a rollback.
+func (c *Commit) rolledBackTo() (_ Version, isRollback bool) {
+	to, ok := wire.Commit{Operation: c.Operation, Detail: c.Detail}.RolledBackTo()
+	return Version(to), ok
 }

@@ -64,7 +64,7 @@ func (r Rewritten) Of(old *Segment) (_ *Segment, ok bool) {
 
 	d, ok := r.Deletions[old.DeletedFile()]
 	if d.Rows > 0 {
-		next.Deleted = &Deleted{Version: old.Deleted.Version, File: d.File, Rows: d.Rows}
+		next.Deleted = &Deleted{Version: old.Deleted.Version, File: d.File, Rows: d.Rows, Bytes: d.Bytes}
 	}
 	return &next, ok
 }

@@ -136,6 +136,7 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 	s.keepFrom(max(recent, s.currentAt(now.Add(-readersKeep))))
 	s.keepInstants(now)
 	s.keepPositions(now)
+	s.keepRollbacks()
 	each, from := files.costs(s.kept)
 	budget -= others[0] - from[0]
 
@@ -153,6 +154,20 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 	}
 }
 
+// keepRollbacks selects the rollbacks of selected versions, because nothing else records that a version was undone; see undoneAt.
+func (s *selection) keepRollbacks() {
+	last := Version(0) // selected
+	for i := range s.versions {
+		c := &s.versions[i]
+		if to, ok := c.rolledBackTo(); ok && to < last {
+			s.keep(i)
+		}
+		if s.kept[i] {
+			last = c.Version
+		}
+	}
+}
+
 // keepGuaranteed selects the versions before statements that removed rows, and returns their periods.
 func (s *selection) keepGuaranteed(now time.Time) (guaranteed []period) {
 	for n, until := range s.table.guarantees(s.periods) {
@@ -162,9 +177,6 @@ func (s *selection) keepGuaranteed(now time.Time) (guaranteed []period) {
 		p := s.periods[n]
 		guaranteed = append(guaranteed, p)
 		s.keep(p.last)
-		if s.versions[p.last+1].Operation == OperationRollback { // it tells that the versions before it were undone
-			s.keep(p.last + 1)
-		}
 	}
 	return guaranteed
 }

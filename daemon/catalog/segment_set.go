@@ -139,8 +139,8 @@ func (t *Snapshot) SegmentCount() int { return t.set().tree(byPosition).Len() }
 // Totals returns the summary of all segments. Do not change it, because it is shared.
 func (t *Snapshot) Totals() *Totals { return t.set().tree(byPosition).Totals() }
 
-// Bytes returns the sum of the segment sizes.
-func (t *Snapshot) Bytes() int64 { return t.Totals().Bytes }
+// Bytes returns the size of the segments and their deletion files.
+func (t *Snapshot) Bytes() int64 { return t.Totals().Bytes + t.Totals().deletionBytes }
 
 // Partitions returns the number of non-empty partitions.
 func (t *Snapshot) Partitions() int { return t.set().tree(byPartition).Totals().partitions }

@@ -45,6 +45,7 @@ func (order) CodeEntry(c *manifest.Codec, entry **Segment) {
 		manifest.Int(c, &(*d).Version)
 		manifest.Int(c, &(*d).File)
 		manifest.Int(c, &(*d).Rows)
+		manifest.Int(c, &(*d).Bytes)
 	}
 	if manifest.Optional(c, &s.Archived) {
 		c.JSON(s.Archived)
@@ -110,7 +111,7 @@ func (o order) CodeSummary(c *manifest.Codec, n *treeNode) {
 }
 
 func (t *Totals) code(c *manifest.Codec) {
-	for _, n := range []*int64{&t.Rows, &t.Bytes, &t.Smallest, &t.plainSpace, &t.revisedSpace} {
+	for _, n := range []*int64{&t.Rows, &t.Bytes, &t.Smallest, &t.plainSpace, &t.revisedSpace, &t.deletionBytes} {
 		manifest.Int(c, n)
 	}
 	for _, n := range []*int{&t.Archived, &t.Fresh, &t.Final, &t.partitions, &t.revised, &t.removed} {

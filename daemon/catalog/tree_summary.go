@@ -32,9 +32,10 @@ type Totals struct {
 	revised    int      // see Segment.isRevised
 	plainSpace int64    // disk space of the other entries
 
-	removed      int     // entries that only old versions have
-	revisedSpace int64   // disk space of the revised entries that are live, without deletion files
-	deletions    idRange // includes the ids of all deletion files
+	removed       int     // entries that only old versions have
+	revisedSpace  int64   // disk space of the revised entries that are live, without deletion files
+	deletions     idRange // includes the ids of all deletion files
+	deletionBytes int64   // see Deleted.Bytes
 }
 
 // idRange is a closed interval of file ids. The zero value is empty.
@@ -89,6 +90,7 @@ func totalsOf(seg *Segment) Totals {
 	}
 	for d := range seg.Deleted.Chain() {
 		t.deletions = t.deletions.union(idRange{d.File, d.File})
+		t.deletionBytes += d.Bytes
 	}
 	return t
 }
@@ -108,6 +110,7 @@ func (t *Totals) add(first *Segment, next Totals) {
 	t.plainSpace += next.plainSpace
 	t.removed += next.removed
 	t.revisedSpace += next.revisedSpace
+	t.deletionBytes += next.deletionBytes
 	t.deletions = t.deletions.union(next.deletions)
 }
 

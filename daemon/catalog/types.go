@@ -95,10 +95,11 @@ type Segment struct {
 
 // Deleted describes the deleted rows of a segment.
 type Deleted struct {
-	Version Version   `json:"version"`        // version of the most recent deletion
-	File    SegmentID `json:"file"`           // deletion file with the row bitmap; 0: see Archived.Deleted
-	Rows    int64     `json:"rows"`           // including Base.Rows
-	Base    *Deleted  `json:"base,omitempty"` // the earlier deletions, if File has only a delta
+	Version Version   `json:"version"`         // version of the most recent deletion
+	File    SegmentID `json:"file"`            // deletion file with the row bitmap; 0: see Archived.Deleted
+	Rows    int64     `json:"rows"`            // including Base.Rows
+	Bytes   int64     `json:"bytes,omitempty"` // share of the size of File, which has the bitmaps of several segments
+	Base    *Deleted  `json:"base,omitempty"`  // the earlier deletions, if File has only a delta
 }
 
 // LiveRows returns how many rows of the segment are not deleted.

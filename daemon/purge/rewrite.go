@@ -257,15 +257,17 @@ func (w *rewrite) writeDeletion(ctx context.Context, old catalog.SegmentID, entr
 	}
 
 	var file catalog.NewStripe
+	share := int64(0)
 	if len(deltas) > 0 {
 		file, err = w.Engine.Ingester().WriteDeleted(w.sources[slices.Min(slices.Collect(maps.Keys(entries)))].table, deltas)
 		if err != nil {
 			return err
 		}
 		w.cmd.Stripes = append(w.cmd.Stripes, file)
+		share = file.Data[0].Bytes / int64(len(deltas))
 	}
 	for i, rows := range counts {
-		w.cmd.Segments[i].Deletions[old] = catalog.Deleted{File: file.ID, Rows: rows}
+		w.cmd.Segments[i].Deletions[old] = catalog.Deleted{File: file.ID, Rows: rows, Bytes: share}
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ import (
 //	n pages          xxh3 checksum, then an S2 block
 //
 // The checksum is seeded with the file's name and the page number, so a page in the wrong place is detected too.
-const magic = "TARNMAN\x01"
+const magic = "TARNMAN\x02"
 
 // IsName reports whether a text is the file name of a manifest.
 func IsName(text string) bool {

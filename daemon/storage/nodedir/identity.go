@@ -61,7 +61,7 @@ type Identity struct {
 // Name and format version of the identity file.
 const (
 	IdentityName    = "node.json"
-	IdentityVersion = 2 // development builds before 0.1.0 wrote 1
+	IdentityVersion = 3 // development builds before 0.1.0 wrote 1 and 2
 )
 
 // LoadIdentity reads node.json. In an empty directory it creates the file, for a node of

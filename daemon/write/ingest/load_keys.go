@@ -44,7 +44,7 @@ type keyPart struct {
 func (l *Load) newLoadKeys(ctx context.Context) (*loadKeys, error) {
 	columns := keys.Of(l.table)
 	columns.Sequence = l.sequence
-	k := &loadKeys{l: l, columns: columns, filter: columns.NewFilter(), without: map[catalog.SegmentID]bool{}}
+	k := &loadKeys{l: l, columns: columns, without: map[catalog.SegmentID]bool{}}
 	for _, s := range l.written {
 		in, err := k.columns.Open(ctx, k.open(s), l.table, &s.Segment)
 		if err != nil {
@@ -63,22 +63,20 @@ func (l *Load) newLoadKeys(ctx context.Context) (*loadKeys, error) {
 
 // addFilter summarizes the load's primary keys as exact values or ranges, so that the lookup can prune the table's segments and
 // blocks.
-func (k *loadKeys) addFilter(ctx context.Context) error {
-	for i, s := range k.l.written {
-		if k.rows > keys.FewKeys {
-			var zones []index.Zone
-			for _, name := range k.l.table.Options.PrimaryKey {
-				zone, _ := s.Zones.Of(k.l.table.Schema.Fields[k.l.table.Schema.Index(name)].ID)
-				zones = append(zones, zone)
-			}
-			k.filter.AddZones(zones)
-			continue
+func (k *loadKeys) addFilter(ctx context.Context) (err error) {
+	if k.rows <= keys.FewKeys {
+		k.filter, err = k.columns.FilterOf(ctx, k.new)
+		return err
+	}
+
+	k.filter = k.columns.NewFilter()
+	for _, s := range k.l.written {
+		var zones []index.Zone
+		for _, name := range k.l.table.Options.PrimaryKey {
+			zone, _ := s.Zones.Of(k.l.table.Schema.Fields[k.l.table.Schema.Index(name)].ID)
+			zones = append(zones, zone)
 		}
-		cols, err := k.new[i].Read(ctx, 0)
-		if err != nil {
-			return err
-		}
-		k.filter.Add(cols)
+		k.filter.AddZones(zones)
 	}
 	return nil
 }

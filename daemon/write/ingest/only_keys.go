@@ -21,10 +21,15 @@ func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) (
 	var cols []arrow.Array
 	for _, name := range names {
 		at := sent.Index(name)
+		field := t.Schema.Fields[t.Schema.Index(name)]
+		if batch.NumRows() == 0 && batch.NumCols() == 0 { // such as an empty list in Python
+			cols = append(cols, array.MakeArrayOfNull(memAllocator, field.Type, 0))
+			continue
+		}
 		if at < 0 {
 			return nil, fault.Errorf(fault.SchemaMismatch, "the input has no column %q, which identifies the rows to delete from table %q", name, t.Name)
 		}
-		col, err := conformColumn(memAllocator, t.Name, t.Schema.Fields[t.Schema.Index(name)], batch.Column(at))
+		col, err := conformColumn(memAllocator, t.Name, field, batch.Column(at))
 		if err != nil {
 			return nil, err
 		}

@@ -36,7 +36,7 @@ func (c *transactionCommit) keepKeys(base, t *catalog.Snapshot, commits []*catal
 }
 
 // findKeys returns fault.Conflict if concurrently added rows share a primary key with the transaction's new rows, or fail
-// checkSequences.
+// checkSequences or checkTombstones.
 func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places) error {
 	if base == nil || !sameKey(base, t) || !sameKey(base, deleted.table) {
 		return conflict(t, "its primary key was altered, and rows were added concurrently")
@@ -48,19 +48,59 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 		if err != nil {
 			return err
 		}
-		found, err := own.live.In(c.g.ctx, theirs)
+		added, err := c.survivors(&own.live, theirs, deleted)
 		if err != nil {
 			return err
 		}
-		for segment, matches := range found {
-			gone := deleted.found[deleted.table.IndexOf(theirs.SegmentAt(segment))]
-			if slices.ContainsFunc(matches, func(m keys.Match) bool { return gone == nil || !gone.Contains(m.Row) }) {
-				return conflict(t, "a concurrent transaction or rollback has added the same primary keys")
-			}
+		if len(added) > 0 {
+			return conflict(t, "a concurrent transaction or rollback has added the same primary keys")
+		}
+		if t.Options.SequenceBy == "" {
+			continue
 		}
 		if err := c.checkSequences(t, deleted.table, own); err != nil {
 			return err
 		}
+		if err := c.checkTombstones(t, theirs, own, deleted); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// survivors returns the searched keys that are live in the concurrently changed segments, in rows that the transaction does not delete.
+func (c *transactionCommit) survivors(search *keys.Search, theirs *catalog.Snapshot, deleted *places) (map[uint32]bool, error) {
+	found, err := search.In(c.g.ctx, theirs)
+	live := map[uint32]bool{}
+	for segment, matches := range found {
+		gone := deleted.found[deleted.table.IndexOf(theirs.SegmentAt(segment))]
+		for _, m := range matches {
+			if gone == nil || !gone.Contains(m.Row) {
+				live[m.Key] = true
+			}
+		}
+	}
+	return live, err
+}
+
+// checkTombstones returns fault.Conflict if a key that the transaction has deleted was added concurrently. An upsert with an equal
+// sequence value does that, and passes checkSequences.
+func (c *transactionCommit) checkTombstones(t, theirs *catalog.Snapshot, own *ownKeys, deleted *places) error {
+	added, err := c.survivors(&own.sequenced, theirs, deleted)
+	if err != nil || len(added) == 0 {
+		return err
+	}
+	unchanged, err := own.sequenced.In(c.t.In(c.g.ctx), t) // the transaction's changes of these keys were late
+	if err != nil {
+		return err
+	}
+	for _, matches := range unchanged {
+		for _, m := range matches {
+			delete(added, m.Key)
+		}
+	}
+	if len(added) > 0 {
+		return conflict(t, "a concurrent commit has added a primary key that the transaction deletes")
 	}
 	return nil
 }
@@ -118,20 +158,22 @@ func (c *transactionCommit) collectKeys(written *catalog.Snapshot, part keys.Par
 	if err != nil {
 		return nil, err
 	}
-	own := &ownKeys{live: keys.Search{Open: c.g.Open, Columns: columns, Set: columns.NewSet(size)}}
+	filter, err := columns.FilterOf(inside, sources)
+	if err != nil {
+		return nil, err
+	}
+
+	own := &ownKeys{live: keys.Search{Open: c.g.Open, Columns: columns, Set: columns.NewSet(size), Filter: filter}}
 	if err := columns.Collect(inside, own.live.Set, part, sources); err != nil || written.Options.SequenceBy == "" {
 		return own, err
 	}
-	own.sequenced = keys.Search{Open: c.g.Open, Columns: sequencedKeys(written), Set: columns.NewSet(size)}
+	own.sequenced = keys.Search{Open: c.g.Open, Columns: sequencedKeys(written), Set: columns.NewSet(size), Filter: filter}
 	return own, keys.CollectAll(inside, own.sequenced.Set, part, sources)
 }
 
 // checkSequences returns fault.Conflict if a concurrent commit has raised the sequence value of a key that the transaction wrote or
 // deleted. t and now are the transaction's and the cluster's version of the table.
 func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *ownKeys) error {
-	if t.Options.SequenceBy == "" {
-		return nil
-	}
 	if t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy {
 		return conflict(t, "it was altered, and rows were added concurrently")
 	}

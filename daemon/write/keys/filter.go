@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -28,6 +29,21 @@ func (c *Columns) NewFilter() *Filter {
 		f.values = append(f.values, map[string]bool{})
 	}
 	return f
+}
+
+// FilterOf reads the keys of segments into a new filter, including the keys of deleted rows.
+func (c *Columns) FilterOf(ctx context.Context, from []Source) (*Filter, error) {
+	f := c.NewFilter()
+	for _, s := range from {
+		for b := range s.Blocks() {
+			cols, err := s.Read(ctx, b)
+			if err != nil {
+				return nil, err
+			}
+			f.Add(cols)
+		}
+	}
+	return f, nil
 }
 
 // Add adds some rows' primary keys, given as the key columns, to the pruning filter.
