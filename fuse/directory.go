@@ -19,12 +19,12 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 		return &dirHandle{d: d, entries: entries, end: d.m.fail("list", "/", err)}, 0, 0
 	}
 
-	f, leave, err := d.visit(ctx)
+	f, hold, err := d.visit(ctx)
 	if err != nil {
 		return nil, 0, d.m.fail("list", d.path, err)
 	}
 	d.measureLater(f)
-	h := &dirHandle{d: d, folder: f, end: errnoOf(f.cause), leave: leave}
+	h := &dirHandle{d: d, folder: f, end: errnoOf(f.cause), hold: hold}
 
 	// Directories with subdirectories are listed each time, because that refreshes the attributes of all entries at once.
 	h.kept = f.hasParts() && f.cause == nil &&
@@ -32,18 +32,18 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 	if !h.kept {
 		return h, 0, 0
 	}
-	h.finish() // no request may come for its entries
+	h.hold = nil // the kernel may serve the end of the listing without a request
 	return h, fuse.FOPEN_CACHE_DIR, 0
 }
 
 // visit returns a table or partition directory as the calling process sees it: at the snapshot pinned for its current table
 // traversal, or else at the newest snapshot.
-func (d *dirNode) visit(ctx context.Context) (f *folder, leave func(), err error) {
+func (d *dirNode) visit(ctx context.Context) (f *folder, hold holdWalk, err error) {
 	names := strings.Split(d.path[1:], "/")
 	process, thread := d.m.threads.callerOf(ctx)
 	at := place{process: process, format: d.format, table: names[0]}
-	if f, leave := d.view.walks.join(at, thread, names[1:]); f != nil {
-		return f, leave, nil
+	if f, hold := d.view.walks.join(at, thread, names[1:]); f != nil {
+		return f, hold, nil
 	}
 
 	t, err := d.view.catalog.tableOrOutage(ctx, names[0])
@@ -52,8 +52,8 @@ func (d *dirNode) visit(ctx context.Context) (f *folder, leave func(), err error
 	}
 	d.m.fail("list", d.path, t.root.cause)
 	if len(names) == 1 {
-		f, leave := d.view.walks.begin(at, thread, t.root)
-		return f, leave, nil
+		f, hold := d.view.walks.begin(at, thread, t.root)
+		return f, hold, nil
 	}
 
 	f = t.root.find(names[1:]).folder
@@ -119,7 +119,8 @@ type dirHandle struct {
 	next    int
 	ended   bool // a request has got the last entry
 	end     syscall.Errno
-	leave   func() // nil: nothing to do
+	hold    holdWalk // nil after the first read, or outside a walk
+	leave   func()   // nil: nothing to do
 }
 
 var (
@@ -158,6 +159,10 @@ func (h *dirHandle) Lookup(ctx context.Context, name string, out *fuse.EntryOut)
 // Readdirent returns the next directory entry, or nil after the last. At the end it unpins the snapshot, because Releasedir may
 // arrive only after the program's next listing.
 func (h *dirHandle) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
+	if h.hold != nil {
+		h.leave = h.hold()
+		h.hold = nil
+	}
 	if h.next == len(h.all()) {
 		if h.ended || h.next == 0 || h.end != 0 {
 			h.finish()

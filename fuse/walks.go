@@ -39,7 +39,7 @@ type walk struct {
 	root   *folder
 	begun  time.Time
 	active time.Time       // when the process last opened or closed a directory
-	open   int             // open directories
+	open   int             // directories that are being read
 	rounds int             // listings of the table's own directory
 	seen   map[*folder]int // listings of each directory below it
 	thread int             // the thread that made all listings, or severalThreads
@@ -57,8 +57,8 @@ const (
 )
 
 // join returns a partition directory from the snapshot pinned for the process's current table traversal, or nil if this listing
-// does not continue that traversal. The caller calls leave when the directory is closed.
-func (w *walks) join(at place, thread int, path []string) (f *folder, leave func()) {
+// does not continue that traversal.
+func (w *walks) join(at place, thread int, path []string) (f *folder, _ holdWalk) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	k := w.of[at]
@@ -75,7 +75,7 @@ func (w *walks) join(at place, thread int, path []string) (f *folder, leave func
 
 // begin starts a directory walk pinned to the snapshot root, and returns the table's directory. If another thread of the
 // process has just started a walk, begin joins that walk.
-func (w *walks) begin(at place, thread int, root *folder) (f *folder, leave func()) {
+func (w *walks) begin(at place, thread int, root *folder) (f *folder, _ holdWalk) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := w.now()
@@ -117,8 +117,12 @@ func (w *walks) clear() {
 	clear(w.of)
 }
 
+// holdWalk keeps a walk alive while a directory is read, until leave is called. A directory that is only open, as for openat or flock,
+// must not hide later commits.
+type holdWalk func() (leave func())
+
 // enter records that a table traversal has opened a directory. The caller holds w.mu.
-func (w *walks) enter(k *walk, f *folder, thread int) (leave func()) {
+func (w *walks) enter(k *walk, f *folder, thread int) holdWalk {
 	if f == k.root {
 		k.rounds++
 	} else {
@@ -127,15 +131,19 @@ func (w *walks) enter(k *walk, f *folder, thread int) (leave func()) {
 	if thread != k.thread {
 		k.thread = severalThreads
 	}
-	k.open++
 	k.active = w.now()
 
-	return sync.OnceFunc(func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		k.open--
-		k.active = w.now()
-	})
+	return func() func() {
+		w.addOpen(k, 1)
+		return sync.OnceFunc(func() { w.addOpen(k, -1) })
+	}
+}
+
+func (w *walks) addOpen(k *walk, n int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	k.open += n
+	k.active = w.now()
 }
 
 // covers reports whether listing directory f continues the table traversal k, and so must see its pinned snapshot. For
@@ -156,8 +164,11 @@ func (w *walks) covers(k *walk, f *folder, thread int) bool {
 // over reports whether a table traversal has ended, so that the process's next listing may see a newer snapshot.
 func (k *walk) over(now time.Time, pause time.Duration, thread int) bool {
 	shortPause := pause / 20
+	isAlone := thread != severalThreads && k.thread == thread
 	switch {
-	case thread != severalThreads && k.thread == thread && len(k.seen) > 0: // it has begun another query
+	case isAlone && len(k.seen) > 0: // it has begun another query
+		return true
+	case isAlone && k.rounds > 2 && now.Sub(k.begun) >= pause: // it polls: a query lists the table's directory at most twice
 		return true
 	case now.Sub(k.begun) >= walkLimit && k.idle(now) >= shortPause:
 		return true

@@ -38,11 +38,12 @@ func (h *hike) open(name string) (*folder, func()) {
 	if name != "" {
 		path = []string{name}
 	}
-	if f, leave := h.walks.join(h.at, h.thread, path); f != nil {
-		return f, leave
+	if f, hold := h.walks.join(h.at, h.thread, path); f != nil {
+		return f, hold()
 	}
 	if name == "" {
-		return h.walks.begin(h.at, h.thread, h.newest)
+		f, hold := h.walks.begin(h.at, h.thread, h.newest)
+		return f, hold()
 	}
 	return h.newest.find(path).folder, func() {}
 }
@@ -196,4 +197,23 @@ func TestThreadGroup(t *testing.T) {
 			t.Errorf("%q is of process %d; want %d", text, got, want)
 		}
 	}
+}
+
+func TestPollingSeesNewPartitions(t *testing.T) {
+	h, at := newHike(t)
+	h.want("/ / /", "1 1 1")
+	h.newest = treeAt("2")
+	at.advance(h.walks.pause / 2)
+	h.want("/", "1")
+	at.advance(h.walks.pause / 2)
+	h.want("/", "2")
+}
+
+// TestUnreadDirectoryKeepsNoWalk opens a table's directory as for openat or flock.
+func TestUnreadDirectoryKeepsNoWalk(t *testing.T) {
+	h, at := newHike(t)
+	h.walks.begin(h.at, h.thread, h.newest)
+	h.newest = treeAt("2")
+	at.advance(h.walks.pause)
+	h.want("/ a b", "2 2 2")
 }
