@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
@@ -20,7 +21,9 @@ type NameVersion struct{ wire.NameVersion }
 const maxNamedVersions = 1000 // per table
 
 // A name begins with a letter, so that it differs from a number, a time and a duration.
-var versionName = regexp.MustCompile(`^\pL[\pL\pN_.-]{0,127}$`)
+var versionName = regexp.MustCompile(`^\pL[\pL\pN_.-]*$`) // a counted repetition would take milliseconds to compile, in every process
+
+const maxVersionName = 128 // characters
 
 func (c *NameVersion) kind() kind {
 	if c.Drop {
@@ -71,7 +74,7 @@ func (c *NameVersion) resolve(s *State, t *table) (named wire.NamedVersion, _ er
 	old, missing := t.versionNamed(c.Name, s.time)
 	_, isRetained := findVersion(t.commits.View(), at.Version)
 	switch {
-	case !versionName.MatchString(c.Name):
+	case !versionName.MatchString(c.Name) || utf8.RuneCountInString(c.Name) > maxVersionName:
 		err = fault.Errorf(fault.InvalidArgument, "invalid version name %.200q", c.Name).WithHint("use up to 128 letters, digits, '_', '.' and '-', beginning with a letter")
 	case c.For < 0:
 		err = fault.Errorf(fault.InvalidArgument, "the lifetime of version %q is negative", c.Name)
