@@ -132,6 +132,9 @@ func (f *matcher) unary(n *planNode, below []output) []output {
 }
 
 func (f *matcher) scan(n *planNode) []output {
+	if len(n.Children) > 0 || len(n.Columns) == 0 { // it has unlisted output columns: of its lateral input, or a placeholder
+		return nil
+	}
 	columns := make([]output, len(n.Columns))
 	number, ok := n.table()
 	for i, c := range n.Columns {
@@ -139,7 +142,7 @@ func (f *matcher) scan(n *planNode) []output {
 			at := place{number, int(c.Index)}
 			columns[i] = output{values: at, rows: at}
 		}
-		if n.Function.name() == "unnest" && len(n.Parameters) == 1 && len(n.Children) == 0 && c.Index == 0 {
+		if n.Function.name() == "unnest" && len(n.Parameters) == 1 && c.Index == 0 {
 			columns[i] = unnested(n.Parameters[0])
 		}
 	}

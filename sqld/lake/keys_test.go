@@ -55,14 +55,16 @@ func TestTargetIsReadByJoinKeys(t *testing.T) {
 		"DELETE FROM t WHERE id IN (SELECT unnest([1, 2, NULL]))":                                          {2, 2},
 		"DELETE FROM t USING unnest(['k1', 'k2']) v(k) WHERE name = k":                                     {2, 2},
 
-		"MERGE INTO t USING s USING (id) WHEN NOT MATCHED BY SOURCE THEN DELETE":                   {all - 2, all},
-		"MERGE INTO t USING s ON t.name IS NOT DISTINCT FROM s.name" + matched:                     {3, all},
-		"MERGE INTO t USING (VALUES ('k1'), (NULL)) v(k) ON name IS NOT DISTINCT FROM k" + matched: {2, all},
-		"MERGE INTO t USING (VALUES (1), (2 + floor(random())::INT)) v(id) USING (id)" + matched:   {2, all},
-		"MERGE INTO t USING (SELECT name COLLATE nocase AS k FROM far) v ON name = k" + matched:    {1, all},
-		"DELETE FROM t WHERE name COLLATE nocase IN (SELECT name FROM far)":                        {1, all},
-		"DELETE FROM t WHERE id NOT IN (SELECT id FROM far)":                                       {all - 2, all},
-		"DELETE FROM t USING unnest([7, 8]) WITH ORDINALITY v(k, n) WHERE id = n":                  {2, all},
+		"MERGE INTO t USING s USING (id) WHEN NOT MATCHED BY SOURCE THEN DELETE":                                                    {all - 2, all},
+		"MERGE INTO t USING s ON t.name IS NOT DISTINCT FROM s.name" + matched:                                                      {3, all},
+		"MERGE INTO t USING (VALUES ('k1'), (NULL)) v(k) ON name IS NOT DISTINCT FROM k" + matched:                                  {2, all},
+		"MERGE INTO t USING (VALUES (1), (2 + floor(random())::INT)) v(id) USING (id)" + matched:                                    {2, all},
+		"MERGE INTO t USING (SELECT name COLLATE nocase AS k FROM far) v ON name = k" + matched:                                     {1, all},
+		"DELETE FROM t WHERE name COLLATE nocase IN (SELECT name FROM far)":                                                         {1, all},
+		"DELETE FROM t USING s, LATERAL (SELECT unnest([1, 2]) x, unnest([20, 30]) y FROM range(s.id)) WHERE t.id = x AND t.id < y": {2, all},
+
+		"DELETE FROM t WHERE id NOT IN (SELECT id FROM far)":                      {all - 2, all},
+		"DELETE FROM t USING unnest([7, 8]) WITH ORDINALITY v(k, n) WHERE id = n": {2, all},
 	} {
 		if got := affectedAndScanned(t, New(db, c), text); got != want {
 			t.Errorf("%s: affected and scanned rows %v; want %v", text, got, want)
