@@ -24,7 +24,7 @@ const (
 
 // gossipTables evaluates memberlist's formulas for its LAN settings, which daemon/cluster/gossip uses.
 func gossipTables() ([]table, error) {
-	t := table{name: "gossip", head: []string{"nodes", "storm, at most", "probes", "push/pull", "every", "its average", "propagation time", "first noticed", "suspected for", "failure detection time", "leader's pings"}}
+	t := table{name: "gossip", head: []string{"nodes", "storm, at most", "probes", "push/pull", "every", "average rate", "propagation time", "first noticed", "suspected for", "failure detection time", "leader's pings"}}
 	c := memberlist.DefaultLANConfig()
 	for _, n := range []int{10, 100, 1000, 5000} {
 		storm := float64(c.GossipNodes*c.UDPBufferSize) / c.GossipInterval.Seconds()

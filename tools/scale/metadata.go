@@ -109,7 +109,7 @@ func largeLakes(group size, perSegment, perManifest float64) table {
 
 // commits tabulates the catalog commit rate by number of appending nodes and flush interval.
 func commits() table {
-	t := table{name: "commits", head: []string{"nodes that append", "one flush in 250 ms", "one in 20 ms, the default", "one in 2 s, under backpressure"}}
+	t := table{name: "commits", head: []string{"nodes that append", "one flush every 250 ms", "every 20 ms, the default", "every 2 s, under backpressure"}}
 	for _, n := range []float64{10, 80, 100, 1000, 8000} {
 		cells := []string{count(n)}
 		for _, interval := range []float64{0.25, 0.02, 2} {

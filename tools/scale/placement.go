@@ -21,8 +21,8 @@ type layout struct {
 
 // placementTables simulates clusters and tabulates their balance, data movement, and loss from simultaneous disk failures.
 func placementTables(clusters []cluster) ([]table, error) {
-	places := table{name: "placement", head: []string{"nodes", "disks", "scheme", "groups", "slots a disk", "usage before rebalancing", "usage after rebalancing", "data moved"}}
-	moves := table{name: "moves", head: []string{"nodes", "a node more: it is", "moves", "fill after", "a node less: it was", "moves", "fill after", "a disk less: slots", "to nodes", "from nodes"}}
+	places := table{name: "placement", head: []string{"nodes", "disks", "scheme", "groups", "slots per disk", "usage before rebalancing", "usage after rebalancing", "data moved"}}
+	moves := table{name: "moves", head: []string{"nodes", "node added: share", "moves", "fill after", "node lost: share", "moves", "fill after", "disk lost: slots", "to nodes", "from nodes"}}
 	losses := lossTable()
 	for _, c := range clusters {
 		l, err := lay(c)

@@ -34,7 +34,7 @@ func nodeHours(s tiering.Scheme, nodes int, bandwidth float64) float64 {
 func repairTables() ([]table, error) {
 	t := table{name: "repair", head: []string{"nodes, scheme"}}
 	for _, b := range bandwidths {
-		t.head = append(t.head, "disk at "+scaled(b)+"/s", "node at "+scaled(b)+"/s", "of it urgent")
+		t.head = append(t.head, "disk at "+scaled(b)+"/s", "node at "+scaled(b)+"/s", "urgent part")
 	}
 	for _, c := range []struct {
 		nodes  int
