@@ -31,16 +31,13 @@ func (s *Store) Save(names []string, more ...Dir) map[Dir]error {
 // saveRest writes the new manifests and repairs damaged copies, as far as possible. A manifest that no state uses gets no further
 // copies, because a purge may have erased them.
 func (s *Store) saveRest(dirs []Dir, failed map[Dir]error) {
-	unsaved := s.unsaved()
-	if len(unsaved) == 0 {
-		return
-	}
-	pinned := s.pinned(Set{})
-	for _, name := range unsaved {
+	pinned := sync.OnceValue(func() map[string]bool { return s.pinned(Set{}) })
+	for _, name := range s.unsaved() {
+		isUsed := s.endsPinnedSpan(name) || pinned()[name]
 		s.mu.Lock()
 		targets := slices.DeleteFunc(slices.Clone(dirs), func(d Dir) bool {
 			_, hasCopy := s.intact[d][name]
-			return !hasCopy && !pinned[name]
+			return !hasCopy && !isUsed
 		})
 		s.mu.Unlock()
 		_ = s.copyTo(targets, name, failed) // the caller does not need it

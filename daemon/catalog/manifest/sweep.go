@@ -31,14 +31,38 @@ func (s *Store) pinned(newest Set) map[string]bool {
 	for _, f := range newest.Listing().Files {
 		names[f.Name] = true
 	}
+	var spans []*span
 	for _, pin := range pins {
 		if p := pin.Value(); p != nil && !p.isWithin(newest.all) {
-			for _, f := range p.files {
-				names[f.Name] = true
-			}
+			spans = append(spans, p)
 		}
 	}
+	addNames(names, spans)
 	return names
+}
+
+// addNames adds the manifests of spans to a set. It visits each manifest once, because most spans overlap.
+func addNames(names map[string]bool, spans []*span) {
+	slices.SortFunc(spans, func(a, b *span) int { return a.first - b.first })
+	next := map[*history]int{}
+	for _, p := range spans {
+		for n := max(p.first, next[p.history]); n < p.end(); n++ {
+			names[p.files[n-p.first].Name] = true
+		}
+		next[p.history] = max(next[p.history], p.end())
+	}
+}
+
+// endsPinnedSpan reports whether a manifest is the last of a pinned span. That usually holds for a new manifest, and is much cheaper than pinned.
+func (s *Store) endsPinnedSpan(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, pin := range slices.Backward(s.pins) {
+		if p := pin.Value(); p != nil && len(p.files) > 0 && p.files[len(p.files)-1].Name == name {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *span) isWithin(o *span) bool {

@@ -1,0 +1,24 @@
+package manifest
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestNamesOfOverlappingSpans(t *testing.T) {
+	of := func(h *history, first int, names string) *span {
+		s := &span{history: h, first: first}
+		for _, name := range names {
+			s.files = append(s.files, File{Name: string(name)})
+		}
+		return s
+	}
+	one := new(history)
+	names := map[string]bool{}
+	addNames(names, []*span{of(one, 7, "h"), of(one, 2, "cde"), of(one, 0, "abcd"), of(one, 1, "b"), of(new(history), 1, "xy")})
+	if got := strings.Join(slices.Sorted(maps.Keys(names)), ""); got != "abcdehxy" {
+		t.Errorf("manifests %q; want abcdehxy", got)
+	}
+}
