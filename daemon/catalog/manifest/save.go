@@ -31,13 +31,13 @@ func (s *Store) Save(names []string, more ...Dir) map[Dir]error {
 // saveRest writes the new manifests and repairs damaged copies, as far as possible. A manifest that no state uses gets no further
 // copies, because a purge may have erased them.
 func (s *Store) saveRest(dirs []Dir, failed map[Dir]error) {
-	pinned := sync.OnceValue(func() map[string]bool { return s.pinned(Set{}) })
-	for _, name := range s.unsaved() {
-		isUsed := s.endsPinnedSpan(name) || pinned()[name]
+	names := s.unsaved()
+	unused := s.unpinned(names)
+	for _, name := range names {
 		s.mu.Lock()
 		targets := slices.DeleteFunc(slices.Clone(dirs), func(d Dir) bool {
 			_, hasCopy := s.intact[d][name]
-			return !hasCopy && !isUsed
+			return !hasCopy && unused[name]
 		})
 		s.mu.Unlock()
 		_ = s.copyTo(targets, name, failed) // the caller does not need it

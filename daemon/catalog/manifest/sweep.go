@@ -53,16 +53,26 @@ func addNames(names map[string]bool, spans []*span) {
 	}
 }
 
-// endsPinnedSpan reports whether a manifest is the last of a pinned span. That usually holds for a new manifest, and is much cheaper than pinned.
-func (s *Store) endsPinnedSpan(name string) bool {
+// unpinned returns the named manifests that this process no longer reads. A new manifest is usually the last of a recently pinned
+// span, so the search starts there, and seldom lists all pinned manifests.
+func (s *Store) unpinned(names []string) map[string]bool {
+	rest := map[string]bool{}
+	for _, name := range names {
+		rest[name] = true
+	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, pin := range slices.Backward(s.pins) {
-		if p := pin.Value(); p != nil && len(p.files) > 0 && p.files[len(p.files)-1].Name == name {
-			return true
+	for i := len(s.pins) - 1; i >= 0 && len(rest) > 0; i-- {
+		if p := s.pins[i].Value(); p != nil && len(p.files) > 0 {
+			delete(rest, p.files[len(p.files)-1].Name)
 		}
 	}
-	return false
+	s.mu.Unlock()
+
+	if len(rest) > 0 {
+		pinned := s.pinned(Set{})
+		maps.DeleteFunc(rest, func(name string, _ bool) bool { return pinned[name] })
+	}
+	return rest
 }
 
 func (s *span) isWithin(o *span) bool {
