@@ -137,8 +137,13 @@ func (c *transactionCommit) ownKeys(base, t *catalog.Snapshot) iter.Seq2[*ownKey
 			bytes *= 2
 		}
 		parts := int(bytes/(c.g.loadMemory()/2)) + 1
+		written, err := c.openWritten(t.WithSegments(segments))
+		if err != nil {
+			yield(nil, err)
+			return
+		}
 		for n := range parts {
-			own, err := c.collectKeys(t.WithSegments(segments), keys.Part{Number: n, Of: parts}, int(rows/int64(parts)*5/4)+1000)
+			own, err := c.collectKeys(written, keys.Part{Number: n, Of: parts}, int(rows/int64(parts)*5/4)+1000)
 			if err == nil && c.kept.bytes+bytes < c.g.loadMemory()/2 {
 				c.kept.bytes += bytes
 				c.kept.keys[t.ID] = own
@@ -150,25 +155,33 @@ func (c *transactionCommit) ownKeys(base, t *catalog.Snapshot) iter.Seq2[*ownKey
 	}
 }
 
-// collectKeys reads a part of the keys in the transaction's new segments. size is the expected number of keys.
-func (c *transactionCommit) collectKeys(written *catalog.Snapshot, part keys.Part, size int) (*ownKeys, error) {
-	inside := c.t.In(c.g.ctx)
-	columns := keys.Of(written)
-	sources, err := columns.Sources(inside, c.g.Open, written)
-	if err != nil {
-		return nil, err
-	}
-	filter, err := columns.FilterOf(inside, sources)
-	if err != nil {
-		return nil, err
-	}
+// writtenSegments are a transaction's new segments of one table, opened for reading their primary keys.
+type writtenSegments struct {
+	table   *catalog.Snapshot
+	columns *keys.Columns
+	sources []keys.Source
+	filter  *keys.Filter
+}
 
-	own := &ownKeys{live: keys.Search{Open: c.g.Open, Columns: columns, Set: columns.NewSet(size), Filter: filter}}
-	if err := columns.Collect(inside, own.live.Set, part, sources); err != nil || written.Options.SequenceBy == "" {
+func (c *transactionCommit) openWritten(table *catalog.Snapshot) (w writtenSegments, err error) {
+	inside := c.t.In(c.g.ctx)
+	w = writtenSegments{table: table, columns: keys.Of(table)}
+	w.sources, err = w.columns.Sources(inside, c.g.Open, table)
+	if err == nil {
+		w.filter, err = w.columns.FilterOf(inside, w.sources)
+	}
+	return w, err
+}
+
+// collectKeys reads a part of the keys in the transaction's new segments. size is the expected number of keys.
+func (c *transactionCommit) collectKeys(w writtenSegments, part keys.Part, size int) (*ownKeys, error) {
+	inside := c.t.In(c.g.ctx)
+	own := &ownKeys{live: keys.Search{Open: c.g.Open, Columns: w.columns, Set: w.columns.NewSet(size), Filter: w.filter}}
+	if err := w.columns.Collect(inside, own.live.Set, part, w.sources); err != nil || w.table.Options.SequenceBy == "" {
 		return own, err
 	}
-	own.sequenced = keys.Search{Open: c.g.Open, Columns: sequencedKeys(written), Set: columns.NewSet(size), Filter: filter}
-	return own, keys.CollectAll(inside, own.sequenced.Set, part, sources)
+	own.sequenced = keys.Search{Open: c.g.Open, Columns: sequencedKeys(w.table), Set: w.columns.NewSet(size), Filter: w.filter}
+	return own, keys.CollectAll(inside, own.sequenced.Set, part, w.sources)
 }
 
 // checkSequences returns fault.Conflict if a concurrent commit has raised the sequence value of a key that the transaction wrote or
