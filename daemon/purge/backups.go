@@ -209,6 +209,7 @@ func (r *backupRewrite) withDeleted(ctx context.Context, t backedUp, seg *catalo
 			return deletion.Write(file, id, t.ID, map[catalog.SegmentID]deletion.Delta{to.New.ID: delta})
 		})
 		deleted.File = stored.Segment
+		deleted.Bytes = stored.Bytes
 		t.stored.Deleted = maps.Collect(maps.All(t.stored.Deleted))
 		t.stored.Deleted[backup.BaseOf(stored.Segment)] = stored.Hash
 	}

@@ -59,6 +59,7 @@ func (f Segment) inputs() []catalog.SegmentID {
 // Deletion is a deletion file on a disk.
 type Deletion struct {
 	File  catalog.SegmentID
+	Bytes int64                                // file size
 	Table catalog.TableID                      // whose rows are deleted; clones still have them
 	Rows  map[catalog.SegmentID]deletion.Total // by segment
 }
@@ -257,7 +258,7 @@ func (g *Gatherer) takeDeletion(src tiering.Source, m catalog.Shard, where strin
 		g.problem(Damaged, where, "%v", errors.Join(err, invalid))
 		return true
 	}
-	g.found.Deleted = append(g.found.Deleted, Deletion{File: m.Segment, Table: table, Rows: rows})
+	g.found.Deleted = append(g.found.Deleted, Deletion{File: m.Segment, Bytes: m.Bytes, Table: table, Rows: rows})
 	return true
 }
 

@@ -96,7 +96,7 @@ type deletionFiles map[catalog.SegmentID]Deletion
 // chain returns a segment's deletions up to a file, and whether all of their files were found.
 func (all deletionFiles) chain(file, segment catalog.SegmentID) (d *catalog.Deleted, whole bool) {
 	total := all[file].Rows[segment]
-	d = &catalog.Deleted{File: file, Rows: total.Rows}
+	d = &catalog.Deleted{File: file, Rows: total.Rows, Bytes: all[file].Bytes / int64(len(all[file].Rows))}
 	base, found := all[total.Base].Rows[segment]
 	if !found || base.Rows >= total.Rows {
 		return d, total.Base == 0
