@@ -83,11 +83,7 @@ func Of(err error) Code {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}
-	e := fault.FromError(err)
-	if e.Code == fault.ReadOnly {
-		return PolicyViolation
-	}
-	if c, ok := byFault[e.Code]; ok {
+	if c, ok := byFault[fault.FromError(err).Code]; ok {
 		return c
 	}
 	return UnknownServerError
@@ -95,7 +91,7 @@ func Of(err error) Code {
 
 var byFault = map[fault.Code]Code{
 	fault.TableNotFound: UnknownTopicOrPartition, fault.TableExists: TopicAlreadyExists, fault.PermissionDenied: TopicAuthorizationFailed,
-	fault.InvalidArgument: InvalidRequest, fault.Unsupported: InvalidRequest, fault.Held: PolicyViolation,
+	fault.InvalidArgument: InvalidRequest, fault.Unsupported: InvalidRequest, fault.Held: PolicyViolation, fault.ReadOnly: PolicyViolation,
 	fault.Unavailable: NotLeaderOrFollower, fault.Conflict: NotLeaderOrFollower, fault.VersionNotFound: NotLeaderOrFollower, fault.Canceled: NotLeaderOrFollower,
 	fault.OutcomeUnknown: RequestTimedOut, fault.DeadlineExceeded: RequestTimedOut,
 	fault.DiskFull: StorageError, fault.Corrupt: StorageError, fault.Archived: StorageError, fault.LimitExceeded: StorageError,
