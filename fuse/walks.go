@@ -39,6 +39,7 @@ type walk struct {
 	root   *folder
 	begun  time.Time
 	active time.Time       // when the process last opened or closed a directory
+	listed time.Time       // when it last opened the table's own directory
 	open   int             // directories that are being read
 	rounds int             // listings of the table's own directory
 	seen   map[*folder]int // listings of each directory below it
@@ -125,6 +126,7 @@ type holdWalk func() (leave func())
 func (w *walks) enter(k *walk, f *folder, thread int) holdWalk {
 	if f == k.root {
 		k.rounds++
+		k.listed = w.now()
 	} else {
 		k.seen[f]++
 	}
@@ -168,12 +170,18 @@ func (k *walk) over(now time.Time, pause time.Duration, thread int) bool {
 	switch {
 	case isAlone && len(k.seen) > 0: // it has begun another query
 		return true
-	case isAlone && k.rounds > 2 && now.Sub(k.begun) >= pause: // it polls: a query lists the table's directory at most twice
+	case isAlone && now.Sub(k.begun) >= pause && k.isPoll(now):
 		return true
 	case now.Sub(k.begun) >= walkLimit && k.idle(now) >= shortPause:
 		return true
 	}
 	return k.finished()
+}
+
+// isPoll reports whether another listing of the table's directory continues a polling loop. A query lists that directory at most
+// twice, and its second listing follows much sooner than the mean polling interval.
+func (k *walk) isPoll(now time.Time) bool {
+	return k.rounds > 2 && now.Sub(k.listed) >= now.Sub(k.begun)/time.Duration(2*k.rounds)
 }
 
 func (k *walk) idle(now time.Time) time.Duration {

@@ -209,6 +209,27 @@ func TestPollingSeesNewPartitions(t *testing.T) {
 	h.want("/", "2")
 }
 
+// TestQueryAfterPollingSeesOneVersion: DuckDB lists the table's directory twice, and must not combine the partition names of one
+// version with the files of another.
+func TestQueryAfterPollingSeesOneVersion(t *testing.T) {
+	for interval := 10 * time.Millisecond; interval < time.Second; interval += 37 * time.Millisecond {
+		for polls := range 120 {
+			h, at := newHike(t)
+			for range polls {
+				h.list("")
+				at.advance(interval)
+			}
+			h.list("")
+			h.newest = treeAt("2")
+			at.advance(time.Millisecond)
+			h.want("/ a a b b", "1 1 1 1 1")
+			if t.Failed() {
+				t.Fatalf("after %d polls, one every %v", polls, interval)
+			}
+		}
+	}
+}
+
 // TestUnreadDirectoryKeepsNoWalk opens a table's directory as for openat or flock.
 func TestUnreadDirectoryKeepsNoWalk(t *testing.T) {
 	h, at := newHike(t)
