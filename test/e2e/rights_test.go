@@ -190,6 +190,28 @@ func TestViewThatRunsAsItsOwner(t *testing.T) {
 	want(etl, "CREATE OR REPLACE VIEW plain AS SELECT 'a' AS team, code FROM pay; SELECT * FROM team_a", "has failed")
 }
 
+// TestJoinKeysMatchVisibleValues: join keys that are pushed down to a scan apply after masks and policies.
+func TestJoinKeysMatchVisibleValues(t *testing.T) {
+	t.Parallel()
+	lake := startSecuredLake(t)
+	lake.connectAs(t, "admin", `CREATE TABLE t (id INTEGER PRIMARY KEY, card TEXT, n INTEGER); INSERT INTO t VALUES (1, 'a1', 0), (2, 'b2', 0), (3, 'c3', 0);
+		CREATE TABLE s (k INTEGER, guess TEXT); INSERT INTO s VALUES (1, 'a1'), (2, '*2'), (3, '*3');
+		ALTER TABLE t ALTER card SET TAG pii; CREATE MASK last ON TAG pii USING '*' || right(value, 1);
+		CREATE POLICY low ON t USING (id < 3); CREATE USER ana; GRANT SELECT, UPDATE, DELETE ON t, s TO ana`)
+	ana := lake.connectAs(t, "ana")
+	for statement, want := range map[string]string{
+		"SELECT id, row_number() OVER (ORDER BY id) FROM t JOIN s ON card = guess WHERE k > 0":  `SELECT 1 [["2" "1"]]`,
+		"DELETE FROM t USING s WHERE id = k":                                                    "DELETE 2 []",
+		"DELETE FROM t USING s WHERE card = guess RETURNING id":                                 `DELETE 1 [["2"]]`,
+		"MERGE INTO t USING (VALUES ('a1'), ('*3')) v (k) ON card = k WHEN MATCHED THEN DELETE": "MERGE 0 []",
+		"MERGE INTO t USING (VALUES ('*1'), ('*2')) v (k) ON card = k WHEN MATCHED THEN DELETE": "MERGE 2 []",
+	} {
+		if got, err := outcomeOf(t, ana, statement); got != want {
+			t.Errorf("%s: %s, %v; want %s", statement, got, err, want)
+		}
+	}
+}
+
 func TestTemporaryTablesOfUsers(t *testing.T) {
 	t.Parallel()
 	lake := startSecuredLake(t)
