@@ -62,6 +62,9 @@ func (m *Mask) Not() {
 
 // Any reports whether any bit of the mask is set.
 func (m *Mask) Any() bool {
+	if m[0] != 0 { // usual before the first condition of a filter
+		return true
+	}
 	or := uint64(0)
 	for _, w := range m {
 		or |= w

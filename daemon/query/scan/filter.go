@@ -26,23 +26,26 @@ func applyFilter(ctx context.Context, p *Plan, t task, s *selection, limit int64
 	switch {
 	case t.all && t.whole():
 	case t.all || t.found == index.Exact: // the exact rows are known without reading columns
-		s.masks = t.candidates(s)
-		s.left = kern.CountMasks(s.masks)
+		s.masks, s.left = t.candidates(s)
 	default:
 		if err := p.read(ctx, t, s, forFilter); err != nil {
 			return false, err
 		}
-		if err := filterRows(p, s, t.candidates(s)); err != nil {
+		masks, rows := t.candidates(s)
+		if err := filterRows(p, s, masks, rows); err != nil {
 			return false, err
 		}
 	}
 	return s.atMost(limit), nil
 }
 
-// candidates returns row masks for the task's rows that may pass the filter: the index hits, or all rows. It releases t.mask,
-// so call it only once.
-func (t *task) candidates(s *selection) []kern.Mask {
-	masks := s.scratch.allMasks(t.rows)
+// candidates returns the masks and the number of the task's rows that may pass the filter: the index hits, or all rows. It releases
+// t.mask, so call it only once.
+func (t *task) candidates(s *selection) (masks []kern.Mask, rows int) {
+	masks = s.scratch.allMasks(t.rows)
+	if t.mask == nil && t.whole() {
+		return masks, t.rows
+	}
 	if t.mask != nil {
 		for k := range masks {
 			from := t.mask[k*kern.MaskWords:][:kern.MaskWords]
@@ -56,14 +59,13 @@ func (t *task) candidates(s *selection) []kern.Mask {
 	if !t.whole() {
 		keepRange(masks, t.from, t.to)
 	}
-	return masks
+	return masks, kern.CountMasks(masks)
 }
 
 // filterRows reduces masks to the rows that pass the filter. Conditions that work on encoded columns cannot fail, so they run
 // first, cheapest first. The remaining conditions run in query order, because an earlier condition may exclude rows for which a
-// later condition raises an error.
-func filterRows(p *Plan, s *selection, masks []kern.Mask) error {
-	left := kern.CountMasks(masks)
+// later condition raises an error. left is the number of rows in masks.
+func filterRows(p *Plan, s *selection, masks []kern.Mask, left int) error {
 	done := s.scratch.doneOf(len(p.conjuncts))
 	s.scratch.order = conjunctOrder(p, s.scratch.order[:0])
 	for _, o := range s.scratch.order {
