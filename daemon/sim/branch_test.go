@@ -28,7 +28,7 @@ func (w *work) branch(rng *rand.Rand) {
 	for i := 1; !w.ended(); i++ {
 		source := tables[rng.IntN(len(tables))]
 		name := fmt.Sprint(source, cloneMark, i)
-		if w.clone(rng, source, name) {
+		if w.clone(rng, source, name, expr.At{}) {
 			w.change(rng, name)
 		}
 		w.drop(rng, name)
@@ -36,14 +36,14 @@ func (w *work) branch(rng *rand.Rand) {
 	}
 }
 
-// clone clones the newest version of a table. It reports false if the version has expired before.
-func (w *work) clone(rng *rand.Rand, source, name string) (cloned bool) {
+// clone clones a version of a table. It reports false if the version has expired before.
+func (w *work) clone(rng *rand.Rand, source, name string, at expr.At) (cloned bool) {
 	w.until(rng, func(ctx context.Context, l *process) error {
 		view, err := l.catalog().Read(ctx)
 		if err != nil {
 			return err
 		}
-		t, err := view.Table(source)
+		t, err := view.Snapshot(source, at)
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func (w *work) change(rng *rand.Rand, name string) {
 	}
 	b := slices.SortedFunc(maps.Keys(first), byName)[rng.IntN(len(first))]
 	if rng.IntN(2) == 0 && w.nameVersion(rng, name) {
-		defer func() { w.compare(name, "in its named version", w.rows(rng, name, expr.At{Name: "first"}), first) }()
+		defer func() { w.compare(name, "in its named version", w.namedRows(rng, name), first) }()
 	}
 	time.Sleep(time.Duration(rng.IntN(3000)) * time.Millisecond)
 	if !w.until(rng, func(ctx context.Context, l *process) error { return eraseOnce(ctx, l, name, b) }) {
@@ -108,6 +108,35 @@ func (w *work) nameVersion(rng *rand.Rand, table string) (named bool) {
 		}
 		return err
 	})
+}
+
+// namedRows reads the version "first". If it has archived segments, namedRows reads a clone, as archive.Explain advises: only the
+// segments of a table's newest version can be restored.
+func (w *work) namedRows(rng *rand.Rand, table string) map[batchID][]int64 {
+	at := expr.At{Name: "first"}
+	if !w.c.cfg.vaults || !w.hasArchived(rng, table, at) {
+		return w.rows(rng, table, at)
+	}
+	name := table + "-first"
+	defer w.drop(rng, name)
+	if !w.clone(rng, table, name, at) {
+		w.c.check.fail("I15", "the named version of %s cannot be cloned", table)
+		return nil
+	}
+	return w.rows(rng, name, expr.At{})
+}
+
+func (w *work) hasArchived(rng *rand.Rand, table string, at expr.At) (has bool) {
+	w.until(rng, func(ctx context.Context, l *process) error {
+		view, err := l.catalog().Read(ctx)
+		if err != nil {
+			return err
+		}
+		t, err := view.Snapshot(table, at)
+		has = err == nil && t.Totals().Archived > 0
+		return err
+	})
+	return has
 }
 
 // rows reads a version of a table on any node. It returns nil if no node answers.

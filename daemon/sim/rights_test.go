@@ -55,7 +55,7 @@ func (r *rightsWork) run() {
 			continue
 		}
 		name := fmt.Sprint(r.table, cloneMark, user, len(r.changes))
-		if r.clone(r.rng, r.table, name) {
+		if r.clone(r.rng, r.table, name, expr.At{}) {
 			r.read("I28", name, acked)
 		}
 		r.drop(r.rng, name)
