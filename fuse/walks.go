@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"strconv"
@@ -44,6 +45,8 @@ type walk struct {
 	rounds int             // listings of the table's own directory
 	seen   map[*folder]int // listings of each directory below it
 	thread int             // the thread that made all listings, or severalThreads
+
+	switched *snapshotSwitch // nil, unless the walk began during polling
 }
 
 const (
@@ -68,15 +71,19 @@ func (w *walks) join(at place, thread int, path []string) (f *folder, _ holdWalk
 	}
 
 	f = k.root.find(path).folder
-	if f == nil || !w.covers(k, f, thread) {
+	refusal := k.refusal(thread, path)
+	switch {
+	case f == nil && k.idle(w.now()) < walkLife:
+		return refusal, nil
+	case f == nil || !w.covers(k, f, thread):
 		return nil, nil
 	}
-	return f, w.enter(k, f, thread)
+	return cmp.Or(refusal, f), w.enter(k, f, thread)
 }
 
 // begin starts a directory walk pinned to the snapshot root, and returns the table's directory. If another thread of the
-// process has just started a walk, begin joins that walk.
-func (w *walks) begin(at place, thread int, root *folder) (f *folder, _ holdWalk) {
+// process has just started a walk, begin joins that walk. asked is the time of the request, before root was loaded.
+func (w *walks) begin(at place, thread int, root *folder, asked time.Time) (f *folder, _ holdWalk) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := w.now()
@@ -86,11 +93,16 @@ func (w *walks) begin(at place, thread int, root *folder) (f *folder, _ holdWalk
 		}
 	}
 
-	k := w.of[at]
-	if k == nil || !w.covers(k, k.root, thread) {
-		k = &walk{root: root, begun: now, seen: map[*folder]int{}, thread: thread}
-		w.of[at] = k
+	old := w.of[at]
+	if old != nil && w.covers(old, old.root, thread) {
+		return old.root, w.enter(old, old.root, thread)
 	}
+
+	k := &walk{root: root, begun: now, seen: map[*folder]int{}, thread: thread}
+	if old != nil && old.idle(asked) < w.pause {
+		k.switched = old.switchTo(root, at.table, thread)
+	}
+	w.of[at] = k
 	return k.root, w.enter(k, k.root, thread)
 }
 
@@ -106,6 +118,11 @@ func (w *walks) find(path string) entry {
 		}
 		if e := k.root.find(names[1:]); e.ok() {
 			return e
+		}
+		if len(names) == 3 {
+			if e := k.switched.failing(names[1]).find(names[2:]); e.ok() {
+				return e
+			}
 		}
 	}
 	return entry{}
@@ -127,6 +144,9 @@ func (w *walks) enter(k *walk, f *folder, thread int) holdWalk {
 	if f == k.root {
 		k.rounds++
 		k.listed = w.now()
+		if k.rounds > 1 && k.switched != nil && k.switched.thread == thread {
+			k.switched = nil // the thread's last two listings have the same partitions
+		}
 	} else {
 		k.seen[f]++
 	}
@@ -176,12 +196,6 @@ func (k *walk) over(now time.Time, pause time.Duration, thread int) bool {
 		return true
 	}
 	return k.finished()
-}
-
-// isPoll reports whether another listing of the table's directory continues a polling loop. A query lists that directory at most
-// twice, and its second listing follows much sooner than the mean polling interval.
-func (k *walk) isPoll(now time.Time) bool {
-	return k.rounds > 2 && now.Sub(k.listed) >= now.Sub(k.begun)/time.Duration(2*k.rounds)
 }
 
 func (k *walk) idle(now time.Time) time.Duration {

@@ -36,13 +36,15 @@ func (h *hike) list(name string) (version string) {
 func (h *hike) open(name string) (*folder, func()) {
 	var path []string
 	if name != "" {
-		path = []string{name}
+		path = strings.Split(strings.TrimSuffix(name, "/"), "/")
 	}
-	if f, hold := h.walks.join(h.at, h.thread, path); f != nil {
+	if f, hold := h.walks.join(h.at, h.thread, path); hold != nil {
 		return f, hold()
+	} else if f != nil {
+		return f, func() {}
 	}
 	if name == "" {
-		f, hold := h.walks.begin(h.at, h.thread, h.newest)
+		f, hold := h.walks.begin(h.at, h.thread, h.newest, h.walks.now())
 		return f, hold()
 	}
 	return h.newest.find(path).folder, func() {}
@@ -199,41 +201,10 @@ func TestThreadGroup(t *testing.T) {
 	}
 }
 
-func TestPollingSeesNewPartitions(t *testing.T) {
-	h, at := newHike(t)
-	h.want("/ / /", "1 1 1")
-	h.newest = treeAt("2")
-	at.advance(h.walks.pause / 2)
-	h.want("/", "1")
-	at.advance(h.walks.pause / 2)
-	h.want("/", "2")
-}
-
-// TestQueryAfterPollingSeesOneVersion: DuckDB lists the table's directory twice, and must not combine the partition names of one
-// version with the files of another.
-func TestQueryAfterPollingSeesOneVersion(t *testing.T) {
-	for interval := 10 * time.Millisecond; interval < time.Second; interval += 37 * time.Millisecond {
-		for polls := range 120 {
-			h, at := newHike(t)
-			for range polls {
-				h.list("")
-				at.advance(interval)
-			}
-			h.list("")
-			h.newest = treeAt("2")
-			at.advance(time.Millisecond)
-			h.want("/ a a b b", "1 1 1 1 1")
-			if t.Failed() {
-				t.Fatalf("after %d polls, one every %v", polls, interval)
-			}
-		}
-	}
-}
-
 // TestUnreadDirectoryKeepsNoWalk opens a table's directory as for openat or flock.
 func TestUnreadDirectoryKeepsNoWalk(t *testing.T) {
 	h, at := newHike(t)
-	h.walks.begin(h.at, h.thread, h.newest)
+	h.walks.begin(h.at, h.thread, h.newest, h.walks.now())
 	h.newest = treeAt("2")
 	at.advance(h.walks.pause)
 	h.want("/ a b", "2 2 2")

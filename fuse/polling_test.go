@@ -1,0 +1,126 @@
+package fuse
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestPollingSeesNewPartitions(t *testing.T) {
+	h, at := newHike(t)
+	h.want("/ / /", "1 1 1")
+	h.newest = treeAt("2")
+	at.advance(h.walks.pause / 2)
+	h.want("/", "1")
+	at.advance(h.walks.pause / 2)
+	h.want("/", "2")
+}
+
+// TestQueryAfterPollingSeesOneVersion: DuckDB lists the table's directory twice, and must not combine the partition names of one
+// version with the files of another.
+func TestQueryAfterPollingSeesOneVersion(t *testing.T) {
+	for interval := 10 * time.Millisecond; interval < time.Second; interval += 37 * time.Millisecond {
+		for polls := range 120 {
+			h, at := newHike(t)
+			for range polls {
+				h.list("")
+				at.advance(interval)
+			}
+			h.list("")
+			h.newest = treeAt("2")
+			at.advance(time.Millisecond)
+			h.want("/ a a b b", "1 1 1 1 1")
+			if t.Failed() {
+				t.Fatalf("after %d polls, one every %v", polls, interval)
+			}
+		}
+	}
+}
+
+// TestGlobAfterPolling places a snapshot switch at each of a glob's listings of the table's directory. A recursive glob may fail,
+// but no glob may combine two versions.
+func TestGlobAfterPolling(t *testing.T) {
+	for _, c := range []struct {
+		before, after string
+		fails         bool // if the switch is between the listings of a recursive glob
+	}{
+		{"a/1 b/1", "a/2 b/2", false},
+		{"a/1 b/1", "a/1 b/1 c/2", false},
+		{"a/1 b/1", "b/2", false},
+		{"a/1 b/1", "a/1 b/2 c/2", true},
+		{"a/1 b/1", "b/1 c/2", true},
+		{"a/x/1 a/y/1", "a/x/1 c/x/2", true},
+		{"a/x/1", "a/x/1 a/y/2 c/x/2", true},
+	} {
+		for _, g := range []struct{ listings, switchAt int }{{1, 1}, {2, 1}, {2, 2}} {
+			t.Run(fmt.Sprint(c.before, " to ", c.after, g), func(t *testing.T) {
+				h, at := newHike(t)
+				h.newest = editFiles(nil, "", c.before)
+				list := func(dir string) *folder { // all intervals are equal, so that timing tells nothing
+					f, leave := h.open(dir)
+					leave()
+					at.advance(h.walks.pause / 100)
+					return f
+				}
+				for range 101 - g.switchAt {
+					list("")
+				}
+				h.newest = editFiles(h.newest, c.before, c.after)
+
+				files := globWith(list, "", g.listings)
+				failed := slices.ContainsFunc(files, func(path string) bool {
+					p := h.walks.find("/t/" + path).part
+					return p != nil && p.cause != nil
+				})
+				got := strings.Join(files, " ")
+				isRight := got == c.after || got == c.before && g.switchAt == 2
+				if failed != (c.fails && g.switchAt == 2) || !failed && !isRight {
+					t.Errorf("the glob finds %s; failed: %v", got, failed)
+				}
+				if got := strings.Join(globWith(list, "", g.listings), " "); got != c.after {
+					t.Errorf("the next glob finds %s", got)
+				}
+			})
+		}
+	}
+}
+
+// globWith takes subdirectories from a directory's first listing and files from its last listing. It ignores errors, as DuckDB does.
+func globWith(list func(dir string) *folder, dir string, listings int) (files []string) {
+	first := list(dir)
+	last := first
+	if listings > 1 {
+		last = list(dir)
+	}
+	if first == nil || last == nil {
+		return nil
+	}
+	for name, e := range last.entries.Scan {
+		if e.part != nil {
+			files = append(files, dir+name)
+		}
+	}
+	for name, e := range first.entries.Scan {
+		if e.folder != nil {
+			files = append(files, globWith(list, dir+name+"/", listings)...)
+		}
+	}
+	return files
+}
+
+// editFiles commits the difference between two space-separated lists of paths.
+func editFiles(root *folder, before, after string) *folder {
+	edit := editTree(root)
+	apply := func(paths, except string, change func(*tablePart)) {
+		for path := range strings.FieldsSeq(paths) {
+			if names := strings.Split(path, "/"); !slices.Contains(strings.Fields(except), path) {
+				change(&tablePart{dirs: names[:len(names)-1], name: names[len(names)-1]})
+			}
+		}
+	}
+	apply(before, after, edit.remove)
+	apply(after, before, edit.add)
+	return edit.finish(epoch)
+}
