@@ -58,16 +58,16 @@ func (p *parquetFiles) largestGroup() int64 {
 	return int64(len(p.schema.appendFooter(nil, []rowGroup{g})))
 }
 
-// columnGap is the padding after each column of a large Parquet file, which covers Linux's read-ahead. Without it, reading one
+// ColumnGap is the padding in bytes after each column of a large Parquet file, which covers Linux's read-ahead. Without it, reading one
 // column would also render data from both neighboring columns.
-const columnGap = 256 << 10
+const ColumnGap = 256 << 10
 
 // gapOf returns the padding between columns for a file with this row count.
 func gapOf(rows int64) int64 {
 	if rows < format.BlockRows/2 {
 		return 0
 	}
-	return columnGap
+	return ColumnGap
 }
 
 func (p *parquetFiles) size(s wire.Segment) (int64, bool) {
