@@ -121,13 +121,15 @@ func (b *bench) firstTouch(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		var second timings
 		err = b.repeat(func() error {
-			return b.withMount(ctx, func(m mount) error { return t.askBoth(ctx, m) })
+			return b.withMount(ctx, func(m mount) error { return errors.Join(t.askBoth(ctx, m), t.ask(ctx, m.dir, &second)) })
 		})
 		if err != nil {
 			return err
 		}
 		b.addRatio(q.name+", first touch / local", t.ours.median(), t.local.median(), q.firstTouch)
+		b.addRatio(q.name+", second run / local", second.median(), t.local.median(), warmTarget)
 	}
 	return nil
 }
