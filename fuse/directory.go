@@ -46,14 +46,14 @@ func (d *dirNode) visit(ctx context.Context) (f *folder, hold holdWalk, err erro
 		return f, hold, nil
 	}
 
-	asked := d.view.walks.now()
+	requestedAt := d.view.walks.now()
 	t, err := d.view.catalog.tableOrOutage(ctx, names[0])
 	if err != nil {
 		return nil, nil, err
 	}
 	d.m.fail("list", d.path, t.root.cause)
 	if len(names) == 1 {
-		f, hold := d.view.walks.begin(at, thread, t.root, asked)
+		f, hold := d.view.walks.begin(at, thread, t.root, requestedAt)
 		return f, hold, nil
 	}
 

@@ -172,6 +172,14 @@ func (n *partNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint3
 	if writes(flags) {
 		return nil, 0, syscall.EROFS
 	}
+	caller := func() int {
+		process, _ := n.m.threads.callerOf(ctx)
+		return process
+	}
+	if err := n.view.walks.checkOpen(n.part.dir, caller); err != nil {
+		return nil, 0, n.m.failed("open", n.path(), err)
+	}
+
 	n.m.opened.nodes.Store(n, nil)
 	file, err := n.open(ctx)
 	if err != nil {

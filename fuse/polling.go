@@ -3,13 +3,12 @@ package fuse
 import (
 	"time"
 
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 )
 
 // A thread that polls a table's directory must see new partitions, so its snapshot changes between two listings. But a recursive
 // glob also lists every directory twice, first for subdirectories and then for files. If the snapshot changes between those
-// listings, the glob misses the new partitions. isPoll makes that unlikely, and snapshotSwitch makes it an error.
+// listings, the glob misses the new partitions. isPoll makes that unlikely, and staleGlob detects it.
 
 // isPoll reports whether another listing of the table's directory seems to continue a polling loop: a query's second listing
 // usually follows much sooner than the mean polling interval.
@@ -17,60 +16,58 @@ func (k *walk) isPoll(now time.Time) bool {
 	return k.rounds > 2 && now.Sub(k.listed) >= now.Sub(k.begun)/time.Duration(2*k.rounds)
 }
 
-// snapshotSwitch records that a thread's last listing of a table's directory had partitions that its previous listing lacked.
-type snapshotSwitch struct {
-	thread   int
-	dir      string // of the table
-	from, to *folder
+// staleGlob detects a recursive glob that uses the previous snapshot's partition names: it lists each of those partitions twice,
+// and no new partition.
+type staleGlob struct {
+	old     *folder // the table's directory in the previous snapshot
+	pending int     // old partitions that have not been listed twice
 }
 
-var errSnapshotSwitch = fault.Errorf(fault.VersionNotFound, "partitions were added between two listings of the table").WithHint("list the table again")
-
-// switchTo returns the switch from k's snapshot to root, or nil if no glob can miss a partition because of it.
-func (k *walk) switchTo(root *folder, dir string, thread int) *snapshotSwitch {
-	if len(k.seen) > 0 || root.hasParts() || root.cause != nil {
+// newStaleGlob returns nil if the old partition names select exactly the files of either snapshot.
+func newStaleGlob(old, root *folder) *staleGlob {
+	if old.hasParts() || root.hasParts() || root.cause != nil {
 		return nil
 	}
-	for name := range root.entries.Scan {
-		if !k.root.get(name).ok() {
-			return &snapshotSwitch{thread: thread, dir: dir, from: k.root, to: root}
+	var kept, unchanged int
+	for name, e := range old.entries.Scan {
+		now := root.get(name)
+		if now.ok() {
+			kept++
 		}
+		if now == e {
+			unchanged++
+		}
+	}
+	if kept == 0 || kept == root.entries.Len() || unchanged == old.entries.Len() {
+		return nil
+	}
+	return &staleGlob{old: old, pending: kept}
+}
+
+// observe updates k.stale after a listing of the directory f, whose path is relative to the table's directory.
+func (k *walk) observe(path []string, f *folder) {
+	switch {
+	case k.stale == nil:
+	case len(path) == 0 || !k.stale.old.get(path[0]).ok(): // the process has the new partition names
+		k.stale = nil
+	case len(path) == 1 && k.seen[f] == 2:
+		k.stale.pending--
+	}
+}
+
+// checkOpen fails a process's first open of a data file after a stale glob. A listing cannot report the error, because programs
+// skip directories that they cannot list. The errno is EIO, because Linux retries an open after ESTALE.
+//
+// process returns the caller's process id. It reads /proc, so it is called only after a stale glob.
+func (w *walks) checkOpen(table string, process func() int) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for at, k := range w.of {
+		if k.stale == nil || k.stale.pending > 0 || at.table != table || k.idle(w.now()) > walkLife || at.process != process() {
+			continue
+		}
+		k.stale = nil
+		return fault.Errorf(fault.Conflict, "a glob may have missed partitions that were added to table %q between its listings", table).WithHint("run the query again")
 	}
 	return nil
-}
-
-// refusal returns a failing directory if this listing of a partition may belong to a glob that has missed new partitions, or nil.
-// A partition's first listing succeeds, because a program that lists each directory once has the new partition names.
-func (k *walk) refusal(thread int, path []string) *folder {
-	s := k.switched
-	if s == nil || len(path) != 1 || k.rounds > 1 && thread != s.thread {
-		return nil
-	}
-	if f := s.to.get(path[0]).folder; f != nil && k.seen[f] == 0 {
-		return nil
-	}
-	return s.failing(path[0])
-}
-
-// failing returns the directory of a changed or dropped partition, with a placeholder file as in newOutage. It returns nil for
-// other partitions, and if s is nil.
-func (s *snapshotSwitch) failing(partition string) *folder {
-	if s == nil {
-		return nil
-	}
-	from, to := s.from.get(partition).folder, s.to.get(partition).folder
-	if from == nil || from == to {
-		return nil
-	}
-
-	f := &folder{cause: errSnapshotSwitch}
-	if to != nil {
-		for name, e := range to.entries.Scan { // clone must not run concurrently with an edit
-			f.entries.Load(name, e)
-		}
-	}
-	p := unavailablePart(wire.TableInfo{ID: s.dir, Committed: s.to.mtime}, 0, f.cause)
-	p.dir = s.dir
-	f.entries.Set(p.name, entry{part: p})
-	return f
 }

@@ -58,7 +58,7 @@ func TestGlobAfterPolling(t *testing.T) {
 			t.Run(fmt.Sprint(c.before, " to ", c.after, g), func(t *testing.T) {
 				h, at := newHike(t)
 				h.newest = editFiles(nil, "", c.before)
-				list := func(dir string) *folder { // all intervals are equal, so that timing tells nothing
+				list := func(dir string) *folder { // with equal intervals, isPoll cannot recognize the glob
 					f, leave := h.open(dir)
 					leave()
 					at.advance(h.walks.pause / 100)
@@ -70,19 +70,46 @@ func TestGlobAfterPolling(t *testing.T) {
 				h.newest = editFiles(h.newest, c.before, c.after)
 
 				files := globWith(list, "", g.listings)
-				failed := slices.ContainsFunc(files, func(path string) bool {
-					p := h.walks.find("/t/" + path).part
-					return p != nil && p.cause != nil
-				})
+				failed := h.openFails()
 				got := strings.Join(files, " ")
 				isRight := got == c.after || got == c.before && g.switchAt == 2
 				if failed != (c.fails && g.switchAt == 2) || !failed && !isRight {
 					t.Errorf("the glob finds %s; failed: %v", got, failed)
 				}
-				if got := strings.Join(globWith(list, "", g.listings), " "); got != c.after {
+				if got := strings.Join(globWith(list, "", g.listings), " "); got != c.after || h.openFails() {
 					t.Errorf("the next glob finds %s", got)
 				}
 			})
+		}
+	}
+}
+
+func (h *hike) openFails() bool {
+	return h.walks.checkOpen(h.at.table, func() int { return h.at.process }) != nil
+}
+
+// TestReadingAfterPolling: a program has waited for partition c, and then lists some directories. Only the order of a stale glob
+// fails an open, once and only in that process.
+func TestReadingAfterPolling(t *testing.T) {
+	for order, fails := range map[string]bool{
+		"b b": false, "b b b b": false, "c c": false, "a b": false, "a a b b c c": false, "/ a a b b": false, "a a b b": true,
+	} {
+		h, at := newHike(t)
+		h.list("")
+		h.newest = editFiles(h.newest, "b/1", "b/2 c/2")
+		for h.walks.of[h.at].root != h.newest {
+			at.advance(h.walks.pause / 10)
+			h.list("")
+		}
+		for name := range strings.FieldsSeq(order) {
+			h.list(strings.Trim(name, "/"))
+		}
+
+		other := *h
+		other.at.process++
+		got := []bool{other.openFails(), h.openFails(), h.openFails()}
+		if want := []bool{false, fails, false}; !slices.Equal(got, want) {
+			t.Errorf("after listing %s, failures of opens are %v; want %v", order, got, want)
 		}
 	}
 }

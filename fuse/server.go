@@ -139,7 +139,7 @@ func mountOptions(opts Options, source string) *fs.Options {
 	o.FsName = source
 	o.Name = fsType
 	o.AllowOther = opts.AllowOther
-	o.MaxWrite = part.ColumnGap / 2 // also the largest read-ahead window; Linux reads up to two windows ahead
+	o.MaxWrite = part.ColumnGap / 2 // also limits reads, their buffers and the read-ahead window; Linux reads two windows ahead
 	o.MaxBackground = 64
 	o.MaxInflightRequestBytes = 64 << 20
 	o.ExplicitDataCacheControl = true // contents never change, so a read needs no fresh attributes

@@ -1,7 +1,6 @@
 package fuse
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"strconv"
@@ -45,8 +44,8 @@ type walk struct {
 	rounds int             // listings of the table's own directory
 	seen   map[*folder]int // listings of each directory below it
 	thread int             // the thread that made all listings, or severalThreads
-
-	switched *snapshotSwitch // nil, unless the walk began during polling
+	atRoot bool            // the last listing was of the table's own directory
+	stale  *staleGlob      // nil, unless a glob may be using the previous walk's partition names
 }
 
 const (
@@ -71,19 +70,17 @@ func (w *walks) join(at place, thread int, path []string) (f *folder, _ holdWalk
 	}
 
 	f = k.root.find(path).folder
-	refusal := k.refusal(thread, path)
-	switch {
-	case f == nil && k.idle(w.now()) < walkLife:
-		return refusal, nil
-	case f == nil || !w.covers(k, f, thread):
+	if f == nil || !w.covers(k, f, thread) {
 		return nil, nil
 	}
-	return cmp.Or(refusal, f), w.enter(k, f, thread)
+	hold := w.enter(k, f, thread)
+	k.observe(path, f)
+	return f, hold
 }
 
 // begin starts a directory walk pinned to the snapshot root, and returns the table's directory. If another thread of the
-// process has just started a walk, begin joins that walk. asked is the time of the request, before root was loaded.
-func (w *walks) begin(at place, thread int, root *folder, asked time.Time) (f *folder, _ holdWalk) {
+// process has just started a walk, begin joins that walk. requestedAt precedes the loading of root, which may be slow.
+func (w *walks) begin(at place, thread int, root *folder, requestedAt time.Time) (f *folder, _ holdWalk) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := w.now()
@@ -99,8 +96,8 @@ func (w *walks) begin(at place, thread int, root *folder, asked time.Time) (f *f
 	}
 
 	k := &walk{root: root, begun: now, seen: map[*folder]int{}, thread: thread}
-	if old != nil && old.idle(asked) < w.pause {
-		k.switched = old.switchTo(root, at.table, thread)
+	if old != nil && old.atRoot && old.idle(requestedAt) < w.pause {
+		k.stale = newStaleGlob(old.root, root)
 	}
 	w.of[at] = k
 	return k.root, w.enter(k, k.root, thread)
@@ -118,11 +115,6 @@ func (w *walks) find(path string) entry {
 		}
 		if e := k.root.find(names[1:]); e.ok() {
 			return e
-		}
-		if len(names) == 3 {
-			if e := k.switched.failing(names[1]).find(names[2:]); e.ok() {
-				return e
-			}
 		}
 	}
 	return entry{}
@@ -144,9 +136,6 @@ func (w *walks) enter(k *walk, f *folder, thread int) holdWalk {
 	if f == k.root {
 		k.rounds++
 		k.listed = w.now()
-		if k.rounds > 1 && k.switched != nil && k.switched.thread == thread {
-			k.switched = nil // the thread's last two listings have the same partitions
-		}
 	} else {
 		k.seen[f]++
 	}
@@ -154,6 +143,7 @@ func (w *walks) enter(k *walk, f *folder, thread int) holdWalk {
 		k.thread = severalThreads
 	}
 	k.active = w.now()
+	k.atRoot = f == k.root
 
 	return func() func() {
 		w.addOpen(k, 1)

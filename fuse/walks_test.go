@@ -38,10 +38,8 @@ func (h *hike) open(name string) (*folder, func()) {
 	if name != "" {
 		path = strings.Split(strings.TrimSuffix(name, "/"), "/")
 	}
-	if f, hold := h.walks.join(h.at, h.thread, path); hold != nil {
+	if f, hold := h.walks.join(h.at, h.thread, path); f != nil {
 		return f, hold()
-	} else if f != nil {
-		return f, func() {}
 	}
 	if name == "" {
 		f, hold := h.walks.begin(h.at, h.thread, h.newest, h.walks.now())
