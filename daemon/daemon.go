@@ -114,6 +114,10 @@ func LimitMemory(limit int64) {
 	debug.SetGCPercent(gcPercent)
 }
 
+// sharedHeapBytes is added to a node's memory limit wherever that limit applies to the whole process. It is zero except in tests, which
+// run dozens of nodes in one process.
+var sharedHeapBytes int64
+
 // DefaultMemoryLimit is a node's default process memory limit, in bytes.
 const DefaultMemoryLimit = 512 << 20
 
@@ -281,7 +285,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 	}()
 
-	LimitMemory(cfg.MemoryLimit)
+	LimitMemory(cfg.MemoryLimit + sharedHeapBytes)
 	n.id, err = nodedir.Open(cfg.Dir, cfg.StallAfter, cfg.Logger)
 	if err != nil {
 		return nil, err

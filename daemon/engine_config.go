@@ -72,5 +72,5 @@ func (n *Node) connect(e *engine.Engine) (engine.Network, error) {
 func (n *Node) hasMemory() bool {
 	live := []rt.Sample{{Name: "/gc/heap/live:bytes"}}
 	rt.Read(live)
-	return live[0].Value.Kind() != rt.KindUint64 || live[0].Value.Uint64() < uint64(n.cfg.MemoryLimit)*7/8
+	return live[0].Value.Kind() != rt.KindUint64 || live[0].Value.Uint64() < uint64(n.cfg.MemoryLimit+sharedHeapBytes)*7/8
 }

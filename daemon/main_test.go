@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 )
@@ -21,9 +22,10 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
-	if flag.Lookup("test.bench").Value.String() == "" { // small tables get manifests too
-		btree.Fanout = 4
+	if flag.Lookup("test.bench").Value.String() == "" {
+		btree.Fanout = 4 // small tables get manifests too
 		catalog.SpillAfter = 32
+		daemon.SetSharedHeap(2 << 30)
 	}
 	os.Exit(m.Run())
 }
