@@ -5,7 +5,6 @@ package objecthistory
 
 import (
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -58,26 +57,6 @@ type Answer struct {
 	Seen                 State
 }
 
-var model = porcupine.Model{
-	Init: func() any { return State{} },
-	Step: func(state, input, output any) (bool, any) {
-		s := state.(State)
-		call := input.(Call)
-		answer := output.(Answer)
-		i := slices.Index(keys[:], call.Key)
-		switch c := call.Change; {
-		case i < 0:
-			return answer.Seen == s, s
-		case c == nil:
-			return answer.Seen[i] == s[i], s
-		case c.If.Absent && s[i] != "" || c.If.ETag != "" && c.If.ETag != s[i]:
-			return answer.IsRefused || answer.IsUnknown, s
-		}
-		s[i] = call.Change.Object.ETag
-		return !answer.IsRefused, s
-	},
-}
-
 // History records calls and their answers. The zero value is empty. It is safe for concurrent use.
 type History struct {
 	clock atomic.Int64 // logical, because simulated times can be equal
@@ -93,7 +72,7 @@ func (h *History) Record(call Call, run func() (Answer, error)) (Answer, error) 
 	op := porcupine.Operation{Input: call, Output: answer, Call: began, Return: h.clock.Add(1)}
 	if answer.IsUnknown {
 		op.Output = Answer{IsUnknown: true}
-		op.Return = math.MaxInt64
+		op.Return = began // the change is pending from its start
 	}
 
 	if answer.IsUnknown && call.Change != nil || !answer.IsUnknown && err == nil {
@@ -115,7 +94,7 @@ func (h *History) Len() int {
 func (h *History) Check() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if porcupine.CheckOperations(model, h.ops) {
+	if porcupine.CheckOperations(model.ToModel(), h.ops) {
 		return nil
 	}
 
