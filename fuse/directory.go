@@ -38,33 +38,25 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 
 // visit returns a table or partition directory as the calling process sees it: at the snapshot pinned for its current table
 // traversal, or else at the newest snapshot.
-func (d *dirNode) visit(ctx context.Context) (f *folder, hold holdWalk, err error) {
-	names := strings.Split(d.path[1:], "/")
-	process, thread := d.m.threads.callerOf(ctx)
-	at := place{process: process, format: d.format, table: names[0]}
-	if f, hold := d.view.walks.join(at, thread, names[1:]); f != nil {
-		return f, hold, nil
+func (d *dirNode) visit(ctx context.Context) (*folder, holdWalk, error) {
+	table, _, _ := strings.Cut(d.path[1:], "/")
+	by := d.m.threads.callerOf(ctx)
+	f, hold, err := d.view.walks.list(place{by.process, d.format, table}, by.thread, d.path[1+len(table):], func() (*folder, error) {
+		t, err := d.view.catalog.tableOrOutage(ctx, table)
+		if err != nil {
+			return nil, err
+		}
+		d.m.fail("list", d.path, t.root.cause)
+		return t.root, nil
+	})
+	if f != nil || err != nil {
+		return f, hold, err
 	}
 
-	requestedAt := d.view.walks.now()
-	t, err := d.view.catalog.tableOrOutage(ctx, names[0])
-	if err != nil {
-		return nil, nil, err
+	if f := d.view.catalog.outageAt(d.path); f != nil {
+		return f, nil, nil
 	}
-	d.m.fail("list", d.path, t.root.cause)
-	if len(names) == 1 {
-		f, hold := d.view.walks.begin(at, thread, t.root, requestedAt)
-		return f, hold, nil
-	}
-
-	f = t.root.find(names[1:]).folder
-	if f == nil {
-		f = d.view.catalog.outageAt(d.path)
-	}
-	if f == nil {
-		return nil, nil, syscall.ENOENT
-	}
-	return f, nil, nil
+	return nil, nil, syscall.ENOENT
 }
 
 func (d *dirNode) entries(f *folder) []fuse.DirEntry {

@@ -172,11 +172,8 @@ func (n *partNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uint3
 	if writes(flags) {
 		return nil, 0, syscall.EROFS
 	}
-	caller := func() int {
-		process, _ := n.m.threads.callerOf(ctx)
-		return process
-	}
-	if err := n.view.walks.checkOpen(n.part.dir, caller); err != nil {
+	by := n.m.threads.callerOf(ctx)
+	if err := n.view.walks.openFile(place{by.process, n.format, n.part.dir}, by.thread, n.part); err != nil {
 		return nil, 0, n.m.failed("open", n.path(), err)
 	}
 

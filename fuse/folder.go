@@ -1,6 +1,8 @@
 package fuse
 
 import (
+	"iter"
+	"strings"
 	"time"
 
 	"github.com/tidwall/btree"
@@ -49,6 +51,18 @@ func (f *folder) find(path []string) entry {
 		e = e.folder.get(name)
 	}
 	return e
+}
+
+// at returns the directory at a path such as "/year=2025/month=3", or nil. The path "" is f.
+func (f *folder) at(dir string) *folder { return f.find(strings.Split(dir, "/")[1:]).folder }
+
+// ancestors yields a path such as "/year=2025/month=3", and then its parent directories up to "".
+func ancestors(dir string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for yield(dir) && dir != "" {
+			dir = dir[:strings.LastIndexByte(dir, '/')]
+		}
+	}
 }
 
 // every reports whether test is true for f and all directories below it.

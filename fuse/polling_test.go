@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -85,7 +86,7 @@ func TestGlobAfterPolling(t *testing.T) {
 }
 
 func (h *hike) openFails() bool {
-	return h.walks.checkOpen(h.at.table, func() int { return h.at.process }) != nil
+	return h.walks.openFile(h.at, h.thread, &tablePart{}) != nil
 }
 
 // TestReadingAfterPolling: a program has waited for partition c, and then lists some directories. Only the order of a stale glob
@@ -97,7 +98,7 @@ func TestReadingAfterPolling(t *testing.T) {
 		h, at := newHike(t)
 		h.list("")
 		h.newest = editFiles(h.newest, "b/1", "b/2 c/2")
-		for h.walks.of[h.at].root != h.newest {
+		for h.pinned() != h.newest {
 			at.advance(h.walks.pause / 10)
 			h.list("")
 		}
@@ -116,13 +117,10 @@ func TestReadingAfterPolling(t *testing.T) {
 
 // globWith takes subdirectories from a directory's first listing and files from its last listing. It ignores errors, as DuckDB does.
 func globWith(list func(dir string) *folder, dir string, listings int) (files []string) {
-	first := list(dir)
+	first := cmp.Or(list(dir), &folder{})
 	last := first
 	if listings > 1 {
-		last = list(dir)
-	}
-	if first == nil || last == nil {
-		return nil
+		last = cmp.Or(list(dir), &folder{})
 	}
 	for name, e := range last.entries.Scan {
 		if e.part != nil {

@@ -34,19 +34,15 @@ func (h *hike) list(name string) (version string) {
 }
 
 func (h *hike) open(name string) (*folder, func()) {
-	var path []string
-	if name != "" {
-		path = strings.Split(strings.TrimSuffix(name, "/"), "/")
+	f, hold, _ := h.walks.list(h.at, h.thread, strings.TrimSuffix("/"+name, "/"), func() (*folder, error) { return h.newest, nil })
+	if hold == nil {
+		return f, func() {}
 	}
-	if f, hold := h.walks.join(h.at, h.thread, path); f != nil {
-		return f, hold()
-	}
-	if name == "" {
-		f, hold := h.walks.begin(h.at, h.thread, h.newest, h.walks.now())
-		return f, hold()
-	}
-	return h.newest.find(path).folder, func() {}
+	return f, hold()
 }
+
+// pinned returns the snapshot of the walk that started in the table's directory.
+func (h *hike) pinned() *folder { return h.walks.of[h.at].walks[""].snapshot }
 
 func versionOf(f *folder) string {
 	if sub := f.get("a").folder; sub != nil {
@@ -69,8 +65,8 @@ func (h *hike) want(names, versions string) {
 
 func newHike(t *testing.T) (*hike, *clock) {
 	at := &clock{now: epoch}
-	w := &walks{pause: time.Second, now: at.Now, of: map[place]*walk{}}
-	return &hike{t: t, walks: w, at: place{process: 1, table: "t"}, newest: treeAt("1")}, at
+	w := &walks{pause: time.Second, now: at.Now, hasExited: func(int) bool { return false }, of: map[place]*reader{}}
+	return &hike{t: t, walks: w, at: place{process: 1, table: "t"}, thread: 1, newest: treeAt("1")}, at
 }
 
 // TestWalkSeesOneVersion: commits do not show while a process goes through a
@@ -154,7 +150,7 @@ func TestNewVersionsShowInTime(t *testing.T) {
 	} {
 		h.newest = treeAt(name)
 		begun := at.Now()
-		for versionOf(h.walks.of[h.at].root) != name {
+		for versionOf(h.pinned()) != name {
 			list()
 			at.advance(time.Second / 2)
 			if at.Now().Sub(begun) > walkLimit+time.Second {
@@ -183,7 +179,7 @@ func TestOpenDirectoriesKeepAWalk(t *testing.T) {
 		t.Errorf("%d walks are kept; want 1", n)
 	}
 
-	at.advance(2 * walkLife)
+	at.advance(lease)
 	h.at.process = 9
 	h.want("/", "2")
 	if n := len(h.walks.of); n != 1 {
@@ -202,8 +198,47 @@ func TestThreadGroup(t *testing.T) {
 // TestUnreadDirectoryKeepsNoWalk opens a table's directory as for openat or flock.
 func TestUnreadDirectoryKeepsNoWalk(t *testing.T) {
 	h, at := newHike(t)
-	h.walks.begin(h.at, h.thread, h.newest, h.walks.now())
+	h.walks.enter(h.at, h.thread, "", h.newest)
 	h.newest = treeAt("2")
 	at.advance(h.walks.pause)
 	h.want("/ a b", "2 2 2")
+}
+
+// TestWalkBelowAPartition: a glob such as t/year=2025/**/*.parquet never lists the table's directory.
+func TestWalkBelowAPartition(t *testing.T) {
+	h, _ := newHike(t)
+	h.newest = editFiles(nil, "", "y/a/1 y/b/1 z/a/1")
+	h.want("y y y/a y/a", "1 1 1 1")
+	h.newest = editFiles(h.newest, "y/a/1 y/b/1", "y/a/2 y/b/2")
+	h.want("y/b y/b", "1 1")
+	h.want("y y/a y/b", "2 2 2")
+}
+
+// TestReadingKeepsAWalk: cp -r reads the files of a partition before it lists the next partition.
+func TestReadingKeepsAWalk(t *testing.T) {
+	for opens, want := range map[string]string{"1 2 3": "1", "1 1 1": "2"} {
+		h, at := newHike(t)
+		h.newest = editFiles(nil, "", "a/1 a/2 a/3 b/1")
+		h.want("/ a", "1 1")
+		h.newest = editFiles(h.newest, "b/1", "b/2")
+		for name := range strings.FieldsSeq(opens) {
+			if err := h.walks.openFile(h.at, h.thread, h.newest.find([]string{"a", name}).part); err != nil {
+				t.Fatal(err)
+			}
+			at.advance(walkLife / 2)
+		}
+		h.want("b", want)
+	}
+}
+
+func TestExitedProcessesAreForgotten(t *testing.T) {
+	h, at := newHike(t)
+	h.want("/ a", "1 1")
+	h.walks.hasExited = func(process int) bool { return process == 1 }
+	at.advance(time.Second)
+	h.at.process = 2
+	h.want("/", "1")
+	if n := len(h.walks.of); n != 1 {
+		t.Errorf("%d processes are kept; want 1", n)
+	}
 }

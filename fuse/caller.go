@@ -1,0 +1,61 @@
+package fuse
+
+import (
+	"context"
+	"os"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// caller is the origin of a FUSE request. For a process of another pid namespace, it is {0, severalThreads}.
+type caller struct{ process, thread int }
+
+const severalThreads = -1
+
+// threads maps thread ids to process ids. It caches results for a second, because reading /proc takes longer than listing a
+// directory. It is safe for concurrent use.
+type threads [64]atomic.Pointer[knownThread]
+
+type knownThread struct {
+	caller
+	at time.Time
+}
+
+// callerOf returns the calling process and thread of a FUSE request.
+func (t *threads) callerOf(ctx context.Context) caller {
+	request, ok := fuse.FromContext(ctx)
+	if !ok || request.Pid == 0 {
+		return caller{0, severalThreads}
+	}
+	thread := int(request.Pid)
+	slot := &t[thread%len(t)]
+	if known := slot.Load(); known != nil && known.thread == thread && time.Since(known.at) < time.Second {
+		return known.caller
+	}
+
+	status, err := os.ReadFile("/proc/" + strconv.Itoa(thread) + "/status")
+	if err != nil {
+		return caller{0, severalThreads}
+	}
+	c := caller{threadGroup(string(status)), thread}
+	slot.Store(&knownThread{c, time.Now()})
+	return c
+}
+
+// threadGroup returns the Tgid in the text of a /proc/PID/status.
+func threadGroup(status string) int {
+	for line := range strings.Lines(status) {
+		if id, ok := strings.CutPrefix(line, "Tgid:"); ok {
+			pid, _ := strconv.Atoi(strings.TrimSpace(id))
+			return pid
+		}
+	}
+	return 0
+}
+
+func hasExited(process int) bool { return unix.Kill(process, 0) == unix.ESRCH }
