@@ -70,7 +70,7 @@ type Config struct {
 	Gossip          string                // host:port of gossip, for a node of a cluster; default: DefaultGossip on the host of Listen
 	Advertise       string                // host:port of Listen for other nodes; default: Listen, or an address of the machine
 	Zone            string                // failure domain above the node, such as a rack; empty: none
-	MemoryLimit     int64                 // process memory limit in bytes; default DefaultMemoryLimit
+	MemoryLimit     int64                 // in bytes; default DefaultMemoryLimit; see also LimitMemory
 	TrashFor        time.Duration         // how long deleted files can be restored; default 24 hours
 	SendTimeout     time.Duration         // time limit for a client to receive a batch; default 5 minutes
 	RepairRate      int64                 // limit for repair in bytes per second; default: RepairRates for moves, none for rebuilds
@@ -108,15 +108,11 @@ type Config struct {
 const gcPercent = 400
 
 // LimitMemory sets the Go runtime's soft memory limit to three quarters of limit, because the runtime does not count all
-// memory, and overshoots during large allocations.
+// memory, and overshoots during large allocations. The limit applies to the whole process, so Start does not set it.
 func LimitMemory(limit int64) {
 	debug.SetMemoryLimit(limit / 4 * 3)
 	debug.SetGCPercent(gcPercent)
 }
-
-// sharedHeapBytes is added to a node's memory limit wherever that limit applies to the whole process. It is zero except in tests, which
-// run dozens of nodes in one process.
-var sharedHeapBytes int64
 
 // DefaultMemoryLimit is a node's default process memory limit, in bytes.
 const DefaultMemoryLimit = 512 << 20
@@ -285,7 +281,6 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 	}()
 
-	LimitMemory(cfg.MemoryLimit + sharedHeapBytes)
 	n.id, err = nodedir.Open(cfg.Dir, cfg.StallAfter, cfg.Logger)
 	if err != nil {
 		return nil, err

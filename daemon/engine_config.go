@@ -23,7 +23,7 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 			Dir: nodedir.RaftDir(n.cfg.Dir), Node: n.id.Node, Cluster: n.id.Cluster,
 			Logger: n.cfg.Logger, Now: n.clock.Now, Fatal: n.cfg.Fatal, Protocols: n.cfg.protocols,
 		},
-		NoMerge: n.cfg.NoMerge, MergeTarget: n.cfg.MergeTarget, MergeRoom: n.hasMemory,
+		NoMerge: n.cfg.NoMerge, MergeTarget: n.cfg.MergeTarget, MergeRoom: hasMemory,
 		Fill: n.disks.fillElsewhere, Slow: n.disks.slowElsewhere, Throttle: n.disks.repairThrottle(),
 		Damaged: func(at catalog.ShardAt, err error) {
 			n.cfg.Logger.Error("a shard is damaged", "stripe", at.Stripe, "slot", at.Slot, "disk", at.Disk, "error", err)
@@ -67,10 +67,10 @@ func (n *Node) connect(e *engine.Engine) (engine.Network, error) {
 	return engine.Network{Transport: w.transport, Peers: w.peers, Disk: w.peers.Disk, Moved: w.peers.Moved, Forward: w.peers.Forward}, nil
 }
 
-// hasMemory reports whether there is memory for a merge. Merges wait, because queries and
-// loads are more urgent.
-func (n *Node) hasMemory() bool {
-	live := []rt.Sample{{Name: "/gc/heap/live:bytes"}}
-	rt.Read(live)
-	return live[0].Value.Kind() != rt.KindUint64 || live[0].Value.Uint64() < uint64(n.cfg.MemoryLimit+sharedHeapBytes)*7/8
+// hasMemory reports whether there is memory for a merge: the live heap is below seven eighths of the limit given to LimitMemory.
+// Merges wait, because queries and loads are more urgent.
+func hasMemory() bool {
+	heap := []rt.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	rt.Read(heap)
+	return heap[0].Value.Uint64() < heap[1].Value.Uint64()/6*7
 }

@@ -22,10 +22,11 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
+	daemon.LimitMemory(daemon.DefaultMemoryLimit)
 	if flag.Lookup("test.bench").Value.String() == "" {
 		btree.Fanout = 4 // small tables get manifests too
 		catalog.SpillAfter = 32
-		daemon.SetSharedHeap(2 << 30)
+		daemon.LimitMemory(5 * daemon.DefaultMemoryLimit) // dozens of nodes share the heap
 	}
 	os.Exit(m.Run())
 }

@@ -101,6 +101,8 @@ func measureWrites(b *testing.B, clients int, write func(client, call int)) {
 func BenchmarkWriteUpdates(b *testing.B) {
 	for _, with := range []struct{ nodes, through, clients int }{{1, 1, 1}, {1, 1, 32}, {3, 1, 32}, {3, 3, 32}, {3, 3, 1}} {
 		b.Run(fmt.Sprintf("nodes=%d/through=%d/clients=%d", with.nodes, with.through, with.clients), func(b *testing.B) {
+			LimitMemory(int64(with.nodes) * DefaultMemoryLimit)
+			defer LimitMemory(DefaultMemoryLimit)
 			cluster := newQuietCluster(b, with.nodes)
 			var clients []*client.Client
 			for i := range with.clients {

@@ -92,6 +92,7 @@ func privateFiles() { unix.Umask(0o077) }
 // serve runs a node until ctx ends or the node fails.
 func serve(ctx context.Context, term *terminal, cfg nodeConfig) error {
 	privateFiles()
+	daemon.LimitMemory(cfg.MemoryLimit)
 	defer addConsole(&cfg.Config)()
 	node, err := daemon.Start(ctx, cfg.Config)
 	if err != nil {
