@@ -136,4 +136,6 @@ func TestExpiryReportsLostPositions(t *testing.T) {
 	if got := fmt.Sprint(done.LostPositions); got != "[p/behind]" {
 		t.Errorf("lost positions: %s; want only p/behind", got)
 	}
+	rows := r.query("SELECT table_name, name, value, retained_version, is_lost FROM system.positions ORDER BY name")
+	wantEqual(t, "system.positions", fmt.Sprint(rows), "[p|behind|2|2|true p|current|3|3|false]")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/api/systable"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
@@ -68,4 +69,18 @@ func (s *positions) listPositions(ctx context.Context, req wire.ListPositions) (
 		list.Positions = view.TableStore.Positions(t.ID)
 	}
 	return list, err
+}
+
+// positions returns the rows of system.positions.
+func (s *queries) positions(ctx context.Context) (rows []systable.Position, _ error) {
+	view, err := s.engine.Catalog.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range access.Tables(ctx, view, access.Read) {
+		for _, p := range view.TableStore.Positions(t.ID) {
+			rows = append(rows, systable.Position{Position: p, Table: t.Name})
+		}
+	}
+	return rows, nil
 }

@@ -89,6 +89,7 @@ func newSystem(c Config, h handlers, q *queries, a *activities, memory *receive.
 		"system.replication":        computed(systable.Replication, q.replications),
 		"system.subjects":           computed(systable.Subjects, func(ctx context.Context) ([]systable.SchemaVersion, error) { return listSubjects(ctx, c) }),
 		"system.partitions":         computed(systable.Partitions, q.partitions),
+		"system.positions":          computed(systable.Positions, q.positions),
 		"system.purges":             computed(systable.Purges, listed(h, wire.ActionReceipts, systable.PurgeSteps)),
 		"system.backups":            computed(systable.Backups, func(ctx context.Context) ([]systable.Backup, error) { return listBackups(ctx, c) }),
 	}}

@@ -60,7 +60,7 @@ func (p prober) query() string {
 	switch p.IntN(4) {
 	case 0:
 		return p.text("SHOW TABLES", "SHOW SCHEMAS", "SHOW GRANTS", "SHOW POLICIES", "SHOW TAGS", "DESCRIBE "+name, "DESCRIBE HISTORY "+name, "SHOW CREATE TABLE "+name,
-			"SELECT * FROM system.tables", "SELECT * FROM system.partitions", "SELECT * FROM system.disks", "SELECT count(*) FROM system.audit",
+			"SELECT * FROM system.tables", "SELECT * FROM system.partitions", "SELECT * FROM system.positions", "SELECT * FROM system.disks", "SELECT count(*) FROM system.audit",
 			"SELECT max(rows_read) FROM system.query_log WHERE query LIKE '% FROM t WHERE %' AND query NOT LIKE '%open%'",
 			"SELECT table_schema, table_name, column_name, is_nullable FROM information_schema.columns ORDER BY ALL",
 			"SELECT relname, reltuples, relpages FROM pg_class ORDER BY ALL", "SELECT column_name, min, max, count FROM (SUMMARIZE "+name+")")
