@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// caller is the origin of a FUSE request. For a process of another pid namespace, it is {0, severalThreads}.
+// caller is the origin of a FUSE request. For a process of another pid namespace, it is {0, unknownThread}.
 type caller struct{ process, thread int }
 
-const severalThreads = -1
+const unknownThread = -1
 
 // threads maps thread ids to process ids. It caches results for a second, because reading /proc takes longer than listing a
 // directory. It is safe for concurrent use.
@@ -30,7 +30,7 @@ type knownThread struct {
 func (t *threads) callerOf(ctx context.Context) caller {
 	request, ok := fuse.FromContext(ctx)
 	if !ok || request.Pid == 0 {
-		return caller{0, severalThreads}
+		return caller{0, unknownThread}
 	}
 	thread := int(request.Pid)
 	slot := &t[thread%len(t)]
@@ -40,7 +40,7 @@ func (t *threads) callerOf(ctx context.Context) caller {
 
 	status, err := os.ReadFile("/proc/" + strconv.Itoa(thread) + "/status")
 	if err != nil {
-		return caller{0, severalThreads}
+		return caller{0, unknownThread}
 	}
 	c := caller{threadGroup(string(status)), thread}
 	slot.Store(&knownThread{c, time.Now()})
@@ -58,4 +58,5 @@ func threadGroup(status string) int {
 	return 0
 }
 
-func hasExited(process int) bool { return unix.Kill(process, 0) == unix.ESRCH }
+// hasExited reports whether a process or thread no longer exists.
+func hasExited(id int) bool { return unix.Kill(id, 0) == unix.ESRCH }

@@ -1,7 +1,7 @@
 package fuse
 
 import (
-	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -56,13 +56,17 @@ func (f *folder) find(path []string) entry {
 // at returns the directory at a path such as "/year=2025/month=3", or nil. The path "" is f.
 func (f *folder) at(dir string) *folder { return f.find(strings.Split(dir, "/")[1:]).folder }
 
-// ancestors yields a path such as "/year=2025/month=3", and then its parent directories up to "".
-func ancestors(dir string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for yield(dir) && dir != "" {
-			dir = dir[:strings.LastIndexByte(dir, '/')]
-		}
+// subdirectories returns the number of subdirectories of f, which may be nil.
+func (f *folder) subdirectories() int {
+	if f == nil || f.hasParts() {
+		return 0
 	}
+	return f.entries.Len()
+}
+
+// hasSameNames reports whether two directories have the same listing, or are both nil.
+func (f *folder) hasSameNames(other *folder) bool {
+	return f == other || f != nil && other != nil && slices.Equal(f.entries.Keys(), other.entries.Keys())
 }
 
 // every reports whether test is true for f and all directories below it.

@@ -129,16 +129,17 @@ func TestOutageIsNotSkipped(t *testing.T) {
 }
 
 // TestPartitionsOfOneVersion lists a table's directory and then its partitions,
-// with a commit in between.
+// with a commit between the partitions.
 func TestPartitionsOfOneVersion(t *testing.T) {
 	l := shopLake()
 	dir := filepath.Join(mountLake(t, l, Options{}), "orders")
-	partitions := names(t, dir)
-	l.add("orders", 1, val("SE"))
-	l.add("orders", 1, val("DE"))
-	for _, name := range partitions {
+	for i, name := range names(t, dir) {
 		if got := names(t, filepath.Join(dir, name)); len(got) != 1 {
 			t.Errorf("%s lists %q; want the one part of the version that was begun", name, got)
+		}
+		if i == 0 {
+			l.add("orders", 1, val("SE"))
+			l.add("orders", 1, val("DE"))
 		}
 	}
 	if err := readAll(globbed(dir)); err != nil {

@@ -1,151 +1,158 @@
 package fuse
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"time"
 )
 
-// trace records the listings of one recursive traversal. When every directory has been listed, it checks that the files are
-// exactly those of one snapshot:
+// trace records one thread's listings in its current traversal. When the thread has listed every directory, the trace checks that
+// the files are exactly those of one snapshot:
 //
-//	version 1    t/a/1  t/b/1    the traversal lists t and t/a, and pauses until its walk has ended
+//	version 1    t/a/1  t/b/1    the thread lists t and t/a, and pauses until its walk has expired
 //	version 2    t/a/2  t/b/2    it lists t/b, and so has the files t/a/1 and t/b/2
 type trace struct {
-	owner   int    // the thread that listed start
-	start   string // a directory, see reader
-	listed  map[string]tracedListing
-	pending int       // subdirectories of listed directories that have not been listed
-	sources []*folder // the snapshots of the listings
-	active  time.Time // of the last listing
-	isSolo  bool      // the listings of other threads belong to other queries
+	walk    *walk
+	start   string
+	listed  map[string]*folder // by directory; nil: the directory no longer existed
+	skipped map[string]bool    // listed without their parents, as for t/*/month=3/*.parquet
+	pending int                // subdirectories of listed directories that have not been listed
+	sources []*folder          // the snapshots of the listings
 
-	// DuckDB lists each directory twice, first for subdirectories and then for files. The second listing of start begins a new
-	// trace, although the traversal uses the names of the first listing.
-	oldStart  *folder        // the owner's preceding listing of start, while the traversal may be using its names
-	last      map[int]string // by thread: the directory of a first listing, until the next listing
-	isDoubled bool           // a listing was repeated
+	last      string // the directory of the last listing
+	listedAt  time.Time
+	mayRepeat bool // the last listing was the first of a directory below start
+	isDoubled bool // the thread lists each directory twice, as DuckDB does: first for subdirectories and then for files
 
-	isMixed  bool      // complete, and matches no snapshot
-	failedAt time.Time // the first open that it has failed
+	// Each listing of start begins a new trace, whether it is a poll or the second of a pair.
+	rounds   int       // consecutive listings of start with one snapshot
+	begun    time.Time // the first of these listings
+	oldStart *folder   // the preceding listing of start, while the traversal may be using its names
+
+	isUnpinned bool  // a listing has had the newest snapshot instead of the walk's
+	isMixed    bool  // complete, and matches no snapshot
+	failed     []int // the threads whose open it has failed
 }
 
-type tracedListing struct {
-	folder  *folder // nil: the directory no longer existed
-	byOwner bool
-}
+// newTrace begins a traversal in a walk. previous is the thread's previous trace, or nil.
+func newTrace(k *walk, previous *trace, req opendir) *trace {
+	t := &trace{walk: k, start: req.dir, listed: map[string]*folder{}, skipped: map[string]bool{}, pending: 1, rounds: 1, begun: req.now}
+	t.store(req.dir, k.snapshot)
+	t.last = req.dir
+	t.listedAt = req.now
 
-func newTrace(thread int, dir string, snapshot *folder, now time.Time) *trace {
-	t := &trace{owner: thread, start: dir, listed: map[string]tracedListing{}, last: map[int]string{}, pending: 1}
-	t.store(thread, dir, snapshot, now)
+	switch {
+	case previous == nil || previous.last != req.dir || previous.listed[req.dir] == nil:
+	case previous.keepsSnapshot(req):
+		t.rounds = previous.rounds + 1
+		t.begun = previous.begun
+		t.isDoubled = t.rounds == 2
+	default:
+		t.oldStart = previous.listed[req.dir]
+		t.sources = append(t.sources, previous.walk.snapshot)
+	}
 	return t
+}
+
+// keepsSnapshot reports whether a listing seems to be the second of a pair, and not part of a polling loop, which must see new
+// partitions. The second listing of a pair usually follows much sooner than the mean polling interval.
+func (t *trace) keepsSnapshot(req opendir) bool {
+	interval := req.now.Sub(t.listedAt)
+	elapsed := req.now.Sub(t.begun)
+	isPoll := t.rounds > 2 && elapsed >= req.pause && interval >= elapsed/time.Duration(2*t.rounds)
+	isFinished := t.start == t.walk.start && len(t.walk.pending) == 0 // by helpers
+	return req.dir == t.last && interval < req.pause && elapsed < shortWalkLife && !isPoll && !isFinished
+}
+
+// isRepeat reports whether a listing is the second of a pair below start.
+func (t *trace) isRepeat(req opendir) bool {
+	return t.mayRepeat && req.dir == t.last && (t.isDoubled || t.pending > 0 || t.oldStart != nil || req.now.Sub(t.listedAt) < req.pause)
+}
+
+// isPinned reports whether a listing of the traversal gets the walk's snapshot. A late repetition is probably a new query.
+func (t *trace) isPinned(req opendir) bool {
+	isLate := t.isRepeat(req) && !t.isDoubled && req.now.Sub(t.listedAt) >= req.pause
+	return !isLate && !t.isUnpinned && !t.walk.hasExpired(req.now)
+}
+
+// expects reports whether the traversal has yet to list a directory.
+func (t *trace) expects(dir string) bool {
+	if _, isListed := t.listed[dir]; isListed || !strings.HasPrefix(dir, t.start+"/") {
+		return false
+	}
+	parent, name := splitDir(dir)
+	if _, isListed := t.listed[parent]; isListed {
+		return t.contains(dir) || parent == t.start && t.oldStart != nil && t.oldStart.get(name).ok()
+	}
+	return !t.skipped[dir] && t.walk.snapshot.at(dir) != nil
 }
 
 // contains reports whether a directory is an entry in the listing of its parent.
 func (t *trace) contains(dir string) bool {
+	parent, name := splitDir(dir)
+	return t.listed[parent] != nil && t.listed[parent].get(name).ok()
+}
+
+func splitDir(dir string) (parent, name string) {
 	slash := strings.LastIndexByte(dir, '/')
-	if slash < 0 {
-		return false
-	}
-	parent := t.listed[dir[:slash]].folder
-	return parent != nil && parent.get(dir[slash+1:]).ok()
+	return dir[:slash], dir[slash+1:]
 }
 
-// expects reports whether a thread's listing may continue the traversal.
-func (t *trace) expects(thread int, dir string) bool {
-	l, isListed := t.listed[dir]
-	if thread == t.owner {
-		return t.contains(dir) && !l.byOwner
+// add records a listing that isRepeat or expects has accepted.
+func (t *trace) add(req opendir, snapshot *folder, isPinned bool) {
+	t.isUnpinned = !isPinned
+	isRepeat := t.isRepeat(req)
+	t.isDoubled = isRepeat || t.isDoubled && !t.mayRepeat
+	t.mayRepeat = !isRepeat
+	t.last = req.dir
+	t.listedAt = req.now
+	t.resolveStart(req.dir)
+	if !t.contains(req.dir) {
+		t.skipped[req.dir] = true
+		return
 	}
-	return t.contains(dir) && !isListed && !t.isSolo
+
+	t.store(req.dir, snapshot)
+	isComplete := t.pending == 0 || isRepeat && t.oldStart != nil && t.pending+t.oldStart.subdirectories() == t.listed[t.start].subdirectories()
+	t.isMixed = isComplete && len(t.sources) > 1 && !slices.ContainsFunc(t.sources, t.matches)
 }
 
-// resolveStart chooses between the two listings of start, if the owner lists a subdirectory that exists in only one listing.
+// resolveStart chooses between the two listings of start, if a subdirectory exists in only one listing.
 func (t *trace) resolveStart(dir string) {
-	name, isBelow := strings.CutPrefix(dir, t.start+"/")
-	if t.oldStart == nil || !isBelow || strings.Contains(name, "/") {
+	parent, name := splitDir(dir)
+	if t.oldStart == nil || parent != t.start || t.oldStart.get(name).ok() == t.contains(dir) {
 		return
 	}
-	isOld := t.oldStart.get(name).ok()
-	if isOld == t.contains(dir) {
-		return
-	}
-	if isOld {
-		t.listed[t.start] = tracedListing{t.oldStart, true}
-		t.dropOtherThreads()
+	if !t.contains(dir) {
+		t.pending += t.oldStart.subdirectories() - t.listed[t.start].subdirectories()
+		t.listed[t.start] = t.oldStart
 	}
 	t.oldStart = nil
 }
 
-// isRepeat reports whether a thread's listing is the second of a pair.
-func (t *trace) isRepeat(thread int, dir string) bool {
-	return dir != "" && t.last[thread] == dir && (t.pending > 0 || t.isDoubled)
-}
-
-// add records the first listing of a directory.
-func (t *trace) add(thread int, dir string, snapshot *folder, now time.Time) {
-	if _, isListed := t.listed[dir]; isListed {
-		t.dropOtherThreads()
-	}
-	t.store(thread, dir, snapshot, now)
-	t.last[thread] = dir
-	t.check(t.pending == 0)
-}
-
-// dropOtherThreads removes the listings of other threads, which have turned out to belong to other queries.
-func (t *trace) dropOtherThreads() {
-	t.isSolo = true
-	maps.DeleteFunc(t.listed, func(_ string, l tracedListing) bool { return !l.byOwner })
-	t.pending = 1
-	for _, l := range t.listed {
-		t.pending += subdirectories(l.folder) - 1
-	}
-}
-
-// repeat records the second listing of a directory.
-func (t *trace) repeat(thread int, dir string, snapshot *folder, now time.Time) {
-	t.isDoubled = true
-	t.store(thread, dir, snapshot, now)
-	t.check(t.pending == 0 || t.oldStart != nil && t.pending+subdirectories(t.oldStart) == subdirectories(t.listed[t.start].folder))
-}
-
 // store keeps the subdirectories of a directory's first listing, and the files of its last listing.
-func (t *trace) store(thread int, dir string, snapshot *folder, now time.Time) {
+func (t *trace) store(dir string, snapshot *folder) {
 	f := snapshot.at(dir)
 	switch old, isListed := t.listed[dir]; {
 	case !isListed:
-		t.pending += subdirectories(f) - 1
-	case subdirectories(old.folder) > 0 || subdirectories(f) > 0:
-		f = old.folder
+		t.pending += f.subdirectories() - 1
+	case old.subdirectories() > 0 || f.subdirectories() > 0:
+		f = old
 	}
-	t.listed[dir] = tracedListing{f, thread == t.owner}
-	t.active = now
-
+	t.listed[dir] = f
 	if len(t.sources) == 0 || t.sources[len(t.sources)-1] != snapshot {
 		t.sources = append(t.sources, snapshot)
 	}
 }
 
-func (t *trace) check(isComplete bool) {
-	t.isMixed = isComplete && len(t.sources) > 1 && !slices.ContainsFunc(t.sources, t.matches)
-}
-
-func subdirectories(f *folder) int {
-	if f == nil || f.hasParts() {
-		return 0
-	}
-	return f.entries.Len()
-}
-
 // matches reports whether the listed files are exactly the files of a snapshot.
 func (t *trace) matches(snapshot *folder) bool {
 	partitions := 0
-	for dir, l := range t.listed {
-		if l.folder == nil || !l.folder.hasParts() {
+	for dir, f := range t.listed {
+		if f == nil || !f.hasParts() {
 			continue
 		}
-		if f := snapshot.at(dir); f == nil || f != l.folder && !slices.Equal(f.entries.Keys(), l.folder.entries.Keys()) {
+		if !f.hasSameNames(snapshot.at(dir)) {
 			return false
 		}
 		partitions++

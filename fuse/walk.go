@@ -1,106 +1,150 @@
 package fuse
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
-// walk is one process's traversal of the directories below a start directory, pinned to one snapshot.
+// walk is the pinned snapshot of one traversal. Its owner is the thread that listed the start directory, and helpers are all other
+// threads.
 type walk struct {
-	snapshot *folder // the table's directory
-	start    *folder
-	thread   int // the thread that made all listings, or severalThreads
+	snapshot *folder   // the table's directory
+	takenAt  time.Time // when snapshot was the newest
+	owner    int
+	start    string
+
+	served  map[string]servedListing // by directory
+	pending map[string]bool          // subdirectories of served directories that have not been served
+	opened  map[*tablePart]bool      // files of served directories
 
 	begun  time.Time
-	active time.Time // when the process last opened or closed a directory
-	listed time.Time // when it last opened the start directory
+	active time.Time // when a directory was last opened or closed
 	read   time.Time // when opened last grew
+	open   int       // directories that are being read
 
-	open   int                 // directories that are being read
-	rounds int                 // listings of the start directory
-	seen   map[*folder]int     // listings of each directory below it
-	opened map[*tablePart]bool // files of those directories
+	hasFiles   bool // a directory with files has been served
+	hasHelpers bool
+	isLasting  bool // the owner has listed a directory with files within descentTime
+}
+
+type servedListing struct {
+	folder    *folder
+	toHelpers int
 }
 
 const (
-	// walkLimit is how long queries may join a walk that is idle between two directories. After that, a shorter idle time ends
-	// the walk, so that a process that never visits all directories still sees new rows.
-	walkLimit = 10 * time.Second
-
-	// walkLife is how long an unfinished walk is kept while its process neither lists a directory nor opens another file.
+	// walkLife is the idle timeout of a lasting walk: it neither lists a directory nor opens another file.
 	walkLife = time.Minute
+
+	// shortWalkLife is the idle timeout of other walks. Most of them are a single ls, but Spark starts a job before it lists partitions.
+	shortWalkLife = 10 * time.Second
+
+	// descentTime distinguishes a program, which reaches its first files at once, from an interactive session.
+	descentTime = time.Second
 )
 
-func newWalk(snapshot, start *folder, thread int, now time.Time) *walk {
-	return &walk{snapshot: snapshot, start: start, thread: thread, begun: now, seen: map[*folder]int{}, opened: map[*tablePart]bool{}}
+func newWalk(req opendir, snapshot *folder, takenAt time.Time) *walk {
+	return &walk{
+		snapshot: snapshot, takenAt: takenAt, owner: req.thread, start: req.dir, begun: req.now,
+		served: map[string]servedListing{}, pending: map[string]bool{}, opened: map[*tablePart]bool{},
+	}
 }
 
-// enter records a listing of directory f.
-func (k *walk) enter(f *folder, thread int, now time.Time) {
-	if f == k.start {
-		k.rounds++
-		k.listed = now
-	} else {
-		k.seen[f]++
+// serve records a listing.
+func (k *walk) serve(req opendir) {
+	l := k.served[req.dir]
+	l.folder = k.snapshot.at(req.dir)
+	delete(k.pending, req.dir)
+	if l.folder.subdirectories() > 0 {
+		for name := range l.folder.entries.Scan {
+			if dir := req.dir + "/" + name; k.served[dir].folder == nil {
+				k.pending[dir] = true
+			}
+		}
 	}
-	if thread != k.thread {
-		k.thread = severalThreads
+
+	hasFiles := l.folder != nil && l.folder.hasParts()
+	k.hasFiles = k.hasFiles || hasFiles
+	k.isLasting = k.isLasting || hasFiles && req.thread == k.owner && req.now.Sub(k.begun) < descentTime
+	if k.isHelper(req.thread) {
+		l.toHelpers++
+		k.hasHelpers = true
 	}
-	k.active = now
+	k.served[req.dir] = l
+	k.active = req.now
+}
+
+func (k *walk) isHelper(thread int) bool { return thread != k.owner || thread == unknownThread }
+
+// advance moves the walk to the newest snapshot, if all served listings are also listings of that snapshot.
+func (k *walk) advance(req opendir) {
+	if req.newest.cause != nil || req.newest == k.snapshot {
+		return
+	}
+	for dir, l := range k.served {
+		if !l.folder.hasSameNames(req.newest.at(dir)) {
+			return
+		}
+	}
+	k.snapshot = req.newest
+	k.takenAt = req.now
+}
+
+// contains reports whether the walk is still pinned, and has a directory below its start.
+func (k *walk) contains(req opendir) bool {
+	return strings.HasPrefix(req.dir, k.start+"/") && k.snapshot.at(req.dir) != nil && !k.hasExpired(req.now) && !(k.snapshot.cause != nil && k.rests(req))
+}
+
+// lacks reports whether the walk contains a directory that it has not served.
+func (k *walk) lacks(req opendir) bool {
+	_, isServed := k.served[req.dir]
+	return !isServed && k.contains(req)
+}
+
+// isNext reports whether a directory is the first subdirectory of its parent that the walk has not served.
+func (k *walk) isNext(dir string) bool {
+	parent, _ := splitDir(dir)
+	if f := k.served[parent].folder; f != nil {
+		for name := range f.entries.Scan {
+			if _, isServed := k.served[parent+"/"+name]; !isServed {
+				return parent+"/"+name == dir
+			}
+		}
+	}
+	return false
+}
+
+// isShared reports whether a concurrent traversal must use the walk's snapshot, because a helper's listing could belong to either
+// traversal. If the process has had helpers, an old snapshot is replaced only in a gap between listings.
+func (k *walk) isShared(req opendir, helpedAt time.Time) bool {
+	age := req.now.Sub(k.takenAt)
+	isBusy := req.now.Sub(k.active) < req.pause/20
+	switch {
+	case k.rests(req) || k.snapshot.cause != nil:
+		return false
+	case len(k.pending) == 0: // the helpers may have run other queries, so that the owner has not finished
+		return k.hasHelpers && isBusy && age < shortWalkLife
+	case req.now.Sub(helpedAt) >= walkLife:
+		return age < req.pause
+	}
+	return age < shortWalkLife || k.hasFiles && isBusy
 }
 
 // openFile keeps the walk alive for a program that reads each partition before it lists the next, such as cp -r. Only the first
 // open of a file is progress.
-func (k *walk) openFile(p *tablePart, now time.Time) {
-	if f := k.snapshot.find(p.dirs).folder; k.seen[f] > 0 && f.get(p.name).ok() && !k.opened[p] && !k.hasExpired(now) {
+func (k *walk) openFile(dir string, p *tablePart, now time.Time) {
+	if f := k.served[dir].folder; f != nil && len(k.pending) > 0 && f.get(p.name).ok() && !k.opened[p] && !k.hasExpired(now) {
 		k.opened[p] = true
 		k.read = now
 	}
 }
 
-// covers reports whether a listing of directory f continues the walk, and so must see its snapshot. For t/**/*.parquet DuckDB
-// lists every directory twice; for t/*/**/*.parquet only the table's subdirectories.
-func (k *walk) covers(f *folder, thread int, now time.Time, pause time.Duration) bool {
-	rests := k.idle(now) >= pause
-	switch {
-	case f == k.start:
-		return !rests && !k.over(now, pause, thread)
-	case k.seen[f] < k.rounds && k.snapshot.cause == nil:
-		return !k.hasExpired(now)
-	}
-	return !rests && k.seen[f] < 2*k.rounds
-}
-
-// over reports whether the walk has ended, so that the next listing of its start directory may see a newer snapshot.
-func (k *walk) over(now time.Time, pause time.Duration, thread int) bool {
-	shortPause := pause / 20
-	isAlone := thread != severalThreads && k.thread == thread
-	switch {
-	case isAlone && len(k.seen) > 0: // it has begun another query
-		return true
-	case isAlone && now.Sub(k.begun) >= pause && k.isPoll(now):
-		return true
-	case now.Sub(k.begun) >= walkLimit && k.idle(now) >= shortPause:
-		return true
-	}
-	return k.finished()
-}
-
-// isPoll reports whether another listing of the start directory seems to continue a polling loop, which must see new partitions.
-// A query's second listing usually follows much sooner than the mean polling interval.
-func (k *walk) isPoll(now time.Time) bool {
-	return k.rounds > 2 && now.Sub(k.listed) >= now.Sub(k.begun)/time.Duration(2*k.rounds)
-}
-
-func (k *walk) idle(now time.Time) time.Duration {
-	if k.open > 0 {
-		return 0
-	}
-	return now.Sub(k.active)
-}
+func (k *walk) rests(req opendir) bool { return req.now.Sub(k.active) >= req.pause }
 
 func (k *walk) hasExpired(now time.Time) bool {
-	return k.idle(now) >= walkLife && now.Sub(k.read) >= walkLife
-}
-
-// finished reports whether every directory has been listed as often as the start directory.
-func (k *walk) finished() bool {
-	return k.start.every(func(f *folder) bool { return f == k.start || k.seen[f] >= k.rounds })
+	idle := now.Sub(later(k.active, k.read))
+	if k.isLasting {
+		return idle >= walkLife && k.open == 0
+	}
+	return idle >= shortWalkLife
 }

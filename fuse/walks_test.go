@@ -41,8 +41,8 @@ func (h *hike) open(name string) (*folder, func()) {
 	return f, hold()
 }
 
-// pinned returns the snapshot of the walk that started in the table's directory.
-func (h *hike) pinned() *folder { return h.walks.of[h.at].walks[""].snapshot }
+// pinned returns the snapshot of the newest walk.
+func (h *hike) pinned() *folder { return h.walks.of[h.at].walks[0].snapshot }
 
 func versionOf(f *folder) string {
 	if sub := f.get("a").folder; sub != nil {
@@ -101,63 +101,8 @@ func TestWalkWaitsForItsProcess(t *testing.T) {
 	h.newest = treeAt("2")
 	at.advance(walkLife - 1)
 	h.want("b", "1")
-	h.want("b", "1") // as DuckDB does
 	at.advance(time.Second)
 	h.want("b a /", "2 2 2")
-}
-
-// TestConcurrentQueriesShareAWalk: FUSE does not tell the queries of a process
-// apart, so the second sees the version of the first.
-func TestConcurrentQueriesShareAWalk(t *testing.T) {
-	first, at := newHike(t)
-	first.want("/ a", "1 1")
-	second := *first
-	second.thread = 2
-	second.newest = treeAt("2")
-	second.want("/ a b", "1 1 1")
-	first.want("b", "1")
-	first.newest = second.newest
-	first.want("/ a b", "2 2 2")
-
-	other := *first
-	other.at.process = 2
-	other.newest = treeAt("3")
-	first.want("/", "2")
-	other.want("/ a b", "3 3 3")
-	first.want("a b", "2 2")
-
-	first.want("/ a", "2 2")
-	second.want("/ a", "2 2")
-	first.newest = treeAt("4")
-	second.newest = first.newest
-	for range 1000 { // a query is under way at all times, for longer than walkLimit
-		first.want("b / a", "2 2 2")
-		second.want("b / a", "2 2 2")
-		at.advance(time.Second / 50)
-	}
-}
-
-// TestNewVersionsShowInTime: a process that never finishes a walk sees commits.
-func TestNewVersionsShowInTime(t *testing.T) {
-	h, at := newHike(t)
-	h.want("/ a", "1 1")
-	h.newest = treeAt("2")
-	h.want("/ a", "2 2") // the thread has begun another query
-
-	for name, list := range map[string]func(){
-		"the table's directory alone": func() { h.list("") },
-		"with changing threads":       func() { h.thread++; h.list(""); h.list("a") },
-	} {
-		h.newest = treeAt(name)
-		begun := at.Now()
-		for versionOf(h.pinned()) != name {
-			list()
-			at.advance(time.Second / 2)
-			if at.Now().Sub(begun) > walkLimit+time.Second {
-				t.Fatalf("%s: a process that lists twice a second never sees the new version", name)
-			}
-		}
-	}
 }
 
 // TestOpenDirectoriesKeepAWalk: a query that renders parts for minutes, with the
@@ -167,10 +112,8 @@ func TestOpenDirectoriesKeepAWalk(t *testing.T) {
 	h.want("/", "1")
 	_, leave := h.open("a")
 	h.newest = treeAt("2")
-	at.advance(10 * walkLimit)
-	other := *h
-	other.thread = 2
-	other.want("/", "1")
+	at.advance(10 * shortWalkLife)
+	h.want("b", "1")
 	leave()
 	leave() // the kernel reports closing as well
 	at.advance(time.Second)
@@ -198,7 +141,7 @@ func TestThreadGroup(t *testing.T) {
 // TestUnreadDirectoryKeepsNoWalk opens a table's directory as for openat or flock.
 func TestUnreadDirectoryKeepsNoWalk(t *testing.T) {
 	h, at := newHike(t)
-	h.walks.enter(h.at, h.thread, "", h.newest)
+	h.walks.tryList(h.at, opendir{thread: h.thread, newest: h.newest})
 	h.newest = treeAt("2")
 	at.advance(h.walks.pause)
 	h.want("/ a b", "2 2 2")
@@ -220,9 +163,9 @@ func TestReadingKeepsAWalk(t *testing.T) {
 		h, at := newHike(t)
 		h.newest = editFiles(nil, "", "a/1 a/2 a/3 b/1")
 		h.want("/ a", "1 1")
-		h.newest = editFiles(h.newest, "b/1", "b/2")
+		h.newest = editFiles(h.newest, "b/1", "a/4 b/2")
 		for name := range strings.FieldsSeq(opens) {
-			if err := h.walks.openFile(h.at, h.thread, h.newest.find([]string{"a", name}).part); err != nil {
+			if err := h.walks.openFile(h.at, h.thread, h.pinned().find([]string{"a", name}).part); err != nil {
 				t.Fatal(err)
 			}
 			at.advance(walkLife / 2)
