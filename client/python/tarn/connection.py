@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import json
 import os
 import re
@@ -83,7 +82,8 @@ class Connection:
 
     def within(self, transaction: str) -> Connection:
         """Returns a connection whose calls belong to a transaction."""
-        inside = copy.copy(self)
+        inside = object.__new__(Connection)  # copy.copy would call __reduce__, and connect to the first address
+        vars(inside).update(vars(self))
         inside._in_transaction = True
         inside._headers = [*self._headers, (b"tarn-transaction", transaction.encode())]
         return inside

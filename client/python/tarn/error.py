@@ -136,16 +136,17 @@ def from_flight(cause: BaseException) -> Error:
     text = text.partition(". gRPC client debug context")[0]
     text = text.partition("error, with message: ")[2] or text
     text = text.rpartition("Failed to connect to remote host: ")[2]
-    for kind, code in _kinds:
-        if isinstance(cause, kind):
+    text, _, detail = text.partition(". Detail: ")  # get_schema raises a plain OSError, which names the status there
+    for kind, status, code in _kinds:
+        if isinstance(cause, kind) or detail.startswith(status):
             return error(code, text, answered=False)
     return error("INTERNAL", text, answered=False)
 
 
-_kinds: list[tuple[type[BaseException], str]] = [
-    (flight.FlightUnavailableError, "UNAVAILABLE"),
-    (flight.FlightTimedOutError, "DEADLINE_EXCEEDED"),
-    (flight.FlightCancelledError, "CANCELED"),
-    (flight.FlightUnauthenticatedError, "UNAUTHENTICATED"),
-    (flight.FlightUnauthorizedError, "PERMISSION_DENIED"),
+_kinds: list[tuple[type[BaseException], str, str]] = [
+    (flight.FlightUnavailableError, "Unavailable", "UNAVAILABLE"),
+    (flight.FlightTimedOutError, "TimedOut", "DEADLINE_EXCEEDED"),
+    (flight.FlightCancelledError, "Cancelled", "CANCELED"),
+    (flight.FlightUnauthenticatedError, "Unauthenticated", "UNAUTHENTICATED"),
+    (flight.FlightUnauthorizedError, "Unauthorized", "PERMISSION_DENIED"),
 ]

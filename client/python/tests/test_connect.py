@@ -27,6 +27,28 @@ def test_failover(node: Node, tmp_path: Path) -> None:
         assert "only_there" not in [table.name for table in lake.tables()]
 
 
+def test_write_fails_over(node: Node, tmp_path: Path) -> None:
+    """A write first asks for the table's schema, and pyarrow reports that call's failure with another exception."""
+    first = Node(tmp_path / "first")
+    with tarn.connect(node.address) as second, tarn.connect(f"{first.address},{node.address}") as lake:
+        second.sql("CREATE TABLE failed_over (n BIGINT)")
+        first.stop()
+        lake.write([tarn.TableWrite("failed_over", {"n": [1]})])
+        assert second.sql("SELECT n FROM failed_over").fetchall() == [(1,)]
+
+
+def test_transaction_stays_on_the_current_node(node: Node, tmp_path: Path) -> None:
+    """After a failover, the first address answers again."""
+    other = Node(tmp_path / "other")
+    try:
+        with tarn.connect(f"{other.address},{node.address}") as lake:
+            lake._connection.leave(lake._connection.client(), skip=True)
+            with lake.transaction() as tx:
+                assert tx.sql("SELECT 1").fetchall() == [(1,)]
+    finally:
+        other.stop()
+
+
 def test_unreachable() -> None:
     with pytest.raises(tarn.OperationalError, match=f"no Tarn node answers at {DEAD}.*refused") as failure:
         tarn.connect(DEAD)
