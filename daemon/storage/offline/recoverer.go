@@ -123,7 +123,7 @@ func (r *recoverer) plan(next *catalog.State, g *recovery.Gatherer) RecoveryPlan
 		p.Catalog = reportCatalog(&replica.Contents{State: r.base, Last: r.base.Index(), Time: r.base.Time()})
 	} else {
 		p.Catalog = reportCatalog(r.own)
-		p.SoleVoter = r.own.SoleVoter(r.id.Node)
+		p.SoleVoter = p.Catalog.Intact && r.own.SoleVoter(r.id.Node)
 	}
 	return p
 }
