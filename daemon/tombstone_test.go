@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/merge"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
 
@@ -34,10 +35,7 @@ func (s sites) deleteAndMerge() {
 	r.must(&catalog.RollbackTable{Name: "t", To: catalog.Version(before)})
 	orPanic(r.c.Delete(r.t.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
 	r.query("DELETE FROM t WHERE id = 3")
-	table := r.table()
-	if done, err := r.merger().Run(r.t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}); err != nil || done.Version == 0 {
-		r.t.Fatalf("the merge ended with %+v, %v", done, err)
-	}
+	r.mergeAll()
 }
 
 // wantKeysAfterLateUpserts upserts keys 2, 3 and 4 with lower sequence values than they had, and compares the table's keys.
@@ -74,6 +72,57 @@ func TestCopiesKeepTombstones(t *testing.T) {
 
 	r.must(&catalog.ExpireEarly{Table: "expired", Before: time.Now()})
 	r.wantKeysAfterLateUpserts("expired", "[1 2 3 4]")
+}
+
+// mergeAll rewrites table t, which drops its tombstones from the newest version.
+func (r *testNode) mergeAll() {
+	r.t.Helper()
+	table := r.table()
+	if done, err := r.merger().Run(r.t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}); err != nil || done.Version == 0 {
+		r.t.Fatalf("the merge ended with %+v, %v", done, err)
+	}
+}
+
+// TestRetentionKeepsTombstones checks a tombstone whose version is not among the last retain_versions.
+func TestRetentionKeepsTombstones(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value', retain_versions = 1)", "INSERT INTO t VALUES (1, 10), (2, 10)")
+	orPanic(r.c.Delete(r.t.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
+	r.mergeAll()
+
+	state := r.node.engine.Catalog.View()
+	for after, want := range map[time.Duration]int{24 * time.Hour: 1, 8 * 24 * time.Hour: 0} {
+		next, _ := state.Apply(catalog.Command{Change: &catalog.ExpireVersions{}, Time: time.Now().Add(after)}, state.Index()+1)
+		if got := len(next.TableStore.Tombstones(orPanic(next.Table("t")))); got != want {
+			t.Errorf("after %v, %d segments have tombstones; want %d", after, got, want)
+		}
+	}
+}
+
+// TestTransactionThatAltersItsTable commits a version for each schema. The first has no duplicate keys, and its tombstones are not rows.
+func TestTransactionThatAltersItsTable(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10), (2, 10)")
+	tx := orPanic(r.c.Begin(t.Context()))
+	in := tx.In(t.Context())
+	orPanic(r.c.Upsert(in, "t", sequenced(`[{"id": 1, "value": 11}]`)))
+	orPanic(r.c.Delete(in, "t", sequenced(`[{"id": 2, "value": 30}]`)))
+	orPanic(trySQL(in, r.c, "ALTER TABLE t ADD COLUMN x BIGINT"))
+	orPanic(trySQL(in, r.c, "INSERT INTO t VALUES (5, 10, 1)"))
+	r.wantCode(tx.Commit(t.Context()), "")
+
+	partial := r.versionOf("t") - 1
+	if rows := orPanic(r.c.Table(t.Context(), "t", expr.At{Version: partial})).Rows; rows != 1 {
+		t.Errorf("version %d has %d rows; want 1", partial, rows)
+	}
+	_, err := trySQL(t.Context(), r.c, fmt.Sprint("SELECT * FROM t AS OF VERSION ", partial))
+	r.wantCode(err, fault.InvalidArgument)
+
+	r.mergeAll()
+	r.must(&catalog.CloneTable{Name: "t", As: "cloned"})
+	r.wantKeysAfterLateUpserts("cloned", "[1 3 4 5]")
 }
 
 func TestUndoneSequenceValuesStayUndoneAfterExpiry(t *testing.T) {

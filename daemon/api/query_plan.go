@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
+	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/external"
 	"github.com/tarnlake/tarn/daemon/jobs/archive"
 	"github.com/tarnlake/tarn/daemon/matview"
@@ -58,6 +59,9 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	snap, err := access.Query(ctx, view, &fixed)
 	if err == nil {
 		err = s.filtered.CheckSegments(ctx, view, snap, &fixed)
+	}
+	if err == nil && travelsToVersion(ctx, &fixed) {
+		err = view.TableStore.CheckComplete(snap)
 	}
 	if err == nil && evict != nil && q.Stored == 0 {
 		err = matview.CheckPopulated(view, snap)
@@ -202,4 +206,10 @@ func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Stat
 		p.plan, p.pinned, p.Refusal = s.plan(ctx, p.Query, evict)
 	}
 	return p, err
+}
+
+// travelsToVersion reports whether a query reads all rows of a committed version that it names. Differences and single segments may
+// come from any version.
+func travelsToVersion(ctx context.Context, q *expr.Query) bool {
+	return q.At.Version != 0 && q.Except == (expr.At{}) && len(q.Segments) == 0 && replica.TransactionOf(ctx) == nil
 }

@@ -367,6 +367,9 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 		entry.Rows += seg.LiveRows()
 		entry.Bytes += seg.Bytes
 	}
+	if c.Delete != nil {
+		entry.Bytes += c.Delete.File.Bytes
+	}
 	if t.name == wire.AuditTable && c.Key != "" {
 		if err := s.storeAudit(c.Key, entry.Rows); err != nil {
 			return Result{}, err

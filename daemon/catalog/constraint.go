@@ -122,7 +122,15 @@ func (t *table) checkRollbackConstraints(to *Snapshot) error {
 		WithHint("first run ALTER TABLE %s %s, or clone the version: tarn table clone %s NEW --at %d", expr.Col(t.name), removal, t.name, to.Version)
 }
 
-// checkComplete rejects a version in the middle of a transaction as the source of a rollback or clone. A transaction commits
+// CheckComplete returns fault.InvalidArgument for a version in the middle of a transaction.
+func (ts *TableStore) CheckComplete(at *Snapshot) error {
+	if t, ok := ts.tables.Get(at.ID); ok && at.Version < t.newest.Version {
+		return t.checkComplete(at)
+	}
+	return nil
+}
+
+// checkComplete rejects a version in the middle of a transaction as the source of a rollback, clone or query. A transaction commits
 // its DDL before its rows, so the version may violate its own constraints, or lack the rows of a writer's position.
 func (t *table) checkComplete(at *Snapshot) error {
 	commits := t.commits.View()

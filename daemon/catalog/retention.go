@@ -13,6 +13,7 @@ import (
 //
 //   - the version before each of the last RetainVersions statements that removed or changed rows, for RetainFor;
 //   - the table at each full hour, for RetainFor, and at each full minute, for 6 hours. These instants are the same in all tables;
+//   - the last RetainVersions versions with tombstones that a merge has since removed, for RetainFor;
 //   - versions that queries read, or may have begun to read;
 //   - versions that a reader's position retains, and named versions;
 //   - the newest RetainVersions versions, if the option was set.
@@ -126,6 +127,7 @@ func (s *selection) newest(n int64) int {
 func (s *selection) retain(files versionedFiles, now time.Time) {
 	o := s.table.newest.Options
 	guaranteed := s.keepGuaranteed(now)
+	s.keepTombstones(now)
 	s.keepNamed(now)
 	budget := s.budget(files)
 	_, others := files.costs(s.kept)

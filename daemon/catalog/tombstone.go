@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
@@ -42,6 +43,29 @@ func (t *table) operationOf(v Version) string {
 		return t.commits.View()[i].Operation
 	}
 	return ""
+}
+
+// keepTombstones selects the last retained version of each removed tombstone segment. Otherwise the sequence values of deletes would
+// expire with the space budget, within seconds, and late upserts would bring the rows back.
+func (s *selection) keepTombstones(now time.Time) {
+	t := s.table
+	if len(t.options.PrimaryKey) == 0 {
+		return
+	}
+	hasTombstones := make([]bool, len(s.versions))
+	for seg := range t.removedEntries() {
+		if i, _ := findVersion(s.versions, seg.Removed); i > 0 && s.versions[i-1].Version >= seg.Added && t.hasOnlyTombstones(seg) {
+			hasTombstones[i-1] = true
+		}
+	}
+
+	left := t.newest.Options.RetainVersions
+	for i, c := range slices.Backward(s.versions) {
+		if hasTombstones[i] && left > 0 && now.Sub(c.Time) < t.newest.Options.RetainFor {
+			s.keep(i)
+			left--
+		}
+	}
 }
 
 // isInherited reports whether an entry has tombstones from a clone's source table.

@@ -395,14 +395,14 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 		return nil, err
 	}
 
-	if len(d.own)+len(d.places.found) > 0 {
-		to := commit(t.Schema.ID)
-		if err := d.commit(to); err != nil {
-			return nil, err
-		}
+	if len(commits) == 0 && len(d.places.found) > 0 {
+		commit(t.Schema.ID)
 	}
 	var all []*catalog.CommitSegments
 	for _, schema := range slices.Sorted(maps.Keys(commits)) {
+		if err := d.commit(commits[schema], len(all) == 0); err != nil {
+			return nil, err
+		}
 		all = append(all, commits[schema])
 	}
 	if len(t.Options.PrimaryKey) > 0 {

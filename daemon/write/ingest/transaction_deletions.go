@@ -55,9 +55,21 @@ func (d *transactionDeletions) addOlder(old *catalog.Segment, rows *roaring.Bitm
 	return err
 }
 
-// commit adds the transaction's row deletions to a table's commit command, and writes the deletion file.
-func (d *transactionDeletions) commit(to *catalog.CommitSegments) error {
-	if len(d.places.found) > 0 {
+// commit adds the deleted rows of its own segments to a commit command, and writes the deletion file. The table's first commit also
+// deletes the older rows. So no version has a primary key twice, or a tombstone as a live row.
+func (d *transactionDeletions) commit(to *catalog.CommitSegments, isFirst bool) error {
+	own := map[catalog.SegmentID]*roaring.Bitmap{}
+	for _, seg := range to.Segments {
+		if rows := d.own[seg.ID]; rows != nil {
+			own[seg.ID] = rows
+		}
+	}
+	var older map[int]*roaring.Bitmap
+	if isFirst {
+		older = d.places.found
+	}
+
+	if len(older) > 0 {
 		to.Operation = "delete"
 		if len(to.Segments) > 0 {
 			to.Operation = "update"
@@ -68,7 +80,7 @@ func (d *transactionDeletions) commit(to *catalog.CommitSegments) error {
 		t = d.table
 	}
 	stripes := len(to.Stripes)
-	if err := d.c.g.deleteRows(d.c.g.ctx, to, t, d.places.found, d.own); err != nil {
+	if err := d.c.g.deleteRows(d.c.g.ctx, to, t, older, own); err != nil {
 		return err
 	}
 	for i, file := range to.Stripes[stripes:] {
