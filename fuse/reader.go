@@ -33,28 +33,19 @@ type opendir struct {
 func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 	own := r.traces[req.thread]
 	k, isOwn := r.assign(own, req)
-	if req.newest == nil && (k == nil || k.rests(req)) {
+	if req.newest == nil && (k == nil || k.isIdle(req)) {
 		return nil, nil, false
 	}
 
-	snapshot := req.newest
 	if k == nil {
-		r.walks = slices.DeleteFunc(r.walks, func(k *walk) bool { return k.rests(req) }) // helpers must not go back in time
-		if req.dir != "" {
-			r.directAt = req.now
-		}
-		if !isOwn && snapshot.at(req.dir).subdirectories() > 0 {
-			k = r.startWalk(own, req)
-		}
-	} else if k.rests(req) {
-		k.advance(req)
+		r.beginQuery(req)
 	}
+	if k == nil && !isOwn && req.newest.at(req.dir).subdirectories() > 0 {
+		k = r.startWalk(own, req)
+	}
+	snapshot := req.newest
 	if k != nil {
-		k.serve(req)
-		snapshot = k.snapshot
-		if k.isHelper(req.thread) {
-			r.helpedAt = req.now
-		}
+		snapshot = r.serve(k, req)
 	}
 
 	f = snapshot.at(req.dir)
@@ -67,6 +58,26 @@ func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 		delete(r.traces, req.thread)
 	}
 	return f, k, true
+}
+
+// beginQuery records a listing that no walk covers. Idle walks accept no more helpers, because the process would go back in time.
+func (r *reader) beginQuery(req opendir) {
+	r.walks = slices.DeleteFunc(r.walks, func(k *walk) bool { return k.isIdle(req) })
+	if req.dir != "" {
+		r.directAt = req.now
+	}
+}
+
+// serve records a listing in a walk, and returns the walk's snapshot.
+func (r *reader) serve(k *walk, req opendir) *folder {
+	if k.isIdle(req) {
+		k.advance(req)
+	}
+	if k.isHelper(req.thread) {
+		r.helpedAt = req.now
+	}
+	k.serve(req)
+	return k.snapshot
 }
 
 // assign returns the walk that serves a listing, or nil, and whether the listing continues the thread's own trace.
@@ -96,7 +107,7 @@ func (r *reader) laterWalk(own *trace, req opendir) *walk {
 		return nil
 	}
 	return r.find(func(k *walk) bool {
-		isLater := k.start == own.walk.start && k.begun.After(own.listedAt) && !k.rests(req) && k.lacks(req)
+		isLater := k.start == own.walk.start && k.begun.After(own.listedAt) && !k.isIdle(req) && k.lacks(req)
 		return isLater && (req.now.Sub(r.directAt) >= walkLife || k.isNext(req.dir))
 	})
 }
@@ -104,14 +115,14 @@ func (r *reader) laterWalk(own *trace, req opendir) *walk {
 // helpedWalk returns the walk that a thread helps with a listing, or nil. It prefers a running walk to a poll. A helper may list a
 // directory twice.
 func (r *reader) helpedWalk(req opendir) *walk {
-	if k := r.find(func(k *walk) bool { return k.hasFiles && !k.rests(req) && k.lacks(req) }); k != nil {
+	if k := r.find(func(k *walk) bool { return k.hasFiles && !k.isIdle(req) && k.lacks(req) }); k != nil {
 		return k
 	}
 	if k := r.find(func(k *walk) bool { return k.lacks(req) }); k != nil {
 		return k
 	}
 	return r.find(func(k *walk) bool {
-		return k.hasHelpers && k.served[req.dir].toHelpers < 2 && !k.rests(req) && k.contains(req)
+		return k.hasHelpers && k.served[req.dir].toHelpers < 2 && !k.isIdle(req) && k.contains(req)
 	})
 }
 

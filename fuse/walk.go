@@ -45,7 +45,7 @@ const (
 
 func newWalk(req opendir, snapshot *folder, takenAt time.Time) *walk {
 	return &walk{
-		snapshot: snapshot, takenAt: takenAt, owner: req.thread, start: req.dir, begun: req.now,
+		snapshot: snapshot, takenAt: takenAt, owner: req.thread, start: req.dir, begun: req.now, active: req.now,
 		served: map[string]servedListing{}, pending: map[string]bool{}, opened: map[*tablePart]bool{},
 	}
 }
@@ -92,7 +92,7 @@ func (k *walk) advance(req opendir) {
 
 // contains reports whether the walk is still pinned, and has a directory below its start.
 func (k *walk) contains(req opendir) bool {
-	return strings.HasPrefix(req.dir, k.start+"/") && k.snapshot.at(req.dir) != nil && !k.hasExpired(req.now) && !(k.snapshot.cause != nil && k.rests(req))
+	return strings.HasPrefix(req.dir, k.start+"/") && k.snapshot.at(req.dir) != nil && !k.hasExpired(req.now)
 }
 
 // lacks reports whether the walk contains a directory that it has not served.
@@ -120,7 +120,7 @@ func (k *walk) isShared(req opendir, helpedAt time.Time) bool {
 	age := req.now.Sub(k.takenAt)
 	isBusy := req.now.Sub(k.active) < req.pause/20
 	switch {
-	case k.rests(req) || k.snapshot.cause != nil:
+	case k.isIdle(req) || k.snapshot.cause != nil:
 		return false
 	case len(k.pending) == 0: // the helpers may have run other queries, so that the owner has not finished
 		return k.hasHelpers && isBusy && age < shortWalkLife
@@ -139,11 +139,14 @@ func (k *walk) openFile(dir string, p *tablePart, now time.Time) {
 	}
 }
 
-func (k *walk) rests(req opendir) bool { return req.now.Sub(k.active) >= req.pause }
+func (k *walk) isIdle(req opendir) bool { return req.now.Sub(k.active) >= req.pause }
 
 func (k *walk) hasExpired(now time.Time) bool {
 	idle := now.Sub(later(k.active, k.read))
-	if k.isLasting {
+	switch {
+	case k.snapshot.cause != nil: // the outage may be over
+		return idle >= descentTime
+	case k.isLasting:
 		return idle >= walkLife && k.open == 0
 	}
 	return idle >= shortWalkLife
