@@ -7,7 +7,7 @@ import (
 )
 
 // trace records one thread's listings in its current traversal. When the thread has listed every directory, the trace checks that
-// the files are exactly those of one snapshot:
+// the listed files match one snapshot:
 //
 //	version 1    t/a/1  t/b/1    the thread lists t and t/a, and pauses until its walk has expired
 //	version 2    t/a/2  t/b/2    it lists t/b, and so has the files t/a/1 and t/b/2

@@ -35,7 +35,7 @@ type place struct {
 type holdWalk func() (leave func())
 
 // list returns a directory, such as "" or "/year=2025", as a thread sees it. The folder is nil if the directory does not exist. The
-// only errors are those of newest, which returns the table's directory in the newest snapshot.
+// function newest loads the table's directory in the newest snapshot, and is the only source of errors.
 func (w *walks) list(at place, thread int, dir string, newest func() (*folder, error)) (*folder, holdWalk, error) {
 	if f, hold, ok := w.tryList(at, opendir{thread: thread, dir: dir}); ok {
 		return f, hold, nil
