@@ -44,7 +44,8 @@ type process struct {
 	output head
 	cpu    cpuAccount
 	cause  atomic.Pointer[error] // why the node has stopped the process; nil: it has not
-	ended  chan struct{}
+	exited atomic.Bool           // the process accepts no more statements
+	ended  chan struct{}         // closed after the exit, when the spill files are removed
 
 	// Guarded by Sidecar.mu.
 	statements int
@@ -78,6 +79,7 @@ func (p *process) run(started chan<- error) {
 	started <- nil
 
 	err = p.cmd.Wait()
+	p.exited.Store(true)
 	p.remove(dir)
 	level := slog.LevelInfo
 	if cause := p.cause.Load(); cause == nil && err != nil || cause != nil && fault.IsCode(*cause, fault.LimitExceeded) {
@@ -160,15 +162,6 @@ func (p *process) kill() {
 	_ = p.cmd.Process.Kill() // it may have ended
 }
 
-func (p *process) hasEnded() bool {
-	select {
-	case <-p.ended:
-		return true
-	default:
-		return false
-	}
-}
-
 // reason returns why the process exited: the node's cause, or else its first line of output, which precedes any stack trace, or
 // else its exit status.
 func (p *process) reason() string {
@@ -221,7 +214,7 @@ func (p *process) schema(ctx context.Context, statement wire.Forwarded) ([]byte,
 // explain replaces a connection error with the reason why tarn-sqld exited. The code of a crash is not fault.Unavailable, because
 // clients would retry the statement on the next node.
 func (p *process) explain(err error) error {
-	if !p.hasEnded() && (status.Code(err) != codes.Unavailable || fault.FromError(err).Unwrap() == nil) {
+	if !p.exited.Load() && (status.Code(err) != codes.Unavailable || fault.FromError(err).Unwrap() == nil) {
 		return err
 	}
 	p.kill()

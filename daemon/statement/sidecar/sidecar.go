@@ -153,7 +153,7 @@ func (s *Sidecar) attempt(ctx context.Context, user auth.Principal, t *ticket, f
 	defer p.cpu.begin(progress.From(ctx), p.cpuTime)()
 
 	sent, err := f(p, t)
-	return sent || p.hasEnded() && !isOutOfMemory(err), err
+	return sent || p.exited.Load() && !isOutOfMemory(err), err
 }
 
 // isOutOfMemory reports whether DuckDB has reached its own memory limit.
@@ -174,7 +174,7 @@ func (s *Sidecar) acquire(user auth.Principal, share int64) (*process, error) {
 	}
 
 	p := s.processes[user.ID]
-	if p == nil || p.hasEnded() {
+	if p == nil || p.exited.Load() {
 		var err error
 		p, err = s.start(user)
 		if err != nil {

@@ -166,6 +166,32 @@ func TestCrash(t *testing.T) {
 	}
 }
 
+// TestStatementDuringCleanup: removing large spill files takes seconds, and a statement in that interval needs a new process.
+func TestStatementDuringCleanup(t *testing.T) {
+	s := newSidecar(t)
+	cleaning := make(chan struct{})
+	checked := make(chan struct{})
+	defer close(checked)
+	pause := func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == "reason" { // the warning is the last step of the cleanup
+			close(cleaning)
+			<-checked
+		}
+		return a
+	}
+	s.cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: pause}))
+
+	killed, err := s.acquire(auth.Principal{}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	killed.kill()
+	<-cleaning
+	if next, err := s.acquire(auth.Principal{}, 0); err != nil || next == killed {
+		t.Errorf("the statement did not get a new process: %v", err)
+	}
+}
+
 func TestCanceled(t *testing.T) {
 	s := newSidecar(t)
 	ctx, cancel := context.WithCancel(t.Context())
