@@ -163,6 +163,9 @@ func (c *catalog) load(dir string, info *wire.TableInfo) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
+	if changes.Incomplete != nil {
+		return nil, changes.Incomplete
+	}
 	changes.Table.Name = info.Name // the table may have been renamed since that version
 	t, removed, err := old.apply(changes)
 	if err != nil {

@@ -43,6 +43,7 @@ type fakeLake struct {
 type fakeTable struct {
 	versions []wire.TableInfo // version 1 first
 	segments []fakeSegment
+	partial  int64 // a version in the middle of a transaction
 }
 
 type fakeSegment struct {
@@ -281,6 +282,9 @@ func (l *fakeLake) WatchTable(_ context.Context, req wire.WatchTable) (wire.Tabl
 
 	info.Segments = len(f.live(info.Version))
 	changes := wire.TableChanges{Table: info, Cursor: wire.TableCursor{Table: info.ID, Version: info.Version}}
+	if info.Version == f.partial {
+		changes.Incomplete = fault.Errorf(fault.InvalidArgument, "part of a transaction")
+	}
 	after := req.After.Version
 	if req.After.Table != info.ID || f.versions[after-1].Schema.ID != info.Schema.ID {
 		changes.Reset = true

@@ -591,6 +591,19 @@ func TestExpiredTimeIsNotEmpty(t *testing.T) {
 	}
 }
 
+func TestVersionInsideTransaction(t *testing.T) {
+	l := shopLake()
+	l.tables["log"].partial = 2
+	dir := filepath.Join(mountLake(t, l, Options{}), ".at/2/log")
+	files, err := os.ReadDir(dir)
+	if len(files) != 1 || !errors.Is(err, syscall.EINVAL) {
+		t.Fatalf("got %v, %v; want a placeholder and EINVAL", files, err)
+	}
+	if _, err := os.ReadFile(filepath.Join(dir, files[0].Name())); !errors.Is(err, syscall.EINVAL) {
+		t.Errorf("reading the placeholder: %v; want EINVAL", err)
+	}
+}
+
 // TestManyOlderVersions: a view that has dropped its snapshots loads them again.
 func TestManyOlderVersions(t *testing.T) {
 	l := shopLake()

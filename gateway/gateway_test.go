@@ -110,6 +110,30 @@ func TestListings(t *testing.T) {
 	c.wantCode(strings.Replace(old, "@2", "@99", 1), "NoSuchKey")
 }
 
+// TestVersionInsideTransaction: version 3 cannot be listed, although it is the last version with the files of an earlier listing.
+func TestVersionInsideTransaction(t *testing.T) {
+	l := newTestLake(t)
+	l.create("t")
+	l.append("t", 0, 9, "a")
+	c := l.ana()
+	old := c.list("t/", true)[0]
+
+	tx := must(l.admin.Begin(t.Context()))
+	for _, text := range []string{"COMMENT ON TABLE t IS 'new'", "ALTER TABLE t ADD COLUMN n INTEGER", "DELETE FROM t WHERE id = 1"} {
+		for _, err := range must(l.admin.SQL(tx.In(t.Context()), text)).Batches() {
+			must(0, err)
+		}
+	}
+	must(0, tx.Commit(t.Context()))
+
+	c.list("t@5/", true)
+	must(c.get(old))
+	for _, prefix := range []string{"t@3/", "t@4/"} {
+		objects := slices.Collect(c.ListObjectsIter(t.Context(), Bucket, minio.ListObjectsOptions{Prefix: prefix}))
+		wantRefusal(t, objects[0].Err, "InvalidArgument", "use version 5")
+	}
+}
+
 // TestPagesHaveOneVersion: a commit between two pages renames all files.
 func TestPagesHaveOneVersion(t *testing.T) {
 	l := newTestLake(t)

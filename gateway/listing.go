@@ -107,10 +107,14 @@ func (r reader) versionToList(ctx context.Context, dir string, page *s3.Page) (_
 		at.version = t.Newest()
 	}
 	v, err := r.version(ctx, t, at.version)
-	if err == nil {
-		r.leases.begin(t.Table, at.version, r.cfg.now())
+	switch {
+	case err != nil:
+		return nil, continues, err
+	case v.incomplete != nil:
+		return nil, continues, v.incomplete
 	}
-	return v, continues, err
+	r.leases.begin(t.Table, at.version, r.cfg.now())
+	return v, continues, nil
 }
 
 // pinOf returns the s3.Page.Pin of a table version. It covers the restriction, because all file names change with it.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/gateway/iceberg"
 	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tidwall/btree"
@@ -20,6 +21,8 @@ type version struct {
 	parts   btree.Map[string, *placedPart] // by path
 	copying sync.Mutex                     // because btree.Map.Copy writes to its receiver
 	files   func(part.Format) (*part.Files, error)
+
+	incomplete *fault.Error // see wire.TableChanges.Incomplete
 }
 
 // placedPart is a segment with its data file's path in the table's directory. The path ends with the dot before the format's
@@ -88,7 +91,7 @@ func (v *version) apply(changes wire.TableChanges) (*version, error) {
 
 // successor returns the version of changes, with the parts to which they apply.
 func (v *version) successor(changes wire.TableChanges) *version {
-	next := &version{info: changes.Table, cursor: changes.Cursor, files: v.files}
+	next := &version{info: changes.Table, cursor: changes.Cursor, files: v.files, incomplete: changes.Incomplete}
 	if changes.Reset {
 		next.files = part.FilesOf(changes.Table.Schema)
 		return next

@@ -3,6 +3,7 @@ package wire
 import (
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 )
 
 // Actions that return the changes after a cursor. A cursor is valid on all nodes. If it is zero or too old, the response has
@@ -48,4 +49,7 @@ type TableChanges struct {
 	Reset   bool        `json:"reset,omitempty"` // Added has all segments; also after a schema change, and always for a restricted caller
 	Added   []Segment   `json:"added,omitempty"`
 	Removed []Segment   `json:"removed,omitempty"`
+
+	// Incomplete is the error for listing a version in the middle of a transaction, or nil. Single segments remain readable.
+	Incomplete *fault.Error `json:"incomplete,omitempty"`
 }

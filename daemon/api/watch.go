@@ -84,6 +84,16 @@ func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.Tabl
 	if err != nil {
 		return wire.TableChanges{}, err
 	}
+
+	changes, err := w.changesAfter(ctx, view, t, req.After)
+	if incomplete := view.TableStore.CheckComplete(t); incomplete != nil {
+		changes.Incomplete = fault.FromError(incomplete)
+	}
+	return changes, err
+}
+
+// changesAfter returns the segment changes from a cursor to the version t.
+func (w watcher) changesAfter(ctx context.Context, view *catalog.State, t *catalog.Snapshot, after wire.TableCursor) (wire.TableChanges, error) {
 	commits, err := view.History(t.Name)
 	if err != nil {
 		return wire.TableChanges{}, err
@@ -95,7 +105,7 @@ func (w watcher) watchTable(ctx context.Context, req wire.WatchTable) (wire.Tabl
 		return filteredSegments(ctx, t, f, commits, w.history.Cursor(view).Lineage)
 	}
 
-	added, removed, reset := segmentChanges(w.history.Base(view, t, req.After), t)
+	added, removed, reset := segmentChanges(w.history.Base(view, t, after), t)
 	return wire.TableChanges{
 		Cursor: w.history.TableCursor(view, t), Table: tableInfo(t), Reset: reset,
 		Added: describeSegments(t, commits, added), Removed: describeSegments(t, commits, removed),
