@@ -41,6 +41,22 @@ func (f *folder) hasParts() bool {
 	return first.part != nil
 }
 
+// firstPart returns the first data file below f, or nil.
+func (f *folder) firstPart() *tablePart {
+	_, first, _ := f.entries.Min()
+	if first.folder != nil {
+		return first.folder.firstPart()
+	}
+	return first.part
+}
+
+// isRevokedBy reports whether a snapshot's files cannot be opened, because the newest snapshot has another table id or part.Generation.
+func (f *folder) isRevokedBy(newest *folder) bool {
+	old := f.firstPart()
+	next := newest.firstPart()
+	return old != nil && next != nil && newest.cause == nil && (old.tableID != next.tableID || old.generation != next.generation)
+}
+
 // find returns the entry at a path relative to f, which may be nil.
 func (f *folder) find(path []string) entry {
 	e := entry{folder: f}

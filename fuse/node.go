@@ -51,7 +51,7 @@ type view struct {
 func (m *lakeFS) newView(dir string, lake Lake, maxAge time.Duration) *view {
 	return &view{
 		lakeFS: m, dir: dir, catalog: newCatalog(m.life, lake, maxAge, time.Now),
-		walks: &walks{pause: m.dirTimeout, now: time.Now, hasExited: hasExited, of: map[place]*reader{}},
+		walks: &walks{pause: m.dirTimeout, now: time.Now, sleep: time.Sleep, hasExited: hasExited, of: map[place]*reader{}},
 	}
 }
 

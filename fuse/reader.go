@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -40,8 +41,11 @@ func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 	if k == nil {
 		r.beginQuery(req)
 	}
-	if k == nil && !isOwn && req.newest.at(req.dir).subdirectories() > 0 {
+	if k == nil && req.newest.at(req.dir).subdirectories() > 0 {
 		k = r.startWalk(own, req)
+		if isOwn {
+			own.subtree = k
+		}
 	}
 	snapshot := req.newest
 	if k != nil {
@@ -51,7 +55,7 @@ func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 	f = snapshot.at(req.dir)
 	switch {
 	case isOwn:
-		own.add(req, snapshot, k != nil)
+		own.add(req, snapshot, k != nil && k != own.subtree)
 	case f.subdirectories() > 0 && req.thread != unknownThread:
 		r.traces[req.thread] = newTrace(k, own, req)
 	case f != nil:
@@ -93,17 +97,17 @@ func (r *reader) assign(own *trace, req opendir) (_ *walk, isOwn bool) {
 	if k := r.laterWalk(own, req); k != nil {
 		return k, own.expects(req.dir) && k.snapshot == own.walk.snapshot
 	}
-	if isOwn && own.isPinned(req) {
-		return own.walk, true
+	if isOwn {
+		return own.pinnedWalk(req), true
 	}
-	return nil, isOwn
+	return nil, false
 }
 
 // laterWalk returns a traversal that has moved to this thread, as goroutines do: helpers have completed the thread's own walk, and
 // a later walk lacks the directory. Queries of single partitions look like helpers, so after such a query the later walk must also
 // have reached the directory.
 func (r *reader) laterWalk(own *trace, req opendir) *walk {
-	if len(own.walk.pending) > 0 || own.isDoubled && (own.isRepeat(req) || len(own.listed) > 2) {
+	if own.walk.pending > 0 || own.isDoubled && (own.isRepeat(req) || len(own.listed) > 2) {
 		return nil
 	}
 	return r.find(func(k *walk) bool {
@@ -126,14 +130,19 @@ func (r *reader) helpedWalk(req opendir) *walk {
 	})
 }
 
+// sharedWalk returns the running walk whose snapshot a new traversal must use, or nil.
+func (r *reader) sharedWalk(req opendir) *walk {
+	return r.find(func(k *walk) bool { return k.isShared(req, r.helpedAt) })
+}
+
 // startWalk begins a traversal. own is the thread's previous traversal, or nil.
 func (r *reader) startWalk(own *trace, req opendir) *walk {
-	shared := r.find(func(k *walk) bool { return k.isShared(req, r.helpedAt) })
+	shared := r.sharedWalk(req)
 	if own != nil && own.keepsSnapshot(req) {
-		shared = own.walk
+		shared = cmp.Or(own.subtree, own.walk)
 	}
 	k := newWalk(req, req.newest, req.now)
-	if shared != nil && shared.snapshot.at(req.dir).subdirectories() > 0 {
+	if shared != nil && shared.snapshot.at(req.dir).subdirectories() > 0 && !shared.snapshot.isRevokedBy(req.newest) {
 		k = newWalk(req, shared.snapshot, shared.takenAt)
 	}
 
@@ -147,7 +156,7 @@ func (r *reader) startWalk(own *trace, req opendir) *walk {
 }
 
 // openFile reports whether a thread may open a data file. After a traversal with mixed listings, each thread fails once, because
-// engines open files in worker threads. That ends when the traversal's own thread fails or begins another query.
+// engines open files in worker threads. That ends when the traversal's own thread fails, exits or begins another query.
 func (r *reader) openFile(thread int, p *tablePart, now time.Time) (allowed bool) {
 	dir := "/" + strings.Join(p.dirs, "/")
 	for k := range r.allWalks {
@@ -171,7 +180,8 @@ func (r *reader) openFile(thread int, p *tablePart, now time.Time) (allowed bool
 func (r *reader) expire(now time.Time, hasExited func(thread int) bool) bool {
 	r.walks = slices.DeleteFunc(r.walks, func(k *walk) bool { return k.hasExpired(now) })
 	maps.DeleteFunc(r.traces, func(thread int, t *trace) bool {
-		return t.walk.hasExpired(now) && now.Sub(t.listedAt) >= lease || !t.isMixed && hasExited(thread)
+		isUnreported := t.isMixed && len(t.failed) == 0
+		return t.walk.hasExpired(now) && now.Sub(t.listedAt) >= lease || !isUnreported && hasExited(thread)
 	})
 	return len(r.walks)+len(r.traces) == 0
 }
@@ -184,7 +194,7 @@ func (r *reader) allWalks(yield func(*walk) bool) {
 		}
 	}
 	for _, t := range r.traces {
-		if !yield(t.walk) {
+		if !yield(t.walk) || t.subtree != nil && !yield(t.subtree) {
 			return
 		}
 	}

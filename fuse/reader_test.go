@@ -16,11 +16,13 @@ import (
 	"time"
 )
 
-// TestScripts runs the steps of one process on a table with the partitions a, b and c:
+// TestScripts runs the steps of one process on a table with the partitions a, b and c, or y/a, y/b and z/a:
 //
 //	/, a, a=2     a listing, and the version that it must have
 //	T2            a change of thread; T0 is a thread of another pid namespace
 //	commit, add   a new version of every partition; add also creates the partition d
+//	recreate      a commit that replaces the table
+//	exit          the thread exits
 //	2m            a pause
 //	ok, EIO       an open that must succeed or fail
 func TestScripts(t *testing.T) {
@@ -46,6 +48,15 @@ func TestScripts(t *testing.T) {
 		"no way back in time":         "/ a commit 1s T2 a=2 b=2",
 		"partitions in a pool":        "/ 1m T2 a commit T3 b c ok T1 ok",
 
+		"ls, then a subtree":                  "/ 11s y y/a=1 commit y/b=1 ok z z/a=2 EIO",
+		"ls, then a subtree in a pool":        "/ 11s y T2 y/a=1 commit T3 y/b=1 ok",
+		"ls, then a subtree in DuckDB":        "/ 14m y y y/a y/a=1 commit y/b y/b=1 ok",
+		"ls of a subtree, then its query":     "/ y commit 1s y y/a=2 commit y/b=2 ok",
+		"ls of a subtree, then DuckDB":        "/ y commit 1s y=2 y=2 y/a=2 commit y/a=2 y/b=2 y/b=2 ok",
+		"slow polls":                          "/ commit 490ms /=1 490ms /=2",
+		"thread pools on a recreated table":   "/ T2 a=1 recreate T3 /=2 T2 a=2 b=2 c=2 ok",
+		"mixed traversal of an exited thread": "T9 / a commit 2m b c exit 1s T2 / a b c EIO 1s T3 / a b c ok",
+
 		"idle timeout":                    "/ a commit 2m b=2 ok c EIO ok",
 		"idle timeout, with two listings": "/ / a a b b c commit 2m c EIO / / a a b b c c ok",
 		"commit after the idle timeout":   "/ 2m a commit b c EIO",
@@ -63,8 +74,12 @@ func TestScripts(t *testing.T) {
 func runScript(t *testing.T, script string) {
 	h, at := newHike(t)
 	h.walks.pause = time.Second / 2
-	files := "a/1 b/1 c/1"
+	pattern := "a/%d b/%[1]d c/%[1]d"
+	if strings.Contains(script, "y") {
+		pattern = "y/a/%d y/b/%[1]d z/a/%[1]d"
+	}
 	version := 1
+	files := fmt.Sprintf(pattern, version)
 	h.newest = editFiles(nil, "", files)
 	for i, step := range strings.Fields(script) {
 		pause, err := time.ParseDuration(step)
@@ -73,11 +88,17 @@ func runScript(t *testing.T, script string) {
 			at.advance(pause)
 		case step[0] == 'T':
 			h.thread = cmp.Or(int(step[1]-'0'), unknownThread)
-		case step == "commit" || step == "add":
+		case step == "exit":
+			exited := h.thread
+			h.walks.hasExited = func(id int) bool { return id == exited }
+		case step == "commit" || step == "add" || step == "recreate":
 			version++
-			next := fmt.Sprintf("a/%d b/%[1]d c/%[1]d", version) + map[string]string{"add": fmt.Sprint(" d/", version)}[step]
+			next := fmt.Sprintf(pattern, version) + map[string]string{"add": fmt.Sprint(" d/", version)}[step]
 			h.newest = editFiles(h.newest, files, next)
 			files = next
+			if step == "recreate" {
+				h.newest.firstPart().tableID = "new"
+			}
 		case step == "ok" || step == "EIO":
 			if failed := h.openFails(); failed != (step == "EIO") {
 				t.Errorf("%s: step %d: the open failed: %v", script, i, failed)
@@ -91,6 +112,25 @@ func runScript(t *testing.T, script string) {
 	}
 }
 
+// TestBusyPoolSeesCommits: queries that prune partitions never finish their walks, and leave no gap in which to replace the shared snapshot.
+func TestBusyPoolSeesCommits(t *testing.T) {
+	h, at := newHike(t)
+	query := func() string {
+		at.advance(10 * time.Millisecond)
+		h.thread = 1
+		h.list("")
+		h.thread = 2
+		return h.list("a")
+	}
+	query()
+	h.newest = treeAt("2")
+	for query() != "2" {
+		if age := at.Now().Sub(epoch); age > walkLife+time.Second {
+			t.Fatalf("the commit is invisible after %v", age)
+		}
+	}
+}
+
 // TestRandomTraversals interleaves a process's queries of tables and partitions with polls, commits and pauses. A glob must find the
 // files of one version, or its thread's next open must fail. Only pauses and polling may cause that failure.
 func TestRandomTraversals(t *testing.T) {
@@ -99,6 +139,7 @@ func TestRandomTraversals(t *testing.T) {
 		"timeouts":   {queries: 3, pause: walkLife},
 		"partitions": {queries: 3, partitions: true},
 		"notebook":   {queries: 1, partitions: true, pause: walkLife},
+		"browsing":   {queries: 1, partitions: true, browses: true},
 		"polls":      {queries: 3, polls: true},
 		"goroutine":  {queries: 1, threads: 3},
 	} {
@@ -119,6 +160,7 @@ type workload struct {
 	threads    int           // that the queries move between; 0: each query has its own thread
 	pause      time.Duration // occasional
 	polls      bool
+	browses    bool // between queries, a user lists directories and pauses
 	partitions bool // queries may start below the table's directory
 }
 
@@ -153,6 +195,11 @@ func (w workload) run(t *testing.T, seed uint64) (failures int) {
 			_, leave := h.open("")
 			leave()
 			continue
+		case w.browses && random.IntN(2) == 0:
+			_, leave := h.open([]string{"", "", "a", "c", "c/y"}[random.IntN(5)])
+			leave()
+			at.advance([]time.Duration{time.Second, shortWalkLife, walkLife}[random.IntN(3)])
+			continue
 		case w.threads > 0:
 			globs[i] = stepwiseGlob(t, h, "", 1)
 		default:
@@ -169,7 +216,7 @@ func (w workload) run(t *testing.T, seed uint64) (failures int) {
 		globs[i] = nil
 		isMixed := !versions.has(starts[i], files)
 		failed := h.openFails()
-		if isMixed && !failed || failed && w.pause == 0 && !w.polls {
+		if isMixed && !failed || failed && w.pause == 0 && !w.polls && !w.browses {
 			t.Fatalf("seed %d: the glob of %q finds %s; mixed: %v, failed: %v", seed, starts[i], files, isMixed, failed)
 		}
 		if failed {

@@ -13,6 +13,7 @@ import (
 //	version 2    t/a/2  t/b/2    it lists t/b, and so has the files t/a/1 and t/b/2
 type trace struct {
 	walk    *walk
+	subtree *walk // of the current subdirectory, after the trace has lost walk; it may be a new query
 	start   string
 	listed  map[string]*folder // by directory; nil: the directory no longer existed
 	skipped map[string]bool    // listed without their parents, as for t/*/month=3/*.parquet
@@ -29,7 +30,7 @@ type trace struct {
 	begun    time.Time // the first of these listings
 	oldStart *folder   // the preceding listing of start, while the traversal may be using its names
 
-	isUnpinned bool  // a listing has had the newest snapshot instead of the walk's
+	isUnpinned bool  // a listing has not had the walk's snapshot
 	isMixed    bool  // complete, and matches no snapshot
 	failed     []int // the threads whose open it has failed
 }
@@ -59,8 +60,8 @@ func newTrace(k *walk, previous *trace, req opendir) *trace {
 func (t *trace) keepsSnapshot(req opendir) bool {
 	interval := req.now.Sub(t.listedAt)
 	elapsed := req.now.Sub(t.begun)
-	isPoll := t.rounds > 2 && elapsed >= req.pause && interval >= elapsed/time.Duration(2*t.rounds)
-	isFinished := t.start == t.walk.start && len(t.walk.pending) == 0 // by helpers
+	isPoll := t.rounds > 1 && elapsed >= req.pause && interval >= elapsed/time.Duration(2*t.rounds)
+	isFinished := t.start == t.walk.start && t.walk.pending == 0 // by helpers
 	return req.dir == t.last && interval < req.pause && elapsed < shortWalkLife && !isPoll && !isFinished
 }
 
@@ -69,10 +70,17 @@ func (t *trace) isRepeat(req opendir) bool {
 	return t.mayRepeat && req.dir == t.last && (t.isDoubled || t.pending > 0 || t.oldStart != nil || req.now.Sub(t.listedAt) < req.pause)
 }
 
-// isPinned reports whether a listing of the traversal gets the walk's snapshot. A late repetition is probably a new query.
-func (t *trace) isPinned(req opendir) bool {
+// pinnedWalk returns the walk for a listing of the traversal, or nil. A late repetition is probably a new query.
+func (t *trace) pinnedWalk(req opendir) *walk {
 	isLate := t.isRepeat(req) && !t.isDoubled && req.now.Sub(t.listedAt) >= req.pause
-	return !isLate && !t.isUnpinned && !t.walk.hasExpired(req.now)
+	switch k := t.subtree; {
+	case isLate:
+	case !t.isUnpinned && !t.walk.hasExpired(req.now):
+		return t.walk
+	case k != nil && (k.contains(req) || req.dir == k.start && !k.isIdle(req)):
+		return k
+	}
+	return nil
 }
 
 // expects reports whether the traversal has yet to list a directory.

@@ -14,7 +14,8 @@ type walk struct {
 	start    string
 
 	served  map[string]servedListing // by directory
-	pending map[string]bool          // subdirectories of served directories that have not been served
+	pending int                      // subdirectories of served directories that have not been served
+	early   map[string]int           // by directory: subdirectories that were served before their parent
 	opened  map[*tablePart]bool      // files of served directories
 
 	begun  time.Time
@@ -41,26 +42,24 @@ const (
 
 	// descentTime distinguishes a program, which reaches its first files at once, from an interactive session.
 	descentTime = time.Second
+
+	// gapsPerPause determines the gap between listings after which a shared snapshot may be replaced: 25 ms by default.
+	gapsPerPause = 20
 )
 
 func newWalk(req opendir, snapshot *folder, takenAt time.Time) *walk {
 	return &walk{
 		snapshot: snapshot, takenAt: takenAt, owner: req.thread, start: req.dir, begun: req.now, active: req.now,
-		served: map[string]servedListing{}, pending: map[string]bool{}, opened: map[*tablePart]bool{},
+		served: map[string]servedListing{}, early: map[string]int{}, opened: map[*tablePart]bool{},
 	}
 }
 
 // serve records a listing.
 func (k *walk) serve(req opendir) {
-	l := k.served[req.dir]
+	l, isServed := k.served[req.dir]
 	l.folder = k.snapshot.at(req.dir)
-	delete(k.pending, req.dir)
-	if l.folder.subdirectories() > 0 {
-		for name := range l.folder.entries.Scan {
-			if dir := req.dir + "/" + name; k.served[dir].folder == nil {
-				k.pending[dir] = true
-			}
-		}
+	if !isServed && l.folder != nil {
+		k.countPending(req.dir, l.folder)
 	}
 
 	hasFiles := l.folder != nil && l.folder.hasParts()
@@ -72,6 +71,19 @@ func (k *walk) serve(req opendir) {
 	}
 	k.served[req.dir] = l
 	k.active = req.now
+}
+
+// countPending updates pending for a directory's first listing, in constant time.
+func (k *walk) countPending(dir string, f *folder) {
+	k.pending += f.subdirectories() - k.early[dir]
+	if dir == k.start {
+		return
+	}
+	if parent, _ := splitDir(dir); k.served[parent].folder != nil {
+		k.pending--
+	} else {
+		k.early[parent]++
+	}
 }
 
 func (k *walk) isHelper(thread int) bool { return thread != k.owner || thread == unknownThread }
@@ -118,11 +130,11 @@ func (k *walk) isNext(dir string) bool {
 // traversal. If the process has had helpers, an old snapshot is replaced only in a gap between listings.
 func (k *walk) isShared(req opendir, helpedAt time.Time) bool {
 	age := req.now.Sub(k.takenAt)
-	isBusy := req.now.Sub(k.active) < req.pause/20
+	isBusy := req.now.Sub(k.active) < req.pause/gapsPerPause
 	switch {
 	case k.isIdle(req) || k.snapshot.cause != nil:
 		return false
-	case len(k.pending) == 0: // the helpers may have run other queries, so that the owner has not finished
+	case k.pending == 0: // the helpers may have run other queries, so that the owner has not finished
 		return k.hasHelpers && isBusy && age < shortWalkLife
 	case req.now.Sub(helpedAt) >= walkLife:
 		return age < req.pause
@@ -133,7 +145,7 @@ func (k *walk) isShared(req opendir, helpedAt time.Time) bool {
 // openFile keeps the walk alive for a program that reads each partition before it lists the next, such as cp -r. Only the first
 // open of a file is progress.
 func (k *walk) openFile(dir string, p *tablePart, now time.Time) {
-	if f := k.served[dir].folder; f != nil && len(k.pending) > 0 && f.get(p.name).ok() && !k.opened[p] && !k.hasExpired(now) {
+	if f := k.served[dir].folder; f != nil && k.pending > 0 && f.get(p.name).ok() && !k.opened[p] && !k.hasExpired(now) {
 		k.opened[p] = true
 		k.read = now
 	}

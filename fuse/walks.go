@@ -16,6 +16,7 @@ import (
 type walks struct {
 	pause     time.Duration // the time for which a snapshot counts as the newest
 	now       func() time.Time
+	sleep     func(time.Duration)
 	hasExited func(id int) bool // of a process or thread
 
 	mu    sync.Mutex
@@ -44,8 +45,23 @@ func (w *walks) list(at place, thread int, dir string, newest func() (*folder, e
 	if err != nil {
 		return nil, nil, err
 	}
-	f, hold, _ := w.tryList(at, opendir{thread: thread, dir: dir, newest: snapshot})
+	req := opendir{thread: thread, dir: dir, newest: snapshot}
+	for i := 0; i < gapsPerPause && w.needsGap(at, req); i++ {
+		w.sleep(w.pause / gapsPerPause)
+	}
+	f, hold, _ := w.tryList(at, req)
 	return f, hold, nil
+}
+
+// needsGap reports whether a new traversal should wait for the running traversals. Otherwise overlapping traversals could pass a
+// snapshot on forever.
+func (w *walks) needsGap(at place, req opendir) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	req.now = w.now()
+	req.pause = w.pause
+	k := w.readerAt(at, req.now).sharedWalk(req)
+	return k != nil && k.snapshot != req.newest && req.now.Sub(k.takenAt) >= walkLife && req.newest.at(req.dir).subdirectories() > 0
 }
 
 // tryList fails if the listing needs the newest snapshot, and the request lacks it.

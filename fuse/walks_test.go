@@ -65,7 +65,7 @@ func (h *hike) want(names, versions string) {
 
 func newHike(t *testing.T) (*hike, *clock) {
 	at := &clock{now: epoch}
-	w := &walks{pause: time.Second, now: at.Now, hasExited: func(int) bool { return false }, of: map[place]*reader{}}
+	w := &walks{pause: time.Second, now: at.Now, sleep: at.advance, hasExited: func(int) bool { return false }, of: map[place]*reader{}}
 	return &hike{t: t, walks: w, at: place{process: 1, table: "t"}, thread: 1, newest: treeAt("1")}, at
 }
 
