@@ -205,6 +205,8 @@ type logEntryJSON struct {
 	TimeMillis int64 `json:"timestamp-ms"`
 }
 
+// snapshots returns a snapshot for each commit, and the snapshot log. The log has only the last snapshot of each millisecond, because
+// DuckDB's time travel breaks ties arbitrarily, and would read a part of a transaction.
 func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log []logEntryJSON) {
 	for i, n := range t.counts.at(commits) {
 		c := commits[i]
@@ -219,7 +221,9 @@ func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log 
 			ID: t.SnapshotID(c.Version), Parent: t.SnapshotID(c.Version - 1), Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: icebergID(c.SchemaID),
 			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)), Summary: summary.with(c.Snapshot),
 		})
-		log = append(log, logEntryJSON{t.SnapshotID(c.Version), c.Time.UnixMilli()})
+		if i == len(commits)-1 || commits[i+1].Time.UnixMilli() != c.Time.UnixMilli() {
+			log = append(log, logEntryJSON{t.SnapshotID(c.Version), c.Time.UnixMilli()})
+		}
 	}
 	return snapshots, log
 }

@@ -201,6 +201,10 @@ class Lake:
         """Runs a command, which must succeed, and returns its output."""
         return self._run(*args).decode()
 
+    def script(self, statements: str) -> None:
+        """Runs statements in one session."""
+        self._run("sql", stdin=statements.encode())
+
     def query(self, sql: str) -> pa.Table:
         return pa.ipc.open_file(self._run("query", "--output", "arrow", sql)).read_all()
 

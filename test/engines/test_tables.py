@@ -63,6 +63,20 @@ def test_snapshots(engine: Engine, lake: Lake, table: str) -> None:
         compare(engine, lake, table, version["version"])
 
 
+@pytest.mark.short
+@pytest.mark.only("duckdb")
+def test_time_travel_sees_whole_transactions(engine: Engine, lake: Lake) -> None:
+    """Each transaction commits three versions with the same time."""
+    table = unique("transfers")
+    lake.create(table, "v int64")
+    times = []
+    for i in range(12):
+        lake.script(f"BEGIN; INSERT INTO {table} (v) VALUES (5); ALTER TABLE {table} ADD COLUMN c{i} INT; INSERT INTO {table} (v) VALUES (-5); COMMIT;")
+        times.append(lake.history(table)[-1]["time"])
+    for i, time in enumerate(times, 1):
+        assert engine.totals(f"{qualified(table)} AT (TIMESTAMP => TIMESTAMP '{time}')", "v") == (2 * i, 0)
+
+
 def test_new_commits(engine: Engine, lake: Lake) -> None:
     """What an engine has cached of one version does not spoil the next."""
     table = unique("live")
