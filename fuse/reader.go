@@ -78,10 +78,20 @@ func (r *reader) serve(k *walk, req opendir) *folder {
 		k.advance(req)
 	}
 	if k.isHelper(req.thread) {
-		r.helpedAt = req.now
+		r.help(k, req)
 	}
 	k.serve(req)
 	return k.snapshot
+}
+
+// help records a helper's listing in a walk. It may belong to any running walk with that snapshot, so none of these becomes idle.
+func (r *reader) help(k *walk, req opendir) {
+	r.helpedAt = req.now
+	for _, other := range r.walks {
+		if other.snapshot == k.snapshot && other.pending > 0 && !other.isIdle(req) {
+			other.active = req.now
+		}
+	}
 }
 
 // assign returns the walk that serves a listing, or nil, and whether the listing continues the thread's own trace.
@@ -135,6 +145,18 @@ func (r *reader) sharedWalk(req opendir) *walk {
 	return r.find(func(k *walk) bool { return k.isShared(req, r.helpedAt) })
 }
 
+// mustDrain reports whether a new traversal should wait until the running traversals have ended, because their shared snapshot is
+// too old. The second listing of a pair never waits.
+func (r *reader) mustDrain(req opendir) bool {
+	own := r.traces[req.thread]
+	isPair := own != nil && own.rounds == 1 && own.keepsSnapshot(req)
+	if k, _ := r.assign(own, req); k != nil || isPair || req.newest.at(req.dir).subdirectories() == 0 {
+		return false
+	}
+	k := r.sharedWalk(req)
+	return k != nil && k.snapshot != req.newest && (req.now.Sub(k.takenAt) >= shortWalkLife || k.pending > 0 && k.snapshot.isRevokedBy(req.newest))
+}
+
 // startWalk begins a traversal. own is the thread's previous traversal, or nil.
 func (r *reader) startWalk(own *trace, req opendir) *walk {
 	shared := r.sharedWalk(req)
@@ -145,9 +167,12 @@ func (r *reader) startWalk(own *trace, req opendir) *walk {
 	if shared != nil && shared.snapshot.at(req.dir).subdirectories() > 0 && !shared.snapshot.isRevokedBy(req.newest) {
 		k = newWalk(req, shared.snapshot, shared.takenAt)
 	}
+	if k.snapshot == req.newest && req.now.Sub(k.takenAt) >= shortWalkLife {
+		k.takenAt = req.now
+	}
 
 	r.walks = slices.DeleteFunc(r.walks, func(old *walk) bool {
-		isPoll := !old.hasHelpers && len(old.served) == 1
+		isPoll := r.helpedAt.Before(old.begun) && len(old.served) == 1
 		isAbandoned := old.snapshot != k.snapshot && (!old.hasHelpers || req.thread == unknownThread)
 		return old.owner == req.thread && (isPoll || isAbandoned)
 	})

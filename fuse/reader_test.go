@@ -112,7 +112,7 @@ func runScript(t *testing.T, script string) {
 	}
 }
 
-// TestBusyPoolSeesCommits: queries that prune partitions never finish their walks, and leave no gap in which to replace the shared snapshot.
+// TestBusyPoolSeesCommits: queries that prune partitions never finish their walks, so each overlaps with the next query.
 func TestBusyPoolSeesCommits(t *testing.T) {
 	h, at := newHike(t)
 	query := func() string {
@@ -125,7 +125,7 @@ func TestBusyPoolSeesCommits(t *testing.T) {
 	query()
 	h.newest = treeAt("2")
 	for query() != "2" {
-		if age := at.Now().Sub(epoch); age > walkLife+time.Second {
+		if age := at.Now().Sub(epoch); age > shortWalkLife+2*h.walks.pause {
 			t.Fatalf("the commit is invisible after %v", age)
 		}
 	}

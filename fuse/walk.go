@@ -42,9 +42,6 @@ const (
 
 	// descentTime distinguishes a program, which reaches its first files at once, from an interactive session.
 	descentTime = time.Second
-
-	// gapsPerPause determines the gap between listings after which a shared snapshot may be replaced: 25 ms by default.
-	gapsPerPause = 20
 )
 
 func newWalk(req opendir, snapshot *folder, takenAt time.Time) *walk {
@@ -127,10 +124,11 @@ func (k *walk) isNext(dir string) bool {
 }
 
 // isShared reports whether a concurrent traversal must use the walk's snapshot, because a helper's listing could belong to either
-// traversal. If the process has had helpers, an old snapshot is replaced only in a gap between listings.
+// traversal. If the process has had helpers, a snapshot is replaced when its traversals have ended (see reader.mustDrain), or
+// after walkLife in a gap between listings.
 func (k *walk) isShared(req opendir, helpedAt time.Time) bool {
 	age := req.now.Sub(k.takenAt)
-	isBusy := req.now.Sub(k.active) < req.pause/gapsPerPause
+	isBusy := req.now.Sub(k.active) < req.pause/20
 	switch {
 	case k.isIdle(req) || k.snapshot.cause != nil:
 		return false
@@ -139,7 +137,7 @@ func (k *walk) isShared(req opendir, helpedAt time.Time) bool {
 	case req.now.Sub(helpedAt) >= walkLife:
 		return age < req.pause
 	}
-	return age < shortWalkLife || k.hasFiles && isBusy
+	return age < walkLife || k.hasFiles && isBusy
 }
 
 // openFile keeps the walk alive for a program that reads each partition before it lists the next, such as cp -r. Only the first

@@ -46,22 +46,22 @@ func (w *walks) list(at place, thread int, dir string, newest func() (*folder, e
 		return nil, nil, err
 	}
 	req := opendir{thread: thread, dir: dir, newest: snapshot}
-	for i := 0; i < gapsPerPause && w.needsGap(at, req); i++ {
-		w.sleep(w.pause / gapsPerPause)
+	for i := 0; i < drainPolls && w.mustDrain(at, req); i++ {
+		w.sleep(4 * w.pause / drainPolls)
 	}
 	f, hold, _ := w.tryList(at, req)
 	return f, hold, nil
 }
 
-// needsGap reports whether a new traversal should wait for the running traversals. Otherwise overlapping traversals could pass a
-// snapshot on forever.
-func (w *walks) needsGap(at place, req opendir) bool {
+// A new traversal waits for running traversals at most drainPolls times, in total four times walks.pause.
+const drainPolls = 100
+
+func (w *walks) mustDrain(at place, req opendir) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	req.now = w.now()
 	req.pause = w.pause
-	k := w.readerAt(at, req.now).sharedWalk(req)
-	return k != nil && k.snapshot != req.newest && req.now.Sub(k.takenAt) >= walkLife && req.newest.at(req.dir).subdirectories() > 0
+	return w.readerAt(at, req.now).mustDrain(req)
 }
 
 // tryList fails if the listing needs the newest snapshot, and the request lacks it.
