@@ -86,6 +86,7 @@ func serveMount(ctx context.Context, conn *connection, term *terminal, dir strin
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(opts.MemoryBytes + programBytes))
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and the limit bounds it
 	defer prepareHeap(min(opts.MemoryBytes, fuse.DefaultMemoryBytes) / 2)()
+	useBatchScheduling()
 	supervisor := service.FindSupervisor(term.getenv)
 	opts.Logger = slog.New(slog.NewTextHandler(term.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	err := conn.withClient(ctx, func(n *client.Client) error {
