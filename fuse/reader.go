@@ -30,6 +30,12 @@ type opendir struct {
 	pause  time.Duration // see walks.pause
 }
 
+// hasBusyPool reports whether the caller's process may have queued listings, given its last listing by a helper. Unknown threads
+// are unrelated processes.
+func (req opendir) hasBusyPool(helpedAt time.Time) bool {
+	return req.thread != unknownThread && req.now.Sub(helpedAt) < req.pause
+}
+
 // list returns the directory, and the walk that has served it, if any. It changes nothing and fails if it needs req.newest.
 func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 	own := r.traces[req.thread]
@@ -87,6 +93,9 @@ func (r *reader) serve(k *walk, req opendir) *folder {
 // help records a helper's listing in a walk. It may belong to any running walk with that snapshot, so none of these becomes idle.
 func (r *reader) help(k *walk, req opendir) {
 	r.helpedAt = req.now
+	if req.thread == unknownThread {
+		return
+	}
 	for _, other := range r.walks {
 		if other.snapshot == k.snapshot && other.pending > 0 && !other.isIdle(req) {
 			other.active = req.now
@@ -150,7 +159,7 @@ func (r *reader) sharedWalk(req opendir) *walk {
 func (r *reader) mustDrain(req opendir) bool {
 	own := r.traces[req.thread]
 	isPair := own != nil && own.rounds == 1 && own.keepsSnapshot(req)
-	if k, _ := r.assign(own, req); k != nil || isPair || req.newest.at(req.dir).subdirectories() == 0 {
+	if k, _ := r.assign(own, req); k != nil || isPair || !req.hasBusyPool(r.helpedAt) || req.newest.at(req.dir).subdirectories() == 0 {
 		return false
 	}
 	k := r.sharedWalk(req)

@@ -53,6 +53,8 @@ func TestScripts(t *testing.T) {
 		"ls, then a subtree in DuckDB":        "/ 14m y y y/a y/a=1 commit y/b y/b=1 ok",
 		"ls of a subtree, then its query":     "/ y commit 1s y y/a=2 commit y/b=2 ok",
 		"ls of a subtree, then DuckDB":        "/ y commit 1s y=2 y=2 y/a=2 commit y/a=2 y/b=2 y/b=2 ok",
+		"loop after a subtree's partition":    "/ 11s y y/a commit 1s y/a=2 y/b=2 ok",
+		"ls, then a slow pair":                "/ 400ms / add 150ms / a=1 a b b c c=1 ok",
 		"slow polls":                          "/ commit 490ms /=1 490ms /=2",
 		"thread pools on a recreated table":   "/ T2 a=1 recreate T3 /=2 T2 a=2 b=2 c=2 ok",
 		"mixed traversal of an exited thread": "T9 / a commit 2m b c exit 1s T2 / a b c EIO 1s T3 / a b c ok",
@@ -128,6 +130,28 @@ func TestBusyPoolSeesCommits(t *testing.T) {
 		if age := at.Now().Sub(epoch); age > shortWalkLife+2*h.walks.pause {
 			t.Fatalf("the commit is invisible after %v", age)
 		}
+	}
+}
+
+// TestSlowTraversalDelaysNoQuery: only a busy thread pool makes new traversals wait.
+func TestSlowTraversalDelaysNoQuery(t *testing.T) {
+	for _, threads := range [][2]int{{1, 2}, {unknownThread, unknownThread}} {
+		slow, at := newHike(t)
+		slow.walks.sleep = func(time.Duration) { t.Fatalf("thread %d waits", threads[1]) }
+		partitions := strings.Split("abcdefghijklmnopqrstuvwxyz", "")
+		slow.newest = editFiles(nil, "", strings.Join(partitions, "/1 ")+"/1")
+		slow.thread = threads[0]
+		query := *slow
+		query.thread = threads[1]
+
+		slow.list("")
+		query.list("z")
+		for _, name := range partitions[:22] {
+			slow.list(name)
+			at.advance(shortWalkLife / 20)
+		}
+		query.newest = treeAt("2")
+		query.want("/", "2")
 	}
 }
 

@@ -60,7 +60,7 @@ func newTrace(k *walk, previous *trace, req opendir) *trace {
 func (t *trace) keepsSnapshot(req opendir) bool {
 	interval := req.now.Sub(t.listedAt)
 	elapsed := req.now.Sub(t.begun)
-	isPoll := t.rounds > 1 && elapsed >= req.pause && interval >= elapsed/time.Duration(2*t.rounds)
+	isPoll := t.rounds > 1 && elapsed >= req.pause && interval >= elapsed/time.Duration(2*t.rounds-1)
 	isFinished := t.start == t.walk.start && t.walk.pending == 0 // by helpers
 	return req.dir == t.last && interval < req.pause && elapsed < shortWalkLife && !isPoll && !isFinished
 }
@@ -109,6 +109,9 @@ func splitDir(dir string) (parent, name string) {
 // add records a listing that isRepeat or expects has accepted.
 func (t *trace) add(req opendir, snapshot *folder, isPinned bool) {
 	t.isUnpinned = !isPinned
+	if t.subtree != nil && t.subtree.snapshot != snapshot { // the thread must not go back in time
+		t.subtree = nil
+	}
 	isRepeat := t.isRepeat(req)
 	t.isDoubled = isRepeat || t.isDoubled && !t.mayRepeat
 	t.mayRepeat = !isRepeat

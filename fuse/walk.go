@@ -124,8 +124,8 @@ func (k *walk) isNext(dir string) bool {
 }
 
 // isShared reports whether a concurrent traversal must use the walk's snapshot, because a helper's listing could belong to either
-// traversal. If the process has had helpers, a snapshot is replaced when its traversals have ended (see reader.mustDrain), or
-// after walkLife in a gap between listings.
+// traversal. If the process has had helpers, an old snapshot is replaced only in a gap between listings. A busy pool gets
+// time to drain instead; see reader.mustDrain.
 func (k *walk) isShared(req opendir, helpedAt time.Time) bool {
 	age := req.now.Sub(k.takenAt)
 	isBusy := req.now.Sub(k.active) < req.pause/20
@@ -137,7 +137,7 @@ func (k *walk) isShared(req opendir, helpedAt time.Time) bool {
 	case req.now.Sub(helpedAt) >= walkLife:
 		return age < req.pause
 	}
-	return age < walkLife || k.hasFiles && isBusy
+	return age < shortWalkLife || age < walkLife && req.hasBusyPool(helpedAt) || k.hasFiles && isBusy
 }
 
 // openFile keeps the walk alive for a program that reads each partition before it lists the next, such as cp -r. Only the first
