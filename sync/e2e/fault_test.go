@@ -71,7 +71,7 @@ func TestPostgresKills(t *testing.T) {
 		time.Sleep(time.Duration(r.IntN(300)) * time.Millisecond) // at any point of a commit
 		switch kill % 3 {
 		case 0:
-			p.start()
+			p.follow() // tarn sync retries only after it has reached the lake
 		case 1:
 			p.serve(pick(r, p.nodes))
 		case 2:

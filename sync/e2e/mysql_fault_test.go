@@ -61,7 +61,7 @@ func TestMySQLKills(t *testing.T) {
 		time.Sleep(rand.N(300 * time.Millisecond)) // at any point of a commit
 		switch kill % 3 {
 		case 0:
-			p.start()
+			p.follow() // tarn sync retries only after it has reached the lake
 		case 1:
 			p.serve(p.nodes[0])
 		case 2:
