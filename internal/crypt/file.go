@@ -181,11 +181,29 @@ func (k *Keyring) Open(stored io.ReaderAt, size int64, number uint64) (*File, er
 	if last := size - f.offsetOf(f.frames-1); f.frames < 1 || last < tagSize || last == tagSize && f.frames > 1 { // only an empty file has an empty frame
 		return nil, fmt.Errorf("%w: it is truncated at %d bytes", ErrDamaged, size)
 	}
-	header := make([]byte, headerSize)
-	if err := readFull(stored, header, 0); err != nil {
+	var header fileHeader
+	if err := readFull(stored, header[:], 0); err != nil {
 		return nil, err
 	}
-	id, isEncrypted := KeyOf(bytes.NewReader(header))
+	aead, err := k.authenticate(&header)
+	if err != nil {
+		return nil, err
+	}
+	if got := binary.BigEndian.Uint64(header[24:]); number != 0 && got != number {
+		return nil, fmt.Errorf("%w: it was replaced by file %x", ErrDamaged, got)
+	}
+	f.aead = aead
+	return f, nil
+}
+
+type fileHeader [headerSize]byte
+
+// authenticate verifies the header tag, and returns the file's cipher.
+func (k *Keyring) authenticate(header *fileHeader) (cipher.AEAD, error) {
+	if aead, found := k.ciphers.Get(*header); found {
+		return aead, nil
+	}
+	id, isEncrypted := KeyOf(bytes.NewReader(header[:]))
 	if !isEncrypted {
 		return nil, fmt.Errorf("%w: it has no encryption header", ErrDamaged)
 	}
@@ -194,15 +212,12 @@ func (k *Keyring) Open(stored io.ReaderAt, size int64, number uint64) (*File, er
 		return nil, err
 	}
 
-	aead, tag := derive(key, header)
+	aead, tag := derive(key, header[:])
 	if subtle.ConstantTimeCompare(tag, header[headerSize-tagSize:]) != 1 {
 		return nil, fmt.Errorf("%w: its header fails authentication", ErrDamaged)
 	}
-	if got := binary.BigEndian.Uint64(header[24:]); number != 0 && got != number {
-		return nil, fmt.Errorf("%w: it was replaced by file %x", ErrDamaged, got)
-	}
-	f.aead = aead
-	return f, nil
+	k.ciphers.Put(*header, aead, cipherBytes)
+	return aead, nil
 }
 
 // Size returns the size of the decrypted content in bytes.

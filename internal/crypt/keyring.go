@@ -1,6 +1,7 @@
 package crypt
 
 import (
+	"crypto/cipher"
 	"crypto/hkdf"
 	"crypto/sha256"
 	"encoding/binary"
@@ -11,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/lru"
 )
 
 // KeyID identifies a lake key. It is a hash of the key, so the keys of several lakes can share a ring, and none can replace another.
@@ -41,15 +43,24 @@ var ErrNoKey = errors.New("encryption key not found")
 
 // Keyring holds decrypted lake keys in memory. Keys are never removed. It is safe for concurrent use.
 type Keyring struct {
-	fetch func(KeyID) error
+	fetch   func(KeyID) error
+	ciphers *lru.Cache[fileHeader, cipher.AEAD] // by authenticated header
 
 	mu     sync.RWMutex
 	keys   Secrets
 	active KeyID
 }
 
+// Ciphers are cached because a manifest is opened for each page, and key derivation costs more than decrypting the page.
+const (
+	cachedCiphers = 1024
+	cipherBytes   = 1 << 10
+)
+
 // NewKeyring returns an empty keyring. Unless fetch is nil, it is called for an unknown key, and may add the key.
-func NewKeyring(fetch func(KeyID) error) *Keyring { return &Keyring{fetch: fetch, keys: Secrets{}} }
+func NewKeyring(fetch func(KeyID) error) *Keyring {
+	return &Keyring{fetch: fetch, ciphers: lru.New[fileHeader, cipher.AEAD](cachedCiphers * cipherBytes), keys: Secrets{}}
+}
 
 // Add adds lake keys.
 func (k *Keyring) Add(keys Secrets) {
@@ -88,7 +99,10 @@ func (k *Keyring) WithActive(id KeyID) (*Keyring, error) {
 		return nil, nil
 	}
 	key, err := k.key(id)
-	return &Keyring{keys: Secrets{id: key}, active: id}, err
+	only := NewKeyring(nil)
+	only.Add(Secrets{id: key})
+	only.Activate(id)
+	return only, err
 }
 
 func (k *Keyring) activeKey() (KeyID, []byte) {
