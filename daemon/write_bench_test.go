@@ -114,7 +114,8 @@ func BenchmarkWriteUpdates(b *testing.B) {
 	}
 }
 
-// BenchmarkWriteMerge changes 100,000 rows of a million, alone and beside upserts of other rows. Its CPU time excludes tarn-sqld.
+// BenchmarkWriteMerge changes 100,000 rows of a million, alone and beside upserts of other rows. Its CPU time includes the
+// upserts, whose client never pauses, and excludes tarn-sqld.
 func BenchmarkWriteMerge(b *testing.B) {
 	sqld := os.Getenv("TARN_SQLD_BIN")
 	if sqld == "" {
@@ -129,9 +130,10 @@ func BenchmarkWriteMerge(b *testing.B) {
 			createAccounts(b, c, "source", 1e5)
 			execute(b, c, "SELECT row_number() OVER ()") // starts tarn-sqld
 			var done atomic.Bool
+			calls := 0
 			var wg sync.WaitGroup
 			wg.Go(func() {
-				for upserts && !done.Load() {
+				for ; upserts && !done.Load(); calls++ {
 					upsert(b, c, "t", accounts(10, func(int) int { return 10*rand.N(100_000) + 9 }))
 				}
 			})
@@ -140,6 +142,7 @@ func BenchmarkWriteMerge(b *testing.B) {
 			})
 			done.Store(true)
 			wg.Wait()
+			b.ReportMetric(float64(calls)/float64(b.N), "upserts/op")
 		})
 	}
 }

@@ -123,11 +123,16 @@ type deltaView[T kern.Uint] struct {
 	bases      []T
 	unit       T
 	signed     bool
-	down, up   int64 // maximum distance of values from the base of their vector
-	far        bool  // the distance overflows down or up
-	wraps      bool  // a sum may leave the range of T
+	ranges     []valueRange // by vector
+	far        bool         // a step exceeds maxBoundedStep
+	wraps      bool         // a sum may leave the range of T
 	least, top int64
 }
+
+type valueRange struct{ lo, hi int64 }
+
+// maxBoundedStep keeps the sums in deltaView.reach from overflowing, even with 4,095 exceptions in a vector of a damaged page.
+const maxBoundedStep = 1 << 49
 
 func viewDelta[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView, error) {
 	unit, err := unitOf[T](n)
@@ -145,14 +150,17 @@ func viewDelta[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView
 		return nil, err
 	}
 
-	v := &deltaView[T]{x: x, bases: bases, unit: unit, signed: signed}
-	v.reach()
+	v := &deltaView[T]{x: x, bases: bases, unit: unit, signed: signed, ranges: make([]valueRange, len(bases))}
+	least, most := x.Bounds()
+	limit := int64(maxBoundedStep / uint64(unit))
+	v.far = least < -limit || most > limit
 	for k := range bases {
 		lo, hi, wraps := v.vectorRange(k)
 		if k == 0 {
 			v.least = lo
 			v.top = hi
 		}
+		v.ranges[k] = valueRange{lo, hi}
 		v.wraps = v.wraps || wraps
 		v.least = min(v.least, lo)
 		v.top = max(v.top, hi)
@@ -161,18 +169,26 @@ func viewDelta[T kern.Uint](d *Decoder, n node, signed bool, depth int) (intView
 	return v, nil
 }
 
-// reach computes how far delta-encoded values can be from their vector's base: the vector length times the largest step.
-func (v *deltaView[T]) reach() {
+// reach returns bounds on the prefix sums of vector k's steps. It uses the vector's own frame and counts each exception once, so that a
+// gap in a sorted column does not defeat pruning.
+func (v *deltaView[T]) reach(k int) (down, up int64) {
 	lo, hi := v.x.Bounds()
-	most := int64(1 << 50 / uint64(v.unit))
-	v.far = lo < -most || hi > most
-	if v.far {
-		return
+	var exceptions []int64
+	switch steps := v.x.v.(type) {
+	case *packedView[T]:
+		lo, hi = steps.vectorRange(k)
+	case *patchedView[T]:
+		lo, hi = steps.vectorRange(k)
+		_, exceptions = steps.patchesOf(k)
 	}
-	lo *= int64(v.unit)
-	hi *= int64(v.unit)
-	v.down = min(lo, lo*kern.Vector)
-	v.up = max(hi, hi*kern.Vector)
+
+	down = min(lo, lo*kern.Vector)
+	up = max(hi, hi*kern.Vector)
+	for _, step := range exceptions {
+		down += min(0, step-lo)
+		up += max(0, step-hi)
+	}
+	return down, up
 }
 
 // vectorRange returns a range that includes all delta-encoded values of vector k. wraps reports whether a sum may wrap; the range
@@ -180,9 +196,10 @@ func (v *deltaView[T]) reach() {
 func (v *deltaView[T]) vectorRange(k int) (lo, hi int64, wraps bool) {
 	from, to := extent[T](v.signed)
 	base := widened(v.bases[k], v.signed)
-	lo = base + v.down
-	hi = base + v.up
-	if v.far || lo > base && v.down < 0 || hi < base && v.up > 0 || lo < from || hi > to {
+	down, up := v.reach(k)
+	lo = base + down*int64(v.unit)
+	hi = base + up*int64(v.unit)
+	if v.far || lo > base && down < 0 || hi < base && up > 0 || lo < from || hi > to {
 		return from, to, true
 	}
 	return lo, hi, false
@@ -212,7 +229,7 @@ func (v *deltaView[T]) decodedBounds(limit uint64) (lo, hi int64, ok bool) {
 
 func (v *deltaView[T]) within(masks []kern.Mask, lo, hi int64) {
 	for k := range masks {
-		if least, most, _ := v.vectorRange(k); hi < least || most < lo {
+		if r := v.ranges[k]; hi < r.lo || r.hi < lo {
 			masks[k] = kern.Mask{}
 		}
 	}

@@ -30,6 +30,9 @@ func columns[T kern.Uint](rng *rand.Rand, n int) map[string][]T {
 		"runs":     fill(func(i int) T { return T(noise * uint64(i/37%9)) }),
 		"ladder":   fill(func(i int) T { return T(uint64(i) * 10) }),
 		"steady":   fill(func(i int) T { return T(noise) + T(i)*3 + T(rng.IntN(3)) }),
+		"gaps":     fill(func(i int) T { return T(noise) + T(i)*3 + T(i/700*(1<<20+77)) }),
+		"sawtooth": fill(func(i int) T { return T(i%1700*7 + i/300*5) }),
+		"falling":  fill(func(i int) T { return T(noise) - T(i)*3 - T(i/900*1001) }),
 		"minutes":  fill(func(i int) T { return T(noise) + T(rng.IntN(40))*6 }),
 		"rarely":   fill(func(i int) T { return T(noise)*0 + T(rng.IntN(30)/29)*T(rng.Uint64()) }),
 		"steps":    fill(func(i int) T { return T(noise) + T(i/5)*4 + T(i/5*7%3) }),
@@ -141,6 +144,27 @@ func testView[T kern.Uint](t *testing.T, rng *rand.Rand, v []T, signed bool) {
 			}
 		}
 	}
+}
+
+// TestDeltaPruning: a gap in a sorted column widens the range of only its own vector.
+func TestDeltaPruning(t *testing.T) {
+	ids := make([]uint64, 1<<16)
+	for i := range ids {
+		ids[i] = uint64(i + i/20_000*1_000_003)
+	}
+	b, _ := page(t, Default, func(e *Encoder) error { return PutInts(e, ids, true) })
+	get(t, b, func(d *Decoder) error {
+		x, err := ViewInts[uint64](d, len(ids), true)
+		if err != nil {
+			return err
+		}
+		for k, got := range x.v.(*deltaView[uint64]).ranges {
+			if want := (valueRange{int64(ids[k*kern.Vector]), int64(ids[(k+1)*kern.Vector-1])}); got != want {
+				t.Errorf("vector %d has the range %v; want %v", k, got, want)
+			}
+		}
+		return nil
+	})
 }
 
 // summed counts the vectors that had a sum.
