@@ -110,7 +110,7 @@ func TestListings(t *testing.T) {
 	c.wantCode(strings.Replace(old, "@2", "@99", 1), "NoSuchKey")
 }
 
-// TestVersionInsideTransaction: version 3 cannot be listed, although it is the last version with the files of an earlier listing.
+// TestVersionInsideTransaction: version 3 is no snapshot and cannot be listed, although it is the last version with the files of an earlier listing.
 func TestVersionInsideTransaction(t *testing.T) {
 	l := newTestLake(t)
 	l.create("t")
@@ -131,6 +131,11 @@ func TestVersionInsideTransaction(t *testing.T) {
 	for _, prefix := range []string{"t@3/", "t@4/"} {
 		objects := slices.Collect(c.ListObjectsIter(t.Context(), Bucket, minio.ListObjectsOptions{Prefix: prefix}))
 		wantRefusal(t, objects[0].Err, "InvalidArgument", "use version 5")
+	}
+
+	snapshots := l.load("t").Metadata.Snapshots
+	if got, _ := c.scan(snapshots[2].List); len(snapshots) != 3 || !slices.Equal(got, l.values("t", 5)) {
+		t.Errorf("the third of %d snapshots has the rows %v; want 3 snapshots and the rows of version 5", len(snapshots), got)
 	}
 }
 

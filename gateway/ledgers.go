@@ -12,7 +12,7 @@ import (
 
 // ledgerBytes estimates the memory size of a table's ledger (its versions and their segments).
 func ledgerBytes(t *iceberg.Table) int64 {
-	bytes := t.EntryBytes() + 200*len(t.Commits) + 24*len(t.Kept)
+	bytes := t.EntryBytes() + 200*len(t.Commits) + 24*len(t.Kept) + 16*len(t.Transactions)
 	for _, s := range t.Schemas {
 		bytes += 300 * len(s.Fields)
 	}

@@ -57,6 +57,14 @@ type Ledger struct {
 
 	SnapshotIDs map[int64]int64 `json:"snapshot_ids,omitempty"` // of the retained versions that Iceberg engines have committed, by version
 	Checkpoints []Properties    `json:"checkpoints,omitempty"`  // of streaming jobs; see CheckpointPrefix
+
+	Transactions []VersionRange `json:"transactions,omitempty"` // the retained snapshots with several versions, in order
+}
+
+// VersionRange is an inclusive range of table versions.
+type VersionRange struct {
+	First int64 `json:"first"`
+	Last  int64 `json:"last"`
 }
 
 // Span is a range of table versions, First to Last, that share a schema.

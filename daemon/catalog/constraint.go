@@ -135,7 +135,7 @@ func (ts *TableStore) CheckComplete(at *Snapshot) error {
 func (t *table) checkComplete(at *Snapshot) error {
 	commits := t.commits.View()
 	last, _ := findVersion(commits, at.Version)
-	for last+1 < len(commits) && commits[last+1].Index == at.Commit.Index {
+	for last+1 < len(commits) && commits[last+1].isAtomicWith(commits[last]) {
 		last++
 	}
 	hasMoved := slices.ContainsFunc(t.positions.Values(), func(p position) bool { return p.Retain == 0 && p.Index == at.Commit.Index })

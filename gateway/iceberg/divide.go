@@ -8,18 +8,21 @@ import (
 	"math/bits"
 	"slices"
 	"sort"
+
+	"github.com/tarnlake/tarn/client/wire"
 )
 
-// Manifests returns a table version's manifests. It fails with fault.VersionNotFound unless the version is retained. It reads only
+// Manifests returns a table version's manifests. It fails with fault.VersionNotFound unless the version is a retained snapshot. It reads only
 // the entries of changed leaves.
 func (t *Table) Manifests(version int64) (all []ManifestRef, _ error) {
-	s, err := t.SchemaAt(version)
+	s, err := t.snapshotSchema(version)
 	if err != nil {
 		return nil, err
 	}
+	versions := t.transactionOf(version)
 	groups := map[group][]ManifestRef{}
 	for leaf := range t.root.leaves(0, math.MaxUint64) {
-		for _, m := range t.manifestsOf(leaf, version, s) {
+		for _, m := range t.manifestsOf(leaf, versions, s) {
 			groups[m.group] = append(groups[m.group], m)
 		}
 	}
@@ -52,11 +55,12 @@ func divide(all, leaves []ManifestRef) []ManifestRef {
 func (t *Table) Expand(ref ManifestRef, version int64) Manifest {
 	m := Manifest{ManifestRef: ref}
 	s, _ := t.SchemaAt(version) // Manifests has found it
+	versions := t.transactionOf(version)
 	for leaf := range t.root.leaves(ref.first, ref.last) {
-		if indexOf(t.manifestsOf(leaf, version, s), ref.group) < 0 {
+		if indexOf(t.manifestsOf(leaf, versions, s), ref.group) < 0 {
 			continue
 		}
-		for g, f := range t.filesOf(leaf, version, s) {
+		for g, f := range t.filesOf(leaf, versions, s) {
 			if g == ref.group {
 				m.Files = append(m.Files, f)
 			}
@@ -67,26 +71,28 @@ func (t *Table) Expand(ref ManifestRef, version int64) Manifest {
 
 // leafManifests is a cached result of Table.manifestsOf.
 type leafManifests struct {
-	version int64
-	schema  int
-	all     []ManifestRef
+	versions wire.VersionRange
+	schema   int
+	all      []ManifestRef
 }
 
-// manifestsOf returns a manifest for each group of a leaf's files in a version with the schema s.
-func (t *Table) manifestsOf(leaf *trie, version int64, s *Schema) (all []ManifestRef) {
-	version = min(version, leaf.changed+1) // all later versions have the same files
-	if cached := leaf.manifests.Load(); cached != nil && cached.version == version && cached.schema == s.ID {
+// manifestsOf returns a manifest for each group of a leaf's files in a transaction's snapshot with the schema s.
+func (t *Table) manifestsOf(leaf *trie, versions wire.VersionRange, s *Schema) (all []ManifestRef) {
+	if next := leaf.changed + 1; versions.First >= next { // all later snapshots have the same files
+		versions = wire.VersionRange{First: next, Last: next}
+	}
+	if cached := leaf.manifests.Load(); cached != nil && cached.versions == versions && cached.schema == s.ID {
 		return cached.all
 	}
 
-	for g, f := range t.filesOf(leaf, version, s) {
+	for g, f := range t.filesOf(leaf, versions, s) {
 		if i := indexOf(all, g); i >= 0 {
 			all[i].extend(g.with(f))
 		} else {
 			all = append(all, g.with(f))
 		}
 	}
-	leaf.manifests.Store(&leafManifests{version, s.ID, all})
+	leaf.manifests.Store(&leafManifests{versions, s.ID, all})
 	return all
 }
 
@@ -94,13 +100,13 @@ func indexOf(all []ManifestRef, g group) int {
 	return slices.IndexFunc(all, func(m ManifestRef) bool { return m.group == g })
 }
 
-// filesOf returns a leaf's data and delete files in a version with the schema s.
-func (t *Table) filesOf(leaf *trie, version int64, s *Schema) iter.Seq2[group, File] {
+// filesOf returns a leaf's data and delete files in a transaction's snapshot with the schema s.
+func (t *Table) filesOf(leaf *trie, versions wire.VersionRange, s *Schema) iter.Seq2[group, File] {
 	return func(yield func(group, File) bool) {
 		emit := func(f File) bool {
 			g := group{kind: f.Kind, format: s.Format, schema: f.Schema.ID}
-			if f.sequence() == version {
-				g.addedBy = version
+			if f.sequence() >= versions.First {
+				g.addedBy = versions.Last
 			}
 			return yield(g, f)
 		}
@@ -108,7 +114,7 @@ func (t *Table) filesOf(leaf *trie, version int64, s *Schema) iter.Seq2[group, F
 		deletes := map[int]Kind{2: PositionDeletes, 3: DeletionVector}[s.Format]
 		fileSchemas := map[int64]*Schema{} // by the schema that the segment was written with
 		for _, e := range leaf.entries {
-			if !has(e, version) {
+			if !has(e, versions.Last) {
 				continue
 			}
 			if fileSchemas[e.Schema] == nil {

@@ -210,10 +210,11 @@ func (t *Table) ManifestList(version int64, manifests []ManifestRef, summaries [
 			rowID += m.rows
 		}
 	}
+	parent := t.transactionOf(version).First - 1
 	header := map[string]string{
-		"snapshot-id": fmt.Sprint(t.SnapshotID(version)), "parent-snapshot-id": fmt.Sprint(version - 1), "sequence-number": fmt.Sprint(version), "format-version": fmt.Sprint(s.Format),
+		"snapshot-id": fmt.Sprint(t.SnapshotID(version)), "parent-snapshot-id": fmt.Sprint(parent), "sequence-number": fmt.Sprint(version), "format-version": fmt.Sprint(s.Format),
 	}
-	if version == 1 {
+	if parent == 0 {
 		header["parent-snapshot-id"] = "null"
 	}
 	return container(listSchema(s.Format), header, list), nil

@@ -1,7 +1,6 @@
 package iceberg
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"sort"
@@ -14,20 +13,21 @@ import (
 )
 
 // Metadata returns the table metadata JSON as of a version, and its file name below Dir. Content and name change as older
-// versions expire. It fails with fault.VersionNotFound unless the version is retained. onlyNewest omits older snapshots.
+// versions expire. It fails with fault.VersionNotFound unless the version is a retained snapshot. onlyNewest omits older snapshots.
 func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []byte, _ error) {
-	s, err := t.SchemaAt(version)
+	s, err := t.snapshotSchema(version)
 	if err != nil {
 		return "", nil, err
 	}
 	commits := t.commitsUpTo(version, s)
 	metadata := t.definition(s)
-	metadata["metadata-log"] = t.metadataLog(commits[:len(commits)-1])
+	snapshots := t.snapshots(commits)
+	metadata["metadata-log"] = t.metadataLog(snapshots[:len(snapshots)-1])
 	if onlyNewest {
-		commits = commits[len(commits)-1:]
+		snapshots = snapshots[len(snapshots)-1:]
 	}
 
-	snapshots, log := t.snapshots(commits)
+	log := snapshotLog(snapshots)
 	if !onlyNewest {
 		snapshots = t.withCheckpoints(snapshots)
 	}
@@ -54,15 +54,15 @@ type metadataEntryJSON struct {
 	TimeMillis int64  `json:"timestamp-ms"`
 }
 
-// metadataLog lists the metadata files of the newest earlier commits. Files that leave the log need no deletion, because they are not stored.
-func (t *Table) metadataLog(earlier []wire.Commit) []metadataEntryJSON {
+// metadataLog lists the metadata files of the newest earlier snapshots. Files that leave the log need no deletion, because they are not stored.
+func (t *Table) metadataLog(earlier []snapshotJSON) []metadataEntryJSON {
 	limit, err := strconv.Atoi(t.Options.Properties[logProperty])
 	if err != nil {
 		limit = defaultPreviousVersions
 	}
 	log := []metadataEntryJSON{}
-	for _, c := range earlier[max(0, len(earlier)-max(1, limit)):] {
-		log = append(log, metadataEntryJSON{t.Location() + "/" + HintedName(c.Version), c.Time.UnixMilli()})
+	for _, s := range earlier[max(0, len(earlier)-max(1, limit)):] {
+		log = append(log, metadataEntryJSON{t.Location() + "/" + HintedName(s.Sequence), s.TimeMillis})
 	}
 	return log
 }
@@ -155,9 +155,6 @@ func (t *Table) commitsUpTo(version int64, s *Schema) []wire.Commit {
 	return append(t.Commits[:i:i], wire.Commit{Version: version, Time: t.Commits[i].Time, SchemaID: s.ID})
 }
 
-// operations maps Tarn's commit operations to Iceberg's. The default is "overwrite".
-var operations = map[string]string{"create": "append", "append": "append", "alter": "append", "undrop": "append", "merge": "replace", "delete": "delete"}
-
 // snapshotJSON and its parts are structs, unlike the rest of the metadata, because a table has up to 1,000 of them.
 type snapshotJSON struct {
 	List       string `json:"manifest-list"`
@@ -205,25 +202,30 @@ type logEntryJSON struct {
 	TimeMillis int64 `json:"timestamp-ms"`
 }
 
-// snapshots returns a snapshot for each commit, and the snapshot log. The log has only the last snapshot of each millisecond, because
-// DuckDB's time travel breaks ties arbitrarily, and would read a part of a transaction.
-func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log []logEntryJSON) {
-	for i, n := range t.counts.at(commits) {
-		c := commits[i]
-		if c.Operation == "delete" && t.Restriction != "" { // it replaces data files
-			c.Operation = ""
-		}
-		summary := summaryJSON{
-			Operation: cmp.Or(operations[c.Operation], "overwrite"), AddedFiles: n.addedFiles, AddedRows: n.addedRows,
-			Files: n.files, Rows: n.rows, DeleteFiles: n.deleteFiles, Deleted: n.deleted,
+// snapshots returns a snapshot for each transaction among the commits.
+func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON) {
+	counts := t.counts.at(commits)
+	first := 0
+	for i, c := range commits {
+		versions := t.transactionOf(c.Version)
+		if c.Version != versions.Last {
+			continue
 		}
 		snapshots = append(snapshots, snapshotJSON{
-			ID: t.SnapshotID(c.Version), Parent: t.SnapshotID(c.Version - 1), Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: icebergID(c.SchemaID),
-			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)), Summary: summary.with(c.Snapshot),
+			ID: t.SnapshotID(c.Version), Parent: t.SnapshotID(versions.First - 1), Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: icebergID(c.SchemaID),
+			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)), Summary: t.summary(commits[first:i+1], counts[first:i+1]).with(c.Snapshot),
 		})
-		if i == len(commits)-1 || commits[i+1].Time.UnixMilli() != c.Time.UnixMilli() {
-			log = append(log, logEntryJSON{t.SnapshotID(c.Version), c.Time.UnixMilli()})
+		first = i + 1
+	}
+	return snapshots
+}
+
+// snapshotLog lists only the last snapshot of each millisecond, because DuckDB's time travel breaks ties arbitrarily.
+func snapshotLog(snapshots []snapshotJSON) (log []logEntryJSON) {
+	for i, s := range snapshots {
+		if i == len(snapshots)-1 || snapshots[i+1].TimeMillis != s.TimeMillis {
+			log = append(log, logEntryJSON{s.ID, s.TimeMillis})
 		}
 	}
-	return snapshots, log
+	return log
 }

@@ -26,7 +26,7 @@ import (
 
 // revision versions the encoding of the generated Iceberg files, and is hashed into their names because engines cache by name.
 // Increment it whenever any file's content changes; TestFilesKeepTheirBytes detects that.
-const revision = 2
+const revision = 3
 
 // Prefix returns the S3 key prefix for a table's Iceberg files, given the table id.
 func Prefix(table string) string { return wire.IcebergRoot + table + "/" }
@@ -59,10 +59,10 @@ func (t *Table) ListName(version int64, s *Schema) string {
 	return fmt.Sprintf("metadata/snap-%d-%s.avro", version, s.seal())
 }
 
-// FindList returns the table version for a manifest list's file name. It returns false unless that version is retained.
+// FindList returns the table version for a manifest list's file name. It returns false unless that version is a retained snapshot.
 func (t *Table) FindList(name string) (version int64, ok bool) {
 	_, _ = fmt.Sscanf(name, "metadata/snap-%d-", &version) // no table has version 0
-	s, err := t.SchemaAt(version)
+	s, err := t.snapshotSchema(version)
 	return version, err == nil && name == t.ListName(version, s)
 }
 

@@ -54,7 +54,7 @@ type group struct {
 	kind    Kind
 	format  int
 	schema  int   // of the data files
-	addedBy int64 // the version that adds the files; 0: earlier versions added them
+	addedBy int64 // the version whose snapshot adds the files; 0: earlier snapshots added them
 }
 
 // sequence returns a file's Iceberg sequence number: the table version that created it.
@@ -134,11 +134,12 @@ func (t *Table) members(g group, entries []wire.Entry) (members []member) {
 		}
 
 		f := File{g.kind, e, t.Schema(g.schema)}
-		since := max(e.Since, f.sequence()+1)
+		existing := t.transactionOf(f.sequence()).Last + 1
+		since := max(e.Since, existing)
 		until := cmp.Or(e.Until, math.MaxInt64)
 		if g.addedBy != 0 {
 			since = max(e.Since, g.addedBy)
-			until = min(until, f.sequence()+1, g.addedBy+1)
+			until = min(until, existing, g.addedBy+1)
 		}
 		for _, span := range spans[e.Schema] {
 			if m := (member{f, max(since, span.First), min(until, span.Last+1)}); m.since < m.until {

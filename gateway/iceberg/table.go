@@ -7,7 +7,7 @@
 //	body, summary, err := t.Manifest(m, files)     // one of them, after t.Expand
 //	list, err := t.ManifestList(version, manifests, summaries)
 //
-// A version is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored: each file can
+// A transaction is a snapshot, a segment is a data file, and its deleted rows are a delete file. Nothing is stored: each file can
 // be regenerated from its name (see name.go).
 //
 // In the other direction, Table.Change translates the commit of an engine into a change of the Tarn table (see commit.go).

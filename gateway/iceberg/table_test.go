@@ -298,7 +298,7 @@ func TestFilesKeepTheirBytes(t *testing.T) {
 		puffin, _ := table.Puffin(expanded(table, version)[1].Files[0], []byte("bitmap"))
 		hash.Write(slices.Concat(list, puffin))
 	}
-	if got := fmt.Sprintf("%x", hash.Sum64()); got != "19aed3523df621da" {
+	if got := fmt.Sprintf("%x", hash.Sum64()); got != "c4fb2dd27579ca15" {
 		t.Errorf("the hash of all files is %s", got)
 	}
 }

@@ -328,6 +328,19 @@ def test_java_incremental_scan_returns_each_added_file_once(java: Client, lake: 
             assert sorted(added) == sorted(want), f"after version {after}, up to {snapshot}"
 
 
+def test_java_transaction_is_one_snapshot(java: Client, lake: Lake) -> None:
+    table = unique("java")
+    lake.create(table, "v int64")
+    lake.script(f"BEGIN; INSERT INTO {table} (v) VALUES (5); ALTER TABLE {table} ADD COLUMN c INT; INSERT INTO {table} (v) VALUES (-5); COMMIT;")
+    lake.script(f"INSERT INTO {table} (v) VALUES (0);")
+
+    for snapshot, files in (4, 2), (5, 3):
+        added = sorted(file["path"] for file in java("appends", table, after=1, snapshot=snapshot))
+        assert added == sorted(java.paths(table, snapshot)) and len(added) == files
+    with pytest.raises(RuntimeError, match="Cannot find snapshot"):
+        java.paths(table, 3)
+
+
 # Manifests
 
 

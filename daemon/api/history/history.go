@@ -105,8 +105,12 @@ func setHistory(out *wire.Ledger, view *catalog.State, t *catalog.Snapshot, comm
 	out.Commits = shown(commits, validity[len(validity)-len(commits):])
 	out.SnapshotIDs = map[int64]int64{}
 	for i := range commits {
-		if c := &commits[i]; c.Snapshot != nil {
+		c := &commits[i]
+		if c.Snapshot != nil {
 			out.SnapshotIDs[int64(c.Version)] = c.Snapshot.ID
+		}
+		if c.SnapshotFrom != 0 && (i == len(commits)-1 || commits[i+1].SnapshotFrom != c.SnapshotFrom) {
+			out.Transactions = append(out.Transactions, wire.VersionRange{First: int64(c.SnapshotFrom), Last: int64(c.Version)})
 		}
 	}
 	for _, p := range view.TableStore.PositionsWith(t.ID, wire.CheckpointPrefix) {
