@@ -36,7 +36,32 @@ func TestConcurrentQueriesInAPool(t *testing.T) {
 	}
 }
 
-const poolVersions = 40
+// TestOverlappingQueriesOfUnknownThreads: the queries of another pid namespace leave no gap between their listings.
+func TestOverlappingQueriesOfUnknownThreads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newListingPool(t, 0, 0)
+		var queries sync.WaitGroup
+		for _, delay := range []time.Duration{13 * time.Millisecond, 17 * time.Millisecond, 19 * time.Millisecond} {
+			queries.Go(func() {
+				for p.version() < poolVersions-5 && !t.Failed() {
+					newest := p.version()
+					p.list(unknownThread, "")
+					var got []string
+					for _, name := range "abcde" {
+						time.Sleep(delay)
+						got = append(got, versionOf(p.list(unknownThread, "/"+string(name))))
+					}
+					if got = slices.Compact(got); len(got) != 1 || got[0] < fmt.Sprintf("%02d", newest-62) {
+						t.Errorf("a query at version %d sees the versions %s", newest, got)
+					}
+				}
+			})
+		}
+		queries.Wait()
+	})
+}
+
+const poolVersions = 80
 
 // listingPool is a thread pool that lists a table with one commit a second. It needs the clock of synctest.
 type listingPool struct {

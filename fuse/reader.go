@@ -159,11 +159,18 @@ func (r *reader) sharedWalk(req opendir) *walk {
 func (r *reader) mustDrain(req opendir) bool {
 	own := r.traces[req.thread]
 	isPair := own != nil && own.rounds == 1 && own.keepsSnapshot(req)
-	if k, _ := r.assign(own, req); k != nil || isPair || !req.hasBusyPool(r.helpedAt) || req.newest.at(req.dir).subdirectories() == 0 {
+	if k, _ := r.assign(own, req); k != nil || isPair || req.newest.at(req.dir).subdirectories() == 0 {
 		return false
 	}
 	k := r.sharedWalk(req)
-	return k != nil && k.snapshot != req.newest && (req.now.Sub(k.takenAt) >= shortWalkLife || k.pending > 0 && k.snapshot.isRevokedBy(req.newest))
+	if k == nil || k.snapshot == req.newest {
+		return false
+	}
+	age := req.now.Sub(k.takenAt)
+	if !req.hasBusyPool(r.helpedAt) {
+		return age >= walkLife
+	}
+	return age >= shortWalkLife || k.pending > 0 && k.snapshot.isRevokedBy(req.newest)
 }
 
 // startWalk begins a traversal. own is the thread's previous traversal, or nil.
