@@ -110,7 +110,7 @@ func TestListings(t *testing.T) {
 	c.wantCode(strings.Replace(old, "@2", "@99", 1), "NoSuchKey")
 }
 
-// TestVersionInsideTransaction: version 3 is no snapshot and cannot be listed, although it is the last version with the files of an earlier listing.
+// TestVersionInsideTransaction: version 3 is not a snapshot and cannot be listed, although it is the last version with the files of an earlier listing.
 func TestVersionInsideTransaction(t *testing.T) {
 	l := newTestLake(t)
 	l.create("t")
@@ -118,13 +118,7 @@ func TestVersionInsideTransaction(t *testing.T) {
 	c := l.ana()
 	old := c.list("t/", true)[0]
 
-	tx := must(l.admin.Begin(t.Context()))
-	for _, text := range []string{"COMMENT ON TABLE t IS 'new'", "ALTER TABLE t ADD COLUMN n INTEGER", "DELETE FROM t WHERE id = 1"} {
-		for _, err := range must(l.admin.SQL(tx.In(t.Context()), text)).Batches() {
-			must(0, err)
-		}
-	}
-	must(0, tx.Commit(t.Context()))
+	l.transaction("COMMENT ON TABLE t IS 'new'; ALTER TABLE t ADD COLUMN n INTEGER; DELETE FROM t WHERE id = 1")
 
 	c.list("t@5/", true)
 	must(c.get(old))
@@ -136,6 +130,33 @@ func TestVersionInsideTransaction(t *testing.T) {
 	snapshots := l.load("t").Metadata.Snapshots
 	if got, _ := c.scan(snapshots[2].List); len(snapshots) != 3 || !slices.Equal(got, l.values("t", 5)) {
 		t.Errorf("the third of %d snapshots has the rows %v; want 3 snapshots and the rows of version 5", len(snapshots), got)
+	}
+}
+
+// TestTransactionSummaries: incremental scans skip all operations but "append", so expiry must not change a summary.
+func TestTransactionSummaries(t *testing.T) {
+	l := newTestLake(t)
+	const insert = "INSERT INTO t (id) VALUES (20), (21)"
+	const alter = ";ALTER TABLE t ADD COLUMN n INTEGER;"
+	for statements, want := range map[string]string{
+		insert + alter + insert:                                              "append 4",
+		insert + alter + "DELETE FROM t WHERE id = 20":                       "overwrite 2",
+		"DELETE FROM t WHERE id = 1" + alter + insert:                        "overwrite 2",
+		"DELETE FROM t WHERE id = 1" + alter + "COMMENT ON TABLE t IS 'new'": "delete 0",
+	} {
+		l.create("t")
+		l.append("t", 0, 9, "a")
+		parent := l.load("t").Metadata.Snapshots[1].Parent + 1
+		l.transaction(statements)
+		for range 2 {
+			snapshots := l.load("t").Metadata.Snapshots
+			last := snapshots[len(snapshots)-1]
+			if got := last.Summary["operation"] + " " + last.Summary["added-records"]; got != want || last.Parent != parent {
+				t.Errorf("%s: %s after %d; want %s after %d", statements, got, last.Parent, want, parent)
+			}
+			must(client.Call(l.Context(), l.admin, wire.ActionExpire, wire.Expire{Table: "t"}))
+		}
+		l.sql("DROP TABLE t")
 	}
 }
 

@@ -97,6 +97,17 @@ func (l *testLake) sql(text string) {
 }
 
 // create creates a table with the columns id and p, partitioned by p.
+// transaction commits statements, which are separated by semicolons.
+func (l *testLake) transaction(statements string) {
+	tx := must(l.admin.Begin(l.Context()))
+	for text := range strings.SplitSeq(statements, ";") {
+		for _, err := range must(l.admin.SQL(tx.In(l.Context()), text)).Batches() {
+			must(0, err)
+		}
+	}
+	must(0, tx.Commit(l.Context()))
+}
+
 func (l *testLake) create(table string) {
 	fields := []schema.Field{{Name: "id", Type: arrow.PrimitiveTypes.Uint32, Nullable: true}, {Name: "p", Type: arrow.BinaryTypes.String, Nullable: true}}
 	must(l.admin.CreateTable(l.Context(), wire.CreateTable{Name: table, Fields: fields, PartitionBy: []string{"p"}}))
@@ -222,7 +233,9 @@ type loadedTable struct {
 	Config   map[string]string
 	Metadata struct {
 		Snapshots []struct {
-			List string `json:"manifest-list"`
+			List    string `json:"manifest-list"`
+			Parent  int64  `json:"parent-snapshot-id"`
+			Summary map[string]string
 		}
 	}
 }

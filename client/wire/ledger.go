@@ -49,7 +49,7 @@ type Ledger struct {
 	Schemas     []SchemaInfo       `json:"schemas,omitempty"` // all that the table ever had, by id
 	PartitionBy []schema.Transform `json:"partition_by,omitempty"`
 	Kept        []Span             `json:"kept,omitempty"`    // in order
-	Commits     []Commit           `json:"commits,omitempty"` // the newest, back to the first time that is not retained; oldest first, at most 1,000
+	Commits     []Commit           `json:"commits,omitempty"` // the newest snapshots, back to the first time that is not retained; oldest first, at most 1,000
 	Entries     Entries            `json:"entries,omitempty"`
 
 	// Options has the PrimaryKey, Comment and Properties of the newest version. Its other fields are not set.

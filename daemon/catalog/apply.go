@@ -143,9 +143,7 @@ func (s *State) commitTo(t *table, c Commit) Result {
 		c.LastSnapshot = max(c.LastSnapshot, last.LastSnapshot)
 		c.LastPurge = last.LastPurge
 		c.DirectWrite = cmp.Or(c.DirectWrite, last.DirectWrite)
-		if last.isAtomicWith(c) && last.Snapshot == nil {
-			c.SnapshotFrom = cmp.Or(last.SnapshotFrom, last.Version)
-		}
+		c.continueSnapshot(last)
 	} else {
 		t.created = s.time
 	}

@@ -153,9 +153,10 @@ type Commit struct {
 	Snapshot     *wire.IcebergSnapshot `json:"snapshot,omitempty"`
 	LastSnapshot Version               `json:"last_snapshot,omitempty"`
 
-	// SnapshotFrom is the first version of the commit's Iceberg snapshot, or 0 if that is Version. The versions of a transaction are one
-	// snapshot, also after some have expired. An engine's version always ends a snapshot.
-	SnapshotFrom Version `json:"snapshot_from,omitempty"`
+	// The versions of a transaction are one Iceberg snapshot, even after some have expired. SnapshotFrom is its first version, and
+	// SnapshotOperation its operation so far. They default to Version and Operation.
+	SnapshotFrom      Version `json:"snapshot_from,omitempty"`
+	SnapshotOperation string  `json:"snapshot_operation,omitempty"`
 
 	// LastPurge is the first version after the last purge, or 0. Earlier versions have other segments than readers may have cached.
 	LastPurge Version `json:"last_purge,omitempty"`

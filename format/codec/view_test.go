@@ -146,7 +146,7 @@ func testView[T kern.Uint](t *testing.T, rng *rand.Rand, v []T, signed bool) {
 	}
 }
 
-// TestDeltaPruning: a gap in a sorted column widens the range of only its own vector.
+// TestDeltaPruning: a gap in a sorted column affects only the vector that contains it.
 func TestDeltaPruning(t *testing.T) {
 	ids := make([]uint64, 1<<16)
 	for i := range ids {

@@ -90,7 +90,8 @@ func (f File) records() int64 {
 // newer schema than its segment's gets the nonexistent id 0, so that ClickHouse takes the schema from the manifest instead of
 // the snapshot.
 //
-// An older file has the version number even if an engine has given that version another id, which may have expired.
+// An older file has the version number even if an engine has given that version another id, or the version is inside a transaction.
+// Both facts expire, and must not change the manifest.
 func (t *Table) snapshotOf(g group, f File) int64 {
 	switch {
 	case g.addedBy != 0:
@@ -210,7 +211,7 @@ func (t *Table) ManifestList(version int64, manifests []ManifestRef, summaries [
 			rowID += m.rows
 		}
 	}
-	parent := t.transactionOf(version).First - 1
+	parent := t.parentOf(version)
 	header := map[string]string{
 		"snapshot-id": fmt.Sprint(t.SnapshotID(version)), "parent-snapshot-id": fmt.Sprint(parent), "sequence-number": fmt.Sprint(version), "format-version": fmt.Sprint(s.Format),
 	}

@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"sort"
@@ -21,13 +22,12 @@ func (t *Table) Metadata(version int64, onlyNewest bool) (name string, text []by
 	}
 	commits := t.commitsUpTo(version, s)
 	metadata := t.definition(s)
-	snapshots := t.snapshots(commits)
-	metadata["metadata-log"] = t.metadataLog(snapshots[:len(snapshots)-1])
+	metadata["metadata-log"] = t.metadataLog(commits[:len(commits)-1])
 	if onlyNewest {
-		snapshots = snapshots[len(snapshots)-1:]
+		commits = commits[len(commits)-1:]
 	}
 
-	log := snapshotLog(snapshots)
+	snapshots, log := t.snapshots(commits)
 	if !onlyNewest {
 		snapshots = t.withCheckpoints(snapshots)
 	}
@@ -54,15 +54,15 @@ type metadataEntryJSON struct {
 	TimeMillis int64  `json:"timestamp-ms"`
 }
 
-// metadataLog lists the metadata files of the newest earlier snapshots. Files that leave the log need no deletion, because they are not stored.
-func (t *Table) metadataLog(earlier []snapshotJSON) []metadataEntryJSON {
+// metadataLog lists the metadata files of the newest earlier commits. Files that leave the log need no deletion, because they are not stored.
+func (t *Table) metadataLog(earlier []wire.Commit) []metadataEntryJSON {
 	limit, err := strconv.Atoi(t.Options.Properties[logProperty])
 	if err != nil {
 		limit = defaultPreviousVersions
 	}
 	log := []metadataEntryJSON{}
-	for _, s := range earlier[max(0, len(earlier)-max(1, limit)):] {
-		log = append(log, metadataEntryJSON{t.Location() + "/" + HintedName(s.Sequence), s.TimeMillis})
+	for _, c := range earlier[max(0, len(earlier)-max(1, limit)):] {
+		log = append(log, metadataEntryJSON{t.Location() + "/" + HintedName(c.Version), c.Time.UnixMilli()})
 	}
 	return log
 }
@@ -155,6 +155,19 @@ func (t *Table) commitsUpTo(version int64, s *Schema) []wire.Commit {
 	return append(t.Commits[:i:i], wire.Commit{Version: version, Time: t.Commits[i].Time, SchemaID: s.ID})
 }
 
+// operations maps Tarn's commit operations to Iceberg's. The default is "overwrite".
+var operations = map[string]string{"create": "append", "append": "append", "alter": "append", "undrop": "append", "merge": "replace", "delete": "delete"}
+
+// operation returns the Iceberg operation of a snapshot with the totals n.
+func (t *Table) operation(c wire.Commit, n totals) string {
+	replacesFiles := c.Operation == "delete" && t.Restriction != ""
+	deletesOwnRows := c.Operation == "append" && n.addedDeleted > 0 // incremental append scans ignore delete files
+	if replacesFiles || deletesOwnRows {
+		return "overwrite"
+	}
+	return cmp.Or(operations[c.Operation], "overwrite")
+}
+
 // snapshotJSON and its parts are structs, unlike the rest of the metadata, because a table has up to 1,000 of them.
 type snapshotJSON struct {
 	List       string `json:"manifest-list"`
@@ -202,30 +215,22 @@ type logEntryJSON struct {
 	TimeMillis int64 `json:"timestamp-ms"`
 }
 
-// snapshots returns a snapshot for each transaction among the commits.
-func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON) {
-	counts := t.counts.at(commits)
-	first := 0
-	for i, c := range commits {
-		versions := t.transactionOf(c.Version)
-		if c.Version != versions.Last {
-			continue
+// snapshots returns a snapshot for each commit, and the snapshot log. The log has only the last snapshot of each millisecond, because
+// DuckDB's time travel breaks ties arbitrarily.
+func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log []logEntryJSON) {
+	for i, n := range t.totalsOf(commits) {
+		c := commits[i]
+		summary := summaryJSON{
+			Operation: t.operation(c, n), AddedFiles: n.addedFiles, AddedRows: n.addedRows,
+			Files: n.files, Rows: n.rows, DeleteFiles: n.deleteFiles, Deleted: n.deleted,
 		}
 		snapshots = append(snapshots, snapshotJSON{
-			ID: t.SnapshotID(c.Version), Parent: t.SnapshotID(versions.First - 1), Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: icebergID(c.SchemaID),
-			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)), Summary: t.summary(commits[first:i+1], counts[first:i+1]).with(c.Snapshot),
+			ID: t.SnapshotID(c.Version), Parent: t.SnapshotID(t.parentOf(c.Version)), Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: icebergID(c.SchemaID),
+			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)), Summary: summary.with(c.Snapshot),
 		})
-		first = i + 1
-	}
-	return snapshots
-}
-
-// snapshotLog lists only the last snapshot of each millisecond, because DuckDB's time travel breaks ties arbitrarily.
-func snapshotLog(snapshots []snapshotJSON) (log []logEntryJSON) {
-	for i, s := range snapshots {
-		if i == len(snapshots)-1 || snapshots[i+1].TimeMillis != s.TimeMillis {
-			log = append(log, logEntryJSON{s.ID, s.TimeMillis})
+		if i == len(commits)-1 || commits[i+1].Time.UnixMilli() != c.Time.UnixMilli() {
+			log = append(log, logEntryJSON{t.SnapshotID(c.Version), c.Time.UnixMilli()})
 		}
 	}
-	return log
+	return snapshots, log
 }

@@ -14,7 +14,7 @@ import (
 // manifestFiles is the maximum number of files in a manifest. Each commit causes one manifest to be rendered again.
 const manifestFiles = 1000
 
-// Manifest lists the files of an Iceberg manifest. The files that a version adds get their own manifests, so that an
+// Manifest lists the files of an Iceberg manifest. The files that a snapshot adds get their own manifests, so that an
 // incremental scan finds each file once. All other manifests are identical in every version that has their files.
 type Manifest struct {
 	ManifestRef

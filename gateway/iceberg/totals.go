@@ -9,7 +9,7 @@ import (
 )
 
 // totals are the file and row counts in an Iceberg snapshot summary.
-type totals struct{ files, rows, deleteFiles, deleted, addedFiles, addedRows int64 }
+type totals struct{ files, rows, deleteFiles, deleted, addedFiles, addedRows, addedDeleted int64 }
 
 func (n *totals) add(other totals, sign int64) {
 	n.files += sign * other.files
@@ -18,6 +18,7 @@ func (n *totals) add(other totals, sign int64) {
 	n.deleted += sign * other.deleted
 	n.addedFiles += sign * other.addedFiles
 	n.addedRows += sign * other.addedRows
+	n.addedDeleted += sign * other.addedDeleted
 }
 
 // counts gives the totals of recent versions without visiting entries. It is immutable. nil has no entries.
@@ -51,6 +52,7 @@ func (c *counts) count(e wire.Entry, sign int64) {
 	if e.Until != 0 {
 		c.change(e.Until, one, -sign)
 	}
+	one.addedDeleted = e.Deleted
 	if e.Since == e.Added {
 		one.addedFiles = 1
 		one.addedRows = e.Rows
@@ -67,18 +69,22 @@ func (c *counts) change(version int64, by totals, sign int64) {
 	}
 }
 
-// at returns the totals of each commit. It undoes the deltas from the newest version backwards.
-func (c *counts) at(commits []wire.Commit) []totals {
-	all := make([]totals, len(commits))
-	sum := c.sum
-	deltas := c.deltas.Iter()
+// totalsOf returns the totals of each snapshot. It undoes the deltas from the newest version backwards.
+func (t *Table) totalsOf(snapshots []wire.Commit) []totals {
+	all := make([]totals, len(snapshots))
+	sum := t.counts.sum
+	deltas := t.counts.deltas.Iter()
 	more := deltas.Last()
-	for i, commit := range slices.Backward(commits) {
-		for ; more && deltas.Key() > commit.Version; more = deltas.Prev() {
+	sumAt := func(version int64) totals {
+		for ; more && deltas.Key() > version; more = deltas.Prev() {
 			sum.add(deltas.Value(), -1)
 		}
-		own, _ := c.deltas.Get(commit.Version)
-		all[i] = totals{sum.files, sum.rows, sum.deleteFiles, sum.deleted, own.addedFiles, own.addedRows}
+		return sum
+	}
+	for i, c := range slices.Backward(snapshots) {
+		all[i] = sumAt(c.Version)
+		parent := sumAt(t.parentOf(c.Version))
+		all[i].add(totals{addedFiles: parent.addedFiles, addedRows: parent.addedRows, addedDeleted: parent.addedDeleted}, -1)
 	}
 	return all
 }

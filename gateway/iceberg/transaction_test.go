@@ -1,7 +1,6 @@
 package iceberg
 
 import (
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -18,6 +17,7 @@ func TestTransactions(t *testing.T) {
 		for first := int64(1); first <= int64(len(h.rows)); {
 			last := min(first+random.Int64N(4), int64(len(h.rows)))
 			h.Transactions = append(h.Transactions, wire.VersionRange{First: first, Last: last})
+			h.Commits = slices.DeleteFunc(h.Commits, func(c wire.Commit) bool { return first <= c.Version && c.Version < last })
 			first = last + 1
 		}
 		whole := h.table(t, none)
@@ -61,28 +61,6 @@ func checkTransaction(t *testing.T, h *history, table *Table, versions wire.Vers
 		_, hasList := table.FindList(table.ListName(v, must(table.SchemaAt(v))))
 		if _, _, err := table.Metadata(v, false); err == nil || hasList {
 			t.Errorf("version %d of %v is readable", v, versions)
-		}
-	}
-}
-
-func TestTransactionSummaries(t *testing.T) {
-	h := newHistory(schemaOf(1, "1 a int32"))
-	h.append(1)
-	h.append(2, 3)
-	h.alter("1 a int64")
-	h.change(0, 5)
-	h.change(1, 5)
-	h.append(4)
-	h.Transactions = []wire.VersionRange{{First: 1, Last: 3}, {First: 4, Last: 5}, {First: 6, Last: 7}}
-
-	for _, table := range []*Table{h.table(t, none), h.table(t, func(v int64) bool { return v == 6 })} {
-		var got []string
-		for _, s := range table.snapshots(table.Commits) {
-			summary := s.Summary.(summaryJSON)
-			got = append(got, fmt.Sprintf("%d after %d: %s, %d new files", s.ID, s.Parent, summary.Operation, summary.AddedFiles))
-		}
-		if want := []string{"3 after 0: append, 3 new files", "5 after 3: delete, 0 new files", "7 after 5: overwrite, 1 new files"}; !slices.Equal(got, want) {
-			t.Errorf("got %q; want %q", got, want)
 		}
 	}
 }

@@ -3,6 +3,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -109,7 +110,7 @@ func setHistory(out *wire.Ledger, view *catalog.State, t *catalog.Snapshot, comm
 		if c.Snapshot != nil {
 			out.SnapshotIDs[int64(c.Version)] = c.Snapshot.ID
 		}
-		if c.SnapshotFrom != 0 && (i == len(commits)-1 || commits[i+1].SnapshotFrom != c.SnapshotFrom) {
+		if c.SnapshotFrom != 0 && endsSnapshot(commits, i) {
 			out.Transactions = append(out.Transactions, wire.VersionRange{First: int64(c.SnapshotFrom), Last: int64(c.Version)})
 		}
 	}
@@ -120,6 +121,11 @@ func setHistory(out *wire.Ledger, view *catalog.State, t *catalog.Snapshot, comm
 			out.Checkpoints = append(out.Checkpoints, summary)
 		}
 	}
+}
+
+// endsSnapshot reports whether commit i is the last version of an Iceberg snapshot.
+func endsSnapshot(commits []catalog.Commit, i int) bool {
+	return i == len(commits)-1 || commits[i+1].SnapshotFrom == 0 || commits[i+1].SnapshotFrom > commits[i].Version
 }
 
 func spans(commits []catalog.Commit) (all []wire.Span) {
@@ -140,8 +146,10 @@ func spans(commits []catalog.Commit) (all []wire.Span) {
 func shown(commits []catalog.Commit, validity []wire.Validity) (some []wire.Commit) {
 	const most = 1000
 	for i := len(commits) - 1; i >= 0 && len(some) < most; i-- {
-		c := commits[i]
-		some = append(some, wire.Commit{Version: int64(c.Version), Time: c.Time, Operation: c.Operation, SchemaID: c.SchemaID, Snapshot: c.Snapshot})
+		if c := commits[i]; endsSnapshot(commits, i) {
+			operation := cmp.Or(c.SnapshotOperation, c.Operation)
+			some = append(some, wire.Commit{Version: int64(c.Version), Time: c.Time, Operation: operation, SchemaID: c.SchemaID, Snapshot: c.Snapshot})
+		}
 		if i > 0 && validity[i-1].From.Equal(validity[i].From) {
 			continue
 		}
