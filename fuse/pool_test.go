@@ -51,7 +51,8 @@ func TestOverlappingQueriesOfUnknownThreads(t *testing.T) {
 						time.Sleep(delay)
 						got = append(got, versionOf(p.list(unknownThread, "/"+string(name))))
 					}
-					if got = slices.Compact(got); len(got) != 1 || got[0] < fmt.Sprintf("%02d", newest-62) {
+					got = slices.Compact(got)
+					if len(got) != 1 || got[0] < fmt.Sprintf("%02d", newest-62) {
 						t.Errorf("a query at version %d sees the versions %s", newest, got)
 					}
 				}
