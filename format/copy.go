@@ -2,7 +2,6 @@ package format
 
 import (
 	"context"
-	"errors"
 	"io"
 )
 
@@ -40,8 +39,14 @@ func Copy(ctx context.Context, w io.Writer, r *Reader, info Info) (Summary, erro
 		place, _ := r.columns.find(columns.Fields[i].ID)
 		return metas[place].pages
 	})
-	s.Sizes, err = r.FileSizes(ctx)
-	return s, errors.Join(err, out.err)
+	for i, f := range columns.Fields {
+		blocks, err := r.Sizes(ctx, f.ID)
+		if err != nil {
+			return Summary{}, err
+		}
+		s.Columns[i].Sizes = sumSizes(f.Type, blocks)
+	}
+	return s, out.err
 }
 
 // copySections copies a segment's file-level sections, including unknown ones, and replaces the info section. It returns the new footer.

@@ -63,8 +63,8 @@ func BoundsOf(t arrow.DataType, l LeafSize, blocks int) (sum schema.FileBounds) 
 	return sum
 }
 
-// addSizes adds a column's per-block export sizes to the segment total.
-func addSizes(sum *schema.FileSizes, t arrow.DataType, blocks []Sizes) {
+// sumSizes returns a column's export sizes over all blocks.
+func sumSizes(t arrow.DataType, blocks []Sizes) (sum schema.FileSizes) {
 	for _, b := range blocks {
 		sum.Text = sum.Text.Plus(b.Text)
 		leaves := b.Leaves
@@ -76,6 +76,7 @@ func addSizes(sum *schema.FileSizes, t arrow.DataType, blocks []Sizes) {
 			leaves = leaves[1:]
 		})
 	}
+	return sum
 }
 
 // sizesOf returns one column block's export sizes; distinct is the size of its page's dictionary.
@@ -225,19 +226,6 @@ func (r *Reader) sizes(ctx context.Context, place int) ([]Sizes, error) {
 		return nil, err
 	}
 	return *all, nil
-}
-
-// FileSizes returns the segment's size in each export format (CSV, JSON, Parquet, Arrow), equal to the Summary.Sizes that its
-// Writer returned.
-func (r *Reader) FileSizes(ctx context.Context) (sum schema.FileSizes, err error) {
-	for place := range r.columns.len() {
-		blocks, err := r.sizes(ctx, place)
-		if blocks == nil || err != nil {
-			return schema.FileSizes{}, err
-		}
-		addSizes(&sum, r.field(place).Type, blocks)
-	}
-	return sum, nil
 }
 
 // checkSizes compares a column block's stored export sizes with the sizes computed from its values. The dictionary size is

@@ -25,11 +25,12 @@ func TestSizes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again.Sizes != sum.Sizes || sum.Sizes.Bounds.Arrow == 0 || sum.Sizes.Text.CSV == 0 {
-		t.Errorf("sizes %+v, %+v in a copy", sum.Sizes, again.Sizes)
-	}
 
-	for _, f := range s.Fields {
+	for i, f := range s.Fields {
+		total := sum.Columns[i].Sizes
+		if again.Columns[i].Sizes != total || (total.Bounds.Arrow > 0) != schema.HasLeaves(f.Type) || total.Text.JSON == 0 {
+			t.Errorf("%s has the sizes %+v, and %+v in a copy", f.Type, total, again.Columns[i].Sizes)
+		}
 		blocks, err := r.Sizes(t.Context(), f.ID)
 		if err != nil {
 			t.Fatal(err)

@@ -83,14 +83,14 @@ type Summary struct {
 	Rows    int64
 	Bytes   int64           // size of the file
 	Columns []ColumnSummary // in the order of the schema
-	Sizes   schema.FileSizes
 }
 
 // ColumnSummary describes one column of a written segment.
 type ColumnSummary struct {
 	FieldID int32
-	Zone    index.Zone // zone map of all rows
-	Bytes   int64      // size of all its pages
+	Zone    index.Zone       // zone map of all rows
+	Bytes   int64            // size of all its pages
+	Sizes   schema.FileSizes // in the export formats; zero if a copied segment lacks them
 }
 
 // Writer writes one segment sequentially to an io.Writer. The same rows produce
@@ -402,7 +402,7 @@ func (w *Writer) finish() {
 func (w *Writer) summary() Summary {
 	s := summaryOf(w.schema, w.rows, w.out.at, func(i int) []page { return w.metas[i].pages })
 	for i, f := range w.schema.Fields {
-		addSizes(&s.Sizes, f.Type, w.sizes[i])
+		s.Columns[i].Sizes = sumSizes(f.Type, w.sizes[i])
 	}
 	return s
 }

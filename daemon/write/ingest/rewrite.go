@@ -27,7 +27,7 @@ func Rewrite(ctx context.Context, to io.Writer, id catalog.SegmentID, r *format.
 	} else {
 		summary, err = writeWithout(ctx, to, t, origin, id, r, without)
 	}
-	return &catalog.Segment{ID: id, Rows: summary.Rows, Zones: zonesOf(t, summary), Sizes: summary.Sizes}, err
+	return &catalog.Segment{ID: id, Rows: summary.Rows, Zones: zonesOf(t, summary), Sizes: sizesOf(summary)}, err
 }
 
 // writtenFor returns the table as a segment's file describes it, and the origin of the segment's successor.

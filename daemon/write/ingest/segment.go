@@ -244,7 +244,7 @@ func (s *openSegment) commit() (_ *newSegment, err error) {
 func NewSegment(t *catalog.Snapshot, values []schema.PartitionValue, m catalog.Shard, s format.Summary) catalog.Segment {
 	return catalog.Segment{
 		ID: m.Segment, SchemaID: t.Schema.ID, Partition: values,
-		Rows: s.Rows, Bytes: m.Bytes, Hash: m.Hash, Zones: zonesOf(t, s), Sizes: s.Sizes,
+		Rows: s.Rows, Bytes: m.Bytes, Hash: m.Hash, Zones: zonesOf(t, s), Sizes: sizesOf(s),
 	}
 }
 
@@ -290,6 +290,19 @@ func zonesOf(t *catalog.Snapshot, s format.Summary) index.Zones {
 		}
 	}
 	return index.ZonesOf(zones)
+}
+
+// sizesOf returns the export sizes of a segment's visible columns, or zero if any are unknown.
+func sizesOf(s format.Summary) (sum schema.FileSizes) {
+	for _, c := range s.Columns {
+		if c.Sizes == (schema.FileSizes{}) {
+			return schema.FileSizes{}
+		}
+		if c.FieldID != catalog.ArrivalField {
+			sum = schema.FileSizes{Bounds: sum.Bounds.Plus(c.Sizes.Bounds), Text: sum.Text.Plus(c.Sizes.Text)}
+		}
+	}
+	return sum
 }
 
 // sortRows sorts the rows of all batches by the sort key of the table. Equal rows keep
