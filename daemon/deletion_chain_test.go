@@ -65,6 +65,33 @@ func TestDeletionChainExpires(t *testing.T) {
 	r.wantIDsFrom("c", 37)
 }
 
+// TestDeletionChainCountsAsSpace: all reports of a table's size include its deletion files.
+func TestDeletionChainCountsAsSpace(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.createChained()
+	r.alter(wire.TableOptions{StoragePolicy: "hot; delete after 10 years"})
+	table := wire.GetTable{Name: "t"}
+	listed := mustCall(t, r.c, wire.ActionSegments, table).Segments[0]
+	want := r.table().Bytes()
+	if want <= listed.Bytes {
+		t.Fatalf("the table has %d bytes, and its segment %d", want, listed.Bytes)
+	}
+
+	shares := mustCall(t, r.c, wire.ActionTierReport, wire.None{}).Shares
+	for report, got := range map[string]any{
+		"segment list":      listed.Bytes + listed.DeletionBytes,
+		"system.tables":     execute(t, r.c, "SELECT bytes FROM system.tables WHERE name = 't'"),
+		"system.partitions": execute(t, r.c, "SELECT bytes FROM system.partitions WHERE table_name = 't'"),
+		"tier list":         mustCall(t, r.c, wire.ActionTiers, table).Places[0].Bytes,
+		"tier report":       shares[slices.IndexFunc(shares, func(s wire.TierShare) bool { return s.Table == "t" })].Data,
+	} {
+		if fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Errorf("%s: %v bytes; want %d", report, got, want)
+		}
+	}
+}
+
 func TestDeletionChainOnSecondSite(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)

@@ -147,7 +147,7 @@ func (n *partNode) fill(ctx context.Context, out *fuse.Attr) (exact bool) {
 
 	n.m.attr(out, 0o444, size, n.part.segment.Committed)
 	out.Blksize = 4096
-	out.Blocks = uint64(max(1, n.part.segment.Bytes)+511) / 512 // the stored size in the cluster
+	out.Blocks = uint64(max(1, n.part.segment.Bytes+n.part.segment.DeletionBytes)+511) / 512 // the stored size in the cluster
 	return exact
 }
 

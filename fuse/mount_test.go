@@ -104,6 +104,7 @@ func TestLayout(t *testing.T) {
 
 func TestAttributes(t *testing.T) {
 	l := shopLake()
+	l.tables["orders"].segments[0].DeletionBytes = 1600 // beside 24,000 bytes of rows
 	dir := mountLake(t, l, Options{})
 	var st unix.Stat_t
 	if err := unix.Stat(filepath.Join(dir, sePart+".parquet"), &st); err != nil {
@@ -112,8 +113,8 @@ func TestAttributes(t *testing.T) {
 	if want := epoch.Add(2e9); st.Mtim.Nano() != want.UnixNano() || st.Ctim.Nano() != want.UnixNano() {
 		t.Errorf("mtime %d; want that of the commit, %d", st.Mtim.Nano(), want.UnixNano())
 	}
-	if st.Mode != syscall.S_IFREG|0o444 || st.Nlink != 1 || st.Blocks == 0 {
-		t.Errorf("mode %o, %d links, %d blocks; want 100444, 1 and some", st.Mode, st.Nlink, st.Blocks)
+	if st.Mode != syscall.S_IFREG|0o444 || st.Nlink != 1 || st.Blocks != 50 {
+		t.Errorf("mode %o, %d links, %d blocks; want 100444, 1 and 50", st.Mode, st.Nlink, st.Blocks)
 	}
 	ino := st.Ino
 	if err := unix.Stat(filepath.Join(dir, "orders"), &st); err != nil {

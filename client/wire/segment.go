@@ -28,6 +28,8 @@ type Segment struct {
 	Path      string                  `json:"path"`               // on the node that has it
 	Archived  []string                `json:"archived,omitempty"` // the vaults that have its rows, which are on no disk
 
+	DeletionBytes int64 `json:"deletion_bytes,omitempty"` // its share of the deletion files, which Bytes does not count
+
 	// These fields and the table's columns determine the segment's size in other file formats. nil: request its Layout instead.
 	Blocks int                `json:"blocks,omitempty"`
 	Bounds *schema.FileBounds `json:"bounds,omitempty"` // of text columns and nested columns

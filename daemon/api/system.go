@@ -286,7 +286,7 @@ func (s *queries) partitions(ctx context.Context) (rows []systable.Partition, _ 
 			}
 			row := &rows[positions[key]]
 			row.Rows += seg.LiveRows()
-			row.Bytes += seg.Bytes
+			row.Bytes += seg.Bytes + seg.DeletionBytes()
 			row.Segments++
 		}
 	}

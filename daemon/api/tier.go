@@ -138,7 +138,7 @@ func placesOf(view *catalog.State, t *catalog.Snapshot, g *lifecycle.Group, by *
 		}
 		all[i].Segments++
 		all[i].Rows += seg.LiveRows()
-		all[i].Bytes += seg.Bytes
+		all[i].Bytes += seg.Bytes + seg.DeletionBytes()
 	}
 	return all
 }

@@ -38,6 +38,14 @@ func (s *Segment) Files() []SegmentID {
 	return ids
 }
 
+// DeletionBytes returns the segment's share of its deletion files, in bytes.
+func (s *Segment) DeletionBytes() (bytes int64) {
+	for d := range s.Deleted.Chain() {
+		bytes += d.Bytes
+	}
+	return bytes
+}
+
 // DeleteRows deletes rows of live segments, and of new segments of the same commit.
 type DeleteRows struct {
 	File Shard         `json:"file"` // deletion file; in a stripe of the same commit

@@ -78,6 +78,7 @@ func listSegments(ctx context.Context, out *output, n *client.Client, table stri
 		texts("partition", s, func(r row) string { return partitionOf(info, r.Partition) }),
 		numbers("rows", s, func(r row) int64 { return r.Rows }),
 		sizes("bytes", s, func(r row) int64 { return r.Bytes }),
+		sizes("deletion_bytes", s, func(r row) int64 { return r.DeletionBytes }),
 		numbers("level", s, func(r row) int64 { return int64(r.Level) }),
 		numbers("added", s, func(r row) int64 { return r.Added }),
 		times("committed", s, func(r row) time.Time { return r.Committed }),

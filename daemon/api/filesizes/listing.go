@@ -16,6 +16,7 @@ func Describe(t *catalog.Snapshot, seg *catalog.Segment) wire.Segment {
 	}
 	if seg.Deleted != nil {
 		out.Deleted = seg.Deleted.File.String()
+		out.DeletionBytes = seg.DeletionBytes()
 	}
 	if seg.IsArchived() {
 		out.Archived = seg.Archived.Vaults

@@ -17,7 +17,9 @@ func Report(view *catalog.State) (r wire.TierReport) {
 	owners := map[catalog.SegmentID]string{}
 	for _, t := range view.Tables() {
 		for seg := range t.All() {
-			owners[seg.ID] = wire.BucketParent(t.Name)
+			for _, file := range seg.Files() {
+				owners[file] = wire.BucketParent(t.Name)
+			}
 		}
 	}
 
