@@ -119,6 +119,7 @@ func TestRollbackToTheRowsOfAPosition(t *testing.T) {
 	r := newTestNode(t, 1)
 	r.queries("CREATE TABLE p (x BIGINT)", "INSERT INTO p VALUES (1)")
 	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "source", To: "1"}), "")
+	orPanic(r.c.RollbackTable(t.Context(), "p", expr.At{Version: 2}))
 	r.queries("DELETE FROM p")
 	_, err := r.c.RollbackTable(t.Context(), "p", expr.At{Version: 1})
 	r.wantCode(err, fault.InvalidArgument)

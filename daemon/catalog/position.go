@@ -210,10 +210,10 @@ func (t *table) checkRollbackPositions(to *Snapshot) error {
 	return nil
 }
 
-// wasNewestAt reports whether the successor of a version is known to have been committed after a Raft index.
+// wasNewestAt reports whether a version is known to have had no successor at a Raft index.
 func (t *table) wasNewestAt(v Version, index uint64) bool {
 	i, found := findVersion(t.commits.View(), v+1)
-	return found && t.commits.View()[i].Index > index
+	return v == t.newest.Version || found && t.commits.View()[i].Index > index
 }
 
 // restorePositions replaces the positions of t, a copy of a table, with a backup's positions. Readers' positions are lost, because a
