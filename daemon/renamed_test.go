@@ -6,8 +6,23 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
 )
+
+// TestRenamedDuringTransaction: a transaction's rows do not follow their table to another name.
+func TestRenamedDuringTransaction(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.query("CREATE TABLE t (id INT)")
+	tx := orPanic(r.c.Begin(t.Context()))
+	orPanic(trySQL(tx.In(t.Context()), r.c, "INSERT INTO t VALUES (1)"))
+	r.queries("ALTER TABLE t RENAME TO old", "CREATE TABLE t CLONE old")
+	r.wantCode(tx.Commit(t.Context()), fault.Conflict)
+	if rows := r.query("SELECT id FROM old"); len(rows) > 0 {
+		t.Errorf("the renamed table has the rows %v", rows)
+	}
+}
 
 // TestRenamedMeanwhile deletes rows of a table while another one takes its name, just before the query for the
 // rows. Ids of rows of one table must not delete rows of the other.

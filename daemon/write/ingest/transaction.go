@@ -273,8 +273,11 @@ func (c *transactionCommit) command(ctx context.Context, changes []catalog.Comma
 	}
 
 	for _, t := range c.t.State().TablesChangedSince(c.t.Base()) {
-		if before, err := c.t.Base().TableByID(t.ID); err == nil && before.Version == t.Version && !c.superseded[t.ID] {
-			continue
+		if before, err := c.t.Base().TableByID(t.ID); err == nil {
+			if before.Version == t.Version && !c.superseded[t.ID] {
+				continue
+			}
+			all.Names[before.Name] = t.ID // after a concurrent rename, readers of that name would miss the rows
 		}
 		if err := c.checkSchema(t); err != nil {
 			return catalog.Command{}, err
