@@ -36,7 +36,7 @@ func changesCommand(conn *connection, term *terminal) *cobra.Command {
 	return c
 }
 
-func printChanges(ctx context.Context, term *terminal, n *client.Client, table string, o client.ChangesOptions, positionFile string) error {
+func printChanges(ctx context.Context, term *terminal, n *client.Client, table string, o client.ChangesOptions, positionFile string) (failed error) {
 	if saved, err := os.ReadFile(positionFile); err == nil {
 		o.Since = strings.TrimSpace(string(saved))
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -46,6 +46,11 @@ func printChanges(ctx context.Context, term *terminal, n *client.Client, table s
 	}
 
 	var last client.ChangeBatch
+	defer func() {
+		if last.Position != "" && !fault.IsCode(failed, fault.VersionNotFound) {
+			fmt.Fprintf(term.stderr, "to continue: tarn changes %s --since %s (offset %d of topic %[1]s.changes)\n", table, last.Position, last.Offset)
+		}
+	}()
 	var lines []byte
 	for batch, err := range n.Changes(ctx, table, o) {
 		switch {
@@ -61,7 +66,6 @@ func printChanges(ctx context.Context, term *terminal, n *client.Client, table s
 			return err
 		}
 	}
-	fmt.Fprintf(term.stderr, "to continue: tarn changes %s --since %s (offset %d of topic %[1]s.changes)\n", table, last.Position, last.Offset)
 	return nil
 }
 
