@@ -22,8 +22,9 @@ func TestRegrouping(t *testing.T) {
 		{3 * ms, 11 * ms, 24, ms},
 		{5 * ms, ms, 32, ms}, // all clients are back
 		{5 * ms, 3 * ms, 32, 0},
-		{5 * ms, 20 * ms, 1, 0}, // the clients have left
-		{time.Second, 0, 1, DefaultFlushInterval},
+		{5 * ms, 20 * ms, 1, 0},         // the clients have left
+		{15 * ms, 30 * ms, 24, 15 * ms}, // commits take longer on three nodes
+		{time.Second, 0, 1, maxRegroupDelay},
 		{0, 0, 1, RegroupDelay},
 	} {
 		r := Regrouping{Expected: 32}
