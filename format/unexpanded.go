@@ -18,7 +18,7 @@ import (
 //	decimal(p, s)     an *array.Decimal64, if p is at most 18, and s is from 0 to p
 //
 // So the schema of the batch may differ from s, and from block to block. [Expanded] gives the types of s. The expanded text of
-// all rows counts toward the budget, because the caller will write it.
+// all rows counts toward the budget, because the caller will write it. Short text may count with up to 16 bytes a row.
 func DecodeUnexpanded(mem memory.Allocator, s *arrow.Schema, rows int, pages [][]byte, shared *Dictionaries, budget int64) (arrow.RecordBatch, error) {
 	return decodePages(columnReader.unexpanded, mem, s, rows, pages, shared, budget)
 }
@@ -84,7 +84,7 @@ func (c columnReader) coded(t arrow.DataType, n int, validity *memory.Buffer, nu
 	for k := range vectors {
 		codes.ReadCodes((*[kern.Vector]uint16)(wordsOf[uint16](b)[k*kern.Vector:]), k, 0)
 	}
-	if err := c.Spend(values.SizeOf(wordsOf[uint16](b)[:n])); err != nil {
+	if err := c.Spend(values.MaxSizeOf(wordsOf[uint16](b)[:n])); err != nil {
 		return nil, err
 	}
 

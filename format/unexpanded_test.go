@@ -91,15 +91,18 @@ func compareUnexpanded(t *testing.T, r *Reader, block int, seen map[arrow.Type]b
 
 // TestUnexpandedTextCounts: a small page must not make its reader write more than the budget.
 func TestUnexpandedTextCounts(t *testing.T) {
-	b := array.NewStringBuilder(memory.DefaultAllocator)
-	for range 1000 {
-		b.Append(strings.Repeat("x", 1000))
-	}
-	pages := [][]byte{encodePage(t, b.NewArray(), ProfileDefault)}
 	s := arrow.NewSchema([]arrow.Field{{Name: "text", Type: arrow.BinaryTypes.String}}, nil)
-	for budget, want := range map[int64]error{500_000: ErrTooLarge, 2_000_000: nil} {
-		if _, err := DecodeUnexpanded(memory.DefaultAllocator, s, 1000, pages, nil, budget); !errors.Is(err, want) {
-			t.Errorf("a budget of %d: %v; want %v", budget, err, want)
+	for _, length := range []int{16, 1000} {
+		rows := 1_000_000 / length
+		b := array.NewStringBuilder(memory.DefaultAllocator)
+		for range rows {
+			b.Append(strings.Repeat("x", length))
+		}
+		pages := [][]byte{encodePage(t, b.NewArray(), ProfileDefault)}
+		for budget, want := range map[int64]error{500_000: ErrTooLarge, 2_000_000: nil} {
+			if _, err := DecodeUnexpanded(memory.DefaultAllocator, s, rows, pages, nil, budget); !errors.Is(err, want) {
+				t.Errorf("values of %d bytes, a budget of %d: %v; want %v", length, budget, err, want)
+			}
 		}
 	}
 }

@@ -23,8 +23,14 @@ func sizeOfCodes[C kern.Uint](codes []C, values Strings) (total int64) {
 	return total
 }
 
-// SizeOf returns the total size of the dictionary values that codes refer to, in bytes. All codes must be valid.
-func (s Strings) SizeOf(codes []uint16) int64 { return sizeOfCodes(codes, s) }
+// MaxSizeOf returns an upper bound for the total size of the dictionary values that codes refer to, in bytes. The bound exceeds
+// the size by at most 16 bytes for each code. All codes must be valid.
+func (s Strings) MaxSizeOf(codes []uint16) int64 {
+	if longest := s.longest(); longest <= 16 { // saves a pass over the codes
+		return int64(longest) * int64(len(codes))
+	}
+	return sizeOfCodes(codes, s)
+}
 
 // sizeOfBytes is a fast path of sizeOfCodes for one-byte codes and value lengths, which reuses the FSST size kernel. The
 // dictionary may have over 256 values, because it can grow after a page is written.
