@@ -66,3 +66,16 @@ func TestCloseWaitsForHeartbeats(t *testing.T) {
 		t.Error("a heartbeat after the end was accepted")
 	}
 }
+
+// TestReadAfterClose: Raft's metrics goroutine may read the log after a shutdown.
+func TestReadAfterClose(t *testing.T) {
+	cfg := testConfig(t.TempDir())
+	cfg.Fatal = func(err error) { t.Fatalf("the read stopped the node: %v", err) }
+	c := openCatalog(t, cfg)
+	if err := c.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.store.FirstIndex(); err == nil {
+		t.Error("a closed log is readable")
+	}
+}

@@ -352,7 +352,7 @@ func (c *Catalog) Close() error {
 		c.Manifests.stop()
 		err = c.raft.Shutdown().Error() // closes the transport, too
 		c.link.heartbeats.close()
-		err = errors.Join(err, c.store.close())
+		err = errors.Join(err, c.store.Close())
 	})
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -271,7 +272,14 @@ type store struct {
 	decode   decoder
 	watch    *watchdog // nil: there is no other voter
 	close    func() error
+	closed   atomic.Bool
 	pages    sync.RWMutex // read-locked by each transaction, so that a purge can overwrite free pages
+}
+
+// Close closes the storage. Later calls fail without stopping the node, because Raft does not wait for its metrics goroutine, which reads the log.
+func (s *store) Close() error {
+	s.closed.Store(true)
+	return s.close()
 }
 
 // write runs a Raft log or vote write under the watchdog for hanging disks, and stops the node if it fails.
@@ -281,9 +289,9 @@ func (s *store) write(op string, do func() error) error {
 	return s.check(op, s.watch.during(op, do))
 }
 
-// check stops the node for all Raft storage errors except missing entries, missing keys and rejected appends.
+// check stops the node for all errors of open Raft storage, except missing entries, missing keys and rejected appends.
 func (s *store) check(op string, err error) error {
-	if err == nil || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, errInvalidEntry) || errors.Is(err, raftboltdb.ErrKeyNotFound) {
+	if err == nil || s.closed.Load() || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, errInvalidEntry) || errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return err
 	}
 	s.failStop.kill(fmt.Errorf("raft log: %s: %w", op, err))
