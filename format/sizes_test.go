@@ -28,7 +28,7 @@ func TestSizes(t *testing.T) {
 
 	for i, f := range s.Fields {
 		total := sum.Columns[i].Sizes
-		if again.Columns[i].Sizes != total || (total.Bounds.Arrow > 0) != schema.HasLeaves(f.Type) || total.Text.JSON == 0 {
+		if again.Columns[i].Sizes != total || (total.Bounds.Arrow > 0) != schema.HasLeaves(f.Type) || total.Text.CSV == 0 || total.Text.JSON == 0 {
 			t.Errorf("%s has the sizes %+v, and %+v in a copy", f.Type, total, again.Columns[i].Sizes)
 		}
 		blocks, err := r.Sizes(t.Context(), f.ID)
