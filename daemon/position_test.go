@@ -127,16 +127,20 @@ func TestRollbackToTheRowsOfAPosition(t *testing.T) {
 	r.wantPositions("p", "1 source=1")
 }
 
-func TestExpiryReportsLostPositions(t *testing.T) {
+func TestEarlyExpiryKeepsPositions(t *testing.T) {
 	t.Parallel()
 	r := newTestNode(t, 1)
 	r.queries("CREATE TABLE p (x BIGINT)", "INSERT INTO p VALUES (1)", "INSERT INTO p VALUES (2)")
 	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "behind", To: "2", Retain: 2}), "")
 	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "current", To: "3", Retain: 3}), "")
 	done := orPanic(client.Call(t.Context(), r.c, wire.ActionExpire, wire.Expire{Table: "p"}))
-	if got := fmt.Sprint(done.LostPositions); got != "[p/behind]" {
-		t.Errorf("lost positions: %s; want only p/behind", got)
+	if got := fmt.Sprint(done.Versions, done.Positions); got != "1 [p/behind]" {
+		t.Errorf("expired versions and retaining positions: %s; want 1 and p/behind", got)
 	}
 	rows := r.query("SELECT table_name, name, value, retained_version, is_lost FROM system.positions ORDER BY name")
-	wantEqual(t, "system.positions", fmt.Sprint(rows), "[p|behind|2|2|true p|current|3|3|false]")
+	wantEqual(t, "system.positions", fmt.Sprint(rows), "[p|behind|2|2|false p|current|3|3|false]")
+
+	done = orPanic(client.Call(t.Context(), r.c, wire.ActionExpire, wire.Expire{Table: "p", Force: true}))
+	wantEqual(t, "forced expiry", fmt.Sprint(done.Versions, done.Positions, done.LostPositions), "1 [] [p/behind]")
+	wantEqual(t, "lost positions", execute(t, r.c, "SELECT name FROM system.positions WHERE is_lost"), "behind")
 }

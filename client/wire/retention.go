@@ -45,6 +45,7 @@ type Expire struct {
 	Table     string        `json:"table,omitempty"`
 	All       bool          `json:"all,omitempty"`        // all tables, and the whole trash
 	OlderThan time.Duration `json:"older_than,omitempty"` // versions that were replaced more recently stay
+	Force     bool          `json:"force,omitempty"`      // also the versions that readers' positions retain
 }
 
 // Expired is the result of Expire.
@@ -55,5 +56,7 @@ type Expired struct {
 	Kept      int      `json:"kept_versions"`       // old versions that remain
 	Unreached []string `json:"unreached,omitempty"` // names of the nodes whose files could not be removed
 
-	LostPositions []string `json:"lost_positions,omitempty"` // readers' positions whose versions were deleted, as TABLE/NAME
+	// Readers' positions, as TABLE/NAME.
+	Positions     []string `json:"positions,omitempty"`      // still retain old versions
+	LostPositions []string `json:"lost_positions,omitempty"` // have lost their versions
 }

@@ -67,7 +67,7 @@ func (s *retention) expire(ctx context.Context, req wire.Expire) (done wire.Expi
 	}
 
 	// A query that begins after the nodes have listed their queries reads a version that was current at early.Before, or a later version.
-	early := &catalog.ExpireEarly{Table: req.Table, Before: before.Time(), InUse: inUse}
+	early := &catalog.ExpireEarly{Table: req.Table, Before: before.Time(), InUse: inUse, Force: req.Force}
 	if limit := s.engine.Catalog.Now().Add(-req.OlderThan); req.OlderThan > 0 && limit.Before(early.Before) {
 		early.Before = limit
 	}
@@ -97,8 +97,11 @@ func countExpired(ctx context.Context, before, after *catalog.State, name string
 		done.Kept += kept
 		done.Versions += len(had) - 1 - kept
 		for _, p := range after.TableStore.Positions(t.ID) {
-			if p.Lost && !before.TableStore.Position(t.ID, p.Name).Lost {
+			switch {
+			case p.Lost && !before.TableStore.Position(t.ID, p.Name).Lost:
 				done.LostPositions = append(done.LostPositions, t.Name+"/"+p.Name)
+			case !p.Lost && p.Retain != 0 && p.Retain < int64(t.Version):
+				done.Positions = append(done.Positions, t.Name+"/"+p.Name)
 			}
 		}
 	}

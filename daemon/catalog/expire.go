@@ -81,17 +81,22 @@ func (s *State) retained(t *table, now time.Time, inUse []TableVersion) *selecti
 }
 
 // ExpireEarly drops old table versions and purges dropped tables before their retention ends, to free disk space. Named versions,
-// and versions under a legal hold, stay.
+// and versions that a position or a legal hold retains, stay.
 type ExpireEarly struct {
 	Table  string         `json:"table,omitempty"`  // name; "": all tables
 	Before time.Time      `json:"before"`           // versions that were replaced later stay, and tables that were dropped later
 	InUse  []TableVersion `json:"in_use,omitempty"` // versions that queries read, which are kept
+	Force  bool           `json:"force,omitempty"`  // readers' positions retain nothing
 }
 
 func (*ExpireEarly) kind() kind { return kind{"expire_early", onFollower | onFullDisk} }
 
 func (c *ExpireEarly) audit(*State, Result) audit.Entry {
-	return audit.Entry{Change: "table expire", Object: cmp.Or(c.Table, "all tables"), Detail: "versions and dropped tables until " + timeText(c.Before)}
+	e := audit.Entry{Change: "table expire", Object: cmp.Or(c.Table, "all tables"), Detail: "versions and dropped tables until " + timeText(c.Before)}
+	if c.Force {
+		e.Detail += ", forced"
+	}
+	return e
 }
 
 func (c *ExpireEarly) apply(s *State) (Result, error) {
@@ -110,6 +115,9 @@ func (c *ExpireEarly) apply(s *State) (Result, error) {
 			kept := newSelection(t, c.InUse)
 			kept.keepFrom(kept.currentAt(c.Before))
 			kept.keepNamed(s.time)
+			if !c.Force {
+				kept.keepPositions(s.time)
+			}
 			kept.keepRollbacks()
 			kept.expireInherited(c.Before)
 			s.expire(kept, c.InUse)

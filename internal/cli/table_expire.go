@@ -26,13 +26,15 @@ with the same name. Their files are removed immediately, so this cannot be undon
 needs the admin role. "tarn table list --old-versions" shows the size of old versions.
 
 Versions are kept if they are under a legal hold, or in use by a query, transaction or
-backup. A reader's position does not keep its versions: it is reported as lost.`,
+backup. A change feed or a reader's position keeps the versions that it has not read,
+and is named in the result. With --force, the feed restarts and the position is lost.`,
 		Example:           "  tarn table expire orders --older-than 1d\n  tarn table expire --all --yes",
 		Args:              args(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),
 	}
 	c.Flags().BoolVar(&req.All, "all", false, "expire all tables, and empty the trash")
 	c.Flags().StringVar(&olderThan, "older-than", "", "`TIME` expire only versions that were superseded at least this long ago, and keep the trash")
+	c.Flags().BoolVar(&req.Force, "force", false, "also expire the versions that change feeds and positions retain")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	c.RunE = conn.run(func(ctx context.Context, n *client.Client, args []string) (err error) {
 		req.Table = strings.Join(args, "")
@@ -69,13 +71,16 @@ func confirmDeletion(term *terminal, data string) error {
 }
 
 func printExpired(out *output, done wire.Expired) error {
-	lost := ""
+	positions := ""
+	if len(done.Positions) > 0 {
+		positions = "; positions that retain versions (see --force): " + strings.Join(done.Positions, ", ")
+	}
 	if len(done.LostPositions) > 0 {
-		lost = "; lost positions: " + strings.Join(done.LostPositions, ", ")
+		positions += "; lost positions: " + strings.Join(done.LostPositions, ", ")
 	}
 	err := out.printMessage(done, func() error {
 		return out.printDone("deleted %s and %s, freed %s; %s kept%s",
-			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"), health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"), lost)
+			fault.Count(done.Versions, "old version"), fault.Count(done.Dropped, "dropped table"), health.Bytes(done.Bytes), fault.Count(done.Kept, "old version"), positions)
 	})
 	if err == nil && len(done.Unreached) > 0 {
 		return fault.Errorf(fault.Unavailable, "the versions have expired, but their files may still be on these nodes: %s", strings.Join(done.Unreached, ", ")).
