@@ -192,6 +192,12 @@ func TestSnapshotPlusFeedEqualsTable(t *testing.T) {
 					followers[len(followers)-1].wantEqual(t, w.c, w.name, w.query("SELECT * FROM "+w.name))
 				}
 				w.step()
+				if step == 50 {
+					w.query("TRUNCATE " + w.name)
+				}
+				if step%10 == 0 { // the feed has not yet processed the step
+					w.must(&catalog.ExpireEarly{Before: time.Now()})
+				}
 				if step == 40 {
 					w.stop()
 					w.start()

@@ -142,6 +142,9 @@ func (s *State) commitTo(t *table, c Commit) Result {
 		c.TotalDeleted += last.TotalDeleted
 		c.LastSnapshot = max(c.LastSnapshot, last.LastSnapshot)
 		c.LastPurge = last.LastPurge
+		if c.Operation != OperationRollback {
+			c.LastTruncate = max(c.LastTruncate, last.LastTruncate)
+		}
 		c.DirectWrite = cmp.Or(c.DirectWrite, last.DirectWrite)
 		c.continueSnapshot(last)
 	} else {

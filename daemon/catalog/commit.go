@@ -77,6 +77,9 @@ type CommitSegments struct {
 	Operation string `json:"operation,omitempty"` // for the history; default "append"
 	Detail    string `json:"detail,omitempty"`
 
+	// Truncates marks a commit that replaces the whole table. See Commit.LastTruncate.
+	Truncates bool `json:"truncates,omitempty"`
+
 	// Expired marks a commit by the storage policy, which may delete archived rows. Statements may not.
 	Expired bool `json:"expired,omitempty"`
 
@@ -358,6 +361,9 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	if c.Operation != OperationMerge {
 		entry.Deleted = removed
 		entry.TotalDeleted = removed
+	}
+	if c.Truncates {
+		entry.LastTruncate = version
 	}
 	if c.Restore != nil { // removed includes the inputs of the primary's merges, which retention need not keep
 		entry.TotalDeleted = c.Restore.TotalDeleted - t.newest.Commit.TotalDeleted

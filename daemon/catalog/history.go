@@ -66,20 +66,21 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 	return stored, nil
 }
 
-// KeptSegments returns the segment entries of all retained versions of a table, except versions that were rolled back.
+// KeptSegments returns the segment entries of all retained versions of a table, except versions that were rolled back or truncated.
 func (ts *TableStore) KeptSegments(id TableID) Walker {
 	t, ok := ts.tables.Get(id)
 	if !ok {
 		return newTree(order{}, nil).Walk
 	}
 
-	isUndone := t.undoneAt(t.newest.Version)
+	isUndone := t.undoneAt(t.newest)
 	return Walker(t.all.Walk).Only(func(seg *Segment) bool { return !isUndone(seg) })
 }
 
-// undoneAt returns a test for the segments whose commit was rolled back by a version up to v. On a second site, it also holds for the
-// entries that a backup has ended, because each backup has all tombstones that still count.
-func (t *table) undoneAt(v Version) func(*Segment) bool {
+// undoneAt returns a test for the segments whose commit was rolled back or truncated as of a version. On a second site, it also holds
+// for the entries that a backup has ended, because each backup has all tombstones that still count.
+func (t *table) undoneAt(at *Snapshot) func(*Segment) bool {
+	v := at.Version
 	var rollbacks [][2]Version // each has undone the versions between these
 	for _, c := range slices.Backward(t.commits.View()) {
 		to, ok := c.rolledBackTo()
@@ -89,7 +90,8 @@ func (t *table) undoneAt(v Version) func(*Segment) bool {
 		}
 	}
 	return func(seg *Segment) bool {
-		return seg.Removed != 0 && t.operationOf(seg.Removed) == OperationRestore || slices.ContainsFunc(rollbacks, func(r [2]Version) bool { return r[0] < seg.Added && seg.Added < r[1] })
+		isReplaced := seg.Removed != 0 && (seg.Removed <= at.Commit.LastTruncate || t.operationOf(seg.Removed) == OperationRestore)
+		return isReplaced || slices.ContainsFunc(rollbacks, func(r [2]Version) bool { return r[0] < seg.Added && seg.Added < r[1] })
 	}
 }
 

@@ -39,7 +39,7 @@ func (n *NewSnapshot) addTo(c *Commit) {
 // continueSnapshot joins the commit to the Iceberg snapshot of the previous commit, if both belong to one transaction. An engine's version
 // and a rollback end a snapshot, because the engine knows these states.
 func (c *Commit) continueSnapshot(previous Commit) {
-	if !c.isAtomicWith(previous) || previous.Snapshot != nil || previous.Operation == "rollback" {
+	if !c.isAtomicWith(previous) || previous.Snapshot != nil || previous.Operation == OperationRollback {
 		return
 	}
 	c.SnapshotFrom = cmp.Or(previous.SnapshotFrom, previous.Version)

@@ -55,7 +55,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 
 	t := *old
 	version := t.newest.Version + 1
-	entry := Commit{Operation: OperationRollback, Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID}
+	entry := Commit{Operation: OperationRollback, Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID, LastTruncate: before.Commit.LastTruncate}
 	wanted := map[SegmentID]*Segment{}
 	for _, seg := range before.entriesNotIn(old.newest) {
 		wanted[seg.ID] = seg

@@ -16,7 +16,7 @@ func (ts *TableStore) Tombstones(at *Snapshot) (found []*Segment) {
 	if !ok || len(at.Options.PrimaryKey) == 0 {
 		return nil
 	}
-	isUndone := t.undoneAt(at.Version)
+	isUndone := t.undoneAt(at)
 	for seg := range t.removedEntries() {
 		isGone := seg.Removed <= at.Version && at.Segment(seg.ID) == nil
 		if isGone && t.hasOnlyTombstones(seg) && !isUndone(seg) && !seg.IsArchived() && t.checkOlder(seg, at.Schema.ID) == nil {

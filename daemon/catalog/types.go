@@ -161,6 +161,9 @@ type Commit struct {
 	// LastPurge is the first version after the last purge, or 0. Earlier versions have other segments than readers may have cached.
 	LastPurge Version `json:"last_purge,omitempty"`
 
+	// LastTruncate is the newest version that replaced the whole table and was not rolled back, or 0. Earlier sequence values do not count.
+	LastTruncate Version `json:"last_truncate,omitempty"`
+
 	// DirectWrite is the time when a typed topic's rows last changed other than by its records, as by a statement or a rollback.
 	DirectWrite time.Time `json:"direct_write,omitzero"`
 

@@ -89,7 +89,7 @@ func (n *Node) tryOnce(ctx context.Context, table string, sent wire.Sent, need a
 	load.Affected = rows
 	r, err := load.Commit()
 	if !r.Duplicate {
-		r.Rows = rows
+		r.Rows = load.Affected
 	}
 	if need.Privileges()&wire.Insert != 0 {
 		err = n.orConflict(ctx, load.Table(), err)
@@ -147,9 +147,16 @@ func (n *Node) modify(ctx context.Context, m *sql.Modify, sent wire.Sent) (*wire
 	return n.untilCommitted(ctx, m.Table, sent, needOf(m), func(load *ingest.Load) (int64, error) { return n.modifyRows(ctx, load, m) })
 }
 
-// modifyRows adds the changes of a DELETE or UPDATE to a load, and returns the affected row count.
+// modifyRows adds the changes of a DELETE, UPDATE or TRUNCATE to a load, and returns the affected row count.
 func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify) (count int64, err error) {
 	t := load.Table()
+	if m.Truncate {
+		if t.SegmentCount() > 0 || len(t.Options.PrimaryKey) > 0 { // old versions may have tombstones
+			load.Truncate()
+		}
+		return t.Commit.TotalRows, nil
+	}
+
 	columns := n.returnedColumns(t.Schema.Fields)
 	if m.Set != nil {
 		columns = t.Schema.Fields

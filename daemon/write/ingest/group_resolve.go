@@ -144,7 +144,7 @@ func (k *resolver) lookUp(ctx context.Context, o *outcome) (map[int][]keys.Match
 		}
 	}
 	if slices.ContainsFunc(k.all, func(r fitting) bool { return r.mode == wire.ModeUpsert && r.sequence != nil }) {
-		o.highest, err = k.search.Highest(ctx, k.table, k.g.Catalog.View().TableStore.KeptSegments(k.table.ID))
+		o.highest, err = k.search.Highest(ctx, k.table, k.g.Catalog.View().TableStore.KeptSegments(k.table.ID), found)
 	}
 	return found, err
 }
@@ -219,7 +219,9 @@ func (k *resolver) append(o *outcome, request int) error {
 		return k.search.Columns.ExistsError(k.all[request].keys, row)
 	}
 	for row, n := range numbers {
-		o.advance(n, k.all[request].sequence, row)
+		if o.highest != nil {
+			o.highest[n] = k.all[request].sequence[row]
+		}
 	}
 	return nil
 }

@@ -328,7 +328,7 @@ func (l *Load) operation() string {
 	switch {
 	case l.mode != "":
 		return l.mode
-	case len(l.deleted.by) == 0:
+	case !l.deletesRows():
 		return "append"
 	case l.rows == 0:
 		return "delete"

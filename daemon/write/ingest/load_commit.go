@@ -33,11 +33,11 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		return wire.Receipt{}, err
 	}
 	slices.SortFunc(l.written, func(a, b newSegment) int { return cmp.Compare(a.ID, b.ID) }) // as they were begun
-	if l.rows == 0 && l.create == nil && len(l.deleted.by) == 0 && l.replaced == nil && l.overwrite == nil {
+	if l.rows == 0 && l.create == nil && !l.deletesRows() && l.replaced == nil {
 		return wire.Receipt{Version: int64(l.table.Version)}, nil
 	}
 
-	defer l.g.lockTable(l.ctx, l.table.ID, len(l.deleted.by) > 0 || l.mode == wire.ModeReplace)()
+	defer l.g.lockTable(l.ctx, l.table.ID, l.deletesRows() || l.mode == wire.ModeReplace)()
 	if l.needsKeys() {
 		l.keys, err = l.newLoadKeys(l.ctx)
 		if err != nil {
@@ -96,6 +96,9 @@ func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
 	return out, nil
 }
 
+// deletesRows reports whether a statement's load deletes rows, by id or all of them.
+func (l *Load) deletesRows() bool { return len(l.deleted.by) > 0 || l.overwrite != nil }
+
 // needsKeys reports whether the load needs a primary key lookup.
 func (l *Load) needsKeys() bool {
 	return len(l.table.Options.PrimaryKey) > 0 && !l.KeepsKeys && l.rows > 0
@@ -110,20 +113,20 @@ func (l *Load) lastWins() bool {
 func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at catalog.Version, err error) {
 	cmd = catalog.CommitSegments{
 		Table: l.table.ID, SchemaID: l.table.Schema.ID, Create: l.create,
-		Key: l.key, Content: l.content(), Noncanonical: l.noncanonical(), Operation: l.operation(),
+		Key: l.key, Content: l.content(), Noncanonical: l.noncanonical(), Operation: l.operation(), Truncates: l.replacesTable(),
 	}
 	if l.hold != nil {
 		cmd.Hold = l.hold.ID
 	}
 	if l.batch.Producer != "" {
 		cmd.Producers = []wire.BatchID{l.batch}
-		cmd.Affected = map[string]int64{l.batch.Producer: l.Affected}
+		defer func() { cmd.Affected = map[string]int64{l.batch.Producer: l.Affected} }() // TRUNCATE counts its rows below
 	}
 	if l.KeepsKeys && len(l.table.Options.PrimaryKey) > 0 {
 		cmd.KeysAt = catalog.KeysKept
 	}
 	readsTable := l.keys != nil || l.mode == wire.ModeReplace
-	if !readsTable && len(l.deleted.by) == 0 {
+	if !readsTable && !l.deletesRows() {
 		return cmd, 0, nil
 	}
 
@@ -159,6 +162,9 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 		return cmd, 0, err
 	}
 	l.gone = deleted.rows(t)
+	if l.mode == "" && l.overwrite != nil {
+		l.Affected = l.gone
+	}
 	return cmd, t.Version, l.g.deleteRows(ctx, &cmd, t, deleted.by, lost)
 }
 

@@ -18,6 +18,15 @@ func (l *Load) Overwrite(readsTable bool) {
 	l.overwrite = &overwrite{readsTable}
 }
 
+// Truncate makes a statement's load delete all rows and tombstones that the table has at the commit, without reading them. Commit sets
+// Affected. The load must have no rows.
+func (l *Load) Truncate() { l.overwrite = &overwrite{} }
+
+// replacesTable reports whether the load replaces the whole table; see catalog.Commit.LastTruncate.
+func (l *Load) replacesTable() bool {
+	return l.overwrite != nil || l.mode == wire.ModeReplace && l.replaced == nil && len(l.table.PartitionBy) == 0
+}
+
 // overwrittenIn returns all rows of t, the table's newest version.
 func (l *Load) overwrittenIn(t *catalog.Snapshot) (*deletedRows, error) {
 	changed := t.Commit.TotalRows != l.table.Commit.TotalRows || l.g.Catalog.ViewIn(l.ctx).TableStore.MayHaveNewKeys(t.ID, l.table.Version)

@@ -77,7 +77,7 @@ func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.Re
 // dropLate finds the load's rows whose sequence value is lower than that of the table's row or tombstone. It removes their keys
 // from found, so that the table's rows stay.
 func (k *loadKeys) dropLate(ctx context.Context, t *catalog.Snapshot, part *keyPart, found map[int][]keys.Match) error {
-	highest, err := part.search.Highest(ctx, t, k.l.g.Catalog.ViewIn(ctx).TableStore.KeptSegments(t.ID))
+	highest, err := part.search.Highest(ctx, t, k.l.g.Catalog.ViewIn(ctx).TableStore.KeptSegments(t.ID), found)
 	if err != nil {
 		return err
 	}

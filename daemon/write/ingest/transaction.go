@@ -398,7 +398,8 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 		return nil, err
 	}
 
-	if len(commits) == 0 && len(d.places.found) > 0 {
+	d.truncates = base != nil && t.Commit.LastTruncate > base.Version
+	if len(commits) == 0 && (len(d.places.found) > 0 || d.truncates) {
 		commit(t.Schema.ID)
 	}
 	var all []*catalog.CommitSegments

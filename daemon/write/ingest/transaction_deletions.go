@@ -11,6 +11,8 @@ type transactionDeletions struct {
 	table  *catalog.Snapshot                     // at the end of the transaction
 	own    map[catalog.SegmentID]*roaring.Bitmap // rows of segments that it has written
 	places *places                               // of all other rows
+
+	truncates bool // it has replaced the whole table
 }
 
 // add collects the rows that the transaction deleted from a segment. old and seg are the segment's catalog entries at the
@@ -67,9 +69,10 @@ func (d *transactionDeletions) commit(to *catalog.CommitSegments, isFirst bool) 
 	var older map[int]*roaring.Bitmap
 	if isFirst {
 		older = d.places.found
+		to.Truncates = d.truncates
 	}
 
-	if len(older) > 0 {
+	if len(older) > 0 || to.Truncates {
 		to.Operation = "delete"
 		if len(to.Segments) > 0 {
 			to.Operation = "update"
@@ -86,6 +89,9 @@ func (d *transactionDeletions) commit(to *catalog.CommitSegments, isFirst bool) 
 	for i, file := range to.Stripes[stripes:] {
 		d.c.made = append(d.c.made, file)
 		to.Stripes[stripes+i] = d.c.g.complete(file)
+	}
+	if to.Truncates && d.table.Options.SequenceBy != "" && len(to.Remove) < len(older) { // their sequence values would still count
+		return conflict(d.table, "a merge has combined the truncated rows with concurrently added rows")
 	}
 	return nil
 }

@@ -191,11 +191,11 @@ func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *ownKey
 		return conflict(t, "it was altered, and rows were added concurrently")
 	}
 	kept := c.t.Base().TableStore.KeptSegments(t.ID).Only(func(seg *catalog.Segment) bool { return c.now.TableStore.IsReferenced(seg.ID) })
-	before, err := own.sequenced.Highest(c.g.ctx, now, kept)
+	before, err := own.sequenced.Highest(c.g.ctx, now, kept, nil)
 	if err != nil {
 		return err
 	}
-	after, err := own.sequenced.Highest(c.g.ctx, now, c.now.TableStore.KeptSegments(t.ID))
+	after, err := own.sequenced.Highest(c.g.ctx, now, c.now.TableStore.KeptSegments(t.ID), nil)
 	for key := range after {
 		if after[key] > before[key] {
 			return conflict(t, "a concurrent commit has changed the same primary keys")

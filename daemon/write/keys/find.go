@@ -66,8 +66,8 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 }
 
 // Highest returns each searched primary key's highest value in the sequence (row version) column of the segments, including
-// deleted rows.
-func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, walk catalog.Walker) ([]int64, error) {
+// deleted rows. For the keys in live, a result of In, it returns the live row's value, which a statement may have lowered.
+func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, walk catalog.Walker, live map[int][]Match) ([]int64, error) {
 	segments, err := s.searchNew(ctx, t, walk)
 	if err != nil {
 		return nil, err
@@ -79,6 +79,11 @@ func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, walk catalog.
 	for _, seg := range segments {
 		for _, m := range s.found[seg.ID] {
 			highest[m.Key] = max(highest[m.Key], m.Sequence)
+		}
+	}
+	for _, rows := range live {
+		for _, m := range rows {
+			highest[m.Key] = m.Sequence
 		}
 	}
 	return highest, nil
