@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
@@ -49,6 +50,21 @@ func (c *Commit) continueSnapshot(previous Commit) {
 	case earlier != "alter" && earlier != "create" && earlier != c.Operation:
 		c.SnapshotOperation = "overwrite"
 	}
+}
+
+// snapshotOperation returns the Commit.SnapshotOperation of a version from a backup, which adds some segments and changes or removes
+// others. It stays OperationRestore if the appended rows cannot be told from merged, updated or deleted rows.
+func (c *TableCopy) snapshotOperation(version Version, added []*Segment, changed int) string {
+	succeedsOtherTable := !c.Exists && version > 1
+	hasDeletedRows := slices.ContainsFunc(added, func(seg *Segment) bool { return seg.Deleted != nil })
+	switch {
+	case succeedsOtherTable || hasDeletedRows:
+	case changed+len(c.Sources) == 0:
+		return "append"
+	case len(added) == 0:
+		return "overwrite"
+	}
+	return OperationRestore
 }
 
 // allowDeleteFiles upgrades a table from Iceberg's format version 1, which cannot represent deleted rows. t must be a copy.

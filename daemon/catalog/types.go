@@ -154,7 +154,7 @@ type Commit struct {
 	LastSnapshot Version               `json:"last_snapshot,omitempty"`
 
 	// The versions of a transaction are one Iceberg snapshot, even after some have expired. SnapshotFrom is its first version, and
-	// SnapshotOperation its operation so far. They default to Version and Operation.
+	// SnapshotOperation its operation so far. They default to Version and Operation. See also TableCopy.snapshotOperation.
 	SnapshotFrom      Version `json:"snapshot_from,omitempty"`
 	SnapshotOperation string  `json:"snapshot_operation,omitempty"`
 

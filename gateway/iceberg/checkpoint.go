@@ -38,10 +38,14 @@ func checkpointOf(summary wire.Properties) *wire.MovePosition {
 	return nil
 }
 
-// withCheckpoints inserts an ancestor without changes for each job whose last snapshot is not among the snapshots.
+// withCheckpoints inserts an ancestor without changes for each job whose last snapshot is not an ancestor of the newest one.
 func (t *Table) withCheckpoints(snapshots []snapshotJSON) []snapshotJSON {
+	first := len(snapshots) - 1
+	for first > 0 && snapshots[first].Parent == snapshots[first-1].ID {
+		first--
+	}
 	shown := map[string]bool{}
-	for i := 0; i < len(snapshots) && t.Checkpoints != nil; i++ {
+	for i := first; i < len(snapshots) && t.Checkpoints != nil; i++ {
 		summary, _ := snapshots[i].Summary.(wire.Properties)
 		if c := checkpointOf(summary); c != nil {
 			shown[c.Name] = true
@@ -49,7 +53,7 @@ func (t *Table) withCheckpoints(snapshots []snapshotJSON) []snapshotJSON {
 	}
 
 	var ancestors []snapshotJSON
-	oldest := &snapshots[0]
+	oldest := &snapshots[first]
 	for _, summary := range t.Checkpoints {
 		c := checkpointOf(summary)
 		if c == nil || shown[c.Name] {
@@ -63,5 +67,5 @@ func (t *Table) withCheckpoints(snapshots []snapshotJSON) []snapshotJSON {
 		ancestors = append(ancestors, ancestor)
 		oldest.Parent = ancestor.ID
 	}
-	return slices.Concat(ancestors, snapshots)
+	return slices.Insert(snapshots, first, ancestors...)
 }

@@ -168,6 +168,18 @@ func (t *Table) operation(c wire.Commit, n totals) string {
 	return cmp.Or(operations[c.Operation], "overwrite")
 }
 
+// missingSnapshot is an id that no snapshot has.
+const missingSnapshot = minSnapshotID - 1
+
+// parentID returns the id of a snapshot's parent. An incremental scan skips an "overwrite", but fails at a missing ancestor. So the parent
+// is missing if the snapshot may include appends: it is a backup that has other changes too, or its operation is unknown.
+func (t *Table) parentID(c wire.Commit) int64 {
+	if c.Operation == "restore" || c.Operation == "" {
+		return missingSnapshot
+	}
+	return t.SnapshotID(t.parentOf(c.Version))
+}
+
 // snapshotJSON and its parts are structs, unlike the rest of the metadata, because a table has up to 1,000 of them.
 type snapshotJSON struct {
 	List       string `json:"manifest-list"`
@@ -225,7 +237,7 @@ func (t *Table) snapshots(commits []wire.Commit) (snapshots []snapshotJSON, log 
 			Files: n.files, Rows: n.rows, DeleteFiles: n.deleteFiles, Deleted: n.deleted,
 		}
 		snapshots = append(snapshots, snapshotJSON{
-			ID: t.SnapshotID(c.Version), Parent: t.SnapshotID(t.parentOf(c.Version)), Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: icebergID(c.SchemaID),
+			ID: t.SnapshotID(c.Version), Parent: t.parentID(c), Sequence: c.Version, TimeMillis: c.Time.UnixMilli(), Schema: icebergID(c.SchemaID),
 			List: t.Location() + "/" + t.ListName(c.Version, t.Schema(c.SchemaID)), Summary: summary.with(c.Snapshot),
 		})
 		if i == len(commits)-1 || commits[i+1].Time.UnixMilli() != c.Time.UnixMilli() {
