@@ -17,8 +17,7 @@ import (
 //
 //	request   keys    outcome
 //	upsert    1, 2    replaces the row of the table with the key 1
-//	append    2, 3    fails, because the first request has added the key 2
-//	delete    1, 3    deletes the row of the first request, which is never written
+//	delete    1, 3    deletes the new row with the key 1, which is never written
 type resolver struct {
 	g       *Ingester
 	table   *catalog.Snapshot // version in which the keys were looked up
@@ -304,8 +303,8 @@ func (k *resolver) operation(o *outcome) string {
 	}
 	switch {
 	case k.all[0].statement != nil:
-		return k.all[0].operation()
-	case modes[wire.ModeUpsert] || modes[""] && modes[wire.ModeDelete]:
+		return k.all[0].statement.Operation
+	case modes[wire.ModeUpsert]:
 		return "upsert"
 	case modes[wire.ModeDelete]:
 		return "delete"

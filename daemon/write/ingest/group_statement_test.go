@@ -98,7 +98,7 @@ func TestSequencedUpsertsShareACommit(t *testing.T) {
 	gr, table := newKeyedTable(t)
 	all := []*request{
 		{mode: wire.ModeUpsert, batch: keyedRows(table, 7, 0)},
-		{batch: keyedRows(table, 7, 8)},
+		{mode: wire.ModeUpsert, batch: keyedRows(table, 7, 8)},
 		{mode: wire.ModeUpsert, batch: keyedRows(table, 6, 0, 1, 8)}, // only id 1 is newer
 		{mode: wire.ModeUpsert, batch: keyedRows(table, 4, 2, 9)},    // id 2 is older than the table's row
 	}
@@ -109,6 +109,20 @@ func TestSequencedUpsertsShareACommit(t *testing.T) {
 		if r.err != nil || r.receipt.Rows != 1 {
 			t.Errorf("request %d: got %+v, %v; want one row", i, r.receipt, r.err)
 		}
+	}
+}
+
+// TestAppendsHaveTheirOwnCommit: Iceberg's incremental scans would skip appended rows in the commit of an upsert or delete.
+func TestAppendsHaveTheirOwnCommit(t *testing.T) {
+	gr, table := newKeyedTable(t)
+	now := flushAll(gr, []*request{
+		{batch: keyedRows(table, 6, 8)},
+		{mode: wire.ModeUpsert, batch: keyedRows(table, 6, 0)},
+		{batch: keyedRows(table, 6, 9)},
+		{mode: wire.ModeDelete, batch: keyedRows(table, 6, 1)},
+	})
+	if now.Version != table.Version+2 || now.Commit.Operation != "append" || now.Commit.Rows != 2 {
+		t.Errorf("got %+v; want two versions, of which the second appends two rows", now.Commit)
 	}
 }
 

@@ -32,18 +32,21 @@ type request struct {
 	err     error
 }
 
-// sharesWith reports whether two requests may be in one commit. A statement shares only with its own kind, so that the history, the
-// audit log and a recovery can tell updates from appends.
+// sharesWith reports whether two requests may be in one commit. Each shares only with its own kind, so that the history, the
+// audit log, a recovery and Iceberg's incremental scans can tell updates from appends.
 func (r *request) sharesWith(other *request) bool {
-	return !r.alone && !other.alone && r.operation() == other.operation()
+	return !r.alone && !other.alone && r.kind() == other.kind()
 }
 
-// operation returns a statement's name in the table history, or "" for a batch.
-func (r *request) operation() string {
-	if r.statement == nil {
-		return ""
+// kind distinguishes each kind of statement, batches of upserts or deletes, and batches of appends.
+func (r *request) kind() string {
+	switch {
+	case r.statement != nil:
+		return "statement " + r.statement.Operation
+	case r.mode != "":
+		return "change"
 	}
-	return r.statement.Operation
+	return "append"
 }
 
 // mayBeForgotten reports whether the request may have been committed by another node, and then evicted from the deduplication window,
