@@ -217,11 +217,6 @@ func (k *resolver) append(o *outcome, request int) error {
 		}
 		return k.search.Columns.ExistsError(k.all[request].keys, row)
 	}
-	for row, n := range numbers {
-		if o.highest != nil {
-			o.highest[n] = k.all[request].sequence[row]
-		}
-	}
 	return nil
 }
 
