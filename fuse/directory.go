@@ -41,14 +41,21 @@ func (d *dirNode) OpendirHandle(ctx context.Context, _ uint32) (fs.FileHandle, u
 func (d *dirNode) visit(ctx context.Context) (*folder, holdWalk, error) {
 	table, _, _ := strings.Cut(d.path[1:], "/")
 	by := d.m.threads.callerOf(ctx)
-	f, hold, err := d.view.walks.list(place{by.process, d.format, table}, by.thread, d.path[1+len(table):], func() (*folder, error) {
+	dir := d.path[1+len(table):]
+	var outage error
+	f, hold, err := d.view.walks.list(ctx, place{by.process, d.format, table}, by.thread, dir, func() (*folder, error) {
 		t, err := d.view.catalog.tableOrOutage(ctx, table)
 		if err != nil {
 			return nil, err
 		}
-		d.m.fail("list", d.path, t.root.cause)
+		outage = t.root.cause
 		return t.root, nil
 	})
+	d.m.fail("list", d.path, outage)
+	if err == errBusy {
+		d.m.fail("list", d.path, err)
+		f, err = d.view.catalog.refuse(table, dir, err)
+	}
 	if f != nil || err != nil {
 		return f, hold, err
 	}

@@ -28,19 +28,16 @@ type opendir struct {
 	newest *folder // the table's directory in the newest snapshot; nil: not loaded
 	now    time.Time
 	pause  time.Duration // see walks.pause
+
+	arrived time.Time // before any wait
 }
 
-// hasBusyPool reports whether the caller's process may have queued listings, given its last listing by a helper. Unknown threads
-// are unrelated processes.
-func (req opendir) hasBusyPool(helpedAt time.Time) bool {
-	return req.thread != unknownThread && req.now.Sub(helpedAt) < req.pause
-}
-
-// list returns the directory, and the walk that has served it, if any. It changes nothing and fails if it needs req.newest.
+// list returns the directory, and the walk that has served it, if any. It changes nothing and fails if it needs req.newest, or
+// must wait.
 func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 	own := r.traces[req.thread]
 	k, isOwn := r.assign(own, req)
-	if req.newest == nil && (k == nil || k.isIdle(req)) {
+	if req.newest == nil && (k == nil || k.isIdle(req)) || k == nil && r.mustWait(own, req) {
 		return nil, nil, false
 	}
 
@@ -61,7 +58,7 @@ func (r *reader) list(req opendir) (f *folder, k *walk, ok bool) {
 	f = snapshot.at(req.dir)
 	switch {
 	case isOwn:
-		own.add(req, snapshot, k != nil && k != own.subtree)
+		own.add(req, snapshot, k)
 	case f.subdirectories() > 0 && req.thread != unknownThread:
 		r.traces[req.thread] = newTrace(k, own, req)
 	case f != nil:
@@ -93,12 +90,10 @@ func (r *reader) serve(k *walk, req opendir) *folder {
 // help records a helper's listing in a walk. It may belong to any running walk with that snapshot, so none of these becomes idle.
 func (r *reader) help(k *walk, req opendir) {
 	r.helpedAt = req.now
-	if req.thread == unknownThread {
-		return
-	}
 	for _, other := range r.walks {
 		if other.snapshot == k.snapshot && other.pending > 0 && !other.isIdle(req) {
 			other.active = req.now
+			other.helpedAt = req.now
 		}
 	}
 }
@@ -122,25 +117,32 @@ func (r *reader) assign(own *trace, req opendir) (_ *walk, isOwn bool) {
 	return nil, false
 }
 
-// laterWalk returns a traversal that has moved to this thread, as goroutines do: helpers have completed the thread's own walk, and
-// a later walk lacks the directory. Queries of single partitions look like helpers, so after such a query the later walk must also
-// have reached the directory.
+// laterWalk returns a traversal that has moved to this thread, although the listing also fits the thread's own trace.
 func (r *reader) laterWalk(own *trace, req opendir) *walk {
-	if own.walk.pending > 0 || own.isDoubled && (own.isRepeat(req) || len(own.listed) > 2) {
+	if own.isDoubled && own.walk.owner == req.thread && (own.isRepeat(req) || len(own.listed) > 2) {
 		return nil
 	}
-	return r.find(func(k *walk) bool {
-		isLater := k.start == own.walk.start && k.begun.After(own.listedAt) && !k.isIdle(req) && k.lacks(req)
-		return isLater && (req.now.Sub(r.directAt) >= walkLife || k.isNext(req.dir))
-	})
+	return r.find(func(k *walk) bool { return k != own.walk && !k.isIdle(req) && k.lacks(req) && r.hasMoved(k, own, req) })
 }
 
-// helpedWalk returns the walk that a thread helps with a listing, or nil. It prefers a running walk to a poll. A helper may list a
-// directory twice.
-func (r *reader) helpedWalk(req opendir) *walk {
-	if k := r.find(func(k *walk) bool { return k.hasFiles && !k.isIdle(req) && k.lacks(req) }); k != nil {
-		return k
+// hasMoved reports whether a walk takes precedence over a thread's trace. A helper's trace ends with its snapshot. An owner's trace
+// ends when helpers have continued it, as with goroutines. Queries of single partitions look like helpers, so after such a query they
+// must have completed it, and the later walk must have reached the directory.
+func (r *reader) hasMoved(k *walk, own *trace, req opendir) bool {
+	if own.walk.owner != req.thread {
+		return req.dir == own.start || k.begun.After(own.listedAt)
 	}
+	if k.start != own.walk.start || !k.begun.After(own.listedAt) {
+		return false
+	}
+	if req.now.Sub(r.directAt) < walkLife {
+		return own.walk.pending == 0 && k.isNext(req.dir)
+	}
+	return own.walk.pending == 0 || own.walk.served[req.dir].toHelpers > 0
+}
+
+// helpedWalk returns the walk that a thread helps with a listing, or nil. A helper may list a directory twice.
+func (r *reader) helpedWalk(req opendir) *walk {
 	if k := r.find(func(k *walk) bool { return k.lacks(req) }); k != nil {
 		return k
 	}
@@ -149,28 +151,32 @@ func (r *reader) helpedWalk(req opendir) *walk {
 	})
 }
 
-// sharedWalk returns the running walk whose snapshot a new traversal must use, or nil.
-func (r *reader) sharedWalk(req opendir) *walk {
-	return r.find(func(k *walk) bool { return k.isShared(req, r.helpedAt) })
+// mustWait reports whether a listing starts a traversal while helpers may still serve an older snapshot. A helper's listing could
+// belong to either traversal, so the older one must end first. It does end, because all other new traversals wait too.
+func (r *reader) mustWait(own *trace, req opendir) bool {
+	if req.newest.at(req.dir).subdirectories() == 0 || own != nil && own.keepsSnapshot(req) || r.mayBePair(req) {
+		return false
+	}
+	k := r.find(func(k *walk) bool { return k.isRunning(req) && r.expectsHelpers(k, req) })
+	return k != nil && k.snapshot != req.newest && !k.takenAt.After(req.arrived)
 }
 
-// mustDrain reports whether a new traversal should wait until the running traversals have ended, because their shared snapshot is
-// too old. The second listing of a pair never waits.
-func (r *reader) mustDrain(req opendir) bool {
-	own := r.traces[req.thread]
-	isPair := own != nil && own.rounds == 1 && own.keepsSnapshot(req)
-	if k, _ := r.assign(own, req); k != nil || isPair || req.newest.at(req.dir).subdirectories() == 0 {
-		return false
-	}
+// expectsHelpers reports whether the process uses helpers, and the walk has not gone on without them for long, as os.walk does.
+func (r *reader) expectsHelpers(k *walk, req opendir) bool {
+	return req.now.Sub(r.helpedAt) < walkLife && req.now.Sub(later(k.begun, r.helpedAt)) < 4*req.pause
+}
+
+// mayBePair reports whether an unknown thread may be repeating its listing, as DuckDB does, just after the subdirectories have
+// changed. It has no trace that could detect the change.
+func (r *reader) mayBePair(req opendir) bool {
 	k := r.sharedWalk(req)
-	if k == nil || k.snapshot == req.newest {
-		return false
-	}
-	age := req.now.Sub(k.takenAt)
-	if !req.hasBusyPool(r.helpedAt) {
-		return age >= walkLife
-	}
-	return age >= shortWalkLife || k.pending > 0 && k.snapshot.isRevokedBy(req.newest)
+	return req.thread == unknownThread && k != nil && req.now.Sub(k.begun) < req.pause/20 &&
+		!k.snapshot.at(req.dir).hasSameNames(req.newest.at(req.dir))
+}
+
+// sharedWalk returns a running walk whose snapshot still counts as the newest, or nil.
+func (r *reader) sharedWalk(req opendir) *walk {
+	return r.find(func(k *walk) bool { return k.isRunning(req) && req.now.Sub(k.takenAt) < req.pause })
 }
 
 // startWalk begins a traversal. own is the thread's previous traversal, or nil.
@@ -178,22 +184,27 @@ func (r *reader) startWalk(own *trace, req opendir) *walk {
 	shared := r.sharedWalk(req)
 	if own != nil && own.keepsSnapshot(req) {
 		shared = cmp.Or(own.subtree, own.walk)
+	} else if shared != nil && shared.snapshot == req.newest {
+		shared = nil
 	}
 	k := newWalk(req, req.newest, req.now)
 	if shared != nil && shared.snapshot.at(req.dir).subdirectories() > 0 && !shared.snapshot.isRevokedBy(req.newest) {
 		k = newWalk(req, shared.snapshot, shared.takenAt)
 	}
-	if k.snapshot == req.newest && req.now.Sub(k.takenAt) >= shortWalkLife {
-		k.takenAt = req.now
-	}
+	r.admit(k)
+	return k
+}
 
+// admit lets helpers join a walk, unless a newer snapshot has replaced the walk's. Walks with other snapshots go on without helpers.
+func (r *reader) admit(k *walk) {
+	if r.find(func(other *walk) bool { return other.snapshot != k.snapshot && other.takenAt.After(k.takenAt) }) != nil {
+		return
+	}
 	r.walks = slices.DeleteFunc(r.walks, func(old *walk) bool {
-		isPoll := r.helpedAt.Before(old.begun) && len(old.served) == 1
-		isAbandoned := old.snapshot != k.snapshot && (!old.hasHelpers || req.thread == unknownThread)
-		return old.owner == req.thread && (isPoll || isAbandoned)
+		isPoll := old.owner == k.owner && r.helpedAt.Before(old.begun) && len(old.served) == 1
+		return isPoll || old.snapshot != k.snapshot
 	})
 	r.walks = slices.Insert(r.walks[:min(len(r.walks), maxWalks-1)], 0, k)
-	return k
 }
 
 // openFile reports whether a thread may open a data file. After a traversal with mixed listings, each thread fails once, because
@@ -217,12 +228,14 @@ func (r *reader) openFile(thread int, p *tablePart, now time.Time) (allowed bool
 	return allowed
 }
 
-// expire drops expired walks and traces, and reports whether the reader is empty.
+// expire drops expired walks and traces, and reports whether the reader is empty. An unfinished trace lasts as long as its thread.
 func (r *reader) expire(now time.Time, hasExited func(thread int) bool) bool {
 	r.walks = slices.DeleteFunc(r.walks, func(k *walk) bool { return k.hasExpired(now) })
 	maps.DeleteFunc(r.traces, func(thread int, t *trace) bool {
 		isUnreported := t.isMixed && len(t.failed) == 0
-		return t.walk.hasExpired(now) && now.Sub(t.listedAt) >= lease || !isUnreported && hasExited(thread)
+		hasEnded := hasExited(thread)
+		isOld := t.walk.hasExpired(now) && now.Sub(t.listedAt) >= lease
+		return isOld && (hasEnded || !t.mayResume()) || hasEnded && !isUnreported
 	})
 	return len(r.walks)+len(r.traces) == 0
 }

@@ -32,7 +32,14 @@ func TestScripts(t *testing.T) {
 		"concurrent partitions":          "/ a=1 T2 b b b c commit 1s c=2 T1 b=1 c=1 ok",
 		"thread pool":                    "/ commit T2 a=1 T3 b=1 T2 c=1 ok",
 		"thread pool that is late":       "/ add 5s T2 a=1 T3 b=1 c=1 ok",
-		"concurrent thread pools":        "/ T2 a=1 commit 400ms b=1 400ms T3 / T4 a=1 b=1 c=1 c=1 1s /=2",
+		"query after a pruned query":     "/ T2 a=1 commit 400ms b=1 400ms T3 /=2 T4 a=2 b=2 c=2",
+		"write, then query in a pool":    "/ T2 a b commit T1 /=2 T2 a=2 b=2 commit T1 /=3 T2 a=3",
+		"pool beside a slow traversal":   "/ a commit 400ms b 400ms T2 / T3 a=2 b=2 c=2 T1 c=1 ok",
+		"helper with an earlier subtree": "/ T2 y T3 y/a commit 1s T1 / T3 y T2 y/a=2",
+		"helper with a subtree twice":    "/ T2 y T1 / T2 y y/a commit T1 / T3 y T2 y/a=2",
+		"goroutine that prunes":          "/ a T2 b commit 1s / a=2 T1 b=2",
+		"query of another pid namespace": "T0 / a b commit 100ms /=2 a=2 b=2 c=2",
+		"pair of another pid namespace":  "T0 / a b c 490ms / add 20ms / a=1 a b b c c=1",
 		"goroutine":                      "/ a=1 T2 b=1 c=1 commit 1s / a=2 T1 b=2 c=2 ok",
 		"polls of another pid namespace": "T0 / add 1s / a=2 a=2 b=2 b=2",
 		"other pid namespace":            "T0 / / a=1 a=1 commit b=1 b=1 c=1 c=1 ok 1s / a=2",
@@ -67,7 +74,7 @@ func TestScripts(t *testing.T) {
 		"workers open the files":          "/ a commit 2m b c T2 EIO 1m ok T3 EIO T1 EIO T4 ok",
 		"query after a mixed traversal":   "/ a commit 2m b c / a b c ok",
 		"queries of single partitions":    "/ 2m a commit b 1s a c ok",
-		"expired trace":                   "/ a commit 15m b c ok",
+		"idle for hours":                  "/ a commit 3h b c EIO",
 	} {
 		t.Run(name, func(t *testing.T) { runScript(t, script) })
 	}
@@ -114,45 +121,23 @@ func runScript(t *testing.T, script string) {
 	}
 }
 
-// TestBusyPoolSeesCommits: queries that prune partitions never finish their walks, so each overlaps with the next query.
-func TestBusyPoolSeesCommits(t *testing.T) {
-	h, at := newHike(t)
-	query := func() string {
-		at.advance(10 * time.Millisecond)
-		h.thread = 1
-		h.list("")
-		h.thread = 2
-		return h.list("a")
-	}
-	query()
-	h.newest = treeAt("2")
-	for query() != "2" {
-		if age := at.Now().Sub(epoch); age > shortWalkLife+2*h.walks.pause {
-			t.Fatalf("the commit is invisible after %v", age)
-		}
-	}
-}
-
-// TestSlowTraversalDelaysNoQuery: only a busy thread pool makes new traversals wait.
+// TestSlowTraversalDelaysNoQuery: a traversal that stays in its thread makes no new traversal wait.
 func TestSlowTraversalDelaysNoQuery(t *testing.T) {
-	for _, threads := range [][2]int{{1, 2}, {unknownThread, unknownThread}} {
-		slow, at := newHike(t)
-		slow.walks.sleep = func(time.Duration) { t.Fatalf("thread %d waits", threads[1]) }
-		partitions := strings.Split("abcdefghijklmnopqrstuvwxyz", "")
-		slow.newest = editFiles(nil, "", strings.Join(partitions, "/1 ")+"/1")
-		slow.thread = threads[0]
-		query := *slow
-		query.thread = threads[1]
+	slow, at := newHike(t)
+	slow.walks.sleep = func(time.Duration) { t.Fatal("the query waits") }
+	partitions := strings.Split("abcdefghijklmnopqrstuvwxyz", "")
+	slow.newest = editFiles(nil, "", strings.Join(partitions, "/1 ")+"/1")
+	query := *slow
+	query.thread = 2
 
-		slow.list("")
-		query.list("z")
-		for _, name := range partitions[:22] {
-			slow.list(name)
-			at.advance(shortWalkLife / 20)
-		}
-		query.newest = treeAt("2")
-		query.want("/", "2")
+	slow.list("")
+	query.list("z")
+	for _, name := range partitions[:22] {
+		slow.list(name)
+		at.advance(shortWalkLife / 20)
 	}
+	query.newest = treeAt("2")
+	query.want("/", "2")
 }
 
 // TestRandomTraversals interleaves a process's queries of tables and partitions with polls, commits and pauses. A glob must find the
@@ -196,7 +181,37 @@ func (w workload) run(t *testing.T, seed uint64) (failures int) {
 	globs := make([]func() ([]string, bool), w.queries)
 	starts := make([]string, w.queries)
 	threads := []int{1, 2, 3}
+	isInCall := make([]bool, w.queries)
 	paused := 0
+
+	step := func(i int) {
+		if globs[i] == nil || isInCall[i] {
+			return
+		}
+		h.thread = threads[i]
+		isInCall[i] = true
+		files, _ := globs[i]()
+		isInCall[i] = false
+		if files == nil {
+			return
+		}
+		globs[i] = nil
+		h.thread = threads[i]
+		isMixed := !versions.has(starts[i], files)
+		failed := h.openFails()
+		if isMixed && !failed || failed && w.pause == 0 && !w.polls && !w.browses {
+			t.Errorf("seed %d: the glob of %q finds %s; mixed: %v, failed: %v", seed, starts[i], files, isMixed, failed)
+		}
+		if failed {
+			failures++
+		}
+	}
+	h.walks.sleep = func(d time.Duration) {
+		at.advance(d)
+		for i := range globs {
+			step(i)
+		}
+	}
 
 	for range 400 {
 		if random.IntN(6) == 0 {
@@ -232,20 +247,7 @@ func (w workload) run(t *testing.T, seed uint64) (failures int) {
 			}
 			globs[i] = stepwiseGlob(t, h, starts[i], 1+random.IntN(2))
 		}
-
-		files, _ := globs[i]()
-		if files == nil {
-			continue
-		}
-		globs[i] = nil
-		isMixed := !versions.has(starts[i], files)
-		failed := h.openFails()
-		if isMixed && !failed || failed && w.pause == 0 && !w.polls && !w.browses {
-			t.Fatalf("seed %d: the glob of %q finds %s; mixed: %v, failed: %v", seed, starts[i], files, isMixed, failed)
-		}
-		if failed {
-			failures++
-		}
+		step(i)
 	}
 	return failures
 }

@@ -61,9 +61,18 @@ func (t *trace) keepsSnapshot(req opendir) bool {
 	interval := req.now.Sub(t.listedAt)
 	elapsed := req.now.Sub(t.begun)
 	isPoll := t.rounds > 1 && elapsed >= req.pause && interval >= elapsed/time.Duration(2*t.rounds-1)
-	isFinished := t.start == t.walk.start && t.walk.pending == 0 // by helpers
-	return req.dir == t.last && interval < req.pause && elapsed < shortWalkLife && !isPoll && !isFinished
+	return req.dir == t.last && interval < req.pause && elapsed < shortWalkLife && !isPoll && !t.isFinishedByHelpers(req)
 }
+
+// isFinishedByHelpers reports whether another listing of start follows a query in a thread pool. That query may have pruned
+// partitions. If the listing is the second of a pair after all, the newest snapshot is harmless as long as it has the same names.
+func (t *trace) isFinishedByHelpers(req opendir) bool {
+	k := t.walk
+	return t.start == k.start && (k.pending == 0 || !k.helpedAt.Before(t.listedAt) && t.listed[t.start].hasSameNames(req.newest.at(t.start)))
+}
+
+// mayResume reports whether the thread alone can still complete the traversal.
+func (t *trace) mayResume() bool { return t.pending > 0 && t.walk.pending > 0 }
 
 // isRepeat reports whether a listing is the second of a pair below start.
 func (t *trace) isRepeat(req opendir) bool {
@@ -106,9 +115,12 @@ func splitDir(dir string) (parent, name string) {
 	return dir[:slash], dir[slash+1:]
 }
 
-// add records a listing that isRepeat or expects has accepted.
-func (t *trace) add(req opendir, snapshot *folder, isPinned bool) {
-	t.isUnpinned = !isPinned
+// add records a listing that isRepeat or expects has accepted. k has served it, or is nil.
+func (t *trace) add(req opendir, snapshot *folder, k *walk) {
+	t.isUnpinned = k == nil || k == t.subtree
+	if !t.isUnpinned {
+		t.walk = k // a later walk may have moved to the thread
+	}
 	if t.subtree != nil && t.subtree.snapshot != snapshot { // the thread must not go back in time
 		t.subtree = nil
 	}

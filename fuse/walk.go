@@ -18,12 +18,12 @@ type walk struct {
 	early   map[string]int           // by directory: subdirectories that were served before their parent
 	opened  map[*tablePart]bool      // files of served directories
 
-	begun  time.Time
-	active time.Time // when a directory was last opened or closed
-	read   time.Time // when opened last grew
-	open   int       // directories that are being read
+	begun    time.Time
+	active   time.Time // when a directory was last opened or closed
+	read     time.Time // when opened last grew
+	helpedAt time.Time // the last listing by a helper that may belong to the walk
+	open     int       // directories that are being read
 
-	hasFiles   bool // a directory with files has been served
 	hasHelpers bool
 	isLasting  bool // the owner has listed a directory with files within descentTime
 }
@@ -60,7 +60,6 @@ func (k *walk) serve(req opendir) {
 	}
 
 	hasFiles := l.folder != nil && l.folder.hasParts()
-	k.hasFiles = k.hasFiles || hasFiles
 	k.isLasting = k.isLasting || hasFiles && req.thread == k.owner && req.now.Sub(k.begun) < descentTime
 	if k.isHelper(req.thread) {
 		l.toHelpers++
@@ -123,21 +122,10 @@ func (k *walk) isNext(dir string) bool {
 	return false
 }
 
-// isShared reports whether a concurrent traversal must use the walk's snapshot, because a helper's listing could belong to either
-// traversal. If the process has had helpers, an old snapshot is replaced only in a gap between listings. A busy pool gets
-// time to drain instead; see reader.mustDrain.
-func (k *walk) isShared(req opendir, helpedAt time.Time) bool {
-	age := req.now.Sub(k.takenAt)
-	isBusy := req.now.Sub(k.active) < req.pause/20
-	switch {
-	case k.isIdle(req) || k.snapshot.cause != nil:
-		return false
-	case k.pending == 0: // the helpers may have run other queries, so that the owner has not finished
-		return k.hasHelpers && isBusy && age < shortWalkLife
-	case req.now.Sub(helpedAt) >= walkLife:
-		return age < req.pause
-	}
-	return age < shortWalkLife || age < walkLife && req.hasBusyPool(helpedAt) || k.hasFiles && isBusy
+// isRunning reports whether the walk can expect more listings. A walk with helpers has no known end, because some of their listings
+// may have been independent queries.
+func (k *walk) isRunning(req opendir) bool {
+	return !k.isIdle(req) && k.snapshot.cause == nil && (k.pending > 0 || k.hasHelpers)
 }
 
 // openFile keeps the walk alive for a program that reads each partition before it lists the next, such as cp -r. Only the first

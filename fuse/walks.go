@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"context"
 	"maps"
 	"strings"
 	"sync"
@@ -36,35 +37,34 @@ type place struct {
 type holdWalk func() (leave func())
 
 // list returns a directory, such as "" or "/year=2025", as a thread sees it. The folder is nil if the directory does not exist. The
-// function newest loads the table's directory in the newest snapshot, and is the only source of errors.
-func (w *walks) list(at place, thread int, dir string, newest func() (*folder, error)) (*folder, holdWalk, error) {
-	if f, hold, ok := w.tryList(at, opendir{thread: thread, dir: dir}); ok {
-		return f, hold, nil
+// function newest loads the table's directory in the newest snapshot. If a new traversal cannot wait any longer for those of an older
+// snapshot, list fails with errBusy.
+func (w *walks) list(ctx context.Context, at place, thread int, dir string, newest func() (*folder, error)) (_ *folder, _ holdWalk, err error) {
+	req := opendir{thread: thread, dir: dir, arrived: w.now()}
+	for {
+		if f, hold, ok := w.tryList(at, req); ok {
+			return f, hold, nil
+		}
+		if req.newest != nil {
+			if w.now().Sub(req.arrived) >= maxWait || ctx.Err() != nil && leaves(ctx) != nil {
+				return nil, nil, errBusy
+			}
+			w.sleep(w.pause / 25)
+		}
+		req.newest, err = newest()
+		if err != nil {
+			return nil, nil, err
+		}
 	}
-	snapshot, err := newest()
-	if err != nil {
-		return nil, nil, err
-	}
-	req := opendir{thread: thread, dir: dir, newest: snapshot}
-	for i := 0; i < drainPolls && w.mustDrain(at, req); i++ {
-		w.sleep(4 * w.pause / drainPolls)
-	}
-	f, hold, _ := w.tryList(at, req)
-	return f, hold, nil
 }
 
-// A new traversal waits for running traversals at most drainPolls times, in total four times walks.pause.
-const drainPolls = 100
+// maxWait limits the wait of a new traversal.
+const maxWait = 30 * time.Second
 
-func (w *walks) mustDrain(at place, req opendir) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	req.now = w.now()
-	req.pause = w.pause
-	return w.readerAt(at, req.now).mustDrain(req)
-}
+var errBusy = fault.Errorf(fault.Conflict, "another query of the process is still listing an older version of the table").
+	WithHint("run the query again, or read a fixed version below .at")
 
-// tryList fails if the listing needs the newest snapshot, and the request lacks it.
+// tryList fails if the listing needs the newest snapshot, and the request lacks it, or if it must wait.
 func (w *walks) tryList(at place, req opendir) (f *folder, hold holdWalk, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

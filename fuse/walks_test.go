@@ -34,7 +34,7 @@ func (h *hike) list(name string) (version string) {
 }
 
 func (h *hike) open(name string) (*folder, func()) {
-	f, hold, _ := h.walks.list(h.at, h.thread, strings.TrimSuffix("/"+name, "/"), func() (*folder, error) { return h.newest, nil })
+	f, hold, _ := h.walks.list(h.t.Context(), h.at, h.thread, strings.TrimSuffix("/"+name, "/"), func() (*folder, error) { return h.newest, nil })
 	if hold == nil {
 		return f, func() {}
 	}
@@ -122,6 +122,7 @@ func TestOpenDirectoriesKeepAWalk(t *testing.T) {
 		t.Errorf("%d walks are kept; want 1", n)
 	}
 
+	h.want("a b", "2 2")
 	at.advance(lease)
 	h.at.process = 9
 	h.want("/", "2")
