@@ -241,21 +241,6 @@ func (c *catalog) tableOrOutage(ctx context.Context, dir string) (*table, error)
 	return t, nil
 }
 
-// refuse returns a placeholder for a directory of a table that a caller may not list now (see newRefusal).
-func (c *catalog) refuse(table, dir string, cause error) (*folder, error) {
-	info := c.latest().Table(table)
-	if info == nil {
-		return nil, cause
-	}
-	t := newRefusal(*info, dir, cause)
-	placeholders := t.missingIn(c.cached(table))
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.retire(table, t, placeholders)
-	return t.root.at(dir), nil
-}
-
 // outageAt returns the placeholder directory at path, if it was listed during a recent cluster outage.
 func (c *catalog) outageAt(path string) *folder {
 	c.mu.Lock()

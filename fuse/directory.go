@@ -52,10 +52,6 @@ func (d *dirNode) visit(ctx context.Context) (*folder, holdWalk, error) {
 		return t.root, nil
 	})
 	d.m.fail("list", d.path, outage)
-	if err == errBusy {
-		d.m.fail("list", d.path, err)
-		f, err = d.view.catalog.refuse(table, dir, err)
-	}
 	if f != nil || err != nil {
 		return f, hold, err
 	}

@@ -1,8 +1,6 @@
 package fuse
 
 import (
-	"strings"
-
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/schema"
@@ -28,28 +26,6 @@ func newOutage(info wire.TableInfo, old *table, cause error) *table {
 	}
 	edit.add(p)
 
-	root := edit.finish(info.Committed)
-	root.setCause(cause)
-	return &table{info: info, root: root}
-}
-
-// newRefusal returns placeholders below a directory, for recursive globs and for globs of a fixed depth:
-//
-//	part-unavailable
-//	country=unavailable/part-unavailable
-//
-// It has no real subdirectories, because their listings would be attributed to another traversal.
-func newRefusal(info wire.TableInfo, dir string, cause error) *table {
-	keys := part.NewPartitions(info)
-	near := unavailablePart(info, len(keys), cause)
-	near.dirs = strings.Split(dir, "/")[1:]
-	far := unavailablePart(info, len(keys), cause)
-	far.dirs = keys.Dirs(far.segment.Partition)
-	copy(far.dirs, near.dirs)
-
-	edit := editTree(nil)
-	edit.add(near)
-	edit.add(far)
 	root := edit.finish(info.Committed)
 	root.setCause(cause)
 	return &table{info: info, root: root}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/tarnlake/tarn/fault"
 )
@@ -170,32 +169,5 @@ func TestArchivedPartIsListed(t *testing.T) {
 	}
 	if n := l.scans.Load(); n != 0 {
 		t.Errorf("%d scans; want none", n)
-	}
-}
-
-// TestRefusedListingFailsAnOpen: engines that ignore the error of the listing find only files that cannot be opened.
-func TestRefusedListingFailsAnOpen(t *testing.T) {
-	l := newFakeLake()
-	l.create("t", []string{"p", "q"}, "p string", "q string")
-	l.add("t", 1, val("a"), val("x"))
-	c := newCatalog(t.Context(), l, 0, time.Now)
-	before, err := c.table(t.Context(), "t")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for dir, subdirectory := range map[string]string{"": "/p=unavailable/q=unavailable", "/p=a": "/p=a/q=unavailable"} {
-		f, err := c.refuse("t", dir, errBusy)
-		if err != nil || f.cause != errBusy || f.entries.Len() != 2 || c.outageAt("/t"+subdirectory) == nil {
-			t.Fatalf("the listing of %q is %v, %v; want two placeholders", dir, f, err)
-		}
-		for _, parent := range []string{dir, subdirectory} {
-			if e, err := c.find(t.Context(), "/t"+parent+"/part-unavailable"); err != nil || e.part.cause != errBusy {
-				t.Errorf("the placeholder in %q is %v, %v", parent, e, err)
-			}
-		}
-	}
-	if after, _ := c.table(t.Context(), "t"); after != before {
-		t.Error("the refusal has replaced the snapshot")
 	}
 }

@@ -56,8 +56,8 @@ func TestOverlappingQueriesOfUnknownThreads(t *testing.T) {
 	}
 }
 
-// TestLongTraversalRefusesAQuery: the wait is limited, and the running traversal keeps its snapshot.
-func TestLongTraversalRefusesAQuery(t *testing.T) {
+// TestQueryBesidePartitionQueries: a pool that slowly queries one partition after another delays a new traversal only for a while.
+func TestQueryBesidePartitionQueries(t *testing.T) {
 	h, at := newHike(t)
 	var files []string
 	for i := range 100 {
@@ -74,12 +74,15 @@ func TestLongTraversalRefusesAQuery(t *testing.T) {
 	}
 	h.walks.sleep(0)
 
-	h.newest = treeAt("2")
-	_, _, err := h.walks.list(t.Context(), h.at, 3, "", func() (*folder, error) { return h.newest, nil })
-	if err != errBusy {
-		t.Errorf("got %v; want %v", err, errBusy)
+	h.newest = editFiles(nil, "", strings.ReplaceAll(strings.Join(files, " "), "/1", "/2"))
+	f, _, err := h.walks.list(t.Context(), h.at, 3, "", func() (*folder, error) { return h.newest, nil })
+	if err != nil || f != h.newest || next < 10 {
+		t.Errorf("got %v after %d partitions; want a wait, and then the newest snapshot", err, next)
 	}
-	h.walks.sleep(0)
+	h.thread = 4 // helps the new traversal
+	for i := range files {
+		h.want(fmt.Sprintf("%02d", i), "2")
+	}
 }
 
 const poolVersions = 80

@@ -152,13 +152,19 @@ func (r *reader) helpedWalk(req opendir) *walk {
 }
 
 // mustWait reports whether a listing starts a traversal while helpers may still serve an older snapshot. A helper's listing could
-// belong to either traversal, so the older one must end first. It does end, because all other new traversals wait too.
+// belong to either traversal, so the older one must end first.
 func (r *reader) mustWait(own *trace, req opendir) bool {
 	if req.newest.at(req.dir).subdirectories() == 0 || own != nil && own.keepsSnapshot(req) || r.mayBePair(req) {
 		return false
 	}
 	k := r.find(func(k *walk) bool { return k.isRunning(req) && r.expectsHelpers(k, req) })
-	return k != nil && k.snapshot != req.newest && !k.takenAt.After(req.arrived)
+	return k != nil && k.snapshot != req.newest && !k.takenAt.After(req.arrived) && req.now.Sub(req.arrived) < maxWait(k)
+}
+
+// maxWait returns the time in which an engine lists all directories of a walk. Helpers that take longer run queries of single partitions,
+// which may see a newer snapshot.
+func maxWait(k *walk) time.Duration {
+	return shortWalkLife + time.Duration(len(k.served)+k.pending)*10*time.Millisecond
 }
 
 // expectsHelpers reports whether the process uses helpers, and the walk has not gone on without them for long, as os.walk does.

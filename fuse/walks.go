@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/tarnlake/tarn/fault"
@@ -37,8 +38,8 @@ type place struct {
 type holdWalk func() (leave func())
 
 // list returns a directory, such as "" or "/year=2025", as a thread sees it. The folder is nil if the directory does not exist. The
-// function newest loads the table's directory in the newest snapshot. If a new traversal cannot wait any longer for those of an older
-// snapshot, list fails with errBusy.
+// function newest loads the table's directory in the newest snapshot. A new traversal may wait for the traversals of an older
+// snapshot; see reader.mustWait. The errors are those of newest, and EINTR if the caller is killed.
 func (w *walks) list(ctx context.Context, at place, thread int, dir string, newest func() (*folder, error)) (_ *folder, _ holdWalk, err error) {
 	req := opendir{thread: thread, dir: dir, arrived: w.now()}
 	for {
@@ -46,8 +47,8 @@ func (w *walks) list(ctx context.Context, at place, thread int, dir string, newe
 			return f, hold, nil
 		}
 		if req.newest != nil {
-			if w.now().Sub(req.arrived) >= maxWait || ctx.Err() != nil && leaves(ctx) != nil {
-				return nil, nil, errBusy
+			if ctx.Err() != nil && thread != unknownThread && leaves(ctx) != nil {
+				return nil, nil, syscall.EINTR
 			}
 			w.sleep(w.pause / 25)
 		}
@@ -57,12 +58,6 @@ func (w *walks) list(ctx context.Context, at place, thread int, dir string, newe
 		}
 	}
 }
-
-// maxWait limits the wait of a new traversal.
-const maxWait = 30 * time.Second
-
-var errBusy = fault.Errorf(fault.Conflict, "another query of the process is still listing an older version of the table").
-	WithHint("run the query again, or read a fixed version below .at")
 
 // tryList fails if the listing needs the newest snapshot, and the request lacks it, or if it must wait.
 func (w *walks) tryList(at place, req opendir) (f *folder, hold holdWalk, ok bool) {
