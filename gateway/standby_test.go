@@ -31,6 +31,8 @@ func TestSecondSiteSnapshots(t *testing.T) {
 		{[]string{insert + "(7), (8)", "DELETE FROM t WHERE id = 7"}, "overwrite 2 false"},
 		{[]string{"INSERT OVERWRITE t SELECT * FROM t", insert + "(9)"}, "overwrite 6 false"},
 		{[]string{insert + "(10)"}, "append 1 true"},
+		{[]string{"TRUNCATE t"}, "overwrite 0 true"},
+		{[]string{"RESTORE TABLE t TO VERSION AS OF 13"}, "overwrite 7 false"},
 	} {
 		for _, text := range step.statements {
 			primary.sql(text)

@@ -368,7 +368,7 @@ func (c *CommitSegments) commit(s *State, t table) (Result, error) {
 	if c.Restore != nil { // removed includes the inputs of the primary's merges, which retention need not keep
 		entry.TotalDeleted = c.Restore.TotalDeleted - t.newest.Commit.TotalDeleted
 		entry.Deleted = max(0, min(removed, entry.TotalDeleted))
-		entry.SnapshotOperation = c.Restore.snapshotOperation(version, added, len(changes))
+		entry.SnapshotOperation = c.Restore.snapshotOperation(&entry, added, len(changes))
 	}
 	for _, seg := range added {
 		entry.Rows += seg.LiveRows()

@@ -53,13 +53,13 @@ func (c *Commit) continueSnapshot(previous Commit) {
 }
 
 // snapshotOperation returns the Commit.SnapshotOperation of a version from a backup, which adds some segments and changes or removes
-// others. It stays OperationRestore if the appended rows cannot be told from merged, updated or deleted rows.
-func (c *TableCopy) snapshotOperation(version Version, added []*Segment, changed int) string {
-	succeedsOtherTable := !c.Exists && version > 1
+// others. It stays OperationRestore if the appended rows cannot be told from merged, updated, restored or deleted rows.
+func (c *TableCopy) snapshotOperation(entry *Commit, added []*Segment, changed int) string {
+	succeedsOtherTable := !c.Exists && entry.Version > 1
 	hasDeletedRows := slices.ContainsFunc(added, func(seg *Segment) bool { return seg.Deleted != nil })
 	switch {
 	case succeedsOtherTable || hasDeletedRows:
-	case changed+len(c.Sources) == 0:
+	case changed+len(c.Sources) == 0 && (!c.Exists || entry.TotalDeleted == 0):
 		return "append"
 	case len(added) == 0:
 		return "overwrite"

@@ -77,6 +77,7 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 		next.Removed = 0
 		again = append(again, &next)
 		entry.TotalRows += seg.LiveRows()
+		entry.TotalDeleted = max(1, entry.TotalDeleted) // so that restored rows are not taken for appended rows
 		entry.Segments++
 	}
 

@@ -147,6 +147,7 @@ type Commit struct {
 	By        string    `json:"by,omitempty"`   // names of the clients that asked for it, see audit.Names
 
 	// TotalDeleted counts the rows that statements and rollbacks have ever removed. A second site tells them from merges by it.
+	// A rollback that only restores rows adds 1.
 	TotalDeleted int64 `json:"total_deleted,omitempty"`
 
 	// Snapshot is set if an Iceberg engine has committed the version. LastSnapshot is the newest such version so far, or 0.
