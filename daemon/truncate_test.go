@@ -40,6 +40,7 @@ func TestTruncateResetsSequenceValues(t *testing.T) {
 		"overwrite":                {[]string{"INSERT OVERWRITE t VALUES (9, 9)"}, false, "3"},
 		"transaction":              {[]string{"INSERT INTO t VALUES (2, 40)", "TRUNCATE t"}, true, "3"},
 		"transaction with new row": {[]string{"TRUNCATE t", "INSERT INTO t VALUES (9, 9)"}, true, "3"},
+		"redone by a rollback":     {[]string{"TRUNCATE t", "RESTORE TABLE t TO VERSION AS OF 5", "RESTORE TABLE t TO VERSION AS OF 6"}, false, "3"},
 		"delete":                   {[]string{"DELETE FROM t"}, false, "0"},
 		"lowered by a statement":   {[]string{"UPDATE t SET value = 1", "INSERT INTO t VALUES (2, 1)"}, false, "2"},
 	} {
@@ -70,6 +71,9 @@ func TestReplaceResetsSequenceValues(t *testing.T) {
 	rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 9, "value": 9}]`), nil) }
 	orPanic(r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, rows))
 	r.wantReload("t", "3")
+
+	orPanic(r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[]`), nil) }))
+	wantEqual(t, "rows after an empty replacement", execute(t, r.c, "SELECT count(*) FROM t"), "0")
 }
 
 func TestTruncateWithCopiesAndRollbacks(t *testing.T) {
@@ -102,21 +106,13 @@ func TestTruncateWithCopiesAndRollbacks(t *testing.T) {
 	r.wantReload("t", "3")
 }
 
-// TestTruncateAfterConcurrentMerge cannot remove a segment that also has a concurrently added row, so it must not commit.
-func TestTruncateAfterConcurrentMerge(t *testing.T) {
+// TestTruncateBesideTombstone: the transaction must not reset the sequence value of a concurrent delete.
+func TestTruncateBesideTombstone(t *testing.T) {
 	t.Parallel()
-	r := newMergingNode(t, 1, 16<<20)
-	r.queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (0, 10)")
-	base := r.table()
+	r := newTestNode(t, 1)
+	r.createSequenced()
 	tx := orPanic(r.c.Begin(t.Context()))
-	orPanic(trySQL(tx.In(t.Context()), r.c, "SELECT * FROM t"))
-	for id := range 16 {
-		execute(t, r.c, "INSERT INTO t VALUES (%d, 10)", 1+id)
-	}
-	r.until("a merge", func(view *catalog.State) bool {
-		_, moved := view.TableStore.Current(base.ID, base.SegmentAt(0).ID)
-		return moved
-	})
 	orPanic(trySQL(tx.In(t.Context()), r.c, "TRUNCATE t"))
+	orPanic(r.c.Delete(t.Context(), "t", sequenced(`[{"id": 7, "value": 30}]`)))
 	r.wantCode(tx.Commit(t.Context()), fault.Conflict)
 }

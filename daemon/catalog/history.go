@@ -77,7 +77,7 @@ func (ts *TableStore) KeptSegments(id TableID) Walker {
 	return Walker(t.all.Walk).Only(func(seg *Segment) bool { return !isUndone(seg) })
 }
 
-// undoneAt returns a test for the segments whose commit was rolled back or truncated as of a version. On a second site, it also holds
+// undoneAt returns a test for the entries whose commit was rolled back or truncated as of a version. On a second site, it also holds
 // for the entries that a backup has ended, because each backup has all tombstones that still count.
 func (t *table) undoneAt(at *Snapshot) func(*Segment) bool {
 	v := at.Version
@@ -90,8 +90,8 @@ func (t *table) undoneAt(at *Snapshot) func(*Segment) bool {
 		}
 	}
 	return func(seg *Segment) bool {
-		isReplaced := seg.Removed != 0 && (seg.Removed <= at.Commit.LastTruncate || t.operationOf(seg.Removed) == OperationRestore)
-		return isReplaced || slices.ContainsFunc(rollbacks, func(r [2]Version) bool { return r[0] < seg.Added && seg.Added < r[1] })
+		undoes := func(r [2]Version) bool { return r[0] < seg.Since() && seg.Removed <= r[1] }
+		return seg.Removed != 0 && (seg.Removed <= at.Commit.LastTruncate || t.operationOf(seg.Removed) == OperationRestore || slices.ContainsFunc(rollbacks, undoes))
 	}
 }
 

@@ -58,7 +58,7 @@ stored as relative paths.
   delete                    delete rows by primary key; other columns in the
                             files are ignored
   replace                   overwrite all partitions that occur in the files,
-                            in one commit
+                            or a whole unpartitioned table, in one commit
 
 Hive-style directories such as country=IT become columns, unless the files already
 contain those columns.
@@ -229,7 +229,7 @@ func runIngest(ctx context.Context, term *terminal, n *client.Client, opts load.
 	bar := &progress{term: term}
 	opts.OnRead = bar.watch
 	opts.OnNotice = bar.print
-	opts.OnCommit = func(c load.Commit) { bar.print(commitText(c, len(opts.Files))) }
+	opts.OnCommit = func(c load.Commit) { bar.print(commitText(c, opts)) }
 	opts.Constraints = checksOf
 	loader, err := load.Open(ctx, n, opts)
 	if err != nil {
@@ -250,14 +250,14 @@ func runIngest(ctx context.Context, term *terminal, n *client.Client, opts load.
 	return term.printDone("%s", summaryText(opts, result, time.Since(started)))
 }
 
-func commitText(c load.Commit, files int) string {
-	name := cmp.Or(c.Path, fault.Count(files, "file"))
+func commitText(c load.Commit, opts load.Options) string {
+	name := cmp.Or(c.Path, fault.Count(len(opts.Files), "file"))
 	if c.Duplicate {
 		return fmt.Sprintf("%s: loaded before, in version %d; nothing added", name, c.Version)
 	}
 
 	text := fmt.Sprintf("%s: %s, version %d", name, rowsText(c.Receipt), c.Version)
-	if c.Path != "" && c.Rows+c.Deleted == 0 {
+	if c.Path != "" && c.Rows+c.Deleted == 0 && cmp.Or(opts.Mode, wire.ModeAppend) == wire.ModeAppend { // the other modes may commit tombstones, or reset them
 		text = name + ": 0 rows, nothing to commit"
 	}
 	if c.Rejects > 0 {

@@ -26,8 +26,8 @@ with the same name. Their files are removed immediately, so this cannot be undon
 needs the admin role. "tarn table list --old-versions" shows the size of old versions.
 
 Versions are kept if they are under a legal hold, or in use by a query, transaction or
-backup. A change feed or a reader's position keeps the versions that it has not read,
-and is named in the result. With --force, the feed restarts and the position is lost.`,
+backup. Change feeds and readers' positions retain their unread versions, and the output
+lists them. With --force, such a feed restarts, and such a position is lost.`,
 		Example:           "  tarn table expire orders --older-than 1d\n  tarn table expire --all --yes",
 		Args:              args(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: conn.completeTables(false),

@@ -96,8 +96,8 @@ func (l *Load) receipt(r catalog.Result, err error) (wire.Receipt, error) {
 	return out, nil
 }
 
-// deletesRows reports whether a statement's load deletes rows, by id or all of them.
-func (l *Load) deletesRows() bool { return len(l.deleted.by) > 0 || l.overwrite != nil }
+// deletesRows reports whether the load deletes rows by id, or all rows.
+func (l *Load) deletesRows() bool { return len(l.deleted.by) > 0 || l.replacesTable() }
 
 // needsKeys reports whether the load needs a primary key lookup.
 func (l *Load) needsKeys() bool {
@@ -184,7 +184,7 @@ func (l *Load) allRows() map[catalog.SegmentID]*roaring.Bitmap {
 
 // deletedIn returns the rows of a table version that the load deletes regardless of primary keys.
 func (l *Load) deletedIn(t *catalog.Snapshot) (*deletedRows, error) {
-	if l.overwrite != nil {
+	if l.replacesTable() {
 		return l.overwrittenIn(t)
 	}
 	if l.mode == wire.ModeReplace {

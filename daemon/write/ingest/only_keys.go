@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -34,7 +35,8 @@ func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) (
 			return nil, err
 		}
 		if col.NullN() > 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "column %q identifies the rows to delete from table %q, but contains nulls", name, t.Name)
+			return nil, fault.Errorf(fault.SchemaMismatch, "column %q identifies the rows to delete from table %q, but is missing or contains nulls", name, t.Name).
+				WithHint("give each row values for %s", strings.Join(names, ", "))
 		}
 		cols = append(cols, col)
 	}

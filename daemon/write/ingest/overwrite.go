@@ -18,8 +18,8 @@ func (l *Load) Overwrite(readsTable bool) {
 	l.overwrite = &overwrite{readsTable}
 }
 
-// Truncate makes a statement's load delete all rows and tombstones that the table has at the commit, without reading them. Commit sets
-// Affected. The load must have no rows.
+// Truncate makes a statement's load delete all rows and tombstones of the newest version that Commit reads, without a scan. Rows
+// that are added concurrently may stay. Commit sets Affected. The load must have no rows.
 func (l *Load) Truncate() { l.overwrite = &overwrite{} }
 
 // replacesTable reports whether the load replaces the whole table; see catalog.Commit.LastTruncate.
@@ -30,7 +30,7 @@ func (l *Load) replacesTable() bool {
 // overwrittenIn returns all rows of t, the table's newest version.
 func (l *Load) overwrittenIn(t *catalog.Snapshot) (*deletedRows, error) {
 	changed := t.Commit.TotalRows != l.table.Commit.TotalRows || l.g.Catalog.ViewIn(l.ctx).TableStore.MayHaveNewKeys(t.ID, l.table.Version)
-	if l.overwrite.readsTable && changed {
+	if l.overwrite != nil && l.overwrite.readsTable && changed {
 		return nil, fault.Errorf(fault.Conflict, "write conflict in table %q: its rows were changed while INSERT OVERWRITE read them", t.Name).
 			WithHint("pause the other writers, or use UPDATE, DELETE or MERGE")
 	}

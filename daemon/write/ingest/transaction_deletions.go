@@ -90,8 +90,5 @@ func (d *transactionDeletions) commit(to *catalog.CommitSegments, isFirst bool) 
 		d.c.made = append(d.c.made, file)
 		to.Stripes[stripes+i] = d.c.g.complete(file)
 	}
-	if to.Truncates && d.table.Options.SequenceBy != "" && len(to.Remove) < len(older) { // their sequence values would still count
-		return conflict(d.table, "a merge has combined the truncated rows with concurrently added rows")
-	}
 	return nil
 }
