@@ -133,7 +133,7 @@ func (c *Client) load(ctx context.Context, table string, how Changes, batches it
 			return wire.Receipt{}, err
 		}
 	}
-	if l.stream == nil && how.Where != "" { // without input rows, the rows that match the condition are still deleted
+	if l.stream == nil && (how.Mode == wire.ModeReplace || how.Where != "") { // even without input rows, the node deletes the rows that match Where, or refuses
 		if err := l.write(ctx, emptyBatch(arrow.NewSchema(nil, nil))); err != nil {
 			return wire.Receipt{}, err
 		}

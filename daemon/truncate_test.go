@@ -71,9 +71,6 @@ func TestReplaceResetsSequenceValues(t *testing.T) {
 	rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 9, "value": 9}]`), nil) }
 	orPanic(r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, rows))
 	r.wantReload("t", "3")
-
-	orPanic(r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[]`), nil) }))
-	wantEqual(t, "rows after an empty replacement", execute(t, r.c, "SELECT count(*) FROM t"), "0")
 }
 
 func TestTruncateWithCopiesAndRollbacks(t *testing.T) {
@@ -115,4 +112,12 @@ func TestTruncateBesideTombstone(t *testing.T) {
 	orPanic(trySQL(tx.In(t.Context()), r.c, "TRUNCATE t"))
 	orPanic(r.c.Delete(t.Context(), "t", sequenced(`[{"id": 7, "value": 30}]`)))
 	r.wantCode(tx.Commit(t.Context()), fault.Conflict)
+}
+
+func TestTruncateOfArchivedRows(t *testing.T) {
+	t.Parallel()
+	r := newArchivingNode(t, &fakeClock{}, "hot for 1 year, then vault tape")
+	_, err := trySQL(t.Context(), r.c, "TRUNCATE t")
+	r.wantCode(err, fault.Archived)
+	wantEqual(t, "truncated rows", r.answerWith(wire.ArchivedRestore, "TRUNCATE t"), "[3]")
 }

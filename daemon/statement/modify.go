@@ -150,7 +150,7 @@ func (n *Node) modify(ctx context.Context, m *sql.Modify, sent wire.Sent) (*wire
 // modifyRows adds the changes of a DELETE, UPDATE or TRUNCATE to a load, and returns the affected row count.
 func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify) (count int64, err error) {
 	t := load.Table()
-	if m.Truncate {
+	if m.Truncate && !slices.ContainsFunc(slices.Collect(t.InVaults()), (*catalog.Segment).IsArchived) { // otherwise the scan names the rows to restore
 		if t.SegmentCount() > 0 || len(t.Options.PrimaryKey) > 0 { // old versions may have tombstones
 			load.Truncate()
 		}

@@ -20,6 +20,9 @@ func (l *Load) Commit() (wire.Receipt, error) {
 	if err == nil && l.recheck != nil {
 		err = l.recheck()
 	}
+	if err == nil {
+		err = l.checkEmptyReplace()
+	}
 	if err == nil && l.isSmallStatement() {
 		return l.commitInGroup()
 	}

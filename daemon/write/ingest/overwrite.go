@@ -27,6 +27,15 @@ func (l *Load) replacesTable() bool {
 	return l.overwrite != nil || l.mode == wire.ModeReplace && l.replaced == nil && len(l.table.PartitionBy) == 0
 }
 
+// checkEmptyReplace rejects a replacement of all rows by an empty input, which a failed export or pipe can cause.
+func (l *Load) checkEmptyReplace() error {
+	if l.rows > 0 || l.overwrite != nil || !l.replacesTable() || l.table.Commit.TotalRows == 0 {
+		return nil
+	}
+	return fault.Errorf(fault.InvalidArgument, "table %q was not replaced, because the input has no rows", l.table.Name).
+		WithHint("to delete all rows: TRUNCATE %s", l.table.Name)
+}
+
 // overwrittenIn returns all rows of t, the table's newest version.
 func (l *Load) overwrittenIn(t *catalog.Snapshot) (*deletedRows, error) {
 	changed := t.Commit.TotalRows != l.table.Commit.TotalRows || l.g.Catalog.ViewIn(l.ctx).TableStore.MayHaveNewKeys(t.ID, l.table.Version)
