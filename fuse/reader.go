@@ -152,7 +152,7 @@ func (r *reader) helpedWalk(req opendir) *walk {
 }
 
 // mustWait reports whether a listing starts a traversal while helpers may still serve an older snapshot. A helper's listing could
-// belong to either traversal, so the older one must end first.
+// belong to either traversal, so the older traversal must end first.
 func (r *reader) mustWait(own *trace, req opendir) bool {
 	if req.newest.at(req.dir).subdirectories() == 0 || own != nil && own.keepsSnapshot(req) || r.mayBePair(req) {
 		return false
@@ -161,13 +161,13 @@ func (r *reader) mustWait(own *trace, req opendir) bool {
 	return k != nil && k.snapshot != req.newest && !k.takenAt.After(req.arrived) && req.now.Sub(req.arrived) < maxWait(k)
 }
 
-// maxWait returns the time in which an engine lists all directories of a walk. Helpers that take longer run queries of single partitions,
-// which may see a newer snapshot.
+// maxWait returns the timeout for waiting on a walk. It exceeds a query engine's listing time, so later listings count as
+// single-partition queries.
 func maxWait(k *walk) time.Duration {
 	return shortWalkLife + time.Duration(len(k.served)+k.pending)*10*time.Millisecond
 }
 
-// expectsHelpers reports whether the process uses helpers, and the walk has not gone on without them for long, as os.walk does.
+// expectsHelpers reports whether the process uses helpers, and the walk began or had a helper recently. It is false during a long os.walk.
 func (r *reader) expectsHelpers(k *walk, req opendir) bool {
 	return req.now.Sub(r.helpedAt) < walkLife && req.now.Sub(later(k.begun, r.helpedAt)) < 4*req.pause
 }

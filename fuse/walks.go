@@ -39,7 +39,7 @@ type holdWalk func() (leave func())
 
 // list returns a directory, such as "" or "/year=2025", as a thread sees it. The folder is nil if the directory does not exist. The
 // function newest loads the table's directory in the newest snapshot. A new traversal may wait for the traversals of an older
-// snapshot; see reader.mustWait. The errors are those of newest, and EINTR if the caller is killed.
+// snapshot; see reader.mustWait. It returns any error from newest, or EINTR if the caller is killed while it waits.
 func (w *walks) list(ctx context.Context, at place, thread int, dir string, newest func() (*folder, error)) (_ *folder, _ holdWalk, err error) {
 	req := opendir{thread: thread, dir: dir, arrived: w.now()}
 	for {

@@ -38,7 +38,7 @@ func checkpointOf(summary wire.Properties) *wire.MovePosition {
 	return nil
 }
 
-// withCheckpoints inserts an ancestor without changes for each job whose last snapshot is not an ancestor of the newest one.
+// withCheckpoints inserts an ancestor without changes for each job whose last snapshot is not an ancestor of the newest snapshot.
 func (t *Table) withCheckpoints(snapshots []snapshotJSON) []snapshotJSON {
 	first := len(snapshots) - 1
 	for first > 0 && snapshots[first].Parent == snapshots[first-1].ID {
