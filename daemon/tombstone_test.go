@@ -94,7 +94,7 @@ func TestRetentionKeepsTombstones(t *testing.T) {
 	state := r.node.engine.Catalog.View()
 	for after, want := range map[time.Duration]int{24 * time.Hour: 1, 8 * 24 * time.Hour: 0} {
 		next, _ := state.Apply(catalog.Command{Change: &catalog.ExpireVersions{}, Time: time.Now().Add(after)}, state.Index()+1)
-		if got := len(next.TableStore.Tombstones(orPanic(next.Table("t")))); got != want {
+		if got := len(next.TableStore.RemovedTombstones(orPanic(next.Table("t")))); got != want {
 			t.Errorf("after %v, %d segments have tombstones; want %d", after, got, want)
 		}
 	}
@@ -140,6 +140,17 @@ func TestUndoneSequenceValuesStayUndoneAfterExpiry(t *testing.T) {
 	if got := execute(t, r.c, "SELECT value FROM t"); got != "3" {
 		t.Errorf("the sequence value is %s; want 3", got)
 	}
+}
+
+func TestDeleteAfterLoweredSequenceValue(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.query("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')")
+	upsert(t, r.c, "t", sequenced(`[{"id": 1, "value": 100}]`))
+	r.query("UPDATE t SET value = 1")
+	orPanic(r.c.Delete(t.Context(), "t", sequenced(`[{"id": 1, "value": 3}]`)))
+	upsert(t, r.c, "t", sequenced(`[{"id": 1, "value": 4}]`))
+	wantEqual(t, "sequence value", execute(t, r.c, "SELECT value FROM t"), "4")
 }
 
 // TestTombstoneInTransaction deletes a key beside an upsert that raises no sequence value of that key.

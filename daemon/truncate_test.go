@@ -41,7 +41,7 @@ func TestTruncateResetsSequenceValues(t *testing.T) {
 		"transaction":              {[]string{"INSERT INTO t VALUES (2, 40)", "TRUNCATE t"}, true, "3"},
 		"transaction with new row": {[]string{"TRUNCATE t", "INSERT INTO t VALUES (9, 9)"}, true, "3"},
 		"redone by a rollback":     {[]string{"TRUNCATE t", "RESTORE TABLE t TO VERSION AS OF 5", "RESTORE TABLE t TO VERSION AS OF 6"}, false, "3"},
-		"delete":                   {[]string{"DELETE FROM t"}, false, "0"},
+		"delete":                   {[]string{"DELETE FROM t"}, false, "1"},
 		"lowered by a statement":   {[]string{"UPDATE t SET value = 1", "INSERT INTO t VALUES (2, 1)"}, false, "2"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -79,7 +79,7 @@ func (c *CloneTable) apply(s *State) (Result, error) {
 		live[i] = new(*seg)
 		live[i].Removed = 0
 	}
-	tombstones := s.TableStore.Tombstones(before)
+	tombstones := s.TableStore.RemovedTombstones(before)
 	for _, seg := range slices.Concat(live, tombstones) {
 		s.TableStore.refer(seg.ID, t.id, seg.Added)
 		for d := range seg.Deleted.Chain() {

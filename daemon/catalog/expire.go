@@ -156,7 +156,7 @@ func (s *State) expire(kept *selection, inUse []TableVersion) {
 // dropUnreferenced turns the segments of t that no retained version contains into garbage.
 func (s *State) dropUnreferenced(t *table, dropsInherited bool) {
 	var gone []*Segment
-	for seg := range t.removedEntries() {
+	for seg := range t.all.where(func(sum Totals) bool { return sum.removed > 0 }) {
 		if !t.sees(seg) && (dropsInherited || !t.isInherited(seg)) {
 			gone = append(gone, seg)
 		}

@@ -66,17 +66,6 @@ func (s *State) Stored(name, id string, schemaID int, segments []string) (*Snaps
 	return stored, nil
 }
 
-// KeptSegments returns the segment entries of all retained versions of a table, except versions that were rolled back or truncated.
-func (ts *TableStore) KeptSegments(id TableID) Walker {
-	t, ok := ts.tables.Get(id)
-	if !ok {
-		return newTree(order{}, nil).Walk
-	}
-
-	isUndone := t.undoneAt(t.newest)
-	return Walker(t.all.Walk).Only(func(seg *Segment) bool { return !isUndone(seg) })
-}
-
 // undoneAt returns a test for the entries whose commit was rolled back or truncated as of a version. On a second site, it also holds
 // for the entries that a backup has ended, because each backup has all tombstones that still count.
 func (t *table) undoneAt(at *Snapshot) func(*Segment) bool {

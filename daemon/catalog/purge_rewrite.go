@@ -51,6 +51,7 @@ func (r Rewritten) Of(old *Segment) (_ *Segment, ok bool) {
 	next.SchemaID = old.SchemaID
 	next.Partition = old.Partition
 	next.Level = old.Level
+	next.Tombstones = old.Tombstones
 	next.Added = old.Added
 	next.From = old.From
 	next.Removed = old.Removed

@@ -4,37 +4,41 @@ import (
 	"iter"
 	"slices"
 	"time"
-
-	"github.com/tarnlake/tarn/client/wire"
 )
 
-// Tombstones returns the segments with tombstones (see KeptSegments) that a table version no longer has. Clones and backups keep them,
-// because they have no other versions. They have only keys and sequence values, so no deleted row is copied. The entries are copies, in
-// table order.
-func (ts *TableStore) Tombstones(at *Snapshot) (found []*Segment) {
+// Tombstones returns the tombstone segments in all retained versions of a table, except versions that were rolled back or truncated.
+func (ts *TableStore) Tombstones(id TableID) Walker {
+	t, ok := ts.tables.Get(id)
+	if !ok {
+		return newTree(order{}, nil).Walk
+	}
+
+	isUndone := t.undoneAt(t.newest)
+	matching := Walker(t.all.Walk).Only(func(seg *Segment) bool { return seg.Tombstones && !isUndone(seg) })
+	return func(enter func(*Tree) bool) iter.Seq[*Segment] {
+		return matching(func(sub *Tree) bool { return sub.Totals().tombstones > 0 && enter(sub) })
+	}
+}
+
+// RemovedTombstones returns the tombstone segments that apply to a table version, but are only in older versions. Clones and backups
+// keep them, because they have no other versions. The entries are copies, in table order.
+func (ts *TableStore) RemovedTombstones(at *Snapshot) (found []*Segment) {
 	t, ok := ts.tables.Get(at.ID)
 	if !ok || len(at.Options.PrimaryKey) == 0 {
 		return nil
 	}
 	isUndone := t.undoneAt(at)
-	for seg := range t.removedEntries() {
+	for seg := range t.removedTombstones() {
 		isGone := seg.Removed <= at.Version && at.Segment(seg.ID) == nil
-		if isGone && t.hasOnlyTombstones(seg) && !isUndone(seg) && !seg.IsArchived() && t.checkOlder(seg, at.Schema.ID) == nil {
+		if isGone && !isUndone(seg) && !seg.IsArchived() && t.checkOlder(seg, at.Schema.ID) == nil {
 			found = append(found, new(*seg))
 		}
 	}
-	return found
+	return slices.CompactFunc(found, func(a, b *Segment) bool { return a.ID == b.ID }) // a rollback adds a second entry
 }
 
-func (t *table) removedEntries() iter.Seq[*Segment] {
-	return t.all.where(func(sum Totals) bool { return sum.removed > 0 })
-}
-
-// hasOnlyTombstones reports whether an entry is the first of a segment that never had live rows. Merges and upserts can write such
-// segments too, but with whole rows.
-func (t *table) hasOnlyTombstones(seg *Segment) bool {
-	operation := t.operationOf(seg.Added)
-	return seg.From == 0 && seg.LiveRows() == 0 && operation != OperationMerge && operation != wire.ModeUpsert
+func (t *table) removedTombstones() iter.Seq[*Segment] {
+	return t.all.where(func(sum Totals) bool { return sum.removed > 0 && sum.tombstones > 0 })
 }
 
 // operationOf returns the operation of a version, or "" if it has expired.
@@ -53,8 +57,8 @@ func (s *selection) keepTombstones(now time.Time) {
 		return
 	}
 	hasTombstones := make([]bool, len(s.versions))
-	for seg := range t.removedEntries() {
-		if i, _ := findVersion(s.versions, seg.Removed); i > 0 && s.versions[i-1].Version >= seg.Added && t.hasOnlyTombstones(seg) {
+	for seg := range t.removedTombstones() {
+		if i, _ := findVersion(s.versions, seg.Removed); i > 0 && s.versions[i-1].Version >= seg.Since() {
 			hasTombstones[i-1] = true
 		}
 	}
@@ -80,7 +84,7 @@ func (s *selection) expireInherited(until time.Time) {
 	if first := s.versions[0]; first.Operation != operationClone || first.Time.After(until) || len(s.table.options.PrimaryKey) == 0 {
 		return
 	}
-	for seg := range s.table.removedEntries() {
+	for seg := range s.table.removedTombstones() {
 		s.dropsInherited = s.dropsInherited || s.table.isInherited(seg)
 	}
 }

@@ -40,6 +40,7 @@ func (order) CodeEntry(c *manifest.Codec, entry **Segment) {
 	manifest.Int(c, &s.Level)
 	manifest.Int(c, &s.Removed)
 	c.String(&s.Hash)
+	c.Bools(&s.Tombstones)
 
 	for d := &s.Deleted; manifest.Optional(c, d); d = &(*d).Base {
 		manifest.Int(c, &(*d).Version)
@@ -114,7 +115,7 @@ func (t *Totals) code(c *manifest.Codec) {
 	for _, n := range []*int64{&t.Rows, &t.Bytes, &t.Smallest, &t.plainSpace, &t.revisedSpace, &t.deletionBytes} {
 		manifest.Int(c, n)
 	}
-	for _, n := range []*int{&t.Archived, &t.Fresh, &t.Final, &t.partitions, &t.revised, &t.removed} {
+	for _, n := range []*int{&t.Archived, &t.Fresh, &t.Final, &t.partitions, &t.revised, &t.removed, &t.tombstones} {
 		manifest.Int(c, n)
 	}
 	manifest.Int(c, &t.changed)

@@ -33,6 +33,7 @@ type Totals struct {
 	plainSpace int64    // disk space of the other entries
 
 	removed       int     // entries that only old versions have
+	tombstones    int     // entries with Segment.Tombstones
 	revisedSpace  int64   // disk space of the revised entries that are live, without deletion files
 	deletions     idRange // includes the ids of all deletion files
 	deletionBytes int64   // see Deleted.Bytes
@@ -75,7 +76,7 @@ func (t *Tree) Totals() *Totals {
 func totalsOf(seg *Segment) Totals {
 	t := Totals{
 		Rows: seg.Rows, Bytes: seg.Bytes, Archived: btoi(seg.Archived != nil), Smallest: math.MaxInt64,
-		Fresh: btoi(seg.Level == 0), Final: btoi(seg.Level >= FinalLevel),
+		Fresh: btoi(seg.Level == 0), Final: btoi(seg.Level >= FinalLevel), tombstones: btoi(seg.Tombstones),
 		last: seg, partitions: 1, changed: max(seg.Since(), seg.Removed), revised: btoi(seg.isRevised()), removed: btoi(seg.Removed != 0),
 	}
 	if seg.Level < FinalLevel && !seg.IsArchived() {
@@ -109,6 +110,7 @@ func (t *Totals) add(first *Segment, next Totals) {
 	t.revised += next.revised
 	t.plainSpace += next.plainSpace
 	t.removed += next.removed
+	t.tombstones += next.tombstones
 	t.revisedSpace += next.revisedSpace
 	t.deletionBytes += next.deletionBytes
 	t.deletions = t.deletions.union(next.deletions)

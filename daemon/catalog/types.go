@@ -86,6 +86,9 @@ type Segment struct {
 	Archived  *Archived               `json:"archived,omitempty"`
 	Source    *Source                 `json:"source,omitempty"` // set on a second site: the upstream segment
 
+	// Tombstones marks a segment of deletes with sequence values. It has only keys and sequence values, and all its rows are deleted.
+	Tombstones bool `json:"tombstones,omitempty"`
+
 	// Sizes has the data needed to compute the segment's size in other file formats.
 	Sizes schema.FileSizes `json:"sizes,omitzero"`
 

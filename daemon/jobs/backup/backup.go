@@ -124,7 +124,7 @@ func describeTable(view *catalog.State, t *catalog.Snapshot) Table {
 		Segments: t.Segments(), Deleted: map[string]string{}, Loads: view.TableStore.Loads(t.ID), TotalDeleted: t.Commit.TotalDeleted,
 		Provenance: view.TableStore.Provenance(t.ID),
 	}
-	for _, seg := range view.TableStore.Tombstones(t) {
+	for _, seg := range view.TableStore.RemovedTombstones(t) {
 		out.Segments = append(out.Segments, seg.AllDeleted())
 	}
 	for _, seg := range out.Segments {

@@ -298,7 +298,7 @@ func (gr *group) drain() {
 // flush commits the collected appends and replies to each. They become one table version, as far as they can share one.
 func (gr *group) flush(all []*request) {
 	all = slices.DeleteFunc(all, func(r *request) bool { return !r.begin() })
-	slices.SortStableFunc(all, func(a, b *request) int { return cmp.Compare(b.kind(), a.kind()) }) // batches last, because they never restart
+	slices.SortStableFunc(all, compareKinds)
 	for len(all) > 0 {
 		all = gr.flushFirst(all)
 	}

@@ -143,7 +143,7 @@ func (k *resolver) lookUp(ctx context.Context, o *outcome) (map[int][]keys.Match
 		}
 	}
 	if slices.ContainsFunc(k.all, func(r fitting) bool { return r.mode == wire.ModeUpsert && r.sequence != nil }) {
-		o.highest, err = k.search.Highest(ctx, k.table, k.g.Catalog.View().TableStore.KeptSegments(k.table.ID), found)
+		o.highest, err = k.search.Sequences(ctx, k.table, k.g.Catalog.View().TableStore.Tombstones(k.table.ID), found)
 	}
 	return found, err
 }

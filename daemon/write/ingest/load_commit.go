@@ -51,6 +51,9 @@ func (l *Load) Commit() (wire.Receipt, error) {
 	}
 
 	add := l.written
+	for i := range add {
+		add[i].Tombstones = l.mode == wire.ModeDelete
+	}
 	if l.mode == wire.ModeDelete && l.sequence == nil {
 		add = nil
 		defer func() { l.g.discard(l.written, l.g.Catalog.View().Index()) }()
@@ -123,7 +126,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 	}
 	if l.batch.Producer != "" {
 		cmd.Producers = []wire.BatchID{l.batch}
-		defer func() { cmd.Affected = map[string]int64{l.batch.Producer: l.Affected} }() // TRUNCATE counts its rows below
+		cmd.Affected = l.affected()
 	}
 	if l.KeepsKeys && len(l.table.Options.PrimaryKey) > 0 {
 		cmd.KeysAt = catalog.KeysKept
@@ -165,10 +168,19 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 		return cmd, 0, err
 	}
 	l.gone = deleted.rows(t)
-	if l.mode == "" && l.overwrite != nil {
+	if l.overwrite != nil && l.overwrite.isTruncate {
 		l.Affected = l.gone
+		cmd.Affected = l.affected()
 	}
 	return cmd, t.Version, l.g.deleteRows(ctx, &cmd, t, deleted.by, lost)
+}
+
+// affected returns the load's entry for catalog.CommitSegments.Affected, or nil if the load cannot be retried.
+func (l *Load) affected() map[string]int64 {
+	if l.batch.Producer == "" {
+		return nil
+	}
+	return map[string]int64{l.batch.Producer: l.Affected}
 }
 
 // allRows returns all rows that a delete-mode load has written, so that its commit marks them deleted. They remain only as

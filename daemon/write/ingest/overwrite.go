@@ -8,19 +8,19 @@ import (
 )
 
 // overwrite describes a load that replaces all rows of its table.
-type overwrite struct{ readsTable bool }
+type overwrite struct{ readsTable, isTruncate bool }
 
 // Overwrite makes a statement's load replace all rows that the table has at the commit. Duplicate primary keys remain an error.
 // readsTable means that the new rows may be derived from the table. Commit then fails with fault.Conflict if its rows have changed
 // since the load began, because that change would be lost.
 func (l *Load) Overwrite(readsTable bool) {
 	l.mode = wire.ModeReplace
-	l.overwrite = &overwrite{readsTable}
+	l.overwrite = &overwrite{readsTable: readsTable}
 }
 
 // Truncate makes a statement's load delete all rows and tombstones of the newest version that Commit reads, without a scan. Rows
 // that are added concurrently may stay. Commit sets Affected. The load must have no rows.
-func (l *Load) Truncate() { l.overwrite = &overwrite{} }
+func (l *Load) Truncate() { l.overwrite = &overwrite{isTruncate: true} }
 
 // replacesTable reports whether the load replaces the whole table; see catalog.Commit.LastTruncate.
 func (l *Load) replacesTable() bool {

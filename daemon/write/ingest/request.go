@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -39,14 +40,26 @@ func (r *request) sharesWith(other *request) bool {
 }
 
 // kind distinguishes each kind of statement, batches of upserts or deletes, and batches of appends.
-func (r *request) kind() string {
+func (r *request) kind() requestKind {
 	switch {
 	case r.statement != nil:
-		return "statement " + r.statement.Operation
+		return requestKind{0, r.statement.Operation}
 	case r.mode != "":
-		return "change"
+		return requestKind{rank: 1}
 	}
-	return "append"
+	return requestKind{rank: 2}
+}
+
+// requestKind is equal for requests that may share a commit.
+type requestKind struct {
+	rank      int    // commit order: statements, then upserts and deletes, then appends. Only statements restart after a conflict.
+	operation string // of a statement
+}
+
+func compareKinds(a, b *request) int {
+	x := a.kind()
+	y := b.kind()
+	return cmp.Or(cmp.Compare(x.rank, y.rank), cmp.Compare(y.operation, x.operation))
 }
 
 // mayBeForgotten reports whether the request may have been committed by another node, and then evicted from the deduplication window,

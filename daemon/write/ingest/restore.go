@@ -27,7 +27,11 @@ func (g *Ingester) Restore(ctx context.Context, t *catalog.Snapshot, seg *catalo
 	if err != nil {
 		return next, st, storeError(err)
 	}
-	summary, err := CopySegment(ctx, file, t, t.Origin(seg.Partition, merged), id, from)
+	origin := t.Origin(seg.Partition, merged)
+	if seg.Tombstones {
+		origin.Change = catalog.ChangeDelete
+	}
+	summary, err := CopySegment(ctx, file, t, origin, id, from)
 	if err != nil {
 		return next, st, errors.Join(storeError(err), file.Abort())
 	}
@@ -38,6 +42,7 @@ func (g *Ingester) Restore(ctx context.Context, t *catalog.Snapshot, seg *catalo
 	next = NewSegment(t, seg.Partition, st.Data[0], summary)
 	next.SchemaID = seg.SchemaID
 	next.Level = seg.Level
+	next.Tombstones = seg.Tombstones
 	return next, st, nil
 }
 

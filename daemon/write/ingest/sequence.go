@@ -19,9 +19,8 @@ import (
 //	delete  id 7, seq 5     the row is deleted
 //	upsert  id 7, seq 4     has no effect, because it is older than the deletion
 //
-// The deletion itself is a row with id 7 and seq 5. Its commit deletes it as well, so no version shows it. But its segment
-// stays as long as a version that has it, and a search for the highest value of a key reads deleted rows, too. Clones and
-// backups keep such segments; see catalog.TableStore.Tombstones.
+// The deletion is stored as a tombstone: a row with id 7 and seq 5 that its own commit deletes, so no version shows it. Retention,
+// clones and backups keep segments of tombstones; see catalog.TableStore.Tombstones.
 
 // sequenceOf returns the sequence column, which orders changes to the same key, or nil.
 func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
@@ -77,7 +76,7 @@ func (g *Ingester) changeAlone(ctx context.Context, put wire.Put, batch arrow.Re
 // dropLate finds the load's rows whose sequence value is lower than that of the table's row or tombstone. It removes their keys
 // from found, so that the table's rows stay.
 func (k *loadKeys) dropLate(ctx context.Context, t *catalog.Snapshot, part *keyPart, found map[int][]keys.Match) error {
-	highest, err := part.search.Highest(ctx, t, k.l.g.Catalog.ViewIn(ctx).TableStore.KeptSegments(t.ID), found)
+	highest, err := part.search.Sequences(ctx, t, k.l.g.Catalog.ViewIn(ctx).TableStore.Tombstones(t.ID), found)
 	if err != nil {
 		return err
 	}

@@ -83,8 +83,7 @@ func (c *transactionCommit) survivors(search *keys.Search, theirs *catalog.Snaps
 	return live, err
 }
 
-// checkTombstones returns fault.Conflict if a key that the transaction has deleted was added concurrently. An upsert with an equal
-// sequence value does that, and passes checkSequences.
+// checkTombstones returns fault.Conflict if a key that the transaction has deleted was added concurrently.
 func (c *transactionCommit) checkTombstones(t, theirs *catalog.Snapshot, own *ownKeys, deleted *places) error {
 	added, err := c.survivors(&own.sequenced, theirs, deleted)
 	if err != nil || len(added) == 0 {
@@ -184,21 +183,21 @@ func (c *transactionCommit) collectKeys(w writtenSegments, part keys.Part, size 
 	return own, keys.CollectAll(inside, own.sequenced.Set, part, w.sources)
 }
 
-// checkSequences returns fault.Conflict if a concurrent commit has raised the sequence value of a key that the transaction wrote or
+// checkSequences returns fault.Conflict if a concurrent commit has added a higher tombstone for a key that the transaction wrote or
 // deleted. t and now are the transaction's and the cluster's version of the table.
 func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *ownKeys) error {
 	if t.Schema.ID != now.Schema.ID || t.Options.SequenceBy != now.Options.SequenceBy {
 		return conflict(t, "it was altered, and rows were added concurrently")
 	}
-	kept := c.t.Base().TableStore.KeptSegments(t.ID).Only(func(seg *catalog.Segment) bool { return c.now.TableStore.IsReferenced(seg.ID) })
-	before, err := own.sequenced.Highest(c.g.ctx, now, kept, nil)
+	kept := c.t.Base().TableStore.Tombstones(t.ID).Only(func(seg *catalog.Segment) bool { return c.now.TableStore.IsReferenced(seg.ID) })
+	before, err := own.sequenced.Sequences(c.g.ctx, now, kept, nil)
 	if err != nil {
 		return err
 	}
-	after, err := own.sequenced.Highest(c.g.ctx, now, c.now.TableStore.KeptSegments(t.ID), nil)
+	after, err := own.sequenced.Sequences(c.g.ctx, now, c.now.TableStore.Tombstones(t.ID), nil)
 	for key := range after {
 		if after[key] > before[key] {
-			return conflict(t, "a concurrent commit has changed the same primary keys")
+			return conflict(t, "a concurrent commit has deleted the same primary keys")
 		}
 	}
 	return err

@@ -65,28 +65,25 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 	return live, nil
 }
 
-// Highest returns each searched primary key's highest value in the sequence (row version) column of the segments, including
-// deleted rows. For the keys in live, a result of In, it returns the live row's value, which a statement may have lowered.
-func (s *Search) Highest(ctx context.Context, t *catalog.Snapshot, walk catalog.Walker, live map[int][]Match) ([]int64, error) {
-	segments, err := s.searchNew(ctx, t, walk)
+// Sequences returns the sequence value of each searched primary key: that of its row in live, a result of In, or else the highest of
+// its tombstones, or else math.MinInt64. Deleted rows do not count, because a statement may have lowered their values since.
+func (s *Search) Sequences(ctx context.Context, t *catalog.Snapshot, tombstones catalog.Walker, live map[int][]Match) ([]int64, error) {
+	segments, err := s.searchNew(ctx, t, tombstones)
 	if err != nil {
 		return nil, err
 	}
-	highest := make([]int64, s.Set.Len())
-	for i := range highest {
-		highest[i] = math.MinInt64
-	}
+	values := slices.Repeat([]int64{math.MinInt64}, s.Set.Len())
 	for _, seg := range segments {
 		for _, m := range s.found[seg.ID] {
-			highest[m.Key] = max(highest[m.Key], m.Sequence)
+			values[m.Key] = max(values[m.Key], m.Sequence)
 		}
 	}
 	for _, rows := range live {
 		for _, m := range rows {
-			highest[m.Key] = m.Sequence
+			values[m.Key] = m.Sequence
 		}
 	}
-	return highest, nil
+	return values, nil
 }
 
 // Matched reports whether a segment has a live or deleted row with a searched key.
