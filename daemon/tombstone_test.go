@@ -90,12 +90,29 @@ func TestRetentionKeepsTombstones(t *testing.T) {
 	r.queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value', retain_versions = 1)", "INSERT INTO t VALUES (1, 10), (2, 10)")
 	orPanic(r.c.Delete(r.t.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
 	r.mergeAll()
+	r.wantTombstonesRetained("t")
+}
 
+// TestRetentionKeepsInheritedTombstones checks a clone whose first version is not among the last retain_versions.
+func TestRetentionKeepsInheritedTombstones(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value', retain_versions = 1)", "INSERT INTO t VALUES (1, 10), (2, 10)")
+	orPanic(r.c.Delete(r.t.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
+	r.mergeAll()
+	r.must(&catalog.CloneTable{Name: "t", As: "cloned"})
+	r.queries("UPDATE cloned SET value = 11", "UPDATE cloned SET value = 12")
+	r.wantTombstonesRetained("cloned")
+}
+
+// wantTombstonesRetained checks that a table's only removed tombstone segment expires after retain_for, and not after a day.
+func (r *testNode) wantTombstonesRetained(table string) {
+	r.t.Helper()
 	state := r.node.engine.Catalog.View()
 	for after, want := range map[time.Duration]int{24 * time.Hour: 1, 8 * 24 * time.Hour: 0} {
 		next, _ := state.Apply(catalog.Command{Change: &catalog.ExpireVersions{}, Time: time.Now().Add(after)}, state.Index()+1)
-		if got := len(next.TableStore.RemovedTombstones(orPanic(next.Table("t")))); got != want {
-			t.Errorf("after %v, %d segments have tombstones; want %d", after, got, want)
+		if got := len(next.TableStore.RemovedTombstones(orPanic(next.Table(table)))); got != want {
+			r.t.Errorf("after %v, %d segments have tombstones; want %d", after, got, want)
 		}
 	}
 }
@@ -175,6 +192,18 @@ func TestTombstoneInTransaction(t *testing.T) {
 			t.Errorf("%s: %v; want a conflict: %v", table, err, test.conflicts)
 		}
 	}
+}
+
+// TestLateTombstoneBesideLowerRow: in either serial order, the tombstone would suppress or delete the concurrent upsert.
+func TestLateTombstoneBesideLowerRow(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10)")
+	tx := orPanic(r.c.Begin(t.Context()))
+	orPanic(r.c.Delete(tx.In(t.Context()), "t", sequenced(`[{"id": 1, "value": 5}]`)))
+	r.query("DELETE FROM t")
+	upsert(t, r.c, "t", sequenced(`[{"id": 1, "value": 3}]`))
+	r.wantCode(tx.Commit(t.Context()), fault.Conflict)
 }
 
 func TestDeleteOfAnEmptyBatch(t *testing.T) {

@@ -121,3 +121,13 @@ func TestTruncateOfArchivedRows(t *testing.T) {
 	r.wantCode(err, fault.Archived)
 	wantEqual(t, "truncated rows", r.answerWith(wire.ArchivedRestore, "TRUNCATE t"), "[3]")
 }
+
+func TestEmptyReplaceKeepsTombstones(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.createSequenced()
+	r.query("DELETE FROM t")
+	_, err := r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, func(func(arrow.RecordBatch, error) bool) {})
+	r.wantCode(err, fault.InvalidArgument)
+	r.wantReload("t", "1")
+}

@@ -60,6 +60,8 @@ func (s *selection) keepTombstones(now time.Time) {
 	for seg := range t.removedTombstones() {
 		if i, _ := findVersion(s.versions, seg.Removed); i > 0 && s.versions[i-1].Version >= seg.Since() {
 			hasTombstones[i-1] = true
+		} else if t.isInherited(seg) { // it expires with the clone's first version
+			hasTombstones[0] = true
 		}
 	}
 

@@ -29,7 +29,7 @@ func (l *Load) replacesTable() bool {
 
 // checkEmptyReplace rejects a replacement of all rows by an empty input, which a failed export or pipe can cause.
 func (l *Load) checkEmptyReplace() error {
-	if l.rows > 0 || l.overwrite != nil || !l.replacesTable() || l.table.Commit.TotalRows == 0 {
+	if l.rows > 0 || l.overwrite != nil || !l.replacesTable() || l.create != nil {
 		return nil
 	}
 	return fault.Errorf(fault.InvalidArgument, "table %q was not replaced, because the input has no rows", l.table.Name).

@@ -68,15 +68,16 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 	return nil
 }
 
-// survivors returns the searched keys that are live in the concurrently changed segments, in rows that the transaction does not delete.
-func (c *transactionCommit) survivors(search *keys.Search, theirs *catalog.Snapshot, deleted *places) (map[uint32]bool, error) {
+// survivors returns the searched keys that are live in the concurrently changed segments, in rows that the transaction does not delete,
+// with their sequence values.
+func (c *transactionCommit) survivors(search *keys.Search, theirs *catalog.Snapshot, deleted *places) (map[uint32]int64, error) {
 	found, err := search.In(c.g.ctx, theirs)
-	live := map[uint32]bool{}
+	live := map[uint32]int64{}
 	for segment, matches := range found {
 		gone := deleted.found[deleted.table.IndexOf(theirs.SegmentAt(segment))]
 		for _, m := range matches {
 			if gone == nil || !gone.Contains(m.Row) {
-				live[m.Key] = true
+				live[m.Key] = m.Sequence
 			}
 		}
 	}
@@ -95,7 +96,9 @@ func (c *transactionCommit) checkTombstones(t, theirs *catalog.Snapshot, own *ow
 	}
 	for _, matches := range unchanged {
 		for _, m := range matches {
-			delete(added, m.Key)
+			if added[m.Key] >= m.Sequence { // otherwise they may not be late any more
+				delete(added, m.Key)
+			}
 		}
 	}
 	if len(added) > 0 {

@@ -66,7 +66,7 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 }
 
 // Sequences returns the sequence value of each searched primary key: that of its row in live, a result of In, or else the highest of
-// its tombstones, or else math.MinInt64. Deleted rows do not count, because a statement may have lowered their values since.
+// its tombstones, or else math.MinInt64. Deleted rows do not count, because a later statement may have given the key a lower value.
 func (s *Search) Sequences(ctx context.Context, t *catalog.Snapshot, tombstones catalog.Walker, live map[int][]Match) ([]int64, error) {
 	segments, err := s.searchNew(ctx, t, tombstones)
 	if err != nil {
