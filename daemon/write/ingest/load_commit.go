@@ -175,7 +175,7 @@ func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at cata
 	return cmd, t.Version, l.g.deleteRows(ctx, &cmd, t, deleted.by, lost)
 }
 
-// affected returns the load's entry for catalog.CommitSegments.Affected, or nil if the load cannot be retried.
+// affected returns the load's entry for catalog.CommitSegments.Affected, or nil if the load has no producer id.
 func (l *Load) affected() map[string]int64 {
 	if l.batch.Producer == "" {
 		return nil

@@ -68,8 +68,8 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 	return nil
 }
 
-// survivors returns the searched keys that are live in the concurrently changed segments, in rows that the transaction does not delete,
-// with their sequence values.
+// survivors returns the sequence values of the searched keys that have a live row in a concurrently changed segment. It omits rows that
+// the transaction deletes.
 func (c *transactionCommit) survivors(search *keys.Search, theirs *catalog.Snapshot, deleted *places) (map[uint32]int64, error) {
 	found, err := search.In(c.g.ctx, theirs)
 	live := map[uint32]int64{}
@@ -96,7 +96,7 @@ func (c *transactionCommit) checkTombstones(t, theirs *catalog.Snapshot, own *ow
 	}
 	for _, matches := range unchanged {
 		for _, m := range matches {
-			if added[m.Key] >= m.Sequence { // otherwise they may not be late any more
+			if added[m.Key] >= m.Sequence { // against a lower concurrent value, the change might take effect
 				delete(added, m.Key)
 			}
 		}

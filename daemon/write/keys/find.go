@@ -65,8 +65,9 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 	return live, nil
 }
 
-// Sequences returns the sequence value of each searched primary key: that of its row in live, a result of In, or else the highest of
-// its tombstones, or else math.MinInt64. Deleted rows do not count, because a later statement may have given the key a lower value.
+// Sequences returns the current sequence value of each searched primary key, indexed like the Set. live is the result of In.
+// A key with a live row has that row's value. Any other key has its highest tombstone value, or math.MinInt64 without a tombstone.
+// Deleted rows are ignored, because a later statement may have assigned the key a lower value.
 func (s *Search) Sequences(ctx context.Context, t *catalog.Snapshot, tombstones catalog.Walker, live map[int][]Match) ([]int64, error) {
 	segments, err := s.searchNew(ctx, t, tombstones)
 	if err != nil {
