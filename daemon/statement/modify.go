@@ -151,7 +151,8 @@ func (n *Node) modify(ctx context.Context, m *sql.Modify, sent wire.Sent) (*wire
 func (n *Node) modifyRows(ctx context.Context, load *ingest.Load, m *sql.Modify) (count int64, err error) {
 	t := load.Table()
 	if m.Truncate && !slices.ContainsFunc(slices.Collect(t.InVaults()), (*catalog.Segment).IsArchived) { // otherwise the scan names the rows to restore
-		if t.SegmentCount() > 0 || len(t.Options.PrimaryKey) > 0 { // old versions may have tombstones
+		// An empty table may have tombstones in old versions, and a transaction's commit must detect a concurrent reload.
+		if t.SegmentCount() > 0 || len(t.Options.PrimaryKey) > 0 || replica.TransactionOf(ctx) != nil {
 			load.Truncate()
 		}
 		return t.Commit.TotalRows, nil

@@ -67,11 +67,6 @@ func OutsideTransaction(ctx context.Context) context.Context {
 	return context.WithValue(ctx, transactionKey{}, nil)
 }
 
-// WithoutTransaction returns a context for calls that do not belong to the transaction of ctx.
-func WithoutTransaction(ctx context.Context) context.Context {
-	return context.WithValue(ctx, transactionKey{}, nil)
-}
-
 // TransactionOf returns the transaction to which a call belongs, or nil.
 func TransactionOf(ctx context.Context) *Transaction {
 	t, _ := ctx.Value(transactionKey{}).(*Transaction)

@@ -412,6 +412,9 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 		}
 		all = append(all, commits[schema])
 	}
+	if err := d.guardReplacement(base, all); err != nil {
+		return nil, err
+	}
 	if len(t.Options.PrimaryKey) > 0 {
 		if err := c.keepKeys(base, t, all, d.places); err != nil {
 			return nil, err

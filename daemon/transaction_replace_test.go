@@ -1,0 +1,98 @@
+package daemon_test
+
+import (
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+)
+
+const partitionedTable = "CREATE OR REPLACE TABLE t (id BIGINT, part BIGINT, value BIGINT) WITH (partition_by = 'part')"
+
+// wantReloaded commits a transaction, and compares its error code and the ids in table t.
+func wantReloaded(t *testing.T, c *client.Client, tx *client.Transaction, code fault.Code, ids string) {
+	t.Helper()
+	err := tx.Commit(t.Context())
+	got := answer(t.Context(), t, c, "SELECT id FROM t ORDER BY id")
+	if got != ids || (err == nil) != (code == "") || err != nil && !fault.IsCode(err, code) {
+		t.Errorf("got the ids %q and the error %v; want %q and %q", got, err, ids, code)
+	}
+}
+
+// TestTransactionReloadsTable changes a table while a transaction replaces its rows. The table is empty, so no rows conflict.
+func TestTransactionReloadsTable(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, t.TempDir())
+	for _, test := range []struct {
+		own, concurrent string
+		code            fault.Code
+		ids             string
+	}{
+		{"INSERT OVERWRITE t VALUES (1, 1, 1)", "INSERT OVERWRITE t VALUES (2, 2, 2)", fault.Conflict, "2"},
+		{"TRUNCATE t; INSERT INTO t VALUES (1, 1, 1)", "INSERT INTO t VALUES (2, 2, 2)", fault.Conflict, "2"},
+		{"INSERT OVERWRITE t VALUES (1, 1, 1)", "INSERT INTO t VALUES (2, 2, 2); DELETE FROM t", "", "1"},
+		{"INSERT OVERWRITE t VALUES (1, 1, 1); ALTER TABLE t ADD x INT; INSERT INTO t VALUES (3, 3, 3, 3)", "TRUNCATE t", "", "1 3"},
+		{"TRUNCATE t", "INSERT INTO t VALUES (2, 2, 2)", "", "2"},
+	} {
+		must(t.Context(), t, c, partitionedTable)
+		tx, in := begin(t, c)
+		must(in, t, c, strings.Split(test.own, "; ")...)
+		must(t.Context(), t, c, strings.Split(test.concurrent, "; ")...)
+		wantReloaded(t, c, tx, test.code, test.ids)
+	}
+}
+
+// TestTransactionReloadsPartition replaces the empty range id = 1, or its empty partition, beside a concurrent statement.
+func TestTransactionReloadsPartition(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		part              int64
+		where, concurrent string
+		code              fault.Code
+		ids               string
+	}{
+		{1, "", "INSERT INTO t VALUES (4, 1, 0)", fault.Conflict, "2 3 4"},
+		{1, "", "INSERT INTO t VALUES (4, 2, 0)", "", "1 2 3 4"},
+		{2, "id = 1", "INSERT INTO t VALUES (1, 2, 0)", fault.Conflict, "1 2 3"},
+		{2, "id = 1", "RESTORE TABLE t TO VERSION 2", fault.Conflict, "1 2 3"},
+		{2, "id = 1", "UPDATE t SET part = 3 WHERE id = 2", "", "1 2 3"},
+	} {
+		_, c := start(t, t.TempDir())
+		must(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 2, 0), (2, 2, 0), (3, 2, 0)", "DELETE FROM t WHERE id = 1")
+		tx, in := begin(t, c)
+		if _, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace, Where: test.where}, inBatches([]keyedRow{{1, test.part, 1}})); err != nil {
+			t.Fatal(err)
+		}
+		must(t.Context(), t, c, test.concurrent)
+		wantReloaded(t, c, tx, test.code, test.ids)
+	}
+}
+
+// TestConcurrentReloads commits several reloads at once, so that the catalog has to reject all but the first.
+func TestConcurrentReloads(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, t.TempDir())
+	must(t.Context(), t, c, partitionedTable)
+	var reloads []*client.Transaction
+	for range 8 {
+		tx, in := begin(t, c)
+		must(in, t, c, "INSERT OVERWRITE t VALUES (1, 1, 1)")
+		reloads = append(reloads, tx)
+	}
+
+	var commits sync.WaitGroup
+	for _, tx := range reloads {
+		commits.Go(func() {
+			if err := tx.Commit(t.Context()); err != nil && !fault.IsCode(err, fault.Conflict) {
+				t.Error(err)
+			}
+		})
+	}
+	commits.Wait()
+	if got := answer(t.Context(), t, c, "SELECT count(*) FROM t"); got != "1" {
+		t.Errorf("the table has %s rows; want 1", got)
+	}
+}
