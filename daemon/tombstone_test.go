@@ -74,6 +74,44 @@ func TestCopiesKeepTombstones(t *testing.T) {
 	r.wantKeysAfterLateUpserts("expired", "[1 2 3 4]")
 }
 
+// TestCloneOfVersionWithoutSequenceColumn: the clone is writable, and does not prevent a restore.
+func TestCloneOfVersionWithoutSequenceColumn(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.runAll("CREATE TABLE t (id BIGINT PRIMARY KEY); INSERT INTO t VALUES (1)")
+	r.runAll("ALTER TABLE t ADD COLUMN s BIGINT; ALTER TABLE t SET (sequence_by = 's')")
+	mustCall(t, r.c, wire.ActionClone, wire.CloneTable{Name: "t", As: "cloned", At: expr.At{Version: 2}})
+	r.query("INSERT INTO cloned VALUES (2)")
+
+	vault := t.TempDir()
+	r.backUpTo(vault)
+	orPanic(r.restore(wire.RestoreBackup{Vault: vault, Table: "cloned", As: "restored"}))
+	r.want("SELECT id FROM restored ORDER BY id", "1 2")
+}
+
+func TestPurgeKeepsOtherTombstones(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10)")
+	orPanic(r.c.Delete(t.Context(), "t", sequenced(`[{"id": 2, "value": 30}, {"id": 9, "value": 30}]`)))
+	r.purge(wire.PurgeDone, "t", "id", "9")
+	r.wantKeysAfterLateUpserts("t", "[1 3 4]")
+}
+
+func TestRecoveryLoadsNoRestoredTombstones(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	vault := t.TempDir()
+	r.createSequenced()
+	r.backUpTo(vault)
+	r.checkpoint()
+	orPanic(r.restore(wire.RestoreBackup{Vault: vault, Table: "t", As: "restored"}))
+	r.crash()
+	r.recoverFromDisks()
+	loadLaterRows(t, r.c)
+	r.want("SELECT id FROM restored", "1")
+}
+
 // mergeAll rewrites table t, which drops its tombstones from the newest version.
 func (r *testNode) mergeAll() {
 	r.t.Helper()

@@ -154,7 +154,8 @@ func (t *table) optionsFor(older *schema.Schema) wire.TableOptions {
 		return o
 	}
 	o.PrimaryKey = named("", o.PrimaryKey)
-	if sequence := named("", []string{o.SequenceBy}); len(sequence) > 0 {
+	o.SequenceBy = ""
+	if sequence := named("sequence", []string{t.options.SequenceBy}); len(sequence) > 0 {
 		o.SequenceBy = sequence[0]
 	}
 	return o
