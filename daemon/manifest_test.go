@@ -270,12 +270,16 @@ func TestFsckFindsDamagedCheckpointBase(t *testing.T) {
 	t.Parallel()
 	r := spill(t, newTestNode(t, 1))
 	r.stop()
-	d := r.manifestDirs()[1]
-	names, _ := newestIncrement(t, d.Disk())
-	flip(t, filepath.Join(d.Path, names[0]), 100)
-	if got := fmt.Sprint(fsck(t, r.dir).Problems); !strings.Contains(got, names[0]) {
-		t.Errorf("fsck found %s; want a problem with %s", got, names[0])
+	names, _ := newestIncrement(t, r.manifestDirs()[1].Disk())
+	for _, d := range r.manifestDirs() {
+		path := filepath.Join(d.Path, names[0])
+		flip(t, path, 100)
+		if got := fmt.Sprint(fsck(t, r.dir).Problems); !strings.Contains(got, path) || strings.Contains(got, "restore a backup") {
+			t.Errorf("fsck found %s; want a problem with %s that needs no restore", got, path)
+		}
 	}
+	r.start()
+	r.checkRows(spilledRows)
 }
 
 func TestManifestsAreReadFromDrainingDisk(t *testing.T) {

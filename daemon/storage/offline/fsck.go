@@ -17,12 +17,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
@@ -217,40 +215,14 @@ func (c *FsckReport) catalog(n node) (*catalog.State, error) {
 	}
 
 	c.Catalog = reportCatalog(r)
-	store := manifest.Offline(n.keys, append(manifest.On(disks...), manifestDir(dir))...)
-	for _, d := range manifest.On(disks...) {
-		names, err := recovery.ManifestsOn(n.keys, d.Disk())
-		if err != nil {
-			c.problem(recovery.Problem{Kind: recovery.Damaged, Where: d.Disk().Dir(), What: err.Error(), Next: "start the node: new checkpoints replace the file"})
-		}
-		c.manifests(n.keys, d, names, store)
-	}
+	c.manifests(n, disks, r.State)
 	if r.State == nil {
 		return nil, nil
 	}
-	c.manifests(n.keys, manifestDir(dir), r.State.Manifests().Names(), store)
 	if err := r.State.Check(); err != nil {
 		c.problem(recovery.Problem{Kind: recovery.Damaged, Where: nodedir.RaftDir(dir), What: err.Error(), Next: nextCatalog})
 	}
 	return r.State, nil
-}
-
-func (c *FsckReport) manifests(keys *crypt.Keyring, d manifest.Dir, names []string, store *manifest.Store) {
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		err := d.Verify(keys, name)
-		if err == nil {
-			continue
-		}
-		p := recovery.Problem{Kind: recovery.Damaged, Where: filepath.Join(d.Path, name), What: err.Error(), Next: "start the node: a scrub replaces the copy"}
-		if tiering.IsNotExist(err) {
-			p.Kind = recovery.Missing
-		}
-		if _, err := store.Content(name); err != nil {
-			p.Next = "start the node, which fetches a copy in a cluster, and replaces damaged checkpoints; if the problem remains: tarn recover --from-checkpoint FILE, or restore a backup"
-		}
-		c.problem(p)
-	}
 }
 
 // disks checks the node's disks, and the additional disks in more.
