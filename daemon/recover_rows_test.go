@@ -172,6 +172,21 @@ func TestLaterRowsAfterMerges(t *testing.T) {
 	}
 }
 
+func TestLaterRowsWithLowerSequenceValuesAreReported(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.runAll("CREATE TABLE t (id BIGINT PRIMARY KEY, s BIGINT) WITH (sequence_by = 's'); INSERT INTO t VALUES (1, 10), (2, 1), (3, 1)")
+	r.checkpoint()
+	r.query("UPDATE t SET s = 2")
+	r.crash()
+	r.recoverFromDisks()
+
+	later := orPanic(client.Call(t.Context(), r.c, wire.ActionLaterRows, wire.None{})).Tables[0]
+	if done := orPanic(client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: later.ID})); done.Rows != 2 || done.Superseded != 1 {
+		t.Errorf("got %+v; want 2 loaded rows and 1 superseded row", done)
+	}
+}
+
 // TestRepeatedLoadIsNotLoadedAgain repeats a lost load under its idempotency key, before the later rows are loaded.
 func TestRepeatedLoadIsNotLoadedAgain(t *testing.T) {
 	t.Parallel()

@@ -47,6 +47,9 @@ type LoadedRows struct {
 	IsBucket  bool   `json:"is_bucket,omitempty"` // the rows are versions of objects
 	Duplicate bool   `json:"duplicate,omitempty"` // the rows were loaded before
 
+	// Superseded counts the rows that a table's sequence column has ordered before another row or a tombstone with the same key.
+	Superseded int64 `json:"superseded,omitempty"`
+
 	// Keys has the idempotency keys of the loads whose rows were added. They stay uncommitted, because these loads may be incomplete.
 	Keys []string `json:"keys,omitempty"`
 }

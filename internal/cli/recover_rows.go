@@ -157,6 +157,10 @@ func printLoaded(w io.Writer, t wire.LaterRows, done wire.LoadedRows, copied boo
 		fmt.Fprintf(w, "  %s skipped, because the table has no primary key; to see them: tarn recover rows --table %s --as NAME\n",
 			fault.Count(done.Skipped, "updated row"), t.Table)
 	}
+	if done.Superseded > 0 {
+		fmt.Fprintf(w, "  %s superseded by sequence value, possibly including committed SQL changes; to see all rows: tarn recover rows --table %s --as NAME\n",
+			fault.Count(done.Superseded, "row"), t.Table)
+	}
 	for _, key := range done.Keys {
 		fmt.Fprintf(w, "  includes rows of the load with key %q, which may be incomplete; repeating that load would add them again\n", key)
 	}

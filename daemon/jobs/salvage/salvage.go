@@ -155,6 +155,9 @@ func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool
 	}
 	done, err := s.commit(ctx, load, segments, names)
 	done.Skipped = skipped
+	if t.Options.SequenceBy != "" {
+		done.Superseded = load.Rows() - done.Rows
+	}
 	for _, seg := range segments {
 		if seg.Key != "" && !slices.Contains(done.Keys, seg.Key) {
 			done.Keys = append(done.Keys, seg.Key)
