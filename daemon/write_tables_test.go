@@ -40,6 +40,7 @@ func TestWriteTables(t *testing.T) {
 	r.wantCode(r.c.Write(ctx, []client.TableWrite{valid}, move), fault.Conflict)
 	move.From = "1"
 	move.To = "2"
+	r.wantCode(r.c.Write(ctx, []client.TableWrite{valid}, move, move), fault.InvalidArgument)
 	for invalid, code := range map[client.TableWrite]fault.Code{
 		changeOf("b", "", 7):       fault.KeyExists,
 		changeOf("missing", "", 7): fault.TableNotFound,

@@ -60,6 +60,21 @@ func checkWrite(req *wire.Write) error {
 			return fault.Errorf(fault.InvalidArgument, "invalid mode %q for table %q; valid modes: append, upsert, delete", change.Mode, change.Table)
 		}
 	}
+	return checkMoves(req.Positions)
+}
+
+// checkMoves rejects contradictory moves of a position. The catalog would report a conflict, which no retry can resolve.
+func checkMoves(moves []wire.MovePosition) error {
+	type position struct{ table, name string }
+	values := map[position]string{}
+	for _, move := range moves {
+		p := position{move.Table, move.Name}
+		if value, isMoved := values[p]; isMoved && value != move.From {
+			return fault.Errorf(fault.InvalidArgument, "the write moves position %.100q of table %.100q to %.100q, and then from %.100q", p.name, p.table, value, move.From).
+				WithHint("move each position once")
+		}
+		values[p] = move.To
+	}
 	return nil
 }
 

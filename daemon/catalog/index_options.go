@@ -44,7 +44,8 @@ func resolveIndexes(s *schema.Schema, o wire.TableOptions) (_ wire.TableOptions,
 	}
 
 	if len(o.PrimaryKey) == 0 {
-		return o, fault.Errorf(fault.InvalidArgument, "column %q cannot be the sequence column, because the table has no primary key", o.SequenceBy)
+		return o, fault.Errorf(fault.InvalidArgument, "sequence column %q requires a primary key", o.SequenceBy).
+			WithHint("define a primary key; before dropping a primary key: ALTER TABLE … RESET (sequence_by)")
 	}
 	sequence, err := indexedColumns(s, "sequence", []string{o.SequenceBy})
 	if err == nil {
@@ -83,7 +84,8 @@ func checkIndexed(option string, f schema.Field) error {
 	case option == "lookup" && !index.Bounded(f.Type):
 		return fault.Errorf(fault.InvalidArgument, "column %q cannot be a lookup key: values of type %s have no order in storage", f.Name, typ)
 	case option == "sequence" && !index.IsOrdinal(f.Type):
-		return fault.Errorf(fault.InvalidArgument, "column %q cannot be the sequence column: it is %s, not an integer or a time", f.Name, typ)
+		return fault.Errorf(fault.InvalidArgument, "column %q cannot be the sequence column: type %s is not supported", f.Name, typ).
+			WithHint("use a date, time or timestamp type, or an integer type that fits BIGINT")
 	case option == "primary key" && !index.Bounded(f.Type):
 		return fault.Errorf(fault.InvalidArgument, "column %q cannot be in the primary key: values of type %s have no order in storage", f.Name, typ)
 	case option == "lookup" && f.Type.ID() == arrow.BOOL:

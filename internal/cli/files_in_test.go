@@ -115,6 +115,7 @@ func TestLoadAfterRollback(t *testing.T) {
 	c.run("ingest", "t", "@1.csv", "--key", "k").matches("loaded before")
 	c.run("ingest", "t", "@none.csv", "--mode", "replace", "--replace-where", "a = 1").matches("^t: 1 row deleted")
 	c.run("ingest", "t", "@none.csv", "--mode", "replace").fails(2, "the input has no rows", "TRUNCATE t")
+	c.run("ingest", "empty", "@none.csv", "--header", "--create", "--mode", "replace").matches("^empty: ")
 	c.run("query", "SELECT * FROM t").ok("a,b\n2,y")
 
 	c.run("query", "ALTER TABLE t DROP COLUMN b")

@@ -276,7 +276,7 @@ func rowsText(r wire.Receipt) string {
 	case r.Replaced > 0:
 		return fmt.Sprintf("%s (%d replaced)", text, r.Replaced)
 	case r.Deleted > 0 && r.Rows > 0:
-		return fmt.Sprintf("%s (instead of %d)", text, r.Deleted)
+		return fmt.Sprintf("%s (%d replaced)", text, r.Deleted)
 	case r.Deleted > 0:
 		return fmt.Sprintf("%s deleted", fault.Count(r.Deleted, "row"))
 	}

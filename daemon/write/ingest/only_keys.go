@@ -28,14 +28,14 @@ func conformOnly(t *catalog.Snapshot, names []string, batch arrow.RecordBatch) (
 			continue
 		}
 		if at < 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "the input has no column %q, which identifies the rows to delete from table %q", name, t.Name)
+			return nil, fault.Errorf(fault.SchemaMismatch, "the input has no column %q, which is required to delete rows from table %q", name, t.Name)
 		}
 		col, err := conformColumn(memAllocator, t.Name, field, batch.Column(at))
 		if err != nil {
 			return nil, err
 		}
 		if col.NullN() > 0 {
-			return nil, fault.Errorf(fault.SchemaMismatch, "column %q identifies the rows to delete from table %q, but is missing or contains nulls", name, t.Name).
+			return nil, fault.Errorf(fault.SchemaMismatch, "column %q is required to delete rows from table %q, but is missing or contains nulls", name, t.Name).
 				WithHint("give each row values for %s", strings.Join(names, ", "))
 		}
 		cols = append(cols, col)

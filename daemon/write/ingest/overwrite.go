@@ -27,9 +27,10 @@ func (l *Load) replacesTable() bool {
 	return l.overwrite != nil || l.mode == wire.ModeReplace && l.replaced == nil && len(l.table.PartitionBy) == 0
 }
 
-// checkEmptyReplace rejects a replacement of all rows by an empty input, which a failed export or pipe can cause.
+// checkEmptyReplace rejects a replacement of all rows by an empty input, which a failed export or pipe can cause. A new table is
+// exempt, because it has neither rows nor tombstones.
 func (l *Load) checkEmptyReplace() error {
-	if l.rows > 0 || l.overwrite != nil || !l.replacesTable() || l.create != nil {
+	if l.rows > 0 || l.overwrite != nil || !l.replacesTable() || l.table.Commit.Operation == "create" {
 		return nil
 	}
 	return fault.Errorf(fault.InvalidArgument, "table %q was not replaced, because the input has no rows", l.table.Name).
