@@ -19,7 +19,7 @@ import (
 )
 
 func sequenced(rows string) arrow.RecordBatch {
-	columns := arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "value", Type: arrow.PrimitiveTypes.Int64}}, nil)
+	columns := arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.PrimitiveTypes.Int64}, {Name: "value", Type: arrow.PrimitiveTypes.Int64, Nullable: true}}, nil)
 	batch, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader(rows))
 	return orPanic(batch, err)
 }
@@ -87,6 +87,27 @@ func TestCloneOfVersionWithoutSequenceColumn(t *testing.T) {
 	r.backUpTo(vault)
 	orPanic(r.restore(wire.RestoreBackup{Vault: vault, Table: "cloned", As: "restored"}))
 	r.want("SELECT id FROM restored ORDER BY id", "1 2")
+}
+
+// TestNullSequenceValueIsLowest upserts NULL over the lowest BIGINT, in a row (key 1), a tombstone (2) and the same batch (3).
+func TestNullSequenceValueIsLowest(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	const minimum = "-9223372036854775808"
+	for _, asLoad := range []bool{false, true} {
+		r.queries("CREATE OR REPLACE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, '"+minimum+"'), (4, NULL)")
+		orPanic(r.c.Delete(t.Context(), "t", sequenced(fmt.Sprintf(`[{"id": 2, "value": %q}]`, minimum))))
+
+		batch := sequenced(fmt.Sprintf(`[{"id": 1}, {"id": 2}, {"id": 3, "value": %q}, {"id": 3}, {"id": 4, "value": %[1]q}, {"id": 5}]`, minimum))
+		if asLoad {
+			rows := func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) }
+			orPanic(r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeUpsert}, rows))
+		} else {
+			orPanic(r.c.Upsert(t.Context(), "t", batch))
+		}
+		r.want("SELECT id FROM t WHERE value IS NOT NULL ORDER BY id", "1 3 4")
+		r.want("SELECT id FROM t WHERE value IS NULL ORDER BY id", "5")
+	}
 }
 
 func TestPurgeKeepsOtherTombstones(t *testing.T) {

@@ -30,9 +30,9 @@ type resolver struct {
 // fitting is an append whose rows were converted to the table's schema.
 type fitting struct {
 	*request
-	parts    []part        // of the rows to add
-	keys     []arrow.Array // the key columns of all rows; nil if the table has no key
-	sequence []int64       // of all rows; nil if the table has no sequence column
+	parts    []part          // of the rows to add
+	keys     []arrow.Array   // the key columns of all rows; nil if the table has no key
+	sequence []keys.Sequence // of all rows; nil if the table has no sequence column
 }
 
 // needsKeys reports whether the request needs a primary key lookup, if the table has a key.
@@ -43,8 +43,8 @@ func (r fitting) needsKeys() bool {
 // outcome says what a group commit's appends, upserts and deletes do when applied in order to one table version: which row owns
 // each primary key, which requests fail, and which existing rows are deleted.
 type outcome struct {
-	owners   []int32 // by the number of a key, see below
-	highest  []int64 // by the number of a key: its sequence value; nil: the last row wins
+	owners   []int32         // by the number of a key, see below
+	highest  []keys.Sequence // by the number of a key: its sequence value; nil: the last row wins
 	receipts []wire.Receipt
 	errs     []error                 // by request; nil: it succeeds
 	deleted  map[int]*roaring.Bitmap // rows of the table, by the position of their segment
@@ -155,12 +155,15 @@ func (o *outcome) assign(numbers []uint32, owner int32) {
 }
 
 // advance raises a key's sequence value to a row's value. It returns false if the row is older.
-func (o *outcome) advance(key uint32, sequence []int64, row int) bool {
+func (o *outcome) advance(key uint32, sequence []keys.Sequence, row int) bool {
 	if o.highest == nil {
 		return true
 	}
-	o.highest[key] = max(o.highest[key], sequence[row])
-	return o.highest[key] == sequence[row]
+	if sequence[row].Less(o.highest[key]) {
+		return false
+	}
+	o.highest[key] = sequence[row]
+	return true
 }
 
 // writesSame reports whether the same requests succeed in two outcomes, with the same new rows.
@@ -180,7 +183,7 @@ func (o *outcome) delete(numbers []uint32) (rows int64) {
 }
 
 // upsert assigns each primary key in a request to its new row. first is the number of rows in earlier requests.
-func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, sequence []int64, first int32) {
+func (o *outcome) upsert(r *wire.Receipt, numbers []uint32, sequence []keys.Sequence, first int32) {
 	for row, n := range numbers {
 		if !o.advance(n, sequence, row) {
 			continue

@@ -70,9 +70,9 @@ func (c *transactionCommit) findKeys(base, t *catalog.Snapshot, deleted *places)
 
 // survivors returns the sequence values of the searched keys that have a live row in a concurrently changed segment. It omits rows that
 // the transaction deletes.
-func (c *transactionCommit) survivors(search *keys.Search, theirs *catalog.Snapshot, deleted *places) (map[uint32]int64, error) {
+func (c *transactionCommit) survivors(search *keys.Search, theirs *catalog.Snapshot, deleted *places) (map[uint32]keys.Sequence, error) {
 	found, err := search.In(c.g.ctx, theirs)
-	live := map[uint32]int64{}
+	live := map[uint32]keys.Sequence{}
 	for segment, matches := range found {
 		gone := deleted.found[deleted.table.IndexOf(theirs.SegmentAt(segment))]
 		for _, m := range matches {
@@ -96,7 +96,7 @@ func (c *transactionCommit) checkTombstones(t, theirs *catalog.Snapshot, own *ow
 	}
 	for _, matches := range unchanged {
 		for _, m := range matches {
-			if added[m.Key] >= m.Sequence { // against a lower concurrent value, the change might take effect
+			if !added[m.Key].Less(m.Sequence) { // against a lower concurrent value, the change might take effect
 				delete(added, m.Key)
 			}
 		}
@@ -199,7 +199,7 @@ func (c *transactionCommit) checkSequences(t, now *catalog.Snapshot, own *ownKey
 	}
 	after, err := own.sequenced.Sequences(c.g.ctx, now, c.now.TableStore.Tombstones(t.ID), nil)
 	for key := range after {
-		if after[key] > before[key] {
+		if before[key].Less(after[key]) {
 			return conflict(t, "a concurrent commit has deleted the same primary keys")
 		}
 	}

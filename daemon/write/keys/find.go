@@ -2,7 +2,6 @@ package keys
 
 import (
 	"context"
-	"math"
 	"slices"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -20,7 +19,7 @@ type Opener func(context.Context, *catalog.Segment) (*format.Reader, error)
 // Match is a segment row that has one of the searched primary keys. Key is that key's index in the Set.
 type Match struct {
 	Row, Key uint32
-	Sequence int64 // value in the sequence column
+	Sequence Sequence
 }
 
 // Search finds the rows of a table whose keys are in a set. Segments are immutable, so each is searched only once, even across
@@ -66,17 +65,19 @@ func (s *Search) In(ctx context.Context, t *catalog.Snapshot) (map[int][]Match, 
 }
 
 // Sequences returns the current sequence value of each searched primary key, indexed like the Set. live is the result of In.
-// A key with a live row has that row's value. Any other key has its highest tombstone value, or math.MinInt64 without a tombstone.
+// A key with a live row has that row's value. Any other key has its highest tombstone value, or NULL without a tombstone.
 // Deleted rows are ignored, because a later statement may have assigned the key a lower value.
-func (s *Search) Sequences(ctx context.Context, t *catalog.Snapshot, tombstones catalog.Walker, live map[int][]Match) ([]int64, error) {
+func (s *Search) Sequences(ctx context.Context, t *catalog.Snapshot, tombstones catalog.Walker, live map[int][]Match) ([]Sequence, error) {
 	segments, err := s.searchNew(ctx, t, tombstones)
 	if err != nil {
 		return nil, err
 	}
-	values := slices.Repeat([]int64{math.MinInt64}, s.Set.Len())
+	values := make([]Sequence, s.Set.Len())
 	for _, seg := range segments {
 		for _, m := range s.found[seg.ID] {
-			values[m.Key] = max(values[m.Key], m.Sequence)
+			if values[m.Key].Less(m.Sequence) {
+				values[m.Key] = m.Sequence
+			}
 		}
 	}
 	for _, rows := range live {

@@ -14,13 +14,13 @@ type Newest struct {
 	Set  *Set
 	Lost []*roaring.Bitmap // by source: superseded rows; nil: none
 
-	places  []uint64 // source and row number of each key's last row
-	arrived []int64  // that row's arrival number
-	order   []int64  // that row's sequence value
+	places  []uint64   // source and row number of each key's last row
+	arrived []int64    // that row's arrival number
+	order   []Sequence // that row's sequence value
 }
 
 // NewestBytes returns the memory needed to deduplicate n primary keys with a Newest.
-func NewestBytes(n int64) int64 { return SetBytes(n) + 24*n }
+func NewestBytes(n int64) int64 { return SetBytes(n) + 25*n }
 
 // NewNewest returns an empty deduplication table for at most n primary keys, read from the given number of segments.
 func (c *Columns) NewNewest(n, sources int) *Newest {
@@ -40,7 +40,7 @@ func (w *Newest) Collect(ctx context.Context, part Part, from []Source, arrival 
 			if err != nil {
 				return err
 			}
-			var sequence []int64
+			var sequence []Sequence
 			if s.columns.Sequence != nil {
 				sequence, err = s.sequence(ctx, b)
 				if err != nil {
@@ -57,7 +57,7 @@ func (w *Newest) Collect(ctx context.Context, part Part, from []Source, arrival 
 					continue
 				}
 				if sequence == nil {
-					w.add(k, first+uint64(row), numbers[row], 0)
+					w.add(k, first+uint64(row), numbers[row], Sequence{})
 				} else {
 					w.add(k, first+uint64(row), numbers[row], sequence[row])
 				}
@@ -67,14 +67,14 @@ func (w *Newest) Collect(ctx context.Context, part Part, from []Source, arrival 
 	return nil
 }
 
-func (w *Newest) add(k Key, place uint64, arrived, sequence int64) {
+func (w *Newest) add(k Key, place uint64, arrived int64, sequence Sequence) {
 	n, added := w.Set.Add(k)
 	switch {
 	case added:
 		w.places = append(w.places, place)
 		w.arrived = append(w.arrived, arrived)
 		w.order = append(w.order, sequence)
-	case sequence < w.order[n] || sequence == w.order[n] && arrived < w.arrived[n]:
+	case sequence.Less(w.order[n]) || sequence == w.order[n] && arrived < w.arrived[n]:
 		w.lose(place)
 	default:
 		w.lose(w.places[n])
@@ -86,11 +86,11 @@ func (w *Newest) add(k Key, place uint64, arrived, sequence int64) {
 
 // Late finds out-of-order changes: primary keys whose newest loaded row has a lower sequence value than the table has
 // (highest). It returns a flag for each key, and the outdated rows by source segment.
-func (w *Newest) Late(highest []int64) (keys []bool, rows map[int]*roaring.Bitmap) {
+func (w *Newest) Late(highest []Sequence) (keys []bool, rows map[int]*roaring.Bitmap) {
 	keys = make([]bool, len(highest))
 	rows = map[int]*roaring.Bitmap{}
 	for n, place := range w.places {
-		if w.order[n] >= highest[n] {
+		if !w.order[n].Less(highest[n]) {
 			continue
 		}
 		keys[n] = true

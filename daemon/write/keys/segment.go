@@ -2,8 +2,6 @@ package keys
 
 import (
 	"context"
-	"encoding/binary"
-	"math"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -12,7 +10,6 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/format/kern"
-	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -135,12 +132,11 @@ func (s *Segment) addSequence(ctx context.Context, block int, rows []Match) erro
 	return err
 }
 
-// sequence reads a block's values in the sequence column, which orders changes to the same primary key. Null is the lowest
-// value.
-func (s *Segment) sequence(ctx context.Context, block int) ([]int64, error) {
+// sequence reads a block's values in the sequence column, which orders changes to the same primary key.
+func (s *Segment) sequence(ctx context.Context, block int) ([]Sequence, error) {
 	f := s.columns.Sequence
 	if f == nil || !s.r.Has(f.ID) {
-		return slices.Repeat([]int64{math.MinInt64}, s.r.BlockRows(block)), nil
+		return make([]Sequence, s.r.BlockRows(block)), nil
 	}
 
 	columns, err := s.r.ReadColumns(ctx, block, []int32{f.ID})
@@ -155,22 +151,4 @@ func (s *Segment) sequence(ctx context.Context, block int) ([]int64, error) {
 		return nil, err
 	}
 	return Sequences(col), nil
-}
-
-// Sequences returns the values of a sequence column. Null is the lowest value.
-func Sequences(col arrow.Array) []int64 {
-	values := make([]int64, col.Len())
-	for i := range values {
-		values[i] = math.MinInt64
-		if col.IsValid(i) {
-			values[i] = intOf(col, i)
-		}
-	}
-	return values
-}
-
-// intOf returns an integer or time value as int64; see index.IsOrdinal.
-func intOf(col arrow.Array, row int) int64 {
-	var room [8]byte
-	return int64(binary.BigEndian.Uint64(index.AppendKey(room[:0], col, row)) ^ 1<<63)
 }
