@@ -172,18 +172,36 @@ func TestLaterRowsAfterMerges(t *testing.T) {
 	}
 }
 
-func TestLaterRowsWithLowerSequenceValuesAreReported(t *testing.T) {
+func TestLaterRowsWithDecreasingSequenceValues(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.runAll("CREATE TABLE t (id BIGINT PRIMARY KEY, s BIGINT) WITH (sequence_by = 's'); INSERT INTO t VALUES (1, 10), (2, 1), (3, 1)")
-	r.checkpoint()
-	r.query("UPDATE t SET s = 2")
-	r.crash()
-	r.recoverFromDisks()
+	for _, test := range []struct {
+		statements string
+		needsForce bool
+		values     string
+	}{
+		{"UPDATE t SET s = 2", true, "10 2"},
+		{"DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (1, 2)", true, "10 1"},
+		{"UPDATE t SET s = 30 WHERE id = 1; UPDATE t SET s = 20 WHERE id = 1", true, "30 1"},
+		{"UPDATE t SET s = 10 WHERE id = 1; UPDATE t SET s = 20 WHERE id = 1", false, "20 1"},
+	} {
+		r := newTestNode(t, 1)
+		r.runAll("CREATE TABLE t (id BIGINT PRIMARY KEY, s BIGINT) WITH (sequence_by = 's'); INSERT INTO t VALUES (1, 10), (2, 1)")
+		r.checkpoint()
+		r.queries(strings.Split(test.statements, "; ")...)
+		r.crash()
+		r.recoverFromDisks()
 
-	later := orPanic(client.Call(t.Context(), r.c, wire.ActionLaterRows, wire.None{})).Tables[0]
-	if done := orPanic(client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, wire.LoadLaterRows{ID: later.ID})); done.Rows != 2 || done.Superseded != 1 {
-		t.Errorf("got %+v; want 2 loaded rows and 1 superseded row", done)
+		load := wire.LoadLaterRows{ID: orPanic(client.Call(t.Context(), r.c, wire.ActionLaterRows, wire.None{})).Tables[0].ID}
+		if test.needsForce {
+			_, err := client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, load)
+			r.wantCode(err, fault.Conflict)
+			r.want("SELECT s FROM t ORDER BY id", "10 1")
+		}
+		load.Force = test.needsForce
+		if done := orPanic(client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, load)); (done.Superseded == 1) != load.Force {
+			t.Errorf("%s: got %+v; want 1 superseded row only with Force", test.statements, done)
+		}
+		r.want("SELECT s FROM t ORDER BY id", test.values)
 	}
 }
 

@@ -35,7 +35,7 @@ type LaterRowsList struct {
 type LoadLaterRows struct {
 	ID    string `json:"id"`
 	As    string `json:"as,omitempty"`    // copies all later rows to a new table without constraints instead; this can be repeated
-	Force bool   `json:"force,omitempty"` // replaces rows even if the table has changed since the recovery
+	Force bool   `json:"force,omitempty"` // loads despite newer rows, a writer's position or decreasing sequence values
 }
 
 // LoadedRows is the response to ActionLoadLaterRows.
@@ -48,6 +48,7 @@ type LoadedRows struct {
 	Duplicate bool   `json:"duplicate,omitempty"` // the rows were loaded before
 
 	// Superseded counts the rows that a table's sequence column has ordered before another row or a tombstone with the same key.
+	// It is set only with LoadLaterRows.Force.
 	Superseded int64 `json:"superseded,omitempty"`
 
 	// Keys has the idempotency keys of the loads whose rows were added. They stay uncommitted, because these loads may be incomplete.

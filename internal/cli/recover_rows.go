@@ -39,7 +39,7 @@ The files of later rows are kept until --discard.`,
 	}))
 	c.Flags().StringVar(&table, "table", "", "`TABLE` restrict the command to this table")
 	c.Flags().BoolVar(&load, "load", false, "load the later rows into their tables")
-	c.Flags().BoolVar(&req.Force, "force", false, "with --load: load even if the table has changed since the recovery, or has a writer's position")
+	c.Flags().BoolVar(&req.Force, "force", false, "with --load: load even if the table has changed since the recovery, has a writer's position, or has later rows with decreasing sequence values")
 	c.Flags().StringVar(&req.As, "as", "", "`NAME` with --table: copy the later rows to a new table")
 	c.Flags().BoolVar(&discard, "discard", false, "release the files of all later rows, including files on disks that the recovery did not scan")
 	c.Flags().BoolVar(&yes, "yes", false, "with --discard: do not ask for confirmation")

@@ -120,6 +120,12 @@ func errDropped(table string) error {
 	return fault.Errorf(fault.TableNotFound, "table %q was dropped", table).WithHint("tarn table undrop %s", table)
 }
 
+// errOutOfOrder leaves the decision to the user, because a segment does not record whether its rows were subject to the sequence column.
+func errOutOfOrder(table string) error {
+	return fault.Errorf(fault.Conflict, "table %q has later rows with decreasing sequence values, which may be late upserts or committed SQL changes", table).
+		WithHint("to keep the highest sequence value of each key: tarn recover rows --load --table %s --force", table)
+}
+
 func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool) (wire.LoadedRows, error) {
 	put := wire.Put{Table: t.Name, Key: s.later.ID}
 	segments := slices.DeleteFunc(slices.Clone(s.later.Segments), s.wasRepeated)
@@ -153,9 +159,12 @@ func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool
 	if err != nil || before != nil {
 		return wire.LoadedRows{Table: t.Name, Duplicate: true}, err
 	}
+	if !force {
+		load.OutOfOrderError = errOutOfOrder(t.Name)
+	}
 	done, err := s.commit(ctx, load, segments, names)
 	done.Skipped = skipped
-	if t.Options.SequenceBy != "" {
+	if force && t.Options.SequenceBy != "" {
 		done.Superseded = load.Rows() - done.Rows
 	}
 	for _, seg := range segments {

@@ -47,6 +47,10 @@ type Load struct {
 	// KeepsKeys means that the new rows have the same primary keys as the deleted rows. Set it before Commit.
 	KeepsKeys bool
 
+	// OutOfOrderError, if not nil, is returned by Commit instead of skipping a row that has a lower sequence value than an earlier
+	// change of its primary key. Set it before Commit.
+	OutOfOrderError error
+
 	// Affected is the row count of a statement, which a retry gets again. Set it before Commit.
 	Affected int64
 
