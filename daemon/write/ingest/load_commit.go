@@ -21,7 +21,7 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		err = l.recheck()
 	}
 	if err == nil {
-		err = l.checkEmptyReplace()
+		err = l.guardEmptyReplace()
 	}
 	if err == nil && l.isSmallStatement() {
 		return l.commitInGroup()

@@ -27,10 +27,14 @@ func (l *Load) replacesTable() bool {
 	return l.overwrite != nil || l.mode == wire.ModeReplace && l.replaced == nil && len(l.table.PartitionBy) == 0
 }
 
-// checkEmptyReplace rejects a replacement of all rows by an empty input, which a failed export or pipe can cause. A new table is
-// exempt, because it has neither rows nor tombstones.
-func (l *Load) checkEmptyReplace() error {
-	if l.rows > 0 || l.overwrite != nil || !l.replacesTable() || l.table.Commit.Operation == "create" {
+// guardEmptyReplace rejects a replacement of all rows by an empty input, which a failed export or pipe can cause. For a new table,
+// the load becomes an empty append, so that it cannot delete concurrently inserted rows.
+func (l *Load) guardEmptyReplace() error {
+	if l.rows > 0 || l.overwrite != nil || !l.replacesTable() {
+		return nil
+	}
+	if l.table.Commit.Operation == "create" {
+		l.mode = ""
 		return nil
 	}
 	return fault.Errorf(fault.InvalidArgument, "table %q was not replaced, because the input has no rows", l.table.Name).
