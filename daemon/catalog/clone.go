@@ -147,14 +147,13 @@ func (t *table) optionsFor(older *schema.Schema) wire.TableOptions {
 	o.StoragePolicy = t.policyIn(older)
 	o.Checks = checksWithout(o.Checks, func(c wire.Check) bool { return c.Since > older.ID })
 	o.Checks = renameChecked(o.Checks, func(name string) string { return named("", []string{name})[0] })
+	o.SequenceBy = ""
 	if older.ID < t.keyedSince { // its rows may have duplicate keys
 		o.PrimaryKey = nil
 		o.PrimaryKeyName = ""
-		o.SequenceBy = ""
 		return o
 	}
 	o.PrimaryKey = named("", o.PrimaryKey)
-	o.SequenceBy = ""
 	if sequence := named("sequence", []string{t.options.SequenceBy}); len(sequence) > 0 {
 		o.SequenceBy = sequence[0]
 	}

@@ -273,10 +273,8 @@ func commitText(c load.Commit, opts load.Options) string {
 func rowsText(r wire.Receipt) string {
 	text := fault.Count(r.Rows, "row")
 	switch {
-	case r.Replaced > 0:
-		return fmt.Sprintf("%s (%d replaced)", text, r.Replaced)
-	case r.Deleted > 0 && r.Rows > 0:
-		return fmt.Sprintf("%s (%d replaced)", text, r.Deleted)
+	case r.Replaced > 0 || r.Deleted > 0 && r.Rows > 0:
+		return fmt.Sprintf("%s (%d replaced)", text, cmp.Or(r.Replaced, r.Deleted))
 	case r.Deleted > 0:
 		return fmt.Sprintf("%s deleted", fault.Count(r.Deleted, "row"))
 	}

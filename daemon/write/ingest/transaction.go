@@ -399,9 +399,6 @@ func (c *transactionCommit) rowsOf(t *catalog.Snapshot) ([]*catalog.CommitSegmen
 	}
 
 	d.truncates = base != nil && t.Commit.LastTruncate > base.Version
-	if d.truncates && t.Options.SequenceBy != "" && c.now.TableStore.MayHaveNewKeys(t.ID, base.Version) { // their sequence values must not be reset
-		return nil, conflict(t, "it was truncated, and rows or tombstones were added concurrently")
-	}
 	if len(commits) == 0 && (len(d.places.found) > 0 || d.truncates) {
 		commit(t.Schema.ID)
 	}

@@ -12,6 +12,10 @@ import (
 // Two reloads of an empty table delete no common row, so both would otherwise commit. It sets KeysAt in the commits, so that the
 // catalog rejects them if rows are added after this check.
 func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits []*catalog.CommitSegments) error {
+	if d.truncates && d.table.Options.SequenceBy != "" && d.c.now.TableStore.MayHaveNewKeys(base.ID, base.Version) { // their sequence values must not be reset
+		return conflict(d.table, "it was truncated, and rows or tombstones were added concurrently")
+	}
+
 	first := slices.IndexFunc(commits, func(c *catalog.CommitSegments) bool { return len(c.Segments) > 0 })
 	if base == nil || first < 0 || base.Options.View != nil { // a view's position orders its refreshes
 		return nil
