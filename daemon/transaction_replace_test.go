@@ -59,6 +59,13 @@ func TestTransactionReloadsPartition(t *testing.T) {
 		{2, "id = 1", "INSERT INTO t VALUES (1, 2, 0)", fault.Conflict, "1 2 3"},
 		{2, "id = 1", "RESTORE TABLE t TO VERSION 2", fault.Conflict, "1 2 3"},
 		{2, "id = 1", "UPDATE t SET part = 3 WHERE id = 2", "", "1 2 3"},
+		{2, "id = 1", "INSERT INTO t VALUES (4, 3, 0), (1, 3, 0)", fault.Conflict, "1 2 3 4"},
+		{2, "id = 1", "INSERT INTO t VALUES (4, 2, 0)", "", "1 2 3 4"},
+		{2, "id = 1", "UPDATE t SET value = 9 WHERE id = 2", "", "1 2 3"},
+		{2, "id = 1", "UPDATE t SET id = 1 WHERE id = 2", fault.Conflict, "1 3"},
+		{2, "id = 1", "INSERT INTO t VALUES (1, 2, 0), (4, 2, 0); DELETE FROM t WHERE id = 1", "", "1 2 3 4"},
+		{2, "value = 1", "INSERT INTO t VALUES (4, 2, NULL)", "", "1 2 3 4"},
+		{2, "id = 1", "ALTER TABLE t ADD x INT; INSERT INTO t VALUES (1, 3, 0, 0)", fault.Conflict, "1 2 3"},
 	} {
 		_, c := start(t, t.TempDir())
 		must(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 2, 0), (2, 2, 0), (3, 2, 0)", "DELETE FROM t WHERE id = 1")
@@ -66,7 +73,7 @@ func TestTransactionReloadsPartition(t *testing.T) {
 		if _, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace, Where: test.where}, inBatches([]keyedRow{{1, test.part, 1}})); err != nil {
 			t.Fatal(err)
 		}
-		must(t.Context(), t, c, test.concurrent)
+		must(t.Context(), t, c, strings.Split(test.concurrent, "; ")...)
 		wantReloaded(t, c, tx, test.code, test.ids)
 	}
 }

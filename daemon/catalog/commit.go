@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/failpoint"
 	"github.com/tarnlake/tarn/schema"
@@ -79,6 +80,9 @@ type CommitSegments struct {
 
 	// Truncates marks a commit that replaces the whole table. See Commit.LastTruncate.
 	Truncates bool `json:"truncates,omitempty"`
+
+	// Where is the condition of a replace-mode load, for the conflict check of its transaction. It is not replicated.
+	Where *expr.Expr `json:"-"`
 
 	// Expired marks a commit by the storage policy, which may delete archived rows. Statements may not.
 	Expired bool `json:"expired,omitempty"`

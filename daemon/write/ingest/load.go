@@ -66,7 +66,7 @@ type Load struct {
 
 	deleted   deletedRows
 	replaced  func(catalog.Version, func([]int64) error) error // see Replace, also for the next field
-	checkRows func([]arrow.Array) error
+	rowRange  *rowRange
 	overwrite *overwrite        // nil: the load is not an INSERT OVERWRITE
 	proposed  []*keys.Set       // see FindKeys
 	keys      *loadKeys         // during the commit; nil: no key lookup is needed
@@ -241,8 +241,8 @@ func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) 
 	if err == nil && !l.VerifiesPolicies {
 		err = l.VerifyPolicy(l.need.Privileges()&(wire.Insert|wire.Update), cols)
 	}
-	if err == nil && l.checkRows != nil && batch.NumRows() > 0 {
-		err = l.checkRows(cols)
+	if err == nil && l.rowRange != nil && batch.NumRows() > 0 {
+		err = l.rowRange.verify(cols)
 	}
 	if err != nil || !l.lastWins() {
 		return cols, err

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -119,7 +119,7 @@ func (l *Load) lastWins() bool {
 func (l *Load) prepare(ctx context.Context) (cmd catalog.CommitSegments, at catalog.Version, err error) {
 	cmd = catalog.CommitSegments{
 		Table: l.table.ID, SchemaID: l.table.Schema.ID, Create: l.create,
-		Key: l.key, Content: l.content(), Noncanonical: l.noncanonical(), Operation: l.operation(), Truncates: l.replacesTable(),
+		Key: l.key, Content: l.content(), Noncanonical: l.noncanonical(), Operation: l.operation(), Truncates: l.replacesTable(), Where: l.where(),
 	}
 	if l.hold != nil {
 		cmd.Hold = l.hold.ID
@@ -210,12 +210,19 @@ func (l *Load) deletedIn(t *catalog.Snapshot) (*deletedRows, error) {
 	return &deletedRows{by: rows}, err
 }
 
-// Replace makes a wire.ModeReplace load delete the rows that find selects, instead of whole partitions. find calls found with
-// row ids of a version (see deletion.RowID). check validates the new rows, given as table columns. Call Replace before the
-// first Write.
-func (l *Load) Replace(find func(at catalog.Version, found func(ids []int64) error) error, check func([]arrow.Array) error) {
+// Replace makes a wire.ModeReplace load delete the rows that match a condition, instead of whole partitions. find calls found with
+// their row ids in a version (see deletion.RowID). Write rejects rows that do not match. Call Replace before the first Write.
+func (l *Load) Replace(where *expr.Expr, find func(at catalog.Version, found func(ids []int64) error) error) (err error) {
 	l.replaced = find
-	l.checkRows = check
+	l.rowRange, err = bindRange(l.table, where)
+	return err
+}
+
+func (l *Load) where() *expr.Expr {
+	if l.rowRange == nil {
+		return nil
+	}
+	return l.rowRange.where
 }
 
 // replacedIn returns the rows of a table version that a replace-mode load deletes: those that its filter selects, or else all

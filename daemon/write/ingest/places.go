@@ -119,6 +119,15 @@ func (p *places) deleted(ctx context.Context, seg *catalog.Segment) (*roaring.Bi
 	return rows.Bitmap()
 }
 
+// live returns the live rows of a segment.
+func (p *places) live(seg *catalog.Segment) (*roaring.Bitmap, error) {
+	rows, err := p.deleted(p.ctx, seg)
+	if err == nil {
+		rows.Flip(0, uint64(seg.Rows))
+	}
+	return rows, err
+}
+
 // deletedSince returns a segment's rows that were deleted between two table versions. old and now are its catalog entries in
 // them.
 func (p *places) deletedSince(ctx context.Context, old, now *catalog.Segment) (*roaring.Bitmap, error) {

@@ -152,8 +152,9 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 
 	ctx = audit.WithCallers(g.ctx, audit.CallersOf(ctx)) // it goes on without its client
 	kept := &keptKeys{keys: map[catalog.TableID]*ownKeys{}}
+	checked := map[segmentEntry]bool{}
 	for attempt := 1; ; attempt++ {
-		c := &transactionCommit{g: g, t: t, kept: kept, stripes: stripesOf(changes), used: map[catalog.SegmentID]bool{}}
+		c := &transactionCommit{g: g, t: t, kept: kept, checked: checked, stripes: stripesOf(changes), used: map[catalog.SegmentID]bool{}}
 		cmd, err := c.command(ctx, changes)
 		if err != nil {
 			g.Discard(c.made)
@@ -236,6 +237,7 @@ type transactionCommit struct {
 	g       *Ingester
 	t       *replica.Transaction
 	kept    *keptKeys
+	checked map[segmentEntry]bool                   // by guardReplacement, in any attempt
 	stripes map[catalog.SegmentID]catalog.NewStripe // written by the transaction
 	used    map[catalog.SegmentID]bool              // stripes that the commit refers to
 	made    []catalog.NewStripe                     // written for this attempt

@@ -37,11 +37,10 @@ func (d *transactionDeletions) add(old, seg *catalog.Segment) error {
 // addRemoved collects the live rows of the segments that the transaction has removed entirely.
 func (d *transactionDeletions) addRemoved(removed map[catalog.SegmentID]*catalog.Segment) error {
 	for _, old := range removed {
-		rows, err := d.places.deleted(d.c.g.ctx, old)
+		rows, err := d.places.live(old)
 		if err != nil {
 			return err
 		}
-		rows.Flip(0, uint64(old.Rows))
 		if err := d.addOlder(old, rows); err != nil {
 			return err
 		}

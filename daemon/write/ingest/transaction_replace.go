@@ -3,53 +3,131 @@ package ingest
 import (
 	"slices"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/schema"
 )
 
-// guardReplacement returns fault.Conflict if rows were added concurrently to a table or partition that the transaction has reloaded.
-// Two reloads of an empty table delete no common row, so both would otherwise commit. It sets KeysAt in the commits, so that the
-// catalog rejects them if rows are added after this check.
+// replacement describes the rows of a table that a transaction has reloaded.
+type replacement struct {
+	all        bool
+	partitions map[string]bool // by schema.PartitionKey
+	ranges     []*rowRange
+}
+
+// segmentEntry identifies a segment's live rows.
+type segmentEntry struct{ segment, deletionFile catalog.SegmentID }
+
+// guardReplacement returns fault.Conflict if rows were added concurrently to a table, partition or range that the transaction has
+// reloaded. Two reloads of an empty table delete no common row, so both would otherwise commit. It sets KeysAt in the commits, so that
+// the catalog rejects them if rows are added after this check.
 func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits []*catalog.CommitSegments) error {
-	if d.truncates && d.table.Options.SequenceBy != "" && d.c.now.TableStore.MayHaveNewKeys(base.ID, base.Version) { // their sequence values must not be reset
+	if base == nil || base.Options.View != nil { // a view's position orders its refreshes
+		return nil
+	}
+	hasNewRows := d.c.now.TableStore.MayHaveNewKeys(base.ID, base.Version)
+	if hasNewRows && d.truncates && d.table.Options.SequenceBy != "" { // their sequence values must not be reset
 		return conflict(d.table, "it was truncated, and rows or tombstones were added concurrently")
 	}
 
 	first := slices.IndexFunc(commits, func(c *catalog.CommitSegments) bool { return len(c.Segments) > 0 })
-	if base == nil || first < 0 || base.Options.View != nil { // a view's position orders its refreshes
+	if first < 0 {
 		return nil
 	}
-	partitions := replacedPartitions(d.c.t.Changes(), base.ID)
-	if !d.truncates && len(partitions) == 0 {
+	r, err := d.replacement(base)
+	if err != nil || !r.all && len(r.partitions)+len(r.ranges) == 0 {
+		return err
+	}
+	commits[first].KeysAt = d.places.table.Version
+	if !hasNewRows {
 		return nil
 	}
 
-	now := d.places.table
-	commits[first].KeysAt = now.Version
-	if !d.c.now.TableStore.MayHaveNewKeys(base.ID, base.Version) {
-		return nil
-	}
-	changed, before := changedSegments(base, now)
+	changed, before := changedSegments(base, d.places.table)
 	for _, seg := range changed {
-		old := before[seg.ID]
-		hasNewRows := old == nil || seg.LiveRows() > old.LiveRows() // a rollback restores deleted rows
-		if hasNewRows && (d.truncates || partitions[schema.PartitionKey(seg.Partition)]) {
-			return conflict(d.table, "rows were added concurrently to the table or partition that the transaction replaces")
+		entry := segmentEntry{seg.ID, seg.DeletedFile()}
+		if d.c.checked[entry] {
+			continue
 		}
+		if err := d.checkAddedRows(r, before[seg.ID], seg); err != nil {
+			return err
+		}
+		d.c.checked[entry] = true
 	}
 	return nil
 }
 
-// replacedPartitions returns the keys of a table's partitions that replace-mode loads have written.
-func replacedPartitions(changes []catalog.Command, table catalog.TableID) map[string]bool {
-	partitions := map[string]bool{}
-	for _, change := range changes {
-		if load, ok := change.Change.(*catalog.CommitSegments); ok && load.Table == table && load.Operation == wire.ModeReplace {
+// replacement collects the transaction's replace-mode loads of a table. After a schema change, a range stands for the whole table,
+// because its column names may have another meaning.
+func (d *transactionDeletions) replacement(base *catalog.Snapshot) (*replacement, error) {
+	r := &replacement{all: d.truncates, partitions: map[string]bool{}}
+	for _, change := range d.c.t.Changes() {
+		load, ok := change.Change.(*catalog.CommitSegments)
+		switch {
+		case !ok || load.Table != base.ID || load.Operation != wire.ModeReplace:
+		case load.Where == nil:
 			for _, seg := range load.Segments {
-				partitions[schema.PartitionKey(seg.Partition)] = true
+				r.partitions[schema.PartitionKey(seg.Partition)] = true
 			}
+		case load.SchemaID != base.Schema.ID || d.places.table.Schema.ID != base.Schema.ID:
+			r.all = true
+		default:
+			bound, err := bindRange(d.places.table, load.Where)
+			if err != nil {
+				return nil, err
+			}
+			r.ranges = append(r.ranges, bound)
 		}
 	}
-	return partitions
+	return r, nil
+}
+
+// checkAddedRows returns fault.Conflict if a concurrently changed segment would leave a row in the replacement. old is the segment's
+// entry at the transaction's start, or nil.
+func (d *transactionDeletions) checkAddedRows(r *replacement, old, seg *catalog.Segment) error {
+	isInside := r.all || r.partitions[schema.PartitionKey(seg.Partition)]
+	if !isInside && len(r.ranges) == 0 {
+		return nil
+	}
+	rows, err := d.addedRows(old, seg)
+	if err != nil || rows.IsEmpty() {
+		return err
+	}
+	if !isInside {
+		isInside, err = d.isInRange(r.ranges, seg, rows)
+	}
+	if isInside {
+		return conflict(d.table, "rows were added concurrently to the table, partition or range that the transaction replaces")
+	}
+	return err
+}
+
+// addedRows returns the live rows that a segment has gained by an insert, merge or rollback, except for rows that the transaction deletes.
+func (d *transactionDeletions) addedRows(old, seg *catalog.Segment) (rows *roaring.Bitmap, err error) {
+	if old == nil {
+		rows, err = d.places.live(seg)
+	} else {
+		rows, err = d.places.deletedSince(d.c.g.ctx, seg, old) // in reverse: the restored rows
+	}
+	if err != nil {
+		return nil, err
+	}
+	if deleted := d.places.found[d.places.table.IndexOf(seg)]; deleted != nil {
+		rows.AndNot(deleted)
+	}
+	return rows, nil
+}
+
+func (d *transactionDeletions) isInRange(ranges []*rowRange, seg *catalog.Segment, rows *roaring.Bitmap) (bool, error) {
+	file, err := d.c.g.Open(d.c.g.ctx, seg)
+	if err != nil {
+		return false, err
+	}
+	for _, r := range ranges {
+		if found, err := r.containsAny(d.c.g.ctx, seg, file, rows); found || err != nil {
+			return found, err
+		}
+	}
+	return false, nil
 }

@@ -1,0 +1,118 @@
+package ingest
+
+import (
+	"context"
+	"strings"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/query/eval"
+	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/schema"
+)
+
+// rowRange is the WHERE condition of a replace-mode load, bound to a table's schema. It is not safe for concurrent use.
+type rowRange struct {
+	table     *catalog.Snapshot
+	where     *expr.Expr
+	condition eval.Node
+	reads     map[int]schema.Field // by column position
+}
+
+func bindRange(t *catalog.Snapshot, where *expr.Expr) (r *rowRange, err error) {
+	r = &rowRange{table: t, where: where, reads: map[int]schema.Field{}}
+	columns := &eval.Binder{Column: func(name string) (*eval.ColNode, error) {
+		i := t.Schema.Index(name)
+		if i < 0 {
+			return nil, fault.Errorf(fault.ColumnNotFound, "table %q has no column %q%s", t.Name, name, fault.DidYouMean(name, t.Schema.Names())).
+				WithHint("columns are %s", strings.Join(t.Schema.Names(), ", "))
+		}
+		f := t.Schema.Fields[i]
+		r.reads[i] = f
+		return &eval.ColNode{T: f.Type, Slot: i, Field: f.ID}, nil
+	}}
+	r.condition, err = columns.Condition(where)
+	return r, err
+}
+
+// verify rejects new rows outside the range. cols has all columns of the table.
+func (r *rowRange) verify(cols []arrow.Array) error {
+	batch := &eval.Batch{N: cols[0].Len(), Cols: make([]eval.Column, len(cols))}
+	for i := range r.reads {
+		batch.Cols[i].Arr = cols[i]
+	}
+	passes, err := r.condition.Eval(batch, nil)
+	if err != nil {
+		return err
+	}
+	for row := range batch.N {
+		if !passes.Truth().Has(row) {
+			return fault.Errorf(fault.BadInput, "a row of the load does not match %s, and nothing was changed: %s", r.where, rowText(r.table, cols, row)).
+				WithHint("widen the condition, or leave the row out")
+		}
+	}
+	return nil
+}
+
+// containsAny reports whether any of the given rows of a segment is in the range.
+func (r *rowRange) containsAny(ctx context.Context, seg *catalog.Segment, file *format.Reader, rows *roaring.Bitmap) (bool, error) {
+	for next := rows.Iterator(); next.HasNext(); {
+		block := next.PeekNext() / format.BlockRows
+		var some []int32
+		for next.HasNext() && next.PeekNext()/format.BlockRows == block {
+			some = append(some, int32(next.Next()%format.BlockRows))
+		}
+
+		batch, err := r.read(ctx, seg, file, int(block), some)
+		if err != nil {
+			return false, err
+		}
+		passes, err := r.condition.Eval(batch, nil)
+		if err != nil {
+			return false, err
+		}
+		for row := range batch.N {
+			if passes.Truth().Has(row) {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
+
+// read returns the condition's columns for some rows of a block, in the table's types.
+func (r *rowRange) read(ctx context.Context, seg *catalog.Segment, file *format.Reader, block int, rows []int32) (*eval.Batch, error) {
+	batch := &eval.Batch{N: len(rows), Cols: make([]eval.Column, len(r.table.Schema.Fields))}
+	for i, f := range r.reads {
+		if !file.Has(f.ID) {
+			batch.Cols[i].Arr = array.MakeArrayOfNull(memAllocator, f.Type, batch.N)
+			continue
+		}
+		cols, err := file.ReadBlock(ctx, memAllocator, block, []int32{f.ID})
+		if err != nil {
+			return nil, err
+		}
+		col, err := schema.Take(memAllocator, cols[0], rows)
+		if err == nil {
+			batch.Cols[i].Arr, err = schema.ConvertThrough(memAllocator, col, r.table.TypesSince(seg.SchemaID, f.ID))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return batch, nil
+}
+
+// rowText formats a row's first five columns for an error message.
+func rowText(t *catalog.Snapshot, cols []arrow.Array, row int) string {
+	const most = 5
+	var values []string
+	for i, f := range t.Schema.Fields[:min(most, len(t.Schema.Fields))] {
+		values = append(values, f.Name+" = "+cols[i].ValueStr(row))
+	}
+	return strings.Join(values, ", ")
+}
