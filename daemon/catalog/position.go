@@ -143,11 +143,13 @@ func (c *MovePosition) admit(t *table, current position) error {
 		return fault.Errorf(fault.VersionNotFound, "position %q of table %q is lost: its versions have expired, or the table was restored from a backup", c.Name, t.name).
 			WithHint("tarn position drop %s %s; then read a new snapshot", t.name, c.Name)
 	case current.Retain != 0 && c.To != "" && c.Retain == 0:
-		err = fault.Errorf(fault.InvalidArgument, "position %q of table %q belongs to a reader, so each move must retain a version", c.Name, t.name)
+		return fault.Errorf(fault.InvalidArgument, "position %q of table %q belongs to a reader, so each move must retain a version", c.Name, t.name).
+			WithHint("add --retain VERSION")
 	case current.Value != "" && current.Retain == 0 && c.Retain != 0:
-		err = fault.Errorf(fault.InvalidArgument, "position %q of table %q belongs to a writer, so it cannot retain a version", c.Name, t.name)
+		return fault.Errorf(fault.InvalidArgument, "position %q of table %q belongs to a writer, so it cannot retain a version", c.Name, t.name).
+			WithHint("omit --retain")
 	case c.Retain != 0 && !t.keepsAllFrom(c.Retain):
-		return fault.Errorf(fault.VersionNotFound, "position %q cannot retain version %d of table %q: the history from that version to the newest version, %d, is not available", c.Name, c.Retain, t.name, t.newest.Version).
+		return fault.Errorf(fault.VersionNotFound, "position %q cannot retain version %d of table %q: it does not exist, or later versions have expired; the newest version is %d", c.Name, c.Retain, t.name, t.newest.Version).
 			WithHint("tarn table history %s", t.name)
 	default:
 		return nil

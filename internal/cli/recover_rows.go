@@ -128,7 +128,7 @@ func loadLaterRows(ctx context.Context, n *client.Client, w io.Writer, tables []
 			return err
 		}
 		if err != nil {
-			fmt.Fprintf(w, "table %s: failed; to copy its later rows instead: tarn recover rows --table %[1]s --as NAME\n", t.Table)
+			fmt.Fprintf(w, "table %s: failed: %s\n  to copy its later rows instead: tarn recover rows --table %[1]s --as NAME\n", t.Table, fault.FromError(err).Message)
 			errs = append(errs, err)
 			continue
 		}
@@ -162,7 +162,7 @@ func printLoaded(w io.Writer, t wire.LaterRows, done wire.LoadedRows, copied boo
 			fault.Count(done.Superseded, "row"), t.Table)
 	}
 	for _, key := range done.Keys {
-		fmt.Fprintf(w, "  includes rows of the load with key %q, which may be incomplete; repeating that load would add them again\n", key)
+		fmt.Fprintf(w, "  includes rows of the load with key %q, which may be incomplete; repeating that load would write them again\n", key)
 	}
 	if t.Deleted > 0 && !copied {
 		fmt.Fprintln(w, "  later deletes were not repeated")

@@ -50,7 +50,7 @@ class MovePosition(NamedTuple):
 def write_tables(connection: Connection, changes: Sequence[TableWrite], positions: Sequence[MovePosition]) -> None:
     """Commits changes whose rows are Arrow tables, without a retry, which a transaction could not deduplicate."""
     if not all(isinstance(field, str) for p in positions for field in p[:4]):
-        raise error("INVALID_ARGUMENT", "position values must be strings", "convert an offset with str()")
+        raise error("INVALID_ARGUMENT", "position values must be strings", 'convert an offset with str(); "" stands for no position')
     write = Write()
     request = {
         "changes": [{"table": c.table, "mode": c.mode} for c in changes],
