@@ -64,7 +64,8 @@ func TestTransactionReloadsPartition(t *testing.T) {
 		{2, "id = 1", "UPDATE t SET value = 9 WHERE id = 2", "", "1 2 3"},
 		{2, "id = 1", "UPDATE t SET id = 1 WHERE id = 2", fault.Conflict, "1 3"},
 		{2, "id = 1", "INSERT INTO t VALUES (1, 2, 0), (4, 2, 0); DELETE FROM t WHERE id = 1", "", "1 2 3 4"},
-		{2, "value = 1", "INSERT INTO t VALUES (4, 2, NULL)", "", "1 2 3 4"},
+		{2, "CAST(value AS TINYINT) = 1", "INSERT INTO t VALUES (4, 2, 1000)", fault.Conflict, "2 3 4"},
+		{2, "t.value = 1", "INSERT INTO t VALUES (4, 2, NULL)", "", "1 2 3 4"},
 		{2, "id = 1", "ALTER TABLE t ADD x INT; INSERT INTO t VALUES (1, 3, 0, 0)", fault.Conflict, "1 2 3"},
 	} {
 		_, c := start(t, t.TempDir())

@@ -58,7 +58,8 @@ func (r *rowRange) verify(cols []arrow.Array) error {
 	return nil
 }
 
-// containsAny reports whether any of the given rows of a segment is in the range.
+// containsAny reports whether any of the given rows of a segment is in the range. A row on which the condition fails, as in
+// a cast, counts as inside.
 func (r *rowRange) containsAny(ctx context.Context, seg *catalog.Segment, file *format.Reader, rows *roaring.Bitmap) (bool, error) {
 	for next := rows.Iterator(); next.HasNext(); {
 		block := next.PeekNext() / format.BlockRows
@@ -72,11 +73,8 @@ func (r *rowRange) containsAny(ctx context.Context, seg *catalog.Segment, file *
 			return false, err
 		}
 		passes, err := r.condition.Eval(batch, nil)
-		if err != nil {
-			return false, err
-		}
 		for row := range batch.N {
-			if passes.Truth().Has(row) {
+			if err != nil || passes.Truth().Has(row) {
 				return true, nil
 			}
 		}
