@@ -61,3 +61,18 @@ func TestReloadAfterMerge(t *testing.T) {
 		}
 	}
 }
+
+// TestReloadOfStructFieldRange uses a condition on s.id in a table that also has a column id.
+func TestReloadOfStructFieldRange(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.query("CREATE TABLE t (id BIGINT, value BIGINT, s STRUCT(id BIGINT))")
+	rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 1}]`), nil) }
+	_, err := r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace, Where: "s.id = 1"}, rows)
+	r.wantCode(err, fault.BadInput)
+
+	tx := orPanic(r.c.Begin(t.Context()))
+	orPanic(r.c.LoadChanges(tx.In(t.Context()), "t", client.Changes{Mode: wire.ModeReplace, Where: "s.id IS NULL"}, rows))
+	r.query("INSERT INTO t (id) VALUES (2)")
+	r.wantCode(tx.Commit(t.Context()), fault.Conflict)
+}

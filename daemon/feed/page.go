@@ -165,7 +165,7 @@ func (s *Service) snapshot(ctx context.Context, f *catalog.Feed) (page wire.Chan
 	if err != nil {
 		return page, err
 	}
-	own, err := sql.ParseExprs(fmt.Sprintf("'%s', CAST(%d AS BIGINT), TIMESTAMPTZ '%s', CAST(NULL AS BIGINT)", wire.ChangeSnapshot, t.Version, timeText(t.Commit.Time)))
+	own, err := sql.ParseExprs(t.Name, fmt.Sprintf("'%s', CAST(%d AS BIGINT), TIMESTAMPTZ '%s', CAST(NULL AS BIGINT)", wire.ChangeSnapshot, t.Version, timeText(t.Commit.Time)))
 	if err != nil {
 		return page, err
 	}

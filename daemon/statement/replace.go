@@ -13,7 +13,7 @@ import (
 
 // ReplaceWhere makes a load replace the rows that match a condition. Every new row must also match the condition.
 func (n *Node) ReplaceWhere(ctx context.Context, l *ingest.Load, where string) error {
-	e, err := sql.ParseExpr(where)
+	e, err := sql.ParseExpr(l.Table().Name, where)
 	if err != nil {
 		return err
 	}

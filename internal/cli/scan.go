@@ -74,9 +74,9 @@ func (f scanFlags) query(table string) (*expr.Query, error) {
 		flag, text string
 		parse      func(string) error
 	}{
-		{"--where", f.where, func(s string) error { _, err := sql.ParseExpr(s); return err }},
-		{"--select", f.items, func(s string) error { _, err := sql.ParseItems(s); return err }},
-		{"--group-by", f.groupBy, func(s string) error { _, err := sql.ParseExprs(s); return err }},
+		{"--where", f.where, func(s string) error { _, err := sql.ParseExpr(table, s); return err }},
+		{"--select", f.items, func(s string) error { _, err := sql.ParseItems(table, s); return err }},
+		{"--group-by", f.groupBy, func(s string) error { _, err := sql.ParseExprs(table, s); return err }},
 		{"--order-by", f.orderBy, func(s string) error { _, err := sql.ParseOrder(s); return err }},
 	} {
 		if check.text == "" {

@@ -86,7 +86,7 @@ background as soon as the vault is connected to a node.`,
 		req.Table = args[0]
 		req.For, err = span.Parse(age)
 		if err == nil && where != "" {
-			req.Where, err = sql.ParseExpr(where)
+			req.Where, err = sql.ParseExpr(req.Table, where)
 		}
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ package sql
 import (
 	"strings"
 
+	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 )
@@ -30,9 +31,9 @@ func Parse(query string) (*expr.Query, error) {
 }
 
 // ParseExpr reads one expression over the columns of a table, such as a
-// filter. Aggregates are refused.
-func ParseExpr(text string) (*expr.Expr, error) {
-	list, err := ParseExprs(text)
+// filter. Aggregates are refused. A qualifier other than the table's name is a struct column.
+func ParseExpr(table, text string) (*expr.Expr, error) {
+	list, err := ParseExprs(table, text)
 	if err != nil {
 		return nil, err
 	}
@@ -44,8 +45,8 @@ func ParseExpr(text string) (*expr.Expr, error) {
 }
 
 // ParseExprs reads comma-separated expressions, such as a GROUP BY list. Aggregates are rejected.
-func ParseExprs(text string) ([]*expr.Expr, error) {
-	items, err := ParseItems(text)
+func ParseExprs(table, text string) ([]*expr.Expr, error) {
+	items, err := ParseItems(table, text)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +66,7 @@ func ParseExprs(text string) ([]*expr.Expr, error) {
 // ParseItems reads a select list: expressions and aggregates with commas
 // between them, each with an optional AS name. The list "*" is empty: every
 // column.
-func ParseItems(text string) ([]expr.Item, error) {
+func ParseItems(table, text string) ([]expr.Item, error) {
 	p, err := newParser(text)
 	if err != nil {
 		return nil, err
@@ -75,6 +76,8 @@ func ParseItems(text string) ([]expr.Item, error) {
 		return nil, notAList(text)
 	}
 	items := p.items()
+	_, alias := wire.SplitName(table)
+	p.checkQualifiers(table, alias)
 	return items, p.endList()
 }
 

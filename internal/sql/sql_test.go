@@ -344,15 +344,15 @@ syntax error at "="
 }
 
 func TestFragments(t *testing.T) {
-	where, err := ParseExpr("a > 1.50 AND b IS NOT NULL")
+	where, err := ParseExpr("t", "a > 1.50 AND b IS NOT NULL")
 	if got := FormatExpr(where); err != nil || got != "(a > 1.50) AND (b IS NOT NULL)" {
 		t.Errorf("ParseExpr: got %s, %v", got, err)
 	}
-	items, err := ParseItems("a, sum(b) AS total, count(*) n")
+	items, err := ParseItems("t", "a, sum(b) AS total, count(*) n")
 	if got := FormatItems(items); err != nil || got != "a, sum(b) AS total, count(*) AS n" {
 		t.Errorf("ParseItems: got %s, %v", got, err)
 	}
-	items, err = ParseItems("*")
+	items, err = ParseItems("t", "*")
 	if err != nil || items != nil {
 		t.Errorf("ParseItems(*): got %v, %v; want none", items, err)
 	}
@@ -360,7 +360,7 @@ func TestFragments(t *testing.T) {
 	if got := join(keys, func(o expr.Order) string { return orderText(o) }); err != nil || got != "a DESC NULLS FIRST, b, 2" {
 		t.Errorf("ParseOrder: got %s, %v", got, err)
 	}
-	groups, err := ParseExprs("country, day(ts), 1")
+	groups, err := ParseExprs("t", "country, day(ts), 1")
 	if got := join(groups, FormatExpr); err != nil || got != "country, day(ts), 1" {
 		t.Errorf("ParseExprs: got %s, %v", got, err)
 	}
@@ -368,9 +368,9 @@ func TestFragments(t *testing.T) {
 
 func TestFragmentsRefused(t *testing.T) {
 	parse := map[string]func(string) error{
-		"expr":  func(s string) error { _, err := ParseExpr(s); return err },
-		"exprs": func(s string) error { _, err := ParseExprs(s); return err },
-		"items": func(s string) error { _, err := ParseItems(s); return err },
+		"expr":  func(s string) error { _, err := ParseExpr("t", s); return err },
+		"exprs": func(s string) error { _, err := ParseExprs("t", s); return err },
+		"items": func(s string) error { _, err := ParseItems("t", s); return err },
 		"order": func(s string) error { _, err := ParseOrder(s); return err },
 	}
 	for _, c := range []struct{ kind, in, want string }{

@@ -77,7 +77,7 @@ func (s *Service) bind(f *catalog.Feed, req wire.CreateWebhook) (where *expr.Exp
 		return nil, err
 	}
 	if req.Where != "" {
-		where, err = sql.ParseExpr(req.Where)
+		where, err = sql.ParseExpr(f.Source.Name, req.Where)
 		if err != nil {
 			return nil, err
 		}
