@@ -175,14 +175,15 @@ func TestLaterRowsAfterMerges(t *testing.T) {
 func TestLaterRowsWithDecreasingSequenceValues(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		statements string
-		needsForce bool
-		values     string
+		statements         string
+		needsForce         bool
+		loaded, superseded int64
+		values             string
 	}{
-		{"UPDATE t SET s = 2", true, "10 2"},
-		{"DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (1, 2)", true, "10 1"},
-		{"UPDATE t SET s = 30 WHERE id = 1; UPDATE t SET s = 20 WHERE id = 1", true, "30 1"},
-		{"UPDATE t SET s = 10 WHERE id = 1; UPDATE t SET s = 20 WHERE id = 1", false, "20 1"},
+		{"UPDATE t SET s = 2", true, 1, 1, "10 2"},
+		{"DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (1, 2)", true, 0, 1, "10 1"},
+		{"UPDATE t SET s = 30 WHERE id = 1; UPDATE t SET s = 20 WHERE id = 1", true, 1, 1, "30 1"},
+		{"UPDATE t SET s = 10 WHERE id = 1; UPDATE t SET s = 20 WHERE id = 1", false, 1, 0, "20 1"},
 	} {
 		r := newTestNode(t, 1)
 		r.runAll("CREATE TABLE t (id BIGINT PRIMARY KEY, s BIGINT) WITH (sequence_by = 's'); INSERT INTO t VALUES (1, 10), (2, 1)")
@@ -198,8 +199,8 @@ func TestLaterRowsWithDecreasingSequenceValues(t *testing.T) {
 			r.want("SELECT s FROM t ORDER BY id", "10 1")
 		}
 		load.Force = test.needsForce
-		if done := orPanic(client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, load)); (done.Superseded == 1) != load.Force {
-			t.Errorf("%s: got %+v; want 1 superseded row only with Force", test.statements, done)
+		if done := orPanic(client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, load)); done.Rows != test.loaded || done.Superseded != test.superseded {
+			t.Errorf("%s: got %+v; want %d loaded and %d superseded rows", test.statements, done, test.loaded, test.superseded)
 		}
 		r.want("SELECT s FROM t ORDER BY id", test.values)
 	}
