@@ -104,3 +104,18 @@ func TestConcurrentReloads(t *testing.T) {
 		t.Errorf("the table has %s rows; want 1", got)
 	}
 }
+
+// TestTransactionReloadsTableAndClone restores a shared segment in both tables. Only the clone's range contains its row.
+func TestTransactionReloadsTableAndClone(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, t.TempDir())
+	must(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 1, 0)", "CREATE TABLE u CLONE t", "DELETE FROM t", "DELETE FROM u")
+	tx, in := begin(t, c)
+	for table, where := range map[string]string{"t": "id = 2", "u": "id <= 2"} {
+		if _, err := c.LoadChanges(in, table, client.Changes{Mode: wire.ModeReplace, Where: where}, inBatches([]keyedRow{{2, 1, 1}})); err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(t.Context(), t, c, "RESTORE TABLE t TO VERSION 2", "RESTORE TABLE u TO VERSION 3")
+	wantReloaded(t, c, tx, fault.Conflict, "1")
+}

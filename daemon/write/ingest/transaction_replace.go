@@ -16,8 +16,11 @@ type replacement struct {
 	ranges     []*rowRange
 }
 
-// segmentEntry identifies a segment's live rows.
-type segmentEntry struct{ segment, deletionFile catalog.SegmentID }
+// segmentEntry identifies a segment's live rows in one table. Clones share segments.
+type segmentEntry struct {
+	table                 catalog.TableID
+	segment, deletionFile catalog.SegmentID
+}
 
 // guardReplacement returns fault.Conflict if rows were added concurrently to a table, partition or range that the transaction has
 // reloaded. Two reloads of an empty table delete no common row, so both would otherwise commit. It sets KeysAt in the commits, so that
@@ -46,7 +49,7 @@ func (d *transactionDeletions) guardReplacement(base *catalog.Snapshot, commits 
 
 	changed, before := changedSegments(base, d.places.table)
 	for _, seg := range changed {
-		entry := segmentEntry{seg.ID, seg.DeletedFile()}
+		entry := segmentEntry{base.ID, seg.ID, seg.DeletedFile()}
 		if d.c.checked[entry] {
 			continue
 		}
