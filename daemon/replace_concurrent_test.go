@@ -26,13 +26,32 @@ func TestEmptyReplaceOfNewTableKeepsConcurrentRows(t *testing.T) {
 	r.want("SELECT id FROM t", "1")
 }
 
-// mergeTraceably merges the only partition of table t, and lets the node's transactions locate the moved rows.
-func (r *testNode) mergeTraceably() {
+// mergeTraceably merges the only partition of each table version, and lets the node's transactions locate the moved rows.
+func (r *testNode) mergeTraceably(tables ...*catalog.Snapshot) {
 	m := r.merger()
-	table := r.table()
-	orPanic(m.Run(r.t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Values: table.SegmentAt(0).Partition, Inputs: table.Segments()}}}))
-	r.node.engine.Ingester().Moved = func(_ context.Context, _ string, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
-		return m.Moved(id, rows)
+	for _, t := range tables {
+		orPanic(m.Run(r.t.Context(), &merge.Job{Table: t, Parts: []merge.Part{{Values: t.SegmentAt(0).Partition, Inputs: t.Segments()}}}))
+	}
+	r.node.engine.Ingester().Moved = func(_ context.Context, _ string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
+		return m.Moved(table, id, rows)
+	}
+}
+
+// TestRowsAreLocatedAfterSecondMerge merges the same segments again: in an obsolete merge of the table, or in its clone.
+func TestRowsAreLocatedAfterSecondMerge(t *testing.T) {
+	t.Parallel()
+	for _, second := range []string{"t", "copy"} {
+		r := newTestNode(t, 1)
+		r.queries("CREATE TABLE t (id BIGINT)", "INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)", "CREATE TABLE copy CLONE t")
+		tx := orPanic(r.c.Begin(t.Context()))
+		r.mergeTraceably(r.table(), orPanic(r.node.engine.Catalog.View().Table(second)))
+
+		orPanic(r.c.SQL(tx.In(t.Context()), "DELETE FROM t WHERE id = 1"))
+		if err := tx.Commit(t.Context()); err != nil {
+			t.Errorf("second merge in %s: %v", second, err)
+		}
+		r.want("SELECT id FROM t", "2")
+		r.want("SELECT id FROM copy ORDER BY id", "1 2")
 	}
 }
 
@@ -47,7 +66,7 @@ func TestReloadAfterMerge(t *testing.T) {
 			if mergesNewRow {
 				r.query("INSERT INTO t VALUES (3, 1)")
 			}
-			r.mergeTraceably()
+			r.mergeTraceably(r.table())
 			r.query("INSERT INTO t VALUES (4, 2)")
 
 			rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 5, "value": 1}]`), nil) }

@@ -106,7 +106,7 @@ type Network struct {
 }
 
 // movedOf returns the new positions of a segment's rows after a merge on a node, or nil; see merge.Merger.Moved.
-type movedOf = func(ctx context.Context, node string, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
+type movedOf = func(ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 
 func (c Config) withDefaults() Config {
 	if c.Keys == nil {

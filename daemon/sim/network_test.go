@@ -161,10 +161,10 @@ func (p peers) ReadIndex(ctx context.Context, node string) (uint64, error) {
 	return p.call(node, func(l *process) (uint64, error) { return l.catalog().ReadIndex(ctx) })
 }
 
-func (p peers) Moved(_ context.Context, node string, id catalog.SegmentID, rows index.RowNumbers) (to map[catalog.SegmentID]index.RowNumbers, err error) {
+func (p peers) Moved(_ context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (to map[catalog.SegmentID]index.RowNumbers, err error) {
 	var first sync.Once
 	_, err = p.call(node, func(l *process) (uint64, error) {
-		there, err := l.eng.Load().Moved(id, rows)
+		there, err := l.eng.Load().Moved(table, id, rows)
 		first.Do(func() { to = there })
 		return 0, err
 	})

@@ -16,12 +16,13 @@ const movedRows = "MovedRows"
 const maxRowNumbers = 16 << 20
 
 type segmentHeader struct {
-	Segment string `json:"segment"`
+	Table   catalog.TableID `json:"table"`
+	Segment string          `json:"segment"`
 }
 
 // Moved asks a node for the new positions of a segment's rows after a merge there: see merge.Merger.Moved.
-func (c *Client) Moved(ctx context.Context, node string, id catalog.SegmentID, rows index.RowNumbers) (to map[catalog.SegmentID]index.RowNumbers, err error) {
-	_, body, err := callWithBody[empty](ctx, c, node, movedRows, segmentHeader{id.String()}, rows, maxRowNumbers)
+func (c *Client) Moved(ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (to map[catalog.SegmentID]index.RowNumbers, err error) {
+	_, body, err := callWithBody[empty](ctx, c, node, movedRows, segmentHeader{table, id.String()}, rows, maxRowNumbers)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +48,7 @@ func (s *Server) moved(_ context.Context, h segmentHeader, rows []byte) (raw, er
 	if s.cfg.Moved == nil {
 		return raw("null"), nil
 	}
-	to, err := s.cfg.Moved(id, rows)
+	to, err := s.cfg.Moved(h.Table, id, rows)
 	if err != nil {
 		return nil, err
 	}

@@ -66,7 +66,7 @@ type ServerConfig struct {
 	Activity func(ctx context.Context, request []byte) ([]byte, error)
 
 	// Moved returns the new positions of a segment's rows after a merge on this node; nil: the node does not merge.
-	Moved func(id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
+	Moved func(table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 
 	// Manifest returns a catalog manifest. Nil rejects such calls.
 	Manifest func(name string) ([]byte, error)

@@ -59,7 +59,7 @@ type Config struct {
 
 	// Moved returns the new positions of a segment's rows after a merge on a node, or nil if they are unknown. If Moved is nil, statements
 	// and transactions conflict with such merges.
-	Moved func(ctx context.Context, node string, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
+	Moved func(ctx context.Context, node string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error)
 }
 
 const defaultMemory = 128 << 20

@@ -15,22 +15,22 @@ const movedTimeout = 2 * time.Second
 type movedRows = map[catalog.SegmentID]index.RowNumbers
 
 // movedAnywhere returns the positions of a segment's rows after a merge on any responsive node, or nil if they are unknown.
-func (g *Ingester) movedAnywhere(ctx context.Context, id catalog.SegmentID, rows index.RowNumbers) (movedRows, error) {
-	if to, err := g.Moved(ctx, g.Node, id, rows); to != nil || err != nil {
+func (g *Ingester) movedAnywhere(ctx context.Context, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (movedRows, error) {
+	if to, err := g.Moved(ctx, g.Node, table, id, rows); to != nil || err != nil {
 		return to, err
 	}
 	peers := slices.DeleteFunc(g.responsiveNodes(), func(node string) bool { return node == g.Node })
-	return g.movedOn(ctx, peers, id, rows), nil
+	return g.movedOn(ctx, peers, table, id, rows), nil
 }
 
 // movedOn queries nodes concurrently, and returns the first positions that arrive.
-func (g *Ingester) movedOn(ctx context.Context, nodes []string, id catalog.SegmentID, rows index.RowNumbers) movedRows {
+func (g *Ingester) movedOn(ctx context.Context, nodes []string, table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) movedRows {
 	ctx, cancel := context.WithTimeout(ctx, movedTimeout)
 	defer cancel()
 	answers := make(chan movedRows, len(nodes))
 	for _, node := range nodes {
 		go func() {
-			to, err := g.Moved(ctx, node, id, rows)
+			to, err := g.Moved(ctx, node, table, id, rows)
 			if err != nil && ctx.Err() == context.DeadlineExceeded {
 				g.silent.Store(node, time.Now())
 			}

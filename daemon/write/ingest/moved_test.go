@@ -12,7 +12,7 @@ import (
 func TestFrozenNodeDoesNotDelayMovedRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := new(Ingester)
-		g.Moved = func(ctx context.Context, node string, _ catalog.SegmentID, _ index.RowNumbers) (movedRows, error) {
+		g.Moved = func(ctx context.Context, node string, _ catalog.TableID, _ catalog.SegmentID, _ index.RowNumbers) (movedRows, error) {
 			if node == "merger" {
 				return movedRows{2: nil}, nil
 			}
@@ -20,12 +20,12 @@ func TestFrozenNodeDoesNotDelayMovedRows(t *testing.T) {
 			return nil, ctx.Err()
 		}
 
-		to := g.movedOn(t.Context(), []string{"frozen", "merger"}, 1, nil)
+		to := g.movedOn(t.Context(), []string{"frozen", "merger"}, 1, 1, nil)
 		synctest.Wait()
 		if _, timedOut := g.silent.Load("frozen"); to == nil || timedOut {
 			t.Errorf("with the merging node: positions %v, timeout %v", to, timedOut)
 		}
-		to = g.movedOn(t.Context(), []string{"frozen"}, 1, nil)
+		to = g.movedOn(t.Context(), []string{"frozen"}, 1, 1, nil)
 		if _, timedOut := g.silent.Load("frozen"); to != nil || !timedOut {
 			t.Errorf("without the merging node: positions %v, timeout %v", to, timedOut)
 		}

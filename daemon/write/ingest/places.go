@@ -85,7 +85,7 @@ func (p *places) follow(id catalog.SegmentID, rows *roaring.Bitmap) (free bool, 
 	if err != nil {
 		return false, err
 	}
-	moved, err := p.g.movedAnywhere(p.ctx, id, numbers)
+	moved, err := p.g.movedAnywhere(p.ctx, p.table.ID, id, numbers)
 	if err != nil || moved == nil {
 		p.untraced = true
 		return false, err

@@ -28,6 +28,9 @@ const (
 // commit replaces a merge's input segments with its output segments in the table. Rows that were deleted from the inputs since
 // the merge read them are deleted from the outputs, too. After a rejection, the caller discards the outputs (output.abort).
 func (m *Merger) commit(ctx context.Context, out *output) (merged Result, _ error) {
+	if out.isObsolete(m.View()) { // its record would hide the record of the committed merge
+		return Result{}, nil
+	}
 	forget := m.moves.keep(out, m.Memory/8) // first, because a statement may see the commit before this goroutine does
 	defer func() {
 		if merged.Version == 0 {
@@ -61,6 +64,14 @@ func (m *Merger) commit(ctx context.Context, out *output) (merged Result, _ erro
 			return Result{}, err
 		}
 	}
+}
+
+// isObsolete reports whether another merge or a rollback has replaced an input.
+func (o *output) isObsolete(view *catalog.State) bool {
+	return slices.ContainsFunc(o.inputs, func(in inputRows) bool {
+		_, moved := view.TableStore.Current(o.table.ID, in.ID)
+		return moved
+	})
 }
 
 // unlessOutdated returns the error of a commit, or nil if a concurrent change has made the merge obsolete.

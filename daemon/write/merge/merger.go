@@ -163,7 +163,7 @@ func (w *worker) step(view *catalog.State) (busy bool) {
 		busy = busy || merged
 	}
 	for _, t := range changed {
-		busy = w.sweepChanged(t) || busy
+		busy = w.sweepChanged(t.ID) || busy
 	}
 	return w.windows.Step(w.View, time.Now(), w.sweepWindow) || busy
 }
@@ -177,11 +177,17 @@ func (w *worker) sweepSmallTables(view *catalog.State) (busy bool) {
 	return busy
 }
 
-func (w *worker) sweepChanged(t *catalog.Snapshot) (moved bool) {
+// sweepChanged sweeps a table's newest version, because the same step may already have merged the table.
+func (w *worker) sweepChanged(id catalog.TableID) (moved bool) {
+	view := w.View()
+	t, err := view.TableByID(id)
+	if err != nil {
+		return false
+	}
 	if t.IsLarge() {
 		t, _ = t.Window(t.SegmentAt(t.SegmentCount()-sweptSegments(t)), w.windows.Segments)
 	}
-	_, moved = w.mergeEach(w.Tiers.Divide(w.View(), t), w.from, w.to)
+	_, moved = w.mergeEach(w.Tiers.Divide(view, t), w.from, w.to)
 	if moved {
 		w.sweeps.schedule(t.ID, time.Now())
 	}

@@ -20,13 +20,20 @@ import (
 // It is safe for concurrent use; the zero value remembers nothing.
 type moves struct {
 	mu    sync.Mutex
-	of    map[catalog.SegmentID]*move // by input
-	all   []*move                     // the oldest first
+	of    map[moveInput][]*move // oldest first: a segment can be merged again after a rollback, or by a merge that will be rejected
+	all   []*move               // the oldest first
 	bytes int64
+}
+
+// moveInput includes the table, because a table and its clones merge their shared segments separately.
+type moveInput struct {
+	table   catalog.TableID
+	segment catalog.SegmentID
 }
 
 // move records where a merge put its input rows.
 type move struct {
+	table   catalog.TableID
 	inputs  []inputRows
 	outputs []catalog.Segment
 	sources *rowSources
@@ -40,7 +47,7 @@ func (k *moves) keep(out *output, limit int64) (forget func()) {
 	}
 	last := bytes.Clone(out.sources.inputs) // without the unused rest of its memory
 	m := &move{
-		inputs: out.inputs, outputs: out.segments, sources: &rowSources{inputs: last, packed: out.sources.packed},
+		table: out.table.ID, inputs: out.inputs, outputs: out.segments, sources: &rowSources{inputs: last, packed: out.sources.packed},
 		bytes: out.sources.bytes + int64(len(last)),
 	}
 	for _, in := range m.inputs {
@@ -50,12 +57,13 @@ func (k *moves) keep(out *output, limit int64) (forget func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.of == nil {
-		k.of = map[catalog.SegmentID]*move{}
+		k.of = map[moveInput][]*move{}
 	}
 	k.all = append(k.all, m)
 	k.bytes += m.bytes
 	for _, in := range m.inputs {
-		k.of[in.ID] = m
+		key := moveInput{m.table, in.ID}
+		k.of[key] = append(k.of[key], m)
 	}
 	for k.bytes > limit {
 		k.remove(k.all[0])
@@ -75,18 +83,27 @@ func (k *moves) remove(m *move) {
 	k.all = slices.Delete(k.all, at, at+1)
 	k.bytes -= m.bytes
 	for _, in := range m.inputs {
-		if k.of[in.ID] == m { // after a rollback, a segment can be merged again
-			delete(k.of, in.ID)
+		key := moveInput{m.table, in.ID}
+		k.of[key] = slices.DeleteFunc(k.of[key], func(other *move) bool { return other == m })
+		if len(k.of[key]) == 0 {
+			delete(k.of, key)
 		}
 	}
 }
 
-// Moved maps rows of a segment that this node has merged to rows of the new segments. It returns nil if the merge is unknown,
+func (k *moves) newest(key moveInput) *move {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if all := k.of[key]; len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return nil
+}
+
+// Moved maps rows of a table's segment that this node has merged to rows of the new segments. It returns nil if the merge is unknown,
 // or if any of the rows was deleted before the merge.
-func (m *Merger) Moved(id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
-	m.moves.mu.Lock()
-	of := m.moves.of[id]
-	m.moves.mu.Unlock()
+func (m *Merger) Moved(table catalog.TableID, id catalog.SegmentID, rows index.RowNumbers) (map[catalog.SegmentID]index.RowNumbers, error) {
+	of := m.moves.newest(moveInput{table, id})
 	if of == nil {
 		return nil, nil
 	}
