@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -180,6 +181,7 @@ func TestLaterRowsWithDecreasingSequenceValues(t *testing.T) {
 		loaded, superseded int64
 		values             string
 	}{
+		{"UPDATE t SET s = NULL WHERE id = 1; INSERT INTO t VALUES (3, 3)", true, 1, 1, "10 1 3"},
 		{"UPDATE t SET s = 2", true, 1, 1, "10 2"},
 		{"DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (1, 2)", true, 0, 1, "10 1"},
 		{"UPDATE t SET s = 30 WHERE id = 1; UPDATE t SET s = 20 WHERE id = 1", true, 1, 1, "30 1"},
@@ -204,6 +206,31 @@ func TestLaterRowsWithDecreasingSequenceValues(t *testing.T) {
 		}
 		r.want("SELECT s FROM t ORDER BY id", test.values)
 	}
+}
+
+func TestLaterTombstonesRequireForce(t *testing.T) {
+	t.Parallel()
+	r := newTestNode(t, 1)
+	r.query("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')")
+	r.checkpoint()
+	tombstone := sequenced(`[{"id": 1, "value": 30}]`)
+	orPanic(r.c.Delete(t.Context(), "t", tombstone))
+	late := func(yield func(arrow.RecordBatch, error) bool) {
+		yield(sequenced(`[{"id": 1, "value": 20}, {"id": 2, "value": 20}]`), nil)
+	}
+	orPanic(r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeUpsert}, late))
+	r.crash()
+	r.recoverFromDisks()
+
+	load := wire.LoadLaterRows{ID: orPanic(client.Call(t.Context(), r.c, wire.ActionLaterRows, wire.None{})).Tables[0].ID}
+	_, err := client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, load)
+	r.wantCode(err, fault.Conflict)
+	r.want("SELECT count(*) FROM t", "0")
+
+	load.Force = true
+	orPanic(client.Call(t.Context(), r.c, wire.ActionLoadLaterRows, load))
+	orPanic(r.c.Delete(t.Context(), "t", tombstone))
+	r.want("SELECT id FROM t", "2")
 }
 
 // TestRepeatedLoadIsNotLoadedAgain repeats a lost load under its idempotency key, before the later rows are loaded.

@@ -90,24 +90,21 @@ func TestCloneOfVersionWithoutSequenceColumn(t *testing.T) {
 }
 
 // TestNullSequenceValueIsLowest upserts NULL over the lowest BIGINT, in a row (key 1), a tombstone (2) and the same batch (3).
-func TestNullSequenceValueIsLowest(t *testing.T) {
+func TestUpsertRequiresSequenceValue(t *testing.T) {
 	t.Parallel()
 	r := newTestNode(t, 1)
-	const minimum = "-9223372036854775808"
-	for _, asLoad := range []bool{false, true} {
-		r.queries("CREATE OR REPLACE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, '"+minimum+"'), (4, NULL)")
-		orPanic(r.c.Delete(t.Context(), "t", sequenced(fmt.Sprintf(`[{"id": 2, "value": %q}]`, minimum))))
-
-		batch := sequenced(fmt.Sprintf(`[{"id": 1}, {"id": 2}, {"id": 3, "value": %q}, {"id": 3}, {"id": 4, "value": %[1]q}, {"id": 5}]`, minimum))
-		if asLoad {
-			rows := func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) }
-			orPanic(r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeUpsert}, rows))
-		} else {
-			orPanic(r.c.Upsert(t.Context(), "t", batch))
-		}
-		r.want("SELECT id FROM t WHERE value IS NOT NULL ORDER BY id", "1 3 4")
-		r.want("SELECT id FROM t WHERE value IS NULL ORDER BY id", "5")
+	r.queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 5), (2, NULL)")
+	withNull := sequenced(`[{"id": 3, "value": 1}, {"id": 1}]`)
+	onlyKeys := array.NewRecordBatch(arrow.NewSchema(withNull.Schema().Fields()[:1], nil), withNull.Columns()[:1], 2)
+	for _, batch := range []arrow.RecordBatch{withNull, onlyKeys} {
+		_, err := r.c.Upsert(t.Context(), "t", batch)
+		r.wantCode(err, fault.NotNullViolation)
+		_, err = r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeUpsert}, func(yield func(arrow.RecordBatch, error) bool) { yield(batch, nil) })
+		r.wantCode(err, fault.NotNullViolation)
 	}
+
+	orPanic(r.c.Upsert(t.Context(), "t", sequenced(`[{"id": 2, "value": "-9223372036854775808"}]`)))
+	r.want("SELECT id, value < 0 FROM t ORDER BY id", "1|false 2|true")
 }
 
 func TestPurgeKeepsOtherTombstones(t *testing.T) {

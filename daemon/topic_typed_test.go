@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +74,10 @@ func TestKeyedTopic(t *testing.T) {
 	r.query("ALTER TABLE t SET (sequence_by = 'n')")
 	k.produce("t", anonymous, keyed(`1={"n": 3}`, `3`, `4={"n": 4002}`, `6`, `7={"n": 10}`, `7`, `7={"n": 5}`))
 	r.want("SELECT * FROM t ORDER BY id", "1|4 4|4002")
+
+	k.produce("t", anonymous, keyed(append(slices.Repeat([]string{`1={}`}, 200), `4={"n": 4003}`)...))
+	r.want("SELECT * FROM t ORDER BY id", "1|4 4|4003")
+	r.want("SELECT count(*) FROM t$rejects WHERE reason LIKE '%sequence column%'", "200")
 }
 
 func TestHeldTopicDoesNotBlock(t *testing.T) {

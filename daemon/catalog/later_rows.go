@@ -22,6 +22,9 @@ type LaterTable struct {
 	Definition wire.CreateTable `json:"definition,omitzero"`  // the newest in any file; its fields have their ids
 	Segments   []LaterSegment   `json:"segments,omitempty"`   // in the order in which they were written
 	Stripes    []LaterStripe    `json:"stripes,omitempty"`    // of the segments and their deletion files
+
+	// HasTombstones means that delete-mode loads were found, which may have suppressed upserts in Segments.
+	HasTombstones bool `json:"has_tombstones,omitempty"`
 }
 
 // LaterSegment is a segment that is newer than a recovered catalog state.

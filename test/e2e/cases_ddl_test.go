@@ -27,6 +27,7 @@ func TestDefinitionCases(t *testing.T) {
 		"defaults": testDefaults, "add column": testAddColumnDefault, "checks": testChecks, "evolution": testChecksEvolve,
 		"not null": testNotNull, "files": testConstraintsInFiles, "appends": testConstraintsInAppends, "concurrent": testConcurrentConstraints,
 		"transactions": testConstraintsInTransactions, "show create": testShowCreate, "history": testHistoryStatements, "refused": testRefusedClauses,
+		"sequence values": testSequenceValuesInFiles,
 	} {
 		t.Run(name, func(t *testing.T) { test(ddlSession{t, t.Context(), n, c}) })
 	}
@@ -229,6 +230,18 @@ func testConstraintsInFiles(s ddlSession) {
 		s.Errorf("rejected rows:\n%s", text)
 	}
 	s.want("SELECT * FROM f ORDER BY id", "1,,5;2,,5;3,new,1;4,new,5;5,new,1;7,new,3")
+}
+
+func testSequenceValuesInFiles(s ddlSession) {
+	s.run("CREATE TABLE sequenced (id BIGINT PRIMARY KEY CHECK (id > 0), seq BIGINT) WITH (sequence_by = 'seq')", "INSERT INTO sequenced VALUES (1, 5)")
+	changes := s.file("changes.csv", "id,seq\n1,\n2,3\n3,3\n4,3\n-1,4\n")
+	wantFailure(s.T, s.node, `sequence column "seq"`, "ingest", "sequenced", s.file("keys.csv", "id\n1\n"), "--mode", "upsert")
+	rejects := s.file("rejects.csv", "")
+	s.node.tarn("ingest", "sequenced", changes, "--mode", "upsert", "--max-rejects", "2", "--reject-file", rejects)
+	if text, _ := os.ReadFile(rejects); !strings.Contains(string(text), `,2,,"has no value in the sequence column ""seq""`) {
+		s.Errorf("rejected rows:\n%s", text)
+	}
+	s.want("SELECT * FROM sequenced ORDER BY id", "1,5;2,3;3,3;4,3")
 }
 
 func testConstraintsInAppends(s ddlSession) {

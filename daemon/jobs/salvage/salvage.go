@@ -3,6 +3,7 @@
 package salvage
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -139,16 +140,8 @@ func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool
 	if len(segments) == 0 {
 		return wire.LoadedRows{Table: t.Name, Skipped: skipped}, nil
 	}
-	if put.Mode == wire.ModeUpsert && !force && s.hasChanged(t) {
-		return wire.LoadedRows{}, fault.Errorf(fault.Conflict, "table %q has changed since the recovery, and its later rows could replace newer rows", t.Name).
-			WithHint("load them anyway: tarn recover rows --load --table %s --force", t.Name)
-	}
-	isWriters := func(p wire.Position) bool {
-		return p.Name == catalog.FilesPosition || p.Retain == 0 && !catalog.IsOwnPosition(p.Name)
-	}
-	if !force && slices.ContainsFunc(s.view.TableStore.Positions(t.ID), isWriters) {
-		return wire.LoadedRows{}, fault.Errorf(fault.Conflict, "table %q has a writer's position, and that writer would write the later rows again", t.Name).
-			WithHint("restart the writer; or load them anyway: tarn recover rows --load --table %s --force", t.Name)
+	if err := s.checkRisks(t); err != nil && !force {
+		return wire.LoadedRows{}, err
 	}
 
 	names, err := s.columnsIn(ctx, t)
@@ -159,6 +152,7 @@ func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool
 	if err != nil || before != nil {
 		return wire.LoadedRows{Table: t.Name, Duplicate: true}, err
 	}
+	load.AllowsNullSequence = true // of rows that SQL statements or appends wrote
 	if !force {
 		load.OutOfOrderError = errOutOfOrder(t.Name)
 	}
@@ -173,6 +167,30 @@ func (s *salvager) loadInto(ctx context.Context, t *catalog.Snapshot, force bool
 		}
 	}
 	return done, err
+}
+
+// checkRisks returns fault.Conflict if loading the later rows into t requires force. It lists all reasons, because force overrides all.
+func (s *salvager) checkRisks(t *catalog.Snapshot) error {
+	var risks []string
+	hint := "load them anyway"
+	if len(t.Options.PrimaryKey) > 0 && s.hasChanged(t) {
+		risks = append(risks, "has changed since the recovery, and its later rows could replace newer rows")
+	}
+	isWriters := func(p wire.Position) bool {
+		return p.Name == catalog.FilesPosition || p.Retain == 0 && !catalog.IsOwnPosition(p.Name)
+	}
+	if slices.ContainsFunc(s.view.TableStore.Positions(t.ID), isWriters) {
+		risks = append(risks, "has a writer's position, and that writer would write the later rows again")
+		hint = "restart the writer; or " + hint
+	}
+	if s.later.HasTombstones && cmp.Or(t.Options.SequenceBy, s.later.Definition.Options.SequenceBy) != "" {
+		risks = append(risks, "has later tombstones, so its later rows could restore deleted rows")
+		hint += ", and then repeat the deletes"
+	}
+	if len(risks) == 0 {
+		return nil
+	}
+	return fault.Errorf(fault.Conflict, "table %q %s", t.Name, strings.Join(risks, "; it also ")).WithHint("%s: tarn recover rows --load --table %s --force", hint, t.Name)
 }
 
 // wasRepeated reports whether the load that wrote a segment has been committed again under its idempotency key.

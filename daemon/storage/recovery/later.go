@@ -181,6 +181,7 @@ func (t *tableFiles) addWrittenRows(later *catalog.LaterTable) {
 			continue
 		case f.Origin.Change == catalog.ChangeDelete:
 			later.Deleted += f.Rows
+			later.HasTombstones = true
 			continue
 		case f.Origin.Change == catalog.ChangeUpdate:
 			later.Updated += f.Rows

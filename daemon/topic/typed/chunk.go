@@ -42,7 +42,7 @@ func (c *chunk) apply(ctx context.Context) error {
 			c.rejects[record] = "a truncate event needs a topic with one partition, because the order of several partitions is undefined"
 		}
 	}
-	for _, step := range []func(context.Context) error{c.fillDefaults, c.fillUnchanged, c.checkConstraints, c.writeAll, c.writeRejects} {
+	for _, step := range []func(context.Context) error{c.fillDefaults, c.fillUnchanged, c.checkConstraints, c.checkSequence, c.writeAll, c.writeRejects} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -65,6 +65,21 @@ func (c *chunk) checkConstraints(context.Context) error {
 		})
 	}
 	return err
+}
+
+// checkSequence rejects the rows without a sequence value, which an upsert requires.
+func (c *chunk) checkSequence(context.Context) error {
+	name := c.table.Options.SequenceBy
+	if name == "" || c.Rows == nil {
+		return nil
+	}
+	values := c.Rows.Column(c.table.Schema.Index(name))
+	for row, record := range c.RowRecords {
+		if values.IsNull(row) && !c.isRejected(record) {
+			c.rejects[record] = fmt.Sprintf("the sequence column %q is missing or null", name)
+		}
+	}
+	return nil
 }
 
 // isCausedByRecords reports whether a write would fail again with the same records, but may succeed with other records.

@@ -513,6 +513,9 @@ func (gr *group) cut(t *catalog.Snapshot, r *request) (out fitting, err error) {
 	}
 
 	cols, err := admit(t, r.batch, gr.g.Catalog.Now().UTC())
+	if err == nil && r.mode == wire.ModeUpsert && t.Options.SequenceBy != "" {
+		err = requireSequence(t, t.Options.SequenceBy, cols)
+	}
 	if err != nil {
 		return out, err
 	}

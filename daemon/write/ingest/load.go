@@ -51,6 +51,9 @@ type Load struct {
 	// change of its primary key. Set it before Commit.
 	OutOfOrderError error
 
+	// AllowsNullSequence accepts upserts whose sequence value is NULL, which sorts first. Set it before Write.
+	AllowsNullSequence bool
+
 	// Affected is the row count of a statement, which a retry gets again. Set it before Commit.
 	Affected int64
 
@@ -237,6 +240,9 @@ func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) 
 		cols, err = l.onlyKeys(batch)
 	} else {
 		cols, err = admit(l.table, batch, l.began)
+	}
+	if err == nil && l.sequence != nil && !l.AllowsNullSequence {
+		err = requireSequence(l.table, l.sequence.Name, cols)
 	}
 	if err == nil && !l.VerifiesPolicies {
 		err = l.VerifyPolicy(l.need.Privileges()&(wire.Insert|wire.Update), cols)

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/write/keys"
+	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -32,6 +33,15 @@ func sequenceOf(t *catalog.Snapshot, put wire.Put) (*schema.Field, error) {
 		return nil, err
 	}
 	return &t.Schema.Fields[t.Schema.Index(name)], nil
+}
+
+// requireSequence rejects upserts without a sequence value, which would otherwise be skipped as late. cols has all columns of t.
+func requireSequence(t *catalog.Snapshot, column string, cols []arrow.Array) error {
+	if cols[t.Schema.Index(column)].NullN() == 0 {
+		return nil
+	}
+	return fault.Errorf(fault.NotNullViolation, "sequence column %q is required to upsert rows into table %q, but is missing or contains nulls", column, t.Name).
+		WithHint("give each row a value for %s, or change the rows with UPDATE or MERGE", column)
 }
 
 // sequencedKeys returns the primary key columns of t with its sequence column, if any, or nil without a primary key.

@@ -16,6 +16,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
@@ -244,7 +245,30 @@ func (l *Loader) open(ctx context.Context, path string) (*source.Source, error) 
 			return nil, err
 		}
 	}
+	opts.Check = l.withSequenceCheck(opts.Check)
 	return source.Open(ctx, path, opts)
+}
+
+// withSequenceCheck extends a check, which may be nil, so that upserts and deletes without a sequence value count as rejected rows.
+// Without MaxRejects, the node fails the load.
+func (l *Loader) withSequenceCheck(next source.Check) source.Check {
+	name := cmp.Or(l.opts.SequenceBy, l.table.Options.SequenceBy)
+	at := l.want.Index(name)
+	if at < 0 || l.opts.MaxRejects == 0 || l.opts.Mode != wire.ModeUpsert && l.opts.Mode != wire.ModeDelete {
+		return next
+	}
+	reason := fmt.Sprintf("has no value in the sequence column %q", name)
+	return func(cols []arrow.Array, found func(row int, reason string) error) (err error) {
+		for row := 0; row < cols[at].Len() && err == nil; row++ {
+			if cols[at].IsNull(row) {
+				err = found(row, reason)
+			}
+		}
+		if err != nil || next == nil {
+			return err
+		}
+		return next(cols, found)
+	}
 }
 
 // onlyKeyRequired returns a table's schema for a file of deletes, which may omit all columns but the primary key.
