@@ -26,6 +26,9 @@ type HoldSegments struct {
 	For      time.Duration `json:"for,omitempty"`      // at most MaxHold, from now on; 0 ends the hold
 	Version  Version       `json:"version,omitempty"`  // version that a statement reads; 0 for a merge
 	Segments []SegmentID   `json:"segments,omitempty"` // the inputs of a merge
+
+	// IsCommitLease asks the table's writers to wait, and protects no segments; see State.CommitLeases.
+	IsCommitLease bool `json:"commit_lease,omitempty"`
 }
 
 func (*HoldSegments) kind() kind { return kind{"hold_segments", routine | onFollower} }
@@ -51,7 +54,7 @@ func (c *HoldSegments) apply(s *State) (Result, error) {
 		if err := c.check(s, &t); err != nil && !renewed {
 			return Result{}, err
 		}
-		t.holds = append(t.holds, hold{c.ID, s.time.Add(c.For), c.Version, c.Segments})
+		t.holds = append(t.holds, hold{c.ID, s.time.Add(c.For), c.Version, c.Segments, c.IsCommitLease})
 	}
 	s.TableStore.set(&t)
 	return Result{Table: t.newest, Version: t.newest.Version}, nil
@@ -68,10 +71,11 @@ const (
 
 // hold is a short lease that protects segments from concurrent merges or changes. Its JSON is part of the disk format.
 type hold struct {
-	ID       string      `json:"id"`
-	Until    time.Time   `json:"until"`
-	Version  Version     `json:"version,omitempty"`
-	Segments []SegmentID `json:"segments,omitempty"`
+	ID            string      `json:"id"`
+	Until         time.Time   `json:"until"`
+	Version       Version     `json:"version,omitempty"`
+	Segments      []SegmentID `json:"segments,omitempty"`
+	IsCommitLease bool        `json:"commit_lease,omitempty"`
 }
 
 // against reports whether the lease blocks a commit that changes a segment.
@@ -151,4 +155,24 @@ func (s *State) HeldVersion(table TableID, now time.Time) (newest Version) {
 		}
 	}
 	return newest
+}
+
+// CommitLease is an advisory lease of a commit that other writers have repeatedly overtaken. The catalog does not enforce it.
+type CommitLease struct {
+	ID        string
+	Remaining time.Duration // in cluster time; at most MaxHold
+}
+
+// CommitLeases returns a table's unexpired commit leases, oldest first.
+func (s *State) CommitLeases(table TableID) (leases []CommitLease) {
+	t, ok := s.TableStore.tables.Get(table)
+	if !ok {
+		return nil
+	}
+	for _, h := range t.holds {
+		if h.IsCommitLease && h.Until.After(s.time) {
+			leases = append(leases, CommitLease{h.ID, min(h.Until.Sub(s.time), MaxHold)})
+		}
+	}
+	return leases
 }

@@ -34,10 +34,13 @@ type prepareCommit func(context.Context) (cmd catalog.CommitSegments, at catalog
 
 // commit adds segments to a table on behalf of the given clients; see Commit. After a write conflict on the table version, it
 // prepares the commit again.
-func (g *Ingester) commit(ctx context.Context, prepare prepareCommit, segments []newSegment, by []audit.Caller) (catalog.Result, error) {
+func (g *Ingester) commit(ctx context.Context, table catalog.TableID, prepare prepareCommit, segments []newSegment, by []audit.Caller) (catalog.Result, error) {
 	ctx = audit.WithCallers(ctx, by)
 	last := catalog.Version(0)
+	contender := g.newContender(ctx, table)
+	defer contender.release()
 	for try := 1; ; try++ {
+		contender.beginAttempt()
 		cmd, at, err := prepare(ctx)
 		if err != nil {
 			g.discard(segments, g.Catalog.View().Index())
@@ -65,7 +68,10 @@ func (g *Ingester) commit(ctx context.Context, prepare prepareCommit, segments [
 		}
 		g.discardStripes(files, r.Index)
 		last = at
-		retry.Sleep(ctx, conflictPause(try))
+		contender.noteRejection()
+		if !contender.hasLease() {
+			retry.Sleep(ctx, conflictPause(try))
+		}
 	}
 }
 

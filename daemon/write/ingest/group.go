@@ -621,7 +621,7 @@ func (gr *group) commit(next *plannedCommit, segments []newSegment) (again []*re
 		next.all = nil
 	}
 
-	res, err := gr.g.commit(gr.g.ctx, next.prepare, segments, by)
+	res, err := gr.g.commit(gr.g.ctx, gr.table, next.prepare, segments, by)
 	rejected := err == nil && res.Err != nil
 	if rejected {
 		err = res.Err

@@ -68,8 +68,7 @@ type Load struct {
 	recheck func() error // of the caller's privileges; nil: the load has no caller, or creates its table
 
 	deleted   deletedRows
-	replaced  func(catalog.Version, func([]int64) error) error // see Replace, also for the next field
-	rowRange  *rowRange
+	replaced  *replacedRange    // nil: the load has no condition; see Replace
 	overwrite *overwrite        // nil: the load is not an INSERT OVERWRITE
 	proposed  []*keys.Set       // see FindKeys
 	keys      *loadKeys         // during the commit; nil: no key lookup is needed
@@ -247,8 +246,8 @@ func (l *Load) conform(batch arrow.RecordBatch) (cols []arrow.Array, err error) 
 	if err == nil && !l.VerifiesPolicies {
 		err = l.VerifyPolicy(l.need.Privileges()&(wire.Insert|wire.Update), cols)
 	}
-	if err == nil && l.rowRange != nil && batch.NumRows() > 0 {
-		err = l.rowRange.verify(cols)
+	if err == nil && l.replaced != nil && batch.NumRows() > 0 {
+		err = l.replaced.verify(cols)
 	}
 	if err != nil || !l.lastWins() {
 		return cols, err

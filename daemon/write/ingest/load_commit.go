@@ -8,8 +8,6 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/schema"
 )
 
 // Commit writes the remaining rows and makes the load one version of the table. A load
@@ -58,7 +56,7 @@ func (l *Load) Commit() (wire.Receipt, error) {
 		add = nil
 		defer func() { l.g.discard(l.written, l.g.Catalog.View().Index()) }()
 	}
-	r, err := l.g.commit(l.ctx, l.prepare, add, l.by)
+	r, err := l.g.commit(l.ctx, l.table.ID, l.prepare, add, l.by)
 	return l.receipt(r, err)
 }
 
@@ -208,41 +206,4 @@ func (l *Load) deletedIn(t *catalog.Snapshot) (*deletedRows, error) {
 
 	rows, err := l.g.newPlaces(l.ctx, t).rebase(l.deleted.byID(l.table))
 	return &deletedRows{by: rows}, err
-}
-
-// Replace makes a wire.ModeReplace load delete the rows that match a condition, instead of whole partitions. find calls found with
-// their row ids in a version (see deletion.RowID). Write rejects rows that do not match. Call Replace before the first Write.
-func (l *Load) Replace(where *expr.Expr, find func(at catalog.Version, found func(ids []int64) error) error) (err error) {
-	l.replaced = find
-	l.rowRange, err = bindRange(l.table, where)
-	return err
-}
-
-func (l *Load) where() *expr.Expr {
-	if l.rowRange == nil {
-		return nil
-	}
-	return l.rowRange.where
-}
-
-// replacedIn returns the rows of a table version that a replace-mode load deletes: those that its filter selects, or else all
-// rows in the partitions that it has written.
-func (l *Load) replacedIn(t *catalog.Snapshot) (*deletedRows, error) {
-	if l.replaced != nil {
-		all := &Load{g: l.g, table: t}
-		err := l.replaced(t.Version, all.Delete)
-		return &all.deleted, err
-	}
-
-	covered := map[string][]schema.PartitionValue{}
-	for _, s := range l.written {
-		covered[schema.PartitionKey(s.Partition)] = s.Partition
-	}
-	out := &deletedRows{by: map[int]*roaring.Bitmap{}}
-	for _, values := range covered {
-		for seg := range t.WalkPartition(values, func(*catalog.Tree) bool { return true }) {
-			out.by[t.IndexOf(seg)] = nil // all rows
-		}
-	}
-	return out, nil
 }

@@ -128,6 +128,14 @@ func (p *places) live(seg *catalog.Segment) (*roaring.Bitmap, error) {
 	return rows, err
 }
 
+// addedSince returns the live rows that a segment has gained by an insert, merge or rollback. old is its earlier entry, or nil.
+func (p *places) addedSince(old, now *catalog.Segment) (*roaring.Bitmap, error) {
+	if old == nil {
+		return p.live(now)
+	}
+	return p.deletedSince(p.ctx, now, old)
+}
+
 // deletedSince returns a segment's rows that were deleted between two table versions. old and now are its catalog entries in
 // them.
 func (p *places) deletedSince(ctx context.Context, old, now *catalog.Segment) (*roaring.Bitmap, error) {

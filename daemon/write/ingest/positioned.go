@@ -28,7 +28,7 @@ func (g *Ingester) AppendAt(ctx context.Context, t *catalog.Snapshot, batch arro
 		due = budgeted
 	}
 
-	r, err = g.commit(g.within(ctx), func(context.Context) (catalog.CommitSegments, catalog.Version, error) {
+	r, err = g.commit(g.within(ctx), t.ID, func(context.Context) (catalog.CommitSegments, catalog.Version, error) {
 		return catalog.CommitSegments{Table: t.ID, SchemaID: t.Schema.ID, Positions: moves}, 0, nil
 	}, []newSegment{*s}, by)
 	if err == nil && r.Err != nil {

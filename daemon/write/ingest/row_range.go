@@ -45,12 +45,13 @@ func (r *rowRange) verify(cols []arrow.Array) error {
 	for i := range r.reads {
 		batch.Cols[i].Arr = cols[i]
 	}
-	passes, err := r.condition.Eval(batch, nil)
+	result, err := r.condition.Eval(batch, nil)
 	if err != nil {
 		return err
 	}
+	passes := result.Truth()
 	for row := range batch.N {
-		if !passes.Truth().Has(row) {
+		if !passes.Has(row) {
 			return fault.Errorf(fault.BadInput, "a row of the load does not match %s, and nothing was changed: %s", r.where, rowText(r.table, cols, row)).
 				WithHint("widen the condition, or leave the row out")
 		}
@@ -58,9 +59,21 @@ func (r *rowRange) verify(cols []arrow.Array) error {
 	return nil
 }
 
-// containsAny reports whether any of the given rows of a segment is in the range. A row on which the condition fails, as in
-// a cast, counts as inside.
-func (r *rowRange) containsAny(ctx context.Context, seg *catalog.Segment, file *format.Reader, rows *roaring.Bitmap) (bool, error) {
+// conditionError distinguishes a failed evaluation of the condition from a failed read.
+type conditionError struct{ error }
+
+func (e conditionError) Unwrap() error { return e.error }
+
+// filter returns the subset of a segment's rows that is in the range.
+func (r *rowRange) filter(p *places, seg *catalog.Segment, rows *roaring.Bitmap) (*roaring.Bitmap, error) {
+	matches := roaring.New()
+	if rows.IsEmpty() {
+		return matches, nil
+	}
+	file, err := p.g.Open(p.ctx, seg)
+	if err != nil {
+		return nil, err
+	}
 	for next := rows.Iterator(); next.HasNext(); {
 		block := next.PeekNext() / format.BlockRows
 		var some []int32
@@ -68,18 +81,22 @@ func (r *rowRange) containsAny(ctx context.Context, seg *catalog.Segment, file *
 			some = append(some, int32(next.Next()%format.BlockRows))
 		}
 
-		batch, err := r.read(ctx, seg, file, int(block), some)
+		batch, err := r.read(p.ctx, seg, file, int(block), some)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
-		passes, err := r.condition.Eval(batch, nil)
-		for row := range batch.N {
-			if err != nil || passes.Truth().Has(row) {
-				return true, nil
+		result, err := r.condition.Eval(batch, nil)
+		if err != nil {
+			return nil, conditionError{err}
+		}
+		passes := result.Truth()
+		for i, row := range some {
+			if passes.Has(i) {
+				matches.Add(block*format.BlockRows + uint32(row))
 			}
 		}
 	}
-	return false, nil
+	return matches, nil
 }
 
 // read returns the condition's columns for some rows of a block, in the table's types.

@@ -146,14 +146,18 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 	}
 
 	deletes := deletesByTable(changes)
-	for _, table := range slices.Sorted(maps.Keys(deletes)) { // in order, against deadlocks
+	tables := slices.Sorted(maps.Keys(deletes))
+	for _, table := range tables { // in order, against deadlocks
 		defer g.lockTable(ctx, table, deletes[table])()
 	}
 
 	ctx = audit.WithCallers(g.ctx, audit.CallersOf(ctx)) // it goes on without its client
 	kept := &keptKeys{keys: map[catalog.TableID]*ownKeys{}}
 	checked := map[segmentEntry]bool{}
+	contender := g.newContender(ctx, tables...)
+	defer contender.release()
 	for attempt := 1; ; attempt++ {
+		contender.beginAttempt()
 		c := &transactionCommit{g: g, t: t, kept: kept, checked: checked, stripes: stripesOf(changes), used: map[catalog.SegmentID]bool{}}
 		cmd, err := c.command(ctx, changes)
 		if err != nil {
@@ -180,6 +184,7 @@ func (g *Ingester) CommitTransaction(ctx context.Context, t *replica.Transaction
 			retry.Sleep(ctx, conflictPause(attempt))
 		}
 		if err == nil && r.Err.Code == fault.Conflict && r.Err != catalog.ErrFenced && attempt < commitAttempts {
+			contender.noteRejection()
 			continue // another commit came first: compute the difference again
 		}
 		g.DiscardChanges(changes)

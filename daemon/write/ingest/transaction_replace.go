@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -93,43 +94,32 @@ func (d *transactionDeletions) checkAddedRows(r *replacement, old, seg *catalog.
 	if !isInside && len(r.ranges) == 0 {
 		return nil
 	}
-	rows, err := d.addedRows(old, seg)
-	if err != nil || rows.IsEmpty() {
+	rows, err := d.places.addedSince(old, seg)
+	if err != nil {
 		return err
+	}
+	if deleted := d.places.found[d.places.table.IndexOf(seg)]; deleted != nil {
+		rows.AndNot(deleted)
 	}
 	if !isInside {
 		isInside, err = d.isInRange(r.ranges, seg, rows)
 	}
-	if isInside {
+	if isInside && !rows.IsEmpty() {
 		return conflict(d.table, "rows were added concurrently to the table, partition or range that the transaction replaces")
 	}
 	return err
 }
 
-// addedRows returns the live rows that a segment has gained by an insert, merge or rollback, except for rows that the transaction deletes.
-func (d *transactionDeletions) addedRows(old, seg *catalog.Segment) (rows *roaring.Bitmap, err error) {
-	if old == nil {
-		rows, err = d.places.live(seg)
-	} else {
-		rows, err = d.places.deletedSince(d.c.g.ctx, seg, old) // in reverse: the restored rows
-	}
-	if err != nil {
-		return nil, err
-	}
-	if deleted := d.places.found[d.places.table.IndexOf(seg)]; deleted != nil {
-		rows.AndNot(deleted)
-	}
-	return rows, nil
-}
-
+// isInRange reports whether any of the given rows of a segment is in a range. A row on which a condition fails, as in a cast, counts
+// as inside.
 func (d *transactionDeletions) isInRange(ranges []*rowRange, seg *catalog.Segment, rows *roaring.Bitmap) (bool, error) {
-	file, err := d.c.g.Open(d.c.g.ctx, seg)
-	if err != nil {
-		return false, err
-	}
 	for _, r := range ranges {
-		if found, err := r.containsAny(d.c.g.ctx, seg, file, rows); found || err != nil {
-			return found, err
+		matches, err := r.filter(d.places, seg, rows)
+		if _, failed := errors.AsType[conditionError](err); err != nil && !failed {
+			return false, err
+		}
+		if err != nil || !matches.IsEmpty() {
+			return true, nil
 		}
 	}
 	return false, nil
