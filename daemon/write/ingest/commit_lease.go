@@ -42,7 +42,7 @@ func (g *Ingester) newContender(ctx context.Context, tables ...catalog.TableID) 
 func (c *contender) beginAttempt() {
 	if !c.hasLease() {
 		for _, table := range c.tables {
-			c.g.awaitLeases(c.g.Catalog.View(), table, "")
+			c.g.awaitLeases(table, "")
 		}
 	}
 	c.began = time.Now()
@@ -67,10 +67,7 @@ func (c *contender) noteRejection() {
 
 // noteVersions reports whether any table may have changed since the previous call.
 func (c *contender) noteVersions() (changed bool) {
-	view, err := c.g.Catalog.Read(c.g.ctx)
-	if err != nil {
-		return false
-	}
+	view := c.g.Catalog.View() // a proposal returns after the local replica has applied it
 	if c.versions == nil {
 		c.versions = map[catalog.TableID]catalog.Version{}
 		c.contended = map[catalog.TableID]bool{}
@@ -97,9 +94,7 @@ func (c *contender) acquire(d time.Duration) {
 			return
 		}
 		c.leased = append(c.leased, table)
-		if view, err := c.g.Catalog.Read(c.g.ctx); err == nil {
-			c.g.awaitLeases(view, table, c.leaseID)
-		}
+		c.g.awaitLeases(table, c.leaseID)
 	}
 }
 
@@ -115,11 +110,11 @@ func (g *Ingester) proposeLease(table catalog.TableID, id string, d time.Duratio
 	return err
 }
 
-// awaitLeases waits for a table's commit leases in view that precede the lease own. It ignores later leases, so that lease holders
+// awaitLeases waits for a table's current commit leases that precede the lease own. It ignores later leases, so that lease holders
 // cannot starve other writers. It releases an expired lease, because cluster time stands still after a clock error.
-func (g *Ingester) awaitLeases(view *catalog.State, table catalog.TableID, own string) {
+func (g *Ingester) awaitLeases(table catalog.TableID, own string) {
 	began := time.Now()
-	for _, lease := range view.CommitLeases(table) {
+	for _, lease := range g.Catalog.View().CommitLeases(table) {
 		if lease.ID == own {
 			return
 		}
