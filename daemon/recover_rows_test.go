@@ -182,6 +182,7 @@ func TestLaterRowsWithDecreasingSequenceValues(t *testing.T) {
 		values             string
 	}{
 		{"UPDATE t SET s = NULL WHERE id = 1; INSERT INTO t VALUES (3, 3)", true, 1, 1, "10 1 3"},
+		{"INSERT INTO t VALUES (3, '-9223372036854775808'); UPDATE t SET s = NULL WHERE id = 3", true, 1, 1, "10 1 -9223372036854775808"},
 		{"UPDATE t SET s = 2", true, 1, 1, "10 2"},
 		{"DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (1, 2)", true, 0, 1, "10 1"},
 		{"UPDATE t SET s = 30 WHERE id = 1; UPDATE t SET s = 20 WHERE id = 1", true, 1, 1, "30 1"},
