@@ -27,6 +27,9 @@ func TestImportOrder(t *testing.T) {
 		if err != nil {
 			return err
 		}
+		if file == filepath.Join("test", "kit") { // like a test, it may import anything
+			return filepath.SkipDir
+		}
 		if d.IsDir() {
 			return skipOtherModules(file, d)
 		}

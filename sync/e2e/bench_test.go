@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/internal/pgserver"
-	"github.com/tarnlake/tarn/internal/testproc"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 var hasHeader bool

@@ -21,7 +21,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/pgserver"
-	"github.com/tarnlake/tarn/internal/testproc"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 func (p *postgres) pgbench(args ...string) *exec.Cmd {

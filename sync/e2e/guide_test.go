@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/internal/testproc"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestGuide runs the commands of the guide's first example. As a reader would, it waits for the output of the commands in the background.

@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/internal/testproc"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 func must[T any](value T, err error) T {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/internal/testproc"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // transfer runs pgbench's transaction until the returned function is called. It survives restarts of the server.

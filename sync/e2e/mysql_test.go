@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/internal/testproc"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // series is a table with the numbers 1 to n in the column i.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/internal/testproc"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestServiceUnit runs the command of the systemd unit with the packaged configuration. test/deploy verifies the rest of the unit.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/internal/testproc"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 

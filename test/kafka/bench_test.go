@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/internal/testproc"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 

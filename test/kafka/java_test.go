@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/internal/pgserver"
-	"github.com/tarnlake/tarn/internal/testproc"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 func wantIn(t *testing.T, text string, parts ...string) {

@@ -1,0 +1,98 @@
+// Package kit has the helpers that tests of all packages share. It imports nothing of Tarn. Its subpackages start
+// nodes: testnode in the test's process, and testproc as real processes. See docs/internals/testing.md.
+package kit
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// Must returns value, or panics if err is not nil.
+func Must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// Patience is how long a test waits for a condition. It only ends a test that has failed. TARN_PATIENCE changes it.
+var Patience = Must(time.ParseDuration(cmp.Or(os.Getenv("TARN_PATIENCE"), "3m")))
+
+// Until polls check until it returns nil. After Patience, the test fails with the last error.
+func Until(t testing.TB, check func() error) {
+	t.Helper()
+	deadline := time.Now().Add(Patience)
+	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("timeout: %.3000v", err)
+		}
+		time.Sleep(pause)
+	}
+}
+
+// Await polls done until it returns true. After Patience, the test fails and names the event.
+func Await(t testing.TB, event string, done func() bool) {
+	t.Helper()
+	Until(t, func() error {
+		if done() {
+			return nil
+		}
+		return errors.New("waiting for " + event)
+	})
+}
+
+// Loopback returns a random loopback address. No other test uses its ports, so they stay free during a restart.
+func Loopback() string { return fmt.Sprintf("127.%d.%d.%d", 1+rand.N(250), rand.N(256), 1+rand.N(250)) }
+
+// Long skips a test under -short. "make long" runs it.
+func Long(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs in make long")
+	}
+}
+
+// Size returns short under -short, and long otherwise.
+func Size[T any](short, long T) T {
+	if testing.Short() {
+		return short
+	}
+	return long
+}
+
+// root is found before a test can change the working directory.
+var root = findRoot()
+
+func findRoot() string {
+	for dir, _ := os.Getwd(); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "cmd", "tarn")); err == nil {
+			return dir
+		}
+	}
+	return "."
+}
+
+// Path returns the absolute path of a file in the repository.
+func Path(parts ...string) string { return filepath.Join(root, filepath.Join(parts...)) }
+
+// Data returns the absolute path of real input, or skips the test if it is missing. The input is in ../shared/data
+// beside the repository, or in TARN_TEST_DATA.
+func Data(t testing.TB, parts ...string) string {
+	t.Helper()
+	dir := cmp.Or(os.Getenv("TARN_TEST_DATA"), Path("..", "shared", "data"))
+	path := Must(filepath.Abs(filepath.Join(dir, filepath.Join(parts...))))
+	if _, err := os.Stat(path); err != nil {
+		t.Skip("needs real input in ../shared/data, or in TARN_TEST_DATA")
+	}
+	return path
+}
