@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/result"
 	"github.com/tarnlake/tarn/internal/generate"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // bench holds the settings and state of one benchmark run.
@@ -168,10 +169,7 @@ func (b *bench) locatePrograms() (err error) {
 	if err != nil {
 		return err
 	}
-	b.bin = os.Getenv("TARN_BIN")
-	if b.bin == "" {
-		b.bin = filepath.Join("..", "bin", "tarn")
-	}
+	b.bin = testproc.Tarn
 	if b.out == "" {
 		b.out = "results"
 		if b.rows != generate.WholesaleRows {

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/bench/result"
-	"github.com/tarnlake/tarn/internal/pgserver"
+	"github.com/tarnlake/tarn/test/kit/pgserver"
 	"golang.org/x/sys/unix"
 )
 

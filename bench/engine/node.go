@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -10,12 +9,11 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
-	"regexp"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
@@ -24,12 +22,10 @@ var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 type Node struct {
 	Addr   string
 	Client *client.Client
-	cmd    *exec.Cmd
+	child  *testproc.Child
 	bin    string
 	cert   string // file with the administrator's certificate; "": a single node
 }
-
-var readyLine = regexp.MustCompile(`ready at ([^ ,]+)`)
 
 // HasFlag reports whether the server command of bin has a flag. make bench BASE=COMMIT also starts older binaries.
 func HasFlag(bin, flag string) bool {
@@ -45,29 +41,26 @@ func StartNode(ctx context.Context, bin, lake string, threads int, flags ...stri
 }
 
 func (n *Node) start(ctx context.Context, lake string, threads int, flags []string) error {
-	n.cmd = exec.Command(n.bin, "server", "--dir", lake, "--listen", "127.0.0.1:0", "--http", "none", "--merge", "off", "--log-level", "warn")
+	config := testproc.Config{Program: n.bin, Dir: lake, Production: true}
+	config.Flags = []string{"--listen", "127.0.0.1:0", "--http", "none", "--merge", "off", "--log-level", "warn"}
 	if HasFlag(n.bin, "--result-cache") {
-		n.cmd.Args = append(n.cmd.Args, "--result-cache", "0")
+		config.Flags = append(config.Flags, "--result-cache", "0")
 	}
-	n.cmd.Args = append(n.cmd.Args, flags...)
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	n.cmd.Env = append(os.Environ(), "GOMAXPROCS="+strconv.Itoa(threads))
-	n.cmd.Stderr = os.Stderr
-	out, err := n.cmd.StdoutPipe()
+	cmd := config.ServerCommand(flags...)
+	cmd.Env = append(cmd.Env, "GOMAXPROCS="+strconv.Itoa(threads))
+	cmd.Stderr = os.Stderr
+
+	var err error
+	n.child, err = testproc.Spawn(cmd)
+	if err != nil {
+		return fmt.Errorf("%w (run make build first)", err)
+	}
+	n.Addr, _, err = testproc.Ready(n.child)
 	if err != nil {
 		return err
 	}
-	if err := n.cmd.Start(); err != nil {
-		return fmt.Errorf("%w (run make build first)", err)
-	}
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if m := readyLine.FindStringSubmatch(lines.Text()); m != nil {
-			n.Addr = m[1]
-			n.Client, err = n.dial(ctx)
-			return err
-		}
-	}
-	return fmt.Errorf("the node did not become ready: %v", n.cmd.Wait())
+	n.Client, err = testproc.Dial(ctx, n.Addr, n.cert)
+	return err
 }
 
 // Run runs a tarn command on the node, and returns its standard output.
@@ -88,7 +81,7 @@ func (n *Node) Drain(ctx context.Context, sql string) error {
 }
 
 // PID returns the node's process id.
-func (n *Node) PID() int { return n.cmd.Process.Pid }
+func (n *Node) PID() int { return n.child.PID() }
 
 // CPU returns the CPU time, user and system, that the node has used since it began.
 func (n *Node) CPU() (time.Duration, error) { return ProcessCPU(n.PID()) }
@@ -96,10 +89,7 @@ func (n *Node) CPU() (time.Duration, error) { return ProcessCPU(n.PID()) }
 // Close stops the node.
 func (n *Node) Close() error {
 	n.Client.Close()
-	if err := n.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		return err
-	}
-	return n.cmd.Wait()
+	return n.child.Stop()
 }
 
 // flight queries a node through the Go client.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -18,6 +17,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // withGateway calls use with the URL of a new gateway, which has memory for all files.
@@ -43,16 +44,12 @@ func serveFiles(root string) {
 
 // withServer starts a server process, and calls use with the URL that ends its first output line.
 func withServer(cmd *exec.Cmd, use func(url string) error) error {
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	return withProcess(cmd, func() error {
-		line, err := bufio.NewReader(out).ReadString('\n')
+	return withProcess(cmd, func(server *testproc.Child) error {
+		url, err := server.Match(0, `(\S+)\n`)
 		if err != nil {
-			return fmt.Errorf("%s did not start: %w", cmd, err)
+			return err
 		}
-		return use(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]))
+		return use(url[1])
 	})
 }
 
@@ -63,7 +60,7 @@ func withPlainS3(ctx context.Context, root string, use func(url string) error) e
 	address := free.Listener.Addr().String()
 	program := cmp.Or(os.Getenv("TARN_S3_SERVER"), "bin/versitygw")
 	cmd := exec.CommandContext(ctx, program, "--quiet", "--access", "anyone", "--secret", "anyone", "--region", "tarn", "--port", address, "posix", root)
-	return withProcess(cmd, func() error {
+	return withProcess(cmd, func(*testproc.Child) error {
 		for range 1000 {
 			if conn, err := net.Dial("tcp", address); err == nil {
 				conn.Close()
@@ -75,16 +72,14 @@ func withPlainS3(ctx context.Context, root string, use func(url string) error) e
 	})
 }
 
-func withProcess(cmd *exec.Cmd, use func() error) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+func withProcess(cmd *exec.Cmd, use func(*testproc.Child) error) error {
 	cmd.Stderr = os.Stderr
-	if err := cmd.Start(); err != nil {
+	child, err := testproc.Spawn(cmd)
+	if err != nil {
 		return err
 	}
-	err := use()
-	_ = cmd.Process.Kill()
-	_ = cmd.Wait() // it was killed
-	return err
+	defer child.Kill()
+	return use(child)
 }
 
 // get writes an HTTP response body to w. span is a byte range; "": the whole body.

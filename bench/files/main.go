@@ -5,7 +5,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/internal/generate"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // work is one benchmark workload, with the tables that it needs.
@@ -53,7 +53,7 @@ type bench struct {
 }
 
 func main() {
-	b := &bench{bin: cmp.Or(os.Getenv("TARN_BIN"), "bin/tarn")}
+	b := &bench{bin: testproc.Tarn}
 	names := flag.String("work", "", "comma-separated `names` of the workloads: "+workNames()+" (default all)")
 	flag.Int64Var(&b.rows, "rows", generate.WholesaleRows, "`number` of rows for the queries; the large file has twice as many")
 	flag.IntVar(&b.runs, "runs", 5, "`number` of runs; the median is reported")

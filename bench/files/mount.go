@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-	"time"
 
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"golang.org/x/sys/unix"
 )
 
@@ -31,31 +30,19 @@ func (b *bench) withMount(ctx context.Context, use func(mount) error, flags ...s
 	cmd := b.tarn(ctx, append([]string{"mount", dir, "--cache-dir", filepath.Join(home, "cache")}, flags...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // which unmounts
-	var log bytes.Buffer
-	cmd.Stderr = &log
-	if err := cmd.Start(); err != nil {
+	child, err := testproc.Spawn(cmd)
+	if err != nil {
 		return err
 	}
 
-	err = awaitMount(dir)
+	_, err = child.Match(0, " is mounted at ")
 	if err == nil {
-		err = use(mount{dir, cmd.Process.Pid})
+		err = use(mount{dir, child.PID()})
 	}
-	if err := errors.Join(err, cmd.Cancel(), cmd.Wait()); err != nil {
-		return fmt.Errorf("%w\n%s", err, &log)
+	if err := errors.Join(err, child.Stop()); err != nil {
+		return fmt.Errorf("%w\n%s", err, child.Output())
 	}
 	return nil
-}
-
-func awaitMount(dir string) error {
-	for range 2000 {
-		var info unix.Statfs_t
-		if unix.Statfs(dir, &info) == nil && info.Type == unix.FUSE_SUPER_MAGIC {
-			return nil
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	return errors.New("the mount did not come up")
 }
 
 // table returns a table's directory in the mount, for one file format.

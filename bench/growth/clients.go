@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,13 +15,14 @@ import (
 	"syscall"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // clients are the ways to a lake other than Flight.
 type clients struct {
-	postgres, s3 string    // addresses
-	mountDir     string    // "": not mounted yet
-	mount        *exec.Cmd // its CPU time counts as the lake's
+	postgres, s3 string          // addresses
+	mountDir     string          // "": not mounted yet
+	mount        *testproc.Child // its CPU time counts as the lake's
 }
 
 // listenFlags chooses free ports, and returns the node's flags for them. They have their own loopback address, so that the node cannot
@@ -105,22 +105,21 @@ func ensureMounted(_ context.Context, l *lake) (err error) {
 		return err
 	}
 
-	cmd := exec.Command(os.Getenv("TARN_BIN"), "mount", l.mountDir, "--addr", l.Addr)
+	cmd := exec.Command(testproc.Tarn, "mount", l.mountDir, "--addr", l.Addr)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	cmd.Stderr = os.Stderr
-	out, _ := cmd.StdoutPipe() // without descriptors, Start fails too
-	if err := cmd.Start(); err != nil {
+	l.mount, err = testproc.Spawn(cmd)
+	if err != nil {
 		return err
 	}
-	l.mount = cmd
-	_, err = bufio.NewReader(out).ReadString('\n')
+	_, err = l.mount.Match(0, " is mounted at ")
 	return err
 }
 
 // Close unmounts the lake and stops its node.
 func (l *lake) Close() (err error) {
 	if l.mount != nil {
-		err = errors.Join(l.mount.Process.Signal(syscall.SIGTERM), l.mount.Wait(), os.Remove(l.mountDir))
+		err = errors.Join(l.mount.Stop(), os.Remove(l.mountDir))
 	}
 	return errors.Join(err, l.Node.Close())
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/bench/engine"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -36,7 +37,7 @@ func openLake(ctx context.Context, dir string, d dimension, size int) (l *lake, 
 	}
 
 	_, missing := os.Stat(dir)
-	l.Node, err = engine.StartNode(ctx, os.Getenv("TARN_BIN"), dir, runtime.NumCPU(), flags...)
+	l.Node, err = engine.StartNode(ctx, testproc.Tarn, dir, runtime.NumCPU(), flags...)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +82,7 @@ func (l *lake) cpu() time.Duration {
 		log.Panic("the node has ended: ", err)
 	}
 	if l.mount != nil {
-		mount, _ := engine.ProcessCPU(l.mount.Process.Pid) // if it has ended, the operation fails
+		mount, _ := engine.ProcessCPU(l.mount.PID()) // if it has ended, the operation fails
 		used += mount
 	}
 	return used

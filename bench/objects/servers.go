@@ -10,12 +10,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/tarnlake/tarn/bench/engine"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // The credentials have the format that Garage requires.
@@ -33,7 +33,7 @@ type server struct {
 	s3        *minio.Client
 
 	node *engine.Node // of Tarn
-	peer *exec.Cmd
+	peer *testproc.Child
 }
 
 // starter starts a server in s.dir, with S3 at s.addr, so that it flushes each object to disk before it answers.
@@ -54,7 +54,7 @@ func startTarn(more ...string) starter {
 		if *profiles != "" {
 			flags = append(flags, "--profiles", "on", "--http", *profiles)
 		}
-		node, err := engine.StartNode(ctx, os.Getenv("TARN_BIN"), filepath.Join(s.dir, "lake"), runtime.NumCPU(), flags...)
+		node, err := engine.StartNode(ctx, testproc.Tarn, filepath.Join(s.dir, "lake"), runtime.NumCPU(), flags...)
 		if err == nil {
 			s.node = node
 			s.pid = node.PID()
@@ -135,7 +135,6 @@ func (s *server) command(ctx context.Context, program string, args ...string) *e
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir = s.dir
 	cmd.Env = os.Environ()
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd
 }
 
@@ -143,11 +142,12 @@ func (s *server) start(cmd *exec.Cmd) error {
 	if *verbose {
 		cmd.Stderr = os.Stderr
 	}
-	if err := cmd.Start(); err != nil {
+	peer, err := testproc.Spawn(cmd)
+	if err != nil {
 		return err
 	}
-	s.peer = cmd
-	s.pid = cmd.Process.Pid
+	s.peer = peer
+	s.pid = peer.PID()
 	return nil
 }
 
@@ -156,8 +156,7 @@ func (s *server) stop() {
 		_ = s.node.Close() // its files are removed
 	}
 	if s.peer != nil {
-		_ = s.peer.Process.Kill()
-		_ = s.peer.Wait() // it was killed
+		s.peer.Kill()
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 
 	"github.com/tarnlake/tarn/bench/engine"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 var (
@@ -71,7 +72,7 @@ func run(ctx context.Context) (err error) {
 	if *profiles != "" {
 		flags = []string{"--profiles", "on", "--http", *profiles}
 	}
-	n, err := engine.StartNode(ctx, os.Getenv("TARN_BIN"), filepath.Join(dir, "lake"), runtime.NumCPU(), flags...)
+	n, err := engine.StartNode(ctx, testproc.Tarn, filepath.Join(dir, "lake"), runtime.NumCPU(), flags...)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/bench/engine"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // lake is a running node with merges on.
@@ -57,7 +58,7 @@ func (l *lake) start(ctx context.Context, profiles string) (err error) {
 	if profiles != "" {
 		flags = append(flags, "--profiles", "on", "--http", profiles)
 	}
-	l.Node, err = engine.StartNode(ctx, os.Getenv("TARN_BIN"), l.dir, runtime.NumCPU(), flags...)
+	l.Node, err = engine.StartNode(ctx, testproc.Tarn, l.dir, runtime.NumCPU(), flags...)
 	return err
 }
 

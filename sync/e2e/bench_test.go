@@ -12,7 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/internal/pgserver"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/pgserver"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -29,9 +30,9 @@ func record(b *testing.B, name, target, format string, args ...any) {
 		row = "\n| case | result | target |\n|---|---|---|\n" + row
 		hasHeader = true
 	}
-	page := must(os.OpenFile(os.Getenv("TARN_BENCH_PAGE"), os.O_APPEND|os.O_WRONLY, 0))
-	must(page.WriteString(row))
-	must(0, page.Close())
+	page := kit.Must(os.OpenFile(os.Getenv("TARN_BENCH_PAGE"), os.O_APPEND|os.O_WRONLY, 0))
+	kit.Must(page.WriteString(row))
+	kit.Must(0, page.Close())
 }
 
 // rows returns the number of rows of a replica, while tarn sync is running.
@@ -39,7 +40,7 @@ func (p *pair) rows(table string) int64 {
 	if !p.program.IsRunning() {
 		p.t.Fatal("tarn sync has ended")
 	}
-	return must(p.Table(p.t.Context(), "shop."+table, noVersion)).Rows
+	return kit.Must(p.Table(p.t.Context(), "shop."+table, noVersion)).Rows
 }
 
 func (p *pair) awaitRows(table string, want int64) {
@@ -62,13 +63,13 @@ func BenchmarkLag(b *testing.B) {
 		rows := int(p.rows("pgbench_history"))
 		seen = append(seen, slices.Repeat([]time.Time{time.Now()}, rows-len(seen))...)
 		if total < 0 && !clients.IsRunning() {
-			total = must(strconv.Atoi(db.value("SELECT count(*) FROM pgbench_history")))
+			total = kit.Must(strconv.Atoi(db.value("SELECT count(*) FROM pgbench_history")))
 		}
 	}
 
 	var lags []time.Duration
-	for i, row := range must(db.rows("SELECT (extract(epoch FROM mtime) * 1e6)::int8 FROM pgbench_history ORDER BY 1")) {
-		lags = append(lags, seen[i].Sub(time.UnixMicro(must(strconv.ParseInt(row[0], 10, 64)))))
+	for i, row := range kit.Must(db.rows("SELECT (extract(epoch FROM mtime) * 1e6)::int8 FROM pgbench_history ORDER BY 1")) {
+		lags = append(lags, seen[i].Sub(time.UnixMicro(kit.Must(strconv.ParseInt(row[0], 10, 64)))))
 	}
 	slices.Sort(lags)
 	record(b, fmt.Sprintf("lag at %d transactions a second", len(lags)/60), "p99 under 1 s at 500 a second", "p99 **%.2f s**; median %.2f s, maximum %.2f s",
@@ -79,14 +80,14 @@ func BenchmarkLag(b *testing.B) {
 // task does, and its CPU time includes Kafka's, as Tarn's includes the node's.
 func BenchmarkCatchUp(b *testing.B) {
 	const transactions = 200_000
-	ip := testproc.Loopback()
+	ip := kit.Loopback()
 	db := startPostgres(b, "-h", ip)
 	db.initPgbench(10)
 	p := newPair(b, db, 1, "CREATE PUBLICATION debezium FOR ALL TABLES")
 	p.follow()
 	p.program.Kill()
 	p.exec("SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')")
-	must(db.pgbench("-n", "-c", "4", "-M", "prepared", "-t", strconv.Itoa(transactions/4)).CombinedOutput())
+	kit.Must(db.pgbench("-n", "-c", "4", "-M", "prepared", "-t", strconv.Itoa(transactions/4)).CombinedOutput())
 
 	began := time.Now()
 	before := p.nodes[0].CPU()
@@ -108,7 +109,7 @@ func catchUpWithDebezium(b *testing.B, ip string, transactions int64) (took, use
 	kafka := testproc.StartKafka(b)
 	connect := testproc.New(b)
 	properties := func(name, settings string) string {
-		return connect.WriteFile(name, strings.NewReplacer(" ", "\n", "\t", "", "IP", ip, "DIR", connect.Dir, "BROKER", kafka.Broker()).Replace(settings))
+		return connect.WriteFile(name, strings.NewReplacer(" ", "\n", "\t", "", "IP", ip, "DIR", connect.TempDir, "BROKER", kafka.Broker()).Replace(settings))
 	}
 	worker := properties("worker.properties", `bootstrap.servers=BROKER listeners=http://IP:8083 plugin.discovery=service_load offset.storage.file.filename=DIR/offsets
 		key.converter=org.apache.kafka.connect.json.JsonConverter value.converter=org.apache.kafka.connect.json.JsonConverter key.converter.schemas.enable=false
@@ -121,7 +122,7 @@ func catchUpWithDebezium(b *testing.B, ip string, transactions int64) (took, use
 
 	began := time.Now()
 	before := kafka.CPU() + connect.CPU()
-	for recordsIn(filepath.Join(kafka.Dir, "data", "shop.public.pgbench_history-0", "00000000000000000000.log")) < transactions {
+	for recordsIn(filepath.Join(kafka.TempDir, "data", "shop.public.pgbench_history-0", "00000000000000000000.log")) < transactions {
 		if !connect.IsRunning() {
 			b.Fatal("Debezium has ended")
 		}
@@ -152,16 +153,16 @@ func BenchmarkFirstCopy(b *testing.B) {
 	db.initPgbench(50)
 	p := newPair(b, db, 1, "DROP TABLE pgbench_history, pgbench_tellers, pgbench_branches")
 	timeOfCopy := func(table, key string) time.Duration {
-		p.run("query", "CREATE TABLE "+table+" (aid INTEGER "+key+", bid INTEGER, abalance INTEGER, filler VARCHAR)")
-		pipe := p.command()
+		p.cli.Tarn("query", "CREATE TABLE "+table+" (aid INTEGER "+key+", bid INTEGER, abalance INTEGER, filler VARCHAR)")
+		pipe := p.cli.Command()
 		pipe.Path = "/bin/sh"
 		pipe.Args = []string{"sh", "-c", `"$0" "$1" -c 'COPY pgbench_accounts TO STDOUT (FORMAT csv, HEADER)' | "$2" ingest "$3" - --format csv`,
-			must(pgserver.Program("psql")), db.ConnString(), os.Getenv("TARN_BIN"), table}
+			kit.Must(pgserver.Program("psql")), db.ConnString(), testproc.Tarn, table}
 		began := time.Now()
 		if out, err := pipe.CombinedOutput(); err != nil {
 			b.Fatalf("%v: %s", err, out)
 		}
-		defer p.run("table", "drop", table, "--yes")
+		defer p.cli.Tarn("table", "drop", table, "--yes")
 		return time.Since(began)
 	}
 	keyed := timeOfCopy("keyed", "PRIMARY KEY")

@@ -20,12 +20,13 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
-	"github.com/tarnlake/tarn/internal/pgserver"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/pgserver"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 func (p *postgres) pgbench(args ...string) *exec.Cmd {
-	return exec.Command(must(pgserver.Program("pgbench")), append(args, p.ConnString())...)
+	return exec.Command(kit.Must(pgserver.Program("pgbench")), append(args, p.ConnString())...)
 }
 
 // initPgbench creates pgbench's tables, with 100,000 accounts for each unit of scale.
@@ -33,7 +34,7 @@ func (p *postgres) initPgbench(scale int) {
 	if out, err := p.pgbench("-i", "-q", "-s", strconv.Itoa(scale)).CombinedOutput(); err != nil {
 		p.t.Fatalf("pgbench: %v: %s", err, out)
 	}
-	must(0, p.try("ALTER TABLE pgbench_history REPLICA IDENTITY FULL"))
+	kit.Must(0, p.try("ALTER TABLE pgbench_history REPLICA IDENTITY FULL"))
 }
 
 // balances has the column of each pgbench table whose sum is the same in all tables.
@@ -56,16 +57,16 @@ func TestPostgresKills(t *testing.T) {
 	load()
 	p.follow("--chunk-size", "1MiB")
 	for table := range balances {
-		must(p.AlterTable(t.Context(), wire.AlterTable{Name: "shop." + table, Options: &wire.TableOptions{RetainVersions: 100_000}}))
+		kit.Must(p.AlterTable(t.Context(), wire.AlterTable{Name: "shop." + table, Options: &wire.TableOptions{RetainVersions: 100_000}}))
 	}
-	since := must(p.Table(t.Context(), "shop.pgbench_branches", noVersion)).Committed
+	since := kit.Must(p.Table(t.Context(), "shop.pgbench_branches", noVersion)).Committed
 	for table := range balances {
-		if at := must(p.Table(t.Context(), "shop."+table, noVersion)).Committed; at.After(since) {
+		if at := kit.Must(p.Table(t.Context(), "shop."+table, noVersion)).Committed; at.After(since) {
 			since = at
 		}
 	}
 
-	r := rand.New(rand.NewPCG(must(strconv.ParseUint(cmp.Or(os.Getenv("TARN_SYNC_SEED"), "1"), 10, 64)), 0))
+	r := rand.New(rand.NewPCG(kit.Must(strconv.ParseUint(cmp.Or(os.Getenv("TARN_SYNC_SEED"), "1"), 10, 64)), 0))
 	for kill := range kills {
 		p.awaitProgress()
 		time.Sleep(time.Duration(r.IntN(300)) * time.Millisecond) // at any point of a commit
@@ -73,14 +74,14 @@ func TestPostgresKills(t *testing.T) {
 		case 0:
 			p.follow() // tarn sync retries only after it has reached the lake
 		case 1:
-			p.serve(pick(r, p.nodes))
+			pick(r, p.nodes).Restart()
 		case 2:
-			must(0, db.Restart())
+			kit.Must(0, db.Restart())
 			load()
 		}
 	}
 	p.awaitProgress()
-	if out := p.run(p.args("verify")...); strings.Count(out, "matches, with") != len(balances) {
+	if out := p.cli.Tarn(p.args("verify")...); strings.Count(out, "matches, with") != len(balances) {
 		t.Errorf("verify beside pgbench: %s", out)
 	}
 	clients.Kill()
@@ -98,7 +99,7 @@ func TestPostgresKills(t *testing.T) {
 func (p *pair) awaitProgress() {
 	p.t.Helper()
 	before := ""
-	testproc.Until(p.t, func() error {
+	kit.Until(p.t, func() error {
 		rows, err := p.query("SELECT count(*) FROM shop.pgbench_history")
 		before = cmp.Or(before, rows)
 		if err == nil && rows == before {
@@ -112,7 +113,7 @@ func (p *pair) awaitProgress() {
 func (p *pair) checkSnapshots(since time.Time) int {
 	var times []time.Time
 	for table := range balances {
-		for _, c := range must(p.History(p.t.Context(), "shop."+table)) {
+		for _, c := range kit.Must(p.History(p.t.Context(), "shop."+table)) {
 			if !c.Time.Before(since) {
 				times = append(times, c.Time)
 			}
@@ -125,7 +126,7 @@ func (p *pair) checkSnapshots(since time.Time) int {
 		for table, column := range balances {
 			q := &expr.Query{Table: "shop." + table, At: expr.At{Time: at}, Select: []expr.Item{{Expr: expr.New(expr.Sum, expr.Col(column))}}}
 			for batch, err := range p.Scan(p.t.Context(), q) {
-				sums[strings.Replace(must(batch, err).Column(0).ValueStr(0), array.NullValueStr, "0", 1)] = true
+				sums[strings.Replace(kit.Must(batch, err).Column(0).ValueStr(0), array.NullValueStr, "0", 1)] = true
 			}
 		}
 		if len(sums) != 1 {
@@ -143,11 +144,11 @@ func TestPostgresInterruptedCopy(t *testing.T) {
 
 	// The proxy stops passing the copy's queries after some chunks.
 	proxy := db.startProxy("WHERE ctid >=", 5)
-	p.program.Start(p.command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "8KiB"))
+	p.program.Start(p.cli.Command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "8KiB"))
 	p.await("SELECT count(*) > 1000 FROM "+wire.SyncCopyName("shop.big"), "true")
 	p.exec("INSERT INTO small VALUES (1); UPDATE big SET n = 1 WHERE id % 3 = 0; DELETE FROM big WHERE id % 7 = 0; UPDATE big SET id = -id WHERE id % 5 = 0")
 	p.awaitEqual("small")
-	if tables := p.run("table", "list"); strings.Contains(tables, "big") {
+	if tables := p.cli.Tarn("table", "list"); strings.Contains(tables, "big") {
 		t.Errorf("the table is visible during its copy:\n%s", tables)
 	}
 
@@ -159,9 +160,9 @@ func TestPostgresInterruptedCopy(t *testing.T) {
 
 // startProxy returns the URL of a proxy that passes only the first n messages with a text.
 func (p *postgres) startProxy(text string, n int32) string {
-	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	listener := kit.Must(net.Listen("tcp", "127.0.0.1:0"))
 	p.t.Cleanup(func() { listener.Close() })
-	socket := must(pgconn.ParseConfig(p.ConnString())).Host + "/.s.PGSQL.5432"
+	socket := kit.Must(pgconn.ParseConfig(p.ConnString())).Host + "/.s.PGSQL.5432"
 	var seen atomic.Int32
 	serve := func(client net.Conn) {
 		defer client.Close()
@@ -189,12 +190,12 @@ func (p *postgres) startProxy(text string, n int32) string {
 
 // A transaction that is written to the lake in parts is still one commit.
 func TestPostgresLargeTransaction(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, _ := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE u (n int); ALTER TABLE u REPLICA IDENTITY FULL")
 	p.follow()
 	p.awaitFollowed(`INSERT INTO u SELECT i % 100 FROM generate_series(1, 1000) i; INSERT INTO t SELECT i, 0 FROM generate_series(1, 500000) i;
 		UPDATE t SET n = 1 WHERE id % 2 = 0; DELETE FROM t WHERE id % 10 = 0; DELETE FROM u WHERE n < 10`, "t", "u")
-	for _, c := range must(p.History(t.Context(), "shop.t")) {
+	for _, c := range kit.Must(p.History(t.Context(), "shop.t")) {
 		if c.TotalRows != 0 && c.TotalRows != 450000 {
 			t.Errorf("version %d has %d rows", c.Version, c.TotalRows)
 		}

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/test/kit/testproc"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // transfer runs pgbench's transaction until the returned function is called. It survives restarts of the server.
 func (m *mysql) transfer() (stop func()) {
-	ctx, cancel := context.WithCancel(m.T.Context())
+	ctx, cancel := context.WithCancel(m.t.Context())
 	var clients sync.WaitGroup
 	for range 2 {
 		clients.Go(func() {
@@ -33,7 +33,7 @@ func (m *mysql) transfer() (stop func()) {
 		cancel()
 		clients.Wait()
 	}
-	m.T.Cleanup(stop)
+	m.t.Cleanup(stop)
 	return stop
 }
 
@@ -50,8 +50,8 @@ func TestMySQLKills(t *testing.T) {
 	p.follow("--chunk-size", "32KiB")
 	var since time.Time
 	for table := range balances {
-		must(p.AlterTable(t.Context(), wire.AlterTable{Name: "shop." + table, Options: &wire.TableOptions{RetainVersions: 100_000}}))
-		if at := must(p.Table(t.Context(), "shop."+table, noVersion)).Committed; at.After(since) {
+		kit.Must(p.AlterTable(t.Context(), wire.AlterTable{Name: "shop." + table, Options: &wire.TableOptions{RetainVersions: 100_000}}))
+		if at := kit.Must(p.Table(t.Context(), "shop."+table, noVersion)).Committed; at.After(since) {
 			since = at
 		}
 	}
@@ -63,13 +63,13 @@ func TestMySQLKills(t *testing.T) {
 		case 0:
 			p.follow() // tarn sync retries only after it has reached the lake
 		case 1:
-			p.serve(p.nodes[0])
+			p.nodes[0].Restart()
 		case 2:
 			db.restart()
 		}
 	}
 	p.awaitProgress()
-	if out := p.run(p.args("verify")...); strings.Count(out, "matches, with") != len(balances) {
+	if out := p.cli.Tarn(p.args("verify")...); strings.Count(out, "matches, with") != len(balances) {
 		t.Errorf("verify beside transfers: %s", out)
 	}
 	stop()
@@ -90,7 +90,7 @@ func TestMySQLInterruptedCopy(t *testing.T) {
 		name := "t_" + typ[:3]
 		p.exec(fmt.Sprintf("CREATE TABLE %s (id %s PRIMARY KEY, n int); INSERT INTO %[1]s SELECT %[3]s, i FROM %s; ANALYZE TABLE %[1]s", name, typ, key, series(5000)))
 		proxy, awaitHeld, _ := db.startProxy("WHERE TRUE", 3)
-		p.program.Start(p.command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "16KiB"))
+		p.program.Start(p.cli.Command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "16KiB"))
 		awaitHeld()
 		p.exec(fmt.Sprintf("UPDATE %s SET n = -n WHERE n %% 3 = 0; DELETE FROM %[1]s WHERE n %% 7 = 0", name))
 		p.start()
@@ -101,10 +101,10 @@ func TestMySQLInterruptedCopy(t *testing.T) {
 
 // Between two chunks, a copy has no lock that DDL would wait for. The copy notices the DDL, although its query still succeeds.
 func TestMySQLAlteredDuringCopy(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, db := mysqlPair(t, "CREATE TABLE t (id int PRIMARY KEY, a int, b int); INSERT INTO t SELECT i, 1, 2 FROM "+series(5000)+"; ANALYZE TABLE t")
 	proxy, awaitHeld, release := db.startProxy("WHERE TRUE", 1)
-	p.program.Start(p.command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "16KiB"))
+	p.program.Start(p.cli.Command("sync", proxy, "--into", "shop", "--jobs", "1", "--chunk-size", "16KiB"))
 	awaitHeld()
 	p.exec("SET lock_wait_timeout = 60; ALTER TABLE t RENAME COLUMN a TO b, RENAME COLUMN b TO a")
 	release()
@@ -114,9 +114,9 @@ func TestMySQLAlteredDuringCopy(t *testing.T) {
 
 // startProxy returns the URL of a proxy that holds back the messages with a text after the first n, until release.
 func (m *mysql) startProxy(text string, n int32) (url string, awaitHeld, release func()) {
-	listener := must(net.Listen("tcp", "127.0.0.1:0"))
-	m.T.Cleanup(func() { listener.Close() })
-	released, release := context.WithCancel(m.T.Context())
+	listener := kit.Must(net.Listen("tcp", "127.0.0.1:0"))
+	m.t.Cleanup(func() { listener.Close() })
+	released, release := context.WithCancel(m.t.Context())
 	var seen atomic.Int32
 	serve := func(client net.Conn) {
 		defer client.Close()
@@ -141,7 +141,7 @@ func (m *mysql) startProxy(text string, n int32) (url string, awaitHeld, release
 		}
 	}()
 	awaitHeld = func() {
-		testproc.Until(m.T, func() error {
+		kit.Until(m.t, func() error {
 			if seen.Load() <= n {
 				return fmt.Errorf("the proxy has seen only %d messages with %q", seen.Load(), text)
 			}

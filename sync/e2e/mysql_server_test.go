@@ -14,12 +14,14 @@ import (
 
 	"github.com/go-mysql-org/go-mysql/client"
 	protocol "github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // mysql is a server with the database shop.
 type mysql struct {
 	*testproc.Process
+	t    testing.TB
 	user string // of tarn sync
 }
 
@@ -27,7 +29,7 @@ func startMySQL(t testing.TB, options ...string) *mysql {
 	if os.Getenv("TARN_MYSQL") == "" {
 		t.Skip("TARN_MYSQL is not set; run make test-sync")
 	}
-	m := &mysql{testproc.New(t), "root"}
+	m := &mysql{testproc.New(t), t, "root"}
 	if out, err := m.command("--initialize-insecure").CombinedOutput(); err != nil {
 		t.Fatalf("mysqld: %v: %s", err, out)
 	}
@@ -41,13 +43,13 @@ func mysqlPair(t *testing.T, statements string, options ...string) (*pair, *mysq
 	t.Parallel()
 	db := startMySQL(t, options...)
 	p := newPair(t, db, 1, statements)
-	p.env = append(p.env, "TZ=America/St_Johns")
+	p.cli.Env = append(p.cli.Env, "TZ=America/St_Johns")
 	return p, db
 }
 
 func (m *mysql) command(options ...string) *exec.Cmd {
 	return exec.Command(filepath.Join(os.Getenv("TARN_MYSQL"), "mysqld"), append([]string{
-		"--no-defaults", "--user=" + must(user.Current()).Username, "--datadir=" + filepath.Join(m.Dir, "data"), "--innodb-buffer-pool-size=32M",
+		"--no-defaults", "--user=" + kit.Must(user.Current()).Username, "--datadir=" + filepath.Join(m.TempDir, "data"), "--innodb-buffer-pool-size=32M",
 		"--innodb-redo-log-capacity=16M", "--innodb-doublewrite=OFF", "--innodb-use-native-aio=OFF", "--performance-schema=OFF",
 	}, options...)...)
 }
@@ -55,7 +57,7 @@ func (m *mysql) command(options ...string) *exec.Cmd {
 // restart starts the server, or kills and starts it.
 func (m *mysql) restart(options ...string) {
 	m.Start(m.command(append([]string{
-		"--bind-address=" + m.IP, "--port=13306", "--socket=mysql.sock", "--mysqlx=OFF", "--init-file=" + filepath.Join(m.Dir, "init.sql"),
+		"--bind-address=" + m.IP, "--port=13306", "--socket=mysql.sock", "--mysqlx=OFF", "--init-file=" + filepath.Join(m.TempDir, "init.sql"),
 		"--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--binlog-row-metadata=FULL", "--default-time-zone=+05:30",
 	}, options...)...))
 	m.Await("ready for connections")
@@ -85,10 +87,10 @@ func (m *mysql) try(statements string) error {
 
 // rows returns cells as rawText does. It uses the binary protocol, which has the bits of floats.
 func (m *mysql) rows(query string) (rows [][]string) {
-	conn := must(m.connect())
+	conn := kit.Must(m.connect())
 	defer conn.Close()
-	must(conn.Execute("SET time_zone = '+00:00'"))
-	result := must(must(conn.Prepare(query)).Execute())
+	kit.Must(conn.Execute("SET time_zone = '+00:00'"))
+	result := kit.Must(kit.Must(conn.Prepare(query)).Execute())
 	for _, values := range result.Values {
 		var cells []string
 		for i, v := range values {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/test/kit/testproc"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // series is a table with the numbers 1 to n in the column i.
@@ -35,7 +35,7 @@ func TestMySQLTypes(t *testing.T) {
 	p.awaitEqual("typed")
 	p.awaitFollowed("UPDATE texts SET n = 1; UPDATE typed SET n = 1", "typed") // without a key, the log's old rows must match the copied rows
 	p.await("SELECT count(*), sum(n) FROM shop.texts", "7,7")
-	p.run(p.args("verify")...)
+	p.cli.Tarn(p.args("verify")...)
 
 	p.exec(`CREATE TABLE computed (n int, stored_ int AS (n * 2) STORED, virtual_ text AS (CONCAT(n, 'x')) VIRTUAL, hidden int INVISIBLE DEFAULT 5, j json, INDEX ((n + 1)));
 		INSERT INTO computed (n) VALUES (1), (2); SET sql_generate_invisible_primary_key = ON; CREATE TABLE implicit (e enum('🏔', 'a'))`)
@@ -45,7 +45,7 @@ func TestMySQLTypes(t *testing.T) {
 }
 
 func TestMySQLValuesThatDoNotFit(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, _ := mysqlPair(t, `SET sql_mode = ''; CREATE TABLE a (id int PRIMARY KEY, v date); CREATE TABLE b (id int PRIMARY KEY, v datetime(1)); CREATE TABLE c LIKE a;
 		CREATE TABLE d (id int PRIMARY KEY, v timestamp); CREATE TABLE e (id int PRIMARY KEY, v json); CREATE TABLE fine (id int PRIMARY KEY); INSERT INTO a VALUES (1, '0000-00-00')`)
 	p.follow()
@@ -80,7 +80,7 @@ func TestMySQLDefinitions(t *testing.T) {
 	} {
 		p.awaitFollowed(statements, "t", "parts")
 	}
-	p.run(p.args("verify")...)
+	p.cli.Tarn(p.args("verify")...)
 
 	p.awaitRecopied("ALTER TABLE t ADD at timestamp NULL DEFAULT CURRENT_TIMESTAMP", "t", `lacks the values of the new column "at"`)
 	p.awaitRecopied("SET sql_mode = ''; ALTER TABLE t ADD twice enum('A', 'a') DEFAULT 'a'", "t", `new column "twice"`)
@@ -120,7 +120,7 @@ func TestMySQLExcludedColumns(t *testing.T) {
 
 // The check accepts a single-byte character set for a key exactly if the server converts its bytes to different characters.
 func TestMySQLKeyCharsets(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, db := mysqlPair(t, "SELECT 1")
 	bytes := make([]byte, 256)
 	for i := range bytes {
@@ -145,7 +145,7 @@ func TestMySQLKeyCharsets(t *testing.T) {
 
 // A code without a character stops its table in the copy and in the log. Question marks and the second code of a character do not.
 func TestMySQLUnassignedCodes(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, _ := mysqlPair(t, `CREATE TABLE fine (a char(3) CHARSET cp1251, b text CHARSET cp932, c text CHARSET gb18030, e enum('?', x'98') CHARSET cp1251, omitted text CHARSET cp1251);
 		CREATE TABLE filled (id int PRIMARY KEY); INSERT INTO filled VALUES (1); CREATE TABLE unlogged (v text CHARSET cp1251); INSERT INTO unlogged VALUES ('?')`)
 	const fine = "INSERT INTO fine VALUES ('я? ', x'87903f81e0', '\ufffd?', '?', x'98'), (NULL, '', NULL, NULL, NULL)"
@@ -177,8 +177,8 @@ func TestMySQLUnassignedCodes(t *testing.T) {
 	p.awaitState("filled", wire.SyncStopped, `column "v"`)
 
 	p.exec("SET sql_log_bin = 0; UPDATE unlogged SET v = x'98'")
-	if out, err := p.try(p.args("verify", "--tables", "unlogged")...); err == nil || !strings.Contains(out, "does not assign") {
-		t.Errorf("verify: %v: %s; want an error for the unassigned code", err, out)
+	if out, status := p.try(p.args("verify", "--tables", "unlogged")...); status == 0 || !strings.Contains(out, "does not assign") {
+		t.Errorf("verify: %v: %s; want an error for the unassigned code", status, out)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestMySQLSessionSettings(t *testing.T) {
 }
 
 func TestMySQLPreparedTransactions(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, _ := mysqlPair(t, "CREATE TABLE t (n int); CREATE TABLE keyed (n int PRIMARY KEY)")
 	p.follow()
 	p.exec("XA START 'a'; INSERT INTO t VALUES (1); XA END 'a'; XA PREPARE 'a'")
@@ -225,15 +225,15 @@ func TestMySQLPreparedTransactions(t *testing.T) {
 
 // The application's transactions never fail because a copy begins, in whichever order they write the tables.
 func TestMySQLSnapshotBesideWriters(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, db := mysqlPair(t, "CREATE TABLE a (n int); CREATE TABLE b (n int); CREATE TABLE keyed (n int PRIMARY KEY)")
-	conn := must(db.connect())
+	conn := kit.Must(db.connect())
 	defer conn.Close()
-	must(0, execAll(conn, "BEGIN; INSERT INTO keyed VALUES (1); INSERT INTO b VALUES (1)"))
+	kit.Must(0, execAll(conn, "BEGIN; INSERT INTO keyed VALUES (1); INSERT INTO b VALUES (1)"))
 	p.follow("--tables", "keyed")
 
 	p.start()
-	testproc.Until(t, func() error {
+	kit.Until(t, func() error {
 		if db.value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO LIKE 'LOCK TABLES%`b`%' AND STATE LIKE 'Waiting%'") == "0" {
 			return fmt.Errorf("the copy is not waiting for its lock")
 		}
@@ -246,17 +246,17 @@ func TestMySQLSnapshotBesideWriters(t *testing.T) {
 }
 
 func TestMySQLForeignKeys(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, db := mysqlPair(t, `CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1), (2);
 		CREATE TABLE child (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES parent (id) ON DELETE CASCADE ON UPDATE SET NULL); INSERT INTO child VALUES (1, 1), (2, 2)`)
 	const warning = "shop.child has the cascading foreign key"
-	if out := p.run(p.args("check")...); strings.Contains(out, warning) {
+	if out := p.cli.Tarn(p.args("check")...); strings.Contains(out, warning) {
 		t.Errorf("got a warning although the log has the rows: %s", out)
 	}
 	p.follow()
 	p.awaitFollowed("DELETE FROM parent WHERE id = 1; UPDATE parent SET id = 3", "parent", "child")
 	db.restart("--innodb-native-foreign-keys=ON")
-	if out := p.run(p.args("check")...); !strings.Contains(out, warning) {
+	if out := p.cli.Tarn(p.args("check")...); !strings.Contains(out, warning) {
 		t.Errorf("got no warning: %s", out)
 	}
 }
@@ -267,7 +267,7 @@ func TestMySQLLostLog(t *testing.T) {
 	p.awaitFollowed("INSERT INTO t VALUES (1)", "t")
 	p.program.Kill()
 	p.exec("INSERT INTO t VALUES (2); FLUSH BINARY LOGS")
-	testproc.Until(t, func() error { // the old connection may still have the file open
+	kit.Until(t, func() error { // the old connection may still have the file open
 		p.exec("PURGE BINARY LOGS TO '" + db.value("SHOW BINARY LOG STATUS") + "'")
 		if len(db.rows("SHOW BINARY LOGS")) > 1 {
 			return fmt.Errorf("the log is not purged")
@@ -280,7 +280,7 @@ func TestMySQLLostLog(t *testing.T) {
 
 	// A server with another identity and the same transactions, as after a failover.
 	db.Kill()
-	must(0, os.Remove(filepath.Join(db.Dir, "data", "auto.cnf")))
+	kit.Must(0, os.Remove(filepath.Join(db.TempDir, "data", "auto.cnf")))
 	db.restart()
 	p.awaitFollowed("INSERT INTO t VALUES (3)", "t")
 
@@ -297,17 +297,17 @@ func TestMySQLCheck(t *testing.T) {
 	p.refuse(p.args("check"), "omits the database shop")
 	db.user = "reader"
 	p.refuse(p.args("check"), "Access denied")
-	p.env = append(p.env, "MYSQL_PWD=hunter2")
+	p.cli.Env = append(p.cli.Env, "MYSQL_PWD=hunter2")
 	p.refuse(p.args("check"), "gtid_mode is 'OFF'", "SET PERSIST binlog_row_metadata = 'FULL'", "binlog_row_image", "binlog_format", "warning: binlog_expire_logs_seconds",
 		"GRANT REPLICATION SLAVE ON *.* TO 'reader'@'%'", "GRANT REPLICATION CLIENT", "GRANT SELECT ON `shop`.`t`", "GRANT LOCK TABLES ON `shop`.*", "shop.cache uses MyISAM")
 
 	p.exec("GRANT SELECT ON t TO reader")
-	p.run(p.args("", "--once")...)
+	p.cli.Tarn(p.args("", "--once")...)
 	p.awaitEqual("t", "cache")
 
-	authority := "ssl-ca=" + filepath.Join(db.Dir, "data", "ca.pem")
+	authority := "ssl-ca=" + filepath.Join(db.TempDir, "data", "ca.pem")
 	for _, parameters := range []string{"ssl-mode=DISABLED", "ssl-mode=REQUIRED", authority} {
-		p.run("sync", "check", db.url()+"?"+parameters, "--into", "shop", "--once")
+		p.cli.Tarn("sync", "check", db.url()+"?"+parameters, "--into", "shop", "--once")
 	}
 	for parameters, want := range map[string]string{"ssl-mode=VERIFY_CA": "x509", "ssl-mode=VERIFY_IDENTITY&" + authority: "x509", "sslmode=require": `unknown parameter "sslmode"`} {
 		p.refuse([]string{"sync", "check", db.url() + "?" + parameters, "--into", "shop", "--once"}, want)

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -55,7 +56,7 @@ func (p *pair) args(command string, flags ...string) []string {
 }
 
 // start starts tarn sync, or kills and starts it.
-func (p *pair) start(flags ...string) { p.program.Start(p.command(p.args("", flags...)...)) }
+func (p *pair) start(flags ...string) { p.program.Start(p.cli.Command(p.args("", flags...)...)) }
 
 // follow starts tarn sync, and waits until it has published its tables.
 func (p *pair) follow(flags ...string) {
@@ -79,7 +80,7 @@ func (p *pair) state(table string) (found wire.SyncTable) {
 // awaitState waits until a table has a state, and an error with a text.
 func (p *pair) awaitState(table string, want wire.SyncState, text string) wire.SyncTable {
 	p.t.Helper()
-	testproc.Until(p.t, func() error {
+	kit.Until(p.t, func() error {
 		if got := p.state(table); got.State != want || !strings.Contains(got.Error, text) {
 			return fmt.Errorf("table %s is %+v; want %s with %q", table, got, want, text)
 		}
@@ -94,7 +95,7 @@ func (p *pair) awaitEqual(tables ...string) {
 	for _, table := range tables {
 		columns, rows := p.db.dump(table)
 		slices.Sort(rows)
-		testproc.Until(p.t, func() error {
+		kit.Until(p.t, func() error {
 			if state := p.state(table); state.State != wire.SyncFollowing {
 				return fmt.Errorf("table %s is %+v", table, state)
 			}

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/tarnlake/tarn/internal/pgserver"
-	"github.com/tarnlake/tarn/test/kit/testproc"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/pgserver"
 )
 
 // postgres is a server with one database.
@@ -24,7 +24,7 @@ func startPostgres(t testing.TB, options ...string) *postgres {
 	if errors.Is(err, pgserver.ErrNotInstalled) {
 		t.Skip(err)
 	}
-	t.Cleanup(must(server, err).Stop)
+	t.Cleanup(kit.Must(server, err).Stop)
 	return &postgres{server, t, "ana", "postgres"}
 }
 
@@ -62,7 +62,7 @@ func (p *postgres) rows(statements string) (rows [][]string, _ error) {
 	return rows, nil
 }
 
-func (p *postgres) value(query string) string { return must(p.rows(query))[0][0] }
+func (p *postgres) value(query string) string { return kit.Must(p.rows(query))[0][0] }
 
 func (p *postgres) try(statements string) error {
 	_, err := p.rows(statements)
@@ -72,7 +72,7 @@ func (p *postgres) try(statements string) error {
 // await waits until a condition is true.
 func (p *postgres) await(condition string) {
 	p.t.Helper()
-	testproc.Until(p.t, func() error {
+	kit.Until(p.t, func() error {
 		if p.value("SELECT "+condition) != "t" {
 			return errors.New("false: " + condition)
 		}
@@ -110,13 +110,13 @@ func rawExpression(typ, value string) string {
 
 func (p *postgres) dump(table string) (columns, rows []string) {
 	var cells []string
-	for _, c := range must(p.rows(`SELECT attname, CASE WHEN attndims > 1 OR t.typname = '_box' THEN 'text' ELSE coalesce(base.typname, t.typname) END
+	for _, c := range kit.Must(p.rows(`SELECT attname, CASE WHEN attndims > 1 OR t.typname = '_box' THEN 'text' ELSE coalesce(base.typname, t.typname) END
 		FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_type base ON base.oid = t.typbasetype
 		WHERE attrelid = '` + table + `'::regclass AND attnum > 0 AND NOT attisdropped ORDER BY attnum`)) {
 		columns = append(columns, c[0])
 		cells = append(cells, rawExpression(c[1], `"`+c[0]+`"`))
 	}
-	for _, row := range must(p.rows("SELECT " + strings.Join(cells, ", ") + " FROM " + table)) {
+	for _, row := range kit.Must(p.rows("SELECT " + strings.Join(cells, ", ") + " FROM " + table)) {
 		rows = append(rows, strings.Join(row, "|"))
 	}
 	return columns, rows
@@ -185,7 +185,7 @@ func TestPostgresRandom(t *testing.T) {
 	t.Parallel()
 	testRandom(t, func(t *testing.T) database {
 		db := startPostgres(t)
-		must(0, db.try(postgresTypes))
+		kit.Must(0, db.try(postgresTypes))
 		return db
 	}, postgresDialect)
 }

@@ -11,14 +11,9 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
-
-func long(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-sync runs it")
-	}
-}
 
 // The log omits large values that an update has not changed, also if they are in the key, or if the key changes.
 func TestPostgresUnchangedValues(t *testing.T) {
@@ -64,18 +59,18 @@ func TestPostgresDefinitions(t *testing.T) {
 	p.awaitFollowed("UPDATE t SET c = 2; ALTER TABLE t DROP d; UPDATE t SET f = 3 WHERE key = 1", "t")
 	p.awaitFollowed("TRUNCATE t; INSERT INTO t (key, c, m) VALUES (5, 5, 'sad')", "t")
 
-	p.run("table", "alter", "shop.t", "set", "lookup=a")
+	p.cli.Tarn("table", "alter", "shop.t", "set", "lookup=a")
 	p.awaitRecopied("ALTER TABLE t ALTER c TYPE int USING c * 2", "t", "altered and rewritten")
 	p.awaitRecopied("ALTER TABLE t DROP e, ADD e timestamptz", "t", "both added and dropped")
 	p.awaitRecopied("ALTER TYPE mood RENAME VALUE 'sad' TO 'glad'", "t", `the type of column "m"`)
 	p.awaitRecopied("ALTER TABLE t ALTER key TYPE text", "t", `the type of column "key"`)
-	if info := must(p.Table(t.Context(), "shop.t", noVersion)); len(info.Options.Lookup) != 1 {
+	if info := kit.Must(p.Table(t.Context(), "shop.t", noVersion)); len(info.Options.Lookup) != 1 {
 		t.Errorf("the new copies have lost the index: %+v", info.Options)
 	}
 }
 
 func TestPostgresPartitionsAndDroppedTables(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, _ := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY, n int) PARTITION BY RANGE (id); CREATE TABLE other (id int PRIMARY KEY);
 		CREATE TABLE t0 PARTITION OF t FOR VALUES FROM (0) TO (1000); CREATE TABLE t1 PARTITION OF t FOR VALUES FROM (1000) TO (2000);
 		INSERT INTO t SELECT i, i FROM generate_series(0, 1999) i`)
@@ -107,7 +102,7 @@ func TestPostgresPartitionsAndDroppedTables(t *testing.T) {
 }
 
 func TestPostgresChangedTypes(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, _ := postgresPair(t, `CREATE TYPE mood AS ENUM ('a'); CREATE TYPE point2 AS (x int, m mood); CREATE TYPE shape AS (p point2[]);
 		CREATE TABLE t (id int PRIMARY KEY, s shape); INSERT INTO t VALUES (1, ROW(ARRAY[ROW(1, 'a')::point2])); CREATE TABLE u (m mood); ALTER TABLE u REPLICA IDENTITY FULL`)
 	p.follow()
@@ -121,7 +116,7 @@ func TestPostgresChangedTypes(t *testing.T) {
 }
 
 func TestPostgresAlteredPublicationAndLocks(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, db := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE locked (id int PRIMARY KEY); CREATE ROLE sync LOGIN SUPERUSER;
 		ALTER ROLE sync SET default_transaction_read_only = on; ALTER ROLE sync SET statement_timeout = 1`)
 	if db.version() >= "17" {
@@ -134,18 +129,18 @@ func TestPostgresAlteredPublicationAndLocks(t *testing.T) {
 		p.awaitRecopied("ALTER PUBLICATION "+publication+" SET TABLE t WHERE (id > 100); INSERT INTO t VALUES (1)", "t", "publication")
 	}
 
-	holder := must(db.connect())
-	must(holder.Exec(t.Context(), "BEGIN; LOCK locked IN SHARE UPDATE EXCLUSIVE MODE").ReadAll())
+	holder := kit.Must(db.connect())
+	kit.Must(holder.Exec(t.Context(), "BEGIN; LOCK locked IN SHARE UPDATE EXCLUSIVE MODE").ReadAll())
 	p.start()
 	p.program.Await(`ADD TABLE ONLY "public"."locked"`)
 	p.exec("INSERT INTO t VALUES (2)")
 	p.awaitEqual("t")
-	must(0, holder.Close(t.Context()))
+	kit.Must(0, holder.Close(t.Context()))
 	p.awaitEqual("locked")
 }
 
 func TestPostgresInvalidEncoding(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, db := postgresPair(t, "CREATE DATABASE old ENCODING SQL_ASCII TEMPLATE template0 LOCALE 'C'")
 	db.database = "old"
 	p.exec("CREATE TABLE t (id int PRIMARY KEY, v text); CREATE TABLE other (id int PRIMARY KEY)")
@@ -156,12 +151,12 @@ func TestPostgresInvalidEncoding(t *testing.T) {
 }
 
 func TestPostgresProtectedColumns(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, _ := postgresPair(t, `CREATE TABLE t (id int PRIMARY KEY, n int, mail text, card text); INSERT INTO t VALUES (1, 1, 'a@b', '4111');
 		CREATE TABLE u (id int PRIMARY KEY, card text); INSERT INTO u VALUES (1, '4111')`)
 	flags := []string{"--exclude-columns", "t.card,u.card"}
 	p.follow(flags...)
-	p.run("query", "ALTER TABLE shop.t ALTER COLUMN mail SET TAG pii")
+	p.cli.Tarn("query", "ALTER TABLE shop.t ALTER COLUMN mail SET TAG pii")
 	p.exec("ALTER TABLE t RENAME card TO old_card; ALTER TABLE t ADD card text; UPDATE t SET n = 2; ALTER TABLE u RENAME TO v")
 	p.await("SELECT * FROM shop.t", "1,2,a@b")
 	p.await("SELECT * FROM shop.v", "1")
@@ -176,22 +171,22 @@ func TestPostgresProtectedColumns(t *testing.T) {
 }
 
 func TestPostgresRestoredReplica(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, _ := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	p.follow()
-	p.run("vault", "add", "shelf", t.TempDir())
-	p.run("backup", "create", "shelf")
+	p.cli.Tarn("vault", "add", "shelf", t.TempDir())
+	p.cli.Tarn("backup", "create", "shelf")
 	p.awaitFollowed("INSERT INTO t VALUES (2)", "t")
 	p.program.Kill()
-	p.run("sync", "detach", "shop.t")
-	p.run("table", "drop", "shop.t", "--yes")
-	p.run("backup", "restore", "shelf", "--table", "shop.t")
+	p.cli.Tarn("sync", "detach", "shop.t")
+	p.cli.Tarn("table", "drop", "shop.t", "--yes")
+	p.cli.Tarn("backup", "restore", "shelf", "--table", "shop.t")
 	p.follow()
 	p.awaitEqual("t")
 }
 
 func TestPostgresGeneratedColumns(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, db := postgresPair(t, "CREATE TABLE t (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2) STORED); INSERT INTO t VALUES (1)")
 	p.follow()
 	p.exec("INSERT INTO t VALUES (2)")
@@ -206,7 +201,7 @@ func TestPostgresGeneratedColumns(t *testing.T) {
 }
 
 func TestPostgresKeysAsText(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, _ := postgresPair(t, "CREATE TABLE t (a interval, b int[], c float8, PRIMARY KEY (a, b, c)); INSERT INTO t VALUES ('1 mon', '{1}', 0), ('1 day', '{}', 'NaN')")
 	p.follow()
 	p.exec("UPDATE t SET a = '30 days', c = '-0' WHERE c = 0")
@@ -214,7 +209,7 @@ func TestPostgresKeysAsText(t *testing.T) {
 }
 
 func TestPostgresValuesThatDoNotFit(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	p, _ := postgresPair(t, `CREATE TABLE a (id int PRIMARY KEY, v numeric(5,2)); CREATE TABLE b (id int PRIMARY KEY, v int[]); CREATE TABLE c (id int PRIMARY KEY, v int[]);
 		CREATE TABLE d (id int PRIMARY KEY, v interval); CREATE TABLE fine (id int PRIMARY KEY); INSERT INTO a VALUES (1, 1.5); INSERT INTO d VALUES (1, '3000000 hours')`)
 	p.follow()
@@ -251,7 +246,7 @@ func TestPostgresQuietSourceAndLostSlot(t *testing.T) {
 	}
 
 	other := startPostgres(t)
-	must(0, other.try("CREATE TABLE t (id int PRIMARY KEY)"))
+	kit.Must(0, other.try("CREATE TABLE t (id int PRIMARY KEY)"))
 	p.refuse([]string{"sync", other.url(), "--into", "shop"}, "points to a different database")
 }
 
@@ -264,11 +259,11 @@ func TestPostgresCheck(t *testing.T) {
 		`no column "cart"`)
 
 	p.exec("ALTER ROLE reader BYPASSRLS; GRANT SELECT ON t, cache TO reader")
-	p.run(p.args("", "--once")...)
+	p.cli.Tarn(p.args("", "--once")...)
 	p.awaitEqual("t", "cache")
 	p.exec("UPDATE t SET card = 'y'")
 	p.refuse(p.args("verify"), "shop.t: differs", "shop.cache: matches")
-	p.run(p.args("", "--once")...)
+	p.cli.Tarn(p.args("", "--once")...)
 	p.awaitEqual("t")
 }
 
@@ -278,13 +273,13 @@ func TestPostgresLifecycle(t *testing.T) {
 		INSERT INTO t VALUES (1, 'secret')`)
 	db.user = "owner:hunter2"
 	config := filepath.Join(t.TempDir(), "shop.toml")
-	must(0, os.WriteFile(config, []byte("source = '"+db.url()+"'\ninto = 'shop'\ntables = ['t']\nexclude_columns = ['t.card']\n"), 0o600))
+	kit.Must(0, os.WriteFile(config, []byte("source = '"+db.url()+"'\ninto = 'shop'\ntables = ['t']\nexclude_columns = ['t.card']\n"), 0o600))
 	first := testproc.New(t)
-	first.Start(p.command("sync", "--config", config))
+	first.Start(p.cli.Command("sync", "--config", config))
 	first.Await("following 1 table")
 	p.await("SELECT * FROM shop.t", "1")
 	p.refuse([]string{"query", "DELETE FROM shop.t"}, "tarn sync detach shop.t")
-	if out := p.run("position", "list", wire.SyncStateName("shop"), "--output", "csv"); strings.Contains(out, "hunter2") || !strings.Contains(out, "owner@") {
+	if out := p.cli.Tarn("position", "list", wire.SyncStateName("shop"), "--output", "csv"); strings.Contains(out, "hunter2") || !strings.Contains(out, "owner@") {
 		t.Errorf("the lake has the password, or lacks the source: %s", out)
 	}
 
@@ -300,18 +295,18 @@ func TestPostgresLifecycle(t *testing.T) {
 	p.start("--exclude-columns", "t.card")
 	p.awaitState("t", wire.SyncStopped, `no column "card" to exclude`)
 
-	p.run("position", "drop", "shop.u", wire.SyncLock)
+	p.cli.Tarn("position", "drop", "shop.u", wire.SyncLock)
 	p.exec("INSERT INTO u VALUES (1)")
 	p.awaitState("u", wire.SyncDetached, "")
 	p.await("SELECT count(*) FROM shop.u", "0")
 
-	p.run(p.args("drop")...)
+	p.cli.Tarn(p.args("drop")...)
 	p.program.Await("has dropped it")
 	db.await("NOT EXISTS (SELECT FROM pg_publication) AND NOT EXISTS (SELECT FROM pg_replication_slots)")
-	p.run("query", "DELETE FROM shop.t")
+	p.cli.Tarn("query", "DELETE FROM shop.t")
 	p.refuse(p.args("drop"), "has no replication")
 	p.refuse(p.args(""), "already has a table")
-	must(0, os.WriteFile(config, []byte("source = '"+db.url()+"'\ninto = shop"), 0o600))
+	kit.Must(0, os.WriteFile(config, []byte("source = '"+db.url()+"'\ninto = shop"), 0o600))
 	if out, _ := p.try("sync", "--config", config); strings.Contains(out, "hunter2") || !strings.Contains(out, "shop.toml:2") {
 		t.Errorf("the error has the password, or lacks the line: %s", out)
 	}
@@ -321,8 +316,8 @@ func TestPostgresLifecycle(t *testing.T) {
 func TestDeleteRowsNeedsTransaction(t *testing.T) {
 	t.Parallel()
 	l := startLake(t, 1)
-	l.run("query", "CREATE TABLE t (n BIGINT)")
-	l.run("query", "INSERT INTO t VALUES (1)")
+	l.cli.Tarn("query", "CREATE TABLE t (n BIGINT)")
+	l.cli.Tarn("query", "INSERT INTO t VALUES (1)")
 	deleteRows := func(ctx context.Context, column string) error {
 		rows := l.Scan(ctx, &expr.Query{Table: "t", Select: []expr.Item{{Expr: expr.Col(column)}}})
 		_, err := l.LoadChanges(ctx, "t", client.Changes{Mode: wire.ModeDeleteRows}, rows)
@@ -331,7 +326,7 @@ func TestDeleteRowsNeedsTransaction(t *testing.T) {
 	if err := deleteRows(t.Context(), wire.RowID); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("without a transaction: got %v", err)
 	}
-	if err := deleteRows(must(l.Begin(t.Context())).In(t.Context()), "n"); !fault.IsCode(err, fault.SchemaMismatch) {
+	if err := deleteRows(kit.Must(l.Begin(t.Context())).In(t.Context()), "n"); !fault.IsCode(err, fault.SchemaMismatch) {
 		t.Errorf("with another column: got %v", err)
 	}
 	l.await("SELECT n FROM t", "1")

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // columnType is a type of a source, with literals for it. A literal may have %d for a random number below 1000.
@@ -56,7 +58,7 @@ func testRandom(t *testing.T, open func(*testing.T) database, d dialect) {
 		seeds = 1
 		steps = 100
 	}
-	first := must(strconv.Atoi(cmp.Or(os.Getenv("TARN_SYNC_SEED"), "1")))
+	first := kit.Must(strconv.Atoi(cmp.Or(os.Getenv("TARN_SYNC_SEED"), "1")))
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
@@ -71,7 +73,7 @@ func testRandom(t *testing.T, open func(*testing.T) database, d dialect) {
 					w.awaitAllEqual()
 				}
 			}
-			w.run(w.args("verify")...)
+			w.cli.Tarn(w.args("verify")...)
 		})
 	}
 }

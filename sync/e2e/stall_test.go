@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/sync/cdc"
 	mysqlsource "github.com/tarnlake/tarn/sync/mysql"
 	postgressource "github.com/tarnlake/tarn/sync/postgres"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // stallRows of 100 kB are more than the buffers of a connection and of a cdc.Log can hold.
@@ -17,13 +18,13 @@ const stallRows = 400
 // then have all rows that stall has inserted.
 func testLongCommit(t *testing.T, connect func(context.Context, cdc.Options) (cdc.Source, error), url, table string, stall func()) {
 	ctx := t.Context()
-	source := must(connect(ctx, cdc.Options{URL: url, Name: "tarn_test"}))
+	source := kit.Must(connect(ctx, cdc.Options{URL: url, Name: "tarn_test"}))
 	defer source.Close()
-	position := must(source.Reset(ctx, true))
-	must(0, source.Publish(ctx, []string{table}))
-	snapshot := must(source.Snapshot(ctx, []string{table}, 1))
+	position := kit.Must(source.Reset(ctx, true))
+	kit.Must(0, source.Publish(ctx, []string{table}))
+	snapshot := kit.Must(source.Snapshot(ctx, []string{table}, 1))
 	snapshot.Close()
-	log := must(source.Follow(ctx, position, []cdc.Followed{{Table: snapshot.Tables[0], After: snapshot.Position}}))
+	log := kit.Must(source.Follow(ctx, position, []cdc.Followed{{Table: snapshot.Tables[0], After: snapshot.Position}}))
 	defer log.Close()
 
 	stall()
@@ -42,9 +43,9 @@ func testLongCommit(t *testing.T, connect func(context.Context, cdc.Options) (cd
 func TestPostgresLongCommit(t *testing.T) {
 	t.Parallel()
 	db := startPostgres(t)
-	must(0, db.try("CREATE TABLE t (id int PRIMARY KEY, note text)"))
+	kit.Must(0, db.try("CREATE TABLE t (id int PRIMARY KEY, note text)"))
 	testLongCommit(t, postgressource.Connect, db.url(), "public.t", func() {
-		must(0, db.try(fmt.Sprintf("INSERT INTO t SELECT i, repeat('x', 100000) FROM generate_series(1, %d) i", stallRows)))
+		kit.Must(0, db.try(fmt.Sprintf("INSERT INTO t SELECT i, repeat('x', 100000) FROM generate_series(1, %d) i", stallRows)))
 		const blocked = "EXISTS (SELECT FROM pg_stat_replication JOIN pg_stat_activity USING (pid) WHERE lower(wait_event) = 'walsenderwritedata' AND reply_time > '%s')"
 		for range 3 {
 			db.await(fmt.Sprintf(blocked, db.value("SELECT now()")))
@@ -56,8 +57,8 @@ func TestPostgresLongCommit(t *testing.T) {
 func TestMySQLLongCommit(t *testing.T) {
 	t.Parallel()
 	db := startMySQL(t, "--net-write-timeout=1")
-	must(0, db.try("CREATE TABLE t (id int PRIMARY KEY, note mediumtext)"))
+	kit.Must(0, db.try("CREATE TABLE t (id int PRIMARY KEY, note mediumtext)"))
 	testLongCommit(t, mysqlsource.Connect, db.url(), "shop.t", func() {
-		must(0, db.try("INSERT INTO t SELECT i, REPEAT('x', 100000) FROM "+series(stallRows)+"; DO SLEEP(4)"))
+		kit.Must(0, db.try("INSERT INTO t SELECT i, REPEAT('x', 100000) FROM "+series(stallRows)+"; DO SLEEP(4)"))
 	})
 }

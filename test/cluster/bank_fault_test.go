@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/internal/bank"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // link is a connection on the way of a transfer, with a proxy in it.
@@ -36,7 +36,7 @@ var (
 
 // cutConnections cuts each link at each message of each statement of a transfer.
 func (b *bankTest) cutConnections() {
-	certificate := filepath.Join(b.nodes[0].dir, "node.pem")
+	certificate := filepath.Join(b.Nodes[0].Dir, "node.pem")
 	nodes := strings.Split(b.addrs(), ",")
 	flight := newProxy(b.t, http2Protocol, certificate, nodes...)
 	behindPort := newProxy(b.t, http2Protocol, certificate, nodes...)
@@ -99,24 +99,9 @@ func (b *bankTest) cutTransfer(l link, at step, c cut) (fired bool) {
 
 // servePostgres starts a PostgreSQL port on its own, as a client of the nodes at addrs, and returns its address.
 func (b *bankTest) servePostgres(addrs, certificate string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	b.must(err)
-	b.must(l.Close())
 	ca := filepath.Join(b.dir, "ca.pem")
 	b.must(os.WriteFile(ca, b.ca, 0o644))
-	log, err := os.Create(filepath.Join(b.dir, "sqld.log"))
-	b.must(err)
-	defer log.Close()
-
-	cmd := exec.Command(sqld(), "serve", "--listen", l.Addr().String(), "--addr", addrs, "--ca", ca, "--tls-cert", certificate, "--tls-key", certificate)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	cmd.Stderr = log
-	b.must(cmd.Start())
-	b.t.Cleanup(func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // with its worker
-		_ = cmd.Wait()
-	})
-	return l.Addr().String()
+	return testproc.At(b.t, addrs).ServeSQL("PostgreSQL", "--ca", ca, "--tls-cert", certificate, "--tls-key", certificate)
 }
 
 // carryOn waits until transfers commit through both protocols, and are read.
@@ -128,17 +113,17 @@ func (b *bankTest) carryOn() {
 
 // disturbNodes kills, freezes and partitions the leader and a follower, and at last kills all nodes.
 func (b *bankTest) disturbNodes() {
-	for _, fault := range []func(*node) (mend func()){b.kill, b.freeze, b.unplug, b.partition} {
+	for _, fault := range []func(*testproc.Node) (mend func()){b.kill, b.freeze, b.unplug, b.partition} {
 		b.disturb(fault, b.leader())
 		b.disturb(fault, b.without(b.leader())[0])
 	}
 
 	b.killAll()
-	b.restart(b.nodes...)
+	testproc.Restart(b.Nodes...)
 	b.carryOn()
 }
 
-func (b *bankTest) disturb(fault func(*node) (mend func()), n *node) {
+func (b *bankTest) disturb(fault func(*testproc.Node) (mend func()), n *testproc.Node) {
 	mend := fault(n)
 	b.carryOn()
 	mend()
@@ -146,63 +131,63 @@ func (b *bankTest) disturb(fault func(*node) (mend func()), n *node) {
 	b.untilWhole()
 }
 
-func (b *bankTest) kill(n *node) (mend func()) {
-	b.history.Note("killing %s", n.name)
-	n.kill()
-	return func() { b.restart(n) }
+func (b *bankTest) kill(n *testproc.Node) (mend func()) {
+	b.history.Note("killing %s", n.Name)
+	n.Kill()
+	return func() { testproc.Restart(n) }
 }
 
 func (b *bankTest) killAll() {
-	for _, n := range b.nodes {
+	for _, n := range b.Nodes {
 		b.kill(n)
 	}
 }
 
-func (b *bankTest) freeze(n *node) (mend func()) {
-	b.history.Note("freezing %s", n.name)
-	n.freeze()
-	return n.thaw
+func (b *bankTest) freeze(n *testproc.Node) (mend func()) {
+	b.history.Note("freezing %s", n.Name)
+	n.Signal(syscall.SIGSTOP)
+	return func() { n.Signal(syscall.SIGCONT) }
 }
 
 // unplug disconnects a node from the other nodes and from clients.
-func (b *bankTest) unplug(n *node) (mend func()) {
-	b.history.Note("unplugging %s", n.name)
-	b.net.Isolate(b.index(n))
-	return func() { b.net.Rejoin(b.index(n)) }
+func (b *bankTest) unplug(n *testproc.Node) (mend func()) {
+	b.history.Note("unplugging %s", n.Name)
+	b.Network.Isolate(b.index(n))
+	return func() { b.Network.Rejoin(b.index(n)) }
 }
 
 // partition disconnects a node from the other nodes. Clients still reach it.
-func (b *bankTest) partition(n *node) (mend func()) {
-	b.history.Note("partitioning %s", n.name)
+func (b *bankTest) partition(n *testproc.Node) (mend func()) {
+	b.history.Note("partitioning %s", n.Name)
 	for _, other := range b.without(n) {
-		b.net.Split([]int{b.index(n)}, []int{b.index(other)})
+		b.Network.Split([]int{b.index(n)}, []int{b.index(other)})
 	}
-	return b.net.Heal
+	return b.Network.Heal
 }
 
 // auditRecovery kills all nodes during transfers, and rebuilds the catalog from the disks of two of them, so that reads need parity.
 func (b *bankTest) auditRecovery() {
-	survivor := b.nodes[0]
+	survivor := b.Nodes[0]
 	checkpointed := time.Now()
 	b.must(b.audit(b.t.Context(), b.sessionAt(survivor), "present", checkpointed, time.Time{}))
-	survivor.stop() // writes a checkpoint
-	b.restart(survivor)
+	survivor.Stop() // writes a checkpoint
+	testproc.Restart(survivor)
 
 	stop := b.start(b.tellers())
 	b.more(5, "Flight committed", "PostgreSQL committed")
 	b.killAll()
 	stop()
 
-	b.must(os.RemoveAll(filepath.Join(survivor.dir, "raft")))
-	args := []string{"recover", "--from-disks", "--yes", "--dir", survivor.dir}
-	for _, disk := range b.nodes[1].disks {
+	b.must(os.RemoveAll(filepath.Join(survivor.Dir, "raft")))
+	args := []string{"recover", "--from-disks", "--yes", "--dir", survivor.Dir}
+	for _, disk := range b.Nodes[1].Disks {
 		args = append(args, "--disk", disk)
-		survivor.disks = append(survivor.disks, disk)
+		survivor.Disks = append(survivor.Disks, disk)
 	}
-	if out, err := exec.Command(bin, args...).CombinedOutput(); err != nil {
+	if out, err := exec.Command(testproc.Tarn, args...).CombinedOutput(); err != nil {
 		b.t.Fatalf("tarn recover: %v\n%s", err, out)
 	}
 
-	survivor.start()
+	survivor.Start()
 	b.must(b.audit(b.t.Context(), b.sessionAt(survivor), "recovery", checkpointed, time.Time{}))
 }

@@ -32,8 +32,8 @@ type period struct{ from, to time.Time }
 func newSites(b *bankTest) *sites {
 	s := &sites{bank: b, vault: filepath.Join(b.dir, "vault"), standby: newCluster(b.t, 1), backups: map[string]period{}}
 	b.must(os.Mkdir(s.vault, 0o700))
-	b.must(s.backUp(b.t.Context(), b.sessionAt(b.nodes[0])))
-	b.must(s.follow(b.t.Context(), s.standby.sessionAt(s.standby.nodes[0])))
+	b.must(s.backUp(b.t.Context(), b.sessionAt(b.Nodes[0])))
+	b.must(s.follow(b.t.Context(), s.standby.sessionAt(s.standby.Nodes[0])))
 	return s
 }
 
@@ -90,8 +90,8 @@ func (s *sites) follow(ctx context.Context, standby session) error {
 func (s *sites) auditBackups() {
 	b := s.bank
 	ctx := b.t.Context()
-	b.must(s.backUp(ctx, b.sessionAt(b.nodes[0])))
-	b.must(s.follow(ctx, s.standby.sessionAt(s.standby.nodes[0])))
+	b.must(s.backUp(ctx, b.sessionAt(b.Nodes[0])))
+	b.must(s.follow(ctx, s.standby.sessionAt(s.standby.Nodes[0])))
 
 	empty := newCluster(b.t, 1).dial()
 	list, err := client.Call(ctx, empty, wire.ActionBackups, wire.VaultName{Vault: s.vault})

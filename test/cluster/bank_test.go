@@ -19,13 +19,17 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/bank"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/netns"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestBank makes transfers over three tables through Flight and the PostgreSQL protocol, while connections are cut and nodes fail.
 // Package bank checks every state that is read against the history; see docs/decisions/0182-the-bank.md.
 func TestBank(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	t.Parallel()
+	netns.Require(t)
 	c := &cluster{t: t, disks: 2, merge: smallMerges, postgres: true}
 	c.form(3)
 	b := openBank(c)
@@ -193,15 +197,15 @@ func (j job) runSession(ctx context.Context) {
 // anyFlight connects to a random node, and fails over to the other nodes.
 func (b *bankTest) anyFlight(ctx context.Context) (session, error) {
 	var addrs []string
-	for _, i := range mathrand.Perm(len(b.nodes)) {
-		addrs = append(addrs, b.nodes[i].addr)
+	for _, i := range mathrand.Perm(len(b.Nodes)) {
+		addrs = append(addrs, b.Nodes[i].Addr)
 	}
 	return dialFlight(strings.Join(addrs, ","), client.WithCertificate(b.admin))(ctx)
 }
 
 // anyPostgres connects to the PostgreSQL port of a random node.
 func (b *bankTest) anyPostgres(ctx context.Context) (session, error) {
-	return dialPostgres(b.nodes[mathrand.IntN(len(b.nodes))].postgres, b.token)(ctx)
+	return dialPostgres(b.Nodes[mathrand.IntN(len(b.Nodes))].IP+":5432", b.token)(ctx)
 }
 
 // tellers make transfers through both protocols.
@@ -326,12 +330,14 @@ func (b *bankTest) read(ctx context.Context, s session, r bank.Read, asOf string
 }
 
 // sessionAt opens a Flight session with one node of a cluster.
-func (c *cluster) sessionAt(n *node) session { return &flightSession{client: c.dialAt(n.addr)} }
+func (c *cluster) sessionAt(n *testproc.Node) session {
+	return &flightSession{client: c.dialAt(n.Addr)}
+}
 
 // auditPresent reads the bank through each node, and checks that all tables still have parity.
 func (b *bankTest) auditPresent() {
 	b.t.Helper()
-	for _, n := range b.nodes {
+	for _, n := range b.Nodes {
 		b.must(b.audit(b.t.Context(), b.sessionAt(n), "present", time.Now(), time.Time{}))
 	}
 	for _, table := range bank.Tables {
@@ -344,7 +350,7 @@ func (b *bankTest) auditPast() {
 	b.t.Helper()
 	const samples = 20
 	calls := b.history.Promised(1000)
-	s := b.sessionAt(b.nodes[0])
+	s := b.sessionAt(b.Nodes[0])
 	for i := 0; i < len(calls); i += 1 + len(calls)/samples {
 		b.must(b.auditAt(b.t.Context(), s, calls[i]))
 	}

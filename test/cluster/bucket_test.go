@@ -8,12 +8,16 @@ import (
 	"io"
 	"math/rand/v2"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/objecthistory"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/netns"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 const photos = "photos"
@@ -64,8 +68,9 @@ func callBucket(ctx context.Context, t *testing.T, cl *client.Client, call objec
 
 // TestBucketHistories uses a bucket through all nodes, while each node in turn is killed, unplugged and frozen.
 func TestBucketHistories(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	t.Parallel()
+	netns.Require(t)
 	c := newCluster(t, 3)
 	c.createBucket(wire.BucketOptions{Versioning: wire.VersioningEnabled})
 	var history objecthistory.History
@@ -74,7 +79,7 @@ func TestBucketHistories(t *testing.T) {
 	defer clients.Wait()
 	defer stop()
 	for who := range 6 {
-		cl := c.dial(c.nodes[who%3])
+		cl := c.dial(c.Nodes[who%3])
 		clients.Go(func() { useBucket(ctx, t, cl, &history, who) })
 	}
 
@@ -82,19 +87,19 @@ func TestBucketHistories(t *testing.T) {
 		want := history.Len() + 100
 		c.until("more answers", func(context.Context) bool { return history.Len() >= want })
 	}
-	for i, n := range c.nodes {
+	for i, n := range c.Nodes {
 		more()
-		n.kill()
+		n.Kill()
 		more()
-		c.restart(n)
+		testproc.Restart(n)
 		more()
-		c.net.Isolate(i)
+		c.Network.Isolate(i)
 		more()
-		c.net.Rejoin(i)
+		c.Network.Rejoin(i)
 		more()
-		n.freeze()
+		n.Signal(syscall.SIGSTOP)
 		more()
-		n.thaw()
+		n.Signal(syscall.SIGCONT)
 	}
 	more()
 	stop()
@@ -125,7 +130,7 @@ func useBucket(ctx context.Context, t *testing.T, cl *client.Client, history *ob
 
 // TestObjectsOutliveANodeAndADisk reads objects of all sizes after one disk was lost and repaired, and a node is lost, too.
 func TestObjectsOutliveANodeAndADisk(t *testing.T) {
-	long(t)
+	kit.Long(t)
 	t.Parallel()
 	c := newClusterOf(t, 3, 2)
 	c.createBucket(wire.BucketOptions{})
@@ -157,22 +162,22 @@ func TestObjectsOutliveANodeAndADisk(t *testing.T) {
 		}
 	}
 
-	c.nodes[1].kill()
+	c.Nodes[1].Kill()
 	wantObjects("the loss of a node")
-	c.restart(c.nodes[1])
+	testproc.Restart(c.Nodes[1])
 	c.untilWhole()
 
-	n := c.nodes[2]
-	lost := c.diskAt(n, n.disks[0])
-	n.wipe(0)
+	n := c.Nodes[2]
+	lost := c.diskAt(n, n.Disks[0])
+	wipe(n, 0)
 	wantObjects("the loss of a disk")
-	n.kill()
-	n.disks[0] += "-new"
-	c.restart(n)
+	n.Kill()
+	n.Disks[0] += "-new"
+	testproc.Restart(n)
 	if err := client.Do(t.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict}); err != nil {
 		t.Fatal(err)
 	}
 	c.untilWhole()
-	c.nodes[0].kill()
+	c.Nodes[0].Kill()
 	wantObjects("the repair of that disk, and the loss of another node")
 }

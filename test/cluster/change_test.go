@@ -8,23 +8,24 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestReplacedNode loses a machine, and puts a new one in its place under the
 // same name and address.
 func TestReplacedNode(t *testing.T) {
 	t.Parallel()
-	long(t)
+	kit.Long(t)
 	c := newCluster(t, 4)
 	w := newWorkload(c, "log")
 	w.run(3, 2)
 	w.more(20)
 
 	gone := c.without(c.leader())[0]
-	old := c.nodeInfo(gone.name)
-	gone.kill()
+	old := c.nodeInfo(gone.Name)
+	gone.Kill()
 	w.more(20)
-	for _, dir := range append(gone.disks, gone.dir) {
+	for _, dir := range append(gone.Disks, gone.Dir) {
 		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
 		}
@@ -33,13 +34,13 @@ func TestReplacedNode(t *testing.T) {
 	if err := client.Do(t.Context(), cl, wire.ActionEvictNode, wire.NodeName{Node: old.ID}); err != nil {
 		t.Fatal(err)
 	}
-	c.join(gone)
+	c.Join(gone)
 	w.more(20)
 	c.untilEmpty(old.ID)
 	if err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: old.ID}); err != nil {
 		t.Fatal(err)
 	}
-	if now := c.nodeInfo(gone.name); now.ID == old.ID {
+	if now := c.nodeInfo(gone.Name); now.ID == old.ID {
 		t.Errorf("the new node %s has the old one's id", now.ID)
 	}
 	w.more(5)
@@ -93,24 +94,24 @@ func (c *cluster) untilEmpty(node string) {
 // while rows are appended and read.
 func TestAddAndDrain(t *testing.T) {
 	t.Parallel()
-	long(t)
+	kit.Long(t)
 	c := newCluster(t, 3)
 	w := newWorkload(c, "log")
 	w.run(3, 2)
 	w.more(20)
 
-	c.join(c.add())
+	c.Add()
 	w.more(20)
 	leaves := c.leader()
-	id := c.nodeInfo(leaves.name).ID
+	id := c.nodeInfo(leaves.Name).ID
 	stays := c.without(leaves)
-	cl := c.dialAt(stays[0].addr + "," + stays[1].addr)
+	cl := c.dialAt(stays[0].Addr + "," + stays[1].Addr)
 	if err := client.Do(t.Context(), cl, wire.ActionDrainNode, wire.NodeName{Node: id}); err != nil {
 		t.Fatal(err)
 	}
 	c.untilEmpty(id)
 	w.more(20)
-	leaves.kill()
+	leaves.Kill()
 	if err := client.Do(t.Context(), cl, wire.ActionRemoveNode, wire.NodeName{Node: id}); err != nil {
 		t.Fatal(err)
 	}
@@ -133,13 +134,13 @@ func TestGrowsFromOne(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.join(c.add())
-	c.join(c.add())
-	c.untilVoting()
+	c.Add()
+	c.Add()
+	c.AwaitVoters()
 	c.untilRedundant()
-	first := c.nodes[0]
-	first.kill()
-	for _, dir := range append(first.disks, first.dir) {
+	first := c.Nodes[0]
+	first.Kill()
+	for _, dir := range append(first.Disks, first.Dir) {
 		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
 		}

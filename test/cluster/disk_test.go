@@ -15,18 +15,20 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // wipe removes all that is on a disk, whether its node runs or not.
-func (n *node) wipe(disk int) {
-	n.t.Helper()
-	entries, err := os.ReadDir(n.disks[disk])
+func wipe(n *testproc.Node, disk int) {
+	n.T.Helper()
+	entries, err := os.ReadDir(n.Disks[disk])
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
 	for _, e := range entries {
-		if err := os.RemoveAll(filepath.Join(n.disks[disk], e.Name())); err != nil {
-			n.t.Fatal(err)
+		if err := os.RemoveAll(filepath.Join(n.Disks[disk], e.Name())); err != nil {
+			n.T.Fatal(err)
 		}
 	}
 }
@@ -54,44 +56,44 @@ func flip(t testing.TB, file string) {
 
 // mountDisks puts a small filesystem of its own under each disk of a node that
 // was not started yet.
-func (n *node) mountDisks(size string) {
-	n.t.Helper()
-	for _, dir := range n.disks {
+func mountDisks(n *testproc.Node, size string) {
+	n.T.Helper()
+	for _, dir := range n.Disks {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			n.t.Fatal(err)
+			n.T.Fatal(err)
 		}
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
-			n.t.Skipf("cannot mount a small disk: %v", err)
+			n.T.Skipf("needs root, to mount a small disk: %v", err)
 		}
 	}
 }
 
 // remount makes a disk of mountDisks read-only, or writable again. The kernel
 // takes that from nobody, error or not, while a file is open for writing.
-func (n *node) remount(disk int, readOnly bool) {
-	n.t.Helper()
+func remount(n *testproc.Node, disk int, readOnly bool) {
+	n.T.Helper()
 	flags := uintptr(syscall.MS_REMOUNT)
 	if readOnly {
 		flags |= syscall.MS_RDONLY
 	}
 	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
-		err := syscall.Mount("tmpfs", n.disks[disk], "tmpfs", flags, "")
+		err := syscall.Mount("tmpfs", n.Disks[disk], "tmpfs", flags, "")
 		if err == nil {
 			return
 		}
 		if err != syscall.EBUSY || time.Now().After(end) {
-			n.t.Fatal(err)
+			n.T.Fatal(err)
 		}
 	}
 }
 
 // fill takes all room of a disk with a file of somebody else.
-func (n *node) fill(disk int) (file string) {
-	n.t.Helper()
-	file = filepath.Join(n.disks[disk], "of-somebody-else")
+func fill(n *testproc.Node, disk int) (file string) {
+	n.T.Helper()
+	file = filepath.Join(n.Disks[disk], "of-somebody-else")
 	f, err := os.Create(file)
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
 	defer f.Close()
 	for chunk := make([]byte, 1<<20); len(chunk) > 0; {
@@ -106,19 +108,19 @@ func (n *node) fill(disk int) (file string) {
 // operator gives it up and puts in another one.
 func TestWipedDisk(t *testing.T) {
 	t.Parallel()
-	long(t)
+	kit.Long(t)
 	c := newClusterOf(t, 3, 2)
 	w := newWorkload(c, "log")
 	w.run(3, 2)
 	w.more(30)
 
-	n := c.nodes[1]
-	lost := c.diskAt(n, n.disks[1])
-	n.wipe(1)
+	n := c.Nodes[1]
+	lost := c.diskAt(n, n.Disks[1])
+	wipe(n, 1)
 	w.more(20)
-	n.kill()
-	n.disks[1] += "-new"
-	c.restart(n)
+	n.Kill()
+	n.Disks[1] += "-new"
+	testproc.Restart(n)
 	w.more(20)
 	if err := client.Do(t.Context(), c.dial(), wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict}); err != nil {
 		t.Fatal(err)
@@ -133,9 +135,9 @@ func TestWipedDisk(t *testing.T) {
 }
 
 // diskAt returns what a node calls its disk at a path.
-func (c *cluster) diskAt(n *node, path string) wire.Disk {
+func (c *cluster) diskAt(n *testproc.Node, path string) wire.Disk {
 	c.t.Helper()
-	disks, err := client.Call(c.t.Context(), c.dialAt(n.addr), wire.ActionDisks, wire.None{})
+	disks, err := client.Call(c.t.Context(), c.dialAt(n.Addr), wire.ActionDisks, wire.None{})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -144,7 +146,7 @@ func (c *cluster) diskAt(n *node, path string) wire.Disk {
 			return d
 		}
 	}
-	c.t.Fatalf("no disk of %s is at %s: %+v", n.name, path, disks.Disks)
+	c.t.Fatalf("no disk of %s is at %s: %+v", n.Name, path, disks.Disks)
 	return wire.Disk{}
 }
 
@@ -176,7 +178,7 @@ func TestDamagedFiles(t *testing.T) {
 		t.Fatalf("%d files were damaged: the test shows nothing", len(sound))
 	}
 	w.check()
-	c.verify(c.nodes[1], "log")
+	c.verify(c.Nodes[1], "log")
 	still := ""
 	t.Cleanup(func() { t.Logf("mended last: %s", still) })
 	c.until("mended files", func(context.Context) bool {
@@ -190,11 +192,11 @@ func TestDamagedFiles(t *testing.T) {
 
 // tripled returns the files of segments that all of three nodes have.
 func (c *cluster) tripled() (files [][3]string) {
-	for _, file := range c.nodes[0].files(0) {
+	for _, file := range shardFiles(c.Nodes[0], 0) {
 		var copies [3]string
 		there := 0
-		for i, n := range c.nodes {
-			copies[i] = filepath.Join(n.disks[0], "data", filepath.Base(filepath.Dir(file)), filepath.Base(file))
+		for i, n := range c.Nodes {
+			copies[i] = filepath.Join(n.Disks[0], "data", filepath.Base(filepath.Dir(file)), filepath.Base(file))
 			if _, err := os.Stat(copies[i]); err == nil {
 				there++
 			}
@@ -239,19 +241,19 @@ func TestFullDisks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	files := []string{c.nodes[2].fill(0)}
+	files := []string{fill(c.Nodes[2], 0)}
 	for range 5 {
 		if err := w.append(cl, patience); err != nil {
 			t.Fatalf("with one full disk: %v", err)
 		}
 	}
-	files = append(files, c.nodes[0].fill(0), c.nodes[1].fill(0))
+	files = append(files, fill(c.Nodes[0], 0), fill(c.Nodes[1], 0))
 	err := w.append(cl, 30*time.Second)
 	var e *fault.Error
 	if !errors.As(err, &e) || e.Code != fault.DiskFull {
 		t.Errorf("with all disks full: got %v; want %v", err, fault.DiskFull)
 	}
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		w.checkAt(n)
 	}
 	if err := cl.DropTable(t.Context(), other.table); err != nil {
@@ -265,7 +267,7 @@ func TestFullDisks(t *testing.T) {
 	c.until("writes after there is room", func(context.Context) bool { return w.append(cl, appendWithin) == nil })
 	c.untilWhole()
 	w.check()
-	c.verify(c.nodes[0], "log")
+	c.verify(c.Nodes[0], "log")
 }
 
 // newSmallCluster forms a cluster whose disks are small filesystems.
@@ -284,16 +286,21 @@ func TestReadOnlyDisk(t *testing.T) {
 	w := newWorkload(c, "log")
 	w.run(3, 2)
 	w.more(20)
-	n := c.nodes[1]
-	n.remount(0, true)
+	n := c.Nodes[1]
+	remount(n, 0, true)
 	w.more(20)
-	n.kill()
-	n.remount(0, false)
-	c.restart(n)
+	n.Kill()
+	remount(n, 0, false)
+	testproc.Restart(n)
 	w.more(5)
 
 	w.halt()
 	c.untilWhole()
 	w.check()
 	c.verify(n, "log")
+}
+
+// shardFiles returns the shard files on a disk of a node.
+func shardFiles(n *testproc.Node, disk int) []string {
+	return kit.Must(filepath.Glob(filepath.Join(n.Disks[disk], "data", "*", "*")))
 }

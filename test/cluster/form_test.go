@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 func TestForms3(t *testing.T) {
@@ -15,7 +17,7 @@ func TestForms3(t *testing.T) {
 
 func TestForms5(t *testing.T) {
 	t.Parallel()
-	long(t)
+	kit.Long(t)
 	forms(t, 5)
 }
 
@@ -23,11 +25,11 @@ func TestForms5(t *testing.T) {
 func forms(t *testing.T, n int) {
 	c := newCluster(t, n)
 	w := newWorkload(c, "log")
-	for _, node := range c.nodes {
-		w.append(c.dialAt(node.addr), patience)
+	for _, node := range c.Nodes {
+		w.append(c.dialAt(node.Addr), patience)
 	}
 	w.check()
-	c.verify(c.nodes[0], "log")
+	c.verify(c.Nodes[0], "log")
 }
 
 // TestInterruptLeavesNothing presses Ctrl-C while a cluster runs: another
@@ -41,7 +43,7 @@ func TestInterruptLeavesNothing(t *testing.T) {
 		select {}
 	}
 	cmd := exec.Command(os.Args[0], "-test.run", "^TestInterruptLeavesNothing$")
-	cmd.Env = append(os.Environ(), "TARN_WAIT_FOR_INTERRUPT=1", "TARN_BIN="+bin)
+	cmd.Env = append(os.Environ(), "TARN_WAIT_FOR_INTERRUPT=1", "GOTMPDIR="+t.TempDir())
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

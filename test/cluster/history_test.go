@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit/netns"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // maxBatches is how many batches a table of a history may have.
@@ -196,6 +199,7 @@ func (h *history) checkVersions(t *testing.T) {
 // order of all calls that explains what each was answered.
 func TestHistories(t *testing.T) {
 	t.Parallel()
+	netns.Require(t)
 	const tables = 3
 	c := newCluster(t, 3)
 	h := &history{c: c, began: time.Now(), next: make([]int64, tables)}
@@ -206,7 +210,7 @@ func TestHistories(t *testing.T) {
 	defer cancel()
 	var clients sync.WaitGroup
 	for who := range 2 * tables {
-		writer, reader := c.dial(c.nodes[who%3]), c.dial(c.nodes[(who+1)%3])
+		writer, reader := c.dial(c.Nodes[who%3]), c.dial(c.Nodes[(who+1)%3])
 		clients.Go(func() {
 			for ctx.Err() == nil {
 				h.append(ctx, 2*who, writer, who%tables)
@@ -236,19 +240,19 @@ func (h *history) disturb() {
 	c := h.c
 	h.more(60)
 	leader := c.leader()
-	leader.kill()
+	leader.Kill()
 	h.more(60)
-	c.restart(leader)
+	testproc.Restart(leader)
 	h.more(30)
 	leader = c.leader()
-	c.net.Isolate(c.index(leader))
+	c.Network.Isolate(c.index(leader))
 	h.more(60)
-	c.net.Rejoin(c.index(leader))
+	c.Network.Rejoin(c.index(leader))
 	h.more(30)
 	leader = c.leader()
-	leader.freeze()
+	leader.Signal(syscall.SIGSTOP)
 	h.more(60)
-	leader.thaw()
+	leader.Signal(syscall.SIGCONT)
 	h.more(60)
 }
 

@@ -2,8 +2,12 @@ package cluster
 
 import (
 	"context"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestKills kills one node, the one that leads, and all, while rows are
@@ -18,53 +22,53 @@ func TestKills(t *testing.T) {
 
 	leader := c.leader()
 	follower := c.without(leader)[0]
-	follower.kill()
+	follower.Kill()
 	w.more(20)
-	c.restart(follower)
+	testproc.Restart(follower)
 
 	leader = c.leader()
-	leader.kill()
+	leader.Kill()
 	w.more(20)
-	c.restart(leader)
+	testproc.Restart(leader)
 
-	for _, n := range c.nodes {
-		n.kill()
+	for _, n := range c.Nodes {
+		n.Kill()
 	}
-	c.restart(c.nodes...)
+	testproc.Restart(c.Nodes...)
 	w.more(20)
 
 	w.halt()
 	c.untilWhole()
 	w.check()
-	c.verify(c.nodes[1], "log")
+	c.verify(c.Nodes[1], "log")
 }
 
 // TestKillsAgainAndAgain kills nodes at moments of no choice, one after
 // another, two of five at a time.
 func TestKillsAgainAndAgain(t *testing.T) {
 	t.Parallel()
-	long(t)
+	kit.Long(t)
 	c := newCluster(t, 5)
 	w := newWorkload(c, "log")
 	w.fillStripe()
 	w.run(4, 2)
 	for round := range 10 {
-		a, b := c.nodes[round%5], c.nodes[(round*2+1)%5]
-		a.kill()
+		a, b := c.Nodes[round%5], c.Nodes[(round*2+1)%5]
+		a.Kill()
 		w.more(5)
 		if b != a {
-			b.kill()
+			b.Kill()
 			w.more(5)
-			c.restart(a, b)
+			testproc.Restart(a, b)
 		} else {
-			c.restart(a)
+			testproc.Restart(a)
 		}
 		w.more(5)
 	}
 	w.halt()
 	c.untilWhole()
 	w.check()
-	c.verify(c.nodes[0], "log")
+	c.verify(c.Nodes[0], "log")
 }
 
 // TestFrozenLeader stops the process of the leader as a machine that hangs
@@ -78,16 +82,16 @@ func TestFrozenLeader(t *testing.T) {
 
 	leader := c.leader()
 	others := c.without(leader)
-	cl := c.dialAt(others[0].addr + "," + others[1].addr)
+	cl := c.dialAt(others[0].Addr + "," + others[1].Addr)
 	begin := time.Now()
-	leader.freeze()
+	leader.Signal(syscall.SIGSTOP)
 	c.until("another leader", func(ctx context.Context) bool {
 		next := c.leaderAt(ctx, cl)
 		return next != nil && next != leader
 	})
 	t.Logf("another leader after %v", time.Since(begin).Round(time.Millisecond))
 	w.more(20)
-	leader.thaw()
+	leader.Signal(syscall.SIGCONT)
 	w.more(20)
 
 	w.halt()

@@ -23,6 +23,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 var measureInto = flag.String("measure", "", "measure, and write results and page into this `DIR`")
@@ -144,7 +145,7 @@ func quantilesOf(times []float64) quantiles {
 
 // cluster measures appends, ingest, scans and fail-over on some nodes.
 func (m *measured) cluster(t *testing.T, nodes int) {
-	c := &cluster{t: t, disks: 1, merge: scanMerges}
+	c := &cluster{t: t, disks: 1, merge: scanMerges, production: true}
 	c.form(nodes)
 	if nodes < 5 {
 		m.appends(c, nodes)
@@ -164,7 +165,7 @@ func (m *measured) cluster(t *testing.T, nodes int) {
 // node shows them.
 func (m *measured) appends(c *cluster, nodes int) {
 	w := newWorkload(c, "small")
-	writer, reader := c.dialAt(c.nodes[0].addr), c.dialAt(c.nodes[nodes-1].addr)
+	writer, reader := c.dialAt(c.Nodes[0].Addr), c.dialAt(c.Nodes[nodes-1].Addr)
 	var acks, visible []float64
 	for i := range 210 {
 		begin := time.Now()
@@ -207,7 +208,7 @@ func (m *measured) ingest(c *cluster, nodes, batch int) {
 	var writers sync.WaitGroup
 	begin := time.Now()
 	for i := range ingestWriters {
-		cl, sent := c.dial(c.nodes[i%nodes]), manyRows(int64(i*batch), batch)
+		cl, sent := c.dial(c.Nodes[i%nodes]), manyRows(int64(i*batch), batch)
 		writers.Go(func() {
 			for time.Since(begin) < ingestFor {
 				if _, err := cl.Append(ctx, table, sent); err != nil {
@@ -242,10 +243,10 @@ func (m *measured) scans(c *cluster, nodes int) {
 	c.untilMerged("scanned")
 	r := scanRate{Nodes: nodes, Rows: scanRows, PerSec: c.scan("scanned")}
 	if nodes > 1 {
-		away := c.nodes[nodes-1]
-		away.kill()
+		away := c.Nodes[nodes-1]
+		away.Kill()
 		r.Degraded = c.scan("scanned")
-		c.restart(away)
+		testproc.Restart(away)
 		c.untilWhole()
 	}
 	m.Scans = append(m.Scans, r)
@@ -284,7 +285,7 @@ func (c *cluster) loadRows(table string, rows int64) {
 // scan returns rows per second: the median of some, after one that warms.
 func (c *cluster) scan(table string) float64 {
 	c.t.Helper()
-	cl := c.dialAt(c.nodes[0].addr)
+	cl := c.dialAt(c.Nodes[0].Addr)
 	var times []float64
 	for i := range 8 {
 		begin := time.Now()
@@ -316,32 +317,32 @@ func count(t testing.TB, cl *client.Client, sql string, atLeast int64) {
 func (m *measured) failover(c *cluster) {
 	leader := c.leader()
 	stays := c.without(leader)
-	cl := c.dialAt(stays[0].addr + "," + stays[1].addr)
+	cl := c.dialAt(stays[0].Addr + "," + stays[1].Addr)
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
 	if _, err := cl.Append(ctx, "small", batchRows(1, 1)); err != nil {
 		c.t.Fatal(err)
 	}
 	begin := time.Now()
-	leader.kill()
+	leader.Kill()
 	if _, err := cl.Append(ctx, "small", batchRows(2, 1)); err != nil {
 		c.t.Fatal(err)
 	}
 	m.Failover = append(m.Failover, millis(begin))
-	c.restart(leader)
-	c.untilVoting()
+	testproc.Restart(leader)
+	c.AwaitVoters()
 	c.untilWhole()
 }
 
 // rebuild gives one of eight disks up, so that there is a place for all that was
 // on it, and times how soon all has its copies again.
 func (m *measured) rebuild(t *testing.T) {
-	c := &cluster{t: t, disks: 2}
+	c := &cluster{t: t, disks: 2, production: true}
 	c.form(4)
 	c.loadRows("scanned", rebuildRows)
-	cl := c.dialAt(c.nodes[0].addr)
-	away := c.nodes[3]
-	lost := c.diskAt(away, away.disks[0])
+	cl := c.dialAt(c.Nodes[0].Addr)
+	away := c.Nodes[3]
+	lost := c.diskAt(away, away.Disks[0])
 	begin := time.Now()
 	if err := client.Do(t.Context(), cl, wire.ActionSetDisk, wire.SetDisk{ID: lost.ID, Change: wire.DiskEvict}); err != nil {
 		t.Fatal(err)

@@ -1,19 +1,25 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/netns"
+)
 
 // TestIsolation unplugs the node that leads, and plugs it in again.
 func TestIsolation(t *testing.T) {
 	t.Parallel()
+	netns.Require(t)
 	c := newCluster(t, 3)
 	w := newWorkload(c, "log")
 	w.run(3, 2)
 	w.more(20)
 
 	leader := c.leader()
-	c.net.Isolate(c.index(leader))
+	c.Network.Isolate(c.index(leader))
 	w.more(20)
-	c.net.Rejoin(c.index(leader))
+	c.Network.Rejoin(c.index(leader))
 	w.more(20)
 
 	w.halt()
@@ -26,7 +32,8 @@ func TestIsolation(t *testing.T) {
 // still reach all five.
 func TestSplit(t *testing.T) {
 	t.Parallel()
-	long(t)
+	kit.Long(t)
+	netns.Require(t)
 	c := newCluster(t, 5)
 	w := newWorkload(c, "log")
 	w.run(5, 5)
@@ -35,27 +42,28 @@ func TestSplit(t *testing.T) {
 	few := []int{c.index(c.leader())}
 	few = append(few, (few[0]+1)%5)
 	var many []int
-	for i := range c.nodes {
+	for i := range c.Nodes {
 		if i != few[0] && i != few[1] {
 			many = append(many, i)
 		}
 	}
-	c.net.Split(few, many)
+	c.Network.Split(few, many)
 	w.more(20)
-	c.net.Heal()
+	c.Network.Heal()
 	w.more(20)
 
 	w.halt()
 	c.untilWhole()
 	w.check()
-	c.verify(c.nodes[few[0]], "log")
+	c.verify(c.Nodes[few[0]], "log")
 }
 
 // TestOneWay drops what the leader sends to the others, and then what they
 // send to it; what goes the other way arrives.
 func TestOneWay(t *testing.T) {
 	t.Parallel()
-	long(t)
+	kit.Long(t)
+	netns.Require(t)
 	c := newCluster(t, 3)
 	w := newWorkload(c, "log")
 	w.run(3, 2)
@@ -63,22 +71,22 @@ func TestOneWay(t *testing.T) {
 
 	mute := c.leader()
 	for _, n := range c.without(mute) {
-		c.net.Cut(c.index(mute), c.index(n))
+		c.Network.Cut(c.index(mute), c.index(n))
 	}
 	w.more(20)
-	c.net.Heal()
+	c.Network.Heal()
 	w.more(5)
 
 	deaf := c.leader()
 	for _, n := range c.without(deaf) {
-		c.net.Cut(c.index(n), c.index(deaf))
+		c.Network.Cut(c.index(n), c.index(deaf))
 	}
 	w.more(20)
-	c.net.Heal()
+	c.Network.Heal()
 	w.more(5)
 
 	w.halt()
 	c.untilWhole()
 	w.check()
-	c.verify(c.nodes[0], "log")
+	c.verify(c.Nodes[0], "log")
 }

@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -41,7 +38,7 @@ func TestSteady(t *testing.T) {
 	if *steadyFor <= 0 {
 		t.Skip("make steady")
 	}
-	c := &cluster{t: t, disks: 1}
+	c := &cluster{t: t, disks: 1, production: true}
 	c.form(3)
 	cl := c.dial()
 	_, err := cl.CreateTable(t.Context(), wire.CreateTable{Name: "steady", Fields: []schema.Field{
@@ -77,13 +74,13 @@ func TestSteady(t *testing.T) {
 	}
 
 	time.Sleep(2 * time.Minute) // merges end
-	for _, n := range c.running() {
-		before := n.processorTime()
+	for _, n := range c.Running() {
+		before := n.CPU()
 		time.Sleep(idleFor)
-		cores := (n.processorTime() - before).Seconds() / idleFor.Seconds()
-		t.Logf("%s uses %.4f cores when it is idle", n.name, cores)
+		cores := (n.CPU() - before).Seconds() / idleFor.Seconds()
+		t.Logf("%s uses %.4f cores when it is idle", n.Name, cores)
 		if cores > maxIdle {
-			t.Errorf("%s uses %.3f cores when it is idle; want at most %.2f", n.name, cores, maxIdle)
+			t.Errorf("%s uses %.3f cores when it is idle; want at most %.2f", n.Name, cores, maxIdle)
 		}
 	}
 }
@@ -114,8 +111,8 @@ func (c *cluster) space(cl *client.Client, table string) float64 {
 		rows += s.Bytes
 	}
 	used := int64(0)
-	for _, n := range c.nodes {
-		for _, disk := range n.disks {
+	for _, n := range c.Nodes {
+		for _, disk := range n.Disks {
 			used += blocksIn(filepath.Join(disk, "data")) + blocksIn(filepath.Join(disk, "trash"))
 		}
 	}
@@ -134,20 +131,4 @@ func blocksIn(dir string) (total int64) {
 		return nil
 	})
 	return total
-}
-
-// processorTime returns how much time the processors have spent on the node.
-func (n *node) processorTime() time.Duration {
-	n.t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.cmd.Process.Pid))
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	fields := strings.Fields(string(b[strings.LastIndexByte(string(b), ')')+1:])) // from the third on
-	user, err1 := strconv.Atoi(fields[11])
-	system, err2 := strconv.Atoi(fields[12])
-	if err1 != nil || err2 != nil {
-		n.t.Fatalf("/proc/%d/stat: %q", n.cmd.Process.Pid, b)
-	}
-	return time.Duration(user+system) * 10 * time.Millisecond
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/tarnlake/tarn/internal/netns"
+	"github.com/tarnlake/tarn/test/kit/netns"
 )
 
 // Everything that a run makes (namespaces, links, mounts, directories) has a
@@ -55,7 +55,7 @@ func sweep(name string) {
 	}
 }
 
-// leftovers names what sweep would remove. The run's own binary does not count.
+// leftovers names what sweep would remove.
 func leftovers(name string) (left []string) {
 	for _, ns := range namespaces(name) {
 		for _, pid := range pids(ns) {
@@ -70,9 +70,7 @@ func leftovers(name string) (left []string) {
 		left = append(left, "mount "+mount)
 	}
 	for _, dir := range dirs(name) {
-		if dir != filepath.Dir(bin) {
-			left = append(left, "directory "+dir)
-		}
+		left = append(left, "directory "+dir)
 	}
 	return left
 }

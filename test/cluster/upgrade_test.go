@@ -12,6 +12,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // nextBuild has the linker flags for a binary of this commit that claims to be the next release,
@@ -23,11 +25,14 @@ const nextBuild = "-X main.version=next -X github.com/tarnlake/tarn/daemon/catal
 // changes its protocol only after the last node.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	long(t)
+	kit.Long(t)
 	next := filepath.Join(t.TempDir(), "tarn")
-	if err := buildTo(next, nextBuild); err != nil {
-		t.Fatal(err)
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags", nextBuild, "-o", next, "./cmd/tarn")
+	build.Dir = kit.Path()
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building tarn: %v\n%s", err, out)
 	}
+
 	c := &cluster{t: t, disks: 2, merge: smallMerges}
 	c.form(3)
 	w := newWorkload(c, "log")
@@ -35,49 +40,49 @@ func TestUpgrade(t *testing.T) {
 	w.run(3, 2)
 	w.more(100)
 
-	c.runAs(c.nodes[0], next)
+	c.runAs(c.Nodes[0], next)
 	w.more(20)
-	c.runAs(c.nodes[1], next)
+	c.runAs(c.Nodes[1], next)
 	w.more(20)
-	c.runAs(c.nodes[1], bin)
+	c.runAs(c.Nodes[1], testproc.Tarn)
 	w.more(20)
-	c.runAs(c.nodes[1], next)
+	c.runAs(c.Nodes[1], next)
 	w.more(20)
 	if c.usesProtocol(t.Context(), catalog.NewestProtocol+1) {
 		t.Error("the cluster has changed its protocol before the last node was upgraded")
 	}
-	c.runAs(c.nodes[2], next)
+	c.runAs(c.Nodes[2], next)
 	c.until("the next protocol", func(ctx context.Context) bool { return c.usesProtocol(ctx, catalog.NewestProtocol+1) })
 	w.more(20)
 
 	w.check()
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		c.verify(n, "log")
 	}
-	for _, n := range c.nodes {
-		n.stop()
-		n.fsck()
+	for _, n := range c.Nodes {
+		n.Stop()
+		fsck(n)
 	}
 }
 
 // runAs restarts a node with another binary, waits until the cluster is
 // healthy, and writes and reads through each pair of builds.
-func (c *cluster) runAs(n *node, binary string) {
+func (c *cluster) runAs(n *testproc.Node, binary string) {
 	c.t.Helper()
-	before := c.nodeInfo(n.name).Version
-	n.stop()
-	n.bin = binary
-	c.restart(n)
-	c.untilVoting()
+	before := c.nodeInfo(n.Name).Version
+	n.Stop()
+	n.Program = binary
+	testproc.Restart(n)
+	c.AwaitVoters()
 	c.untilHealthy()
-	if now := c.nodeInfo(n.name).Version; now == before {
-		c.t.Fatalf("%s runs version %s as before; want another build", n.name, now)
+	if now := c.nodeInfo(n.Name).Version; now == before {
+		c.t.Fatalf("%s runs version %s as before; want another build", n.Name, now)
 	}
 
 	w := newWorkload(c, fmt.Sprintf("step%d", len(c.tables())))
-	for _, n := range c.nodes {
-		if err := w.append(c.dialAt(n.addr), patience); err != nil {
-			c.t.Errorf("%s: %v", n.name, err)
+	for _, n := range c.Nodes {
+		if err := w.append(c.dialAt(n.Addr), patience); err != nil {
+			c.t.Errorf("%s: %v", n.Name, err)
 		}
 	}
 	w.check()
@@ -101,10 +106,10 @@ func (c *cluster) tables() []wire.TableInfo {
 func (c *cluster) untilHealthy() {
 	c.t.Helper()
 	c.untilWhole()
-	for _, n := range c.nodes {
-		cl := c.dialAt(n.addr)
+	for _, n := range c.Nodes {
+		cl := c.dialAt(n.Addr)
 		var last wire.Health
-		c.t.Cleanup(func() { c.t.Logf("%s said last: %+v", n.name, last) })
+		c.t.Cleanup(func() { c.t.Logf("%s said last: %+v", n.Name, last) })
 		c.until("health", func(ctx context.Context) bool {
 			s, err := cl.Status(ctx)
 			last = s.Health
@@ -115,16 +120,16 @@ func (c *cluster) untilHealthy() {
 
 // fsck reads all files of a stopped node. It may have files that the catalog does not know: of a
 // commit that was under way, or of a stripe that was moved and dropped just before the stop.
-func (n *node) fsck() {
-	n.t.Helper()
-	out, _ := exec.Command(n.bin, "fsck", "--dir", n.dir, "--output", "json").Output() // status 1 is for problems
+func fsck(n *testproc.Node) {
+	n.T.Helper()
+	out, _ := exec.Command(n.Program, "fsck", "--dir", n.Dir, "--output", "json").Output() // status 1 is for problems
 	var report offline.FsckReport
-	if err := json.Unmarshal(out, &report); err != nil || !report.Catalog.Intact || len(report.Disks) != len(n.disks) || report.Disks[0].Shards == 0 {
-		n.t.Errorf("%s: tarn fsck: %v\n%s", n.name, err, out)
+	if err := json.Unmarshal(out, &report); err != nil || !report.Catalog.Intact || len(report.Disks) != len(n.Disks) || report.Disks[0].Shards == 0 {
+		n.T.Errorf("%s: tarn fsck: %v\n%s", n.Name, err, out)
 	}
 	for _, p := range report.Problems {
 		if p.Kind != recovery.Unknown {
-			n.t.Errorf("%s: tarn fsck: %+v", n.name, p)
+			n.T.Errorf("%s: tarn fsck: %+v", n.Name, p)
 		}
 	}
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // modelViews are views of each kind over the tables {t} and {d}.
@@ -50,8 +52,8 @@ type viewModel struct {
 	rng    *rand.Rand
 	lake   *client.Client
 	nextID int
-	extra  bool  // the table has the column extra
-	down   *node // killed, and not restarted yet
+	extra  bool           // the table has the column extra
+	down   *testproc.Node // killed, and not restarted yet
 
 	checks, rewrites, storedChecks int
 }
@@ -60,18 +62,11 @@ type viewModel struct {
 func TestViewsEqualTheirQueries(t *testing.T) {
 	t.Parallel()
 	const perSeed = 1000
-	changes := orPanic(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_CHANGES"), "60")))
-	seed := orPanic(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_SEED"), "1")))
+	changes := kit.Must(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_CHANGES"), "60")))
+	seed := kit.Must(strconv.Atoi(cmp.Or(os.Getenv("TARN_VIEW_SEED"), "1")))
 	for i := 0; i*perSeed < changes; i++ {
 		t.Run(fmt.Sprint("seed ", seed+i), func(t *testing.T) { checkViewModel(t, uint64(seed+i), min(perSeed, changes-i*perSeed)) })
 	}
-}
-
-func orPanic[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
 }
 
 func checkViewModel(t *testing.T, seed uint64, changes int) {
@@ -84,7 +79,7 @@ func checkViewModel(t *testing.T, seed uint64, changes int) {
 	m.run("INSERT INTO d VALUES ('a', 'north'), ('b', 'north'), ('c', NULL)")
 	m.run(m.insert(50))
 	for _, v := range modelViews {
-		result := orPanic(m.lake.SQL(t.Context(), "CREATE MATERIALIZED VIEW "+v.name+" AS "+withSources(v.query, "")))
+		result := kit.Must(m.lake.SQL(t.Context(), "CREATE MATERIALIZED VIEW "+v.name+" AS "+withSources(v.query, "")))
 		if !strings.Contains(result.Notice(), strconv.Quote(v.mode)) {
 			t.Fatalf("%s; want the mode %s", result.Notice(), v.mode)
 		}
@@ -95,7 +90,7 @@ func checkViewModel(t *testing.T, seed uint64, changes int) {
 		case 30:
 			m.killDuringChanges()
 		case 45:
-			m.restart(m.down)
+			testproc.Restart(m.down)
 		}
 		m.change()
 		if m.rng.IntN(changesPerCheck) == 0 {
@@ -170,13 +165,13 @@ func (m *viewModel) insert(rows int) string {
 
 // killDuringChanges kills a node, often the leader or the owner of a view, while the client changes the source and refreshes the views.
 func (m *viewModel) killDuringChanges() {
-	m.down = m.nodes[m.rng.IntN(len(m.nodes))]
+	m.down = m.Nodes[m.rng.IntN(len(m.Nodes))]
 	m.lake.Close()
-	m.lake = m.dial(m.nodes[m.rng.IntN(len(m.nodes))])
+	m.lake = m.dial(m.Nodes[m.rng.IntN(len(m.Nodes))])
 	killed := make(chan struct{})
 	moment := time.Duration(m.rng.IntN(200)) * time.Millisecond
 	time.AfterFunc(moment, func() {
-		m.down.kill()
+		m.down.Kill()
 		close(killed)
 	})
 	defer func() { <-killed }()
@@ -320,7 +315,7 @@ func (m *viewModel) tryRows(ctx context.Context, statement string) (rows []strin
 
 // withoutViews returns a context whose queries are not rewritten.
 func (m *viewModel) withoutViews() context.Context {
-	return orPanic(client.WithArchived(m.t.Context(), wire.ArchivedSkip))
+	return kit.Must(client.WithArchived(m.t.Context(), wire.ArchivedSkip))
 }
 
 // compare runs a query, and another query without rewriting.

@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // workload appends batches of unique rows to a table while things break, and
@@ -113,7 +114,7 @@ func (w *workload) run(writers, readers int) {
 	ctx, cancel := context.WithCancel(context.Background())
 	w.end = cancel
 	for i := range writers + readers {
-		cl := w.c.dial(w.c.nodes[i%len(w.c.nodes)])
+		cl := w.c.dial(w.c.Nodes[i%len(w.c.Nodes)])
 		w.running.Go(func() {
 			for ctx.Err() == nil {
 				if i < writers {
@@ -196,7 +197,7 @@ func totals(ctx context.Context, cl *client.Client, table string) (rows, sum int
 func (w *workload) check() {
 	w.t.Helper()
 	w.halt()
-	for _, n := range w.c.running() {
+	for _, n := range w.c.Running() {
 		w.checkAt(n)
 	}
 	w.t.Logf("%s: %d batches acknowledged, %d of unknown outcome, %d reads", w.table, len(w.acked), len(w.unknown), w.reads)
@@ -210,21 +211,21 @@ func (w *workload) check() {
 
 // checkAt checks the ledger through one node: each acknowledged row once,
 // batches of unknown outcome once or not at all, and all batches whole.
-func (w *workload) checkAt(n *node) {
+func (w *workload) checkAt(n *testproc.Node) {
 	w.t.Helper()
 	found := map[int64][]int64{}
-	res, err := w.c.dialAt(n.addr).SQL(w.t.Context(), "SELECT batch, line, amount FROM "+w.table)
+	res, err := w.c.dialAt(n.Addr).SQL(w.t.Context(), "SELECT batch, line, amount FROM "+w.table)
 	if err != nil {
-		w.t.Fatalf("%s: %v", n.name, err)
+		w.t.Fatalf("%s: %v", n.Name, err)
 	}
 	for b, err := range res.Batches() {
 		if err != nil {
-			w.t.Fatalf("%s: %v", n.name, err)
+			w.t.Fatalf("%s: %v", n.Name, err)
 		}
 		for i := range int(b.NumRows()) {
 			id, line, amount := b.Column(0).(*array.Int64).Value(i), b.Column(1).(*array.Int64).Value(i), b.Column(2).(*array.Int64).Value(i)
 			if amount != id*(2*line-rowsPerBatch+1) {
-				w.t.Errorf("%s: row (%d, %d) has amount %d", n.name, id, line, amount)
+				w.t.Errorf("%s: row (%d, %d) has amount %d", n.Name, id, line, amount)
 			}
 			found[id] = append(found[id], line)
 		}
@@ -232,15 +233,15 @@ func (w *workload) checkAt(n *node) {
 	for id, lines := range found {
 		slices.Sort(lines)
 		if !slices.Equal(lines, allLines) {
-			w.t.Errorf("%s: batch %d has lines %v; want each once", n.name, id, lines)
+			w.t.Errorf("%s: batch %d has lines %v; want each once", n.Name, id, lines)
 		}
 		if !w.acked[id] && !w.unknown[id] {
-			w.t.Errorf("%s: batch %d was never sent", n.name, id)
+			w.t.Errorf("%s: batch %d was never sent", n.Name, id)
 		}
 	}
 	for id := range w.acked {
 		if found[id] == nil {
-			w.t.Errorf("%s: batch %d was acknowledged and is missing", n.name, id)
+			w.t.Errorf("%s: batch %d was acknowledged and is missing", n.Name, id)
 		}
 	}
 }

@@ -16,13 +16,14 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestDefinitionCases runs the cases of table definitions on one node without tarn-sqld.
 func TestDefinitionCases(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
-	c := n.dial()
+	n := testproc.Start(t)
+	c := n.Dial()
 	for name, test := range map[string]func(ddlSession){
 		"defaults": testDefaults, "add column": testAddColumnDefault, "checks": testChecks, "evolution": testChecksEvolve,
 		"not null": testNotNull, "files": testConstraintsInFiles, "appends": testConstraintsInAppends, "concurrent": testConcurrentConstraints,
@@ -37,7 +38,7 @@ func TestDefinitionCases(t *testing.T) {
 type ddlSession struct {
 	*testing.T
 	ctx    context.Context
-	node   *node
+	node   *testproc.Node
 	client *client.Client
 }
 
@@ -217,15 +218,15 @@ func testNotNull(s ddlSession) {
 
 func testConstraintsInFiles(s ddlSession) {
 	s.run("CREATE TABLE f (id BIGINT PRIMARY KEY CHECK (id > 0), state VARCHAR DEFAULT 'new', n INT NOT NULL DEFAULT 5)")
-	s.node.tarn("ingest", "f", s.file("a.csv", "id,state\n1,\n"))
-	s.node.tarn("ingest", "f", s.file("a.ndjson", `{"id":2,"state":null}`+"\n"+`{"id":3,"n":1}`+"\n"), "--mode", "upsert")
-	s.node.tarn("ingest", "f", s.file("a.parquet", s.node.tarn("query", "SELECT id + 3 AS id FROM f WHERE id = 1", "--output", "parquet")))
+	s.node.Tarn("ingest", "f", s.file("a.csv", "id,state\n1,\n"))
+	s.node.Tarn("ingest", "f", s.file("a.ndjson", `{"id":2,"state":null}`+"\n"+`{"id":3,"n":1}`+"\n"), "--mode", "upsert")
+	s.node.Tarn("ingest", "f", s.file("a.parquet", s.node.Tarn("query", "SELECT id + 3 AS id FROM f WHERE id = 1", "--output", "parquet")))
 
 	bad := s.file("bad.csv", "id,n\n5,1\n\n-6,2\n7,3\n")
 	wantFailure(s.T, s.node, "f_id_check", "ingest", "f", bad)
 	wantFailure(s.T, s.node, "f_id_check", "ingest", "f", bad, "--mode", "replace")
 	rejects := s.file("rejects.csv", "")
-	s.node.tarn("ingest", "f", bad, "--max-rejects", "1", "--reject-file", rejects)
+	s.node.Tarn("ingest", "f", bad, "--max-rejects", "1", "--reject-file", rejects)
 	if text, _ := os.ReadFile(rejects); !strings.Contains(string(text), `,4,,"violates check constraint ""f_id_check""`) || !strings.Contains(string(text), `"-6,2`) {
 		s.Errorf("rejected rows:\n%s", text)
 	}
@@ -237,7 +238,7 @@ func testSequenceValuesInFiles(s ddlSession) {
 	changes := s.file("changes.csv", "id,seq\n1,\n2,3\n3,3\n4,3\n-1,4\n")
 	wantFailure(s.T, s.node, `sequence column "seq"`, "ingest", "sequenced", s.file("keys.csv", "id\n1\n"), "--mode", "upsert")
 	rejects := s.file("rejects.csv", "")
-	s.node.tarn("ingest", "sequenced", changes, "--mode", "upsert", "--max-rejects", "2", "--reject-file", rejects)
+	s.node.Tarn("ingest", "sequenced", changes, "--mode", "upsert", "--max-rejects", "2", "--reject-file", rejects)
 	if text, _ := os.ReadFile(rejects); !strings.Contains(string(text), `,2,,"has no value in the sequence column ""seq""`) {
 		s.Errorf("rejected rows:\n%s", text)
 	}
@@ -324,7 +325,7 @@ WITH (retain_versions = '5', retain_for = '30d', lookup = '"a, b"', sequence_by 
 	s.run(`DROP TABLE shop."order"`, definition)
 	s.want(`SHOW CREATE TABLE shop."order"`, definition)
 
-	described := s.node.tarn("table", "describe", "shop.order")
+	described := s.node.Tarn("table", "describe", "shop.order")
 	for _, want := range []string{"All orders", "Ada's", "now()", "order_desc_check"} {
 		if !strings.Contains(described, want) {
 			s.Errorf("tarn table describe lacks %q:\n%s", want, described)
@@ -400,7 +401,7 @@ func testRefusedClauses(s ddlSession) {
 func TestDefinitionsWithDuckDB(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	s := ddlSession{t, t.Context(), n, n.dial()}
+	s := ddlSession{t, t.Context(), n, n.Dial()}
 	s.run("CREATE TABLE t (id BIGINT PRIMARY KEY, tags INT[] DEFAULT [1, 2], n INT NOT NULL DEFAULT 2 * 3 CHECK (n < 10) COMMENT 'count') COMMENT 'things'",
 		"INSERT INTO t (id) VALUES (1)")
 	s.fails("MERGE INTO t USING (SELECT 1 AS id) s ON t.id = s.id WHEN MATCHED THEN UPDATE SET n = 10", fault.CheckViolation, "t_n_check")

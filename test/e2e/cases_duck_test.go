@@ -16,12 +16,12 @@ import (
 func TestStatementsInDuckDB(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	n.tarn("table", "create", "t", "--text", "s", "--schema",
+	n.Tarn("table", "create", "t", "--text", "s", "--schema",
 		"id int64, g int64, s string, b timestamp[us, Europe/Berlin], n timestamp[ns, UTC], l list<int64>, m list<int64>")
-	n.tarn("query", `INSERT INTO t SELECT i, i % 10, if(i = 1, 'a\xb: Fragile', if(i = 2, 'a_b', 'x')),
+	n.Tarn("query", `INSERT INTO t SELECT i, i % 10, if(i = 1, 'a\xb: Fragile', if(i = 2, 'a_b', 'x')),
 		TIMESTAMPTZ '2023-12-31 23:30:00Z' - INTERVAL (i) DAY, ('2024-01-01 00:00:00.00000000' || i % 2 || 'Z')::TIMESTAMPTZ_NS, [i], [i // 10 * 10 + 1]
 		FROM range(20) r(i)`)
-	c := n.dial()
+	c := n.Dial()
 
 	const join = " FROM t a JOIN t b USING (id), range(1) " // only DuckDB has range
 	for _, test := range []struct {

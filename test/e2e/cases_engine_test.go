@@ -23,13 +23,13 @@ import (
 func TestEngineCases(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	n.tarn("table", "create", "t", "--schema", "id INTEGER, a INTEGER, tiny TINYINT, big BIGINT, r FLOAT, d DECIMAL(10,2), s VARCHAR, day DATE, ts TIMESTAMP, "+
+	n.Tarn("table", "create", "t", "--schema", "id INTEGER, a INTEGER, tiny TINYINT, big BIGINT, r FLOAT, d DECIMAL(10,2), s VARCHAR, day DATE, ts TIMESTAMP, "+
 		"z TIMESTAMPTZ('Europe/Berlin'), n TIMESTAMPTZ_NS, j JSON, device STRUCT(os VARCHAR, mobile BOOLEAN, screen STRUCT(width INTEGER))")
-	n.tarn("query", `INSERT INTO t SELECT i, 42, 100, 9223372036854775807, 0.1, 1.26, ['a_b', 'a\xb'][i], DATE '2011-12-09',
+	n.Tarn("query", `INSERT INTO t SELECT i, 42, 100, 9223372036854775807, 0.1, 1.26, ['a_b', 'a\xb'][i], DATE '2011-12-09',
 		['2023-12-31 23:00:00', 'infinity'][i]::TIMESTAMP, TIMESTAMPTZ '2023-12-31 23:30:00Z', ('2024-01-01 00:00:00.00000000' || i || 'Z')::TIMESTAMPTZ_NS,
 		['{"a": 1.50, "b": {"c": ["x"]}, "a": 2}', 'null'][i], if(i = 1, {'os': 'linux', 'mobile': true, 'screen': {'width': 800}}, NULL)
 		FROM (VALUES (1), (2)) v(i)`)
-	c := n.dial()
+	c := n.Dial()
 
 	for _, test := range []struct {
 		zone, items, rest string // rest follows WHERE
@@ -141,9 +141,9 @@ func rowsAndColumns(ctx context.Context, c *client.Client, query string, values 
 func TestLargeGroupsSpill(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--memory-limit", "128MiB")
-	n.tarn("query", "CREATE TABLE t AS SELECT i, md5(i::VARCHAR) AS s FROM range(600000) r(i)")
+	n.Tarn("query", "CREATE TABLE t AS SELECT i, md5(i::VARCHAR) AS s FROM range(600000) r(i)")
 	const query = "SELECT min(i), count(*) FROM t GROUP BY substr(s, 2), i + 1 ORDER BY 1 DESC LIMIT 1"
-	c := n.dial()
+	c := n.Dial()
 
 	q, err := sql.Parse(query)
 	if err != nil {
@@ -156,7 +156,7 @@ func TestLargeGroupsSpill(t *testing.T) {
 		t.Errorf("got %s; want [[599999 1]]", got)
 	}
 
-	other, err := flight.NewClientWithMiddleware(n.addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	other, err := flight.NewClientWithMiddleware(n.Addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}

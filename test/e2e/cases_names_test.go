@@ -14,7 +14,7 @@ import (
 func TestRewriting(t *testing.T) {
 	t.Parallel()
 	n := startNames(t)
-	c := n.dial()
+	c := n.Dial()
 	for _, statement := range []string{
 		"INSERT INTO shop.orders VALUES (4, 'DE', 1)",
 		"CREATE TABLE orders AS SELECT id + 2 AS id, TIMESTAMP '2023-12-31 23:00:00' AS at FROM shop.orders",
@@ -22,7 +22,7 @@ func TestRewriting(t *testing.T) {
 		"CREATE VIEW late AS SELECT count(*) AS n, TIMESTAMP '2024-01-01 01:00:00+02' AS t FROM orders WHERE at = '2024-01-01 01:00+02'; -- )",
 		"CREATE VIEW first AS FROM query_table('shop.italy') UNION ALL FROM shop.orders AS OF VERSION 2 -- )",
 	} {
-		n.query(statement)
+		n.Query(statement)
 	}
 
 	t.Run("tables", func(t *testing.T) {
@@ -118,7 +118,7 @@ LINE 2: FROM shop.orders AS OF VERSION 2, orders o /* ä */ WHERE nosuch
 func TestExplainStatement(t *testing.T) {
 	t.Parallel()
 	n := startNames(t)
-	c := n.dial()
+	c := n.Dial()
 	for statement, wanted := range map[string][]string{
 		"EXPLAIN SELECT count(*) FROM shop.orders WHERE id > $1":                  {"tarn|the node's engine runs", "\nphysical_plan|compute", "\nfilter id > "},
 		"EXPLAIN ANALYZE SELECT id FROM shop.orders WHERE id > $1":                {"\nanalyzed_plan|", "returned 2 rows in", "read 3 rows in 1 block"},
@@ -136,7 +136,7 @@ func TestExplainStatement(t *testing.T) {
 	wantRejected(t, c, "EXPLAIN ANALYZE WITH x AS (SELECT 1) DELETE FROM shop.orders", "EXPLAIN of DELETE")
 	wantRejected(t, c, "EXPLAIN (BUFFERS) SELECT id FROM shop.orders", "option BUFFERS")
 	wantRejected(t, c, "EXPLAIN (FORMAT yaml) SELECT id FROM shop.orders", "format yaml")
-	n.wantQuery("SELECT count(*) FROM shop.orders", "3")
+	n.WantQuery("SELECT count(*) FROM shop.orders", "3")
 }
 
 type answerCase struct {

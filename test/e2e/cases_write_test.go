@@ -19,7 +19,7 @@ import (
 func TestWriteCases(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	c := n.dial()
+	c := n.Dial()
 	for name, test := range map[string]func(writeCase){
 		"assignment": testAssignment, "common type": testNoCommonType, "once": testEvaluatedOnce, "expressions": testEveryExpression,
 		"merge": testMergeClauses, "upsert": testUpsertClauses, "overwrite": testOverwrite, "defaults": testDefaultKeyword,
@@ -28,14 +28,14 @@ func TestWriteCases(t *testing.T) {
 		t.Run(name, func(t *testing.T) { test(writeCase{t, c, t.Context()}) })
 	}
 
-	n.query("CREATE TABLE people (id INT PRIMARY KEY, name VARCHAR NOT NULL)")
-	n.query("INSERT INTO people VALUES (1, 'Ada'), (2, 'Ben')")
+	n.Query("CREATE TABLE people (id INT PRIMARY KEY, name VARCHAR NOT NULL)")
+	n.Query("INSERT INTO people VALUES (1, 'Ada'), (2, 'Ben')")
 	keys := t.TempDir() + "/keys.csv"
 	if err := os.WriteFile(keys, []byte("id\n1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n.tarn("ingest", "people", keys, "--mode", "delete")
-	n.wantQuery("SELECT name FROM people", "Ben")
+	n.Tarn("ingest", "people", keys, "--mode", "delete")
+	n.WantQuery("SELECT name FROM people", "Ben")
 }
 
 // writeCase runs the statements of one case.

@@ -7,12 +7,10 @@ import (
 	"crypto/md5"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -21,13 +19,15 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/credentials/insecure"
 )
 
 // createInbox creates the bucket inbox, and returns a function that puts an object into it.
-func createInbox(t *testing.T, n *node) func(key string, content []byte) error {
-	c := n.dial()
+func createInbox(t *testing.T, n *testproc.Node) func(key string, content []byte) error {
+	c := n.Dial()
 	if err := client.Do(t.Context(), c, wire.ActionCreateBucket, wire.AlterBucket{Name: "inbox"}); err != nil {
 		t.Fatal(err)
 	}
@@ -39,38 +39,25 @@ func createInbox(t *testing.T, n *node) func(key string, content []byte) error {
 }
 
 // createRemoteInbox is createInbox for a new MinIO server, which becomes the remote old.
-func createRemoteInbox(t *testing.T, n *node) func(key string, content []byte) error {
+func createRemoteInbox(t *testing.T, n *testproc.Node) func(key string, content []byte) error {
 	program := os.Getenv("TARN_MINIO")
 	if program == "" {
 		t.Skip("this test needs MinIO: make test-copy")
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	free.Close()
-	addr := free.Addr().String()
-
+	server := testproc.New(t)
+	addr := server.IP + ":9000"
 	const user, password = "tarn-test", "only-for-tests"
-	cmd := exec.Command(program, "server", "--quiet", "--certs-dir", t.TempDir(), "--address", addr, t.TempDir())
+	cmd := exec.Command(program, "server", "--quiet", "--certs-dir", t.TempDir(), "--address", addr, server.TempDir)
 	cmd.Env = append(os.Environ(), "MINIO_CI_CD=1", "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_ROOT_USER="+user, "MINIO_ROOT_PASSWORD="+password)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup((&node{cmd: cmd}).kill)
+	server.Start(cmd)
 
 	s3, err := minio.New(addr, &minio.Options{Creds: credentials.NewStaticV4(user, password, ""), Region: "us-east-1"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); s3.MakeBucket(t.Context(), "inbox", minio.MakeBucketOptions{}) != nil; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("MinIO has not started")
-		}
-	}
-	if r := n.tryIn(password, "remote", "set", "old", "http://"+addr, "--access-key-id", user, "--secret-key-file", "-"); r.status != 0 {
-		t.Fatal(r.err)
+	kit.Until(t, func() error { return s3.MakeBucket(t.Context(), "inbox", minio.MakeBucketOptions{}) })
+	if r := n.TryInput(password, "remote", "set", "old", "http://"+addr, "--access-key-id", user, "--secret-key-file", "-"); r.Status != 0 {
+		t.Fatal(r.Stderr)
 	}
 	return func(key string, content []byte) error {
 		_, err := s3.PutObject(t.Context(), "inbox", key, bytes.NewReader(content), int64(len(content)), minio.PutObjectOptions{DisableContentSha256: true})
@@ -85,12 +72,12 @@ func TestCopyLoadsEachObjectOnce(t *testing.T) {
 	t.Run("MinIO", func(t *testing.T) { testKilledCopy(t, "inbox@old", createRemoteInbox) })
 }
 
-func testKilledCopy(t *testing.T, bucket string, create func(*testing.T, *node) func(string, []byte) error) {
+func testKilledCopy(t *testing.T, bucket string, create func(*testing.T, *testproc.Node) func(string, []byte) error) {
 	objects, err := strconv.Atoi(cmp.Or(os.Getenv("TARN_COPY_OBJECTS"), "3000"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := startNode(t, t.TempDir())
+	n := testproc.Start(t)
 	put := create(t, n)
 	var puts errgroup.Group
 	puts.SetLimit(200)
@@ -104,30 +91,30 @@ func testKilledCopy(t *testing.T, bucket string, create func(*testing.T, *node) 
 	}
 
 	statement := "COPY t FROM 's3://" + bucket + "/rows/*'"
-	n.query("CREATE TABLE t (id BIGINT, line INTEGER)")
+	n.Query("CREATE TABLE t (id BIGINT, line INTEGER)")
 	for _, part := range []int{4, 2} {
 		killDuringCopy(t, n, statement, 2*objects/part)
-		n = startNode(t, n.dir)
-		t.Logf("killed with %s of %d objects", n.query("SELECT count(*) FROM t$files"), objects)
-		n.wantQuery("SELECT count(*) FROM t", n.query("SELECT 2 * count(*) FROM t$files"))
-		n.tarn("table", "expire", "--all", "--yes")
+		n.Start()
+		t.Logf("killed with %s of %d objects", n.Query("SELECT count(*) FROM t$files"), objects)
+		n.WantQuery("SELECT count(*) FROM t", n.Query("SELECT 2 * count(*) FROM t$files"))
+		n.Tarn("table", "expire", "--all", "--yes")
 	}
 
 	began := time.Now()
-	rows := n.query(statement)
+	rows := n.Query(statement)
 	t.Logf("%s further rows in %v", rows, time.Since(began))
-	n.tarn("table", "expire", "--all", "--yes")
+	n.Tarn("table", "expire", "--all", "--yes")
 	began = time.Now()
-	n.wantQuery(statement, "0")
+	n.WantQuery(statement, "0")
 	t.Logf("no further rows in %v", time.Since(began))
-	n.wantQuery("SELECT count(*), count(DISTINCT id), sum(line) FROM t", fmt.Sprintf("%d,%d,%d", 2*objects, objects, 3*objects))
+	n.WantQuery("SELECT count(*), count(DISTINCT id), sum(line) FROM t", fmt.Sprintf("%d,%d,%d", 2*objects, objects, 3*objects))
 }
 
 // killDuringCopy starts a statement, and kills the node once the table t has some rows.
-func killDuringCopy(t *testing.T, n *node, statement string, rows int) {
+func killDuringCopy(t *testing.T, n *testproc.Node, statement string, rows int) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	c := n.dial()
+	c := n.Dial()
 	ended := make(chan error, 1)
 	go func() {
 		_, err := c.SQL(ctx, statement)
@@ -139,19 +126,19 @@ func killDuringCopy(t *testing.T, n *node, statement string, rows int) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			n.kill()
+			n.Kill()
 			return
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
-	n.kill()
+	n.Kill()
 }
 
 func TestFilesInSQL(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--postgres", ":0", "--flight-sql", ":0", "--result-cache", "16MiB")
-	pg := connectTo(t, "postgres://ana@"+n.announced("PostgreSQL")+"/lake", "CREATE SCHEMA shop", "SET search_path = shop")
-	flight := dialFlightSQL(t, n.announced("Flight SQL"), insecure.NewCredentials())
+	pg := connectTo(t, "postgres://ana@"+n.Announced("PostgreSQL")+"/lake", "CREATE SCHEMA shop", "SET search_path = shop")
+	flight := dialFlightSQL(t, n.Announced("Flight SQL"), insecure.NewCredentials())
 	createInbox(t, n)
 	for _, step := range [][2]string{
 		{"CREATE TABLE names AS SELECT * FROM (VALUES (1, 'a'), (2, 'b')) v(id, name)", "SELECT 2"},
@@ -170,21 +157,21 @@ func TestFilesInSQL(t *testing.T) {
 	}
 
 	const join = "SELECT sum(n * day)::BIGINT FROM 's3://inbox/in/**/*.parquet' f JOIN shop.names USING (id) WHERE name >= "
-	n.wantQuery(join+"'a'", "23")
+	n.WantQuery(join+"'a'", "23")
 	flight.want("23\n", flight.info(flight.Execute(t.Context(), join+"'a'")))
 	var sum int
 	if err := pg.QueryRow(t.Context(), join+"$1", "b").Scan(&sum); err != nil || sum != 20 {
 		t.Errorf("PostgreSQL: %d, %v", sum, err)
 	}
-	n.wantQuery("SELECT count(*) FROM shop.t", "3")
-	n.wantQuery("SELECT count(*) FROM 's3://inbox/in/' a, 's3://inbox/in/' b, 's3://inbox/names.csv', shop.v", "16")
+	n.WantQuery("SELECT count(*) FROM shop.t", "3")
+	n.WantQuery("SELECT count(*) FROM 's3://inbox/in/' a, 's3://inbox/in/' b, 's3://inbox/names.csv', shop.v", "16")
 
 	if rows, err := flight.ExecuteUpdate(t.Context(), "COPY (SELECT 2 AS id, 20 AS n) TO 's3://inbox/in/day=2/x.parquet'"); rows != 1 {
 		t.Errorf("Flight SQL: %d, %v", rows, err)
 	}
-	n.wantQuery(join+"'a'", "43") // not from the result cache
-	if r := n.try("query", "SELECT * FROM 's3://inbox/none/*'"); !strings.Contains(r.err, "no object matches") {
-		t.Errorf("without objects: %s", r.err)
+	n.WantQuery(join+"'a'", "43") // not from the result cache
+	if r := n.Try("query", "SELECT * FROM 's3://inbox/none/*'"); !strings.Contains(r.Stderr, "no object matches") {
+		t.Errorf("without objects: %s", r.Stderr)
 	}
 }
 
@@ -197,14 +184,14 @@ func TestObjectContentInSQL(t *testing.T) {
 	if err := cmp.Or(put("small", []byte("text")), put("empty", nil), put("large", large)); err != nil {
 		t.Fatal(err)
 	}
-	n.query("CREATE TABLE labels AS SELECT * FROM (VALUES ('small', 1), ('empty', 2), ('large', 3)) v(key, n)")
+	n.Query("CREATE TABLE labels AS SELECT * FROM (VALUES ('small', 1), ('empty', 2), ('large', 3)) v(key, n)")
 
 	const join = " FROM inbox.objects JOIN labels USING (key) "
-	n.wantQuery("SELECT decode(content)"+join+"WHERE n = 1", "text")
-	n.wantQuery("SELECT octet_length(content)"+join+"ORDER BY n", fmt.Sprint("4\n0\n", len(large)))
-	n.wantQuery("SELECT md5(content) FROM inbox.objects WHERE key = 'large'", fmt.Sprintf("%x", md5.Sum(large)))
+	n.WantQuery("SELECT decode(content)"+join+"WHERE n = 1", "text")
+	n.WantQuery("SELECT octet_length(content)"+join+"ORDER BY n", fmt.Sprint("4\n0\n", len(large)))
+	n.WantQuery("SELECT md5(content) FROM inbox.objects WHERE key = 'large'", fmt.Sprintf("%x", md5.Sum(large)))
 	for _, query := range []string{"SELECT content FROM inbox.objects WHERE key = 'large'", "SELECT content" + join + "WHERE n = 3 QUALIFY row_number() OVER () = 1"} {
-		result, err := n.dial().SQL(t.Context(), query)
+		result, err := n.Dial().SQL(t.Context(), query)
 		if err != nil {
 			t.Fatalf("%s: %v", query, err)
 		}

@@ -10,24 +10,26 @@ import (
 
 	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestCorpusInTables loads one file of each kind into a table. What a scan
 // returns is what TestCorpus compares, which reads files without a node.
 func TestCorpusInTables(t *testing.T) {
 	t.Parallel()
-	root := testData(t, "duckdb")
-	n := startNode(t, t.TempDir())
+	root := kit.Data(t, "duckdb")
+	n := testproc.Start(t)
 	for i, name := range []string{
 		"csv/titanic.csv", "csv/timestamp_with_tz.csv", "csv/who.csv.gz", "csv/auto/tab.csv", "csv/headers/all_varchar.csv",
 		"json/with_list.json", "json/simple_map.jsonl", "parquet/userdata1.parquet", "parquet/arrow/list_columns.parquet",
 	} {
 		path := filepath.Join(root, name)
 		table := fmt.Sprintf("t%d", i)
-		n.tarn("ingest", table, path, "--create")
-		got := strings.Split(n.tarn("scan", table, "--output", "ndjson"), "\n")
+		n.Tarn("ingest", table, path, "--create")
+		got := strings.Split(n.Tarn("scan", table, "--output", "ndjson"), "\n")
 		want := strings.Split(fileText(t, path), "\n")
-		n.wantQuery("SELECT count(*) FROM "+table, fmt.Sprint(len(want)-1))
+		n.WantQuery("SELECT count(*) FROM "+table, fmt.Sprint(len(want)-1))
 		slices.Sort(got)
 		slices.Sort(want)
 		if !slices.Equal(got, want) {

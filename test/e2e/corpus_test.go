@@ -17,6 +17,7 @@ import (
 
 	"github.com/duckdb/duckdb-go/v2"
 	"github.com/tarnlake/tarn/internal/files/source"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestCorpus reads the files of DuckDB's own tests, many of which came with a
@@ -31,7 +32,7 @@ import (
 // every fifth file.
 func TestCorpus(t *testing.T) {
 	t.Parallel()
-	c := &corpus{root: testData(t, "duckdb"), ctx: t.Context(), duck: corpusDuck(t)}
+	c := &corpus{root: kit.Data(t, "duckdb"), ctx: t.Context(), duck: corpusDuck(t)}
 	files := corpusFiles(t, c.root)
 	outcomes := c.compareAll(files)
 	j := &corpusReport{T: t, known: knownFiles(t), changes: map[string]int{}}

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // checkout is a directory in which the demo runs as in a fresh clone.
@@ -25,11 +27,7 @@ func checkout(t *testing.T) string {
 	if err := os.Mkdir(filepath.Join(dir, "bin"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	at, err := filepath.Abs(bin)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Symlink(at, filepath.Join(dir, "bin", "tarn")); err != nil {
+	if err := os.Symlink(testproc.Tarn, filepath.Join(dir, "bin", "tarn")); err != nil {
 		t.Fatal(err)
 	}
 	return dir

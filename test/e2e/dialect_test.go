@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestCSVSpectrum reads the dialects of an npm package and compares with the
@@ -21,7 +23,7 @@ func TestCSVSpectrum(t *testing.T) {
 	if err != nil || len(files) != 12 {
 		t.Fatalf("%d files, %v; want 12", len(files), err)
 	}
-	n := startNode(t, t.TempDir())
+	n := testproc.Start(t)
 	for _, path := range files {
 		name := strings.TrimSuffix(filepath.Base(path), ".csv")
 		text, err := os.ReadFile(path)
@@ -29,8 +31,8 @@ func TestCSVSpectrum(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !utf8.Valid(text) {
-			if r := n.try("ingest", name, path, "--create"); r.status == 0 || !strings.Contains(r.err, "UTF-8") {
-				t.Errorf("%s is not UTF-8; status %d: %s", name, r.status, r.err)
+			if r := n.Try("ingest", name, path, "--create"); r.Status == 0 || !strings.Contains(r.Stderr, "UTF-8") {
+				t.Errorf("%s is not UTF-8; status %d: %s", name, r.Status, r.Stderr)
 			}
 			continue
 		}
@@ -38,8 +40,8 @@ func TestCSVSpectrum(t *testing.T) {
 		if name == "location_coordinates" {
 			want[0]["Contact Phone Number"] = "2095257564" // its JSON has another number than its CSV
 		}
-		n.tarn("ingest", name, path, "--create", "--types", textTypes(want[0]))
-		got := n.tarn("scan", name, "--output", "json")
+		n.Tarn("ingest", name, path, "--create", "--types", textTypes(want[0]))
+		got := n.Tarn("scan", name, "--output", "json")
 		compareRows(t, name, got, want)
 	}
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestDifferentialStatements runs random queries and changes over all types in four ways: as written, forced through tarn-sqld,
@@ -105,11 +106,7 @@ type statementDiffer struct {
 }
 
 func newStatementDiffer(t *testing.T, counts *statementCounts) *statementDiffer {
-	program, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
-	d := &statementDiffer{t: t, tarn: diffNode(t, nil, program), duck: diffDuck(t, nil), statementCounts: counts}
+	d := &statementDiffer{t: t, tarn: diffNode(t, nil, testproc.SQLD), duck: diffDuck(t, nil), statementCounts: counts}
 	for _, text := range edgeTableScript() {
 		_, duckErr := d.duck.Exec(text)
 		if _, err := d.tarn.SQL(t.Context(), text); err != nil || duckErr != nil {

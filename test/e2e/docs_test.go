@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 var runnable = regexp.MustCompile("(?ms)^```sh run\n(.*?)^```$")
@@ -51,16 +53,12 @@ func TestDocs(t *testing.T) {
 func runDocument(t *testing.T, script string) {
 	n := startSQLNode(t)
 	dir := t.TempDir()
-	at, err := filepath.Abs(bin)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Symlink(at, filepath.Join(dir, "tarn")); err != nil {
+	if err := os.Symlink(testproc.Tarn, filepath.Join(dir, "tarn")); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("bash", "-euxo", "pipefail", "-c", script)
 	cmd.Dir = t.TempDir()
-	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.addr, "PATH="+dir+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.Addr, "PATH="+dir+":"+os.Getenv("PATH"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.WaitDelay = 10 * time.Second // for what a script that failed has left running
 	out, err := cmd.CombinedOutput()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // Each driver runs the same steps on a table with every type, and passes all values as parameters:
@@ -35,12 +36,12 @@ const (
 )
 
 // withEveryType creates the table, runs a driver, and checks the row that it leaves.
-func withEveryType(t *testing.T, n *node, table string, run func()) {
+func withEveryType(t *testing.T, n *testproc.Node, table string, run func()) {
 	t.Helper()
-	n.tarn("query", "CREATE TABLE "+table+everyType)
+	n.Tarn("query", "CREATE TABLE "+table+everyType)
 	run()
 	if !t.Failed() {
-		n.wantQuery("SELECT id, "+ordinaryRow+" AS equal FROM "+table, "4,true")
+		n.WantQuery("SELECT id, "+ordinaryRow+" AS equal FROM "+table, "4,true")
 	}
 }
 
@@ -159,7 +160,7 @@ func TestDriverPgx(t *testing.T) {
 		affect("DELETE FROM pgx WHERE id = ANY($1) AND bo IS NULL", []int{1, 9})
 	})
 
-	n.tarn("query", "CREATE TABLE copied"+everyType)
+	n.Tarn("query", "CREATE TABLE copied"+everyType)
 	if _, err := c.CopyFrom(t.Context(), pgx.Identifier{"copied"}, names, pgx.CopyFromRows(rows)); err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 var treeFormats = []string{"parquet", "csv", "ndjson", "arrow"}
@@ -37,9 +38,9 @@ var readWays = []struct {
 // TestFilesHaveTheirSize reads every tree in every way, now and at an older version. Each way has a new mount, so that no
 // cache answers, and the mounts alternate between two nodes. All must have the same names and bytes.
 func TestFilesHaveTheirSize(t *testing.T) {
-	cluster := startLoopback(t, "--merge", "off")
-	n := cluster.all()
-	c := cluster.dial()
+	cluster := testproc.StartCluster(t, 3, "--merge", "off")
+	n := cluster.Lake
+	c := cluster.Dial()
 	table := sampleTable{name: "t", partitionBy: "truncate(100000, id)", rows: blockRows + 500, changes: []string{"load"},
 		columns: "small_i int32, few_s string, gaps_s string, few_l list<string>"}
 	if testing.Short() {
@@ -48,18 +49,18 @@ func TestFilesHaveTheirSize(t *testing.T) {
 	table.create(t, n, c)
 	table.load(t, c, 100_000, 10)
 	old := newestCommit(t, c, "t")
-	before := readTrees(t, n.mount(), 0)
+	before := readTrees(t, n.Mount(), 0)
 
 	for _, change := range []string{"DELETE FROM %s WHERE id %% 7 = 0 AND id < 66100", "widen|small_i|string", "drop|gaps_s", "add|d date", "rename|few_s|few_t"} {
 		table.change(n, change)
 	}
 	table.load(t, c, 200_000, 10)
-	now := readTrees(t, n.mount(), 0)
+	now := readTrees(t, n.Mount(), 0)
 	checkStableNames(t, before, now)
 
 	for way := range readWays {
 		t.Run(readWays[way].name, func(t *testing.T) {
-			dir := (&node{t: t, addr: cluster.addrs[1+way%2]}).mount()
+			dir := cluster.Nodes[1+way%2].For(t).Mount()
 			compareTrees(t, "the newest version", readTrees(t, dir, way), now)
 			at := []string{fmt.Sprint(old.Version), old.Time.UTC().Format(time.RFC3339Nano)}[way/2]
 			compareTrees(t, ".at/"+at, readTrees(t, filepath.Join(dir, ".at", at), way), before)

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/internal/generate"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestFilesWithManyReaders reads 64 files at once, 16 of each format. The memory of the mount stays within its limit and 64 MiB.
@@ -25,9 +26,9 @@ func TestFilesWithManyReaders(t *testing.T) {
 		limit = 32 << 20
 		rows = blockRows / 2
 	}
-	n := startNode(t, t.TempDir(), "--merge", "off")
+	n := testproc.Start(t, "--merge", "off")
 	loadLines(t, n, segments, rows)
-	dir, pid := n.startMount("--memory-limit", fmt.Sprintf("%dMiB", limit>>20))
+	dir, pid := n.StartMount("--memory-limit", fmt.Sprintf("%dMiB", limit>>20))
 
 	var paths []string
 	for _, format := range treeFormats {
@@ -39,7 +40,7 @@ func TestFilesWithManyReaders(t *testing.T) {
 	}
 
 	// The kernel has no peak of anonymous memory alone. The rest is the pages of the program, which stay once they are read.
-	peak := peakOf(t, pid) - memoryOf(t, pid, "RssFile")
+	peak := testproc.MemoryBytes(t, pid, "VmHWM") - testproc.MemoryBytes(t, pid, "RssFile")
 	t.Logf("%d readers of %d MiB: a peak of %d MiB with a limit of %d MiB", len(paths), read>>20, peak>>20, limit>>20)
 	if peak > limit+overhead {
 		t.Errorf("the mount had %d MiB; want at most %d MiB", peak>>20, (limit+overhead)>>20)
@@ -47,16 +48,16 @@ func TestFilesWithManyReaders(t *testing.T) {
 }
 
 // loadLines creates the table lines, with so many rows in each segment.
-func loadLines(t *testing.T, n *node, segments int, rows int64) {
+func loadLines(t *testing.T, n *testproc.Node, segments int, rows int64) {
 	t.Helper()
 	lines := generate.Wholesale(1, rows)
 	var columns []string
 	for _, f := range lines.Schema.Fields() {
 		columns = append(columns, f.Name+" "+schema.TypeText(f.Type))
 	}
-	n.tarn("table", "create", "lines", "--schema", strings.Join(columns, ", "))
+	n.Tarn("table", "create", "lines", "--schema", strings.Join(columns, ", "))
 
-	c := n.dial()
+	c := n.Dial()
 	for range segments {
 		_, err := c.Load(t.Context(), "lines", "", func(yield func(arrow.RecordBatch, error) bool) {
 			lines.Batches()(func(b arrow.RecordBatch) bool { return yield(b, nil) })

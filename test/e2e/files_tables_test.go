@@ -8,6 +8,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // sampleTable is a table for the tests of files. sampleRows says what the names of its columns mean.
@@ -118,13 +119,13 @@ func widened(name string, sequences ...string) sampleTable {
 }
 
 // create makes the table with its first rows, and applies its changes.
-func (s sampleTable) create(t *testing.T, n *node, c *client.Client) {
+func (s sampleTable) create(t *testing.T, n *testproc.Lake, c *client.Client) {
 	t.Helper()
 	args := []string{"table", "create", s.name, "--schema", "id int64 not null, " + strings.Join(strings.Fields(s.columns), " ")}
 	if s.partitionBy != "" {
 		args = append(args, "--partition-by", s.partitionBy)
 	}
-	n.tarn(args...)
+	n.Tarn(args...)
 
 	const usualRows = 300
 	next := cmp.Or(s.rows, usualRows)
@@ -139,13 +140,13 @@ func (s sampleTable) create(t *testing.T, n *node, c *client.Client) {
 	}
 }
 
-func (s sampleTable) change(n *node, change string) {
-	n.t.Helper()
+func (s sampleTable) change(n *testproc.Lake, change string) {
+	n.T.Helper()
 	if strings.Contains(change, "%s") {
-		n.tarn("query", fmt.Sprintf(change, s.name))
+		n.Tarn("query", fmt.Sprintf(change, s.name))
 		return
 	}
-	n.tarn(append([]string{"table", "alter", s.name}, strings.Split(change, "|")...)...)
+	n.Tarn(append([]string{"table", "alter", s.name}, strings.Split(change, "|")...)...)
 }
 
 func (s sampleTable) load(t *testing.T, c *client.Client, first, rows int) {

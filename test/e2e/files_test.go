@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // sampleLake is a mounted lake with all sample tables.
 type sampleLake struct {
-	node    *node
+	node    *testproc.Node
 	mount   string
 	tables  []sampleTable
 	answers string                // directory with TABLE.arrow, the output of tarn scan
@@ -40,22 +42,22 @@ func startSampleLake(t *testing.T) *sampleLake {
 	if !testing.Short() {
 		l.tables = append(l.tables, largeTables...)
 	}
-	l.node = startNode(t, t.TempDir(), "--merge", "off") // a merge would write old segments with the new columns
-	c := l.node.dial()
+	l.node = testproc.Start(t, "--merge", "off") // a merge would write old segments with the new columns
+	c := l.node.Dial()
 	for _, table := range l.tables {
-		table.create(t, l.node, c)
+		table.create(t, l.node.Lake, c)
 		l.want[table.name] = queryCells(t, l.node, l.answer(table.name), table.name)
 	}
-	l.mount = l.node.mount()
+	l.mount = l.node.Mount()
 	return l
 }
 
 func (l *sampleLake) answer(table string) string { return filepath.Join(l.answers, table+".arrow") }
 
 // queryCells returns the rows of tarn scan, and keeps them in an Arrow file.
-func queryCells(t *testing.T, n *node, path, table string) *cellTable {
+func queryCells(t *testing.T, n *testproc.Node, path, table string) *cellTable {
 	t.Helper()
-	if err := os.WriteFile(path, []byte(n.tarn("scan", table, "--output", "arrow")), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(n.Tarn("scan", table, "--output", "arrow")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	c, err := readEach([]string{path}, addArrowFile)
@@ -177,7 +179,7 @@ func (l *sampleLake) checkTypes(t *testing.T) {
 	}
 	for _, table := range typeTables {
 		path := filepath.Join(t.TempDir(), "query.parquet")
-		if err := os.WriteFile(path, []byte(l.node.tarn("scan", table.name, "--output", "parquet", "--limit", "1")), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(l.node.Tarn("scan", table.name, "--output", "parquet", "--limit", "1")), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		got := types(duckFiles(treeDir(l.mount, "parquet", table.name)))
@@ -231,7 +233,7 @@ func countEnds(from, column string) string {
 // checkText compares the files of a text format with the output of tarn query, byte for byte but in any order of rows.
 func (l *sampleLake) checkText(t *testing.T, format string) {
 	for _, table := range l.tables {
-		header, want := textRecords(format, l.node.tarn("scan", table.name, "--output", format))
+		header, want := textRecords(format, l.node.Tarn("scan", table.name, "--output", format))
 		var got []string
 		for _, path := range filesBelow(t, treeDir(l.mount, format, table.name)) {
 			text, err := os.ReadFile(path)

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -21,9 +22,9 @@ import (
 func TestFlightSQL(t *testing.T) {
 	t.Parallel()
 	n, addr := startFlightSQL(t)
-	n.tarn("query", "CREATE TABLE orders AS SELECT i AS id, i % 3 AS customer FROM range(10) AS r(i)")
-	n.tarn("query", "CREATE SCHEMA shop")
-	n.tarn("query", "CREATE TABLE shop.customers AS SELECT i AS id, 'c' || i AS name FROM range(3) AS r(i)")
+	n.Tarn("query", "CREATE TABLE orders AS SELECT i AS id, i % 3 AS customer FROM range(10) AS r(i)")
+	n.Tarn("query", "CREATE SCHEMA shop")
+	n.Tarn("query", "CREATE TABLE shop.customers AS SELECT i AS id, 'c' || i AS name FROM range(3) AS r(i)")
 	c, err := flightsql.NewClient(addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +58,7 @@ func TestFlightSQL(t *testing.T) {
 	p.SetParameters(values.NewRecordBatch())
 	f.want("2\n", f.info(p.Execute(t.Context())))
 
-	n.tarn("query", "CREATE TABLE shop.items (n BIGINT CHECK (n > 0), state VARCHAR DEFAULT 'new', PRIMARY KEY (state, n))")
+	n.Tarn("query", "CREATE TABLE shop.items (n BIGINT CHECK (n > 0), state VARCHAR DEFAULT 'new', PRIMARY KEY (state, n))")
 	items := flightsql.TableRef{DBSchema: new("shop"), Table: "items"}
 	f.want("lake shop items state 1 items_pkey\nlake shop items n 2 items_pkey\n", f.info(c.GetPrimaryKeys(t.Context(), items)))
 	f.want("", f.info(c.GetPrimaryKeys(t.Context(), flightsql.TableRef{DBSchema: new("public"), Table: "items"})))
@@ -89,7 +90,7 @@ func TestFlightSQL(t *testing.T) {
 }
 
 // startFlightSQL starts a node, and tarn-sqld with an address for Flight SQL.
-func startFlightSQL(t *testing.T) (n *node, addr string) {
+func startFlightSQL(t *testing.T) (n *testproc.Node, addr string) {
 	t.Helper()
 	n = startSQLNode(t)
 	return n, net.JoinHostPort(serveClients(t, n, "Arrow Flight SQL", "--flight", "127.0.0.1:0"))

@@ -26,6 +26,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 const (
@@ -71,7 +72,7 @@ func TestFuzzNode(t *testing.T) {
 	loadBase(t, n)
 	user := nobody.named(n, "mallory", "admin")
 	stranger := nobody.named(n, "former", "admin")
-	n.tarn("token", "revoke", "former")
+	n.Tarn("token", "revoke", "former")
 	var fuzzers []*fuzzer
 	for i := range fuzzWorkers {
 		fuzzers = append(fuzzers, newFuzzer(t, n, user, stranger, seed, i))
@@ -85,17 +86,17 @@ func TestFuzzNode(t *testing.T) {
 		patience = time.Second
 		most = math.MaxInt64
 	}
-	stopWatching := n.startWatcher(nobody.named(n, "bob", "reader"), patience)
+	stopWatching := startWatcher(n, nobody.named(n, "bob", "reader"), patience)
 	yieldProcessors(t)
 	var sent atomic.Int64
 	var all sync.WaitGroup
-	all.Go(func() { n.watchMemory(ctx) })
+	all.Go(func() { watchMemory(ctx, n) })
 	for _, f := range fuzzers {
 		if !long {
 			f.patience = 200 * time.Millisecond
 		}
 		all.Go(func() {
-			for ctx.Err() == nil && n.isUp() {
+			for ctx.Err() == nil && n.IsRunning() {
 				f.request(ctx)
 				if sent.Add(1) == most {
 					cancel()
@@ -106,8 +107,8 @@ func TestFuzzNode(t *testing.T) {
 	all.Wait()
 	stopWatching()
 
-	n.wantNoRestart()
-	n.wantQuery("SELECT count(*) FROM base", strconv.Itoa(fuzzRows))
+	wantNoRestart(n)
+	n.WantQuery("SELECT count(*) FROM base", strconv.Itoa(fuzzRows))
 	t.Logf("%d requests", sent.Load())
 }
 
@@ -140,18 +141,12 @@ func profiles() string {
 
 func tail(log string) string { return log[max(0, len(log)-20_000):] }
 
-// isUp reports whether the process of the node runs.
-func (n *node) isUp() bool {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.cmd.Process.Pid))
-	return err == nil && !strings.Contains(string(status), ") Z ") && syscall.Kill(n.cmd.Process.Pid, 0) == nil
-}
-
 // watchMemory fails the test if the node has too much anonymous memory.
-func (n *node) watchMemory(ctx context.Context) {
+func watchMemory(ctx context.Context, n *testproc.Node) {
 	most := int64(0)
 	kept := int64(0)
-	for ctx.Err() == nil && n.isUp() {
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
+	for ctx.Err() == nil && n.IsRunning() {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
 		for line := range strings.Lines(string(status)) {
 			var kib int64
 			if _, err := fmt.Sscanf(line, "RssAnon: %d kB", &kib); err == nil {
@@ -160,27 +155,27 @@ func (n *node) watchMemory(ctx context.Context) {
 		}
 		if most > kept+64<<20 && most > fuzzMost {
 			kept = most
-			n.keepProfiles(fmt.Sprint(most >> 20))
+			keepProfiles(n.T, n.HTTP, fmt.Sprint(most>>20))
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	n.t.Logf("the node had at most %d MiB of anonymous memory", most>>20)
+	n.T.Logf("the node had at most %d MiB of anonymous memory", most>>20)
 	if most > fuzzMost {
-		n.t.Errorf("the node had %d MiB of anonymous memory with a limit of %s; want at most %d", most>>20, fuzzLimit, fuzzMost>>20)
+		n.T.Errorf("the node had %d MiB of anonymous memory with a limit of %s; want at most %d", most>>20, fuzzLimit, fuzzMost>>20)
 	}
 }
 
 // keepProfiles writes to the directory TARN_FUZZ_PROFILES what the node does and for what it has allocated memory. It needs
 // a node with --profiles on.
-func (n *node) keepProfiles(name string) {
+func keepProfiles(t testing.TB, httpAddr, name string) {
 	dir := os.Getenv("TARN_FUZZ_PROFILES")
 	if dir == "" {
 		return
 	}
 	for kind, path := range map[string]string{"goroutines.txt": "goroutine?debug=2", "allocs": "allocs", "heap": "heap"} {
-		res, err := http.Get("http://" + n.http + "/debug/pprof/" + path)
+		res, err := http.Get("http://" + httpAddr + "/debug/pprof/" + path)
 		if err != nil {
-			n.t.Log(err)
+			t.Log(err)
 			return
 		}
 		text, err := io.ReadAll(res.Body)
@@ -189,14 +184,14 @@ func (n *node) keepProfiles(name string) {
 			err = os.WriteFile(filepath.Join(dir, name+"-"+kind), text, 0o600)
 		}
 		if err != nil {
-			n.t.Log(err)
+			t.Log(err)
 		}
 	}
 }
 
 // startWatcher sends small requests to all ports again and again until stop is called, in a process of its own: in
 // this one it would wait for those who make the requests.
-func (n *node) startWatcher(v visitor, patience time.Duration) (stop func()) {
+func startWatcher(n *testproc.Node, v visitor, patience time.Duration) (stop func()) {
 	described, _ := json.Marshal(v) // it has only text
 	watcher := exec.Command(os.Args[0], "-test.run=^TestWatchAnswers$", "-test.v", "-test.count=1")
 	watcher.Env = append(os.Environ(), "TARN_WATCH="+string(described), "TARN_WATCH_PATIENCE="+patience.String())
@@ -208,14 +203,14 @@ func (n *node) startWatcher(v visitor, patience time.Duration) (stop func()) {
 		err = watcher.Start()
 	}
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
 	return func() {
 		end.Close()
 		if err := watcher.Wait(); err != nil {
-			n.t.Errorf("small queries: %v", err)
+			n.T.Errorf("small queries: %v", err)
 		}
-		n.t.Logf("%s", out.Bytes())
+		n.T.Logf("%s", out.Bytes())
 	}
 }
 
@@ -226,7 +221,6 @@ func TestWatchAnswers(t *testing.T) {
 	if json.Unmarshal([]byte(os.Getenv("TARN_WATCH")), &v) != nil {
 		t.Skip("TestFuzzNode runs it")
 	}
-	n := &node{t: t, addr: v.Node, http: v.HTTP}
 	patience, err := time.ParseDuration(os.Getenv("TARN_WATCH_PATIENCE"))
 	if err != nil {
 		t.Fatal(err)
@@ -241,7 +235,7 @@ func TestWatchAnswers(t *testing.T) {
 	times := map[string][]time.Duration{}
 	for ctx.Err() == nil {
 		for port, probe := range probes {
-			times[port] = append(times[port], n.timeProbe(port, probe, patience))
+			times[port] = append(times[port], timeProbe(t, v.HTTP, port, probe, patience))
 			within(ctx.Done(), 20*time.Millisecond)
 		}
 	}
@@ -252,30 +246,30 @@ func TestWatchAnswers(t *testing.T) {
 }
 
 // timeProbe returns how long a small request takes, and fails the test unless it succeeds in time.
-func (n *node) timeProbe(port string, probe func(context.Context) error, patience time.Duration) time.Duration {
-	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
+func timeProbe(t *testing.T, httpAddr, port string, probe func(context.Context) error, patience time.Duration) time.Duration {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	began := time.Now()
-	defer time.AfterFunc(patience*2/3, func() { n.keepProfiles(fmt.Sprint("slow-", began.UnixMilli())) }).Stop()
+	defer time.AfterFunc(patience*2/3, func() { keepProfiles(t, httpAddr, fmt.Sprint("slow-", began.UnixMilli())) }).Stop()
 	err := probe(ctx)
 	took := time.Since(began)
 	if err != nil || took > patience {
-		n.t.Errorf("%s at %s: %v, after %v", port, began.Format(time.TimeOnly), err, took)
+		t.Errorf("%s at %s: %v, after %v", port, began.Format(time.TimeOnly), err, took)
 	}
 	return took
 }
 
 // loadBase makes the tables of the test: base is only read, the others get rows.
-func loadBase(t *testing.T, n *node) {
+func loadBase(t *testing.T, n *testproc.Node) {
 	t.Helper()
-	n.tarn("table", "create", "base", "--schema", "id int64, k int64, s string", "--sort-by", "id")
-	if _, err := n.dial().Load(t.Context(), "base", "", baseRows(fuzzRows, 50_000)); err != nil {
+	n.Tarn("table", "create", "base", "--schema", "id int64, k int64, s string", "--sort-by", "id")
+	if _, err := n.Dial().Load(t.Context(), "base", "", baseRows(fuzzRows, 50_000)); err != nil {
 		t.Fatal(err)
 	}
 	for _, table := range fuzzTables {
-		n.tarn(table.create()...)
+		n.Tarn(table.create()...)
 	}
-	n.tarn("query", "CREATE TABLE "+fuzzTopic+" WITH (topic = 'raw')")
+	n.Tarn("query", "CREATE TABLE "+fuzzTopic+" WITH (topic = 'raw')")
 }
 
 // baseRows yields n rows of id, k and s.

@@ -22,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // fuzzTable is a table that the requests write to, and drop.
@@ -40,7 +41,7 @@ func (f fuzzTable) create() []string {
 // A fuzzer is one client. Its requests follow from its seed.
 type fuzzer struct {
 	rng    *rand.Rand
-	node   *node
+	node   *testproc.Node
 	tarn   *client.Client
 	flight flight.Client
 	kinds  []func(context.Context)
@@ -51,7 +52,7 @@ type fuzzer struct {
 	patience time.Duration // with a request
 }
 
-func newFuzzer(t *testing.T, n *node, user, stranger visitor, seed uint64, worker int) *fuzzer {
+func newFuzzer(t *testing.T, n *testproc.Node, user, stranger visitor, seed uint64, worker int) *fuzzer {
 	t.Helper()
 	f := &fuzzer{rng: rand.New(rand.NewPCG(seed, uint64(worker))), node: n, user: user, stranger: stranger, patience: 10 * time.Second}
 	f.flight = user.flight(user.Node).Client
@@ -436,7 +437,7 @@ func (f *fuzzer) changeTables(ctx context.Context) {
 	switch f.pick(3) {
 	case 0:
 		_ = f.tarn.DropTable(ctx, table.name)
-		f.node.try(table.create()...)
+		f.node.Try(table.create()...)
 	case 1:
 		fields := make([]string, 1+f.pick(12_000))
 		for i := range fields {
@@ -469,7 +470,7 @@ func (f *fuzzer) garbage(ctx context.Context) {
 }
 
 func (f *fuzzer) http(ctx context.Context) {
-	req, err := http.NewRequestWithContext(ctx, one(f, "GET", "POST", "X"), "http://"+f.node.http+one(f, "/metrics", "/healthz", "/readyz", "/debug/pprof/heap", "/"+strings.Repeat("x", f.pick(100_000))), bytes.NewReader(make([]byte, f.pick(1<<20))))
+	req, err := http.NewRequestWithContext(ctx, one(f, "GET", "POST", "X"), "http://"+f.node.HTTP+one(f, "/metrics", "/healthz", "/readyz", "/debug/pprof/heap", "/"+strings.Repeat("x", f.pick(100_000))), bytes.NewReader(make([]byte, f.pick(1<<20))))
 	if err != nil {
 		return
 	}

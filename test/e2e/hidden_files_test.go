@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"github.com/twmb/avro/ocf"
 )
 
@@ -26,7 +27,7 @@ func probeMount(t *testing.T, u twinUser) func(prober) reply {
 	if err := os.WriteFile(ca, u.CA, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	root, _ := (&node{t: t, addr: u.Node}).startMount("--token", u.Token, "--ca", ca)
+	root, _ := testproc.At(t, u.Node).StartMount("--token", u.Token, "--ca", ca)
 	return func(p prober) reply {
 		dir := p.table() + p.partition()
 		if p.oneIn(20) {

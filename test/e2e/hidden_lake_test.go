@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // marker is part of all hidden texts and names, and of no request.
@@ -67,7 +68,7 @@ type twin struct{ user, admin twinUser }
 // twinUser is a visitor who also knows ids of hidden tables and segments, as if it had guessed them.
 type twinUser struct {
 	visitor
-	node     *node
+	node     *testproc.Node
 	isSecret bool                 // the lake has the hidden data
 	tables   map[string]twinTable // by name
 }
@@ -97,7 +98,7 @@ func (u twinUser) describe(t *testing.T, name string) twinTable {
 	}
 	defer own.Close()
 	visible, _ := own.WatchTable(t.Context(), wire.WatchTable{Name: name})
-	all, _ := u.node.dial().WatchTable(t.Context(), wire.WatchTable{Name: name})
+	all, _ := u.node.Dial().WatchTable(t.Context(), wire.WatchTable{Name: name})
 
 	table := twinTable{id: cmp.Or(all.Table.ID, "999"), restriction: visible.Table.Restriction}
 	for _, s := range visible.Added {

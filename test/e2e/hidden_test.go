@@ -40,7 +40,7 @@ func failed(request string, err error) reply { return reply{request: request, te
 var timesAndIDs = regexp.MustCompile(strings.Join([]string{
 	`\d{4}-\d\d-\d\d([T +]|%20)\d\d(:|%3[aA])\d\d(:|%3[aA])\d\d(\.\d+)?`, `\w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT`, `-ms":"?\d{13}`, // times
 	`\d+ (s|min) ago`, `[\d.]+(s|ms|µs)</span>`, // durations in the console
-	`127\.0\.0\.1:\d+`, `"index":\d+`, `^{"version":"[^"]+"}$`, // addresses, and versions of the catalog
+	`127(\.\d+){3}:\d+`, `"index":\d+`, `^{"version":"[^"]+"}$`, // addresses, and versions of the catalog
 	`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`, `\b[A-Z2-7]{26}\b`, `\b[0-9a-f]{32}\b`, // UUIDs, random ids, restriction ids and ETags
 	`[0-9a-f]{8}-[0-9a-f]{8}\b`, `-[0-9a-f]{12}\b`, `(-[0-9a-f]+){4}\.avro`, // segment ids, and the ids in file names
 	`"(id|table)":"\d+"`, `\.iceberg/\d+`, `!\d+@\d+@\d+<`, // table ids, also with the restriction id in a listing's marker

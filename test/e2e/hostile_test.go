@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -30,15 +31,15 @@ func repeated(pattern string, count int) string {
 
 // startWide starts a node with the table wide: 70,000 rows, more than a block, with a number n and a
 // text s.
-func startWide(t *testing.T) *node {
-	n := startNode(t, t.TempDir(), "--memory-limit", "512MiB")
+func startWide(t *testing.T) *testproc.Node {
+	n := testproc.Start(t, "--memory-limit", "512MiB")
 	var rows strings.Builder
 	rows.WriteString("n,s\n")
 	for i := range 70_000 {
 		fmt.Fprintf(&rows, "%d,text %d of many\n", i, i*7919%70_000)
 	}
-	if r := n.tryIn(rows.String(), "ingest", "wide", "-", "--format", "csv", "--create"); r.status != 0 {
-		t.Fatal(r.err)
+	if r := n.TryInput(rows.String(), "ingest", "wide", "-", "--format", "csv", "--create"); r.Status != 0 {
+		t.Fatal(r.Stderr)
 	}
 	return n
 }
@@ -48,7 +49,7 @@ func startWide(t *testing.T) *node {
 func TestHostileQueries(t *testing.T) {
 	t.Parallel()
 	n := startWide(t)
-	c := n.dial()
+	c := n.Dial()
 	for i, query := range []string{
 		`SELECT n FROM wide ORDER BY ` + repeated("n+%d", 9000) + ` LIMIT 1`,
 		`SELECT n FROM wide ORDER BY ` + repeated("n+%d", 1000) + ` LIMIT 1`,
@@ -69,12 +70,12 @@ func TestHostileQueries(t *testing.T) {
 		if err != nil && !fault.IsCode(err, fault.LimitExceeded) {
 			t.Errorf("%.70s: %.300v; want an answer or LIMIT_EXCEEDED", query, err)
 		}
-		t.Logf("peak %d MiB after %.70s: %.100v", n.peak()>>20, query, err)
+		t.Logf("peak %d MiB after %.70s: %.100v", n.PeakBytes()>>20, query, err)
 	}
-	if peak := n.peak(); peak > hostileLimit {
+	if peak := n.PeakBytes(); peak > hostileLimit {
 		t.Errorf("the node had %d MiB; want at most %d", peak>>20, hostileLimit>>20)
 	}
-	n.wantQuery("SELECT count(*) FROM wide", "70000")
+	n.WantQuery("SELECT count(*) FROM wide", "70000")
 }
 
 func readAll(ctx context.Context, c *client.Client, query string) error {
@@ -96,7 +97,7 @@ func TestPausedReaders(t *testing.T) {
 	t.Parallel()
 	n := startWide(t)
 	for range 60 {
-		fc, err := flight.NewClientWithMiddleware(n.addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		fc, err := flight.NewClientWithMiddleware(n.Addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -109,8 +110,8 @@ func TestPausedReaders(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	n.wantQuery("SELECT s, count(*) FROM wide GROUP BY s ORDER BY s LIMIT 1", "text 0 of many,1")
-	if peak := n.peak(); peak > hostileLimit {
+	n.WantQuery("SELECT s, count(*) FROM wide GROUP BY s ORDER BY s LIMIT 1", "text 0 of many,1")
+	if peak := n.PeakBytes(); peak > hostileLimit {
 		t.Errorf("the node had %d MiB; want at most %d", peak>>20, hostileLimit>>20)
 	}
 }
@@ -122,7 +123,7 @@ func TestSmallQueriesPass(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	var ended atomic.Int32
-	c := n.dial()
+	c := n.Dial()
 	for range 200 {
 		running.Go(func() {
 			err := readAll(ctx, c, `SELECT `+repeated("sum(n %% (%d + 1) + length(s))", 1000)+` FROM wide GROUP BY n % 5`)
@@ -133,7 +134,7 @@ func TestSmallQueriesPass(t *testing.T) {
 		})
 	}
 	for range 20 {
-		n.wantQuery("SELECT count(*) FROM wide", "70000")
+		n.WantQuery("SELECT count(*) FROM wide", "70000")
 	}
 	if got := ended.Load(); got > 100 {
 		t.Errorf("%d of 200 large queries had ended before 20 small ones; want them to be still running", got)

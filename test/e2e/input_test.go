@@ -5,30 +5,32 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestJSONSuite: what must be refused is refused, what must be taken is taken.
 func TestJSONSuite(t *testing.T) {
 	t.Parallel()
-	dir := testData(t, "formats", "json-test-suite")
+	dir := kit.Data(t, "formats", "json-test-suite")
 	files, err := filepath.Glob(filepath.Join(dir, "[yn]_*.json"))
 	if err != nil || len(files) < 200 {
 		t.Fatalf("%d files, %v", len(files), err)
 	}
-	n := startNode(t, t.TempDir())
+	n := testproc.Start(t)
 	for i, path := range files {
 		name := filepath.Base(path)
-		r := n.try("ingest", fmt.Sprintf("t%d", i), path, "--create", "--format", "json")
-		if taken := r.status == 0; taken != strings.HasPrefix(name, "y_") {
-			t.Errorf("%s: status %d: %s", name, r.status, r.err)
+		r := n.Try("ingest", fmt.Sprintf("t%d", i), path, "--create", "--format", "json")
+		if taken := r.Status == 0; taken != strings.HasPrefix(name, "y_") {
+			t.Errorf("%s: status %d: %s", name, r.Status, r.Stderr)
 		}
-		if strings.Contains(r.err, "panic") || strings.Contains(r.err, "goroutine") {
-			t.Errorf("%s: %s", name, r.err)
+		if strings.Contains(r.Stderr, "panic") || strings.Contains(r.Stderr, "goroutine") {
+			t.Errorf("%s: %s", name, r.Stderr)
 		}
 	}
 }
@@ -37,8 +39,8 @@ func TestJSONSuite(t *testing.T) {
 // or with rows, never with a panic, and the node goes on.
 func TestDamagedFiles(t *testing.T) {
 	t.Parallel()
-	dir := testData(t, "formats")
-	n := startNode(t, t.TempDir())
+	dir := kit.Data(t, "formats")
+	n := testproc.Start(t)
 	rng := rand.New(rand.NewPCG(3, 5))
 	good := []string{
 		filepath.Join(dir, "parquet", "alltypes_plain.parquet"), filepath.Join(dir, "parquet", "nested_lists.snappy.parquet"),
@@ -61,36 +63,35 @@ func TestDamagedFiles(t *testing.T) {
 		if err := os.WriteFile(bad, b, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		r := n.try("ingest", fmt.Sprintf("d%d", round), bad, "--create")
-		if strings.Contains(r.err, "panic") || strings.Contains(r.err, "goroutine") || r.status == 2 && strings.Contains(r.err, "runtime") {
-			t.Errorf("round %d: %s", round, r.err)
+		r := n.Try("ingest", fmt.Sprintf("d%d", round), bad, "--create")
+		if strings.Contains(r.Stderr, "panic") || strings.Contains(r.Stderr, "goroutine") || r.Status == 2 && strings.Contains(r.Stderr, "runtime") {
+			t.Errorf("round %d: %s", round, r.Stderr)
 		}
-		if round%2 == 0 && r.status == 0 && len(b) > 0 && filepath.Ext(path) == ".parquet" {
+		if round%2 == 0 && r.Status == 0 && len(b) > 0 && filepath.Ext(path) == ".parquet" {
 			t.Errorf("round %d: a Parquet file cut to %d bytes was taken", round, len(b))
 		}
 	}
-	n.tarn("status")
+	n.Tarn("status")
 }
 
 // TestDamagedSegments flips bytes of a stored segment: a scan gives an error
 // that says so, or the right rows; never wrong ones.
 func TestDamagedSegments(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	n := startNode(t, dir)
+	n := testproc.Start(t)
 	var csv strings.Builder
 	csv.WriteString("id,name\n")
 	for i := range 3000 {
 		fmt.Fprintf(&csv, "%d,name %d\n", i, i%37)
 	}
-	if r := n.tryIn(csv.String(), "ingest", "t", "-", "--create", "--format", "csv"); r.status != 0 {
-		t.Fatal(r.err)
+	if r := n.TryInput(csv.String(), "ingest", "t", "-", "--create", "--format", "csv"); r.Status != 0 {
+		t.Fatal(r.Stderr)
 	}
 	const question = "SELECT count(*), sum(id), count(distinct name) FROM t WHERE id >= 0"
-	want := n.query(question)
-	n.stop()
+	want := n.Query(question)
+	n.Stop()
 	var segment string
-	filepath.WalkDir(dir, func(path string, _ os.DirEntry, _ error) error {
+	filepath.WalkDir(n.Dir, func(path string, _ os.DirEntry, _ error) error {
 		if strings.HasSuffix(path, ".seg") {
 			segment = path
 		}
@@ -109,50 +110,50 @@ func TestDamagedSegments(t *testing.T) {
 		if err := os.WriteFile(segment, broken, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		n := startNode(t, dir)
-		r := n.try("query", question, "--output", "csv")
-		if r.status == 0 && !strings.Contains(r.out, want) {
-			t.Errorf("wrong rows from a damaged segment: %s", r.out)
+		n.Start()
+		r := n.Try("query", question, "--output", "csv")
+		if r.Status == 0 && !strings.Contains(r.Stdout, want) {
+			t.Errorf("wrong rows from a damaged segment: %s", r.Stdout)
 		}
-		if v := n.try("segment", "verify", "t"); v.status == 0 {
-			t.Errorf("verify found nothing in a damaged segment: %s", v.out)
+		if v := n.Try("segment", "verify", "t"); v.Status == 0 {
+			t.Errorf("verify found nothing in a damaged segment: %s", v.Stdout)
 		} else {
 			noticed++
 		}
-		n.kill()
+		n.Kill()
 	}
 	t.Logf("verify noticed %d of 12 flips", noticed)
 }
 
 func TestFailedIngestChangesNothing(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
-	n.tarn("table", "create", "t", "--schema", "id int64, at date")
-	if r := n.tryIn("id,at\n1,2020-01-01\n", "ingest", "t", "-", "--format", "csv"); r.status != 0 {
-		t.Fatal(r.err)
+	n := testproc.Start(t)
+	n.Tarn("table", "create", "t", "--schema", "id int64, at date")
+	if r := n.TryInput("id,at\n1,2020-01-01\n", "ingest", "t", "-", "--format", "csv"); r.Status != 0 {
+		t.Fatal(r.Stderr)
 	}
 	bad := "id,at\n2,2020-01-02\nthree,2020-01-03\n4,2020-13-04\n5,2020-01-05\n"
-	r := n.tryIn(bad, "ingest", "t", "-", "--format", "csv")
-	if r.status != 7 || !strings.Contains(r.err, "line 3") || !strings.Contains(r.err, `"id"`) {
-		t.Errorf("status %d: %s; want 7 and the line and column of the bad row", r.status, r.err)
+	r := n.TryInput(bad, "ingest", "t", "-", "--format", "csv")
+	if r.Status != 7 || !strings.Contains(r.Stderr, "line 3") || !strings.Contains(r.Stderr, `"id"`) {
+		t.Errorf("status %d: %s; want 7 and the line and column of the bad row", r.Status, r.Stderr)
 	}
-	n.wantQuery("SELECT count(*) FROM t", "1")
-	n.wantQuery("SELECT count(*) FROM t", "1", "--at", "2")
+	n.WantQuery("SELECT count(*) FROM t", "1")
+	n.WantQuery("SELECT count(*) FROM t", "1", "--at", "2")
 
 	rejects := filepath.Join(t.TempDir(), "rejects.csv")
-	r = n.tryIn(bad, "ingest", "t", "-", "--format", "csv", "--max-rejects", "2", "--reject-file", rejects)
-	if r.status != 0 {
-		t.Fatalf("with --max-rejects 2: %s", r.err)
+	r = n.TryInput(bad, "ingest", "t", "-", "--format", "csv", "--max-rejects", "2", "--reject-file", rejects)
+	if r.Status != 0 {
+		t.Fatalf("with --max-rejects 2: %s", r.Stderr)
 	}
-	n.wantQuery("SELECT count(*), sum(id) FROM t", "3,8")
+	n.WantQuery("SELECT count(*), sum(id) FROM t", "3,8")
 	b, err := os.ReadFile(rejects)
 	if err != nil || !strings.Contains(string(b), "three") || strings.Count(string(b), "\n") != 3 {
 		t.Errorf("reject file: %v\n%s", err, b)
 	}
-	if r := n.tryIn(bad, "ingest", "t", "-", "--format", "csv", "--max-rejects", "1"); r.status != 7 {
-		t.Errorf("with --max-rejects 1: status %d; want 7", r.status)
+	if r := n.TryInput(bad, "ingest", "t", "-", "--format", "csv", "--max-rejects", "1"); r.Status != 7 {
+		t.Errorf("with --max-rejects 1: status %d; want 7", r.Status)
 	}
-	n.wantQuery("SELECT count(*) FROM t", "3")
+	n.WantQuery("SELECT count(*) FROM t", "3")
 }
 
 // TestMemory streams a CSV of four times the limit through the client and the
@@ -165,10 +166,8 @@ func TestMemory(t *testing.T) {
 	if os.Getenv("TARN_MEMORY_TEST") == "full" {
 		size = 4 * limit
 	}
-	n := startNode(t, t.TempDir(), "--memory-limit", strconv.Itoa(limit))
-	cmd := exec.Command(bin, "ingest", "big", "-", "--create", "--format", "csv", "--partition-by", "day(at)", "--sort-by", "id")
-	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.addr)
-	cmd.Dir = t.TempDir()
+	n := testproc.Start(t, "--memory-limit", strconv.Itoa(limit))
+	cmd := n.Command("ingest", "big", "-", "--create", "--format", "csv", "--partition-by", "day(at)", "--sort-by", "id")
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -179,7 +178,7 @@ func TestMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows := writeCSV(t, in, size)
-	client := peakOf(t, cmd.Process.Pid) // not its rusage, which begins with the peak of the process that forked it: this one
+	client := testproc.MemoryBytes(t, cmd.Process.Pid, "VmHWM") // not its rusage, which begins with the peak of the process that forked it: this one
 	in.Close()
 	if err := cmd.Wait(); err != nil {
 		t.Fatalf("%v\n%s", err, &log)
@@ -187,11 +186,11 @@ func TestMemory(t *testing.T) {
 	if client > limit {
 		t.Errorf("the client's memory peaked at %d MiB; the limit is %d", client>>20, limit>>20)
 	}
-	n.wantQuery("SELECT count(*) FROM big", fmt.Sprint(rows))
-	if got := n.peak(); got > limit {
+	n.WantQuery("SELECT count(*) FROM big", fmt.Sprint(rows))
+	if got := n.PeakBytes(); got > limit {
 		t.Errorf("the node's memory peaked at %d MiB; the limit is %d", got>>20, limit>>20)
 	}
-	t.Logf("%d MiB of CSV, %d rows: node peaked at %d MiB, client at %d", size>>20, rows, n.peak()>>20, client>>20)
+	t.Logf("%d MiB of CSV, %d rows: node peaked at %d MiB, client at %d", size>>20, rows, n.PeakBytes()>>20, client>>20)
 }
 
 func writeCSV(t *testing.T, w io.Writer, size int64) (rows int64) {

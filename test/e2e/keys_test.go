@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // A keyOperation upserts, deletes or reads a key.
@@ -62,8 +63,8 @@ func TestUpsertsAreLinearizable(t *testing.T) {
 		keys = 50
 		span = 3 * time.Second
 	}
-	n := startNode(t, t.TempDir())
-	c := n.dial()
+	n := testproc.Start(t)
+	c := n.Dial()
 	if _, err := c.SQL(t.Context(), "CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT)"); err != nil {
 		t.Fatal(err)
 	}

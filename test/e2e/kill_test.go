@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // killRounds is how often the node is killed. The full 200 rounds take about a minute.
@@ -39,25 +40,24 @@ func killRounds(t *testing.T) int {
 // batch or none, and never twice.
 func TestKill(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	n := startNode(t, dir)
-	n.tarn("table", "create", "log", "--schema", "batch int64, line int64", "--partition-by", "bucket(2, line)", "--flush-interval", "5ms")
+	n := testproc.Start(t)
+	n.Tarn("table", "create", "log", "--schema", "batch int64, line int64", "--partition-by", "bucket(2, line)", "--flush-interval", "5ms")
 	var ledger ledger
 	rng := rand.New(rand.NewPCG(7, 7))
 	for range killRounds(t) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var writers sync.WaitGroup
 		for range 4 {
-			writers.Go(func() { ledger.write(ctx, t, n.addr) })
+			writers.Go(func() { ledger.write(ctx, t, n.Addr) })
 		}
 		time.Sleep(time.Duration(rng.IntN(120)) * time.Millisecond) // chooses the moment, waits for nothing
-		n.kill()
+		n.Kill()
 		cancel()
 		writers.Wait()
-		n = startNode(t, dir)
+		n.Start()
 	}
 	ledger.check(t, n)
-	n.tarn("segment", "verify", "log")
+	n.Tarn("segment", "verify", "log")
 	if len(ledger.acked) < killRounds(t) {
 		t.Errorf("only %d appends were acknowledged in %d rounds: the test shows little", len(ledger.acked), killRounds(t))
 	}
@@ -106,10 +106,10 @@ func logBatch(id int64) arrow.RecordBatch {
 	return b.NewRecordBatch()
 }
 
-func (l *ledger) check(t *testing.T, n *node) {
+func (l *ledger) check(t *testing.T, n *testproc.Node) {
 	t.Helper()
 	found := map[int64]bool{}
-	for line := range strings.Lines(n.query("SELECT batch, count(*), count(distinct line) FROM log GROUP BY batch") + "\n") {
+	for line := range strings.Lines(n.Query("SELECT batch, count(*), count(distinct line) FROM log GROUP BY batch") + "\n") {
 		var id, rows, distinct int64
 		if _, err := fmt.Sscanf(line, "%d,%d,%d", &id, &rows, &distinct); err != nil {
 			t.Fatalf("%q: %v", line, err)

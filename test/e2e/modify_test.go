@@ -21,7 +21,7 @@ func TestRandomChanges(t *testing.T) {
 	}
 	db.SetMaxOpenConns(1)
 	defer db.Close()
-	d := &differ{tarn: n.dial(), duck: db}
+	d := &differ{tarn: n.Dial(), duck: db}
 
 	statements := 4000
 	if testing.Short() {
@@ -195,7 +195,7 @@ func (g *changes) merge() string {
 func TestKeptValues(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	d := &differ{tarn: n.dial()}
+	d := &differ{tarn: n.Dial()}
 	run := func(statement string) string {
 		t.Helper()
 		got, err := d.askTarn(d.context(t), statement)
@@ -221,8 +221,8 @@ func TestKeptValues(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`{"id": 1`+row+"}\n"+`{"id": 2`+row+"}\n{\"id\": 3}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n.tarn("table", "create", "kept", "--schema", columns)
-	n.tarn("ingest", "kept", file)
+	n.Tarn("table", "create", "kept", "--schema", columns)
+	n.Tarn("ingest", "kept", file)
 	others := "SELECT id"
 	for i := range values {
 		others += fmt.Sprint(", c", i)
@@ -248,8 +248,8 @@ func TestKeptValues(t *testing.T) {
 	if want := "[[1 false] [4 true]]"; got != want {
 		t.Errorf("after MERGE: %s; want %s", got, want)
 	}
-	n.wantQuery("SELECT c1 FROM kept WHERE id = 1", "00:00:00.000000005")
-	n.wantQuery("SELECT c1 FROM kept WHERE id = 4", "00:00:00.000000006")
+	n.WantQuery("SELECT c1 FROM kept WHERE id = 1", "00:00:00.000000005")
+	n.WantQuery("SELECT c1 FROM kept WHERE id = 4", "00:00:00.000000006")
 }
 
 // context returns the context for statements: that of the open transaction, if there is one.
@@ -271,7 +271,7 @@ func TestRandomTransactions(t *testing.T) {
 	}
 	db.SetMaxOpenConns(1)
 	defer db.Close()
-	d := &differ{tarn: n.dial(), duck: db}
+	d := &differ{tarn: n.Dial(), duck: db}
 	g := &changes{Rand: rand.New(rand.NewPCG(7, 9))}
 	d.createChanged(t, "plain", "b")
 	d.createKeyed(t, "keyed", "id")
@@ -350,7 +350,7 @@ func TestRandomUpserts(t *testing.T) {
 	}
 	db.SetMaxOpenConns(1)
 	defer db.Close()
-	d := &differ{tarn: n.dial(), duck: db}
+	d := &differ{tarn: n.Dial(), duck: db}
 	g := &changes{Rand: rand.New(rand.NewPCG(7, 8))}
 
 	for i, key := range []string{"id", "b, id"} {
@@ -392,7 +392,7 @@ func (g *changes) upsert(key string) string {
 func TestValuesOfOtherRows(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	d := &differ{tarn: n.dial()}
+	d := &differ{tarn: n.Dial()}
 	run := func(statement string) string {
 		t.Helper()
 		got, err := d.askTarn(t.Context(), statement)
@@ -407,9 +407,9 @@ func TestValuesOfOtherRows(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`{"id": 1, `+row+`{"id": 2, `+row), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n.tarn("table", "create", "odd", "--schema", `id int64 not null, nsz timestamp[ns, UTC], dur duration[us], time int64, "end" string`)
+	n.Tarn("table", "create", "odd", "--schema", `id int64 not null, nsz timestamp[ns, UTC], dur duration[us], time int64, "end" string`)
 	run("ALTER TABLE odd ADD PRIMARY KEY (id)")
-	n.tarn("ingest", "odd", file)
+	n.Tarn("ingest", "odd", file)
 	const version = "3"    // the first two have created the table and its key
 	all := func() string { // in Tarn's engine, which has nanoseconds
 		return run("SELECT id, nsz::VARCHAR AS nsz FROM odd ORDER BY id") + run("SELECT * FROM odd ORDER BY id")

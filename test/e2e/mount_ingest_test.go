@@ -11,6 +11,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 const rowsPerDrop = 50
@@ -22,14 +25,14 @@ func TestMountTakesEachFileOnce(t *testing.T) {
 	if testing.Short() {
 		files = 80
 	}
-	c := startLoopback(t)
-	n := c.all()
-	n.tarn("table", "create", "drops", "--schema", "file int64, n int64")
+	c := testproc.StartCluster(t, 3)
+	n := c.Lake
+	n.Tarn("table", "create", "drops", "--schema", "file int64, n int64")
 	m := newMountPoint(t, n)
-	n.tarn(m.args("--ingest")...)
+	n.Tarn(m.args("--ingest")...)
 	box := filepath.Join(m.dir, ".ingest", "drops")
 	receipts := func(atLeast int) {
-		eventually(t, fmt.Sprint(atLeast, " receipts"), func() bool {
+		kit.Await(t, fmt.Sprint(atLeast, " receipts"), func() bool {
 			done, _ := filepath.Glob(box + "/*.done")
 			return len(done) >= atLeast
 		})
@@ -43,18 +46,18 @@ func TestMountTakesEachFileOnce(t *testing.T) {
 	}
 
 	receipts(files / 10)
-	c.nodes[0].kill()
+	c.Nodes[0].Kill()
 	receipts(files / 2)
-	c.nodes[0] = c.start(0)
+	c.Nodes[0].Start()
 	pid, _ := m.state()
 	m.signal(pid, syscall.SIGKILL, "dead")
-	n.tarn(m.args("--ingest")...)
+	n.Tarn(m.args("--ingest")...)
 	writers.Wait()
 	receipts(files)
 	t.Logf("%d files in %v", files, time.Since(started))
 
 	rows := files * rowsPerDrop
-	n.wantQuery("SELECT count(*), count(DISTINCT n), count(DISTINCT file) FROM drops", fmt.Sprintf("%d,%d,%d", rows, rows, files))
+	n.WantQuery("SELECT count(*), count(DISTINCT n), count(DISTINCT file) FROM drops", fmt.Sprintf("%d,%d,%d", rows, rows, files))
 	if others, _ := filepath.Glob(box + "/*[^e]"); len(others) > 0 {
 		t.Errorf("besides the receipts there are %v", others)
 	}
@@ -62,20 +65,20 @@ func TestMountTakesEachFileOnce(t *testing.T) {
 
 func TestDropBoxDefaultsAndChecks(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
-	n.tarn("query", "CREATE TABLE drops (n BIGINT CHECK (n > 0), state VARCHAR NOT NULL DEFAULT 'new')")
-	m := newMountPoint(t, n)
-	n.tarn(m.args("--ingest")...)
+	n := testproc.Start(t)
+	n.Tarn("query", "CREATE TABLE drops (n BIGINT CHECK (n > 0), state VARCHAR NOT NULL DEFAULT 'new')")
+	m := newMountPoint(t, n.Lake)
+	n.Tarn(m.args("--ingest")...)
 
 	box := filepath.Join(m.dir, ".ingest", "drops")
 	if err := errors.Join(os.WriteFile(box+"/good.csv", []byte("n\n1\n"), 0o644), os.WriteFile(box+"/bad.csv", []byte("n\n2\n-1\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "both receipts", func() bool { return exists(box+"/good.csv.done") && exists(box+"/bad.csv.rejected") })
+	kit.Await(t, "both receipts", func() bool { return exists(box+"/good.csv.done") && exists(box+"/bad.csv.rejected") })
 	if receipt, err := os.ReadFile(box + "/bad.csv.rejected"); !strings.Contains(string(receipt), "drops_n_check") {
 		t.Errorf("the receipt is %q, %v; want the name of the check", receipt, err)
 	}
-	n.wantQuery("SELECT * FROM drops", "1,new")
+	n.WantQuery("SELECT * FROM drops", "1,new")
 }
 
 // dropFiles writes every fourth file. It stays a quarter of the files ahead of
@@ -111,17 +114,17 @@ func dropFile(name string, file int, renames bool) error {
 // of the mount, and the reverse.
 func TestMountTakesEveryFormat(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
-	n.tarn("table", "create", "t", "--schema", "n int64")
-	n.tarn("table", "create", "one", "--schema", "n int64")
-	n.tryIn("n\n1\n", "ingest", "one", "-")
-	m := newMountPoint(t, n)
-	n.tarn(m.args("--ingest")...)
+	n := testproc.Start(t)
+	n.Tarn("table", "create", "t", "--schema", "n int64")
+	n.Tarn("table", "create", "one", "--schema", "n int64")
+	n.TryInput("n\n1\n", "ingest", "one", "-")
+	m := newMountPoint(t, n.Lake)
+	n.Tarn(m.args("--ingest")...)
 	box := filepath.Join(m.dir, ".ingest", "t")
 
 	formats := []string{"csv", "ndjson", "json", "parquet", "arrow"}
 	for _, format := range formats {
-		if err := os.WriteFile(box+"/a."+format, []byte(n.tarn("query", "SELECT n FROM one", "--output", format)), 0o644); err != nil {
+		if err := os.WriteFile(box+"/a."+format, []byte(n.Tarn("query", "SELECT n FROM one", "--output", format)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -132,7 +135,7 @@ func TestMountTakesEveryFormat(t *testing.T) {
 	if out, err := exec.Command("bash", "-c", script, box).CombinedOutput(); err != nil || !strings.Contains(string(out), ".ingest\n") {
 		t.Fatalf("%v, %s", err, out)
 	}
-	eventually(t, "the receipts", func() bool {
+	kit.Await(t, "the receipts", func() bool {
 		done, _ := filepath.Glob(box + "/*.done")
 		rejected, _ := filepath.Glob(box + "/*.rejected")
 		return len(done)+len(rejected) == len(formats)+3
@@ -140,7 +143,7 @@ func TestMountTakesEveryFormat(t *testing.T) {
 	if !exists(box + "/killed.csv.rejected") {
 		t.Error("the file of a killed writer was not rejected")
 	}
-	n.wantQuery("SELECT count(*) FROM t", fmt.Sprint(len(formats)+2))
+	n.WantQuery("SELECT count(*) FROM t", fmt.Sprint(len(formats)+2))
 
 	parts, _ := filepath.Glob(m.dir + "/one/*.parquet")
 	for what, err := range map[string]error{

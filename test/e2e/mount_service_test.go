@@ -9,19 +9,21 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // mountPoint is a directory for mounts in the background. At the end of the
 // test it has no mount and no process.
 type mountPoint struct {
 	t          *testing.T
-	n          *node
+	n          *testproc.Lake
 	dir        string
 	cache, log string
 }
 
-func newMountPoint(t *testing.T, n *node) *mountPoint {
+func newMountPoint(t *testing.T, n *testproc.Lake) *mountPoint {
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
 		t.Skip("mounting needs /dev/fuse and root")
 	}
@@ -29,7 +31,7 @@ func newMountPoint(t *testing.T, n *node) *mountPoint {
 	t.Cleanup(func() {
 		if pid, state := m.state(); state != "" {
 			m.signal(pid, syscall.SIGKILL, "dead")
-			n.tarn("umount", m.dir)
+			n.Tarn("umount", m.dir)
 		}
 		if text, _ := os.ReadFile(m.log); t.Failed() {
 			t.Logf("the log of the mount:\n%s", text)
@@ -44,7 +46,7 @@ func (m *mountPoint) args(flags ...string) []string {
 
 // state returns what tarn mount list says about the directory.
 func (m *mountPoint) state() (pid int, state string) {
-	for line := range strings.Lines(m.n.tarn("mount", "list", "--output", "csv")) {
+	for line := range strings.Lines(m.n.Tarn("mount", "list", "--output", "csv")) {
 		if cells := strings.Split(strings.TrimSpace(line), ","); cells[0] == m.dir {
 			pid, _ = strconv.Atoi(cells[len(cells)-2])
 			state = cells[len(cells)-1]
@@ -58,22 +60,10 @@ func (m *mountPoint) signal(pid int, s syscall.Signal, want string) {
 	if pid > 0 {
 		syscall.Kill(pid, s)
 	}
-	eventually(m.t, "the state "+want, func() bool {
+	kit.Await(m.t, "the state "+want, func() bool {
 		_, state := m.state()
 		return state == want
 	})
-}
-
-// eventually waits for a condition. The limit only ends a test that has failed.
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for range 6000 {
-		if done() {
-			return
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	t.Fatalf("waited in vain for %s", what)
 }
 
 func exists(path string) bool {
@@ -83,28 +73,28 @@ func exists(path string) bool {
 
 func TestMountInBackground(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
-	n.tarn("table", "create", "t", "--schema", "n int64")
-	m := newMountPoint(t, n)
-	if out := n.tarn(m.args()...); !strings.Contains(out, m.log) {
+	n := testproc.Start(t)
+	n.Tarn("table", "create", "t", "--schema", "n int64")
+	m := newMountPoint(t, n.Lake)
+	if out := n.Tarn(m.args()...); !strings.Contains(out, m.log) {
 		t.Errorf("%q does not name the log", out)
 	}
 	if !exists(m.dir+"/t") || exists(m.dir+"/.ingest") {
 		t.Error("the mount must have the table, and no drop box")
 	}
-	if r := n.try(m.args()...); r.status != 2 || !strings.Contains(r.err, "already mounted") || !strings.Contains(r.err, "try: tarn umount") {
+	if r := n.Try(m.args()...); r.Status != 2 || !strings.Contains(r.Stderr, "already mounted") || !strings.Contains(r.Stderr, "try: tarn umount") {
 		t.Errorf("a second mount: %+v", r)
 	}
 
 	pid, _ := m.state()
-	want := fmt.Sprintf("%s,%s,%d,running\n", m.dir, n.addr, pid)
-	if out := n.tarn("mount", "list", "--output", "csv"); !strings.Contains(out, want) {
+	want := fmt.Sprintf("%s,%s,%d,running\n", m.dir, n.Addr, pid)
+	if out := n.Tarn("mount", "list", "--output", "csv"); !strings.Contains(out, want) {
 		t.Fatalf("tarn mount list:\n%swant %s", out, want)
 	}
 	m.signal(pid, syscall.SIGSTOP, "stopped")
 	m.signal(pid, syscall.SIGKILL, "dead")
 
-	n.tarn(m.args()...)
+	n.Tarn(m.args()...)
 	pid, _ = m.state()
 	m.signal(pid, syscall.SIGTERM, "")
 }
@@ -115,18 +105,14 @@ func TestMountCommand(t *testing.T) {
 	if !exists("/sbin/mount.fuse3") {
 		t.Skip("needs the package fuse3")
 	}
-	n := startNode(t, t.TempDir())
-	n.tarn("table", "create", "t", "--schema", "n int64")
-	m := newMountPoint(t, n)
+	n := testproc.Start(t)
+	n.Tarn("table", "create", "t", "--schema", "n int64")
+	m := newMountPoint(t, n.Lake)
 
 	// mount(8) gives its helpers no PATH, so the source names the program.
-	program, err := filepath.Abs(bin)
-	if err != nil {
-		t.Fatal(err)
-	}
 	fstab := filepath.Join(t.TempDir(), "fstab")
 	mount := func(option string) ([]byte, error) {
-		line := fmt.Sprintf("%s#%s %s fuse _netdev,x-systemd.mount-timeout=9,cache_dir=%s,log_file=%s,%s 0 0\n", program, n.addr, m.dir, m.cache, m.log, option)
+		line := fmt.Sprintf("%s#%s %s fuse _netdev,x-systemd.mount-timeout=9,cache_dir=%s,log_file=%s,%s 0 0\n", testproc.Tarn, n.Addr, m.dir, m.cache, m.log, option)
 		if err := os.WriteFile(fstab, []byte(line), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -143,8 +129,8 @@ func TestMountCommand(t *testing.T) {
 	}
 
 	pid, _ := m.state()
-	if out, err := exec.Command("umount", m.dir).CombinedOutput(); err != nil || mounted(m.dir) {
+	if out, err := exec.Command("umount", m.dir).CombinedOutput(); err != nil || testproc.IsMounted(m.dir) {
 		t.Fatalf("umount: %v, %s", err, out)
 	}
-	eventually(t, "the end of the process", func() bool { return !exists(fmt.Sprintf("/proc/%d/cwd", pid)) })
+	kit.Await(t, "the end of the process", func() bool { return !exists(fmt.Sprintf("/proc/%d/cwd", pid)) })
 }

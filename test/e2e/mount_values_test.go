@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // oddValues are texts that engines misread in the names of directories.
@@ -23,11 +25,11 @@ const oddValues = `id,s,d
 `
 
 // loadOddValues loads the values into a new table.
-func loadOddValues(t *testing.T, n *node, table, partitionBy string) {
+func loadOddValues(t *testing.T, n *testproc.Node, table, partitionBy string) {
 	t.Helper()
-	r := n.tryIn(oddValues, "ingest", table, "-", "--format", "csv", "--create", "--types", "id=int64,s=string,d=date", "--partition-by", partitionBy)
-	if r.status != 0 {
-		t.Fatal(r.err)
+	r := n.TryInput(oddValues, "ingest", table, "-", "--format", "csv", "--create", "--types", "id=int64,s=string,d=date", "--partition-by", partitionBy)
+	if r.Status != 0 {
+		t.Fatal(r.Stderr)
 	}
 }
 
@@ -38,15 +40,15 @@ var oddPartitions = map[string]string{"texts": "s", "dates": "d", "both": "s, d"
 // the values of its rows, or an error.
 func TestPartitionValuesOfEngines(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
+	n := testproc.Start(t)
 	for table, by := range oddPartitions {
 		loadOddValues(t, n, table, by)
 	}
 
-	dir := n.mount()
+	dir := n.Mount()
 	clickhouse := startClickHouse(t)
 	for table := range oddPartitions {
-		want := strings.Split(n.query("SELECT id, coalesce(s, 'null'), coalesce(cast(d AS string), 'null') FROM "+table+" ORDER BY id"), "\n")
+		want := strings.Split(n.Query("SELECT id, coalesce(s, 'null'), coalesce(cast(d AS string), 'null') FROM "+table+" ORDER BY id"), "\n")
 		files := "'" + dir + "/" + table + "/**/*.parquet'"
 		got := duck(t, "SELECT id, coalesce(s, 'null'), coalesce(d::text, 'null') FROM read_parquet("+files+") ORDER BY id")
 		if !slices.Equal(got, want) {
@@ -85,23 +87,23 @@ func unquoted(lines []string) []string {
 // columns, such as s-text=007.
 func TestIngestOfACopiedMount(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
+	n := testproc.Start(t)
 	for table, by := range oddPartitions {
 		loadOddValues(t, n, table, by)
 	}
 
-	dir := n.mount()
+	dir := n.Mount()
 	for table := range oddPartitions {
 		copied := filepath.Join(t.TempDir(), table)
 		if err := os.CopyFS(copied, os.DirFS(filepath.Join(dir, table))); err != nil {
 			t.Fatal(err)
 		}
-		n.tarn("ingest", table+"_new", copied, "--create")
-		n.tarn("table", "create", table+"_known", "--schema", "id int64, s string, d date")
-		n.tarn("ingest", table+"_known", copied)
-		want := n.query("SELECT * FROM " + table + " ORDER BY id")
+		n.Tarn("ingest", table+"_new", copied, "--create")
+		n.Tarn("table", "create", table+"_known", "--schema", "id int64, s string, d date")
+		n.Tarn("ingest", table+"_known", copied)
+		want := n.Query("SELECT * FROM " + table + " ORDER BY id")
 		for _, again := range []string{"_new", "_known"} {
-			if got := n.query("SELECT * FROM " + table + again + " ORDER BY id"); got != want {
+			if got := n.Query("SELECT * FROM " + table + again + " ORDER BY id"); got != want {
 				t.Errorf("%s%s has\n%s\nwant\n%s", table, again, got, want)
 			}
 		}
@@ -112,10 +114,10 @@ func TestIngestOfACopiedMount(t *testing.T) {
 // read, instead of the rows of the others.
 func TestDamagedSegmentThroughTheMount(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
+	n := testproc.Start(t)
 	loadOddValues(t, n, "texts", "s")
-	files := "'" + n.mount() + "/texts/**/*.parquet'"
-	segments, err := filepath.Glob(filepath.Join(n.dir, "disks", "*", "data", "*", "*.seg"))
+	files := "'" + n.Mount() + "/texts/**/*.parquet'"
+	segments, err := filepath.Glob(filepath.Join(n.Dir, "disks", "*", "data", "*", "*.seg"))
 	if err != nil || len(segments) < 2 {
 		t.Fatalf("%d segment files, %v; want several", len(segments), err)
 	}

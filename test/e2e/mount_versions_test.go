@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // mountQueries is how many queries each engine runs: `make test-mount` wants 200.
@@ -36,9 +37,9 @@ type engine func(query string) ([]string, error)
 // partitions, and nodes are killed. An answer has all rows of a commit or none.
 // Errors are right, too, but at least half of the queries have an answer.
 func TestMountShowsOneVersion(t *testing.T) {
-	c := startLoopback(t)
-	c.all().tarn("table", "create", "books", "--schema", "part int64, batch int64", "--partition-by", "part")
-	dir := c.all().mount()
+	c := testproc.StartCluster(t, 3)
+	c.Tarn("table", "create", "books", "--schema", "part int64, batch int64", "--partition-by", "part")
+	dir := c.Mount()
 	engines := map[string]engine{"read_parquet('" + dir + "/books/**/*.parquet')": duckTry}
 	if clickhouse := startClickHouse(t); clickhouse != nil {
 		engines["file('"+dir+"/books/**/*.parquet', Parquet)"] = clickhouse.try
@@ -47,7 +48,7 @@ func TestMountShowsOneVersion(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var writer, readers sync.WaitGroup
-	books := c.dial()
+	books := c.Dial()
 	for appendBook(ctx, books, 0) != nil && ctx.Err() == nil {
 		within(ctx.Done(), 200*time.Millisecond)
 	}
@@ -63,7 +64,7 @@ func TestMountShowsOneVersion(t *testing.T) {
 		close(done)
 	}()
 	for i := 0; !within(done, 2*time.Second); i++ {
-		c.restart(i % len(c.nodes))
+		c.Nodes[i%len(c.Nodes)].Restart()
 	}
 	cancel()
 	writer.Wait()

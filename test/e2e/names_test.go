@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // startNames starts a node with tarn-sqld, and with tables and views in two schemas.
-func startNames(t *testing.T) *node {
+func startNames(t *testing.T) *testproc.Node {
 	t.Helper()
 	n := startSQLNode(t)
-	n.tarn("table", "create", "shop.orders", "--schema", "id int64, country string, price decimal(10,2)")
+	n.Tarn("table", "create", "shop.orders", "--schema", "id int64, country string, price decimal(10,2)")
 	for _, statement := range []string{
 		"INSERT INTO shop.orders VALUES (1, 'IT', 1.50), (2, 'FR', 2), (3, 'IT', 3.25)",
 		"CREATE TABLE countries AS SELECT DISTINCT country, lower(country) AS short FROM shop.orders",
@@ -23,7 +24,7 @@ func startNames(t *testing.T) *node {
 		"CREATE VIEW totals (country, total) AS SELECT c.short, sum(o.price) FROM \"shop.orders\" o JOIN countries c USING (country) GROUP BY ALL",
 		"CREATE SCHEMA empty",
 	} {
-		n.query(statement)
+		n.Query(statement)
 	}
 	return n
 }
@@ -32,7 +33,7 @@ func startNames(t *testing.T) *node {
 func TestViews(t *testing.T) {
 	t.Parallel()
 	n := startNames(t)
-	c := n.dial()
+	c := n.Dial()
 	host, port := servePostgres(t, n)
 	psql := func(text string, flags ...string) string {
 		flags = append(flags, "-X", "-A", "-h", host, "-p", port, "-U", "ana", "lake", "-c", text)
@@ -59,10 +60,10 @@ func TestViews(t *testing.T) {
 		if got := psql(test.query, "-t"); got != test.want {
 			t.Errorf("%s: psql got %s; want %s", test.query, got, test.want)
 		}
-		n.wantQuery(test.query, test.want)
+		n.WantQuery(test.query, test.want)
 	}
 
-	if got := n.query("SHOW TABLES"); got != "countries\nshop.italy\nshop.orders\ntotals" {
+	if got := n.Query("SHOW TABLES"); got != "countries\nshop.italy\nshop.orders\ntotals" {
 		t.Errorf("SHOW TABLES: %s", got)
 	}
 	for command, want := range map[string][]string{
@@ -83,7 +84,7 @@ func TestViews(t *testing.T) {
 func TestBrokenViews(t *testing.T) {
 	t.Parallel()
 	n := startNames(t)
-	c := n.dial()
+	c := n.Dial()
 	try := func(statement string, code fault.Code, want string) {
 		t.Helper()
 		_, err := c.SQL(t.Context(), statement)
@@ -97,22 +98,22 @@ func TestBrokenViews(t *testing.T) {
 	try("CREATE VIEW v AS SELECT 1; SELECT 2", fault.InvalidArgument, "found 2 statements")
 	try("CREATE VIEW countries AS SELECT 1", fault.TableExists, "exists")
 	try("INSERT INTO totals VALUES ('de', 5)", fault.Unsupported, "is a view")
-	n.query("CREATE VIEW middle AS SELECT * FROM totals")
+	n.Query("CREATE VIEW middle AS SELECT * FROM totals")
 	try("CREATE OR REPLACE VIEW totals AS SELECT * FROM middle", fault.InvalidArgument, "refers to itself")
 
-	n.query("ALTER TABLE countries RENAME TO lands")
+	n.Query("ALTER TABLE countries RENAME TO lands")
 	try("SELECT * FROM middle", fault.TableNotFound, `table "countries" does not exist`)
-	n.wantQuery("SELECT count(*) FROM shop.italy JOIN lands USING (country) WHERE country <> 'middle'", "2")
-	n.query("ALTER TABLE lands RENAME TO countries")
-	n.wantQuery("SELECT count(*) FROM middle", "2")
-	if got := n.tarn("table", "describe", "middle"); !strings.Contains(strings.Join(strings.Fields(got), " "), "dependencies totals") {
+	n.WantQuery("SELECT count(*) FROM shop.italy JOIN lands USING (country) WHERE country <> 'middle'", "2")
+	n.Query("ALTER TABLE lands RENAME TO countries")
+	n.WantQuery("SELECT count(*) FROM middle", "2")
+	if got := n.Tarn("table", "describe", "middle"); !strings.Contains(strings.Join(strings.Fields(got), " "), "dependencies totals") {
 		t.Errorf("tarn table describe: %s", got)
 	}
-	if got := n.tarn("query", "--explain", "SELECT * FROM middle WHERE total > 3"); !strings.Contains(got, "shop.orders, version 2") {
+	if got := n.Tarn("query", "--explain", "SELECT * FROM middle WHERE total > 3"); !strings.Contains(got, "shop.orders, version 2") {
 		t.Errorf("tarn query --explain: %s", got)
 	}
-	n.query("DROP VIEW totals")
-	if got := n.query("SHOW TABLES"); !strings.Contains(got, "middle") {
+	n.Query("DROP VIEW totals")
+	if got := n.Query("SHOW TABLES"); !strings.Contains(got, "middle") {
 		t.Errorf("SHOW TABLES without a broken view: %s", got)
 	}
 	try("SELECT * FROM middle", fault.TableNotFound, `table "totals" does not exist`)
@@ -123,9 +124,9 @@ func TestBrokenViews(t *testing.T) {
 func TestExchangedNames(t *testing.T) {
 	t.Parallel()
 	n := startNames(t)
-	c := n.dial()
-	n.query("CREATE TABLE a AS SELECT 1 AS v FROM generate_series(1, 1000)")
-	n.query("CREATE TABLE b AS SELECT 2 AS v FROM generate_series(1, 2000)")
+	c := n.Dial()
+	n.Query("CREATE TABLE a AS SELECT 1 AS v FROM generate_series(1, 1000)")
+	n.Query("CREATE TABLE b AS SELECT 2 AS v FROM generate_series(1, 2000)")
 
 	done := make(chan error, 1)
 	go func() {
@@ -170,7 +171,7 @@ func TestExchangedNames(t *testing.T) {
 func TestViewCycle(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	c := n.dial()
+	c := n.Dial()
 	create := func(view, query string) error {
 		_, err := c.SQL(t.Context(), "CREATE OR REPLACE VIEW "+view+" AS "+query)
 		return err
@@ -187,7 +188,7 @@ func TestViewCycle(t *testing.T) {
 		if (first == nil) == (second == nil) || !strings.Contains(errors.Join(first, second).Error(), "refers to itself") {
 			t.Fatalf("got %v and %v; want that one view reads itself", first, second)
 		}
-		n.tarn("query", "SELECT * FROM a JOIN b USING (i)")
+		n.Tarn("query", "SELECT * FROM a JOIN b USING (i)")
 	}
 }
 
@@ -195,14 +196,14 @@ func TestViewCycle(t *testing.T) {
 func TestNamesInTwoCases(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	n.tarn("query", "CREATE TABLE orders AS SELECT 1 AS id, 'small' AS name")
-	n.tarn("query", "CREATE TABLE Orders AS SELECT 1 AS id, 'large' AS name")
-	n.tarn("query", "CREATE VIEW latest AS SELECT * FROM Orders")
-	n.tarn("query", "CREATE VIEW Latest AS SELECT * FROM orders")
-	n.wantQuery("SELECT a.name, b.name FROM orders a JOIN Orders b USING (id)", "small,large")
-	n.wantQuery("SELECT a.name, b.name FROM latest a JOIN Latest b USING (id)", "large,small")
-	n.wantQuery("SELECT orders.name, latest.name FROM orders JOIN latest USING (id)", "small,large")
-	if r := n.try("query", "SELECT * FROM orders JOIN Orders USING (id)"); !strings.Contains(r.err, "give both an alias: FROM orders a JOIN Orders b") {
-		t.Errorf("a join without aliases: %s", r.err)
+	n.Tarn("query", "CREATE TABLE orders AS SELECT 1 AS id, 'small' AS name")
+	n.Tarn("query", "CREATE TABLE Orders AS SELECT 1 AS id, 'large' AS name")
+	n.Tarn("query", "CREATE VIEW latest AS SELECT * FROM Orders")
+	n.Tarn("query", "CREATE VIEW Latest AS SELECT * FROM orders")
+	n.WantQuery("SELECT a.name, b.name FROM orders a JOIN Orders b USING (id)", "small,large")
+	n.WantQuery("SELECT a.name, b.name FROM latest a JOIN Latest b USING (id)", "large,small")
+	n.WantQuery("SELECT orders.name, latest.name FROM orders JOIN latest USING (id)", "small,large")
+	if r := n.Try("query", "SELECT * FROM orders JOIN Orders USING (id)"); !strings.Contains(r.Stderr, "give both an alias: FROM orders a JOIN Orders b") {
+		t.Errorf("a join without aliases: %s", r.Stderr)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/tarnlake/tarn/internal/pgserver"
+	"github.com/tarnlake/tarn/test/kit/pgserver"
 )
 
 // postgresProgram returns the path of a PostgreSQL program, or skips the test.

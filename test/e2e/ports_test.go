@@ -9,8 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 )
@@ -35,45 +34,31 @@ type visitor struct {
 }
 
 // startAllPorts starts a node with logins that serves every protocol. The node's helpers act as its admin.
-func startAllPorts(t *testing.T, flags ...string) (*node, visitor) {
+func startAllPorts(t *testing.T, flags ...string) (*testproc.Node, visitor) {
 	t.Helper()
-	dir := filepath.Join(t.TempDir(), "lake")
-	(&node{t: t}).tarn("cluster", "init", "--dir", dir)
-	program, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
 	const free = "127.0.0.1:0"
-	n := startNode(t, dir, append([]string{"--sqld", program, "--gossip", free, "--postgres", free, "--flight-sql", free, "--s3", free, "--kafka", free}, flags...)...)
+	ports := []string{"--sqld", testproc.SQLD, "--postgres", free, "--flight-sql", free, "--s3", free, "--kafka", free}
+	n := testproc.StartSecured(t, append(ports, flags...)...)
 
-	admin := filepath.Join(dir, "admin.pem")
-	pem, err := os.ReadFile(admin)
-	if err != nil {
-		t.Fatal(err)
+	return n, visitor{
+		Node:      n.Addr,
+		HTTP:      n.HTTP,
+		Postgres:  n.Announced("PostgreSQL"),
+		FlightSQL: n.Announced("Flight SQL"),
+		S3:        strings.TrimPrefix(n.Announced("S3 and Iceberg"), "http://"),
+		Kafka:     n.Announced("Kafka"),
+		CA:        []byte(n.Tarn("cluster", "ca")),
 	}
-	n.env = []string{"TARN_CERT=" + admin}
-	n.options = []client.Option{client.WithCertificate(pem)}
-
-	at := map[string]string{}
-	for at["PostgreSQL"] == "" || at["Flight SQL"] == "" || at["S3 and Iceberg"] == "" || at["Kafka"] == "" {
-		line, isRunning := <-n.lines
-		if !isRunning {
-			t.Fatalf("the node has ended:\n%s", n.log)
-		}
-		protocol, addr, _ := strings.Cut(strings.TrimPrefix(line, "tarn: "), " at ")
-		at[protocol] = strings.TrimPrefix(addr, "http://")
-	}
-	return n, visitor{Node: n.addr, HTTP: n.http, Postgres: at["PostgreSQL"], FlightSQL: at["Flight SQL"], S3: at["S3 and Iceberg"], Kafka: at["Kafka"], CA: []byte(n.tarn("cluster", "ca"))}
 }
 
 // named returns the visitor with a new token.
-func (v visitor) named(n *node, name, role string) visitor {
-	n.t.Helper()
-	v.Token = strings.TrimSpace(n.tarn("token", "create", name, "--role", role))
+func (v visitor) named(n *testproc.Node, name, role string) visitor {
+	n.T.Helper()
+	v.Token = strings.TrimSpace(n.Tarn("token", "create", name, "--role", role))
 	var err error
-	v.Key, err = client.Call(n.t.Context(), n.dial(), wire.ActionAccessKey, wire.GetAccessKey{Token: name})
+	v.Key, err = client.Call(n.T.Context(), n.Dial(), wire.ActionAccessKey, wire.GetAccessKey{Token: name})
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
 	return v
 }
@@ -248,15 +233,15 @@ func (v visitor) wantAnswers(t *testing.T, query string, want int) {
 }
 
 // wantNoRestart fails the test if a process of the node has ended or panicked.
-func (n *node) wantNoRestart() {
-	n.t.Helper()
-	log := n.log.String()
-	if !n.isUp() {
-		n.t.Fatalf("the node ended; its log:\n%s", tail(log))
+func wantNoRestart(n *testproc.Node) {
+	n.T.Helper()
+	log := n.Log()
+	if !n.IsRunning() {
+		n.T.Fatalf("the node ended; its log:\n%s", tail(log))
 	}
 	for line := range strings.Lines(log) {
 		if strings.Contains(line, "panic") || strings.Contains(line, "process exited") || strings.Contains(line, "WARN") && strings.Contains(line, "tarn-sqld has ended") {
-			n.t.Fatalf("a process has ended or panicked: %.3000s\nthe log of the node:\n%s", line, tail(log))
+			n.T.Fatalf("a process has ended or panicked: %.3000s\nthe log of the node:\n%s", line, tail(log))
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bufio"
 	"fmt"
 	"math"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -19,57 +17,26 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // startSQLNode starts a node that answers all SQL.
-func startSQLNode(t *testing.T, flags ...string) *node {
+func startSQLNode(t *testing.T, flags ...string) *testproc.Node {
 	t.Helper()
-	path, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return startNode(t, t.TempDir(), append([]string{"--sqld", path}, flags...)...)
+	return testproc.Start(t, append([]string{"--sqld", testproc.SQLD}, flags...)...)
 }
 
 // servePostgres starts "tarn-sqld serve" for a node, and returns its address.
-func servePostgres(t *testing.T, n *node) (host, port string) {
+func servePostgres(t *testing.T, n *testproc.Node) (host, port string) {
 	t.Helper()
 	return serveClients(t, n, "PostgreSQL")
 }
 
 // serveClients starts "tarn-sqld serve" for a node, and returns its address for the clients of a protocol.
-func serveClients(t *testing.T, n *node, protocol string, flags ...string) (host, port string) {
+func serveClients(t *testing.T, n *testproc.Node, protocol string, flags ...string) (host, port string) {
 	t.Helper()
-	path, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(path, append([]string{"serve", "--listen", "127.0.0.1:0", "--addr", n.addr}, flags...)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	log, err := cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	var found []string
-	ready := regexp.MustCompile(protocol + ` clients" addr=([0-9.]+):([0-9]+)`)
-	lines := bufio.NewReader(log)
-	for found == nil {
-		line, err := lines.ReadString('\n')
-		if err != nil {
-			t.Fatalf("tarn-sqld serve ended without the address for %s: %v", protocol, err)
-		}
-		found = ready.FindStringSubmatch(line)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		if err := cmd.Wait(); err != nil {
-			t.Errorf("tarn-sqld serve: %v", err)
-		}
-	})
-	return found[1], found[2]
+	host, port, _ = strings.Cut(n.ServeSQL(protocol, flags...), ":")
+	return host, port
 }
 
 // TestHungryClient: a statement without tables runs in the user's process too, so its memory ends no session.
@@ -97,7 +64,7 @@ func TestEverydaySQLInPsql(t *testing.T) {
 }
 
 // comparePsql has psql run statements, and compares the answers with those of the Go client.
-func comparePsql(t *testing.T, n *node, statements []string) {
+func comparePsql(t *testing.T, n *testproc.Node, statements []string) {
 	t.Helper()
 	psql, err := exec.LookPath("psql")
 	if err != nil {
@@ -122,7 +89,7 @@ func comparePsql(t *testing.T, n *node, statements []string) {
 	if len(answers) != len(statements)+1 {
 		t.Fatalf("%d answers to %d statements", len(answers)-1, len(statements))
 	}
-	c := n.dial()
+	c := n.Dial()
 	for i, statement := range statements {
 		want := clientRows(t, c, statement)
 		var got []string
@@ -152,7 +119,7 @@ func TestPreparedCommit(t *testing.T) {
 			t.Errorf("%s: %v", statement, r.Err)
 		}
 	}
-	n.wantQuery("SELECT count(*) FROM t", "1")
+	n.WantQuery("SELECT count(*) FROM t", "1")
 }
 
 // TestPsqlCopy loads a CSV file with psql's \copy, and rows that are in its script.
@@ -169,7 +136,7 @@ func TestPsqlCopy(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err != nil || strings.Count(string(out), "COPY 2\n") != 2 {
 		t.Errorf("psql: %v\n%s", err, out)
 	}
-	n.wantQuery("SELECT id, name FROM t ORDER BY id", "1,\"a, b\"\n2,\n3,\n4,")
+	n.WantQuery("SELECT id, name FROM t ORDER BY id", "1,\"a, b\"\n2,\n3,\n4,")
 }
 
 // TestPsqlViews runs the commands of psql that describe views and schemas.
@@ -180,10 +147,10 @@ func TestPsqlViews(t *testing.T) {
 		t.Skip("psql is not installed: apt-get install postgresql-client")
 	}
 	n := startSQLNode(t)
-	n.tarn("query", "CREATE TABLE orders (id BIGINT NOT NULL, total DECIMAL(10,2))")
-	n.tarn("query", "CREATE SCHEMA shop")
-	n.tarn("query", "CREATE TABLE shop.customers (id BIGINT NOT NULL)")
-	n.tarn("query", "CREATE VIEW large AS SELECT id, total FROM orders WHERE total > 100")
+	n.Tarn("query", "CREATE TABLE orders (id BIGINT NOT NULL, total DECIMAL(10,2))")
+	n.Tarn("query", "CREATE SCHEMA shop")
+	n.Tarn("query", "CREATE TABLE shop.customers (id BIGINT NOT NULL)")
+	n.Tarn("query", "CREATE VIEW large AS SELECT id, total FROM orders WHERE total > 100")
 	host, port := servePostgres(t, n)
 	for command, want := range map[string]string{
 		`\d`:                "public|large|view|admin\npublic|orders|table|admin\n",

@@ -91,27 +91,21 @@ func TestSingleNodeIsPrivate(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	n := startSQLNode(t, "--allow-users", "1002", "--profiles", "on", "--postgres", ":0", "--flight-sql", ":0", "--s3", ":0")
-	at := map[string]string{}
-	for range 3 {
-		protocol, addr, _ := strings.Cut(strings.TrimPrefix(<-n.lines, "tarn: "), " at ")
-		at[protocol] = addr
-	}
-
 	for u, admitted := range map[localUser]bool{0: true, 1002: true, 54321: false} {
 		for port, err := range map[string]error{
-			"Flight":     u.flight(ctx, n.addr),
-			"PostgreSQL": u.postgres(ctx, at["PostgreSQL"]),
-			"Flight SQL": u.flightSQL(ctx, at["Flight SQL"]),
-			"S3":         u.get(at["S3 and Iceberg"] + "/lake?list-type=2"),
-			"Iceberg":    u.get(at["S3 and Iceberg"] + "/v1/namespaces"),
-			"profiles":   u.get("http://" + n.http + "/debug/pprof/"),
+			"Flight":     u.flight(ctx, n.Addr),
+			"PostgreSQL": u.postgres(ctx, n.Announced("PostgreSQL")),
+			"Flight SQL": u.flightSQL(ctx, n.Announced("Flight SQL")),
+			"S3":         u.get(n.Announced("S3 and Iceberg") + "/lake?list-type=2"),
+			"Iceberg":    u.get(n.Announced("S3 and Iceberg") + "/v1/namespaces"),
+			"profiles":   u.get("http://" + n.HTTP + "/debug/pprof/"),
 		} {
 			if admitted != (err == nil) || !admitted && !strings.Contains(err.Error(), "--allow-users 54321") {
 				t.Errorf("user %d, %s: %v", u, port, err)
 			}
 		}
 		for _, path := range []string{"/healthz", "/metrics"} {
-			if err := u.get("http://" + n.http + path); err != nil {
+			if err := u.get("http://" + n.HTTP + path); err != nil {
 				t.Errorf("user %d, %s: %v", u, path, err)
 			}
 		}

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -22,6 +21,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -30,13 +30,13 @@ import (
 func TestFilesOfANodeAreClosed(t *testing.T) {
 	t.Parallel()
 	defer syscall.Umask(syscall.Umask(0)) // which the node inherits
-	n := startNode(t, filepath.Join(t.TempDir(), "lake"))
-	if r := n.tryIn("a\nsecret\n", "ingest", "t", "-", "--format", "csv", "--create"); r.status != 0 {
-		t.Fatal(r.err)
+	n := testproc.Start(t)
+	if r := n.TryInput("a\nsecret\n", "ingest", "t", "-", "--format", "csv", "--create"); r.Status != 0 {
+		t.Fatal(r.Stderr)
 	}
-	n.stop()
+	n.Stop()
 	files := 0
-	err := filepath.WalkDir(n.dir, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(n.Dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -56,9 +56,9 @@ func TestFilesOfANodeAreClosed(t *testing.T) {
 // path, all batches one commit.
 func TestForeignPut(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
-	n.tarn("table", "create", "log", "--schema", "batch int64, line int64")
-	c, err := flight.NewClientWithMiddleware(n.addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	n := testproc.Start(t)
+	n.Tarn("table", "create", "log", "--schema", "batch int64, line int64")
+	c, err := flight.NewClientWithMiddleware(n.Addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,16 +88,16 @@ func TestForeignPut(t *testing.T) {
 	if _, err := stream.Recv(); err != io.EOF {
 		t.Errorf("after the receipt: %v; want the end", err)
 	}
-	n.wantQuery("SELECT count(*), sum(batch) FROM log", "21,21")
+	n.WantQuery("SELECT count(*), sum(batch) FROM log", "21,21")
 }
 
 // TestScansSeeWholeCommits appends batches that each add up to zero, from
 // several writers, while readers look: no reader ever sees another sum.
 func TestScansSeeWholeCommits(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
-	n.tarn("table", "create", "books", "--schema", "account int64, amount int64", "--partition-by", "bucket(4, account)", "--flush-interval", "5ms")
-	c := n.dial()
+	n := testproc.Start(t)
+	n.Tarn("table", "create", "books", "--schema", "account int64, amount int64", "--partition-by", "bucket(4, account)", "--flush-interval", "5ms")
+	c := n.Dial()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var writers sync.WaitGroup
@@ -144,11 +144,9 @@ func transfer(k int64) arrow.RecordBatch {
 // TestInterruptedIngest presses Ctrl-C in the middle of a stream.
 func TestInterruptedIngest(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, t.TempDir())
-	n.tarn("table", "create", "t", "--schema", "id int64, at timestamp[us], name string, price decimal(10,2)")
-	cmd := exec.Command(bin, "ingest", "t", "-", "--format", "csv")
-	cmd.Env = append(os.Environ(), "TARN_ADDR="+n.addr)
-	cmd.Dir = t.TempDir()
+	n := testproc.Start(t)
+	n.Tarn("table", "create", "t", "--schema", "id int64, at timestamp[us], name string, price decimal(10,2)")
+	cmd := n.Command("ingest", "t", "-", "--format", "csv")
 	var log bytes.Buffer
 	cmd.Stderr = &log
 	in, err := cmd.StdinPipe()
@@ -164,7 +162,7 @@ func TestInterruptedIngest(t *testing.T) {
 	if status := cmd.ProcessState.ExitCode(); status != 130 {
 		t.Errorf("status %d; want 130: %s", status, &log)
 	}
-	n.wantQuery("SELECT count(*) FROM t", "0")
+	n.WantQuery("SELECT count(*) FROM t", "0")
 }
 
 // TestFullDisk fills a small disk: writing stops with a clear error, and
@@ -176,36 +174,37 @@ func TestFullDisk(t *testing.T) {
 		t.Skipf("cannot mount a small disk: %v", err)
 	}
 	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
-	n := startNode(t, dir)
-	t.Cleanup(n.kill)
-	n.tarn("table", "create", "t", "--schema", "id int64, noise string")
+	n := testproc.NewNode(t)
+	n.Dir = dir
+	n.Start()
+	n.Tarn("table", "create", "t", "--schema", "id int64, noise string")
 	rows := 0
 	for round := range 200 {
-		r := n.tryIn(noise(round), "ingest", "t", "-", "--format", "csv")
-		if r.status == 0 {
+		r := n.TryInput(noise(round), "ingest", "t", "-", "--format", "csv")
+		if r.Status == 0 {
 			rows += 20000
 			continue
 		}
-		if r.status != 10 || !strings.Contains(r.err, "disk full") {
-			t.Fatalf("status %d; want 10 and the disk named: %s", r.status, r.err)
+		if r.Status != 10 || !strings.Contains(r.Stderr, "disk full") {
+			t.Fatalf("status %d; want 10 and the disk named: %s", r.Status, r.Stderr)
 		}
 		break
 	}
 	if rows == 0 || rows == 200*20000 {
 		t.Fatalf("%d rows went in; want a disk that fills", rows)
 	}
-	n.wantQuery("SELECT count(*), count(distinct id) FROM t", fmt.Sprintf("%d,%d", rows, rows))
-	n.tarn("segment", "verify", "t")
+	n.WantQuery("SELECT count(*), count(distinct id) FROM t", fmt.Sprintf("%d,%d", rows, rows))
+	n.Tarn("segment", "verify", "t")
 	fillUp(t, filepath.Join(dir, "of somebody else"))
-	if r := n.try("table", "create", "u", "--schema", "id int64"); r.status != 10 || !strings.Contains(r.err, "tarn table expire --all") {
-		t.Errorf("create on a disk without room: status %d; want 10 and the command that frees space: %s", r.status, r.err)
+	if r := n.Try("table", "create", "u", "--schema", "id int64"); r.Status != 10 || !strings.Contains(r.Stderr, "tarn table expire --all") {
+		t.Errorf("create on a disk without room: status %d; want 10 and the command that frees space: %s", r.Status, r.Stderr)
 	}
-	n.tarn("table", "expire", "--all", "--yes")
-	if r := n.try("query", "SELECT count(*) FROM t AS OF VERSION 2"); !strings.Contains(r.err, "no version 2") {
-		t.Errorf("an expired version: status %d: %s", r.status, r.err)
+	n.Tarn("table", "expire", "--all", "--yes")
+	if r := n.Try("query", "SELECT count(*) FROM t AS OF VERSION 2"); !strings.Contains(r.Stderr, "no version 2") {
+		t.Errorf("an expired version: status %d: %s", r.Status, r.Stderr)
 	}
-	n.tarn("table", "drop", "t", "--yes")
-	n.tarn("status")
+	n.Tarn("table", "drop", "t", "--yes")
+	n.Tarn("status")
 }
 
 // fillUp takes all room of a disk.

@@ -56,7 +56,7 @@ func (m cacheModel) check(t *testing.T, conn *pgx.Conn, after string) {
 func TestResultCacheModel(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--result-cache", "auto", "--postgres", ":0")
-	address := "postgres://ana@" + n.announced("PostgreSQL") + "/lake"
+	address := "postgres://ana@" + n.Announced("PostgreSQL") + "/lake"
 	connect := func() *pgx.Conn {
 		conn, err := pgx.Connect(t.Context(), address)
 		if err != nil {
@@ -102,7 +102,7 @@ func TestResultCacheModel(t *testing.T) {
 		run(reader, "COMMIT")
 		committed.check(t, reader, last)
 	}
-	if n.resultCacheHits() == 0 {
+	if resultCacheHits(n) == 0 {
 		t.Error("no result came from the cache")
 	}
 }

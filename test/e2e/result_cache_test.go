@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -12,15 +11,16 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc/credentials/insecure"
 )
 
 // resultCacheHits returns the node's metric.
-func (n *node) resultCacheHits() int {
-	n.t.Helper()
-	response, err := http.Get("http://" + n.http + "/metrics")
+func resultCacheHits(n *testproc.Node) int {
+	n.T.Helper()
+	response, err := http.Get("http://" + n.HTTP + "/metrics")
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
 	defer response.Body.Close()
 	text, _ := io.ReadAll(response.Body) // the pattern fails then
@@ -29,12 +29,12 @@ func (n *node) resultCacheHits() int {
 }
 
 // wantHits calls run, and checks how many calls the result cache has answered.
-func (n *node) wantHits(want int, what string, run func()) {
-	n.t.Helper()
-	before := n.resultCacheHits()
+func wantHits(n *testproc.Node, want int, what string, run func()) {
+	n.T.Helper()
+	before := resultCacheHits(n)
 	run()
-	if got := n.resultCacheHits() - before; got != want {
-		n.t.Errorf("%s: %d cache hits; want %d", what, got, want)
+	if got := resultCacheHits(n) - before; got != want {
+		n.T.Errorf("%s: %d cache hits; want %d", what, got, want)
 	}
 }
 
@@ -91,7 +91,7 @@ const resultCacheScript = `
 func TestResultCache(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--result-cache", "auto", "--merge", "off", "--postgres", ":0", "--flight-sql", ":0")
-	address := "postgres://ana@" + n.announced("PostgreSQL") + "/lake"
+	address := "postgres://ana@" + n.Announced("PostgreSQL") + "/lake"
 	sessions := map[string]*pgconn.PgConn{}
 	for _, name := range []string{"a", "b"} {
 		var err error
@@ -103,7 +103,7 @@ func TestResultCache(t *testing.T) {
 	}
 
 	for _, step := range regexp.MustCompile(`(\w): (.*) -> ?(\w*)( \*)?`).FindAllStringSubmatch(resultCacheScript, -1) {
-		n.wantHits(strings.Count(step[4], "*"), step[0], func() {
+		wantHits(n, strings.Count(step[4], "*"), step[0], func() {
 			results, err := sessions[step[1]].Exec(t.Context(), step[2]).ReadAll()
 			if err != nil {
 				t.Fatalf("%s: %v", step[0], err)
@@ -114,50 +114,47 @@ func TestResultCache(t *testing.T) {
 		})
 	}
 
-	n.wantHits(1, "parameters", func() {
+	wantHits(n, 1, "parameters", func() {
 		for _, id := range []string{"1", "2", "1"} {
-			n.wantQuery("SELECT id FROM t WHERE id = $1", id, "--param", id)
+			n.WantQuery("SELECT id FROM t WHERE id = $1", id, "--param", id)
 		}
 	})
 	const large = "SELECT * FROM range(10000)"
-	n.wantHits(1, "a large result", func() {
-		if first := n.query(large); first != n.query(large) || strings.Count(first, "\n") < 9999 {
+	wantHits(n, 1, "a large result", func() {
+		if first := n.Query(large); first != n.Query(large) || strings.Count(first, "\n") < 9999 {
 			t.Error("a large result differs, or is incomplete")
 		}
 	})
 	const join = "SELECT count(*) FROM t JOIN u USING (id), range(1)"
-	n.wantHits(0, "EXPLAIN ANALYZE", func() { n.tarn("sql", "-c", strings.Repeat("EXPLAIN ANALYZE "+join+";", 2)) })
-	n.wantHits(1, "the shell", func() { n.tarn("sql", "-c", join+";"+join+"; SET result_cache = off;"+join) })
+	wantHits(n, 0, "EXPLAIN ANALYZE", func() { n.Tarn("sql", "-c", strings.Repeat("EXPLAIN ANALYZE "+join+";", 2)) })
+	wantHits(n, 1, "the shell", func() { n.Tarn("sql", "-c", join+";"+join+"; SET result_cache = off;"+join) })
 
-	flight := dialFlightSQL(t, n.announced("Flight SQL"), insecure.NewCredentials())
+	flight := dialFlightSQL(t, n.Announced("Flight SQL"), insecure.NewCredentials())
 	query := func() { flight.want("1\n", flight.info(flight.Execute(t.Context(), join))) }
 	query()
-	n.wantHits(2, "the schema and the rows in Flight SQL", query)
+	wantHits(n, 2, "the schema and the rows in Flight SQL", query)
 	if _, err := flight.ExecuteUpdate(t.Context(), "SET result_cache = off"); err != nil {
 		t.Fatal(err)
 	}
-	n.wantHits(0, "Flight SQL without the cache", query)
+	wantHits(n, 0, "Flight SQL without the cache", query)
 }
 
 // TestResultCacheIsPrivate: users share no results, and a revoked token gets none.
 func TestResultCacheIsPrivate(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "lake")
-	admin := filepath.Join(dir, "admin.pem")
-	(&node{t: t}).tarn("cluster", "init", "--dir", dir)
-	n := startNode(t, dir, "--gossip", "127.0.0.1:0", "--result-cache", "1MiB")
-	n.tarn("sql", "-c", "CREATE TABLE t (id INT)", "--cert", admin)
-	ca := n.tarn("cluster", "ca", "--cert", admin)
+	n := testproc.StartSecured(t, "--result-cache", "1MiB")
+	n.Tarn("sql", "-c", "CREATE TABLE t (id INT)")
+	ca := n.Tarn("cluster", "ca")
 
 	var query func() error
 	for _, user := range []string{"ann", "bob"} {
-		token := strings.TrimSpace(n.tarn("token", "create", user, "--role", "reader", "--cert", admin))
-		c, err := client.Dial(t.Context(), n.addr, client.WithToken(token, []byte(ca)))
+		token := strings.TrimSpace(n.Tarn("token", "create", user, "--role", "reader"))
+		c, err := client.Dial(t.Context(), n.Addr, client.WithToken(token, []byte(ca)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		n.wantHits(1, user, func() {
+		wantHits(n, 1, user, func() {
 			clientRows(t, c, "SELECT count(*) FROM t")
 			clientRows(t, c, "SELECT count(*) FROM t")
 		})
@@ -167,8 +164,8 @@ func TestResultCacheIsPrivate(t *testing.T) {
 		}
 	}
 
-	n.tarn("token", "revoke", "bob", "--cert", admin)
-	n.wantHits(0, "a revoked token", func() {
+	n.Tarn("token", "revoke", "bob")
+	wantHits(n, 0, "a revoked token", func() {
 		if query() == nil {
 			t.Error("a revoked token got a result")
 		}

@@ -13,6 +13,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -32,56 +34,55 @@ const (
 )
 
 // loadRetail ingests the days, one commit a file.
-func loadRetail(t *testing.T) (*node, []string) {
-	dir := testData(t, "retail", "by-day")
+func loadRetail(t *testing.T) (*testproc.Node, []string) {
+	dir := kit.Data(t, "retail", "by-day")
 	files, err := filepath.Glob(filepath.Join(dir, "*.csv"))
 	if err != nil || len(files) != 305 {
 		t.Fatalf("%d files, %v; want 305", len(files), err)
 	}
-	n := startNode(t, t.TempDir())
-	n.tarn("ingest", "retail", files[0], "--create", "--partition-by", `month("InvoiceDate")`, "--sort-by", "InvoiceDate", "--key", "first")
-	n.tarn("table", "alter", "retail", "set", "retain-versions=1000") // otherwise a slow load loses old versions that need space
-	n.tarn("ingest", "retail", dir, "--key", "first")                 // does not load the first file again
+	n := testproc.Start(t)
+	n.Tarn("ingest", "retail", files[0], "--create", "--partition-by", `month("InvoiceDate")`, "--sort-by", "InvoiceDate", "--key", "first")
+	n.Tarn("table", "alter", "retail", "set", "retain-versions=1000") // otherwise a slow load loses old versions that need space
+	n.Tarn("ingest", "retail", dir, "--key", "first")                 // does not load the first file again
 	return n, files
 }
 
 func TestRetail(t *testing.T) {
 	t.Parallel()
 	n, files := loadRetail(t)
-	t.Run("command line", func(t *testing.T) { retailCLI(t, n) })
-	t.Run("Go client", func(t *testing.T) { retailClient(t, n) })
-	t.Run("another Flight client", func(t *testing.T) { retailFlight(t, n) })
-	t.Run("a version a day", func(t *testing.T) { retailVersions(t, n, files) })
-	t.Run("again", func(t *testing.T) { retailAgain(t, n) })
+	t.Run("command line", func(t *testing.T) { retailCLI(t, n.For(t)) })
+	t.Run("Go client", func(t *testing.T) { retailClient(t, n.For(t)) })
+	t.Run("another Flight client", func(t *testing.T) { retailFlight(t, n.For(t)) })
+	t.Run("a version a day", func(t *testing.T) { retailVersions(t, n.For(t), files) })
+	t.Run("again", func(t *testing.T) { retailAgain(t, n.For(t)) })
 	t.Run("mounted", func(t *testing.T) {
-		m := (&node{t: t, addr: n.addr}).mount()
+		m := n.For(t).Mount()
 		t.Run("Parquet by DuckDB", func(t *testing.T) { retailDuck(t, m) })
 		t.Run("CSV by sort and awk", func(t *testing.T) { retailAwk(t, m) })
 	})
 	t.Run("verify", func(t *testing.T) {
-		if out := n.tarn("segment", "verify", "retail"); !strings.Contains(out, "intact") {
+		if out := n.Tarn("segment", "verify", "retail"); !strings.Contains(out, "intact") {
 			t.Errorf("verify says %s", out)
 		}
 	})
 }
 
-func retailCLI(t *testing.T, n *node) {
-	n = &node{t: t, addr: n.addr}
-	n.wantQuery("SELECT "+retailDistinct+" FROM retail", retailCounts)
-	n.wantQuery(`SELECT sum("Quantity" * "UnitPrice"), min("InvoiceDate"), max("InvoiceDate") FROM retail`,
+func retailCLI(t *testing.T, n *testproc.Lake) {
+	n.WantQuery("SELECT "+retailDistinct+" FROM retail", retailCounts)
+	n.WantQuery(`SELECT sum("Quantity" * "UnitPrice"), min("InvoiceDate"), max("InvoiceDate") FROM retail`,
 		retailRevenue+","+retailFirst+","+retailLast)
-	n.wantQuery(`SELECT count(*) FROM retail WHERE "CustomerID" IS NULL`, retailNullIDs)
-	n.wantQuery(`SELECT count(*) FROM retail WHERE "Quantity" < 0`, retailReturns)
-	n.wantQuery(`SELECT count(*), sum("Quantity" * "UnitPrice") FROM retail WHERE "Country" = 'United Kingdom'`, retailUKRows+","+retailUK)
-	out := n.tarn("scan", "retail", "--where", "Country = 'United Kingdom'", "--select", "count(*), sum(Quantity*UnitPrice)", "--output", "csv")
+	n.WantQuery(`SELECT count(*) FROM retail WHERE "CustomerID" IS NULL`, retailNullIDs)
+	n.WantQuery(`SELECT count(*) FROM retail WHERE "Quantity" < 0`, retailReturns)
+	n.WantQuery(`SELECT count(*), sum("Quantity" * "UnitPrice") FROM retail WHERE "Country" = 'United Kingdom'`, retailUKRows+","+retailUK)
+	out := n.Tarn("scan", "retail", "--where", "Country = 'United Kingdom'", "--select", "count(*), sum(Quantity*UnitPrice)", "--output", "csv")
 	_, rows, _ := strings.Cut(strings.TrimSpace(out), "\n")
-	if want := retailUKRows + "," + retailUK; !sameCells(rows, want) {
+	if want := retailUKRows + "," + retailUK; !testproc.SameCells(rows, want) {
 		t.Errorf("tarn scan says %q; want %s", out, want)
 	}
 }
 
-func retailClient(t *testing.T, n *node) {
-	c := (&node{t: t, addr: n.addr}).dial()
+func retailClient(t *testing.T, n *testproc.Lake) {
+	c := n.Dial()
 	q := &expr.Query{
 		Table: "retail",
 		Where: expr.New(expr.Eq, expr.Col("Country"), expr.Str("United Kingdom")),
@@ -111,8 +112,8 @@ func retailClient(t *testing.T, n *node) {
 }
 
 // retailFlight uses arrow-go's client and bare SQL: nothing of ours.
-func retailFlight(t *testing.T, n *node) {
-	c, err := flight.NewClientWithMiddleware(n.addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+func retailFlight(t *testing.T, n *testproc.Lake) {
+	c, err := flight.NewClientWithMiddleware(n.Addr, nil, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,16 +145,15 @@ func retailFlight(t *testing.T, n *node) {
 		if err := rows.Err(); err != nil && err != io.EOF {
 			t.Fatal(err)
 		}
-		if got := strings.Join(cells, ","); !sameCells(got, want) {
+		if got := strings.Join(cells, ","); !testproc.SameCells(got, want) {
 			t.Errorf("%s\n got %s\nwant %s", query, got, want)
 		}
 	}
 }
 
 // retailVersions checks that the table after any day holds the files so far.
-func retailVersions(t *testing.T, n *node, files []string) {
-	n = &node{t: t, addr: n.addr}
-	c := n.dial()
+func retailVersions(t *testing.T, n *testproc.Lake, files []string) {
+	c := n.Dial()
 	history, err := c.History(t.Context(), "retail")
 	if err != nil {
 		t.Fatal(err)
@@ -172,8 +172,8 @@ func retailVersions(t *testing.T, n *node, files []string) {
 		}
 		if i%50 == 0 {
 			rows := fmt.Sprint(total)
-			n.wantQuery("SELECT count(*) FROM retail", rows, "--at", fmt.Sprint(v.Version))
-			n.wantQuery("SELECT count(*) FROM retail", rows, "--at", v.Time.UTC().Format("2006-01-02T15:04:05.999999999Z"))
+			n.WantQuery("SELECT count(*) FROM retail", rows, "--at", fmt.Sprint(v.Version))
+			n.WantQuery("SELECT count(*) FROM retail", rows, "--at", v.Time.UTC().Format("2006-01-02T15:04:05.999999999Z"))
 		}
 	}
 }
@@ -188,10 +188,9 @@ func csvRows(t *testing.T, file string) int64 {
 	return int64(strings.Count(string(b), "\n")) - 1
 }
 
-func retailAgain(t *testing.T, n *node) {
-	n = &node{t: t, addr: n.addr}
-	n.tarn("ingest", "retail", testData(t, "retail", "by-day"), "--key", "first")
-	n.wantQuery("SELECT count(*) FROM retail", fmt.Sprint(retailRows))
+func retailAgain(t *testing.T, n *testproc.Lake) {
+	n.Tarn("ingest", "retail", kit.Data(t, "retail", "by-day"), "--key", "first")
+	n.WantQuery("SELECT count(*) FROM retail", fmt.Sprint(retailRows))
 }
 
 func retailDuck(t *testing.T, mnt string) {
@@ -205,7 +204,7 @@ func retailDuck(t *testing.T, mnt string) {
 			`SELECT count(*) ` + from + hive + ` WHERE "Quantity" < 0`:                                                   retailReturns,
 			`SELECT min("InvoiceDate")::VARCHAR, max("InvoiceDate")::VARCHAR ` + from + hive:                             retailFirst + "," + retailLast,
 		} {
-			if got := duck(t, query); len(got) != 1 || !sameCells(got[0], want) {
+			if got := duck(t, query); len(got) != 1 || !testproc.SameCells(got[0], want) {
 				t.Errorf("DuckDB: %s\n got %v\nwant %s", query, got, want)
 			}
 		}

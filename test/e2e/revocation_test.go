@@ -11,12 +11,14 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/jackc/pgx/v5"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // revocationLake has a user ana, and a table t whose scan has ten batches of 64 KiB. The result exceeds the test client's
 // flow-control window, but fits in the Flight SQL port's window and in the result cache.
 type revocationLake struct {
-	node  *node
+	node  *testproc.Node
 	admin *pgx.Conn
 	ana   visitor
 }
@@ -31,7 +33,7 @@ func (l revocationLake) run(t *testing.T, script string) {
 // awaitQueries waits until ana's running query count equals count.
 func (l revocationLake) awaitQueries(t *testing.T, count string) {
 	t.Helper()
-	eventually(t, count+" running queries", func() bool {
+	kit.Await(t, count+" running queries", func() bool {
 		return textAnswer(t, l.admin, "SELECT count(*) FROM system.queries WHERE user_name = 'ana'") == count
 	})
 }
@@ -97,7 +99,7 @@ func (l revocationLake) cachedResult(t *testing.T) {
 	for rows.Next() {
 	}
 	rows.Release()
-	l.node.wantHits(1, "the second query", func() { rows = l.unread(t, query) })
+	wantHits(l.node, 1, "the second query", func() { rows = l.unread(t, query) })
 	l.run(t, "REVOKE SELECT ON t FROM ana")
 	l.awaitQueries(t, "0")
 	wantRevoked(t, rows)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,30 +11,25 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // securedLake is a cluster of one node with a PostgreSQL port.
 type securedLake struct {
-	*node
-	admin string // path of the administrator's certificate
-	port  string // of PostgreSQL
+	*testproc.Node
+	port string // of PostgreSQL
 }
 
 func startSecuredLake(t *testing.T) securedLake {
-	dir := filepath.Join(t.TempDir(), "lake")
-	(&node{t: t}).tarn("cluster", "init", "--dir", dir)
-	program, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := startNode(t, dir, "--sqld", program, "--gossip", "127.0.0.1:0", "--postgres", "127.0.0.1:0")
-	_, port, _ := net.SplitHostPort(n.announced("PostgreSQL"))
-	return securedLake{n, filepath.Join(dir, "admin.pem"), port}
+	n := testproc.StartSecured(t, "--sqld", testproc.SQLD, "--postgres", "127.0.0.1:0")
+	_, port, _ := net.SplitHostPort(n.Announced("PostgreSQL"))
+	return securedLake{n, port}
 }
 
 // connectAs opens a session with a new token that has a role.
 func (l securedLake) connectAs(t *testing.T, role string, statements ...string) *pgx.Conn {
-	token := strings.TrimSpace(l.tarn("token", "create", "token-"+role, "--role", role, "--cert", l.admin))
+	token := strings.TrimSpace(l.Tarn("token", "create", "token-"+role, "--role", role))
 	return connectTo(t, fmt.Sprintf("host=localhost port=%s user=%s password=%s sslmode=require", l.port, role, token), statements...)
 }
 
@@ -280,7 +274,7 @@ func TestNoCursorOutlastsARevocation(t *testing.T) {
 		}
 
 		run(admin, c.change)
-		eventually(t, "the end of the cursor", func() bool {
+		kit.Await(t, "the end of the cursor", func() bool {
 			got = textAnswer(t, ana, "FETCH 1 FROM c")
 			return got != "row"
 		})
@@ -388,5 +382,5 @@ func TestRevocationCancelsASortedResult(t *testing.T) {
 		t.Fatalf("%s queries are running", got)
 	}
 	textAnswer(t, admin, "REVOKE SELECT ON v FROM ana")
-	eventually(t, "the end of the query", func() bool { return textAnswer(t, admin, running) == "0" })
+	kit.Await(t, "the end of the query", func() bool { return textAnswer(t, admin, running) == "0" })
 }

@@ -36,7 +36,7 @@ func TestTasksAndViewsRunAsTheirOwners(t *testing.T) {
 	awaitAnswer(t, admin, "CREATE MATERIALIZED VIEW leak AS SELECT * FROM plain", "could replace it")
 	awaitAnswer(t, admin, "ALTER TABLE pay ADD y INTEGER; SELECT 'done'", "done")
 	awaitAnswer(t, etl, "REFRESH MATERIALIZED VIEW manual_a", "only the owner")
-	lake.tarn("token", "revoke", "token-writer", "--cert", lake.admin)
+	lake.Tarn("token", "revoke", "token-writer")
 	awaitAnswer(t, admin, "EXECUTE TASK task_c; SELECT 'done'", "done")
 	awaitAnswer(t, admin, "SELECT error FROM system.task_history WHERE task = 'task_c'", "revoked")
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc/credentials/insecure"
 )
 
@@ -25,11 +27,11 @@ const createPapers = `CREATE TABLE papers (id INTEGER, team TEXT, body TEXT) WIT
 func TestSearch(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--postgres", ":0", "--flight-sql", ":0")
-	pg := connectTo(t, "postgres://ana@"+n.announced("PostgreSQL")+"/lake", createPapers,
+	pg := connectTo(t, "postgres://ana@"+n.Announced("PostgreSQL")+"/lake", createPapers,
 		"CREATE TABLE teams AS SELECT 'a' AS team, 'Ames' AS site",
 		"CREATE VIEW team_a AS SELECT id, body FROM papers WHERE team = 'a'",
 		"CREATE VIEW best AS SELECT id, bm25(body, 'wing flutter') AS s FROM papers ORDER BY s DESC LIMIT 2")
-	flight := dialFlightSQL(t, n.announced("Flight SQL"), insecure.NewCredentials())
+	flight := dialFlightSQL(t, n.Announced("Flight SQL"), insecure.NewCredentials())
 
 	const top = "(SELECT id, team, round(bm25(body, 'wing flutter'), 2) AS s FROM papers ORDER BY s DESC, id LIMIT 3)"
 	for query, want := range map[string]string{
@@ -49,7 +51,7 @@ func TestSearch(t *testing.T) {
 		"SELECT (SELECT id FROM papers ORDER BY bm25(body, 'layer') DESC LIMIT 1) + 1":                                      "5",
 		"WITH bm25(x) AS (SELECT 7) SELECT x FROM bm25":                                                                     "7",
 	} {
-		if got := n.try("query", query, "--output", "csv"); !strings.HasSuffix(strings.ReplaceAll(got.out, ".0\n", "\n"), "\n"+want+"\n") {
+		if got := n.Try("query", query, "--output", "csv"); !strings.HasSuffix(strings.ReplaceAll(got.Stdout, ".0\n", "\n"), "\n"+want+"\n") {
 			t.Errorf("%s: got %+v; want %q", query, got, want)
 			continue
 		}
@@ -82,7 +84,7 @@ func TestSearch(t *testing.T) {
 		"SELECT id FROM papers ORDER BY bm25(body, 'wing', 'latin') LIMIT 1":                          "stemming is not supported",
 		"SELECT reverse(team) FROM papers ORDER BY bm25(id, 'wing') LIMIT 1":                          "must be a VARCHAR column",
 	} {
-		if got := n.try("query", query).err; !strings.Contains(got, want) {
+		if got := n.Try("query", query).Stderr; !strings.Contains(got, want) {
 			t.Errorf("%s: got %q; want %q", query, got, want)
 		}
 		if got := textAnswer(t, pg, query); !strings.Contains(got, want) {
@@ -110,7 +112,7 @@ func TestSearchHidesRows(t *testing.T) {
 
 // cranfield returns the texts in a file of the Cranfield collection. The number of a text is its index plus 1.
 func cranfield(t *testing.T, name string) (texts []string) {
-	file, err := os.ReadFile(testData(t, "cranfield", name))
+	file, err := os.ReadFile(kit.Data(t, "cranfield", name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +145,7 @@ func TestSearchQuality(t *testing.T) {
 		t.Skip("make test-search runs it")
 	}
 	t.Parallel()
-	judgements, err := os.ReadFile(testData(t, "cranfield", "cranqrel"))
+	judgements, err := os.ReadFile(kit.Data(t, "cranfield", "cranqrel"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +156,7 @@ func TestSearchQuality(t *testing.T) {
 		}
 	}
 
-	c := startNode(t, t.TempDir()).dial()
+	c := testproc.Start(t).Dial()
 	clientRows(t, c, createTexts)
 	insertTexts(t, c, 1, cranfield(t, "cran.all.1400"))
 	queries := cranfield(t, "cran.qry")
@@ -217,9 +219,8 @@ func TestSearchOnThreeNodes(t *testing.T) {
 		t.Skip("make test-search runs it")
 	}
 	texts := slices.Repeat(cranfield(t, "cran.all.1400"), 6)
-	merges := "off"
-	cluster := startLoopbackOf(t, func(int) []string { return []string{"--merge", merges} })
-	c := cluster.dial()
+	cluster := testproc.StartCluster(t, 3, "--merge", "off")
+	c := cluster.Dial()
 	clientRows(t, c, createTexts)
 	insertTexts(t, c, 0, texts)
 	clientRows(t, c, "DELETE FROM texts WHERE id % 11 = 0")
@@ -239,22 +240,22 @@ func TestSearchOnThreeNodes(t *testing.T) {
 		}
 	}
 	plan := func() string {
-		return cluster.all().query("EXPLAIN SELECT id FROM texts ORDER BY bm25(body, 'wing') DESC LIMIT 1")
+		return cluster.Query("EXPLAIN SELECT id FROM texts ORDER BY bm25(body, 'wing') DESC LIMIT 1")
 	}
 	if !strings.Contains(plan(), " on node ") || !strings.Contains(plan(), "bm25 in 24 segments") {
 		t.Fatalf("the search is not distributed: %s", plan())
 	}
 	compare("before merges")
 
-	merges = "on"
-	for i := range cluster.nodes {
-		cluster.restart(i)
+	for _, n := range cluster.Nodes {
+		n.Kill()
+		n.Start("--merge", "on")
 	}
 	for isMerged := regexp.MustCompile(`bm25 in [1-4] segment`); !isMerged.MatchString(plan()); {
 		time.Sleep(200 * time.Millisecond)
 	}
 	compare("after merges")
-	cluster.nodes[2].kill()
+	cluster.Nodes[2].Kill()
 	compare("without a node")
 }
 

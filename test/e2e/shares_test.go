@@ -21,6 +21,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -36,8 +38,8 @@ const (
 func TestShares(t *testing.T) {
 	t.Parallel()
 	n, nobody := startAllPorts(t)
-	n.tarn("table", "create", "base", "--schema", "id int64, k int64, s string")
-	if _, err := n.dial().Append(t.Context(), "base", rowsOf(rand.New(rand.NewPCG(1, 1)), 0, sharedRows, 800)); err != nil {
+	n.Tarn("table", "create", "base", "--schema", "id int64, k int64, s string")
+	if _, err := n.Dial().Append(t.Context(), "base", rowsOf(rand.New(rand.NewPCG(1, 1)), 0, sharedRows, 800)); err != nil {
 		t.Fatal(err)
 	}
 	bob := nobody.named(n, "bob", "reader")
@@ -49,7 +51,7 @@ func TestShares(t *testing.T) {
 	t.Run("hostile upload", func(t *testing.T) { hostileUpload(t, nobody, ann) })
 	t.Run("revoked token", func(t *testing.T) { revokedToken(t, n, ann) })
 	bob.wantAnswers(t, countShared, sharedRows)
-	n.wantNoRestart()
+	wantNoRestart(n)
 }
 
 // anonymousConnections: silent connections from Bob's own address are closed to let him in.
@@ -182,7 +184,7 @@ func commandOf(command proto.Message) *flight.FlightDescriptor {
 }
 
 // revokedToken: idle connections, statements, transactions and downloads end without a further request.
-func revokedToken(t *testing.T, n *node, ann visitor) {
+func revokedToken(t *testing.T, n *testproc.Node, ann visitor) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Second) // before any idle timeout
 	defer cancel()
 	deadline, _ := ctx.Deadline()
@@ -242,7 +244,7 @@ func revokedToken(t *testing.T, n *node, ann visitor) {
 		t.Fatal(err)
 	}
 
-	n.tarn("token", "revoke", "ann")
+	n.Tarn("token", "revoke", "ann")
 	for name, end := range ends {
 		if err := end(); err == nil || ctx.Err() != nil {
 			t.Errorf("%s has outlived the token: %v", name, err)
@@ -254,7 +256,7 @@ func revokedToken(t *testing.T, n *node, ann visitor) {
 		t.Fatal(err)
 	}
 	defer namesake.Close()
-	eventually(t, "the rollback of the transaction", func() bool {
+	kit.Await(t, "the rollback of the transaction", func() bool {
 		_, err := namesake.Schema(namesake.Transaction(tx.ID()).In(ctx), wire.Statement{SQL: countShared})
 		return err != nil && strings.Contains(err.Error(), "no such transaction")
 	})

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // terminal is a real terminal of tmux, in which a shell of Tarn runs.
@@ -20,10 +22,10 @@ type terminal struct {
 const patience = time.Minute
 
 // openShell runs "tarn sql" in a terminal of that width, with 24 rows. The home directory keeps the history.
-func (n *node) openShell(t *testing.T, home string, width int, env ...string) *terminal {
+func openShell(t *testing.T, n *testproc.Node, home string, width int, env ...string) *terminal {
 	t.Helper()
-	command := []string{"env", "HOME=" + home, "TARN_ADDR=" + n.addr, "LC_ALL=C.UTF-8", "PAGER=less"}
-	term := openTerminal(t, width, append(append(command, env...), bin, "sql")...)
+	command := []string{"env", "HOME=" + home, "TARN_ADDR=" + n.Addr, "LC_ALL=C.UTF-8", "PAGER=less"}
+	term := openTerminal(t, width, append(append(command, env...), testproc.Tarn, "sql")...)
 	term.waitFor(`\q quits`, "tarn>")
 	return term
 }
@@ -109,7 +111,7 @@ func containsInOrder(screen string, texts []string) bool {
 }
 
 // salesNode is a node with a table of 200 rows.
-func salesNode(t *testing.T, n *node) *node {
+func salesNode(t *testing.T, n *testproc.Node) *testproc.Node {
 	t.Helper()
 	rows := "id,country,amount\n"
 	for i := range 200 {
@@ -119,8 +121,8 @@ func salesNode(t *testing.T, n *node) *node {
 		}
 		rows += fmt.Sprintf("%d,%s,%d\n", i, country, i%3)
 	}
-	if r := n.tryIn(rows, "ingest", "sales", "-", "--format", "csv", "--create"); r.status != 0 {
-		t.Fatal(r.err)
+	if r := n.TryInput(rows, "ingest", "sales", "-", "--format", "csv", "--create"); r.Status != 0 {
+		t.Fatal(r.Stderr)
 	}
 	return n
 }
@@ -128,9 +130,9 @@ func salesNode(t *testing.T, n *node) *node {
 // TestShellEditing completes names, edits a statement of several lines, and finds it again in the next session.
 func TestShellEditing(t *testing.T) {
 	t.Parallel()
-	n := salesNode(t, startNode(t, t.TempDir()))
+	n := salesNode(t, testproc.Start(t))
 	home := t.TempDir()
-	x := n.openShell(t, home, 80)
+	x := openShell(t, n, home, 80)
 
 	x.write("SELECT max(am")
 	x.press("Tab") // a column, before any table is named
@@ -153,7 +155,7 @@ func TestShellEditing(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the history is %v, %v; want a file with mode 0600", info, err)
 	}
-	again := n.openShell(t, home, 80)
+	again := openShell(t, n, home, 80)
 	again.press("C-r")
 	again.write("largest")
 	again.press("Enter")
@@ -166,8 +168,8 @@ func TestShellPager(t *testing.T) {
 	if _, err := exec.LookPath("less"); err != nil {
 		t.Skip("this test needs less")
 	}
-	n := salesNode(t, startNode(t, t.TempDir()))
-	x := n.openShell(t, t.TempDir(), 80)
+	n := salesNode(t, testproc.Start(t))
+	x := openShell(t, n, t.TempDir(), 80)
 
 	x.enter("SELECT id FROM sales ORDER BY id;")
 	if screen := x.waitFor("│      0 │", "\n:"); strings.Contains(screen, "│     30 │") {
@@ -185,7 +187,7 @@ func TestShellPager(t *testing.T) {
 func TestShellCancel(t *testing.T) {
 	t.Parallel()
 	n := salesNode(t, startSQLNode(t))
-	x := n.openShell(t, t.TempDir(), 80)
+	x := openShell(t, n, t.TempDir(), 80)
 	x.enter("SELECT sum(amount * range) FROM sales, range(1000000000000);")
 	x.waitFor("running for", "100% of 200 rows read", "Ctrl-C cancels")
 	x.press("C-c")
@@ -215,9 +217,9 @@ func (x *terminal) waitForEnd() {
 // TestShellChart draws bars that fill the width of the terminal.
 func TestShellChart(t *testing.T) {
 	t.Parallel()
-	n := salesNode(t, startNode(t, t.TempDir()))
+	n := salesNode(t, testproc.Start(t))
 	for _, width := range []int{80, 200} {
-		x := n.openShell(t, t.TempDir(), width, "NO_COLOR=1")
+		x := openShell(t, n, t.TempDir(), width, "NO_COLOR=1")
 		x.enter("SELECT country, count(*) AS n FROM sales GROUP BY country ORDER BY country;")
 		x.waitFor("2 rows", "tarn>")
 		x.enter(`\chart`)

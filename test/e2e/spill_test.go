@@ -16,6 +16,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/jackc/pgx/v5"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // The table of TestSpill has the rows (i, k, s) for all i below its row count n. k is a permutation of i, and s is a text that starts with k.
@@ -77,7 +79,7 @@ func TestSpill(t *testing.T) {
 	}{
 		{"the client cancels", func(cancel func()) { cancel() }},
 		{"tarn-sqld is killed", func(func()) { s.killSQLD() }},
-		{"the node is killed", func(func()) { s.restart() }},
+		{"the node is killed", func(func()) { s.Restart() }},
 	}
 	for i, k := range kills {
 		for j, q := range spillQueries {
@@ -92,31 +94,25 @@ func TestSpill(t *testing.T) {
 func TestSpillOfEncryptedLake(t *testing.T) {
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "master.key")
-	if out, err := exec.Command(bin, "key", "generate", key).CombinedOutput(); err != nil {
+	if out, err := exec.Command(testproc.Tarn, "key", "generate", key).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	path, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
 	const query = "SELECT count(DISTINCT s) FROM (SELECT repeat(md5(i::VARCHAR), 7) AS s FROM range(400000) r(i))"
-	flags := []string{"--sqld", path, "--sqld-memory", "64MiB", "--master-key", key}
-	if r := startNode(t, t.TempDir(), flags...).try("query", query); !strings.Contains(r.err, "--encrypted-temp-dir") {
+	flags := []string{"--sqld", testproc.SQLD, "--sqld-memory", "64MiB", "--master-key", key}
+	if r := testproc.Start(t, flags...).Try("query", query); !strings.Contains(r.Stderr, "--encrypted-temp-dir") {
 		t.Errorf("without an encrypted directory: %+v", r)
 	}
-	if out := startNode(t, t.TempDir(), append(flags, "--encrypted-temp-dir", t.TempDir())...).tarn("query", query); !strings.Contains(out, "400000") {
+	if out := testproc.Start(t, append(flags, "--encrypted-temp-dir", t.TempDir())...).Tarn("query", query); !strings.Contains(out, "400000") {
 		t.Errorf("with an encrypted directory: %s", out)
 	}
 }
 
 // spilling is a node with a table that exceeds its memory limits.
 type spilling struct {
-	*node
+	*testproc.Node
 	isFull               bool
 	rows                 int64
 	nodeBytes, sqldBytes int64 // memory limits
-	flags                []string
-	postgres             string // address
 }
 
 func startSpilling(t *testing.T) *spilling {
@@ -127,22 +123,12 @@ func startSpilling(t *testing.T) *spilling {
 		s.sqldBytes = spillLimit
 	}
 
-	path, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.flags = []string{
-		"--sqld", path, "--postgres", "127.0.0.1:0",
+	s.Node = testproc.Start(t,
+		"--sqld", testproc.SQLD, "--postgres", "127.0.0.1:0",
 		"--memory-limit", fmt.Sprintf("%dMiB", s.nodeBytes>>20), "--sqld-memory", fmt.Sprintf("%dMiB", s.sqldBytes>>20),
-	}
-	s.start(t, t.TempDir())
-	s.tarn("query", fmt.Sprintf(spillTable, spillStep, s.rows))
+	)
+	s.Tarn("query", fmt.Sprintf(spillTable, spillStep, s.rows))
 	return s
-}
-
-func (s *spilling) start(t testing.TB, dir string) {
-	s.node = startNode(t, dir, s.flags...)
-	s.postgres = s.announced("PostgreSQL")
 }
 
 // spillPort runs a query through one protocol, and passes the first two columns of each row to row.
@@ -156,7 +142,7 @@ func (s *spilling) ports() []spillPort {
 }
 
 func (s *spilling) queryFlight(ctx context.Context, sql string, row func(a, b int64)) error {
-	c, err := client.Dial(ctx, s.addr)
+	c, err := client.Dial(ctx, s.Addr)
 	if err != nil {
 		return err
 	}
@@ -178,7 +164,7 @@ func (s *spilling) queryFlight(ctx context.Context, sql string, row func(a, b in
 }
 
 func (s *spilling) queryPostgres(ctx context.Context, sql string, row func(a, b int64)) error {
-	conn, err := pgx.Connect(ctx, "postgres://tarn@"+s.postgres+"/tarn")
+	conn, err := pgx.Connect(ctx, "postgres://tarn@"+s.Announced("PostgreSQL")+"/tarn")
 	if err != nil {
 		return err
 	}
@@ -220,7 +206,7 @@ func (s *spilling) interrupt(t *testing.T, port spillPort, q spillQuery, kill fu
 		ended <- port.query(ctx, q.sql, func(int64, int64) { <-ctx.Done() })
 	}()
 
-	eventually(t, "a spill file", func() bool { return len(s.files()) > 0 || len(ended) > 0 })
+	kit.Await(t, "a spill file", func() bool { return len(s.files()) > 0 || len(ended) > 0 })
 	if len(ended) > 0 {
 		t.Fatalf("the query ended without a spill file: %v", <-ended)
 	}
@@ -228,34 +214,29 @@ func (s *spilling) interrupt(t *testing.T, port spillPort, q spillQuery, kill fu
 	s.wantNoFiles(t)
 	cancel()
 	<-ended
-	s.wantQuery("SELECT count(*) FROM t a JOIN range(10) b(i) USING (i)", "10")
+	s.WantQuery("SELECT count(*) FROM t a JOIN range(10) b(i) USING (i)", "10")
 }
 
 // worker returns the id of the tarn-sqld process that runs statements.
 func (s *spilling) worker() int {
-	for _, pid := range s.children() {
+	for _, pid := range s.Children() {
 		if command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); bytes.Contains(command, []byte("--spill-dir")) {
 			return pid
 		}
 	}
-	s.t.Fatal("tarn-sqld does not run")
+	s.T.Fatal("tarn-sqld does not run")
 	return 0
 }
 
 func (s *spilling) killSQLD() {
 	if err := syscall.Kill(s.worker(), syscall.SIGKILL); err != nil {
-		s.t.Error(err)
+		s.T.Error(err)
 	}
-}
-
-func (s *spilling) restart() {
-	s.kill()
-	s.start(s.t, s.dir)
 }
 
 // files returns the spill files of the node.
 func (s *spilling) files() (paths []string) {
-	_ = filepath.WalkDir(filepath.Join(s.dir, "sqld"), func(path string, d fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(filepath.Join(s.Dir, "sqld"), func(path string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() { // files come and go
 			paths = append(paths, path)
 		}
@@ -266,13 +247,13 @@ func (s *spilling) files() (paths []string) {
 
 func (s *spilling) wantNoFiles(t *testing.T) {
 	t.Helper()
-	eventually(t, "the removal of all spill files", func() bool { return len(s.files()) == 0 })
+	kit.Await(t, "the removal of all spill files", func() bool { return len(s.files()) == 0 })
 }
 
 // wantBounded compares the peak memory of each process with its bound in docs/operations/node.md.
 func (s *spilling) wantBounded(t *testing.T) {
-	node := s.peak() - memoryOf(t, s.cmd.Process.Pid, "RssFile")
-	worker := peakOf(t, s.worker()) - memoryOf(t, s.worker(), "RssFile")
+	node := s.PeakBytes() - testproc.MemoryBytes(t, s.PID(), "RssFile")
+	worker := testproc.MemoryBytes(t, s.worker(), "VmHWM") - testproc.MemoryBytes(t, s.worker(), "RssFile")
 	t.Logf("peak memory: node %d MiB, tarn-sqld %d MiB", node>>20, worker>>20)
 	if node > spillLimit || worker > 2*s.sqldBytes+256<<20 {
 		t.Error("a process has exceeded its memory bound")

@@ -12,28 +12,19 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight/flightsql"
 	"github.com/jackc/pgx/v5"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 )
 
-// announced returns the address in the node's next line of output, which must be for the given protocol.
-func (n *node) announced(protocol string) string {
-	n.t.Helper()
-	addr, ok := strings.CutPrefix(<-n.lines, "tarn: "+protocol+" at ")
-	if !ok {
-		n.t.Fatalf("no address for %s, but %q:\n%s", protocol, addr, n.log)
-	}
-	return addr
-}
-
 // TestSQLPortsOfASingleNode: one command serves both protocols, on loopback only. Each connection has its own time zone.
 func TestSQLPortsOfASingleNode(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--postgres", ":0", "--flight-sql", ":0")
-	postgres := n.announced("PostgreSQL")
-	flight := n.announced("Flight SQL")
+	postgres := n.Announced("PostgreSQL")
+	flight := n.Announced("Flight SQL")
 	if !strings.HasPrefix(postgres, "127.0.0.1:") || !strings.HasPrefix(flight, "127.0.0.1:") {
 		t.Fatalf("a node without logins listens on %s and %s", postgres, flight)
 	}
@@ -54,7 +45,7 @@ func TestSQLPortsOfASingleNode(t *testing.T) {
 	berlin.want("2024\n", berlin.info(berlin.Execute(t.Context(), "SELECT year(b) FROM t")))
 	other.want("2023\n", other.info(other.Execute(t.Context(), "SELECT year(b) FROM t")))
 
-	n.stop()
+	n.Stop()
 	if conn, err := net.Dial("tcp", postgres); err == nil {
 		conn.Close()
 		t.Error("the PostgreSQL port outlives the node")
@@ -64,17 +55,10 @@ func TestSQLPortsOfASingleNode(t *testing.T) {
 // TestSQLPortsOfACluster: the cluster's authority certifies the host name, and clients need a token.
 func TestSQLPortsOfACluster(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "lake")
-	admin := filepath.Join(dir, "admin.pem")
-	(&node{t: t}).tarn("cluster", "init", "--dir", dir)
-	program, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := startNode(t, dir, "--sqld", program, "--gossip", "127.0.0.1:0", "--postgres", "127.0.0.1:0", "--flight-sql", "127.0.0.1:0")
-	_, port, _ := net.SplitHostPort(n.announced("PostgreSQL"))
-	token := strings.TrimSpace(n.tarn("token", "create", "ana", "--role", "writer", "--cert", admin))
-	ca := n.tarn("cluster", "ca", "--cert", admin)
+	n := testproc.StartSecured(t, "--sqld", testproc.SQLD, "--postgres", "127.0.0.1:0", "--flight-sql", "127.0.0.1:0")
+	_, port, _ := net.SplitHostPort(n.Announced("PostgreSQL"))
+	token := strings.TrimSpace(n.Tarn("token", "create", "ana", "--role", "writer"))
+	ca := n.Tarn("cluster", "ca")
 	caFile := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(caFile, []byte(ca), 0o600); err != nil {
 		t.Fatal(err)
@@ -93,7 +77,7 @@ func TestSQLPortsOfACluster(t *testing.T) {
 
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(ca))
-	f := dialFlightSQL(t, n.announced("Flight SQL"), credentials.NewTLS(&tls.Config{RootCAs: roots}))
+	f := dialFlightSQL(t, n.Announced("Flight SQL"), credentials.NewTLS(&tls.Config{RootCAs: roots}))
 	if _, err := f.ExecuteUpdate(t.Context(), "DELETE FROM t"); err == nil {
 		t.Error("Flight SQL works without a token")
 	}

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"database/sql"
@@ -9,10 +8,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,35 +19,21 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
-
-// sqldPath builds tarn-sqld, unless TARN_SQLD_BIN names one.
-var sqldPath = sync.OnceValues(func() (string, error) {
-	if path := os.Getenv("TARN_SQLD_BIN"); path != "" {
-		return path, nil
-	}
-	path := filepath.Join(os.TempDir(), fmt.Sprintf("tarn-sqld-%d", os.Getpid()))
-	build := exec.Command("go", "build", "-buildvcs=false", "-tags", "duckdb_arrow", "-ldflags", "-s -w", "-o", path, ".")
-	build.Dir = filepath.Join("..", "..", "sqld")
-	build.Env = append(os.Environ(), "CGO_ENABLED=1", "GOEXPERIMENT=simd", "GOWORK=")
-	out, err := build.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("building tarn-sqld: %w\n%s", err, out)
-	}
-	return path, nil
-})
 
 // shopTables are the tables of "tarn generate".
 var shopTables = []string{"products", "orders", "order_lines", "clicks"}
 
 // startShop starts a node with tarn-sqld, and loads the example shop into it. Its files are in dir.
-func startShop(t *testing.T, flags ...string) (n *node, dir string) {
+func startShop(t *testing.T, flags ...string) (n *testproc.Node, dir string) {
 	t.Helper()
 	n = startSQLNode(t, flags...)
 	dir = filepath.Join(t.TempDir(), "shop")
-	n.tarn("generate", dir, "--rows", "40000", "--file-rows", "9000")
+	n.Tarn("generate", dir, "--rows", "40000", "--file-rows", "9000")
 	for _, table := range shopTables {
-		n.tarn("ingest", table, filepath.Join(dir, table), "--create")
+		n.Tarn("ingest", table, filepath.Join(dir, table), "--create")
 	}
 	return n, dir
 }
@@ -80,7 +63,7 @@ func shopDuck(t *testing.T, dir string) *sql.DB {
 func TestEverydaySQL(t *testing.T) {
 	t.Parallel()
 	n, dir := startShop(t)
-	compareEveryday(t, n.dial(), dir)
+	compareEveryday(t, n.Dial(), dir)
 }
 
 // compareEveryday compares the answers to everyday.sql with those of DuckDB on the same files. Some statements
@@ -134,9 +117,9 @@ func TestSQLErrors(t *testing.T) {
 		{"INSERT INTO orders (order_id) SELECT nosuch FROM orders JOIN products ON true", `no column "nosuch"`},
 		{"INSERT INTO products (name) VALUES (1, (2)", "never closed"},
 	} {
-		got := n.try("query", test.statement)
-		if got.status == 0 || !strings.Contains(got.err, test.want) {
-			t.Errorf("%s: status %d, %s; want an error with %q", test.statement, got.status, got.err, test.want)
+		got := n.Try("query", test.statement)
+		if got.Status == 0 || !strings.Contains(got.Stderr, test.want) {
+			t.Errorf("%s: status %d, %s; want an error with %q", test.statement, got.Status, got.Stderr, test.want)
 		}
 	}
 }
@@ -144,11 +127,7 @@ func TestSQLErrors(t *testing.T) {
 // TestTypesOfDuckDB: values of types that tables do not have are written as DuckDB writes them, and stored as that text.
 func TestTypesOfDuckDB(t *testing.T) {
 	t.Parallel()
-	sqld, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := startNode(t, t.TempDir(), "--sqld", sqld)
+	n := testproc.Start(t, "--sqld", testproc.SQLD)
 	for value, want := range map[string]string{
 		"INTERVAL 14 MONTH":     "1 year 2 months",
 		"[INTERVAL '-1 day']":   `"[""-1 day""]"`,
@@ -159,12 +138,12 @@ func TestTypesOfDuckDB(t *testing.T) {
 		"['a']::VARIANT":        "[a]",
 		"340282366920938463463374607431768211455::UHUGEINT": "340282366920938463463374607431768211455",
 	} {
-		n.wantQuery("SELECT "+value, want)
+		n.WantQuery("SELECT "+value, want)
 	}
 
-	n.tarn("query", "CREATE TABLE wide AS SELECT 7::UHUGEINT AS n")
-	n.tarn("query", "INSERT INTO wide SELECT 8::UHUGEINT")
-	n.wantQuery("SELECT max(n::UHUGEINT) FROM wide", "8")
+	n.Tarn("query", "CREATE TABLE wide AS SELECT 7::UHUGEINT AS n")
+	n.Tarn("query", "INSERT INTO wide SELECT 8::UHUGEINT")
+	n.WantQuery("SELECT max(n::UHUGEINT) FROM wide", "8")
 }
 
 // TestKilledSQLD kills tarn-sqld in the middle of queries. Each gets its answer or an error that says
@@ -172,7 +151,7 @@ func TestTypesOfDuckDB(t *testing.T) {
 func TestKilledSQLD(t *testing.T) {
 	t.Parallel()
 	n, _ := startShop(t)
-	c := n.dial()
+	c := n.Dial()
 	statement := "SELECT count(*), sum(l.quantity) FROM order_lines l JOIN orders o USING (order_id) JOIN products p USING (product_id), range(1)"
 	want := answerOf(t, c, statement)
 	rounds := 30
@@ -205,8 +184,8 @@ func TestKilledSQLD(t *testing.T) {
 		}
 		answerOf(t, c, "SELECT count(*) FROM products") // by the node alone
 		child := 0                                      // between two starts there is no child, and kill(0) would signal the test's process group
-		eventually(t, "tarn-sqld", func() bool {
-			child = n.sqld()
+		kit.Await(t, "tarn-sqld", func() bool {
+			child = sqldOf(n)
 			return child != 0
 		})
 		if err := syscall.Kill(child, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
@@ -218,12 +197,12 @@ func TestKilledSQLD(t *testing.T) {
 	if failed.Load() == 0 {
 		t.Error("no query noticed that tarn-sqld was killed")
 	}
-	child := n.sqld()
-	n.stop()
+	child := sqldOf(n)
+	n.Stop()
 	if err := syscall.Kill(child, 0); child != 0 && !errors.Is(err, syscall.ESRCH) {
 		t.Errorf("tarn-sqld still runs when the node has ended: %v", err)
 	}
-	if _, err := os.Stat(filepath.Join(n.dir, "sqld")); !os.IsNotExist(err) {
+	if _, err := os.Stat(filepath.Join(n.Dir, "sqld")); !os.IsNotExist(err) {
 		t.Errorf("temporary files are left: %v", err)
 	}
 	t.Logf("%d answers, %d errors", answered.Load(), failed.Load())
@@ -234,7 +213,7 @@ func TestKilledSQLD(t *testing.T) {
 func TestHungryQuery(t *testing.T) {
 	t.Parallel()
 	n, _ := startShop(t, "--sqld-memory", "256MiB", "--sqld-spill", "64MiB")
-	c := n.dial()
+	c := n.Dial()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	hungry := make(chan error, 1)
@@ -258,10 +237,10 @@ func TestHungryQuery(t *testing.T) {
 func TestHungryValue(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--sqld-memory", "64MiB")
-	if r := n.try("query", "SELECT list_sum(range(1000000000))"); r.status == 0 || !strings.Contains(r.err, "the limit of the process is 64 MiB") {
-		t.Errorf("a list of 8 GB: status %d, %s", r.status, r.err)
+	if r := n.Try("query", "SELECT list_sum(range(1000000000))"); r.Status == 0 || !strings.Contains(r.Stderr, "the limit of the process is 64 MiB") {
+		t.Errorf("a list of 8 GB: status %d, %s", r.Status, r.Stderr)
 	}
-	n.wantQuery("SELECT list_sum(range(10))", "45")
+	n.WantQuery("SELECT list_sum(range(10))", "45")
 }
 
 // answerOf returns the rows of a statement as text.
@@ -274,39 +253,14 @@ func answerOf(t *testing.T, c *client.Client, statement string) string {
 	return fmt.Sprint(rows)
 }
 
-// sqld returns the process id of the node's tarn-sqld, or 0.
-func (n *node) sqld() int { return append(n.children(), 0)[0] }
-
-// children returns the ids of the node's child processes.
-func (n *node) children() (ids []int) {
-	pid := n.cmd.Process.Pid
-	children, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	for _, path := range children {
-		list, _ := os.ReadFile(path) // the thread may have ended
-		for _, child := range bytes.Fields(list) {
-			if id, err := strconv.Atoi(string(child)); err == nil {
-				ids = append(ids, id)
-			}
-		}
-	}
-	return ids
-}
-
 // TestDifferentialSQLD asks the random questions of TestDifferential through tarn-sqld, by making
 // subqueries of them. DuckDB gives the same answer to its own copy of the rows, whatever filters the node
 // applies for it. All types that both have are in the tables.
 func TestDifferentialSQLD(t *testing.T) {
 	t.Parallel()
-	path, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
 	seed := envInt(t, "TARN_DIFF_SEED", 1)
 	tables := diffTables(rand.New(rand.NewPCG(uint64(seed), 0)))
-	d := &differ{tarn: diffNode(t, tables, path), duck: diffDuck(t, tables)}
+	d := &differ{tarn: diffNode(t, tables, testproc.SQLD), duck: diffDuck(t, tables)}
 	for _, table := range tables {
 		d.compareSQLD(t, &diffQuery{sql: "SELECT * FROM " + table.name})
 	}
@@ -345,40 +299,36 @@ func (d *differ) compareSQLD(t *testing.T, q *diffQuery) {
 // TestSQLOnThreeNodes: a cluster gives the answers of a single node. Every node answers a join, although only one has
 // tarn-sqld, which reads with the rights of a token that may only read. When that is revoked, it reads no more.
 func TestSQLOnThreeNodes(t *testing.T) {
-	path, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := startLoopbackOf(t, func(node int) []string {
-		if node == 1 {
-			return []string{"--sqld", path}
+	c := testproc.NewCluster(t, func(n *testproc.Node) {
+		program := testproc.SQLD
+		if n.Name != "n1" {
+			program += "-missing"
 		}
-		return []string{"--sqld", path + "-missing"}
+		n.Flags = append(n.Flags, "--sqld", program)
 	})
+	c.Grow(3)
 	dir := filepath.Join(t.TempDir(), "shop")
-	c.all().tarn("generate", dir, "--rows", "4000")
+	c.Tarn("generate", dir, "--rows", "4000")
 	for _, table := range shopTables {
-		c.all().tarn("ingest", table, filepath.Join(dir, table), "--create")
+		c.Tarn("ingest", table, filepath.Join(dir, table), "--create")
 	}
-	compareEveryday(t, c.dial(), dir)
+	compareEveryday(t, c.Dial(), dir)
 
-	token := strings.TrimSpace(c.all().tarn("token", "create", "anna"))
+	token := strings.TrimSpace(c.Tarn("token", "create", "anna"))
 	ca := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(ca, []byte(c.all().tarn("cluster", "ca")), 0o600); err != nil {
+	if err := os.WriteFile(ca, []byte(c.Tarn("cluster", "ca")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	orders := c.all().query("SELECT count(*) FROM orders")
-	admin := os.Getenv("TARN_CERT")
-	t.Setenv("TARN_CERT", "")
+	orders := c.Query("SELECT count(*) FROM orders")
 	join := "SELECT count(*) FROM orders a FULL JOIN orders b USING (order_id)"
 	anna := []string{"--token", token, "--ca", ca}
-	for _, addr := range c.addrs {
-		(&node{t: t, addr: addr}).wantQuery(join, orders, anna...)
+	for _, n := range c.Nodes {
+		testproc.At(t, n.Addr).WantQuery(join, orders, anna...)
 	}
-	(&node{t: t, addr: c.addrs[0]}).tarn("token", "revoke", "anna", "--cert", admin)
-	got := (&node{t: t, addr: c.addrs[0]}).try(append([]string{"query", join}, anna...)...)
-	if got.status == 0 || !strings.Contains(got.err, "revoked") {
-		t.Errorf("with a revoked token: status %d, %s", got.status, got.err)
+	c.Nodes[0].Tarn("token", "revoke", "anna")
+	got := testproc.At(t, c.Nodes[0].Addr).Try(append([]string{"query", join}, anna...)...)
+	if got.Status == 0 || !strings.Contains(got.Stderr, "revoked") {
+		t.Errorf("with a revoked token: status %d, %s", got.Status, got.Stderr)
 	}
 }
 
@@ -386,14 +336,14 @@ func TestSQLOnThreeNodes(t *testing.T) {
 func TestLargeJoins(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	n.tarn("query", "CREATE TABLE people AS SELECT i AS id, 'school ' || i % 5 AS school FROM range(60000) r(i)")
-	n.tarn("query", "CREATE TABLE gifts AS SELECT i AS id, i * 7 % 60000 AS giver, i * 11 % 60000 AS taker FROM range(2000) r(i)")
+	n.Tarn("query", "CREATE TABLE people AS SELECT i AS id, 'school ' || i % 5 AS school FROM range(60000) r(i)")
+	n.Tarn("query", "CREATE TABLE gifts AS SELECT i AS id, i * 7 % 60000 AS giver, i * 11 % 60000 AS taker FROM range(2000) r(i)")
 	const join = "SELECT count(*) FROM gifts g, people a, people b WHERE g.giver = a.id AND g.taker = b.id AND a.school = b.school"
-	if plan := n.query("EXPLAIN " + join); !strings.Contains(plan, "joined in the order of the statement") {
+	if plan := n.Query("EXPLAIN " + join); !strings.Contains(plan, "joined in the order of the statement") {
 		t.Errorf("the plan is %s", plan)
 	}
-	n.wantQuery(join, "400")
-	if plan := n.query("EXPLAIN SELECT count(*) FROM gifts g, people a, people b WHERE g.giver = a.id AND g.taker = b.id"); strings.Contains(plan, "order of the statement") {
+	n.WantQuery(join, "400")
+	if plan := n.Query("EXPLAIN SELECT count(*) FROM gifts g, people a, people b WHERE g.giver = a.id AND g.taker = b.id"); strings.Contains(plan, "order of the statement") {
 		t.Errorf("the plan of a join without text is %s", plan)
 	}
 }
@@ -402,11 +352,11 @@ func TestLargeJoins(t *testing.T) {
 func TestOldVersions(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	n.tarn("query", "CREATE SCHEMA shop")
-	n.tarn("query", "CREATE TABLE shop.prices AS SELECT 1 AS id, 10 AS price") // version 2
-	n.tarn("query", "CREATE VIEW first AS SELECT * FROM shop.prices AS OF VERSION 2")
-	n.tarn("query", "INSERT INTO shop.prices VALUES (2, 20)")
-	n.tarn("query", "ALTER TABLE shop.prices DROP COLUMN price")
+	n.Tarn("query", "CREATE SCHEMA shop")
+	n.Tarn("query", "CREATE TABLE shop.prices AS SELECT 1 AS id, 10 AS price") // version 2
+	n.Tarn("query", "CREATE VIEW first AS SELECT * FROM shop.prices AS OF VERSION 2")
+	n.Tarn("query", "INSERT INTO shop.prices VALUES (2, 20)")
+	n.Tarn("query", "ALTER TABLE shop.prices DROP COLUMN price")
 	for statement, want := range map[string]string{
 		"SELECT n.id, o.price FROM shop.prices n LEFT JOIN shop.prices AS OF VERSION 2 o USING (id) ORDER BY 1":                 "1,10\n2,",
 		"SELECT count(*), max(prices.price) FROM shop.prices AT (VERSION => 3) JOIN shop.prices n ON n.id = shop.prices.id":     "2,20",
@@ -415,7 +365,7 @@ func TestOldVersions(t *testing.T) {
 		"SELECT median(DISTINCT id) FROM shop.prices AS OF TIMESTAMP '" + time.Now().UTC().Format(time.RFC3339Nano) + "' -- AS OF VERSION": "1.5",
 		"SELECT 'x AS OF VERSION 2' || id FROM shop.prices WHERE id = 1":                                                                   "x AS OF VERSION 21",
 	} {
-		n.wantQuery(statement, want)
+		n.WantQuery(statement, want)
 	}
 	for statement, want := range map[string]string{
 		"SELECT mode(id) FROM shop.prices AS OF VERSION 99":    "99",
@@ -424,8 +374,8 @@ func TestOldVersions(t *testing.T) {
 		"SELECT mode(id) FROM shop.prices AS OF VERSION 'two'": `no version named "two"`,
 		"SELECT mode(id) FROM shop.prices AS OF VERSION '2nd'": "not a valid table version",
 	} {
-		if r := n.try("query", statement); r.status == 0 || !strings.Contains(r.err, want) {
-			t.Errorf("%s: status %d, %s; want an error with %q", statement, r.status, r.err, want)
+		if r := n.Try("query", statement); r.Status == 0 || !strings.Contains(r.Stderr, want) {
+			t.Errorf("%s: status %d, %s; want an error with %q", statement, r.Status, r.Stderr, want)
 		}
 	}
 }
@@ -434,12 +384,12 @@ func TestOldVersions(t *testing.T) {
 func TestUncomputable(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	n.tarn("query", "CREATE TABLE large (i BIGINT, t VARCHAR)")
-	n.tarn("query", "INSERT INTO large VALUES (9223372036854775807, '1_000'), (9223372036854775807, 'x')")
-	n.wantQuery("SELECT sum(i) FROM large", "18446744073709551614")
-	n.wantQuery("SELECT CAST(t AS BIGINT) FROM large WHERE t <> 'x'", "1000")
-	if r := n.try("query", "SELECT CAST(t AS BIGINT) FROM large"); r.status == 0 || !strings.Contains(r.err, `"x" of type VARCHAR cannot be cast`) {
-		t.Errorf("a text without a number: status %d, %s", r.status, r.err)
+	n.Tarn("query", "CREATE TABLE large (i BIGINT, t VARCHAR)")
+	n.Tarn("query", "INSERT INTO large VALUES (9223372036854775807, '1_000'), (9223372036854775807, 'x')")
+	n.WantQuery("SELECT sum(i) FROM large", "18446744073709551614")
+	n.WantQuery("SELECT CAST(t AS BIGINT) FROM large WHERE t <> 'x'", "1000")
+	if r := n.Try("query", "SELECT CAST(t AS BIGINT) FROM large"); r.Status == 0 || !strings.Contains(r.Stderr, `"x" of type VARCHAR cannot be cast`) {
+		t.Errorf("a text without a number: status %d, %s", r.Status, r.Stderr)
 	}
 }
 
@@ -447,9 +397,12 @@ func TestUncomputable(t *testing.T) {
 func TestUUIDs(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	n.tarn("query", "CREATE TABLE keys (k UUID, n BIGINT)")
-	n.tarn("query", "INSERT INTO keys VALUES ('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', 1), (NULL, 2)")
-	n.tarn("query", "CREATE TABLE copies AS SELECT a.k, n FROM keys a JOIN keys b USING (n)")
-	n.wantQuery("SELECT k FROM copies ORDER BY n", "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11\n")
-	n.wantQuery("SELECT column_type FROM (DESCRIBE copies) WHERE column_name = 'k'", "UUID")
+	n.Tarn("query", "CREATE TABLE keys (k UUID, n BIGINT)")
+	n.Tarn("query", "INSERT INTO keys VALUES ('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', 1), (NULL, 2)")
+	n.Tarn("query", "CREATE TABLE copies AS SELECT a.k, n FROM keys a JOIN keys b USING (n)")
+	n.WantQuery("SELECT k FROM copies ORDER BY n", "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11\n")
+	n.WantQuery("SELECT column_type FROM (DESCRIBE copies) WHERE column_name = 'k'", "UUID")
 }
+
+// sqldOf returns the process id of a node's tarn-sqld, or 0.
+func sqldOf(n *testproc.Node) int { return append(n.Children(), 0)[0] }

@@ -15,6 +15,8 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/shell/session"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // changeTests are the folders with DuckDB's own tests of statements that change rows.
@@ -27,9 +29,10 @@ var unlikeTarn = regexp.MustCompile(`(?i)\b(?:unique|references|generated|trigge
 // expects, or it stops at a statement that Tarn refuses. No answer may be wrong.
 func TestDuckDBChanges(t *testing.T) {
 	t.Parallel()
-	root := testData(t, "duckdb", "sql")
+	root := kit.Data(t, "duckdb", "sql")
 	r := &logicRunner{T: t}
-	r.start(t.TempDir())
+	r.node = startSQLNode(t)
+	r.client = r.node.Dial()
 
 	count := map[string]int{}
 	for _, path := range logicFiles(t, root) {
@@ -128,7 +131,7 @@ func sqlOf(records []logicRecord) string {
 // logicRunner runs files, one after another.
 type logicRunner struct {
 	*testing.T
-	node       *node
+	node       *testproc.Node
 	client     *client.Client
 	sessions   map[string]*session.Session // by the names of connections in a file
 	nullsFirst bool
@@ -147,8 +150,9 @@ func (r *logicRunner) run(path string, records []logicRecord) (stop string) {
 			r.clear()
 		case "restart":
 			r.endSessions()
-			r.node.stop()
-			r.start(r.node.dir)
+			r.node.Stop()
+			r.node.Start()
+			r.client = r.node.Dial()
 		case "require": // a property of DuckDB
 		case "statement", "query":
 			err := r.statement(record)
@@ -187,17 +191,6 @@ func (r *logicRunner) endSessions() {
 		}
 		delete(r.sessions, name)
 	}
-}
-
-// start starts the node.
-func (r *logicRunner) start(dir string) {
-	r.Helper()
-	path, err := sqldPath()
-	if err != nil {
-		r.Fatal(err)
-	}
-	r.node = startNode(r.T, dir, "--sqld", path)
-	r.client = r.node.dial()
 }
 
 // clear drops all tables and schemas.
@@ -292,5 +285,5 @@ func rowsOfResult(result *client.Result, err error) (rows []string, _ error) {
 // sameLogicRow compares cells as values: 1.50 is 1.5, and a true value may be 1.
 func sameLogicRow(got, want string) bool {
 	plain := strings.NewReplacer("true", "1", "false", "0", "\t", "\n", " ", "", `"`, "", "'", "")
-	return sameCells(plain.Replace(got), plain.Replace(want))
+	return testproc.SameCells(plain.Replace(got), plain.Replace(want))
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // sqlSuite is a benchmark of analytical SQL. DuckDB makes its tables.
@@ -89,10 +90,6 @@ func TestSQLSuites(t *testing.T) {
 }
 
 func (s *sqlSuite) run(t *testing.T, scale float64, thorough bool) {
-	sqld, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
 	duck := suiteDuck(t)
 	s.tables(t, duck, scale)
 	files := exportTables(t, duck)
@@ -101,18 +98,18 @@ func (s *sqlSuite) run(t *testing.T, scale float64, thorough bool) {
 		t.Fatalf("%d queries; want %d", len(queries), s.count)
 	}
 
-	n := startNode(t, t.TempDir(), "--sqld", sqld)
-	ingestTables(n, files)
-	t.Run("one node", func(t *testing.T) { compareSuite(t, n.dial(), duck, queries) })
+	n := testproc.Start(t, "--sqld", testproc.SQLD)
+	ingestTables(n.Lake, files)
+	t.Run("one node", func(t *testing.T) { compareSuite(t, n.Dial(), duck, queries) })
 	if !thorough {
 		return
 	}
 	t.Run("psql", func(t *testing.T) { comparePsql(t, n, queries) })
-	n.stop()
+	n.Stop()
 	t.Run("three nodes", func(t *testing.T) {
-		c := startLoopback(t, "--sqld", sqld)
-		ingestTables(c.all(), files)
-		compareSuite(t, c.dial(), duck, queries)
+		c := testproc.StartCluster(t, 3, "--sqld", testproc.SQLD)
+		ingestTables(c.Lake, files)
+		compareSuite(t, c.Dial(), duck, queries)
 	})
 }
 
@@ -187,10 +184,10 @@ func exportTables(t *testing.T, duck *sql.DB) map[string]string {
 	return files
 }
 
-func ingestTables(n *node, files map[string]string) {
-	n.t.Helper()
+func ingestTables(n *testproc.Lake, files map[string]string) {
+	n.T.Helper()
 	for table, file := range files {
-		n.tarn("ingest", table, file, "--create")
+		n.Tarn("ingest", table, file, "--create")
 	}
 }
 

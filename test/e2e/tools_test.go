@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // The tests in this file run BI tools on a lake. "make test-tools" installs the tools, and says where they are.
@@ -35,40 +37,40 @@ func TestDBT(t *testing.T) {
 		}
 	}
 
-	n.tarn("query", "CREATE SCHEMA shop")
-	n.tarn("query", "CREATE TABLE shop.orders (id BIGINT NOT NULL, country VARCHAR, placed TIMESTAMP, total DECIMAL(10,2))")
-	n.tarn("query", "INSERT INTO shop.orders VALUES (1, 'IT', '2024-05-01', 20), (2, 'IT', '2024-05-02', 150), (3, 'FR', '2024-05-03', 100)")
-	n.tarn("query", "CREATE TABLE shop.customers (id BIGINT NOT NULL, city VARCHAR, updated TIMESTAMP)")
-	n.tarn("query", "INSERT INTO shop.customers SELECT *, '2024-05-01' FROM (VALUES (1, 'Rome'), (2, 'Lyon'), (3, 'Graz'), (4, 'Bern'), (5, 'Oslo'))")
+	n.Tarn("query", "CREATE SCHEMA shop")
+	n.Tarn("query", "CREATE TABLE shop.orders (id BIGINT NOT NULL, country VARCHAR, placed TIMESTAMP, total DECIMAL(10,2))")
+	n.Tarn("query", "INSERT INTO shop.orders VALUES (1, 'IT', '2024-05-01', 20), (2, 'IT', '2024-05-02', 150), (3, 'FR', '2024-05-03', 100)")
+	n.Tarn("query", "CREATE TABLE shop.customers (id BIGINT NOT NULL, city VARCHAR, updated TIMESTAMP)")
+	n.Tarn("query", "INSERT INTO shop.customers SELECT *, '2024-05-01' FROM (VALUES (1, 'Rome'), (2, 'Lyon'), (3, 'Graz'), (4, 'Bern'), (5, 'Oslo'))")
 	run("build")
 	const revenue = "SELECT name, orders, revenue FROM marts.revenue ORDER BY name"
-	n.wantQuery(revenue, "France,1,100.00\nItaly,2,170.00")
-	n.wantQuery("SELECT id FROM marts.large_orders ORDER BY id", "2\n3")
-	n.wantQuery("SELECT id FROM marts.italian_orders ORDER BY id", "1\n2")
-	n.wantQuery("SELECT country, id FROM marts.last_orders ORDER BY id", "IT,2\nFR,3")
+	n.WantQuery(revenue, "France,1,100.00\nItaly,2,170.00")
+	n.WantQuery("SELECT id FROM marts.large_orders ORDER BY id", "2\n3")
+	n.WantQuery("SELECT id FROM marts.italian_orders ORDER BY id", "1\n2")
+	n.WantQuery("SELECT country, id FROM marts.last_orders ORDER BY id", "IT,2\nFR,3")
 	const totals = "SELECT * FROM marts.country_totals JOIN marts.revenue_ranks ON total = revenue ORDER BY place"
-	n.wantQuery(totals, "IT,170.00,1,170.00\nFR,100.00,2,100.00")
+	n.WantQuery(totals, "IT,170.00,1,170.00\nFR,100.00,2,100.00")
 
-	n.tarn("query", "INSERT INTO shop.orders VALUES (4, 'FR', '2024-05-04', 300), (5, 'IT', '2024-05-05', 1)")
-	n.tarn("query", "UPDATE shop.customers SET city = 'Nice' WHERE id = 2")          // only the strategy check detects this change
-	n.tarn("query", "UPDATE shop.customers SET updated = '2024-05-02' WHERE id = 3") // only the strategy timestamp detects this change
-	n.tarn("query", "DELETE FROM shop.customers WHERE id = 4")
-	n.tarn("query", "UPDATE shop.customers SET city = NULL, updated = '2024-05-03' WHERE id = 5")
-	n.tarn("query", "INSERT INTO shop.customers VALUES (6, 'Riga', '2024-05-04')")
+	n.Tarn("query", "INSERT INTO shop.orders VALUES (4, 'FR', '2024-05-04', 300), (5, 'IT', '2024-05-05', 1)")
+	n.Tarn("query", "UPDATE shop.customers SET city = 'Nice' WHERE id = 2")          // only the strategy check detects this change
+	n.Tarn("query", "UPDATE shop.customers SET updated = '2024-05-02' WHERE id = 3") // only the strategy timestamp detects this change
+	n.Tarn("query", "DELETE FROM shop.customers WHERE id = 4")
+	n.Tarn("query", "UPDATE shop.customers SET city = NULL, updated = '2024-05-03' WHERE id = 5")
+	n.Tarn("query", "INSERT INTO shop.customers VALUES (6, 'Riga', '2024-05-04')")
 	run("build")
-	n.wantQuery(revenue, "France,2,400.00\nItaly,3,171.00")
-	n.wantQuery("SELECT id FROM marts.large_orders ORDER BY id", "2\n3\n4")
-	n.wantQuery("SELECT id FROM marts.italian_orders ORDER BY id", "1\n2\n5")
-	n.wantQuery("SELECT country, id FROM marts.last_orders ORDER BY id", "FR,4\nIT,5")
-	n.wantQuery(totals, "FR,400.00,1,400.00\nIT,171.00,2,171.00")
-	n.wantQuery("SELECT name, mode FROM system.materialized_views ORDER BY 1", "marts.country_totals,additive\nmarts.revenue_ranks,full")
+	n.WantQuery(revenue, "France,2,400.00\nItaly,3,171.00")
+	n.WantQuery("SELECT id FROM marts.large_orders ORDER BY id", "2\n3\n4")
+	n.WantQuery("SELECT id FROM marts.italian_orders ORDER BY id", "1\n2\n5")
+	n.WantQuery("SELECT country, id FROM marts.last_orders ORDER BY id", "FR,4\nIT,5")
+	n.WantQuery(totals, "FR,400.00,1,400.00\nIT,171.00,2,171.00")
+	n.WantQuery("SELECT name, mode FROM system.materialized_views ORDER BY 1", "marts.country_totals,additive\nmarts.revenue_ranks,full")
 	wantSnapshots(n)
-	if tables := n.tarn("table", "list"); strings.Contains(tables, "dbt_tmp") {
+	if tables := n.Tarn("table", "list"); strings.Contains(tables, "dbt_tmp") {
 		t.Errorf("dbt has left tables:\n%s", tables)
 	}
 
 	run("run", "--full-refresh", "--select", "country_totals")
-	n.wantQuery(totals, "FR,400.00,1,400.00\nIT,171.00,2,171.00")
+	n.WantQuery(totals, "FR,400.00,1,400.00\nIT,171.00,2,171.00")
 	run("docs", "generate")
 	catalog, err := os.ReadFile(filepath.Join(out, "catalog.json"))
 	if err != nil || !strings.Contains(string(catalog), `"numeric(10,2)"`) {
@@ -77,9 +79,9 @@ func TestDBT(t *testing.T) {
 }
 
 // wantSnapshots checks the snapshots of TestDBT after the second run. Times from dbt's clock appear as "run 1" and "run 2".
-func wantSnapshots(n *node) {
-	n.t.Helper()
-	n.wantQuery(`SELECT id, city, dbt_valid_from::DATE, CASE WHEN dbt_valid_to > '2025-01-01' THEN 'run 2' ELSE dbt_valid_to::DATE::VARCHAR END
+func wantSnapshots(n *testproc.Node) {
+	n.T.Helper()
+	n.WantQuery(`SELECT id, city, dbt_valid_from::DATE, CASE WHEN dbt_valid_to > '2025-01-01' THEN 'run 2' ELSE dbt_valid_to::DATE::VARCHAR END
 		FROM marts.customers_by_timestamp ORDER BY id, dbt_valid_from`, `1,Rome,2024-05-01,
 2,Lyon,2024-05-01,
 3,Graz,2024-05-01,2024-05-02
@@ -89,7 +91,7 @@ func wantSnapshots(n *node) {
 5,,2024-05-03,
 6,Riga,2024-05-04,`)
 
-	n.wantQuery(`WITH runs AS (SELECT dbt_valid_from AS began, 'run ' || rank() OVER (ORDER BY dbt_valid_from) AS run FROM marts.customers_by_check GROUP BY 1)
+	n.WantQuery(`WITH runs AS (SELECT dbt_valid_from AS began, 'run ' || rank() OVER (ORDER BY dbt_valid_from) AS run FROM marts.customers_by_check GROUP BY 1)
 		SELECT id, city, f.run, t.run, dbt_is_deleted
 		FROM marts.customers_by_check JOIN runs f ON f.began = dbt_valid_from LEFT JOIN runs t ON t.began = dbt_valid_to ORDER BY id, f.run`, `1,Rome,run 1,,False
 2,Lyon,run 1,run 2,False
@@ -135,9 +137,9 @@ func TestSuperset(t *testing.T) {
 
 	n := startSQLNode(t)
 	shop := t.TempDir()
-	n.tarn("generate", shop, "--rows", "200000")
-	n.tarn("query", "CREATE SCHEMA shop")
-	n.tarn("ingest", "shop.orders", filepath.Join(shop, "orders"), "--create")
+	n.Tarn("generate", shop, "--rows", "200000")
+	n.Tarn("query", "CREATE SCHEMA shop")
+	n.Tarn("ingest", "shop.orders", filepath.Join(shop, "orders"), "--create")
 	host, port := servePostgres(t, n)
 	script := exec.CommandContext(t.Context(), filepath.Join(programs, "python"), "testdata/superset/chart.py",
 		startSuperset(t, programs), "postgresql+psycopg2://ana@"+host+":"+port+"/lake", chromium, picture)
@@ -149,7 +151,7 @@ func TestSuperset(t *testing.T) {
 		t.Fatalf("chart.py: %v\n%s", err, problems.String())
 	}
 
-	n.wantQuery(`SELECT epoch_ms(date_trunc('month', ordered_at)), country, sum(total) FROM shop.orders
+	n.WantQuery(`SELECT epoch_ms(date_trunc('month', ordered_at)), country, sum(total) FROM shop.orders
 		WHERE country IN (SELECT country FROM shop.orders GROUP BY 1 ORDER BY sum(total) DESC LIMIT 5) GROUP BY 1, 2 ORDER BY 1, 2`, strings.TrimSpace(string(points)))
 	if info, err := os.Stat(picture); err != nil || info.Size() > 150_000 {
 		t.Errorf("the picture: %v, %+v; want at most 150 kB", err, info)

@@ -17,7 +17,7 @@ const createItems = `CREATE TABLE items (id INTEGER PRIMARY KEY, kind TEXT, v FL
 func TestSearchVectors(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t, "--postgres", ":0")
-	pg := connectTo(t, "postgres://ana@"+n.announced("PostgreSQL")+"/lake", createItems,
+	pg := connectTo(t, "postgres://ana@"+n.Announced("PostgreSQL")+"/lake", createItems,
 		"CREATE TABLE copied AS SELECT id, reverse(kind), v FROM items", "UPDATE copied SET v = [0, 9, 0] WHERE id = 5")
 
 	const top = "(SELECT id, kind, approx_distance(v, [3, 4, 0]) AS d FROM items ORDER BY d LIMIT 2)"
@@ -34,7 +34,7 @@ func TestSearchVectors(t *testing.T) {
 		"SELECT typeof(v), v[2]::INTEGER FROM items WHERE id = 2":                                                       "FLOAT[3],4",
 		"SELECT count(*) FROM items WHERE array_cosine_similarity(v, [1, 0, 0]::FLOAT[3]) BETWEEN 0.5 AND 1 AND id > 1": "1",
 	} {
-		if got := n.try("query", query, "--output", "csv"); !strings.HasSuffix(got.out, "\n"+want+"\n") {
+		if got := n.Try("query", query, "--output", "csv"); !strings.HasSuffix(got.Stdout, "\n"+want+"\n") {
 			t.Errorf("%s: got %+v; want %q", query, got, want)
 		} else if got := textAnswer(t, pg, query); strings.ReplaceAll(got, "|", ",") != want {
 			t.Errorf("PostgreSQL: %s: got %q; want %q", query, got, want)
@@ -43,8 +43,8 @@ func TestSearchVectors(t *testing.T) {
 
 	for _, function := range []string{"distance", "cosine_distance", "cosine_similarity", "inner_product", "negative_inner_product"} {
 		query := "SELECT array_" + function + "(v, [0.5, -2, 1]::FLOAT[3]) FROM items"
-		inDuckDB := n.try("query", query+" ORDER BY reverse(id::VARCHAR)", "--output", "csv")
-		if got := n.try("query", query+" ORDER BY id", "--output", "csv"); got != inDuckDB || got.err != "" {
+		inDuckDB := n.Try("query", query+" ORDER BY reverse(id::VARCHAR)", "--output", "csv")
+		if got := n.Try("query", query+" ORDER BY id", "--output", "csv"); got != inDuckDB || got.Stderr != "" {
 			t.Errorf("%s: got %+v; DuckDB has %+v", query, got, inDuckDB)
 		}
 	}
@@ -74,7 +74,7 @@ func TestSearchVectors(t *testing.T) {
 		"CREATE TABLE nested (s STRUCT(v FLOAT[3]))":                                              "outside other types",
 		"MERGE INTO items USING (SELECT 1 AS k) s ON id = k WHEN MATCHED THEN UPDATE SET v = [1]": "expected 3 dimensions, not 1",
 	} {
-		if got := n.try("query", query).err; !strings.Contains(got, want) {
+		if got := n.Try("query", query).Stderr; !strings.Contains(got, want) {
 			t.Errorf("%s: got %q; want %q", query, got, want)
 		}
 	}
@@ -83,7 +83,7 @@ func TestSearchVectors(t *testing.T) {
 func TestSearchRejectsInvalidVectorsInFiles(t *testing.T) {
 	t.Parallel()
 	n := startSQLNode(t)
-	n.try("sql", "-c", createItems)
+	n.Try("sql", "-c", createItems)
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"a.ndjson": `{"id": 6, "v": [0.12345678901234567, 2, 3]}` + "\n" + `{"id": 7, "v": [1, 2]}` + "\n",
@@ -93,12 +93,12 @@ func TestSearchRejectsInvalidVectorsInFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		rejects := filepath.Join(t.TempDir(), "rejects.csv")
-		got := n.try("ingest", "items", filepath.Join(dir, name), "--max-rejects", "1", "--reject-file", rejects)
+		got := n.Try("ingest", "items", filepath.Join(dir, name), "--max-rejects", "1", "--reject-file", rejects)
 		if text, _ := os.ReadFile(rejects); !strings.Contains(string(text), "invalid vector") {
 			t.Errorf("%s: got %+v, and the rejected rows %q", name, got, text)
 		}
 	}
-	if got := n.try("query", "SELECT id, v FROM items WHERE id > 5 ORDER BY id", "--output", "csv"); got.out != "id,v\n6,\"[0.12345679,2,3]\"\n8,\"[1,2,3]\"\n" {
+	if got := n.Try("query", "SELECT id, v FROM items WHERE id > 5 ORDER BY id", "--output", "csv"); got.Stdout != "id,v\n6,\"[0.12345679,2,3]\"\n8,\"[1,2,3]\"\n" {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // TestWritesLikeDuckDB runs statements that write in Tarn and in DuckDB, and compares the tables. Most
@@ -17,7 +18,7 @@ import (
 func TestWritesLikeDuckDB(t *testing.T) {
 	t.Parallel()
 	n, dir := startShop(t)
-	d := &differ{tarn: n.dial(), duck: shopDuck(t, dir)}
+	d := &differ{tarn: n.Dial(), duck: shopDuck(t, dir)}
 	for _, statement := range []string{
 		"CREATE TABLE revenue AS SELECT p.category, sum(l.quantity * l.unit_price) AS total, count(*) AS n FROM order_lines l JOIN products p USING (product_id) GROUP BY ALL",
 		"INSERT INTO revenue SELECT country, sum(total), count(*) FROM orders GROUP BY country",
@@ -62,41 +63,34 @@ func TestWritesLikeDuckDB(t *testing.T) {
 // TestWritersAndReaders: a statement that writes has the rights and the name of its caller, also where
 // tarn-sqld runs its query.
 func TestWritersAndReaders(t *testing.T) {
-	path, err := sqldPath()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := startLoopback(t, "--sqld", path)
-	c.all().tarn("query", "CREATE TABLE t (id BIGINT, name VARCHAR)")
+	c := testproc.StartCluster(t, 3, "--sqld", testproc.SQLD)
+	c.Tarn("query", "CREATE TABLE t (id BIGINT, name VARCHAR)")
 	ca := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(ca, []byte(c.all().tarn("cluster", "ca")), 0o600); err != nil {
+	if err := os.WriteFile(ca, []byte(c.Tarn("cluster", "ca")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	reader := []string{"--ca", ca, "--token", strings.TrimSpace(c.all().tarn("token", "create", "rita"))}
-	writer := []string{"--ca", ca, "--token", strings.TrimSpace(c.all().tarn("token", "create", "walt", "--role", "writer"))}
-	admin := os.Getenv("TARN_CERT")
-	t.Setenv("TARN_CERT", "")
+	reader := []string{"--ca", ca, "--token", strings.TrimSpace(c.Tarn("token", "create", "rita"))}
+	writer := []string{"--ca", ca, "--token", strings.TrimSpace(c.Tarn("token", "create", "walt", "--role", "writer"))}
 
 	statements := []string{
 		"INSERT INTO t VALUES (1, 'a')", "INSERT INTO t SELECT a.id + 1, b.name FROM t a JOIN t b USING (id)",
 		"CREATE TABLE u AS SELECT a.id FROM t a JOIN t b USING (id)", "ALTER TABLE u ADD note VARCHAR", "DROP TABLE u",
 	}
 	for _, s := range statements {
-		got := c.all().try(append([]string{"query", s}, reader...)...)
-		if got.status == 0 || !strings.Contains(got.err, "rita has the role reader") {
-			t.Errorf("%s, by a reader: status %d, %s", s, got.status, got.err)
+		got := testproc.At(t, c.Addr).Try(append([]string{"query", s}, reader...)...)
+		if got.Status == 0 || !strings.Contains(got.Stderr, "rita has the role reader") {
+			t.Errorf("%s, by a reader: status %d, %s", s, got.Status, got.Stderr)
 		}
 	}
 	for i, s := range statements {
-		(&node{t: t, addr: c.addrs[i%3]}).tarn(append([]string{"query", s}, writer...)...)
+		testproc.At(t, c.Nodes[i%3].Addr).Tarn(append([]string{"query", s}, writer...)...)
 	}
 
-	t.Setenv("TARN_CERT", admin)
-	c.all().wantQuery("SELECT count(*) FROM t", "2")
-	if h := c.all().tarn("table", "history", "t", "--output", "csv"); strings.Count(h, ",walt") != 2 {
+	c.WantQuery("SELECT count(*) FROM t", "2")
+	if h := c.Tarn("table", "history", "t", "--output", "csv"); strings.Count(h, ",walt") != 2 {
 		t.Errorf("history of t:\n%s\nwant two versions by walt", h)
 	}
-	if log := c.all().tarn("audit", "list", "--output", "csv"); strings.Count(log, "walt") < 4 || strings.Contains(log, "sqld") {
+	if log := c.Tarn("audit", "list", "--output", "csv"); strings.Count(log, "walt") < 4 || strings.Contains(log, "sqld") {
 		t.Errorf("audit log:\n%s\nwant the changes of walt", log)
 	}
 }
@@ -104,8 +98,8 @@ func TestWritersAndReaders(t *testing.T) {
 // TestWritesOutliveNodes kills nodes while clients write with SQL. Each statement has its effect once, or not
 // at all if its client was not told that it has.
 func TestWritesOutliveNodes(t *testing.T) {
-	c := startLoopback(t)
-	first := c.dial()
+	c := testproc.StartCluster(t, 3)
+	first := c.Dial()
 	for _, s := range []string{
 		"CREATE TABLE t (statement BIGINT, id BIGINT)",
 		"CREATE TABLE numbers (id BIGINT)", "INSERT INTO numbers VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9)",
@@ -121,7 +115,7 @@ func TestWritesOutliveNodes(t *testing.T) {
 	stop := make(chan struct{})
 	var writers sync.WaitGroup
 	for w := range 3 {
-		cl := c.dial()
+		cl := c.Dial()
 		writers.Go(func() {
 			for i := w; ; i += 3 {
 				select {
@@ -143,12 +137,12 @@ func TestWritesOutliveNodes(t *testing.T) {
 		})
 	}
 	for i := range 6 {
-		c.restart(i % 3)
+		c.Nodes[i%3].Restart()
 	}
 	close(stop)
 	writers.Wait()
 
-	rows, err := (&differ{tarn: c.dial()}).askTarn(t.Context(), "SELECT statement, count(*), count(DISTINCT id) FROM t GROUP BY statement")
+	rows, err := (&differ{tarn: c.Dial()}).askTarn(t.Context(), "SELECT statement, count(*), count(DISTINCT id) FROM t GROUP BY statement")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -51,7 +52,7 @@ const (
 
 // BenchmarkLatency doubles the rate on three nodes until the 99th percentile misses latencyTarget. Each rate runs for a third of runTime.
 func BenchmarkLatency(b *testing.B) {
-	nodes, token := startCluster(b, 3)
+	nodes, token := startCluster(b, nil, 3)
 	holds := true
 	for rate := 5000; holds; rate *= 2 {
 		holds = false
@@ -64,26 +65,26 @@ func BenchmarkLatency(b *testing.B) {
 
 // measureLatency measures the time from produce to a consumer. For 20 records a second it also measures the time until a query on another
 // node than the leader has returned the record. It returns the higher 99th percentile.
-func measureLatency(b *testing.B, nodes []*node, token string, rate int) time.Duration {
+func measureLatency(b *testing.B, nodes []*testproc.Node, token string, rate int) time.Duration {
 	ctx := patient(b)
 	topic := fmt.Sprint("t", rate)
 	producer := connect(b, nodes[0].Broker(), withToken(token), kgo.ProducerLinger(javaLinger), kgo.MaxBufferedRecords(rate))
 	createTopic(b, producer, topic, 4, nil)
 	consumer := connect(b, nodes[1].Broker(), withToken(token), kgo.ConsumeTopics(topic))
-	must(producer.ProduceSync(ctx, &kgo.Record{Topic: topic}).First())
+	kit.Must(producer.ProduceSync(ctx, &kgo.Record{Topic: topic}).First())
 	poll(b, consumer, 1)
 	other := nodes[(slices.Index(nodes, leaderOf(nodes[0], nodes, topic))+1)%len(nodes)]
-	reader := must(client.Dial(ctx, other.IP+":7460", client.WithCertificate(must(os.ReadFile(other.admin)))))
+	reader := kit.Must(client.Dial(ctx, other.IP+":7460", client.WithCertificate(kit.Must(os.ReadFile(other.Cert)))))
 	defer reader.Close()
 
 	var consumed, queried delays
 	var wg sync.WaitGroup
 	query := func(r *kgo.Record, err error) {
-		must(0, err)
+		kit.Must(0, err)
 		wg.Go(func() {
 			rows := int64(0)
-			for batch, err := range must(reader.SQL(ctx, "SELECT value FROM "+topic+` WHERE partition = $1 AND "offset" = $2`, r.Partition, r.Offset)).Batches() {
-				rows += must(batch, err).NumRows()
+			for batch, err := range kit.Must(reader.SQL(ctx, "SELECT value FROM "+topic+` WHERE partition = $1 AND "offset" = $2`, r.Partition, r.Offset)).Batches() {
+				rows += kit.Must(batch, err).NumRows()
 			}
 			queried.addSince(r.Timestamp)
 			want(b, "rows", rows, 1)
@@ -99,7 +100,7 @@ func measureLatency(b *testing.B, nodes []*node, token string, rate int) time.Du
 			}
 			producer.Produce(ctx, &kgo.Record{Topic: topic, Value: values[i%len(values)], Timestamp: due}, acknowledged)
 		})
-		must(0, producer.Flush(ctx))
+		kit.Must(0, producer.Flush(ctx))
 	})
 	for len(consumed.all) < records && ctx.Err() == nil {
 		consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { consumed.addSince(r.Timestamp) })
@@ -112,8 +113,9 @@ func measureLatency(b *testing.B, nodes []*node, token string, rate int) time.Du
 func BenchmarkManyTopics(b *testing.B) {
 	const topics = 200
 	const limitMiB = 512
-	n := &node{Process: testproc.New(b), flags: []string{"--memory-limit", fmt.Sprint(limitMiB, "MiB")}}
-	n.serve(profiled(n)...)
+	n := testproc.NewNode(b, "--memory-limit", fmt.Sprint(limitMiB, "MiB"))
+	addKafkaPort(n)
+	n.Start(profiled(n)...)
 	ctx := patient(b)
 	producer := connect(b, n.Broker())
 	var names []string

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -33,20 +34,22 @@ var durable = map[string]*string{"flush.messages": new("1")}
 
 // runTime returns how long each case runs: a minute, or TARN_BENCH_FOR.
 func runTime() time.Duration {
-	return must(time.ParseDuration(cmp.Or(os.Getenv("TARN_BENCH_FOR"), "1m")))
+	return kit.Must(time.ParseDuration(cmp.Or(os.Getenv("TARN_BENCH_FOR"), "1m")))
 }
 
 // profiled makes a node serve the profiles for profile.
-func profiled(n *node) []string { return []string{"--http", n.IP + ":7461", "--profiles", "on"} }
+func profiled(n *testproc.Node) []string {
+	return []string{"--http", n.IP + ":7461", "--profiles", "on"}
+}
 
 // profile writes a node's CPU profile of the next runTime into the directory TARN_BENCH_PROFILES, if that is set.
 func profile(b *testing.B, p *testproc.Process) (wait func()) {
 	var wg sync.WaitGroup
 	if dir := os.Getenv("TARN_BENCH_PROFILES"); dir != "" {
 		wg.Go(func() {
-			res := must(http.Get(fmt.Sprintf("http://%s:7461/debug/pprof/profile?seconds=%.0f", p.IP, runTime().Seconds())))
+			res := kit.Must(http.Get(fmt.Sprintf("http://%s:7461/debug/pprof/profile?seconds=%.0f", p.IP, runTime().Seconds())))
 			defer res.Body.Close()
-			must(0, os.WriteFile(filepath.Join(dir, strings.ReplaceAll(b.Name(), "/", "-")+".pprof"), must(io.ReadAll(res.Body)), 0o600))
+			kit.Must(0, os.WriteFile(filepath.Join(dir, strings.ReplaceAll(b.Name(), "/", "-")+".pprof"), kit.Must(io.ReadAll(res.Body)), 0o600))
 		})
 	}
 	return wg.Wait
@@ -70,7 +73,7 @@ const typedEvents = `(id BIGINT, "at" TIMESTAMPTZ, "user" VARCHAR, country VARCH
 func BenchmarkProduce(b *testing.B) {
 	n := startNode(b)
 	n.Kill()
-	n.serve(profiled(n)...)
+	n.Start(profiled(n)...)
 	brokers := map[string]*testproc.Process{"kafka": testproc.StartKafka(b), "tarn": n.Process}
 	values := events(1 << 20)
 	for _, shape := range [][2]int{{32, 100}, {4, 10_000}} {
@@ -80,7 +83,7 @@ func BenchmarkProduce(b *testing.B) {
 				p := cmp.Or(brokers[name], n.Process)
 				topic := fmt.Sprint(name, shape[1])
 				if name == "json" {
-					n.sql("CREATE TABLE " + topic + " " + typedEvents)
+					n.Query("CREATE TABLE " + topic + " " + typedEvents)
 				} else {
 					createTopic(b, connect(b, p.Broker()), topic, 1, durable)
 				}
@@ -97,8 +100,8 @@ func BenchmarkProduce(b *testing.B) {
 				b.ReportMetric(records/runTime().Seconds(), "records/s")
 				compare(b, name, &kafka, micros)
 				if name != "kafka" {
-					want(b, "rows", n.sql("SELECT count(*) FROM "+topic), fmt.Sprint(int(records)))
-					b.ReportMetric(100*number(n.sql("SELECT sum(bytes) FROM system.tables WHERE name IN ('"+topic+"', '"+topic+"$log')"))/bytes, "stored-%")
+					want(b, "rows", n.Query("SELECT count(*) FROM "+topic), fmt.Sprint(int(records)))
+					b.ReportMetric(100*number(n.Query("SELECT sum(bytes) FROM system.tables WHERE name IN ('"+topic+"', '"+topic+"$log')"))/bytes, "stored-%")
 				}
 			})
 		}
@@ -118,7 +121,7 @@ func BenchmarkProduce(b *testing.B) {
 	}
 }
 
-func number(text string) float64 { return must(strconv.ParseFloat(text, 64)) }
+func number(text string) float64 { return kit.Must(strconv.ParseFloat(text, 64)) }
 
 // compare stores Kafka's result, or reports the ratio to it.
 func compare(b *testing.B, name string, kafka *float64, result float64) {
@@ -147,9 +150,9 @@ func produceFor(b *testing.B, d time.Duration, broker, topic string, clients, ba
 				}
 				mu.Unlock()
 				for _, value := range next {
-					c.Produce(ctx, &kgo.Record{Topic: topic, Value: value}, func(_ *kgo.Record, err error) { must(0, err) })
+					c.Produce(ctx, &kgo.Record{Topic: topic, Value: value}, func(_ *kgo.Record, err error) { kit.Must(0, err) })
 				}
-				must(0, c.Flush(ctx))
+				kit.Must(0, c.Flush(ctx))
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,7 +36,7 @@ type batch struct {
 }
 
 func (s *session) do(req kmsg.Request) kmsg.Response {
-	return must(s.c.SeedBrokers()[0].Request(patient(s.t), req))
+	return kit.Must(s.c.SeedBrokers()[0].Request(patient(s.t), req))
 }
 
 func (s *session) step() string {
@@ -180,7 +181,7 @@ func TestAgreesWithKafka(t *testing.T) {
 		for _, b := range brokers {
 			s := &session{t: t, c: connect(t, b.Broker(), kgo.MaxVersions(kversion.V2_8_0())), rng: rand.New(rand.NewPCG(seed, 0)), name: fmt.Sprint("t", seed), sent: map[[2]int][]batch{}, generation: -1}
 			createTopic(t, s.c, s.name, 2, nil)
-			until(t, "the coordinator", func() bool {
+			kit.Await(t, "the coordinator", func() bool {
 				req := &kmsg.OffsetFetchRequest{Group: s.name}
 				res, err := req.RequestWith(patient(t), s.c)
 				return err == nil && res.ErrorCode == 0

@@ -14,7 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tarnlake/tarn/internal/netns"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/netns"
+	"github.com/tarnlake/tarn/test/kit/testproc"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -52,10 +54,10 @@ func TestFaults(t *testing.T) {
 type faultTest struct {
 	*testing.T
 	network *netns.Network // nil: there are no network partitions
-	nodes   []*node
+	nodes   []*testproc.Node
 	options []kgo.Opt
 
-	faults       []func(*node) (heal func())
+	faults       []func(*testproc.Node) (heal func())
 	records      int
 	healTime     time.Duration // over which records are spread while a node returns, and leads again
 	producer     *kgo.Client
@@ -69,7 +71,7 @@ func newFaultTest(t *testing.T) *faultTest {
 		f.records = 1_000_000
 		f.healTime = 10 * time.Second
 		f.faults = append(f.faults, f.freeze)
-		if os.Geteuid() == 0 {
+		if netns.Available() {
 			f.network = netns.New(t, "tn"+strconv.FormatInt(int64(os.Getpid()), 36))
 			f.faults = append(f.faults, f.cutOffFromNodes, f.cutOffFromAll)
 		} else {
@@ -79,30 +81,30 @@ func newFaultTest(t *testing.T) *faultTest {
 	}
 
 	flags, secure := withTLS(t)
-	nodes, token := startClusterIn(t, f.network, 3, flags...)
+	nodes, token := startCluster(t, f.network, 3, flags...)
 	f.nodes = nodes
 	f.options = []kgo.Opt{secure, withToken(token), kgo.ProduceRequestTimeout(3 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.DialTimeout(2 * time.Second)}
 	return f
 }
 
-func (f *faultTest) kill(n *node) func() {
+func (f *faultTest) kill(n *testproc.Node) func() {
 	n.Kill()
-	return func() { n.serve() }
+	return func() { n.Restart() }
 }
 
-func (f *faultTest) freeze(n *node) func() {
+func (f *faultTest) freeze(n *testproc.Node) func() {
 	n.Signal(syscall.SIGSTOP)
 	return func() { n.Signal(syscall.SIGCONT) }
 }
 
 // cutOffFromNodes leaves the node reachable for clients.
-func (f *faultTest) cutOffFromNodes(n *node) func() {
+func (f *faultTest) cutOffFromNodes(n *testproc.Node) func() {
 	i := slices.Index(f.nodes, n)
 	f.network.Split([]int{i}, []int{(i + 1) % 3, (i + 2) % 3})
 	return f.network.Heal
 }
 
-func (f *faultTest) cutOffFromAll(n *node) func() {
+func (f *faultTest) cutOffFromAll(n *testproc.Node) func() {
 	i := slices.Index(f.nodes, n)
 	f.network.Isolate(i)
 	return func() { f.network.Rejoin(i) }
@@ -113,7 +115,7 @@ func (f *faultTest) connect(options ...kgo.Opt) *kgo.Client {
 }
 
 func (f *faultTest) run(topic faultTopic) {
-	f.nodes[0].sql(topic.create)
+	f.nodes[0].Query(topic.create)
 	f.producer = f.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(8000), kgo.StopProducerOnDataLossDetected())
 	consumer := f.connect(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.AutoCommitInterval(200*time.Millisecond), kgo.HeartbeatInterval(time.Second), kgo.FetchMaxWait(time.Second))
 	consumed := make(chan error, 1)
@@ -132,18 +134,18 @@ func (f *faultTest) run(topic faultTopic) {
 	}
 	for _, names := range topic.tables {
 		query := fmt.Sprintf("SELECT %[1]s, count(*), count(DISTINCT %[2]s), max(%[2]s) FROM %[3]s GROUP BY %[1]s ORDER BY %[1]s", names[0], names[1], names[2])
-		want(f, query, f.nodes[1].sql(query), strings.TrimSpace(wanted))
+		want(f, query, f.nodes[1].Query(query), strings.TrimSpace(wanted))
 	}
 }
 
 // survive produces the records up to end. The leader fails during the first half, and returns during the second half.
-func (f *faultTest) survive(inflict func(*node) func(), end int) {
+func (f *faultTest) survive(inflict func(*testproc.Node) func(), end int) {
 	first := int(f.acknowledged.Load())
 	middle := (first + end) / 2
 	leader := leaderOf(f.nodes[0], f.nodes, "t")
 	var producing sync.WaitGroup
 	producing.Go(func() { f.produce(first, middle, 2*time.Second) })
-	until(f, "the first records", func() bool { return f.acknowledged.Load() > int64(first) })
+	kit.Await(f, "the first records", func() bool { return f.acknowledged.Load() > int64(first) })
 	began := time.Now()
 	heal := inflict(leader)
 	producing.Wait()
@@ -153,13 +155,13 @@ func (f *faultTest) survive(inflict func(*node) func(), end int) {
 	heal()
 	producing.Wait()
 	other := f.nodes[(slices.Index(f.nodes, leader)+1)%3]
-	until(f, "the leader to return", func() bool { return end == f.records || leaderOf(other, f.nodes, "t") == leader })
+	kit.Await(f, "the leader to return", func() bool { return end == f.records || leaderOf(other, f.nodes, "t") == leader })
 }
 
 // leaderOf asks a node for the leader of a topic.
-func leaderOf(asked *node, nodes []*node, topic string) *node {
-	name := asked.sql("SELECT max(leader) FROM system.topics WHERE topic = '" + topic + "'")
-	return nodes[slices.IndexFunc(nodes, func(n *node) bool { return name == "node-"+strings.ReplaceAll(n.IP, ".", "-") })]
+func leaderOf(asked *testproc.Node, nodes []*testproc.Node, topic string) *testproc.Node {
+	name := asked.Query("SELECT max(leader) FROM system.topics WHERE topic = '" + topic + "'")
+	return nodes[slices.IndexFunc(nodes, func(n *testproc.Node) bool { return name == n.Name })]
 }
 
 // produce spreads records over a time, and returns when they are acknowledged.

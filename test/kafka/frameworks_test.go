@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -19,7 +20,7 @@ func TestConfluentKafka(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	run(t, exec.CommandContext(patient(t), python, "testdata/confluent_client.py", n.Broker()), "")
-	want(t, "lag", n.sql("SELECT sum(lag) FROM system.consumer_offsets WHERE group_id = 'g'"), "0")
+	want(t, "lag", n.Query("SELECT sum(lag) FROM system.consumer_offsets WHERE group_id = 'g'"), "0")
 }
 
 // job returns the command for a Java file in testdata, with a directory of jars beside Kafka's.
@@ -36,7 +37,7 @@ func job(t *testing.T, jars, file string, args ...string) *exec.Cmd {
 }
 
 // startCopy returns a node with the empty topic target, and the topic source, which has the values 0 to records-1.
-func startCopy(t *testing.T, records int) *node {
+func startCopy(t *testing.T, records int) *testproc.Node {
 	testproc.Java(t, "")
 	n := startNode(t)
 	c := connect(t, n.Broker())
@@ -46,7 +47,7 @@ func startCopy(t *testing.T, records int) *node {
 	for i := range records {
 		all = append(all, &kgo.Record{Topic: "source", Key: fmt.Append(nil, i), Value: fmt.Append(nil, i)})
 	}
-	must(0, c.ProduceSync(patient(t), all...).FirstErr())
+	kit.Must(0, c.ProduceSync(patient(t), all...).FirstErr())
 	return n
 }
 
@@ -54,13 +55,13 @@ func startCopy(t *testing.T, records int) *node {
 func TestFlink(t *testing.T) {
 	n := startCopy(t, 3000)
 	wantIn(t, run(t, job(t, "flink", "FlinkCopy", n.Broker()), ""), "failing after a checkpoint")
-	want(t, "values", n.sql("SELECT count(DISTINCT value) FROM target"), "3000")
-	want(t, "committed offsets", n.sql("SELECT sum(lag) < 3000 FROM system.consumer_offsets WHERE group_id = 'flink'"), "true")
+	want(t, "values", n.Query("SELECT count(DISTINCT value) FROM target"), "3000")
+	want(t, "committed offsets", n.Query("SELECT sum(lag) < 3000 FROM system.consumer_offsets WHERE group_id = 'flink'"), "true")
 }
 
 // TestSpark copies a topic in micro-batches. A second query resumes from the checkpoint, and copies only a new record.
 func TestSpark(t *testing.T) {
 	n := startCopy(t, 3000)
 	run(t, job(t, "spark-kafka", "SparkCopy", n.Broker(), t.TempDir()), "")
-	want(t, "values", n.sql("SELECT count(*), count(DISTINCT value) FROM target"), "3001,3001")
+	want(t, "values", n.Query("SELECT count(*), count(DISTINCT value) FROM target"), "3001,3001")
 }

@@ -8,7 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/internal/pgserver"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/pgserver"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
@@ -35,8 +36,8 @@ func TestJavaTools(t *testing.T) {
 	wantIn(t, tool("", "GetOffsetShell", "--topic t"), "t:0:50002")
 
 	n.Kill()
-	n.serve()
-	n.sql(`DELETE FROM t WHERE "offset" BETWEEN 2 AND 49000 OR "offset" > 49010`)
+	n.Restart()
+	n.Query(`DELETE FROM t WHERE "offset" BETWEEN 2 AND 49000 OR "offset" > 49010`)
 	got := tool("", "consumer.ConsoleConsumer", "--topic t --group g --from-beginning --max-messages 12 --formatter-property print.key=true --formatter-property print.headers=true --formatter-property print.offset=true")
 	wantIn(t, got, "Offset:0 h:1 a one Offset:1 h:2 b two Offset:49001", "Offset:49010")
 	tool("", "consumer.group.ConsumerGroupCommand", "--group g --reset-offsets --to-offset 2 --topic t --execute")
@@ -56,9 +57,9 @@ func TestKafkaConnect(t *testing.T) {
 	if errors.Is(err, pgserver.ErrNotInstalled) {
 		t.Skip(err)
 	}
-	t.Cleanup(must(pg, err).Stop)
+	t.Cleanup(kit.Must(pg, err).Stop)
 	psql := func(script string) {
-		run(t, exec.Command(must(pgserver.Program("psql")), pg.ConnString(), "-c", script), "")
+		run(t, exec.Command(kit.Must(pgserver.Program("psql")), pg.ConnString(), "-c", script), "")
 	}
 
 	config := fmt.Sprintf("bootstrap.servers=%s\ngroup.id=connect\nlisteners=http://%s:8083\nplugin.discovery=service_load\n", n.Broker(), worker.IP)
@@ -72,24 +73,24 @@ func TestKafkaConnect(t *testing.T) {
 	psql("CREATE TABLE orders (id INTEGER PRIMARY KEY, total INTEGER); INSERT INTO orders VALUES (1, 10), (2, 20)")
 	body := fmt.Sprintf(`{"name": "shop", "config": {"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput",
 		"database.hostname": %q, "database.user": "ana", "database.dbname": "postgres", "topic.prefix": "shop"}}`, worker.IP)
-	until(t, "the connector", func() bool {
+	kit.Await(t, "the connector", func() bool {
 		res, err := http.Post("http://"+worker.IP+":8083/connectors", "application/json", strings.NewReader(body))
 		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusCreated
 	})
 	records := func(want string) func() bool {
 		return func() bool {
-			return n.sql("SELECT max(end_offset) FROM system.topics WHERE topic = 'shop.public.orders'") == want
+			return n.Query("SELECT max(end_offset) FROM system.topics WHERE topic = 'shop.public.orders'") == want
 		}
 	}
-	until(t, "the snapshot", records("2"))
+	kit.Await(t, "the snapshot", records("2"))
 	psql("UPDATE orders SET total = 11 WHERE id = 1; DELETE FROM orders WHERE id = 2")
-	until(t, "the changes", records("5"))
-	want(t, "tombstones", n.sql(`SELECT "offset" FROM shop."public.orders" WHERE value IS NULL`), "4")
+	kit.Await(t, "the changes", records("5"))
+	want(t, "tombstones", n.Query(`SELECT "offset" FROM shop."public.orders" WHERE value IS NULL`), "4")
 
-	n.sql(`ALTER TABLE shop."public.orders" SET (topic = 'debezium', primary_key = 'id')`)
+	n.Query(`ALTER TABLE shop."public.orders" SET (topic = 'debezium', primary_key = 'id')`)
 	psql("ALTER TABLE orders ADD COLUMN price NUMERIC(9,2); INSERT INTO orders VALUES (3, 30, 2.50)")
-	until(t, "the new column", records("6"))
-	want(t, "rows", n.sql(`SELECT id, total, coalesce(price, 0) FROM shop."public.orders" ORDER BY id`), "1,11,0.00\n3,30,2.50")
+	kit.Await(t, "the new column", records("6"))
+	want(t, "rows", n.Query(`SELECT id, total, coalesce(price, 0) FROM shop."public.orders" ORDER BY id`), "1,11,0.00\n3,30,2.50")
 }
 
 func TestLibrdkafka(t *testing.T) {
@@ -97,7 +98,7 @@ func TestLibrdkafka(t *testing.T) {
 		t.Skip("kcat is not installed; run make test-kafka")
 	}
 	t.Parallel()
-	nodes, token := startCluster(t, 1)
+	nodes, token := startCluster(t, nil, 1)
 	kcat := func(args string) *exec.Cmd {
 		login := " -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.username=tarn -X sasl.password=" + token
 		return exec.CommandContext(patient(t), "kcat", strings.Fields("-b "+nodes[0].Broker()+login+" "+args)...)
@@ -107,7 +108,7 @@ func TestLibrdkafka(t *testing.T) {
 		run(t, kcat("-P -t t -K : -H a=1 -X enable.idempotence=true -X compression.codec="+codec), codec+":"+value+"\n")
 	}
 	want(t, "records", run(t, kcat("-C -t t -e -f %o,%k,%S,%h;"), ""), "0,none,500,a=1;1,gzip,500,a=1;2,snappy,500,a=1;3,lz4,500,a=1;4,zstd,500,a=1;")
-	nodes[0].sql(`DELETE FROM t WHERE "offset" IN (1, 3, 4)`)
+	nodes[0].Query(`DELETE FROM t WHERE "offset" IN (1, 3, 4)`)
 	want(t, "with gaps", run(t, kcat("-G g -X auto.offset.reset=earliest -e -f %o; t"), ""), "0;2;")
 	out, _ := kcat("-P -t t -X transactional.id=tx").CombinedOutput() // it must fail
 	wantIn(t, string(out), "transactions are not supported")

@@ -7,22 +7,20 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/testproc"
 )
 
 // startRegistry starts a node with an HTTP port, which serves the schema registry.
-func startRegistry(t *testing.T) *node {
+func startRegistry(t *testing.T) *testproc.Node {
 	if os.Getenv("TARN_PYTHON") == "" {
 		t.Skip("TARN_PYTHON is not set; run make test-kafka")
 	}
-	n := &node{Process: testproc.New(t)}
-	n.flags = []string{"--http", n.IP + ":7461"}
-	n.serve()
-	return n
+	return startNode(t)
 }
 
-// python runs a function of testdata/registry.py with Confluent's client, and returns its output.
-func (n *node) python(args ...string) string {
+// runRegistry runs a function of testdata/registry.py with Confluent's client, and returns its output.
+func runRegistry(n *testproc.Node, args ...string) string {
 	n.T.Helper()
 	args = append([]string{"testdata/registry.py", n.Broker(), "http://" + n.IP + ":7461/registry"}, args...)
 	return run(n.T, exec.CommandContext(patient(n.T), os.Getenv("TARN_PYTHON"), args...), "")
@@ -34,21 +32,21 @@ func TestRegistrySerializers(t *testing.T) {
 	n := startRegistry(t)
 	for _, format := range []string{"avro", "protobuf", "json"} {
 		table := format + "_orders"
-		n.sql("CREATE TABLE " + table + " (id BIGINT PRIMARY KEY CHECK (id < 2)) WITH (topic = '" + format + "')")
-		n.python("produce", format, table)
-		want(t, format, n.python("consume", format, table), "1 Oslo -\n2 Rome gift")
-		want(t, "rejected", n.sql("SELECT count(*) FROM "+table+"$rejects"), "1")
+		n.Query("CREATE TABLE " + table + " (id BIGINT PRIMARY KEY CHECK (id < 2)) WITH (topic = '" + format + "')")
+		runRegistry(n, "produce", format, table)
+		want(t, format, runRegistry(n, "consume", format, table), "1 Oslo -\n2 Rome gift")
+		want(t, "rejected", n.Query("SELECT count(*) FROM "+table+"$rejects"), "1")
 
-		n.sql("ALTER TABLE " + table + " DROP CONSTRAINT " + table + "_id_check")
-		want(t, "replay", n.tarn("topic", "replay", table), "applied 1 record; 0 superseded by later records, 0 still rejected")
-		want(t, "rows", n.sql("SELECT id, address.city, coalesce(note, '-') FROM "+table+" ORDER BY id"), "1,Oslo,-\n2,Rome,gift")
+		n.Query("ALTER TABLE " + table + " DROP CONSTRAINT " + table + "_id_check")
+		want(t, "replay", n.Tarn("topic", "replay", table), "applied 1 record; 0 superseded by later records, 0 still rejected\n")
+		want(t, "rows", n.Query("SELECT id, address.city, coalesce(note, '-') FROM "+table+" ORDER BY id"), "1,Oslo,-\n2,Rome,gift")
 	}
-	want(t, "subjects", n.sql("SELECT subject, count(*) FROM system.subjects WHERE subject LIKE '%orders%' GROUP BY 1 ORDER BY 1"),
+	want(t, "subjects", n.Query("SELECT subject, count(*) FROM system.subjects WHERE subject LIKE '%orders%' GROUP BY 1 ORDER BY 1"),
 		"avro_orders-value,2\njson_orders-value,2\nprotobuf_orders-value,2")
 }
 
 func TestRegistryClient(t *testing.T) {
-	want(t, "administration", startRegistry(t).python("administer"), "ok")
+	want(t, "administration", runRegistry(startRegistry(t), "administer"), "ok")
 }
 
 func TestStandardWebhooksVerifies(t *testing.T) {
@@ -57,16 +55,16 @@ func TestStandardWebhooksVerifies(t *testing.T) {
 	receiver := exec.CommandContext(patient(t), os.Getenv("TARN_PYTHON"), "testdata/webhook.py")
 	receiver.Env = append(os.Environ(), "SECRET="+secret)
 	receiver.Stderr = os.Stderr
-	lines := bufio.NewScanner(must(receiver.StdoutPipe()))
-	must(0, receiver.Start())
+	lines := bufio.NewScanner(kit.Must(receiver.StdoutPipe()))
+	kit.Must(0, receiver.Start())
 	lines.Scan()
 
 	file := filepath.Join(t.TempDir(), "secret")
-	must(0, os.WriteFile(file, []byte(secret), 0o600))
-	n.sql("CREATE TABLE t (id BIGINT) WITH (changes = '1 day')")
-	n.tarn("webhook", "create", "t", "all", "--url", lines.Text(), "--secret-file", file)
-	n.sql("INSERT INTO t VALUES (1)")
+	kit.Must(0, os.WriteFile(file, []byte(secret), 0o600))
+	n.Query("CREATE TABLE t (id BIGINT) WITH (changes = '1 day')")
+	n.Tarn("webhook", "create", "t", "all", "--url", lines.Text(), "--secret-file", file)
+	n.Query("INSERT INTO t VALUES (1)")
 	lines.Scan()
 	want(t, "changes", lines.Text(), "[('c', {'id': 1})]")
-	must(0, receiver.Wait())
+	kit.Must(0, receiver.Wait())
 }

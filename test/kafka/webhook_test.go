@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TestWebhookSurvivesKill kills the node while the receiver holds a request.
@@ -15,21 +17,21 @@ func TestWebhookSurvivesKill(t *testing.T) {
 	requests := make(chan request)
 	statuses := make(chan int)
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		requests <- request{r.Header.Get("webhook-id"), string(must(io.ReadAll(r.Body)))}
+		requests <- request{r.Header.Get("webhook-id"), string(kit.Must(io.ReadAll(r.Body)))}
 		w.WriteHeader(<-statuses)
 	}))
 	defer receiver.Close()
 
 	n := startNode(t)
-	n.sql("CREATE TABLE t (id BIGINT) WITH (changes = '1 day')")
-	n.tarn("webhook", "create", "t", "all", "--url", receiver.URL)
-	n.sql("INSERT INTO t VALUES (101)")
+	n.Query("CREATE TABLE t (id BIGINT) WITH (changes = '1 day')")
+	n.Tarn("webhook", "create", "t", "all", "--url", receiver.URL)
+	n.Query("INSERT INTO t VALUES (101)")
 	first := <-requests
-	n.sql("INSERT INTO t VALUES (102)")
+	n.Query("INSERT INTO t VALUES (102)")
 	n.Kill()
 	statuses <- http.StatusNoContent
 
-	n.serve()
+	n.Restart()
 	want(t, "the request after the restart", <-requests, first)
 	statuses <- http.StatusNoContent
 	next := <-requests

@@ -19,7 +19,7 @@ func Java(t testing.TB, class string, args ...string) *exec.Cmd {
 // Broker returns the address of the process's Kafka port.
 func (p *Process) Broker() string { return p.IP + ":9092" }
 
-// StartKafka starts Apache Kafka with one broker, whose logs are in Dir/data.
+// StartKafka starts Apache Kafka with one broker, whose logs are in TempDir/data.
 func StartKafka(t testing.TB) *Process {
 	p := New(t)
 	config := p.WriteFile("server.properties", fmt.Sprintf(`process.roles=broker,controller
@@ -32,7 +32,7 @@ offsets.topic.replication.factor=1
 offsets.topic.num.partitions=1
 group.initial.rebalance.delay.ms=0
 log.retention.ms=-1
-`, p.IP, p.Dir))
+`, p.IP, p.TempDir))
 	if out, err := Java(t, "kafka.tools.StorageTool", "format", "--standalone", "-t", "q1Sh-9_ISia_zwGINzRvyQ", "-c", config).CombinedOutput(); err != nil {
 		t.Fatalf("cannot format Kafka's directory: %v\n%s", err, out)
 	}

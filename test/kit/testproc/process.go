@@ -1,144 +1,124 @@
-// Package testproc runs the child processes of tests and benchmarks. TARN_PATIENCE sets how long a test waits for a condition; the
-// default is 3m.
 package testproc
 
 import (
-	"cmp"
-	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
-	"syscall"
+	"regexp"
 	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
-// patience only ends a test that has failed.
-var patience = must(time.ParseDuration(cmp.Or(os.Getenv("TARN_PATIENCE"), "3m")))
-
-// Until waits until check returns nil.
-func Until(t testing.TB, check func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("timeout: %.3000v", err)
-		}
-	}
-}
-
-// Loopback returns an address whose ports are free, and survive a restart.
-func Loopback() string { return fmt.Sprintf("127.%d.%d.%d", 1+rand.N(250), rand.N(256), 1+rand.N(250)) }
-
-// Process is a program that can be killed and started again. Its output is appended to one log.
+// Process is a test's program, which can be killed and started again.
 type Process struct {
-	T   testing.TB
-	IP  string // from Loopback
-	Dir string // a temporary directory
+	IP      string // an address that no other process uses
+	TempDir string
 
-	// Begin is the offset in the log at which Await searches. Start moves it to the end.
+	// Begin is the offset in Log at which Await and Match search. Start moves it to the end.
 	Begin int
 
-	cmd   *exec.Cmd
-	ended chan struct{}
+	t       testing.TB
+	child   *Child // nil before the first start
+	earlier string // the output of earlier runs
 }
 
-// New returns a process that is not running yet. The end of the test kills it, and shows its log after a failure.
+// New returns a process that is not running yet. It ends with the test, and shows its log after a failure.
 func New(t testing.TB) *Process {
-	p := &Process{T: t, IP: Loopback(), Dir: t.TempDir()}
-	t.Cleanup(func() {
-		p.Kill()
-		if log := p.Log(); t.Failed() && p.cmd != nil {
-			t.Logf("the output of %s ends with:\n%s", p.name(), log[max(0, len(log)-3000):])
-		}
-	})
+	p := &Process{t: t, IP: kit.Loopback(), TempDir: t.TempDir()}
+	t.Cleanup(p.cleanUp)
 	return p
 }
 
-func (p *Process) name() string { return fmt.Sprintf("%.80s at %s", p.cmd, p.IP) }
+func (p *Process) cleanUp() {
+	if p.child == nil {
+		return
+	}
+	if p.t.Failed() {
+		log := p.Log()
+		p.t.Logf("the output of %s ends with:\n%s", p.child, log[max(0, len(log)-3000):])
+	}
+	if os.Getenv("GOCOVERDIR") != "" { // a killed process writes no coverage
+		_ = p.child.stopWithin(20 * time.Second) // the test may have killed it, or its cluster
+	}
+	p.Kill()
+}
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
 // Log returns the output of all runs.
 func (p *Process) Log() string {
-	text, _ := os.ReadFile(filepath.Join(p.Dir, "log")) // empty before the first start
-	return string(text)
+	if p.child == nil {
+		return ""
+	}
+	return p.earlier + p.child.Output()
 }
 
-// WriteFile creates a file in Dir, and returns its path.
+// WriteFile creates a file in TempDir, and returns its path.
 func (p *Process) WriteFile(name, text string) string {
-	path := filepath.Join(p.Dir, name)
-	must(0, os.WriteFile(path, []byte(text), 0o600))
+	p.t.Helper()
+	path := filepath.Join(p.TempDir, name)
+	check(p.t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
 // Start kills the previous run, and starts a command.
 func (p *Process) Start(cmd *exec.Cmd) {
+	p.t.Helper()
 	p.Kill()
-	p.Begin = len(p.Log())
-	log := must(os.OpenFile(filepath.Join(p.Dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600))
-	defer log.Close()
-	cmd.Stdout = log
-	cmd.Stderr = log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(0, cmd.Start())
-	ended := make(chan struct{})
-	p.cmd = cmd
-	p.ended = ended
-	go func() {
-		_ = cmd.Wait() // the log has the reason
-		close(ended)
-	}()
+	child, err := Spawn(cmd)
+	check(p.t, err)
+	p.earlier = p.Log()
+	p.Begin = len(p.earlier)
+	p.child = child
 }
 
 // IsRunning reports whether the process has started and not ended.
-func (p *Process) IsRunning() bool {
-	select {
-	case <-p.ended:
-		return false
-	default:
-		return p.cmd != nil
-	}
-}
+func (p *Process) IsRunning() bool { return p.child != nil && p.child.IsRunning() }
+
+// PID returns the process id of the current run.
+func (p *Process) PID() int { return p.child.PID() }
 
 // Await waits until the current run has printed a text.
 func (p *Process) Await(text string) {
-	p.T.Helper()
-	Until(p.T, func() error {
-		isRunning := p.IsRunning()
-		if strings.Contains(p.Log()[p.Begin:], text) {
-			return nil
-		}
-		if !isRunning {
-			p.T.Fatalf("%s has ended without printing %q", p.name(), text)
-		}
-		return fmt.Errorf("%s has not printed %q", p.name(), text)
-	})
+	p.t.Helper()
+	p.Match(regexp.QuoteMeta(text))
+}
+
+// Match waits until the output of the current run matches a regular expression, and returns the submatches.
+func (p *Process) Match(pattern string) []string {
+	p.t.Helper()
+	found, err := p.child.Match(p.Begin-len(p.earlier), pattern)
+	check(p.t, err)
+	return found
 }
 
 // ExitCode waits until the process has ended, and returns its exit code.
-func (p *Process) ExitCode() int {
-	<-p.ended
-	return p.cmd.ProcessState.ExitCode()
-}
+func (p *Process) ExitCode() int { return p.child.ExitCode() }
 
 // Signal sends a signal to the running process.
-func (p *Process) Signal(signal os.Signal) { must(0, p.cmd.Process.Signal(signal)) }
+func (p *Process) Signal(signal os.Signal) {
+	p.t.Helper()
+	check(p.t, p.child.cmd.Process.Signal(signal))
+}
 
-// Kill ends the process, if it is running.
+// Kill ends the process with SIGKILL, if it is running.
 func (p *Process) Kill() {
-	if p.cmd != nil {
-		_ = p.cmd.Process.Kill() // it may have ended
-		<-p.ended
+	if p.child != nil {
+		p.child.Kill()
+	}
+}
+
+// Stop ends the process with SIGTERM, and wants the exit code 0.
+func (p *Process) Stop() {
+	p.t.Helper()
+	if err := p.child.Stop(); err != nil {
+		p.t.Error(err)
 	}
 }

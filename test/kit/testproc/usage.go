@@ -4,16 +4,18 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
+	"testing"
 	"time"
+
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // CPU returns the CPU time of the running process, without the compiler threads of a JVM.
 func (p *Process) CPU() time.Duration {
-	_, total := cpuTime(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
-	for _, stat := range must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.cmd.Process.Pid))) {
+	_, total := cpuTime(fmt.Sprintf("/proc/%d/stat", p.PID()))
+	for _, stat := range kit.Must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.PID()))) {
 		if name, d := cpuTime(stat); strings.Contains(name, "Compiler") {
 			total -= d
 		}
@@ -28,11 +30,38 @@ func cpuTime(stat string) (name string, _ time.Duration) {
 	}
 	name, rest, _ := strings.Cut(string(text), ") ")
 	fields := strings.Fields(rest)
-	return name, time.Duration(must(strconv.Atoi(fields[11]))+must(strconv.Atoi(fields[12]))) * 10 * time.Millisecond
+	ticks := kit.Must(strconv.Atoi(fields[11])) + kit.Must(strconv.Atoi(fields[12]))
+	return name, time.Duration(ticks) * 10 * time.Millisecond
 }
 
-// PeakMiB returns the peak resident memory of the running process.
-func (p *Process) PeakMiB() float64 {
-	status := must(os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid)))
-	return must(strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64)) / 1024
+// PeakBytes returns the peak resident memory of the running process.
+func (p *Process) PeakBytes() int64 { return MemoryBytes(p.t, p.PID(), "VmHWM") }
+
+// PeakMiB is PeakBytes in MiB.
+func (p *Process) PeakMiB() float64 { return float64(p.PeakBytes()) / (1 << 20) }
+
+// MemoryBytes returns a figure of /proc/PID/status, such as VmHWM.
+func MemoryBytes(t testing.TB, pid int, figure string) int64 {
+	t.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	check(t, err)
+	for line := range strings.Lines(string(status)) {
+		var kib int64
+		if _, err := fmt.Sscanf(line, figure+": %d kB", &kib); err == nil {
+			return kib << 10
+		}
+	}
+	t.Fatalf("process %d has no %s", pid, figure)
+	return 0
+}
+
+// Children returns the ids of the running process's children.
+func (p *Process) Children() (pids []int) {
+	for _, path := range kit.Must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", p.PID()))) {
+		list, _ := os.ReadFile(path) // the thread may have ended
+		for pid := range strings.FieldsSeq(string(list)) {
+			pids = append(pids, kit.Must(strconv.Atoi(pid)))
+		}
+	}
+	return pids
 }

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -28,6 +29,21 @@ func Command() string {
 		return at
 	}
 	return "/usr/sbin/ip"
+}
+
+// Available reports whether this process can create network namespaces. In a container, even root may be unable to.
+var Available = sync.OnceValue(func() bool {
+	probe := exec.Command(Command(), "link", "add", "probe", "type", "bridge")
+	probe.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	return probe.Run() == nil
+})
+
+// Require skips the test unless network namespaces are available.
+func Require(t testing.TB) {
+	t.Helper()
+	if !Available() {
+		t.Skip("needs root and the package iproute2, for network namespaces")
+	}
 }
 
 // New creates a network, whose name has at most 12 bytes. The end of the test removes it.
