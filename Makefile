@@ -11,9 +11,24 @@ FUZZTIME    ?= 30s
 
 export CGO_ENABLED ?= 0
 
-# The kernels of format/kern are SIMD under this experiment of Go, and scalar
-# without it: GOEXPERIMENT= make build.
-export GOEXPERIMENT ?= simd
+# The kernels of format/kern are SIMD with Go 1.26 and its experiment simd. Another release of Go downloads that toolchain.
+# They are scalar with GOEXPERIMENT= make build, and with make build GOTOOLCHAIN=local on a later release.
+# Recursive makes inherit the choice.
+ifndef TARN_GO
+ifneq ($(filter-out help clean,$(or $(MAKECMDGOALS),build)),)
+export TARN_GO := $(shell tools/toolchain.sh $(GO) $(if $(findstring command,$(origin GOTOOLCHAIN)),$(GOTOOLCHAIN)))
+endif
+endif
+ifeq ($(firstword $(TARN_GO)),error)
+$(error $(filter-out error,$(TARN_GO)))
+endif
+ifneq ($(word 2,$(TARN_GO)),)
+export GOTOOLCHAIN := $(word 2,$(TARN_GO))
+endif
+export GOEXPERIMENT ?= $(filter simd,$(TARN_GO))
+
+# go build with a progress display: $(BUILD) OUTPUT FLAGS PACKAGE
+BUILD := '$(CURDIR)/tools/build.sh' $(GO)
 
 # All programs, tests and checkouts share one set of flags, and so compile each package once.
 # docs/decisions/0160-build-time.md has the gain of each flag. DEBUG=1 keeps DWARF, for a debugger.
@@ -47,16 +62,16 @@ CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|A
 .PHONY: build sql sync env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
 
 build: ## bin/tarn
-	$(GO) build -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' -o bin/tarn ./cmd/tarn
+	@$(BUILD) bin/tarn -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' ./cmd/tarn
 
 sql: deps build ## bin/tarn-sqld, for joins and all other SQL; installs a C compiler if there is none
-	cd sqld && CGO_ENABLED=1 $(GO) build -ldflags '$(if $(DEBUG),,-s -w)' -o ../bin/tarn-sqld .
+	@cd sqld && CGO_ENABLED=1 $(BUILD) ../bin/tarn-sqld -ldflags '$(if $(DEBUG),,-s -w)' .
 
 sync: build ## bin/tarn-sync, which "tarn sync" starts
-	cd sync && $(GO) build -ldflags '$(if $(DEBUG),,-s -w)' -o ../bin/tarn-sync .
+	@cd sync && $(BUILD) ../bin/tarn-sync -ldflags '$(if $(DEBUG),,-s -w)' .
 
 env: ## the build settings, for your own go commands: eval "$(make env)"
-	@echo "export CGO_ENABLED=$$CGO_ENABLED CGO_CFLAGS=\"$$CGO_CFLAGS\" GOEXPERIMENT=$$GOEXPERIMENT GOFLAGS=\"$$GOFLAGS\""
+	@echo "export $${GOTOOLCHAIN:+GOTOOLCHAIN=$$GOTOOLCHAIN }CGO_ENABLED=$$CGO_ENABLED CGO_CFLAGS=\"$$CGO_CFLAGS\" GOEXPERIMENT=$$GOEXPERIMENT GOFLAGS=\"$$GOFLAGS\""
 
 # The seed of the property tests is fixed, so that the result depends only on the commit. make long draws new seeds.
 test: deps ## a short form of every kind of test; prints the time of each stage
@@ -254,7 +269,7 @@ fuzz: ## every fuzz target for FUZZTIME each
 	done
 
 demo: build sql ## a guided tour; INPUT=path/to/files uses your own, ROWS=n changes the size
-	$(GO) build -o bin/produce ./tools/produce
+	@$(BUILD) bin/produce ./tools/produce
 	INPUT='$(INPUT)' ROWS='$(ROWS)' ./demo.sh
 
 # With BASE there are no peers, so the benchmark program needs no cgo.

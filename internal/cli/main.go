@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/tarnlake/tarn/console"
+	"github.com/tarnlake/tarn/format/kern"
 	"github.com/tarnlake/tarn/fuse/service"
 	"golang.org/x/term"
 )
@@ -75,5 +76,9 @@ func versionCommand(t *terminal) *cobra.Command {
 }
 
 func versionText() string {
-	return fmt.Sprintf("tarn %s (%s, %s/%s)", buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	kernels := "scalar kernels"
+	if tier := kern.Tier(); tier != "scalar" {
+		kernels = "SIMD kernels: " + tier
+	}
+	return fmt.Sprintf("tarn %s (%s, %s/%s, %s)", buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH, kernels)
 }
