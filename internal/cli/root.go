@@ -17,13 +17,18 @@ import (
 // exitBrokenPipe is the status that a shell reports for a program ended by SIGPIPE.
 const exitBrokenPipe = 128 + int(syscall.SIGPIPE)
 
+// exitConfig is the status of "tarn server" for an invalid configuration: EX_CONFIG of sysexits.h. Other commands
+// return 2, but so does Go after a panic, and a service manager must tell the two apart.
+const exitConfig = 78
+
 // run executes the command line args and returns its exit status.
 func run(ctx context.Context, args []string, term terminal) int {
 	term.stdout = sink.NewPrintableWriter(term.stdout)
 	term.stderr = sink.NewPrintableWriter(term.stderr)
 	root := rootCommand(&term)
 	root.SetArgs(args)
-	err := systemError(root.ExecuteContext(ctx))
+	command, err := root.ExecuteContextC(ctx)
+	err = systemError(err)
 	switch {
 	case err == nil:
 		return 0
@@ -36,6 +41,9 @@ func run(ctx context.Context, args []string, term terminal) int {
 	term.printError(err)
 	if script := new(shell.ScriptError); errors.As(err, &script) {
 		return 1
+	}
+	if command.CommandPath() == "tarn server" && fault.IsCode(err, fault.InvalidArgument) {
+		return exitConfig
 	}
 	return fault.ExitCode(err)
 }

@@ -97,7 +97,7 @@ func TestConfigErrors(t *testing.T) {
 		l := atRest(t)
 		l.write("tarn.toml", c.toml)
 		r := l.run("server", "--config", "@tarn.toml")
-		r.fails(2, c.want)
+		r.fails(exitConfig, c.want)
 		if strings.Contains(r.err, "main.") {
 			t.Errorf("Go shows through: %s", r.err)
 		}
@@ -111,16 +111,16 @@ func TestServerDir(t *testing.T) {
 	c.write("file", "x")
 	c.write("theirs/data.csv", "a\n1\n")
 	start := []string{"server", "--listen", "127.0.0.1:0", "--http", "none", "--dir"}
-	c.run(append(start, "@file")...).fails(2, "@file cannot be a node's directory", "try: give --dir")
-	c.run(append(start, "@file/below")...).fails(2, "cannot be a node's directory")
-	c.run(append(start, "@theirs")...).fails(2, "not empty", `"data.csv"`)
+	c.run(append(start, "@file")...).fails(exitConfig, "@file cannot be a node's directory", "try: give --dir")
+	c.run(append(start, "@file/below")...).fails(exitConfig, "cannot be a node's directory")
+	c.run(append(start, "@theirs")...).fails(exitConfig, "not empty", `"data.csv"`)
 	if entries, err := os.ReadDir(c.dir + "/theirs"); err != nil || len(entries) != 1 {
 		t.Errorf("got %v, %v; want data.csv alone", entries, err)
 	}
-	c.run("server", "--dir", "@x", "--memory-limit", "63MiB").fails(2, "63MiB is too little memory")
-	c.run("server", "--dir", "@x", "--name", "x\ny").fails(2, `"x\ny" cannot be the name of a node`, "try: 1 to 64 letters")
-	c.run("server", "--dir", "@x", "--name=-x").fails(2, `"-x" cannot be the name of a node`)
-	c.run("server", "--dir", "@x", "--zone", "a b").fails(2, `"a b" cannot be the name of a zone`)
+	c.run("server", "--dir", "@x", "--memory-limit", "63MiB").fails(exitConfig, "63MiB is too little memory")
+	c.run("server", "--dir", "@x", "--name", "x\ny").fails(exitConfig, `"x\ny" cannot be the name of a node`, "try: 1 to 64 letters")
+	c.run("server", "--dir", "@x", "--name=-x").fails(exitConfig, `"-x" cannot be the name of a node`)
+	c.run("server", "--dir", "@x", "--zone", "a b").fails(exitConfig, `"a b" cannot be the name of a zone`)
 	c.run("status", "--addr", "bogus").fails(2, `--addr "bogus" is not an address`)
 	c.run("status", "--addr", "host:").fails(2, "HOST:PORT")
 	c.run("--version").matches(`^tarn \S+ \(go`)
