@@ -151,7 +151,7 @@ func (s *State) commitTo(t *table, c Commit) Result {
 		t.created = s.time
 	}
 	if t.options.View != nil {
-		s.noteInputs(t, t.options.View.Dependencies, 0)
+		s.noteInputs(t)
 	}
 	t.commits = t.commits.Append(c)
 	s.TableStore.set(t.publish())

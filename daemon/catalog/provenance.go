@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
 )
@@ -55,19 +54,30 @@ func (s *State) ParentOf(id TableID) TableID {
 // maxViewDepth limits the nesting of views that noteInputs follows.
 const maxViewDepth = 32
 
-// noteInputs adds the tables with some names to the inputs of t, a copy of a materialized view. It follows ordinary views.
-func (s *State) noteInputs(t *table, names []string, depth int) {
-	for _, name := range names {
-		for _, name := range s.Namespace.spellings(name) {
-			if v, isView := s.Namespace.views.Get(name); isView && depth < maxViewDepth {
-				s.noteInputs(t, v.Dependencies, depth+1)
-			}
-			id, isTable := s.Namespace.tables.Get(name)
-			if at, known := slices.BinarySearch(t.inputs, id); isTable && !known {
-				t.inputs = slices.Insert(slices.Clone(t.inputs), at, id)
+// noteInputs adds the tables that a materialized view reads to the inputs of t, which is a copy of the view. It follows
+// each ordinary view once, because the number of paths through layered views is exponential.
+func (s *State) noteInputs(t *table) {
+	inputs := slices.Clone(t.inputs)
+	visited := map[string]bool{}
+	layer := t.options.View.Dependencies
+	for range maxViewDepth + 1 {
+		var next []string
+		for _, dependency := range layer {
+			for _, name := range s.Namespace.spellings(dependency) {
+				if id, isTable := s.Namespace.tables.Get(name); isTable {
+					inputs = append(inputs, id)
+				}
+				if v, isView := s.Namespace.views.Get(name); isView && !visited[name] {
+					visited[name] = true
+					next = append(next, v.Dependencies...)
+				}
 			}
 		}
+		layer = next
 	}
+
+	slices.Sort(inputs)
+	t.inputs = slices.Clone(slices.Compact(inputs)) // without the capacity of the duplicates
 }
 
 // spellings returns a name if it exists, and otherwise the names that differ from it only in case.
@@ -75,5 +85,5 @@ func (ns *Namespace) spellings(name string) []string {
 	if ns.kindOf(name) != "" {
 		return []string{name}
 	}
-	return slices.DeleteFunc(slices.Concat(ns.tables.Keys(), ns.views.Keys()), func(other string) bool { return !strings.EqualFold(name, other) })
+	return ns.Matching(name)
 }

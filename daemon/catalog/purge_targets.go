@@ -48,7 +48,7 @@ func (s *State) PurgeTargets(p *Purge) []Target {
 	for t := range s.TableStore.eachTable {
 		if t.options.View != nil && s.TableStore.tables.Contains(t.id) { // a restored view has not noted its inputs
 			t = new(*t)
-			s.noteInputs(t, t.options.View.Dependencies, 0)
+			s.noteInputs(t)
 		}
 		tables = append(tables, Relative{t.definition(), Provenance{t.sources, t.predecessors, t.inputs}, t.id, s.ParentOf(t.id)})
 	}

@@ -65,7 +65,7 @@ func (s *Service) noteQueryColumns(ctx context.Context, v *wire.Materialized) er
 
 // chooseMode completes the definition of a new view.
 func (w *work) chooseMode(name string, v *wire.Materialized) error {
-	in := &inputs{reader: w.ctx, catalog: w.catalog}
+	in := newInputs(w.ctx, w.catalog)
 	if err := in.add(v.Query, []string{name}); err != nil {
 		return err
 	}
@@ -123,7 +123,8 @@ func describeMode(name string, v *wire.Materialized) string {
 // withResult runs a view's query in one catalog state, with the principal and the transaction of ctx.
 func (w *work) withResult(ctx context.Context, name string, v *wire.Materialized, consume func(*schema.Schema, batches, progress) error) error {
 	return w.InSnapshot(ctx, func(ctx context.Context) error {
-		in := &inputs{reader: ctx, catalog: w.Engine.Catalog.ViewIn(ctx), isExact: v.Mode == wire.Full}
+		in := newInputs(ctx, w.Engine.Catalog.ViewIn(ctx))
+		in.isExact = v.Mode == wire.Full
 		if err := in.add(v.Query, []string{name}); err != nil {
 			return err
 		}

@@ -80,6 +80,14 @@ type inputs struct {
 	tables      []*catalog.Snapshot
 	definitions []string // of the views, and of the reader's policies and masks
 	volatile    string   // why the result may change without a change of the inputs; "": it cannot
+
+	// The number of paths through layered views is exponential, so each view is expanded once.
+	visited map[string]bool             // names that were added
+	nested  map[catalog.TableID]*inputs // of the materialized views at any depth, which share the map
+}
+
+func newInputs(reader context.Context, state *catalog.State) *inputs {
+	return &inputs{reader: reader, catalog: state, visited: map[string]bool{}, nested: map[catalog.TableID]*inputs{}}
 }
 
 // ownerOf returns a context for access checks with the rights of a view's owner.
@@ -93,7 +101,8 @@ const viaRefresh = "materialized view"
 
 // inputsOf returns the inputs of a view, as its owner reads them.
 func inputsOf(state *catalog.State, view *catalog.Snapshot) (*inputs, error) {
-	in := &inputs{reader: ownerOf(view), catalog: state, isExact: view.Options.View.Mode == wire.Full}
+	in := newInputs(ownerOf(view), state)
+	in.isExact = view.Options.View.Mode == wire.Full
 	err := in.add(view.Options.View.Query, []string{view.Name})
 	for _, t := range in.tables {
 		err = cmp.Or(err, CheckPopulated(state, t))
@@ -151,6 +160,11 @@ func (in *inputs) match(name string) string {
 }
 
 func (in *inputs) addNamed(name string, within []string) error {
+	if in.visited[name] {
+		return nil
+	}
+	in.visited[name] = true
+
 	if v, isView := access.View(in.reader, in.catalog, name); isView {
 		in.definitions = append(in.definitions, fmt.Sprint(v.Query, v.Columns))
 		if v.AsOwner {
@@ -177,16 +191,32 @@ func (in *inputs) addNamed(name string, within []string) error {
 	if t.Options.View == nil {
 		return nil
 	}
+	return in.addSourcesOf(t, within)
+}
 
-	nested := &inputs{reader: ownerOf(t), catalog: in.catalog, isExact: true}
-	err = nested.add(t.Options.View.Query, within)
-	if in.isExact && t.Options.View.IsAdditive() {
-		in.tables = append(in.tables, nested.tables...)
-		in.definitions = append(in.definitions, nested.definitions...)
+// addSourcesOf checks a materialized view among the inputs for cycles, and adds its sources if the query reads them.
+func (in *inputs) addSourcesOf(view *catalog.Snapshot, within []string) error {
+	sources := in.nested[view.ID]
+	if sources == nil {
+		sources = newInputs(ownerOf(view), in.catalog)
+		sources.isExact = true
+		sources.nested = in.nested
+		err := sources.add(view.Options.View.Query, within)
+		if err != nil && fault.FromError(err).State == fault.InvalidDefinition { // other errors belong to that view
+			return err
+		}
+		in.nested[view.ID] = sources
 	}
-	if err != nil && fault.FromError(err).State == fault.InvalidDefinition { // other errors belong to the nested view
-		return err
+	if !in.isExact || !view.Options.View.IsAdditive() {
+		return nil
 	}
+
+	for _, t := range sources.tables {
+		if !slices.Contains(in.tables, t) {
+			in.tables = append(in.tables, t)
+		}
+	}
+	in.definitions = append(in.definitions, fmt.Sprint(sources.digest(nil)))
 	return nil
 }
 
@@ -224,14 +254,27 @@ func (in *inputs) areAsIn(p progress) bool {
 
 // lagsBehind reports whether an additive input has pending changes, and was last refreshed before a time.
 func (in *inputs) lagsBehind(at time.Time) bool {
-	return !in.isExact && slices.ContainsFunc(in.tables, func(t *catalog.Snapshot) bool {
-		if !t.Options.View.IsAdditive() {
-			return false
+	if in.isExact {
+		return false
+	}
+	visited := map[catalog.TableID]bool{}
+	for queue := slices.Clone(in.tables); len(queue) > 0; queue = queue[1:] {
+		t := queue[0]
+		if !t.Options.View.IsAdditive() || visited[t.ID] {
+			continue
 		}
+		visited[t.ID] = true
+
 		own, err := inputsOf(in.catalog, t)
-		p := progressOf(in.catalog, t)
-		return err == nil && (!own.areAsIn(p) && !p.Time.After(at) || own.lagsBehind(at))
-	})
+		if err != nil {
+			continue
+		}
+		if p := progressOf(in.catalog, t); !own.areAsIn(p) && !p.Time.After(at) {
+			return true
+		}
+		queue = append(queue, own.tables...)
+	}
+	return false
 }
 
 // endOfTime is later than each refresh.

@@ -31,7 +31,7 @@ func (s *Service) ReplaceOutdated(ctx context.Context, view *catalog.Snapshot) (
 
 // replaceOutdatedInputs is ReplaceOutdated for the inputs of a query, which then runs in a transaction. The query reports any error.
 func (s *Service) replaceOutdatedInputs(ctx, reader context.Context, query string) {
-	in := &inputs{reader: reader, catalog: s.Engine.Catalog.View()}
+	in := newInputs(reader, s.Engine.Catalog.View())
 	if in.add(query, []string{""}) == nil {
 		for _, t := range in.tables {
 			_, _ = s.ReplaceOutdated(ctx, t)
@@ -73,7 +73,8 @@ func (s *Service) replaceOnce(ctx context.Context, view *catalog.Snapshot) error
 	if !s.isOutdated(ctx, view.ID) {
 		return nil
 	}
-	return s.refreshLikeJob(ctx, view)
+	// ReplaceOutdated has tried the sources. Trying those that failed again would double the work at each layer.
+	return s.refreshLikeJob(ctx, view, refresh{keepsInputs: true})
 }
 
 // keepColumns narrows a definition to the columns that an outdated view has, if its query has only gained columns.

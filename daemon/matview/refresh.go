@@ -30,7 +30,8 @@ func (s *Service) refresh(r refresh, name string) error {
 	if err := s.CheckSpace(); err != nil {
 		return err
 	}
-	if view, err := access.Resolve(r.outer, s.Engine.Catalog.View(), name, expr.At{}, access.Alter); err == nil && view.Options.View != nil {
+	view, err := access.Resolve(r.outer, s.Engine.Catalog.View(), name, expr.At{}, access.Alter)
+	if err == nil && view.Options.View != nil && !r.keepsInputs {
 		s.replaceOutdatedInputs(r.outer, ownerOf(view), view.Options.View.Query)
 	}
 	isReplaced, err := s.refreshOnce(r, name)
@@ -53,7 +54,7 @@ func (s *Service) StorePending(ctx context.Context, view *catalog.Snapshot) (err
 		}
 		err = cmp.Or(err, CheckPopulated(state, t))
 		if err == nil {
-			err = s.refreshLikeJob(ctx, t)
+			err = s.refreshLikeJob(ctx, t, refresh{})
 		}
 		if err != nil { // each view may have another owner
 			err = readError(ctx, state, t, err)
@@ -81,15 +82,15 @@ func (s *Service) refreshAfterCommit(ctx context.Context, id catalog.TableID) {
 	if err != nil || !IsPopulated(s.Engine.Catalog.View(), view) {
 		return
 	}
-	_ = s.refreshLikeJob(ctx, view) // it records the error
+	_ = s.refreshLikeJob(ctx, view, refresh{}) // it records the error
 }
 
 // refreshLikeJob refreshes a view, and records and returns the error. Of ctx it uses only the cancellation.
-func (s *Service) refreshLikeJob(ctx context.Context, view *catalog.Snapshot) error {
+func (s *Service) refreshLikeJob(ctx context.Context, view *catalog.Snapshot, r refresh) error {
 	job, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	failure := s.refreshAsOwner(job, view, refresh{})
+	failure := s.refreshAsOwner(job, view, r)
 	if _, err := s.recordFailure(job, view, failure); err != nil {
 		s.Logger.Warn("cannot record the failure of a refresh", "view", view.Name, "failure", failure, "error", err)
 	}
@@ -121,6 +122,7 @@ type refresh struct {
 	isRequested bool // by a statement
 	isScheduled bool // by the job; another refresh may have run since it became due
 	isComplete  bool // it must not use the changed rows
+	keepsInputs bool // outdated views among the inputs are not replaced first
 	isForced    bool // it must not be skipped
 
 	*work
