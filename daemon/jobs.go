@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/job"
@@ -19,11 +20,13 @@ const (
 
 // startJobs starts the background jobs of a node that is ready. The engine starts its own jobs.
 func (n *Node) startJobs(ctx context.Context) {
-	n.engine.Jobs.Start(ctx,
+	own := auth.AsNode(ctx)
+	n.engine.Jobs.Start(own,
 		n.removedDisksJob(), n.disks.checkJob(), n.clockJob(), n.readCountsJob(), n.archiver.Job(),
 		n.leader.EvictionJob(), n.retentionJob(), n.topicCleanupJob(), n.lifecycleJob(), n.backups.ScheduleJob(),
 	)
-	n.engine.Jobs.Start(ctx, n.api.Jobs()...)
+	n.engine.Jobs.Start(own, n.api.Jobs()...)
+	n.engine.Jobs.Start(ctx, n.api.UserJobs()...)
 }
 
 // startClusterJobs starts the jobs that a cluster node needs while it is still starting.

@@ -220,7 +220,7 @@ func (s *Server) Statements(ctx context.Context) *statement.Node {
 
 // DeleteUnheld deletes the rows of a table that match a condition, except archived rows and rows under a legal hold.
 func (s *Server) DeleteUnheld(ctx context.Context, table string, where *expr.Expr) error {
-	ctx = withArchived(ctx, wire.ArchivedSkip)
+	ctx = withArchived(auth.AsNode(ctx), wire.ArchivedSkip)
 	run := s.Statements(ctx)
 	run.Query = s.service.statements.queryUnheld
 	m, err := sql.DeleteWhere(table, where.String())
@@ -231,11 +231,17 @@ func (s *Server) DeleteUnheld(ctx context.Context, table string, where *expr.Exp
 	return err
 }
 
-// Jobs returns the background jobs that write the stored system tables, fill typed topics and change feeds, call webhooks, load files,
-// refresh materialized views and run tasks.
+// Jobs returns the node's own background jobs, which write the stored system tables, fill typed topics and change
+// feeds, and purge rows.
 func (s *Server) Jobs() []job.Job {
 	q := s.service.queries
-	return slices.Concat(s.service.activities.recorder.jobs(), q.auditor.jobs(), q.streams.jobs(), s.purges.Jobs(), []job.Job{q.external.Job(), q.views.Job(), s.Tasks.Job()})
+	return slices.Concat(s.service.activities.recorder.jobs(), q.auditor.jobs(), q.streams.jobs(), s.purges.Jobs())
+}
+
+// UserJobs returns the background jobs that run users' SQL: webhooks, copy jobs, refreshes of views, and tasks.
+func (s *Server) UserJobs() []job.Job {
+	q := s.service.queries
+	return []job.Job{q.streams.webhooks.Job(), q.external.Job(), q.views.Job(), s.Tasks.Job()}
 }
 
 // Refused implements auth.Guard.Refused.

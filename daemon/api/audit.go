@@ -9,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/systable"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/audit"
 	"github.com/tarnlake/tarn/daemon/engine"
@@ -171,7 +172,7 @@ func (a *auditor) store(ctx context.Context, age time.Duration) error {
 	for head := log.Head.Number; log.Stored() < head; {
 		before := log.Stored()
 		sealed := log.Sealed()
-		err := a.write(ctx, sealed[:min(len(sealed), maxAuditBatch)])
+		err := a.write(auth.AsNode(ctx), sealed[:min(len(sealed), maxAuditBatch)])
 		log = a.engine.Catalog.View().AuditLog()
 		if log.Stored() == before {
 			return cmp.Or(err, error(fault.Errorf(fault.Internal, "%s already has the key of audit entry %d", wire.AuditTable, before+1)))

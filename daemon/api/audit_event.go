@@ -44,7 +44,7 @@ func redacted(text string) string {
 // recordQuery records that a planned query reads tagged columns, if it does.
 func (a *auditor) recordQuery(ctx context.Context, view *catalog.State, t *catalog.Snapshot, q *expr.Query, p *scan.Plan) error {
 	tags := access.Tags(ctx, t)
-	if len(tags) == 0 || !access.IsClient(ctx) {
+	if len(tags) == 0 || auth.IsNode(ctx) {
 		return nil
 	}
 	tags = slices.DeleteFunc(slices.Clone(tags), func(tag wire.Tag) bool { return !p.Reads(tag.Field) })
@@ -209,9 +209,9 @@ func (a *auditor) interceptStream(srv any, stream grpc.ServerStream, _ *grpc.Str
 	return err
 }
 
-// endCall ignores the calls of tarn-sqld, because their statement fails too.
+// endCall counts a refusal. It ignores the calls of other nodes and of tarn-sqld, because their statement fails too.
 func (a *auditor) endCall(ctx context.Context, err error) {
-	if err != nil && access.IsClient(ctx) && !auth.IsDelegated(ctx) {
+	if err != nil && !auth.IsPeerCall(ctx) && !auth.IsDelegated(ctx) {
 		p, _ := auth.PrincipalOf(ctx)
 		a.countRefusal(ctx, p, err)
 	}

@@ -34,7 +34,7 @@ func (s *system) auditState(call context.Context, table string) (auditState, err
 	if table != wire.AuditTable {
 		return s.restoredAudit(call, view, table)
 	}
-	t, err := access.Resolve(context.Background(), view, wire.AuditTable, expr.At{}, access.Read)
+	t, err := resolveStored(view, wire.AuditTable, expr.At{})
 	if fault.IsCode(err, fault.TableNotFound) {
 		err = nil
 	}
@@ -47,7 +47,7 @@ func (s *system) restoredAudit(ctx context.Context, view *catalog.State, table s
 		return log, fault.Errorf(fault.TableNotFound, "%q is not a restored audit log", table).WithHint("tarn audit verify lists them")
 	}
 	log.Log = audit.NewLog()
-	log.table, err = access.Resolve(context.Background(), view, table, expr.At{}, access.Read)
+	log.table, err = resolveStored(view, table, expr.At{})
 	if err != nil {
 		return log, err
 	}
@@ -91,7 +91,7 @@ func (s *system) readAudit(call context.Context, r systemRows, at expr.At) (syst
 	}
 	if at.IsPinned() || r.Name != wire.AuditTable {
 		at.Table = ""
-		t, err := access.Resolve(context.Background(), s.newest(call), r.Name, at, access.Read)
+		t, err := resolveStored(s.newest(call), r.Name, at)
 		return systemRows{Snapshot: t}, err
 	}
 

@@ -38,9 +38,10 @@ func newViews(s *statements, logger *slog.Logger) *matview.Service {
 // asJob is auth.AsJob if the node checks its callers. Otherwise tarn-sqld could not call back as that principal.
 func (s *queries) asJob(ctx context.Context, kind, name string, role auth.Role) context.Context {
 	if s.peers == nil {
-		return ctx
+		return auth.AsLocalClient(ctx)
 	}
-	return auth.AsJob(ctx, kind, name, role)
+	owner := s.engine.Catalog.View().Rights.Subject(name, role)
+	return auth.WithRank(auth.AsJob(ctx, kind, name, role), owner.Rank)
 }
 
 // inSnapshot calls run in the caller's transaction, or else in a read-only transaction, which also applies to the scans of tarn-sqld.

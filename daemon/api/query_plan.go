@@ -30,7 +30,7 @@ func (s *queries) plan(ctx context.Context, q *expr.Query, evict func(error)) (*
 	}
 	fixed := *q
 	fixed.Now = cmp.Or(q.Now, time.Now())
-	if wire.IsSystemTable(q.Table) && access.IsClient(ctx) {
+	if wire.IsSystemTable(q.Table) && !auth.IsNode(ctx) {
 		s.revocations.watchName(ctx, s.engine.Catalog.ViewIn(ctx), q.Table, evict)
 		p, err := s.system.plan(ctx, &fixed, evict)
 		return p, &fixed, err

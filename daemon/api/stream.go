@@ -39,7 +39,7 @@ func (s *streams) register(h handlers) {
 }
 
 func (s *streams) jobs() []job.Job {
-	return []job.Job{s.topics.BackfillJob(), s.feeds.Job(), s.webhooks.Job()}
+	return []job.Job{s.topics.BackfillJob(), s.feeds.Job()}
 }
 
 // awaitFeeds waits until the change feeds that a statement names have all earlier commits, so that a client reads its own writes. The

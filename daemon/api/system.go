@@ -177,7 +177,12 @@ func (s *system) stored(call context.Context, name string, at expr.At) (*catalog
 	if at == (expr.At{}) {
 		s.activities.broadcast(call, activityRequest{Flush: name})
 	}
-	return access.Resolve(context.Background(), s.newest(call), name, at, access.Read)
+	return resolveStored(s.newest(call), name, at)
+}
+
+// resolveStored returns a version of a stored system table, with the node's own rights.
+func resolveStored(view *catalog.State, name string, at expr.At) (*catalog.Snapshot, error) {
+	return access.Resolve(auth.AsNode(context.Background()), view, name, at, access.Read)
 }
 
 // newest returns the newest catalog state, outside the call's transaction. Without a quorum it returns the state that this node has.

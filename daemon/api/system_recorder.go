@@ -13,8 +13,8 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/api/systable"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
-	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/job"
@@ -177,13 +177,13 @@ func (r *recorder) close() {
 }
 
 func systemTableExists(e *engine.Engine, table string) bool {
-	_, err := access.Resolve(context.Background(), e.Catalog.View(), table, expr.At{}, access.Read)
+	_, err := resolveStored(e.Catalog.View(), table, expr.At{})
 	return err == nil
 }
 
 // flush writes the buffered rows of a table. ctx must not belong to a client.
 func (r *recorder) flush(ctx context.Context, table string) error {
-	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	ctx, cancel := context.WithTimeout(auth.AsNode(ctx), flushTimeout)
 	defer cancel()
 	select {
 	case r.turn <- struct{}{}:

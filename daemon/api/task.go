@@ -44,7 +44,10 @@ func (s *statements) executeTask(ctx context.Context, t *catalog.Task, sent wire
 	ctx, cancel := context.WithCancelCause(withHeader(s.asOwnerOf(ctx, t), wire.WaitedHeader, sent.Waited.String()))
 	defer cancel(nil)
 	ctx, end, err := s.queries.track(ctx, cancel)
-	defer func() { err = end(err) }()
+	defer func() {
+		err = end(err)
+		s.queries.auditor.endCall(ctx, err)
+	}()
 	if err != nil {
 		return 0, err
 	}

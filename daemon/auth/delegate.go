@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"sync"
@@ -67,7 +68,42 @@ func AsWebhook(ctx context.Context, webhook string, role Role) context.Context {
 
 // AsJob returns a context for a run of a job, such as a "copy job" or a "task", which has the privileges of its owner's credential.
 func AsJob(ctx context.Context, kind, name string, role Role) context.Context {
-	return context.WithValue(ctx, principalKey{}, Principal{Name: name, Role: role, Via: kind, IsJob: true, ID: "of " + string(role) + " " + name})
+	p := Principal{Name: name, Role: role, Via: kind, IsJob: true, ID: "of " + string(role) + " " + name}
+	return context.WithValue(ctx, principalKey{}, p.withRank(""))
+}
+
+// WithRank gives the user of a context from AsJob the highest built-in role of which the user is a member. Without it,
+// the job may do only what grants decide.
+func WithRank(job context.Context, rank Role) context.Context {
+	p, _ := PrincipalOf(job)
+	return context.WithValue(job, principalKey{}, p.withRank(rank))
+}
+
+// withRank sets Role and As of a user's principal. rank may be "".
+func (p Principal) withRank(rank Role) Principal {
+	if user := p.Issued(); user.IsUser() {
+		p.As = user
+		p.Role = cmp.Or(rank, user)
+	}
+	return p
+}
+
+// nodeItself takes the place of the principal in a context, so that a derived context with a principal loses the mark.
+type nodeItself struct{}
+
+// AsNode marks a context as the node's own work, which may use stored system tables and all temporary tables, and
+// whose reads are not audited. Every other context is checked like a client's call. Never run a user's SQL in it.
+func AsNode(ctx context.Context) context.Context {
+	return context.WithValue(ctx, principalKey{}, nodeItself{})
+}
+
+// IsNode reports whether a context has the mark of AsNode.
+func IsNode(ctx context.Context) bool { return ctx.Value(principalKey{}) == nodeItself{} }
+
+// AsLocalClient returns a context like that of a call to a node without logins: it has no principal, and is not the
+// node's own.
+func AsLocalClient(ctx context.Context) context.Context {
+	return context.WithValue(ctx, principalKey{}, nil)
 }
 
 // CheckOwner rejects the owner of a job if it is a credential with the role writer, and no valid token or certificate has its name.

@@ -164,9 +164,7 @@ func (g *Guard) ranked(p Principal) (Principal, error) {
 	if p.Via == ViaGateway && rank != "" {
 		rank = Reader
 	}
-	p.As = user
-	p.Role = cmp.Or(rank, user)
-	return p, nil
+	return p.withRank(rank), nil
 }
 
 // user returns a principal as the owner of shares.

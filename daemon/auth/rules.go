@@ -3,9 +3,11 @@ package auth
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/fault"
+	"google.golang.org/grpc"
 )
 
 const (
@@ -52,8 +54,14 @@ var calls = map[string]Role{
 	peerService + "Activity":    Node,
 }
 
+// IsPeerCall reports whether ctx belongs to a call of the service between nodes.
+func IsPeerCall(ctx context.Context) bool {
+	method, _ := grpc.Method(ctx)
+	return strings.HasPrefix(method, peerService)
+}
+
 // CheckRole rejects a caller who lacks the minimum role (least) for an operation, or whose credentials were revoked during the call.
-// Calls that bypass authentication (Guard) pass, because they come from the node's own machine.
+// Calls without a principal pass, because they come from the node's own machine.
 func CheckRole(ctx context.Context, least Role, operation string) error {
 	return checkRole(ctx, least, false, operation)
 }
@@ -64,11 +72,17 @@ func CheckRoleOrUser(ctx context.Context, least Role, operation string) error {
 }
 
 func checkRole(ctx context.Context, least Role, byGrants bool, operation string) error {
-	g, guarded := ctx.Value(guardKey{}).(*Guard)
-	if !guarded {
+	p, hasPrincipal := PrincipalOf(ctx)
+	if !hasPrincipal {
 		return nil
 	}
-	p, _ := PrincipalOf(ctx)
+	g, guarded := ctx.Value(guardKey{}).(*Guard)
+	if !guarded { // a job or a webhook
+		if byGrants && least == Reader { // also for the role public, which is not a user
+			return nil
+		}
+		return allow(p, least, byGrants, operation)
+	}
 	if err := cmp.Or(g.recheckCall(p), allow(p, least, byGrants, operation)); err != nil {
 		return g.refuse(ctx, operation, p, err)
 	}
@@ -77,9 +91,8 @@ func checkRole(ctx context.Context, least Role, byGrants bool, operation string)
 
 // HasRole is CheckRole for filtering a listing: it logs no refusal.
 func HasRole(ctx context.Context, least Role) bool {
-	_, guarded := ctx.Value(guardKey{}).(*Guard)
-	p, _ := PrincipalOf(ctx)
-	return !guarded || p.Role.May(least)
+	p, hasPrincipal := PrincipalOf(ctx)
+	return !hasPrincipal || p.Role.May(least)
 }
 
 // allow rejects a principal who lacks an operation's minimum role. An empty role means an unknown operation, which is rejected too.

@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/catalog/rights"
@@ -58,7 +59,7 @@ type Service struct {
 // New returns a Service, which also commits the writes that other nodes forward. Close it after the engine's ingester.
 func New(cfg Config) *Service {
 	s := &Service{Config: cfg, writers: map[catalog.TableID]*writer{}}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(auth.AsNode(context.Background()))
 	cfg.Engine.HandleForwarded(forwardTag, s.receive)
 	return s
 }

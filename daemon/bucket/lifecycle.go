@@ -11,6 +11,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/query/eval"
@@ -33,7 +34,7 @@ func (s *Service) Expire(ctx context.Context, now time.Time) (failures error) {
 		if t.Options.Bucket == nil {
 			continue
 		}
-		err := s.expire(ctx, wire.BucketOf(t.Name), now)
+		err := s.expire(auth.AsNode(ctx), wire.BucketOf(t.Name), now)
 		if err != nil && !fault.IsCode(err, fault.TableNotFound) && !fault.IsCode(err, fault.Held) {
 			failures = errors.Join(failures, fmt.Errorf("bucket %q: %w", wire.BucketOf(t.Name), err))
 		}

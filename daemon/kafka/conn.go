@@ -13,7 +13,6 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
@@ -116,7 +115,7 @@ func (c *conn) next() error {
 		return err
 	}
 	r := &call{conn: c, api: a}
-	r.ctx, err = c.authenticate(access.AsClient(c.socket.Context()))
+	r.ctx, err = c.authenticate(c.socket.Context())
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/access"
 	"github.com/tarnlake/tarn/daemon/feed"
@@ -65,7 +66,7 @@ func New(cfg Config) *Service {
 	}
 	cfg.Feeds.Committed = s.wakeConsumers
 	s.producerIDs.Store(rand.Uint32())
-	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(auth.AsNode(context.Background()))
 	return s
 }
 

@@ -55,3 +55,39 @@ func TestPrivileges(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheNodeIsUnchecked(t *testing.T) {
+	node := auth.AsNode(t.Context())
+	temporary := wire.SessionKey("another session").Schema() + ".t"
+	for _, table := range []string{wire.AuditTable, temporary} {
+		if err := Authorize(node, table, Write); err != nil {
+			t.Errorf("the node writes %s: %v", table, err)
+		}
+		for caller, ctx := range map[string]context.Context{
+			"an unmarked context": t.Context(),
+			"a local client":      auth.AsLocalClient(node),
+			"a job":               auth.AsJob(node, "task", "admin", auth.Admin),
+			"a webhook":           auth.AsWebhook(node, "hook", auth.Admin),
+		} {
+			if err := Authorize(ctx, table, Write); !fault.IsCode(err, fault.PermissionDenied) {
+				t.Errorf("%s writes %s: got %v; want a refusal", caller, table, err)
+			}
+		}
+	}
+}
+
+func TestJobHasRoleOfOwner(t *testing.T) {
+	for _, rank := range []auth.Role{"", auth.Reader, auth.Writer, auth.Admin} {
+		job := auth.WithRank(auth.AsJob(t.Context(), "task", "ana", "ana"), rank)
+		isAdmin := rank == auth.Admin
+		if err := Authorize(job, wire.AuditTable, Read); (err == nil) != isAdmin {
+			t.Errorf("rank %q reads the stored audit log: got %v", rank, err)
+		}
+		if auth.HasRole(job, auth.Admin) != isAdmin {
+			t.Errorf("rank %q: HasRole(admin) = %t", rank, !isAdmin)
+		}
+		if err := Authorize(job, "t", Write); err != nil {
+			t.Errorf("rank %q: got %v; want the grants to decide", rank, err)
+		}
+	}
+}

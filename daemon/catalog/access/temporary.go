@@ -9,28 +9,16 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
 
 // checkSession rejects a client's use of another session's temporary table, view or schema.
 func checkSession(ctx context.Context, name string) error {
 	schema := wire.TemporarySchema(name)
-	if schema == "" || !IsClient(ctx) || schema == SessionOf(ctx).Schema() {
+	if schema == "" || auth.IsNode(ctx) || schema == SessionOf(ctx).Schema() {
 		return nil
 	}
 	return fault.Errorf(fault.PermissionDenied, "cannot access temporary tables of other sessions")
-}
-
-type clientKey struct{}
-
-// AsClient returns the context for a client's request that has arrived on another port than Flight.
-func AsClient(ctx context.Context) context.Context { return context.WithValue(ctx, clientKey{}, true) }
-
-// IsClient reports whether ctx belongs to a client's request, rather than to a background job or to a call between nodes.
-func IsClient(ctx context.Context) bool {
-	method, _ := grpc.Method(ctx)
-	return strings.HasPrefix(method, "/arrow.flight.") || ctx.Value(clientKey{}) != nil
 }
 
 // SessionOf returns the caller's session key, or "".

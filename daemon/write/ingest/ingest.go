@@ -29,6 +29,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/shards"
@@ -98,7 +99,7 @@ func New(cfg Config) *Ingester {
 		appends: newWorkMemory(cfg.Memory / 4), slices: newWorkMemory(cfg.Memory / 4), running: share.NewPool(share.WithReserve(max(1, cfg.Memory/minLoadMemory))),
 		cpus: newProcessors(), forwards: newWorkMemory(cfg.Memory / 8), choices: lru.New[choiceKey, recentChoices](cfg.Memory / 32),
 	}
-	g.ctx, g.cancel = context.WithCancel(context.Background())
+	g.ctx, g.cancel = context.WithCancel(auth.AsNode(context.Background()))
 	return g
 }
 
