@@ -101,6 +101,9 @@ type IcebergChange struct {
 	Table  string `json:"table,omitempty"`  // id that the table must have; with Create, from ActionIcebergStage; "": any
 	Schema int    `json:"schema,omitempty"` // id of the schema that must be current; 0: any
 
+	// Asserted is the version of the requirement assert-ref-snapshot-id, or 0. No engine may have committed after it.
+	Asserted int64 `json:"asserted,omitempty"`
+
 	Rollback *IcebergRollback `json:"rollback,omitempty"`
 	Create   *CreateTable     `json:"create,omitempty"`
 	Alter    []AlterTable     `json:"alter,omitempty"`

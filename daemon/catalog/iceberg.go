@@ -23,10 +23,40 @@ func (n *NewSnapshot) Check(t *Snapshot) error {
 	case n == nil:
 	case n.ID == 0 || n.Summary.Bytes() > maxSummaryBytes:
 		return fault.Errorf(fault.InvalidArgument, "snapshot %d has a summary of %d bytes; want a nonzero id and at most %d bytes", n.ID, n.Summary.Bytes(), maxSummaryBytes)
-	case n.After != 0 && t.Commit.LastSnapshot > n.After:
-		return fault.Errorf(fault.Conflict, "write conflict in table %q: branch main has changed, because another engine has committed a snapshot", t.Name)
+	case n.After != 0:
+		return t.checkNoSnapshotAfter(n.After)
 	}
 	return nil
+}
+
+// SnapshotRequirement holds if no Iceberg engine has committed a snapshot or a rollback to a table after a version.
+// Native commits and merges do not count, because they conflict by row.
+type SnapshotRequirement struct {
+	Table TableID `json:"table"`
+	After Version `json:"after"`
+}
+
+// CheckRequirements returns fault.Conflict unless all requirements hold.
+func (s *State) CheckRequirements(requirements ...SnapshotRequirement) error {
+	for _, r := range requirements {
+		t, err := s.TableByID(r.Table)
+		if err != nil {
+			return fault.Errorf(fault.Conflict, "table id %d was dropped or replaced concurrently", r.Table)
+		}
+		if err := t.checkNoSnapshotAfter(r.After); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNoSnapshotAfter reads only the newest commit, so it also finds snapshots that have expired.
+func (s *Snapshot) checkNoSnapshotAfter(version Version) error {
+	if s.Commit.LastSnapshot <= version {
+		return nil
+	}
+	return fault.Errorf(fault.Conflict,
+		"write conflict in table %q: branch main has changed, because another engine has committed a snapshot", s.Name)
 }
 
 // addTo records the snapshot, which may be nil, in its commit.

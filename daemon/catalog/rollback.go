@@ -17,6 +17,8 @@ type RollbackTable struct {
 	Name      string  `json:"name"`
 	To        Version `json:"to"`
 	IfVersion Version `json:"if_version,omitempty"` // the rollback fails with fault.Conflict if the table has a newer version; 0: no condition
+
+	ByEngine bool `json:"by_engine,omitempty"` // an Iceberg engine resets its branch main; see SnapshotRequirement
 }
 
 func (*RollbackTable) kind() kind { return kind{"rollback_table", 0} }
@@ -56,6 +58,9 @@ func (c *RollbackTable) apply(s *State) (Result, error) {
 	t := *old
 	version := t.newest.Version + 1
 	entry := Commit{Operation: OperationRollback, Detail: fmt.Sprintf(rollbackDetail, c.To), SchemaID: t.lastCommit().SchemaID, LastTruncate: before.Commit.LastTruncate}
+	if c.ByEngine {
+		entry.LastSnapshot = version
+	}
 	wanted := map[SegmentID]*Segment{}
 	for _, seg := range before.entriesNotIn(old.newest) {
 		wanted[seg.ID] = seg

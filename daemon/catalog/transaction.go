@@ -18,6 +18,9 @@ type Transaction struct {
 	// mapping has changed, the transaction is rejected with fault.Conflict.
 	Names map[string]TableID `json:"names,omitempty"`
 
+	// Requirements must hold before the first change. They may refer to tables that the transaction does not change.
+	Requirements []SnapshotRequirement `json:"requirements,omitempty"`
+
 	Changes []Command `json:"changes"` // without Proposal, Time and By
 }
 
@@ -30,6 +33,9 @@ func (c *Transaction) apply(s *State) (Result, error) {
 		if now, _ := s.Namespace.tables.Get(name); now != c.Names[name] {
 			return Result{}, fault.Errorf(fault.Conflict, "table %q was created, renamed or dropped by another session during the transaction", name)
 		}
+	}
+	if err := s.CheckRequirements(c.Requirements...); err != nil {
+		return Result{}, err
 	}
 
 	for _, cmd := range c.Changes {

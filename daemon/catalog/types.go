@@ -153,7 +153,8 @@ type Commit struct {
 	// A rollback that only restores rows adds 1.
 	TotalDeleted int64 `json:"total_deleted,omitempty"`
 
-	// Snapshot is set if an Iceberg engine has committed the version. LastSnapshot is the newest such version so far, or 0.
+	// Snapshot is set if an Iceberg engine has committed the version. LastSnapshot is the newest such version or
+	// rollback of an engine so far, or 0.
 	Snapshot     *wire.IcebergSnapshot `json:"snapshot,omitempty"`
 	LastSnapshot Version               `json:"last_snapshot,omitempty"`
 

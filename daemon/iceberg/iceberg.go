@@ -46,7 +46,7 @@ func (s *Service) Commit(ctx context.Context, req wire.IcebergCommit) (none wire
 	}
 	err := s.Transaction(ctx, func(ctx context.Context) error {
 		isDone, err := s.isCommitted(ctx, req)
-		for _, step := range []func(context.Context, wire.IcebergChange) error{s.rollBack, s.change} {
+		for _, step := range []func(context.Context, wire.IcebergChange) error{s.require, s.rollBack, s.change} {
 			for i := 0; i < len(req.Tables) && err == nil && !isDone; i++ {
 				err = step(ctx, req.Tables[i])
 			}
@@ -89,6 +89,22 @@ func (s *Service) isCommitted(ctx context.Context, req wire.IcebergCommit) (bool
 	return found, nil
 }
 
+// require checks the snapshot that the engine asserts, now and again with the commit. This applies to appends too,
+// because they may depend on rows that the engine has read: a MERGE without a match is an append.
+func (s *Service) require(ctx context.Context, c wire.IcebergChange) error {
+	if c.Asserted == 0 {
+		return nil
+	}
+	tx := replica.TransactionOf(ctx)
+	t, err := access.Resolve(ctx, tx.State(), c.Name, expr.At{}, access.Describe)
+	if err != nil {
+		return err
+	}
+	requirement := catalog.SnapshotRequirement{Table: t.ID, After: catalog.Version(c.Asserted)}
+	tx.Requirements = append(tx.Requirements, requirement)
+	return tx.State().CheckRequirements(requirement)
+}
+
 func (s *Service) rollBack(ctx context.Context, c wire.IcebergChange) error {
 	if c.Rollback == nil {
 		return nil
@@ -97,7 +113,9 @@ func (s *Service) rollBack(ctx context.Context, c wire.IcebergChange) error {
 	if err := cmp.Or(s.checkTable(ctx, c), err); err != nil {
 		return err
 	}
-	return replica.TransactionOf(ctx).RollBackTable(ctx, &catalog.RollbackTable{Name: c.Name, To: to.Version, IfVersion: catalog.Version(c.Rollback.From)})
+	return replica.TransactionOf(ctx).RollBackTable(ctx, &catalog.RollbackTable{
+		Name: c.Name, To: to.Version, IfVersion: catalog.Version(c.Rollback.From), ByEngine: true,
+	})
 }
 
 func (s *Service) change(ctx context.Context, c wire.IcebergChange) error {

@@ -45,9 +45,9 @@ type Change struct {
 	IsRepeated bool // the table already has the commit's snapshot
 }
 
-// IsEmpty reports whether the commit changes nothing.
+// IsEmpty reports whether the commit has nothing for the node to change or to check.
 func (c Change) IsEmpty() bool {
-	return c.Create == nil && c.Alter == nil && c.Write == nil && c.Rollback == nil
+	return c.Create == nil && c.Alter == nil && c.Write == nil && c.Rollback == nil && c.Asserted == 0
 }
 
 // outcome is the net effect of a commit's updates.
@@ -228,6 +228,10 @@ func (t *Table) Change(r CommitRequest, read ReadFile) (c Change, _ error) {
 	if err := r.check(t, start != 0); err != nil {
 		return c, err
 	}
+	c.Asserted, err = r.assertedVersion(t)
+	if err != nil {
+		return c, err
+	}
 	c.Rollback, err = t.rollback(start)
 	if err != nil {
 		return c, err
@@ -307,8 +311,35 @@ type requirement struct {
 	Order         int    `json:"default-sort-order-id"`
 }
 
-// check verifies the requirements. Only a rollback needs the branch main to be unchanged, because the node finds the conflicts of a new
-// snapshot by row.
+// assertedVersion returns the oldest version that the commit requires as the head of the branch main, or 0.
+func (r CommitRequest) assertedVersion(t *Table) (oldest int64, _ error) {
+	for _, q := range r.Requirements {
+		if q.Type != "assert-ref-snapshot-id" || q.Ref != "main" || q.Snapshot == nil {
+			continue
+		}
+		version, err := t.baseVersion(*q.Snapshot)
+		if err != nil {
+			return 0, err
+		}
+		if oldest == 0 || version < oldest {
+			oldest = version
+		}
+	}
+	return oldest, nil
+}
+
+// baseVersion returns the version of a snapshot on which a commit depends, or fault.Conflict if it has expired.
+func (t *Table) baseVersion(snapshot int64) (int64, error) {
+	version, found := t.versionOf(snapshot)
+	if !found {
+		return 0, fault.Errorf(fault.Conflict,
+			"Requirement failed: branch main has changed: table %q no longer has the snapshot %d", t.Name, snapshot)
+	}
+	return version, nil
+}
+
+// check verifies the requirements. A rollback needs the branch main to be unchanged. Other commits may follow native
+// commits and merges, so the node checks their snapshot; see wire.IcebergChange.Asserted.
 func (r CommitRequest) check(t *Table, isRollback bool) error {
 	s := t.current()
 	for _, q := range r.Requirements {

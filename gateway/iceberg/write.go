@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/tarnlake/tarn/client/wire"
-	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/files/icebergfile"
 )
 
@@ -69,9 +68,9 @@ func (o *outcome) setParent(w *wire.IcebergWrite) (string, error) {
 	case w.Snapshot.ID > 0 && w.Snapshot.ID < minSnapshotID:
 		return "", invalid("the snapshot id %d is too small: ids below %d are table versions", w.Snapshot.ID, minSnapshotID)
 	}
-	version, found := t.versionOf(parent)
-	if !found {
-		return "", fault.Errorf(fault.Conflict, "Requirement failed: branch main has changed: table %q no longer has the snapshot %d", t.Name, parent)
+	version, err := t.baseVersion(parent)
+	if err != nil {
+		return "", err
 	}
 	s, err := t.SchemaAt(version)
 	w.Parent = version

@@ -71,15 +71,14 @@ def last_upload(lake: Lake) -> str:
     return [r["path"] for r in lake.gateway.requests() if r["method"] in ("PUT", "POST") and r["path"].endswith(".parquet")][-1].removeprefix("/lake/")
 
 
-def test_append_ignores_other_commits(lake: Lake) -> None:
+def test_append_ignores_native_commits(lake: Lake) -> None:
     name = new_table(lake)
     table = load(lake, name)
     request = request_of(table, lambda t: t.append(ids(1)))
     lake.tarn("query", f"INSERT INTO {name} VALUES (2)")
-    load(lake, name).append(ids(3))
 
     assert send(table, request).status_code == 204
-    assert stored(lake, name) == [1, 2, 3]
+    assert stored(lake, name) == [1, 2]
 
 
 @pytest.mark.parametrize("other, status, rows", [

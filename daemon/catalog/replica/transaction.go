@@ -33,6 +33,9 @@ type Transaction struct {
 	// AppliesRecords is set before the first change if a typed topic owns the transaction. See catalog.CommitSegments.FromRecords.
 	AppliesRecords bool
 
+	// Requirements are checked atomically with the commit. Only the transaction's owner may change them.
+	Requirements []catalog.SnapshotRequirement
+
 	mu      sync.Mutex
 	state   *catalog.State
 	changes []catalog.Command

@@ -261,14 +261,18 @@ func (c *transactionCommit) discardUnused() {
 // command builds the catalog command that commits a transaction's changes.
 func (c *transactionCommit) command(ctx context.Context, changes []catalog.Command) (catalog.Command, error) {
 	now, err := c.g.Catalog.Read(ctx)
-	if err == nil {
-		c.now, err = c.t.WithRollbacks(now)
+	if err != nil {
+		return catalog.Command{}, err
 	}
+	if err := now.CheckRequirements(c.t.Requirements...); err != nil { // no further attempt could succeed
+		return catalog.Command{}, err
+	}
+	c.now, err = c.t.WithRollbacks(now)
 	if err != nil {
 		return catalog.Command{}, err
 	}
 
-	all := catalog.Transaction{Names: map[string]catalog.TableID{}}
+	all := catalog.Transaction{Names: map[string]catalog.TableID{}, Requirements: c.t.Requirements}
 	renamed := map[string]string{} // names at the transaction's start
 	changes, c.superseded = supersede(changes, c.now)
 	for _, change := range changes {
