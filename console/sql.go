@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"html/template"
@@ -30,17 +31,22 @@ const (
 	chartCells    = 100_000
 )
 
-func editor(v *visit) { v.render("sql", "SQL", data{"SQL": v.r.FormValue("sql")}) }
+func editor(v *visit) { v.render("sql", "SQL", data{"Editor": v.r.FormValue("sql")}) }
 
+// runSQL runs the selected text, or the whole text of the editor if nothing is selected.
 func runSQL(v *visit) {
 	ctx, cancel := context.WithCancel(v.r.Context())
 	defer cancel() // stops a query whose rows are left unread
 
-	text := strings.ReplaceAll(v.r.PostForm.Get("sql"), "\r\n", "\n")
-	view := v.r.PostForm.Get("view")
+	form := v.r.PostForm
+	text := strings.ReplaceAll(cmp.Or(form.Get("selection"), form.Get("sql")), "\r\n", "\n")
+	view := form.Get("view")
 	statements := syntax.Split(text)
 	isQuery := len(statements) == 1 && statements[0].IsQuery()
-	d := data{"SQL": text, "View": view, "Statements": len(statements), "Repeatable": isQuery, "Command": "tarn sql -c " + shellWord(text)}
+	d := data{
+		"Editor": form.Get("sql"), "Range": form.Get("range"), "SQL": text, "View": view,
+		"Statements": len(statements), "Repeatable": isQuery, "Command": "tarn sql -c " + shellWord(text),
+	}
 	started := time.Now()
 
 	var err error

@@ -1,4 +1,4 @@
-// Pages work without this script. It adds refreshing, file drop and completion.
+// Pages work without this script. It adds refreshing, file drop, completion, and running the selection.
 const $ = (selector) => document.querySelector(selector);
 const pause = (seconds) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));
 const post = (form) => ({ method: "POST", body: new URLSearchParams(new FormData(form)) });
@@ -68,7 +68,12 @@ const editor = $("#editor");
 if (editor) {
   const text = editor.sql, list = $("#completions");
   let timer;
-  text.setSelectionRange(text.value.length, text.value.length);
+  // The selection outlasts a run, or a second Ctrl+Enter would run all statements.
+  text.setSelectionRange(...text.dataset.range?.split(",") ?? [text.value.length, text.value.length]);
+  editor.onformdata = ({ formData }) => {
+    formData.set("selection", text.value.slice(text.selectionStart, text.selectionEnd));
+    formData.set("range", `${text.selectionStart},${text.selectionEnd}`);
+  };
   const suggest = async () => {
     const { value, selectionStart: at } = text;
     const body = new URLSearchParams({ csrf: editor.csrf.value, before: value.slice(0, at), after: value.slice(at) });
@@ -81,7 +86,10 @@ if (editor) {
   };
   text.oninput = () => { list.replaceChildren(); clearTimeout(timer); timer = setTimeout(suggest, 150); };
   text.onkeydown = async (event) => {
-    if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) editor.requestSubmit(editor.querySelector(".primary"));
+    if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) {
+      event.preventDefault(); // a line break would replace the selection
+      editor.requestSubmit(editor.querySelector(".primary"));
+    }
     if (event.key === " " && event.ctrlKey) { event.preventDefault(); await suggest(); list.firstChild?.click(); }
   };
 }

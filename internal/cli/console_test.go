@@ -96,6 +96,29 @@ func (b *browser) run(view, text, want string) {
 	b.visit("/sql", url.Values{"csrf": {b.csrf}, "view": {view}, "sql": {text}}, 200, want)
 }
 
+func TestConsoleRunsTheSelection(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t, daemon.Config{})
+	b.run("table", "CREATE TABLE t (s TEXT, n BIGINT); INSERT INTO t VALUES ('a', 42)", "1 row")
+
+	const selection = "SELECT s, n FROM t"
+	const script = selection + "; DELETE FROM t;"
+	for _, c := range []struct{ view, selection, want string }{
+		{"table", selection, ">42</td>"},
+		{"table", selection, `data-range="0,18">` + "\n" + script + "</textarea>"},
+		{"table", selection, `name="sql" value="` + selection + `"`}, // the form that refreshes the result
+		{"chart", selection, "tarn query --chart"},
+		{"plan", selection, "EXPLAIN " + selection},
+		{"csv", selection, "a,42"},
+		{"table", " ", "not 0"},
+		{"table", "", "1 row deleted"}, // so no earlier case has deleted it
+	} {
+		form := url.Values{"csrf": {b.csrf}, "view": {c.view}, "sql": {script}, "range": {"0,18"}}
+		form.Set("selection", c.selection)
+		b.visit("/sql", form, 200, c.want)
+	}
+}
+
 func TestConsoleRunsScripts(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t, daemon.Config{})

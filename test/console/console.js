@@ -149,6 +149,32 @@ async function runsSQL(page) {
   await page.waitForSelector("#result td:text-is('703')");
 }
 
+async function runsSelection(page) {
+  const query = "SELECT s, n\nFROM kept", script = `\n-- 🏔 größer\nDELETE FROM kept;\n${query};\nDELETE FROM kept;`;
+  const editor = page.locator("textarea");
+  const select = (start, length) => editor.evaluate((e, range) => e.setSelectionRange(...range), [start, start + length]);
+  const press = () => editor.press("Control+Enter");
+  const click = (button) => () => page.click(`button:text-is("${button}")`);
+  await run(page, "CREATE TABLE kept (s TEXT, n BIGINT); INSERT INTO kept VALUES ('a', 42)", "Run");
+  await editor.fill(script);
+  await select(script.indexOf(query), query.length);
+
+  for (const submit of [press, press, click("Run"), click("Chart"), click("Plan")]) {
+    await Promise.all([page.waitForEvent("load"), submit()]);
+    assert.deepEqual(await page.locator("div.error").allInnerTexts(), []);
+    assert.equal(await page.inputValue("#repeat [name=sql]"), query);
+    assert.equal(await editor.inputValue(), script);
+  }
+  const [download] = await Promise.all([page.waitForEvent("download"), click("Download CSV")()]);
+  assert.equal(fs.readFileSync(await download.path(), "utf8"), "s,n\na,42\n");
+
+  await select(0, 0);
+  await Promise.all([page.waitForEvent("load"), press()]);
+  assert.match(await page.innerText("#result"), /1 row deleted/);
+  tarn("sql", "-c", "DROP TABLE kept");
+  console.log("ok selection");
+}
+
 async function browsesBucket(page) {
   const name = "<img src=x onerror=alert(1)>.html", content = "<script>alert(1)</script>" + "x".repeat(3 << 20);
   const upload = async (folder, name, mimeType, text) => {
@@ -346,7 +372,7 @@ async function survivesFailures(browser, page) {
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium" });
   const page = await login(browser);
 
-  for (const step of [loadsFile, showsTables, escapesNames, runsSQL, browsesBucket, worksByKeyboard]) await step(page);
+  for (const step of [loadsFile, showsTables, escapesNames, runsSQL, runsSelection, browsesBucket, worksByKeyboard]) await step(page);
   const reader = await limitsReader(browser);
   await cancelsQuery(page, reader);
   await endsRevokedSession(reader);
