@@ -105,12 +105,11 @@ race: deps ## concurrent tests and two simulated clusters under the race detecto
 race-all: deps ## all short tests of the main module under the race detector
 	$(GORACE) $(NODES) ./...
 
-# One process for each core, because a simulated cluster keeps little more than one busy.
-SIM_PARTS := $(if $(SEED),1,$(shell nproc))
-sim: ## simulated clusters: SEEDS=n of them, from FROM=n on, TIERS=1 for those with two tiers, PURGE=1 with a purge, or SEED=n alone with what the nodes log
+# Each seed is a process with one core, because a simulated cluster keeps little more than one busy.
+sim: ## simulated clusters: SEEDS=n of them, from FROM=n on, TIERS=1 for those with two tiers, PURGE=1 with a purge; or SEED=n alone, and REPEATS=n more times; logs are in bin/sim
 	$(GO) test -c -o bin/sim.test ./daemon/sim
-	export TARN_SIM_SEED='$(SEED)' TARN_SIM_SEEDS='$(SEEDS)' TARN_SIM_FROM='$(FROM)' TARN_SIM_TIERS='$(TIERS)' TARN_SIM_PARTS=$(SIM_PARTS); \
-	seq 0 $$(($(SIM_PARTS) - 1)) | xargs -P $(SIM_PARTS) -I % env TARN_SIM_PART=% $(if $(SEED),,GOMAXPROCS=1) bin/sim.test -test.run $(if $(PURGE),TestPurgeSeeds,TestSeeds) $(if $(SEED),-test.v)
+	TARN_SIM_SEED='$(SEED)' TARN_SIM_SEEDS='$(SEEDS)' TARN_SIM_FROM='$(FROM)' TARN_SIM_TIERS='$(TIERS)' TARN_SIM_REPEATS='$(REPEATS)' \
+	  $(if $(SEED),,GOMAXPROCS=1) bin/sim.test -test.parallel $$(nproc) -test.run '^Test$(if $(PURGE),Purge)Seeds$$' $(if $(SEED),-test.v)
 
 failpoints: ## faults built in on purpose, and that the simulation catches each of them
 	$(GO) test -tags $(TAGS),failpoint -count=1 -timeout 60m -v -run TestFailpoints ./daemon/sim

@@ -120,24 +120,22 @@ func (c *cluster) node(id string) *node {
 
 // outcome is the result of a run.
 type outcome struct {
-	cfg        config
-	plan       []disturbance
 	violations []string
 	stats      string
 }
 
-// simulate runs a seed to its end.
-func simulate(t *testing.T, seed uint64, logs slog.Handler) outcome {
-	return simulateWith(t, seed, logs, (*cluster).run)
-}
-
-func simulateWith(t *testing.T, seed uint64, logs slog.Handler, run func(*cluster, []disturbance)) outcome {
+// simulate runs a seed to its end, in this process.
+func simulate(t *testing.T, seed uint64, logger *slog.Logger, run workload) outcome {
 	var out outcome
 	t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			out.cfg, out.plan = choose(seed)
-			c := newCluster("c", seed, out.cfg, newLogger(logs))
-			run(c, out.plan)
+			cfg, plan := choose(seed)
+			logger.Info("SEED", "seed", seed, "config", cfg)
+			for _, f := range plan {
+				logger.Info("PLAN", "fault", f)
+			}
+			c := newCluster("c", seed, cfg, logger)
+			run(c, plan)
 			c.off()
 			out.violations = c.check.found()
 			out.stats = c.check.String()

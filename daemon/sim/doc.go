@@ -3,9 +3,13 @@
 // network in memory that fail as badly as they can. See
 // docs/decisions/0110-simulation.md.
 //
-// A seed chooses the cluster, the work and the faults: "make sim SEED=7" runs seed 7
-// again. A process is a node between its start and its end. A plan is the list of faults
-// of a seed. To quiesce is to end all faults and to wait until nothing is left to repair.
+// The simulation is seeded, not deterministic. A seed chooses the cluster, the work and
+// the faults, but not the order of goroutines or Raft's timeouts. So a failed run keeps
+// its log in bin/sim, and its seed is repeated to show how often it fails. One passing
+// run proves no fix: use "make sim SEED=7 REPEATS=20".
+//
+// A process is a node between its start and its end. A plan is the list of faults of a
+// seed. To quiesce is to end all faults and to wait until nothing is left to repair.
 //
 // Invariants, and the functions that check them:
 //

@@ -4,6 +4,7 @@ package sim
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"slices"
@@ -99,7 +100,7 @@ func TestFailpoints(t *testing.T) {
 // caught runs the seed that has caught the failpoint before, and then others that fit.
 func caught(t *testing.T, f failpoint.Fault, p caughtFault, seeds int) {
 	for seed := range tries(p, seeds) {
-		for _, violation := range simulate(t, seed, nil).violations {
+		for _, violation := range simulate(t, seed, slog.New(slog.DiscardHandler), (*cluster).run).violations {
 			if !p.only || strings.HasPrefix(violation, p.by+":") {
 				t.Logf("%d, %s (%s): caught by seed %d: %s", f, p.what, p.by, seed, violation)
 				return

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -448,12 +447,4 @@ func (l *process) detect(detector *liveness.Detector, now time.Duration) {
 	for _, cmd := range detector.Round(round).Commands {
 		_ = l.must(l.ctx, catalog.Command{Change: &cmd})
 	}
-}
-
-// logger keeps what the nodes say, for a seed that is looked at.
-func newLogger(to slog.Handler) *slog.Logger {
-	if to == nil {
-		to = slog.DiscardHandler
-	}
-	return slog.New(to)
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -31,17 +29,10 @@ import (
 
 // TestPurgeSeeds purges a person during the faults of a seed, and cuts the power after steps of the purge. It has the variables of TestSeeds.
 func TestPurgeSeeds(t *testing.T) {
-	var logs slog.Handler
-	first := number("TARN_SIM_FROM", 1)
-	count := number("TARN_SIM_SEEDS", 6)
-	if seed := number("TARN_SIM_SEED", 0); seed > 0 {
-		first = seed
-		count = 1
-		logs = slog.NewTextHandler(os.Stderr, nil)
+	if runIfChild(t, (*cluster).runPurge) {
+		return
 	}
-	for i := number("TARN_SIM_PART", 0); i < count; i += number("TARN_SIM_PARTS", 1) {
-		report(t, uint64(first+i), simulateWith(t, uint64(first+i), logs, (*cluster).runPurge))
-	}
+	runSeeds(t, selectSeeds(shortPurgeSeeds, 6), "make sim PURGE=1")
 }
 
 const (
