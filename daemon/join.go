@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/api"
@@ -104,7 +105,7 @@ func (n *Node) keepJoined(ctx context.Context, j auth.Joined) (err error) {
 		return err
 	}
 
-	if err := f.Save(nodedir.KnownPeersFile{Keys: j.GossipKeys}); err != nil {
+	if err := f.Save(nodedir.KnownPeersFile{Keys: j.GossipKeys, Nodes: j.Nodes, Index: j.Index}); err != nil {
 		return err
 	}
 
@@ -200,6 +201,8 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 		return auth.JoinAnswer{}, err
 	}
 	a.Answer.KeyRing = view.Keys.Ring
+	a.Answer.Nodes = n.seedNodes(view)
+	a.Answer.Index = view.Index()
 
 	if _, err := n.engine.Catalog.Change(ctx, catalog.Command{Change: &catalog.AdmitNode{Join: a.Join, Use: a.Use, Node: catalog.RegisterNode{
 		Node: a.Facts.Node, Name: a.Facts.Name, Address: a.Facts.Addr, Gossip: a.Facts.Gossip, Zone: a.Facts.Zone, Version: a.Facts.Version,
@@ -210,6 +213,15 @@ func (n *Node) admit(ctx context.Context, r auth.JoinRequest) (auth.JoinAnswer, 
 
 	n.cfg.Logger.Info("a node has joined", "node", a.Facts.Node, "name", a.Facts.Name, "address", a.Facts.Addr, "token", a.Join)
 	return a.Answer, nil
+}
+
+// seedNodes returns the addresses of this node and of the voters. A new node finds all other nodes by gossip.
+func (n *Node) seedNodes(view *catalog.State) []auth.NodeAddress {
+	isSeed := map[string]bool{}
+	for _, server := range n.engine.Catalog.Servers() {
+		isSeed[server.Node] = server.Voter || server.Node == n.id.Node
+	}
+	return slices.DeleteFunc(nodedir.Addresses(view), func(a auth.NodeAddress) bool { return !isSeed[a.Node] })
 }
 
 // checkMasterKey rejects a joining node that could not decrypt the key ring, or that expects encryption in a lake without it.

@@ -76,7 +76,7 @@ func openNetwork(cfg Config, id *nodedir.Dir, keyring *crypt.Keyring, l net.List
 		Now: now, Logger: cfg.Logger, Roots: w.roots, Issue: w.issue, Outdated: w.isOutdated,
 		Keep: func(next *tls.Certificate) error { return nodedir.WriteCertificate(keyring, cfg.Dir, next) },
 	})
-	w.side = auth.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: now, Check: w.check}
+	w.side = auth.Side{Roots: w.roots, Certificate: w.renewer.Certificate, Now: now, Check: w.checkConnection}
 	w.guard = &auth.Guard{State: func() auth.State { return w.view().Trust() }, Ready: ready, Now: now, Refusals: w.refusals, Check: w.check}
 	w.guard.Rank = func(user auth.Role) (auth.Role, bool) {
 		all := w.view().Rights
@@ -178,7 +178,8 @@ func (w *network) isOutdated(leaf *x509.Certificate) bool {
 }
 
 func (w *network) gossipKeys() [][]byte {
-	if keys := w.view().Trust().GossipKeys; len(keys) > 0 {
+	view := w.view()
+	if keys := view.Trust().GossipKeys; len(keys) > 0 && !w.known.IsAheadOf(view) {
 		return keys
 	}
 	return w.known.Keys()
@@ -226,6 +227,15 @@ func (w *network) check(p auth.Peer) error {
 	}
 }
 
+// checkConnection is check for a connection instead of a call. A starting node accepts Raft's connections from nodes
+// that its last snapshot lacks, because only the leader can update its catalog, and the leader may be such a node.
+func (w *network) checkConnection(p auth.Peer) error {
+	if err := w.check(p); !fault.IsCode(err, fault.Unavailable) {
+		return err
+	}
+	return nil
+}
+
 const rejoinHint = "to use the machine again, start it in an empty directory with a new join token: tarn cluster token; its old disks can be added with --disk"
 
 // watchLockout cancels the start if a peer reports that this node was evicted. Otherwise the start would wait for the cluster
@@ -253,18 +263,21 @@ func (w *network) locateServer(server raft.ServerAddress) (addr, node string, er
 	return addr, string(server), err
 }
 
-// locate returns the address of a node from gossip, from the catalog, or from the file of
-// known peers, in this order. The catalog may have an old address for long, because a
+// locate returns the address of a node from gossip, or else from the catalog or the file of
+// known peers, whichever is newer. The catalog may have an old address for long, because a
 // node that has moved can update it only after its replica has caught up.
 func (w *network) locate(node string) (addr string, err error) {
 	if addr := w.aliveAt(node); addr != "" {
 		return addr, nil
 	}
-	if n, ok := w.view().Topology.Node(node); ok && n.Address != "" {
+	view := w.view()
+	saved := w.known.Address(node)
+	isSavedNewer := saved != "" && w.known.IsAheadOf(view)
+	if n, ok := view.Topology.Node(node); ok && n.Address != "" && !isSavedNewer {
 		return n.Address, nil
 	}
-	if addr := w.known.Address(node); addr != "" {
-		return addr, nil
+	if saved != "" {
+		return saved, nil
 	}
 	return "", fault.Errorf(fault.Unavailable, "the address of node %s is not known yet", node)
 }
@@ -305,7 +318,7 @@ func (w *network) maintainJob() job.Job {
 }
 
 func (w *network) saveKnownPeers() bool {
-	err := w.known.Update(w.view())
+	err := w.known.Update(w.view(), w.ready())
 	if err != nil {
 		w.cfg.Logger.Error("saving the addresses of the other nodes", "error", err)
 	}

@@ -55,6 +55,18 @@ type JoinAnswer struct {
 	GossipKeys [][]byte `json:"gossip_keys"`
 
 	KeyRing crypt.Ring `json:"key_ring,omitzero"` // of an encrypted lake
+
+	// Nodes has the addresses of the nodes that may lead, as of the catalog index Index. The new node needs them before
+	// it has a catalog, because it fetches the manifests of a Raft snapshot before it installs the snapshot.
+	Nodes []NodeAddress `json:"nodes"`
+	Index uint64        `json:"index"`
+}
+
+// NodeAddress has the addresses of a node.
+type NodeAddress struct {
+	Node    string `json:"node"`             // UUID
+	Address string `json:"address"`          // host:port for gRPC and Raft
+	Gossip  string `json:"gossip,omitempty"` // host:port of gossip
 }
 
 // Admission is the result of a valid join request. First commit the join token's use (State.WithUse) together with the new node's catalog
@@ -199,6 +211,8 @@ type Joined struct {
 	Roots       *Roots
 	GossipKeys  [][]byte
 	KeyRing     crypt.Ring
+	Nodes       []NodeAddress // see JoinAnswer
+	Index       uint64
 }
 
 // Accept verifies a join response: the certificate must be for this node and its key, and signed by the certificate authority that the
@@ -228,5 +242,8 @@ func (j *Joiner) Accept(now time.Time, a JoinAnswer) (Joined, error) {
 		return Joined{}, fault.Errorf(fault.Corrupt, "the join response has no valid gossip key")
 	}
 
-	return Joined{Cluster: a.Cluster, Certificate: cert, Roots: roots, GossipKeys: a.GossipKeys, KeyRing: a.KeyRing}, nil
+	return Joined{
+		Cluster: a.Cluster, Certificate: cert, Roots: roots, GossipKeys: a.GossipKeys, KeyRing: a.KeyRing,
+		Nodes: a.Nodes, Index: a.Index,
+	}, nil
 }

@@ -16,13 +16,6 @@ import (
 	"github.com/tarnlake/tarn/internal/crypt"
 )
 
-// knownPeer is the last known address of another node.
-type knownPeer struct {
-	Node    string `json:"node"`
-	Address string `json:"address"`          // host:port for gRPC and Raft
-	Gossip  string `json:"gossip,omitempty"` // host:port of gossip
-}
-
 // KnownPeers is the file with everything that a node needs to contact its cluster after a start: addresses of the other nodes,
 // gossip keys and certificate authorities. A starting node cannot read them from its own catalog replica, because only the
 // other nodes can tell how much of it is committed. The file is updated whenever the catalog changes. It is safe for concurrent
@@ -37,8 +30,9 @@ type KnownPeers struct {
 
 // KnownPeersFile is the content of peers.json.
 type KnownPeersFile struct {
-	Keys  [][]byte    `json:"gossip_keys"` // the first one encrypts, all decrypt
-	Nodes []knownPeer `json:"nodes"`
+	Keys  [][]byte           `json:"gossip_keys"` // the first one encrypts, all decrypt
+	Nodes []auth.NodeAddress `json:"nodes"`
+	Index uint64             `json:"index"` // of the catalog state in which the content last changed
 
 	// CAs are the cluster's certificate authorities. They let a node renew its own certificate if it expired while the node was
 	// off.
@@ -76,7 +70,9 @@ func LoadKnownPeers(keys *crypt.Keyring, dir string) (*KnownPeers, error) {
 func (f *KnownPeers) Save(known KnownPeersFile) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if reflect.DeepEqual(known, f.known) {
+	unchanged := f.known
+	unchanged.Index = max(unchanged.Index, known.Index) // a recovery may lower it
+	if reflect.DeepEqual(known, unchanged) {
 		return nil
 	}
 	b, err := json.MarshalIndent(known, "", "  ")
@@ -90,20 +86,35 @@ func (f *KnownPeers) Save(known KnownPeersFile) error {
 	return nil
 }
 
-// Update copies node addresses, keys and certificate authorities from a catalog state to peers.json. A state without keys is
-// ignored, because the replica has not caught up yet.
-func (f *KnownPeers) Update(view *catalog.State) error {
-	keys := view.Trust().GossipKeys
-	if len(keys) == 0 {
+// Update copies node addresses, keys and certificate authorities from a catalog state to peers.json. Unless the
+// replica has caught up, a state that is older than the file is ignored: a start begins with the last Raft snapshot.
+func (f *KnownPeers) Update(view *catalog.State, caughtUp bool) error {
+	trust := view.Trust()
+	isStale := !caughtUp && f.IsAheadOf(view)
+	if len(trust.GossipKeys) == 0 || isStale {
 		return nil
 	}
-	known := KnownPeersFile{Keys: keys, CAs: view.Trust().CAs, Rotation: view.Trust().Rotation, S3Root: view.Trust().S3Root}
+	return f.Save(KnownPeersFile{
+		Index: view.Index(), Nodes: Addresses(view),
+		Keys: trust.GossipKeys, CAs: trust.CAs, Rotation: trust.Rotation, S3Root: trust.S3Root,
+	})
+}
+
+// Addresses returns the addresses of all nodes that are not lost.
+func Addresses(view *catalog.State) (all []auth.NodeAddress) {
 	for _, n := range view.Topology.Nodes() {
 		if n.State != catalog.NodeLost && n.Address != "" {
-			known.Nodes = append(known.Nodes, knownPeer{n.ID, n.Address, n.Gossip})
+			all = append(all, auth.NodeAddress{Node: n.ID, Address: n.Address, Gossip: n.Gossip})
 		}
 	}
-	return f.Save(known)
+	return all
+}
+
+// IsAheadOf reports whether the file was written from a later catalog state than view.
+func (f *KnownPeers) IsAheadOf(view *catalog.State) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.known.Index > view.Index()
 }
 
 // Address returns the last known host:port of a node, or "".
