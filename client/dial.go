@@ -43,6 +43,7 @@ type settings struct {
 	wait          time.Duration
 	secrets       secrets
 	conn          net.Conn
+	open          DialFunc
 	small, reuse  bool
 }
 
@@ -61,6 +62,12 @@ func WithDialTimeout(d time.Duration) Option { return func(s *settings) { s.wait
 // WithConnection makes Dial use an existing connection, such as one inherited from a parent node. The address is then only a
 // label. If the connection breaks, all calls fail.
 func WithConnection(conn net.Conn) Option { return func(s *settings) { s.conn = conn } }
+
+// DialFunc opens a connection, like net.Dialer.DialContext. It must be safe for concurrent use.
+type DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
+// WithDialer makes the client open its connections with dial, such as through a tunnel. TLS is added on top.
+func WithDialer(dial DialFunc) Option { return func(s *settings) { s.open = dial } }
 
 // WithSmallBuffers bounds the memory of an open result to SmallBufferBytes and the current batch, for servers that hold the results
 // of many users. Nodes then decode all blocks, so large results are slower.
@@ -81,6 +88,7 @@ const SmallBufferBytes = 1 << 20
 // fault.Unauthenticated if the server has no certificate of the cluster.
 func Dial(ctx context.Context, addrs string, opts ...Option) (*Client, error) {
 	set := settings{mem: memory.DefaultAllocator, blockMem: format.Unzeroed, wait: 5 * time.Second}
+	set.open = new(net.Dialer).DialContext
 	for _, o := range opts {
 		o(&set)
 	}
@@ -93,6 +101,7 @@ func Dial(ctx context.Context, addrs string, opts ...Option) (*Client, error) {
 		return nil, err
 	}
 	d.wait = set.wait
+	d.open = set.open
 	d.given = set.conn
 	d.small = set.small
 	conn, err := grpc.NewClient(d.target(), d.options()...)
@@ -127,6 +136,7 @@ type dialer struct {
 	secrets secrets
 	wait    time.Duration
 	tries   tries
+	open    DialFunc
 	list    *manual.Resolver // of the addresses, in the order of the attempts
 	given   net.Conn         // of WithConnection; nil: dial
 	small   bool             // see WithSmallBuffers
@@ -231,7 +241,7 @@ func (d *dialer) dial(ctx context.Context, addr string) (net.Conn, error) {
 // reach opens a plain connection, before any TLS handshake.
 func (d *dialer) reach(ctx context.Context, addr string) (net.Conn, error) {
 	if d.given == nil {
-		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		return d.open(ctx, "tcp", addr)
 	}
 	if d.taken.Swap(true) {
 		return nil, net.ErrClosed

@@ -118,7 +118,7 @@ func (c *testCluster) config(i int) Config {
 	}
 	// On a shared address, another test could take the ports while the node is stopped.
 	address := fmt.Sprintf("127.%d.%d.%d:0", 1+random.N(250), random.N(256), 1+random.N(250))
-	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: address, Gossip: address, Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, protocols: c.protocols, VaultRoots: c.vaults, Kafka: KafkaConfig{Listen: c.kafka}, Clock: c.clock, Keys: keystore.Config{Master: c.master}}
+	return Config{Dir: c.dirs[i], Disks: disks, MergeTarget: c.merge, SQLD: c.sqld, SystemRetention: c.systemRetention, Name: fmt.Sprintf("node%d", i), Listen: address, Gossip: address, Logger: c.log, Fatal: func(err error) { c.t.Log("fatal:", err) }, Protocols: c.protocols, VaultRoots: c.vaults, Kafka: KafkaConfig{Listen: c.kafka}, Clock: c.clock, Keys: keystore.Config{Master: c.master}}
 }
 
 func (c *testCluster) start(i int) { c.startWith(i, c.config(i)) }

@@ -50,6 +50,7 @@ import (
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/private"
 	"github.com/tarnlake/tarn/internal/share"
+	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/tiering"
 	"google.golang.org/grpc"
 )
@@ -93,14 +94,15 @@ type Config struct {
 	Clock           clock.Config          // default: the machine's clock
 	Version         string                // build version, for status
 	Logger          *slog.Logger          // default: slog.Default()
-	protocols       catalog.ProtocolRange // default: those of this build; tests simulate other builds
+	Sockets         Sockets               // default: those of the operating system
+	Protocols       catalog.ProtocolRange // default: those of this build; tests simulate other builds
 	Fatal           func(error)           // called after an error that must end the process; default: log and exit with status 1
 
 	// Console returns the handler for the HTTP port's other paths; see Node.Redeem. Start calls it before it waits for a quorum. Nil: none.
 	Console func(*Node) http.Handler
 
-	// fs returns a disk's file system; default: the operating system's. Benchmarks substitute slow disks.
-	fs func(disk string) tiering.FS
+	// FS returns a disk's file system; default: the operating system's. Benchmarks substitute slow disks.
+	FS func(disk string) tiering.FS
 }
 
 // gcPercent is the node's GOGC value. It is high, because scans allocate much and retain little. The memory limit still
@@ -144,8 +146,8 @@ func (c Config) withDefaults() Config {
 		c.TrashFor = 24 * time.Hour
 	}
 
-	if c.protocols == (catalog.ProtocolRange{}) {
-		c.protocols = catalog.BuildProtocols()
+	if c.Protocols == (catalog.ProtocolRange{}) {
+		c.Protocols = catalog.BuildProtocols()
 	}
 
 	if c.SendTimeout <= 0 {
@@ -171,6 +173,10 @@ func (c Config) withDefaults() Config {
 	if c.Gossip == "" {
 		host, _, _ := net.SplitHostPort(c.Listen)
 		c.Gossip = net.JoinHostPort(host, DefaultGossip)
+	}
+
+	if c.Sockets == nil {
+		c.Sockets = &systemSockets{}
 	}
 
 	if c.Fatal == nil {
@@ -232,16 +238,16 @@ type Node struct {
 	links    consoleLinks
 	broker   broker
 
-	work        sync.RWMutex // read-locked during each call; see drain
+	work        *api.Work // see drain
 	stop        context.CancelFunc
 	cancelStart context.CancelCauseFunc // cancels the start; see refuseForeign
 
 	background context.Context // ends with stop
 
-	wg   sync.WaitGroup
-	end  chan struct{}
-	err  error
-	once sync.Once
+	wg       sync.WaitGroup
+	end      chan struct{}
+	err      error
+	stopping atomic.Bool
 }
 
 // linkParts gives the node's components their back references to the node.
@@ -264,6 +270,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 
 	n := &Node{cfg: cfg, started: time.Now(), clock: clock.New(cfg.Clock), end: make(chan struct{}), metrics: &metrics{prometheus.NewRegistry()}}
+	n.work = api.NewWork()
 	n.linkParts()
 	n.scanMemory, n.parts = ReadMemory(cfg.MemoryLimit, cpu.Count())
 	n.parts.Lend(cfg.ResultCache)
@@ -285,7 +292,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	n.id.FS = cfg.fs
+	n.id.FS = cfg.FS
 
 	err = n.identify(ctx)
 	if err != nil {
@@ -300,6 +307,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.id.Logger = n.cfg.Logger
 
 	n.cfg.Logger.Info("the node is starting", "id", n.id.Node, "version", n.cfg.Version, "dir", n.cfg.Dir, "encrypted", n.id.Encrypted, "address", n.listener.Addr())
+	if tuning.IsTest() {
+		n.cfg.Logger.Warn("TARN_TUNING=test is only for Tarn's own tests: it shortens the history of tables")
+	}
 	err = n.openStorage(background)
 	if err != nil {
 		return nil, err
@@ -346,7 +356,7 @@ func (n *Node) identify(ctx context.Context) error {
 			WithHint("a node cannot change its cluster: join with an empty directory")
 	}
 
-	n.listener, err = net.Listen("tcp", n.cfg.Listen)
+	n.listener, err = n.cfg.Sockets.Listen(n.cfg.Listen)
 	if err != nil {
 		return fault.Errorf(fault.Unavailable, "listening on %s: %w", n.cfg.Listen, err).
 			WithHint("another node may run there; choose another port with --listen")
@@ -498,7 +508,7 @@ func (n *Node) serveHTTP() error {
 		return nil
 	}
 
-	l, err := net.Listen("tcp", n.cfg.HTTP)
+	l, err := n.cfg.Sockets.Listen(n.cfg.HTTP)
 	if err != nil {
 		return fault.Errorf(fault.Unavailable, "listening on %s: %w", n.cfg.HTTP, err).
 			WithHint("choose another port with --http")
@@ -528,6 +538,14 @@ func (n *Node) Addr() string { return n.listener.Addr().String() }
 // HTTPAddr returns the host:port that serves health and metrics, or "".
 func (n *Node) HTTPAddr() string { return n.httpAddr }
 
+// GossipAddr returns the host:port of gossip, or "" if the node is not part of a cluster.
+func (n *Node) GossipAddr() string {
+	if n.network == nil {
+		return ""
+	}
+	return n.network.gossip.Addr()
+}
+
 // Fresh reports whether this was the node's first start.
 func (n *Node) Fresh() bool { return n.id.Fresh }
 
@@ -553,7 +571,7 @@ func (n *Node) Close() error {
 const stopGrace = 5 * time.Second
 
 func (n *Node) shut(reason error) {
-	n.once.Do(func() {
+	n.stopOnce(func() {
 		n.leader.HandOver()
 		n.engine.StopMerging()
 		n.serving.Store(false)
@@ -564,13 +582,21 @@ func (n *Node) shut(reason error) {
 		n.api.Buckets.Close()
 		n.drain()
 		n.err = errors.Join(reason, n.release())
-		close(n.end)
 	})
+}
+
+// stopOnce calls stop unless the node is stopping already, and waits until it has stopped.
+func (n *Node) stopOnce(stop func()) {
+	if !n.stopping.Swap(true) {
+		stop()
+		close(n.end)
+	}
+	<-n.end
 }
 
 // abandon cleans up after a failed start.
 func (n *Node) abandon() {
-	n.once.Do(func() {
+	n.stopOnce(func() {
 		if n.grpc != nil {
 			n.grpc.Stop()
 		}
@@ -590,10 +616,10 @@ func (n *Node) drain() {
 	idle := make(chan struct{})
 	stopped := make(chan struct{})
 	go func() {
-		n.work.Lock()
+		resume := n.work.Pause()
 		close(idle)
 		<-stopped // so that no new work starts
-		n.work.Unlock()
+		resume()
 	}()
 
 	select {

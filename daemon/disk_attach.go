@@ -196,7 +196,7 @@ func (ds *disks) facts(m *tiering.Disk) (catalog.DiskFacts, error) {
 // registration returns the command that registers the node with its addresses and disks
 // when it starts.
 func (ds *disks) registration() (*catalog.RegisterNode, error) {
-	reg := &catalog.RegisterNode{Node: ds.n.id.Node, Name: ds.n.cfg.Name, Version: ds.n.cfg.Version, Zone: ds.n.cfg.Zone, Protocols: ds.n.cfg.protocols, NoMerge: ds.n.cfg.NoMerge}
+	reg := &catalog.RegisterNode{Node: ds.n.id.Node, Name: ds.n.cfg.Name, Version: ds.n.cfg.Version, Zone: ds.n.cfg.Zone, Protocols: ds.n.cfg.Protocols, NoMerge: ds.n.cfg.NoMerge}
 	reg.Kafka = ds.n.broker.address
 	if w := ds.n.network; w != nil {
 		reg.Address = w.address

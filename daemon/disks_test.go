@@ -63,7 +63,7 @@ func (r *testNode) start() {
 		log = slog.NewTextHandler(r.log, nil)
 	}
 	node, err := Start(r.t.Context(), Config{
-		Dir: r.dir, Disks: r.disks, Listen: "127.0.0.1:0", NoMerge: r.merge == 0, MergeTarget: r.merge, Clock: r.clock, RepairRate: r.rate, ReadCache: 8 << 20, fs: r.fs,
+		Dir: r.dir, Disks: r.disks, Listen: "127.0.0.1:0", NoMerge: r.merge == 0, MergeTarget: r.merge, Clock: r.clock, RepairRate: r.rate, ReadCache: 8 << 20, FS: r.fs,
 		Keys: r.keys, CheckpointEvery: time.Hour, Kafka: KafkaConfig{Listen: r.kafka},
 		Logger: slog.New(log), Fatal: func(err error) { r.t.Errorf("fatal: %v", err) },
 	})

@@ -21,7 +21,7 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 		Blocks: sync.OnceValue(n.openBlocks),
 		Replica: replica.Config{
 			Dir: nodedir.RaftDir(n.cfg.Dir), Node: n.id.Node, Cluster: n.id.Cluster,
-			Logger: n.cfg.Logger, Now: n.clock.Now, Fatal: n.cfg.Fatal, Protocols: n.cfg.protocols,
+			Logger: n.cfg.Logger, Now: n.clock.Now, Fatal: n.cfg.Fatal, Protocols: n.cfg.Protocols,
 		},
 		NoMerge: n.cfg.NoMerge, MergeTarget: n.cfg.MergeTarget, MergeRoom: hasMemory,
 		Fill: n.disks.fillElsewhere, Slow: n.disks.slowElsewhere, Throttle: n.disks.repairThrottle(),

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -64,7 +63,7 @@ func (n *Node) join(ctx context.Context, address string) error {
 		return err
 	}
 
-	facts := auth.NodeFacts{Node: n.id.Node, Name: n.cfg.Name, Addr: address, Zone: n.cfg.Zone, Version: n.cfg.Version, Protocols: n.cfg.protocols.String()}
+	facts := auth.NodeFacts{Node: n.id.Node, Name: n.cfg.Name, Addr: address, Zone: n.cfg.Zone, Version: n.cfg.Version, Protocols: n.cfg.Protocols.String()}
 	if n.cfg.Keys.Master != nil {
 		facts.MasterKey, err = crypt.CurrentMaster(ctx, n.cfg.Keys.Master)
 		if err != nil {
@@ -76,7 +75,9 @@ func (n *Node) join(ctx context.Context, address string) error {
 		return err
 	}
 
-	conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, "tcp", n.cfg.Join.Address)
+	dialing, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	conn, err := n.cfg.Sockets.DialContext(dialing, "tcp", n.cfg.Join.Address)
 	if err != nil {
 		return fault.Errorf(fault.Unavailable, "joining at %s: %w", n.cfg.Join.Address, err).
 			WithHint("is that the host:port of a node of the cluster?")

@@ -36,7 +36,7 @@ func (n *Node) listenKafka() (err error) {
 	if host, port, _ := net.SplitHostPort(cfg.Listen); host == "" && !n.id.Secured {
 		cfg.Listen = net.JoinHostPort("127.0.0.1", port)
 	}
-	n.broker.listener, err = net.Listen("tcp", cfg.Listen)
+	n.broker.listener, err = n.cfg.Sockets.Listen(cfg.Listen)
 	if err != nil {
 		return fault.Errorf(fault.Unavailable, "listening on %s: %w", cfg.Listen, err).WithHint("choose another port with --kafka")
 	}

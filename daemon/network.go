@@ -84,14 +84,22 @@ func openNetwork(cfg Config, id *nodedir.Dir, keyring *crypt.Keyring, l net.List
 	}
 	w.splitter = auth.NewSplitter(l, w.side, w.refusals, auth.SplitConfig{Clients: int(cfg.MemoryLimit / connectionBytes)})
 	w.closeSplitter = sync.OnceValue(w.splitter.Close)
-	streams := auth.NewRaftLayer(w.splitter.Listener(auth.ProtocolRaft), w.side, w.locateServer, (&net.Dialer{}).DialContext)
+	streams := auth.NewRaftLayer(w.splitter.Listener(auth.ProtocolRaft), w.side, w.locateServer, cfg.Sockets.DialContext)
 	w.transport = replica.NewTransport(replica.FencedStreams(streams, w.hello), cfg.Logger)
 	w.peers = peer.NewClient(peer.ClientConfig{
 		Cluster: id.Cluster, Node: id.Node, Epoch: epoch, View: w.view, Locate: w.locate, IsDown: w.isDown, Hello: w.knownHello,
 		TLS: func(node string) *tls.Config { return w.side.Client(auth.ProtocolGRPC, node) },
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			return cfg.Sockets.DialContext(ctx, "tcp", address)
+		},
 	})
+	packets, err := cfg.Sockets.Gossip(cfg.Gossip)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("gossip: %w", err), w.close())
+	}
 	w.gossip, err = gossip.Start(gossip.Config{
-		Cluster: id.Cluster, Keys: w.gossipKeys, Bind: cfg.Gossip, Advertise: gossipAdvertised(cfg, w.address),
+		Transport: packets,
+		Cluster:   id.Cluster, Keys: w.gossipKeys, Bind: cfg.Gossip, Advertise: gossipAdvertised(cfg, w.address),
 		Meta: gossip.Meta{Node: id.Node, Address: w.address, Version: cfg.Version, Zone: cfg.Zone}, Logger: cfg.Logger, Refusals: w.refusals,
 	})
 	if err != nil {
@@ -135,7 +143,7 @@ func (w *network) announceEpoch(epoch catalog.Epoch) {
 func (w *network) hello() (replica.Hello, error) {
 	c := w.catalog.Load()
 	if c == nil {
-		return replica.Hello{Protocols: w.cfg.protocols}, fault.Errorf(fault.Unavailable, "the node has just started and has no catalog yet")
+		return replica.Hello{Protocols: w.cfg.Protocols}, fault.Errorf(fault.Unavailable, "the node has just started and has no catalog yet")
 	}
 	return c.Hello(), nil
 }

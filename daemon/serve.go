@@ -23,7 +23,7 @@ func (n *Node) newAPI() *api.Server {
 	cfg := api.Config{
 		Node: n.id.Node, Cluster: n.id.Cluster, Version: n.cfg.Version, Started: n.started,
 		MemoryLimit: n.cfg.MemoryLimit, ResultCache: n.cfg.ResultCache, SendTimeout: n.cfg.SendTimeout, Logger: n.cfg.Logger, Metrics: n.metrics.registry,
-		Engine: n.engine, Backups: n.backups, Archiver: n.archiver, Clock: n.clock, ScanMemory: n.scanMemory, Meters: &n.meters, Work: &n.work,
+		Engine: n.engine, Backups: n.backups, Archiver: n.archiver, Clock: n.clock, ScanMemory: n.scanMemory, Meters: &n.meters, Work: n.work,
 		Ready: n.serving.Load, Health: n.monitor.health, Reports: n.monitor.reports, NodeStates: n.monitor.nodeStates,
 		AttachDisk: n.disks.attachDisk, CheckLogSpace: n.disks.checkLogSpace, RepairRate: n.disks.repairRate,
 		CheckRowLoss: n.leader.CheckRowLoss, SystemRetention: n.cfg.SystemRetention,

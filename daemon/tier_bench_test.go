@@ -121,7 +121,7 @@ func newTierRig(b *testing.B, slowTier string, repairRate int64) *tierRig {
 			r.slow = append(r.slow, at[d.Path])
 		}
 	}
-	cfg.fs = func(disk string) tiering.FS {
+	cfg.FS = func(disk string) tiering.FS {
 		if d := at[disk]; d != nil {
 			return d
 		}

@@ -27,7 +27,7 @@ func (c *testCluster) restartAs(i int, protocols catalog.ProtocolRange) {
 // and the same addresses.
 func (c *testCluster) again(i int, protocols catalog.ProtocolRange) Config {
 	cfg := c.sameAddresses(i)
-	cfg.protocols = protocols
+	cfg.Protocols = protocols
 	return cfg
 }
 

@@ -9,7 +9,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	gen "github.com/apache/arrow-go/v18/arrow/flight/gen/flight"
@@ -67,7 +66,7 @@ type Config struct {
 	Purges     purge.Config // without Rebuild
 	ScanMemory *scan.Pool
 	Meters     *Meters
-	Work       *sync.RWMutex // read-locked while a call works, so that a stopping node can wait for calls
+	Work       *Work
 
 	Ready         func() bool // reports whether the node has started
 	Health        func(context.Context) wire.Health

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
-	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -31,7 +30,7 @@ type service struct {
 	buckets        *buckets
 	saveCheckpoint func()
 	handlers       handlers
-	work           *sync.RWMutex // see Config.Work
+	work           *Work
 }
 
 // GetFlightInfo plans a query and returns the ticket for its rows. There is always one

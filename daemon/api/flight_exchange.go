@@ -48,8 +48,8 @@ func (s *service) DoExchange(stream flight.FlightService_DoExchangeServer) error
 }
 
 func (s *service) runTicket(ticket []byte, out *exchangeStream) error {
-	s.work.RLock()
-	defer s.work.RUnlock()
+	s.work.begin()
+	defer s.work.end()
 	return s.DoGet(&flight.Ticket{Ticket: ticket}, &grpc.GenericServerStream[flight.Ticket, flight.FlightData]{ServerStream: out})
 }
 

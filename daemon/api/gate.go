@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"strings"
-	"sync"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
@@ -20,7 +19,7 @@ import (
 // a node, and counts and logs errors.
 type gate struct {
 	ready      func() bool
-	work       *sync.RWMutex
+	work       *Work
 	scanMemory *scan.Pool
 	metrics    *metrics
 	logger     *slog.Logger
@@ -43,8 +42,8 @@ func (s *gate) guardUnary(ctx context.Context, req any, info *grpc.UnaryServerIn
 		return nil, err
 	}
 	defer leave()
-	s.work.RLock()
-	defer s.work.RUnlock()
+	s.work.begin()
+	defer s.work.end()
 	return handle(ctx, req)
 }
 
@@ -54,7 +53,7 @@ func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	if err := s.checkStarted(info.FullMethod); err != nil {
 		return err
 	}
-	if info.FullMethod == doPut || info.FullMethod == doExchange { // they lock work for each batch, load or ticket, because their streams may be idle
+	if info.FullMethod == doPut || info.FullMethod == doExchange { // they begin work for each batch, load or ticket, because their streams may be idle
 		return handle(srv, stream)
 	}
 	leave, err := s.waitForTurn(stream.Context())
@@ -62,8 +61,8 @@ func (s *gate) guardStream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 		return err
 	}
 	defer leave()
-	s.work.RLock()
-	defer s.work.RUnlock()
+	s.work.begin()
+	defer s.work.end()
 	return handle(srv, stream)
 }
 

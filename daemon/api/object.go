@@ -121,9 +121,9 @@ func receiveChunks(ctx context.Context, stream objectStream, u *bucket.Upload, f
 
 // read sends an object's metadata, and then the ranges that the client asks for.
 func (s *buckets) read(ctx context.Context, stream objectStream, call *wire.ObjectCall) error {
-	s.writes.work.RLock()
+	s.writes.work.begin()
 	o, err := s.Open(ctx, call.Bucket, *call.Open)
-	s.writes.work.RUnlock()
+	s.writes.work.end()
 	if err != nil {
 		return err
 	}
@@ -175,8 +175,8 @@ func (s *buckets) sendRange(ctx context.Context, stream objectStream, o *bucket.
 }
 
 func (s *buckets) eachPiece(ctx context.Context, o *bucket.Object, r wire.ByteRange, f func(mem.Buffer) error) error {
-	s.writes.work.RLock()
-	defer s.writes.work.RUnlock()
+	s.writes.work.begin()
+	defer s.writes.work.end()
 	for piece, err := range o.Range(ctx, r.Offset, r.Length) {
 		if err == nil {
 			err = f(piece)

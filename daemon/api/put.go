@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -25,7 +24,7 @@ type writes struct {
 	positions     *positions
 	memory        *receive.Memory
 	metrics       *metrics
-	work          *sync.RWMutex
+	work          *Work
 	checkLogSpace func() error
 }
 
@@ -133,15 +132,15 @@ func checkPut(put wire.Put) error {
 
 // begin is beginWrite, and also makes a shutdown wait until end is called.
 func (s *writes) begin(ctx context.Context) (end func(), err error) {
-	s.work.RLock()
+	s.work.begin()
 	endWrite, err := beginWrite(ctx)
 	if err != nil {
-		s.work.RUnlock()
+		s.work.end()
 		return nil, err
 	}
 	return func() {
 		endWrite()
-		s.work.RUnlock()
+		s.work.end()
 	}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/internal/failpoint"
+	"github.com/tarnlake/tarn/internal/tuning"
 )
 
 // Retention keeps these old versions of a table, whatever space they take:
@@ -24,12 +25,27 @@ const (
 	thinAfter   = 16 * time.Minute // versions are recent for this long; the lease of a mount is 15 minutes
 	hourlyAfter = 6 * time.Hour
 
+	// maxOwnVersionBytes is the most space that the version of a statement may take beside the version after its merge.
+	maxOwnVersionBytes = 1 << 20
+)
+
+var (
 	// readersKeep is the minimum lifetime of a version. Within this time the leader learns which versions are being read.
 	readersKeep = 10 * time.Second
 
+	// minRecentVersions is the number of newest versions that stay while they are recent, whatever space they take.
+	minRecentVersions int64 = 1
+
 	// minHistoryBytes is the minimum space budget for a table's old versions.
-	minHistoryBytes = 1 << 20
+	minHistoryBytes int64 = 1 << 20
 )
+
+// Test nodes thin by count and not by space, so that the last few versions stay readable on a slow machine too.
+func init() {
+	tuning.InTests(&readersKeep, 3*time.Second)
+	tuning.InTests(&minRecentVersions, 16)
+	tuning.InTests(&minHistoryBytes, 0)
+}
 
 // spacing returns the interval between the instants of a given age that all tables keep: a minute, or later an hour.
 func spacing(age time.Duration) time.Duration {
@@ -136,6 +152,7 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 	recent := min(s.newest(o.RetainVersions), s.currentAt(now.Add(-min(thinAfter, o.RetainFor))))
 	s.keepFrom(s.newest(s.table.options.RetainVersions))
 	s.keepFrom(max(recent, s.currentAt(now.Add(-readersKeep))))
+	s.keepFrom(max(recent, s.newest(minRecentVersions)))
 	s.keepInstants(now)
 	s.keepPositions(now)
 	s.keepRollbacks()
@@ -144,7 +161,7 @@ func (s *selection) retain(files versionedFiles, now time.Time) {
 
 	// A statement's own version is the number that its client knows. It is not worth a second copy of a large load, though.
 	for _, p := range guaranteed {
-		if s.versions[p.first].Since == nil && each[p.first] <= minHistoryBytes {
+		if s.versions[p.first].Since == nil && each[p.first] <= maxOwnVersionBytes {
 			s.keep(p.first)
 		}
 	}

@@ -6,10 +6,13 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog/btree"
 	"github.com/tarnlake/tarn/daemon/catalog/collections"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/internal/tuning"
 )
 
-// SpillAfter is the default limit for Spill. It gives manifests of a few thousand entries. Tests lower it with btree.Fanout.
+// SpillAfter is the default limit for Spill. It gives manifests of a few thousand entries.
 var SpillAfter = 512
+
+func init() { tuning.InTests(&SpillAfter, 8) }
 
 // Manifests returns the manifests that have the state's older entries.
 func (s *State) Manifests() manifest.Set { return s.manifests }

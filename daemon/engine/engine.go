@@ -113,7 +113,7 @@ func (c Config) withDefaults() Config {
 		c.Keys = keystore.Plain(nil)
 	}
 	if c.MaintainEvery <= 0 {
-		c.MaintainEvery = 10 * time.Second
+		c.MaintainEvery = maintainEvery
 	}
 	if c.CheckpointEvery <= 0 {
 		c.CheckpointEvery = 10 * time.Second

@@ -8,13 +8,16 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/internal/tuning"
 )
+
+// shortQuery is the duration after which a query pins its version. All versions of the last 10 seconds are kept anyway.
+var shortQuery = 2 * time.Second
+
+func init() { tuning.InTests(&shortQuery, 250*time.Millisecond) }
 
 // Limits for pinning the table versions that queries read.
 const (
-	// shortQuery is the duration after which a query pins its version. All versions of the last 10 seconds are kept anyway.
-	shortQuery = 2 * time.Second
-
 	// readAgain is how long a version stays pinned for a reader that may return, such as a mount that reads several files.
 	readAgain = time.Minute
 

@@ -8,8 +8,14 @@ import (
 
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/tiering"
 )
+
+// maintainEvery is the default of Config.MaintainEvery.
+var maintainEvery = 10 * time.Second
+
+func init() { tuning.InTests(&maintainEvery, time.Second) }
 
 // maintenanceJob expires old versions, moves unreferenced files to the trash, and empties old trash.
 func (e *Engine) maintenanceJob() job.Job {

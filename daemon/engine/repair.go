@@ -8,11 +8,14 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/repair"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // repairEvery is how often the node checks placement groups and missing shards.
-const repairEvery = 2 * time.Second
+var repairEvery = 2 * time.Second
+
+func init() { tuning.InTests(&repairEvery, 500*time.Millisecond) }
 
 // Place creates placement groups and reassigns their disks as needed, if this node is the Raft leader.
 func (e *Engine) Place(ctx context.Context) error {

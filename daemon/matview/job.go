@@ -13,6 +13,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/stream"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/tuning"
 )
 
 // Job returns the job that refreshes the views that this node owns.
@@ -64,10 +65,15 @@ func (s *Service) isWithinInterval(v *wire.Materialized, p progress) bool {
 // lacksState reports whether a view needs a state that no refresh has computed yet.
 func (p progress) lacksState(v *wire.Materialized) bool { return v.State != nil && p.Source == 0 }
 
+// minPause is the shortest time between two refreshes of a view.
+var minPause = time.Second
+
+func init() { tuning.InTests(&minPause, 100*time.Millisecond) }
+
 // pauseAfter returns the time between two refreshes. It limits the share of a core that a busy view takes: to 2 % for a refresh
 // of up to 100 ms, and to 20 % for a slow refresh.
 func pauseAfter(took time.Duration) time.Duration {
-	return max(time.Second, min(50*took, 5*time.Second), 4*took)
+	return max(minPause, min(50*took, 5*minPause), 4*took)
 }
 
 // runDue refreshes a view, and sets the time of its next refresh.

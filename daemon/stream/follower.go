@@ -12,6 +12,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/internal/job"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/tuning"
 )
 
 // Task is a step of background work for a table. Two tasks with the same name never overlap on a node.
@@ -53,11 +54,13 @@ type outcome struct {
 
 var taskRetries = retry.Policy{Delay: 100 * time.Millisecond, MaxDelay: 10 * time.Second, Jitter: true}
 
-const (
+var (
 	recheckInterval = time.Second           // for retries, and for tables whose owner has failed
 	reportInterval  = 10 * time.Second      // of errors, to the job runner
 	commitInterval  = 10 * time.Millisecond // between two looks at the catalog
 )
+
+func init() { tuning.InTests(&recheckInterval, 250*time.Millisecond) }
 
 // Job returns the job that runs the follower. It fails while a task fails repeatedly. Call it once.
 func (f *Follower) Job(name string) job.Job {

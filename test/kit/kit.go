@@ -21,6 +21,22 @@ func Must[T any](value T, err error) T {
 	return value
 }
 
+// NoError ends the test if err is not nil.
+func NoError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// WantEqual reports an error if a value differs from want.
+func WantEqual[T comparable](t testing.TB, name string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s = %v; want %v", name, got, want)
+	}
+}
+
 // Patience is how long a test waits for a condition. It only ends a test that has failed. TARN_PATIENCE changes it.
 var Patience = Must(time.ParseDuration(cmp.Or(os.Getenv("TARN_PATIENCE"), "3m")))
 

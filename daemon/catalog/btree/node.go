@@ -13,10 +13,13 @@ import (
 	"sort"
 
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
+	"github.com/tarnlake/tarn/internal/tuning"
 )
 
 // Fanout is the maximum number of children or entries of a node. Tests lower it, before they build any tree, to get deep trees.
 var Fanout = 32
+
+func init() { tuning.InTests(&Fanout, 4) }
 
 // Layout is the order and the encoding of entries of type E, whose subtrees have summaries of type S. It must be comparable.
 type Layout[E, S any] interface {

@@ -33,6 +33,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -100,7 +101,7 @@ func (c Config) withDefaults() Config {
 		c.free = freeBytes
 	}
 
-	c.SnapshotEvery = cmp.Or(c.SnapshotEvery, 4096)
+	c.SnapshotEvery = cmp.Or(c.SnapshotEvery, snapshotEvery)
 	c.SpillAfter = cmp.Or(c.SpillAfter, catalog.SpillAfter)
 	if c.Disks == nil {
 		c.Disks = func() []*tiering.Disk { return nil }
@@ -249,11 +250,24 @@ const (
 	commitTimeout = 150 * time.Millisecond
 )
 
+// Compaction of the Raft log.
+var (
+	snapshotEvery    uint64 = 4096             // default of Config.SnapshotEvery
+	snapshotInterval        = 15 * time.Second // between two checks whether a snapshot is due
+	soloTrailingLogs uint64 = 128              // few, because no follower needs to catch up
+)
+
+func init() {
+	tuning.InTests(&snapshotEvery, 16)
+	tuning.InTests(&snapshotInterval, 250*time.Millisecond)
+	tuning.InTests(&soloTrailingLogs, 16)
+}
+
 func raftConfig(cfg Config) *raft.Config {
 	rc := raft.DefaultConfig()
 	rc.LocalID = raft.ServerID(cfg.Node)
 	rc.Logger = newRaftLogger(cfg.Logger)
-	rc.SnapshotInterval = 15 * time.Second
+	rc.SnapshotInterval = snapshotInterval
 	rc.SnapshotThreshold = cfg.SnapshotEvery
 	rc.BatchApplyCh = true // waiting commits share one fsync
 	rc.NoLegacyTelemetry = true
@@ -263,7 +277,7 @@ func raftConfig(cfg Config) *raft.Config {
 		rc.ElectionTimeout = soloTimeout
 		rc.LeaderLeaseTimeout = soloTimeout
 		rc.MaxAppendEntries = 256
-		rc.TrailingLogs = 128 // no follower needs to catch up
+		rc.TrailingLogs = soloTrailingLogs
 		return rc
 	}
 

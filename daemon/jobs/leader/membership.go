@@ -13,10 +13,16 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/gossip"
 	"github.com/tarnlake/tarn/daemon/cluster/liveness"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/tuning"
 )
 
 // roundInterval is the interval between two runs of the membership job.
-const roundInterval = time.Second
+var roundInterval = time.Second
+
+func init() { tuning.InTests(&roundInterval, 250*time.Millisecond) }
+
+// roundTimeout limits one run.
+const roundTimeout = 4 * time.Second
 
 // MembershipJob returns the job that detects which nodes are up, down or lost, and chooses the Raft members and voters.
 func (le *Leader) MembershipJob() job.Job {
@@ -55,7 +61,7 @@ type term struct {
 }
 
 func (l *term) round(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 4*roundInterval)
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	if err := l.readCatalog(ctx); err != nil {
 		return err

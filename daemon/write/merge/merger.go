@@ -15,15 +15,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/ingest"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/tuning"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 const (
 	// workers is the number of concurrent merges, each on one core: one for small segments and one for large segments.
 	workers = 2
-	// pollInterval is how often the catalog is checked for small segments. Large segments are less urgent.
-	pollInterval      = 250 * time.Millisecond
-	pollIntervalLarge = 2 * time.Second
+	// pollInterval is how often the catalog is checked for small segments.
+	pollInterval = 250 * time.Millisecond
 	// forcedPoll is the number of polls after which an unchanged state is processed again,
 	// because a failed merge may work now.
 	forcedPoll = 20
@@ -31,11 +31,21 @@ const (
 	// most maxPauses times for memory, so that it is slow but not stuck.
 	retryDelay = time.Second
 	maxPauses  = 10
-	// maxFreshWait is how long a fresh, misplaced segment waits for more segments to merge with.
-	maxFreshWait = time.Minute
 	// skipFor is how long the inputs of a failed merge are skipped.
 	skipFor = 10 * time.Minute
 )
+
+var (
+	// pollIntervalLarge is pollInterval for large segments, which are less urgent.
+	pollIntervalLarge = 2 * time.Second
+	// maxFreshWait is how long a fresh, misplaced segment waits for more segments to merge with.
+	maxFreshWait = time.Minute
+)
+
+func init() {
+	tuning.InTests(&pollIntervalLarge, 500*time.Millisecond)
+	tuning.InTests(&maxFreshWait, 2*time.Second)
+}
 
 // Merger merges the tables of a node in the background. It is safe for concurrent use.
 type Merger struct {

@@ -1,0 +1,34 @@
+package daemon
+
+import (
+	"context"
+
+	"github.com/tarnlake/tarn/daemon/api"
+	"github.com/tarnlake/tarn/daemon/cluster/clock"
+	"github.com/tarnlake/tarn/daemon/engine"
+	"github.com/tarnlake/tarn/daemon/jobs/archive"
+	"github.com/tarnlake/tarn/daemon/jobs/backup"
+	"github.com/tarnlake/tarn/daemon/storage/nodedir"
+)
+
+// Components are the inner parts of a running node, through which the tests of a feature inspect state and run jobs.
+// They belong to the node, and bypass access control.
+type Components struct {
+	ID       *nodedir.Dir
+	Engine   *engine.Engine
+	API      *api.Server
+	Archiver *archive.Archiver
+	Backups  *backup.Service
+	Clock    *clock.Guard
+
+	// DeleteOldRows runs the retention job once.
+	DeleteOldRows func(context.Context)
+}
+
+// Components returns the node's inner parts.
+func (n *Node) Components() Components {
+	return Components{
+		ID: n.id, Engine: n.engine, API: n.api, Archiver: n.archiver, Backups: n.backups, Clock: n.clock,
+		DeleteOldRows: n.deleteOldRows,
+	}
+}
