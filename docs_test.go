@@ -43,7 +43,7 @@ func TestClientExamples(t *testing.T) {
 		if err != nil || !d.IsDir() {
 			return err
 		}
-		if d.Name() == "testdata" || d.Name() == "python" {
+		if slices.Contains([]string{"testdata", "python", "internal"}, d.Name()) {
 			return filepath.SkipDir
 		}
 		files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))

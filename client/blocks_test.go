@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/internal/testhook"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
@@ -173,7 +174,7 @@ func TestBlocksAreRows(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.LimitBlocks(limit)
+			testhook.LimitBlocks(c, limit)
 			if got := collect(t, c, sql); !array.TableEqual(got, want) {
 				t.Errorf("%s, blocks of up to %d bytes: %d rows that differ from the %d of a plain client", sql, limit, got.NumRows(), want.NumRows())
 			}
@@ -204,7 +205,7 @@ func TestDictionariesAreRows(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.LimitBlocks(limit)
+			testhook.LimitBlocks(c, limit)
 			if got := collect(t, c, sql); !array.TableEqual(got, want) {
 				t.Errorf("%s, blocks of up to %d bytes: %d rows that differ from the %d of a plain client", sql, limit, got.NumRows(), want.NumRows())
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/client/internal/testhook"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
 	"google.golang.org/grpc"
@@ -83,7 +84,7 @@ func TestCallIsReused(t *testing.T) {
 			t.Fatalf("id %d: %s", id, got)
 		}
 		cancel()
-		calls[c.KeepIdleCall()] = true
+		calls[testhook.KeepIdleCall(c)] = true
 	}
 	if len(calls) < 3 || len(calls) > lookups/10 {
 		t.Errorf("%d lookups have used %d calls; want a few", lookups, len(calls))
@@ -128,7 +129,7 @@ func TestRepeatedStatementFollowsCatalog(t *testing.T) {
 		expect(step[1])
 	}
 
-	c.KeepIdleCall()
+	testhook.KeepIdleCall(c)
 	n.Close()
 	startNode(t, dir, c.Addr())
 	expect("[7 (null)]")

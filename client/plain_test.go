@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"strings"
@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/tarnlake/tarn/client/internal/testhook"
 )
 
 // TestPlainFloats: nearly equal floats of two dictionaries stay what they are, and other
@@ -25,7 +26,7 @@ func TestPlainFloats(t *testing.T) {
 		return b
 	}
 	for _, f := range []string{"0.000001", "0.000002"} {
-		got, err := plainFloats(batch(f))
+		got, err := testhook.PlainFloats(batch(f))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -35,7 +36,7 @@ func TestPlainFloats(t *testing.T) {
 	}
 	strings := arrow.NewSchema([]arrow.Field{{Name: "s", Type: arrow.BinaryTypes.String}}, nil)
 	b := array.NewRecordBuilder(memory.DefaultAllocator, strings).NewRecordBatch()
-	if got, err := plainFloats(b); err != nil || got != b {
+	if got, err := testhook.PlainFloats(b); err != nil || got != b {
 		t.Errorf("a batch without dictionaries: %v, %v; want itself", got, err)
 	}
 }
