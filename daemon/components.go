@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"net/http"
 
 	"github.com/tarnlake/tarn/daemon/api"
 	"github.com/tarnlake/tarn/daemon/cluster/clock"
@@ -23,12 +24,15 @@ type Components struct {
 
 	// DeleteOldRows runs the retention job once.
 	DeleteOldRows func(context.Context)
+
+	// RegistryHandler returns a handler for the schema registry, which needs no HTTP port.
+	RegistryHandler func() http.Handler
 }
 
 // Components returns the node's inner parts.
 func (n *Node) Components() Components {
 	return Components{
 		ID: n.id, Engine: n.engine, API: n.api, Archiver: n.archiver, Backups: n.backups, Clock: n.clock,
-		DeleteOldRows: n.deleteOldRows,
+		DeleteOldRows: n.deleteOldRows, RegistryHandler: n.registryHandler,
 	}
 }
