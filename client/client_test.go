@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -21,16 +19,12 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-func startNode(t *testing.T, dir, listen string) *daemon.Node {
+func startNode(t *testing.T, dir, listen string) *testnode.Node {
 	t.Helper()
-	n, err := daemon.Start(t.Context(), daemon.Config{Dir: dir, Listen: listen, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
-	return n
+	return testnode.Start(t, daemon.Config{Dir: dir, Listen: listen})
 }
 
 func dial(t *testing.T, addr string, options ...client.Option) *client.Client {

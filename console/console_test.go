@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -16,11 +15,12 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 func TestPlainHTTPOnlyOnLoopback(t *testing.T) {
@@ -48,11 +48,7 @@ func TestPlainHTTPOnlyOnLoopback(t *testing.T) {
 }
 
 func TestExpiryRemovesUploads(t *testing.T) {
-	n, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
+	n := testnode.Start(t, daemon.Config{})
 	c := New(Config{UploadDir: t.TempDir(), Redeem: func(string) (Login, error) {
 		node, err := n.Connect()
 		return Login{Serve: func(conn net.Conn) {
@@ -73,12 +69,10 @@ func TestExpiryRemovesUploads(t *testing.T) {
 	}
 
 	s.expiry.Reset(0) // no request follows
-	for deadline := time.Now().Add(time.Minute); !errors.Is(err, fs.ErrNotExist); time.Sleep(time.Millisecond) {
-		_, err = os.Stat(s.uploads)
-		if time.Now().After(deadline) {
-			t.Fatal("the uploads of an expired session remain")
-		}
-	}
+	kit.Await(t, "the removal of the uploads", func() bool {
+		_, err := os.Stat(s.uploads)
+		return errors.Is(err, fs.ErrNotExist)
+	})
 }
 
 func TestPaginate(t *testing.T) {

@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"fmt"
@@ -11,13 +11,15 @@ import (
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestAuditLog checks that changes have the name of the token or certificate of their caller.
 func TestAuditLog(t *testing.T) {
 	t.Parallel()
-	c := newTestCluster(t, 1)
-	admin := c.dial(0)
+	c := testnode.NewCluster(t, 1)
+	admin := c.Dial(0)
 	secret, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "etl", Role: "writer"})
 	if err != nil {
 		t.Fatal(err)
@@ -26,14 +28,14 @@ func TestAuditLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	etl, err := client.Dial(t.Context(), c.nodes[0].Addr(), client.WithToken(secret.Text, ca))
+	etl, err := testnode.TryDial(t, c.Nodes[0].Addr(), client.WithToken(secret.Text, ca))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer etl.Close()
 
-	c.createTable(0)
-	if err := c.append(0, 0, 10); err != nil {
+	c.CreateNumbers(0)
+	if err := c.AppendNumbers(0, 0, 10); err != nil {
 		t.Fatal(err)
 	}
 	if err := etl.DropTable(t.Context(), "t"); err != nil {
@@ -48,7 +50,7 @@ func TestAuditLog(t *testing.T) {
 	if _, err := admin.UndropTable(t.Context(), wire.UndropTable{Name: "t"}); err != nil {
 		t.Fatal(err)
 	}
-	if rows, _ := c.sums(0); rows != 10 {
+	if rows, _ := sumsOn(c, 0); rows != 10 {
 		t.Errorf("after undrop: got %d rows; want 10", rows)
 	}
 
@@ -77,32 +79,32 @@ func TestAuditLog(t *testing.T) {
 // TestRotationReplacesOrNamesEachSecret: the files of a stolen node make no valid S3 key afterwards, even for a later token.
 func TestRotationReplacesOrNamesEachSecret(t *testing.T) {
 	t.Parallel()
-	c := newTestCluster(t, 1)
+	c := testnode.NewCluster(t, 1)
 	ctx := t.Context()
-	node := c.nodes[0]
-	orPanic(0, node.engine.Must(ctx, catalog.Command{Change: &catalog.AddVault{Name: "cloud", Place: "s3://lake/tarn", Key: "secret"}}))
-	orPanic(client.Call(ctx, c.dial(0), wire.ActionCreateToken, wire.CreateToken{Name: "old", Role: "reader"}))
-	orPanic(client.Call(ctx, c.dial(0), wire.ActionAccessKey, wire.GetAccessKey{Token: "old"}))
-	stolen := node.engine.Catalog.View().Trust().S3Root
+	node := c.Nodes[0]
+	kit.Must(0, node.Engine.Must(ctx, catalog.Command{Change: &catalog.AddVault{Name: "cloud", Place: "s3://lake/tarn", Key: "secret"}}))
+	kit.Must(client.Call(ctx, c.Dial(0), wire.ActionCreateToken, wire.CreateToken{Name: "old", Role: "reader"}))
+	kit.Must(client.Call(ctx, c.Dial(0), wire.ActionAccessKey, wire.GetAccessKey{Token: "old"}))
+	stolen := node.Engine.Catalog.View().Trust().S3Root
 
-	orPanic(client.Call(ctx, c.dial(0), wire.ActionRotate, wire.RotateAuthority{}))
-	c.newAdmin("root")
-	admin := c.dial(0)
-	r := orPanic(client.Call(ctx, admin, wire.ActionRotate, wire.RotateAuthority{Finish: true, Force: true}))
+	kit.Must(client.Call(ctx, c.Dial(0), wire.ActionRotate, wire.RotateAuthority{}))
+	newAdmin(c, "root")
+	admin := c.Dial(0)
+	r := kit.Must(client.Call(ctx, admin, wire.ActionRotate, wire.RotateAuthority{Finish: true, Force: true}))
 	if len(r.Exposed) != 2 || !strings.Contains(r.Exposed[0].Secret, "key of vault cloud") || !strings.Contains(r.Exposed[1].Secret, "credentials") {
 		t.Errorf("exposed: %+v; want the vault's key and credentials", r.Exposed)
 	}
 
-	own := orPanic(client.Dial(ctx, node.Addr(), client.WithConnection(orPanic(node.Connect()))))
+	own := kit.Must(client.Dial(ctx, node.Addr(), client.WithConnection(kit.Must(node.Connect()))))
 	defer own.Close()
-	orPanic(client.Call(ctx, own, wire.ActionCreateToken, wire.CreateToken{Name: "new", Role: "reader"}))
-	thief := node.engine.Catalog.View().Trust()
+	kit.Must(client.Call(ctx, own, wire.ActionCreateToken, wire.CreateToken{Name: "new", Role: "reader"}))
+	thief := node.Engine.Catalog.View().Trust()
 	thief.S3Root = stolen
 	for _, name := range []string{"old", "new"} {
-		forged := orPanic(thief.AccessKey(time.Now(), auth.Principal{Role: auth.Admin}, name))
-		issued := orPanic(client.Call(ctx, own, wire.ActionAccessKey, wire.GetAccessKey{Token: name}))
+		forged := kit.Must(thief.AccessKey(time.Now(), auth.Principal{Role: auth.Admin}, name))
+		issued := kit.Must(client.Call(ctx, own, wire.ActionAccessKey, wire.GetAccessKey{Token: name}))
 		for key, valid := range map[wire.AccessKey]bool{forged: false, issued: true} {
-			if user := orPanic(own.Identify(ctx, wire.Claim{KeyID: key.ID, Secret: key.Secret})); valid != (user.Refusal == "") || forged == issued {
+			if user := kit.Must(own.Identify(ctx, wire.Claim{KeyID: key.ID, Secret: key.Secret})); valid != (user.Refusal == "") || forged == issued {
 				t.Errorf("token %s: %+v; want valid: %v", name, user, valid)
 			}
 		}
@@ -111,51 +113,45 @@ func TestRotationReplacesOrNamesEachSecret(t *testing.T) {
 
 // TestNewTokenIsValidOnEveryNode: a follower applies a commit later than the leader.
 func TestNewTokenIsValidOnEveryNode(t *testing.T) {
-	t.Parallel()
-	c := newTestCluster(t, 2)
-	c.until("all nodes", func() bool { return allUp(c.nodes[0]) && allUp(c.nodes[1]) })
-	admin := c.dial(c.leader())
-	for i := range 3 {
-		secret := orPanic(client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: fmt.Sprint("u", i), Role: "reader"}))
-		for _, n := range c.nodes {
-			if _, err := n.network.guard.State().Authenticate(time.Now(), secret.Text); err != nil {
-				t.Errorf("%s: %v", n.cfg.Name, err)
+	testnode.Virtual(t, func(t *testing.T) {
+		c := testnode.NewCluster(t, 2)
+		c.Until("all nodes", func() bool { return allUp(c.Nodes[0]) && allUp(c.Nodes[1]) })
+		admin := c.Dial(c.Leader())
+		for i := range 3 {
+			secret := kit.Must(client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: fmt.Sprint("u", i), Role: "reader"}))
+			for _, n := range c.Nodes {
+				if _, err := n.Guard().State().Authenticate(time.Now(), secret.Text); err != nil {
+					t.Errorf("%s: %v", n.Config.Name, err)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestClockJumpExpiresNoCredentials sets the wall clock ten years ahead.
 func TestClockJumpExpiresNoCredentials(t *testing.T) {
 	t.Parallel()
-	c := newTestCluster(t, 1)
-	c.stop(0)
-	f := &fakeClock{}
-	cfg := c.config(0)
-	cfg.Clock = f.config()
-	c.startWith(0, cfg)
+	c := testnode.NewCluster(t, 1)
+	c.Stop(0)
+	f := &testnode.FakeClock{}
+	cfg := c.ConfigOf(0)
+	cfg.Clock = f.Config()
+	c.StartWith(0, cfg)
 	ctx := t.Context()
-	token := orPanic(client.Call(ctx, c.dial(0), wire.ActionCreateToken, wire.CreateToken{Name: "ana", Role: "admin", For: 2 * time.Minute})).Text
-	ana := orPanic(client.Dial(ctx, c.nodes[0].Addr(), client.WithToken(token, orPanic(c.dial(0).Authorities(ctx)))))
+	token := kit.Must(client.Call(ctx, c.Dial(0), wire.ActionCreateToken, wire.CreateToken{Name: "ana", Role: "admin", For: 2 * time.Minute})).Text
+	ana := kit.Must(client.Dial(ctx, c.Nodes[0].Addr(), client.WithToken(token, kit.Must(c.Dial(0).Authorities(ctx)))))
 	defer ana.Close()
 	check := func(valid bool) {
 		t.Helper()
 		_, err := ana.Tables(ctx)
-		user := orPanic(c.dial(0).Identify(ctx, wire.Claim{Bearer: token}))
+		user := kit.Must(c.Dial(0).Identify(ctx, wire.Claim{Bearer: token}))
 		if valid != (err == nil) || valid != (user.Refusal == "") {
 			t.Errorf("on the node: %v; for a gateway: %+v; want valid: %v", err, user, valid)
 		}
 	}
 
-	f.off.Store(int64(10 * 365 * 24 * time.Hour))
+	f.Offset.Store(int64(10 * 365 * 24 * time.Hour))
 	check(true)
-	f.passed.Store(int64(3 * time.Minute))
+	f.Passed.Store(int64(3 * time.Minute))
 	check(false)
-}
-
-func orPanic[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

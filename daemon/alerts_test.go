@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"errors"
@@ -10,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // alertRules reads docs/operations/alerts.yml: the expression of each alert.
@@ -32,9 +34,9 @@ func alertRules(t *testing.T) map[string]string {
 }
 
 // scrape returns the metrics of a node as Prometheus stores them.
-func scrape(t *testing.T, m *metrics) (all series) {
+func scrape(t *testing.T, m *prometheus.Registry) (all series) {
 	t.Helper()
-	families, err := m.registry.Gather()
+	families, err := m.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,74 +98,75 @@ func firing(rules map[string]string, now, before series) (all []string) {
 // TestAlerts evaluates the rules with what a node serves. None fires for a new node or a healthy one,
 // and each one fires for its reason, alone.
 func TestAlerts(t *testing.T) {
-	t.Parallel()
-	rules := alertRules(t)
-	page, err := os.ReadFile("../docs/operations/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name := range rules {
-		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/operations/metrics.md says nothing of %s", name)
+	testnode.Virtual(t, func(t *testing.T) {
+		rules := alertRules(t)
+		page, err := os.ReadFile("../docs/operations/metrics.md")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-
-	r := newTestNode(t, 3)
-	m := r.node.metrics
-	m.watch(r.node)
-	fresh := scrape(t, m)
-	makeTable(t, r.c)
-	r.append(0, 100)
-	r.until("all copies", complete)
-	r.must(&catalog.SetSchedule{Vault: "shelf", Every: time.Hour})
-	createReplica(t, r.c)
-	recordSync(t, r.c, wire.SyncLog, wire.SyncStatus{})
-	healthy := scrape(t, m)
-	for name, expr := range rules {
-		_, asked := evaluate(expr, healthy, fresh)
-		for metric := range asked {
-			if !slices.ContainsFunc(healthy, func(s sample) bool { return s.labels["__name__"] == metric }) {
-				t.Errorf("%s: the node has no metric %s", name, metric)
+		for name := range rules {
+			if !strings.Contains(string(page), "`"+name+"`") {
+				t.Errorf("docs/operations/metrics.md says nothing of %s", name)
 			}
 		}
-	}
-	for what, now := range map[string]series{"new": fresh, "healthy": healthy} {
-		if got := firing(rules, now, fresh); len(got) > 0 {
-			t.Errorf("a %s node: %q; want no alert", what, got)
-		}
-	}
 
-	const month = 31 * 24 * time.Hour
-	disk := "disk=" + r.node.engine.Shards.LocalDisks()[0].ID()
-	ill := map[string]series{
-		"TarnRowsUnreadable":    healthy.with(t, "tarn_stripe_rows", "spare=-1", 10),
-		"TarnRowsAtRisk":        healthy.with(t, "tarn_stripe_rows", "spare=0", 10),
-		"TarnNoLeader":          healthy.with(t, "tarn_raft_leader", "job=tarn", 0),
-		"TarnDamage":            healthy.with(t, "tarn_scrub_unrecoverable_shards", disk, 1),
-		"TarnCallErrors":        healthy.with(t, "tarn_call_errors_total", "code=CORRUPT", 1),
-		"TarnNotScraped":        healthy.with(t, "up", "job=tarn", 0),
-		"TarnNodeDown":          healthy.with(t, "tarn_nodes", "state=down", 1),
-		"TarnDiskFilling":       healthy.with(t, "tarn_disk_free_bytes", disk, 1),
-		"TarnShardsQuarantined": healthy.with(t, "tarn_shards_quarantined", "job=tarn", 1),
-		"TarnElections":         healthy.with(t, "tarn_raft_term", "job=tarn", 1000),
-		"TarnScrubOverdue":      healthy.with(t, "tarn_scrub_age_seconds", disk, month.Seconds()),
-		"TarnBackupFailing":     healthy.with(t, "tarn_backup_schedule_failing", "vault=shelf", 1),
-		"TarnViewFailing":       healthy.with(t, "tarn_views_failing", "job=tarn", 1),
-		"TarnTaskFailing":       healthy.with(t, "tarn_tasks_failing", "job=tarn", 1),
-		"TarnSyncBehind":        healthy.with(t, "tarn_sync_lag_seconds", "schema=shop", 301),
-		"TarnSyncFailing":       healthy.with(t, "tarn_sync_failing", "schema=shop", 1),
-		"TarnSyncTableStale":    healthy.with(t, "tarn_sync_stale_tables", "schema=shop", 1),
-		"TarnSyncHeldLog":       healthy.with(t, "tarn_sync_held_bytes", "schema=shop", 11<<30),
-		"TarnBackupOverdue":     healthy.with(t, "tarn_backup_schedule_age_seconds", "vault=shelf", month.Seconds()),
-		"TarnStandbyBehind":     healthy.with(t, "tarn_standby_age_seconds", "job=tarn", month.Seconds()),
-		"TarnClockWrong":        healthy.with(t, "tarn_clock_ahead_seconds", "job=tarn", -3600),
-	}
-	r.node.engine.Shards.LocalDisks()[0].SetSuspect(errors.New("fsync: input/output error"))
-	r.node.disks.checkDisks(t.Context())
-	ill["TarnDiskFailed"] = scrape(t, m)
-	for name := range rules {
-		if got := firing(rules, ill[name], healthy); !slices.Equal(got, []string{name}) {
-			t.Errorf("%s: %q fire", name, got)
+		r := testnode.StartWithDisks(t, 3)
+		m := r.Metrics()
+		r.WatchMetrics()
+		fresh := scrape(t, m)
+		makeTable(t, r.Client)
+		appendRows(r, 0, 100)
+		r.Until("all copies", testnode.IsRepaired)
+		r.Commit(&catalog.SetSchedule{Vault: "shelf", Every: time.Hour})
+		createReplica(t, r.Client)
+		recordSync(t, r.Client, wire.SyncLog, wire.SyncStatus{})
+		healthy := scrape(t, m)
+		for name, expr := range rules {
+			_, asked := evaluate(expr, healthy, fresh)
+			for metric := range asked {
+				if !slices.ContainsFunc(healthy, func(s sample) bool { return s.labels["__name__"] == metric }) {
+					t.Errorf("%s: the node has no metric %s", name, metric)
+				}
+			}
 		}
-	}
+		for what, now := range map[string]series{"new": fresh, "healthy": healthy} {
+			if got := firing(rules, now, fresh); len(got) > 0 {
+				t.Errorf("a %s node: %q; want no alert", what, got)
+			}
+		}
+
+		const month = 31 * 24 * time.Hour
+		disk := "disk=" + r.Engine.Shards.LocalDisks()[0].ID()
+		ill := map[string]series{
+			"TarnRowsUnreadable":    healthy.with(t, "tarn_stripe_rows", "spare=-1", 10),
+			"TarnRowsAtRisk":        healthy.with(t, "tarn_stripe_rows", "spare=0", 10),
+			"TarnNoLeader":          healthy.with(t, "tarn_raft_leader", "job=tarn", 0),
+			"TarnDamage":            healthy.with(t, "tarn_scrub_unrecoverable_shards", disk, 1),
+			"TarnCallErrors":        healthy.with(t, "tarn_call_errors_total", "code=CORRUPT", 1),
+			"TarnNotScraped":        healthy.with(t, "up", "job=tarn", 0),
+			"TarnNodeDown":          healthy.with(t, "tarn_nodes", "state=down", 1),
+			"TarnDiskFilling":       healthy.with(t, "tarn_disk_free_bytes", disk, 1),
+			"TarnShardsQuarantined": healthy.with(t, "tarn_shards_quarantined", "job=tarn", 1),
+			"TarnElections":         healthy.with(t, "tarn_raft_term", "job=tarn", 1000),
+			"TarnScrubOverdue":      healthy.with(t, "tarn_scrub_age_seconds", disk, month.Seconds()),
+			"TarnBackupFailing":     healthy.with(t, "tarn_backup_schedule_failing", "vault=shelf", 1),
+			"TarnViewFailing":       healthy.with(t, "tarn_views_failing", "job=tarn", 1),
+			"TarnTaskFailing":       healthy.with(t, "tarn_tasks_failing", "job=tarn", 1),
+			"TarnSyncBehind":        healthy.with(t, "tarn_sync_lag_seconds", "schema=shop", 301),
+			"TarnSyncFailing":       healthy.with(t, "tarn_sync_failing", "schema=shop", 1),
+			"TarnSyncTableStale":    healthy.with(t, "tarn_sync_stale_tables", "schema=shop", 1),
+			"TarnSyncHeldLog":       healthy.with(t, "tarn_sync_held_bytes", "schema=shop", 11<<30),
+			"TarnBackupOverdue":     healthy.with(t, "tarn_backup_schedule_age_seconds", "vault=shelf", month.Seconds()),
+			"TarnStandbyBehind":     healthy.with(t, "tarn_standby_age_seconds", "job=tarn", month.Seconds()),
+			"TarnClockWrong":        healthy.with(t, "tarn_clock_ahead_seconds", "job=tarn", -3600),
+		}
+		r.Engine.Shards.LocalDisks()[0].SetSuspect(errors.New("fsync: input/output error"))
+		r.CheckDisks(t.Context())
+		ill["TarnDiskFailed"] = scrape(t, m)
+		for name := range rules {
+			if got := firing(rules, ill[name], healthy); !slices.Equal(got, []string{name}) {
+				t.Errorf("%s: %q fire", name, got)
+			}
+		}
+	})
 }

@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"errors"
@@ -22,96 +22,63 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
-func (r *testNode) backUpTo(place string) wire.CreatedBackup {
-	r.t.Helper()
-	b, err := client.Call(r.t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true})
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return b
-}
-
 // omitAudit keeps new audit entries out of backups, for tests that count bytes or volumes.
-func (r *testNode) omitAudit() { r.node.backups.StoreAudit = nil }
-
-// follow applies the newest backup, and confirms its settings.
-func (r *testNode) follow(place string) (wire.Followed, error) {
-	review, _ := client.Call(r.t.Context(), r.c, wire.ActionReviewBackup, wire.ReviewBackup{RestoreBackup: wire.RestoreBackup{Vault: place}, Follow: true})
-	return client.Call(r.t.Context(), r.c, wire.ActionFollow, wire.FollowBackups{Vault: place, Confirm: review.Digest})
-}
-
-// restore restores a backup, and confirms its settings.
-func (r *testNode) restore(req wire.RestoreBackup) (wire.RestoredBackup, error) {
-	review, _ := client.Call(r.t.Context(), r.c, wire.ActionReviewBackup, wire.ReviewBackup{RestoreBackup: req})
-	req.Confirm = review.Digest
-	return client.Call(r.t.Context(), r.c, wire.ActionRestoreBackup, req)
-}
+func omitAudit(r *testnode.Node) { r.Backups.StoreAudit = nil }
 
 // sites is a primary cluster and a second site.
 type sites struct {
-	primary, second *testNode
+	primary, second *testnode.Node
 	vault           string
 }
 
-func newSites(t *testing.T) sites { return sites{newTestNode(t, 1), newTestNode(t, 1), t.TempDir()} }
+func newSites(t *testing.T) sites {
+	return sites{testnode.StartWithDisks(t, 1), testnode.StartWithDisks(t, 1), t.TempDir()}
+}
 
 // step runs statements on the primary, and replicates them.
 func (s sites) step(statements ...string) (wire.CreatedBackup, wire.Followed) {
-	t := s.primary.t
+	t := s.primary.T
 	t.Helper()
-	s.primary.queries(statements...)
-	b := s.primary.backUpTo(s.vault)
-	done, err := s.second.follow(s.vault)
+	s.primary.Queries(statements...)
+	b := s.primary.BackUpTo(s.vault)
+	done, err := s.second.Follow(s.vault)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := s.primary.contents()
-	if got := s.second.contents(); got != want {
+	want := contentsOf(s.primary)
+	if got := contentsOf(s.second); got != want {
 		t.Fatalf("after %q the second site has\n%s\nwant\n%s", statements, got, want)
 	}
 	return b, done
 }
 
-func (r *testNode) queries(statements ...string) {
-	r.t.Helper()
-	for _, statement := range statements {
-		r.query(statement)
-	}
-}
-
-func (r *testNode) must(change catalog.Change) {
-	r.t.Helper()
-	if err := r.node.engine.Must(r.t.Context(), catalog.Command{Change: change}); err != nil {
-		r.t.Fatal(err)
-	}
-}
-
-// contents describes all schemas, views and tables. Each table has a column x.
-func (r *testNode) contents() string {
-	r.t.Helper()
-	view := r.node.engine.Catalog.View()
+// contentsOf describes all schemas, views and tables. Each table has a column x.
+func contentsOf(r *testnode.Node) string {
+	r.T.Helper()
+	view := r.Engine.Catalog.View()
 	text := fmt.Sprintln(view.Namespace.Schemas())
 	for _, v := range view.Namespace.Views() {
 		text += fmt.Sprintln(v.Name, v.Query, v.Comment)
 	}
 	for _, t := range view.WithoutTemporary().Tables() {
-		text += fmt.Sprintln(t.Name, t.Schema.Names(), t.Commit.TotalRows, r.query("SELECT count(*), min(x), max(x) FROM "+t.Name))
+		text += fmt.Sprintln(t.Name, t.Schema.Names(), t.Commit.TotalRows, r.Query("SELECT count(*), min(x), max(x) FROM "+t.Name))
 	}
 	return text
 }
 
 // commitsSince returns the Raft indexes of the table versions after an index. It fails if a table has several of these versions.
-func (r *testNode) commitsSince(index uint64) (indexes []uint64) {
-	r.t.Helper()
-	view := r.node.engine.Catalog.View()
+func commitsSince(r *testnode.Node, index uint64) (indexes []uint64) {
+	r.T.Helper()
+	view := r.Engine.Catalog.View()
 	for _, t := range view.Tables() {
 		history, _ := view.History(t.Name)
 		history = slices.DeleteFunc(slices.Clone(history), func(c catalog.Commit) bool { return c.Index <= index })
 		if len(history) > 1 {
-			r.t.Errorf("table %s has %d new versions; AS OF VERSION would give a state that never existed", t.Name, len(history))
+			r.T.Errorf("table %s has %d new versions; AS OF VERSION would give a state that never existed", t.Name, len(history))
 		}
 		for _, c := range history {
 			indexes = append(indexes, c.Index)
@@ -131,30 +98,30 @@ func numbers(values ...int64) func(func(arrow.RecordBatch, error) bool) {
 func TestFollowCommitsOnce(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
-	s.primary.omitAudit()
+	omitAudit(s.primary)
 	step := func(statements ...string) wire.Followed {
 		t.Helper()
-		before := s.second.node.engine.Catalog.View().Index()
+		before := s.second.Engine.Catalog.View().Index()
 		_, done := s.step(statements...)
-		if commits := s.second.commitsSince(before); len(commits) != 1 {
+		if commits := commitsSince(s.second, before); len(commits) != 1 {
 			t.Errorf("%q: the step has the commits %v; want one", statements, commits)
 		}
 		return done
 	}
 
-	s.primary.must(&catalog.CreateView{CreateView: wire.CreateView{Name: "v", Query: "SELECT x FROM a"}})
+	s.primary.Commit(&catalog.CreateView{CreateView: wire.CreateView{Name: "v", Query: "SELECT x FROM a"}})
 	step("CREATE SCHEMA old", "CREATE TABLE a (x BIGINT)", "CREATE TABLE b (x BIGINT)", "CREATE TABLE c (x BIGINT)",
 		"INSERT INTO a VALUES (1)", "INSERT INTO b VALUES (2)", "INSERT INTO c VALUES (3)")
-	s.primary.must(&catalog.DropView{Name: "v"})
-	s.primary.must(&catalog.CreateView{CreateView: wire.CreateView{Name: "w", Query: "SELECT x FROM b"}})
+	s.primary.Commit(&catalog.DropView{Name: "v"})
+	s.primary.Commit(&catalog.CreateView{CreateView: wire.CreateView{Name: "w", Query: "SELECT x FROM b"}})
 	step("DROP SCHEMA old", "CREATE SCHEMA new", "ALTER TABLE a ADD COLUMN y BIGINT", "INSERT INTO a VALUES (4, 4)", "DELETE FROM b",
 		"INSERT INTO b VALUES (5)", "DROP TABLE c", "CREATE TABLE v (x BIGINT)")
 
 	if done := step("ALTER TABLE a RENAME TO swap", "ALTER TABLE b RENAME TO a", "ALTER TABLE swap RENAME TO b", "UNDROP TABLE c"); done.Bytes != 0 {
 		t.Errorf("renames and an undrop copied %d bytes", done.Bytes)
 	}
-	s.second.stop()
-	s.second.start()
+	s.second.Stop()
+	s.second.Start()
 	step("CREATE OR REPLACE TABLE a (x BIGINT)", "INSERT INTO a VALUES (6)", "ALTER TABLE b DROP COLUMN y")
 }
 
@@ -163,23 +130,23 @@ func TestInterruptedStep(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
 	s.step("CREATE TABLE a (x BIGINT)", "CREATE TABLE b (x BIGINT)", "INSERT INTO a VALUES (1)")
-	want := s.second.contents()
-	s.primary.queries("ALTER TABLE a ADD COLUMN y BIGINT", "DROP TABLE b", "CREATE SCHEMA s", "CREATE TABLE z (x BIGINT)", "INSERT INTO z VALUES (1)")
-	s.primary.backUpTo(s.vault)
-	s.primary.damageLast(s.vault)
+	want := contentsOf(s.second)
+	s.primary.Queries("ALTER TABLE a ADD COLUMN y BIGINT", "DROP TABLE b", "CREATE SCHEMA s", "CREATE TABLE z (x BIGINT)", "INSERT INTO z VALUES (1)")
+	s.primary.BackUpTo(s.vault)
+	damageLast(s.primary, s.vault)
 
-	if _, err := s.second.follow(s.vault); !fault.IsCode(err, fault.Corrupt) || s.second.contents() != want {
-		t.Errorf("%v, with\n%s\nwant CORRUPT, with\n%s", err, s.second.contents(), want)
+	if _, err := s.second.Follow(s.vault); !fault.IsCode(err, fault.Corrupt) || contentsOf(s.second) != want {
+		t.Errorf("%v, with\n%s\nwant CORRUPT, with\n%s", err, contentsOf(s.second), want)
 	}
-	if done, err := client.Call(t.Context(), s.second.c, wire.ActionPromote, wire.Promote{}); err != nil || done.Problem == "" || s.second.contents() != want {
-		t.Errorf("promotion: %+v, %v, with\n%s\nwant a problem, with\n%s", done, err, s.second.contents(), want)
+	if done, err := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{}); err != nil || done.Problem == "" || contentsOf(s.second) != want {
+		t.Errorf("promotion: %+v, %v, with\n%s\nwant a problem, with\n%s", done, err, contentsOf(s.second), want)
 	}
 
-	s.second.queries("DROP TABLE a", "DROP TABLE b")
-	if _, err := s.second.restore(wire.RestoreBackup{Vault: s.vault}); !fault.IsCode(err, fault.Corrupt) || s.second.contents() != "[]\n" {
-		t.Errorf("restore: %v, with\n%s\nwant CORRUPT and nothing", err, s.second.contents())
+	s.second.Queries("DROP TABLE a", "DROP TABLE b")
+	if _, err := s.second.Restore(wire.RestoreBackup{Vault: s.vault}); !fault.IsCode(err, fault.Corrupt) || contentsOf(s.second) != "[]\n" {
+		t.Errorf("restore: %v, with\n%s\nwant CORRUPT and nothing", err, contentsOf(s.second))
 	}
-	if done, err := s.second.restore(wire.RestoreBackup{Vault: s.vault, Exclude: []string{"z"}}); err != nil || len(done.Tables) != 1 {
+	if done, err := s.second.Restore(wire.RestoreBackup{Vault: s.vault, Exclude: []string{"z"}}); err != nil || len(done.Tables) != 1 {
 		t.Errorf("restore without the damaged table: %+v, %v", done, err)
 	}
 }
@@ -202,9 +169,9 @@ func TestPromoteDuringStep(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
 	s.step("CREATE TABLE a (x BIGINT)", "CREATE TABLE b (x BIGINT)")
-	want := s.second.contents()
-	s.primary.queries("INSERT INTO a VALUES (1)", "INSERT INTO b VALUES (1)")
-	s.primary.backUpTo(s.vault)
+	want := contentsOf(s.second)
+	s.primary.Queries("INSERT INTO a VALUES (1)", "INSERT INTO b VALUES (1)")
+	s.primary.BackUpTo(s.vault)
 
 	store := &interruptedStore{Store: vault.Dir(s.vault)}
 	v, err := vault.Open(store)
@@ -216,13 +183,13 @@ func TestPromoteDuringStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	store.before = sync.OnceFunc(func() {
-		if _, err := client.Call(t.Context(), s.second.c, wire.ActionPromote, wire.Promote{AsIs: true}); err != nil {
+		if _, err := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{AsIs: true}); err != nil {
 			t.Error(err)
 		}
 	})
-	_, err = backup.Follow(t.Context(), s.second.node.engine, v, b, wire.FollowBackups{Vault: s.vault}, nil)
-	if !fault.IsCode(err, fault.Conflict) || s.second.contents() != want {
-		t.Errorf("%v, with\n%s\nwant CONFLICT, with\n%s", err, s.second.contents(), want)
+	_, err = backup.Follow(t.Context(), s.second.Engine, v, b, wire.FollowBackups{Vault: s.vault}, nil)
+	if !fault.IsCode(err, fault.Conflict) || contentsOf(s.second) != want {
+		t.Errorf("%v, with\n%s\nwant CONFLICT, with\n%s", err, contentsOf(s.second), want)
 	}
 }
 
@@ -230,13 +197,13 @@ func TestPromoteDuringStep(t *testing.T) {
 func TestFollowCopiesDeletionsOnly(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
-	s.primary.omitAudit()
-	s.primary.query("CREATE TABLE t (x BIGINT)")
+	omitAudit(s.primary)
+	s.primary.Query("CREATE TABLE t (x BIGINT)")
 	values := []int64{-1, -2}
 	for range 50_000 {
 		values = append(values, rand.Int64())
 	}
-	if _, err := s.primary.c.Load(t.Context(), "t", "", numbers(values...)); err != nil {
+	if _, err := s.primary.Client.Load(t.Context(), "t", "", numbers(values...)); err != nil {
 		t.Fatal(err)
 	}
 	s.step()
@@ -246,15 +213,15 @@ func TestFollowCopiesDeletionsOnly(t *testing.T) {
 			t.Errorf("%s: the backup copied %d bytes, the second site %d", statement, b.CopiedBytes, done.Bytes)
 		}
 	}
-	s.second.stop()
-	s.second.start()
-	if got := s.second.count("SELECT min(x) FROM t AS OF VERSION 2"); got != "[-1]" {
+	s.second.Stop()
+	s.second.Start()
+	if got := firstRow(s.second, "SELECT min(x) FROM t AS OF VERSION 2"); got != "[-1]" {
 		t.Errorf("the second step has the minimum %s; want -1", got)
 	}
 
-	copied, _ := s.second.node.engine.Catalog.View().Table("t")
+	copied, _ := s.second.Engine.Catalog.View().Table("t")
 	merge := &catalog.CommitSegments{Txn: "x", Table: copied.ID, Operation: catalog.OperationMerge, Remove: []catalog.SegmentID{copied.Segments()[0].ID}}
-	if err := s.second.node.engine.Must(t.Context(), catalog.Command{Change: merge}); err == nil || !strings.Contains(err.Error(), "read-only") {
+	if err := s.second.Engine.Must(t.Context(), catalog.Command{Change: merge}); err == nil || !strings.Contains(err.Error(), "read-only") {
 		t.Errorf("a merge on the second site: %v", err)
 	}
 }
@@ -264,60 +231,60 @@ func TestLoadKeysFollowRows(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
 	r := s.primary
-	isKnown := func(on *testNode, table, key string) bool {
+	isKnown := func(on *testnode.Node, table, key string) bool {
 		t.Helper()
-		_, known, err := on.c.Loaded(t.Context(), table, client.Once{Key: key})
+		_, known, err := on.Client.Loaded(t.Context(), table, client.Once{Key: key})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return known
 	}
 	load := func(key string) error {
-		_, err := r.c.Load(t.Context(), "t", key, numbers(1))
+		_, err := r.Client.Load(t.Context(), "t", key, numbers(1))
 		return err
 	}
 
-	r.query("CREATE TABLE t (x BIGINT)")
+	r.Query("CREATE TABLE t (x BIGINT)")
 	err := load("first") // version 2
 	older, _ := s.step()
 	err = errors.Join(err, load("undone"))
 	s.step()
-	r.query("RESTORE TABLE t TO VERSION AS OF 2")
+	r.Query("RESTORE TABLE t TO VERSION AS OF 2")
 	if err := errors.Join(err, load("last")); err != nil {
 		t.Fatal(err)
 	}
 	s.step("INSERT INTO t VALUES (2)")
-	r.stop()
-	r.start()
+	r.Stop()
+	r.Start()
 	if err := load("undone"); !errors.Is(err, client.ErrUndone) {
 		t.Errorf("repeating a load that was rolled back: %v", err)
 	}
 
-	_, err1 := client.Call(t.Context(), s.second.c, wire.ActionPromote, wire.Promote{})
-	_, err2 := r.restore(wire.RestoreBackup{Vault: s.vault, Table: "t", As: "newest"})
-	_, err3 := r.restore(wire.RestoreBackup{Vault: s.vault, Backup: older.Name, Table: "t", As: "older"})
-	_, err4 := r.c.CloneTable(t.Context(), "t", "cloned", expr.At{})
+	_, err1 := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{})
+	_, err2 := r.Restore(wire.RestoreBackup{Vault: s.vault, Table: "t", As: "newest"})
+	_, err3 := r.Restore(wire.RestoreBackup{Vault: s.vault, Backup: older.Name, Table: "t", As: "older"})
+	_, err4 := r.Client.CloneTable(t.Context(), "t", "cloned", expr.At{})
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		t.Fatal(err)
 	}
-	r.queries("DROP TABLE newest", "UNDROP TABLE newest")
-	for table, on := range map[string]*testNode{"t": s.second, "newest": r, "older": r, "cloned": r} {
+	r.Queries("DROP TABLE newest", "UNDROP TABLE newest")
+	for table, on := range map[string]*testnode.Node{"t": s.second, "newest": r, "older": r, "cloned": r} {
 		got := []bool{isKnown(on, table, "first"), isKnown(on, table, "undone"), isKnown(on, table, "last")}
 		if want := []bool{true, false, table != "older"}; !slices.Equal(got, want) {
 			t.Errorf("table %s knows the keys %v; want %v", table, got, want)
 		}
 	}
 
-	view := r.node.engine.Catalog.View()
+	view := r.Engine.Catalog.View()
 	original, _ := view.Table("t")
 	producers := view.TableStore.Loads(original.ID).Producers
-	promoted, _ := s.second.node.engine.Catalog.View().Table("t")
+	promoted, _ := s.second.Engine.Catalog.View().Table("t")
 	last := producers[len(producers)-1] // of the INSERT
-	if _, ok := s.second.node.engine.Catalog.View().TableStore.CommittedBatch(promoted.ID, wire.BatchID{Producer: last.Producer, Seq: last.Seq}); !ok {
+	if _, ok := s.second.Engine.Catalog.View().TableStore.CommittedBatch(promoted.ID, wire.BatchID{Producer: last.Producer, Seq: last.Seq}); !ok {
 		t.Errorf("the promoted site would commit batch %+v again", last)
 	}
 
-	r.query("RESTORE TABLE t TO VERSION AS OF 3")
+	r.Query("RESTORE TABLE t TO VERSION AS OF 3")
 	if err := load("last"); !errors.Is(err, client.ErrUndone) || !isKnown(r, "t", "undone") {
 		t.Errorf("after a rollback of the rollback: %v", err)
 	}
@@ -326,21 +293,21 @@ func TestLoadKeysFollowRows(t *testing.T) {
 // TestBackupOmitsOpenTransaction: a backup has no uncommitted rows, even if it is requested in their transaction.
 func TestBackupOmitsOpenTransaction(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
+	r := testnode.StartWithDisks(t, 1)
 	place := t.TempDir()
-	r.query("CREATE TABLE t (x BIGINT)")
-	tx, err := r.c.Begin(t.Context())
+	r.Query("CREATE TABLE t (x BIGINT)")
+	tx, err := r.Client.Begin(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.c.Load(tx.In(t.Context()), "t", "", numbers(1)); err != nil {
+	if _, err := r.Client.Load(tx.In(t.Context()), "t", "", numbers(1)); err != nil {
 		t.Fatal(err)
 	}
 
-	if b := r.backUpTo(place); b.Rows != 0 {
+	if b := r.BackUpTo(place); b.Rows != 0 {
 		t.Errorf("the backup has %d rows", b.Rows)
 	}
-	if b, err := client.Call(tx.In(t.Context()), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: place}); err == nil {
+	if b, err := client.Call(tx.In(t.Context()), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place}); err == nil {
 		t.Errorf("a backup in the transaction has %d rows; want an error", b.Rows)
 	}
 }
@@ -350,27 +317,27 @@ func TestRenamedManifest(t *testing.T) {
 	t.Parallel()
 	for _, suffix := range []string{".json", ".json.age"} {
 		s := newSites(t)
-		added, err := client.Call(t.Context(), s.primary.c, wire.ActionAddVault, wire.AddVault{Name: "v", Place: s.vault, Encrypt: suffix != ".json"})
+		added, err := client.Call(t.Context(), s.primary.Client, wire.ActionAddVault, wire.AddVault{Name: "v", Place: s.vault, Encrypt: suffix != ".json"})
 		if err == nil {
-			_, err = client.Call(t.Context(), s.second.c, wire.ActionAddVault, wire.AddVault{Name: "v", Place: s.vault, Key: added.Key})
+			_, err = client.Call(t.Context(), s.second.Client, wire.ActionAddVault, wire.AddVault{Name: "v", Place: s.vault, Key: added.Key})
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		old := s.primary.backUpTo("v")
-		s.primary.query("CREATE TABLE t (x BIGINT)")
-		newest := s.primary.backUpTo("v")
+		old := s.primary.BackUpTo("v")
+		s.primary.Query("CREATE TABLE t (x BIGINT)")
+		newest := s.primary.BackUpTo("v")
 		file := func(name string) string { return filepath.Join(s.vault, "backups", name+suffix) }
 		if err := os.Rename(file(old.Name), file("2999-01-01T00-00-00.000Z")); err != nil {
 			t.Fatal(err)
 		}
 
-		if report, err := client.Call(t.Context(), s.primary.c, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "v"}); err != nil || len(report.Problems) != 1 {
+		if report, err := client.Call(t.Context(), s.primary.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: "v"}); err != nil || len(report.Problems) != 1 {
 			t.Errorf("%s: verify: %+v, %v; want one problem", suffix, report, err)
 		}
-		_, restored := s.second.restore(wire.RestoreBackup{Vault: "v"})
-		_, followed := s.second.follow("v")
-		_, pruned := client.Call(t.Context(), s.primary.c, wire.ActionPruneBackups, wire.PruneBackups{Vault: "v", Keep: time.Nanosecond})
+		_, restored := s.second.Restore(wire.RestoreBackup{Vault: "v"})
+		_, followed := s.second.Follow("v")
+		_, pruned := client.Call(t.Context(), s.primary.Client, wire.ActionPruneBackups, wire.PruneBackups{Vault: "v", Keep: time.Nanosecond})
 		for _, err := range []error{restored, followed, pruned} {
 			if !fault.IsCode(err, fault.Corrupt) {
 				t.Errorf("%s: %v; want CORRUPT", suffix, err)
@@ -387,37 +354,37 @@ func TestSettingsNeedConfirmation(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
 	r := s.primary
-	r.addVault("tape")
-	r.query("CREATE TABLE t (x BIGINT, day DATE)")
-	r.alter(wire.TableOptions{StoragePolicy: "hot for 1 year, then vault tape"})
-	r.must(&catalog.SetHold{Name: "case", Table: "t", For: time.Hour})
-	r.backUpTo(s.vault)
+	r.AddVault("tape")
+	r.Query("CREATE TABLE t (x BIGINT, day DATE)")
+	alterOptions(r, wire.TableOptions{StoragePolicy: "hot for 1 year, then vault tape"})
+	r.Commit(&catalog.SetHold{Name: "case", Table: "t", For: time.Hour})
+	r.BackUpTo(s.vault)
 
 	req := wire.RestoreBackup{Vault: s.vault}
-	shown, err := client.Call(t.Context(), s.second.c, wire.ActionReviewBackup, wire.ReviewBackup{RestoreBackup: req})
+	shown, err := client.Call(t.Context(), s.second.Client, wire.ActionReviewBackup, wire.ReviewBackup{RestoreBackup: req})
 	if err != nil || len(shown.Settings) != 3 {
 		t.Fatalf("%+v, %v; want a vault, a policy and a hold", shown, err)
 	}
-	r.must(&catalog.SetHold{Name: "case", Table: "t", For: 100 * time.Hour, Locked: true})
-	r.backUpTo(s.vault)
+	r.Commit(&catalog.SetHold{Name: "case", Table: "t", For: 100 * time.Hour, Locked: true})
+	r.BackUpTo(s.vault)
 	for _, req.Confirm = range []string{"", shown.Digest} {
-		_, restored := client.Call(t.Context(), s.second.c, wire.ActionRestoreBackup, req)
-		_, followed := client.Call(t.Context(), s.second.c, wire.ActionFollow, wire.FollowBackups{Vault: s.vault, Confirm: req.Confirm})
-		view := s.second.node.engine.Catalog.View()
+		_, restored := client.Call(t.Context(), s.second.Client, wire.ActionRestoreBackup, req)
+		_, followed := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault, Confirm: req.Confirm})
+		view := s.second.Engine.Catalog.View()
 		if !fault.IsCode(restored, fault.InvalidArgument) || !fault.IsCode(followed, fault.InvalidArgument) || len(view.Vaults.All())+len(view.Tables()) > 0 {
 			t.Errorf("confirming %q: %v, %v; want two refusals and no change", req.Confirm, restored, followed)
 		}
 	}
 
 	s.step()
-	r.query("CREATE TABLE u (x BIGINT)")
-	r.backUpTo(s.vault)
-	if _, err := client.Call(t.Context(), s.second.c, wire.ActionFollow, wire.FollowBackups{Vault: s.vault}); err != nil {
+	r.Query("CREATE TABLE u (x BIGINT)")
+	r.BackUpTo(s.vault)
+	if _, err := client.Call(t.Context(), s.second.Client, wire.ActionFollow, wire.FollowBackups{Vault: s.vault}); err != nil {
 		t.Errorf("a step without new settings: %v", err)
 	}
-	r.must(&catalog.SetHold{Name: "later", Table: "u"})
-	r.backUpTo(s.vault)
-	if _, err := client.Call(t.Context(), s.second.c, wire.ActionPromote, wire.Promote{}); !fault.IsCode(err, fault.InvalidArgument) {
+	r.Commit(&catalog.SetHold{Name: "later", Table: "u"})
+	r.BackUpTo(s.vault)
+	if _, err := client.Call(t.Context(), s.second.Client, wire.ActionPromote, wire.Promote{}); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("a promotion with a new hold: %v", err)
 	}
 }

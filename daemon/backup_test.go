@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"context"
@@ -13,10 +13,12 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/jobs/backup"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
 
@@ -27,11 +29,11 @@ var backupQueries = []string{
 	"SELECT id FROM %s WHERE note = 'n7'",
 }
 
-func (r *testNode) answers(table string) string {
-	r.t.Helper()
+func answersOf(r *testnode.Node, table string) string {
+	r.T.Helper()
 	var all []string
 	for _, q := range backupQueries {
-		all = append(all, r.query(fmt.Sprintf(q, table))...)
+		all = append(all, r.Query(fmt.Sprintf(q, table))...)
 	}
 	return strings.Join(all, "\n")
 }
@@ -40,83 +42,83 @@ func (r *testNode) answers(table string) string {
 // beside the live ones. A second backup copies only what is new.
 func TestBackup(t *testing.T) {
 	t.Parallel()
-	r := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
-	r.addDisks(2)
-	r.start()
+	r := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
+	r.AddDisks(2)
+	r.Start()
 	vault := t.TempDir()
-	r.query("CREATE TABLE orders (id BIGINT, country VARCHAR, old INTEGER) WITH (partition_by = 'country')")
+	r.Query("CREATE TABLE orders (id BIGINT, country VARCHAR, old INTEGER) WITH (partition_by = 'country')")
 	for i := range 20 {
-		r.query(fmt.Sprintf("INSERT INTO orders VALUES (%d, 'DE', 1), (%d, 'a/b', 2), (%d, NULL, NULL)", i, 100+i, 200+i))
+		r.Query(fmt.Sprintf("INSERT INTO orders VALUES (%d, 'DE', 1), (%d, 'a/b', 2), (%d, NULL, NULL)", i, 100+i, 200+i))
 	}
-	r.query("ALTER TABLE orders DROP COLUMN old")
-	r.query("ALTER TABLE orders ADD COLUMN note VARCHAR")
-	r.query("INSERT INTO orders VALUES (300, 'FR', 'n7'), (301, 'FR', 'n8')")
-	r.query("DELETE FROM orders WHERE id IN (3, 103, 301)")
-	r.query("CREATE SCHEMA shop")
-	r.query("CREATE TABLE shop.keyed (id BIGINT PRIMARY KEY, country VARCHAR, note VARCHAR)")
-	r.query("INSERT INTO shop.keyed VALUES (1, 'DE', 'n7'), (2, 'FR', 'b')")
-	r.query("CREATE TABLE empty (id BIGINT, country VARCHAR, note VARCHAR)")
+	r.Query("ALTER TABLE orders DROP COLUMN old")
+	r.Query("ALTER TABLE orders ADD COLUMN note VARCHAR")
+	r.Query("INSERT INTO orders VALUES (300, 'FR', 'n7'), (301, 'FR', 'n8')")
+	r.Query("DELETE FROM orders WHERE id IN (3, 103, 301)")
+	r.Query("CREATE SCHEMA shop")
+	r.Query("CREATE TABLE shop.keyed (id BIGINT PRIMARY KEY, country VARCHAR, note VARCHAR)")
+	r.Query("INSERT INTO shop.keyed VALUES (1, 'DE', 'n7'), (2, 'FR', 'b')")
+	r.Query("CREATE TABLE empty (id BIGINT, country VARCHAR, note VARCHAR)")
 	before := map[string]string{}
 	for _, table := range []string{"orders", "shop.keyed", "empty"} {
-		before[table] = r.answers(table)
+		before[table] = answersOf(r, table)
 	}
 
-	first, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	first, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if first.Rows != 61 || len(first.Tables) != 3 || first.CopiedFiles < 4 {
 		t.Errorf("the first backup is %+v; want 61 rows of 3 tables", first)
 	}
-	r.query("INSERT INTO orders VALUES (400, 'IT', 'later')")
-	r.query("DELETE FROM shop.keyed")
-	second, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
+	r.Query("INSERT INTO orders VALUES (400, 'IT', 'later')")
+	r.Query("DELETE FROM shop.keyed")
+	second, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true})
 	if err != nil || second.CopiedFiles > first.CopiedFiles/2 && second.CopiedFiles > 4 {
 		t.Errorf("the second backup copied %d files, %v; the first one %d", second.CopiedFiles, err, first.CopiedFiles)
 	}
-	report, err := client.Call(t.Context(), r.c, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
+	report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
 	if err != nil || len(report.Problems) > 0 || report.Files < first.CopiedFiles {
 		t.Errorf("%+v, %v; want intact files", report, err)
 	}
 
-	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}); !fault.IsCode(err, fault.TableExists) {
+	if _, err := client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault}); !fault.IsCode(err, fault.TableExists) {
 		t.Errorf("restoring over live tables: %v; want TABLE_EXISTS", err)
 	}
-	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name, Table: "orders", As: "was"}); err != nil {
+	if _, err := client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name, Table: "orders", As: "was"}); err != nil {
 		t.Fatal(err)
 	}
-	if got := r.answers("was"); got != before["orders"] {
+	if got := answersOf(r, "was"); got != before["orders"] {
 		t.Errorf("beside the live table:\n%s\nwant\n%s", got, before["orders"])
 	}
 
-	other := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
-	other.addDisks(6)
-	other.start()
-	done, err := client.Call(t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name})
+	other := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
+	other.AddDisks(6)
+	other.Start()
+	done, err := client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name})
 	if err != nil || len(done.Tables) != 3 {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	if again, err := client.Call(t.Context(), other.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name}); err != nil || len(again.Tables) > 0 {
+	if again, err := client.Call(t.Context(), other.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Backup: first.Name}); err != nil || len(again.Tables) > 0 {
 		t.Errorf("the same again: %+v, %v; want nothing to do", again, err)
 	}
 	for table, want := range before {
-		if got := other.answers(table); got != want {
+		if got := answersOf(other, table); got != want {
 			t.Errorf("%s in another cluster:\n%s\nwant\n%s", table, got, want)
 		}
 	}
-	if _, err := client.Call(t.Context(), other.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); !fault.IsCode(err, fault.Conflict) {
+	if _, err := client.Call(t.Context(), other.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a backup into the vault of another cluster: %v", err)
 	}
-	if _, err := other.c.SQL(t.Context(), "INSERT INTO shop.keyed VALUES (1, 'DE', 'again')"); err == nil {
+	if _, err := other.Client.SQL(t.Context(), "INSERT INTO shop.keyed VALUES (1, 'DE', 'again')"); err == nil {
 		t.Error("a restored table has forgotten its primary key")
 	}
-	other.query("INSERT INTO orders VALUES (500, 'DE', 'new')")
-	if got := other.count("SELECT count(*) FROM orders"); got != "[60]" {
+	other.Query("INSERT INTO orders VALUES (500, 'DE', 'new')")
+	if got := firstRow(other, "SELECT count(*) FROM orders"); got != "[60]" {
 		t.Errorf("after an insert the restored table has %s rows", got)
 	}
-	other.stop()
-	other.start()
-	if got := other.count("SELECT count(*) FROM orders"); got != "[60]" {
+	other.Stop()
+	other.Start()
+	if got := firstRow(other, "SELECT count(*) FROM orders"); got != "[60]" {
 		t.Errorf("after a restart the restored table has %s rows", got)
 	}
 }
@@ -124,12 +126,12 @@ func TestBackup(t *testing.T) {
 // TestDamagedVault: a flipped bit is found, and restoring the table fails without leaving anything.
 func TestDamagedVault(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 2)
-	r.omitAudit()
-	makeTable(t, r.c)
-	r.append(0, 100)
+	r := testnode.StartWithDisks(t, 2)
+	omitAudit(r)
+	makeTable(t, r.Client)
+	appendRows(r, 0, 100)
 	vault := t.TempDir()
-	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
+	if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
 		t.Fatal(err)
 	}
 	volumes, err := filepath.Glob(filepath.Join(vault, "volumes", "*.tar"))
@@ -145,45 +147,45 @@ func TestDamagedVault(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	report, err := client.Call(t.Context(), r.c, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
+	report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault})
 	if err != nil || len(report.Problems) != 1 {
 		t.Errorf("%+v, %v; want one problem", report, err)
 	}
-	if _, err := client.Call(t.Context(), r.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t", As: "again"}); !fault.IsCode(err, fault.Corrupt) {
+	if _, err := client.Call(t.Context(), r.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: vault, Table: "t", As: "again"}); !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("%v; want CORRUPT", err)
 	}
-	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: filepath.Join(vault, "not", "mounted"), New: true}); !fault.IsCode(err, fault.Unavailable) {
+	if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: filepath.Join(vault, "not", "mounted"), New: true}); !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("a vault that is not there: %v", err)
 	}
-	r.checkRows(100)
+	checkRows(r, 100)
 }
 
 // TestPruneBackups: old backups go, with the rows that only they have.
 func TestPruneBackups(t *testing.T) {
 	t.Parallel()
-	f := &fakeClock{}
-	r := &testNode{t: t, dir: t.TempDir(), clock: f.config()}
-	r.addDisks(2)
-	r.start()
-	makeTable(t, r.c)
+	f := &testnode.FakeClock{}
+	r := testnode.NewManual(t, daemon.Config{Clock: f.Config()})
+	r.AddDisks(2)
+	r.Start()
+	makeTable(t, r.Client)
 	vault := t.TempDir()
 	for day := range 4 {
-		f.passed.Store(int64(day) * int64(24*time.Hour))
-		r.query("TRUNCATE t")
-		r.append(0, 50*(day+1))
-		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
+		f.Passed.Store(int64(day) * int64(24*time.Hour))
+		r.Query("TRUNCATE t")
+		appendRows(r, 0, 50*(day+1))
+		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	pruned, err := client.Call(t.Context(), r.c, wire.ActionPruneBackups, wire.PruneBackups{Vault: vault, Keep: 30 * time.Hour})
+	pruned, err := client.Call(t.Context(), r.Client, wire.ActionPruneBackups, wire.PruneBackups{Vault: vault, Keep: 30 * time.Hour})
 	if err != nil || len(pruned.Backups) != 2 || pruned.Volumes != 2 {
 		t.Errorf("%+v, %v; want two backups and their volumes", pruned, err)
 	}
-	list, err := client.Call(t.Context(), r.c, wire.ActionBackups, wire.VaultName{Vault: vault})
+	list, err := client.Call(t.Context(), r.Client, wire.ActionBackups, wire.VaultName{Vault: vault})
 	if err != nil || len(list.Backups) != 2 || list.Backups[0].Rows != 200 || list.Backups[1].Rows != 150 {
 		t.Errorf("%+v, %v; want the backups of the last two days", list.Backups, err)
 	}
-	if report, err := client.Call(t.Context(), r.c, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault}); err != nil || len(report.Problems) > 0 {
+	if report, err := client.Call(t.Context(), r.Client, wire.ActionVerifyBackup, wire.VerifyBackup{Vault: vault}); err != nil || len(report.Problems) > 0 {
 		t.Errorf("%+v, %v", report, err)
 	}
 }
@@ -191,35 +193,35 @@ func TestPruneBackups(t *testing.T) {
 // TestFollow: a second site has the tables of the newest backup, refuses changes, and can be promoted.
 func TestFollow(t *testing.T) {
 	t.Parallel()
-	r := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
-	r.addDisks(2)
-	r.start()
-	r.omitAudit()
+	r := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
+	r.AddDisks(2)
+	r.Start()
+	omitAudit(r)
 	vault := t.TempDir()
 	backUp := func() {
 		t.Helper()
-		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
+		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	r.query("CREATE TABLE orders (id BIGINT, country VARCHAR, note VARCHAR)")
-	r.query("CREATE TABLE gone (id BIGINT)")
+	r.Query("CREATE TABLE orders (id BIGINT, country VARCHAR, note VARCHAR)")
+	r.Query("CREATE TABLE gone (id BIGINT)")
 	for i := range 20 {
-		r.query(fmt.Sprintf("INSERT INTO orders VALUES (%d, 'DE', 'n%d')", i, i))
+		r.Query(fmt.Sprintf("INSERT INTO orders VALUES (%d, 'DE', 'n%d')", i, i))
 	}
-	r.query("DELETE FROM orders WHERE id = 4")
+	r.Query("DELETE FROM orders WHERE id = 4")
 	backUp()
 
-	site := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
-	site.addDisks(2)
-	site.start()
+	site := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
+	site.AddDisks(2)
+	site.Start()
 	follow := func() wire.Followed {
 		t.Helper()
-		done, err := site.follow(vault)
+		done, err := site.Follow(vault)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := site.answers("orders"), r.answers("orders"); got != want {
+		if got, want := answersOf(site, "orders"), answersOf(r, "orders"); got != want {
 			t.Errorf("the site has\n%s\nwant\n%s", got, want)
 		}
 		return done
@@ -232,49 +234,49 @@ func TestFollow(t *testing.T) {
 		t.Errorf("the same backup again: %+v; want nothing", again)
 	}
 	for _, change := range []string{"INSERT INTO orders VALUES (1, 'a', 'b')", "DELETE FROM orders", "DROP TABLE orders", "CREATE TABLE mine (a INTEGER)", "ALTER TABLE orders ADD COLUMN x INTEGER"} {
-		if _, err := site.c.SQL(t.Context(), change); !fault.IsCode(err, fault.ReadOnly) {
+		if _, err := site.Client.SQL(t.Context(), change); !fault.IsCode(err, fault.ReadOnly) {
 			t.Errorf("%s on the site: %v; want READ_ONLY", change, err)
 		}
 	}
 
-	r.query("DROP TABLE gone")
-	r.query("ALTER TABLE orders ADD COLUMN later INTEGER")
-	r.query("INSERT INTO orders VALUES (100, 'FR', 'new', 5)")
-	r.query("DELETE FROM orders WHERE id = 7")
-	r.query("CREATE TABLE more (id BIGINT PRIMARY KEY)")
-	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "more"}); err != nil {
+	r.Query("DROP TABLE gone")
+	r.Query("ALTER TABLE orders ADD COLUMN later INTEGER")
+	r.Query("INSERT INTO orders VALUES (100, 'FR', 'new', 5)")
+	r.Query("DELETE FROM orders WHERE id = 7")
+	r.Query("CREATE TABLE more (id BIGINT PRIMARY KEY)")
+	if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case", Table: "more"}); err != nil {
 		t.Fatal(err)
 	}
-	r.query("INSERT INTO more VALUES (1), (2)")
+	r.Query("INSERT INTO more VALUES (1), (2)")
 	backUp()
 	second := follow()
 	if second.Tables != 3 || second.Bytes >= first.Bytes {
 		t.Errorf("the second step: %+v; want three tables with fewer bytes than %d", second, first.Bytes)
 	}
-	if orders, _ := site.node.engine.Catalog.View().Table("orders"); orders.Commit.Deleted != 1 {
+	if orders, _ := site.Engine.Catalog.View().Table("orders"); orders.Commit.Deleted != 1 {
 		t.Errorf("the second step counts %d deleted rows; want 1, whatever was merged", orders.Commit.Deleted)
 	}
-	if got := site.count("SELECT count(*), sum(later) FROM orders"); got != "[19 5]" {
+	if got := firstRow(site, "SELECT count(*), sum(later) FROM orders"); got != "[19 5]" {
 		t.Errorf("the site has %s; want 19 rows", got)
 	}
 
-	site.stop()
-	site.start()
+	site.Stop()
+	site.Start()
 	if err := os.RemoveAll(vault); err != nil {
 		t.Fatal(err)
 	}
-	done, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.Promote{})
+	done, err := client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{})
 	if err != nil || done.Backup != second.Backup || done.Problem == "" || done.Missing <= 0 {
 		t.Errorf("%+v, %v; want the second backup, although the vault is gone", done, err)
 	}
-	site.query("INSERT INTO orders VALUES (200, 'IT', 'here', 6)")
-	if _, err := site.c.SQL(t.Context(), "INSERT INTO more VALUES (1)"); err == nil {
+	site.Query("INSERT INTO orders VALUES (200, 'IT', 'here', 6)")
+	if _, err := site.Client.SQL(t.Context(), "INSERT INTO more VALUES (1)"); err == nil {
 		t.Error("the site has forgotten a primary key")
 	}
-	if _, err := site.c.SQL(t.Context(), "DELETE FROM more"); !fault.IsCode(err, fault.Held) {
+	if _, err := site.Client.SQL(t.Context(), "DELETE FROM more"); !fault.IsCode(err, fault.Held) {
 		t.Errorf("the site has forgotten a legal hold: %v", err)
 	}
-	if _, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.Promote{}); !fault.IsCode(err, fault.Conflict) {
+	if _, err := client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{}); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("promoting again: %v", err)
 	}
 }
@@ -283,23 +285,23 @@ func TestFollow(t *testing.T) {
 // interrupted, the earlier one stays.
 func TestFollowReplacedTable(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	site := newTestNode(t, 1)
+	r := testnode.StartWithDisks(t, 1)
+	site := testnode.StartWithDisks(t, 1)
 	vault := t.TempDir()
 	step := func() error {
 		t.Helper()
-		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
+		if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault, New: true}); err != nil {
 			t.Fatal(err)
 		}
-		_, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.FollowBackups{Vault: vault})
+		_, err := client.Call(t.Context(), site.Client, wire.ActionFollow, wire.FollowBackups{Vault: vault})
 		return err
 	}
-	r.query("CREATE TABLE a (x BIGINT)")
-	r.query("INSERT INTO a VALUES (1)")
-	r.query("ALTER TABLE a ADD COLUMN y BIGINT")
+	r.Query("CREATE TABLE a (x BIGINT)")
+	r.Query("INSERT INTO a VALUES (1)")
+	r.Query("ALTER TABLE a ADD COLUMN y BIGINT")
 	names := func(cmd catalog.Command) {
 		t.Helper()
-		if err := r.node.engine.Must(t.Context(), cmd); err != nil {
+		if err := r.Engine.Must(t.Context(), cmd); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -308,114 +310,115 @@ func TestFollowReplacedTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	names(catalog.Command{Change: &catalog.DropView{Name: "b"}})
-	r.query("CREATE TABLE b (z BIGINT)")
-	r.query("INSERT INTO b VALUES (5)")
-	r.query("CREATE OR REPLACE TABLE a (name VARCHAR)")
-	r.query("INSERT INTO a VALUES ('new')")
+	r.Query("CREATE TABLE b (z BIGINT)")
+	r.Query("INSERT INTO b VALUES (5)")
+	r.Query("CREATE OR REPLACE TABLE a (name VARCHAR)")
+	r.Query("INSERT INTO a VALUES ('new')")
 	if err := step(); err != nil {
 		t.Fatal(err)
 	}
-	site.stop()
-	site.start() // reads its catalog
-	if got := site.count("SELECT count(*), min(name) FROM a") + site.count("SELECT z FROM b"); got != "[1 new][5]" {
+	site.Stop()
+	site.Start() // reads its catalog
+	if got := firstRow(site, "SELECT count(*), min(name) FROM a") + firstRow(site, "SELECT z FROM b"); got != "[1 new][5]" {
 		t.Errorf("the site has %s; want the new tables", got)
 	}
 
-	r.query("CREATE OR REPLACE TABLE a (day DATE, name VARCHAR)")
-	r.query("DROP TABLE b")
-	r.query("CREATE TABLE z (x BIGINT)")
-	r.query("INSERT INTO z VALUES (1)")
-	if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault}); err != nil {
+	r.Query("CREATE OR REPLACE TABLE a (day DATE, name VARCHAR)")
+	r.Query("DROP TABLE b")
+	r.Query("CREATE TABLE z (x BIGINT)")
+	r.Query("INSERT INTO z VALUES (1)")
+	if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: vault}); err != nil {
 		t.Fatal(err)
 	}
-	r.damageLast(vault)
-	if _, err := client.Call(t.Context(), site.c, wire.ActionFollow, wire.FollowBackups{Vault: vault}); !fault.IsCode(err, fault.Corrupt) {
+	damageLast(r, vault)
+	if _, err := client.Call(t.Context(), site.Client, wire.ActionFollow, wire.FollowBackups{Vault: vault}); !fault.IsCode(err, fault.Corrupt) {
 		t.Errorf("a damaged volume: %v; want CORRUPT", err)
 	}
-	if done, err := client.Call(t.Context(), site.c, wire.ActionPromote, wire.Promote{}); err != nil || done.Problem == "" {
+	if done, err := client.Call(t.Context(), site.Client, wire.ActionPromote, wire.Promote{}); err != nil || done.Problem == "" {
 		t.Errorf("%+v, %v; want the backup before, and why not the newest", done, err)
 	}
-	if got := site.count("SELECT count(*), min(name) FROM a") + site.count("SELECT z FROM b"); got != "[1 new][5]" {
+	if got := firstRow(site, "SELECT count(*), min(name) FROM a") + firstRow(site, "SELECT z FROM b"); got != "[1 new][5]" {
 		t.Errorf("after the promotion the site has %s; want the tables of the backup before", got)
 	}
 }
 
 // damageLast flips a bit in the newest volume of a vault.
-func (r *testNode) damageLast(place string) {
-	r.t.Helper()
+func damageLast(r *testnode.Node, place string) {
+	r.T.Helper()
 	volumes, err := filepath.Glob(filepath.Join(place, "volumes", "*.tar"))
 	if err != nil || len(volumes) == 0 {
-		r.t.Fatalf("%v, %v; want a volume", volumes, err)
+		r.T.Fatalf("%v, %v; want a volume", volumes, err)
 	}
 	last := volumes[len(volumes)-1]
 	text, err := os.ReadFile(last)
 	if err != nil {
-		r.t.Fatal(err)
+		r.T.Fatal(err)
 	}
 	text[strings.Index(string(text), "TARN\x01")+70] ^= 1
 	if err := os.WriteFile(last, text, 0o600); err != nil {
-		r.t.Fatal(err)
+		r.T.Fatal(err)
 	}
 }
 
 // TestBackupUnderLoad: while clients write, a backup has exactly one version of each table, row by row.
 func TestBackupUnderLoad(t *testing.T) {
-	t.Parallel()
-	r := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
-	r.addDisks(2)
-	r.start()
-	tables := []string{"a", "b", "c"}
-	for _, table := range tables {
-		r.query("CREATE TABLE " + table + " (id BIGINT, country VARCHAR, note VARCHAR)")
-		keep := &wire.TableOptions{RetainVersions: 1 << 30} // also if they need much space
-		if _, err := r.c.AlterTable(t.Context(), wire.AlterTable{Name: table, Options: keep}); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	ctx, stop := context.WithCancel(t.Context())
-	var writers sync.WaitGroup
-	for w, table := range tables {
-		writers.Go(func() {
-			for i := 0; ctx.Err() == nil; i++ {
-				change := fmt.Sprintf("INSERT INTO %s VALUES (%d, 'DE', 'n%d'), (%d, 'FR', 'x')", table, 10*i, i%9, 10*i+1+w)
-				if i%7 == 6 {
-					change = fmt.Sprintf("DELETE FROM %s WHERE id < %d", table, 5*i)
-				}
-				if _, err := r.c.SQL(ctx, change); err != nil && ctx.Err() == nil {
-					t.Errorf("%s: %v", change, err)
-					return
-				}
-			}
-		})
-	}
-
-	place := t.TempDir()
-	for n := range 4 {
-		time.Sleep(200 * time.Millisecond)
-		if _, err := client.Call(t.Context(), r.c, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true}); err != nil {
-			t.Fatal(err)
-		}
-		v, err := vault.Open(vault.Dir(place))
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := backup.Vault{Vault: v, Keys: keystore.Plain(nil)}.Find(t.Context(), "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		site := newTestNode(t, 1)
-		if _, err := client.Call(t.Context(), site.c, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place}); err != nil {
-			t.Fatal(err)
-		}
-		for _, table := range b.Tables {
-			const rows = "SELECT id, country, note FROM %s ORDER BY id, country, note"
-			want := r.query(fmt.Sprintf(rows, fmt.Sprintf("%s AS OF VERSION %d", table.Name, table.Version)))
-			if got := site.query(fmt.Sprintf(rows, table.Name)); !slices.Equal(got, want) {
-				t.Errorf("backup %d, table %s: %d rows; version %d has %d", n, table.Name, len(got), table.Version, len(want))
+	testnode.Virtual(t, func(t *testing.T) {
+		r := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
+		r.AddDisks(2)
+		r.Start()
+		tables := []string{"a", "b", "c"}
+		for _, table := range tables {
+			r.Query("CREATE TABLE " + table + " (id BIGINT, country VARCHAR, note VARCHAR)")
+			keep := &wire.TableOptions{RetainVersions: 1 << 30} // also if they need much space
+			if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: table, Options: keep}); err != nil {
+				t.Fatal(err)
 			}
 		}
-	}
-	stop()
-	writers.Wait()
+
+		ctx, stop := context.WithCancel(t.Context())
+		var writers sync.WaitGroup
+		for w, table := range tables {
+			writers.Go(func() {
+				for i := 0; ctx.Err() == nil; i++ {
+					change := fmt.Sprintf("INSERT INTO %s VALUES (%d, 'DE', 'n%d'), (%d, 'FR', 'x')", table, 10*i, i%9, 10*i+1+w)
+					if i%7 == 6 {
+						change = fmt.Sprintf("DELETE FROM %s WHERE id < %d", table, 5*i)
+					}
+					if _, err := r.Client.SQL(ctx, change); err != nil && ctx.Err() == nil {
+						t.Errorf("%s: %v", change, err)
+						return
+					}
+				}
+			})
+		}
+
+		place := t.TempDir()
+		for n := range 4 {
+			time.Sleep(200 * time.Millisecond)
+			if _, err := client.Call(t.Context(), r.Client, wire.ActionCreateBackup, wire.CreateBackup{Vault: place, New: true}); err != nil {
+				t.Fatal(err)
+			}
+			v, err := vault.Open(vault.Dir(place))
+			if err != nil {
+				t.Fatal(err)
+			}
+			b, err := backup.Vault{Vault: v, Keys: keystore.Plain(nil)}.Find(t.Context(), "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			site := testnode.StartWithDisks(t, 1)
+			if _, err := client.Call(t.Context(), site.Client, wire.ActionRestoreBackup, wire.RestoreBackup{Vault: place}); err != nil {
+				t.Fatal(err)
+			}
+			for _, table := range b.Tables {
+				const rows = "SELECT id, country, note FROM %s ORDER BY id, country, note"
+				want := r.Query(fmt.Sprintf(rows, fmt.Sprintf("%s AS OF VERSION %d", table.Name, table.Version)))
+				if got := site.Query(fmt.Sprintf(rows, table.Name)); !slices.Equal(got, want) {
+					t.Errorf("backup %d, table %s: %d rows; version %d has %d", n, table.Name, len(got), table.Version, len(want))
+				}
+			}
+		}
+		stop()
+		writers.Wait()
+	})
 }

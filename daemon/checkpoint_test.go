@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"log/slog"
@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -23,15 +24,15 @@ import (
 func TestRecoverFromCheckpoint(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t, 1)
-	if err := c.nodes[0].engine.Checkpoints.Save(); err != nil {
+	if err := c.Nodes[0].Engine.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
-	dir := c.dirs[0]
+	dir := c.Dirs[0]
 	file := filepath.Join(t.TempDir(), "lake.checkpoint")
 	if _, err := offline.ExportCheckpoint(t.Context(), nil, dir, file); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.append(0, 100, 50); err != nil {
+	if err := c.AppendNumbers(0, 100, 50); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := offline.ExportCheckpoint(t.Context(), nil, dir, file); !fault.IsCode(err, fault.InvalidArgument) {
@@ -40,7 +41,7 @@ func TestRecoverFromCheckpoint(t *testing.T) {
 	if _, err := offline.RecoverFromCheckpoint(t.Context(), nil, dir, file, yes); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("of a node that runs: %v; want a conflict", err)
 	}
-	c.stop(0)
+	c.Stop(0)
 	if err := os.RemoveAll(nodedir.RaftDir(dir)); err != nil {
 		t.Fatal(err)
 	}
@@ -54,20 +55,20 @@ func TestRecoverFromCheckpoint(t *testing.T) {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	found := fsck(t, dir)
-	if len(found.Problems) != 1 || found.Disks[0].Unknown != 1 || found.Disks[0].Shards != 1 {
+	if len(found.Problems) != 1 || found.Disks[0].Unknown != 1 || found.Disks[0].Shards != 1+testnode.AgedRows {
 		t.Errorf("after it: %+v; want the file of the second append unknown, and nothing else wrong", found)
 	}
-	c.start(0)
-	if rows, sum := c.sums(0); rows != 100 || sum != 99*100/2 {
+	c.Start(0)
+	if rows, sum := sumsOn(c, 0); rows != 100 || sum != 99*100/2 {
 		t.Errorf("%d rows of sum %d; want those of the checkpoint", rows, sum)
 	}
-	if err := c.append(0, 100, 50); err != nil {
+	if err := c.AppendNumbers(0, 100, 50); err != nil {
 		t.Fatal(err)
 	}
-	if rows, _ := c.sums(0); rows != 150 {
+	if rows, _ := sumsOn(c, 0); rows != 150 {
 		t.Errorf("%d rows; want 150", rows)
 	}
-	if got := len(segmentsIn(t, dir)); got != 3 {
+	if got := len(segmentsIn(t, dir)) - testnode.AgedRows; got != 3 {
 		t.Errorf("%d segment files; want 3: the one in doubt is kept", got)
 	}
 }
@@ -108,14 +109,14 @@ func TestDamagedCheckpointIsPassedOver(t *testing.T) {
 func TestCheckpointsHaveNoKeys(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t, 1)
-	if err := c.nodes[0].engine.Checkpoints.Save(); err != nil {
+	if err := c.Nodes[0].Engine.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
-	before := c.nodes[0].engine.Catalog.View().Trust()
-	c.stop(0)
+	before := c.Nodes[0].Engine.Catalog.View().Trust()
+	c.Stop(0)
 
-	disk := filepath.Join(c.dirs[0], "disks", "0")
-	id, err := nodedir.LoadIdentity(c.dirs[0], "")
+	disk := filepath.Join(c.Dirs[0], "disks", "0")
+	id, err := nodedir.LoadIdentity(c.Dirs[0], "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,14 +131,14 @@ func TestCheckpointsHaveNoKeys(t *testing.T) {
 	if got := found.Trust(); got.Cluster == "" || len(got.CAs[0].Key) > 0 || len(got.GossipKeys) > 0 {
 		t.Errorf("the checkpoint on the disk has %d bytes of the authority's key and %d gossip keys; want none", len(got.CAs[0].Key), len(got.GossipKeys))
 	}
-	if s, err := offline.NewestCheckpoint(nil, c.dirs[0], id); err != nil || !reflect.DeepEqual(s.Trust().CAs, before.CAs) {
+	if s, err := offline.NewestCheckpoint(nil, c.Dirs[0], id); err != nil || !reflect.DeepEqual(s.Trust().CAs, before.CAs) {
 		t.Errorf("with the node's directory: %v; want the authority as before", err)
 	}
 
 	for _, keys := range []bool{false, true} {
 		dir := t.TempDir()
 		if keys {
-			b, err := os.ReadFile(filepath.Join(c.dirs[0], nodedir.KnownPeersName))
+			b, err := os.ReadFile(filepath.Join(c.Dirs[0], nodedir.KnownPeersName))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -162,10 +163,10 @@ func TestCheckpointsHaveNoKeys(t *testing.T) {
 // newer than one with a higher index from before it.
 func TestCheckpointsAreOnAllDisks(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 4)
-	view := r.node.engine.Catalog.View()
-	disks := r.node.engine.Shards.LocalDisks
-	r.stop()
+	r := testnode.StartWithDisks(t, 4)
+	view := r.Engine.Catalog.View()
+	disks := r.Engine.Shards.LocalDisks
+	r.Stop()
 	recovered := catalog.NewState().Recovered("n", "x", view.Time(), 0)
 	if recovered.Index() >= view.Index() {
 		t.Fatalf("index %d; want one below %d", recovered.Index(), view.Index())
@@ -183,9 +184,9 @@ func TestCheckpointsAreOnAllDisks(t *testing.T) {
 // TestRevocationIsCheckpointed expects the checkpoint to lack a revoked token as soon as the call returns.
 func TestRevocationIsCheckpointed(t *testing.T) {
 	t.Parallel()
-	c := newTestCluster(t, 1)
-	admin := c.dial(0)
-	saved := c.nodes[0].engine.Checkpoints.Newest
+	c := testnode.NewCluster(t, 1)
+	admin := c.Dial(0)
+	saved := c.Nodes[0].Engine.Checkpoints.Newest
 	if _, err := client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "ann", Role: "reader"}); err != nil {
 		t.Fatal(err)
 	}
@@ -202,10 +203,10 @@ func TestRevocationIsCheckpointed(t *testing.T) {
 // of the cluster.
 func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 	t.Parallel()
-	c := &testCluster{t: t, disks: 2}
-	c.form(1)
-	n := c.nodes[0]
-	leaving := n.engine.Shards.LocalDisks()[0]
+	c := &testnode.Cluster{T: t, Disks: 2}
+	c.Form(1)
+	n := c.Nodes[0]
+	leaving := n.Engine.Shards.LocalDisks()[0]
 	has := func() int {
 		t.Helper()
 		all, err := leaving.Checkpoints()
@@ -216,10 +217,10 @@ func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 	}
 	set := func(state catalog.DiskState) {
 		t.Helper()
-		if _, err := n.engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: leaving.ID(), State: state}}); err != nil {
+		if _, err := n.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: leaving.ID(), State: state}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.engine.Checkpoints.Save(); err != nil {
+		if err := n.Engine.Checkpoints.Save(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -236,9 +237,9 @@ func TestNoCheckpointOnLeavingDisks(t *testing.T) {
 // TestCheckpointsWhileAllDisksDrain checks that garbage collection is still preceded by a checkpoint if no other disk can take it.
 func TestCheckpointsWhileAllDisksDrain(t *testing.T) {
 	t.Parallel()
-	c := &testCluster{t: t, disks: 1}
-	c.form(1)
-	e := c.nodes[0].engine
+	c := &testnode.Cluster{T: t, Disks: 1}
+	c.Form(1)
+	e := c.Nodes[0].Engine
 	disk := e.Shards.LocalDisks()[0]
 	if err := e.Must(t.Context(), catalog.Command{Change: &catalog.SetDiskState{Disk: disk.ID(), State: catalog.DiskDraining}}); err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"context"
@@ -12,15 +12,17 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-func (r *testNode) hasCommitLease() bool {
-	return len(r.node.engine.Catalog.View().CommitLeases(r.table().ID)) > 0
+func hasCommitLease(r *testnode.Node) bool {
+	return len(r.Engine.Catalog.View().CommitLeases(r.Table().ID)) > 0
 }
 
 // duringCommits calls interfere whenever a commit opens a file, which is after it has read the table version.
-func (r *testNode) duringCommits(interfere func()) {
-	g := r.node.engine.Ingester()
+func duringCommits(r *testnode.Node, interfere func()) {
+	g := r.Engine.Ingester()
 	open := g.Open
 	g.Open = func(ctx context.Context, seg *catalog.Segment) (*format.Reader, error) {
 		interfere()
@@ -29,40 +31,40 @@ func (r *testNode) duringCommits(interfere func()) {
 }
 
 // replaceValue1 replaces the rows of table t that have value 1 by a row with id 9.
-func (r *testNode) replaceValue1(ctx context.Context) wire.Receipt {
+func replaceValue1(r *testnode.Node, ctx context.Context) wire.Receipt {
 	rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 9, "value": 1}]`), nil) }
-	return orPanic(r.c.LoadChanges(ctx, "t", client.Changes{Mode: wire.ModeReplace, Where: "value = 1"}, rows))
+	return kit.Must(r.Client.LoadChanges(ctx, "t", client.Changes{Mode: wire.ModeReplace, Where: "value = 1"}, rows))
 }
 
 // TestAppendsDoNotStarveReplace overtakes every attempt to commit that has no lease.
 func TestAppendsDoNotStarveReplace(t *testing.T) {
 	t.Parallel()
 	for _, inTransaction := range []bool{false, true} {
-		r := newTestNode(t, 1)
-		r.runAll("CREATE TABLE t (id BIGINT, value BIGINT); INSERT INTO t VALUES (1, 1), (2, 1), (3, 3); DELETE FROM t WHERE id = 1")
+		r := testnode.StartWithDisks(t, 1)
+		r.RunAll("CREATE TABLE t (id BIGINT, value BIGINT); INSERT INTO t VALUES (1, 1), (2, 1), (3, 3); DELETE FROM t WHERE id = 1")
 		var appended atomic.Int64
 		var leased atomic.Bool
-		r.duringCommits(func() {
-			if r.hasCommitLease() {
+		duringCommits(r, func() {
+			if hasCommitLease(r) {
 				leased.Store(true)
 			} else {
-				r.query(fmt.Sprintf("INSERT INTO t VALUES (%d, 2)", appended.Add(1)))
+				r.Query(fmt.Sprintf("INSERT INTO t VALUES (%d, 2)", appended.Add(1)))
 			}
 		})
 
 		if inTransaction {
-			tx := orPanic(r.c.Begin(t.Context()))
-			r.replaceValue1(tx.In(t.Context()))
+			tx := kit.Must(r.Client.Begin(t.Context()))
+			replaceValue1(r, tx.In(t.Context()))
 			if err := tx.Commit(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		} else {
-			r.replaceValue1(t.Context())
+			replaceValue1(r, t.Context())
 		}
-		r.want("SELECT id FROM t WHERE value <> 2 ORDER BY id", "3 9")
-		r.want("SELECT count(*) FROM t WHERE value = 2", fmt.Sprint(appended.Load()))
-		if !leased.Load() || r.hasCommitLease() {
-			t.Errorf("in a transaction: %v; lease taken: %v; still held: %v", inTransaction, leased.Load(), r.hasCommitLease())
+		r.Want("SELECT id FROM t WHERE value <> 2 ORDER BY id", "3 9")
+		r.Want("SELECT count(*) FROM t WHERE value = 2", fmt.Sprint(appended.Load()))
+		if !leased.Load() || hasCommitLease(r) {
+			t.Errorf("in a transaction: %v; lease taken: %v; still held: %v", inTransaction, leased.Load(), hasCommitLease(r))
 		}
 	}
 }
@@ -70,25 +72,25 @@ func TestAppendsDoNotStarveReplace(t *testing.T) {
 // TestWritersOutwaitAbandonedLease leaves a lease behind, as a crashed node would.
 func TestWritersOutwaitAbandonedLease(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.query("CREATE TABLE t (id BIGINT)")
+	r := testnode.StartWithDisks(t, 1)
+	r.Query("CREATE TABLE t (id BIGINT)")
 	abandon := func() {
-		r.must(&catalog.HoldSegments{Table: r.table().ID, ID: "abandoned", For: time.Second, IsCommitLease: true})
+		r.Commit(&catalog.HoldSegments{Table: r.Table().ID, ID: "abandoned", For: time.Second, IsCommitLease: true})
 	}
 
 	abandon()
-	r.query("INSERT INTO t VALUES (1)")
-	if r.hasCommitLease() {
+	r.Query("INSERT INTO t VALUES (1)")
+	if hasCommitLease(r) {
 		t.Error("an INSERT has committed during a lease")
 	}
 
-	tx := orPanic(r.c.Begin(t.Context()))
-	orPanic(r.c.SQL(tx.In(t.Context()), "INSERT INTO t VALUES (2)"))
+	tx := kit.Must(r.Client.Begin(t.Context()))
+	kit.Must(r.Client.SQL(tx.In(t.Context()), "INSERT INTO t VALUES (2)"))
 	abandon()
-	if err := tx.Commit(t.Context()); err != nil || r.hasCommitLease() {
+	if err := tx.Commit(t.Context()); err != nil || hasCommitLease(r) {
 		t.Errorf("a transaction has committed during a lease, or failed: %v", err)
 	}
-	r.want("SELECT id FROM t ORDER BY id", "1 2")
+	r.Want("SELECT id FROM t ORDER BY id", "1 2")
 }
 
 // TestReplaceFollowsConcurrentChanges changes the table after the replace has scanned it.
@@ -105,23 +107,23 @@ func TestReplaceFollowsConcurrentChanges(t *testing.T) {
 		{"RESTORE TABLE t TO VERSION 4", 1, "4 9"},
 		{"merge", 2, "4 5 9"},
 	} {
-		r := newTestNode(t, 1)
-		r.queries("CREATE TABLE t (id BIGINT, value BIGINT)", "INSERT INTO t VALUES (1, 1), (2, 1), (3, 1), (4, 2)",
+		r := testnode.StartWithDisks(t, 1)
+		r.Queries("CREATE TABLE t (id BIGINT, value BIGINT)", "INSERT INTO t VALUES (1, 1), (2, 1), (3, 1), (4, 2)",
 			"DELETE FROM t WHERE id = 1", "DELETE FROM t WHERE id = 2", "RESTORE TABLE t TO VERSION 3", "INSERT INTO t VALUES (5, 2)")
 		var changed atomic.Bool
-		r.duringCommits(func() {
+		duringCommits(r, func() {
 			switch {
 			case changed.Swap(true):
 			case test.change == "merge":
-				r.mergeTraceably(r.table())
+				mergeTraceably(r, r.Table())
 			default:
-				r.query(test.change)
+				r.Query(test.change)
 			}
 		})
 
-		if got := r.replaceValue1(t.Context()).Deleted; got != test.deleted || !changed.Load() {
+		if got := replaceValue1(r, t.Context()).Deleted; got != test.deleted || !changed.Load() {
 			t.Errorf("%s: changed %v, deleted %d rows; want %d", test.change, changed.Load(), got, test.deleted)
 		}
-		r.want("SELECT id FROM t ORDER BY id", test.ids)
+		r.Want("SELECT id FROM t ORDER BY id", test.ids)
 	}
 }

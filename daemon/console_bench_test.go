@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -23,6 +22,7 @@ import (
 	"github.com/tarnlake/tarn/client/credential"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/console"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/api/systable"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
@@ -30,6 +30,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/cluster/peer"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 )
@@ -49,13 +51,13 @@ func BenchmarkSystemConsole(b *testing.B) {
 	for i := 1; i < consoleNodes; i++ {
 		simulateNode(b, n, i)
 	}
-	for index := uint64(0); index != n.engine.Catalog.View().Index() || len(n.engine.Catalog.Servers()) < consoleNodes; time.Sleep(5 * time.Second) {
-		index = n.engine.Catalog.View().Index() // the leader is still adding replicas and placement groups
+	for index := uint64(0); index != n.Engine.Catalog.View().Index() || len(n.Engine.Catalog.Servers()) < consoleNodes; time.Sleep(5 * time.Second) {
+		index = n.Engine.Catalog.View().Index() // the leader is still adding replicas and placement groups
 	}
 
-	browser := &http.Client{Jar: orPanic(cookiejar.New(nil))}
-	link := orPanic(client.Call(b.Context(), lake, wire.ActionConsoleLink, wire.None{}))
-	csrf := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(readPage(b, orPanic(browser.PostForm(link.URL, nil)), "tarn status"))[1:]
+	browser := &http.Client{Jar: kit.Must(cookiejar.New(nil))}
+	link := kit.Must(client.Call(b.Context(), lake, wire.ActionConsoleLink, wire.None{}))
+	csrf := regexp.MustCompile(`name="csrf" value="(\w+)"`).FindStringSubmatch(readPage(b, kit.Must(browser.PostForm(link.URL, nil)), "tarn status"))[1:]
 	b.Run("no-page", func(b *testing.B) {
 		start := processCPU()
 		for b.Loop() {
@@ -83,9 +85,9 @@ func BenchmarkSystemConsole(b *testing.B) {
 			for b.Loop() {
 				start := processCPU()
 				if page.form == nil {
-					size = len(readPage(b, orPanic(browser.Get(address)), page.want))
+					size = len(readPage(b, kit.Must(browser.Get(address)), page.want))
 				} else {
-					size = len(readPage(b, orPanic(browser.PostForm(address, page.form)), page.want))
+					size = len(readPage(b, kit.Must(browser.PostForm(address, page.form)), page.want))
 				}
 				slowest = max(slowest, processCPU()-start)
 			}
@@ -98,19 +100,19 @@ func BenchmarkSystemConsole(b *testing.B) {
 // readPage returns a page that must contain a text, and no error.
 func readPage(b *testing.B, res *http.Response, want string) string {
 	defer res.Body.Close()
-	page := string(orPanic(io.ReadAll(res.Body)))
+	page := string(kit.Must(io.ReadAll(res.Body)))
 	if !strings.Contains(page, want) || strings.Contains(page, `<div class="error">`) {
 		b.Fatalf("want %q and no error in:\n%.8000s", want, page)
 	}
 	return page
 }
 
-func startConsoleNode(b *testing.B) (*Node, *client.Client) {
-	c := &testCluster{t: b, systemRetention: week, log: slog.New(slog.DiscardHandler)}
-	cfg := c.config(0)
+func startConsoleNode(b *testing.B) (*testnode.Node, *client.Client) {
+	c := &testnode.Cluster{T: b, Config: daemon.Config{SystemRetention: testnode.Week}}
+	cfg := c.ConfigOf(0)
 	cfg.HTTP = "127.0.0.1:0"
 	cfg.MemoryLimit = 4 << 30
-	cfg.Console = func(n *Node) http.Handler {
+	cfg.Console = func(n *daemon.Node) http.Handler {
 		pages := console.New(console.Config{UploadDir: b.TempDir(), Redeem: func(code string) (console.Login, error) {
 			login, err := n.Redeem(code)
 			return console.Login(login), err
@@ -118,9 +120,9 @@ func startConsoleNode(b *testing.B) (*Node, *client.Client) {
 		b.Cleanup(pages.Close)
 		return pages
 	}
-	c.admin = orPanic(os.ReadFile(orPanic(offline.InitCluster(b.Context(), nil, cfg.Dir, cfg.Logger)).Admin))
-	c.startWith(0, cfg)
-	return c.nodes[0], c.dial(0)
+	c.Admin = kit.Must(os.ReadFile(kit.Must(offline.InitCluster(b.Context(), nil, cfg.Dir, cfg.Logger)).Admin))
+	c.StartWith(0, cfg)
+	return c.Nodes[0], c.Dial(0)
 }
 
 func drain(ctx context.Context, lake *client.Client, text string) error {
@@ -137,29 +139,29 @@ func drain(ctx context.Context, lake *client.Client, text string) error {
 }
 
 // fillConsoleTables creates tables with ten columns and one row.
-func fillConsoleTables(b *testing.B, n *Node, lake *client.Client) {
-	orPanic(0, drain(b.Context(), lake, `CREATE TABLE t0 (id BIGINT NOT NULL, part BIGINT, ts TIMESTAMP, name VARCHAR, country VARCHAR,
+func fillConsoleTables(b *testing.B, n *testnode.Node, lake *client.Client) {
+	kit.Must(0, drain(b.Context(), lake, `CREATE TABLE t0 (id BIGINT NOT NULL, part BIGINT, ts TIMESTAMP, name VARCHAR, country VARCHAR,
 		price DECIMAL(12,2), score DOUBLE, qty INTEGER, paid BOOLEAN, born DATE)`))
-	orPanic(0, drain(b.Context(), lake, "INSERT INTO t0 (id, name) VALUES (1, 'Customer')"))
-	fields := orPanic(lake.Table(b.Context(), "t0", expr.At{})).Schema.Fields
+	kit.Must(0, drain(b.Context(), lake, "INSERT INTO t0 (id, name) VALUES (1, 'Customer')"))
+	fields := kit.Must(lake.Table(b.Context(), "t0", expr.At{})).Schema.Fields
 
 	g, ctx := errgroup.WithContext(b.Context())
 	g.SetLimit(64)
 	for i := 1; i < consoleTables; i++ {
 		g.Go(func() error {
 			create := &catalog.CreateTable{CreateTable: wire.CreateTable{Name: fmt.Sprint("t", i), Fields: fields}}
-			if err := n.engine.Must(ctx, catalog.Command{Change: create}); err != nil {
+			if err := n.Engine.Must(ctx, catalog.Command{Change: create}); err != nil {
 				return err
 			}
 			return drain(ctx, lake, fmt.Sprintf("INSERT INTO t%d (id, name) VALUES (1, 'Customer')", i))
 		})
 	}
-	orPanic(0, g.Wait())
+	kit.Must(0, g.Wait())
 }
 
 // fillConsoleMetrics writes the samples of all nodes for one day.
-func fillConsoleMetrics(b *testing.B, n *Node, lake *client.Client) {
-	orPanic(0, drain(b.Context(), lake, "SELECT count(*) FROM system.metrics")) // creates the table
+func fillConsoleMetrics(b *testing.B, n *testnode.Node, lake *client.Client) {
+	kit.Must(0, drain(b.Context(), lake, "SELECT count(*) FROM system.metrics")) // creates the table
 	for hour := range 24 {
 		var samples []systable.Sample
 		for i := range 60 * consoleNodes {
@@ -168,7 +170,7 @@ func fillConsoleMetrics(b *testing.B, n *Node, lake *client.Client) {
 				samples = append(samples, systable.Sample{Time: at, Node: fmt.Sprint("node", i%consoleNodes), Name: name, Value: 1000 * rand.Float64()})
 			}
 		}
-		orPanic(n.engine.Ingester().Append(b.Context(), wire.MetricsTable, systable.Metrics.Batch(samples), wire.BatchID{}))
+		kit.Must(n.Engine.Ingester().Append(auth.AsNode(b.Context()), wire.MetricsTable, systable.Metrics.Batch(samples), wire.BatchID{}))
 	}
 }
 
@@ -194,8 +196,8 @@ func discardConnections(l net.Listener) {
 
 // simulateNode registers a node that answers pings and requests for its health and activity, over TLS. It stores nothing, so its disks are
 // in tiers that no table uses.
-func simulateNode(b *testing.B, n *Node, i int) {
-	l := orPanic(net.Listen("tcp", "127.0.0.1:0"))
+func simulateNode(b *testing.B, n *testnode.Node, i int) {
+	l := kit.Must(net.Listen("tcp", "127.0.0.1:0"))
 	node := catalog.RegisterNode{
 		Node: uuid.NewString(), Name: fmt.Sprint("node", i), Zone: fmt.Sprint("rack", i%5), Address: l.Addr().String(), Protocols: catalog.BuildProtocols(), NoMerge: true,
 	}
@@ -206,18 +208,18 @@ func simulateNode(b *testing.B, n *Node, i int) {
 		report.Disks = append(report.Disks, health.DiskReport{ID: disk.ID, Path: fmt.Sprint("/srv/disk", d), Total: disk.Bytes, Free: disk.Bytes})
 	}
 	var jobs []wire.Job
-	for _, job := range n.engine.Jobs.Status() {
+	for _, job := range n.Engine.Jobs.Status() {
 		jobs = append(jobs, wire.Job{Name: job.Name, LastRun: time.Now()})
 	}
 
 	key, csr, err := credential.NewRequest()
-	orPanic(0, err)
-	cert := orPanic(auth.NewCertificate(key, orPanic(n.engine.Catalog.View().Trust().SignNode(time.Now(), csr, node.Node))))
-	side := auth.Side{Roots: n.network.roots, Certificate: func() *tls.Certificate { return cert }, Now: time.Now, Check: func(auth.Peer) error { return nil }}
-	port := auth.NewSplitter(l, side, n.network.refusals, auth.SplitConfig{})
+	kit.Must(0, err)
+	cert := kit.Must(auth.NewCertificate(key, kit.Must(n.Engine.Catalog.View().Trust().SignNode(time.Now(), csr, node.Node))))
+	side := auth.Side{Roots: n.Roots, Certificate: func() *tls.Certificate { return cert }, Now: time.Now, Check: func(auth.Peer) error { return nil }}
+	port := auth.NewSplitter(l, side, n.Guard().Refusals, auth.SplitConfig{})
 	server := grpc.NewServer(grpc.ForceServerCodecV2(wire.Codec()))
 	peer.Register(server, peer.ServerConfig{
-		Cluster: n.id.Cluster, Node: node.Node, Epoch: func() catalog.Epoch { return 0 }, Catalog: emptyCatalog{}, Hello: n.engine.Catalog.Hello,
+		Cluster: n.ID.Cluster, Node: node.Node, Epoch: func() catalog.Epoch { return 0 }, Catalog: emptyCatalog{}, Hello: n.Engine.Catalog.Hello,
 		Report: func(context.Context) ([]byte, error) { return json.Marshal(report) },
 		Activity: func(_ context.Context, request []byte) ([]byte, error) {
 			switch {
@@ -236,5 +238,5 @@ func simulateNode(b *testing.B, n *Node, i int) {
 		server.Stop()
 		port.Close()
 	})
-	orPanic(0, n.engine.Must(b.Context(), catalog.Command{Change: &node}))
+	kit.Must(0, n.Engine.Must(b.Context(), catalog.Command{Change: &node}))
 }

@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"bytes"
@@ -19,14 +19,17 @@ import (
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/buckettest"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering/vault/s3test"
 )
 
 func gzipText(text string) string {
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
-	orPanic(w.Write([]byte(text)))
-	orPanic(0, w.Close())
+	kit.Must(w.Write([]byte(text)))
+	kit.Must(0, w.Close())
 	return b.String()
 }
 
@@ -45,83 +48,87 @@ func firstColumnOfFiles(ctx context.Context, c *client.Client, url string) strin
 }
 
 func TestCopyFrom(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
 	const from = "COPY t FROM 's3://photos/in/*' "
-	b.put("in/day=1/a.csv", "id,name\n1,a\n2,b\n")
-	b.put("in/day=2/b.ndjson.gz", gzipText(`{"id": 3, "name": "c"}`))
-	b.put("in/day=2/header.csv", "id,name\n")
-	b.put("in/_SUCCESS", "no rows")
-	b.put("inbox/c.csv", "other\n1\n")
-	wantRefusal(t, r.c, from, `table "t" does not exist`)
-	wantSQL(t, r.c, from+"(CREATE)", "3")
-	wantSQL(t, r.c, from+"(CREATE)", "0")
-	wantSQL(t, r.c, "COPY t FROM 's3://photos/in/day=1/a.csv'", "0")
-	wantSQL(t, r.c, "SELECT * FROM t ORDER BY id", "1|a|1;2|b|1;3|c|2")
+	b.Put("in/day=1/a.csv", "id,name\n1,a\n2,b\n")
+	b.Put("in/day=2/b.ndjson.gz", gzipText(`{"id": 3, "name": "c"}`))
+	b.Put("in/day=2/header.csv", "id,name\n")
+	b.Put("in/_SUCCESS", "no rows")
+	b.Put("inbox/c.csv", "other\n1\n")
+	testnode.WantRefusal(t, r.Client, from, `table "t" does not exist`)
+	testnode.WantSQL(t, r.Client, from+"(CREATE)", "3")
+	testnode.WantSQL(t, r.Client, from+"(CREATE)", "0")
+	testnode.WantSQL(t, r.Client, "COPY t FROM 's3://photos/in/day=1/a.csv'", "0")
+	testnode.WantSQL(t, r.Client, "SELECT * FROM t ORDER BY id", "1|a|1;2|b|1;3|c|2")
 
-	b.put("in/day=3/wide.csv", "id,name,x,y\n4,d,1,2\n")
-	wantRefusal(t, r.c, from, "wide.csv")
-	wantSQL(t, r.c, from+"WITH (EVOLVE true)", "1")
-	wantSQL(t, r.c, "SELECT x, y FROM t WHERE id = 4", "1|2")
+	b.Put("in/day=3/wide.csv", "id,name,x,y\n4,d,1,2\n")
+	testnode.WantRefusal(t, r.Client, from, "wide.csv")
+	testnode.WantSQL(t, r.Client, from+"WITH (EVOLVE true)", "1")
+	testnode.WantSQL(t, r.Client, "SELECT x, y FROM t WHERE id = 4", "1|2")
 
-	r.runAll("ALTER TABLE t ADD PRIMARY KEY (id); ALTER TABLE t ADD CHECK (id < 100)")
-	b.put("in/day=4/bad.csv", "id|name\n5|e\nsix|f\n7|g\n100|h\n8|i\n")
-	wantRefusal(t, r.c, from+"(MAX_REJECTS 1)", "bad.csv: line 5")
-	wantSQL(t, r.c, from+"(MAX_REJECTS 2, DELIMITER '|')", "3")
-	wantSQL(t, r.c, "SELECT url, row_count, reject_count FROM t$files WHERE reject_count > 0", "s3://photos/in/day=4/bad.csv|3|2")
-	if rejects := r.query("SELECT rejects FROM t$files WHERE reject_count > 0")[0]; !strings.Contains(rejects, "six|f") || !strings.Contains(rejects, "100|h") {
+	r.RunAll("ALTER TABLE t ADD PRIMARY KEY (id); ALTER TABLE t ADD CHECK (id < 100)")
+	b.Put("in/day=4/bad.csv", "id|name\n5|e\nsix|f\n7|g\n100|h\n8|i\n")
+	testnode.WantRefusal(t, r.Client, from+"(MAX_REJECTS 1)", "bad.csv: line 5")
+	testnode.WantSQL(t, r.Client, from+"(MAX_REJECTS 2, DELIMITER '|')", "3")
+	testnode.WantSQL(t, r.Client, "SELECT url, row_count, reject_count FROM t$files WHERE reject_count > 0", "s3://photos/in/day=4/bad.csv|3|2")
+	if rejects := r.Query("SELECT rejects FROM t$files WHERE reject_count > 0")[0]; !strings.Contains(rejects, "six|f") || !strings.Contains(rejects, "100|h") {
 		t.Errorf("the rejects are %s", rejects)
 	}
 
-	b.put("in/day=1/a.csv", "id,name\n1,a\n2,b\n")
-	wantSQL(t, r.c, from, "0")
-	b.put("in/day=1/a.csv", "id,name\n1,new\n")
-	wantRefusal(t, r.c, from, "a.csv was overwritten")
-	wantSQL(t, r.c, from+"(ON_CHANGE skip)", "0")
-	wantRefusal(t, r.c, from+"(ON_CHANGE load)", "key")
-	wantSQL(t, r.c, from+"(ON_CHANGE load, MODE upsert)", "1")
-	wantSQL(t, r.c, from+"(ON_CHANGE load, MODE upsert)", "0")
-	wantSQL(t, r.c, "SELECT name FROM t WHERE id < 3 ORDER BY id", "new;b")
+	b.Put("in/day=1/a.csv", "id,name\n1,a\n2,b\n")
+	testnode.WantSQL(t, r.Client, from, "0")
+	b.Put("in/day=1/a.csv", "id,name\n1,new\n")
+	testnode.WantRefusal(t, r.Client, from, "a.csv was overwritten")
+	testnode.WantSQL(t, r.Client, from+"(ON_CHANGE skip)", "0")
+	testnode.WantRefusal(t, r.Client, from+"(ON_CHANGE load)", "key")
+	testnode.WantSQL(t, r.Client, from+"(ON_CHANGE load, MODE upsert)", "1")
+	testnode.WantSQL(t, r.Client, from+"(ON_CHANGE load, MODE upsert)", "0")
+	testnode.WantSQL(t, r.Client, "SELECT name FROM t WHERE id < 3 ORDER BY id", "new;b")
 
-	r.runAll("DELETE FROM t WHERE id = 4; DELETE FROM t$files WHERE url LIKE '%wide.csv'")
-	wantSQL(t, r.c, from, "1")
+	r.RunAll("DELETE FROM t WHERE id = 4; DELETE FROM t$files WHERE url LIKE '%wide.csv'")
+	testnode.WantSQL(t, r.Client, from, "1")
 }
 
 func TestCopyOfHostileFiles(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
-	b.put("wide.csv.gz", gzipText(strings.Repeat(strings.Repeat(",", 4<<20)+"\n", 2)))
-	b.put("long.ndjson.gz", gzipText(`{"a":[`+strings.Repeat("0,", 2<<20)+"0]}\n"))
-	wantRefusal(t, r.c, "COPY t FROM 's3://photos/wide.csv.gz' (CREATE)", "more than")
-	wantRefusal(t, r.c, "COPY t FROM 's3://photos/long.ndjson.gz' (CREATE)", "more than")
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+	b.Put("wide.csv.gz", gzipText(strings.Repeat(strings.Repeat(",", 4<<20)+"\n", 2)))
+	b.Put("long.ndjson.gz", gzipText(`{"a":[`+strings.Repeat("0,", 2<<20)+"0]}\n"))
+	testnode.WantRefusal(t, r.Client, "COPY t FROM 's3://photos/wide.csv.gz' (CREATE)", "more than")
+	testnode.WantRefusal(t, r.Client, "COPY t FROM 's3://photos/long.ndjson.gz' (CREATE)", "more than")
 }
 
 func TestTypesComeFromObjectsWithRows(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
 	var puts sync.WaitGroup
 	for i := range wire.MaxListed {
-		puts.Go(func() { b.put(fmt.Sprintf("day=1/%03d.csv", i), "id,name\n") })
+		puts.Go(func() { b.Put(fmt.Sprintf("day=1/%03d.csv", i), "id,name\n") })
 	}
 	puts.Wait()
-	wantRefusal(t, r.c, "COPY t FROM 's3://photos/day=1/000.csv' (CREATE)", "cannot infer the column types")
+	testnode.WantRefusal(t, r.Client, "COPY t FROM 's3://photos/day=1/000.csv' (CREATE)", "cannot infer the column types")
 	for i := range 10 {
-		b.put(fmt.Sprintf("day=2/%03d.csv", i), "id,name\n")
+		b.Put(fmt.Sprintf("day=2/%03d.csv", i), "id,name\n")
 	}
-	b.put("day=2/00z.csv", "id,name\n1,a\n")
+	b.Put("day=2/00z.csv", "id,name\n1,a\n")
 
 	for table, url := range map[string]string{"few": "s3://photos/*/00*", "all": "s3://photos/*"} {
-		wantSQL(t, r.c, fmt.Sprintf(`COPY "%s" FROM '%s' (CREATE)`, table, url), "1")
-		wantEqual(t, "the type in "+table, orPanic(r.c.Table(t.Context(), table, expr.At{})).Schema.Fields[0].Type.Name(), "int64")
+		testnode.WantSQL(t, r.Client, fmt.Sprintf(`COPY "%s" FROM '%s' (CREATE)`, table, url), "1")
+		kit.WantEqual(t, "the type in "+table, kit.Must(r.Client.Table(t.Context(), table, expr.At{})).Schema.Fields[0].Type.Name(), "int64")
 	}
-	wantSQL(t, r.c, `SELECT count(*) FROM "all$files"`, "1011")
-	queried := orPanic(r.c.Table(t.Context(), "s3://photos/*/00*", expr.At{}))
-	wantEqual(t, "the type in a query", queried.Schema.Fields[0].Type.Name(), "int64")
+	testnode.WantSQL(t, r.Client, `SELECT count(*) FROM "all$files"`, "1011")
+	queried := kit.Must(r.Client.Table(t.Context(), "s3://photos/*/00*", expr.At{}))
+	kit.WantEqual(t, "the type in a query", queried.Schema.Fields[0].Type.Name(), "int64")
 }
 
 func TestCopyHints(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
-	b.put("numbers.csv", "1,2,3\n4,5,6\n")
-	b.put("words.csv", "ann,oslo\nbob,rome\n")
-	b.put("long.csv.gz", gzipText("name,city\n"+strings.Repeat("x", 33<<20)+",y\n"))
-	r.runAll("CREATE TABLE t (name VARCHAR, city VARCHAR)")
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+	b.Put("numbers.csv", "1,2,3\n4,5,6\n")
+	b.Put("words.csv", "ann,oslo\nbob,rome\n")
+	b.Put("long.csv.gz", gzipText("name,city\n"+strings.Repeat("x", 33<<20)+",y\n"))
+	r.RunAll("CREATE TABLE t (name VARCHAR, city VARCHAR)")
 	for statement, want := range map[string]string{
 		"COPY t FROM 's3://photos/numbers.csv'": "HEADER false",
 		"COPY t FROM 's3://photos/words.csv'":   "HEADER false",
@@ -130,7 +137,7 @@ func TestCopyHints(t *testing.T) {
 		"COPY my-t FROM 's3://photos/*'":        `"my-t"`,
 		"SELECT * FROM my-photos-2.objects":     `"my-photos-2"`,
 	} {
-		if _, err := trySQL(t.Context(), r.c, statement); err == nil {
+		if _, err := testnode.TrySQL(t.Context(), r.Client, statement); err == nil {
 			t.Errorf("%s succeeds", statement)
 		} else if hint := fault.FromError(err).Hint; !strings.Contains(hint, want) {
 			t.Errorf("%s: %v, with the hint %q; want %q", statement, err, hint, want)
@@ -139,34 +146,36 @@ func TestCopyHints(t *testing.T) {
 }
 
 func TestLoadHistoryFollowsItsTable(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
 	const from = " FROM 's3://photos/*'"
-	b.put("a.csv", "id\n1\n")
-	r.runAll("CREATE TABLE t (id BIGINT); COPY t" + from + "; ALTER TABLE t RENAME TO u; DROP TABLE u; UNDROP TABLE u")
-	wantSQL(t, r.c, "COPY u"+from, "0")
-	wantRefusal(t, r.c, "INSERT INTO u$files (url) VALUES ('x')", "does not accept this write")
-	wantRefusal(t, r.c, "DROP TABLE u$files", "load history")
+	b.Put("a.csv", "id\n1\n")
+	r.RunAll("CREATE TABLE t (id BIGINT); COPY t" + from + "; ALTER TABLE t RENAME TO u; DROP TABLE u; UNDROP TABLE u")
+	testnode.WantSQL(t, r.Client, "COPY u"+from, "0")
+	testnode.WantRefusal(t, r.Client, "INSERT INTO u$files (url) VALUES ('x')", "does not accept this write")
+	testnode.WantRefusal(t, r.Client, "DROP TABLE u$files", "load history")
 
 	vault := t.TempDir()
-	r.backUpTo(vault)
-	restored := newTestNode(t, 1)
-	orPanic(restored.restore(wire.RestoreBackup{Vault: vault}))
-	wantSQL(t, restored.c, "COPY u"+from, "0")
-	restored.runAll("CREATE OR REPLACE TABLE u (id BIGINT)")
-	wantSQL(t, restored.c, "COPY u"+from, "1")
+	r.BackUpTo(vault)
+	restored := testnode.StartWithDisks(t, 1)
+	kit.Must(restored.Restore(wire.RestoreBackup{Vault: vault}))
+	testnode.WantSQL(t, restored.Client, "COPY u"+from, "0")
+	restored.RunAll("CREATE OR REPLACE TABLE u (id BIGINT)")
+	testnode.WantSQL(t, restored.Client, "COPY u"+from, "1")
 
 	const rollback = "RESTORE TABLE u TO VERSION AS OF 1"
-	wantRefusal(t, r.c, rollback, "COPY has loaded objects since")
-	orPanic(0, client.Do(t.Context(), r.c, wire.ActionMovePosition, wire.MovePosition{Table: "u", Name: catalog.FilesPosition, From: "loaded"}))
-	r.runAll(rollback + "; COPY u" + from)
-	wantSQL(t, r.c, "SELECT count(*) FROM u", "1")
+	testnode.WantRefusal(t, r.Client, rollback, "COPY has loaded objects since")
+	kit.Must(0, client.Do(t.Context(), r.Client, wire.ActionMovePosition, wire.MovePosition{Table: "u", Name: catalog.FilesPosition, From: "loaded"}))
+	r.RunAll(rollback + "; COPY u" + from)
+	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM u", "1")
 }
 
 func TestCopyRefusals(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
-	b.put("a.csv", "id,n\n1,2\n3\n4,5,6\n7,8\n")
-	b.put("p.parquet.gz", gzipText("PAR1\x00"))
-	r.runAll("CREATE TABLE t (id BIGINT)")
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+	b.Put("a.csv", "id,n\n1,2\n3\n4,5,6\n7,8\n")
+	b.Put("p.parquet.gz", gzipText("PAR1\x00"))
+	r.RunAll("CREATE TABLE t (id BIGINT)")
 	for statement, want := range map[string]string{
 		"COPY t FROM '/etc/passwd'":                                "without an s3:// URL",
 		"COPY t (id) FROM 's3://photos/*'":                         "column list",
@@ -189,131 +198,138 @@ func TestCopyRefusals(t *testing.T) {
 		"SELECT * FROM 's3://photos/*'":                            "needs tarn-sqld",
 		"DROP COPY JOB 's3://photos/*' ON t":                       "no copy job",
 	} {
-		wantRefusal(t, r.c, statement, want)
+		testnode.WantRefusal(t, r.Client, statement, want)
 	}
-	wantRefusal(t, r.c, "SELECT * FROM u", "u") // the failed load has dropped it
+	testnode.WantRefusal(t, r.Client, "SELECT * FROM u", "u") // the failed load has dropped it
 
-	tx := orPanic(r.c.Begin(t.Context()))
-	if _, err := trySQL(tx.In(t.Context()), r.c, "COPY t FROM 's3://photos/*'"); err == nil || fault.FromError(err).State != "25001" {
+	tx := kit.Must(r.Client.Begin(t.Context()))
+	if _, err := testnode.TrySQL(tx.In(t.Context()), r.Client, "COPY t FROM 's3://photos/*'"); err == nil || fault.FromError(err).State != "25001" {
 		t.Errorf("in a transaction: %v", err)
 	}
 }
 
 func TestConcurrentCopies(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
-	r.runAll("CREATE TABLE t (id BIGINT)")
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+	r.RunAll("CREATE TABLE t (id BIGINT)")
 	var wg sync.WaitGroup
 	for i := range 40 {
-		wg.Go(func() { b.put(fmt.Sprint(i, ".csv"), fmt.Sprint("id\n", i)) })
+		wg.Go(func() { b.Put(fmt.Sprint(i, ".csv"), fmt.Sprint("id\n", i)) })
 	}
 	wg.Wait()
 	for _, pattern := range []string{"*", "*", "1*", "*5.csv"} {
 		wg.Go(func() {
-			if _, err := trySQL(t.Context(), r.c, "COPY t FROM 's3://photos/"+pattern+"'"); err != nil {
+			if _, err := testnode.TrySQL(t.Context(), r.Client, "COPY t FROM 's3://photos/"+pattern+"'"); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	wg.Wait()
-	wantSQL(t, r.c, "SELECT count(*), count(DISTINCT id) FROM t", "40|40")
+	testnode.WantSQL(t, r.Client, "SELECT count(*), count(DISTINCT id) FROM t", "40|40")
 }
 
 func TestCopyTo(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
-	r.runAll("CREATE TABLE t (id BIGINT, name VARCHAR); INSERT INTO t VALUES (1, 'a,\"b'), (2, NULL), (3, '')")
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+	r.RunAll("CREATE TABLE t (id BIGINT, name VARCHAR); INSERT INTO t VALUES (1, 'a,\"b'), (2, NULL), (3, '')")
 	for i, name := range []string{"parquet", "csv", "csv.gz", "ndjson.zst", "json", "arrow"} {
-		wantSQL(t, r.c, "COPY t TO 's3://photos/t."+name+"'", "3")
-		wantSQL(t, r.c, fmt.Sprintf("COPY u%d FROM 's3://photos/t.%s' (CREATE)", i, name), "3")
-		wantSQL(t, r.c, fmt.Sprintf("SELECT * FROM u%d ORDER BY id", i), `1|a,"b;2|(null);3|`)
+		testnode.WantSQL(t, r.Client, "COPY t TO 's3://photos/t."+name+"'", "3")
+		testnode.WantSQL(t, r.Client, fmt.Sprintf("COPY u%d FROM 's3://photos/t.%s' (CREATE)", i, name), "3")
+		testnode.WantSQL(t, r.Client, fmt.Sprintf("SELECT * FROM u%d ORDER BY id", i), `1|a,"b;2|(null);3|`)
 	}
-	orPanic(r.c.SQL(t.Context(), "COPY (SELECT name, id FROM t WHERE id = ?) TO 's3://photos/t.csv' (NULL 'none', HEADER)", 2))
-	b.wantContent("t.csv", "name,id\nnone,2\n")
-	wantRefusal(t, r.c, "COPY (SELECT CAST(name AS BIGINT) FROM t) TO 's3://photos/t.csv'", "a,")
-	b.wantContent("t.csv", "name,id\nnone,2\n")
-	wantSQL(t, r.c, "COPY (SELECT id FROM t WHERE id > 3) TO 's3://photos/empty' (FORMAT ndjson)", "0")
-	b.wantContent("empty", "")
+	kit.Must(r.Client.SQL(t.Context(), "COPY (SELECT name, id FROM t WHERE id = ?) TO 's3://photos/t.csv' (NULL 'none', HEADER)", 2))
+	b.WantContent("t.csv", "name,id\nnone,2\n")
+	testnode.WantRefusal(t, r.Client, "COPY (SELECT CAST(name AS BIGINT) FROM t) TO 's3://photos/t.csv'", "a,")
+	b.WantContent("t.csv", "name,id\nnone,2\n")
+	testnode.WantSQL(t, r.Client, "COPY (SELECT id FROM t WHERE id > 3) TO 's3://photos/empty' (FORMAT ndjson)", "0")
+	b.WantContent("empty", "")
 }
 
 func TestCopyToInParts(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
-	content := randomContent(1, 17<<20)
-	b.put("large", content)
-	wantSQL(t, r.c, "COPY (SELECT content AS a, content AS b, content AS c, content AS d FROM photos.objects WHERE key = 'large') TO 's3://photos/out.arrow'", "1")
-	wantSQL(t, r.c, "SELECT count(*) FROM photos.objects WHERE etag LIKE '%-2'", "1")
-	o := orPanic(r.c.HeadObject(t.Context(), photos, wire.ObjectVersion{Key: "out.arrow"})).Object
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+	content := buckettest.RandomContent(1, 17<<20)
+	b.Put("large", content)
+	testnode.WantSQL(t, r.Client, "COPY (SELECT content AS a, content AS b, content AS c, content AS d FROM photos.objects WHERE key = 'large') TO 's3://photos/out.arrow'", "1")
+	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM photos.objects WHERE etag LIKE '%-2'", "1")
+	o := kit.Must(r.Client.HeadObject(t.Context(), buckettest.Name, wire.ObjectVersion{Key: "out.arrow"})).Object
 	if o.Content > o.Parts[0].Content {
 		t.Errorf("the first part of %+v would count as garbage in a vault", o)
 	}
-	file := orPanic(ipc.NewFileReader(strings.NewReader(b.get("out.arrow", nil))))
-	if orPanic(file.RecordBatch(0)).Column(3).(*array.Binary).ValueString(0) != content {
+	file := kit.Must(ipc.NewFileReader(strings.NewReader(b.Get("out.arrow", nil))))
+	if kit.Must(file.RecordBatch(0)).Column(3).(*array.Binary).ValueString(0) != content {
 		t.Error("the last value differs")
 	}
 }
 
-func (r *testNode) untilAnswer(query, want string) {
-	r.t.Helper()
-	r.until(query+" = "+want, func(*catalog.State) bool { return strings.Join(r.query(query), " ") == want })
+func untilAnswer(r *testnode.Node, query, want string) {
+	r.T.Helper()
+	r.Until(query+" = "+want, func(*catalog.State) bool { return strings.Join(r.Query(query), " ") == want })
 }
 
 func TestCopyJob(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
-	r.runAll("CREATE TABLE t (id BIGINT); COPY t FROM 's3://photos/in/*' (WATCH '1s'); ALTER TABLE t RENAME TO u")
-	wantSQL(t, r.c, "SELECT table_name, url, options, user_name, state FROM system.copy_jobs", "u|s3://photos/in/*|WATCH '1s'|admin|active")
-	b.put("in/2.csv", "id\n2\n")
-	r.untilAnswer("SELECT count(*) FROM u", "1")
+	testnode.Virtual(t, func(t *testing.T) {
+		r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
+		r.RunAll("CREATE TABLE t (id BIGINT); COPY t FROM 's3://photos/in/*' (WATCH '1s'); ALTER TABLE t RENAME TO u")
+		testnode.WantSQL(t, r.Client, "SELECT table_name, url, options, user_name, state FROM system.copy_jobs", "u|s3://photos/in/*|WATCH '1s'|admin|active")
+		b.Put("in/2.csv", "id\n2\n")
+		untilAnswer(r, "SELECT count(*) FROM u", "1")
 
-	r.stop()
-	r.start()
-	b.c = r.c
-	b.put("in/1.csv", "id\none\n")
-	r.untilAnswer("SELECT count(*) FROM system.copy_jobs WHERE state = 'retrying' AND error LIKE '%1.csv: line 2%'", "1")
-	b.put("in/1.csv", "id\n1\n")
-	r.untilAnswer("SELECT state FROM system.copy_jobs", "active")
-	wantSQL(t, r.c, "SELECT id FROM u ORDER BY id", "1;2")
+		r.Stop()
+		r.Start()
+		b.Client = r.Client
+		b.Put("in/1.csv", "id\none\n")
+		untilAnswer(r, "SELECT count(*) FROM system.copy_jobs WHERE state = 'retrying' AND error LIKE '%1.csv: line 2%'", "1")
+		b.Put("in/1.csv", "id\n1\n")
+		untilAnswer(r, "SELECT state FROM system.copy_jobs", "active")
+		testnode.WantSQL(t, r.Client, "SELECT id FROM u ORDER BY id", "1;2")
 
-	job := r.node.engine.Catalog.View().External.Jobs[0]
-	r.runAll("DROP COPY JOB 's3://photos/in/*' ON u; DROP COPY JOB IF EXISTS 's3://photos/in/*' ON u")
-	wantSQL(t, r.c, "SELECT count(*) FROM system.copy_jobs", "0")
-	if _, err := r.node.engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.NoteFiles{Table: job.Table, Job: job.ID}}); err == nil {
-		t.Error("a run of a dropped job can commit")
-	}
+		job := r.Engine.Catalog.View().External.Jobs[0]
+		r.RunAll("DROP COPY JOB 's3://photos/in/*' ON u; DROP COPY JOB IF EXISTS 's3://photos/in/*' ON u")
+		testnode.WantSQL(t, r.Client, "SELECT count(*) FROM system.copy_jobs", "0")
+		if _, err := r.Engine.Catalog.Change(t.Context(), catalog.Command{Change: &catalog.NoteFiles{Table: job.Table, Job: job.ID}}); err == nil {
+			t.Error("a run of a dropped job can commit")
+		}
 
-	r.runAll("CREATE USER ana")
-	job.Role = "ana"
-	r.must((*catalog.SetCopyJob)(&job))
-	wantRefusal(t, r.c, "DROP USER ana", "a copy job")
+		r.RunAll("CREATE USER ana")
+		job.Role = "ana"
+		r.Commit((*catalog.SetCopyJob)(&job))
+		testnode.WantRefusal(t, r.Client, "DROP USER ana", "a copy job")
+	})
 }
 
 func TestRightsOnFiles(t *testing.T) {
-	c := newTestCluster(t, 1)
-	admin := createBucket(t, c.dial(0), wire.BucketOptions{})
-	admin.put("ana/1.csv", "id\n1\n")
-	admin.put("bob/secret.csv", "id\n2\n")
-	runScript(t, admin.c, `CREATE USER ana; GRANT USAGE ON SCHEMA photos TO ana; CREATE SCHEMA own AUTHORIZATION ana;
+	testnode.Virtual(t, func(t *testing.T) {
+		c := testnode.NewCluster(t, 1)
+		admin := buckettest.Create(t, c.Dial(0), wire.BucketOptions{})
+		admin.Put("ana/1.csv", "id\n1\n")
+		admin.Put("bob/secret.csv", "id\n2\n")
+		testnode.RunScript(t, admin.Client, `CREATE USER ana; GRANT USAGE ON SCHEMA photos TO ana; CREATE SCHEMA own AUTHORIZATION ana;
 		CREATE TABLE t (id BIGINT); GRANT SELECT ON t TO ana`)
-	ana := c.dialAs(0, "laptop", "ana")
-	wantEqual(t, "without a grant", firstColumnOfFiles(t.Context(), ana, "s3://photos/*"), "TABLE_NOT_FOUND")
+		ana := c.DialAs(0, "laptop", "ana")
+		kit.WantEqual(t, "without a grant", firstColumnOfFiles(t.Context(), ana, "s3://photos/*"), "TABLE_NOT_FOUND")
 
-	runScript(t, admin.c, "GRANT SELECT, INSERT ON photos.objects TO ana; CREATE POLICY own ON photos.objects USING (key LIKE 'ana/%')")
-	wantEqual(t, "with a policy", firstColumnOfFiles(t.Context(), ana, "s3://photos/*"), "1")
-	wantRefusal(t, ana, "COPY t FROM 's3://photos/*'", "lacks the privilege INSERT")
-	runScript(t, admin.c, "GRANT INSERT ON t TO ana")
-	wantSQL(t, ana, "COPY t FROM 's3://photos/*'", "1")
-	wantRefusal(t, ana, "COPY t FROM 's3://photos/*' (WATCH '1s')", "must be the owner")
-	wantRefusal(t, ana, "COPY t TO 's3://photos/bob/t.csv'", "permission denied")
-	wantSQL(t, ana, "COPY t TO 's3://photos/ana/2.csv'", "1")
-	wantRefusal(t, ana, "COPY t TO 's3://photos/ana/2.csv'", "permission denied")
-	runScript(t, admin.c, "CREATE POLICY few ON t USING (id < 10)")
-	wantRefusal(t, ana, "COPY t FROM 's3://photos/*'", "row policy")
-	wantRefusal(t, ana, "SELECT * FROM t$files", "row policy")
+		testnode.RunScript(t, admin.Client, "GRANT SELECT, INSERT ON photos.objects TO ana; CREATE POLICY own ON photos.objects USING (key LIKE 'ana/%')")
+		kit.WantEqual(t, "with a policy", firstColumnOfFiles(t.Context(), ana, "s3://photos/*"), "1")
+		testnode.WantRefusal(t, ana, "COPY t FROM 's3://photos/*'", "lacks the privilege INSERT")
+		testnode.RunScript(t, admin.Client, "GRANT INSERT ON t TO ana")
+		testnode.WantSQL(t, ana, "COPY t FROM 's3://photos/*'", "1")
+		testnode.WantRefusal(t, ana, "COPY t FROM 's3://photos/*' (WATCH '1s')", "must be the owner")
+		testnode.WantRefusal(t, ana, "COPY t TO 's3://photos/bob/t.csv'", "permission denied")
+		testnode.WantSQL(t, ana, "COPY t TO 's3://photos/ana/2.csv'", "1")
+		testnode.WantRefusal(t, ana, "COPY t TO 's3://photos/ana/2.csv'", "permission denied")
+		testnode.RunScript(t, admin.Client, "CREATE POLICY few ON t USING (id < 10)")
+		testnode.WantRefusal(t, ana, "COPY t FROM 's3://photos/*'", "row policy")
+		testnode.WantRefusal(t, ana, "SELECT * FROM t$files", "row policy")
 
-	wantSQL(t, ana, "COPY own.t FROM 's3://photos/*' (CREATE, WATCH '1s')", "2")
-	admin.put("bob/3.csv", "id\n30\n")
-	admin.put("ana/3.csv", "id\n3\n")
-	c.until("the job has loaded the object", func() bool { return orPanic(trySQL(t.Context(), ana, "SELECT count(*) FROM own.t")) != "2" })
-	wantSQL(t, ana, "SELECT id FROM own.t ORDER BY id", "1;1;3")
-	wantSQL(t, ana, "SELECT user_name FROM system.copy_jobs", "ana")
-	wantSQL(t, c.dialAs(0, "viewer", "reader"), "SELECT count(*) FROM system.copy_jobs", "0")
+		testnode.WantSQL(t, ana, "COPY own.t FROM 's3://photos/*' (CREATE, WATCH '1s')", "2")
+		admin.Put("bob/3.csv", "id\n30\n")
+		admin.Put("ana/3.csv", "id\n3\n")
+		c.Until("the job has loaded the object", func() bool { return kit.Must(testnode.TrySQL(t.Context(), ana, "SELECT count(*) FROM own.t")) != "2" })
+		testnode.WantSQL(t, ana, "SELECT id FROM own.t ORDER BY id", "1;1;3")
+		testnode.WantSQL(t, ana, "SELECT user_name FROM system.copy_jobs", "ana")
+		testnode.WantSQL(t, c.DialAs(0, "viewer", "reader"), "SELECT count(*) FROM system.copy_jobs", "0")
+	})
 }
 
 func TestRightsOnRemotes(t *testing.T) {
@@ -323,28 +339,28 @@ func TestRightsOnRemotes(t *testing.T) {
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	defer server.Close()
-	c := newTestCluster(t, 1)
-	admin := c.dial(0)
-	runScript(t, admin, "CREATE ROLE etl; CREATE USER ana; CREATE TABLE t (id BIGINT); GRANT SELECT, INSERT ON t TO ana")
-	ana := c.dialAs(0, "laptop", "ana")
+	c := testnode.NewCluster(t, 1)
+	admin := c.Dial(0)
+	testnode.RunScript(t, admin, "CREATE ROLE etl; CREATE USER ana; CREATE TABLE t (id BIGINT); GRANT SELECT, INSERT ON t TO ana")
+	ana := c.DialAs(0, "laptop", "ana")
 
 	remote := wire.Remote{Name: "old", Endpoint: server.URL, Region: "eu", KeyID: "id", Secret: "the secret", Readers: []string{"etl"}}
-	if err := client.Do(t.Context(), c.dialAs(0, "loader", "writer"), wire.ActionSetRemote, remote); !fault.IsCode(err, fault.PermissionDenied) {
+	if err := client.Do(t.Context(), c.DialAs(0, "loader", "writer"), wire.ActionSetRemote, remote); !fault.IsCode(err, fault.PermissionDenied) {
 		t.Errorf("a writer sets a remote: %v", err)
 	}
-	orPanic(0, client.Do(t.Context(), admin, wire.ActionSetRemote, remote))
-	wantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "may not read")
-	wantRefusal(t, admin, "COPY t FROM 's3://data@127.0.0.1/*'", "does not exist")
-	runScript(t, admin, "GRANT etl TO ana")
-	wantRefusal(t, ana, "COPY t TO 's3://data@old/t.csv'", "may not write")
-	wantEqual(t, "requests", requests.Load(), 0)
-	wantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "the remote denies access")
-	runScript(t, admin, "DROP ROLE etl; CREATE ROLE etl; GRANT etl TO ana")
-	wantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "may not read")
+	kit.Must(0, client.Do(t.Context(), admin, wire.ActionSetRemote, remote))
+	testnode.WantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "may not read")
+	testnode.WantRefusal(t, admin, "COPY t FROM 's3://data@127.0.0.1/*'", "does not exist")
+	testnode.RunScript(t, admin, "GRANT etl TO ana")
+	testnode.WantRefusal(t, ana, "COPY t TO 's3://data@old/t.csv'", "may not write")
+	kit.WantEqual(t, "requests", requests.Load(), 0)
+	testnode.WantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "the remote denies access")
+	testnode.RunScript(t, admin, "DROP ROLE etl; CREATE ROLE etl; GRANT etl TO ana")
+	testnode.WantRefusal(t, ana, "COPY t FROM 's3://data@old/*'", "may not read")
 
-	view := c.nodes[0].engine.Catalog.View()
-	listed := orPanic(client.Call(t.Context(), admin, wire.ActionRemotes, wire.None{}))
-	shown := fmt.Sprint(listed, view.ForDisks().External, orPanic(trySQL(t.Context(), admin, "SELECT * FROM system.audit")))
+	view := c.Nodes[0].Engine.Catalog.View()
+	listed := kit.Must(client.Call(t.Context(), admin, wire.ActionRemotes, wire.None{}))
+	shown := fmt.Sprint(listed, view.ForDisks().External, kit.Must(testnode.TrySQL(t.Context(), admin, "SELECT * FROM system.audit")))
 	if strings.Contains(shown, remote.Secret) || strings.Count(shown, server.URL) != 3 {
 		t.Errorf("the list, the checkpoint and the audit log have %s", shown)
 	}
@@ -352,29 +368,29 @@ func TestRightsOnRemotes(t *testing.T) {
 
 func TestCopyWithRemote(t *testing.T) {
 	server := s3test.Start(t)
-	r := newTestNode(t, 1)
-	orPanic(0, client.Do(t.Context(), r.c, wire.ActionSetRemote, wire.Remote{Name: "old", Endpoint: server.Endpoint, Region: "us-east-1", KeyID: s3test.AccessKey, Secret: s3test.SecretKey}))
-	r.runAll("CREATE TABLE t (id BIGINT); INSERT INTO t VALUES (1), (2); COPY t TO 's3://tests@old/a b/1+1.parquet'; COPY t TO 's3://tests@old/a b/2.csv.gz'")
-	wantRefusal(t, r.c, "COPY (SELECT id * 9223372036854775807 FROM t) TO 's3://tests@old/a b/3.csv'", "verflow")
-	wantRefusal(t, r.c, "COPY t FROM 's3://nosuch@old/*'", "no bucket")
-	r.stop()
-	r.start()
+	r := testnode.StartWithDisks(t, 1)
+	kit.Must(0, client.Do(t.Context(), r.Client, wire.ActionSetRemote, wire.Remote{Name: "old", Endpoint: server.Endpoint, Region: "us-east-1", KeyID: s3test.AccessKey, Secret: s3test.SecretKey}))
+	r.RunAll("CREATE TABLE t (id BIGINT); INSERT INTO t VALUES (1), (2); COPY t TO 's3://tests@old/a b/1+1.parquet'; COPY t TO 's3://tests@old/a b/2.csv.gz'")
+	testnode.WantRefusal(t, r.Client, "COPY (SELECT id * 9223372036854775807 FROM t) TO 's3://tests@old/a b/3.csv'", "verflow")
+	testnode.WantRefusal(t, r.Client, "COPY t FROM 's3://nosuch@old/*'", "no bucket")
+	r.Stop()
+	r.Start()
 
 	var requests atomic.Int64
 	server.Fail(func(*http.Request) s3test.Fault {
 		return map[int64]s3test.Fault{1: s3test.Reset, 3: s3test.Cut, 4: s3test.Busy}[requests.Add(1)]
 	})
-	wantSQL(t, r.c, "COPY u FROM 's3://tests@old/a b/*' (CREATE)", "4")
-	wantSQL(t, r.c, "COPY u FROM 's3://tests@old/a b/*'", "0")
-	wantEqual(t, "in place", firstColumnOfFiles(t.Context(), r.c, "s3://tests@old/**/*.parquet"), "1 2")
+	testnode.WantSQL(t, r.Client, "COPY u FROM 's3://tests@old/a b/*' (CREATE)", "4")
+	testnode.WantSQL(t, r.Client, "COPY u FROM 's3://tests@old/a b/*'", "0")
+	kit.WantEqual(t, "in place", firstColumnOfFiles(t.Context(), r.Client, "s3://tests@old/**/*.parquet"), "1 2")
 
 	var overwrite sync.Once
 	server.Fail(func(req *http.Request) s3test.Fault {
 		if req.Method == http.MethodGet && strings.HasSuffix(req.URL.Path, ".gz") {
-			overwrite.Do(func() { wantSQL(t, r.c, "COPY u TO 's3://tests@old/a b/2.csv.gz'", "4") })
+			overwrite.Do(func() { testnode.WantSQL(t, r.Client, "COPY u TO 's3://tests@old/a b/2.csv.gz'", "4") })
 		}
 		return s3test.None
 	})
-	wantRefusal(t, r.c, "COPY t FROM 's3://tests@old/a b/*'", "overwritten or deleted while it was read")
-	wantSQL(t, r.c, "COPY t FROM 's3://tests@old/a b/*'", "6")
+	testnode.WantRefusal(t, r.Client, "COPY t FROM 's3://tests@old/a b/*'", "overwritten or deleted while it was read")
+	testnode.WantSQL(t, r.Client, "COPY t FROM 's3://tests@old/a b/*'", "6")
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -27,35 +26,24 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
 
 // start runs a node in dir until the test ends, and a client of it.
-func start(t *testing.T, dir string) (*daemon.Node, *client.Client) {
+func start(t *testing.T, dir string) (*testnode.Node, *client.Client) {
 	t.Helper()
 	return startWith(t, daemon.Config{Dir: dir})
 }
 
 // startWith runs a node on free ports of loopback.
-func startWith(t *testing.T, cfg daemon.Config) (*daemon.Node, *client.Client) {
+func startWith(t *testing.T, cfg daemon.Config) (*testnode.Node, *client.Client) {
 	t.Helper()
-	cfg.Listen = "127.0.0.1:0"
 	cfg.HTTP = "127.0.0.1:0"
-	cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
-	cfg.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
-	n, err := daemon.Start(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
-	c, err := client.Dial(t.Context(), n.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return n, c
+	n := testnode.Start(t, cfg)
+	return n, n.Client
 }
 
 func field(name, typ string) schema.Field {
@@ -122,22 +110,9 @@ func rows(t *testing.T, c *client.Client, sql string) []string {
 // rowsWithID is like rows, for a statement with a given id.
 func rowsWithID(t *testing.T, c *client.Client, id, sql string) []string {
 	t.Helper()
-	r, err := c.Execute(t.Context(), wire.Statement{SQL: sql, ID: id})
+	out, err := testnode.TryRows(t.Context(), c, wire.Statement{SQL: sql, ID: id})
 	if err != nil {
 		t.Fatalf("%s: %v", sql, err)
-	}
-	var out []string
-	for b, err := range r.Batches() {
-		if err != nil {
-			t.Fatalf("%s: %v", sql, err)
-		}
-		for i := range int(b.NumRows()) {
-			var cells []string
-			for _, col := range b.Columns() {
-				cells = append(cells, col.ValueStr(i))
-			}
-			out = append(out, strings.Join(cells, "|"))
-		}
 	}
 	return out
 }
@@ -604,7 +579,7 @@ func TestProfilesAreOptional(t *testing.T) {
 	}
 }
 
-func get(t *testing.T, n *daemon.Node, path string) string {
+func get(t *testing.T, n *testnode.Node, path string) string {
 	t.Helper()
 	res, err := http.Get("http://" + n.HTTPAddr() + path)
 	if err != nil {

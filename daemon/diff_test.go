@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"slices"
@@ -10,20 +10,21 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
-// changes returns the difference of two versions of t as text, sorted: "+3" for an added row.
-func (r *testNode) changes(from, to int64) string {
-	r.t.Helper()
-	diff, err := r.c.Diff(r.t.Context(), "t", expr.At{Version: from}, expr.At{Version: to})
+// changesBetween returns the difference of two versions of t as text, sorted: "+3" for an added row.
+func changesBetween(r *testnode.Node, from, to int64) string {
+	r.T.Helper()
+	diff, err := r.Client.Diff(r.T.Context(), "t", expr.At{Version: from}, expr.At{Version: to})
 	if err != nil {
-		r.t.Fatal(err)
+		r.T.Fatal(err)
 	}
 	var all []string
 	marks := map[string]int64{}
 	for batch, err := range diff.Batches() {
 		if err != nil {
-			r.t.Fatal(err)
+			r.T.Fatal(err)
 		}
 		for i := range int(batch.NumRows()) {
 			marks[batch.Column(0).ValueStr(i)]++
@@ -31,7 +32,7 @@ func (r *testNode) changes(from, to int64) string {
 		}
 	}
 	if removed, added, err := diff.Count(); err != nil || removed != marks["-"] || added != marks["+"] {
-		r.t.Errorf("from %d to %d: %d removed and %d added, %v; want %v", from, to, removed, added, err, marks)
+		r.T.Errorf("from %d to %d: %d removed and %d added, %v; want %v", from, to, removed, added, err, marks)
 	}
 	slices.Sort(all)
 	return strings.Join(all, " ")
@@ -41,20 +42,20 @@ func (r *testNode) changes(from, to int64) string {
 // are no difference.
 func TestDiffVersions(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	makeTable(t, r.c)
-	r.append(0, 100)
-	first := r.versionOf("t")
-	r.count("DELETE FROM t WHERE x = 3 OR x BETWEEN 10 AND 19")
-	deleted := r.versionOf("t")
-	r.count("UPDATE t SET x = -x WHERE x IN (42, 43)")
-	updated := r.versionOf("t")
-	r.count("INSERT INTO t VALUES (7), (1000)")
-	table := r.table()
-	if done, err := r.merger().Run(t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}); err != nil || done.Version == 0 {
+	r := testnode.StartWithDisks(t, 1)
+	makeTable(t, r.Client)
+	appendRows(r, 0, 100)
+	first := r.VersionOf("t")
+	firstRow(r, "DELETE FROM t WHERE x = 3 OR x BETWEEN 10 AND 19")
+	deleted := r.VersionOf("t")
+	firstRow(r, "UPDATE t SET x = -x WHERE x IN (42, 43)")
+	updated := r.VersionOf("t")
+	firstRow(r, "INSERT INTO t VALUES (7), (1000)")
+	table := r.Table()
+	if done, err := r.Merger().Run(t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}); err != nil || done.Version == 0 {
 		t.Fatalf("the merge ended with %+v, %v", done, err)
 	}
-	merged := r.versionOf("t")
+	merged := r.VersionOf("t")
 
 	gone := "-10 -11 -12 -13 -14 -15 -16 -17 -18 -19 -3"
 	for _, c := range []struct {
@@ -70,24 +71,24 @@ func TestDiffVersions(t *testing.T) {
 	} {
 		want := strings.Fields(c.want)
 		slices.Sort(want)
-		if got := r.changes(c.from, c.to); got != strings.Join(want, " ") {
+		if got := changesBetween(r, c.from, c.to); got != strings.Join(want, " ") {
 			t.Errorf("from %d to %d: %s; want %s", c.from, c.to, got, c.want)
 		}
 	}
 
-	if _, err := r.c.RollbackTable(t.Context(), "t", expr.At{Version: first}); err != nil {
+	if _, err := r.Client.RollbackTable(t.Context(), "t", expr.At{Version: first}); err != nil {
 		t.Fatal(err)
 	}
-	if got := r.changes(first, r.versionOf("t")); got != "" {
+	if got := changesBetween(r, first, r.VersionOf("t")); got != "" {
 		t.Errorf("after a rollback the difference is %s; want none", got)
 	}
-	if _, err := r.c.AlterTable(t.Context(), wire.AlterTable{Name: "t", Add: &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true}}); err != nil {
+	if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "t", Add: &schema.Field{Name: "note", Type: arrow.BinaryTypes.String, Nullable: true}}); err != nil {
 		t.Fatal(err)
 	}
-	if got := r.changes(first, r.versionOf("t")); got != "" {
+	if got := changesBetween(r, first, r.VersionOf("t")); got != "" {
 		t.Errorf("with a new column the difference is %s; want none", got)
 	}
-	if _, err := r.c.Diff(t.Context(), "t", expr.At{Version: 9999}, expr.At{}); err == nil {
+	if _, err := r.Client.Diff(t.Context(), "t", expr.At{Version: 9999}, expr.At{}); err == nil {
 		t.Error("a version that does not exist can be compared")
 	}
 }

@@ -1,25 +1,27 @@
-package daemon
+package daemon_test
 
 import (
 	"errors"
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 func TestParseWatermarks(t *testing.T) {
 	t.Parallel()
-	if w, reserve, err := ParseWatermarks("85, 90,93,95"); err != nil || w != tiering.DefaultWatermarks || reserve != DefaultLogReserve {
+	if w, reserve, err := daemon.ParseWatermarks("85, 90,93,95"); err != nil || w != tiering.DefaultWatermarks || reserve != daemon.DefaultLogReserve {
 		t.Errorf("got %v, %d, %v; want the defaults", w, reserve, err)
 	}
-	if w, reserve, err := ParseWatermarks("none"); err != nil || w != (tiering.Watermarks{}) || reserve != 0 {
+	if w, reserve, err := daemon.ParseWatermarks("none"); err != nil || w != (tiering.Watermarks{}) || reserve != 0 {
 		t.Errorf("got %v, %d, %v; want none", w, reserve, err)
 	}
 	for _, bad := range []string{"", "85", "85,90,93", "85,90,93,95,96", "90,85,93,95", "85,90,93,101", "0,1,2,3", "NaN,90,93,95", "x,90,93,95"} {
-		if w, _, err := ParseWatermarks(bad); !fault.IsCode(err, fault.InvalidArgument) {
+		if w, _, err := daemon.ParseWatermarks(bad); !fault.IsCode(err, fault.InvalidArgument) {
 			t.Errorf("%q: got %v, %v; want INVALID_ARGUMENT", bad, w, err)
 		}
 	}
@@ -29,45 +31,45 @@ func TestParseWatermarks(t *testing.T) {
 // and drops work. With free space, rows are accepted again.
 func TestFullDisks(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 2)
-	makeTable(t, r.c)
-	r.append(0, 20)
-	for _, m := range r.node.engine.Shards.LocalDisks() {
+	r := testnode.StartWithDisks(t, 2)
+	makeTable(t, r.Client)
+	appendRows(r, 0, 20)
+	for _, m := range r.Engine.Shards.LocalDisks() {
 		m.SetWatermarks(tiering.Watermarks{1e-9, 1e-9, 1e-9, 1e-9}) // every disk is fuller than that
 	}
-	_, err := r.c.Append(t.Context(), "t", tenFrom(20))
+	_, err := r.Client.Append(t.Context(), "t", tenFrom(20))
 	if e := new(fault.Error); !fault.IsCode(err, fault.DiskFull) || !errors.As(err, &e) || e.Hint == "" {
 		t.Errorf("got %v; want DISK_FULL and what to do", err)
 	}
-	r.checkRows(20)
-	for _, m := range r.node.engine.Shards.LocalDisks() {
+	checkRows(r, 20)
+	for _, m := range r.Engine.Shards.LocalDisks() {
 		m.SetWatermarks(tiering.Watermarks{})
 	}
-	r.append(20, 30)
-	r.checkRows(30)
+	appendRows(r, 20, 30)
+	checkRows(r, 30)
 }
 
 // TestFailedDisk expects a disk to be suspect after a failed fsync, and down after
 // another one.
 func TestFailedDisk(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 3)
-	makeTable(t, r.c)
-	m := r.node.engine.Shards.LocalDisks()[0]
+	r := testnode.StartWithDisks(t, 3)
+	makeTable(t, r.Client)
+	m := r.Engine.Shards.LocalDisks()[0]
 	for _, want := range []catalog.DiskState{catalog.DiskSuspect, catalog.DiskDown} {
 		m.SetSuspect(errors.New("fsync: input/output error"))
-		r.node.disks.checkDisks(t.Context())
-		d, _ := r.node.engine.Catalog.View().Topology.Disk(m.ID())
+		r.CheckDisks(t.Context())
+		d, _ := r.Engine.Catalog.View().Topology.Disk(m.ID())
 		if d.State != want || !strings.Contains(d.Reason, "input/output error") {
 			t.Errorf("the disk is %s (%s); want %s", d.State, d.Reason, want)
 		}
 	}
-	r.append(0, 20)
-	if got, want := r.count("SELECT count(*) FROM t"), "[20]"; got != want {
+	appendRows(r, 0, 20)
+	if got, want := firstRow(r, "SELECT count(*) FROM t"), "[20]"; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
-	r.node.disks.checkDisks(t.Context())
-	if d, _ := r.node.engine.Catalog.View().Topology.Disk(m.ID()); d.State != catalog.DiskDown {
+	r.CheckDisks(t.Context())
+	if d, _ := r.Engine.Catalog.View().Topology.Disk(m.ID()); d.State != catalog.DiskDown {
 		t.Errorf("the disk is %s; want down", d.State)
 	}
 }
@@ -100,7 +102,7 @@ func TestMustReport(t *testing.T) {
 		{"it stayed down and is back", catalog.Disk{State: lost, Reason: catalog.StayedDown}, up, true},
 		{"an operator gave it up", catalog.Disk{State: lost, Reason: catalog.OperatorSaid}, up, false},
 	} {
-		if got := mustReport(&c.known, c.is); got != c.want {
+		if got := daemon.MustReport(&c.known, c.is); got != c.want {
 			t.Errorf("%s: told: %v; want %v", c.name, got, c.want)
 		}
 	}

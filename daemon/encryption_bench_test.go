@@ -1,10 +1,9 @@
-package daemon
+package daemon_test
 
 import (
 	"crypto/aes"
 	"crypto/cipher"
 	"fmt"
-	"log/slog"
 	"os"
 	"runtime"
 	"slices"
@@ -13,18 +12,20 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/keystore"
 	"github.com/tarnlake/tarn/internal/cpu"
 	"github.com/tarnlake/tarn/internal/crypt"
 	"github.com/tarnlake/tarn/internal/generate"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // encryptionBench has a lake without encryption and an encrypted lake, in this order, with the same rows.
 type encryptionBench struct {
-	lakes   [2]*testNode
+	lakes   [2]*testnode.Node
 	batches []arrow.RecordBatch
 }
 
@@ -37,15 +38,13 @@ func BenchmarkEncryption(b *testing.B) {
 		e.batches = append(e.batches, batch)
 	}
 	for i, master := range []crypt.Master{nil, crypt.NewMasterKey()} {
-		node := orPanic(Start(b.Context(), Config{Dir: b.TempDir(), Listen: "127.0.0.1:0", MemoryLimit: 4 << 30, NoMerge: true, Keys: keystore.Config{Master: master}, Logger: slog.New(slog.DiscardHandler)}))
-		defer node.Close()
-		e.lakes[i] = &testNode{t: b, node: node, c: orPanic(client.Dial(b.Context(), node.Addr()))}
-		defer e.lakes[i].c.Close()
+		e.lakes[i] = testnode.Start(b, daemon.Config{MemoryLimit: 4 << 30, NoMerge: true, Keys: keystore.Config{Master: master}})
+		defer e.lakes[i].Client.Close()
 		e.load(e.lakes[i], "t")
 	}
 
 	b.Run("load", func(b *testing.B) {
-		plain, added := e.compare(b, func(r *testNode) { r.query("DROP TABLE IF EXISTS loaded") }, func(r *testNode) { e.load(r, "loaded") })
+		plain, added := e.compare(b, func(r *testnode.Node) { r.Query("DROP TABLE IF EXISTS loaded") }, func(r *testnode.Node) { e.load(r, "loaded") })
 		b.ReportMetric(1+added/plain, "ratio")
 	})
 	for _, q := range [][2]string{
@@ -53,20 +52,20 @@ func BenchmarkEncryption(b *testing.B) {
 		{"group", "SELECT mode, count(*), sum(extended_price), max(shipped) FROM t GROUP BY mode"},
 		{"text", "SELECT count(*) FROM t WHERE comment LIKE '%ly s%'"},
 	} {
-		scan := func(r *testNode) { r.query(q[1]) }
+		scan := func(r *testnode.Node) { r.Query(q[1]) }
 		b.Run("warm/"+q[0], func(b *testing.B) {
 			plain, added := e.compare(b, scan, scan)
 			b.ReportMetric(1+added/plain, "ratio")
 		})
 		b.Run("cold/"+q[0], func(b *testing.B) {
-			e.lakes[0].dropCaches()
+			dropCaches(e.lakes[0])
 			before := bytesRead()
 			scan(e.lakes[0])
 			read := bytesRead() - before
 
 			var decryptions []float64
-			plain, added := e.compare(b, func(r *testNode) {
-				r.dropCaches()
+			plain, added := e.compare(b, func(r *testnode.Node) {
+				dropCaches(r)
 				decryptions = append(decryptions, decryptionTime(read))
 			}, scan)
 			b.ReportMetric(1+added/plain, "ratio")
@@ -75,13 +74,13 @@ func BenchmarkEncryption(b *testing.B) {
 	}
 }
 
-func (e *encryptionBench) load(r *testNode, table string) {
+func (e *encryptionBench) load(r *testnode.Node, table string) {
 	var fields []schema.Field
 	for _, f := range e.batches[0].Schema().Fields() {
 		fields = append(fields, schema.Field{Name: f.Name, Type: f.Type, Nullable: true})
 	}
-	orPanic(r.c.CreateTable(r.t.Context(), wire.CreateTable{Name: table, Fields: fields}))
-	orPanic(r.c.Load(r.t.Context(), table, "", func(yield func(arrow.RecordBatch, error) bool) {
+	kit.Must(r.Client.CreateTable(r.T.Context(), wire.CreateTable{Name: table, Fields: fields}))
+	kit.Must(r.Client.Load(r.T.Context(), table, "", func(yield func(arrow.RecordBatch, error) bool) {
 		for _, batch := range e.batches {
 			if !yield(batch, nil) {
 				return
@@ -91,7 +90,7 @@ func (e *encryptionBench) load(r *testNode, table string) {
 }
 
 // compare returns the median CPU time of work without encryption, and the median time that encryption adds, in milliseconds.
-func (e *encryptionBench) compare(b *testing.B, prepare, work func(*testNode)) (plain, added float64) {
+func (e *encryptionBench) compare(b *testing.B, prepare, work func(*testnode.Node)) (plain, added float64) {
 	var plains, differences []float64
 	for round := 0; b.Loop(); round++ {
 		var times [2]float64
@@ -115,15 +114,15 @@ func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Mi
 
 func medianOf(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
-func (r *testNode) dropCaches() {
-	for seg := range r.table().All() {
-		r.node.engine.Readers.Forget(seg.ID)
+func dropCaches(r *testnode.Node) {
+	for seg := range r.Table().All() {
+		r.Engine.Readers.Forget(seg.ID)
 	}
 }
 
 // bytesRead returns the bytes that the process has read with system calls.
 func bytesRead() (n int64) {
-	orPanic(fmt.Sscanf(string(orPanic(os.ReadFile("/proc/self/io"))), "rchar: %d", &n))
+	kit.Must(fmt.Sscanf(string(kit.Must(os.ReadFile("/proc/self/io"))), "rchar: %d", &n))
 	return n
 }
 
@@ -131,7 +130,7 @@ func bytesRead() (n int64) {
 // Like a scan, it uses all cores.
 func decryptionTime(n int64) float64 {
 	const block = 64 << 10
-	gcm := orPanic(cipher.NewGCM(orPanic(aes.NewCipher(make([]byte, 32)))))
+	gcm := kit.Must(cipher.NewGCM(kit.Must(aes.NewCipher(make([]byte, 32)))))
 	nonce := make([]byte, gcm.NonceSize())
 	sealed := gcm.Seal(nil, nonce, make([]byte, block), nil)
 	var workers sync.WaitGroup
@@ -140,7 +139,7 @@ func decryptionTime(n int64) float64 {
 		workers.Go(func() {
 			var content []byte
 			for range n / block / int64(cpu.Count()) {
-				content = orPanic(gcm.Open(content[:0], nonce, sealed, nil))
+				content = kit.Must(gcm.Open(content[:0], nonce, sealed, nil))
 			}
 		})
 	}

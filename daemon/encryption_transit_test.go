@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"crypto/rand"
@@ -11,8 +11,11 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/crypt"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // transitServer is a real Vault in development mode, with the transit key "tarn".
@@ -22,7 +25,7 @@ type transitServer struct {
 	env     map[string]string
 }
 
-func startTransit(c *testCluster, t *testing.T) *transitServer {
+func startTransit(c *testnode.Cluster, t *testing.T) *transitServer {
 	program := os.Getenv("TARN_VAULT_BIN")
 	if program == "" {
 		t.Skip("this test needs HashiCorp Vault: make test-transit")
@@ -36,7 +39,7 @@ func startTransit(c *testCluster, t *testing.T) *transitServer {
 	}
 	s.process = server.Process
 	t.Cleanup(s.kill)
-	c.until("Vault", func() bool { return s.try("sys/mounts/transit", `{"type": "transit"}`) })
+	c.Until("Vault", func() bool { return s.try("sys/mounts/transit", `{"type": "transit"}`) })
 	s.post("transit/keys/tarn", "{}")
 	return s
 }
@@ -47,7 +50,7 @@ func (s *transitServer) kill() {
 }
 
 func (s *transitServer) try(path, body string) bool {
-	request := orPanic(http.NewRequest(http.MethodPost, s.env["VAULT_ADDR"]+"/v1/"+path, strings.NewReader(body)))
+	request := kit.Must(http.NewRequest(http.MethodPost, s.env["VAULT_ADDR"]+"/v1/"+path, strings.NewReader(body)))
 	request.Header.Set("X-Vault-Token", s.env["VAULT_TOKEN"])
 	response, err := http.DefaultClient.Do(request)
 	return err == nil && response.Body.Close() == nil && response.StatusCode < 300
@@ -63,35 +66,35 @@ func (s *transitServer) post(path, body string) {
 func TestTransitMasterKey(t *testing.T) {
 	t.Parallel()
 	backups := t.TempDir()
-	c := &testCluster{t: t, vaults: []string{backups}}
+	c := &testnode.Cluster{T: t, Config: daemon.Config{VaultRoots: []string{backups}}}
 	vault := startTransit(c, t)
-	c.master = orPanic(crypt.ParseMaster("transit:transit/tarn", func(name string) string { return vault.env[name] }))
-	c.form(3)
-	r := c.testNode(0)
-	r.writeMarkers()
-	c.createTable(0)
-	c.underLoad([]int{0, 1, 2}, func() {
+	c.Config.Keys.Master = kit.Must(crypt.ParseMaster("transit:transit/tarn", func(name string) string { return vault.env[name] }))
+	c.Form(3)
+	r := c.Nodes[0]
+	writeMarkers(r)
+	c.CreateNumbers(0)
+	underLoad(c, []int{0, 1, 2}, func() {
 		vault.post("transit/keys/tarn/rotate", "{}")
-		if status := mustCall(t, r.c, wire.ActionKeyRotate, wire.None{}); status.MasterKey != "transit:transit/tarn version 2" || !status.Saved || status.Outdated != nil {
+		if status := testnode.Call(t, r.Client, wire.ActionKeyRotate, wire.None{}); status.MasterKey != "transit:transit/tarn version 2" || !status.Saved || status.Outdated != nil {
 			t.Errorf("after the rotation: %+v", status)
 		}
 	})
 	vault.post("transit/keys/tarn/config", `{"min_decryption_version": 2}`)
-	c.restartAll(func(int) {})
+	c.RestartAll(func(int) {})
 
 	vault.kill()
-	r = c.testNode(0)
-	c.underLoad([]int{0, 1, 2}, func() {
-		_, err := client.Call(t.Context(), r.c, wire.ActionKeyRotate, wire.None{})
-		r.wantCode(err, fault.Unavailable)
-		r.checkMarkers()
-		r.backUpTo(backups)
+	r = c.Nodes[0]
+	underLoad(c, []int{0, 1, 2}, func() {
+		_, err := client.Call(t.Context(), r.Client, wire.ActionKeyRotate, wire.None{})
+		r.WantCode(err, fault.Unavailable)
+		checkMarkers(r)
+		r.BackUpTo(backups)
 	})
-	if status := mustCall(t, r.c, wire.ActionKeyStatus, wire.None{}); status.Revision != 2 {
+	if status := testnode.Call(t, r.Client, wire.ActionKeyStatus, wire.None{}); status.Revision != 2 {
 		t.Errorf("after a failed rotation: %+v", status)
 	}
-	c.stop(2)
-	if _, err := Start(t.Context(), c.config(2)); !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "Vault is unreachable") {
+	c.Stop(2)
+	if err := testnode.New(t, c.ConfigOf(2)).TryStart(); !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), "Vault is unreachable") {
 		t.Errorf("a start while Vault is down: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"strings"
@@ -7,20 +7,23 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // newHeldNode is a node with the table orders: three from DE, which are held, and two from FR.
-func newHeldNode(t *testing.T) *testNode {
-	r := &testNode{t: t, dir: t.TempDir(), merge: 16 << 10}
-	r.addDisks(1)
-	r.start()
-	r.query("CREATE TABLE orders (id BIGINT PRIMARY KEY, country VARCHAR, at TIMESTAMP) WITH (partition_by = 'country')")
-	r.query("INSERT INTO orders VALUES (1, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (2, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (3, 'DE', NULL)")
-	r.query("INSERT INTO orders VALUES (11, 'FR', TIMESTAMP '2001-01-01 00:00:00'), (12, 'FR', NULL)")
-	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, wire.SetHold{Name: "case-4711", Table: "orders", Partition: "country=DE", Reason: "lawsuit of Miller"}); err != nil {
+func newHeldNode(t *testing.T) *testnode.Node {
+	r := testnode.NewManual(t, daemon.Config{MergeTarget: 16 << 10})
+	r.AddDisks(1)
+	r.Start()
+	r.Query("CREATE TABLE orders (id BIGINT PRIMARY KEY, country VARCHAR, at TIMESTAMP) WITH (partition_by = 'country')")
+	r.Query("INSERT INTO orders VALUES (1, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (2, 'DE', TIMESTAMP '2001-01-01 00:00:00'), (3, 'DE', NULL)")
+	r.Query("INSERT INTO orders VALUES (11, 'FR', TIMESTAMP '2001-01-01 00:00:00'), (12, 'FR', NULL)")
+	if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "case-4711", Table: "orders", Partition: "country=DE", Reason: "lawsuit of Miller"}); err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -39,91 +42,92 @@ func TestLegalHold(t *testing.T) {
 	t.Parallel()
 	r := newHeldNode(t)
 	const all = "SELECT id FROM orders ORDER BY id"
-	before := strings.Join(r.query(all), " ")
+	before := strings.Join(r.Query(all), " ")
 	for _, text := range []string{
 		"DROP TABLE orders", "TRUNCATE orders", "DELETE FROM orders", "DELETE FROM orders WHERE id = 1", "UPDATE orders SET at = NULL WHERE id = 2",
 		"INSERT OR REPLACE INTO orders VALUES (3, 'DE', NULL)", "CREATE OR REPLACE TABLE orders (id BIGINT)", "CREATE OR REPLACE TABLE orders AS SELECT id FROM orders",
 		"ALTER TABLE orders DROP COLUMN at", "INSERT OVERWRITE orders SELECT * FROM orders",
 	} {
-		_, err := r.c.SQL(t.Context(), text)
+		_, err := r.Client.SQL(t.Context(), text)
 		wantHeld(t, text, err)
 	}
 
-	wantHeld(t, "drop", r.c.DropTable(t.Context(), "orders"))
-	_, err := r.c.RollbackTable(t.Context(), "orders", expr.At{Version: 1})
+	wantHeld(t, "drop", r.Client.DropTable(t.Context(), "orders"))
+	_, err := r.Client.RollbackTable(t.Context(), "orders", expr.At{Version: 1})
 	wantHeld(t, "rollback", err)
 	for mode, query := range map[string]string{wire.ModeReplace: "SELECT * FROM orders WHERE id = 1", wire.ModeUpsert: "SELECT * FROM orders WHERE id = 1", wire.ModeDelete: "SELECT id FROM orders WHERE id = 1"} {
-		rows, err := r.c.SQL(t.Context(), query)
+		rows, err := r.Client.SQL(t.Context(), query)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = r.c.LoadChanges(t.Context(), "orders", client.Changes{Mode: mode}, rows.Batches())
+		_, err = r.Client.LoadChanges(t.Context(), "orders", client.Changes{Mode: mode}, rows.Batches())
 		wantHeld(t, "a load with the mode "+mode, err)
 	}
-	if got := strings.Join(r.query(all), " "); got != before {
+	if got := strings.Join(r.Query(all), " "); got != before {
 		t.Errorf("the table has the rows %s; want %s", got, before)
 	}
 
-	r.query("INSERT INTO orders VALUES (4, 'DE', NULL), (13, 'FR', NULL)")
-	r.query("DELETE FROM orders WHERE id = 12")
-	r.query("UPDATE orders SET at = NULL WHERE id = 13")
-	if err := client.Do(t.Context(), r.c, wire.ActionReleaseHold, wire.ReleaseHold{Name: "case-4711"}); err != nil {
+	r.Query("INSERT INTO orders VALUES (4, 'DE', NULL), (13, 'FR', NULL)")
+	r.Query("DELETE FROM orders WHERE id = 12")
+	r.Query("UPDATE orders SET at = NULL WHERE id = 13")
+	if err := client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: "case-4711"}); err != nil {
 		t.Fatal(err)
 	}
-	r.query("DELETE FROM orders WHERE id < 4")
-	if got := strings.Join(r.query(all), " "); got != "4 11 13" {
+	r.Query("DELETE FROM orders WHERE id < 4")
+	if got := strings.Join(r.Query(all), " "); got != "4 11 13" {
 		t.Errorf("after the release the table has the rows %s; want 4 11 13", got)
 	}
-	r.query("DROP TABLE orders")
-	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, wire.SetHold{Name: "late", Table: "orders"}); !fault.IsCode(err, fault.TableNotFound) {
+	r.Query("DROP TABLE orders")
+	if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "late", Table: "orders"}); !fault.IsCode(err, fault.TableNotFound) {
 		t.Errorf("a hold on a dropped table: %v", err)
 	}
 }
 
 // TestHeldRowsOutliveTheirPolicy: the storage policy deletes old rows, except held ones, and merges go on.
 func TestHeldRowsOutliveTheirPolicy(t *testing.T) {
-	t.Parallel()
-	r := newHeldNode(t)
-	if _, err := r.c.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Options: &wire.TableOptions{StoragePolicy: "hot; delete after 10 years"}}); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 10 {
-		r.query("INSERT INTO orders VALUES (" + strings.Repeat("1", i+3) + ", 'DE', TIMESTAMP '2002-01-01 00:00:00')")
-	}
-	r.untilMerged(1)
-	r.node.deleteOldRows(t.Context())
-	const counts = "SELECT country, count(*) FROM orders GROUP BY country ORDER BY country"
-	if got := strings.Join(r.query(counts), " "); got != "DE|13 FR|1" {
-		t.Errorf("after the policy the table has %s; want all rows of DE, and the one of FR without a date", got)
-	}
-	version := r.versionOf("orders")
-
-	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, wire.SetHold{Name: "all", Table: "orders"}); err != nil {
-		t.Fatal(err)
-	}
-	r.query("INSERT INTO orders VALUES (14, 'FR', TIMESTAMP '2001-01-01 00:00:00')")
-	held, err := r.node.engine.Catalog.View().Table("orders")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := r.node.api.DeleteUnheld(t.Context(), held.Name, isBefore(held, "at", time.Now())); err != nil {
-		t.Errorf("the policy fails because of a hold: %v", err)
-	}
-	if err := r.node.engine.Must(t.Context(), catalog.Command{Change: &catalog.PurgeDropped{}}); err != nil {
-		t.Fatal(err)
-	}
-	if got := strings.Join(r.query(counts), " "); got != "DE|13 FR|2" || r.versionOf("orders") != version+1 {
-		t.Errorf("with a hold on the table it has %s at version %d; want only the new row at %d", got, r.versionOf("orders"), version+1)
-	}
-	for _, name := range []string{"all", "case-4711"} {
-		if err := client.Do(t.Context(), r.c, wire.ActionReleaseHold, wire.ReleaseHold{Name: name}); err != nil {
+	testnode.Virtual(t, func(t *testing.T) {
+		r := newHeldNode(t)
+		if _, err := r.Client.AlterTable(t.Context(), wire.AlterTable{Name: "orders", Options: &wire.TableOptions{StoragePolicy: "hot; delete after 10 years"}}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	r.node.deleteOldRows(t.Context())
-	if got := strings.Join(r.query(counts), " "); got != "DE|1 FR|1" {
-		t.Errorf("after the release the policy leaves %s; want the rows without a date", got)
-	}
+		for i := range 10 {
+			r.Query("INSERT INTO orders VALUES (" + strings.Repeat("1", i+3) + ", 'DE', TIMESTAMP '2002-01-01 00:00:00')")
+		}
+		untilMerged(r, 1)
+		r.DeleteOldRows(auth.AsNode(t.Context()))
+		const counts = "SELECT country, count(*) FROM orders GROUP BY country ORDER BY country"
+		if got := strings.Join(r.Query(counts), " "); got != "DE|13 FR|1" {
+			t.Errorf("after the policy the table has %s; want all rows of DE, and the one of FR without a date", got)
+		}
+		version := r.VersionOf("orders")
+
+		if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, wire.SetHold{Name: "all", Table: "orders"}); err != nil {
+			t.Fatal(err)
+		}
+		r.Query("INSERT INTO orders VALUES (14, 'FR', TIMESTAMP '2001-01-01 00:00:00')")
+		held, err := r.Engine.Catalog.View().Table("orders")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := r.API.DeleteUnheld(auth.AsNode(t.Context()), held.Name, daemon.IsBefore(held, "at", time.Now())); err != nil {
+			t.Errorf("the policy fails because of a hold: %v", err)
+		}
+		if err := r.Engine.Must(t.Context(), catalog.Command{Change: &catalog.PurgeDropped{}}); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(r.Query(counts), " "); got != "DE|13 FR|2" || r.VersionOf("orders") != version+1 {
+			t.Errorf("with a hold on the table it has %s at version %d; want only the new row at %d", got, r.VersionOf("orders"), version+1)
+		}
+		for _, name := range []string{"all", "case-4711"} {
+			if err := client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: name}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r.DeleteOldRows(auth.AsNode(t.Context()))
+		if got := strings.Join(r.Query(counts), " "); got != "DE|1 FR|1" {
+			t.Errorf("after the release the policy leaves %s; want the rows without a date", got)
+		}
+	})
 }
 
 // TestHoldSurvivesRecovery: a hold is on the disks at once, so that a catalog that is restored from them has it.
@@ -131,21 +135,21 @@ func TestHoldSurvivesRecovery(t *testing.T) {
 	t.Parallel()
 	r := newHeldNode(t)
 	held := wire.SetHold{Name: "audit", Table: "orders", Version: 2, Until: time.Now().AddDate(1, 0, 0), Locked: true}
-	if _, err := client.Call(t.Context(), r.c, wire.ActionSetHold, held); err != nil {
+	if _, err := client.Call(t.Context(), r.Client, wire.ActionSetHold, held); err != nil {
 		t.Fatal(err)
 	}
-	r.crash()
-	r.recoverFromDisks()
+	r.Crash()
+	r.RecoverFromDisks()
 
-	_, err := r.c.SQL(t.Context(), "DELETE FROM orders WHERE id = 1")
+	_, err := r.Client.SQL(t.Context(), "DELETE FROM orders WHERE id = 1")
 	wantHeld(t, "after a recovery", err)
-	if err := client.Do(t.Context(), r.c, wire.ActionReleaseHold, wire.ReleaseHold{Name: "audit"}); !fault.IsCode(err, fault.Held) {
+	if err := client.Do(t.Context(), r.Client, wire.ActionReleaseHold, wire.ReleaseHold{Name: "audit"}); !fault.IsCode(err, fault.Held) {
 		t.Errorf("release of a locked hold: %v", err)
 	}
-	if got := r.count("SELECT count(*) FROM orders AS OF VERSION 2"); got != "[3]" {
+	if got := firstRow(r, "SELECT count(*) FROM orders AS OF VERSION 2"); got != "[3]" {
 		t.Errorf("the held version has %s rows; want 3", got)
 	}
-	list, err := client.Call(t.Context(), r.c, wire.ActionHolds, wire.None{})
+	list, err := client.Call(t.Context(), r.Client, wire.ActionHolds, wire.None{})
 	if err != nil || len(list.Holds) != 2 || list.Holds[0].Name != "audit" || list.Holds[1].Partition != "country=DE" {
 		t.Errorf("the holds are %+v, %v", list.Holds, err)
 	}

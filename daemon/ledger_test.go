@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"fmt"
@@ -10,48 +10,50 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/index"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestLedgerOfArchivedRows: a gateway can make every file but the data file, so queries of other rows still work.
 func TestLedgerOfArchivedRows(t *testing.T) {
-	t.Parallel()
-	r := newArchivingNode(t, &fakeClock{}, "hot for 1 year, then vault tape; by at", 2)
+	testnode.Virtual(t, func(t *testing.T) {
+		r := newArchivingNode(t, &testnode.FakeClock{}, "hot for 1 year, then vault tape; by at", 2)
 
-	ledger, err := r.c.Ledger(t.Context(), wire.GetLedger{Name: "t"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	e := ledger.Entries[slices.IndexFunc(ledger.Entries, func(e wire.Entry) bool { return e.Until == 0 })]
-	id := catalog.SegmentID(e.Segment).String()
-	stored, err := r.c.Stored(t.Context(), wire.GetStored{Table: ledger.Table, Schema: 1, Segments: []string{id}})
-	if err != nil || stored[0].Rows != 3 || len(stored[0].Archived) != 1 || !stored[0].Zones[0].Known {
-		t.Errorf("stored: %+v, %v", stored, err)
-	}
-	deleted, err := r.c.Deleted(t.Context(), wire.GetDeleted{Table: ledger.Table, Segment: id, Since: e.Since})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if rows, err := index.RowNumbers(deleted).Bitmap(); err != nil || rows.GetCardinality() != 1 || rows.Maximum() >= 3 {
-		t.Errorf("deleted: %v, %v", deleted, err)
-	}
-	if _, err := r.c.Query(t.Context(), &expr.Query{Table: "t", Segments: []string{id}, Stored: 1}); !fault.IsCode(err, fault.Archived) {
-		t.Errorf("the rows: %v", err)
-	}
+		ledger, err := r.Client.Ledger(t.Context(), wire.GetLedger{Name: "t"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		e := ledger.Entries[slices.IndexFunc(ledger.Entries, func(e wire.Entry) bool { return e.Until == 0 })]
+		id := catalog.SegmentID(e.Segment).String()
+		stored, err := r.Client.Stored(t.Context(), wire.GetStored{Table: ledger.Table, Schema: 1, Segments: []string{id}})
+		if err != nil || stored[0].Rows != 3 || len(stored[0].Archived) != 1 || !stored[0].Zones[0].Known {
+			t.Errorf("stored: %+v, %v", stored, err)
+		}
+		deleted, err := r.Client.Deleted(t.Context(), wire.GetDeleted{Table: ledger.Table, Segment: id, Since: e.Since})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if rows, err := index.RowNumbers(deleted).Bitmap(); err != nil || rows.GetCardinality() != 1 || rows.Maximum() >= 3 {
+			t.Errorf("deleted: %v, %v", deleted, err)
+		}
+		if _, err := r.Client.Query(t.Context(), &expr.Query{Table: "t", Segments: []string{id}, Stored: 1}); !fault.IsCode(err, fault.Archived) {
+			t.Errorf("the rows: %v", err)
+		}
+	})
 }
 
 func TestGatewaysKeepOnlyRealVersions(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.query("CREATE TABLE kept (id BIGINT)")
-	table, err := r.node.engine.Catalog.View().Table("kept")
+	r := testnode.StartWithDisks(t, 1)
+	r.Query("CREATE TABLE kept (id BIGINT)")
+	table, err := r.Engine.Catalog.View().Table("kept")
 	if err != nil {
 		t.Fatal(err)
 	}
 	id := fmt.Sprint(table.ID)
-	if err := r.c.KeepVersions(t.Context(), []wire.TableVersion{{Table: id, Version: -1}, {Table: id, Version: 1}, {Table: "99", Version: 1}}); err != nil {
+	if err := r.Client.KeepVersions(t.Context(), []wire.TableVersion{{Table: id, Version: -1}, {Table: id, Version: 1}, {Table: "99", Version: 1}}); err != nil {
 		t.Fatal(err)
 	}
-	if got := r.node.engine.PinnedVersions(); !slices.Equal(got, []catalog.TableVersion{{Table: table.ID, Version: 1}}) {
+	if got := r.Engine.PinnedVersions(); !slices.Equal(got, []catalog.TableVersion{{Table: table.ID, Version: 1}}) {
 		t.Errorf("in use: %v", got)
 	}
 }

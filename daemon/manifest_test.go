@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"bytes"
@@ -16,122 +16,115 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/catalog/manifest"
 	"github.com/tarnlake/tarn/daemon/catalog/replica"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 const spilledRows = 600
 
-func failOn(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // spill creates the table t with manifests. It adds 600 KB of views, so that checkpoints are incremental and a stop takes a Raft snapshot.
-func spill(t *testing.T, r *testNode) *testNode {
+func spill(t *testing.T, r *testnode.Node) *testnode.Node {
 	t.Helper()
-	makeTable(t, r.c)
-	r.append(0, spilledRows)
+	makeTable(t, r.Client)
+	appendRows(r, 0, spilledRows)
 	noise := make([]byte, 15_000)
 	for i := range 20 {
 		rand.Read(noise)
-		r.must(&catalog.CreateView{CreateView: wire.CreateView{Name: fmt.Sprint("v", i), Query: fmt.Sprintf("SELECT '%x'", noise)}})
+		r.Commit(&catalog.CreateView{CreateView: wire.CreateView{Name: fmt.Sprint("v", i), Query: fmt.Sprintf("SELECT '%x'", noise)}})
 	}
-	r.checkpoint()
-	if len(r.manifests()) == 0 {
+	r.Checkpoint()
+	if len(manifestsOf(r)) == 0 {
 		t.Fatal("the catalog has no manifests")
 	}
 	return r
 }
 
-func (c *testCluster) testNode(i int) *testNode {
-	return &testNode{t: c.t, dir: c.dirs[i], node: c.nodes[i], c: c.dial(i)}
-}
-
-func (r *testNode) manifests() []string { return r.node.engine.Catalog.View().Manifests().Names() }
+func manifestsOf(r *testnode.Node) []string { return r.Engine.Catalog.View().Manifests().Names() }
 
 // manifestDirs starts with the directory beside the Raft log.
-func (r *testNode) manifestDirs() []manifest.Dir { return r.node.engine.Catalog.Manifests.Dirs() }
+func manifestDirs(r *testnode.Node) []manifest.Dir { return r.Engine.Catalog.Manifests.Dirs() }
 
 // snapshotManifests returns the manifests of a stopped node's newest Raft snapshot.
-func (r *testNode) snapshotManifests() []string {
-	r.t.Helper()
-	found, err := replica.Inspect(nil, nodedir.RaftDir(r.dir))
-	failOn(r.t, err)
+func snapshotManifests(r *testnode.Node) []string {
+	r.T.Helper()
+	found, err := replica.Inspect(nil, nodedir.RaftDir(r.Config.Dir))
+	kit.NoError(r.T, err)
 	if found.State == nil || found.State.Manifests().Len() == 0 {
-		r.t.Fatalf("no Raft snapshot refers to manifests; problems: %v", found.Problems)
+		r.T.Fatalf("no Raft snapshot refers to manifests; problems: %v", found.Problems)
 	}
 	return found.State.Manifests().Names()
 }
 
-func (r *testNode) hasAllManifests(view *catalog.State) bool {
-	return !slices.ContainsFunc(r.manifestDirs(), func(d manifest.Dir) bool {
+func hasAllManifests(r *testnode.Node, view *catalog.State) bool {
+	return !slices.ContainsFunc(manifestDirs(r), func(d manifest.Dir) bool {
 		return slices.ContainsFunc(view.Manifests().Names(), func(name string) bool { return d.Verify(nil, name) != nil })
 	})
 }
 
-func (r *testNode) checkSum(rows int) {
-	r.t.Helper()
+func checkSum(r *testnode.Node, rows int) {
+	r.T.Helper()
 	want := fmt.Sprintf("[%d %d]", rows, rows*(rows-1)/2)
-	if got := r.count("SELECT count(*), sum(x) FROM t"); got != want {
-		r.t.Errorf("got %s; want %s", got, want)
+	if got := firstRow(r, "SELECT count(*), sum(x) FROM t"); got != want {
+		r.T.Errorf("got %s; want %s", got, want)
 	}
-	failOn(r.t, r.node.engine.Catalog.View().Check())
+	kit.NoError(r.T, r.Engine.Catalog.View().Check())
 }
 
 func TestManifestsAreRepairedFromDataDisks(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]func(t *testing.T, path string){
-		"lost":    func(t *testing.T, path string) { failOn(t, os.Remove(path)) },
+		"lost":    func(t *testing.T, path string) { kit.NoError(t, os.Remove(path)) },
 		"damaged": func(t *testing.T, path string) { flip(t, path, 16) }, // the end offset of the first page
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := spill(t, newTestNode(t, 1))
-			r.stop()
-			names := r.snapshotManifests()
+			r := spill(t, testnode.StartWithDisks(t, 1))
+			r.Stop()
+			names := snapshotManifests(r)
 			for _, name := range names {
-				damage(t, filepath.Join(r.manifestDirs()[0].Path, name))
+				damage(t, filepath.Join(manifestDirs(r)[0].Path, name))
 			}
-			if found := fsck(t, r.dir); len(found.Problems) != len(names) {
+			if found := fsck(t, r.Config.Dir); len(found.Problems) != len(names) {
 				t.Errorf("fsck found %+v; want %d damaged manifests", found.Problems, len(names))
 			}
 
-			r.start()
-			r.checkRows(spilledRows)
-			r.checkpoint()
-			r.node.engine.Catalog.Manifests.ScrubDisk(t.Context(), r.manifestDirs()[1].Disk())
-			r.until("repaired manifests", r.hasAllManifests)
+			r.Start()
+			checkRows(r, spilledRows)
+			r.Checkpoint()
+			r.Engine.Catalog.Manifests.ScrubDisk(t.Context(), manifestDirs(r)[1].Disk())
+			r.Until("repaired manifests", func(view *catalog.State) bool { return hasAllManifests(r, view) })
 		})
 	}
 }
 
 func TestManifestsAreFetchedFromPeers(t *testing.T) {
-	t.Parallel()
-	c := newTestCluster(t, 3)
-	for _, n := range c.nodes {
-		n.engine.StopMerging() // so that the peers keep the manifests
-	}
-	r := spill(t, c.testNode(2))
-	cfg := c.sameAddresses(2)
-	c.stop(2)
-	r.snapshotManifests()
-	for _, d := range r.manifestDirs() {
-		failOn(t, os.RemoveAll(d.Path))
-	}
+	testnode.Virtual(t, func(t *testing.T) {
+		c := testnode.NewCluster(t, 3)
+		for _, n := range c.Nodes {
+			n.Engine.StopMerging() // so that the peers keep the manifests
+		}
+		r := spill(t, c.Nodes[2])
+		cfg := c.SameAddresses(2)
+		c.Stop(2)
+		snapshotManifests(r)
+		for _, d := range manifestDirs(r) {
+			kit.NoError(t, os.RemoveAll(d.Path))
+		}
 
-	c.startWith(2, cfg)
-	r = c.testNode(2)
-	r.checkSum(spilledRows)
-	r.checkpoint()
-	r.until("fetched manifests", r.hasAllManifests)
+		c.StartWith(2, cfg)
+		r = c.Nodes[2]
+		checkSum(r, spilledRows)
+		r.Checkpoint()
+		r.Until("fetched manifests", func(view *catalog.State) bool { return hasAllManifests(r, view) })
+	})
 }
 
 func TestRecoveryFromIncrementalCheckpoint(t *testing.T) {
@@ -139,27 +132,27 @@ func TestRecoveryFromIncrementalCheckpoint(t *testing.T) {
 	for _, source := range []string{"disks", "export"} {
 		t.Run(source, func(t *testing.T) {
 			t.Parallel()
-			c := newTestCluster(t, 1)
-			r := spill(t, c.testNode(0))
-			r.append(spilledRows, spilledRows+200)
-			r.checkpoint()
+			c := testnode.NewCluster(t, 1)
+			r := spill(t, c.Nodes[0])
+			appendRows(r, spilledRows, spilledRows+200)
+			r.Checkpoint()
 			file := filepath.Join(t.TempDir(), "lake.checkpoint")
-			_, err := offline.ExportCheckpoint(t.Context(), nil, r.dir, file)
-			failOn(t, err)
-			c.stop(0)
-			disk := r.manifestDirs()[1]
+			_, err := offline.ExportCheckpoint(t.Context(), nil, r.Config.Dir, file)
+			kit.NoError(t, err)
+			c.Stop(0)
+			disk := manifestDirs(r)[1]
 			newestIncrement(t, disk.Disk())
 
-			failOn(t, os.RemoveAll(nodedir.RaftDir(r.dir)))
+			kit.NoError(t, os.RemoveAll(nodedir.RaftDir(r.Config.Dir)))
 			if source == "disks" {
-				_, err = offline.RecoverFromDisks(t.Context(), nil, r.dir, nil, yes)
+				_, err = offline.RecoverFromDisks(t.Context(), nil, r.Config.Dir, nil, yes)
 			} else {
-				failOn(t, os.RemoveAll(disk.Path))
-				_, err = offline.RecoverFromCheckpoint(t.Context(), nil, r.dir, file, yes)
+				kit.NoError(t, os.RemoveAll(disk.Path))
+				_, err = offline.RecoverFromCheckpoint(t.Context(), nil, r.Config.Dir, file, yes)
 			}
-			failOn(t, err)
-			c.start(0)
-			c.testNode(0).checkSum(spilledRows + 200)
+			kit.NoError(t, err)
+			c.Start(0)
+			checkSum(c.Nodes[0], spilledRows+200)
 		})
 	}
 }
@@ -168,18 +161,18 @@ func TestRecoveryFromIncrementalCheckpoint(t *testing.T) {
 func newestIncrement(t *testing.T, disk *tiering.Disk) (names []string, commands []byte) {
 	t.Helper()
 	paths, err := disk.Checkpoints()
-	failOn(t, err)
+	kit.NoError(t, err)
 	b, err := os.ReadFile(paths[0])
-	failOn(t, err)
+	kit.NoError(t, err)
 	if !bytes.HasPrefix(b, []byte("TARNINC")) {
 		t.Fatalf("%s is not incremental", paths[0])
 	}
-	failOn(t, manifest.Decode(b[16:], func(c *manifest.Codec) {
+	kit.NoError(t, manifest.Decode(b[16:], func(c *manifest.Codec) {
 		c.Strings(&names)
 		for _, block := range manifest.Slice(c, new([][]byte)) {
 			c.Bytes(&block)
 			plain, err := s2.Decode(nil, block)
-			failOn(t, err)
+			kit.NoError(t, err)
 			commands = append(commands, plain...)
 		}
 	}))
@@ -197,10 +190,10 @@ func decompressedPages(t *testing.T, d manifest.Dir, name string) (all []byte) {
 		}
 		if _, base, found := bytes.Cut(page, []byte("TARNCAT")); found {
 			z, err := zstd.NewReader(bytes.NewReader(base[1:]))
-			failOn(t, err)
+			kit.NoError(t, err)
 			page, err = io.ReadAll(z)
 			z.Close()
-			failOn(t, err)
+			kit.NoError(t, err)
 		}
 		all = append(all, page...)
 	}
@@ -208,24 +201,24 @@ func decompressedPages(t *testing.T, d manifest.Dir, name string) (all []byte) {
 
 func TestIncrementalCheckpointsHaveNoSecrets(t *testing.T) {
 	t.Parallel()
-	r := spill(t, newTestCluster(t, 1).testNode(0))
+	r := spill(t, testnode.NewCluster(t, 1).Nodes[0])
 	vault := &catalog.AddVault{Name: "offsite_tape", Place: t.TempDir(), Key: rand.Text()}
-	r.must(vault)
-	r.checkpoint()
-	r.append(spilledRows, spilledRows+10)
-	r.checkpoint()
+	r.Commit(vault)
+	r.Checkpoint()
+	appendRows(r, spilledRows, spilledRows+10)
+	r.Checkpoint()
 
-	d := r.manifestDirs()[1]
+	d := manifestDirs(r)[1]
 	_, plain := newestIncrement(t, d.Disk())
 	names, err := d.Names()
-	failOn(t, err)
+	kit.NoError(t, err)
 	for _, name := range names {
 		plain = append(plain, decompressedPages(t, d, name)...)
 	}
 	if !bytes.Contains(plain, []byte(vault.Name)) {
 		t.Fatal("the decompressed files lack the vault's name")
 	}
-	trust := r.node.engine.Catalog.View().Trust()
+	trust := r.Engine.Catalog.View().Trust()
 	for name, key := range map[string][]byte{"vault": []byte(vault.Key), "CA": trust.CAs[0].Key, "gossip": trust.GossipKeys[0]} {
 		if bytes.Contains(plain, key) || bytes.Contains(plain, base64.StdEncoding.AppendEncode(nil, key)) {
 			t.Errorf("the data disk has the %s key", name)
@@ -234,79 +227,79 @@ func TestIncrementalCheckpointsHaveNoSecrets(t *testing.T) {
 }
 
 func TestCheckpointOnNewDiskAtPathOfRemovedDisk(t *testing.T) {
-	t.Parallel()
-	r := spill(t, newTestNode(t, 4))
-	old := r.disk(r.disks[3].Path)
-	failOn(t, client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskDrain}))
-	r.until("an empty disk", func(view *catalog.State) bool { return slotsOn(view, old.ID) == 0 })
-	failOn(t, client.Do(t.Context(), r.c, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove}))
-	r.until("a released path", func(*catalog.State) bool {
-		r.node.disks.listMu.Lock()
-		defer r.node.disks.listMu.Unlock()
-		return !r.node.disks.isListed(old.Path)
-	})
+	testnode.Virtual(t, func(t *testing.T) {
+		r := spill(t, testnode.StartWithDisks(t, 4))
+		old := r.Disk(r.Config.Disks[3].Path)
+		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskDrain}))
+		r.Until("an empty disk", func(view *catalog.State) bool { return slotsOn(view, old.ID) == 0 })
+		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionSetDisk, wire.SetDisk{ID: old.ID, Change: wire.DiskRemove}))
+		r.Until("a released path", func(*catalog.State) bool {
+			return !slices.ContainsFunc(r.ListedDisks(), func(d nodedir.DiskEntry) bool { return d.ID == old.ID })
+		})
 
-	failOn(t, os.Rename(old.Path, old.Path+".removed"))
-	failOn(t, os.Mkdir(old.Path, 0o700))
-	failOn(t, client.Do(t.Context(), r.c, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: r.disk(r.disks[0].Path).ID, By: old.Path}))
-	r.stop()
-	disk, err := tiering.Mount(tiering.OSFS{}, old.Path, r.node.id.Cluster)
-	failOn(t, err)
-	if s, err := recovery.NewestOf(nil, []*tiering.Disk{disk}); s == nil {
-		t.Errorf("the new disk has no intact checkpoint: %v", err)
-	}
+		kit.NoError(t, os.Rename(old.Path, old.Path+".removed"))
+		kit.NoError(t, os.Mkdir(old.Path, 0o700))
+		kit.NoError(t, client.Do(t.Context(), r.Client, wire.ActionReplaceDisk, wire.ReplaceDisk{ID: r.Disk(r.Config.Disks[0].Path).ID, By: old.Path}))
+		r.Stop()
+		disk, err := tiering.Mount(tiering.OSFS{}, old.Path, r.ID.Cluster)
+		kit.NoError(t, err)
+		if s, err := recovery.NewestOf(nil, []*tiering.Disk{disk}); s == nil {
+			t.Errorf("the new disk has no intact checkpoint: %v", err)
+		}
+	})
 }
 
 func TestExportReadsManifestsBesideRaftLog(t *testing.T) {
 	t.Parallel()
-	r := spill(t, newTestNode(t, 1))
-	r.stop()
-	failOn(t, os.RemoveAll(r.manifestDirs()[1].Path))
-	_, err := offline.ExportCheckpoint(t.Context(), nil, r.dir, filepath.Join(t.TempDir(), "lake.checkpoint"))
-	failOn(t, err)
+	r := spill(t, testnode.StartWithDisks(t, 1))
+	r.Stop()
+	kit.NoError(t, os.RemoveAll(manifestDirs(r)[1].Path))
+	_, err := offline.ExportCheckpoint(t.Context(), nil, r.Config.Dir, filepath.Join(t.TempDir(), "lake.checkpoint"))
+	kit.NoError(t, err)
 }
 
 func TestFsckFindsDamagedCheckpointBase(t *testing.T) {
 	t.Parallel()
-	r := spill(t, newTestNode(t, 1))
-	r.stop()
-	names, _ := newestIncrement(t, r.manifestDirs()[1].Disk())
-	for _, d := range r.manifestDirs() {
+	r := spill(t, testnode.StartWithDisks(t, 1))
+	r.Stop()
+	names, _ := newestIncrement(t, manifestDirs(r)[1].Disk())
+	for _, d := range manifestDirs(r) {
 		path := filepath.Join(d.Path, names[0])
 		flip(t, path, 100)
-		if got := fmt.Sprint(fsck(t, r.dir).Problems); !strings.Contains(got, path) || strings.Contains(got, "restore a backup") {
+		if got := fmt.Sprint(fsck(t, r.Config.Dir).Problems); !strings.Contains(got, path) || strings.Contains(got, "restore a backup") {
 			t.Errorf("fsck found %s; want a problem with %s that needs no restore", got, path)
 		}
 	}
-	r.start()
-	r.checkRows(spilledRows)
+	r.Start()
+	checkRows(r, spilledRows)
 }
 
 func TestManifestsAreReadFromDrainingDisk(t *testing.T) {
 	t.Parallel()
-	r := spill(t, newTestNode(t, 2))
-	name := r.manifests()[0]
-	dirs := r.manifestDirs()
-	r.must(&catalog.SetDiskState{Disk: dirs[2].Disk().ID(), State: catalog.DiskDraining})
-	r.stop()
-	failOn(t, os.Rename(filepath.Join(dirs[1].Path, name), filepath.Join(dirs[2].Path, name))) // the stop has dropped that copy
-	failOn(t, os.Remove(filepath.Join(dirs[0].Path, name)))
-	_, err := r.node.engine.Catalog.Manifests.Content(name)
-	failOn(t, err)
+	r := spill(t, testnode.StartWithDisks(t, 2))
+	name := manifestsOf(r)[0]
+	dirs := manifestDirs(r)
+	r.Commit(&catalog.SetDiskState{Disk: dirs[2].Disk().ID(), State: catalog.DiskDraining})
+	r.Stop()
+	kit.NoError(t, os.Rename(filepath.Join(dirs[1].Path, name), filepath.Join(dirs[2].Path, name))) // the stop has dropped that copy
+	kit.NoError(t, os.Remove(filepath.Join(dirs[0].Path, name)))
+	_, err := r.Engine.Catalog.Manifests.Content(name)
+	kit.NoError(t, err)
 }
 
 // TestRecoveryFromRaftLog loses all copies of the manifests. The log still has every commit.
 func TestRecoveryFromRaftLog(t *testing.T) {
 	t.Parallel()
-	c := newTestCluster(t, 1)
-	r := spill(t, c.testNode(0))
-	c.stop(0)
-	r.snapshotManifests()
-	for _, d := range r.manifestDirs() {
-		failOn(t, os.RemoveAll(d.Path))
+	c := &testnode.Cluster{T: t, Config: daemon.Config{SnapshotEvery: 4096}}
+	c.Form(1)
+	r := spill(t, c.Nodes[0])
+	c.Stop(0)
+	snapshotManifests(r)
+	for _, d := range manifestDirs(r) {
+		kit.NoError(t, os.RemoveAll(d.Path))
 	}
-	_, err := offline.RecoverFromDisks(t.Context(), nil, r.dir, nil, yes)
-	failOn(t, err)
-	c.start(0)
-	c.testNode(0).checkSum(spilledRows)
+	_, err := offline.RecoverFromDisks(t.Context(), nil, r.Config.Dir, nil, yes)
+	kit.NoError(t, err)
+	c.Start(0)
+	checkSum(c.Nodes[0], spilledRows)
 }

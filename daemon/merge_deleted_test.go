@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"context"
@@ -19,21 +19,23 @@ import (
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestChangeTheSameRows: statements that change the same rows run one after the other, also while rows are
 // appended and merged.
 func TestChangeTheSameRows(t *testing.T) {
 	t.Parallel()
-	r := newMergingNode(t, 1, 16<<10)
-	makeTable(t, r.c)
-	r.append(0, 100)
+	r := testnode.StartMerging(t, 1, 16<<10)
+	makeTable(t, r.Client)
+	appendRows(r, 0, 100)
 	const each = 10
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
 			for range each {
-				result, err := r.c.SQL(t.Context(), "UPDATE t SET x = x + 1000 WHERE x % 10 = 3")
+				result, err := r.Client.SQL(t.Context(), "UPDATE t SET x = x + 1000 WHERE x % 10 = 3")
 				if err != nil {
 					t.Error(err)
 					return
@@ -46,12 +48,12 @@ func TestChangeTheSameRows(t *testing.T) {
 			}
 		})
 	}
-	r.append(100, 140)
+	appendRows(r, 100, 140)
 	wg.Wait()
-	if got := r.count("SELECT count(*), count(DISTINCT x % 1000), min(x % 10) FROM t"); got != "[140 140 0]" {
+	if got := firstRow(r, "SELECT count(*), count(DISTINCT x % 1000), min(x % 10) FROM t"); got != "[140 140 0]" {
 		t.Errorf("got %s; want 140 different rows", got)
 	}
-	if got := r.count("SELECT min(x), max(x) FROM t WHERE x % 10 = 3 AND x % 1000 < 100"); got != "[40003 40093]" {
+	if got := firstRow(r, "SELECT min(x), max(x) FROM t WHERE x % 10 = 3 AND x % 1000 < 100"); got != "[40003 40093]" {
 		t.Errorf("got %s; want rows that were changed 40 times", got)
 	}
 }
@@ -59,22 +61,23 @@ func TestChangeTheSameRows(t *testing.T) {
 // TestRebuildWithoutDeletedRows loads the rows on a disk without checkpoints. Rows that were deleted stay deleted, whether a
 // merge has left them out or not.
 func TestRebuildWithoutDeletedRows(t *testing.T) {
-	t.Parallel()
-	r := newMergingNode(t, 1, 16<<10)
-	makeTable(t, r.c)
-	r.append(0, 400)
-	r.untilMerged(1)
-	r.count("DELETE FROM t WHERE x % 10 = 3")
-	r.count("DELETE FROM t WHERE x % 10 = 4")
-	r.append(400, 800)
-	r.count("DELETE FROM t WHERE x % 10 = 5")
-	r.stop()
-	r.evictCatalog()
-	r.recoverFromDisks()
-	loadLaterRows(t, r.c)
-	if got := r.count("SELECT count(*), count(DISTINCT x), sum(CASE WHEN x % 10 = 5 THEN 1 ELSE 0 END) FROM t"); got != "[640 640 0]" {
-		t.Errorf("got %s; want 640 rows, each once", got)
-	}
+	testnode.Virtual(t, func(t *testing.T) {
+		r := testnode.StartMerging(t, 1, 16<<10)
+		makeTable(t, r.Client)
+		appendRows(r, 0, 400)
+		untilMerged(r, 1)
+		firstRow(r, "DELETE FROM t WHERE x % 10 = 3")
+		firstRow(r, "DELETE FROM t WHERE x % 10 = 4")
+		appendRows(r, 400, 800)
+		firstRow(r, "DELETE FROM t WHERE x % 10 = 5")
+		r.Stop()
+		evictCatalogOf(r)
+		r.RecoverFromDisks()
+		testnode.LoadLaterRows(t, r.Client)
+		if got := firstRow(r, "SELECT count(*), count(DISTINCT x), sum(CASE WHEN x % 10 = 5 THEN 1 ELSE 0 END) FROM t"); got != "[640 640 0]" {
+			t.Errorf("got %s; want 640 rows, each once", got)
+		}
+	})
 }
 
 // TestMergeCarriesDeletionsOver deletes rows while a merge runs: some rows, and all of one input. Others are deleted all
@@ -82,8 +85,8 @@ func TestRebuildWithoutDeletedRows(t *testing.T) {
 func TestMergeCarriesDeletionsOver(t *testing.T) {
 	t.Parallel()
 	for _, sorted := range [][]string{nil, {"x"}} {
-		r := newTestNode(t, 1)
-		if _, err := r.c.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted}); err != nil {
+		r := testnode.StartWithDisks(t, 1)
+		if _, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted}); err != nil {
 			t.Fatal(err)
 		}
 		for first := range 10 { // x of one segment are between those of others
@@ -91,26 +94,26 @@ func TestMergeCarriesDeletionsOver(t *testing.T) {
 			for x := first; x < 200; x += 10 {
 				values = append(values, fmt.Sprintf("(%d)", x))
 			}
-			r.count("INSERT INTO t VALUES " + strings.Join(values, ", "))
+			firstRow(r, "INSERT INTO t VALUES "+strings.Join(values, ", "))
 		}
-		table := r.table()
+		table := r.Table()
 		job := &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}
 
-		cfg := r.node.engine.MergeConfig(r.node.engine.Ingester())
+		cfg := r.Engine.MergeConfig(r.Engine.Ingester())
 		open := cfg.Open
 		var once sync.Once
 		stop := make(chan struct{})
 		var changes sync.WaitGroup
 		cfg.Open = func(ctx context.Context, s *catalog.Segment) (*format.Reader, error) {
 			once.Do(func() {
-				r.count("DELETE FROM t WHERE x % 10 = 3 OR x < 10")
+				firstRow(r, "DELETE FROM t WHERE x % 10 = 3 OR x < 10")
 				changes.Go(func() {
 					for n := 20; n < 100; n++ {
 						select {
 						case <-stop:
 							return
 						default:
-							r.count(fmt.Sprintf("DELETE FROM t WHERE x %% 100 = %d", n))
+							firstRow(r, fmt.Sprintf("DELETE FROM t WHERE x %% 100 = %d", n))
 						}
 					}
 				})
@@ -124,11 +127,11 @@ func TestMergeCarriesDeletionsOver(t *testing.T) {
 			t.Fatalf("%v: the merge ended with %+v, %v; want a version", sorted, done, err)
 		}
 
-		r.count("DELETE FROM t WHERE x % 100 >= 20")
-		if got := r.count("SELECT count(*), count(DISTINCT x), min(x), max(x) FROM t"); got != "[27 27 10 119]" {
+		firstRow(r, "DELETE FROM t WHERE x % 100 >= 20")
+		if got := firstRow(r, "SELECT count(*), count(DISTINCT x), min(x), max(x) FROM t"); got != "[27 27 10 119]" {
 			t.Errorf("%v: got %s; want the 27 rows that nobody has deleted", sorted, got)
 		}
-		if got := r.count("SELECT count(*) FROM t AS OF VERSION " + fmt.Sprint(table.Version)); got != "[200]" {
+		if got := firstRow(r, "SELECT count(*) FROM t AS OF VERSION "+fmt.Sprint(table.Version)); got != "[200]" {
 			t.Errorf("%v: the old version has %s rows; want 200", sorted, got)
 		}
 	}
@@ -137,20 +140,20 @@ func TestMergeCarriesDeletionsOver(t *testing.T) {
 // A statement holds a table while a merge holds its inputs, so each blocks the other's commit. The merge gives way at once.
 func TestMergeGivesWayToStatement(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	makeTable(t, r.c)
-	r.count("INSERT INTO t VALUES (1), (2)")
-	r.count("INSERT INTO t VALUES (3), (4)")
-	table := r.table()
-	engine := r.node.engine
+	r := testnode.StartWithDisks(t, 1)
+	makeTable(t, r.Client)
+	firstRow(r, "INSERT INTO t VALUES (1), (2)")
+	firstRow(r, "INSERT INTO t VALUES (3), (4)")
+	table := r.Table()
+	engine := r.Engine
 	cfg := engine.MergeConfig(engine.Ingester())
 	open := cfg.Open
-	deleteRow := sync.OnceFunc(func() { r.count("DELETE FROM t WHERE x = 1") })
+	deleteRow := sync.OnceFunc(func() { firstRow(r, "DELETE FROM t WHERE x = 1") })
 	var statement *ingest.Hold
 	cfg.Open = func(ctx context.Context, s *catalog.Segment) (*format.Reader, error) {
 		deleteRow()
 		if isDeletionFile := table.Segment(s.ID) == nil; isDeletionFile && statement == nil { // it is read under the merge's hold
-			statement = orPanic(engine.Ingester().HoldMerges(ctx, table.ID, r.table().Version))
+			statement = kit.Must(engine.Ingester().HoldMerges(ctx, table.ID, r.Table().Version))
 		}
 		return open(ctx, s)
 	}
@@ -168,93 +171,95 @@ func TestMergeGivesWayToStatement(t *testing.T) {
 // TestHoldMerges: while a statement runs, the segments that it reads are not merged. Newer ones are, and its commit does
 // not fail.
 func TestHoldMerges(t *testing.T) {
-	t.Parallel()
-	r := newMergingNode(t, 1, 16<<10)
-	makeTable(t, r.c)
-	r.append(0, 50)
-	load, _, err := r.node.engine.Ingester().NewStatement(t.Context(), "t", wire.Sent{}, access.Write)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := load.HoldMerges(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	table := load.Table()
-
-	r.append(50, 400)
-	r.until("newer segments to be merged", func(view *catalog.State) bool { return view.TableStore.MergedSince(table.ID, table.Version) })
-	for _, s := range table.Segments() {
-		if now, _ := r.node.engine.Catalog.View().TableStore.Current(table.ID, s.ID); now == nil {
-			t.Errorf("segment %s was merged, although a statement reads it", s.ID)
+	testnode.Virtual(t, func(t *testing.T) {
+		r := testnode.StartMerging(t, 1, 16<<10)
+		makeTable(t, r.Client)
+		appendRows(r, 0, 50)
+		load, _, err := r.Engine.Ingester().NewStatement(t.Context(), "t", wire.Sent{}, access.Write)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if err := load.Delete([]int64{deletion.RowID(0, 3), deletion.RowID(1, 0)}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := load.Commit(); err != nil {
-		t.Errorf("the commit fails: %v", err)
-	}
+		if err := load.HoldMerges(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		table := load.Table()
 
-	r.untilMerged(1)
-	if got := r.count("SELECT count(*), count(DISTINCT x) FROM t"); got != "[398 398]" {
-		t.Errorf("got %s; want 398 rows", got)
-	}
-	if held := r.node.engine.Catalog.View().HeldVersion(table.ID, time.Now()); held != 0 {
-		t.Errorf("version %d is held after the commit", held)
-	}
+		appendRows(r, 50, 400)
+		r.Until("newer segments to be merged", func(view *catalog.State) bool { return view.TableStore.MergedSince(table.ID, table.Version) })
+		for _, s := range table.Segments() {
+			if now, _ := r.Engine.Catalog.View().TableStore.Current(table.ID, s.ID); now == nil {
+				t.Errorf("segment %s was merged, although a statement reads it", s.ID)
+			}
+		}
+		if err := load.Delete([]int64{deletion.RowID(0, 3), deletion.RowID(1, 0)}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := load.Commit(); err != nil {
+			t.Errorf("the commit fails: %v", err)
+		}
+
+		untilMerged(r, 1)
+		if got := firstRow(r, "SELECT count(*), count(DISTINCT x) FROM t"); got != "[398 398]" {
+			t.Errorf("got %s; want 398 rows", got)
+		}
+		if held := r.Engine.Catalog.View().HeldVersion(table.ID, time.Now()); held != 0 {
+			t.Errorf("version %d is held after the commit", held)
+		}
+	})
 }
 
 // TestTransactionAfterMerges: merges replace the segments that transactions read, before these delete rows of them. A
 // transaction deletes the right rows, and none that somebody else has deleted.
 func TestTransactionAfterMerges(t *testing.T) {
-	t.Parallel()
-	for _, sorted := range [][]string{nil, {"x"}} {
-		r := newMergingNode(t, 1, 16<<10)
-		if _, err := r.c.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted}); err != nil {
-			t.Fatal(err)
-		}
-		r.append(0, 70)
-		var open []*client.Transaction
-		for range 3 {
-			tx, err := r.c.Begin(t.Context())
-			if err != nil {
+	testnode.Virtual(t, func(t *testing.T) {
+		for _, sorted := range [][]string{nil, {"x"}} {
+			r := testnode.StartMerging(t, 1, 16<<10)
+			if _, err := r.Client.CreateTable(t.Context(), wire.CreateTable{Name: "t", Fields: []schema.Field{{Name: "x", Type: arrow.PrimitiveTypes.Int64}}, SortBy: sorted}); err != nil {
 				t.Fatal(err)
 			}
-			open = append(open, tx)
-		}
-		base := r.table()
-		r.count("DELETE FROM t WHERE x = 50")
-		for last := range 3 { // merges of merged segments, too
-			r.append(70+100*last, 170+100*last)
-			r.untilMerged(1)
-		}
-		if !r.node.engine.Catalog.View().TableStore.MergedSince(base.ID, base.Version) {
-			t.Fatal("nothing was merged")
-		}
+			appendRows(r, 0, 70)
+			var open []*client.Transaction
+			for range 3 {
+				tx, err := r.Client.Begin(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				open = append(open, tx)
+			}
+			base := r.Table()
+			firstRow(r, "DELETE FROM t WHERE x = 50")
+			for last := range 3 { // merges of merged segments, too
+				appendRows(r, 70+100*last, 170+100*last)
+				untilMerged(r, 1)
+			}
+			if !r.Engine.Catalog.View().TableStore.MergedSince(base.ID, base.Version) {
+				t.Fatal("nothing was merged")
+			}
 
-		change := func(tx *client.Transaction, where string) error {
-			_, err := r.c.SQL(tx.In(t.Context()), "DELETE FROM t WHERE "+where)
-			return err
+			change := func(tx *client.Transaction, where string) error {
+				_, err := r.Client.SQL(tx.In(t.Context()), "DELETE FROM t WHERE "+where)
+				return err
+			}
+			if err := change(open[0], "x % 10 = 3"); err != nil {
+				t.Errorf("%v: rows that were merged: %v", sorted, err)
+			}
+			if err := change(open[1], "x = 50"); !fault.IsCode(err, fault.Conflict) {
+				t.Errorf("%v: a row that was deleted before the merge: %v", sorted, err)
+			}
+			if err := change(open[2], "x = 24"); err != nil {
+				t.Errorf("%v: another row: %v", sorted, err)
+			}
+			firstRow(r, "DELETE FROM t WHERE x = 24")
+			if err := open[0].Commit(t.Context()); err != nil {
+				t.Errorf("%v: %v", sorted, err)
+			}
+			if err := open[2].Commit(t.Context()); !fault.IsCode(err, fault.Conflict) {
+				t.Errorf("%v: the commit of a row that was deleted meanwhile: %v", sorted, err)
+			}
+			got := firstRow(r, "SELECT count(*), sum(CASE WHEN x % 10 = 3 AND x < 70 OR x = 50 OR x = 24 THEN 1 ELSE 0 END) FROM t")
+			if got != "[361 0]" {
+				t.Errorf("%v: got %s; want 361 rows, and none that was deleted", sorted, got)
+			}
 		}
-		if err := change(open[0], "x % 10 = 3"); err != nil {
-			t.Errorf("%v: rows that were merged: %v", sorted, err)
-		}
-		if err := change(open[1], "x = 50"); !fault.IsCode(err, fault.Conflict) {
-			t.Errorf("%v: a row that was deleted before the merge: %v", sorted, err)
-		}
-		if err := change(open[2], "x = 24"); err != nil {
-			t.Errorf("%v: another row: %v", sorted, err)
-		}
-		r.count("DELETE FROM t WHERE x = 24")
-		if err := open[0].Commit(t.Context()); err != nil {
-			t.Errorf("%v: %v", sorted, err)
-		}
-		if err := open[2].Commit(t.Context()); !fault.IsCode(err, fault.Conflict) {
-			t.Errorf("%v: the commit of a row that was deleted meanwhile: %v", sorted, err)
-		}
-		got := r.count("SELECT count(*), sum(CASE WHEN x % 10 = 3 AND x < 70 OR x = 50 OR x = 24 THEN 1 ELSE 0 END) FROM t")
-		if got != "[361 0]" {
-			t.Errorf("%v: got %s; want 361 rows, and none that was deleted", sorted, got)
-		}
-	}
+	})
 }

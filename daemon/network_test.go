@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"testing"
@@ -6,21 +6,22 @@ import (
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestUnknownNodesDuringStart checks that a starting node does not call unknown nodes
 // removed, because its catalog may be old.
 func TestUnknownNodesDuringStart(t *testing.T) {
 	t.Parallel()
-	c := newTestCluster(t, 1)
-	n := c.nodes[0]
+	c := testnode.NewCluster(t, 1)
+	n := c.Nodes[0]
 	stranger := auth.Peer{Identity: auth.Identity{Role: auth.Node, Name: uuid.NewString()}}
-	if err := n.network.check(stranger); !fault.IsCode(err, fault.Unauthenticated) {
+	if err := n.Guard().Check(stranger); !fault.IsCode(err, fault.Unauthenticated) {
 		t.Errorf("got %v; want that the stranger was removed", err)
 	}
-	n.serving.Store(false)
-	if err := n.network.check(stranger); !fault.IsCode(err, fault.Unavailable) {
+	n.SetServing(false)
+	if err := n.Guard().Check(stranger); !fault.IsCode(err, fault.Unavailable) {
 		t.Errorf("got %v; want that this node is starting", err)
 	}
-	n.serving.Store(true)
+	n.SetServing(true)
 }

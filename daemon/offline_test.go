@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"io/fs"
@@ -8,24 +8,27 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/daemon/storage/recovery"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // stoppedNode returns the directory of a stopped node with rows.
 func stoppedNode(t *testing.T) string {
 	t.Helper()
-	c := newTestCluster(t, 1)
-	c.createTable(0)
+	c := testnode.NewCluster(t, 1)
+	c.CreateNumbers(0)
 	for i := range int64(3) {
-		if err := c.append(0, 10*i, 10); err != nil {
+		if err := c.AppendNumbers(0, 10*i, 10); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.stop(0)
-	return c.dirs[0]
+	c.Stop(0)
+	return c.Dirs[0]
 }
 
 func fsck(t *testing.T, dir string) offline.FsckReport {
@@ -189,10 +192,8 @@ func TestFsckOfTheWrongPlace(t *testing.T) {
 	if got := content(t, empty); len(got) > 0 {
 		t.Errorf("fsck has made %v", got)
 	}
-	n, err := Start(t.Context(), Config{Dir: dir, Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := testnode.New(t, daemon.Config{Dir: dir})
+	kit.NoError(t, n.TryStart())
 	defer n.Close()
 	if _, err := offline.Fsck(t.Context(), nil, dir, nil); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("of a node that runs: %v; want a conflict", err)

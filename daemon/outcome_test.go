@@ -7,6 +7,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -27,10 +28,10 @@ func TestChangeDuringTransaction(t *testing.T) {
 		{"TRUNCATE t", "", "1|7"},
 		{"ALTER TABLE t RENAME TO u; INSERT INTO u VALUES (1, 5); ALTER TABLE u RENAME TO t", "same primary keys", "1|5 2|7"},
 	} {
-		must(t.Context(), t, c, "CREATE OR REPLACE TABLE t (id BIGINT PRIMARY KEY, v BIGINT NOT NULL)", "INSERT INTO t VALUES (1, 0), (2, 7)", "DELETE FROM t WHERE id = 1")
+		testnode.RunIn(t.Context(), t, c, "CREATE OR REPLACE TABLE t (id BIGINT PRIMARY KEY, v BIGINT NOT NULL)", "INSERT INTO t VALUES (1, 0), (2, 7)", "DELETE FROM t WHERE id = 1")
 		tx, in := begin(t, c)
-		must(in, t, c, "INSERT INTO t VALUES (1, 7)")
-		must(t.Context(), t, c, strings.Split(test.other, "; ")...)
+		testnode.RunIn(in, t, c, "INSERT INTO t VALUES (1, 7)")
+		testnode.RunIn(t.Context(), t, c, strings.Split(test.other, "; ")...)
 
 		err := tx.Commit(t.Context())
 		if (err == nil) != (test.conflict == "") || err != nil && !(fault.IsCode(err, fault.Conflict) && strings.Contains(err.Error(), test.conflict)) {
@@ -46,7 +47,7 @@ func TestChangeDuringTransaction(t *testing.T) {
 func TestRepeatedReturningInTransaction(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT)", "INSERT INTO t VALUES (1)")
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT)", "INSERT INTO t VALUES (1)")
 	tx, in := begin(t, c)
 	update := wire.Statement{SQL: "UPDATE t SET id = id + 1 RETURNING id", ID: "twice"}
 	if _, err := c.Execute(in, update); err != nil {
@@ -68,7 +69,7 @@ func TestTemporaryTableIsPrivate(t *testing.T) {
 	name := key.Schema() + ".secret"
 	own := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, string(key))
 	other := metadata.AppendToOutgoingContext(t.Context(), wire.SessionHeader, "user:two")
-	must(own, t, c, "CREATE SCHEMA "+key.Schema(), "CREATE TABLE "+name+" (id BIGINT)", "INSERT INTO "+name+" VALUES (1)", "CREATE TABLE plain (id BIGINT)")
+	testnode.RunIn(own, t, c, "CREATE SCHEMA "+key.Schema(), "CREATE TABLE "+name+" (id BIGINT)", "INSERT INTO "+name+" VALUES (1)", "CREATE TABLE plain (id BIGINT)")
 
 	for _, text := range []string{
 		"SELECT * FROM %s", "SELECT * FROM %s2", "DESCRIBE %s", "INSERT INTO %s VALUES (2)", "DELETE FROM %s", "DROP TABLE %s", "ALTER TABLE %s ADD v INT",
@@ -94,7 +95,7 @@ func TestTemporaryTableIsPrivate(t *testing.T) {
 		t.Errorf("listed: %v, %v", tables, err)
 	}
 
-	must(own, t, c, "DROP TABLE "+name)
+	testnode.RunIn(own, t, c, "DROP TABLE "+name)
 	if dropped, err := c.DroppedTables(own); err != nil || len(dropped) > 0 {
 		t.Errorf("kept for undrop: %v, %v", dropped, err)
 	}

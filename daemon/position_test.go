@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"fmt"
@@ -9,77 +9,71 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // beginBatch returns an open transaction that has inserted a row into the table p, and the result of moving its position.
-func (r *testNode) beginBatch(from, to string) (*client.Transaction, error) {
-	r.t.Helper()
-	tx, err := r.c.Begin(r.t.Context())
+func beginBatch(r *testnode.Node, from, to string) (*client.Transaction, error) {
+	r.T.Helper()
+	tx, err := r.Client.Begin(r.T.Context())
 	if err != nil {
-		r.t.Fatal(err)
+		r.T.Fatal(err)
 	}
-	ctx := tx.In(r.t.Context())
-	result, err := r.c.SQL(ctx, "INSERT INTO p VALUES ("+to+")")
+	ctx := tx.In(r.T.Context())
+	result, err := r.Client.SQL(ctx, "INSERT INTO p VALUES ("+to+")")
 	if err != nil {
-		r.t.Fatal(err)
+		r.T.Fatal(err)
 	}
 	for _, err := range result.Batches() {
-		r.wantCode(err, "")
+		r.WantCode(err, "")
 	}
-	return tx, client.Do(ctx, r.c, wire.ActionMovePosition, wire.MovePosition{Table: "p", Name: "source", From: from, To: to})
-}
-
-// wantCode expects an error code, or success if the code is "".
-func (r *testNode) wantCode(err error, code fault.Code) {
-	r.t.Helper()
-	if (err != nil || code != "") && !fault.IsCode(err, code) {
-		r.t.Fatalf("got %v; want %q", err, code)
-	}
+	return tx, client.Do(ctx, r.Client, wire.ActionMovePosition, wire.MovePosition{Table: "p", Name: "source", From: from, To: to})
 }
 
 // wantPositions compares a table's rows and positions.
-func (r *testNode) wantPositions(table, want string) {
-	r.t.Helper()
-	all, err := r.c.Positions(r.t.Context(), table)
-	got := r.query("SELECT x FROM " + table + " ORDER BY x")
+func wantPositions(r *testnode.Node, table, want string) {
+	r.T.Helper()
+	all, err := r.Client.Positions(r.T.Context(), table)
+	got := r.Query("SELECT x FROM " + table + " ORDER BY x")
 	for _, p := range all {
 		got = append(got, fmt.Sprintf("%s=%s%s", p.Name, p.Value, map[bool]string{true: "(lost)"}[p.Lost]))
 	}
 	if err != nil || strings.Join(got, " ") != want {
-		r.t.Fatalf("table %s has %q, %v; want %s", table, got, err, want)
+		r.T.Fatalf("table %s has %q, %v; want %s", table, got, err, want)
 	}
 }
 
 func TestPositionMovesWithRows(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
+	r := testnode.StartWithDisks(t, 1)
 	ctx := t.Context()
-	r.queries("CREATE TABLE p (x BIGINT)")
+	r.Queries("CREATE TABLE p (x BIGINT)")
 
-	first, err := r.beginBatch("", "1")
-	r.wantCode(err, "")
-	concurrent, err := r.beginBatch("", "1")
-	r.wantCode(err, "")
-	r.wantPositions("p", "")
-	r.wantCode(first.Commit(ctx), "")
-	r.wantCode(concurrent.Commit(ctx), fault.Conflict)
+	first, err := beginBatch(r, "", "1")
+	r.WantCode(err, "")
+	concurrent, err := beginBatch(r, "", "1")
+	r.WantCode(err, "")
+	wantPositions(r, "p", "")
+	r.WantCode(first.Commit(ctx), "")
+	r.WantCode(concurrent.Commit(ctx), fault.Conflict)
 
-	stale, err := r.beginBatch("0", "2")
-	r.wantCode(err, fault.Conflict)
-	r.wantCode(stale.Commit(ctx), fault.Conflict)
-	r.wantPositions("p", "1 source=1")
+	stale, err := beginBatch(r, "0", "2")
+	r.WantCode(err, fault.Conflict)
+	r.WantCode(stale.Commit(ctx), fault.Conflict)
+	wantPositions(r, "p", "1 source=1")
 
-	r.queries("DELETE FROM p")
-	_, err = r.c.RollbackTable(ctx, "p", expr.At{Version: 1})
-	r.wantCode(err, fault.InvalidArgument)
-	_, err = r.c.RollbackTable(ctx, "p", expr.At{Version: 2})
-	r.wantCode(err, "")
+	r.Queries("DELETE FROM p")
+	_, err = r.Client.RollbackTable(ctx, "p", expr.At{Version: 1})
+	r.WantCode(err, fault.InvalidArgument)
+	_, err = r.Client.RollbackTable(ctx, "p", expr.At{Version: 2})
+	r.WantCode(err, "")
 
-	r.queries("CREATE TABLE c CLONE p", "ALTER TABLE p RENAME TO q", "DROP TABLE q", "UNDROP TABLE q")
-	r.stop()
-	r.start()
-	r.wantPositions("c", "1")
-	r.wantPositions("q", "1 source=1")
+	r.Queries("CREATE TABLE c CLONE p", "ALTER TABLE p RENAME TO q", "DROP TABLE q", "UNDROP TABLE q")
+	r.Stop()
+	r.Start()
+	wantPositions(r, "c", "1")
+	wantPositions(r, "q", "1 source=1")
 }
 
 func TestPositionsInBackups(t *testing.T) {
@@ -87,60 +81,60 @@ func TestPositionsInBackups(t *testing.T) {
 	s := newSites(t)
 	r := s.primary
 	s.step("CREATE TABLE p (x BIGINT)", "INSERT INTO p VALUES (1)")
-	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "source", To: "1"}), "")
-	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "feed", To: "2", Retain: 2}), "")
+	r.WantCode(r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "source", To: "1"}), "")
+	r.WantCode(r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "feed", To: "2", Retain: 2}), "")
 	s.step()
-	s.second.wantPositions("p", "1 feed=2(lost) source=1")
-	if err := s.second.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "source", From: "1"}); err == nil {
+	wantPositions(s.second, "p", "1 feed=2(lost) source=1")
+	if err := s.second.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "source", From: "1"}); err == nil {
 		t.Error("a second site has dropped a position")
 	}
 
-	_, err := r.restore(wire.RestoreBackup{Vault: s.vault, Table: "p", As: "q"})
-	r.wantCode(err, "")
-	r.wantPositions("p", "1 feed=2 source=1")
-	r.wantPositions("q", "1 feed=2(lost) source=1")
+	_, err := r.Restore(wire.RestoreBackup{Vault: s.vault, Table: "p", As: "q"})
+	r.WantCode(err, "")
+	wantPositions(r, "p", "1 feed=2 source=1")
+	wantPositions(r, "q", "1 feed=2(lost) source=1")
 }
 
 func TestRollbackIntoTransactionOfPosition(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	tx := orPanic(r.c.Begin(t.Context()))
+	r := testnode.StartWithDisks(t, 1)
+	tx := kit.Must(r.Client.Begin(t.Context()))
 	in := tx.In(t.Context())
-	orPanic(trySQL(in, r.c, "CREATE TABLE p (x BIGINT)"))
-	orPanic(trySQL(in, r.c, "INSERT INTO p VALUES (1)"))
-	r.wantCode(client.Do(in, r.c, wire.ActionMovePosition, wire.MovePosition{Table: "p", Name: "source", To: "1"}), "")
-	r.wantCode(tx.Commit(t.Context()), "")
-	_, err := r.c.RollbackTable(t.Context(), "p", expr.At{Version: 1})
-	r.wantCode(err, fault.InvalidArgument)
+	kit.Must(testnode.TrySQL(in, r.Client, "CREATE TABLE p (x BIGINT)"))
+	kit.Must(testnode.TrySQL(in, r.Client, "INSERT INTO p VALUES (1)"))
+	r.WantCode(client.Do(in, r.Client, wire.ActionMovePosition, wire.MovePosition{Table: "p", Name: "source", To: "1"}), "")
+	r.WantCode(tx.Commit(t.Context()), "")
+	_, err := r.Client.RollbackTable(t.Context(), "p", expr.At{Version: 1})
+	r.WantCode(err, fault.InvalidArgument)
 }
 
 func TestRollbackToTheRowsOfAPosition(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.queries("CREATE TABLE p (x BIGINT)", "INSERT INTO p VALUES (1)")
-	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "source", To: "1"}), "")
-	orPanic(r.c.RollbackTable(t.Context(), "p", expr.At{Version: 2}))
-	r.queries("DELETE FROM p")
-	_, err := r.c.RollbackTable(t.Context(), "p", expr.At{Version: 1})
-	r.wantCode(err, fault.InvalidArgument)
-	orPanic(r.c.RollbackTable(t.Context(), "p", expr.At{Version: 2}))
-	r.wantPositions("p", "1 source=1")
+	r := testnode.StartWithDisks(t, 1)
+	r.Queries("CREATE TABLE p (x BIGINT)", "INSERT INTO p VALUES (1)")
+	r.WantCode(r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "source", To: "1"}), "")
+	kit.Must(r.Client.RollbackTable(t.Context(), "p", expr.At{Version: 2}))
+	r.Queries("DELETE FROM p")
+	_, err := r.Client.RollbackTable(t.Context(), "p", expr.At{Version: 1})
+	r.WantCode(err, fault.InvalidArgument)
+	kit.Must(r.Client.RollbackTable(t.Context(), "p", expr.At{Version: 2}))
+	wantPositions(r, "p", "1 source=1")
 }
 
 func TestEarlyExpiryKeepsPositions(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.queries("CREATE TABLE p (x BIGINT)", "INSERT INTO p VALUES (1)", "INSERT INTO p VALUES (2)")
-	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "behind", To: "2", Retain: 2}), "")
-	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "current", To: "3", Retain: 3}), "")
-	done := orPanic(client.Call(t.Context(), r.c, wire.ActionExpire, wire.Expire{Table: "p"}))
+	r := testnode.StartWithDisks(t, 1)
+	r.Queries("CREATE TABLE p (x BIGINT)", "INSERT INTO p VALUES (1)", "INSERT INTO p VALUES (2)")
+	r.WantCode(r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "behind", To: "2", Retain: 2}), "")
+	r.WantCode(r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "p", Name: "current", To: "3", Retain: 3}), "")
+	done := kit.Must(client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "p"}))
 	if got := fmt.Sprint(done.Versions, done.Positions); got != "1 [p/behind]" {
 		t.Errorf("expired versions and retaining positions: %s; want 1 and p/behind", got)
 	}
-	rows := r.query("SELECT table_name, name, value, retained_version, is_lost FROM system.positions ORDER BY name")
-	wantEqual(t, "system.positions", fmt.Sprint(rows), "[p|behind|2|2|false p|current|3|3|false]")
+	rows := r.Query("SELECT table_name, name, value, retained_version, is_lost FROM system.positions ORDER BY name")
+	kit.WantEqual(t, "system.positions", fmt.Sprint(rows), "[p|behind|2|2|false p|current|3|3|false]")
 
-	done = orPanic(client.Call(t.Context(), r.c, wire.ActionExpire, wire.Expire{Table: "p", Force: true}))
-	wantEqual(t, "forced expiry", fmt.Sprint(done.Versions, done.Positions, done.LostPositions), "1 [] [p/behind]")
-	wantEqual(t, "lost positions", execute(t, r.c, "SELECT name FROM system.positions WHERE is_lost"), "behind")
+	done = kit.Must(client.Call(t.Context(), r.Client, wire.ActionExpire, wire.Expire{Table: "p", Force: true}))
+	kit.WantEqual(t, "forced expiry", fmt.Sprint(done.Versions, done.Positions, done.LostPositions), "1 [] [p/behind]")
+	kit.WantEqual(t, "lost positions", testnode.Execute(t, r.Client, "SELECT name FROM system.positions WHERE is_lost"), "behind")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // mustSQL runs a statement and returns its rows as text.
@@ -23,25 +24,8 @@ func mustSQL(t *testing.T, c *client.Client, statement string) string {
 }
 
 func trySQL(t *testing.T, c *client.Client, statement string) (string, error) {
-	t.Helper()
-	rows, err := c.SQL(t.Context(), statement)
-	if err != nil {
-		return "", err
-	}
-	var lines []string
-	for batch, err := range rows.Batches() {
-		if err != nil {
-			return "", err
-		}
-		for i := range int(batch.NumRows()) {
-			var values []string
-			for _, col := range batch.Columns() {
-				values = append(values, col.ValueStr(i))
-			}
-			lines = append(lines, strings.Join(values, " "))
-		}
-	}
-	return strings.Join(lines, "\n"), nil
+	text, err := testnode.TrySQL(t.Context(), c, statement)
+	return strings.NewReplacer("|", " ", ";", "\n").Replace(text), err
 }
 
 // TestPrimaryKeyIsUnique sends rows with keys that exist, in all ways in which rows can arrive.

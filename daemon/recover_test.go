@@ -1,19 +1,19 @@
-package daemon
+package daemon_test
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 func yes(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil }
@@ -21,130 +21,130 @@ func yes(s offline.RecoveryPlan) (string, error) { return s.Cluster, nil }
 // TestRecoverLostMajority recovers the last of three voters, with all rows. A node with
 // the old catalog is rejected with a hint, and can rejoin with its data.
 func TestRecoverLostMajority(t *testing.T) {
-	t.Parallel()
-	c := newLoadedCluster(t, 3)
-	c.until("all replicas", func() bool {
-		for _, n := range c.nodes {
-			if n.engine.Catalog.View().Index() < c.nodes[0].engine.Catalog.View().Index() {
-				return false
+	testnode.Virtual(t, func(t *testing.T) {
+		c := newLoadedCluster(t, 3)
+		c.Until("all replicas", func() bool {
+			for _, n := range c.Nodes {
+				if n.Engine.Catalog.View().Index() < c.Nodes[0].Engine.Catalog.View().Index() {
+					return false
+				}
 			}
+			return true
+		})
+		old := make([]daemon.Config, 3)
+		for i := range old {
+			old[i] = c.SameAddresses(i)
 		}
-		return true
+		if _, err := offline.Recover(t.Context(), nil, c.Dirs[0], yes); !fault.IsCode(err, fault.Conflict) {
+			t.Errorf("of a node that runs: %v; want a conflict", err)
+		}
+		for i := range c.Nodes {
+			c.Stop(i)
+		}
+		wrong := func(offline.RecoveryPlan) (string, error) { return "yes", nil }
+		if _, err := offline.Recover(t.Context(), nil, c.Dirs[0], wrong); !fault.IsCode(err, fault.InvalidArgument) {
+			t.Errorf("with the wrong id: %v; want a refusal", err)
+		}
+		var seen offline.RecoveryPlan
+		done, err := offline.Recover(t.Context(), nil, c.Dirs[0], func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
+		if err != nil || done.Number != 1 || done.OldCatalog == "" {
+			t.Fatalf("recovery: %+v, %v", done, err)
+		}
+		if len(seen.Others) != 2 || seen.Catalog.Rows != 100+testnode.AgedRows || seen.Catalog.LastTerm == 0 || len(seen.Catalog.Voters) != 3 {
+			t.Errorf("shown was %+v; want 100 rows, 2 others, 3 voters", seen)
+		}
+		if problems := fsck(t, c.Dirs[0]).Problems; len(problems) > 0 {
+			t.Errorf("after the recovery: %+v", problems)
+		}
+
+		c.StartWith(0, old[0])
+		if rows, sum := sumsOn(c, 0); rows != 100 || sum != 99*100/2 {
+			t.Errorf("%d rows of sum %d; want 100 of %d", rows, sum, 99*100/2)
+		}
+		if got := c.Voters(); got != 1 {
+			t.Errorf("%d voters; want 1", got)
+		}
+
+		if err := testnode.New(t, old[1]).TryStart(); !fault.IsCode(err, fault.Conflict) {
+			t.Errorf("the node that was left behind starts: %v; want that the cluster was recovered without it", err)
+		}
+		if _, err := offline.Rejoin(t.Context(), nil, c.Dirs[0], false, yes); !fault.IsCode(err, fault.Conflict) {
+			t.Errorf("the survivor rejoins: %v; want a refusal", err)
+		}
+		if _, err := offline.Rejoin(t.Context(), nil, c.Dirs[1], false, wrong); !fault.IsCode(err, fault.InvalidArgument) {
+			t.Errorf("with the wrong id: %v; want a refusal", err)
+		}
+		if _, err := offline.Rejoin(t.Context(), nil, c.Dirs[1], false, yes); err != nil {
+			t.Fatal(err)
+		}
+		c.StartWith(1, old[1])
+		if rows, sum := sumsOn(c, 1); rows != 100 || sum != 99*100/2 {
+			t.Errorf("the node that is back sees %d rows of sum %d; want 100 of %d", rows, sum, 99*100/2)
+		}
+		if err := c.AppendNumbers(1, 100, 100); err != nil {
+			t.Fatal(err)
+		}
+		if rows, _ := sumsOn(c, 0); rows != 200 {
+			t.Errorf("%d rows; want 200", rows)
+		}
 	})
-	old := make([]Config, 3)
-	for i := range old {
-		old[i] = c.sameAddresses(i)
-	}
-	if _, err := offline.Recover(t.Context(), nil, c.dirs[0], yes); !fault.IsCode(err, fault.Conflict) {
-		t.Errorf("of a node that runs: %v; want a conflict", err)
-	}
-	for i := range c.nodes {
-		c.stop(i)
-	}
-	wrong := func(offline.RecoveryPlan) (string, error) { return "yes", nil }
-	if _, err := offline.Recover(t.Context(), nil, c.dirs[0], wrong); !fault.IsCode(err, fault.InvalidArgument) {
-		t.Errorf("with the wrong id: %v; want a refusal", err)
-	}
-	var seen offline.RecoveryPlan
-	done, err := offline.Recover(t.Context(), nil, c.dirs[0], func(s offline.RecoveryPlan) (string, error) { seen = s; return s.Cluster, nil })
-	if err != nil || done.Number != 1 || done.OldCatalog == "" {
-		t.Fatalf("recovery: %+v, %v", done, err)
-	}
-	if len(seen.Others) != 2 || seen.Catalog.Rows != 100 || seen.Catalog.LastTerm == 0 || len(seen.Catalog.Voters) != 3 {
-		t.Errorf("shown was %+v; want 100 rows, 2 others, 3 voters", seen)
-	}
-	if problems := fsck(t, c.dirs[0]).Problems; len(problems) > 0 {
-		t.Errorf("after the recovery: %+v", problems)
-	}
-
-	c.startWith(0, old[0])
-	if rows, sum := c.sums(0); rows != 100 || sum != 99*100/2 {
-		t.Errorf("%d rows of sum %d; want 100 of %d", rows, sum, 99*100/2)
-	}
-	if got := c.voters(); got != 1 {
-		t.Errorf("%d voters; want 1", got)
-	}
-
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	if n, err := Start(ctx, old[1]); !fault.IsCode(err, fault.Conflict) {
-		t.Errorf("the node that was left behind starts: %v, %v; want that the cluster was recovered without it", n, err)
-	}
-	if _, err := offline.Rejoin(t.Context(), nil, c.dirs[0], false, yes); !fault.IsCode(err, fault.Conflict) {
-		t.Errorf("the survivor rejoins: %v; want a refusal", err)
-	}
-	if _, err := offline.Rejoin(t.Context(), nil, c.dirs[1], false, wrong); !fault.IsCode(err, fault.InvalidArgument) {
-		t.Errorf("with the wrong id: %v; want a refusal", err)
-	}
-	if _, err := offline.Rejoin(t.Context(), nil, c.dirs[1], false, yes); err != nil {
-		t.Fatal(err)
-	}
-	c.startWith(1, old[1])
-	if rows, sum := c.sums(1); rows != 100 || sum != 99*100/2 {
-		t.Errorf("the node that is back sees %d rows of sum %d; want 100 of %d", rows, sum, 99*100/2)
-	}
-	if err := c.append(1, 100, 100); err != nil {
-		t.Fatal(err)
-	}
-	if rows, _ := c.sums(0); rows != 200 {
-		t.Errorf("%d rows; want 200", rows)
-	}
 }
 
 // TestRecoveredNodeLeavesOldCluster recovers a node that was only separated from a
 // healthy majority. The others never accept it, until it drops its recovery and rejoins.
 func TestRecoveredNodeLeavesOldCluster(t *testing.T) {
-	t.Parallel()
-	c := newLoadedCluster(t, 3)
-	all := make([]Config, 3)
-	for i := range all {
-		all[i] = c.sameAddresses(i)
-	}
-	cfg := all[0]
-	c.stop(0)
-	c.leader() // of the other two
-	c.createdElsewhere()
-	if _, err := offline.Recover(t.Context(), nil, c.dirs[0], yes); err != nil {
-		t.Fatal(err)
-	}
-	c.startWith(0, cfg)
-	if _, err := c.nodes[0].engine.Catalog.View().Table("elsewhere"); !fault.IsCode(err, fault.TableNotFound) {
-		t.Errorf("a table of the other line: %v; want that it is not there", err)
-	}
-	if c.nodes[0].engine.Catalog.Leader() != c.nodes[0].id.Node {
-		t.Errorf("the recovered node follows %q; want itself", c.nodes[0].engine.Catalog.Leader())
-	}
-	for i := 1; i < 3; i++ { // they meet a later recovery, and stop
-		n := c.nodes[i]
-		c.nodes[i] = nil
-		if err := n.Wait(); !fault.IsCode(err, fault.Conflict) {
-			t.Errorf("node %d ended with %v; want that it was left behind", i, err)
+	testnode.Virtual(t, func(t *testing.T) {
+		c := newLoadedCluster(t, 3)
+		all := make([]daemon.Config, 3)
+		for i := range all {
+			all[i] = c.SameAddresses(i)
 		}
-	}
+		cfg := all[0]
+		c.Stop(0)
+		c.Leader() // of the other two
+		createdElsewhere(c)
+		if _, err := offline.Recover(t.Context(), nil, c.Dirs[0], yes); err != nil {
+			t.Fatal(err)
+		}
+		c.StartWith(0, cfg)
+		if _, err := c.Nodes[0].Engine.Catalog.View().Table("elsewhere"); !fault.IsCode(err, fault.TableNotFound) {
+			t.Errorf("a table of the other line: %v; want that it is not there", err)
+		}
+		if c.Nodes[0].Engine.Catalog.Leader() != c.Nodes[0].ID.Node {
+			t.Errorf("the recovered node follows %q; want itself", c.Nodes[0].Engine.Catalog.Leader())
+		}
+		for i := 1; i < 3; i++ { // they meet a later recovery, and stop
+			n := c.Nodes[i]
+			c.Nodes[i] = nil
+			if err := n.Wait(); !fault.IsCode(err, fault.Conflict) {
+				t.Errorf("node %d ended with %v; want that it was left behind", i, err)
+			}
+		}
 
-	c.stop(0)
-	if _, err := offline.Rejoin(t.Context(), nil, c.dirs[0], false, yes); !fault.IsCode(err, fault.Conflict) {
-		t.Errorf("the only voter that it knows of rejoins: %v; want a refusal", err)
-	}
-	if _, err := offline.Rejoin(t.Context(), nil, c.dirs[0], true, yes); err != nil {
-		t.Fatal(err)
-	}
-	var starts sync.WaitGroup
-	for i := range all {
-		starts.Go(func() { c.startWith(i, all[i]) })
-	}
-	starts.Wait()
-	if _, err := c.nodes[0].engine.Catalog.View().Table("elsewhere"); err != nil {
-		t.Errorf("the node that has given its recovery up: %v", err)
-	}
+		c.Stop(0)
+		if _, err := offline.Rejoin(t.Context(), nil, c.Dirs[0], false, yes); !fault.IsCode(err, fault.Conflict) {
+			t.Errorf("the only voter that it knows of rejoins: %v; want a refusal", err)
+		}
+		if _, err := offline.Rejoin(t.Context(), nil, c.Dirs[0], true, yes); err != nil {
+			t.Fatal(err)
+		}
+		var starts sync.WaitGroup
+		for i := range all {
+			starts.Go(func() { c.StartWith(i, all[i]) })
+		}
+		starts.Wait()
+		if _, err := c.Nodes[0].Engine.Catalog.View().Table("elsewhere"); err != nil {
+			t.Errorf("the node that has given its recovery up: %v", err)
+		}
+	})
 }
 
 // createdElsewhere creates a table through node 1.
-func (c *testCluster) createdElsewhere() {
-	c.t.Helper()
-	_, err := c.nodes[1].engine.Catalog.Change(c.t.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "elsewhere", Fields: c.view(1).Tables()[0].Schema.Fields}}})
+func createdElsewhere(c *testnode.Cluster) {
+	c.T.Helper()
+	_, err := c.Nodes[1].Engine.Catalog.Change(c.T.Context(), catalog.Command{Change: &catalog.CreateTable{CreateTable: wire.CreateTable{Name: "elsewhere", Fields: c.View(1).Tables()[0].Schema.Fields}}})
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 }
 
@@ -164,41 +164,41 @@ func TestRecoverRefuses(t *testing.T) {
 // that were acknowledged later are not garbage, and are found on the disks.
 func TestOldCatalogIsRejected(t *testing.T) {
 	t.Parallel()
-	c := &testCluster{t: t, disks: 1}
-	c.form(1)
-	c.createTable(0)
+	c := &testnode.Cluster{T: t, Disks: 1}
+	c.Form(1)
+	c.CreateNumbers(0)
 	add := func(from int64) {
 		t.Helper()
-		if err := c.append(0, from, 100); err != nil {
+		if err := c.AppendNumbers(0, from, 100); err != nil {
 			t.Fatal(err)
 		}
 	}
 	add(0)
-	c.stop(0)
-	log := nodedir.RaftDir(c.dirs[0])
+	c.Stop(0)
+	log := nodedir.RaftDir(c.Dirs[0])
 	backup := filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(backup, os.DirFS(log)); err != nil {
 		t.Fatal(err)
 	}
-	c.start(0)
+	c.Start(0)
 	add(100)
-	if err := c.nodes[0].engine.Checkpoints.Save(); err != nil {
+	if err := c.Nodes[0].Engine.Checkpoints.Save(); err != nil {
 		t.Fatal(err)
 	}
 	add(200)
-	c.stop(0)
+	c.Stop(0)
 	if err := errors.Join(os.RemoveAll(log), os.CopyFS(log, os.DirFS(backup))); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := Start(t.Context(), c.config(0)); !fault.IsCode(err, fault.Conflict) {
-		t.Fatalf("with the older catalog: %v, %v; want a refusal", n, err)
+	if err := testnode.New(t, c.ConfigOf(0)).TryStart(); !fault.IsCode(err, fault.Conflict) {
+		t.Fatalf("with the older catalog: %v; want a refusal", err)
 	}
-	done, err := offline.RecoverFromDisks(t.Context(), nil, c.dirs[0], nil, yes)
+	done, err := offline.RecoverFromDisks(t.Context(), nil, c.Dirs[0], nil, yes)
 	if err != nil || done.Number != 1 {
 		t.Fatalf("%+v, %v; want recovery 1", done, err)
 	}
-	c.start(0)
-	if rows, sum := c.sums(0); rows != 300 || sum != 299*300/2 {
+	c.Start(0)
+	if rows, sum := sumsOn(c, 0); rows != 300 || sum != 299*300/2 {
 		t.Errorf("%d rows of sum %d; want 300 of %d", rows, sum, 299*300/2)
 	}
 }

@@ -1,25 +1,29 @@
-package daemon
+package daemon_test
 
 import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/sql"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestRenamedDuringTransaction: a transaction's rows do not follow their table to another name.
 func TestRenamedDuringTransaction(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.query("CREATE TABLE t (id INT)")
-	tx := orPanic(r.c.Begin(t.Context()))
-	orPanic(trySQL(tx.In(t.Context()), r.c, "INSERT INTO t VALUES (1)"))
-	r.queries("ALTER TABLE t RENAME TO old", "CREATE TABLE t CLONE old")
-	r.wantCode(tx.Commit(t.Context()), fault.Conflict)
-	if rows := r.query("SELECT id FROM old"); len(rows) > 0 {
+	r := testnode.StartWithDisks(t, 1)
+	r.Query("CREATE TABLE t (id INT)")
+	tx := kit.Must(r.Client.Begin(t.Context()))
+	kit.Must(testnode.TrySQL(tx.In(t.Context()), r.Client, "INSERT INTO t VALUES (1)"))
+	r.Queries("ALTER TABLE t RENAME TO old", "CREATE TABLE t CLONE old")
+	r.WantCode(tx.Commit(t.Context()), fault.Conflict)
+	if rows := r.Query("SELECT id FROM old"); len(rows) > 0 {
 		t.Errorf("the renamed table has the rows %v", rows)
 	}
 }
@@ -28,14 +32,11 @@ func TestRenamedDuringTransaction(t *testing.T) {
 // rows. Ids of rows of one table must not delete rows of the other.
 func TestRenamedMeanwhile(t *testing.T) {
 	t.Parallel()
-	n, err := Start(t.Context(), Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := testnode.Start(t, daemon.Config{})
 	defer n.Close()
 
 	var before func() // the next query
-	node := n.api.Statements(t.Context())
+	node := n.API.Statements(auth.AsNode(t.Context()))
 	query := node.Query
 	node.Query = func(request wire.Forwarded, out flight.FlightService_DoGetServer) error {
 		if f := before; f != nil {
@@ -67,7 +68,7 @@ func TestRenamedMeanwhile(t *testing.T) {
 	if r := run("DELETE FROM a WHERE id = 3"); r.Rows != 1 {
 		t.Errorf("%d rows are deleted; want 1", r.Rows)
 	}
-	view := n.engine.Catalog.View()
+	view := n.Engine.Catalog.View()
 	for name, want := range map[string]int64{"a": 1, "old": 3} {
 		now, err := view.Snapshot(name, expr.At{})
 		if err != nil {

@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"context"
@@ -13,76 +13,51 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 )
 
 // sumAsOf returns sum(x) of a table at a time.
 func sumAsOf(ctx context.Context, c *client.Client, table string, at time.Time) (string, error) {
-	return valueOf(ctx, c, fmt.Sprintf("SELECT sum(x) FROM %s AS OF TIMESTAMP '%s'", table, at.UTC().Format(time.RFC3339Nano)))
-}
-
-// valueOf runs a statement, and returns the first value of its result.
-func valueOf(ctx context.Context, c *client.Client, statement string) (value string, _ error) {
-	rows, err := c.SQL(ctx, statement)
-	if err != nil {
-		return "", err
-	}
-	for batch, err := range rows.Batches() {
-		if err != nil {
-			return "", err
-		}
-		if batch.NumRows() > 0 {
-			value = batch.Column(0).ValueStr(0)
-		}
-	}
-	return value, nil
-}
-
-// mustRun runs statements, each of which has to succeed.
-func mustRun(ctx context.Context, t *testing.T, c *client.Client, statements ...string) {
-	t.Helper()
-	for _, statement := range statements {
-		if _, err := valueOf(ctx, c, statement); err != nil {
-			t.Fatalf("%s: %v", statement, err)
-		}
-	}
+	return testnode.TryValue(ctx, c, fmt.Sprintf("SELECT sum(x) FROM %s AS OF TIMESTAMP '%s'", table, at.UTC().Format(time.RFC3339Nano)))
 }
 
 // TestRemovedRowsCanBeBroughtBack removes more rows than any space budget allows, and rolls back after 40 minutes.
 func TestRemovedRowsCanBeBroughtBack(t *testing.T) {
 	t.Parallel()
-	f := &fakeClock{}
-	r := &testNode{t: t, dir: t.TempDir(), clock: f.config()}
-	r.addDisks(1)
-	r.start()
-	makeTable(t, r.c)
+	f := &testnode.FakeClock{}
+	r := testnode.NewManual(t, daemon.Config{Clock: f.Config()})
+	r.AddDisks(1)
+	r.Start()
+	makeTable(t, r.Client)
 	b := array.NewInt64Builder(memory.DefaultAllocator)
 	for range 200_000 {
 		b.Append(rand.Int64())
 	}
-	if _, err := r.c.Append(t.Context(), "t", array.NewRecordBatch(tenFrom(0).Schema(), []arrow.Array{b.NewArray()}, 200_000)); err != nil {
+	if _, err := r.Client.Append(t.Context(), "t", array.NewRecordBatch(tenFrom(0).Schema(), []arrow.Array{b.NewArray()}, 200_000)); err != nil {
 		t.Fatal(err)
 	}
 
 	const query = "SELECT count(*), max(x) FROM t"
-	want := r.count(query)
+	want := firstRow(r, query)
 	for _, statement := range []string{"DELETE FROM t", "TRUNCATE t", "INSERT OVERWRITE t VALUES (1)"} {
-		before, err := r.c.Table(t.Context(), "t", expr.At{})
+		before, err := r.Client.Table(t.Context(), "t", expr.At{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustRun(t.Context(), t, r.c, statement)
-		f.passed.Add(int64(40 * time.Minute))
-		r.node.engine.Expire(t.Context())
+		testnode.RunIn(t.Context(), t, r.Client, statement)
+		f.Passed.Add(int64(40 * time.Minute))
+		r.Engine.Expire(t.Context())
 
-		old, err := client.Call(t.Context(), r.c, wire.ActionOldVersions, wire.GetTable{Name: "t"})
+		old, err := client.Call(t.Context(), r.Client, wire.ActionOldVersions, wire.GetTable{Name: "t"})
 		if err != nil || old.Tables[0].Bytes != before.Bytes {
 			t.Errorf("old versions after %s: got %+v, %v; want %d bytes", statement, old, err, before.Bytes)
 		}
-		mustRun(t.Context(), t, r.c, fmt.Sprint("RESTORE TABLE t TO VERSION AS OF ", before.Version))
-		if got := r.count(query); got != want {
+		testnode.RunIn(t.Context(), t, r.Client, fmt.Sprint("RESTORE TABLE t TO VERSION AS OF ", before.Version))
+		if got := firstRow(r, query); got != want {
 			t.Errorf("after %s and a rollback: got %s; want %s", statement, got, want)
 		}
 	}
@@ -91,31 +66,31 @@ func TestRemovedRowsCanBeBroughtBack(t *testing.T) {
 // TestAsOfTwoTables changes two tables in the same transactions. One keeps fewer versions, and then fails instead of giving another state.
 func TestAsOfTwoTables(t *testing.T) {
 	t.Parallel()
-	f := &fakeClock{}
-	r := &testNode{t: t, dir: t.TempDir(), clock: f.config()}
-	r.addDisks(1)
-	r.start()
-	mustRun(t.Context(), t, r.c, "CREATE TABLE a (x BIGINT) WITH (retain_versions = 2)", "INSERT INTO a VALUES (0)", "CREATE TABLE b AS SELECT * FROM a")
+	f := &testnode.FakeClock{}
+	r := testnode.NewManual(t, daemon.Config{Clock: f.Config()})
+	r.AddDisks(1)
+	r.Start()
+	testnode.RunIn(t.Context(), t, r.Client, "CREATE TABLE a (x BIGINT) WITH (retain_versions = 2)", "INSERT INTO a VALUES (0)", "CREATE TABLE b AS SELECT * FROM a")
 	var times []time.Time
 	for i := range 8 { // overwrites, because an UPDATE pins the version that it read for a minute of real time
-		tx, err := r.c.Begin(t.Context())
+		tx, err := r.Client.Begin(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustRun(tx.In(t.Context()), t, r.c, fmt.Sprintf("INSERT OVERWRITE a VALUES (%d)", i+1), fmt.Sprintf("INSERT OVERWRITE b VALUES (%d)", i+1))
+		testnode.RunIn(tx.In(t.Context()), t, r.Client, fmt.Sprintf("INSERT OVERWRITE a VALUES (%d)", i+1), fmt.Sprintf("INSERT OVERWRITE b VALUES (%d)", i+1))
 		if err := tx.Commit(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		times = append(times, r.node.engine.Catalog.Now())
-		f.passed.Add(int64(20 * time.Second))
+		times = append(times, r.Engine.Catalog.Now())
+		f.Passed.Add(int64(20 * time.Second))
 	}
-	f.passed.Add(int64(time.Hour))
-	r.node.engine.Expire(t.Context())
+	f.Passed.Add(int64(time.Hour))
+	r.Engine.Expire(t.Context())
 
 	failed := 0
 	for i, at := range times {
 		for _, table := range []string{"a", "b"} {
-			got, err := sumAsOf(t.Context(), r.c, table, at)
+			got, err := sumAsOf(t.Context(), r.Client, table, at)
 			if fault.IsCode(err, fault.VersionNotFound) && strings.Contains(err.Error(), "nearest kept time") && table == "a" {
 				failed++
 			} else if err != nil || got != fmt.Sprint(i+1) {
@@ -131,86 +106,88 @@ func TestAsOfTwoTables(t *testing.T) {
 // TestAsOfNow reads times after the last commit. An answer is final, and has no uncommitted rows.
 func TestAsOfNow(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	makeTable(t, r.c)
-	r.append(0, 10)
-	tx, err := r.c.Begin(t.Context())
+	r := testnode.StartWithDisks(t, 1)
+	makeTable(t, r.Client)
+	appendRows(r, 0, 10)
+	tx, err := r.Client.Begin(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	inside := tx.In(t.Context())
-	mustRun(inside, t, r.c, "INSERT INTO t VALUES (100)")
+	testnode.RunIn(inside, t, r.Client, "INSERT INTO t VALUES (100)")
 
 	soon := time.Now().Add(20 * time.Millisecond)
 	for _, ctx := range []context.Context{inside, t.Context()} {
-		if got, err := sumAsOf(ctx, r.c, "t", soon); got != "45" || !r.node.engine.Catalog.View().Time().After(soon) {
+		if got, err := sumAsOf(ctx, r.Client, "t", soon); got != "45" || !r.Engine.Catalog.View().Time().After(soon) {
 			t.Errorf("got %s, %v; want 45, and that later commits get a later time", got, err)
 		}
 	}
-	r.append(10, 20)
-	if _, err := sumAsOf(inside, r.c, "t", time.Now()); !fault.IsCode(err, fault.VersionNotFound) {
+	appendRows(r, 10, 20)
+	if _, err := sumAsOf(inside, r.Client, "t", time.Now()); !fault.IsCode(err, fault.VersionNotFound) {
 		t.Errorf("a commit after the transaction's snapshot: got %v; want VERSION_NOT_FOUND", err)
 	}
-	if _, err := sumAsOf(t.Context(), r.c, "t", time.Now().Add(time.Hour)); err == nil || !strings.Contains(err.Error(), "future") {
+	if _, err := sumAsOf(t.Context(), r.Client, "t", time.Now().Add(time.Hour)); err == nil || !strings.Contains(err.Error(), "future") {
 		t.Errorf("in an hour: got %v; want an error about the future", err)
 	}
 }
 
 // TestExpireNeedsRunningQueries: no version expires while a node that may read it does not answer.
 func TestExpireNeedsRunningQueries(t *testing.T) {
-	t.Parallel()
-	c := newLoadedCluster(t, 3)
-	leader := c.leader()
-	admin := c.dial(leader)
-	mustRun(t.Context(), t, admin, "TRUNCATE t")
-	silent := c.nodes[(leader+1)%3]
-	silent.grpc.Stop()
+	testnode.Virtual(t, func(t *testing.T) {
+		c := newLoadedCluster(t, 3)
+		leader := c.Leader()
+		admin := c.Dial(leader)
+		testnode.RunIn(t.Context(), t, admin, "TRUNCATE t")
+		silent := c.Nodes[(leader+1)%3]
+		silent.StopGRPC()
 
-	_, err := client.Call(t.Context(), admin, wire.ActionExpire, wire.Expire{All: true})
-	if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), silent.cfg.Name) {
-		t.Errorf("got %v; want UNAVAILABLE that names the node", err)
-	}
+		_, err := client.Call(t.Context(), admin, wire.ActionExpire, wire.Expire{All: true})
+		if !fault.IsCode(err, fault.Unavailable) || !strings.Contains(err.Error(), silent.Config.Name) {
+			t.Errorf("got %v; want UNAVAILABLE that names the node", err)
+		}
+	})
 }
 
 // TestExpireOnFullDisks frees the space of old versions and dropped tables on all nodes, except for versions that a transaction has pinned.
 func TestExpireOnFullDisks(t *testing.T) {
-	t.Parallel()
-	c := newLoadedCluster(t, 3)
-	ctx := t.Context()
-	admin := c.dial(0)
-	mustRun(ctx, t, admin, "CREATE TABLE u AS SELECT * FROM t", "DROP TABLE u")
-	tx, err := c.dial(1).Begin(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	mustRun(ctx, t, admin, "TRUNCATE t")
-	var disks []*tiering.Disk
-	for i := range 3 {
-		disks = append(disks, c.nodes[i].engine.Shards.LocalDisks()...)
-	}
-	for _, m := range disks {
-		m.SetWatermarks(tiering.Watermarks{0, 0, 0, 1e-9}) // every disk is fuller than that
-	}
-	if err := c.append(0, 0, 1); !fault.IsCode(err, fault.DiskFull) || !strings.Contains(fault.FromError(err).Hint, "tarn table expire --all") {
-		t.Errorf("got %v; want DISK_FULL that names the command", err)
-	}
-
-	all := wire.Expire{All: true}
-	if got, err := client.Call(ctx, admin, wire.ActionExpire, all); err != nil || got.Kept != 1 {
-		t.Errorf("got %+v, %v; want that the transaction's version stays", got, err)
-	}
-	if err := tx.Rollback(ctx); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := client.Call(ctx, admin, wire.ActionExpire, all); err != nil || got.Versions != 1 || got.Unreached != nil {
-		t.Errorf("got %+v, %v; want that its version expires", got, err)
-	}
-	for _, m := range disks {
-		if trash, err := m.Deleted(); err != nil || len(trash) > 0 || shardsIn(t, m.Dir()) > 0 {
-			t.Errorf("disk %s has %d shards, and trash %v, %v; want none", m.ID(), shardsIn(t, m.Dir()), trash, err)
+	testnode.Virtual(t, func(t *testing.T) {
+		c := newLoadedCluster(t, 3)
+		ctx := t.Context()
+		admin := c.Dial(0)
+		testnode.RunIn(ctx, t, admin, "CREATE TABLE u AS SELECT * FROM t", "DROP TABLE u", "DROP TABLE aged")
+		tx, err := c.Dial(1).Begin(ctx)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if log := c.nodes[0].engine.Catalog.View().AuditLog().Sealed(); log[len(log)-1].Change != "table expire" {
-		t.Errorf("the audit log ends with %+v", log[len(log)-1])
-	}
+		testnode.RunIn(ctx, t, admin, "TRUNCATE t")
+		var disks []*tiering.Disk
+		for i := range 3 {
+			disks = append(disks, c.Nodes[i].Engine.Shards.LocalDisks()...)
+		}
+		for _, m := range disks {
+			m.SetWatermarks(tiering.Watermarks{0, 0, 0, 1e-9}) // every disk is fuller than that
+		}
+		if err := c.AppendNumbers(0, 0, 1); !fault.IsCode(err, fault.DiskFull) || !strings.Contains(fault.FromError(err).Hint, "tarn table expire --all") {
+			t.Errorf("got %v; want DISK_FULL that names the command", err)
+		}
+
+		all := wire.Expire{All: true}
+		if got, err := client.Call(ctx, admin, wire.ActionExpire, all); err != nil || got.Kept != 1 {
+			t.Errorf("got %+v, %v; want that the transaction's version stays", got, err)
+		}
+		if err := tx.Rollback(ctx); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := client.Call(ctx, admin, wire.ActionExpire, all); err != nil || got.Versions != 1 || got.Unreached != nil {
+			t.Errorf("got %+v, %v; want that its version expires", got, err)
+		}
+		for _, m := range disks {
+			if trash, err := m.Deleted(); err != nil || len(trash) > 0 || shardsIn(t, m.Dir()) > 0 {
+				t.Errorf("disk %s has %d shards, and trash %v, %v; want none", m.ID(), shardsIn(t, m.Dir()), trash, err)
+			}
+		}
+		if log := c.Nodes[0].Engine.Catalog.View().AuditLog().Sealed(); log[len(log)-1].Change != "table expire" {
+			t.Errorf("the audit log ends with %+v", log[len(log)-1])
+		}
+	})
 }

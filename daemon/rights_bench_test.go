@@ -1,25 +1,27 @@
-package daemon
+package daemon_test
 
 import (
 	"testing"
 	"time"
 
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // BenchmarkRights compares the CPU times of a user's query and an equivalent administrator's query, including the
 // client. The node has no result cache.
 func BenchmarkRights(b *testing.B) {
-	c := &testCluster{t: b}
-	c.form(1)
-	c.createTable(0)
+	c := &testnode.Cluster{T: b}
+	c.Form(1)
+	c.CreateNumbers(0)
 	for i := range int64(4) {
-		orPanic(0, c.append(0, i*1_000_000, 1_000_000))
+		kit.Must(0, c.AppendNumbers(0, i*1_000_000, 1_000_000))
 	}
-	runScript(b, c.dial(0), `CREATE ROLE staff; CREATE ROLE analyst IN ROLE staff; CREATE USER ana IN ROLE analyst ATTRIBUTES (first = '1000000');
+	testnode.RunScript(b, c.Dial(0), `CREATE ROLE staff; CREATE ROLE analyst IN ROLE staff; CREATE USER ana IN ROLE analyst ATTRIBUTES (first = '1000000');
 		CREATE TABLE small (n BIGINT); INSERT INTO small VALUES (1), (2); GRANT SELECT ON small, t TO staff;
 		CREATE POLICY own ON t TO analyst USING (n >= user_attribute('first'))`)
-	callers := []*client.Client{c.dialAs(0, "root", "admin"), c.dialAs(0, "laptop", "ana")}
+	callers := []*client.Client{c.DialAs(0, "root", "admin"), c.DialAs(0, "laptop", "ana")}
 
 	for _, w := range []struct {
 		name    string
@@ -36,7 +38,7 @@ func BenchmarkRights(b *testing.B) {
 				for _, i := range []int{0, 1, 1, 0} { // short turns, so that both callers see the same machine load
 					start := processCPU()
 					for range w.turn {
-						orPanic(trySQL(b.Context(), callers[i], w.queries[i]))
+						kit.Must(testnode.TrySQL(b.Context(), callers[i], w.queries[i]))
 					}
 					spent[i] += processCPU() - start
 				}

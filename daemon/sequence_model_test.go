@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"context"
@@ -12,6 +12,8 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // sequenceModel is the reference model of a table with a sequence column. Both maps have positive sequence values, by primary key.
@@ -48,49 +50,49 @@ func (m sequenceModel) change(ctx context.Context, c *client.Client, random *ran
 	_, isLive := m.rows[key]
 	switch n := random.IntN(30); {
 	case n < 6:
-		orPanic(c.Upsert(ctx, "t", row))
+		kit.Must(c.Upsert(ctx, "t", row))
 		m.upsert(key, value)
 	case n < 12:
-		orPanic(c.LoadChanges(ctx, "t", client.Changes{Mode: wire.ModeUpsert}, func(yield func(arrow.RecordBatch, error) bool) { yield(row, nil) }))
+		kit.Must(c.LoadChanges(ctx, "t", client.Changes{Mode: wire.ModeUpsert}, func(yield func(arrow.RecordBatch, error) bool) { yield(row, nil) }))
 		m.upsert(key, value)
 	case n < 18:
-		orPanic(c.Delete(ctx, "t", row))
+		kit.Must(c.Delete(ctx, "t", row))
 		m.delete(key, value)
 	case n == 18:
-		orPanic(trySQL(ctx, c, "TRUNCATE t"))
+		kit.Must(testnode.TrySQL(ctx, c, "TRUNCATE t"))
 		clear(m.rows)
 		clear(m.tombstones)
 	case n < 23:
-		orPanic(trySQL(ctx, c, fmt.Sprint("DELETE FROM t WHERE id = ", key)))
+		kit.Must(testnode.TrySQL(ctx, c, fmt.Sprint("DELETE FROM t WHERE id = ", key)))
 		delete(m.rows, key)
 	case isLive:
-		orPanic(trySQL(ctx, c, fmt.Sprintf("UPDATE t SET value = %d WHERE id = %d", value, key)))
+		kit.Must(testnode.TrySQL(ctx, c, fmt.Sprintf("UPDATE t SET value = %d WHERE id = %d", value, key)))
 		m.rows[key] = value
 	default:
-		orPanic(trySQL(ctx, c, fmt.Sprintf("INSERT INTO t VALUES (%d, %d, 0)", key, value)))
+		kit.Must(testnode.TrySQL(ctx, c, fmt.Sprintf("INSERT INTO t VALUES (%d, %d, 0)", key, value)))
 		m.rows[key] = value
 	}
 }
 
-func (m sequenceModel) compare(r *testNode, table string) {
-	r.t.Helper()
+func (m sequenceModel) compare(r *testnode.Node, table string) {
+	r.T.Helper()
 	var want []int
 	for _, key := range slices.Sorted(maps.Keys(m.rows)) {
 		want = append(want, key*100+m.rows[key])
 	}
-	if got := r.query("SELECT id * 100 + value FROM " + table + " ORDER BY id"); fmt.Sprint(got) != fmt.Sprint(want) {
-		r.t.Fatalf("table %s has the keys and sequence values %v; want %v", table, got, want)
+	if got := r.Query("SELECT id * 100 + value FROM " + table + " ORDER BY id"); fmt.Sprint(got) != fmt.Sprint(want) {
+		r.T.Fatalf("table %s has the keys and sequence values %v; want %v", table, got, want)
 	}
 }
 
 // compareTombstones deletes all rows of a table, and finds each tombstone's value by upserts with rising values.
-func (m sequenceModel) compareTombstones(r *testNode, table string) {
-	r.t.Helper()
+func (m sequenceModel) compareTombstones(r *testnode.Node, table string) {
+	r.T.Helper()
 	m.compare(r, table)
-	r.query("DELETE FROM " + table)
+	r.Query("DELETE FROM " + table)
 	m = sequenceModel{map[int]int{}, m.tombstones}
 	for value := 1; value <= modelValues; value++ {
-		upsert(r.t, r.c, table, sequenced(fmt.Sprintf(`[{"id": 0, "value": %d}, {"id": 1, "value": %[1]d}, {"id": 2, "value": %[1]d}, {"id": 3, "value": %[1]d}]`, value)))
+		upsert(r.T, r.Client, table, sequenced(fmt.Sprintf(`[{"id": 0, "value": %d}, {"id": 1, "value": %[1]d}, {"id": 2, "value": %[1]d}, {"id": 3, "value": %[1]d}]`, value)))
 		for key := range modelKeys {
 			m.upsert(key, value)
 		}
@@ -100,24 +102,24 @@ func (m sequenceModel) compareTombstones(r *testNode, table string) {
 
 func TestSequenceValuesMatchModel(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(3) {
+	for seed := range kit.Size[uint64](1, 3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			s := newSites(t)
 			r := s.primary
 			m := s.changeRandomly(rand.New(rand.NewPCG(seed, 0)))
 			s.step()
-			r.must(&catalog.CloneTable{Name: "t", As: "cloned"})
-			orPanic(r.restore(wire.RestoreBackup{Vault: s.vault, Table: "t", As: "restored"}))
-			r.stop()
-			r.start()
+			r.Commit(&catalog.CloneTable{Name: "t", As: "cloned"})
+			kit.Must(r.Restore(wire.RestoreBackup{Vault: s.vault, Table: "t", As: "restored"}))
+			r.Stop()
+			r.Start()
 			for _, table := range []string{"t", "cloned", "restored"} {
 				m.compareTombstones(r, table)
 			}
 
-			s.second.must(&catalog.Promote{Backup: s.second.node.engine.Catalog.View().Following().Backup})
-			s.second.mergeIfNotEmpty()
-			s.second.must(&catalog.CloneTable{Name: "t", As: "cloned"})
+			s.second.Commit(&catalog.Promote{Backup: s.second.Engine.Catalog.View().Following().Backup})
+			mergeIfNotEmpty(s.second)
+			s.second.Commit(&catalog.CloneTable{Name: "t", As: "cloned"})
 			m.compareTombstones(s.second, "cloned")
 		})
 	}
@@ -126,39 +128,39 @@ func TestSequenceValuesMatchModel(t *testing.T) {
 // changeRandomly creates table t, and mixes writes with transactions, merges, rollbacks and backups.
 func (s sites) changeRandomly(random *rand.Rand) sequenceModel {
 	r := s.primary
-	ctx := r.t.Context()
-	r.query("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT, x BIGINT) WITH (sequence_by = 'value')")
+	ctx := r.T.Context()
+	r.Query("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT, x BIGINT) WITH (sequence_by = 'value')")
 	m := sequenceModel{map[int]int{}, map[int]int{}}
 	versions := map[catalog.Version]sequenceModel{}
 	for range 100 {
-		versions[r.table().Version] = m.clone()
+		versions[r.Table().Version] = m.clone()
 		switch random.IntN(16) {
 		case 0, 1:
-			tx := orPanic(r.c.Begin(ctx))
+			tx := kit.Must(r.Client.Begin(ctx))
 			for range 4 {
-				m.change(tx.In(ctx), r.c, random)
+				m.change(tx.In(ctx), r.Client, random)
 			}
-			r.wantCode(tx.Commit(ctx), "")
+			r.WantCode(tx.Commit(ctx), "")
 		case 2, 3:
-			r.mergeIfNotEmpty()
+			mergeIfNotEmpty(r)
 		case 4:
 			s.step()
 		case 5:
-			to := max(1, r.table().Version-catalog.Version(1+random.IntN(5)))
-			if earlier, ok := versions[to]; ok && to < r.table().Version {
-				r.must(&catalog.RollbackTable{Name: "t", To: to})
+			to := max(1, r.Table().Version-catalog.Version(1+random.IntN(5)))
+			if earlier, ok := versions[to]; ok && to < r.Table().Version {
+				r.Commit(&catalog.RollbackTable{Name: "t", To: to})
 				m = earlier.clone()
 			}
 		default:
-			m.change(ctx, r.c, random)
+			m.change(ctx, r.Client, random)
 		}
 		m.compare(r, "t")
 	}
 	return m
 }
 
-func (r *testNode) mergeIfNotEmpty() {
-	if r.table().SegmentCount() > 0 {
-		r.mergeAll()
+func mergeIfNotEmpty(r *testnode.Node) {
+	if r.Table().SegmentCount() > 0 {
+		mergeAll(r)
 	}
 }

@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"encoding/json"
@@ -11,13 +11,15 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog/syncstate"
 	"github.com/tarnlake/tarn/daemon/cluster/health"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // recordSync sets a position of the state table of schema shop.
 func recordSync(t *testing.T, c *client.Client, name string, value any) {
 	t.Helper()
-	move := wire.MovePosition{Table: wire.SyncStateName("shop"), Name: name, To: string(orPanic(json.Marshal(value)))}
-	for _, p := range orPanic(c.Positions(t.Context(), move.Table)) {
+	move := wire.MovePosition{Table: wire.SyncStateName("shop"), Name: name, To: string(kit.Must(json.Marshal(value)))}
+	for _, p := range kit.Must(c.Positions(t.Context(), move.Table)) {
 		if p.Name == name {
 			move.From = p.Value
 		}
@@ -42,28 +44,28 @@ func wantSyncProblems(t *testing.T, problems []wire.Problem, want string) {
 
 func TestSystemReplication(t *testing.T) {
 	t.Parallel()
-	c := &testCluster{t: t}
-	c.form(1)
-	admin := c.dial(0)
+	c := &testnode.Cluster{T: t}
+	c.Form(1)
+	admin := c.Dial(0)
 	wantProblems := func(want string) {
 		t.Helper()
-		wantSyncProblems(t, orPanic(admin.Status(t.Context())).Health.Problems, want)
+		wantSyncProblems(t, kit.Must(admin.Status(t.Context())).Health.Problems, want)
 	}
 	const states = "SELECT table_name, state, error FROM system.replication ORDER BY source_table"
 	createReplica(t, admin)
 	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{Error: "no slot"})
-	wantSQL(t, admin, states, "(null)|(null)|no slot")
+	testnode.WantSQL(t, admin, states, "(null)|(null)|no slot")
 	wantProblems("sync_failed")
 
 	log := wire.SyncStatus{Source: "postgres://db/shop", Position: "0/1", Lag: time.Second, HeldBytes: 7}
 	orders := wire.SyncTable{Name: "shop.orders", Source: "public.orders", State: wire.SyncFollowing}
 	recordSync(t, admin, wire.SyncLog, log)
 	recordSync(t, admin, wire.SyncTablePrefix+"1", orders)
-	wantSQL(t, admin, "SELECT schema_name, source, table_name, source_table, state, stale_since, log_position, held_bytes FROM system.replication WHERE lag_seconds >= 1 AND heartbeat_at IS NOT NULL",
+	testnode.WantSQL(t, admin, "SELECT schema_name, source, table_name, source_table, state, stale_since, log_position, held_bytes FROM system.replication WHERE lag_seconds >= 1 AND heartbeat_at IS NOT NULL",
 		"shop|postgres://db/shop|shop.orders|public.orders|following|(null)|0/1|7")
 	wantProblems("")
 
-	view := c.nodes[0].engine.Catalog.View()
+	view := c.Nodes[0].Engine.Catalog.View()
 	heartbeat := syncstate.Monitored(view, time.Time{})[0].Heartbeat
 	for silence, want := range map[time.Duration]time.Duration{wire.SyncHeartbeat: time.Second, time.Hour: time.Hour + time.Second} {
 		if got := syncstate.Monitored(view, heartbeat.Add(silence))[0].Lag; got != want {
@@ -78,11 +80,11 @@ func TestSystemReplication(t *testing.T) {
 	recordSync(t, admin, wire.SyncTablePrefix+"1", orders)
 	recordSync(t, admin, wire.SyncTablePrefix+"2", wire.SyncTable{Name: "shop.salaries", Source: "public.salaries", State: wire.SyncCopying})
 	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{Error: "secret slot", HeldBytes: 11 << 30})
-	wantSQL(t, admin, states, "shop.orders|stopped|secret value;shop.salaries|copying|secret slot")
-	wantSQL(t, admin, "SELECT count(held_bytes) FROM system.replication", "0")
+	testnode.WantSQL(t, admin, states, "shop.orders|stopped|secret value;shop.salaries|copying|secret slot")
+	testnode.WantSQL(t, admin, "SELECT count(held_bytes) FROM system.replication", "0")
 	wantProblems("sync_failed sync_stale sync_held_log")
-	c.nodes[0].metrics.watch(c.nodes[0])
-	scraped := scrape(t, c.nodes[0].metrics)
+	c.Nodes[0].WatchMetrics()
+	scraped := scrape(t, c.Nodes[0].Metrics())
 	for metric, want := range map[string]float64{"tarn_sync_failing": 1, "tarn_sync_stale_tables": 1, "tarn_sync_held_bytes": 11 << 30} {
 		if !slices.ContainsFunc(scraped, func(s sample) bool {
 			return s.labels["__name__"] == metric && s.labels["schema"] == "shop" && s.value == want
@@ -91,24 +93,24 @@ func TestSystemReplication(t *testing.T) {
 		}
 	}
 
-	runScript(t, admin, "CREATE USER ana; GRANT USAGE ON SCHEMA shop TO ana")
-	ana := c.dialAs(0, "laptop", "ana")
-	wantSQL(t, ana, states, "")
-	runScript(t, admin, "GRANT SELECT ON shop.orders TO ana")
-	wantSQL(t, ana, states, "shop.orders|stopped|failed; the owner of the replication sees the error")
+	testnode.RunScript(t, admin, "CREATE USER ana; GRANT USAGE ON SCHEMA shop TO ana")
+	ana := c.DialAs(0, "laptop", "ana")
+	testnode.WantSQL(t, ana, states, "")
+	testnode.RunScript(t, admin, "GRANT SELECT ON shop.orders TO ana")
+	testnode.WantSQL(t, ana, states, "shop.orders|stopped|failed; the owner of the replication sees the error")
 
 	recordSync(t, admin, wire.SyncLog, wire.SyncStatus{IsOnce: true, Lag: time.Hour})
-	wantSQL(t, admin, "SELECT count(*), count(lag_seconds) FROM system.replication", "2|0")
+	testnode.WantSQL(t, admin, "SELECT count(*), count(lag_seconds) FROM system.replication", "2|0")
 	if err := admin.MovePosition(t.Context(), wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"}); err != nil {
 		t.Fatal(err)
 	}
-	wantSQL(t, ana, states, "shop.orders|detached|(null)")
+	testnode.WantSQL(t, ana, states, "shop.orders|detached|(null)")
 	wantProblems("")
 
 	recordSync(t, admin, wire.SyncLog, []int{1})
 	recordSync(t, admin, wire.SyncTablePrefix+"2", "x")
-	wantSQL(t, admin, "SELECT state FROM system.replication WHERE error LIKE '%invalid value%'", "stopped")
+	testnode.WantSQL(t, admin, "SELECT state FROM system.replication WHERE error LIKE '%invalid value%'", "stopped")
 	wantProblems("sync_failed sync_stale")
-	runScript(t, admin, "DROP TABLE shop._tarn_sync")
-	wantSQL(t, admin, states, "")
+	testnode.RunScript(t, admin, "DROP TABLE shop._tarn_sync")
+	testnode.WantSQL(t, admin, states, "")
 }

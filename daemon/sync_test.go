@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 const replicaRefusal = `table "shop.orders" is a replica, and only tarn sync changes it`
@@ -20,7 +22,7 @@ const replicaRefusal = `table "shop.orders" is a replica, and only tarn sync cha
 // replicate runs statements as tarn-sync does: in a transaction that moves the lock of shop.orders. A lock is created if from is "".
 func replicate(t *testing.T, c *client.Client, from string, statements ...string) {
 	t.Helper()
-	tx := orPanic(c.Begin(t.Context()))
+	tx := kit.Must(c.Begin(t.Context()))
 	ctx := tx.In(t.Context())
 	move := func(ctx context.Context) {
 		if err := c.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: from, To: "shop"}); err != nil {
@@ -31,7 +33,7 @@ func replicate(t *testing.T, c *client.Client, from string, statements ...string
 		move(ctx)
 	}
 	for _, text := range statements {
-		if _, err := trySQL(ctx, c, text); err != nil {
+		if _, err := testnode.TrySQL(ctx, c, text); err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
 	}
@@ -46,7 +48,7 @@ func replicate(t *testing.T, c *client.Client, from string, statements ...string
 // createReplica creates the replica shop.orders with two rows, by way of its hidden table.
 func createReplica(t *testing.T, c *client.Client) {
 	t.Helper()
-	runScript(t, c, `CREATE SCHEMA shop;
+	testnode.RunScript(t, c, `CREATE SCHEMA shop;
 		CREATE TABLE shop._tarn_sync (name VARCHAR);
 		CREATE TABLE shop._tarn_sync_orders (id BIGINT PRIMARY KEY, n INTEGER, placed DATE);
 		INSERT INTO shop._tarn_sync_orders VALUES (1, 10, '2001-01-01'), (2, 20, '2001-01-02')`)
@@ -55,11 +57,11 @@ func createReplica(t *testing.T, c *client.Client) {
 
 func TestReplicaRefusesWrites(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
+	r := testnode.StartWithDisks(t, 1)
 	ctx := t.Context()
-	createReplica(t, r.c)
-	before := r.versionOf("shop.orders")
-	replicate(t, r.c, "shop", "UPDATE shop.orders SET n = 11 WHERE id = 1", "ALTER TABLE shop.orders ADD COLUMN note VARCHAR")
+	createReplica(t, r.Client)
+	before := r.VersionOf("shop.orders")
+	replicate(t, r.Client, "shop", "UPDATE shop.orders SET n = 11 WHERE id = 1", "ALTER TABLE shop.orders ADD COLUMN note VARCHAR")
 
 	for _, text := range []string{
 		"INSERT INTO shop.orders (id) VALUES (3)",
@@ -85,18 +87,18 @@ func TestReplicaRefusesWrites(t *testing.T) {
 		"DROP TABLE shop.orders",
 		"DROP SCHEMA shop CASCADE",
 	} {
-		wantRefusal(t, r.c, text, replicaRefusal)
+		testnode.WantRefusal(t, r.Client, text, replicaRefusal)
 	}
-	_, err := client.Call(ctx, r.c, wire.ActionRollback, wire.RollbackTable{Name: "shop.orders", To: expr.At{Version: before}})
+	_, err := client.Call(ctx, r.Client, wire.ActionRollback, wire.RollbackTable{Name: "shop.orders", To: expr.At{Version: before}})
 	if !strings.Contains(fmt.Sprint(err), replicaRefusal) || fault.FromError(err).Hint != "tarn sync detach shop.orders" {
 		t.Errorf("rollback: %v", err)
 	}
-	tx := orPanic(r.c.Begin(ctx))
-	orPanic(trySQL(tx.In(ctx), r.c, "DELETE FROM shop.orders"))
-	r.wantCode(tx.Commit(ctx), fault.Unsupported)
-	wantSQL(t, r.c, "SELECT id, n FROM shop.orders ORDER BY id", "1|11;2|20")
+	tx := kit.Must(r.Client.Begin(ctx))
+	kit.Must(testnode.TrySQL(tx.In(ctx), r.Client, "DELETE FROM shop.orders"))
+	r.WantCode(tx.Commit(ctx), fault.Unsupported)
+	testnode.WantSQL(t, r.Client, "SELECT id, n FROM shop.orders ORDER BY id", "1|11;2|20")
 
-	runScript(t, r.c, `COMMENT ON TABLE shop.orders IS 'x';
+	testnode.RunScript(t, r.Client, `COMMENT ON TABLE shop.orders IS 'x';
 		COMMENT ON COLUMN shop.orders.n IS 'x';
 		ALTER TABLE shop.orders SET (lookup = 'n', changes = '1 day', storage_policy = 'hot for 1 year, then warm');
 		CREATE USER ana;
@@ -106,22 +108,22 @@ func TestReplicaRefusesWrites(t *testing.T) {
 		CREATE TABLE shop.copy CLONE shop.orders;
 		DELETE FROM shop.copy`)
 
-	replicate(t, r.c, "shop", "DROP TABLE shop.orders")
-	runScript(t, r.c, "UNDROP TABLE shop.orders; DELETE FROM shop.orders WHERE id = 1")
-	replicate(t, r.c, "")
-	r.wantCode(r.c.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"}), "")
-	runScript(t, r.c, "DELETE FROM shop.orders")
+	replicate(t, r.Client, "shop", "DROP TABLE shop.orders")
+	testnode.RunScript(t, r.Client, "UNDROP TABLE shop.orders; DELETE FROM shop.orders WHERE id = 1")
+	replicate(t, r.Client, "")
+	r.WantCode(r.Client.MovePosition(ctx, wire.MovePosition{Table: "shop.orders", Name: wire.SyncLock, From: "shop"}), "")
+	testnode.RunScript(t, r.Client, "DELETE FROM shop.orders")
 }
 
 func TestSyncTablesAreHidden(t *testing.T) {
 	t.Parallel()
-	c := &testCluster{t: t}
-	c.form(1)
+	c := &testnode.Cluster{T: t}
+	c.Form(1)
 	ctx := t.Context()
-	admin := c.dial(0)
-	writer := c.dialAs(0, "sync", "writer")
+	admin := c.Dial(0)
+	writer := c.DialAs(0, "sync", "writer")
 	createReplica(t, writer)
-	start := orPanic(client.Call(ctx, admin, wire.ActionWatch, wire.Cursor{}))
+	start := kit.Must(client.Call(ctx, admin, wire.ActionWatch, wire.Cursor{}))
 
 	replicate(t, writer, "shop",
 		"CREATE TABLE shop._tarn_sync_orders (id BIGINT PRIMARY KEY, n INTEGER, placed DATE)",
@@ -132,90 +134,91 @@ func TestSyncTablesAreHidden(t *testing.T) {
 		"DELETE FROM shop._tarn_sync_orders WHERE id = 4",
 		"TRUNCATE shop.orders",
 		"INSERT INTO shop.orders SELECT * FROM shop._tarn_sync_orders")
-	wantSQL(t, writer, "SELECT id, n FROM shop.orders", "3|30")
-	runScript(t, writer, "CREATE TABLE shop._tarn_sync_gone AS SELECT * FROM shop.orders; DROP TABLE shop._tarn_sync_gone")
+	testnode.WantSQL(t, writer, "SELECT id, n FROM shop.orders", "3|30")
+	testnode.RunScript(t, writer, "CREATE TABLE shop._tarn_sync_gone AS SELECT * FROM shop.orders; DROP TABLE shop._tarn_sync_gone")
 	if err := writer.MovePosition(ctx, wire.MovePosition{Table: "shop._tarn_sync", Name: wire.SyncLog, To: "{}"}); err != nil {
 		t.Fatal(err)
 	}
 
-	_, misspelled := trySQL(ctx, admin, "SELECT * FROM shop._tarn_synk")
+	_, misspelled := testnode.TrySQL(ctx, admin, "SELECT * FROM shop._tarn_synk")
 	for what, listing := range map[string]any{
-		"the list of tables": orPanic(client.Call(ctx, admin, wire.ActionListTables, wire.None{})),
+		"the list of tables": kit.Must(client.Call(ctx, admin, wire.ActionListTables, wire.None{})),
 		"the first watch":    start,
-		"a later watch":      orPanic(client.Call(ctx, admin, wire.ActionWatch, start.Cursor)),
-		"system.tables":      orPanic(trySQL(ctx, admin, "SELECT name FROM system.tables")),
+		"a later watch":      kit.Must(client.Call(ctx, admin, wire.ActionWatch, start.Cursor)),
+		"system.tables":      kit.Must(testnode.TrySQL(ctx, admin, "SELECT name FROM system.tables")),
 		"a suggestion":       misspelled,
 	} {
 		if text := fmt.Sprintf("%+v", listing); strings.Contains(text, "_tarn_sync") {
 			t.Errorf("%s has a hidden table: %s", what, text)
 		}
 	}
-	wantSQL(t, admin, `SELECT object_name FROM system.audit WHERE action = 'position create'`, "shop.orders")
+	testnode.WantSQL(t, admin, `SELECT object_name FROM system.audit WHERE action = 'position create'`, "shop.orders")
 
-	runScript(t, admin, "CREATE USER ana; GRANT USAGE, CREATE ON SCHEMA shop TO ana; GRANT ALL ON ALL TABLES IN SCHEMA shop TO ana")
-	ana := c.dialAs(0, "laptop", "ana")
-	for _, other := range []*client.Client{c.dialAs(0, "reader", "reader"), ana} {
-		wantSQL(t, other, "SELECT id FROM shop.orders", "3")
-		wantRefusal(t, other, "SELECT * FROM shop._tarn_sync_orders", "does not exist")
+	testnode.RunScript(t, admin, "CREATE USER ana; GRANT USAGE, CREATE ON SCHEMA shop TO ana; GRANT ALL ON ALL TABLES IN SCHEMA shop TO ana")
+	ana := c.DialAs(0, "laptop", "ana")
+	for _, other := range []*client.Client{c.DialAs(0, "reader", "reader"), ana} {
+		testnode.WantSQL(t, other, "SELECT id FROM shop.orders", "3")
+		testnode.WantRefusal(t, other, "SELECT * FROM shop._tarn_sync_orders", "does not exist")
 		if _, err := other.Positions(ctx, "shop._tarn_sync"); !fault.IsCode(err, fault.TableNotFound) {
 			t.Errorf("positions of a hidden table: %v", err)
 		}
 	}
-	wantRefusal(t, ana, "CREATE TABLE shop.mine CLONE shop._tarn_sync_orders", "does not exist")
-	wantRefusal(t, ana, "DELETE FROM shop._tarn_sync_orders", "does not exist")
+	testnode.WantRefusal(t, ana, "CREATE TABLE shop.mine CLONE shop._tarn_sync_orders", "does not exist")
+	testnode.WantRefusal(t, ana, "DELETE FROM shop._tarn_sync_orders", "does not exist")
 
-	runScript(t, admin, `DROP TABLE shop._tarn_sync_orders; CREATE POLICY none ON shop.orders USING (false);
+	testnode.RunScript(t, admin, `DROP TABLE shop._tarn_sync_orders; CREATE POLICY none ON shop.orders USING (false);
 		CREATE TABLE shop._tarn_sync_orders (id BIGINT)`)
-	wantRefusal(t, c.dialAs(0, "other", "writer"), "SELECT * FROM shop._tarn_sync_orders", "does not exist")
+	testnode.WantRefusal(t, c.DialAs(0, "other", "writer"), "SELECT * FROM shop._tarn_sync_orders", "does not exist")
 }
 
 // TestReplicaIsMaintained covers appends and loads, which need no primary key, and the jobs that must go on.
 func TestReplicaIsMaintained(t *testing.T) {
-	t.Parallel()
-	s := newSites(t)
-	r := s.primary
-	ctx := t.Context()
-	makeTable(t, r.c)
-	r.append(0, 200)
-	r.queries("CREATE TABLE _tarn_sync (x BIGINT)", "INSERT INTO _tarn_sync VALUES (1)")
-	r.wantCode(r.c.MovePosition(ctx, wire.MovePosition{Table: "_tarn_sync", Name: wire.SyncLog, To: `{"error":"x"}`}), "")
-	lock := wire.MovePosition{Table: "t", Name: wire.SyncLock, To: "public"}
-	r.wantCode(r.c.MovePosition(ctx, lock), "")
+	testnode.Virtual(t, func(t *testing.T) {
+		s := newSites(t)
+		r := s.primary
+		ctx := t.Context()
+		makeTable(t, r.Client)
+		appendRows(r, 0, 200)
+		r.Queries("CREATE TABLE _tarn_sync (x BIGINT)", "INSERT INTO _tarn_sync VALUES (1)")
+		r.WantCode(r.Client.MovePosition(ctx, wire.MovePosition{Table: "_tarn_sync", Name: wire.SyncLog, To: `{"error":"x"}`}), "")
+		lock := wire.MovePosition{Table: "t", Name: wire.SyncLock, To: "public"}
+		r.WantCode(r.Client.MovePosition(ctx, lock), "")
 
-	table := orPanic(r.node.engine.Catalog.View().Table("t"))
-	job := &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}
-	if done, err := r.merger().Run(ctx, job); err != nil || done.Version != table.Version+1 {
-		t.Fatalf("the merge: %+v, %v", done, err)
-	}
-	_, err := r.c.Append(ctx, "t", tenFrom(200))
-	r.wantCode(err, fault.Unsupported)
-	_, err = r.c.Load(ctx, "t", "key", func(yield func(arrow.RecordBatch, error) bool) { yield(tenFrom(200), nil) })
-	r.wantCode(err, fault.Unsupported)
-	r.wantCode(r.c.Write(ctx, []client.TableWrite{{Table: "t", Rows: tenFrom(200)}}), fault.Unsupported)
-	r.until("the refused files are freed", func(view *catalog.State) bool {
-		for name := range r.segmentFiles() {
-			if _, known := view.Topology.Locate(orPanic(catalog.ParseShardFile(name)).ID); !known {
-				return false
-			}
+		table := kit.Must(r.Engine.Catalog.View().Table("t"))
+		job := &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}}
+		if done, err := r.Merger().Run(ctx, job); err != nil || done.Version != table.Version+1 {
+			t.Fatalf("the merge: %+v, %v", done, err)
 		}
-		return true
+		_, err := r.Client.Append(ctx, "t", tenFrom(200))
+		r.WantCode(err, fault.Unsupported)
+		_, err = r.Client.Load(ctx, "t", "key", func(yield func(arrow.RecordBatch, error) bool) { yield(tenFrom(200), nil) })
+		r.WantCode(err, fault.Unsupported)
+		r.WantCode(r.Client.Write(ctx, []client.TableWrite{{Table: "t", Rows: tenFrom(200)}}), fault.Unsupported)
+		r.Until("the refused files are freed", func(view *catalog.State) bool {
+			for name := range r.SegmentFiles() {
+				if _, known := view.Topology.Locate(kit.Must(catalog.ParseShardFile(name)).ID); !known {
+					return false
+				}
+			}
+			return true
+		})
+		checkRows(r, 200)
+
+		s.step("CREATE MATERIALIZED VIEW total AS SELECT max(x) AS x FROM t", "DROP MATERIALIZED VIEW total")
+		lock.From = lock.To
+		tx := kit.Must(r.Client.Begin(ctx))
+		kit.Must(testnode.TrySQL(tx.In(ctx), r.Client, "DELETE FROM t WHERE x >= 100"))
+		r.WantCode(r.Client.MovePosition(tx.In(ctx), lock), "")
+		r.WantCode(tx.Commit(ctx), "")
+		s.step()
+		wantSyncProblems(t, kit.Must(r.Client.Status(ctx)).Health.Problems, "sync_failed")
+		wantSyncProblems(t, kit.Must(s.second.Client.Status(ctx)).Health.Problems, "")
+
+		restored := testnode.StartWithDisks(t, 1)
+		_, err = restored.Restore(wire.RestoreBackup{Vault: s.vault})
+		r.WantCode(err, "")
+		checkRows(restored, 100)
+		wantPositions(restored, "_tarn_sync", `1 log={"error":"x"}`)
+		testnode.WantRefusal(t, restored.Client, "DELETE FROM t", "is a replica")
 	})
-	r.checkRows(200)
-
-	s.step("CREATE MATERIALIZED VIEW total AS SELECT max(x) AS x FROM t", "DROP MATERIALIZED VIEW total")
-	lock.From = lock.To
-	tx := orPanic(r.c.Begin(ctx))
-	orPanic(trySQL(tx.In(ctx), r.c, "DELETE FROM t WHERE x >= 100"))
-	r.wantCode(r.c.MovePosition(tx.In(ctx), lock), "")
-	r.wantCode(tx.Commit(ctx), "")
-	s.step()
-	wantSyncProblems(t, orPanic(r.c.Status(ctx)).Health.Problems, "sync_failed")
-	wantSyncProblems(t, orPanic(s.second.c.Status(ctx)).Health.Problems, "")
-
-	restored := newTestNode(t, 1)
-	_, err = restored.restore(wire.RestoreBackup{Vault: s.vault})
-	r.wantCode(err, "")
-	restored.checkRows(100)
-	restored.wantPositions("_tarn_sync", `1 log={"error":"x"}`)
-	wantRefusal(t, restored.c, "DELETE FROM t", "is a replica")
 }

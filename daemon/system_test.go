@@ -1,10 +1,8 @@
-package daemon
+package daemon_test
 
 import (
-	"context"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -15,152 +13,116 @@ import (
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/api/activity"
 	"github.com/tarnlake/tarn/daemon/api/systable"
+	"github.com/tarnlake/tarn/daemon/auth"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"google.golang.org/grpc/metadata"
 )
 
-const week = 7 * 24 * time.Hour
-
-// trySQL returns the rows of a statement, with | between cells and ; between rows.
-func trySQL(ctx context.Context, c *client.Client, text string) (string, error) {
-	r, err := c.Execute(ctx, wire.Statement{SQL: text})
-	if err != nil {
-		return "", err
-	}
-	var rows []string
-	for batch, err := range r.Batches() {
-		if err != nil {
-			return "", err
-		}
-		for i := range int(batch.NumRows()) {
-			var cells []string
-			for _, column := range batch.Columns() {
-				cells = append(cells, column.ValueStr(i))
-			}
-			rows = append(rows, strings.Join(cells, "|"))
-		}
-	}
-	return strings.Join(rows, ";"), nil
-}
-
-func wantSQL(t testing.TB, c *client.Client, text, want string) {
-	t.Helper()
-	if got, err := trySQL(t.Context(), c, text); err != nil || got != want {
-		t.Errorf("%s = %q, %v; want %q", text, got, err, want)
-	}
-}
-
 // newRecordingCluster returns a cluster whose nodes write the stored system tables, with a table t of 200,000 rows.
-func newRecordingCluster(t testing.TB, nodes int) *testCluster {
-	c := &testCluster{t: t, systemRetention: week}
-	c.form(nodes)
-	c.createTable(0)
-	orPanic(0, c.append(0, 0, 200_000))
+func newRecordingCluster(t testing.TB, nodes int) *testnode.Cluster {
+	c := &testnode.Cluster{T: t, Config: daemon.Config{SystemRetention: testnode.Week}}
+	c.Form(nodes)
+	c.CreateNumbers(0)
+	kit.Must(0, c.AppendNumbers(0, 0, 200_000))
 	return c
 }
 
-// newRecordingNode returns a single node with a result cache. retention is Config.SystemRetention.
-func newRecordingNode(t testing.TB, retention time.Duration) *testNode {
-	r := &testNode{t: t, dir: t.TempDir()}
-	r.node = orPanic(Start(t.Context(), Config{Dir: r.dir, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler), ResultCache: 1 << 20, SystemRetention: retention}))
-	t.Cleanup(func() { r.node.Close() })
-	r.c = orPanic(client.Dial(t.Context(), r.node.Addr()))
-	t.Cleanup(func() { r.c.Close() })
-	return r
-}
-
 func TestSystemTablesOfCluster(t *testing.T) {
-	t.Parallel()
-	ctx := t.Context()
-	c := newRecordingCluster(t, 3)
-	admin := c.dial(0)
-	ada := c.dialAs(1, "ada", "writer")
-	bob := c.dialAs(2, "bob", "writer")
+	testnode.Virtual(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := newRecordingCluster(t, 3)
+		admin := c.Dial(0)
+		ada := c.DialAs(1, "ada", "writer")
+		bob := c.DialAs(2, "bob", "writer")
 
-	// The result has 400 MB, so the query runs until it is read.
-	stalled := orPanic(ada.Execute(ctx, wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}))
-	wantSQL(t, admin, "SELECT node, rows_total FROM system.queries WHERE user_name = 'ada'", "node1|200000")
-	wantSQL(t, bob, "SELECT user_name FROM SYSTEM.queries", "bob")
-	id := orPanic(trySQL(ctx, admin, "SELECT id FROM system.queries WHERE user_name = 'ada'"))
-	if _, err := trySQL(ctx, bob, "KILL QUERY '"+id+"'"); !fault.IsCode(err, fault.InvalidArgument) {
-		t.Errorf("killing the query of another user: %v", err)
-	}
-	wantSQL(t, admin, "KILL QUERY '"+id+"'", "1")
-	var ended error
-	for _, ended = range stalled.Batches() {
-	}
-	if !fault.IsCode(ended, fault.Canceled) || !strings.Contains(ended.Error(), "killed by") {
-		t.Errorf("the killed query ended with %v", ended)
-	}
-
-	wantSQL(t, bob, "SELECT n FROM t WHERE n = 4711 -- marker", "4711")
-	if _, err := trySQL(ctx, bob, "INSERT INTO t VALUES ('marker')"); err == nil {
-		t.Error("inserted a text into an integer column")
-	}
-	wantSQL(t, admin, "SELECT node, error_code FROM system.query_log WHERE id = '"+id+"'", "node1|CANCELED")
-	wantSQL(t, admin, "SELECT user_name, result_rows, result_bytes > 0, plan LIKE 'scan t: 1 of %' FROM system.query_log WHERE query = 'SELECT n FROM t WHERE n = ?'", "bob|1|true|true")
-	if log := orPanic(trySQL(ctx, admin, "SELECT * FROM system.query_log")); strings.Contains(log, "marker") || !strings.Contains(log, "INSERT INTO t VALUES (?)") {
-		t.Errorf("the log has a literal, or lacks the INSERT: %s", log)
-	}
-	wantSQL(t, bob, "SELECT user_name FROM system.query_log GROUP BY user_name", "bob")
-	wantSQL(t, bob, "SELECT count(DISTINCT node) FROM system.metrics WHERE name = 'disk_capacity_bytes' AND value > 0", "3")
-
-	for _, text := range []string{"DELETE FROM system.query_log", "DROP TABLE system.metrics", "CREATE TABLE system.mine (n BIGINT)"} {
-		if _, err := trySQL(ctx, admin, text); !fault.IsCode(err, fault.PermissionDenied) {
-			t.Errorf("%s: %v", text, err)
+		// The result has 400 MB, so the query runs until it is read.
+		stalled := kit.Must(ada.Execute(ctx, wire.Statement{SQL: "SELECT n, '" + strings.Repeat("x", 2000) + "' AS wide FROM t"}))
+		testnode.WantSQL(t, admin, "SELECT node, rows_total FROM system.queries WHERE user_name = 'ada'", "node1|200000")
+		testnode.WantSQL(t, bob, "SELECT user_name FROM SYSTEM.queries", "bob")
+		id := kit.Must(testnode.TrySQL(ctx, admin, "SELECT id FROM system.queries WHERE user_name = 'ada'"))
+		if _, err := testnode.TrySQL(ctx, bob, "KILL QUERY '"+id+"'"); !fault.IsCode(err, fault.InvalidArgument) {
+			t.Errorf("killing the query of another user: %v", err)
 		}
-	}
-	if _, err := trySQL(ctx, bob, "CREATE TABLE copied CLONE system.query_log"); !fault.IsCode(err, fault.PermissionDenied) {
-		t.Errorf("a writer cloned the log: %v", err)
-	}
-	byID := wire.CloneTable{Name: wire.QueryLogTable, As: "copied", At: expr.At{Table: orPanic(bob.Table(ctx, "t", expr.At{})).ID, Version: 2}}
-	if _, err := client.Call(ctx, bob, wire.ActionClone, byID); !fault.IsCode(err, fault.InvalidArgument) {
-		t.Errorf("a writer cloned the log with the id of another table: %v", err)
-	}
-	disguised := metadata.AppendToOutgoingContext(ctx, wire.DelegateHeader, "x")
-	if got, err := trySQL(disguised, bob, "SELECT user_name FROM system.queries"); got != "bob" {
-		t.Errorf("a query with a forged header is not listed: %q, %v", got, err)
-	}
-	wantSQL(t, admin, "SELECT name, row_count FROM system.tables", "t|200000")
-	wantSQL(t, admin, "SELECT table_name, sum(row_count) FROM system.partitions GROUP BY 1", "t|200000")
+		testnode.WantSQL(t, admin, "KILL QUERY '"+id+"'", "1")
+		var ended error
+		for _, ended = range stalled.Batches() {
+		}
+		if !fault.IsCode(ended, fault.Canceled) || !strings.Contains(ended.Error(), "killed by") {
+			t.Errorf("the killed query ended with %v", ended)
+		}
 
-	c.stop(2)
-	c.until("a leader", func() bool { _, _, err := c.trySums(0); return err == nil })
-	wantSQL(t, admin, "SELECT DISTINCT node FROM system.jobs ORDER BY node", "node0;node1")
-	wantSQL(t, admin, "SELECT count(*) FROM system.nodes", "3")
-	wantSQL(t, admin, "SELECT count(*) FROM system.disks", "3")
-	wantSQL(t, admin, "SELECT count(*) FROM system.query_log WHERE id = '"+id+"'", "1")
+		testnode.WantSQL(t, bob, "SELECT n FROM t WHERE n = 4711 -- marker", "4711")
+		if _, err := testnode.TrySQL(ctx, bob, "INSERT INTO t VALUES ('marker')"); err == nil {
+			t.Error("inserted a text into an integer column")
+		}
+		testnode.WantSQL(t, admin, "SELECT node, error_code FROM system.query_log WHERE id = '"+id+"'", "node1|CANCELED")
+		testnode.WantSQL(t, admin, "SELECT user_name, result_rows, result_bytes > 0, plan LIKE 'scan t: 1 of %' FROM system.query_log WHERE query = 'SELECT n FROM t WHERE n = ?'", "bob|1|true|true")
+		if log := kit.Must(testnode.TrySQL(ctx, admin, "SELECT * FROM system.query_log")); strings.Contains(log, "marker") || !strings.Contains(log, "INSERT INTO t VALUES (?)") {
+			t.Errorf("the log has a literal, or lacks the INSERT: %s", log)
+		}
+		testnode.WantSQL(t, bob, "SELECT user_name FROM system.query_log GROUP BY user_name", "bob")
+		testnode.WantSQL(t, bob, "SELECT count(DISTINCT node) FROM system.metrics WHERE name = 'disk_capacity_bytes' AND value > 0", "3")
 
-	c.stop(1) // no quorum
-	list := orPanic(client.Call(ctx, admin, wire.ActionQueries, wire.None{}))
-	if !slices.Equal(list.Unreachable, []string{"node1", "node2"}) {
-		t.Errorf("unreachable: %v", list.Unreachable)
-	}
-	wantSQL(t, admin, "SELECT node FROM system.queries", "node0")
+		for _, text := range []string{"DELETE FROM system.query_log", "DROP TABLE system.metrics", "CREATE TABLE system.mine (n BIGINT)"} {
+			if _, err := testnode.TrySQL(ctx, admin, text); !fault.IsCode(err, fault.PermissionDenied) {
+				t.Errorf("%s: %v", text, err)
+			}
+		}
+		if _, err := testnode.TrySQL(ctx, bob, "CREATE TABLE copied CLONE system.query_log"); !fault.IsCode(err, fault.PermissionDenied) {
+			t.Errorf("a writer cloned the log: %v", err)
+		}
+		byID := wire.CloneTable{Name: wire.QueryLogTable, As: "copied", At: expr.At{Table: kit.Must(bob.Table(ctx, "t", expr.At{})).ID, Version: 2}}
+		if _, err := client.Call(ctx, bob, wire.ActionClone, byID); !fault.IsCode(err, fault.InvalidArgument) {
+			t.Errorf("a writer cloned the log with the id of another table: %v", err)
+		}
+		disguised := metadata.AppendToOutgoingContext(ctx, wire.DelegateHeader, "x")
+		if got, err := testnode.TrySQL(disguised, bob, "SELECT user_name FROM system.queries"); got != "bob" {
+			t.Errorf("a query with a forged header is not listed: %q, %v", got, err)
+		}
+		testnode.WantSQL(t, admin, "SELECT name, row_count FROM system.tables", "t|200000")
+		testnode.WantSQL(t, admin, "SELECT table_name, sum(row_count) FROM system.partitions GROUP BY 1", "t|200000")
+
+		c.Stop(2)
+		c.Until("a leader", func() bool { _, _, err := trySums(c, 0); return err == nil })
+		testnode.WantSQL(t, admin, "SELECT DISTINCT node FROM system.jobs ORDER BY node", "node0;node1")
+		testnode.WantSQL(t, admin, "SELECT count(*) FROM system.nodes", "3")
+		testnode.WantSQL(t, admin, "SELECT count(*) FROM system.disks", "3")
+		testnode.WantSQL(t, admin, "SELECT count(*) FROM system.query_log WHERE id = '"+id+"'", "1")
+
+		c.Stop(1) // no quorum
+		list := kit.Must(client.Call(ctx, admin, wire.ActionQueries, wire.None{}))
+		if !slices.Equal(list.Unreachable, []string{"node1", "node2"}) {
+			t.Errorf("unreachable: %v", list.Unreachable)
+		}
+		testnode.WantSQL(t, admin, "SELECT node FROM system.queries", "node0")
+	})
 }
 
 // TestKillDuringCommit kills each write as soon as it is listed. The client, the killer, the table and the log must agree on the outcome.
 func TestKillDuringCommit(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	r := newRecordingNode(t, week)
-	r.queries("CREATE TABLE t (n BIGINT)", "INSERT INTO t VALUES (0)")
+	r := testnode.StartRecording(t, testnode.Week)
+	r.Queries("CREATE TABLE t (n BIGINT)", "INSERT INTO t VALUES (0)")
 	const attempts = 50
 	committed := 0
 	for range attempts {
 		ended := make(chan error, 1)
 		go func() {
-			_, err := trySQL(ctx, r.c, "UPDATE t SET n = n + 1")
+			_, err := testnode.TrySQL(ctx, r.Client, "UPDATE t SET n = n + 1")
 			ended <- err
 		}()
 		isKilled := false
 		for len(ended) == 0 && !isKilled {
-			for _, q := range orPanic(client.Call(ctx, r.c, wire.ActionQueries, wire.None{})).Queries {
-				isKilled = q.RowsRead > 0 && client.Do(ctx, r.c, wire.ActionKillQuery, wire.KillQuery{ID: q.ID}) == nil
+			for _, q := range kit.Must(client.Call(ctx, r.Client, wire.ActionQueries, wire.None{})).Queries {
+				isKilled = q.RowsRead > 0 && client.Do(ctx, r.Client, wire.ActionKillQuery, wire.KillQuery{ID: q.ID}) == nil
 			}
 		}
 		if err := <-ended; err == nil && !isKilled {
@@ -169,87 +131,88 @@ func TestKillDuringCommit(t *testing.T) {
 			t.Fatalf("killed: %v; the write ended with %v", isKilled, err)
 		}
 	}
-	wantSQL(t, r.c, "SELECT n FROM t", fmt.Sprint(committed))
-	wantSQL(t, r.c, "SELECT count(*), count(error_code) FROM system.query_log WHERE query LIKE 'UPDATE%'", fmt.Sprint(attempts, "|", attempts-committed))
+	testnode.WantSQL(t, r.Client, "SELECT n FROM t", fmt.Sprint(committed))
+	testnode.WantSQL(t, r.Client, "SELECT count(*), count(error_code) FROM system.query_log WHERE query LIKE 'UPDATE%'", fmt.Sprint(attempts, "|", attempts-committed))
 }
 
 func TestReplayIsNotLogged(t *testing.T) {
 	t.Parallel()
-	r := newRecordingNode(t, week)
+	r := testnode.StartRecording(t, testnode.Week)
 	retry := metadata.AppendToOutgoingContext(t.Context(), wire.WaitedHeader, "1s")
 	for _, text := range []string{"CREATE TABLE t (n BIGINT)", "INSERT INTO t VALUES (1)"} {
 		write := wire.Statement{SQL: text, ID: wire.NewID(time.Now())}
 		for range 2 {
-			for range orPanic(r.c.Execute(retry, write)).Batches() {
+			for range kit.Must(r.Client.Execute(retry, write)).Batches() {
 			}
 		}
 	}
-	wantSQL(t, r.c, "SELECT count(*) FROM system.query_log", "2")
+	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM system.query_log", "2")
 }
 
 func TestLogsOmitUnparsedWords(t *testing.T) {
 	t.Parallel()
 	c := newRecordingCluster(t, 1)
-	reader := c.dialAs(0, "ada", "reader")
+	reader := c.DialAs(0, "ada", "reader")
 	for _, text := range []string{"hunter2", "SELECT n FORM hunter2 WHERE n = 1", "UPDATE hunter2 now", "CREATE VIEW v AS SELECT hunter2 is mine", "SELECT nope FROM t"} {
-		if _, err := trySQL(t.Context(), reader, text); err == nil {
+		if _, err := testnode.TrySQL(t.Context(), reader, text); err == nil {
 			t.Errorf("%s has succeeded", text)
 		}
 	}
-	wantSQL(t, reader, "SELECT query FROM system.query_log ORDER BY started", "?;SELECT ? WHERE ?;UPDATE ?;CREATE VIEW v AS SELECT ? is ?;SELECT nope FROM t")
-	wantAudit(t, c.dial(0), "query", "action = 'refusal'", "CREATE VIEW v AS SELECT ? is ?|1")
+	testnode.WantSQL(t, reader, "SELECT query FROM system.query_log ORDER BY started", "?;SELECT ? WHERE ?;UPDATE ?;CREATE VIEW v AS SELECT ? is ?;SELECT nope FROM t")
+	testnode.WantAudit(t, c.Dial(0), "query", "action = 'refusal'", "CREATE VIEW v AS SELECT ? is ?|1")
 }
 
 func TestUsersSeeAllOfTheirOwnLog(t *testing.T) {
-	t.Parallel()
-	ctx := t.Context()
-	c := newRecordingCluster(t, 3)
-	admin := c.dial(0)
-	bob := c.dialAs(1, "bob", "reader")
-	wantSQL(t, admin, "SELECT 1 AS hidden", "1")
-	wantSQL(t, admin, "SELECT count(*) FROM system.query_log", "1")
-	rows := slices.Repeat([]systable.Logged{{Entry: &activity.Entry{Started: time.Now(), User: "bob", SQL: "7"}}}, 12_000)
-	orPanic(c.nodes[0].engine.Ingester().Append(ctx, wire.QueryLogTable, systable.QueryLog.Batch(rows), wire.BatchID{}))
+	testnode.Virtual(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := newRecordingCluster(t, 3)
+		admin := c.Dial(0)
+		bob := c.DialAs(1, "bob", "reader")
+		testnode.WantSQL(t, admin, "SELECT 1 AS hidden", "1")
+		testnode.WantSQL(t, admin, "SELECT count(*) FROM system.query_log", "1")
+		rows := slices.Repeat([]systable.Logged{{Entry: &activity.Entry{Started: time.Now(), User: "bob", SQL: "7"}}}, 12_000)
+		kit.Must(c.Nodes[0].Engine.Ingester().Append(auth.AsNode(ctx), wire.QueryLogTable, systable.QueryLog.Batch(rows), wire.BatchID{}))
 
-	wantSQL(t, bob, "SELECT count(*) FROM system.query_log WHERE CAST(query AS INTEGER) = 7", "12000") // would fail on the rows of admin
-	wantSQL(t, bob, "SELECT count(*), min(user_name) FROM system.query_log", "12001|bob")
-	found := orPanic(client.Call(ctx, bob, wire.ActionFindTables, wire.FindTables{Names: []string{wire.QueryLogTable}})).Tables[0]
-	if !found.Restricted || found.Rows != 0 || found.Bytes != 0 {
-		t.Errorf("tarn-sqld would count the rows of all users: %+v", found)
-	}
+		testnode.WantSQL(t, bob, "SELECT count(*) FROM system.query_log WHERE CAST(query AS INTEGER) = 7", "12000") // would fail on the rows of admin
+		testnode.WantSQL(t, bob, "SELECT count(*), min(user_name) FROM system.query_log", "12001|bob")
+		found := kit.Must(client.Call(ctx, bob, wire.ActionFindTables, wire.FindTables{Names: []string{wire.QueryLogTable}})).Tables[0]
+		if !found.Restricted || found.Rows != 0 || found.Bytes != 0 {
+			t.Errorf("tarn-sqld would count the rows of all users: %+v", found)
+		}
+	})
 }
 
 func TestEachSiteHasItsOwnLog(t *testing.T) {
 	t.Parallel()
-	primary := newRecordingNode(t, week)
-	second := newRecordingNode(t, week)
+	primary := testnode.StartRecording(t, testnode.Week)
+	second := testnode.StartRecording(t, testnode.Week)
 	const logged = "SELECT query FROM system.query_log WHERE query LIKE 'SELECT _ AS %'"
-	primary.queries("CREATE TABLE t (n BIGINT)", "SELECT 1 AS first_site")
-	second.queries("SELECT 2 AS before")
-	wantSQL(t, primary.c, logged, "SELECT ? AS first_site")
-	wantSQL(t, second.c, logged, "SELECT ? AS before")
+	primary.Queries("CREATE TABLE t (n BIGINT)", "SELECT 1 AS first_site")
+	second.Queries("SELECT 2 AS before")
+	testnode.WantSQL(t, primary.Client, logged, "SELECT ? AS first_site")
+	testnode.WantSQL(t, second.Client, logged, "SELECT ? AS before")
 
-	primary.addVault("safe")
-	b := primary.backUpTo("safe")
+	primary.AddVault("safe")
+	b := primary.BackUpTo("safe")
 	if !slices.Equal(b.Tables, []string{"t"}) {
 		t.Errorf("the backup has the tables %v", b.Tables)
 	}
-	wantSQL(t, primary.c, "SELECT vault, name, tables FROM system.backups", "safe|"+b.Name+"|1")
+	testnode.WantSQL(t, primary.Client, "SELECT vault, name, tables FROM system.backups", "safe|"+b.Name+"|1")
 
 	place := t.TempDir()
-	primary.backUpTo(place)
-	orPanic(second.follow(place))
-	second.queries("SELECT 3 AS after")
-	wantSQL(t, second.c, logged+" ORDER BY started", "SELECT ? AS before;SELECT ? AS after")
+	primary.BackUpTo(place)
+	kit.Must(second.Follow(place))
+	second.Queries("SELECT 3 AS after")
+	testnode.WantSQL(t, second.Client, logged+" ORDER BY started", "SELECT ? AS before;SELECT ? AS after")
 
-	old := systable.Sample{Time: time.Now().Add(-week - 25*time.Hour), Name: "old"}
-	recent := systable.Sample{Time: time.Now().Add(-week + time.Hour), Name: "recent"}
-	for _, site := range []*testNode{primary, second} {
-		wantSQL(t, site.c, "SELECT count(*) FROM system.metrics WHERE name = 'queries_per_second'", "1")
-		orPanic(site.node.engine.Ingester().Append(t.Context(), wire.MetricsTable, systable.Metrics.Batch([]systable.Sample{old, recent}), wire.BatchID{}))
-		site.node.deleteOldRows(t.Context())
-		wantSQL(t, site.c, "SELECT name FROM system.metrics WHERE node IS NULL", "recent")
-		if changes := orPanic(client.Call(t.Context(), site.c, wire.ActionWatch, wire.Cursor{})); len(changes.Tables) != 1 {
+	old := systable.Sample{Time: time.Now().Add(-testnode.Week - 25*time.Hour), Name: "old"}
+	recent := systable.Sample{Time: time.Now().Add(-testnode.Week + time.Hour), Name: "recent"}
+	for _, site := range []*testnode.Node{primary, second} {
+		testnode.WantSQL(t, site.Client, "SELECT count(*) FROM system.metrics WHERE name = 'queries_per_second'", "1")
+		kit.Must(site.Engine.Ingester().Append(auth.AsNode(t.Context()), wire.MetricsTable, systable.Metrics.Batch([]systable.Sample{old, recent}), wire.BatchID{}))
+		site.DeleteOldRows(auth.AsNode(t.Context()))
+		testnode.WantSQL(t, site.Client, "SELECT name FROM system.metrics WHERE node IS NULL", "recent")
+		if changes := kit.Must(client.Call(t.Context(), site.Client, wire.ActionWatch, wire.Cursor{})); len(changes.Tables) != 1 {
 			t.Errorf("a mount sees %d tables", len(changes.Tables))
 		}
 	}
@@ -257,13 +220,13 @@ func TestEachSiteHasItsOwnLog(t *testing.T) {
 
 func TestFailedLogBatchIsDroppedAndCounted(t *testing.T) {
 	t.Parallel()
-	r := newRecordingNode(t, week)
-	r.must(&catalog.CreateTable{CreateTable: wire.CreateTable{Name: wire.QueryLogTable, Fields: systable.Metrics.Schema.Fields}}) // other columns
-	r.queries("SELECT 1", "SELECT 2")
-	wantSQL(t, r.c, "SELECT count(*) FROM system.query_log", "0")
+	r := testnode.StartRecording(t, testnode.Week)
+	r.Commit(&catalog.CreateTable{CreateTable: wire.CreateTable{Name: wire.QueryLogTable, Fields: systable.Metrics.Schema.Fields}}) // other columns
+	r.Queries("SELECT 1", "SELECT 2")
+	testnode.WantSQL(t, r.Client, "SELECT count(*) FROM system.query_log", "0")
 
 	dropped := 0.0
-	for _, family := range orPanic(r.node.metrics.registry.Gather()) {
+	for _, family := range kit.Must(r.Metrics().Gather()) {
 		if family.GetName() == "tarn_system_rows_dropped_total" {
 			for _, m := range family.Metric {
 				dropped += m.GetCounter().GetValue()
@@ -277,7 +240,7 @@ func TestFailedLogBatchIsDroppedAndCounted(t *testing.T) {
 
 func processCPU() time.Duration {
 	var u syscall.Rusage
-	orPanic(0, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	kit.Must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
@@ -285,9 +248,9 @@ func processCPU() time.Duration {
 // the client, and the writes of the log. Each query has another text, which is the worst case for the log.
 func BenchmarkSystemQueryLog(b *testing.B) {
 	const round = 5000
-	nodes := []*testNode{newRecordingNode(b, 0), newRecordingNode(b, week)}
+	nodes := []*testnode.Node{testnode.StartRecording(b, 0), testnode.StartRecording(b, testnode.Week)}
 	for _, r := range nodes {
-		r.queries("CREATE TABLE t (n BIGINT)", "INSERT INTO t VALUES (1), (500000), (999999)")
+		r.Queries("CREATE TABLE t (n BIGINT)", "INSERT INTO t VALUES (1), (500000), (999999)")
 	}
 
 	var spent [2]time.Duration
@@ -295,12 +258,12 @@ func BenchmarkSystemQueryLog(b *testing.B) {
 		for i := range round / 100 * len(nodes) { // short turns, so that both nodes see the same machine load
 			start := processCPU()
 			for range 100 {
-				nodes[i%2].query(fmt.Sprint("SELECT n FROM t WHERE n = ", rand.N(1_000_000)))
+				nodes[i%2].Query(fmt.Sprint("SELECT n FROM t WHERE n = ", rand.N(1_000_000)))
 			}
 			spent[i%2] += processCPU() - start
 		}
 		start := processCPU()
-		nodes[1].query("SELECT count(*) FROM system.query_log")
+		nodes[1].Query("SELECT count(*) FROM system.query_log")
 		spent[1] += processCPU() - start
 	}
 	b.ReportMetric(float64(spent[0].Microseconds())/float64(round*b.N), "µs/query")
@@ -311,9 +274,9 @@ func BenchmarkSystemQueryLog(b *testing.B) {
 func BenchmarkSystemIdle(b *testing.B) {
 	const interval = 5 * time.Minute
 	c := newRecordingCluster(b, 3)
-	orPanic(trySQL(b.Context(), c.dial(0), "SELECT count(*) FROM system.metrics"))
+	kit.Must(testnode.TrySQL(b.Context(), c.Dial(0), "SELECT count(*) FROM system.metrics"))
 	size := func(dir string) (bytes int64) {
-		orPanic(0, filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+		kit.Must(0, filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 			if err != nil {
 				return nil // the file was removed
 			}
@@ -324,7 +287,7 @@ func BenchmarkSystemIdle(b *testing.B) {
 		}))
 		return bytes
 	}
-	total := func() int64 { return size(c.dirs[0]) + size(c.dirs[1]) + size(c.dirs[2]) }
+	total := func() int64 { return size(c.Dirs[0]) + size(c.Dirs[1]) + size(c.Dirs[2]) }
 
 	time.Sleep(interval + 10*time.Second) // the first batch has the log and the audit entries of the setup
 	bytes := total()
@@ -333,5 +296,5 @@ func BenchmarkSystemIdle(b *testing.B) {
 		time.Sleep(interval + 5*time.Second)
 	}
 	b.ReportMetric((processCPU()-start).Seconds()/b.Elapsed().Seconds()/3, "cores/node")
-	b.ReportMetric(float64(total()-bytes)/1e6*float64(week/interval)/float64(b.N), "MB/week")
+	b.ReportMetric(float64(total()-bytes)/1e6*float64(testnode.Week/interval)/float64(b.N), "MB/week")
 }

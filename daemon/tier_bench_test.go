@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"context"
@@ -19,8 +19,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/storage/nodedir"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/tarnlake/tarn/tiering"
 )
 
@@ -104,14 +106,14 @@ func (f slowFile) ReadAt(p []byte, off int64) (int, error) {
 // tierRig is a node with two fast disks and two slow ones on another tier.
 type tierRig struct {
 	*testing.B
-	node *Node
+	node *testnode.Node
 	c    *client.Client
 	slow []*slowDisk
 }
 
 func newTierRig(b *testing.B, slowTier string, repairRate int64) *tierRig {
 	r := &tierRig{B: b}
-	cfg := Config{Dir: b.TempDir(), Listen: "127.0.0.1:0", RepairRate: repairRate, ReadCache: 4 << 30, MemoryLimit: 192 << 20, TrashFor: time.Second, Logger: slog.New(slog.DiscardHandler)}
+	cfg := daemon.Config{Dir: b.TempDir(), Listen: "127.0.0.1:0", RepairRate: repairRate, ReadCache: 4 << 30, MemoryLimit: 192 << 20, TrashFor: time.Second, Logger: slog.New(slog.DiscardHandler)}
 	at := map[string]*slowDisk{}
 	for i, tier := range []string{"hot", "hot", slowTier, slowTier} {
 		d := nodedir.DiskConfig{Path: filepath.Join(b.TempDir(), fmt.Sprint("disk", i)), Tier: tier}
@@ -128,17 +130,8 @@ func newTierRig(b *testing.B, slowTier string, repairRate int64) *tierRig {
 		return tiering.OSFS{}
 	}
 
-	var err error
-	r.node, err = Start(b.Context(), cfg)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { r.node.Close() })
-	r.c, err = client.Dial(b.Context(), r.node.Addr())
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { r.c.Close() })
+	r.node = testnode.Start(b, cfg)
+	r.c = r.node.Client
 	return r
 }
 
@@ -218,7 +211,7 @@ func (r *tierRig) ask(ctx context.Context, text string) time.Duration {
 	return time.Since(begin)
 }
 
-const tierRows = 16 << 20 // about 400 MB
+const tierRows = 16 << 20
 
 // BenchmarkTierMoves moves a table to slow disks, without a limit. device-load is the part of the speed of the busiest of them that
 // was used, for writing and reading back: 1 is the best.

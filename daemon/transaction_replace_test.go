@@ -8,6 +8,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 const partitionedTable = "CREATE OR REPLACE TABLE t (id BIGINT, part BIGINT, value BIGINT) WITH (partition_by = 'part')"
@@ -37,10 +38,10 @@ func TestTransactionReloadsTable(t *testing.T) {
 		{"INSERT OVERWRITE t VALUES (1, 1, 1); ALTER TABLE t ADD x INT; INSERT INTO t VALUES (3, 3, 3, 3)", "TRUNCATE t", "", "1 3"},
 		{"TRUNCATE t", "INSERT INTO t VALUES (2, 2, 2)", "", "2"},
 	} {
-		must(t.Context(), t, c, partitionedTable)
+		testnode.RunIn(t.Context(), t, c, partitionedTable)
 		tx, in := begin(t, c)
-		must(in, t, c, strings.Split(test.own, "; ")...)
-		must(t.Context(), t, c, strings.Split(test.concurrent, "; ")...)
+		testnode.RunIn(in, t, c, strings.Split(test.own, "; ")...)
+		testnode.RunIn(t.Context(), t, c, strings.Split(test.concurrent, "; ")...)
 		wantReloaded(t, c, tx, test.code, test.ids)
 	}
 }
@@ -69,12 +70,12 @@ func TestTransactionReloadsPartition(t *testing.T) {
 		{2, "id = 1", "ALTER TABLE t ADD x INT; INSERT INTO t VALUES (1, 3, 0, 0)", fault.Conflict, "1 2 3"},
 	} {
 		_, c := start(t, t.TempDir())
-		must(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 2, 0), (2, 2, 0), (3, 2, 0)", "DELETE FROM t WHERE id = 1")
+		testnode.RunIn(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 2, 0), (2, 2, 0), (3, 2, 0)", "DELETE FROM t WHERE id = 1")
 		tx, in := begin(t, c)
 		if _, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace, Where: test.where}, inBatches([]keyedRow{{1, test.part, 1}})); err != nil {
 			t.Fatal(err)
 		}
-		must(t.Context(), t, c, strings.Split(test.concurrent, "; ")...)
+		testnode.RunIn(t.Context(), t, c, strings.Split(test.concurrent, "; ")...)
 		wantReloaded(t, c, tx, test.code, test.ids)
 	}
 }
@@ -83,11 +84,11 @@ func TestTransactionReloadsPartition(t *testing.T) {
 func TestConcurrentReloads(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	must(t.Context(), t, c, partitionedTable)
+	testnode.RunIn(t.Context(), t, c, partitionedTable)
 	var reloads []*client.Transaction
 	for range 8 {
 		tx, in := begin(t, c)
-		must(in, t, c, "INSERT OVERWRITE t VALUES (1, 1, 1)")
+		testnode.RunIn(in, t, c, "INSERT OVERWRITE t VALUES (1, 1, 1)")
 		reloads = append(reloads, tx)
 	}
 
@@ -109,13 +110,13 @@ func TestConcurrentReloads(t *testing.T) {
 func TestTransactionReloadsTableAndClone(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	must(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 1, 0)", "CREATE TABLE u CLONE t", "DELETE FROM t", "DELETE FROM u")
+	testnode.RunIn(t.Context(), t, c, partitionedTable, "INSERT INTO t VALUES (1, 1, 0)", "CREATE TABLE u CLONE t", "DELETE FROM t", "DELETE FROM u")
 	tx, in := begin(t, c)
 	for table, where := range map[string]string{"t": "id = 2", "u": "id <= 2"} {
 		if _, err := c.LoadChanges(in, table, client.Changes{Mode: wire.ModeReplace, Where: where}, inBatches([]keyedRow{{2, 1, 1}})); err != nil {
 			t.Fatal(err)
 		}
 	}
-	must(t.Context(), t, c, "RESTORE TABLE t TO VERSION 2", "RESTORE TABLE u TO VERSION 3")
+	testnode.RunIn(t.Context(), t, c, "RESTORE TABLE t TO VERSION 2", "RESTORE TABLE u TO VERSION 3")
 	wantReloaded(t, c, tx, fault.Conflict, "1")
 }

@@ -10,30 +10,13 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // try runs a statement and returns its error.
 func try(ctx context.Context, c *client.Client, text string) error {
-	result, err := c.SQL(ctx, text)
-	if err != nil {
-		return err
-	}
-	for _, err := range result.Batches() {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// must runs statements, each of which has to succeed.
-func must(ctx context.Context, t *testing.T, c *client.Client, statements ...string) {
-	t.Helper()
-	for _, text := range statements {
-		if err := try(ctx, c, text); err != nil {
-			t.Fatalf("%s: %v", text, err)
-		}
-	}
+	_, err := testnode.TryValue(ctx, c, text)
+	return err
 }
 
 // tryAndUndo runs a statement under a savepoint, so that the transaction survives its error.
@@ -62,12 +45,12 @@ func begin(t *testing.T, c *client.Client) (*client.Transaction, context.Context
 func TestTransaction(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	must(t.Context(), t, c, "CREATE TABLE a (id BIGINT, v VARCHAR)", "CREATE TABLE b (id BIGINT)", "CREATE TABLE old (id BIGINT)",
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE a (id BIGINT, v VARCHAR)", "CREATE TABLE b (id BIGINT)", "CREATE TABLE old (id BIGINT)",
 		"INSERT INTO a VALUES (1, 'one'), (2, 'two'), (3, 'three')")
 
 	tx, in := begin(t, c)
-	must(t.Context(), t, c, "INSERT INTO b VALUES (100)") // the transaction does not see it
-	must(in, t, c,
+	testnode.RunIn(t.Context(), t, c, "INSERT INTO b VALUES (100)") // the transaction does not see it
+	testnode.RunIn(in, t, c,
 		"DELETE FROM a WHERE id = 1", "INSERT INTO a VALUES (4, 'four')", "UPDATE a SET v = 'zwei' WHERE id = 2", "INSERT INTO b SELECT id FROM a",
 		"CREATE TABLE c (id BIGINT)", "INSERT INTO c VALUES (7)", "ALTER TABLE c RENAME TO d", "ALTER TABLE d ADD COLUMN w BIGINT", "INSERT INTO d VALUES (8, 9)",
 		"CREATE TABLE e AS SELECT id FROM a", "DROP TABLE old",
@@ -139,17 +122,17 @@ func answer(ctx context.Context, t *testing.T, c *client.Client, query string) (
 func TestTransactionConflicts(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)")
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)")
 
 	first, one := begin(t, c)
 	second, two := begin(t, c)
 	third, three := begin(t, c)
-	must(one, t, c, "UPDATE t SET v = 1 WHERE id = 1")
-	must(two, t, c, "UPDATE t SET v = 2 WHERE id = 2")
+	testnode.RunIn(one, t, c, "UPDATE t SET v = 1 WHERE id = 1")
+	testnode.RunIn(two, t, c, "UPDATE t SET v = 2 WHERE id = 2")
 	if err := tryAndUndo(two, t, c, second, "DELETE FROM t WHERE id = 1"); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a row that an open transaction has changed: %v", err)
 	}
-	must(three, t, c, "INSERT INTO t VALUES (5, 3)")
+	testnode.RunIn(three, t, c, "INSERT INTO t VALUES (5, 3)")
 	if err := first.Commit(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -160,8 +143,8 @@ func TestTransactionConflicts(t *testing.T) {
 		t.Errorf("a transaction with other rows: %v", err)
 	}
 
-	must(three, t, c, "DELETE FROM t WHERE id = 3")
-	must(t.Context(), t, c, "DELETE FROM t WHERE id = 3") // a single statement does not wait
+	testnode.RunIn(three, t, c, "DELETE FROM t WHERE id = 3")
+	testnode.RunIn(t.Context(), t, c, "DELETE FROM t WHERE id = 3") // a single statement does not wait
 	if err := third.Commit(t.Context()); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a row that somebody else has deleted before the commit: %v", err)
 	}
@@ -177,7 +160,7 @@ func TestTransactionConflicts(t *testing.T) {
 func TestSavepoints(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT)")
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT)")
 	tx, in := begin(t, c)
 	for i, step := range []struct {
 		do   func() error
@@ -214,10 +197,10 @@ func TestSavepoints(t *testing.T) {
 func TestManyRowsInTransaction(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT)")
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT)")
 	tx, in := begin(t, c)
 	for i := range 20 {
-		must(in, t, c, fmt.Sprintf("INSERT INTO t VALUES (%d), (%d)", i, i+100), fmt.Sprintf("DELETE FROM t WHERE id = %d", i))
+		testnode.RunIn(in, t, c, fmt.Sprintf("INSERT INTO t VALUES (%d), (%d)", i, i+100), fmt.Sprintf("DELETE FROM t WHERE id = %d", i))
 	}
 	if err := tx.Commit(t.Context()); err != nil {
 		t.Fatal(err)
@@ -235,10 +218,10 @@ func TestManyRowsInTransaction(t *testing.T) {
 func TestTransactionsOfKeys(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT PRIMARY KEY, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0)")
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT PRIMARY KEY, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0)")
 
 	tx, in := begin(t, c)
-	must(in, t, c, "UPDATE t SET v = 1 WHERE id = 1", "DELETE FROM t WHERE id = 2", "INSERT INTO t VALUES (2, 2), (3, 3)",
+	testnode.RunIn(in, t, c, "UPDATE t SET v = 1 WHERE id = 1", "DELETE FROM t WHERE id = 2", "INSERT INTO t VALUES (2, 2), (3, 3)",
 		"CREATE TABLE u (id BIGINT PRIMARY KEY)", "INSERT INTO u VALUES (1)", "INSERT INTO u VALUES (2)")
 	if err := tryAndUndo(in, t, c, tx, "INSERT INTO t VALUES (3, 4)"); !fault.IsCode(err, fault.KeyExists) {
 		t.Errorf("a key that the transaction has added: %v", err)
@@ -251,8 +234,8 @@ func TestTransactionsOfKeys(t *testing.T) {
 	}
 
 	tx, in = begin(t, c)
-	must(in, t, c, "INSERT INTO t VALUES (4, 0)")
-	must(t.Context(), t, c, "INSERT INTO t VALUES (4, 1)")
+	testnode.RunIn(in, t, c, "INSERT INTO t VALUES (4, 0)")
+	testnode.RunIn(t.Context(), t, c, "INSERT INTO t VALUES (4, 1)")
 	if err := tx.Commit(t.Context()); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a key that others have added meanwhile: %v", err)
 	}
@@ -262,9 +245,9 @@ func TestTransactionsOfKeys(t *testing.T) {
 
 	first, one := begin(t, c)
 	second, two := begin(t, c)
-	must(one, t, c, "INSERT INTO t VALUES (5, 0)", "UPDATE t SET v = 7 WHERE id = 1")
-	must(two, t, c, "INSERT INTO t VALUES (6, 0)", "INSERT OR REPLACE INTO t VALUES (2, 8)")
-	must(t.Context(), t, c, "INSERT INTO t VALUES (7, 0)", "UPDATE t SET v = 9 WHERE id = 3")
+	testnode.RunIn(one, t, c, "INSERT INTO t VALUES (5, 0)", "UPDATE t SET v = 7 WHERE id = 1")
+	testnode.RunIn(two, t, c, "INSERT INTO t VALUES (6, 0)", "INSERT OR REPLACE INTO t VALUES (2, 8)")
+	testnode.RunIn(t.Context(), t, c, "INSERT INTO t VALUES (7, 0)", "UPDATE t SET v = 9 WHERE id = 3")
 	for _, tx := range []*client.Transaction{first, second} {
 		if err := tx.Commit(t.Context()); err != nil {
 			t.Errorf("a transaction with other keys: %v", err)
@@ -279,9 +262,9 @@ func TestTransactionsOfKeys(t *testing.T) {
 func TestReplaceInTransaction(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT, part BIGINT, value BIGINT)", "INSERT INTO t VALUES (1, 1, 1), (2, 1, 1), (3, 1, 1)", "DELETE FROM t WHERE id = 1")
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT, part BIGINT, value BIGINT)", "INSERT INTO t VALUES (1, 1, 1), (2, 1, 1), (3, 1, 1)", "DELETE FROM t WHERE id = 1")
 	tx, in := begin(t, c)
-	must(in, t, c, "DELETE FROM t WHERE id = 2")
+	testnode.RunIn(in, t, c, "DELETE FROM t WHERE id = 2")
 	if _, err := c.LoadChanges(in, "t", client.Changes{Mode: wire.ModeReplace}, inBatches([]keyedRow{{7, 1, 1}})); err != nil {
 		t.Fatal(err)
 	}
@@ -296,14 +279,14 @@ func TestReplaceInTransaction(t *testing.T) {
 func TestRollbackToSavepointReleasesRows(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, t.TempDir())
-	must(t.Context(), t, c, "CREATE TABLE t (id BIGINT, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0)")
+	testnode.RunIn(t.Context(), t, c, "CREATE TABLE t (id BIGINT, v BIGINT)", "INSERT INTO t VALUES (1, 0), (2, 0)")
 	first, one := begin(t, c)
 	second, two := begin(t, c)
-	must(one, t, c, "UPDATE t SET v = 1 WHERE id = 1")
+	testnode.RunIn(one, t, c, "UPDATE t SET v = 1 WHERE id = 1")
 	if err := tryAndUndo(one, t, c, first, "UPDATE t SET v = 1 WHERE id = 2"); err != nil {
 		t.Fatal(err)
 	}
-	must(two, t, c, "UPDATE t SET v = 2 WHERE id = 2")
+	testnode.RunIn(two, t, c, "UPDATE t SET v = 2 WHERE id = 2")
 	if err := tryAndUndo(two, t, c, second, "UPDATE t SET v = 2 WHERE id = 1"); !fault.IsCode(err, fault.Conflict) {
 		t.Errorf("a row that was changed before the savepoint: %v", err)
 	}

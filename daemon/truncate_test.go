@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"testing"
@@ -9,23 +9,25 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // createSequenced creates table t with key 1 at sequence value 10. Keys 2 and 3 have tombstones with the value 30: key 2 only in an old
 // version, key 3 in the newest version.
-func (r *testNode) createSequenced() {
-	r.t.Helper()
-	r.queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10), (2, 10)")
-	orPanic(r.c.Delete(r.t.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
-	r.mergeAll()
-	orPanic(r.c.Delete(r.t.Context(), "t", sequenced(`[{"id": 3, "value": 30}]`)))
+func createSequenced(r *testnode.Node) {
+	r.T.Helper()
+	r.Queries("CREATE TABLE t (id BIGINT PRIMARY KEY, value BIGINT) WITH (sequence_by = 'value')", "INSERT INTO t VALUES (1, 10), (2, 10)")
+	kit.Must(r.Client.Delete(r.T.Context(), "t", sequenced(`[{"id": 2, "value": 30}]`)))
+	mergeAll(r)
+	kit.Must(r.Client.Delete(r.T.Context(), "t", sequenced(`[{"id": 3, "value": 30}]`)))
 }
 
 // wantReload upserts keys 1 to 3 with the sequence value 5, and compares the number of rows with that value.
-func (r *testNode) wantReload(table, want string) {
-	r.t.Helper()
-	upsert(r.t, r.c, table, sequenced(`[{"id": 1, "value": 5}, {"id": 2, "value": 5}, {"id": 3, "value": 5}]`))
-	wantEqual(r.t, "reloaded rows of "+table, execute(r.t, r.c, "SELECT count(*) FROM %s WHERE value = 5", table), want)
+func wantReload(r *testnode.Node, table, want string) {
+	r.T.Helper()
+	upsert(r.T, r.Client, table, sequenced(`[{"id": 1, "value": 5}, {"id": 2, "value": 5}, {"id": 3, "value": 5}]`))
+	kit.WantEqual(r.T, "reloaded rows of "+table, testnode.Execute(r.T, r.Client, "SELECT count(*) FROM %s WHERE value = 5", table), want)
 }
 
 func TestTruncateResetsSequenceValues(t *testing.T) {
@@ -46,88 +48,89 @@ func TestTruncateResetsSequenceValues(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newTestNode(t, 1)
-			r.createSequenced()
+			r := testnode.StartWithDisks(t, 1)
+			createSequenced(r)
 			if test.inTransaction {
-				tx := orPanic(r.c.Begin(t.Context()))
+				tx := kit.Must(r.Client.Begin(t.Context()))
 				for _, statement := range test.statements {
-					orPanic(trySQL(tx.In(t.Context()), r.c, statement))
+					kit.Must(testnode.TrySQL(tx.In(t.Context()), r.Client, statement))
 				}
-				r.wantCode(tx.Commit(t.Context()), "")
+				r.WantCode(tx.Commit(t.Context()), "")
 			} else {
-				r.queries(test.statements...)
+				r.Queries(test.statements...)
 			}
-			r.stop()
-			r.start()
-			r.wantReload("t", test.reloaded)
+			r.Stop()
+			r.Start()
+			wantReload(r, "t", test.reloaded)
 		})
 	}
 }
 
 func TestReplaceResetsSequenceValues(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.createSequenced()
+	r := testnode.StartWithDisks(t, 1)
+	createSequenced(r)
 	rows := func(yield func(arrow.RecordBatch, error) bool) { yield(sequenced(`[{"id": 9, "value": 9}]`), nil) }
-	orPanic(r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, rows))
-	r.wantReload("t", "3")
+	kit.Must(r.Client.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, rows))
+	wantReload(r, "t", "3")
 }
 
 func TestTruncateWithCopiesAndRollbacks(t *testing.T) {
 	t.Parallel()
 	s := newSites(t)
 	r := s.primary
-	r.createSequenced()
-	r.query("ALTER TABLE t ADD COLUMN x BIGINT") // step compares it
+	createSequenced(r)
+	r.Query("ALTER TABLE t ADD COLUMN x BIGINT") // step compares it
 	s.step()
-	before := r.table()
-	r.must(&catalog.CloneTable{Name: "t", As: "earlier"})
-	r.must(&catalog.CloneTable{Name: "t", As: "truncated_clone"})
-	r.queries("TRUNCATE t", "TRUNCATE truncated_clone", "INSERT INTO t VALUES (9, 9, 9)")
-	r.must(&catalog.CloneTable{Name: "t", As: "later"})
+	before := r.Table()
+	r.Commit(&catalog.CloneTable{Name: "t", As: "earlier"})
+	r.Commit(&catalog.CloneTable{Name: "t", As: "truncated_clone"})
+	r.Queries("TRUNCATE t", "TRUNCATE truncated_clone", "INSERT INTO t VALUES (9, 9, 9)")
+	r.Commit(&catalog.CloneTable{Name: "t", As: "later"})
 	s.step()
-	orPanic(r.restore(wire.RestoreBackup{Vault: s.vault, Table: "t", As: "restored"}))
-	s.second.must(&catalog.Promote{Backup: s.second.node.engine.Catalog.View().Following().Backup})
+	kit.Must(r.Restore(wire.RestoreBackup{Vault: s.vault, Table: "t", As: "restored"}))
+	s.second.Commit(&catalog.Promote{Backup: s.second.Engine.Catalog.View().Following().Backup})
 
-	r.wantReload("earlier", "0")
+	wantReload(r, "earlier", "0")
 	for _, table := range []string{"truncated_clone", "later", "restored"} {
-		r.wantReload(table, "3")
+		wantReload(r, table, "3")
 	}
-	s.second.wantReload("t", "3")
+	wantReload(s.second, "t", "3")
 
-	truncated := r.table()
-	r.must(&catalog.RollbackTable{Name: "t", To: before.Version})
-	r.wantReload("t", "0")
-	r.must(&catalog.RollbackTable{Name: "t", To: truncated.Version})
-	r.must(&catalog.ExpireEarly{Table: "t", Before: time.Now(), InUse: []catalog.TableVersion{{Table: before.ID, Version: before.Version}}})
-	r.wantReload("t", "3")
+	truncated := r.Table()
+	r.Commit(&catalog.RollbackTable{Name: "t", To: before.Version})
+	wantReload(r, "t", "0")
+	r.Commit(&catalog.RollbackTable{Name: "t", To: truncated.Version})
+	r.Commit(&catalog.ExpireEarly{Table: "t", Before: time.Now(), InUse: []catalog.TableVersion{{Table: before.ID, Version: before.Version}}})
+	wantReload(r, "t", "3")
 }
 
 // TestTruncateBesideTombstone: the transaction must not reset the sequence value of a concurrent delete.
 func TestTruncateBesideTombstone(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.createSequenced()
-	tx := orPanic(r.c.Begin(t.Context()))
-	orPanic(trySQL(tx.In(t.Context()), r.c, "TRUNCATE t"))
-	orPanic(r.c.Delete(t.Context(), "t", sequenced(`[{"id": 7, "value": 30}]`)))
-	r.wantCode(tx.Commit(t.Context()), fault.Conflict)
+	r := testnode.StartWithDisks(t, 1)
+	createSequenced(r)
+	tx := kit.Must(r.Client.Begin(t.Context()))
+	kit.Must(testnode.TrySQL(tx.In(t.Context()), r.Client, "TRUNCATE t"))
+	kit.Must(r.Client.Delete(t.Context(), "t", sequenced(`[{"id": 7, "value": 30}]`)))
+	r.WantCode(tx.Commit(t.Context()), fault.Conflict)
 }
 
 func TestTruncateOfArchivedRows(t *testing.T) {
-	t.Parallel()
-	r := newArchivingNode(t, &fakeClock{}, "hot for 1 year, then vault tape")
-	_, err := trySQL(t.Context(), r.c, "TRUNCATE t")
-	r.wantCode(err, fault.Archived)
-	wantEqual(t, "truncated rows", r.answerWith(wire.ArchivedRestore, "TRUNCATE t"), "[3]")
+	testnode.Virtual(t, func(t *testing.T) {
+		r := newArchivingNode(t, &testnode.FakeClock{}, "hot for 1 year, then vault tape")
+		_, err := testnode.TrySQL(t.Context(), r.Client, "TRUNCATE t")
+		r.WantCode(err, fault.Archived)
+		kit.WantEqual(t, "truncated rows", answerWith(r, wire.ArchivedRestore, "TRUNCATE t"), "[3]")
+	})
 }
 
 func TestEmptyReplaceKeepsTombstones(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.createSequenced()
-	r.query("DELETE FROM t")
-	_, err := r.c.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, func(func(arrow.RecordBatch, error) bool) {})
-	r.wantCode(err, fault.InvalidArgument)
-	r.wantReload("t", "1")
+	r := testnode.StartWithDisks(t, 1)
+	createSequenced(r)
+	r.Query("DELETE FROM t")
+	_, err := r.Client.LoadChanges(t.Context(), "t", client.Changes{Mode: wire.ModeReplace}, func(func(arrow.RecordBatch, error) bool) {})
+	r.WantCode(err, fault.InvalidArgument)
+	wantReload(r, "t", "1")
 }

@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"context"
@@ -61,8 +61,8 @@ func BenchmarkVault(b *testing.B) {
 	places := func(_ context.Context, v catalog.Vault) (vault.Store, error) {
 		return slowVault{vault.Dir(v.Place), disk}, nil
 	}
-	r.node.archiver.Places = places
-	r.node.backups.Places = places
+	r.node.Archiver.Places = places
+	r.node.Backups.Places = places
 	r.fill("t", tierRows/2)
 	if _, err := client.Call(b.Context(), r.c, wire.ActionAddVault, wire.AddVault{Name: "slow", Place: b.TempDir(), Durable: true}); err != nil {
 		b.Fatal(err)
@@ -93,7 +93,7 @@ func BenchmarkVault(b *testing.B) {
 			b.Fatal(err)
 		}
 		for archived := false; !archived; time.Sleep(20 * time.Millisecond) {
-			r.node.archiver.Step(b.Context())
+			r.node.Archiver.Step(b.Context())
 			list, err := client.Call(b.Context(), r.c, wire.ActionVaults, wire.None{})
 			if err != nil {
 				b.Fatal(err)

@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"fmt"
@@ -14,6 +14,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/write/merge"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // wideningColumns have the types that each column gets, one after another.
@@ -34,21 +35,21 @@ var wideningColumns = []struct {
 // it, and at an old version.
 func TestWidenedLikeNew(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
+	r := testnode.StartWithDisks(t, 1)
 	seeds := uint64(5)
 	if testing.Short() {
 		seeds = 2
 	}
 	for seed := range seeds {
-		w := &widening{Rand: rand.New(rand.NewPCG(seed, 120)), testNode: r, name: fmt.Sprint("t", seed), at: make([]int, len(wideningColumns))}
+		w := &widening{Rand: rand.New(rand.NewPCG(seed, 120)), Node: r, name: fmt.Sprint("t", seed), at: make([]int, len(wideningColumns))}
 		w.create(w.name, 0)
 		w.create(w.name+"_new", 100)
 		for range 8 {
 			w.append(1 + w.IntN(40))
 			w.widen(w.IntN(len(wideningColumns)))
 		}
-		half := r.versionOf(w.name)
-		before := r.query(fmt.Sprintf("SELECT * FROM %s", w.name))
+		half := r.VersionOf(w.name)
+		before := r.Query(fmt.Sprintf("SELECT * FROM %s", w.name))
 		for i := range wideningColumns {
 			for w.widen(i) {
 			}
@@ -57,7 +58,7 @@ func TestWidenedLikeNew(t *testing.T) {
 		w.compare("before the merge")
 		w.mergeAll()
 		w.compare("after the merge")
-		if now := r.query(fmt.Sprintf("SELECT * FROM %s AS OF VERSION %d", w.name, half)); !slices.Equal(now, before) {
+		if now := r.Query(fmt.Sprintf("SELECT * FROM %s AS OF VERSION %d", w.name, half)); !slices.Equal(now, before) {
 			t.Errorf("seed %d: version %d has changed:\n got %q\nwant %q", seed, half, now, before)
 		}
 	}
@@ -65,7 +66,7 @@ func TestWidenedLikeNew(t *testing.T) {
 
 type widening struct {
 	*rand.Rand
-	*testNode
+	*testnode.Node
 	name string
 	rows int
 	at   []int // step of each column
@@ -77,7 +78,7 @@ func (w *widening) typesUpTo(column, step int) []arrow.DataType {
 	for _, text := range wideningColumns[column].types[:min(step+1, len(wideningColumns[column].types))] {
 		dt, err := schema.ParseType(text)
 		if err != nil {
-			w.t.Fatal(err)
+			w.T.Fatal(err)
 		}
 		out = append(out, dt)
 	}
@@ -85,34 +86,34 @@ func (w *widening) typesUpTo(column, step int) []arrow.DataType {
 }
 
 func (w *widening) create(name string, step int) {
-	w.t.Helper()
+	w.T.Helper()
 	create := wire.CreateTable{Name: name, SortBy: []string{"id"}, Options: wire.TableOptions{FlushInterval: 5 * time.Millisecond, Lookup: []string{"n", "s"}}}
 	for i, c := range wideningColumns {
 		types := w.typesUpTo(i, step)
 		create.Fields = append(create.Fields, schema.Field{Name: c.name, Type: types[len(types)-1], Nullable: true})
 	}
-	if _, err := w.c.CreateTable(w.t.Context(), create); err != nil {
-		w.t.Fatal(err)
+	if _, err := w.Client.CreateTable(w.T.Context(), create); err != nil {
+		w.T.Fatal(err)
 	}
 }
 
 // widen changes a column by one step. It reports whether there was one.
 func (w *widening) widen(column int) bool {
-	w.t.Helper()
+	w.T.Helper()
 	c := wideningColumns[column]
 	if w.at[column] == len(c.types)-1 {
 		return false
 	}
 	w.at[column]++
-	if _, err := w.c.AlterTable(w.t.Context(), wire.AlterTable{Name: w.name, Widen: &wire.Widen{Column: c.name, Type: c.types[w.at[column]]}}); err != nil {
-		w.t.Fatal(err)
+	if _, err := w.Client.AlterTable(w.T.Context(), wire.AlterTable{Name: w.name, Widen: &wire.Widen{Column: c.name, Type: c.types[w.at[column]]}}); err != nil {
+		w.T.Fatal(err)
 	}
 	return true
 }
 
 // append adds the same rows to both tables, under the types that each has.
 func (w *widening) append(n int) {
-	w.t.Helper()
+	w.T.Helper()
 	var text []string
 	for range n {
 		w.rows++
@@ -130,7 +131,7 @@ func (w *widening) append(n int) {
 			first := arrow.NewSchema([]arrow.Field{{Name: c.name, Type: w.typesUpTo(i, 0)[0], Nullable: true}}, nil)
 			rec, _, err := array.RecordFromJSON(memory.DefaultAllocator, first, strings.NewReader("["+strings.Join(text, ",")+"]"))
 			if err != nil {
-				w.t.Fatal(err)
+				w.T.Fatal(err)
 			}
 			types := w.typesUpTo(i, w.at[i])
 			if full {
@@ -138,19 +139,19 @@ func (w *widening) append(n int) {
 			}
 			cols[i], err = schema.ConvertThrough(memory.DefaultAllocator, rec.Column(0), types)
 			if err != nil {
-				w.t.Fatal(err)
+				w.T.Fatal(err)
 			}
 			fields[i] = arrow.Field{Name: c.name, Type: cols[i].DataType(), Nullable: true}
 		}
-		if _, err := w.c.Append(w.t.Context(), name, array.NewRecordBatch(arrow.NewSchema(fields, nil), cols, int64(n))); err != nil {
-			w.t.Fatal(err)
+		if _, err := w.Client.Append(w.T.Context(), name, array.NewRecordBatch(arrow.NewSchema(fields, nil), cols, int64(n))); err != nil {
+			w.T.Fatal(err)
 		}
 	}
 }
 
 // compare runs queries of all kinds on both tables.
 func (w *widening) compare(when string) {
-	w.t.Helper()
+	w.T.Helper()
 	var queries []string
 	for _, where := range []string{
 		"n = 2", "n = 2.5", "n > -1 AND n <= 3", "n IN (1, 2, 7)", "NOT (n < 0)", "n IS NULL", "n IS NOT NULL AND s IS NOT NULL",
@@ -169,54 +170,23 @@ func (w *widening) compare(when string) {
 			fmt.Sprintf("SELECT count(DISTINCT %[1]s), min(%[1]s), max(%[1]s), count(%[1]s) FROM T", column))
 	}
 	for _, q := range queries {
-		got := w.query(strings.ReplaceAll(q, "FROM T", "FROM "+w.name))
-		want := w.query(strings.ReplaceAll(q, "FROM T", "FROM "+w.name+"_new"))
+		got := w.Query(strings.ReplaceAll(q, "FROM T", "FROM "+w.name))
+		want := w.Query(strings.ReplaceAll(q, "FROM T", "FROM "+w.name+"_new"))
 		if !slices.Equal(got, want) {
-			w.t.Errorf("table %s %s: %s\n got %q\nwant %q", w.name, when, q, got, want)
+			w.T.Errorf("table %s %s: %s\n got %q\nwant %q", w.name, when, q, got, want)
 		}
 	}
-}
-
-// query returns the rows of a result as text.
-func (r *testNode) query(text string) (out []string) {
-	r.t.Helper()
-	result, err := r.c.SQL(r.t.Context(), text)
-	if err != nil {
-		r.t.Fatalf("%s: %v", text, err)
-	}
-	for b, err := range result.Batches() {
-		if err != nil {
-			r.t.Fatalf("%s: %v", text, err)
-		}
-		for i := range int(b.NumRows()) {
-			var cells []string
-			for _, col := range b.Columns() {
-				cells = append(cells, col.ValueStr(i))
-			}
-			out = append(out, strings.Join(cells, "|"))
-		}
-	}
-	return out
-}
-
-func (r *testNode) versionOf(name string) int64 {
-	r.t.Helper()
-	table, err := r.node.engine.Catalog.View().Table(name)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return int64(table.Version)
 }
 
 // mergeAll merges all segments of the table into one.
 func (w *widening) mergeAll() {
-	w.t.Helper()
-	table, err := w.node.engine.Catalog.View().Table(w.name)
+	w.T.Helper()
+	table, err := w.Engine.Catalog.View().Table(w.name)
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
-	done, err := w.merger().Run(w.t.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}})
+	done, err := w.Merger().Run(w.T.Context(), &merge.Job{Table: table, Parts: []merge.Part{{Inputs: table.Segments()}}})
 	if err != nil || done.Version == 0 {
-		w.t.Fatalf("merge: %+v, %v", done, err)
+		w.T.Fatalf("merge: %+v, %v", done, err)
 	}
 }

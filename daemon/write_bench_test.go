@@ -1,9 +1,8 @@
-package daemon
+package daemon_test
 
 import (
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -16,52 +15,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/tarnlake/tarn/client"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
-
-const accountColumns = "(id BIGINT PRIMARY KEY, n BIGINT, noise BIGINT)"
-
-// accounts returns rows with accountColumns, in which n is 0.
-func accounts(rows int, id func(row int) int) arrow.RecordBatch {
-	long := arrow.PrimitiveTypes.Int64
-	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema([]arrow.Field{{Name: "id", Type: long}, {Name: "n", Type: long}, {Name: "noise", Type: long}}, nil))
-	for row := range rows {
-		for i, value := range []int64{int64(id(row)), 0, rand.Int64()} {
-			b.Field(i).(*array.Int64Builder).Append(value)
-		}
-	}
-	return b.NewRecordBatch()
-}
-
-// createAccounts creates a table with the ids from 0 to rows-1.
-func createAccounts(t testing.TB, c *client.Client, table string, rows int) {
-	execute(t, c, "CREATE TABLE %s %s", table, accountColumns)
-	_, err := c.Load(t.Context(), table, "", func(yield func(arrow.RecordBatch, error) bool) {
-		const step = 1 << 16
-		for first := 0; first < rows && yield(accounts(min(step, rows-first), func(row int) int { return first + row }), nil); first += step {
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// execute runs a statement and returns its first value. It may be called from any goroutine.
-func execute(t testing.TB, c *client.Client, format string, args ...any) (value string) {
-	t.Helper()
-	result, err := c.SQL(t.Context(), fmt.Sprintf(format, args...))
-	if err != nil {
-		t.Error(err)
-		return ""
-	}
-	for batch, err := range result.Batches() {
-		if err != nil {
-			t.Error(err)
-		} else if batch.NumRows() > 0 {
-			value = batch.Column(0).ValueStr(0)
-		}
-	}
-	return value
-}
 
 func upsert(t testing.TB, c *client.Client, table string, rows arrow.RecordBatch) {
 	if _, err := c.Upsert(t.Context(), table, rows); err != nil {
@@ -69,9 +25,9 @@ func upsert(t testing.TB, c *client.Client, table string, rows arrow.RecordBatch
 	}
 }
 
-func newQuietCluster(t testing.TB, nodes int) *testCluster {
-	c := &testCluster{t: t, log: slog.New(slog.DiscardHandler)}
-	c.form(nodes)
+func newQuietCluster(t testing.TB, nodes int) *testnode.Cluster {
+	c := &testnode.Cluster{T: t}
+	c.Form(nodes)
 	return c
 }
 
@@ -101,15 +57,17 @@ func measureWrites(b *testing.B, clients int, write func(client, call int)) {
 func BenchmarkWriteUpdates(b *testing.B) {
 	for _, with := range []struct{ nodes, through, clients int }{{1, 1, 1}, {1, 1, 32}, {3, 1, 32}, {3, 3, 32}, {3, 3, 1}} {
 		b.Run(fmt.Sprintf("nodes=%d/through=%d/clients=%d", with.nodes, with.through, with.clients), func(b *testing.B) {
-			LimitMemory(int64(with.nodes) * DefaultMemoryLimit)
-			defer LimitMemory(DefaultMemoryLimit)
+			daemon.LimitMemory(int64(with.nodes) * daemon.DefaultMemoryLimit)
+			defer daemon.LimitMemory(daemon.DefaultMemoryLimit)
 			cluster := newQuietCluster(b, with.nodes)
 			var clients []*client.Client
 			for i := range with.clients {
-				clients = append(clients, cluster.dial(i%with.through))
+				clients = append(clients, cluster.Dial(i%with.through))
 			}
-			createAccounts(b, clients[0], "t", 1e6)
-			measureWrites(b, with.clients, func(c, call int) { execute(b, clients[c], "UPDATE t SET n = n + 1 WHERE id = %d", call*7919%1e6) })
+			testnode.CreateAccounts(b, clients[0], "t", 1e6)
+			measureWrites(b, with.clients, func(c, call int) {
+				testnode.Execute(b, clients[c], "UPDATE t SET n = n + 1 WHERE id = %d", call*7919%1e6)
+			})
 		})
 	}
 }
@@ -123,22 +81,22 @@ func BenchmarkWriteMerge(b *testing.B) {
 	}
 	for _, upserts := range []bool{false, true} {
 		b.Run(fmt.Sprint("upserts=", upserts), func(b *testing.B) {
-			cluster := &testCluster{t: b, log: slog.New(slog.DiscardHandler), sqld: sqld}
-			cluster.form(1)
-			c := cluster.dial(0)
-			createAccounts(b, c, "t", 1e6)
-			createAccounts(b, c, "source", 1e5)
-			execute(b, c, "SELECT row_number() OVER ()") // starts tarn-sqld
+			cluster := &testnode.Cluster{T: b, Config: daemon.Config{SQLD: sqld}}
+			cluster.Form(1)
+			c := cluster.Dial(0)
+			testnode.CreateAccounts(b, c, "t", 1e6)
+			testnode.CreateAccounts(b, c, "source", 1e5)
+			testnode.Execute(b, c, "SELECT row_number() OVER ()") // starts tarn-sqld
 			var done atomic.Bool
 			calls := 0
 			var wg sync.WaitGroup
 			wg.Go(func() {
 				for ; upserts && !done.Load(); calls++ {
-					upsert(b, c, "t", accounts(10, func(int) int { return 10*rand.N(100_000) + 9 }))
+					upsert(b, c, "t", testnode.Accounts(10, func(int) int { return 10*rand.N(100_000) + 9 }))
 				}
 			})
 			measureWrites(b, 1, func(_, call int) {
-				execute(b, c, "MERGE INTO t USING source s ON t.id = 10 * s.id + %d WHEN MATCHED THEN UPDATE SET n = s.n", call%9)
+				testnode.Execute(b, c, "MERGE INTO t USING source s ON t.id = 10 * s.id + %d WHEN MATCHED THEN UPDATE SET n = s.n", call%9)
 			})
 			done.Store(true)
 			wg.Wait()
@@ -149,15 +107,15 @@ func BenchmarkWriteMerge(b *testing.B) {
 
 // BenchmarkWriteUpsertBytes writes 100 new or random keys to a table of 10 million rows, of which a tenth is deleted.
 func BenchmarkWriteUpsertBytes(b *testing.B) {
-	r := newTestNode(b, 1)
+	r := testnode.StartWithDisks(b, 1)
 	last := 10_000_000
-	createAccounts(b, r.c, "t", last)
-	execute(b, r.c, "DELETE FROM t WHERE noise %% 10 = 0")
+	testnode.CreateAccounts(b, r.Client, "t", last)
+	testnode.Execute(b, r.Client, "DELETE FROM t WHERE noise %% 10 = 0")
 	run := func(name string, id func(int) int) {
 		b.Run(name, func(b *testing.B) {
-			before := bytesBelow(r.disks[0].Path)
-			measureWrites(b, 1, func(int, int) { upsert(b, r.c, "t", accounts(100, id)) })
-			b.ReportMetric(float64(bytesBelow(r.disks[0].Path)-before)/float64(b.N), "file-B/op")
+			before := bytesBelow(r.Config.Disks[0].Path)
+			measureWrites(b, 1, func(int, int) { upsert(b, r.Client, "t", testnode.Accounts(100, id)) })
+			b.ReportMetric(float64(bytesBelow(r.Config.Disks[0].Path)-before)/float64(b.N), "file-B/op")
 		})
 	}
 	run("append", func(int) int { last++; return last })
@@ -203,7 +161,7 @@ func BenchmarkWriteTables(b *testing.B) {
 	}
 	for _, tables := range []int{1, 32} {
 		b.Run(fmt.Sprint("integers/tables=", tables), func(b *testing.B) {
-			appendToTables(b, tables, "(id BIGINT, n BIGINT, noise BIGINT)", accounts(100_000, func(row int) int { return row }))
+			appendToTables(b, tables, "(id BIGINT, n BIGINT, noise BIGINT)", testnode.Accounts(100_000, func(row int) int { return row }))
 		})
 	}
 }
@@ -212,10 +170,10 @@ func appendToTables(b *testing.B, tables int, columns string, rows arrow.RecordB
 	cluster := newQuietCluster(b, 1)
 	var clients []*client.Client
 	for i := range 32 {
-		clients = append(clients, cluster.dial(0))
-		execute(b, clients[i], "CREATE TABLE t%d %s", i, columns)
+		clients = append(clients, cluster.Dial(0))
+		testnode.Execute(b, clients[i], "CREATE TABLE t%d %s", i, columns)
 	}
-	replica := cluster.nodes[0].engine.Catalog
+	replica := cluster.Nodes[0].Engine.Catalog
 	before := replica.View().Index()
 	measureWrites(b, len(clients), func(c, call int) {
 		first := int64(100*call) % rows.NumRows()

@@ -1,4 +1,4 @@
-package daemon
+package daemon_test
 
 import (
 	"fmt"
@@ -10,37 +10,38 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 func changeOf(table, mode string, ids ...int) client.TableWrite {
-	return client.TableWrite{Table: table, Mode: mode, Rows: accounts(len(ids), func(row int) int { return ids[row] })}
+	return client.TableWrite{Table: table, Mode: mode, Rows: testnode.Accounts(len(ids), func(row int) int { return ids[row] })}
 }
 
 // wantWritten compares the ids in the tables a and b.
-func (r *testNode) wantWritten(want string) {
-	r.t.Helper()
-	if got := fmt.Sprint(r.query("SELECT id FROM a ORDER BY id"), r.query("SELECT id FROM b ORDER BY id")); got != want {
-		r.t.Fatalf("the tables have %s; want %s", got, want)
+func wantWritten(r *testnode.Node, want string) {
+	r.T.Helper()
+	if got := fmt.Sprint(r.Query("SELECT id FROM a ORDER BY id"), r.Query("SELECT id FROM b ORDER BY id")); got != want {
+		r.T.Fatalf("the tables have %s; want %s", got, want)
 	}
 }
 
 func TestWriteTables(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
+	r := testnode.StartWithDisks(t, 1)
 	ctx := t.Context()
-	r.queries("CREATE TABLE a "+accountColumns, "CREATE TABLE b "+accountColumns)
+	r.Queries("CREATE TABLE a "+testnode.AccountColumns, "CREATE TABLE b "+testnode.AccountColumns)
 	move := wire.MovePosition{Table: "a", Name: "source", To: "1"}
-	r.wantCode(r.c.Write(ctx, nil), "")
-	r.wantCode(r.c.Write(ctx, []client.TableWrite{
+	r.WantCode(r.Client.Write(ctx, nil), "")
+	r.WantCode(r.Client.Write(ctx, []client.TableWrite{
 		changeOf("a", "", 1, 2, 3), changeOf("b", wire.ModeUpsert, 7), changeOf("a", wire.ModeDelete, 2), changeOf("b", ""),
 	}, move), "")
-	r.wantWritten("[1 3] [7]")
+	wantWritten(r, "[1 3] [7]")
 
 	valid := changeOf("a", wire.ModeDelete, 1)
-	r.wantCode(r.c.Write(ctx, []client.TableWrite{valid}, move), fault.Conflict)
+	r.WantCode(r.Client.Write(ctx, []client.TableWrite{valid}, move), fault.Conflict)
 	move.From = "1"
 	move.To = "2"
-	r.wantCode(r.c.Write(ctx, []client.TableWrite{valid}, move, move), fault.InvalidArgument)
+	r.WantCode(r.Client.Write(ctx, []client.TableWrite{valid}, move, move), fault.InvalidArgument)
 	for invalid, code := range map[client.TableWrite]fault.Code{
 		changeOf("b", "", 7):       fault.KeyExists,
 		changeOf("missing", "", 7): fault.TableNotFound,
@@ -48,69 +49,69 @@ func TestWriteTables(t *testing.T) {
 
 		changeOf("b", wire.ModeReplace, make([]int, 500_000)...): fault.InvalidArgument, // rejected while the client is sending
 	} {
-		r.wantCode(r.c.Write(ctx, []client.TableWrite{valid, invalid, valid}, move), code)
+		r.WantCode(r.Client.Write(ctx, []client.TableWrite{valid, invalid, valid}, move), code)
 	}
-	r.wantWritten("[1 3] [7]")
+	wantWritten(r, "[1 3] [7]")
 
-	tx, err := r.c.Begin(ctx)
-	r.wantCode(err, "")
-	r.wantCode(r.c.Write(tx.In(ctx), []client.TableWrite{valid, changeOf("b", "", 8)}, move), "")
-	r.wantWritten("[1 3] [7]")
-	r.wantCode(tx.Commit(ctx), "")
-	r.wantWritten("[3] [7 8]")
+	tx, err := r.Client.Begin(ctx)
+	r.WantCode(err, "")
+	r.WantCode(r.Client.Write(tx.In(ctx), []client.TableWrite{valid, changeOf("b", "", 8)}, move), "")
+	wantWritten(r, "[1 3] [7]")
+	r.WantCode(tx.Commit(ctx), "")
+	wantWritten(r, "[3] [7 8]")
 }
 
 // TestWriteTablesConcurrently runs several copies of a writer. The position admits each batch once.
 func TestWriteTablesConcurrently(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.queries("CREATE TABLE a (id BIGINT, n BIGINT, noise BIGINT)", "CREATE TABLE b (id BIGINT, n BIGINT, noise BIGINT)")
-	r.wantCode(r.c.MovePosition(t.Context(), wire.MovePosition{Table: "a", Name: "source", To: "0"}), "")
+	r := testnode.StartWithDisks(t, 1)
+	r.Queries("CREATE TABLE a (id BIGINT, n BIGINT, noise BIGINT)", "CREATE TABLE b (id BIGINT, n BIGINT, noise BIGINT)")
+	r.WantCode(r.Client.MovePosition(t.Context(), wire.MovePosition{Table: "a", Name: "source", To: "0"}), "")
 	var writers sync.WaitGroup
 	for range 4 {
 		writers.Go(func() {
 			for n := range 5 {
 				move := wire.MovePosition{Table: "a", Name: "source", From: fmt.Sprint(n), To: fmt.Sprint(n + 1)}
-				if err := r.c.Write(t.Context(), []client.TableWrite{changeOf("a", "", n), changeOf("b", "", n)}, move); err != nil && !fault.IsCode(err, fault.Conflict) {
+				if err := r.Client.Write(t.Context(), []client.TableWrite{changeOf("a", "", n), changeOf("b", "", n)}, move); err != nil && !fault.IsCode(err, fault.Conflict) {
 					t.Error(err)
 				}
 			}
 		})
 	}
 	writers.Wait()
-	r.wantWritten("[0 1 2 3 4] [0 1 2 3 4]")
+	wantWritten(r, "[0 1 2 3 4] [0 1 2 3 4]")
 }
 
 // TestPriorityExpires takes a table's lock and never releases it. Other writers must not wait for ever.
 func TestPriorityExpires(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.queries("CREATE TABLE a "+accountColumns, "CREATE TABLE b "+accountColumns)
-	id := r.node.engine.Catalog.View().Tables()[0].ID
-	_, priority := r.node.engine.Ingester().WithPriority(t.Context())
+	r := testnode.StartWithDisks(t, 1)
+	r.Queries("CREATE TABLE a "+testnode.AccountColumns, "CREATE TABLE b "+testnode.AccountColumns)
+	id := r.Engine.Catalog.View().Tables()[0].ID
+	_, priority := r.Engine.Ingester().WithPriority(t.Context())
 	priority.Take([]catalog.TableID{id, id})
-	r.wantCode(r.c.Write(t.Context(), []client.TableWrite{changeOf("a", wire.ModeUpsert, 1), changeOf("b", "", 2)}), "")
-	r.wantWritten("[1] [2]")
+	r.WantCode(r.Client.Write(t.Context(), []client.TableWrite{changeOf("a", wire.ModeUpsert, 1), changeOf("b", "", 2)}), "")
+	wantWritten(r, "[1] [2]")
 }
 
 // TestDuplicateKeyOnBusyTable expects KEY_EXISTS although other rows change all the time, because a client would retry CONFLICT.
 func TestDuplicateKeyOnBusyTable(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.queries("CREATE TABLE a (id BIGINT PRIMARY KEY, n BIGINT)", "INSERT INTO a VALUES (0, 0), (1, 0), (2, 0), (3, 0), (8, 0), (9, 0)")
+	r := testnode.StartWithDisks(t, 1)
+	r.Queries("CREATE TABLE a (id BIGINT PRIMARY KEY, n BIGINT)", "INSERT INTO a VALUES (0, 0), (1, 0), (2, 0), (3, 0), (8, 0), (9, 0)")
 	var writers sync.WaitGroup
 	var stop atomic.Bool
 	for id := range 4 {
 		writers.Go(func() {
 			for !stop.Load() {
-				_, err := trySQL(t.Context(), r.c, fmt.Sprint("UPDATE a SET n = n + 1 WHERE id = ", id/2))
-				r.wantCode(err, "")
+				_, err := testnode.TrySQL(t.Context(), r.Client, fmt.Sprint("UPDATE a SET n = n + 1 WHERE id = ", id/2))
+				r.WantCode(err, "")
 			}
 		})
 	}
 	for _, statement := range []string{"UPDATE a SET id = 9 WHERE id = 8", "INSERT INTO a VALUES (8, 9) ON CONFLICT (id) DO UPDATE SET id = 9"} {
-		_, err := trySQL(t.Context(), r.c, statement)
-		r.wantCode(err, fault.KeyExists)
+		_, err := testnode.TrySQL(t.Context(), r.Client, statement)
+		r.WantCode(err, fault.KeyExists)
 	}
 	stop.Store(true)
 	writers.Wait()
@@ -118,9 +119,9 @@ func TestDuplicateKeyOnBusyTable(t *testing.T) {
 
 func TestPositionsAreUTF8(t *testing.T) {
 	t.Parallel()
-	r := newTestNode(t, 1)
-	r.queries("CREATE TABLE a (id BIGINT)")
+	r := testnode.StartWithDisks(t, 1)
+	r.Queries("CREATE TABLE a (id BIGINT)")
 	move := wire.MovePosition{Table: "a", Name: "source", To: "\xff"}
-	r.wantCode(r.c.MovePosition(t.Context(), move), fault.InvalidArgument)
-	r.wantCode(r.c.Write(t.Context(), nil, move), fault.InvalidArgument)
+	r.WantCode(r.Client.MovePosition(t.Context(), move), fault.InvalidArgument)
+	r.WantCode(r.Client.Write(t.Context(), nil, move), fault.InvalidArgument)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"golang.org/x/sys/unix"
 )
 
@@ -33,17 +33,14 @@ func orPanic[T any](v T, err error) T {
 // bucketLake is a client of a node with the bucket photos.
 type bucketLake struct {
 	*testing.T
-	node *daemon.Node
+	node *testnode.Node
 	c    *client.Client
 }
 
 func startLake(t *testing.T) bucketLake {
 	needMount(t)
-	dir := t.TempDir()
-	admin := orPanic(os.ReadFile(orPanic(offline.InitCluster(t.Context(), nil, dir, quiet)).Admin))
-	node := orPanic(daemon.Start(t.Context(), daemon.Config{Dir: dir, Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", Logger: quiet}))
-	t.Cleanup(func() { node.Close() })
-	return bucketLake{T: t, node: node}.dial(client.WithCertificate(admin))
+	node := testnode.StartSecured(t, daemon.Config{})
+	return bucketLake{T: t, node: node, c: node.Client}
 }
 
 func newBucketLake(t *testing.T) bucketLake {

@@ -13,21 +13,13 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/expr"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestCatalogFollowsChanges compares a catalog that applies changes with one that lists everything, on a real node.
 func TestCatalogFollowsChanges(t *testing.T) {
 	t.Parallel()
-	node, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", MergeTarget: 4 << 10, Logger: quiet})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer node.Close()
-	c, err := client.Dial(t.Context(), node.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := testnode.Start(t, daemon.Config{MergeTarget: 4 << 10}).Client
 
 	random := rand.New(rand.NewPCG(1, 2))
 	follower := newCatalog(t.Context(), c, 0, time.Now)

@@ -15,7 +15,7 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/storage/offline"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 func must[T any](v T, err error) T {
@@ -28,17 +28,8 @@ func must[T any](v T, err error) T {
 // mountAsUser mounts a real node as the user bob, who may read table t. run runs statements as the administrator.
 func mountAsUser(t *testing.T) (dir string, admin *client.Client, run func(script string)) {
 	t.Parallel()
-	home := t.TempDir()
-	pem := must(os.ReadFile(must(offline.InitCluster(t.Context(), nil, home, quiet)).Admin))
-	node := must(daemon.Start(t.Context(), daemon.Config{Dir: home, Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", NoMerge: true, Logger: quiet}))
-	t.Cleanup(func() { node.Close() })
-	dial := func(login client.Option) *client.Client {
-		c := must(client.Dial(t.Context(), node.Addr(), login))
-		t.Cleanup(func() { c.Close() })
-		return c
-	}
-
-	admin = dial(client.WithCertificate(pem))
+	node := testnode.StartSecured(t, daemon.Config{NoMerge: true})
+	admin = node.Client
 	run = func(script string) {
 		for text := range strings.SplitSeq(script, ";") {
 			for _, err := range must(admin.SQL(t.Context(), text)).Batches() {
@@ -49,7 +40,7 @@ func mountAsUser(t *testing.T) (dir string, admin *client.Client, run func(scrip
 	run(`CREATE TABLE t (id BIGINT, country VARCHAR, email VARCHAR) PARTITION BY (country); ALTER TABLE t ALTER email SET TAG pii;
 		INSERT INTO t VALUES (1, 'DE', 'secret1'), (2, 'secret', 'secret2'), (3, 'DE', 'secret3'); CREATE USER bob; GRANT SELECT ON t TO bob`)
 	token := must(client.Call(t.Context(), admin, wire.ActionCreateToken, wire.CreateToken{Name: "laptop", Role: "bob"}))
-	return mountLake(t, dial(client.WithToken(token.Text, must(admin.Authorities(t.Context())))), Options{Logger: quiet}), admin, run
+	return mountLake(t, testnode.Dial(t, node.Addr(), client.WithToken(token.Text, must(admin.Authorities(t.Context())))), Options{Logger: quiet}), admin, run
 }
 
 // eventually waits for a condition. The limit only ends a test that hangs.

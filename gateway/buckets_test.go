@@ -16,6 +16,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 const photos = "photos"
@@ -23,7 +25,7 @@ const photos = "photos"
 // newBucketLake returns a lake with a gateway that writes, and the owner of the bucket photos.
 func newBucketLake(t *testing.T) (*testLake, testUser) {
 	l := newTestLake(t)
-	l.own = dial(t, l.node, client.WithToken(l.newToken("s3", "write-gateway"), must(l.admin.Authorities(t.Context()))))
+	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("s3", "write-gateway"), must(l.admin.Authorities(t.Context()))))
 	l.Gateway = l.startGateway()
 	l.sql("CREATE USER olga IN ROLE writer")
 	olga := l.login("olga")
@@ -84,7 +86,7 @@ func TestRightsOnBuckets(t *testing.T) {
 		}
 	}
 
-	l.own = dial(t, l.node, client.WithToken(l.newToken("iceberg", "gateway"), must(l.admin.Authorities(t.Context()))))
+	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("iceberg", "gateway"), must(l.admin.Authorities(t.Context()))))
 	l.Gateway = l.startGateway()
 	for _, user := range []testUser{l.reconnect(olga), l.reconnect(bob)} {
 		must(user.read("bob/a"))
@@ -160,8 +162,8 @@ func TestChunkSignaturesOfAnotherLibrary(t *testing.T) {
 // openGateway returns a gateway without tokens, and the client of its cluster with the bucket photos.
 func openGateway(t *testing.T, cfg Config) (*Gateway, *client.Client) {
 	t.Parallel()
-	node := startNode(t, t.TempDir())
-	lake := dial(t, node, client.WithConnection(must(node.Connect())))
+	node := testnode.Start(t, daemon.Config{NoMerge: true})
+	lake := testnode.Dial(t, node.Addr(), client.WithConnection(must(node.Connect())))
 	must(0, client.Do(t.Context(), lake, wire.ActionCreateBucket, wire.AlterBucket{Name: photos}))
 	cfg.Listen = ":0"
 	cfg.Logger = quiet

@@ -27,6 +27,7 @@ import (
 	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestSnapshots reads each version through a gateway that has not named any of its files.
@@ -193,9 +194,9 @@ func TestAnotherLake(t *testing.T) {
 	l := &testLake{T: t, token: anyone}
 	for _, first := range []int{1, 7} {
 		cfg.Dir = t.TempDir()
-		l.node = must(daemon.Start(t.Context(), cfg))
+		l.node = testnode.Start(t, cfg)
 		cfg.Listen = l.node.Addr()
-		l.admin = dial(t, l.node)
+		l.admin = testnode.Dial(t, l.node.Addr())
 		if l.Gateway == nil {
 			l.own = l.admin
 			l.Gateway = l.startGateway()
@@ -321,8 +322,8 @@ func TestAccessLogHasTheReasonOfEachRefusal(t *testing.T) {
 }
 
 func TestWithoutTokens(t *testing.T) {
-	node := startNode(t, t.TempDir())
-	lake := dial(t, node, client.WithConnection(must(node.Connect())))
+	node := testnode.Start(t, daemon.Config{NoMerge: true})
+	lake := testnode.Dial(t, node.Addr(), client.WithConnection(must(node.Connect())))
 	if _, err := Start(t.Context(), lake, Config{Listen: "0.0.0.0:0", PlainHTTP: true}); !fault.IsCode(err, fault.InvalidArgument) {
 		t.Errorf("on all addresses: %v", err)
 	}

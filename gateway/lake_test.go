@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -23,9 +22,9 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/twmb/avro/ocf"
 )
 
@@ -41,7 +40,7 @@ func must[T any](v T, err error) T {
 // testLake is a cluster of one node without merges, with a gateway and the user ana.
 type testLake struct {
 	*testing.T
-	node  *daemon.Node
+	node  *testnode.Node
 	admin *client.Client
 	own   *client.Client // with the role gateway
 	token string
@@ -53,27 +52,13 @@ type testLake struct {
 
 func newTestLake(t *testing.T) *testLake {
 	t.Parallel()
-	dir := t.TempDir()
-	pem := must(os.ReadFile(must(offline.InitCluster(t.Context(), nil, dir, quiet)).Admin))
-	l := &testLake{T: t, node: startNode(t, dir)}
-	l.admin = dial(t, l.node, client.WithCertificate(pem))
+	l := &testLake{T: t, node: testnode.StartSecured(t, daemon.Config{NoMerge: true})}
+	l.admin = l.node.Client
 	l.token = l.newToken("ana", "reader")
 	l.key = must(client.Call(t.Context(), l.admin, wire.ActionAccessKey, wire.GetAccessKey{Token: "ana"}))
-	l.own = dial(t, l.node, client.WithToken(l.newToken("gw", "gateway"), must(l.admin.Authorities(t.Context()))))
+	l.own = testnode.Dial(t, l.node.Addr(), client.WithToken(l.newToken("gw", "gateway"), must(l.admin.Authorities(t.Context()))))
 	l.Gateway = l.startGateway()
 	return l
-}
-
-func startNode(t *testing.T, dir string) *daemon.Node {
-	node := must(daemon.Start(t.Context(), daemon.Config{Dir: dir, Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", NoMerge: true, Logger: quiet}))
-	t.Cleanup(func() { node.Close() })
-	return node
-}
-
-func dial(t *testing.T, node *daemon.Node, options ...client.Option) *client.Client {
-	c := must(client.Dial(t.Context(), node.Addr(), options...))
-	t.Cleanup(func() { c.Close() })
-	return c
 }
 
 func (l *testLake) newToken(name, role string) string {

@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // script runs statements that are separated by semicolons.
@@ -306,9 +307,9 @@ func TestNodeRefusesOtherRestrictions(t *testing.T) {
 	l, ana, bob := newSharedLake(t, "")
 	ctx := t.Context()
 	trusted := must(l.admin.Authorities(ctx))
-	c := dial(t, l.node, client.WithToken(ana.token, trusted))
+	c := testnode.Dial(t, l.node.Addr(), client.WithToken(ana.token, trusted))
 	own := must(c.Ledger(ctx, wire.GetLedger{Name: "t"}))
-	other := must(dial(t, l.node, client.WithToken(bob.token, trusted)).Ledger(ctx, wire.GetLedger{Name: "t"}))
+	other := must(testnode.Dial(t, l.node.Addr(), client.WithToken(bob.token, trusted)).Ledger(ctx, wire.GetLedger{Name: "t"}))
 	segments := must(l.admin.WatchTable(ctx, wire.WatchTable{Name: "t"})).Added
 	mixed := segments[0].ID
 	hidden := segments[1].ID

@@ -7,15 +7,15 @@ import (
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestSecondSiteSnapshots: an incremental scan skips all operations but "append", and fails unless its start is an ancestor of its end.
 // So a backup that adds files must be an append of exactly the new rows, or must not descend from the previous backup.
 func TestSecondSiteSnapshots(t *testing.T) {
 	site := newTestLake(t)
-	node := must(daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", NoMerge: true, Logger: quiet}))
-	t.Cleanup(func() { node.Close() })
-	primary := &testLake{T: t, admin: dial(t, node)}
+	node := testnode.Start(t, daemon.Config{NoMerge: true})
+	primary := &testLake{T: t, admin: testnode.Dial(t, node.Addr())}
 	primary.create("t")
 	vault := t.TempDir()
 

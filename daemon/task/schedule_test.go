@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"strings"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon/catalog"
+	"github.com/tarnlake/tarn/daemon/task"
 )
 
 func TestDaylightSavingTime(t *testing.T) {
@@ -24,15 +26,15 @@ func TestDaylightSavingTime(t *testing.T) {
 		{"0 * 1 1 *", "Europe/Rome", "2040-12-30T12:00:00Z", "01-01 00:00 +01, 01-01 01:00 +01, 01-01 02:00 +01"},
 		{"0 9 * * MON", "", "2026-01-01T00:00:00Z", "01-05 09:00 +00, 01-12 09:00 +00, 01-19 09:00 +00"},
 	} {
-		s, err := parseSchedule(wire.Task{Schedule: c.schedule, TimeZone: c.zone})
+		zone, err := time.LoadLocation(c.zone)
 		at, invalid := time.Parse(time.RFC3339, c.after)
 		if err != nil || invalid != nil {
 			t.Fatal(err, invalid)
 		}
 		var runs []string
 		for range 3 {
-			at = s.next(at)
-			runs = append(runs, at.In(s.zone).Format("01-02 15:04 -07"))
+			at = task.NextRun(&catalog.Task{Task: wire.Task{Schedule: c.schedule, TimeZone: c.zone}, Since: at})
+			runs = append(runs, at.In(zone).Format("01-02 15:04 -07"))
 		}
 		if got := strings.Join(runs, ", "); got != c.want {
 			t.Errorf("%s in %s after %s: %s; want %s", c.schedule, c.zone, c.after, got, c.want)

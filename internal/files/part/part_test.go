@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
-	"log/slog"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -27,23 +25,14 @@ import (
 	"github.com/tarnlake/tarn/internal/files/part"
 	"github.com/tarnlake/tarn/internal/files/sink"
 	"github.com/tarnlake/tarn/schema"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 	"github.com/zeebo/xxh3"
 )
 
 // startLake returns a client of a new node.
 func startLake(t testing.TB) *client.Client {
 	t.Helper()
-	n, err := daemon.Start(t.Context(), daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
-	c, err := client.Dial(t.Context(), n.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return c
+	return testnode.Start(t, daemon.Config{}).Client
 }
 
 // columnTypes has a column of each type, and two values as JSON for each.

@@ -22,11 +22,23 @@ const (
 type Network struct {
 	mu        sync.Mutex
 	listeners map[string]*listener // by address
+	conns     []net.Conn
 	lastPort  uint16
 }
 
 // New returns a network without open ports.
-func New() *Network { return &Network{listeners: map[string]*listener{}, lastPort: firstPort} }
+func New() *Network {
+	return &Network{listeners: map[string]*listener{}, lastPort: firstPort}
+}
+
+// Close closes all connections, as the end of a process does.
+func (n *Network) Close() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, c := range n.conns {
+		c.Close()
+	}
+}
 
 // Listen opens a port. Port 0 selects a port that has never been used.
 func (n *Network) Listen(address string) (net.Listener, error) {
@@ -76,6 +88,7 @@ func (n *Network) DialContext(_ context.Context, _, address string) (net.Conn, e
 
 	from := net.TCPAddrFromAddrPort(n.newPort(netip.MustParseAddr("127.0.0.1")))
 	client, server := bufferedPipe()
+	n.conns = append(n.conns, client, server)
 	l.conns <- conn{Conn: server, local: l.addr, remote: from}
 	return conn{Conn: client, local: from, remote: l.addr}, nil
 }

@@ -36,9 +36,12 @@ import (
 
 func init() {
 	isBenchmark := slices.ContainsFunc(os.Args, func(arg string) bool { return strings.HasPrefix(arg, "-test.bench") })
-	if !isBenchmark {
-		tuning.UseTestValues()
+	if isBenchmark {
+		daemon.LimitMemory(daemon.DefaultMemoryLimit)
+		return
 	}
+	tuning.UseTestValues()
+	daemon.LimitMemory(5 * daemon.DefaultMemoryLimit) // dozens of nodes share the heap
 }
 
 // Node is a node that a test can stop and start again.

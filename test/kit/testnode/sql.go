@@ -2,11 +2,14 @@ package testnode
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 // TrySQL returns the rows of a statement, with | between cells and ; between rows.
@@ -71,4 +74,92 @@ func Call[In, Out any](t testing.TB, c *client.Client, action wire.Action[In, Ou
 		t.Fatal(err)
 	}
 	return response
+}
+
+// TryValue runs a statement, and returns the first value of its result.
+func TryValue(ctx context.Context, c *client.Client, statement string) (value string, _ error) {
+	rows, err := c.SQL(ctx, statement)
+	if err != nil {
+		return "", err
+	}
+	for batch, err := range rows.Batches() {
+		if err != nil {
+			return "", err
+		}
+		if batch.NumRows() > 0 {
+			value = batch.Column(0).ValueStr(0)
+		}
+	}
+	return value, nil
+}
+
+// RunIn runs statements, each of which has to succeed.
+func RunIn(ctx context.Context, t testing.TB, c *client.Client, statements ...string) {
+	t.Helper()
+	for _, statement := range statements {
+		if _, err := TryValue(ctx, c, statement); err != nil {
+			t.Fatalf("%s: %v", statement, err)
+		}
+	}
+}
+
+// WantAudit compares the distinct values of columns in the entries that match a condition, with their number of events.
+func WantAudit(t *testing.T, c *client.Client, columns, where, want string) {
+	t.Helper()
+	const query = "SELECT %s, sum(events) FROM system.audit WHERE %s GROUP BY %[1]s ORDER BY min(first_time), %[1]s"
+	WantSQL(t, c, fmt.Sprintf(query, columns, where), want)
+}
+
+// Query returns the rows of a result as text.
+func (n *Node) Query(text string) []string {
+	n.T.Helper()
+	rows, err := TryRows(n.T.Context(), n.Client, wire.Statement{SQL: text})
+	if err != nil {
+		n.T.Fatalf("%s: %v", text, err)
+	}
+	return rows
+}
+
+// Queries runs statements that must succeed.
+func (n *Node) Queries(statements ...string) {
+	n.T.Helper()
+	for _, statement := range statements {
+		n.Query(statement)
+	}
+}
+
+// RunAll runs statements that are separated by semicolons.
+func (n *Node) RunAll(script string) {
+	n.T.Helper()
+	RunScript(n.T, n.Client, script)
+}
+
+// Want compares the rows of a query, separated by spaces, with want.
+func (n *Node) Want(query, want string) {
+	n.T.Helper()
+	kit.WantEqual(n.T, query, strings.Join(n.Query(query), " "), want)
+}
+
+// WantCode expects an error code, or success if the code is "".
+func (n *Node) WantCode(err error, code fault.Code) {
+	n.T.Helper()
+	if (err != nil || code != "") && !fault.IsCode(err, code) {
+		n.T.Fatalf("got %v; want %q", err, code)
+	}
+}
+
+// UntilSQL repeats a query until TrySQL returns want.
+func (c *Cluster) UntilSQL(lake *client.Client, query, want string) {
+	c.T.Helper()
+	c.Until(query+" = "+want, func() bool { got, _ := TrySQL(c.T.Context(), lake, query); return got == want })
+}
+
+// Execute runs a statement and returns its first value. It may be called from any goroutine.
+func Execute(t testing.TB, c *client.Client, format string, args ...any) (value string) {
+	t.Helper()
+	value, err := TryValue(t.Context(), c, fmt.Sprintf(format, args...))
+	if err != nil {
+		t.Error(err)
+	}
+	return value
 }

@@ -5,11 +5,14 @@ import (
 	"net"
 	"runtime"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/tarnlake/tarn/internal/cleanup"
+	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/test/kit"
 	"github.com/tarnlake/tarn/test/kit/memnet"
 )
@@ -25,7 +28,8 @@ var virtualNetwork atomic.Pointer[memnet.Network]
 func Virtual(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	t.Setenv("TARN_VIRTUAL_TIME", "1") // makes package testing refuse a parallel test
-	virtualNetwork.Store(memnet.New())
+	network := memnet.New()
+	virtualNetwork.Store(network)
 	defer virtualNetwork.Store(nil)
 	emptyPools()
 	defer emptyPools()
@@ -40,8 +44,27 @@ func Virtual(t *testing.T, test func(*testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(now))
 		t.Cleanup(func() { time.Sleep(time.Hour) }) // so that only leaked goroutines remain, which fail the test
+		t.Cleanup(network.Close)
+		runCleanupsInBubble(t)
 		test(t)
 	})
+}
+
+// runCleanupsInBubble runs the garbage collector's cleanups until the test ends. It polls, because nothing outside a
+// bubble may wake one of its goroutines.
+func runCleanupsInBubble(t *testing.T) {
+	var due sync.Map
+	enqueue := func(f func()) { due.Store(&f, f) }
+	cleanup.Executor.Store(&enqueue)
+	t.Cleanup(func() { cleanup.Executor.Store(nil) })
+	go func() {
+		for retry.Sleep(t.Context(), 100*time.Millisecond) == nil {
+			for key, f := range due.Range {
+				due.Delete(key)
+				f.(func())()
+			}
+		}
+	}()
 }
 
 // emptyPools empties each sync.Pool. Pooled zstd coders have channels, which must not leave their synctest bubble.
@@ -52,8 +75,22 @@ func emptyPools() {
 
 // DialContext opens a connection to any port of a node, in real or in virtual time.
 func DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	if virtual := virtualNetwork.Load(); virtual != nil {
-		return virtual.DialContext(ctx, network, address)
+	virtual := virtualNetwork.Load()
+	if virtual == nil {
+		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	return new(net.Dialer).DialContext(ctx, network, address)
+	conn, err := virtual.DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return delayedConn{conn}, nil
+}
+
+// delayedConn makes each response take time. Otherwise successive statements would have the same timestamp, and a
+// client in a loop would stop the clock.
+type delayedConn struct{ net.Conn }
+
+func (c delayedConn) Read(p []byte) (int, error) {
+	defer time.Sleep(time.Millisecond)
+	return c.Conn.Read(p)
 }

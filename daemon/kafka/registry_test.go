@@ -1,4 +1,4 @@
-package daemon
+package kafka_test
 
 import (
 	"encoding/json"
@@ -9,28 +9,31 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/daemon"
 	"github.com/tarnlake/tarn/daemon/catalog"
 	"github.com/tarnlake/tarn/daemon/topic/registry"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // registryClient calls a node's schema registry from loopback.
 type registryClient struct {
 	t     *testing.T
-	node  *Node
+	node  *testnode.Node
 	token string
 }
 
 // call returns "error CODE", "id ID" for a schema, or the response.
 func (c registryClient) call(request, body string) string {
 	method, path, _ := strings.Cut(request, " ")
-	r := httptest.NewRequest(method, registryPath+path, strings.NewReader(body))
+	r := httptest.NewRequest(method, "/registry"+path, strings.NewReader(body))
 	r.RemoteAddr = "127.0.0.1:1"
 	if c.token != "" {
 		r.SetBasicAuth("", c.token)
 	}
 	w := httptest.NewRecorder()
-	c.node.registryHandler().ServeHTTP(w, r)
+	c.node.RegistryHandler().ServeHTTP(w, r)
 
 	var response struct {
 		ID   int
@@ -50,7 +53,7 @@ func (c registryClient) call(request, body string) string {
 func (c registryClient) want(steps ...string) {
 	c.t.Helper()
 	for i := 0; i < len(steps); i += 3 {
-		wantEqual(c.t, steps[i]+" "+steps[i+1], c.call(steps[i], steps[i+1]), steps[i+2])
+		kit.WantEqual(c.t, steps[i]+" "+steps[i+1], c.call(steps[i], steps[i+1]), steps[i+2])
 	}
 }
 
@@ -65,8 +68,9 @@ var (
 )
 
 func TestRegistryAPI(t *testing.T) {
+	t.Parallel()
 	r, _ := newBroker(t, "")
-	registryClient{t: t, node: r.node}.want(
+	registryClient{t: t, node: r}.want(
 		"GET /subjects", "", "[]",
 		"POST /subjects/a/versions", intSchema, "id 1",
 		"POST /subjects/a/versions", avroBody(`{"type": "int"}`), "id 1",
@@ -107,15 +111,16 @@ func TestRegistryAPI(t *testing.T) {
 		"GET /associations/resources/-/t", "", "error 404",
 	)
 
-	r.restartBroker()
-	wantEqual(t, "system table", fmt.Sprint(r.query("SELECT subject, version, schema_id FROM system.subjects ORDER BY 1")), "[b|1|2 c|1|5 lib/e|1|4]")
-	wantEqual(t, "reference", orPanic(registry.Schemas(r.node.engine.Catalog.View(), "t")(5)).References[0].Name, "E")
+	restartBroker(r)
+	kit.WantEqual(t, "system table", fmt.Sprint(r.Query("SELECT subject, version, schema_id FROM system.subjects ORDER BY 1")), "[b|1|2 c|1|5 lib/e|1|4]")
+	kit.WantEqual(t, "reference", kit.Must(registry.Schemas(r.Engine.Catalog.View(), "t")(5)).References[0].Name, "E")
 }
 
 func TestRegistryRights(t *testing.T) {
+	t.Parallel()
 	c, admin := newKafkaCluster(t, 1, `CREATE TABLE t WITH (topic = 'raw'); CREATE TABLE secret WITH (topic = 'raw'); CREATE SCHEMA s;
 		CREATE USER app; CREATE USER ana; GRANT INSERT ON t TO app; GRANT SELECT ON t TO ana; GRANT USAGE, CREATE ON SCHEMA s TO app`)
-	as := func(user string) registryClient { return registryClient{t, c.nodes[0], c.tokenFor(admin, user)} }
+	as := func(user string) registryClient { return registryClient{t, c.Nodes[0], tokenFor(c, admin, user)} }
 	const denied = "error 40301"
 	as("writer").want(
 		"POST /subjects/secret-value/versions", stringSchema, "id 1",
@@ -139,57 +144,60 @@ func TestRegistryRights(t *testing.T) {
 		"POST /subjects/t-value/versions", longSchema, denied)
 	as("reader").want("GET /schemas/ids/4", "", "id 4", "POST /subjects/t-value/versions", longSchema, denied, "DELETE /subjects/new-value", "", denied)
 	for _, token := range []string{"", "tarn_wrong"} {
-		registryClient{t, c.nodes[0], token}.want("GET /subjects", "", "error 401")
+		registryClient{t, c.Nodes[0], token}.want("GET /subjects", "", "error 401")
 	}
-	wantSQL(t, admin, "SELECT count(*) FROM system.audit WHERE user_name = 'app' AND action = 'registry register'", "2")
+	testnode.WantSQL(t, admin, "SELECT count(*) FROM system.audit WHERE user_name = 'app' AND action = 'registry register'", "2")
 }
 
 func TestRegistryOnAllNodes(t *testing.T) {
-	c, admin := newKafkaCluster(t, 2, "CREATE TABLE t WITH (topic = 'raw')")
-	token := c.tokenFor(admin, "writer")
-	var wg sync.WaitGroup
-	for i := range 8 {
-		wg.Go(func() {
-			schema := fmt.Sprintf(`{"type":"fixed","name":"F","size":%d}`, i+1)
-			id := registryClient{t, c.nodes[i%2], token}.call(fmt.Sprintf("POST /subjects/s%d/versions", i), avroBody(schema))
-			registryClient{t, c.nodes[1-i%2], token}.want("GET /schemas/ids/"+strings.TrimPrefix(id, "id ")+"/schema", "", schema)
-		})
-	}
-	wg.Wait()
+	testnode.Virtual(t, func(t *testing.T) {
+		c, admin := newKafkaCluster(t, 2, "CREATE TABLE t WITH (topic = 'raw')")
+		token := tokenFor(c, admin, "writer")
+		var wg sync.WaitGroup
+		for i := range 8 {
+			wg.Go(func() {
+				schema := fmt.Sprintf(`{"type":"fixed","name":"F","size":%d}`, i+1)
+				id := registryClient{t, c.Nodes[i%2], token}.call(fmt.Sprintf("POST /subjects/s%d/versions", i), avroBody(schema))
+				registryClient{t, c.Nodes[1-i%2], token}.want("GET /schemas/ids/"+strings.TrimPrefix(id, "id ")+"/schema", "", schema)
+			})
+		}
+		wg.Wait()
+	})
 }
 
 func TestRegistrySurvives(t *testing.T) {
+	t.Parallel()
 	r, _ := newBroker(t, "")
-	on := func(r *testNode) registryClient { return registryClient{t: t, node: r.node} }
-	fresh := func() *testNode {
-		other := &testNode{t: t, dir: t.TempDir()}
-		other.start()
+	on := func(r *testnode.Node) registryClient { return registryClient{t: t, node: r} }
+	fresh := func() *testnode.Node {
+		other := testnode.NewManual(t, daemon.Config{})
+		other.Start()
 		return other
 	}
 	on(r).want("POST /subjects/t-value/versions", intSchema, "id 1")
 	vault := t.TempDir()
-	r.backUpTo(vault)
+	r.BackUpTo(vault)
 
 	second := fresh()
-	orPanic(second.follow(vault))
+	kit.Must(second.Follow(vault))
 	on(second).want("POST /subjects/t-value/versions", intSchema, "id 1", "POST /subjects/t-value/versions", longSchema, "error 42205")
-	second.must(&catalog.Promote{Backup: second.node.engine.Catalog.View().Following().Backup})
+	second.Commit(&catalog.Promote{Backup: second.Engine.Catalog.View().Following().Backup})
 	on(second).want("POST /subjects/t-value/versions", longSchema, "id 100002")
 
 	other := fresh()
 	on(other).want("POST /subjects/x/versions", stringSchema, "id 1")
-	_, err := other.restore(wire.RestoreBackup{Vault: vault})
-	other.wantCode(err, fault.Conflict)
+	_, err := other.Restore(wire.RestoreBackup{Vault: vault})
+	other.WantCode(err, fault.Conflict)
 	on(other).want("DELETE /subjects/x", "", "[1]", "DELETE /subjects/x?permanent=true", "", "[1]")
-	orPanic(other.restore(wire.RestoreBackup{Vault: vault}))
+	kit.Must(other.Restore(wire.RestoreBackup{Vault: vault}))
 	on(other).want("GET /subjects/t-value/versions/1/schema", "", `"int"`, "POST /subjects/t-value/versions", longSchema, "id 100002")
 
 	on(r).want("DELETE /subjects/t-value", "", "[1]", "DELETE /subjects/t-value?permanent=true", "", "[1]")
-	orPanic(r.restore(wire.RestoreBackup{Vault: vault, Table: "t", As: "u"}))
+	kit.Must(r.Restore(wire.RestoreBackup{Vault: vault, Table: "t", As: "u"}))
 	on(r).want("GET /subjects", "", "[]", "GET /schemas/ids/1", "", "id 1")
 
-	r.checkpoint()
-	r.crash()
-	r.recoverFromDisks()
+	r.Checkpoint()
+	r.Crash()
+	r.RecoverFromDisks()
 	on(r).want("GET /schemas/ids/1", "", "id 1", "POST /subjects/t-value/versions", longSchema, "id 100002")
 }

@@ -1,4 +1,4 @@
-package daemon
+package bucket_test
 
 import (
 	"fmt"
@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/client/wire"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/buckettest"
 )
 
 // modelVersion is a version in the reference model of a bucket.
@@ -87,7 +89,7 @@ func randomKey(rng *rand.Rand, pieces int) (key string) {
 }
 
 func (m *bucketModel) randomChange(rng *rand.Rand) wire.ObjectChange {
-	c := objectChange(wire.DeleteObject, randomKey(rng, 1+rng.IntN(3)))
+	c := buckettest.Change(wire.DeleteObject, randomKey(rng, 1+rng.IntN(3)))
 	switch versions := m.keys[c.Object.Key]; rng.IntN(5) {
 	case 0:
 	case 1:
@@ -103,50 +105,51 @@ func (m *bucketModel) randomChange(rng *rand.Rand) wire.ObjectChange {
 }
 
 // step applies a PUT with content, or several changes that share a commit.
-func (m *bucketModel) step(b testBucket, rng *rand.Rand) {
+func (m *bucketModel) step(b buckettest.Bucket, rng *rand.Rand) {
 	changes := []wire.ObjectChange{m.randomChange(rng)}
 	var results []wire.ObjectResult
 	content := ""
 	if changes[0].Op == wire.PutObject {
 		content = fmt.Sprint(rng.Uint64())
-		results = append(results, b.write(changes[0], []byte(content)))
+		results = append(results, b.Write(changes[0], []byte(content)))
 	} else {
 		for range rng.IntN(12) {
 			changes = append(changes, m.randomChange(rng))
 		}
-		results = orPanic(b.c.ChangeObjects(b.t.Context(), photos, changes...))
+		results = kit.Must(b.Client.ChangeObjects(b.T.Context(), buckettest.Name, changes...))
 	}
 	for i, c := range changes {
 		if want := m.apply(c, content, results[i].Object.Version); results[i].Refusal != want {
-			b.t.Fatalf("%+v: got the refusal %q; want %q", c, results[i].Refusal, want)
+			b.T.Fatalf("%+v: got the refusal %q; want %q", c, results[i].Refusal, want)
 		}
 	}
 }
 
-func (m *bucketModel) checkListing(b testBucket, rng *rand.Rand) {
+func (m *bucketModel) checkListing(b buckettest.Bucket, rng *rand.Rand) {
 	req := wire.ListObjects{
 		Of: []string{"", wire.ListVersions}[rng.IntN(2)], Prefix: randomKey(rng, rng.IntN(2)), Delimiter: randomKey(rng, rng.IntN(3)), Limit: 1 + rng.IntN(30),
 	}
-	objects, prefixes := b.list(req)
+	objects, prefixes := b.List(req)
 	var got []string
 	for _, o := range objects {
 		got = append(got, fmt.Sprint(o.Key, " ", o.Version, o.Size, o.IsDeleteMarker, o.IsLatest))
 	}
 	if want, wantPrefixes := m.list(req); !slices.Equal(got, want) || !slices.Equal(prefixes, wantPrefixes) {
-		b.t.Fatalf("%+v:\ngot  %q %q\nwant %q %q", req, got, prefixes, want, wantPrefixes)
+		b.T.Fatalf("%+v:\ngot  %q %q\nwant %q %q", req, got, prefixes, want, wantPrefixes)
 	}
 }
 
 // TestBucketFollowsItsModel applies random changes in each state of versioning, beside merges.
 func TestBucketFollowsItsModel(t *testing.T) {
-	r, b := newBucketNode(t, 1, wire.BucketOptions{})
+	t.Parallel()
+	r, b := buckettest.StartNode(t, 1, wire.BucketOptions{})
 	rng := rand.New(rand.NewPCG(1, 2))
 	m := &bucketModel{keys: map[string][]modelVersion{}}
 	for _, m.versioning = range []string{"", wire.VersioningEnabled, wire.VersioningSuspended, wire.VersioningEnabled} {
-		if err := b.alter(wire.BucketOptions{Versioning: m.versioning}); err != nil {
+		if err := b.Alter(wire.BucketOptions{Versioning: m.versioning}); err != nil {
 			t.Fatal(err)
 		}
-		for range 80 {
+		for range kit.Size(30, 80) {
 			m.step(b, rng)
 			m.checkListing(b, rng)
 		}
@@ -154,12 +157,12 @@ func TestBucketFollowsItsModel(t *testing.T) {
 		chunks := 0
 		for key, versions := range m.keys {
 			for _, v := range versions {
-				if got := b.get(key, &v.id); got != v.content && !(v.isMarker && got == "["+string(wire.IsDeleteMarker)+"]") {
+				if got := b.Get(key, &v.id); got != v.content && !(v.isMarker && got == "["+string(wire.IsDeleteMarker)+"]") {
 					t.Errorf("version %d of %q is %q; want %+v", v.id, key, got, v)
 				}
 				chunks += min(len(v.content), 1)
 			}
 		}
-		r.wantChunks(chunks)
+		wantChunks(r, chunks)
 	}
 }
