@@ -23,7 +23,7 @@ type Statement struct {
 	// NoResultCache makes the query bypass the result cache, as after SET result_cache = off.
 	NoResultCache bool `json:"no_result_cache,omitempty"`
 
-	// NoPushdown makes DuckDB do all groups, sorts and joins of a query that is not a plain SELECT from one table. The nodes only filter.
+	// NoPushdown makes DuckDB do all expressions, groups, sorts and joins of a statement. The nodes only filter.
 	NoPushdown bool `json:"no_pushdown,omitempty"`
 
 	// ExactDecimals refuses a statement in which an implicit cast to a decimal may round. The PostgreSQL port sets it.

@@ -199,6 +199,11 @@ func (s *queries) prepare(ctx context.Context, size int, parse func() (*sql.Stat
 		p.files, err = s.external.Plan(ctx, p.Query)
 		return p, err
 	}
+	// A trusted query stays in the engine, because tarn-sqld would read with the caller's rights.
+	if err == nil && p.Query != nil && p.Source.NoPushdown && !access.IsTrusted(ctx) {
+		p.Refusal = sql.Lacks("a query without pushdown")
+		return p, nil
+	}
 	if err == nil && p.Query != nil {
 		if p.Explain != nil && !p.Explain.Analyze {
 			evict = nil
