@@ -51,7 +51,12 @@ func (s *Session) Close(ctx context.Context) error {
 
 // Execute runs one statement. The result is nil if the statement only changes the session.
 func (s *Session) Execute(ctx context.Context, text string) (*client.Result, error) {
-	statement := syntax.First(text)
+	return s.ExecuteStatement(ctx, wire.Statement{SQL: text})
+}
+
+// ExecuteStatement is like Execute, for a statement with parameters or options. The session adds its settings.
+func (s *Session) ExecuteStatement(ctx context.Context, request wire.Statement) (*client.Result, error) {
+	statement := syntax.First(request.SQL)
 	control, err := syntax.ParseControl(statement)
 	switch {
 	case err != nil:
@@ -62,7 +67,10 @@ func (s *Session) Execute(ctx context.Context, text string) (*client.Result, err
 		return nil, fault.Errorf(fault.InvalidArgument, "cannot execute %s in a read-only transaction", statement.Verb()).WithHint("ROLLBACK, and BEGIN without READ ONLY")
 	}
 
-	result, err := s.c.Execute(s.In(ctx), wire.Statement{SQL: text, TimeZone: s.timeZone, NoResultCache: s.resultCache == "off", Session: true})
+	request.TimeZone = s.timeZone
+	request.NoResultCache = s.resultCache == "off"
+	request.Session = true
+	result, err := s.c.Execute(s.In(ctx), request)
 	if err != nil || result.TimeZone() == "" && result.ResultCache() == "" {
 		return result, err
 	}
