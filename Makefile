@@ -59,7 +59,7 @@ MIXED := ./daemon ./daemon/catalog ./daemon/query/scan ./client ./format ./tieri
 CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
 CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode|IdempotentProducers|KafkaRights|TopicCompaction)$$
 
-.PHONY: build sql sync env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines engines-short test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
+.PHONY: build sql sync env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
 
 build: ## bin/tarn
 	@$(BUILD) bin/tarn -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' ./cmd/tarn
@@ -75,7 +75,7 @@ env: ## the build settings, for your own go commands: eval "$(make env)"
 
 # The seed of the property tests is fixed, so that the result depends only on the commit. make long draws new seeds.
 test: deps ## a short form of every kind of test; prints the time of each stage
-	@SHORT=-short RAPID_SEED=1 tools/stages.sh sql lint unit kernel-tiers race e2e test-python engines-short cluster-short kafka-short sync-short test-s3
+	@SHORT=-short RAPID_SEED=1 tools/stages.sh sql lint unit kernel-tiers race e2e python-short cluster-short kafka-short sync-short test-s3
 
 long: deps ## random tests with all their rounds, the race detector on all packages, the plain build; prints the time of each stage
 	@tools/stages.sh sql unit kernel-tiers plain race-all e2e differential differential-tiers test-s3
@@ -215,16 +215,13 @@ test-mount: deps build ## 200 queries of DuckDB and of ClickHouse through a moun
 test-files: deps build bin/readers/installed ## the files of a mount in DuckDB, ClickHouse, pandas, Polars, pyarrow, Spark, Go and JavaScript, which it installs; their sizes; 64 readers
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_READERS=$(CURDIR)/bin/readers $(GO) test -timeout 30m -count=1 -v -run '^TestFiles' $(E2EFLAGS) ./...
 
-ENGINE_TESTS = cd test/engines && TARN_BIN=$(CURDIR)/bin/tarn $(CURDIR)/bin/engines/bin/pytest
+ENGINE_TESTS = cd test/engines && $(call PYTEST_IN,engines)
 
 test-engines: build engine-tools jvm-engines bin/engines/installed ## real engines and S3 clients on the gateway, which it installs; FLAGS='--engines duckdb -k NAME' narrows them down
 	$(ENGINE_TESTS) $(FLAGS)
 
-test-s3-suite: build bin/versitygw bin/engines/installed-short ## the conformance suite of versitygw on the gateway; test/engines/s3_suite_misses.txt lists the cases that fail
-	$(ENGINE_TESTS) -s s3_suite.py
-
-engines-short: build bin/engines/installed-short
-	$(ENGINE_TESTS) -m short --engines duckdb
+test-s3-suite: build bin/versitygw bin/python/installed ## the conformance suite of versitygw on the gateway; test/engines/s3_suite_misses.txt lists the cases that fail
+	cd test/engines && $(PYTEST) -s s3_suite.py
 
 test-cluster: sql ## real nodes in network namespaces: killed, frozen, cut off, wiped, filled, replaced; a bank whose totals are checked; needs root
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 60m -count=1 -v ./...
@@ -287,7 +284,7 @@ endif
 bench-files: deps build bin/versitygw java-tools bin/jars/spark.installed bin/engines/installed ## the mount beside local Parquet files, the gateway beside plain servers, and iceberg-writes; WORK=name,… ROWS=n narrow it down; BENCHFLAGS=-fresh loads the lake again
 	cd bench && CGO_ENABLED=1 $(GO) build -o ../bin/tarn-bench-files ./files
 	$(if $(filter iceberg-writes,$(WORK)),,TARN_BIN=$(CURDIR)/bin/tarn bin/tarn-bench-files $(if $(WORK),-work $(WORK)) $(if $(ROWS),-rows $(ROWS)) $(BENCHFLAGS))
-	$(if $(filter-out iceberg-writes,$(WORK)),,TARN_BIN=$(CURDIR)/bin/tarn bin/engines/bin/python test/engines/bench_writes.py $(ROWS))
+	$(if $(filter-out iceberg-writes,$(WORK)),,$(PYTHON_KIT) bin/engines/bin/python test/engines/bench_writes.py $(ROWS))
 
 GROWTH_PAGE := docs/internals/benchmarks-growth.md
 bench-growth: sql ## small operations with 100 times the segments or tables and with 10 million entries (10 GB), then concurrent writes; writes its page, unless WORK=regexp narrows it down
@@ -336,7 +333,7 @@ test-views: build ## 10,000 random changes beside materialized views on three no
 
 SEARCH_PAGE := docs/internals/benchmarks-search.md
 .PHONY: bench-search test-search
-SEARCH_ENV = TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld TARN_DATA=$(abspath ../shared/data) PYTHONPATH=test/engines
+SEARCH_ENV = $(PYTHON_KIT) TARN_DATA=$(abspath ../shared/data)
 bench-search: build bin/python/search.installed ## bm25 beside tantivy, and vector search beside Faiss and LanceDB, which it installs; writes its page
 	cd bench && $(GO) build -o ../bin/tarn-bench-search ./search
 	set -eo pipefail; export $(SEARCH_ENV); { sed '/^<!-- results/q' $(SEARCH_PAGE); bin/tarn-bench-search -python bin/python/bin/python $(BENCHFLAGS); \
@@ -345,18 +342,17 @@ bench-search: build bin/python/search.installed ## bm25 beside tantivy, and vect
 
 test-search: sql bin/python/search.installed ## text and vector search on every port and on three nodes; recall on real embeddings, and quality on the Cranfield collection; downloads a model
 	cd test/e2e && CGO_ENABLED=1 $(SEARCH_ENV) $(GO) test -count=1 -v -run '^TestSearch' .
-	$(SEARCH_ENV) bin/python/bin/pytest -q -s -p no:cacheprovider test/search $(FLAGS)
+	$(SEARCH_ENV) $(PYTEST) -q -s test/search $(FLAGS)
 
 .PHONY: test-torch test-feast bench-reader
-TRAINING_ENV = TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld PYTHONPATH=test/engines:$(CURDIR)/client/python
 test-torch: build bin/torch/installed ## training readers with a real DataLoader, and on three nodes; installs PyTorch's CPU build with micromamba
-	$(TRAINING_ENV) LD_LIBRARY_PATH=$(CURDIR)/bin/torch/lib bin/torch/bin/pytest -q -p no:cacheprovider test/training/test_torch.py test/training/test_cluster.py $(FLAGS)
+	LD_LIBRARY_PATH=$(CURDIR)/bin/torch/lib $(call PYTEST_IN,torch) -q test/training/test_torch.py test/training/test_cluster.py $(FLAGS)
 
 test-feast: sql bin/feast/installed ## Feast over the PostgreSQL port; installs it
-	$(TRAINING_ENV) bin/feast/bin/pytest -q -p no:cacheprovider test/training/test_feast.py $(FLAGS)
+	$(call PYTEST_IN,feast) -q test/training/test_feast.py $(FLAGS)
 
 bench-reader: build bin/python/installed ## training readers beside plain scans
-	$(TRAINING_ENV) bin/python/bin/python test/training/bench_reader.py
+	$(PYTHON_KIT) bin/python/bin/python test/training/bench_reader.py
 
 bin/torch/installed:
 	$(NEED_MICROMAMBA)
@@ -443,19 +439,49 @@ bin/drivers/installed: test/e2e/testdata/drivers/package.json | bin/python/bin/p
 	mkdir -p bin/drivers && cp $< bin/drivers && npm install --silent --no-audit --no-fund --prefix bin/drivers
 	touch $@
 
-# The tests use the package as pip installs it.
-.PHONY: test-python
-test-python: sql bin/python/installed ## the Python package and its notebook, on real nodes; FLAGS='-k NAME' narrows them down
-	cd client/python && MYPY_CACHE_DIR=$(CURDIR)/bin/python/mypy TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld \
-	  $(CURDIR)/bin/python/bin/pytest -q -p no:cacheprovider $(FLAGS)
+# Python tests start their nodes with the kit in test/kit/python. Cached bytecode saves seconds in each process.
+REPORTS ?= bin/reports
+PYTHON_KIT = TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld PYTHONDONTWRITEBYTECODE= \
+  PYTHONPATH=$(CURDIR)/test/kit/python$(if $(filter python airflow,$(1)),,:$(CURDIR)/client/python)
+# $(call PYTEST_IN,NAME) is pytest in the environment bin/NAME. Two of them have the package tarn as users install it.
+PYTEST_IN = $(call PYTHON_KIT,$(1)) $(CURDIR)/bin/$(1)/bin/pytest -p tarnkit.plugin -p no:cacheprovider \
+  -o tmp_path_retention_policy=failed
+PYTEST = $(call PYTEST_IN,python)
+PYTHON_SUITES = status=0; \
+  $(PYTEST) $(1) --junitxml=$(REPORTS)/python-client.xml -q client/python/tests || status=1; \
+  $(PYTEST) $(1) --junitxml=$(REPORTS)/python-engines.xml test/engines -m short --engines=duckdb || status=1; \
+  exit $$status
 
-bin/python/installed: client/python/pyproject.toml $(wildcard client/python/*.md client/python/tarn/*.*) | bin/python/bin/pip
-	bin/python/bin/pip install -q --disable-pip-version-check './client/python[pandas,polars]' pytest mypy h3==4.5.1 nbclient ipykernel matplotlib
+.PHONY: python-short python-long test-python
+python-short: ## the Python package, PyIceberg, DuckDB and boto3 on real nodes, after make sql; JUnit files go to REPORTS
+	@usable() { python3 -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; }; \
+	if ! usable && [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq python3-venv >/dev/null || exit 1; \
+	fi; \
+	if ! usable; then \
+	  echo 'SKIP: needs Python 3.11 or later with its venv module: sudo apt-get install python3-venv'; exit 0; \
+	fi; \
+	$(MAKE) --silent bin/python/installed || exit 1; \
+	$(call PYTHON_SUITES,--short)
+
+python-long: sql bin/python/long.installed ## python-short, and the tests with notebooks, mypy, matplotlib and Polars
+	@export MYPY_CACHE_DIR=$(CURDIR)/bin/python/mypy; $(call PYTHON_SUITES,)
+
+test-python: sql bin/python/long.installed ## all tests of the Python package; FLAGS='-k NAME' narrows them down
+	MYPY_CACHE_DIR=$(CURDIR)/bin/python/mypy $(PYTEST) -q client/python/tests $(FLAGS)
+
+PYTHON_PACKAGE := client/python/pyproject.toml $(wildcard client/python/*.md client/python/tarn/*.*)
+bin/python/installed: test/kit/python/requirements.txt $(PYTHON_PACKAGE) | bin/python/bin/uv
+	bin/python/bin/uv pip install -q --python bin/python --no-deps --reinstall-package tarn -r $< ./client/python
+	touch $@
+
+bin/python/long.installed: bin/python/installed
+	bin/python/bin/uv pip install -q --python bin/python './client/python[pandas,polars]' mypy nbclient ipykernel matplotlib
 	touch $@
 
 .PHONY: test-airflow
 test-airflow: sql bin/airflow/installed ## the example DAG in a real Airflow, which it installs, with a task that is killed twice
-	cd client/python && TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(CURDIR)/bin/airflow/bin/pytest -q -p no:cacheprovider tests/test_airflow.py
+	cd client/python && $(call PYTEST_IN,airflow) -q tests/test_airflow.py
 
 bin/airflow/installed: client/python/tests/requirements-airflow.txt client/python/pyproject.toml $(wildcard client/python/tarn/*.*) | bin/python/bin/uv
 	python3 -m venv --without-pip $(@D) && bin/python/bin/uv pip install -q --python $(@D) --reinstall-package tarn -r $< ./client/python
@@ -475,8 +501,8 @@ bin/python/bin/pip:
 
 .PHONY: test-console console-pictures
 PICTURES ?= bin/console/pictures
-test-console: build bin/console/installed ## the console in Chromium, on three nodes, with axe-core; installs both, and writes screenshots to bin/console/pictures
-	NODE_PATH=$(CURDIR)/bin/console/node_modules TARN_BIN=$(CURDIR)/bin/tarn PICTURES=$(abspath $(PICTURES)) node test/console/console.js
+test-console: build bin/console/installed bin/python/installed ## the console in Chromium, on three nodes, with axe-core; installs both, and writes screenshots to bin/console/pictures
+	NODE_PATH=$(CURDIR)/bin/console/node_modules PICTURES=$(abspath $(PICTURES)) $(PYTEST) -q -s test/console
 
 console-pictures: test-console ## replaces the console's screenshots in the README and the docs
 	for picture in docs/guides/console/*.png; do cp $(PICTURES)/$${picture##*/} $$picture || exit 1; done
@@ -485,7 +511,7 @@ console-pictures: test-console ## replaces the console's screenshots in the READ
 KEYCLOAK_VERSION = 26.7.3
 KEYCLOAK = bin/keycloak/keycloak-quarkus-dist-$(KEYCLOAK_VERSION).tar.gz
 test-login: sql bin/console/installed bin/python/installed $(KEYCLOAK) ## logins at a real Keycloak, with Chromium, a mount, psql and Python; installs them
-	NODE_PATH=$(CURDIR)/bin/console/node_modules TARN_BIN=$(CURDIR)/bin/tarn PYTHON=$(CURDIR)/bin/python/bin/python KEYCLOAK=$(CURDIR)/$(KEYCLOAK) node test/login/login.js
+	NODE_PATH=$(CURDIR)/bin/console/node_modules PYTHON=$(CURDIR)/bin/python/bin/python KEYCLOAK=$(CURDIR)/$(KEYCLOAK) $(PYTEST) -q -s test/login
 
 LOGIN_TOOLS = $(if $(shell command -v mvn),,maven default-jre-headless) $(if $(shell command -v psql),,postgresql-client) $(if $(shell command -v curl),,curl)
 $(KEYCLOAK):
@@ -574,13 +600,8 @@ bin/readers/installed: test/e2e/testdata/files/requirements.txt test/e2e/testdat
 	touch $@
 
 # The engines of test-engines. The files with versions are complete. uv installs them in half the time of pip.
-ENGINE_PIP := bin/python/bin/uv pip install -q --python bin/engines --no-deps
-bin/engines/installed-short: test/engines/requirements-short.txt | bin/python/bin/uv
-	python3 -m venv --without-pip bin/engines && $(ENGINE_PIP) -r $<
-	touch $@
-
-bin/engines/installed: test/engines/requirements.txt bin/engines/installed-short
-	$(ENGINE_PIP) -r $<
+bin/engines/installed: test/kit/python/requirements.txt test/engines/requirements.txt | bin/python/bin/uv
+	python3 -m venv --without-pip $(@D) && bin/python/bin/uv pip install -q --python $(@D) --no-deps $(addprefix -r ,$^)
 	touch $@
 
 # Without root, the tests that need a missing program are skipped.

@@ -1,21 +1,16 @@
-// Drives Chromium against three real nodes; see make test-console. It writes screenshots to the directory PICTURES.
-const assert = require("assert"), fs = require("fs"), os = require("os"), { spawn, execFileSync } = require("child_process");
+// Drives Chromium against the three nodes of test_console.py. It writes screenshots to the directory PICTURES.
+const assert = require("assert"), fs = require("fs"), { once } = require("events"), { spawn, execFileSync } = require("child_process");
 const { chromium } = require("playwright-core"), axe = require("axe-core");
 
-const bin = process.env.TARN_BIN, dir = fs.mkdtempSync(os.tmpdir() + "/tarn-console-"), nodes = {}, children = [];
-const env = { ...process.env, TARN_ADDR: "127.0.43.1:17460", TARN_CERT: dir + "/n1/admin.pem" };
+const { env } = process, bin = env.TARN_BIN, dir = env.TARN_TEST_DIR, children = [];
 const tarn = (...args) => execFileSync(bin, args, { env, encoding: "utf8", stdio: "pipe" }).trim();
 const disks = () => JSON.parse(tarn("disk", "list", "--output", "json"));
-process.on("exit", () => { children.forEach((child) => child.kill("SIGKILL")); fs.rmSync(dir, { recursive: true, maxRetries: 5 }); });
+process.on("exit", () => children.forEach((child) => child.kill("SIGKILL")));
 
-function start(i, ...more) {
-  const host = "127.0.43." + i;
-  ["hot", "hot", "cold"].forEach((tier, d) => more.push("--disk", `${dir}/n${i}-disk${d},tier=${tier}`));
-  nodes[i] = spawn(bin, ["server", "--dir", `${dir}/n${i}`, "--name", "n" + i, "--zone", "rack" + i, "--listen", host + ":17460", "--gossip", host + ":17462",
-    "--http", host + ":17461", "--watermarks", "none", "--log-level", "error", "--sqld", "none", "--repair-rate", "256KiB", "--vault-roots", dir,
-    ...more], { stdio: ["ignore", "pipe", "inherit"] });
-  children.push(nodes[i]);
-  return new Promise((resolve, reject) => { nodes[i].stdout.once("data", resolve); nodes[i].once("exit", reject); });
+// control has the test kit kill, freeze or restart a node; see run_script there.
+async function control(action, node) {
+  console.log(`@${action} ${node}`);
+  await once(process.stdin, "data");
 }
 
 async function login(browser, ...credentials) {
@@ -302,11 +297,11 @@ async function watchesRepair(page) {
 }
 
 async function watchesNode(page) {
-  nodes[3].kill("SIGKILL");
-  await page.waitForSelector("[data-node=n3].down");
+  await control("kill", "n2");
+  await page.waitForSelector("[data-node=n2].down");
   await check(page, "cluster");
-  await start(3);
-  await page.waitForSelector("[data-node=n3].up");
+  await control("restart", "n2");
+  await page.waitForSelector("[data-node=n2].up");
   await page.waitForSelector(".health.ok");
   await runCommands(page);
 }
@@ -344,30 +339,27 @@ async function explainsAccess(page) {
 
 // A frozen node accepts connections and never answers.
 async function survivesFailures(browser, page) {
-  nodes[3].kill("SIGSTOP");
+  await control("freeze", "n2");
   await page.click("nav >> text=Cluster");
-  await page.waitForSelector("[data-node=n3]:not(.up)");
+  await page.waitForSelector("[data-node=n2]:not(.up)");
   for (const path of ["/", "/cluster", "/activity", "/tables", "/table?name=orders", "/plots"]) {
     assert.equal((await page.goto(new URL(path, page.url()).href)).status(), 200, path);
-    if (["/", "/cluster"].includes(path)) assert.match(await page.innerText(".health"), /n3/);
+    if (["/", "/cluster"].includes(path)) assert.match(await page.innerText(".health"), /n2/);
   }
   console.log("ok with a frozen node");
 
-  nodes[2].kill("SIGKILL");
+  await control("kill", "n1");
   const alone = await login(browser);
   await alone.waitForSelector(".health.danger");
   await alone.waitForSelector("#plots .error");
   await check(alone, "no-quorum");
   await alone.click("nav >> text=Cluster");
-  await alone.waitForSelector("[data-node=n2]:not(.up)");
+  await alone.waitForSelector("[data-node=n1]:not(.up)");
   assert.equal(await alone.locator(".disk").count(), 8);
   assert.deepEqual(await alone.locator("div.error").allInnerTexts(), []);
 }
 
 (async () => {
-  tarn("cluster", "init", "--dir", dir + "/n1");
-  await start(1);
-  for (const i of [2, 3]) await start(i, "--join", env.TARN_ADDR, "--token", tarn("cluster", "token"));
   tarn("cluster", "cert", "issue", "ana", "--role", "reader", "--out", dir + "/ana.pem");
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium" });
   const page = await login(browser);

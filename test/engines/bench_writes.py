@@ -14,7 +14,7 @@ import pyarrow as pa
 from pyiceberg.catalog.sql import SqlCatalog
 
 from engine_duckdb import DuckDB
-from harness import Lake
+from tarnkit import Lake
 from test_commits import load, request_of, s3_of, send
 
 ROUNDS = 5
@@ -44,7 +44,7 @@ COLUMNS = "id int64, customer int64, country string, price float64, placed times
 def commit_beside_ingest(directory: Path, duckdb: DuckDB, count: int) -> None:
     rows = orders(0, count, duckdb.database)
     seconds: dict[str, list[float]] = {"upload": [], "commit": [], "ingest": []}
-    with Lake(directory, memory="4GiB") as lake:
+    with Lake(directory, memory="4GiB", tuned=False) as lake:
         for i in range(ROUNDS):
             lake.create(f"committed{i}", COLUMNS)
             lake.create(f"ingested{i}", COLUMNS)
@@ -70,7 +70,7 @@ def query_after_small_commits(directory: Path, duckdb: DuckDB, commits: int) -> 
     query = "SELECT country, count(*), round(sum(price)) FROM {} GROUP BY ALL ORDER BY ALL"
     catalog = SqlCatalog("plain", uri=f"sqlite:///{directory}/catalog", warehouse=f"file://{directory}/plain")
     catalog.create_namespace("public")
-    with Lake(directory, merge=True) as lake:
+    with Lake(directory, merge=True, tuned=False) as lake:
         lake.create("small", COLUMNS)
         table = load(lake, "small")
         # As Java does by default, so that the plain table has few manifests.

@@ -36,10 +36,16 @@ def literal(value: object) -> str:
     return str(value)
 
 
+def condition(where: Where, literal=literal) -> str:
+    """Returns the conjunction of the conditions in SQL, or nothing for no conditions."""
+    return " AND ".join(
+        f"{column} {operator}" if value is None else f"{column} {operator} {literal(value)}"
+        for column, operator, value in where)
+
+
 def where_clause(where: Where, literal=literal) -> str:
     """Returns " WHERE …", or nothing for no conditions."""
-    conditions = [f"{column} {operator}" if value is None else f"{column} {operator} {literal(value)}" for column, operator, value in where]
-    return " WHERE " + " AND ".join(conditions) if conditions else ""
+    return " WHERE " + condition(where, literal) if where else ""
 
 
 def rows_of(table: pa.Table) -> list[Row]:

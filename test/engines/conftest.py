@@ -3,20 +3,13 @@
 from __future__ import annotations
 
 import importlib
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from adapter import Engine
-from harness import Lake
-
-# Neither Tarn nor an engine may find other credentials than those of a test.
-for variable in list(os.environ):
-    if variable.startswith("AWS_") or variable in ("TARN_ADDR", "TARN_CERT", "TARN_TOKEN", "TARN_CA"):
-        del os.environ[variable]
-os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
+from tarnkit import Lake
 
 
 def all_engines() -> list[type[Engine]]:
@@ -64,8 +57,6 @@ def concerns_its_engine(item: pytest.Item) -> bool:
 @pytest.fixture(scope="session")
 def lake(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lake]:
     """One node without merges, so that the files of a table are those of its loads."""
-    if "TARN_BIN" not in os.environ:
-        pytest.exit("TARN_BIN is not set: make test-engines runs these tests")
     with Lake(tmp_path_factory.mktemp("lake")) as found:
         yield found
 

@@ -13,7 +13,7 @@ import pyarrow as pa
 import cells
 import jvm
 from adapter import Engine, Limit
-from harness import PATIENCE_SECONDS
+from tarnkit import PATIENCE_SECONDS
 
 PROGRAM = jvm.BIN / "iceberg-go"
 OPERATORS = {"=": "eq", "<>": "not-eq", "!=": "not-eq", "<": "lt", "<=": "lt-eq", ">": "gt", ">=": "gt-eq", "IS NULL": "is-null", "IS NOT NULL": "not-null"}

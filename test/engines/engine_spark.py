@@ -12,7 +12,7 @@ from pathlib import Path
 import cells
 import jvm
 from adapter import Engine, Limit
-from harness import unique
+from tarnkit import unique
 
 # Without these, Spark listens on the host's address, and looks for Python in PATH.
 ENVIRONMENT = {"SPARK_LOCAL_IP": "127.0.0.1", "SPARK_LOCAL_HOSTNAME": "127.0.0.1", "PYSPARK_PYTHON": sys.executable}

@@ -16,7 +16,7 @@ import numpy as np
 import cells
 import jvm
 from adapter import Engine
-from harness import PATIENCE_SECONDS, Process
+from tarnkit import PATIENCE_SECONDS, Process
 
 JAVA = jvm.JARS / "java25"
 HEADERS = {"X-Trino-User": "test", "X-Trino-Time-Zone": "UTC", "X-Trino-Client-Capabilities": "PARAMETRIC_DATETIME"}

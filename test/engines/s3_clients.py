@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import PATIENCE_SECONDS
+from tarnkit import PATIENCE_SECONDS
 
 
 class Failed(Exception):

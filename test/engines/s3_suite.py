@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from harness import Lake
+from tarnkit import Lake
 from jvm import BIN
 
 LEAST_SHARE = 0.9  # of the cases that are not about refused features

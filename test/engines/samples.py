@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 import pyarrow as pa
 
-from harness import Lake
+from tarnkit import Lake
 from values import sample_rows
 
 ROWS = 60  # of each load
@@ -168,7 +168,7 @@ def create(lake: Lake, name: str, sample: Sample) -> None:
         elif verb == "rollback":
             lake.tarn("table", "rollback", name, "--to", lake.version(name) - int(number))
         elif "{}" in step:
-            lake.tarn("query", step.format(name))
+            lake.query(step.format(name))
         else:
             lake.tarn("table", "alter", name, *step.split("|"))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from harness import Lake
+from tarnkit import Lake
 
 DOCUMENT = Path(__file__).parents[2] / "docs" / "guides" / "engines.md"
 
@@ -17,7 +17,7 @@ def of(heading: str, lake: Lake) -> list[str]:
     """Returns the code blocks of a section with the address and a token of the lake, and creates the table that they read."""
     if "orders" not in lake.samples:
         lake.create("orders", "id int64 not null, country string, price decimal(10,2)", "--partition-by", "country")
-        lake.tarn("query", "INSERT INTO orders VALUES (1, 'IT', 1000.50), (2, 'SE', 99.01), (3, 'IT', 234.25)")
+        lake.query("INSERT INTO orders VALUES (1, 'IT', 1000.50), (2, 'SE', 99.01), (3, 'IT', 234.25)")
         lake.samples.add("orders")
 
     section = DOCUMENT.read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]

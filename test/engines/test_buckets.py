@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import Lake, unique
+from tarnkit import Lake, unique
 from s3_clients import AWS, Login, Rclone, S3cmd
 from test_refusals import rejected
 from test_s3 import new_certificate

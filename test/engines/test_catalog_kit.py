@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 import pytest
 
 import jvm
-from harness import Lake
+from tarnkit import Lake
 
 LEAST_PASSED = 45
 

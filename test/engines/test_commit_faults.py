@@ -9,7 +9,7 @@ from pathlib import Path
 
 import requests
 
-from harness import Lake
+from tarnkit import Lake
 from test_commits import ids, load, new_table, request_of, send, stored
 
 

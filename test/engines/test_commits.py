@@ -18,7 +18,7 @@ from pyiceberg.table.update.snapshot import ManageSnapshots
 from pyiceberg.types import IntegerType, LongType, NestedField, StringType, StructType
 
 from adapter import Engine
-from harness import Lake, unique, until
+from tarnkit import Lake, unique, until
 from test_refusals import rejected
 
 pytestmark = pytest.mark.short
@@ -33,20 +33,21 @@ def stored(lake: Lake, table: str) -> list[int]:
 
 
 def load(lake: Lake, name: str, token: str = "", url: str = "") -> Table:
-    token = token or lake.token(unique("writer"), role="writer")
+    token = token or lake.writer
     return RestCatalog("lake", uri=url or lake.gateway.url, token=token).load_table(f"public.{name}")
 
 
 def new_table(lake: Lake, columns: str = "id BIGINT", *loads: str) -> str:
     name = unique("committed")
     for statement in (f"CREATE TABLE {name} ({columns})", *(f"INSERT INTO {name} VALUES {rows}" for rows in loads)):
-        lake.tarn("query", statement)
+        lake.query(statement)
     return name
 
 
 def s3_of(lake: Lake, table: Table):
     keys = [table.io.properties[f"s3.{name}"] for name in ("access-key-id", "secret-access-key", "session-token")]
-    return boto3.Session(*keys, "tarn").client("s3", endpoint_url=lake.gateway.url)
+    credentials = dict(zip(("aws_access_key_id", "aws_secret_access_key", "aws_session_token"), keys))
+    return boto3.client("s3", "tarn", endpoint_url=lake.gateway.url, **credentials)
 
 
 def key_of(url: str) -> str:
@@ -75,7 +76,7 @@ def test_append_ignores_native_commits(lake: Lake) -> None:
     name = new_table(lake)
     table = load(lake, name)
     request = request_of(table, lambda t: t.append(ids(1)))
-    lake.tarn("query", f"INSERT INTO {name} VALUES (2)")
+    lake.query(f"INSERT INTO {name} VALUES (2)")
 
     assert send(table, request).status_code == 204
     assert stored(lake, name) == [1, 2]
@@ -93,7 +94,7 @@ def test_conflicts_are_by_row(lake: Lake, other: str, status: int, rows: list[in
     if other == "engine":
         load(lake, name).append(ids(9))
     else:
-        lake.tarn("query", other.format(name))
+        lake.query(other.format(name))
 
     assert (send(table, request).status_code, stored(lake, name)) == (status, rows)
 
@@ -101,7 +102,7 @@ def test_conflicts_are_by_row(lake: Lake, other: str, status: int, rows: list[in
 def test_overwrite_sees_earlier_rows(lake: Lake) -> None:
     name = new_table(lake, "id BIGINT", "(1)")
     table = load(lake, name)
-    lake.tarn("query", f"INSERT INTO {name} VALUES (2)")
+    lake.query(f"INSERT INTO {name} VALUES (2)")
     assert (send(table, request_of(table, lambda t: t.overwrite(ids(3)))).status_code, stored(lake, name)) == (409, [1, 2])
 
 
@@ -121,7 +122,7 @@ def test_delete_follows_a_merge(tmp_path: Path) -> None:
 
 def test_tables_change_together_and_once(lake: Lake) -> None:
     names = [new_table(lake), new_table(lake, "id BIGINT CHECK (id > 0)")]
-    token = lake.token(unique("writer"), role="writer")
+    token = lake.writer
     first, second = (load(lake, name, token) for name in names)
     good = [request_of(table, lambda t: t.append(ids(1))) for table in (first, second)]
 
@@ -174,7 +175,7 @@ def test_bad_file_fails_the_commit(lake: Lake, damage: Callable[[bytes], bytes] 
 
 def test_constraints_holds_and_feeds_apply(lake: Lake) -> None:
     name = new_table(lake, "id BIGINT PRIMARY KEY, n TINYINT", "(1, 1)")
-    lake.tarn("query", f"ALTER TABLE {name} SET (changes = '1 day')")
+    lake.query(f"ALTER TABLE {name} SET (changes = '1 day')")
     table = load(lake, name)
     rows = lambda key, n: pa.Table.from_pylist([{"id": key, "n": n}], table.schema().as_arrow())
 
@@ -202,8 +203,9 @@ def test_vended_credentials_write_only_uploads(lake: Lake) -> None:
             s3.put_object(Bucket="lake", Key=key, Body=b"")
         with rejected("AccessDenied"):
             s3.delete_object(Bucket="lake", Key=key)
+    other_user = lake.token(unique("writer"), role="writer")
     with rejected("NoSuchKey"):
-        s3_of(lake, load(lake, name)).get_object(Bucket="lake", Key=own)  # another user
+        s3_of(lake, load(lake, name, other_user)).get_object(Bucket="lake", Key=own)
     with rejected("needs the role writer"):
         s3_of(lake, load(lake, name, lake.reader)).put_object(Bucket="lake", Key=own, Body=b"")
     with rejected("read-only"):
@@ -214,7 +216,7 @@ def test_restricted_user_can_only_append(lake: Lake) -> None:
     name, user = new_table(lake, "id BIGINT", "(1), (2), (100)"), unique("ana")
     for statement in (f"CREATE USER {user}", f"GRANT SELECT, INSERT, UPDATE, DELETE ON {name} TO {user}",
                       f"CREATE POLICY small ON {name} TO {user} USING (id < 10) WITH CHECK (id < 10)"):
-        lake.tarn("query", statement)
+        lake.query(statement)
     table = load(lake, name, lake.token(user, role=user))
 
     table.append(ids(3))
@@ -266,7 +268,7 @@ def test_columns_properties_and_rollback(lake: Lake) -> None:
 def test_rollback_with_other_changes(lake: Lake, key: str, then: Callable, rows: list[int]) -> None:
     name = new_table(lake, f"id BIGINT {key}", "(1), (2)")
     load(lake, name).delete("id = 2")
-    lake.tarn("query", f"INSERT INTO {name} VALUES (3)")
+    lake.query(f"INSERT INTO {name} VALUES (3)")
     with load(lake, name).transaction() as transaction:
         ManageSnapshots(transaction).rollback_to_snapshot(2).commit()
         then(transaction)
@@ -275,7 +277,7 @@ def test_rollback_with_other_changes(lake: Lake, key: str, then: Callable, rows:
 
 def test_rollbacks_of_several_tables_are_atomic(lake: Lake) -> None:
     names = [new_table(lake, "id BIGINT CHECK (id > 0)", "(1)", "(2)") for _ in range(3)]
-    token = lake.token(unique("writer"), role="writer")
+    token = lake.writer
     tables = [load(lake, name, token) for name in names]
     rollbacks = [request_of(table, lambda t: ManageSnapshots(t).rollback_to_snapshot(2).commit()) for table in tables[:2]]
 
@@ -297,10 +299,10 @@ def remove_delete_files(transaction: Transaction) -> None:
 ])
 def test_removed_delete_file_restores_its_rows(lake: Lake, other: str, status: int, rows: list[int]) -> None:
     name = new_table(lake, "id BIGINT PRIMARY KEY", "(1), (2), (3), (4)")
-    lake.tarn("query", f"DELETE FROM {name} WHERE id IN (2, 3)")
+    lake.query(f"DELETE FROM {name} WHERE id IN (2, 3)")
     table = load(lake, name)
     request = request_of(table, remove_delete_files)
-    lake.tarn("query", other.format(name))
+    lake.query(other.format(name))
     answer = send(table, request)
     assert (answer.status_code, stored(lake, name)) == (status, rows), answer.text
 
@@ -308,7 +310,7 @@ def test_removed_delete_file_restores_its_rows(lake: Lake, other: str, status: i
 def test_restored_rows_span_blocks(lake: Lake) -> None:
     name = new_table(lake)
     lake.load(name, ids(*range(200_000)))
-    lake.tarn("query", f"DELETE FROM {name} WHERE id % 70000 = 7")
+    lake.query(f"DELETE FROM {name} WHERE id % 70000 = 7")
     with load(lake, name).transaction() as transaction:
         remove_delete_files(transaction)
     assert stored(lake, name) == list(range(200_000))
@@ -340,7 +342,7 @@ def test_field_ids_in_any_order(lake: Lake) -> None:
         transaction.append(pa.Table.from_pylist([row], assigned.as_arrow()))
     assert table.schema().as_struct() == assigned.as_struct() and "tarn.field-ids" not in table.properties
 
-    lake.tarn("query", f"ALTER TABLE {name} ADD COLUMN later INT")
+    lake.query(f"ALTER TABLE {name} ADD COLUMN later INT")
     assert table.refresh().schema().find_field("later").field_id == assigned.highest_field_id + 1
     want = [{"n": None, "id": 1, "s": None, "later": None}, row | {"later": None}]
     assert lake.query(f"SELECT * FROM {name} ORDER BY id").to_pylist() == want == table.scan().to_arrow().sort_by("id").to_pylist()
@@ -348,7 +350,7 @@ def test_field_ids_in_any_order(lake: Lake) -> None:
 
 def test_dropped_column_is_not_restored(lake: Lake) -> None:
     name = new_table(lake, "id BIGINT, n INT", "(1, 2)")
-    lake.tarn("query", f"ALTER TABLE {name} DROP COLUMN n")
+    lake.query(f"ALTER TABLE {name} DROP COLUMN n")
     change = {"identifier": {"namespace": ["public"], "name": name}, "updates": [{"action": "set-current-schema", "schema-id": 0}]}
     assert "Tarn does not support restoring a dropped field" in send(load(lake, name), change).text
 
@@ -359,7 +361,7 @@ def test_columns_move_and_become_required(lake: Lake) -> None:
     with rejected("contains nulls"), table.update_schema(allow_incompatible_changes=True) as update:
         update.update_column("a", required=True)
 
-    lake.tarn("query", f"DELETE FROM {name} WHERE a IS NULL")
+    lake.query(f"DELETE FROM {name} WHERE a IS NULL")
     with table.refresh().update_schema(allow_incompatible_changes=True) as update:
         update.update_column("a", required=True).add_column("e", LongType()).set_identifier_fields("a")
         update.move_after("a", "c").move_first("d").move_before("e", "c")
@@ -403,7 +405,7 @@ def test_older_file_has_dropped_nested_fields(lake: Lake) -> None:
 
 def create(lake: Lake, fields: list[dict], **definition: object) -> requests.Response:
     request = {"name": unique("created"), "schema": {"type": "struct", "fields": fields}, **definition}
-    headers = {"Authorization": f"Bearer {lake.token(unique('writer'), role='writer')}"}
+    headers = {"Authorization": f"Bearer {lake.writer}"}
     return requests.post(f"{lake.gateway.url}/v1/namespaces/public/tables", json=request, headers=headers)
 
 
@@ -422,7 +424,7 @@ def test_format_version_1_lasts_until_a_delete_file(lake: Lake, upgrade: str | N
 
     pending = request_of(table, lambda t: t.append(ids(4)))
     if upgrade:
-        lake.tarn("query", upgrade.format(name))
+        lake.query(upgrade.format(name))
     else:
         table.transaction().upgrade_table_version(2).commit_transaction()
     assert send(table, pending).ok
@@ -437,7 +439,7 @@ def test_other_engines_read_format_version_1(engine: Engine, lake: Lake) -> None
     spec = {"fields": [{"source-id": 1, "transform": "bucket[2]"}]}
     create(lake, [field(1, "id")], name=name, properties={"format-version": "1"}, **{"partition-spec": spec}).raise_for_status()
     for statement in ("INSERT INTO {} VALUES (1), (2), (3), (4), (5)", "DELETE FROM {} WHERE id = 2"):
-        lake.tarn("query", statement.format(name))
+        lake.query(statement.format(name))
         assert sorted(row["id"] for row in engine.rows(f"public.{name}")) == stored(lake, name)
 
 
@@ -466,9 +468,9 @@ def test_nested_sort_order_and_void_partitions(lake: Lake) -> None:
 
     assert [str(f.transform) for f in load(lake, name).spec().fields] == ["bucket[2]"]
     assert sorted_by() == ["id", "s.b"]
-    lake.tarn("query", f"ALTER TABLE {name} RENAME COLUMN s.b TO c")
+    lake.query(f"ALTER TABLE {name} RENAME COLUMN s.b TO c")
     assert sorted_by() == ["id", "s.c"]
-    lake.tarn("query", f"ALTER TABLE {name} DROP COLUMN s.c")
+    lake.query(f"ALTER TABLE {name} DROP COLUMN s.c")
     assert sorted_by() == ["id"]
 
 
@@ -478,16 +480,16 @@ def test_struct_field_as_partition_source(lake: Lake) -> None:
     create(lake, [field(1, "id"), field(2, "s", [field(3, "other"), field(4, "a.b", [field(5, "n", "int")])])], name=name, **{"partition-spec": spec}).raise_for_status()
     table = load(lake, name)
     lake.load(name, pa.Table.from_pylist([{"id": 1, "s": {"a.b": {"n": 12}}}, {"id": 2, "s": {"a.b": {"n": 34}}}, {"id": 3}], lake.schema(name)))
-    lake.tarn("query", f'ALTER TABLE {name} ALTER COLUMN s TYPE STRUCT(first INT, other BIGINT, "a.b" STRUCT(n BIGINT))')
-    lake.tarn("query", f"ALTER TABLE {name} DROP COLUMN s.other")
+    lake.query(f'ALTER TABLE {name} ALTER COLUMN s TYPE STRUCT(first INT, other BIGINT, "a.b" STRUCT(n BIGINT))')
+    lake.query(f"ALTER TABLE {name} DROP COLUMN s.other")
     assert {task.file.partition[0] for task in table.refresh().scan().plan_files()} == {10, 30, None}
 
     for change in ('RENAME COLUMN s."a.b" TO c', 'DROP COLUMN s."a.b"', 'ALTER COLUMN s TYPE STRUCT(first INT, "a.b" STRUCT(n TEXT))'):
         with rejected("partitioned by"):
-            lake.tarn("query", f"ALTER TABLE {name} {change}")
+            lake.query(f"ALTER TABLE {name} {change}")
     definition = lake.query(f"SHOW CREATE TABLE {name}").columns[-1][0].as_py()
     assert 'PARTITION BY (truncate(10, s."a.b".n))' in definition
-    lake.tarn("query", definition.replace(name, f"{name}_copy"))
+    lake.query(definition.replace(name, f"{name}_copy"))
 
 
 def test_sort_order_omits_a_column_of_another_type(lake: Lake) -> None:
@@ -501,7 +503,7 @@ def test_sort_order_omits_a_column_of_another_type(lake: Lake) -> None:
 
 
 def test_namespace_with_levels(lake: Lake) -> None:
-    catalog = RestCatalog("lake", uri=lake.gateway.url, token=lake.token(unique("writer"), role="writer"))
+    catalog = RestCatalog("lake", uri=lake.gateway.url, token=lake.writer)
     top = unique("sales")
     catalog.create_namespace((top, "eu"))
     catalog.update_namespace_properties(top, updates={"team": "a"})
@@ -546,7 +548,7 @@ def test_default_values(lake: Lake) -> None:
     updates.append({"action": "upgrade-format-version", "format-version": 3})
     answer = send(table, change)
     assert answer.ok, answer.text
-    lake.tarn("query", f"INSERT INTO {name} (id) VALUES (2)")
+    lake.query(f"INSERT INTO {name} (id) VALUES (2)")
     old, new = lake.query(f"SELECT * FROM {name} ORDER BY id").to_pylist()
     assert old | {"id": 2, "n": 6} == new and old["n"] == 5 and None not in old.values()
     answer = requests.get(f"{table.catalog.uri}/v1/namespaces/public/tables/{name}", headers={"Authorization": f"Bearer {lake.reader}"})
@@ -558,7 +560,7 @@ def test_ingest_reads_another_catalog(lake: Lake) -> None:
         source, copy = new_table(lake, "id BIGINT, a TEXT, b TEXT" + columns), unique("copy")
         for statement in ("INSERT INTO {} (id, a, b) VALUES (1, 'a', 'b'), (2, 'c', 'd'), (3, 'e', 'f')", "DELETE FROM {} WHERE id = 2", "ALTER TABLE {} DROP COLUMN a",
                           "ALTER TABLE {} RENAME COLUMN b TO a", "ALTER TABLE {} ADD COLUMN b INT", "INSERT INTO {} (id, a, b) VALUES (4, 'g', 5)"):
-            lake.tarn("query", statement.format(source))
+            lake.query(statement.format(source))
 
         lake.tarn("ingest", copy, f"public.{source}", "--create", "--iceberg-catalog", lake.gateway.url, "--iceberg-property", f"credential=x:{lake.reader}")
         assert lake.query(f"SELECT * FROM {copy} ORDER BY id").to_pylist() == lake.query(f"SELECT * FROM {source} ORDER BY id").to_pylist()

@@ -11,7 +11,7 @@ import pytest
 import cells
 import samples
 from adapter import Engine, qualified
-from harness import Lake, unique, until
+from tarnkit import Lake, unique, until
 
 EPOCH = datetime(1970, 1, 1)
 
@@ -63,7 +63,7 @@ def between(column: str, low: int, high: int) -> cells.Where:
 
 def compare_ids(engine: Engine, lake: Lake, table: str, where: cells.Where) -> None:
     print(where)
-    want = cells.rows_of(lake.select(table, where=where, columns="id"))
+    want = cells.rows_of(lake.select(table, where=cells.condition(where), columns="id"))
     assert want, "the filter of the test selects nothing"
     cells.assert_same(engine.rows(qualified(table), where=where, columns=["id"]), want)
 

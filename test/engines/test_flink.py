@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import jvm
-from harness import Lake, Process, unique, until
+from tarnkit import Lake, Process, unique, until
 
 ROWS = 1200
 

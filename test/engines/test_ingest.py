@@ -12,7 +12,7 @@ import pytest
 
 import cells
 from adapter import Engine, qualified
-from harness import Gateway, Lake, unique, until
+from tarnkit import Gateway, Lake, unique, until
 
 GROUP = 10  # rows that come and go together; their amounts add up to zero
 AMOUNTS = [*range(1, GROUP), -sum(range(GROUP))]
@@ -30,7 +30,7 @@ def write(lake: Lake, table: str, stop: threading.Event) -> None:
         ids = range(group * GROUP, (group + 1) * GROUP)
         lake.load(table, pa.table({"id": ids, "side": ["left", "right"] * (GROUP // 2), "amount": AMOUNTS}))
         if group % 5 == 4:
-            lake.tarn("query", f"DELETE FROM {table} WHERE id >= {ids.start - 3 * GROUP} AND id < {ids.start - 2 * GROUP}")
+            lake.query(f"DELETE FROM {table} WHERE id >= {ids.start - 3 * GROUP} AND id < {ids.start - 2 * GROUP}")
         if stop.wait(0.1):
             return
 

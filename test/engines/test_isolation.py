@@ -9,16 +9,11 @@ from pyiceberg.exceptions import ValidationException
 from pyiceberg.table import Table
 
 from adapter import Engine
-from harness import Lake, unique
+from tarnkit import Lake
 from test_commits import ids, load, new_table, request_of, send, stored
 from test_refusals import rejected
 
 pytestmark = pytest.mark.short
-
-
-@pytest.fixture(scope="module")
-def token(lake: Lake) -> str:
-    return lake.token(unique("writer"), role="writer")
 
 
 def append_of(table: Table, key: int) -> dict:
@@ -32,9 +27,9 @@ def assertion_of(table: Table) -> dict:
 
 
 @pytest.mark.parametrize("loads", [[], ["(1)"]], ids=["empty", "filled"])
-def test_second_overwrite_of_a_new_key_fails(lake: Lake, token: str, loads: list[str]) -> None:
+def test_second_overwrite_of_a_new_key_fails(lake: Lake, loads: list[str]) -> None:
     name = new_table(lake, "id BIGINT", *loads)
-    first, second = load(lake, name, token), load(lake, name, token)
+    first, second = load(lake, name), load(lake, name)
     first.overwrite(ids(7), "id = 7")
     with pytest.raises(ValidationException):
         second.overwrite(ids(7), "id = 7")
@@ -43,11 +38,11 @@ def test_second_overwrite_of_a_new_key_fails(lake: Lake, token: str, loads: list
 
 @pytest.mark.only("duckdb")
 @pytest.mark.parametrize("loads", [[], ["(1)"]], ids=["empty", "filled"])
-def test_second_merge_of_a_new_key_fails(engine: Engine, lake: Lake, token: str, loads: list[str]) -> None:
+def test_second_merge_of_a_new_key_fails(engine: Engine, lake: Lake, loads: list[str]) -> None:
     name = new_table(lake, "id BIGINT", *loads)
     merge = f"""MERGE INTO lake.public.{name} t USING (SELECT 7 AS id) s ON t.id = s.id
         WHEN MATCHED THEN UPDATE SET id = s.id WHEN NOT MATCHED THEN INSERT VALUES (s.id)"""
-    engine.connect(lake.gateway.url, token)
+    engine.connect(lake.gateway.url, lake.writer)
     with engine.database.cursor() as second:
         second.execute(f"BEGIN; {merge}")
         engine.execute(merge)
@@ -57,30 +52,30 @@ def test_second_merge_of_a_new_key_fails(engine: Engine, lake: Lake, token: str,
     assert stored(lake, name).count(7) == 1
 
 
-def test_stale_append_succeeds_with_a_retry(lake: Lake, token: str) -> None:
+def test_stale_append_succeeds_with_a_retry(lake: Lake) -> None:
     name = new_table(lake)
-    stale = load(lake, name, token)
-    load(lake, name, token).append(ids(1))
+    stale = load(lake, name)
+    load(lake, name).append(ids(1))
     assert send(stale, append_of(stale, 2)).status_code == 409
     stale.append(ids(2))
     assert stored(lake, name) == [1, 2]
 
 
-def test_rollback_of_an_engine_is_a_conflict(lake: Lake, token: str) -> None:
+def test_rollback_of_an_engine_is_a_conflict(lake: Lake) -> None:
     name = new_table(lake, "id BIGINT", "(7)")
-    lake.tarn("query", f"DELETE FROM {name}")
-    table = load(lake, name, token)
+    lake.query(f"DELETE FROM {name}")
+    table = load(lake, name)
     request = append_of(table, 7)
     table.manage_snapshots().rollback_to_snapshot(2).commit()
     assert (send(table, request).status_code, stored(lake, name)) == (409, [7])
 
 
-def test_expired_snapshot_is_a_conflict(lake: Lake, token: str) -> None:
+def test_expired_snapshot_is_a_conflict(lake: Lake) -> None:
     name = new_table(lake)
-    table = load(lake, name, token)
+    table = load(lake, name)
     stale = [append_of(table, 7), assertion_of(table)]
     table.append(ids(7))
-    lake.tarn("query", f"INSERT INTO {name} VALUES (8)")
+    lake.query(f"INSERT INTO {name} VALUES (8)")
     lake.tarn("table", "expire", name, "--yes")
     assert len(lake.history(name)) == 1
 
@@ -89,26 +84,26 @@ def test_expired_snapshot_is_a_conflict(lake: Lake, token: str) -> None:
     assert stored(lake, name) == [7, 8, 9]
 
 
-def test_one_stale_table_fails_the_transaction(lake: Lake, token: str) -> None:
+def test_one_stale_table_fails_the_transaction(lake: Lake) -> None:
     names = [new_table(lake), new_table(lake)]
-    fresh, changed = (load(lake, name, token) for name in names)
+    fresh, changed = (load(lake, name) for name in names)
     stale = [append_of(changed, 7), assertion_of(changed)]
     changed.append(ids(7))
 
     assert [send(fresh, append_of(fresh, 1), request).status_code for request in stale] == [409, 409]
-    lake.tarn("query", f"INSERT INTO {names[1]} VALUES (8)")
+    lake.query(f"INSERT INTO {names[1]} VALUES (8)")
     assert send(fresh, append_of(fresh, 2), assertion_of(changed)).ok
     assert [stored(lake, name) for name in names] == [[2], [7, 8]]
 
 
 @pytest.mark.parametrize("count", [1, 2], ids=["same_table", "write_skew"])
-def test_one_commit_wins_on_two_gateways(lake: Lake, token: str, count: int) -> None:
+def test_one_commit_wins_on_two_gateways(lake: Lake, count: int) -> None:
     """Each commit writes one table, and asserts all of them."""
     urls = [lake.gateway.url, lake.start_gateway(role="write-gateway").url]
     names = [new_table(lake) for _ in range(count)]
     keys = [1, 2, 3]
     for key in keys:
-        tables = [load(lake, name, token) for name in names]
+        tables = [load(lake, name) for name in names]
         commits = [
             [append_of(table, key) if table is written else assertion_of(table) for table in tables]
             for written in (tables[0], tables[-1])

@@ -22,7 +22,7 @@ import cells
 import jvm
 import samples
 from adapter import qualified
-from harness import Gateway, Lake, unique, until
+from tarnkit import Gateway, Lake, unique, until
 from samples import Sample
 
 TAGS = {"$float": float, "$decimal": decimal.Decimal, "$bytes": base64.b64decode}
@@ -358,7 +358,7 @@ def test_java_manifests_are_reused(java: Client, lake: Lake) -> None:
 
     for statement in ["INSERT INTO {} VALUES (-1)", "ALTER TABLE {} ADD COLUMN a int32", "ALTER TABLE {} DROP COLUMN a", "DELETE FROM {} WHERE id = -1"]:
         before = manifests(java, table, lake.version(table))
-        lake.tarn("query", statement.format(table))
+        lake.query(statement.format(table))
         after = manifests(java, table, lake.version(table))
 
         assert before.keys() & after.keys(), statement

@@ -8,7 +8,7 @@ import pytest
 
 import jvm
 import snippets
-from harness import Lake
+from tarnkit import Lake
 
 
 @pytest.mark.only("spark")

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import samples
-from harness import Lake, unique, until
+from tarnkit import Lake, unique, until
 from s3_clients import Login
 from test_refusals import NOT_AUTHORIZED, rejected
 from test_s3 import new_certificate

@@ -10,7 +10,7 @@ import pytest
 
 import samples
 from adapter import Engine, qualified
-from harness import Lake, unique, until
+from tarnkit import Lake, unique, until
 
 NOT_AUTHORIZED = r"unauthorized|not ?authorized|\b401\b"
 
@@ -69,7 +69,7 @@ def test_dropped_table(engine: Engine, lake: Lake) -> None:
 def test_write(engine: Engine, lake: Lake) -> None:
     table = unique("unwritten")
     lake.create(table, "id int64")
-    lake.tarn("query", f"INSERT INTO {table} VALUES (7)")
+    lake.query(f"INSERT INTO {table} VALUES (7)")
     version = lake.version(table)
 
     with rejected(r"needs the role writer|access.?denied|forbidden|\b403\b|not ?implemented|not support"):

@@ -10,14 +10,14 @@ import pytest
 import cells
 import samples
 from adapter import Engine, qualified
-from harness import Lake, unique, until
+from tarnkit import Lake, unique, until
 from s3_clients import Login
 from test_refusals import rejected
 
 
 def run(lake: Lake, *statements: str) -> None:
     for statement in statements:
-        lake.tarn("query", statement)
+        lake.query(statement)
 
 
 def new_user(lake: Lake, attributes: str = "") -> tuple[str, str]:
@@ -76,7 +76,7 @@ def test_filtered_rows(engine: Engine, lake: Lake, sample: str, masked: bool) ->
     table = unique("filtered")
     name, token = new_user(lake)
     run(lake, f"CREATE TABLE {table} CLONE {samples.table(lake, sample)}", f"GRANT SELECT ON {table} TO {name}", f"CREATE POLICY some_rows ON {table} USING (id > 20)")
-    want = lake.select(table, where=[("id", ">", 20)])
+    want = lake.select(table, where="id > 20")
     if masked:
         columns = [column for column in want.column_names if column != "id"]
         quoted = ['"' + column.replace('"', '""') + '"' for column in columns]

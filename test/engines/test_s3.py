@@ -16,7 +16,7 @@ import pytest
 import cells
 import samples
 from engine_duckdb import new_database
-from harness import Lake, unique, until
+from tarnkit import Lake, unique, until
 from s3_clients import AWS, Boto3, Login, Rclone, S3cmd
 from test_refusals import rejected
 
@@ -34,7 +34,7 @@ def odd(lake: Lake) -> str:
     lake.create(table, "id int64, part string", "--partition-by", "part")
     lake.load(table, pa.table({"id": range(2 * len(ODD_VALUES)), "part": ODD_VALUES * 2}))
     lake.load(table, pa.table({"id": [100, 101], "part": ["plain", "a b"]}))
-    lake.tarn("query", f"DELETE FROM {table} WHERE id < 3")
+    lake.query(f"DELETE FROM {table} WHERE id < 3")
     return table
 
 

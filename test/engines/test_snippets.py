@@ -10,7 +10,7 @@ import pytest
 
 import snippets
 from engine_duckdb import new_database
-from harness import PATIENCE_SECONDS, Lake
+from tarnkit import PATIENCE_SECONDS, Lake
 
 
 @pytest.mark.short

@@ -17,7 +17,7 @@ import pytest
 
 import engine_spark
 import jvm
-from harness import Lake, Process, until
+from tarnkit import Lake, Process, until
 
 WORKERS = 3
 FILES = 96
@@ -81,7 +81,7 @@ def load_sales(lake: Lake) -> None:
     ids = np.arange(ROWS)
     lake.create("sales", "id int64 not null, store int64, kind int64, amount int64", "--partition-by", "store")
     lake.load("sales", pa.table({"id": ids, "store": ids % FILES, "kind": ids % 7, "amount": np.random.default_rng(1).integers(10**9, size=ROWS)}))
-    lake.tarn("query", "DELETE FROM sales WHERE id % 11 = 0")
+    lake.query("DELETE FROM sales WHERE id % 11 = 0")
 
 
 def start_job(master: str, environment: dict[str, str], directory: Path, url: str, token: str, statement: str) -> Process:

@@ -7,13 +7,13 @@ import pytest
 import cells
 import samples
 from adapter import Engine, qualified
-from harness import Lake, unique
+from tarnkit import Lake, unique
 
 SHORT = {"numbers", "texts", "structs", "added_again", "converted", "deleted", "deleted_v3", "by_truncate"}
 
 
 def compare(engine: Engine, lake: Lake, table: str, snapshot: int | None = None, where: cells.Where = ()) -> None:
-    want = lake.select(table, snapshot, where)
+    want = lake.select(table, snapshot, cells.condition(where))
     columns = None
     if left_out := engine.left_out(table):
         want = want.drop_columns(left_out)
@@ -85,7 +85,7 @@ def test_new_commits(engine: Engine, lake: Lake) -> None:
 
     changes = ["DELETE FROM {} WHERE id < 5", "DELETE FROM {} WHERE id > 50", "ALTER TABLE {} ADD COLUMN s string", "INSERT INTO {} VALUES (99, 1, 'a')"]
     for statement in changes:
-        lake.tarn("query", statement.format(table))
+        lake.query(statement.format(table))
         compare(engine, lake, table)
 
 

@@ -17,7 +17,7 @@ import samples
 import writers
 from adapter import Engine, qualified
 from conftest import all_engines
-from harness import Lake, unique
+from tarnkit import Lake, unique
 from test_refusals import rejected
 from writers import WRITERS, Rows, stored
 

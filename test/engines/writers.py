@@ -5,7 +5,7 @@ from __future__ import annotations
 import pyarrow as pa
 
 from adapter import Engine
-from harness import Lake
+from tarnkit import Lake
 
 Rows = dict[int, tuple[str, int]]
 WRITERS = ("duckdb", "pyiceberg", "spark", "trino")
@@ -129,7 +129,7 @@ class Tarn(SQL):
         self.table = table
 
     def run(self, statement):
-        self.lake.tarn("query", statement.format(t=self.table))
+        self.lake.query(statement.format(t=self.table))
 
     def merge(self, rows):
         return NotImplemented  # it needs tarn-sqld

@@ -1,18 +1,17 @@
-// Logs in at a real Keycloak, by device code and in the console, with Chromium; see make test-login.
-const assert = require("assert"), fs = require("fs"), os = require("os"), { once } = require("events"), { spawn, execFileSync } = require("child_process");
+// Logs in at a real Keycloak, by device code and in the console, with Chromium. test_login.py starts the node.
+const assert = require("assert"), fs = require("fs"), { once } = require("events"), { spawn, execFileSync } = require("child_process");
 const { setTimeout: sleep } = require("timers/promises"), { chromium } = require("playwright-core");
 
-const bin = process.env.TARN_BIN, dir = fs.mkdtempSync(os.tmpdir() + "/tarn-login-"), host = "127.0.44.1", children = [];
+const bin = process.env.TARN_BIN, dir = process.env.TARN_TEST_DIR, [host] = process.env.TARN_ADDR.split(":"), children = [];
 const issuer = `http://${host}:17480/realms/lake`, query = "SELECT country FROM t", lifetime = 40; // seconds
-const env = { ...process.env, TARN_ADDR: host + ":17460", TARN_CERT: "", TARN_TOKEN: "", TARN_CA: "", TARN_OUTPUT: "csv", XDG_STATE_HOME: dir };
+const env = { ...process.env, TARN_CERT: "", TARN_TOKEN: "", TARN_CA: "", TARN_OUTPUT: "csv", XDG_STATE_HOME: dir };
 const run = (program, args, more) => execFileSync(program, args, { env: { ...env, ...more }, encoding: "utf8", stdio: "pipe" }).trim();
-const tarn = (...args) => run(bin, args), admin = (...args) => tarn(...args, "--cert", dir + "/node/admin.pem");
+const tarn = (...args) => run(bin, args), admin = (...args) => tarn(...args, "--cert", process.env.TARN_CERT);
 
 process.on("SIGINT", () => process.exit(130));
 process.on("exit", () => {
   try { tarn("umount", dir + "/mnt"); } catch {} // it was not mounted
   for (const child of children) try { process.kill(-child.pid, "SIGKILL"); } catch {} // it has exited
-  fs.rmSync(dir, { recursive: true, maxRetries: 5 });
 });
 
 function start(program, ...args) {
@@ -41,10 +40,7 @@ async function startKeycloak() {
   return keycloak;
 }
 
-async function startNode() {
-  tarn("cluster", "init", "--dir", dir + "/node");
-  await printed(start(bin, "server", "--dir", dir + "/node", "--listen", env.TARN_ADDR, "--gossip", host + ":17462", "--http", host + ":17461",
-    "--postgres", host + ":17432", "--s3", host + ":17463", "--watermarks", "none"), /ready at/);
+function prepareLake() {
   fs.writeFileSync(dir + "/ca.pem", admin("cluster", "ca"));
   for (const statement of ["CREATE TABLE t (country VARCHAR)", "INSERT INTO t VALUES ('DE'), ('FR')", "CREATE TABLE plain (n BIGINT)", "INSERT INTO plain VALUES (7)",
     "CREATE ROLE analyst", "GRANT SELECT ON t, plain TO analyst", "CREATE POLICY own ON t USING (country = user_attribute('country'))"]) admin("query", statement);
@@ -110,7 +106,8 @@ async function step(name, test) {
 }
 
 (async () => {
-  const [keycloak] = await Promise.all([startKeycloak(), startNode()]);
+  prepareLake();
+  const keycloak = await startKeycloak();
   const setLifetime = (time) => admin("login", "provider", "set", issuer, "--attribute", "country", "--lifetime", time);
   const browser = await chromium.launch({ executablePath: run("sh", ["-c", "command -v chromium"]) });
   setLifetime("1h");

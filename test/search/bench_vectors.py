@@ -15,7 +15,7 @@ import numpy as np
 import pyarrow as pa
 
 import embeddings
-from harness import Lake, until
+from tarnkit import Lake, until
 from test_vectors import connect, load, segments
 
 VECTORS, QUERIES = embeddings.glosses()
@@ -39,7 +39,7 @@ def recall_of(search: Callable[[np.ndarray], np.ndarray]) -> float:
 
 def measure_tarn(directory: Path) -> tuple[float, float, float, float]:
     """Returns the recall, the node's CPU seconds for a query and for the load and the merge, and the index size relative to the vectors."""
-    with Lake(directory, merge=True, memory="8GiB") as cluster, connect(cluster) as lake:
+    with Lake(directory, merge=True, memory="8GiB", tuned=False) as cluster, connect(cluster) as lake:
         tasks = Path(f"/proc/{cluster.nodes[0].process.pid}/task")
         clock = lambda: sum(int(task.read_text().split()[0]) for task in tasks.glob("*/schedstat")) / 1e9
         build = cpu_of(lambda: (load(cluster, TABLE, files=8), until(lambda: len(segments(cluster)) == 1, "a merge")), clock)

@@ -16,7 +16,7 @@ import pytest
 import tarn
 
 import embeddings
-from harness import Lake, until
+from tarnkit import Lake, until
 
 GUIDE = Path(__file__).parents[2] / "docs/guides/vectors.md"
 
@@ -83,7 +83,7 @@ def test_recall_on_three_nodes(tmp_path: Path) -> None:
         table.delete(lake)
         table.check_recall(lake, "after deletions")
 
-        cluster.flags[cluster.flags.index("--merge") + 1] = "on"
+        cluster.merge = True
         for node in range(3):
             cluster.nodes[node].stop()
             cluster.restart(node)

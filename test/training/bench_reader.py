@@ -12,7 +12,7 @@ import numpy as np
 import pyarrow as pa
 import tarn
 
-from harness import Lake
+from tarnkit import Lake
 
 REPEATS = 3
 
@@ -42,7 +42,7 @@ def measure(node: int, read: Callable[[], Iterable[pa.RecordBatch]], rows: int) 
 
 def main() -> None:
     print("| table | rows | scan, s | reader, s | speed of the reader | by CPU time |\n|---|--:|--:|--:|--:|--:|")
-    with tempfile.TemporaryDirectory() as directory, Lake(Path(directory), memory="8GiB") as cluster:
+    with tempfile.TemporaryDirectory() as directory, Lake(Path(directory), memory="8GiB", tuned=False) as cluster:
         lake = tarn.connect(cluster.addresses[0], cert=f"{directory}/n0/admin.pem")
         lake.sql("SET result_cache = off")
         for title, rows, batch_size, generate in tables(np.random.default_rng(1)):

@@ -11,7 +11,7 @@ import pytest
 import tarn
 from tarn import shuffle
 
-from harness import Lake, until
+from tarnkit import Lake, until
 
 ROWS = 400_000
 
@@ -32,7 +32,7 @@ def test_the_same_batches_after_a_merge_and_a_killed_node(tmp_path: Path, monkey
         wanted = list(global_batches(table, 1))
         assert sorted(itertools.chain(*wanted)) == [i for i in range(ROWS) if i % 3 and i % 5]
 
-        cluster.flags[cluster.flags.index("--merge") + 1] = "on"
+        cluster.merge = True
         for node in range(3):
             cluster.nodes[node].stop()
             cluster.restart(node)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Iterator
 from datetime import datetime, timedelta, timezone
@@ -15,7 +14,7 @@ import tarn
 from feast import Entity, FeatureStore, FeatureView, FileSource, ValueType
 from feast.infra.offline_stores.contrib.postgres_offline_store.postgres_source import PostgreSQLSource
 
-from harness import Process
+from tarnkit import Node
 
 GUIDE = (Path(__file__).parents[2] / "docs/guides/features.md").read_text()
 START = datetime(2024, 1, 1, tzinfo=timezone.utc)
@@ -28,13 +27,12 @@ def snippets(language: str) -> list[str]:
 @pytest.fixture(autouse=True)
 def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Starts a node, and makes the working directory a feature repository for it."""
-    ports = [word for port in ("--listen", "--gossip", "--postgres") for word in (port, "127.0.0.1:0")]
-    server = Process([os.environ["TARN_BIN"], "server", "--dir", tmp_path / "lake", "--http", "none", "--sqld", os.environ["TARN_SQLD_BIN"], *ports], tmp_path / "log")
-    monkeypatch.setenv("TARN_ADDR", server.expect(r"ready at (\S+),")[1])
-    monkeypatch.chdir(tmp_path)
-    Path("feature_store.yaml").write_text(snippets("yaml")[0].replace("5432", server.expect(r"PostgreSQL.* at \S+:(\d+)")[1]))
-    yield
-    server.stop()
+    with Node(tmp_path / "lake", "--postgres", "127.0.0.1:0") as server:
+        monkeypatch.setenv("TARN_ADDR", server.address)
+        monkeypatch.chdir(tmp_path)
+        port = server.expect(r"PostgreSQL.* at \S+:(\d+)")[1]
+        Path("feature_store.yaml").write_text(snippets("yaml")[0].replace("5432", port))
+        yield
 
 
 def test_guide() -> None:

@@ -18,7 +18,7 @@ import tarn.torch
 import torch
 from torch.utils.data import DataLoader
 
-from harness import Lake
+from tarnkit import Lake
 
 GUIDE = Path(__file__).parents[2] / "docs/guides/training.md"
 ROWS = 100_000

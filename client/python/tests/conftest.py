@@ -2,54 +2,20 @@
 
 from __future__ import annotations
 
-import atexit
 import os
-import re
 import socket
-import subprocess
 import threading
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import pytest
 import tarn
-
-for name in ("TARN_ADDR", "TARN_CERT", "TARN_TOKEN", "TARN_CA"):
-    os.environ.pop(name, None)
-
-
-class Node:
-    """A node of its own process."""
-
-    def __init__(self, directory: Path, *flags: str) -> None:
-        self.directory = directory
-        sqld = os.environ.get("TARN_SQLD_BIN", "none")
-        command = [os.environ["TARN_BIN"], "server", "--dir", directory, "--listen", "127.0.0.1:0", "--http", "none", "--gossip", "127.0.0.1:0", "--memory-limit", "512MiB"]
-        self.process = subprocess.Popen([*command, "--sqld", sqld, "--result-cache", "0", *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        atexit.register(self.process.kill)  # in case that a test fails before stop
-        assert self.process.stdout is not None
-        self.log = []
-        for line in self.process.stdout:
-            self.log.append(line)
-            if found := re.search(r"ready at (\S+),", line):
-                self.address = found[1]
-                break
-        else:
-            raise AssertionError("".join(self.log))
-        threading.Thread(target=self.log.extend, args=[self.process.stdout], daemon=True).start()
-
-    def stop(self) -> None:
-        self.process.kill()
-        self.process.wait()
+from tarnkit import Node
 
 
 @pytest.fixture(scope="session")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    if "TARN_BIN" not in os.environ:
-        pytest.fail("TARN_BIN is not set: make test-python runs these tests")
-    found = Node(tmp_path_factory.mktemp("lake"))
-    yield found
-    found.stop()
+    with Node(tmp_path_factory.mktemp("shared") / "lake", "--result-cache", "0") as found:
+        yield found
 
 
 @pytest.fixture(scope="session")

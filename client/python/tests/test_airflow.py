@@ -20,14 +20,15 @@ from typing import Any
 
 import pytest
 import tarn
-from conftest import Node, Proxy
+from conftest import Proxy
+from tarnkit import Node
 
 PROGRAM = Path(sys.executable).with_name("airflow")
 DAGS = Path(__file__).parents[1] / "examples"
 ROWS = 400_000
 PARTIAL_BYTES = 4_000_000  # less than the upload of all rows
 
-pytestmark = pytest.mark.skipif(not PROGRAM.exists(), reason="Airflow is not installed: make test-airflow runs these tests")
+pytestmark = pytest.mark.skipif(not PROGRAM.exists(), reason="runs in make test-airflow")
 
 
 def free_port() -> int:
@@ -129,9 +130,8 @@ def postgres_port() -> int:
 
 @pytest.fixture
 def node(tmp_path: Path, postgres_port: int) -> Iterator[Node]:
-    found = Node(tmp_path / "lake", "--postgres", f"127.0.0.1:{postgres_port}")
-    yield found
-    found.stop()
+    with Node(tmp_path / "lake", "--postgres", f"127.0.0.1:{postgres_port}") as found:
+        yield found
 
 
 @pytest.fixture

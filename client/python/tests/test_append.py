@@ -4,12 +4,13 @@ import datetime as dt
 import subprocess
 import sys
 import uuid
+from collections.abc import Callable
 
 import pandas as pd
-import polars as pl
 import pytest
 import tarn
-from conftest import Node, Proxy
+from conftest import Proxy
+from tarnkit import Node
 
 LARGE = {"n": range(1_000_000)}
 
@@ -104,7 +105,6 @@ def test_changed_table(lake: tarn.Lake) -> None:
         {"a": ["a", b"b"]},
         {"a": [1.5, True]},
         pd.DataFrame({"a": [dt.date(2024, 1, 1), dt.datetime(2024, 1, 1, 12)]}),
-        pl.DataFrame({"a": pl.Series([object()], dtype=pl.Object)}),
     ],
 )
 def test_values_that_would_change_are_refused(lake: tarn.Lake, rows: object) -> None:
@@ -113,15 +113,34 @@ def test_values_that_would_change_are_refused(lake: tarn.Lake, rows: object) -> 
     assert "never_created" not in [table.name for table in lake.tables()]
 
 
+def dict_of(values: list[object]) -> object:
+    return {"a": values}
+
+
+def pandas_objects(values: list[object]) -> object:
+    return pd.DataFrame({"a": pd.Series(values, dtype=object)})
+
+
+def polars_objects(values: list[object]) -> object:
+    import polars
+
+    return polars.DataFrame({"a": polars.Series(values, dtype=polars.Object)})
+
+
+@pytest.mark.long
+def test_unknown_polars_objects_are_refused(lake: tarn.Lake) -> None:
+    test_values_that_would_change_are_refused(lake, polars_objects([object()]))
+
+
 @pytest.mark.parametrize(
     "values",
     [[pd.Timestamp(1), pd.NaT], [uuid.UUID(int=7), None], [2**64 - 1, None], [[pd.Timestamp(1, tz="UTC")], None], [{"x": 2**60 + 1}, None], ["a", None]],
 )
-def test_objects_keep_their_values(lake: tarn.Lake, values: list[object]) -> None:
-    for rows in ({"a": values}, pl.DataFrame({"a": pl.Series(values, dtype=pl.Object)}), pd.DataFrame({"a": pd.Series(values, dtype=object)})):
-        lake.sql("DROP TABLE IF EXISTS boxed")
-        lake.append("boxed", rows, create=True)
-        assert lake.sql("SELECT a FROM boxed").fetchall() == [(values[0],), (None,)]
+@pytest.mark.parametrize("frame", [dict_of, pandas_objects, pytest.param(polars_objects, marks=pytest.mark.long)])
+def test_objects_keep_their_values(lake: tarn.Lake, values: list[object], frame: Callable[..., object]) -> None:
+    lake.sql("DROP TABLE IF EXISTS boxed")
+    lake.append("boxed", frame(values), create=True)
+    assert lake.sql("SELECT a FROM boxed").fetchall() == [(values[0],), (None,)]
 
 
 def test_first_append_from_threads(node: Node) -> None:

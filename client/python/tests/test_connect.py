@@ -1,14 +1,12 @@
 """Addresses, certificates, tokens, and the tarn program."""
 
-import os
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 import tarn
-from conftest import Node
 from tarn.credentials import Credentials
+from tarnkit import Node, run
 
 DEAD = "127.0.0.1:1"
 
@@ -23,7 +21,7 @@ def test_failover(node: Node, tmp_path: Path) -> None:
     first = Node(tmp_path / "first")
     with tarn.connect(f"{first.address},{node.address}") as lake:
         lake.append("only_there", {"n": [1]}, create=True)
-        first.stop()
+        first.close()
         assert "only_there" not in [table.name for table in lake.tables()]
 
 
@@ -32,21 +30,17 @@ def test_write_fails_over(node: Node, tmp_path: Path) -> None:
     first = Node(tmp_path / "first")
     with tarn.connect(node.address) as second, tarn.connect(f"{first.address},{node.address}") as lake:
         second.sql("CREATE TABLE failed_over (n BIGINT)")
-        first.stop()
+        first.close()
         lake.write([tarn.TableWrite("failed_over", {"n": [1]})])
         assert second.sql("SELECT n FROM failed_over").fetchall() == [(1,)]
 
 
 def test_transaction_stays_on_the_current_node(node: Node, tmp_path: Path) -> None:
     """After a failover, the first address answers again."""
-    other = Node(tmp_path / "other")
-    try:
-        with tarn.connect(f"{other.address},{node.address}") as lake:
-            lake._connection.leave(lake._connection.client(), skip=True)
-            with lake.transaction() as tx:
-                assert tx.sql("SELECT 1").fetchall() == [(1,)]
-    finally:
-        other.stop()
+    with Node(tmp_path / "other") as other, tarn.connect(f"{other.address},{node.address}") as lake:
+        lake._connection.leave(lake._connection.client(), skip=True)
+        with lake.transaction() as tx:
+            assert tx.sql("SELECT 1").fetchall() == [(1,)]
 
 
 def test_unreachable() -> None:
@@ -61,17 +55,12 @@ def test_unreachable() -> None:
         tarn.connect("localhost")
 
 
-def run(*arguments: object, **environment: str) -> str:
-    return subprocess.run([os.environ["TARN_BIN"], *map(str, arguments)], env={**os.environ, **environment}, check=True, capture_output=True, text=True).stdout
-
-
 @pytest.fixture(scope="module")
 def secure(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     directory = tmp_path_factory.mktemp("secure")
     run("cluster", "init", "--dir", directory)
-    node = Node(directory)
-    yield node
-    node.stop()
+    with Node(directory) as node:
+        yield node
 
 
 def test_certificate_and_token(secure: Node, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -81,9 +70,9 @@ def test_certificate_and_token(secure: Node, tmp_path: Path, monkeypatch: pytest
         assert lake.table("secret").history()[-1].by
 
     ca = tmp_path / "ca.pem"
-    ca.write_text(run("cluster", "ca", TARN_ADDR=secure.address, TARN_CERT=admin))
+    ca.write_bytes(run("cluster", "ca", "--addr", secure.address, "--cert", admin))
     token = tmp_path / "ana.token"
-    token.write_text(run("token", "create", "ana", "--role", "reader", TARN_ADDR=secure.address, TARN_CERT=admin))
+    token.write_bytes(run("token", "create", "ana", "--role", "reader", "--addr", secure.address, "--cert", admin))
     monkeypatch.setenv("TARN_ADDR", secure.address)
     monkeypatch.setenv("TARN_TOKEN", f"@{token}")
     monkeypatch.setenv("TARN_CA", str(ca))

@@ -4,7 +4,7 @@ import datetime as dt
 
 import pytest
 import tarn.dbapi
-from conftest import Node
+from tarnkit import Node
 
 
 def test_dbapi(node: Node) -> None:

@@ -7,20 +7,22 @@ import os
 from pathlib import Path
 from typing import Any
 
-import nbformat
 import pytest
-from conftest import Node
-from nbclient import NotebookClient
+from tarnkit import Node
 
 ROOT = Path(__file__).parents[3]
 RETAIL = ROOT.parent / "shared/data/retail/by-day"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["notebook", pytest.param("recommender", marks=pytest.mark.skipif(not RETAIL.exists(), reason=f"{RETAIL} is missing"))])
 def test_notebook(name: str, joins: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    import nbformat
+    from nbclient import NotebookClient
+
     file = ROOT / f"docs/guides/{name}.ipynb"
     (tmp_path / "retail").symlink_to(RETAIL)
-    node = Node(tmp_path / "lake")  # an empty one, so that versions are always the same
+    node = Node(tmp_path / "lake", tuned=False)  # empty and not thinned, so that versions are always the same
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin" / "tarn").symlink_to(Path(os.environ["TARN_BIN"]).resolve())
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.environ['PATH']}")
@@ -29,10 +31,8 @@ def test_notebook(name: str, joins: None, tmp_path: Path, monkeypatch: pytest.Mo
 
     notebook = nbformat.read(file, as_version=4)
     stored = texts(notebook)
-    try:
+    with node:
         NotebookClient(notebook, timeout=60, resources={"metadata": {"path": str(tmp_path)}}).execute()
-    finally:
-        node.stop()
     if os.environ.get("TARN_UPDATE"):
         for cell in notebook.cells:
             cell.metadata.pop("execution", None)  # times

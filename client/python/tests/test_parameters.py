@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 import tarn
 import tarn.dbapi
-from conftest import Node
+from tarnkit import Node
 
 
 @pytest.mark.parametrize(

@@ -21,9 +21,14 @@ def test_result_forms(lake: tarn.Lake) -> None:
     want = [(0, "<0>"), (1, "<1>"), (2, "<2>")]
     assert result.fetchall() == want
     assert [tuple(row) for row in result.df().itertuples(index=False)] == want  # the rows are still there
-    assert result.pl().rows() == want
     assert result.arrow().num_rows == 3
     assert sum(batch.num_rows for batch in result) == 3
+
+
+@pytest.mark.long
+def test_result_in_polars(lake: tarn.Lake) -> None:
+    result = lake.sql("SELECT n, text FROM numbers WHERE n < 3 ORDER BY n")
+    assert result.fetchall() == result.pl().rows() == result.fetchall() == [(0, "<0>"), (1, "<1>"), (2, "<2>")]
 
 
 def test_batches(lake: tarn.Lake) -> None:

@@ -18,7 +18,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 import tarn
-from conftest import Node, Proxy
+from conftest import Proxy
+from tarnkit import Node
 from tarn import shuffle
 
 ROWS = 200_003

@@ -6,11 +6,10 @@ from decimal import Decimal
 
 import numpy as np
 import pandas as pd
-import polars
 import pyarrow as pa
 import pytest
 import tarn
-from conftest import Node
+from tarnkit import Node
 
 FRAME = pd.DataFrame(
     {
@@ -109,7 +108,10 @@ def test_types_that_only_pandas_has(lake: tarn.Lake) -> None:
         assert failure.value.code == "BAD_INPUT" and "odd" in failure.value.message
 
 
+@pytest.mark.long
 def test_polars(lake: tarn.Lake) -> None:
+    import polars
+
     frame = polars.DataFrame({"a": [1, None], "b": ["x", None], "c": [[1, 2], []], "at": [dt.datetime(2024, 1, 1), None], "e": polars.Series(["u", "v"], dtype=polars.Categorical)})
     lake.append("polar", frame, create=True)
     assert lake.sql("SELECT * FROM polar").pl().equals(frame.with_columns(polars.col("e").cast(polars.String)))
@@ -144,7 +146,6 @@ def test_intervals(lake: tarn.Lake, joins: None) -> None:
     durations = [*spans, dt.timedelta(days=-420), None]
     assert [None if pd.isna(v) else v for v in result.df()["span"]] == durations
     assert result.df(exact=True)["span"][0] == pd.DateOffset(months=0, days=400, nanoseconds=5_000_060_000)
-    assert result.pl()["span"].to_list() == durations
     for text in ("400 days 00:00:05.00006", "-00:00:01", "-1 year -2 months"):
         assert text in repr(result)
 
@@ -161,7 +162,18 @@ def test_json(lake: tarn.Lake) -> None:
         lake.append("documents", [{"doc": "{"}])
     result = lake.sql("SELECT doc FROM documents")
     assert result.schema.types == [pa.json_()]
-    assert sorted(result.pl()["doc"].str.len_chars()) == [2, 8]
+    assert sorted(result.arrow()["doc"].to_pylist()) == ["[]", '{"a": 1}']
+
+
+@pytest.mark.long
+def test_intervals_and_json_in_polars(lake: tarn.Lake, joins: None) -> None:
+    spans = [dt.timedelta(days=400, seconds=5, microseconds=60), dt.timedelta(seconds=-1)]
+    rows = "(1, ?, uuid()), (2, ?, NULL), (3, INTERVAL '-14 months', NULL), (4, NULL, NULL)"
+    result = lake.sql(f"SELECT * FROM (VALUES {rows}) t(n, span, id) ORDER BY n", spans)
+    assert result.pl()["span"].to_list() == [*spans, dt.timedelta(days=-420), None]
+
+    lake.append("polar_documents", pa.table({"doc": pa.array(['{"a": 1}', "[]"], pa.json_())}), create=True)
+    assert sorted(lake.sql("SELECT doc FROM polar_documents").pl()["doc"].str.len_chars()) == [2, 8]
 
 
 def test_dicts(lake: tarn.Lake) -> None:

@@ -1,84 +1,27 @@
-"""Real processes of the program at TARN_BIN: nodes, gateways and mounts."""
+"""A cluster with tokens, and its gateways and mounts."""
 
 from __future__ import annotations
 
-import ctypes
-import itertools
 import json
 import os
 import re
 import shutil
-import signal
-import subprocess
-import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
-from typing import TypeVar
 
 import pyarrow as pa
 import pytest
+import tarn
 
-import cells
+from tarnkit.node import ANY_PORT, Node, program, run
+from tarnkit.process import Process, unique, until
 
-T = TypeVar("T")
-
-PATIENCE_SECONDS = 120  # only ends a test that hangs
-PR_SET_PDEATHSIG = 1
-LIBC = ctypes.CDLL(None)
 ANNOUNCEMENT = r"S3 and Iceberg at (\S+)"
-
-numbers = itertools.count(1)
-
-
-def unique(prefix: str) -> str:
-    """Returns a name that no other table or token of this run has."""
-    return f"{prefix}_{next(numbers)}"
-
-
-def until(condition: Callable[[], T], what: str) -> T:
-    """Waits for a true result of condition, and returns it."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"waited in vain for {what}"
-        time.sleep(0.02)
-    return result
-
-
-class Process:
-    """A program in the background, with its output in a file. The kernel ends it if the thread that started it ends first."""
-
-    def __init__(self, command: list, log: Path, env: dict[str, str] | None = None) -> None:
-        self.log = log
-        with log.open("wb") as output:
-            self.process = subprocess.Popen(
-                [str(word) for word in command], stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=env,
-                preexec_fn=lambda: LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGTERM))
-
-    def expect(self, pattern: str) -> re.Match:
-        """Waits until the output matches the regular expression."""
-
-        def search() -> re.Match | None:
-            ended = self.process.poll() is not None
-            output = self.log.read_text(errors="replace")
-            found = re.search(pattern, output)
-            assert found or not ended, f"{self.process.args} ended:\n{output}"
-            return found
-
-        return until(search, f"{pattern!r} in {self.log}")
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-
-    def stop(self) -> None:
-        self.process.terminate()
-        try:
-            self.process.wait(10)
-        except subprocess.TimeoutExpired:
-            self.kill()
 
 
 @dataclass
@@ -104,20 +47,30 @@ class Gateway:
 
     def data_files(self, user: str) -> set[str]:
         """Returns the paths of Iceberg's data files that the token of this name has read."""
-        return {r["path"] for r in self.requests() if r["user"] == user and r["method"] == "GET" and "/data/part-" in r["path"]}
+        reads = [r["path"] for r in self.requests() if r["user"] == user and r["method"] == "GET"]
+        return {path for path in reads if "/data/part-" in path}
 
 
 class Lake:
-    """A cluster with tokens on loopback. Its first node has a gateway. Commands run as its admin."""
+    """A cluster with tokens on loopback, with the nodes n0, n1, …. The first has a gateway. Commands run as the admin.
 
-    def __init__(self, directory: Path, nodes: int = 1, merge: bool = False, memory: str = "512MiB", sqld: str = "none") -> None:
+    node_flags returns more flags for the node with a name. For tuned, see Node.
+    """
+
+    def __init__(
+        self, directory: Path, nodes: int = 1, merge: bool = False, memory: str = "512MiB", sqld: str = "none",
+        tuned: bool = True, node_flags: Callable[[str], list] = lambda name: [],
+    ) -> None:
         self.directory = directory
+        self.cert = directory / "n0" / "admin.pem"
         self.size = nodes
-        self.flags = ["--http", "none", "--memory-limit", memory, "--sqld", sqld, "--watermarks", "none", "--merge", "on" if merge else "off"]
-        self.nodes: list[Process] = []
-        self.addresses: list[str] = []
-        self.processes: list[Process] = []
-        self.samples: set[str] = set()
+        self.merge = merge  # a change applies to the nodes that restart
+        self.nodes: list[Node] = []
+        self.samples: set[str] = set()  # the tables that tests share
+        self._flags = ["--memory-limit", memory, "--sqld", sqld]
+        self._node_flags = node_flags
+        self._tuned = tuned
+        self._resources = ExitStack()
 
     def __enter__(self) -> Lake:
         try:
@@ -128,58 +81,69 @@ class Lake:
         return self
 
     def __exit__(self, *_: object) -> None:
-        for process in reversed(self.processes):
-            if process in self.nodes:
-                process.kill()
-            else:
-                process.stop()
+        self._resources.close()
+
+    @property
+    def addresses(self) -> list[str]:
+        return [node.address for node in self.nodes]
+
+    @cached_property
+    def client(self) -> tarn.Lake:
+        """The admin's connection. A call on it costs a fraction of a command's CPU time."""
+        return self._resources.enter_context(tarn.connect(",".join(self.addresses), cert=str(self.cert)))
+
+    @cached_property
+    def writer(self) -> str:
+        """A token with the role writer, which tests share."""
+        return self.token(unique("writer"), role="writer")
 
     def _form(self) -> None:
-        self.tarn("cluster", "init", "--dir", self.directory / "n0")
+        run("cluster", "init", "--dir", self.directory / "n0")
         access_log = self.directory / "access.log"
-        first = self._start_node("--s3", "127.0.0.1:0", "--s3-access-log", access_log)
+        first = self._start_node(0, "--s3", ANY_PORT, "--s3-access-log", access_log)
+        self.nodes.append(first)
         self.gateway = Gateway(first.expect(ANNOUNCEMENT + "\n")[1], access_log, first)
 
         self.ca = self.directory / "ca.pem"
         self.ca.write_text(self.tarn("cluster", "ca"))
         self.reader = self.token("reader")
 
-        for _ in range(1, self.size):
-            self._start_node("--join", self.addresses[0], "--token", self.tarn("cluster", "token").strip())
+        for node in range(1, self.size):
+            token = self.tarn("cluster", "token").strip()
+            self.nodes.append(self._start_node(node, "--join", first.address, "--token", token))
         if self.size > 1:
-            until(lambda: len(re.findall("voter|leader", self.tarn("node", "list", "--output", "csv").partition("\n")[2])) >= self.size, "votes")
+            until(lambda: self._voters() >= self.size, "votes")
 
-    def _start_node(self, *flags: object) -> Process:
-        name = f"n{len(self.nodes)}"
-        node = self.start("server", "--dir", self.directory / name, "--name", name, "--listen", "127.0.0.1:0", "--gossip", "127.0.0.1:0", *self.flags, *flags)
-        self.nodes.append(node)
-        self.addresses.append(node.expect(r"ready at (\S+),")[1])
-        return node
+    def _voters(self) -> int:
+        _, _, rows = self.tarn("node", "list", "--output", "csv").partition("\n")
+        return len(re.findall("voter|leader", rows))
+
+    def _start_node(self, node: int, *more: object) -> Node:
+        name = f"n{node}"
+        flags = ["--name", name, "--merge", "on" if self.merge else "off", *self._flags, *more, *self._node_flags(name)]
+        return self._resources.enter_context(Node(self.directory / name, *flags, tuned=self._tuned))
 
     def restart(self, node: int) -> None:
         """Starts a killed node again, on its former address."""
-        name = f"n{node}"
-        self.nodes[node] = self.start("server", "--dir", self.directory / name, "--name", name, "--listen", self.addresses[node], "--gossip", "127.0.0.1:0", *self.flags)
-        self.nodes[node].expect("ready at")
+        self.nodes[node] = self._start_node(node, "--listen", self.addresses[node])
 
     def start(self, *args: object) -> Process:
         """Runs a command of tarn in the background, until the lake ends. It has no credentials but those in args."""
-        process = Process([os.environ["TARN_BIN"], *args], self.directory / (unique(str(args[0])) + ".log"))
-        self.processes.append(process)
-        return process
+        log = self.directory / (unique(str(args[0])) + ".log")
+        return self._resources.enter_context(Process([program(), *args], log))
 
     def start_gateway(self, *flags: object, role: str = "gateway") -> Gateway:
         """Starts a gateway as a process of its own, which knows all nodes."""
         name = unique("gateway")
         access_log = self.directory / f"{name}.access.log"
         credentials = ["--addr", ",".join(self.addresses), "--token", self.token(name, role=role), "--ca", self.ca]
-        process = self.start("gateway", "--listen", "127.0.0.1:0", "--access-log", access_log, *credentials, *flags)
+        process = self.start("gateway", "--listen", ANY_PORT, "--access-log", access_log, *credentials, *flags)
         return Gateway(process.expect(ANNOUNCEMENT + "\n")[1], access_log, process)
 
     def mount(self, root: Path, table: str, credentials: list) -> Process:
         """Mounts the lake, and waits until a table is visible."""
         if not os.access("/dev/fuse", os.R_OK | os.W_OK) or not (os.geteuid() == 0 or shutil.which("fusermount3")):
-            pytest.skip("this machine has no FUSE")
+            pytest.skip("needs FUSE: access to /dev/fuse, and sudo apt-get install fuse3")
 
         root.mkdir(parents=True)
         process = self.start("mount", root, "--cache-dir", self.directory / "mount-cache", *credentials)
@@ -189,13 +153,10 @@ class Lake:
 
     def admin(self) -> list:
         """Returns the flags that connect a command as the admin."""
-        return ["--addr", ",".join(self.addresses), "--cert", self.directory / "n0" / "admin.pem"] if self.addresses else []
+        return ["--addr", ",".join(self.addresses), "--cert", self.cert]
 
     def _run(self, *args: object, stdin: bytes = b"") -> bytes:
-        command = [os.environ["TARN_BIN"], *map(str, args), *map(str, self.admin())]
-        done = subprocess.run(command, input=stdin, capture_output=True, timeout=PATIENCE_SECONDS)
-        assert done.returncode == 0, f"tarn {args}: {done.stderr.decode()}"
-        return done.stdout
+        return run(*args, *self.admin(), stdin=stdin)
 
     def tarn(self, *args: object) -> str:
         """Runs a command, which must succeed, and returns its output."""
@@ -206,13 +167,14 @@ class Lake:
         self._run("sql", stdin=statements.encode())
 
     def query(self, sql: str) -> pa.Table:
-        return pa.ipc.open_file(self._run("query", "--output", "arrow", sql)).read_all()
+        """Runs one statement, and returns its rows."""
+        return self.client.sql(sql).arrow()
 
-    def select(self, table: str, snapshot: int | None = None, where: cells.Where = (), columns: str = "*") -> pa.Table:
+    def select(self, table: str, snapshot: int | None = None, where: str = "", columns: str = "*") -> pa.Table:
         """Returns what an engine must return. Unlike a query, a scan has the stored types."""
         flags = [] if snapshot is None else ["--at", str(snapshot)]
-        if condition := cells.where_clause(where).removeprefix(" WHERE "):
-            flags += ["--where", condition]
+        if where:
+            flags += ["--where", where]
         return pa.ipc.open_file(self._run("scan", table, "--output", "arrow", "--select", columns, *flags)).read_all()
 
     def schema(self, table: str, snapshot: int | None = None) -> pa.Schema:
