@@ -364,7 +364,7 @@ bin/feast/installed: | bin/python/bin/uv
 	python3 -m venv --without-pip $(@D) && bin/python/bin/uv pip install -q --python $(@D) 'feast[postgres]==0.68.0' pytest
 	touch $@
 
-bin/python/search.installed: test/search/requirements.txt bin/python/installed
+bin/python/search.installed: test/search/requirements.txt bin/python/installed | bin/python/bin/pip
 	@test -d /usr/share/wordnet && exit 0; \
 	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
 	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends wordnet-base >/dev/null; \
@@ -487,17 +487,23 @@ bin/airflow/installed: client/python/tests/requirements-airflow.txt client/pytho
 	python3 -m venv --without-pip $(@D) && bin/python/bin/uv pip install -q --python $(@D) --reinstall-package tarn -r $< ./client/python
 	touch $@
 
-bin/python/bin/uv: | bin/python/bin/pip
-	bin/python/bin/pip install -q --disable-pip-version-check uv==0.13.15
+# The system's pip, if there is one, saves the seconds in which ensurepip installs another.
+INSTALL_UV := install -q --disable-pip-version-check uv==0.13.15
+bin/python/bin/uv: | bin/python/pyvenv.cfg
+	python3 -m pip --python bin/python $(INSTALL_UV) 2>/dev/null || \
+	  { $(MAKE) bin/python/bin/pip && bin/python/bin/pip $(INSTALL_UV); }
 
-bin/python/bin/pip:
+bin/python/bin/pip: | bin/python/pyvenv.cfg
+	python3 -m venv bin/python
+
+bin/python/pyvenv.cfg:
 	@python3 -c 'import ensurepip' 2>/dev/null && exit 0; \
 	if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then \
 	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq python3-venv >/dev/null; \
 	else \
 	  echo 'this needs virtual environments of Python: sudo apt-get install python3-venv'; exit 1; \
 	fi
-	python3 -m venv bin/python
+	python3 -m venv --without-pip bin/python
 
 .PHONY: test-console console-pictures
 PICTURES ?= bin/console/pictures

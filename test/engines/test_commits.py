@@ -116,7 +116,7 @@ def test_delete_follows_a_merge(tmp_path: Path) -> None:
         added = []
         while segment in lake.tarn("segment", "list", name, "--output", "csv"):
             added.append(10 + len(added))
-            lake.load(name, ids(added[-1]))
+            lake.query(f"INSERT INTO {name} VALUES ({added[-1]})")
         assert (send(table, request).status_code, stored(lake, name)) == (204, [2, *added])
 
 

@@ -65,12 +65,12 @@ def test_snapshots(engine: Engine, lake: Lake, table: str) -> None:
 
 @pytest.mark.short
 @pytest.mark.only("duckdb")
-def test_time_travel_sees_whole_transactions(engine: Engine, lake: Lake) -> None:
+def test_time_travel_sees_whole_transactions(engine: Engine, lake: Lake, short: bool) -> None:
     """Each transaction commits three versions with the same time."""
     table = unique("transfers")
     lake.create(table, "v int64")
     times = []
-    for i in range(12):
+    for i in range(6 if short else 12):
         lake.script(f"BEGIN; INSERT INTO {table} (v) VALUES (5); ALTER TABLE {table} ADD COLUMN c{i} INT; INSERT INTO {table} (v) VALUES (-5); COMMIT;")
         times.append(lake.history(table)[-1]["time"])
     for i, time in enumerate(times, 1):

@@ -9,6 +9,7 @@ from decimal import Decimal
 import pyarrow as pa
 import pytest
 import tarn
+from tarnkit import until
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -137,8 +138,8 @@ def test_killed_query_is_not_retried(lake: tarn.Lake, joins: None) -> None:
     """The statement would take hours. It is killed once."""
 
     def kill() -> None:
-        while not (found := lake.sql("SELECT id FROM system.queries WHERE query LIKE 'SELECT sum(cbrt%'").fetchall()):
-            pass
+        running = "SELECT id FROM system.queries WHERE query LIKE 'SELECT sum(cbrt%'"
+        found = until(lambda: lake.sql(running).fetchall(), "the query")
         lake.sql(f"KILL QUERY '{found[0][0]}'")
 
     killer = threading.Thread(target=kill, daemon=True)
@@ -157,13 +158,17 @@ def test_interrupt_cancels(lake: tarn.Lake, joins: None) -> None:
         started.append(statement)
         cancel(client, statement)
 
+    def press_ctrl_c() -> None:
+        running = "SELECT id FROM system.queries WHERE query LIKE 'SELECT sum(sqrt%'"
+        until(lambda: lake.sql(running).fetchall(), "the query")
+        os.kill(os.getpid(), signal.SIGINT)
+
     lake._connection.cancel = interrupt  # type: ignore[method-assign]
-    threading.Timer(0.5, os.kill, (os.getpid(), signal.SIGINT)).start()
+    threading.Thread(target=press_ctrl_c, daemon=True).start()
     try:
         with pytest.raises(KeyboardInterrupt):
             lake.sql("SELECT sum(sqrt(a.n * b.n)) FROM numbers a, numbers b, numbers c")
     finally:
         del lake._connection.cancel
-    while lake._act("tarn.query.cancel", {"statement": started[0]})["running"]:
-        pass
+    until(lambda: not lake._act("tarn.query.cancel", {"statement": started[0]})["running"], "the end of the query")
     assert lake.sql("SELECT count(*) FROM numbers").fetchall() == [(200_000,)]

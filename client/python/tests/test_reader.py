@@ -19,8 +19,8 @@ import pyarrow.parquet as pq
 import pytest
 import tarn
 from conftest import Proxy
-from tarnkit import Node
 from tarn import shuffle
+from tarnkit import Node
 
 ROWS = 200_003
 LIVE = [i for i in range(ROWS) if i % 7 != 3]
@@ -55,9 +55,9 @@ def global_batches(table: tarn.Table, ranks: int, state: dict[str, Any] | None =
 
 
 @pytest.mark.parametrize("last", ["keep", "drop", "pad"])
-def test_global_batches_do_not_depend_on_ranks(samples: tarn.Table, last: str) -> None:
+def test_global_batches_do_not_depend_on_ranks(samples: tarn.Table, last: str, short: bool) -> None:
     batches = global_batches(samples, 1, batch_size=1000, seed=5, last=last)
-    for ranks in (2, 4, 8):
+    for ranks in (4,) if short else (2, 4, 8):
         assert global_batches(samples, ranks, batch_size=1000, seed=5, last=last) == batches
 
     rows = list(itertools.chain(*batches))
@@ -67,10 +67,10 @@ def test_global_batches_do_not_depend_on_ranks(samples: tarn.Table, last: str) -
     assert set(rows) <= set(LIVE)
 
 
-def test_orders_are_permutations() -> None:
+def test_orders_are_permutations(short: bool) -> None:
     draw = random.Random(1)
-    for _ in range(300):
-        rows = draw.choice([0, 1, 5, draw.randrange(3000)])
+    for _ in range(100 if short else 300):
+        rows = draw.choice([0, 1, 5, draw.randrange(300 if short else 3000)])
         size = draw.choice([1, 3, 16, 17, 100, 5000])
         order = shuffle.Order(rows, shuffle.Layout(draw.choice([1, 7, 64, 4000]), 1 << draw.randrange(14)), size, draw.choice([None, 0, 2**63]), draw.randrange(3))
         windows = [order.window(w, range(size)) for w in range(-(-order.full_steps // order.window_steps))]

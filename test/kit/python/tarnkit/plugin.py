@@ -1,4 +1,4 @@
-"""The pytest plugin: the option --short, the mark long, and an environment without the user's credentials."""
+"""The pytest plugin: the option and fixture short, the mark long, and an environment without credentials."""
 
 from __future__ import annotations
 
@@ -18,6 +18,12 @@ def pytest_configure(config: pytest.Config) -> None:
             del os.environ[name]
     os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
     os.environ.update(AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
+
+
+@pytest.fixture(scope="session")
+def short(pytestconfig: pytest.Config) -> bool:
+    """Whether a test should use fewer rows or rounds."""
+    return pytestconfig.getoption("short")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
