@@ -131,7 +131,7 @@ def test_tables_change_together_and_once(lake: Lake) -> None:
     assert [stored(lake, name) for name in names] == [[], []]
 
     good.insert(0, request_of(load(lake, new_table(lake), token), lambda t: t.update_schema().add_column("n", LongType()).commit()))
-    for url in (lake.gateway.url, lake.start_gateway(role="write-gateway").url):  # as after a lost answer
+    for url in (lake.gateway.url, lake.second_gateway.url):  # as after a lost answer
         assert send(first, *good, url=url).status_code == 204
     assert [stored(lake, name) for name in names] == [[1], [1]]
     assert load(lake, names[0]).current_snapshot().snapshot_id == good[1]["updates"][0]["snapshot"]["snapshot-id"]

@@ -99,7 +99,7 @@ def test_one_stale_table_fails_the_transaction(lake: Lake) -> None:
 @pytest.mark.parametrize("count", [1, 2], ids=["same_table", "write_skew"])
 def test_one_commit_wins_on_two_gateways(lake: Lake, count: int) -> None:
     """Each commit writes one table, and asserts all of them."""
-    urls = [lake.gateway.url, lake.start_gateway(role="write-gateway").url]
+    urls = [lake.gateway.url, lake.second_gateway.url]
     names = [new_table(lake) for _ in range(count)]
     keys = [1, 2, 3]
     for key in keys:

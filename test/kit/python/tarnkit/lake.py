@@ -52,7 +52,7 @@ class Gateway:
 
 
 class Lake:
-    """A cluster with tokens on loopback, with the nodes n0, n1, …. The first has a gateway. Commands run as the admin.
+    """A cluster with tokens on loopback, whose first node, n0, has a gateway. Commands run as the admin.
 
     node_flags returns more flags for the node with a name. For tuned, see Node.
     """
@@ -96,6 +96,11 @@ class Lake:
     def writer(self) -> str:
         """A token with the role writer, which tests share."""
         return self.token(unique("writer"), role="writer")
+
+    @cached_property
+    def second_gateway(self) -> Gateway:
+        """A gateway process that may write, which tests share."""
+        return self.start_gateway(role="write-gateway")
 
     def _form(self) -> None:
         run("cluster", "init", "--dir", self.directory / "n0")
