@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/tarnlake/tarn/tiering"
@@ -41,10 +42,23 @@ const archiveSuffix = "-archive"
 
 func isArchive(volume string) bool { return strings.HasSuffix(volume, archiveSuffix) }
 
+var lastVolumeNanos atomic.Int64
+
+// uniqueTime returns the current time, but never the same time twice, however coarse the clock is.
+func uniqueTime() time.Time {
+	for {
+		last := lastVolumeNanos.Load()
+		now := max(time.Now().UnixNano(), last+1)
+		if lastVolumeNanos.CompareAndSwap(last, now) {
+			return time.Unix(0, now)
+		}
+	}
+}
+
 // Begin starts a new volume (tar archive) for backup files or, if archive is set, for archived rows. The volume is named after
 // the current time, so that its name cannot collide with an offline volume.
 func (v *Vault) Begin(archive bool) (*Volume, error) {
-	name := time.Now().UTC().Format("20060102T150405.000000000Z")
+	name := uniqueTime().UTC().Format("20060102T150405.000000000Z")
 	if archive {
 		name += archiveSuffix
 	}

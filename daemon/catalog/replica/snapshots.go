@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"io"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -16,6 +17,9 @@ type receivedSnapshots struct {
 
 // Create begins a Raft snapshot, which is either taken locally or received from the leader.
 func (s receivedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	// The store names a snapshot after its index and the millisecond. A purge takes two at one index, and equal names
+	// would stop the node.
+	time.Sleep(time.Millisecond)
 	sink, err := s.SnapshotStore.Create(v, index, term, c, at, t)
 	if err != nil {
 		return nil, err
