@@ -19,6 +19,7 @@ import (
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/cleanup"
 	"github.com/tarnlake/tarn/internal/sql/syntax"
 	"google.golang.org/grpc/metadata"
 )
@@ -125,7 +126,7 @@ func (c *Client) start(ctx context.Context, r *Result) (*Result, error) {
 	r.query.At = expr.At{Version: version}
 	r.schema = first.Schema()
 	r.first.Store(first)
-	r.forget = runtime.AddCleanup(r, func(cancel context.CancelFunc) { cancel() }, first.cancel)
+	r.forget = cleanup.Add(r, first.cancel)
 	return r, nil
 }
 

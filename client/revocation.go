@@ -3,12 +3,12 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"sync"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/longlock"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -22,7 +22,7 @@ func Revocable(ctx context.Context) context.Context {
 type authorization struct {
 	reads string // the value of wire.ReadsHeader
 
-	mu      sync.Mutex
+	mu      longlock.Mutex
 	checked time.Time
 }
 

@@ -76,6 +76,7 @@ type Config struct {
 	SendTimeout     time.Duration         // time limit for a client to receive a batch; default 5 minutes
 	RepairRate      int64                 // limit for repair in bytes per second; default: RepairRates for moves, none for rebuilds
 	CheckpointEvery time.Duration         // shortest interval between routine catalog checkpoints; default 10 seconds
+	SnapshotEvery   uint64                // Raft log entries between snapshots; default 4096
 	NoMerge         bool                  // merges nothing; for tests and comparisons
 	MergeTarget     int64                 // stored bytes of a merged segment; default merge.DefaultTarget
 	StallAfter      time.Duration         // timeout after which a disk operation counts as stalled; default 10 seconds

@@ -20,7 +20,7 @@ func (n *Node) engineConfig(disks []*tiering.Disk) engine.Config {
 		Disks: disks, Keys: n.keys, Logger: n.cfg.Logger, Registration: n.disks.registration, Memory: n.cfg.MemoryLimit, Parts: n.parts,
 		Blocks: sync.OnceValue(n.openBlocks),
 		Replica: replica.Config{
-			Dir: nodedir.RaftDir(n.cfg.Dir), Node: n.id.Node, Cluster: n.id.Cluster,
+			Dir: nodedir.RaftDir(n.cfg.Dir), Node: n.id.Node, Cluster: n.id.Cluster, SnapshotEvery: n.cfg.SnapshotEvery,
 			Logger: n.cfg.Logger, Now: n.clock.Now, Fatal: n.cfg.Fatal, Protocols: n.cfg.Protocols,
 		},
 		NoMerge: n.cfg.NoMerge, MergeTarget: n.cfg.MergeTarget, MergeRoom: hasMemory,

@@ -15,6 +15,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/engine"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/longlock"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 type auditor struct {
 	engine   *engine.Engine
 	logger   *slog.Logger
-	flushing sync.Mutex
+	flushing longlock.Mutex
 
 	mu     sync.Mutex
 	buffer audit.Log       // refusals, kills, console logins and repeated reads since the last flush
@@ -117,7 +118,9 @@ func notAudited(call context.Context, e audit.Entry, cause error) error {
 
 // flush sends the buffered events to the catalog. After a failure they stay in the buffer, so an unknown outcome may count them twice.
 func (a *auditor) flush(ctx context.Context) error {
-	a.flushing.Lock()
+	if err := a.flushing.LockContext(ctx); err != nil {
+		return err
+	}
 	defer a.flushing.Unlock()
 	a.mu.Lock()
 	entries := a.buffer.All()

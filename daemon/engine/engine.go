@@ -33,6 +33,7 @@ import (
 	"github.com/tarnlake/tarn/format"
 	"github.com/tarnlake/tarn/index"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/internal/retry"
 	"github.com/tarnlake/tarn/tiering"
 	"github.com/tarnlake/tarn/tiering/blockcache"
@@ -162,7 +163,7 @@ type Engine struct {
 	expireFrom time.Time    // no version expires before this time; see doubtLeap
 	swept      atomic.Int64 // time of the last sweep, in Unix nanoseconds
 
-	moving sync.Mutex
+	moving longlock.Mutex
 	placed groupsByDisk // at the last ClearMoved
 
 	wg sync.WaitGroup

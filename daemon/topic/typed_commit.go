@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -18,6 +17,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/write/transaction"
 	"github.com/tarnlake/tarn/expr"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/schema"
 )
 
@@ -26,7 +26,7 @@ import (
 
 // converter serializes this node's commits to a typed table.
 type converter struct {
-	sync.Mutex
+	longlock.Mutex
 	typed.Writer
 }
 

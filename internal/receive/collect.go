@@ -2,7 +2,9 @@ package receive
 
 import (
 	"runtime"
+	"time"
 
+	"github.com/tarnlake/tarn/internal/cleanup"
 	"github.com/tarnlake/tarn/internal/share"
 )
 
@@ -14,7 +16,7 @@ type used struct{ *Memory }
 // a series of 60 MB messages would fill the memory between two collections.
 func (m *Memory) retire(lease *share.Lease) {
 	m.used.Add(1)
-	runtime.AddCleanup(&used{m}, m.free, lease)
+	cleanup.Add(&used{m}, func() { m.free(lease) })
 	m.collect()
 }
 
@@ -31,6 +33,7 @@ func (m *Memory) collect() {
 	go func() {
 		for m.isShort() {
 			runtime.GC()
+			time.Sleep(time.Millisecond) // cleanups run after the collection
 		}
 		m.collecting.Store(false)
 		m.collect() // for a message that came between these two lines

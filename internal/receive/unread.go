@@ -2,7 +2,6 @@ package receive
 
 import (
 	"context"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/fault"
+	"github.com/tarnlake/tarn/internal/cleanup"
 	"github.com/tarnlake/tarn/internal/share"
 	"google.golang.org/grpc/mem"
 )
@@ -65,7 +65,7 @@ func (o *outbox) track(response any) (any, error) {
 	o.add(size)
 	written := onFree(sync.OnceFunc(func() { o.add(-size) }))
 	marker := markerMemory[:0]
-	runtime.AddCleanup(&marker, func(f onFree) { f() }, written) // gRPC drops some buffers of canceled calls without freeing them
+	cleanup.Add(&marker, written) // gRPC drops some buffers of canceled calls without freeing them
 	return wire.Encoded{Data: append(slices.Clip(encoded.Data), mem.NewBuffer(&marker, written))}, nil
 }
 

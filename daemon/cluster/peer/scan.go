@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"sync"
 	"time"
 
 	"github.com/tarnlake/tarn/fault"
@@ -150,7 +149,7 @@ func answerWork(stream grpc.ServerStream, serve func(ctx context.Context, reques
 	if _, err := decode[empty](in, maxFragment); err != nil {
 		return err
 	}
-	out := &heartbeatStream{stream: stream}
+	out := newHeartbeatStream(stream)
 	defer out.beat(stream.Context())()
 	if err := serve(stream.Context(), in.DataBody, &out.meter, out.send); err != nil {
 		return err
@@ -160,14 +159,18 @@ func answerWork(stream grpc.ServerStream, serve func(ctx context.Context, reques
 
 // heartbeatStream is a gRPC stream that also sends heartbeats with the call's progress. It is safe for concurrent use.
 type heartbeatStream struct {
-	mu     sync.Mutex
-	stream grpc.ServerStream
-	meter  progress.Meter // each message has its rows
+	sending chan struct{} // has an element during a send
+	stream  grpc.ServerStream
+	meter   progress.Meter // each message has its rows
+}
+
+func newHeartbeatStream(stream grpc.ServerStream) *heartbeatStream {
+	return &heartbeatStream{sending: make(chan struct{}, 1), stream: stream}
 }
 
 func (b *heartbeatStream) send(body []byte) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	b.sending <- struct{}{}
+	defer func() { <-b.sending }()
 	h := workHeader{CPU: b.meter.CPU()}
 	h.Rows, h.Expected = b.meter.Rows()
 	f, err := newFrame(h, body)
@@ -198,8 +201,7 @@ func (b *heartbeatStream) beat(ctx context.Context) (stop func()) {
 	}()
 	return func() {
 		cancel()
-		if b.mu.TryLock() { // otherwise a send hangs, and ends with the stream
-			b.mu.Unlock()
+		if len(b.sending) == 0 { // otherwise a send hangs, and ends with the stream
 			<-done
 		}
 	}

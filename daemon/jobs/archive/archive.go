@@ -27,6 +27,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/storage/lifecycle"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/job"
+	"github.com/tarnlake/tarn/internal/longlock"
 	"github.com/tarnlake/tarn/tiering/policy"
 	"github.com/tarnlake/tarn/tiering/vault"
 )
@@ -39,7 +40,7 @@ type Archiver struct {
 	Places  vaultcopy.Places
 
 	wake    job.Signal
-	step    sync.Mutex
+	step    longlock.Mutex
 	windows lifecycle.Sweep // guarded by step
 
 	mu       sync.Mutex

@@ -11,6 +11,7 @@ import (
 	"github.com/tarnlake/tarn/daemon/query/quota"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/format"
+	"github.com/tarnlake/tarn/internal/longlock"
 )
 
 // remoteFragment fetches one node's share of a distributed scan (a fragment), with failover. Aggregates are delivered once all
@@ -86,7 +87,7 @@ func (c *remoteFragment) run(ctx context.Context) {
 // fragments that the query reruns there share it, because one fragment may have to wait for the rows of another.
 type suspectTurn struct {
 	pool  *Pool
-	mu    sync.Mutex
+	mu    longlock.Mutex
 	leave func() // nil until the turn is acquired
 }
 

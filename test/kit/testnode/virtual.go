@@ -58,7 +58,7 @@ func runCleanupsInBubble(t *testing.T) {
 	cleanup.Executor.Store(&enqueue)
 	t.Cleanup(func() { cleanup.Executor.Store(nil) })
 	go func() {
-		for retry.Sleep(t.Context(), 100*time.Millisecond) == nil {
+		for retry.Sleep(t.Context(), 10*time.Millisecond) == nil {
 			for key, f := range due.Range {
 				due.Delete(key)
 				f.(func())()
