@@ -2,12 +2,13 @@ package tarn
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-var testReference = regexp.MustCompile("`((?:Test|Fuzz)\\w+)` \\(`([\\w/]+)`\\)")
+var testReference = regexp.MustCompile("`((?:Test|Fuzz)[\\w/]+)` \\(`([\\w/]+)`\\)")
 
 // TestGuarantees checks that each promise in docs/guarantees.md names a test, and that the test exists in the named folder.
 func TestGuarantees(t *testing.T) {
@@ -26,7 +27,7 @@ func TestGuarantees(t *testing.T) {
 			t.Errorf("want `TestName` (`folder`) for each test: %s", line)
 		}
 		for _, r := range references {
-			name := r[1]
+			name, script, isScript := strings.Cut(r[1], "/")
 			folder := r[2]
 			if declared[folder] == nil {
 				declared[folder] = map[string]bool{}
@@ -34,6 +35,10 @@ func TestGuarantees(t *testing.T) {
 			}
 			if !declared[folder][name] {
 				t.Errorf("docs/guarantees.md names %s, which is not in %s", name, folder)
+			}
+			files, _ := filepath.Glob(filepath.Join(folder, "testdata", script+".*"))
+			if isScript && len(files) == 0 {
+				t.Errorf("docs/guarantees.md names the script %s, which is not in %s/testdata", script, folder)
 			}
 		}
 	}

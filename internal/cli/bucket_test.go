@@ -12,60 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tarnlake/tarn/client"
-	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit"
 )
-
-func checked[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
-func putObject(t *testing.T, c *client.Client, key, content string) {
-	t.Helper()
-	if r := checked(c.PutObject(t.Context(), "photos", wire.ObjectChange{Op: wire.PutObject, Object: wire.Object{Key: key}}, strings.NewReader(content), nil)); r.Refusal != "" {
-		t.Fatalf("%q: %s", key, r.Refusal)
-	}
-}
-
-func TestBucketCommands(t *testing.T) {
-	t.Parallel()
-	c := newCLI(t)
-	c.run("bucket", "create", "photos", "--tag", "team=a,b").ok("bucket photos is created; its table is photos.objects")
-	c.run("bucket", "create", "invoices", "--object-lock", "compliance:10y").matches("created")
-	c.run("bucket", "list").matches(`^invoices,0,0,Enabled,COMPLIANCE for 10 years,`, `^photos,0,0,,,`)
-
-	c.write("rules.json", `[{"prefix": "tmp/", "expire_days": 7}]`)
-	c.write("s3.json", `{"Rules": []}`)
-	c.write("typo.json", `[{"prefx": "tmp/", "expire_days": 7}]`)
-	c.run("bucket", "alter", "photos", "--lifecycle", "@rules.json", "--versioning", "enabled").ok("bucket photos is altered")
-	c.run("bucket", "show", "photos").matches(`versioning +Enabled`, `object lock +off`, `tag +team=a,b`, `lifecycle rule +\{"prefix":"tmp/","expire_days":7\}`)
-	c.run("bucket", "alter", "photos", "--lifecycle", "none", "--tag", "none").matches("altered")
-	c.run("bucket", "show", "photos", "--output", "json").matches(`"options": \{\s+"versioning": "Enabled"\s+\}`)
-
-	for line, want := range map[string]string{
-		"create Photos": "lowercase", "create photos": "exists", "show missing": "tarn bucket list", "alter photos": "no option",
-		"alter photos --versioning off": "enabled or suspended", "alter photos --object-lock 30d": "governance:30d", "alter photos --object-lock governance:0d": "days or years",
-		"alter photos --tag team": "KEY=VALUE", "alter photos --lifecycle @s3.json": "JSON array", "alter photos --lifecycle @typo.json": "prefx",
-		"alter invoices --versioning suspended": "object lock needs versioning",
-	} {
-		if r := c.run(strings.Fields("bucket " + line)...); r.code == 0 || !strings.Contains(r.err, want) {
-			t.Errorf("%s: exit code %d, %s; want %q", r.line, r.code, r.err, want)
-		}
-	}
-
-	n := checked(client.Dial(t.Context(), c.env["TARN_ADDR"]))
-	defer n.Close()
-	putObject(t, n, "a", "meow")
-	c.run("scan", "photos.objects", "--output", "ndjson").matches(`"key":"a".*"content":"6d656f77"`)
-	if r := c.run("bucket", "drop", "photos"); r.code == 0 || !strings.Contains(r.err, "not empty") {
-		t.Errorf("%s: exit code %d, %s", r.line, r.code, r.err)
-	}
-	c.run("bucket", "drop", "invoices").ok("bucket invoices is dropped")
-}
 
 // put uploads an HTML file to a folder. fields are further names and values. cut ends the form within the file.
 func (b *browser) put(folder, name, content string, cut bool, fields ...string) int {
@@ -80,7 +29,7 @@ func (b *browser) put(folder, name, content string, cut bool, fields ...string) 
 	if !cut {
 		form.Close()
 	}
-	res := checked(b.Post(b.origin+"/put?bucket=photos&key="+url.QueryEscape(folder), form.FormDataContentType(), &body))
+	res := kit.Must(b.Post(b.origin+"/put?bucket=photos&key="+url.QueryEscape(folder), form.FormDataContentType(), &body))
 	res.Body.Close()
 	return res.StatusCode
 }
@@ -113,10 +62,10 @@ func TestConsoleBuckets(t *testing.T) {
 	b.visit("/table?name=photos.objects", nil, 200, "text/html")
 
 	object := "?bucket=photos&key=" + url.QueryEscape("a/b/<script>.html")
-	res := checked(b.Get(b.origin + "/download" + object))
+	res := kit.Must(b.Get(b.origin + "/download" + object))
 	defer res.Body.Close()
 	h := res.Header
-	if string(checked(io.ReadAll(res.Body))) != content || h.Get("Content-Type") != "application/octet-stream" || h.Get("X-Content-Type-Options") != "nosniff" ||
+	if string(kit.Must(io.ReadAll(res.Body))) != content || h.Get("Content-Type") != "application/octet-stream" || h.Get("X-Content-Type-Options") != "nosniff" ||
 		!strings.HasPrefix(h.Get("Content-Disposition"), "attachment") || !strings.Contains(h.Get("Content-Security-Policy"), "sandbox") {
 		t.Errorf("the download has other bytes, or may run: %v", h)
 	}

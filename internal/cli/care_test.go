@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 func TestDoctor(t *testing.T) {
@@ -34,11 +35,7 @@ func TestDoctor(t *testing.T) {
 		t.Errorf("a port in use: exit code %d, %s", r.code, r.err)
 	}
 
-	n, err := daemon.Start(t.Context(), daemon.Config{Dir: dir, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
+	n := testnode.Start(t, daemon.Config{Dir: dir})
 	doctor(n.Addr()).matches("the node is running")
 }
 
@@ -78,17 +75,6 @@ func TestBundleHasNoMarkers(t *testing.T) {
 	if err != nil || strings.Contains(text, "MARKER") || strings.Contains(text, "AGE-SECRET") || !strings.Contains(text, `msg="a call has failed" table=t error=(redacted)`) {
 		t.Errorf("%v; the bundle has:\n%s", err, strings.ReplaceAll(text, "\x00", ""))
 	}
-}
-
-func TestMaintenanceCommand(t *testing.T) {
-	t.Parallel()
-	c := newCLI(t)
-	name, _ := os.Hostname()
-	c.run("node", "maintenance", name).fails(2, "--for or --end")
-	c.run("node", "maintenance", name, "--for", "8d").fails(2, "the limit is 7d")
-	c.run("node", "maintenance", name, "--for", "1h").matches("is in maintenance until")
-	c.run("status").matches("^planned .* in maintenance", "^backup +none; no schedule")
-	c.run("node", "maintenance", name, "--end").matches("is not in maintenance")
 }
 
 func TestListsForPeople(t *testing.T) {

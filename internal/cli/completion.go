@@ -10,8 +10,8 @@ import (
 	"github.com/tarnlake/tarn/expr"
 )
 
-// completionTimeout limits how long shell completion waits for the node.
-const completionTimeout = 500 * time.Millisecond
+// completionTimeout limits how long shell completion waits for the node. Tests raise it.
+var completionTimeout = 500 * time.Millisecond
 
 // suggest returns the completions that f fetches from the node, or nil if the node does not answer in time.
 func (conn *connection) suggest(ctx context.Context, f func(context.Context, *client.Client) []string) []string {

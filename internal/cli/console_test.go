@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"io"
-	"log/slog"
 	"mime/multipart"
 	"net/http"
 	"net/http/cookiejar"
@@ -20,6 +19,8 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // browser is logged in to the console of a node of its own.
@@ -27,21 +28,15 @@ type browser struct {
 	*http.Client
 	t            *testing.T
 	origin, csrf string
-	node         *daemon.Node
+	node         *testnode.Node
 }
 
 // newBrowser starts a node, and logs in with the link of tarn console. The browser trusts cfg.HTTPCert.
 func newBrowser(t *testing.T, cfg daemon.Config) *browser {
-	cfg.Dir = t.TempDir()
-	cfg.Listen = "127.0.0.1:0"
+	cfg.Dir = t.TempDir() // addConsole needs it
 	cfg.HTTP = "127.0.0.1:0"
-	cfg.Logger = slog.New(slog.DiscardHandler)
 	t.Cleanup(addConsole(&cfg))
-	n, err := daemon.Start(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
+	n := testnode.Start(t, cfg)
 
 	jar, _ := cookiejar.New(nil)
 	b := &browser{Client: &http.Client{Jar: jar}, t: t, node: n, origin: "http://" + n.HTTPAddr()}
@@ -133,7 +128,7 @@ func TestConsoleRunsScripts(t *testing.T) {
 // TestLiveChartGuide follows the section "From a topic to a live chart" of the guide to materialized views.
 func TestLiveChartGuide(t *testing.T) {
 	t.Parallel()
-	guide := checked(os.ReadFile("../../docs/guides/materialized-views.md"))
+	guide := kit.Must(os.ReadFile("../../docs/guides/materialized-views.md"))
 	blocks := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllSubmatch(guide, -1)
 	setup := string(blocks[0][1])
 	query := string(blocks[1][1])

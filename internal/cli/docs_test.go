@@ -13,7 +13,7 @@ import (
 	"github.com/tarnlake/tarn/fault"
 )
 
-var update = flag.Bool("update", false, "rewrite the reference in docs/reference/cli.md")
+var update = flag.Bool("update", false, "rewrite the reference in docs/reference/cli.md, and the files that scripts compare")
 
 const (
 	cliDoc = "../../docs/reference/cli.md"

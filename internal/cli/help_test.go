@@ -60,9 +60,6 @@ func TestFitted(t *testing.T) {
 		12: "Show the\nshards of a\nstripe.\n\n  away   its disk is\n  lost\nIDs are\nthose of\nfiles.",
 	} {
 		term.width = width
-		if width == 18 {
-			want = strings.Replace(want, "Show the shards of\na stripe.", "Show the shards of\na stripe.", 1)
-		}
 		if got := term.fitted(text); got != want {
 			t.Errorf("%d columns: got\n%s\nwant\n%s", width, got, want)
 		}

@@ -3,7 +3,6 @@ package cli
 import (
 	"encoding/base64"
 	"encoding/json"
-	"log/slog"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
@@ -15,20 +14,20 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/metadata"
-
 	"github.com/tarnlake/tarn/client"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon"
-	"github.com/tarnlake/tarn/daemon/storage/offline"
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/login"
+	"github.com/tarnlake/tarn/test/kit"
+	"github.com/tarnlake/tarn/test/kit/testnode"
+	"google.golang.org/grpc/metadata"
 )
 
 // loginLake is a cluster with an identity provider, and a table of which analysts see the rows of their country.
 type loginLake struct {
 	t           *testing.T
-	node        *daemon.Node
+	node        *testnode.Node
 	provider    *identityProvider
 	admin, user *cli
 	ca          []byte
@@ -41,25 +40,22 @@ func newLoginLake(t *testing.T) *loginLake {
 }
 
 func newLakeWithProvider(t *testing.T, provider *identityProvider) *loginLake {
-	cfg := daemon.Config{Dir: t.TempDir(), Listen: "127.0.0.1:0", Gossip: "127.0.0.1:0", HTTP: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
+	cfg := daemon.Config{HTTP: "127.0.0.1:0"}
 	began := time.Now()
 	skipped := new(atomic.Int64)
 	cfg.Clock.Elapsed = func() time.Duration { return time.Since(began) + time.Duration(skipped.Load()) }
 	cfg.Clock.Wall = func() time.Time { return began.Add(cfg.Clock.Elapsed()) }
-	files, err := offline.InitCluster(t.Context(), nil, cfg.Dir, cfg.Logger)
-	if err != nil {
-		t.Fatal(err)
-	}
+	cluster := &testnode.Cluster{T: t}
+	cfg.Dir = cluster.ConfigOf(0).Dir // addConsole needs it
 	t.Cleanup(addConsole(&cfg))
-	n, err := daemon.Start(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
+	cluster.Config = cfg
+	cluster.Form(1)
+	n := cluster.Nodes[0]
 
 	l := &loginLake{t: t, node: n, provider: provider, admin: atRest(t), user: atRest(t), skipped: skipped}
 	l.admin.env["TARN_ADDR"] = n.Addr()
-	l.admin.env["TARN_CERT"] = files.Admin
+	l.admin.write("admin.pem", string(cluster.Admin))
+	l.admin.env["TARN_CERT"] = filepath.Join(l.admin.dir, "admin.pem")
 	l.user.env["TARN_ADDR"] = n.Addr()
 	l.user.env["HOME"] = t.TempDir()
 	l.ca = []byte(l.admin.run("cluster", "ca").out)
@@ -109,12 +105,7 @@ func (l *loginLake) edit(change func(*login.Login)) {
 func (l *loginLake) makeDue() { l.edit(func(saved *login.Login) { saved.RenewAt = 0 }) }
 
 func (l *loginLake) dial(option client.Option) *client.Client {
-	c, err := client.Dial(l.t.Context(), l.node.Addr(), option)
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	l.t.Cleanup(func() { c.Close() })
-	return c
+	return testnode.Dial(l.t, l.node.Addr(), option)
 }
 
 func TestLogoutRevokesRefreshToken(t *testing.T) {
@@ -215,19 +206,20 @@ func TestLoginIsRenewedInTheBackground(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	await := func(isDone func() bool) {
-		for !isDone() {
-			time.Sleep(20 * time.Millisecond)
-		}
-	}
 
 	l.provider.set(claims{"groups": nil})
 	l.makeDue()
-	await(func() bool { tables, err := c.Tables(t.Context()); return err == nil && len(tables) == 0 })
+	kit.Await(t, "the loss of the role", func() bool {
+		tables, err := c.Tables(t.Context())
+		return err == nil && len(tables) == 0
+	})
 
 	l.admin.run("token", "revoke", "ana").matches()
 	l.logIn()
-	await(func() bool { _, err := c.WhoAmI(t.Context()); return err == nil })
+	kit.Until(t, func() error {
+		_, err := c.WhoAmI(t.Context())
+		return err
+	})
 }
 
 func TestLoginExpires(t *testing.T) {

@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/tarnlake/tarn/console"
+	"github.com/tarnlake/tarn/test/kit"
 )
 
 func TestMain(m *testing.M) {
 	console.RunIfLoader()
+	completionTimeout = kit.Patience
 	os.Exit(m.Run())
 }

@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tarnlake/tarn/daemon"
+	"github.com/tarnlake/tarn/test/kit/testnode"
 )
 
 // TestOldFormat: each command rejects a node directory, a disk or a checkpoint of a build before
@@ -14,9 +17,7 @@ import (
 func TestOldFormat(t *testing.T) {
 	t.Parallel()
 	c := newCLI(t)
-	running := c.env["TARN_ADDR"]
-	c.during("new", func() {})
-	c.env["TARN_ADDR"] = running
+	testnode.Start(t, daemon.Config{Dir: filepath.Join(c.dir, "new")}).Stop()
 	c.write("old/node/node.json", `{"format_version":1,"node":"n","cluster":"c","disks":[{"id":"d","path":"../disk","tier":"hot"}],"settled":true}`)
 	c.write("old/node/node.json.tmp", "unfinished")
 	c.write("old/disk/medium.json", `{"format":"tarn medium","version":1,"medium":"d","cluster":"c","checksum":"0"}`)

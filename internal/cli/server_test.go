@@ -49,7 +49,7 @@ func configOf(t *testing.T, env map[string]string, args ...string) (cfg nodeConf
 	c.SilenceErrors = true
 	c.SilenceUsage = true
 	c.RunE = func(c *cobra.Command, _ []string) error { cfg, err = serverConfig(c, term); return nil }
-	c.SetArgs(args)
+	c.SetArgs(append([]string{}, args...)) // with nil, cobra would parse the arguments of the test
 	if err := c.Execute(); err != nil {
 		t.Fatal(err)
 	}
@@ -76,54 +76,6 @@ func TestConfigPrecedence(t *testing.T) {
 	if err != nil || cfg.Listen != "127.0.0.1:7460" || cfg.HTTP != "127.0.0.1:7461" {
 		t.Errorf("defaults: got %+v, %v", cfg, err)
 	}
-}
-
-func TestConfigErrors(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct{ toml, want string }{
-		{"dir = \"x\"\nlisen = \"y\"\n", `tarn.toml:2: unknown key "lisen"; did you mean "listen"?`},
-		{"dir = \"x\"\n[raft]\nvoters = 3\n", `tarn.toml:2: unknown key "raft"`},
-		{"dir = \n", "tarn.toml:1:"},
-		{"dir = 7\n", "the value of dir must be a quoted string"},
-		{"dir = \"x\"\nmemory_limit = 5\n", "memory_limit: 5 is too little memory for a node"},
-		{"dir = \"x\"\nmemory_limit = [5]\n", `memory_limit: "[5]" is not a size`},
-		{"dir = \"x\"\nlisten = \"nonsense\"\n", `--listen "nonsense" is not an address of the form HOST:PORT`},
-		{"dir = \"x\"\nhttp = \"a:b:c\"\n", `--http "a:b:c" is not an address`},
-		{"memory_limit = \"lots\"\ndir = \"x\"\n", `memory_limit: "lots" is not a size`},
-		{"trash_for = \"-1h\"\ndir = \"x\"\n", "trash_for"},
-		{"log_level = \"loud\"\ndir = \"x\"\n", "log_level"},
-		{"listen = \"x:1\"\n", "--dir is missing"},
-	} {
-		l := atRest(t)
-		l.write("tarn.toml", c.toml)
-		r := l.run("server", "--config", "@tarn.toml")
-		r.fails(exitConfig, c.want)
-		if strings.Contains(r.err, "main.") {
-			t.Errorf("Go shows through: %s", r.err)
-		}
-	}
-}
-
-// TestServerDir rejects directories that a node cannot use, and does not change them.
-func TestServerDir(t *testing.T) {
-	t.Parallel()
-	c := atRest(t)
-	c.write("file", "x")
-	c.write("theirs/data.csv", "a\n1\n")
-	start := []string{"server", "--listen", "127.0.0.1:0", "--http", "none", "--dir"}
-	c.run(append(start, "@file")...).fails(exitConfig, "@file cannot be a node's directory", "try: give --dir")
-	c.run(append(start, "@file/below")...).fails(exitConfig, "cannot be a node's directory")
-	c.run(append(start, "@theirs")...).fails(exitConfig, "not empty", `"data.csv"`)
-	if entries, err := os.ReadDir(c.dir + "/theirs"); err != nil || len(entries) != 1 {
-		t.Errorf("got %v, %v; want data.csv alone", entries, err)
-	}
-	c.run("server", "--dir", "@x", "--memory-limit", "63MiB").fails(exitConfig, "63MiB is too little memory")
-	c.run("server", "--dir", "@x", "--name", "x\ny").fails(exitConfig, `"x\ny" cannot be the name of a node`, "try: 1 to 64 letters")
-	c.run("server", "--dir", "@x", "--name=-x").fails(exitConfig, `"-x" cannot be the name of a node`)
-	c.run("server", "--dir", "@x", "--zone", "a b").fails(exitConfig, `"a b" cannot be the name of a zone`)
-	c.run("status", "--addr", "bogus").fails(2, `--addr "bogus" is not an address`)
-	c.run("status", "--addr", "host:").fails(2, "HOST:PORT")
-	c.run("--version").matches(`^tarn \S+ \(go`)
 }
 
 // TestDiskFull wants DISK_FULL, not INTERNAL, if there is no space for the output.

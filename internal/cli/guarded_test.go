@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -15,13 +17,15 @@ import (
 	"github.com/google/uuid"
 	"github.com/tarnlake/tarn/client/wire"
 	"github.com/tarnlake/tarn/daemon/auth"
+	"github.com/tarnlake/tarn/test/kit"
 	"google.golang.org/grpc"
 )
 
 // guarded is a node of a cluster that says who calls, and does what admins ask.
 type guarded struct {
 	flight.BaseFlightServer
-	t *testing.T
+	t    testing.TB
+	addr string
 
 	mu    sync.Mutex
 	state auth.State
@@ -130,55 +134,49 @@ func (g *guarded) become(next auth.State, err error) func(before error) error {
 	}
 }
 
-// newGuarded starts a node of a cluster, and writes what shows its clients and
-// the authority into files: etl.pem, admin.pem, token.txt and ca.pem.
-func newGuarded(t *testing.T) (*cli, *guarded) {
+// startGuarded starts a guarded node, and writes the credentials of its clients to dir: etl.pem, leaf.pem, admin.pem,
+// token.txt and ca.pem.
+func startGuarded(t testing.TB, dir string) *guarded {
 	t.Helper()
-	fail := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	now := time.Now()
 	state, err := auth.NewState(uuid.NewString(), now, rand.Reader)
-	fail(err)
+	kit.NoError(t, err)
 	g := &guarded{t: t}
 	issue := func(sign func(csr []byte) ([][]byte, error)) *tls.Certificate {
 		key, err := auth.NewKey()
-		fail(err)
+		kit.NoError(t, err)
 		csr, err := auth.NewCSR(key)
-		fail(err)
+		kit.NoError(t, err)
 		chain, err := sign(csr)
-		fail(err)
+		kit.NoError(t, err)
 		cert, err := auth.NewCertificate(key, chain)
-		fail(err)
+		kit.NoError(t, err)
 		return cert
 	}
 	node := issue(func(csr []byte) ([][]byte, error) { return state.SignNode(now, csr, uuid.NewString()) })
 	client := func(name string, role auth.Role) string {
 		cert := issue(func(csr []byte) ([][]byte, error) {
 			chain, record, err := state.SignClient(now, csr, name, role, 0)
-			fail(err)
+			kit.NoError(t, err)
 			state, err = state.WithCertificate(now, record)
 			return chain, err
 		})
 		pem, err := auth.MarshalPEM(cert)
-		fail(err)
+		kit.NoError(t, err)
 		return string(pem)
 	}
 	etl := client("etl", auth.Writer)
 	admin := client("root", auth.Admin)
 	text, token, err := auth.NewAccessToken(now, rand.Reader, "dashboard", auth.Reader, time.Hour)
-	fail(err)
+	kit.NoError(t, err)
 	state, err = state.WithToken(now, token)
-	fail(err)
+	kit.NoError(t, err)
 	roots, err := state.Roots()
-	fail(err)
+	kit.NoError(t, err)
 	g.state = state
 
 	port, err := net.Listen("tcp", "127.0.0.1:0")
-	fail(err)
+	kit.NoError(t, err)
 	refusals := auth.NewRefusals(slog.New(slog.DiscardHandler), time.Now)
 	side := auth.Side{Roots: func() *auth.Roots { return roots }, Certificate: func() *tls.Certificate { return node }, Now: time.Now}
 	splitter := auth.NewSplitter(port, side, refusals, auth.SplitConfig{})
@@ -189,99 +187,16 @@ func newGuarded(t *testing.T) (*cli, *guarded) {
 	go s.Serve(splitter.Listener(auth.ProtocolGRPC))
 	t.Cleanup(func() { s.Stop(); splitter.Close() })
 
-	c := atRest(t)
-	c.env["TARN_ADDR"] = port.Addr().String()
-	c.write("etl.pem", etl)
-	c.write("leaf.pem", pem1(etl))
-	c.write("admin.pem", admin)
-	c.write("token.txt", text+"\n")
-	c.write("ca.pem", string(roots.PEM()))
-	c.env["token"] = text
-	return c, g
+	for name, content := range map[string]string{
+		"etl.pem": etl, "leaf.pem": pem1(etl), "admin.pem": admin, "token.txt": text + "\n", "ca.pem": string(roots.PEM()),
+	} {
+		kit.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	}
+	g.addr = port.Addr().String()
+	return g
 }
 
 // pem1 is key and certificate without that of the authority.
 func pem1(pem string) string {
 	return pem[:strings.Index(pem, "-----END CERTIFICATE-----")] + "-----END CERTIFICATE-----\n"
-}
-
-func TestCredentials(t *testing.T) {
-	t.Parallel()
-	c, _ := newGuarded(t)
-	token := c.env["token"]
-	file := func(name string) string { return c.dir + "/" + name }
-	for _, test := range []struct {
-		flags, env string // space-separated; "=" separates name and value
-		want       string
-	}{
-		{"--cert " + file("etl.pem"), "", "writer etl"},
-		{"--cert " + file("leaf.pem") + " --ca " + file("ca.pem"), "", "writer etl"},
-		{"", "TARN_CERT=" + file("etl.pem"), "writer etl"},
-		{"--token " + token + " --ca " + file("ca.pem"), "", "reader dashboard"},
-		{"--token=@" + file("token.txt") + " --ca " + file("ca.pem"), "", "reader dashboard"},
-		{"", "TARN_TOKEN=" + token + " TARN_CA=" + file("ca.pem"), "reader dashboard"},
-		{"", "TARN_TOKEN=@" + file("token.txt") + " TARN_CA=" + file("ca.pem"), "reader dashboard"},
-		{"--cert " + file("etl.pem"), "TARN_TOKEN=" + token + " TARN_CA=" + file("ca.pem"), "writer etl"},
-		{"--token " + token, "TARN_CERT=" + file("etl.pem") + " TARN_CA=" + file("ca.pem"), "reader dashboard"},
-		{"--addr 127.0.0.1:1," + c.env["TARN_ADDR"] + " --cert " + file("etl.pem"), "", "writer etl"},
-	} {
-		c.with(test.env, test.flags).matches(test.want)
-	}
-}
-
-// with runs "tarn status" in an environment and with flags.
-func (c *cli) with(env, flags string) result {
-	c.t.Helper()
-	for _, name := range []string{"TARN_CERT", "TARN_TOKEN", "TARN_CA"} {
-		delete(c.env, name)
-	}
-	for _, pair := range strings.Fields(env) {
-		name, value, _ := strings.Cut(pair, "=")
-		c.env[name] = value
-	}
-	return c.run(append([]string{"status"}, strings.Fields(flags)...)...)
-}
-
-func TestWrongCredentials(t *testing.T) {
-	t.Parallel()
-	c, _ := newGuarded(t)
-	token := c.env["token"]
-	file := func(name string) string { return c.dir + "/" + name }
-	for _, test := range []struct {
-		flags, env string
-		code       int
-		says       string
-	}{
-		{"", "", 12, "--cert FILE"},
-		{"", "TARN_CA=" + file("ca.pem"), 12, "--cert FILE"},
-		{"--ca " + file("ca.pem"), "", 2, "does not authenticate the client"},
-		{"--token " + token, "", 2, "--ca FILE, or TARN_CA"},
-		{"--token " + token + " --cert " + file("etl.pem"), "", 2, "both a certificate and a token"},
-		{"", "TARN_TOKEN=" + token + " TARN_CERT=" + file("etl.pem"), 2, "both a certificate and a token"},
-		{"--cert " + file("none.pem"), "", 2, "--cert: open @none.pem"},
-		{"--cert " + file("ca.pem"), "", 2, "both a private key"},
-		{"--token=@" + file("none") + " --ca " + file("ca.pem"), "", 2, "--token: open @none"},
-		{"--token " + token + " --ca " + file("token.txt"), "", 2, "no CA certificate"},
-		{"--token " + token[:20] + " --ca " + file("ca.pem"), "", 13, "cut short"},
-		{"--addr 192.0.2.1:7460", "", 2, "so the connection needs TLS"},
-		{"--addr 127.0.0.1:1,nowhere", "", 2, "HOST:PORT"},
-	} {
-		r := c.with(test.env, test.flags)
-		r.fails(test.code, test.says)
-		if strings.Contains(r.err+r.out, token) {
-			t.Errorf("%s: the token is shown:\n%s", r.line, r.err)
-		}
-	}
-}
-
-// TestHelpShowsNoToken wants no secrets of the environment in the help.
-func TestHelpShowsNoToken(t *testing.T) {
-	t.Parallel()
-	c := atRest(t)
-	c.env["TARN_TOKEN"] = "tarn_token_secret"
-	r := c.run("status", "--help")
-	r.matches("--token TOKEN", "TARN_TOKEN", "--cert FILE", "--ca FILE")
-	if strings.Contains(r.out+r.err, "secret") {
-		t.Errorf("help shows the token:\n%s", r.out)
-	}
 }
