@@ -108,7 +108,9 @@ def test_overwrite_sees_earlier_rows(lake: Lake) -> None:
 
 def test_delete_follows_a_merge(tmp_path: Path) -> None:
     with Lake(tmp_path, merge=True) as lake:
-        name = new_table(lake, "id BIGINT", "(1), (2)")
+        name = unique("merged")
+        lake.create(name, "id int64", "--retain-versions", "1000")  # the engine's snapshot must outlast the merge
+        lake.load(name, ids(1, 2))
         table = load(lake, name)
         request = request_of(table, lambda t: t.delete("id = 1"))
         segment = lake.tarn("segment", "list", name, "--output", "csv").splitlines()[1].partition(",")[0]

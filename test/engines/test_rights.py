@@ -81,7 +81,8 @@ def test_filtered_rows(engine: Engine, lake: Lake, sample: str, masked: bool) ->
         columns = [column for column in want.column_names if column != "id"]
         quoted = ['"' + column.replace('"', '""') + '"' for column in columns]
         run(lake, "CREATE OR REPLACE MASK nothing ON TAG nothing USING NULL", *(f"ALTER TABLE {table} ALTER {column} SET TAG nothing" for column in quoted))
-        want = pa.table({"id": want["id"]} | {column: pa.nulls(want.num_rows, pa.int64()) for column in columns})
+        nulls = pa.nulls(want.num_rows, pa.int64())
+        want = pa.table(dict.fromkeys(want.column_names, nulls) | {"id": want["id"]})
 
     engine.connect(lake.gateway.url, token)
     cells.assert_same(engine.rows(qualified(table)), cells.rows_of(want), engine.reduce)

@@ -12,6 +12,7 @@ from tarnkit import Node
 
 ROOT = Path(__file__).parents[3]
 RETAIL = ROOT.parent / "shared/data/retail/by-day"
+CELL_SECONDS = 900  # only ends a cell that hangs; one trains a model
 
 
 @pytest.mark.long
@@ -32,7 +33,7 @@ def test_notebook(name: str, joins: None, tmp_path: Path, monkeypatch: pytest.Mo
     notebook = nbformat.read(file, as_version=4)
     stored = texts(notebook)
     with node:
-        NotebookClient(notebook, timeout=60, resources={"metadata": {"path": str(tmp_path)}}).execute()
+        NotebookClient(notebook, timeout=CELL_SECONDS, resources={"metadata": {"path": str(tmp_path)}}).execute()
     if os.environ.get("TARN_UPDATE"):
         for cell in notebook.cells:
             cell.metadata.pop("execution", None)  # times
