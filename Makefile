@@ -41,25 +41,29 @@ override GOFLAGS += -trimpath -buildvcs=false -vet=off -tags=$(TAGS) '-toolexec=
 export GOFLAGS
 export CGO_CFLAGS ?= -O2 $(if $(DEBUG),-g)
 
-# One job more than the core count, because cluster tests mostly wait.
+# One job more than the core count, because some tests wait. tools/suites sets JSON.
 JOBS   := $(shell echo $$(($$(nproc) + 1)))
-GOTEST := $(GO) test -p $(JOBS) -timeout 60m
+GOTEST  = $(GO) test -p $(JOBS) -timeout 60m $(JSON)
 
 # The race detector runs on the plain build, so two sets of flags cover all three builds.
-GORACE := GOEXPERIMENT= CGO_ENABLED=1 $(GOTEST) -race -short
+GORACE = GOEXPERIMENT= CGO_ENABLED=1 $(GOTEST) -race -short
 
-# Node integration tests and the simulation. They are the slowest, and start first.
-NODES := ./daemon ./daemon/sim
+# Runs targets, and prints one summary; see docs/internals/testing.md.
+SUITES := $(GO) run ./tools/suites
 
-# Under the race detector, make test runs all tests of CONCURRENT, and the tests of MIXED that match CONCURRENT_TESTS.
-CONCURRENT := ./daemon/catalog/replica ./daemon/api/... ./daemon/auth ./daemon/cluster/... ./daemon/jobs/... \
-  ./daemon/query/ordered ./daemon/query/quota ./daemon/statement/... ./daemon/storage/... ./daemon/write/... ./fuse/... ./gateway \
-  ./tiering/blockcache ./tiering/vault/... ./internal/job ./internal/progress ./internal/files/source/pipe ./format/kern
-MIXED := ./daemon ./daemon/catalog ./daemon/query/scan ./client ./format ./tiering ./internal/files/part ./internal/files/source
-CONCURRENT_TESTS := Concurrent|InOrder|Guard|Queue|Starved|Readers|Cancel|Context|Conflict|Same(Time|Rows)|Under(Load|Ingest)|Transaction|HandsOver
-CONCURRENT_TESTS := $(CONCURRENT_TESTS)|Test(ClusterForms|NodeFailure|DiskLost|Archive|Follow|RowsMoveByAge|Exchange|LostNodes|ConsumerStops|AppendOutlivesANode|IdempotentProducers|KafkaRights|TopicCompaction)$$
+# Short tests keep their files in memory if /dev/shm has 4 GiB free and may hold programs.
+IN_MEMORY = $(shell findmnt -bnT /dev/shm -o AVAIL,OPTIONS 2>/dev/null | tail -1 | awk '$$1 >= 2^32 && !/noexec/ { print "TMPDIR=/dev/shm" }')
 
-.PHONY: build sql sync env test long unit kernel-tiers plain kern quick race race-all sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
+# The packages whose tests run whole nodes. They are the slowest, and start first.
+NODES := ./daemon ./daemon/sim ./daemon/bucket ./daemon/kafka ./daemon/matview ./daemon/task ./daemon/catalog/rights
+
+# The libraries whose tests run under the race detector in make race.
+CONCURRENT := ./daemon/catalog/replica ./daemon/api ./daemon/auth ./daemon/cluster/gossip ./daemon/cluster/peer \
+  ./daemon/query/ordered ./daemon/query/quota ./daemon/statement/sidecar ./daemon/storage/repair ./daemon/storage/shards \
+  ./daemon/write/ingest ./daemon/write/merge ./daemon/write/transaction ./fuse ./fuse/dropbox ./gateway ./tiering \
+  ./tiering/blockcache ./tiering/vault ./internal/job ./internal/progress ./internal/share ./internal/files/source/pipe
+
+.PHONY: build sql sync env test long unit kernel-tiers plain kern quick race race-libraries race-workload race-all sqld-tests sim failpoints e2e differential differential-tiers fuzz-node kill test-sql test-spill test-drivers test-tools test-s3 test-s3-suite test-mount test-files test-engines test-cluster cluster-short bench-cluster steady scale lint fuzz figures demo bench bench-files bench-growth bench-tiers bench-system bench-vaults clean help
 
 build: ## bin/tarn
 	@$(BUILD) bin/tarn -ldflags '$(if $(DEBUG),,-w) -X main.version=$(VERSION)' ./cmd/tarn
@@ -74,18 +78,18 @@ env: ## the build settings, for your own go commands: eval "$(make env)"
 	@echo "export $${GOTOOLCHAIN:+GOTOOLCHAIN=$$GOTOOLCHAIN }CGO_ENABLED=$$CGO_ENABLED CGO_CFLAGS=\"$$CGO_CFLAGS\" GOEXPERIMENT=$$GOEXPERIMENT GOFLAGS=\"$$GOFLAGS\""
 
 # The seed of the property tests is fixed, so that the result depends only on the commit. make long draws new seeds.
-test: deps ## a short form of every kind of test; prints the time of each stage
-	@SHORT=-short RAPID_SEED=1 tools/stages.sh sql lint unit kernel-tiers race e2e python-short cluster-short kafka-short sync-short test-s3
+test: sql ## a short form of every kind of test, and a summary
+	@$(IN_MEMORY) SHORT=-short RAPID_SEED=1 $(SUITES) -jobs 2 unit e2e cluster-short kafka-short sync-short sqld-tests python-short kernel-tiers
 
-long: deps ## random tests with all their rounds, the race detector on all packages, the plain build; prints the time of each stage
-	@tools/stages.sh sql unit kernel-tiers plain race-all e2e differential differential-tiers test-s3
+long: sql ## all tests in their full form, on a real disk; the race detector on all packages; the plain build
+	@$(SUITES) unit kernel-tiers plain race-all sqld-tests e2e python-long differential differential-tiers test-s3
 
 quick: ## vet and the main module's short tests, without the node integration tests and the simulation
 	$(GO) vet ./...
 	$(GOTEST) -short $$($(GO) list ./... | grep -vxF "$$($(GO) list $(NODES))")
 
 unit: ## the tests of the main module; SHORT=-short gives random tests fewer rounds
-	$(GOTEST) $(SHORT) $(NODES) ./...
+	$(GOTEST) -parallel $(JOBS) $(SHORT) $(NODES) ./...
 
 kernel-tiers: ## encodings and segments with scalar and AVX2 kernels; other tests use the best kernels of the CPU
 	for tier in scalar avx2; do \
@@ -98,9 +102,14 @@ plain: ## the build without SIMD kernels
 kern: ## the kernels, timed on every tier
 	$(GO) test -run '^$$' -bench . -benchtime 50ms ./format/kern
 
-race: deps ## concurrent tests and two simulated clusters under the race detector
+race: deps ## the concurrent libraries, and one workload over all features, under the race detector
+	@$(IN_MEMORY) RAPID_SEED=1 $(SUITES) race-libraries race-workload
+
+race-libraries:
 	$(GORACE) $(CONCURRENT)
-	TARN_SIM_SEEDS=2 $(GORACE) -run '$(CONCURRENT_TESTS)|TestSeeds' $(MIXED) ./daemon/sim
+
+race-workload:
+	$(GORACE) -run '^TestMixedWorkload$$' ./daemon
 
 race-all: deps ## all short tests of the main module under the race detector
 	$(GORACE) $(NODES) ./...
@@ -114,9 +123,11 @@ sim: ## simulated clusters: SEEDS=n of them, from FROM=n on, TIERS=1 for those w
 failpoints: ## faults built in on purpose, and that the simulation catches each of them
 	$(GO) test -tags $(TAGS),failpoint -count=1 -timeout 60m -v -run TestFailpoints ./daemon/sim
 
+sqld-tests: sql ## the tests of tarn-sqld, and the SQL scripts
+	cd sqld && CGO_ENABLED=1 $(GOTEST) -count=1 $(SHORT) ./...
+
 e2e: sql ## the real binaries on real data, answers compared with DuckDB
-	cd sqld && CGO_ENABLED=1 $(GO) test ./...
-	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 60m -count=1 -parallel $(JOBS) $(SHORT) $(E2EFLAGS) ./...
+	cd test/e2e && CGO_ENABLED=1 $(GOTEST) -count=1 -parallel $(JOBS) $(SHORT) $(E2EFLAGS) ./...
 
 test-spill: sql ## a sort, a group and a join over 2.5 GiB of rows with memory limits of 256 MiB, completed and killed; needs 8 GiB of disk space
 	cd test/e2e && CGO_ENABLED=1 TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld TARN_SPILL_MIB=2560 $(GO) test -timeout 60m -count=1 -v -run '^TestSpill$$' ./...
@@ -160,7 +171,7 @@ test-sync: sync sql $(SERVERS)/installed ## tarn sync with PostgreSQL 18 and MyS
 	$(call SYNC_TESTS,$(SYNC_SERVERS)) $(FLAGS) ./...
 
 sync-short: sync sql
-	$(call SYNC_TESTS,) -short ./...
+	$(call SYNC_TESTS,) $(JSON) -short ./...
 
 SYNC_PAGE := docs/internals/benchmarks-sync.md
 bench-sync: sync java-tools bin/jars/kafka.installed $(SERVERS)/installed ## the lag of tarn sync, catching up beside Debezium, the first copy, and a large transaction (6 minutes); writes its page, unless WORK=regexp narrows it down
@@ -192,7 +203,7 @@ bin/python/kafka.installed: | bin/python/bin/pip
 	touch $@
 
 kafka-short: build
-	$(call KAFKA_TESTS,) -short .
+	$(call KAFKA_TESTS,) $(JSON) -short .
 
 bench-streams: build java-tools bin/jars/kafka.installed ## producers beside Apache Kafka, the latency on three nodes, and 200 topics (12 minutes); WORK=regexp FOR=10s narrow it down; PROFILES=dir
 	$(call KAFKA_TESTS,$(KAFKA_JARS) TARN_BENCH_FOR=$(FOR) TARN_BENCH_PROFILES=$(abspath $(PROFILES))) -run '^$$' -bench '$(or $(WORK),.)' -benchtime 1x .
@@ -227,7 +238,7 @@ test-cluster: sql ## real nodes in network namespaces: killed, frozen, cut off, 
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn TARN_SQLD_BIN=$(CURDIR)/bin/tarn-sqld $(GO) test -timeout 60m -count=1 -v ./...
 
 cluster-short: build
-	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 15m -count=1 -short ./...
+	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GOTEST) -count=1 -short ./...
 
 bench-cluster: build ## what a cluster costs and gives on this machine; writes docs/internals/benchmarks-cluster.md; needs root
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn $(GO) test -timeout 60m -count=1 -v -run '^TestMeasure$$' -measure ../../docs/internals ./...
@@ -329,7 +340,7 @@ endif
 
 test-views: build ## 10,000 random changes beside materialized views on three nodes that are killed, and 200 runs of a task with failing leaders; SEED=n is the first of 10 seeds; needs root
 	cd test/cluster && TARN_BIN=$(CURDIR)/bin/tarn TARN_VIEW_CHANGES=10000 TARN_VIEW_SEED=$(or $(SEED),1) $(GO) test -count=1 -timeout 60m -parallel $(JOBS) -v -run TestViewsEqualTheirQueries .
-	$(GO) test -count=1 -run TestTaskRunsOnce ./daemon
+	$(GO) test -count=1 -run TestTaskRunsOnce ./daemon/task
 
 SEARCH_PAGE := docs/internals/benchmarks-search.md
 .PHONY: bench-search test-search
