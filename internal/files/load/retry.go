@@ -6,14 +6,20 @@ import (
 
 	"github.com/tarnlake/tarn/fault"
 	"github.com/tarnlake/tarn/internal/retry"
+	"github.com/tarnlake/tarn/internal/tuning"
 )
 
 const loadTries = 6
 
+// firstRetryDelay doubles with each try.
+var firstRetryDelay = 250 * time.Millisecond
+
+func init() { tuning.InTests(&firstRetryDelay, 25*time.Millisecond) }
+
 // loadWithRetries loads one file. It retries after transient failures, but only if nothing was committed or an idempotency key
 // prevents duplicates.
 func (l *Loader) loadWithRetries(ctx context.Context, path string) error {
-	backoff := retry.Policy{Delay: 250 * time.Millisecond, MaxDelay: time.Minute}
+	backoff := retry.Policy{Delay: firstRetryDelay, MaxDelay: time.Minute}
 	unknown := false
 	for tries := 1; ; tries++ {
 		err := l.load(ctx, path)
